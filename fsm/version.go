@@ -30,9 +30,12 @@ const (
 	// place of another one: see Reserve.Instead. Tenants find their part of a shared limit at any
 	// time: see sharesSteadily.
 	version6
+	// version7 keeps charges across edits of limits (retired.go), keeps a reservation whose
+	// replacement is denied (reserve.go), and bounds debts and overruns (owed.go).
+	version7
 
 	// LatestVersion is the newest version that this binary knows.
-	LatestVersion = version6
+	LatestVersion = version7
 )
 
 // knowsClusters reports whether clusters have ids.
