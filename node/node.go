@@ -60,6 +60,8 @@ type Node struct {
 	lastCommand uint64       // in the log when the node started: see hasReplayed
 	replayed    atomic.Bool
 
+	snapshotWrites raftio.PendingWrites // durable tracks the other writes
+
 	// Each goroutine of the node is counted by one of these, or joined by a channel of its own.
 	following  sync.WaitGroup // leadership.run
 	stopFollow chan struct{}  // closed after raft was shut down

@@ -98,6 +98,7 @@ func (n *Node) openStores(context.Context) (err error) {
 	n.metrics = metrics.New(n.look)
 	n.durable.Wrote = n.metrics.Wrote
 	n.data.Stable = n.durable
+	n.data.Snapshots = raftio.TrackSnapshots(n.data.Snapshots, &n.snapshotWrites)
 	n.data.Logs, n.data.Snapshots, err = raftio.BridgeSnapshotGap(n.durable, n.data.Snapshots)
 	if err != nil {
 		return err

@@ -25,6 +25,8 @@ type Durable struct {
 	Failed chan error
 	// Wrote, unless it is nil, is told how long each write took.
 	Wrote func(took time.Duration)
+	// Pending has the write in progress.
+	Pending PendingWrites
 
 	// stop tells raft to end at once. Nil while raft is being started.
 	stop atomic.Pointer[func()]
@@ -55,7 +57,7 @@ func (d *Durable) write(what string, do func() error) error {
 		return d.err
 	}
 	began := time.Now()
-	err := do()
+	err := d.Pending.Track(do)
 	if d.Wrote != nil {
 		d.Wrote(time.Since(began))
 	}
