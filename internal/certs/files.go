@@ -72,6 +72,10 @@ type set struct {
 	cas   []*x509.Certificate
 	own   *tls.Certificate // nil: a client without one
 	names []string         // the cluster names of the own certificate: see memberNames
+	// chain is what tls.crt contains, the leaf first.
+	chain []*x509.Certificate
+	// expiring is the certificate in use that expires first.
+	expiring located
 }
 
 // parse checks the files of a directory and returns what they say. A member needs all of them, and
@@ -94,6 +98,7 @@ func (c contents) parse(dir string, member bool, now time.Time) (s *set, err err
 	case !has && (member || len(c.key) > 0):
 		return nil, fmt.Errorf("%s: is missing or empty", path(CertFile))
 	case !has:
+		s.expiring = s.firstToExpire(now)
 		return s, nil
 	case len(c.key) == 0:
 		return nil, fmt.Errorf("%s: is missing or empty", path(KeyFile))
@@ -106,9 +111,13 @@ func (c contents) parse(dir string, member bool, now time.Time) (s *set, err err
 		return nil, fmt.Errorf("%s with %s: %w", path(CertFile), KeyFile, err)
 	}
 	s.own, s.names = &pair, memberNames(pair.Leaf)
-	if err := s.check(member, now); err != nil {
+	if s.chain, err = x509.ParseCertificates(bytes.Join(pair.Certificate, nil)); err == nil {
+		err = s.check(member, now)
+	}
+	if err != nil {
 		return nil, fmt.Errorf("%s: %w", path(CertFile), err)
 	}
+	s.expiring = s.firstToExpire(now)
 	return s, nil
 }
 
@@ -161,11 +170,7 @@ func (s *set) check(member bool, now time.Time) error {
 		return fmt.Errorf("is no member's: it needs a DNS name that begins with %s, "+
 			"the same one for all members of the cluster", memberPrefix)
 	}
-	_, err := leaf.Verify(x509.VerifyOptions{
-		Roots: s.roots, Intermediates: intermediates(s.own), CurrentTime: now,
-		KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageAny},
-	})
-	if err != nil {
+	if _, err := s.verifyOwn(now); err != nil {
 		return s.explainCert(err, leaf)
 	}
 	return nil
@@ -177,13 +182,18 @@ func isFor(leaf *x509.Certificate, usage x509.ExtKeyUsage) bool {
 		slices.Contains(leaf.ExtKeyUsage, x509.ExtKeyUsageAny)
 }
 
-// intermediates returns what a certificate file has beside the certificate itself.
-func intermediates(own *tls.Certificate) *x509.CertPool {
+// verifyOwn returns the chains from the own certificate to the CAs.
+func (s *set) verifyOwn(now time.Time) ([][]*x509.Certificate, error) {
+	return s.own.Leaf.Verify(x509.VerifyOptions{
+		Roots: s.roots, Intermediates: poolOf(s.chain[1:]), CurrentTime: now,
+		KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageAny},
+	})
+}
+
+func poolOf(certs []*x509.Certificate) *x509.CertPool {
 	pool := x509.NewCertPool()
-	for _, der := range own.Certificate[1:] {
-		if cert, err := x509.ParseCertificate(der); err == nil { // others would not need it either
-			pool.AddCert(cert)
-		}
+	for _, cert := range certs {
+		pool.AddCert(cert)
 	}
 	return pool
 }
@@ -196,19 +206,6 @@ func memberNames(cert *x509.Certificate) (names []string) {
 		}
 	}
 	return names
-}
-
-// ends returns when the first of the certificates expires, and which file has it.
-func (s *set) ends() (at time.Time, file string) {
-	if s.own != nil {
-		at, file = s.own.Leaf.NotAfter, CertFile
-	}
-	for _, ca := range s.cas {
-		if file == "" || ca.NotAfter.Before(at) {
-			at, file = ca.NotAfter, CAFile
-		}
-	}
-	return at, file
 }
 
 func day(t time.Time) string { return t.UTC().Format("2006-01-02 15:04 MST") }

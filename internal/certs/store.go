@@ -2,9 +2,7 @@ package certs
 
 import (
 	"context"
-	"fmt"
 	"log/slog"
-	"path/filepath"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -15,10 +13,7 @@ const (
 	lookEvery = 10 * time.Second
 	// againEvery is how often they are looked at while handshakes fail.
 	againEvery = time.Second
-	// warnAhead is how long before its end a certificate is warned of, but at most a fifth of its
-	// lifetime: some are renewed every day.
-	warnAhead = 30 * 24 * time.Hour
-	// warnEvery is how often that warning is repeated.
+	// warnEvery is how often the expiry warning is repeated.
 	warnEvery = 24 * time.Hour
 )
 
@@ -29,6 +24,8 @@ type Store struct {
 	log     *slog.Logger
 	current atomic.Pointer[set]
 	looked  atomic.Int64 // when the files were looked at last, in Unix nanoseconds
+	// rejected is Status.ReloadError. It is not under mu, which is held while files are read.
+	rejected atomic.Pointer[error]
 
 	mu     sync.Mutex
 	read   contents // the files as they were read last
@@ -93,9 +90,13 @@ func (s *Store) Look(asked bool) {
 	if err == nil {
 		s.read, s.fault, s.said, s.warned = read, "", false, time.Time{}
 		s.current.Store(next)
-		ends, _ := next.ends()
-		s.log.Info("certificates were read anew", "directory", s.dir, "valid_until", day(ends))
+		s.rejected.Store(nil)
+		s.log.Info("certificates were read anew", "directory", s.dir,
+			"valid_until", day(s.Status().Expires))
 		return
+	}
+	if asked || s.fault != "" {
+		s.rejected.Store(&err)
 	}
 	again := same && s.fault == err.Error()
 	s.read, s.fault, s.said = read, err.Error(), s.said && again
@@ -120,26 +121,6 @@ func (s *Store) lookAfter(d time.Duration) {
 	if now-last > int64(d) && s.looked.CompareAndSwap(last, now) {
 		s.Look(false)
 	}
-}
-
-// Warning says that a certificate expires soon, or has expired; empty: none does.
-func (s *Store) Warning() string { return s.warningAt(time.Now()) }
-
-func (s *Store) warningAt(now time.Time) string {
-	current := s.current.Load()
-	at, file := current.ends()
-	ahead := warnAhead
-	if file == CertFile {
-		ahead = min(ahead, at.Sub(current.own.Leaf.NotBefore)/5)
-	}
-	path := filepath.Join(s.dir, file)
-	switch {
-	case file == "" || at.Sub(now) > ahead:
-		return ""
-	case now.After(at):
-		return fmt.Sprintf("%s has expired at %s, and others refuse it: replace it", path, day(at))
-	}
-	return fmt.Sprintf("%s expires at %s: replace it", path, day(at))
 }
 
 // warn logs the warning, if there is one, once a day.
