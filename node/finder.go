@@ -89,8 +89,10 @@ func (n *Node) startFinder(ctx context.Context) (err error) {
 	}
 	if err != nil {
 		n.finder = nil // not a nil pointer in an interface
+		return err
 	}
-	return err
+	n.identity.setGossipAddress(n.finder.address())
+	return nil
 }
 
 // directoryOf returns a directory for a node without gossip. The peers that its configuration

@@ -60,6 +60,8 @@ type gossip struct {
 	// alive has the members by id, this one among them. It repeats memberlist's own list, as its
 	// callbacks tell it, because that list cannot be read without a race.
 	alive map[string]member
+	// replaced marks the entries of alive whose address another process has taken: see gossipping.go.
+	replaced map[string]bool
 }
 
 var (
@@ -90,7 +92,7 @@ func startGossip(
 	}
 	g := &gossip{
 		id: identity.id, identity: identity, own: self,
-		events: make(chan struct{}, 1), alive: map[string]member{},
+		events: make(chan struct{}, 1), alive: map[string]member{}, replaced: map[string]bool{},
 	}
 	cfg := memberlist.DefaultLANConfig()
 	cfg.Name = g.id
@@ -103,7 +105,7 @@ func startGossip(
 			return nil, err
 		}
 	}
-	cfg.Delegate, cfg.Events, cfg.Alive, cfg.Merge = g, g, g, g
+	cfg.Delegate, cfg.Events, cfg.Alive, cfg.Merge, cfg.Ping = g, g, g, g, g
 	cfg.TCPTimeout = gossipTimeout
 	cfg.DeadNodeReclaimTime = reclaimAfter
 	cfg.ProbeInterval, cfg.ProbeTimeout = probeEvery, probeTimeout
@@ -158,9 +160,10 @@ func encryptGossip(cfg *memberlist.Config, gate *certs.Gate, optional bool) erro
 func (g *gossip) members() []member {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	return slices.SortedFunc(maps.Values(g.alive), func(a, b member) int {
+	all := slices.SortedFunc(maps.Values(g.alive), func(a, b member) int {
 		return strings.Compare(a.id, b.id)
 	})
+	return slices.DeleteFunc(all, func(m member) bool { return g.replaced[m.id] })
 }
 
 // tell changes what the others hear of this member.
@@ -258,6 +261,7 @@ func (g *gossip) NotifyJoin(n *memberlist.Node) {
 	}
 	g.mu.Lock()
 	g.alive[m.id] = m
+	delete(g.replaced, m.id)
 	g.mu.Unlock()
 	g.wake()
 }
@@ -270,9 +274,10 @@ func memberOf(n *memberlist.Node) (member, bool) {
 }
 
 // NotifyAlive refuses servers that take no part. Otherwise one of them could take a member's name,
-// and the member would not be seen while it is there.
+// and the member would not be seen while it is there. A record of an earlier process with this
+// node's name and address passes, so that memberlist refutes it with a higher incarnation number.
 func (g *gossip) NotifyAlive(n *memberlist.Node) error {
-	if m, ok := memberOf(n); ok {
+	if m, ok := memberOf(n); ok && (m.id != g.id || m.gossip != g.address()) {
 		return g.identity.judge(m)
 	}
 	return nil
@@ -309,6 +314,7 @@ func (g *gossip) NotifyUpdate(n *memberlist.Node) { g.NotifyJoin(n) }
 func (g *gossip) NotifyLeave(n *memberlist.Node) {
 	g.mu.Lock()
 	delete(g.alive, n.Name)
+	delete(g.replaced, n.Name)
 	g.mu.Unlock()
 	g.wake()
 }

@@ -43,8 +43,11 @@ type identity struct {
 	// at is the host:port at which others call raft. It is set before anybody can connect, as gate is,
 	// which decides how connections begin.
 	at   string
+	api  string // this node's API address, set with at
 	gate *certs.Gate
 	log  *slog.Logger
+	// peersChanged has a value after peers has changed. Size 1: further ones are dropped.
+	peersChanged chan struct{}
 
 	mu sync.Mutex
 	// cluster is the cluster's id, and before that of the cluster that it was restored from. Both are
@@ -56,6 +59,9 @@ type identity struct {
 	known    map[string]start  // the latest start of each disk
 	copies   map[string]bool   // lives that were found to run on a copy of a member's directory
 	refused  map[string]refused
+	gossip   string // this node's gossip address; empty until gossip has started
+	// peers has, by id, what each server said in its latest accepted Raft greeting: see raftpeers.go.
+	peers map[string]member
 }
 
 // start is one start of a disk, and where its server was then.
@@ -78,7 +84,7 @@ func newIdentity(id string, d *dataDir, life string, log *slog.Logger) *identity
 	i := &identity{
 		id: id, disk: d.disk, life: life, starts: d.starts, cluster: d.cluster, log: log,
 		members: map[string]string{}, known: map[string]start{}, copies: map[string]bool{},
-		refused: map[string]refused{},
+		refused: map[string]refused{}, peers: map[string]member{}, peersChanged: make(chan struct{}, 1),
 	}
 	for _, k := range d.known {
 		i.known[raftio.ParseAddress(k.Raft).Disk] = k.start
@@ -92,6 +98,7 @@ func (i *identity) Self() raftio.Caller {
 	defer i.mu.Unlock()
 	return raftio.Caller{
 		ID: i.id, Disk: i.disk, Starts: i.starts, Life: i.life, Cluster: i.cluster, At: i.at,
+		API: i.api, Gossip: i.gossip,
 	}
 }
 
@@ -263,6 +270,7 @@ func (i *identity) Check(c raftio.Caller) error {
 			c.ID, raftio.ParseAddress(last.Raft).HostPort)
 	}
 	i.note(start{c.Starts, c.Life, raftio.Address{Disk: c.Disk, HostPort: c.At}.String()})
+	i.recordPeer(c)
 	return nil
 }
 

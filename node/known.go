@@ -14,7 +14,8 @@ import (
 )
 
 // knownFile has the other servers of the cluster and where they were seen last, so that a node that
-// starts finds them without being told. It is a hint: without it they are found by --join.
+// starts finds them without being told. It is a hint: without it they are found by --join, or when
+// one of them opens a Raft connection.
 const knownFile = "members.json"
 
 // knownServer is one server in knownFile.
@@ -47,7 +48,9 @@ func readKnown(path string) ([]knownServer, error) {
 	return known, nil
 }
 
-// save writes down the cluster's other servers, if anything about them has changed.
+// save writes down the cluster's other servers, if anything about them has changed. It includes
+// servers that gossip this cluster's id before Raft's configuration lists them, since a follower is
+// not notified when its configuration changes.
 func (m *membership) save(servers []raft.Server) {
 	if m.data.path == "" {
 		return
@@ -55,7 +58,7 @@ func (m *membership) save(servers []raft.Server) {
 	var now []knownServer
 	m.mu.Lock()
 	for id, k := range m.known {
-		if id != m.id && isIn(servers, raft.ServerID(id)) {
+		if id != m.id && (isIn(servers, raft.ServerID(id)) || k.Cluster != "" && !k.Dismissed) {
 			now = append(now, knownServer{
 				ID: id, Gossip: k.gossip, API: k.API, start: start{k.Starts, k.Life, k.Raft},
 			})

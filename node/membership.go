@@ -128,6 +128,7 @@ func (m *membership) run(ctx context.Context) {
 		timer.Reset(wait)
 		select {
 		case <-m.finder.changes():
+		case <-m.identity.peersChanged:
 		case <-timer.C:
 		case <-ctx.Done():
 			return
@@ -151,7 +152,7 @@ func (m *membership) seen() []member {
 func (m *membership) look() {
 	servers := m.configuration()
 	m.lookCluster(servers)
-	alive := m.seen()
+	alive, peers := m.seen(), m.identity.memberPeers()
 	m.contacts.Keep(servers)
 	inCluster := map[string]bool{}
 	for _, s := range servers {
@@ -162,6 +163,11 @@ func (m *membership) look() {
 	for _, a := range alive {
 		m.alive[a.id] = true
 		m.known[a.id] = a
+	}
+	for _, p := range peers {
+		if !m.alive[p.id] && supersedes(p, m.known[p.id]) {
+			m.known[p.id] = p
+		}
 	}
 	for id := range m.known {
 		if !m.alive[id] && !inCluster[id] {

@@ -137,6 +137,7 @@ func (n *Node) listen(ctx context.Context) (err error) {
 		return err
 	}
 	n.identity.at = cmp.Or(n.cfg.AdvertiseRaft, advertised(lis, n.cfg.AdvertiseHost))
+	n.identity.api = n.apiAddress
 	n.conns = raftio.NewConns(
 		lis, raftio.Address{Disk: n.data.disk, HostPort: n.identity.at}, n.identity)
 	n.conns.Gate = n.gate

@@ -37,6 +37,10 @@ type Caller struct {
 	Life    string `json:"l"`
 	Cluster string `json:"c,omitempty"` // the cluster's id, once it is known
 	At      string `json:"a"`           // the host:port at which it is called back
+	// API and Gossip are the server's other addresses, so that a Raft connection is enough to find
+	// them. Either is empty before its listener is up, and in releases before cluster version 7.
+	API    string `json:"p,omitempty"`
+	Gossip string `json:"g,omitempty"`
 }
 
 // Others is what a server knows of the others.
