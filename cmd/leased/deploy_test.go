@@ -1,7 +1,6 @@
 package main
 
 import (
-	"fmt"
 	"os"
 	"regexp"
 	"strings"
@@ -26,7 +25,8 @@ func TestExampleBudgetsApply(t *testing.T) {
 }
 
 // TestUnitStartsAgain: systemd gave a node up after five starts in ten seconds, so that one whose
-// disk had been full for a moment stayed down. Only wrong flags are worth giving up for.
+// disk had been full for a moment stayed down. So did one that panicked, because the unit exempted
+// exit status 2 from restarts.
 func TestUnitStartsAgain(t *testing.T) {
 	data, err := os.ReadFile("../../deploy/leased.service")
 	if err != nil {
@@ -36,8 +36,9 @@ func TestUnitStartsAgain(t *testing.T) {
 	if !strings.Contains(unit, "\nStartLimitIntervalSec=0\n") {
 		t.Error("the unit has a start limit")
 	}
-	if !strings.Contains(service, fmt.Sprintf("\nRestartPreventExitStatus=%d\n", exitUsage)) {
-		t.Error("wrong flags are tried for ever")
+	if !strings.Contains(service, "\nRestart=on-failure\n") ||
+		strings.Contains(service, "RestartPreventExitStatus") {
+		t.Error("the unit does not restart a node after every failure")
 	}
 }
 
