@@ -55,11 +55,8 @@ func OpenBolt(dir string) (*raftboltdb.BoltStore, error) {
 	switch {
 	case errors.Is(err, bolterrors.ErrTimeout):
 		return nil, ErrInUse
-	case errors.Is(err, fs.ErrPermission), errors.Is(err, syscall.ENOSPC),
-		errors.Is(err, syscall.EROFS):
-		return nil, err // which names the file, and says what is wrong
 	case err != nil:
-		return nil, fmt.Errorf("log: %w: %s", err, wayOut)
+		return nil, openError(err)
 	}
 	return bolt, nil
 }
@@ -107,23 +104,28 @@ func openWAL(
 	path string, snapshots raft.SnapshotStore, log hclog.Logger,
 ) (raft.LogStore, io.Closer, error) {
 	meta := &metadb.BoltMetaDB{}
+	if err := repairWAL(path, meta, log); err != nil {
+		return nil, nil, errors.Join(openError(err), meta.Close())
+	}
 	wal, err := raftwal.Open(path, raftwal.WithLogger(log), raftwal.WithMetaStore(meta))
 	if err != nil {
-		return nil, nil, errors.Join(fmt.Errorf("log: %w", err), meta.Close())
+		return nil, nil, errors.Join(openError(err), meta.Close())
 	}
-	closer := walCloser{wal, meta}
 	if err := dropCovered(wal, snapshots); err != nil {
-		return nil, nil, errors.Join(err, closer.Close())
+		return nil, nil, errors.Join(err, wal.Close())
 	}
-	return wal, closer, nil
+	return wal, wal, nil
 }
 
-// walCloser closes a write-ahead log and its list of files, which the log itself leaves open and
-// locked.
-type walCloser struct{ log, meta io.Closer }
-
-// Close closes both.
-func (c walCloser) Close() error { return errors.Join(c.log.Close(), c.meta.Close()) }
+// openError adds how to recover to the error of a log that does not open, unless the cause is the
+// file system: those errors name the file and say what is wrong.
+func openError(err error) error {
+	if errors.Is(err, fs.ErrPermission) || errors.Is(err, syscall.ENOSPC) ||
+		errors.Is(err, syscall.EROFS) {
+		return err
+	}
+	return fmt.Errorf("log: %w: %s", err, wayOut)
+}
 
 func otherStore(has, wanted string) error {
 	return fmt.Errorf("its log is in %s, not in %s, so start it with --log-store=%s", has, wanted, has)
