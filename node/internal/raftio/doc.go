@@ -2,6 +2,8 @@
 // It adapts them, and it works around what the library does wrong or leaves out:
 //
 //   - logstore.go opens the log, in bolt or in a write-ahead log, and the votes.
+//   - walrepair.go repairs segments of a write-ahead log that were not sealed completely.
+//   - votes.go orders the two writes of a vote so that a crash between them is harmless.
 //   - durable.go stops a node at the first write that fails.
 //   - snapshotdir.go opens the snapshots on disk and clears away what a crash has left of others.
 //   - snapshots.go lets a log go on after a snapshot that was received over a gap, and gives up on

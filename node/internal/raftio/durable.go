@@ -43,6 +43,7 @@ var (
 
 // NewDurable wraps a log and votes.
 func NewDurable(log raft.LogStore, votes raft.StableStore) *Durable {
+	votes = &orderedVotes{StableStore: votes}
 	return &Durable{LogStore: log, StableStore: votes, Failed: make(chan error, 1)}
 }
 
