@@ -76,6 +76,9 @@ func TestBackup(t *testing.T) {
 		if at := missing(t, file["budgets"], restored.Budgets); at != "" {
 			t.Errorf("budgets%s", at)
 		}
+		if at := missing(t, file["access"], restored.Access); file["access"] != nil && at != "" {
+			t.Errorf("access%s", at)
+		}
 		if restored.Last.Lease < backup.Last.Lease || restored.Last.Session < backup.Last.Session {
 			t.Errorf("numbers up to %+v are handed out again: %+v", backup.Last, restored.Last)
 		}

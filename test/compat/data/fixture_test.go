@@ -63,6 +63,7 @@ type expected struct {
 		Lease   uint64 `json:"lease"`
 		Window  int64  `json:"window"`
 		Amount  int64  `json:"amount"`
+		Token   string `json:"token"`
 	} `json:"leases"`
 	Budgets  any `json:"budgets"`
 	Accounts []struct {

@@ -12,14 +12,19 @@ import (
 	"github.com/hashicorp/raft"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
+	"google.golang.org/grpc/metadata"
 
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/node"
 	"github.com/leased-io/leased/transport/leasedv1"
+	"github.com/leased-io/leased/transport/wire"
 )
 
 // served is the data of a node that talked over the network.
 const served = "serve.tar.zst"
+
+// operatorToken operates the clusters that have access control: see testdata/make/versions.go.
+const operatorToken = "fixture-operator"
 
 // TestRestart starts the nodes on the data that they have from an earlier release. Every budget,
 // account, override and session is as it was, and every outstanding lease can be given back.
@@ -105,7 +110,11 @@ func giveBack(t *testing.T, address string, want expected) {
 	defer connection.Close()
 	leases := leasedv1.NewLeasesClient(connection)
 	for _, l := range want.Leases {
-		answer, err := leases.Return(t.Context(), &leasedv1.ReturnRequest{
+		ctx := t.Context()
+		if l.Token != "" {
+			ctx = metadata.AppendToOutgoingContext(ctx, wire.TokenHeader, l.Token)
+		}
+		answer, err := leases.Return(ctx, &leasedv1.ReturnRequest{
 			Session: l.Session,
 			Returns: []*leasedv1.Return{{Lease: l.Lease, Window: l.Window, Amount: l.Amount}},
 		})
@@ -171,7 +180,7 @@ func leader(t *testing.T, nodes ...*node.Node) string {
 
 func connect(t *testing.T, address string) *client.Client {
 	t.Helper()
-	c, err := client.New([]string{address})
+	c, err := client.New([]string{address}, client.WithToken(operatorToken))
 	if err != nil {
 		t.Fatal(err)
 	}

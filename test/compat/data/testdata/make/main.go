@@ -87,6 +87,7 @@ type outstanding struct {
 	Lease   uint64 `json:"lease"`
 	Window  int64  `json:"window"`
 	Amount  int64  `json:"amount"`
+	Token   string `json:"token,omitempty"` // of the session's owner
 }
 
 // account is what a budget says of the account that labels name.
@@ -103,7 +104,7 @@ func write(out, name string, stores []string, snapshots bool) error {
 	if err != nil {
 		return err
 	}
-	admin, err := client.New([]string{nodes[0].APIAddr()})
+	admin, err := connect(nodes[0].APIAddr())
 	if err != nil {
 		return err
 	}

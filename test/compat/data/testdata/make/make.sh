@@ -12,4 +12,6 @@ out=$here/../$commit
 rm -rf "$out"
 mkdir "$out"
 cd "$checkout"
-go run ./fixtures "$out"
+tags=""
+[[ -e fsm/version.go ]] || tags=first
+go run -tags "$tags" ./fixtures "$out"

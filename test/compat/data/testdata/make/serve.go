@@ -10,7 +10,6 @@ import (
 	"regexp"
 	"time"
 
-	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/node"
 )
 
@@ -38,7 +37,7 @@ func serve(dir string) error {
 		return err
 	}
 	address := regexp.MustCompile(`api (\S+),`).FindStringSubmatch(ready)[1]
-	admin, err := client.New([]string{address})
+	admin, err := connect(address)
 	if err != nil {
 		return err
 	}

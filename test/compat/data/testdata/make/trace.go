@@ -34,7 +34,7 @@ func record(dir string) error {
 	for _, n := range nodes {
 		endpoints = append(endpoints, n.APIAddr())
 	}
-	admin, err := client.New(endpoints)
+	admin, err := connect(endpoints...)
 	if err != nil {
 		return err
 	}
@@ -54,7 +54,8 @@ func record(dir string) error {
 	time.Sleep(time.Second)
 	leader := slices.IndexFunc(nodes, (*node.Node).IsLeader)
 	nodes[leader].Kill()
-	if err := errors.Join(fleet.Wait(), admin.Close(ctx)); err != nil {
+	err = errors.Join(fleet.Wait(), traceLaterVersions(ctx, admin), admin.Close(ctx))
+	if err != nil {
 		return err
 	}
 	for _, n := range nodes {

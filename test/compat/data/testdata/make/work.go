@@ -51,11 +51,13 @@ budgets:
 
 type names = map[string]string
 
-// accounts are read at the end.
-var accounts = []struct {
+type accountName struct {
 	budget string
 	labels names
-}{
+}
+
+// accounts are read at the end.
+var accounts = []accountName{
 	{"org", names{"org": "acme"}},
 	{"org", names{"org": "globex"}},
 	{"team", names{"org": "acme", "team": "web"}},
@@ -118,7 +120,11 @@ func lease(ctx context.Context, admin *client.Client, address string) ([]outstan
 	if err := h.giveBack(ctx, 10); err != nil {
 		return nil, err
 	}
-	return h.out, change(ctx, admin)
+	if err := change(ctx, admin); err != nil {
+		return nil, err
+	}
+	later, err := useLaterVersions(ctx, admin, address)
+	return append(h.out, later...), err
 }
 
 // change sets limits, corrects a budget and deletes one.
