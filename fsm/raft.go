@@ -20,8 +20,9 @@ import (
 type FSM struct {
 	sink trace.Sink
 
-	mu    sync.RWMutex
-	state *State // Restore replaces it
+	mu      sync.RWMutex
+	state   *State // Restore replaces it
+	digests digestHistory
 
 	rights atomic.Pointer[access.Rights] // those of state
 
@@ -52,6 +53,23 @@ func (f *FSM) View(read func(*State)) {
 	f.mu.RLock()
 	defer f.mu.RUnlock()
 	read(f.state)
+}
+
+// DigestAt returns what State.Digest was after the log up to index. It reports false if this
+// replica has not applied that far, or no longer remembers: it keeps the latest 16,384 entries'
+// digests, and none from before a snapshot that it was restored from.
+func (f *FSM) DigestAt(index uint64) (digest string, ok bool) {
+	f.mu.RLock()
+	defer f.mu.RUnlock()
+	return f.digests.at(index)
+}
+
+// RecentIndex returns the index nearest to the given one for which DigestAt has a digest, and will
+// have it for 8,192 more entries. It returns 0 before the first entry.
+func (f *FSM) RecentIndex(index uint64) uint64 {
+	f.mu.RLock()
+	defer f.mu.RUnlock()
+	return f.digests.recent(index)
 }
 
 // Rights returns State.Rights without waiting for an entry that is being applied.
@@ -125,6 +143,7 @@ func (f *FSM) apply(log *raft.Log, e Entry) (Applied, []string, []accountName) {
 	if f.state.err != nil {
 		return Applied{Err: f.stopLocked(f.state.err)}, nil, nil
 	}
+	f.digests.add(f.state)
 	return Applied{Results: results, T: f.state.T(), Epoch: f.state.Epoch(),
 		Index: f.state.Index()}, f.state.revised, f.state.freed
 }
@@ -181,6 +200,7 @@ func (f *FSM) Restore(snapshot io.ReadCloser) error {
 	}
 	f.mu.Lock()
 	f.state = state
+	f.digests.reset(state)
 	f.rights.Store(state.Rights())
 	state.emitRestore(hash)
 	f.mu.Unlock()

@@ -33,6 +33,9 @@ func (s *clusterServer) Status(
 	ctx context.Context, _ *leasedv1.StatusRequest,
 ) (*leasedv1.StatusResponse, error) {
 	setTrailer(ctx, s.cluster.Leader())
+	if err := s.sendFingerprint(ctx); err != nil {
+		return nil, err
+	}
 	st := s.cluster.Status()
 	g, known := s.coordinator.Rights().Of(provenOf(ctx))
 	if known && g.MayReadAll() {

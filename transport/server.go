@@ -66,6 +66,9 @@ type Config struct {
 	Waitlist *fsm.Waitlist
 	// Overview returns what the node shows a caller of the cluster, as JSON; nil: nothing.
 	Overview func(by access.Grants, find string) ([]byte, error)
+	// Fingerprint returns a value that replicas share if they agree up to a log index, or "" if the
+	// node has none for it. Any caller may read it. Nil: the node never has one.
+	Fingerprint func(index uint64) string
 	// Answered is told of each call, and of each on a stream, and how long it took; nil: nobody is.
 	Answered func(method string, took time.Duration)
 	// Credentials are how the connections of clients begin; nil: in plain text.
@@ -109,6 +112,8 @@ type Server struct {
 	grpc        *grpc.Server
 	health      *health.Server
 	peers       *peers
+	replicas    *peers // for ReadFingerprint, so that it never evicts the connection to the leader
+	fingerprint func(index uint64) string
 	leaderWait  leaderWait
 	tasks       tasks
 	calls       atomic.Int64 // in progress
@@ -139,6 +144,8 @@ func New(cfg Config) (*Server, error) {
 		large:       make(chan struct{}, 1),
 		health:      health.NewServer(),
 		peers:       newPeers(cfg.Dial, namesCluster{cfg.Cluster}, tracedClient(cfg.Tracing)),
+		replicas:    newPeers(cfg.Dial, namesCluster{cfg.Cluster}),
+		fingerprint: cfg.Fingerprint,
 		leaderWait:  leaderWait{began: time.Now()},
 		rates:       newRates(cmp.Or(cfg.MaxCalls, MaxCalls)),
 		open:        NewRoom("calls open", maxOpen),

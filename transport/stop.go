@@ -35,6 +35,7 @@ func (s *Server) Stop(ctx context.Context) {
 	<-cut
 	s.tasks.join()
 	s.peers.close()
+	s.replicas.close()
 }
 
 // awaitCalls returns once no call is in progress and the clients had time to hang up, or ctx ends.
@@ -60,6 +61,7 @@ func (s *Server) Kill() {
 	s.grpc.Stop()
 	s.tasks.join()
 	s.peers.close()
+	s.replicas.close()
 }
 
 // countCall counts a call while it is in progress.
