@@ -3,7 +3,6 @@ package node
 import (
 	"maps"
 	"slices"
-	"strconv"
 	"time"
 
 	"github.com/leased-io/leased/fsm"
@@ -15,10 +14,12 @@ const budgetsAtOnce = 50
 
 // look returns what the node is like now, for a scrape of its metrics.
 func (n *Node) look() metrics.Look {
-	l := metrics.Look{Status: n.Status(), Ready: n.ready() == nil, Free: freeSpace(n.cfg.DataDir)}
-	stats := n.raft.Stats()
-	l.Commit, _ = strconv.ParseUint(stats["commit_index"], 10, 64)
-	l.Last, _ = strconv.ParseUint(stats["last_log_index"], 10, 64)
+	l := metrics.Look{Status: n.Status(), Ready: n.ready() == nil, Conditions: n.conditions(),
+		Commit: n.raft.CommitIndex(), Last: n.raft.LastIndex(), Free: n.health.freeBytes.Load(),
+		DiskStall: n.diskStall(), Verified: n.replicas.verdict.Load().verified}
+	if n.certs != nil {
+		l.CertificateExpiry = n.certs.Status().Expires
+	}
 	if l.Leader != l.Node {
 		if heard := n.raft.LastContact(); !heard.IsZero() {
 			l.Silence = time.Since(heard)

@@ -76,7 +76,7 @@ func TestMetricsAreDocumented(t *testing.T) {
 	}
 	m := metrics.New(func() metrics.Look {
 		return metrics.Look{Limits: []metrics.Limit{{}}, Denials: []overview.Denial{{Count: 1}},
-			Sizes: map[string]fsm.LeaseSizes{"requests": {}}}
+			CertificateExpiry: time.Unix(1, 0), Sizes: map[string]fsm.LeaseSizes{"requests": {}}}
 	})
 	m.Decided([]fsm.Command{{}}, []fsm.Result{{}})
 	m.Answered("/leased.v1.Leases/AcquireBatch", time.Millisecond)

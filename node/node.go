@@ -50,6 +50,8 @@ type Node struct {
 	calendar    *calendarKeeper
 	upgrader    *upgrader
 	drift       *driftWatch
+	replicas    *replicaCheck
+	health      healthState
 	server      *transport.Server
 	probes      *http.Server // nil: none are served
 	metrics     *metrics.Metrics
@@ -95,7 +97,7 @@ func (n *Node) leaderChanged() {
 	if leader != "" {
 		n.hadLeader.Store(true)
 	}
-	n.server.SetServing(leader != "")
+	n.updateServing()
 	n.upgrader.wake()
 	n.leaderNews.wake()
 }

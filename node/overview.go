@@ -118,7 +118,7 @@ func (n *Node) document(by access.Grants, find overview.Search) *overview.Docume
 	d := &overview.Document{Node: st.Node, Version: st.Version, State: st.State, Leader: st.Leader,
 		Term: st.Term, AgeMS: age.Milliseconds(), WallMS: time.Now().UnixMilli(),
 		Members: n.membersShown(st), Leaders: n.leaders.list(), Warnings: st.Warnings,
-		Disk: n.metrics.Disk(), Find: string(find)}
+		Conditions: n.conditions(), Disk: n.metrics.Disk(), Find: string(find)}
 	n.fsm.View(func(s *fsm.State) { d.Unaccounted = int64(s.Unaccounted()) })
 	d.Judge()
 	v := n.viewer(by)

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"strings"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -20,7 +21,7 @@ const httpTimeout = 5 * time.Second
 //
 //   - /livez: the process works. It is for restarting a node, which helps against nothing else.
 //   - /readyz: calls can be decided here or are forwarded to the leader, and the cluster may do
-//     without another node.
+//     without another node. Some of the node's conditions fail it: see health.go.
 //
 // It also serves /metrics, for Prometheus, and a page for people at /. All of it is there in plain
 // text and, if the node has certificates, by TLS.
@@ -33,8 +34,8 @@ func (n *Node) startProbes(ctx context.Context) error {
 		return err
 	}
 	mux := http.NewServeMux()
-	mux.HandleFunc("GET /livez", answer(func() error { return nil }))
-	mux.HandleFunc("GET /readyz", answer(n.ready))
+	mux.HandleFunc("GET /livez", n.probe(func() error { return nil }))
+	mux.HandleFunc("GET /readyz", n.probe(n.ready))
 	mux.Handle("GET /metrics", n.metrics.Handler())
 	n.addPage(mux)
 	n.probes = &http.Server{
@@ -50,8 +51,9 @@ func (n *Node) startProbes(ctx context.Context) error {
 	return nil
 }
 
-// answer tells a probe what problem there is, or that all is well.
-func answer(problem func() error) http.HandlerFunc {
+// probe responds with the problem and status 503, or with "ok". Critical conditions that do not
+// fail the probe follow as warnings.
+func (n *Node) probe(problem func() error) http.HandlerFunc {
 	return func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Content-Type", "text/plain; charset=utf-8")
 		text := "ok\n"
@@ -59,12 +61,20 @@ func answer(problem func() error) http.HandlerFunc {
 			w.WriteHeader(http.StatusServiceUnavailable)
 			text = err.Error() + "\n"
 		}
+		for _, c := range n.conditions() {
+			if summary := c.Summary(); summary != "" && !strings.Contains(text, summary) {
+				text += "warning: " + summary + "\n"
+			}
+		}
 		_, _ = io.WriteString(w, text) // the prober may have gone
 	}
 }
 
 // ready returns why no call can be decided through this node; nil if calls can.
 func (n *Node) ready() error {
+	if reason := n.outOfService(); reason != "" {
+		return errors.New(reason)
+	}
 	switch leader, _ := n.Leader(); {
 	case n.committer.closing.Load():
 		return errors.New("this node stops")

@@ -100,7 +100,9 @@ func (s service) Rights() *access.Rights { return s.n.fsm.Rights() }
 func (s service) Leader() transport.Leader {
 	_, id := s.n.raft.LeaderWithID()
 	if string(id) == s.n.id {
-		if closing := s.n.committer.closing.Load(); closing || !s.n.IsLeader() {
+		// A diverged leader decides nothing: requests wait for its successor.
+		closing := s.n.committer.closing.Load()
+		if closing || !s.n.IsLeader() || s.n.replicas.diverged() {
 			return transport.Leader{ID: s.n.id, Soon: !closing}
 		}
 		return transport.Leader{ID: s.n.id, API: s.n.apiAddress, Self: true}

@@ -161,6 +161,7 @@ func (n *Node) startRaft(context.Context) (err error) {
 		Waitlist:    n.fsm.Waitlist(),
 		Dial:        n.dialMember,
 		Overview:    n.overview,
+		Fingerprint: n.fingerprint,
 		Answered:    n.metrics.Answered,
 		Log:         n.log,
 		Credentials: n.gate.Credentials(),
@@ -190,6 +191,7 @@ func (n *Node) startRaft(context.Context) (err error) {
 	n.calendar = newCalendarKeeper(n)
 	n.upgrader = newUpgrader(n)
 	n.drift = newDriftWatch(n)
+	n.replicas = newReplicaCheck(n)
 	n.members = newMembership(n.identity, n.cfg, n.leadership, n.network, n.data, n.log)
 	n.members.onLook, n.members.rules, n.members.clusterIDs = n.leaderNews.wake, n.rules, n.clusterIDs
 	n.members.confirm = n.reader.confirm
@@ -260,6 +262,7 @@ func (n *Node) startMembership(context.Context) error {
 	n.looking.Go(func() { n.upgrader.run(ctx) })
 	n.looking.Go(func() { (&expirer{n, n.log}).run(ctx) })
 	n.looking.Go(func() { n.drift.run(ctx) })
+	n.startHealth(ctx)
 	if n.certs != nil {
 		n.looking.Go(func() { n.certs.Run(ctx) })
 	}

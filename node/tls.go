@@ -58,16 +58,3 @@ func (n *Node) plainWarning() string {
 	return "plain text is taken from other machines, at " + strings.Join(exposed, ", ") +
 		": whoever is on that network can read and change everything; 'leased cert' makes certificates"
 }
-
-// warnings returns what an operator should do about this node.
-func (n *Node) warnings() (all []string) {
-	if plain := n.plainWarning(); plain != "" {
-		all = append(all, plain)
-	}
-	if n.certs != nil {
-		if warning := n.certs.Warning(); warning != "" {
-			all = append(all, warning)
-		}
-	}
-	return all
-}

@@ -34,7 +34,8 @@ func newDoctor(endpoints string) *cobra.Command {
 		Use:   "doctor",
 		Short: "Find what is wrong with a cluster, or with a machine before a node starts",
 		Long: `Ask all nodes how they are, and say what to do about what is wrong: nodes that do not
-answer, a quorum at risk, clocks, slow disks, certificates that end, different releases.
+answer, a quorum at risk, diverged replicas, clocks, slow, stalled or nearly full disks,
+certificates that expire or were rejected, different releases.
 
 Write 'doctor' before 'serve' to try a node's flags on this machine before it starts:
 

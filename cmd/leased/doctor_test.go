@@ -116,8 +116,7 @@ func TestDoctorOfACluster(t *testing.T) {
 				p.shown.Judge()
 			}
 		}
-		return slices.Concat(checkNodes(all), checkQuorum(all), checkLogs(all), checkVersions(all),
-			checkClocks(all), checkDisks(all), checkBooks(all), checkTLS(all, ""))
+		return checkCluster(all, "")
 	}
 	wantFindings(t, look(func([]patient) {}))
 	for want, change := range map[string]func(p []patient){
@@ -131,10 +130,27 @@ func TestDoctorOfACluster(t *testing.T) {
 		"disk n3":   func(p []patient) { p[2].shown.Disk.WorstMS = 900 },
 		"books n2":  func(p []patient) { p[1].shown.Unaccounted = 7 },
 		"tls n1":    func(p []patient) { p[0].Warnings = []string{"tls.crt expires: replace it"} },
+		"replicas":  func(p []patient) { p[0].Digest, p[1].Digest = "aa", "bb" },
+		"replicas n3": func(p []patient) {
+			reports(p[0], overview.DigestMismatch)
+			reports(p[2], overview.ReplicaDiverged)
+		},
 		"quorum n9": func(p []patient) { p[0].shown.Members = append(p[0].shown.Members, stranger) },
 	} {
 		t.Run(want, func(t *testing.T) { wantFindings(t, look(change), want) })
 	}
+	// Digests at different indexes say nothing.
+	wantFindings(t, look(func(p []patient) { p[0].Digest, p[1].Digest, p[1].Applied = "aa", "bb", 1 }))
+	// Every condition is exactly one finding: doctor used to miss what the nodes knew.
+	for _, of := range overview.ConditionTypes() {
+		wantFindings(t, look(func(p []patient) { reports(p[0], of) }),
+			overview.NewCondition(of, "", "").Check+" n1")
+	}
+}
+
+// reports gives a node a condition.
+func reports(p patient, of overview.ConditionType) {
+	p.shown.Conditions = append(p.shown.Conditions, overview.NewCondition(of, "message", "action"))
 }
 
 var stranger = overview.Member{ID: "n9", Role: "refused", Refused: "it is of another cluster"}

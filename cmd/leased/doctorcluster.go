@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"log/slog"
 	"maps"
 	"slices"
 	"strings"
@@ -12,7 +11,6 @@ import (
 	"time"
 
 	"github.com/leased-io/leased/client"
-	"github.com/leased-io/leased/internal/certs"
 	"github.com/leased-io/leased/internal/overview"
 )
 
@@ -69,9 +67,13 @@ func examineCluster(ctx context.Context, c *client.Client, to *target) ([]check,
 		})
 	}
 	asking.Wait()
-	checks := slices.Concat(checkNodes(patients), checkQuorum(patients), checkLogs(patients),
-		checkVersions(patients), checkClocks(patients), checkDisks(patients), checkBooks(patients))
-	return append(checks, checkTLS(patients, to.tlsDir)...), nil
+	return checkCluster(patients, to.tlsDir), nil
+}
+
+func checkCluster(patients []patient, tlsDir string) []check {
+	return slices.Concat(checkNodes(patients), checkQuorum(patients), checkLogs(patients),
+		checkReplicas(patients), checkVersions(patients), checkClocks(patients), checkDisks(patients),
+		checkFreeSpace(patients), checkBooks(patients), checkTLS(patients, tlsDir))
 }
 
 func checkNodes(patients []patient) (checks []check) {
@@ -103,10 +105,10 @@ func cause(text string) string {
 // checkQuorum asks the leader who is there, or else whoever is.
 func checkQuorum(patients []patient) (checks []check) {
 	var d *overview.Document
-	silent := 0
+	impaired := 0
 	for _, p := range patients {
-		if p.Error != "" {
-			silent++
+		if p.Error != "" || slices.ContainsFunc(p.conditions(), isCritical) {
+			impaired++
 		}
 		if p.shown != nil && (d == nil || p.shown.Node == p.shown.Leader) {
 			d = p.shown
@@ -116,10 +118,14 @@ func checkQuorum(patients []patient) (checks []check) {
 		return []check{found("quorum", "", "no node says how the cluster is",
 			"upgrade the nodes to this release")}
 	}
+	if len(d.Conditions) > 0 { // they are findings of other checks
+		d = new(*d)
+		d.JudgeQuorum()
+	}
 	switch {
-	case d.Health == overview.HealthOK && silent == 0:
+	case d.Health == overview.HealthOK && impaired == 0:
 		checks = append(checks, well("quorum", d.Summary))
-	case d.Health == overview.HealthOK: // not missed yet, and named by checkNodes
+	case d.Health == overview.HealthOK: // another check names the impaired node
 	case d.Health == overview.HealthAtRisk:
 		checks = append(checks, found("quorum", "", strings.TrimSuffix(d.Summary, "."),
 			"start the nodes that are down, or add one with 'leased serve --join'"))
@@ -224,7 +230,8 @@ func checkClocks(patients []patient) (checks []check) {
 	return checks
 }
 
-func checkDisks(patients []patient) (checks []check) {
+func checkDisks(patients []patient) []check {
+	checks := reported(patients, "disk")
 	slowest := 0.0
 	for _, p := range patients {
 		if p.shown == nil || p.shown.Disk.Writes == 0 {
@@ -274,30 +281,4 @@ func slow(median, worst time.Duration) string {
 			worst.Round(time.Millisecond), stalledDisk)
 	}
 	return ""
-}
-
-// checkTLS tells the nodes' own warnings, which are about certificates and plain text, and looks at
-// the certificates of this command.
-func checkTLS(patients []patient, dir string) (checks []check) {
-	for _, p := range patients {
-		for _, warning := range p.Warnings {
-			text, fix, split := strings.Cut(warning, ": ")
-			if !split {
-				fix = "see docs/tls.md"
-			}
-			checks = append(checks, found("tls", p.Node, text, fix))
-		}
-	}
-	if dir != "" {
-		if store, err := certs.Open(dir, false, slog.New(slog.DiscardHandler)); err == nil {
-			if warning := store.Warning(); warning != "" {
-				text, fix, _ := strings.Cut(warning, ": ")
-				checks = append(checks, found("tls", "", text, fix))
-			}
-		}
-	}
-	if len(checks) == 0 {
-		return []check{well("tls", "no certificate ends soon, and no plain text leaves a machine")}
-	}
-	return checks
 }

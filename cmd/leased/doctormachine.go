@@ -20,6 +20,7 @@ import (
 	bolterrors "go.etcd.io/bbolt/errors"
 
 	"github.com/leased-io/leased/internal/certs"
+	"github.com/leased-io/leased/internal/overview"
 	"github.com/leased-io/leased/node"
 )
 
@@ -30,9 +31,6 @@ const (
 	// diskWrites is how many synced writes are tried, within diskTimeout.
 	diskWrites  = 20
 	diskTimeout = 3 * time.Second
-	// leastSpace is the free space that a node should start with: its log and two snapshots of a large
-	// state fit, and there is time to notice an alert.
-	leastSpace = 1 << 30
 )
 
 // examineMachine tries what a node with this configuration would need here.
@@ -60,11 +58,11 @@ func checkSpace(free uint64, known bool) []check {
 	switch {
 	case !known:
 		return nil
-	case free < leastSpace:
-		return []check{found("space", "", fmt.Sprintf("%d MB are free for the data directory", free>>20),
+	case free < overview.MinFreeBytes:
+		return []check{found("space", "", fmt.Sprintf("%d MB are free for the data directory", free/1e6),
 			"free some: a node whose disk is full ends")}
 	}
-	return []check{well("space", fmt.Sprintf("%d GB are free for the data directory", free>>30))}
+	return []check{well("space", fmt.Sprintf("%d GB are free for the data directory", free/1e9))}
 }
 
 // existing returns a directory, or the one that it would be made in.

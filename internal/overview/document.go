@@ -35,6 +35,9 @@ type Document struct {
 	Leaders  []Leadership `json:"leaders"` // the oldest first
 	Warnings []string     `json:"warnings,omitempty"`
 	Disk     Disk         `json:"disk"`
+	// Conditions are the warnings in structured form. They are nil, rather than empty, in a partial
+	// document and in one of an earlier release.
+	Conditions []Condition `json:"conditions,omitzero"`
 	// Unaccounted is the audit of all limits' credits: always 0.
 	Unaccounted int64 `json:"unaccounted_credits,omitempty"`
 
@@ -66,7 +69,7 @@ type Health string
 // The values of Health.
 const (
 	HealthOK     Health = "ok"
-	HealthAtRisk Health = "at_risk" // it works, and the loss of one more node may stop it
+	HealthAtRisk Health = "at_risk" // one more lost node may stop it, or this node is impaired
 	HealthDown   Health = "down"    // nothing new is granted, as far as this node knows
 )
 

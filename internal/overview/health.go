@@ -2,6 +2,7 @@ package overview
 
 import (
 	"fmt"
+	"strings"
 	"time"
 )
 
@@ -10,6 +11,23 @@ const staleAfter = 3 * time.Second
 
 // Judge sets Health and Summary by the other fields.
 func (d *Document) Judge() {
+	d.JudgeQuorum()
+	for _, c := range d.Conditions {
+		summary := c.Summary()
+		if summary == "" {
+			continue
+		}
+		sentence := strings.ToUpper(summary[:1]) + summary[1:] + "."
+		if d.Health == HealthOK { // how many nodes may fail is no longer known
+			d.Health, d.Summary = HealthAtRisk, sentence
+		} else {
+			d.Summary += " " + sentence
+		}
+	}
+}
+
+// JudgeQuorum is Judge without regard to the node's conditions.
+func (d *Document) JudgeQuorum() {
 	voters, alive := 0, 0
 	for _, m := range d.Members {
 		if m.Role == "leader" || m.Role == "voter" {

@@ -14,7 +14,14 @@ import (
 // Look is what a node is like at a scrape.
 type Look struct {
 	transport.Status
-	Ready bool
+	Ready      bool
+	Conditions []overview.Condition
+	// Verified is the latest index at which a majority had this node's digest.
+	Verified uint64
+	// DiskStall is how long the oldest unfinished write has been pending.
+	DiskStall time.Duration
+	// CertificateExpiry is when the chain in use expires; zero without TLS.
+	CertificateExpiry time.Time
 	// Commit and Last are raft's newest entries: the committed one, and the one in this node's log.
 	Commit, Last uint64
 	// Silence is how long the leader was not heard; 0 at the leader.
@@ -78,9 +85,7 @@ func (s state) Collect(to chan<- prometheus.Metric) {
 		tell("clock_drift_ppm", "By how much a member's clock runs faster than that of this leader.",
 			ppm, "member", member)
 	}
-	if l.Free >= 0 {
-		tell("disk_free_bytes", "What the node may still write in its data directory.", float64(l.Free))
-	}
+	tellHealth(tell, l)
 	voters, alive := 0, 0
 	for _, m := range l.Members {
 		if m.Voter {

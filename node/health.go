@@ -1,0 +1,163 @@
+package node
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/leased-io/leased/internal/certs"
+	"github.com/leased-io/leased/internal/overview"
+	"github.com/leased-io/leased/transport"
+)
+
+const (
+	// healthInterval is how often the gRPC health service and the log follow the node's conditions,
+	// and how often free space is measured.
+	healthInterval = time.Second
+	// notReadyStall is how long a disk write may be pending before the node is not ready. No request
+	// waits for longer, so a disk that is slow but still serves requests never gets here.
+	notReadyStall = transport.CallTimeout
+)
+
+// healthState is what a node keeps to report its conditions.
+type healthState struct {
+	freeBytes atomic.Int64 // for the data directory; negative: unknown
+	notReady  atomic.Bool  // a condition took the node out of service at the last look
+	serving   sync.Mutex   // orders the updates of the gRPC health service
+}
+
+// conditions returns what is wrong with this node, the most severe first; never nil. It does no I/O
+// and does not wait for Raft, so that probes and metrics respond while the disk is blocked.
+func (n *Node) conditions() []overview.Condition {
+	all := append([]overview.Condition{}, n.replicas.conditions()...)
+	all = append(all, diskConditions(n.diskStall(), n.health.freeBytes.Load())...)
+	if n.certs != nil {
+		all = append(all, certificateConditions(n.certs.Status(), time.Now())...)
+	}
+	if warning := n.plainWarning(); warning != "" {
+		message, action, _ := strings.Cut(warning, ": ")
+		all = append(all, overview.NewCondition(overview.Plaintext, message, action))
+	}
+	return all
+}
+
+func diskConditions(stall time.Duration, freeBytes int64) (all []overview.Condition) {
+	if stall >= diskStallThreshold {
+		c := overview.NewCondition(overview.DiskStalled,
+			fmt.Sprintf("the disk is stalled, a write has been pending for %s", stall.Round(time.Second)),
+			"check the device or volume of --data-dir; if it does not recover, replace the node")
+		c.NotReady = stall >= notReadyStall
+		all = append(all, c)
+	}
+	if freeBytes >= 0 && freeBytes < overview.MinFreeBytes {
+		all = append(all, overview.NewCondition(overview.DiskSpaceLow,
+			fmt.Sprintf("only %d MB are free for the data directory", freeBytes/1_000_000),
+			"free some space or enlarge the disk; a node exits when its disk is full"))
+	}
+	return all
+}
+
+func certificateConditions(s certs.Status, now time.Time) (all []overview.Condition) {
+	which := fmt.Sprintf("the certificate of %s in %s", s.Subject, s.File)
+	at := s.Expires.UTC().Format("2006-01-02 15:04 MST")
+	switch {
+	case now.After(s.Expires):
+		c := overview.NewCondition(overview.CertificateExpired,
+			which+" has expired at "+at+", and others refuse it", "replace it")
+		c.NotReady = true
+		all = append(all, c)
+	case !now.Before(s.WarnFrom):
+		all = append(all,
+			overview.NewCondition(overview.CertificateExpiring, which+" expires at "+at, "replace it"))
+	}
+	if s.ReloadError != nil {
+		all = append(all, overview.NewCondition(overview.CertificateReloadFailed,
+			fmt.Sprintf("new certificate files were rejected (%v)", s.ReloadError),
+			"correct them; the earlier ones stay in use, and the node would not start with these"))
+	}
+	return all
+}
+
+// warnings returns the node's conditions as text.
+func (n *Node) warnings() (all []string) {
+	for _, c := range n.conditions() {
+		all = append(all, c.String())
+	}
+	return all
+}
+
+// outOfService returns why a condition makes the node not ready; empty if none does.
+func (n *Node) outOfService() string {
+	var reasons []string
+	for _, c := range n.conditions() {
+		if c.NotReady {
+			reasons = append(reasons, c.Summary())
+		}
+	}
+	return strings.Join(reasons, "; ")
+}
+
+// updateServing sets the status of the gRPC health service.
+func (n *Node) updateServing() {
+	n.health.serving.Lock()
+	defer n.health.serving.Unlock()
+	_, leader := n.raft.LeaderWithID()
+	n.server.SetServing(leader != "" && !n.health.notReady.Load())
+}
+
+// watchHealth has the gRPC health service and the log follow the node's conditions, until ctx ends.
+func (n *Node) watchHealth(ctx context.Context) {
+	var before []overview.Condition
+	every(ctx, healthInterval, func() {
+		now := n.conditions()
+		notReady := slices.ContainsFunc(now, func(c overview.Condition) bool { return c.NotReady })
+		if n.health.notReady.Swap(notReady) != notReady {
+			n.updateServing()
+		}
+		// The certificate store and Start log the conditions of TLS.
+		now = slices.DeleteFunc(now, func(c overview.Condition) bool { return c.Check == "tls" })
+		for _, c := range now {
+			if !overview.Has(before, c.Type) {
+				n.log.Warn("health condition began", "condition", c.Type, "reason", c.String())
+			}
+		}
+		for _, c := range before {
+			if !overview.Has(now, c.Type) {
+				n.log.Info("health condition ended", "condition", c.Type)
+			}
+		}
+		before = now
+	})
+}
+
+// measureFreeSpace may block with the file system, so it has a goroutine of its own.
+func (n *Node) measureFreeSpace() { n.health.freeBytes.Store(freeSpace(n.data.path)) }
+
+// startHealth starts the loops that watch the node's health.
+func (n *Node) startHealth(ctx context.Context) {
+	n.measureFreeSpace()
+	if n.data.path != "" {
+		n.looking.Go(func() { every(ctx, healthInterval, n.measureFreeSpace) })
+	}
+	n.looking.Go(func() { n.watchHealth(ctx) })
+	n.looking.Go(func() { n.replicas.run(ctx) })
+	n.looking.Go(func() { n.replicas.avoidLeadership(ctx) })
+}
+
+// every calls do after each interval, until ctx ends.
+func every(ctx context.Context, interval time.Duration, do func()) {
+	tick := time.NewTicker(interval)
+	defer tick.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-tick.C:
+			do()
+		}
+	}
+}

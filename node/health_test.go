@@ -1,0 +1,218 @@
+package node
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/hashicorp/raft"
+	healthv1 "google.golang.org/grpc/health/grpc_health_v1"
+
+	"github.com/leased-io/leased/core/access"
+	"github.com/leased-io/leased/internal/certs"
+	"github.com/leased-io/leased/internal/certs/certstest"
+	"github.com/leased-io/leased/internal/overview"
+)
+
+// passTime lets virtual time pass.
+func passTime(d time.Duration) {
+	time.Sleep(d) //nolint:forbidigo // in a synctest bubble
+}
+
+func serveGet(h http.Handler) (status int, body string) {
+	w := httptest.NewRecorder()
+	h.ServeHTTP(w, httptest.NewRequest(http.MethodGet, "/", nil))
+	return w.Code, w.Body.String()
+}
+
+func typesOf(conditions []overview.Condition) (types []overview.ConditionType) {
+	for _, c := range conditions {
+		types = append(types, c.Type)
+	}
+	return types
+}
+
+// wantHealth checks that the readiness probe, the metrics, the status and the overview all report
+// exactly these conditions.
+func wantHealth(t *testing.T, n *Node, ready bool, want ...overview.ConditionType) {
+	t.Helper()
+	anyone, _ := n.fsm.Rights().Of(access.Caller{})
+	data, err := json.Marshal(n.document(anyone, ""))
+	var d overview.Document
+	if err := errors.Join(err, json.Unmarshal(data, &d)); err != nil {
+		t.Fatal(err)
+	}
+	if got := typesOf(d.Conditions); !slices.Equal(got, want) || d.Conditions == nil {
+		t.Fatalf("%s: got conditions %v, want %v", n.ID(), d.Conditions, want)
+	}
+	if len(d.Warnings) != len(want) {
+		t.Errorf("%s: got warnings %q, want %v", n.ID(), d.Warnings, want)
+	}
+	status, body := serveGet(n.probe(n.ready))
+	if (status == http.StatusOK) != ready {
+		t.Errorf("%s: /readyz: got %d %q, want ready: %t", n.ID(), status, body, ready)
+	}
+	for _, c := range d.Conditions {
+		if c.Summary() != "" && (d.Health == overview.HealthOK || !strings.Contains(body, c.Summary())) {
+			t.Errorf("%s: health %q and /readyz %q despite %s", n.ID(), d.Health, body, c.Type)
+		}
+	}
+	_, scrape := serveGet(n.metrics.Handler())
+	bit := map[bool]int{true: 1}
+	lines := []string{fmt.Sprint("leased_ready ", bit[ready])}
+	for _, of := range overview.ConditionTypes() {
+		lines = append(lines,
+			fmt.Sprintf("leased_health_condition{condition=%q} %d", of, bit[slices.Contains(want, of)]))
+	}
+	for _, line := range lines {
+		if !strings.Contains(scrape, "\n"+line+"\n") {
+			t.Errorf("%s: the metrics lack %s", n.ID(), line)
+		}
+	}
+}
+
+// wantServing checks a node's gRPC health service.
+func wantServing(t *testing.T, c *virtualCluster, id string, want bool) {
+	t.Helper()
+	got, err := healthv1.NewHealthClient(c.api(id)).Check(t.Context(), &healthv1.HealthCheckRequest{})
+	if err != nil || (got.GetStatus() == healthv1.HealthCheckResponse_SERVING) != want {
+		t.Errorf("%s: gRPC health: got %v, %v, want serving: %t", id, got, err, want)
+	}
+}
+
+// delayedLog is a log whose appends take a time that may change while they wait.
+type delayedLog struct {
+	raft.LogStore
+	delay *atomic.Int64
+}
+
+func (l delayedLog) StoreLogs(logs []*raft.Log) error {
+	for began := time.Now(); time.Since(began) < time.Duration(l.delay.Load()); {
+		passTime(10 * time.Millisecond)
+	}
+	return l.LogStore.StoreLogs(logs)
+}
+
+func withDelayedLog(delay *atomic.Int64) func(*Config) {
+	return func(cfg *Config) {
+		stores := *cfg.Stores
+		stores.Logs = delayedLog{stores.Logs, delay}
+		cfg.Stores = &stores
+	}
+}
+
+// TestStalledDiskIsReported: while a write was blocked, probes, metrics and the overview said that
+// all was well. A slow write is a warning, and only a stalled one fails the readiness probe.
+func TestStalledDiskIsReported(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var delay atomic.Int64
+		c := startVirtual(t, 1, withDelayedLog(&delay))
+		n := c.leader("")
+		ask := openHolder(t, n, 100).ask(1)
+		delay.Store(int64(time.Hour))
+		defer delay.Store(0)
+		go func() { _, _ = service{n}.Propose(t.Context(), ask) }() // only its write matters
+		passTime(diskStallThreshold - 100*time.Millisecond)
+		wantHealth(t, n, true)
+		passTime(notReadyStall - diskStallThreshold)
+		wantHealth(t, n, true, overview.DiskStalled)
+		passTime(2 * healthInterval)
+		wantHealth(t, n, false, overview.DiskStalled)
+		wantServing(t, c, n.ID(), false)
+		status, body := serveGet(n.probe(func() error { return nil }))
+		if status != http.StatusOK || body != "ok\nwarning: this node's disk is stalled\n" {
+			t.Errorf("/livez: got %d %q", status, body)
+		}
+		delay.Store(0)
+		passTime(2 * healthInterval)
+		wantHealth(t, n, true)
+		wantServing(t, c, n.ID(), true)
+	})
+}
+
+// TestSlowDisksStayReady: a cluster whose disks are all slow must not be taken out of service, even
+// if each write takes long enough to be reported.
+func TestSlowDisksStayReady(t *testing.T) {
+	for nodes, write := range map[int]time.Duration{
+		1: diskStallThreshold + time.Second, 3: 100 * time.Millisecond,
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			var delay atomic.Int64
+			c := startVirtual(t, nodes, withDelayedLog(&delay))
+			leader := c.leader("")
+			h := openHolder(t, leader, 1000)
+			passTime(time.Second)
+			delay.Store(int64(write))
+			defer delay.Store(0)
+			var granted atomic.Int64
+			go func() {
+				for t.Context().Err() == nil {
+					if _, err := (service{leader}).Propose(t.Context(), h.ask(1)); err != nil {
+						return
+					}
+					granted.Add(1)
+				}
+			}()
+			eventually(t, time.Minute, "five grants", func() bool {
+				for _, n := range c.nodes {
+					if err := n.ready(); err != nil {
+						t.Fatalf("%s of %d, with writes of %s: %v", n.ID(), nodes, write, err)
+					}
+				}
+				return granted.Load() >= 5
+			})
+		})
+	}
+}
+
+func TestDiskSpaceCondition(t *testing.T) {
+	for free, low := range map[int64]bool{
+		-1: false, 0: true, overview.MinFreeBytes - 1: true, overview.MinFreeBytes: false,
+	} {
+		got := diskConditions(0, free)
+		if overview.Has(got, overview.DiskSpaceLow) != low || low && got[0].NotReady {
+			t.Errorf("%d bytes: got %+v", free, got)
+		}
+	}
+}
+
+// TestCertificateLifeIsReported: a node said that it was ready when no client could connect any
+// more, and only its log knew of a rejected renewal.
+func TestCertificateLifeIsReported(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		dir, issued := certstest.Member(t), time.Now()
+		c := startVirtual(t, 1, func(cfg *Config) { cfg.TLSDir = dir })
+		n := c.leader("")
+		install := func(from string, files ...string) {
+			for _, file := range files {
+				if err := os.Rename(filepath.Join(from, file), filepath.Join(dir, file)); err != nil {
+					t.Fatal(err)
+				}
+			}
+			n.ReloadCertificates()
+		}
+		wantHealth(t, n, true)
+		if got := n.look().CertificateExpiry; !got.Equal(issued.Add(time.Hour)) {
+			t.Errorf("expiry: got %s, want an hour after %s", got, issued)
+		}
+		passTime(59 * time.Minute)
+		wantHealth(t, n, true, overview.CertificateExpiring)
+		renewed := certstest.Member(t)
+		install(renewed, certs.KeyFile)
+		wantHealth(t, n, true, overview.CertificateExpiring, overview.CertificateReloadFailed)
+		passTime(2 * time.Minute)
+		wantHealth(t, n, false, overview.CertificateExpired, overview.CertificateReloadFailed)
+		install(renewed, certs.CertFile, certs.CAFile)
+		wantHealth(t, n, true)
+	})
+}
