@@ -40,8 +40,8 @@ groups:
         for: 2m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} runs, and knows no leader"
-          action: See whether it reaches the others, and whether it was removed.
+          summary: "{{ $labels.instance }} runs, and is not ready"
+          action: Its /readyz says why. Run leased doctor.
       - alert: LeasedElections
         # To found a cluster and then restart each node takes one change more than there are nodes.
         expr: max by (cluster) (changes(leased_raft_term[15m]) - leased_voters) > 1
@@ -57,6 +57,14 @@ groups:
         annotations:
           summary: "Synced writes of {{ $labels.instance }} take over 0.1 s"
           action: Each grant waits for two of them. Give the node a disk of its own.
+      - alert: LeasedDiskStalled
+        # A write that never returns is in no histogram. After 5 s the node is not ready.
+        expr: leased_disk_stall_seconds >= 5
+        for: 30s
+        labels: {severity: critical}
+        annotations:
+          summary: "The disk of {{ $labels.instance }} is stalled"
+          action: Check the device or volume of its data directory. If it does not recover, replace the node.
       - alert: LeasedDiskFull
         expr: leased_disk_free_bytes < 1e9
         for: 5m
@@ -77,6 +85,40 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} granted credits that are neither spent, returned, expired nor out"
           action: A limit may be exceeded. Keep the node's data directory, report it, and replace the node.
+      - alert: LeasedReplicaDiverged
+        expr: leased_health_condition{condition="replica_diverged"} == 1
+        labels: {severity: critical}
+        annotations:
+          summary: "The state of {{ $labels.instance }} has diverged from the majority's"
+          action: Stop it, keep its data directory, remove it and let it join with an empty one (docs/failures.md).
+      - alert: LeasedDigestMismatch
+        # It also fires if no digest has a majority, so that no node is known to have diverged.
+        expr: max by (cluster) (leased_health_condition{condition="digest_mismatch"}) == 1
+        labels: {severity: critical}
+        annotations:
+          summary: Replicas have different states at the same log index
+          action: A limit may be exceeded. Run leased doctor, and see "Diverged replicas" in docs/failures.md.
+      - alert: LeasedCertificateExpiring
+        # 30 days ahead, or a fifth of the certificate's lifetime if that is shorter.
+        expr: leased_health_condition{condition="certificate_expiring"} == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "A certificate in the chain of {{ $labels.instance }} expires soon"
+          action: leased doctor names the certificate and its file. Renew it (docs/tls.md).
+      - alert: LeasedCertificateExpired
+        expr: leased_tls_certificate_expiry_timestamp_seconds < time()
+        labels: {severity: critical}
+        annotations:
+          summary: "A certificate in the chain of {{ $labels.instance }} has expired"
+          action: Clients and other nodes refuse new connections. Renew it (docs/tls.md).
+      - alert: LeasedCertificateReloadFailed
+        expr: leased_health_condition{condition="certificate_reload_failed"} == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has rejected its new certificate files"
+          action: leased doctor says why. Correct the files before the node restarts or its certificate expires.
       - alert: LeasedBehind
         # Nodes are scraped at different times, so this is about what a majority had two minutes ago.
         # Some entries are raft's own, and applied nowhere.

@@ -39,6 +39,42 @@ tests:
           - {labels: '{alertname="LeasedCreditsUnaccounted"}', value: 1}
           - {labels: '{alertname="LeasedTableFull"}', value: 1}
 
+  - name: a replica diverges, a disk stalls, and a rejected renewal lets a certificate expire
+    interval: 30s
+    input_series:
+      - {series: 'leased_health_condition{instance="n1", condition="replica_diverged"}', values: 0x10 1x50}
+      - {series: 'leased_health_condition{instance="n2", condition="digest_mismatch"}', values: 0x10 1x50}
+      - {series: 'leased_health_condition{instance="n3", condition="digest_mismatch"}', values: 0x10 1x50}
+      - {series: 'leased_disk_stall_seconds{instance="n2"}', values: 0x10 10+30x50}
+      - {series: 'leased_health_condition{instance="n3", condition="certificate_reload_failed"}', values: 0x10 1x50}
+      - {series: 'leased_health_condition{instance="n3", condition="certificate_expiring"}', values: 0x10 1x29 0x20}
+      - {series: 'leased_tls_certificate_expiry_timestamp_seconds{instance="n3"}', values: 1200x60}
+    promql_expr_test:
+      - {expr: 'ALERTS', eval_time: 4m}
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        eval_time: 15m
+        exp_samples:
+          - {labels: '{alertname="LeasedReplicaDiverged", instance="n1"}', value: 1}
+          - {labels: '{alertname="LeasedDigestMismatch"}', value: 1}
+          - {labels: '{alertname="LeasedDiskStalled", instance="n2"}', value: 1}
+          - {labels: '{alertname="LeasedCertificateReloadFailed", instance="n3"}', value: 1}
+          - {labels: '{alertname="LeasedCertificateExpiring", instance="n3"}', value: 1}
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing", alertname=~".*Expir.*"})
+        eval_time: 21m
+        exp_samples:
+          - {labels: '{alertname="LeasedCertificateExpired", instance="n3"}', value: 1}
+
+  - name: writes take seconds, one hangs briefly, and a certificate is renewed at the second attempt
+    interval: 30s
+    input_series:
+      - {series: 'leased_disk_stall_seconds{instance="n1"}', values: 3x9 8 3x50}
+      - {series: 'leased_health_condition{instance="n1", condition="certificate_expiring"}', values: 0x4 1x6 0x50}
+      - {series: 'leased_health_condition{instance="n1", condition="certificate_reload_failed"}', values: 0x7 1x3 0x50}
+      - {series: 'leased_tls_certificate_expiry_timestamp_seconds{instance="n1"}', values: 600x11 90000x50}
+    promql_expr_test:
+      - {expr: 'ALERTS{alertstate="firing"}', eval_time: 5m}
+      - {expr: 'ALERTS{alertstate="firing"}', eval_time: 14m}
+
   - name: five nodes are founded, and each is restarted within minutes
     interval: 30s
     input_series:

@@ -5,6 +5,8 @@ package process
 import (
 	"errors"
 	"fmt"
+	"os"
+	"path/filepath"
 	"syscall"
 	"time"
 
@@ -12,6 +14,7 @@ import (
 
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/internal/certs"
 )
 
 // cause is something that goes wrong, and the alerts that must tell of it.
@@ -29,11 +32,12 @@ type cause struct {
 // steadyCauses leave the leader where it is, which takes half a minute to compare clocks.
 var steadyCauses = []cause{
 	{"clock-rate", []string{"LeasedClockDrift"}, always, true, (*stage).skewClock},
-	{"other-release", []string{"LeasedReleasesDiffer", "LeasedCreditsUnaccounted"}, always, false,
-		(*stage).replaceBinary},
+	{"other-release", []string{"LeasedReleasesDiffer", "LeasedCreditsUnaccounted",
+		"LeasedReplicaDiverged", "LeasedDigestMismatch"}, always, false, (*stage).replaceBinary},
 	{"small-disk", []string{"LeasedDiskFull"}, hasSmall, true, (*stage).shrinkDisk},
 	{"slow-disk", []string{"LeasedSlowDisk"}, hasDisks, false, (*stage).slowDisk},
-	{"hanging-disk", []string{"LeasedBehind"}, hasDisks, false, (*stage).hangDisk},
+	{"hanging-disk", []string{"LeasedBehind", "LeasedDiskStalled"}, hasDisks, false,
+		(*stage).hangDisk},
 	{"one-killed", []string{"LeasedNodeDown", "LeasedQuorumAtRisk", "LeasedMemberGone"}, always,
 		false, (*stage).killOne},
 }
@@ -41,6 +45,8 @@ var steadyCauses = []cause{
 // singleCauses are of the cluster with a single node, where they take little.
 var singleCauses = []cause{
 	{"many-budgets", []string{"LeasedTableFull"}, always, false, (*stage).fillTable},
+	{"bad-renewal", []string{"LeasedCertificateExpiring", "LeasedCertificateReloadFailed",
+		"LeasedCertificateExpired"}, always, false, (*stage).spoilRenewal},
 }
 
 // leaderCauses take leaders away, and in the end the cluster.
@@ -67,9 +73,47 @@ func (s *stage) skewClock(m *member) (func(), error) {
 	})
 }
 
-// replaceBinary has a node run another release, which has a bug.
+// replaceBinary has a node run another release, which has a bug. Afterwards the right release
+// replays the node's log, so that the node is ready again.
 func (s *stage) replaceBinary(m *member) (func(), error) {
-	return nil, s.startAnew(m, func() { m.binary = s.o.Other })
+	return s.restartWith(m, func() { m.binary = "" }), s.startAnew(m, func() { m.binary = s.o.Other })
+}
+
+// restartWith returns a function that restarts a node after a change.
+func (s *stage) restartWith(m *member, change func()) func() {
+	return func() {
+		if err := s.startAnew(m, change); err != nil {
+			s.fail(judgeHarness, "%v", err)
+		}
+	}
+}
+
+// shortLived is the lifetime of a certificate that expires while its alerts are awaited.
+const shortLived = 20 * time.Second
+
+// spoilRenewal gives the single node a short-lived certificate, and then a key that does not parse.
+func (s *stage) spoilRenewal(*member) (func(), error) {
+	m, dir := s.single, s.tlsDir(singleCluster)
+	authority, err := certs.NewAuthority(caValid)
+	if err != nil {
+		return nil, err
+	}
+	var issueErr error
+	err = s.startAnew(m, func() {
+		m.tlsDir = dir
+		issueErr = authority.Issue(dir,
+			certs.Subject{Name: m.id, Cluster: certs.ClusterName("test"), Valid: shortLived})
+	})
+	if err := errors.Join(err, issueErr); err != nil {
+		return nil, err
+	}
+	loaded := s.prometheus.has(s.ctx, "leased_tls_certificate_expiry_timestamp_seconds", true)
+	if err := s.await(s.ctx, firesWithin, "the node to load its certificate", loaded); err != nil {
+		return nil, err
+	}
+	err = os.WriteFile(filepath.Join(dir, certs.KeyFile), []byte("truncated"), 0o600)
+	m.proc.signal(syscall.SIGHUP)
+	return s.restartWith(m, func() { m.tlsDir = "" }), err
 }
 
 // ampleDisk is the size of the disk that each node has for its own. nearlyFull is less than an
