@@ -181,6 +181,18 @@ var logMutants = []Mutant{
 		Edits: []Edit{{"node/internal/raftio.openWAL", "assign 4 of 4 > call", "error(nil)"}},
 	},
 	{
+		Name: "wal-is-not-repaired", Rule: "R8", By: Tested,
+		Means: "a WAL segment that a crash left half sealed rejects every append",
+		Test:  Test{"node/internal/raftio", "TestWALRepair"},
+		Edits: []Edit{{"node/internal/raftio.openWAL", "assign 2 of 4 > call", "error(nil)"}},
+	},
+	{
+		Name: "vote-term-before-candidate", Rule: "R8", By: Tested,
+		Means: "a crash during a vote gives it to the candidate of an earlier term",
+		Test:  Test{"node/internal/raftio", "TestCrashDuringVote"},
+		Edits: []Edit{{"node/internal/raftio.orderedVotes.SetUint64", "return 1 of 2", drop}},
+	},
+	{
 		Name: "log-goes-on-after-a-failure", Rule: "R8", By: Tested,
 		Means: "a node goes on writing after a failed write",
 		Test:  Test{"node/internal/raftio", "TestNothingIsWrittenAfterAFailure"},
