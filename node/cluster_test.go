@@ -18,9 +18,12 @@ import (
 )
 
 // TestMain finds goroutines that outlive their node. Memberlist does not join a probe that is
-// under way when it shuts down: that one ends by itself, within gossip's timeout.
+// under way when it shuts down: that one ends by itself, within gossip's timeout. Raft never ends
+// the two goroutines of the transfer that TestStuckTransfer provokes.
 func TestMain(m *testing.M) {
 	goleak.VerifyTestMain(m,
+		goleak.IgnoreTopFunction("github.com/hashicorp/raft.(*Raft).leadershipTransfer"),
+		goleak.IgnoreTopFunction("github.com/hashicorp/raft.(*Raft).leaderLoop.func2"),
 		goleak.IgnoreAnyFunction("github.com/hashicorp/memberlist.(*Memberlist).probeNode"))
 }
 

@@ -223,6 +223,7 @@ func (c *committer) append(entry fsm.Entry) (raft.ApplyFuture, error) {
 // in it its results.
 func (c *committer) answer(future raft.ApplyFuture, taken []*proposal, proposed time.Time) {
 	if err := future.Error(); err != nil {
+		c.leadership.transfers.observe(err, proposed)
 		fail(taken, outcomeOf(err))
 		return
 	}

@@ -67,6 +67,12 @@ type leadership struct {
 	// current is the clock of the open epoch; nil unless this node leads and may stamp.
 	current atomic.Pointer[epochClock]
 
+	// abandoned is closed when the node resigns with a stalled disk. Raft cannot fail the entries in
+	// flight then, so their callers wait for this as well. The next leadership replaces it.
+	abandoned atomic.Pointer[chan struct{}]
+
+	transfers transfers
+
 	open sync.WaitGroup // the goroutine that opens the epoch
 
 	mu     sync.Mutex
@@ -78,14 +84,17 @@ type leadership struct {
 func newLeadership(
 	mono func() time.Duration, log *slog.Logger, record trace.Sink, changed func(),
 ) *leadership {
-	return &leadership{
-		mono:     mono,
-		log:      log,
-		record:   record,
-		changed:  changed,
-		notify:   make(chan bool),
-		observed: make(chan raft.Observation, 1),
+	l := &leadership{
+		mono:      mono,
+		log:       log,
+		record:    record,
+		changed:   changed,
+		notify:    make(chan bool),
+		observed:  make(chan raft.Observation, 1),
+		transfers: transfers{stuck: make(chan error, 1)},
 	}
+	l.abandoned.Store(new(make(chan struct{})))
+	return l
 }
 
 // run follows raft until stop is closed, which must be after raft was shut down. It must not wait
@@ -120,6 +129,7 @@ func (l *leadership) gained() {
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	l.resign, l.term = cancel, term
+	l.abandoned.Store(new(make(chan struct{})))
 	l.open.Go(func() { l.openEpoch(ctx) })
 }
 
@@ -127,6 +137,30 @@ func (l *leadership) gained() {
 func (l *leadership) lost() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	l.lostLocked()
+}
+
+// abandon ends the leadership of a term before Raft reports its loss, and releases the callers that
+// wait for Raft.
+func (l *leadership) abandon(term uint64) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.resign != nil && l.term == term {
+		l.lostLocked()
+		close(*l.abandoned.Load())
+		l.refresh()
+	}
+}
+
+// refresh has run announce that another leader may be known. It does not block.
+func (l *leadership) refresh() {
+	select {
+	case l.observed <- raft.Observation{}:
+	default:
+	}
+}
+
+func (l *leadership) lostLocked() {
 	if l.resign == nil {
 		return
 	}
@@ -153,12 +187,14 @@ func (l *leadership) close() {
 // openEpoch proposes the epoch command until it is applied or the leadership is over.
 func (l *leadership) openEpoch(ctx context.Context) {
 	for ctx.Err() == nil {
+		proposed := time.Now()
 		applied, err := l.propose()
 		if err == nil {
 			l.begin(ctx, applied)
 			l.changed()
 			return
 		}
+		l.transfers.observe(err, proposed)
 		l.log.Warn("epoch not opened", "error", err)
 		select {
 		case <-ctx.Done():

@@ -152,6 +152,10 @@ func (c *committer) await(ctx context.Context, p *proposal) ([]fsm.Result, error
 		if p.state.CompareAndSwap(proposalWaiting, proposalDropped) {
 			return nil, transport.ErrNotLeader
 		}
+	case <-*c.leadership.abandoned.Load():
+		if p.state.CompareAndSwap(proposalWaiting, proposalDropped) {
+			return nil, transport.ErrNotLeader
+		}
 	}
 	// It is part of an entry. The decision may have come at the same moment.
 	select {

@@ -189,7 +189,7 @@ func (m *membership) yield(ctx context.Context, servers []raft.Server) error {
 	if !ok {
 		return fmt.Errorf("%w: no voter answers that could lead instead", transport.ErrNotLeader)
 	}
-	err := m.await(ctx, m.raft.LeadershipTransferToServer(to.ID, to.Address))
+	err := m.await(ctx, m.leadership.transfers.start(m.raft, to))
 	if err != nil && !errors.Is(err, transport.ErrNotLeader) {
 		// Whether or not leadership was handed over, nobody was removed.
 		return fmt.Errorf("%w: leadership was not handed over to server %s: %w",

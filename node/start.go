@@ -10,6 +10,7 @@ import (
 	"net"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -96,7 +97,6 @@ func (n *Node) openStores(context.Context) (err error) {
 	}
 	n.durable = raftio.NewDurable(n.data.Logs, n.data.Stable)
 	n.metrics = metrics.New(n.look)
-	n.durable.Wrote = n.metrics.Wrote
 	n.data.Stable = n.durable
 	n.data.Snapshots = raftio.TrackSnapshots(n.data.Snapshots, &n.snapshotWrites)
 	n.data.Logs, n.data.Snapshots, err = raftio.BridgeSnapshotGap(n.durable, n.data.Snapshots)
@@ -173,6 +173,13 @@ func (n *Node) startRaft(context.Context) (err error) {
 	n.committer = newCommitter(n.leadership, n.recorder)
 	n.committer.metrics, n.committer.spans = n.metrics, newSpans(n.cfg.Tracing)
 	n.lastCommand = lastCommandOf(n.data.Logs)
+	var started atomic.Pointer[raftio.Raft] // Raft writes before NewRaft returns
+	n.durable.Wrote = func(took time.Duration) {
+		n.metrics.Wrote(took)
+		if r := started.Load(); r != nil {
+			r.ObserveWrite(took)
+		}
+	}
 	n.raft, err = raftio.NewRaft(n.raftConfig(),
 		timed{machine{n.fsm, n.committer.committed}, n.cfg.Clock, &n.appliedAt},
 		n.data.Logs, n.data.Stable, n.data.Snapshots, n.network)
@@ -182,6 +189,7 @@ func (n *Node) startRaft(context.Context) (err error) {
 	if err != nil {
 		return fmt.Errorf("raft: %w", err)
 	}
+	started.Store(n.raft)
 	n.stopRaft = sync.OnceValue(n.raft.Shutdown)
 	n.durable.OnFailure(func() { n.stopRaft() })
 	n.leadership.raft = n.raft
@@ -258,6 +266,7 @@ func (n *Node) startMembership(context.Context) error {
 		n.looking.Go(func() { newSuccession(n).run(ctx) })
 		n.looking.Go(func() { n.conns.Tidy(ctx, n.standing, n.members.configuration) })
 	}
+	n.looking.Go(func() { n.watchDisk(ctx) })
 	n.looking.Go(func() { n.calendar.run(ctx) })
 	n.looking.Go(func() { n.upgrader.run(ctx) })
 	n.looking.Go(func() { (&expirer{n, n.log}).run(ctx) })
@@ -287,6 +296,8 @@ func (n *Node) serve() {
 	n.serving.Go(func() {
 		select {
 		case err := <-n.durable.Failed:
+			n.fail(err)
+		case err := <-n.leadership.transfers.stuck:
 			n.fail(err)
 		case <-n.fsm.Stopped():
 			n.fail(n.fsm.Err())

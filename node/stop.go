@@ -69,7 +69,7 @@ func (n *Node) handOver() {
 	if n.raft.State() != raft.Leader || !ok {
 		return
 	}
-	if err := n.raft.LeadershipTransferToServer(to.ID, to.Address).Error(); err != nil {
+	if err := n.leadership.transfers.start(n.raft, to).Error(); err != nil {
 		n.log.Warn("leadership not handed over", "error", err)
 		return
 	}

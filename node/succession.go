@@ -43,6 +43,9 @@ type succession struct{ n *Node }
 func newSuccession(n *Node) *succession {
 	s := &succession{n}
 	n.conns.AnswerLost(func(leader string) raftio.Lost {
+		if s.stalled() {
+			return raftio.Lost{ID: n.id}
+		}
 		p := s.position()
 		_, known := n.raft.LeaderWithID()
 		p.Lost = known == "" && n.raft.State() != raft.Leader || s.lost(leader)
@@ -74,7 +77,7 @@ func (s *succession) run(ctx context.Context) {
 func (s *succession) succeed(ctx context.Context) {
 	term := s.n.raft.CurrentTerm()
 	_, leader := s.n.raft.LeaderWithID()
-	if !s.lost(string(leader)) {
+	if s.stalled() || !s.lost(string(leader)) {
 		return
 	}
 	var others []raft.Server
@@ -132,6 +135,9 @@ func (s *succession) ask(voters []raft.Server, leader string) (lost []raftio.Los
 	asking.Wait()
 	return lost
 }
+
+// stalled reports whether this server's disk keeps it from voting, and from standing for election.
+func (s *succession) stalled() bool { return s.n.durable.Pending.Oldest() >= diskStallThreshold }
 
 // lost reports whether this server follows a leader of that id and has lost it.
 func (s *succession) lost(leader string) bool {

@@ -10,7 +10,11 @@
 //     a sender that stalls in the middle of a snapshot.
 //   - address.go gives servers addresses that name their disk, so that a vote is never taken from
 //     another disk.
-//   - network.go has connections that end with the node, and a time limit for pipelines.
+//   - network.go has connections that end with the node; transport.go has their timeouts.
+//   - guard.go and inbox.go disable the heartbeat fast path, and acknowledge heartbeats while the
+//     main loop waits for the disk.
+//   - pending.go, probe.go and resign.go let a leader whose disk is stalled resign.
+//   - election.go extends the election timeout while disks are slow.
 //   - contacts.go remembers which followers answered lately, and whether a majority still follows.
 //   - raft.go starts raft from the newest snapshot or not at all, and has it answer everybody who
 //     waits when it is shut down.

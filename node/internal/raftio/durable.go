@@ -3,7 +3,6 @@ package raftio
 import (
 	"errors"
 	"fmt"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -31,8 +30,10 @@ type Durable struct {
 	// stop tells raft to end at once. Nil while raft is being started.
 	stop atomic.Pointer[func()]
 
-	mu  sync.Mutex // held during a write, so that no write begins after one that failed
-	err error
+	// writing is held, by sending to it, during a write, so that no write begins after one that
+	// failed. A goroutine that waited for a mutex instead would stop virtual time in tests.
+	writing chan struct{}
+	err     error
 }
 
 var (
@@ -44,7 +45,9 @@ var (
 // NewDurable wraps a log and votes.
 func NewDurable(log raft.LogStore, votes raft.StableStore) *Durable {
 	votes = &orderedVotes{StableStore: votes}
-	return &Durable{LogStore: log, StableStore: votes, Failed: make(chan error, 1)}
+	return &Durable{
+		LogStore: log, StableStore: votes, Failed: make(chan error, 1), writing: make(chan struct{}, 1),
+	}
 }
 
 // OnFailure has stop called at the first failure, from within the write. It must not wait for raft.
@@ -52,8 +55,8 @@ func (d *Durable) OnFailure(stop func()) { d.stop.Store(&stop) }
 
 // write does one write, unless an earlier one failed.
 func (d *Durable) write(what string, do func() error) error {
-	d.mu.Lock()
-	defer d.mu.Unlock()
+	d.writing <- struct{}{}
+	defer func() { <-d.writing }()
 	if d.err != nil {
 		return d.err
 	}

@@ -36,7 +36,7 @@ func TestNothingIsKeptOfWhoHasLeft(t *testing.T) {
 	}
 	ask(removed)
 	ask(member)
-	conns := leader.conns
+	conns := leader.conns.(*Conns)
 	members := []raft.Server{{ID: "n1", Address: member.LocalAddr()}}
 	left := conns.left(members)
 	if len(left) != 1 || left[removed.LocalAddr()] != 1 {

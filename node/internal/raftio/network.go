@@ -11,7 +11,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 
 	"github.com/leased-io/leased/internal/certs"
@@ -20,7 +19,7 @@ import (
 const (
 	// idleConns is how many idle connections raft keeps to each other server.
 	idleConns = 3
-	// exchangeTimeout bounds one exchange between servers. That of a snapshot grows with its size.
+	// exchangeTimeout bounds one exchange between servers; see also slowTimeout.
 	exchangeTimeout = 2 * time.Second
 )
 
@@ -35,52 +34,6 @@ var KeepAlive = net.KeepAliveConfig{
 type Transport interface {
 	raft.Transport
 	raft.WithPreVote
-}
-
-// NewTransport serves raft on conns, which it closes when it is closed.
-func NewTransport(conns *Conns, log hclog.Logger) Transport {
-	return &timedTransport{raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
-		Stream:  conns,
-		MaxPool: idleConns,
-		Timeout: exchangeTimeout,
-		Logger:  log,
-	}), conns, exchangeTimeout}
-}
-
-// timedTransport has pipelines that fail instead of waiting for ever. When a leader learns of a
-// newer term, hashicorp/raft reads no more answers from its pipelines, and a goroutine that still
-// sends into one waits for room in it. Raft waits for that goroutine when it shuts down.
-type timedTransport struct {
-	*raft.NetworkTransport
-	conns   *Conns
-	timeout time.Duration
-}
-
-var _ Transport = (*timedTransport)(nil)
-
-// AppendEntriesPipeline begins a pipeline.
-func (t *timedTransport) AppendEntriesPipeline(
-	id raft.ServerID, to raft.ServerAddress,
-) (raft.AppendPipeline, error) {
-	p, err := t.NetworkTransport.AppendEntriesPipeline(id, to)
-	if err != nil {
-		return nil, err
-	}
-	return &timedPipeline{p, t.timeout}, nil
-}
-
-type timedPipeline struct {
-	raft.AppendPipeline
-	timeout time.Duration
-}
-
-// AppendEntries sends entries. If that takes too long, the pipeline is closed, which ends the wait.
-func (p *timedPipeline) AppendEntries(
-	args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse,
-) (raft.AppendFuture, error) {
-	late := time.AfterFunc(p.timeout, func() { _ = p.Close() })
-	defer late.Stop()
-	return p.AppendPipeline.AppendEntries(args, resp)
 }
 
 // Conns are raft's connections, both those that this server opened and those that others did.

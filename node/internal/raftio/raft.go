@@ -16,15 +16,17 @@ import (
 // for such a future would wait for ever.
 type Raft struct {
 	*raft.Raft
-	stop    sync.Once
-	stopped chan struct{} // closed by Shutdown
+	id        raft.ServerID
+	transport *guardedTransport
+	stop      sync.Once
+	stopped   chan struct{} // closed by Shutdown
 }
 
 // NewRaft starts raft, as raft.NewRaft does, from the newest snapshot. If that is damaged it fails.
 // The library would go on from an older one, and panic over the gap between that and the log, or
 // forget what the server has acknowledged.
 func NewRaft(config *raft.Config, fsm raft.FSM, logs raft.LogStore, stable raft.StableStore,
-	snapshots raft.SnapshotStore, network raft.Transport,
+	snapshots raft.SnapshotStore, network Transport,
 ) (started *Raft, err error) {
 	last, err := restoreNewest(fsm, snapshots)
 	if err != nil {
@@ -41,11 +43,20 @@ func NewRaft(config *raft.Config, fsm raft.FSM, logs raft.LogStore, stable raft.
 	restored := *config
 	restored.NoSnapshotRestoreOnStart = true
 	defer func() { started, err = readable(started, err, recover()) }()
-	r, err := raft.NewRaft(&restored, fsm, logs, stable, snapshots, network)
+	in := &inbox{out: make(chan raft.RPC), timeout: config.HeartbeatTimeout, stable: stable}
+	guarded := &guardedTransport{
+		Transport: network, inbox: in, election: &electionTimeout{base: config.ElectionTimeout},
+		started: make(chan struct{}),
+	}
+	r, err := raft.NewRaft(&restored, fsm, logs, stable, snapshots, guarded)
 	if err != nil {
 		return nil, err
 	}
-	return &Raft{Raft: r, stopped: make(chan struct{})}, nil
+	in.state, guarded.election.raft = r, r
+	close(guarded.started)
+	stopped := make(chan struct{})
+	in.tasks.Go(func() { in.run(network.Consumer(), stopped) })
+	return &Raft{Raft: r, id: config.LocalID, transport: guarded, stopped: stopped}, nil
 }
 
 // readable returns what raft's start came to. It reads the whole log, and panics with the store's

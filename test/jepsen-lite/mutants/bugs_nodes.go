@@ -46,7 +46,7 @@ var nodeMutants = []Mutant{
 		Edits: []Edit{
 			{"node.leadership", "body", before("kept   *epochClock")},
 			{"node.leadership.begin", "call 3 of 3", before("l.kept = clock")},
-			{"node.leadership.gained", "call 4 of 5", before(`
+			{"node.leadership.gained", "call 5 of 6", before(`
 				if l.kept != nil {
 					l.current.Store(&epochClock{epoch: term, base: l.kept.base,
 						start: l.kept.start, mono: l.mono})

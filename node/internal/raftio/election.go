@@ -1,0 +1,64 @@
+package raftio
+
+import (
+	"sync"
+	"time"
+
+	"github.com/hashicorp/raft"
+)
+
+const (
+	// writesPerElection is how many disk writes an election takes in sequence: the candidate and then
+	// each voter store the term, the term of the vote and the vote.
+	writesPerElection = 6
+	// maxElectionDelay bounds what is added to the election timeout. It allows 5 s for each write.
+	maxElectionDelay = 30 * time.Second
+)
+
+// electionTimeout extends Raft's election timeout by the time that slow disks add to an election.
+// With a fixed timeout, every election would expire before its votes were stored. The heartbeat
+// timeout does not change, so a lost leader is detected as quickly as with fast disks.
+type electionTimeout struct {
+	base time.Duration
+	raft *raft.Raft
+
+	mu    sync.Mutex
+	write time.Duration // of this server's last disk write
+	vote  time.Duration // of the last vote that was granted; 0 once there is a leader
+	delay time.Duration // currently added to base
+}
+
+// ObserveWrite tells Raft how long a write to the log or the stable store took. It does not block.
+func (r *Raft) ObserveWrite(took time.Duration) {
+	e := r.transport.election
+	_, leader := r.Raft.LeaderWithID()
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	e.write = took
+	if leader != "" {
+		e.vote = 0
+	}
+	e.updateLocked()
+}
+
+// observeVote records how long a voter took to grant its vote.
+func (e *electionTimeout) observeVote(took time.Duration) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	e.vote = took
+	e.updateLocked()
+}
+
+func (e *electionTimeout) updateLocked() {
+	delay := min(max(writesPerElection*e.write, 2*e.vote), maxElectionDelay)
+	if delay < e.base/2 { // the configured timeout covers it
+		delay = 0
+	}
+	if delay == e.delay {
+		return
+	}
+	e.delay = delay
+	config := e.raft.ReloadableConfig()
+	config.ElectionTimeout = e.base + delay
+	_ = e.raft.ReloadConfig(config) // cannot fail: base was valid, and there is no upper bound
+}

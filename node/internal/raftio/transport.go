@@ -1,0 +1,116 @@
+package raftio
+
+import (
+	"errors"
+	"io"
+	"net"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+	"github.com/hashicorp/raft"
+)
+
+// slowTimeout bounds a request that waits for the receiver's disk and cannot be resumed: a disk
+// probe, or a snapshot, whose timeout also grows with its size. With exchangeTimeout, a follower
+// with a slow disk would be sent the same snapshot for ever.
+const slowTimeout = 30 * time.Second
+
+// NewTransport serves raft on conns, which it closes when it is closed.
+func NewTransport(conns raft.StreamLayer, log hclog.Logger) Transport {
+	slow := raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
+		Stream: &dialOnly{StreamLayer: conns, closed: make(chan struct{})}, Timeout: slowTimeout,
+		Logger: log,
+	})
+	// Raft allows one timeout for each whole TimeoutScale of bytes: here at least 8 s for each MiB.
+	slow.TimeoutScale *= int(slowTimeout / exchangeTimeout / 2)
+	return &timedTransport{raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
+		Stream:  conns,
+		MaxPool: idleConns,
+		Timeout: exchangeTimeout,
+		Logger:  log,
+	}), slow, conns, exchangeTimeout}
+}
+
+// timedTransport has pipelines that fail instead of waiting for ever. When a leader learns of a
+// newer term, hashicorp/raft reads no more answers from its pipelines, and a goroutine that still
+// sends into one waits for room in it. Raft waits for that goroutine when it shuts down.
+type timedTransport struct {
+	*raft.NetworkTransport
+	slow    *raft.NetworkTransport // sends with slowTimeout
+	conns   raft.StreamLayer
+	timeout time.Duration
+}
+
+var _ Transport = (*timedTransport)(nil)
+
+// AppendEntries sends entries, a heartbeat or a disk probe.
+func (t *timedTransport) AppendEntries(id raft.ServerID, to raft.ServerAddress,
+	args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse,
+) error {
+	if isDiskProbe(args) {
+		return t.slow.AppendEntries(id, to, args, resp)
+	}
+	return t.NetworkTransport.AppendEntries(id, to, args, resp)
+}
+
+// InstallSnapshot sends a snapshot.
+func (t *timedTransport) InstallSnapshot(id raft.ServerID, to raft.ServerAddress,
+	args *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, data io.Reader,
+) error {
+	return t.slow.InstallSnapshot(id, to, args, resp, data)
+}
+
+// Close closes the listener and every connection.
+func (t *timedTransport) Close() error {
+	return errors.Join(t.slow.Close(), t.NetworkTransport.Close())
+}
+
+// AppendEntriesPipeline begins a pipeline.
+func (t *timedTransport) AppendEntriesPipeline(
+	id raft.ServerID, to raft.ServerAddress,
+) (raft.AppendPipeline, error) {
+	p, err := t.NetworkTransport.AppendEntriesPipeline(id, to)
+	if err != nil {
+		return nil, err
+	}
+	return &timedPipeline{p, t.timeout}, nil
+}
+
+type timedPipeline struct {
+	raft.AppendPipeline
+	timeout time.Duration
+}
+
+// AppendEntries sends entries. If that takes too long, the pipeline is closed, which ends the wait.
+func (p *timedPipeline) AppendEntries(
+	args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse,
+) (raft.AppendFuture, error) {
+	late := time.AfterFunc(p.timeout, func() { _ = p.Close() })
+	defer late.Stop()
+	return p.AppendPipeline.AppendEntries(args, resp)
+}
+
+// dialOnly lets a second transport open connections through the stream layer of the first.
+type dialOnly struct {
+	raft.StreamLayer
+	once   sync.Once
+	closed chan struct{}
+}
+
+// Dial connects within exchangeTimeout.
+func (d *dialOnly) Dial(to raft.ServerAddress, _ time.Duration) (net.Conn, error) {
+	return d.StreamLayer.Dial(to, exchangeTimeout)
+}
+
+// Accept waits for Close.
+func (d *dialOnly) Accept() (net.Conn, error) {
+	<-d.closed
+	return nil, net.ErrClosed
+}
+
+// Close ends Accept, and leaves the stream layer open.
+func (d *dialOnly) Close() error {
+	d.once.Do(func() { close(d.closed) })
+	return nil
+}
