@@ -165,7 +165,11 @@ func TestNoDigestHasAMajority(t *testing.T) {
 		for _, n := range c.nodes {
 			wantHealth(t, n, true, overview.DigestMismatch)
 		}
-		if got := propose(t, c.leader(""), h.ask(1)); got.Code != fsm.CodeDone {
+		leader = c.leader("")
+		if !(service{leader}).Leader().Self {
+			t.Error("the leader accepts no requests")
+		}
+		if got := propose(t, leader, h.ask(1)); got.Code != fsm.CodeDone {
 			t.Errorf("got %+v", got)
 		}
 	})

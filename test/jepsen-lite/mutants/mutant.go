@@ -82,7 +82,7 @@ func All() []Mutant {
 		slidingMutants, bucketMutants, slotMutants, familyMutants,
 		overrideMutants, calendarMutants, sharedMutants,
 		nodeMutants, streamMutants, logMutants, identityMutants, reservationMutants,
-		campaignMutants, harmlessMutants,
+		replicaMutants, campaignMutants, harmlessMutants,
 	)
 }
 
