@@ -64,7 +64,7 @@ func New(endpoints []string, opts ...Option) (*Client, error) {
 	c := &Client{}
 	cluster, err := rpc.NewCluster(rpc.Config{
 		Endpoints: endpoints, CallTimeout: o.callTimeout, TLSDir: o.tlsDir, Logger: o.logger,
-		Token:       o.token,
+		TLSSystemCA: o.tlsSystemCA, TLSCluster: o.tlsCluster, Token: o.token,
 		DialOptions: o.dialOptions, Unary: o.unaryCalls, Notified: c.notified,
 	})
 	if err != nil {

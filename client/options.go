@@ -43,6 +43,8 @@ type options struct {
 	logger      *slog.Logger
 	dialOptions []grpc.DialOption
 	tlsDir      string // empty: plain text
+	tlsSystemCA bool
+	tlsCluster  string
 	token       rpc.Token
 	unaryCalls  bool
 	observer    func(Event) // nil: nobody is told
@@ -88,8 +90,18 @@ func WithObserver(o func(Event)) Option { return func(to *options) { to.observer
 // WithTLS has the client speak TLS with the nodes. The directory has the CAs that it trusts, in
 // ca.crt, and its own certificate and key, in tls.crt and tls.key. The files are read again when
 // they change. A node's certificate must be for the name or address that it is called by, or be
-// that of a member: see docs/tls.md.
+// that of a member: see docs/tls.md. A client with a token needs only ca.crt if the nodes run with
+// --tls-token-auth.
 func WithTLS(dir string) Option { return func(o *options) { o.tlsDir = dir } }
+
+// WithTLSSystemCA uses TLS with the system's CAs and without a client certificate. A node's
+// certificate must have the host name that the client dials. It excludes WithTLS.
+func WithTLSSystemCA() Option { return func(o *options) { o.tlsSystemCA = true } }
+
+// WithTLSCluster rejects nodes of other clusters that share the CA: a node's certificate must have
+// the name leased-server.DOMAIN. By default the client expects the clusters that its own
+// certificate is bound to, or any if it is bound to none.
+func WithTLSCluster(domain string) Option { return func(o *options) { o.tlsCluster = domain } }
 
 // WithToken has the client show a token, by which the cluster knows it: see docs/access.md. The
 // token is sent to other machines by TLS only, or all calls there fail with ErrNotAllowed.

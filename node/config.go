@@ -75,6 +75,9 @@ type Config struct {
 	// TLSOptional takes plain text as well, and speaks it with members that take no TLS: for the time
 	// in which a cluster changes from one to the other.
 	TLSOptional bool
+	// TLSTokenAuth accepts API clients that have a token and no certificate, while access control is
+	// in force. Nodes still authenticate each other by certificate. It needs TLSDir.
+	TLSTokenAuth bool
 	// ListenHTTP is where /livez and /readyz are served, for probes; empty: nowhere.
 	ListenHTTP string
 	// MaxConnections bounds the connections of clients: 0 or more. More are refused, so that raft
@@ -255,6 +258,9 @@ func (c Config) validateAddresses() (problems []error) {
 	}
 	if c.TLSOptional && c.TLSDir == "" {
 		problems = append(problems, bad("TLSOptional", true, "needs TLSDir"))
+	}
+	if c.TLSTokenAuth && c.TLSDir == "" {
+		problems = append(problems, bad("TLSTokenAuth", true, "needs TLSDir"))
 	}
 	if c.MaxConnections < 0 {
 		problems = append(problems, bad("MaxConnections", c.MaxConnections, "must be 0 or more"))

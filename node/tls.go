@@ -15,6 +15,9 @@ func (n *Node) openGate() (err error) {
 		}
 	}
 	n.gate = certs.NewGate(n.certs, n.cfg.TLSOptional, n.log)
+	if n.cfg.TLSTokenAuth {
+		n.gate.AllowTokenAuth()
+	}
 	n.identity.gate = n.gate
 	return nil
 }

@@ -91,8 +91,8 @@ func seesAny(g access.Grants, names []string) bool { return slices.ContainsFunc(
 
 // mayAsk refuses a call that its caller may not make. It is asked once, by the node that answers.
 func (s *Server) mayAsk(ctx context.Context, method string, req any) error {
-	rights := s.coordinator.Rights()
-	if rights == nil {
+	rights, by := s.coordinator.Rights(), provenOf(ctx)
+	if rights == nil && !by.TokenOnly {
 		return nil
 	}
 	n, known := needs[method]
@@ -100,14 +100,19 @@ func (s *Server) mayAsk(ctx context.Context, method string, req any) error {
 		n = operator
 	}
 	if n.what == "" {
-		return nil
+		if !by.TokenOnly {
+			return nil
+		}
+		if _, authenticated := rights.Of(by); authenticated {
+			return nil
+		}
 	}
 	var found finding
 	look := func(st *fsm.State) {
 		found = finding{}
-		if g, known := st.Rights().Of(provenOf(ctx)); !known {
+		if g, known := st.Rights().Of(by); !known {
 			found.token = true
-		} else if !n.may(g, st, req) {
+		} else if n.may != nil && !n.may(g, st, req) {
 			found.what = n.what
 		}
 	}
@@ -194,6 +199,9 @@ func parseAccess(
 	switch g, known := access.NewRights(clients).Of(by); {
 	case g.Operates():
 		return access.Canonical(clients), nil
+	case by.TokenOnly && access.NewRights(clients) == nil:
+		return nil, errors.New("clients: without access control a token is not enough to connect, " +
+			"so that you could not change this again: use a certificate")
 	case !known:
 		return nil, errors.New("clients: none of them has the token that this call came with, so that " +
 			"you could not change this again")

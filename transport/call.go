@@ -1,6 +1,7 @@
 package transport
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"time"
@@ -51,7 +52,7 @@ func call[T any, R interface {
 		leader, conn, err = s.findLeader(ctx, began)
 	}
 	setTrailer(ctx, leader)
-	if err != nil {
+	if err := cmp.Or(err, s.mayForward(ctx)); err != nil {
 		return nil, err
 	}
 	resp := R(new(T))

@@ -62,8 +62,9 @@ func callerFrom(ctx context.Context, header metadata.MD) (c Caller) {
 		return c
 	}
 	name, member := certs.CallerOf(from.AuthInfo)
-	// Another node says for whom it calls. Where there are no certificates, everybody is believed.
-	if by := header.Get(ForwardedHeader); len(by) == 1 && (member || name == "") {
+	// Another node says for whom it calls. In plain text, every caller is believed.
+	plain := name == "" && !certs.WithoutCertificate(from.AuthInfo)
+	if by := header.Get(ForwardedHeader); len(by) == 1 && (member || plain) {
 		if process, escaped, named := strings.Cut(by[0], "/"); named {
 			if name, err := url.QueryUnescape(escaped); err == nil {
 				return Caller{Name: name, Process: process}

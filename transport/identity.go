@@ -5,6 +5,7 @@ import (
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
+	healthv1 "google.golang.org/grpc/health/grpc_health_v1"
 	"google.golang.org/grpc/metadata"
 
 	"github.com/leased-io/leased/transport/leasedv1"
@@ -34,10 +35,16 @@ func (s *Server) checkCall(
 
 // checkStream is the interceptor of streams. Their clients learn the cluster at once.
 func (s *Server) checkStream(
-	srv any, stream grpc.ServerStream, _ *grpc.StreamServerInfo, handle grpc.StreamHandler,
+	srv any, stream grpc.ServerStream, info *grpc.StreamServerInfo, handle grpc.StreamHandler,
 ) error {
 	if err := s.checkCluster(stream.Context(), stream.SendHeader); err != nil {
 		return err
+	}
+	// The other streams authenticate each call, or each event.
+	if info.FullMethod == healthv1.Health_Watch_FullMethodName {
+		if err := s.mayAsk(stream.Context(), info.FullMethod, nil); err != nil {
+			return err
+		}
 	}
 	return handle(srv, stream)
 }

@@ -80,7 +80,7 @@ func (p permitted) ProposeAll(ctx context.Context, cmds []fsm.Command) []Propose
 // mayRefuse reports whether the commands have to be judged: rights are in force, or one of them
 // uses the session of another program.
 func (p permitted) mayRefuse(ctx context.Context, cmds []fsm.Command) (may bool) {
-	if p.Rights() != nil {
+	if p.Rights() != nil || provenOf(ctx).TokenOnly {
 		return true
 	}
 	by := CallerOf(ctx)
@@ -222,9 +222,17 @@ func MayLook(rights *access.Rights, by access.Caller) (access.Grants, error) {
 	}
 }
 
+const needsRights = "a client without a certificate is accepted only while access control is " +
+	"in force: run 'leased access apply' with a certificate"
+
 // err says who may not do what.
 func (f finding) err(by access.Caller, rights *access.Rights) error {
-	if f.token {
+	switch {
+	case f.token && by.TokenOnly && !by.HasToken:
+		return notAllowed{ErrUnknownToken, "a client without a certificate needs a token"}
+	case f.token && by.TokenOnly && rights == nil:
+		return notAllowed{ErrUnknownToken, needsRights}
+	case f.token:
 		return notAllowed{ErrUnknownToken, "the token is not known: it was replaced, or is of another " +
 			"cluster"}
 	}

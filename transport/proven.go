@@ -2,6 +2,7 @@ package transport
 
 import (
 	"context"
+	"fmt"
 	"net/url"
 	"strings"
 
@@ -19,6 +20,10 @@ const CertificateHeader = "leased-certificate"
 
 // ofMember begins the CertificateHeader of a member's certificate.
 const ofMember = "member/"
+
+// tokenOnlyHeader marks a forwarded call whose client has no certificate. It only takes permissions
+// away, so it is accepted from any caller.
+const tokenOnlyHeader = "leased-token-only"
 
 type provenKey struct{}
 
@@ -39,6 +44,7 @@ func withProven(ctx context.Context, c access.Caller) context.Context {
 func provenFrom(ctx context.Context, header metadata.MD) (c access.Caller) {
 	if from, ok := peer.FromContext(ctx); ok {
 		c.Name, c.Member = certs.CallerOf(from.AuthInfo)
+		c.TokenOnly = certs.WithoutCertificate(from.AuthInfo)
 	}
 	if c.Member && len(header.Get(ForwardedHeader)) > 0 {
 		c = access.Caller{}
@@ -52,6 +58,7 @@ func provenFrom(ctx context.Context, header metadata.MD) (c access.Caller) {
 	if token := header.Get(wire.TokenHeader); len(token) > 0 {
 		c.Token, c.HasToken = access.HashToken(token[0]), true
 	}
+	c.TokenOnly = c.TokenOnly || len(header.Get(tokenOnlyHeader)) > 0
 	return c
 }
 
@@ -66,8 +73,21 @@ func passOn(ctx context.Context) context.Context {
 		}
 		ctx = metadata.AppendToOutgoingContext(ctx, CertificateHeader, name)
 	}
+	if by.TokenOnly {
+		ctx = metadata.AppendToOutgoingContext(ctx, tokenOnlyHeader, "1")
+	}
 	if token := metadata.ValueFromIncomingContext(ctx, wire.TokenHeader); len(token) > 0 {
 		ctx = metadata.AppendToOutgoingContext(ctx, wire.TokenHeader, token[0])
 	}
 	return ctx
+}
+
+// mayForward returns why a call is not forwarded. A leader of an earlier release ignores
+// tokenOnlyHeader, and allows everything while no rights are in force. This node may also just be
+// behind, so the client is sent to the leader instead of being denied.
+func (s *Server) mayForward(ctx context.Context) error {
+	if provenOf(ctx).TokenOnly && s.coordinator.Rights() == nil {
+		return toStatus(fmt.Errorf("%w: %s", ErrNotLeader, needsRights))
+	}
+	return nil
 }

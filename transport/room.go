@@ -108,8 +108,15 @@ func (s *Server) admit(ctx context.Context, call *tap.Info) (context.Context, er
 	if wait := s.rates.hurry(caller, 1); wait > 0 {
 		pauseClient(ctx, wait)
 	}
+	proven := provenFrom(ctx, call.Header)
+	ctx = withProven(WithCaller(ctx, caller), proven)
+	if proven.TokenOnly && !proven.HasToken {
+		s.open.Leave(caller, 1)
+		_, err = s.coordinator.refuse(ctx, finding{token: true})
+		return ctx, toStatus(err)
+	}
 	context.AfterFunc(ctx, func() { s.open.Leave(caller, 1) })
-	return withProven(WithCaller(ctx, caller), provenFrom(ctx, call.Header)), nil
+	return ctx, nil
 }
 
 // Refused returns how many calls were refused because of each bound of a client.

@@ -28,6 +28,12 @@ func WithCallTimeout(d time.Duration) Option { return func(c *rpc.Config) { c.Ca
 // WithTLS has the client speak TLS, with the certificates of a directory: see client.WithTLS.
 func WithTLS(dir string) Option { return func(c *rpc.Config) { c.TLSDir = dir } }
 
+// WithTLSSystemCA uses TLS with the system's CAs: see client.WithTLSSystemCA.
+func WithTLSSystemCA() Option { return func(c *rpc.Config) { c.TLSSystemCA = true } }
+
+// WithTLSCluster rejects nodes of other clusters that share the CA: see client.WithTLSCluster.
+func WithTLSCluster(domain string) Option { return func(c *rpc.Config) { c.TLSCluster = domain } }
+
 // WithToken has the client show a token, by which the cluster knows it: see client.WithToken.
 func WithToken(token string) Option { return func(c *rpc.Config) { c.Token.Text = token } }
 

@@ -1,13 +1,14 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"net"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"time"
 
@@ -30,8 +31,10 @@ const (
 type certFlags struct {
 	out     string
 	cluster string
-	clients []string
-	valid   time.Duration
+	// clusterSet says that --cluster was given. Otherwise the CA's own domain takes precedence.
+	clusterSet bool
+	clients    []string
+	valid      time.Duration
 }
 
 func newCert() *cobra.Command {
@@ -43,12 +46,16 @@ func newCert() *cobra.Command {
 host by all names and IP addresses that it is called by, separated by commas.
 
 If --out has a CA already, it signs: so the same command renews certificates, and adds
-hosts and clients. Keep the CA's directory to yourself: no node needs it.`,
+hosts and clients. Keep the CA's directory to yourself: no node needs it.
+
+Clusters that share a CA need different domains. Without --cluster, certificates are for
+the cluster that the CA already serves.`,
 		Example: `  leased cert n1.example,10.0.0.1 n2.example,10.0.0.2 n3.example,10.0.0.3
   leased cert n4.example
   leased cert --client billing`,
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, args []string) error {
+			f.clusterSet = cmd.Flags().Changed("cluster")
 			return f.run(args, cmd.OutOrStdout())
 		},
 	}
@@ -69,57 +76,96 @@ type certHost struct {
 }
 
 func (f *certFlags) run(args []string, out io.Writer) error {
+	defaultClient := len(f.clients) == 0
 	hosts, err := f.check(args)
 	if err != nil {
 		return failf(exitUsage, "%w", err)
 	}
 	dir := filepath.Join(f.out, caDir)
-	authority, err := certs.OpenAuthority(dir)
-	made := errors.Is(err, fs.ErrNotExist)
-	if made {
-		if authority, err = certs.NewAuthority(caValid); err == nil {
-			err = authority.Save(dir)
-		}
-	}
+	authority, made, err := openOrCreateCA(dir)
 	if err != nil {
+		return err
+	}
+	domains := certDomains{flags: f, authority: authority}
+	if domains.known, err = authority.Domains(dir); err != nil {
 		return failf(exitFailed, "CA: %w", err)
 	}
-	if !time.Now().Before(authority.Ends()) {
-		return failf(exitFailed, "the CA in %s has expired: make another one with --out", dir)
-	}
-	rows := [][]string{{"DIRECTORY", "FOR"}}
-	issue := func(to certs.Subject, what string) error {
-		at := filepath.Join(f.out, to.Name)
-		rows = append(rows, []string{at, what})
-		return authority.Issue(at, to)
-	}
-	for _, h := range hosts {
-		// The command line on the host itself, and other clients there, may call these.
-		names := append(h.hosts, "localhost", "127.0.0.1", "::1")
-		err = errors.Join(err, issue(certs.Subject{Name: h.name, Hosts: names, Valid: f.valid,
-			Cluster: certs.ClusterName(f.cluster)}, "the node on "+strings.Join(h.hosts, ", ")))
-	}
-	for _, name := range f.clients {
-		err = errors.Join(err, issue(certs.Subject{Name: name, Valid: f.valid},
-			"clients and the command line"))
-	}
+	recorded := len(domains.known)
+	subjects, err := domains.subjects(hosts, made, defaultClient)
 	if err != nil {
-		return failf(exitFailed, "certificates: %w", err)
+		return failf(exitUsage, "%w", err)
 	}
-	if err := printTable(out, rows); err != nil {
-		return err
+	rows := [][]string{{"DIRECTORY", "FOR", "CLUSTER"}}
+	for _, to := range subjects {
+		at := filepath.Join(f.out, to.Name)
+		if err := issueCert(authority, at, to); err != nil {
+			return failf(exitFailed, "certificates: %w", err)
+		}
+		what, cluster := "clients and the command line", cmp.Or(strings.Join(to.Domains, ", "), "any")
+		if to.Cluster != "" {
+			what = "the node on " + strings.Join(to.Hosts, ", ")
+			cluster = strings.TrimPrefix(to.Cluster, certs.ClusterName(""))
+		}
+		rows = append(rows, []string{at, what, cluster})
 	}
 	about := "The CA in " + dir + " has signed them."
 	if made {
 		about = "The new CA is in " + dir + ": keep it to yourself, no node needs it."
+	}
+	// The CA may be mounted read-only. The node certificates then remain as the only record.
+	if len(domains.known) > 0 {
+		if err := certs.RecordDomains(dir, domains.known); err != nil && len(domains.known) > recorded {
+			about += " The domain was not recorded, so repeat --cluster next time: " + oneLine(err)
+		}
+	}
+	if err := printTable(out, rows); err != nil {
+		return err
 	}
 	return printLines(out, "", about,
 		"Copy each directory to its host, readable only by the user that runs the program:",
 		"  leased serve --tls-dir DIRECTORY ...",
 		"  leased status --tls-dir DIRECTORY   # or "+tlsDirEnv+"=DIRECTORY",
 		"  client.New(endpoints, client.WithTLS(DIRECTORY))",
-		"They last until "+time.Now().Add(f.valid).UTC().Format(time.DateOnly)+
-			". To renew them, run this again and copy the files: running nodes read them by themselves.")
+		expiryNote(time.Now().Add(f.valid), authority.Ends()))
+}
+
+func openOrCreateCA(dir string) (authority *certs.Authority, made bool, err error) {
+	authority, err = certs.OpenAuthority(dir)
+	if made = errors.Is(err, certs.ErrNoAuthority); made {
+		if authority, err = certs.NewAuthority(caValid); err == nil {
+			err = authority.Save(dir)
+		}
+	}
+	switch {
+	case err != nil:
+		err = failf(exitFailed, "CA: %w", err)
+	case !time.Now().Before(authority.Ends()):
+		err = failf(exitFailed, "the CA in %s has expired: make another one with --out", dir)
+	}
+	return authority, made, err
+}
+
+// issueCert issues a certificate. A node's also gets the loopback names, for clients on its own
+// host, unless the CA's name constraints exclude them.
+func issueCert(authority *certs.Authority, dir string, to certs.Subject) error {
+	if to.Cluster != "" {
+		local := to
+		local.Hosts = slices.Concat(to.Hosts, []string{"localhost", "127.0.0.1", "::1"})
+		if err := authority.Issue(dir, local); !errors.Is(err, certs.ErrNameConstraint) {
+			return err
+		}
+	}
+	return authority.Issue(dir, to)
+}
+
+// expiryNote says when new certificates expire, which is never after their CA.
+func expiryNote(wanted, caExpires time.Time) string {
+	if caExpires.UTC().Format(time.DateOnly) < wanted.UTC().Format(time.DateOnly) {
+		return "They last until " + caExpires.UTC().Format(time.DateOnly) +
+			", when their CA expires. Replace the CA before then: see docs/tls.md."
+	}
+	return "They last until " + wanted.UTC().Format(time.DateOnly) +
+		". To renew them, run this again and copy the files: running nodes read them by themselves."
 }
 
 // plainName is what a name in a certificate, which is a directory's name as well, is made of.
@@ -166,8 +212,8 @@ func (f *certFlags) check(args []string) (hosts []certHost, err error) {
 	case len(hosts)+len(f.clients) == 0:
 		return nil, errors.New("name the hosts that nodes run on, or a client: " +
 			"leased cert n1.example n2.example n3.example")
-	case !plainName.MatchString(f.cluster) || strings.HasPrefix(f.cluster, "*"):
-		return nil, fmt.Errorf("--cluster %q is not allowed: want a domain name", f.cluster)
+	case certs.CheckDomain(f.cluster) != nil:
+		return nil, fmt.Errorf("--cluster %w", certs.CheckDomain(f.cluster))
 	case f.valid <= 0 || f.valid > caValid:
 		return nil, fmt.Errorf("--valid %s is not allowed: want more than 0, at most %s",
 			budget.FormatPer(f.valid), budget.FormatPer(caValid))

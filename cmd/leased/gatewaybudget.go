@@ -22,11 +22,10 @@ type gatewayBudget struct {
 	name      string
 	rpm, tpm  int64
 	endpoints []string // none: a node in this process
-	tlsDir    string   // empty: plain text
-	tokenFile string   // empty: perhaps the environment has a token
-	dataDir   string
-	listen    string
-	flags     *pflag.FlagSet
+	authFlags
+	dataDir string
+	listen  string
+	flags   *pflag.FlagSet
 }
 
 func (b *gatewayBudget) addFlags(flags *pflag.FlagSet, fromEnv string) {
@@ -40,13 +39,15 @@ func (b *gatewayBudget) addFlags(flags *pflag.FlagSet, fromEnv string) {
 	flags.StringVar(&b.name, "budget", "llm", "`name` of the budget")
 	flags.StringSliceVar(&b.endpoints, "endpoints", endpoints,
 		"API `addresses` of a cluster (env "+endpointsEnv+"; default: a node in this process)")
-	flags.StringVar(&b.tlsDir, tlsDirFlag, "", tlsDirUsage)
-	flags.StringVar(&b.tokenFile, tokenFileFlag, "", tokenFileUsage)
+	b.addAuthFlags(flags)
 	flags.StringVar(&b.dataDir, "data-dir", "leased-gateway", "`directory` of that node's log")
 	flags.StringVar(&b.listen, "node-listen", "127.0.0.1:0", "API `address` of that node")
 }
 
 func (b *gatewayBudget) check() error {
+	if b.tlsSystemCA && len(b.endpoints) == 0 {
+		return failf(exitUsage, "--tls-system-ca needs --endpoints")
+	}
 	for name, amount := range map[string]int64{"rpm": b.rpm, "tpm": b.tpm} {
 		if amount < 1 && b.flags.Changed(name) {
 			return failf(exitUsage, "--%s is %d: it must be above 0. 'leased budget set-limit' blocks a "+
@@ -85,7 +86,7 @@ func (b *gatewayBudget) open(
 		}
 		o.endpoints = []string{o.node.APIAddr()}
 	}
-	options := append(identityOptions(ctx, b.tlsDir, b.tokenFile), client.WithLogger(log))
+	options := append(b.clientOptions(ctx), client.WithLogger(log))
 	if o.client, err = newClient(o.endpoints, options...); err != nil {
 		return o, err
 	}

@@ -28,6 +28,7 @@ func run(ctx context.Context, args []string, std streams) exitCode {
 	started := false
 	root := newRoot(os.Getenv(endpointsEnv))
 	setDefault(root, tlsDirFlag, os.Getenv(tlsDirEnv))
+	setDefault(root, tlsClusterFlag, os.Getenv(tlsClusterEnv))
 	root.PersistentPreRunE = func(cmd *cobra.Command, args []string) error {
 		started = true
 		return refuseEmpty(cmd, args)

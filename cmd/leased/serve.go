@@ -86,6 +86,8 @@ func (f *serveFlags) add(cmd *cobra.Command) {
 	flags.StringVar(&cfg.TLSDir, tlsDirFlag, "", tlsDirUsage)
 	flags.BoolVar(&cfg.TLSOptional, "tls-optional", false,
 		"take plain text as well, while a cluster changes to TLS")
+	flags.BoolVar(&cfg.TLSTokenAuth, "tls-token-auth", false,
+		"accept clients that have a token and no certificate")
 	flags.StringVar(&cfg.ListenHTTP, "http-listen", "",
 		"`address` of a page, metrics and probes (default: none)")
 	flags.IntVar(&cfg.MaxConnections, "max-connections", 0,
@@ -115,7 +117,7 @@ var flagNames = strings.NewReplacer(
 	"ListenGossip", "--gossip-listen", "AdvertiseHost", "--advertise-host",
 	"AdvertiseAPI", "--advertise", "AdvertiseRaft", "--raft-advertise",
 	"AdvertiseGossip", "--gossip-advertise", "ListenHTTP", "--http-listen",
-	"TLSOptional", "--tls-optional", "TLSDir", "--tls-dir",
+	"TLSOptional", "--tls-optional", "TLSDir", "--tls-dir", "TLSTokenAuth", "--tls-token-auth",
 	"MaxConnections", "--max-connections", "MaxCalls", "--max-calls",
 	"BootstrapExpect", "--bootstrap-expect", "DataDir", "--data-dir",
 	"DriftPPM", "--max-clock-drift", "LogStore", "--log-store", "Join", "--join", "ID:", "--id:",

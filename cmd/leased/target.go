@@ -26,9 +26,8 @@ const (
 // target is the cluster that a command talks to, from its flags.
 type target struct {
 	endpoints []string
-	tlsDir    string // empty: plain text
-	tokenFile string // empty: perhaps the environment has a token
-	timeout   time.Duration
+	authFlags
+	timeout time.Duration
 }
 
 // addFlags gives cmd, and the commands below it, the flags of a cluster's client. fromEnv is
@@ -41,8 +40,7 @@ func (t *target) addFlags(cmd *cobra.Command, fromEnv string) {
 	flags := cmd.PersistentFlags()
 	flags.StringSliceVar(&t.endpoints, "endpoints", endpoints,
 		"API `addresses` (env "+endpointsEnv+")")
-	flags.StringVar(&t.tlsDir, tlsDirFlag, "", tlsDirUsage)
-	flags.StringVar(&t.tokenFile, tokenFileFlag, "", tokenFileUsage)
+	t.addAuthFlags(flags)
 	t.timeout = defaultTimeout
 	durationFlag(flags, &t.timeout, "timeout", "give up if an answer takes longer")
 }
@@ -76,7 +74,7 @@ func (t *target) within(
 		return failf(exitUsage, "--timeout is %s: it must be positive", t.timeout)
 	}
 	t.endpoints = trimmed(t.endpoints)
-	c, err := newClient(t.endpoints, identityOptions(ctx, t.tlsDir, t.tokenFile)...)
+	c, err := newClient(t.endpoints, t.clientOptions(ctx)...)
 	if err != nil {
 		return err
 	}

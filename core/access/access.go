@@ -32,7 +32,7 @@ const (
 
 // Client is a program, or several that may do the same.
 type Client struct {
-	// Name is the common name of its certificate, or one that only its tokens stand for: 1..256 bytes.
+	// Name is the name in its certificate, or one that only its tokens stand for: 1..256 bytes.
 	Name string `cbor:"1,keyasint" json:"name"`
 	// Tokens has the hashes of its tokens, at most MaxTokens, the older one first.
 	Tokens []TokenHash `cbor:"2,keyasint,omitempty" json:"tokens,omitempty"`

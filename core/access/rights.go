@@ -6,7 +6,7 @@ import (
 	"github.com/leased-io/leased/core/budget"
 )
 
-// Rights decide who may do what. Nil Rights let everybody do everything.
+// Rights decide who may do what. Nil Rights allow everything, except to a Caller that is TokenOnly.
 type Rights struct {
 	byName map[string]*Client
 	// byToken finds clients by the hashes of their tokens. How long a look takes says something of a
@@ -42,6 +42,9 @@ type Caller struct {
 	// Token is the hash of the token that it has shown, if HasToken is set.
 	Token    TokenHash
 	HasToken bool
+	// TokenOnly says that it connected by TLS without a client certificate. It has no permissions
+	// unless rights are in force and know its token.
+	TokenOnly bool
 }
 
 // Grants are the rights of one caller.
@@ -55,9 +58,11 @@ type Grants struct {
 }
 
 // Of returns what a caller may do. A token says who it is, whatever its certificate says. It
-// returns false if the token is nobody's.
+// returns false if the token is nobody's, or if the caller needs a known token and has none.
 func (r *Rights) Of(c Caller) (Grants, bool) {
 	switch {
+	case c.TokenOnly && (r == nil || !c.HasToken):
+		return Grants{}, false
 	case r == nil:
 		return Grants{everything: true}, true
 	case c.HasToken:

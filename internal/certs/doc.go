@@ -8,7 +8,8 @@
 // A member of a cluster has a certificate for a name that begins with "leased-server.", and it
 // takes another server for a member if that one's certificate has the same name. So a client's
 // certificate makes no member, and one CA may serve several clusters. The name has nothing to do
-// with addresses: a member may move without a new certificate.
+// with addresses: a member may move without a new certificate. A client's certificate may be bound
+// to clusters too. Both sides reject, in the handshake, a certificate of other clusters only.
 //
 // A Gate decides for a node how connections begin: those of other members, by Server and Dial, and
 // those of clients, by Credentials. The first byte tells TLS from plain text, so that one port can

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"crypto/tls"
 	"crypto/x509"
-	"encoding/pem"
 	"errors"
 	"fmt"
 	"io"
@@ -12,7 +11,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"time"
 )
 
@@ -26,8 +24,8 @@ const (
 // maxFile bounds the size of a file in bytes: thousands of certificates.
 const maxFile = 1 << 20
 
-// memberPrefix begins the name that the certificates of a cluster's members share.
-const memberPrefix = "leased-server."
+// maxReads bounds how often files that keep changing are read.
+const maxReads = 4
 
 // contents are the files of a directory as they were read: nil where there is no file.
 type contents struct{ ca, cert, key []byte }
@@ -36,8 +34,20 @@ func (c contents) equal(o contents) bool {
 	return bytes.Equal(c.ca, o.ca) && bytes.Equal(c.cert, o.cert) && bytes.Equal(c.key, o.key)
 }
 
-// readFiles reads the files of a directory.
-func readFiles(dir string) (c contents, err error) {
+// readFiles reads the files of a directory until two reads agree. Kubernetes replaces them by
+// swapping a symbolic link, which may happen between two files of one read.
+func readFiles(dir string) (contents, error) {
+	c, err := readOnce(dir)
+	for range maxReads - 1 {
+		before, failed := c, err != nil
+		if c, err = readOnce(dir); c.equal(before) && failed == (err != nil) {
+			break
+		}
+	}
+	return c, err
+}
+
+func readOnce(dir string) (c contents, err error) {
 	if info, err := os.Stat(dir); err != nil {
 		return c, err
 	} else if !info.IsDir() {
@@ -71,7 +81,7 @@ type set struct {
 	roots *x509.CertPool // nil: those of the system
 	cas   []*x509.Certificate
 	own   *tls.Certificate // nil: a client without one
-	names []string         // the cluster names of the own certificate: see memberNames
+	names []string         // the clusters of the own certificate: see clusterNames
 	// chain is what tls.crt contains, the leaf first.
 	chain []*x509.Certificate
 	// expiring is the certificate in use that expires first.
@@ -87,10 +97,7 @@ func (c contents) parse(dir string, member bool, now time.Time) (s *set, err err
 		if s.cas, err = parseCAs(c.ca); err != nil {
 			return nil, fmt.Errorf("%s: %w", path(CAFile), err)
 		}
-		s.roots = x509.NewCertPool()
-		for _, ca := range s.cas {
-			s.roots.AddCert(ca)
-		}
+		s.roots = poolOf(s.cas)
 	}
 	switch has := len(c.cert) > 0; {
 	case member && s.roots == nil:
@@ -103,52 +110,38 @@ func (c contents) parse(dir string, member bool, now time.Time) (s *set, err err
 	case len(c.key) == 0:
 		return nil, fmt.Errorf("%s: is missing or empty", path(KeyFile))
 	}
-	if isEncrypted(c.key) {
-		return nil, fmt.Errorf("%s: has a passphrase: write the key without one", path(KeyFile))
-	}
-	pair, err := tls.X509KeyPair(c.cert, c.key)
+	key, err := parseKey(c.key)
 	if err != nil {
+		return nil, fmt.Errorf("%s: %w", path(KeyFile), err)
+	}
+	certs, err := parseCerts(c.cert, false)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", path(CertFile), err)
+	}
+	if s.own, s.chain, err = keyPair(certs, key); err != nil {
 		return nil, fmt.Errorf("%s with %s: %w", path(CertFile), KeyFile, err)
 	}
-	s.own, s.names = &pair, memberNames(pair.Leaf)
-	if s.chain, err = x509.ParseCertificates(bytes.Join(pair.Certificate, nil)); err == nil {
-		err = s.check(member, now)
-	}
-	if err != nil {
+	s.names = clusterNames(s.own.Leaf)
+	if err := s.check(member, now); err != nil {
 		return nil, fmt.Errorf("%s: %w", path(CertFile), err)
 	}
 	s.expiring = s.firstToExpire(now)
 	return s, nil
 }
 
-func parseCAs(data []byte) (cas []*x509.Certificate, err error) {
-	for {
-		var block *pem.Block
-		if block, data = pem.Decode(data); block == nil {
-			break
-		}
-		if block.Type != "CERTIFICATE" {
-			return nil, fmt.Errorf("has a %s: only certificates belong there", block.Type)
-		}
-		ca, err := x509.ParseCertificate(block.Bytes)
-		if err != nil {
-			return nil, err
-		}
-		if !ca.IsCA {
-			return nil, fmt.Errorf("the certificate of %s is no CA", subjectOf(ca))
-		}
-		cas = append(cas, ca)
+// checkReload returns why next must not replace s while the program runs. A file that vanishes must
+// not widen trust to the system's CAs, and a wrong renewal must not cut a node off its cluster.
+func (s *set) checkReload(next *set, dir string, member bool) error {
+	switch {
+	case s.roots != nil && next.roots == nil:
+		return fmt.Errorf("%s: is missing or empty", filepath.Join(dir, CAFile))
+	case s.own != nil && next.own == nil:
+		return fmt.Errorf("%s: is missing or empty", filepath.Join(dir, CertFile))
+	case member && !overlap(s.names, next.names):
+		return fmt.Errorf("%s: is for another cluster: it has the name %s and lacks %s",
+			filepath.Join(dir, CertFile), next.names[0], s.names[0])
 	}
-	if len(cas) == 0 {
-		return nil, errors.New("has no certificate in PEM form")
-	}
-	return cas, nil
-}
-
-func isEncrypted(key []byte) bool {
-	block, _ := pem.Decode(key)
-	return block != nil && (block.Type == "ENCRYPTED PRIVATE KEY" ||
-		strings.Contains(block.Headers["Proc-Type"], "ENCRYPTED"))
+	return nil
 }
 
 // check returns why others would not take the own certificate.
@@ -166,12 +159,15 @@ func (s *set) check(member bool, now time.Time) error {
 		return nil
 	case !isFor(leaf, x509.ExtKeyUsageServerAuth):
 		return errors.New("is not for servers: it needs the extended key usage 'server auth'")
-	case len(s.names) == 0:
+	case len(memberNames(leaf)) == 0:
 		return fmt.Errorf("is no member's: it needs a DNS name that begins with %s, "+
 			"the same one for all members of the cluster", memberPrefix)
 	}
-	if _, err := s.verifyOwn(now); err != nil {
-		return s.explainCert(err, leaf)
+	// An intermediate CA may restrict the usages of all that it issues.
+	for _, usage := range []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth} {
+		if _, err := s.verifyOwn(now, usage); err != nil {
+			return s.explainCert(err, leaf)
+		}
 	}
 	return nil
 }
@@ -183,10 +179,10 @@ func isFor(leaf *x509.Certificate, usage x509.ExtKeyUsage) bool {
 }
 
 // verifyOwn returns the chains from the own certificate to the CAs.
-func (s *set) verifyOwn(now time.Time) ([][]*x509.Certificate, error) {
+func (s *set) verifyOwn(now time.Time, usage x509.ExtKeyUsage) ([][]*x509.Certificate, error) {
 	return s.own.Leaf.Verify(x509.VerifyOptions{
 		Roots: s.roots, Intermediates: poolOf(s.chain[1:]), CurrentTime: now,
-		KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageAny},
+		KeyUsages: []x509.ExtKeyUsage{usage},
 	})
 }
 
@@ -196,16 +192,6 @@ func poolOf(certs []*x509.Certificate) *x509.CertPool {
 		pool.AddCert(cert)
 	}
 	return pool
-}
-
-// memberNames returns the names that make a certificate one of a cluster's members.
-func memberNames(cert *x509.Certificate) (names []string) {
-	for _, name := range cert.DNSNames {
-		if name = strings.ToLower(name); strings.HasPrefix(name, memberPrefix) {
-			names = append(names, name)
-		}
-	}
-	return names
 }
 
 func day(t time.Time) string { return t.UTC().Format("2006-01-02 15:04 MST") }

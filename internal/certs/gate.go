@@ -3,13 +3,11 @@ package certs
 import (
 	"context"
 	"crypto/tls"
-	"crypto/x509"
 	"errors"
 	"io"
 	"log/slog"
 	"net"
 	"os"
-	"slices"
 	"time"
 )
 
@@ -18,8 +16,10 @@ import (
 type Gate struct {
 	store    *Store // nil: plain text only
 	optional bool
-	log      *QuietLog
-	turns    *turns // of handshakes with clients
+	// tokenAuth says that clients of the API need no certificate.
+	tokenAuth bool
+	log       *QuietLog
+	turns     *turns // of handshakes with clients
 }
 
 // NewGate returns a node's gate. Without a store it speaks plain text only. If TLS is optional, it
@@ -27,6 +27,10 @@ type Gate struct {
 func NewGate(store *Store, optional bool, log *slog.Logger) *Gate {
 	return &Gate{store: store, optional: optional, log: NewQuietLog(log), turns: newTurns()}
 }
+
+// AllowTokenAuth lets clients connect to the API without a certificate. The server must then
+// authenticate their calls: see WithoutCertificate. It must be called before the gate is used.
+func (g *Gate) AllowTokenAuth() { g.tokenAuth = true }
 
 // Port is what a gate has to know of a port.
 type Port struct {
@@ -99,7 +103,7 @@ func (g *Gate) receive(raw net.Conn, port Port) (stream, error) {
 	var secure *tls.Conn
 	var err error
 	begin := func(conn net.Conn) {
-		secure = tls.Server(conn, set.server(port))
+		secure = tls.Server(conn, set.server(port, g.tokenAuth))
 		err = secure.HandshakeContext(context.Background()) // the deadline bounds it
 	}
 	if port.members {
@@ -173,13 +177,14 @@ func began(raw net.Conn, s stream) *Conn {
 }
 
 // server is the configuration of a connection that others open.
-func (s *set) server(port Port) *tls.Config {
+func (s *set) server(port Port, tokenAuth bool) *tls.Config {
 	c := &tls.Config{
-		Certificates: []tls.Certificate{*s.own},
-		ClientCAs:    s.roots,
-		ClientAuth:   tls.RequireAndVerifyClientCert,
-		MinVersion:   tls.VersionTLS12,
-		NextProtos:   []string{"h2"},
+		Certificates:     []tls.Certificate{*s.own},
+		ClientCAs:        s.roots,
+		ClientAuth:       tls.RequireAndVerifyClientCert,
+		MinVersion:       tls.VersionTLS12,
+		NextProtos:       []string{"h2"},
+		VerifyConnection: s.checkClient,
 		// A session that is resumed would outlive the CA that was taken out.
 		SessionTicketsDisabled: true,
 	}
@@ -188,9 +193,9 @@ func (s *set) server(port Port) *tls.Config {
 		c.ClientAuth, c.NextProtos = tls.NoClientCert, []string{"http/1.1"}
 	case port.members:
 		c.MinVersion, c.NextProtos = tls.VersionTLS13, nil
-		c.VerifyConnection = func(cs tls.ConnectionState) error {
-			return s.checkMember(cs.PeerCertificates[0])
-		}
+		c.VerifyConnection = s.checkMember
+	case tokenAuth:
+		c.ClientAuth = tls.VerifyClientCertIfGiven
 	}
 	return c
 }
@@ -211,41 +216,4 @@ func (s *set) client(takes func(tls.ConnectionState) error) *tls.Config {
 			return s.own, nil
 		},
 	}
-}
-
-// takesMember judges the certificate of a server that must be a member.
-func (s *set) takesMember(cs tls.ConnectionState) error {
-	if err := s.checkServer(cs); err != nil {
-		return err
-	}
-	return s.checkMember(cs.PeerCertificates[0])
-}
-
-// checkServer returns why a server's certificate is not to be trusted, whatever its name is.
-func (s *set) checkServer(cs tls.ConnectionState) error {
-	pool := x509.NewCertPool()
-	for _, cert := range cs.PeerCertificates[1:] {
-		pool.AddCert(cert)
-	}
-	leaf := cs.PeerCertificates[0]
-	if _, err := leaf.Verify(x509.VerifyOptions{Roots: s.roots, Intermediates: pool}); err != nil {
-		return s.explainCert(err, leaf)
-	}
-	return nil
-}
-
-// checkMember returns why a trusted certificate does not make a member of this one's cluster.
-func (s *set) checkMember(cert *x509.Certificate) error {
-	names := memberNames(cert)
-	for _, name := range names {
-		if slices.Contains(s.names, name) {
-			return nil
-		}
-	}
-	if len(names) == 0 {
-		return problemf(nil, "the certificate of %s is no member's: it lacks the name %s",
-			subjectOf(cert), s.names[0])
-	}
-	return problemf(nil, "the certificate of %s is of a member of another cluster: it has the name "+
-		"%s, and this one's has %s", subjectOf(cert), nameOf(names[0]), s.names[0])
 }

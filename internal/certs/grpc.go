@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"crypto/tls"
-	"crypto/x509"
 	"errors"
 	"io"
 	"net"
@@ -91,13 +90,19 @@ func (g *Gate) Call(ctx context.Context, raw net.Conn, address string) (net.Conn
 	if g == nil || g.store == nil || g.optional {
 		return raw, nil
 	}
-	conn, _, err := ForClient(g.store).ClientHandshake(ctx, address, raw)
+	client := ForClient(g.store)
+	client.member = true // it passes on the tokens of clients
+	conn, _, err := client.ClientHandshake(ctx, address, raw)
 	return conn, err
 }
 
 // Client is how a client's connections begin, as credentials of gRPC.
 type Client struct {
 	store *Store // nil: plain text
+	// cluster is the member name that nodes must have; empty: as the own certificate says.
+	cluster string
+	// member says that this is a node, which calls other members only.
+	member bool
 
 	mu sync.Mutex
 	// problems has why the last connection to an address did not begin.
@@ -111,6 +116,10 @@ const maxProblems = 64
 
 // ForClient returns a client's credentials. Without a store it speaks plain text.
 func ForClient(store *Store) *Client { return &Client{store: store, problems: map[string]error{}} }
+
+// ExpectCluster makes the client reject nodes of clusters with another domain. It must be called
+// before the client is used.
+func (c *Client) ExpectCluster(domain string) { c.cluster = ClusterName(strings.ToLower(domain)) }
 
 // Explain returns why a call to an address failed: a *Problem if its connection did not begin
 // because of that, or else err. gRPC only passes on the text of what a handshake returns.
@@ -150,7 +159,7 @@ func (c *Client) ClientHandshake(
 	if err != nil {
 		host = address // a target of gRPC's may have no port
 	}
-	config := set.client(func(cs tls.ConnectionState) error { return set.takesNode(cs, host) })
+	config := set.client(func(cs tls.ConnectionState) error { return c.verify(set, cs, host) })
 	config.ServerName, config.NextProtos = host, []string{"h2"}
 	secure := tls.Client(raw, config)
 	if err := secure.HandshakeContext(ctx); err != nil {
@@ -167,26 +176,15 @@ func (c *Client) ClientHandshake(
 	return &heard{Conn: conn, note: func(err error) { c.note(address, err) }}, info, err
 }
 
-// takesNode judges the certificate of a node that was called by a name or an IP address: it has
-// that name, or is a member's.
-func (s *set) takesNode(cs tls.ConnectionState, host string) error {
-	if err := s.checkServer(cs); err != nil {
-		return err
+// verify checks the certificate of the server at a host.
+func (c *Client) verify(set *set, cs tls.ConnectionState, host string) error {
+	switch {
+	case c.member:
+		return set.takesMember(cs)
+	case c.cluster != "":
+		return set.takesNode(cs, host, []string{c.cluster})
 	}
-	leaf := cs.PeerCertificates[0]
-	err := leaf.VerifyHostname(host)
-	if err == nil || len(memberNames(leaf)) > 0 {
-		return nil
-	}
-	if _, ok := errors.AsType[x509.HostnameError](err); ok {
-		names := strings.Join(leaf.DNSNames, ", ")
-		for _, ip := range leaf.IPAddresses {
-			names += ", " + ip.String()
-		}
-		return problemf(err, "the certificate of %s is for %s, and neither for %s nor a member's",
-			subjectOf(leaf), nameOf(strings.TrimPrefix(names, ", ")), host)
-	}
-	return problemf(err, "the certificate of %s: %s", subjectOf(leaf), nameOf(err.Error()))
+	return set.takesNode(cs, host, set.names)
 }
 
 // ServerHandshake is for servers, which this is not.

@@ -50,7 +50,7 @@ func leafTemplate(name string, dnsNames ...string) x509.Certificate {
 
 func bundle(certs ...*testCert) (text []byte) {
 	for _, c := range certs {
-		text = append(text, encode("CERTIFICATE", c.Raw)...)
+		text = append(text, encodeCerts(c.Certificate)...)
 	}
 	return text
 }

@@ -71,6 +71,10 @@ func isOver(err error) bool {
 func (s *set) explainCert(err error, cert *x509.Certificate) error {
 	who := "the certificate of " + subjectOf(cert)
 	if _, ok := errors.AsType[x509.UnknownAuthorityError](err); ok {
+		if s.roots == nil {
+			return problemf(err, "%s was issued by %s, which is not among the system's CAs: put it "+
+				"into a %s", who, nameOf(cert.Issuer.String()), CAFile)
+		}
 		return problemf(err, "%s was issued by %s, which %s does not have: it has %s",
 			who, nameOf(cert.Issuer.String()), CAFile, s.issuers())
 	}
@@ -85,7 +89,7 @@ func (s *set) explainCert(err error, cert *x509.Certificate) error {
 		return problemf(err, "%s expired at %s", who, day(cert.NotAfter))
 	case ok && invalid.Reason == x509.IncompatibleUsage:
 		return problemf(err, "%s is not for this side of a connection: members need the extended key "+
-			"usages 'server auth' and 'client auth', clients the latter", who)
+			"usages 'server auth' and 'client auth', clients the latter, and so do their CAs", who)
 	}
 	return problemf(err, "%s: %s", who, nameOf(err.Error()))
 }
@@ -122,27 +126,20 @@ func alertOf(err error) (tls.AlertError, bool) {
 func (s *set) explainAlert(err error, alert tls.AlertError, by role) error {
 	why := alerts[alert]
 	if by == calling && alert == badCertificate {
-		why = "it may be for another use, or no member's; the other side's log says why"
+		why = "it may be for another use or cluster, or no member's; the other side's log says why"
 	}
 	if s.own != nil && time.Now().After(s.own.Leaf.NotAfter) {
 		why = alerts[expiredCertificate]
 	}
 	if s.own == nil {
 		return problemf(err, "the other side wants a certificate, and this one has only CAs: "+
-			"put %s and %s beside %s", CertFile, KeyFile, CAFile)
-	}
-	names := append([]string{}, s.own.Leaf.DNSNames...)
-	for _, ip := range s.own.Leaf.IPAddresses {
-		names = append(names, ip.String())
+			"put %s and %s beside %s, or start the nodes with --tls-token-auth", CertFile, KeyFile, CAFile)
 	}
 	return problemf(err, "the other side refuses this one's certificate (of %s, for %s, until %s): %s",
-		subjectOf(s.own.Leaf), strings.Join(names, ", "), day(s.own.Leaf.NotAfter), why)
+		subjectOf(s.own.Leaf), hostsOf(s.own.Leaf), day(s.own.Leaf.NotAfter), why)
 }
 
 func (s *set) issuers() string {
-	if s.roots == nil {
-		return "the system's CAs"
-	}
 	var names []string
 	for _, ca := range s.cas {
 		names = append(names, subjectOf(ca))
@@ -150,15 +147,13 @@ func (s *set) issuers() string {
 	return strings.Join(names, ", ")
 }
 
-// subjectOf names a certificate: its subject or, as many have none, its first name.
+// subjectOf names a certificate in messages: by its subject, or by its identity if the subject has
+// no common name.
 func subjectOf(cert *x509.Certificate) string {
-	if subject := cert.Subject.String(); subject != "" {
-		return nameOf(subject)
+	if cert.Subject.CommonName != "" {
+		return nameOf(cert.Subject.String())
 	}
-	for _, name := range cert.DNSNames {
-		return nameOf(name)
-	}
-	return "number " + cert.SerialNumber.Text(16)
+	return nameOf(identityOf(cert))
 }
 
 // maxName bounds a name that comes from another side, in bytes.

@@ -72,7 +72,7 @@ func byExpiry(a, b *x509.Certificate) int { return a.NotAfter.Compare(b.NotAfter
 func (s *set) firstToExpire(now time.Time) located {
 	var chains [][]*x509.Certificate
 	if s.own != nil && s.roots != nil {
-		chains, _ = s.verifyOwn(now) // a client's issuer need not be in its ca.crt
+		chains, _ = s.verifyOwn(now, x509.ExtKeyUsageAny) // ca.crt may lack a client's issuer
 	}
 	if len(chains) == 0 {
 		// Which CA the servers use is unknown here, but none is valid after the last one.

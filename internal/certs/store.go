@@ -19,7 +19,7 @@ const (
 
 // Store has what the files of a directory say, as they are now. It is safe for concurrent use.
 type Store struct {
-	dir     string
+	dir     string // empty: see System
 	member  bool
 	log     *slog.Logger
 	current atomic.Pointer[set]
@@ -52,6 +52,13 @@ func Open(dir string, member bool, log *slog.Logger) (*Store, error) {
 	return s, nil
 }
 
+// System returns the store of a client that has no certificate and trusts the system's CAs.
+func System() *Store {
+	s := &Store{}
+	s.current.Store(&set{})
+	return s
+}
+
 // Run looks at the files now and then, and warns before a certificate expires, until ctx ends.
 func (s *Store) Run(ctx context.Context) {
 	tick := time.NewTicker(lookEvery)
@@ -71,6 +78,9 @@ func (s *Store) Run(ctx context.Context) {
 // in force, and the log says why: at once if an operator asked for the look, or else if the files
 // are still the same at the next look, since they are written one after the other.
 func (s *Store) Look(asked bool) {
+	if s.dir == "" {
+		return
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	now := time.Now()
@@ -86,6 +96,9 @@ func (s *Store) Look(asked bool) {
 	var next *set
 	if err == nil {
 		next, err = read.parse(s.dir, s.member, now)
+	}
+	if err == nil {
+		err = s.current.Load().checkReload(next, s.dir, s.member)
 	}
 	if err == nil {
 		s.read, s.fault, s.said, s.warned = read, "", false, time.Time{}

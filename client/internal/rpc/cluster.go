@@ -39,6 +39,10 @@ type Config struct {
 	Token       Token         // says who the client is
 	Logger      *slog.Logger  // says what becomes of them; nil: nobody
 	DialOptions []grpc.DialOption
+	// TLSSystemCA uses TLS with the system's CAs and no client certificate. It excludes TLSDir.
+	TLSSystemCA bool
+	// TLSCluster is the domain that the nodes' certificates must have; empty: see certs.Client.
+	TLSCluster string
 	// Unary says that batches go as calls of their own, and not on a shared stream.
 	Unary bool
 	// Notified takes the notices of nodes, which come on such streams. It must not block. Nil: they
@@ -91,7 +95,7 @@ func NewCluster(config Config) (*Cluster, error) {
 	if c.token, err = config.Token.open(); err != nil {
 		return nil, err
 	}
-	c.secured = config.TLSDir != "" || len(config.DialOptions) > 0
+	c.secured = config.TLSDir != "" || config.TLSSystemCA || len(config.DialOptions) > 0
 	// A node that is back after a restart is found within the longest pause between attempts.
 	redial := grpcbackoff.Config{
 		BaseDelay: 100 * time.Millisecond, Multiplier: 1.6, Jitter: 0.2, MaxDelay: retryMax,
@@ -123,14 +127,29 @@ func NewCluster(config Config) (*Cluster, error) {
 
 // credentials returns how connections begin.
 func (c Config) credentials() (*certs.Client, error) {
-	if c.TLSDir == "" {
-		return certs.ForClient(nil), nil
+	var store *certs.Store
+	var err error
+	switch {
+	case c.TLSSystemCA && c.TLSDir != "":
+		return nil, Invalidf("certificates: a TLS directory and the system's CAs exclude each other")
+	case c.TLSSystemCA:
+		store = certs.System()
+	case c.TLSDir != "":
+		store, err = certs.Open(c.TLSDir, false, cmp.Or(c.Logger, slog.New(slog.DiscardHandler)))
+		if err != nil {
+			return nil, Invalidf("certificates: %w", err)
+		}
+	case c.TLSCluster != "":
+		return nil, Invalidf("TLS cluster %q: needs a TLS directory or the system's CAs", c.TLSCluster)
 	}
-	store, err := certs.Open(c.TLSDir, false, cmp.Or(c.Logger, slog.New(slog.DiscardHandler)))
-	if err != nil {
-		return nil, Invalidf("certificates: %w", err)
+	credentials := certs.ForClient(store)
+	if c.TLSCluster != "" {
+		if err := certs.CheckDomain(c.TLSCluster); err != nil {
+			return nil, Invalidf("TLS cluster %w", err)
+		}
+		credentials.ExpectCluster(c.TLSCluster)
 	}
-	return certs.ForClient(store), nil
+	return credentials, nil
 }
 
 // CallTimeout returns how long one attempt of one call may take.

@@ -48,9 +48,14 @@ func (t Token) open() (*token, error) {
 	opened := &token{Token: t}
 	var err error
 	if t.File != "" {
+		// A pipe can be read only once, and opening it again may block.
+		if info, err := os.Stat(t.File); err == nil && !info.Mode().IsRegular() {
+			opened.File = ""
+		}
 		opened.Text, err = readToken(t.File)
 	} else {
-		err = checkToken(t.Text)
+		opened.Text = trimToken(t.Text)
+		err = checkToken(opened.Text)
 	}
 	if err != nil {
 		return nil, Invalidf("token: %w", err)
@@ -69,15 +74,18 @@ func readToken(file string) (string, error) {
 		return "", err
 	}
 	// A shell of Windows may have saved it as UTF-16. Of ASCII, that differs by a mark and zeros.
-	if bytes.HasPrefix(data, []byte("\xff\xfe")) {
+	if bytes.HasPrefix(data, []byte("\xff\xfe")) || bytes.HasPrefix(data, []byte("\xfe\xff")) {
 		data = bytes.ReplaceAll(data[2:], []byte{0}, nil)
 	}
-	text := string(bytes.TrimSpace(bytes.TrimPrefix(data, []byte("\xef\xbb\xbf"))))
+	text := trimToken(string(data))
 	if err := checkToken(text); err != nil {
 		return "", fmt.Errorf("%s: %w", file, err)
 	}
 	return text, nil
 }
+
+// trimToken removes what editors and secret stores put around a token.
+func trimToken(text string) string { return strings.TrimSpace(strings.TrimPrefix(text, "\ufeff")) }
 
 func checkToken(text string) error {
 	switch {
