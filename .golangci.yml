@@ -354,6 +354,7 @@ linters:
             - "!${base-path}/test/jepsen-lite/**"
             - "!${base-path}/test/compat/**"
             - "!${base-path}/test/llm/**"
+            - "!${base-path}/test/verdicts/**"
           deny:
             - pkg: github.com/leased-io/leased
               desc: this package is not on the map in .golangci.yml; give it a row first

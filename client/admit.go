@@ -123,6 +123,10 @@ func (l *Limiter) decideOrQueue(
 		w, err := l.queueLocked(now, a, p, span)
 		return l.undecided(), w, err
 	}
+	if d.Verdict == Pending && l.lost && l.outage.refused {
+		// A caller that waits gets the result of the next attempt. This one gets that of the last.
+		d, _ = l.sessionRefusal(l.outage.last)
+	}
 	l.countLocked(d)
 	l.wakeAfterLocked(now, cmp.Or(d.Would, d.Verdict))
 	if followed <= renewWithin && a.reservation == nil {

@@ -47,9 +47,12 @@ const (
 	// NotAllowed: this client may not lease of the budget. The limiter goes on asking, so it recovers
 	// if that is allowed.
 	NotAllowed
+
+	// verdictCount is the length of every array that a Verdict indexes. It stays last.
+	verdictCount
 )
 
-var verdictNames = [...]string{
+var verdictNames = [verdictCount]string{
 	"none", "allowed", "denied", "pending", "unavailable",
 	"too large", "unknown budget", "invalid", "closed", "failed open", "shadowed", "too many keys",
 	"not allowed",
@@ -127,7 +130,7 @@ func (d Decision) Err() error {
 			Amount: d.Amount, Cost: d.Cost,
 		}
 	case Invalid:
-		return rpc.Named("budget", d.Budget, d.cause)
+		return rpc.Named("budget", d.Budget, cmp.Or(d.cause, ErrInvalid))
 	case Pending:
 		return rpc.Named("budget", d.Budget, ErrPending)
 	case Unavailable:

@@ -28,6 +28,8 @@ type outage struct {
 	since  int64 // Mono of the first call that is not answered
 	warned bool  // it was long enough to be logged
 	last   error // of the latest call that failed; nil once a call was decided after it
+	// refused says that last is why the coordinator has refused a session.
+	refused bool
 }
 
 // begin notes that a call is made.
@@ -39,7 +41,7 @@ func (o *outage) begin(now lease.Reading) {
 
 // failed notes that a call was not answered.
 func (o *outage) failed(now lease.Reading, err error, unavailableAfter time.Duration) {
-	o.last = err
+	o.last, o.refused = err, false
 	o.warned = o.warned || o.remaining(now, unavailableAfter) <= 0
 }
 
@@ -54,6 +56,11 @@ func (o *outage) remaining(now lease.Reading, unavailableAfter time.Duration) ti
 
 func (l *Limiter) unavailableLocked(now lease.Reading) bool {
 	return l.outage.remaining(now, l.unavailableAfter) <= 0
+}
+
+// notAllowedLocked reports whether the coordinator has refused this client a session.
+func (l *Limiter) notAllowedLocked() bool {
+	return l.lost && errors.Is(l.outage.last, ErrNotAllowed)
 }
 
 // explainLocked turns a verdict of the holder other than Admitted into a decision. Where the
@@ -79,7 +86,7 @@ func (l *Limiter) explainLocked(now lease.Reading, v lease.Verdict, cost lease.C
 	default: // Pending, or Lost: another session is being opened
 		blocked := l.blockedLocked(cost)
 		switch {
-		case l.lost && errors.Is(l.outage.last, ErrNotAllowed):
+		case l.notAllowedLocked():
 			return l.notAllowed(l.outage.last)
 		case !l.unavailableLocked(now):
 			d.Verdict = Pending
@@ -158,6 +165,8 @@ func (l *Limiter) blockedLocked(cost lease.Cost) int {
 // whyLocked returns why credits are missing, or nil if the coordinator was only just asked.
 func (l *Limiter) whyLocked(now lease.Reading) error {
 	switch {
+	case l.notAllowedLocked():
+		return l.notAllowed(l.outage.last).Err()
 	case l.denial.remaining(now) > 0:
 		return l.deniedLocked(now).Err()
 	case l.unavailableLocked(now):

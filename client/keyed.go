@@ -34,9 +34,9 @@ type KeyedLimiter struct {
 	// leaving counts the keys that were given up and may still have something to give back.
 	leaving atomic.Int64
 	allLeft chan struct{} // size 1: leaving has fallen to zero
-	// Keys that made room for others, that were idle, that found no room, and that have not surely
-	// given back what they had.
-	evicted, forgotten, refused, unreturned atomic.Uint64
+	// Keys that made room for others, that were idle, and that have not surely given back what
+	// they had.
+	evicted, forgotten, unreturned atomic.Uint64
 
 	closed   atomic.Bool
 	ended    chan struct{} // closed when Close is done
@@ -45,7 +45,7 @@ type KeyedLimiter struct {
 	mu     sync.Mutex
 	known  wire.Session // what new keys start from: the budget as a key heard of it last
 	outage outage       // how long no key has had an answer
-	gone   Counters     // of the keys that are over
+	gone   Counters     // of the keys that are over, or were never opened
 }
 
 // Keyed opens a limiter for all keys of a keyed budget. It blocks until the coordinator has
@@ -241,7 +241,7 @@ func (k *KeyedLimiter) Status() KeyedStatus {
 		Counters:    k.gone,
 		Evicted:     k.evicted.Load(),
 		Forgotten:   k.forgotten.Load(),
-		Refused:     k.refused.Load(),
+		Refused:     k.gone.TooManyKeys,
 		Unreturned:  k.unreturned.Load(),
 	}
 	k.mu.Unlock()

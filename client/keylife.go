@@ -41,10 +41,11 @@ func (k *KeyedLimiter) find(key string) (*Limiter, Decision) {
 		return l, Decision{}
 	}
 	if err := budget.ValidateKey(true, key); err != nil {
+		k.countRefusal(Invalid)
 		return nil, Decision{Verdict: Invalid, Decider: &Decider{Budget: k.budget, cause: err}}
 	}
 	if !k.reserve() {
-		k.refused.Add(1)
+		k.countRefusal(TooManyKeys)
 		return nil, Decision{Verdict: TooManyKeys, Decider: k.by}
 	}
 	l, opened := k.table.add(strings.Clone(key), k.open)
@@ -52,6 +53,16 @@ func (k *KeyedLimiter) find(key string) (*Limiter, Decision) {
 		k.table.count.Add(-1)
 	}
 	return l, Decision{Verdict: Closed, Decider: k.by}
+}
+
+// countRefusal counts a decision on a key that was not opened.
+func (k *KeyedLimiter) countRefusal(v Verdict) {
+	k.mu.Lock()
+	k.gone.count(v, 1)
+	k.mu.Unlock()
+	k.record.mu.Lock()
+	k.record.gone.count(v, 1)
+	k.record.mu.Unlock()
 }
 
 // open returns the limiter of a new key, or nil once all is closed. It begins without a session,

@@ -58,9 +58,10 @@ func (q *queue) remove(w *waiter) {
 	}
 }
 
-// settle takes w out and tells its caller the decision.
-func (q *queue) settle(w *waiter, d Decision) {
-	q.remove(w)
+// resolveLocked takes w out of the queue, counts its decision and returns that to its caller.
+func (l *Limiter) resolveLocked(w *waiter, d Decision) {
+	l.queue.remove(w)
+	l.countLocked(d)
 	w.decision = d
 	close(w.done)
 }
@@ -129,7 +130,7 @@ func (l *Limiter) leaveUndecided(w *waiter) Decision {
 		d.Verdict = FailedOpen
 		l.holdLocked(now, w.admission, w.cost, d.Verdict)
 	}
-	l.usage.decided[d.Verdict]++
+	l.countLocked(d)
 	return d
 }
 
@@ -161,10 +162,9 @@ func (l *Limiter) serveHeadLocked() (d Decision, stays bool) {
 		return d, true
 	}
 	if d.Allowed() {
-		l.usage.decided[d.Verdict]++
 		l.holdLocked(now, w.admission, w.cost, d.Verdict)
 	}
-	l.queue.settle(w, d)
+	l.resolveLocked(w, d)
 	return d, false
 }
 
@@ -176,8 +176,7 @@ func (l *Limiter) answerLocked(d Decision) {
 	for w := l.queue.first(); w != nil; {
 		next := w.place.after()
 		if w.patience == untilDecided {
-			l.countLocked(d)
-			l.queue.settle(w, d)
+			l.resolveLocked(w, d)
 		}
 		w = next
 	}
@@ -189,7 +188,7 @@ func (l *Limiter) failAllLocked(d Decision) {
 		return
 	}
 	for l.queue.length > 0 {
-		l.queue.settle(l.queue.first(), d)
+		l.resolveLocked(l.queue.first(), d)
 	}
 	l.tellBacklogLocked()
 }
@@ -214,13 +213,12 @@ func (l *Limiter) requeueLocked() {
 		err := l.layout.write(w.cost, w.admission)
 		l.queue.push(w)
 		if err != nil {
-			l.queue.settle(w, l.invalid(err))
+			l.resolveLocked(w, l.invalid(err))
 		} else if isFree(w.cost) { // its metrics are unlimited now
-			l.usage.decided[Allowed]++
 			l.holdLocked(l.clock.now(), w.admission, w.cost, Allowed)
-			l.queue.settle(w, Decision{Verdict: Allowed, Decider: l.by})
+			l.resolveLocked(w, Decision{Verdict: Allowed, Decider: l.by})
 		} else if l.exceededLocked(w.cost) >= 0 {
-			l.queue.settle(w, l.explainLocked(l.clock.now(), lease.Oversized, w.cost))
+			l.resolveLocked(w, l.explainLocked(l.clock.now(), lease.Oversized, w.cost))
 		}
 	}
 	l.tellBacklogLocked()

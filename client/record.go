@@ -82,7 +82,7 @@ func (r *record) close(l *Limiter) {
 
 // countLocked counts a decision.
 func (l *Limiter) countLocked(d Decision) {
-	l.usage.decided[d.Verdict]++
+	l.usage.counts.count(d.Verdict, 1)
 	if d.Decider == nil || d.refused == nil {
 		return
 	}

@@ -82,17 +82,24 @@ func (l *Limiter) restartLocked(s wire.Session) {
 
 // notOpenedLocked tells the callers that wait that the coordinator refused a session.
 func (l *Limiter) notOpenedLocked(err error) {
-	d := l.invalid(err)
+	if d, refused := l.sessionRefusal(err); refused {
+		l.outage = outage{last: err, refused: true}
+		l.failAllLocked(d)
+	}
+}
+
+// sessionRefusal returns the decision for callers while opening a session fails with err. It
+// reports false if err is not a refusal.
+func (l *Limiter) sessionRefusal(err error) (Decision, bool) {
 	switch {
 	case errors.Is(err, ErrUnknownBudget):
-		d = Decision{Verdict: UnknownBudget, Decider: l.by}
+		return Decision{Verdict: UnknownBudget, Decider: l.by}, true
 	case errors.Is(err, ErrNotAllowed):
-		d.Verdict = NotAllowed
-	case !errors.Is(err, ErrInvalid):
-		return
+		return l.notAllowed(err), true
+	case errors.Is(err, ErrInvalid):
+		return l.invalid(err), true
 	}
-	l.outage = outage{last: err}
-	l.failAllLocked(d)
+	return Decision{}, false
 }
 
 // layOutLocked takes over the holder's limits after they changed.

@@ -74,16 +74,12 @@ func (l *Limiter) judgeBlindLocked(now lease.Reading, a admission) Decision {
 		worst = max(worst, uint64(n))
 		all += budget.Credits(n)
 	}
-	switch refusal := l.outage.last; {
+	switch refusal, refused := l.sessionRefusal(l.outage.last); {
 	case worst > uint64(budget.MaxAmount):
 		return l.invalid(rpc.Errorf("%w: it is %d, allowed is 0..%d",
 			ErrCost, int64(worst), budget.MaxAmount))
-	case errors.Is(refusal, ErrUnknownBudget):
-		return Decision{Verdict: UnknownBudget, Decider: l.by}
-	case errors.Is(refusal, ErrInvalid):
-		return l.invalid(refusal)
-	case errors.Is(refusal, ErrNotAllowed):
-		return l.notAllowed(refusal)
+	case refused:
+		return refusal
 	case !l.unavailableLocked(now):
 		return Decision{Verdict: Pending, Decider: l.by}
 	case l.failOpen && l.withinOwnLocked(now, a.of):

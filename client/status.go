@@ -26,7 +26,8 @@ type Status struct {
 	// others take nothing more of the budget. 0: nobody waits, or that is not known.
 	ExpectedWait time.Duration
 	// Reason is why callers are refused or wait, as far as that is known: a *DeniedError, or one that
-	// matches ErrUnavailable. nil: they are not, or the coordinator is still being asked.
+	// matches ErrUnavailable or ErrNotAllowed. nil: they are not, or the coordinator is still being
+	// asked.
 	Reason       error
 	Reservations int // that are open
 	// Endpoint is the node that the client calls next: the leader, once it is known.
@@ -62,8 +63,8 @@ type LimitStatus struct {
 
 // Counters count what has happened since a limiter was opened.
 type Counters struct {
-	// Decisions by verdict. Callers of Wait are counted once they are served, in Admitted or
-	// FailedOpen.
+	// Decisions by verdict. A caller that waits is counted once, when it gets its decision. Closed is
+	// not counted: the counters of a closed limiter are final.
 	Admitted    uint64
 	Denied      uint64
 	Pending     uint64
@@ -83,18 +84,61 @@ type Counters struct {
 	Calls   uint64
 	Retries uint64
 	Unknown uint64
+	// Further decisions by verdict.
+	UnknownBudget uint64
+	TooManyKeys   uint64
+	NotAllowed    uint64
+}
+
+// Of returns the number of decisions with a verdict. It is 0 for Closed.
+func (c Counters) Of(v Verdict) uint64 {
+	if n := c.field(v); n != nil {
+		return *n
+	}
+	return 0
+}
+
+// field returns the counter of a verdict, or nil if it has none.
+func (c *Counters) field(v Verdict) *uint64 {
+	switch v {
+	case Allowed:
+		return &c.Admitted
+	case Denied:
+		return &c.Denied
+	case Pending:
+		return &c.Pending
+	case Unavailable:
+		return &c.Unavailable
+	case TooLarge:
+		return &c.TooLarge
+	case UnknownBudget:
+		return &c.UnknownBudget
+	case Invalid:
+		return &c.Invalid
+	case FailedOpen:
+		return &c.FailedOpen
+	case Shadowed:
+		return &c.Shadowed
+	case TooManyKeys:
+		return &c.TooManyKeys
+	case NotAllowed:
+		return &c.NotAllowed
+	}
+	return nil
+}
+
+// count adds n decisions with a verdict.
+func (c *Counters) count(v Verdict, n uint64) {
+	if field := c.field(v); field != nil {
+		*field += n
+	}
 }
 
 // add adds the counts of another limiter.
 func (c *Counters) add(o Counters) {
-	c.Admitted += o.Admitted
-	c.Denied += o.Denied
-	c.Pending += o.Pending
-	c.Unavailable += o.Unavailable
-	c.TooLarge += o.TooLarge
-	c.Invalid += o.Invalid
-	c.FailedOpen += o.FailedOpen
-	c.Shadowed += o.Shadowed
+	for v := range verdictCount {
+		c.count(v, o.Of(v))
+	}
 	c.Waited += o.Waited
 	c.SlotsLost += o.SlotsLost
 	c.Calls += o.Calls
@@ -105,22 +149,15 @@ func (c *Counters) add(o Counters) {
 // usage is what a limiter was used for. What is decided on the fast path is counted there, until
 // the holder takes it over.
 type usage struct {
-	decided [Shadowed + 1]uint64 // under the lock, by verdict
-	counts  Counters             // of which the decisions are not counted here
-	last    int64                // Mono of the latest decision, as far as it is known
+	counts Counters // of what is decided under the lock
+	last   int64    // Mono of the latest decision, as far as it is known
 }
 
 func (l *Limiter) countersLocked() Counters {
 	c := l.usage.counts
 	fast := l.holder.Reclaim(l.clock.now())
-	c.Admitted = l.usage.decided[Allowed] + fast.Admitted
-	c.Denied = l.usage.decided[Denied] + fast.Refused
-	c.Pending = l.usage.decided[Pending]
-	c.Unavailable = l.usage.decided[Unavailable]
-	c.TooLarge = l.usage.decided[TooLarge]
-	c.Invalid = l.usage.decided[Invalid]
-	c.FailedOpen = l.usage.decided[FailedOpen]
-	c.Shadowed = l.usage.decided[Shadowed]
+	c.Admitted += fast.Admitted
+	c.Denied += fast.Refused
 	return c
 }
 

@@ -152,5 +152,5 @@ func (e *entry) free(ctx context.Context) bool {
 	if errors.Is(err, client.ErrUnknownReservation) && e.draft != "" { // nobody got further than that
 		err = e.log.Cancel(ctx, e.draft)
 	}
-	return !errors.Is(err, client.ErrUnavailable)
+	return !errors.Is(err, client.ErrUnavailable) && !errors.Is(err, client.ErrNotAllowed)
 }

@@ -69,24 +69,13 @@ var (
 	omitted = describe("budgets_omitted", "Budgets that are not told of, since there are too many.")
 )
 
-// counts are the series of a budget that only grow.
-var counts = []struct {
-	of      *prometheus.Desc
-	verdict string // empty: the series has no such label
-	read    func(client.Counters) uint64
-}{
-	{decisions, "allowed", func(c client.Counters) uint64 { return c.Admitted }},
-	{decisions, "denied", func(c client.Counters) uint64 { return c.Denied }},
-	{decisions, "pending", func(c client.Counters) uint64 { return c.Pending }},
-	{decisions, "unavailable", func(c client.Counters) uint64 { return c.Unavailable }},
-	{decisions, "too_large", func(c client.Counters) uint64 { return c.TooLarge }},
-	{decisions, "invalid", func(c client.Counters) uint64 { return c.Invalid }},
-	{decisions, "failed_open", func(c client.Counters) uint64 { return c.FailedOpen }},
-	{shadowed, "", func(c client.Counters) uint64 { return c.Shadowed }},
-	{calls, "", func(c client.Counters) uint64 { return c.Calls }},
-	{retries, "", func(c client.Counters) uint64 { return c.Retries }},
-	{waited, "", func(c client.Counters) uint64 { return c.Waited }},
-	{lost, "", func(c client.Counters) uint64 { return c.SlotsLost }},
+// verdicts are the values of the label of decisions. Shadowed has a series of its own, because such
+// a decision is also counted by the verdict of the other modes.
+var verdicts = map[client.Verdict]string{
+	client.Allowed: "allowed", client.Denied: "denied", client.Pending: "pending",
+	client.Unavailable: "unavailable", client.TooLarge: "too_large", client.Invalid: "invalid",
+	client.FailedOpen: "failed_open", client.UnknownBudget: "unknown_budget",
+	client.TooManyKeys: "too_many_keys", client.NotAllowed: "not_allowed",
 }
 
 func describe(name, help string, labels ...string) *prometheus.Desc {
@@ -125,9 +114,15 @@ type budgetTotal struct {
 }
 
 func (t budgetTotal) tell() {
-	for _, of := range counts {
-		t.count(series{of: of.of, label: of.verdict}, of.read(t.Counters.(client.Counters)))
+	counters := t.Counters.(client.Counters)
+	for verdict, label := range verdicts {
+		t.count(series{of: decisions, label: label}, counters.Of(verdict))
 	}
+	t.count(series{of: shadowed}, counters.Shadowed)
+	t.count(series{of: calls}, counters.Calls)
+	t.count(series{of: retries}, counters.Retries)
+	t.count(series{of: waited}, counters.Waited)
+	t.count(series{of: lost}, counters.SlotsLost)
 	gauge(t.to, waiting, float64(t.Waiting), t.name)
 	gauge(t.to, limiters, float64(t.Limiters), t.name)
 	gauge(t.to, outage, float64(t.Unavailable), t.name)

@@ -54,16 +54,22 @@ leased_client_decisions_total{budget="api",verdict="allowed"} 1
 leased_client_decisions_total{budget="api",verdict="denied"} 1
 leased_client_decisions_total{budget="api",verdict="failed_open"} 0
 leased_client_decisions_total{budget="api",verdict="invalid"} 0
+leased_client_decisions_total{budget="api",verdict="not_allowed"} 0
 leased_client_decisions_total{budget="api",verdict="pending"} 0
 leased_client_decisions_total{budget="api",verdict="too_large"} 0
+leased_client_decisions_total{budget="api",verdict="too_many_keys"} 0
 leased_client_decisions_total{budget="api",verdict="unavailable"} 0
+leased_client_decisions_total{budget="api",verdict="unknown_budget"} 0
 leased_client_decisions_total{budget="users",verdict="allowed"} 3
 leased_client_decisions_total{budget="users",verdict="denied"} 0
 leased_client_decisions_total{budget="users",verdict="failed_open"} 0
 leased_client_decisions_total{budget="users",verdict="invalid"} 0
+leased_client_decisions_total{budget="users",verdict="not_allowed"} 0
 leased_client_decisions_total{budget="users",verdict="pending"} 0
 leased_client_decisions_total{budget="users",verdict="too_large"} 0
+leased_client_decisions_total{budget="users",verdict="too_many_keys"} 0
 leased_client_decisions_total{budget="users",verdict="unavailable"} 0
+leased_client_decisions_total{budget="users",verdict="unknown_budget"} 0
 # HELP leased_client_denials_total Callers that were denied, by limit and reason.
 # TYPE leased_client_denials_total counter
 leased_client_denials_total{budget="api",LIMIT,reason="blocked"} 0

@@ -179,6 +179,7 @@ func (c *Cluster) dial(addr string) (*grpc.ClientConn, error) {
 			goUntilClosed: c.goUntilClosed,
 			heard:         func(header metadata.MD) { c.heard(addr, header) },
 			notified:      c.notified,
+			token:         c.token,
 		}
 		opts = append(slices.Clip(opts), grpc.WithChainUnaryInterceptor(share.intercept))
 	}

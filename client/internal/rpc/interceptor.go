@@ -2,6 +2,7 @@ package rpc
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"time"
 
@@ -26,6 +27,7 @@ type streamInterceptor struct {
 	goUntilClosed func(func()) bool
 	heard         func(header metadata.MD) // called with what a node says first on a stream
 	notified      func(*leasedv1.Notice)   // called with what a node says without being asked
+	token         *token                   // nil: the client has none
 
 	mu         sync.Mutex
 	stream     *stream   // the latest; nil: none was opened yet
@@ -67,7 +69,20 @@ func (i *streamInterceptor) intercept(
 		s.fail(err)
 		return invoke(ctx, method, req, reply, cc, opts...)
 	}
+	if i.token != nil && deniesPermission(answer) && i.token.now() != s.token {
+		// The stream's token is still valid, but the one in the file may have other permissions.
+		s.fail(status.Error(codes.Unavailable, "the token was replaced"))
+	}
 	return err
+}
+
+// deniesPermission reports whether a batch, or a session in it, was refused for lack of permission.
+func deniesPermission(answer *leasedv1.ExchangeResponse) bool {
+	return answer.GetFailure().GetReason() == wire.ReasonNotAllowed ||
+		slices.ContainsFunc(answer.GetOpenSessions().GetResults(),
+			func(r *leasedv1.OpenSessionResult) bool {
+				return r.GetFailure().GetReason() == wire.ReasonNotAllowed
+			})
 }
 
 // open returns the stream to cc, which is a new one if the latest is broken. It returns nil if
@@ -82,6 +97,9 @@ func (i *streamInterceptor) open(cc *grpc.ClientConn) *stream {
 		return nil
 	}
 	s := newStream(i.notified)
+	if i.token != nil {
+		s.token = i.token.now()
+	}
 	if !i.goUntilClosed(func() { s.run(cc, i.heard) }) {
 		return nil
 	}

@@ -23,6 +23,7 @@ const maxStreamCalls = 1024
 // find their calls by id.
 type stream struct {
 	notified func(*leasedv1.Notice)
+	token    string // that the client had when it opened the stream
 
 	out    chan *leasedv1.ExchangeRequest // size 0: a call that waits here was not sent
 	broken chan struct{}                  // closed when the stream is of no more use
