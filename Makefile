@@ -146,15 +146,20 @@ python-sdks: ## call it with Python's, and frameworks; PYTHON= has them installe
 install-check: ## install the command, and build a program with the client, where there is no checkout
 	go test ./test/compat/install -count=1 -timeout 20m -v -run '^TestInstall$$' -install
 
-# It builds the first release, which needs the repository's history.
+# It builds the earlier releases, which needs the repository's history.
+RELEASES ?= 5ca54ca ad3b822
 .PHONY: upgrade
-upgrade: first := 5ca54ca
-upgrade: ## upgrade nodes of the first release one by one, take them back, and upgrade them again, all under load
-	@if ! git cat-file -e "$(first)^{commit}" 2>/dev/null; then
-		echo "upgrade: NOT CHECKED: commit $(first) is not here; 'git fetch --unshallow' brings it"
-		exit 0
-	fi
-	go test ./test/compat/upgrade -count=1 -timeout 20m -v -run '^TestUpgrade$$' -upgrade.run
+upgrade: ## upgrade a cluster of each of RELEASES= node by node, roll it back, and upgrade it again, all under load
+	@found=""
+	for release in $(RELEASES); do
+		if git cat-file -e "$$release^{commit}" 2>/dev/null; then
+			found+=" $$release"
+		else
+			echo "upgrade: NOT CHECKED: commit $$release is not here; 'git fetch --unshallow' brings it"
+		fi
+	done
+	[[ -n $$found ]] || exit 0
+	go test ./test/compat/upgrade -count=1 -timeout 20m -v -run '^TestUpgrade$$' -upgrade.from="$$found"
 
 .PHONY: fmt
 fmt: ## format the code

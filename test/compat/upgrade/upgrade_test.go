@@ -1,4 +1,4 @@
-// Package upgrade upgrades a running cluster of the first release, node by node.
+// Package upgrade upgrades a running cluster of an earlier release, node by node.
 package upgrade
 
 import (
@@ -23,11 +23,8 @@ import (
 	"github.com/leased-io/leased/fsm"
 )
 
-// run starts the test: it builds the first release, which takes a while, and needs its commit.
-var run = flag.Bool("upgrade.run", false, "upgrade a cluster of the first release")
-
-// firstRelease is the commit whose clusters must go on.
-const firstRelease = "5ca54ca"
+// from starts the test: it builds the releases, which takes a while, and needs their commits.
+var from = flag.String("upgrade.from", "", "the commits of the releases, separated by spaces")
 
 const (
 	// patience bounds how long a node takes to start, on a busy machine.
@@ -37,15 +34,21 @@ const (
 	settled = 6 * time.Second
 )
 
-// TestUpgrade: three nodes of the first release are upgraded one by one under load, back down, and
-// up again. While one of them holds the upgrade the rules stay at version 1, and the way back is
-// open. No call is lost, by clients of either release, the nodes end in the same state, and the
-// trace is valid.
+// TestUpgrade: three nodes of each earlier release are upgraded one by one under load, rolled back,
+// and upgraded again. While one of them holds the upgrade the cluster keeps its version, so that a
+// rollback is possible. No call is lost, by clients of either release, the nodes end in the same
+// state, and the trace is valid.
 func TestUpgrade(t *testing.T) {
-	if !*run {
+	if *from == "" {
 		t.Skip("make upgrade runs this")
 	}
-	old, now := buildFirst(t), build(t, moduleRoot(t))
+	now := build(t, moduleRoot(t))
+	for release := range strings.FieldsSeq(*from) {
+		t.Run(release, func(t *testing.T) { upgrade(t, buildRelease(t, release), now) })
+	}
+}
+
+func upgrade(t *testing.T, old, now binaries) {
 	c := newCluster(t)
 	for i := range c.nodes {
 		c.start(i, old.leased)
@@ -56,17 +59,21 @@ func TestUpgrade(t *testing.T) {
 	for _, name := range []string{"leased", "strict"} {
 		c.put(name)
 	}
+	version := c.awaitVersion()
 	loads := []*load{c.load(old.load, "old"), c.load(now.load, "new")}
 
 	replace := func(i int, binary string, flags ...string) {
 		c.stop(i)
 		c.start(i, binary, flags...)
 		c.await(i)
+		if version >= replaceVersion {
+			c.useReservations()
+		}
 	}
 	replace(0, now.leased, "--hold-upgrade")
 	replace(1, now.leased)
 	replace(2, now.leased)
-	c.rulesStay(settled)
+	c.rulesStay(version, settled)
 	for i := range c.nodes {
 		replace(i, old.leased)
 	}
@@ -82,6 +89,7 @@ func TestUpgrade(t *testing.T) {
 		}
 		return true
 	})
+	c.useReservations()
 	for _, l := range loads {
 		l.end(t)
 	}
@@ -123,23 +131,23 @@ func build(t *testing.T, module string) binaries {
 	for binary, of := range map[string]string{
 		b.leased: "./cmd/leased", b.load: "./test/compat/upgrade/load",
 	} {
-		command(t, module, "go", "build", "-trimpath", "-o", binary, of)
+		command(t, module, "go", "build", "-o", binary, of)
 	}
 	return b
 }
 
-// buildFirst builds the first release from the repository's history, with the load of this one.
-func buildFirst(t *testing.T) binaries {
+// buildRelease builds a release from the repository's history, with the load of this one.
+func buildRelease(t *testing.T, commit string) binaries {
 	t.Helper()
 	root := moduleRoot(t)
-	known := exec.Command("git", "-C", root, "cat-file", "-e", firstRelease+"^{commit}")
+	known := exec.Command("git", "-C", root, "cat-file", "-e", commit+"^{commit}")
 	if err := known.Run(); err != nil {
-		t.Fatalf("the first release, commit %s, is not in this repository's history: "+
-			"fetch all of it, with git fetch --unshallow", firstRelease)
+		t.Fatalf("commit %s is not in this repository's history: "+
+			"fetch all of it, with git fetch --unshallow", commit)
 	}
 	dir := t.TempDir()
-	command(t, root, "git", "archive", "-o", filepath.Join(dir, "first.tar"), firstRelease)
-	command(t, dir, "tar", "-xf", "first.tar")
+	command(t, root, "git", "archive", "-o", filepath.Join(dir, "release.tar"), commit)
+	command(t, dir, "tar", "-xf", "release.tar")
 	load := filepath.Join(dir, "test/compat/upgrade/load")
 	if err := os.MkdirAll(load, 0o755); err != nil {
 		t.Fatal(err)
@@ -170,6 +178,7 @@ type cluster struct {
 	logs   *os.File // of all nodes
 	nodes  [3]nodeProcess
 	client *client.Client
+	rounds int // of useReservations
 }
 
 // nodeProcess is one node: its flags stay the same, and its binary changes.
@@ -322,15 +331,27 @@ func (c *cluster) until(what string, ok func() bool) {
 	}
 }
 
+// awaitVersion waits until the cluster has the latest version that its nodes know, and returns it.
+func (c *cluster) awaitVersion() (version int) {
+	c.t.Helper()
+	c.awaitStatus("the release's own version", func(all []client.NodeStatus) bool {
+		version = all[0].RulesVersion
+		return !slices.ContainsFunc(all, func(s client.NodeStatus) bool {
+			return s.RulesVersion != version || s.RulesVersion < s.MaxRulesVersion
+		})
+	})
+	return version
+}
+
 // rulesStay fails the test if the rules change within a time.
-func (c *cluster) rulesStay(d time.Duration) {
+func (c *cluster) rulesStay(version int, d time.Duration) {
 	c.t.Helper()
 	end := time.After(d)
 	tick := time.NewTicker(500 * time.Millisecond)
 	defer tick.Stop()
 	for {
 		for i := range c.nodes {
-			if s, err := c.status(i); err == nil && s.RulesVersion != 1 {
+			if s, err := c.status(i); err == nil && s.RulesVersion != version {
 				c.t.Fatalf("node %d has version %d of the rules", i+1, s.RulesVersion)
 			}
 		}

@@ -1,5 +1,5 @@
 // Command load is a fleet of one process that a test keeps busy while nodes are upgraded. It uses
-// only what the first release exports, so that it can be built with the client of either release.
+// only what the first release exports, so that it can be built with the client of any release.
 // It runs until its standard input ends, and then prints what became of its calls.
 package main
 
