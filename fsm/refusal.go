@@ -1,6 +1,8 @@
 package fsm
 
 import (
+	"strconv"
+
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/lease"
 )
@@ -33,7 +35,12 @@ const (
 var reasonNames = [...]string{"used_up", "shared", "opening", "too_large", "blocked"}
 
 // String returns the reason's name, such as "used_up".
-func (r Reason) String() string { return reasonNames[r] }
+func (r Reason) String() string {
+	if int(r) >= len(reasonNames) {
+		return "reason " + strconv.Itoa(int(r))
+	}
+	return reasonNames[r]
+}
 
 // refusal says why the limit denied an ask for credits of key's account.
 func (l *limit) refusal(key string, d *lease.Denial, t budget.Instant) Refusal {

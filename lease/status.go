@@ -41,6 +41,10 @@ type LimitStatus struct {
 	// credits were left. It is 0 if none does.
 	RetryAfter time.Duration
 	DeniedLeft budget.Credits
+	// Low is LowWater.
+	//
+	// Deprecated: use LowWater.
+	Low budget.Credits
 }
 
 // Status describes the holder.
@@ -61,6 +65,7 @@ func (h *Holder) Status(now Reading) Status {
 			Owed: l.debt,
 		}
 		st.LowWater = l.lowWater(now, h.request.rtt)
+		st.Low = st.LowWater
 		st.Target = l.target(now, h.backlog[i], h.request.rtt)
 		if l.denial.stands(now) {
 			st.RetryAfter, st.DeniedLeft = elapsed(now.Mono, l.denial.until), l.denial.left

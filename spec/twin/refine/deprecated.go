@@ -1,4 +1,4 @@
-// Package refine has the former names of types that reports of spec/twin expose.
+// Package refine has the names of the first release for what is part of spec/twin now.
 //
 // Deprecated: use package twin.
 package refine

@@ -6,9 +6,9 @@
 package api
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"go/importer"
 	"go/token"
@@ -17,7 +17,6 @@ import (
 	"maps"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -25,16 +24,19 @@ import (
 
 const module = "github.com/leased-io/leased"
 
-// promised lists the packages, by their path in the module, whose exported names are promised.
-// The types of other packages are promised as far as these packages expose them.
-var promised = []string{
-	"budget", "client", "client/admin", "client/clienttest", "node",
-	"sizing", "spec/twin", "trace", "transport/leasedv1",
+// unpromised are the top-level directories that hold no product: tests, benchmarks and their tools.
+var unpromised = []string{"bench", "docs", "test"}
+
+// promised reports whether programs may rely on a package, given by its path in the module and its
+// name. That is every package of the product that another module can import.
+func promised(path, name string) bool {
+	parts := strings.Split(path, "/")
+	return name != "main" && !slices.Contains(parts, "internal") &&
+		!slices.Contains(unpromised, parts[0])
 }
 
-// exposed lists the other packages whose types those name. A type that has moved out of them is
-// found by the alias that it leaves there.
-var exposed = []string{"fsm", "lease", "spec/twin/refine", "transport"}
+// growing are the constants that name the newest of something. Their values are not promised.
+var growing = []string{"budget/zones.Version", "fsm.LastCode", "fsm.LatestVersion"}
 
 // Surface is what the module exports at one commit.
 type Surface struct {
@@ -66,8 +68,8 @@ func Load(ctx context.Context, dir string) (*Surface, error) {
 
 func describe(packages map[string]*types.Package) *Surface {
 	s := &Surface{packages: packages, lines: map[string]bool{}, seen: map[*types.TypeName]bool{}}
-	for _, name := range promised {
-		if p := packages[name]; p != nil {
+	for path, p := range packages {
+		if promised(path, p.Name()) {
 			for _, object := range p.Scope().Names() {
 				s.object(p.Scope().Lookup(object))
 			}
@@ -76,30 +78,45 @@ func describe(packages map[string]*types.Package) *Surface {
 	return s
 }
 
-// compile returns the file of export data of each package that the promised ones import.
+// compile returns the file of export data of each promised package, and of all that they import.
 func compile(ctx context.Context, dir string) (map[string]string, error) {
-	args := []string{"list", "-export", "-deps", "-json=ImportPath,Export"}
-	for _, name := range slices.Concat(promised, exposed) {
-		if _, err := os.Stat(filepath.Join(dir, name)); err == nil {
-			args = append(args, "./"+name)
+	all, err := list(ctx, dir, "./...")
+	if err != nil {
+		return nil, err
+	}
+	args := []string{"-export", "-deps"}
+	for _, p := range all {
+		if promised(strings.TrimPrefix(p.ImportPath, module+"/"), p.Name) {
+			args = append(args, p.ImportPath)
 		}
 	}
+	compiled, err := list(ctx, dir, args...)
+	exports := map[string]string{}
+	for _, p := range compiled {
+		exports[p.ImportPath] = p.Export
+	}
+	return exports, err
+}
+
+type listed struct{ ImportPath, Name, Export string }
+
+// list runs go list in dir.
+func list(ctx context.Context, dir string, args ...string) (all []listed, err error) {
+	args = append([]string{"list", "-json=ImportPath,Name,Export"}, args...)
 	cmd := exec.CommandContext(ctx, "go", args...)
 	cmd.Dir, cmd.Stderr = dir, os.Stderr
 	out, err := cmd.Output()
 	if err != nil {
-		return nil, fmt.Errorf("api: go list -export: %w", err)
+		return nil, fmt.Errorf("api: go list: %w", err)
 	}
-	exports := map[string]string{}
-	for decoder := json.NewDecoder(strings.NewReader(string(out))); ; {
-		var p struct{ ImportPath, Export string }
-		if err := decoder.Decode(&p); errors.Is(err, io.EOF) {
-			return exports, nil
-		} else if err != nil {
+	for decoder := json.NewDecoder(bytes.NewReader(out)); decoder.More(); {
+		var p listed
+		if err := decoder.Decode(&p); err != nil {
 			return nil, fmt.Errorf("api: go list: %w", err)
 		}
-		exports[p.ImportPath] = p.Export
+		all = append(all, p)
 	}
+	return all, nil
 }
 
 // Lines returns the description in order.
@@ -113,7 +130,11 @@ func (s *Surface) object(o types.Object) {
 	name := nameOf(o)
 	switch o := o.(type) {
 	case *types.Const:
-		s.add(o.Type(), "const %s %s = %s", name, text(o.Type()), o.Val().ExactString())
+		value := " = " + o.Val().ExactString()
+		if slices.Contains(growing, name) {
+			value = ""
+		}
+		s.add(o.Type(), "const %s %s%s", name, text(o.Type()), value)
 	case *types.Var:
 		s.add(o.Type(), "var %s %s", name, text(o.Type()))
 	case *types.Func:
