@@ -27,6 +27,9 @@ type Backup struct {
 	Removed []RemovedLimit
 	// Access says who may do what. The restored cluster has it from its first moment on.
 	Access []access.Client
+
+	// guessed is set if ParseBackup had to guess which limits were blocked: see AssumedBlocked.
+	guessed bool
 }
 
 // RemovedLimit says for how long leases may be out of a limit that a backup does not have.

@@ -26,8 +26,11 @@ import (
 // exactly the fields that Encode writes is refused.
 const (
 	backupForm = "leased backup"
-	// BackupVersion is the version of the form. ParseBackup refuses any other.
+	// BackupVersion is the version of the form that all releases read. A backup has version 2 only if
+	// it needs that to tell which limits are blocked. ParseBackup refuses any other version.
 	BackupVersion = 1
+	// blocksVersion is the version of the form that marks blocked limits.
+	blocksVersion = 2
 	// MaxBackupSize bounds a backup's file, in bytes: 10,000 budgets of 16 limits fit.
 	MaxBackupSize = 64 << 20
 	// maxSerial is the largest number in a backup: those of its successor stay below 2^53.
@@ -57,6 +60,14 @@ func (b Backup) file() backupFile {
 		Budgets: make([]budget.Budget, len(b.Budgets))}
 	for i := range b.Budgets {
 		f.Budgets[i] = b.Budgets[i].Canonical()
+		for j := range f.Budgets[i].Limits {
+			switch l := &f.Budgets[i].Limits[j]; {
+			case b.guessed && l.Blocked && hasPlaceholder(*l):
+				l.Blocked = false // as it was in the file, so that the backup keeps its ID
+			case l.Blocked || hasPlaceholder(*l):
+				f.Version = blocksVersion
+			}
+		}
 	}
 	return f
 }
@@ -91,7 +102,7 @@ func (b Backup) Encode() []byte {
 
 // ParseBackup reads what Encode has written, and nothing else: a file that was changed, cut off or
 // damaged is refused, and so is one of another form or version. The error matches ErrInvalid
-// and says which it is.
+// and says which it is. See Backup.AssumedBlocked for files of version 1.
 func ParseBackup(data []byte) (Backup, error) {
 	b, err := parseBackup(data)
 	if err != nil {
@@ -119,6 +130,9 @@ func parseBackup(data []byte) (Backup, error) {
 	b := Backup{ClusterTime: time.Duration(f.ClusterTimeNS), AppliedIndex: f.AppliedIndex,
 		Digest: f.Digest, DriftPPM: f.DriftPPM, Cluster: f.Cluster, Last: f.Last,
 		Budgets: f.Budgets, Removed: f.Removed, Access: f.Access}
+	if f.Version == BackupVersion {
+		b.guessBlocks()
+	}
 	if id := b.ID(); f.Checksum != id {
 		return Backup{}, fmt.Errorf("checksum: is %.70q, and that of what the file holds is %s: "+
 			"it was changed or damaged", f.Checksum, id)
@@ -183,8 +197,10 @@ func checkKind(data []byte) error {
 	if form := string(kind.Form); form != strconv.Quote(backupForm) {
 		return fmt.Errorf("not a backup: form is %.40q, must be %q", strings.Trim(form, `"`), backupForm)
 	}
-	if version := string(kind.Version); version != strconv.Itoa(BackupVersion) {
-		return fmt.Errorf("version: is %.40q, and this program reads version %d", version, BackupVersion)
+	version := string(kind.Version)
+	if version != strconv.Itoa(BackupVersion) && version != strconv.Itoa(blocksVersion) {
+		return fmt.Errorf("version: is %.40q, and this program reads versions %d and %d",
+			version, BackupVersion, blocksVersion)
 	}
 	return nil
 }

@@ -105,8 +105,8 @@ func TestBadBackups(t *testing.T) {
 	for want, file := range map[string]string{
 		refused + `not a backup: it has no form "leased backup"`: "budgets: []\n",
 		refused + `not a backup, or a damaged one: .*`:           `{"form":"leased backup"`,
-		refused + `version: is "7", and this program reads version 1`: `{"form":"leased backup",` +
-			`"version":7}`,
+		refused + `version: is "7", and this program reads versions 1 and 2`: `{"version":7,` +
+			`"form":"leased backup"}`,
 		refused + `unknown field "x"`: `{"form":"leased backup","version":1,"x":1}`,
 		refused + `checksum: is "", and that of what the file holds is \S+: it was changed or ` +
 			`damaged`: `{"form":"leased backup","version":1}`,

@@ -71,6 +71,9 @@ func (p *patch) change(b *budget.Budget) error {
 			return err
 		}
 		l := &b.Limits[i]
+		if l.Blocked && l.Burst == budget.MaxAmount { // a placeholder: the bucket was created blocked
+			l.Burst = 0
+		}
 		l.Amount, l.Lease, l.Blocked = amount, 0, amount == 0
 		if burst > 0 {
 			l.Burst = burst

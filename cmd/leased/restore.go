@@ -88,6 +88,15 @@ func restore(
 		fmt.Fprintf(out, "backup %.*s is restored: %s\n", shownID, b.ID(),
 			counted(len(b.Budgets), "budget"))
 	}
+	for _, assumed := range b.AssumedBlocked() {
+		for _, l := range assumed.Limits {
+			if created[assumed.Name] {
+				fmt.Fprintf(out, "budget %s: %s is restored as blocked: older releases backed up an amount "+
+					"of 0 as %d. If that amount was intended, apply the budget again\n",
+					assumed.Name, limitText(l), l.Amount)
+			}
+		}
+	}
 	if len(created) == 0 {
 		return nil
 	}

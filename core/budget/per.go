@@ -74,12 +74,14 @@ type limitJSON struct {
 	Burst  Credits `json:"burst,omitempty"`
 	Align  Align   `json:"align,omitempty"`
 	Zone   string  `json:"zone,omitempty"`
+	// Blocked leaves Amount as it is: see Limit.Blocked.
+	Blocked bool `json:"blocked,omitempty"`
 }
 
 // MarshalJSON writes Per as FormatPer does.
 func (l Limit) MarshalJSON() ([]byte, error) {
 	return json.Marshal(limitJSON{l.Metric, l.Kind, l.Amount, FormatPer(l.Per), l.Slots, l.Burst,
-		l.Align, l.Zone})
+		l.Align, l.Zone, l.Blocked})
 }
 
 // UnmarshalJSON reads what MarshalJSON wrote. It leaves out a bucket's Lease, which Canonical
@@ -94,6 +96,6 @@ func (l *Limit) UnmarshalJSON(data []byte) error {
 		return err
 	}
 	*l = Limit{Metric: v.Metric, Kind: v.Kind, Amount: v.Amount, Per: per, Slots: v.Slots,
-		Burst: v.Burst, Align: v.Align, Zone: v.Zone}
+		Burst: v.Burst, Align: v.Align, Zone: v.Zone, Blocked: v.Blocked}
 	return nil
 }
