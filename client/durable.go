@@ -181,6 +181,10 @@ func (r Reservations) reserve(
 // nobody else gets what that one gives back. It is for an id that is known too late, such as that
 // of a job that was reserved for and then begun elsewhere: whoever sees the job end can settle it.
 //
+// The new reservation may use the credits of the other one. If it is refused, the other one stays
+// open and charged, and must still be settled. (A cluster that has members of a release before
+// version 7 of its rules cancels the other one all the same.)
+//
 // It may be repeated, and by anybody. The other reservation is over then, or never was, and nothing
 // more is charged. Options and errors are those of TryReserve. BeginWithin means nothing here.
 func (r Reservations) Replace(

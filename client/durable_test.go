@@ -118,12 +118,17 @@ func TestReplace(t *testing.T) {
 		if _, err := first.Reserve(ctx, draft, "llm", cost); err != nil {
 			t.Fatal(err)
 		}
+		_, err := other.Replace(ctx, draft, job, "llm", client.Cost{"tokens": 101})
+		if is, _ := other.Get(ctx, draft); !errors.Is(err, client.ErrTooLarge) || is == nil ||
+			is.State != client.ReservationOpen {
+			t.Fatalf("a replacement that is too large got %v, and left %+v", err, is)
+		}
 		for _, r := range []client.Reservations{first, other} {
 			if is, err := r.Replace(ctx, draft, job, "llm", cost); err != nil || is.Cost["tokens"] != 60 {
 				t.Fatalf("got %+v, %v", is, err)
 			}
 		}
-		_, err := other.TryReserve(ctx, client.NewReservationID(), "llm", client.Cost{"tokens": 41})
+		_, err = other.TryReserve(ctx, client.NewReservationID(), "llm", client.Cost{"tokens": 41})
 		if denied, ok := errors.AsType[*client.DeniedError](err); !ok || denied.Left != 40 {
 			t.Errorf("got %v, want it denied with 40 left", err)
 		}

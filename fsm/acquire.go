@@ -75,6 +75,7 @@ func (s *State) decide(ss *session, at *scope, r *lease.Request) Result {
 	if refused, is := s.prepare(ss, at, r.Asks); is {
 		return refused
 	}
+	s.recordDemand(ss, at, r.Asks)
 	refused, spared := s.unmet(ss, at, r.Asks)
 	if refused != nil {
 		l, key := at.limit(refused.Limit)
@@ -104,7 +105,6 @@ func (s *State) prepare(ss *session, at *scope, asks []lease.Ask) (refused Resul
 	for _, a := range asks {
 		s.repay(at.limit(a.Limit))
 	}
-	s.recordDemand(ss, at, asks)
 	return Result{}, false
 }
 

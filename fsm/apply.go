@@ -86,6 +86,7 @@ func (s *State) advance(stamp budget.Instant) {
 	s.rollAligned()
 	s.expireSessions()
 	s.expireReservations()
+	s.expireDebts()
 	if s.purgeAt <= s.t {
 		s.purgeTombstones()
 	}

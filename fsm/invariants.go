@@ -39,6 +39,7 @@ var Invariants = []Invariant{
 	{"VersionKnown", versionKnown},
 	{"Reservations", reservationsOK},
 	{"Owing", owingOK},
+	{"DebtsExpire", debtsExpire},
 	{"Access", accessOK},
 	{"Makers", makersOK},
 }

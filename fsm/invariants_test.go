@@ -156,6 +156,10 @@ func TestInvariantsCanBreak(t *testing.T) {
 		{"Owing", func(s *State) {
 			s.readOwed(s.budgets["chat"].states[0], []owedItem{{"", owed{N: -1}}})
 		}},
+		{"DebtsExpire", func(s *State) { s.debtTimers.set(nil, "", owed{Expires: 1}) }},
+		{"DebtsExpire", func(s *State) { // before its version
+			s.readOwed(s.budgets["chat"].states[0], []owedItem{{"", owed{N: 1, Expires: 1}}})
+		}},
 		{"Access", func(s *State) { s.access = newAccessItem(1, nil) }}, // before its version
 		{"Access", func(s *State) { s.sessions[1].Owner = "a" }},        // likewise
 		{"Access", func(s *State) { s.access = newAccessItem(0, make([]access.Client, 1)) }},

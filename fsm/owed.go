@@ -12,7 +12,7 @@ import (
 // What a reservation used beyond its cost is owed by the accounts that it was charged to, at most
 // one whole limit each. It is charged as soon as credits are left, before anybody is granted any.
 // So the first windows in which somebody asks repay it. A limit that is replaced or removed
-// forgives it.
+// forgives it, and from version 7 on it expires if the account stays idle: see debt_expiry.go.
 
 // owed is what one account owes.
 type owed struct {
@@ -20,6 +20,8 @@ type owed struct {
 	// Session is in whose name it is charged, and Seq the number of charges so far.
 	Session lease.SessionID `cbor:"2,keyasint"`
 	Seq     uint64          `cbor:"3,keyasint,omitempty"`
+	// Expires is when the debt is dropped if it is still there. It is 0 before version 7.
+	Expires budget.Instant `cbor:"4,keyasint,omitempty"`
 }
 
 type owedItem struct {
@@ -27,7 +29,7 @@ type owedItem struct {
 	Owed owed   `cbor:"2,keyasint"`
 }
 
-// maxOwing bounds the accounts that owe something. Beyond it, others are forgiven.
+// maxOwing bounds the accounts that owe something before version 7, which forgives all others.
 const maxOwing = 100_000
 
 // owe notes that the account of a session owes n more credits of a limit, and charges what it can.
@@ -38,13 +40,17 @@ func (s *State) owe(ss *session, l *limit, n budget.Credits) {
 	key := s.keyOf(ss, l)
 	o, owes := l.owed[key]
 	if !owes {
-		if s.owing >= maxOwing {
+		if !s.boundsDebts() && s.owing >= maxOwing {
 			return
 		}
 		s.owing++
 		o.Session = s.openDebtor(ss, l, key)
 	}
 	o.N = min(o.N+n, budget.MaxAmount)
+	if s.boundsDebts() {
+		o.N, o.Expires = min(o.N, l.forKey(key).Bound()), l.debtExpiry()
+		s.debtTimers.set(l, key, o)
+	}
 	l.setOwed(key, o)
 	s.repay(l, key)
 }
@@ -73,6 +79,10 @@ func (s *State) repay(l *limit, key string) {
 	if !owes {
 		return
 	}
+	if o.Expires > 0 && o.Expires <= s.t {
+		s.endDebt(l, key, false)
+		return
+	}
 	if found, _ := l.find(key); found == nil {
 		if s.accounts >= s.maxAccounts() {
 			return
@@ -93,11 +103,20 @@ func (s *State) repay(l *limit, key string) {
 		s.emitGrant(&session{ID: o.Session}, o.Seq, l, key, lease.Grant{Lease: s.last.Lease,
 			Window: l.window, Amount: n, TTL: l.Until(s.t).Sub(s.t)}, heldLease{})
 	}
-	l.setOwed(key, o)
 	if o.N == 0 {
-		s.owing--
-		s.emitSessionEnd(&session{ID: o.Session}, true)
+		s.endDebt(l, key, true)
+		return
 	}
+	l.setOwed(key, o)
+}
+
+// endDebt removes the debt of an account. Closed is false if the debt has expired.
+func (s *State) endDebt(l *limit, key string, closed bool) {
+	id := l.owed[key].Session
+	l.setOwed(key, owed{})
+	s.owing--
+	s.debtTimers.stop(id)
+	s.emitSessionEnd(&session{ID: id}, closed)
 }
 
 // setOwed notes what an account owes, perhaps nothing.
@@ -117,9 +136,8 @@ func (l *limit) setOwed(key string, o owed) {
 // forgive forgets what the accounts of a limit owe.
 func (s *State) forgive(l *limit) {
 	for _, key := range slices.Sorted(maps.Keys(l.owed)) {
-		s.emitSessionEnd(&session{ID: l.owed[key].Session}, true)
+		s.endDebt(l, key, true)
 	}
-	s.owing -= len(l.owed)
 	l.owed = nil
 }
 
@@ -133,6 +151,7 @@ func owedItems(all map[string]owed) (items []owedItem) {
 func (s *State) readOwed(l *limit, items []owedItem) {
 	for _, item := range items {
 		l.setOwed(item.Key, item.Owed)
+		s.debtTimers.set(l, item.Key, item.Owed)
 	}
 	s.owing += len(l.owed)
 }
@@ -148,7 +167,7 @@ func owingOK(s *State) error {
 			}
 		}
 	}
-	if owing != s.owing || owing > maxOwing {
+	if owing != s.owing || owing > s.mostDebts() {
 		return fmt.Errorf("%d accounts owe something, and %d are counted", owing, s.owing)
 	}
 	return nil

@@ -163,19 +163,30 @@ func (t *reservations) remove(r *reservation) {
 	}
 }
 
-// full refuses another reservation of a budget if there are too many. It makes room for one if it
-// can.
-func (t *reservations) full(name string, most int) (refused Result, is bool) {
-	switch own := t.ofBudget[name]; {
-	case len(t.open) >= most:
+// refuse refuses another reservation of a budget if there are too many open ones. The reservation
+// that it replaces, which may be nil, does not count.
+func (t *reservations) refuse(name string, most int, old *reservation) (refused Result, is bool) {
+	own, open := t.ofBudget[name], len(t.open)
+	if old != nil {
+		if open--; old.Asked.Whom.Budget == name {
+			own--
+		}
+	}
+	switch {
+	case open >= most:
 		return full("reservations", most), true
-	case !HasRoom(own, 1, len(t.open), most):
+	case !HasRoom(own, 1, open, most):
 		return Result{Code: CodeFull, Detail: fmt.Sprintf("reservations: budget %q has %d open ones, "+
 			"and may have no more than are free of %d", name, own, most)}, true
-	case len(t.byID) >= most:
-		t.remove(t.closed[0])
 	}
 	return Result{}, false
+}
+
+// makeRoom forgets the oldest closed reservation if the table is full. Not all of them are open.
+func (t *reservations) makeRoom(most int) {
+	if len(t.byID) >= most {
+		t.remove(t.closed[0])
+	}
 }
 
 // reservation returns the one with an id as it is at T, or nil.

@@ -31,8 +31,9 @@ type Reserve struct {
 	// Seq numbers what is asked under one id. If what the reservation is for may not begin any more, a
 	// larger one than before charges it anew. What it was charged before counts as used.
 	Seq uint64 `cbor:"5,keyasint,omitempty"`
-	// Instead names another reservation, which is cancelled first. So what that one gives back is
-	// there for this one, and nobody else gets it in between. Version 6 of the rules knows it.
+	// Instead names another reservation, which this one replaces: it is cancelled, and its credits are
+	// there for this one before anybody else can get them. It may be closed, or unknown. Version 6 of
+	// the rules knows it. From version 7 on, it stays open unless the result is CodeDone.
 	Instead *ReservationID `cbor:"6,keyasint,omitempty"`
 }
 
@@ -143,15 +144,14 @@ func (s *State) reserve(c *Reserve) Result {
 	if refused, is := s.tooEarlyToReserve(c); is {
 		return refused
 	}
-	if c.Instead != nil { // which may be over, or never have been
-		s.settleReservation(&Settle{ID: *c.Instead, Cancel: true})
-	}
+	old := s.replaced(c)
 	if r := s.reservation(c.ID); r != nil {
 		if !r.Asked.same(c) {
 			return Result{Code: CodeInvalid, Detail: "id: is that of another reservation, with another " +
 				"budget, key, cost or lifetime; draw a new one for each"}
 		}
 		if r.State != ReservationOpen || r.Begin > s.t || r.Asked.Seq >= c.Seq {
+			s.cancel(old)
 			return Result{Code: CodeDone, Reservation: r.status(s.t)}
 		}
 		s.reservations.remove(s.closeReservation(r, r.session(), ReservationCancelled, nil))
@@ -164,24 +164,23 @@ func (s *State) reserve(c *Reserve) Result {
 	if p := at.costProblem(c); p != "" {
 		return Result{Code: CodeInvalid, Detail: p}
 	}
-	if refused, is := s.reservations.full(c.Whom.Budget, s.bounds.reservations); is {
-		return refused
-	}
 	asks, draws := at.asks(c.Cost)
-	if refused, is := s.prepare(ss, &at, asks); is {
-		if refused.Code == CodeTooLarge {
-			i := slices.IndexFunc(asks, func(a lease.Ask) bool { return a.Limit == refused.Limit })
-			refused.Limits, refused.Detail = at.only(refused.Limit)
-			refused.Limit, refused.Need = 0, asks[i].Need
-		}
+	if refused, is := s.refuseDebtors(&at, asks); is {
 		return refused
 	}
-	if denial, _ := s.unmet(ss, &at, asks); denial != nil && len(asks) > 0 {
-		l, key := at.limit(denial.Limit)
-		res := Result{Code: CodeDenied, Denial: denial, Refusal: l.refusal(key, denial, s.t)}
-		res.Limits, res.Detail = at.only(denial.Limit)
-		denial.Limit = 0
-		return res
+	if refused, is := s.refuseReplacement(old, ss, &at, asks); is {
+		return refused
+	}
+	s.cancel(old)
+	if refused, is := s.reservations.refuse(c.Whom.Budget, s.bounds.reservations, nil); is {
+		return refused
+	}
+	s.reservations.makeRoom(s.bounds.reservations)
+	if refused, is := s.prepareReservation(ss, &at, asks); is {
+		return refused
+	}
+	if refused, is := s.denyReservation(ss, &at, asks); is {
+		return refused
 	}
 	s.last.Session++
 	ss.ID = s.last.Session
@@ -195,6 +194,33 @@ func (s *State) reserve(c *Reserve) Result {
 	r.Leases = ss.Leases
 	s.reservations.add(r)
 	return Result{Code: CodeDone, Reservation: r.status(s.t)}
+}
+
+// prepareReservation is prepare for a reservation, whose caller knows limits by name, not by index.
+func (s *State) prepareReservation(
+	ss *session, at *scope, asks []lease.Ask,
+) (refused Result, is bool) {
+	refused, is = s.prepare(ss, at, asks)
+	if refused.Code == CodeTooLarge {
+		i := slices.IndexFunc(asks, func(a lease.Ask) bool { return a.Limit == refused.Limit })
+		refused.Limits, refused.Detail = at.only(refused.Limit)
+		refused.Limit, refused.Need = 0, asks[i].Need
+	}
+	return refused, is
+}
+
+// denyReservation denies a reservation if one of its accounts, which are prepared, has too little.
+func (s *State) denyReservation(ss *session, at *scope, asks []lease.Ask) (denied Result, is bool) {
+	s.recordDemand(ss, at, asks)
+	denial, _ := s.unmet(ss, at, asks)
+	if denial == nil || len(asks) == 0 {
+		return Result{}, false
+	}
+	l, key := at.limit(denial.Limit)
+	denied = Result{Code: CodeDenied, Denial: denial, Refusal: l.refusal(key, denial, s.t)}
+	denied.Limits, denied.Detail = at.only(denial.Limit)
+	denial.Limit = 0
+	return denied, true
 }
 
 // costProblem says why a cost cannot be reserved of these limits, or returns "".
@@ -272,15 +298,11 @@ func (s *State) settleReservation(c *Settle) Result {
 		return Result{Code: CodeInvalid, Detail: problem}
 	}
 	ss := r.session()
-	drew := make([]budget.Credits, len(r.Leases)) // on each limit, all in all
+	drew := s.chargeable(r, ss, used) // on each limit, all in all
 	var returns []lease.Return
 	var beyond []heldLease // with what was used beyond the lease as its amount
 	for i, h := range r.Leases {
-		n := h.Amount
-		if l := s.limits[h.Limit]; l != nil {
-			n = drawn(used, r.draws(i, l))
-		}
-		drew[i] = n
+		n := drew[i]
 		switch {
 		case n < h.Amount && s.returnable(h):
 			returns = append(returns, lease.Return{Lease: h.Lease, Window: h.Window, Amount: h.Amount - n})

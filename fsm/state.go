@@ -68,7 +68,8 @@ type State struct {
 	reservations reservations
 	access       accessItem // who may do what
 	// owing counts the accounts that owe something: see owed.go.
-	owing int
+	owing      int
+	debtTimers debtTimers
 
 	// tombstones say of removed limits until when their grants still count. All instants in it are
 	// after t, and none is before purgeAt, so that an entry before purgeAt need not look at them.
@@ -114,9 +115,9 @@ const (
 )
 
 // bounds has the bounds that tests make smaller: MaxBudgets, MaxSessions, MaxClientAccounts,
-// MaxTombstones, maxExpired, maxHashed and MaxReservations, and sampledKeys.
+// MaxTombstones, maxExpired, maxHashed and MaxReservations, sampledKeys and maxDebts.
 type bounds struct {
-	budgets, sessions, accounts, tombstones, expired, hashed, reservations, sampled int
+	budgets, sessions, accounts, tombstones, expired, hashed, reservations, sampled, debts int
 }
 
 // Counters are the serial numbers that a cluster gave out last. They only grow.
@@ -148,7 +149,7 @@ func New(sink trace.Sink) *State {
 		retiredAs:  map[tombstone][]*limit{},
 		sizes:      map[string]*LeaseSizes{},
 		bounds: bounds{MaxBudgets, MaxSessions, MaxClientAccounts, MaxTombstones, maxExpired, maxHashed,
-			MaxReservations, sampledKeys},
+			MaxReservations, sampledKeys, maxDebts},
 		reservations: newReservations(),
 	}
 }

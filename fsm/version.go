@@ -31,7 +31,8 @@ const (
 	// time: see sharesSteadily.
 	version6
 	// version7 keeps charges across edits of limits (retired.go), keeps a reservation whose
-	// replacement is denied (reserve.go), and bounds debts and overruns (owed.go).
+	// replacement is denied (replace.go), lets debts expire (debt_expiry.go), and caps overruns
+	// (overrun.go).
 	version7
 
 	// LatestVersion is the newest version that this binary knows.
@@ -108,6 +109,9 @@ func (s *State) upgrade(c *Upgrade) Result {
 	case c.Version < s.version:
 		return Result{Code: CodeVersion, Detail: fmt.Sprintf(
 			"upgrade.version: is %d, and version %d is in force", c.Version, s.version)}
+	}
+	if !s.boundsDebts() && c.Version >= version7 {
+		s.startDebtExpiry()
 	}
 	s.version, s.upgraded = c.Version, true
 	if s.cluster == "" {

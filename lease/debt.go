@@ -27,10 +27,7 @@ func (h *Holder) Owed() (debt Cost) {
 func (h *Holder) owe(r *Reservation, i int, n budget.Credits) {
 	was := make([]limitState, len(r.limits))
 	for j := range was {
-		was[j].limit = r.limits[j]
-		if of, up := r.levels.Of(j); up > 0 {
-			was[j].parent = of.Budget
-		}
+		was[j] = r.stateOf(j)
 	}
 	for j := range h.states {
 		if l := &h.states[j]; l.same(&was[i]) {

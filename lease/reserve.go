@@ -13,7 +13,7 @@ import (
 // spent in another window, and a credit that is spent again was not used before.
 //
 // What was used beyond the reservation is debt of the limit. The next credits that the holder gets
-// repay it before anybody is admitted.
+// repay it before anybody is admitted. The debt of an ancestor's limit is capped: see overrun.go.
 
 // RefundWithin is how long credits are kept for callers that do not come, on a limit that
 // reservations are made on. What they refund is of use to others within a second.
@@ -127,15 +127,11 @@ func (h *Holder) Settle(now Reading, r *Reservation, used Cost) {
 	for i := range h.states {
 		h.states[i].expire(now, &h.rec)
 	}
-	for i, n := range used {
+	for i, n := range h.capSettled(r, used) {
 		if i >= len(r.limits) || r.limits[i].Concurrent() {
 			continue
 		}
-		for j := range r.taken {
-			if t := &r.taken[j]; t.limit == i {
-				n -= t.n
-			}
-		}
+		n -= r.reserved(i)
 		if n > 0 {
 			h.owe(r, i, n)
 		}
@@ -203,7 +199,7 @@ func (h *Holder) Record(now Reading, cost Cost) bool {
 		slices.ContainsFunc(cost, func(n budget.Credits) bool { return n < 0 }) {
 		return false
 	}
-	for i, n := range cost {
+	for i, n := range h.capRecorded(cost) {
 		l := &h.states[i]
 		if n == 0 || l.concurrent {
 			continue

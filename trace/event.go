@@ -74,6 +74,7 @@ const (
 	// with the Limit; before version 5 of the rules, without it.
 	KindSession Kind = "session"
 	// KindSessionEnd: Session was closed (OK), or forgotten after its idle time or at its Until.
+	// If it stands for a debt and is not OK, the debt has expired.
 	KindSessionEnd Kind = "session_end"
 	// KindGrant: Session's request Seq was charged Amount on (Limit, Key) in Window: Lease, TTL. A
 	// heartbeat's is in place of lease From, of which it has Kept slots; the others are free.
@@ -91,7 +92,7 @@ const (
 	// KindSettle: from here on Session spends no lease that it has of Limit. What it was charged and
 	// did not return is spent. OK: its holder closed it; or else has learned that the limit ended. If
 	// Session stands for a reservation, N credits were used of it; before version 5 of the rules, that
-	// is not told.
+	// is not told. From version 7 on, N leaves out an overrun beyond the cap of a common limit.
 	KindSettle Kind = "settle"
 	// KindTakeOver: at T this new cluster took the place of the one that backup Hash is of. The
 	// numbers up to Session, Limit and Lease are that one's; and no limit grants in a window

@@ -149,7 +149,9 @@ func (e *entry) free(ctx context.Context) bool {
 	if e.job != "" {
 		err = e.log.Cancel(ctx, e.job)
 	}
-	if errors.Is(err, client.ErrUnknownReservation) && e.draft != "" { // nobody got further than that
+	// The draft still holds the room if nobody counted the job, or if its replacement was refused.
+	unknown := errors.Is(err, client.ErrUnknownReservation)
+	if e.draft != "" && (unknown || e.taken && !errors.Is(err, client.ErrUnavailable)) {
 		err = e.log.Cancel(ctx, e.draft)
 	}
 	return !errors.Is(err, client.ErrUnavailable) && !errors.Is(err, client.ErrNotAllowed)

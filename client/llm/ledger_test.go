@@ -1,6 +1,8 @@
 package llm_test
 
 import (
+	"crypto/sha256"
+	"encoding/hex"
 	"encoding/json"
 	"errors"
 	"net/http"
@@ -232,6 +234,26 @@ func TestJobsThatAreFoundFirst(t *testing.T) {
 			other.ends(id)
 			y.wants("once "+id+" has ended", 0)
 		}
+	})
+}
+
+// TestAJobThatKeepsItsDraft: the job's id is already reserved with another size, so the draft is
+// not replaced. The draft holds the room while the job runs, and is cancelled when the job ends.
+func TestAJobThatKeepsItsDraft(t *testing.T) {
+	inYard(t, func(t *testing.T, y *yard) {
+		first := y.process()
+		sum := sha256.Sum256([]byte("batch job\x00jobs\x00provider\x00job\x00batch_0"))
+		_, err := first.client.Reservations().Reserve(t.Context(),
+			client.ReservationID(hex.EncodeToString(sum[:16])), "jobs",
+			client.Cost{"queued_kilotokens": 100})
+		if err != nil {
+			t.Fatal(err)
+		}
+		_, id := first.submit()
+		y.wants("while the job runs", 700)
+		first.ends(id)
+		time.Sleep(2 * time.Minute) // until the process that submitted the job has polled it
+		y.wants("once the job has ended", 0)
 	})
 }
 

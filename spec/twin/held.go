@@ -13,7 +13,10 @@ import "slices"
 // for which accounts sessions owe.
 const tellsUse = 5
 
-// mostOwing is how many accounts owe something, at most. What others would is forgiven.
+// expiresDebts is the version of the rules from which on the debt of an idle account expires.
+const expiresDebts = 7
+
+// mostOwing is how many accounts owe something before that, at most. What others would is forgiven.
 const mostOwing = 100_000
 
 // accountOf names an account, whatever its window.
@@ -28,6 +31,7 @@ type accountOf struct {
 type owing struct {
 	session     *session
 	least, most int64
+	since       int64 // the cluster time of the last overrun
 }
 
 // unowed is what a settlement in this entry has used beyond its reservation. The account owes it
@@ -74,6 +78,7 @@ func (m *model) useOf(s *session, at *Located) *Violation {
 	}
 	if o := m.owing[p.accountOf]; o != nil {
 		o.add(e.N-p.n, l.whole(p.key))
+		o.since = m.T
 		return nil
 	}
 	m.entry.unowed = append(m.entry.unowed, unowed{p.accountOf, e.N - p.n, *at})
@@ -83,7 +88,7 @@ func (m *model) useOf(s *session, at *Located) *Violation {
 // opensDebtor is the session in whose name an account owes what was used beyond a reservation.
 func (m *model) opensDebtor(s *session, limit uint64, key string) *Violation {
 	of := accountOf{limit, key}
-	o, l := &owing{session: s}, m.limits[limit]
+	o, l := &owing{session: s, since: m.T}, m.limits[limit]
 	m.entry.unowed = slices.DeleteFunc(m.entry.unowed, func(u unowed) bool {
 		if u.accountOf == of && l != nil {
 			o.add(u.n, l.whole(key))
@@ -160,18 +165,35 @@ func (m *model) endsReservation(s *session, settled bool) *Violation {
 	case s.owes.limit == 0:
 		return nil
 	}
-	if o := m.owing[s.owes]; o.least > 0 {
+	o := m.owing[s.owes]
+	if l := m.limits[s.owes.limit]; !settled && (m.version < expiresDebts || l == nil ||
+		m.T-o.since < l.leastDebtLife()) {
+		return refuse("EndSession", "Expired", "the debt of key %q on limit %d expires at %d; it was "+
+			"incurred at %d", s.owes.key, s.owes.limit, m.T, o.since)
+	}
+	if settled && o.least > 0 {
 		m.entry.unowed = append(m.entry.unowed, unowed{s.owes, o.least, m.entry.at})
 	}
 	delete(m.owing, s.owes)
 	return nil
 }
 
+// leastDebtLife returns a time within which no debt expires: that of a window, which may repay it.
+// Calendar windows are shorter than their nominal period at times, but never by half.
+func (l *limit) leastDebtLife() int64 {
+	if l.zone != nil {
+		return l.per / 2
+	}
+	return l.span * (1 + l.slots)
+}
+
 // allOwed checks at the end of an entry that what was used beyond reservations is owed, unless its
 // limit is gone.
 func (m *model) allOwed() *Violation {
+	// An entry that raises the version may have settlements under the old one.
+	full := len(m.owing) >= mostOwing && (m.version < expiresDebts || m.entry.at.Event.Version != 0)
 	for _, u := range m.entry.unowed {
-		if m.limits[u.limit] != nil && !m.forgives && len(m.owing) < mostOwing {
+		if m.limits[u.limit] != nil && !m.forgives && !full {
 			v := refuse("Settle", "Owed", "key %q does not owe %d credits of limit %d, which were used "+
 				"beyond a reservation", u.key, u.n, u.limit)
 			v.Events = []Located{u.at}

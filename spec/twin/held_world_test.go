@@ -203,3 +203,30 @@ var plantedInJobs = []plantedViolation{
 		r.edit(r.find(trace.KindSettle, 2, nil), func(e *trace.Event) { e.N = 30 })
 	}},
 }
+
+// TestDebtsExpire: a debt may expire from version 7 on, once a whole window could have repaid it.
+func TestDebtsExpire(t *testing.T) {
+	for _, c := range []struct {
+		version int
+		at      int64
+		valid   bool
+	}{{expiresDebts, 2100 * ms, true}, {expiresDebts, 900 * ms, false}, {tellsUse, 2100 * ms, false}} {
+		w := newWorld(1)
+		w.stateEvery = 1 << 30
+		w.elect(0)
+		w.raises = c.version
+		w.entry(nil)
+		p := w.put("llm", "tokens", 100, second, 0)
+		w.reserves(p, 100, 20*second).used(150)
+		w.until(c.at)
+		w.entry(func() { p.debtor.over(false) })
+		w.resign()
+		r, err := checkFiles(t, w.files, Options{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if v := r.Violation; (v == nil) != c.valid || v != nil && v.Invariant != DebtFirst {
+			t.Errorf("%+v: got violation %v", c, v)
+		}
+	}
+}

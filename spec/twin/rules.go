@@ -60,7 +60,9 @@ var rules = []rule{
 		{FencingMonotonic, "Unused"}, {OneHolder, "Key"}, {DebtFirst, "Owes"},
 		{Behaviour, "Next Budget"},
 	}},
-	{"EndSession", "", []guards{{OneHolder, "Open"}, {SettledOnce, "Lifetime Spent"}}},
+	{"EndSession", "", []guards{
+		{OneHolder, "Open"}, {SettledOnce, "Lifetime Spent"}, {DebtFirst, "Expired"},
+	}},
 	{"TakeOver", "", []guards{{TakeOver, "New Now Jump Removed"}, {Behaviour, "Backup"}}},
 	{"Announce", "CalendarLeap!Commit, CalendarLeap!LeapAts, CalendarLeap!MayAnnounce",
 		[]guards{

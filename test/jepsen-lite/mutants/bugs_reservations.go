@@ -46,7 +46,7 @@ var reservationMutants = []Mutant{
 		Name: "reserved-again", Rule: "Books", By: Tested,
 		Means: "a reservation whose answer was lost is charged a second time",
 		Test:  Test{"fsm", "TestRandomReservations"},
-		Edits: []Edit{{"fsm.State.reserve", "if 3 of 11 > condition", never}},
+		Edits: []Edit{{"fsm.State.reserve", "if 2 of 11 > condition", never}},
 	},
 	{
 		Name: "settled-again", Rule: "Books", By: Tested,
@@ -58,7 +58,7 @@ var reservationMutants = []Mutant{
 		Name: "replaced-and-kept", Rule: "Books", By: Tested,
 		Means: "a reservation that takes the place of another one leaves that charged",
 		Test:  Test{"fsm", "TestAReservationTakesTheRoomOfAnother"},
-		Edits: []Edit{{"fsm.State.reserve", "if 2 of 11", drop}},
+		Edits: []Edit{{"fsm.State.cancel", "if", drop}},
 	},
 	{
 		Name: "reservations-not-restored", Rule: "Books", By: Tested,
@@ -69,7 +69,7 @@ var reservationMutants = []Mutant{
 	{
 		Name: "settled-into-another-window", Rule: "R10", By: Pure,
 		Means: "what a reservation did not use goes to the present window, whenever it is settled",
-		Edits: []Edit{{"fsm.State.settleReservation", "assign 6 of 17", before(`
+		Edits: []Edit{{"fsm.State.settleReservation", "assign 6 of 14", before(`
 				h = ss.Leases[i]
 				if l := s.limits[h.Limit]; l != nil {
 					h.Window = l.window
@@ -92,5 +92,47 @@ var reservationMutants = []Mutant{
 		Name: "others-before-debts", Rule: "Books", By: Pure,
 		Means: "an account that owes something grants credits to others first",
 		Edits: []Edit{{"fsm.State.prepare", "for 2 of 2", drop}},
+	},
+	{
+		Name: "refused-replacement-cancels", Rule: "Books", By: Tested,
+		Means: "a replacement that is refused cancels the old reservation",
+		Test:  Test{"fsm", "TestRefusedReplacementKeepsTheReservation"},
+		Edits: []Edit{{"fsm.State.replaced", "if 3 of 3 > condition", always}},
+	},
+	{
+		Name: "dry-run-not-rolled-back", Rule: "Books", By: Tested,
+		Means: "the dry run of a replacement leaves its refund in the accounts",
+		Test:  Test{"fsm", "TestRefusedReplacementKeepsTheReservation"},
+		Edits: []Edit{{"fsm.undoLog.rollBack", "for", drop}},
+	},
+	{
+		Name: "debts-never-expire", Rule: "Books", By: Tested,
+		Means: "the debt of an idle account stays in the table",
+		Test:  Test{"fsm", "TestIdleDebtsExpire"},
+		Edits: []Edit{{"fsm.State.expireDebts", "for", drop}},
+	},
+	{
+		Name: "debt-timer-not-restored", Rule: "Books", By: Tested,
+		Means: "a debt that is read from a snapshot has no timer",
+		Test:  Test{"fsm", "TestIdleDebtsExpire"},
+		Edits: []Edit{{"fsm.State.readOwed", "call 2 of 2", drop}},
+	},
+	{
+		Name: "full-debt-table-forgives", Rule: "Books", By: Tested,
+		Means: "an overrun is free once 100,000 accounts are in debt",
+		Test:  Test{"fsm", "TestManyDebtsMakeNoOverrunFree"},
+		Edits: []Edit{{"fsm.State.owe", "if 3 of 4 > condition", "s.owing >= maxOwing"}},
+	},
+	{
+		Name: "overrun-drains-parent", Rule: "Books", By: Tested,
+		Means: "a settlement in the log charges a parent whatever it reports",
+		Test:  Test{"fsm", "TestOverrunsTakeLittleOfAnAncestor"},
+		Edits: []Edit{{"fsm.State.chargeable", "call 2 of 2", drop}},
+	},
+	{
+		Name: "limiter-overrun-drains-parent", Rule: "Books", By: Tested,
+		Means: "a limiter owes a parent whatever a settlement reports",
+		Test:  Test{"lease", "TestOverrunsOweLittleOfTheParent"},
+		Edits: []Edit{{"lease.capOverruns", "call", drop}},
 	},
 }
