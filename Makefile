@@ -396,7 +396,7 @@ check-long: ## have the trace checker check 100,000,000 events, and print what l
 .PHONY: failover
 failover: KILLS ?= 50
 failover: LOSS ?= kill
-failover: ## take KILLS= leaders away by LOSS=kill|hang|cut|stop, and measure how long nothing is granted
+failover: ## take KILLS= leaders away by LOSS=kill|hang|cut|stop|stall, and measure how long nothing is granted
 	go test ./test/jepsen-lite/process -count=1 -timeout 1h -v -run '^TestCampaign$$' \
 		-process.kills=$(KILLS) -process.loss=$(LOSS)
 

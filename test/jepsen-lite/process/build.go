@@ -27,6 +27,9 @@ func (s *stage) build() error {
 		}
 		s.sites = append(s.sites, p)
 	}
+	if s.o.Kills > 0 && (s.o.Loss == LossStall && !s.disks || s.o.Loss == LossCut && s.wire == nil) {
+		return fmt.Errorf("process: loss %q cannot be injected here: %q", s.o.Loss, s.out.without)
+	}
 	if err := s.founders(); err != nil {
 		return err
 	}
@@ -64,7 +67,7 @@ func (s *stage) isolate() error {
 	} else if err := s.unfold(); err != nil {
 		return err
 	}
-	s.disks, s.tmpfs = s.o.Kills == 0, s.o.Kills == 0 && s.o.Isolated
+	s.disks, s.tmpfs = s.o.Kills == 0 || s.o.Loss == LossStall, s.o.Kills == 0 && s.o.Isolated
 	return nil
 }
 

@@ -30,7 +30,7 @@ var (
 	nodes    = flag.Int("process.nodes", 0, "how many nodes; 0: drawn from the seed")
 	only     = flag.String("process.only", "", "kinds of faults, by comma; empty: all")
 	kills    = flag.Int("process.kills", 0, "kill that many leaders instead, and measure")
-	loss     = flag.String("process.loss", LossKill, "how they are lost: kill, hang, cut or stop")
+	loss     = flag.String("process.loss", LossKill, "how: kill, hang, cut, stop or stall")
 	majority = flag.Bool("process.majority", false, "also take a majority of the nodes")
 	patience = flag.Duration("process.elect", 0,
 		"how long a healed cluster may take; 0: what a machine of its own allows")

@@ -78,6 +78,10 @@ func watchDisk() (*disk, error) {
 		answer(retNotify),
 		answer(retAllow),
 	}
+	// Without this, only a privileged process may install a filter.
+	if err := unix.Prctl(unix.PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0); err != nil {
+		return nil, fmt.Errorf("process: watch fsync by seccomp: %w", err)
+	}
 	program := unix.SockFprog{Len: uint16(len(filter)), Filter: &filter[0]}
 	fd, _, errno := unix.Syscall(unix.SYS_SECCOMP, modeFilter,
 		filterListener|filterWaitKillable, uintptr(unsafe.Pointer(&program)))

@@ -18,7 +18,7 @@
 // end the stage holds, so that the stage is the wire between all hosts: it drops packets by
 // direction, delays, reorders, loses and copies them. Calls of fsync and fdatasync of a node come
 // to the stage as well, by a seccomp listener: it lets them pass, holds them up, or fails them.
-// The data of one node is on a small tmpfs, which is filled.
+// The data of one node is on a tmpfs, which is filled. Nodes alternate between both log stores.
 //
 // Names resolve by a file of the stage's own, so that a node's may come late, and nobody is asked.
 //

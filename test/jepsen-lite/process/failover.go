@@ -68,7 +68,11 @@ func (s *stage) checkFailovers() {
 		rank(f.epochs, 100).Seconds())
 	s.out.figure(judgeFailover, "%s", text)
 	s.say("%s", text)
-	if n >= enoughKills && (median >= targetMedian || p99 >= targetP99) {
+	if s.o.Loss == LossStall {
+		if rank(f.lengths, 100) > s.o.stallBound() {
+			s.fail(judgeFailover, "%s; want none longer than %s", text, s.o.stallBound())
+		}
+	} else if n >= enoughKills && (median >= targetMedian || p99 >= targetP99) {
 		s.fail(judgeFailover, "%s; want a median below %s and a p99 below %s", text, targetMedian,
 			targetP99)
 	}

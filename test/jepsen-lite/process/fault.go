@@ -84,6 +84,7 @@ func kinds() []kind {
 		{"lossy-network", 1, false, hasWire, (*stage).lossyNetwork},
 		{"fail-fsync", 3, false, hasDisks, (*stage).failDisk},
 		{"stall-fsync", 3, false, hasDisks, (*stage).stallDisk},
+		{stallLeader, 2, true, hasDisks, (*stage).stallLeaderDisk},
 		{"fill-disk", 2, false, hasSmall, (*stage).fillDisk},
 		{"replace-rolling", 3, true, always, (*stage).replaceRolling},
 		{"grow-shrink", 2, true, always, (*stage).growShrink},

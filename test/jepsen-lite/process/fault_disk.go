@@ -6,6 +6,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"strconv"
 	"syscall"
 	"time"
 )
@@ -72,11 +73,32 @@ func (s *stage) fillDisk(time.Duration) (string, *active) {
 		return "", nil
 	}
 	path := filepath.Join(m.small, filler)
-	if err := fill(path); err != nil {
+	err := shrink(m.small)
+	if err == nil {
+		err = fill(path)
+	}
+	if err != nil {
 		s.fail(judgeHarness, "fill a disk: %v", err)
 		return "", nil
 	}
-	return m.id, s.breakDisk(m, func() error { return os.Remove(path) })
+	return m.id, s.breakDisk(m, func() error {
+		return errors.Join(os.Remove(path), resize(m.small, smallDisk))
+	})
+}
+
+// shrink reduces a tmpfs to what it holds, so that little is left to fill. It leaves room for what
+// the node allocates meanwhile: two segments of a write-ahead log.
+func shrink(dir string) error {
+	const room = 130 << 20
+	var disk syscall.Statfs_t
+	if err := syscall.Statfs(dir, &disk); err != nil {
+		return err
+	}
+	return resize(dir, strconv.FormatUint((disk.Blocks-disk.Bfree)*uint64(disk.Bsize)+room, 10))
+}
+
+func resize(dir, size string) error {
+	return syscall.Mount("leased", dir, "tmpfs", syscall.MS_REMOUNT, "size="+size)
 }
 
 // fill writes until nothing more fits: at most the disk's size, which is small.

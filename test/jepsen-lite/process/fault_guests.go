@@ -49,7 +49,7 @@ func (s *stage) invite(like *member) *guest {
 	name := fmt.Sprintf("guest-%d", s.guests)
 	g := &guest{name: name, member: &member{id: like.id, real: true}}
 	g.script = NodeScript{
-		ID: like.id, DataDir: filepath.Join(s.o.Scratch, name),
+		ID: like.id, DataDir: filepath.Join(s.o.Scratch, name), LogStore: like.script.LogStore,
 		TraceDir: filepath.Join(s.traces(), name), Run: name,
 	}
 	g.settle(s.sites[i], s.sites)

@@ -4,6 +4,7 @@ package process
 
 import (
 	"math/rand/v2"
+	"slices"
 	"testing"
 	"time"
 )
@@ -49,4 +50,47 @@ func TestGrows(t *testing.T) {
 			}
 		})
 	}
+}
+
+// TestStepsAreNoLeaks: what connections and a heap with two levels explain is no growth, and a leak
+// beside them still is.
+func TestStepsAreNoLeaks(t *testing.T) {
+	const samples = 120
+	for _, test := range []struct {
+		name, what string
+		opened     float64 // connections, in the second half
+		is         func(i int) float64
+		want       bool
+	}{
+		{"six clients connect", goroutinesOf, 6, func(i int) float64 { return step(i, 80, 20) }, false},
+		{"no client connects", goroutinesOf, 0, func(i int) float64 { return step(i, 80, 20) }, true},
+		{"goroutines leak too", goroutinesOf, 6,
+			func(i int) float64 { return step(i, 80, 20) + float64(i)/2 }, true},
+		{"descriptors leak too", filesOf, 6, func(i int) float64 { return step(i, 17, 3) }, true},
+		{"the heap is more often high", heapOf, 0, twoLevels, false},
+		{"the heap leaks too", heapOf, 0,
+			func(i int) float64 { return twoLevels(i) + float64(i<<15) }, true},
+	} {
+		l := levels{series: map[level][]sample{}}
+		of, connections := level{"n1-1", test.what}, level{"n1-1", connectionsOf}
+		for i := range samples {
+			at := int64(i) * int64(sampleEvery)
+			l.series[of] = append(l.series[of], sample{at, test.is(i)})
+			l.series[connections] = append(l.series[connections], sample{at, step(i, 8, test.opened)})
+		}
+		if got := slices.ContainsFunc(l.rises(), rise.grows); got != test.want {
+			t.Errorf("%s: grows: %t, want %t", test.name, got, test.want)
+		}
+	}
+}
+
+// step is a level that rises once, at sample 60.
+func step(i int, from, by float64) float64 { return from + by*float64(i/60) }
+
+// twoLevels is a heap that is high in two of five samples, and from sample 60 on in three.
+func twoLevels(i int) float64 {
+	if i%5 < 2+i/60 {
+		return 4.8 * (1 << 20)
+	}
+	return 3.7 * (1 << 20)
 }

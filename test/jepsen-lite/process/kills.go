@@ -26,10 +26,13 @@ const (
 	LossHang = "hang" // it stands still, and its connections live
 	LossCut  = "cut"  // nothing reaches its host any more, nor comes from there
 	LossStop = "stop" // it is told to stop, as in every restart
+	// LossStall: its fsync calls block, while the process and its network work.
+	LossStall = "stall"
 )
 
 // losses has what each does. It returns the instant and how the leader comes back.
 var losses = map[string]func(*stage, *member) (at int64, back func() error){
+	LossStall: (*stage).loseToStall,
 	LossKill: func(s *stage, m *member) (int64, func() error) {
 		return m.proc.kill(), func() error { return m.start(s.o, s.logs()) }
 	},
@@ -101,7 +104,11 @@ func (s *stage) level() (bool, string) {
 	if ok, why := s.whole(); !ok {
 		return false, why
 	}
-	leader, _ := s.leader().look()
+	leads := s.leader()
+	if leads == nil {
+		return false, "there is no leader any more"
+	}
+	leader, _ := leads.look()
 	for _, m := range s.nodes {
 		if status, _ := m.look(); status.AppliedIndex+maxBehind < leader.AppliedIndex {
 			return false, m.id + " lags"

@@ -25,7 +25,8 @@ type Levels struct {
 	Memory     float64 // resident, in bytes
 	Heap       float64 // what lives on it after a collection, in bytes, 2 MB at least
 	Goroutines float64
-	Files      float64 // open descriptors
+	// Connections are those that it may have by design, and Files all other open descriptors.
+	Connections, Files float64
 }
 
 // OwnLevels are those of the calling process.
@@ -33,11 +34,9 @@ func OwnLevels() (l Levels, err error) {
 	goal := []metrics.Sample{{Name: "/gc/heap/goal:bytes"}}
 	metrics.Read(goal)
 	l.Heap, l.Goroutines = float64(goal[0].Value.Uint64())/2, float64(runtime.NumGoroutine())
-	files, err := os.ReadDir("/proc/self/fd")
-	if err != nil {
+	if l.Connections, l.Files, err = countDescriptors(os.Getpid(), nil); err != nil {
 		return l, err
 	}
-	l.Files = float64(len(files))
 	status, err := os.ReadFile("/proc/self/statm")
 	if err != nil {
 		return l, err
@@ -54,6 +53,8 @@ const (
 	goroutinesOf = "goroutines"
 	filesOf      = "descriptors"
 	diskOf       = "disk"
+	// connectionsOf is bounded by definition, and not judged: see countDescriptors.
+	connectionsOf = "connections"
 )
 
 const (
@@ -94,10 +95,11 @@ func (l *levels) addAll(process string, is Levels) {
 	l.add(process, heapOf, is.Heap)
 	l.add(process, goroutinesOf, is.Goroutines)
 	l.add(process, filesOf, is.Files)
+	l.add(process, connectionsOf, is.Connections)
 }
 
 // scrape asks a node for its metrics as Prometheus does, and for its page's data, until ctx ends.
-func (l *levels) scrape(ctx context.Context, m *member) {
+func (l *levels) scrape(ctx context.Context, m *member, raftPorts []int) {
 	prometheus := &http.Client{Timeout: scrapeTimeout, Transport: &http.Transport{}}
 	defer prometheus.CloseIdleConnections()
 	tick := time.NewTicker(scrapeEvery)
@@ -126,10 +128,15 @@ func (l *levels) scrape(ctx context.Context, m *member) {
 		}
 		levels := Levels{
 			Memory: is["process_resident_memory_bytes"], Heap: is["go_memstats_next_gc_bytes"] / 2,
-			Goroutines: is["go_goroutines"], Files: is["process_open_fds"],
+			Goroutines: is["go_goroutines"],
+		}
+		levels.Connections, levels.Files, err = countDescriptors(int(m.pid.Load()), raftPorts)
+		if err != nil {
+			continue // it has just ended
 		}
 		l.addAll(fmt.Sprintf("%s-%d%s", m.id, life, role), levels)
 		l.add(m.id+role, heapOf, levels.Heap) // a restart keeps the replicated state
+		l.add(m.id+role, connectionsOf, levels.Connections)
 		if n, err := sizeOf(m.script.DataDir); err == nil {
 			l.add(m.id, diskOf, n)
 		}

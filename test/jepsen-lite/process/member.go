@@ -13,6 +13,7 @@ import (
 	"path/filepath"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/leased-io/leased/client"
@@ -47,6 +48,8 @@ type member struct {
 	leaving bool // it was, or is to be, removed: nobody knows which
 	gone    bool // it will not start again
 
+	pid atomic.Int64 // of its latest life, for other goroutines
+
 	life     int
 	proc     *proc // nil until its first start
 	impaired int   // faults that keep it from its work
@@ -79,6 +82,9 @@ func (m *member) argv(o Options) ([]string, error) {
 		"--bootstrap-expect", strconv.Itoa(s.Expect),
 		"--max-clock-drift", strconv.Itoa(DriftPPM),
 		"--trace-dir", s.TraceDir, "--trace-run", s.Run}
+	if s.LogStore != "" {
+		argv = append(argv, "--log-store", s.LogStore)
+	}
 	if m.name != "" {
 		argv = append(argv, "--advertise-host", m.name)
 	}
@@ -111,6 +117,9 @@ func (m *member) start(o Options, logs string) error {
 	m.life++
 	m.stopped, m.ailing = false, false
 	m.proc, err = startProc(m.host, logs, fmt.Sprintf("%s-%d", m.id, m.life), argv)
+	if err == nil {
+		m.pid.Store(int64(m.proc.cmd.Process.Pid))
+	}
 	return err
 }
 

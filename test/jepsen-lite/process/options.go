@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/leased-io/leased/lease"
+	"github.com/leased-io/leased/node"
 )
 
 // DriftPPM is the campaign's max_clock_drift, the product's default.
@@ -113,6 +114,16 @@ func (o Options) Validate() error {
 
 // scrapes reports whether nodes serve their metrics.
 func (o Options) scrapes() bool { return o.Soak || o.Alerts != "" }
+
+// logStore is the store of the nth server. Fault injection alternates between both. Measurements
+// use the default, but for those of stalled disks, on which the stores differ.
+func (o Options) logStore(n int) string {
+	measures := o.scrapes() || o.Kills > 0 && o.Loss != LossStall
+	if measures || (o.Seed+uint64(n))%2 == 1 {
+		return node.LogStoreBolt
+	}
+	return node.LogStoreWAL
+}
 
 // elect is how long an election may take.
 func (o Options) elect() time.Duration { return cmp.Or(o.Elect, electBound) }

@@ -9,6 +9,7 @@ type NodeScript struct {
 	ID, DataDir, Host, TraceDir, Run string
 	APIPort, RaftPort, GossipPort    int
 	Expect                           int
+	LogStore                         string // empty: the default
 	Join                             []string
 	ClockPPM                         int64 // how much faster than real time its clock runs
 	// Snapshots makes it take snapshots every few hundred entries; otherwise as leased serve does.

@@ -75,6 +75,14 @@ func (s *stage) endpoints() (all []string) {
 	return all
 }
 
+// raftPorts are the ports on which servers may listen for Raft.
+func (s *stage) raftPorts() (all []int) {
+	for _, p := range s.sites {
+		all = append(all, p.raft)
+	}
+	return all
+}
+
 // vacant returns a site without a server, or nil. One that is no member any more leaves for it.
 func (s *stage) vacant() *site {
 	// One that a fault has in hand stays for now.
@@ -94,8 +102,9 @@ func (s *stage) empty(p *site) bool {
 	return !slices.ContainsFunc(s.nodes, at) && !slices.ContainsFunc(s.former, at)
 }
 
-// smallDisk is the size of the tmpfs that one node's data is on: several times what it needs.
-const smallDisk = "96m"
+// smallDisk is the size of the tmpfs that one node's data is on. A write-ahead log allocates
+// another 64 MiB at each truncation. Only what is allocated takes memory.
+const smallDisk = "4g"
 
 // newMember makes a server, with a new name and no data. A founder founds the cluster with the
 // others; any other joins it.
@@ -103,7 +112,7 @@ func (s *stage) newMember(p *site, founder bool) (*member, error) {
 	s.made++
 	m := &member{id: fmt.Sprintf("n%d", s.made), voter: founder}
 	m.script = NodeScript{
-		ID: m.id, DataDir: filepath.Join(s.o.Scratch, m.id),
+		ID: m.id, DataDir: filepath.Join(s.o.Scratch, m.id), LogStore: s.o.logStore(s.made),
 		TraceDir: s.current().dir, Run: s.current().name,
 		ClockPPM: []int64{-DriftPPM, DriftPPM}[s.rng.IntN(2)], Snapshots: s.o.Snapshots,
 	}

@@ -92,7 +92,7 @@ func (s *stage) writeSamples() error {
 func (s *stage) soakTable(rises []rise) string {
 	var b strings.Builder
 	w := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
-	kinds := []string{memoryOf, heapOf, goroutinesOf, filesOf, diskOf}
+	kinds := []string{memoryOf, heapOf, goroutinesOf, connectionsOf, filesOf, diskOf}
 	fmt.Fprintf(w, "process\tlived\t%s\n", strings.Join(kinds, "\t"))
 	for len(rises) > 0 {
 		process := rises[0].process
@@ -126,7 +126,7 @@ func (s *stage) soakTable(rises []rise) string {
 
 // inWords is a level with its unit.
 func inWords(what string, n float64) string {
-	if what == goroutinesOf || what == filesOf {
+	if what == goroutinesOf || what == filesOf || what == connectionsOf {
 		return fmt.Sprintf("%.0f", n)
 	}
 	return fmt.Sprintf("%.1f MiB", n/(1<<20))

@@ -99,7 +99,8 @@ func Play(ctx context.Context, o Options, log io.Writer) error {
 		s.w = watched
 	}
 	for _, dir := range []string{s.traces(), s.histories(), s.logs()} {
-		if err := os.MkdirAll(dir, 0o755); err != nil {
+		// Traces of an earlier campaign in the same directory would be checked with this one's.
+		if err := errors.Join(os.RemoveAll(dir), os.MkdirAll(dir, 0o755)); err != nil {
 			return err
 		}
 	}
@@ -135,7 +136,7 @@ func (s *stage) play(ctx context.Context) error {
 		every := lookEvery
 		if s.o.Soak {
 			every = soakEvery
-			s.watches.Go(func() { s.levels.scrape(ctx, m) })
+			s.watches.Go(func() { s.levels.scrape(ctx, m, s.raftPorts()) })
 		}
 		s.watches.Go(func() { m.watch(ctx, with, at, every) })
 	}

@@ -3,6 +3,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -26,6 +27,7 @@ func serve(ctx context.Context, s process.NodeScript) error {
 	cfg.ListenAPI, cfg.ListenRaft = address(s.APIPort), address(s.RaftPort)
 	cfg.ListenGossip = address(s.GossipPort)
 	cfg.BootstrapExpect, cfg.Join = s.Expect, s.Join
+	cfg.LogStore = cmp.Or(s.LogStore, cfg.LogStore)
 	cfg.DriftPPM = process.DriftPPM
 	cfg.TraceDir, cfg.Run = s.TraceDir, s.Run
 	cfg.Logger = slog.New(slog.NewTextHandler(os.Stderr, nil))

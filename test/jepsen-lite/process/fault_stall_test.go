@@ -1,0 +1,54 @@
+//go:build linux
+
+package process
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/leased-io/leased/node"
+	"github.com/leased-io/leased/test/jepsen-lite/report"
+)
+
+// TestStalledLeader: a leader whose fsync never returned kept sending heartbeats, so there was no
+// election and no grant.
+func TestStalledLeader(t *testing.T) {
+	t.Parallel()
+	o := Draw(*seed, 3*time.Second)
+	o.Nodes, o.Fleets, o.Workload, o.Only = 3, 2, Ample, []string{stallLeader}
+	c, r := play(t, o, t.TempDir())
+	if bad := failing(r); len(bad) > 0 {
+		t.Errorf("%q: %s", bad, summary(t, c))
+	}
+	if r.Counts[stallLeader] == 0 && !strings.Contains(strings.Join(c.Without, "\n"), "stalling") {
+		t.Errorf("no disk was stalled: %s", summary(t, c))
+	}
+}
+
+// TestStallBound: one slow failover after a stalled disk is a failure, however few were measured.
+func TestStallBound(t *testing.T) {
+	for gap, want := range map[time.Duration]string{
+		stallTarget - time.Second: "", stallTarget + time.Second: judgeFailover,
+	} {
+		s := stageOf(Options{Kills: 1, Loss: LossStall})
+		s.out.kills = []int64{s.out.zero}
+		s.out.run.Story.Gaps = []report.Gap{{Open: gap / 2, To: gap, Admitted: 1}}
+		if s.checkFailovers(); failed(s) != want {
+			t.Errorf("a gap of %s: judges %q, want %q", gap, failed(s), want)
+		}
+	}
+}
+
+// TestBothLogStores: every campaign has both stores, and two seeds have each at every node.
+func TestBothLogStores(t *testing.T) {
+	for n := 1; n < 5; n++ {
+		one, next := Options{Seed: 1}.logStore(n), Options{Seed: 1}.logStore(n+1)
+		if one == next || one == (Options{Seed: 2}).logStore(n) {
+			t.Errorf("node %d has %s, as has the next node or the next seed", n, one)
+		}
+		if got := (Options{Kills: 1}).logStore(n); got != node.DefaultConfig().LogStore {
+			t.Errorf("failovers are measured with %s, want the default store", got)
+		}
+	}
+}
