@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"net/netip"
+	"slices"
 	"syscall"
 	"time"
 )
@@ -67,6 +68,15 @@ var losses = map[string]func(*stage, *member) (at int64, back func() error){
 
 // kills takes one leader after the other away, each from a whole cluster under traffic.
 func (s *stage) kills(ctx context.Context) {
+	// A gap lies between two grants. A loss before the first one would be measured until the
+	// failover of the next.
+	if err := s.await(ctx, perKill, "the first admission", func() (bool, string) {
+		admits := func(f *fleetProc) bool { return f.admitted() > 0 }
+		return slices.ContainsFunc(s.fleets, admits), "there is none"
+	}); err != nil {
+		s.fail(judgeLiveness, "%v", err)
+		return
+	}
 	for n := 1; n <= s.o.Kills && ctx.Err() == nil; n++ {
 		if err := s.await(ctx, perKill, "the cluster to be whole", s.level); err != nil {
 			s.fail(judgeLiveness, "before kill %d: %v", n, err)
@@ -83,8 +93,9 @@ func (s *stage) kills(ctx context.Context) {
 		s.out.kills = append(s.out.kills, at)
 		fault := s.out.fault(killLeader, m.id, at)
 		pause(ctx, downFor)
+		err := back()
 		s.out.over(fault, "")
-		if err := back(); err != nil {
+		if err != nil {
 			s.fail(judgeHarness, "%v", err)
 			return
 		}
