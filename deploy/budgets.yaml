@@ -1,3 +1,5 @@
+# yaml-language-server: $schema=../docs/budget.schema.json
+#
 # Example budgets: leased budget apply -f deploy/budgets.yaml
 #
 # Applying again changes only what differs. A changed amount counts from the next grant and keeps

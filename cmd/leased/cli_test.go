@@ -54,6 +54,7 @@ func TestHelp(t *testing.T) {
 	for name, args := range map[string][]string{
 		"root":         {"help"},
 		"exit-codes":   {"help", "exit-codes"},
+		"environment":  {"help", "environment"},
 		"serve":        {"serve", "--help"},
 		"cert":         {"cert", "--help"},
 		"demo":         {"help", "demo"},

@@ -108,6 +108,7 @@ admits more than the budget.
 		newClusterCommand(endpoints), newTrace(), newGateway(endpoints), newVersion(),
 		newReserve(endpoints), newSettle(endpoints), newAccess(endpoints),
 		&cobra.Command{Use: "exit-codes", Short: "What the exit codes mean", Long: exitHelp()},
+		&cobra.Command{Use: "environment", Short: "Environment variables", Long: environmentHelp()},
 	)
 	readNumbers(root)
 	root.InitDefaultHelpCmd()

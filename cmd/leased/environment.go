@@ -1,0 +1,37 @@
+package main
+
+import (
+	"fmt"
+	"strings"
+)
+
+// environmentTable documents every environment variable that the command reads. It is the source
+// of "leased help environment" and of docs/cli.md.
+var environmentTable = []struct{ name, meaning string }{
+	{endpointsEnv, "The default of --endpoints, separated by commas. 'leased bench' ignores it."},
+	{tlsDirEnv, "The default of --tls-dir."},
+	{tlsClusterEnv, "The default of --tls-cluster."},
+	{tokenEnv, "The access token itself. --token-file takes precedence."},
+	{"AWS_ACCESS_KEY_ID", "The access key ID, if the gateway's --aws-credentials is env."},
+	{"AWS_SECRET_ACCESS_KEY", "The secret access key, if the gateway's --aws-credentials is env."},
+	{"AWS_SESSION_TOKEN", "The session token, if the gateway's --aws-credentials is env."},
+	{"HTTPS_PROXY", "The proxy for an https --upstream of the gateway, and for gRPC API connections."},
+	{"HTTP_PROXY", "The proxy for an http --upstream of the gateway."},
+	{"NO_PROXY", "The hosts to reach without a proxy. Loopback addresses never use one."},
+	{"OTEL_BSP_MAX_EXPORT_BATCH_SIZE", "With --otlp-endpoint, the most spans in one export."},
+	{"OTEL_BSP_SCHEDULE_DELAY", "With --otlp-endpoint, the milliseconds between exports."},
+	{"OTEL_EXPORTER_OTLP_HEADERS", "With --otlp-endpoint, the headers to send to the collector."},
+	{"OTEL_RESOURCE_ATTRIBUTES", "With --otlp-endpoint, additional resource attributes."},
+	{"NO_COLOR", "Any value turns off colors in 'leased top'."},
+	{"TERM", "With the value dumb, commands do not treat their output as a terminal."},
+}
+
+// environmentHelp is the text of "leased help environment".
+func environmentHelp() string {
+	var b strings.Builder
+	b.WriteString("leased reads these environment variables:\n")
+	for _, row := range environmentTable {
+		fmt.Fprintf(&b, "\n  %s\n      %s", row.name, row.meaning)
+	}
+	return b.String()
+}

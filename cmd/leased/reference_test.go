@@ -1,0 +1,193 @@
+package main
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+)
+
+const cliReferencePath = "../../docs/cli.md"
+
+// TestCLIReference fails if docs/cli.md is stale. With -rewrite, it regenerates the page.
+func TestCLIReference(t *testing.T) {
+	page := cliReference()
+	if *rewrite {
+		if err := os.WriteFile(cliReferencePath, []byte(page), 0o644); err != nil {
+			t.Fatal(err)
+		}
+	}
+	committed, err := os.ReadFile(cliReferencePath)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if string(committed) != page {
+		t.Error("docs/cli.md is stale; run: make docs")
+	}
+}
+
+// TestCLIReferenceIsReproducible: neither the environment nor the build affects the page.
+func TestCLIReferenceIsReproducible(t *testing.T) {
+	page := cliReference()
+	if strings.Contains(page, platform) {
+		t.Errorf("the page contains this build's platform, %s", platform)
+	}
+	for _, row := range environmentTable {
+		t.Setenv(row.name, "changed")
+	}
+	t.Chdir(t.TempDir())
+	if cliReference() != page {
+		t.Error("the page depends on the environment or the working directory")
+	}
+}
+
+// TestEnvironmentTable: the table documents every variable that the command's source names.
+func TestEnvironmentTable(t *testing.T) {
+	variable := regexp.MustCompile(
+		`(?:Getenv|LookupEnv)\("(\w+)"\)|Env += "([A-Z_]+)"|"((?:LEASED|OTEL|AWS)_\w+)"`)
+	files, err := filepath.Glob("*.go")
+	if err != nil {
+		t.Fatal(err)
+	}
+	found := 0
+	for _, file := range files {
+		if strings.HasSuffix(file, "_test.go") || file == "environment.go" {
+			continue
+		}
+		source, err := os.ReadFile(file)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, m := range variable.FindAllStringSubmatch(string(source), -1) {
+			found++
+			if name := m[1] + m[2] + m[3]; !strings.Contains(environmentHelp(), "  "+name+"\n") {
+				t.Errorf("%s reads %s; add it to environmentTable", file, name)
+			}
+		}
+	}
+	if found < 10 {
+		t.Errorf("only %d variables were found", found)
+	}
+}
+
+const cliReferenceIntro = `# Command-line reference
+
+<!-- Generated from the help texts in cmd/leased. Do not edit; run: make docs -->
+
+This page lists every command and flag of ~leased~, the
+[environment variables](#environment-variables) and the [exit codes](#exit-codes).
+~leased COMMAND --help~ prints the same information, and ~leased --version~ prints the version.
+~leased completion bash~ prints a shell completion script; ~zsh~, ~fish~ and ~powershell~ work too.
+
+Commands print results to standard output and errors to standard error. Durations need a unit, as in
+~30s~, ~1h30m~ or ~1d~. Integers can be written as ~30000~, ~30_000~ or ~3e4~.
+`
+
+// cliReference renders docs/cli.md.
+func cliReference() string {
+	var b strings.Builder
+	b.WriteString(strings.ReplaceAll(cliReferenceIntro, "~", "`"))
+	commands := documentedCommands(newRoot(""))
+	b.WriteString("\n| command | purpose |\n| --- | --- |\n")
+	for _, cmd := range commands {
+		path := cmd.CommandPath()
+		fmt.Fprintf(&b, "| [`%s`](#%s) | %s |\n",
+			path, strings.ReplaceAll(path, " ", "-"), markdownText(cmd.Short))
+	}
+	for _, cmd := range commands {
+		writeCommandSection(&b, cmd)
+	}
+	b.WriteString("\n## Environment variables\n\n" +
+		"A flag takes precedence over its variable. No other flag can be set by a variable.\n\n" +
+		"| variable | meaning |\n| --- | --- |\n")
+	for _, row := range environmentTable {
+		fmt.Fprintf(&b, "| `%s` | %s |\n", row.name, markdownText(row.meaning))
+	}
+	b.WriteString("\n## Exit codes\n\n| code | meaning |\n| --- | --- |\n")
+	for _, row := range exitTable {
+		fmt.Fprintf(&b, "| %d | %s |\n", row.code, markdownText(row.meaning))
+	}
+	return b.String()
+}
+
+// documentedCommands returns the commands below cmd in the order of its help, without help topics.
+func documentedCommands(cmd *cobra.Command) (all []*cobra.Command) {
+	for _, sub := range cmd.Commands() {
+		if sub.IsAvailableCommand() {
+			all = append(append(all, sub), documentedCommands(sub)...)
+		}
+	}
+	return all
+}
+
+func writeCommandSection(b *strings.Builder, cmd *cobra.Command) {
+	fmt.Fprintf(b, "\n## %s\n", cmd.CommandPath())
+	description := cmd.Long
+	if description == "" {
+		description = cmd.Short + "."
+	}
+	preformatted := regexp.MustCompile(`(?m)^\s`)
+	for paragraph := range strings.SplitSeq(description, "\n\n") {
+		if preformatted.MatchString(paragraph) {
+			fmt.Fprintf(b, "\n```text\n%s\n```\n", paragraph)
+		} else {
+			fmt.Fprintf(b, "\n%s\n", markdownText(paragraph))
+		}
+	}
+	var flags []*pflag.Flag
+	for _, set := range []*pflag.FlagSet{cmd.LocalFlags(), cmd.InheritedFlags()} {
+		set.VisitAll(func(f *pflag.Flag) { flags = append(flags, f) })
+	}
+	flags = slices.DeleteFunc(flags, func(f *pflag.Flag) bool { return f.Hidden })
+	usage := cmd.UseLine()
+	if cmd.HasAvailableSubCommands() {
+		usage = cmd.CommandPath() + " COMMAND"
+		if cmd.LocalNonPersistentFlags().HasFlags() { // it also runs without a subcommand
+			usage = cmd.CommandPath() + " [COMMAND] [flags]"
+		}
+	}
+	fmt.Fprintf(b, "\nUsage: `%s`\n", usage)
+	if cmd.Example != "" {
+		example := regexp.MustCompile(`(?m)^  `).ReplaceAllString(cmd.Example, "")
+		fmt.Fprintf(b, "\n```sh\n%s\n```\n", example)
+	}
+	if len(flags) > 0 {
+		b.WriteString("\n| flag | default | description |\n| --- | --- | --- |\n")
+	}
+	for _, f := range flags {
+		b.WriteString(flagRow(f))
+	}
+}
+
+// flagRow renders one flag. A description that ends in "(default: ...)" explains a zero default.
+func flagRow(f *pflag.Flag) string {
+	value, usage := pflag.UnquoteUsage(f)
+	name := strings.TrimSpace("--" + f.Name + " " + value)
+	if f.Shorthand != "" {
+		name = "-" + f.Shorthand + ", " + name
+	}
+	def := f.DefValue
+	if strings.HasPrefix(def, "[") && strings.HasSuffix(def, "]") { // a list
+		def = def[1 : len(def)-1]
+	}
+	if def != "" {
+		def = "`" + def + "`"
+	}
+	if m := regexp.MustCompile(` \(default: ([^()]+)\)$`).FindStringSubmatch(usage); m != nil {
+		usage, def = strings.TrimSuffix(usage, m[0]), markdownText(m[1])
+	}
+	return fmt.Sprintf("| `%s` | %s | %s |\n", strings.ReplaceAll(name, "|", `\|`), def,
+		strings.ReplaceAll(markdownText(usage), "\n", " "))
+}
+
+// markdownText escapes help text for Markdown, and formats the flags in it as code.
+func markdownText(text string) string {
+	text = strings.NewReplacer("|", `\|`, "*", `\*`, "<", `\<`, "[", `\[`).Replace(text)
+	return regexp.MustCompile(`(^|[\s(])(--[a-z][a-z-]*)`).ReplaceAllString(text, "$1`$2`")
+}
