@@ -325,6 +325,14 @@ linters:
               desc: bench imports no package of ours but its own
           allow:
             - github.com/leased-io/leased/bench/
+        fakeprovider:
+          list-mode: lax
+          files: ["${base-path}/test/provider/fakeprovider/**"]
+          deny:
+            - pkg: github.com/leased-io/leased
+              desc: the fake provider's command imports the fake provider only
+          allow:
+            - github.com/leased-io/leased/test/provider$
         # The fake provider judges what calls it, so it sees nothing of that.
         # A package that the map does not name gets a row there first.
         unmapped:
@@ -348,7 +356,9 @@ linters:
             - "!${base-path}/examples/**"
             - "!${base-path}/bench/**"
             - "!${base-path}/gateway/**"
+            - "!${base-path}/test/provider/fakeprovider/**"
             # These may import everything.
+            - "!${base-path}/test/reference/**"
             - "!${base-path}/cmd/leased/**"
             - "!${base-path}/test/abuse/**"
             - "!${base-path}/test/jepsen-lite/**"

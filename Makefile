@@ -182,6 +182,18 @@ vet: ## run go vet, also on the modules of the peers
 generate: ## regenerate the wire types from their .proto
 	$(BUF) generate
 
+# make test fails if one of these files is stale.
+.PHONY: docs
+docs: ## regenerate docs/cli.md, docs/api.md and docs/budget.schema.json
+	go test ./cmd/leased ./test/reference -count=1 \
+		-run '^(TestCLIReference|TestAPIReference|TestSchemaFile)$$' -rewrite
+
+# Needs curl, and the ports that the pages name.
+.PHONY: tutorials
+tutorials: ## run the commands of the tutorials and compare their output; WRITE=1 updates the output
+	go test ./test/tutorial -count=1 -timeout 25m -v -run '^TestTutorials$$' \
+		-tutorial.run $(if $(WRITE),-tutorial.write)
+
 # Compared in a copy, so that it needs neither a clean work tree nor git. A file that
 # is missing or left over on either side is a difference too.
 .PHONY: generate-check
@@ -477,7 +489,7 @@ ci: ## run every check, as CI does
 		vet
 		"-j2 -O lint fmt-check api upgrade install-check platforms alerts generate-check"
 		race
-		"-j2 -O rocq figures cover"
+		"-j2 -O rocq figures cover tutorials"
 		"fuzz DURATION=$(CI_FUZZ_DURATION)"
 		"jepsen SEED=$(CI_SEED) DURATION=$(CI_JEPSEN_DURATION) RUNS2=$(CI_JEPSEN_RUNS2) HOURS2=$(CI_JEPSEN_HOURS2) ELECT=60s"
 		"-j2 -O linear discriminate-small bench-check SEED=$(CI_SEED) RUNS=100"

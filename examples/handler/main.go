@@ -1,5 +1,5 @@
-// Handler is a web server whose users have a limit each, the same through all of its replicas. The
-// header Api-Key says who asks.
+// Handler is a web server with a rate limit per user that all of its replicas share. The Api-Key
+// header identifies the user. docs/tutorial-web-service.md walks through it.
 //
 //	echo "budgets: [{name: users, keyed: true, limits: [{metric: requests, amount: 3, per: 1m}]}]" |
 //		leased budget apply -f -
@@ -10,6 +10,7 @@ package main
 import (
 	"context"
 	"errors"
+	"flag"
 	"fmt"
 	"net/http"
 	"os"
@@ -21,23 +22,23 @@ import (
 	"github.com/leased-io/leased/client"
 )
 
-const address = "127.0.0.1:8081"
-
 func main() {
+	address := flag.String("listen", "127.0.0.1:8081", "address to listen on")
+	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	if err := run(ctx, os.Args[1:]); err != nil {
+	if err := run(ctx, *address, flag.Args()); err != nil {
 		fmt.Fprintln(os.Stderr, "handler:", err)
 		os.Exit(1)
 	}
 }
 
-func run(ctx context.Context, endpoints []string) (err error) {
+func run(ctx context.Context, address string, endpoints []string) (err error) {
 	c, err := client.New(endpoints)
 	if err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, c.Close(ctx)) }() // gives back what is left
+	defer func() { err = errors.Join(err, c.Close(ctx)) }() // returns unused credits
 	users, err := c.Keyed(ctx, "users")
 	if err != nil {
 		return err
@@ -55,22 +56,22 @@ func run(ctx context.Context, endpoints []string) (err error) {
 	}
 	last, cancel := context.WithTimeout(context.WithoutCancel(ctx), 10*time.Second)
 	defer cancel()
-	return server.Shutdown(last) // lets requests end that are being served
+	return server.Shutdown(last) // waits for requests in progress
 }
 
 func hello(w http.ResponseWriter, _ *http.Request) { fmt.Fprintln(w, "hello") }
 
-// limited has next serve the requests that are within the limit of their user.
+// limited is middleware that passes a request to next only if it is within its user's rate limit.
 func limited(users *client.KeyedLimiter, next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		d, err := users.For(r.Header.Get("Api-Key")).Decide(r.Context(), 1)
 		switch {
-		case err != nil: // whoever asked has gone, or too many wait
+		case err != nil: // the request was cancelled, or too many requests are waiting
 			http.Error(w, err.Error(), http.StatusServiceUnavailable)
 		case d.Allowed():
 			next.ServeHTTP(w, r)
 		case d.Verdict == client.Denied:
-			if d.RetryAfter > 0 { // it is known
+			if d.RetryAfter > 0 { // 0 means unknown
 				w.Header().Set("Retry-After", strconv.Itoa(int(d.RetryAfter/time.Second)+1))
 			}
 			http.Error(w, d.Err().Error(), http.StatusTooManyRequests)

@@ -1,0 +1,180 @@
+//go:build unix
+
+package tutorial
+
+import (
+	"context"
+	"flag"
+	"fmt"
+	"net"
+	"os"
+	"os/exec"
+	"os/signal"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+)
+
+var (
+	enabled = flag.Bool("tutorial.run", false, "run the commands of the tutorials")
+	write   = flag.Bool("tutorial.write", false, "replace output that differs in the pages")
+)
+
+const (
+	root = "../.."
+	// pageTimeout turns a hang into a failure. It includes compiling with a cold cache.
+	pageTimeout = 5 * time.Minute
+)
+
+// ports are those that the pages listen on. Other tests use ports from 10000 up.
+var ports = []int{7101, 7102, 7103, 7201, 7202, 7203, 7301, 7302, 7303, 8080, 8081, 8082, 8090}
+
+// prelude makes the scratch directory stand in for a clone: go runs in the repository, where its
+// build cache is valid, but writes bin/ to the scratch directory.
+const prelude = `set -e
+go() { command go -C "$REPOSITORY" "${@/#bin\//$PWD/bin/}"; }
+`
+
+func TestTutorials(t *testing.T) {
+	if !*enabled {
+		t.Skip("it builds binaries and uses fixed ports: make tutorials")
+	}
+	pages, err := filepath.Glob(root + "/docs/tutorial-*.md")
+	if err != nil || len(pages) < 3 {
+		t.Fatalf("found the pages %v: %v", pages, err)
+	}
+	// Download modules now, so that go prints nothing later. The pages share bin/ to link once.
+	clone := t.TempDir()
+	build := exec.Command("go", "build", "-C", root, "-o", clone+"/bin/", "./cmd/leased")
+	if out, err := build.CombinedOutput(); err != nil {
+		t.Fatalf("%v\n%s", err, out)
+	}
+	for _, path := range pages {
+		t.Run(filepath.Base(path), func(t *testing.T) { checkTutorial(t, clone, path) })
+	}
+	t.Run("README.md", func(t *testing.T) { checkREADME(t, clone) })
+}
+
+func checkTutorial(t *testing.T, clone, path string) {
+	page := readFile(t, path)
+	steps := parseSteps(t, page)
+	if len(steps) == 0 {
+		t.Fatal("the page has no commands")
+	}
+	// The final wait returns only if the page has stopped every process that it started.
+	outputs := runSteps(t, clone, append(steps, step{commands: "wait\n"}))
+	for i, s := range slices.Backward(steps) {
+		switch {
+		case s.matches(outputs[i]):
+		case *write && s.start > 0:
+			page = page[:s.start] + strings.TrimRight(outputs[i], "\n") + "\n" + page[s.end:]
+		default:
+			t.Errorf("line %d:\n%s\nprinted:\n%s\nbut the page shows (make tutorials WRITE=1):\n%s",
+				s.line, s.commands, outputs[i], s.output)
+		}
+	}
+	if *write {
+		if err := os.WriteFile(path, []byte(page), 0o644); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+// checkREADME runs the "Run a cluster" block until its last command, which never exits, reports
+// admitted requests. It then stops the nodes with the command that the section gives.
+func checkREADME(t *testing.T, clone string) {
+	_, section, _ := strings.Cut(readFile(t, root+"/README.md"), "\n## Run a cluster\n")
+	section, _, _ = strings.Cut(section, "\n## ")
+	steps := parseSteps(t, section)
+	stop := regexp.MustCompile("`(kill [^`]+)`").FindStringSubmatch(section)
+	if len(steps) == 0 || stop == nil {
+		t.Fatal(`the section "Run a cluster" lacks its commands, or the kill command`)
+	}
+	runSteps(t, clone, []step{
+		{commands: ": >example.log\n" + strings.TrimSpace(steps[0].commands) + " >example.log &\n"},
+		{commands: "until grep -q '^[1-9][0-9]* admitted' example.log; do\n" +
+			"kill -0 $!; sleep 0.1; done\n"},
+		{commands: stop[1] + "\nwait $(cat data/*.pid)\n"},
+	})
+}
+
+// runSteps runs steps in one shell, in dir, and returns the output of each.
+func runSteps(t *testing.T, dir string, steps []step) (outputs []string) {
+	t.Helper()
+	requireFreePorts(t)
+	scratch := t.TempDir()
+	outputPath := func(i int) string { return filepath.Join(scratch, fmt.Sprint("output-", i)) }
+	script := prelude
+	for i, s := range steps {
+		script += fmt.Sprintf("{\n%s} >'%s' 2>&1\n", s.commands, outputPath(i))
+	}
+	ctx, stop := signal.NotifyContext(t.Context(), os.Interrupt, syscall.SIGTERM)
+	defer stop()
+	ctx, cancel := context.WithTimeout(ctx, pageTimeout)
+	defer cancel()
+	shell := exec.CommandContext(ctx, "bash", "-c", script)
+	shell.Dir, shell.Env, shell.Stderr = dir, environment(t, scratch), os.Stderr
+	shell.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
+	if err := shell.Start(); err != nil {
+		t.Fatal(err)
+	}
+	failure := shell.Wait()
+	// The process group contains only what this shell started. It is usually empty by now.
+	_ = syscall.Kill(-shell.Process.Pid, syscall.SIGKILL)
+	for i := range steps {
+		if out, err := os.ReadFile(outputPath(i)); err == nil {
+			outputs = append(outputs, string(out))
+		}
+	}
+	if failure == nil {
+		return outputs
+	}
+	logs, _ := filepath.Glob(scratch + "/*/*.log")
+	for _, log := range logs {
+		t.Logf("%s:\n%s", filepath.Base(log), readFile(t, log))
+	}
+	if last := len(outputs) - 1; last >= 0 {
+		t.Logf("line %d:\n%s\nprinted:\n%s", steps[last].line, steps[last].commands, outputs[last])
+	}
+	t.Fatalf("the shell failed: %v", failure)
+	return nil
+}
+
+// environment returns this process's environment without what would change the commands' behavior.
+func environment(t *testing.T, scratch string) []string {
+	t.Helper()
+	repository, err := filepath.Abs(root)
+	if err != nil {
+		t.Fatal(err)
+	}
+	ignored := regexp.MustCompile(`^(LEASED_|OTEL_|OPENAI_|BASH_ENV=|CDPATH=)`)
+	return append(slices.DeleteFunc(os.Environ(), ignored.MatchString),
+		"REPOSITORY="+repository, "TMPDIR="+scratch, "LC_ALL=C", "no_proxy=127.0.0.1")
+}
+
+// requireFreePorts keeps the commands from reaching a server that the test did not start.
+func requireFreePorts(t *testing.T) {
+	t.Helper()
+	for _, port := range ports {
+		l, err := net.Listen("tcp", fmt.Sprint("127.0.0.1:", port))
+		if err == nil {
+			err = l.Close()
+		}
+		if err != nil {
+			t.Fatalf("the tutorials need port %d; stop the program that uses it: %v", port, err)
+		}
+	}
+}
+
+func readFile(t *testing.T, path string) string {
+	t.Helper()
+	data, err := os.ReadFile(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(data)
+}
