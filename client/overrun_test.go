@@ -32,7 +32,8 @@ func TestAWrongSettlementSparesTheParent(t *testing.T) {
 		if err := r.Settle(client.Cost{"tokens": 1_798_165_000}); err != nil {
 			t.Fatal(err)
 		}
-		time.Sleep(time.Minute) // until the limiter has repaid what it can, and returned the rest
+		// The limiter repays what it can, and returns the rest.
+		time.Sleep(time.Minute) //nolint:forbidigo // in a synctest bubble
 		org, err := c.Admin().GetBudget(ctx, "org", "")
 		if err != nil {
 			t.Fatal(err)

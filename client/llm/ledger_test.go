@@ -252,7 +252,8 @@ func TestAJobThatKeepsItsDraft(t *testing.T) {
 		_, id := first.submit()
 		y.wants("while the job runs", 700)
 		first.ends(id)
-		time.Sleep(2 * time.Minute) // until the process that submitted the job has polled it
+		// The process that submitted the job polls it, and sees its end.
+		time.Sleep(2 * time.Minute) //nolint:forbidigo // in a synctest bubble
 		y.wants("once the job has ended", 0)
 	})
 }
