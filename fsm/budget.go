@@ -55,7 +55,9 @@ func (s *State) putBudget(c *PutBudget) Result {
 	kept := make([]*limit, len(b.Limits))
 	if exists {
 		for _, l := range old.states {
-			i := slices.IndexFunc(b.Limits, func(want budget.Limit) bool { return l.canBecome(want, s.t) })
+			i := slices.IndexFunc(b.Limits, func(want budget.Limit) bool {
+				return l.canBecome(want, s.t, s.version)
+			})
 			if i >= 0 && old.SameKeys(b) {
 				kept[i] = l
 			} else {

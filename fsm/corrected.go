@@ -18,7 +18,7 @@ type predecessor struct {
 	otherKeys bool
 }
 
-// follow returns the retired limits whose charges a limit of p counts.
+// follow returns the retired limits whose charges a limit of p counts, ordered by generation.
 func (s *State) follow(l *limit, p budget.Budget) (before []predecessor) {
 	for _, m := range s.retiredAs[tombstone{l.budget, l.Metric}] {
 		if m.gone.spare || m.gone.after >= l.serial {
@@ -26,16 +26,21 @@ func (s *State) follow(l *limit, p budget.Budget) (before []predecessor) {
 		}
 		b := predecessor{m.gone, !m.gone.keys.SameKeys(p)}
 		if b.otherKeys && m.gone.all == nil {
-			m.gone.all = m.gone.sum()
+			m.gone.all, m.gone.allDeficit = m.gone.sum(), m.gone.sumDeficits()
 		}
 		before = append(before, b)
 	}
+	slices.SortStableFunc(before, func(a, b predecessor) int {
+		return cmp.Compare(a.generation, b.generation)
+	})
 	return before
 }
 
-// charged returns what key is charged that may be spent at t or later. Charges of windows that were
-// over when the limit retired are those of a sliding limit.
+// charged returns what key is charged that may be spent at t or later.
 func (b predecessor) charged(key string, t budget.Instant) (n budget.Credits) {
+	if b.coveredFrom > 0 && t >= b.coveredFrom {
+		return 0
+	}
 	if b.otherKeys {
 		return b.all.ChargedAfter(t, b.until)
 	}
@@ -53,14 +58,15 @@ func (b predecessor) charged(key string, t budget.Instant) (n budget.Credits) {
 
 // charges returns what key is charged: credits, and until when they can be spent.
 func (b predecessor) charges(key string) (list []budget.Out) {
+	last := cmp.Or(b.coveredFrom, never)
 	add := func(a *budget.Account, end budget.Instant) {
 		rest := a.Used
 		for _, o := range a.Out {
 			rest -= o.N
-			list = append(list, o)
+			list = append(list, budget.Out{Until: min(o.Until, last), N: o.N})
 		}
 		if rest > 0 {
-			list = append(list, budget.Out{Until: end, N: rest})
+			list = append(list, budget.Out{Until: min(end, last), N: rest})
 		}
 	}
 	if b.otherKeys {
@@ -112,50 +118,14 @@ func (l *limit) counts(u, t budget.Instant) budget.Instant {
 // present.
 func (l *limit) inherited(a *budget.Account, key string) (n budget.Credits) {
 	from := l.countsFrom(a.At)
-	for _, b := range l.replaced {
-		n += b.charged(key, from)
+	for generation := range l.generations() {
+		most := budget.Credits(0)
+		for _, b := range generation {
+			most = max(most, b.charged(key, from))
+		}
+		n += most
 	}
 	return n
-}
-
-// pacesOf returns the rates and sizes that key's bucket had before: those of the limit, and where
-// retired limits are charged, a bucket that is smaller by so much. So what may be spent of them
-// leaves no room to refill.
-func (l *limit) pacesOf(key string) []budget.Pace {
-	if len(l.replaced) == 0 || !l.Refills() {
-		return l.paces
-	}
-	var charges []budget.Out
-	var ends []budget.Instant
-	for _, b := range l.replaced {
-		for _, c := range b.charges(key) {
-			if c.Until <= l.created {
-				continue
-			}
-			if c.Until < b.until && !b.limit.Concurrent() {
-				c.Until-- // the instant at which it was settled, and key's account advanced
-			}
-			charges, ends = append(charges, c), append(ends, c.Until)
-		}
-	}
-	for _, p := range l.paces {
-		ends = append(ends, p.Until)
-	}
-	slices.Sort(ends)
-	var paces []budget.Pace
-	for _, end := range slices.Compact(ends) {
-		pace := budget.Pace{Until: end, Amount: l.Amount, Burst: l.Burst}
-		if i := slices.IndexFunc(l.paces, func(p budget.Pace) bool { return p.Until >= end }); i >= 0 {
-			pace.Amount, pace.Burst = l.paces[i].Amount, l.paces[i].Burst
-		}
-		for _, c := range charges {
-			if c.Until >= end {
-				pace.Burst = max(0, pace.Burst-c.N)
-			}
-		}
-		paces = append(paces, pace)
-	}
-	return paces
 }
 
 // frees is when credits count no more.
@@ -169,15 +139,10 @@ type frees struct {
 func (l *limit) correctedOpensAt(
 	a *budget.Account, key string, need budget.Credits, t budget.Instant,
 ) budget.Instant {
-	var charges []budget.Out
 	from := l.countsFrom(a.At)
-	for _, b := range l.replaced {
-		for _, c := range b.charges(key) {
-			if c.Until > from {
-				charges = append(charges, c)
-			}
-		}
-	}
+	charges := l.inheritedCharges(func(b predecessor) []budget.Out {
+		return slices.DeleteFunc(b.charges(key), func(c budget.Out) bool { return c.Until <= from })
+	})
 	switch {
 	case l.Refills() && len(charges) == 0:
 		return l.forKey(key).ReadyAt(*a, need, l.end())

@@ -279,7 +279,8 @@ func (w *kindWorld) change(t *rapid.T, at budget.Instant) {
 		next.Burst = part(next.Burst, "burst")
 	}
 	b := budget.Budget{Name: "b", Limits: []budget.Limit{next}}.Canonical()
-	if b.Validate() != nil || !w.s.budgets["b"].states[0].canBecome(b.Limits[0].Adopt(w.limit), at) {
+	if b.Validate() != nil ||
+		!w.s.budgets["b"].states[0].canBecome(b.Limits[0].Adopt(w.limit), at, w.s.version) {
 		return // another limit would replace it
 	}
 	w.put(t, at, next)

@@ -178,7 +178,12 @@ func (l *limit) countsUntil() budget.Instant {
 }
 
 // remembered returns how many windows before the current one the limit remembers.
-func (l *limit) remembered() int { return slowest(l.Limit, l.paces).Past() }
+func (l *limit) remembered() int {
+	if past := slowest(l.Limit, l.paces).Past(); past >= 0 {
+		return past
+	}
+	return maxPast // it overflowed, after a change before version 7: see canBecome
+}
 
 // slowest returns a bucket that takes at least as long to fill as l, and as l did at each of its
 // earlier paces. Limits of other kinds are returned as they are.
@@ -248,9 +253,14 @@ func withPace(l budget.Limit, paces []budget.Pace, t budget.Instant) []budget.Pa
 }
 
 // canBecome reports whether a change to want at t is so small that the limit keeps its accounts.
-func (l *limit) canBecome(want budget.Limit, t budget.Instant) bool {
-	return l.Same(want) &&
-		(!l.Refills() || slowest(want, withPace(l.Limit, l.paces, t)).Past() <= maxPast)
+// The number of windows overflows if the largest burst takes centuries to fill at the slowest rate.
+// Versions before 7 take that for a small change.
+func (l *limit) canBecome(want budget.Limit, t budget.Instant, v Version) bool {
+	if !l.Same(want) || !l.Refills() {
+		return l.Same(want)
+	}
+	past := slowest(want, withPace(l.Limit, l.paces, t)).Past()
+	return past <= maxPast && (past >= 0 || v < version7)
 }
 
 // before orders limits by the end of their windows, and then by age.

@@ -102,7 +102,7 @@ func (s *State) setLimit(c *SetLimit) Result {
 		s.endOverride(p, i, old)
 		return Result{Code: CodeDone, Revision: p.revision, Changed: true, Complies: complies}
 	}
-	want, err := l.overridden(c, s.t)
+	want, err := l.overridden(c, s.t, s.version)
 	if err != nil {
 		return Result{Code: CodeInvalid, Detail: oneLine(err)}
 	}
@@ -157,7 +157,7 @@ func (p *policy) findLimit(c *SetLimit) (at int, problem string) {
 
 // overridden returns the limit as c wants it for its key, or the *budget.FieldError that forbids
 // it.
-func (l *limit) overridden(c *SetLimit, t budget.Instant) (budget.Limit, error) {
+func (l *limit) overridden(c *SetLimit, t budget.Instant, v Version) (budget.Limit, error) {
 	if c.Block {
 		want := l.asPut()
 		want.Blocked = true
@@ -176,7 +176,7 @@ func (l *limit) overridden(c *SetLimit, t budget.Instant) (budget.Limit, error) 
 	then := *l
 	then.paces = withPace(l.Limit, l.paces, t)
 	then.Limit = want
-	if want.Adopt(l.Limit) != want || !l.canBecome(want, t) || !then.canBecome(put, t+1) {
+	if want.Adopt(l.Limit) != want || !l.canBecome(want, t, v) || !then.canBecome(put, t+1, v) {
 		return want, &budget.FieldError{Field: "amount", Value: fmt.Sprint(c.Amount),
 			Allowed: "what fills the bucket in about as long as before; put the budget to replace it"}
 	}

@@ -26,11 +26,17 @@ type retirement struct {
 	keep budget.Instant
 	// keys is a budget that makes the keys of the accounts.
 	keys *policy
-	// spare is true if another limit of the metric retired with it, whose leases end first. Who spends
-	// a credit of the metric spends one of each, so that only the other one counts.
-	spare bool
-	// all has the charges of all keys together. It is nil until there is a limit with other keys.
-	all *budget.Account
+	// generation is the same for limits that retired together: see generation.go. It is 0 before
+	// version 7.
+	generation uint64
+	// spare is true if another limit that retired with this one counts in its place. Otherwise,
+	// coveredFrom is the instant from which another one does, or 0.
+	spare       bool
+	coveredFrom budget.Instant
+	// all has the charges of all keys together, and allDeficit their buckets' deficits. They are not
+	// set until there is a limit with other keys.
+	all        *budget.Account
+	allDeficit budget.Out
 	// review is the next instant at which the limit may be forgotten. The limit is in State.retired by
 	// it, at heapIndex.
 	review    budget.Instant
@@ -42,23 +48,26 @@ func (s *State) corrects() bool { return s.version >= version3 }
 
 // removeLimits takes limits of one budget out of force.
 func (s *State) removeLimits(gone []*limit) {
-	for _, l := range gone {
-		if s.corrects() {
-			s.retire(l)
-		} else {
+	switch {
+	case s.keepsUsage():
+		s.retireGeneration(gone)
+	case s.corrects():
+		for _, l := range gone {
+			s.retire(l, false)
+		}
+		for _, l := range gone {
+			l.gone.spare = slices.ContainsFunc(gone, l.sparedBy)
+		}
+	default:
+		for _, l := range gone {
 			s.removeLimit(l)
 		}
-	}
-	if !s.corrects() {
-		return
-	}
-	for _, l := range gone {
-		l.gone.spare = slices.ContainsFunc(gone, l.sparedBy)
 	}
 }
 
 // sparedBy reports whether another limit that retires at the same time counts in l's place: its
-// leases end first, and everybody who has a lease of l needs one of it, too.
+// leases end first, and everybody who has a lease of l needs one of it, too. This is the rule of
+// versions 3 to 6, which loses what l was charged before m's window.
 func (l *limit) sparedBy(m *limit) bool {
 	first := cmp.Or(cmp.Compare(m.gone.until, l.gone.until), cmp.Compare(m.serial, l.serial)) < 0
 	return l != m && l.Metric == m.Metric && first &&
@@ -76,8 +85,9 @@ func (l *limit) oldestLease(t budget.Instant) budget.Instant {
 	return l.start()
 }
 
-// retire takes a limit out of force, and keeps it for its leases.
-func (s *State) retire(l *limit) {
+// retire takes a limit out of force, and keeps it for its leases. Sliding limits and slots keep
+// the accounts of their past windows, and other kinds do with keepPast.
+func (s *State) retire(l *limit, keepPast bool) {
 	for _, o := range l.overrides {
 		s.removeOverride(o)
 	}
@@ -95,7 +105,7 @@ func (s *State) retire(l *limit) {
 	s.endings++ // nothing comes back any more to the windows before
 	before := l.counted()
 	l.beginForgetting()
-	if !l.Concurrent() && l.TrailingWindows() == 0 {
+	if !keepPast && !l.Concurrent() && l.TrailingWindows() == 0 {
 		l.past = nil // nothing in it counts for anybody
 	}
 	l.endForgetting()
@@ -129,7 +139,7 @@ func (s *State) countsRetired(r *retirement) budget.Instant {
 	if p := s.budgets[r.limit.budget]; p != nil {
 		for _, l := range p.states {
 			if slices.ContainsFunc(l.replaced, func(b predecessor) bool { return b.retirement == r }) {
-				until = max(until, l.counts(r.until, s.t))
+				until = max(until, l.counts(r.lastCharge(), s.t))
 			}
 		}
 	}

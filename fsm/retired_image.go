@@ -24,6 +24,9 @@ type retiredItem struct {
 	Keep     budget.Instant `cbor:"9,keyasint"`
 	Review   budget.Instant `cbor:"10,keyasint"`
 	Spare    bool           `cbor:"11,keyasint,omitempty"`
+
+	Generation  uint64         `cbor:"12,keyasint,omitempty"`
+	CoveredFrom budget.Instant `cbor:"13,keyasint,omitempty"`
 }
 
 type retiredImage struct {
@@ -34,7 +37,8 @@ type retiredImage struct {
 func (r *retirement) image(frozen bool) retiredImage {
 	return retiredImage{r.limit.image(frozen), retiredItem{Budget: r.limit.budget,
 		Keyed: r.keys.Keyed, Template: r.keys.Template, At: r.at, Until: r.until, After: r.after,
-		Keep: r.keep, Review: r.review, Spare: r.spare}}
+		Keep: r.keep, Review: r.review, Spare: r.spare, Generation: r.generation,
+		CoveredFrom: r.coveredFrom}}
 }
 
 func (r retiredImage) compare(q retiredImage) int {
@@ -66,7 +70,7 @@ func (s *State) readRetired(in *itemReader) error {
 	l := item.State.limit(item.Limit, item.Budget)
 	l.gone = &retirement{limit: l, at: item.At, until: item.Until, after: item.After, keep: item.Keep,
 		keys: &policy{Budget: keys, template: keys.KeyTemplate()}, spare: item.Spare,
-		review: item.Review}
+		review: item.Review, generation: item.Generation, coveredFrom: item.CoveredFrom}
 	if err := in.accountsOf(l, item.State); err != nil {
 		return err
 	}
@@ -109,6 +113,11 @@ func retiredOK(s *State) error {
 			r.after > s.last.Limit || r.until.Sub(r.at) > budget.MaxLease || r.keep.Sub(r.at) > maxMemory {
 			return fmt.Errorf("limit %d retired at %d, until %d, with a review at %d, T is %d",
 				l.serial, r.at, r.until, r.review, s.t)
+		}
+		if r.generation > r.after || r.generation > 0 && !s.keepsUsage() || r.coveredFrom < 0 ||
+			r.coveredFrom >= r.until {
+			return fmt.Errorf("limit %d retired until %d in generation %d, and is covered from %d",
+				l.serial, r.until, r.generation, r.coveredFrom)
 		}
 		for key, a := range l.accounts.all() {
 			settled := budget.Credits(0)

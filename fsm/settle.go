@@ -142,6 +142,8 @@ func (l *limit) succeeds(old *limit) bool {
 type successor struct {
 	limit   *limit
 	account *budget.Account
+	// initialTokens is limit.initialTokens before the charge becomes less.
+	initialTokens budget.Credits
 }
 
 // advanceSuccessors advances the accounts of key in all buckets that count what a retired limit l
@@ -156,7 +158,7 @@ func (s *State) advanceSuccessors(l *limit, key string) (successors []successor)
 			continue
 		}
 		if a, _ := m.find(key); a != nil {
-			successors = append(successors, successor{m, m.writable(key, s.t)})
+			successors = append(successors, successor{m, m.writable(key, s.t), m.initialTokens(key)})
 		}
 	}
 	return successors
@@ -165,5 +167,5 @@ func (s *State) advanceSuccessors(l *limit, key string) (successors []successor)
 // refill gives the bucket n credits that were returned, as far as there is room.
 func (h successor) refill(key string, n budget.Credits) {
 	room := h.limit.Burst - h.account.Used - h.limit.inherited(h.account, key)
-	h.account.Tokens = max(h.account.Tokens, min(h.account.Tokens+n, room))
+	h.account.Tokens = max(h.account.Tokens, min(h.account.Tokens+h.refund(key, n), room))
 }

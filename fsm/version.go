@@ -30,7 +30,7 @@ const (
 	// place of another one: see Reserve.Instead. Tenants find their part of a shared limit at any
 	// time: see sharesSteadily.
 	version6
-	// version7 keeps charges across edits of limits (retired.go), keeps a reservation whose
+	// version7 keeps charges across edits of limits (generation.go), keeps a reservation whose
 	// replacement is denied (replace.go), lets debts expire (debt_expiry.go), and caps overruns
 	// (overrun.go).
 	version7

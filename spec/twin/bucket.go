@@ -71,7 +71,8 @@ func (l *bucketLimit) most(amount int64) int64 {
 func (l *bucketLimit) since() int64 { return l.m.T }
 
 func (l *bucketLimit) begin(m *model) {
-	l.startedLate = l.late > m.T
+	l.startedLate = l.late > m.T ||
+		m.version >= keepsUsage && l.late > 0 && l.late+l.memory(l.amount) > m.T
 	l.untouched = bucket{tokens: product(l.burst, l.pace()), at: m.T}
 	l.rates.set(l.amount, max(l.burst, l.chargedAfter("", m.T)), 0, 0) // which may be spent, too
 }

@@ -14,6 +14,10 @@ import (
 // corrects is the version of the rules that has limits retire.
 const corrects = 3
 
+// keepsUsage is the version of the rules from which a limit also counts the usage that only the
+// longest limit of a generation remembers, and a bucket starts with what earlier limits spent.
+const keepsUsage = 7
+
 // charges are credits, by the instant until which they may be spent.
 type charges map[int64]int64
 
@@ -37,6 +41,10 @@ type retired struct {
 	spent    map[string][]spend // on its leases since then, by key
 	// unsure: it may have ended just before the rules had limits retire.
 	unsure bool
+	// keepsUsage says that it surely retired by the rules of that version. It may remember charges
+	// from the instant remembers on, and no earlier ones.
+	keepsUsage bool
+	remembers  int64
 }
 
 // generation are limits of one name that ended together. Whoever spends a credit of one draws on
@@ -73,6 +81,8 @@ func (m *model) retire(l *limit) {
 	r := &retired{limit: l, template: m.families[l.budget].template, until: m.T,
 		byKey: make(map[string]charges), whole: make(charges), spent: make(map[string][]spend),
 		unsure: m.entry.at.Event.Version > 0}
+	r.keepsUsage = m.version >= keepsUsage && !r.unsure
+	r.remembers = min(l.kind.since(), l.start()) - l.span
 	for _, g := range l.kind.leases() {
 		if u := g.mayBeSpentUntil(); u > m.T {
 			r.charge(g.key, u, g.charged())
@@ -167,23 +177,43 @@ func (l *limit) chargedAfter(key string, after int64) (sum int64) {
 	for _, g := range l.before {
 		least := int64(never)
 		for _, r := range g.limits {
-			n := int64(0)
-			for _, c := range r.borneBy(l, key) {
-				n += c.after(after)
-			}
-			least = min(least, n)
+			least = min(least, r.chargedAfter(l, key, after))
 		}
 		sum += least
 	}
 	return sum
 }
 
-// inherited is what the limits before l leave key less.
-func (l *limit) inherited(key string) int64 {
-	if len(l.before) == 0 {
-		return 0
+// chargedAfter returns the charges of r after an instant that the account of key bears in l.
+func (r *retired) chargedAfter(l *limit, key string, after int64) (n int64) {
+	for _, c := range r.borneBy(l, key) {
+		n += c.after(after)
 	}
-	return l.chargedAfter(key, l.counts())
+	return n
+}
+
+// outlasts reports whether r is the only limit of its generation that can know what was spent from
+// an instant on, while r was in force.
+func (r *retired) outlasts(g *generation, at int64) bool {
+	return r.keepsUsage && !slices.ContainsFunc(g.limits, func(other *retired) bool {
+		return other != r && other.remembers <= max(at, r.began)
+	})
+}
+
+// inherited is what the limits before l leave key less. Of each generation that is the least
+// charge, or the charge of a limit that alone remembers the start of l's interval.
+func (l *limit) inherited(key string) (sum int64) {
+	for _, g := range l.before {
+		least, alone := int64(never), int64(0)
+		for _, r := range g.limits {
+			n := r.chargedAfter(l, key, l.counts())
+			if least = min(least, n); r.outlasts(g, l.kind.since()) {
+				alone = max(alone, n)
+			}
+		}
+		sum += max(least, alone)
+	}
+	return sum
 }
 
 // counts returns the instant after which charges may be spent that l counts now.

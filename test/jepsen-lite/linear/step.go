@@ -243,6 +243,9 @@ func (s *state) remove(l *life, c *command) {
 	r := s.leased(l.Metric)
 	r.first = max(r.first, l.end(l.window(s.t)))
 	r.last = max(r.last, r.first, l.end(l.window(min(c.until, c.horizon))))
+	if s.corrects && l.mayBar > 0 { // it passes on what it inherited, for as long as it counts that
+		r.last = max(r.last, l.end(l.window(l.mayBar-1)))
+	}
 	s.removed = slices.DeleteFunc(s.removed, func(r tombstone) bool { return r.metric == l.Metric })
 	s.removed = append(s.removed, r)
 	slices.SortFunc(s.removed, func(a, b tombstone) int { return cmp.Compare(a.metric, b.metric) })

@@ -55,13 +55,31 @@ var budgetMutants = []Mutant{
 		Name: "correction-forgets-leases", Rule: "Books", By: Tested,
 		Means: "a limit that replaces another one does not count what that one's leases may spend",
 		Test:  Test{"fsm", "TestCorrectedLimits"},
-		Edits: []Edit{{"fsm.State.follow", "return", "return nil"}},
+		Edits: []Edit{{"fsm.State.follow", "return 2 of 2", "return nil"}},
 	},
 	{
 		Name: "report-forgets-what-was-spent", Rule: "Books", By: Tested,
 		Means: "when a holder reports what it has not spent of an old limit, the rest counts no more",
 		Test:  Test{"fsm", "TestCorrectedLimits"},
 		Edits: []Edit{{"fsm.State.settle", "call 5 of 6", "l.gone.account(key).Used -= m.Charged"}},
+	},
+	{
+		Name: "edit-forgets-the-longer-limit", Rule: "Books", By: Tested,
+		Means: "of two limits that are replaced together, only the one whose leases end first counts",
+		Test:  Test{"fsm", "TestEditsAgainstLedger"},
+		Edits: []Edit{{"fsm.State.retireGeneration", "case 1 of 2 > compare", "from < never"}},
+	},
+	{
+		Name: "edit-forgets-inherited-usage", Rule: "Books", By: Tested,
+		Means: "a limit that is replaced does not pass on the usage that it inherited",
+		Test:  Test{"fsm", "TestEditsAgainstLedger"},
+		Edits: []Edit{{"fsm.limit.extendPredecessors", "for", drop}},
+	},
+	{
+		Name: "edit-refills-the-bucket", Rule: "Books", By: Tested,
+		Means: "a bucket that is deleted and created again is full",
+		Test:  Test{"fsm", "TestEditsAgainstLedger"},
+		Edits: []Edit{{"fsm.retirement.deficitOf", "if > condition", always}},
 	},
 	{
 		Name: "empty-limit-grants", Rule: "Books", By: Pure,

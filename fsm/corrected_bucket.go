@@ -1,0 +1,110 @@
+package fsm
+
+import (
+	"slices"
+
+	"github.com/leased-io/leased/core/budget"
+)
+
+// A token bucket that replaces other limits is smaller by each of their charges until that charge
+// ends, and refills from then on. From version 7 on, this includes charges that ended before the
+// bucket was created, and what a retired bucket had not refilled yet. So an edit does not fill it.
+
+// pacesOf returns the rates and sizes that key's bucket had before: those of the limit, and where
+// retired limits are charged, a bucket that is smaller by so much. So what may be spent of them
+// leaves no room to refill.
+func (l *limit) pacesOf(key string) []budget.Pace {
+	if len(l.replaced) == 0 || !l.Refills() {
+		return l.paces
+	}
+	charges := l.bucketCharges(key)
+	var ends []budget.Instant
+	for _, c := range charges {
+		ends = append(ends, c.Until)
+	}
+	for _, p := range l.paces {
+		ends = append(ends, p.Until)
+	}
+	slices.Sort(ends)
+	var paces []budget.Pace
+	for _, end := range slices.Compact(ends) {
+		pace := budget.Pace{Until: end, Amount: l.Amount, Burst: l.Burst}
+		if i := slices.IndexFunc(l.paces, func(p budget.Pace) bool { return p.Until >= end }); i >= 0 {
+			pace.Amount, pace.Burst = l.paces[i].Amount, l.paces[i].Burst
+		}
+		for _, c := range charges {
+			if c.Until >= end {
+				pace.Burst = max(0, pace.Burst-c.N)
+			}
+		}
+		paces = append(paces, pace)
+	}
+	return paces
+}
+
+// bucketCharges returns the charges of retired limits that drain key's bucket.
+func (l *limit) bucketCharges(key string) []budget.Out {
+	return l.inheritedCharges(func(b predecessor) (list []budget.Out) {
+		for _, c := range b.charges(key) {
+			if c.Until <= l.created && b.generation == 0 {
+				continue
+			}
+			if c.Until < b.until && !b.limit.Concurrent() {
+				c.Until-- // the instant at which it was settled, and key's account advanced
+			}
+			list = append(list, c)
+		}
+		if c := b.deficit(key); c.N > 0 {
+			list = append(list, budget.Out{Until: min(c.Until, b.lastCharge()), N: c.N})
+		}
+		return list
+	})
+}
+
+// deficit returns what key's retired bucket had spent and not yet refilled when it was last used.
+func (b predecessor) deficit(key string) budget.Out {
+	if b.otherKeys {
+		return b.allDeficit
+	}
+	a, _ := b.limit.find(key)
+	return b.deficitOf(a)
+}
+
+// deficitOf returns the deficit of an account, which may be nil. Only buckets have one.
+func (r *retirement) deficitOf(a *budget.Account) budget.Out {
+	if a == nil || r.generation == 0 || !r.limit.Refills() {
+		return budget.Out{}
+	}
+	return budget.Out{Until: a.At, N: max(0, r.limit.Burst-a.Tokens-a.Used)}
+}
+
+// sumDeficits returns the deficits of all keys as one charge.
+func (r *retirement) sumDeficits() (sum budget.Out) {
+	for _, window := range r.limit.tables() {
+		for _, a := range window.all() {
+			if c := r.deficitOf(a); c.N > 0 {
+				sum = budget.Out{Until: max(sum.Until, c.Until), N: min(sum.N+c.N, budget.MaxAmount)}
+			}
+		}
+	}
+	return sum
+}
+
+// initialTokens returns what the charges of retired limits leave of key's full bucket.
+func (l *limit) initialTokens(key string) budget.Credits {
+	tokens := l.Burst
+	for _, c := range l.bucketCharges(key) {
+		tokens = max(0, tokens-c.N)
+	}
+	return tokens
+}
+
+// refund returns how many of n credits that were returned to a retired limit reach the bucket: as
+// many as it would have started with in addition. So a refund that comes back through several
+// limits of a generation counts once.
+func (h successor) refund(key string, n budget.Credits) budget.Credits {
+	if last := h.limit.replaced[len(h.limit.replaced)-1]; last.generation == 0 {
+		return n // all of them retired before version 7
+	}
+	return h.limit.initialTokens(key) - h.initialTokens
+}

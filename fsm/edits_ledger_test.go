@@ -1,0 +1,227 @@
+package fsm
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/leased-io/leased/core/budget"
+)
+
+// editLedger is a naive model of one budget that is edited at random. It lists every admission, and
+// each limit lists the admissions that it has to count. It knows nothing of leases or accounts.
+type editLedger struct {
+	t          *testing.T
+	rng        *rand.Rand
+	apply      func(budget.Instant, Command) Result
+	state      *State
+	now        budget.Instant
+	log        strings.Builder
+	limits     []*ledgerLimit
+	admissions []*admission
+	inherited  int // checks that counted an admission of a replaced limit
+}
+
+type admission struct {
+	at  budget.Instant
+	key string
+	n   budget.Credits // reserved, or used once it is settled
+}
+
+type ledgerLimit struct {
+	budget.Limit
+	serial         uint64
+	keyed, retired bool
+	own, inherited []*admission
+}
+
+// counts reports whether an admission is in the interval that the limit bounds at now.
+func (l *ledgerLimit) counts(a *admission, now budget.Instant) bool {
+	if l.Kind == budget.KindWindow {
+		return l.WindowAt(a.at) == l.WindowAt(now)
+	}
+	return now.Sub(a.at) < l.Per
+}
+
+// passesOn returns the admissions that a retired limit leaves to a new one. A token bucket keeps no
+// history: it passes on only how empty it is, which binds buckets that refill at least as fast.
+func (l *ledgerLimit) passesOn(to *ledgerLimit) []*admission {
+	switch {
+	case !l.Refills():
+		return slices.Concat(l.own, l.inherited)
+	case to.Refills() && int64(to.Amount)*int64(l.Per) >= int64(l.Amount)*int64(to.Per):
+		return l.own
+	}
+	return nil
+}
+
+func (w *editLedger) do(c Command) Result {
+	res := w.apply(w.now, c)
+	switch {
+	case c.Reserve != nil && res.Code == CodeDone:
+		fmt.Fprintln(&w.log, clock(w.now), "reserve", c.Reserve.ID[0], c.Reserve.Whom.Key, c.Reserve.Cost)
+	case c.Settle != nil:
+		fmt.Fprintln(&w.log, clock(w.now), "settle", c.Settle.ID[0], c.Settle.Used)
+	case c.DeleteBudget != nil:
+		fmt.Fprintln(&w.log, clock(w.now), "delete", c.DeleteBudget.Name)
+	case c.PutBudget != nil && c.PutBudget.Budget.Parent == "":
+		fmt.Fprintln(&w.log, clock(w.now), "put", c.PutBudget.Budget.Keyed, c.PutBudget.Budget.Limits)
+	}
+	return res
+}
+
+// edit replaces some or all limits of budget "b", or deletes it. Budget "child" draws on it.
+func (w *editLedger) edit() {
+	old := w.state.budgets["b"]
+	if old != nil && w.rng.IntN(4) == 0 {
+		w.do(Command{DeleteBudget: &DeleteBudget{Name: "child"}})
+		w.do(Command{DeleteBudget: &DeleteBudget{Name: "b"}})
+		w.noteLimits(nil)
+		return
+	}
+	b := budget.Budget{Name: "b", Keyed: w.rng.IntN(2) == 0}
+	if old != nil && w.rng.IntN(4) > 0 {
+		b.Keyed = old.Keyed
+	}
+	for range 1 + w.rng.IntN(3) {
+		l := limitOfKind(
+			[]budget.Kind{budget.KindWindow, budget.KindSliding, budget.KindBucket}[w.rng.IntN(3)],
+			budget.Credits(20+w.rng.IntN(40)), []time.Duration{1, 2, 7, 60, 300}[w.rng.IntN(5)]*time.Second)
+		if len(w.limits) > 0 && w.rng.IntN(3) == 0 { // one that is in force, or was
+			l = w.limits[w.rng.IntN(len(w.limits))].Limit
+			l.Lease = 0
+		}
+		b.Limits = append(b.Limits, l)
+	}
+	if b.Validate() != nil {
+		return
+	}
+	w.do(Command{PutBudget: &PutBudget{Budget: b}})
+	w.do(Command{PutBudget: &PutBudget{Budget: budget.Budget{Name: "child", Keyed: true, Parent: "b",
+		Limits: []budget.Limit{limitOfKind(budget.KindWindow, 1e6, time.Hour)}}}})
+	w.noteLimits(w.state.budgets["b"].states)
+}
+
+// noteLimits records which limits are in force. A new one inherits every admission that a retired
+// limit would still count.
+func (w *editLedger) noteLimits(inForce []*limit) {
+	for _, l := range w.limits {
+		i := slices.IndexFunc(inForce, func(m *limit) bool { return m.serial == l.serial })
+		if l.retired = i < 0; !l.retired && l.Limit != inForce[i].Limit {
+			l.Limit = inForce[i].Limit
+			if l.Refills() { // the model has one rate per bucket
+				l.own, l.inherited = nil, nil
+			}
+		}
+	}
+	for _, m := range inForce {
+		if slices.ContainsFunc(w.limits, func(l *ledgerLimit) bool { return l.serial == m.serial }) {
+			continue
+		}
+		l := &ledgerLimit{Limit: m.Limit, serial: m.serial, keyed: w.state.budgets["b"].Keyed}
+		for _, a := range w.admissions {
+			if slices.ContainsFunc(w.limits, func(old *ledgerLimit) bool {
+				return old.retired && old.counts(a, w.now) && slices.Contains(old.passesOn(l), a)
+			}) {
+				l.inherited = append(l.inherited, a)
+			}
+		}
+		w.limits = append(w.limits, l)
+	}
+}
+
+func (w *editLedger) reserve() {
+	p := w.state.budgets["b"]
+	if p == nil {
+		return
+	}
+	a := &admission{w.now, []string{"k", "l"}[w.rng.IntN(2)], budget.Credits(1 + w.rng.IntN(20))}
+	c := reserveOf(byte(len(w.admissions)+1), "child", a.n)
+	if p.Keyed && w.rng.IntN(2) == 0 {
+		c.Reserve.Whom.Budget = "b"
+	}
+	c.Reserve.Whom.Key = a.key
+	if w.do(c).Code != CodeDone {
+		return
+	}
+	w.admissions = append(w.admissions, a)
+	for _, l := range w.limits {
+		if !l.retired {
+			l.own = append(l.own, a)
+			w.check(l, a.key)
+		}
+	}
+}
+
+func (w *editLedger) settle() {
+	if len(w.admissions) == 0 {
+		return
+	}
+	i := len(w.admissions) - 1 - w.rng.IntN(min(3, len(w.admissions)))
+	w.admissions[i].n = budget.Credits(w.rng.Int64N(int64(w.admissions[i].n) + 1))
+	w.do(settleOf(byte(i+1), w.admissions[i].n))
+}
+
+// check fails if the latest admission exceeds a limit. In an interval, a bucket admits its refill
+// and its burst, or what it inherited if that is more.
+func (w *editLedger) check(l *ledgerLimit, key string) {
+	var used, inherited budget.Credits
+	for i, a := range slices.Backward(slices.Concat(l.inherited, l.own)) {
+		if l.keyed && a.key != key || !l.counts(a, w.now) {
+			continue
+		}
+		if used += a.n; i < len(l.inherited) {
+			inherited += a.n
+			w.inherited++
+		}
+		most := l.Amount
+		if l.Refills() {
+			most = max(l.Burst, inherited) + l.Amount*budget.Credits(w.now-a.at)/budget.Credits(l.Per)
+		}
+		if used > most {
+			w.t.Fatalf("%s\nlimit %d, %+v, has admitted %d for key %q since %v, want at most %d",
+				w.log.String(), l.serial, l.Limit, used, key, clock(a.at), most)
+		}
+	}
+}
+
+// TestEditsAgainstLedger edits up to three limits of one metric at random, between reservations
+// and settlements. No limit admits more than its amount, counting all that the limits it replaced
+// would still count.
+func TestEditsAgainstLedger(t *testing.T) {
+	runs, withSnapshots := 1000, 10
+	if testing.Short() || raceEnabled {
+		runs, withSnapshots = 200, 3
+	}
+	inherited := 0
+	for seed := range runs {
+		r := newReplicas()
+		r.open(t)
+		w := &editLedger{t: t, rng: rand.New(rand.NewPCG(7, uint64(seed))), state: r.a}
+		w.apply = func(at budget.Instant, c Command) Result {
+			if seed < withSnapshots { // a second replica is restored before every entry
+				return r.at(t, at, c)[0]
+			}
+			return r.a.Apply(r.a.index+1, r.term,
+				Entry{Epoch: r.a.epoch, Stamp: at, Commands: []Command{c}})[0]
+		}
+		fmt.Fprintf(&w.log, "seed %d\n", seed)
+		w.now = budget.Instant(w.rng.Int64N(int64(time.Hour)))
+		w.do(upgradeTo(LatestVersion))
+		for range 60 {
+			w.now = w.now.Add([]time.Duration{0, 0, 1, time.Second / 3, 2 * time.Second,
+				15 * time.Second}[w.rng.IntN(6)])
+			[]func(){w.edit, w.settle, w.reserve, w.reserve, w.reserve}[w.rng.IntN(5)]()
+		}
+		if err := Check(w.state); err != nil {
+			t.Fatalf("%s\n%v", w.log.String(), err)
+		}
+		inherited += w.inherited
+	}
+	if inherited < runs {
+		t.Errorf("only %d checks in %d runs counted inherited usage", inherited, runs)
+	}
+}

@@ -1,0 +1,155 @@
+package fsm
+
+import (
+	"testing"
+	"time"
+
+	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/lease"
+)
+
+const oneDay = 24 * time.Hour
+
+func limitOfKind(kind budget.Kind, amount budget.Credits, per time.Duration) budget.Limit {
+	return budget.Limit{Metric: "m", Kind: kind, Amount: amount, Per: per}
+}
+
+// TestEditsKeepUsage: with 100 a second and 150 a day, editing both limits kept only the charges of
+// the one whose leases ended first, so 200 were granted in one day. Usage was also lost by a
+// deleted token bucket, and by a limit that had inherited it and was then replaced in turn.
+func TestEditsKeepUsage(t *testing.T) {
+	var (
+		second  = limitOfKind(budget.KindWindow, 100, time.Second)
+		seconds = limitOfKind(budget.KindWindow, 100, 2*time.Second)
+		day     = limitOfKind(budget.KindWindow, 150, oneDay)
+		sliding = limitOfKind(budget.KindSliding, 150, oneDay)
+		bucket  = limitOfKind(budget.KindBucket, 150, oneDay)
+		remove  = Command{DeleteBudget: &DeleteBudget{Name: "a"}}
+		reserve = reserveOf(1, "a", 100)
+		settle  = settleOf(1, 100)
+	)
+	type step struct {
+		at time.Duration
+		do []Command
+	}
+	at := func(d time.Duration, do ...Command) step { return step{d, do} }
+	for name, tt := range map[string]struct {
+		steps []step
+		// left is what each limit has left after the last step, and before is the same in version 6.
+		left, before []budget.Credits
+	}{
+		"two limits are edited": {
+			[]step{at(0, put("a", second, day), reserve), at(2*time.Second, put("a", seconds, sliding))},
+			[]budget.Credits{100, 50}, []budget.Credits{100, 150}},
+		"two limits are edited in the middle of a window": {
+			[]step{at(0, put("a", second, day), reserve), at(3*time.Second, put("a", seconds, sliding))},
+			[]budget.Credits{100, 50}, []budget.Credits{100, 150}},
+		"two limits are deleted and created again": {
+			[]step{at(0, put("a", second, day), reserve),
+				at(5*time.Second, remove, put("a", second, day))},
+			[]budget.Credits{100, 50}, []budget.Credits{100, 150}},
+		"two limits are created again an hour later": {
+			[]step{at(0, put("a", second, day), reserve, settle, remove),
+				at(time.Hour, put("a", second, day))},
+			[]budget.Credits{100, 50}, []budget.Credits{100, 150}},
+		"usage of two limits counts once": {
+			[]step{at(0, put("a", second, day)), at(time.Hour, reserve, put("a", seconds, sliding))},
+			[]budget.Credits{0, 50}, []budget.Credits{0, 50}},
+		"inherited usage outlives a deletion": {
+			[]step{at(0, put("a", second), reserve, put("a", day), remove), at(time.Hour, put("a", day))},
+			[]budget.Credits{50}, []budget.Credits{150}},
+		"inherited usage outlives a short limit": {
+			[]step{at(0, put("a", second), reserve, put("a", day), put("a", seconds)),
+				at(time.Hour, put("a", day))},
+			[]budget.Credits{50}, []budget.Credits{150}},
+		"a bucket is deleted and created again": { // three hours refill 18
+			[]step{at(0, put("a", bucket), reserve), at(3*time.Hour, remove, put("a", bucket))},
+			[]budget.Credits{59}, []budget.Credits{150}},
+		"a window becomes a bucket": {
+			[]step{at(0, put("a", day), reserve, settle), at(time.Second, put("a", bucket))},
+			[]budget.Credits{50}, []budget.Credits{150}},
+	} {
+		for version, want := range map[Version][]budget.Credits{version6: tt.before, version7: tt.left} {
+			r := newReplicas()
+			r.open(t)
+			r.at(t, 0, upgradeTo(version))
+			for _, s := range tt.steps {
+				for i, res := range r.at(t, budget.Instant(s.at), s.do...) {
+					if res.Code != CodeDone {
+						t.Fatalf("%s: command %d at %v: got %+v", name, i, s.at, res)
+					}
+				}
+			}
+			st, _ := r.a.Budget("a", "")
+			for i, l := range st.Limits {
+				if l.Left != want[i] {
+					t.Errorf("%s, version %d: limit %d has %d left, want %d", name, version, i, l.Left, want[i])
+				}
+			}
+		}
+	}
+}
+
+// TestSlotsDoNotHideUsage: a slots limit was counted in place of a daily limit of the same metric,
+// although it forgets a slot as soon as the slot is released.
+func TestSlotsDoNotHideUsage(t *testing.T) {
+	limits := []budget.Limit{limitOfKind(budget.KindSlots, 5, time.Minute),
+		limitOfKind(budget.KindWindow, 150, oneDay)}
+	c := begin(0, false)
+	c.do(0, upgradeTo(version7))
+	c.do(0, put("b", limits...))
+	ss := c.opens(0)
+	c.do(0, Command{Acquire: &lease.Request{Session: ss.id, Seq: 1, Revision: ss.revision,
+		Asks: []lease.Ask{{Limit: 0, Need: 1, Want: 1}, {Limit: 1, Need: 100, Want: 100}}}})
+	c.do(1e9, Command{DeleteBudget: &DeleteBudget{Name: "b"}})
+	c.do(1e9, put("b", limits[1]))
+	c.has(t, 1e9, 50)
+}
+
+// TestRefundOfTwoLimitsRefillsOnce: a reservation is charged to both limits that a bucket replaces.
+// Its refund comes back through both, and must reach the bucket once.
+func TestRefundOfTwoLimitsRefillsOnce(t *testing.T) {
+	r := newReplicas()
+	r.open(t)
+	r.at(t, 0, upgradeTo(version7), put("a", limitOfKind(budget.KindWindow, 100, time.Hour),
+		limitOfKind(budget.KindWindow, 150, oneDay)))
+	const start = budget.Instant(5 * time.Hour)
+	r.at(t, start, reserveOf(1, "a", 40), put("a", limitOfKind(budget.KindBucket, 150, 10*oneDay)),
+		reserveOf(2, "a", 100), settleOf(1, 10))
+	if st, _ := r.a.Budget("a", ""); st.Limits[0].Left != 40 {
+		t.Errorf("got %d left, want 40: 110 of 150 are used", st.Limits[0].Left)
+	}
+}
+
+// TestBucketShrinksByOrdersOfMagnitude: the number of windows to remember overflowed when a bucket
+// became much smaller, or got an amount after it was created blocked. The state machine of every
+// node then panicked at the end of the window, and again after each restart.
+func TestBucketShrinksByOrdersOfMagnitude(t *testing.T) {
+	small := limitOfKind(budget.KindBucket, 10, oneDay)
+	for _, large := range []budget.Credits{0, 1e9} {
+		for _, version := range []Version{version6, version7} {
+			for _, shrink := range []Command{put("a", small),
+				{SetLimit: &SetLimit{Budget: "a", Metric: "m", Amount: 10}}} {
+				r := newReplicas()
+				r.open(t)
+				r.at(t, 0, upgradeTo(version), put("a", limitOfKind(budget.KindBucket, large, oneDay).
+					ZeroBlocks()))
+				want := CodeDone
+				if shrink.SetLimit != nil && version == version7 {
+					want = CodeInvalid // which says to put the budget instead
+				}
+				if got := r.at(t, 1e9, shrink)[0]; got.Code != want {
+					t.Fatalf("from %d, version %d: got %+v, want %v", large, version, got, want)
+				} else if want != CodeDone {
+					continue
+				}
+				first := r.at(t, 2e9, reserveOf(1, "a", 10))[0]
+				second := r.at(t, budget.Instant(2*time.Hour), reserveOf(2, "a", 5))[0]
+				if first.Code != CodeDone || second.Code != CodeDenied {
+					t.Errorf("from %d, version %d: got %v and %v, want 10 granted and no more",
+						large, version, first.Code, second.Code)
+				}
+			}
+		}
+	}
+}
