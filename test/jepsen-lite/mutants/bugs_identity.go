@@ -85,4 +85,22 @@ var identityMutants = []Mutant{
 		Test:  Test{"transport", "TestOnlyMembersSpeakForOthers"},
 		Edits: []Edit{{"transport.provenFrom", "if 2 of 5 > and", "$2"}},
 	},
+	{
+		Name: "node-of-any-cluster", Rule: "Books", By: Tested,
+		Means: "the API accepts the node certificate of another cluster as a member's",
+		Test:  Test{"internal/certs", "TestRoles"},
+		Edits: []Edit{{"internal/certs.set.checkClient", Body, "return nil"}},
+	},
+	{
+		Name: "server-of-any-name", Rule: "Books", By: Tested,
+		Means: "a client accepts every server of a trusted CA, whatever its host and cluster",
+		Test:  Test{"internal/certs", "TestServerVerification"},
+		Edits: []Edit{{"internal/certs.set.takesNode", Body, "return s.checkServer(cs)"}},
+	},
+	{
+		Name: "token-only-without-rules", Rule: "Books", By: Tested,
+		Means: "a client without a certificate may do everything while access control is off",
+		Test:  Test{"transport", "TestTokenOnlyNeedsAKnownToken"},
+		Edits: []Edit{{"core/access.Rights.Of", "case 1 of 3", drop}},
+	},
 }
