@@ -103,7 +103,7 @@ func TestTokenAuth(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer c.Close(t.Context())
+	defer func() { _ = c.Close(t.Context()) }()
 	limiter, err := c.Limiter(t.Context(), "a")
 	if err == nil {
 		err = limiter.Wait(t.Context(), 1)

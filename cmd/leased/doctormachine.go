@@ -3,7 +3,6 @@ package main
 import (
 	"cmp"
 	"context"
-	"crypto/tls"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -302,10 +301,8 @@ func checkCertificate(cfg node.Config) (checks []check) {
 		text, fix, _ := strings.Cut(warning, ": ")
 		checks = append(checks, found("tls", "", text, fix))
 	}
-	pair, err := tls.LoadX509KeyPair(filepath.Join(cfg.TLSDir, certs.CertFile),
-		filepath.Join(cfg.TLSDir, certs.KeyFile))
 	for _, host := range hosts {
-		if err == nil && pair.Leaf.VerifyHostname(host) != nil {
+		if !store.HasHost(host) {
 			checks = append(checks, found("tls", "", "the certificate in "+cfg.TLSDir+" is not for "+host,
 				"make one with 'leased cert' that names it: clients other than ours compare"))
 		}

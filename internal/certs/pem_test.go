@@ -28,7 +28,9 @@ func keyForms() map[string]struct {
 	ec := must(ecdsa.GenerateKey(elliptic.P384(), rand.Reader))
 	rs := must(rsa.GenerateKey(rand.Reader, 2048))
 	ed := ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize))
-	pkcs8 := func(key any) []byte { return encode("PRIVATE KEY", must(x509.MarshalPKCS8PrivateKey(key))) }
+	pkcs8 := func(key any) []byte {
+		return encode("PRIVATE KEY", must(x509.MarshalPKCS8PrivateKey(key)))
+	}
 	return map[string]struct {
 		key crypto.Signer
 		pem []byte
@@ -48,7 +50,8 @@ func replacing(old, with string) func([]byte) []byte {
 // come first.
 func TestDeliveredFiles(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		root, unused := certify(nil, caTemplate("root"), year, nil), certify(nil, caTemplate("x"), year, nil)
+		root := certify(nil, caTemplate("root"), year, nil)
+		unused := certify(nil, caTemplate("x"), year, nil)
 		middle := certify(root, caTemplate("middle"), year, nil)
 		node := leafTemplate("n1", ClusterName("prod"))
 		leaf := certify(middle, node, year, nil)

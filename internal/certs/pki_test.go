@@ -27,7 +27,9 @@ func must[T any](value T, err error) T {
 }
 
 // certify issues a certificate. A nil issuer makes it self-signed, and a nil key is generated.
-func certify(issuer *testCert, c x509.Certificate, valid time.Duration, key crypto.Signer) *testCert {
+func certify(
+	issuer *testCert, c x509.Certificate, valid time.Duration, key crypto.Signer,
+) *testCert {
 	if key == nil {
 		key = must(ecdsa.GenerateKey(elliptic.P256(), rand.Reader))
 	}

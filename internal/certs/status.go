@@ -44,6 +44,12 @@ func (s *Store) Status() Status {
 	return status
 }
 
+// HasHost reports whether the certificate in use is valid for a host name or an IP address.
+func (s *Store) HasHost(host string) bool {
+	own := s.current.Load().own
+	return own != nil && own.Leaf.VerifyHostname(host) == nil
+}
+
 // Warning says that a certificate in use expires soon or has expired. It is empty otherwise.
 func (s *Store) Warning() string { return s.warningAt(time.Now()) }
 
@@ -85,7 +91,7 @@ func (s *set) firstToExpire(now time.Time) located {
 		}
 		chains = append(chains, chain)
 	}
-	// A renewed or cross-signed CA gives several chains. Peers accept any, so the longest-lived counts.
+	// A renewed or cross-signed CA gives several chains. The longest-lived one counts.
 	var firsts []*x509.Certificate
 	for _, chain := range chains {
 		firsts = append(firsts, slices.MinFunc(chain, byExpiry))

@@ -63,7 +63,9 @@ func TestTokenRotation(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, step := range []struct{ name, text, want string }{{"2", "", "first"}, {"3", "next", "next"}} {
+	for _, step := range []struct{ name, text, want string }{
+		{"2", "", "first"}, {"3", "next", "next"},
+	} {
 		if point(step.name, step.text); token.now() != step.want {
 			t.Errorf("after %q: got %q, want %q", step.text, token.now(), step.want)
 		}
