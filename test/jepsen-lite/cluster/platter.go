@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -18,6 +19,9 @@ const writeBack = 5 * time.Second
 type platter struct {
 	*raft.InmemStore
 	lazy bool
+	// stalled blocks every write while it is closed; latency, in nanoseconds, delays each.
+	stalled gate
+	latency atomic.Int64
 
 	mu    sync.Mutex
 	loose []written // the oldest first, none older than writeBack but at the next write
@@ -33,6 +37,14 @@ var (
 	_ raft.LogStore    = (*platter)(nil)
 	_ raft.StableStore = (*platter)(nil)
 )
+
+// delay holds up a write as the disk's faults require. The caller does not hold mu.
+func (p *platter) delay() {
+	if d := time.Duration(p.latency.Load()); d > 0 {
+		time.Sleep(d)
+	}
+	p.stalled.pass(nil)
+}
 
 // note has a write be taken back by a power loss. The caller holds mu.
 func (p *platter) note(undo func() error) {
@@ -76,6 +88,7 @@ func (p *platter) StoreLog(entry *raft.Log) error { return p.StoreLogs([]*raft.L
 
 // StoreLogs stores entries.
 func (p *platter) StoreLogs(entries []*raft.Log) error {
+	p.delay()
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for _, entry := range entries {
@@ -97,6 +110,7 @@ func (p *platter) asBefore(index uint64) func() error {
 
 // DeleteRange deletes entries: those before a snapshot, or those that a leader contradicts.
 func (p *platter) DeleteRange(from, to uint64) error {
+	p.delay()
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for i := to; p.lazy && i >= from; i-- { // they come back in their order
@@ -107,6 +121,7 @@ func (p *platter) DeleteRange(from, to uint64) error {
 
 // Set stores a value.
 func (p *platter) Set(key, value []byte) error {
+	p.delay()
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if before, _ := p.Get(key); p.lazy { // none, if there was none
@@ -118,6 +133,7 @@ func (p *platter) Set(key, value []byte) error {
 
 // SetUint64 stores a number.
 func (p *platter) SetUint64(key []byte, value uint64) error {
+	p.delay()
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if before, err := p.GetUint64(key); p.lazy && err == nil {

@@ -106,6 +106,9 @@ func (f *filing) Write(p []byte) (int, error) {
 
 // Close keeps it.
 func (f *filing) Close() error {
+	if f.into.disk != nil {
+		f.into.disk.delay()
+	}
 	f.filed.meta.Size = int64(len(f.filed.data))
 	before := f.into.keep(f.filed)
 	if f.into.disk != nil {

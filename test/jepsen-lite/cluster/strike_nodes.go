@@ -16,6 +16,8 @@ var ofNodes = []strike{
 	{"slow", false, (*storm).slow},
 	{"lossy", false, (*storm).lossy},
 	{"stall", false, (*storm).stall},
+	{"stalled disk", false, (*storm).stallDisks},
+	{"slow disks", false, (*storm).slowDisks},
 	{"crash", false, (*storm).crash},
 	{"power loss", false, (*storm).losePower},
 	{"restart", false, (*storm).restart},

@@ -169,6 +169,27 @@ var streamMutants = []Mutant{
 // on Raft: what was charged once would be charged again.
 var logMutants = []Mutant{
 	{
+		Name: "heartbeat-fast-path", Rule: "R8", By: Tested,
+		Means: "heartbeats change term and role outside Raft's main loop",
+		Test:  Test{"node", "TestDeposedLeaderDoesNotDiverge"},
+		Edits: []Edit{{"node/internal/raftio.guardedTransport.SetHeartbeatHandler", Whole, `
+			func (t *guardedTransport) SetHeartbeatHandler(handler func(raft.RPC)) {
+				t.Transport.SetHeartbeatHandler(handler)
+			}`}},
+	},
+	{
+		Name: "heartbeat-of-any-term", Rule: "R8", By: Tested,
+		Means: "a follower confirms a leader of an earlier term",
+		Test:  Test{"node/internal/raftio", "TestHeartbeatAcknowledgement"},
+		Edits: []Edit{{"node/internal/raftio.inbox.response", "return", before("term = current")}},
+	},
+	{
+		Name: "stalled-leader-keeps-leading", Rule: "Books", By: Tested,
+		Means: "a leader that has resigned with a stalled disk keeps sending heartbeats",
+		Test:  Test{"node", "TestStalledLeaderFailsOver"},
+		Edits: []Edit{{"node/internal/raftio.guardedTransport.AppendEntries", "if", drop}},
+	},
+	{
 		Name: "log-in-the-other-store", Rule: "R8", By: Tested,
 		Means: "a node whose log is in the WAL starts with an empty log in boltdb",
 		Test:  Test{"node", "TestADirectoryKeepsItsLogStore"},

@@ -1,0 +1,23 @@
+package cluster
+
+import (
+	"testing"
+	"time"
+)
+
+// TestDiskFaults: with disk faults alone the leader changes, and the run is valid.
+func TestDiskFaults(t *testing.T) {
+	o := Draw(1)
+	o.Length, o.Every, o.Sleep = 2*time.Minute, time.Second, 0
+	o.Strikes = []string{"stalled disk", "slow disks"}
+	out, judged := Judge(t, o, t.TempDir())
+	if !judged.OK() {
+		t.Errorf("seed %d: %v; %s; overshoot %d", o.Seed, judged.Err, judged.Linear,
+			judged.Story.Overshoot)
+	}
+	if out.Faults["stalled disk"] == 0 || out.Faults["slow disks"] == 0 || judged.Story.Epochs < 2 ||
+		out.Allowed == 0 {
+		t.Errorf("seed %d: faults %v, %d epochs, %d requests allowed", o.Seed, out.Faults,
+			judged.Story.Epochs, out.Allowed)
+	}
+}
