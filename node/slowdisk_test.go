@@ -89,16 +89,17 @@ func (d *slowDisk) Create(version raft.SnapshotVersion, index, term uint64,
 // slowCluster is a virtual cluster with slow disks, on the production transport.
 type slowCluster struct {
 	*virtualCluster
-	slow   map[string]*slowDisk
-	first  *Node  // the first leader
-	term   uint64 // of the first leader
-	holder *holder
+	network memNetwork
+	slow    map[string]*slowDisk
+	first   *Node  // the first leader
+	term    uint64 // of the first leader
+	holder  *holder
 }
 
 // startSlow starts n nodes whose disks are fast for now, and opens a session.
 func startSlow(t *testing.T, n int) *slowCluster {
 	t.Helper()
-	c, network := &slowCluster{slow: map[string]*slowDisk{}}, &memNetwork{}
+	c := &slowCluster{slow: map[string]*slowDisk{}}
 	c.virtualCluster = startVirtual(t, n, func(cfg *Config) {
 		d := c.slow[cfg.ID]
 		if d == nil {
@@ -108,9 +109,12 @@ func startSlow(t *testing.T, n int) *slowCluster {
 		cfg.Stores = &Stores{Logs: d, Stable: d, Snapshots: d}
 		cfg.TrailingLogs = MinTrailingLogs
 		cfg.CommitTimeout = 100 * time.Millisecond // fewer messages to simulate
-		network.attach(cfg)
+		c.network.attach(cfg)
 	})
-	t.Cleanup(func() { c.setAll(0) }) // a node ends only after its writes
+	t.Cleanup(func() { // a node ends only after its writes
+		c.setAll(0)
+		c.network.handshake.set(0)
+	})
 	c.first = c.leader("")
 	c.holder = openHolder(t, c.first, 1_000_000)
 	c.pass(time.Second) // until the rules are upgraded

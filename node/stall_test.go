@@ -100,6 +100,20 @@ func TestSlowDisksKeepServing(t *testing.T) {
 	}
 }
 
+// TestHeartbeatsKeepTheirConnections: entries that waited for slow disks took the pooled
+// connections, and the leader lost its lease while its heartbeats reconnected.
+func TestHeartbeatsKeepTheirConnections(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := startSlow(t, 3)
+		c.network.handshake.set(300 * time.Millisecond)
+		c.setAll(4 * time.Second)
+		for range 5 {
+			c.grant(20 * time.Second)
+		}
+		c.wantNoElection()
+	})
+}
+
 // TestLeaderWithoutSuccessorStays: a stalled leader does not resign while the others have no
 // quorum of working disks, and serves as soon as its own disk recovers.
 func TestLeaderWithoutSuccessorStays(t *testing.T) {

@@ -17,6 +17,8 @@ import (
 // memNetwork runs the production Raft transport over in-memory connections, so that tests in
 // virtual time have its encoding, pipelines, connection pool and timeouts.
 type memNetwork struct {
+	handshake latency // of each new connection
+
 	mu      sync.Mutex
 	streams map[raft.ServerAddress]*memStream
 }
@@ -55,6 +57,7 @@ func (s *memStream) Dial(to raft.ServerAddress, timeout time.Duration) (net.Conn
 	if peer == nil {
 		return nil, errors.New("connection refused")
 	}
+	s.network.handshake.wait()
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
 	return s.keep(peer.DialContext(ctx))

@@ -56,6 +56,8 @@ func (c *Conns) left(members []raft.Server) map[raft.ServerAddress]int {
 
 // leave breaks the connections to an address, and has raft find each of them broken.
 func (c *Conns) leave(network Transport, address raft.ServerAddress) {
+	c.leaving.Store(&address)
+	defer c.leaving.Store(nil)
 	broken := 0
 	c.mu.Lock()
 	for conn, to := range c.open {
@@ -65,7 +67,9 @@ func (c *Conns) leave(network Transport, address raft.ServerAddress) {
 		}
 	}
 	c.mu.Unlock()
-	for range broken {
+	for range broken { // each is in the pool for heartbeats or in the one for other requests
+		_ = network.AppendEntries("", address, &raft.AppendEntriesRequest{Term: 1},
+			&raft.AppendEntriesResponse{}) // it fails
 		_ = network.RequestPreVote("", address, &raft.RequestPreVoteRequest{},
 			&raft.RequestPreVoteResponse{}) // it fails
 	}

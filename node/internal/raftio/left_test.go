@@ -36,11 +36,16 @@ func TestNothingIsKeptOfWhoHasLeft(t *testing.T) {
 	}
 	ask(removed)
 	ask(member)
+	err := leader.AppendEntries("", removed.LocalAddr(), &raft.AppendEntriesRequest{Term: 1},
+		&raft.AppendEntriesResponse{}) // a heartbeat, on a connection of its own
+	if err != nil {
+		t.Fatal(err)
+	}
 	conns := leader.conns.(*Conns)
 	members := []raft.Server{{ID: "n1", Address: member.LocalAddr()}}
 	left := conns.left(members)
-	if len(left) != 1 || left[removed.LocalAddr()] != 1 {
-		t.Fatalf("connections to who has left: %v, want one", left)
+	if len(left) != 1 || left[removed.LocalAddr()] != 2 {
+		t.Fatalf("connections to who has left: %v, want two", left)
 	}
 	conns.leave(leader, removed.LocalAddr())
 	if left := conns.left(members); len(left) > 0 || len(conns.open) != 1 {

@@ -51,6 +51,8 @@ type Conns struct {
 	Gate *certs.Gate
 	// answer tells whether a leader is lost; nil: not known yet.
 	answer atomic.Pointer[func(leader string) Lost]
+	// leaving is the address whose connections are being discarded, and is not dialed; nil: none.
+	leaving atomic.Pointer[raft.ServerAddress]
 
 	mu     sync.Mutex
 	closed bool
@@ -84,6 +86,9 @@ func (c *Conns) Accept() (net.Conn, error) {
 
 // Dial connects to the server of an address, wherever that server was seen last, and greets it.
 func (c *Conns) Dial(to raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
+	if leaving := c.leaving.Load(); leaving != nil && *leaving == to {
+		return nil, net.ErrClosed
+	}
 	address := c.locate(to)
 	conn, _, err := greetAt(c.Gate, address, named{Caller: c.others.Self()}, timeout)
 	if errors.Is(err, errNoAnswer) { // perhaps a server of the first release

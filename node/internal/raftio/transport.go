@@ -18,18 +18,21 @@ const slowTimeout = 30 * time.Second
 
 // NewTransport serves raft on conns, which it closes when it is closed.
 func NewTransport(conns raft.StreamLayer, log hclog.Logger) Transport {
-	slow := raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
-		Stream: &dialOnly{StreamLayer: conns, closed: make(chan struct{})}, Timeout: slowTimeout,
-		Logger: log,
-	})
+	open := func(stream raft.StreamLayer, pool int, timeout time.Duration) *raft.NetworkTransport {
+		return raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
+			Stream: stream, MaxPool: pool, Timeout: timeout, Logger: log,
+		})
+	}
+	t := &timedTransport{
+		NetworkTransport: open(conns, idleConns, exchangeTimeout),
+		heartbeats:       open(newDialOnly(conns), idleConns, exchangeTimeout),
+		slow:             open(newDialOnly(conns), 0, slowTimeout),
+		conns:            conns,
+		timeout:          exchangeTimeout,
+	}
 	// Raft allows one timeout for each whole TimeoutScale of bytes: here at least 8 s for each MiB.
-	slow.TimeoutScale *= int(slowTimeout / exchangeTimeout / 2)
-	return &timedTransport{raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
-		Stream:  conns,
-		MaxPool: idleConns,
-		Timeout: exchangeTimeout,
-		Logger:  log,
-	}), slow, conns, exchangeTimeout}
+	t.slow.TimeoutScale *= int(slowTimeout / exchangeTimeout / 2)
+	return t
 }
 
 // timedTransport has pipelines that fail instead of waiting for ever. When a leader learns of a
@@ -37,9 +40,12 @@ func NewTransport(conns raft.StreamLayer, log hclog.Logger) Transport {
 // sends into one waits for room in it. Raft waits for that goroutine when it shuts down.
 type timedTransport struct {
 	*raft.NetworkTransport
-	slow    *raft.NetworkTransport // sends with slowTimeout
-	conns   raft.StreamLayer
-	timeout time.Duration
+	// heartbeats has its own connection pool. Entries that wait for a slow disk would otherwise take
+	// the idle connections, and the leader lease could expire while a heartbeat reconnects.
+	heartbeats *raft.NetworkTransport
+	slow       *raft.NetworkTransport // sends with slowTimeout
+	conns      raft.StreamLayer
+	timeout    time.Duration
 }
 
 var _ Transport = (*timedTransport)(nil)
@@ -48,7 +54,10 @@ var _ Transport = (*timedTransport)(nil)
 func (t *timedTransport) AppendEntries(id raft.ServerID, to raft.ServerAddress,
 	args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse,
 ) error {
-	if isDiskProbe(args) {
+	switch {
+	case isHeartbeat(args):
+		return t.heartbeats.AppendEntries(id, to, args, resp)
+	case isDiskProbe(args):
 		return t.slow.AppendEntries(id, to, args, resp)
 	}
 	return t.NetworkTransport.AppendEntries(id, to, args, resp)
@@ -63,7 +72,7 @@ func (t *timedTransport) InstallSnapshot(id raft.ServerID, to raft.ServerAddress
 
 // Close closes the listener and every connection.
 func (t *timedTransport) Close() error {
-	return errors.Join(t.slow.Close(), t.NetworkTransport.Close())
+	return errors.Join(t.heartbeats.Close(), t.slow.Close(), t.NetworkTransport.Close())
 }
 
 // AppendEntriesPipeline begins a pipeline.
@@ -91,11 +100,15 @@ func (p *timedPipeline) AppendEntries(
 	return p.AppendPipeline.AppendEntries(args, resp)
 }
 
-// dialOnly lets a second transport open connections through the stream layer of the first.
+// dialOnly lets further transports open connections through the stream layer of the first.
 type dialOnly struct {
 	raft.StreamLayer
 	once   sync.Once
 	closed chan struct{}
+}
+
+func newDialOnly(stream raft.StreamLayer) *dialOnly {
+	return &dialOnly{StreamLayer: stream, closed: make(chan struct{})}
 }
 
 // Dial connects within exchangeTimeout.
