@@ -15,7 +15,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/hashicorp/raft"
 	healthv1 "google.golang.org/grpc/health/grpc_health_v1"
 
 	"github.com/leased-io/leased/core/access"
@@ -90,37 +89,13 @@ func wantServing(t *testing.T, c *virtualCluster, id string, want bool) {
 	}
 }
 
-// delayedLog is a log whose appends take a time that may change while they wait.
-type delayedLog struct {
-	raft.LogStore
-	delay *atomic.Int64
-}
-
-func (l delayedLog) StoreLogs(logs []*raft.Log) error {
-	for began := time.Now(); time.Since(began) < time.Duration(l.delay.Load()); {
-		passTime(10 * time.Millisecond)
-	}
-	return l.LogStore.StoreLogs(logs)
-}
-
-func withDelayedLog(delay *atomic.Int64) func(*Config) {
-	return func(cfg *Config) {
-		stores := *cfg.Stores
-		stores.Logs = delayedLog{stores.Logs, delay}
-		cfg.Stores = &stores
-	}
-}
-
 // TestStalledDiskIsReported: while a write was blocked, probes, metrics and the overview said that
 // all was well. A slow write is a warning, and only a stalled one fails the readiness probe.
 func TestStalledDiskIsReported(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var delay atomic.Int64
-		c := startVirtual(t, 1, withDelayedLog(&delay))
-		n := c.leader("")
-		ask := openHolder(t, n, 100).ask(1)
-		delay.Store(int64(time.Hour))
-		defer delay.Store(0)
+		c := startSlow(t, 1)
+		n, ask := c.first, c.holder.ask(1)
+		c.setAll(forever)
 		go func() { _, _ = service{n}.Propose(t.Context(), ask) }() // only its write matters
 		passTime(diskStallThreshold - 100*time.Millisecond)
 		wantHealth(t, n, true)
@@ -128,32 +103,46 @@ func TestStalledDiskIsReported(t *testing.T) {
 		wantHealth(t, n, true, overview.DiskStalled)
 		passTime(2 * healthInterval)
 		wantHealth(t, n, false, overview.DiskStalled)
-		wantServing(t, c, n.ID(), false)
+		wantServing(t, c.virtualCluster, n.ID(), false)
 		status, body := serveGet(n.probe(func() error { return nil }))
 		if status != http.StatusOK || body != "ok\nwarning: this node's disk is stalled\n" {
 			t.Errorf("/livez: got %d %q", status, body)
 		}
-		delay.Store(0)
+		c.setAll(0)
 		passTime(2 * healthInterval)
 		wantHealth(t, n, true)
-		wantServing(t, c, n.ID(), true)
+		wantServing(t, c.virtualCluster, n.ID(), true)
+	})
+}
+
+// TestOnlyTheStalledNodeIsNotReady: the leader's disk hangs, and with it Raft's main loop. That
+// node still responds, and the others neither share its condition nor see a digest mismatch.
+func TestOnlyTheStalledNodeIsNotReady(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := startSlow(t, 3)
+		stalled, ask := c.first, c.holder.ask(1)
+		c.slow[stalled.ID()].set(forever)
+		go func() { _, _ = service{stalled}.Propose(t.Context(), ask) }() // only its write matters
+		passTime(detection)
+		wantHealth(t, stalled, false, overview.DiskStalled)
+		for _, id := range c.followersOf(stalled) {
+			wantHealth(t, c.nodes[id], true)
+		}
+		c.setAll(0)
+		passTime(detection)
+		wantHealth(t, stalled, true)
 	})
 }
 
 // TestSlowDisksStayReady: a cluster whose disks are all slow must not be taken out of service, even
 // if each write takes long enough to be reported.
 func TestSlowDisksStayReady(t *testing.T) {
-	for nodes, write := range map[int]time.Duration{
-		1: diskStallThreshold + time.Second, 3: 100 * time.Millisecond,
-	} {
+	const write = diskStallThreshold + time.Second
+	for _, nodes := range []int{1, 3} {
 		synctest.Test(t, func(t *testing.T) {
-			var delay atomic.Int64
-			c := startVirtual(t, nodes, withDelayedLog(&delay))
-			leader := c.leader("")
-			h := openHolder(t, leader, 1000)
-			passTime(time.Second)
-			delay.Store(int64(write))
-			defer delay.Store(0)
+			c := startSlow(t, nodes)
+			leader, h := c.first, c.holder
+			c.setAll(write)
 			var granted atomic.Int64
 			go func() {
 				for t.Context().Err() == nil {

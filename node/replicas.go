@@ -211,7 +211,7 @@ func (c *replicaCheck) resign(ctx context.Context) {
 		servers := slices.DeleteFunc(slices.Clone(c.n.members.configuration()),
 			func(s raft.Server) bool { return !slices.Contains(candidates, s.ID) })
 		if to, ok := c.n.members.successor(servers); ok {
-			err := c.n.members.await(ctx, c.n.raft.LeadershipTransferToServer(to.ID, to.Address))
+			err := c.n.members.await(ctx, c.n.leadership.transfers.start(c.n.raft, to))
 			c.n.log.Warn("diverged leader transfers leadership", "to", to.ID, "error", err)
 			return
 		}

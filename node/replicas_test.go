@@ -71,8 +71,8 @@ func (c *virtualCluster) makeLeader(n *Node) {
 	c.t.Helper()
 	eventually(c.t, compareInterval, "the node to replay its log", n.hasReplayed)
 	from := c.leader(n.ID())
-	err := from.raft.LeadershipTransferToServer(raft.ServerID(n.id), n.network.LocalAddr()).Error()
-	if err != nil {
+	to, _ := serverOf(from.members.configuration(), raft.ServerID(n.id))
+	if err := from.leadership.transfers.start(from.raft, to).Error(); err != nil {
 		c.t.Fatal(err)
 	}
 }
