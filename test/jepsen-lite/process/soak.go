@@ -52,11 +52,17 @@ var turns = []turn{
 
 // restart is the turn that ends a life of all nodes.
 var restart = turn{"restart-rolling", func(s *stage) (string, error) {
-	target, a := s.restartRolling(0)
-	if a == nil || a.outcome != "" {
-		return target, fmt.Errorf("process: the restart has not gone through: %v", a)
+	var target string
+	var a *active
+	// The restart does not begin while a node's status is late, as when the browser has just started.
+	err := s.await(s.ctx, s.o.elect(), "the restart to begin", func() (bool, string) {
+		target, a = s.restartRolling(0)
+		return a != nil, "the cluster is not whole"
+	})
+	if err == nil && a.outcome != "" {
+		err = fmt.Errorf("process: the restart %s", a.outcome)
 	}
-	return target, nil
+	return target, err
 }}
 
 // betweenTurns is how long a soak pauses between two turns.
