@@ -67,7 +67,8 @@ func TestFamiliesOfTheFirstRelease(t *testing.T) {
 		guard string
 	}{
 		{trace.Event{Budget: "org", Template: "{org}"}, ""},
-		{trace.Event{Budget: "team", Template: "{org}/{team}", Parent: "org", Weights: "tokens:out*5"}, ""},
+		{trace.Event{Budget: "team", Template: "{org}/{team}", Parent: "org",
+			Weights: "tokens:out*5"}, ""},
 		{trace.Event{Budget: "bad", Template: "{org"}, "Template"},
 		{trace.Event{Budget: "bad", Template: "{user}", Parent: "org"}, "Labels"},
 		{trace.Event{Budget: "bad", Parent: "none"}, "Parent"},
