@@ -177,7 +177,7 @@ var statuses = []struct{ code, reason, meaning string }{
 	{"UNAVAILABLE", wire.ReasonCalendar,
 		"The budget needs calendar time, which is not known yet. The request had no effect; retry soon."},
 	{"UNAVAILABLE", wire.ReasonOutcomeUnknown,
-		"The request may have taken effect, or still can. Retry it unchanged, with the same ID or `seq`."},
+		"The request may have taken effect, or still can. Retry it with the same ID or `seq`."},
 	{"CANCELLED", wire.ReasonOutcomeUnknown,
 		"The client cancelled the call. The request may have taken effect."},
 	{"INTERNAL", wire.ReasonInternal, "The node met an unexpected error."},

@@ -174,7 +174,8 @@ func TestSchemaCoversParser(t *testing.T) {
 // and everything below.
 func parserNames(place string, found map[string][]string) {
 	const probe = "zzzzzz"
-	nameList := regexp.MustCompile(`"` + probe + `"(?:: this field)? is not allowed: (\w+(?:, \w+)*)\n`)
+	nameList := regexp.MustCompile(
+		`"` + probe + `"(?:: this field)? is not allowed: (\w+(?:, \w+)*)\n`)
 	allowed := func(value string) []string {
 		_, err := budget.Parse(fmt.Appendf(nil, place, value))
 		if m := nameList.FindStringSubmatch(fmt.Sprintln(err)); m != nil {
