@@ -68,9 +68,12 @@ func newApply(to *target) *cobra.Command {
 			return to.work(cmd.Context(), func(
 				ctx context.Context, c *client.Client, answered func(),
 			) error {
-				p, err := askPlan(ctx, c, parsed)
+				p, err := askPlan(ctx, c, parsed, answered)
 				if err != nil {
 					return err
+				}
+				for _, warning := range p.overrideWarnings {
+					fmt.Fprintln(cmd.ErrOrStderr(), warning)
 				}
 				if dryRun {
 					return output.printPlan(cmd.OutOrStdout(), p)
@@ -99,7 +102,9 @@ func newApply(to *target) *cobra.Command {
 }
 
 // askPlan plans how to apply budgets to those that the cluster has.
-func askPlan(ctx context.Context, c *client.Client, files *budget.Parsed) (*plan, error) {
+func askPlan(
+	ctx context.Context, c *client.Client, files *budget.Parsed, answered func(),
+) (*plan, error) {
 	there, err := c.Budgets(ctx)
 	if err != nil {
 		return nil, err
@@ -115,7 +120,7 @@ func askPlan(ctx context.Context, c *client.Client, files *budget.Parsed) (*plan
 	for _, s := range p.steps {
 		p.closes = append(p.closes, s.closes(usage[s.want.Name])...)
 	}
-	return p, nil
+	return p, p.warnOfOverrides(ctx, c, there, answered)
 }
 
 const (

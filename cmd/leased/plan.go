@@ -19,6 +19,8 @@ type plan struct {
 	waves int    // the number of waves of steps
 	// closes says which limits may serve nobody for long after the change.
 	closes []string
+	// overrideWarnings name the overrides that end with the change.
+	overrideWarnings []string
 }
 
 // step puts one budget.
