@@ -42,7 +42,9 @@ func TestBackupVersion(t *testing.T) {
 		amount  budget.Credits
 		blocked bool
 		version string
-	}{{10, false, "1"}, {10, true, "2"}, {budget.MaxAmount, true, "2"}, {budget.MaxAmount, false, "2"}} {
+	}{
+		{10, false, "1"}, {10, true, "2"}, {budget.MaxAmount, true, "2"}, {budget.MaxAmount, false, "2"},
+	} {
 		l := perMinute("requests", tt.amount)
 		l.Blocked = tt.blocked
 		data := Backup{Budgets: []budget.Budget{{Name: "a", Limits: []budget.Limit{l}}}}.Encode()

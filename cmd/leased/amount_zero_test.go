@@ -6,12 +6,13 @@ import (
 )
 
 // TestAmountZeroSurvivesRestore: a limit with an amount of 0 was restored as unlimited. It stays
-// blocked from the backup of an older release, and from the backups of a running and a stopped node.
+// blocked from the backup of an older release, and from backups of a running and a stopped node.
 func TestAmountZeroSurvivesRestore(t *testing.T) {
 	dir := t.TempDir()
 	first := serveOne(t, filepath.Join(dir, "first"))
 	t.Setenv(endpointsEnv, first.api)
-	wantOut(t, leased(t, "", "cluster", "restore", "../../client/testdata/backup-ad3b822-amount-0.json"),
+	const old = "../../client/testdata/backup-ad3b822-amount-0.json"
+	wantOut(t, leased(t, "", "cluster", "restore", old),
 		`.*budget guests: requests/1s is restored as blocked: .*`)
 	wantOut(t, leased(t, "", "budget", "patch", "guests", "--set", "tokens=0"), ".*")
 	running := leased(t, "", "cluster", "backup", "-")
