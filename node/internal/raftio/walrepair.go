@@ -41,7 +41,8 @@ func repairWAL(dir string, meta types.MetaStore, log hclog.Logger) error {
 	if slices.Equal(segments, state.Segments) {
 		return nil
 	}
-	log.Warn("repairing log segments that were not sealed completely", "directory", dir)
+	// NewLogger shows errors as warnings, and warnings only at debug level.
+	log.Error("repairing log segments that were not sealed completely", "directory", dir)
 	return meta.CommitState(types.PersistentState{NextSegmentID: r.nextID, Segments: segments})
 }
 
