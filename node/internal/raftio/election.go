@@ -13,6 +13,8 @@ const (
 	writesPerElection = 6
 	// maxElectionDelay bounds what is added to the election timeout. It allows 5 s for each write.
 	maxElectionDelay = 30 * time.Second
+	// maxGrowth bounds the factor by which one measurement raises an estimate.
+	maxGrowth = 4
 )
 
 // electionTimeout extends Raft's election timeout by the time that slow disks add to an election.
@@ -23,8 +25,8 @@ type electionTimeout struct {
 	raft *raft.Raft
 
 	mu    sync.Mutex
-	write time.Duration // of this server's last disk write
-	vote  time.Duration // of the last vote that was granted; 0 once there is a leader
+	write time.Duration // estimate for one of this server's disk writes
+	vote  time.Duration // estimate for a vote to be granted; 0 once there is a leader
 	delay time.Duration // currently added to base
 }
 
@@ -34,7 +36,7 @@ func (r *Raft) ObserveWrite(took time.Duration) {
 	_, leader := r.Raft.LeaderWithID()
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	e.write = took
+	e.write = e.next(e.write, took)
 	if leader != "" {
 		e.vote = 0
 	}
@@ -45,8 +47,14 @@ func (r *Raft) ObserveWrite(took time.Duration) {
 func (e *electionTimeout) observeVote(took time.Duration) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	e.vote = took
+	e.vote = e.next(e.vote, took)
 	e.updateLocked()
+}
+
+// next returns the estimate after a measurement. It falls at once and rises in steps: a single
+// stall or partition must not slow down the election that follows it.
+func (e *electionTimeout) next(estimate, took time.Duration) time.Duration {
+	return min(took, max(maxGrowth*estimate, e.base/2), maxElectionDelay)
 }
 
 func (e *electionTimeout) updateLocked() {
