@@ -170,7 +170,7 @@ func TestElectionWithSlowDisks(t *testing.T) {
 			c.grant(4 * write)
 			c.slow[c.first.ID()].set(0)
 			c.kill(c.first.ID())
-			c.grant(200 * write) // votes may split several times
+			c.grant(100 * write) // votes may split several times
 		})
 	}
 }

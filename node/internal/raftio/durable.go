@@ -99,6 +99,9 @@ func (d *Durable) Set(key, value []byte) error {
 // until raft has stopped: what a saved term protects are votes and entries, and these are refused
 // from then on. When raft votes, it saves the term of the vote first and then the candidate.
 func (d *Durable) SetUint64(key []byte, value uint64) error {
+	if string(key) == voteTermKey { // orderedVotes only keeps it in memory, so it is not timed
+		return d.StableStore.SetUint64(key, value)
+	}
 	_ = d.write("term", func() error { return d.StableStore.SetUint64(key, value) })
 	return nil
 }
