@@ -48,8 +48,8 @@ type Reservation struct {
 }
 
 // Reserve waits until all of cost is admitted, as WaitCost does, and returns a reservation, which
-// the caller must settle. Callers are served in the order they came, so that a large cost is never
-// starved by small ones; small ones wait behind it. Errors are those of Wait. ctx bounds the
+// the caller must settle. This limiter serves its callers in FIFO order, so its small costs wait
+// behind a large one; those of other limiters do not. Errors are those of Wait. ctx bounds the
 // waiting, and has no part in the reservation's life.
 func (l *Limiter) Reserve(ctx context.Context, cost Cost) (*Reservation, error) {
 	return l.reserve(ctx, cost, untilAdmitted)
