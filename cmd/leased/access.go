@@ -20,12 +20,12 @@ import (
 	"github.com/leased-io/leased/core/access"
 )
 
-const accessHelp = `Say who may do what, as YAML files describe it. Clients that they do not
-name are left alone, and so are tokens.
+const accessHelp = `Set client permissions from YAML files. Clients that the files do not
+list are not changed, and neither are tokens.
 
 clients:
-  - name: ops              # the name in a certificate, or that of a token
-    operate: true          # everything, and this
+  - name: ops              # the name in a certificate, or the name of a token
+    operate: true          # all permissions, including managing access control
   - name: web
     lease: [llm, "team-a/*"]
   - name: acme
@@ -33,14 +33,15 @@ clients:
   - name: billing
     change: ["team-a/*"]   # put, delete, set-limit
     read: ["*"]
-  - name: "*"              # everybody, with or without a name
+  - name: "*"              # every client, authenticated or not
     read: ["public/*"]
 
-It is in force as soon as a client operates the cluster. Until then everybody may do everything.`
+Access control is enabled as soon as one client has the operate permission. Until then, every
+client has all permissions.`
 
 func newAccess(endpoints string) *cobra.Command {
 	to := &target{}
-	cmd := group("access", "Say who may do what",
+	cmd := group("access", "Manage access control: client permissions and tokens",
 		newAccessApply(to), newAccessList(to), newAccessToken(to), newAccessRevoke(to),
 		newAccessDisable(to))
 	to.addFlags(cmd, endpoints)
@@ -54,7 +55,7 @@ func newAccessApply(to *target) *cobra.Command {
 	)
 	cmd := &cobra.Command{
 		Use:     "apply -f FILE",
-		Short:   "Say who may do what, from YAML files",
+		Short:   "Set client permissions from YAML files",
 		Long:    accessHelp,
 		Example: "  leased access apply -f access.yaml --dry-run",
 		Args:    files.args,
@@ -91,9 +92,9 @@ func newAccessApply(to *target) *cobra.Command {
 			})
 		},
 	}
-	cmd.Flags().VarP(&files, "file", "f", "an access `file`; - is standard input; repeat it for more")
-	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show what would change, and change nothing")
-	cmd.Flags().BoolVar(&prune, "prune", false, "remove clients that the file does not name")
+	cmd.Flags().VarP(&files, "file", "f", "access `file`, or - for standard input (repeatable)")
+	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show the changes without applying them")
+	cmd.Flags().BoolVar(&prune, "prune", false, "remove clients that the file does not list")
 	return cmd
 }
 
@@ -159,7 +160,7 @@ func printAccessChange(out io.Writer, before, after, file []access.Client) {
 		what := "changed"
 		switch old := named(before, c.Name); {
 		case named(file, c.Name) == nil:
-			what = "not in the file, and left as it is"
+			what = "not in the file, left unchanged"
 		case old == nil:
 			what = "new"
 		case reflect.DeepEqual(*old, *c):
@@ -188,9 +189,9 @@ func warnOfScopes(out io.Writer, file []access.Client, budgets []string) {
 			}
 			meant := ""
 			if name := spelling.Nearest(begin, budgets); name != "" && !open {
-				meant = ": is it " + name + "?"
+				meant = ": did you mean " + name + "?"
 			}
-			fmt.Fprintf(out, "client %s: there is no budget %s yet%s\n", c.Name, s.Budget, meant)
+			fmt.Fprintf(out, "client %s: budget %s does not exist yet%s\n", c.Name, s.Budget, meant)
 		}
 	}
 }
@@ -209,7 +210,7 @@ func rightsText(c *access.Client) string {
 		}
 	}
 	if len(all) == 0 {
-		return "may do nothing"
+		return "no permissions"
 	}
 	return strings.Join(all, "; ")
 }
@@ -234,7 +235,7 @@ func newAccessList(to *target) *cobra.Command {
 	var output format
 	cmd := &cobra.Command{
 		Use:               "list",
-		Short:             "List who may do what",
+		Short:             "List clients and their permissions",
 		Args:              noArguments,
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -249,7 +250,7 @@ func newAccessList(to *target) *cobra.Command {
 					return printJSON(out, map[string]any{"in_force": inForce, "revision": is.Revision,
 						"clients": append([]access.Client{}, is.Clients...)})
 				}
-				rows := [][]string{{"CLIENT", "TOKENS", "RIGHTS"}}
+				rows := [][]string{{"CLIENT", "TOKENS", "PERMISSIONS"}}
 				for i := range is.Clients {
 					one := &is.Clients[i]
 					rows = append(rows, []string{one.Name, strconv.Itoa(len(one.Tokens)), rightsText(one)})
@@ -257,8 +258,8 @@ func newAccessList(to *target) *cobra.Command {
 				if err := printTable(out, rows); err != nil || inForce {
 					return err
 				}
-				return printLines(out, "No client operates the cluster, so this is not in force: "+
-					"everybody may do everything.")
+				return printLines(out, "Access control is disabled: no client has the operate permission, "+
+					"so every client has all permissions.")
 			})
 		},
 	}
@@ -269,9 +270,9 @@ func newAccessList(to *target) *cobra.Command {
 func newAccessToken(to *target) *cobra.Command {
 	return &cobra.Command{
 		Use:   "token NAME",
-		Short: "Make a token for a client, and print it once",
-		Long: `Make a token for a client, and print it. The cluster keeps its hash alone, so nobody can
-print it again. The token before stays good until 'leased access revoke NAME'.`,
+		Short: "Create an access token for a client and print it once",
+		Long: `Create an access token for a client and print it. The cluster stores only its hash, so
+the token cannot be shown again. The previous token stays valid until 'leased access revoke NAME'.`,
 		Example: `  (umask 077; leased access token web > web.token)
   leased budget list --token-file web.token`,
 		Args:              oneArgument,
@@ -285,8 +286,8 @@ print it again. The token before stays good until 'leased access revoke NAME'.`,
 				}
 				c := &is.Clients[i]
 				if len(c.Tokens) >= access.MaxTokens {
-					return failf(exitUsage, "client %q has %d tokens, which is the most: 'leased access revoke "+
-						"%s' ends the older one", c.Name, len(c.Tokens), c.Name)
+					return failf(exitUsage, "client %q already has the maximum of %d tokens: 'leased access "+
+						"revoke %s' revokes the older one", c.Name, len(c.Tokens), c.Name)
 				}
 				c.Tokens = append(slices.Clone(c.Tokens), access.HashToken(token))
 				return nil
@@ -295,7 +296,8 @@ print it again. The token before stays good until 'leased access revoke NAME'.`,
 				return err
 			}
 			if isNew {
-				fmt.Fprintf(cmd.ErrOrStderr(), "client %s is new: 'leased access apply' gives it rights\n",
+				fmt.Fprintf(cmd.ErrOrStderr(),
+					"client %s is new: grant it permissions with 'leased access apply'\n",
 					args[0])
 			}
 			_, err = fmt.Fprintln(cmd.OutOrStdout(), token)
@@ -308,9 +310,10 @@ func newAccessRevoke(to *target) *cobra.Command {
 	var all bool
 	cmd := &cobra.Command{
 		Use:   "revoke NAME",
-		Short: "End a client's tokens but the latest one",
-		Long: `End a client's tokens but the latest one, once all of its programs have that. With --all
-the latest one ends, too. Leases that were granted before end by themselves.`,
+		Short: "Revoke all of a client's tokens except the newest",
+		Long: `Revoke all of a client's tokens except the newest. Run this once all of the client's
+processes use the newest token. With --all, the newest token is revoked too. Leases that were
+already granted stay valid until they expire.`,
 		Args:              oneArgument,
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -318,7 +321,7 @@ the latest one ends, too. Leases that were granted before end by themselves.`,
 			err := changeAccess(cmd.Context(), to, false, func(is *admin.Access) error {
 				i := clientNamed(is.Clients, args[0])
 				if i < 0 {
-					return failf(exitNotFound, "no client %q: 'leased access list' shows those there are", args[0])
+					return failf(exitNotFound, "no client %q: 'leased access list' lists the clients", args[0])
 				}
 				c := &is.Clients[i]
 				if left = min(1, len(c.Tokens)); all {
@@ -331,12 +334,12 @@ the latest one ends, too. Leases that were granted before end by themselves.`,
 			if err != nil {
 				return err
 			}
-			fmt.Fprintf(cmd.OutOrStdout(), "client %s: ended %s, %d left\n", args[0],
+			fmt.Fprintf(cmd.OutOrStdout(), "client %s: revoked %s, %d left\n", args[0],
 				counted(ended, "token"), left)
 			return nil
 		},
 	}
-	cmd.Flags().BoolVar(&all, "all", false, "end the latest one, too")
+	cmd.Flags().BoolVar(&all, "all", false, "also revoke the newest token")
 	return cmd
 }
 
@@ -344,13 +347,13 @@ func newAccessDisable(to *target) *cobra.Command {
 	var yes bool
 	cmd := &cobra.Command{
 		Use:               "disable --yes",
-		Short:             "Forget all clients: everybody may do everything again",
+		Short:             "Disable access control and delete all clients",
 		Args:              noArguments,
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if !yes {
-				return failf(exitUsage, "everybody who reaches the cluster could do everything, and all "+
-					"tokens would end: --yes says that it is meant")
+				return failf(exitUsage, "this revokes all tokens and gives all permissions to every client "+
+					"that can reach the cluster: confirm with --yes")
 			}
 			return changeAccess(cmd.Context(), to, true, func(is *admin.Access) error {
 				is.Clients = nil
@@ -358,6 +361,6 @@ func newAccessDisable(to *target) *cobra.Command {
 			})
 		},
 	}
-	cmd.Flags().BoolVar(&yes, "yes", false, "it is meant")
+	cmd.Flags().BoolVar(&yes, "yes", false, "confirm disabling access control")
 	return cmd
 }

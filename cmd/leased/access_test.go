@@ -64,7 +64,7 @@ func TestAccess(t *testing.T) {
 	}
 	wantOut(t, leased(t, "", "status", "--token-file", web), "NODE.*leader.* -\n.*")
 	wantOut(t, leased(t, "", "top", "--token-file", web),
-		"n1 is the only node.*\n1 budget, 0 limiters that client web may see\n.*\na +requests.*")
+		"n1 is the only node.*\n1 budget, 0 limiters visible to client web\n.*\na +requests.*")
 	for _, args := range []string{"status", "top", "doctor --token-file " + web,
 		"cluster members --token-file " + web} {
 		wantError(t, leased(t, "", strings.Fields(args)...), exitNotAllowed, ".*(not allowed|may not).*")
@@ -86,9 +86,9 @@ func TestAccess(t *testing.T) {
 	}
 	tokenOf(t, dir, "web", "--token-file", ops)
 	wantError(t, leased(t, "", "access", "token", "web", "--token-file", ops), exitUsage,
-		`client "web" has 2 tokens, which is the most: .*`)
+		`client "web" already has the maximum of 2 tokens: .*`)
 	wantOut(t, leased(t, "", "access", "revoke", "web", "--token-file", ops),
-		"client web: ended 1 token, 1 left\n")
+		"client web: revoked 1 token, 1 left\n")
 	if err := l.Wait(t.Context(), 500); err != nil {
 		t.Errorf("with the next token: %v", err)
 	}
@@ -108,7 +108,7 @@ func TestAccess(t *testing.T) {
 			t.Errorf("%s: %+v", args, r)
 		}
 	}
-	wantOut(t, leased(t, "", "access", "list"), "CLIENT +TOKENS +RIGHTS\n"+
+	wantOut(t, leased(t, "", "access", "list"), "CLIENT +TOKENS +PERMISSIONS\n"+
 		"ops +1 +operates the cluster\nweb +1 +leases a\n")
 
 	// What comes back, or is restored, is as closed as it was.
@@ -184,7 +184,7 @@ func TestAccessFiles(t *testing.T) {
 	wantError(t, leased(t, "", "access", "apply", "-f", a, "-f", b), exitUsage,
 		`nothing was applied: .*b.yaml:1:23: clients\[0\].+reads.*: is it read\? .*`)
 	wantError(t, leased(t, "", "access", "apply", a, b), exitUsage,
-		"a file is given with -f: leased access apply -f .*a.yaml -f .*b.yaml; .*")
+		"pass the file with -f: leased access apply -f .*a.yaml -f .*b.yaml; .*")
 	writeFile(t, b, []byte("clients: [{name: b, read: b}]\n"))
 	t.Setenv(endpointsEnv, serveOne(t, filepath.Join(dir, "node")).api)
 	tokenOf(t, dir, "ops")
@@ -199,8 +199,8 @@ func TestScopesOfNoBudget(t *testing.T) {
 		{Budget: "team-b/*"}}, Read: []access.Scope{{Budget: "*"}, {Budget: "team-a/*"}}}}
 	for want, budgets := range map[string][]string{
 		"": nil,
-		"client web: there is no budget lmm yet: is it llm?\n" +
-			"client web: there is no budget team-b/* yet\n": {"llm", "team-a/x"},
+		"client web: budget lmm does not exist yet: did you mean llm?\n" +
+			"client web: budget team-b/* does not exist yet\n": {"llm", "team-a/x"},
 	} {
 		var out strings.Builder
 		if warnOfScopes(&out, clients, budgets); out.String() != want {

@@ -101,7 +101,7 @@ func (a *applied) sum() {
 	text := fmt.Sprintf("%d budgets: %d created, %d changed, %d unchanged", len(a.results), a.created,
 		a.changed, len(a.results)-a.created-a.changed)
 	if a.fleet > 0 {
-		text += fmt.Sprintf(", the whole fleet complies within %s", a.fleet.Round(time.Millisecond))
+		text += fmt.Sprintf(", in effect on all limiters within %s", a.fleet.Round(time.Millisecond))
 	}
 	fmt.Fprintln(a.out, text)
 }

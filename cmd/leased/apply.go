@@ -14,31 +14,29 @@ import (
 	"github.com/leased-io/leased/client"
 )
 
-const applyHelp = "Create or change the budgets that YAML files describe. " +
-	"Nothing is changed unless all\n" +
-	"of them are valid and fit those that are there. " +
-	"Applying a file again changes nothing, and what a\n" +
-	`file does not change is left alone: what was charged stays charged, and a limit that was set with
-set-limit stays set. --dry-run shows what would change.
+const applyHelp = `Create or update budgets from YAML files. Nothing is changed unless all budgets
+are valid and compatible with the existing ones. The command is idempotent and preserves what a
+file does not change, including current usage and overrides made with set-limit. --dry-run shows
+the changes without applying them.
 
 budgets:
   - name: llm
     limits:
       - {metric: requests, amount: 600, per: 1m}
       - {metric: tokens, amount: 900_000, per: 1m}
-    mode: shadow           # leased (default), strict, shadow: admit all, count what would not be
-    degraded: {share: 20}  # without a leader: closed (default), open, or a 20th for each limiter
-    unlimited: [hits]      # metrics that nothing bounds
+    mode: shadow           # leased (default), strict, or shadow: admit all, count would-be denials
+    degraded: {share: 20}  # without a leader: closed (default), open, or 1/20 for each limiter
+    unlimited: [hits]      # metrics without a limit
   - name: team
-    key: "{org}/{team}"    # its accounts are named by two labels
-    parent: llm            # and what they admit counts there, too
+    key: "{org}/{team}"    # each account is identified by two labels
+    parent: llm            # usage also counts against the parent budget
     limits:
       - {metric: tokens, amount: 90_000, per: 1m}
     weights:
       tokens: {input_tokens: 1, output_tokens: 5}
 
-A parent may be in the files or there already; it is applied first. If an apply is interrupted,
-running it again completes it.`
+A parent must exist already or be defined in the files; parents are applied first. If the command
+is interrupted, run it again to complete it.`
 
 func newApply(to *target) *cobra.Command {
 	var (
@@ -50,7 +48,7 @@ func newApply(to *target) *cobra.Command {
 	)
 	cmd := &cobra.Command{
 		Use:   "apply -f FILE",
-		Short: "Create or change budgets from YAML files",
+		Short: "Create or update budgets from YAML files",
 		Long:  applyHelp,
 		Example: "  leased budget apply -f budgets.yaml --dry-run\n" +
 			"  leased budget apply -f common.yaml -f team.yaml\n" +
@@ -62,8 +60,8 @@ func newApply(to *target) *cobra.Command {
 				return err
 			}
 			if n := len(parsed.Budgets); expect.is() && n != 1 {
-				return failf(exitUsage, "--expect-revision is of one budget, and there are %d: "+
-					"nothing was applied", n)
+				return failf(exitUsage,
+					"--expect-revision requires exactly one budget, got %d: nothing was applied", n)
 			}
 			return to.work(cmd.Context(), func(
 				ctx context.Context, c *client.Client, answered func(),
@@ -92,10 +90,10 @@ func newApply(to *target) *cobra.Command {
 			})
 		},
 	}
-	cmd.Flags().VarP(&files, "file", "f", "a budget `file`; - is standard input; repeat it for more")
-	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show what would change, and change nothing")
+	cmd.Flags().VarP(&files, "file", "f", "budget `file`, or - for standard input (repeatable)")
+	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show the changes without applying them")
 	cmd.Flags().BoolVarP(&yes, "yes", "y", false,
-		"do not ask, even if limits may serve nobody for a while")
+		"do not prompt, even if a limit may deny requests for a while")
 	expect.addFlag(cmd, true)
 	output.addFlag(cmd)
 	return cmd
@@ -168,7 +166,7 @@ func (p *plan) apply(
 		if err := group.Wait(); err != nil {
 			why := "%w: %d of %d budgets were applied"
 			if errors.Is(err, client.ErrMisfit) {
-				why += "; somebody else has changed others meanwhile"
+				why += "; another client changed other budgets concurrently"
 			}
 			told.rest()
 			return told.results, fmt.Errorf(why, err, told.done, len(p.steps))

@@ -33,7 +33,7 @@ func oneArgument(cmd *cobra.Command, args []string) error {
 
 // tooMany refuses an argument. A blank makes one of what belongs to the flag before.
 func tooMany(cmd *cobra.Command, takes, arg string) error {
-	return fmt.Errorf("%s takes %s, and there is %q: is a flag missing before it, or a comma?",
+	return fmt.Errorf("%s takes %s, but got %q: is a flag or a comma missing before it?",
 		cmd.CommandPath(), takes, arg)
 }
 
@@ -50,7 +50,7 @@ func likelyFlag(cmd *cobra.Command, err error) error {
 	}
 	name := unknown.GetSpecifiedName()
 	if strings.Trim(name, "0123456789") == "" {
-		return fmt.Errorf("%w: a number below 0 is not allowed here", err)
+		return fmt.Errorf("%w: a negative number is not allowed here", err)
 	}
 	var names, begin []string
 	cmd.Flags().VisitAll(func(f *pflag.Flag) {
@@ -60,14 +60,14 @@ func likelyFlag(cmd *cobra.Command, err error) error {
 		}
 	})
 	if name == "json" && cmd.Flags().Lookup("output") != nil {
-		return fmt.Errorf("%w: is it --output json?", err)
+		return fmt.Errorf("%w: did you mean --output json?", err)
 	}
 	meant := spelling.Nearest(name, names)
 	if meant == "" && len(begin) == 1 {
 		meant = begin[0]
 	}
 	if meant != "" {
-		return fmt.Errorf("%w: is it --%s?", err, meant)
+		return fmt.Errorf("%w: did you mean --%s?", err, meant)
 	}
 	return err
 }

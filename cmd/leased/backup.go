@@ -23,18 +23,18 @@ func newBackup(to *target) *cobra.Command {
 	)
 	cmd := &cobra.Command{
 		Use:   "backup FILE",
-		Short: "Write what a new cluster needs to take this one's place",
-		Long: `Write a backup of the cluster, confirmed by the leader: its budgets, and how far its
-numbers went. Who holds what is not part of it: a cluster that is restored grants nothing
-before all leases of the old one are over. Nor are overrides that were made by 'set-limit',
-and reservations that the cluster holds.
+		Short: "Back up the cluster to a file",
+		Long: `Write a backup of the cluster, confirmed by the leader. It contains the budgets and the
+cluster's sequence numbers. It does not contain leases: a restored cluster grants nothing until
+all leases of the old cluster have expired. It also omits overrides made with 'set-limit' and
+reservations that the cluster holds.
 
-Back up after each change of a budget: 'restore' knows no later one. FILE - is the standard
-output. A file that is there is left alone unless --force is given, and is replaced as a
-whole: a crash leaves the old one or the new one.
+Back up after every budget change, because 'restore' cannot recover later changes. If FILE is -,
+the backup goes to standard output. An existing file is overwritten only with --force, and
+atomically: a crash leaves either the old file or the new one.
 
-When a majority of the nodes is lost for good, and no backup is new enough, --data-dir makes
-one of what a node that is left has on its disk. Stop that node first.`,
+If a majority of the nodes is permanently lost and no backup is recent enough, use --data-dir to
+create a backup from the disk of a surviving node. Stop that node first.`,
 		Example: "  leased cluster backup cluster.json\n" +
 			"  leased cluster backup - | ssh vault 'cat > cluster.json'\n" +
 			"  leased cluster backup cluster.json --data-dir /var/lib/leased",
@@ -60,11 +60,11 @@ one of what a node that is left has on its disk. Stop that node first.`,
 			})
 		},
 	}
-	cmd.Flags().BoolVar(&force, "force", false, "replace the file if it is there")
+	cmd.Flags().BoolVar(&force, "force", false, "overwrite the file if it exists")
 	cmd.Flags().StringVar(&stopped, "data-dir", "",
-		"back up what a stopped node has in this `directory`")
+		"back up a stopped node's data `directory`")
 	cmd.Flags().Int64Var(&drift, "max-clock-drift", drift,
-		"with --data-dir: what the nodes ran with, in `ppm`")
+		"with --data-dir: the nodes' drift bound, in `ppm`")
 	return cmd
 }
 

@@ -27,7 +27,7 @@ func TestBackupAndRestoreByHand(t *testing.T) {
 	wantOut(t, leased(t, "", "cluster", "backup", file),
 		`backup `+regexp.QuoteMeta(file)+`: 2 budgets as of cluster time \S+, id `+id+`\n`)
 	wantError(t, leased(t, "", "cluster", "backup", file), exitUsage,
-		regexp.QuoteMeta(file)+` is there already: --force replaces it`)
+		regexp.QuoteMeta(file)+` already exists: use --force to overwrite it`)
 	wantOut(t, leased(t, "", "cluster", "backup", "--force", file), `backup .*\n`)
 	wantError(t, leased(t, "", "cluster", "backup", filepath.Join(dir, "none", "x")), exitFailed,
 		`write backup: .*no such file or directory`)
@@ -35,7 +35,7 @@ func TestBackupAndRestoreByHand(t *testing.T) {
 	wantOut(t, piped, `\{\n  "form": "leased backup",.*\}\n`)
 	wantError(t, leased(t, "", "cluster", "restore", file), exitUsage,
 		`nothing was restored: restore backup `+id+`: this cluster has had budgets of its own; `+
-			`it takes a cluster that was just founded, with empty data directories`)
+			`restore requires a newly bootstrapped cluster with empty data directories`)
 	old.end(t)
 	for _, left := range []string{"part", "tmp"} { // what a crash in the middle would leave
 		if found, err := filepath.Glob(filepath.Join(dir, ".*"+left+"*")); len(found) > 0 || err != nil {
@@ -49,22 +49,22 @@ func TestBackupAndRestoreByHand(t *testing.T) {
 	fresh := serveOne(t, filepath.Join(dir, "new"))
 	t.Setenv(endpointsEnv, fresh.api)
 	wantOut(t, leased(t, "", "cluster", "restore", file), `budget llm: restored\n`+
-		`budget tenants: restored\nbackup `+id+` is restored: 2 budgets\n`+
-		`Overrides and blocks .*\n\nLeases of the old cluster.*\n\n`+
-		`KIND +PER +LIMITS +GRANT WITHIN\nwindow +1m +3 +1m\S+s\n`)
+		`budget tenants: restored\nbackup `+id+` is restored: 2 budgets\nBackups do not contain limit `+
+		`overrides or blocks.*\n\nLeases from the old cluster.*\n\nKIND +PER +LIMITS +GRANT `+
+		`WITHIN\nwindow +1m +3 +1m\S+s\n`)
 	wantOut(t, leased(t, "", "budget", "delete", "tenants"), ".*")
 	wantOut(t, leased(t, "budgets:\n- name: llm\n  limits:\n  - {metric: x, amount: 5, per: 1h}\n",
 		"budget", "apply", "-f", "-"), ".*changed\n.*")
 	wantOut(t, leased(t, "", "cluster", "restore", file),
-		`budget llm: changed since, and left as it is\nbudget tenants: restored\n`+
-			`backup `+id+` was restored here before: 2 budgets, 1 of them restored now\n.*`)
+		`budget llm: changed since the first restore, left unchanged\nbudget tenants: `+
+			`restored\nbackup `+id+` was restored here before: 2 budgets, 1 of them restored now\n.*`)
 	wantOut(t, leased(t, piped.out, "cluster", "restore", "-"), `budget llm: changed .*`+
 		`backup `+id+` was restored here before: 2 budgets, 0 of them restored now\n`)
 	next := leased(t, "", "cluster", "backup", "-")
 	wantOut(t, next, `.*"lease": 17592186044416,.*`)
 	wantError(t, leased(t, next.out, "cluster", "restore", "-"), exitUsage,
 		`nothing was restored: restore backup .*: this cluster was restored from another backup, `+
-			id+`; it takes .*`)
+			id+`; restore requires .*`)
 	fresh.end(t)
 }
 
@@ -90,7 +90,7 @@ func TestBackupOfStopped(t *testing.T) {
 	}
 	file := filepath.Join(dir, "cluster.json")
 	wantOut(t, leased(t, "", "cluster", "backup", file, "--data-dir", data),
-		`backup .*: 1 budget as of .*\nIt has what this node knew, up to entry \d+\..*`)
+		`backup .*: 1 budget as of .*\nThe backup has this node's state up to log entry \d+\..*`)
 	wantError(t, leased(t, "", "cluster", "backup", "-", "--data-dir", dir), exitUsage,
 		"nothing was backed up: .*no such file or directory")
 	if left, err := os.ReadDir(dir); err != nil || len(left) != 2 {
@@ -118,7 +118,7 @@ func TestBadBackups(t *testing.T) {
 	wantError(t, leased(t, "", "cluster", "restore"), exitUsage,
 		`FILE is missing; see 'leased cluster restore --help'`)
 	wantError(t, leased(t, "", "cluster", "backup", "-", "--timeout", "100ms"), exitUnavailable,
-		`no answer from .*`)
+		`no response from .*`)
 }
 
 // TestWriteWhole: what cannot be written leaves what was there.
@@ -137,7 +137,7 @@ func TestWriteWhole(t *testing.T) {
 	}
 	err := writeWhole(file, []byte("two"), false)
 	if codeOf(err) != exitUsage || read() != "one" ||
-		!strings.Contains(err.Error(), "is there already") {
+		!strings.Contains(err.Error(), "already exists") {
 		t.Errorf("got %v, and the file has %s", err, read())
 	}
 	if err := writeWhole(file, []byte("three"), true); err != nil || read() != "three" {

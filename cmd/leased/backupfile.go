@@ -16,7 +16,7 @@ func mayWrite(file string, force bool) error {
 	}
 	switch _, err := os.Lstat(file); {
 	case err == nil:
-		return failf(exitUsage, "%s is there already: --force replaces it", file)
+		return failf(exitUsage, "%s already exists: use --force to overwrite it", file)
 	case !errors.Is(err, os.ErrNotExist):
 		return failf(exitFailed, "write backup: %w", err)
 	}

@@ -40,13 +40,14 @@ func backupOfStopped(dir string, drift int64) (client.Backup, error) {
 		}
 	})
 	if b.AppliedIndex == 0 {
-		return b, failf(exitUsage, "nothing was backed up: the node in %s was never in a cluster", dir)
+		return b, failf(exitUsage, "nothing was backed up: the node in %s never joined a cluster", dir)
 	}
 	return b, nil
 }
 
 // worthOf says what a backup of a stopped node has.
 func worthOf(b client.Backup) string {
-	return fmt.Sprintf("It has what this node knew, up to entry %d. If other nodes have their disks "+
-		"still, back up\neach, and restore the backup with the latest entry.\n", b.AppliedIndex)
+	return fmt.Sprintf("The backup has this node's state up to log entry %d. If the disks of other "+
+		"nodes survive, back up\n"+
+		"each of them and restore the backup with the highest entry.\n", b.AppliedIndex)
 }

@@ -19,13 +19,13 @@ func newBench() *cobra.Command {
 	)
 	cmd := &cobra.Command{
 		Use:   "bench",
-		Short: "Measure it: an open-loop load, a killed leader, latencies, a verdict",
-		Long: `Send requests at fixed instants to the limiters of a fleet, and time each from the
-instant at which it was to begin, so that a stall is paid for by all that it delays. By
-default three nodes are started for it, each a process that syncs its log; half-way the
-leader is killed, and at the end the recorded trace is checked: no window may be overspent
-by a single credit. With --endpoints a cluster that runs already is loaded through a
-budget of its own, which is deleted afterwards; nothing is killed or traced there.`,
+		Short: "Measure throughput, latency and failover time under load",
+		Long: `Run an open-loop load test: send requests to a set of limiters on a fixed schedule, and
+measure each latency from the scheduled start, so that a stall counts against every request that
+it delays. By default, the command starts three nodes as separate processes that sync their logs
+to disk, kills the leader halfway through, and checks the recorded trace: no window may exceed its
+limit by even one credit. With --endpoints, it loads an existing cluster through a temporary
+budget that it deletes afterwards; no node is killed and no trace is recorded.`,
 		Example: `  leased bench
   leased bench --duration 10s --rate 50000 --limiters 1000 --window 1s
   leased bench --endpoints 10.0.0.1:7101,10.0.0.2:7101,10.0.0.3:7101`,
@@ -67,18 +67,18 @@ budget of its own, which is deleted afterwards; nothing is killed or traced ther
 	}
 	flags := cmd.Flags()
 	durationFlag(flags, &cfg.Duration, "duration", "how long to send requests")
-	flags.IntVar(&cfg.Rate, "rate", cfg.Rate, "requests a second")
-	flags.IntVar(&cfg.Limiters, "limiters", cfg.Limiters, "limiters of the fleet")
+	flags.IntVar(&cfg.Rate, "rate", cfg.Rate, "requests per second")
+	flags.IntVar(&cfg.Limiters, "limiters", cfg.Limiters, "number of limiters")
 	flags.IntVar(&cfg.Clients, "clients", cfg.Clients,
-		"clients that they are spread over, as over processes")
-	flags.Float64Var(&cfg.Load, "load", cfg.Load, "part of the budget that is asked for")
-	durationFlag(flags, &cfg.Window, "window", "window of the budget")
+		"number of clients (simulated processes) for the limiters")
+	flags.Float64Var(&cfg.Load, "load", cfg.Load, "offered load as a fraction of the budget")
+	durationFlag(flags, &cfg.Window, "window", "window length of the budget")
 	flags.StringSliceVar(&cfg.Endpoints, "endpoints", nil,
-		"API `addresses` of a cluster that runs already")
+		"API `addresses` of an existing cluster")
 	flags.StringVar(&cfg.TLSDir, tlsDirFlag, "", tlsDirUsage)
 	flags.StringVar(&cfg.TraceDir, "trace-dir", "",
 		"empty `directory` for the trace (default: a new one)")
-	flags.BoolVar(&noKill, "no-kill", false, "do not kill the leader half-way")
+	flags.BoolVar(&noKill, "no-kill", false, "do not kill the leader halfway through")
 	output.addFlag(cmd)
 	return cmd
 }

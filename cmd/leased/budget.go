@@ -25,10 +25,10 @@ func newList(to *target) *cobra.Command {
 	var output format
 	cmd := &cobra.Command{
 		Use:   "list",
-		Short: "List the budgets with what is charged to them",
-		Long: `List the budgets with what is charged to them in the current window, confirmed by the
-leader. The accounts of a keyed budget are shown by 'leased budget get NAME --key KEY', or with
---label for each label of its key.`,
+		Short: "List budgets and their current usage",
+		Long: `List the budgets and their usage in the current window, confirmed by the leader. To see
+an account of a keyed budget, run 'leased budget get NAME --key KEY', or pass --label for each
+label of its key.`,
 		Args:              noArguments,
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -49,7 +49,7 @@ func newDelete(to *target) *cobra.Command {
 	var expect expectation
 	cmd := &cobra.Command{
 		Use:               "delete NAME",
-		Short:             "Delete a budget: its limiters admit nothing more once their leases end",
+		Short:             "Delete a budget; its limiters deny all requests once their leases expire",
 		Args:              oneArgument,
 		ValidArgsFunction: to.complete(budgetNames),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -84,9 +84,9 @@ func noBudget(ctx context.Context, c *client.Client, name string, err error) err
 	}
 	names, _ := budgetNames(ctx, c) // without them, nothing is suggested
 	if meant := spelling.Nearest(name, names); meant != "" {
-		return failf(exitNotFound, "no budget %q: is it %s?", name, meant)
+		return failf(exitNotFound, "no budget %q: did you mean %s?", name, meant)
 	}
-	return failf(exitNotFound, "no budget %q: 'leased budget list' shows those there are", name)
+	return failf(exitNotFound, "no budget %q: 'leased budget list' lists the budgets", name)
 }
 
 // changeOf returns in one word what became of a budget.
@@ -104,7 +104,7 @@ func changeOf(r client.PutResult) string {
 func printChange(out io.Writer, name string, r client.PutResult) {
 	change := changeOf(r)
 	if r.Complies > 0 {
-		change += fmt.Sprintf(", the whole fleet complies within %s",
+		change += fmt.Sprintf(", in effect on all limiters within %s",
 			r.Complies.Round(time.Millisecond))
 	}
 	fmt.Fprintf(out, "budget %s: %s\n", name, change)

@@ -70,7 +70,7 @@ func TestAReloadResetsNothing(t *testing.T) {
 		}
 	}
 	charged(40, 500)
-	complies := `, the whole fleet complies within \S+\n`
+	complies := `, in effect on all limiters within \S+\n`
 	ok("", "budget llm: changed"+complies, "budget", "set-limit", "llm", "requests", "50")
 	ok(runtimeBudgets, "budget llm: unchanged\nbudget tenants: unchanged\n",
 		"budget", "apply", "-f", "-")
@@ -80,9 +80,9 @@ func TestAReloadResetsNothing(t *testing.T) {
 	ok("", "budget llm: changed"+complies, "budget", "patch", "llm",
 		"--add", "aids/1h/bucket=1_000:500", "--set", "tokens/1d=9_000")
 	charged(0, 40, 500) // the new one comes first
-	ok("", `BUDGET .*\nllm +aids +bucket of 500 +1000 .*\nllm +requests +window +50 +1d +40 +10 .*`+
-		`\nllm +tokens +window +9000 .*\nrevision 5\nSET OF +LIMIT +FOR +AMOUNT +INSTEAD OF +ENDS IN\n`+
-		`llm +requests/1d/window +all +50 +600 +when cleared\n`, "budget", "get", "llm")
+	ok("", `BUDGET .*\nllm +aids +bucket of 500 +1000 .*\nllm +requests +window +50 +1d +40 +10 `+
+		`.*\nllm +tokens +window +9000 .*\nrevision 5\nOVERRIDE OF +LIMIT +FOR +AMOUNT +INSTEAD OF `+
+		`+EXPIRES IN\nllm +requests/1d/window +all +50 +600 +when cleared\n`, "budget", "get", "llm")
 	ok("", "budget llm: changed\n", "budget", "patch", "llm", "--remove", "aids") // nobody has any
 	ok(strings.Replace(runtimeBudgets, "600", "700", 1), "budget llm: changed"+complies+
 		"budget tenants: unchanged\n", "budget", "apply", "-f", "-") // and the setting ends
@@ -146,10 +146,10 @@ func TestSetLimitByHand(t *testing.T) {
 		wantOut(t, leased(t, runtimeBudgets, args...), want)
 	}
 	ok(".*", "budget", "apply", "-f", "-")
-	complies := `, the whole fleet complies within \S+\n`
+	complies := `, in effect on all limiters within \S+\n`
 	ok("budget tenants: changed"+complies, "budget", "set-limit", "tenants", "requests/1d/window",
 		"500", "--key", "acme", "--for", "2h")
-	ok(`BUDGET .*\ntenants +requests +window +500 +1d +0 +500 .*\nrevision 3\nSET OF.*\n`+
+	ok(`BUDGET .*\ntenants +requests +window +500 +1d +0 +500 .*\nrevision 3\nOVERRIDE OF.*\n`+
 		`tenants +requests/1d/window +key "acme" +500 +100 +1h59m\S+\n`,
 		"budget", "get", "tenants", "--key", "acme")
 	ok(`BUDGET .*\ntenants +requests +window +100 +1d +0 +100 .*`,
@@ -166,10 +166,10 @@ func TestSetLimitByHand(t *testing.T) {
 	ok("budget tenants: unchanged\n", "budget", "set-limit", "tenants", "requests", "--key", "acme",
 		"--clear")
 	for want, args := range map[string][]string{
-		"set-limit needs an AMOUNT, or --clear, and not both": {"llm", "requests"},
-		`amount: "many" is not allowed: 0..9007199254740992`:  {"llm", "requests", "many"},
-		`limit: "requests/week" is not allowed: .*`:           {"llm", "requests/week", "5"},
-		`limit: "/1m" names no metric`:                        {"llm", "/1m", "5"},
+		"set-limit requires either an AMOUNT or --clear, but not both": {"llm", "requests"},
+		`amount: "many" is not allowed: 0..9007199254740992`:           {"llm", "requests", "many"},
+		`limit: "requests/week" is not allowed: .*`:                    {"llm", "requests/week", "5"},
+		`limit: "/1m" names no metric`:                                 {"llm", "/1m", "5"},
 		`.*limit: "bytes" names 0 limits, must name one of requests/1d/window, tokens/1d/window`: {
 			"llm", "bytes", "5"},
 		`.*key: is "acme", and the budget has no keys`:     {"llm", "requests", "5", "--key", "acme"},
@@ -198,7 +198,7 @@ func TestBlockByHand(t *testing.T) {
 	}
 	wantOut(t, r, "budget users: changed.*\n")
 	wantOut(t, leased(t, "", "budget", "get", "users", "--key", "acme"),
-		`BUDGET .*\nusers +calls +window +0, blocked +1h +0 +0 .*\nrevision 2\nSET OF.*\n`+
+		`BUDGET .*\nusers +calls +window +0, blocked +1h +0 +0 .*\nrevision 2\nOVERRIDE OF.*\n`+
 			`users +calls/1h/window +key "acme" +0, blocked +5 +59m\S+\n`)
 	zero := strings.Replace(file, "5", "0", 1)
 	wantOut(t, leased(t, zero, "budget", "apply", "-f", "-", "--dry-run"),
@@ -207,7 +207,7 @@ func TestBlockByHand(t *testing.T) {
 			`  \+ limit: {metric: calls, amount: 0, per: 1h}\n.*`)
 	r = leased(t, zero, "budget", "apply", "-f", "-")
 	if r.code != exitOK || !strings.Contains(r.err, "budget users: calls/1h is blocked by its "+
-		"amount of 0: it serves nobody until that is changed") {
+		"amount of 0: it denies all requests until the amount is changed") {
 		t.Errorf("got %+v", r)
 	}
 	wantOut(t, leased(t, zero, "budget", "apply", "-f", "-"), "budget users: unchanged\n")
@@ -239,7 +239,7 @@ func TestExpectRevision(t *testing.T) {
 	wantError(t, leased(t, "", "budget", "delete", "llm", "--expect-revision", "1"), exitConflict,
 		`.*its revision is 2`)
 	wantError(t, leased(t, runtimeBudgets, "budget", "apply", "-f", "-", "--expect-revision", "1"),
-		exitUsage, `--expect-revision is of one budget, and there are 2: nothing was applied`)
+		exitUsage, `--expect-revision requires exactly one budget, got 2: nothing was applied`)
 	wantError(t, leased(t, "", "budget", "delete", "llm", "--expect-revision", "absent"), exitUsage,
 		`invalid argument "absent" .*`)
 	wantOut(t, leased(t, "", "budget", "delete", "llm", "--expect-revision", "2"),
@@ -254,13 +254,14 @@ func TestPatchRefuses(t *testing.T) {
 	wantOut(t, leased(t, runtimeBudgets, "budget", "apply", "-f", "-"), ".*")
 	wantOut(t, leased(t, "", "budget", "patch", "llm", "--add", "requests/1m=60"), ".*changed\n")
 	for want, args := range map[string][]string{
-		"patch needs --set, --add or --remove":                     nil,
-		`.*"tokens" is not allowed: LIMIT=AMOUNT, .*`:              {"--set", "tokens"},
-		`.*amount: "-5" is not allowed: .*`:                        {"--set", "tokens=-5"},
-		`.*limit "bytes": budget llm has none: .*tokens/1d/window`: {"--remove", "bytes"},
-		`.*limit "requests": budget llm has several, say which.*`:  {"--set", "requests=5"},
-		`.*nothing was changed: .*per: 0s is not allowed.*`:        {"--add", "bytes=5"},
-		`.*nothing was changed: .*burst: 7 is not allowed.*`:       {"--set", "tokens=5:7"},
+		"patch needs --set, --add or --remove":                                    nil,
+		`.*"tokens" is not allowed: want LIMIT=AMOUNT, .*`:                        {"--set", "tokens"},
+		`.*amount: "-5" is not allowed: .*`:                                       {"--set", "tokens=-5"},
+		`.*limit "bytes": budget llm has no such limit, only: .*tokens/1d/window`: {"--remove", "bytes"},
+		`.*limit "requests": budget llm has several matching limits: specify.*`: {
+			"--set", "requests=5"},
+		`.*nothing was changed: .*per: 0s is not allowed.*`:  {"--add", "bytes=5"},
+		`.*nothing was changed: .*burst: 7 is not allowed.*`: {"--set", "tokens=5:7"},
 	} {
 		args = append([]string{"budget", "patch", "llm"}, args...)
 		wantError(t, leased(t, "", args...), exitUsage, want)

@@ -12,13 +12,14 @@ import (
 func ruleLines(b budget.Budget) (lines []string) {
 	switch b.Mode {
 	case budget.ModeShadow:
-		lines = append(lines, "mode shadow: everything is admitted; limiters count what would not be")
+		lines = append(lines,
+			"mode shadow: all requests are admitted; limiters count those that would be denied")
 	case budget.ModeStrict:
-		lines = append(lines, "mode strict: every admission is asked of the coordinator")
+		lines = append(lines, "mode strict: every admission requires a request to the cluster")
 	}
 	switch b.Degraded {
 	case budget.DegradedOpen:
-		lines = append(lines, "degraded open: limiters admit everything while there is no leader to ask")
+		lines = append(lines, "degraded open: limiters admit all requests while no leader is reachable")
 	case budget.DegradedShare:
 		for _, l := range b.Limits {
 			extra, _ := b.Extra(l)
@@ -26,8 +27,8 @@ func ruleLines(b budget.Budget) (lines []string) {
 			if l.Kind == budget.KindSlots {
 				span = "at a time"
 			}
-			lines = append(lines, fmt.Sprintf("degraded share %d: while there is no leader to ask, each "+
-				"limiter admits up to %d %s %s by itself", b.Share, extra, l.Metric, span))
+			lines = append(lines, fmt.Sprintf("degraded share %d: while no leader is reachable, each "+
+				"limiter admits up to %d %s %s locally", b.Share, extra, l.Metric, span))
 		}
 	}
 	return lines
@@ -38,14 +39,14 @@ func sharingLines(s *budget.Sharing) (lines []string) {
 	if s == nil {
 		return nil
 	}
-	lines = append(lines, fmt.Sprintf("shared by %s: what is left is divided among its values, "+
-		"whose demand and weights count%s", s.By, portionList(s.Weights, "")))
+	lines = append(lines, fmt.Sprintf("shared by %s: the remaining capacity is divided among its "+
+		"values by demand and weight%s", s.By, portionList(s.Weights, "")))
 	if len(s.Guaranteed) > 0 {
-		lines = append(lines, "guaranteed while they ask"+portionList(s.Guaranteed, " %"))
+		lines = append(lines, "guaranteed while they have demand"+portionList(s.Guaranteed, " %"))
 	}
 	if s.Reserved > 0 {
-		lines = append(lines, fmt.Sprintf("reserved: the last %d %% are for high priority alone; "+
-			"low priority leaves %d %%", s.Reserved, min(100, 2*s.Reserved)))
+		lines = append(lines, fmt.Sprintf("reserved: the last %d %% are for high priority only; low "+
+			"priority leaves %d %%", s.Reserved, min(100, 2*s.Reserved)))
 	}
 	return lines
 }

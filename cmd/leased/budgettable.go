@@ -52,7 +52,7 @@ func (f format) printBudgets(out io.Writer, budgets []client.BudgetStatus) error
 	case f == formatJSON:
 		return printJSON(out, views)
 	case len(budgets) == 0:
-		return printLines(out, "no budgets: 'leased budget apply -f FILE' creates some")
+		return printLines(out, "no budgets: create one with 'leased budget apply -f FILE'")
 	}
 	if err := printTable(out, rows); err != nil {
 		return err
@@ -154,7 +154,7 @@ func overrideRows(budgets []client.BudgetStatus) (rows [][]string) {
 	for _, b := range budgets {
 		for _, o := range b.Overrides {
 			if rows == nil {
-				rows = [][]string{{"SET OF", "LIMIT", "FOR", "AMOUNT", "INSTEAD OF", "ENDS IN"}}
+				rows = [][]string{{"OVERRIDE OF", "LIMIT", "FOR", "AMOUNT", "INSTEAD OF", "EXPIRES IN"}}
 			}
 			l := b.Budget.Limits[o.Limit]
 			who, ends := "all", "when cleared"

@@ -53,9 +53,9 @@ func TestRuleLines(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, want := range []string{"hits", "unlimited",
-		"mode shadow: everything is admitted; limiters count what would not be\n",
-		"degraded share 20: while there is no leader to ask, each limiter admits up to 30 requests " +
-			"per 1m by itself\n", "admits up to 2 jobs at a time by itself\n"} {
+		"mode shadow: all requests are admitted; limiters count those that would be denied\n",
+		"degraded share 20: while no leader is reachable, each limiter admits up to 30 requests per " +
+			"1m locally\n", "admits up to 2 jobs at a time locally\n"} {
 		if !strings.Contains(text.String(), want) {
 			t.Errorf("got\n%s\nwhich does not say %q", &text, want)
 		}
@@ -84,9 +84,9 @@ func TestSharingLines(t *testing.T) {
 	if err := formatText.printBudget(&text, []client.BudgetStatus{b}, []string{""}); err != nil {
 		t.Fatal(err)
 	}
-	for _, want := range []string{`shared by team: `, `weights count: "a" 3, "b" 2`,
-		"\nguaranteed while they ask: \"a\" 20 %\n",
-		"\nreserved: the last 60 % are for high priority alone; low priority leaves 100 %\n"} {
+	for _, want := range []string{`shared by team: `, `by demand and weight: "a" 3, "b" 2`,
+		"\nguaranteed while they have demand: \"a\" 20 %\n",
+		"\nreserved: the last 60 % are for high priority only; low priority leaves 100 %\n"} {
 		if !strings.Contains(text.String(), want) {
 			t.Errorf("got\n%s\nwhich does not say %q", &text, want)
 		}

@@ -41,7 +41,7 @@ func (v *calendarView) String() string {
 	text := "Calendar time is " + v.Time
 	short := func(ns int64) time.Duration { return time.Duration(ns).Round(time.Millisecond) }
 	if v.LeapInNS > 0 {
-		text += fmt.Sprintf("; in %s it leaps by %s", short(v.LeapInNS), short(v.LeapByNS))
+		text += fmt.Sprintf("; in %s it jumps by %s", short(v.LeapInNS), short(v.LeapByNS))
 	}
 	if v.SlowNS > 0 {
 		text += fmt.Sprintf("; it is slowed down by %s", short(v.SlowNS))

@@ -22,8 +22,8 @@ func TestCalendarView(t *testing.T) {
 	if err := printStatus(&out, views); err != nil {
 		t.Fatal(err)
 	}
-	want := "Calendar time is 2026-03-01T23:00:00Z; in 40s it leaps by 24h0m0s; " +
-		"it is slowed down by 1s.\n"
+	want := "Calendar time is 2026-03-01T23:00:00Z; in 40s it jumps by 24h0m0s; it is slowed down " +
+		"by 1s.\n"
 	if !strings.Contains(out.String(), want) {
 		t.Errorf("got\n%s\nwant %s", &out, want)
 	}

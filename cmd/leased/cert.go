@@ -41,14 +41,15 @@ func newCert() *cobra.Command {
 	f := certFlags{valid: certValid}
 	cmd := &cobra.Command{
 		Use:   "cert [HOST[,NAME|ADDRESS...]...]",
-		Short: "Make certificates for a cluster",
-		Long: `Make a CA, a certificate for each host that a node runs on, and one for clients. Name a
-host by all names and IP addresses that it is called by, separated by commas.
+		Short: "Create TLS certificates for a cluster and its clients",
+		Long: `Create a certificate authority (CA), a certificate for each host that runs a node, and a
+client certificate, for mutual TLS (mTLS). For each host, list all of its DNS names and IP
+addresses, separated by commas.
 
-If --out has a CA already, it signs: so the same command renews certificates, and adds
-hosts and clients. Keep the CA's directory to yourself: no node needs it.
+If --out already contains a CA, that CA signs the certificates, so the same command renews
+certificates and adds hosts and clients. Keep the CA's directory private: no node needs it.
 
-Clusters that share a CA need different domains. Without --cluster, certificates are for
+Clusters that share a CA need different domains. Without --cluster, certificates are issued for
 the cluster that the CA already serves.`,
 		Example: `  leased cert n1.example,10.0.0.1 n2.example,10.0.0.2 n3.example,10.0.0.3
   leased cert n4.example
@@ -60,12 +61,12 @@ the cluster that the CA already serves.`,
 		},
 	}
 	flags := cmd.Flags()
-	flags.StringVar(&f.out, "out", "certs", "`directory` to write to")
+	flags.StringVar(&f.out, "out", "certs", "output `directory`")
 	flags.StringVar(&f.cluster, "cluster", "internal",
-		"`domain` that tells clusters apart which share a CA")
+		"`domain` that distinguishes clusters that share a CA")
 	flags.StringSliceVar(&f.clients, "client", nil,
-		"`names` of clients (default: client, if hosts are named)")
-	durationFlag(flags, &f.valid, "valid", "how long the certificates last")
+		"client `names` (default: client, if hosts are given)")
+	durationFlag(flags, &f.valid, "valid", "validity period of the certificates")
 	return cmd
 }
 
@@ -108,9 +109,9 @@ func (f *certFlags) run(args []string, out io.Writer) error {
 		}
 		rows = append(rows, []string{at, what, cluster})
 	}
-	about := "The CA in " + dir + " has signed them."
+	about := "The CA in " + dir + " signed the certificates."
 	if made {
-		about = "The new CA is in " + dir + ": keep it to yourself, no node needs it."
+		about = "The new CA is in " + dir + ": keep it private; no node needs it."
 	}
 	// The CA may be mounted read-only. The node certificates then remain as the only record.
 	if len(domains.known) > 0 {
@@ -140,7 +141,7 @@ func openOrCreateCA(dir string) (authority *certs.Authority, made bool, err erro
 	case err != nil:
 		err = failf(exitFailed, "CA: %w", err)
 	case !time.Now().Before(authority.Ends()):
-		err = failf(exitFailed, "the CA in %s has expired: make another one with --out", dir)
+		err = failf(exitFailed, "the CA in %s has expired: create a new one with --out", dir)
 	}
 	return authority, made, err
 }
@@ -161,11 +162,12 @@ func issueCert(authority *certs.Authority, dir string, to certs.Subject) error {
 // expiryNote says when new certificates expire, which is never after their CA.
 func expiryNote(wanted, caExpires time.Time) string {
 	if caExpires.UTC().Format(time.DateOnly) < wanted.UTC().Format(time.DateOnly) {
-		return "They last until " + caExpires.UTC().Format(time.DateOnly) +
+		return "The certificates are valid until " + caExpires.UTC().Format(time.DateOnly) +
 			", when their CA expires. Replace the CA before then: see docs/tls.md."
 	}
-	return "They last until " + wanted.UTC().Format(time.DateOnly) +
-		". To renew them, run this again and copy the files: running nodes read them by themselves."
+	return "The certificates are valid until " + wanted.UTC().Format(time.DateOnly) +
+		". To renew them, run this command again and copy the files: running nodes " +
+		"reload them automatically."
 }
 
 // plainName is what a name in a certificate, which is a directory's name as well, is made of.
@@ -176,7 +178,7 @@ func (f *certFlags) check(args []string) (hosts []certHost, err error) {
 	used := map[string]bool{caDir: true}
 	take := func(name string) error {
 		if used[strings.ToLower(name)] {
-			return fmt.Errorf("%q is named twice, or taken by the CA: allowed is another name", name)
+			return fmt.Errorf("%q is listed twice or reserved for the CA: choose another name", name)
 		}
 		used[strings.ToLower(name)] = true
 		return nil
@@ -210,8 +212,8 @@ func (f *certFlags) check(args []string) (hosts []certHost, err error) {
 	}
 	switch {
 	case len(hosts)+len(f.clients) == 0:
-		return nil, errors.New("name the hosts that nodes run on, or a client: " +
-			"leased cert n1.example n2.example n3.example")
+		return nil, errors.New("specify the hosts that run nodes, or a client: leased cert " +
+			"n1.example n2.example n3.example")
 	case certs.CheckDomain(f.cluster) != nil:
 		return nil, fmt.Errorf("--cluster %w", certs.CheckDomain(f.cluster))
 	case f.valid <= 0 || f.valid > caValid:

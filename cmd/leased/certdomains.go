@@ -65,6 +65,7 @@ func (d *certDomains) ofNode(name, given string) (string, error) {
 	case len(d.known) == 0 || slices.Contains(d.known, given):
 		return given, nil
 	}
-	return "", fmt.Errorf("the CA serves several clusters (%s): name that of %s with --cluster",
+	return "", fmt.Errorf("the CA serves several clusters (%s): specify the cluster of "+
+		"%s with --cluster",
 		strings.Join(d.known, ", "), name)
 }

@@ -141,29 +141,27 @@ func TestUsageErrors(t *testing.T) {
 	for _, tc := range []struct{ line, want string }{
 		{"frobnicate", `unknown command "frobnicate" for "leased"; see 'leased --help'`},
 		{"serve --frob", `unknown flag: --frob; see 'leased serve --help'`},
-		{"serve now", `leased serve takes no arguments, and there is "now": .*; ` +
-			`see 'leased serve --help'`},
+		{"serve now", `leased serve takes no arguments, but got "now": .*; see 'leased serve --help'`},
 		{"budget", `budget needs a command: apply, patch, set-limit, list, get, delete; ` +
 			`see 'leased budget --help'`},
-		{"budget put", `budget has no command "put": ` +
-			`it has apply, patch, set-limit, list, get, delete; ` +
-			`see 'leased budget --help'`},
+		{"budget put", `budget has no command "put": available commands: apply, patch, set-limit, ` +
+			`list, get, delete; see 'leased budget --help'`},
 		{"budget get", `NAME is missing; see 'leased budget get --help'`},
 		{"budget apply", `apply needs a budget file: -f FILE, or -f - for stdin`},
 		{"trace", `trace needs a command: check; see 'leased trace --help'`},
-		{"version --output yaml", `invalid argument "yaml" for "-o, --output" flag: it is text or ` +
+		{"version --output yaml", `invalid argument "yaml" for "-o, --output" flag: want text or ` +
 			`json; see 'leased version --help'`},
 		{"status --timeout 0s", `--timeout is 0s: it must be positive`},
 		{"status --endpoints nonsense", `--endpoints: .*nonsense.*`},
-		{"serve --log-level loud", `--log-level is "loud": it is debug, info, warn or error`},
-		{"serve --log-format xml", `--log-format is "xml": it is text or json`},
+		{"serve --log-level loud", `--log-level is "loud": want debug, info, warn or error`},
+		{"serve --log-format xml", `--log-format is "xml": want text or json`},
 		{"serve --max-clock-drift -1", `--max-clock-drift: is "-1": must be 0..200000`},
 		{"serve --listen here", `--listen: is "here": must be host:port`},
 		{"serve --listen :7101", `--listen: is ":7101": has no host that others can reach: set ` +
 			`--advertise-host`},
-		{"bench --rate 0", `rate 0 is not allowed: want 1..1000000 a second`},
-		{"bench --clients 3 --limiters 2", `clients 3 is not allowed: want 1 at least, and no more ` +
-			`than limiters`},
+		{"bench --rate 0", `rate 0 is not allowed: want 1..1000000 per second`},
+		{"bench --clients 3 --limiters 2",
+			`clients 3 is not allowed: want at least 1, and no more than the number of limiters`},
 		{"bench --endpoints nonsense", `--endpoints: .*nonsense.*`},
 		{"demo --nodes 2", `2 nodes is not allowed: want 1, 3 or 5`},
 		{"demo --nodes 1", `1 node with a kill is not allowed: .*--no-kill.*`},
@@ -220,16 +218,16 @@ func TestUnreachable(t *testing.T) {
 	} {
 		args := append(strings.Fields(line), "--endpoints", addr, "--timeout", "200ms")
 		wantError(t, leased(t, "", args...), exitUnavailable,
-			`no answer from `+addr+` within 200ms: is a majority of the cluster running there\? .*`)
+			`no response from `+addr+` within 200ms: is a majority of the cluster's nodes running\? .*`)
 	}
 	// This one asks each node once: the message names no time that it has not waited.
 	wantError(t, leased(t, "", "status", "--endpoints", addr), exitUnavailable,
-		`no answer from `+addr+`: is a majority of the cluster running there\? .*`)
+		`no response from `+addr+`: is a majority of the cluster's nodes running\? .*`)
 	// An interrupt ends the wait, and the message names no timeout that has not passed.
 	interrupted, interrupt := context.WithCancel(t.Context())
 	interrupt()
 	wantError(t, leasedWithin(interrupted, "", "budget", "list", "--endpoints", addr),
-		exitUnavailable, `no answer from `+addr+` before the interrupt\. .*`)
+		exitUnavailable, `no response from `+addr+` before the interrupt\. .*`)
 	// A shell that completes names must not wait, nor see errors.
 	r := leased(t, "", "__complete", "budget", "get", "--endpoints", addr, "")
 	if r.code != exitOK || !strings.HasPrefix(r.out, ":4\n") {

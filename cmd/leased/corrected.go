@@ -51,9 +51,10 @@ func (s step) closes(usage []client.LimitUsage) (lines []string) {
 		if first == nil || first.Used < l.Bound() || first.EndsIn <= longClosed {
 			continue
 		}
-		lines = append(lines, fmt.Sprintf("budget %s: %s may serve nobody for up to %s: %d credits of "+
-			"the limit before are leased; holders that can be reached give back at once what they have not "+
-			"spent", s.want.Name, limitText(l), first.EndsIn.Round(time.Second), first.Used))
+		lines = append(lines, fmt.Sprintf("budget %s: %s may deny all requests for up to %s: %d "+
+			"credits are leased under the previous limit; reachable limiters return their "+
+			"unused credits "+
+			"immediately", s.want.Name, limitText(l), first.EndsIn.Round(time.Second), first.Used))
 	}
 	return lines
 }
@@ -63,8 +64,8 @@ func (s step) blocks() (lines []string) {
 	for _, l := range s.want.Adopt(s.is).Limits {
 		was := slices.IndexFunc(s.is.Limits, l.Same)
 		if l.Blocked && (was < 0 || !s.is.Limits[was].Blocked) {
-			lines = append(lines, fmt.Sprintf("budget %s: %s is blocked by its amount of 0: it serves "+
-				"nobody until that is changed", s.want.Name, limitText(l)))
+			lines = append(lines, fmt.Sprintf("budget %s: %s is blocked by its amount of 0: it denies "+
+				"all requests until the amount is changed", s.want.Name, limitText(l)))
 		}
 	}
 	return lines

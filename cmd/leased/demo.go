@@ -22,17 +22,17 @@ func newDemo() *cobra.Command {
 	)
 	cmd := &cobra.Command{
 		Use:   "demo",
-		Short: "See it work: a cluster, LLM traffic, a failover, a verdict",
-		Long: `Start a cluster in this process, give it one budget with a limit on requests and one on
-tokens, and send it three times the traffic that the budget admits, through the limiters
-of a fleet. Half-way the leader is stopped the hard way. At the end the recorded trace is
-checked against the specification: no window may be overspent by a single credit.
+		Short: "Run a demo cluster with LLM traffic, a failover and a trace check",
+		Long: `Start a cluster in this process, create a budget with rate limits on requests and tokens,
+and send three times the traffic that the budget admits through a set of limiters. Halfway
+through, the leader is stopped abruptly. At the end, the recorded trace is checked against the
+specification: no window may exceed its limit by even one credit.
 
-The traffic is drawn from figures measured on the Azure LLM inference trace 2023 (code)
-(Microsoft, CC-BY 4.0, Splitwise, ISCA 2024). --input replays a recorded one: a table with
-the columns TIMESTAMP, ContextTokens and GeneratedTokens, or JSON. The names and forms of
-the traces of Azure, BurstGPT and Mooncake are known; the file may be compressed. Without
---speedup, its traffic is sent slower if that suits this machine better.`,
+The traffic is generated from statistics of the Azure LLM inference trace 2023 (code)
+(Microsoft, CC-BY 4.0, Splitwise, ISCA 2024). --input replays recorded traffic instead: a table
+with the columns TIMESTAMP, ContextTokens and GeneratedTokens, or JSON. The Azure, BurstGPT and
+Mooncake trace formats are recognized, and the file may be compressed. Without --speedup, the
+replay is slowed down if this machine needs it.`,
 		Args:              noDemoArgs,
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -67,17 +67,17 @@ the traces of Azure, BurstGPT and Mooncake are known; the file may be compressed
 		},
 	}
 	flags := cmd.Flags()
-	flags.IntVar(&cfg.Nodes, "nodes", cfg.Nodes, "nodes of the cluster: 3, 5, or 1 with --no-kill")
-	flags.IntVar(&cfg.Limiters, "limiters", cfg.Limiters, "limiters of the fleet")
+	flags.IntVar(&cfg.Nodes, "nodes", cfg.Nodes, "number of nodes: 3, 5, or 1 with --no-kill")
+	flags.IntVar(&cfg.Limiters, "limiters", cfg.Limiters, "number of limiters")
 	durationFlag(flags, &cfg.Duration, "duration", "how long to send traffic")
-	flags.Uint64Var(&cfg.Seed, "seed", cfg.Seed, "seed of the traffic")
-	flags.StringVar(&input, "input", "", "replay the recorded traffic of this `file` (CSV, JSON)")
+	flags.Uint64Var(&cfg.Seed, "seed", cfg.Seed, "random seed for the traffic")
+	flags.StringVar(&input, "input", "", "replay recorded traffic from this `file` (CSV, JSON)")
 	flags.Float64Var(&cfg.Speedup, "speedup", cfg.Speedup,
 		"send traffic `x` times as fast as recorded")
 	flags.StringVar(&cfg.TraceDir, "trace-dir", "",
 		"empty `directory` for the trace (default: a new one)")
-	flags.StringVar(&html, "html", "", "also draw the run as a page into this `file`")
-	flags.BoolVar(&noKill, "no-kill", false, "do not stop the leader half-way")
+	flags.StringVar(&html, "html", "", "also write an HTML report of the run to this `file`")
+	flags.BoolVar(&noKill, "no-kill", false, "do not stop the leader halfway through")
 	output.addFlag(cmd)
 	return cmd
 }
@@ -85,7 +85,7 @@ the traces of Azure, BurstGPT and Mooncake are known; the file may be compressed
 // noDemoArgs says how a file is given.
 func noDemoArgs(_ *cobra.Command, args []string) error {
 	if len(args) > 0 {
-		return fmt.Errorf("a file is given with --input: leased demo --input %s", args[0])
+		return fmt.Errorf("pass the file with --input: leased demo --input %s", args[0])
 	}
 	return nil
 }

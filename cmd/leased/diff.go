@@ -37,7 +37,7 @@ func (f format) printPlan(out io.Writer, p *plan) error {
 			return err
 		}
 	}
-	return printLines(out, fmt.Sprintf("%d of %s would be created or changed; nothing was",
+	return printLines(out, fmt.Sprintf("%d of %s would be created or changed; nothing was applied",
 		changes, counted(len(p.steps), "budget")))
 }
 

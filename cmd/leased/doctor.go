@@ -32,16 +32,16 @@ func newDoctor(endpoints string) *cobra.Command {
 	to := &target{}
 	cmd := &cobra.Command{
 		Use:   "doctor",
-		Short: "Find what is wrong with a cluster, or with a machine before a node starts",
-		Long: `Ask all nodes how they are, and say what to do about what is wrong: nodes that do not
-answer, a quorum at risk, diverged replicas, clocks, slow, stalled or nearly full disks,
-certificates that expire or were rejected, different releases.
+		Short: "Diagnose a cluster, or check a machine before starting a node",
+		Long: `Check the health of all nodes and suggest a fix for each problem: unreachable nodes, a
+quorum at risk, diverged replicas, clock skew and drift, slow, stalled or nearly full disks,
+expiring or rejected certificates, and mixed releases.
 
-Write 'doctor' before 'serve' to try a node's flags on this machine before it starts:
+To check a node's flags on this machine before starting it, put 'doctor' before 'serve':
 
   leased doctor serve --id n1 --data-dir /var/lib/leased --listen n1.example:7101 ...
 
-The exit code is 0 if all is well, and 1 if there are findings.`,
+The exit code is 0 if all checks pass, and 1 if there are findings.`,
 		Args:              cobra.NoArgs,
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -70,10 +70,10 @@ func newDoctorServe() *cobra.Command {
 	f := serveFlags{cfg: node.DefaultConfig()}
 	cmd := &cobra.Command{
 		Use:   "serve",
-		Short: "Try the flags of 'leased serve' on this machine, without starting a node",
-		Long: `Try the flags of 'leased serve' on this machine: are the ports free, do the names resolve,
-can the disk sync in time, do the certificates fit? No node is started, and nothing is
-left behind.`,
+		Short: "Check the flags of 'leased serve' on this machine without starting a node",
+		Long: `Check the flags of 'leased serve' on this machine: the ports are free, the host names
+resolve, the disk syncs fast enough, and the certificates match. The command starts no node and
+leaves no files behind.`,
 		Args:              noArguments,
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, _ []string) error {

@@ -46,8 +46,8 @@ func examineCluster(ctx context.Context, c *client.Client, to *target) ([]check,
 		return nil, err
 	}
 	if slices.ContainsFunc(views, func(v memberView) bool { return v.Partial }) {
-		return nil, failf(exitNotAllowed, "this client may not read all budgets, so it is not told what "+
-			"is wrong with nodes")
+		return nil, failf(exitNotAllowed,
+			"not allowed: diagnosing nodes requires the read permission on all budgets")
 	}
 	patients := make([]patient, len(views))
 	var asking sync.WaitGroup
@@ -80,16 +80,16 @@ func checkNodes(patients []patient) (checks []check) {
 	for _, p := range patients {
 		switch {
 		case p.Error != "":
-			checks = append(checks, found("nodes", p.Node, "does not answer at "+
+			checks = append(checks, found("nodes", p.Node, "does not respond at "+
 				cmp.Or(p.Endpoint, "any address")+" ("+cause(p.Error)+")",
-				"start it, or open the port to this machine; one that is gone for good can be removed"))
+				"start the node, or open its port to this machine; remove it if it is permanently lost"))
 		case p.State == stateRemoved:
-			checks = append(checks, found("nodes", p.Node, "was removed and still runs",
-				"stop it; with an empty data directory it may join again"))
+			checks = append(checks, found("nodes", p.Node, "was removed but is still running",
+				"stop the node; it can rejoin with an empty data directory"))
 		}
 	}
 	if len(checks) == 0 {
-		return []check{well("nodes", counted(len(patients), "node")+" answered")}
+		return []check{well("nodes", counted(len(patients), "node")+" responded")}
 	}
 	return checks
 }
@@ -115,7 +115,7 @@ func checkQuorum(patients []patient) (checks []check) {
 		}
 	}
 	if d == nil {
-		return []check{found("quorum", "", "no node says how the cluster is",
+		return []check{found("quorum", "", "no node reports the cluster's health",
 			"upgrade the nodes to this release")}
 	}
 	if len(d.Conditions) > 0 { // they are findings of other checks
@@ -131,12 +131,12 @@ func checkQuorum(patients []patient) (checks []check) {
 			"start the nodes that are down, or add one with 'leased serve --join'"))
 	default:
 		checks = append(checks, found("quorum", "", strings.TrimSuffix(d.Summary, "."),
-			"start nodes until a majority is up, and see their logs"))
+			"start nodes until a majority is up, and check their logs"))
 	}
 	for _, m := range d.Members {
 		if m.Refused != "" {
-			checks = append(checks, found("quorum", m.ID, "takes no part: "+m.Refused,
-				"correct it, or stop it"))
+			checks = append(checks, found("quorum", m.ID, "was refused by the cluster: "+m.Refused,
+				"fix the node's configuration, or stop it"))
 		}
 	}
 	changes := 0
@@ -147,7 +147,7 @@ func checkQuorum(patients []patient) (checks []check) {
 	}
 	if changes >= restless {
 		checks = append(checks, found("quorum", "", fmt.Sprintf("the leader changed %d times in %s",
-			changes, restlessFor), "look for slow disks, a busy host or a bad network"))
+			changes, restlessFor), "check for slow disks, an overloaded host or network problems"))
 	}
 	return checks
 }
@@ -161,12 +161,12 @@ func checkLogs(patients []patient) (checks []check) {
 	for _, p := range patients {
 		if p.Error == "" && p.State != stateRemoved && p.Applied+farBehind < latest {
 			checks = append(checks, found("log", p.Node,
-				fmt.Sprintf("lacks %d entries that others have applied", latest-p.Applied),
-				"stop no other node before it has caught up; if it does not, see its disk and processors"))
+				fmt.Sprintf("is %d log entries behind the other nodes", latest-p.Applied),
+				"do not stop another node until it has caught up; if it does not, check its disk and CPU"))
 		}
 	}
 	if len(checks) == 0 {
-		return []check{well("log", "every node keeps up")}
+		return []check{well("log", "all nodes are up to date")}
 	}
 	return checks
 }
@@ -184,8 +184,9 @@ func checkVersions(patients []patient) []check {
 		for _, version := range slices.Sorted(maps.Keys(by)) {
 			parts = append(parts, strings.Join(by[version], ", ")+" with "+version)
 		}
-		return []check{found("versions", "", "different releases run: "+strings.Join(parts, "; "),
-			"upgrade the older ones")}
+		return []check{found("versions", "",
+			"the nodes run different releases: "+strings.Join(parts, "; "),
+			"upgrade the older nodes")}
 	}
 	return []check{well("versions", strings.Join(rulesLine(rules), " "))}
 }
@@ -208,24 +209,24 @@ func checkClocks(patients []patient) (checks []check) {
 		}
 		if off := p.ahead - middle; off.Abs() > wrongClock+p.guess {
 			checks = append(checks, found("clocks", p.Node, fmt.Sprintf(
-				"its wall clock is %s off the other nodes'", off.Abs().Round(time.Second)),
-				"set it, and let NTP keep it"))
+				"its wall clock differs from the other nodes' by %s", off.Abs().Round(time.Second)),
+				"set the clock and synchronize it with NTP"))
 		}
 		for _, m := range p.shown.Members {
 			if bound := float64(p.DriftPPM) / 2; m.DriftPPM > bound || m.DriftPPM < -bound {
 				checks = append(checks, found("clocks", m.ID, fmt.Sprintf(
-					"its clock runs %.0f ppm faster than that of %s, and %d ppm are the most",
-					m.DriftPPM, p.Node, p.DriftPPM), "replace the host: the limits rest on its clock"))
+					"its clock runs %.0f ppm faster than the clock of %s; the maximum drift is %d ppm",
+					m.DriftPPM, p.Node, p.DriftPPM), "replace the host: the rate limits depend on its clock"))
 			}
 		}
 	}
 	if middle.Abs() > wrongClock+patients[0].guess {
 		checks = append(checks, found("clocks", "", fmt.Sprintf(
-			"this machine's wall clock is %s off the nodes'", middle.Abs().Round(time.Second)),
-			"set it, and let NTP keep it"))
+			"this machine's wall clock differs from the nodes' by %s", middle.Abs().Round(time.Second)),
+			"set the clock and synchronize it with NTP"))
 	}
 	if len(checks) == 0 {
-		return []check{well("clocks", "the nodes agree")}
+		return []check{well("clocks", "the nodes' clocks agree")}
 	}
 	return checks
 }
@@ -244,7 +245,7 @@ func checkDisks(patients []patient) []check {
 		}
 	}
 	if len(checks) == 0 {
-		return []check{well("disk", fmt.Sprintf("a synced write takes %.1f ms at the slowest node",
+		return []check{well("disk", fmt.Sprintf("a synced write takes %.1f ms on the slowest node",
 			slowest))}
 	}
 	return checks
@@ -257,7 +258,7 @@ func checkBooks(patients []patient) (checks []check) {
 		if p.shown != nil && p.shown.Unaccounted != 0 {
 			checks = append(checks, found("books", p.Node, fmt.Sprintf(
 				"%d credits are not accounted for", p.shown.Unaccounted),
-				"keep its data directory, report it, and replace the node"))
+				"keep the node's data directory, report a bug, and replace the node"))
 		}
 	}
 	if len(checks) == 0 {
@@ -266,7 +267,7 @@ func checkBooks(patients []patient) (checks []check) {
 	return checks
 }
 
-const diskFix = "give --data-dir a disk of its own, or a faster one"
+const diskFix = "put --data-dir on a dedicated or faster disk"
 
 func ms(n float64) time.Duration { return time.Duration(n * float64(time.Millisecond)) }
 
@@ -274,10 +275,10 @@ func ms(n float64) time.Duration { return time.Duration(n * float64(time.Millise
 func slow(median, worst time.Duration) string {
 	switch {
 	case median > slowDisk:
-		return fmt.Sprintf("a synced write takes %s, and %s are the most that is good",
+		return fmt.Sprintf("a synced write takes %s; the recommended maximum is %s",
 			median.Round(time.Millisecond), slowDisk)
 	case worst > stalledDisk:
-		return fmt.Sprintf("a synced write took %s, and others take a leader's place after %s",
+		return fmt.Sprintf("a synced write took %s; followers replace a leader that stalls for %s",
 			worst.Round(time.Millisecond), stalledDisk)
 	}
 	return ""

@@ -83,7 +83,8 @@ func checkTLS(patients []patient, dir string) []check {
 		}
 	}
 	if len(checks) == 0 {
-		return []check{well("tls", "no certificate ends soon, and no plain text leaves a machine")}
+		return []check{well("tls",
+			"no certificate expires soon, and no plaintext traffic leaves a machine")}
 	}
 	return checks
 }

@@ -46,10 +46,10 @@ func checkClock(kept, known bool) []check {
 	case !known:
 		return nil
 	case !kept:
-		return []check{found("clocks", "", "nothing keeps this machine's wall clock right",
+		return []check{found("clocks", "", "this machine's wall clock is not synchronized",
 			"run chrony, systemd-timesyncd or another NTP client")}
 	}
-	return []check{well("clocks", "this machine's wall clock is kept right")}
+	return []check{well("clocks", "this machine's wall clock is synchronized")}
 }
 
 // checkSpace looks whether the data directory has room.
@@ -59,7 +59,7 @@ func checkSpace(free uint64, known bool) []check {
 		return nil
 	case free < overview.MinFreeBytes:
 		return []check{found("space", "", fmt.Sprintf("%d MB are free for the data directory", free/1e6),
-			"free some: a node whose disk is full ends")}
+			"free up disk space: a node exits when its disk is full")}
 	}
 	return []check{well("space", fmt.Sprintf("%d GB are free for the data directory", free/1e9))}
 }
@@ -90,17 +90,17 @@ func checkPorts(ctx context.Context, cfg node.Config) (checks []check) {
 		}
 		err := tryListen(ctx, p.network, p.address)
 		_, unresolved := errors.AsType[*net.DNSError](err)
-		text, fix := "", "choose another with "+p.flag
+		text, fix := "", "choose another address with "+p.flag
 		switch {
 		case err == nil || unresolved: // see checkNames
 			free++
 			continue
 		case errors.Is(err, syscall.EADDRINUSE):
-			text, fix = "is in use by another program", "stop that, or "+fix
+			text, fix = "is in use by another program", "stop that program, or "+fix
 		case errors.Is(err, syscall.EADDRNOTAVAIL):
-			text = "is no address of this machine"
+			text = "is not an address of this machine"
 		case errors.Is(err, fs.ErrPermission):
-			text = "may not be used by this user"
+			text = "is not permitted for this user"
 		default:
 			text = "cannot be used (" + oneLine(err) + ")"
 		}
@@ -108,7 +108,7 @@ func checkPorts(ctx context.Context, cfg node.Config) (checks []check) {
 			fmt.Sprintf("%s %s %s", p.address, strings.ToUpper(p.network), text), fix))
 	}
 	if len(checks) == 0 {
-		return []check{well("ports", counted(free, "port")+" can be listened at")}
+		return []check{well("ports", counted(free, "port")+" available")}
 	}
 	return checks
 }
@@ -159,9 +159,10 @@ func checkNames(ctx context.Context, cfg node.Config) (checks []check) {
 		within, cancel := context.WithTimeout(ctx, lookupTimeout)
 		_, err := net.DefaultResolver.LookupHost(within, host)
 		cancel()
-		fix := "add a record for it, or correct --join"
+		fix := "add a DNS record for it, or correct --join"
 		if i < own {
-			fix = "add a record for it, or correct the addresses of this node: it waits until then"
+			fix = "add a DNS record for it, or correct this node's addresses: the node waits until " +
+				"the name resolves"
 		}
 		if err != nil {
 			checks = append(checks, found("names", "", fmt.Sprintf("%q does not resolve", host), fix))
@@ -185,7 +186,7 @@ func checkReach(cfg node.Config) []check {
 	for _, host := range advertisedHosts(cfg) {
 		if ip := net.ParseIP(host); far != "" && ip != nil && ip.IsLoopback() {
 			return []check{found("join", "", far+" cannot reach this node, which is at "+host,
-				"listen at an address of the network, or set --advertise-host")}
+				"listen on a non-loopback address, or set --advertise-host")}
 		}
 	}
 	return nil
@@ -204,17 +205,17 @@ func checkJoin(ctx context.Context, cfg node.Config) []check {
 		conn, err := (&net.Dialer{Timeout: joinTimeout}).DialContext(ctx, "tcp", address)
 		if err == nil {
 			_ = conn.Close() // nothing was said
-			return []check{well("join", address+" can be reached")}
+			return []check{well("join", address+" is reachable")}
 		}
 	}
 	switch {
 	case len(cfg.Join) == 0:
 		return nil
 	case cfg.BootstrapExpect == 0:
-		return []check{found("join", "", "nobody answers at "+strings.Join(cfg.Join, ", "),
+		return []check{found("join", "", "no node responds at "+strings.Join(cfg.Join, ", "),
 			"start a member there, open its gossip port, or correct --join")}
 	}
-	return []check{well("join", "nobody else runs yet")}
+	return []check{well("join", "no other node is running yet")}
 }
 
 // checkDataDir looks whose the data directory is, and tries its disk.
@@ -230,22 +231,23 @@ func checkDataDir(cfg node.Config) (checks []check) {
 		db, err := bbolt.Open(bolt, 0o600, &bbolt.Options{ReadOnly: true, Timeout: time.Millisecond})
 		switch {
 		case errors.Is(err, bolterrors.ErrTimeout):
-			checks = append(checks, found("data", "", dir+" is in use by a node that runs",
-				"stop that, or choose another with --data-dir"))
+			checks = append(checks, found("data", "", dir+" is in use by a running node",
+				"stop that node, or choose another directory with --data-dir"))
 		case errors.Is(err, fs.ErrPermission):
-			checks = append(checks, found("data", "", bolt+" is another user's",
-				"start the node as that user, or give this one all of "+dir+" (chown -R)"))
+			checks = append(checks, found("data", "", bolt+" belongs to another user",
+				"start the node as that user, or make this user the owner of "+dir+" (chown -R)"))
 		case err != nil:
 			checks = append(checks, found("data", "", bolt+" cannot be read ("+oneLine(err)+")",
-				"put the file back, or remove the member and let it join with an empty directory"))
+				"restore the file, or remove the member and let it rejoin with an empty data directory"))
 		default:
 			_ = db.Close() // nothing was written
 		}
 	}
 	median, worst, err := tryDisk(dir)
 	if err != nil {
-		return append(checks, found("disk", "", "cannot write in "+dir+" ("+oneLine(err)+")",
-			"let this user write there, free some space, or choose another with --data-dir"))
+		return append(checks, found("disk", "", "cannot write to "+dir+" ("+oneLine(err)+")",
+			"grant this user write permission, free up disk space, or choose another "+
+				"directory with --data-dir"))
 	}
 	if text := slow(median, worst); text != "" {
 		return append(checks, found("disk", "", text, diskFix))
@@ -258,7 +260,7 @@ func checkDataDir(cfg node.Config) (checks []check) {
 func tryDisk(dir string) (median, worst time.Duration, err error) {
 	dir = existing(dir)
 	if info, err := os.Stat(dir); err == nil && !info.IsDir() {
-		return 0, 0, fmt.Errorf("%s is no directory", dir)
+		return 0, 0, fmt.Errorf("%s is not a directory", dir)
 	}
 	f, err := os.CreateTemp(dir, ".leased-doctor-*")
 	if err != nil {
@@ -286,16 +288,16 @@ func checkCertificate(cfg node.Config) (checks []check) {
 	if cfg.TLSDir == "" {
 		for _, host := range hosts {
 			if ip := net.ParseIP(host); host != "localhost" && (ip == nil || !ip.IsLoopback()) {
-				return []check{found("tls", "", "plain text: whoever is on the network of "+host+
-					" can read and change everything", "make certificates with 'leased cert'")}
+				return []check{found("tls", "", "TLS is disabled: any host on the network of "+host+
+					" can read and change all data", "create certificates with 'leased cert'")}
 			}
 		}
-		return []check{well("tls", "plain text does not leave this machine")}
+		return []check{well("tls", "plaintext traffic does not leave this machine")}
 	}
 	store, err := certs.Open(cfg.TLSDir, true, slog.New(slog.DiscardHandler))
 	if err != nil {
 		return []check{found("tls", "", oneLine(err),
-			"correct the files, or make others with 'leased cert'")}
+			"correct the files, or create new ones with 'leased cert'")}
 	}
 	if warning := store.Warning(); warning != "" {
 		text, fix, _ := strings.Cut(warning, ": ")
@@ -303,12 +305,14 @@ func checkCertificate(cfg node.Config) (checks []check) {
 	}
 	for _, host := range hosts {
 		if !store.HasHost(host) {
-			checks = append(checks, found("tls", "", "the certificate in "+cfg.TLSDir+" is not for "+host,
-				"make one with 'leased cert' that names it: clients other than ours compare"))
+			checks = append(checks, found("tls", "", "the certificate in "+cfg.TLSDir+" is not valid "+
+				"for "+host,
+				"create a certificate for this host with 'leased cert': third-party clients verify "+
+					"the host name"))
 		}
 	}
 	if len(checks) == 0 {
-		return []check{well("tls", "the certificate is for "+strings.Join(hosts, ", "))}
+		return []check{well("tls", "the certificate is valid for "+strings.Join(hosts, ", "))}
 	}
 	return checks
 }

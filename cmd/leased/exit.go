@@ -35,26 +35,30 @@ var exitTable = []struct {
 	code    exitCode
 	meaning string
 }{
-	{exitOK, "done; a checked trace is valid"},
-	{exitViolation, "a trace violates the specification; the doctor found something"},
-	{exitUsage, "wrong usage or bad input: flags, a file, a restore into a cluster that is not new"},
-	{exitUnknown, "a trace can neither be refuted nor vouched for: events are missing"},
-	{exitUnavailable, "no node, no leader or no room: the outcome is unknown, try again"},
-	{exitNotFound, "no such budget or reservation"},
-	{exitFailed, "a node, demo or bench could not start, run or stop; a file could not be written"},
-	{exitRefused, "a server was not removed: the quorum would be lost; nothing was changed"},
-	{exitConflict, "a budget has another revision than was expected: nothing was changed"},
-	{exitDenied, "a budget has too little left: nothing was reserved"},
-	{exitSettled, "a reservation was settled before as something else, or too late: nothing changed"},
-	{exitNotAllowed, "this client, by its certificate or token, may not do that: nothing was changed"},
-	{exitInterrupted, "a second interrupt ended the process at once"},
-	{exitUnread, "whoever read the output, such as head, has gone before its end"},
+	{exitOK, "success; a checked trace is valid"},
+	{exitViolation, "a trace violates the specification, or doctor found a problem"},
+	{exitUsage, "invalid usage or input: flags, a file, or a restore into a cluster that is not new"},
+	{exitUnknown, "a trace check is inconclusive because events are missing"},
+	{exitUnavailable,
+		"unavailable (no reachable node, leader or capacity): the outcome is unknown, retry"},
+	{exitNotFound, "budget or reservation not found"},
+	{exitFailed, "a node, demo or bench failed to start, run or stop, or a file could " +
+		"not be written"},
+	{exitRefused, "a node was not removed because the cluster would lose quorum: " +
+		"nothing was changed"},
+	{exitConflict, "a budget's revision is not the expected one: nothing was changed"},
+	{exitDenied, "rate limited: the budget has too few credits left, and nothing was reserved"},
+	{exitSettled,
+		"a reservation was already settled differently, or has expired: nothing was changed"},
+	{exitNotAllowed, "permission denied for this client's certificate or token: nothing was changed"},
+	{exitInterrupted, "a second interrupt terminated the process immediately"},
+	{exitUnread, "broken pipe: the program reading the output, such as head, exited early"},
 }
 
 // exitHelp is the text of "leased help exit-codes".
 func exitHelp() string {
 	var b strings.Builder
-	b.WriteString("Every command ends with one of these exit codes:\n\n")
+	b.WriteString("Every command exits with one of these codes:\n\n")
 	for _, row := range exitTable {
 		fmt.Fprintf(&b, "  %3d  %s\n", row.code, row.meaning)
 	}

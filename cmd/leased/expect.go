@@ -28,7 +28,7 @@ func (e *expectation) Set(s string) error {
 	}
 	n, err := strconv.ParseUint(s, 10, 63)
 	if err != nil || n == 0 {
-		return errors.New("it is a revision, as 'leased budget get' prints it, or, of apply, absent")
+		return errors.New("want a revision as printed by 'leased budget get', or, for apply, absent")
 	}
 	e.revision, e.absent = n, false
 	return nil
@@ -50,7 +50,7 @@ func (e *expectation) Type() string { return "revision" }
 // addFlag gives cmd the --expect-revision flag.
 func (e *expectation) addFlag(cmd *cobra.Command, mayLack bool) {
 	e.mayLack = mayLack
-	usage := "change the budget only if it has this one"
+	usage := "change the budget only if it has this revision"
 	if mayLack {
 		usage += ", or is absent"
 	}

@@ -137,11 +137,11 @@ func familyRefusals(t *testing.T) {
 	// Once, the budgets before the bad one were changed.
 	wantError(t, leased(t, strings.Replace(familyBudgets, "parent: org", "parent: orgs", 1),
 		"budget", "apply", "-f", "-"), exitUsage,
-		`nothing was applied: -:10:11: budgets\[1\].parent: "orgs" is not allowed: is it org\? .*`)
+		`nothing was applied: -:10:11: budgets\[1\].parent: "orgs" is not allowed: did you mean org\? .*`)
 	wantError(t, leased(t, "", "budget", "get", "app", "--label", "org=acme"), exitUsage,
 		`.*labels.team: nothing is not allowed.*`)
 	wantError(t, leased(t, "", "budget", "get", "app", "--label", "org"), exitUsage,
-		`invalid argument "org" for "--label" flag: it is NAME=VALUE, and each name once.*`)
+		`invalid argument "org" for "--label" flag: want NAME=VALUE, with each name at most once.*`)
 	wantError(t, leased(t, "", "budget", "get", "app", "--label", "org=a", "--key", "b"), exitUsage,
-		`--key and --label: give one of them`)
+		`--key and --label are mutually exclusive`)
 }

@@ -37,7 +37,7 @@ func (l *fileList) GetSlice() []string { return *l }
 // arguments.
 func (l *fileList) args(cmd *cobra.Command, args []string) error {
 	if len(*l) == 0 && len(args) > 0 {
-		return fmt.Errorf("a file is given with -f: %s -f %s", cmd.CommandPath(),
+		return fmt.Errorf("pass the file with -f: %s -f %s", cmd.CommandPath(),
 			strings.Join(args, " -f "))
 	}
 	return nil
@@ -93,7 +93,7 @@ func readUpTo(name string, stdin io.Reader, most int64) ([]byte, error) {
 	defer f.Close()
 	var data bytes.Buffer
 	if info, err := f.Stat(); err == nil && info.IsDir() {
-		return nil, fmt.Errorf("%s is a directory: name the files in it", name)
+		return nil, fmt.Errorf("%s is a directory: specify the files in it", name)
 	} else if err == nil {
 		data.Grow(int(min(info.Size(), most)) + bytes.MinRead) // all at once takes a third of the memory
 	}
@@ -108,7 +108,7 @@ const maxSmallFile = 64 << 10
 func readText(name string, stdin io.Reader) (string, error) {
 	data, err := readUpTo(name, stdin, maxSmallFile+1)
 	if err == nil && len(data) > maxSmallFile {
-		err = fmt.Errorf("%s: has more than %d bytes", name, maxSmallFile)
+		err = fmt.Errorf("%s: is larger than %d bytes", name, maxSmallFile)
 	}
 	if err != nil {
 		return "", err

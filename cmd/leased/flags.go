@@ -79,7 +79,7 @@ func readNumbers(cmd *cobra.Command) {
 // that is not set: --key "$KEY" must not stand for all keys. The flags of serve may be empty, since
 // unit files and charts pass them all. A shell that completes a word passes an empty one.
 func refuseEmpty(cmd *cobra.Command, args []string) error {
-	const why = "is empty: is a variable not set? Leave it out if it is not meant"
+	const why = "is empty: is a shell variable unset? Give a value or omit it"
 	if cmd.Name() == "serve" || strings.HasPrefix(cmd.Name(), "__") {
 		return nil
 	}

@@ -50,13 +50,14 @@ func newGateway(endpoints string) *cobra.Command {
 	f := gatewayFlags{cfg: gateway.DefaultConfig()}
 	cmd := &cobra.Command{
 		Use:   "gateway --upstream URL",
-		Short: "Share an LLM provider's limits by a base URL",
-		Long: `Run a reverse proxy before the API of an LLM provider. Programs in any language use it as
-their base URL, and share one budget: a call waits for its turn, is charged what it has used, and
-is refused as the provider would if its turn does not come in time.
+		Short: "Run a reverse proxy that enforces rate limits for an LLM API",
+		Long: `Run a rate-limiting reverse proxy in front of an LLM provider's API. Programs in any
+language use it as their base URL and share one budget. Each request waits for capacity and is
+charged for its actual usage. A request that cannot be admitted in time is rejected with the
+provider's own rate limit response.
 
-Alone, the gateway keeps the budget in its directory. With --endpoints it is one of many before a
-cluster, which share the budget.`,
+By default, the gateway runs standalone and stores the budget in its data directory. With
+--endpoints, it connects to a cluster, and any number of gateways share the budget.`,
 		Example: `  leased gateway --upstream https://api.openai.com --rpm 500 --tpm 30000
   OPENAI_BASE_URL=http://127.0.0.1:8080/v1 python app.py
 
@@ -76,42 +77,45 @@ cluster, which share the budget.`,
 	flags := cmd.Flags()
 	flags.StringVar(&f.upstream, "upstream", "", "base `URL` of the provider's API")
 	flags.StringVar(&f.provider, "provider", "",
-		"whose API that is: `name` of "+strings.Join(dialect.Names(), ", ")+" (default: by the host)")
-	flags.StringVar(&f.listen, "listen", "127.0.0.1:8080", "`address` for callers")
+		"provider `name`: "+strings.Join(dialect.Names(), ", ")+" (default: detected from "+
+			"the host)")
+	flags.StringVar(&f.listen, "listen", "127.0.0.1:8080", "listen `address` for client requests")
 	f.budget.addFlags(flags, endpoints)
 	flags.StringVar(&f.each, "each", "",
-		"give each `key`, model or header:NAME an account of its own (default: one for all)")
+		"use a separate account per `key`, model or header:NAME (default: one shared account)")
 	flags.StringVar(&f.keyFile, "key-file", "",
-		"`file` of the provider's key, which may be replaced (default: callers send theirs)")
+		"`file` with the provider's API key, reloaded on change (default: clients send their own)")
 	f.aws.addFlags(flags)
-	durationFlag(flags, &f.cfg.MaxWait, "max-wait", "refuse a call whose turn does not come in time")
-	flags.Int64Var(&f.cfg.MaxBody, "max-body", f.cfg.MaxBody, "refuse calls with more than `n` bytes")
+	durationFlag(flags, &f.cfg.MaxWait, "max-wait",
+		"reject a request that is not admitted within this time")
+	flags.Int64Var(&f.cfg.MaxBody, "max-body", f.cfg.MaxBody, "reject requests larger than `n` bytes")
 	flags.Int64Var(&f.cfg.MaxBodies, "max-bodies", f.cfg.MaxBodies,
-		"hold at most `n` bytes of calls that are not sent yet")
-	flags.IntVar(&f.cfg.MaxOpen, "max-open", f.cfg.MaxOpen, "have at most `n` calls open")
+		"buffer at most `n` bytes of requests that are not yet forwarded")
+	flags.IntVar(&f.cfg.MaxOpen, "max-open", f.cfg.MaxOpen, "allow at most `n` concurrent requests")
 	flags.BoolVar(&f.cfg.PassUnknown, "pass-unknown", false,
-		"let calls pass of which nobody knows the cost")
+		"forward unrecognized API paths without rate limiting")
 	flags.BoolVar(&f.count, "count-tokens", false,
-		"count the tokens of calls as OpenAI does (default: by their length, corrected by their use)")
+		"count tokens with OpenAI's tokenizer (default: estimate from length, corrected by usage)")
 	durationFlag(flags, &f.stopDelay, "stop-delay",
-		"take calls for so long after a signal, until balancers know that the gateway stops")
+		"keep accepting requests this long after a stop signal, so that load balancers can react")
 	f.stopAfter = 10 * time.Minute
-	durationFlag(flags, &f.stopAfter, "stop-timeout", "let open calls end for so long after a signal")
+	durationFlag(flags, &f.stopAfter, "stop-timeout",
+		"time for in-flight requests to finish after a stop signal")
 	return cmd
 }
 
 // read turns the flags into a configuration that lacks its limiter.
 func (f *gatewayFlags) read() (err error) {
 	if f.upstream == "" {
-		return failf(exitUsage, "--upstream is missing: the provider's base URL, such as "+
-			"https://api.openai.com")
+		return failf(exitUsage,
+			"--upstream is required: the provider's base URL, such as https://api.openai.com")
 	}
 	if f.cfg.Upstream, err = url.Parse(f.upstream); err != nil || f.cfg.Upstream.Host == "" {
-		return failf(exitUsage, "--upstream is %q: it is a URL such as https://api.openai.com",
+		return failf(exitUsage, "--upstream is %q: want a URL such as https://api.openai.com",
 			f.upstream)
 	}
 	if _, _, err := net.SplitHostPort(f.listen); err != nil {
-		return failf(exitUsage, "--listen is %q: it is host:port, such as 127.0.0.1:8080", f.listen)
+		return failf(exitUsage, "--listen is %q: want host:port, such as 127.0.0.1:8080", f.listen)
 	}
 	for name, d := range map[string]time.Duration{
 		"stop-delay": f.stopDelay, "stop-timeout": f.stopAfter,
@@ -125,7 +129,7 @@ func (f *gatewayFlags) read() (err error) {
 	}
 	if f.cfg.Provider, err = dialect.Named(f.provider); err != nil {
 		if meant := spelling.Nearest(f.provider, dialect.Names()); meant != "" {
-			err = fmt.Errorf("is it %s? %w", meant, err)
+			err = fmt.Errorf("did you mean %s? %w", meant, err)
 		}
 		return failf(exitUsage, "--provider: %w", err)
 	}
@@ -156,8 +160,8 @@ func (f *gatewayFlags) run(ctx context.Context, out io.Writer) (err error) {
 	// The port first: a second gateway must not touch the budget of the first.
 	listener, err := (&net.ListenConfig{}).Listen(ctx, "tcp", f.listen)
 	if errors.Is(err, syscall.EADDRINUSE) {
-		return failf(exitFailed, "--listen: another program has %s, perhaps a gateway: choose another "+
-			"port", f.listen)
+		return failf(exitFailed,
+			"--listen: %s is in use by another program, perhaps a gateway: choose another port", f.listen)
 	}
 	if err != nil {
 		return failf(exitFailed, "--listen: %w", err)
@@ -179,7 +183,8 @@ func (f *gatewayFlags) run(ctx context.Context, out io.Writer) (err error) {
 		f.cfg.Keyed, err = c.client.Keyed(ctx, f.budget.name)
 	}
 	if errors.Is(err, client.ErrUnknownBudget) {
-		return failf(exitNotFound, "there is no budget %q: --rpm and --tpm create it", f.budget.name)
+		return failf(exitNotFound,
+			"budget %q does not exist: create it with --rpm and --tpm", f.budget.name)
 	}
 	if err != nil {
 		return err
@@ -236,7 +241,7 @@ func (f *gatewayFlags) serve(ctx context.Context, g *gateway.Gateway, l net.List
 		err = noneOpen(ending, g) // it does not know of websockets
 	}
 	if errors.Is(err, context.DeadlineExceeded) {
-		f.cfg.Logger.Warn("calls are cut off: --stop-timeout is over", "open", g.Status().Open)
+		f.cfg.Logger.Warn("aborting in-flight requests: --stop-timeout expired", "open", g.Status().Open)
 		err = server.Close()
 	}
 	if ended := <-served; !errors.Is(ended, http.ErrServerClosed) {

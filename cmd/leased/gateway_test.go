@@ -111,21 +111,22 @@ func TestGatewayFlags(t *testing.T) {
 		args []string
 		want string
 	}{
-		{nil, "--upstream is missing.*"},
-		{[]string{"--upstream=api.openai.com"}, `--upstream is "api.openai.com": it is a URL.*`},
+		{nil, "--upstream is required.*"},
+		{[]string{"--upstream=api.openai.com"}, `--upstream is "api.openai.com": want a URL.*`},
 		{[]string{up, "--provider=x"}, "--provider: provider \"x\" is unknown, there are: anthropic.*"},
 		{[]string{up, "--each=team"}, `--each: "team" is not allowed: key, model or header:NAME`},
 		{[]string{up, "--rpm=-1"}, "--rpm is -1: it must be above 0.*"},
 		{[]string{up, "--tpm=0"}, "--tpm is 0: it must be above 0.*"}, // which is not the same as none
-		{[]string{up, "--provider=openia"}, `--provider: is it openai\? provider "openia" is unknown.*`},
-		{[]string{up, "--listen=8080"}, `--listen is "8080": it is host:port, such as .*`},
+		{[]string{up, "--provider=openia"},
+			`--provider: did you mean openai\? provider "openia" is unknown.*`},
+		{[]string{up, "--listen=8080"}, `--listen is "8080": want host:port, such as .*`},
 		{[]string{up, "--rpm=30,000"}, `invalid argument "30,000" for "--rpm" flag: it may mean .*`},
 		{[]string{up, "--rpm=0100"}, `.* "--rpm" flag: it may mean 100 or, as an octal number, 64: .*`},
 		{[]string{up, "--tpm=many"}, `.* "--tpm" flag: want a whole number, such as 30000 or .*`},
 		{[]string{up, "--key-file=" + empty}, "--key-file: the file is empty"},
-		{[]string{up, "--key-file=" + two}, "--key-file: the key has blanks, or .*"},
-		{[]string{up, "--key-file=/dev/zero"}, "--key-file: /dev/zero: has more than 65536 bytes"},
-		{[]string{up, "--aws-credentials=env"}, "--aws-region is missing.*"},
+		{[]string{up, "--key-file=" + two}, "--key-file: the key contains whitespace or .*"},
+		{[]string{up, "--key-file=/dev/zero"}, "--key-file: /dev/zero: is larger than 65536 bytes"},
+		{[]string{up, "--aws-credentials=env"}, "--aws-region is required.*"},
 		{[]string{up, "--aws-region=x", "--aws-credentials=" + empty},
 			"--aws-credentials: aws_access_key_id or aws_secret_access_key is missing"},
 	} {
@@ -144,7 +145,8 @@ func TestTwoGatewaysAtOnePort(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "node")
 	got := leased(t, "", "gateway", "--upstream=http://127.0.0.1:1", "--data-dir="+dir,
 		"--listen="+taken.Addr().String())
-	wantError(t, got, exitFailed, `--listen: another program has 127.0.0.1:\d+, perhaps a gateway.*`)
+	wantError(t, got, exitFailed,
+		`--listen: 127.0.0.1:\d+ is in use by another program, perhaps a gateway.*`)
 	if _, err := os.Stat(dir); err == nil {
 		t.Error("it has begun a log")
 	}

@@ -22,9 +22,10 @@ const fromEnv = "env"
 
 func (a *gatewayAWS) addFlags(flags *pflag.FlagSet) {
 	flags.StringVar(&a.credentials, "aws-credentials", "",
-		"sign calls for Bedrock with the [default] of this `file`, or with env: AWS_ACCESS_KEY_ID, "+
-			"AWS_SECRET_ACCESS_KEY and AWS_SESSION_TOKEN")
-	flags.StringVar(&a.region, "aws-region", "", "`region` to sign for (default: by the host)")
+		"sign Bedrock requests with the [default] profile of this `file`, or with env: "+
+			"AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and AWS_SESSION_TOKEN")
+	flags.StringVar(&a.region, "aws-region", "",
+		"AWS `region` for request signing (default: detected from the host)")
 }
 
 // signer returns what signs calls; nil: nobody does.
@@ -37,7 +38,8 @@ func (a *gatewayAWS) signer(upstream *url.URL) (*gateway.AWS, error) {
 		region = a.region
 	}
 	if region == "" {
-		return nil, failf(exitUsage, "--aws-region is missing: the host does not name one")
+		return nil, failf(exitUsage,
+			"--aws-region is required: the upstream host name contains no region")
 	}
 	if service == "" {
 		service = "bedrock"

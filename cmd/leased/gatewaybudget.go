@@ -34,14 +34,14 @@ func (b *gatewayBudget) addFlags(flags *pflag.FlagSet, fromEnv string) {
 	if fromEnv != "" {
 		endpoints = strings.Split(fromEnv, ",")
 	}
-	flags.Int64Var(&b.rpm, "rpm", 0, "`requests` a minute (default: as the budget has them)")
-	flags.Int64Var(&b.tpm, "tpm", 0, "`tokens` a minute (default: as the budget has them)")
+	flags.Int64Var(&b.rpm, "rpm", 0, "`requests` per minute (default: the budget's existing limit)")
+	flags.Int64Var(&b.tpm, "tpm", 0, "`tokens` per minute (default: the budget's existing limit)")
 	flags.StringVar(&b.name, "budget", "llm", "`name` of the budget")
 	flags.StringSliceVar(&b.endpoints, "endpoints", endpoints,
-		"API `addresses` of a cluster (env "+endpointsEnv+"; default: a node in this process)")
+		"API `addresses` of a cluster (env "+endpointsEnv+"; default: an embedded node)")
 	b.addAuthFlags(flags)
-	flags.StringVar(&b.dataDir, "data-dir", "leased-gateway", "`directory` of that node's log")
-	flags.StringVar(&b.listen, "node-listen", "127.0.0.1:0", "API `address` of that node")
+	flags.StringVar(&b.dataDir, "data-dir", "leased-gateway", "data `directory` of the embedded node")
+	flags.StringVar(&b.listen, "node-listen", "127.0.0.1:0", "API `address` of the embedded node")
 }
 
 func (b *gatewayBudget) check() error {
@@ -124,8 +124,8 @@ func (b *gatewayBudget) put(ctx context.Context, o *opened, each gateway.Each) e
 		return err
 	}
 	if !there.Budget.Canonical().Equal(want) {
-		return failf(exitConflict, "budget %q is there with other limits: leave out --rpm and --tpm, or "+
-			"change it with 'leased budget apply'", b.name)
+		return failf(exitConflict, "budget %q already exists with different limits: omit --rpm and "+
+			"--tpm, or change it with 'leased budget apply'", b.name)
 	}
 	return nil
 }

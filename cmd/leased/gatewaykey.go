@@ -54,7 +54,7 @@ func readKey(file string) (string, error) {
 	case key == "":
 		return "", errors.New("the file is empty")
 	case strings.ContainsFunc(key, func(r rune) bool { return r <= ' ' || r > '~' }):
-		return "", errors.New("the key has blanks, or characters that are not ASCII")
+		return "", errors.New("the key contains whitespace or non-ASCII characters")
 	}
 	return key, nil
 }

@@ -22,9 +22,8 @@ func newGet(to *target) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "get NAME",
 		Short: "Show a budget and one of its accounts",
-		Long: `Show a budget and one of its accounts. With the label of a keyed budget, or all of those
-that its key is made of, the budgets above it are shown as well, each with the account that is
-drawn on.`,
+		Long: `Show a budget and one of its accounts. If you pass all labels that make up the key of a
+keyed budget, the output also shows its ancestor budgets, each with the account that is charged.`,
 		Example: "  leased budget get tenants --key acme\n" +
 			"  leased budget get team --label org=acme --label team=red",
 		Args:              oneArgument,
@@ -39,8 +38,8 @@ drawn on.`,
 			})
 		},
 	}
-	cmd.Flags().StringVar(&key, "key", "", "the account's `key`, of a keyed budget")
-	cmd.Flags().Var(labels, "label", "a label that the account's key is made of; repeat it for each")
+	cmd.Flags().StringVar(&key, "key", "", "account `key` in a keyed budget")
+	cmd.Flags().Var(labels, "label", "a label of the account's key (repeatable)")
 	output.addFlag(cmd)
 	return cmd
 }
@@ -58,10 +57,11 @@ func (l labelFlag) String() string { return "" }
 func (l labelFlag) Set(text string) error {
 	name, value, ok := strings.Cut(text, "=")
 	if _, twice := l[name]; !ok || name == "" || value == "" || twice {
-		return errors.New("it is NAME=VALUE, and each name once")
+		return errors.New("want NAME=VALUE, with each name at most once")
 	}
 	if at := severalLabels.FindStringIndex(value); at != nil {
-		return fmt.Errorf("it may mean one label, or several: repeat --label for %q", value[at[0]+1:])
+		return fmt.Errorf("ambiguous, could be one label or several: repeat "+
+			"--label for %q", value[at[0]+1:])
 	}
 	l[name] = value
 	return nil
@@ -74,7 +74,7 @@ func getWithAncestors(
 	ctx context.Context, c *client.Client, name, key string, labels map[string]string,
 ) (budgets []client.BudgetStatus, err error) {
 	if key != "" && len(labels) > 0 {
-		return nil, failf(exitUsage, "--key and --label: give one of them")
+		return nil, failf(exitUsage, "--key and --label are mutually exclusive")
 	}
 	var b client.BudgetStatus
 	if len(labels) > 0 {

@@ -24,8 +24,8 @@ func parseLimitName(text string, into *client.LimitSetting) error {
 		case err != nil && into.Kind == "" && knownKind(budget.Kind(part)):
 			into.Kind = budget.Kind(part)
 		default:
-			return failf(exitUsage, "limit: %q is not allowed: METRIC[/PER][/KIND], such as "+
-				"tokens/1m/window", text)
+			return failf(exitUsage,
+				"limit: %q is not allowed: want METRIC[/PER][/KIND], such as tokens/1m/window", text)
 		}
 	}
 	if into.Metric == "" {
@@ -57,13 +57,14 @@ func limitNamed(b budget.Budget, name string) (int, error) {
 			continue
 		}
 		if found >= 0 {
-			return 0, failf(exitUsage, "limit %q: budget %s has several, say which: METRIC/PER/KIND",
+			return 0, failf(exitUsage,
+				"limit %q: budget %s has several matching limits: specify METRIC/PER/KIND",
 				name, b.Name)
 		}
 		found = i
 	}
 	if found < 0 {
-		return 0, failf(exitUsage, "limit %q: budget %s has none: %s", name, b.Name,
+		return 0, failf(exitUsage, "limit %q: budget %s has no such limit, only: %s", name, b.Name,
 			strings.Join(names, ", "))
 	}
 	return found, nil
@@ -78,7 +79,8 @@ func limitName(l budget.Limit) string {
 func assignment(text string) (name string, amount, burst budget.Credits, err error) {
 	name, value, is := strings.Cut(text, "=")
 	if !is {
-		return "", 0, 0, failf(exitUsage, "%q is not allowed: LIMIT=AMOUNT, such as tokens/1m=5000", text)
+		return "", 0, 0, failf(exitUsage,
+			"%q is not allowed: want LIMIT=AMOUNT, such as tokens/1m=5000", text)
 	}
 	name = strings.TrimSpace(name)
 	value, more, is := strings.Cut(strings.TrimSpace(value), ":")

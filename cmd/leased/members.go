@@ -15,14 +15,14 @@ func newMembers(to *target) *cobra.Command {
 	var output format
 	cmd := &cobra.Command{
 		Use:   "members",
-		Short: "List the servers of the cluster, as the leader sees them",
-		Long: `List the servers of the cluster, as the leader sees them. Their roles:
+		Short: "List the cluster's nodes as the leader sees them",
+		Long: `List the cluster's nodes as the leader sees them. The roles are:
 
-  leader    decides
-  voter     is counted in every decision
-  joining   has joined, and votes once it has caught up
-  removed   was removed and still runs: stop it
-  refused   takes no part: see the reason below the table`,
+  leader    the Raft leader, which grants leases
+  voter     a voting member, which counts toward the quorum
+  joining   a non-voting member, which is promoted once it has caught up
+  removed   removed from the cluster but still running: stop it
+  refused   not admitted to the cluster: see the reason below the table`,
 		Args:              noArguments,
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, _ []string) error {

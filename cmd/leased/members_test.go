@@ -16,7 +16,7 @@ func TestMembers(t *testing.T) {
 	t.Setenv(endpointsEnv, s.api)
 	r := leased(t, "", "cluster", "members")
 	if !regexp.MustCompile(`^ID +ROLE +ALIVE +API +RAFT\nn1 +leader +yes +`+s.api+
-		` +\S+:\d+\n.*ersion \d of the .*rules.*\n$`).MatchString(r.out) || r.code != exitOK {
+		` +\S+:\d+\n.*luster version \d.*\n$`).MatchString(r.out) || r.code != exitOK {
 		t.Errorf("got %+v", r)
 	}
 	var views []serverView
@@ -26,10 +26,10 @@ func TestMembers(t *testing.T) {
 		t.Errorf("got %+v, %v", r, err)
 	}
 	wantError(t, leased(t, "", "cluster", "remove", "n1"), exitRefused,
-		"server n1 stays, or the quorum would be lost: server n1 is the last voter")
+		"node n1 was not removed, because the cluster would lose quorum: server n1 is the last voter")
 	for range 2 {
 		r = leased(t, "", "cluster", "remove", "n2")
-		if r.code != exitOK || r.out != "server n2: is no member; the voters are n1\n" {
+		if r.code != exitOK || r.out != "node n2: not a member; the voters are n1\n" {
 			t.Errorf("got %+v", r)
 		}
 	}

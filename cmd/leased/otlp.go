@@ -41,8 +41,8 @@ func collectorURL(endpoint string) (string, error) {
 		_, _, err = net.SplitHostPort(u.Host)
 	}
 	if err != nil || u.Scheme != "http" && u.Scheme != "https" || strings.Trim(u.Path, "/") != "" {
-		return "", failf(exitUsage, "--otlp-endpoint is %q: it is host:port, or such as "+
-			"https://collector.example:4317 for TLS", endpoint)
+		return "", failf(exitUsage, "--otlp-endpoint is %q: want host:port, or for TLS a URL "+
+			"such as https://collector.example:4317", endpoint)
 	}
 	return full, nil
 }

@@ -24,7 +24,7 @@ func (f *format) Set(s string) error {
 		*f = format(s)
 		return nil
 	}
-	return fmt.Errorf("it is text or json")
+	return fmt.Errorf("want text or json")
 }
 
 func (f *format) String() string { return string(*f) }
@@ -35,7 +35,7 @@ func (f *format) Type() string { return "text|json" }
 // addFlag gives cmd the --output flag.
 func (f *format) addFlag(cmd *cobra.Command) {
 	*f = formatText
-	cmd.Flags().VarP(f, "output", "o", "how to print the result")
+	cmd.Flags().VarP(f, "output", "o", "output format")
 	_ = cmd.RegisterFlagCompletionFunc("output", cobra.FixedCompletions(
 		[]cobra.Completion{string(formatText), string(formatJSON)},
 		cobra.ShellCompDirectiveNoFileComp))

@@ -41,7 +41,7 @@ func beginPage(path string) (*page, error) {
 func checkPlace(path string) error {
 	if info, err := os.Stat(path); err == nil && !info.Mode().IsRegular() {
 		return &os.PathError{Op: "write", Path: path,
-			Err: errors.New("it is there, and is no regular file")}
+			Err: errors.New("the path exists and is not a regular file")}
 	}
 	return nil
 }

@@ -19,13 +19,13 @@ func newPatch(to *target) *cobra.Command {
 	var p patch
 	cmd := &cobra.Command{
 		Use:   "patch NAME",
-		Short: "Change some limits of a budget, and leave the others alone",
-		Long: `Change, add or remove limits of a budget. The others, with what was charged to them,
-are left alone. What somebody else changes at the same time is not lost: the patch is then made of
-the budget as it is after that.
+		Short: "Change, add or remove individual limits of a budget",
+		Long: `Change, add or remove limits of a budget. The other limits and their usage are not
+affected. Concurrent changes by other clients are not lost: the patch is reapplied to the updated
+budget.
 
-METRIC[/PER][/KIND] names a limit; PER and KIND are needed only where there are several of the
-metric. A limit that is added is a window limit, if it says nothing else.`,
+METRIC[/PER][/KIND] identifies a limit; PER and KIND are required only if the metric has several
+limits. An added limit is a fixed window unless KIND is given.`,
 		Example: "  leased budget patch llm --set tokens=300_000 --set requests/1m=900\n" +
 			"  leased budget patch llm --add requests/24h=100_000 --remove tokens",
 		Args:              oneArgument,
@@ -45,9 +45,9 @@ metric. A limit that is added is a window limit, if it says nothing else.`,
 		},
 	}
 	flags := cmd.Flags()
-	flags.StringArrayVar(&p.set, "set", nil, "another amount: `LIMIT=AMOUNT[:BURST]`")
-	flags.StringArrayVar(&p.add, "add", nil, "a limit more: `METRIC/PER[/KIND]=AMOUNT[:BURST]`")
-	flags.StringArrayVar(&p.remove, "remove", nil, "a limit less: `LIMIT`")
+	flags.StringArrayVar(&p.set, "set", nil, "change a limit: `LIMIT=AMOUNT[:BURST]`")
+	flags.StringArrayVar(&p.add, "add", nil, "add a limit: `METRIC/PER[/KIND]=AMOUNT[:BURST]`")
+	flags.StringArrayVar(&p.remove, "remove", nil, "remove a limit: `LIMIT`")
 	return cmd
 }
 

@@ -62,7 +62,7 @@ func newPlan(files *budget.Parsed, there []client.BudgetStatus) (*plan, error) {
 		return nil, err
 	}
 	if n := len(then.budgets); n > fsm.MaxBudgets {
-		return nil, fmt.Errorf("with them there would be %d budgets, and %d is the most", n,
+		return nil, fmt.Errorf("the cluster would have %d budgets; the maximum is %d", n,
 			fsm.MaxBudgets)
 	}
 	return now.order(files)
@@ -116,7 +116,7 @@ func (p *policy) order(files *budget.Parsed) (*plan, error) {
 			result.steps = append(result.steps, s)
 		}
 		if len(later) == len(rest) {
-			return nil, fmt.Errorf("these budgets fit together, but no order of changes leads there: "+
+			return nil, fmt.Errorf("these budgets are compatible, but cannot be applied in any order: "+
 				"first apply one of them without a parent: %w", budget.Join(found))
 		}
 		rest = later
@@ -177,7 +177,7 @@ func (p *policy) misfit(b budget.Budget) (of string, problem *budget.FieldError)
 		for child := range p.children[below[0]] {
 			if _, _, err := budget.Hierarchy(p.budgets[child], named); err != nil {
 				return b.Name, &budget.FieldError{Field: "name", Value: strconv.Quote(b.Name),
-					Allowed: fmt.Sprintf("what budget %q, which is below it, fits: %v", child, err)}
+					Allowed: fmt.Sprintf("a definition compatible with its descendant budget %q: %v", child, err)}
 			}
 			below = append(below, child)
 		}
@@ -193,7 +193,7 @@ func (p *policy) noParent(name string) *budget.FieldError {
 	}
 	allowed := "the name of a budget that exists, or is in the files"
 	if meant := spelling.Nearest(name, names); meant != "" {
-		allowed = "is it " + meant + "? Want " + allowed
+		allowed = "did you mean " + meant + "? Want " + allowed
 	}
 	return &budget.FieldError{Field: "parent", Value: fmt.Sprintf("%.40q", name), Allowed: allowed}
 }

@@ -76,13 +76,12 @@ func TestPlan(t *testing.T) {
 			"{metric: z, amount: 1, per: 1h}, {zone: europe/berlin, metric: m, amount: 1, align: day}]}\n"},
 		`f:3:21: budgets[1].parent: "aa" is not allowed: the name of a budget that exists, or is in ` +
 			`the files`: {file("name: a"), file("name: x", "name: b, parent: aa")},
-		`f:2:10: budgets[0].name: "a" is not allowed: what budget "b", which is below it, fits: ` +
-			`parent: ` +
-			`"a" is not allowed: a budget whose key needs only labels of ""; "{o}" has o, and budget "b" ` +
-			`has none of that name`: {file("name: b, parent: a", "name: a"), file(`name: a, key: "{o}"`)},
-		"these budgets fit together, but no order of changes leads there: first apply one of them " +
-			"without " +
-			`a parent: `: {file(`name: b, parent: a, key: "{o}"`, `name: a, key: "{o}"`),
+		`f:2:10: budgets[0].name: "a" is not allowed: a definition compatible with its descendant ` +
+			`budget "b": parent: "a" is not allowed: a budget whose key needs only labels of ""; "{o}" ` +
+			`has o, and budget "b" has none of that ` +
+			`name`: {file("name: b, parent: a", "name: a"), file(`name: a, key: "{o}"`)},
+		`these budgets are compatible, but cannot be applied in any order: first apply one of them ` +
+			`without a parent: `: {file(`name: b, parent: a, key: "{o}"`, `name: a, key: "{o}"`),
 			file(`name: b, parent: a, key: "{p}"`, `name: a, key: "{p}"`)},
 	} {
 		_, err := newPlan(parsed(t, c.files), statusOf(parsed(t, c.there).Budgets))
@@ -106,7 +105,7 @@ func TestPlanOfMany(t *testing.T) {
 	}
 	more := parsed(t, "budgets: [{name: one, limits: [{metric: m, amount: 1, per: 1h}]}]")
 	_, err = newPlan(more, statusOf(all.Budgets))
-	if err == nil || err.Error() != "with them there would be 10001 budgets, and 10000 is the most" {
+	if err == nil || err.Error() != "the cluster would have 10001 budgets; the maximum is 10000" {
 		t.Errorf("one too many: %v", err)
 	}
 }
@@ -148,7 +147,7 @@ budget new: would be created
   + limit: {metric: m, amount: 5, per: 1h, kind: sliding, slots: 10}
   + limit: {metric: m, amount: 5, align: day, zone: UTC}
   + degraded: {share: 2}
-2 of 2 budgets would be created or changed; nothing was
+2 of 2 budgets would be created or changed; nothing was applied
 `
 	if out.String() != want {
 		t.Errorf("got\n%s", out.String())
@@ -172,16 +171,16 @@ func TestApplySeveralFiles(t *testing.T) {
 	one := "budgets: [{name: one, parent: llm, limits: [{metric: tokens, amount: 5, per: 1h}]}]"
 	wantOut(t, leased(t, one, "budget", "apply", "-f", "testdata/budgets.yaml", "-f", "-",
 		"--dry-run"),
-		"budget llm: would be created.*budget one: would be created.*3 of 3 .*; nothing was\n")
+		"budget llm: would be created.*budget one: would be created.*3 of 3 .*; nothing was applied\n")
 	wantOut(t, leased(t, "", "budget", "list"), "no budgets: .*")
 	wantError(t, leased(t, strings.Replace(one, "llm", "lml", 1), "budget", "apply",
 		"-f", "testdata/budgets.yaml", "-f", "-"), exitUsage,
-		`nothing was applied: -:1:31: budgets\[0\].parent: "lml" is not allowed: is it llm\? .*`)
+		`nothing was applied: -:1:31: budgets\[0\].parent: "lml" is not allowed: did you mean llm\? .*`)
 	wantOut(t, leased(t, "", "budget", "list"), "no budgets: .*")
 	// As the shell makes it of -f *.yaml.
 	wantOut(t, leased(t, one, "budget", "apply", "-f", "testdata/budgets.yaml", "-"),
 		"budget llm: created\nbudget tenants: created\nbudget one: created\n")
 	wantError(t, leased(t, "", "budget", "apply", "budgets.yaml"), exitUsage,
-		`a file is given with -f: leased budget apply -f budgets.yaml; see .*`)
+		`pass the file with -f: leased budget apply -f budgets.yaml; see .*`)
 	s.end(t)
 }

@@ -15,17 +15,17 @@ import (
 func newRemove(to *target) *cobra.Command {
 	return &cobra.Command{
 		Use:   "remove ID",
-		Short: "Take a server out of the cluster for good, alive or dead",
-		Long: `Take a server out of the cluster for good, alive or dead. To replace a server, start the
-new one first, with an empty data directory and --join, and wait until 'members' shows it as
+		Short: "Permanently remove a running or failed node from the cluster",
+		Long: `Permanently remove a running or failed node from the cluster. To replace a node, first
+start the new one with an empty data directory and --join, and wait until 'members' shows it as
 a voter.
 
-It is refused, and nothing is changed, if the servers left that answer would be no majority of
-those left. A leader hands leadership over before it is removed. Removing a server that is no
-member does nothing.
+The command fails without changing anything if the reachable remaining nodes would not form a
+quorum. A leader transfers leadership before it is removed. Removing a node that is not a member
+has no effect.
 
-A server that was removed decides nothing and forwards nothing any more, and does not stop by
-itself: stop it. It may join again once its data directory is empty.`,
+A removed node no longer serves or forwards requests, but its process keeps running: stop it. The
+node can rejoin once its data directory is empty.`,
 		Example:           "  leased cluster remove n1",
 		Args:              oneArgument,
 		ValidArgsFunction: to.complete(memberIDs),
@@ -42,20 +42,21 @@ func remove(ctx context.Context, c *client.Client, id string, out io.Writer) err
 	removed, err := c.RemoveMember(ctx, id)
 	switch {
 	case errors.Is(err, client.ErrQuorum):
-		return failf(exitRefused, "server %s stays, or the quorum would be lost: %s", id,
+		return failf(exitRefused,
+			"node %s was not removed, because the cluster would lose quorum: %s", id,
 			reason(err, client.ErrQuorum))
 	case err != nil:
 		return err
 	}
 	members, err := c.Members(ctx)
 	if removed {
-		next := "if it still runs, stop it"
+		next := "stop it if it is still running"
 		for _, m := range members {
 			if m.ID == id && m.Refused != "" { // it has lost its data directory, and was removed for that
-				next = "the one at " + m.RaftAddress + " may join in its place"
+				next = "the node at " + m.RaftAddress + " may join in its place"
 			}
 		}
-		_, err = fmt.Fprintf(out, "server %s: removed; %s\n", id, next)
+		_, err = fmt.Fprintf(out, "node %s: removed; %s\n", id, next)
 		return err
 	}
 	if err != nil {
@@ -67,7 +68,7 @@ func remove(ctx context.Context, c *client.Client, id string, out io.Writer) err
 			ids = append(ids, m.ID)
 		}
 	}
-	_, err = fmt.Fprintf(out, "server %s: is no member; the voters are %s\n", id,
+	_, err = fmt.Fprintf(out, "node %s: not a member; the voters are %s\n", id,
 		strings.Join(ids, ", "))
 	return err
 }

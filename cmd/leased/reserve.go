@@ -25,12 +25,13 @@ func newReserve(endpoints string) *cobra.Command {
 	to := &target{}
 	cmd := &cobra.Command{
 		Use:   "reserve BUDGET --cost METRIC=N",
-		Short: "Reserve credits for a script, and print the id to settle them with",
-		Long: `Reserve credits that the cluster holds until 'leased settle' says what was used. All of the
-cost is reserved, or nothing. Begin what it is for at once: it is charged to the present window.
+		Short: "Reserve credits from a script and print the reservation ID",
+		Long: `Reserve credits that the cluster holds until 'leased settle' reports the actual usage.
+Either the whole cost is reserved or nothing is. Start the work immediately, because the cost is
+charged to the current window.
 
-The id on standard output is a secret: whoever has it may settle. What nobody settles in time
-counts as used.`,
+Keep the ID on standard output secret: any client that has it can settle the reservation. A
+reservation that expires before it is settled counts as fully used.`,
 		Example: `  id=$(leased reserve llm --cost tokens=4000 --for 10m --max-wait 30s) || exit
   leased settle "$id" --used tokens=612`,
 		Args:              oneArgument,
@@ -63,11 +64,11 @@ counts as used.`,
 			return err
 		},
 	}
-	cmd.Flags().Var(cost, "cost", "what to reserve; repeat it for each metric")
-	cmd.Flags().StringVar(&key, "key", "", "whose account it is, of a keyed budget: a `key`")
-	cmd.Flags().Var(labels, "label", "a label that the account's key is made of; repeat it for each")
-	durationFlag(cmd.Flags(), &life, "for", "how long it may stay open; 1s..24h")
-	durationFlag(cmd.Flags(), &maxWait, "max-wait", "how long to wait for credits; 0s: not at all")
+	cmd.Flags().Var(cost, "cost", "amount to reserve (repeat for each metric)")
+	cmd.Flags().StringVar(&key, "key", "", "account `key` in a keyed budget")
+	cmd.Flags().Var(labels, "label", "a label of the account's key (repeatable)")
+	durationFlag(cmd.Flags(), &life, "for", "time until the reservation expires; 1s..24h")
+	durationFlag(cmd.Flags(), &maxWait, "max-wait", "how long to wait for credits; 0s: do not wait")
 	to.addFlags(cmd, endpoints)
 	return cmd
 }
@@ -101,19 +102,20 @@ func newSettle(endpoints string) *cobra.Command {
 	to := &target{}
 	cmd := &cobra.Command{
 		Use:   "settle ID",
-		Short: "Say what was used of a reservation",
-		Long: `Say what was used of a reservation, by the id that 'leased reserve' has printed. Metrics
-that --used does not name were used as reserved. What was not used is there for others, as long as
-the window that was charged is open; what was used beyond is owed.
+		Short: "Report the actual usage of a reservation",
+		Long: `Report the actual usage of a reservation, using the ID that 'leased reserve' printed.
+Metrics that --used omits count as fully used. Unused credits return to the budget if the charged
+window is still open; usage above the reservation is recorded as debt.
 
-It is settled once. Trying again is safe, and succeeds if it says the same, for 10 minutes.`,
+A reservation is settled only once. Retrying is safe: for 10 minutes, a retry with the same usage
+succeeds.`,
 		Example: `  leased settle "$id" --used tokens=612
   leased settle "$id" --cancel`,
 		Args:              oneArgument,
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if cancel && len(used) > 0 {
-				return failf(exitUsage, "--cancel says that nothing was used: leave out --used")
+				return failf(exitUsage, "--cancel and --used are mutually exclusive")
 			}
 			return to.call(cmd.Context(), func(ctx context.Context, c *client.Client) error {
 				id := client.ReservationID(args[0])
@@ -125,8 +127,8 @@ It is settled once. Trying again is safe, and succeeds if it says the same, for 
 			})
 		},
 	}
-	cmd.Flags().Var(used, "used", "what was used; repeat it for each metric")
-	cmd.Flags().BoolVar(&cancel, "cancel", false, "nothing was used")
+	cmd.Flags().Var(used, "used", "amount used (repeat for each metric)")
+	cmd.Flags().BoolVar(&cancel, "cancel", false, "cancel the reservation: nothing was used")
 	to.addFlags(cmd, endpoints)
 	return cmd
 }
@@ -147,7 +149,7 @@ func (c costFlag) String() string {
 func (c costFlag) Set(text string) error {
 	name, value, ok := strings.Cut(text, "=")
 	if _, twice := c[name]; !ok || name == "" || twice {
-		return errors.New("it is METRIC=N, and each metric once")
+		return errors.New("want METRIC=N, with each metric at most once")
 	}
 	if value == "0" {
 		c[name] = 0

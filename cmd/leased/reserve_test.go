@@ -36,7 +36,7 @@ func TestReserveFromAShell(t *testing.T) {
 	wantError(t, leased(t, "", "settle", "x"), exitUsage, `.* must be 32 hex digits`)
 	wantError(t, leased(t, "", "reserve", "llm"), exitUsage, `reserve needs --cost METRIC=N.*`)
 	wantError(t, leased(t, "", "reserve", "tenant", "--cost", "tokens=1"), exitNotFound,
-		`no budget "tenant": is it tenants\?`)
+		`no budget "tenant": did you mean tenants\?`)
 	wantError(t, leased(t, "", "reserve", "llm", "--cost", "tokens=9001"), exitUsage,
 		`budget "llm": cost 9001 exceeds the limit of 9000 tokens per 24h0m0s`)
 }

@@ -26,18 +26,18 @@ const (
 func newRestore(to *target) *cobra.Command {
 	return &cobra.Command{
 		Use:   "restore FILE",
-		Short: "Let this new cluster take the place of one that was backed up",
-		Long: `Let a cluster that was just founded, with empty data directories, take the place of the
-one that a backup is of. FILE - is the standard input.
+		Short: "Restore a backup into a new cluster",
+		Long: `Restore a backup into a newly bootstrapped cluster whose nodes started with empty data
+directories. If FILE is -, the backup is read from standard input.
 
-Stop the old nodes first, for good: two clusters would each hand out the whole budget.
-Processes that hold leases of the old cluster may live on. What they hold may be spent for
-another period of its limit, so no limit grants in a window that begins earlier than that: a
-limit per minute denies for one to two minutes, one per day for one to two days.
+Permanently stop the old nodes first: two clusters would each grant the whole budget. Processes
+that hold leases from the old cluster may keep running. They can spend those leases for one more
+period of the limit, so no limit grants credits in a window that begins before then: a per-minute
+limit denies requests for one to two minutes, and a per-day limit for one to two days.
 
-A restore that was interrupted is completed by running it again. Budgets that were changed
-since the first run stay as they are. A backup is restored into one cluster only: if that one
-has handed out leases and is lost too, restore a backup of it.`,
+If a restore is interrupted, run it again to complete it. Budgets that were changed since the
+first run are not overwritten. Restore a backup into one cluster only: if that cluster has granted
+leases and is lost too, restore a backup taken from it.`,
 		Example: "  leased cluster restore cluster.json",
 		Args:    oneArgument,
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -67,7 +67,7 @@ func restore(
 		}
 		switch {
 		case r.Differs:
-			fmt.Fprintf(out, "budget %s: changed since, and left as it is\n", r.Budget.Name)
+			fmt.Fprintf(out, "budget %s: changed since the first restore, left unchanged\n", r.Budget.Name)
 		case r.Created && len(b.Budgets) <= restoreShown:
 			fmt.Fprintf(out, "budget %s: restored\n", r.Budget.Name)
 		case done%restoreEvery == 0 && done < len(b.Budgets):
@@ -76,8 +76,8 @@ func restore(
 	})
 	switch {
 	case errors.Is(err, client.ErrNotNew):
-		return failf(exitUsage, "nothing was restored: %s; it takes a cluster that was just founded, "+
-			"with empty data directories", reason(err, client.ErrNotNew))
+		return failf(exitUsage, "nothing was restored: %s; restore requires a newly bootstrapped "+
+			"cluster with empty data directories", reason(err, client.ErrNotNew))
 	case err != nil:
 		return err
 	}
@@ -148,10 +148,11 @@ func waitsOf(budgets []client.BudgetStatus, named map[string]bool) []wait {
 }
 
 func printWaits(out io.Writer, waits []wait) error {
-	fmt.Fprint(out, "Overrides and blocks of limits are not in a backup: set them again. "+
-		"Reservations\nthat the old cluster held are over: to settle one fails as unknown.\n\n"+
-		"Leases of the old cluster may be spent for another period. Keep its nodes stopped.\n"+
-		"Until they are over and count no more, limits grant nothing:\n\n")
+	fmt.Fprint(out, "Backups do not contain limit overrides or blocks: set them again. "+
+		"Reservations\n"+
+		"held by the old cluster are lost: settling one fails as unknown.\n\n"+
+		"Leases from the old cluster can be spent for one more period. Keep its nodes stopped.\n"+
+		"Until those leases have expired and no longer count, these limits grant nothing:\n\n")
 	rows := [][]string{{"KIND", "PER", "LIMITS", "GRANT WITHIN"}}
 	for _, w := range waits {
 		rows = append(rows, []string{string(w.kind), budget.FormatPer(w.per), strconv.Itoa(w.limits),

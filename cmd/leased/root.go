@@ -86,13 +86,13 @@ func unusedEnv(flags *pflag.FlagSet) (names []string) {
 func newRoot(endpoints string) *cobra.Command {
 	root := &cobra.Command{
 		Use:   "leased",
-		Short: "Fleet-wide limits that hold",
-		Long: `leased hands out global budgets (requests, tokens) as short leases to limiters that
-live in the processes of a fleet. They admit locally, and the fleet as a whole never
-admits more than the budget.
+		Short: "A distributed rate limiter built on Raft",
+		Long: `leased is a distributed rate limiter built on Raft. The cluster holds global budgets
+(requests, tokens) and grants short leases to limiters in your processes. Limiters admit requests
+locally, and together they never admit more than the budget.
 
-  leased demo                          see it work: a cluster, traffic, a failover, a verdict
-  leased serve --bootstrap-expect 1    run a node`,
+  leased demo                          run a demo cluster with traffic and a failover
+  leased serve --bootstrap-expect 1    run a single-node cluster`,
 		Args:               noCommand,
 		SilenceErrors:      true,
 		SilenceUsage:       true,
@@ -107,7 +107,7 @@ admits more than the budget.
 		newTop(endpoints), newDoctor(endpoints),
 		newClusterCommand(endpoints), newTrace(), newGateway(endpoints), newVersion(),
 		newReserve(endpoints), newSettle(endpoints), newAccess(endpoints),
-		&cobra.Command{Use: "exit-codes", Short: "What the exit codes mean", Long: exitHelp()},
+		&cobra.Command{Use: "exit-codes", Short: "Exit codes", Long: exitHelp()},
 		&cobra.Command{Use: "environment", Short: "Environment variables", Long: environmentHelp()},
 	)
 	readNumbers(root)
@@ -134,7 +134,7 @@ func noCommand(cmd *cobra.Command, args []string) error {
 		names = append(names, sub.Name())
 	}
 	if meant := spelling.Nearest(args[0], names); meant != "" {
-		return fmt.Errorf("%w: is it %s?", err, meant)
+		return fmt.Errorf("%w: did you mean %s?", err, meant)
 	}
 	return err
 }
@@ -153,9 +153,9 @@ func group(use, short string, subs ...*cobra.Command) *cobra.Command {
 		if len(args) > 0 {
 			meant := ""
 			if name := spelling.Nearest(args[0], names); name != "" {
-				meant = "is it " + name + "? "
+				meant = "did you mean " + name + "? "
 			}
-			return fmt.Errorf("%s has no command %q: %sit has %s",
+			return fmt.Errorf("%s has no command %q: %savailable commands: %s",
 				use, args[0], meant, strings.Join(names, ", "))
 		}
 		return fmt.Errorf("%s needs a command: %s", use, strings.Join(names, ", "))

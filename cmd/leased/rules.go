@@ -30,9 +30,9 @@ func rulesLine(members map[string]rulesView) []string {
 	}
 	all := slices.Collect(maps.Values(members))
 	now := slices.MaxFunc(all, func(a, b rulesView) int { return cmp.Compare(a.Rules, b.Rules) })
-	text := fmt.Sprintf("Version %d of the cluster's rules", now.Rules)
+	text := fmt.Sprintf("Cluster version %d", now.Rules)
 	if now.ClusterID != "" {
-		text = fmt.Sprintf("Cluster %s, version %d of the rules", now.ClusterID, now.Rules)
+		text = fmt.Sprintf("Cluster %s, cluster version %d", now.ClusterID, now.Rules)
 	}
 	next := slices.MaxFunc(all, func(a, b rulesView) int {
 		return cmp.Compare(a.MaxRules, b.MaxRules)
@@ -44,7 +44,8 @@ func rulesLine(members map[string]rulesView) []string {
 		}
 	}
 	if next.MaxRules > now.Rules && len(behind) > 0 {
-		text += fmt.Sprintf("; version %d waits for %s", next.MaxRules, strings.Join(behind, ", "))
+		text += fmt.Sprintf("; version %d "+
+			"requires upgrading %s", next.MaxRules, strings.Join(behind, ", "))
 	}
 	return []string{text + "."}
 }

@@ -37,8 +37,8 @@ func newServe() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "serve",
 		Short: "Run a node",
-		Long: `Run one node of a cluster until a signal stops it. A single node is a cluster with
---bootstrap-expect 1; three or five survive the loss of one or two.`,
+		Long: `Run a cluster node until it receives a stop signal. With --bootstrap-expect 1, a single
+node forms a cluster. Three nodes tolerate one node failure, and five nodes tolerate two.`,
 		Example: `  leased serve --bootstrap-expect 1
 
   leased serve --id n1 --data-dir n1 --bootstrap-expect 3
@@ -54,7 +54,7 @@ func newServe() *cobra.Command {
 				return err
 			}
 			for _, name := range unusedEnv(cmd.Flags()) {
-				cfg.Logger.Warn("a variable has no effect: give the flag", "variable", name)
+				cfg.Logger.Warn("environment variable has no effect: use the flag", "variable", name)
 			}
 			return f.traced(cmd.Context(), cfg, cmd.OutOrStdout())
 		},
@@ -66,49 +66,49 @@ func newServe() *cobra.Command {
 func (f *serveFlags) add(cmd *cobra.Command) {
 	flags, cfg := cmd.Flags(), &f.cfg
 	flags.StringVar(&cfg.ID, "id", "",
-		"the node's `name` for ever (default: kept in its directory)")
-	flags.StringVar(&cfg.DataDir, "data-dir", "leased-data", "`directory` of the node's log")
+		"permanent node `name` (default: stored in the data directory)")
+	flags.StringVar(&cfg.DataDir, "data-dir", "leased-data", "`directory` for the Raft log")
 	flags.StringVar(&cfg.LogStore, "log-store", cfg.LogStore,
-		"`store` of the log: boltdb, wal (experimental)")
-	flags.StringVar(&cfg.ListenAPI, "listen", defaultEndpoint, "API `address`: limiters, CLI")
+		"log `store`: boltdb, wal (experimental)")
+	flags.StringVar(&cfg.ListenAPI, "listen", defaultEndpoint, "API listen `address`")
 	flags.StringVar(&cfg.ListenRaft, "raft-listen", "127.0.0.1:7102",
-		"`address` for the other nodes' raft")
+		"Raft listen `address`")
 	flags.StringVar(&cfg.ListenGossip, "gossip-listen", "127.0.0.1:7103",
-		"`address` for gossip, TCP and UDP")
+		"gossip `address`, TCP and UDP")
 	flags.StringVar(&cfg.AdvertiseHost, "advertise-host", cfg.AdvertiseHost,
-		"`host` that others reach this node at, if it listens on all")
+		"`host` to advertise when listening on all interfaces")
 	flags.StringVar(&cfg.AdvertiseAPI, "advertise", "",
-		"`address` that others reach --listen at, if it is another one")
+		"API `address` to advertise, if different from --listen")
 	flags.StringVar(&cfg.AdvertiseRaft, "raft-advertise", "",
-		"`address` that others reach --raft-listen at")
+		"Raft `address` to advertise, if different from --raft-listen")
 	flags.StringVar(&cfg.AdvertiseGossip, "gossip-advertise", "",
-		"`address` that others reach --gossip-listen at")
+		"gossip `address` to advertise, if different from --gossip-listen")
 	flags.StringVar(&cfg.TLSDir, tlsDirFlag, "", tlsDirUsage)
 	flags.BoolVar(&cfg.TLSOptional, "tls-optional", false,
-		"take plain text as well, while a cluster changes to TLS")
+		"also accept plaintext, while migrating a cluster to TLS")
 	flags.BoolVar(&cfg.TLSTokenAuth, "tls-token-auth", false,
-		"accept clients that have a token and no certificate")
+		"allow token authentication without a client certificate")
 	flags.StringVar(&cfg.ListenHTTP, "http-listen", "",
-		"`address` of a page, metrics and probes (default: none)")
+		"`address` for the web UI, metrics and probes (default: none)")
 	flags.IntVar(&cfg.MaxConnections, "max-connections", 0,
-		"refuse clients above `n` connections; 0: as files allow")
+		"at most `n` client connections; 0: based on the open file limit")
 	flags.IntVar(&cfg.MaxCalls, "max-calls", cfg.MaxCalls,
-		"refuse a client's calls above `n` a second")
+		"limit each client to `n` requests per second")
 	flags.IntVar(&cfg.BootstrapExpect, "bootstrap-expect", cfg.BootstrapExpect,
-		"found a cluster once `n` nodes have met; later without effect")
+		"bootstrap a new cluster with `n` nodes; ignored afterwards")
 	flags.StringSliceVar(&cfg.Join, "join", nil, "gossip `addresses` of other nodes")
 	flags.BoolVar(&cfg.HoldUpgrade, "hold-upgrade", false,
-		"keep the way back to the release before open")
+		"do not raise the cluster version, so rollback stays possible")
 	flags.Int64Var(&cfg.DriftPPM, "max-clock-drift", cfg.DriftPPM,
-		"bound on how far clock rates stray, in `ppm`")
+		"maximum clock drift, in `ppm`")
 	flags.StringVar(&cfg.TraceDir, "trace-dir", "",
 		"`directory` to record a trace in, for 'leased trace check'")
 	flags.StringVar(&cfg.Run, "trace-run", cfg.Run,
-		"`name` of the cluster's life in traces")
+		"`name` of this cluster run in traces")
 	flags.StringVar(&f.otlp, "otlp-endpoint", "",
-		"`address` of a collector for OpenTelemetry traces (default: none)")
-	flags.StringVar(&f.logLevel, "log-level", "info", "`level`: debug, info, warn or error")
-	flags.StringVar(&f.logFormat, "log-format", "text", "`format`: text or json")
+		"OpenTelemetry trace collector `address` (default: none)")
+	flags.StringVar(&f.logLevel, "log-level", "info", "log `level`: debug, info, warn or error")
+	flags.StringVar(&f.logFormat, "log-format", "text", "log `format`: text or json")
 }
 
 // flagNames turns the names of the configuration's fields in its problems into those of flags.
@@ -128,7 +128,7 @@ func (f *serveFlags) config(stderr io.Writer) (node.Config, error) {
 	cfg := f.cfg
 	var level slog.Level
 	if err := level.UnmarshalText([]byte(f.logLevel)); err != nil {
-		return cfg, failf(exitUsage, "--log-level is %q: it is debug, info, warn or error",
+		return cfg, failf(exitUsage, "--log-level is %q: want debug, info, warn or error",
 			f.logLevel)
 	}
 	options := &slog.HandlerOptions{Level: level}
@@ -142,7 +142,7 @@ func (f *serveFlags) config(stderr io.Writer) (node.Config, error) {
 			return slog.NewJSONHandler(out, options)
 		})
 	default:
-		return cfg, failf(exitUsage, "--log-format is %q: it is text or json", f.logFormat)
+		return cfg, failf(exitUsage, "--log-format is %q: want text or json", f.logFormat)
 	}
 	if f.otlp != "" {
 		if _, err := collectorURL(f.otlp); err != nil {

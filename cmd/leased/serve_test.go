@@ -90,7 +90,7 @@ func TestServe(t *testing.T) {
 			t.Errorf("%v: got %+v, want %s", args, r, want)
 		}
 	}
-	ok("", "no budgets: 'leased budget apply -f FILE' creates some\n", "budget", "list")
+	ok("", "no budgets: create one with 'leased budget apply -f FILE'\n", "budget", "list")
 	ok("", "budget llm: created\nbudget tenants: created\n",
 		"budget", "apply", "-f", "testdata/budgets.yaml")
 	ok("", "budget llm: unchanged\nbudget tenants: unchanged\n",
@@ -104,9 +104,8 @@ func TestServe(t *testing.T) {
 		`tenants +requests +window +100 +1m +0 +100 +\S+\nrevision \d\n`,
 		"budget", "get", "tenants", "--key", "acme")
 	ok("", `NODE +API +STATE +LEADER +TERM +EPOCH +APPLIED +CLUSTER TIME +SESSIONS\n`+
-		`n1 +`+s.api+` +leader +n1 +\d+ +\d+ +\d+ +\S+ +0\n`+
-		`.*ersion \d of the .*rules.*\n`+
-		`Each line is that member's own view, which may be stale..*\n`, "status")
+		`n1 +`+s.api+` +leader +n1 +\d+ +\d+ +\d+ +\S+ +0\n.*luster version \d.*\nEach line is that `+
+		`node's own view, which may be stale..*\n`, "status")
 	ok("", `BUDGET.*\ntenants +requests +window +100 +1m +\(by key\) +\(by key\) +\S+\nrevision \d\n`,
 		"budget", "get", "tenants")
 	if r := leased(t, "", "__complete", "budget", "delete", "ll"); r.out != "llm\n:4\n" {
@@ -114,9 +113,9 @@ func TestServe(t *testing.T) {
 	}
 	ok("", "budget llm: deleted\n", "budget", "delete", "llm")
 	wantError(t, leased(t, "", "budget", "get", "llm"), exitNotFound,
-		`no budget "llm": 'leased budget list' shows those there are`)
+		`no budget "llm": 'leased budget list' lists the budgets`)
 	wantError(t, leased(t, "", "budget", "delete", "llm"), exitNotFound,
-		`no budget "llm": 'leased budget list' shows those there are`)
+		`no budget "llm": 'leased budget list' lists the budgets`)
 	wantError(t, leased(t, "", "budget", "apply", "-f", "testdata/budgets.yaml", "--endpoints",
 		s.api, "extra"), exitUsage, `read budgets: open extra: no such file or directory`)
 

@@ -77,7 +77,7 @@ func (w *patientWriter) drain() {
 		w.mu.Unlock()
 		_, _ = w.out.Write(lines)
 		if lost > 0 {
-			w.own.Warn("lines of this log are lost, since it was not read", "lines", lost)
+			w.own.Warn("log lines were dropped because the log output was blocked", "lines", lost)
 		}
 	}
 }

@@ -17,15 +17,16 @@ func newSetLimit(to *target) *cobra.Command {
 	)
 	cmd := &cobra.Command{
 		Use:   "set-limit NAME METRIC[/PER][/KIND] AMOUNT",
-		Short: "Give a limit another amount, or block it, for all or for one key",
-		Long: `Give a limit another amount than its budget says: for everybody, or with --key for one
-account; until --clear, or with --for for a time. It stays when the budget is applied again, unless
-that changes the same limit. 'leased budget get NAME' shows what is set, and until when.
+		Short: "Override or block a limit, for all keys or for one key",
+		Long: `Override the amount of a limit for all accounts, or for one account with --key. The
+override lasts until --clear, or for the duration given by --for. Applying the budget again keeps
+the override, unless it changes the same limit. 'leased budget get NAME' shows the overrides and
+when they expire.
 
-An AMOUNT of 0 blocks: nobody is served, or not that key. A key that has an amount of its own keeps
-it when all are blocked.
+An AMOUNT of 0 blocks all requests, or all requests for that key. A key with its own override keeps
+it when the whole limit is blocked.
 
-PER and KIND are needed only where a budget has several limits of the metric.`,
+PER and KIND are required only if the budget has several limits for the metric.`,
 		Example: "  leased budget set-limit llm tokens 300_000 --for 2h\n" +
 			"  leased budget set-limit tenants requests/1m 5000 --key acme\n" +
 			"  leased budget set-limit tenants requests/1m --key acme --clear\n" +
@@ -34,7 +35,7 @@ PER and KIND are needed only where a budget has several limits of the metric.`,
 		ValidArgsFunction: to.complete(budgetNames),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if set.Clear == (len(args) == 3) {
-				return failf(exitUsage, "set-limit needs an AMOUNT, or --clear, and not both")
+				return failf(exitUsage, "set-limit requires either an AMOUNT or --clear, but not both")
 			}
 			if err := parseLimitName(args[1], &set); err != nil {
 				return err
@@ -57,10 +58,12 @@ PER and KIND are needed only where a budget has several limits of the metric.`,
 			})
 		},
 	}
-	cmd.Flags().Int64Var(&burst, "burst", 0, "`credits` that a bucket holds; 0: in proportion")
-	cmd.Flags().StringVar(&set.Key, "key", "", "whose limit it is, of a keyed budget: a `key`")
-	durationFlag(cmd.Flags(), &set.For, "for", "how long it lasts, in cluster time; 0s: until --clear")
-	cmd.Flags().BoolVar(&set.Clear, "clear", false, "end what was set")
+	cmd.Flags().Int64Var(&burst, "burst", 0,
+		"token bucket capacity in `credits`; 0: scale with the amount")
+	cmd.Flags().StringVar(&set.Key, "key", "", "account `key` in a keyed budget")
+	durationFlag(cmd.Flags(), &set.For, "for", "override duration, in cluster time; "+
+		"0s: until --clear")
+	cmd.Flags().BoolVar(&set.Clear, "clear", false, "remove the override")
 	expect.addFlag(cmd, false)
 	return cmd
 }

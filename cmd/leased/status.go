@@ -21,9 +21,9 @@ func newStatus(endpoints string) *cobra.Command {
 	to := &target{}
 	cmd := &cobra.Command{
 		Use:   "status",
-		Short: "Show what each member of the cluster says of itself",
-		Long: `Ask every member for its status. Each line is that member's own view, which may be
-stale: a node that was cut off still says what it knew last.`,
+		Short: "Show the status of each node",
+		Long: `Request the status of every node. Each line is that node's own view, which may be stale:
+a partitioned node reports its last known state.`,
 		Args:              noArguments,
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -158,7 +158,7 @@ func (v *memberView) meet(endpoints []memberView, alone bool) {
 		v.Endpoint, v.Error, v.Partial = endpoints[0].Endpoint, endpoints[0].Error, false
 	default:
 		for _, e := range endpoints {
-			v.Error += "; nobody says who is at " + e.Endpoint
+			v.Error += "; could not identify the node at " + e.Endpoint
 		}
 	}
 }
@@ -169,7 +169,7 @@ func notHeard(m client.Member) string {
 	if m.Alive {
 		seen = "up"
 	}
-	return "is " + seen + ", as the others see it: it says more if --endpoints names its address"
+	return "is " + seen + ", according to the other nodes: add its address to --endpoints for details"
 }
 
 // ask asks the nodes at endpoints, all at once. It returns a view of each, all members that they
@@ -222,9 +222,9 @@ func printStatus(out io.Writer, views []memberView) error {
 	var lines []string
 	for _, v := range views {
 		if v.Error != "" {
-			row := []string{cmp.Or(v.Node, "?"), cmp.Or(v.Endpoint, "?"), "no answer"}
+			row := []string{cmp.Or(v.Node, "?"), cmp.Or(v.Endpoint, "?"), "no response"}
 			if v.Partial {
-				row[2] = "not heard"
+				row[2] = "not queried"
 			}
 			rows = append(rows, append(row, make([]string, len(rows[0])-len(row))...))
 			lines = append(lines, cmp.Or(v.Endpoint, v.Node)+": "+cause(v.Error))
@@ -260,7 +260,7 @@ func printStatus(out io.Writer, views []memberView) error {
 			lines = append(lines, "WARNING: "+v.Node+": "+warning)
 		}
 	}
-	lines = append(lines, "Each line is that member's own view, which may be stale. Cluster time is "+
-		"that of the last log entry.")
+	lines = append(lines, "Each line is that node's own view, which may be stale. Cluster time is "+
+		"the time of the last log entry.")
 	return printLines(out, lines...)
 }

@@ -42,7 +42,7 @@ func (t *target) addFlags(cmd *cobra.Command, fromEnv string) {
 		"API `addresses` (env "+endpointsEnv+")")
 	t.addAuthFlags(flags)
 	t.timeout = defaultTimeout
-	durationFlag(flags, &t.timeout, "timeout", "give up if an answer takes longer")
+	durationFlag(flags, &t.timeout, "timeout", "time to wait for a response")
 }
 
 // call runs f with a client of the cluster, within the timeout. Errors say what to do.
@@ -89,14 +89,14 @@ func (t *target) within(
 			strings.Join(t.endpoints, ", "), problem)
 	}
 	if errors.Is(err, client.ErrUnavailable) {
-		why := ": is a majority of the cluster running there?"
+		why := ": is a majority of the cluster's nodes running?"
 		switch {
 		case ctx.Err() != nil:
 			why = " before the interrupt."
 		case late:
 			why = " within " + t.timeout.String() + why
 		}
-		return failf(exitUnavailable, "no answer from %s%s Nothing is lost by trying again (%w)",
+		return failf(exitUnavailable, "no response from %s%s It is safe to retry (%w)",
 			strings.Join(t.endpoints, ", "), why, err)
 	}
 	return err

@@ -209,7 +209,7 @@ func TestChangeToTLS(t *testing.T) {
 	t.Setenv(endpointsEnv, strings.Join(s.endpoints(), ","))
 	r := leased(t, "", "status", "--tls-dir", filepath.Join(next.certs, "client"))
 	if r.code != exitOK ||
-		strings.Contains(r.out, "WARNING") || strings.Contains(r.out, "no answer") {
+		strings.Contains(r.out, "WARNING") || strings.Contains(r.out, "no response") {
 		t.Errorf("status: %+v", r)
 	}
 	wantError(t, leased(t, "", "status"), exitUnavailable,
@@ -242,12 +242,12 @@ func writeFile(t *testing.T, path string, data []byte) {
 func TestCert(t *testing.T) {
 	out := filepath.Join(t.TempDir(), "certs")
 	for _, tc := range []struct{ args, want string }{
-		{"", "name the hosts that nodes run on, or a client: .*"},
+		{"", "specify the hosts that run nodes, or a client: .*"},
 		{"n1:7101", `host "n1:7101" is not allowed: want a name or an IP address, without a port`},
 		{"https://n1", `host "https://n1" is not allowed: .*`},
 		{"../n1", `host "../n1" is not allowed: .*`},
-		{"n1 N1", `"N1" is named twice, .*`},
-		{"ca", `"ca" is named twice, or taken by the CA: .*`},
+		{"n1 N1", `"N1" is listed twice .*`},
+		{"ca", `"ca" is listed twice or reserved for the CA: .*`},
 		{"n1 --client a/b", `--client "a/b" is not allowed: .*`},
 		{"n1 --valid 0s", `--valid 0s is not allowed: .*`},
 	} {
@@ -261,7 +261,7 @@ func TestCert(t *testing.T) {
 		t.Fatalf("%+v", r)
 	}
 	if r := leased(t, "", "cert", "--out", out, "--client", "billing"); r.code != exitOK ||
-		!strings.Contains(r.out, "has signed them") {
+		!strings.Contains(r.out, "signed the certificates") {
 		t.Fatalf("%+v", r)
 	}
 	for name, mode := range map[string]os.FileMode{

@@ -13,7 +13,7 @@ import (
 const (
 	tokenEnv       = "LEASED_TOKEN"
 	tokenFileFlag  = "token-file"
-	tokenFileUsage = "`file` of this client's token (env " + tokenEnv + ": the token)"
+	tokenFileUsage = "access token `file` (env " + tokenEnv + ": the token)"
 )
 
 type tokenKey struct{}
@@ -43,7 +43,7 @@ func (a *authFlags) addAuthFlags(flags *pflag.FlagSet) {
 	a.flagSet = flags
 	flags.StringVar(&a.tlsDir, tlsDirFlag, "", tlsDirUsage)
 	flags.BoolVar(&a.tlsSystemCA, "tls-system-ca", false,
-		"use TLS with the system's CAs, in place of --tls-dir")
+		"use TLS with the system CAs instead of --tls-dir")
 	flags.StringVar(&a.tlsCluster, tlsClusterFlag, "",
 		"accept only nodes of this `domain` (env "+tlsClusterEnv+")")
 	flags.StringVar(&a.tokenFile, tokenFileFlag, "", tokenFileUsage)

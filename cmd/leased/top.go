@@ -24,11 +24,11 @@ func newTop(endpoints string) *cobra.Command {
 	to, every := &target{}, topEvery
 	cmd := &cobra.Command{
 		Use:   "top [TEXT]",
-		Short: "Watch budgets fill, who holds them, and what is denied",
-		Long: `Show the fullest limits first, what was denied and why, and who holds most, and keep
-that up to date. TEXT shows only what has it in the name of its budget, key or holder.
+		Short: "Monitor budget usage, lease holders and denials",
+		Long: `Show a live view of the most used limits, recent denials and their reasons, and the
+largest lease holders. TEXT filters by budget, key or holder name.
 
-q or Ctrl-C quits. If the output is no terminal, it is printed once.`,
+Press q or Ctrl-C to quit. If the output is not a terminal, the view is printed once.`,
 		Args:              cobra.MaximumNArgs(1),
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -37,7 +37,7 @@ q or Ctrl-C quits. If the output is no terminal, it is printed once.`,
 				find = args[0]
 			}
 			if len(find) > overview.MaxSearch {
-				return failf(exitUsage, "TEXT has %d bytes, at most %d", len(find), overview.MaxSearch)
+				return failf(exitUsage, "TEXT has %d bytes; the maximum is %d", len(find), overview.MaxSearch)
 			}
 			if every <= 0 {
 				return failf(exitUsage, "--interval is %s: it must be positive", every)
@@ -59,7 +59,7 @@ q or Ctrl-C quits. If the output is no terminal, it is printed once.`,
 		},
 	}
 	to.addFlags(cmd, endpoints)
-	durationFlag(cmd.Flags(), &every, "interval", "ask again after this time")
+	durationFlag(cmd.Flags(), &every, "interval", "refresh interval")
 	output.addFlag(cmd)
 	return cmd
 }
@@ -106,14 +106,14 @@ func overviewOf(
 	raw, err := c.Admin().Overview(ctx, endpoint, find)
 	if status.Code(err) == codes.Unimplemented {
 		return nil, nil, failf(exitFailed,
-			"the node at %s has an older release, which cannot show this: upgrade it", endpoint)
+			"the node at %s runs an older release that does not support this command: upgrade it", endpoint)
 	}
 	if err != nil {
 		return nil, nil, err
 	}
 	d := &overview.Document{}
 	if err := json.Unmarshal(raw, d); err != nil {
-		return nil, nil, fmt.Errorf("what %s shows cannot be read: %w", endpoint, err)
+		return nil, nil, fmt.Errorf("cannot parse the response from %s: %w", endpoint, err)
 	}
 	return d, raw, nil
 }
@@ -140,7 +140,7 @@ func watchTop(
 			if err == nil {
 				latest, heard = d, time.Now()
 			} else {
-				problem = fmt.Sprintf("No answer for %s: %s", time.Since(heard).Round(time.Second),
+				problem = fmt.Sprintf("No response for %s: %s", time.Since(heard).Round(time.Second),
 					oneLine(err))
 			}
 			s.draw(latest, problem)

@@ -52,7 +52,7 @@ func TestFrameFits(t *testing.T) {
 	}
 	text := strings.Join(plainFrame(busy(1000)), "\n")
 	for _, want := range []string{"n1 is the only node", "BUDGET (900 more)", "300k/300k    21s",
-		"12 x budget-", "HOLDER (1000 in all)"} {
+		"12 x budget-", "HOLDER (1000 total)"} {
 		if !strings.Contains(text, want) {
 			t.Errorf("no %q in\n%.600s", want, text)
 		}

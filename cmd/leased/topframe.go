@@ -47,7 +47,7 @@ func frame(d *overview.Document, width, height int) []topLine {
 		head.style = styleBad
 	}
 	lines := []topLine{head, {style: styleSoft, text: fmt.Sprintf(
-		"q quits; %s, %s%s, as %s sees it", counted(d.Total.Budgets, "budget"),
+		"q quits; %s, %s%s, as seen by %s", counted(d.Total.Budgets, "budget"),
 		counted(d.Total.Sessions, "limiter"), ofWhom(d), d.Node)}}
 	room := height - len(lines)
 	denials, holders := min(len(d.Denials), 3), min(len(d.Holders), 4)
@@ -72,9 +72,9 @@ func ofWhom(d *overview.Document) string {
 	case !d.Partial:
 		return ""
 	case d.Client == "":
-		return " that everybody may see"
+		return " visible to all clients"
 	}
-	return " that client " + d.Client + " may see"
+	return " visible to client " + d.Client
 }
 
 // plainWidth is how wide a frame is that is printed once.
@@ -100,8 +100,8 @@ func plainFrame(d *overview.Document) (all []string) {
 
 // reasons are those of denials, in words.
 var reasons = map[string]string{
-	"used_up": "used up", "shared": "the rest is kept for other tenants",
-	"opening": "new, waits for older leases", "too_large": "more than the limit ever allows",
+	"used_up": "exhausted", "shared": "remainder reserved for other tenants",
+	"opening": "new limit, waiting for older leases to expire", "too_large": "cost exceeds the limit",
 }
 
 func denialLines(d *overview.Document, n int) (lines []topLine) {
@@ -123,7 +123,7 @@ func holderLines(d *overview.Document, width, n int) (lines []topLine) {
 	}
 	name := min(32, width*2/5)
 	lines = []topLine{{style: styleSoft,
-		text: fill(fmt.Sprintf("HOLDER (%d in all)", d.Total.Holders), name) + " HAS"}}
+		text: fill(fmt.Sprintf("HOLDER (%d total)", d.Total.Holders), name) + " HAS"}}
 	for _, h := range d.Holders[:n] {
 		var has []string
 		for _, o := range h.Holdings {

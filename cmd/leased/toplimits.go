@@ -13,9 +13,9 @@ func whyNoLimits(d *overview.Document) string {
 	case d.Find != "":
 		return fmt.Sprintf("No budget, key or holder has %q in its name.", d.Find)
 	case d.Partial:
-		return "There is no budget that you may see."
+		return "This client has no permission to read any budget."
 	}
-	return "There are no budgets: 'leased budget apply -f FILE' creates some."
+	return "There are no budgets: create one with 'leased budget apply -f FILE'."
 }
 
 // The widths of columns, with a space behind each.
@@ -101,7 +101,7 @@ func limitLine(l overview.Limit, columns limitColumns) topLine {
 	bar := strings.Repeat("#", full) + strings.Repeat(".", barWidth-1-full)
 	amount := compact(l.Used) + "/" + compact(l.Amount)
 	if l.Keyed && l.Key == "" {
-		bar, share, amount = "", "", compact(l.Amount)+" a key"
+		bar, share, amount = "", "", compact(l.Amount)+" per key"
 	}
 	text := l.Text
 	if columnsOf(text) >= columns.limit {

@@ -94,7 +94,7 @@ func (s *screen) redraw() {
 		return
 	}
 	s.width, s.height = width, height
-	lines := []topLine{{text: "Asking ..."}}
+	lines := []topLine{{text: "Loading ..."}}
 	if s.latest != nil {
 		lines = frame(s.latest, width, height)
 	}

@@ -24,11 +24,11 @@ func newCheck() *cobra.Command {
 		Use:   "check PATH...",
 		Short: "Check a recorded run against the specification",
 		Long: `Check the trace of one run against the specification. Each PATH is a trace file, or a
-directory whose *.jsonl and *.jsonl.zst files are taken. Give the files of all nodes and of
-all client processes together: what is missing cannot be vouched for.
+directory of *.jsonl and *.jsonl.zst files. Pass the files of all nodes and all client processes
+together: missing events cannot be verified.
 
-The exit code is the verdict: 0 valid, 1 violation, 3 unknown; 2 if the input is no trace.
-With --html the run is also drawn, whatever the verdict: one page that needs no network.`,
+The exit code is the result: 0 valid, 1 violation, 3 unknown, 2 if the input is not a trace.
+--html also writes a self-contained HTML report, whatever the result.`,
 		Args: cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			files, err := traceFiles(args)
@@ -55,8 +55,8 @@ With --html the run is also drawn, whatever the verdict: one page that needs no 
 	}
 	opts.Slack = twin.DefaultSlack
 	durationFlag(cmd.Flags(), &opts.Slack, "slack",
-		"how far apart two readings of one instant may lie")
-	cmd.Flags().StringVar(&html, "html", "", "also draw the run as a page into this `file`")
+		"tolerance between two clock readings of one instant")
+	cmd.Flags().StringVar(&html, "html", "", "also write an HTML report of the run to this `file`")
 	output.addFlag(cmd)
 	return cmd
 }
@@ -84,6 +84,5 @@ func verdictError(report *twin.Report) error {
 	case twin.Invalid:
 		return failf(exitViolation, "the trace violates %w", report.Violation)
 	}
-	return failf(exitUnknown, "the trace can neither be refuted nor vouched for: "+
-		"the report says what is missing")
+	return failf(exitUnknown, "the trace check is inconclusive: the report lists what is missing")
 }

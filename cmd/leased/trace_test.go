@@ -79,7 +79,7 @@ func TestTraceCheck(t *testing.T) {
 	})
 	r = leased(t, "", "trace", "check", dir)
 	if r.code != exitUnknown || !strings.HasPrefix(r.out, "UNKNOWN: ") ||
-		!strings.HasPrefix(r.err, "leased: the trace can neither be refuted nor vouched for") {
+		!strings.HasPrefix(r.err, "leased: the trace check is inconclusive") {
 		t.Errorf("a trace with a gap: %+v", r)
 	}
 	// Credits out of nowhere.

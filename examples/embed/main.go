@@ -20,9 +20,9 @@ import (
 )
 
 func main() {
-	budget := flag.String("budget", "llm", "the budget to spend")
-	key := flag.String("key", "", "the account of a keyed budget")
-	record := flag.String("trace", "", "record what the limiter does in this file, NAME.jsonl")
+	budget := flag.String("budget", "llm", "name of the budget")
+	key := flag.String("key", "", "account key in a keyed budget")
+	record := flag.String("trace", "", "record a trace of the limiter in this file, NAME.jsonl")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()

@@ -76,7 +76,7 @@ func limited(users *client.KeyedLimiter, next http.Handler) http.Handler {
 			}
 			http.Error(w, d.Err().Error(), http.StatusTooManyRequests)
 		case d.Verdict == client.Invalid:
-			http.Error(w, "the header Api-Key is missing or malformed", http.StatusUnauthorized)
+			http.Error(w, "the Api-Key header is missing or malformed", http.StatusUnauthorized)
 		default:
 			http.Error(w, d.Err().Error(), http.StatusServiceUnavailable)
 		}

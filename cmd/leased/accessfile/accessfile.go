@@ -114,7 +114,7 @@ func (r *Reader) scope(n *yaml.Node, path string) (s access.Scope) {
 		return access.Scope{Budget: r.filled(n, path+".budget")}
 	}
 	f, _ := r.Mapping(n, path, "budget", "key", "labels")
-	if of, ok := r.Require(f, "budget", "a budget's name"); ok {
+	if of, ok := r.Require(f, "budget", "a budget name"); ok {
 		s.Budget = r.filled(of, f.At("budget"))
 	}
 	key, hasKey := f.Values["key"]
@@ -124,14 +124,14 @@ func (r *Reader) scope(n *yaml.Node, path string) (s access.Scope) {
 	labels, ok := f.Values["labels"]
 	switch {
 	case ok && hasKey:
-		r.Refuse(r.Position(labels), f.At("labels"), "this", "a mapping of labels, in place of a key")
+		r.Refuse(r.Position(labels), f.At("labels"), "this", "a mapping of labels, instead of a key")
 	case ok:
 		s.Labels = map[string]string{}
 		r.Names(labels, f.At("labels"), "labels", func(name string, value *yaml.Node) {
 			s.Labels[name] = r.filled(value, f.At("labels")+"."+name)
 		})
 		if len(labels.Content) == 0 && yamlfile.Is(labels, yaml.MappingNode) {
-			r.Refuse(r.Position(labels), f.At("labels"), "none", "1 or more labels, or no such field")
+			r.Refuse(r.Position(labels), f.At("labels"), "none", "1 or more labels, or omit the field")
 		}
 	}
 	return s
@@ -141,7 +141,7 @@ func (r *Reader) scope(n *yaml.Node, path string) (s access.Scope) {
 func (r *Reader) filled(n *yaml.Node, path string) string {
 	text := r.TextOf(n, path)
 	if text == "" && yamlfile.IsText(n) {
-		r.Refuse(r.Position(n), path, `""`, "text, or no such field")
+		r.Refuse(r.Position(n), path, `""`, "a string, or omit the field")
 	}
 	return text
 }

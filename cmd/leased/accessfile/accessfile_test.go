@@ -84,7 +84,8 @@ func TestProblems(t *testing.T) {
 			`allowed: is it lease? There are name, operate, lease, change, read`,
 		"clients: [{lease: [a]}]": `a:1:11: clients[0].name: missing; want the name in a ` +
 			`certificate, or any name for a token`,
-		"clients: [{name: ''}]": `a:1:18: clients[0].name: "" is not allowed: text, or no such field`,
+		"clients: [{name: ''}]": `a:1:18: clients[0].name: "" is not allowed: a string, or omit the ` +
+			`field`,
 		"clients:\n- name: web\n  lease: [a, 'b*c']": `a:3:14: clients[0].lease[1].budget: "b*c" is ` +
 			`not allowed: a budget's name, or the beginning of names and then *`,
 		"clients:\n- name: web\n  read: *": `a:3:10: YAML: a text that begins with * or & needs ` +
@@ -100,11 +101,11 @@ func TestProblems(t *testing.T) {
 		"clients: [{name: a, read: {budget: u, labels: 1}}]": `a:1:47: clients[0].read[0].labels: 1 ` +
 			`is not allowed: a mapping of labels`,
 		"clients: [{name: a, read: {budget: u, labels: {}}}]": `a:1:47: clients[0].read[0].labels: ` +
-			`none is not allowed: 1 or more labels, or no such field`,
+			`none is not allowed: 1 or more labels, or omit the field`,
 		"clients: [{name: a, read: {budget: u, key:}}]": `a:1:43: clients[0].read[0].key: null is not ` +
 			`allowed: text, in quotes if it looks like another type`,
 		"clients: [{name: a, read: {key: u}}]": `a:1:27: clients[0].read[0].budget: missing; want a ` +
-			`budget's name`,
+			`budget name`,
 	} {
 		if _, err := read(text); fmt.Sprint(err) != want {
 			t.Errorf("%q:\ngot  %v\nwant %s", text, err, want)

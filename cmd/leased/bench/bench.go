@@ -85,22 +85,23 @@ func (c Config) Validate() error {
 	require(c.Limiters >= 1 && c.Limiters <= MaxLimiters, "limiters", c.Limiters,
 		fmt.Sprintf("1..%d", MaxLimiters))
 	require(c.Clients >= 1 && c.Clients <= max(1, c.Limiters), "clients", c.Clients,
-		"1 at least, and no more than limiters")
-	require(c.Rate >= 1 && c.Rate <= MaxRate, "rate", c.Rate, fmt.Sprintf("1..%d a second", MaxRate))
+		"at least 1, and no more than the number of limiters")
+	require(c.Rate >= 1 && c.Rate <= MaxRate, "rate", c.Rate, fmt.Sprintf("1..%d per "+
+		"second", MaxRate))
 	require(c.Load > 0 && c.Load <= MaxLoad, "load", c.Load,
-		fmt.Sprintf("above 0, at most %g: the part of the budget that is asked for", MaxLoad))
+		fmt.Sprintf("above 0, at most %g: the offered load as a fraction of the budget", MaxLoad))
 	require(c.Duration >= MinDuration && c.Duration <= MaxDuration, "duration", c.Duration,
 		fmt.Sprintf("%s..%s", MinDuration, MaxDuration))
 	require(c.Window >= budget.MinPer && c.Window <= budget.MaxPer, "window", c.Window,
 		fmt.Sprintf("%s..%s", budget.MinPer, budget.MaxPer))
-	require(!c.Kill || len(c.Endpoints) == 0, "kill", true, "--no-kill with --endpoints: "+
-		"nodes that run already are left alone")
+	require(!c.Kill || len(c.Endpoints) == 0, "kill", true,
+		"--no-kill with --endpoints: the nodes of an existing cluster are never killed")
 	require(c.TraceDir == "" || len(c.Endpoints) == 0, "trace directory", c.TraceDir,
 		"none with --endpoints: the nodes' part of the trace would be missing")
 	if problems == nil {
 		amount := c.amount()
 		require(amount >= 1 && amount <= budget.MaxAmount, "budget", amount,
-			fmt.Sprintf("1..%d credits a window: change rate, load or window", budget.MaxAmount))
+			fmt.Sprintf("1..%d credits per window: change rate, load or window", budget.MaxAmount))
 	}
 	return errors.Join(problems...)
 }
@@ -173,17 +174,17 @@ func (c Config) checkEndpoints(ctx context.Context) error {
 
 // introduction says what is about to happen.
 func (s *stage) introduction() string {
-	where := "three nodes, each a process on this machine that syncs its log"
+	where := "three nodes, each a local process that syncs its log to disk"
 	if len(s.cfg.Endpoints) > 0 {
 		where = "the cluster at " + strings.Join(s.cfg.Endpoints, ", ")
 	}
 	kill := ""
 	if s.cfg.Kill {
-		kill = "; its leader is killed half-way"
+		kill = "; the leader is killed halfway through"
 	}
 	return fmt.Sprintf("leased bench: %s%s\n"+
-		"load: %s requests a second at fixed instants for %s, %d limiters of %d clients\n"+
-		"budget: %s requests per %s, of which %.0f %% are asked for\n\n",
+		"load: %s requests per second on a fixed schedule for %s, %d limiters of %d clients\n"+
+		"budget: %s requests per %s, offered load %.0f %%\n\n",
 		where, kill, demo.Grouped(int64(s.cfg.Rate)), s.cfg.Duration, s.cfg.Limiters, s.cfg.Clients,
 		demo.Grouped(int64(s.cfg.amount())), s.cfg.Window, 100*s.cfg.Load)
 }

@@ -23,7 +23,7 @@ const (
 )
 
 // errTooMany is the failure of a request that found maxWaiting before it.
-var errTooMany = errors.New("bench: too many requests wait at a time")
+var errTooMany = errors.New("bench: too many pending requests")
 
 // load is an open-loop load while it runs. Its counters are safe to read at any time.
 type load struct {

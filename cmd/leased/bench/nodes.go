@@ -99,7 +99,7 @@ func (c *nodes) start(
 		case <-p.done:
 			return p.endedEarly()
 		case <-ctx.Done():
-			return fmt.Errorf("node %s knew no leader within %s: %w: %s", p.id, readyTimeout,
+			return fmt.Errorf("node %s found no leader within %s: %w: %s", p.id, readyTimeout,
 				ctx.Err(), p.lastLog())
 		}
 	}

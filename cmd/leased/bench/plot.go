@@ -42,7 +42,7 @@ func plot(parts []Slice, whole time.Duration, killed int) string {
 	for _, p := range parts {
 		top = max(top, height(p.Latencies.P999))
 	}
-	b.WriteString("latency, from the instant that a request was to begin at:  " +
+	b.WriteString("latency, measured from each request's scheduled start:  " +
 		shadeP50 + " p50  " + shadeP99 + " p99  " + shadeP999 + " p99.9\n")
 	if killed >= 0 {
 		fmt.Fprintf(&b, "%9s %s▼ leader killed\n", "", strings.Repeat(" ", killed))

@@ -18,7 +18,7 @@ func TestPlot(t *testing.T) {
 	got := plot(parts, time.Minute, 30)
 	side := strings.Repeat
 	want := strings.Join([]string{
-		"latency, from the instant that a request was to begin at:  █ p50  ▒ p99  · p99.9",
+		"latency, measured from each request's scheduled start:  █ p50  ▒ p99  · p99.9",
 		"          " + side(" ", 30) + "▼ leader killed",
 		"    10 s ┤" + side(" ", 30) + "·" + side(" ", 29),
 		"         ┤" + side(" ", 30) + "·" + side(" ", 29),

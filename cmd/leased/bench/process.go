@@ -68,7 +68,7 @@ func startProcess(id, logFile, program string, args []string) (*process, error) 
 // endedEarly returns the error of a node that ended before it was ready.
 func (p *process) endedEarly() error {
 	reason := p.lastLog()
-	err := fmt.Errorf("node %s ended before it was ready: %w: %s", p.id, p.ended, reason)
+	err := fmt.Errorf("node %s exited before it was ready: %w: %s", p.id, p.ended, reason)
 	if strings.Contains(reason, inUse) {
 		return fmt.Errorf("%w: %w", errInUse, err)
 	}

@@ -168,12 +168,12 @@ func (r *Report) Text() string {
 	}
 	line("latency", "p50 %s   p90 %s   p99 %s   p99.9 %s   max %s", plain(r.Latency.P50),
 		plain(r.Latency.P90), plain(r.Latency.P99), plain(r.Latency.P999), plain(r.Latency.Max))
-	line("", "of that the bench itself was late by p50 %s   p99.9 %s",
+	line("", "including load generator delay of p50 %s   p99.9 %s",
 		plain(r.Late.P50), plain(r.Late.P999))
-	line("calls", "%s to the coordinator, with %s requests: %.2f per 1,000 admissions",
+	line("calls", "%s to the cluster, with %s requests: %.2f per 1,000 admissions",
 		demo.Grouped(int64(r.Calls.Messages)), demo.Grouped(int64(r.Calls.Requests)), r.Calls.PerThousand)
 	if r.Calls.CPUSec > 0 {
-		line("coordinator", "%.1f s of CPU in all nodes: %s admissions for each",
+		line("cluster", "%.1f s of CPU in all nodes: %s admissions per CPU second",
 			r.Calls.CPUSec, demo.Grouped(int64(r.Calls.PerCore)))
 	}
 	if f := r.Failover; f != nil {
@@ -192,14 +192,14 @@ func (r *Report) Text() string {
 func (r *Report) headline() string {
 	switch {
 	case r.Check == nil:
-		return "NOT CHECKED: a cluster that runs already is not traced"
+		return "NOT CHECKED: an existing cluster is not traced"
 	case r.Check.Verdict == twin.Valid:
 		return fmt.Sprintf("VALID: overshoot %s, by a trace of %s events", demo.Grouped(*r.Overshoot),
 			demo.Grouped(r.Check.Events))
 	case r.Check.Verdict == twin.Invalid:
 		return "VIOLATION: " + r.Check.Violation.Error()
 	}
-	return "UNKNOWN: nothing is violated in what was recorded, but\n  " +
+	return "UNKNOWN: the recorded events show no violation, but\n  " +
 		strings.Join(r.Check.Reasons, "\n  ")
 }
 
@@ -207,14 +207,15 @@ func (r *Report) headline() string {
 func (f *Failover) addTo(line func(label, format string, args ...any)) {
 	switch {
 	case f.Killed == "":
-		line("failover", "nobody was killed: the run ended first, or no leader was known")
+		line("failover", "no node was killed: the run ended first, or no leader was known")
 	case f.GapSec == 0:
-		line("failover", "%s was killed %.1f s into the run, and nobody granted after that",
+		line("failover", "%s was killed %.1f s into the run, and no node granted leases after that",
 			f.Killed, f.AtSec)
 	default:
 		line("failover", "%s was killed %.1f s into the run: no grants for %.2f s,", f.Killed,
 			f.AtSec, f.GapSec)
-		line("", "in which limiters admitted %s requests from what they held", demo.Grouped(f.Admitted))
+		line("", "during which limiters admitted %s requests "+
+			"from their leases", demo.Grouped(f.Admitted))
 	}
 }
 
@@ -222,11 +223,11 @@ func (f *Failover) addTo(line func(label, format string, args ...any)) {
 func (e *Edges) addTo(line func(label, format string, args ...any)) {
 	line("grant", "p50 %s from send to credits", plain(e.Grant))
 	if worst, ok := e.worst(); ok {
-		line("rolls", "%d: in the worst of them 99 %% of %d limiters had new credits within %s",
+		line("rollovers", "%d: in the worst of them 99 %% of %d limiters had new credits within %s",
 			len(e.Rolls), worst.Limiters, plain(worst.P99))
 	}
 	if e.AfterKill != nil {
-		line("after kill", "%.1f requests of each limiter in the first second, %d of one at most",
+		line("after kill", "%.1f requests per limiter in the first second, at most %d from one",
 			e.AfterKill.Mean, e.AfterKill.Most)
 	}
 }

@@ -21,12 +21,12 @@ func checkTrace(dir string) (*twin.Report, error) {
 func (r *Report) headline() string {
 	switch r.Check.Verdict {
 	case twin.Valid:
-		return fmt.Sprintf("VALID: %s events checked, no window overspent by a single credit",
+		return fmt.Sprintf("VALID: %s events checked, no window exceeded its limit",
 			Grouped(r.Check.Events))
 	case twin.Invalid:
 		return fmt.Sprintf("VIOLATION: %s", r.Check.Violation.Error())
 	default:
-		text := "UNKNOWN: nothing is violated in what was recorded, but"
+		text := "UNKNOWN: the recorded events show no violation, but"
 		for _, reason := range r.Check.Reasons {
 			text += "\n  " + reason
 		}

@@ -67,8 +67,8 @@ func findColumns(fields []string) (h header, err error) {
 			}
 		}
 		if h.at[c] < 0 {
-			missing = append(missing, [...]string{"the time (TIMESTAMP)", "the tokens of the prompt " +
-				"(ContextTokens)", "the tokens of the answer (GeneratedTokens)"}[c])
+			missing = append(missing, [...]string{"the time (TIMESTAMP)",
+				"the prompt tokens (ContextTokens)", "the response tokens (GeneratedTokens)"}[c])
 			continue
 		}
 		h.names[c] = fields[h.at[c]]

@@ -80,7 +80,7 @@ func (c Config) Validate() error {
 	require(c.Nodes == 1 || c.Nodes == 3 || c.Nodes == 5,
 		fmt.Sprintf("%d nodes", c.Nodes), "1, 3 or 5")
 	require(c.Nodes != 1 || !c.Kill,
-		"1 node with a kill", "--no-kill, or more nodes: nobody would be left to lead")
+		"1 node with a kill", "--no-kill, or more nodes: no node would be left to become leader")
 	require(c.Limiters >= 1 && c.Limiters <= MaxLimiters,
 		fmt.Sprintf("%d limiters", c.Limiters), fmt.Sprintf("1..%d", MaxLimiters))
 	require(c.Window >= budget.MinPer && c.Duration >= 2*c.Window,
@@ -115,8 +115,8 @@ func (c Config) policy(rate Rate) (budget.Budget, error) {
 	least, most := c.speedups(rate)
 	if c.Speedup < least || c.Speedup > most {
 		return budget.Budget{}, refused(fmt.Sprintf("a speed-up of %g", c.Speedup),
-			fmt.Sprintf("%.1f..%.1f: a window must admit the largest request (%d tokens), "+
-				"and this machine the traffic", least+0.1, most, rate.LargestTokens))
+			fmt.Sprintf("%.1f..%.1f: a window must admit the largest request (%d tokens), and this "+
+				"machine must sustain the traffic", least+0.1, most, rate.LargestTokens))
 	}
 	limit := func(metric string, perSec, over float64) budget.Limit {
 		amount := perSec * c.Speedup * c.Window.Seconds() / over
@@ -178,8 +178,8 @@ func TraceDir(dir, command string) (string, error) {
 		return "", err
 	}
 	if files, err := trace.Files(dir); err == nil {
-		return "", refused("a trace directory with a trace in it, "+files[0]+",",
-			"an empty one: runs must not mix")
+		return "", refused("a directory that already contains a trace, "+files[0]+",",
+			"an empty directory: each run needs its own")
 	}
 	return dir, nil
 }

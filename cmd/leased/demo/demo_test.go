@@ -101,8 +101,8 @@ func TestRunMixesNoTraces(t *testing.T) {
 func TestValidate(t *testing.T) {
 	for want, change := range map[string]func(*Config){
 		"4 nodes is not allowed: want 1, 3 or 5": func(c *Config) { c.Nodes = 4 },
-		"1 node with a kill is not allowed: want --no-kill, or more nodes: nobody would be left " +
-			"to lead": func(c *Config) { c.Nodes = 1 },
+		"1 node with a kill is not allowed: want --no-kill, or more nodes: no node would be left to " +
+			"become leader": func(c *Config) { c.Nodes = 1 },
 		"2001 limiters is not allowed: want 1..2000": func(c *Config) { c.Limiters = 2001 },
 		"a duration of 3s is not allowed: want at least 4s": func(c *Config) {
 			c.Duration = 3 * time.Second

@@ -66,7 +66,7 @@ func ReadRecording(r io.Reader) (w Workload, notes []string, err error) {
 		requests, at = append(requests, request), append(at, when)
 	}
 	if empty > 0 {
-		notes = append(notes, fmt.Sprintf("%d requests of 0 tokens are left out", empty))
+		notes = append(notes, fmt.Sprintf("%d requests with 0 tokens are skipped", empty))
 	}
 	if len(requests) == 0 {
 		return nil, nil, errors.New("no requests: want at least two, at different times")
@@ -74,10 +74,10 @@ func ReadRecording(r io.Reader) (w Workload, notes []string, err error) {
 	start, end := slices.MinFunc(at, time.Time.Compare), slices.MaxFunc(at, time.Time.Compare)
 	switch length := end.Sub(start); {
 	case length == 0:
-		return nil, nil, fmt.Errorf("%d requests over no time have no rate: want at least two, at "+
-			"different times", len(requests))
+		return nil, nil, fmt.Errorf("%d requests have the same time: want at least two, "+
+			"at different times", len(requests))
 	case length > maxLength:
-		return nil, nil, fmt.Errorf("the requests are from %s to %s: a recording is at most %s long",
+		return nil, nil, fmt.Errorf("the requests range from %s to %s: a recording may span at most %s",
 			start.Format(time.DateOnly), end.Format(time.DateOnly), budget.FormatPer(maxLength))
 	}
 	for i := range requests {

@@ -149,13 +149,11 @@ func TestBadRecordings(t *testing.T) {
 	for name, tc := range map[string]struct{ text, want string }{
 		"empty": {"", "the file is empty"},
 		"no header": {row + row, `line 1: there is no column for the time (TIMESTAMP), nor for the ` +
-			`tokens ` +
-			`of the prompt (ContextTokens), nor for the tokens of the answer (GeneratedTokens); the ` +
-			`columns ` +
+			`prompt tokens (ContextTokens), nor for the response tokens (GeneratedTokens); the columns ` +
 			`are "2023-11-16 18:17:03.97, 4808, 10"`},
 		"no output": {"time,model,input_tokens\n" + row,
-			`line 1: there is no column for the tokens of the ` +
-				`answer (GeneratedTokens); the columns are "time, model, input_tokens"`},
+			`line 1: there is no column for the response tokens (GeneratedTokens); the columns are ` +
+				`"time, model, input_tokens"`},
 		"columns": {header3 + row + "2023-11-16 18:17:04,1\n",
 			`line 3: "2023-11-16 18:17:04, 1" has 2 columns, and GeneratedTokens is column 3`},
 		"time": {header3 + "noon,1,2\n", `line 2: TIMESTAMP is "noon": want a time like ` +
@@ -166,8 +164,8 @@ func TestBadRecordings(t *testing.T) {
 		"seconds or not": {header3 + "5,1,2\n", `line 2: TIMESTAMP is "5": it may be seconds or ` +
 			`milliseconds: name the column timestamp_s or timestamp_ms`},
 		"some with a zone": {header3 + row + "2023-11-16 18:17:04Z,1,2\n", `line 3: TIMESTAMP is ` +
-			`"2023-11-16 18:17:04Z": the times above have another form, of which it is not known how far ` +
-			`they are apart`},
+			`"2023-11-16 18:17:04Z": earlier timestamps have a different format and cannot be compared ` +
+			`with it`},
 		"text": {header3 + "2023-11-16 18:17:04,many,2\n",
 			`line 2: ContextTokens is "many", want a whole number in 0..100000000`},
 		"thousands": {header3 + "2023-11-16 18:17:04,\"4,808\",2\n",
@@ -179,15 +177,15 @@ func TestBadRecordings(t *testing.T) {
 			`line 2: GeneratedTokens is "100000001", want a whole number in 0..100000000`},
 		"nothing asked": {header3 + "2023-11-16 18:17:04,0,0\n",
 			"no requests: want at least two, at different times"},
-		"too long": {header3 + row + "2025-12-18 18:17:04,1,2\n", "the requests are from 2023-11-16 to " +
-			"2025-12-18: a recording is at most 400d long"},
+		"too long": {header3 + row + "2025-12-18 18:17:04,1,2\n",
+			"the requests range from 2023-11-16 to 2025-12-18: a recording may span at most 400d"},
 		"quote": {"\n" + header3 + row + "\"2023,1,2\n",
 			`parse error on line 4, column 11: extraneous or missing " in quoted-field`},
 		"no time": {header3 + row + row,
-			"2 requests over no time have no rate: want at least two, at different times"},
-		"a workbook": {"PK\x03\x04\x14\x00", "the file is a workbook or a ZIP archive: save it as " +
-			"CSV, or unpack it"},
-		"zeros":        {strings.Repeat("\x00", 1000), "the file is no text: it begins with zeros"},
+			"2 requests have the same time: want at least two, at different times"},
+		"a workbook": {"PK\x03\x04\x14\x00",
+			"the file is a workbook or a ZIP archive: save it as CSV, or extract it"},
+		"zeros":        {strings.Repeat("\x00", 1000), "the file is not text: it begins with zero bytes"},
 		"other object": {`{"a": 1}`, `object 1: there is no column for the time (TIMESTAMP), nor for .*`},
 		"cut off": {`[{"ts_s": 1, "input_tokens": 1, "output_tokens": 2}, {"ts_s"`,
 			`object 2: not JSON: unexpected EOF`},

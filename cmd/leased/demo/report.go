@@ -188,7 +188,7 @@ func (r *Report) Text() string {
 	if q.Failed > 0 {
 		line("", "%s failed, the first one: %s", Grouped(q.Failed), q.Failure)
 	}
-	line("calls", "%s to the coordinator: %.2f per admission", Grouped(r.Calls),
+	line("calls", "%s to the cluster: %.2f per admission", Grouped(r.Calls),
 		share(r.Calls, q.Admitted))
 	if f := r.Failover; f != nil {
 		f.addTo(line)
@@ -202,7 +202,7 @@ func (r *Report) Text() string {
 func (f *FailoverReport) addTo(line func(label, format string, args ...any)) {
 	line("failover", "%s was stopped %.1f s into the run", f.Killed, f.AtSec)
 	if f.GapSec == 0 {
-		line("", "nobody granted after that")
+		line("", "no node granted leases after that")
 		return
 	}
 	line("", "no grants for %.2f s; limiters admitted %s requests meanwhile", f.GapSec,

@@ -29,13 +29,13 @@ func TestText(t *testing.T) {
 	got := aReport().Text()
 	want := strings.Join([]string{
 		"",
-		"VALID: 67,926 events checked, no window overspent by a single credit",
+		"VALID: 67,926 events checked, no window exceeded its limit",
 		"",
 		"  requests     fullest window 336 of 359 (93.5 %), overshoot 0",
 		"  tokens       fullest window 677,311 of 677,312 (99.9 %), overshoot 0",
 		"  utilisation  lowest 96.8 % (window 3), mean 99.0 %, of 9 full windows",
 		"  requests     8,432 offered: 3,190 admitted, 4,768 denied, 474 unfinished",
-		"  calls        11,899 to the coordinator: 3.73 per admission",
+		"  calls        11,899 to the cluster: 3.73 per admission",
 		"  failover     n2 was stopped 11.1 s into the run",
 		"               no grants for 1.05 s; limiters admitted 1,141 requests meanwhile",
 		"  trace        /tmp/trace",
@@ -58,7 +58,7 @@ func TestTextOfOtherEnds(t *testing.T) {
 			r.Check.Verdict = twin.Invalid
 			r.Check.Violation = &twin.Violation{Invariant: "WindowBound", Text: "2 of 1"}
 		},
-		"UNKNOWN: nothing is violated in what was recorded, but\n  7 events were lost\n": func(
+		"UNKNOWN: the recorded events show no violation, but\n  7 events were lost\n": func(
 			r *Report) {
 			r.Check.Verdict, r.Check.Reasons = twin.Unknown, []string{"7 events were lost"}
 		},
@@ -66,7 +66,7 @@ func TestTextOfOtherEnds(t *testing.T) {
 		"               3 failed, the first one: no route\n": func(r *Report) {
 			r.Requests.Failed, r.Requests.Failure = 3, "no route"
 		},
-		"               nobody granted after that\n": func(r *Report) { r.Failover.GapSec = 0 },
+		"               no node granted leases after that\n": func(r *Report) { r.Failover.GapSec = 0 },
 	} {
 		r := aReport()
 		change(r)

@@ -38,8 +38,8 @@ type ration struct {
 }
 
 // errRow is returned for a row that is too long.
-var errRow = fmt.Errorf("more than %d bytes without the end of a row: this is no recording, or a "+
-	"quote is not closed", maxRow)
+var errRow = fmt.Errorf("a row is longer than %d bytes: the file is not a recording, or a quote "+
+	"is not closed", maxRow)
 
 func (r *ration) Read(p []byte) (int, error) {
 	if r.left <= 0 {
@@ -106,7 +106,7 @@ func openTable(text *bufio.Reader, head []byte) (*table, error) {
 	if first == nil {
 		first = errors.New("the file is empty")
 		if len(head) > 0 {
-			first = errors.New("this is no table with a header, and no JSON")
+			first = errors.New("the file is neither a table with a header nor JSON")
 		}
 	}
 	return nil, first

@@ -248,7 +248,7 @@ func (s *stage) view() view {
 		}
 	}
 	if s.interrupted {
-		v.notes = append(v.notes, "        interrupted: what was recorded is checked")
+		v.notes = append(v.notes, "        interrupted: checking the events recorded so far")
 	}
 	return v
 }

@@ -46,8 +46,8 @@ func (s *stamps) read(text string, unit time.Duration) (time.Time, error) {
 			continue
 		}
 		if s.found && (s.unit != 0 || hasZone(s.layout) != hasZone(layout)) {
-			return at, errors.New("the times above have another form, of which it is not known how far " +
-				"they are apart")
+			return at, errors.New("earlier timestamps have a different format and cannot be " +
+				"compared with it")
 		}
 		s.layout, s.found = layout, true
 		return at, nil
@@ -70,7 +70,7 @@ func (s *stamps) slashed(text string) (time.Time, error) {
 			return time.Time{}, fmt.Errorf("it may mean %s or %s: write the year first",
 				dayFirst.Format(time.DateOnly), monthFirst.Format(time.DateOnly))
 		case (err == nil || other == nil) && s.found:
-			return time.Time{}, errors.New("the times above have another form")
+			return time.Time{}, errors.New("earlier timestamps have a different format")
 		case err == nil && other == nil: // such as 5/5/2023, which does not say how others are meant
 			return dayFirst, nil
 		case err == nil:
@@ -114,7 +114,7 @@ func (s *stamps) number(text string, n float64, unit time.Duration) (time.Time, 
 		s.found = true
 	}
 	if s.unit == 0 {
-		return time.Time{}, errors.New("it is a number, and the times above are none")
+		return time.Time{}, errors.New("it is a number, but earlier timestamps are not")
 	}
 	most := math.MaxInt64 / int64(s.unit)
 	if whole, err := strconv.ParseInt(text, 10, 64); err == nil && whole < most && whole > -most {

@@ -22,9 +22,9 @@ const (
 
 // otherFiles are told by how they begin, with what to do about them.
 var otherFiles = []struct{ begin, what string }{
-	{"PK\x03\x04", "a workbook or a ZIP archive: save it as CSV, or unpack it"},
-	{"PAR1", "a Parquet file: write it as CSV"},
-	{"\xfd7zXZ\x00", "compressed by xz: unpack it"},
+	{"PK\x03\x04", "a workbook or a ZIP archive: save it as CSV, or extract it"},
+	{"PAR1", "a Parquet file: convert it to CSV"},
+	{"\xfd7zXZ\x00", "compressed with xz: decompress it"},
 	{"\xd0\xcf\x11\xe0", "an old workbook: save it as CSV"},
 }
 
@@ -70,7 +70,7 @@ func decoded(in *bufio.Reader, head []byte) (*bufio.Reader, error) {
 	case len(head) > 1 && head[0] == 0 && head[1] != 0:
 		to = unicode.UTF16(unicode.BigEndian, unicode.IgnoreBOM).NewDecoder()
 	case len(head) > 1 && head[0] == 0:
-		return nil, errors.New("the file is no text: it begins with zeros")
+		return nil, errors.New("the file is not text: it begins with zero bytes")
 	}
 	text := bufio.NewReaderSize(transform.NewReader(in, to), peeked)
 	begin, _ := text.Peek(peeked) // what is wrong with it is found by reading it
