@@ -1,4 +1,4 @@
-# The image has the binary, certificate authorities for the gateway, and nothing else:
+# The image contains only the binary and the CA certificates that the gateway needs:
 #
 #   docker build -f deploy/Dockerfile --build-arg VERSION=$(git describe --tags --always) -t leased .
 #   docker run -p 7101:7101 -v leased:/data leased serve --listen :7101 \

@@ -2,17 +2,17 @@
 #
 # Example budgets: leased budget apply -f deploy/budgets.yaml
 #
-# Applying again changes only what differs. A changed amount counts from the next grant and keeps
-# the account; a changed metric or period is another limit, which starts empty until the leases
-# of the old one are over. Budgets that are not named here stay as they are.
+# Applying the file again changes only what differs. A new amount takes effect at the next grant and
+# keeps the recorded usage. A new metric or period defines a new limit, which has no credits until
+# the old limit's leases expire. Budgets that are not listed here are unchanged.
 budgets:
-  # One provider key that many processes share: an admission draws on all limits or on none.
+  # One provider API key shared by many processes: a request is charged to all limits or to none.
   - name: llm
     limits:
       - {metric: requests, amount: 500, per: 1m}
       - {metric: tokens, amount: 30_000, per: 1m}
       - {metric: requests, amount: 10_000, per: 1d}
-  # A quota for each tenant: limiters name theirs as the key.
+  # A per-tenant quota: each limiter passes its tenant as the key.
   - name: tenants
     keyed: true
     limits:

@@ -1,9 +1,9 @@
-# Three nodes of one cluster, each with a volume of its own:
+# A three-node cluster with one persistent volume per node:
 #
 #   kubectl apply -n prod -f deploy/kubernetes.yaml
 #
-# Name your image, and make the secret leased-node first: it has ca.crt, tls.crt and tls.key. See
-# docs/operating.md. Clients call leased-0.leased.prod.svc:7101 and the two others.
+# First set your image and create the secret leased-node with ca.crt, tls.crt and tls.key. See
+# docs/operating.md. Clients connect to leased-0.leased.prod.svc:7101 and the other two pods.
 apiVersion: v1
 kind: Service
 metadata:
@@ -11,7 +11,7 @@ metadata:
   labels: {app: leased}
 spec:
   clusterIP: None
-  # The nodes find each other before they are ready.
+  # The nodes must discover each other before they are ready.
   publishNotReadyAddresses: true
   selector: {app: leased}
   ports:
@@ -43,7 +43,7 @@ spec:
     metadata:
       labels: {app: leased}
     spec:
-      # A node that is told to stop needs up to 15 s.
+      # A graceful shutdown takes up to 15 s.
       terminationGracePeriodSeconds: 20
       securityContext:
         runAsNonRoot: true
@@ -74,7 +74,7 @@ spec:
             - --join=leased-0.leased.$(NAMESPACE).svc:7103,leased-1.leased.$(NAMESPACE).svc:7103,leased-2.leased.$(NAMESPACE).svc:7103
             - --log-format=json
           env:
-            # Collects garbage sooner when memory runs short.
+            # Makes the garbage collector run more often near the memory limit.
             - name: GOMEMLIMIT
               valueFrom: {resourceFieldRef: {resource: limits.memory}}
             - name: POD
