@@ -85,7 +85,7 @@ func TestTenMinutesOfAHundredHolders(t *testing.T) {
 		t.Errorf("left out: %+v", b.LeftOut)
 	}
 	said := strings.Join(b.LeftOut.sentences(), "\n")
-	if !strings.Contains(said, "40,000 older leases are summed up") ||
+	if !strings.Contains(said, "40,000 older leases are aggregated") ||
 		!strings.Contains(said, "20,000 older denials are left out") {
 		t.Errorf("it says: %s", said)
 	}

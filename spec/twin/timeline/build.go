@@ -53,11 +53,11 @@ func (t *Timeline) build(r *twin.Report) *builder {
 func (x *axis) text() string {
 	if x.real {
 		return "Real time since the first event, on the clock that all recorders share (" +
-			x.clock + "). An entry of the log stands where its leader proposed it."
+			x.clock + "). A log entry is drawn at the time its leader proposed it."
 	}
 	return "Cluster time since the first entry, because the recorders' clocks cannot be compared: " +
-		"nodes' events stand at the log's time, so that time without a leader has no width; a " +
-		"process's events stand as far after its last accepted lease's grant as its own clock says."
+		"node events are drawn at their log time, so periods without a leader have no width; a " +
+		"process's events are offset from the grant of its last accepted lease by its own clock."
 }
 
 // shortNames returns the files' names without directories, where no two are the same so.

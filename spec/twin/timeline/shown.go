@@ -57,7 +57,7 @@ func label(a *account) string {
 	}
 	switch {
 	case a.id.serial == 0:
-		text += ", no limit in force"
+		text += ", no active limit"
 	case a.limit.over:
 		text += fmt.Sprintf(" (limit %d, removed)", a.id.serial)
 	}

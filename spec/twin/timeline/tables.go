@@ -57,7 +57,7 @@ func figures(r *twin.Report) []figure {
 	}
 	switch {
 	case r.RealTimeChecked:
-		list = append(list, figure{"Real time", "every admission was over when its window was"})
+		list = append(list, figure{"Real time", "every admission completed within its window"})
 	case r.Credits > 0 && r.Violation == nil:
 		list = append(list, figure{"Real time", plural(r.Incomparable, "admit event") +
 			" could not be compared with the log's clock"})
@@ -92,12 +92,12 @@ func (o *LeftOut) sentences() []string {
 		}
 	}
 	say(o.Leases, "older lease is", "older leases are",
-		"summed up: one rectangle for each session and window")
+		"aggregated: one rectangle for each session and window")
 	say(o.Cells, "of these sums is", "of these sums are", "left out too, the oldest")
 	say(o.Windows, "older window is", "older windows are", "not shown in detail")
 	say(o.Bands, "older window is", "older windows are", "not drawn as a band")
 	say(o.Accounts, "account is", "accounts are",
-		"left out: shown are those of the newest that admitted most")
+		"left out: the report shows the recent accounts with the most admissions")
 	say(o.Denials, "older denial is", "older denials are", "left out")
 	say(o.FailOpens, "older admission without a lease is",
 		"older admissions without leases are", "left out")
@@ -115,7 +115,7 @@ func (b *builder) fileRows() []fileRow {
 	var rows []fileRow
 	for _, f := range b.files {
 		row := fileRow{Name: b.names[f.Name], Recorder: f.Recorder, Role: f.Role,
-			Events: grouped(f.Events), End: "closed in order"}
+			Events: grouped(f.Events), End: "closed cleanly"}
 		if b.axis.real {
 			row.From = seconds((f.First - b.axis.origin) / perMicro)
 			row.To = seconds((f.Last - b.axis.origin) / perMicro)
@@ -136,7 +136,7 @@ func (b *builder) leaderRows() []leaderRow {
 	var rows []leaderRow
 	for _, l := range b.cluster.led.all() {
 		row := leaderRow{Node: l.node, Term: strconv.FormatUint(l.term, 10),
-			From: seconds(l.from), Open: "never", To: seconds(l.to), How: "lost it"}
+			From: seconds(l.from), Open: "never", To: seconds(l.to), How: "lost leadership"}
 		if l.node == "" {
 			row.Node = "not recorded"
 		}
@@ -209,7 +209,7 @@ func row(w [8]int64) windowRow {
 	case w[6] > 0:
 		r.Note = grouped(w[6]) + " held by processes that died"
 	case w[7] == 0:
-		r.Note = "the check ended in it"
+		r.Note = "the check stopped in this window"
 	}
 	return r
 }

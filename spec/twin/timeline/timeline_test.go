@@ -138,7 +138,7 @@ func TestAccountsAreInOrder(t *testing.T) {
 	for _, a := range b.Accounts {
 		got = append(got, a.Label)
 	}
-	want := []string{"gone m per 1s, no limit in force", `b m per 1s, key "a"`,
+	want := []string{"gone m per 1s, no active limit", `b m per 1s, key "a"`,
 		`b m per 1s, key "z"`, `b m per 1s, key "a"`, `b m per 1s, key "z"`}
 	if !slices.Equal(got, want) {
 		t.Errorf("got %q", got)

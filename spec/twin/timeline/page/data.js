@@ -3,8 +3,8 @@
 const D = JSON.parse(document.getElementById("data").textContent);
 const V = D.violation;
 
-const ENDINGS = ["alive at the end", "spent", "given up", "expired",
-  "not taken, as far as recorded", "its process died"];
+const ENDINGS = ["active at the end", "spent", "released", "expired",
+  "no acceptance recorded", "its process died"];
 
 function leaseOf(r) {
   const spans = [];

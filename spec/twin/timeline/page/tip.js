@@ -30,7 +30,7 @@ function leaderLines(l) {
   return [name + " led term " + l.term, "elected " + instant(l.from),
     l.open < 0 ? "its epoch was never open" :
       "could grant from " + instant(l.open) + ", " + duration(l.open - l.from) + " later",
-    (l.lost ? "lost it at " : atEnd(l.to) ? "still leading at the end, " :
+    (l.lost ? "lost leadership at " : atEnd(l.to) ? "still leading at the end, " :
       "stopped while leading, at ") + instant(l.to)];
 }
 
@@ -47,7 +47,7 @@ function windowLines(b) {
   if (more > 0) lines.push("violation\t" + num(more) + " more admitted");
   if (charge > 0) lines.push("violation\t" + num(charge) + " more granted");
   if (w.unrecorded > 0) lines.push(num(w.unrecorded) + " held by processes that died");
-  if (!w.closed) lines.push("the check ended in it");
+  if (!w.closed) lines.push("the check stopped in this window");
   return lines;
 }
 
@@ -78,7 +78,7 @@ function processLines(row) {
   if (row.process < 0) return ["sessions that no process's file mentions"];
   const p = D.processes[row.process];
   return ["process " + p.name, p.file, row.sessions.length + " sessions here",
-    p.ended ? "closed in order" : "no end line: it died at " + instant(p.to)];
+    p.ended ? "closed cleanly" : "no end line: it died at " + instant(p.to)];
 }
 
 function describeSession(s, x) {
@@ -95,7 +95,7 @@ function describeSession(s, x) {
   if (lease) return [...leaseLines(lease), name];
   const cell = all.cells.find(on);
   if (cell) {
-    return [num(cell.leases) + " leases of window " + cell.window + ", summed up",
+    return [num(cell.leases) + " leases of window " + cell.window + ", aggregated",
       "amount\t" + num(cell.amount),
       "admitted\t" + num(cell.admitted) + ", " + percent(cell.admitted, cell.amount),
       "returned\t" + num(cell.returned), name];
@@ -112,9 +112,9 @@ function leaseLines(l) {
       (l.admissions === 1 ? " admission, " : " admissions, ") + percent(l.admitted, l.amount),
     "returned\t" + num(l.returned),
     "granted\t" + instant(l.granted) +
-      (l.replays > 0 ? ", told again " + l.replays + " times" : "")];
+      (l.replays > 0 ? ", replayed " + l.replays + " times" : "")];
   if (l.ending !== 4) {
-    lines.push("taken\t" + instant(l.from), "ttl\t" + duration(l.ttl) + ", of which " +
+    lines.push("accepted\t" + instant(l.from), "ttl\t" + duration(l.ttl) + ", of which " +
       duration(l.life) + " usable");
   }
   lines.push("over\t" + instant(l.to) + ", " + ENDINGS[l.ending]);
