@@ -109,7 +109,7 @@ func (k *calendarKeeper) correct(ctx context.Context) error {
 		return nil
 	}
 	if !now.Set && !clocks.knowsLow {
-		return errors.New("too few voters tell their wall clocks")
+		return errors.New("too few voters reported their wall clocks")
 	}
 	// now.Owed is slowed down already, without another command.
 	by := clocks.correction(now.Time.Sub(budget.CalendarOf(wall)) - now.Owed)
@@ -155,7 +155,7 @@ func (k *calendarKeeper) readClocks(ctx context.Context) median {
 		reading.Go(func() {
 			ahead, err := k.readClock(ctx, k.n.members.apiOf(string(s.ID)))
 			if err != nil {
-				k.log.Debug("wall clock not read", "member", s.ID, "error", err)
+				k.log.Debug("failed to read a wall clock", "member", s.ID, "error", err)
 				return
 			}
 			mu.Lock()

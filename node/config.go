@@ -248,7 +248,7 @@ func (c Config) validateAddresses() (problems []error) {
 		listen("ListenRaft", c.ListenRaft, c.AdvertiseRaft)
 	} else if _, ok := c.RaftTransport.(raftio.Transport); !ok {
 		problems = append(problems, bad("RaftTransport", fmt.Sprintf("%T", c.RaftTransport),
-			"must know pre-votes: without them a server that was removed disturbs the others"))
+			"must support pre-vote: without it a removed node disrupts the cluster"))
 	}
 	if c.ListenGossip != "" {
 		listen("ListenGossip", c.ListenGossip, c.AdvertiseGossip)
@@ -303,7 +303,7 @@ func (c Config) validateFounding() (problems []error) {
 	}
 	if c.BootstrapExpect == 1 && len(c.Join) > 0 {
 		problems = append(problems, bad("BootstrapExpect", c.BootstrapExpect,
-			"founds a cluster alone, but Join names another: use 0 to join it"))
+			"bootstraps a single-node cluster, but Join names another: use 0 to join it"))
 	}
 	if c.ListenGossip != "" && c.Directory != nil {
 		problems = append(problems, bad("ListenGossip", c.ListenGossip,
@@ -328,7 +328,7 @@ func (c Config) validateFounding() (problems []error) {
 		problems = append(problems, bad("Peers", c.Peers, "must contain this node's ID"))
 	case len(c.Peers) == 0 && c.BootstrapExpect != 1:
 		problems = append(problems, bad("ListenGossip", "",
-			"must be set unless BootstrapExpect is 1: the others are found by gossip"))
+			"must be set unless BootstrapExpect is 1: other nodes are discovered by gossip"))
 	}
 	return problems
 }

@@ -61,7 +61,7 @@ func (l *limitedListener) Accept() (net.Conn, error) {
 		conn, err := l.Listener.Accept()
 		if err != nil {
 			if !errors.Is(err, net.ErrClosed) { // there is no file descriptor left, perhaps
-				l.warn("no client can connect", "error", err)
+				l.warn("failed to accept client connections", "error", err)
 			}
 			return nil, err
 		}
@@ -71,7 +71,7 @@ func (l *limitedListener) Accept() (net.Conn, error) {
 			return &limitedConn{Conn: conn, of: l, host: host}, nil
 		}
 		_ = conn.Close() // nothing was read from it
-		l.warn("clients are refused", "reason", full, "from", conn.RemoteAddr())
+		l.warn("rejecting client connections", "reason", full, "from", conn.RemoteAddr())
 	}
 }
 
@@ -88,9 +88,9 @@ func (l *limitedListener) enter(host string) (full string) {
 	defer l.mu.Unlock()
 	switch own := l.byHost[host]; {
 	case l.most > 0 && l.open >= l.most:
-		return fmt.Sprintf("there are %d connections, as many as allowed", l.open)
+		return fmt.Sprintf("the limit of %d connections is reached", l.open)
 	case own >= l.perHost:
-		return fmt.Sprintf("their host has %d connections, as many as one may", own)
+		return fmt.Sprintf("the limit of %d connections per host is reached", own)
 	}
 	l.open++
 	l.byHost[host]++

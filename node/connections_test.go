@@ -52,7 +52,7 @@ func TestAHostLeavesConnections(t *testing.T) {
 		}
 		open = append(open, conn)
 	}
-	if !strings.Contains(log.String(), "their host has 2 connections") {
+	if !strings.Contains(log.String(), "the limit of 2 connections per host") {
 		t.Errorf("logged %q", log.String())
 	}
 	_ = open[0].Close()

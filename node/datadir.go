@@ -125,7 +125,7 @@ func keepID(path, id string) (string, error) {
 	return keepLine(path, func() string { return cmp.Or(id, madeUpID()) }, func(kept string) error {
 		switch {
 		case !validID(kept):
-			return fmt.Errorf("%s holds %q, which is no node id", path, kept)
+			return fmt.Errorf("%s holds %q, which is not a node id", path, kept)
 		case id != "" && id != kept:
 			return fmt.Errorf("it belongs to node %q, not to %q: correct %s or %s",
 				kept, id, flagID, flagDataDir)
@@ -151,7 +151,7 @@ func keepDiskName(path string) (string, error) {
 	random := func() string { return strings.ToLower(rand.Text()[:raftio.DiskLen]) }
 	return keepLine(path, random, func(kept string) error {
 		if len(kept) != raftio.DiskLen || !validID(kept) {
-			return fmt.Errorf("%s holds %q, which names no disk", path, kept)
+			return fmt.Errorf("%s holds %q, which is not a disk id", path, kept)
 		}
 		return nil
 	})
@@ -165,7 +165,7 @@ func countStart(path string) (uint64, error) {
 	}
 	count, err := strconv.ParseUint(line, 10, 63)
 	if err != nil {
-		return 0, fmt.Errorf("%s holds %q, which is no count of starts", path, line)
+		return 0, fmt.Errorf("%s holds %q, which is not a start count", path, line)
 	}
 	return count + 1, writeDurably(path, strconv.FormatUint(count+1, 10))
 }
@@ -179,7 +179,7 @@ func readCluster(path string) (string, error) {
 	}
 	id := strings.TrimSpace(string(data))
 	if err == nil && !fsm.ValidClusterID(id) {
-		err = fmt.Errorf("%s holds %q, which is no cluster's id", path, id)
+		err = fmt.Errorf("%s holds %q, which is not a cluster id", path, id)
 	}
 	return id, err
 }

@@ -26,7 +26,7 @@ func TestDiskName(t *testing.T) {
 	if err := os.WriteFile(path, []byte("a@b\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := keepDiskName(path); err == nil || !strings.Contains(err.Error(), "names no disk") {
+	if _, err := keepDiskName(path); err == nil || !strings.Contains(err.Error(), "is not a disk id") {
 		t.Errorf("damaged: got %v", err)
 	}
 }

@@ -87,8 +87,8 @@ func (w *driftWatch) ask(ctx context.Context, id raft.ServerID) {
 	bound := float64(w.n.cfg.DriftPPM) / 2
 	if off := rate.ppm(); (off > bound || off < -bound) && !rate.warned {
 		rate.warned = true
-		w.log.Warn("a member's clock runs at another rate: the limits hold only while every clock is "+
-			"within the bound", "member", id, "ppm", int64(off), "bound_ppm", w.n.cfg.DriftPPM)
+		w.log.Warn("clock drift detected on a member: limits are guaranteed only while every clock is "+
+			"within the drift bound", "member", id, "ppm", int64(off), "bound_ppm", w.n.cfg.DriftPPM)
 	}
 }
 

@@ -56,7 +56,7 @@ func (e *expirer) expire(ctx context.Context) time.Duration {
 	// A return of nobody changes nothing, but it is an entry, with a stamp.
 	if _, err := e.n.committer.propose(ctx, fsm.Command{Return: &fsm.Return{}}); err != nil {
 		if ctx.Err() == nil {
-			e.log.Debug("overrides not ended", "error", err)
+			e.log.Debug("failed to expire overrides", "error", err)
 		}
 		return expiryRetry
 	}

@@ -45,32 +45,33 @@ func decideFounding(id string, expect int, mine pledge, alive []member) founding
 	for _, m := range alive {
 		switch {
 		case m.HasState:
-			return wait("server %s has a cluster's state: waiting to be added to it", m.id)
+			return wait("node %s already belongs to a cluster: waiting to be added to it", m.id)
 		case m.Expect == 0: // it joins, and waits to be added
 		case m.Expect != expect:
-			return wait("server %s expects %d founders, this one %d: restart one of them with the other's",
+			return wait("node %s expects %d bootstrap nodes, this one %d: restart one of them with the "+
+				"other's value",
 				m.id, m.Expect, expect)
 		default:
 			founders = append(founders, m)
 		}
 	}
 	if len(founders) < expect {
-		return wait("%d of %d founders are seen", len(founders), expect)
+		return wait("%d of %d bootstrap nodes discovered", len(founders), expect)
 	}
 	slices.SortFunc(founders, func(a, b member) int { return strings.Compare(a.id, b.id) })
 	set := chooseFounders(expect, founders[:min(len(founders), maxFounders)])
 	hash := pledgeOf(set)
 	switch {
 	case set == nil:
-		return wait("the servers %s have agreed on founders that are not all here: start the missing "+
-			"ones, or restart them all", namesOf(founders))
+		return wait("nodes %s have agreed on bootstrap nodes that are not all present: start the "+
+			"missing ones, or restart them all", namesOf(founders))
 	case !slices.ContainsFunc(set, func(m member) bool { return m.id == id }):
-		return wait("servers %s found the cluster: waiting to be added to it", namesOf(set))
+		return wait("nodes %s are bootstrapping the cluster: waiting to be added to it", namesOf(set))
 	}
 	f := founding{pledge: hash}
 	for _, m := range set {
 		if m.Pledge != hash {
-			f.waits = fmt.Sprintf("server %s has not agreed on the founders yet", m.id)
+			f.waits = fmt.Sprintf("node %s has not agreed on the bootstrap nodes yet", m.id)
 		}
 		f.servers.Servers = append(f.servers.Servers, raft.Server{
 			ID: raft.ServerID(m.id), Address: raft.ServerAddress(m.Raft),
@@ -149,16 +150,16 @@ func (m *membership) found() {
 	m.tell(func(own *meta) { own.Pledge = f.pledge })
 	if f.waits != m.loggedWait && !f.found {
 		m.loggedWait = f.waits
-		m.log.Info("cluster is not founded yet", "reason", f.waits)
+		m.log.Info("waiting to bootstrap the cluster", "reason", f.waits)
 	}
 	if !f.found {
 		return
 	}
 	if err := m.bootstrap(f.servers.Servers); err != nil {
-		m.log.Error("cluster not founded", "error", err)
+		m.log.Error("failed to bootstrap the cluster", "error", err)
 		return
 	}
-	m.log.Info("founded the cluster", "servers", f.servers.Servers)
+	m.log.Info("bootstrapped the cluster", "servers", f.servers.Servers)
 }
 
 // bootstrap founds a cluster of servers. It has no effect on a node that has state.

@@ -32,7 +32,7 @@ func TestDecideFounding(t *testing.T) {
 		{"more than expected: the first", 3, "", []member{server("a", 3, ""), server("b", 3, ""),
 			server("c", 3, ""), server("d", 3, "")}, "", abc, "agreed"},
 		{"more than expected: who has agreed", 3, "", []member{server("a", 3, ""), server("b", 3, ""),
-			server("c", 3, bcd), server("d", 3, "")}, "", "", "b, c, d found the cluster"},
+			server("c", 3, bcd), server("d", 3, "")}, "", "", "b, c, d are bootstrapping the cluster"},
 		{"more than expected: all agreed", 3, abc, []member{server("a", 3, abc), server("b", 3, abc),
 			server("c", 3, abc), server("d", 3, "")}, "a b c", abc, ""},
 		{"more than expected: at odds", 3, abc, []member{server("a", 3, abc), server("b", 3, ""),
@@ -42,7 +42,7 @@ func TestDecideFounding(t *testing.T) {
 		{"first look", 3, "", []member{server("c", 3, ""), server("a", 3, ""), server("b", 3, "")},
 			"", abc, "agreed"},
 		{"one has not agreed", 3, abc, []member{server("a", 3, abc), server("b", 3, ""),
-			server("c", 3, abc)}, "", abc, "server b"},
+			server("c", 3, abc)}, "", abc, "node b"},
 		{"all agreed", 3, abc, []member{server("c", 3, abc), server("a", 3, abc),
 			server("b", 3, abc)}, "a b c", abc, ""},
 		{"a joiner besides", 3, abc, []member{server("c", 3, abc), server("a", 3, abc),
@@ -52,7 +52,7 @@ func TestDecideFounding(t *testing.T) {
 		{"others expect another number", 3, "", []member{server("a", 3, ""), server("b", 5, "")},
 			"", "", "expects 5"},
 		{"a cluster exists", 3, abc, []member{server("c", 3, abc), server("a", 3, abc),
-			server("b", 3, abc), old}, "", abc, "x has a cluster's state"},
+			server("b", 3, abc), old}, "", abc, "x already belongs to a cluster"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			got := decideFounding("a", tc.expect, tc.mine, tc.alive)

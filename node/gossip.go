@@ -304,7 +304,8 @@ func (g *gossip) NotifyMerge(nodes []*memberlist.Node) error {
 	if other == "" {
 		return nil
 	}
-	return fmt.Errorf("they are of cluster %s, and this is cluster %s", shortID(other), shortID(own))
+	return fmt.Errorf("they belong to cluster %s, and this is cluster "+
+		"%s", shortID(other), shortID(own))
 }
 
 // NotifyUpdate records that a member tells something else of itself.

@@ -122,12 +122,12 @@ func (n *Node) watchHealth(ctx context.Context) {
 		now = slices.DeleteFunc(now, func(c overview.Condition) bool { return c.Check == "tls" })
 		for _, c := range now {
 			if !overview.Has(before, c.Type) {
-				n.log.Warn("health condition began", "condition", c.Type, "reason", c.String())
+				n.log.Warn("health condition raised", "condition", c.Type, "reason", c.String())
 			}
 		}
 		for _, c := range before {
 			if !overview.Has(now, c.Type) {
-				n.log.Info("health condition ended", "condition", c.Type)
+				n.log.Info("health condition cleared", "condition", c.Type)
 			}
 		}
 		before = now

@@ -145,7 +145,7 @@ func (i *identity) Where(disk string) string {
 }
 
 // errStale is returned for what is told of a server's earlier start.
-var errStale = errors.New("this server has started again since")
+var errStale = errors.New("this node has restarted since")
 
 // judge returns why a server that gossips takes no part; nil if it does.
 func (i *identity) judge(m member) error {
@@ -173,7 +173,7 @@ func (i *identity) judgeLocked(m member) error {
 	}
 	if m.id == i.id {
 		if at.Disk != i.disk {
-			return fmt.Errorf("server %s runs already, on another data directory: give each server its "+
+			return fmt.Errorf("node %s is already running with another data directory: give each node its "+
 				"own %s", i.id, flagID)
 		}
 		return nil // this life or an earlier one: gossip corrects it
@@ -181,8 +181,8 @@ func (i *identity) judgeLocked(m member) error {
 	disk, in := i.members[m.id]
 	switch {
 	case in && disk != "" && disk != at.Disk:
-		return fmt.Errorf("member %s has another data directory: bring that back, or remove the "+
-			"member and have this server join", m.id)
+		return fmt.Errorf("member %s has another data directory: restore that directory, or remove the "+
+			"member and let this node join", m.id)
 	case !in && i.hasState && i.cluster == "" && m.Cluster != "":
 		return fmt.Errorf("it belongs to cluster %s, and no member of this cluster has that id yet",
 			shortID(m.Cluster))
@@ -190,12 +190,12 @@ func (i *identity) judgeLocked(m member) error {
 		return errStale
 	}
 	if address := onlyLocal(m); address != "" {
-		return fmt.Errorf("it tells others to call it at %s, which is its own machine for them: set %s, "+
-			"or the host in %s and %s", address, flagAdvertise, flagAPI, flagRaft)
+		return fmt.Errorf("it advertises the address %s, which other hosts resolve to themselves: set "+
+			"%s, or the host in %s and %s", address, flagAdvertise, flagAPI, flagRaft)
 	}
 	if i.cluster == "" && !i.hasState && m.Cluster != "" {
 		i.cluster = m.Cluster
-		i.log.Info("this server belongs to a cluster", "cluster", i.cluster, "told_by", m.id)
+		i.log.Info("this node belongs to a cluster", "cluster", i.cluster, "told_by", m.id)
 	}
 	return nil
 }
@@ -252,7 +252,7 @@ func (i *identity) Check(c raftio.Caller) error {
 	i.mu.Lock()
 	err := i.clustersDiffer(c.Cluster)
 	if err == nil && i.isOver(c.Disk, c.Starts, c.Life) {
-		err = fmt.Errorf("the data directory of server %s is a copy, or an earlier state, of one that "+
+		err = fmt.Errorf("the data directory of node %s is a copy, or an earlier state, of one that "+
 			"has run since: remove the member, and have it join on an empty directory", c.ID)
 	}
 	last, known := i.known[c.Disk]
@@ -266,7 +266,8 @@ func (i *identity) Check(c raftio.Caller) error {
 		if len(i.copies) < maxRefused {
 			i.copies[c.Life] = true
 		}
-		return fmt.Errorf("server %s runs already, at %s: this one's data directory is a copy of its",
+		return fmt.Errorf("node %s is already running at %s: this node's data directory is a copy of "+
+			"that node's",
 			c.ID, raftio.ParseAddress(last.Raft).HostPort)
 	}
 	i.note(start{c.Starts, c.Life, raftio.Address{Disk: c.Disk, HostPort: c.At}.String()})
@@ -284,7 +285,7 @@ func (i *identity) livesOn(s start) bool {
 // that release any more.
 func (i *identity) CheckUnnamed() error {
 	if cluster, _ := i.clusterIDs(); cluster != "" {
-		return errors.New("the caller is of an older release, or of another cluster")
+		return errors.New("the peer runs an older release or belongs to another cluster")
 	}
 	return nil
 }

@@ -48,10 +48,10 @@ func TestWhoTakesPart(t *testing.T) {
 		{"a copied configuration", member{id: "n2", meta: meta{Raft: "d9@h9:1"}},
 			"another data directory"},
 		{"one with this server's name", member{id: "n1", meta: meta{Raft: "d9@h9:1"}},
-			"runs already"},
+			"is already running"},
 		{"one that only its own machine can call", member{id: "n3", gossip: "192.0.2.3:7103",
 			meta: meta{Raft: "d3@127.0.0.1:1", API: "192.0.2.3:7101"}},
-			"tells others to call it at 127.0.0.1:1"},
+			"advertises the address 127.0.0.1:1"},
 	} {
 		i := newTestIdentity(t)
 		err := i.judge(tt.m)

@@ -92,11 +92,11 @@ func (m *membership) admit(a member) {
 // promote makes a non-voter a voter.
 func (m *membership) promote(s raft.Server) {
 	if err := m.raft.AddVoter(s.ID, s.Address, 0, changeTimeout).Error(); err != nil {
-		m.log.Warn("server does not vote yet", "server", s.ID, "error", err)
+		m.log.Warn("failed to promote node to voter", "server", s.ID, "error", err)
 		return
 	}
 	delete(m.newcomers, string(s.ID))
-	m.log.Info("server has caught up and votes", "server", s.ID)
+	m.log.Info("node caught up and was promoted to voter", "server", s.ID)
 }
 
 // keptUp ends a newcomer's round, if its time is over, and reports whether the newcomer may vote
@@ -113,7 +113,7 @@ func (m *membership) keptUp(id string) bool {
 	heard, ok := m.contacts.Within(raft.ServerID(id), m.round())
 	kept := ok && heard.LastIndex >= n.goal
 	if n.rounds++; n.rounds == slowRounds {
-		m.log.Warn("server does not catch up: it joined, but does not vote", "server", id,
+		m.log.Warn("node is not catching up: it joined, but remains a non-voter", "server", id,
 			"reached", ok, "has_index", heard.LastIndex, "of", n.goal)
 	}
 	if n.steady++; !kept {
@@ -134,10 +134,10 @@ func (m *membership) wasRemoved(a member) bool {
 // refuseRelease tells a server, each time, that its release is too old to read this cluster's log,
 // and logs that once.
 func (m *membership) refuseRelease(a member) {
-	why := fmt.Sprintf("it knows version %d of the state machine's rules, and the cluster has "+
-		"version %d: start it with the release that the members run", max(1, a.Rules), m.rules())
+	why := fmt.Sprintf("it supports cluster version %d, and the cluster has version %d: start it "+
+		"with the release that the members run", max(1, a.Rules), m.rules())
 	if err := m.finder.explain(a, why); err != nil {
-		m.log.Debug("server not told why it is not added", "server", a.id, "error", err)
+		m.log.Debug("failed to tell a node why it was not added", "server", a.id, "error", err)
 	}
 	if !m.loggedRefused[a.id] {
 		m.loggedRefused[a.id] = true
@@ -150,11 +150,11 @@ func (m *membership) refuseRelease(a member) {
 // overwrite this log.
 func (m *membership) refuse(a member) {
 	if err := m.finder.dismiss(a); err != nil {
-		m.log.Debug("server not told that it is no member", "server", a.id, "error", err)
+		m.log.Debug("failed to tell a node that it is not a member", "server", a.id, "error", err)
 	}
 	if !m.loggedRefused[a.id] {
 		m.loggedRefused[a.id] = true
-		m.log.Warn("server not added: it was removed, or has another cluster's state; "+
-			"to have it join, stop it and empty its data directory", "server", a.id)
+		m.log.Warn("server not added: it was removed, or has another cluster's state; to let it join, "+
+			"stop it and empty its data directory", "server", a.id)
 	}
 }

@@ -74,7 +74,7 @@ func (m *membership) save(servers []raft.Server) {
 		err = writeDurably(filepath.Join(m.data.path, knownFile), string(data))
 	}
 	if err != nil {
-		m.log.Warn("the members' addresses are not written down", "error", err)
+		m.log.Warn("failed to save the members' addresses", "error", err)
 		return
 	}
 	m.saved = now

@@ -195,7 +195,7 @@ func (m *membership) lookCluster(servers []raft.Server) {
 	news := m.identity.learn(cluster, before, m.raft.LastIndex() > 0, servers)
 	if news && cluster != m.data.cluster {
 		if err := m.data.keepCluster(cluster); err != nil {
-			m.log.Error("the cluster's id is not written down", "error", err)
+			m.log.Error("failed to save the cluster id", "error", err)
 		}
 		m.data.cluster = cluster
 	}
@@ -214,12 +214,12 @@ func (m *membership) lookAlone(alive, servers int) {
 			m.mu.Lock()
 			failed := m.callFailed
 			m.mu.Unlock()
-			m.log.Warn("no other server is reached: check that they run, and that their gossip ports are "+
-				"open for TCP and UDP", "called", strings.Join(to, ", "), "error", failed)
+			m.log.Warn("no other node is reachable: check that the nodes are running and that their "+
+				"gossip ports are open for TCP and UDP", "called", strings.Join(to, ", "), "error", failed)
 			return
 		}
-		m.log.Warn("no other server is known: start the others with --join, and this one's gossip "+
-			"address, or this one with theirs", "gossip", m.finder.address())
+		m.log.Warn("no other node is known: start the others with --join and this node's gossip "+
+			"address, or this node with theirs", "gossip", m.finder.address())
 	}
 }
 
@@ -227,8 +227,8 @@ func (m *membership) lookAlone(alive, servers int) {
 func (m *membership) lookRemoved() {
 	removed := m.isRemoved()
 	if removed && !m.loggedRemoved {
-		m.log.Warn("this server is no member of the cluster any more: stop it; to join again, " +
-			"empty its data directory first")
+		m.log.Warn("this node is no longer a member of the cluster: stop it; to join again, empty its " +
+			"data directory first")
 	}
 	m.loggedRemoved = removed
 	if m.finder.dismissed() {
@@ -240,7 +240,7 @@ func (m *membership) lookRemoved() {
 func (m *membership) explainRefusals() {
 	for _, r := range m.identity.refusals() {
 		if err := m.finder.explain(r.member, r.why); err != nil {
-			m.log.Debug("server not told why it is not added", "server", r.id, "error", err)
+			m.log.Debug("failed to tell a node why it was not added", "server", r.id, "error", err)
 		}
 	}
 }
@@ -251,7 +251,7 @@ func (m *membership) lookRefused() {
 	_, leader := m.raft.LeaderWithID()
 	if why := m.finder.explained(); why != m.loggedWhy && leader == "" {
 		m.loggedWhy = why
-		m.log.Warn("another server does not take this one for a member of its cluster", "reason", why)
+		m.log.Warn("another node does not recognize this node as a member of its cluster", "reason", why)
 	}
 }
 
@@ -282,7 +282,7 @@ func (m *membership) votes() bool {
 
 func (m *membership) tell(change func(*meta)) {
 	if err := m.finder.tell(change); err != nil {
-		m.log.Warn("gossip not sent", "error", err)
+		m.log.Warn("failed to send gossip", "error", err)
 	}
 }
 
@@ -307,7 +307,7 @@ func (m *membership) call(addresses []string) {
 	for _, address := range addresses {
 		calls.Go(func() {
 			if err := m.finder.call([]string{address}); err != nil {
-				m.log.Debug("server does not answer", "address", address, "error", err)
+				m.log.Debug("node is unreachable", "address", address, "error", err)
 				m.mu.Lock()
 				m.callFailed = err
 				m.mu.Unlock()

@@ -68,7 +68,8 @@ func (n *Node) overview(by access.Grants, find string) ([]byte, error) {
 	}
 	defer o.waiting.Add(-1)
 	if o.waiting.Add(1) > maxOverviews {
-		return nil, fmt.Errorf("%w: %d wait for an overview", transport.ErrOverloaded, maxOverviews)
+		return nil, fmt.Errorf("%w: %d overview requests are "+
+			"queued", transport.ErrOverloaded, maxOverviews)
 	}
 	o.making.Lock()
 	defer o.making.Unlock()

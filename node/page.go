@@ -22,14 +22,14 @@ func (n *Node) addPage(mux *http.ServeMux) {
 			return n.overview(grants, find)
 		}
 		if from, parsed := netip.ParseAddrPort(by.From); parsed == nil {
-			log.Warn("call refused", certs.Web.Name, net.TCPAddrFromAddrPort(from), err)
+			log.Warn("request rejected", certs.Web.Name, net.TCPAddrFromAddrPort(from), err)
 		}
 		return nil, err
 	}}.Add(mux)
 }
 
-const plainToken = "the token came in plain text, so others on the network may have it: " +
-	"replace it, and call by https"
+const plainToken = "the token was sent in plain text, so others on the network may have it: " +
+	"rotate it, and use https"
 
 // mayLook returns what somebody may see, or a *page.Refusal. Tokens are as long as keys, so nobody
 // finds one by trying.

@@ -77,15 +77,15 @@ func (n *Node) ready() error {
 	}
 	switch leader, _ := n.Leader(); {
 	case n.committer.closing.Load():
-		return errors.New("this node stops")
+		return errors.New("this node is shutting down")
 	case n.members.isRemoved():
-		return errors.New("this node is no member any more")
+		return errors.New("this node is no longer a member")
 	case leader == "":
 		return errors.New("no leader is known")
 	case !n.members.votes():
-		return errors.New("this node has joined, and does not vote yet")
+		return errors.New("this node has joined, but is not a voter yet")
 	case !n.hasReplayed():
-		return errors.New("this node still applies its log")
+		return errors.New("this node is still applying its log")
 	}
 	return nil
 }

@@ -162,7 +162,7 @@ func (c *committer) await(ctx context.Context, p *proposal) ([]fsm.Result, error
 	case d := <-p.done:
 		return c.finish(p, d)
 	default:
-		return nil, fmt.Errorf("%w: no answer in time", transport.ErrOutcomeUnknown)
+		return nil, fmt.Errorf("%w: timed out", transport.ErrOutcomeUnknown)
 	}
 }
 

@@ -35,7 +35,7 @@ func (m *membership) remove(ctx context.Context, id raft.ServerID) (bool, error)
 	select {
 	case m.changing <- struct{}{}:
 	case <-ctx.Done():
-		return false, fmt.Errorf("%w: another change of the members is under way: %w",
+		return false, fmt.Errorf("%w: another membership change is in progress: %w",
 			transport.ErrOverloaded, ctx.Err())
 	}
 	release := func() { <-m.changing }
@@ -171,11 +171,11 @@ func checkRemoval(
 	}
 	switch {
 	case len(left) == 0:
-		return fmt.Errorf("%w: server %s is the last voter", transport.ErrQuorum, id)
+		return fmt.Errorf("%w: node %s is the last voter", transport.ErrQuorum, id)
 	case len(alive) <= len(left)/2:
 		slices.Sort(left)
 		slices.Sort(alive)
-		return fmt.Errorf("%w: without server %s the voters are %s (answering: %s), which is no "+
+		return fmt.Errorf("%w: without node %s the voters are %s (reachable: %s), which is not a "+
 			"majority: start the others, or remove one of them first", transport.ErrQuorum, id,
 			strings.Join(left, ", "), cmp.Or(strings.Join(alive, ", "), "none"))
 	}
@@ -187,15 +187,16 @@ func checkRemoval(
 func (m *membership) yield(ctx context.Context, servers []raft.Server) error {
 	to, ok := m.successor(servers)
 	if !ok {
-		return fmt.Errorf("%w: no voter answers that could lead instead", transport.ErrNotLeader)
+		return fmt.Errorf("%w: no reachable voter can take over as leader", transport.ErrNotLeader)
 	}
 	err := m.await(ctx, m.leadership.transfers.start(m.raft, to))
 	if err != nil && !errors.Is(err, transport.ErrNotLeader) {
 		// Whether or not leadership was handed over, nobody was removed.
-		return fmt.Errorf("%w: leadership was not handed over to server %s: %w",
+		return fmt.Errorf("%w: leadership transfer to node %s failed: %w",
 			transport.ErrNotLeader, to.ID, err)
 	}
-	return fmt.Errorf("%w: leadership goes to server %s, which is to remove this one: ask again",
+	return fmt.Errorf("%w: transferring leadership to node %s, which will remove this node: retry "+
+		"the request",
 		transport.ErrNotLeader, to.ID)
 }
 

@@ -18,21 +18,21 @@ func TestCheckRemoval(t *testing.T) {
 	}{
 		{"abc", "abc", "c", ""},
 		{"abc", "ab", "c", ""}, // dead
-		{"abc", "ab", "b", "voters are a, c (answering: a)"},
-		{"abc", "ab", "a", "voters are b, c (answering: b)"},
+		{"abc", "ab", "b", "voters are a, c (reachable: a)"},
+		{"abc", "ab", "a", "voters are b, c (reachable: b)"},
 		{"ab", "ab", "b", ""},
 		{"ab", "a", "b", ""}, // nobody could decide that, but it is not for this to say
-		{"ab", "a", "a", "voters are b (answering: none)"},
+		{"ab", "a", "a", "voters are b (reachable: none)"},
 		{"a", "a", "a", "last voter"},
-		{"abcd", "ac", "c", "voters are a, b, d (answering: a)"},
+		{"abcd", "ac", "c", "voters are a, b, d (reachable: a)"},
 		{"abcd", "abc", "c", ""}, // two of three
 		{"abcd", "abcd", "c", ""},
 		{"abcde", "abc", "e", ""},
-		{"abcde", "abc", "c", "voters are a, b, d, e (answering: a, b)"},
+		{"abcde", "abc", "c", "voters are a, b, d, e (reachable: a, b)"},
 		{"abX", "aX", "b", ""},
 		{"abX", "abX", "X", ""},
 		{"aX", "aX", "a", "last voter"}, // who does not vote does not count
-		{"abcX", "aX", "c", "voters are a, b (answering: a)"},
+		{"abcX", "aX", "c", "voters are a, b (reachable: a)"},
 	} {
 		var servers []raft.Server
 		for _, c := range tc.servers {

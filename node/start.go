@@ -82,7 +82,7 @@ func Start(ctx context.Context, cfg Config) (*Node, error) {
 	}
 	n.serve()
 	if warning := n.plainWarning(); warning != "" {
-		n.log.Warn("this node is not safe on a network that others share", "reason", warning)
+		n.log.Warn("this node is not secure on a shared network", "reason", warning)
 	}
 	n.log.Info("node started", "api", n.APIAddr(), "raft", n.RaftAddr(), "gossip", n.GossipAddr())
 	return n, nil

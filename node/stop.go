@@ -70,7 +70,7 @@ func (n *Node) handOver() {
 		return
 	}
 	if err := n.leadership.transfers.start(n.raft, to).Error(); err != nil {
-		n.log.Warn("leadership not handed over", "error", err)
+		n.log.Warn("leadership transfer failed", "error", err)
 		return
 	}
 	late := time.After(n.cfg.HeartbeatTimeout)
@@ -116,7 +116,7 @@ func (n *Node) end(polite bool) {
 	if n.finder != nil { // a start that failed may not have come so far
 		if polite {
 			if err := n.finder.leave(); err != nil {
-				n.log.Warn("gossip not told", "error", err)
+				n.log.Warn("failed to announce the shutdown by gossip", "error", err)
 			}
 		}
 		problems = append(problems, n.finder.stop())

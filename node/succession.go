@@ -106,7 +106,7 @@ func (s *succession) succeed(ctx context.Context) {
 		}
 		return // the leader is still lost at the next look if nobody stood
 	}
-	s.n.log.Info("the leader is lost, and this server stands for election", "leader", leader,
+	s.n.log.Info("lost contact with the leader; starting an election", "leader", leader,
 		"term", term, "others", len(lost))
 	s.n.standing.Stand(term)
 }

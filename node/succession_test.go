@@ -64,7 +64,7 @@ func TestSuccession(t *testing.T) {
 type standWriter chan<- string
 
 func (w standWriter) Write(line []byte) (int, error) {
-	if strings.Contains(string(line), "stands for election") {
+	if strings.Contains(string(line), "starting an election") {
 		select {
 		case w <- string(line):
 		default: // one is enough

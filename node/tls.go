@@ -25,7 +25,7 @@ func (n *Node) openGate() (err error) {
 // ReloadCertificates reads the files of Config.TLSDir now. The node does so every ten seconds by
 // itself. Files that do not fit together leave the earlier ones in force; the log says why.
 func (n *Node) ReloadCertificates() {
-	n.log.Info("certificates are read anew; everything else needs a restart")
+	n.log.Info("reloading certificates; other changes need a restart")
 	if n.certs != nil {
 		n.certs.Look(true)
 	}
@@ -58,6 +58,6 @@ func (n *Node) plainWarning() string {
 	if len(exposed) == 0 {
 		return ""
 	}
-	return "plain text is taken from other machines, at " + strings.Join(exposed, ", ") +
-		": whoever is on that network can read and change everything; 'leased cert' makes certificates"
+	return "plain text connections from other hosts are accepted at " + strings.Join(exposed, ", ") +
+		": any host on that network can read and change all data; create certificates with 'leased cert'"
 }

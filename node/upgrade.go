@@ -56,7 +56,7 @@ func (u *upgrader) run(ctx context.Context) {
 	for {
 		if err := u.upgrade(ctx); err != nil && ctx.Err() == nil && err.Error() != u.loggedWhy {
 			u.loggedWhy = err.Error()
-			u.log.Info("the cluster keeps the version of its rules", "version", u.n.rules(),
+			u.log.Info("cluster version not raised", "version", u.n.rules(),
 				"reason", err)
 		}
 		select {
@@ -99,7 +99,7 @@ func (u *upgrader) upgrade(ctx context.Context) error {
 	if res.Code != fsm.CodeDone {
 		return fmt.Errorf("%s: %s", res.Code, res.Detail)
 	}
-	u.log.Info("the cluster's rules have a new version", "version", version)
+	u.log.Info("cluster version raised", "version", version)
 	return why
 }
 
@@ -120,7 +120,7 @@ func (u *upgrader) knownByAll(
 			}
 			api := u.n.members.apiOf(string(s.ID))
 			if api == "" {
-				errs[i] = fmt.Errorf("the API address of server %s is not known", s.ID)
+				errs[i] = fmt.Errorf("the API address of node %s is not known", s.ID)
 				return
 			}
 			versions[i], errs[i] = u.n.server.ReadMaxRules(ctx, string(s.ID), api)
@@ -130,12 +130,12 @@ func (u *upgrader) knownByAll(
 	version = u.n.latestRules()
 	for i, s := range servers {
 		if errs[i] != nil {
-			return 0, fmt.Errorf("server %s does not answer: %w", s.ID, errs[i])
+			return 0, fmt.Errorf("node %s is unreachable: %w", s.ID, errs[i])
 		}
 		if versions[i] < version {
 			version = versions[i]
-			why = fmt.Errorf("server %s allows no later version than %d: it runs an older release, or "+
-				"holds the upgrade", s.ID, version)
+			why = fmt.Errorf("node %s allows no later version than %d: it runs an older release, or holds "+
+				"the upgrade", s.ID, version)
 		}
 	}
 	return version, why

@@ -200,17 +200,16 @@ func parseAccess(
 	case g.Operates():
 		return access.Canonical(clients), nil
 	case by.TokenOnly && access.NewRights(clients) == nil:
-		return nil, errors.New("clients: without access control a token is not enough to connect, " +
-			"so that you could not change this again: use a certificate")
+		return nil, errors.New("clients: without access control a token is not enough to connect, so " +
+			"this change would lock you out: use a certificate")
 	case !known:
-		return nil, errors.New("clients: none of them has the token that this call came with, so that " +
-			"you could not change this again")
+		return nil, errors.New("clients: none of them has the token of this request, so this change " +
+			"would lock you out")
 	case g.Name == "":
-		return nil, errors.New("clients: this call came with neither a token nor a certificate, so " +
-			"that you could not change this again: make a token for a client that operates the cluster " +
-			"first")
+		return nil, errors.New("clients: this request has neither a token nor a certificate, so this " +
+			"change would lock you out: create a token for a client that operates the cluster first")
 	default:
-		return nil, errors.New("clients: client " + budget.Quote(g.Name) + ", which you are, would not " +
-			"operate the cluster, so that you could not change this again")
+		return nil, errors.New("clients: client " + budget.Quote(g.Name) + ", which sent this request, " +
+			"would have no permission to operate the cluster, so this change would lock you out")
 	}
 }

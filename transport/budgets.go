@@ -59,7 +59,7 @@ func (s *budgetsServer) DeleteBudget(
 		return nil, invalid(err)
 	}
 	if req.GetExpect() == fsm.ExpectAbsent {
-		return nil, invalid(errors.New("expect: what must not be there cannot be deleted"))
+		return nil, invalid(errors.New("expect: cannot delete a budget that is expected not to exist"))
 	}
 	decide := func(ctx context.Context) (*leasedv1.DeleteBudgetResponse, error) {
 		cmd := fsm.Command{DeleteBudget: &fsm.DeleteBudget{Name: name, Expect: req.GetExpect()}}

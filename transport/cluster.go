@@ -64,7 +64,7 @@ func (s *clusterServer) RemoveMember(
 ) (*leasedv1.RemoveMemberResponse, error) {
 	switch id := req.GetId(); {
 	case id == "":
-		return nil, invalid(errors.New("id: is empty, must name a server"))
+		return nil, invalid(errors.New("id: is empty, must name a node"))
 	case len(id) > maxMemberID:
 		return nil, invalid(fmt.Errorf("id: has %d bytes, at most %d", len(id), maxMemberID))
 	}

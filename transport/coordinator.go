@@ -20,10 +20,10 @@ var (
 	ErrOverloaded = errors.New("transport: too many requests")
 	// ErrNoRoom is returned when a client has as much of something as it may, while others may have
 	// more. The command surely has no effect.
-	ErrNoRoom = errors.New("transport: no more room for this client")
+	ErrNoRoom = errors.New("transport: no capacity left for this client")
 	// ErrTooFast is returned when a client makes more calls a second than it may. The command surely
 	// has no effect.
-	ErrTooFast = errors.New("transport: too many calls of this client")
+	ErrTooFast = errors.New("transport: too many requests from this client")
 	// ErrOutcomeUnknown is returned when a command was appended to the log and then lost sight
 	// of: leadership went, or time ran out. It may take effect, even later.
 	ErrOutcomeUnknown = errors.New("transport: outcome unknown")

@@ -80,7 +80,7 @@ func toStatus(err error) error {
 func refusal(res fsm.Result, what string) error {
 	r, ok := resultRows[res.Code]
 	if !ok || r.code == codes.OK {
-		msg := fmt.Sprintf("%s came to result code %d", what, res.Code)
+		msg := fmt.Sprintf("%s returned result code %d", what, res.Code)
 		return refuse(row{codes.Internal, wire.ReasonInternal}, msg)
 	}
 	msg := what
@@ -121,7 +121,7 @@ func invalid(err error) error {
 // checkSize refuses an answer that its reader would not take: asking again would not help.
 func checkSize(answer proto.Message) error {
 	if size := proto.Size(answer); size > wire.MaxAnswer {
-		return invalid(fmt.Errorf("the answer has %d bytes, at most %d: read the budgets one by one",
+		return invalid(fmt.Errorf("the response has %d bytes, at most %d: read the budgets one by one",
 			size, wire.MaxAnswer))
 	}
 	return nil

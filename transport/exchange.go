@@ -76,7 +76,8 @@ func (s *leasesServer) Exchange(
 	case <-x.idle:
 	case <-stream.Context().Done():
 	case <-x.stuck:
-		err = refuse(row{codes.Unavailable, wire.ReasonOverloaded}, "the stream's answers are not read")
+		err = refuse(row{codes.Unavailable, wire.ReasonOverloaded}, "the client is not reading the "+
+			"stream's responses")
 	}
 	if errors.Is(err, io.EOF) {
 		return nil

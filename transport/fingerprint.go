@@ -53,7 +53,7 @@ func (s *Server) ReadFingerprint(
 	}
 	own, _ := s.cluster.ClusterIDs()
 	if cluster := firstValue(header, wire.ClusterHeader); resp.GetNode() != id || cluster != own {
-		return "", fmt.Errorf("server %q of cluster %q responds at %s", resp.GetNode(), cluster, address)
+		return "", fmt.Errorf("node %q of cluster %q responds at %s", resp.GetNode(), cluster, address)
 	}
 	return firstValue(trailer, fingerprintTrailer), nil
 }

@@ -63,7 +63,7 @@ func (s *Server) checkCluster(ctx context.Context, tell func(metadata.MD) error)
 	for _, named := range metadata.ValueFromIncomingContext(ctx, wire.ClusterHeader) {
 		if named != cluster && named != before {
 			return refuseWith(row{codes.FailedPrecondition, wire.ReasonOtherCluster},
-				"this server belongs to "+belongs+", and the call is for cluster "+named,
+				"this node belongs to "+belongs+", and the request is for cluster "+named,
 				map[string]string{wire.ClusterHeader: cluster})
 		}
 	}

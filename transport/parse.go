@@ -30,7 +30,7 @@ func parseLabels(key string, values map[string]string) (budget.Labels, error) {
 	case len(values) == 0:
 		return nil, budget.ValidateKey(key != "", key)
 	case key != "":
-		return nil, errors.New("labels: are there beside key, must be instead")
+		return nil, errors.New("labels: key and labels are mutually exclusive")
 	case len(values) > budget.MaxLabels: // before they are sorted
 		return nil, fmt.Errorf("labels: %d, at most %d", len(values), budget.MaxLabels)
 	}

@@ -118,7 +118,7 @@ func (s *Server) ReadClock(ctx context.Context, address string) (time.Time, erro
 func (s *Server) ReadMono(ctx context.Context, address string) (time.Duration, error) {
 	resp, err := s.readClocks(ctx, address, true)
 	if err == nil && resp.GetMonoNanos() == 0 {
-		err = errors.New("transport: the server does not tell its clock")
+		err = errors.New("transport: the node does not report its clock")
 	}
 	return time.Duration(resp.GetMonoNanos()), err
 }
@@ -146,7 +146,7 @@ func (s *Server) ReadMaxRules(ctx context.Context, id, address string) (fsm.Vers
 		return 0, err
 	}
 	if resp.GetNode() != id {
-		return 0, fmt.Errorf("server %q answers at %s", resp.GetNode(), address)
+		return 0, fmt.Errorf("node %q responds at %s", resp.GetNode(), address)
 	}
 	return max(1, fsm.Version(resp.GetMaxRulesVersion())), nil // the first release does not tell
 }

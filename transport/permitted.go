@@ -182,7 +182,7 @@ func useOf(
 		return u, finding{unknown: true, what: fmt.Sprintf("use session %d, which another program has "+
 			"opened", id)}
 	case u.Owner != "" && u.Owner != g.Name && !g.Operates():
-		return u, finding{unknown: true, what: fmt.Sprintf("use session %d, which is of client %q",
+		return u, finding{unknown: true, what: fmt.Sprintf("use session %d, which belongs to client %q",
 			id, u.Owner)}
 	}
 	return u, finding{}
@@ -201,7 +201,7 @@ func (p permitted) refuse(ctx context.Context, f finding) (fsm.Result, error) {
 	err := f.err(provenOf(ctx), p.Rights())
 	from, remote := peer.FromContext(ctx)
 	if p.log != nil && remote && f != (finding{unknown: true}) {
-		p.log.Warn("call refused", "", from.Addr, err)
+		p.log.Warn("request rejected", "", from.Addr, err)
 	}
 	if f.unknown {
 		return fsm.Result{Code: fsm.CodeUnknownSession}, nil
@@ -223,7 +223,7 @@ func MayLook(rights *access.Rights, by access.Caller) (access.Grants, error) {
 }
 
 const needsRights = "a client without a certificate is accepted only while access control is " +
-	"in force: run 'leased access apply' with a certificate"
+	"enabled: run 'leased access apply' with a certificate"
 
 // err says who may not do what.
 func (f finding) err(by access.Caller, rights *access.Rights) error {
@@ -233,8 +233,8 @@ func (f finding) err(by access.Caller, rights *access.Rights) error {
 	case f.token && by.TokenOnly && rights == nil:
 		return notAllowed{ErrUnknownToken, needsRights}
 	case f.token:
-		return notAllowed{ErrUnknownToken, "the token is not known: it was replaced, or is of another " +
-			"cluster"}
+		return notAllowed{ErrUnknownToken, "the token is not known: it was replaced, or belongs to " +
+			"another cluster"}
 	}
 	who := "a client without certificate or token"
 	if g, _ := rights.Of(by); g.Name != "" {

@@ -51,7 +51,7 @@ type rates struct {
 }
 
 func newRates(most int) *rates {
-	err := fmt.Errorf("%w: more than %d a second", ErrTooFast, most)
+	err := fmt.Errorf("%w: more than %d per second", ErrTooFast, most)
 	return &rates{every: max(1, time.Second/time.Duration(most)), began: time.Now(),
 		seed: maphash.MakeSeed(), full: &tooFast{err, toStatus(err)}}
 }

@@ -148,8 +148,8 @@ func New(cfg Config) (*Server, error) {
 		fingerprint: cfg.Fingerprint,
 		leaderWait:  leaderWait{began: time.Now()},
 		rates:       newRates(cmp.Or(cfg.MaxCalls, MaxCalls)),
-		open:        NewRoom("calls open", maxOpen),
-		requests:    NewRoom("requests under way", maxRequests),
+		open:        NewRoom("open calls", maxOpen),
+		requests:    NewRoom("requests in flight", maxRequests),
 		watches:     NewRoom("budgets watched", maxWatched),
 	}
 	s.open.each, s.watches.each = clientOpen, clientWatched

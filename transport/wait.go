@@ -79,7 +79,7 @@ func refuseStale(l Leader, waited time.Duration) error {
 	if waited <= maxStaleCall {
 		return nil
 	}
-	return toStatus(fmt.Errorf("%w: the call waited %s until there was one: send it anew, to %s",
+	return toStatus(fmt.Errorf("%w: the request waited %s for a leader election: retry it at %s",
 		ErrNotLeader, waited.Round(time.Millisecond), l.API))
 }
 

@@ -44,7 +44,7 @@ func TestAccess(t *testing.T) {
 	t.Setenv(endpointsEnv, old.api)
 	wantOut(t, leased(t, twoBudgets, "budget", "apply", "-f", "-"), ".*")
 	wantError(t, leased(t, rightsOfWeb, "access", "apply", "-f", "-"), exitUsage,
-		"put access: invalid argument: clients: this call came with neither a token nor a certificate.*")
+		"put access: invalid argument: clients: this request has neither a token nor a certificate.*")
 	ops := tokenOf(t, dir, "ops")
 	wantOut(t, leased(t, rightsOfWeb, "access", "apply", "-f", "-", "--dry-run"),
 		"client ops: changed: operates the cluster\nclient web: new: leases a\n")

@@ -81,7 +81,7 @@ func TestTokenAuth(t *testing.T) {
 	get := func(name string, args ...string) result {
 		return leased(t, "", append([]string{"budget", "get", name, "--tls-dir", onlyCA}, args...)...)
 	}
-	const noRules = ".*only while access control is in force.*"
+	const noRules = ".*only while access control is enabled.*"
 	wantError(t, get("a"), exitNotAllowed, ".*needs a token.*")
 	wantError(t, get("a", "--token-file", file), exitNotAllowed, noRules)
 

@@ -26,7 +26,7 @@ func TestMembers(t *testing.T) {
 		t.Errorf("got %+v, %v", r, err)
 	}
 	wantError(t, leased(t, "", "cluster", "remove", "n1"), exitRefused,
-		"node n1 was not removed, because the cluster would lose quorum: server n1 is the last voter")
+		"node n1 was not removed, because the cluster would lose quorum: node n1 is the last voter")
 	for range 2 {
 		r = leased(t, "", "cluster", "remove", "n2")
 		if r.code != exitOK || r.out != "node n2: not a member; the voters are n1\n" {

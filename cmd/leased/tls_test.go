@@ -213,7 +213,7 @@ func TestChangeToTLS(t *testing.T) {
 		t.Errorf("status: %+v", r)
 	}
 	wantError(t, leased(t, "", "status"), exitUnavailable,
-		"no connection to .*: the node takes TLS only: .*")
+		"no connection to .*: the node requires TLS: .*")
 	s.issue("--client", "client") // by the old CA
 	wantError(t, leased(t, "", "budget", "list", "--tls-dir", filepath.Join(s.certs, "client")),
 		exitUnavailable, "no connection to .*was issued by .*, which ca.crt does not have: .*")

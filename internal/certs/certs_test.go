@@ -126,17 +126,18 @@ func TestMembers(t *testing.T) {
 			{"members", good, good, false, "", ""},
 			{"plain text", "", "", false, "", ""},
 			{"both take plain text as well", good, good, true, "", ""},
-			{"from plain text to one that takes both", "", good, true, "", "plain text is still spoken"},
-			{"from one that takes both to plain text", good, "", true, "", "the caller speaks TLS"},
-			{"plain text to TLS", "", good, false, "no the caller speaks plain text",
-				"the caller speaks plain text, and this node TLS"},
-			{"TLS to plain text", good, "", false, "the other side speaks plain text",
-				"the caller speaks TLS, and this node plain text"},
-			{"another cluster", other, good, false, "is of a member of another cluster",
-				"refuses this one's certificate"},
-			{"another CA", foreign, good, false, "was issued by", "refuses this one's certificate"},
+			{"from plain text to one that takes both", "", good, true, "", "accepted a plain text " +
+				"connection"},
+			{"from one that takes both to plain text", good, "", true, "", "the peer uses TLS"},
+			{"plain text to TLS", "", good, false, "no the peer uses plain text, but this node",
+				"the peer uses plain text, but this node requires TLS"},
+			{"TLS to plain text", good, "", false, "the peer uses plain text, but this side",
+				"the peer uses TLS, but this node uses plain text"},
+			{"another cluster", other, good, false, "belongs to a member of another cluster",
+				"rejected this side's certificate"},
+			{"another CA", foreign, good, false, "was issued by", "rejected this side's certificate"},
 			{"another CA that the caller knows", both, foreign, false,
-				"it was issued by a CA that the other side does not have", "was issued by"},
+				"it was issued by a CA that the peer does not trust", "was issued by"},
 		} {
 			var callerLog, calledLog logged
 			caller := NewGate(open(t, tc.caller, true, callerLog.to()), tc.optional, callerLog.to())
@@ -198,11 +199,12 @@ func TestClients(t *testing.T) {
 			{"a client", good, n1, "", ""},
 			{"a member", n1, n1, "", ""},
 			{"plain text", "", "", "", ""},
-			{"without a certificate", onlyCA, n1, "only CAs: put tls.crt and tls.key beside",
+			{"without a certificate", onlyCA, n1, "CA certificates: put tls.crt and tls.key beside",
 				"didn't provide a certificate"},
-			{"plain text to TLS", "", n1, "the node takes TLS only", "the caller speaks plain text"},
-			{"TLS to plain text", good, "", "speaks plain text", "the caller speaks TLS"},
-			{"another CA", foreign, n1, "was issued by", "refuses this one's certificate"},
+			{"plain text to TLS", "", n1, "the node requires TLS", "the peer uses plain text, but this " +
+				"node"},
+			{"TLS to plain text", good, "", "uses plain text", "the peer uses TLS"},
+			{"another CA", foreign, n1, "was issued by", "rejected this side's certificate"},
 			{"a certificate for servers", web, n1, "", ""},
 		} {
 			var log logged
@@ -228,8 +230,9 @@ func TestClients(t *testing.T) {
 		}
 		_ = raw.Close()
 		synctest.Wait()
-		if said := log.String(); err == nil || !strings.Contains(err.Error(), "or no member's") ||
-			!strings.Contains(said, "is no member's") {
+		if said := log.String(); err == nil || !strings.Contains(err.Error(), "or not a member "+
+			"certificate") ||
+			!strings.Contains(said, "is not a member certificate") {
 			t.Errorf("a client's certificate at a member's port: got %v, logged %q", err, said)
 		}
 	})

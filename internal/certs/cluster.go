@@ -88,20 +88,20 @@ func (s *set) checkMember(cs tls.ConnectionState) error {
 	leaf := cs.PeerCertificates[0]
 	switch names := memberNames(leaf); {
 	case len(names) == 0:
-		return problemf(nil, "the certificate of %s is no member's: it lacks the name %s",
+		return problemf(nil, "the certificate of %s is not a member certificate: it lacks the name %s",
 			subjectOf(leaf), s.names[0])
 	case !overlap(names, s.names):
 		return otherCluster(leaf, s.names)
 	case !isNode(&cs):
-		return problemf(nil, "the certificate of %s is no member's: it or its CA lacks the extended "+
-			"key usage 'server auth'", subjectOf(leaf))
+		return problemf(nil, "the certificate of %s is not a member certificate: it or its CA lacks "+
+			"the extended key usage 'server auth'", subjectOf(leaf))
 	}
 	return nil
 }
 
 func otherCluster(node *x509.Certificate, want []string) error {
-	return problemf(nil, "the certificate of %s is of a member of another cluster: it has the name "+
-		"%s, and this one's has %s", subjectOf(node), nameOf(memberNames(node)[0]), want[0])
+	return problemf(nil, "the certificate of %s belongs to a member of another cluster: it has the "+
+		"name %s, and this one's has %s", subjectOf(node), nameOf(memberNames(node)[0]), want[0])
 }
 
 // checkClient returns why a trusted certificate is not accepted at the API: it belongs to other
@@ -150,7 +150,8 @@ func (s *set) takesNode(cs tls.ConnectionState, host string, want []string) erro
 		return problemf(nil, "the certificate of %s is for %s, and not for %s: without a %s, it must "+
 			"have the host name", subjectOf(leaf), nameOf(hostsOf(leaf)), host, CAFile)
 	}
-	return problemf(nil, "the certificate of %s is for %s, and neither for %s nor a member's",
+	return problemf(nil, "the certificate of %s is for %s, and is neither for %s nor a member "+
+		"certificate",
 		subjectOf(leaf), nameOf(hostsOf(leaf)), host)
 }
 

@@ -167,7 +167,7 @@ func TestServerVerification(t *testing.T) {
 		raw := must(network{echo(other)}.connect())
 		gate := NewGate(open(t, dirOf(prod), true, discard), false, discard)
 		if _, err := gate.Call(t.Context(), raw, "10.0.0.1:7101"); err == nil ||
-			!strings.Contains(err.Error(), "is no member's") {
+			!strings.Contains(err.Error(), "is not a member certificate") {
 			t.Errorf("forwarding to a server that is no member: got %v", err)
 		}
 		_ = raw.Close()

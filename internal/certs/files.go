@@ -51,7 +51,7 @@ func readOnce(dir string) (c contents, err error) {
 	if info, err := os.Stat(dir); err != nil {
 		return c, err
 	} else if !info.IsDir() {
-		return c, fmt.Errorf("%s: is no directory: it must have %s, %s and %s",
+		return c, fmt.Errorf("%s: is not a directory: it must have %s, %s and %s",
 			dir, CAFile, CertFile, KeyFile)
 	}
 	var problems [3]error
@@ -151,7 +151,7 @@ func (s *set) check(member bool, now time.Time) error {
 	case now.After(leaf.NotAfter):
 		return fmt.Errorf("expired at %s", day(leaf.NotAfter))
 	case now.Before(leaf.NotBefore):
-		return fmt.Errorf("is valid from %s on, and this machine's clock says %s",
+		return fmt.Errorf("is not valid before %s, and this machine's clock says %s",
 			day(leaf.NotBefore), day(now))
 	case !isFor(leaf, x509.ExtKeyUsageClientAuth):
 		return errors.New("is not for clients: it needs the extended key usage 'client auth'")
@@ -160,8 +160,8 @@ func (s *set) check(member bool, now time.Time) error {
 	case !isFor(leaf, x509.ExtKeyUsageServerAuth):
 		return errors.New("is not for servers: it needs the extended key usage 'server auth'")
 	case len(memberNames(leaf)) == 0:
-		return fmt.Errorf("is no member's: it needs a DNS name that begins with %s, "+
-			"the same one for all members of the cluster", memberPrefix)
+		return fmt.Errorf("is not a member certificate: it needs a DNS name that begins with %s, the "+
+			"same one for all members of the cluster", memberPrefix)
 	}
 	// An intermediate CA may restrict the usages of all that it issues.
 	for _, usage := range []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth} {

@@ -51,7 +51,7 @@ func TestWrongFiles(t *testing.T) {
 		{"its own certificate for a CA", func(dir string) {
 			data, _ := os.ReadFile(filepath.Join(dir, CertFile))
 			_ = os.WriteFile(filepath.Join(dir, CAFile), data, 0o600)
-		}, "is no CA"},
+		}, "is not a CA"},
 		{"a client's", func(dir string) {
 			if err := ours.Issue(dir, Subject{Name: "client", Valid: year}); err != nil {
 				t.Fatal(err)
@@ -74,7 +74,7 @@ func TestWrongFiles(t *testing.T) {
 		}
 	}
 	if _, err := Open(filepath.Join(other, CertFile), true, nil); err == nil ||
-		!strings.Contains(err.Error(), "is no directory") {
+		!strings.Contains(err.Error(), "is not a directory") {
 		t.Errorf("a file for a directory: got %v", err)
 	}
 }
@@ -108,7 +108,7 @@ func TestReload(t *testing.T) {
 		}
 		copyFile(t, KeyFile, renewed, dir)
 		said := pass(lookEvery)
-		if !strings.Contains(said, "read anew") || serial() == first {
+		if !strings.Contains(said, "reloaded") || serial() == first {
 			t.Errorf("a new pair: logged %q", said)
 		}
 
@@ -123,7 +123,7 @@ func TestReload(t *testing.T) {
 		}
 		s.Look(true) // it was said already
 		trust(t, dir, theirs, ours)
-		if said := pass(lookEvery); !strings.Contains(said, "read anew") || serial() == second {
+		if said := pass(lookEvery); !strings.Contains(said, "reloaded") || serial() == second {
 			t.Errorf("with its CA: logged %q", said)
 		}
 		copyFile(t, KeyFile, renewed, dir)

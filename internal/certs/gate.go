@@ -53,10 +53,10 @@ func Members(name string, refusal func(why string) string) Port {
 }
 
 var (
-	errSpeaksTLS = errors.New("the caller speaks TLS, and this node plain text: " +
-		"start this node with --tls-dir, or the caller without certificates")
-	errSpeaksPlain = errors.New("the caller speaks plain text, and this node TLS: " +
-		"give the caller certificates")
+	errSpeaksTLS = errors.New("the peer uses TLS, but this node uses plain text: start this node " +
+		"with --tls-dir, or the peer without certificates")
+	errSpeaksPlain = errors.New("the peer uses plain text, but this node requires TLS: give the " +
+		"peer certificates")
 )
 
 // Server returns an accepted connection, which begins when it is first used. If it is refused, the
@@ -69,11 +69,11 @@ func (g *Gate) Server(raw net.Conn, port Port) net.Conn {
 		s, err := g.receive(raw, port)
 		switch {
 		case err != nil && isOver(err): // a port that is only looked at, by a balancer or a scanner
-			g.log.debug("connection ended before it began", port.Name, raw.RemoteAddr(), err)
+			g.log.debug("connection closed before the handshake", port.Name, raw.RemoteAddr(), err)
 		case err != nil:
 			g.log.Warn("connection refused", port.Name, raw.RemoteAddr(), err)
 		case s.tls == nil && g.store != nil && !port.web:
-			g.log.Warn("plain text is still spoken", port.Name, raw.RemoteAddr(), nil)
+			g.log.Warn("accepted a plain text connection", port.Name, raw.RemoteAddr(), nil)
 		}
 		return s, err
 	}}
@@ -142,7 +142,7 @@ func (g *Gate) Dial(connect func() (net.Conn, error), timeout time.Duration) (ne
 		return nil, err
 	}
 	if raw, again := connect(); again == nil {
-		g.log.Warn("plain text is spoken to a member", "", raw.RemoteAddr(), err)
+		g.log.Warn("connecting to a member in plain text", "", raw.RemoteAddr(), err)
 		return raw, nil
 	}
 	return nil, err
@@ -159,7 +159,8 @@ func (g *Gate) greet(raw net.Conn, timeout time.Duration) (*Conn, error) {
 		_, err = io.ReadFull(secure, make([]byte, len(welcome)))
 	}
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
-		err = problemf(err, "the other side hung up on TLS: it stops, or speaks plain text")
+		err = problemf(err, "the peer closed the connection during the TLS handshake: it is shutting "+
+			"down or uses plain text")
 	}
 	if err != nil {
 		g.store.again()

@@ -164,7 +164,8 @@ func (c *Client) ClientHandshake(
 	secure := tls.Client(raw, config)
 	if err := secure.HandshakeContext(ctx); err != nil {
 		if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
-			err = problemf(err, "the node hung up on TLS: it may speak plain text")
+			err = problemf(err, "the node closed the connection during the TLS handshake: it may use "+
+				"plain text")
 		}
 		c.store.again()
 		err = set.explain(err, calling)
@@ -215,11 +216,11 @@ func refusesPlain(first []byte) error {
 	switch {
 	case len(first) == 0:
 	case first[0] == 'H' && whole && !bytes.HasPrefix(says, []byte(errSpeaksPlain.Error())):
-		return problemf(nil, "a web server answers there, such as a node's page: "+
-			"clients call the port of --listen, which is 7101 by default")
+		return problemf(nil, "the address belongs to a web server, such as a node's web UI: clients "+
+			"connect to the port of --listen, which is 7101 by default")
 	case first[0] == 'H' || first[0] == alert:
-		return problemf(nil, "the node takes TLS only: give this client certificates "+
-			"(--tls-dir, or client.WithTLS)")
+		return problemf(nil, "the node requires TLS: give this client certificates (--tls-dir, or "+
+			"client.WithTLS)")
 	}
 	return nil
 }

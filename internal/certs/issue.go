@@ -75,9 +75,9 @@ func OpenAuthority(dir string) (*Authority, error) {
 	case certText == nil && keyText == nil:
 		return nil, ErrNoAuthority
 	case certText == nil:
-		return nil, fmt.Errorf("%s: is missing, and %s is there", certPath, CAKeyFile)
+		return nil, fmt.Errorf("%s: is missing, but %s exists", certPath, CAKeyFile)
 	case keyText == nil:
-		return nil, fmt.Errorf("%s: is missing, and %s is there", keyPath, CAFile)
+		return nil, fmt.Errorf("%s: is missing, but %s exists", keyPath, CAFile)
 	}
 	cas, err := parseCAs(certText)
 	if err != nil {

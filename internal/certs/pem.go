@@ -77,7 +77,7 @@ func parseCAs(data []byte) ([]*x509.Certificate, error) {
 	cas, err := parseCerts(data, true)
 	for _, ca := range cas {
 		if !ca.IsCA && ca.Version >= 3 { // version 1 has no extension to say so
-			return nil, fmt.Errorf("the certificate of %s is no CA", subjectOf(ca))
+			return nil, fmt.Errorf("the certificate of %s is not a CA certificate", subjectOf(ca))
 		}
 	}
 	return cas, err

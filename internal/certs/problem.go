@@ -48,8 +48,8 @@ func (s *set) explain(err error, by role) error {
 		return s.explainAlert(err, alert, by)
 	}
 	if _, ok := errors.AsType[tls.RecordHeaderError](err); ok {
-		return problemf(err, "the other side speaks plain text, and this one TLS: "+
-			"give that one certificates too")
+		return problemf(err, "the peer uses plain text, but this side uses TLS: give the peer "+
+			"certificates too")
 	}
 	if bad, ok := errors.AsType[*tls.CertificateVerificationError](err); ok {
 		return s.explainCert(bad.Err, bad.UnverifiedCertificates[0])
@@ -81,10 +81,10 @@ func (s *set) explainCert(err error, cert *x509.Certificate) error {
 	invalid, ok := errors.AsType[x509.CertificateInvalidError](err)
 	switch {
 	case ok && invalid.Reason == x509.Expired && time.Now().Before(invalid.Cert.NotBefore):
-		return problemf(err, "%s is valid from %s on, and this machine's clock says %s",
+		return problemf(err, "%s is not valid before %s, and this machine's clock says %s",
 			who, day(invalid.Cert.NotBefore), day(time.Now()))
 	case ok && invalid.Reason == x509.Expired && invalid.Cert != cert:
-		return problemf(err, "%s is of a CA that expired at %s", who, day(invalid.Cert.NotAfter))
+		return problemf(err, "%s was issued by a CA that expired at %s", who, day(invalid.Cert.NotAfter))
 	case ok && invalid.Reason == x509.Expired:
 		return problemf(err, "%s expired at %s", who, day(cert.NotAfter))
 	case ok && invalid.Reason == x509.IncompatibleUsage:
@@ -100,12 +100,12 @@ const badCertificate, expiredCertificate tls.AlertError = 42, 45
 
 // alerts are what the other side may say of the own certificate, by the alert's number.
 var alerts = map[tls.AlertError]string{
-	badCertificate:     "it may be of a CA that the caller lacks, or for other names than it called",
-	43:                 "it is of a kind that the other side does not know",
+	badCertificate:     "the peer may not trust its CA, or may expect another host name",
+	43:                 "the peer does not support its type",
 	expiredCertificate: "it has expired, or the clocks differ",
-	46:                 "the other side's log may say why",
-	48:                 "it was issued by a CA that the other side does not have",
-	116:                "the other side wants one",
+	46:                 "the peer's log may give the reason",
+	48:                 "it was issued by a CA that the peer does not trust",
+	116:                "the peer requires a certificate",
 }
 
 // alertOf returns the alert by which the other side has ended a handshake. The library's own type
@@ -126,16 +126,18 @@ func alertOf(err error) (tls.AlertError, bool) {
 func (s *set) explainAlert(err error, alert tls.AlertError, by role) error {
 	why := alerts[alert]
 	if by == calling && alert == badCertificate {
-		why = "it may be for another use or cluster, or no member's; the other side's log says why"
+		why = "it may be for another use or cluster, or not a member certificate; the peer's log gives " +
+			"the reason"
 	}
 	if s.own != nil && time.Now().After(s.own.Leaf.NotAfter) {
 		why = alerts[expiredCertificate]
 	}
 	if s.own == nil {
-		return problemf(err, "the other side wants a certificate, and this one has only CAs: "+
-			"put %s and %s beside %s, or start the nodes with --tls-token-auth", CertFile, KeyFile, CAFile)
+		return problemf(err, "the peer requires a client certificate, but this side has only CA "+
+			"certificates: put %s and %s beside %s, or start the nodes with "+
+			"--tls-token-auth", CertFile, KeyFile, CAFile)
 	}
-	return problemf(err, "the other side refuses this one's certificate (of %s, for %s, until %s): %s",
+	return problemf(err, "the peer rejected this side's certificate (of %s, for %s, until %s): %s",
 		subjectOf(s.own.Leaf), hostsOf(s.own.Leaf), day(s.own.Leaf.NotAfter), why)
 }
 

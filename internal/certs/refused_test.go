@@ -26,7 +26,7 @@ func TestExpiredMeanwhile(t *testing.T) {
 			nodes, clients string
 		}{
 			{&client, "the certificate of CN=client expired at", "it has expired, or the clocks differ"},
-			{&node, "refuses this one's certificate", "the certificate of CN=n1 expired at"},
+			{&node, "rejected this side's certificate", "the certificate of CN=n1 expired at"},
 		} {
 			node.Valid, client.Valid = year, year
 			tc.short.Valid = time.Hour
@@ -53,7 +53,7 @@ func TestAnotherName(t *testing.T) {
 		}
 		for host, want := range map[string]string{
 			"10.0.0.1": "\x00", // which callAPI calls
-			"10.0.0.2": "is for 10.0.0.2, and neither for 10.0.0.1 nor a member's",
+			"10.0.0.2": "is for 10.0.0.2, and is neither for 10.0.0.1 nor a member certificate",
 		} {
 			leaf := sign(t, ecKey(t), &x509.Certificate{IPAddresses: []net.IP{net.ParseIP(host)},
 				ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth}}, ca)
@@ -75,9 +75,9 @@ func TestAnotherName(t *testing.T) {
 // TestPageIsNoPortForClients: who called the port of a node's page was told to bring certificates.
 func TestPageIsNoPortForClients(t *testing.T) {
 	for said, want := range map[string]string{
-		"HTTP/1.1 400 Bad Request\r\nConnection: close\r\n\r\n": "a web server answers there",
-		api.Refusal(errSpeaksPlain.Error()):                     "the node takes TLS only",
-		"\x15\x03\x01":                                          "the node takes TLS only",
+		"HTTP/1.1 400 Bad Request\r\nConnection: close\r\n\r\n": "the address belongs to a web server",
+		api.Refusal(errSpeaksPlain.Error()):                     "the node requires TLS",
+		"\x15\x03\x01":                                          "the node requires TLS",
 	} {
 		if err := refusesPlain([]byte(said)); err == nil || !strings.HasPrefix(err.Error(), want) {
 			t.Errorf("%q: got %v, want %s", said, err, want)

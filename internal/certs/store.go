@@ -104,7 +104,7 @@ func (s *Store) Look(asked bool) {
 		s.read, s.fault, s.said, s.warned = read, "", false, time.Time{}
 		s.current.Store(next)
 		s.rejected.Store(nil)
-		s.log.Info("certificates were read anew", "directory", s.dir,
+		s.log.Info("certificates reloaded", "directory", s.dir,
 			"valid_until", day(s.Status().Expires))
 		return
 	}
@@ -115,7 +115,8 @@ func (s *Store) Look(asked bool) {
 	s.read, s.fault, s.said = read, err.Error(), s.said && again
 	if !s.said && (again || asked) {
 		s.said = true
-		s.log.Error("new certificates are not used, the earlier ones stay in force", "error", err)
+		s.log.Error("reload failed: new certificates are not used, the previous ones stay "+
+			"active", "error", err)
 	}
 }
 
@@ -143,6 +144,6 @@ func (s *Store) warn(now time.Time) {
 	defer s.mu.Unlock()
 	if warning != "" && now.Sub(s.warned) >= warnEvery {
 		s.warned = now
-		s.log.Warn("a certificate ends", "reason", warning)
+		s.log.Warn("certificate expiry warning", "reason", warning)
 	}
 }

@@ -45,27 +45,30 @@ func (d *Document) JudgeQuorum() {
 	age := time.Duration(d.AgeMS) * time.Millisecond
 	switch {
 	case d.State == "removed":
-		d.Health, d.Summary = HealthDown, "This node is no member any more: stop it."
+		d.Health, d.Summary = HealthDown, "This node is no longer a cluster member: stop it."
 	case d.Leader == "":
 		d.Health = HealthDown
-		d.Summary = fmt.Sprintf("No node leads, and %s: nothing new is granted. Limiters spend what "+
-			"they hold.", up)
+		d.Summary = fmt.Sprintf("The cluster has no leader, and %s: no new leases are granted. "+
+			"Limiters can still spend the credits they hold.", up)
 	case age > staleAfter:
 		d.Health = HealthDown
-		d.Summary = fmt.Sprintf("This node has not heard the leader %s for %s: what it shows is as old.",
+		d.Summary = fmt.Sprintf("This node has had no contact with the leader %s for %s: its data is "+
+			"stale.",
 			d.Leader, age.Round(time.Second))
 	case voters == 1:
 		d.Health = HealthOK
-		d.Summary = d.Leader + " is the only node: while it is down, nothing new is granted."
+		d.Summary = d.Leader + " is the only node: while it is down, no new leases are granted."
 	case spare < 1:
 		d.Health = HealthAtRisk
-		d.Summary = fmt.Sprintf("%s leads, and %s: if one more fails, nothing new is granted.",
+		d.Summary = fmt.Sprintf("%s is the leader, and %s: one more failure loses quorum.",
 			d.Leader, up)
 	case spare == 1:
 		d.Health = HealthOK
-		d.Summary = fmt.Sprintf("%s leads, and %s: one may fail.", d.Leader, up)
+		d.Summary = fmt.Sprintf("%s is the leader, and %s: the cluster tolerates one "+
+			"failure.", d.Leader, up)
 	default:
 		d.Health = HealthOK
-		d.Summary = fmt.Sprintf("%s leads, and %s: any %d may fail.", d.Leader, up, spare)
+		d.Summary = fmt.Sprintf("%s is the leader, and %s: the cluster tolerates %d "+
+			"failures.", d.Leader, up, spare)
 	}
 }

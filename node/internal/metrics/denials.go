@@ -75,7 +75,7 @@ func (m *Metrics) Denials(inForce func(limit uint64) bool) []Denied {
 }
 
 var deniedDesc = prometheus.NewDesc("leased_denials_total",
-	"Requests for credits that this node has denied as the leader, by limit and reason.",
+	"Credit requests denied by this node as the leader, by limit and reason.",
 	[]string{"budget", "metric", "kind", "per", "reason"}, nil)
 
 // tellDenials tells how often each limit has denied.

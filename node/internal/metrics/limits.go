@@ -24,19 +24,20 @@ var (
 	limitLabels = []string{"budget", "metric", "kind", "per"}
 
 	amountDesc = prometheus.NewDesc("leased_limit_amount",
-		"Most that a limit allows at once: its amount, or a bucket's burst; 0: it is blocked.",
+		"Capacity of a limit: its amount, or a token bucket's burst; 0 if it is blocked.",
 		limitLabels, nil)
 	usedDesc = prometheus.NewDesc("leased_limit_used",
-		"What counts against a limit: what is leased, spent or not.", limitLabels, nil)
+		"Credits counted against a limit: all leased credits, spent or not.", limitLabels, nil)
 	outDesc = prometheus.NewDesc("leased_limit_credits_out",
-		"Credits that holders of leases may still spend or return.", limitLabels, nil)
+		"Outstanding credits that lease holders may still spend or return.", limitLabels, nil)
 	creditsDesc = prometheus.NewDesc("leased_limit_credits_total",
-		"Credits of a limit, of all its keys, by what became of them.",
+		"Credits of a limit, summed over all keys, by outcome.",
 		append([]string{"fate"}, limitLabels...), nil)
 	unaccountedDesc = prometheus.NewDesc("leased_limit_credits_unaccounted",
-		"Credits granted less those spent, returned, expired and out: always 0.", limitLabels, nil)
+		"Credits granted minus those spent, returned, expired and outstanding; always "+
+			"0.", limitLabels, nil)
 	sizesDesc = prometheus.NewDesc("leased_lease_credits",
-		"Credits of a lease when it is granted.", []string{"metric"}, nil)
+		"Size of granted leases, in credits.", []string{"metric"}, nil)
 )
 
 func (l Limit) tell(to chan<- prometheus.Metric) {

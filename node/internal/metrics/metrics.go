@@ -40,7 +40,7 @@ func New(look func() Look) *Metrics {
 		registry: prometheus.NewRegistry(),
 		entries: prometheus.NewHistogram(prometheus.HistogramOpts{
 			Name:    "leased_entry_commands",
-			Help:    "Commands in a log entry that this node has proposed.",
+			Help:    "Commands per log entry proposed by this node.",
 			Buckets: prometheus.ExponentialBuckets(1, 4, 6),
 		}),
 		commits: prometheus.NewHistogram(prometheus.HistogramOpts{
@@ -50,17 +50,17 @@ func New(look func() Look) *Metrics {
 		}),
 		waits: prometheus.NewHistogram(prometheus.HistogramOpts{
 			Name:    "leased_queue_duration_seconds",
-			Help:    "Time that the commands of a call wait here until their log entry is proposed.",
+			Help:    "Time that a request's commands are queued before their log entry is proposed.",
 			Buckets: callSeconds,
 		}),
 		calls: prometheus.NewHistogramVec(prometheus.HistogramOpts{
 			Name:    "leased_call_duration_seconds",
-			Help:    "Time from a call of the API until its answer, those on streams included.",
+			Help:    "Latency of API requests, including requests on streams.",
 			Buckets: callSeconds,
 		}, []string{"method"}),
 		writes: prometheus.NewHistogram(prometheus.HistogramOpts{
 			Name:    "leased_disk_write_duration_seconds",
-			Help:    "Time of a synced write of the log or of a vote.",
+			Help:    "Latency of synced disk writes of log entries and votes.",
 			Buckets: prometheus.ExponentialBuckets(0.0001, 2, 16),
 		}),
 	}
@@ -156,7 +156,7 @@ var (
 	_ prometheus.Collector = commands{}
 
 	decidedDesc = prometheus.NewDesc("leased_commands_total",
-		"Commands that this node has decided as the leader, by what they came to.",
+		"Commands processed by this node as the leader, by outcome.",
 		[]string{"command", "outcome"}, nil)
 )
 

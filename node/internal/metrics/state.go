@@ -50,11 +50,11 @@ type state struct{ look func() Look }
 var _ prometheus.Collector = state{}
 
 var unsettledDesc = prometheus.NewDesc("leased_reservations_unsettled_total",
-	"Reservations that nobody has settled in their lifetime, so that all of them count as used.",
+	"Reservations that expired without being settled and were charged in full.",
 	nil, nil)
 
 var refusedDesc = prometheus.NewDesc("leased_refused_calls_total",
-	"Calls that were refused because their client was at one of its bounds.", []string{"bound"}, nil)
+	"Requests rejected because the client reached a per-client limit.", []string{"bound"}, nil)
 
 // Describe describes nothing: see state.
 func (state) Describe(chan<- *prometheus.Desc) {}
@@ -70,19 +70,19 @@ func (s state) Collect(to chan<- prometheus.Metric) {
 		to <- prometheus.MustNewConstMetric(
 			prometheus.NewDesc("leased_"+name, help, names, nil), prometheus.GaugeValue, value, values...)
 	}
-	tell("build_info", "The release that runs.", 1, "version", l.Version)
-	tell("ready", "1 if calls can be decided through this node.", one(l.Ready))
-	tell("leader", "1 if this node leads.", one(l.Leader == l.Node))
-	tell("rules_version", "Version of the state machine's rules.", float64(l.Rules))
+	tell("build_info", "Release of the running binary.", 1, "version", l.Version)
+	tell("ready", "1 if this node is ready to serve requests.", one(l.Ready))
+	tell("leader", "1 if this node is the leader.", one(l.Leader == l.Node))
+	tell("rules_version", "Cluster version.", float64(l.Rules))
 	tell("cluster_time_seconds", "Cluster time of the last entry.", time.Duration(l.T).Seconds())
-	tell("raft_term", "Raft's term.", float64(l.Term))
-	tell("raft_last_index", "Newest entry in this node's log.", float64(l.Last))
-	tell("raft_commit_index", "Newest entry that a majority has.", float64(l.Commit))
-	tell("raft_applied_index", "Newest entry that this node has applied.", float64(l.Applied))
-	tell("leader_silence_seconds", "How long the leader was not heard.", l.Silence.Seconds())
-	tell("clock_drift_max_ppm", "How far any clock's rate may stray.", float64(l.DriftPPM))
+	tell("raft_term", "Current Raft term.", float64(l.Term))
+	tell("raft_last_index", "Index of the last entry in this node's log.", float64(l.Last))
+	tell("raft_commit_index", "Index of the last committed log entry.", float64(l.Commit))
+	tell("raft_applied_index", "Index of the last log entry applied by this node.", float64(l.Applied))
+	tell("leader_silence_seconds", "Time since the last contact with the leader.", l.Silence.Seconds())
+	tell("clock_drift_max_ppm", "Maximum allowed clock drift.", float64(l.DriftPPM))
 	for member, ppm := range l.Drifts { // in any order, as all series
-		tell("clock_drift_ppm", "By how much a member's clock runs faster than that of this leader.",
+		tell("clock_drift_ppm", "Clock drift of a member relative to this leader; positive is faster.",
 			ppm, "member", member)
 	}
 	tellHealth(tell, l)
@@ -93,8 +93,8 @@ func (s state) Collect(to chan<- prometheus.Metric) {
 			alive += int(one(m.Alive))
 		}
 	}
-	tell("voters", "Members that vote.", float64(voters))
-	tell("voters_alive", "Members that vote and are seen alive by this node.", float64(alive))
+	tell("voters", "Number of voting members.", float64(voters))
+	tell("voters_alive", "Number of voting members that this node sees as alive.", float64(alive))
 	for _, t := range []struct {
 		table   string
 		n, most int
@@ -105,18 +105,18 @@ func (s state) Collect(to chan<- prometheus.Metric) {
 		{"graves", l.Counts.Graves, fsm.MaxTombstones},
 		{"reservations", l.Counts.Reservations, fsm.MaxReservations},
 	} {
-		tell("table_entries", "Entries in a table of the state.", float64(t.n), "table", t.table)
-		tell("table_entries_max", "Most entries that a table takes.", float64(t.most), "table", t.table)
+		tell("table_entries", "Entries in a state machine table.", float64(t.n), "table", t.table)
+		tell("table_entries_max", "Capacity of a table, in entries.", float64(t.most), "table", t.table)
 	}
 	to <- prometheus.MustNewConstMetric(unsettledDesc, prometheus.CounterValue,
 		float64(l.Counts.Unsettled))
-	tell("limits_omitted", "Budgets whose limits are not told of, since there are too many.",
+	tell("limits_omitted", "Budgets omitted from the per-limit metrics to bound cardinality.",
 		float64(l.Omitted))
 	for bound, n := range l.Refused { // in any order, as all series
 		to <- prometheus.MustNewConstMetric(refusedDesc, prometheus.CounterValue, float64(n), bound)
 	}
 	tellDenials(to, l.Denials)
-	tell("credits_unaccounted", "Credits that the books of all limits cannot explain: always 0.",
+	tell("credits_unaccounted", "Credits unaccounted for, over all limits; always 0.",
 		float64(l.Unaccounted))
 	for _, limit := range l.Limits {
 		limit.tell(to)

@@ -57,7 +57,7 @@ func TestPageBehindProxies(t *testing.T) {
 	b.until(`document.querySelectorAll("#limits > li").length === 11`)
 	for _, how := range []string{"redirect", "refuse", "page"} {
 		ended.Store(how)
-		b.until(`document.body.innerText.includes("Your session has ended at the proxy")`)
+		b.until(`document.body.innerText.includes("Your session at the proxy")`)
 		if to := b.eval(`document.getElementById("sign-in").href`); !strings.Contains(to, "?find=") {
 			t.Errorf("%s: one signs in at %s", how, to)
 		}

@@ -53,8 +53,8 @@ func (s Site) signIn(w http.ResponseWriter, r *http.Request) {
 		w.WriteHeader(http.StatusSeeOther)
 		return
 	case !by.Private:
-		http.Error(w, "This node has no certificates, so others on the network could read your token: "+
-			"use 'leased top', or a tunnel to this port, such as ssh -L.", http.StatusForbidden)
+		http.Error(w, "This node does not use TLS, so others on the network could read your token: use "+
+			"'leased top', or a tunnel to this port, such as ssh -L.", http.StatusForbidden)
 		return
 	}
 	_, err := s.Document(by, "")

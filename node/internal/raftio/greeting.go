@@ -102,7 +102,7 @@ func (l Lost) Before(other Lost) bool {
 var (
 	errOtherServer = errors.New("node: the connection is meant for another server")
 	// errNoAnswer is returned when a server hangs up on a named greeting without an answer.
-	errNoAnswer = errors.New("node: no answer to the greeting")
+	errNoAnswer = errors.New("node: no response to the handshake")
 )
 
 // plainGreeting is the greeting of the first release. All of them have the same length.
@@ -130,7 +130,7 @@ func greet(conn net.Conn, hello named, timeout time.Duration) (answer string, er
 		return "", fmt.Errorf("%w: %w", errNoAnswer, err)
 	}
 	if why, ok := strings.CutPrefix(answer, refusal); ok {
-		return "", fmt.Errorf("the server at %s refuses the connection: %s", conn.RemoteAddr(), why)
+		return "", fmt.Errorf("the node at %s rejected the connection: %s", conn.RemoteAddr(), why)
 	}
 	answer, ok := strings.CutPrefix(answer, welcome)
 	if !ok {
@@ -274,6 +274,6 @@ func (c *greetedConn) handOver() error {
 		c.handed = true
 		return io.EOF
 	case <-time.After(exchangeTimeout):
-		return errors.New("node: nobody serves calls")
+		return errors.New("node: no request handler is registered")
 	}
 }

@@ -68,7 +68,7 @@ func TestCallersAreToldWhy(t *testing.T) {
 	caller, _ := newTestTransport(t, "ours")
 	err = caller.RequestVote("n1", raft.ServerAddress(strict.Addr().String()),
 		&raft.RequestVoteRequest{}, new(raft.RequestVoteResponse))
-	const want = "refuses the connection: it is of another cluster"
+	const want = "rejected the connection: it is of another cluster"
 	if err == nil || !strings.Contains(err.Error(), want) {
 		t.Errorf("got %v", err)
 	}

@@ -10,7 +10,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-var errResigned = errors.New("node: this server has resigned as the leader")
+var errResigned = errors.New("node: this node has resigned as the leader")
 
 // guardedTransport is the only transport that hashicorp/raft sees: NewRaft wraps every other one in
 // it. It withholds the heartbeat fast path, and silences a leader that has resigned.

@@ -26,7 +26,7 @@ const (
 )
 
 var (
-	errBlocked = errors.New("node: the Raft main loop is blocked; check this server's disk")
+	errBlocked = errors.New("node: the Raft main loop is blocked; check this node's disk")
 	errExpired = errors.New("node: the request waited too long for the Raft main loop")
 )
 

@@ -101,7 +101,7 @@ func (c *Conns) Dial(to raft.ServerAddress, timeout time.Duration) (net.Conn, er
 }
 
 // ErrOldRelease is returned for a server that takes no calls on its raft address.
-var ErrOldRelease = errors.New("node: the server may be of the first release")
+var ErrOldRelease = errors.New("node: the peer may be running the first release")
 
 // DialCalls connects to the server of an address for calls of its API. Servers call each other
 // there, so that each knows who the other is, and clients can not keep them out.

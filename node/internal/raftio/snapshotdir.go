@@ -26,8 +26,8 @@ const (
 )
 
 // wayOut says what to do about a data directory that has lost a part.
-const wayOut = "put back what is missing, or remove this server from the cluster and have it " +
-	"join again with an empty data directory"
+const wayOut = "restore the missing files, or remove this node from the cluster and rejoin it " +
+	"with an empty data directory"
 
 // OpenSnapshots opens the snapshots in a data directory, which must be locked. It removes what is
 // left of snapshots that a crash has cut off. It fails if the newest one cannot be read:
@@ -58,7 +58,7 @@ func OpenSnapshots(dir string, log hclog.Logger) (raft.SnapshotStore, error) {
 		if err := os.RemoveAll(path); err != nil {
 			return nil, err
 		}
-		log.Info("removed what was left of a snapshot", "path", path)
+		log.Info("removed an incomplete snapshot", "path", path)
 	}
 	wrap := func(sink raft.SnapshotSink, _ lastEntry) raft.SnapshotSink {
 		return &tidySink{sink, filepath.Join(dir, sink.ID()+unfinished)}

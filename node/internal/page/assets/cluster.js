@@ -1,8 +1,8 @@
 // How the cluster is: the headline, the nodes, and who led.
 
 const HEALTH = { ok: "OK", at_risk: "At risk", down: "Down" };
-const ROLES = { leader: "leads", voter: "follows", joining: "is joining",
-  refused: "takes no part" };
+const ROLES = { leader: "leader", voter: "follower", joining: "joining",
+  refused: "rejected" };
 const CHANGES = 5; // that are said in words
 
 function drawHead() {
@@ -12,11 +12,11 @@ function drawHead() {
   say(verdict, HEALTH[D.health]);
   say($("summary"), D.summary);
   document.title = D.node + " – leased";
-  say($("seen"), "leased, as node " + D.node + " sees it" +
-    (D.node === D.leader ? "" : ", which heard the leader " + span(D.age_ms) + " ago") + ": " +
+  say($("seen"), "leased, as seen by node " + D.node +
+    (D.node === D.leader ? "" : " (last leader contact " + span(D.age_ms) + " ago)") + ": " +
     count(D.total.budgets, "budget") + ", " + count(D.total.sessions, "limiter") +
-    " in the last 10 minutes." + (D.partial ? " That is what " +
-    (D.client ? "client " + D.client : "everybody") + " may see." : ""));
+    " in the last 10 minutes." + (D.partial ? " This view shows what " +
+    (D.client ? "client " + D.client : "any client") + " has permission to read." : ""));
   $("sign-in").hidden = !D.partial || Boolean(D.client);
   $("sign-in").href = HERE + "sign-in";
   const texts = D.warnings || [];
@@ -31,7 +31,7 @@ function drawMembers() {
     const name = make("span", "name");
     name.append(make("span", m.alive ? "dot" : "dot off"), make("b", "", m.id));
     if (m.refused) name.append(make("div", "soft small", m.refused));
-    const says = m.alive ? ROLES[m.role] || m.role : "does not answer";
+    const says = m.alive ? ROLES[m.role] || m.role : "unreachable";
     li.append(name, make("span", m.alive ? "right" : "right bad", says));
     return li;
   }));
@@ -59,9 +59,10 @@ function drawLeaders() {
   $("lanes").replaceChildren(...lanes, axis);
   const texts = led.map((l) => {
     const lasted = span(l.began_ago_ms - l.ended);
-    if (!l.ended) return l.leader ? l.leader + " leads, for " + lasted + " now" :
-      "nobody leads, for " + lasted + " now";
-    return (l.leader || "nobody") + " led for " + lasted + ", until " + span(l.ended) + " ago";
+    if (!l.ended) return l.leader ? l.leader + " has been the leader for " + lasted :
+      "no leader for " + lasted;
+    return (l.leader ? l.leader + " was the leader" : "no leader") + " for " + lasted +
+      ", until " + span(l.ended) + " ago";
   });
   $("changes").replaceChildren(...texts.reverse().slice(0, CHANGES)
     .map((text) => make("li", "soft small", text)));

@@ -37,7 +37,7 @@ async function refusal(answer) {
   const closed = answer.status === 401 || answer.status === 403;
   if (closed && kind.startsWith("text/plain")) return [await answer.text(), HERE + "sign-in"];
   if (closed || answer.type === "opaqueredirect" || answer.ok && kind.startsWith("text/html")) {
-    return ["your session has ended at the proxy before this node", address(searched())];
+    return ["your session at the proxy in front of this node has expired", address(searched())];
   }
 }
 
@@ -66,9 +66,9 @@ async function ask() {
     document.body.classList.add("stale");
     $("verdict").hidden = false;
     $("verdict").className = "verdict down";
-    say($("verdict"), "No answer");
-    say($("summary"), "This node does not answer.");
-    if (D) say($("seen"), "What is below is " + span(Date.now() - heard) + " old.");
+    say($("verdict"), "No response");
+    say($("summary"), "This node is not responding.");
+    if (D) say($("seen"), "The data below is " + span(Date.now() - heard) + " old.");
   }
   if (!paused && !document.hidden) timer = setTimeout(ask, EVERY);
 }
@@ -94,7 +94,7 @@ addEventListener("popstate", follow);
 $("pause").onclick = () => {
   paused = !paused;
   $("pause").setAttribute("aria-pressed", String(paused));
-  $("pause").textContent = paused ? "Go on" : "Pause";
+  $("pause").textContent = paused ? "Resume" : "Pause";
   if (paused) clearTimeout(timer);
   else ask();
 };

@@ -91,9 +91,9 @@ function drawLimits() {
     say(ends, idle ? "none in use" : l.ends_in_ms === undefined ? "" :
       "resets in " + span(l.ends_in_ms));
   }, D.find ? "No budget has “" + D.find + "” in its name or key." :
-    D.partial ? "There is no budget that you may see." :
-    "There are no budgets yet: ‘leased budget apply’ creates some.");
-  more("limits", D.limits, D.total.limits, "with less use: find them by name.");
+    D.partial ? "You do not have permission to read any budget." :
+    "There are no budgets yet. Create one with ‘leased budget apply’.");
+  more("limits", D.limits, D.total.limits, "with lower usage: search by name.");
 }
 
 function drawHolders() {
@@ -105,11 +105,11 @@ function drawHolders() {
     return li;
   }, (li, h) => {
     say(li.children[0].lastChild,
-      "holder #" + h.session + ", asked " + span(h.asked_ago_ms) + " ago");
+      "holder #" + h.session + ", last request " + span(h.asked_ago_ms) + " ago");
     li.children[1].replaceChildren(...h.holdings.map((o) => make("div", "", num(o.amount) + " of " +
       num(o.of) + " " + o.text + (o.budget === h.budget ? "" : ", of " + o.budget))));
-  }, D.find ? "No holder of “" + D.find + "” has anything now." : "Nobody holds anything now.");
-  more("holders", D.holders, D.total.holders, "hold less: find them by budget or key.");
+  }, D.find ? "No holder of “" + D.find + "” has an active lease." : "There are no active leases.");
+  more("holders", D.holders, D.total.holders, "with fewer credits: search by budget or key.");
 }
 
 function drawDenials() {
@@ -127,8 +127,8 @@ function drawDenials() {
     const [count, last] = li.children[1].children;
     say(count, num(d.count) + " ×");
     say(last, "last " + span(d.last_ago_ms) + " ago");
-  }, leads ? "Nothing" + (D.partial ? " that you may see" : "") + " was denied since " + D.node +
-    " leads." :
-    "The leader counts them" + (D.leader ? ": see the page of " + D.leader + "." : "."));
-  more("denials", D.denials, D.total.denials, "that were denied less often.");
+  }, leads ? "No denials" + (D.partial ? " on budgets you can read" : "") + " since " + D.node +
+    " became the leader." :
+    "Only the leader counts denials" + (D.leader ? ": see the web UI of " + D.leader + "." : "."));
+  more("denials", D.denials, D.total.denials, "with fewer denials.");
 }

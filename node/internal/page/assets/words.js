@@ -16,10 +16,10 @@ function span(ms) {
 }
 
 const REASONS = {
-  used_up: "used up",
-  shared: "the rest is kept for other tenants",
-  opening: "the limit is new, and waits for older leases to end",
-  too_large: "asked for more than the limit ever allows at once",
+  used_up: "exhausted",
+  shared: "the remaining credits are held back for other tenants",
+  opening: "the limit is new and is waiting for older leases to expire",
+  too_large: "the request exceeds the limit's capacity",
   blocked: "the limit is blocked",
 };
 
