@@ -440,10 +440,16 @@ demo-check: ## run the demo briefly and fail if it fails
 	fi
 	echo "demo-check: ok"
 
-# Ten minutes at most. Without ONLY= it writes docs/benchmarks.md, otherwise it prints the rows.
+# Ten minutes at most. Without ONLY= it writes bench/results.tsv, bench/README.md, docs/benchmarks.md
+# and the throughput chart; otherwise it prints the rows.
 .PHONY: bench
 bench: ## measure what bench/rows names, or what of it matches ONLY=, and make one table of it
-	go run ./bench/table $(if $(ONLY),-only '$(ONLY)',-out docs/benchmarks.md)
+	go run ./bench/table $(if $(ONLY),-only '$(ONLY)',-write)
+
+.PHONY: charts
+charts: ## regenerate the charts in docs/images and the benchmark pages, without running benchmarks
+	go run ./bench/table -render
+	go test ./test/reference/algorithms -count=1 -rewrite
 
 .PHONY: bench-go
 bench-go: ## run the benchmarks BENCH= of all packages, COUNT= times

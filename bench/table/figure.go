@@ -105,7 +105,8 @@ func (f figure) String() string {
 	}
 	s += " " + human(f.value, f.row.Metric)
 	if f.row.Floor != "" {
-		s += fmt.Sprintf(", floor %s, ratio %s", human(f.floor, f.row.FloorMetric), grouped(f.ratio))
+		s += fmt.Sprintf(", baseline %s, ratio %s",
+			human(f.floor, f.row.FloorMetric), grouped(f.ratio))
 	}
 	return s
 }

@@ -1,7 +1,10 @@
-// Table measures what bench/rows/*.tsv names and writes a page with a table for each section, each
-// figure with its floor beside it, measured in the same rounds.
+// Table runs the benchmarks that bench/rows/*.tsv names and prints a table for each section. Each
+// figure has its baseline beside it, measured in the same rounds.
 //
-//	go run ./bench/table [-only REGEXP] [-out FILE] [-budget 10m] [-rounds 5] [-benchtime 200ms]
+//	go run ./bench/table [-only REGEXP | -write | -render] [-budget 10m] [-rounds 5]
+//
+// With -write it stores the figures in bench/results.tsv and generates bench/README.md,
+// docs/benchmarks.md and the throughput chart from them. With -render it only generates these.
 //
 // With -only it measures the rows whose "PACKAGE BENCHMARK" matches, and prints the table. A target
 // that is missed is not a failure: the table says so. It exits with 1 if a benchmark failed, and
@@ -9,7 +12,6 @@
 package main
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"flag"
@@ -43,7 +45,8 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	flags.StringVar(&r.root, "root", ".", "the repository's root `directory`")
 	dir := flags.String("rows", "bench/rows", "the `directory` of the rows")
 	pick := flags.String("only", "", "measure the rows whose package and benchmark match `regexp`")
-	out := flags.String("out", "", "write the table to this `file`, not to the standard output")
+	write := flags.Bool("write", false, "store the results and generate the pages from them")
+	stored := flags.Bool("render", false, "generate the pages from the stored results; do not measure")
 	flags.DurationVar(&r.budget, "budget", 10*time.Minute, "how long all may take")
 	flags.IntVar(&r.rounds, "rounds", 5, "how often each row is measured, if there is time")
 	flags.StringVar(&r.benchtime, "benchtime", "200ms", "as of go test -benchtime")
@@ -52,7 +55,17 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	} else if err != nil {
 		return exitInput
 	}
-	if err := r.table(ctx, *dir, *pick, *out, stdout); err != nil {
+	rows, err := ReadRows(*dir)
+	switch {
+	case err != nil:
+	case *pick != "" && (*write || *stored):
+		err = errors.New("-only cannot be combined with -write or -render")
+	case *stored:
+		err = render(r.root, rows)
+	default:
+		err = r.table(ctx, rows, *pick, *write, stdout)
+	}
+	if err != nil {
 		fmt.Fprintln(stderr, "bench:", err)
 		if errors.Is(err, errBenchmarks) {
 			return exitFailed
@@ -62,19 +75,18 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	return exitDone
 }
 
-// errBenchmarks is returned when the table is written, but lacks figures of benchmarks that
+// errBenchmarks is returned when the table is printed, but lacks figures of benchmarks that
 // failed.
 var errBenchmarks = errors.New("benchmarks failed, see above")
 
-func (r *runner) table(ctx context.Context, dir, pick, out string, stdout io.Writer) error {
+func (r *runner) table(ctx context.Context, rows []*Row, pick string, write bool,
+	stdout io.Writer,
+) error {
 	if r.rounds < 1 {
 		return fmt.Errorf("-rounds is %d, want at least 1", r.rounds)
 	}
-	rows, err := ReadRows(dir)
+	rows, err := selected(rows, pick)
 	if err != nil {
-		return err
-	}
-	if rows, err = selected(rows, pick); err != nil {
 		return err
 	}
 	if r.tmp, err = os.MkdirTemp("", "bench"); err != nil {
@@ -91,21 +103,16 @@ func (r *runner) table(ctx context.Context, dir, pick, out string, stdout io.Wri
 			figures[row] = sum(g, row)
 		}
 	}
-	var page bytes.Buffer
-	page.WriteString(head)
-	page.WriteString(machine(cpu(), time.Now()))
-	var ordered []figure
+	all := results{machine: machine(cpu(), time.Now())}
 	failed := false
 	for _, row := range rows {
-		ordered = append(ordered, figures[row])
+		all.figures = append(all.figures, figures[row])
 		failed = failed || figures[row].failed != nil
 	}
-	writeTables(&page, ordered)
-	if out == "" {
-		_, err = stdout.Write(page.Bytes())
-	} else {
-		err = os.WriteFile(out, page.Bytes(), 0o644)
+	if write && !failed {
+		return all.save(r.root)
 	}
+	_, err = stdout.Write(all.table())
 	if err == nil && failed {
 		err = errBenchmarks
 	}
@@ -133,12 +140,12 @@ func selected(rows []*Row, pick string) ([]*Row, error) {
 func cpu() string {
 	data, err := os.ReadFile("/proc/cpuinfo")
 	if err != nil {
-		return "unknown processor"
+		return "unknown CPU"
 	}
 	for line := range strings.Lines(string(data)) {
 		if key, value, ok := strings.Cut(line, ":"); ok && strings.TrimSpace(key) == "model name" {
 			return strings.TrimSpace(value)
 		}
 	}
-	return "unknown processor"
+	return "unknown CPU"
 }

@@ -9,29 +9,33 @@ import (
 	"time"
 )
 
-// head explains the tables to who reads them without the documents beside them.
-const head = `# Benchmarks
+// head is the introduction of the full table.
+const head = `# All benchmark results
 
-What ` + "`leased`" + ` costs, and how near that is to what it could be.
-[Performance](performance.md) says why. To measure all of it and write this page, which takes ten
-minutes, run ` + "`make bench`" + `. To print a part of it, name that:
-` + "`make bench ONLY='client BenchmarkLimiterAllow'`" + `.
+This page lists every measurement with the project's internal target.
+[Benchmarks](../docs/benchmarks.md) is the summary for users, and
+[performance](../docs/performance.md) explains the results.
 
-A figure is the median of up to five rounds. Its floor is what it could not be better than, or a
-peer, measured in the same rounds, and the ratio is figure / floor. In brackets are the least and
-the greatest of a round. A target is of the ratio, or of the figure where there is no floor.
+` + "`make bench`" + ` runs the benchmarks listed in [rows](rows), which takes about ten minutes.
+It stores the figures in [results.tsv](results.tsv) and generates this page from them.
+` + "`make bench ONLY='client BenchmarkLimiterAllow'`" + ` prints only the matching rows.
+
+Each result is the median of up to five rounds. Its baseline is a lower-level operation or another
+system, measured in the same rounds. The ratio is the median of each round's result / baseline.
+Parentheses show the minimum and maximum over the rounds. A target applies to the ratio, or to the
+result if the row has no baseline.
 
 `
 
 // machine says what the figures were taken on.
 func machine(cpu string, date time.Time) string {
-	return fmt.Sprintf("%s: %s, %d cores, %s/%s, %s.\n", date.Format("2006-01-02"), cpu,
+	return fmt.Sprintf("%s: %s, %d cores, %s/%s, %s.", date.Format("2006-01-02"), cpu,
 		runtime.NumCPU(), runtime.GOOS, runtime.GOARCH, runtime.Version())
 }
 
 // heads are the first two lines of each table.
 var heads = [][]string{
-	{"what", "figure", "floor", "ratio", "target", "benchmark", "note"},
+	{"measurement", "result", "baseline", "ratio", "target", "benchmark", "note"},
 	{"---", "---:", "---:", "---:", "---", "---", "---"},
 }
 

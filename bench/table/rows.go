@@ -68,8 +68,8 @@ func (t Target) String() string {
 const none = "-"
 
 // columns of a row, in their order.
-var columns = []string{"section", "what", "package", "benchmark", "metric", "floor-benchmark",
-	"floor-metric", "target", "runs-alone", "note"}
+var columns = []string{"section", "what", "package", "benchmark", "metric", "baseline-benchmark",
+	"baseline-metric", "target", "runs-alone", "note"}
 
 // ReadRows returns the rows of all files *.tsv of a directory, in the order of their names. All
 // that is wrong with any of them is in the error.
@@ -136,13 +136,13 @@ func parseRow(text string) (*Row, error) {
 	if cells[5] != none {
 		r.Floor, r.FloorMetric = cells[5], cells[6]
 		if !benchmarkName.MatchString(r.Floor) {
-			return nil, fmt.Errorf("floor-benchmark %q is no name like BenchmarkX/sub", r.Floor)
+			return nil, fmt.Errorf("baseline-benchmark %q is no name like BenchmarkX/sub", r.Floor)
 		}
 		if r.FloorMetric == none {
-			return nil, fmt.Errorf("floor-metric is %q beside the floor %s", none, r.Floor)
+			return nil, fmt.Errorf("baseline-metric is %q beside the baseline %s", none, r.Floor)
 		}
 	} else if cells[6] != none {
-		return nil, fmt.Errorf("floor-metric %q has no floor-benchmark", cells[6])
+		return nil, fmt.Errorf("baseline-metric %q has no baseline-benchmark", cells[6])
 	}
 	var err error
 	if r.Target, err = parseTarget(cells[7]); err != nil {

@@ -81,7 +81,7 @@ func TestTable(t *testing.T) {
 		t.Fatalf("exit code %d:\n%s", code, said)
 	}
 	for _, want := range []string{
-		"\n\n## S\n\n| what | figure | floor | ratio | target | benchmark | note |\n| --- |",
+		"\n\n## S\n\n| measurement | result | baseline | ratio | target | benchmark | note |\n| ---",
 		"| fast | 2,500 things/s | 1,000 things/s | 2.5 | >=2.5 met | ",
 		"| slow | 1,200 things/s | 1,000 things/s | 1.2 | >=2.5 MISSED | ",
 		"| plain | 1,000 things/s |  |  | >=1,000 things/s met |",

@@ -1,0 +1,107 @@
+package main
+
+import (
+	"bytes"
+	_ "embed"
+	"fmt"
+	"os"
+	"path/filepath"
+	"text/template"
+)
+
+// The files that are written, relative to the repository's root.
+const (
+	resultsFile = "bench/results.tsv"
+	tableFile   = "bench/README.md"
+	summaryFile = "docs/benchmarks.md"
+	chartFile   = "docs/images/throughput.svg"
+)
+
+//go:embed benchmarks.md.tmpl
+var summaryTemplate string
+
+// pages returns the contents of each file that is generated from the results.
+func (r results) pages() (map[string][]byte, error) {
+	summary, err := r.summary()
+	if err != nil {
+		return nil, err
+	}
+	chart, err := r.chart()
+	if err != nil {
+		return nil, err
+	}
+	return map[string][]byte{tableFile: r.table(), summaryFile: summary, chartFile: chart}, nil
+}
+
+// table returns the page with all figures and their targets.
+func (r results) table() []byte {
+	page := bytes.NewBufferString(head + r.machine + "\n")
+	writeTables(page, r.figures)
+	return page.Bytes()
+}
+
+// summary returns the page for users.
+func (r results) summary() ([]byte, error) {
+	t, err := template.New(summaryFile).Funcs(template.FuncMap{
+		"figure": func(benchmark, metric string) (string, error) {
+			v, err := r.value(benchmark, metric)
+			return human(v, metric), err
+		},
+		"number": func(benchmark, metric string) (string, error) {
+			v, err := r.value(benchmark, metric)
+			return grouped(v), err
+		},
+	}).Parse(summaryTemplate)
+	if err != nil {
+		return nil, err
+	}
+	var page bytes.Buffer
+	err = t.Execute(&page, r.machine)
+	return page.Bytes(), err
+}
+
+// save stores the results and generates the pages from them.
+func (r results) save(root string) error {
+	data, err := r.encode()
+	if err != nil {
+		return err
+	}
+	if err := os.WriteFile(filepath.Join(root, resultsFile), data, 0o644); err != nil {
+		return err
+	}
+	return render(root, rowsOf(r.figures))
+}
+
+func rowsOf(figures []figure) (rows []*Row) {
+	for _, f := range figures {
+		rows = append(rows, f.row)
+	}
+	return rows
+}
+
+// storedPages returns the pages for the stored results.
+func storedPages(root string, rows []*Row) (map[string][]byte, error) {
+	data, err := os.ReadFile(filepath.Join(root, resultsFile))
+	if err != nil {
+		return nil, err
+	}
+	r, err := decodeResults(data, rows)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", resultsFile, err)
+	}
+	return r.pages()
+}
+
+// render writes the pages for the stored results.
+func render(root string, rows []*Row) error {
+	pages, err := storedPages(root, rows)
+	if err != nil {
+		return err
+	}
+	for name, data := range pages {
+		if err := os.WriteFile(filepath.Join(root, name), data, 0o644); err != nil {
+			return err
+		}
+	}
+	return nil
+}

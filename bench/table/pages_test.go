@@ -1,0 +1,50 @@
+package main
+
+import (
+	"bytes"
+	"os"
+	"path/filepath"
+	"reflect"
+	"strings"
+	"testing"
+)
+
+// The committed pages must show the stored results, so that no figure is edited by hand.
+func TestPagesAreCurrent(t *testing.T) {
+	rows, err := ReadRows("../rows")
+	if err != nil {
+		t.Fatal(err)
+	}
+	pages, err := storedPages("../..", rows)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for name, want := range pages {
+		got, err := os.ReadFile(filepath.Join("../..", name))
+		if err != nil || !bytes.Equal(got, want) {
+			t.Errorf("%s is stale (%v); run: make charts", name, err)
+		}
+	}
+}
+
+func TestResultsRoundTrip(t *testing.T) {
+	a := &Row{Package: "p", Benchmark: "A", Metric: "u", Floor: "F", FloorMetric: "u"}
+	b := &Row{Package: "p", Benchmark: "B", Metric: "u"}
+	added := &Row{Package: "p", Benchmark: "A", Metric: "u", Floor: "G", FloorMetric: "u"}
+	want := results{machine: "a machine", figures: []figure{
+		{row: a, value: 1.5, floor: 3, ratio: 0.5, low: 0.25, high: 1e9},
+		{row: b, absent: "no \"peer\"\there"}}}
+	data, err := want.encode()
+	if err != nil {
+		t.Fatal(err)
+	}
+	want.figures = append(want.figures, figure{row: added, absent: "not measured yet"})
+	got, err := decodeResults(data, rowsOf(want.figures))
+	if err != nil || !reflect.DeepEqual(got, want) {
+		t.Fatalf("got %+v, %v; want %+v", got, err, want)
+	}
+	// A missing figure must not be published as zero.
+	if _, err := got.pages(); err == nil || !strings.Contains(err.Error(), "no result for") {
+		t.Errorf("pages without their figures: got %v", err)
+	}
+}

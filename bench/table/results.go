@@ -1,0 +1,94 @@
+package main
+
+import (
+	"bytes"
+	"encoding/csv"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// results are the figures of one run. bench/results.tsv stores them, so that the pages can be
+// regenerated without measuring again.
+type results struct {
+	// machine is the date and the machine of the run.
+	machine string
+	figures []figure
+}
+
+// resultColumns are the columns of bench/results.tsv, after a first line that holds the machine.
+// The first four identify the row.
+var resultColumns = []string{"package", "benchmark", "metric", "baseline-benchmark",
+	"value", "baseline", "ratio", "low", "high", "absent"}
+
+func resultKey(r *Row) []string { return []string{r.Package, r.Benchmark, r.Metric, r.Floor} }
+
+func (f *figure) numbers() []*float64 {
+	return []*float64{&f.value, &f.floor, &f.ratio, &f.low, &f.high}
+}
+
+// encode returns the contents of bench/results.tsv.
+func (r results) encode() ([]byte, error) {
+	records := [][]string{{r.machine}, resultColumns}
+	for _, f := range r.figures {
+		record := resultKey(f.row)
+		for _, n := range f.numbers() {
+			record = append(record, strconv.FormatFloat(*n, 'f', -1, 64))
+		}
+		records = append(records, append(record, f.absent))
+	}
+	var b bytes.Buffer
+	w := csv.NewWriter(&b)
+	w.Comma = '\t'
+	err := w.WriteAll(records)
+	return b.Bytes(), err
+}
+
+// decodeResults returns a figure for each row. A row that was added after the run is absent.
+func decodeResults(data []byte, rows []*Row) (results, error) {
+	reader := csv.NewReader(bytes.NewReader(data))
+	reader.Comma, reader.FieldsPerRecord = '\t', -1
+	records, err := reader.ReadAll()
+	if err != nil {
+		return results{}, err
+	}
+	if len(records) < 2 {
+		return results{}, errors.New("want a line with the machine and a line with the column names")
+	}
+	r := results{machine: records[0][0]}
+	for _, row := range rows {
+		f, key := figure{row: row, absent: "not measured yet"}, resultKey(row)
+		for _, record := range records[2:] {
+			if len(record) != len(resultColumns) {
+				return r, fmt.Errorf("%q: want the columns %s", record, strings.Join(resultColumns, ", "))
+			}
+			if !slices.Equal(record[:len(key)], key) {
+				continue
+			}
+			f.absent = record[len(record)-1]
+			for i, n := range f.numbers() {
+				if *n, err = strconv.ParseFloat(record[len(key)+i], 64); err != nil {
+					return r, fmt.Errorf("%s: %w", row.Benchmark, err)
+				}
+			}
+		}
+		r.figures = append(r.figures, f)
+	}
+	return r, nil
+}
+
+// value returns the first measurement of a benchmark's metric, as a figure or as a baseline.
+func (r results) value(benchmark, metric string) (float64, error) {
+	for _, f := range r.figures {
+		switch {
+		case f.absent != "" || f.failed != nil:
+		case f.row.Benchmark == benchmark && f.row.Metric == metric:
+			return f.value, nil
+		case f.row.Floor == benchmark && f.row.FloorMetric == metric:
+			return f.floor, nil
+		}
+	}
+	return 0, fmt.Errorf("no result for %s in %s", benchmark, metric)
+}
