@@ -61,7 +61,7 @@ func draw(panels []*panel) []byte {
 
 func (c *canvas) panel(p *panel, top float64) {
 	c.text(left, top+8, `font-size="15" font-weight="bold"`, "%s", p.title)
-	c.text(left+135, top+8, `font-family="monospace" font-size="12"`, "%s", p.config)
+	c.text(left+145, top+8, `font-family="monospace" font-size="12"`, "%s", p.config)
 	c.text(right, top+8, `text-anchor="end"`, "busiest %.0f s: %d admitted",
 		period.Seconds(), p.peak())
 	c.text(left, top+27, `fill="#57606a"`, "%s", p.caption)
