@@ -36,13 +36,13 @@ var ErrAmount = errors.New("a whole number, such as 30000 or 30_000")
 // such as 1,000. The error then names both, and otherwise says what is allowed.
 func ParseAmount(text string) (Credits, error) {
 	if m := thousandOrOne.FindStringSubmatch(text); m != nil {
-		return 0, fmt.Errorf("it may mean %s%s or %s.%s: write a whole number without a sign between "+
-			"its digits, or with _", m[1], m[2], m[1], m[2])
+		return 0, fmt.Errorf("ambiguous, could mean %s%s or %s.%s: write a whole number without "+
+			"separators, or use _", m[1], m[2], m[1], m[2])
 	}
 	if octalOrNot.MatchString(text) {
 		n, err := strconv.ParseInt(text, 8, 64)
 		if ten := strings.TrimLeft(text, "0"); err == nil && ten != "" {
-			return 0, fmt.Errorf("it may mean %s or, as an octal number, %d: write it without the zero",
+			return 0, fmt.Errorf("ambiguous, could mean %s or octal %d: remove the leading zero",
 				ten, n)
 		}
 		return 0, ErrAmount
@@ -53,7 +53,7 @@ func ParseAmount(text string) (Credits, error) {
 		for range strings.Index("kmg", strings.ToLower(m[2])) + 1 {
 			thousands, kibis = thousands*1000, kibis*1024
 		}
-		return 0, fmt.Errorf("it may mean %d or %d: write the whole number", thousands, kibis)
+		return 0, fmt.Errorf("ambiguous, could mean %d or %d: write the number in full", thousands, kibis)
 	}
 	switch {
 	case grouped.MatchString(text):

@@ -64,15 +64,16 @@ var (
 func twoPeriods(s string) string {
 	switch {
 	case noUnit.MatchString(s) && strings.Trim(s, "0") != "":
-		return fmt.Sprintf("it may mean %ss or %sm: write the unit", s, s)
+		return fmt.Sprintf("ambiguous, could mean %ss or %sm: add a unit", s, s)
 	case monthOrNot.MatchString(s):
 		n := monthOrNot.FindStringSubmatch(s)[1]
-		return fmt.Sprintf("it may mean %s minutes, which is %sm, or months", n, n)
+		return fmt.Sprintf("ambiguous, could mean %s minutes (%sm) or months", n, n)
 	case ofMonths.MatchString(s):
 		return "months differ in length: write 30d, or align: month"
 	case unitWithout.MatchString(s):
 		unit := strings.ToLower(s)
-		return fmt.Sprintf("it may mean any %s, which is 1%s, or one of the calendar, which is align: %s",
+		return fmt.Sprintf("ambiguous, could mean a duration of one %s (1%s) or a calendar "+
+			"period (align: %s)",
 			unit, unit[:1], unit)
 	}
 	return ""

@@ -55,11 +55,11 @@ func (r *fileReader) budget(n *yaml.Node, path string) {
 	b.Template, b.Parent = r.Text(f, "key", false), r.Text(f, "parent", false)
 	for _, name := range []string{"key", "parent"} {
 		if n, ok := f.Values[name]; ok && yamlfile.IsText(n) && n.Value == "" {
-			r.Refuse(r.Position(n), f.At(name), budget.Quote(""), "text, or no such field")
+			r.Refuse(r.Position(n), f.At(name), budget.Quote(""), "a non-empty string, or omit the field")
 		}
 	}
 	if _, set := f.Values["keyed"]; set && !b.Keyed && b.Template != "" {
-		r.Refuse(f.PosOf("keyed"), f.At("keyed"), "false", "true, or nothing, with a key")
+		r.Refuse(f.PosOf("keyed"), f.At("keyed"), "false", "true, or omit the field, when key is set")
 	}
 	b.Weights = r.weights(f, at)
 	b.Sharing = r.sharing(f, at)
@@ -67,7 +67,7 @@ func (r *fileReader) budget(n *yaml.Node, path string) {
 	r.validate(b, source{path, at, b}, before)
 	if first, dup := r.named[b.Name]; dup && b.Name != "" {
 		r.Refuse(at["name"], path+".name", budget.Quote(b.Name), fmt.Sprintf(
-			"a name once, and %s has it", first))
+			"a unique name (already defined at %s)", first))
 	} else {
 		r.named[b.Name] = at["name"]
 	}

@@ -47,10 +47,10 @@ func TestParseHierarchyRefuses(t *testing.T) {
 		{`"{org}"`, `"{region}"`, `5:13: budgets[0].parent: "org" is not allowed: a budget whose key ` +
 			`needs only labels of "{org}/{team}"; "{region}" has region, and budget "team" has none ` +
 			"of that name"},
-		{"parent: org", `keyed: false`, `8:46: budgets[1].keyed: false is not allowed: true, or ` +
-			"nothing, with a key"},
-		{"parent: org", `parent: ""`, `8:47: budgets[1].parent: "" is not allowed: ` +
-			"text, or no such field"},
+		{"parent: org", `keyed: false`, "8:46: budgets[1].keyed: false is not allowed: true, or omit " +
+			"the field, when key is set"},
+		{"parent: org", `parent: ""`, "8:47: budgets[1].parent: \"\" is not allowed: a non-empty " +
+			"string, or omit the field"},
 		{`"{org}"`, `"{org"`, `9:22: budgets[2].key: "{org" is not allowed: text with 1..8 labels in ` +
 			"braces, such as {org}/{team}"},
 		{"output: 5", "output: 0", `7:32: budgets[0].weights.tokens.output: 0 is not allowed: ` +
@@ -145,7 +145,7 @@ func TestParseRules(t *testing.T) {
 		{"leased", "closed", "hits", budget.Rules{},
 			`budgets[0].unlimited: "hits" is not allowed: a list`},
 		{"leased", "closed", "[on, true]", budget.Rules{},
-			`5:21: budgets[0].unlimited[1]: true is not allowed: text`},
+			`5:21: budgets[0].unlimited[1]: true is not allowed: a string`},
 		{"leased", "closed", "[requests]", budget.Rules{}, `5:17: budgets[0].unlimited[0]: "requests"`},
 		{"7", "closed", "[]", budget.Rules{}, `budgets[0].mode: "7" is not allowed: leased`},
 	} {

@@ -81,30 +81,31 @@ func TestCauses(t *testing.T) {
 	change := func(old, to string) string { return strings.Replace(plain, old, to, 1) }
 	fenced := "```yaml\n" + plain + "```\n"
 	for want, file := range map[string]string{
-		"2:1: a tab: YAML is indented with blanks only": change("  -", "\t-"),
-		"2:10: U+00A0 looks like a blank or like nothing: write a plain " +
-			"blank": change(": chat", ":\u00a0chat"),
+		"2:1: found a tab: indent YAML with spaces only": change("  -", "\t-"),
+		"2:10: U+00A0 is an invisible or non-standard space character: use " +
+			"a plain space": change(": chat", ":\u00a0chat"),
 
-		"2:9: a blank is missing after the colon: name: chat": change(": chat", ":chat"),
+		"2:9: missing space after the colon: name: chat": change(": chat", ":chat"),
 
-		"1:1: ``` is of the page that this was copied from: leave the line out": fenced,
+		"1:1: ``` is a Markdown code fence: remove this line": fenced,
 
-		"1:1: // begins no comment: write #":                        "// ours\n{\"budgets\": []}",
-		"4:18: “ is a typographic quote: write \" or '":             change("requests", "“requests”"),
-		"5:34: 30,000: the comma ends the value here: write 30_000": change("30_000", "30,000"),
+		"1:1: // does not start a comment " +
+			"in YAML: use #": "// ours\n{\"budgets\": []}",
+		`4:18: “ is a typographic quote: use " or '`:              change("requests", "“requests”"),
+		"5:34: 30,000: the comma ends the value here: use 30_000": change("30_000", "30,000"),
 
-		"the file is compressed: unpack it": "\x1f\x8b\b\x00",
+		"the file is compressed: decompress it first": "\x1f\x8b\b\x00",
 
-		"2:14: the byte 0xE9 is no UTF-8: save the file as UTF-8; it may be in an older encoding, such " +
-			"as Windows-1252": change("chat", "caf\xe9"),
-		`4:48: budgets[0].limits[0].align: "Day" is not allowed: is it day? There are minute, hour, ` +
-			`day, week, month`: change("per: 1m", "align: Day, zone: Europe/Berlin"),
-		`4:36: budgets[0].limits[0].amount: "1,000" is not allowed: it may mean 1000 or 1.000: write ` +
-			`a whole number without a sign between its digits, or with _`: change("500", `"1,000"`),
-		`4:36: budgets[0].limits[0].amount: "1M" is not allowed: it may mean 1000000 or 1048576: ` +
-			`write the whole number`: change("500", "1M"),
-		`4:46: budgets[0].limits[0].per: "1M" is not allowed: it may mean 1 minutes, which is 1m, or ` +
-			`months`: change("1m", "1M"),
+		"2:14: byte 0xE9 is not valid UTF-8: save the file as UTF-8; it may use a legacy encoding, " +
+			"such as Windows-1252": change("chat", "caf\xe9"),
+		"4:48: budgets[0].limits[0].align: \"Day\" is not allowed: did you mean day? Valid names: " +
+			"minute, hour, day, week, month": change("per: 1m", "align: Day, zone: Europe/Berlin"),
+		"4:36: budgets[0].limits[0].amount: \"1,000\" is not allowed: ambiguous, could mean 1000 or " +
+			"1.000: write a whole number without separators, or use _": change("500", `"1,000"`),
+		"4:36: budgets[0].limits[0].amount: \"1M\" is not allowed: ambiguous, could mean 1000000 or " +
+			"1048576: write the number in full": change("500", "1M"),
+		"4:46: budgets[0].limits[0].per: \"1M\" is not allowed: ambiguous, could mean 1 minutes " +
+			"(1m) or months": change("1m", "1M"),
 		`4:46: budgets[0].limits[0].per: "1 month" is not allowed: months differ in length: write ` +
 			`30d, or align: month`: change("1m", "1 month"),
 	} {
@@ -150,8 +151,8 @@ func TestParseFiles(t *testing.T) {
 	}
 	_, err = budget.ParseFiles(budget.File{Name: "a", Data: []byte(plain)},
 		budget.File{Name: "b", Data: []byte(plain)}, budget.File{Name: "c", Data: nil})
-	want := "b:2:11: budgets[0].name: \"chat\" is not allowed: a name once, and a:2:11 has it\n" +
-		"c: budgets: missing; want 1 or more budgets"
+	want := "b:2:11: budgets[0].name: \"chat\" is not allowed: a unique name (already defined at " +
+		"a:2:11)\nc: budgets: missing; want 1 or more budgets"
 	if err == nil || err.Error() != want {
 		t.Errorf("got %v\nwant %s", err, want)
 	}

@@ -63,7 +63,7 @@ func TestParseRefuses(t *testing.T) {
 		per     = " is not allowed: 10ms..400d, with its unit, such as 30s, 1h30m or 1d"
 	)
 	unit := func(n string) string {
-		return " is not allowed: it may mean " + n + "s or " + n + "m: write the unit"
+		return " is not allowed: ambiguous, could mean " + n + "s or " + n + "m: add a unit"
 	}
 	tests := []struct{ name, file, want string }{
 		{"empty", "", "budgets: missing; want 1 or more budgets"},
@@ -79,27 +79,25 @@ func TestParseRefuses(t *testing.T) {
 			`1:11: budgets[0]: "b" is not allowed: a mapping of name, keyed, key, parent, limits, ` +
 				`weights, mode, degraded, unlimited, sharing`},
 		{"unknown at top", "budget: []\nbudgets: [{name: b, limits: [{metric: m, amount: 1, per: 1m}]}]",
-			`1:1: "budget": this field is not allowed: is it budgets? There are budgets`},
+			`1:1: "budget": this field is not allowed: did you mean budgets? Valid names: budgets`},
 		{"unknown in budget", "budgets:\n- nam: b\n",
-			"2:3: budgets[0].\"nam\": this field is not allowed: is it name? There are name, keyed, " +
-				"key, parent, limits, " +
-				"weights, mode, degraded, unlimited, sharing\n" +
-				"2:3: budgets[0].name: missing; want text\n" +
-				"2:3: budgets[0].limits: missing; want a list"},
+			"2:3: budgets[0].\"nam\": this field is not allowed: did you mean name? Valid names: name, " +
+				"keyed, key, parent, limits, weights, mode, degraded, unlimited, sharing\n2:3: " +
+				"budgets[0].name: missing; want text\n2:3: budgets[0].limits: missing; want a list"},
 		{"unknown in limit", one("{metric: m, amount: 1, per: 1m, brust: 2}"),
-			`4:37: budgets[0].limits[0]."brust": this field is not allowed: is it burst? There are ` +
-				"metric, kind, amount, per, slots, burst, align, zone"},
+			"4:37: budgets[0].limits[0].\"brust\": this field is not allowed: did you mean burst? Valid " +
+				"names: metric, kind, amount, per, slots, burst, align, zone"},
 		{"key that is no text", one("{metric: m, amount: 1, per: 1m, 7: 2}"),
 			`4:37: budgets[0].limits[0]."7": this field is not allowed: ` +
 				"metric, kind, amount, per, slots, burst, align, zone"},
 		{"repeated field", one("{metric: m, amount: 1, per: 1m, amount: 2}"),
-			`4:37: budgets[0].limits[0].amount: a second one is not allowed: each field once`},
+			"4:37: budgets[0].limits[0].amount: a duplicate is not allowed: each field at most once"},
 		{"repeated name", "budgets:\n" +
 			"- {name: b, limits: [{metric: m, amount: 1, per: 1m}]}\n" +
 			"- {name: b, limits: [{metric: m, amount: 2, per: 1m}]}\n",
-			`3:10: budgets[1].name: "b" is not allowed: a name once, and 2:10 has it`},
+			`3:10: budgets[1].name: "b" is not allowed: a unique name (already defined at 2:10)`},
 		{"name is a truth", "budgets:\n- {name: true, limits: [{metric: m, amount: 1, per: 1m}]}\n",
-			"2:10: budgets[0].name: true is not allowed: text, in quotes if it looks like another type"},
+			"2:10: budgets[0].name: true is not allowed: a string, quoted if it looks like another type"},
 		{"name is bad", "budgets:\n- {name: a b, limits: [{metric: m, amount: 1, per: 1m}]}\n",
 			`2:10: budgets[0].name: "a b" is not allowed: ` +
 				`1..128 of a-z A-Z 0-9 . _ - / :, starting with a letter or digit`},
@@ -142,8 +140,8 @@ func TestParseRefuses(t *testing.T) {
 			"4:62: budgets[0].limits[0].slots: 20 is not allowed: " +
 				"at most 10, so that each of them is 10ms of the period 100ms"},
 		{"kind is null", one("{metric: m, kind: , amount: 1, per: 1m}"),
-			"4:23: budgets[0].limits[0].kind: null is not allowed: " +
-				"text, in quotes if it looks like another type"},
+			"4:23: budgets[0].limits[0].kind: null is not allowed: a string, quoted if it looks like " +
+				"another type"},
 
 		{"amount -1", one("{metric: m, amount: -1, per: 1m}"),
 			"4:25: budgets[0].limits[0].amount: -1 is not allowed: 1..9007199254740992"},
@@ -158,8 +156,8 @@ func TestParseRefuses(t *testing.T) {
 		{"amount with exponent and fraction", one("{metric: m, amount: 15e-1, per: 1m}"),
 			`4:25: budgets[0].limits[0].amount: 15e-1` + integer},
 		{"amount octal", one("{metric: m, amount: 010, per: 1m}"),
-			"4:25: budgets[0].limits[0].amount: 010 is not allowed: it may mean 10 or, as an octal " +
-				"number, 8: write it without the zero"},
+			"4:25: budgets[0].limits[0].amount: 010 is not allowed: ambiguous, could mean 10 or octal 8: " +
+				"remove the leading zero"},
 		{"amount hex", one("{metric: m, amount: 0x10, per: 1m}"),
 			"4:25: budgets[0].limits[0].amount: 0x10" + integer},
 		{"amount signed", one("{metric: m, amount: +1, per: 1m}"),
@@ -174,9 +172,8 @@ func TestParseRefuses(t *testing.T) {
 		{"per a quoted number", one(`{metric: m, amount: 1, per: "60"}`),
 			`4:33: budgets[0].limits[0].per: "60"` + unit("60")},
 		{"per in words", one("{metric: m, amount: 1, per: minute}"),
-			`4:33: budgets[0].limits[0].per: "minute" is not allowed: it may mean any minute, which is ` +
-				`1m, ` +
-				`or one of the calendar, which is align: minute`},
+			"4:33: budgets[0].limits[0].per: \"minute\" is not allowed: ambiguous, could mean a duration " +
+				"of one minute (1m) or a calendar period (align: minute)"},
 		{"per missing", one("{metric: m, amount: 1}"),
 			"4:5: budgets[0].limits[0].per: missing; want 10ms..400d, with its unit, such as 30s, 1h30m " +
 				"or 1d"},
@@ -191,21 +188,21 @@ func TestParseRefuses(t *testing.T) {
 				"5:5: budgets[0].limits[1]: an anchor or alias is not allowed: " +
 				"a mapping of metric, kind, amount, per, slots, burst, align, zone"},
 		{"tag", one("{metric: !!str m, amount: 1, per: 1m}"),
-			"4:14: budgets[0].limits[0].metric: a tag is not allowed: " +
-				"text, in quotes if it looks like another type"},
+			"4:14: budgets[0].limits[0].metric: a tag is not allowed: a string, quoted if it looks like " +
+				"another type"},
 		{"merge", one("{<<: {metric: m}, amount: 1, per: 1m}"),
 			"4:5: budgets[0].limits[0].metric: missing; want text\n" +
 				`4:6: budgets[0].limits[0]."<<": this field is not allowed: ` +
 				"metric, kind, amount, per, slots, burst, align, zone"},
-		{"syntax", "budgets: [\n", "2:1: YAML: the file ends where a bracket or a quote is not closed"},
+		{"syntax", "budgets: [\n", "2:1: YAML: unexpected end of file: unclosed bracket or quote"},
 		{"deep", "budgets: " + strings.Repeat("[", 17) + strings.Repeat("]", 17),
-			"1:26: YAML: lists and mappings are in one another, more than 16 deep"},
+			"1:26: YAML: lists and mappings are nested more than 16 levels deep"},
 		{"nested dashes", "budgets:\n  " + strings.Repeat("- ", 200_000) + "x\n",
-			"2:33: YAML: lists and mappings are in one another, more than 16 deep"},
+			"2:33: YAML: lists and mappings are nested more than 16 levels deep"},
 		{"too many parts", "budgets: [" + strings.Repeat("{},", 600_000) + "]",
 			"file: 500001 values or more is not allowed: 0..500000"},
 		{"another file", "a: [" + strings.Repeat("{}, ", 20_000) + "]",
-			"budgets: missing; want a file of budgets, which this is not"},
+			"budgets: missing; want a file that defines budgets"},
 		{"large", strings.Repeat("\n", budget.MaxFileBytes+1),
 			"file: 8388609 bytes or more is not allowed: 0..8388608"},
 		{"several at once", "budgets:\n- {name: 7, limits: [{metric: M, amount: -1, per: 1}]}\n",

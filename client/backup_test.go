@@ -153,7 +153,7 @@ func TestRestoreIsRefused(t *testing.T) {
 		cut := func(RestoredBudget) { fake.down = true }
 		_, err = c.Restore(within(t, 5*time.Second), aBackup(), cut)
 		wantErr(t, err, ErrUnavailable)
-		if !strings.Contains(err.Error(), "1 of 3 budgets are there") {
+		if !strings.Contains(err.Error(), "1 of 3 budgets were restored") {
 			t.Errorf("got %v, want how far it came", err)
 		}
 	})
@@ -226,30 +226,30 @@ func TestBackupFilesAreRefused(t *testing.T) {
 		return string(b.Encode())
 	}
 	for name, tt := range map[string]struct{ file, want string }{
-		"nothing":        {"", "not a backup: it has no form"},
-		"text":           {"budgets:\n", "not a backup: it has no form"},
-		"another object": {`{"a": 1}`, `not a backup: it has no form "leased backup"`},
-		"cut off":        {string(good.Encode()[:200]), "not a backup, or a damaged one: unexpected end"},
+		"nothing":        {"", "not a backup: missing form"},
+		"text":           {"budgets:\n", "not a backup: missing form"},
+		"another object": {`{"a": 1}`, `not a backup: missing form "leased backup"`},
+		"cut off":        {string(good.Encode()[:200]), "not a backup, or corrupted: unexpected end"},
 		"another form": {`{"form": "leased backups", "x": "leased backup"}`,
 			`form is "leased backups"`},
-		"a list":      {`["leased backup"]`, "not a backup, or a damaged one"},
-		"compressed":  {"\x1f\x8b\b\x00", "the file is compressed: unpack it"},
-		"two of them": {string(good.Encode()) + "{}", "not a backup, or a damaged one"},
+		"a list":      {`["leased backup"]`, "not a backup, or corrupted"},
+		"compressed":  {"\x1f\x8b\b\x00", "the file is compressed: decompress it first"},
+		"two of them": {string(good.Encode()) + "{}", "not a backup, or corrupted"},
 		"a later version": {sealed(good, `"version": 2`, `"version": 3`),
-			`version: is "3", and this program reads versions 1 and 2`},
+			`version: is "3", supported versions are 1 and 2`},
 		"an earlier version": {sealed(good, `"version": 2`, `"version": 1`), `checksum: is "`},
 		"a version that was saved anew": {sealed(good, `"version": 2`, `"version": 2.0`),
-			`version: is "2.0", and this program reads versions 1 and 2`},
+			`version: is "2.0", supported versions are 1 and 2`},
 		"an unknown field": {sealed(good, `"digest"`, `"more": 1, "digest"`),
 			`unknown field "more"`},
 		"an unknown field of a limit": {sealed(good, `"metric"`, `"more": 1, "metric"`),
-			"a field twice, or an unknown one"},
-		"a field twice": {sealed(good, `"digest"`, `"digest": "d0", "digest"`),
-			"a field twice, or an unknown one"},
+			"a duplicate or unknown field"},
+		"a duplicate or unknown field": {sealed(good, `"digest"`, `"digest": "d0", "digest"`),
+			"a duplicate or unknown field"},
 		"a word for a number": {sealed(good, `"applied_index": 9`, `"applied_index": "9"`),
-			"applied_index: is a string, which no backup has there"},
+			"applied_index: unexpected string"},
 		"another amount": {sealed(good, `"amount": 10`, `"amount": 11`), `checksum: is "`},
-		"no checksum":    {sealed(good, good.ID(), ""), `checksum: is "", and that of what`},
+		"no checksum":    {sealed(good, good.ID(), ""), `checksum: is "", but the content has checksum`},
 		"a past time":    {with(func(b *Backup) { b.ClusterTime = -1 }), "cluster_time_ns: is -1"},
 		"too much drift": {with(func(b *Backup) { b.DriftPPM = 1e9 }),
 			"max_clock_drift_ppm: is 1000000000"},
@@ -260,10 +260,10 @@ func TestBackupFilesAreRefused(t *testing.T) {
 		"a bad budget": {with(func(b *Backup) { b.Budgets[1].Limits = nil }),
 			"budgets[1]: limits: 0 limits"},
 		"a removed limit twice": {with(func(b *Backup) { b.Removed[0] = b.Removed[1] }),
-			`removed[1]: is "tokens" of budget "a", must be in order`},
+			`removed[1]: is "tokens" of budget "a", must be sorted`},
 		"a removed limit for ever": {with(func(b *Backup) { b.Removed[1].Out = 1 << 62 }),
 			"removed[1].out_ns: is 4611686018427387904"},
-		"too long": {strings.Repeat(" ", MaxBackupSize+1), "a backup at most 67108864"},
+		"too long": {strings.Repeat(" ", MaxBackupSize+1), "the maximum for a backup is 67108864"},
 	} {
 		_, err := ParseBackup([]byte(tt.file))
 		if !errors.Is(err, ErrInvalid) || !strings.Contains(err.Error(), tt.want) {

@@ -164,7 +164,7 @@ func (l *Limiter) endLocked(cause error) {
 	l.client.sessions.put(l, 0)
 	if cause != nil && !l.lost && (l.returning > 0 || undecided) {
 		l.closeErr = rpc.Named("close limiter on", l.budget,
-			fmt.Errorf("%d credits not surely given back: %w", l.returning, cause))
+			fmt.Errorf("%d credits may not have been returned: %w", l.returning, cause))
 	}
 	if l.keys != nil {
 		l.keys.left(l.countersLocked(), l.closeErr)

@@ -167,7 +167,7 @@ func (lay *layout) write(into lease.Cost, a admission) error {
 	switch {
 	case a.reservation != nil: // which holds whatever there is
 	case lay.slots && a.slot == nil:
-		return rpc.Errorf("%w: the budget has slots, which are given back: use AcquireSlot", ErrCost)
+		return rpc.Errorf("%w: the budget has slots, which must be released: use AcquireSlot", ErrCost)
 	case !lay.slots && a.slot != nil:
 		return rpc.Errorf("%w: the budget has no slots", ErrCost)
 	}
@@ -178,11 +178,11 @@ func (lay *layout) write(into lease.Cost, a admission) error {
 		return lay.writeCost(into, a.byMetric)
 	}
 	if len(lay.names) != 1 {
-		return rpc.Errorf("%w: the budget has several metrics, name them: %s",
+		return rpc.Errorf("%w: the budget has several metrics, specify the cost by name: %s",
 			ErrCost, lay.allNames())
 	}
 	if a.n < 0 || a.n > int64(budget.MaxAmount) {
-		return rpc.Errorf("%w: n is %d, allowed is 0..%d", ErrCost, a.n, budget.MaxAmount)
+		return rpc.Errorf("%w: n is %d, must be in 0..%d", ErrCost, a.n, budget.MaxAmount)
 	}
 	clear(into)
 	if over := lay.names[0].draw(into, a.n); over != nil {
@@ -252,11 +252,11 @@ func (lay *layout) writeUsed(into lease.Cost, reserved costParts, used Cost) err
 }
 
 func (lay *layout) namesNone() error {
-	return rpc.Errorf("%w: it names no metric, the budget has: %s", ErrCost, lay.allNames())
+	return rpc.Errorf("%w: no metric specified, the budget has: %s", ErrCost, lay.allNames())
 }
 
 func (of *costName) outOfRange(n int64) error {
-	return rpc.Errorf("%w: %s is %d, allowed is 0..%d", ErrCost, of.name, n, budget.MaxAmount)
+	return rpc.Errorf("%w: %s is %d, must be in 0..%d", ErrCost, of.name, n, budget.MaxAmount)
 }
 
 // draw adds what n credits of a name, 0..budget.MaxAmount, draw on each limit to into. It returns
@@ -275,8 +275,8 @@ func (of *costName) draw(into lease.Cost, n int64) (over *draw) {
 
 func (d *draw) tooMuch(n int64) error {
 	w := d.weight
-	return rpc.Errorf("%w: %s is %d, of which each draws %d %s: allowed is what draws at most %d "+
-		"in all", ErrCost, w.Cost, n, w.Times, w.Metric, budget.MaxAmount)
+	return rpc.Errorf("%w: %s is %d at a weight of %d %s each: the weighted total must "+
+		"be at most %d", ErrCost, w.Cost, n, w.Times, w.Metric, budget.MaxAmount)
 }
 
 // unknownName names the first part of cost, in order of name, that the budget does not declare.

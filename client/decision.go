@@ -108,7 +108,7 @@ func (d Decision) Allowed() bool {
 }
 
 // errNoDecision is the error of a zero Decision.
-var errNoDecision = errors.New("leased: nothing was decided")
+var errNoDecision = errors.New("leased: no decision was made")
 
 // Err returns nil when the caller may go ahead, and otherwise the verdict as an error:
 // *DeniedError, *TooLargeError, or one that matches the sentinel of the verdict's name.

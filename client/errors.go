@@ -21,7 +21,7 @@ var (
 	// it. A *TooLargeError has the particulars.
 	ErrTooLarge = errors.New("leased: cost exceeds the limit")
 	// ErrPending is returned when no credits are held yet, but the coordinator was asked.
-	ErrPending = errors.New("leased: no credits held yet")
+	ErrPending = errors.New("leased: no credits leased yet")
 	// ErrUnavailable is returned when no coordinator has answered in time. What was asked for
 	// may have taken effect.
 	ErrUnavailable = rpc.ErrUnavailable
@@ -47,7 +47,7 @@ var (
 	// ErrSettled is returned when a reservation was settled or canceled before.
 	ErrSettled = errors.New("leased: reservation already settled")
 	// ErrExpired is returned when a reservation is settled after its lifetime.
-	ErrExpired = errors.New("leased: reservation settled after its lifetime, and counted as used")
+	ErrExpired = errors.New("leased: reservation expired and was counted as fully used")
 	// ErrUnknownReservation is returned when the cluster knows no reservation of that id: there never
 	// was one, or it was settled more than 10 minutes ago.
 	ErrUnknownReservation = rpc.ErrNoReservation
@@ -97,7 +97,7 @@ func (e *DeniedError) Error() string {
 		return fmt.Sprintf("leased: budget %q: denied: %s%s is blocked %s",
 			e.Budget, e.Metric, of(e.Budget, e.LimitOf), until)
 	}
-	retry := "when there is more is not known"
+	retry := "retry time unknown"
 	if e.RetryAfter > 0 {
 		retry = "retry after " + e.RetryAfter.Round(time.Millisecond).String()
 	}
@@ -141,7 +141,7 @@ type TooLargeError struct {
 // Error names the budget, the limit and both amounts.
 func (e *TooLargeError) Error() string {
 	if e.Kind == budget.KindBucket {
-		return fmt.Sprintf("leased: budget %q: cost %d exceeds the bucket of %d %s%s",
+		return fmt.Sprintf("leased: budget %q: cost %d exceeds the token bucket size of %d %s%s",
 			e.Budget, e.Cost, e.Amount, e.Metric, of(e.Budget, e.LimitOf))
 	}
 	if e.Kind == budget.KindSlots {

@@ -95,9 +95,10 @@ func (c *Client) knownKeyed(ctx context.Context, name string) (wire.Session, err
 	}
 	switch {
 	case !b.Budget.Keyed:
-		return wire.Session{}, rpc.Invalidf("budget %q has no keys: use Limiter", name)
+		return wire.Session{}, rpc.Invalidf("budget %q is not keyed: use Limiter", name)
 	case b.Budget.Template != "":
-		return wire.Session{}, rpc.Invalidf("budget %q makes its keys of %s: use Limiter and WithLabels",
+		return wire.Session{}, rpc.Invalidf("budget %q builds its keys from %s: use Limiter "+
+			"and WithLabels",
 			name, b.Budget.Template)
 	}
 	known, err := c.sessionOf(ctx, b)
@@ -107,7 +108,7 @@ func (c *Client) knownKeyed(ctx context.Context, name string) (wire.Session, err
 	for _, limit := range known.Limits {
 		if limit.Kind == budget.KindSlots {
 			return wire.Session{},
-				rpc.Invalidf("budget %q has slots, which are held by one key's Limiter", name)
+				rpc.Invalidf("budget %q has slots, which require a separate Limiter for each key", name)
 		}
 	}
 	return known, nil

@@ -399,13 +399,13 @@ func TestOptionsOfKeyed(t *testing.T) {
 			says   string
 		}{
 			{"none", nil, ErrUnknownBudget, `"none"`},
-			{"plain", nil, ErrInvalid, `budget "plain" has no keys`},
+			{"plain", nil, ErrInvalid, `budget "plain" is not keyed`},
 			{"slots", nil, ErrInvalid, `budget "slots" has slots`},
 			{"llm", []LimiterOption{WithKey("a")}, ErrInvalid, `key "a"`},
-			{"llm", []LimiterOption{MaxKeys(0)}, ErrInvalid, "max keys 0, allowed is 1..1000000"},
-			{"llm", []LimiterOption{MaxKeys(1_000_001)}, ErrInvalid, "max keys 1000001"},
-			{"llm", []LimiterOption{ForgetAfter(time.Millisecond)}, ErrInvalid, "forget after 1ms"},
-			{"llm", []LimiterOption{UnavailableAfter(-1)}, ErrInvalid, "unavailable after -1ns"},
+			{"llm", []LimiterOption{MaxKeys(0)}, ErrInvalid, "MaxKeys is 0, must be in 1..1000000"},
+			{"llm", []LimiterOption{MaxKeys(1_000_001)}, ErrInvalid, "MaxKeys is 1000001"},
+			{"llm", []LimiterOption{ForgetAfter(time.Millisecond)}, ErrInvalid, "ForgetAfter is 1ms"},
+			{"llm", []LimiterOption{UnavailableAfter(-1)}, ErrInvalid, "UnavailableAfter is -1ns"},
 		} {
 			_, err := c.Keyed(within(t, time.Second), tc.budget, tc.opts...)
 			if !errors.Is(err, tc.err) || !strings.Contains(fmt.Sprint(err), tc.says) {

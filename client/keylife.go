@@ -234,7 +234,7 @@ func (k *KeyedLimiter) Close(ctx context.Context) error {
 	}
 	if n := uint64(k.leaving.Load()) + k.unreturned.Load() - before; n > 0 {
 		k.closeErr = rpc.Named("close limiter on", k.budget,
-			rpc.Errorf("%w: %d keys have not surely given back what they had", ErrUnavailable, n))
+			rpc.Errorf("%w: %d keys may not have returned their credits", ErrUnavailable, n))
 	}
 	k.client.forget(k)
 	close(k.ended)

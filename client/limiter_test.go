@@ -73,20 +73,20 @@ func TestEachVerdict(t *testing.T) {
 			says    string
 		}{
 			{"one", l.Allow(), Allowed, nil, ""},
-			{"more than is held", l.AllowN(5), Pending, ErrPending, "no credits held"},
+			{"more than is held", l.AllowN(5), Pending, ErrPending, "no credits leased"},
 			{"the limit and one", l.AllowN(11), TooLarge, ErrTooLarge,
 				"cost 11 exceeds the limit of 10 requests per 1m0s"},
 			{"zero", l.AllowN(0), Allowed, nil, ""},
-			{"negative", l.AllowN(-1), Invalid, ErrCost, "n is -1, allowed is 0..9007199254740992"},
+			{"negative", l.AllowN(-1), Invalid, ErrCost, "n is -1, must be in 0..9007199254740992"},
 			{"huge", l.AllowN(1 << 60), Invalid, ErrCost, "n is 1152921504606846976"},
 			{"no metric named", both.AllowN(1), Invalid, ErrCost,
-				"several metrics, name them: requests, tokens"},
+				"several metrics, specify the cost by name: requests, tokens"},
 			{"unknown metric", both.AllowCost(Cost{"slots": 1, "tokens": 2}), Invalid, ErrCost,
 				`unknown metric "slots", the budget has: requests, tokens`},
 			{"negative metric", both.AllowCost(Cost{"requests": 1, "tokens": -2}), Invalid,
 				ErrCost, "tokens is -2"},
 			{"all zero", both.AllowCost(Cost{"tokens": 0}), Allowed, nil, ""},
-			{"empty", both.AllowCost(Cost{}), Invalid, ErrCost, "it names no metric"},
+			{"empty", both.AllowCost(Cost{}), Invalid, ErrCost, "no metric specified"},
 			{"nil", both.AllowCost(nil), Invalid, ErrCost, "the budget has: requests, tokens"},
 			{"one metric of two", both.AllowCost(Cost{"tokens": 1}), Allowed, nil, ""},
 			{"large in one", both.AllowCost(Cost{"requests": 1, "tokens": 1001}), TooLarge,
@@ -309,7 +309,8 @@ func TestABucketIsNotItsAmount(t *testing.T) {
 				t.Errorf("got %+v, want 6 of the small bucket's 5", d)
 			}
 			wantErr(t, d.Err(), ErrTooLarge)
-			if says := "cost 6 exceeds the bucket of 5 small"; !strings.Contains(d.Err().Error(), says) {
+			if says := "cost 6 exceeds the token bucket " +
+				"size of 5 small"; !strings.Contains(d.Err().Error(), says) {
 				t.Errorf("%q does not say %q", d.Err(), says)
 			}
 			want(t, l.AllowCost(Cost{"large": 21}), TooLarge)

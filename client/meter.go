@@ -116,7 +116,7 @@ func (m *Meter) check(n int64) error {
 	case m.from == nil:
 		return ErrClosed
 	case n < 0 || n > int64(budget.MaxAmount):
-		return fmt.Errorf("%w: %s is %d, allowed is 0..%d", ErrCost, m.metric, n, budget.MaxAmount)
+		return fmt.Errorf("%w: %s is %d, must be in 0..%d", ErrCost, m.metric, n, budget.MaxAmount)
 	}
 	return nil
 }

@@ -138,24 +138,24 @@ func newOptions(opts []Option) (options, error) {
 	var problems []error
 	if o.callTimeout <= 0 {
 		problems = append(problems,
-			rpc.Invalidf("call timeout %s, allowed is above 0", o.callTimeout))
+			rpc.Invalidf("call timeout is %s, must be greater than 0", o.callTimeout))
 	}
 	if err := wire.CheckDrift(o.driftPPM); err != nil {
 		problems = append(problems, rpc.Invalidf("%w", err))
 	}
 	if o.trace != nil && o.clock != nil && o.traceTime == nil {
 		problems = append(problems,
-			rpc.Invalidf("WithTrace and WithClock need WithTraceTime"))
+			rpc.Invalidf("WithTrace together with WithClock requires WithTraceTime"))
 	}
 	if o.token.Text != "" && o.token.File != "" {
-		problems = append(problems, rpc.Invalidf("WithToken and WithTokenFile exclude each other"))
+		problems = append(problems, rpc.Invalidf("WithToken and WithTokenFile are mutually exclusive"))
 	}
 	if o.logger == nil {
 		problems = append(problems, rpc.Invalidf("the logger is nil"))
 	}
 	if o.monotonic && o.clock != nil {
 		problems = append(problems,
-			rpc.Invalidf("MonotonicOnly and WithClock exclude each other"))
+			rpc.Invalidf("MonotonicOnly and WithClock are mutually exclusive"))
 	}
 	return o, joined(problems)
 }
@@ -281,7 +281,7 @@ func newLimiterOptions(opts []LimiterOption) (limiterOptions, []error) {
 	}
 	var problems []error
 	if o.unavailableAfter < 0 {
-		problems = append(problems, rpc.Invalidf("unavailable after %s, allowed is 0 or more",
+		problems = append(problems, rpc.Invalidf("UnavailableAfter is %s, must be 0 or more",
 			o.unavailableAfter))
 	}
 	if len(o.own) > 0 {
@@ -294,11 +294,11 @@ func newLimiterOptions(opts []LimiterOption) (limiterOptions, []error) {
 	for _, limit := range o.own {
 		if limit.Kind != budget.KindWindow || limit.Align != "" {
 			problems = append(problems,
-				rpc.Invalidf("FailOpenWithin: %s: allowed is kind window without align", limit.Metric))
+				rpc.Invalidf("FailOpenWithin: %s: must be of kind window, without align", limit.Metric))
 		}
 	}
 	if o.reservationLifetime <= 0 {
-		problems = append(problems, rpc.Invalidf("reservation lifetime %s, allowed is above 0",
+		problems = append(problems, rpc.Invalidf("reservation lifetime is %s, must be greater than 0",
 			o.reservationLifetime))
 	}
 	if o.sizing != nil {
@@ -313,7 +313,7 @@ func newLimiterOptions(opts []LimiterOption) (limiterOptions, []error) {
 func optionsOfOne(opts []LimiterOption) (limiterOptions, error) {
 	o, problems := newLimiterOptions(opts)
 	if o.keysSet {
-		problems = append(problems, rpc.Invalidf("MaxKeys and ForgetAfter are of Keyed"))
+		problems = append(problems, rpc.Invalidf("MaxKeys and ForgetAfter apply only to Keyed"))
 	}
 	return o, joined(problems)
 }
@@ -322,13 +322,15 @@ func optionsOfOne(opts []LimiterOption) (limiterOptions, error) {
 func optionsOfKeys(opts []LimiterOption) (limiterOptions, error) {
 	o, problems := newLimiterOptions(opts)
 	if o.key != "" {
-		problems = append(problems, rpc.Invalidf("key %q: Keyed has all keys, allowed is none", o.key))
+		problems = append(problems, rpc.Invalidf("key %q: Keyed serves all keys and does "+
+			"not accept one", o.key))
 	}
 	if o.maxKeys < 1 || o.maxKeys > MaxMaxKeys {
-		problems = append(problems, rpc.Invalidf("max keys %d, allowed is 1..%d", o.maxKeys, MaxMaxKeys))
+		problems = append(problems, rpc.Invalidf("MaxKeys is %d, "+
+			"must be in 1..%d", o.maxKeys, MaxMaxKeys))
 	}
 	if o.forgetAfter < leastForgetAfter {
-		problems = append(problems, rpc.Invalidf("forget after %s, allowed is %s or more",
+		problems = append(problems, rpc.Invalidf("ForgetAfter is %s, must be at least %s",
 			o.forgetAfter, leastForgetAfter))
 	}
 	return o, joined(problems)
@@ -354,7 +356,7 @@ func (o *limiterOptions) account() (account, error) {
 		return account{key: o.key, priority: o.priority}, nil
 	}
 	if _, both := o.labels["key"]; both && o.key != "" {
-		return account{}, rpc.Invalidf(`WithKey and the label "key", allowed is one of them`)
+		return account{}, rpc.Invalidf(`WithKey and the label "key" are mutually exclusive`)
 	}
 	labels := maps.Clone(o.labels)
 	if o.key != "" {

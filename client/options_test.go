@@ -50,7 +50,8 @@ func TestAccountOfOptions(t *testing.T) {
 		{[]LimiterOption{WithKey("k")}, "k", ""},
 		{[]LimiterOption{WithLabels(map[string]string{"team": "a", "org": "b"})}, "org=b,team=a", ""},
 		{[]LimiterOption{WithLabels(map[string]string{"org": "b"}), WithKey("k")}, "key=k,org=b", ""},
-		{[]LimiterOption{WithLabels(map[string]string{"key": "b"}), WithKey("k")}, "", "one of them"},
+		{[]LimiterOption{WithLabels(map[string]string{"key": "b"}), WithKey("k")}, "",
+			"mutually exclusive"},
 		{[]LimiterOption{WithLabels(map[string]string{"Org": "b"})}, "", `labels: "Org" is not allowed`},
 		{[]LimiterOption{WithPriority(budget.PriorityHigh), WithKey("k")}, "k", ""},
 		// Once, it was sent until the deadline, and with it the batch that it was in.

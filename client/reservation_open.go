@@ -172,7 +172,7 @@ func (l *Limiter) spendLocked(
 // warnOverdue logs that reservations were never settled.
 func (l *Limiter) warnOverdue(overdue int) {
 	if overdue > 0 {
-		l.log.Warn("reservations not settled in their lifetime count as used",
+		l.log.Warn("reservations expired and were counted as fully used",
 			keyReservations, overdue, keyLifetime, l.reservationLifetime)
 	}
 }

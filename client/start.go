@@ -76,7 +76,7 @@ func (l *Limiter) judgeBlindLocked(now lease.Reading, a admission) Decision {
 	}
 	switch refusal, refused := l.sessionRefusal(l.outage.last); {
 	case worst > uint64(budget.MaxAmount):
-		return l.invalid(rpc.Errorf("%w: it is %d, allowed is 0..%d",
+		return l.invalid(rpc.Errorf("%w: is %d, must be in 0..%d",
 			ErrCost, int64(worst), budget.MaxAmount))
 	case refused:
 		return refusal

@@ -261,8 +261,8 @@ func (l *Limiter) logChange(before, after health, err error) {
 func logOutage(log *slog.Logger, before, after bool, err error) {
 	switch {
 	case after && !before:
-		log.Warn("coordinator unavailable", keyError, err)
+		log.Warn("cluster unavailable", keyError, err)
 	case before && !after:
-		log.Info("coordinator available again")
+		log.Info("cluster available again")
 	}
 }

@@ -60,7 +60,7 @@ func (s signing) RoundTrip(r *http.Request) (*http.Response, error) {
 	}
 	key, err := s.Credentials()
 	if err != nil {
-		return nil, fmt.Errorf("credentials of AWS: %w", err)
+		return nil, fmt.Errorf("AWS credentials: %w", err)
 	}
 	s.sign(r, key, hash, time.Now())
 	return s.RoundTripper.RoundTrip(r)
@@ -77,10 +77,10 @@ func (s signing) hash(r *http.Request) (string, error) {
 		text, err := io.ReadAll(io.LimitReader(r.Body, s.most+1))
 		_ = r.Body.Close()
 		if err == nil && int64(len(text)) > s.most {
-			err = errors.New("it is too long to be signed")
+			err = errors.New("the request body is too large to sign")
 		}
 		if err != nil {
-			return "", fmt.Errorf("read call: %w", err)
+			return "", fmt.Errorf("read request: %w", err)
 		}
 		_, _ = sum.Write(text)
 		r.Body, r.ContentLength = io.NopCloser(strings.NewReader(string(text))), int64(len(text))

@@ -43,7 +43,8 @@ func (b *bodies) read(r *http.Request) (*body, *dialect.Denial) {
 		if b.held.Add(room-int64(cap(data))) > b.all {
 			b.held.Add(-room)
 			return nil, &dialect.Denial{Reason: dialect.Unavailable,
-				Message: fmt.Sprintf("the gateway holds %d bytes of calls, which is all it may", b.all)}
+				Message: fmt.Sprintf("the gateway is buffering its maximum of %d bytes of "+
+					"request bodies", b.all)}
 		}
 		data = append(make([]byte, 0, room), data...)
 		for err == nil && len(data) < cap(data) {
@@ -62,7 +63,8 @@ func (b *bodies) read(r *http.Request) (*body, *dialect.Denial) {
 			return nil, malformed(err)
 		case err != nil: // nobody is there to hear this
 			b.held.Add(-room)
-			return nil, &dialect.Denial{Reason: dialect.Unavailable, Message: "the call was cut off"}
+			return nil, &dialect.Denial{Reason: dialect.Unavailable, Message: "the request body " +
+				"is incomplete"}
 		}
 		room = min(2*room, b.one+1)
 	}
@@ -70,7 +72,7 @@ func (b *bodies) read(r *http.Request) (*body, *dialect.Denial) {
 
 func (b *bodies) tooLong() *dialect.Denial {
 	return &dialect.Denial{Reason: dialect.TooLong,
-		Message: fmt.Sprintf("the call has a body of more than %d bytes", b.one)}
+		Message: fmt.Sprintf("the request body exceeds %d bytes", b.one)}
 }
 
 // body is the body of one call.
@@ -129,7 +131,7 @@ type bodyReader struct {
 	ended bool
 }
 
-var errDropped = errors.New("gateway: the call is over")
+var errDropped = errors.New("gateway: the request has finished")
 
 // Read implements io.Reader.
 func (r *bodyReader) Read(p []byte) (int, error) {

@@ -92,7 +92,7 @@ func TestNobodyWaitsInVain(t *testing.T) {
 			fleet.Exhaust("llm")
 			fleet.Stop()
 			fleet.Advance(24 * time.Hour)
-		}, 503, "coordinator unavailable", true},
+		}, 503, "cluster unavailable", true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

@@ -133,7 +133,7 @@ func TestEachModelHasItsOwnAccount(t *testing.T) {
 func TestSignedCallsAreRefusedWithTheReason(t *testing.T) {
 	d := newWorld(t, provider.Config{}).door(of("bedrock"))
 	resp, text := d.call("/model/m/converse", "{}", "Authorization: AWS4-HMAC-SHA256 Credential=x")
-	if resp.StatusCode != 401 || !strings.Contains(text, "use an API key") {
+	if resp.StatusCode != 401 || !strings.Contains(text, "use a Bedrock API key") {
 		t.Errorf("got %s %s", resp.Status, text)
 	}
 }

@@ -96,7 +96,8 @@ func TestFreeCallsPassAnEmptyBudget(t *testing.T) {
 func TestUnknownPathsAreRefused(t *testing.T) {
 	w := newWorld(t, provider.Config{})
 	if resp, text := w.door().call("/v1/new", "{}"); resp.StatusCode != 404 ||
-		!strings.Contains(text, "does not pass it on") || len(w.provider.Requests()) != 0 {
+		!strings.Contains(text, "forwards it only with "+
+			"--pass-unknown") || len(w.provider.Requests()) != 0 {
 		t.Errorf("got %s %s", resp.Status, text)
 	}
 	d := w.door(func(c *gateway.Config) { c.PassUnknown = true })

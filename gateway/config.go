@@ -82,7 +82,7 @@ func (c Config) Validate() error {
 	if u := c.Upstream; u == nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" {
 		refuse("Upstream: is %q, must be a URL such as https://api.openai.com", u)
 	} else if u.User != nil || u.RawQuery != "" || u.Fragment != "" {
-		refuse("Upstream: has more than a host and a path")
+		refuse("Upstream: must have only a scheme, a host and a path")
 	}
 	if c.Provider == nil {
 		refuse("Provider: missing")
@@ -91,20 +91,20 @@ func (c Config) Validate() error {
 		refuse("Limiter, Keyed: one of them must be set")
 	}
 	if (c.Keyed == nil) != (c.Each == Each{}) {
-		refuse("Each: goes with Keyed, and Keyed with it")
+		refuse("Each, Keyed: must be set together")
 	}
 	if c.Key != "" && c.CurrentKey != nil {
-		refuse("Key, CurrentKey: only one of them may be set")
+		refuse("Key, CurrentKey: are mutually exclusive")
 	}
 	ownKey := c.Key != "" || c.CurrentKey != nil
 	if c.AWS != nil && (ownKey || c.Provider != nil && c.Provider.Name != "bedrock") {
-		refuse("AWS: goes with the provider bedrock, and without Key")
+		refuse("AWS: requires the provider bedrock, and cannot be combined with Key")
 	}
 	if c.MaxWait < 0 {
 		refuse("MaxWait: is %s, must be 0 or more", c.MaxWait)
 	}
 	if c.MaxBody < 1 || c.MaxBodies < c.MaxBody {
-		refuse("MaxBody, MaxBodies: are %d and %d, must be 1 or more, and the second not below the first",
+		refuse("MaxBody, MaxBodies: are %d and %d, must be 1 or more, and MaxBodies at least MaxBody",
 			c.MaxBody, c.MaxBodies)
 	}
 	if c.MaxOpen < 1 {

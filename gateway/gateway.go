@@ -88,7 +88,8 @@ func (g *Gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if n := g.counts.open.Add(1); n > int64(g.config.MaxOpen) {
 		g.counts.open.Add(-1)
 		g.refuse(w, r, call.Format, dialect.Denial{Reason: dialect.Unavailable,
-			Message: fmt.Sprintf("the gateway has %d calls open, which is all it may", g.config.MaxOpen)})
+			Message: fmt.Sprintf("the gateway has reached its maximum of %d "+
+				"concurrent requests", g.config.MaxOpen)})
 		return
 	}
 	defer g.counts.open.Add(-1)
@@ -132,17 +133,17 @@ func (g *Gateway) notAllowed(r *http.Request, call dialect.Call) *dialect.Denial
 	_, isWait := askedWait(wait)
 	switch {
 	case wait != "" && !isWait:
-		return &dialect.Denial{Reason: dialect.Malformed, Message: fmt.Sprintf("%s is %.100q: it is a "+
-			"time such as 10s, or a number of seconds", WaitHeader, wait)}
+		return &dialect.Denial{Reason: dialect.Malformed, Message: fmt.Sprintf("%s is %.100q: must be "+
+			"a duration such as 10s, or a number of seconds", WaitHeader, wait)}
 	case call.Class == dialect.Unknown && !g.config.PassUnknown:
-		return &dialect.Denial{Reason: dialect.NotFound, Message: fmt.Sprintf("%s %.200q: what such a "+
-			"call costs is not known, so the gateway does not pass it on without --pass-unknown",
+		return &dialect.Denial{Reason: dialect.NotFound, Message: fmt.Sprintf("%s %.200q: the cost of "+
+			"this API path is unknown, so the gateway forwards it only with --pass-unknown",
 			r.Method, r.URL.Path)}
 	case g.config.CurrentKey == nil && g.config.AWS == nil &&
 		strings.HasPrefix(r.Header.Get("Authorization"), "AWS4-"):
-		return &dialect.Denial{Reason: dialect.Unauthorized, Message: "the call is signed for the " +
-			"gateway's address, which Bedrock refuses: use an API key of Bedrock's, or have the gateway " +
-			"sign calls"}
+		return &dialect.Denial{Reason: dialect.Unauthorized, Message: "the request is signed for the " +
+			"gateway's address, which Bedrock rejects: use a Bedrock API key, or configure the gateway to " +
+			"sign requests"}
 	}
 	return nil
 }

@@ -49,5 +49,6 @@ func unpack(header http.Header, packed io.Reader) (io.ReadCloser, error) {
 
 func malformed(err error) *dialect.Denial {
 	return &dialect.Denial{Reason: dialect.Malformed,
-		Message: fmt.Sprintf("the call cannot be unpacked as its Content-Encoding says: %v", err)}
+		Message: fmt.Sprintf("cannot decompress the request body according to its "+
+			"Content-Encoding: %v", err)}
 }

@@ -112,8 +112,8 @@ func (g *Gateway) answered(resp *http.Response) error {
 func (g *Gateway) explainKeys(r *http.Request) {
 	u := *r.URL
 	if dialect.TakeKey(r.Header.Clone(), &u) == "" && !g.keyless.Swap(true) {
-		g.log.Warn("the provider wants a key, and a call has none: callers send theirs, or the gateway " +
-			"is given one")
+		g.log.Warn("the provider requires an API key and the request has none: send a key from the " +
+			"client, or configure one on the gateway")
 	}
 }
 
@@ -125,14 +125,14 @@ func (g *Gateway) failed(w http.ResponseWriter, r *http.Request, err error) {
 		panic(http.ErrAbortHandler) // or the server would call it a success
 	}
 	if ofBudget(err) {
-		g.log.Warn("budget does not answer", "error", err)
+		g.log.Warn("budget unavailable", "error", err)
 		g.refuse(w, r, format, dialect.Denial{Reason: dialect.Unavailable, Message: err.Error()})
 		return
 	}
-	g.log.Warn("provider does not answer", "error", err)
-	message := "the provider does not answer the gateway"
+	g.log.Warn("provider request failed", "error", err)
+	message := "the gateway received no response from the provider"
 	if lookup, is := errors.AsType[*net.DNSError](err); is && lookup.IsNotFound {
-		message = fmt.Sprintf("the gateway finds no host %q, which is to be the provider's", lookup.Name)
+		message = fmt.Sprintf("the gateway cannot resolve the provider's host %q", lookup.Name)
 	}
 	g.refuse(w, r, format, dialect.Denial{Reason: dialect.Unavailable, Message: message})
 }

@@ -113,7 +113,7 @@ func TestADeadProviderIsNoLimit(t *testing.T) {
 	w := newWorld(t, provider.Config{})
 	d := w.door(func(c *gateway.Config) { c.Base = refusing{errors.New("no route to the secret")} })
 	resp, text := d.call("/v1/messages", `{"model":"m","max_tokens":100}`)
-	if resp.StatusCode != 503 || !strings.Contains(text, "does not answer") ||
+	if resp.StatusCode != 503 || !strings.Contains(text, "no response from the provider") ||
 		strings.Contains(text, "secret") {
 		t.Errorf("got %s %s", resp.Status, text)
 	}
@@ -126,7 +126,7 @@ func TestAMisspeltProviderIsNamed(t *testing.T) {
 	w := newWorld(t, always(provider.Answer{Status: 401, Body: "{}"}))
 	first := w.door(func(c *gateway.Config) { c.Logger = slog.New(slog.NewTextHandler(&log, nil)) })
 	for _, call := range []struct{ key, says string }{
-		{"Authorization: Bearer x", ""}, {"X-Other: y", "callers send theirs"}, {"X-Other: y", ""},
+		{"Authorization: Bearer x", ""}, {"X-Other: y", "send a key from the client"}, {"X-Other: y", ""},
 	} {
 		log.Reset()
 		if resp, _ := first.call(chat, `{"model":"m"}`, call.key); resp.StatusCode != 401 {

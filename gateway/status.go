@@ -58,6 +58,7 @@ func (g *Gateway) own(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Content-Type", "application/json")
 		_ = json.NewEncoder(w).Encode(g.Status())
 	default:
-		http.Error(w, "the gateway has "+ownPaths+"ready and "+ownPaths+"status", http.StatusNotFound)
+		http.Error(w, "not found: the "+
+			"gateway serves "+ownPaths+"ready and "+ownPaths+"status", http.StatusNotFound)
 	}
 }

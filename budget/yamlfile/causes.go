@@ -69,31 +69,32 @@ func (f *Form) cause(text string) (column int, why string) {
 	case strings.HasPrefix(start, "#"):
 		return 0, ""
 	case strings.HasPrefix(start, "```"):
-		return 1, "``` is of the page that this was copied from: leave the line out"
+		return 1, "``` is a Markdown code fence: remove this line"
 	case strings.HasPrefix(start, "//"):
-		return 1, "// begins no comment: write #"
+		return 1, "// does not start a comment in YAML: use #"
 	}
 	indented := true
 	for _, c := range text {
 		column++
 		switch {
 		case c == '\t' && indented:
-			return column, "a tab: YAML is indented with blanks only"
+			return column, "found a tab: indent YAML with spaces only"
 		case c != ' ' && (unicode.Is(unicode.Zs, c) || unicode.Is(unicode.Cf, c)):
-			return column, fmt.Sprintf("%U looks like a blank or like nothing: write a plain blank", c)
+			return column, fmt.Sprintf("%U is an invisible or non-standard space character: use "+
+				"a plain space", c)
 		case unicode.Is(unicode.Pi, c) || unicode.Is(unicode.Pf, c):
-			return column, fmt.Sprintf("%c is a typographic quote: write \" or '", c)
+			return column, fmt.Sprintf(`%c is a typographic quote: use " or '`, c)
 		}
 		indented = indented && (c == ' ' || c == '-')
 	}
 	if m := f.joined.FindStringSubmatchIndex(text); m != nil {
-		return utf8.RuneCountInString(text[:m[3]]) + 1, fmt.Sprintf("a blank is missing after the "+
+		return utf8.RuneCountInString(text[:m[3]]) + 1, fmt.Sprintf("missing space after the "+
 			"colon: %s: %.40s", text[m[2]:m[3]], text[m[4]:m[5]])
 	}
 	if m := thousands.FindStringSubmatchIndex(text); m != nil {
 		number := text[m[2]:m[3]]
 		return utf8.RuneCountInString(text[:m[2]]) + 1, fmt.Sprintf("%s: the comma ends the value "+
-			"here: write %s", number, strings.ReplaceAll(number, ",", "_"))
+			"here: use %s", number, strings.ReplaceAll(number, ",", "_"))
 	}
 	return 0, ""
 }

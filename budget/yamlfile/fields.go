@@ -53,7 +53,7 @@ func (r *Reader) Mapping(n *yaml.Node, path string, known ...string) (Fields, bo
 			continue
 		}
 		if _, dup := f.Values[key.Value]; dup {
-			r.Refuse(r.Position(key), f.At(key.Value), "a second one", "each field once")
+			r.Refuse(r.Position(key), f.At(key.Value), "a duplicate", "each field at most once")
 		}
 		f.Values[key.Value] = value
 	}
@@ -64,7 +64,7 @@ func (r *Reader) Mapping(n *yaml.Node, path string, known ...string) (Fields, bo
 func oneOf(word string, names []string) string {
 	all := strings.Join(names, ", ")
 	if name := spelling.Nearest(word, names); name != "" {
-		return "is it " + name + "? There are " + all
+		return "did you mean " + name + "? Valid names: " + all
 	}
 	return all
 }
@@ -83,9 +83,10 @@ func (r *Reader) Names(
 		key, value := n.Content[i], n.Content[i+1]
 		switch {
 		case !IsText(key):
-			r.Refuse(r.Position(key), path, Shown(key), "names, in quotes if they look like another type")
+			r.Refuse(r.Position(key), path, Shown(key), "names, quoted if they look like another type")
 		case seen[key.Value]:
-			r.Refuse(r.Position(key), path+"."+budget.PathName(key.Value), "a second one", "each name once")
+			r.Refuse(r.Position(key), path+"."+budget.PathName(key.Value), "a duplicate", "each name "+
+				"at most once")
 		default:
 			seen[key.Value] = true
 			each(key.Value, value)
@@ -130,7 +131,7 @@ func (r *Reader) Text(f Fields, name string, required bool) string {
 // TextOf reads a value that must be text.
 func (r *Reader) TextOf(n *yaml.Node, path string) string {
 	if !IsText(n) {
-		r.Refuse(r.Position(n), path, Shown(n), "text, in quotes if it looks like another type")
+		r.Refuse(r.Position(n), path, Shown(n), "a string, quoted if it looks like another type")
 		return ""
 	}
 	return n.Value

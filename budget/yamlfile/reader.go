@@ -80,7 +80,7 @@ func (r *Reader) Read(name string, data []byte) {
 func (r *Reader) documents(data []byte) *ParseError {
 	if len(data) > surelyLarge && !bytes.Contains(data, []byte(r.list)) {
 		return r.at(0, 0).Problem(&FieldError{Field: r.list,
-			Allowed: fmt.Sprintf("a file of %s, which this is not", r.list)})
+			Allowed: fmt.Sprintf("a file that defines %s", r.list)})
 	}
 	found := r.scan(data)
 	if err := found.run(); err != nil {
@@ -92,8 +92,8 @@ func (r *Reader) documents(data []byte) *ParseError {
 	defer func() { r.piece = cut{} }()
 	for piece, text := range found.pieces() {
 		if len(r.Problems) > r.most {
-			return r.at(piece.line, piece.column).Problem(errors.New("the rest is not read: there are " +
-				strconv.Itoa(len(r.Problems)) + " problems before"))
+			return r.at(piece.line, piece.column).Problem(errors.New("stopped reading after " +
+				strconv.Itoa(len(r.Problems)) + " errors"))
 		}
 		r.piece = piece
 		if problem := r.load(text); problem != nil {
@@ -123,10 +123,10 @@ func (r *Reader) load(text []byte) *ParseError {
 		return r.at(0, 0).Problem(err)
 	case strings.Contains(at.Message, "alphabetic"):
 		return r.at(at.Mark.Line, at.Mark.Column).Problem(errors.New(
-			`YAML: a text that begins with * or & needs quotes, such as "*"`))
+			`YAML: a string that starts with * or & must be quoted, such as "*"`))
 	case at.Mark.Index >= utf8.RuneCount(text) && at.ContextMark.Line > 0:
 		return r.at(at.ContextMark.Line, at.ContextMark.Column).Problem(errors.New(
-			"YAML: the file ends where a bracket or a quote is not closed"))
+			"YAML: unexpected end of file: unclosed bracket or quote"))
 	}
 	return r.at(at.Mark.Line, at.Mark.Column).Problem(errors.New("YAML: " + at.Message))
 }
@@ -134,7 +134,7 @@ func (r *Reader) load(text []byte) *ParseError {
 // checkDepth ends the reading of a file that is nested too deep.
 func checkDepth(depth int, _ *loaderlimits.DepthContext) error {
 	if depth > maxDepth {
-		return fmt.Errorf("lists and mappings are in one another, more than %d deep", maxDepth)
+		return fmt.Errorf("lists and mappings are nested more than %d levels deep", maxDepth)
 	}
 	return nil
 }

@@ -88,8 +88,8 @@ func (s *scan) run() error {
 				Allowed: "0.." + strconv.Itoa(maxValues)}
 		}
 		if s.tokens-s.item > maxTokens {
-			return fmt.Errorf("YAML: what begins here is too long for one of the %s: a bracket may not be "+
-				"closed", s.form.list)
+			return fmt.Errorf("YAML: the entry that starts here is too long for one of the %s: check for "+
+				"an unclosed bracket", s.form.list)
 		}
 	}
 	return nil

@@ -18,7 +18,7 @@ func (r *Reader) text8(data []byte) ([]byte, *ParseError) {
 			Value: fmt.Sprintf("%d bytes or more", len(data)), Allowed: fmt.Sprintf("0..%d", r.maxBytes)})
 	}
 	if bytes.HasPrefix(data, []byte("\x1f\x8b")) || bytes.HasPrefix(data, []byte("\x28\xb5\x2f\xfd")) {
-		return nil, r.at(0, 0).Problem(errors.New("the file is compressed: unpack it"))
+		return nil, r.at(0, 0).Problem(errors.New("the file is compressed: decompress it first"))
 	}
 	// Without a mark, the first letter tells, as YAML 1.2 has it: it is ASCII.
 	from := utf.UTF8BOM
@@ -69,8 +69,8 @@ func (r *Reader) otherEncoding(data []byte) ([]byte, *ParseError) {
 				break
 			}
 			if c == utf8.RuneError && n == 1 {
-				return nil, r.at(line, column).Problem(fmt.Errorf("the byte 0x%X is no UTF-8: save the "+
-					"file as UTF-8; it may be in an older encoding, such as Windows-1252", rest[0]))
+				return nil, r.at(line, column).Problem(fmt.Errorf("byte 0x%X is not valid UTF-8: save the "+
+					"file as UTF-8; it may use a legacy encoding, such as Windows-1252", rest[0]))
 			}
 			rest = rest[n:]
 		}

@@ -51,7 +51,7 @@ func Find(name string) ([]byte, error) {
 	unknown := &budget.FieldError{Field: "zone", Value: fmt.Sprintf("%.40q", name),
 		Allowed: "the name of a zone in the time zone database " + Version + ", such as Europe/Berlin"}
 	if meant := spelling.Nearest(name, names); meant != "" {
-		unknown.Allowed = "is it " + meant + "? Want " + unknown.Allowed
+		unknown.Allowed = "did you mean " + meant + "? Want " + unknown.Allowed
 	}
 	return nil, unknown
 }

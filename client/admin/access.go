@@ -63,7 +63,8 @@ func (c *Client) PutAccess(ctx context.Context, a Access, open bool) (changed bo
 		return err
 	})
 	if errors.Is(err, ErrConflict) {
-		return false, rpc.Errorf("put access: %w: somebody else has changed it", ErrConflict)
+		return false, rpc.Errorf("put access: %w: the access policy was modified "+
+			"concurrently", ErrConflict)
 	}
 	if err != nil {
 		return false, rpc.Errorf("put access: %w", err)

@@ -150,7 +150,7 @@ func (c *Client) Restore(
 			Differs: found && !is.Equal(want.Canonical().Adopt(is))}
 		if !found {
 			if _, err := c.PutBudget(ctx, want); err != nil {
-				return already, rpc.Errorf("restore: %w: %d of %d budgets are there",
+				return already, rpc.Errorf("restore: %w: %d of %d budgets were restored",
 					err, i, len(b.Budgets))
 			}
 		}
@@ -188,8 +188,8 @@ func (c *Client) takeOver(ctx context.Context, b Backup) (already bool, err erro
 			return err
 		}
 		if drift > b.DriftPPM {
-			return &rpc.Refusal{Err: ErrInvalid, Message: fmt.Sprintf("max_clock_drift: is %d ppm "+
-				"here, and must be at most that of the backup's cluster, %d: its leases are cut for that",
+			return &rpc.Refusal{Err: ErrInvalid, Message: fmt.Sprintf("max_clock_drift: is %d ppm in this "+
+				"cluster, must be at most %d, the value for which the backup's leases were granted",
 				drift, b.DriftPPM)}
 		}
 		resp, err := node.Cluster().Restore(ctx, req)

@@ -76,7 +76,7 @@ func (b Backup) file() backupFile {
 func (f backupFile) compact() []byte {
 	data, err := json.Marshal(f)
 	if err != nil {
-		panic(fmt.Sprintf("client: a backup cannot be encoded: %v", err)) // it has no such types
+		panic(fmt.Sprintf("client: cannot encode backup: %v", err)) // it has no such types
 	}
 	return data
 }
@@ -94,7 +94,7 @@ func (b Backup) Encode() []byte {
 	f.Checksum = b.ID()
 	var out bytes.Buffer
 	if err := json.Indent(&out, f.compact(), "", "  "); err != nil {
-		panic(fmt.Sprintf("client: a backup is no JSON: %v", err))
+		panic(fmt.Sprintf("client: backup is not valid JSON: %v", err))
 	}
 	out.WriteByte('\n')
 	return out.Bytes()
@@ -113,7 +113,7 @@ func ParseBackup(data []byte) (Backup, error) {
 
 func parseBackup(data []byte) (Backup, error) {
 	if len(data) > MaxBackupSize {
-		return Backup{}, fmt.Errorf("the file has %d bytes or more, a backup at most %d",
+		return Backup{}, fmt.Errorf("the file has %d bytes or more, the maximum for a backup is %d",
 			len(data), MaxBackupSize)
 	}
 	data, err := plainText(data)
@@ -134,8 +134,8 @@ func parseBackup(data []byte) (Backup, error) {
 		b.guessBlocks()
 	}
 	if id := b.ID(); f.Checksum != id {
-		return Backup{}, fmt.Errorf("checksum: is %.70q, and that of what the file holds is %s: "+
-			"it was changed or damaged", f.Checksum, id)
+		return Backup{}, fmt.Errorf("checksum: is %.70q, but the content has checksum %s: the file was "+
+			"modified or corrupted", f.Checksum, id)
 	}
 	var compact bytes.Buffer
 	if err := json.Compact(&compact, data); err != nil {
@@ -144,8 +144,8 @@ func parseBackup(data []byte) (Backup, error) {
 	again := b.file()
 	again.Checksum = f.Checksum
 	if !sameFields(compact.Bytes(), again.compact()) {
-		return Backup{}, errors.New("the file has a field twice, or an unknown one: " +
-			"it was not written by a backup")
+		return Backup{}, errors.New("the file has a duplicate or unknown field: it was not " +
+			"written by a backup")
 	}
 	return b, b.problems()
 }
@@ -172,7 +172,7 @@ func sameFields(a, b []byte) bool {
 func plainText(data []byte) ([]byte, error) {
 	switch {
 	case bytes.HasPrefix(data, []byte("\x1f\x8b")), bytes.HasPrefix(data, []byte("\x28\xb5\x2f\xfd")):
-		return nil, errors.New("the file is compressed: unpack it")
+		return nil, errors.New("the file is compressed: decompress it first")
 	case bytes.HasPrefix(data, []byte("\xff\xfe")), bytes.HasPrefix(data, []byte("\xfe\xff")),
 		bytes.HasPrefix(data, []byte("\xef\xbb\xbf")):
 		text, _, err := transform.Bytes(unicode.BOMOverride(transform.Nop), data)
@@ -185,7 +185,7 @@ func plainText(data []byte) ([]byte, error) {
 // made of the file.
 func checkKind(data []byte) error {
 	if !bytes.Contains(data, []byte(strconv.Quote(backupForm))) { // before a large file is parsed
-		return fmt.Errorf("not a backup: it has no form %q", backupForm)
+		return fmt.Errorf("not a backup: missing form %q", backupForm)
 	}
 	var kind struct {
 		Form    json.RawMessage `json:"form"`
@@ -199,7 +199,7 @@ func checkKind(data []byte) error {
 	}
 	version := string(kind.Version)
 	if version != strconv.Itoa(BackupVersion) && version != strconv.Itoa(blocksVersion) {
-		return fmt.Errorf("version: is %.40q, and this program reads versions %d and %d",
+		return fmt.Errorf("version: is %.40q, supported versions are %d and %d",
 			version, BackupVersion, blocksVersion)
 	}
 	return nil
@@ -250,7 +250,7 @@ func (b Backup) problems() error {
 func budgetProblem(list []budget.Budget) error {
 	last := len(list) - 1
 	if last > 0 && list[last].Name <= list[last-1].Name {
-		return fmt.Errorf("budgets[%d].name: is %.40q after %.40q, must be in order, each once",
+		return fmt.Errorf("budgets[%d].name: is %.40q after %.40q, must be sorted and unique",
 			last, list[last].Name, list[last-1].Name)
 	}
 	if err := list[last].Canonical().Validate(); err != nil {
@@ -273,7 +273,7 @@ func removedProblem(list []RemovedLimit) error {
 	r := list[last]
 	if last > 0 && cmp.Or(cmp.Compare(r.Budget, list[last-1].Budget),
 		cmp.Compare(r.Metric, list[last-1].Metric)) <= 0 {
-		return fmt.Errorf("removed[%d]: is %.40q of budget %.40q, must be in order, each once",
+		return fmt.Errorf("removed[%d]: is %.40q of budget %.40q, must be sorted and unique",
 			last, r.Metric, r.Budget)
 	}
 	if r.Out < 1 || r.Out > budget.MaxLease {

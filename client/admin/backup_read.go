@@ -13,7 +13,7 @@ import (
 const maxBackupValue = 1 << 20
 
 // errBackupValue is returned for a value that is too long.
-var errBackupValue = fmt.Errorf("a value of more than %d bytes, which no backup has",
+var errBackupValue = fmt.Errorf("a value exceeds the maximum of %d bytes",
 	maxBackupValue)
 
 // ration ends the reading of a value that is too long.
@@ -57,8 +57,7 @@ func readBackup(data []byte) (f backupFile, err error) {
 		}
 		name, _ := token.(string)
 		if seen[name] {
-			return f, errors.New("the file has a field twice, or an unknown one: " +
-				"it was not written by a backup")
+			return f, errors.New("the file has a duplicate or unknown field: it was not written by a backup")
 		}
 		seen[name] = true
 		switch value, known := values[name]; {
@@ -77,7 +76,7 @@ func readBackup(data []byte) (f backupFile, err error) {
 			if wrong.Field != "" {
 				name += "." + wrong.Field
 			}
-			err = fmt.Errorf("%s: is a %s, which no backup has there", name, wrong.Value)
+			err = fmt.Errorf("%s: unexpected %s", name, wrong.Value)
 		}
 		if err != nil {
 			return f, err
@@ -100,7 +99,7 @@ func readList[T any](r backupReader, problem func([]T) error) (list []T, err err
 		return nil, damaged(err)
 	}
 	if token != json.Delim('[') {
-		return nil, fmt.Errorf("a list has %.60v in its place", token)
+		return nil, fmt.Errorf("expected a list, found %.60v", token)
 	}
 	for r.dec.More() {
 		var item T
@@ -116,4 +115,4 @@ func readList[T any](r backupReader, problem func([]T) error) (list []T, err err
 	return list, err
 }
 
-func damaged(err error) error { return fmt.Errorf("not a backup, or a damaged one: %w", err) }
+func damaged(err error) error { return fmt.Errorf("not a backup, or corrupted: %w", err) }

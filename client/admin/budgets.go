@@ -175,7 +175,7 @@ func toBudgetStatus(in *leasedv1.GetBudgetResponse) (BudgetStatus, error) {
 	for _, w := range in.GetLimits() {
 		inForce, err := wire.DecodeLimit(w.GetLimit())
 		if err != nil {
-			return BudgetStatus{}, fmt.Errorf("budget %q in force: %w", put.Name, err)
+			return BudgetStatus{}, fmt.Errorf("effective budget %q: %w", put.Name, err)
 		}
 		b.Limits = append(b.Limits, LimitUsage{
 			Limit:   inForce,

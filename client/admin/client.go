@@ -55,7 +55,7 @@ func New(endpoints []string, opts ...Option) (*Client, error) {
 		set(&config)
 	}
 	if config.CallTimeout <= 0 {
-		return nil, rpc.Invalidf("call timeout %s, allowed is above 0", config.CallTimeout)
+		return nil, rpc.Invalidf("call timeout is %s, must be greater than 0", config.CallTimeout)
 	}
 	cluster, err := rpc.NewCluster(config)
 	if err != nil {

@@ -50,12 +50,12 @@ type ConflictError struct {
 func (e *ConflictError) Error() string {
 	text := ErrConflict.Error()
 	if e.Revision == 0 {
-		text += ": there is no such budget"
+		text += ": the budget does not exist"
 	} else {
-		text += fmt.Sprintf(": its revision is %d", e.Revision)
+		text += fmt.Sprintf(": the current revision is %d", e.Revision)
 	}
 	if e.Unknown {
-		text += "; an earlier attempt may have taken effect before that"
+		text += "; an earlier attempt may already have taken effect"
 	}
 	return text
 }

@@ -81,7 +81,7 @@ func (c *Client) Status(ctx context.Context, endpoint string) (NodeStatus, error
 		return err
 	})
 	if err == nil && resp.GetPartial() && resp.GetState() == "" {
-		err = notShown("see how the cluster is")
+		err = notShown("view the cluster status")
 	}
 	if err != nil {
 		return NodeStatus{}, rpc.Errorf("status: %w", err)
@@ -131,7 +131,7 @@ func (c *Client) Members(ctx context.Context) ([]Member, error) {
 		case err != nil:
 			return nil, rpc.Errorf("members: %w", err)
 		case resp.GetPartial():
-			return nil, rpc.Errorf("members: %w", notShown("see the members"))
+			return nil, rpc.Errorf("members: %w", notShown("list the members"))
 		case resp.GetState() == stateLeader:
 			return toMembers(resp.GetMembers()), nil
 		}
@@ -141,7 +141,7 @@ func (c *Client) Members(ctx context.Context) ([]Member, error) {
 		}
 		switch ended := c.cluster.Pause(ctx, pace.After(&rpc.Undecided{Redirected: knowsLeader})); {
 		case ctx.Err() != nil:
-			return nil, rpc.Errorf("members: %w: %w: node %s does not lead, and knows of leader %q",
+			return nil, rpc.Errorf("members: %w: %w: node %s is not the leader, and reports leader %q",
 				ctx.Err(), ErrUnavailable, resp.GetNode(), resp.GetLeader())
 		case ended != nil:
 			return nil, rpc.Errorf("members: %w", ended)
@@ -173,7 +173,7 @@ func (c *Client) RemoveMember(ctx context.Context, id string) (removed bool, err
 
 // notShown is the refusal of what a node leaves out of an answer.
 func notShown(what string) error {
-	return &rpc.Refusal{Err: ErrNotAllowed, Message: "this client may not " + what}
+	return &rpc.Refusal{Err: ErrNotAllowed, Message: "this client does not have permission to " + what}
 }
 
 func toMembers(wire []*leasedv1.Member) []Member {

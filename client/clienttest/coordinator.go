@@ -153,7 +153,7 @@ func (c *Coordinator) Close() {
 	c.Stop()
 }
 
-var errStopped = errors.New("clienttest: the coordinator is stopped")
+var errStopped = errors.New("clienttest: the cluster is stopped")
 
 func (c *Coordinator) dial(ctx context.Context, _ string) (net.Conn, error) {
 	c.mu.Lock()

@@ -134,7 +134,7 @@ func (t *Transport) watch(reads *http.Request, name string, taken room) {
 			return
 		}
 	}
-	t.log().Warn("batch job has not ended in its time", "job", name)
+	t.log().Warn("batch job did not finish in time", "job", name)
 	letGo(taken)
 }
 

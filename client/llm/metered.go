@@ -106,7 +106,8 @@ func denialOf(err error, most time.Duration) *dialect.Denial {
 // saidOf returns what an error says to somebody who knows of no context.
 func saidOf(err error) string {
 	return strings.NewReplacer(": "+context.Canceled.Error(), "",
-		context.DeadlineExceeded.Error(), "the call's turn has not come in time").Replace(err.Error())
+		context.DeadlineExceeded.Error(), "timed out waiting for rate "+
+			"limit capacity").Replace(err.Error())
 }
 
 // tryReserve reserves the estimate, in the metrics that the budget has.
@@ -209,7 +210,7 @@ func (c *metered) end() {
 func (c *metered) settle(result dialect.Result) {
 	used := c.transport.dialect().Settle(c.estimate, result)
 	if err := c.reservation.Settle(c.cost(used, c.names)); err != nil {
-		c.transport.log().Warn("call was not settled", "family", c.family, "error", err)
+		c.transport.log().Warn("failed to settle request", "family", c.family, "error", err)
 	}
 	c.transport.estimator.Learn(c.family, c.request, result)
 }
@@ -254,7 +255,7 @@ func (b *answerBody) read(p []byte, err error) error {
 	_, _ = c.answer.Write(p)
 	if errors.Is(err, io.EOF) {
 		if c.answer.End(); c.answer.Result().Cut {
-			err = fmt.Errorf("the provider has cut the stream: %w", io.ErrUnexpectedEOF)
+			err = fmt.Errorf("the provider interrupted the stream: %w", io.ErrUnexpectedEOF)
 		}
 	}
 	c.mu.Unlock()

@@ -84,7 +84,7 @@ type pausedError struct {
 
 // Error implements error.
 func (e pausedError) Error() string {
-	return fmt.Sprintf("the provider has asked not to be called for another %s",
+	return fmt.Sprintf("the provider requested a backoff: retry after %s",
 		e.left.Round(time.Second))
 }
 
@@ -127,13 +127,13 @@ func (c *metered) pause(ctx context.Context, d time.Duration) {
 	if !t.pauses.add(c.limit, d) {
 		return
 	}
-	t.log().Info("provider asks to wait", "limit", c.limit, "for", d)
+	t.log().Info("provider requested a backoff", "limit", c.limit, "for", d)
 	if t.Admin == nil {
 		return
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), pauseTimeout)
 	defer cancel()
 	if err := tellFleet(ctx, t.Admin, c.limit, d); err != nil {
-		t.log().Warn("the fleet does not pause", "limit", c.limit, "error", err)
+		t.log().Warn("failed to pause the fleet", "limit", c.limit, "error", err)
 	}
 }

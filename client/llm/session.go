@@ -135,7 +135,7 @@ func (s *session) ask(frames []byte) error {
 	s.mu.Lock()
 	if denial == nil && (s.ended || len(s.open) == maxAnswers) {
 		c.reservation.Cancel()
-		denial = &dialect.Denial{Message: fmt.Sprintf("%d answers are open", len(s.open))}
+		denial = &dialect.Denial{Message: fmt.Sprintf("%d responses are in progress", len(s.open))}
 	}
 	if denial != nil {
 		defer s.mu.Unlock()
@@ -244,7 +244,7 @@ func (s *session) charge(result dialect.Result) {
 	}
 	c.estimate = dialect.Estimate{}
 	if denial, err := s.reserve(c); denial != nil || err != nil {
-		s.transport.log().Warn("answer was not charged", "family", c.family, "error", err)
+		s.transport.log().Warn("failed to charge response", "family", c.family, "error", err)
 		return
 	}
 	c.settle(result)

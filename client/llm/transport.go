@@ -128,7 +128,7 @@ func (t *Transport) RoundTrip(r *http.Request) (*http.Response, error) {
 	case dialect.Queued:
 		return t.handIn(r, call)
 	case dialect.Unknown:
-		t.log().Warn("call is not limited: unknown path", "method", r.Method, "path", r.URL.Path)
+		t.log().Warn("request is not rate limited: unknown path", "method", r.Method, "path", r.URL.Path)
 		return t.base().RoundTrip(r)
 	default:
 		if tellsOfJobs(r) {

@@ -46,27 +46,30 @@ type series struct {
 
 var (
 	decisions = describe("decisions_total", "Decisions by verdict.", "budget", "verdict")
-	shadowed  = describe("shadowed_total", "Admitted since the budget is in shadow mode.", "budget")
-	calls     = describe("calls_total", "Attempts to have the coordinator decide something.", "budget")
-	retries   = describe("call_retries_total", "Calls that repeated an earlier one.", "budget")
-	waited    = describe("waited_total", "Callers that had to queue.", "budget")
-	lost      = describe("slots_lost_total", "Slots that were lost before their release.", "budget")
-	waiting   = describe("waiting", "Callers that wait.", "budget")
-	waits     = describe("wait_duration_seconds", "How long callers waited that had to.", "budget")
-	limiters  = describe("limiters", "Limiters that are open, one for each key.", "budget")
-	outage    = describe("unavailable", "Limiters whose calls were unanswered for too long.", "budget")
-	denials   = describe("denials_total", "Callers that were denied, by limit and reason.",
+	shadowed  = describe("shadowed_total", "Requests admitted because the budget is in "+
+		"shadow mode.", "budget")
+	calls    = describe("calls_total", "Request attempts sent to the cluster.", "budget")
+	retries  = describe("call_retries_total", "Request attempts that were retries.", "budget")
+	waited   = describe("waited_total", "Callers that had to queue.", "budget")
+	lost     = describe("slots_lost_total", "Slots that were lost before their release.", "budget")
+	waiting  = describe("waiting", "Callers currently waiting.", "budget")
+	waits    = describe("wait_duration_seconds", "Time that queued callers spent waiting.", "budget")
+	limiters = describe("limiters", "Open limiters, one per key.", "budget")
+	outage   = describe("unavailable", "Limiters for which the cluster is unavailable.", "budget")
+	denials  = describe("denials_total", "Denied requests, by limit and reason.",
 		"budget", "metric", "kind", "per", "reason")
-	credits = describe("credits_total", "Credits that were leased, by what became of them.",
+	credits = describe("credits_total", "Leased credits, by outcome.",
 		"budget", "metric", "kind", "per", "fate")
-	unaccounted = describe("credits_unaccounted", "Credits that the books cannot explain: always 0.",
+	unaccounted = describe("credits_unaccounted",
+		"Leased credits that are unaccounted for. Always 0.",
 		"budget", "metric", "kind", "per")
-	held = describe("held_credits", "Credits that are leased and not spent yet.",
+	held = describe("held_credits", "Leased credits not yet spent.",
 		"budget", "metric", "kind", "per")
-	owed = describe("owed_credits", "Credits that were used beyond what was reserved.",
+	owed = describe("owed_credits", "Credits used in excess of reservations.",
 		"budget", "metric", "kind", "per")
-	inUse   = describe("slots_in_use", "Slots that are in use.", "budget", "metric", "kind", "per")
-	omitted = describe("budgets_omitted", "Budgets that are not told of, since there are too many.")
+	inUse   = describe("slots_in_use", "Slots in use.", "budget", "metric", "kind", "per")
+	omitted = describe("budgets_omitted", "Budgets omitted from these metrics because there "+
+		"are too many.")
 )
 
 // verdicts are the values of the label of decisions. Shadowed has a series of its own, because such

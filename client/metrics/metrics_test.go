@@ -70,7 +70,7 @@ leased_client_decisions_total{budget="users",verdict="too_large"} 0
 leased_client_decisions_total{budget="users",verdict="too_many_keys"} 0
 leased_client_decisions_total{budget="users",verdict="unavailable"} 0
 leased_client_decisions_total{budget="users",verdict="unknown_budget"} 0
-# HELP leased_client_denials_total Callers that were denied, by limit and reason.
+# HELP leased_client_denials_total Denied requests, by limit and reason.
 # TYPE leased_client_denials_total counter
 leased_client_denials_total{budget="api",LIMIT,reason="blocked"} 0
 leased_client_denials_total{budget="api",LIMIT,reason="too_large"} 0
@@ -78,11 +78,11 @@ leased_client_denials_total{budget="api",LIMIT,reason="used_up"} 1
 leased_client_denials_total{budget="users",LIMIT,reason="blocked"} 0
 leased_client_denials_total{budget="users",LIMIT,reason="too_large"} 0
 leased_client_denials_total{budget="users",LIMIT,reason="used_up"} 0
-# HELP leased_client_credits_unaccounted Credits that the books cannot explain: always 0.
+# HELP leased_client_credits_unaccounted Leased credits that are unaccounted for. Always 0.
 # TYPE leased_client_credits_unaccounted gauge
 leased_client_credits_unaccounted{budget="api",LIMIT} 0
 leased_client_credits_unaccounted{budget="users",LIMIT} 0
-# HELP leased_client_limiters Limiters that are open, one for each key.
+# HELP leased_client_limiters Open limiters, one per key.
 # TYPE leased_client_limiters gauge
 leased_client_limiters{budget="api"} 1
 leased_client_limiters{budget="users"} 2

@@ -182,7 +182,7 @@ func TestAccessFiles(t *testing.T) {
 	writeFile(t, a, []byte(rightsOfWeb))
 	writeFile(t, b, []byte("clients: [{name: web, reads: [b]}]\n"))
 	wantError(t, leased(t, "", "access", "apply", "-f", a, "-f", b), exitUsage,
-		`nothing was applied: .*b.yaml:1:23: clients\[0\].+reads.*: is it read\? .*`)
+		"nothing was applied: .*b.yaml:1:23: clients\\[0\\].+reads.*: did you mean read\\? .*")
 	wantError(t, leased(t, "", "access", "apply", a, b), exitUsage,
 		"pass the file with -f: leased access apply -f .*a.yaml -f .*b.yaml; .*")
 	writeFile(t, b, []byte("clients: [{name: b, read: b}]\n"))

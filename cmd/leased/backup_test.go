@@ -103,13 +103,13 @@ func TestBadBackups(t *testing.T) {
 	t.Setenv(endpointsEnv, closedPort(t))
 	refused := `-: nothing was restored: `
 	for want, file := range map[string]string{
-		refused + `not a backup: it has no form "leased backup"`: "budgets: []\n",
-		refused + `not a backup, or a damaged one: .*`:           `{"form":"leased backup"`,
-		refused + `version: is "7", and this program reads versions 1 and 2`: `{"version":7,` +
+		refused + `not a backup: missing form "leased backup"`: "budgets: []\n",
+		refused + "not a backup, or corrupted: .*":             `{"form":"leased backup"`,
+		refused + `version: is "7", supported versions are 1 and 2`: `{"version":7,` +
 			`"form":"leased backup"}`,
 		refused + `unknown field "x"`: `{"form":"leased backup","version":1,"x":1}`,
-		refused + `checksum: is "", and that of what the file holds is \S+: it was changed or ` +
-			`damaged`: `{"form":"leased backup","version":1}`,
+		refused + `checksum: is "", but the content has checksum \S+: the file was modified or ` +
+			"corrupted": `{"form":"leased backup","version":1}`,
 	} {
 		wantError(t, leased(t, file, "cluster", "restore", "-"), exitUsage, want)
 	}

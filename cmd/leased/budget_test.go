@@ -227,17 +227,17 @@ func TestExpectRevision(t *testing.T) {
 	apply := func(stdin, expect string) result {
 		return leased(t, stdin, "budget", "apply", "-f", "-", "--expect-revision", expect)
 	}
-	wantError(t, apply(one, "7"), exitConflict, `.*there is no such budget.*`)
+	wantError(t, apply(one, "7"), exitConflict, `.*the budget does not exist.*`)
 	wantOut(t, apply(one, "absent"), "budget llm: created\n")
 	wantOut(t, apply(one, "absent"), "budget llm: unchanged\n")
 	wantError(t, apply(other, "absent"), exitConflict,
-		`.*its revision is 1: 0 of 1 budgets were applied`)
+		`.*the current revision is 1: 0 of 1 budgets were applied`)
 	wantOut(t, apply(other, "1"), "budget llm: changed.*\n")
-	wantError(t, apply(one, "1"), exitConflict, `.*its revision is 2.*`)
+	wantError(t, apply(one, "1"), exitConflict, `.*the current revision is 2.*`)
 	wantError(t, leased(t, "", "budget", "set-limit", "llm", "tokens", "9", "--expect-revision", "1"),
-		exitConflict, `.*its revision is 2`)
+		exitConflict, `.*the current revision is 2`)
 	wantError(t, leased(t, "", "budget", "delete", "llm", "--expect-revision", "1"), exitConflict,
-		`.*its revision is 2`)
+		`.*the current revision is 2`)
 	wantError(t, leased(t, runtimeBudgets, "budget", "apply", "-f", "-", "--expect-revision", "1"),
 		exitUsage, `--expect-revision requires exactly one budget, got 2: nothing was applied`)
 	wantError(t, leased(t, "", "budget", "delete", "llm", "--expect-revision", "absent"), exitUsage,

@@ -133,7 +133,7 @@ func deniedAbove(ctx context.Context, c *client.Client) error {
 func familyRefusals(t *testing.T) {
 	t.Helper()
 	wantError(t, leased(t, "", "budget", "delete", "org"), exitUsage,
-		`delete budget "org": budgets do not fit together: .*"org" is the parent of "team".*`)
+		`delete budget "org": inconsistent budget hierarchy: .*"org" is the parent of "team".*`)
 	// Once, the budgets before the bad one were changed.
 	wantError(t, leased(t, strings.Replace(familyBudgets, "parent: org", "parent: orgs", 1),
 		"budget", "apply", "-f", "-"), exitUsage,

@@ -113,15 +113,16 @@ func TestGatewayFlags(t *testing.T) {
 	}{
 		{nil, "--upstream is required.*"},
 		{[]string{"--upstream=api.openai.com"}, `--upstream is "api.openai.com": want a URL.*`},
-		{[]string{up, "--provider=x"}, "--provider: provider \"x\" is unknown, there are: anthropic.*"},
+		{[]string{up, "--provider=x"}, `--provider: unknown provider "x", must be one of: anthropic.*`},
 		{[]string{up, "--each=team"}, `--each: "team" is not allowed: key, model or header:NAME`},
 		{[]string{up, "--rpm=-1"}, "--rpm is -1: it must be above 0.*"},
 		{[]string{up, "--tpm=0"}, "--tpm is 0: it must be above 0.*"}, // which is not the same as none
 		{[]string{up, "--provider=openia"},
-			`--provider: did you mean openai\? provider "openia" is unknown.*`},
+			`--provider: did you mean openai\? unknown provider "openia".*`},
 		{[]string{up, "--listen=8080"}, `--listen is "8080": want host:port, such as .*`},
-		{[]string{up, "--rpm=30,000"}, `invalid argument "30,000" for "--rpm" flag: it may mean .*`},
-		{[]string{up, "--rpm=0100"}, `.* "--rpm" flag: it may mean 100 or, as an octal number, 64: .*`},
+		{[]string{up, "--rpm=30,000"}, "invalid argument \"30,000\" for \"--rpm\" flag: ambiguous, " +
+			"could mean .*"},
+		{[]string{up, "--rpm=0100"}, `.* "--rpm" flag: ambiguous, could mean 100 or octal 64: .*`},
 		{[]string{up, "--tpm=many"}, `.* "--tpm" flag: want a whole number, such as 30000 or .*`},
 		{[]string{up, "--key-file=" + empty}, "--key-file: the file is empty"},
 		{[]string{up, "--key-file=" + two}, "--key-file: the key contains whitespace or .*"},

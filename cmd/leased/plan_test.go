@@ -70,9 +70,9 @@ func TestPlan(t *testing.T) {
 		}
 	}
 	for want, c := range map[string]struct{ there, files string }{
-		`f:3:62: budgets[1].limits[1].zone: "europe/berlin" is not allowed: is it Europe/Berlin? ` +
-			`Want the ` +
-			`name of a zone `: {file("name: a"), "budgets:\n- {name: b" + limits + "- {name: c, limits: [" +
+		"f:3:62: budgets[1].limits[1].zone: \"europe/berlin\" is not allowed: did you mean " +
+			"Europe/Berlin? Want the " +
+			"name of a zone ": {file("name: a"), "budgets:\n- {name: b" + limits + "- {name: c, limits: [" +
 			"{metric: z, amount: 1, per: 1h}, {zone: europe/berlin, metric: m, amount: 1, align: day}]}\n"},
 		`f:3:21: budgets[1].parent: "aa" is not allowed: the name of a budget that exists, or is in ` +
 			`the files`: {file("name: a"), file("name: x", "name: b, parent: aa")},

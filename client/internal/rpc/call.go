@@ -65,7 +65,8 @@ func unsendable(request any, err error) error {
 	if !ok || status.Code(err) != codes.ResourceExhausted || proto.Size(message) <= wire.MaxRequest {
 		return err
 	}
-	return &Refusal{Err: ErrInvalid, Message: fmt.Sprintf("the request has %d bytes, at most %d",
+	return &Refusal{Err: ErrInvalid, Message: fmt.Sprintf("the request has %d bytes, the "+
+		"maximum is %d",
 		proto.Size(message), wire.MaxRequest)}
 }
 

@@ -131,7 +131,7 @@ func (c Config) credentials() (*certs.Client, error) {
 	var err error
 	switch {
 	case c.TLSSystemCA && c.TLSDir != "":
-		return nil, Invalidf("certificates: a TLS directory and the system's CAs exclude each other")
+		return nil, Invalidf("certificates: a TLS directory and the system CAs are mutually exclusive")
 	case c.TLSSystemCA:
 		store = certs.System()
 	case c.TLSDir != "":
@@ -140,7 +140,7 @@ func (c Config) credentials() (*certs.Client, error) {
 			return nil, Invalidf("certificates: %w", err)
 		}
 	case c.TLSCluster != "":
-		return nil, Invalidf("TLS cluster %q: needs a TLS directory or the system's CAs", c.TLSCluster)
+		return nil, Invalidf("TLS cluster %q: requires a TLS directory or the system CAs", c.TLSCluster)
 	}
 	credentials := certs.ForClient(store)
 	if c.TLSCluster != "" {
@@ -163,7 +163,7 @@ func (c *Cluster) dial(addr string) (*grpc.ClientConn, error) {
 	target := addr
 	scheme, _, resolved := strings.Cut(addr, "://") // the user's choice of resolver
 	if notResolved.MatchString(addr) {
-		return nil, Invalidf("endpoint %q: want host:port alone", addr)
+		return nil, Invalidf("endpoint %q: want only host:port", addr)
 	}
 	if !resolved {
 		if err := checkAddr(addr); err != nil {

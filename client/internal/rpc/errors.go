@@ -14,17 +14,17 @@ import (
 
 // The errors that calls end with. Package client documents them and exports them as its own.
 var (
-	ErrUnavailable   = errors.New("leased: coordinator unavailable")
+	ErrUnavailable   = errors.New("leased: cluster unavailable")
 	ErrClosed        = errors.New("leased: closed")
 	ErrInvalid       = errors.New("leased: invalid argument")
 	ErrUnknownBudget = errors.New("leased: unknown budget")
 	ErrNoReservation = errors.New("leased: unknown reservation")
-	ErrConflict      = errors.New("leased: budget was changed by somebody else")
-	ErrMisfit        = errors.New("leased: budgets do not fit together")
+	ErrConflict      = errors.New("leased: budget was modified concurrently")
+	ErrMisfit        = errors.New("leased: inconsistent budget hierarchy")
 	ErrNotNew        = errors.New("leased: not a new cluster")
 	ErrQuorum        = errors.New("leased: the quorum would be lost")
 	ErrNotAllowed    = errors.New("leased: not allowed")
-	ErrNoRoom        = errors.New("leased: the coordinator has no more room for this program")
+	ErrNoRoom        = errors.New("leased: the cluster has no capacity left for this client")
 )
 
 // Prefix begins the text of every error that users see.

@@ -155,6 +155,6 @@ func (c *Cluster) askCluster(endpoint string) (wrong string) {
 	}
 	c.identity.mu.Lock()
 	defer c.identity.mu.Unlock()
-	return fmt.Sprintf("the endpoints are of different clusters: %s of %.8s, %s of %.8s",
+	return fmt.Sprintf("the endpoints belong to different clusters: %s is in %.8s, %s is in %.8s",
 		c.identity.by, c.identity.cluster, endpoint, header.Get(wire.ClusterHeader)[0])
 }

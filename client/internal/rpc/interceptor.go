@@ -150,5 +150,5 @@ func fromStream(answer *leasedv1.ExchangeResponse, reply any) error {
 			return nil
 		}
 	}
-	return status.Errorf(codes.Internal, "an answer of %T to a call for %T", answer.GetAnswer(), reply)
+	return status.Errorf(codes.Internal, "got response type %T, want %T", answer.GetAnswer(), reply)
 }

@@ -54,7 +54,7 @@ func (m Method) call(
 		answers = answersOf(resp.GetResults())
 	}
 	if err == nil && len(answers) != len(batch) {
-		err = fmt.Errorf("%d answers to %d requests", len(answers), len(batch))
+		err = fmt.Errorf("got %d responses to %d requests", len(answers), len(batch))
 	}
 	return answers, err
 }
@@ -91,7 +91,7 @@ func answersOf[R result[M], M interface {
 	return answers
 }
 
-var errNoDecision = errors.New("neither an answer nor a failure")
+var errNoDecision = errors.New("the response has neither a result nor an error")
 
 // failureOf returns a failure as the status that a call of its own would have had.
 func failureOf(f *leasedv1.Failure) error {

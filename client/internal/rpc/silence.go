@@ -25,7 +25,7 @@ const (
 	askAgain = 100 * time.Millisecond
 )
 
-var errSilent = errors.New("the node does not answer, and another one leads by now")
+var errSilent = errors.New("the node is not responding, and another node is now the leader")
 
 // watchSilence ends a call to addr, by cancel, once another endpoint names another leader. The
 // caller must call stop when the call is over; it reports whether that happened.

@@ -42,7 +42,7 @@ func TestTooLargeRequestsAreRefused(t *testing.T) {
 			return err
 		})
 		wantErr(t, err, ErrInvalid)
-		if !strings.Contains(err.Error(), "bytes, at most 262144") {
+		if !strings.Contains(err.Error(), "bytes, the maximum is 262144") {
 			t.Errorf("got %v", err)
 		}
 	})

@@ -90,7 +90,7 @@ func (s *stream) register(
 	case s.err != nil:
 		return s.err
 	case len(s.waiting) >= maxStreamCalls:
-		return status.Errorf(codes.Unavailable, "%d calls are under way", maxStreamCalls)
+		return status.Errorf(codes.Unavailable, "%d requests are in flight", maxStreamCalls)
 	}
 	s.lastID++
 	call.Id = s.lastID
@@ -162,7 +162,7 @@ func (s *stream) receive(wire leasedv1.Leases_ExchangeClient) {
 // fail breaks the stream. Only the first reason counts.
 func (s *stream) fail(err error) {
 	if errors.Is(err, io.EOF) { // the node has ended the stream, as it does when it stops
-		err = status.Error(codes.Unavailable, "the node has ended the stream")
+		err = status.Error(codes.Unavailable, "the node closed the stream")
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -92,9 +92,9 @@ func checkToken(text string) error {
 	case text == "":
 		return errors.New("it is empty")
 	case len(text) > maxToken:
-		return fmt.Errorf("it has %d bytes, at most %d", len(text), maxToken)
+		return fmt.Errorf("it has %d bytes, the maximum is %d", len(text), maxToken)
 	case strings.ContainsFunc(text, func(r rune) bool { return r <= ' ' || r > '~' }):
-		return errors.New("it has blanks, or characters that are not ASCII")
+		return errors.New("it contains whitespace or non-ASCII characters")
 	}
 	return nil
 }
@@ -125,7 +125,7 @@ func (t tokenFor) GetRequestMetadata(ctx context.Context, _ ...string) (map[stri
 		info, _ := credentials.RequestInfoFromContext(ctx)
 		if credentials.CheckSecurityLevel(info.AuthInfo, credentials.PrivacyAndIntegrity) != nil {
 			return nil, wire.DecodeFailure(&leasedv1.Failure{Code: uint32(codes.PermissionDenied),
-				Reason: wire.ReasonNotAllowed, Message: "a token is not sent to " + t.addr +
+				Reason: wire.ReasonNotAllowed, Message: "refusing to send a token to " + t.addr +
 					" in plain text: use TLS"})
 		}
 	}

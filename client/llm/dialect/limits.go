@@ -149,5 +149,5 @@ func dated(now time.Time, header http.Header) time.Time {
 
 // String says the limit in words.
 func (l Limit) String() string {
-	return fmt.Sprintf("%d of %d %s left, whole in %s", l.Remaining, l.Amount, l.Name, l.Reset)
+	return fmt.Sprintf("%d of %d %s left, resets in %s", l.Remaining, l.Amount, l.Name, l.Reset)
 }

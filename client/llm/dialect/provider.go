@@ -43,7 +43,8 @@ func Named(name string) (*Provider, error) {
 			return &p, nil
 		}
 	}
-	return nil, fmt.Errorf("provider %q is unknown, there are: %s", name, strings.Join(Names(), ", "))
+	return nil, fmt.Errorf("unknown provider %q, must "+
+		"be one of: %s", name, strings.Join(Names(), ", "))
 }
 
 // Names returns the names of the built-in providers, in order.

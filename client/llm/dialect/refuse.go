@@ -135,7 +135,7 @@ func (f Format) Refuse(d Denial) (status int, header http.Header, body []byte) {
 	}
 	body, err := json.Marshal(answer)
 	if err != nil {
-		panic("llm: an error that cannot be written: " + err.Error()) // strings and numbers only
+		panic("llm: cannot encode error response: " + err.Error()) // strings and numbers only
 	}
 	header.Set("Content-Length", strconv.Itoa(len(body)))
 	return said.status, header, body

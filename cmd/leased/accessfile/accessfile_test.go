@@ -77,33 +77,33 @@ func TestProblems(t *testing.T) {
 	for text, want := range map[string]string{
 		"":            `a: clients: missing; want 1 or more clients`,
 		"clients: []": `a:1:10: clients: an empty list is not allowed: 1 or more clients`,
-		"client: []": `a:1:1: "client": this field is not allowed: is it clients? There are clients` +
-			"\na:1:1: clients: missing; want a list",
+		"client: []": "a:1:1: \"client\": this field is not allowed: did you mean clients? Valid " +
+			"names: clients\na:1:1: clients: missing; want a list",
 		"clients: web": `a:1:10: clients: "web" is not allowed: a list`,
-		"clients: [{name: web, leases: [a]}]": `a:1:23: clients[0]."leases": this field is not ` +
-			`allowed: is it lease? There are name, operate, lease, change, read`,
+		"clients: [{name: web, leases: [a]}]": "a:1:23: clients[0].\"leases\": this field is not " +
+			"allowed: did you mean lease? Valid names: name, operate, lease, change, read",
 		"clients: [{lease: [a]}]": `a:1:11: clients[0].name: missing; want the name in a ` +
 			`certificate, or any name for a token`,
 		"clients: [{name: ''}]": `a:1:18: clients[0].name: "" is not allowed: a string, or omit the ` +
 			`field`,
 		"clients:\n- name: web\n  lease: [a, 'b*c']": `a:3:14: clients[0].lease[1].budget: "b*c" is ` +
 			`not allowed: a budget's name, or the beginning of names and then *`,
-		"clients:\n- name: web\n  read: *": `a:3:10: YAML: a text that begins with * or & needs ` +
-			`quotes, such as "*"`,
-		"clients:\n- name: web\n\tread: a": `a:3:1: a tab: YAML is indented with blanks only`,
-		"clients:\n- name:web\n":           `a:2:7: a blank is missing after the colon: name: web`,
+		"clients:\n- name: web\n  read: *": "a:3:10: YAML: a string that starts with * or & must be " +
+			"quoted, such as \"*\"",
+		"clients:\n- name: web\n\tread: a": "a:3:1: found a tab: indent YAML with spaces only",
+		"clients:\n- name:web\n":           "a:2:7: missing space after the colon: name: web",
 		"clients: [{name: a}, {name: a}]": `a:1:29: clients[1].name: "a" is not allowed: each client ` +
 			`once`,
 		"clients: [{name: a, operate: maybe}]": `a:1:30: clients[0].operate: "maybe" is not allowed: ` +
 			`true or false`,
-		"clients: [{name: a, read: {budget: u, key: 1, key: 2}}]": `a:1:47: clients[0].read[0].key: a ` +
-			`second one is not allowed: each field once`,
+		"clients: [{name: a, read: {budget: u, key: 1, key: 2}}]": "a:1:47: clients[0].read[0].key: a " +
+			"duplicate is not allowed: each field at most once",
 		"clients: [{name: a, read: {budget: u, labels: 1}}]": `a:1:47: clients[0].read[0].labels: 1 ` +
 			`is not allowed: a mapping of labels`,
 		"clients: [{name: a, read: {budget: u, labels: {}}}]": `a:1:47: clients[0].read[0].labels: ` +
 			`none is not allowed: 1 or more labels, or omit the field`,
-		"clients: [{name: a, read: {budget: u, key:}}]": `a:1:43: clients[0].read[0].key: null is not ` +
-			`allowed: text, in quotes if it looks like another type`,
+		"clients: [{name: a, read: {budget: u, key:}}]": "a:1:43: clients[0].read[0].key: null is not " +
+			"allowed: a string, quoted if it looks like another type",
 		"clients: [{name: a, read: {key: u}}]": `a:1:27: clients[0].read[0].budget: missing; want a ` +
 			`budget name`,
 	} {

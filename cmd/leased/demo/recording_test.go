@@ -169,8 +169,8 @@ func TestBadRecordings(t *testing.T) {
 		"text": {header3 + "2023-11-16 18:17:04,many,2\n",
 			`line 2: ContextTokens is "many", want a whole number in 0..100000000`},
 		"thousands": {header3 + "2023-11-16 18:17:04,\"4,808\",2\n",
-			`line 2: ContextTokens is "4,808": it ` +
-				`may mean 4808 or 4.808: write a whole number without a sign between its digits, or with _`},
+			"line 2: ContextTokens is \"4,808\": ambiguous, could mean 4808 or 4.808: write a whole " +
+				"number without separators, or use _"},
 		"negative": {header3 + "2023-11-16 18:17:04,1,-2\n",
 			`line 2: GeneratedTokens is "-2", want a whole number in 0..100000000`},
 		"huge": {header3 + "2023-11-16 18:17:04,1,100000001\n",
