@@ -1,41 +1,41 @@
 package budget
 
-// Account is the replicated state of one limit for one key. It belongs to the window in which it
-// was last asked for credits.
+// Account is the replicated state of one limit for one key. It belongs to the window in which
+// credits were last requested from it.
 //
-// Its fields change by Charge and Return, and with time by Limit.Advance. Whatever happens, Used is
-// at most Peak, and Peak is at most the largest bound that was ever in force: that no window grants
-// more than its limit (R8, NoOverGrant) rests on this.
+// Its fields change through Charge and Return, and over time through Limit.Advance. Used is always
+// at most Peak, and Peak is at most the largest bound that was ever in effect. The guarantee that
+// no window grants more than its limit (R8, NoOverGrant) depends on this.
 type Account struct {
 	// Used is what is charged to the window: the credits that were granted, less those that were
 	// returned. 0..Peak.
 	Used Credits `cbor:"1,keyasint"`
-	// Peak is the largest bound that was in force when the window was charged.
+	// Peak is the largest bound that was in effect when the window was charged.
 	Peak Credits `cbor:"2,keyasint"`
-	// Askers counts the sessions that asked in this window, and PrevAskers those that asked in the
-	// last one. They decide how much Share grants, and bound nothing.
+	// Askers counts the sessions that requested credits in this window, and PrevAskers those in the
+	// previous one. They determine how much Share grants, but are not a bound.
 	Askers     uint32 `cbor:"3,keyasint,omitempty"`
 	PrevAskers uint32 `cbor:"4,keyasint,omitempty"`
 
-	// Tokens are the credits in a bucket at the instant At, and Parts the parts of one more: see
-	// refill. Tokens and Used together are at most the burst. They are 0 for the other kinds.
+	// Tokens are the credits in a token bucket at the instant At, and Parts the fraction of one more:
+	// see refill. Tokens plus Used is at most the burst. They are 0 for the other kinds.
 	Tokens Credits `cbor:"5,keyasint,omitempty"`
 	Parts  uint64  `cbor:"6,keyasint,omitempty"`
 	At     Instant `cbor:"7,keyasint,omitempty"`
 
-	// Out has the leased slots by the end of their leases, the earliest first, as of the instant At.
-	// Used is its sum. For the other kinds, it has the used credits that are settled: see Settle. A
-	// copy of the account shares the slice and is good until the next change.
+	// Out lists the leased slots by lease expiry, earliest first, as of the instant At. Used is its
+	// sum. For the other kinds, it lists the used credits that are settled: see Settle. A copy of the
+	// account shares the slice and is valid until the next change.
 	Out []Out `cbor:"8,keyasint,omitempty"`
 
-	// Tenants are those of a shared account. A copy of the account shares them, too.
+	// Tenants are the tenants of a shared account. A copy of the account shares them.
 	Tenants *Tenants `cbor:"11,keyasint,omitempty"`
 
-	// Ticked is nil while nothing is known. A copy of the account shares it, too.
+	// Ticked is nil if no tick data is recorded. A copy of the account shares it.
 	Ticked *Ticked `cbor:"12,keyasint,omitempty"`
 }
 
-// NewAccount returns the account at t of a key that has none. The paces are as in Advance.
+// NewAccount returns the initial account for a key at t. The paces are as in Advance.
 func (l Limit) NewAccount(was []Pace, t Instant) Account {
 	return l.Kind.row().newAccount(l, was, t)
 }
@@ -47,7 +47,7 @@ func (l Limit) Advance(a Account, was []Pace, end, t Instant) Account {
 }
 
 // ReadyAt returns when an account may have need credits to grant, if nothing is granted or returned
-// before that. The account was advanced to the present, and its window ends at end. A limit with
+// earlier. The account must be advanced to the present, and its window ends at end. A limit with
 // trailing windows may be ready only later, when enough of their charges no longer count.
 func (l Limit) ReadyAt(a Account, need Credits, end Instant) Instant {
 	return l.Kind.row().readyAt(l, a, need, end)
@@ -63,8 +63,8 @@ func (l Limit) Used(a Account, before Credits) Credits {
 }
 
 // Left returns what l may still grant from an account that was advanced to the present. Before is
-// what was charged to the trailing windows of a sliding limit, and 0 for the other kinds. A limit
-// that was lowered below what is used leaves nothing, and no debt. Nor does a blocked one.
+// the charge in the trailing windows of a sliding limit, and 0 for the other kinds. A limit that is
+// blocked, or was lowered below its usage, has nothing left and no debt.
 func (a *Account) Left(l Limit, before Credits) Credits {
 	if l.Blocked {
 		return 0
@@ -96,10 +96,11 @@ func (a *Account) Return(l Limit, n Credits) bool {
 	return true
 }
 
-// Share returns how much of left to grant to a holder that needs and wants so much. That is what it
-// wants, but at most half of its equal share of what is left, and never less than it needs. So
-// grants shrink as the account runs out: little of it is stranded, and late holders get something.
-// This is about efficiency only, and the bound holds for any result in need..left.
+// Share returns how much of left to grant to a holder with the given need and want. The result is
+// the want, capped at half of the holder's equal share of left, but never less than the need.
+// Grants therefore shrink as the account runs out, so that few credits are stranded and late
+// holders still get some. This only affects efficiency: the bound holds for any result in
+// need..left.
 //
 // Share returns 0 if left is less than need. A need below 1 counts as 1, and a want below the need
 // as the need.

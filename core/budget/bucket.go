@@ -31,7 +31,7 @@ const (
 	minFill = usualSpans * MinPer
 )
 
-// Pace is the rate and size that a bucket had until an instant, when its limit was changed.
+// Pace is the refill rate and size that a token bucket had until its limit was changed.
 type Pace struct {
 	Until  Instant `cbor:"1,keyasint"`
 	Amount Credits `cbor:"2,keyasint"`

@@ -24,13 +24,13 @@ func (t Instant) Sub(u Instant) time.Duration { return time.Duration(t - u) }
 // (k+1)W).
 type Window int64
 
-// Bounds of a valid budget. Each of them keeps arithmetic inside 64 bits or state inside memory.
+// The ranges of a valid budget. Each keeps arithmetic within 64 bits or bounds memory use.
 const (
 	// MaxAmount keeps every amount exact in JSON readers that hold numbers as doubles.
 	MaxAmount Credits = 1 << 53
 	// MinPer keeps a window several round trips long.
 	MinPer = 10 * time.Millisecond
-	// MaxPer leaves room for a leap year and a billing grace month.
+	// MaxPer allows for a leap year and a billing grace month.
 	MaxPer = 400 * 24 * time.Hour
 	// MaxLease is longer than any lease lasts: the period of a limit, and the pace margin.
 	MaxLease = MaxPer + MaxPer/100
@@ -46,25 +46,26 @@ const (
 	MaxKeyLen = 256
 )
 
-// Budget is a named policy: limits that an admission must satisfy together.
+// Budget is a named rate limit policy: a set of limits that a request must satisfy together.
 type Budget struct {
 	Name string `json:"name" cbor:"1,keyasint"`
-	// Keyed says that each limit has an account per key. Without it, each limit has one account, of
-	// the empty key.
+	// Keyed gives each limit one account per key. Otherwise each limit has a single account, with the
+	// empty key.
 	Keyed bool `json:"keyed,omitempty" cbor:"2,keyasint,omitempty"`
-	// Limits are 1..MaxLimits. Their canonical order is by metric, then by period, then by kind. Only
-	// a budget that has unlimited metrics may have no limit.
+	// Limits has 1..MaxLimits entries, in canonical order by metric, period and kind. It may be empty
+	// only if the budget has unlimited metrics.
 	Limits []Limit `json:"limits" cbor:"3,keyasint"`
-	// Weights are 0..MaxWeights. Their canonical order is by metric, then by cost.
+	// Weights has 0..MaxWeights entries, in canonical order by metric and cost.
 	Weights []Weight `json:"weights,omitempty" cbor:"4,keyasint,omitempty"`
-	// Template makes the keys of a keyed budget out of a session's labels: see ParseTemplate. Empty
+	// Template builds the keys of a keyed budget from a session's labels: see ParseTemplate. Empty
 	// means {key}.
 	Template string `json:"template,omitempty" cbor:"5,keyasint,omitempty"`
-	// Parent names a budget that every admission draws on as well. The parent's own template chooses
-	// its account from the same labels. Empty means that there is no parent.
+	// Parent names a budget that every request is also charged to. The parent's own template selects
+	// its account from the same labels. Empty means no parent.
 	Parent string `json:"parent,omitempty" cbor:"6,keyasint,omitempty"`
 	Rules  `cbor:"7,keyasint,omitzero"`
-	// Sharing divides each account among its tenants. With nil, credits go to whoever asks first.
+	// Sharing divides each account fairly among its tenants. If it is nil, credits are granted first
+	// come, first served.
 	Sharing *Sharing `json:"sharing,omitempty" cbor:"11,keyasint,omitempty"`
 }
 
@@ -118,5 +119,5 @@ func (b Budget) Equal(c Budget) bool {
 		b.Rules.Equal(c.Rules) && b.Sharing.Equal(c.Sharing)
 }
 
-// SameKeys reports whether b and c, in canonical form, make the same keys of the same labels.
+// SameKeys reports whether b and c, in canonical form, build the same keys from the same labels.
 func (b Budget) SameKeys(c Budget) bool { return b.Keyed == c.Keyed && b.Template == c.Template }

@@ -18,7 +18,7 @@ func (c Calendar) Add(d time.Duration) Calendar { return c + Calendar(d) }
 // Sub returns the calendar time from u to c.
 func (c Calendar) Sub(u Calendar) time.Duration { return time.Duration(c - u) }
 
-// CalendarOf returns the calendar time that a wall clock shows.
+// CalendarOf converts a wall-clock time to calendar time.
 func CalendarOf(wall time.Time) Calendar { return Calendar(wall.UnixNano()) }
 
 // UTC returns c as a time.Time.
@@ -31,8 +31,8 @@ var (
 	MaxCalendar = CalendarOf(time.Date(2150, 1, 1, 0, 0, 0, 0, time.UTC))
 )
 
-// Align is the unit of the calendar that the windows of a limit begin with, in the limit's zone.
-// Without one, windows tile cluster time and need no wall clock.
+// Align is the calendar unit at which a limit's windows start, in the limit's time zone. Without
+// one, windows are consecutive intervals of cluster time and need no wall clock.
 type Align string
 
 // The alignments.
@@ -40,7 +40,7 @@ const (
 	AlignMinute Align = "minute"
 	AlignHour   Align = "hour"
 	AlignDay    Align = "day"
-	AlignWeek   Align = "week" // Mondays, as ISO 8601 has them
+	AlignWeek   Align = "week" // weeks start on Monday, as in ISO 8601
 	AlignMonth  Align = "month"
 )
 

@@ -44,7 +44,7 @@ type claim struct {
 	gets   Credits
 }
 
-// Division is what the tenants of one account may be granted at an instant.
+// Division describes how much the tenants of one account may be granted at an instant.
 type Division struct {
 	l      Limit
 	left   Credits
@@ -54,8 +54,8 @@ type Division struct {
 	steady bool    // see Steady
 }
 
-// Divide divides what is left of an account of l, for a tenant that asks with a priority. The
-// window ends at end. It takes time in proportion to the number of tenants.
+// Divide divides the remaining credits of an account of l, for a tenant that requests them with a
+// priority. The window ends at end. The running time is linear in the number of tenants.
 func (s *Sharing) Divide(
 	l Limit, t *Tenants, tenant string, p Priority, left Credits, end Instant,
 ) Division {
@@ -176,8 +176,8 @@ func (c *claim) withheld(rest, span time.Duration) Credits {
 	return max(min(c.gets, paceFactor*pace), min(c.gets, c.floor))
 }
 
-// Steady returns the division that also withholds, up to the end of a window, what the others go on
-// using.
+// Steady returns a division that also withholds the other tenants' ongoing usage until the end of a
+// window.
 func (d Division) Steady() Division {
 	d.steady = d.l.Independent()
 	return d

@@ -7,11 +7,11 @@ import (
 	"strings"
 )
 
-// MaxLevels bounds the number of budgets that an admission draws on: a budget, its parent, the
-// parent's parent and so on.
+// MaxLevels is the maximum depth of a hierarchy: a budget, its parent, the parent's parent and so
+// on.
 const MaxLevels = 6
 
-// Level is one budget's part of the limits that an admission draws on.
+// Level is one budget's part of the limits that a request is charged to.
 type Level struct {
 	Budget string `json:"budget" cbor:"1,keyasint"`
 	// Limits is the number of limits that the budget has. Those of its parent follow.
@@ -19,8 +19,8 @@ type Level struct {
 	Weights []Weight `json:"weights,omitempty" cbor:"3,keyasint,omitempty"`
 }
 
-// Levels are those of a budget's hierarchy, from the budget itself up to the root. A budget without
-// parent and weights has none, since all limits are its own.
+// Levels lists the levels of a budget's hierarchy, from the budget itself up to the root. It is
+// empty for a budget without a parent or weights, because all limits are its own.
 type Levels []Level
 
 // Validate returns a *FieldError if these cannot be the levels of limits.

@@ -2,26 +2,27 @@ package budget
 
 import "time"
 
-// Kind says what the amount of a limit bounds.
+// Kind is the rate limiting algorithm of a limit.
 //
-// Credits of the first three kinds are leased in windows: a lease ends with the window of cluster
-// time that it was granted in, so that one protocol, and one rule for the life of a lease (R6),
-// serves them all. They differ in the length of a window (Limit.Span), in how long its charges
-// count once it is over (Limit.Memory), and so in what is left to grant. A lease of slots lasts a
-// period wherever in a window it is granted, and its holder replaces it by another one for as long
-// as it needs the slots.
+// Credits of the first three kinds are leased in windows: a lease expires with the window of
+// cluster time in which it was granted, so one protocol and one lease expiry rule (R6) serve all
+// three. They differ in the length of a window (Limit.Span), in how long its charges count after it
+// ends (Limit.Memory), and therefore in what is left to grant. A lease of slots lasts one period
+// from when it is granted, and its holder renews it for as long as it needs the slots.
 type Kind string
 
 const (
-	// KindWindow bounds the admissions of each window [kW, (k+1)W) (Theorem 1). See window.go.
+	// KindWindow is a fixed window: it limits the admissions in each window [kW, (k+1)W) (Theorem 1).
+	// See window.go.
 	KindWindow Kind = "window"
-	// KindSliding bounds the admissions of any interval as long as the period (Theorem 2,
-	// SlidingLease.tla). See sliding.go.
+	// KindSliding is a sliding window: it limits the admissions in any interval as long as the period
+	// (Theorem 2, SlidingLease.tla). See sliding.go.
 	KindSliding Kind = "sliding"
-	// KindBucket bounds the admissions of any interval t by Burst + Amount*t/Per (Theorem 3,
-	// BucketLease.tla). See bucket.go.
+	// KindBucket is a token bucket: it limits the admissions in any interval t to Burst + Amount*t/Per
+	// (Theorem 3, BucketLease.tla). See bucket.go.
 	KindBucket Kind = "bucket"
-	// KindSlots bounds what is in use at every instant (SlotLease.tla). See slots.go.
+	// KindSlots is a concurrency limit: it limits what is in use at any instant (SlotLease.tla). See
+	// slots.go.
 	KindSlots Kind = "slots"
 )
 

@@ -8,8 +8,8 @@ import (
 	"strconv"
 )
 
-// Label says for whom a session admits: for one organisation, team or API key. Templates make the
-// keys of accounts out of labels.
+// Label identifies on whose behalf a session admits requests, such as an organization, a team or an
+// API key. Templates build account keys from labels.
 type Label struct {
 	Name  string `cbor:"1,keyasint"` // 1..MaxLabelNameLen bytes of a-z 0-9 _
 	Value string `cbor:"2,keyasint"` // 1..MaxKeyLen bytes of UTF-8
@@ -18,7 +18,7 @@ type Label struct {
 // Labels are sorted by name. Each name occurs once.
 type Labels []Label
 
-// LabelsOf returns the labels in a map, sorted.
+// LabelsOf converts a map to sorted Labels.
 func LabelsOf(values map[string]string) Labels {
 	var labels Labels
 	for _, name := range slices.Sorted(maps.Keys(values)) {

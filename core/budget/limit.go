@@ -7,37 +7,37 @@ import (
 	"time"
 )
 
-// Limit is one dimension of a budget: at most Amount credits of Metric per Per, in the sense of its
-// Kind.
+// Limit is one rate limit of a budget: at most Amount credits of Metric per Per, enforced by the
+// algorithm that Kind selects.
 //
-// A budget tells its limits apart by metric, kind, period and slots, and a bucket by the span of
-// its windows as well. A limit whose amount or burst is changed keeps its accounts. Any other
-// change replaces the limit by a new one.
+// Within a budget, a limit is identified by its metric, kind, period and slots, and a token bucket
+// also by the span of its windows. A limit keeps its accounts when its amount or burst changes. Any
+// other change replaces it with a new limit.
 type Limit struct {
 	Metric string        `json:"metric" cbor:"1,keyasint"`
 	Kind   Kind          `json:"kind" cbor:"2,keyasint"`
-	Amount Credits       `json:"amount" cbor:"3,keyasint"` // credits a period, 1..MaxAmount
+	Amount Credits       `json:"amount" cbor:"3,keyasint"` // credits per period, 1..MaxAmount
 	Per    time.Duration `json:"per" cbor:"4,keyasint"`    // the period, MinPer..MaxPer
-	// Slots is the number of windows that a sliding limit cuts its period into: 1..MaxSlots. It is 0
-	// for the other kinds.
+	// Slots is the number of sub-windows into which a sliding window divides its period: 1..MaxSlots.
+	// It is 0 for the other kinds.
 	Slots int `json:"slots,omitempty" cbor:"5,keyasint,omitempty"`
-	// Burst is the number of credits that a full bucket holds: 1..MaxAmount. It is 0 for the other
-	// kinds.
+	// Burst is the capacity of a token bucket: 1..MaxAmount. It is 0 for the other kinds.
 	Burst Credits `json:"burst,omitempty" cbor:"6,keyasint,omitempty"`
 	// Lease is the span of a bucket's windows, which Adopt chooses. It is 0 for the other kinds, and
 	// before it is chosen.
 	Lease time.Duration `json:"-" cbor:"7,keyasint,omitempty"`
-	// Align makes the windows of a window limit begin with a minute, day or month of the time zone
-	// that Zone names. Per is then their nominal length. If it is empty, windows tile cluster time.
+	// Align makes a fixed window start on a calendar minute, day or month in the time zone named by
+	// Zone. Per is then the nominal window length. If Align is empty, windows are consecutive
+	// intervals of cluster time.
 	Align Align  `json:"align,omitempty" cbor:"8,keyasint,omitempty"`
 	Zone  string `json:"zone,omitempty" cbor:"9,keyasint,omitempty"`
-	// Blocked says that nothing is granted, whatever the amount. Budget files say so by an amount of
-	// 0, and so may whoever puts a budget. Accounts go on by the amount of before, which is in force
-	// again only with a limit that is not blocked.
+	// Blocked means that nothing is granted, regardless of the amount. Budget files express it as an
+	// amount of 0, and a client that puts a budget can do the same. Accounts keep following the
+	// previous amount, which takes effect again only when the limit is unblocked.
 	Blocked bool `json:"blocked,omitempty" cbor:"10,keyasint,omitempty"`
 }
 
-// ZeroBlocks returns l as whoever wrote it means it: blocked if its amount is 0.
+// ZeroBlocks returns l with an amount of 0 interpreted as blocked.
 func (l Limit) ZeroBlocks() Limit {
 	l.Blocked = l.Blocked || l.Amount == 0
 	return l
@@ -66,9 +66,9 @@ func (l Limit) canonical() Limit {
 	return row.complete(l)
 }
 
-// Adopt returns l as it is when it replaces old. A bucket keeps the span of old's windows if that
-// is of use for l, so that its accounts live on, and else gets a new one. A blocked limit keeps
-// old's amount and burst. Other limits stay as they are.
+// Adopt returns l as it is when it replaces old. A token bucket keeps the span of old's windows if
+// that span suits l, so that its accounts are preserved, and otherwise gets a new one. A blocked
+// limit keeps old's amount and burst. Other limits are unchanged.
 func (l Limit) Adopt(old Limit) Limit {
 	if l.Blocked && l.Kind == old.Kind {
 		l.Amount, l.Burst = old.Amount, old.Burst
@@ -76,8 +76,8 @@ func (l Limit) Adopt(old Limit) Limit {
 	return l.Kind.row().adopt(l, old)
 }
 
-// Resized returns the limit with another amount and, if it refills, another burst. A burst of 0
-// chooses one that takes as long to fill as put's. The error is a *FieldError, or several joined.
+// Resized returns the limit with a new amount and, if it refills, a new burst. A burst of 0 selects
+// one that takes as long to fill as put's. The error is a *FieldError, or several joined.
 func (l Limit) Resized(put Limit, amount, burst Credits) (Limit, error) {
 	l.Amount, l.Blocked = amount, false
 	if !l.Refills() {
@@ -99,7 +99,7 @@ func (l Limit) Resized(put Limit, amount, burst Credits) (Limit, error) {
 	return l, free.Validate()
 }
 
-// InForce returns the amount as budget files say it: 0 if the limit is blocked.
+// InForce returns the effective amount, as budget files express it: 0 if the limit is blocked.
 func (l Limit) InForce() Credits {
 	if l.Blocked {
 		return 0
@@ -110,8 +110,8 @@ func (l Limit) InForce() Credits {
 // Bound returns the most that the limit can grant at once: its amount, or a bucket's burst.
 func (l Limit) Bound() Credits { return cmp.Or(l.Burst, l.Amount) }
 
-// Refills reports whether credits come back with time, as a bucket's do. The caller then remembers
-// the limit's earlier rates as Paces, and no key may have a rate of its own.
+// Refills reports whether credits are replenished over time, as in a token bucket. The caller must
+// then keep the limit's earlier rates as Paces, and no key may have its own rate.
 func (l Limit) Refills() bool { return l.Kind.row().refills }
 
 // Concurrent reports whether the limit bounds what is in use at the same time, as slots do. An
@@ -140,8 +140,8 @@ func (l Limit) TrailingWindows() int { return l.Slots }
 // within a window.
 func (l Limit) Span() time.Duration { return l.Kind.row().span(l) }
 
-// Past returns for how many windows after its own a charge is remembered, since it counts there or
-// tells how many will ask.
+// Past returns how many windows after its own a charge is kept, because it still counts there or
+// predicts the number of requesting sessions.
 func (l Limit) Past() int { return l.Kind.row().past(l) }
 
 // Memory returns for how long after the end of a window its charges count. A limit that replaces
@@ -152,7 +152,7 @@ func (l Limit) Memory() time.Duration { return l.Kind.row().memory(l) }
 // windows have: a bucket that was changed may have longer windows than a new one.
 func (l Limit) LongestLease() time.Duration { return l.Kind.row().longestLease(l) }
 
-// Until returns when a lease ends that is granted at t.
+// Until returns the expiry of a lease that is granted at t.
 func (l Limit) Until(t Instant) Instant { return l.Kind.row().until(l, t) }
 
 // WindowAt returns the window that t lies in. For an aligned limit, ask its Zone instead.

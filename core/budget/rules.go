@@ -5,45 +5,45 @@ import (
 	"strconv"
 )
 
-// Rules tell the limiters of a budget how to use leases, and when to admit without any. They never
-// change what the coordinator grants. The zero Rules are the default.
+// Rules configure how the limiters of a budget use leases, and when they admit requests without
+// one. They never change what the cluster grants. The zero Rules are the default.
 type Rules struct {
-	// Mode says what the limiters decide by.
+	// Mode selects how limiters make decisions.
 	Mode Mode `json:"mode,omitempty" cbor:"1,keyasint,omitempty"`
-	// Degraded says what a limiter without credits does while the coordinator is unavailable.
+	// Degraded selects what a limiter without credits does while the cluster is unavailable.
 	Degraded Degraded `json:"degraded,omitempty" cbor:"2,keyasint,omitempty"`
 	// Share is the n of DegradedShare: 1..MaxAmount, and 0 with every other value of Degraded.
 	Share int64 `json:"share,omitempty" cbor:"3,keyasint,omitempty"`
-	// Unlimited are metrics that callers may name in a cost though nothing bounds them: at most
-	// MaxLimits, in alphabetical order. No limit may have one of them.
+	// Unlimited lists metrics that callers may name in a cost although they have no limit: at most
+	// MaxLimits, in alphabetical order. No limit may use one of them.
 	Unlimited []string `json:"unlimited,omitempty" cbor:"4,keyasint,omitempty"`
 }
 
-// Mode says what the limiters of a budget decide by.
+// Mode selects how the limiters of a budget make decisions.
 type Mode string
 
 const (
-	// ModeLeased is the default. Limiters decide from leases, which they hold ahead of demand.
+	// ModeLeased is the default. Limiters decide locally from leases that they prefetch.
 	ModeLeased Mode = ""
-	// ModeStrict holds no credits ahead of demand, so that an admission takes a round trip to the
-	// coordinator.
+	// ModeStrict prefetches no credits, so each admission takes a round trip to the cluster.
 	ModeStrict Mode = "strict"
-	// ModeShadow admits everything. Limiters ask for leases and spend them as in ModeLeased, but what
-	// they would have denied is only counted, and recorded as outside the bound.
+	// ModeShadow is a dry run that admits everything. Limiters request and spend leases as in
+	// ModeLeased, but requests that they would have denied are only counted, and recorded as outside
+	// the guarantee.
 	ModeShadow Mode = "shadow"
 )
 
-// Degraded says what a limiter without credits does while the coordinator is unavailable.
+// Degraded selects what a limiter without credits does while the cluster is unavailable.
 type Degraded string
 
 const (
-	// DegradedClosed is the default. The limiter admits nothing.
+	// DegradedClosed is the default. The limiter fails closed and admits nothing.
 	DegradedClosed Degraded = ""
-	// DegradedOpen admits everything, without a bound.
+	// DegradedOpen fails open: the limiter admits everything, without a limit.
 	DegradedOpen Degraded = "open"
-	// DegradedShare lets each limiter admit one n-th of each limit by itself, where n is Rules.Share.
-	// That is amount/n credits, rounded down, in each period that the limiter counts, or so many slots
-	// at a time. With m limiters, the fleet admits up to m*amount/n a period beyond the limit.
+	// DegradedShare lets each limiter admit 1/n of each limit locally, where n is Rules.Share. That is
+	// amount/n credits, rounded down, in each of the limiter's own periods, or that many slots at a
+	// time. With m limiters, the fleet admits up to m*amount/n per period beyond the limit.
 	DegradedShare Degraded = "share"
 )
 
@@ -69,8 +69,8 @@ func (d Degraded) String() string {
 	return string(d)
 }
 
-// Extra returns how many credits of l each limiter may admit by itself in a period, or how many
-// slots at a time, while the coordinator is unavailable. It returns false if there is no bound.
+// Extra returns how many credits of l each limiter may admit locally per period, or how many slots
+// at a time, while the cluster is unavailable. It returns false if there is no limit.
 func (r Rules) Extra(l Limit) (Credits, bool) {
 	switch r.Degraded {
 	case DegradedOpen:

@@ -23,21 +23,22 @@ const (
 		"or nothing for sessions without it"
 )
 
-// Sharing says how the tenants of an account share it. All sessions that have the same value of the
-// label By are one tenant, and so are all sessions without that label. A sharing decides who is
-// granted what, and never how much is granted in total.
+// Sharing configures fair sharing of an account among tenants. All sessions with the same value of
+// the label By form one tenant, and so do all sessions without that label. Sharing decides which
+// tenant is granted credits, never how many are granted in total.
 type Sharing struct {
-	// By is the name of the label that tells tenants apart, 1..MaxLabelNameLen bytes. Sessions may
-	// have it beside the labels of their key.
+	// By is the name of the label that identifies a tenant, 1..MaxLabelNameLen bytes. Sessions may
+	// have it in addition to the labels of their key.
 	By string `json:"by" cbor:"1,keyasint"`
-	// Weights are those of 0..MaxShares tenants, in order of their names: 1..MaxShareWeight each.
+	// Weights has the weights of 0..MaxShares tenants, sorted by name, each in 1..MaxShareWeight.
 	// Every other tenant has weight 1.
 	Weights []Portion `json:"weights,omitempty" cbor:"2,keyasint,omitempty"`
-	// Guaranteed has the guarantees of 0..MaxShares tenants, in order of their names: percent of each
-	// limit. They are withheld from others if the tenant asked in this window or the last one.
+	// Guaranteed has the guaranteed shares of 0..MaxShares tenants, sorted by name, in percent of each
+	// limit. A share is withheld from others if its tenant requested credits in this window or the
+	// previous one.
 	Guaranteed []Portion `json:"guaranteed,omitempty" cbor:"3,keyasint,omitempty"`
-	// Reserved is the percentage of each limit that only PriorityHigh may draw on, once the rest is
-	// used. With all guarantees it is at most 100.
+	// Reserved is the percentage of each limit that only PriorityHigh may use, once the rest is used
+	// up. Together with all guarantees it is at most 100.
 	Reserved int64 `json:"reserved,omitempty" cbor:"4,keyasint,omitempty"`
 }
 
@@ -47,15 +48,15 @@ type Portion struct {
 	N      int64  `json:"n" cbor:"2,keyasint"`
 }
 
-// Priority of a session decides whether it may draw on the last credits of a shared account.
+// Priority determines whether a session may use the last credits of a shared account.
 type Priority string
 
 const (
-	// PriorityNormal is the default. It leaves what the sharing reserves.
+	// PriorityNormal is the default. It cannot use the reserved credits.
 	PriorityNormal Priority = ""
-	// PriorityHigh may draw on the reserved credits, too.
+	// PriorityHigh can also use the reserved credits.
 	PriorityHigh Priority = "high"
-	// PriorityLow leaves twice as much as is reserved.
+	// PriorityLow leaves twice the reserved amount unused.
 	PriorityLow Priority = "low"
 )
 

@@ -26,7 +26,7 @@ const (
 )
 
 // Out is a charge: a number of slots that are leased until the same instant, or of credits that
-// nobody can spend from then on.
+// cannot be spent from that instant on.
 type Out struct {
 	Until Instant `cbor:"1,keyasint"`
 	N     Credits `cbor:"2,keyasint"`
@@ -107,9 +107,9 @@ func (a *Account) Free(until Instant, n Credits) bool {
 	return true
 }
 
-// Extend does what a heartbeat asks for, and reports whether it did: n slots that are leased until
-// an instant are leased until a later one, the latest of all. It needs no room, since a limit that
-// is lowered takes no slot from those who have one.
+// Extend renews n slots for a heartbeat, and reports whether it did: slots that are leased until
+// one instant are leased until a later one, the latest of all. It needs no free capacity, because
+// lowering a limit does not revoke held slots.
 func (a *Account) Extend(until, to Instant, n Credits) bool {
 	if !a.Free(until, n) {
 		return false

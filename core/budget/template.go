@@ -30,8 +30,8 @@ const (
 	allowedLabel    = "1..64 of a-z 0-9 _, starting with a letter or digit"
 )
 
-// Template makes the key of an account out of labels. It is text with labels in braces, such as
-// "{org}/{team}". The zero Template has no labels and makes the empty key.
+// Template builds an account key from labels. It is text with labels in braces, such as
+// "{org}/{team}". The zero Template has no labels and builds the empty key.
 type Template struct {
 	text  string
 	parts []templatePart
@@ -42,8 +42,8 @@ type templatePart struct {
 	text, label string
 }
 
-// ParseTemplate reads a template. It has 1..MaxLabels labels, and each of them once. Text between
-// two labels must begin with one of / : | , ; @ #. The error says what would be allowed.
+// ParseTemplate parses a template with 1..MaxLabels distinct labels. Text between two labels must
+// begin with one of / : | , ; @ #. The error describes the allowed syntax.
 func ParseTemplate(text string) (Template, error) {
 	if len(text) > MaxKeyLen {
 		return Template{}, fmt.Errorf("1..%d bytes", MaxKeyLen)
@@ -102,10 +102,10 @@ func (t Template) Labels() (names []string) {
 	return names
 }
 
-// Key returns the key that labels make. Other labels than the template's are ignored. Different
-// values never make the same key: if there are several labels, a separator or percent sign in a
-// value is written as a percent sign and two hex digits. The error is a *FieldError. It names a
-// missing label, or the key if that would be too long.
+// Key builds the key from labels, ignoring labels that are not in the template. Different values
+// never produce the same key: if there are several labels, separators and percent signs in values
+// are percent-encoded. The error is a *FieldError that names a missing label, or the key if it
+// would be too long.
 func (t Template) Key(labels Labels) (string, error) {
 	if t.text == plainTemplate { // the usual one
 		if value, ok := labels.Get("key"); ok {

@@ -14,15 +14,15 @@ const MaxTenants = 64
 // apply to limits whose windows are independent, which remember one window.
 const fadePeriods = 2
 
-// Tenants is what a shared account knows of its tenants: their grants in this window, and what they
-// wanted in this one and the last. Sharing.Divide needs it to divide what is left. It does not
-// bound what is granted in total.
+// Tenants is the per-tenant state of a shared account: grants in this window, and demand in this
+// window and the previous one. Sharing.Divide uses it to divide the remaining credits. It does not
+// limit the total that is granted.
 type Tenants struct {
-	// By is the label that tells tenants apart. If the sharing has another label now, the table is
-	// void.
+	// By is the label that identifies a tenant. If the sharing now uses another label, the table is
+	// invalid.
 	By   string   `cbor:"1,keyasint"`
 	Rows []Tenant `cbor:"2,keyasint,omitempty"` // by name, each once
-	// Rest is the row that all tenants share that have none of their own. It has no name.
+	// Rest is the unnamed row shared by all tenants that do not have their own.
 	Rest *Tenant `cbor:"3,keyasint,omitempty"`
 }
 
@@ -31,8 +31,8 @@ type Tenant struct {
 	Name string `cbor:"1,keyasint,omitempty"`
 	// Granted is what the tenant's sessions were granted in the window, less what they returned.
 	Granted Credits `cbor:"2,keyasint,omitempty"`
-	// Asked is the largest sum of what they had been granted and asked for beside it, at any time of
-	// the window. Before is the same for the last window. The larger one is the tenant's demand.
+	// Asked is the peak, within the window, of the credits granted plus those additionally requested.
+	// Before is the same for the previous window. The larger of the two is the tenant's demand.
 	Asked  Credits `cbor:"3,keyasint,omitempty"`
 	Before Credits `cbor:"4,keyasint,omitempty"`
 	// Holders counts the sessions that asked in the window, and PrevHolders those that asked in the
@@ -47,7 +47,7 @@ type Tenant struct {
 // active reports whether the tenant asked in this window or the last one.
 func (r *Tenant) active() bool { return r.Asked > 0 || r.Before > 0 }
 
-// Clone returns a copy that shares no memory with t, and nil of nil.
+// Clone returns a deep copy of t, or nil if t is nil.
 func (t *Tenants) Clone() *Tenants {
 	if t == nil {
 		return nil
@@ -60,8 +60,8 @@ func (t *Tenants) Clone() *Tenants {
 	return c
 }
 
-// Row returns the row of a tenant. If there is none, it makes one while there is room, and else
-// returns the common row.
+// Row returns the row of a tenant. If there is none, it creates one unless the table is full, in
+// which case it returns the common row.
 func (t *Tenants) Row(s *Sharing, name string) *Tenant {
 	i, found := t.at(name)
 	switch {
@@ -82,9 +82,9 @@ func (t *Tenants) at(name string) (i int, found bool) {
 		func(r Tenant, name string) int { return cmp.Compare(r.Name, name) })
 }
 
-// Ask notes that a tenant asks for n credits of l, and whether it is cut: whether it may have
-// fewer. Nobody knows how many a cut tenant would want. It counts as wanting twice what it shows,
-// so that a tenant that is always cut soon counts as one that wants more than its part.
+// Ask records that a tenant requests n credits of l, and whether the request is cut, that is,
+// granted only in part. The true demand of such a tenant is unknown, so it counts as twice its
+// visible demand. A tenant that is always cut therefore soon counts as wanting more than its share.
 func (r *Tenant) Ask(l Limit, n Credits, cut bool) {
 	wants := min(r.Granted, l.Bound()) + min(n, l.Bound())
 	switch {
@@ -96,8 +96,9 @@ func (r *Tenant) Ask(l Limit, n Credits, cut bool) {
 	r.Asked = max(r.Asked, min(wants, l.Bound()))
 }
 
-// Denied notes that a tenant was denied, though it has not had its part. It counts as wanting all
-// there is. So in the next window it finds its whole part, and shows what it wants of that.
+// Denied records that a tenant was denied before it had received its share. It counts as wanting
+// everything, so that its full share is available in the next window, where it shows its real
+// demand.
 func (r *Tenant) Denied(l Limit) { r.Asked = l.Bound() }
 
 // Return notes that a tenant returned n credits. Credits that were granted before the tenant had a
@@ -153,8 +154,8 @@ func (r *Tenant) next(l Limit) Tenant {
 	return n
 }
 
-// Check returns how the table is broken, or nil if it is whole: its rows are in order and within
-// their bounds, and have no more credits in sum than the account has used.
+// Check returns an error if the table is inconsistent. Its rows must be sorted and within their
+// bounds, and their credits must not add up to more than the account has used.
 func (t *Tenants) Check(used Credits) error {
 	sum, before := Credits(0), ""
 	rows := t.Rows

@@ -9,11 +9,11 @@ import (
 	"unicode/utf8"
 )
 
-// FieldError is one problem of a budget: a field whose value is not allowed.
+// FieldError is a validation error of a budget: a field whose value is not allowed.
 type FieldError struct {
 	Field   string // the path of the field, such as "limits[1].amount"
-	Value   string // its value. Text is in quotes, and cut if it is long. Empty: it is missing
-	Allowed string // what would be allowed
+	Value   string // the value, with strings quoted and truncated; empty if missing
+	Allowed string // a description of the allowed values
 }
 
 // Error returns the problem in one line.

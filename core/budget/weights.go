@@ -20,19 +20,19 @@ const (
 
 const allowedWeight = "an integer, 1..1000000000"
 
-// Weight says that each unit of the cost that callers name Cost draws Times credits from every
-// limit of Metric. So callers say what they use, and the budget says how much that is worth.
+// Weight makes each unit of the cost named Cost consume Times credits from every limit of Metric.
+// Callers report what they use, and the budget sets its price.
 //
-// Only the named costs draw on a metric that has weights. A metric without weights at any level is
-// a cost itself, and each unit of it draws one credit.
+// Only the named costs are charged to a metric that has weights. A metric without weights at any
+// level is itself a cost, and each unit consumes one credit.
 type Weight struct {
 	Metric string `json:"metric" cbor:"1,keyasint"` // of a limit of the budget
 	Cost   string `json:"cost" cbor:"2,keyasint"`   // in the form of a metric's name
 	Times  int64  `json:"times" cbor:"3,keyasint"`  // 1..MaxWeight
 }
 
-// Of returns how many credits n units of the cost draw, and whether that is at most MaxAmount. n is
-// not negative.
+// Of returns how many credits n units of the cost consume, and whether that is at most MaxAmount. n
+// must not be negative.
 func (w Weight) Of(n Credits) (drawn Credits, ok bool) {
 	hi, lo := bits.Mul64(uint64(n), uint64(w.Times))
 	if hi > 0 || lo > uint64(MaxAmount) {

@@ -5,9 +5,9 @@ import (
 	"time"
 )
 
-// Zone knows how the clocks of a time zone are set, from the bytes of a TZif file (RFC 8536). It
-// never reads the host's time zone database. All replicas have the bytes from the same log entry,
-// and so the same windows.
+// Zone holds the rules of a time zone, parsed from a TZif file (RFC 8536). It never reads the
+// host's time zone database. All replicas get the data from the same log entry, and therefore
+// compute the same windows.
 type Zone struct {
 	name string
 	loc  *time.Location
