@@ -28,12 +28,12 @@ var (
 	unitOfTwo     = regexp.MustCompile(`^(\d{1,9}) ?([kKmMgG])$`)
 )
 
-// ErrAmount is returned by ParseAmount for text that is no whole number.
+// ErrAmount is returned by ParseAmount for text that is not a whole number.
 var ErrAmount = errors.New("a whole number, such as 30000 or 30_000")
 
-// ParseAmount reads a whole number as people and programs write it: 30000, 30_000, "30 000",
-// 1,000,000, 3e4 or 30000.0. It does not check the range. What may mean two numbers is refused,
-// such as 1,000. The error then names both, and otherwise says what is allowed.
+// ParseAmount parses a whole number in any of the common formats: 30000, 30_000, "30 000",
+// 1,000,000, 3e4 or 30000.0. It does not check the range. It rejects ambiguous input such as 1,000
+// with an error that names both readings. Other errors describe the accepted format.
 func ParseAmount(text string) (Credits, error) {
 	if m := thousandOrOne.FindStringSubmatch(text); m != nil {
 		return 0, fmt.Errorf("ambiguous, could mean %s%s or %s.%s: write a whole number without "+

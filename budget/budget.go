@@ -1,11 +1,11 @@
-// Package budget is for programs that read, write or change budgets. It has the types of budgets,
-// and Parse reads them from a YAML file.
+// Package budget defines budgets, the rate limit policies of leased, for programs that read, write
+// or modify them. Parse loads budgets from a YAML file.
 //
-// The types are those of package core/budget, where each is explained. That package has no YAML
-// reader, so that programs which only embed the client do without one.
+// The types are aliases of those in package core/budget, which documents them. That package has no
+// YAML parser, so programs that only embed the client do not depend on one.
 //
-// budget.go names the types, yaml.go has Parse, and yaml_budget.go reads the parts of a
-// budget. What is not about budgets in reading such files is in package yamlfile.
+// budget.go declares the aliases, yaml.go contains Parse, and yaml_budget.go parses the parts of a
+// budget. Package yamlfile contains the generic YAML parsing.
 package budget
 
 import (
@@ -48,7 +48,7 @@ type (
 	Division   = budget.Division
 )
 
-// The kinds of limits.
+// The kinds of limits: fixed window, sliding window, token bucket, and concurrency limit.
 const (
 	KindWindow  = budget.KindWindow
 	KindSliding = budget.KindSliding
@@ -56,7 +56,7 @@ const (
 	KindSlots   = budget.KindSlots
 )
 
-// The alignments: what the windows of a limit begin with.
+// The calendar units to which the windows of a limit can be aligned.
 const (
 	AlignMinute = budget.AlignMinute
 	AlignHour   = budget.AlignHour
@@ -65,7 +65,7 @@ const (
 	AlignMonth  = budget.AlignMonth
 )
 
-// The modes of limiters, what they do without a coordinator, and the priorities of sessions.
+// Limiter modes, policies for when the cluster is unavailable, and session priorities.
 const (
 	ModeLeased = budget.ModeLeased
 	ModeStrict = budget.ModeStrict
@@ -80,7 +80,7 @@ const (
 	PriorityLow    = budget.PriorityLow
 )
 
-// The bounds of budgets.
+// The ranges of valid budget values.
 const (
 	MaxAmount       = budget.MaxAmount
 	MinPer          = budget.MinPer
@@ -107,7 +107,7 @@ const (
 	UTCZone         = budget.UTCZone
 )
 
-// The bounds of calendar time, the zone UTC, and the error of ParsePer.
+// The range of calendar time, the UTC zone, and the error that ParsePer returns.
 var (
 	MinCalendar = budget.MinCalendar
 	MaxCalendar = budget.MaxCalendar
@@ -115,32 +115,32 @@ var (
 	ErrPer      = budget.ErrPer
 )
 
-// FormatPer returns per in the form that ParsePer reads, without units that are zero.
+// FormatPer formats per as ParsePer accepts it, omitting units that are zero.
 func FormatPer(per time.Duration) string { return budget.FormatPer(per) }
 
-// ValidateKey returns a *FieldError if an account cannot have the key. Only the accounts of keyed
-// budgets have one that is not empty.
+// ValidateKey returns a *FieldError if key is not a valid account key. Only accounts of keyed
+// budgets have a non-empty key.
 func ValidateKey(keyed bool, key string) error { return budget.ValidateKey(keyed, key) }
 
-// ParseTemplate reads a template with 1..MaxLabels labels, each of them once.
+// ParseTemplate parses a key template with 1..MaxLabels distinct labels.
 func ParseTemplate(text string) (Template, error) { return budget.ParseTemplate(text) }
 
-// LabelsOf returns the labels in a map, sorted.
+// LabelsOf converts a map to sorted Labels.
 func LabelsOf(values map[string]string) Labels { return budget.LabelsOf(values) }
 
-// ParentsFirst returns the budgets in their order, except that each comes after its parent if that
-// is among them.
+// ParentsFirst returns the budgets in their original order, except that each comes after its parent
+// if the parent is in the list.
 func ParentsFirst(budgets []Budget) []Budget { return budget.ParentsFirst(budgets) }
 
 // NewZone returns the zone that TZif bytes describe.
 func NewZone(name string, data []byte) (*Zone, error) { return budget.NewZone(name, data) }
 
-// CalendarOf returns the calendar time that a wall clock shows.
+// CalendarOf converts a wall-clock time to calendar time.
 func CalendarOf(wall time.Time) Calendar { return budget.CalendarOf(wall) }
 
-// Hierarchy returns the budgets that admissions to b draw on: b, its parent and so on up to the
-// root. named looks a budget up. If it does not know one, the hierarchy ends there, and whole is
-// false.
+// Hierarchy returns the budgets that a request to b is charged to: b, its parent, and so on up to
+// the root. named looks up a budget. If a budget is not found, the hierarchy stops there and whole
+// is false.
 func Hierarchy(
 	b Budget, named func(name string) (Budget, bool),
 ) (levels []Budget, whole bool, err error) {

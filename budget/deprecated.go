@@ -1,6 +1,6 @@
 package budget
 
-// Line returns the budgets that admissions to b draw on.
+// Line returns the budgets that a request to b is charged to.
 //
 // Deprecated: use Hierarchy.
 func Line(
@@ -9,7 +9,7 @@ func Line(
 	return Hierarchy(b, named)
 }
 
-// MaxFileSize is a size, in bytes, of a file that releases of all versions read.
+// MaxFileSize is a budget file size, in bytes, that every release can read.
 //
 // Deprecated: use MaxFileBytes.
 const MaxFileSize = 2 << 20

@@ -23,8 +23,8 @@ var units = map[string]time.Duration{
 // part is a number with its unit, as in "1 hour 30 minutes".
 var part = regexp.MustCompile(`^(\d{1,15}) ?([a-zA-Z]+) ?`)
 
-// ParsePer reads a period with its unit: 30s, 1h30m, 1d, 1w, 1min or "2 hours". Otherwise it
-// returns an error that matches ErrPer, and names both readings of what may mean two periods.
+// ParsePer parses a period with a unit: 30s, 1h30m, 1d, 1w, 1min or "2 hours". For other input it
+// returns an error that matches ErrPer. If the input is ambiguous, the error names both readings.
 func ParsePer(s string) (time.Duration, error) {
 	if per, err := budget.ParsePer(s); err == nil {
 		return per, nil

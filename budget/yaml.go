@@ -2,24 +2,24 @@ package budget
 
 import "github.com/leased-io/leased/budget/yamlfile"
 
-// MaxFileBytes is the largest size of a budget file, in bytes: 10,000 budgets of four limits, each
-// field on a line of its own.
+// MaxFileBytes is the maximum size of a budget file, in bytes. It fits 10,000 budgets of four
+// limits, with each field on its own line.
 const MaxFileBytes = 8 << 20
 
 var budgetFile = yamlfile.NewForm("budgets", MaxFileBytes, "name", "keyed", "key", "parent",
 	"limits", "weights", "mode", "degraded", "unlimited", "sharing", "metric", "kind", "amount", "per",
 	"slots", "burst", "align", "zone", "share", "by", "guaranteed", "reserved")
 
-// ParseError is one problem of a budget file, and where it is. Parse leaves File empty.
+// ParseError is one error in a budget file, with its position. Parse leaves File empty.
 type ParseError = yamlfile.ParseError
 
 // File is a budget file that was read into memory.
 type File struct {
-	Name string // is named in errors
+	Name string // used in error messages
 	Data []byte
 }
 
-// Parse reads a budget file. That is YAML of the form
+// Parse parses a budget file, which is YAML of the form
 //
 //	budgets:
 //	  - name: chat
@@ -32,26 +32,26 @@ type File struct {
 //	    degraded: {share: 20}  # or closed, open; default: closed
 //	    unlimited: [hits]      # default: none
 //
-// Budgets may have a parent, a key of several labels, weights for costs, and tenants that share
-// them:
+// A budget can also have a parent, a key made of several labels, cost weights, and fair sharing
+// among tenants:
 //
 //	budgets:
 //	  - name: team
-//	    key: "{org}/{team}"    # in place of keyed, which means "{key}"
-//	    parent: org            # an admission draws on its limits as well
+//	    key: "{org}/{team}"    # instead of keyed, which means "{key}"
+//	    parent: org            # requests are also charged to its limits
 //	    limits:
 //	      - {metric: tokens, amount: 30_000, per: 1m}
 //	    weights:
 //	      tokens: {input_tokens: 1, output_tokens: 5}
 //	    sharing: {by: user, weights: {batch: 1}, guaranteed: {web: 20}, reserved: 10}
 //
-// Parse returns the budgets in canonical form, in the order of the file. Several YAML documents in
-// one file count as one. The file may be UTF-8 or UTF-16, with or without a byte-order mark.
+// Parse returns the budgets in canonical form, in file order. Multiple YAML documents in one file
+// are treated as one. The file may be UTF-8 or UTF-16, with or without a byte-order mark.
 //
-// Parse is strict, so that a typing error cannot become a policy. It refuses unknown and repeated
-// fields, repeated names, aliases, tags, a file without budgets, and numbers and periods that may
-// mean two things (ParseAmount, ParsePer). The error joins all problems, each a *ParseError. Its
-// text has ten of a kind. A large file is not read on after a thousand.
+// Parse is strict, so that a typo cannot become a policy. It rejects unknown and duplicate fields,
+// duplicate names, aliases, tags, a file without budgets, and ambiguous numbers and periods (see
+// ParseAmount and ParsePer). The error joins all problems, each a *ParseError, and its message
+// lists up to ten of each kind. Parsing of a large file stops after a thousand errors.
 func Parse(data []byte) ([]Budget, error) {
 	files, err := ParseFiles(File{Data: data})
 	if err != nil {
@@ -60,14 +60,14 @@ func Parse(data []byte) ([]Budget, error) {
 	return files.Budgets, nil
 }
 
-// Parsed are the budgets of some files, which know where they came from.
+// Parsed holds the budgets of one or more files, with their source positions.
 type Parsed struct {
-	Budgets []Budget // in canonical form, in the order of the files
+	Budgets []Budget // in canonical form, in file order
 	sources map[string]source
 }
 
-// ParseFiles reads several budget files as Parse reads one: they count as one, so a budget may have
-// its parent in another file, and may be in one file only.
+// ParseFiles parses several budget files as if they were one, like Parse. A budget's parent may be
+// in another file, and each budget may be defined in only one file.
 func ParseFiles(files ...File) (*Parsed, error) {
 	return newFileReader().files(files...)
 }
@@ -90,12 +90,12 @@ func (r *fileReader) files(files ...File) (*Parsed, error) {
 	return &Parsed{Budgets: r.budgets, sources: r.sources}, nil
 }
 
-// Written returns the named budget with its limits in the order of its file. That is the order in
-// which the fields of its problems count.
+// Written returns the named budget with its limits in file order. The field paths in its errors use
+// that order.
 func (p *Parsed) Written(name string) Budget { return p.sources[name].written }
 
-// Place returns a problem of the named budget that was found after it was read, with where the
-// field is in its file.
+// Place adds the position of the field in its file to an error that was found in the named budget
+// after parsing.
 func (p *Parsed) Place(name string, problem *FieldError) *ParseError {
 	from := p.sources[name]
 	at, ok := from.places[problem.Field]
@@ -106,6 +106,6 @@ func (p *Parsed) Place(name string, problem *FieldError) *ParseError {
 		Allowed: problem.Allowed})
 }
 
-// Join returns problems as one error whose text has ten of a kind. It returns nil if there are
-// none.
+// Join combines errors into one, whose message lists up to ten of each kind. It returns nil if
+// there are none.
 func Join(found []*ParseError) error { return yamlfile.Join(found) }

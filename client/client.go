@@ -27,8 +27,9 @@ const (
 	keyLifetime     = "lifetime"
 )
 
-// Client is a process's connection to the coordinator: it opens limiters and changes budgets.
-// One is enough for a process. Safe for concurrent use. New returns one; a zero Client is closed.
+// Client is a connection to a leased cluster. It opens limiters and manages budgets. A process
+// needs only one Client, which is safe for concurrent use. Create it with New; the zero Client is
+// closed.
 type Client struct {
 	cluster   *rpc.Cluster
 	batcher   *rpc.Batcher
@@ -53,9 +54,9 @@ type Client struct {
 	limiters map[openLimiter]struct{} // nil once the client is closed
 }
 
-// New returns a client of the cluster whose nodes listen at endpoints, each host:port or a gRPC
-// target with a scheme. One endpoint that answers is enough: any node takes any call. New does
-// not block: connections are made when they are needed. Errors match ErrInvalid.
+// New returns a client for the cluster whose nodes listen at endpoints. Each endpoint is host:port
+// or a gRPC target with a scheme. One reachable endpoint is enough, because any node accepts any
+// request. New does not block: connections are established on demand. Errors match ErrInvalid.
 func New(endpoints []string, opts ...Option) (*Client, error) {
 	o, err := newOptions(opts)
 	if err != nil {
@@ -103,18 +104,19 @@ var (
 	_ openLimiter = (*KeyedLimiter)(nil)
 )
 
-// Limiter opens a limiter on a budget, or on one account of a keyed one. It blocks until the
-// coordinator has opened a session, trying again until ctx ends, and then, no longer than a
-// call timeout, until the first request for credits is decided: on a budget with credits left
-// the first Allow succeeds. ctx has no part in the limiter's life after that. With InBackground it
+// Limiter opens a rate limiter for a budget, or for one account of a keyed budget. It blocks until
+// the cluster has opened a session, retrying until ctx is done. It then waits up to one call
+// timeout for the first request for credits, so that the first Allow succeeds if the budget has
+// credits left. ctx does not affect the limiter after Limiter returns. With InBackground, Limiter
 // does not block.
 //
-// Each limiter is a session with leases of its own: two of the same budget and key in a process
-// are correct but share nothing, so a process should open one and share it.
+// Each limiter is a session with its own leases. Two limiters for the same budget and key in one
+// process are correct but share nothing, so a process should open one and share it.
 //
-// Errors match ErrUnknownBudget, ErrInvalid (the key does not fit the budget, a name is
-// malformed), ErrClosed, or ErrUnavailable with ctx's error. With FailOpen there is a limiter also
-// where no coordinator answers (UnavailableAfter): it admits until one does.
+// Errors match ErrUnknownBudget, ErrInvalid (the key is not valid for the budget, or a name is
+// malformed), ErrClosed, or ErrUnavailable together with ctx's error. With FailOpen, Limiter also
+// returns a limiter if the cluster is unavailable (see UnavailableAfter); that limiter admits
+// requests until the cluster responds.
 func (c *Client) Limiter(
 	ctx context.Context, budget string, opts ...LimiterOption,
 ) (*Limiter, error) {
@@ -254,9 +256,9 @@ func (c *Client) budgetChanged(budget string, revision uint64) {
 	}
 }
 
-// Close closes all limiters at once, as Limiter.Close does, and then the connections. It blocks
-// until that is done, within the same bounds; what was not given back then stays charged until its
-// window ends. Closing again returns nil at once.
+// Close closes all limiters concurrently, as Limiter.Close does, and then closes the connections.
+// It blocks until it is done, with the same timeouts as Limiter.Close. Credits that were not
+// returned by then stay charged until their window ends. Later calls return nil immediately.
 func (c *Client) Close(ctx context.Context) error {
 	c.mu.Lock()
 	limiters := c.limiters
@@ -287,13 +289,13 @@ func (c *Client) Close(ctx context.Context) error {
 	return errors.Join(errs...)
 }
 
-// CallCounters count what a client has sent for its limiters.
+// CallCounters count the RPCs that a client has sent for its limiters.
 type CallCounters struct {
-	Calls    uint64 // messages
-	Requests uint64 // in them, each counted as often as it was sent
+	Calls    uint64 // messages sent
+	Requests uint64 // requests in those messages, including retries
 }
 
-// Calls returns what was sent so far to open sessions, to acquire and to give back.
+// Calls returns the number of RPCs sent so far to open sessions and to acquire and return credits.
 func (c *Client) Calls() CallCounters {
 	if c.batcher == nil {
 		return CallCounters{}

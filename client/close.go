@@ -53,12 +53,11 @@ type closing struct {
 	closeErr  error          // set before
 }
 
-// Close ends the limiter: waiters get ErrClosed, a request that is under way gets its decision, and
-// every credit held goes back to the budget for others. It blocks until the coordinator has taken
-// them, or until ctx ends, but for two seconds at most. If ctx has ended already, it still takes up
-// to a second to give them back. An error that matches ErrUnavailable says that they may still be
-// charged: until their window ends, nobody can use them. Closing again waits for the first Close
-// and returns its error.
+// Close closes the limiter. Waiting callers get ErrClosed, an in-flight request completes, and all
+// unused credits are returned to the budget. Close blocks until the cluster has accepted them or
+// ctx is done, for at most two seconds. If ctx is already done, Close still spends up to one second
+// returning them. An error that matches ErrUnavailable means that the credits may stay charged, and
+// unusable, until their window ends. Later calls wait for the first Close and return its error.
 func (l *Limiter) Close(ctx context.Context) error {
 	if l.setup == nil {
 		return nil

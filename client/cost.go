@@ -9,12 +9,14 @@ import (
 	"github.com/leased-io/leased/lease"
 )
 
-// Cost is what an admission takes, by the names that the budget declares: its metrics or, where it
-// has weights, what these weigh. Another of the budget's names costs nothing. A metric with several
-// limits (requests per minute and per day, or of a budget and its parent) draws on each. Valid
-// costs are 0..budget.MaxAmount each, and so is what they draw on a limit once they are weighed;
-// they name only what the budget or one above it declares, and at least one of that. What costs 0
-// is admitted, whatever is left.
+// Cost is the amount that a request consumes, keyed by the names that the budget declares: its
+// metrics or, if it has weights, the weighted inputs. Omitted names cost nothing. A metric with
+// several limits (requests per minute and per day, or limits of a budget and its parent) is charged
+// to each.
+//
+// Each amount must be in 0..budget.MaxAmount, and so must the weighted total for each limit. A Cost
+// must have at least one name, and only names that the budget or one of its ancestors declares. A
+// cost of 0 is admitted regardless of the remaining credits.
 type Cost map[string]int64
 
 // noCost stands for a nil Cost.

@@ -10,42 +10,43 @@ import (
 	"github.com/leased-io/leased/core/budget"
 )
 
-// Verdict is how a limiter has decided. The zero Verdict is none.
+// Verdict is the outcome of a rate limit decision. The zero Verdict means that no decision was
+// made.
 type Verdict uint8
 
-// The verdicts. Only Allowed, FailedOpen and Shadowed let the caller go ahead.
+// The verdicts. Only Allowed, FailedOpen and Shadowed let the caller proceed.
 const (
-	// Allowed: the cost was spent from live leases, within the budget.
+	// Allowed means that the cost was spent from valid leases, within the budget.
 	Allowed Verdict = iota + 1
-	// Denied: a limit has too little left, by the coordinator's last word.
+	// Denied means that a limit has too few credits left, according to the cluster's latest response.
 	Denied
-	// Pending: not enough credits are held here, and the coordinator is being asked; or what is
-	// held is for callers that wait already.
+	// Pending means that the limiter has too few credits and is requesting more from the cluster, or
+	// that its credits are needed for callers that are already waiting.
 	Pending
-	// Unavailable: not enough credits are held here, and the coordinator has not answered for a
-	// while. Whether the budget has credits left is unknown.
+	// Unavailable means that the limiter has too few credits and the cluster has not responded for
+	// some time. Whether the budget has credits left is unknown.
 	Unavailable
-	// TooLarge: the cost exceeds what a limit allows at once. Asking again is of no use.
+	// TooLarge means that the cost exceeds what a limit allows at once. Retrying does not help.
 	TooLarge
-	// UnknownBudget: the budget was deleted. The limiter goes on asking, so it recovers if the
+	// UnknownBudget means that the budget was deleted. The limiter keeps retrying, and recovers if the
 	// budget is created again.
 	UnknownBudget
-	// Invalid: the cost does not fit the budget.
+	// Invalid means that the cost is not valid for the budget.
 	Invalid
-	// Closed: the limiter was closed.
+	// Closed means that the limiter was closed.
 	Closed
-	// FailedOpen: admitted without credits and outside the budget's bound. The verdict would have
-	// been Unavailable, but the limiter was opened with FailOpen, or the budget says so
-	// (budget.Degraded).
+	// FailedOpen means that the request was admitted without credits, outside the budget's guarantee.
+	// The verdict would have been Unavailable, but the limiter was opened with FailOpen or the budget
+	// is configured to fail open (budget.Degraded).
 	FailedOpen
-	// Shadowed: admitted without credits and outside the budget's bound, since the budget is in
-	// shadow mode. Decision.Would has the verdict of the other modes.
+	// Shadowed means that the request was admitted without credits, outside the budget's guarantee,
+	// because the budget is in shadow mode. Decision.Would has the verdict under enforcement.
 	Shadowed
-	// TooManyKeys: a KeyedLimiter has MaxKeys keys, and none of them is idle. Nothing was spent,
-	// nor asked for.
+	// TooManyKeys means that a KeyedLimiter has MaxKeys keys and none of them is idle. No credits were
+	// spent or requested.
 	TooManyKeys
-	// NotAllowed: this client may not lease of the budget. The limiter goes on asking, so it recovers
-	// if that is allowed.
+	// NotAllowed means that the client does not have permission to lease from the budget. The limiter
+	// keeps retrying, and recovers if permission is granted.
 	NotAllowed
 
 	// verdictCount is the length of every array that a Verdict indexes. It stays last.
@@ -58,7 +59,7 @@ var verdictNames = [verdictCount]string{
 	"not allowed",
 }
 
-// String returns the verdict in words.
+// String returns the name of the verdict.
 func (v Verdict) String() string {
 	if int(v) < len(verdictNames) {
 		return verdictNames[v]
@@ -66,32 +67,35 @@ func (v Verdict) String() string {
 	return fmt.Sprintf("verdict %d", uint8(v))
 }
 
-// Decision is a verdict with its reasons. Fields that do not belong to the verdict are zero.
+// Decision is a verdict with its details. Fields that do not apply to the verdict are zero.
 //
-// It has four fields, as many as the compiler returns in registers: more would slow down Allow.
+// Decision has only four fields so that the compiler returns it in registers, which keeps Allow
+// fast.
 type Decision struct {
 	Verdict Verdict
-	// Would is, with Shadowed, the verdict that any other mode would have come to. The fields below
-	// belong to that one then.
+	// Would is set with Shadowed: the verdict if the budget were enforced. The fields below then
+	// describe that verdict.
 	Would Verdict
 	// RetryAfter is set with Denied, as in DeniedError.
 	RetryAfter time.Duration
-	// Decider names the budget or the limit that decided. It is nil only in a Decision that no
-	// limiter made.
+	// Decider identifies the budget or limit that made the decision. It is nil only in a Decision that
+	// did not come from a limiter.
 	*Decider
 }
 
-// Decider is the budget that decided, and with some verdicts the limit. It must not be changed.
+// Decider identifies the budget that made a decision and, for some verdicts, the limit. It must not
+// be modified.
 type Decider struct {
 	Budget string
-	// The limit that decided, with Denied and TooLarge. LimitOf is the budget that has it: Budget
-	// or one above it. Amount is the most that it allows at once; of a bucket, its burst.
+	// These fields describe the deciding limit, and are set with Denied and TooLarge. LimitOf is the
+	// budget that defines it: Budget or an ancestor. Amount is the most that the limit allows at once;
+	// for a token bucket, its burst.
 	LimitOf string
 	Metric  string
 	Kind    budget.Kind
 	Per     time.Duration
 	Amount  budget.Credits
-	// Cost is set with TooLarge: what the caller asked of that limit.
+	// Cost is set with TooLarge: the amount that the caller requested from the limit.
 	Cost budget.Credits
 	// Left and Blocked are set with Denied, as in DeniedError.
 	Left    budget.Credits
@@ -101,8 +105,8 @@ type Decider struct {
 	refused *limitRecord // with Denied and TooLarge: where that is counted
 }
 
-// Allowed reports whether the caller may go ahead: within the budget, or by an explicit policy
-// outside of it.
+// Allowed reports whether the caller may proceed, either within the budget or under an explicit
+// policy such as fail-open or shadow mode.
 func (d Decision) Allowed() bool {
 	return d.Verdict == Allowed || d.Verdict == FailedOpen || d.Verdict == Shadowed
 }
@@ -110,8 +114,8 @@ func (d Decision) Allowed() bool {
 // errNoDecision is the error of a zero Decision.
 var errNoDecision = errors.New("leased: no decision was made")
 
-// Err returns nil when the caller may go ahead, and otherwise the verdict as an error:
-// *DeniedError, *TooLargeError, or one that matches the sentinel of the verdict's name.
+// Err returns nil if the caller may proceed. Otherwise it returns the verdict as an error: a
+// *DeniedError, a *TooLargeError, or an error that matches the sentinel named after the verdict.
 func (d Decision) Err() error {
 	if d.Decider == nil {
 		d.Decider = &Decider{}

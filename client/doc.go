@@ -1,65 +1,65 @@
-// Package client limits what a process may do against budgets that a whole fleet shares.
+// Package client is the Go client for leased, a distributed rate limiter. It enforces budgets
+// (global rate limits, quotas and concurrency limits) that are shared by a fleet of processes.
 //
-// # Connect
+// # Connecting
 //
-// A process needs one Client, and one Limiter for each budget that it draws on:
+// A process needs one Client, and one Limiter for each budget that it uses:
 //
 //	c, err := client.New([]string{"10.0.0.1:7101", "10.0.0.2:7101", "10.0.0.3:7101"})
 //	...
 //	defer c.Close(context.Background())
 //	llm, err := c.Limiter(ctx, "llm")
 //
-// A Limiter holds leases: credits that the coordinator has charged to the budget. Callers spend
-// them without the network, so a slow coordinator delays no decision, and the fleet as a whole
-// never admits more than the budget.
+// A Limiter holds leases: credits that the cluster has already charged to the budget. Callers spend
+// them locally, without a network round trip, so a slow cluster does not delay a decision and the
+// fleet as a whole never admits more than the budget.
 //
-// # Allow, decide or wait
+// # Allow, Decide and Wait
 //
-//	if d := llm.Allow(); !d.Allowed() { // at once
+//	if d := llm.Allow(); !d.Allowed() { // returns immediately
 //		return d.Err()
 //	}
-//	d, err := llm.Decide(ctx, 1) // after one round trip at most
-//	err = llm.Wait(ctx, 1)       // once the credits are there
+//	d, err := llm.Decide(ctx, 1) // takes at most one round trip
+//	err = llm.Wait(ctx, 1)       // blocks until credits are available
 //
-// Budgets with several metrics take a Cost by name:
+// For a budget with several metrics, pass a Cost:
 //
 //	d := llm.AllowCost(client.Cost{"requests": 1, "tokens": 1200})
 //
-// On a budget with limits of slots, an admission is held until it is released:
+// For a concurrency limit (a limit of kind slots), acquire a slot and release it afterwards:
 //
 //	slot, err := jobs.AcquireSlot(ctx)
 //	...
 //	defer slot.Release()
-//	work(slot.Lost()) // closed if others may have the slot before it is released
+//	work(slot.Lost()) // closed if the slot is lost before it is released
 //
-// For a budget with an account for each user, tenant or API key there is one limiter for all keys:
+// For per-user, per-tenant or per-API-key limits, one KeyedLimiter serves all keys:
 //
 //	users, err := c.Keyed(ctx, "users")
 //	...
 //	d, err := users.For("user-42").Decide(r.Context(), 1)
 //
-// # Outcomes
+// # Verdicts and errors
 //
-// A Decision says why a caller may not go ahead:
+// A Decision explains why a request was not admitted:
 //
-//   - Denied: a limit has too little left. RetryAfter is the time until there is enough; 0: nobody
-//     knows.
-//   - Pending: the credits are not here yet, and are being asked for. Try again soon, or use
-//     Decide.
-//   - Unavailable: the coordinator does not answer, so nobody knows what is left. A limiter that
-//     was opened with FailOpen admits the caller instead, outside the budget's bound.
-//   - TooLarge, Invalid, UnknownBudget, NotAllowed, Closed: asking again is of no use.
+//   - Denied: a limit has too few credits left. RetryAfter is the time until it has enough, or 0 if
+//     that is unknown.
+//   - Pending: the limiter is still requesting credits. Retry shortly, or use Decide.
+//   - Unavailable: the cluster is not responding, so the remaining credits are unknown. A limiter
+//     opened with FailOpen admits the request instead, outside the budget's guarantee.
+//   - TooLarge, Invalid, UnknownBudget, NotAllowed, Closed: retrying does not help.
 //
-// Decision.Err returns the same as an error, to be matched with errors.Is. A call to the
-// coordinator that fails with ErrUnavailable may have taken effect all the same.
+// Decision.Err returns the same information as an error, for use with errors.Is. A request to the
+// cluster that fails with ErrUnavailable may still have taken effect.
 //
-// # Elsewhere
+// # Related packages
 //
-// Package admin has what operators need: budgets, members, backups. Package clienttest has a
-// coordinator for tests of programs that use this one.
+// Package admin manages budgets, members and backups. Package clienttest provides a cluster for
+// testing programs that use this package.
 //
-// # Close
+// # Shutdown
 //
-// Client.Close gives back what the limiters hold, so that others can use it at once. What a process
-// does not give back stays charged until the end of its window.
+// Client.Close returns unused credits so that other processes can use them immediately. Credits
+// that a process does not return stay charged until their window ends.
 package client

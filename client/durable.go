@@ -14,27 +14,27 @@ import (
 	"github.com/leased-io/leased/transport/wire"
 )
 
-// Reservations reserves credits that the cluster holds itself: for a function or a script that
-// dies before the cost is known, or for a process that settles what another one has reserved. A
-// Limiter is faster, since each call here is a round trip and an entry in the log.
+// Reservations manages reservations that are stored in the cluster. Use it in a serverless function
+// or script that exits before the cost is known, or when one process settles what another reserved.
+// A Limiter is faster, because each call here is a round trip and a Raft log entry.
 //
-//	id := client.NewReservationID() // for whoever settles
+//	id := client.NewReservationID() // pass it to the process that settles
 //	r, err := c.Reservations().Reserve(ctx, id, "llm", client.Cost{"requests": 1, "tokens": 4096})
 //	if err != nil {
 //		return err
 //	}
-//	... // begin within r.BeginWithin()
+//	... // start the work within r.BeginWithin()
 //	_, err = c.Reservations().Settle(ctx, id, client.Cost{"tokens": 612})
 //
-// All calls may be repeated, by any process and over any node: a reservation is charged once, and
-// settled once. It lives on while processes and nodes fail.
+// All calls are idempotent and can be retried from any process through any node: a reservation is
+// charged once and settled once. It survives process and node failures.
 type Reservations struct{ client *Client }
 
-// Reservations returns a client for reservations that the cluster holds. Nothing is to be closed of
-// it.
+// Reservations returns a client for reservations that are stored in the cluster. It does not need
+// to be closed.
 func (c *Client) Reservations() Reservations { return Reservations{c} }
 
-// Reservations is Client.Reservations of the limiter's client. Status names the account.
+// Reservations returns Client.Reservations of the limiter's client. Status identifies the account.
 func (l *Limiter) Reservations() Reservations {
 	if l.setup == nil {
 		return Reservations{}
@@ -42,7 +42,7 @@ func (l *Limiter) Reservations() Reservations {
 	return l.client.Reservations()
 }
 
-// Reservations is Client.Reservations of the key's client. Status names the account.
+// Reservations returns Client.Reservations of the key's client. Status identifies the account.
 func (k Key) Reservations() Reservations {
 	if k.of == nil || k.of.setup == nil {
 		return Reservations{}
@@ -50,7 +50,7 @@ func (k Key) Reservations() Reservations {
 	return k.of.client.Reservations()
 }
 
-// Closed returns a channel that is closed when the client is. What it has reserved lives on.
+// Closed returns a channel that is closed when the client is closed. Its reservations stay open.
 func (r Reservations) Closed() <-chan struct{} {
 	if r.client == nil || r.client.cluster == nil {
 		return lostAlready
@@ -58,18 +58,18 @@ func (r Reservations) Closed() <-chan struct{} {
 	return r.client.cluster.Closed()
 }
 
-// ReservationID names a reservation that the cluster holds, by 32 hex digits. It is a secret:
-// whoever has it may settle. The cluster keeps a hash of it alone.
+// ReservationID identifies a reservation in the cluster, as 32 hex digits. It is a secret, because
+// any client that has it can settle the reservation. The cluster stores only its hash.
 type ReservationID string
 
-// NewReservationID draws an id.
+// NewReservationID returns a random ID.
 func NewReservationID() ReservationID {
 	var id [16]byte
 	rand.Read(id[:]) // it never fails
 	return ReservationID(hex.EncodeToString(id[:]))
 }
 
-// LogValue keeps the id out of logs.
+// LogValue redacts the ID in logs.
 func (ReservationID) LogValue() slog.Value { return slog.StringValue("secret") }
 
 func (id ReservationID) bytes() ([]byte, error) {
@@ -80,25 +80,26 @@ func (id ReservationID) bytes() ([]byte, error) {
 	return b, nil
 }
 
-// ReservationState says what has become of a reservation that the cluster holds.
+// ReservationState is the state of a reservation in the cluster.
 type ReservationState string
 
-// The states of a reservation that the cluster holds.
+// The states of a reservation in the cluster.
 const (
 	ReservationOpen      ReservationState = "open"
 	ReservationSettled   ReservationState = "settled"
 	ReservationCancelled ReservationState = "cancelled"
-	// ReservationExpired: nobody settled it in its lifetime, so that all of it counts as used.
+	// ReservationExpired means that the reservation was not settled within its lifetime, and counts as
+	// fully used.
 	ReservationExpired ReservationState = "expired"
 )
 
-// HeldReservation is a reservation that the cluster holds, as it was when it was asked.
+// HeldReservation is a snapshot of a reservation that is stored in the cluster.
 type HeldReservation struct {
 	State  ReservationState
 	Budget string
 	Cost   Cost
-	Used   Cost // once it is not open any more
-	// EndsIn is the rest of its lifetime, in cluster time.
+	Used   Cost // set once the reservation is no longer open
+	// EndsIn is the remaining lifetime, in cluster time.
 	EndsIn time.Duration
 
 	seq   uint64
@@ -107,8 +108,8 @@ type HeldReservation struct {
 	begin time.Duration
 }
 
-// BeginWithin returns for how long, from now on, what was reserved for may begin. If that is 0 it
-// would be outside the budget's bound. It may take as long as it likes.
+// BeginWithin returns the time left in which to start the reserved work. If it is 0, starting the
+// work would be outside the budget's guarantee. Once started, the work can take any amount of time.
 func (r *HeldReservation) BeginWithin() time.Duration {
 	if r.clock == nil {
 		return 0
@@ -118,25 +119,24 @@ func (r *HeldReservation) BeginWithin() time.Duration {
 	return max(0, r.begin-time.Duration(passed))
 }
 
-// Reserve waits until all of cost is charged to the budget and to those above it, as one admission
-// is. Without credits it asks again when there should be some; nobody has a place in a line. What
-// it is for must begin within BeginWithin, which is not over when Reserve returns. So an id stands
-// for one beginning.
+// Reserve waits until all of cost is charged to the budget and its ancestors, as a single
+// admission. If there are too few credits, it retries when more are expected; callers are not
+// queued in order. The reserved work must start within BeginWithin, which has not elapsed when
+// Reserve returns. An ID therefore covers one start of the work.
 //
-// Of the options, WithKey, WithLabels, WithPriority and ReservationLifetime mean something here:
-// the lifetime is 1 s to 24 hours. Errors match ErrDenied or ErrUnavailable with ctx's error,
-// ErrTooLarge, ErrUnknownBudget, ErrClosed, or ErrInvalid: the cost does not fit the budget, it has
-// slots, or the id is that of another reservation. If the id's reservation is not open any more,
-// the error is ErrSettled or ErrExpired. After ErrUnavailable there may be a reservation: Cancel
-// it, or all of it counts as used at the end of its lifetime.
+// The options that apply are WithKey, WithLabels, WithPriority and ReservationLifetime (1 second to
+// 24 hours). Errors match ErrDenied or ErrUnavailable together with ctx's error, ErrTooLarge,
+// ErrUnknownBudget, ErrClosed, or ErrInvalid (the cost is not valid for the budget, the budget has
+// slots, or the ID belongs to another reservation). If the ID's reservation is no longer open, the
+// error is ErrSettled or ErrExpired. After ErrUnavailable the reservation may exist: call Cancel,
+// or it counts as fully used when it expires.
 func (r Reservations) Reserve(
 	ctx context.Context, id ReservationID, budget string, cost Cost, opts ...LimiterOption,
 ) (*HeldReservation, error) {
 	return r.reserve(ctx, id, budget, cost, opts, untilAdmitted)
 }
 
-// TryReserve is Reserve for a caller that does not wait for credits: the error is a *DeniedError
-// then.
+// TryReserve is like Reserve, but returns a *DeniedError instead of waiting for credits.
 func (r Reservations) TryReserve(
 	ctx context.Context, id ReservationID, budget string, cost Cost, opts ...LimiterOption,
 ) (*HeldReservation, error) {
@@ -177,16 +177,18 @@ func (r Reservations) reserve(
 	}
 }
 
-// Replace reserves for what has begun already, and cancels another reservation in the same step: so
-// nobody else gets what that one gives back. It is for an id that is known too late, such as that
-// of a job that was reserved for and then begun elsewhere: whoever sees the job end can settle it.
+// Replace reserves credits for work that has already started and atomically cancels another
+// reservation, so that no other client can take the credits in between. Use it when the ID becomes
+// known late, such as the ID of a job that was reserved for and then started elsewhere. Any process
+// that sees the job finish can then settle it.
 //
-// The new reservation may use the credits of the other one. If it is refused, the other one stays
-// open and charged, and must still be settled. (A cluster that has members of a release before
-// version 7 of its rules cancels the other one all the same.)
+// The new reservation may use the credits of the old one. If it is denied, the old one stays open
+// and charged, and must still be settled. (Before cluster version 7, the old one is canceled
+// anyway.)
 //
-// It may be repeated, and by anybody. The other reservation is over then, or never was, and nothing
-// more is charged. Options and errors are those of TryReserve. BeginWithin means nothing here.
+// Replace is idempotent, and any client can retry it. If the old reservation is already closed or
+// never existed, a retry charges nothing more. Options and errors are those of TryReserve.
+// BeginWithin does not apply.
 func (r Reservations) Replace(
 	ctx context.Context, other, id ReservationID, budget string, cost Cost, opts ...LimiterOption,
 ) (*HeldReservation, error) {
@@ -282,24 +284,24 @@ func (r Reservations) ask(
 	return got, nil, nil
 }
 
-// Settle says what was used, in the names of the reserved cost. A metric that actual does not name
-// was used as reserved, so that Settle(ctx, id, nil) says that all was.
+// Settle reports the actual usage, with the same names as the reserved cost. A metric that actual
+// omits counts as used as reserved, so Settle(ctx, id, nil) reports that everything was used.
 //
-// What was not used is there for others at once, in the window that was charged and in no other.
-// What was used beyond is charged as far as credits are left. The rest is owed by the account, at
-// most one whole limit, and repaid before anybody is granted more of it.
+// Unused credits are refunded immediately, and only to the window that was charged. Usage beyond
+// the reservation is charged against the remaining credits. The rest becomes debt of the account,
+// capped at one full limit, which is repaid before more credits of that limit are granted.
 //
-// Only the first Settle or Cancel counts. Repeating it changes nothing, and returns the same for 10
-// minutes. If it was settled as something else the error is ErrSettled, and ErrExpired after its
-// lifetime, when all of it counts as used. Errors also match ErrUnknownReservation, ErrInvalid,
-// ErrClosed, or ErrUnavailable with ctx's error.
+// Only the first Settle or Cancel takes effect. A retry changes nothing and returns the same result
+// for 10 minutes. The error is ErrSettled if the reservation was settled with a different usage,
+// and ErrExpired after its lifetime, when it counts as fully used. Errors also match
+// ErrUnknownReservation, ErrInvalid, ErrClosed, or ErrUnavailable together with ctx's error.
 func (r Reservations) Settle(
 	ctx context.Context, id ReservationID, actual Cost,
 ) (*HeldReservation, error) {
 	return r.settle(ctx, id, &leasedv1.SettleRequest{Used: actual})
 }
 
-// Cancel settles a reservation with nothing used. It fails as Settle does.
+// Cancel settles a reservation with zero usage. Errors are those of Settle.
 func (r Reservations) Cancel(ctx context.Context, id ReservationID) error {
 	_, err := r.settle(ctx, id, &leasedv1.SettleRequest{Cancel: true})
 	return err
@@ -335,7 +337,7 @@ func (r Reservations) settle(
 	return got, nil
 }
 
-// Get reads a reservation, confirmed by the leader. It fails as Settle does.
+// Get reads a reservation, confirmed by the leader. Errors are those of Settle.
 func (r Reservations) Get(ctx context.Context, id ReservationID) (got *HeldReservation, err error) {
 	raw, err := id.bytes()
 	if err != nil {

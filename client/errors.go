@@ -9,85 +9,88 @@ import (
 	"github.com/leased-io/leased/core/budget"
 )
 
-// The errors of this package, to be matched with errors.Is.
+// The errors of this package. Match them with errors.Is.
 var (
-	// ErrDenied is returned when a limit has less left than was asked. A *DeniedError has the
-	// particulars.
+	// ErrDenied is returned when a limit has fewer credits left than were requested. A *DeniedError
+	// has the details.
 	ErrDenied = errors.New("leased: denied")
-	// ErrBlocked is returned when a limit is blocked, for everybody or for the limiter's key: its
-	// amount is 0. The error matches ErrDenied, too.
+	// ErrBlocked is returned when a limit is blocked (its amount is 0), for all keys or for the
+	// limiter's key. The error also matches ErrDenied.
 	ErrBlocked = errors.New("leased: blocked")
-	// ErrTooLarge is returned when a cost exceeds a limit's amount: no window can ever admit
-	// it. A *TooLargeError has the particulars.
+	// ErrTooLarge is returned when a cost exceeds a limit's amount, so that it can never be admitted.
+	// A *TooLargeError has the details.
 	ErrTooLarge = errors.New("leased: cost exceeds the limit")
-	// ErrPending is returned when no credits are held yet, but the coordinator was asked.
+	// ErrPending is returned when the limiter has requested credits but has not received them yet.
 	ErrPending = errors.New("leased: no credits leased yet")
-	// ErrUnavailable is returned when no coordinator has answered in time. What was asked for
-	// may have taken effect.
+	// ErrUnavailable is returned when the cluster did not respond in time. The request may have taken
+	// effect.
 	ErrUnavailable = rpc.ErrUnavailable
-	// ErrNoRoom is returned when the coordinator has no more room for this program, or a table of it
-	// is full, as the text says. Nothing has taken effect. It matches ErrUnavailable as well.
+	// ErrNoRoom is returned when the cluster has no capacity left for this client, or one of its
+	// tables is full; the message says which. The request had no effect. The error also matches
+	// ErrUnavailable.
 	ErrNoRoom = rpc.ErrNoRoom
-	// ErrNotAllowed is returned when this client may not do what it asked for, or its token is not
-	// known. Nothing has taken effect.
+	// ErrNotAllowed is returned when the client lacks permission for the request, or its token is
+	// unknown. The request had no effect.
 	ErrNotAllowed = rpc.ErrNotAllowed
-	// ErrUnknownBudget is returned when the coordinator knows no budget of that name.
+	// ErrUnknownBudget is returned when the cluster has no budget with that name.
 	ErrUnknownBudget = rpc.ErrUnknownBudget
 	// ErrClosed is returned when the limiter or the client was closed.
 	ErrClosed = rpc.ErrClosed
-	// ErrCost is returned when a cost does not fit the budget's metrics, or is negative.
+	// ErrCost is returned when a cost does not match the budget's metrics, or is negative.
 	ErrCost = errors.New("leased: invalid cost")
-	// ErrInvalid is returned when the coordinator, or New, refused an argument as malformed.
+	// ErrInvalid is returned when the cluster, or New, rejects an argument as malformed.
 	ErrInvalid = rpc.ErrInvalid
-	// ErrOverloaded is returned when MaxWaiters callers wait at one limiter already, or it has
+	// ErrOverloaded is returned when a limiter already has MaxWaiters waiting callers or
 	// MaxReservations open reservations.
 	ErrOverloaded = errors.New("leased: too many waiters")
-	// ErrTooManyKeys is returned when a KeyedLimiter has as many keys as it may, all in use.
+	// ErrTooManyKeys is returned when a KeyedLimiter has its maximum number of keys, all in use.
 	ErrTooManyKeys = errors.New("leased: too many keys in use")
-	// ErrSettled is returned when a reservation was settled or canceled before.
+	// ErrSettled is returned when a reservation was already settled or canceled.
 	ErrSettled = errors.New("leased: reservation already settled")
 	// ErrExpired is returned when a reservation is settled after its lifetime.
 	ErrExpired = errors.New("leased: reservation expired and was counted as fully used")
-	// ErrUnknownReservation is returned when the cluster knows no reservation of that id: there never
-	// was one, or it was settled more than 10 minutes ago.
+	// ErrUnknownReservation is returned when the cluster has no reservation with that ID: it never
+	// existed, or it was settled more than 10 minutes ago.
 	ErrUnknownReservation = rpc.ErrNoReservation
-	// ErrSlotLost is returned by Slot.Err when others may have the slot.
+	// ErrSlotLost is returned by Slot.Err when another holder may have acquired the slot.
 	ErrSlotLost = errors.New("leased: slot lost")
 
-	// ErrConflict is returned when a budget is not as it was expected to be. A *ConflictError has
-	// the particulars.
+	// ErrConflict is returned when a conditional update finds the budget in an unexpected state. A
+	// *ConflictError has the details.
 	ErrConflict = rpc.ErrConflict
-	// ErrMisfit is returned when a budget would not fit its parents or those below it, or when one
-	// is deleted that others have as their parent. Nothing was changed.
+	// ErrMisfit is returned when a budget would be inconsistent with its ancestors or descendants, or
+	// when a budget that is the parent of others is deleted. Nothing was changed.
 	ErrMisfit = rpc.ErrMisfit
-	// ErrNotNew is returned when a backup is restored into a cluster that has had budgets of its
-	// own, or that was restored from another backup.
+	// ErrNotNew is returned when a backup is restored into a cluster that has had its own budgets, or
+	// that was restored from another backup.
 	ErrNotNew = rpc.ErrNotNew
-	// ErrQuorum is returned when a server is not removed, because those left could not decide
-	// anything: it is the last voter, or the voters left that are alive are no majority of them.
+	// ErrQuorum is returned when removing a node would lose the quorum: it is the last voter, or fewer
+	// than a majority of the remaining voters are alive.
 	ErrQuorum = rpc.ErrQuorum
 )
 
-// DeniedError says which limit of which budget refused, and for how long. It matches ErrDenied.
+// DeniedError reports which limit of which budget denied a request, and for how long. It matches
+// ErrDenied.
 type DeniedError struct {
 	Budget  string
-	LimitOf string // the budget whose limit it is: Budget or one above it
+	LimitOf string // the budget that defines the limit: Budget or an ancestor
 	Metric  string
 	Per     time.Duration // the limit's period
-	// Left is what the coordinator had left to grant: less than was needed. What another holder
-	// returns may raise it again.
+	// Left is the number of credits that the cluster could still grant, which was less than needed. It
+	// can increase when another holder returns credits.
 	Left budget.Credits
-	// RetryAfter is the time until there is enough, by the coordinator's last word: until the window
-	// ends, or enough of a sliding limit counts no more, or has run into a bucket. Whoever asks then,
-	// and before others, is admitted. Asking earlier succeeds only if another holder returns credits.
-	// 0: nobody knows, as with slots, which are free when somebody releases one.
+	// RetryAfter is the time until enough credits are available, according to the cluster's latest
+	// response: until a fixed window ends, enough usage leaves a sliding window, or a token bucket
+	// refills. The first request after that time is admitted. An earlier request succeeds only if
+	// another holder returns credits. RetryAfter is 0 if the time is unknown, as with slots, which
+	// become free when a holder releases one.
 	RetryAfter time.Duration
-	// Blocked says that the limit's amount is 0. RetryAfter is the rest of the time for which that was
-	// set, and 0 if somebody has to clear it.
+	// Blocked reports that the limit's amount is 0. RetryAfter is then the remaining duration of the
+	// block, or 0 if an operator must clear it.
 	Blocked bool
 }
 
-// Error names the budget, the limit, what is left and when to try again.
+// Error names the budget, the limit, the remaining credits and when to retry.
 func (e *DeniedError) Error() string {
 	if e.Blocked {
 		until := "until it is cleared"
@@ -127,15 +130,15 @@ func of(own, limitOf string) string {
 	return fmt.Sprintf(" of budget %q", limitOf)
 }
 
-// TooLargeError says which limit a cost exceeds. It matches ErrTooLarge.
+// TooLargeError reports which limit a cost exceeds. It matches ErrTooLarge.
 type TooLargeError struct {
 	Budget  string
-	LimitOf string // the budget whose limit it is: Budget or one above it
+	LimitOf string // the budget that defines the limit: Budget or an ancestor
 	Metric  string
 	Kind    budget.Kind
 	Per     time.Duration  // the limit's period
-	Amount  budget.Credits // what the limit allows at once: its amount, or a bucket's burst
-	Cost    budget.Credits // what was asked of it
+	Amount  budget.Credits // the most allowed at once: the amount, or a bucket's burst
+	Cost    budget.Credits // the amount requested
 }
 
 // Error names the budget, the limit and both amounts.

@@ -6,7 +6,8 @@ import (
 )
 
 const (
-	// DefaultRisk is an Estimator's risk if none is set: it reserves enough for nine calls of ten.
+	// DefaultRisk is the default Risk of an Estimator. It reserves enough for nine out of ten
+	// requests.
 	DefaultRisk = 9
 	// estimateMemory is after how many calls those before count half.
 	estimateMemory = 512
@@ -16,16 +17,16 @@ const (
 	estimateLeast = 16
 )
 
-// Estimator learns how much to reserve for calls of one kind from what they really cost. Whoever
-// reserves the most that a call may cost keeps others waiting for credits that it does not use.
-// Whoever reserves too little runs into debt, and has to abort work that was paid for. An Estimator
-// weighs these two: it reserves the quantile at which one more credit does as much harm as good.
+// Estimator learns how much to reserve for one kind of request from the actual costs. Reserving the
+// maximum cost makes other callers wait for credits that go unused. Reserving too little causes
+// debt, and can abort work that was already paid for. An Estimator balances the two by reserving
+// the quantile at which the expected cost of one more credit equals its expected benefit.
 //
-// The budget's bound does not depend on it: what a call uses beyond its reservation is owed. The
-// zero value is ready for use, and safe for concurrent use.
+// The budget's guarantee does not depend on the estimate: usage beyond a reservation becomes debt.
+// The zero value is ready for use, and safe for concurrent use.
 type Estimator struct {
-	// Risk is how many times worse a credit is that was used and not reserved than one that was
-	// reserved and not used. 0 means DefaultRisk.
+	// Risk is the cost of under-reserving one credit relative to over-reserving one. 0 means
+	// DefaultRisk.
 	Risk float64
 
 	mu    sync.Mutex
@@ -35,7 +36,7 @@ type Estimator struct {
 	sum    uint64
 }
 
-// Learn tells what a call has cost.
+// Learn records the actual cost of a request.
 func (e *Estimator) Learn(actual int64) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -53,7 +54,7 @@ func (e *Estimator) Learn(actual int64) {
 	}
 }
 
-// Estimate returns how much to reserve for a call that costs at most most.
+// Estimate returns how much to reserve for a request whose maximum cost is most.
 func (e *Estimator) Estimate(most int64) int64 {
 	e.mu.Lock()
 	defer e.mu.Unlock()

@@ -5,25 +5,25 @@ import (
 	"errors"
 )
 
-// Key is the limiter of one key of a KeyedLimiter. It has the methods of a Limiter, and they do the
-// same. It is a value of a few words, made for one request and then forgotten: a key is opened by
-// its first use, and not by For. A zero Key says that it is closed.
+// Key is the limiter for one key of a KeyedLimiter. Its methods behave like those of Limiter. A Key
+// is a small value, meant to be created for one request and discarded. The key is opened on first
+// use, not by For. The zero Key is closed.
 //
-// If MaxKeys keys are in use, another one is refused with TooManyKeys: nothing is spent, nor asked
-// for.
+// If MaxKeys keys are in use, a new key is rejected with TooManyKeys, and no credits are spent or
+// requested.
 type Key struct {
 	of  *KeyedLimiter
 	key string
 }
 
-// For returns the limiter of a key. It costs nothing.
+// For returns the limiter for a key. It is cheap and does not open the key.
 func (k *KeyedLimiter) For(key string) Key { return Key{k, key} }
 
 // Allow is AllowN(1).
 func (k Key) Allow() Decision { return k.AllowN(1) }
 
-// AllowN decides at once on n credits, as Limiter.AllowN does. It does not wait for a key to be
-// opened: that is Pending until the first credits are there.
+// AllowN decides immediately on n credits, as Limiter.AllowN does. It does not wait for a key to
+// open: the verdict is Pending until the first credits arrive.
 func (k Key) AllowN(n int64) Decision {
 	if k.of.opens() {
 		if l := k.of.table.cached(k.key); l != nil {
@@ -35,7 +35,7 @@ func (k Key) AllowN(n int64) Decision {
 	return k.allow(admission{n: n})
 }
 
-// AllowCost decides at once on all of cost, or none of it, as Limiter.AllowCost does.
+// AllowCost decides immediately on all of cost or none of it, as Limiter.AllowCost does.
 func (k Key) AllowCost(cost Cost) Decision { return k.allow(cost.admission()) }
 
 func (k Key) allow(a admission) Decision {
@@ -51,8 +51,8 @@ func (k Key) allow(a admission) Decision {
 	}
 }
 
-// Decide decides on n credits as Limiter.Decide does: if they are not held here, it blocks until
-// the coordinator has answered, and so serves the first request of a key, too.
+// Decide decides on n credits, as Limiter.Decide does. If the credits are not held locally, it
+// blocks until the cluster responds, so it also serves the first request for a key.
 func (k Key) Decide(ctx context.Context, n int64) (Decision, error) {
 	return k.decide(ctx, admission{n: n})
 }
@@ -75,8 +75,8 @@ func (k Key) decide(ctx context.Context, a admission) (Decision, error) {
 	}
 }
 
-// Wait blocks until n credits are spent, as Limiter.Wait does, and fails as that does. It does not
-// wait for a place among the keys: the error matches ErrTooManyKeys.
+// Wait blocks until n credits are spent, as Limiter.Wait does, and returns the same errors. If the
+// key limit is reached, it does not wait but returns an error that matches ErrTooManyKeys.
 func (k Key) Wait(ctx context.Context, n int64) error { return k.wait(ctx, admission{n: n}) }
 
 // WaitCost is Wait for all of cost, or none of it.
@@ -95,8 +95,8 @@ func (k Key) wait(ctx context.Context, a admission) error {
 	}
 }
 
-// Status returns the status of the key, which tells of the budget alone if the key is not there: it
-// was not used for a while, if ever.
+// Status returns the status of the key. If the key is not open, because it was never used or has
+// been idle, the status describes only the budget.
 func (k Key) Status() Status {
 	if k.of.opens() {
 		if l := k.of.table.get(k.key); l != nil {

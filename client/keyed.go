@@ -12,19 +12,19 @@ import (
 	"github.com/leased-io/leased/transport/wire"
 )
 
-// KeyedLimiter admits callers against the accounts of a keyed budget: it has a Limiter for each key
-// that is in use, for a fraction of what as many calls of Client.Limiter cost. Client.Keyed opens
-// it, and Close ends it. It is safe for concurrent use.
+// KeyedLimiter enforces per-key rate limits for a keyed budget. It keeps a Limiter for each key in
+// use, at a fraction of the cost of calling Client.Limiter for each. Open it with Client.Keyed and
+// close it with Close. It is safe for concurrent use.
 //
-// For returns the limiter of one key, with the methods of a Limiter:
+// For returns the limiter for one key, which has the methods of a Limiter:
 //
 //	d, err := users.For(apiKey).Decide(ctx, 1)
 //
-// A key is opened by its first use, which Decide and Wait serve, and Allow does not wait for. A key
-// that was not used for a while gives back what it has, and is forgotten. Its account is the
-// coordinator's, so nothing is forgiven to a key that comes back. A zero KeyedLimiter is closed.
+// A key is opened on first use. Decide and Wait block until it is open; Allow does not. An idle key
+// returns its credits and is evicted. The cluster stores the key's account, so eviction does not
+// reset its usage. The zero KeyedLimiter is closed.
 type KeyedLimiter struct {
-	*setup  // of every key
+	*setup  // shared by all keys
 	options limiterOptions
 
 	table  keyTable
@@ -48,13 +48,13 @@ type KeyedLimiter struct {
 	gone   Counters     // of the keys that are over, or were never opened
 }
 
-// Keyed opens a limiter for all keys of a keyed budget. It blocks until the coordinator has
-// answered what the budget's limits are, trying again until ctx ends; keys are opened as they come.
-// A process should open one for a budget, and share it.
+// Keyed opens a limiter for all keys of a keyed budget. It blocks until it has fetched the budget's
+// limits from the cluster, retrying until ctx is done. Keys are opened on demand. A process should
+// open one KeyedLimiter per budget and share it.
 //
-// Errors match ErrUnknownBudget, ErrInvalid (the budget has no keys, or has limits of slots; an
-// option does not fit), ErrClosed, or ErrUnavailable with ctx's error. With FailOpen there is a
-// limiter also where no coordinator answers, as with Client.Limiter.
+// Errors match ErrUnknownBudget, ErrInvalid (the budget is not keyed or has slots, or an option
+// does not apply), ErrClosed, or ErrUnavailable together with ctx's error. With FailOpen, Keyed
+// also returns a limiter if the cluster is unavailable, as Client.Limiter does.
 func (c *Client) Keyed(
 	ctx context.Context, name string, opts ...LimiterOption,
 ) (*KeyedLimiter, error) {
@@ -204,28 +204,28 @@ func (k *KeyedLimiter) called(err error) {
 	logOutage(k.log, before, after, err)
 }
 
-// KeyedStatus describes a KeyedLimiter, with the sums of all keys.
+// KeyedStatus describes a KeyedLimiter, with totals over all keys.
 type KeyedStatus struct {
 	Budget  string
-	Keys    int // that are open
-	Opening int // those of Keys that have no session yet
-	Leaving int // keys that were given up and may still have something to give back
-	Waiting int // callers that wait
-	// Endpoint is the node that the client calls next: the leader, once it is known.
+	Keys    int // open keys
+	Opening int // open keys that have no session yet
+	Leaving int // evicted keys that may still have credits to return
+	Waiting int // waiting callers
+	// Endpoint is the node that gets the client's next request: the leader, once it is known.
 	Endpoint string
-	// Unavailable says that the calls of all keys have been unanswered for too long.
+	// Unavailable reports that the requests of all keys have had no response for too long.
 	Unavailable bool
-	// LastError is the error of the latest call that was not decided; nil once a later one was.
+	// LastError is the error of the latest failed request; nil once a later request has completed.
 	LastError error
-	Counters  Counters // of all keys that there ever were
-	// Evicted counts the keys that made room for others, Forgotten those that were idle, and
-	// Refused the decisions that found no room for their key.
+	Counters  Counters // totals, including evicted keys
+	// Evicted counts keys evicted to make space for others, Forgotten counts keys evicted for being
+	// idle, and Refused counts decisions rejected because the key limit was reached.
 	Evicted, Forgotten, Refused uint64
-	// Unreturned counts the keys that were given up and have not surely given back what they had.
+	// Unreturned counts evicted keys that may not have returned their credits.
 	Unreturned uint64
 }
 
-// Status looks at every key: it takes milliseconds where there are very many. It does not block on
+// Status visits every key, which takes milliseconds if there are very many. It does not block on
 // the network.
 func (k *KeyedLimiter) Status() KeyedStatus {
 	if !k.opens() {
@@ -259,8 +259,8 @@ func (k *KeyedLimiter) Status() KeyedStatus {
 	return s
 }
 
-// Key returns the status of one key, and false if it is not there: it was not used for a while, if
-// ever.
+// Key returns the status of one key. It returns false if the key is not open, because it was never
+// used or has been idle.
 func (k *KeyedLimiter) Key(key string) (Status, bool) {
 	if !k.opens() {
 		return Status{}, false

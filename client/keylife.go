@@ -191,11 +191,11 @@ func (k *KeyedLimiter) left(usage Counters, err error) {
 	}
 }
 
-// Close ends the limiter for all keys: waiters get ErrClosed, requests that are under way get their
-// decisions, and every credit held goes back to its account. It blocks until the coordinator has
-// taken them, or until ctx ends, within the bounds of Limiter.Close and a while for each 512 keys.
-// An error that matches ErrUnavailable says that some may still be charged: until their window
-// ends, nobody can use them. Closing again waits for the first Close and returns its error.
+// Close closes the limiter for all keys. Waiting callers get ErrClosed, in-flight requests
+// complete, and all unused credits are returned to their accounts. Close blocks until the cluster
+// has accepted them or ctx is done, with the timeouts of Limiter.Close plus extra time for every
+// 512 keys. An error that matches ErrUnavailable means that some credits may stay charged, and
+// unusable, until their window ends. Later calls wait for the first Close and return its error.
 func (k *KeyedLimiter) Close(ctx context.Context) error {
 	if !k.opens() {
 		return nil

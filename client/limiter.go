@@ -14,27 +14,27 @@ import (
 	"github.com/leased-io/leased/transport/wire"
 )
 
-// Limiter admits callers against a budget, and against each budget above it, from leases that it
-// holds. Client.Limiter opens it, and Close ends it. It is safe for concurrent use.
+// Limiter is a rate limiter that enforces a budget and all of its ancestors, using locally held
+// leases. Open it with Client.Limiter and close it with Close. It is safe for concurrent use.
 //
-// There are three ways to ask. They differ in what happens when the limiter does not hold enough
-// credits:
+// There are three ways to request credits. They differ in what happens when the limiter does not
+// hold enough:
 //
-//   - Allow decides at once, without the network. Use it where a caller cannot wait and can do
-//     without an admission now and then: Pending says that the credits are being asked for.
-//   - Decide waits until the coordinator has answered, about one round trip. Use it where a request
-//     is either served now or refused, as in a server.
-//   - Wait waits until the credits are there, or its context ends. Use it for work that has to be
-//     done sometime, as in the consumer of a queue.
+//   - Allow decides immediately, without network access. Use it when the caller cannot wait and can
+//     tolerate an occasional rejection: Pending means that credits are being requested.
+//   - Decide waits for the cluster's response, about one round trip. Use it when a request must be
+//     either served or rejected now, as in an HTTP server.
+//   - Wait blocks until credits are available or its context is done. Use it for work that must be
+//     done eventually, as in a queue consumer.
 //
 // AllowN, Decide and Wait take a number of credits, for budgets with one metric. AllowCost,
-// DecideCost and WaitCost take a cost by metrics. On a budget with limits of slots, AcquireSlot
-// waits for a slot, and TrySlot takes one if it is there.
+// DecideCost and WaitCost take a cost per metric. For concurrency limits (slots), AcquireSlot waits
+// for a slot and TrySlot takes one if it is available.
 //
-// Where the cost is known only afterwards, Reserve takes what it may be, and Reservation.Settle
-// gives back what was not used.
+// If the cost is known only afterwards, Reserve takes an estimate and Reservation.Settle refunds
+// the unused part.
 //
-// A zero Limiter is closed.
+// The zero Limiter is closed.
 type Limiter struct {
 	*setup
 	account account // of the budget, and of those above it
@@ -120,9 +120,9 @@ func newLimiter(with *setup, of account, s wire.Session, sizing lease.Sizing) *L
 // Allow is AllowN(1).
 func (l *Limiter) Allow() Decision { return l.AllowN(1) }
 
-// AllowN decides at once on n credits of the budget's only metric. n is 0..budget.MaxAmount; on a
-// budget with several metrics the verdict is Invalid: use AllowCost. It never waits for the
-// network, and does not overtake callers that wait.
+// AllowN decides immediately on n credits of the budget's only metric. n must be in
+// 0..budget.MaxAmount. If the budget has several metrics, the verdict is Invalid: use AllowCost.
+// AllowN never waits for the network, and does not overtake waiting callers.
 func (l *Limiter) AllowN(n int64) Decision {
 	fast := l.fast.Load()
 	if fast != nil && fast.plain {
@@ -143,21 +143,19 @@ func (l *Limiter) AllowN(n int64) Decision {
 	return l.decide(admission{n: n}, fast)
 }
 
-// AllowCost decides at once on all of cost, or none of it. It never waits for the network, and does
-// not overtake callers that wait. cost is not kept.
+// AllowCost decides immediately on all of cost or none of it. It never waits for the network, and
+// does not overtake waiting callers. It does not retain cost.
 func (l *Limiter) AllowCost(cost Cost) Decision { return l.allow(cost.admission()) }
 
-// Decide is Allow for a caller that has the time to ask: if the credits are not held here, it
-// blocks until the coordinator has decided, and so never returns Pending. It does not wait until a
-// limit opens again, as Wait does. In strict mode (budget.ModeStrict) this is how to ask: nothing
-// is held ahead, so that Allow finds credits only if an earlier Allow that was Pending has asked
-// for them.
+// Decide is like Allow, but if the credits are not held locally it blocks until the cluster has
+// decided, so it never returns Pending. Unlike Wait, it does not wait for a limit to reset. Use
+// Decide in strict mode (budget.ModeStrict): no credits are prefetched there, so Allow succeeds
+// only if an earlier Allow returned Pending and requested them.
 //
-// Callers are decided on in the order they came, those of Wait included: if a caller of Wait is
-// denied, so is every caller of Decide behind it. If ctx has no deadline, the verdict on a caller
-// that has waited for DefaultPatience is Unavailable. The error is nil if there is a decision.
-// Otherwise it matches ctx's error or ErrOverloaded, and whether the budget has credits left is
-// unknown.
+// Callers are served in FIFO order, including callers of Wait: if a caller of Wait is denied, so is
+// every caller of Decide queued behind it. If ctx has no deadline, the verdict is Unavailable after
+// DefaultPatience. The error is nil if a decision was made. Otherwise it matches ctx's error or
+// ErrOverloaded, and whether the budget has credits left is unknown.
 func (l *Limiter) Decide(ctx context.Context, n int64) (Decision, error) {
 	return l.admit(ctx, admission{n: n}, untilDecided)
 }
@@ -168,14 +166,14 @@ func (l *Limiter) DecideCost(ctx context.Context, cost Cost) (Decision, error) {
 }
 
 // Wait blocks until n credits of the budget's only metric are spent, and returns nil. Callers are
-// served in the order they came. One that leaves because its ctx ended frees its place at once.
+// served in FIFO order. A caller whose ctx is done leaves the queue immediately.
 //
-// When ctx ends first, the error matches ctx's error and, if the cause is known, ErrDenied (a
-// *DeniedError) or ErrUnavailable. A deadline before the known end of the window does not fail at
-// once: another holder may return credits earlier. An unavailable coordinator does not end the
-// waiting: ctx does.
+// If ctx is done first, the error matches ctx's error and, if the cause is known, ErrDenied (a
+// *DeniedError) or ErrUnavailable. Wait does not fail early if the deadline is before the end of
+// the window, because another holder may return credits sooner. If the cluster is unavailable, Wait
+// keeps waiting until ctx is done.
 //
-// Errors that come without waiting, or while waiting because the budget changed, match ErrTooLarge
+// Errors that occur immediately, or because the budget changed during the wait, match ErrTooLarge
 // (a *TooLargeError), ErrCost, ErrUnknownBudget, ErrClosed or ErrOverloaded.
 func (l *Limiter) Wait(ctx context.Context, n int64) error {
 	return l.wait(ctx, admission{n: n})

@@ -9,28 +9,30 @@ import (
 	"github.com/leased-io/leased/core/budget"
 )
 
-// Meter pays for one stream while it runs, so that it stops when the budget is used up, whatever
-// the stream might have cost at most. It prepays in chunks: most calls spend from the present chunk
-// and take no time, and one in a while reserves the next, within about a round trip.
+// Meter charges a stream incrementally, so that the stream stops when the budget is exhausted,
+// regardless of its maximum possible cost. It prepays in chunks: most calls spend from the current
+// chunk and return immediately, and an occasional call reserves the next chunk in about one round
+// trip.
 //
 //	m := llm.Meter("tokens", 64)
 //	defer m.Close()
 //	for part := range stream {
 //		if err := m.Spend(ctx, part.Tokens); err != nil {
-//			break // nothing was paid for this part: do not pass it on
+//			break // this part was not paid for: do not forward it
 //		}
 //		...
 //	}
 //
-// Spend is asked before a part counts, and no stream of any process passes the budget. Debit is
-// told what has counted already, and keeps ahead what may count next: a chunk, or as much as the
-// stream's largest debit. Debit(ctx, 0) before the stream begins prepays the first chunk. From then
-// on all streams of the fleet together pass the budget by nothing, if no debit is larger than a
-// chunk, and otherwise by no more than the last debit of each is larger than a chunk and than those
-// before it. That is owed, as with Reservation.Settle. No meter can promise less without prepaying
-// more: all streams may use so much at the same time, before anybody is told of it.
+// Call Spend before a part is consumed; then no stream in any process exceeds the budget. Call
+// Debit for usage that has already happened. Debit also prepays for the next part: one chunk, or
+// the stream's largest debit so far. Debit(ctx, 0) before the stream starts prepays the first
+// chunk. After that, the fleet's streams together do not exceed the budget if no debit is larger
+// than a chunk. Otherwise each stream exceeds it by at most the amount by which its last debit is
+// larger than both a chunk and its earlier debits. The excess becomes debt, as with
+// Reservation.Settle. A tighter bound would require prepaying more, because all streams can use
+// that much at the same time, before any of them reports it.
 //
-// It is safe for concurrent use. A zero Meter is closed.
+// Meter is safe for concurrent use. The zero Meter is closed.
 type Meter struct {
 	from   reserver
 	metric string
@@ -54,12 +56,13 @@ var (
 	_ reserver = Key{}
 )
 
-// Meter returns the meter of a new stream, which is paid for in credits of metric. chunk is how
-// many it prepays at a time, 1..budget.MaxAmount: what a stream makes in a second or so, since a
-// stream that ends leaves the rest of its chunk to others. The caller must close the meter.
+// Meter returns a meter for a new stream that is charged in credits of metric. chunk is the number
+// of credits to prepay at a time, in 1..budget.MaxAmount. Choose about one second of the stream's
+// output; the rest of the last chunk is refunded when the stream ends. The caller must close the
+// meter.
 func (l *Limiter) Meter(metric string, chunk int64) *Meter { return newMeter(l, metric, chunk) }
 
-// Meter returns the meter of a new stream, as Limiter.Meter does.
+// Meter returns a meter for a new stream, as Limiter.Meter does.
 func (k Key) Meter(metric string, chunk int64) *Meter { return newMeter(k, metric, chunk) }
 
 func newMeter(from reserver, metric string, chunk int64) *Meter {
@@ -67,9 +70,9 @@ func newMeter(from reserver, metric string, chunk int64) *Meter {
 	return &Meter{from: from, metric: metric, chunk: chunk, ahead: chunk}
 }
 
-// Spend pays for n more credits, all of them or none, before they are used. The error is that of
-// Limiter.TryReserve: a *DeniedError says that the budget is used up, and when to go on. Nothing
-// was spent then, and a smaller n may still be paid for.
+// Spend pays for n more credits, all or none, before they are used. Errors are those of
+// Limiter.TryReserve: a *DeniedError means that the budget is exhausted, and says when to retry. In
+// that case nothing was spent, and a smaller n may still succeed.
 func (m *Meter) Spend(ctx context.Context, n int64) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -86,9 +89,9 @@ func (m *Meter) Spend(ctx context.Context, n int64) error {
 	return nil
 }
 
-// Debit pays for n credits that were used already, and prepays as many as may be used next. An
-// error says that there are none: the stream has to stop. What was used is paid for or owed all the
-// same.
+// Debit pays for n credits that were already used, and prepays for the next part. An error means
+// that no credits are available and the stream must stop. The used credits are still charged, or
+// recorded as debt.
 func (m *Meter) Debit(ctx context.Context, n int64) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -165,7 +168,7 @@ func (m *Meter) Total() int64 {
 	return m.total
 }
 
-// Close gives back what was prepaid and not used. Closing again does nothing.
+// Close refunds prepaid credits that were not used. Later calls do nothing.
 func (m *Meter) Close() {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -19,48 +19,49 @@ const (
 	observerGrace = 100 * time.Millisecond
 )
 
-// Event is something that a limiter did, as WithObserver has it told. Fields that do not belong to
-// its kind are zero.
+// Event describes a limiter's activity to the observer set by WithObserver. Fields that do not
+// apply to its kind are zero.
 type Event struct {
 	Kind   EventKind
 	Budget string
 	Key    string // as in Status
-	// Waited is how long a caller waited, with EventWaited. Verdict is how that ended; none: it left
-	// because its context had ended.
+	// Waited is set with EventWaited: how long the caller waited. Verdict is the outcome, or zero if
+	// the caller's context was done first.
 	Waited  time.Duration
 	Verdict Verdict
-	// Reserved is what a reservation had taken, and Used what it was settled with, with EventSettled.
-	// They must not be changed. Err is what Settle returned.
+	// Reserved and Used are set with EventSettled: the reserved cost and the settled cost. They must
+	// not be modified. Err is the error that Settle returned.
 	Reserved, Used Cost
 	Err            error
-	// Limits are what was used since the event before, with EventUsed, and what is owed now, with
-	// EventOwed: of each limit of which that is any.
+	// Limits has the usage since the previous event with EventUsed, and the current debt with
+	// EventOwed. Limits for which the value is zero are omitted.
 	Limits []LimitUse
-	// Dropped counts the events that this client could not tell so far, because the observer was slow.
+	// Dropped is the number of events that this client has dropped so far because the observer was
+	// slow.
 	Dropped uint64
 }
 
 // LimitUse is a number of credits of one limit.
 type LimitUse struct {
-	Budget  string // that has the limit: the limiter's own, or one above it
+	Budget  string // the budget that defines the limit, possibly an ancestor
 	Metric  string
 	Per     time.Duration
 	Credits budget.Credits
 }
 
-// EventKind says what an Event tells.
+// EventKind is the type of an Event.
 type EventKind uint8
 
 // The kinds of events.
 const (
-	// EventWaited: a caller has left the queue.
+	// EventWaited reports that a caller has left the queue.
 	EventWaited EventKind = iota + 1
-	// EventUsed: credits were used since the last event of this kind; less than none, if more were
-	// refunded. It comes at most 20 times a second, and somewhat later than the use.
+	// EventUsed reports the credits used since the last event of this kind. The number is negative if
+	// more were refunded. The event is sent at most 20 times per second, shortly after the usage.
 	EventUsed
-	// EventSettled: a reservation was settled, or canceled with nothing used.
+	// EventSettled reports that a reservation was settled, or canceled with zero usage.
 	EventSettled
-	// EventOwed: what is owed has changed; with no Limits all of it is repaid.
+	// EventOwed reports that the debt has changed. Empty Limits mean that all debt is repaid.
 	EventOwed
 )
 

@@ -9,11 +9,11 @@ import (
 
 // What operators need is in package admin. The names below are those that it had here.
 
-// Admin returns a client for budgets, members and backups that shares the connections of c. Nothing
-// is to be closed of it.
+// Admin returns a client for managing budgets, members and backups that shares the connections of
+// c. It does not need to be closed.
 func (c *Client) Admin() *admin.Client { return admin.On(c.cluster) }
 
-// These are types of package admin, where each is explained.
+// These are aliases of types in package admin, which documents them.
 //
 //nolint:revive // each is explained there
 type (
@@ -33,7 +33,7 @@ type (
 	Serials        = admin.Serials
 )
 
-// Bounds of a backup's file, as package admin has them.
+// The version and size limit of a backup file, as defined in package admin.
 const (
 	BackupVersion = admin.BackupVersion
 	MaxBackupSize = admin.MaxBackupSize

@@ -17,20 +17,20 @@ import (
 	"github.com/leased-io/leased/transport/wire"
 )
 
-// Defaults of the options.
+// Default values of the options.
 const (
-	// DefaultCallTimeout bounds one attempt of one call: longer than an election, so that a
-	// request that waits one out is not sent twice.
+	// DefaultCallTimeout is the timeout of one attempt of an RPC. It is longer than a leader election,
+	// so that a request that waits for one is not sent twice.
 	DefaultCallTimeout = rpc.DefaultCallTimeout
-	// DefaultUnavailableAfter is how long the coordinator may be silent before a limiter
-	// without credits says so.
+	// DefaultUnavailableAfter is how long the cluster may be unresponsive before a limiter without
+	// credits reports Unavailable.
 	DefaultUnavailableAfter = time.Second
-	// DefaultPatience bounds how long Decide and its kin wait if their context has no deadline, as
-	// that of a request often has none. UnavailableAfter may make it longer.
+	// DefaultPatience is the timeout of Decide and related methods if their context has no deadline,
+	// which is common for request contexts. UnavailableAfter can extend it.
 	DefaultPatience = time.Second
 )
 
-// Option sets up a Client.
+// Option configures a Client.
 type Option func(*options)
 
 type options struct {
@@ -51,51 +51,50 @@ type options struct {
 	tracer      inside.Tracer
 }
 
-// WithCallTimeout bounds one attempt of one call to the coordinator, connecting included.
-// Default DefaultCallTimeout; above zero.
+// WithCallTimeout sets the timeout of one attempt of an RPC to the cluster, including connection
+// setup. It must be positive. The default is DefaultCallTimeout.
 func WithCallTimeout(d time.Duration) Option { return func(o *options) { o.callTimeout = d } }
 
-// WithDrift sets max_clock_drift of this machine in parts per million: how far the rate of its
-// monotonic clock may stray from real time. The larger of it and the cluster's is used.
-// Default lease.DefaultMaxClockDriftPPM; 0..lease.MaxMaxClockDriftPPM.
+// WithDrift sets this machine's max_clock_drift in parts per million: how far the rate of its
+// monotonic clock may deviate from real time. The larger of this value and the cluster's is used.
+// It must be in 0..lease.MaxMaxClockDriftPPM. The default is lease.DefaultMaxClockDriftPPM.
 func WithDrift(ppm int64) Option { return func(o *options) { o.driftPPM = ppm } }
 
-// WithClock replaces the process's clocks. The bound on admissions holds only if Mono runs
-// within the drift of real time. It is called with locks held, so it must not block.
+// WithClock replaces the process's clocks. The budget's guarantee holds only if Mono stays within
+// the configured drift of real time. The clock is called with locks held, so it must not block.
 func WithClock(clock func() lease.Reading) Option { return func(o *options) { o.clock = clock } }
 
-// MonotonicOnly leaves out reading the wall clock, which is a third of what a decision costs. It is
-// for hosts that never suspend: on most systems the monotonic clock stands still during a suspend,
-// so that leases which ended meanwhile would still be spent (R6).
+// MonotonicOnly skips reading the wall clock, which is a third of the cost of a decision. Use it
+// only on hosts that never suspend. On most systems the monotonic clock stops during a suspend, so
+// leases that expired in the meantime would still be spent (R6).
 func MonotonicOnly() Option { return func(o *options) { o.monotonic = true } }
 
-// WithTrace records what the client's limiters do. The writer stays the caller's to close,
-// after the client. With WithClock, WithTraceTime is needed too.
+// WithTrace records a trace of the client's limiters. The caller must close the writer after
+// closing the client. Together with WithClock, it requires WithTraceTime.
 func WithTrace(w *trace.Writer) Option { return func(o *options) { o.trace = w } }
 
-// WithTraceTime converts a Reading's Mono to the time of the trace's clock. The default compares
-// the process's monotonic clock with the trace's once: they are the same clock.
+// WithTraceTime sets the conversion from a Reading's Mono to the trace's clock. By default the
+// process's monotonic clock is compared with the trace's once, because they are the same clock.
 func WithTraceTime(at func(mono int64) int64) Option {
 	return func(o *options) { o.traceTime = at }
 }
 
-// WithLogger sets the log. Default: none.
+// WithLogger sets the logger. By default nothing is logged.
 func WithLogger(l *slog.Logger) Option { return func(o *options) { o.logger = l } }
 
-// WithObserver has o told what the client's limiters do: how long callers wait, what is used, how
-// reservations are settled, and what is owed. It is called from one goroutine, in order. A slow one
-// misses events, and one that panics or hangs delays no decision.
+// WithObserver sends events from the client's limiters to o: wait times, usage, settled
+// reservations and debt. o is called from one goroutine, in order. A slow observer misses events,
+// and one that panics or hangs does not delay decisions.
 func WithObserver(o func(Event)) Option { return func(to *options) { to.observer = o } }
 
-// WithTLS has the client speak TLS with the nodes. The directory has the CAs that it trusts, in
-// ca.crt, and its own certificate and key, in tls.crt and tls.key. The files are read again when
-// they change. A node's certificate must be for the name or address that it is called by, or be
-// that of a member: see docs/tls.md. A client with a token needs only ca.crt if the nodes run with
-// --tls-token-auth.
+// WithTLS enables TLS to the nodes. The directory contains the trusted CAs in ca.crt, and the
+// client certificate and key for mTLS in tls.crt and tls.key. The files are reloaded when they
+// change. A node's certificate must match the dialed name or address, or be a member certificate:
+// see docs/tls.md. A client with a token needs only ca.crt if the nodes run with --tls-token-auth.
 func WithTLS(dir string) Option { return func(o *options) { o.tlsDir = dir } }
 
-// WithTLSSystemCA uses TLS with the system's CAs and without a client certificate. A node's
-// certificate must have the host name that the client dials. It excludes WithTLS.
+// WithTLSSystemCA enables TLS with the system CAs and without a client certificate. A node's
+// certificate must match the dialed host name. It cannot be combined with WithTLS.
 func WithTLSSystemCA() Option { return func(o *options) { o.tlsSystemCA = true } }
 
 // WithTLSCluster rejects nodes of other clusters that share the CA: a node's certificate must have
@@ -103,27 +102,26 @@ func WithTLSSystemCA() Option { return func(o *options) { o.tlsSystemCA = true }
 // certificate is bound to, or any if it is bound to none.
 func WithTLSCluster(domain string) Option { return func(o *options) { o.tlsCluster = domain } }
 
-// WithToken has the client show a token, by which the cluster knows it: see docs/access.md. The
-// token is sent to other machines by TLS only, or all calls there fail with ErrNotAllowed.
+// WithToken authenticates the client with a token: see docs/access.md. The token is sent to other
+// machines only over TLS; without TLS, requests to them fail with ErrNotAllowed.
 func WithToken(token string) Option { return func(o *options) { o.token.Text = token } }
 
-// WithTokenFile is WithToken with the token that a file has. It is read again when it changes, so
-// that a token can be replaced while the program runs.
+// WithTokenFile is like WithToken, but reads the token from a file. The file is reloaded when it
+// changes, so that the token can be rotated without a restart.
 func WithTokenFile(file string) Option { return func(o *options) { o.token.File = file } }
 
-// TokenInPlainText lets the client's token travel in plain text, for networks that nobody else is
-// on.
+// TokenInPlainText allows sending the client's token without TLS. Use it only on trusted networks.
 func TokenInPlainText() Option { return func(o *options) { o.token.InPlainText = true } }
 
-// WithDialOptions adds gRPC dial options; transport credentials among them replace those of
-// WithTLS. Proxies that the environment names are not used: to go through one, add
-// grpc.WithContextDialer.
+// WithDialOptions adds gRPC dial options. Transport credentials among them replace those of
+// WithTLS. Proxy environment variables are ignored: to use a proxy, add grpc.WithContextDialer.
 func WithDialOptions(opts ...grpc.DialOption) Option {
 	return func(o *options) { o.dialOptions = append(o.dialOptions, opts...) }
 }
 
-// WithUnaryCalls sends every call by itself. By default the calls that open sessions, acquire and
-// give back share one stream to a node that knows streams, unless they have metadata of their own.
+// WithUnaryCalls sends every request as a unary RPC. By default, requests that open sessions and
+// acquire or return credits share one stream if the node supports streaming, unless they carry
+// their own metadata.
 func WithUnaryCalls() Option { return func(o *options) { o.unaryCalls = true } }
 
 func newOptions(opts []Option) (options, error) {
@@ -160,21 +158,21 @@ func newOptions(opts []Option) (options, error) {
 	return o, joined(problems)
 }
 
-// Defaults and bounds of the options of a KeyedLimiter.
+// Defaults and limits of the options of a KeyedLimiter.
 const (
-	// DefaultMaxKeys is how many keys a KeyedLimiter has at a time: at about 3 KB each, what fits
-	// any process that has as many users.
+	// DefaultMaxKeys is the default maximum number of keys in a KeyedLimiter. Each key uses about 3 KB
+	// of memory.
 	DefaultMaxKeys = 100_000
-	// MaxMaxKeys is the most that MaxKeys may be: as many sessions as a cluster has place for.
+	// MaxMaxKeys is the largest value of MaxKeys. It equals the session capacity of a cluster.
 	MaxMaxKeys = 1_000_000
-	// DefaultForgetAfter is how long a key is remembered that nobody uses. It gave its credits back
-	// long before, and to open it again costs a tenth of a call.
+	// DefaultForgetAfter is how long an idle key is kept. The key returns its credits much earlier,
+	// and reopening it costs about a tenth of an RPC.
 	DefaultForgetAfter = time.Minute
 	// leastForgetAfter keeps a key that is used now and then from being opened anew each time.
 	leastForgetAfter = time.Second
 )
 
-// LimiterOption sets up a Limiter or a KeyedLimiter.
+// LimiterOption configures a Limiter or a KeyedLimiter.
 type LimiterOption func(*limiterOptions)
 
 type limiterOptions struct {
@@ -195,74 +193,79 @@ type limiterOptions struct {
 	keysSet     bool // one of these was set
 }
 
-// WithKey chooses the account of a keyed budget: a tenant, an API key, a model. It is the label
-// "key" of WithLabels.
+// WithKey selects the account of a keyed budget, such as a tenant, an API key or a model. It is
+// equivalent to the label "key" in WithLabels.
 func WithKey(key string) LimiterOption { return func(o *limiterOptions) { o.key = key } }
 
-// WithLabels chooses the accounts of a budget whose key is made of several labels, and of those
-// above it: the organisation, the team, the API key. They are exactly the labels of its template,
-// and perhaps those that one of the budgets is shared by.
+// WithLabels selects the accounts of a budget whose key consists of several labels (such as
+// organization, team and API key), and of its ancestors. The labels must be exactly those of the
+// key template, optionally plus those by which one of the budgets is shared.
 func WithLabels(labels map[string]string) LimiterOption {
 	return func(o *limiterOptions) { o.labels = maps.Clone(labels) }
 }
 
-// WithPriority says how the limiter draws on the last credits of a shared budget:
-// budget.PriorityHigh draws on what is reserved, too, and budget.PriorityLow leaves twice as much.
-// It makes no difference where no budget says that its accounts are shared. Default
+// WithPriority sets the limiter's priority for the last credits of a shared budget:
+// budget.PriorityHigh can also use the reserved share, and budget.PriorityLow leaves twice that
+// share unused. It has no effect unless a budget configures sharing. The default is
 // budget.PriorityNormal.
 func WithPriority(p budget.Priority) LimiterOption {
 	return func(o *limiterOptions) { o.priority = p }
 }
 
-// WithSizing has the limiter choose by c how many credits it asks for, instead of asking for the
-// next seconds' demand. What it admits stays within the budget either way. The limiter's session is
-// added to c.Seed, so that limiters draw differently. Status says what is chosen.
+// WithSizing makes the limiter choose its lease sizes according to c, instead of requesting the
+// demand of the next few seconds. Admissions stay within the budget either way. The limiter's
+// session ID is added to c.Seed, so that limiters make different random choices. Status reports the
+// chosen sizes.
 func WithSizing(c sizing.Config) LimiterOption {
 	return func(o *limiterOptions) { o.sizing = &c }
 }
 
-// FailOpen makes the limiter admit where its verdict would be Unavailable, and never where it
-// would be Denied. Such admissions are outside the budget's bound: they are counted in Status
-// and marked in the trace, where the budget is known. A limiter that is opened while no coordinator
-// answers does not know it, and admits any cost until one does.
+// FailOpen makes the limiter admit requests whose verdict would be Unavailable, but never those
+// that would be Denied. These admissions are outside the budget's guarantee. They are counted in
+// Status and, if the budget is known, marked in the trace. A limiter that is opened while the
+// cluster is unavailable does not know the budget, and admits any cost until the cluster responds.
 func FailOpen() LimiterOption { return func(o *limiterOptions) { o.failOpen = true } }
 
-// FailOpenWithin is FailOpen within limits of the limiter's own, as a process's share of the
-// budget: so many credits of a metric in a period, which begins with the first admission. Beyond
-// them the verdict is Unavailable. A limit needs a Metric, an Amount and a Per, and is of
-// KindWindow.
+// FailOpenWithin is like FailOpen, but applies local fallback limits, such as the process's share
+// of the budget. Each allows an amount of a metric per period, starting at the first admission.
+// Beyond these limits the verdict is Unavailable. Each limit needs a Metric, an Amount and a Per,
+// and must be of KindWindow.
 func FailOpenWithin(limits ...budget.Limit) LimiterOption {
 	return func(o *limiterOptions) { o.failOpen, o.own = true, limits }
 }
 
-// InBackground has Limiter and Keyed return at once, and open the limiter in the background. So a
-// program starts also while no coordinator answers, or before there is one. Until the limiter is
-// open it answers as in an outage: by FailOpen or FailOpenWithin, or by what the budget says if the
-// client knows it from another limiter (budget.Degraded). Otherwise the verdict is Pending, and
-// then Unavailable. The log says once that this is so, and Status.Opening for how long.
+// InBackground makes Limiter and Keyed return immediately and open the limiter in the background,
+// so that a program can start while the cluster is unavailable or does not exist yet. Until the
+// limiter is open, it behaves as in an outage: it follows FailOpen or FailOpenWithin, or the
+// budget's policy (budget.Degraded) if the client knows it from another limiter. Otherwise the
+// verdict is Pending, and later Unavailable. The condition is logged once, and Status.Opening
+// reports it while it lasts.
 func InBackground() LimiterOption { return func(o *limiterOptions) { o.background = true } }
 
-// UnavailableAfter sets how long a request may go unanswered before a limiter without credits
-// says Unavailable instead of Pending. Default DefaultUnavailableAfter; not below 0.
+// UnavailableAfter sets how long a request may go without a response before a limiter without
+// credits reports Unavailable instead of Pending. It must not be negative. The default is
+// DefaultUnavailableAfter.
 func UnavailableAfter(d time.Duration) LimiterOption {
 	return func(o *limiterOptions) { o.unavailableAfter = d }
 }
 
-// ReservationLifetime sets how long a reservation may stay open. What nobody has settled by then
-// counts as used, and the log says so. Default DefaultReservationLifetime; above 0.
+// ReservationLifetime sets how long a reservation may stay open. A reservation that is not settled
+// in time counts as fully used, and a warning is logged. The lifetime must be positive. The default
+// is DefaultReservationLifetime.
 func ReservationLifetime(d time.Duration) LimiterOption {
 	return func(o *limiterOptions) { o.reservationLifetime = d }
 }
 
-// MaxKeys bounds the keys that a KeyedLimiter has at a time. At the bound the key that was idle for
-// longest makes room for a new one. If none was idle for two seconds, the new one is refused with
-// TooManyKeys. Default DefaultMaxKeys; 1..MaxMaxKeys. Only for Keyed.
+// MaxKeys sets the maximum number of keys in a KeyedLimiter. At the maximum, a new key evicts the
+// key that has been idle longest. If no key has been idle for two seconds, the new key is rejected
+// with TooManyKeys. The value must be in 1..MaxMaxKeys, and the default is DefaultMaxKeys. It
+// applies only to Keyed.
 func MaxKeys(n int) LimiterOption {
 	return func(o *limiterOptions) { o.maxKeys, o.keysSet = n, true }
 }
 
-// ForgetAfter sets how long a key of a KeyedLimiter may be idle before it is forgotten. Default
-// DefaultForgetAfter; not below a second. Only for Keyed.
+// ForgetAfter sets how long a key of a KeyedLimiter may be idle before it is evicted. It must be at
+// least one second, and the default is DefaultForgetAfter. It applies only to Keyed.
 func ForgetAfter(d time.Duration) LimiterOption {
 	return func(o *limiterOptions) { o.forgetAfter, o.keysSet = d, true }
 }

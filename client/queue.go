@@ -8,9 +8,9 @@ import (
 	"github.com/leased-io/leased/lease"
 )
 
-// MaxWaiters bounds the callers that wait at one limiter: beyond it, Wait fails at once with
-// ErrOverloaded. Each holds a goroutine already, and from the end of a longer queue nobody would be
-// served in time.
+// MaxWaiters is the maximum number of callers waiting on one limiter. Beyond it, Wait fails
+// immediately with ErrOverloaded. Each waiter occupies a goroutine, and callers in a longer queue
+// would not be served in time.
 const MaxWaiters = 65_536
 
 // waiter is a caller that waits in the queue.

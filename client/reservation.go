@@ -10,33 +10,33 @@ import (
 )
 
 const (
-	// DefaultReservationLifetime is how long a reservation may stay open: longer than the longest
-	// stream that an LLM provider keeps up.
+	// DefaultReservationLifetime is how long a reservation may stay open by default. It exceeds the
+	// longest streaming response of LLM providers.
 	DefaultReservationLifetime = 15 * time.Minute
-	// MaxReservations bounds the open reservations of one limiter, those that wait included. Beyond it
-	// Reserve fails at once with ErrOverloaded.
+	// MaxReservations is the maximum number of open and waiting reservations on one limiter. Beyond
+	// it, Reserve fails immediately with ErrOverloaded.
 	MaxReservations = 2 * MaxWaiters
 )
 
-// Reservation is a cost that was admitted before it is known: that of an LLM call, say, which is
-// known when its stream ends. Its credits are spent until Settle says what was used. It is safe for
-// concurrent use.
+// Reservation is an admitted estimate of a cost that is known only later, such as the tokens of a
+// streaming LLM request. Its credits count as spent until Settle reports the actual usage. It is
+// safe for concurrent use.
 //
 //	r, err := llm.Reserve(ctx, client.Cost{"requests": 1, "tokens": 4096})
 //	if err != nil {
 //		return err
 //	}
-//	defer r.Cancel() // does nothing once it is settled
-//	answer, err := call(ctx)
+//	defer r.Cancel() // does nothing after Settle
+//	resp, err := call(ctx)
 //	...
-//	return r.Settle(client.Cost{"tokens": answer.Usage.TotalTokens})
+//	return r.Settle(client.Cost{"tokens": resp.Usage.TotalTokens})
 //
-// What was not used is there for others within a second, in the window that it was taken from and
-// in no other. What was used beyond the reservation is owed: the limiter repays it, from the next
-// credits that it gets, before it admits anybody.
+// Unused credits are refunded within a second, and only to the window that they came from. Usage
+// beyond the reservation becomes debt, which the limiter repays from its next credits before it
+// admits another request.
 //
-// On a budget with slots the reservation also holds these, until it is settled. A zero Reservation
-// was settled already.
+// If the budget has slots, the reservation also holds them until it is settled. The zero
+// Reservation is already settled.
 type Reservation struct {
 	limiter *Limiter
 	cost    costParts // which has its parts in few, if they are
@@ -49,14 +49,14 @@ type Reservation struct {
 
 // Reserve waits until all of cost is admitted, as WaitCost does, and returns a reservation, which
 // the caller must settle. This limiter serves its callers in FIFO order, so its small costs wait
-// behind a large one; those of other limiters do not. Errors are those of Wait. ctx bounds the
-// waiting, and has no part in the reservation's life.
+// behind a large one; those of other limiters do not. Errors are those of Wait. ctx limits only the
+// wait, and does not affect the reservation afterwards.
 func (l *Limiter) Reserve(ctx context.Context, cost Cost) (*Reservation, error) {
 	return l.reserve(ctx, cost, untilAdmitted)
 }
 
-// TryReserve is Reserve for a caller that does not wait for its turn: it is decided as DecideCost
-// is, within about a round trip. The error is that of the decision, such as a *DeniedError.
+// TryReserve is like Reserve, but does not wait for credits: like DecideCost, it decides within
+// about one round trip. The error is that of the decision, such as a *DeniedError.
 func (l *Limiter) TryReserve(ctx context.Context, cost Cost) (*Reservation, error) {
 	return l.reserve(ctx, cost, untilDecided)
 }
@@ -77,15 +77,15 @@ func (l *Limiter) reserve(ctx context.Context, cost Cost, p patience) (*Reservat
 	return r, nil
 }
 
-// Settle says what was really used, in the names of the reserved cost. A metric that actual does
-// not name was used as reserved; name it with 0 if nothing of it was used. Settle(nil) says that
-// all was used.
+// Settle reports the actual usage, with the same names as the reserved cost. A metric that actual
+// omits counts as used as reserved; set it to 0 if none of it was used. Settle(nil) reports that
+// everything was used.
 //
-// Only the first call counts, and so does only the first of Settle and Cancel. Later ones change
-// nothing and return ErrSettled. An error that matches ErrCost says that actual makes no sense: the
-// reservation is still open then. After its lifetime (ReservationLifetime) a reservation counts as
-// used: the first Settle returns ErrExpired, and of actual only what is more becomes debt. After
-// the limiter was closed the error is ErrClosed, and nothing is credited.
+// Only the first call of Settle or Cancel takes effect. Later calls change nothing and return
+// ErrSettled. An error that matches ErrCost means that actual is invalid, and the reservation stays
+// open. After its lifetime (see ReservationLifetime) a reservation counts as fully used: the first
+// Settle returns ErrExpired, and only usage beyond the reservation is recorded, as debt. If the
+// limiter is closed, the error is ErrClosed and nothing is refunded.
 func (r *Reservation) Settle(actual Cost) error {
 	if r.limiter == nil {
 		return ErrSettled
@@ -113,8 +113,8 @@ func (r *Reservation) settle(actual Cost) error {
 	return l.settleLocked(r, used)
 }
 
-// Cancel settles the reservation with nothing used. It does nothing if that was settled before, so
-// that it can be deferred.
+// Cancel settles the reservation with zero usage. It does nothing if the reservation is already
+// settled, so it can be deferred.
 func (r *Reservation) Cancel() {
 	l := r.limiter
 	if l == nil {
@@ -135,8 +135,8 @@ func (r *Reservation) Cancel() {
 // Cost returns what was reserved.
 func (r *Reservation) Cost() Cost { return r.cost.byName() }
 
-// Lost returns a channel that is closed when others may have the slots of the reservation before it
-// is settled, as Slot.Lost does. It is nil on a budget without slots.
+// Lost returns a channel that is closed if the reservation's slots are lost before it is settled,
+// as Slot.Lost does. It is nil if the budget has no slots.
 func (r *Reservation) Lost() <-chan struct{} {
 	if r.limiter == nil {
 		return lostAlready
@@ -149,8 +149,9 @@ func (r *Reservation) Lost() <-chan struct{} {
 	return r.slot.lost
 }
 
-// Do reserves cost, calls fn and settles with what fn says was used. If fn does not say, or panics,
-// all that was reserved counts as used. The error is that of Reserve, or else of fn and of Settle.
+// Do reserves cost, calls fn, and settles with the usage that fn returns. If fn returns no usage or
+// panics, the reservation counts as fully used. The error is that of Reserve, or else those of fn
+// and Settle.
 func (l *Limiter) Do(
 	ctx context.Context, cost Cost, fn func(context.Context) (actual Cost, err error),
 ) error {
@@ -169,9 +170,9 @@ func (r *Reservation) settleAfter(
 	return errors.Join(err, r.Settle(actual))
 }
 
-// Record says what was used without asking: credits that the limiter holds are spent on it, and the
-// rest is owed, as with Reservation.Settle. It never waits. Errors match ErrCost, ErrClosed, or
-// ErrUnavailable where nothing is known of the budget yet.
+// Record reports usage without requesting admission. It is paid from the credits that the limiter
+// holds, and the rest becomes debt, as with Reservation.Settle. Record never waits. Errors match
+// ErrCost, ErrClosed, or ErrUnavailable if the budget is not known yet.
 func (l *Limiter) Record(cost Cost) error {
 	if l.setup == nil {
 		return unopened.Err()

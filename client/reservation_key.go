@@ -6,12 +6,12 @@ import (
 )
 
 // Reserve waits until all of cost is admitted, as Limiter.Reserve does. A key with an open
-// reservation is not forgotten.
+// reservation is not evicted.
 func (k Key) Reserve(ctx context.Context, cost Cost) (*Reservation, error) {
 	return k.reserve(ctx, cost, untilAdmitted)
 }
 
-// TryReserve is Reserve for a caller that does not wait for its turn, as Limiter.TryReserve is.
+// TryReserve is like Reserve, but does not wait for credits. See Limiter.TryReserve.
 func (k Key) TryReserve(ctx context.Context, cost Cost) (*Reservation, error) {
 	return k.reserve(ctx, cost, untilDecided)
 }
@@ -29,7 +29,7 @@ func (k Key) reserve(ctx context.Context, cost Cost, p patience) (*Reservation, 
 	}
 }
 
-// Do reserves cost, calls fn and settles with what fn says was used, as Limiter.Do does.
+// Do reserves cost, calls fn, and settles with the usage that fn returns, as Limiter.Do does.
 func (k Key) Do(
 	ctx context.Context, cost Cost, fn func(context.Context) (actual Cost, err error),
 ) error {
@@ -40,7 +40,7 @@ func (k Key) Do(
 	return r.settleAfter(ctx, fn)
 }
 
-// Record says what was used without asking, as Limiter.Record does.
+// Record reports usage without requesting admission, as Limiter.Record does.
 func (k Key) Record(cost Cost) error {
 	for {
 		l, refusal := k.of.find(k.key)

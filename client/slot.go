@@ -6,13 +6,14 @@ import (
 	"github.com/leased-io/leased/lease"
 )
 
-// Slot lets its holder do something that only so many may do at a time, by a limit of kind slots.
-// It is held until Release; its limiter keeps it by heartbeats. It is safe for concurrent use.
+// Slot is one permit of a concurrency limit (a limit of kind slots), which works as a distributed
+// semaphore. It is held until Release, and its limiter renews it with heartbeats. It is safe for
+// concurrent use.
 //
-// If the heartbeats stay unanswered for too long, or the limit is replaced, or the limiter is
-// closed, the slot is lost: others may have it from then on. Nobody can stop the work, so whoever
-// does it has to watch Lost, or call Err before each step that must not be done twice. A zero Slot
-// is lost.
+// The slot is lost, and another holder may acquire it, if the heartbeats get no response for too
+// long, the limit is replaced, or the limiter is closed. The limiter cannot stop the work, so the
+// holder must watch Lost, or call Err before each step that must not run twice. The zero Slot is
+// lost.
 type Slot struct {
 	limiter *Limiter
 	lost    chan struct{}
@@ -24,12 +25,12 @@ type Slot struct {
 	failedOpen bool // the slot was taken outside the bound
 }
 
-// AcquireSlot blocks until one slot of the budget's only metric is free, and takes it. Callers are
-// served in the order they came. Errors are those of Wait; on a budget without slots they match
-// ErrCost. The caller must release the slot.
+// AcquireSlot blocks until a slot of the budget's only metric is free, and acquires it. Callers are
+// served in FIFO order. Errors are those of Wait; if the budget has no slots, they match ErrCost.
+// The caller must release the slot.
 //
-// If the metric has other limits too, such as a number per minute, the slot costs one credit of
-// each. Release gives back the slot alone.
+// If the metric also has other limits, such as a rate per minute, the slot costs one credit of
+// each. Release returns only the slot.
 func (l *Limiter) AcquireSlot(ctx context.Context) (*Slot, error) {
 	return l.acquireSlot(ctx, admission{n: 1})
 }
@@ -47,9 +48,9 @@ func (l *Limiter) acquireSlot(ctx context.Context, a admission) (*Slot, error) {
 	return a.slot, nil
 }
 
-// TrySlot takes one slot of the budget's only metric if one is held here and idle. Otherwise the
-// slot is nil, and the decision says why. It never waits for the network: a slot that is missing is
-// asked for, and is there a little later if there is any.
+// TrySlot acquires a slot of the budget's only metric if the limiter holds an idle one. Otherwise
+// the slot is nil and the decision gives the reason. TrySlot never waits for the network: it
+// requests a missing slot in the background, which arrives shortly afterwards if one is free.
 func (l *Limiter) TrySlot() (*Slot, Decision) {
 	a := admission{n: 1, slot: l.newSlot()}
 	d := l.allow(a)
@@ -61,7 +62,8 @@ func (l *Limiter) TrySlot() (*Slot, Decision) {
 
 func (l *Limiter) newSlot() *Slot { return &Slot{limiter: l, lost: make(chan struct{})} }
 
-// Release gives the slot back. Only the first call counts, and none does once the slot is lost.
+// Release returns the slot. Only the first call has an effect, and none does after the slot is
+// lost.
 func (s *Slot) Release() {
 	l := s.limiter
 	if l == nil {
@@ -105,9 +107,9 @@ var lostAlready = func() <-chan struct{} {
 	return lost
 }()
 
-// Err returns ErrSlotLost if the slot is lost. It reads the clocks: Lost may be closed a little
-// later, or much later in a process that was suspended. Nil says that the slot is held, was
-// released in time, or was taken by FailOpen, outside the bound.
+// Err returns ErrSlotLost if the slot is lost. It reads the clocks, so it can detect the loss
+// slightly before Lost is closed, or long before in a process that was suspended. Nil means that
+// the slot is held, was released in time, or was acquired through FailOpen, outside the guarantee.
 func (s *Slot) Err() error {
 	l := s.limiter
 	if l == nil {

@@ -10,77 +10,78 @@ import (
 	"github.com/leased-io/leased/sizing"
 )
 
-// Status describes a limiter: what it knows of its budget, what it holds, and what it has done.
+// Status describes a limiter: its view of the budget, the credits that it holds, and its counters.
 type Status struct {
 	Budget   string
 	Key      string
-	Labels   map[string]string // in place of Key, with WithLabels
+	Labels   map[string]string // set instead of Key with WithLabels
 	Session  lease.SessionID
-	Revision uint64 // of the budget, as far as the limiter knows
+	Revision uint64 // the latest budget revision known to the limiter
 	Limits   []LimitStatus
-	Names    []string // that a Cost may have; none until the budget is known
-	// Rules are the budget's: its mode, and what limiters do while the coordinator is unavailable.
+	Names    []string // valid in a Cost; empty until the budget is known
+	// Rules are the budget's mode and its policy for when the cluster is unavailable.
 	Rules   budget.Rules
-	Waiting int // callers that wait
-	// ExpectedWait is how long the last of them may have to wait, or a caller that comes now, if
-	// others take nothing more of the budget. 0: nobody waits, or that is not known.
+	Waiting int // waiting callers
+	// ExpectedWait estimates the wait of the last queued caller, or of a new one, if no other limiter
+	// uses the budget. It is 0 if no caller is waiting or the time is unknown.
 	ExpectedWait time.Duration
-	// Reason is why callers are refused or wait, as far as that is known: a *DeniedError, or one that
-	// matches ErrUnavailable or ErrNotAllowed. nil: they are not, or the coordinator is still being
-	// asked.
+	// Reason is why callers are rejected or waiting, if known: a *DeniedError, or an error that
+	// matches ErrUnavailable or ErrNotAllowed. It is nil if they are not, or if the request to the
+	// cluster is still in flight.
 	Reason       error
-	Reservations int // that are open
-	// Endpoint is the node that the client calls next: the leader, once it is known.
+	Reservations int // open reservations
+	// Endpoint is the node that gets the client's next request: the leader, once it is known.
 	Endpoint string
-	// Unavailable says that a call to the coordinator has been unanswered for too long.
+	// Unavailable reports that a request to the cluster has had no response for too long.
 	Unavailable bool
-	// Opening says that the coordinator has not opened the limiter yet, or has to open it again.
+	// Opening reports that the limiter's session is not open yet, or must be reopened.
 	Opening bool
-	// LastError is the error of the latest call that failed; nil once a later call was decided.
+	// LastError is the error of the latest failed request; nil once a later request has completed.
 	LastError error
 	Counters  Counters
 }
 
-// LimitStatus says what a limiter holds of one limit.
+// LimitStatus describes the credits that a limiter holds for one limit.
 type LimitStatus struct {
-	Budget string // that has the limit: the limiter's own, or one above it
+	Budget string // the budget that defines the limit, possibly an ancestor
 	Metric string
 	Kind   budget.Kind
 	Per    time.Duration
-	Amount budget.Credits // of the limit, for the whole fleet
-	Burst  budget.Credits // of a bucket; else 0
+	Amount budget.Credits // the limit for the whole fleet
+	Burst  budget.Credits // the size of a token bucket; otherwise 0
 	Live   budget.Credits // credits that the limiter holds and can spend now
-	InUse  budget.Credits // slots that it holds and that are in use
-	Owed   budget.Credits // used beyond what was reserved, and not repaid yet
-	Window budget.Window  // of the live credits, if there are any
-	// Left is how long the last of them may be spent: until the window ends, less the drift margin.
+	InUse  budget.Credits // held slots that are in use
+	Owed   budget.Credits // debt: usage beyond reservations that is not repaid yet
+	Window budget.Window  // the window of the live credits, if any
+	// Left is the time until the last live credit expires: the end of the window minus the clock drift
+	// margin.
 	Left time.Duration
-	// With fewer live credits than Low the limiter asks for more, until it has Target.
+	// When the limiter has fewer than Low live credits, it requests more until it has Target.
 	Low, Target budget.Credits
-	// Sizing is what WithSizing has chosen; nil without it.
+	// Sizing is the choice made by WithSizing; nil without that option.
 	Sizing *sizing.Status
 }
 
-// Counters count what has happened since a limiter was opened.
+// Counters are cumulative counts since a limiter was opened.
 type Counters struct {
-	// Decisions by verdict. A caller that waits is counted once, when it gets its decision. Closed is
-	// not counted: the counters of a closed limiter are final.
+	// Decisions by verdict. A waiting caller is counted once, when it gets its decision. Closed is not
+	// counted, because the counters of a closed limiter are final.
 	Admitted    uint64
 	Denied      uint64
 	Pending     uint64
 	Unavailable uint64
 	TooLarge    uint64
 	Invalid     uint64
-	FailedOpen  uint64 // outside the budget's bound
-	// Shadowed counts what was admitted outside the bound because the budget is in shadow mode.
-	// Each decision is also counted above, by the verdict of the other modes.
+	FailedOpen  uint64 // admitted outside the budget's guarantee
+	// Shadowed counts requests admitted outside the guarantee because the budget is in shadow mode.
+	// Each is also counted above, under the verdict that enforcement would have given.
 	Shadowed uint64
 	// Waited counts the callers that had to queue.
 	Waited uint64
 	// SlotsLost counts the slots that were lost before they were released.
 	SlotsLost uint64
-	// Calls counts attempts to have something decided; Retries those of them that repeated an
-	// earlier one; Unknown those that may have taken effect without an answer.
+	// Calls counts request attempts sent to the cluster. Retries counts those that repeated an earlier
+	// attempt, and Unknown those that got no response but may have taken effect.
 	Calls   uint64
 	Retries uint64
 	Unknown uint64

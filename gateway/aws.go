@@ -14,24 +14,24 @@ import (
 	"time"
 )
 
-// AWS signs calls for Bedrock with credentials of the gateway's own, by Signature Version 4. That
-// covers host, path and body, so a caller cannot do it.
+// AWS signs Bedrock requests with the gateway's own credentials, using Signature Version 4. The
+// signature covers the host, path and body, so callers cannot sign themselves. See
 // https://docs.aws.amazon.com/IAM/latest/UserGuide/create-signed-request.html
 type AWS struct {
 	Region  string // such as eu-west-1
 	Service string // bedrock, or bedrock-mantle for hosts of that name
-	// Credentials returns what to sign a call with. It is asked for each, since temporary ones are
-	// replaced all the time.
+	// Credentials returns the signing credentials. It is called for each request, because temporary
+	// credentials are rotated frequently.
 	Credentials func() (AWSCredentials, error)
 }
 
 // AWSCredentials are an access key.
 type AWSCredentials struct {
 	AccessKeyID, SecretAccessKey string
-	SessionToken                 string // of a temporary key; else empty
+	SessionToken                 string // set only for temporary credentials
 }
 
-// AWSOf returns the region and service that a host of Bedrock's names, or nothing.
+// AWSOf returns the region and service of a Bedrock host name, or empty values for another host.
 func AWSOf(host string) (region, service string) {
 	part := strings.Split(host, ".") // bedrock-runtime.eu-west-1.amazonaws.com
 	if len(part) < 4 || !strings.HasPrefix(part[0], "bedrock") {

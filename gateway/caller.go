@@ -16,13 +16,14 @@ import (
 	"github.com/leased-io/leased/core/budget"
 )
 
-// Each says who has an account of its own in a keyed budget. The zero Each is nobody.
+// Each selects the request attribute that identifies an account in a keyed budget. The zero Each
+// selects none.
 type Each struct {
 	by     string
 	header string
 }
 
-// ParseEach reads key, model, or header:NAME.
+// ParseEach parses key, model, or header:NAME.
 func ParseEach(text string) (Each, error) {
 	by, header, hasHeader := strings.Cut(text, ":")
 	switch {
@@ -38,7 +39,7 @@ func notOfHeader(c rune) bool {
 	return c > unicode.MaxASCII || c != '-' && c != '_' && !unicode.IsLetter(c) && !unicode.IsDigit(c)
 }
 
-// String returns what ParseEach reads.
+// String returns the form that ParseEach accepts.
 func (e Each) String() string {
 	if e.header != "" {
 		return e.by + ":" + e.header
@@ -52,7 +53,8 @@ const nobody = "unknown"
 // ours is how the headers between callers and the gateway begin. They pass neither way.
 const ours = "X-Leased-"
 
-// WaitHeader is how a caller says how long to wait for its turn at most, as 10s or in seconds.
+// WaitHeader is the request header that sets the maximum wait for capacity, as a duration such as
+// 10s or a number of seconds.
 const WaitHeader = ours + "Max-Wait"
 
 // caller is what a request says of who sends it.

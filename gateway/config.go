@@ -15,57 +15,59 @@ import (
 
 // Defaults of a Config.
 const (
-	// DefaultMaxWait is below the minute after which load balancers give up silent connections.
+	// DefaultMaxWait is shorter than the one-minute idle timeout of typical load balancers.
 	DefaultMaxWait = 50 * time.Second
-	// DefaultMaxBody is above what any provider takes.
+	// DefaultMaxBody is larger than any provider's request size limit.
 	DefaultMaxBody = 128 << 20
-	// DefaultMaxBodies is what the bodies of all calls may take of the memory together.
+	// DefaultMaxBodies is the default memory limit for all request bodies together.
 	DefaultMaxBodies = 1 << 30
-	// DefaultMaxOpen is how many calls may be open: waiting, or being answered.
+	// DefaultMaxOpen is the default maximum of concurrent requests, waiting or in progress.
 	DefaultMaxOpen = 20_000
 )
 
-// Config says how to run a gateway. Start from DefaultConfig.
+// Config configures a gateway. Start from DefaultConfig.
 type Config struct {
-	// Upstream is the provider's base URL. The path of a call is put behind its path.
+	// Upstream is the provider's base URL. The request path is appended to its path.
 	Upstream *url.URL
-	// Provider is whose API that is. See ProviderOf.
+	// Provider describes the upstream's API. See ProviderOf.
 	Provider *dialect.Provider
 
-	// Limiter has the budget of all calls. Or Keyed has an account for each value of Each.
+	// Limiter is the limiter for all requests. Alternatively, Keyed has one account for each value of
+	// Each.
 	Limiter *client.Limiter
 	Keyed   *client.KeyedLimiter
 	Each    Each
-	// Client, if it is set, is that of the limiter. With it answers tell what the whole fleet has
-	// left, and all gateways pause when the provider says for how long: see llm.Transport.
+	// Client, if set, is the limiter's client. With it, responses report the remaining capacity of the
+	// whole fleet, and all gateways pause when the provider requests a backoff: see llm.Transport.
 	Client *client.Client
 
-	// Key is the provider's credential. If it is empty, callers send their own, which passes on to the
-	// provider and nowhere else. Otherwise whatever they send only says who they are.
+	// Key is the provider's API key. If it is empty, callers send their own, which is forwarded only
+	// to the provider. Otherwise a caller's key only identifies the caller.
 	Key string
-	// CurrentKey, in place of Key, is asked for each call: keys are replaced.
+	// CurrentKey is an alternative to Key that is called for each request, to support key rotation.
 	CurrentKey func() string
-	// AWS signs all calls, in place of Key. It goes with Bedrock.
+	// AWS signs all requests, instead of Key. It requires the Bedrock provider.
 	AWS *AWS
-	// MaxWait bounds how long a call waits for its turn; 0: it is decided at once. Callers may ask for
-	// less: see WaitHeader.
+	// MaxWait is the maximum time that a request waits for capacity; with 0 it is decided without
+	// waiting. Callers can request less: see WaitHeader.
 	MaxWait time.Duration
-	// MaxBody bounds the body of a call that uses tokens, and MaxBodies those of all such calls
-	// together, in bytes. Files pass through without being held.
+	// MaxBody is the maximum body size of a request that uses tokens, and MaxBodies the maximum for
+	// all such requests together, in bytes. File uploads are streamed without buffering.
 	MaxBody, MaxBodies int64
-	// MaxOpen bounds the calls that are open at a time.
+	// MaxOpen is the maximum number of concurrent requests.
 	MaxOpen int
-	// PassUnknown lets calls pass that might cost something nobody knows: those to a path that is not
-	// in the provider's table. By default they are refused.
+	// PassUnknown forwards requests to paths that are not in the provider's route table, whose cost is
+	// unknown. By default they are rejected.
 	PassUnknown bool
 
-	// Base sends the calls; nil: a transport made for many streams to one host.
+	// Base sends the requests; nil means a transport tuned for many streams to one host.
 	Base http.RoundTripper
-	// Logger is told what fails; nil: nobody is. No key is ever logged.
+	// Logger logs failures; nil disables logging. API keys are never logged.
 	Logger *slog.Logger
 }
 
-// DefaultConfig returns a configuration that lacks Upstream, Provider and a limiter.
+// DefaultConfig returns the default configuration. The caller must set Upstream, Provider and a
+// limiter.
 func DefaultConfig() Config {
 	return Config{
 		MaxWait: DefaultMaxWait, MaxBody: DefaultMaxBody, MaxBodies: DefaultMaxBodies,
@@ -73,7 +75,7 @@ func DefaultConfig() Config {
 	}
 }
 
-// Validate reports everything that is wrong with c.
+// Validate reports every invalid field of c.
 func (c Config) Validate() error {
 	var problems []error
 	refuse := func(format string, args ...any) {
@@ -126,8 +128,8 @@ var hosts = []struct{ end, name string }{
 	{"api.mistral.ai", "mistral"},
 }
 
-// ProviderOf returns the provider that an upstream is, by its host: that of any server with an API
-// like OpenAI's if the host is not known.
+// ProviderOf infers the provider from an upstream's host. For an unknown host it returns the
+// generic OpenAI-compatible provider.
 func ProviderOf(upstream *url.URL) string {
 	for _, h := range hosts {
 		if strings.HasSuffix(upstream.Hostname(), h.end) {

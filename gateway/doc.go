@@ -1,11 +1,11 @@
-// Package gateway is a reverse proxy before the API of an LLM provider. A program in any language
-// shares a fleet's budget by changing its base URL.
+// Package gateway is a rate limiting reverse proxy for the API of an LLM provider. A program in any
+// language can share a fleet's budget by changing its base URL.
 //
-// It is an edge: llm.Transport reserves and settles, package dialect knows the providers, and
-// httputil.ReverseProxy passes the bytes on. What is here is what a server adds: who the caller is,
-// how long it may wait, what it may send, and what it is told if something fails.
+// The package is a thin layer: llm.Transport reserves and settles, package dialect handles provider
+// formats, and httputil.ReverseProxy forwards the bytes. This package adds the server's concerns:
+// caller identification, wait limits, request limits, and error responses.
 //
-// Two things of httputil.ReverseProxy are relied on. It flushes an answer of unknown length with
-// each write, and it breaks the caller's connection if the provider's breaks, since SDKs take a
-// clean end for success.
+// It relies on two behaviors of httputil.ReverseProxy: a response of unknown length is flushed
+// after each write, and the caller's connection is aborted if the provider's connection breaks,
+// because SDKs treat a clean end of stream as success.
 package gateway

@@ -13,8 +13,8 @@ import (
 	"github.com/leased-io/leased/client/llm/dialect"
 )
 
-// Gateway is an http.Handler that passes the calls of an LLM API on, each once the budget admits
-// it. It is safe for concurrent use.
+// Gateway is an http.Handler that forwards each LLM API request once the budget admits it. It is
+// safe for concurrent use.
 type Gateway struct {
 	config    Config
 	log       *slog.Logger
@@ -29,7 +29,7 @@ type Gateway struct {
 
 var _ http.Handler = (*Gateway)(nil)
 
-// New returns a gateway. The limiter stays the caller's to close, after the last call has ended.
+// New returns a gateway. The caller must close the limiter after the last request has finished.
 func New(c Config) (*Gateway, error) {
 	if err := c.Validate(); err != nil {
 		return nil, fmt.Errorf("gateway: %w", err)
@@ -65,14 +65,15 @@ func New(c Config) (*Gateway, error) {
 	return g, nil
 }
 
-// Stop has the gateway say that it is not ready, so that balancers send calls elsewhere. Those that
-// come or are open are still served, but a websocket ends behind the answer that it is at.
+// Stop makes the gateway report that it is not ready, so that load balancers route requests
+// elsewhere. New and in-flight requests are still served, but each WebSocket is closed after its
+// current response.
 func (g *Gateway) Stop() {
 	g.stopping.Store(true)
 	g.transport.EndSessions()
 }
 
-// ServeHTTP serves one call.
+// ServeHTTP serves one request.
 func (g *Gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if strings.HasPrefix(r.URL.Path, ownPaths) {
 		g.own(w, r)

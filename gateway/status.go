@@ -18,21 +18,21 @@ type counts struct {
 	nameless, repeated           atomic.Int64
 }
 
-// Status is what a gateway has to do, and has done.
+// Status has a gateway's current load and cumulative counters.
 type Status struct {
-	Open    int64 `json:"open"`    // calls: waiting, or being answered
-	Waiting int64 `json:"waiting"` // for their turn
-	// Calls counts them by how they are charged: see dialect.Class.
+	Open    int64 `json:"open"`    // requests waiting or in progress
+	Waiting int64 `json:"waiting"` // requests waiting for capacity
+	// Calls counts requests by how they are charged: see dialect.Class.
 	Calls   map[string]int64 `json:"calls"`
-	Refused int64            `json:"refused"` // by the gateway itself, and not by the provider
-	Left    int64            `json:"left"`    // whose caller did not wait for an answer
-	// Nameless calls do not say whose they are, and share the account "unknown".
+	Refused int64            `json:"refused"` // rejected by the gateway, not by the provider
+	Left    int64            `json:"left"`    // abandoned by the caller before the response
+	// Nameless counts requests without an account value, which are charged to "unknown".
 	Nameless int64 `json:"nameless"`
-	// Repeated calls are further tries of SDKs, as these say.
+	// Repeated counts requests that SDKs marked as retries.
 	Repeated int64 `json:"repeated"`
 }
 
-// Status returns what the gateway counts.
+// Status returns the gateway's counters.
 func (g *Gateway) Status() Status {
 	s := Status{
 		Open: g.counts.open.Load(), Waiting: g.counts.waiting.Load(), Calls: map[string]int64{},

@@ -1,8 +1,9 @@
-// Package zones is the time zone database that this build was made with, as TZif bytes by name.
+// Package zones embeds a time zone database, as TZif data by zone name.
 //
-// It is for those who propose: a zone's bytes travel in the log, and a state machine knows only
-// what its log says (docs/adr/0015). It reads nothing of the host, whose database is another one
-// on each machine. The bytes are those of the Go distribution, public domain.
+// It is used when a change is proposed: the zone's data is replicated in the Raft log, because a
+// state machine may depend only on its log (docs/adr/0015). The package never reads the host's
+// database, which differs between machines. The data comes from the Go distribution and is in the
+// public domain.
 package zones
 
 import (
@@ -18,7 +19,7 @@ import (
 	"github.com/leased-io/leased/core/budget"
 )
 
-// Version is the database's. Later ones compare greater.
+// Version is the version of the database. Later versions compare greater.
 const Version = "2025c"
 
 //go:embed zoneinfo.zip
@@ -29,7 +30,7 @@ var open = sync.OnceValues(func() (*zip.Reader, error) {
 	return zip.NewReader(bytes.NewReader(database), int64(len(database)))
 })
 
-// Find returns the TZif bytes of a zone. A *budget.FieldError names one that the database lacks.
+// Find returns the TZif data of a zone, or a *budget.FieldError if the zone is unknown.
 func Find(name string) ([]byte, error) {
 	archive, err := open()
 	if err != nil {
@@ -56,7 +57,7 @@ func Find(name string) ([]byte, error) {
 	return nil, unknown
 }
 
-// Check returns a *budget.FieldError for the first limit whose zone the database lacks, or nil.
+// Check returns a *budget.FieldError for the first limit with an unknown zone, or nil.
 func Check(b budget.Budget) error {
 	for i, l := range b.Limits {
 		if l.Zone == "" || l.Zone == budget.UTCZone {

@@ -12,22 +12,22 @@ import (
 	"github.com/leased-io/leased/transport/wire"
 )
 
-// Access says who may do what. It is in force as soon as one of the clients operates the cluster.
-// Before that everybody may do everything.
+// Access is the cluster's access control policy. It is enforced as soon as at least one client has
+// the operate permission. Until then, every client has all permissions.
 type Access struct {
-	Revision uint64 // counts the changes; 0: there was none
+	Revision uint64 // incremented by each change; 0 if never changed
 	Clients  []access.Client
 }
 
-// NewToken returns a token that nobody can guess. A cluster knows it by access.HashToken alone.
+// NewToken returns a cryptographically random token. The cluster stores only its access.HashToken.
 func NewToken() string {
 	random := make([]byte, 32)
 	_, _ = rand.Read(random) // it never fails
 	return "leased_" + base64.RawURLEncoding.EncodeToString(random)
 }
 
-// GetAccess reads who may do what, confirmed by the leader. Errors match ErrNotAllowed, ErrClosed,
-// or ErrUnavailable with ctx's error.
+// GetAccess reads the access control policy, confirmed by the leader. Errors match ErrNotAllowed,
+// ErrClosed, or ErrUnavailable together with ctx's error.
 func (c *Client) GetAccess(ctx context.Context) (Access, error) {
 	var is Access
 	err := c.call(ctx, func(ctx context.Context, node *rpc.Node) error {
@@ -45,12 +45,13 @@ func (c *Client) GetAccess(ctx context.Context) (Access, error) {
 	return is, nil
 }
 
-// PutAccess replaces who may do what by a, if that still has a's revision. It is refused if this
-// client could not change it again, so that nobody locks himself out. If no client operates the
-// cluster any more, everybody may do everything: open says that this is meant.
+// PutAccess replaces the access control policy with a, if the current revision is still a's. To
+// prevent lockout, it rejects a policy that this client could not change again. A policy in which
+// no client has the operate permission disables access control; set open to confirm that this is
+// intended.
 //
-// Errors match ErrConflict if somebody else was first, and ErrInvalid, ErrNotAllowed, ErrClosed, or
-// ErrUnavailable with ctx's error.
+// Errors match ErrConflict if the policy was modified concurrently, ErrInvalid, ErrNotAllowed,
+// ErrClosed, or ErrUnavailable together with ctx's error.
 func (c *Client) PutAccess(ctx context.Context, a Access, open bool) (changed bool, err error) {
 	if err := access.Validate(a.Clients); err != nil {
 		return false, rpc.Invalidf("%w", err)

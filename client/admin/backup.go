@@ -12,35 +12,35 @@ import (
 	"github.com/leased-io/leased/transport/wire"
 )
 
-// Backup is what a new cluster needs to take the place of one that is lost: its policy, and how
-// far its numbers went. Who holds what is not part of it.
+// Backup is what a new cluster needs to replace a lost one: its policy and its latest serial
+// numbers. It does not include leases.
 type Backup struct {
 	ClusterTime  time.Duration // since the cluster's first epoch began
 	AppliedIndex uint64
-	Digest       string // running, of what the log did up to AppliedIndex
-	DriftPPM     int64  // the max_clock_drift that its leases are cut for
-	Cluster      string // the cluster's id; empty if it had none yet
+	Digest       string // running digest of the log up to AppliedIndex
+	DriftPPM     int64  // the max_clock_drift that its leases assume
+	Cluster      string // the cluster ID; empty if it had none yet
 	Last         Serials
-	Budgets      []budget.Budget // by name
-	// Removed has the limits that were replaced or deleted before, and of which leases may still be
-	// spent, by budget and then by metric. Releases that did not know them left it empty.
+	Budgets      []budget.Budget // sorted by name
+	// Removed lists replaced or deleted limits that may still have valid leases, sorted by budget and
+	// then by metric. It is empty in backups from releases that did not track them.
 	Removed []RemovedLimit
-	// Access says who may do what. The restored cluster has it from its first moment on.
+	// Access is the access control policy. The restored cluster enforces it from the start.
 	Access []access.Client
 
 	// guessed is set if ParseBackup had to guess which limits were blocked: see AssumedBlocked.
 	guessed bool
 }
 
-// RemovedLimit says for how long leases may be out of a limit that a backup does not have.
+// RemovedLimit records how long leases may stay valid for a limit that is not in the backup.
 type RemovedLimit struct {
-	// Budget and Metric name the limit. Both are empty if any limit may be meant.
+	// Budget and Metric identify the limit. Both are empty if the entry applies to any limit.
 	Budget string        `json:"budget,omitempty"`
 	Metric string        `json:"metric,omitempty"`
-	Out    time.Duration `json:"out_ns"` // from the backup on
+	Out    time.Duration `json:"out_ns"` // measured from the time of the backup
 }
 
-// Serials are the serial numbers that a cluster handed out last.
+// Serials are the latest serial numbers that a cluster issued.
 type Serials struct {
 	Session  uint64 `json:"session"`
 	Lease    uint64 `json:"lease"`
@@ -48,10 +48,9 @@ type Serials struct {
 	Revision uint64 `json:"revision"`
 }
 
-// Backup reads a backup of the cluster, confirmed by the leader: it has every change that was
-// acknowledged before. It blocks until it is read or ctx ends.
-// Errors match ErrClosed, ErrInvalid if the backup exceeds 64 MiB, or ErrUnavailable with ctx's
-// error.
+// Backup reads a backup of the cluster, confirmed by the leader, so it includes every change that
+// was acknowledged earlier. It blocks until the backup is read or ctx is done. Errors match
+// ErrClosed, ErrInvalid if the backup exceeds 64 MiB, or ErrUnavailable together with ctx's error.
 func (c *Client) Backup(ctx context.Context) (Backup, error) {
 	var result Backup
 	err := c.call(ctx, func(ctx context.Context, node *rpc.Node) error {
@@ -110,19 +109,20 @@ func toBackup(in *leasedv1.BackupResponse) (Backup, error) {
 	return b, nil
 }
 
-// Restore has the client's cluster, which must be new, take the place of the cluster that b was
-// read from. The nodes of the old cluster must be stopped for good: two clusters that hand out the
-// same budgets admit twice as much. Limiters of the old cluster may go on running; they start over.
+// Restore makes the client's cluster, which must be new, replace the cluster that b came from. The
+// nodes of the old cluster must be stopped permanently: two clusters that serve the same budgets
+// admit twice as much. Limiters of the old cluster can keep running; they open new sessions.
 //
-// Leases of the old cluster may still be spent. So each limit denies everything until they are over
-// and count no more, and grants from the next window on. What was changed after the backup is not
-// known: if a limit had a longer period then, put its budget as it was right after Restore, before
-// the limit of the backup grants.
+// Leases from the old cluster may still be spent. Each limit therefore denies all requests until
+// those leases have expired and no longer count, and grants again from the next window. Changes
+// made after the backup are unknown. If a limit had a longer period by then, put that version of
+// its budget right after Restore, before the restored limit starts granting.
 //
-// Restore blocks until every budget is there or ctx ends. It calls each for every budget, parents
-// first and else in the order of b; each may be nil. Calling Restore again with the same b
-// completes what was interrupted and changes nothing that is there; already says that it was called
-// before. Errors match ErrNotNew, ErrInvalid, ErrClosed, or ErrUnavailable with ctx's error.
+// Restore blocks until every budget exists or ctx is done. It calls each, which may be nil, for
+// every budget: parents first, and otherwise in the order of b. Calling Restore again with the same
+// b resumes an interrupted restore and leaves existing budgets unchanged; already reports that it
+// was called before. Errors match ErrNotNew, ErrInvalid, ErrClosed, or ErrUnavailable together with
+// ctx's error.
 func (c *Client) Restore(
 	ctx context.Context, b Backup, each func(RestoredBudget),
 ) (already bool, err error) {
@@ -161,13 +161,13 @@ func (c *Client) Restore(
 	return already, nil
 }
 
-// RestoredBudget says what Restore did with one budget of a backup.
+// RestoredBudget reports what Restore did with one budget of a backup.
 type RestoredBudget struct {
 	Budget budget.Budget // as it is in the backup
-	// Created says that the budget was not there, and is now.
+	// Created reports that the budget did not exist and was created.
 	Created bool
-	// Differs says that the budget is there with other limits, which stay: it was changed since an
-	// earlier Restore. With neither, the budget was there as it is in the backup.
+	// Differs reports that the budget exists with different limits, which are kept: it was modified
+	// after an earlier Restore. If neither field is set, the budget already matched the backup.
 	Differs bool
 }
 

@@ -22,16 +22,17 @@ import (
 	"github.com/leased-io/leased/lease"
 )
 
-// A backup's file is one JSON object, of which every byte but white space counts: what has not
-// exactly the fields that Encode writes is refused.
+// A backup file is one JSON object in which every byte except whitespace is significant. A file
+// that does not have exactly the fields that Encode writes is rejected.
 const (
 	backupForm = "leased backup"
-	// BackupVersion is the version of the form that all releases read. A backup has version 2 only if
-	// it needs that to tell which limits are blocked. ParseBackup refuses any other version.
+	// BackupVersion is the file format version that all releases can read. A backup uses version 2
+	// only if that is needed to mark blocked limits. ParseBackup rejects any other version.
 	BackupVersion = 1
 	// blocksVersion is the version of the form that marks blocked limits.
 	blocksVersion = 2
-	// MaxBackupSize bounds a backup's file, in bytes: 10,000 budgets of 16 limits fit.
+	// MaxBackupSize is the maximum size of a backup file, in bytes. It fits 10,000 budgets of 16
+	// limits.
 	MaxBackupSize = 64 << 20
 	// maxSerial is the largest number in a backup: those of its successor stay below 2^53.
 	maxSerial = 1<<53 - 1<<44
@@ -81,14 +82,14 @@ func (f backupFile) compact() []byte {
 	return data
 }
 
-// ID returns the backup's name: 64 hex digits, a checksum of all that is in it. A cluster that was
-// restored knows it by that.
+// ID returns the backup's identifier: a checksum of its content, as 64 hex digits. A restored
+// cluster recognizes the backup by this ID.
 func (b Backup) ID() string {
 	sum := sha256.Sum256(b.file().compact())
 	return hex.EncodeToString(sum[:])
 }
 
-// Encode returns the backup as the content of a file, which ParseBackup reads.
+// Encode serializes the backup in the file format that ParseBackup reads.
 func (b Backup) Encode() []byte {
 	f := b.file()
 	f.Checksum = b.ID()
@@ -100,9 +101,9 @@ func (b Backup) Encode() []byte {
 	return out.Bytes()
 }
 
-// ParseBackup reads what Encode has written, and nothing else: a file that was changed, cut off or
-// damaged is refused, and so is one of another form or version. The error matches ErrInvalid
-// and says which it is. See Backup.AssumedBlocked for files of version 1.
+// ParseBackup parses the output of Encode. It rejects a file that is modified, truncated or
+// corrupted, or that has another format or version. The error matches ErrInvalid and gives the
+// reason. See Backup.AssumedBlocked for files of version 1.
 func ParseBackup(data []byte) (Backup, error) {
 	b, err := parseBackup(data)
 	if err != nil {
@@ -205,8 +206,7 @@ func checkKind(data []byte) error {
 	return nil
 }
 
-// Validate reports everything that is out of its range, each with its field. The error matches
-// ErrInvalid.
+// Validate reports every field that is out of range. The error matches ErrInvalid.
 func (b Backup) Validate() error {
 	if err := b.problems(); err != nil {
 		return rpc.Invalidf("%w", err)

@@ -13,53 +13,53 @@ import (
 	"github.com/leased-io/leased/transport/wire"
 )
 
-// PutResult says what PutBudget, PatchBudget or SetLimit has changed.
+// PutResult describes the outcome of PutBudget, PatchBudget or SetLimit.
 type PutResult struct {
-	Revision uint64 // of the budget; it counts up with each change
+	Revision uint64 // the budget's revision, incremented by each change
 	Created  bool
-	Changed  bool // false: the budget was already so
-	// Complies is how long, in cluster time, limiters may still admit callers on leases that were
-	// granted before the change: the rest of the longest one. After it the whole fleet complies. A
-	// limiter complies as soon as it hears of the change, which it does at once if it can be
-	// reached.
+	Changed  bool // false if the budget was already in that state
+	// Complies is how long, in cluster time, limiters may still admit requests on leases granted
+	// before the change: the remaining time of the longest lease. After that, the whole fleet enforces
+	// the change. A limiter enforces it as soon as it is notified, which is immediately if it is
+	// reachable.
 	Complies time.Duration
 }
 
-// BudgetStatus is a budget with what is charged to its accounts.
+// BudgetStatus is a budget together with the usage of its accounts.
 type BudgetStatus struct {
 	Budget   budget.Budget // as it was put
 	Revision uint64
 	Limits   []LimitUsage // in the order of Budget.Limits
-	// Overrides are the amounts that SetLimit has set. Budgets leaves out those of keys.
+	// Overrides are the amounts set by SetLimit. Budgets omits per-key overrides.
 	Overrides []Override
 }
 
-// LimitUsage is the account of one limit for one key.
+// LimitUsage is the usage of one limit for one key.
 type LimitUsage struct {
-	Limit  budget.Limit // in force for the key
+	Limit  budget.Limit // the effective limit for the key
 	Window budget.Window
-	// Used counts the credits that are granted and were not given back, in all windows that count;
-	// of a bucket, those that it lacks until it is full. Left may be granted now.
+	// Used is the number of credits granted and not returned, in all windows that still count; for a
+	// token bucket, the credits missing from a full bucket. Left is what can be granted now.
 	Used, Left budget.Credits
 	EndsIn     time.Duration // cluster time until the window ends
-	// OpensIn is the cluster time until the whole limit may be granted again. Leases that are out
-	// count as if they were held to their end.
+	// OpensIn is the cluster time until the full limit can be granted again, assuming that outstanding
+	// leases are held until they expire.
 	OpensIn time.Duration
 }
 
-// Condition restricts a change to a budget that is in a certain state: compare and set.
+// Condition makes a change conditional on the state of the budget (compare-and-set).
 type Condition func(expect *uint64)
 
 // absent is the revision that a budget has to have if it must not exist.
 const absent = math.MaxUint64
 
-// IfRevision makes a change only if the budget still has the revision that a PutResult or a
-// BudgetStatus said. A revision of 0 is no condition.
+// IfRevision applies a change only if the budget still has the revision from a PutResult or a
+// BudgetStatus. Revision 0 means no condition.
 func IfRevision(revision uint64) Condition {
 	return func(expect *uint64) { *expect = revision }
 }
 
-// IfAbsent puts a budget only if there is none of its name.
+// IfAbsent creates a budget only if no budget with its name exists.
 func IfAbsent() Condition { return func(expect *uint64) { *expect = absent } }
 
 func expected(conditions []Condition) (expect uint64) {
@@ -69,10 +69,10 @@ func expected(conditions []Condition) (expect uint64) {
 	return expect
 }
 
-// PutBudget creates b or replaces its limits, and blocks until that is decided or ctx ends. It is
-// idempotent, so an attempt with an unknown outcome is repeated. Without a condition the last put
-// wins.
-// Errors match ErrInvalid, ErrMisfit, ErrConflict, ErrClosed, or ErrUnavailable with ctx's error.
+// PutBudget creates b or replaces its limits. It blocks until the change is committed or rejected,
+// or ctx is done. It is idempotent, so attempts with an unknown outcome are retried. Without a
+// condition, the last write wins. Errors match ErrInvalid, ErrMisfit, ErrConflict, ErrClosed, or
+// ErrUnavailable together with ctx's error.
 func (c *Client) PutBudget(
 	ctx context.Context, b budget.Budget, conditions ...Condition,
 ) (PutResult, error) {
@@ -88,10 +88,10 @@ func (c *Client) PutBudget(
 	}, rpc.Named("put budget", b.Name, asConflict(err))
 }
 
-// DeleteBudget removes a budget: its limiters admit nothing more once their leases are over. It
-// blocks and fails as PutBudget does. If there is no such budget the error matches
-// ErrUnknownBudget, unless an earlier attempt of this call, whose outcome was unknown, may have
-// removed it.
+// DeleteBudget deletes a budget. Its limiters admit nothing more once their leases expire. It
+// blocks and fails like PutBudget. If the budget does not exist, the error matches
+// ErrUnknownBudget, unless an earlier attempt of this call with an unknown outcome may have deleted
+// it.
 func (c *Client) DeleteBudget(ctx context.Context, name string, conditions ...Condition) error {
 	req := &leasedv1.DeleteBudgetRequest{Name: name, Expect: expected(conditions)}
 	err := c.call(ctx, func(ctx context.Context, node *rpc.Node) error {
@@ -105,8 +105,8 @@ func (c *Client) DeleteBudget(ctx context.Context, name string, conditions ...Co
 	return rpc.Named("delete budget", name, asConflict(err))
 }
 
-// GetBudget reads a budget and the account of key, confirmed by the leader.
-// Errors match ErrUnknownBudget, ErrInvalid, ErrClosed, or ErrUnavailable with ctx's error.
+// GetBudget reads a budget and the account of key, confirmed by the leader. Errors match
+// ErrUnknownBudget, ErrInvalid, ErrClosed, or ErrUnavailable together with ctx's error.
 func (c *Client) GetBudget(ctx context.Context, name, key string) (BudgetStatus, error) {
 	if err := budget.ValidateKey(key != "", key); err != nil {
 		return BudgetStatus{}, rpc.Named("get budget", name, rpc.Invalidf("%w", err))
@@ -129,7 +129,7 @@ func (c *Client) getBudget(
 	return result, rpc.Named("get budget", req.GetName(), err)
 }
 
-// GetBudgetOf is GetBudget for the account that the budget's template makes of labels.
+// GetBudgetOf is like GetBudget, but builds the key from labels with the budget's key template.
 func (c *Client) GetBudgetOf(
 	ctx context.Context, name string, labels map[string]string,
 ) (BudgetStatus, error) {
@@ -139,8 +139,8 @@ func (c *Client) GetBudgetOf(
 	return c.getBudget(ctx, &leasedv1.GetBudgetRequest{Name: name, Labels: labels})
 }
 
-// Budgets reads all budgets, with the accounts of the empty key, confirmed by the leader.
-// Errors match ErrClosed, ErrInvalid if the list exceeds 64 MiB, or ErrUnavailable with ctx's
+// Budgets lists all budgets with the accounts of the empty key, confirmed by the leader. Errors
+// match ErrClosed, ErrInvalid if the list exceeds 64 MiB, or ErrUnavailable together with ctx's
 // error.
 func (c *Client) Budgets(ctx context.Context) ([]BudgetStatus, error) {
 	var result []BudgetStatus
@@ -190,40 +190,41 @@ func toBudgetStatus(in *leasedv1.GetBudgetResponse) (BudgetStatus, error) {
 	return b, err
 }
 
-// LimitSetting replaces the amount that a budget says for one of its limits.
+// LimitSetting overrides the amount of one limit of a budget.
 type LimitSetting struct {
-	// Metric, Per and Kind name the limit. They must fit only one; Per 0 and Kind "" fit any.
+	// Metric, Per and Kind select the limit and must match exactly one. A zero Per and an empty Kind
+	// match any.
 	Metric string
 	Per    time.Duration
 	Kind   budget.Kind
-	// Key restricts the setting to one key of a keyed budget; empty: it is for all keys without a
-	// setting of their own. A bucket has the same setting for all keys.
+	// Key restricts the override to one key of a keyed budget. If it is empty, the override applies to
+	// all keys that do not have their own. A token bucket has the same override for all keys.
 	Key string
-	// Amount is 0..budget.MaxAmount; 0 blocks: see ErrBlocked of package client. Burst is what a
-	// bucket holds; 0: in proportion.
+	// Amount must be in 0..budget.MaxAmount; 0 blocks the limit (see ErrBlocked in package client).
+	// Burst is the size of a token bucket; 0 scales it in proportion to Amount.
 	Amount, Burst budget.Credits
-	// For is how long the setting lasts, in cluster time; 0: until it is cleared.
+	// For is how long the override lasts, in cluster time; 0 means until it is cleared.
 	For time.Duration
-	// Clear ends the setting. Amount, Burst and For are 0 then.
+	// Clear removes the override. Amount, Burst and For must then be 0.
 	Clear bool
 }
 
-// Override is a LimitSetting in force.
+// Override is an active LimitSetting.
 type Override struct {
 	Limit  int            // index in BudgetStatus.Budget.Limits
-	Key    string         // empty: it is for all keys without a setting of their own
+	Key    string         // empty for all keys without their own override
 	Amount budget.Credits // 0: the limit is blocked
 	Burst  budget.Credits // of a bucket
 	EndsIn time.Duration  // cluster time; 0: it lasts until it is cleared
 }
 
-// SetLimit gives a limit of the named budget another amount, for all keys or for one, for a time or
-// until it is cleared. A later PutBudget that leaves the limit as it was leaves the setting in
-// force. One that changes the limit ends the setting for all keys, and leaves those for single
-// keys.
+// SetLimit overrides the amount of one limit of the named budget, for all keys or for one,
+// temporarily or until it is cleared. A later PutBudget that leaves the limit unchanged keeps the
+// override. One that changes the limit removes the override for all keys, and keeps per-key
+// overrides.
 //
-// SetLimit blocks and fails as PutBudget does; errors match ErrUnknownBudget, too. An attempt with
-// an unknown outcome is repeated, and the time of the setting counts from then.
+// SetLimit blocks and fails like PutBudget; errors also match ErrUnknownBudget. An attempt with an
+// unknown outcome is retried, and the override's duration counts from the retry.
 func (c *Client) SetLimit(
 	ctx context.Context, name string, s LimitSetting, conditions ...Condition,
 ) (PutResult, error) {
@@ -271,13 +272,13 @@ func toOverrides(in []*leasedv1.Override, limits int) ([]Override, error) {
 // budget between reading and writing it.
 const maxPatches = 16
 
-// PatchBudget reads the named budget, has change edit it, and puts the result on the condition that
-// nobody else has changed the budget meanwhile. Otherwise it begins anew, some times. It blocks
-// until that is decided or ctx ends. Accounts and overrides of limits that stay as they were are
-// kept.
+// PatchBudget reads the named budget, calls change to edit it, and writes the result if the budget
+// was not modified concurrently. Otherwise it retries a limited number of times. It blocks until
+// the change is committed or rejected, or ctx is done. Unchanged limits keep their accounts and
+// overrides.
 //
-// It fails with the error of change, and as PutBudget does; errors match ErrUnknownBudget, too. An
-// error that matches ErrConflict and not ErrUnavailable says that nothing was changed.
+// It returns the error of change, or fails like PutBudget; errors also match ErrUnknownBudget. An
+// error that matches ErrConflict but not ErrUnavailable means that nothing was changed.
 func (c *Client) PatchBudget(
 	ctx context.Context, name string, change func(*budget.Budget) error,
 ) (PutResult, error) {

@@ -10,22 +10,22 @@ import (
 	"github.com/leased-io/leased/client/internal/rpc"
 )
 
-// Client changes and reads what a cluster has. It is safe for concurrent use. New returns one; all
-// calls of a zero Client fail with ErrClosed.
+// Client manages a cluster. It is safe for concurrent use. Create it with New; all calls on the
+// zero Client fail with ErrClosed.
 type Client struct {
 	cluster *rpc.Cluster
 	owned   bool // its connections are of nobody else
 	closing sync.Once
 }
 
-// Option sets up a Client.
+// Option configures a Client.
 type Option func(*rpc.Config)
 
-// WithCallTimeout bounds one attempt of one call, connecting included. Default two seconds; above
-// zero.
+// WithCallTimeout sets the timeout of one attempt of an RPC, including connection setup. It must be
+// positive. The default is two seconds.
 func WithCallTimeout(d time.Duration) Option { return func(c *rpc.Config) { c.CallTimeout = d } }
 
-// WithTLS has the client speak TLS, with the certificates of a directory: see client.WithTLS.
+// WithTLS enables TLS with the certificates in a directory: see client.WithTLS.
 func WithTLS(dir string) Option { return func(c *rpc.Config) { c.TLSDir = dir } }
 
 // WithTLSSystemCA uses TLS with the system's CAs: see client.WithTLSSystemCA.
@@ -34,10 +34,10 @@ func WithTLSSystemCA() Option { return func(c *rpc.Config) { c.TLSSystemCA = tru
 // WithTLSCluster rejects nodes of other clusters that share the CA: see client.WithTLSCluster.
 func WithTLSCluster(domain string) Option { return func(c *rpc.Config) { c.TLSCluster = domain } }
 
-// WithToken has the client show a token, by which the cluster knows it: see client.WithToken.
+// WithToken authenticates the client with a token: see client.WithToken.
 func WithToken(token string) Option { return func(c *rpc.Config) { c.Token.Text = token } }
 
-// WithTokenFile is WithToken with the token that a file has, which is read again when it changes.
+// WithTokenFile is like WithToken, but reads the token from a file and reloads it when it changes.
 func WithTokenFile(file string) Option { return func(c *rpc.Config) { c.Token.File = file } }
 
 // WithDialOptions adds gRPC dial options; transport credentials among them replace those of
@@ -46,9 +46,9 @@ func WithDialOptions(opts ...grpc.DialOption) Option {
 	return func(c *rpc.Config) { c.DialOptions = append(c.DialOptions, opts...) }
 }
 
-// New returns a client of the cluster whose nodes listen at endpoints, each host:port or a gRPC
-// target with a scheme. One endpoint that answers is enough. New does not block: connections are
-// made when they are needed. Errors match ErrInvalid.
+// New returns a client for the cluster whose nodes listen at endpoints. Each endpoint is host:port
+// or a gRPC target with a scheme. One reachable endpoint is enough. New does not block: connections
+// are established on demand. Errors match ErrInvalid.
 func New(endpoints []string, opts ...Option) (*Client, error) {
 	config := rpc.Config{Endpoints: endpoints, CallTimeout: rpc.DefaultCallTimeout}
 	for _, set := range opts {
@@ -64,11 +64,12 @@ func New(endpoints []string, opts ...Option) (*Client, error) {
 	return &Client{cluster: cluster, owned: true}, nil
 }
 
-// On returns a client that uses the connections of another one. It is for package client.
+// On returns a client that shares the connections of another one. It is intended for package
+// client.
 func On(cluster *rpc.Cluster) *Client { return &Client{cluster: cluster} }
 
-// Close ends all calls and closes the connections, unless they are those of a client.Client: that
-// one closes them.
+// Close cancels all calls and closes the connections. Connections shared with a client.Client stay
+// open until that client is closed.
 func (c *Client) Close() {
 	if c.owned {
 		c.closing.Do(c.cluster.Close)

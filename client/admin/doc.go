@@ -1,5 +1,5 @@
-// Package admin is for those who run leased: it changes budgets, tells of the cluster and its
-// members, and reads and restores backups.
+// Package admin is the administration client for leased. It manages budgets, reports cluster status
+// and membership, and creates and restores backups.
 //
 //	ops, err := admin.New([]string{"10.0.0.1:7101", "10.0.0.2:7101"})
 //	...
@@ -8,9 +8,9 @@
 //		{Metric: "requests", Amount: 500, Per: time.Minute},
 //	}})
 //
-// A program that has limiters too needs no second client: client.Client.Admin returns one that
-// shares its connections.
+// A program that also has limiters does not need a second client: client.Client.Admin returns one
+// that shares its connections.
 //
-// A call blocks until it is decided or its context ends. One that fails with ErrUnavailable may
-// have taken effect all the same.
+// Calls block until they complete or their context is done. A call that fails with ErrUnavailable
+// may still have taken effect.
 package admin

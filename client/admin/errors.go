@@ -7,46 +7,48 @@ import (
 	"github.com/leased-io/leased/client/internal/rpc"
 )
 
-// The errors of this package, to be matched with errors.Is. Those of package client with the same
-// names are the same.
+// The errors of this package. Match them with errors.Is. They are identical to the errors with the
+// same names in package client.
 var (
-	// ErrUnavailable is returned when no coordinator has answered in time. What was asked for may
-	// have taken effect.
+	// ErrUnavailable is returned when the cluster did not respond in time. The request may have taken
+	// effect.
 	ErrUnavailable = rpc.ErrUnavailable
-	// ErrNotAllowed is returned when this client may not do what it asked for, or its token is not
-	// known. Nothing has taken effect.
+	// ErrNotAllowed is returned when the client lacks permission for the request, or its token is
+	// unknown. The request had no effect.
 	ErrNotAllowed = rpc.ErrNotAllowed
-	// ErrUnknownBudget is returned when the coordinator knows no budget of that name.
+	// ErrUnknownBudget is returned when the cluster has no budget with that name.
 	ErrUnknownBudget = rpc.ErrUnknownBudget
 	// ErrClosed is returned when the client was closed.
 	ErrClosed = rpc.ErrClosed
 	// ErrInvalid is returned when an argument is malformed.
 	ErrInvalid = rpc.ErrInvalid
-	// ErrConflict is returned when a budget is not as it was expected to be. A *ConflictError has
-	// the particulars.
+	// ErrConflict is returned when a conditional update finds the budget in an unexpected state. A
+	// *ConflictError has the details.
 	ErrConflict = rpc.ErrConflict
-	// ErrMisfit is returned when a budget would not fit its parents or those below it, or when one
-	// is deleted that others have as their parent. Nothing was changed.
+	// ErrMisfit is returned when a budget would be inconsistent with its ancestors or descendants, or
+	// when a budget that is the parent of others is deleted. Nothing was changed.
 	ErrMisfit = rpc.ErrMisfit
-	// ErrNotNew is returned when a backup is restored into a cluster that has had budgets of its
-	// own, or that was restored from another backup.
+	// ErrNotNew is returned when a backup is restored into a cluster that has had its own budgets, or
+	// that was restored from another backup.
 	ErrNotNew = rpc.ErrNotNew
-	// ErrQuorum is returned when a server is not removed, because those left could not decide
-	// anything: it is the last voter, or the voters left that are alive are no majority of them.
+	// ErrQuorum is returned when removing a node would lose the quorum: it is the last voter, or fewer
+	// than a majority of the remaining voters are alive.
 	ErrQuorum = rpc.ErrQuorum
 )
 
-// ConflictError says what a budget was in the place of what was expected. It matches ErrConflict. A
-// put of what is there already is no conflict, whatever it expected.
+// ConflictError reports the actual state of a budget after a failed conditional update. It matches
+// ErrConflict. Putting a budget that is identical to the stored one never conflicts, regardless of
+// the condition.
 type ConflictError struct {
-	// Revision is the one in force; 0: there is no such budget.
+	// Revision is the current revision; 0 if the budget does not exist.
 	Revision uint64
-	// Unknown says that an earlier attempt of the same call was not answered: it may have taken
-	// effect, and somebody may have changed that since. The error matches ErrUnavailable then, too.
+	// Unknown reports that an earlier attempt of the same call got no response. That attempt may have
+	// taken effect, and another client may have changed the budget since. The error then also matches
+	// ErrUnavailable.
 	Unknown bool
 }
 
-// Error names the revision in force.
+// Error names the current revision.
 func (e *ConflictError) Error() string {
 	text := ErrConflict.Error()
 	if e.Revision == 0 {

@@ -10,14 +10,14 @@ import (
 	"github.com/leased-io/leased/transport/leasedv1"
 )
 
-// NodeStatus is what one node knows of itself and its cluster. It may be stale.
+// NodeStatus is one node's view of itself and its cluster. It may be stale.
 type NodeStatus struct {
 	Node    string
 	Version string
-	// State is "leader", "follower", "candidate", "shutdown", or "removed": then the node is no
-	// member any more, as far as it knows.
+	// State is "leader", "follower", "candidate", "shutdown", or "removed" if the node has learned
+	// that it is no longer a member.
 	State        string
-	Leader       string // id, empty if none is known
+	Leader       string // the leader's ID; empty if unknown
 	Term         uint64
 	Epoch        uint64
 	AppliedIndex uint64
@@ -25,52 +25,51 @@ type NodeStatus struct {
 	Sessions     uint64
 	Budgets      uint64
 	Accounts     uint64
-	Digest       string // running, of what the log did up to AppliedIndex
+	Digest       string // running digest of the log up to AppliedIndex
 	Members      []Member
 	DriftPPM     int64 // the cluster's max_clock_drift
-	// Calendar is nil until a limit follows the calendar.
+	// Calendar is nil until the cluster has a calendar-aligned limit.
 	Calendar *CalendarStatus
-	// RulesVersion is the version of the cluster's rules in force at AppliedIndex, and
-	// MaxRulesVersion the latest that this node lets the cluster have: its release may be older, or
-	// it holds the upgrade.
+	// RulesVersion is the cluster version at AppliedIndex. MaxRulesVersion is the highest cluster
+	// version that this node permits, which is lower if it runs an older release or holds the upgrade.
 	RulesVersion, MaxRulesVersion int
-	ClusterID                     string // empty before version 2 of the rules
-	ClusterBefore                 string // the id of the cluster that this one was restored from
-	// Warnings are what an operator should do about the node, in words.
+	ClusterID                     string // empty before cluster version 2
+	ClusterBefore                 string // the ID of the cluster that this one was restored from
+	// Warnings describe conditions on the node that need an operator's attention.
 	Warnings []string
-	// Partial says that this client may not read all budgets: then Members have no addresses, and what
-	// the cluster holds, its digest, its id and Warnings are left out.
+	// Partial reports that this client lacks permission to read all budgets. Members then have no
+	// addresses, and the cluster's contents, digest and ID, and Warnings, are omitted.
 	Partial bool
 }
 
-// Member is one server of the cluster, or one that gossip has seen besides, as the node that was
-// asked knows it.
+// Member is a node of the cluster, or another node discovered by gossip, as seen by the queried
+// node.
 type Member struct {
 	ID          string
 	RaftAddress string
-	APIAddress  string // empty until gossip has brought it
-	Voter       bool   // false: it has joined and does not vote yet, or was removed
+	APIAddress  string // empty until learned through gossip
+	Voter       bool   // false for a joining non-voter or a removed node
 	Leader      bool
-	Alive       bool // by gossip
-	// Refused is why a server takes no part that gossip has seen: it is of another cluster, or has a
-	// member's id. Empty if it takes part.
+	Alive       bool // according to gossip
+	// Refused is why a node discovered by gossip was rejected: it belongs to another cluster, or
+	// duplicates a member's ID. It is empty if the node was not rejected.
 	Refused string
 }
 
-// CalendarStatus is calendar time, which aligned limits follow, as a node knew it at its cluster
-// time.
+// CalendarStatus is a node's view of calendar time, which calendar-aligned limits follow, at the
+// node's cluster time.
 type CalendarStatus struct {
 	Time time.Time // UTC
-	// Offset is how far calendar time is ahead of cluster time, which begins with the cluster.
+	// Offset is how far calendar time is ahead of cluster time, which starts at bootstrap.
 	Offset time.Duration
-	// LeapIn is the time until calendar time leaps ahead by LeapBy; 0: no leap is announced.
+	// LeapIn is the time until calendar time jumps forward by LeapBy; 0 if no jump is scheduled.
 	LeapIn, LeapBy time.Duration
-	// Slow is how much calendar time is still to be slowed down by.
+	// Slow is the remaining correction to be applied by slowing calendar time down.
 	Slow time.Duration
 }
 
-// Status asks the node at endpoint, host:port, once, within the call timeout. The endpoint need
-// not be one of the client's. Errors match ErrUnavailable, ErrInvalid or ErrClosed.
+// Status queries the node at endpoint (host:port) once, within the call timeout. The endpoint does
+// not have to be one of the client's. Errors match ErrUnavailable, ErrInvalid or ErrClosed.
 func (c *Client) Status(ctx context.Context, endpoint string) (NodeStatus, error) {
 	if c.cluster == nil {
 		return NodeStatus{}, ErrClosed
@@ -115,9 +114,9 @@ func (c *Client) Status(ctx context.Context, endpoint string) (NodeStatus, error
 // stateLeader is NodeStatus.State of the leader.
 const stateLeader = "leader"
 
-// Members returns the servers that the leader sees, by id: those that vote, those that have joined
-// and do not vote yet, and those that were removed and still run. It blocks until a leader answers
-// or ctx ends. Errors match ErrClosed, or ErrUnavailable with ctx's error.
+// Members returns the nodes that the leader sees, sorted by ID: voters, joining non-voters, and
+// removed nodes that are still running. It blocks until a leader responds or ctx is done. Errors
+// match ErrClosed, or ErrUnavailable together with ctx's error.
 func (c *Client) Members(ctx context.Context) ([]Member, error) {
 	var pace rpc.Backoff
 	for {
@@ -149,12 +148,12 @@ func (c *Client) Members(ctx context.Context) ([]Member, error) {
 	}
 }
 
-// RemoveMember takes the server of that id out of the cluster for good, alive or dead, and blocks
-// until that is decided or ctx ends. It reports false if the server was no member, or no longer:
-// an earlier attempt of this call, whose outcome was unknown, may have removed it. A server that
-// is removed does not stop by itself, and comes back only with an empty data directory.
-// Errors match ErrQuorum, ErrInvalid, ErrClosed, or ErrUnavailable with ctx's error: then it may
-// have been removed.
+// RemoveMember permanently removes the node with that id from the cluster, whether it is running or
+// not. It blocks until the removal is committed or rejected, or ctx is done. It returns false if
+// the node was not a member; an earlier attempt of this call with an unknown outcome may have
+// removed it. A removed node does not exit by itself, and can rejoin only with an empty data
+// directory. Errors match ErrQuorum, ErrInvalid, ErrClosed, or ErrUnavailable together with ctx's
+// error, in which case the node may have been removed.
 func (c *Client) RemoveMember(ctx context.Context, id string) (removed bool, err error) {
 	err = c.call(ctx, func(ctx context.Context, node *rpc.Node) error {
 		resp, err := node.Cluster().RemoveMember(ctx, &leasedv1.RemoveMemberRequest{Id: id})

@@ -7,10 +7,10 @@ import (
 	"github.com/leased-io/leased/transport/leasedv1"
 )
 
-// Overview asks the node at endpoint, host:port, once, for what it shows of the cluster: how it is,
-// what is used, who holds it and what was denied. The answer is the JSON document that the node's
-// page is drawn from, of what has find in its name. An empty find stands for everything. Errors are
-// as those of Status.
+// Overview queries the node at endpoint (host:port) once for its overview of the cluster: health,
+// usage, lease holders and denials. The response is the JSON document behind the node's web UI,
+// filtered to names that contain find. An empty find matches everything. Errors are those of
+// Status.
 func (c *Client) Overview(ctx context.Context, endpoint, find string) (json []byte, err error) {
 	if c.cluster == nil {
 		return nil, ErrClosed

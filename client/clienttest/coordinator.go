@@ -18,8 +18,8 @@ import (
 	"github.com/leased-io/leased/transport"
 )
 
-// Coordinator stands in for a cluster. Its windows begin when it does, and again after each period.
-// It is safe for concurrent use.
+// Coordinator is an in-process stand-in for a cluster. Its windows start when it is created, and
+// again after each period. It is safe for concurrent use.
 type Coordinator struct {
 	machine *machine
 
@@ -33,8 +33,8 @@ type Coordinator struct {
 // endpoint is what clients call the coordinator. Nobody resolves it.
 const endpoint = "clienttest:1"
 
-// NewCoordinator returns a coordinator that has these budgets, and answers. It panics if one of
-// them is invalid. The caller closes it.
+// NewCoordinator returns a running coordinator with the given budgets. It panics if one of them is
+// invalid. The caller must close it.
 func NewCoordinator(budgets ...budget.Budget) *Coordinator {
 	c := &Coordinator{machine: newMachine()}
 	c.Start()
@@ -44,8 +44,8 @@ func NewCoordinator(budgets ...budget.Budget) *Coordinator {
 	return c
 }
 
-// Client returns a client of the coordinator, as one more process of a fleet has it. Close closes
-// it.
+// Client returns a new client of the coordinator, which represents one more process in a fleet.
+// Close closes it.
 func (c *Coordinator) Client(opts ...client.Option) *client.Client {
 	opts = append([]client.Option{
 		client.WithClock(c.machine.clock.reading),
@@ -62,15 +62,17 @@ func (c *Coordinator) Client(opts ...client.Option) *client.Client {
 	return made
 }
 
-// Put creates or changes a budget, as admin.Client.PutBudget does. It panics if that is refused.
+// Put creates or updates a budget, as admin.Client.PutBudget does. It panics if the change is
+// rejected.
 func (c *Coordinator) Put(b budget.Budget) {
 	if err := c.machine.put(b); err != nil {
 		panic(fmt.Sprintf("clienttest: %v", err))
 	}
 }
 
-// Advance lets time pass for the coordinator and its clients: windows end, leases run out and are
-// renewed, slots are kept by heartbeats. It returns once all limiters have what they ask for.
+// Advance moves the clock of the coordinator and its clients forward: windows end, leases expire
+// and are renewed, and heartbeats renew slots. It returns once all limiters have the credits that
+// they request.
 func (c *Coordinator) Advance(d time.Duration) {
 	for d > 0 {
 		step := max(min(d, c.settle()), time.Millisecond)
@@ -85,9 +87,9 @@ func (c *Coordinator) Advance(d time.Duration) {
 	c.settle()
 }
 
-// Exhaust has others take all that is left of a budget, or of one key's account, and the clients'
-// limiters spend what they hold: the next decision is Denied, until the window ends or, of a
-// bucket, enough is refilled.
+// Exhaust uses up a budget, or one key's account, as if other processes had taken the remaining
+// credits, and makes the clients' limiters spend the credits that they hold. Decisions are then
+// Denied until the window ends or the token bucket has refilled enough.
 func (c *Coordinator) Exhaust(name string, key ...string) {
 	of := ""
 	if len(key) > 0 {
@@ -110,9 +112,9 @@ func (c *Coordinator) Exhaust(name string, key ...string) {
 // exhaustPasses bounds how often Exhaust looks for credits that are left.
 const exhaustPasses = 10
 
-// Stop has the coordinator answer nobody any more, as in an outage. Limiters go on with what they
-// hold. Advance ends that, and the verdict is Unavailable then: leases end with their windows, and
-// slots are lost after their period.
+// Stop simulates an outage: the coordinator stops responding. Limiters keep spending the credits
+// that they hold. Use Advance to expire those, after which the verdict is Unavailable: leases
+// expire with their windows, and slots are lost after their period.
 func (c *Coordinator) Stop() {
 	c.mu.Lock()
 	server := c.server
@@ -124,7 +126,7 @@ func (c *Coordinator) Stop() {
 	}
 }
 
-// Start has the coordinator answer again after a Stop. It knows all that it knew before.
+// Start makes the coordinator respond again after Stop, with its state intact.
 func (c *Coordinator) Start() {
 	c.mu.Lock()
 	if c.server != nil {

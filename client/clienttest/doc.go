@@ -1,5 +1,5 @@
-// Package clienttest is for tests of programs that use leased. It has a coordinator in the test's
-// own process, which needs no server, port or disk, and whose clock the test drives:
+// Package clienttest helps to test programs that use leased. It runs a stand-in for the cluster
+// inside the test process, which needs no server, port or disk, and whose clock the test controls:
 //
 //	coordinator := clienttest.NewCoordinator(budget.Budget{Name: "api", Limits: []budget.Limit{
 //		{Metric: "requests", Amount: 100, Per: time.Minute},
@@ -7,14 +7,13 @@
 //	defer coordinator.Close()
 //	api, err := coordinator.Client().Limiter(ctx, "api")
 //	...
-//	coordinator.Exhaust("api")       // others take all that is left
-//	coordinator.Advance(time.Minute) // there is a new window
-//	coordinator.Stop()               // nobody answers any more
+//	coordinator.Exhaust("api")       // use up the remaining credits
+//	coordinator.Advance(time.Minute) // start a new window
+//	coordinator.Stop()               // simulate an outage
 //
-// Limiters behave as they do in production, because everything is what runs there: the client, the
-// protocol, the API's server and the state machine of leased. Only Raft and the network are
-// missing.
+// Limiters behave as in production, because the client, the protocol, the API server and the state
+// machine are the production code. Only Raft and the network are left out.
 //
-// Time passes as usual, and Advance adds to it. In a bubble of testing/synctest it is the bubble's
-// time, so that a program which sleeps until it may try again needs no Advance.
+// Time passes normally, and Advance adds to it. In a testing/synctest bubble the coordinator uses
+// the bubble's clock, so a program that sleeps until it can retry needs no Advance.
 package clienttest

@@ -1,6 +1,6 @@
-// Package llm has the calls of an LLM SDK wait for a fleet's budget: a http.RoundTripper that
-// reserves what a call will probably use before it is sent, and settles what the provider says that
-// it has used.
+// Package llm rate limits the requests of an LLM SDK against a budget that a fleet shares. It
+// provides an http.RoundTripper that reserves a request's estimated usage before sending it, and
+// settles with the usage that the provider reports.
 //
 //	tokens, err := c.Limiter(ctx, "llm") // a budget with requests and tokens
 //	...
@@ -8,7 +8,7 @@
 //		Transport: &llm.Transport{Limiter: tokens},
 //	}))
 //
-// Nothing else changes: streams arrive as they come, errors are the provider's own, and a refusal
-// of the budget's looks like one of the provider's. What is known of the providers is in package
-// dialect.
+// The SDK otherwise behaves as before: streams are not buffered, provider errors pass through
+// unchanged, and a denial by the budget looks like the provider's own rate limit error. Package
+// dialect contains the provider-specific code.
 package llm

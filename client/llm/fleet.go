@@ -99,12 +99,13 @@ func tellFleet(ctx context.Context, cluster *admin.Client, limit string, d time.
 	return err
 }
 
-// Pause has the whole fleet make at most one request a period on a budget, or on one key of it, for
-// as long as a provider has asked. It changes nothing where an operator has set that limit, which
-// would be forgotten otherwise, and where the budget does not limit requests. Models with limits of
-// their own that share the budget pause as well; those that a Transport is told of do not.
+// Pause throttles the whole fleet to at most one request per period on a budget, or on one of its
+// keys, for the backoff time that a provider requested. It does nothing if an operator has
+// overridden that limit, because the override would be lost, or if the budget does not limit
+// requests. Models that have their own provider limits but share the budget are also paused, except
+// those that a Transport is configured for.
 //
-// The pause ends by itself, or before that when resume is called. Errors are those of
+// The pause expires by itself, or earlier when resume is called. Errors are those of
 // admin.Client.SetLimit.
 func Pause(
 	ctx context.Context, fleet *admin.Client, name, key string, d time.Duration,

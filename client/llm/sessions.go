@@ -14,8 +14,8 @@ type sessions struct {
 	ending bool
 }
 
-// EndSessions has each websocket end once nothing is being answered on it, so that a process can
-// stop without cutting answers off. http.Server.Shutdown does not know of websockets.
+// EndSessions closes each WebSocket as soon as it has no response in progress, so that a process
+// can shut down without truncating responses. http.Server.Shutdown does not track WebSockets.
 func (t *Transport) EndSessions() {
 	t.sessions.mu.Lock()
 	t.sessions.ending = true

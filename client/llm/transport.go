@@ -19,7 +19,7 @@ import (
 	"github.com/leased-io/leased/client/llm/dialect"
 )
 
-// Limiter reserves costs: a *client.Limiter, or a client.Key of a keyed one.
+// Limiter reserves costs. It is implemented by *client.Limiter and client.Key.
 type Limiter interface {
 	Reserve(ctx context.Context, cost client.Cost) (*client.Reservation, error)
 	Status() client.Status
@@ -27,36 +27,39 @@ type Limiter interface {
 
 var _ Limiter = (*client.Limiter)(nil)
 
-// DefaultMaxWait is how long a call waits for its turn, unless Transport.MaxWait says otherwise.
+// DefaultMaxWait is how long a request waits for capacity if Transport.MaxWait is not set.
 const DefaultMaxWait = 10 * time.Minute
 
-// Transport has calls of an LLM API wait for a budget, and passes everything else on. It does not
-// repeat calls: SDKs do, and each attempt is charged. Its fields must not change after the first
-// use. It is safe for concurrent use.
+// Transport is an http.RoundTripper that rate limits LLM API requests against a budget and forwards
+// all other requests. It does not retry: SDKs do, and each attempt is charged. Its fields must not
+// be modified after first use. It is safe for concurrent use.
 //
-// A call that uses no tokens passes at once: reading, files, and paths that the provider's table
-// does not have. So do counting tokens and batch jobs, unless the budget limits them.
+// Requests that use no tokens are forwarded immediately: reads, files, and paths that are not in
+// the provider's route table. So are token counting requests and batch jobs, unless the budget
+// limits them.
 type Transport struct {
-	// Limiter has the budget of all calls. Its metrics may be any that dialect.Provider.Cost knows.
+	// Limiter is the limiter for all requests. Its budget may use any metric that
+	// dialect.Provider.Cost supports.
 	Limiter Limiter
-	// Families, if it is set, returns the limiter of a model family in place of Limiter; nil: the
-	// family is not limited. With a keyed budget, for an account of each family:
+	// Families, if set, is used instead of Limiter and returns the limiter for a model family, or nil
+	// if the family is not limited. To give each family its own account in a keyed budget:
 	//
 	//	Families: func(family string) llm.Limiter { return keyed.For(family) }
 	Families func(family string) Limiter
 
-	// Provider is whose API is called; nil: OpenAI's. See dialect.Named.
+	// Provider is the API provider; nil means OpenAI. See dialect.Named.
 	Provider *dialect.Provider
-	// Base sends the calls; nil: http.DefaultTransport.
+	// Base sends the requests; nil means http.DefaultTransport.
 	Base http.RoundTripper
-	// MaxWait bounds how long a call waits for its turn, within its own context; 0: DefaultMaxWait.
-	// Then it is refused as the provider would, with status 429. See WithMaxWait.
+	// MaxWait is the maximum time that a request waits for capacity, subject to its own context; 0
+	// means DefaultMaxWait. After that the request is rejected with status 429, in the provider's
+	// format. See WithMaxWait.
 	MaxWait time.Duration
-	// Admin, if it is set, has the whole fleet pause a family of models when the provider says for how
-	// long to wait: all processes that call it on the same budget, with the same key. Without it only
-	// this transport pauses. See client.Client.Admin.
+	// Admin, if set, pauses a model family in the whole fleet when the provider requests a backoff.
+	// This affects all processes that use the same budget and key. Without it, only this transport
+	// pauses. See client.Client.Admin.
 	Admin *admin.Client
-	// Logger is told of pauses and of calls that are not in the provider's table; nil: nobody is.
+	// Logger logs pauses and requests to unknown paths; nil disables logging.
 	Logger *slog.Logger
 
 	estimator dialect.Estimator
@@ -82,8 +85,8 @@ func (t *Transport) dialect() *dialect.Provider {
 
 type maxWaitKey struct{}
 
-// WithMaxWait returns a context whose calls wait for their turn no longer than d, and no longer
-// than their transport lets them. With 0 they are decided at once.
+// WithMaxWait returns a context whose requests wait for capacity for at most d, or the transport's
+// MaxWait if that is shorter. With 0 they are decided without waiting.
 func WithMaxWait(ctx context.Context, d time.Duration) context.Context {
 	return context.WithValue(ctx, maxWaitKey{}, max(d, 0))
 }
@@ -110,15 +113,16 @@ func (t *Transport) log() *slog.Logger {
 	return slog.New(slog.DiscardHandler)
 }
 
-// CloseIdleConnections closes those of Base, so that http.Client.CloseIdleConnections does.
+// CloseIdleConnections closes the idle connections of Base, which makes
+// http.Client.CloseIdleConnections work.
 func (t *Transport) CloseIdleConnections() {
 	if c, ok := t.base().(interface{ CloseIdleConnections() }); ok {
 		c.CloseIdleConnections()
 	}
 }
 
-// RoundTrip sends a call once the budget admits it. The error is the context's, Base's, or one of
-// the budget that cannot be a matter of time, such as client.ErrUnknownBudget.
+// RoundTrip sends a request once the budget admits it. It returns the context's error, Base's
+// error, or a budget error that waiting cannot resolve, such as client.ErrUnknownBudget.
 func (t *Transport) RoundTrip(r *http.Request) (*http.Response, error) {
 	call := t.dialect().Call(r)
 	switch call.Class {
@@ -177,7 +181,7 @@ func (t *Transport) limiter(family string) Limiter {
 	return t.Limiter
 }
 
-// RefusedHeader is set in answers that are the Transport's own, and not the provider's.
+// RefusedHeader is set on responses generated by the Transport instead of the provider.
 const RefusedHeader = "X-Leased-Refused"
 
 // refuse returns the answer that says a denial as the provider would.

@@ -1,9 +1,9 @@
-// Package metrics tells Prometheus what the limiters of a program do:
+// Package metrics exports Prometheus metrics for a program's limiters:
 //
 //	prometheus.MustRegister(metrics.Of(c)) // c is a *client.Client
 //
-// Series are sums over the limiters of a budget, closed ones included, so that there are few of
-// them however many keys there are.
+// Each series is a sum over the limiters of a budget, including closed ones, so cardinality does
+// not grow with the number of keys.
 package metrics
 
 import (
@@ -18,12 +18,12 @@ import (
 	"github.com/leased-io/leased/core/budget"
 )
 
-// MaxBudgets bounds the budgets that are told of: the first ones by name. The rest are counted in
-// leased_client_budgets_omitted.
+// MaxBudgets is the maximum number of budgets that are exported, in order of name. The rest are
+// counted in leased_client_budgets_omitted.
 const MaxBudgets = 1000
 
-// Of returns a collector of what c's limiters do. It may be registered once per registry, and asks
-// nothing of the coordinator.
+// Of returns a collector for the limiters of c. It can be registered once per registry, and sends
+// no requests to the cluster.
 func Of(c *client.Client) prometheus.Collector {
 	return &collector{client: c, told: map[string]map[series]float64{}}
 }

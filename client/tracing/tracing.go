@@ -1,10 +1,10 @@
-// Package tracing has OpenTelemetry see what the callers of limiters wait for:
+// Package tracing records the time that callers wait for a limiter as OpenTelemetry spans:
 //
 //	c, err := client.New(endpoints, tracing.With(otel.GetTracerProvider()))
 //
-// A caller whose context has a sampled span gets a span for its wait, and one for the call to the
-// coordinator that it waits for. The nodes go on with that trace: see docs/metrics.md. Who does not
-// wait, or is not sampled, costs nothing.
+// If a caller's context has a sampled span, the caller gets one span for its wait and one for the
+// request to the cluster that it waits for. The nodes continue the trace: see docs/metrics.md.
+// Callers that do not wait, or are not sampled, have no overhead.
 package tracing
 
 import (
@@ -20,7 +20,7 @@ import (
 	"github.com/leased-io/leased/client/internal/inside"
 )
 
-// With has a client's spans go to a provider. Without it there are none.
+// With sends a client's spans to a tracer provider. Without it, the client creates no spans.
 func With(p trace.TracerProvider) client.Option {
 	return inside.WithTracer(tracer{p.Tracer("github.com/leased-io/leased/client")}).(client.Option)
 }

@@ -9,28 +9,29 @@ import (
 	"github.com/leased-io/leased/client/llm/internal/jsonscan"
 )
 
-// Result is what an answer has told so far.
+// Result is what has been read from a response so far.
 type Result struct {
 	Status int
-	// Usage is the provider's word; zero without Reported. Its output may be 0 while a stream goes
-	// on.
+	// Usage is the usage that the provider reported; zero unless Reported is set. Its output may be 0
+	// while a stream is in progress.
 	Usage    Usage
 	Reported bool
-	// Complete says that the answer came to its own end: its last event, or the end of its JSON.
+	// Complete reports that the response reached its final event, or the end of its JSON.
 	Complete bool
-	// Cut says that a stream has ended without that, however cleanly: SDKs take it for a success.
+	// Cut reports that a stream ended before its final event, even if it was closed cleanly. SDKs
+	// treat that as success.
 	Cut   bool
-	Ended bool // the body did, by itself
-	// Failed says that the answer is an error, whatever its status.
+	Ended bool // the body reached EOF
+	// Failed reports that the response is an error, regardless of its status code.
 	Failed bool
-	// TextBytes is the text that was delivered, thoughts and tool arguments included, without
-	// whatever pads it.
+	// TextBytes is the size of the delivered text, including reasoning and tool arguments, and
+	// excluding padding.
 	TextBytes int64
-	ID        string // of the answer, by which later requests may continue it
+	ID        string // the response ID, with which later requests can continue it
 }
 
-// Answer reads a copy of an answer: events, binary frames, or one JSON text. It is not safe for
-// concurrent use.
+// Answer parses a copy of a response: server-sent events, binary frames, or one JSON document. It
+// is not safe for concurrent use.
 type Answer struct {
 	result Result
 	report report  // of the event that is being read
@@ -42,7 +43,7 @@ type Answer struct {
 	finished bool // the model has said its last word, after which the usage may follow
 }
 
-// NewAnswer returns a reader for the body of an answer with this status and header.
+// NewAnswer returns a parser for the body of a response with this status and header.
 func (c Call) NewAnswer(status int, header http.Header) *Answer {
 	a := &Answer{result: Result{Status: status}}
 	if encoding := header.Get("Content-Encoding"); encoding != "" && encoding != "identity" {
@@ -69,7 +70,7 @@ func headerNumber(h http.Header, name string) int64 {
 	return clamp(n)
 }
 
-// Write reads on. It takes all of p, and never fails.
+// Write parses the next bytes. It consumes all of p and never fails.
 func (a *Answer) Write(p []byte) (int, error) {
 	if !a.begun {
 		a.begin(p)
@@ -94,12 +95,12 @@ func (a *Answer) begin(p []byte) {
 	a.decode, a.streams = newEvents(a), true
 }
 
-// End says that the body has ended by itself, and not by an error or because nobody reads on.
+// End signals that the body reached EOF, as opposed to failing or being abandoned.
 func (a *Answer) End() {
 	a.result.Ended = true
 	a.result.Complete = a.result.Complete || a.finished
 	a.result.Cut = a.streams && !a.result.Complete && (a.result.Reported || a.result.TextBytes > 0)
 }
 
-// Result returns what the answer has told so far. It may be called at any time.
+// Result returns what has been read so far. It can be called at any time.
 func (a *Answer) Result() Result { return a.result }

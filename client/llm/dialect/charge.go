@@ -2,41 +2,42 @@ package dialect
 
 import "cmp"
 
-// The metrics that Cost knows. A budget has those that it limits.
+// The metrics that Cost supports. A budget declares only those that it limits.
 const (
 	Requests         = "requests"
-	Tokens           = "tokens"            // input and output, as the provider weighs them
+	Tokens           = "tokens"            // input and output, with the provider's weights
 	InputTokens      = "input_tokens"      // as the provider counts them
-	OutputTokens     = "output_tokens"     // unweighed
+	OutputTokens     = "output_tokens"     // unweighted
 	CacheReadTokens  = "cache_read_tokens" // part of the input
 	CacheWriteTokens = "cache_write_tokens"
 	AudioSeconds     = "audio_seconds"
-	CountingRequests = "counting_requests" // calls that have tokens counted, and cost nothing else
-	// QueuedKilotokens are thousands of input tokens in batch jobs that have not ended. The limit is
-	// a sliding one of a day, to which a job gives them back at its end.
+	CountingRequests = "counting_requests" // token counting requests, which cost nothing else
+	// QueuedKilotokens counts thousands of input tokens in unfinished batch jobs. Its limit is a
+	// one-day sliding window, to which a job returns the tokens when it finishes.
 	QueuedKilotokens = "queued_kilotokens"
 )
 
-// Charge says what counts against a provider's limits.
+// Charge describes what counts against a provider's rate limits.
 type Charge struct {
-	// CapAhead says that the output cap of a request (max_tokens) counts when it is admitted.
-	// Otherwise a reservation takes what is typical of the model, which is less.
+	// CapAhead means that a request's output cap (max_tokens) counts on admission. Otherwise the
+	// reservation uses the model's typical output, which is smaller.
 	CapAhead bool
-	// Keeps says that what was counted at admission is not given back at the end.
+	// Keeps means that the amount counted on admission is not refunded at the end.
 	Keeps bool
-	// Items says that each item of a batch of embeddings counts as a request.
+	// Items means that each item in a batch of embeddings counts as a request.
 	Items bool
-	// CacheReads says that input from the cache counts as input.
+	// CacheReads means that cached input counts as input.
 	CacheReads bool
-	// InputOnly says that output does not count as Tokens.
+	// InputOnly means that output does not count as Tokens.
 	InputOnly bool
-	// OutputWeights is how many Tokens each token of output counts as, by family; else it is 1. A
+	// OutputWeights is how many Tokens each output token counts as, by family; the default is 1. A
 	// name may end with *, as in Provider.Families.
 	OutputWeights map[string]int64
-	// Output is the assumed output of a call that states no cap, until some were seen. 0: 1,024.
+	// Output is the assumed output of a request without a cap, until responses have been observed. 0
+	// means 1,024.
 	Output int64
-	// Picture and Page are the assumed tokens of a picture and of a page of a document. 0: 1,100
-	// and 1,500.
+	// Picture and Page are the assumed tokens of an image and of a document page. 0 means 1,100 and
+	// 1,500.
 	Picture, Page int64
 }
 
@@ -44,8 +45,8 @@ func (c Charge) output() int64  { return cmp.Or(c.Output, 1024) }
 func (c Charge) picture() int64 { return cmp.Or(c.Picture, 1100) }
 func (c Charge) page() int64    { return cmp.Or(c.Page, 1500) }
 
-// Cost returns what a call of a family's model draws on the metrics of a budget. Of metrics that it
-// does not know it draws nothing. Without names they are requests and tokens.
+// Cost returns the cost of a request to a model of the family, in the metrics of a budget.
+// Unsupported metrics cost nothing. If no metrics are named, they default to requests and tokens.
 func (p *Provider) Cost(family string, u Usage, names ...string) map[string]int64 {
 	if len(names) == 0 {
 		names = []string{Requests, Tokens}

@@ -6,11 +6,11 @@ import (
 	"sync"
 )
 
-// Estimate is what a call will probably use.
+// Estimate is the expected usage of a request.
 type Estimate struct {
 	Usage
-	// Assumed is the part of Output that the request does not ask for: it may be cut down to what
-	// the budget can ever hold (see Shrink).
+	// Assumed is the part of Output that the request does not specify. It can be reduced to fit the
+	// budget (see Shrink).
 	Assumed int64
 
 	makes    Product
@@ -19,8 +19,9 @@ type Estimate struct {
 	bytesPer int64 // bytes of text in a thousand tokens
 }
 
-// Shrink takes up to so many credits off the assumed output, where a limit could never hold them.
-// It reports whether there were any: a call that states its cap is refused instead.
+// Shrink reduces the assumed output by up to the given number of credits, for a limit that could
+// never admit them. It reports whether anything was reduced: a request with an explicit cap is
+// rejected instead.
 func (e *Estimate) Shrink(excess int64) bool {
 	cut := min(max(excess, 0), e.Assumed)
 	e.Assumed -= cut
@@ -70,9 +71,9 @@ func (r *Request) length() int64 {
 	return r.TextBytes * bytesPerThousand / r.BytesPer
 }
 
-// Estimator estimates calls, and learns from settled ones: how much text makes a token, how long
-// the answers of a family are, and how much is kept at the provider. Safety does not depend on it.
-// The zero value is ready, and safe for concurrent use.
+// Estimator estimates the usage of requests and learns from settled ones: bytes per token, the
+// response lengths of a family, and the size of the context stored at the provider. The budget's
+// guarantee does not depend on it. The zero value is ready for use, and safe for concurrent use.
 type Estimator struct {
 	mu        sync.Mutex
 	families  recent[*learned]
@@ -87,7 +88,7 @@ type learned struct {
 	next     int
 }
 
-// Estimate returns what a request to a model of family will use.
+// Estimate returns the expected usage of a request to a model of family.
 func (e *Estimator) Estimate(family string, r Request) Estimate {
 	if r.call.Class == Counting {
 		return Estimate{Usage: Usage{Counts: 1}}
@@ -145,7 +146,7 @@ func (l *learned) output(otherwise int64) int64 {
 	return sorted[len(sorted)*typical/100]
 }
 
-// Learn takes what a call has used that was estimated from r.
+// Learn records the actual usage of a request that was estimated from r.
 func (e *Estimator) Learn(family string, r Request, result Result) {
 	if !result.Reported || !result.Complete || result.Failed || result.Status >= 400 {
 		return

@@ -5,9 +5,9 @@ import "strings"
 // maxFamily bounds the length of a family's name, which becomes the key of a budget.
 const maxFamily = 128
 
-// Family returns the name under which a model shares limits with its other versions: as
-// Provider.Families says, or else the model's own name without its publisher, region and version.
-// It is empty for an empty model.
+// Family returns the name under which a model shares rate limits with its other versions: the entry
+// in Provider.Families, or else the model name without publisher, region and version. It is empty
+// for an empty model.
 func (p *Provider) Family(model string) string {
 	if family, ok := lookUp(p.Families, model); ok {
 		return family

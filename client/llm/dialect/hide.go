@@ -6,9 +6,9 @@ import (
 	"github.com/leased-io/leased/client/llm/internal/jsonscan"
 )
 
-// Hider takes the usage out of a stream whose caller has not asked for it, and does not expect it:
-// many index the choices of each event, and that of the usage has none. All other bytes stay as
-// they are. It holds an event until it is whole.
+// Hider removes the usage from a stream whose caller did not request it. Many callers index the
+// choices of each event, and the usage event has none. All other bytes are unchanged. Hider buffers
+// each event until it is complete.
 type Hider struct {
 	event []byte // so far
 	at    int    // where its last line begins
@@ -18,7 +18,7 @@ type Hider struct {
 // maxHeld is the longest event that is held. Those that have a usage are far shorter.
 const maxHeld = 64 << 10
 
-// Hide reads on, and appends to dst what the caller should get.
+// Hide processes the next bytes, and appends the caller's output to dst.
 func (h *Hider) Hide(dst, p []byte) []byte {
 	for len(p) > 0 {
 		line := p
@@ -44,7 +44,7 @@ func (h *Hider) Hide(dst, p []byte) []byte {
 	return dst
 }
 
-// Flush appends what is held to dst: nothing follows.
+// Flush appends any buffered bytes to dst at the end of the stream.
 func (h *Hider) Flush(dst []byte) []byte { return h.end(dst) }
 
 // end passes an event on, without its usage.

@@ -9,30 +9,30 @@ import (
 	"time"
 )
 
-// Limit is a limit as the headers of an answer tell it.
+// Limit is a rate limit as reported in response headers.
 type Limit struct {
 	Name             string // such as requests, tokens or input-tokens
-	Amount           int64  // 0: not told
+	Amount           int64  // 0 if not reported
 	Remaining        int64
-	Reset            time.Duration // until it is whole again; 0: not told
+	Reset            time.Duration // time until the limit resets; 0 if not reported
 	hasAmount, hasIn bool
 }
 
-// Exhausted reports whether nothing is left, and it is known until when. Some servers say -1 or 0
-// of limits that they do not have.
+// Exhausted reports whether nothing is left and the reset time is known. Some servers report -1 or
+// 0 for limits that they do not have.
 func (l Limit) Exhausted() bool {
 	return l.hasIn && l.Remaining == 0 && l.Reset > 0 && (!l.hasAmount || l.Amount > 0)
 }
 
-// Told reports whether it is known how much is left.
+// Told reports whether the remaining amount is known.
 func (l Limit) Told() bool { return l.hasIn }
 
 // maxLimits bounds how many limits of one answer are read.
 const maxLimits = 16
 
-// ReadLimits reads the headers by which providers tell their limits: x-ratelimit-remaining-tokens,
-// anthropic-ratelimit-tokens-remaining, and their like. What makes no sense is left out. now is for
-// times of day, if the answer has no Date.
+// ReadLimits parses providers' rate limit headers, such as x-ratelimit-remaining-tokens and
+// anthropic-ratelimit-tokens-remaining. Invalid values are skipped. now is used to interpret
+// timestamps if the response has no Date header.
 func ReadLimits(now time.Time, header http.Header) []Limit {
 	now = dated(now, header)
 	var limits []Limit
@@ -92,7 +92,7 @@ func (l *Limit) set(field string, now time.Time, text string) {
 	}
 }
 
-// WriteLimits adds limits to a header in the form of f, before the answer's first byte has left.
+// WriteLimits adds rate limit headers in the format f. Call it before the response is written.
 func (f Format) WriteLimits(header http.Header, now time.Time, limits ...Limit) {
 	for _, l := range limits {
 		amount, remaining := strconv.FormatInt(l.Amount, 10), strconv.FormatInt(l.Remaining, 10)
@@ -147,7 +147,7 @@ func dated(now time.Time, header http.Header) time.Time {
 	return now
 }
 
-// String says the limit in words.
+// String describes the limit.
 func (l Limit) String() string {
 	return fmt.Sprintf("%d of %d %s left, resets in %s", l.Remaining, l.Amount, l.Name, l.Reset)
 }

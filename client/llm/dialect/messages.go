@@ -9,20 +9,20 @@ import (
 	"github.com/leased-io/leased/client/llm/internal/jsonscan"
 )
 
-// Converses reports whether the provider keeps what was said on a websocket, so that an event that
-// asks for an answer does not have the input.
+// Converses reports whether the provider stores the conversation of a WebSocket, so that an event
+// that requests a response does not contain the input.
 func (c Call) Converses() bool { return c.Class == Session && c.Path == realtime }
 
-// NewMessages returns a reader for answers that come as messages of a websocket, each of them an
-// event. Write the text of one, and then call EndMessage.
+// NewMessages returns a parser for responses that arrive as WebSocket messages, one event each.
+// Write the text of a message, and then call EndMessage.
 func (c Call) NewMessages() *Answer {
 	a := &Answer{result: Result{Status: http.StatusOK}, begun: true, streams: true}
 	a.decode = &jsonscan.Scanner{Handler: &eventReader{answer: a}}
 	return a
 }
 
-// EndMessage ends a message, whole or not. It returns for how long nobody should call the model's
-// family, if the message tells that a limit is exhausted, as headers do elsewhere.
+// EndMessage finishes a message, complete or not. If the message reports an exhausted rate limit,
+// as headers do over HTTP, it returns how long to back off from the model's family.
 func (a *Answer) EndMessage() (pause time.Duration) {
 	if messages, ok := a.decode.(*jsonscan.Scanner); ok {
 		messages.Reset()
@@ -44,29 +44,29 @@ func (a *Answer) limit(member string, v jsonscan.Value) {
 	}
 }
 
-// RefuseEvent returns the event that says d on a websocket, which stays open.
+// RefuseEvent returns the error event for d on a WebSocket, which stays open.
 func RefuseEvent(d Denial) []byte {
 	status, _, body := OpenAI.Refuse(d)
 	return append(fmt.Appendf(nil, `{"type":"error","status":%d,`, status), body[1:]...)
 }
 
-// Intent is what an event wants that a caller sends on a websocket.
+// Intent is the purpose of an event that a caller sends on a WebSocket.
 type Intent uint8
 
 // The intents.
 const (
-	Unclear   Intent = iota // so far
-	OtherThan               // an answer: to be passed on at once
+	Unclear   Intent = iota // not determined yet
+	OtherThan               // does not request a response: forward it immediately
 	AnAnswer
 )
 
-// IntentReader reads the events of a caller, one after the other. Its zero value is ready.
+// IntentReader parses a caller's events in sequence. The zero value is ready for use.
 type IntentReader struct {
 	Intent  Intent
 	scanner jsonscan.Scanner
 }
 
-// Write reads on, and never fails.
+// Write parses the next bytes, and never fails.
 func (r *IntentReader) Write(p []byte) (int, error) {
 	if r.Intent == Unclear {
 		r.scanner.Handler = r
@@ -78,7 +78,7 @@ func (r *IntentReader) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// Reset ends an event.
+// Reset finishes the current event.
 func (r *IntentReader) Reset() {
 	r.Intent = Unclear
 	r.scanner.Reset()
@@ -95,11 +95,11 @@ func (r *IntentReader) Value(path []byte, v jsonscan.Value) {
 	}
 }
 
-// Open is of no interest.
+// Open does nothing.
 func (r *IntentReader) Open([]byte, byte, int64) {}
 
-// Part is of no interest.
+// Part does nothing.
 func (r *IntentReader) Part([]byte, []byte) {}
 
-// Close is of no interest.
+// Close does nothing.
 func (r *IntentReader) Close([]byte) {}

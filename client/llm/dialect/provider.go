@@ -6,32 +6,32 @@ import (
 	"strings"
 )
 
-// Provider is what a limiter has to know of a provider, as data. Named returns a copy of those that
-// are built in, to be used as it is or after a change.
+// Provider describes an LLM provider to a rate limiter. Named returns a copy of a built-in
+// provider, which can be used as it is or modified.
 type Provider struct {
 	Name string
-	// Routes are tried before the built-in ones, which are those of all providers.
+	// Routes are matched before the built-in routes, which cover all providers.
 	Routes []Route
-	// Charge says what of a call counts against the provider's limits.
+	// Charge describes which parts of a request count against the provider's rate limits.
 	Charge Charge
-	// Families maps models to the family that shares a limit, before the built-in rule (see Family).
-	// A name that ends with * stands for all that begin so; the longest one wins.
+	// Families maps models to the family that shares a rate limit, overriding the built-in rule (see
+	// Family). A name that ends with * matches by prefix; the longest match wins.
 	Families map[string]string
-	// Count, if it is set, counts the tokens of a text, which are estimated by its length otherwise:
-	// see package tokens. It gets samples of long texts, cut anywhere, and must be safe for concurrent
-	// use.
+	// Count, if set, counts the tokens of a text; otherwise they are estimated from its length. See
+	// package tokens. It receives samples of long texts, truncated at any byte, and must be safe for
+	// concurrent use.
 	Count func(text string) int
-	// AsksUsage says that streams of OpenAI's chat tell their usage only if asked to, and that the
-	// server takes the question. Some refuse the field.
+	// AsksUsage means that OpenAI chat streams report usage only on request, and that the server
+	// accepts that request field. Some servers reject it.
 	AsksUsage bool
 	// Key is where the provider expects its credentials.
 	Key Key
-	// BillsAbandoned says that an answer is generated and charged to its end although the caller has
-	// left: then it is worth reading on for the usage.
+	// BillsAbandoned means that the provider generates and charges the full response even if the
+	// caller disconnects, so that it is worth reading the rest for the usage.
 	BillsAbandoned bool
 }
 
-// Key says how a provider wants its credentials: in Header, after Prefix.
+// Key describes how a provider expects credentials: in Header, after Prefix.
 type Key struct {
 	Header, Prefix string
 }
@@ -57,30 +57,29 @@ func Names() []string {
 	return names
 }
 
-// Class says how a call is charged.
+// Class describes how a request is charged.
 type Class uint8
 
-// The classes of calls.
+// The classes of requests.
 const (
-	// Unknown calls might cost something, but how much is not known: refuse them, or let them pass
-	// and count them.
+	// Unknown requests have an unknown cost: reject them, or forward and count them.
 	Unknown Class = iota
-	// Free calls cost nothing, and pass also while a budget is empty.
+	// Free requests cost nothing, and are forwarded even if the budget is exhausted.
 	Free
-	// Metered calls use requests and tokens.
+	// Metered requests are charged in requests and tokens.
 	Metered
-	// Counting calls have tokens counted. They use no tokens, but have a limit of their own.
+	// Counting requests count tokens. They use no tokens, but have their own limit.
 	Counting
-	// Queued calls hand in a batch job, which draws on a limit of queued tokens.
+	// Queued requests submit a batch job, which is charged to a limit of queued tokens.
 	Queued
-	// Session calls open a websocket, on which many answers are made, each of them asked for by an
-	// event. See Call.NewMessages.
+	// Session requests open a WebSocket that carries many responses, each requested by an event. See
+	// Call.NewMessages.
 	Session
 )
 
 var classNames = [...]string{"unknown", "free", "metered", "counting", "queued", "session"}
 
-// String returns the class in a word.
+// String returns the name of the class.
 func (c Class) String() string {
 	if int(c) < len(classNames) {
 		return classNames[c]

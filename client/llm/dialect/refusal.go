@@ -9,23 +9,22 @@ import (
 	"github.com/leased-io/leased/client/llm/internal/jsonscan"
 )
 
-// Refusal is what an answer of status 400 or above means for calls to come.
+// Refusal is what a response with status 400 or above means for future requests.
 type Refusal struct {
 	Status int
-	// RetryAfter is what the provider says, in its headers or the body; 0: nothing.
+	// RetryAfter is the provider's retry delay, from the headers or the body; 0 if there is none.
 	RetryAfter time.Duration
 	Limits     []Limit
-	// Never says that the same call can not succeed: it is larger than the limit, or nothing is
-	// allowed at all.
+	// Never means that the same request cannot succeed: it exceeds the limit, or the quota is zero.
 	Never bool
 }
 
-// MaxPause bounds how long a provider's word is taken for: units get mixed up.
+// MaxPause caps the backoff that a provider can request, in case it uses the wrong unit.
 const MaxPause = 10 * time.Minute
 
-// Pause returns for how long nobody should call the model's family: 0 unless the provider has said
-// so, by a time to try again or by a limit of which nothing is left. Any other refusal is for its
-// caller alone, and may say nothing about others.
+// Pause returns how long all callers should back off from the model's family. It is 0 unless the
+// provider sent a retry delay or reported an exhausted limit. Any other error concerns only its own
+// caller.
 func (r Refusal) Pause() time.Duration {
 	if r.Status != http.StatusTooManyRequests || r.Never {
 		return 0
@@ -46,8 +45,8 @@ func pauseOf(limits []Limit) (pause time.Duration) {
 	return min(pause, MaxPause)
 }
 
-// ReadRefusal reads the answer that refuses a call. The beginning of its body is enough, some
-// 64 KiB. now is for times of day, if the answer has no Date.
+// ReadRefusal parses an error response. The first 64 KiB or so of the body are enough. now is used
+// to interpret timestamps if the response has no Date header.
 func ReadRefusal(now time.Time, status int, header http.Header, body []byte) Refusal {
 	now = dated(now, header)
 	r := Refusal{Status: status, Limits: ReadLimits(now, header)}

@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// Format is the form of an API's bodies and errors.
+// Format is the format of an API's bodies and errors.
 type Format uint8
 
 // The formats.
@@ -29,30 +29,30 @@ func (f Format) String() string {
 	return fmt.Sprintf("format %d", uint8(f))
 }
 
-// Denial is a refusal of our own, to be said in the form that the caller's SDK understands.
+// Denial is a rejection by the limiter, to be sent in a format that the caller's SDK understands.
 type Denial struct {
 	Reason  Reason
 	Message string
-	// RetryAfter is when trying again may succeed. An SDK that is told less than a second tries at
-	// once, and then gives up: less than that is said as a second.
+	// RetryAfter is the time until a retry may succeed. It is rounded up to at least one second,
+	// because with less an SDK retries immediately and then gives up.
 	RetryAfter time.Duration
-	// Final says that the caller's SDK should not try again by itself, although a later call may
-	// succeed. Reasons but Limited and Unavailable are final anyway.
+	// Final tells the caller's SDK not to retry automatically, although a later request may succeed.
+	// All reasons except Limited and Unavailable are always final.
 	Final bool
 }
 
-// Reason is why a call is refused.
+// Reason is why a request is rejected.
 type Reason uint8
 
 // The reasons.
 const (
-	Limited      Reason = iota // no budget is left for now
-	NeverFits                  // the call needs more than the limit will ever allow
-	TooLong                    // the body has too many bytes
-	Unavailable                // whether budget is left is unknown
-	Unauthorized               // the caller is not known
-	NotFound                   // the path is in no table
-	Malformed                  // the call cannot be read
+	Limited      Reason = iota // the budget is exhausted for now
+	NeverFits                  // the request needs more than the limit can ever allow
+	TooLong                    // the body is too large
+	Unavailable                // the remaining budget is unknown
+	Unauthorized               // the caller is not authenticated
+	NotFound                   // the path is in no route table
+	Malformed                  // the request cannot be parsed
 )
 
 // patience is the longest wait that an SDK is asked to sit out by itself.
@@ -94,7 +94,7 @@ var denials = [...]struct {
 	},
 }
 
-// Refuse returns the answer that says d.
+// Refuse returns the error response for d.
 func (f Format) Refuse(d Denial) (status int, header http.Header, body []byte) {
 	said := denials[d.Reason]
 	header = http.Header{"Content-Type": {"application/json"}}

@@ -10,28 +10,28 @@ import (
 	"github.com/leased-io/leased/client/llm/internal/jsonscan"
 )
 
-// Request is what a body tells of the call's cost. Numbers are as the body has them, or 0.
+// Request holds the fields of a request body that determine its cost. Missing numbers are 0.
 type Request struct {
-	Model  string // of the path, if that names one
+	Model  string // from the path, if the path names one
 	Stream bool
-	// Background says that the answer only names a task, which the provider goes on with.
+	// Background means that the response only identifies a task that the provider continues to run.
 	Background bool
-	// TellsUsage says that the caller has asked a stream for its usage, and AskUsage is the change
-	// of the body that asks for it otherwise. It is the zero Edit where the answer tells it anyway,
-	// and where the provider refuses the question.
+	// TellsUsage means that the caller requested usage in the stream. Otherwise AskUsage is the edit
+	// of the body that requests it. AskUsage is the zero Edit if the response reports usage anyway, or
+	// if the provider rejects the field.
 	TellsUsage bool
 	AskUsage   Edit
 
 	TextBytes  int64 // of messages, instructions, tools and schemas, names included
-	BytesPer   int64 // of text in a thousand tokens, by Provider.Count; 0: it was not counted
+	BytesPer   int64 // text bytes per 1,000 tokens, by Provider.Count; 0 if not counted
 	Pictures   int64
-	Pages      int64 // of documents, by their size
+	Pages      int64 // document pages, estimated from their size
 	AudioBytes int64
-	MaxOutput  int64 // the output cap, of all choices together; 0: none is stated
-	Items      int64 // of a call that makes vectors
-	// SearchesWeb says that the provider's own tools are listed, whose results become input.
+	MaxOutput  int64 // the output cap for all choices together; 0 if not set
+	Items      int64 // inputs of an embeddings request
+	// SearchesWeb means that the request lists the provider's own tools, whose results become input.
 	SearchesWeb bool
-	// Continues is the id of what is kept at the provider and comes before the input.
+	// Continues is the ID of the context, stored at the provider, that precedes the input.
 	Continues string
 
 	call Call
@@ -40,8 +40,8 @@ type Request struct {
 // maxID bounds ids and names of models that are remembered.
 const maxID = 256
 
-// ReadRequest reads a body to its end and keeps none of it. A body that is neither JSON nor a form
-// is no error: it has no text that could be counted. The error is body's own.
+// ReadRequest reads a body to EOF without retaining it. A body that is neither JSON nor a form is
+// not an error; it has no text to count. Errors come only from reading body.
 func (c Call) ReadRequest(body io.Reader) (Request, error) {
 	r := requestReader{Request: Request{Model: c.Model, Stream: c.Streams, call: c}, choices: 1}
 	kind, params, _ := mime.ParseMediaType(c.contentType)

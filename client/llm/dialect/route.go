@@ -7,27 +7,27 @@ import (
 	"strings"
 )
 
-// Route says what calls to one path are. A path fits if it ends like the route's: base URLs differ
-// between providers and the proxies before them.
+// Route classifies the requests to one path. A request path matches if it ends with the route's
+// path, because base URLs differ between providers and proxies.
 type Route struct {
 	Path   string // the last segments; one may begin with *, which stands for a model
 	Class  Class
 	Format Format
 	Makes  Product
-	// Streams says that the path itself asks for a stream.
+	// Streams means that the path itself selects a streaming response.
 	Streams bool
-	// AsksUsage says that streams tell their usage only if the body asks for it.
+	// AsksUsage means that streams report usage only if the body requests it.
 	AsksUsage bool
 }
 
-// Product is what a metered call makes, as far as that changes what it costs.
+// Product is the type of output of a metered request, which affects its cost.
 type Product uint8
 
 // The products.
 const (
 	Text    Product = iota
-	Vectors         // embeddings, ratings: there is no output to charge
-	Media           // pictures and sound: without a usage in the answer a request is all it costs
+	Vectors         // embeddings and rankings, which have no output to charge
+	Media           // images and audio, which cost one request unless usage is reported
 )
 
 // routes are those of all providers: no two mean different things by a path. The first that fits
@@ -103,10 +103,10 @@ var sessions = []Route{
 	{Path: "responses", Class: Session, Format: OpenAI},
 }
 
-// Call is what the method, path and headers of a request tell.
+// Call describes a request by its method, path and headers.
 type Call struct {
 	Route
-	// Model is the one that the URL names; empty if the body does, or nobody.
+	// Model is the model named in the URL; empty if it is in the body or not specified.
 	Model string
 
 	provider    *Provider
@@ -114,7 +114,7 @@ type Call struct {
 	signed      bool // the body is: a change of it would be refused
 }
 
-// Call returns what r's method, URL and headers tell. It does not read the body.
+// Call classifies r by its method, URL and headers. It does not read the body.
 func (p *Provider) Call(r *http.Request) Call {
 	call := Call{
 		provider: p, contentType: r.Header.Get("Content-Type"),

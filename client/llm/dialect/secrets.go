@@ -16,8 +16,8 @@ var credentials = [...]string{
 // keyProtocol is how browsers, which cannot set headers of websockets, name a key.
 const keyProtocol = "openai-insecure-api-key."
 
-// TakeKey removes every credential from a request's header and URL, and returns the first key that
-// it finds; empty: there is none.
+// TakeKey removes all credentials from a request's header and URL, and returns the first key that
+// it finds, or "" if there is none.
 func TakeKey(header http.Header, u *url.URL) string {
 	var key string
 	for _, name := range credentials {
@@ -46,8 +46,8 @@ func TakeKey(header http.Header, u *url.URL) string {
 // passing are how keys begin that each process gets for itself, for some hours.
 var passing = [...]string{"AWS4-", "bedrock-api-key-", "ya29.", "eyJ"}
 
-// Account returns what tells the provider's accounts apart in a request: its key; empty: it has
-// none, or one that does not last.
+// Account returns the key that identifies the provider account of a request, or "" if the request
+// has no key or a temporary one.
 func Account(header http.Header, u *url.URL) string {
 	without := *u
 	key := TakeKey(header.Clone(), &without)

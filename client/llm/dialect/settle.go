@@ -1,8 +1,8 @@
 package dialect
 
-// Settle returns what a call has used after all, as far as anybody knows. It never returns less
-// than one request, which refused ones cost too; and nothing is free because its caller has left
-// before the usage came.
+// Settle returns the best known final usage of a request. It is always at least one request, which
+// rejected requests also cost. A request is not free because its caller disconnected before the
+// usage was reported.
 func (p *Provider) Settle(e Estimate, r Result) Usage {
 	if e.Counts > 0 {
 		return e.Usage

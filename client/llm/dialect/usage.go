@@ -1,15 +1,15 @@
 package dialect
 
-// Usage is what a call uses, in kinds of tokens that do not overlap, whatever the provider's own
-// convention. The zero value is a call that used nothing.
+// Usage is the usage of a request, in non-overlapping token categories, regardless of the
+// provider's own convention. The zero value means no usage.
 type Usage struct {
 	Requests   int64 // 1, or the number of items where a provider counts those
-	Input      int64 // input tokens that no cache was involved in
-	CacheRead  int64 // input tokens that came from the provider's cache
-	CacheWrite int64 // input tokens that were written to it
+	Input      int64 // uncached input tokens
+	CacheRead  int64 // input tokens read from the provider's cache
+	CacheWrite int64 // input tokens written to the cache
 	Output     int64 // reasoning included
-	Seconds    int64 // of audio, where that is what is charged
-	Counts     int64 // 1 for a call that has tokens counted, and uses nothing else
+	Seconds    int64 // seconds of audio, if charged by duration
+	Counts     int64 // 1 for a token counting request, which uses nothing else
 }
 
 // InputTokens returns the input tokens of all kinds.

@@ -1,9 +1,9 @@
-// Package tokens counts the tokens of a text by the vocabulary of OpenAI's models since GPT-4o,
-// which is built in:
+// Package tokens counts the tokens in a text with an embedded copy of the tokenizer that OpenAI's
+// models have used since GPT-4o:
 //
 //	provider.Count = tokens.Count
 //
-// It adds 7 MB to a program that imports it, and takes as much memory from the first count on.
+// It adds 7 MB to the binary, and uses the same amount of memory after the first count.
 package tokens
 
 import (
@@ -17,9 +17,9 @@ var vocabulary = sync.OnceValue(codec.NewO200kBase)
 // bytesPerToken is what English text has, where nothing better is known.
 const bytesPerToken = 4
 
-// Count returns the number of tokens in a text, which may be cut inside of a character. The first
-// call takes some tenths of a second, a later one about a microsecond a byte. It is safe for
-// concurrent use.
+// Count returns the number of tokens in a text, which may be truncated in the middle of a
+// character. The first call takes a few tenths of a second, and later calls about one microsecond
+// per byte. It is safe for concurrent use.
 func Count(text string) (n int) {
 	defer func() {
 		if recover() != nil { // a text that cannot be counted is no reason to fail a call
