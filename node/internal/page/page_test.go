@@ -169,13 +169,14 @@ func TestPageOfSome(t *testing.T) {
 		document.body.innerText.includes("A client without certificate or token may not see")`)
 	open, b.said = true, nil // the browser notes each refusal
 	look("everybody", url, `document.getElementById("sign-in")?.hidden === false &&
-		document.body.innerText.includes("what everybody may see")`)
+		document.body.innerText.includes("what any client has permission to read")`)
 	// A browser answers the node's question with what the address has.
 	signIn := strings.Replace(url, "://", "://anybody:good@", 1) + "/sign-in"
 	look("web", signIn, `document.getElementById("sign-in")?.hidden &&
-		document.body.innerText.includes("what client web may see")`)
+		document.body.innerText.includes("what client web has permission to read")`)
 	b.open(url, 1280, "light")
-	if text := b.eval("document.body.innerText"); !strings.Contains(text, "what client web may see") {
+	text := b.eval("document.body.innerText")
+	if !strings.Contains(text, "what client web has permission to read") {
 		t.Errorf("the browser is not known any more: %s", text)
 	}
 	if len(b.said) > 0 {

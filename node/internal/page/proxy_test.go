@@ -57,7 +57,8 @@ func TestPageBehindProxies(t *testing.T) {
 	b.until(`document.querySelectorAll("#limits > li").length === 11`)
 	for _, how := range []string{"redirect", "refuse", "page"} {
 		ended.Store(how)
-		b.until(`document.body.innerText.includes("Your session at the proxy")`)
+		b.until(`document.body.innerText.includes(
+			"Your session at the proxy in front of this node has expired")`)
 		if to := b.eval(`document.getElementById("sign-in").href`); !strings.Contains(to, "?find=") {
 			t.Errorf("%s: one signs in at %s", how, to)
 		}
