@@ -486,8 +486,8 @@ tools: ## build the tools and print their versions
 	go tool -modfile=tools/protoc-gen-go.mod protoc-gen-go --version
 	go tool -modfile=tools/protoc-gen-go-grpc.mod protoc-gen-go-grpc --version
 
-# It stops at the first failure, so that the end of the log is the reason. Steps that leave a core idle
-# run beside each other: make -j2 prints each whole when it ends.
+# Every step runs, even after a failure, and the summary names those that failed. Steps that leave a core
+# idle run beside each other: make -j2 prints each whole when it ends.
 .PHONY: ci
 ci: ## run every check, as CI does
 	@steps=(
@@ -502,7 +502,7 @@ ci: ## run every check, as CI does
 		"mutants FIRST=1 PART=$(CI_PART)"
 		demo-check
 	)
-	summary=""
+	summary="" verdict=ok
 	SECONDS=0
 	for i in "$${!steps[@]}"; do
 		step=$${steps[i]}
@@ -510,13 +510,10 @@ ci: ## run every check, as CI does
 		echo "=== ci $$((i + 1))/$${#steps[@]}: make $$step"
 		result=ok
 		# The step is several words: a target and its variables.
-		$(MAKE) --no-print-directory $$step || result=FAILED
+		$(MAKE) --no-print-directory --keep-going $$step || result=FAILED verdict=FAILED
 		line=$$(printf '%-6s %4ds  make %s' "$$result" "$$((SECONDS - began))" "$$step")
 		echo "=== ci $$((i + 1))/$${#steps[@]}: $$line"
 		summary+="  $$line"$$'\n'
-		if [[ $$result != ok ]]; then
-			printf '=== ci: FAILED after %ds\n%s' "$$SECONDS" "$$summary"
-			exit 1
-		fi
 	done
-	printf '=== ci: ok in %ds\n%s' "$$SECONDS" "$$summary"
+	printf '=== ci: %s in %ds\n%s' "$$verdict" "$$SECONDS" "$$summary"
+	[[ $$verdict == ok ]]
