@@ -71,7 +71,7 @@ func (r *Report) writeFigures(b *bytes.Buffer) {
 	}
 	switch {
 	case r.RealTimeChecked:
-		b.WriteString("  real time   every admission was over when its window was\n")
+		b.WriteString("  real time   every admission completed within its window\n")
 	case r.Credits > 0:
 		fmt.Fprintf(b, "  real time   %s could not be compared with the log's clock\n",
 			count(r.Incomparable, "admit event"))
