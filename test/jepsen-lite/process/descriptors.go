@@ -12,8 +12,9 @@ import (
 )
 
 // raftConns is how many connections a node may have open to another's Raft port: three idle ones,
-// a pipeline, and one for forwarded requests. To any other port a process has one.
-const raftConns = 5
+// a pipeline, and one each for heartbeats, forwarded requests and digest comparisons. To any other
+// port a process has one.
+const raftConns = 7
 
 // The states of /proc/net/tcp.
 const (
