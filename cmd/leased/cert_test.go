@@ -95,7 +95,7 @@ func TestTokenAuth(t *testing.T) {
 	}
 	wantError(t, get("a", "--token-file", file, "--tls-cluster", "prod"), exitUnavailable,
 		".*member of another cluster.*")
-	wantError(t, get("a", "--tls-system-ca"), exitUsage, ".*exclude each other")
+	wantError(t, get("a", "--tls-system-ca"), exitUsage, ".*are mutually exclusive")
 	wantError(t, leased(t, "", "budget", "get", "a", "--tls-system-ca"), exitUnavailable,
 		".*the certificate of CN=n.*")
 
