@@ -5,6 +5,7 @@ package testseed
 import (
 	"flag"
 	"fmt"
+	"iter"
 	"os"
 	"strconv"
 	"sync"
@@ -31,6 +32,19 @@ func Get(tb testing.TB) uint64 {
 		}
 	})
 	return seed
+}
+
+// Range returns n consecutive seeds, starting with that of Get.
+func Range(tb testing.TB, n uint64) iter.Seq[uint64] {
+	tb.Helper()
+	first := Get(tb)
+	return func(yield func(uint64) bool) {
+		for i := range n {
+			if !yield(first + i) {
+				return
+			}
+		}
+	}
 }
 
 // parse rejects 0, for which rapid would pick a random seed.

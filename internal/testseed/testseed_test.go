@@ -15,6 +15,13 @@ func TestParse(t *testing.T) {
 	}
 }
 
+func TestRangeStartsAtTheSeed(t *testing.T) {
+	t.Setenv(Env, "7")
+	if got, want := slices.Collect(Range(t, 3)), []uint64{7, 8, 9}; !slices.Equal(got, want) {
+		t.Errorf("got %v, want %v", got, want)
+	}
+}
+
 func TestCheckRepeatsItsCases(t *testing.T) {
 	draw := func() (cases []uint64) {
 		Check(t, func(t *rapid.T) { cases = append(cases, rapid.Uint64().Draw(t, "case")) })
