@@ -32,14 +32,6 @@ func newAccessItem(revision uint64, clients []access.Client) accessItem {
 	return accessItem{revision, clients, access.NewRights(clients)}
 }
 
-// tooEarlyForAccess refuses what says who may do what before version 5.
-func (s *State) tooEarlyForAccess(c *Command) (refused Result, is bool) {
-	if s.version >= version5 || c.PutAccess == nil && (c.TakeOver == nil || c.TakeOver.Access == nil) {
-		return Result{}, false
-	}
-	return s.tooEarly("who may do what", version5), true
-}
-
 // putAccess changes who may do what. Whoever asks for it is judged before it is proposed.
 func (s *State) putAccess(c *PutAccess) Result {
 	next := newAccessItem(s.access.Revision+1, c.Clients)
@@ -93,7 +85,7 @@ func (s *State) ParentOf(name string) string {
 
 // accessOK: rights are valid and came with their version, and so did the owners of sessions.
 func accessOK(s *State) error {
-	if s.version < version5 && s.access.Revision > 0 {
+	if !s.version.has(featureAccessControl) && s.access.Revision > 0 {
 		return fmt.Errorf("there are rights at version %d", s.version)
 	}
 	if err := access.Validate(s.access.Clients); err != nil {
@@ -103,7 +95,7 @@ func accessOK(s *State) error {
 		return fmt.Errorf("%d clients have rights at revision 0", len(s.access.Clients))
 	}
 	for id, ss := range s.sessions {
-		if ss.Owner != "" && s.version < version5 {
+		if ss.Owner != "" && !s.version.has(featureAccessControl) {
 			return fmt.Errorf("session %d is %q's at version %d", id, ss.Owner, s.version)
 		}
 	}

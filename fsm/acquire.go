@@ -13,10 +13,6 @@ import (
 func (s *State) acquire(r *lease.Request) Result {
 	ss, at := s.session(r.Session)
 	switch {
-	case len(r.Ended) > 0 && !s.corrects():
-		return s.tooEarly("acquire.ended", version3)
-	case len(r.Spent) > 0 && !s.countsSpent():
-		return s.tooEarly("acquire.spent", SpentSince)
 	case ss == nil:
 		return Result{Code: CodeUnknownSession}
 	case r.Seq < ss.Seq:
@@ -28,7 +24,7 @@ func (s *State) acquire(r *lease.Request) Result {
 		return again
 	case at.hierarchy == nil:
 		ss = s.touch(ss)
-		if s.corrects() {
+		if s.version.has(featureRetiredLimits) {
 			s.returned = s.takeReturns(s.returned[:0], ss, r.Returns)
 			s.settleEnded(ss, r)
 		}
@@ -180,7 +176,7 @@ func (s *State) unmet(ss *session, at *scope, asks []lease.Ask) (refused, spared
 		if until := l.blockedUntil(key); until > 0 {
 			guess = guess || until == never
 		} else {
-			guess = guess || s.tellsGuesses() && l.sharing != nil
+			guess = guess || s.version.has(featureRetryGuess) && l.sharing != nil
 		}
 		if d != nil && d.RetryAfter >= retry {
 			return d
@@ -250,7 +246,7 @@ func (s *State) grant(ss *session, at *scope, r *lease.Request) []lease.Grant {
 				"limit %d cannot be charged %d: %+v", l.serial, amount, *account)))
 		}
 		ss.addGranted(l, account, amount)
-		if amount > 0 && s.corrects() {
+		if amount > 0 && s.version.has(featureRetiredLimits) {
 			ss.recordCharge(l, amount)
 		}
 		from := s.replaceLease(ss, l, key, a, kept)

@@ -99,11 +99,11 @@ func (s *State) do(c Command) Result {
 	if p := c.problem(); p != "" {
 		return Result{Code: CodeInvalid, Detail: p}
 	}
-	if refusal, is := s.tooEarlyToBlock(&c); is {
-		return refusal
-	}
-	if refusal, is := s.tooEarlyForAccess(&c); is {
-		return refusal
+	if g := s.version.checkGates(c, onApply); g != nil {
+		if c.Acquire != nil {
+			s.session(c.Acquire.Session) // even a rejected Acquire ends a session that no longer fits
+		}
+		return g.rejection(s.version)
 	}
 	switch {
 	case c.OpenSession != nil:

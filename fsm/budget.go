@@ -152,7 +152,7 @@ func (s *State) outstanding(limits ...*limit) (longest time.Duration) {
 // asked returns the limits that somebody may have leases of. Before version 3, results tell of
 // others as well.
 func (s *State) asked(limits []*limit) []*limit {
-	if !s.corrects() {
+	if !s.version.has(featureRetiredLimits) {
 		return limits
 	}
 	return slices.DeleteFunc(slices.Clone(limits), func(l *limit) bool {

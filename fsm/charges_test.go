@@ -252,7 +252,7 @@ func (w *chargeWorld) acquire(now budget.Instant, ss *chargedSession) {
 			r.Asks = append(r.Asks, lease.Ask{Limit: i, Want: n + 1})
 		}
 	}
-	if w.s.countsSpent() {
+	if w.s.version.has(featureSpentReports) {
 		r.Spent = w.spend(ss)
 	}
 	if w.rng.IntN(3) > 0 {
@@ -373,7 +373,7 @@ func (w *chargeWorld) mayReturn(l *chargedLimit, c *charge, t budget.Instant) bo
 	if c.told {
 		return false
 	}
-	late := w.s.countsSpent() && l.Kind == budget.KindSliding && l.gone == 0
+	late := w.s.version.has(featureSpentReports) && l.Kind == budget.KindSliding && l.gone == 0
 	return c.u > t || late && l.WindowAt(t)-c.window <= budget.Window(l.Slots)
 }
 

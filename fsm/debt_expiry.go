@@ -17,12 +17,9 @@ import (
 // and limits without keys may add to it: see mostDebts.
 const maxDebts = 1_000_000
 
-// boundsDebts reports whether debts expire, and overruns on common limits are capped.
-func (s *State) boundsDebts() bool { return s.version >= version7 }
-
 // mostDebts returns the hard bound of the debt table.
 func (s *State) mostDebts() int {
-	if !s.boundsDebts() {
+	if !s.version.has(featureDebtExpiry) {
 		return maxOwing
 	}
 	return maxDebts + (MaxReservations+MaxBudgets)*budget.MaxLimits
@@ -31,7 +28,7 @@ func (s *State) mostDebts() int {
 // refuseDebtors refuses a reservation on a keyed limit that has more debts than the table has free
 // entries. A limit without keys has one debt at most, and is never refused.
 func (s *State) refuseDebtors(at *scope, asks []lease.Ask) (refused Result, is bool) {
-	if !s.boundsDebts() {
+	if !s.version.has(featureDebtExpiry) {
 		return Result{}, false
 	}
 	for _, a := range asks {
@@ -126,11 +123,11 @@ func debtsExpire(s *State) error {
 	timed := 0
 	for _, l := range s.limits {
 		for key, o := range l.owed {
-			if !s.boundsDebts() && o.Expires == 0 {
+			if !s.version.has(featureDebtExpiry) && o.Expires == 0 {
 				continue
 			}
 			t := s.debtTimers.bySession[o.Session]
-			if !s.boundsDebts() || o.Expires <= 0 || o.Expires.Sub(s.t) > maxMemory ||
+			if !s.version.has(featureDebtExpiry) || o.Expires <= 0 || o.Expires.Sub(s.t) > maxMemory ||
 				t == nil || t.limit != l || t.key != key || t.expires != o.Expires {
 				return fmt.Errorf("limit %d key %q owes %+v, with timer %+v", l.serial, key, o, t)
 			}

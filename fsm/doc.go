@@ -57,12 +57,11 @@
 // While a cluster is upgraded its members run different releases, and a restart replays entries
 // that an older release wrote. So whatever changes what an entry does comes with a new Version:
 //
-//  1. Add the constant after the last version, say what it brings, and make it LatestVersion.
-//  2. Add a predicate such as State.knowsClusters for the change, and ask it where the old and the
-//     new rule part. The old rule stays.
-//  3. New commands, and new fields of old ones, take the next CBOR key with omitempty. Before the
-//     version they are refused by State.tooEarly; proposers ask State.Version first, since an older
-//     release stops at an entry that it cannot read.
+//  1. Add the constant after the last version, and make it LatestVersion.
+//  2. Add a feature to features.go, and call Version.has where the old and the new rule differ. The
+//     old rule stays.
+//  3. New commands, and new fields of old ones, take the next CBOR key with omitempty. They and new
+//     values of enumerations need a row in gates and a line in testdata/command_fields.list.
 //  4. Leave new state out of a snapshot while it is empty, so that older states keep their bytes.
 //  5. Before the release, record logs of the new rules: go test ./fsm -run TestScripts -fsm.record.
 //     TestOldLogsAreReplayed holds every later release to their digests.

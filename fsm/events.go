@@ -67,7 +67,7 @@ func (s *State) emitRestore(hash string) {
 	}
 	ev := trace.Event{Kind: trace.KindRestore, Index: s.index, Hash: hash,
 		T: int64(s.t), Epoch: s.epoch}
-	if s.version > version1 {
+	if s.version.has(featureVersioning) {
 		ev.Version = int(s.version)
 	}
 	s.sink(ev)
@@ -176,7 +176,7 @@ func (s *State) emitSession(ss *session, at *scope, until budget.Instant, owed *
 	free := len(at.policies[0].states) == 0 // the budget has no limits of its own
 	ev := trace.Event{Kind: trace.KindSession, Session: uint64(ss.ID), Budget: ss.Budget,
 		Key: at.keys[0], Labels: labelText(ss.Labels), OK: free, Until: int64(until)}
-	if owed != nil && s.tellsUse() {
+	if owed != nil && s.version.has(featureUsageEvents) {
 		ev.Limit = owed.serial
 	}
 	s.emit(ev)
@@ -275,7 +275,7 @@ func (s *State) emitSettle(ss *session, l *limit, closed bool, used budget.Credi
 		return
 	}
 	ev := trace.Event{Kind: trace.KindSettle, Session: uint64(ss.ID), Limit: l.serial, OK: closed}
-	if s.tellsUse() {
+	if s.version.has(featureUsageEvents) {
 		ev.N = int64(used)
 	}
 	s.emit(ev)

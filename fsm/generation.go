@@ -17,9 +17,6 @@ import (
 //
 // Before version 7, the covering limit counted alone: see sparedBy.
 
-// keepsUsage reports whether limits retire in generations.
-func (s *State) keepsUsage() bool { return s.version >= version7 }
-
 // retireGeneration retires limits of one budget together.
 func (s *State) retireGeneration(gone []*limit) {
 	for _, l := range gone {

@@ -64,7 +64,7 @@ func livesOf(states []*limit) (lives []uint64) {
 // livesOf returns the serial numbers of a session's limits, which holders are told from version 3
 // on. They are read-only.
 func (s *State) livesOf(at *scope) []uint64 {
-	if !s.corrects() {
+	if !s.version.has(featureRetiredLimits) {
 		return nil
 	}
 	return at.lives

@@ -11,12 +11,9 @@ import (
 // Each return says how much of the lease is kept for later ones. So each credit is returned once
 // (R8), and a return that comes twice finds too little left.
 
-// KeepSince is the first version of the rules under which a return may keep some of its lease.
-const KeepSince = version3
-
 // keptOf returns how much of a lease a return keeps.
 func (s *State) keptOf(h heldLease, r lease.Return) budget.Credits {
-	if s.version < KeepSince || h.Until > 0 {
+	if !s.version.has(featurePartialReturns) || h.Until > 0 {
 		return 0
 	}
 	return r.Keep

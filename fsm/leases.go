@@ -28,7 +28,7 @@ func (s *State) returnCredits(c *Return) Result {
 	ss = s.touch(ss)
 	taken := s.takeReturns(nil, ss, c.Returns)
 	if c.Close {
-		if s.corrects() {
+		if s.version.has(featureRetiredLimits) {
 			s.settleAll(ss)
 		}
 		s.endSession(ss, true)

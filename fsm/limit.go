@@ -74,7 +74,7 @@ func (s *State) createLimit(b budget.Budget, want budget.Limit) *limit {
 		window:     want.WindowAt(s.t),
 		emptyUntil: s.startsEmptyUntil(b.Name, want),
 	}
-	if s.corrects() {
+	if s.version.has(featureRetiredLimits) {
 		l.created, l.replaced = s.t, s.follow(l, b)
 	}
 	if l.Align != "" {
@@ -90,7 +90,7 @@ func (s *State) createLimit(b budget.Budget, want budget.Limit) *limit {
 // yet to compare that of an aligned limit with the calendar.
 func (s *State) startsEmptyUntil(name string, want budget.Limit) budget.Instant {
 	until := s.tombstones[tombstone{name, want.Metric}]
-	if until > 0 && s.corrects() {
+	if until > 0 && s.version.has(featureRetiredLimits) {
 		until = until.Add(want.Memory()) // in which the new limit counts what was spent before
 	}
 	until = max(until, s.origin.countsUntil(name, want))
@@ -260,7 +260,7 @@ func (l *limit) canBecome(want budget.Limit, t budget.Instant, v Version) bool {
 		return l.Same(want)
 	}
 	past := slowest(want, withPace(l.Limit, l.paces, t)).Past()
-	return past <= maxPast && (past >= 0 || v < version7)
+	return past <= maxPast && (past >= 0 || !v.has(featureOverflowCheck))
 }
 
 // before orders limits by the end of their windows, and then by age.

@@ -24,10 +24,6 @@ import (
 // a key owes, or by a session whose client is not known. Of these there are few: everybody who
 // calls a node is known, by the host at least.
 
-// MakersSince is the first version of the rules under which accounts are counted for the clients
-// that made them.
-const MakersSince = version6
-
 const (
 	// MaxClientAccounts is what one client may have of MaxAccounts if no other has any.
 	MaxClientAccounts = 4_000_000
@@ -40,7 +36,7 @@ const (
 
 // maxAccounts returns how many accounts there may be.
 func (s *State) maxAccounts() int {
-	if s.version < MakersSince {
+	if !s.version.has(featureAccountQuotas) {
 		return s.bounds.accounts
 	}
 	return s.bounds.accounts + s.bounds.accounts/timesFree
@@ -66,7 +62,7 @@ func (s *State) refuseAccounts(client uint64, n int) (refused Result, is bool) {
 
 // noteMakers notes that a session makes the accounts that are asked and not there yet.
 func (s *State) noteMakers(ss *session, at *scope, asks []lease.Ask) {
-	if s.version < MakersSince || ss.Client == 0 {
+	if !s.version.has(featureAccountQuotas) || ss.Client == 0 {
 		return
 	}
 	for _, a := range asks {
@@ -121,7 +117,7 @@ func makersOK(s *State) error {
 			}
 			for key, client := range t.makers {
 				if client == 0 || t.get(key) == nil || !slices.Contains(l.counted(), t) ||
-					s.version < MakersSince {
+					!s.version.has(featureAccountQuotas) {
 					return fmt.Errorf("client %d has made an account of limit %d and key %q, at version %d",
 						client, l.serial, key, s.version)
 				}

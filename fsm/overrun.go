@@ -17,7 +17,7 @@ func (s *State) chargeable(r *reservation, ss *session, used []Cost) []budget.Cr
 		}
 		overrun = overrun || amounts[i] > h.Amount
 	}
-	if !overrun || !s.boundsDebts() {
+	if !overrun || !s.version.has(featureOverrunCap) {
 		return amounts
 	}
 	var usage []budget.Usage

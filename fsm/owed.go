@@ -40,14 +40,14 @@ func (s *State) owe(ss *session, l *limit, n budget.Credits) {
 	key := s.keyOf(ss, l)
 	o, owes := l.owed[key]
 	if !owes {
-		if !s.boundsDebts() && s.owing >= maxOwing {
+		if !s.version.has(featureDebtExpiry) && s.owing >= maxOwing {
 			return
 		}
 		s.owing++
 		o.Session = s.openDebtor(ss, l, key)
 	}
 	o.N = min(o.N+n, budget.MaxAmount)
-	if s.boundsDebts() {
+	if s.version.has(featureDebtExpiry) {
 		o.N, o.Expires = min(o.N, l.forKey(key).Bound()), l.debtExpiry()
 		s.debtTimers.set(l, key, o)
 	}

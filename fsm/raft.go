@@ -24,7 +24,9 @@ type FSM struct {
 	state   *State // Restore replaces it
 	digests digestHistory
 
-	rights atomic.Pointer[access.Rights] // those of state
+	// rights and version are copies from state, for readers that must not wait for an entry.
+	rights  atomic.Pointer[access.Rights]
+	version atomic.Uint32
 
 	stopped chan struct{} // closed when the state takes no more entries
 	revised chan struct{} // see Revised
@@ -44,6 +46,7 @@ func NewFSM(sink trace.Sink) *FSM {
 	f := &FSM{sink: sink, state: New(sink), stopped: make(chan struct{}),
 		revised: make(chan struct{}, 1)}
 	f.waitlist = newWaitlist(f)
+	f.publishLocked()
 	return f
 }
 
@@ -74,6 +77,29 @@ func (f *FSM) RecentIndex(index uint64) uint64 {
 
 // Rights returns State.Rights without waiting for an entry that is being applied.
 func (f *FSM) Rights() *access.Rights { return f.rights.Load() }
+
+// Gate adapts a command to the cluster version, and must be called before the command is proposed.
+// It clears optional fields, in place, that members of an older release could not decode. If the
+// command depends on such a field, Gate returns the result to send to the caller instead, and true.
+func (f *FSM) Gate(c Command) (rejection Result, is bool) { return f.checkGates(c, onProposal) }
+
+// TooEarly returns the result with which the cluster version makes Apply reject a command, or false
+// if there is none. Unlike Gate, it does not modify the command.
+func (f *FSM) TooEarly(c Command) (rejection Result, is bool) { return f.checkGates(c, onApply) }
+
+func (f *FSM) checkGates(c Command, at stage) (Result, bool) {
+	version := Version(f.version.Load())
+	if g := version.checkGates(c, at); g != nil {
+		return g.rejection(version), true
+	}
+	return Result{}, false
+}
+
+// publishLocked updates the copies of the state's rights and version.
+func (f *FSM) publishLocked() {
+	f.rights.Store(f.state.Rights())
+	f.version.Store(uint32(f.state.version))
+}
 
 // Stopped returns a channel that is closed when the state machine cannot go on: when the log or a
 // snapshot needs a newer release, or an entry cannot be read. Err says why. Raft has no way to
@@ -139,7 +165,7 @@ func (f *FSM) apply(log *raft.Log, e Entry) (Applied, []string, []accountName) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	results := f.state.Apply(log.Index, log.Term, e)
-	f.rights.Store(f.state.Rights())
+	f.publishLocked()
 	if f.state.err != nil {
 		return Applied{Err: f.stopLocked(f.state.err)}, nil, nil
 	}
@@ -201,7 +227,7 @@ func (f *FSM) Restore(snapshot io.ReadCloser) error {
 	f.mu.Lock()
 	f.state = state
 	f.digests.reset(state)
-	f.rights.Store(state.Rights())
+	f.publishLocked()
 	state.emitRestore(hash)
 	f.mu.Unlock()
 	f.noteRevised()

@@ -9,7 +9,7 @@ import (
 
 // refilledIn returns the value of lease.Denial.Refilled for denied asks.
 func (s *State) refilledIn(at *scope, asks []lease.Ask) time.Duration {
-	if s.version < version5 {
+	if !s.version.has(featureRefillTime) {
 		return 0
 	}
 	refilled := s.t + 1 // not 0, which says that it is not known

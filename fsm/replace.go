@@ -21,7 +21,7 @@ func (s *State) replaced(c *Reserve) *reservation {
 	if old == nil || old.State != ReservationOpen {
 		return nil
 	}
-	if s.version < version7 {
+	if !s.version.has(featureAtomicReplacement) {
 		s.cancel(old)
 		return nil
 	}

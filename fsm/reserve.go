@@ -128,22 +128,8 @@ func drawn(cost []Cost, by []budget.Weight) (sum budget.Credits) {
 	return sum
 }
 
-// tooEarlyToReserve refuses a Reserve, or with nil a Settle, before the version that it came with.
-func (s *State) tooEarlyToReserve(c *Reserve) (refused Result, is bool) {
-	switch {
-	case s.version < version4:
-		return s.tooEarly("a reservation", version4), true
-	case c != nil && c.Instead != nil && s.version < version6:
-		return s.tooEarly("a reservation in place of another", version6), true
-	}
-	return Result{}, false
-}
-
 // reserve makes a reservation.
 func (s *State) reserve(c *Reserve) Result {
-	if refused, is := s.tooEarlyToReserve(c); is {
-		return refused
-	}
 	old := s.replaced(c)
 	if r := s.reservation(c.ID); r != nil {
 		if !r.Asked.same(c) {
@@ -283,9 +269,6 @@ func (at *scope) only(i int) (limit []budget.Limit, of string) {
 // settleReservation corrects what a reservation is charged to what was used of it. What was not
 // used comes back while the window is open that was charged, as a lease is returned (R8).
 func (s *State) settleReservation(c *Settle) Result {
-	if refused, is := s.tooEarlyToReserve(nil); is {
-		return refused
-	}
 	r := s.reservation(c.ID)
 	switch {
 	case r == nil:

@@ -43,15 +43,12 @@ type retirement struct {
 	heapIndex int
 }
 
-// corrects reports whether limits retire.
-func (s *State) corrects() bool { return s.version >= version3 }
-
 // removeLimits takes limits of one budget out of force.
 func (s *State) removeLimits(gone []*limit) {
 	switch {
-	case s.keepsUsage():
+	case s.version.has(featureGenerations):
 		s.retireGeneration(gone)
-	case s.corrects():
+	case s.version.has(featureRetiredLimits):
 		for _, l := range gone {
 			s.retire(l, false)
 		}

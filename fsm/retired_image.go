@@ -100,7 +100,7 @@ func (s *State) linkRetired() {
 // retiredOK: a retired limit is as it was when it retired, and it is remembered for as long as it
 // counts.
 func retiredOK(s *State) error {
-	if len(s.retired) > 0 && !s.corrects() {
+	if len(s.retired) > 0 && !s.version.has(featureRetiredLimits) {
 		return fmt.Errorf("%d limits retired at version %d", len(s.retired), s.version)
 	}
 	for i, r := range s.retired {
@@ -114,8 +114,8 @@ func retiredOK(s *State) error {
 			return fmt.Errorf("limit %d retired at %d, until %d, with a review at %d, T is %d",
 				l.serial, r.at, r.until, r.review, s.t)
 		}
-		if r.generation > r.after || r.generation > 0 && !s.keepsUsage() || r.coveredFrom < 0 ||
-			r.coveredFrom >= r.until {
+		if r.generation > r.after || r.generation > 0 && !s.version.has(featureGenerations) ||
+			r.coveredFrom < 0 || r.coveredFrom >= r.until {
 			return fmt.Errorf("limit %d retired until %d in generation %d, and is covered from %d",
 				l.serial, r.until, r.generation, r.coveredFrom)
 		}

@@ -6,10 +6,6 @@ import (
 	"github.com/leased-io/leased/lease"
 )
 
-// ClientsSince is the first version of the rules under which sessions are counted for the client
-// that opened them.
-const ClientsSince = version4
-
 // HasRoom reports whether a client that has own places of a table may take n more, while all have
 // taken so many of most. A client may have no more than are left free. So one that takes all that
 // it can get ends at half of the table, and two at a third each: there is always room for another

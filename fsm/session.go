@@ -97,11 +97,10 @@ func (s *State) newSession(c *OpenSession) (ss *session, at scope, refused Resul
 		ss.Key, ss.Labels = key, nil
 	}
 	at, err := ss.scope(p)
-	switch {
-	case c.Client != 0 && s.version < ClientsSince:
-		refused = s.tooEarly("open_session.client", ClientsSince)
-	case c.Owner != "" && s.version < version5:
-		refused = s.tooEarly("open_session.owner", version5)
+	// The gates of OpenSession also apply to Reserve.Whom, but not to a retry of a Reserve.
+	switch g := s.version.checkGates(Command{OpenSession: c}, onApply); {
+	case g != nil:
+		refused = g.rejection(s.version)
 	case p == nil:
 		refused = Result{Code: CodeUnknownBudget}
 	case !ss.fits(p):

@@ -103,7 +103,7 @@ func (s *State) takeBack(
 		return false
 	}
 	ss.subtractGranted(account, n)
-	if s.corrects() && h.Window == l.window {
+	if s.version.has(featureRetiredLimits) && h.Window == l.window {
 		ss.recordCharge(l, -n)
 	}
 	if l.gone != nil && l.gone.all != nil {

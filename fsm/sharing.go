@@ -84,7 +84,8 @@ func (s *State) recordDemand(ss *session, at *scope, asks []lease.Ask) {
 		a, tenant := l.accounts.writable(key), ss.tenant(l.sharing.By)
 		table := l.tenantsOf(a)
 		row := table.Row(l.sharing, tenant)
-		in, want, steady := l.forKey(key), ask.Want, s.sharesSteadily() && l.Independent()
+		in, want := l.forKey(key), ask.Want
+		steady := s.version.has(featureSteadySharing) && l.Independent()
 		if steady {
 			want += row.Granted / spareParts
 		}
@@ -105,10 +106,6 @@ func (s *State) recordDemand(ss *session, at *scope, asks []lease.Ask) {
 // spareParts: a tenant counts as wanting a little more than it shows, one part in so many, since it
 // may want that in the next window.
 const spareParts = 64
-
-// sharesSteadily reports whether tenants that ask as they go find their part up to the end of a
-// window, and those who were denied find it in the next one.
-func (s *State) sharesSteadily() bool { return s.version >= version6 }
 
 // grantable returns what the session may be granted of a limit: what is left, less what is withheld
 // for other tenants and for sessions of a higher priority.
@@ -134,7 +131,7 @@ func (s *State) grantSize(ss *session, at *scope, a lease.Ask) budget.Credits {
 	}
 	left := s.grantable(at, a.Limit)
 	size := account.Share(a.Need, a.Want, left)
-	if s.countsSpent() && l.TrailingWindows() > 0 {
+	if s.version.has(featureSpentReports) && l.TrailingWindows() > 0 {
 		size = max(size, min(a.Want, left, l.tickShare(account)))
 	}
 	return size

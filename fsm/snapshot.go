@@ -108,7 +108,7 @@ func (s *State) image(frozen bool) *Image {
 		Origin: s.origin, Calendar: s.calendar.item(), Cluster: s.cluster, Retired: len(s.retired),
 		Reserved: s.reservations.list.n,
 	}}
-	if s.version > version1 {
+	if s.version.has(featureVersioning) {
 		m.head.Rules = s.version
 	}
 	if s.access.Revision > 0 {

@@ -12,12 +12,6 @@ import (
 // longer than a period from that tick on. And what was not spent may come back as long as it
 // counts, also after the window (docs/proof-details.md, "Credits count from when they were spent").
 
-// SpentSince is the first version of the rules under which holders tell what they have spent.
-const SpentSince = version5
-
-// countsSpent reports whether sliding limits count credits from when they were spent.
-func (s *State) countsSpent() bool { return s.version >= SpentSince }
-
 // takeSpent moves the charges of credits that a session has spent to the ticks in which it did. A
 // part of a lease may be told at a time, so a request that a retry decides anew must not come here.
 func (s *State) takeSpent(ss *session, spent []lease.Spent) {
@@ -54,7 +48,7 @@ func (s *State) maySpend(h heldLease, sp lease.Spent) bool {
 
 // countsLate reports whether a lease is over, and its window still counts.
 func (s *State) countsLate(l *limit, h heldLease) bool {
-	return s.countsSpent() && l.gone == nil && l.window > h.Window &&
+	return s.version.has(featureSpentReports) && l.gone == nil && l.window > h.Window &&
 		l.window-h.Window <= budget.Window(l.TrailingWindows())
 }
 

@@ -91,10 +91,6 @@ func isHex(s string, n int) bool {
 // takeOver makes this cluster the successor of another one.
 func (s *State) takeOver(c *TakeOver) Result {
 	switch {
-	case c.Cluster != "" && !s.knowsClusters():
-		return s.tooEarly("take_over.cluster", version2)
-	case len(c.Removed) > 0 && !s.knowsClusters():
-		return s.tooEarly("take_over.removed", version2)
 	case s.origin != nil && s.origin.Backup == c.Backup:
 		return Result{Code: CodeDone}
 	case s.origin != nil:

@@ -10,53 +10,22 @@ import (
 // entries before that are always replayed by the rules that they were written under.
 type Version uint32
 
+// features.go lists what each version introduced.
 const (
 	// version1 has the rules of the first release. A log or a snapshot without a version is of it.
 	version1 Version = 1 + iota
-	// version2 gives the cluster an id, and lets a TakeOver name the cluster that it replaces and the
-	// limits that this one had removed.
 	version2
-	// version3 lets a limit that replaces another one grant what the old leases leave of it: see
-	// retired.go. Leases may be returned in parts, and denials say where their time is a guess.
 	version3
-	// version4 knows which client has opened a session: see room.go and clientLabel. Limits may be
-	// blocked: see block.go. The log holds reservations: see reserve.go.
 	version4
-	// version5 counts credits of sliding limits from when they were spent: see spent.go. The log holds
-	// who may do what, and sessions have owners: see access.go. Traces tell what was used of
-	// reservations: see tellsUse. Denials say when buckets are refilled: see refilled.go.
 	version5
-	// version6 leaves accounts for clients that have few: see makers.go. A reservation may take the
-	// place of another one: see Reserve.Instead. Tenants find their part of a shared limit at any
-	// time: see sharesSteadily.
 	version6
-	// version7 keeps charges across edits of limits (generation.go), keeps a reservation whose
-	// replacement is denied (replace.go), lets debts expire (debt_expiry.go), and caps overruns
-	// (overrun.go).
 	version7
 
 	// LatestVersion is the newest version that this binary knows.
 	LatestVersion = version7
 )
 
-// knowsClusters reports whether clusters have ids.
-func (s *State) knowsClusters() bool { return s.version >= version2 }
-
-// tellsGuesses reports whether a denial says that its time is a guess.
-func (s *State) tellsGuesses() bool { return s.version >= version3 }
-
-// tellsUse reports whether a trace says what was used of reservations, and which accounts owe.
-func (s *State) tellsUse() bool { return s.version >= version5 }
-
-// tooEarly refuses a command, or a field of one, that came with a later version of the rules.
-func (s *State) tooEarly(what string, needs Version) Result {
-	return Result{Code: CodeVersion, Detail: fmt.Sprintf(
-		"%s: needs version %d of the cluster's rules, and version %d is in force; "+
-			"upgrade every member first", what, needs, s.version)}
-}
-
-// Version returns the version of the rules in force. A command that came with a later one must not
-// be proposed: members of an older release could not read the entry.
+// Version returns the version of the rules in force.
 func (s *State) Version() Version { return s.version }
 
 // ClusterID returns the cluster's id, ClusterIDLen hex digits, or "" before version 2.
@@ -92,8 +61,8 @@ type Upgrade struct {
 // problem says how c is malformed, whatever the state is, or returns "".
 func (c Upgrade) problem() string {
 	switch {
-	case c.Version <= version1:
-		return fmt.Sprintf("upgrade.version: is %d, must be at least %d", c.Version, version1+1)
+	case !c.Version.has(featureVersioning):
+		return fmt.Sprintf("upgrade.version: is %d, must be at least %d", c.Version, featureVersioning)
 	case !ValidClusterID(c.Cluster):
 		return fmt.Sprintf("upgrade.cluster: is %.40q, must be %d hex digits, 0-9 and a-f",
 			c.Cluster, ClusterIDLen)
@@ -110,7 +79,7 @@ func (s *State) upgrade(c *Upgrade) Result {
 		return Result{Code: CodeVersion, Detail: fmt.Sprintf(
 			"upgrade.version: is %d, and version %d is in force", c.Version, s.version)}
 	}
-	if !s.boundsDebts() && c.Version >= version7 {
+	if !s.version.has(featureDebtExpiry) && c.Version.has(featureDebtExpiry) {
 		s.startDebtExpiry()
 	}
 	s.version, s.upgraded = c.Version, true
@@ -147,14 +116,15 @@ func (s *State) understands(index uint64, e *Entry) error {
 // versionKnown: the version is one that this binary knows, and from version 2 on the cluster has an
 // id.
 func versionKnown(s *State) error {
-	if s.version < version1 || s.version > LatestVersion {
+	if s.version == 0 || s.version > LatestVersion {
 		return fmt.Errorf("the version is %d, must be in %d..%d", s.version, version1, LatestVersion)
 	}
-	if s.knowsClusters() != ValidClusterID(s.cluster) || !s.knowsClusters() && s.cluster != "" {
+	hasID := s.version.has(featureClusterID)
+	if hasID != ValidClusterID(s.cluster) || !hasID && s.cluster != "" {
 		return fmt.Errorf("the cluster's id is %.40q at version %d", s.cluster, s.version)
 	}
 	if o := s.origin; o != nil && (o.Cluster != "" || len(o.Removed) > 0) &&
-		(!s.knowsClusters() || o.Cluster != "" && !ValidClusterID(o.Cluster)) {
+		(!hasID || o.Cluster != "" && !ValidClusterID(o.Cluster)) {
 		return fmt.Errorf("the id of the cluster before is %.40q at version %d", o.Cluster, s.version)
 	}
 	return nil

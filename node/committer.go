@@ -43,6 +43,7 @@ const (
 // entries are unanswered at a time.
 type committer struct {
 	raft       *raftio.Raft
+	fsm        *fsm.FSM // for its version gates, which every command passes
 	leadership *leadership
 	recorder   recorder
 

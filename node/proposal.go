@@ -55,6 +55,9 @@ const (
 // propose commits cmd and returns its result; see transport.Coordinator. A command of another epoch
 // surely had no effect, so it is proposed again, with a new stamp.
 func (c *committer) propose(ctx context.Context, cmd fsm.Command) (fsm.Result, error) {
+	if rejection, is := c.fsm.Gate(cmd); is {
+		return rejection, nil
+	}
 	cmds := [1]fsm.Command{cmd}
 	for attempt := 1; ; attempt++ {
 		if err := c.enter(1); err != nil {
@@ -77,9 +80,20 @@ func (c *committer) propose(ctx context.Context, cmd fsm.Command) (fsm.Result, e
 // together.
 func (c *committer) proposeAll(ctx context.Context, cmds []fsm.Command) []transport.Proposed {
 	all := make([]transport.Proposed, len(cmds))
-	places := make([]int, len(cmds)) // in all, of the commands that are not decided yet
-	for i := range places {
-		places[i] = i
+	places := make([]int, 0, len(cmds)) // in all, of the commands that are not decided yet
+	for i, cmd := range cmds {
+		if rejection, is := c.fsm.Gate(cmd); is {
+			all[i].Result = rejection
+		} else {
+			places = append(places, i)
+		}
+	}
+	if len(places) < len(cmds) {
+		accepted := make([]fsm.Command, len(places))
+		for i, at := range places {
+			accepted[i] = cmds[at]
+		}
+		cmds = accepted
 	}
 	for attempt := 1; len(cmds) > 0; attempt++ {
 		if err := c.enter(len(cmds)); err != nil {

@@ -13,7 +13,6 @@ import (
 	"github.com/leased-io/leased/core/access"
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/fsm"
-	"github.com/leased-io/leased/lease"
 	"github.com/leased-io/leased/node/internal/raftio"
 	"github.com/leased-io/leased/transport"
 )
@@ -36,45 +35,30 @@ func (s service) Propose(ctx context.Context, cmd fsm.Command) (fsm.Result, erro
 			return fsm.Result{}, err
 		}
 	}
-	if refusal, is := s.n.fsm.TooEarly(cmd); is {
-		return refusal, nil
+	if cmd.TakeOver != nil {
+		if _, is := s.n.fsm.TooEarly(cmd); is {
+			// A restore can reach a new cluster before its first upgrade is committed.
+			_ = s.n.upgrader.upgrade(ctx) // if it fails, the version gate rejects the command
+		}
 	}
-	s.forRules(ctx, &cmd)
+	setClient(ctx, cmd)
 	return s.n.committer.propose(ctx, cmd)
 }
 
-// forRules puts who opens a session, or reserves, into the command, and leaves out what members
-// could not read that do not know the version of the rules that it came with: that, and how much of
-// a lease a return keeps.
-func (s service) forRules(ctx context.Context, cmd *fsm.Command) {
-	var returns []lease.Return
+// setClient records the caller in a command that opens a session or makes a reservation.
+func setClient(ctx context.Context, cmd fsm.Command) {
 	switch {
 	case cmd.OpenSession != nil:
-		if by := transport.CallerOf(ctx).Number(); by != 0 && s.n.rules() >= fsm.ClientsSince {
-			cmd.OpenSession.Client = by
-		}
+		cmd.OpenSession.Client = transport.CallerOf(ctx).Number()
 	case cmd.Reserve != nil:
-		if by := transport.CallerOf(ctx).Number(); by != 0 && s.n.rules() >= fsm.MakersSince {
-			cmd.Reserve.Whom.Client = by
-		}
-	case cmd.Acquire != nil:
-		returns = cmd.Acquire.Returns
-	case cmd.Return != nil:
-		returns = cmd.Return.Returns
-	}
-	if !slices.ContainsFunc(returns, func(r lease.Return) bool { return r.Keep > 0 }) ||
-		s.n.rules() >= fsm.KeepSince {
-		return
-	}
-	for i := range returns {
-		returns[i].Keep = 0
+		cmd.Reserve.Whom.Client = transport.CallerOf(ctx).Number()
 	}
 }
 
 // ProposeAll commits cmds, in one entry if possible; see committer.
 func (s service) ProposeAll(ctx context.Context, cmds []fsm.Command) []transport.Proposed {
-	for i := range cmds {
-		s.forRules(ctx, &cmds[i])
+	for _, cmd := range cmds {
+		setClient(ctx, cmd)
 	}
 	return s.n.committer.proposeAll(ctx, cmds)
 }

@@ -1,29 +1,64 @@
 package node
 
 import (
+	"strings"
 	"testing"
 	"testing/synctest"
 
 	"github.com/leased-io/leased/fsm"
+	"github.com/leased-io/leased/lease"
 	"github.com/leased-io/leased/transport"
 )
 
-// TestCommandsNameTheirClient: accounts and sessions count for whoever asked for them, also by a
-// reservation.
+// TestCommandsNameTheirClient: sessions and accounts count for the caller that created them,
+// including those of reservations.
 func TestCommandsNameTheirClient(t *testing.T) {
+	by := transport.Caller{Name: "host", Process: "program"}
+	ctx := transport.WithCaller(t.Context(), by)
+	open, reserve := &fsm.OpenSession{}, &fsm.Reserve{}
+	setClient(ctx, fsm.Command{OpenSession: open})
+	setClient(ctx, fsm.Command{Reserve: reserve})
+	if open.Client != by.Number() || reserve.Whom.Client != by.Number() {
+		t.Errorf("got clients %d and %d, want %d twice", open.Client, reserve.Whom.Client, by.Number())
+	}
+}
+
+// restoreCommand returns a TakeOver that needs cluster version 2.
+func restoreCommand() fsm.Command {
+	return fsm.Command{TakeOver: &fsm.TakeOver{Backup: strings.Repeat("a", fsm.BackupIDLen),
+		Cluster: strings.Repeat("a", fsm.ClusterIDLen)}}
+}
+
+// TestProposalsPassTheVersionGates: a restore once wrote the backup's cluster ID to the log of a
+// cluster at version 1, where members of the first release could not decode it.
+func TestProposalsPassTheVersionGates(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := startFounders(t, 1, NewDirectory(), nil)
-		n := c.leader("")
-		c.rulesAre(fsm.LatestVersion)
-		by := transport.Caller{Name: "host", Process: "program"}
-		open := fsm.Command{OpenSession: &fsm.OpenSession{}}
-		reserve := fsm.Command{Reserve: &fsm.Reserve{}}
-		for _, cmd := range []*fsm.Command{&open, &reserve} {
-			service{n}.forRules(transport.WithCaller(t.Context(), by), cmd)
+		n := startFounders(t, 1, NewDirectory(), func(cfg *Config) { cfg.latestRules = 1 }).leader("")
+		synctest.Wait()
+		before := n.Status().Applied
+		res, err := service{n}.Propose(t.Context(), restoreCommand())
+		if err != nil || res.Code != fsm.CodeVersion || n.Status().Applied != before {
+			t.Errorf("got %+v, %v, want a rejection without a log entry", res, err)
 		}
-		if open.OpenSession.Client != by.Number() || reserve.Reserve.Whom.Client != by.Number() {
-			t.Errorf("got clients %d and %d, want %d twice",
-				open.OpenSession.Client, reserve.Reserve.Whom.Client, by.Number())
+		all := service{n}.ProposeAll(t.Context(), []fsm.Command{restoreCommand(),
+			{Acquire: &lease.Request{Session: 1, Seq: 1, Ended: []uint64{1}}}})
+		if all[0].Result.Code != fsm.CodeVersion || all[1].Result.Code != fsm.CodeUnknownSession {
+			t.Errorf("got %+v, want the first command rejected and the second one stripped", all)
+		}
+	})
+}
+
+// TestRestoreWaitsForTheFirstUpgrade: a restore that reached a new cluster just after its first
+// election was rejected, because the cluster was still at version 1.
+func TestRestoreWaitsForTheFirstUpgrade(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := startFounders(t, 1, NewDirectory(), nil).nodes["n1"]
+		for news := n.leaderNews.next(); !n.IsLeader(); news = n.leaderNews.next() {
+			<-news
+		}
+		res, err := service{n}.Propose(t.Context(), restoreCommand())
+		if err != nil || res.Code != fsm.CodeDone {
+			t.Errorf("got %+v, %v, want done", res, err)
 		}
 	})
 }

@@ -194,7 +194,7 @@ func (n *Node) startRaft(context.Context) (err error) {
 	n.durable.OnFailure(func() { n.stopRaft() })
 	n.leadership.raft = n.raft
 	n.raft.RegisterObserver(raft.NewObserver(n.leadership.observed, false, isAboutLeader))
-	n.committer.raft = n.raft
+	n.committer.raft, n.committer.fsm = n.raft, n.fsm
 	n.reader = newReader(n)
 	n.calendar = newCalendarKeeper(n)
 	n.upgrader = newUpgrader(n)

@@ -99,7 +99,9 @@ func (u *upgrader) upgrade(ctx context.Context) error {
 	if res.Code != fsm.CodeDone {
 		return fmt.Errorf("%s: %s", res.Code, res.Detail)
 	}
-	u.log.Info("cluster version raised", "version", version)
+	if res.Changed { // a restore may have proposed the same upgrade
+		u.log.Info("cluster version raised", "version", version)
+	}
 	return why
 }
 

@@ -7,6 +7,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/leased-io/leased/fsm"
+	"github.com/leased-io/leased/lease"
 	"github.com/leased-io/leased/transport/leasedv1"
 	"github.com/leased-io/leased/transport/wire"
 )
@@ -115,7 +116,7 @@ func (s *leasesServer) AcquireBatch(
 	}
 	decide := func(ctx context.Context) (*leasedv1.AcquireBatchResponse, error) {
 		all, err := decideAll(ctx, s.Server, req.GetRequests(), wire.DecodeRequest,
-			s.acquireCommand, s.acquired)
+			func(r *lease.Request) fsm.Command { return fsm.Command{Acquire: r} }, s.acquired)
 		if err != nil {
 			return nil, err
 		}

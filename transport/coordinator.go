@@ -44,7 +44,8 @@ type Coordinator interface {
 	// Propose commits cmd, which must be valid, and returns what it came to. cmd must not be
 	// changed from then on: it may still be waiting when Propose has given up. A result of
 	// CodeStaleEpoch had no effect and was retried as often as is useful. The errors are those
-	// above; that of ctx stands for ErrOutcomeUnknown.
+	// above; that of ctx stands for ErrOutcomeUnknown. A coordinator whose cluster may be below
+	// fsm.LatestVersion passes cmd through fsm.FSM.Gate first.
 	Propose(ctx context.Context, cmd fsm.Command) (fsm.Result, error)
 	// ProposeAll is Propose of each of cmds, at most MaxBatch, in one entry where that can be. It
 	// returns what each came to, in their order.

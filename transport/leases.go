@@ -77,26 +77,13 @@ func (s *leasesServer) Acquire(
 		return nil, invalid(err)
 	}
 	decide := func(ctx context.Context) (*leasedv1.AcquireResponse, error) {
-		res, err := s.coordinator.Propose(ctx, s.acquireCommand(&acquire))
+		res, err := s.coordinator.Propose(ctx, fsm.Command{Acquire: &acquire})
 		if err != nil {
 			return nil, toStatus(err)
 		}
 		return s.acquired(acquire, res)
 	}
 	return call(ctx, s.Server, leasedv1.Leases_Acquire_FullMethodName, req, decide)
-}
-
-// acquireCommand returns the command of a request. What a holder has ended or spent came with later
-// versions of the rules. Members that do not know these could not read it, so it is left out while
-// one may be there.
-func (s *Server) acquireCommand(r *lease.Request) fsm.Command {
-	if len(r.Ended) > 0 && s.cluster.Status().Rules < 3 {
-		r.Ended = nil
-	}
-	if len(r.Spent) > 0 && s.cluster.Status().Rules < fsm.SpentSince {
-		r.Spent = nil
-	}
-	return fsm.Command{Acquire: r}
 }
 
 func (s *Server) acquired(

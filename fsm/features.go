@@ -1,0 +1,175 @@
+package fsm
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/lease"
+)
+
+// feature is a change to the rules of the state machine. Its value is the cluster version that
+// introduced it. Other files call Version.has and never compare versions.
+type feature Version
+
+const (
+	// Version 2.
+	featureVersioning    = feature(version2) // snapshots and traces record the version
+	featureClusterID     = feature(version2) // a cluster has an id, and a backup names it
+	featureRemovedLimits = feature(version2) // a backup lists the removed limits: removed.go
+
+	// Version 3.
+	featureRetiredLimits  = feature(version3) // a new limit counts its predecessors: retired.go
+	featurePartialReturns = feature(version3) // a lease is returned in parts: kept.go
+	featureRetryGuess     = feature(version3) // a denial says that its retry time is a guess
+
+	// Version 4.
+	featureSessionQuotas = feature(version4) // sessions are counted per client: room.go
+	featureBlocking      = feature(version4) // an amount of 0 blocks a limit: block.go
+	featureReservations  = feature(version4) // the log holds reservations: reserve.go
+
+	// Version 5.
+	featureSpentReports  = feature(version5) // sliding limits count from the time of use: spent.go
+	featureAccessControl = feature(version5) // permissions and session owners: access.go
+	featureUsageEvents   = feature(version5) // traces record reservations' usage and debts
+	featureRefillTime    = feature(version5) // a denial says when buckets refill: refilled.go
+
+	// Version 6.
+	featureAccountQuotas = feature(version6) // accounts are counted per client: makers.go
+	featureReplacement   = feature(version6) // a reservation replaces another: Reserve.Instead
+	featureSteadySharing = feature(version6) // a tenant keeps its share until the window ends
+
+	// Version 7.
+	featureGenerations       = feature(version7) // edits of limits keep charges: generation.go
+	featureAtomicReplacement = feature(version7) // a denied replacement cancels nothing: replace.go
+	featureDebtExpiry        = feature(version7) // debts expire: debt_expiry.go
+	featureOverrunCap        = feature(version7) // overruns on common limits are capped: overrun.go
+	featureOverflowCheck     = feature(version7) // limit.canBecome detects an overflow
+)
+
+// The cluster versions that introduced optional command fields. FSM.Gate checks all of them.
+const (
+	// KeepSince is the first version in which a return may keep part of its lease.
+	KeepSince = Version(featurePartialReturns)
+	// ClientsSince is the first version that counts sessions per client.
+	ClientsSince = Version(featureSessionQuotas)
+	// SpentSince is the first version in which holders report what they have spent.
+	SpentSince = Version(featureSpentReports)
+	// MakersSince is the first version that counts accounts per client.
+	MakersSince = Version(featureAccountQuotas)
+)
+
+// has reports whether a cluster at version v has a feature.
+func (v Version) has(f feature) bool { return v >= Version(f) }
+
+// gate keeps a command field out of clusters that lack its feature. A member that runs an older
+// release stops at an entry with a field that it cannot decode, so the leader strips the field or
+// rejects the command. If the field is in the log anyway, Apply rejects the command.
+type gate struct {
+	field   string // the path from Command; "Path=value" is one value of an enumeration
+	feature feature
+	subject string // names the field in Result.Detail, which digests cover: never reword it
+	isSet   func(Command) bool
+	strip   func(Command) // clears the field; nil: the leader rejects the command
+	// inHandler leaves the field to the command's handler during Apply. The handler ignores it, or
+	// rejects it after other checks.
+	inHandler bool
+}
+
+// gates lists every command field that is newer than the command or field that contains it. The
+// first gate that rejects a command determines its result, so new gates go last.
+var gates = []gate{
+	{field: "PutBudget.Budget.Limits.Blocked", feature: featureBlocking,
+		subject: "an amount of 0, which blocks",
+		isSet: func(c Command) bool {
+			return c.PutBudget != nil && slices.ContainsFunc(c.PutBudget.Budget.Limits,
+				func(l budget.Limit) bool { return l.Blocked })
+		}},
+	{field: "SetLimit.Block", feature: featureBlocking, subject: "an amount of 0, which blocks",
+		isSet: func(c Command) bool { return c.SetLimit != nil && c.SetLimit.Block }},
+
+	{field: "PutAccess", feature: featureAccessControl, subject: "who may do what",
+		isSet: func(c Command) bool { return c.PutAccess != nil }},
+	{field: "TakeOver.Access", feature: featureAccessControl, subject: "who may do what",
+		isSet: func(c Command) bool { return c.TakeOver != nil && c.TakeOver.Access != nil }},
+	{field: "TakeOver.Cluster", feature: featureClusterID, subject: "take_over.cluster",
+		isSet: func(c Command) bool { return c.TakeOver != nil && c.TakeOver.Cluster != "" }},
+	{field: "TakeOver.Removed", feature: featureRemovedLimits, subject: "take_over.removed",
+		isSet: func(c Command) bool { return c.TakeOver != nil && len(c.TakeOver.Removed) > 0 }},
+
+	{field: "OpenSession.Client", feature: featureSessionQuotas, subject: "open_session.client",
+		isSet: func(c Command) bool { return c.OpenSession != nil && c.OpenSession.Client != 0 },
+		strip: func(c Command) { c.OpenSession.Client = 0 }},
+	{field: "OpenSession.Owner", feature: featureAccessControl, subject: "open_session.owner",
+		isSet: func(c Command) bool { return c.OpenSession != nil && c.OpenSession.Owner != "" }},
+
+	{field: "Acquire.Ended", feature: featureRetiredLimits, subject: "acquire.ended",
+		isSet: func(c Command) bool { return c.Acquire != nil && len(c.Acquire.Ended) > 0 },
+		strip: func(c Command) { c.Acquire.Ended = nil }},
+	{field: "Acquire.Spent", feature: featureSpentReports, subject: "acquire.spent",
+		isSet: func(c Command) bool { return c.Acquire != nil && len(c.Acquire.Spent) > 0 },
+		strip: func(c Command) { c.Acquire.Spent = nil }},
+	{field: "Acquire.Returns.Keep", feature: featurePartialReturns, inHandler: true,
+		isSet: func(c Command) bool { return c.Acquire != nil && hasKeep(c.Acquire.Returns) },
+		strip: func(c Command) { stripKeep(c.Acquire.Returns) }},
+	{field: "Return.Returns.Keep", feature: featurePartialReturns, inHandler: true,
+		isSet: func(c Command) bool { return c.Return != nil && hasKeep(c.Return.Returns) },
+		strip: func(c Command) { stripKeep(c.Return.Returns) }},
+
+	{field: "Reserve", feature: featureReservations, subject: "a reservation",
+		isSet: func(c Command) bool { return c.Reserve != nil }},
+	{field: "Settle", feature: featureReservations, subject: "a reservation",
+		isSet: func(c Command) bool { return c.Settle != nil }},
+	{field: "Reserve.Instead", feature: featureReplacement,
+		subject: "a reservation in place of another",
+		isSet:   func(c Command) bool { return c.Reserve != nil && c.Reserve.Instead != nil }},
+	{field: "Reserve.Whom.Owner", feature: featureAccessControl, inHandler: true,
+		subject: "open_session.owner",
+		isSet:   func(c Command) bool { return c.Reserve != nil && c.Reserve.Whom.Owner != "" }},
+	{field: "Reserve.Whom.Client", feature: featureAccountQuotas, inHandler: true,
+		isSet: func(c Command) bool { return c.Reserve != nil && c.Reserve.Whom.Client != 0 },
+		strip: func(c Command) { c.Reserve.Whom.Client = 0 }},
+}
+
+// stage is the point on a command's way at which the gates are checked.
+type stage uint8
+
+const (
+	onProposal stage = iota // by the leader, before the command is written to the log
+	onApply                 // by every replica
+)
+
+// checkGates returns the gate that rejects c in a cluster at version v, or nil. Only onProposal
+// modifies the command.
+func (v Version) checkGates(c Command, at stage) *gate {
+	if v == LatestVersion {
+		return nil
+	}
+	for i := range gates {
+		switch g := &gates[i]; {
+		case v.has(g.feature), at == onApply && g.inHandler, !g.isSet(c):
+		case at == onProposal && g.strip != nil:
+			g.strip(c)
+		default:
+			return g
+		}
+	}
+	return nil
+}
+
+// rejection returns the result of a command that the gate rejects at version v.
+func (g *gate) rejection(v Version) Result {
+	return Result{Code: CodeVersion, Detail: fmt.Sprintf(
+		"%s: needs version %d of the cluster's rules, and version %d is in force; "+
+			"upgrade every member first", g.subject, g.feature, v)}
+}
+
+func hasKeep(returns []lease.Return) bool {
+	return slices.ContainsFunc(returns, func(r lease.Return) bool { return r.Keep != 0 })
+}
+
+func stripKeep(returns []lease.Return) {
+	for i := range returns {
+		returns[i].Keep = 0
+	}
+}
