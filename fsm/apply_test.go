@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"slices"
 	"testing"
 	"time"
 
@@ -38,9 +39,7 @@ func TestALargeStateTellsItsSize(t *testing.T) {
 	s := f.state
 	s.bounds.hashed = 1
 	s.Apply(1, 1, Entry{Open: true})
-	s.Apply(2, 1, Entry{Epoch: 1, Commands: []Command{
-		put("b", budget.Limit{Metric: "m", Amount: 1, Per: time.Second}),
-		{OpenSession: &OpenSession{Budget: "b"}}, {OpenSession: &OpenSession{Budget: "b"}}}})
+	s.applyAt(0, put("b", hourly(1)), sessionOn("b", ""), sessionOn("b", ""))
 	for i := range uint64(StateHashEvery - 2) {
 		s.Apply(3+i, 1, Entry{})
 	}
@@ -59,18 +58,12 @@ func TestEventsComeAfterTheirEntry(t *testing.T) {
 	var kinds []trace.Kind
 	s := New(func(e trace.Event) { kinds = append(kinds, e.Kind) })
 	s.Apply(1, 1, Entry{Open: true})
-	s.Apply(2, 1, Entry{Epoch: 1, Commands: []Command{
-		put("b", budget.Limit{Metric: "m", Amount: 1, Per: time.Second})}})
-	s.Apply(3, 1, Entry{Epoch: 1})
+	s.applyAt(0, put("b", hourly(1)))
+	s.applyAt(0)
 	want := []trace.Kind{trace.KindEntry, trace.KindEpoch, trace.KindEntry, trace.KindLimit,
 		trace.KindEntry}
-	if len(kinds) != len(want) {
-		t.Fatalf("got %v, want %v", kinds, want)
-	}
-	for i := range want {
-		if kinds[i] != want[i] {
-			t.Fatalf("got %v, want %v", kinds, want)
-		}
+	if !slices.Equal(kinds, want) {
+		t.Errorf("got %v, want %v", kinds, want)
 	}
 }
 
@@ -78,8 +71,7 @@ func TestEventsComeAfterTheirEntry(t *testing.T) {
 func TestResultsAreNotTheState(t *testing.T) {
 	s := busy(t)
 	retry := func(id lease.SessionID, seq uint64) Result {
-		return s.Apply(s.index+1, s.term, Entry{Epoch: s.epoch, Stamp: s.t, Commands: []Command{
-			{Acquire: &lease.Request{Session: id, Seq: seq}}}})[0]
+		return s.applyAt(s.t, Command{Acquire: &lease.Request{Session: id, Seq: seq}})[0]
 	}
 	if g := retry(1, 1); len(g.Grants) == 2 {
 		g.Grants[0].Amount = 99
@@ -127,13 +119,12 @@ func TestStatusIsOfOneKey(t *testing.T) {
 // TestExpiryIsSpread: if more sessions expire at once than an entry may end, the others are
 // answered like unknown ones, here and in a restored replica, and end with the next entries.
 func TestExpiryIsSpread(t *testing.T) {
-	r := newReplicas()
+	r := openReplicas(t)
 	r.a.bounds.expired = 3
-	r.open(t)
 	r.at(t, 0, put("b", budget.Limit{Metric: "m", Amount: 100, Per: time.Hour}))
 	var last lease.SessionID
 	for range 10 {
-		last = r.at(t, 0, Command{OpenSession: &OpenSession{Budget: "b"}})[0].Session
+		last = r.at(t, 0, sessionOn("b", ""))[0].Session
 		if got := r.at(t, 0, ask(last, 1, 1, 1)); got[0].Code != CodeDone {
 			t.Fatalf("got %+v", got)
 		}

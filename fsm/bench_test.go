@@ -30,8 +30,7 @@ func benchmarkApply(b *testing.B, n int, sink trace.Sink) {
 		put("b", budget.Limit{Metric: "m", Amount: budget.MaxAmount, Per: time.Second})}})
 	e := Entry{Epoch: 1, Commands: make([]Command, n)}
 	for i := range e.Commands {
-		r := s.Apply(s.index+1, 1, Entry{Epoch: 1, Commands: []Command{
-			{OpenSession: &OpenSession{Budget: "b"}}}})[0]
+		r := s.applyAt(0, sessionOn("b", ""))[0]
 		e.Commands[i].Acquire = &lease.Request{Session: r.Session, Revision: 1,
 			Asks:    []lease.Ask{{Need: 1, Want: 100}},
 			Returns: make([]lease.Return, 1)}
@@ -56,62 +55,15 @@ func benchmarkApply(b *testing.B, n int, sink trace.Sink) {
 // crowd returns a state with n accounts, each with a session that holds a lease.
 func crowd(b *testing.B, n int) *State {
 	b.Helper()
-	s := New(nil)
-	s.Apply(1, 1, Entry{Open: true})
-	c := put("b", budget.Limit{Metric: "m", Amount: 100, Per: time.Hour})
-	c.PutBudget.Budget.Keyed = true
-	s.Apply(2, 1, Entry{Epoch: 1, Commands: []Command{c}})
+	s := newState(keyed(put("b", hourly(100))))
 	for i := range n {
-		got := s.Apply(s.index+1, 1, Entry{Epoch: 1, Commands: []Command{
-			{OpenSession: &OpenSession{Budget: "b", Key: fmt.Sprint("tenant-", i)}},
-			{Acquire: &lease.Request{Session: lease.SessionID(i + 1), Seq: 1, Revision: 1,
-				Asks: []lease.Ask{{Need: 1, Want: 10}}}},
-		}})
+		got := s.applyAt(0, sessionOn("b", fmt.Sprint("tenant-", i)),
+			askFor(lease.SessionID(i+1), 1, 1, 1, 10))
 		if got[1].Code != CodeDone {
 			b.Fatalf("got %+v", got[1])
 		}
 	}
 	return s
-}
-
-// BenchmarkSnapshot writes 100,000 accounts, sessions and leases.
-func BenchmarkSnapshot(b *testing.B) {
-	s := crowd(b, 100_000)
-	b.ReportAllocs()
-	for b.Loop() {
-		if err := s.Snapshot(io.Discard); err != nil {
-			b.Fatal(err)
-		}
-	}
-}
-
-// BenchmarkRestore reads 100,000 accounts, sessions and leases.
-func BenchmarkRestore(b *testing.B) {
-	data := snapshotOf(b, crowd(b, 100_000))
-	b.ReportAllocs()
-	b.SetBytes(int64(len(data)))
-	for b.Loop() {
-		if _, err := Restore(bytes.NewReader(data), nil); err != nil {
-			b.Fatal(err)
-		}
-	}
-}
-
-// BenchmarkExpire applies an entry that finds 100,000 expired sessions.
-func BenchmarkExpire(b *testing.B) {
-	data := snapshotOf(b, crowd(b, 100_000))
-	for b.Loop() {
-		b.StopTimer()
-		s, err := Restore(bytes.NewReader(data), nil)
-		if err != nil {
-			b.Fatal(err)
-		}
-		b.StartTimer()
-		s.Apply(s.index+1, 1, Entry{Epoch: 1, Stamp: budget.Instant(SessionTTL)})
-		if len(s.sessions) != 0 {
-			b.Fatal("sessions are left")
-		}
-	}
 }
 
 // acquires is an entry of 64 acquires.

@@ -19,23 +19,19 @@ func ruled(name string, rules budget.Rules, limits ...budget.Limit) Command {
 // TestRulesTravel: limiters learn a budget's rules with its limits, when they open a session and
 // when the budget has changed. A change of the rules alone leaves the accounts as they are.
 func TestRulesTravel(t *testing.T) {
-	r := newReplicas()
-	r.open(t)
+	r := openReplicas(t)
 	strict := budget.Rules{Mode: budget.ModeStrict, Unlimited: []string{"hits"}}
 	limit := budget.Limit{Metric: "requests", Kind: budget.KindWindow, Amount: 10, Per: 10e9}
-	first := r.at(t, 1e9, put("b", limit), Command{OpenSession: &OpenSession{Budget: "b"}})
+	first := r.at(t, 1e9, put("b", limit), sessionOn("b", ""))
 	opened := first[1]
 	if opened.Rules != nil {
 		t.Errorf("got rules %+v of a budget that has the default", opened.Rules)
 	}
-	ask := func(seq, revision uint64, need budget.Credits) Command {
-		return Command{Acquire: &lease.Request{Session: opened.Session, Seq: seq, Revision: revision,
-			Asks: []lease.Ask{{Need: need, Want: need}}}}
-	}
-	got := r.at(t, 1e9, ask(1, opened.Revision, 6), ruled("b", strict, limit),
-		ask(2, opened.Revision, 1), ask(3, opened.Revision+1, 5), ask(4, opened.Revision+1, 4),
+	id, revision := opened.Session, opened.Revision
+	got := r.at(t, 1e9, ask(id, 1, revision, 6), ruled("b", strict, limit),
+		ask(id, 2, revision, 1), ask(id, 3, revision+1, 5), ask(id, 4, revision+1, 4),
 		ruled("b", strict, limit), ruled("b", budget.Rules{Mode: "leased"}, limit),
-		ask(5, opened.Revision+1, 1))
+		ask(id, 5, revision+1, 1))
 	for i, want := range []Code{CodeDone, CodeDone, CodeChanged, CodeDenied, CodeDone, CodeDone,
 		CodeDone, CodeChanged} {
 		if got[i].Code != want {
@@ -57,11 +53,10 @@ func TestRulesTravel(t *testing.T) {
 // TestNoLimitsAtAll: a budget of which all metrics are unlimited has sessions, which hold nothing.
 // The trace tells it apart from a budget that does not exist.
 func TestNoLimitsAtAll(t *testing.T) {
-	r := newReplicas()
-	r.open(t)
+	r := openReplicas(t)
 	free := budget.Rules{Unlimited: []string{"requests"}}
 	limit := budget.Limit{Metric: "tokens", Kind: budget.KindWindow, Amount: 10, Per: 10e9}
-	opened := r.at(t, 1e9, ruled("b", free), Command{OpenSession: &OpenSession{Budget: "b"}})[1]
+	opened := r.at(t, 1e9, ruled("b", free), sessionOn("b", ""))[1]
 	if opened.Code != CodeDone || len(opened.Limits) != 0 || opened.Rules == nil {
 		t.Fatalf("got %+v", opened)
 	}
@@ -73,7 +68,7 @@ func TestNoLimitsAtAll(t *testing.T) {
 			Revision: opened.Revision, Asks: asks}}
 	}
 	got := r.at(t, 2e9, acquire(1), acquire(2, lease.Ask{Need: 1, Want: 1}), ruled("b", free, limit),
-		acquire(3), Command{OpenSession: &OpenSession{Budget: "b"}}, put("b"))
+		acquire(3), sessionOn("b", ""), put("b"))
 	for i, want := range []Code{CodeDone, CodeInvalid, CodeDone, CodeChanged, CodeDone, CodeInvalid} {
 		if got[i].Code != want {
 			t.Errorf("command %d: got %+v, want %v", i, got[i], want)
@@ -86,21 +81,14 @@ func TestNoLimitsAtAll(t *testing.T) {
 	}
 }
 
-// keyedBudget returns the command that puts a budget with keys.
-func keyedBudget(limits ...budget.Limit) Command {
-	b := budget.Budget{Name: "b", Keyed: true, Limits: limits}
-	return Command{PutBudget: &PutBudget{Budget: b}}
-}
-
 // TestReadsIgnoreExpiredOverrides: a read finds what the first entry at that instant would find,
 // though no entry has come yet.
 func TestReadsIgnoreExpiredOverrides(t *testing.T) {
-	r := newReplicas()
-	r.open(t)
+	r := openReplicas(t)
 	set := func(key string, amount budget.Credits, d time.Duration) Command {
 		return Command{SetLimit: &SetLimit{Budget: "b", Metric: "m", Key: key, Amount: amount, For: d}}
 	}
-	r.at(t, 0, keyedBudget(budget.Limit{Metric: "m", Amount: 100, Per: time.Minute}),
+	r.at(t, 0, keyed(put("b", budget.Limit{Metric: "m", Amount: 100, Per: time.Minute})),
 		set("", 7, 10*time.Second), set("k", 9, 20*time.Second))
 	for _, c := range []struct {
 		at        time.Duration
@@ -129,11 +117,6 @@ func TestReadsIgnoreExpiredOverrides(t *testing.T) {
 // TestOverridesAreBounded: the bound is on the overrides of all limits of a budget. At the bound,
 // an override can still be changed and cleared.
 func TestOverridesAreBounded(t *testing.T) {
-	s := New(nil)
-	s.Apply(1, 1, Entry{Open: true})
-	do := func(commands ...Command) []Result {
-		return s.Apply(s.index+1, 1, Entry{Epoch: 1, Commands: commands})
-	}
 	per := func(metric string) budget.Limit {
 		return budget.Limit{Metric: metric, Amount: 100, Per: time.Minute}
 	}
@@ -141,14 +124,15 @@ func TestOverridesAreBounded(t *testing.T) {
 		return Command{SetLimit: &SetLimit{Budget: "b", Metric: []string{"m", "n"}[i%2],
 			Key: fmt.Sprint("k", i), Amount: amount, Clear: amount == 0}}
 	}
-	do(keyedBudget(per("m"), per("n")))
+	s := newState(keyed(put("b", per("m"), per("n"))))
 	for i := range MaxOverrides {
-		if res := do(set(i, 5))[0]; res.Code != CodeDone || !res.Changed {
+		if res := s.applyAt(0, set(i, 5))[0]; res.Code != CodeDone || !res.Changed {
 			t.Fatalf("override %d: %+v", i, res)
 		}
 	}
 	want := []Code{CodeFull, CodeDone, CodeDone, CodeDone, CodeFull}
-	results := do(set(MaxOverrides, 5), set(0, 6), set(0, 0), set(MaxOverrides, 5), set(0, 6))
+	results := s.applyAt(0, set(MaxOverrides, 5), set(0, 6), set(0, 0),
+		set(MaxOverrides, 5), set(0, 6))
 	for i, res := range results {
 		if res.Code != want[i] {
 			t.Errorf("command %d: got %+v, want %v", i, res, want[i])

@@ -1,18 +1,16 @@
 package fsm
 
 import (
-	"flag"
 	"math/rand/v2"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/internal/testseed"
 	"github.com/leased-io/leased/lease"
 	"github.com/leased-io/leased/trace"
 )
-
-var calendarSeed = flag.Uint64("fsm.calendar", 1, "first seed of TestCalendarIsSafe")
 
 // toy is a time zone in TZif, version 1. Its clocks are always one hour ahead of UTC.
 var toy = []byte("TZif\x00" + strings.Repeat("\x00", 15) +
@@ -47,15 +45,14 @@ func aligned(align budget.Align, zone string, amount budget.Credits) budget.Limi
 // with one aligned limit, and a session on it.
 func onCalendarOf(t *testing.T, wall string, l budget.Limit) (*replicas, lease.SessionID) {
 	t.Helper()
-	r := newReplicas()
-	r.open(t)
+	r := openReplicas(t)
 	moment, err := time.Parse(time.RFC3339, wall)
 	if err != nil {
 		t.Fatal(err)
 	}
 	res := r.at(t, 0, correct(r, SetCalendar{Leap: time.Duration(moment.UnixNano())}),
 		zoneCommand("Toy", "1", toy), put("b", l),
-		Command{OpenSession: &OpenSession{Budget: "b"}})
+		sessionOn("b", ""))
 	for i, one := range res {
 		if one.Code != CodeDone {
 			t.Fatalf("command %d: %+v", i, one)
@@ -72,8 +69,7 @@ func ask(s lease.SessionID, seq, revision uint64, need budget.Credits) Command {
 func sec(n int64) budget.Instant { return budget.Instant(n * int64(time.Second)) }
 
 func TestAlignedNeedsACalendar(t *testing.T) {
-	r := newReplicas()
-	r.open(t)
+	r := openReplicas(t)
 	b := put("b", aligned("day", "Toy", 10))
 	moment := time.Duration(budget.MinCalendar) + time.Hour
 	for i, tt := range []struct {
@@ -114,7 +110,7 @@ func TestAlignedRolls(t *testing.T) {
 		int64(got.Grants[0].Window) != time.Date(2026, 2, 28, 23, 0, 0, 0, time.UTC).Unix() {
 		t.Fatalf("a lease of a day is %+v", got)
 	}
-	s = r.at(t, sec(3560), Command{OpenSession: &OpenSession{Budget: "b"}})[0].Session
+	s = r.at(t, sec(3560), sessionOn("b", ""))[0].Session
 	if got := r.at(t, sec(3570), ask(s, 2, 1, 6))[0]; got.Code != CodeDenied ||
 		got.Denial.RetryAfter != 30*time.Second || got.Denial.Left != 4 {
 		t.Fatalf("half a minute before midnight: %+v", got)
@@ -232,16 +228,17 @@ func TestAlignedStartsEmpty(t *testing.T) {
 
 // TestCalendarIsSafe plays random corrections and leases. Calendar time never goes back, no window
 // is entered twice or granted more than its limit, and no lease of a window is out when the limit
-// rolls (Theorem 5). Replay a seed with -run TestCalendarIsSafe -fsm.calendar=SEED.
+// rolls (Theorem 5).
 func TestCalendarIsSafe(t *testing.T) {
 	leaps, slowed, denied := 0, 0, 0
-	for seed := *calendarSeed; seed < *calendarSeed+20; seed++ {
+	runs, first := max(5, sample(20)), testseed.Get(t)
+	for seed := first; seed < first+uint64(runs); seed++ {
 		p := calendarPlay{rand: rand.New(rand.NewPCG(seed, 15)), alive: map[uint64]budget.Instant{},
 			window: map[uint64]int64{}, used: map[uint64]int64{}}
 		p.play(t, seed)
 		leaps, slowed, denied = leaps+p.leaps, slowed+p.slowed, denied+p.denied
 	}
-	if leaps < 20 || slowed < 20 || denied < 20 {
+	if min(leaps, slowed, denied) < runs {
 		t.Errorf("%d leaps, %d slow-downs, %d denials: nothing was tested", leaps, slowed, denied)
 	}
 }

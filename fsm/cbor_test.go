@@ -67,7 +67,7 @@ func TestEntryCodec(t *testing.T) {
 	}
 	r := rand.New(rand.NewPCG(6, 2))
 	known := 0
-	for range 5_000 / slower {
+	for range sample(5_000) {
 		e := anyEntry(r, r.IntN(2) == 0)
 		want, err := encoding.Marshal(e)
 		if err != nil {
@@ -85,8 +85,8 @@ func TestEntryCodec(t *testing.T) {
 		damaged[r.IntN(len(damaged))] = byte(r.IntN(256))
 		sameReading(t, damaged[:len(damaged)-r.IntN(2)])
 	}
-	if known < 2_000/slower {
-		t.Errorf("the reader knew %d of %d entries", known, 5_000/slower)
+	if known < sample(2_000) {
+		t.Errorf("the reader knew %d of %d entries", known, sample(5_000))
 	}
 }
 
@@ -134,7 +134,7 @@ func TestDigestRecord(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 7))
 	n := func() int64 { return int64(r.Uint64()>>r.IntN(64)) * int64(1-2*r.IntN(2)) }
 	u := func() uint64 { return r.Uint64() >> r.IntN(64) } // numbers of every length
-	for range 20_000 {
+	for range sample(20_000) {
 		s := &State{index: u(), t: budget.Instant(n()), epoch: u()}
 		s.digest[r.IntN(digestSize)] = byte(r.IntN(256))
 		var results []Result

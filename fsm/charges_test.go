@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/internal/testseed"
 	"github.com/leased-io/leased/lease"
 )
 
@@ -21,7 +22,6 @@ type chargeWorld struct {
 	r        *replicas // nil: only s is there, which is faster
 	s        *State
 	rng      *rand.Rand
-	index    uint64
 	lives    []*chargedLimit
 	sessions []*chargedSession
 	grants   int // under a limit that took the place of others
@@ -71,9 +71,7 @@ func (w *chargeWorld) do(at budget.Instant, c Command) Result {
 	if w.r != nil {
 		return w.r.at(w.t, at, c)[0]
 	}
-	w.index++
-	res := w.s.Apply(w.index, 1, Entry{Epoch: 1, Stamp: at, Commands: []Command{c}})[0]
-	return res
+	return w.s.applyAt(at, c)[0]
 }
 
 // told returns the field of a command that is set.
@@ -421,22 +419,16 @@ func (w *chargeWorld) step(now budget.Instant) {
 // period or amount, to other keys, back again, and away. Whatever a limit grants, what can be spent
 // then in the interval that it bounds stays within it, on old and new leases together.
 func TestCorrectedLimits(t *testing.T) {
-	runs, slow := 3000, 100
-	if testing.Short() || raceEnabled {
-		runs, slow = 600, 20
-	}
+	runs, slow, base := sample(3000), sample(100), testseed.Get(t)
 	grants, early := 0, 0
 	for seed := range runs {
-		w := &chargeWorld{t: t, rng: rand.New(rand.NewPCG(14, uint64(seed)))}
+		w := &chargeWorld{t: t, rng: rand.New(rand.NewPCG(13+base, uint64(seed)))}
 		fmt.Fprintf(&w.told, "seed %d\n", seed)
 		if seed < slow { // against a replica that is restored before each entry
-			w.r = newReplicas()
+			w.r = openReplicas(t)
 			w.s = w.r.a
-			w.r.open(t)
 		} else {
-			w.s = New(nil)
-			w.s.Apply(1, 1, Entry{Open: true})
-			w.index = 1
+			w.s = newState()
 		}
 		now := budget.Instant(w.rng.Int64N(int64(time.Hour)))
 		for i := range 60 {

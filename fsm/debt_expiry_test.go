@@ -76,25 +76,19 @@ func TestOldDebtsExpireAfterTheUpgrade(t *testing.T) {
 // TestManyDebtsMakeNoOverrunFree: once 100,000 accounts were in debt, no other overrun was charged,
 // in any budget.
 func TestManyDebtsMakeNoOverrunFree(t *testing.T) {
-	s := New(nil)
-	s.Apply(1, 1, Entry{Open: true})
-	apply := func(at time.Duration, commands ...Command) Result {
-		got := s.Apply(s.index+1, 1, Entry{Epoch: 1, Stamp: budget.Instant(at), Commands: commands})
-		return got[len(got)-1]
-	}
-	apply(0, upgradeTo(LatestVersion), keyed(put("k", hourly(100))), put("a", hourly(100)))
+	s := newState(upgradeTo(LatestVersion), keyed(put("k", hourly(100))), put("a", hourly(100)))
 	for i := range uint64(maxOwing + 1) {
 		c := overrunBy(0, "k", strconv.FormatUint(i, 10))
 		binary.BigEndian.PutUint64(c[0].Reserve.ID[8:], i)
 		c[1].Settle.ID = c[0].Reserve.ID
-		apply(0, c...)
+		s.applyAt(0, c...)
 	}
-	if got := apply(0, reserveOf(1, "a", 1), settleOf(1, 100), reserveOf(2, "a", 1)); got.Code !=
-		CodeDenied {
+	s.applyAt(0, reserveOf(1, "a", 1), settleOf(1, 100))
+	if got := s.applyAt(0, reserveOf(2, "a", 1))[0]; got.Code != CodeDenied {
 		t.Errorf("got %s after another budget was used up by an overrun", show(got))
 	}
 	last := withKey(strconv.Itoa(maxOwing), reserveOf(3, "k", 51))
-	if got := apply(time.Hour, last); got.Code != CodeDenied {
+	if got := s.applyAt(sec(3600), last)[0]; got.Code != CodeDenied {
 		t.Errorf("got %s for the last key, which owes 50", show(got))
 	}
 }

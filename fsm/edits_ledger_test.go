@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/internal/testseed"
 )
 
 // editLedger is a naive model of one budget that is edited at random. It lists every admission, and
@@ -192,21 +193,16 @@ func (w *editLedger) check(l *ledgerLimit, key string) {
 // and settlements. No limit admits more than its amount, counting all that the limits it replaced
 // would still count.
 func TestEditsAgainstLedger(t *testing.T) {
-	runs, withSnapshots := 1000, 10
-	if testing.Short() || raceEnabled {
-		runs, withSnapshots = 200, 3
-	}
+	runs, withSnapshots, base := sample(1000), sample(10), testseed.Get(t)
 	inherited := 0
 	for seed := range runs {
-		r := newReplicas()
-		r.open(t)
-		w := &editLedger{t: t, rng: rand.New(rand.NewPCG(7, uint64(seed))), state: r.a}
+		r := openReplicas(t)
+		w := &editLedger{t: t, rng: rand.New(rand.NewPCG(6+base, uint64(seed))), state: r.a}
 		w.apply = func(at budget.Instant, c Command) Result {
 			if seed < withSnapshots { // a second replica is restored before every entry
 				return r.at(t, at, c)[0]
 			}
-			return r.a.Apply(r.a.index+1, r.term,
-				Entry{Epoch: r.a.epoch, Stamp: at, Commands: []Command{c}})[0]
+			return r.a.applyAt(at, c)[0]
 		}
 		fmt.Fprintf(&w.log, "seed %d\n", seed)
 		w.now = budget.Instant(w.rng.Int64N(int64(time.Hour)))

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/leased-io/leased/core/budget"
-	"github.com/leased-io/leased/lease"
 )
 
 const oneDay = 24 * time.Hour
@@ -70,9 +69,7 @@ func TestEditsKeepUsage(t *testing.T) {
 			[]budget.Credits{50}, []budget.Credits{150}},
 	} {
 		for version, want := range map[Version][]budget.Credits{version6: tt.before, version7: tt.left} {
-			r := newReplicas()
-			r.open(t)
-			r.at(t, 0, upgradeTo(version))
+			r := replicasAt(t, version)
 			for _, s := range tt.steps {
 				for i, res := range r.at(t, budget.Instant(s.at), s.do...) {
 					if res.Code != CodeDone {
@@ -90,27 +87,10 @@ func TestEditsKeepUsage(t *testing.T) {
 	}
 }
 
-// TestSlotsDoNotHideUsage: a slots limit was counted in place of a daily limit of the same metric,
-// although it forgets a slot as soon as the slot is released.
-func TestSlotsDoNotHideUsage(t *testing.T) {
-	limits := []budget.Limit{limitOfKind(budget.KindSlots, 5, time.Minute),
-		limitOfKind(budget.KindWindow, 150, oneDay)}
-	c := begin(0, false)
-	c.do(0, upgradeTo(version7))
-	c.do(0, put("b", limits...))
-	ss := c.opens(0)
-	c.do(0, Command{Acquire: &lease.Request{Session: ss.id, Seq: 1, Revision: ss.revision,
-		Asks: []lease.Ask{{Limit: 0, Need: 1, Want: 1}, {Limit: 1, Need: 100, Want: 100}}}})
-	c.do(1e9, Command{DeleteBudget: &DeleteBudget{Name: "b"}})
-	c.do(1e9, put("b", limits[1]))
-	c.has(t, 1e9, 50)
-}
-
 // TestRefundOfTwoLimitsRefillsOnce: a reservation is charged to both limits that a bucket replaces.
 // Its refund comes back through both, and must reach the bucket once.
 func TestRefundOfTwoLimitsRefillsOnce(t *testing.T) {
-	r := newReplicas()
-	r.open(t)
+	r := openReplicas(t)
 	r.at(t, 0, upgradeTo(version7), put("a", limitOfKind(budget.KindWindow, 100, time.Hour),
 		limitOfKind(budget.KindWindow, 150, oneDay)))
 	const start = budget.Instant(5 * time.Hour)
@@ -130,8 +110,7 @@ func TestBucketShrinksByOrdersOfMagnitude(t *testing.T) {
 		for _, version := range []Version{version6, version7} {
 			for _, shrink := range []Command{put("a", small),
 				{SetLimit: &SetLimit{Budget: "a", Metric: "m", Amount: 10}}} {
-				r := newReplicas()
-				r.open(t)
+				r := openReplicas(t)
 				r.at(t, 0, upgradeTo(version), put("a", limitOfKind(budget.KindBucket, large, oneDay).
 					ZeroBlocks()))
 				want := CodeDone

@@ -61,18 +61,17 @@ type sharers struct {
 // newSharers returns a crowd on a budget. Without sharing, credits go to whoever asks first.
 func newSharers(t *testing.T, sharing *budget.Sharing, tenants []crowdTenant) *sharers {
 	t.Helper()
-	c := &sharers{t: t, s: New(nil), tenants: tenants,
+	c := &sharers{t: t, s: newState(), tenants: tenants,
 		spent: make([][crowdWindows]int64, len(tenants))}
-	c.s.Apply(1, 1, Entry{Open: true})
 	b := budget.Budget{Name: "org", Sharing: sharing, Limits: []budget.Limit{crowdWindow}}
-	c.at(0, upgradeTo(LatestVersion), Command{PutBudget: &PutBudget{Budget: b.Canonical()}})
+	c.s.applyAt(0, upgradeTo(LatestVersion), Command{PutBudget: &PutBudget{Budget: b.Canonical()}})
 	for i, tenant := range tenants {
 		for range tenant.holders {
 			open := &OpenSession{Budget: "org", Priority: tenant.priority}
 			if sharing != nil && tenant.name != "" {
 				open.Labels = budget.Labels{{Name: sharing.By, Value: tenant.name}}
 			}
-			got := c.at(0, Command{OpenSession: open})
+			got := c.s.applyAt(0, Command{OpenSession: open})
 			if got[0].Code != CodeDone {
 				t.Fatalf("open: %+v", got[0])
 			}
@@ -80,10 +79,6 @@ func newSharers(t *testing.T, sharing *budget.Sharing, tenants []crowdTenant) *s
 		}
 	}
 	return c
-}
-
-func (c *sharers) at(stamp budget.Instant, commands ...Command) []Result {
-	return c.s.Apply(c.s.index+1, 1, Entry{Epoch: 1, Stamp: stamp, Commands: commands})
 }
 
 // play runs all windows.
@@ -103,7 +98,7 @@ func (c *sharers) play() {
 				commands = append(commands, h.request(c.s, ask))
 			}
 		}
-		for i, r := range c.at(budget.Instant(n)*tick, commands...) {
+		for i, r := range c.s.applyAt(budget.Instant(n)*tick, commands...) {
 			asking[i].take(c.t, r, c.s.T())
 		}
 		if within == crowdTicks-1 {

@@ -5,13 +5,53 @@ import (
 	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
+	"flag"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
+	"testing"
 
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/trace"
 )
+
+// sampleDivisor shortens the randomized tests. Builds with the tag nightly run them in full. The
+// race detector, which has nothing to find in a single goroutine, gets a smaller sample.
+var sampleDivisor = 4
+
+// sample returns how many of a full run's n cases to run.
+func sample(n int) int { return max(1, n/sampleDivisor) }
+
+func TestMain(m *testing.M) {
+	if err := flag.Set("rapid.checks", strconv.Itoa(max(20, sample(100)))); err != nil {
+		panic(err)
+	}
+	m.Run() // parses the command line, which takes precedence
+}
+
+// newState returns a state whose epoch 1 is open, after an entry with some commands.
+func newState(commands ...Command) *State {
+	s := New(nil)
+	s.Apply(1, 1, Entry{Open: true})
+	if len(commands) > 0 {
+		s.applyAt(0, commands...)
+	}
+	return s
+}
+
+// applyAt applies the next entry of the open epoch.
+func (s *State) applyAt(stamp budget.Instant, commands ...Command) []Result {
+	return s.Apply(s.index+1, s.term, Entry{Epoch: s.epoch, Stamp: stamp, Commands: commands})
+}
+
+// fsmOf returns an FSM that continues from a state.
+func fsmOf(s *State) *FSM {
+	f := NewFSM(nil)
+	f.state = s
+	f.publishLocked()
+	return f
+}
 
 // fataler has the methods that *testing.T and *rapid.T share.
 type fataler interface {
@@ -35,6 +75,13 @@ func newReplicas() *replicas {
 	r := &replicas{ledger: ledger{}, term: 1}
 	r.a = New(func(e trace.Event) { r.events = append(r.events, e) })
 	r.b = New(nil)
+	return r
+}
+
+// openReplicas returns replicas with an open epoch.
+func openReplicas(t fataler) *replicas {
+	r := newReplicas()
+	r.open(t)
 	return r
 }
 
@@ -185,6 +232,11 @@ func (g ledger) compare(t fataler, s *State) {
 // put returns the command that puts a budget without keys.
 func put(name string, limits ...budget.Limit) Command {
 	return Command{PutBudget: &PutBudget{Budget: budget.Budget{Name: name, Limits: limits}}}
+}
+
+// sessionOn returns the command that opens a session on a budget. The key may be empty.
+func sessionOn(name, key string) Command {
+	return Command{OpenSession: &OpenSession{Budget: name, Key: key}}
 }
 
 // backupID returns the name of a backup that has one digit throughout.

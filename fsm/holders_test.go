@@ -11,16 +11,13 @@ import (
 
 // TestHolders: a session holds what it was leased and has not returned, until the window ends.
 func TestHolders(t *testing.T) {
-	r := newReplicas()
-	r.open(t)
-	c := put("b", budget.Limit{Metric: "m", Amount: 100, Per: time.Minute})
-	c.PutBudget.Budget.Keyed = true
+	r := openReplicas(t)
+	c := keyed(put("b", budget.Limit{Metric: "m", Amount: 100, Per: time.Minute}))
 	ask := func(session lease.SessionID, seq uint64, returns ...lease.Return) Command {
 		return Command{Acquire: &lease.Request{Session: session, Seq: seq, Revision: 1,
 			Asks: []lease.Ask{{Need: 10, Want: 10}}, Returns: returns}}
 	}
-	got := r.at(t, 1, c, Command{OpenSession: &OpenSession{Budget: "b", Key: "acme"}},
-		Command{OpenSession: &OpenSession{Budget: "b", Key: "idle"}}, ask(1, 1), ask(1, 2))
+	got := r.at(t, 1, c, sessionOn("b", "acme"), sessionOn("b", "idle"), ask(1, 1), ask(1, 2))
 	first := got[3].Grants[0]
 	r.at(t, 2, ask(1, 3, lease.Return{Lease: first.Lease, Window: first.Window, Amount: 10}))
 	s := r.a

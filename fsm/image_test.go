@@ -14,6 +14,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/internal/testseed"
 	"github.com/leased-io/leased/lease"
 )
 
@@ -96,12 +97,12 @@ func (x exposure) check(t fataler) {
 
 // TestImagesStay takes an image at each index of random logs, and writes it after more of the log
 // was applied. It always has the bytes of the state at that index.
-func TestImagesStay(t *testing.T) { rapid.Check(t, imagesStay) }
+func TestImagesStay(t *testing.T) { testseed.Check(t, imagesStay) }
 
 func imagesStay(t *rapid.T) {
-	w := &world{r: newReplicas(), seq: map[lease.SessionID]uint64{}, seen: map[Code]int{}}
-	w.r.a.bounds.budgets, w.r.a.bounds.sessions = 3, 5
-	w.m = &model{max: w.r.a.bounds}
+	small := New(nil).bounds
+	small.budgets, small.sessions = 3, 5
+	w := newWorld(small)
 	var taken []exposure
 	for range rapid.IntRange(10, 40).Draw(t, "entries") {
 		w.step(t, w.entry(t))
@@ -149,10 +150,10 @@ func TestImageIsWrittenInSteps(t *testing.T) {
 			}
 			limit.Per, limit.Amount = 30*time.Second, 1000
 			b := newBustle(t, limit, sharing)
-			for range 3000 / slower {
+			for range 3000 { // long enough for sessions to expire
 				b.step()
 			}
-			for range 8 {
+			for range sample(8) {
 				x := expose(t, b.s)
 				for range b.r.IntN(200) {
 					b.step()
@@ -186,9 +187,8 @@ type bustle struct {
 }
 
 func newBustle(t testing.TB, limit budget.Limit, sharing *budget.Sharing) *bustle {
-	b := &bustle{t: t, r: rand.New(rand.NewPCG(6, 3)), s: New(nil),
+	b := &bustle{t: t, r: rand.New(rand.NewPCG(6, 3)), s: newState(),
 		last: map[lease.SessionID]lease.Grant{}, shared: sharing != nil}
-	b.s.Apply(1, 1, Entry{Open: true})
 	c := put("b", limit)
 	c.PutBudget.Budget.Keyed, c.PutBudget.Budget.Sharing = true, sharing
 	if got := b.do(c); got[0].Code != CodeDone {
@@ -198,8 +198,7 @@ func newBustle(t testing.TB, limit budget.Limit, sharing *budget.Sharing) *bustl
 }
 
 func (b *bustle) do(commands ...Command) []Result {
-	return b.s.Apply(b.s.index+1, 1, Entry{Epoch: 1,
-		Stamp: b.s.t.Add(time.Duration(b.r.IntN(int(500 * time.Millisecond)))), Commands: commands})
+	return b.s.applyAt(b.s.t.Add(time.Duration(b.r.IntN(int(500*time.Millisecond)))), commands...)
 }
 
 // step opens a session, has three sessions ask, returns a lease or closes a session, and sometimes
@@ -251,7 +250,7 @@ func TestAppendItems(t *testing.T) {
 	r := rand.New(rand.NewPCG(2, 9))
 	n := func() int64 { return int64(r.Uint64()>>r.IntN(64)) * int64(r.IntN(3)-1) }
 	u := func() uint64 { return r.Uint64() >> r.IntN(64) * uint64(r.IntN(2)) }
-	for range 20_000 / slower {
+	for range sample(20_000) {
 		a := row{Account: budget.Account{Used: budget.Credits(n()), Peak: budget.Credits(n()),
 			Askers: uint32(u()), PrevAskers: uint32(u()), Tokens: budget.Credits(n()), Parts: u(),
 			At: budget.Instant(n())}}

@@ -260,14 +260,12 @@ func TestApplyRefusesADisorderedLog(t *testing.T) {
 
 // TestFarFuture: no arithmetic overflows at the last instant.
 func TestFarFuture(t *testing.T) {
-	r := newReplicas()
-	r.open(t)
+	r := openReplicas(t)
 	l := budget.Limit{Metric: "m", Amount: 5, Per: budget.MaxPer}
 	short := budget.Limit{Metric: "n", Amount: 5, Per: 7 * time.Second}
 	other := l
 	other.Per--
-	got := r.at(t, MaxStamp, put("b", l, short),
-		Command{OpenSession: &OpenSession{Budget: "b"}},
+	got := r.at(t, MaxStamp, put("b", l, short), sessionOn("b", ""),
 		Command{Acquire: &lease.Request{Session: 1, Seq: 1, Revision: 1,
 			Asks: []lease.Ask{{Limit: 0, Need: 5, Want: 5}, {Limit: 1, Need: 5, Want: 5}}}},
 		put("b", other),

@@ -9,6 +9,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/internal/testseed"
 	"github.com/leased-io/leased/lease"
 )
 
@@ -16,7 +17,6 @@ import (
 // keeps a list of all grants, and computes from it what may be granted.
 type kindWorld struct {
 	s       *State
-	index   uint64
 	limit   budget.Limit // in force
 	session lease.SessionID
 	rev     uint64
@@ -41,8 +41,7 @@ type kindChange struct {
 
 // do applies one command at an instant.
 func (w *kindWorld) do(t *rapid.T, at budget.Instant, c Command) Result {
-	w.index++
-	res := w.s.Apply(w.index, 1, Entry{Epoch: 1, Stamp: at, Commands: []Command{c}})[0]
+	res := w.s.applyAt(at, c)[0]
 	if err := Check(w.s); err != nil {
 		t.Fatal(err)
 	}
@@ -50,8 +49,7 @@ func (w *kindWorld) do(t *rapid.T, at budget.Instant, c Command) Result {
 }
 
 func newKindWorld(t *rapid.T, l budget.Limit) *kindWorld {
-	w := &kindWorld{s: New(nil), index: 1}
-	w.s.Apply(1, 1, Entry{Open: true})
+	w := &kindWorld{s: newState()}
 	w.put(t, budget.Instant(rapid.Int64Range(0, int64(time.Hour)).Draw(t, "born")), l)
 	w.born = w.s.T()
 	w.awake(t, w.born)
@@ -60,16 +58,15 @@ func newKindWorld(t *rapid.T, l budget.Limit) *kindWorld {
 
 // awake opens a session if the last one has expired by then.
 func (w *kindWorld) awake(t *rapid.T, at budget.Instant) {
-	w.do(t, at, Command{OpenSession: &OpenSession{Budget: "none"}}) // to let time pass
+	w.do(t, at, sessionOn("none", "")) // to let time pass
 	if w.s.sessions[w.session] == nil {
-		w.session = w.do(t, at, Command{OpenSession: &OpenSession{Budget: "b"}}).Session
+		w.session = w.do(t, at, sessionOn("b", "")).Session
 		w.seq = 0
 	}
 }
 
 func (w *kindWorld) put(t *rapid.T, at budget.Instant, l budget.Limit) {
-	b := budget.Budget{Name: "b", Limits: []budget.Limit{l}}
-	res := w.do(t, at, Command{PutBudget: &PutBudget{Budget: b}})
+	res := w.do(t, at, put("b", l))
 	if res.Code != CodeDone {
 		t.Fatalf("put %+v: %+v", l, res)
 	}
@@ -300,7 +297,7 @@ func (w *kindWorld) restart(t *rapid.T) {
 }
 
 // TestKinds compares sliding limits, buckets and slots with a list of all grants.
-func TestKinds(t *testing.T) { rapid.Check(t, randomKind) }
+func TestKinds(t *testing.T) { testseed.Check(t, randomKind) }
 
 // FuzzKinds lets the fuzzer choose the steps.
 func FuzzKinds(f *testing.F) { f.Fuzz(rapid.MakeFuzz(randomKind)) }
@@ -353,7 +350,7 @@ func randomKind(t *rapid.T) {
 // TestManyChanges: a bucket with more changes than are remembered does not refill faster than it
 // may.
 func TestManyChanges(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	testseed.Check(t, func(t *rapid.T) {
 		w := newKindWorld(t, budget.Limit{Metric: "m", Kind: budget.KindBucket, Amount: 60,
 			Per: time.Minute, Burst: 60})
 		w.ask(t, w.born, 50, 50)

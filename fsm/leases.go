@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/internal/unreplicated"
 	"github.com/leased-io/leased/lease"
 )
 
@@ -169,7 +170,7 @@ func (s *State) replaceLease(
 	kept.Amount = a.Keep
 	if rest > 0 {
 		l.tally.returned += rest
-		s.freed = append(s.freed, accountName{l.serial, key})
+		s.freed = append(s.freed, unreplicated.AccountID{Limit: l.serial, Key: key})
 	}
 	ss.Leases = slices.DeleteFunc(ss.Leases, func(h heldLease) bool { return h.Lease == kept.Lease })
 	return kept

@@ -13,19 +13,14 @@ import (
 
 // crowdedKeys is a state with room for 100 accounts of one client and 125 of all.
 type crowdedKeys struct {
-	*State
-	do  func(budget.Instant, Command) Result
+	*life
 	key int // the last one that was made up
 }
 
 func newCrowdedKeys(version Version) *crowdedKeys {
-	s, do := applier()
+	s := newState(upgradeTo(version), keyed(put("b", hourly(5))))
 	s.bounds.accounts, s.bounds.sampled = 100, 1
-	do(0, upgradeTo(version))
-	b := put("b", budget.Limit{Metric: "m", Amount: 5, Per: time.Hour})
-	b.PutBudget.Budget.Keyed = true
-	do(0, b)
-	return &crowdedKeys{s, do, 0}
+	return &crowdedKeys{life: &life{State: s}}
 }
 
 // ask has a client ask for a credit of a key, in a session that it closes.
@@ -178,17 +173,13 @@ type madeAccount struct {
 }
 
 func newMakerWorld(seed uint64) *makerWorld {
-	w := &makerWorld{s: New(nil), rand: rand.New(rand.NewPCG(seed, 1))}
+	w := &makerWorld{s: newState(upgradeTo(LatestVersion)), rand: rand.New(rand.NewPCG(seed, 1))}
 	w.s.bounds.sampled = 1
-	w.s.Apply(1, 1, Entry{Open: true})
-	w.do(upgradeTo(LatestVersion))
 	w.do(w.put())
 	return w
 }
 
-func (w *makerWorld) do(c Command) Result {
-	return w.s.Apply(w.s.index+1, 1, Entry{Epoch: 1, Stamp: w.s.t, Commands: []Command{c}})[0]
-}
+func (w *makerWorld) do(c Command) Result { return w.s.applyAt(w.s.t, c)[0] }
 
 // wait lets time pass.
 func (w *makerWorld) wait() {
@@ -196,7 +187,7 @@ func (w *makerWorld) wait() {
 	if w.rand.IntN(20) == 0 {
 		d = time.Minute
 	}
-	w.s.Apply(w.s.index+1, 1, Entry{Epoch: 1, Stamp: w.s.t.Add(d)})
+	w.s.applyAt(w.s.t.Add(d))
 }
 
 // recount attributes the accounts that are new to a client, and returns how many each one has.
@@ -234,9 +225,7 @@ func (w *makerWorld) put() Command {
 		{Metric: "m", Kind: budget.KindWindow, Amount: 80, Per: time.Minute},
 	}
 	w.rand.Shuffle(len(all), func(i, j int) { all[i], all[j] = all[j], all[i] })
-	c := put("b", all[:1+w.rand.IntN(3)]...)
-	c.PutBudget.Budget.Keyed = true
-	return c
+	return keyed(put("b", all[:1+w.rand.IntN(3)]...))
 }
 
 // step lets a client ask for credits, or reserve some, or something happen that makes no account.

@@ -12,6 +12,7 @@ import (
 
 	"github.com/leased-io/leased/core/access"
 	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/internal/unreplicated"
 	"github.com/leased-io/leased/trace"
 )
 
@@ -22,17 +23,16 @@ type FSM struct {
 
 	mu      sync.RWMutex
 	state   *State // Restore replaces it
-	digests digestHistory
+	digests unreplicated.DigestHistory
 
 	// rights and version are copies from state, for readers that must not wait for an entry.
 	rights  atomic.Pointer[access.Rights]
 	version atomic.Uint32
 
 	stopped chan struct{} // closed when the state takes no more entries
-	revised chan struct{} // see Revised
-	// These have their own locks, which are never taken while mu is held.
-	watches  watches
-	waitlist *Waitlist
+	// These have their own locks, and are notified after mu is released.
+	watches  *unreplicated.Watches
+	waitlist Waitlist
 }
 
 var (
@@ -43,9 +43,10 @@ var (
 // NewFSM returns the adapter of a new State. The sink may be nil. It is called in log order, from
 // within Apply, StoreConfiguration, Snapshot and Restore, and must not call back.
 func NewFSM(sink trace.Sink) *FSM {
-	f := &FSM{sink: sink, state: New(sink), stopped: make(chan struct{}),
-		revised: make(chan struct{}, 1)}
-	f.waitlist = newWaitlist(f)
+	f := &FSM{sink: sink, state: New(sink), stopped: make(chan struct{})}
+	state := lockedState{f}
+	f.watches = unreplicated.NewWatches(state)
+	f.waitlist = Waitlist{unreplicated.NewWaitlist(state), unreplicated.NewTurns(state)}
 	f.publishLocked()
 	return f
 }
@@ -64,7 +65,7 @@ func (f *FSM) View(read func(*State)) {
 func (f *FSM) DigestAt(index uint64) (digest string, ok bool) {
 	f.mu.RLock()
 	defer f.mu.RUnlock()
-	return f.digests.at(index)
+	return f.digests.At(index)
 }
 
 // RecentIndex returns the index nearest to the given one for which DigestAt has a digest, and will
@@ -72,7 +73,7 @@ func (f *FSM) DigestAt(index uint64) (digest string, ok bool) {
 func (f *FSM) RecentIndex(index uint64) uint64 {
 	f.mu.RLock()
 	defer f.mu.RUnlock()
-	return f.digests.recent(index)
+	return f.digests.Recent(index)
 }
 
 // Rights returns State.Rights without waiting for an entry that is being applied.
@@ -151,17 +152,14 @@ func (f *FSM) Apply(log *raft.Log) any {
 			"since a newer release wrote it or the log is damaged: %w", log.Index, log.Term, err))}
 	}
 	applied, revised, freed := f.apply(log, e)
-	if len(revised) > 0 {
-		f.noteRevised()
-	}
-	f.watches.notify(revised)
-	f.waitlist.free(applied.T, freed)
+	f.watches.Notify(revised)
+	f.waitlist.queues.Freed(applied.T, freed)
 	return applied
 }
 
 // apply also returns the names of the budgets that changed, and the accounts that credits were
 // returned to. They are good until the next entry.
-func (f *FSM) apply(log *raft.Log, e Entry) (Applied, []string, []accountName) {
+func (f *FSM) apply(log *raft.Log, e Entry) (Applied, []string, []unreplicated.AccountID) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	results := f.state.Apply(log.Index, log.Term, e)
@@ -169,7 +167,7 @@ func (f *FSM) apply(log *raft.Log, e Entry) (Applied, []string, []accountName) {
 	if f.state.err != nil {
 		return Applied{Err: f.stopLocked(f.state.err)}, nil, nil
 	}
-	f.digests.add(f.state)
+	f.digests.Add(f.state.index, f.state.digest)
 	return Applied{Results: results, T: f.state.T(), Epoch: f.state.Epoch(),
 		Index: f.state.Index()}, f.state.revised, f.state.freed
 }
@@ -226,13 +224,13 @@ func (f *FSM) Restore(snapshot io.ReadCloser) error {
 	}
 	f.mu.Lock()
 	f.state = state
-	f.digests.reset(state)
+	f.digests = unreplicated.DigestHistory{}
+	f.digests.Add(state.index, state.digest)
 	f.publishLocked()
 	state.emitRestore(hash)
 	f.mu.Unlock()
-	f.noteRevised()
-	f.watches.notifyAll()
-	f.waitlist.freeAll()
+	f.watches.NotifyAll()
+	f.waitlist.queues.FreedAll()
 	return nil
 }
 

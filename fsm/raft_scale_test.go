@@ -10,8 +10,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hashicorp/raft"
-
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/lease"
 )
@@ -24,6 +22,37 @@ const (
 	scaleGrants   = 64 // in one entry
 )
 
+// scaleKinds has a limit of each kind whose accounts are measured.
+var scaleKinds = []budget.Limit{
+	{Metric: "m", Kind: budget.KindWindow, Amount: 100, Per: time.Hour},
+	{Metric: "m", Kind: budget.KindSliding, Amount: 100, Per: 10 * time.Hour, Slots: 10},
+	{Metric: "m", Kind: budget.KindBucket, Amount: 100, Per: 16 * time.Hour, Burst: 100},
+	{Metric: "m", Kind: budget.KindSlots, Amount: 100, Per: 5 * time.Minute},
+}
+
+// tenants returns a state with n accounts in current windows, of which all sessions are closed.
+func tenants(tb testing.TB, n int, limit budget.Limit) *State {
+	tb.Helper()
+	s := newState(upgradeTo(LatestVersion), keyed(put("b", limit)))
+	for i := range n {
+		s.visit(tb, fmt.Sprintf("tenant-%08d", i*7919%n)) // in a mixed order
+	}
+	if got := s.Counts(); got.Accounts != n || got.Sessions != 0 {
+		tb.Fatalf("got %+v, want %d accounts", got, n)
+	}
+	return s
+}
+
+// visit charges one credit to key, by a session that it opens and closes.
+func (s *State) visit(tb testing.TB, key string) {
+	session := s.last.Session + 1
+	got := s.applyAt(s.t, Command{OpenSession: &OpenSession{Budget: "b", Key: key, Client: 1}},
+		ask(session, 1, 1, 1), Command{Return: &Return{Session: session, Close: true}})
+	if got[1].Code != CodeDone || got[2].Code != CodeDone {
+		tb.Fatalf("key %s: got %+v", key, got)
+	}
+}
+
 // scaled is a state with n accounts, and 10,000 sessions that are spread over them.
 type scaled struct {
 	s        *State
@@ -34,19 +63,14 @@ type scaled struct {
 func newScaled(tb testing.TB, n int) *scaled {
 	limit := scaleKinds[0]
 	limit.Amount = budget.MaxAmount
-	s, _ := tenants(tb, n, limit)
-	w := &scaled{s: s, r: rand.New(rand.NewPCG(1, 2))}
+	w := &scaled{s: tenants(tb, n, limit), r: rand.New(rand.NewPCG(1, 2))}
 	for i := range scaleSessions {
 		key := fmt.Sprintf("tenant-%08d", i*(n/1000)%n+i/1000%n)
-		got := w.do(Command{OpenSession: &OpenSession{Budget: "b", Key: key}})
+		got := w.s.applyAt(w.s.t, sessionOn("b", key))
 		w.requests = append(w.requests, &lease.Request{Session: got[0].Session, Revision: 1,
 			Asks: []lease.Ask{{Need: 1, Want: 1}}})
 	}
 	return w
-}
-
-func (w *scaled) do(commands ...Command) []Result {
-	return w.s.Apply(w.s.index+1, 1, Entry{Epoch: 1, Stamp: w.s.t, Commands: commands})
 }
 
 // grants lets 64 sessions renew their leases, as most entries do. It returns how long the entry
@@ -57,7 +81,7 @@ func (w *scaled) grants(tb testing.TB, f *FSM, commands []Command) time.Duration
 		request.Seq++
 		commands[i].Acquire = request
 	}
-	log := w.log(tb, Entry{Epoch: 1, Stamp: w.s.t, Commands: commands})
+	log := logOf(tb, w.s.index+1, 1, Entry{Epoch: 1, Stamp: w.s.t, Commands: commands})
 	start := time.Now()
 	applied := f.Apply(log).(Applied)
 	took := time.Since(start)
@@ -72,15 +96,6 @@ func (w *scaled) grants(tb testing.TB, f *FSM, commands []Command) time.Duration
 	return took
 }
 
-// log returns the next entry of raft's log.
-func (w *scaled) log(tb testing.TB, e Entry) *raft.Log {
-	data, err := EncodeEntry(e)
-	if err != nil {
-		tb.Fatal(err)
-	}
-	return &raft.Log{Index: w.s.index + 1, Term: 1, Type: raft.LogCommand, Data: data}
-}
-
 // BenchmarkScale measures the time of raft's goroutine with a thousand and with a million accounts,
 // and 10,000 sessions: for entries of 64 grants to these sessions, and for visits, which are three
 // commands on any account.
@@ -88,7 +103,7 @@ func BenchmarkScale(b *testing.B) {
 	for _, n := range []int{fewAccounts, manyAccounts} {
 		w := newScaled(b, n)
 		b.Run(fmt.Sprintf("accounts=%d/grant", n), func(b *testing.B) {
-			commands, f := make([]Command, scaleGrants), &FSM{state: w.s}
+			commands, f := make([]Command, scaleGrants), fsmOf(w.s)
 			took := time.Duration(0)
 			for b.Loop() {
 				took += w.grants(b, f, commands)
@@ -108,7 +123,7 @@ func BenchmarkScale(b *testing.B) {
 // a hundred waits, and the same without snapshots.
 func BenchmarkScalePause(b *testing.B) {
 	w := newScaled(b, manyAccounts)
-	f := &FSM{state: w.s}
+	f := fsmOf(w.s)
 	for _, snapshots := range []bool{false, true} {
 		b.Run(fmt.Sprintf("snapshot=%t", snapshots), func(b *testing.B) {
 			var took []time.Duration
@@ -160,7 +175,7 @@ func pauses(b *testing.B, f *FSM, w *scaled, snapshot bool) (took []time.Duratio
 			}
 		default:
 		}
-		log := w.log(b, w.visits())
+		log := logOf(b, w.s.index+1, 1, w.visits())
 		timed(func() { f.Apply(log) })
 	}
 }
@@ -171,7 +186,7 @@ func (w *scaled) visits() Entry {
 	for i := range scaleGrants {
 		id := w.s.last.Session + 1 + lease.SessionID(i)
 		key := fmt.Sprintf("tenant-%08d", w.r.IntN(manyAccounts))
-		e.Commands = append(e.Commands, Command{OpenSession: &OpenSession{Budget: "b", Key: key}},
+		e.Commands = append(e.Commands, sessionOn("b", key),
 			ask(id, 1, 1, 1), Command{Return: &Return{Session: id, Close: true}})
 	}
 	return e
@@ -206,9 +221,8 @@ func BenchmarkScaleSteps(b *testing.B) {
 			took[what] = max(took[what], time.Since(start))
 		}
 		entry := func(what string, t budget.Instant, c Command) {
-			e := Entry{Epoch: 1, Stamp: t, Commands: []Command{c}}
 			timed(what, func() {
-				if got := s.Apply(s.index+1, 1, e)[0]; got.Code != CodeDone {
+				if got := s.applyAt(t, c)[0]; got.Code != CodeDone {
 					b.Fatalf("%s: got %+v", what, got)
 				}
 			})
@@ -218,10 +232,8 @@ func BenchmarkScaleSteps(b *testing.B) {
 		entry("set-limit-ns", s.t, Command{SetLimit: &SetLimit{Budget: "b", Metric: "m", Amount: 9}})
 		smaller := scaleKinds[0]
 		smaller.Amount = 10
-		c := put("b", smaller)
-		c.PutBudget.Budget.Keyed = true
-		entry("put-budget-ns", s.t, c)
-		open := Command{OpenSession: &OpenSession{Budget: "b", Key: "k"}}
+		entry("put-budget-ns", s.t, keyed(put("b", smaller)))
+		open := sessionOn("b", "k")
 		for range (s.Counts().Sessions + maxExpired - 1) / maxExpired {
 			entry("expire-ns", s.t.Add(SessionTTL), open)
 		}

@@ -17,7 +17,7 @@ import (
 	"github.com/leased-io/leased/trace"
 )
 
-func logOf(t *testing.T, index, term uint64, e Entry) *raft.Log {
+func logOf(t testing.TB, index, term uint64, e Entry) *raft.Log {
 	t.Helper()
 	data, err := EncodeEntry(e)
 	if err != nil {

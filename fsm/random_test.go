@@ -10,12 +10,13 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/internal/testseed"
 	"github.com/leased-io/leased/lease"
 )
 
 // TestRandomCommands runs random logs through two replicas and the model. After every entry, the
 // three agree in every answer and every account, and the replicas hold every invariant.
-func TestRandomCommands(t *testing.T) { rapid.Check(t, randomLog) }
+func TestRandomCommands(t *testing.T) { testseed.Check(t, randomLog) }
 
 // FuzzCommands lets the fuzzer choose the log.
 func FuzzCommands(f *testing.F) { f.Fuzz(rapid.MakeFuzz(randomLog)) }
@@ -29,10 +30,17 @@ type world struct {
 	seen   map[Code]int
 }
 
+var smallBounds = bounds{budgets: 3, sessions: 5, accounts: 9, tombstones: 100, expired: 5}
+
+func newWorld(b bounds) *world {
+	w := &world{r: newReplicas(), m: &model{max: b}, seq: map[lease.SessionID]uint64{},
+		seen: map[Code]int{}}
+	w.r.a.bounds = b
+	return w
+}
+
 func randomLog(t *rapid.T) {
-	w := &world{r: newReplicas(), seq: map[lease.SessionID]uint64{}, seen: map[Code]int{}}
-	w.r.a.bounds = bounds{budgets: 3, sessions: 5, accounts: 9, tombstones: 100, expired: 5}
-	w.m = &model{max: w.r.a.bounds}
+	w := newWorld(smallBounds)
 	for range rapid.IntRange(20, 60).Draw(t, "entries") {
 		w.step(t, w.entry(t))
 	}
@@ -255,9 +263,7 @@ func (w *world) compare(t *rapid.T) {
 func TestRandomCommandsCover(t *testing.T) {
 	seen := map[Code]int{}
 	gen := rapid.Custom(func(t *rapid.T) map[Code]int {
-		w := &world{r: newReplicas(), seq: map[lease.SessionID]uint64{}, seen: map[Code]int{}}
-		w.r.a.bounds = bounds{budgets: 3, sessions: 5, accounts: 9, tombstones: 100, expired: 5}
-		w.m = &model{max: w.r.a.bounds}
+		w := newWorld(smallBounds)
 		for range 40 {
 			w.step(t, w.entry(t))
 		}

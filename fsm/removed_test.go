@@ -3,7 +3,6 @@ package fsm
 import (
 	"fmt"
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
@@ -14,7 +13,7 @@ import (
 // limits that l removed are part of the backup.
 func (l *life) succeed(t budget.Instant) *life {
 	heir := begin(t, false)
-	heir.do(t, Command{Upgrade: &Upgrade{Version: 2, Cluster: strings.Repeat("c", ClusterIDLen)}})
+	heir.do(t, upgradeTo(version2))
 	heir.do(t, Command{TakeOver: &TakeOver{Backup: backupID('b'), Last: l.Last(),
 		Removed: l.Removed()}})
 	return heir

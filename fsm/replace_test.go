@@ -11,8 +11,7 @@ import (
 // replicasAt returns replicas under a version of the rules, which have applied some commands.
 func replicasAt(t *testing.T, v Version, commands ...Command) *replicas {
 	t.Helper()
-	r := newReplicas()
-	r.open(t)
+	r := openReplicas(t)
 	r.at(t, 0, upgradeTo(v))
 	r.mustAt(t, 0, commands...)
 	return r
@@ -186,7 +185,7 @@ func checkReplacement(
 	t.Helper()
 	onCopy := func(commands ...Command) (*State, Result) {
 		s := restored(t, r.a, nil)
-		got := s.Apply(s.index+1, s.term, Entry{Epoch: s.epoch, Stamp: at, Commands: commands})
+		got := s.applyAt(at, commands...)
 		return s, got[len(got)-1]
 	}
 	want, wanted := onCopy(Command{Settle: &Settle{ID: ReservationID{old}, Cancel: true}}, c)

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/internal/testseed"
 )
 
 // scanReserve reads a reserve or a settle command.
@@ -80,9 +81,7 @@ func settleOf(id byte, n budget.Credits) Command {
 // TestSettlingTwiceCreditsOnce: the answer to a settle was lost with its leader. The caller says it
 // again to the next one, which was restored from a snapshot, and nothing is credited a second time.
 func TestSettlingTwiceCreditsOnce(t *testing.T) {
-	r := newReplicas()
-	r.open(t)
-	r.at(t, 0, upgradeTo(LatestVersion))
+	r := replicasAt(t, LatestVersion)
 	r.at(t, 0, put("a", budget.Limit{Metric: "m", Amount: 100, Per: time.Minute}))
 	r.at(t, 0, reserveOf(1, "a", 60), reserveOf(2, "a", 40))
 	first := r.at(t, 1, settleOf(1, 10))
@@ -101,9 +100,7 @@ func TestSettlingTwiceCreditsOnce(t *testing.T) {
 // id that was known too late once left a moment in which another job took the room of a running
 // one.
 func TestAReservationTakesTheRoomOfAnother(t *testing.T) {
-	r := newReplicas()
-	r.open(t)
-	r.at(t, 0, upgradeTo(LatestVersion))
+	r := replicasAt(t, LatestVersion)
 	r.at(t, 0, put("a", budget.Limit{Metric: "m", Amount: 100, Per: time.Minute}))
 	r.at(t, 0, reserveOf(1, "a", 60))
 	named := reserveOf(2, "a", 60)
@@ -122,9 +119,7 @@ func TestAReservationTakesTheRoomOfAnother(t *testing.T) {
 
 // TestWhatIsOwedIsRestored: an account owes the same once its node has started again.
 func TestWhatIsOwedIsRestored(t *testing.T) {
-	r := newReplicas()
-	r.open(t)
-	r.at(t, 0, upgradeTo(LatestVersion))
+	r := replicasAt(t, LatestVersion)
 	r.at(t, 0, put("a", budget.Limit{Metric: "m", Amount: 100, Per: time.Minute}))
 	r.at(t, 0, reserveOf(1, "a", 100))
 	r.at(t, 0, settleOf(1, 130))
@@ -136,10 +131,8 @@ func TestWhatIsOwedIsRestored(t *testing.T) {
 // TestReservationsAreBounded: a budget cannot keep out others, and closed reservations make room
 // for new ones.
 func TestReservationsAreBounded(t *testing.T) {
-	r := newReplicas()
+	r := replicasAt(t, LatestVersion)
 	r.a.bounds.reservations = 3
-	r.open(t)
-	r.at(t, 0, upgradeTo(LatestVersion))
 	limit := budget.Limit{Metric: "m", Amount: 100, Per: time.Minute}
 	r.at(t, 0, put("a", limit), put("b", limit), put("c", limit))
 	for i, want := range []string{
@@ -164,12 +157,9 @@ func TestReservationsAreBounded(t *testing.T) {
 // TestRandomReservations: whatever is repeated, and however late, callers are told the same, and
 // what they reserved and did not give back is within the limit.
 func TestRandomReservations(t *testing.T) {
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
+	seed := testseed.Get(t)
 	rng := rand.New(rand.NewPCG(seed, 0))
-	r := newReplicas()
-	r.open(t)
-	r.at(t, 0, upgradeTo(LatestVersion))
+	r := replicasAt(t, LatestVersion)
 	r.at(t, 0, put("a", budget.Limit{Metric: "m", Amount: 100, Per: time.Minute}),
 		put("b", budget.Limit{Metric: "m", Amount: 100, Per: 16 * time.Second, Kind: budget.KindBucket}),
 		put("c", budget.Limit{Metric: "m", Amount: 100, Per: time.Minute, Kind: budget.KindSliding}))
@@ -235,19 +225,14 @@ func TestRandomReservations(t *testing.T) {
 // BenchmarkReserve measures a reservation and its settlement while 200,000 others are open. Frozen
 // says for how long entries wait for a snapshot then.
 func BenchmarkReserve(b *testing.B) {
-	s := New(nil)
-	s.Apply(1, 1, Entry{Open: true})
-	apply := func(commands ...Command) []Result {
-		return s.Apply(s.index+1, 1, Entry{Epoch: 1, Commands: commands})
-	}
-	apply(upgradeTo(LatestVersion), put("a", budget.Limit{Metric: "m", Amount: 1e9, Per: time.Hour}))
+	s := newState(upgradeTo(LatestVersion), put("a", hourly(1e9)))
 	reserve := func(id uint64) Command {
 		c := reserveOf(0, "a", 2)
 		binary.BigEndian.PutUint64(c.Reserve.ID[:], id)
 		return c
 	}
 	for id := range uint64(200_000) {
-		apply(reserve(id + 1))
+		s.applyAt(0, reserve(id+1))
 	}
 	began := time.Now()
 	s.Freeze()
@@ -257,10 +242,10 @@ func BenchmarkReserve(b *testing.B) {
 	for b.Loop() {
 		id++
 		c := reserve(id)
-		if got := apply(c)[0]; got.Code != CodeDone {
+		if got := s.applyAt(0, c)[0]; got.Code != CodeDone {
 			b.Fatal(show(got))
 		}
-		apply(Command{Settle: &Settle{ID: c.Reserve.ID, Cancel: true}})
+		s.applyAt(0, Command{Settle: &Settle{ID: c.Reserve.ID, Cancel: true}})
 	}
 	b.ReportMetric(float64(frozen.Microseconds()), "frozen-µs")
 }

@@ -31,6 +31,7 @@ import (
 //	entry [at=1m] [epoch=N]       applies one command per line, at the last instant by default
 //	events                        shows the events of the last entry
 //	state                         shows the state
+//	usage NAME at=1m              shows the limits of a budget at a time, and applies no entry
 //	snapshot                      shows the bytes of the state
 //	encode [at=1m] [epoch=N]      shows the bytes of an entry, and does not apply it
 //
@@ -46,8 +47,9 @@ import (
 //	session NAME [KEY | LABEL=VALUE ...] [by=OWNER] [client=N]
 //	access REVISION [open] CLIENT[:operate | :lease=BUDGET ...] ...
 //	                              replaces who may do what
-//	acquire sN #SEQ rREVISION LIMIT:NEED..WANT ... [back LEASE@WINDOW:AMOUNT ...]
-//	return sN LEASE@WINDOW:AMOUNT ... [close]
+//	acquire sN #SEQ rREVISION LIMIT:NEED..WANT [keep=LEASE:SLOTS] ... [ended=SERIAL ...]
+//	    [back LEASE@WINDOW:AMOUNT[+KEEP] ...]
+//	return sN LEASE@WINDOW:AMOUNT[+KEEP] ... [close]
 //	takeover DIGIT last=SESSION,LEASE,LIMIT,REVISION [cluster=DIGIT] [operator=CLIENT]
 //	                              of the backup whose name is all DIGIT
 //	reserve ID NAME[/KEY | /LABEL=VALUE,...] COST=N ... [for=10m] [seq=N] [instead=ID]
@@ -106,6 +108,14 @@ func (r *replicas) run(t *testing.T, d *datadriven.TestData) string {
 		return out.String()
 	case "state":
 		return showState(r.a)
+	case "usage":
+		at := budget.Instant(scan(t, d.CmdArgs[1].Vals[0], budget.ParsePer))
+		st, _ := r.a.BudgetAt(d.CmdArgs[0].Key, "", at)
+		var out strings.Builder
+		for _, l := range st.Limits {
+			fmt.Fprintf(&out, "used %d left %d opens %s\n", l.Used, l.Left, clock(l.Opens))
+		}
+		return out.String()
 	}
 	t.Fatalf("unknown directive %q", d.Cmd)
 	return ""
@@ -315,6 +325,11 @@ func scanAcquire(t *testing.T, words []string) Command {
 	back, spent := false, false
 	for _, w := range words[1:] {
 		switch {
+		case strings.HasPrefix(w, "keep="):
+			a := &r.Asks[len(r.Asks)-1]
+			scanf(t, w, "keep=%d:%d", &a.Lease, &a.Keep)
+		case strings.HasPrefix(w, "ended="):
+			r.Ended = append(r.Ended, uint64(scan(t, w[len("ended="):], strconv.Atoi)))
 		case w == "back":
 			back = true
 		case w == "spent":
@@ -363,7 +378,8 @@ func scanLimit(t *testing.T, s string) budget.Limit {
 func scanReturn(t *testing.T, s string) lease.Return {
 	t.Helper()
 	r := lease.Return{}
-	scanf(t, s, "%d@%d:%d", &r.Lease, &r.Window, &r.Amount)
+	s, keep, _ := strings.Cut(s, "+")
+	scanf(t, s+" "+cmp.Or(keep, "0"), "%d@%d:%d %d", &r.Lease, &r.Window, &r.Amount, &r.Keep)
 	return r
 }
 
@@ -467,6 +483,8 @@ func showEvent(e trace.Event) string {
 	add("window", e.Window, e.Window != 0)
 	add("tick", e.Tick, e.Tick != 0)
 	add("amount", e.Amount, e.Amount != 0)
+	add("from", e.From, e.Kept != 0)
+	add("kept", e.Kept, e.Kept != 0)
 	add("blocked", e.Blocked, e.Blocked)
 	add("ttl", budget.FormatPer(time.Duration(e.TTL)), e.TTL != 0)
 	add("until", clock(budget.Instant(e.Until)), e.Until != 0)

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/internal/unreplicated"
 	"github.com/leased-io/leased/lease"
 )
 
@@ -117,14 +118,16 @@ func (s *State) takeBack(
 
 // appendFreed appends the accounts that may grant what was returned to key's account: itself, or if
 // its limit has retired, those of the limits that count what it is charged.
-func (s *State) appendFreed(to []accountName, l *limit, key string) []accountName {
+func (s *State) appendFreed(
+	to []unreplicated.AccountID, l *limit, key string,
+) []unreplicated.AccountID {
 	if l.gone == nil {
-		return append(to, accountName{l.serial, key})
+		return append(to, unreplicated.AccountID{Limit: l.serial, Key: key})
 	}
 	if p := s.budgets[l.budget]; p != nil {
 		for _, m := range p.states {
 			if m.succeeds(l) {
-				to = append(to, accountName{m.serial, key})
+				to = append(to, unreplicated.AccountID{Limit: m.serial, Key: key})
 			}
 		}
 	}

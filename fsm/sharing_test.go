@@ -11,6 +11,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/internal/testseed"
 	"github.com/leased-io/leased/lease"
 	"github.com/leased-io/leased/trace"
 )
@@ -90,7 +91,7 @@ func TestTenantsReplayed(t *testing.T) {
 		{Metric: "m", Kind: budget.KindSliding, Amount: 60, Per: 40 * time.Second, Slots: 4},
 		{Metric: "m", Kind: budget.KindBucket, Amount: 60, Per: 10 * time.Second, Burst: 960},
 	}
-	rapid.Check(t, func(t *rapid.T) {
+	testseed.Check(t, func(t *rapid.T) {
 		var events []trace.Event
 		s := New(func(e trace.Event) { events = append(events, e) })
 		index := uint64(0)
@@ -185,8 +186,7 @@ func (n *naiveTable) compare(t *rapid.T, s *State) {
 // this one, whatever others wanted. Likewise, what is reserved is there for sessions of high
 // priority.
 func TestGuarantee(t *testing.T) {
-	r := newReplicas()
-	r.open(t)
+	r := openReplicas(t)
 	l := budget.Limit{Metric: "m", Amount: 1000, Per: 10 * time.Second}
 	r.at(t, 0, Command{PutBudget: &PutBudget{Budget: sharedBudget(l, budget.Sharing{Reserved: 10,
 		Guaranteed: []budget.Portion{{Tenant: "g", N: 20}}})}},
@@ -230,8 +230,7 @@ func TestGuarantee(t *testing.T) {
 // TestWithheldDenial: if credits are withheld from a tenant, its denial says what it may have, and
 // when there may be more. That is before the end of the window.
 func TestWithheldDenial(t *testing.T) {
-	r := newReplicas()
-	r.open(t)
+	r := openReplicas(t)
 	l := budget.Limit{Metric: "m", Amount: 100, Per: 10 * time.Second}
 	r.at(t, 0, Command{PutBudget: &PutBudget{Budget: sharedBudget(l, budget.Sharing{})}},
 		teamSession("a", ""), teamSession("", ""))
@@ -259,8 +258,7 @@ func TestWithheldDenial(t *testing.T) {
 // TestSharingChanges: accounts and leases stay as they are when a sharing comes, changes its label
 // and goes. The event of the limit says whether it is shared.
 func TestSharingChanges(t *testing.T) {
-	r := newReplicas()
-	r.open(t)
+	r := openReplicas(t)
 	l := budget.Limit{Metric: "m", Amount: 100, Per: 10 * time.Second}
 	shared := func() string {
 		var told []string
@@ -316,8 +314,7 @@ func TestSharingChanges(t *testing.T) {
 
 // TestSharedParent: teams with budgets of their own divide the budget of their organisation.
 func TestSharedParent(t *testing.T) {
-	r := newReplicas()
-	r.open(t)
+	r := openReplicas(t)
 	org := budget.Budget{Name: "org", Keyed: true, Template: "{org}", Limits: []budget.Limit{
 		{Metric: "m", Amount: 100, Per: 10 * time.Second}}, Sharing: &budget.Sharing{By: "team"}}
 	team := budget.Budget{Name: "team", Keyed: true, Template: "{org}/{team}", Parent: "org",
@@ -347,12 +344,11 @@ func TestSharedParent(t *testing.T) {
 
 // TestSharedByKey: a budget without keys may be shared by the label that others make keys of.
 func TestSharedByKey(t *testing.T) {
-	r := newReplicas()
-	r.open(t)
+	r := openReplicas(t)
 	b := sharedBudget(budget.Limit{Metric: "m", Amount: 100, Per: time.Minute}, budget.Sharing{})
 	b.Sharing.By = "key"
 	got := r.at(t, 0, Command{PutBudget: &PutBudget{Budget: b}},
-		Command{OpenSession: &OpenSession{Budget: "org", Key: "k"}}, askFor(1, 1, 1, 1, 5))
+		sessionOn("org", "k"), askFor(1, 1, 1, 1, 5))
 	if got[2].Code != CodeDone || r.a.limits[1].accounts.get("").Tenants.Rows[0].Name != "k" {
 		t.Errorf("got %+v", got)
 	}

@@ -16,21 +16,16 @@ import (
 // busy returns a state with something in every table.
 func busy(t fataler) *State {
 	t.Helper()
-	r := newReplicas()
-	r.open(t)
+	r := openReplicas(t)
 	limit := func(metric string, amount budget.Credits, per time.Duration) budget.Limit {
 		return budget.Limit{Metric: metric, Amount: amount, Per: per}
-	}
-	open := func(name, key string) Command {
-		return Command{OpenSession: &OpenSession{Budget: name, Key: key}}
 	}
 	ask := func(id lease.SessionID, revision uint64, asks ...lease.Ask) Command {
 		return Command{Acquire: &lease.Request{Session: id, Seq: 1, Revision: revision, Asks: asks}}
 	}
-	keyed := put("org", limit("m", 10, 7*time.Second))
-	keyed.PutBudget.Budget.Keyed = true
-	r.at(t, 10e9, put("chat", limit("m", 100, time.Minute), limit("n", 50, time.Hour)), keyed,
-		open("chat", ""), open("org", "k"), open("org", "l"), open("chat", ""), open("chat", ""),
+	r.at(t, 10e9, put("chat", limit("m", 100, time.Minute), limit("n", 50, time.Hour)),
+		keyed(put("org", limit("m", 10, 7*time.Second))), sessionOn("chat", ""), sessionOn("org", "k"),
+		sessionOn("org", "l"), sessionOn("chat", ""), sessionOn("chat", ""),
 		ask(1, 1, lease.Ask{Limit: 0, Need: 10, Want: 10}, lease.Ask{Limit: 1, Need: 1, Want: 5}),
 		ask(2, 2, lease.Ask{Need: 9, Want: 9}),
 		ask(3, 2, lease.Ask{Need: 11, Want: 11}),
@@ -51,8 +46,7 @@ func TestRestoreRefusesOtherBytes(t *testing.T) {
 // kin returns a state with two levels of budgets, and a session that has leases of both.
 func kin(t fataler) *State {
 	t.Helper()
-	r := newReplicas()
-	r.open(t)
+	r := openReplicas(t)
 	l := budget.Limit{Metric: "m", Amount: 10, Per: time.Minute}
 	top, low := put("top", l), put("low", l)
 	top.PutBudget.Budget.Template = "{o}"

@@ -11,13 +11,11 @@ import (
 // TestRetriesTellOnce: a request to a deleted budget was decided anew each time that it came. So
 // what it told to be spent of the budget above counted as often, and credits came free too early.
 func TestRetriesTellOnce(t *testing.T) {
-	r := newReplicas()
-	r.open(t)
-	r.at(t, 0, upgradeTo(LatestVersion))
+	r := replicasAt(t, LatestVersion)
 	all := budget.Limit{Metric: "m", Kind: budget.KindSliding, Amount: 10, Per: time.Minute}
 	one := Command{PutBudget: &PutBudget{Budget: budget.Budget{Name: "one", Parent: "all",
 		Limits: []budget.Limit{{Metric: "n", Amount: 1, Per: time.Minute}}}}}
-	got := r.at(t, 0, put("all", all), one, Command{OpenSession: &OpenSession{Budget: "one"}})
+	got := r.at(t, 0, put("all", all), one, sessionOn("one", ""))
 	ask := lease.Request{Session: got[2].Session, Seq: 1, Revision: got[2].Revision,
 		Asks: []lease.Ask{{Limit: 1, Need: 10, Want: 10}}}
 	g := r.at(t, 0, Command{Acquire: &ask})[0].Grants[0]

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/internal/unreplicated"
 	"github.com/leased-io/leased/lease"
 	"github.com/leased-io/leased/trace"
 )
@@ -90,8 +91,9 @@ type State struct {
 	events   []trace.Event    // wait until the entry's KindEntry, which comes first, can be written
 	upgraded bool             // the entry raised the version
 	revised  []string         // budgets that got another revision, or were removed
-	freed    []accountName    // accounts that credits were returned to
 	returned []budget.Credits // memory for the returns of an Acquire, which reports none of them
+	// freed has the accounts that credits were returned to.
+	freed []unreplicated.AccountID
 
 	bounds bounds
 }

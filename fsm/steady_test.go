@@ -16,20 +16,15 @@ import (
 func besideAHoarder(t *testing.T, version Version, random bool) (denied []int) {
 	t.Helper()
 	const windows, ticks, calls = 8, 2000, 1000
-	s := New(nil)
-	s.Apply(1, 1, Entry{Open: true})
-	do := func(at budget.Instant, commands ...Command) []Result {
-		return s.Apply(s.index+1, 1, Entry{Epoch: 1, Stamp: at, Commands: commands})
-	}
 	l := budget.Limit{Metric: "m", Amount: 2.5 * calls, Per: 5 * time.Second}
-	do(0, upgradeTo(version),
+	s := newState(upgradeTo(version),
 		Command{PutBudget: &PutBudget{Budget: sharedBudget(l, budget.Sharing{})}})
-	hoarder := do(0, teamSession("hoarder", ""))[0].Session
-	other := do(0, teamSession("other", ""))[0].Session
+	hoarder := s.applyAt(0, teamSession("hoarder", ""))[0].Session
+	other := s.applyAt(0, teamSession("other", ""))[0].Session
 	seq := uint64(0)
 	ask := func(at budget.Instant, session lease.SessionID, want budget.Credits) (granted bool) {
 		seq++
-		return do(at, askFor(session, seq, s.last.Revision, 1, want))[0].Code == CodeDone
+		return s.applyAt(at, askFor(session, seq, s.last.Revision, 1, want))[0].Code == CodeDone
 	}
 	rng := rand.New(rand.NewPCG(1, 1))
 	denied = make([]int, windows)

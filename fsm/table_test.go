@@ -9,11 +9,12 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/internal/testseed"
 )
 
 // TestTable compares a table with a map, whatever hints it gets.
 func TestTable(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	testseed.Check(t, func(t *rapid.T) {
 		table, want := &table{}, map[string]budget.Credits{}
 		for i := range rapid.IntRange(1, 200).Draw(t, "steps") {
 			key := fmt.Sprint(rapid.IntRange(0, 40).Draw(t, "key"))
@@ -61,7 +62,7 @@ func TestTable(t *testing.T) {
 
 // TestCowList compares a list and its frozen copies with slices.
 func TestCowList(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	testseed.Check(t, func(t *rapid.T) {
 		var v cowList[int]
 		var want []int
 		type copied struct {

@@ -13,12 +13,11 @@ import (
 // and another one does not yet.
 func heir(t fataler) *State {
 	t.Helper()
-	r := newReplicas()
-	r.open(t)
+	r := openReplicas(t)
 	r.at(t, 10e9, Command{TakeOver: &TakeOver{Backup: backupID('a'), Last: Counters{1, 2, 3, 4}}})
 	r.at(t, 21e9, put("chat", budget.Limit{Metric: "m", Amount: 10, Per: 10 * time.Second},
 		budget.Limit{Metric: "n", Amount: 10, Per: time.Minute}),
-		Command{OpenSession: &OpenSession{Budget: "chat"}})
+		sessionOn("chat", ""))
 	r.at(t, 21e9, put("kinds", slidingLimit(10), bucketLimit(10)))
 	last := r.a.Last()
 	last.Revision--
@@ -88,22 +87,10 @@ func TestTakeOverCoversTheOldLeases(t *testing.T) {
 	for _, per := range []time.Duration{time.Second, 7 * time.Second, time.Minute} {
 		for _, at := range []budget.Instant{0, 1, budget.Instant(per) - 1, budget.Instant(per),
 			budget.Instant(per) + 1, budget.Instant(3*per) / 2} {
-			s := New(nil)
-			s.Apply(1, 1, Entry{Open: true})
-			do := func(t budget.Instant, c Command) Result {
-				return s.Apply(s.Index()+1, 1, Entry{Epoch: 1, Stamp: t, Commands: []Command{c}})[0]
-			}
-			do(at, Command{TakeOver: &TakeOver{Backup: backupID('a')}})
 			limit := budget.Limit{Metric: "m", Amount: 1, Per: per}
-			do(at, put("b", limit))
-			session := do(at, Command{OpenSession: &OpenSession{Budget: "b"}})
-			seq := uint64(0)
-			ask := func(t budget.Instant) Result {
-				seq++
-				return do(t, Command{Acquire: &lease.Request{Session: session.Session, Seq: seq,
-					Revision: session.Revision, Asks: []lease.Ask{{Need: 1, Want: 1}}}})
-			}
-			denied := ask(at)
+			l := begin(at, true)
+			l.do(at, put("b", limit))
+			denied := l.all(at)
 			if denied.Code != CodeDenied {
 				t.Fatalf("per %v, restored at %d: got %+v, want a denial", per, at, denied)
 			}
@@ -112,10 +99,10 @@ func TestTakeOverCoversTheOldLeases(t *testing.T) {
 				opens < at.Add(per) || opens >= at.Add(2*per) {
 				t.Errorf("per %v, restored at %d: opens at %d", per, at, opens)
 			}
-			if got := ask(opens - 1); got.Code != CodeDenied {
+			if got := l.all(opens - 1); got.Code != CodeDenied {
 				t.Errorf("per %v, restored at %d: at %d got %+v, want a denial", per, at, opens-1, got)
 			}
-			if got := ask(opens); got.Code != CodeDone {
+			if got := l.all(opens); got.Code != CodeDone {
 				t.Errorf("per %v, restored at %d: at %d got %+v, want a grant", per, at, opens, got)
 			}
 		}
@@ -143,14 +130,11 @@ type life struct {
 	seq     uint64
 }
 
-func (l *life) do(t budget.Instant, c Command) Result {
-	return l.Apply(l.Index()+1, 1, Entry{Epoch: 1, Stamp: t, Commands: []Command{c}})[0]
-}
+func (l *life) do(t budget.Instant, c Command) Result { return l.applyAt(t, c)[0] }
 
 // begin returns a cluster that starts at t. If heir is true, it takes the place of another one.
 func begin(t budget.Instant, heir bool) *life {
-	l := &life{State: New(nil)}
-	l.Apply(1, 1, Entry{Open: true})
+	l := &life{State: newState()}
 	if heir {
 		l.do(t, Command{TakeOver: &TakeOver{Backup: backupID('a')}})
 	}
@@ -160,13 +144,12 @@ func begin(t budget.Instant, heir bool) *life {
 // all asks for as much as the limit can ever grant at once.
 func (l *life) all(t budget.Instant) Result {
 	if l.session == 0 {
-		l.session = l.do(t, Command{OpenSession: &OpenSession{Budget: "b"}}).Session
+		l.session = l.do(t, sessionOn("b", "")).Session
 	}
 	l.seq++
 	st, _ := l.Budget("b", "")
 	n := st.Budget.Limits[0].Bound()
-	return l.do(t, Command{Acquire: &lease.Request{Session: l.session, Seq: l.seq,
-		Revision: st.Revision, Asks: []lease.Ask{{Need: n, Want: n}}}})
+	return l.do(t, ask(l.session, l.seq, st.Revision, n))
 }
 
 // TestTakeOverKeepsEveryInterval: a cluster is lost just after it granted all that a limit had, and

@@ -1,0 +1,5 @@
+//go:build nightly && !race
+
+package fsm
+
+func init() { sampleDivisor = 1 }

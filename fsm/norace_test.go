@@ -1,7 +1,0 @@
-//go:build !race
-
-package fsm
-
-const raceEnabled = false
-
-const slower = 1
