@@ -18,9 +18,8 @@ import (
 
 // TestBackupAndRestore: what one cluster tells another one goes on with, once.
 func TestBackupAndRestore(t *testing.T) {
-	old, fresh := newFakeNode(), newFakeNode()
-	a, _ := serve(t, Config{Coordinator: old, Cluster: old})
-	b, _ := serve(t, Config{Coordinator: fresh, Cluster: fresh})
+	old, a := serveFake(t)
+	_, b := serveFake(t)
 	ctx := t.Context()
 	put := func(c api, name string) *leasedv1.PutBudgetResponse {
 		t.Helper()
@@ -87,9 +86,8 @@ func TestBackupAndRestore(t *testing.T) {
 // TestBackupTellsOfRemovedLimits: a limit that was replaced by a shorter one has leases for an
 // hour. The restored cluster learns of them.
 func TestBackupTellsOfRemovedLimits(t *testing.T) {
-	old, fresh := newFakeNode(), newFakeNode()
-	a, _ := serve(t, Config{Coordinator: old, Cluster: old})
-	b, _ := serve(t, Config{Coordinator: fresh, Cluster: fresh})
+	_, a := serveFake(t)
+	fresh, b := serveFake(t)
 	for _, per := range []time.Duration{time.Hour, time.Minute} {
 		if _, err := a.budgets.PutBudget(t.Context(), &leasedv1.PutBudgetRequest{
 			Budget: &leasedv1.Budget{Name: "llm", Limits: []*leasedv1.Limit{
@@ -126,8 +124,7 @@ func TestBackupTellsOfRemovedLimits(t *testing.T) {
 
 // TestMalformedRestoresAreNeverProposed: they are refused with the field's name.
 func TestMalformedRestoresAreNeverProposed(t *testing.T) {
-	node := newFakeNode()
-	c, _ := serve(t, Config{Coordinator: node, Cluster: node})
+	node, c := serveFake(t)
 	id := strings.Repeat("1f", fsm.BackupIDLen/2)
 	future := protowire.AppendVarint(protowire.AppendTag(nil, 99, protowire.VarintType), 1)
 	newer, newerLast := &leasedv1.RestoreRequest{Backup: id, Last: &leasedv1.Counters{}},

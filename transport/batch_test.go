@@ -45,8 +45,7 @@ func asking(s *leasedv1.OpenSessionResponse, seq uint64, n int64) *leasedv1.Acqu
 // TestEachOfABatchIsDecided: one that is malformed, of an unknown session, or whose outcome is
 // unknown keeps none of the others from its own decision, at its own place.
 func TestEachOfABatchIsDecided(t *testing.T) {
-	node := newFakeNode()
-	c, _ := serve(t, Config{Coordinator: node, Cluster: node})
+	node, c := serveFake(t)
 	putBudget(t, c, "llm", 100)
 	s := openBatch(t, c, "llm", 4)
 	malformed, stranger := asking(s[1], 0, 1), asking(s[1], 1, 1)
@@ -112,8 +111,7 @@ func TestEachOfABatchIsDecided(t *testing.T) {
 
 // TestABatchThatNobodyDecidesFails: as a whole, so that its sender looks elsewhere.
 func TestABatchThatNobodyDecidesFails(t *testing.T) {
-	node := newFakeNode()
-	c, _ := serve(t, Config{Coordinator: node, Cluster: node})
+	node, c := serveFake(t)
 	putBudget(t, c, "llm", 100)
 	s := openBatch(t, c, "llm", 2)
 	two := &leasedv1.AcquireBatchRequest{
@@ -134,8 +132,7 @@ func TestABatchThatNobodyDecidesFails(t *testing.T) {
 
 // TestBatchesAreBounded: and one of the greatest length fits a message.
 func TestBatchesAreBounded(t *testing.T) {
-	node := newFakeNode()
-	c, _ := serve(t, Config{Coordinator: node, Cluster: node})
+	_, c := serveFake(t)
 	putBudget(t, c, "llm", int64(budget.MaxAmount))
 	s := openBatch(t, c, "llm", MaxBatch)
 	for n, code := range map[int]codes.Code{

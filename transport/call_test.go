@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"go.uber.org/goleak"
@@ -28,26 +29,27 @@ func acquireOne(ctx context.Context, c api, opts ...grpc.CallOption) error {
 
 // TestCallIsBounded: a coordinator that never answers makes an unknown outcome, in time.
 func TestCallIsBounded(t *testing.T) {
-	node := newFakeNode()
-	node.hang = true
-	c, _ := serve(t, Config{Coordinator: node, Cluster: node, CallTimeout: 20 * time.Millisecond})
-	for name, call := range map[string]func() error{
-		"acquire": func() error { return acquireOne(t.Context(), c) },
-		"list": func() error {
-			_, err := c.budgets.ListBudgets(t.Context(), &leasedv1.ListBudgetsRequest{})
-			return err
-		},
-	} {
-		err := call()
-		if status.Code(err) != codes.Unavailable || reasonOf(err) != wire.ReasonOutcomeUnknown {
-			t.Errorf("%s: got %v, want OUTCOME_UNKNOWN", name, err)
+	synctest.Test(t, func(t *testing.T) {
+		node := newFakeNode()
+		node.hang = true
+		c, _ := serve(t, Config{Coordinator: node, Cluster: node, CallTimeout: 20 * time.Millisecond})
+		for name, call := range map[string]func() error{
+			"acquire": func() error { return acquireOne(t.Context(), c) },
+			"list": func() error {
+				_, err := c.budgets.ListBudgets(t.Context(), &leasedv1.ListBudgetsRequest{})
+				return err
+			},
+		} {
+			err := call()
+			if status.Code(err) != codes.Unavailable || reasonOf(err) != wire.ReasonOutcomeUnknown {
+				t.Errorf("%s: got %v, want OUTCOME_UNKNOWN", name, err)
+			}
 		}
-	}
+	})
 }
 
 func TestErrorsOfTheCoordinator(t *testing.T) {
-	node := newFakeNode()
-	c, _ := serve(t, Config{Coordinator: node, Cluster: node})
+	node, c := serveFake(t)
 	for _, tc := range []struct {
 		err    error
 		code   codes.Code
@@ -108,26 +110,28 @@ func TestFollowerForwardsOnce(t *testing.T) {
 }
 
 func TestForwardFailures(t *testing.T) {
-	follower := newFakeNode()
-	refused := func(context.Context, string) (net.Conn, error) { return nil, errors.New("refused") }
-	c, _ := serve(t, Config{Coordinator: follower, Cluster: follower, Dial: refused,
-		CallTimeout: time.Second})
-	for _, tc := range []struct {
-		leader Leader
-		reason string
-	}{
-		{Leader{}, wire.ReasonNotLeader},
-		{Leader{ID: "a"}, wire.ReasonNotLeader},
-		{Leader{ID: "a", API: "a:1"}, wire.ReasonOutcomeUnknown},
-	} {
-		follower.mu.Lock()
-		follower.leader = tc.leader
-		follower.mu.Unlock()
-		err := acquireOne(t.Context(), c)
-		if status.Code(err) != codes.Unavailable || reasonOf(err) != tc.reason {
-			t.Errorf("leader %+v: got %v, want %s", tc.leader, err, tc.reason)
+	synctest.Test(t, func(t *testing.T) {
+		follower := newFakeNode()
+		refused := func(context.Context, string) (net.Conn, error) { return nil, errors.New("refused") }
+		c, _ := serve(t, Config{Coordinator: follower, Cluster: follower, Dial: refused,
+			CallTimeout: time.Second})
+		for _, tc := range []struct {
+			leader Leader
+			reason string
+		}{
+			{Leader{}, wire.ReasonNotLeader},
+			{Leader{ID: "a"}, wire.ReasonNotLeader},
+			{Leader{ID: "a", API: "a:1"}, wire.ReasonOutcomeUnknown},
+		} {
+			follower.mu.Lock()
+			follower.leader = tc.leader
+			follower.mu.Unlock()
+			err := acquireOne(t.Context(), c)
+			if status.Code(err) != codes.Unavailable || reasonOf(err) != tc.reason {
+				t.Errorf("leader %+v: got %v, want %s", tc.leader, err, tc.reason)
+			}
 		}
-	}
+	})
 }
 
 func TestStatusAndHealth(t *testing.T) {
@@ -174,20 +178,22 @@ func TestStatusAndHealth(t *testing.T) {
 
 // TestStopIsBounded: Stop waits for a call in progress, but not beyond its context.
 func TestStopIsBounded(t *testing.T) {
-	node := newFakeNode()
-	node.hang = true
-	s, err := New(Config{Coordinator: node, Cluster: node})
-	if err != nil {
-		t.Fatal(err)
-	}
-	c, _ := serveOn(t, s)
-	failed := make(chan error, 1)
-	go func() { failed <- acquireOne(t.Context(), c) }()
-	<-node.called
-	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Millisecond)
-	defer cancel()
-	s.Stop(ctx)
-	if err := <-failed; status.Code(err) != codes.Unavailable {
-		t.Errorf("a call that was cut: got %v", err)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		node := newFakeNode()
+		node.hang = true
+		s, err := New(Config{Coordinator: node, Cluster: node})
+		if err != nil {
+			t.Fatal(err)
+		}
+		c, _ := serveOn(t, s)
+		failed := make(chan error, 1)
+		go func() { failed <- acquireOne(t.Context(), c) }()
+		<-node.called
+		ctx, cancel := context.WithTimeout(t.Context(), 20*time.Millisecond)
+		defer cancel()
+		s.Stop(ctx)
+		if err := <-failed; status.Code(err) != codes.Unavailable {
+			t.Errorf("a call that was cut: got %v", err)
+		}
+	})
 }

@@ -174,6 +174,14 @@ func serve(t *testing.T, cfg Config) (api, func(context.Context, string) (net.Co
 	return serveOn(t, s)
 }
 
+// serveFake runs a server for a new fakeNode, which leads.
+func serveFake(t *testing.T) (*fakeNode, api) {
+	t.Helper()
+	node := newFakeNode()
+	c, _ := serve(t, Config{Coordinator: node, Cluster: node})
+	return node, c
+}
+
 // serveOn is serve with a server that the test has made.
 func serveOn(t *testing.T, s *Server) (api, func(context.Context, string) (net.Conn, error)) {
 	t.Helper()

@@ -25,8 +25,7 @@ func wireBudget(name, template, parent string) *leasedv1.Budget {
 // TestFamilyOnTheWire: what is put is read again, and a session is told whose its limits are, what
 // they weigh, and when any of them changes.
 func TestFamilyOnTheWire(t *testing.T) {
-	node := newFakeNode()
-	c, _ := serve(t, Config{Coordinator: node, Cluster: node})
+	_, c := serveFake(t)
 	ctx := t.Context()
 	put := func(b *leasedv1.Budget) error {
 		_, err := c.budgets.PutBudget(ctx, &leasedv1.PutBudgetRequest{Budget: b})
@@ -92,8 +91,7 @@ func wantReason(t *testing.T, what string, err error, code codes.Code, reason st
 
 // TestMalformedFamilies: what its form condemns is refused before it is proposed, or read.
 func TestMalformedFamilies(t *testing.T) {
-	node := newFakeNode()
-	c, _ := serve(t, Config{Coordinator: node, Cluster: node})
+	node, c := serveFake(t)
 	ctx := t.Context()
 	put := func(change func(*leasedv1.Budget)) error {
 		b := wireBudget("b", "", "")

@@ -16,8 +16,7 @@ import (
 // TestCallsForAClusterWithoutAnID: a server whose cluster was founded just now answered the
 // sessions of the cluster that had its address before, as unknown.
 func TestCallsForAClusterWithoutAnID(t *testing.T) {
-	node := newFakeNode()
-	api, _ := serve(t, Config{Coordinator: node, Cluster: node})
+	_, api := serveFake(t)
 	for named, refused := range map[string]bool{"": false, "other": true} {
 		ctx := t.Context()
 		if named != "" {

@@ -29,8 +29,7 @@ func putBudget(t *testing.T, c api, name string, amount int64) *leasedv1.PutBudg
 
 // TestHolderLife goes through the answers of every call of a limiter, in one session's life.
 func TestHolderLife(t *testing.T) {
-	node := newFakeNode()
-	c, _ := serve(t, Config{Coordinator: node, Cluster: node})
+	_, c := serveFake(t)
 	ctx := t.Context()
 
 	if put := putBudget(t, c, "llm", 100); !put.GetCreated() || !put.GetChanged() {
@@ -112,22 +111,15 @@ func TestHolderLife(t *testing.T) {
 }
 
 func TestAcquireOfADeletedBudgetIsAnswered(t *testing.T) {
-	node := newFakeNode()
-	c, _ := serve(t, Config{Coordinator: node, Cluster: node})
+	_, c := serveFake(t)
 	ctx := t.Context()
 	putBudget(t, c, "llm", 100)
-	open, err := c.leases.OpenSession(ctx, &leasedv1.OpenSessionRequest{Budget: "llm"})
+	open := openBatch(t, c, "llm", 1)[0]
+	_, err := c.budgets.DeleteBudget(ctx, &leasedv1.DeleteBudgetRequest{Name: "llm"})
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, err = c.budgets.DeleteBudget(ctx, &leasedv1.DeleteBudgetRequest{Name: "llm"})
-	if err != nil {
-		t.Fatal(err)
-	}
-	resp, err := c.leases.Acquire(ctx, &leasedv1.AcquireRequest{
-		Session: open.GetSession(), Seq: 1, Revision: open.GetRevision(),
-		Asks: []*leasedv1.Ask{{Need: 1, Want: 1}},
-	})
+	resp, err := c.leases.Acquire(ctx, asking(open, 1, 1))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -141,18 +133,10 @@ func TestAcquireOfADeletedBudgetIsAnswered(t *testing.T) {
 // TestBudgetStatusIsOfNow: a window that is over by the leader's clock is told as over, though
 // no command has rolled it yet.
 func TestBudgetStatusIsOfNow(t *testing.T) {
-	node := newFakeNode()
-	c, _ := serve(t, Config{Coordinator: node, Cluster: node})
+	node, c := serveFake(t)
 	ctx := t.Context()
 	putBudget(t, c, "llm", 100)
-	open, err := c.leases.OpenSession(ctx, &leasedv1.OpenSessionRequest{Budget: "llm"})
-	if err != nil {
-		t.Fatal(err)
-	}
-	_, err = c.leases.Acquire(ctx, &leasedv1.AcquireRequest{
-		Session: open.GetSession(), Seq: 1, Revision: open.GetRevision(),
-		Asks: []*leasedv1.Ask{{Need: 30, Want: 30}},
-	})
+	_, err := c.leases.Acquire(ctx, asking(openBatch(t, c, "llm", 1)[0], 1, 30))
 	if err != nil {
 		t.Fatal(err)
 	}

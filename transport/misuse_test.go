@@ -70,8 +70,7 @@ func TestHandshakesThatNeverEnd(t *testing.T) {
 
 // TestLargeHeaders: a call may have some, as for its trace, and not the 16 MB that gRPC would take.
 func TestLargeHeaders(t *testing.T) {
-	f := newFakeNode()
-	c, _ := serve(t, Config{Coordinator: f, Cluster: f})
+	_, c := serveFake(t)
 	for size, want := range map[int]codes.Code{maxHeaders / 2: codes.OK, maxHeaders: codes.Internal} {
 		ctx := metadata.AppendToOutgoingContext(t.Context(), "baggage", strings.Repeat("x", size))
 		_, err := c.cluster.Status(ctx, &leasedv1.StatusRequest{})

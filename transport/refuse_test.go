@@ -18,8 +18,7 @@ import (
 // TestMalformedIsNeverProposed: everything that its form alone condemns is refused with the
 // field's name, before it costs a log entry.
 func TestMalformedIsNeverProposed(t *testing.T) {
-	node := newFakeNode()
-	c, _ := serve(t, Config{Coordinator: node, Cluster: node})
+	node, c := serveFake(t)
 	ctx := t.Context()
 	limit := func() *leasedv1.Limit {
 		return &leasedv1.Limit{Metric: "requests", Amount: 1, PerNanos: int64(time.Minute)}
@@ -162,8 +161,7 @@ func TestLimitsArePutIntoCanonicalOrder(t *testing.T) {
 
 // TestRefusalsOfTheState: what only the state can refuse is told with its code and reason.
 func TestRefusalsOfTheState(t *testing.T) {
-	node := newFakeNode()
-	c, _ := serve(t, Config{Coordinator: node, Cluster: node})
+	_, c := serveFake(t)
 	ctx := t.Context()
 	putBudget(t, c, "llm", 1)
 	_, err := c.leases.OpenSession(ctx, &leasedv1.OpenSessionRequest{Budget: "other"})

@@ -27,8 +27,7 @@ func wantConflict(t *testing.T, err error, revision string) {
 }
 
 func TestCompareAndSet(t *testing.T) {
-	node := newFakeNode()
-	c, _ := serve(t, Config{Coordinator: node, Cluster: node})
+	_, c := serveFake(t)
 	ctx := t.Context()
 	put := func(amount int64, expect uint64) (*leasedv1.PutBudgetResponse, error) {
 		return c.budgets.PutBudget(ctx, &leasedv1.PutBudgetRequest{Expect: expect,
@@ -60,8 +59,7 @@ func TestCompareAndSet(t *testing.T) {
 
 // TestSetLimitIsListed: what is set is in force, and is told beside what it is set instead of.
 func TestSetLimitIsListed(t *testing.T) {
-	node := newFakeNode()
-	c, _ := serve(t, Config{Coordinator: node, Cluster: node})
+	_, c := serveFake(t)
 	ctx := t.Context()
 	putBudget(t, c, "llm", 100)
 	set, err := c.budgets.SetLimit(ctx, &leasedv1.SetLimitRequest{Budget: "llm", Metric: "requests",
@@ -87,8 +85,7 @@ func TestSetLimitIsListed(t *testing.T) {
 }
 
 func TestSetLimitRefuses(t *testing.T) {
-	node := newFakeNode()
-	c, _ := serve(t, Config{Coordinator: node, Cluster: node})
+	node, c := serveFake(t)
 	putBudget(t, c, "llm", 100)
 	unknown := &leasedv1.SetLimitRequest{Budget: "llm", Metric: "requests", Amount: 1}
 	unknown.ProtoReflect().SetUnknown([]byte{0xf8, 0x07, 0x01})

@@ -15,8 +15,7 @@ import (
 // TestSharingOnTheWire: a sharing that is put is read again, in canonical order, and a session may
 // have the label and a priority.
 func TestSharingOnTheWire(t *testing.T) {
-	node := newFakeNode()
-	c, _ := serve(t, Config{Coordinator: node, Cluster: node})
+	_, c := serveFake(t)
 	ctx := t.Context()
 	b := wireBudget("org", "", "")
 	b.Sharing = &leasedv1.Sharing{By: "team", Reserved: 10,
@@ -46,8 +45,7 @@ func TestSharingOnTheWire(t *testing.T) {
 
 // TestMalformedSharing: what its form condemns is refused before it is proposed.
 func TestMalformedSharing(t *testing.T) {
-	node := newFakeNode()
-	c, _ := serve(t, Config{Coordinator: node, Cluster: node})
+	_, c := serveFake(t)
 	ctx := t.Context()
 	newer := protowire.AppendVarint(protowire.AppendTag(nil, 99, protowire.VarintType), 1)
 	odd, oddPortion := &leasedv1.Sharing{By: "team"}, &leasedv1.Portion{Tenant: "a", N: 1}
