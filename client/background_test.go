@@ -76,7 +76,7 @@ func TestInBackground(t *testing.T) {
 func TestInBackgroundByTheLastKnownBudget(t *testing.T) {
 	bubble(t, 1, func(t *testing.T, f *fake.Cluster, c *Client) {
 		f.Put("llm", perMinute("requests", 100))
-		f.Rule("llm", budget.Rules{Degraded: budget.DegradedShare, Share: 10})
+		f.SetRules("llm", budget.Rules{Degraded: budget.DegradedShare, Share: 10})
 		open(t, c, "llm")
 		f.Blackhole(true)
 		l := open(t, c, "llm", InBackground())

@@ -30,7 +30,9 @@ type fakeBackups struct {
 	down     bool // no budget can be put
 }
 
-func (b *fakeBackups) bend(_ context.Context, req any, decide func() (any, error)) (any, error) {
+func (b *fakeBackups) intercept(
+	_ context.Context, req any, decide func() (any, error),
+) (any, error) {
 	switch req := req.(type) {
 	case *leasedv1.StatusRequest:
 		return &leasedv1.StatusResponse{DriftPpm: b.drift}, nil
@@ -82,7 +84,7 @@ func TestBackupIsRead(t *testing.T) {
 		for _, b := range want.Budgets {
 			fake.backup.Budgets = append(fake.backup.Budgets, wire.EncodeBudget(b))
 		}
-		f.Bend(fake.bend)
+		f.Intercept(fake.intercept)
 		got, err := c.Backup(within(t, time.Minute))
 		if err != nil || got.ID() != want.ID() {
 			t.Fatalf("got %+v, %v; want %+v", got, err, want)
@@ -99,7 +101,7 @@ func TestRestore(t *testing.T) {
 	bubble(t, 3, func(t *testing.T, f *fake.Cluster, c *Client) {
 		b, ctx := aBackup(), within(t, time.Minute)
 		fake := &fakeBackups{drift: b.DriftPPM, lose: 1}
-		f.Bend(fake.bend)
+		f.Intercept(fake.intercept)
 		f.Put("c", perMinute("requests", 7))
 		var told []string
 		tell := func(r RestoredBudget) {
@@ -133,7 +135,7 @@ func TestRestoreIsRefused(t *testing.T) {
 	bubble(t, 3, func(t *testing.T, f *fake.Cluster, c *Client) {
 		b, ctx := aBackup(), within(t, time.Minute)
 		fake := &fakeBackups{drift: b.DriftPPM, notNew: true}
-		f.Bend(fake.bend)
+		f.Intercept(fake.intercept)
 		begin := time.Now()
 		_, err := c.Restore(ctx, b, nil)
 		wantErr(t, err, ErrNotNew)

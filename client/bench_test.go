@@ -24,7 +24,7 @@ func plentyWith(tb testing.TB, opts []Option, limits ...budget.Limit) *Limiter {
 		limits[i].Amount, limits[i].Per = budget.MaxAmount, 24*time.Hour
 	}
 	f.Put("llm", limits...)
-	f.Grant = func(_, _, left budget.Credits) budget.Credits { return left / 2 }
+	f.Grant = func(_, left budget.Credits) budget.Credits { return left / 2 }
 	// However slow the machine is, opening waits for the first credits.
 	return open(tb, newClient(tb, f, append(opts, WithCallTimeout(time.Minute))...), "llm")
 }

@@ -58,7 +58,7 @@ func TestDeleteWithUnknownOutcomeIsDone(t *testing.T) {
 	bubble(t, 3, func(t *testing.T, f *fake.Cluster, c *Client) {
 		f.Put("llm", perMinute("requests", 10))
 		var lost atomic.Bool
-		f.Bend(func(_ context.Context, _ any, decide func() (any, error)) (any, error) {
+		f.Intercept(func(_ context.Context, _ any, decide func() (any, error)) (any, error) {
 			resp, err := decide()
 			if !lost.Swap(true) {
 				return nil, fake.Lost()
@@ -75,7 +75,7 @@ func TestAdminEndsWithItsContext(t *testing.T) {
 	bubble(t, 3, func(t *testing.T, f *fake.Cluster, c *Client) {
 		f.Lead("")
 		start := time.Now()
-		_, err := c.PutBudget(within(t, 7*time.Second), budget.Budget{Name: "llm"})
+		_, err := c.PutBudget(within(t, 7*time.Second), budgetOf(10))
 		wantErr(t, err, ErrUnavailable, context.DeadlineExceeded)
 		if took := time.Since(start); took > 7*time.Second {
 			t.Errorf("took %s, want 7s", took)
@@ -126,16 +126,16 @@ func TestChangesOnCondition(t *testing.T) {
 	})
 }
 
-// bendPuts has the answers of puts pass through bent, with which of them it is, from 1.
-func bendPuts(f *fake.Cluster, bent func(nth int64, resp any, err error) (any, error)) {
+// interceptPuts passes the response to each PutBudget through edit. The first one has nth 1.
+func interceptPuts(f *fake.Cluster, edit func(nth int64, resp any, err error) (any, error)) {
 	var puts atomic.Int64
-	f.Bend(func(_ context.Context, req any, decide func() (any, error)) (any, error) {
+	f.Intercept(func(_ context.Context, req any, decide func() (any, error)) (any, error) {
 		if _, is := req.(*leasedv1.PutBudgetRequest); !is {
 			return decide()
 		}
 		nth := puts.Add(1)
 		resp, err := decide()
-		return bent(nth, resp, err)
+		return edit(nth, resp, err)
 	})
 }
 
@@ -145,7 +145,7 @@ func TestAnUnknownOutcomeIsNoConflict(t *testing.T) {
 	bubble(t, 3, func(t *testing.T, f *fake.Cluster, c *Client) {
 		f.Put("llm", perMinute("requests", 10))
 		somebody := false
-		bendPuts(f, func(nth int64, resp any, err error) (any, error) {
+		interceptPuts(f, func(nth int64, resp any, err error) (any, error) {
 			if nth%2 == 0 {
 				return resp, err
 			}
@@ -208,7 +208,7 @@ func TestPatchesAreNotLost(t *testing.T) {
 func TestAPatchWithUnknownOutcomeIsMadeOnce(t *testing.T) {
 	bubble(t, 3, func(t *testing.T, f *fake.Cluster, c *Client) {
 		f.Put("llm", perMinute("requests", 10))
-		bendPuts(f, func(nth int64, resp any, err error) (any, error) {
+		interceptPuts(f, func(nth int64, resp any, err error) (any, error) {
 			if nth > 1 {
 				return resp, err
 			}

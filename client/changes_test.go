@@ -21,7 +21,7 @@ func perDay(amount budget.Credits) budget.Limit {
 // is more, and one that holds all there is hears that there is less.
 func TestAChangeIsPushed(t *testing.T) {
 	bubble(t, 3, func(t *testing.T, f *fake.Cluster, c *Client) {
-		f.TellChanges()
+		f.EnableWatch()
 		f.Put("llm", perDay(5))
 		l := open(t, c, "llm")
 		admit(t, l, 5)
@@ -68,7 +68,7 @@ func TestWithoutPushAChangeIsLearnt(t *testing.T) {
 // stand in the queue; the others wait on.
 func TestWaitersOfALoweredLimitAreTold(t *testing.T) {
 	bubble(t, 3, func(t *testing.T, f *fake.Cluster, c *Client) {
-		f.TellChanges()
+		f.EnableWatch()
 		f.Put("llm", perDay(50))
 		l := open(t, c, "llm")
 		admit(t, l, 45)

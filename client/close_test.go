@@ -15,7 +15,7 @@ import (
 func TestCloseGivesEverythingBack(t *testing.T) {
 	bubble(t, 3, func(t *testing.T, f *fake.Cluster, c *Client) {
 		f.Put("llm", perMinute("requests", 100), perMinute("tokens", 1000))
-		f.Grant = func(_, _, left budget.Credits) budget.Credits { return left / 2 }
+		f.Grant = func(_, left budget.Credits) budget.Credits { return left / 2 }
 		l := open(t, c, "llm")
 		cost := Cost{"requests": 2, "tokens": 30}
 		for range 10 {
@@ -68,7 +68,7 @@ func TestCloseTwiceAndAtOnce(t *testing.T) {
 }
 
 func TestCloseTakesWhatIsUnderWayAndGivesItBack(t *testing.T) {
-	for name, bent := range map[string]func(resp any) (any, error){
+	for name, respond := range map[string]func(resp any) (any, error){
 		"slow": func(resp any) (any, error) { return resp, nil },
 		"lost": func(any) (any, error) {
 			return nil, fake.Lost()
@@ -81,14 +81,14 @@ func TestCloseTakesWhatIsUnderWayAndGivesItBack(t *testing.T) {
 				want(t, l.Allow(), Allowed)
 				pass(10 * time.Millisecond)
 				n := f.Node("a:1")
-				n.Bend(func(_ context.Context, _ any, decide func() (any, error)) (any, error) {
-					n.Bend(nil)
+				n.Intercept(func(_ context.Context, _ any, decide func() (any, error)) (any, error) {
+					n.Intercept(nil)
 					resp, err := decide()
 					if err != nil {
 						return nil, err
 					}
 					pass(time.Second)
-					return bent(resp)
+					return respond(resp)
 				})
 				l.AllowN(50)
 				pass(500 * time.Millisecond) // it is charged, and the answer is on its way

@@ -21,7 +21,7 @@ type fakeServers struct {
 	follower string // who says so of itself, and names a as the leader; "all": nobody leads
 }
 
-func (s *fakeServers) bend(
+func (s *fakeServers) intercept(
 	_ context.Context, req any, decide func() (any, error),
 ) (any, error) {
 	switch req := req.(type) {
@@ -65,7 +65,7 @@ func TestRemoveMember(t *testing.T) {
 	} {
 		t.Log(name)
 		bubble(t, 3, func(t *testing.T, f *fake.Cluster, c *Client) {
-			f.Bend(test.servers.bend)
+			f.Intercept(test.servers.intercept)
 			got, err := c.RemoveMember(within(t, time.Minute), test.id)
 			if test.err != nil {
 				wantErr(t, err, test.err)
@@ -88,11 +88,8 @@ func TestMembers(t *testing.T) {
 	bubble(t, 3, func(t *testing.T, f *fake.Cluster, c *Client) {
 		for _, addr := range f.Addrs() {
 			if addr != "a:1" {
-				f.Node(addr).Bend(func(_ context.Context, req any, decide func() (any, error)) (any, error) {
-					if _, ok := req.(*leasedv1.StatusRequest); ok {
-						return &leasedv1.StatusResponse{Node: "b", State: "follower", Leader: "a"}, nil
-					}
-					return decide()
+				f.Node(addr).Intercept(func(context.Context, any, func() (any, error)) (any, error) {
+					return &leasedv1.StatusResponse{Node: "b", State: "follower", Leader: "a"}, nil
 				})
 			}
 		}
@@ -103,7 +100,7 @@ func TestMembers(t *testing.T) {
 			}
 		}
 		s := fakeServers{follower: "all"}
-		f.Bend(s.bend)
+		f.Intercept(s.intercept)
 		_, err := c.Members(within(t, time.Minute))
 		wantErr(t, err, ErrUnavailable, context.DeadlineExceeded)
 	})
@@ -112,11 +109,12 @@ func TestMembers(t *testing.T) {
 func TestNodeStatus(t *testing.T) {
 	bubble(t, 3, func(t *testing.T, f *fake.Cluster, c *Client) {
 		pass(time.Second)
+		f.Put("llm", perMinute("requests", 1)) // the third log entry, which advances cluster time
 		got, err := c.Status(within(t, time.Second), "b:1")
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got.Node != "b:1" || got.Leader != "a:1" || got.Term != 7 || got.AppliedIndex != 42 ||
+		if got.Node != "b:1" || got.Leader != "a:1" || got.Term != 1 || got.AppliedIndex != 3 ||
 			got.ClusterTime != time.Second || len(got.Members) != 1 || !got.Members[0].Voter {
 			t.Errorf("got %+v", got)
 		}

@@ -82,7 +82,7 @@ func TestOpeningWithNobodyThere(t *testing.T) {
 func TestTheLeaderIsFollowed(t *testing.T) {
 	bubble(t, 3, func(t *testing.T, f *fake.Cluster, c *Client) {
 		f.Put("llm", perMinute("requests", 100_000))
-		f.Grant = func(need, _, _ budget.Credits) budget.Credits { return max(need, 20) }
+		f.Grant = func(need, _ budget.Credits) budget.Credits { return max(need, 20) }
 		l := open(t, c, "llm")
 		for _, leader := range []string{"a:1", "b:1", "c:1", "a:1"} {
 			f.Lead(leader)
@@ -160,13 +160,13 @@ func waitThrough(
 	f.Put("llm", perMinute("requests", 100))
 	// As little as a need allows. What runs low is then refreshed credit by credit, in requests
 	// of their own that follow the answer at once.
-	f.Grant = func(need, _, _ budget.Credits) budget.Credits { return need }
+	f.Grant = func(need, _ budget.Credits) budget.Credits { return need }
 	l := open(t, c, "llm")
 	want(t, l.Allow(), Allowed)
 	pass(10 * time.Millisecond)
 	sent := len(f.Acquires())
 	var lost atomic.Bool
-	f.Bend(func(_ context.Context, req any, decide func() (any, error)) (any, error) {
+	f.Intercept(func(_ context.Context, req any, decide func() (any, error)) (any, error) {
 		resp, err := decide()
 		_, acquire := req.(*leasedv1.AcquireRequest)
 		if !acquire || lost.Swap(true) {
@@ -228,7 +228,7 @@ func TestAChargeOfTwiceShows(t *testing.T) {
 	for name, lose := range unknownOutcomes {
 		t.Run(name, func(t *testing.T) {
 			bubble(t, 3, func(t *testing.T, f *fake.Cluster, c *Client) {
-				f.ForgetsRequests = true
+				f.NoDeduplication = true
 				l, _ := waitThrough(t, f, c, lose)
 				if err := chargedOnce(f, l, 31); err == nil {
 					t.Error("a coordinator that charges retries again looks sound")
@@ -244,7 +244,7 @@ func TestALifeIsCountedFromTheAttemptThatIsAnswered(t *testing.T) {
 		l := open(t, c, "llm")
 		want(t, l.Allow(), Allowed)
 		var n atomic.Int32
-		f.Node("a:1").Bend(func(_ context.Context, _ any, decide func() (any, error)) (any, error) {
+		f.Node("a:1").Intercept(func(_ context.Context, _ any, decide func() (any, error)) (any, error) {
 			resp, err := decide()
 			if n.Add(1) == 1 { // decided now, heard of 9 s later by a retry
 				pass(9 * time.Second)
@@ -320,7 +320,7 @@ func TestALeaderThatOthersCannotReachIsNotFollowed(t *testing.T) {
 		}
 		l := open(t, newClient(t, f, WithDialOptions(grpc.WithContextDialer(dial))), "llm")
 		f.Lead("gone:1")
-		f.Bend(func(context.Context, any, func() (any, error)) (any, error) {
+		f.Intercept(func(context.Context, any, func() (any, error)) (any, error) {
 			return nil, fake.Refuse(codes.Unavailable, "OUTCOME_UNKNOWN", "no answer from gone:1")
 		})
 		l.AllowN(40)
@@ -328,7 +328,7 @@ func TestALeaderThatOthersCannotReachIsNotFollowed(t *testing.T) {
 		if followed.Load() {
 			t.Error("followed")
 		}
-		f.Bend(nil)
+		f.Intercept(nil)
 		pass(10 * time.Second)
 		if !followed.Load() {
 			t.Error("not followed when an answer named it")
@@ -395,7 +395,7 @@ func TestNoFaultSpins(t *testing.T) {
 			bubble(t, 3, func(t *testing.T, f *fake.Cluster, c *Client) {
 				f.Put("llm", perMinute("requests", 100))
 				l := open(t, c, "llm")
-				f.Bend(func(_ context.Context, req any, decide func() (any, error)) (any, error) {
+				f.Intercept(func(_ context.Context, req any, decide func() (any, error)) (any, error) {
 					if _, ok := req.(*leasedv1.AcquireRequest); ok {
 						return faulty, nil
 					}
@@ -406,7 +406,7 @@ func TestNoFaultSpins(t *testing.T) {
 				if got := len(f.Calls()) - sent; got > 200 {
 					t.Errorf("%d calls in a minute, want a few a second", got)
 				}
-				f.Bend(nil)
+				f.Intercept(nil)
 				if err := l.Wait(within(t, time.Minute+2*faultMax), 40); err != nil {
 					t.Errorf("after the fault: %v", err)
 				}
@@ -419,7 +419,7 @@ func TestARefusedRequestDoesNotSpin(t *testing.T) {
 	bubble(t, 3, func(t *testing.T, f *fake.Cluster, c *Client) {
 		f.Put("llm", perMinute("requests", 100))
 		l := open(t, c, "llm")
-		f.Bend(func(_ context.Context, req any, decide func() (any, error)) (any, error) {
+		f.Intercept(func(_ context.Context, req any, decide func() (any, error)) (any, error) {
 			if _, ok := req.(*leasedv1.AcquireRequest); ok {
 				return nil, fake.Refuse(codes.InvalidArgument, "INVALID", "what a request")
 			}
@@ -432,7 +432,7 @@ func TestARefusedRequestDoesNotSpin(t *testing.T) {
 			t.Errorf("%d calls in a minute, want a few a second", got)
 		}
 		wantErr(t, l.Status().LastError, ErrInvalid)
-		f.Bend(nil)
+		f.Intercept(nil)
 		q.all.Wait()
 		wantErr(t, q.errs[0], nil)
 	})
@@ -482,7 +482,7 @@ func TestGarbageIsAnUnknownOutcome(t *testing.T) {
 				f.Put("llm", perMinute("requests", 100))
 				l := open(t, c, "llm")
 				want(t, l.Allow(), Allowed)
-				f.Bend(func(context.Context, any, func() (any, error)) (any, error) {
+				f.Intercept(func(context.Context, any, func() (any, error)) (any, error) {
 					return garbage, nil
 				})
 				start := time.Now()
@@ -491,7 +491,7 @@ func TestGarbageIsAnUnknownOutcome(t *testing.T) {
 				if took := time.Since(start); took > 5*time.Second {
 					t.Errorf("took %s, want 5s", took)
 				}
-				f.Bend(nil)
+				f.Intercept(nil)
 				if err := l.Wait(within(t, time.Second), 40); err != nil {
 					t.Errorf("after the garbage: %v", err)
 				}

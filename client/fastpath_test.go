@@ -13,7 +13,7 @@ import (
 func TestAdmissionsAtZeroAreSpentOnce(t *testing.T) {
 	f := fake.New(t, 1)
 	f.Put("llm", perMinute("requests", 100))
-	f.Grant = func(_, _, left budget.Credits) budget.Credits { return left }
+	f.Grant = func(_, left budget.Credits) budget.Credits { return left }
 	l := open(t, newClient(t, f, WithClock(func() lease.Reading { return lease.Reading{} })), "llm")
 	for range 60 {
 		want(t, l.Allow(), Allowed)

@@ -39,12 +39,12 @@ func openKeyed(
 // then, however long this goroutine stands still between sending and deciding.
 func beforeAnyAnswer(f *fake.Cluster, ask func()) {
 	answer := make(chan struct{})
-	f.Bend(func(_ context.Context, _ any, decide func() (any, error)) (any, error) {
+	f.Intercept(func(_ context.Context, _ any, decide func() (any, error)) (any, error) {
 		<-answer
 		return decide()
 	})
 	ask()
-	f.Bend(nil)
+	f.Intercept(nil)
 	close(answer)
 }
 
@@ -129,7 +129,7 @@ func TestAnEvictedKeyIsForgivenNothing(t *testing.T) {
 // TestTheKeyThatWasIdleLongestMakesRoom: and gives back what it has. None that is in use does.
 func TestTheKeyThatWasIdleLongestMakesRoom(t *testing.T) {
 	bubble(t, 1, func(t *testing.T, f *fake.Cluster, c *Client) {
-		f.Grant = func(_, _, left budget.Credits) budget.Credits { return left }
+		f.Grant = func(_, left budget.Credits) budget.Credits { return left }
 		k := openKeyed(t, f, c, 10, MaxKeys(3))
 		for _, key := range []string{"a", "b", "c"} {
 			if err := k.WaitKey(within(t, time.Second), key, 4); err != nil {
@@ -215,7 +215,7 @@ func TestUnknownOutcomesOfKeys(t *testing.T) {
 	for name, lose := range unknownOutcomes {
 		t.Run(name, func(t *testing.T) {
 			bubble(t, 3, func(t *testing.T, f *fake.Cluster, c *Client) {
-				f.Grant = func(need, _, _ budget.Credits) budget.Credits { return need }
+				f.Grant = func(need, _ budget.Credits) budget.Credits { return need }
 				anHour := perMinute("requests", 100)
 				anHour.Per = time.Hour
 				f.PutKeyed("llm", anHour)
@@ -224,7 +224,7 @@ func TestUnknownOutcomesOfKeys(t *testing.T) {
 					t.Fatal(err)
 				}
 				var calls atomic.Int64
-				f.Bend(func(_ context.Context, req any, decide func() (any, error)) (any, error) {
+				f.Intercept(func(_ context.Context, req any, decide func() (any, error)) (any, error) {
 					resp, err := decide()
 					if _, is := req.(*leasedv1.AcquireRequest); !is || calls.Add(1)%67 > 0 {
 						return resp, err
@@ -243,7 +243,7 @@ func TestUnknownOutcomesOfKeys(t *testing.T) {
 					})
 				}
 				waiting.Wait()
-				f.Bend(nil)
+				f.Intercept(nil)
 				pass(DefaultCallTimeout * 3)
 				synctest.Wait()
 				for i := range keys {
@@ -307,7 +307,7 @@ func TestKeysOutliveWhatHappensToBudgetsAndSessions(t *testing.T) {
 func TestKeysFailOpen(t *testing.T) {
 	bubble(t, 1, func(t *testing.T, f *fake.Cluster, c *Client) {
 		k := openKeyed(t, f, c, 10, FailOpen())
-		f.Node("a:1").Bend(func(context.Context, any, func() (any, error)) (any, error) {
+		f.Node("a:1").Intercept(func(context.Context, any, func() (any, error)) (any, error) {
 			return nil, fake.Refuse(codes.Unavailable, "OUTCOME_UNKNOWN", "no majority")
 		})
 		want(t, k.AllowKey("a", 1), Pending)
@@ -323,7 +323,7 @@ func TestKeysFailOpen(t *testing.T) {
 
 func TestCloseOfAllKeys(t *testing.T) {
 	bubble(t, 3, func(t *testing.T, f *fake.Cluster, c *Client) {
-		f.Grant = func(_, _, left budget.Credits) budget.Credits { return left }
+		f.Grant = func(_, left budget.Credits) budget.Credits { return left }
 		k := openKeyed(t, f, c, 10)
 		beforeAnyAnswer(f, func() {
 			for i := range 700 {
@@ -368,7 +368,7 @@ func TestCloseOfAllKeys(t *testing.T) {
 // TestCloseOfKeysWithNobodyThere: it ends, and says that something may still be charged.
 func TestCloseOfKeysWithNobodyThere(t *testing.T) {
 	bubble(t, 1, func(t *testing.T, f *fake.Cluster, c *Client) {
-		f.Grant = func(_, _, left budget.Credits) budget.Credits { return left }
+		f.Grant = func(_, left budget.Credits) budget.Credits { return left }
 		k := openKeyed(t, f, c, 10)
 		for _, key := range []string{"a", "b"} {
 			if err := k.WaitKey(within(t, time.Second), key, 1); err != nil {

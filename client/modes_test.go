@@ -17,7 +17,7 @@ import (
 func TestShadowAdmitsAllAndSaysWhatItWouldNot(t *testing.T) {
 	bubble(t, 1, func(t *testing.T, f *fake.Cluster, c *Client) {
 		f.Put("llm", perMinute("requests", 3))
-		f.Rule("llm", budget.Rules{Mode: budget.ModeShadow})
+		f.SetRules("llm", budget.Rules{Mode: budget.ModeShadow})
 		var shadowed int64
 		c.sink = func(e trace.Event) {
 			if e.Kind == trace.KindShadow {
@@ -80,7 +80,7 @@ func TestWaitersOfWhatIsUnlimitedNow(t *testing.T) {
 		go func() { done <- l.WaitCost(within(t, 30*time.Second), Cost{"tokens": 2}) }()
 		pass(time.Second)
 		f.Put("llm", perMinute("requests", 3))
-		f.Rule("llm", budget.Rules{Unlimited: []string{"tokens"}})
+		f.SetRules("llm", budget.Rules{Unlimited: []string{"tokens"}})
 		l.changed(3)
 		if err := <-done; err != nil {
 			t.Error(err)
@@ -100,7 +100,7 @@ func TestModesChangeUnderWay(t *testing.T) {
 		done := make(chan error, 1)
 		go func() { done <- l.Wait(within(t, time.Hour), 3) }()
 		pass(100 * time.Millisecond)
-		f.Rule("llm", budget.Rules{Mode: budget.ModeShadow})
+		f.SetRules("llm", budget.Rules{Mode: budget.ModeShadow})
 		start := time.Now()
 		if err := <-done; err != nil || time.Since(start) > time.Minute {
 			t.Errorf("got %v after %v", err, time.Since(start))
@@ -108,7 +108,7 @@ func TestModesChangeUnderWay(t *testing.T) {
 		if got := l.Status().Rules.Mode; got != budget.ModeShadow {
 			t.Errorf("got mode %v in the status", got)
 		}
-		f.Rule("llm", budget.Rules{})
+		f.SetRules("llm", budget.Rules{})
 		pass(2 * time.Minute)
 		l.Allow()
 		pass(time.Second)
@@ -122,7 +122,7 @@ func TestModesChangeUnderWay(t *testing.T) {
 func TestStrictHoldsNothingAhead(t *testing.T) {
 	bubble(t, 1, func(t *testing.T, f *fake.Cluster, c *Client) {
 		f.Put("llm", perMinute("requests", 10))
-		f.Rule("llm", budget.Rules{Mode: budget.ModeStrict})
+		f.SetRules("llm", budget.Rules{Mode: budget.ModeStrict})
 		l := open(t, c, "llm")
 		pass(time.Second)
 		before := len(f.Calls())
@@ -223,8 +223,8 @@ func TestDegradedShare(t *testing.T) {
 		f.Put("llm", perMinute("requests", 100), perMinute("tokens", 1000))
 		f.Put("work", slotsPer(10, time.Minute))
 		share := budget.Rules{Degraded: budget.DegradedShare, Share: 20}
-		f.Rule("llm", share)
-		f.Rule("work", budget.Rules{Degraded: budget.DegradedShare, Share: 5})
+		f.SetRules("llm", share)
+		f.SetRules("work", budget.Rules{Degraded: budget.DegradedShare, Share: 5})
 		l, work := open(t, c, "llm"), open(t, c, "work")
 		f.Node("a:1").Kill()
 		pass(2 * time.Minute) // what was held is over
@@ -273,7 +273,7 @@ func TestDegradedOpen(t *testing.T) {
 	bubble(t, 1, func(t *testing.T, f *fake.Cluster, c *Client) {
 		f.Put("llm", perMinute("requests", 10))
 		l := open(t, c, "llm")
-		f.Rule("llm", budget.Rules{Degraded: budget.DegradedOpen})
+		f.SetRules("llm", budget.Rules{Degraded: budget.DegradedOpen})
 		l.AllowN(10)
 		pass(time.Minute) // it learns of the rule
 		l.Allow()
@@ -298,9 +298,8 @@ func TestDegradedOpen(t *testing.T) {
 func TestUnlimited(t *testing.T) {
 	bubble(t, 1, func(t *testing.T, f *fake.Cluster, c *Client) {
 		f.Put("llm", perMinute("requests", 10))
-		f.Rule("llm", budget.Rules{Unlimited: []string{"hits"}})
-		f.Put("free")
-		f.Rule("free", budget.Rules{Unlimited: []string{"requests"}})
+		f.SetRules("llm", budget.Rules{Unlimited: []string{"hits"}})
+		f.PutBudget(budget.Budget{Name: "free", Rules: budget.Rules{Unlimited: []string{"requests"}}})
 		start := time.Now()
 		l, free := open(t, c, "llm"), open(t, c, "free")
 		if time.Since(start) > time.Second {

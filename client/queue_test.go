@@ -54,9 +54,9 @@ func TestWaitersAreServedInOrder(t *testing.T) {
 		const waiters, amount = 100, 30
 		f.Put("llm", perMinute("requests", amount))
 		// One credit a grant, so that the queue is served in a hundred steps.
-		f.Grant = func(need, _, _ budget.Credits) budget.Credits { return need }
+		f.Grant = func(need, _ budget.Credits) budget.Credits { return need }
 		l := open(t, c, "llm")
-		f.Bend(func(context.Context, any, func() (any, error)) (any, error) {
+		f.Intercept(func(context.Context, any, func() (any, error)) (any, error) {
 			return nil, fake.Refuse(codes.Unavailable, "OVERLOADED", "held by the test")
 		})
 		var q callers
@@ -69,7 +69,7 @@ func TestWaitersAreServedInOrder(t *testing.T) {
 		if d := l.Allow(); d.Allowed() {
 			t.Error("Allow overtook the queue")
 		}
-		f.Bend(func(_ context.Context, _ any, decide func() (any, error)) (any, error) {
+		f.Intercept(func(_ context.Context, _ any, decide func() (any, error)) (any, error) {
 			pass(time.Millisecond) // so that no two are served at the same instant
 			return decide()
 		})
@@ -107,7 +107,7 @@ func TestWaiterWakesInTheNextWindow(t *testing.T) {
 func TestLeavingTheQueueFreesThePlaceAtOnce(t *testing.T) {
 	bubble(t, 3, func(t *testing.T, f *fake.Cluster, c *Client) {
 		f.Put("llm", perMinute("requests", 10))
-		f.Grant = func(need, _, _ budget.Credits) budget.Credits { return need }
+		f.Grant = func(need, _ budget.Credits) budget.Credits { return need }
 		l := open(t, c, "llm")
 		admit(t, l, 6)
 		ctx, leave := context.WithCancel(context.Background())

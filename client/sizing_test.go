@@ -110,7 +110,7 @@ func TestSizingSeedsDiffer(t *testing.T) {
 func TestSizedAdmissionsDoNotAllocate(t *testing.T) {
 	f := fake.New(t, 1)
 	f.Put("llm", perMinute("requests", budget.MaxAmount))
-	f.Grant = func(_, _, left budget.Credits) budget.Credits { return left / 2 }
+	f.Grant = func(_, left budget.Credits) budget.Credits { return left / 2 }
 	l := open(t, newClient(t, f), "llm", WithSizing(sizing.DefaultConfig()))
 	if got := testing.AllocsPerRun(1000, func() { want(t, l.Allow(), Allowed) }); got != 0 {
 		t.Errorf("got %v allocations, want 0", got)

@@ -66,7 +66,7 @@ func TestSlotsAreHeldUntilReleased(t *testing.T) {
 		third.Release()
 		first.Release()
 		pass(2 * time.Second)
-		if n := f.SlotsOut(); n != 0 {
+		if n := f.Used("work", "", 0); n != 0 {
 			t.Errorf("%d slots are out, and none is in use", n)
 		}
 	})
@@ -80,7 +80,7 @@ func TestSlotIsLostBeforeOthersHaveIt(t *testing.T) {
 		cut, other := open(t, c, "work"), open(t, newClient(t, f), "work")
 		s := acquire(t, cut)
 		pass(20 * time.Second)
-		f.Bend(func(ctx context.Context, req any, decide func() (any, error)) (any, error) {
+		f.Intercept(func(ctx context.Context, req any, decide func() (any, error)) (any, error) {
 			if r, is := req.(interface{ GetSession() uint64 }); is && r.GetSession() == uint64(cut.session) {
 				<-ctx.Done()
 				return nil, fake.Refuse(codes.Unavailable, "CUT_OFF", "nobody hears you")
@@ -109,7 +109,7 @@ func TestSlotIsLostBeforeOthersHaveIt(t *testing.T) {
 		if got := cut.Status(); got.Counters.SlotsLost != 1 || got.Limits[0].InUse != 0 {
 			t.Errorf("got %+v", got)
 		}
-		f.Bend(nil)
+		f.Intercept(nil)
 		acquire(t, cut).Release()
 	})
 }
@@ -148,7 +148,7 @@ func TestCloseLosesSlots(t *testing.T) {
 		if !gone(s) || gone(released) {
 			t.Errorf("lost: %t in use, %t released", gone(s), gone(released))
 		}
-		if f.SlotsOut() == 0 {
+		if f.Used("work", "", 0) == 0 {
 			t.Error("the slot in use was given back")
 		}
 	})

@@ -9,25 +9,21 @@ import (
 	"time"
 
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/test/bufconn"
 
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/client/internal/inside"
+	"github.com/leased-io/leased/client/internal/machine"
 	"github.com/leased-io/leased/core/budget"
-	"github.com/leased-io/leased/lease"
-	"github.com/leased-io/leased/transport"
 )
 
 // Coordinator is an in-process stand-in for a cluster. Its windows start when it is created, and
 // again after each period. It is safe for concurrent use.
 type Coordinator struct {
-	machine *machine
+	machine *machine.Machine
 
-	mu       sync.Mutex
-	clients  []*client.Client
-	server   *transport.Server // nil while it is stopped
-	listener *bufconn.Listener
-	serving  sync.WaitGroup
+	mu      sync.Mutex
+	clients []*client.Client
+	server  *machine.Server // nil while it is stopped
 }
 
 // endpoint is what clients call the coordinator. Nobody resolves it.
@@ -36,7 +32,7 @@ const endpoint = "clienttest:1"
 // NewCoordinator returns a running coordinator with the given budgets. It panics if one of them is
 // invalid. The caller must close it.
 func NewCoordinator(budgets ...budget.Budget) *Coordinator {
-	c := &Coordinator{machine: newMachine()}
+	c := &Coordinator{machine: machine.New("clienttest", endpoint)}
 	c.Start()
 	for _, b := range budgets {
 		c.Put(b)
@@ -48,7 +44,7 @@ func NewCoordinator(budgets ...budget.Budget) *Coordinator {
 // Close closes it.
 func (c *Coordinator) Client(opts ...client.Option) *client.Client {
 	opts = append([]client.Option{
-		client.WithClock(c.machine.clock.reading),
+		client.WithClock(c.machine.Reading),
 		client.WithTraceTime(func(mono int64) int64 { return mono }),
 		client.WithDialOptions(grpc.WithContextDialer(c.dial)),
 	}, opts...)
@@ -65,7 +61,7 @@ func (c *Coordinator) Client(opts ...client.Option) *client.Client {
 // Put creates or updates a budget, as admin.Client.PutBudget does. It panics if the change is
 // rejected.
 func (c *Coordinator) Put(b budget.Budget) {
-	if err := c.machine.put(b); err != nil {
+	if _, err := c.machine.Put(b); err != nil {
 		panic(fmt.Sprintf("clienttest: %v", err))
 	}
 }
@@ -77,9 +73,8 @@ func (c *Coordinator) Advance(d time.Duration) {
 	for d > 0 {
 		step := max(min(d, c.settle()), time.Millisecond)
 		step = min(step, d)
-		c.machine.clock.advance(step)
+		c.machine.Advance(step)
 		d -= step
-		c.machine.expire()
 		for _, each := range c.all() {
 			inside.Wake(each)
 		}
@@ -97,7 +92,7 @@ func (c *Coordinator) Exhaust(name string, key ...string) {
 	}
 	// A limiter may get or give back a lease meanwhile, so one pass has to find nothing.
 	for spent, pass := true, 0; spent && pass < exhaustPasses; pass++ {
-		if err := c.machine.exhaust(name, of); err != nil {
+		if err := c.machine.Exhaust(name, of); err != nil {
 			panic(fmt.Sprintf("clienttest: exhaust budget %q: %v", name, err))
 		}
 		c.settle()
@@ -121,8 +116,7 @@ func (c *Coordinator) Stop() {
 	c.server = nil
 	c.mu.Unlock()
 	if server != nil {
-		server.Kill()
-		c.serving.Wait()
+		server.Stop()
 	}
 }
 
@@ -133,15 +127,7 @@ func (c *Coordinator) Start() {
 		c.mu.Unlock()
 		return
 	}
-	server, err := transport.New(transport.Config{Coordinator: c.machine, Cluster: c.machine,
-		DriftPPM: lease.DefaultMaxClockDriftPPM, Watch: c.machine.watch,
-		Waitlist: c.machine.fsm.Waitlist()})
-	if err != nil {
-		panic(fmt.Sprintf("clienttest: %v", err)) // the configuration is always the same
-	}
-	listener := bufconn.Listen(1 << 16)
-	c.server, c.listener = server, listener
-	c.serving.Go(func() { _ = server.Serve(listener) }) // it ends with Stop
+	c.server = c.machine.Serve(c.machine)
 	c.mu.Unlock()
 	c.settle()
 }
@@ -157,14 +143,14 @@ func (c *Coordinator) Close() {
 
 var errStopped = errors.New("clienttest: the cluster is stopped")
 
-func (c *Coordinator) dial(ctx context.Context, _ string) (net.Conn, error) {
+func (c *Coordinator) dial(ctx context.Context, address string) (net.Conn, error) {
 	c.mu.Lock()
-	listener, stopped := c.listener, c.server == nil
+	server := c.server
 	c.mu.Unlock()
-	if stopped {
+	if server == nil {
 		return nil, errStopped
 	}
-	return listener.DialContext(ctx)
+	return server.Dial(ctx, address)
 }
 
 func (c *Coordinator) all() []*client.Client {

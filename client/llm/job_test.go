@@ -28,11 +28,11 @@ func TestBatchJobsTakeRoomUntilTheyEnd(t *testing.T) {
 		for _, try := range []struct {
 			bytes  string
 			status int
-			used   int64
+			used   budget.Credits
 		}{{"2400000", 200, 600}, {"2400000", 429, 600}, {"800000", 200, 800}, {"8000000", 400, 800}} {
 			resp, text := submit(try.bytes)
 			synctest.Wait()
-			if used := w.fleet.SlotsOut(); resp.StatusCode != try.status || used != try.used {
+			if used := w.fleet.Used("jobs", "", 0); resp.StatusCode != try.status || used != try.used {
 				t.Errorf("%s bytes: got %s %s, and %d thousand tokens are queued, want %d and %d", try.bytes,
 					resp.Status, text, used, try.status, try.used)
 			}
@@ -40,9 +40,9 @@ func TestBatchJobsTakeRoomUntilTheyEnd(t *testing.T) {
 		if resp, _ := p.call("/v1/batches/batch_1/cancel", "{}"); resp.StatusCode != 200 {
 			t.Errorf("cancel: got %s", resp.Status)
 		}
-		for _, left := range []int64{600, 600, 0} { // the first one gets on each time it is read
+		for _, left := range []budget.Credits{600, 600, 0} { // the first one gets on each time it is read
 			time.Sleep(time.Minute + time.Second) //nolint:forbidigo // in a bubble
-			if used := w.fleet.SlotsOut(); used != left {
+			if used := w.fleet.Used("jobs", "", 0); used != left {
 				t.Errorf("%d thousand tokens are queued, want %d", used, left)
 			}
 		}

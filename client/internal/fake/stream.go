@@ -6,53 +6,64 @@ import (
 	"time"
 
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/metadata"
-	"google.golang.org/grpc/status"
 
 	"github.com/leased-io/leased/transport/leasedv1"
 	"github.com/leased-io/leased/transport/wire"
 )
 
-// Streams says how a node deals with streams of calls. The zero value is as it should be.
-type Streams struct {
-	Unknown bool // it knows none
-	Deaf    bool // it reads nothing
-	Late    bool // it answers also when a call's time is over
+// StreamFaults are the faults of a node's Exchange streams. The zero value has none.
+type StreamFaults struct {
+	Unimplemented bool // the node does not have the method
+	NoRead        bool // the node never reads from the stream
+	Late          bool // an intercepted call gets its response even after its timeout
 }
 
-// SetStreams says how the node deals with the streams that are opened from now on.
-func (n *Node) SetStreams(s Streams) {
+// SetStreamFaults sets the faults of the Exchange streams that are opened from now on.
+func (n *Node) SetStreamFaults(f StreamFaults) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.streams = s
+	n.streamFaults = f
 }
 
-// OnStreams counts the streams that were opened to the node, and the calls on them.
+// OnStreams counts the Exchange streams that were opened to the node, and the calls on them.
 func (n *Node) OnStreams() (opened, calls int) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	return n.opened, n.streamCalls
+	return n.streams, n.streamCalls
 }
 
-// Exchange implements leasedv1.LeasesServer. Each call is one to the rest of the fake.
+// Exchange implements leasedv1.LeasesServer. While the node has no fault, batches and notices pass
+// through an Exchange stream to the server. Otherwise each batch is split, as a unary one is.
 func (n *Node) Exchange(
 	stream grpc.BidiStreamingServer[leasedv1.ExchangeRequest, leasedv1.ExchangeResponse],
 ) error {
 	n.mu.Lock()
-	n.opened++
-	how := n.streams
+	n.streams++
+	faults := n.streamFaults
 	n.mu.Unlock()
-	if how.Unknown {
+	if faults.Unimplemented {
 		return n.UnimplementedLeasesServer.Exchange(stream)
 	}
-	if how.Deaf {
+	if faults.NoRead {
 		<-stream.Context().Done()
 		return stream.Context().Err()
 	}
-	var deciding sync.WaitGroup
-	defer deciding.Wait()
+	var tasks sync.WaitGroup
+	defer tasks.Wait()
+	ctx, cancel := context.WithCancel(stream.Context())
+	defer cancel()
+	upstream, err := leasedv1.NewLeasesClient(n.upstream).Exchange(outgoing(ctx))
+	if err != nil {
+		return err
+	}
 	var sending sync.Mutex
+	send := func(resp *leasedv1.ExchangeResponse) error {
+		sending.Lock()
+		defer sending.Unlock()
+		return stream.Send(resp)
+	}
+	// The tasks can ignore errors: a broken stream also ends the loop below.
+	tasks.Go(func() { _ = relay(n, upstream.Recv, send) })
 	for {
 		req, err := stream.Recv()
 		if err != nil {
@@ -61,77 +72,79 @@ func (n *Node) Exchange(
 		n.mu.Lock()
 		n.streamCalls++
 		n.mu.Unlock()
-		deciding.Go(func() {
-			answer, err := n.decideOnStream(stream.Context(), req, how.Late)
-			if err != nil {
-				return // it is never answered
-			}
-			sending.Lock()
-			defer sending.Unlock()
-			stream.Send(answer) //nolint:errcheck // the client sees that it is broken
-		})
+		if intercept, blackhole := n.faults(); intercept != nil || blackhole {
+			tasks.Go(func() { _ = n.handleOnStream(ctx, req, faults.Late, send) })
+		} else if err := upstream.Send(n.recordBatch(req)); err != nil {
+			return err
+		}
 	}
 }
 
-func (n *Node) decideOnStream(
+// recordBatch records the requests of a batch, and returns the batch to forward.
+func (n *Node) recordBatch(req *leasedv1.ExchangeRequest) *leasedv1.ExchangeRequest {
+	for _, open := range req.GetOpenSessions().GetRequests() {
+		n.cluster.record(n.addr, open)
+	}
+	for i, acquire := range req.GetAcquire().GetRequests() {
+		n.cluster.record(n.addr, acquire)
+		req.GetAcquire().Requests[i] = n.cluster.rewrite(acquire)
+	}
+	for _, giveBack := range req.GetGiveBack().GetRequests() {
+		n.cluster.record(n.addr, giveBack)
+	}
+	return req
+}
+
+// handleOnStream passes a batch to handle and sends the response, unless the call has timed out.
+func (n *Node) handleOnStream(
 	ctx context.Context, req *leasedv1.ExchangeRequest, late bool,
-) (*leasedv1.ExchangeResponse, error) {
+	send func(*leasedv1.ExchangeResponse) error,
+) error {
 	if !late {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, time.Duration(req.GetTimeoutNanos()))
 		defer cancel()
 	}
-	named := &trailer{}
-	ctx = grpc.NewContextWithServerTransportStream(ctx, named)
-	answer := &leasedv1.ExchangeResponse{Id: req.GetId()}
-	var err error
-	switch c := req.GetCall().(type) {
-	case *leasedv1.ExchangeRequest_OpenSessions:
-		a := &leasedv1.ExchangeResponse_OpenSessions{}
-		a.OpenSessions, err = n.OpenSessions(ctx, c.OpenSessions)
-		answer.Answer = a
-	case *leasedv1.ExchangeRequest_Acquire:
-		a := &leasedv1.ExchangeResponse_Acquire{}
-		a.Acquire, err = n.AcquireBatch(ctx, c.Acquire)
-		answer.Answer = a
-	case *leasedv1.ExchangeRequest_GiveBack:
-		a := &leasedv1.ExchangeResponse_GiveBack{}
-		a.GiveBack, err = n.ReturnBatch(ctx, c.GiveBack)
-		answer.Answer = a
-	}
+	resp := &leasedv1.ExchangeResponse{Id: req.GetId(), Leader: n.cluster.currentLeader()}
+	r := req.ProtoReflect()
+	call := r.WhichOneof(r.Descriptor().Oneofs().ByName("call"))
+	batch, err := n.handle(ctx, "", r.Get(call).Message().Interface())
 	if ctx.Err() != nil {
-		return nil, ctx.Err()
+		return ctx.Err()
+	}
+	if err == nil {
+		err = setField(resp, call.Name(), batch) // the request and response fields have the same name
 	}
 	if err != nil {
-		if status.Code(err) == codes.OK {
-			return nil, err
+		resp.Answer = &leasedv1.ExchangeResponse_Failure{Failure: wire.EncodeFailure(err)}
+	}
+	return send(resp)
+}
+
+// Watch implements leasedv1.LeasesServer.
+func (n *Node) Watch(
+	req *leasedv1.WatchRequest, stream grpc.ServerStreamingServer[leasedv1.WatchResponse],
+) error {
+	if !n.cluster.recordWatch(req.GetBudgets()) {
+		return n.UnimplementedLeasesServer.Watch(req, stream)
+	}
+	upstream, err := leasedv1.NewLeasesClient(n.upstream).Watch(outgoing(stream.Context()), req)
+	if err != nil {
+		return err
+	}
+	return relay(n, upstream.Recv, stream.Send)
+}
+
+// relay copies the server's messages to the client until either stream breaks. It drops them while
+// the node is a blackhole.
+func relay[M any](n *Node, receive func() (M, error), send func(M) error) error {
+	for {
+		m, err := receive()
+		if _, blackhole := n.faults(); err == nil && !blackhole {
+			err = send(m)
 		}
-		answer.Answer = &leasedv1.ExchangeResponse_Failure{Failure: wire.EncodeFailure(err)}
+		if err != nil {
+			return err
+		}
 	}
-	answer.Leader = named.leader()
-	return answer, nil
-}
-
-// trailer takes what a call of its own would have put into its trailer.
-type trailer struct {
-	grpc.ServerTransportStream
-	mu sync.Mutex
-	md metadata.MD
-}
-
-// SetTrailer implements grpc.ServerTransportStream.
-func (t *trailer) SetTrailer(md metadata.MD) error {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	t.md = metadata.Join(md)
-	return nil
-}
-
-func (t *trailer) leader() string {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if v := t.md.Get(wire.LeaderTrailer); len(v) == 1 {
-		return v[0]
-	}
-	return ""
 }

@@ -38,7 +38,7 @@ func TestOneOfABatchIsRefused(t *testing.T) {
 			}
 		}
 		batch[4].Read = func(proto.Message) error { return errors.New("it makes no sense") }
-		f.Bend(func(_ context.Context, req any, decide func() (any, error)) (any, error) {
+		f.Intercept(func(_ context.Context, req any, decide func() (any, error)) (any, error) {
 			if r, ok := req.(*leasedv1.OpenSessionRequest); ok && r.GetKey() == "lost" {
 				return nil, fake.Lost()
 			}
@@ -111,7 +111,7 @@ func TestALostBatchIsSentAgain(t *testing.T) {
 		}
 		var mu sync.Mutex
 		decided := make(map[uint64]bool)
-		f.Bend(func(_ context.Context, req any, decide func() (any, error)) (any, error) {
+		f.Intercept(func(_ context.Context, req any, decide func() (any, error)) (any, error) {
 			answer, err := decide()
 			pass(10 * time.Millisecond) // so that others gather meanwhile
 			mu.Lock()
@@ -167,7 +167,7 @@ func TestALostBatchIsSentAgain(t *testing.T) {
 // TestWhoGaveUpIsNotSent: the request of a caller that left while it waited for its batch.
 func TestWhoGaveUpIsNotSent(t *testing.T) {
 	bubble(t, 1, func(t *testing.T, f *fake.Cluster, _ *Cluster, b *Batcher) {
-		f.Bend(func(_ context.Context, _ any, decide func() (any, error)) (any, error) {
+		f.Intercept(func(_ context.Context, _ any, decide func() (any, error)) (any, error) {
 			pass(time.Second)
 			return decide()
 		})
@@ -235,7 +235,7 @@ func TestTooManyCallsGoSlower(t *testing.T) {
 	bubble(t, 1, func(t *testing.T, f *fake.Cluster, _ *Cluster, b *Batcher) {
 		until := time.Now().Add(time.Second)
 		var refused atomic.Uint64 // calls
-		f.Bend(func(_ context.Context, _ any, decide func() (any, error)) (any, error) {
+		f.Intercept(func(_ context.Context, _ any, decide func() (any, error)) (any, error) {
 			if time.Now().Before(until) {
 				refused.Store(b.Counts().Calls)
 				return nil, fake.Refuse(codes.ResourceExhausted, wire.ReasonTooFast, "")

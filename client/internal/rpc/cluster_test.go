@@ -94,7 +94,7 @@ func TestAFormerLeaderThatStandsStillHoldsNobodyUp(t *testing.T) {
 // TestAnImpatientCallerSaysNothingOfTheEndpoint, even if that answers later.
 func TestAnImpatientCallerSaysNothingOfTheEndpoint(t *testing.T) {
 	bubble(t, 3, func(t *testing.T, f *fake.Cluster, c *Cluster, _ *Batcher) {
-		f.Bend(func(_ context.Context, _ any, decide func() (any, error)) (any, error) {
+		f.Intercept(func(_ context.Context, _ any, decide func() (any, error)) (any, error) {
 			pass(100 * time.Millisecond)
 			return decide()
 		})

@@ -1,40 +1,20 @@
 package rpc
 
 import (
-	"context"
 	"strings"
 	"testing"
 	"time"
 
-	"google.golang.org/grpc"
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/metadata"
-
 	"github.com/leased-io/leased/client/internal/fake"
-	"github.com/leased-io/leased/transport/wire"
 )
-
-// belongsTo has a node name its cluster, and refuse calls for another one as a coordinator does.
-func belongsTo(cluster, before string) fake.Bend {
-	return func(ctx context.Context, _ any, decide func() (any, error)) (any, error) {
-		_ = grpc.SetHeader(ctx, metadata.Pairs(
-			wire.ClusterHeader, cluster, wire.ClusterBeforeHeader, before))
-		for _, named := range metadata.ValueFromIncomingContext(ctx, wire.ClusterHeader) {
-			if named != cluster && named != before {
-				return nil, fake.Refuse(codes.FailedPrecondition, wire.ReasonOtherCluster, "another cluster")
-			}
-		}
-		return decide()
-	}
-}
 
 // TestEndpointsOfTwoClusters: if a client's endpoints are of two clusters when it starts, it
 // refuses to work and names them. It works once they are put right.
 func TestEndpointsOfTwoClusters(t *testing.T) {
 	bubbleOf(t, Config{Unary: true}, 2, func(t *testing.T, f *fake.Cluster, _ *Cluster, b *Batcher) {
 		a, other := f.Addrs()[0], f.Addrs()[1]
-		f.Node(a).Bend(belongsTo("aaaa", ""))
-		f.Node(other).Bend(belongsTo("bbbb", ""))
+		f.Node(a).SetClusterID("aaaa", "")
+		f.Node(other).SetClusterID("bbbb", "")
 		if err := open(b); err != nil {
 			t.Fatal(err)
 		}
@@ -46,7 +26,8 @@ func TestEndpointsOfTwoClusters(t *testing.T) {
 				t.Errorf("got %v, which does not name %s", err, part)
 			}
 		}
-		f.Bend(belongsTo("aaaa", "bbbb"))
+		f.Node(a).SetClusterID("aaaa", "bbbb")
+		f.Node(other).SetClusterID("aaaa", "bbbb")
 		pass(2 * splitFor)
 		if err := open(b); err != nil {
 			t.Errorf("after they were put right: %v", err)
@@ -58,13 +39,14 @@ func TestEndpointsOfTwoClusters(t *testing.T) {
 // out.
 func TestAnEndpointThatOthersTookOver(t *testing.T) {
 	bubbleOf(t, Config{Unary: true}, 2, func(t *testing.T, f *fake.Cluster, c *Cluster, b *Batcher) {
-		f.Bend(belongsTo("aaaa", ""))
+		f.Node("a:1").SetClusterID("aaaa", "")
+		f.Node("b:1").SetClusterID("aaaa", "")
 		if err := open(b); err != nil {
 			t.Fatal(err)
 		}
 		pass(time.Second)
 		lost := c.Leader()
-		f.Node(lost).Bend(belongsTo("bbbb", ""))
+		f.Node(lost).SetClusterID("bbbb", "")
 		err := open(b)
 		wantErr(t, err, ErrUnavailable)
 		for range 3 {
@@ -82,18 +64,19 @@ func TestAnEndpointThatOthersTookOver(t *testing.T) {
 // restores it may call the new one before it names the lost one.
 func TestClientsFollowARestore(t *testing.T) {
 	bubbleOf(t, Config{Unary: true}, 1, func(t *testing.T, f *fake.Cluster, c *Cluster, b *Batcher) {
-		f.Bend(belongsTo("lost", ""))
+		n := f.Node("a:1")
+		n.SetClusterID("lost", "")
 		if err := open(b); err != nil {
 			t.Fatal(err)
 		}
-		f.Bend(belongsTo("aaaa", ""))
+		n.SetClusterID("aaaa", "")
 		wantErr(t, open(b), ErrUnavailable)
 		c.ForgetCluster()
 		if err := open(b); err != nil {
 			t.Fatal(err)
 		}
-		for _, next := range []fake.Bend{belongsTo("bbbb", "aaaa"), belongsTo("cccc", "bbbb")} {
-			f.Bend(next)
+		for _, ids := range [][2]string{{"bbbb", "aaaa"}, {"cccc", "bbbb"}} {
+			n.SetClusterID(ids[0], ids[1])
 			if err := open(b); err != nil {
 				t.Errorf("got %v", err)
 			}

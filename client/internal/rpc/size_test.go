@@ -16,7 +16,7 @@ import (
 func TestLargeAnswersAreRead(t *testing.T) {
 	bubble(t, 1, func(t *testing.T, f *fake.Cluster, c *Cluster, _ *Batcher) {
 		large := strings.Repeat("x", 8<<20)
-		f.Bend(func(context.Context, any, func() (any, error)) (any, error) {
+		f.Intercept(func(context.Context, any, func() (any, error)) (any, error) {
 			return &leasedv1.BackupResponse{Digest: large}, nil
 		})
 		err := c.Call(within(t, time.Minute), func(ctx context.Context, node *Node) error {

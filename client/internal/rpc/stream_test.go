@@ -34,7 +34,7 @@ func TestBatchesShareAStream(t *testing.T) {
 func TestANodeThatKnowsNoStreams(t *testing.T) {
 	bubble(t, 1, func(t *testing.T, f *fake.Cluster, _ *Cluster, b *Batcher) {
 		n := f.Node("a:1")
-		n.SetStreams(fake.Streams{Unknown: true})
+		n.SetStreamFaults(fake.StreamFaults{Unimplemented: true})
 		for range 2 {
 			if err := open(b); err != nil {
 				t.Fatal(err)
@@ -44,7 +44,7 @@ func TestANodeThatKnowsNoStreams(t *testing.T) {
 			t.Errorf("%d streams, %d calls, after %s, want one attempt that costs no time",
 				opened, calls, time.Since(f.Born))
 		}
-		n.SetStreams(fake.Streams{})
+		n.SetStreamFaults(fake.StreamFaults{})
 		pass(unaryFor + time.Second)
 		if err := open(b); err != nil {
 			t.Fatal(err)
@@ -60,7 +60,7 @@ func TestANodeThatKnowsNoStreams(t *testing.T) {
 func TestABrokenStream(t *testing.T) {
 	bubble(t, 1, func(t *testing.T, f *fake.Cluster, _ *Cluster, b *Batcher) {
 		n := f.Node("a:1")
-		n.Bend(func(ctx context.Context, _ any, _ func() (any, error)) (any, error) {
+		n.Intercept(func(ctx context.Context, _ any, _ func() (any, error)) (any, error) {
 			<-ctx.Done()
 			return nil, ctx.Err()
 		})
@@ -73,7 +73,7 @@ func TestABrokenStream(t *testing.T) {
 		if !ok || undecided.Harmless || undecided.Redirected {
 			t.Errorf("got %v, want that nobody knows", err)
 		}
-		n.Bend(nil)
+		n.Intercept(nil)
 		n.Start()
 		pass(time.Minute)
 		if err := open(b); err != nil {
@@ -89,7 +89,7 @@ func TestABrokenStream(t *testing.T) {
 // could not be sent.
 func TestAStreamToANodeThatReadsNothing(t *testing.T) {
 	bubble(t, 1, func(t *testing.T, f *fake.Cluster, c *Cluster, _ *Batcher) {
-		f.Node("a:1").SetStreams(fake.Streams{Deaf: true})
+		f.Node("a:1").SetStreamFaults(fake.StreamFaults{NoRead: true})
 		req := &leasedv1.OpenSessionsRequest{}
 		for range MaxBatch {
 			req.Requests = append(req.Requests, &leasedv1.OpenSessionRequest{
@@ -115,8 +115,8 @@ func TestAStreamToANodeThatReadsNothing(t *testing.T) {
 func TestALateAnswerIsDropped(t *testing.T) {
 	bubble(t, 1, func(t *testing.T, f *fake.Cluster, c *Cluster, _ *Batcher) {
 		n := f.Node("a:1")
-		n.SetStreams(fake.Streams{Late: true})
-		n.Bend(func(_ context.Context, _ any, decide func() (any, error)) (any, error) {
+		n.SetStreamFaults(fake.StreamFaults{Late: true})
+		n.Intercept(func(_ context.Context, _ any, decide func() (any, error)) (any, error) {
 			answer, err := decide()
 			pass(time.Second)
 			return answer, err

@@ -54,9 +54,10 @@ func (r *revisions) want(t *testing.T, want map[string]uint64) {
 // another node when its own is gone, with what has changed meanwhile.
 func TestOneStreamForAllLimiters(t *testing.T) {
 	bubble(t, 3, func(t *testing.T, f *fake.Cluster, c *Cluster, _ *Batcher) {
-		f.TellChanges()
+		f.EnableWatch()
+		latest := map[string]uint64{}
 		for _, name := range []string{"a", "b", "c"} {
-			f.Put(name, perMinute(5))
+			latest[name] = f.Put(name, perMinute(5))
 		}
 		w, heard := watch(t, c, "a", "b", "b", "c")
 		pass(time.Second)
@@ -64,7 +65,7 @@ func TestOneStreamForAllLimiters(t *testing.T) {
 		if !slices.Equal(names, []string{"a", "b", "c"}) || streams > 3 {
 			t.Errorf("%d streams were opened, the last about %v", streams, names)
 		}
-		heard.want(t, map[string]uint64{"a": 1, "b": 1, "c": 1})
+		heard.want(t, latest)
 		w.Remove("b")
 		w.Remove("c")
 		if heard.resumes != 0 {
@@ -77,10 +78,10 @@ func TestOneStreamForAllLimiters(t *testing.T) {
 		}
 		w.mu.Unlock()
 		pass(rewatchMax)
-		f.Put("b", perMinute(7))
+		latest["b"] = f.Put("b", perMinute(7))
 		f.Delete("c")
 		pass(time.Second)
-		heard.want(t, map[string]uint64{"a": 1, "b": 2, "c": 1})
+		heard.want(t, latest) // the deletion of c is not reported
 		if heard.resumes != 1 {
 			t.Errorf("resumed %d times, want once", heard.resumes)
 		}
@@ -90,7 +91,7 @@ func TestOneStreamForAllLimiters(t *testing.T) {
 // TestASilentStreamIsGivenUp: one whose node says nothing any more, for whatever reason.
 func TestASilentStreamIsGivenUp(t *testing.T) {
 	bubble(t, 2, func(t *testing.T, f *fake.Cluster, c *Cluster, _ *Batcher) {
-		f.TellChanges()
+		f.EnableWatch()
 		_, heard := watch(t, c, "llm")
 		pass(time.Second)
 		_, before := f.Watched()
