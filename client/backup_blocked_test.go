@@ -5,6 +5,7 @@ import (
 	"os"
 	"testing"
 
+	"github.com/leased-io/leased/client/admin"
 	"github.com/leased-io/leased/core/budget"
 )
 
@@ -15,7 +16,7 @@ func TestOldBackupKeepsBlocks(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	b, err := ParseBackup(data)
+	b, err := admin.ParseBackup(data)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -47,8 +48,8 @@ func TestBackupVersion(t *testing.T) {
 	} {
 		l := perMinute("requests", tt.amount)
 		l.Blocked = tt.blocked
-		data := Backup{Budgets: []budget.Budget{{Name: "a", Limits: []budget.Limit{l}}}}.Encode()
-		got, err := ParseBackup(data)
+		data := admin.Backup{Budgets: []budget.Budget{{Name: "a", Limits: []budget.Limit{l}}}}.Encode()
+		got, err := admin.ParseBackup(data)
 		if err != nil || got.Budgets[0].Limits[0].InForce() != l.InForce() ||
 			got.AssumedBlocked() != nil || !bytes.Contains(data, []byte(`"version": `+tt.version)) {
 			t.Errorf("%+v: got %+v, %v from %s", tt, got, err, data)

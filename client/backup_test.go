@@ -14,6 +14,7 @@ import (
 	"golang.org/x/text/encoding/unicode"
 	"google.golang.org/grpc/codes"
 
+	"github.com/leased-io/leased/client/admin"
 	"github.com/leased-io/leased/client/internal/fake"
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/transport/leasedv1"
@@ -56,9 +57,9 @@ func (b *fakeBackups) intercept(
 }
 
 // aBackup is one of three budgets.
-func aBackup() Backup {
-	b := Backup{ClusterTime: time.Hour, AppliedIndex: 9, Digest: "d1", DriftPPM: 5000,
-		Last: Serials{Session: 1, Lease: 2, Limit: 3, Revision: 4}}
+func aBackup() admin.Backup {
+	b := admin.Backup{ClusterTime: time.Hour, AppliedIndex: 9, Digest: "d1", DriftPPM: 5000,
+		Last: admin.Serials{Session: 1, Lease: 2, Limit: 3, Revision: 4}}
 	for _, name := range []string{"a", "b", "c"} {
 		b.Budgets = append(b.Budgets,
 			budget.Budget{Name: name, Keyed: name == "b", Limits: []budget.Limit{
@@ -69,7 +70,8 @@ func aBackup() Backup {
 	b.Budgets[2].Sharing = &budget.Sharing{By: "team", Reserved: 5,
 		Weights:    []budget.Portion{{Tenant: "web", N: 3}},
 		Guaranteed: []budget.Portion{{Tenant: "batch", N: 20}}}
-	b.Removed = []RemovedLimit{{Out: time.Second}, {Budget: "a", Metric: "tokens", Out: time.Hour}}
+	b.Removed = []admin.RemovedLimit{{Out: time.Second},
+		{Budget: "a", Metric: "tokens", Out: time.Hour}}
 	return b
 }
 
@@ -85,12 +87,12 @@ func TestBackupIsRead(t *testing.T) {
 			fake.backup.Budgets = append(fake.backup.Budgets, wire.EncodeBudget(b))
 		}
 		f.Intercept(fake.intercept)
-		got, err := c.Backup(within(t, time.Minute))
+		got, err := c.Admin().Backup(within(t, time.Minute))
 		if err != nil || got.ID() != want.ID() {
 			t.Fatalf("got %+v, %v; want %+v", got, err, want)
 		}
 		fake.backup.Budgets[1].Limits = nil // an answer that does not hold is no answer
-		_, err = c.Backup(within(t, time.Second))
+		_, err = c.Admin().Backup(within(t, time.Second))
 		wantErr(t, err, ErrUnavailable, context.DeadlineExceeded)
 	})
 }
@@ -104,10 +106,10 @@ func TestRestore(t *testing.T) {
 		f.Intercept(fake.intercept)
 		f.Put("c", perMinute("requests", 7))
 		var told []string
-		tell := func(r RestoredBudget) {
+		tell := func(r admin.RestoredBudget) {
 			told = append(told, fmt.Sprint(r.Budget.Name, " ", r.Created, " ", r.Differs))
 		}
-		if already, err := c.Restore(ctx, b, tell); err != nil || !already {
+		if already, err := c.Admin().Restore(ctx, b, tell); err != nil || !already {
 			t.Fatalf("got %v, %v; want true: the first attempt did it", already, err)
 		}
 		if want := []string{"a true false", "b true false", "c false true"}; !slices.Equal(told, want) {
@@ -119,12 +121,12 @@ func TestRestore(t *testing.T) {
 				t.Errorf("asked to restore %v", req)
 			}
 		}
-		st, err := c.GetBudget(ctx, "b", "")
+		st, err := c.Admin().GetBudget(ctx, "b", "")
 		if err != nil || !st.Budget.Equal(b.Budgets[1].Canonical()) {
 			t.Errorf("got %+v, %v", st, err)
 		}
 		told = nil
-		if already, err := c.Restore(ctx, b, tell); err != nil || !already ||
+		if already, err := c.Admin().Restore(ctx, b, tell); err != nil || !already ||
 			told[0] != "a false false" || told[2] != "c false true" {
 			t.Errorf("again: got %v, %v, told %q", already, err, told)
 		}
@@ -137,23 +139,23 @@ func TestRestoreIsRefused(t *testing.T) {
 		fake := &fakeBackups{drift: b.DriftPPM, notNew: true}
 		f.Intercept(fake.intercept)
 		begin := time.Now()
-		_, err := c.Restore(ctx, b, nil)
+		_, err := c.Admin().Restore(ctx, b, nil)
 		wantErr(t, err, ErrNotNew)
 		if time.Since(begin) > time.Second || !strings.Contains(err.Error(), "has had budgets") {
 			t.Errorf("after %v: %v", time.Since(begin), err)
 		}
 		fake.notNew, fake.drift = false, b.DriftPPM+1
-		_, err = c.Restore(ctx, b, nil)
+		_, err = c.Admin().Restore(ctx, b, nil)
 		wantErr(t, err, ErrInvalid)
 		if len(fake.restored) > 0 || !strings.Contains(err.Error(), "max_clock_drift: is 5001") {
 			t.Errorf("restored %d times: %v", len(fake.restored), err)
 		}
 		b.Budgets[2].Name = "a"
-		_, err = c.Restore(ctx, b, nil)
+		_, err = c.Admin().Restore(ctx, b, nil)
 		wantErr(t, err, ErrInvalid)
 		fake.drift = 5000
-		cut := func(RestoredBudget) { fake.down = true }
-		_, err = c.Restore(within(t, 5*time.Second), aBackup(), cut)
+		cut := func(admin.RestoredBudget) { fake.down = true }
+		_, err = c.Admin().Restore(within(t, 5*time.Second), aBackup(), cut)
 		wantErr(t, err, ErrUnavailable)
 		if !strings.Contains(err.Error(), "1 of 3 budgets were restored") {
 			t.Errorf("got %v, want how far it came", err)
@@ -164,12 +166,12 @@ func TestRestoreIsRefused(t *testing.T) {
 func TestBackupFiles(t *testing.T) {
 	want := aBackup()
 	data := want.Encode()
-	got, err := ParseBackup(data)
+	got, err := admin.ParseBackup(data)
 	if err != nil || got.ID() != want.ID() || !bytes.Equal(got.Encode(), data) {
 		t.Fatalf("got %+v, %v", got, err)
 	}
 	spaced := bytes.ReplaceAll(data, []byte("\n"), []byte("\r\n\t"))
-	if got, err := ParseBackup(spaced); err != nil || got.ID() != want.ID() {
+	if got, err := admin.ParseBackup(spaced); err != nil || got.ID() != want.ID() {
 		t.Errorf("with other white space: got %v", err)
 	}
 	// As Notepad saves it, and as PowerShell writes the output of a command.
@@ -178,7 +180,7 @@ func TestBackupFiles(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, data := range [][]byte{append([]byte("\xef\xbb\xbf"), data...), windows} {
-		if got, err := ParseBackup(data); err != nil || got.ID() != want.ID() {
+		if got, err := admin.ParseBackup(data); err != nil || got.ID() != want.ID() {
 			t.Errorf("with the encoding of %.8q: got %v", data, err)
 		}
 	}
@@ -192,11 +194,11 @@ func TestBackupFiles(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got, err := ParseBackup(sorted); err != nil || got.ID() != want.ID() {
+	if got, err := admin.ParseBackup(sorted); err != nil || got.ID() != want.ID() {
 		t.Errorf("with sorted fields: got %v", err)
 	}
-	none := Backup{Digest: "d"}
-	if got, err := ParseBackup(none.Encode()); err != nil || got.ID() != none.ID() {
+	none := admin.Backup{Digest: "d"}
+	if got, err := admin.ParseBackup(none.Encode()); err != nil || got.ID() != none.ID() {
 		t.Errorf("of an empty cluster: got %v", err)
 	}
 	// Any other byte makes it another file, or none.
@@ -206,23 +208,23 @@ func TestBackupFiles(t *testing.T) {
 		}
 		bad := bytes.Clone(data)
 		bad[i] ^= 1
-		if _, err := ParseBackup(bad); !errors.Is(err, ErrInvalid) {
+		if _, err := admin.ParseBackup(bad); !errors.Is(err, ErrInvalid) {
 			t.Fatalf("byte %d, %q for %q: got %v, want ErrInvalid", i, bad[i], data[i], err)
 		}
-		if _, err := ParseBackup(data[:i]); !errors.Is(err, ErrInvalid) {
+		if _, err := admin.ParseBackup(data[:i]); !errors.Is(err, ErrInvalid) {
 			t.Fatalf("cut to %d bytes: got %v, want ErrInvalid", i, err)
 		}
 	}
 }
 
 // sealed is a backup's file with some text replaced, and the checksum right again if it can be.
-func sealed(b Backup, old, by string) string {
+func sealed(b admin.Backup, old, by string) string {
 	return strings.Replace(string(b.Encode()), old, by, 1)
 }
 
 func TestBackupFilesAreRefused(t *testing.T) {
 	good := aBackup()
-	with := func(change func(b *Backup)) string {
+	with := func(change func(b *admin.Backup)) string {
 		b := aBackup()
 		change(&b)
 		return string(b.Encode())
@@ -252,22 +254,22 @@ func TestBackupFilesAreRefused(t *testing.T) {
 			"applied_index: unexpected string"},
 		"another amount": {sealed(good, `"amount": 10`, `"amount": 11`), `checksum: is "`},
 		"no checksum":    {sealed(good, good.ID(), ""), `checksum: is "", but the content has checksum`},
-		"a past time":    {with(func(b *Backup) { b.ClusterTime = -1 }), "cluster_time_ns: is -1"},
-		"too much drift": {with(func(b *Backup) { b.DriftPPM = 1e9 }),
+		"a past time":    {with(func(b *admin.Backup) { b.ClusterTime = -1 }), "cluster_time_ns: is -1"},
+		"too much drift": {with(func(b *admin.Backup) { b.DriftPPM = 1e9 }),
 			"max_clock_drift_ppm: is 1000000000"},
-		"numbers too far": {with(func(b *Backup) { b.Last.Limit = 1 << 53 }),
+		"numbers too far": {with(func(b *admin.Backup) { b.Last.Limit = 1 << 53 }),
 			"last.limit: is 9007199254740992, must be at most 8989607068696576"},
-		"a budget twice": {with(func(b *Backup) { b.Budgets[1].Name = "a" }),
+		"a budget twice": {with(func(b *admin.Backup) { b.Budgets[1].Name = "a" }),
 			`budgets[1].name: is "a" after "a"`},
-		"a bad budget": {with(func(b *Backup) { b.Budgets[1].Limits = nil }),
+		"a bad budget": {with(func(b *admin.Backup) { b.Budgets[1].Limits = nil }),
 			"budgets[1]: limits: 0 limits"},
-		"a removed limit twice": {with(func(b *Backup) { b.Removed[0] = b.Removed[1] }),
+		"a removed limit twice": {with(func(b *admin.Backup) { b.Removed[0] = b.Removed[1] }),
 			`removed[1]: is "tokens" of budget "a", must be sorted`},
-		"a removed limit for ever": {with(func(b *Backup) { b.Removed[1].Out = 1 << 62 }),
+		"a removed limit for ever": {with(func(b *admin.Backup) { b.Removed[1].Out = 1 << 62 }),
 			"removed[1].out_ns: is 4611686018427387904"},
-		"too long": {strings.Repeat(" ", MaxBackupSize+1), "the maximum for a backup is 67108864"},
+		"too long": {strings.Repeat(" ", admin.MaxBackupSize+1), "the maximum for a backup is 67108864"},
 	} {
-		_, err := ParseBackup([]byte(tt.file))
+		_, err := admin.ParseBackup([]byte(tt.file))
 		if !errors.Is(err, ErrInvalid) || !strings.Contains(err.Error(), tt.want) {
 			t.Errorf("%s: got %v, want %s", name, err, tt.want)
 		}
@@ -277,14 +279,14 @@ func TestBackupFilesAreRefused(t *testing.T) {
 // FuzzParseBackup: what is read is valid, and is what was written.
 func FuzzParseBackup(f *testing.F) {
 	f.Add(aBackup().Encode())
-	f.Add(Backup{}.Encode())
+	f.Add(admin.Backup{}.Encode())
 	f.Add([]byte(`{"form": "leased backup", "version": 1}`))
 	f.Fuzz(func(t *testing.T, data []byte) {
-		b, err := ParseBackup(data)
+		b, err := admin.ParseBackup(data)
 		if err != nil {
 			return
 		}
-		if again, err := ParseBackup(b.Encode()); err != nil || again.ID() != b.ID() {
+		if again, err := admin.ParseBackup(b.Encode()); err != nil || again.ID() != b.ID() {
 			t.Fatalf("%+v is not itself after a file: %+v, %v", b, again, err)
 		}
 	})

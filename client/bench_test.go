@@ -201,7 +201,7 @@ func BenchmarkCountKey(b *testing.B) {
 	k, keys := heldKeys(b, 100, counted(), aDay("requests"))
 	b.ReportAllocs()
 	for i := 0; b.Loop(); i++ {
-		if d := k.AllowKey(keys[i%len(keys)], 1); d.Verdict != Allowed {
+		if d := k.For(keys[i%len(keys)]).AllowN(1); d.Verdict != Allowed {
 			b.Fatal(d.Err())
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/leased-io/leased/client/admin"
 	"github.com/leased-io/leased/client/internal/fake"
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/transport/leasedv1"
@@ -19,17 +20,17 @@ func TestBudgetsArePutReadAndDeleted(t *testing.T) {
 		llm := budget.Budget{Name: "llm", Limits: []budget.Limit{
 			perMinute("requests", 10), perMinute("tokens", 1000),
 		}}
-		for _, want := range []PutResult{
+		for _, want := range []admin.PutResult{
 			{Revision: 1, Created: true, Changed: true}, {Revision: 1},
 		} {
-			got, err := c.PutBudget(ctx, llm)
+			got, err := c.Admin().PutBudget(ctx, llm)
 			if err != nil || got != want {
 				t.Fatalf("put: got %+v, %v; want %+v", got, err, want)
 			}
 		}
 		l := open(t, c, "llm")
 		want(t, l.AllowCost(Cost{"requests": 1, "tokens": 1}), Allowed)
-		got, err := c.GetBudget(ctx, "llm", "")
+		got, err := c.Admin().GetBudget(ctx, "llm", "")
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -39,17 +40,17 @@ func TestBudgetsArePutReadAndDeleted(t *testing.T) {
 		if u := got.Limits[1]; u.Limit != llm.Limits[1] || u.Used < 1 || u.EndsIn > time.Minute {
 			t.Errorf("got usage %+v", u)
 		}
-		all, err := c.Budgets(ctx)
+		all, err := c.Admin().Budgets(ctx)
 		if err != nil || len(all) != 1 || all[0].Revision != 1 {
 			t.Errorf("list: got %+v, %v", all, err)
 		}
-		if err := c.DeleteBudget(ctx, "llm"); err != nil {
+		if err := c.Admin().DeleteBudget(ctx, "llm"); err != nil {
 			t.Fatal(err)
 		}
-		wantErr(t, c.DeleteBudget(ctx, "llm"), ErrUnknownBudget)
-		_, err = c.GetBudget(ctx, "llm", "")
+		wantErr(t, c.Admin().DeleteBudget(ctx, "llm"), ErrUnknownBudget)
+		_, err = c.Admin().GetBudget(ctx, "llm", "")
 		wantErr(t, err, ErrUnknownBudget)
-		_, err = c.PutBudget(ctx, budget.Budget{Name: "none"})
+		_, err = c.Admin().PutBudget(ctx, budget.Budget{Name: "none"})
 		wantErr(t, err, ErrInvalid)
 	})
 }
@@ -65,7 +66,7 @@ func TestDeleteWithUnknownOutcomeIsDone(t *testing.T) {
 			}
 			return resp, err
 		})
-		if err := c.DeleteBudget(within(t, time.Minute), "llm"); err != nil {
+		if err := c.Admin().DeleteBudget(within(t, time.Minute), "llm"); err != nil {
 			t.Errorf("got %v, want none: the first attempt did it", err)
 		}
 	})
@@ -75,7 +76,7 @@ func TestAdminEndsWithItsContext(t *testing.T) {
 	bubble(t, 3, func(t *testing.T, f *fake.Cluster, c *Client) {
 		f.Lead("")
 		start := time.Now()
-		_, err := c.PutBudget(within(t, 7*time.Second), budgetOf(10))
+		_, err := c.Admin().PutBudget(within(t, 7*time.Second), budgetOf(10))
 		wantErr(t, err, ErrUnavailable, context.DeadlineExceeded)
 		if took := time.Since(start); took > 7*time.Second {
 			t.Errorf("took %s, want 7s", took)
@@ -90,7 +91,7 @@ func budgetOf(amount budget.Credits) budget.Budget {
 // wantConflict wants a refusal that tells the revision in force.
 func wantConflict(t *testing.T, err error, revision uint64, unknown bool) {
 	t.Helper()
-	conflict, ok := errors.AsType[*ConflictError](err)
+	conflict, ok := errors.AsType[*admin.ConflictError](err)
 	if !ok || !errors.Is(err, ErrConflict) || conflict.Revision != revision ||
 		conflict.Unknown != unknown || errors.Is(err, ErrUnavailable) != unknown {
 		t.Errorf("got %v, want a conflict with revision %d, unknown %t", err, revision, unknown)
@@ -100,27 +101,28 @@ func wantConflict(t *testing.T, err error, revision uint64, unknown bool) {
 func TestChangesOnCondition(t *testing.T) {
 	bubble(t, 3, func(t *testing.T, _ *fake.Cluster, c *Client) {
 		ctx := within(t, time.Minute)
-		_, err := c.PutBudget(ctx, budgetOf(10), IfRevision(3))
+		_, err := c.Admin().PutBudget(ctx, budgetOf(10), admin.IfRevision(3))
 		wantConflict(t, err, 0, false)
-		if _, err := c.PutBudget(ctx, budgetOf(10), IfAbsent()); err != nil {
+		if _, err := c.Admin().PutBudget(ctx, budgetOf(10), admin.IfAbsent()); err != nil {
 			t.Fatal(err)
 		}
-		_, err = c.PutBudget(ctx, budgetOf(20), IfAbsent())
+		_, err = c.Admin().PutBudget(ctx, budgetOf(20), admin.IfAbsent())
 		wantConflict(t, err, 1, false)
-		if got, err := c.PutBudget(ctx, budgetOf(20), IfRevision(1)); err != nil || got.Revision != 2 {
+		got, err := c.Admin().PutBudget(ctx, budgetOf(20), admin.IfRevision(1))
+		if err != nil || got.Revision != 2 {
 			t.Errorf("got %+v %v", got, err)
 		}
-		set := LimitSetting{Metric: "requests", Amount: 5}
-		_, err = c.SetLimit(ctx, "llm", set, IfRevision(1))
+		set := admin.LimitSetting{Metric: "requests", Amount: 5}
+		_, err = c.Admin().SetLimit(ctx, "llm", set, admin.IfRevision(1))
 		wantConflict(t, err, 2, false)
-		got, err := c.SetLimit(ctx, "llm", set, IfRevision(2))
-		if err != nil || got != (PutResult{Revision: 3, Changed: true, Complies: time.Minute}) {
+		got, err = c.Admin().SetLimit(ctx, "llm", set, admin.IfRevision(2))
+		if err != nil || got != (admin.PutResult{Revision: 3, Changed: true, Complies: time.Minute}) {
 			t.Errorf("got %+v %v", got, err)
 		}
-		_, err = c.SetLimit(ctx, "none", set)
+		_, err = c.Admin().SetLimit(ctx, "none", set)
 		wantErr(t, err, ErrUnknownBudget)
-		wantConflict(t, c.DeleteBudget(ctx, "llm", IfRevision(2)), 3, false)
-		if err := c.DeleteBudget(ctx, "llm", IfRevision(3)); err != nil {
+		wantConflict(t, c.Admin().DeleteBudget(ctx, "llm", admin.IfRevision(2)), 3, false)
+		if err := c.Admin().DeleteBudget(ctx, "llm", admin.IfRevision(3)); err != nil {
 			t.Error(err)
 		}
 	})
@@ -154,12 +156,12 @@ func TestAnUnknownOutcomeIsNoConflict(t *testing.T) {
 			}
 			return nil, fake.Lost()
 		})
-		got, err := c.PutBudget(within(t, time.Minute), budgetOf(20), IfRevision(1))
+		got, err := c.Admin().PutBudget(within(t, time.Minute), budgetOf(20), admin.IfRevision(1))
 		if err != nil || got.Revision != 2 || got.Changed {
 			t.Errorf("got %+v %v, want its own work", got, err)
 		}
 		somebody = true
-		_, err = c.PutBudget(within(t, time.Minute), budgetOf(30), IfRevision(2))
+		_, err = c.Admin().PutBudget(within(t, time.Minute), budgetOf(30), admin.IfRevision(2))
 		wantConflict(t, err, 4, true)
 	})
 }
@@ -175,7 +177,7 @@ func TestPatchesAreNotLost(t *testing.T) {
 			return nil
 		}
 		tried := 0
-		got, err := c.PatchBudget(ctx, "llm", func(b *budget.Budget) error {
+		got, err := c.Admin().PatchBudget(ctx, "llm", func(b *budget.Budget) error {
 			if tried++; tried <= 3 {
 				f.Put("llm", perMinute("requests", budget.Credits(100*tried)))
 			}
@@ -184,11 +186,12 @@ func TestPatchesAreNotLost(t *testing.T) {
 		if err != nil || !got.Changed || tried != 4 {
 			t.Errorf("got %+v %v after %d tries", got, err, tried)
 		}
-		if st, err := c.GetBudget(ctx, "llm", ""); err != nil || st.Budget.Limits[0].Amount != 301 {
+		st, err := c.Admin().GetBudget(ctx, "llm", "")
+		if err != nil || st.Budget.Limits[0].Amount != 301 {
 			t.Errorf("got %+v %v, want 301", st, err)
 		}
 		tried = 0
-		_, err = c.PatchBudget(ctx, "llm", func(b *budget.Budget) error {
+		_, err = c.Admin().PatchBudget(ctx, "llm", func(b *budget.Budget) error {
 			tried++
 			f.Put("llm", perMinute("requests", budget.Credits(1000*tried)))
 			return more(b)
@@ -197,9 +200,9 @@ func TestPatchesAreNotLost(t *testing.T) {
 			t.Errorf("tried %d times, want 16", tried)
 		}
 		sorry := errors.New("sorry")
-		_, err = c.PatchBudget(ctx, "llm", func(*budget.Budget) error { return sorry })
+		_, err = c.Admin().PatchBudget(ctx, "llm", func(*budget.Budget) error { return sorry })
 		wantErr(t, err, sorry)
-		_, err = c.PatchBudget(ctx, "none", more)
+		_, err = c.Admin().PatchBudget(ctx, "none", more)
 		wantErr(t, err, ErrUnknownBudget)
 	})
 }
@@ -216,7 +219,7 @@ func TestAPatchWithUnknownOutcomeIsMadeOnce(t *testing.T) {
 			return nil, fake.Lost()
 		})
 		made := 0
-		_, err := c.PatchBudget(within(t, time.Minute), "llm", func(b *budget.Budget) error {
+		_, err := c.Admin().PatchBudget(within(t, time.Minute), "llm", func(b *budget.Budget) error {
 			made++
 			b.Limits[0].Amount++
 			return nil

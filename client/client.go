@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/leased-io/leased/client/admin"
 	"github.com/leased-io/leased/client/internal/inside"
 	"github.com/leased-io/leased/client/internal/rpc"
 	"github.com/leased-io/leased/core/budget"
@@ -27,9 +28,8 @@ const (
 	keyLifetime     = "lifetime"
 )
 
-// Client is a connection to a leased cluster. It opens limiters and manages budgets. A process
-// needs only one Client, which is safe for concurrent use. Create it with New; the zero Client is
-// closed.
+// Client is a connection to a leased cluster. It opens limiters. A process needs only one Client,
+// which is safe for concurrent use. Create it with New; the zero Client is closed.
 type Client struct {
 	cluster   *rpc.Cluster
 	batcher   *rpc.Batcher
@@ -89,6 +89,10 @@ func New(endpoints []string, opts ...Option) (*Client, error) {
 	c.watcher = rpc.NewWatcher(cluster, c.budgetChanged, c.resumed)
 	return c, nil
 }
+
+// Admin returns a client for managing budgets, members and backups that shares the connections of
+// c. It does not need to be closed.
+func (c *Client) Admin() *admin.Client { return admin.On(c.cluster) }
 
 // openLimiter is a limiter that is open at a client: a Limiter or a KeyedLimiter.
 type openLimiter interface {

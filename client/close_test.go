@@ -60,9 +60,9 @@ func TestCloseTwiceAndAtOnce(t *testing.T) {
 		}
 		_, err := c.Limiter(context.Background(), "llm")
 		wantErr(t, err, ErrClosed)
-		_, err = c.Budgets(context.Background())
+		_, err = c.Admin().Budgets(context.Background())
 		wantErr(t, err, ErrClosed)
-		_, err = c.Status(context.Background(), "a:1")
+		_, err = c.Admin().Status(context.Background(), "a:1")
 		wantErr(t, err, ErrClosed)
 	})
 }
@@ -169,7 +169,7 @@ func TestCloseGivesBackAfterItsContextHasEnded(t *testing.T) {
 				f.Put("jobs", perMinute("requests", 100))
 				jobs := open(t, c, "jobs")
 				for range 20 {
-					err := errors.Join(jobs.Wait(t.Context(), 1), users.WaitKey(t.Context(), "u", 1))
+					err := errors.Join(jobs.Wait(t.Context(), 1), users.For("u").Wait(t.Context(), 1))
 					if err != nil {
 						t.Fatal(err)
 					}

@@ -66,7 +66,7 @@ func TestRemoveMember(t *testing.T) {
 		t.Log(name)
 		bubble(t, 3, func(t *testing.T, f *fake.Cluster, c *Client) {
 			f.Intercept(test.servers.intercept)
-			got, err := c.RemoveMember(within(t, time.Minute), test.id)
+			got, err := c.Admin().RemoveMember(within(t, time.Minute), test.id)
 			if test.err != nil {
 				wantErr(t, err, test.err)
 				if text := err.Error(); !strings.HasPrefix(text, "leased: remove member ") ||
@@ -94,14 +94,14 @@ func TestMembers(t *testing.T) {
 			}
 		}
 		for range 5 {
-			got, err := c.Members(within(t, time.Minute))
+			got, err := c.Admin().Members(within(t, time.Minute))
 			if err != nil || len(got) != 1 || got[0].ID != "a" || !got[0].Leader {
 				t.Fatalf("got %+v, %v", got, err)
 			}
 		}
 		s := fakeServers{follower: "all"}
 		f.Intercept(s.intercept)
-		_, err := c.Members(within(t, time.Minute))
+		_, err := c.Admin().Members(within(t, time.Minute))
 		wantErr(t, err, ErrUnavailable, context.DeadlineExceeded)
 	})
 }
@@ -110,7 +110,7 @@ func TestNodeStatus(t *testing.T) {
 	bubble(t, 3, func(t *testing.T, f *fake.Cluster, c *Client) {
 		pass(time.Second)
 		f.Put("llm", perMinute("requests", 1)) // the third log entry, which advances cluster time
-		got, err := c.Status(within(t, time.Second), "b:1")
+		got, err := c.Admin().Status(within(t, time.Second), "b:1")
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -118,9 +118,9 @@ func TestNodeStatus(t *testing.T) {
 			got.ClusterTime != time.Second || len(got.Members) != 1 || !got.Members[0].Voter {
 			t.Errorf("got %+v", got)
 		}
-		_, err = c.Status(within(t, time.Second), "elsewhere:1")
+		_, err = c.Admin().Status(within(t, time.Second), "elsewhere:1")
 		wantErr(t, err, ErrUnavailable)
-		_, err = c.Status(within(t, time.Second), "nonsense")
+		_, err = c.Admin().Status(within(t, time.Second), "nonsense")
 		wantErr(t, err, ErrInvalid)
 	})
 }

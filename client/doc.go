@@ -1,6 +1,14 @@
 // Package client is the Go client for leased, a distributed rate limiter. It enforces budgets
 // (global rate limits, quotas and concurrency limits) that are shared by a fleet of processes.
 //
+// Most programs need only this part of the API:
+//
+//   - [New] connects to the cluster, and [Client.Close] returns unused credits.
+//   - [Client.Limiter] opens a budget. [Client.Keyed] and [KeyedLimiter.For] serve per-key limits.
+//   - [Limiter.Allow], [Limiter.Decide] and [Limiter.Wait] admit a request. See [Decision].
+//   - [Limiter.Reserve] admits a request whose actual [Cost] is known only afterwards.
+//   - [Limiter.AcquireSlot] enforces a concurrency limit.
+//
 // # Connecting
 //
 // A process needs one Client, and one Limiter for each budget that it uses:
@@ -56,7 +64,8 @@
 // # Related packages
 //
 // Package admin manages budgets, members and backups. Package clienttest provides a cluster for
-// testing programs that use this package.
+// testing programs that use this package. The deprecated names in this package forward to package
+// admin or to the methods of [Key].
 //
 // # Shutdown
 //

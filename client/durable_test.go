@@ -90,7 +90,7 @@ func TestHeldReservation(t *testing.T) {
 			client.ErrSettled) {
 			t.Errorf("reserved again after it was settled: %v", err)
 		}
-		left, err := c.Client().GetBudget(ctx, "llm", "")
+		left, err := c.Client().Admin().GetBudget(ctx, "llm", "")
 		if err != nil || left.Limits[0].Left != 90 {
 			t.Errorf("got %+v, %v, want 90 left", left, err)
 		}
@@ -185,7 +185,7 @@ func TestReserveComesTooLate(t *testing.T) {
 		if err != nil || r.BeginWithin() == 0 {
 			t.Fatalf("got %+v, %v", r, err)
 		}
-		got, err := c.Client().GetBudget(t.Context(), "llm", "")
+		got, err := c.Client().Admin().GetBudget(t.Context(), "llm", "")
 		if err != nil || got.Limits[0].Window != 1 || got.Limits[0].Left != 40 {
 			t.Errorf("got %+v, %v, want 40 left of the second window", got, err)
 		}

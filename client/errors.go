@@ -55,8 +55,8 @@ var (
 	// ErrSlotLost is returned by Slot.Err when another holder may have acquired the slot.
 	ErrSlotLost = errors.New("leased: slot lost")
 
-	// ErrConflict is returned when a conditional update finds the budget in an unexpected state. A
-	// *ConflictError has the details.
+	// ErrConflict is returned when a conditional update finds the budget in an unexpected state. An
+	// *admin.ConflictError has the details.
 	ErrConflict = rpc.ErrConflict
 	// ErrMisfit is returned when a budget would be inconsistent with its ancestors or descendants, or
 	// when a budget that is the parent of others is deleted. Nothing was changed.

@@ -26,7 +26,7 @@ func TestErrorsNameTheBudgetOnce(t *testing.T) {
 		for _, err := range []error{
 			l.AllowN(11).Err(), l.AllowN(-1).Err(), l.AllowCost(Cost{"nonsense": 1}).Err(),
 			l.Wait(within(t, time.Second), 1), l.Allow().Err(), ofEnded, unknown, keyed,
-			c.DeleteBudget(t.Context(), "llm.none"),
+			c.Admin().DeleteBudget(t.Context(), "llm.none"),
 			Decision{Verdict: Pending, Decider: l.by}.Err(),
 			Decision{Verdict: Unavailable, Decider: l.by}.Err(),
 		} {
@@ -53,15 +53,15 @@ func TestZeroValues(t *testing.T) {
 	)
 	_, one := c.Limiter(ctx, "llm")
 	_, all := c.Keyed(ctx, "llm")
-	_, read := c.GetBudget(ctx, "llm", "")
-	_, status := c.Status(ctx, "a:1")
+	_, read := c.Admin().GetBudget(ctx, "llm", "")
+	_, status := c.Admin().Status(ctx, "a:1")
 	_, acquired := l.AcquireSlot(ctx)
 	_, tried := l.TrySlot()
 	decided, err := l.Decide(ctx, 1)
 	for i, err := range []error{
 		one, all, read, status, acquired, tried.Err(), decided.Err(), errors.Join(err, ErrClosed),
-		l.Allow().Err(), l.AllowCost(Cost{"a": 1}).Err(), l.Wait(ctx, 1), k.AllowKey("a", 1).Err(),
-		k.WaitKey(ctx, "a", 1), key.Allow().Err(), key.Wait(ctx, 1), k.For("a").AllowCost(nil).Err(),
+		l.Allow().Err(), l.AllowCost(Cost{"a": 1}).Err(), l.Wait(ctx, 1), k.For("a").AllowN(1).Err(),
+		k.For("a").Wait(ctx, 1), key.Allow().Err(), key.Wait(ctx, 1), k.For("a").AllowCost(nil).Err(),
 	} {
 		if !errors.Is(err, ErrClosed) {
 			t.Errorf("%d: got %v, want ErrClosed", i, err)

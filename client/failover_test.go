@@ -71,7 +71,7 @@ func TestOpeningWithNobodyThere(t *testing.T) {
 			t.Errorf("took %s, want 5s", took)
 		}
 		start = time.Now()
-		_, err = c.Status(context.Background(), "a:1")
+		_, err = c.Admin().Status(context.Background(), "a:1")
 		wantErr(t, err, ErrUnavailable)
 		if took := time.Since(start); took > DefaultCallTimeout {
 			t.Errorf("took %s, want the call timeout", took)

@@ -106,35 +106,3 @@ func (k Key) Status() Status {
 	}
 	return Status{Key: k.key}
 }
-
-// These are the methods of Key by their older names.
-
-// AllowKey is For(key).AllowN(n).
-func (k *KeyedLimiter) AllowKey(key string, n int64) Decision { return k.For(key).AllowN(n) }
-
-// AllowCostKey is For(key).AllowCost(cost).
-func (k *KeyedLimiter) AllowCostKey(key string, cost Cost) Decision {
-	return k.For(key).AllowCost(cost)
-}
-
-// DecideKey is For(key).Decide(ctx, n).
-func (k *KeyedLimiter) DecideKey(ctx context.Context, key string, n int64) (Decision, error) {
-	return k.For(key).Decide(ctx, n)
-}
-
-// DecideCostKey is For(key).DecideCost(ctx, cost).
-func (k *KeyedLimiter) DecideCostKey(
-	ctx context.Context, key string, cost Cost,
-) (Decision, error) {
-	return k.For(key).DecideCost(ctx, cost)
-}
-
-// WaitKey is For(key).Wait(ctx, n).
-func (k *KeyedLimiter) WaitKey(ctx context.Context, key string, n int64) error {
-	return k.For(key).Wait(ctx, n)
-}
-
-// WaitCostKey is For(key).WaitCost(ctx, cost).
-func (k *KeyedLimiter) WaitCostKey(ctx context.Context, key string, cost Cost) error {
-	return k.For(key).WaitCost(ctx, cost)
-}

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/leased-io/leased/client/admin"
 	"github.com/leased-io/leased/client/internal/rpc"
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/transport/wire"
@@ -89,7 +90,7 @@ func (c *Client) Keyed(
 
 // knownKeyed returns what the sessions of a budget's keys start from, if Keyed can have them.
 func (c *Client) knownKeyed(ctx context.Context, name string) (wire.Session, error) {
-	b, err := c.GetBudget(ctx, name, "")
+	b, err := c.Admin().GetBudget(ctx, name, "")
 	if err != nil {
 		return wire.Session{}, rpc.Errorf("open limiter: %w", err)
 	}
@@ -143,7 +144,7 @@ func (k *KeyedLimiter) statusWithout(key string) Status {
 }
 
 // sessionOf returns what a session on b starts from: its limits, and those of each budget above it.
-func (c *Client) sessionOf(ctx context.Context, b BudgetStatus) (wire.Session, error) {
+func (c *Client) sessionOf(ctx context.Context, b admin.BudgetStatus) (wire.Session, error) {
 	s := wire.Session{Rules: b.Budget.Rules}
 	for range budget.MaxLevels {
 		s.Revision = max(s.Revision, b.Revision)
@@ -154,7 +155,7 @@ func (c *Client) sessionOf(ctx context.Context, b BudgetStatus) (wire.Session, e
 			return s, nil
 		}
 		var err error
-		if b, err = c.GetBudget(ctx, b.Budget.Parent, ""); err != nil {
+		if b, err = c.Admin().GetBudget(ctx, b.Budget.Parent, ""); err != nil {
 			return s, err
 		}
 	}

@@ -31,7 +31,7 @@ func heldKeys(
 		keys[i] = fmt.Sprintf("tenant-%06d", i)
 	}
 	for i, key := range keys {
-		k.AllowKey(key, 1)
+		k.For(key).AllowN(1)
 		l, _ := k.find(key)
 		l.mu.Lock()
 		l.restartLocked(wire.Session{ID: lease.SessionID(i + 1), Revision: 1, Limits: limits})
@@ -86,7 +86,7 @@ func TestAllowKeyDoesNotAllocate(t *testing.T) {
 	k, keys := heldKeys(t, 100, nil, aDay("requests"))
 	i := 0
 	if got := testing.AllocsPerRun(1000, func() {
-		want(t, k.AllowKey(keys[i%len(keys)], 1), Allowed)
+		want(t, k.For(keys[i%len(keys)]).AllowN(1), Allowed)
 		i++
 	}); got != 0 {
 		t.Errorf("%v allocations, want 0", got)
@@ -114,7 +114,7 @@ func BenchmarkAllowKey(b *testing.B) {
 	k, keys := heldKeys(b, benchKeys, nil, aDay("requests"))
 	b.ReportAllocs()
 	for i := 0; b.Loop(); i++ {
-		if d := k.AllowKey(keys[i*7919%benchKeys], 1); d.Verdict != Allowed {
+		if d := k.For(keys[i*7919%benchKeys]).AllowN(1); d.Verdict != Allowed {
 			b.Fatal(d.Err())
 		}
 	}
@@ -125,7 +125,7 @@ func BenchmarkAllowKeyOne(b *testing.B) {
 	k, keys := heldKeys(b, benchKeys, nil, aDay("requests"))
 	b.ReportAllocs()
 	for b.Loop() {
-		if d := k.AllowKey(keys[7], 1); d.Verdict != Allowed {
+		if d := k.For(keys[7]).AllowN(1); d.Verdict != Allowed {
 			b.Fatal(d.Err())
 		}
 	}
@@ -138,7 +138,7 @@ func BenchmarkAllowKeyParallel(b *testing.B) {
 	b.ResetTimer()
 	b.RunParallel(func(pb *testing.PB) {
 		for i := 0; pb.Next(); i++ {
-			if d := k.AllowKey(keys[i*7919%benchKeys], 1); d.Verdict != Allowed {
+			if d := k.For(keys[i*7919%benchKeys]).AllowN(1); d.Verdict != Allowed {
 				b.Error(d.Err())
 				return
 			}

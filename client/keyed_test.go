@@ -52,11 +52,11 @@ func TestAKeyIsOpenedByItsFirstUse(t *testing.T) {
 	bubble(t, 3, func(t *testing.T, f *fake.Cluster, c *Client) {
 		k := openKeyed(t, f, c, 10, ForgetAfter(time.Hour))
 		before := len(f.Calls())
-		beforeAnyAnswer(f, func() { want(t, k.AllowKey("a", 3), Pending) })
+		beforeAnyAnswer(f, func() { want(t, k.For("a").AllowN(3), Pending) })
 		synctest.Wait() // a session, and credits for what was asked
-		want(t, k.AllowKey("a", 3), Allowed)
-		want(t, k.AllowKey("b", 11), TooLarge) // the limits are known before a session is
-		if err := k.WaitKey(within(t, time.Second), "b", 10); err != nil {
+		want(t, k.For("a").AllowN(3), Allowed)
+		want(t, k.For("b").AllowN(11), TooLarge) // the limits are known before a session is
+		if err := k.For("b").Wait(within(t, time.Second), 10); err != nil {
 			t.Fatal(err)
 		}
 		if a, b := f.Used("llm", "a", 0), f.Used("llm", "b", 0); a < 3 || a > 10 || b != 10 {
@@ -66,21 +66,21 @@ func TestAKeyIsOpenedByItsFirstUse(t *testing.T) {
 			t.Errorf("%d requests, want few", calls)
 		}
 		denied := uint64(1)
-		if d := k.AllowKey("b", 1); d.Verdict == Denied { // and not pending: it was heard by then
+		if d := k.For("b").AllowN(1); d.Verdict == Denied { // and not pending: it was heard by then
 			denied++
 		}
 		synctest.Wait()
-		want(t, k.AllowKey("b", 1), Denied)
-		if err := k.WaitKey(within(t, time.Second), "b", 1); !errors.Is(err, ErrDenied) {
+		want(t, k.For("b").AllowN(1), Denied)
+		if err := k.For("b").Wait(within(t, time.Second), 1); !errors.Is(err, ErrDenied) {
 			t.Errorf("got %v, want ErrDenied", err)
 		}
-		if err := k.WaitCostKey(within(t, time.Minute), "b", Cost{"requests": 1}); err != nil {
+		if err := k.For("b").WaitCost(within(t, time.Minute), Cost{"requests": 1}); err != nil {
 			t.Errorf("after the roll: %v", err)
 		}
-		want(t, k.AllowCostKey("b", Cost{"tokens": 1}), Invalid)
-		want(t, k.AllowCostKey("b", nil), Invalid)
-		want(t, k.AllowKey("", 1), Invalid)
-		if d := k.AllowKey("a\x00b", 1); !errors.As(d.cause, new(*budget.FieldError)) {
+		want(t, k.For("b").AllowCost(Cost{"tokens": 1}), Invalid)
+		want(t, k.For("b").AllowCost(nil), Invalid)
+		want(t, k.For("").AllowN(1), Invalid)
+		if d := k.For("a\x00b").AllowN(1); !errors.As(d.cause, new(*budget.FieldError)) {
 			t.Errorf("a malformed key: got %v", d.Err())
 		}
 		s := k.Status()
@@ -101,11 +101,11 @@ func TestAKeyIsOpenedByItsFirstUse(t *testing.T) {
 func TestAnEvictedKeyIsForgivenNothing(t *testing.T) {
 	bubble(t, 3, func(t *testing.T, f *fake.Cluster, c *Client) {
 		k := openKeyed(t, f, c, 10, MaxKeys(1))
-		if err := k.WaitKey(within(t, time.Second), "a", 10); err != nil {
+		if err := k.For("a").Wait(within(t, time.Second), 10); err != nil {
 			t.Fatal(err)
 		}
 		pass(evictAfter)
-		if err := k.WaitKey(within(t, time.Second), "b", 1); err != nil {
+		if err := k.For("b").Wait(within(t, time.Second), 1); err != nil {
 			t.Fatal(err)
 		}
 		synctest.Wait()
@@ -113,14 +113,14 @@ func TestAnEvictedKeyIsForgivenNothing(t *testing.T) {
 			t.Errorf("got %+v and %d sessions, want one key, and the other rid of", s, f.SessionsOf("a"))
 		}
 		pass(evictAfter)
-		beforeAnyAnswer(f, func() { want(t, k.AllowKey("a", 1), Pending) })
+		beforeAnyAnswer(f, func() { want(t, k.For("a").AllowN(1), Pending) })
 		synctest.Wait()
-		want(t, k.AllowKey("a", 1), Denied)
+		want(t, k.For("a").AllowN(1), Denied)
 		if used := f.Used("llm", "a", 0); used != 10 {
 			t.Errorf("charged %d, want the 10 that were spent", used)
 		}
 		pass(time.Minute)
-		if err := k.WaitKey(within(t, time.Second), "a", 10); err != nil {
+		if err := k.For("a").Wait(within(t, time.Second), 10); err != nil {
 			t.Errorf("in the next window: %v", err)
 		}
 	})
@@ -132,23 +132,23 @@ func TestTheKeyThatWasIdleLongestMakesRoom(t *testing.T) {
 		f.Grant = func(_, left budget.Credits) budget.Credits { return left }
 		k := openKeyed(t, f, c, 10, MaxKeys(3))
 		for _, key := range []string{"a", "b", "c"} {
-			if err := k.WaitKey(within(t, time.Second), key, 4); err != nil {
+			if err := k.For(key).Wait(within(t, time.Second), 4); err != nil {
 				t.Fatal(err)
 			}
 			pass(100 * time.Millisecond)
 		}
 		before := len(f.Calls())
-		want(t, k.AllowKey("d", 1), TooManyKeys)
-		wantErr(t, k.AllowKey("d", 1).Err(), ErrTooManyKeys)
-		wantErr(t, k.WaitKey(within(t, time.Minute), "d", 1), ErrTooManyKeys)
+		want(t, k.For("d").AllowN(1), TooManyKeys)
+		wantErr(t, k.For("d").AllowN(1).Err(), ErrTooManyKeys)
+		wantErr(t, k.For("d").Wait(within(t, time.Minute), 1), ErrTooManyKeys)
 		synctest.Wait()
 		if len(f.Calls()) != before || f.SessionsOf("d") != 0 || k.Status().Refused != 3 {
 			t.Errorf("a key without a place was asked for: %+v", k.Status())
 		}
 		pass(evictAfter - 250*time.Millisecond)
-		k.AllowKey("a", 1) // from now on, b is the one
+		k.For("a").AllowN(1) // from now on, b is the one
 		pass(200 * time.Millisecond)
-		beforeAnyAnswer(f, func() { want(t, k.AllowKey("d", 1), Pending) })
+		beforeAnyAnswer(f, func() { want(t, k.For("d").AllowN(1), Pending) })
 		synctest.Wait()
 		if f.SessionsOf("b") != 0 || f.SessionsOf("a") != 1 || f.SessionsOf("c") != 1 {
 			t.Error("another than the one that was idle for longest made room")
@@ -158,14 +158,14 @@ func TestTheKeyThatWasIdleLongestMakesRoom(t *testing.T) {
 		}
 		// Who waits is not idle, however long it takes.
 		done := make(chan error, 1)
-		go func() { done <- k.WaitKey(within(t, time.Minute), "c", 10) }()
+		go func() { done <- k.For("c").Wait(within(t, time.Minute), 10) }()
 		synctest.Wait()
 		pass(3 * evictAfter)
 		for _, key := range []string{"e", "f"} {
-			k.AllowKey(key, 1)
+			k.For(key).AllowN(1)
 			synctest.Wait()
 		}
-		want(t, k.AllowKey("g", 1), TooManyKeys)
+		want(t, k.For("g").AllowN(1), TooManyKeys)
 		if err := <-done; err != nil {
 			t.Errorf("who waited: %v", err)
 		}
@@ -175,12 +175,12 @@ func TestTheKeyThatWasIdleLongestMakesRoom(t *testing.T) {
 func TestIdleKeysAreForgotten(t *testing.T) {
 	bubble(t, 1, func(t *testing.T, f *fake.Cluster, c *Client) {
 		k := openKeyed(t, f, c, 10, ForgetAfter(20*time.Second))
-		beforeAnyAnswer(f, func() { k.AllowKey("k0", 2) })
+		beforeAnyAnswer(f, func() { k.For("k0").AllowN(2) })
 		synctest.Wait()
 		goroutines := runtime.NumGoroutine()
 		beforeAnyAnswer(f, func() {
 			for i := range 499 {
-				k.AllowKey(fmt.Sprint("k", i+1), 2)
+				k.For(fmt.Sprint("k", i+1)).AllowN(2)
 			}
 		})
 		synctest.Wait()
@@ -189,13 +189,13 @@ func TestIdleKeysAreForgotten(t *testing.T) {
 			t.Errorf("%d goroutines with 500 keys, %d with one", n, goroutines)
 		}
 		for i := range 500 {
-			want(t, k.AllowKey(fmt.Sprint("k", i), 2), Allowed)
+			want(t, k.For(fmt.Sprint("k", i)).AllowN(2), Allowed)
 		}
 		pass(15 * time.Second)
 		if used := f.Used("llm", "k7", 0); used != 4 {
 			t.Errorf("an idle key has %d, want what was spent, and a quarter of the rest ready", used)
 		}
-		want(t, k.AllowKey("k0", 1), Allowed)
+		want(t, k.For("k0").AllowN(1), Allowed)
 		pass(6 * time.Second)
 		if s := k.Status(); s.Keys != 1 || s.Forgotten != 499 || s.Leaving != 0 {
 			t.Errorf("%+v, want one key", s)
@@ -236,7 +236,7 @@ func TestUnknownOutcomesOfKeys(t *testing.T) {
 				for i := range keys {
 					waiting.Go(func() {
 						for range 3 {
-							if err := k.WaitKey(within(t, time.Minute), fmt.Sprint(i), 7); err != nil {
+							if err := k.For(fmt.Sprint(i)).Wait(within(t, time.Minute), 7); err != nil {
 								t.Error(err)
 							}
 						}
@@ -266,7 +266,7 @@ func TestKeysOutliveWhatHappensToBudgetsAndSessions(t *testing.T) {
 		k := openKeyed(t, f, c, 10)
 		wait := func(key string, n int64) {
 			t.Helper()
-			if err := k.WaitKey(within(t, 20*time.Second), key, n); err != nil {
+			if err := k.For(key).Wait(within(t, 20*time.Second), n); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -275,7 +275,7 @@ func TestKeysOutliveWhatHappensToBudgetsAndSessions(t *testing.T) {
 		// It asks and is told that the limit was raised, and with it all keys are: at once, or, if
 		// it was denied meanwhile, in the next window.
 		for range 100 {
-			k.AllowKey("a", 1)
+			k.For("a").AllowN(1)
 			pass(time.Second)
 			if a, _ := k.Key("a"); a.Limits[0].Amount == 50 {
 				break
@@ -288,14 +288,14 @@ func TestKeysOutliveWhatHappensToBudgetsAndSessions(t *testing.T) {
 		wait("a", 50)
 		f.Delete("llm")
 		pass(time.Minute)
-		err := k.WaitKey(within(t, time.Minute), "new", 1)
+		err := k.For("new").Wait(within(t, time.Minute), 1)
 		wantErr(t, err, ErrUnknownBudget)
 		f.PutKeyed("llm", perMinute("requests", 5))
 		wait("new", 5)
 		f.Blackhole(true)
-		want(t, k.AllowKey("late", 1), Pending)
+		want(t, k.For("late").AllowN(1), Pending)
 		pass(DefaultUnavailableAfter + DefaultCallTimeout)
-		want(t, k.AllowKey("late", 1), Unavailable)
+		want(t, k.For("late").AllowN(1), Unavailable)
 		if s := k.Status(); !s.Unavailable || s.Opening == 0 || s.LastError == nil {
 			t.Errorf("%+v, want unavailable", s)
 		}
@@ -310,11 +310,11 @@ func TestKeysFailOpen(t *testing.T) {
 		f.Node("a:1").Intercept(func(context.Context, any, func() (any, error)) (any, error) {
 			return nil, fake.Refuse(codes.Unavailable, "OUTCOME_UNKNOWN", "no majority")
 		})
-		want(t, k.AllowKey("a", 1), Pending)
-		if err := k.WaitKey(within(t, time.Minute), "b", 1); err != nil {
+		want(t, k.For("a").AllowN(1), Pending)
+		if err := k.For("b").Wait(within(t, time.Minute), 1); err != nil {
 			t.Fatal(err)
 		}
-		want(t, k.AllowKey("a", 1), FailedOpen)
+		want(t, k.For("a").AllowN(1), FailedOpen)
 		if s := k.Status().Counters; s.FailedOpen != 2 || s.Admitted != 0 {
 			t.Errorf("%+v, want two outside the bound", s)
 		}
@@ -327,24 +327,24 @@ func TestCloseOfAllKeys(t *testing.T) {
 		k := openKeyed(t, f, c, 10)
 		beforeAnyAnswer(f, func() {
 			for i := range 700 {
-				k.AllowKey(fmt.Sprint(i), 1)
+				k.For(fmt.Sprint(i)).AllowN(1)
 			}
 		})
 		synctest.Wait()
 		for i := range 700 {
-			want(t, k.AllowKey(fmt.Sprint(i), 1), Allowed)
+			want(t, k.For(fmt.Sprint(i)).AllowN(1), Allowed)
 		}
-		beforeAnyAnswer(f, func() { k.AllowKey("opening", 1) })
+		beforeAnyAnswer(f, func() { k.For("opening").AllowN(1) })
 		waiter := make(chan error, 1)
-		go func() { waiter <- k.WaitKey(context.Background(), "1", 10) }()
+		go func() { waiter <- k.For("1").Wait(context.Background(), 10) }()
 		synctest.Wait()
 		calls := c.Calls().Calls
 		if err := k.Close(within(t, 10*time.Second)); err != nil {
 			t.Fatal(err)
 		}
 		wantErr(t, <-waiter, ErrClosed)
-		want(t, k.AllowKey("1", 1), Closed)
-		wantErr(t, k.WaitKey(context.Background(), "x", 1), ErrClosed)
+		want(t, k.For("1").AllowN(1), Closed)
+		wantErr(t, k.For("x").Wait(context.Background(), 1), ErrClosed)
 		if n := c.Calls().Calls - calls; n > 70 { // six, but for chance
 			t.Errorf("%d calls to close 700 keys", n)
 		}
@@ -371,7 +371,7 @@ func TestCloseOfKeysWithNobodyThere(t *testing.T) {
 		f.Grant = func(_, left budget.Credits) budget.Credits { return left }
 		k := openKeyed(t, f, c, 10)
 		for _, key := range []string{"a", "b"} {
-			if err := k.WaitKey(within(t, time.Second), key, 1); err != nil {
+			if err := k.For(key).Wait(within(t, time.Second), 1); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -435,7 +435,7 @@ func TestManyCallersAndFewPlaces(t *testing.T) {
 			callers.Go(func() {
 				for range 150 {
 					i := rng.IntN(keys)
-					if k.AllowKey(fmt.Sprint(i), 1+rng.Int64N(2)).Allowed() {
+					if k.For(fmt.Sprint(i)).AllowN(1 + rng.Int64N(2)).Allowed() {
 						admitted[i].Add(1)
 					}
 					pass(time.Duration(rng.Int64N(int64(600 * time.Millisecond))))
@@ -469,7 +469,7 @@ func TestKeysChooseSizes(t *testing.T) {
 		seed := config.Seed
 		k := openKeyed(t, f, c, 1000, WithSizing(config))
 		for _, key := range []string{"a", "b"} {
-			if err := k.WaitKey(within(t, time.Second), key, 1); err != nil {
+			if err := k.For(key).Wait(within(t, time.Second), 1); err != nil {
 				t.Fatal(err)
 			}
 			one, _ := k.Key(key)
@@ -494,7 +494,7 @@ func TestSessionsOfIdleKeysAreKeptTogether(t *testing.T) {
 		const keys = 1500
 		k := openKeyed(t, f, c, 1000, ForgetAfter(time.Hour))
 		for i := range keys {
-			k.AllowKey(fmt.Sprint(i), 1)
+			k.For(fmt.Sprint(i)).AllowN(1)
 		}
 		synctest.Wait()
 		pass(readyKey + 2*lease.IdleAfter) // they give back what they had ready
@@ -540,7 +540,7 @@ func TestDecideKeyServesFirstRequests(t *testing.T) {
 			})
 		}
 		requests.Wait()
-		d, err := k.DecideKey(t.Context(), "", 1)
+		d, err := k.For("").Decide(t.Context(), 1)
 		if err != nil || d.Verdict != Invalid {
 			t.Errorf("no key: got %v, %v", d.Verdict, err)
 		}
@@ -559,7 +559,7 @@ func TestDecideHasPatienceOfItsOwn(t *testing.T) {
 				}
 				f.Blackhole(true)
 				start := time.Now()
-				d, err := k.DecideKey(context.WithoutCancel(t.Context()), "a", 1)
+				d, err := k.For("a").Decide(context.WithoutCancel(t.Context()), 1)
 				if err != nil || d.Verdict != verdict {
 					t.Errorf("got %v, %v, want %v", d.Verdict, err, verdict)
 				}

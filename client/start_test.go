@@ -29,7 +29,7 @@ func TestFailOpenStartsWithoutACoordinator(t *testing.T) {
 				t.Fatal(err)
 			}
 			return func(ctx context.Context, n int64) (Decision, error) {
-				return k.DecideKey(ctx, "a", n)
+				return k.For("a").Decide(ctx, n)
 			}
 		},
 	} {

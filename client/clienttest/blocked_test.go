@@ -108,10 +108,10 @@ func TestZeroMeansZero(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if d, _ := users.DecideKey(t.Context(), "acme", 1); !errors.Is(d.Err(), client.ErrBlocked) {
+		if d, _ := users.For("acme").Decide(t.Context(), 1); !errors.Is(d.Err(), client.ErrBlocked) {
 			t.Errorf("got %+v for a key that is blocked", d)
 		}
-		if d, _ := users.DecideKey(t.Context(), "apex", 1); !d.Allowed() {
+		if d, _ := users.For("apex").Decide(t.Context(), 1); !d.Allowed() {
 			t.Errorf("got %+v for another key", d)
 		}
 		open := open(t, own, "degraded")
