@@ -11,7 +11,7 @@ import (
 	"github.com/leased-io/leased/lease"
 )
 
-// plenty returns a limiter that holds more than a benchmark spends. It runs in real time.
+// plenty returns a limiter that holds more than a benchmark spends.
 func plenty(tb testing.TB, limits ...budget.Limit) *Limiter {
 	tb.Helper()
 	return plentyWith(tb, nil, limits...)

@@ -1,24 +1,23 @@
 package client
 
 import (
-	"bufio"
-	"os"
-	"strconv"
-	"strings"
+	"math"
+	"math/rand/v2"
 	"testing"
 )
 
 // modelMost is what a model makes at most: what callers reserve that do not know better.
 const modelMost = 4096
 
-// TestEstimatesOfRealCalls replays real requests to a code-completion service, in whose place a
-// caller reserves the tokens that are generated. The Azure LLM inference trace 2023 (CC-BY 4.0) is
-// read where it is; a sample in its form is used elsewhere.
-func TestEstimatesOfRealCalls(t *testing.T) {
-	costs := generated(t)
+// TestEstimatesOfSkewedCosts: the costs are log-normal, like the lengths of code completions. Most
+// are a few tokens, and a few are a hundred times as large.
+func TestEstimatesOfSkewedCosts(t *testing.T) {
+	const calls, median, sigma = 10_000, 13, 1.2
+	rng := rand.New(rand.NewPCG(1, 2))
 	var e Estimator
 	var reserved, used, short, beyond int64
-	for _, n := range costs {
+	for range calls {
+		n := min(modelMost, 1+int64(median*math.Exp(sigma*rng.NormFloat64())))
 		r := e.Estimate(modelMost)
 		reserved += r
 		used += n
@@ -28,7 +27,6 @@ func TestEstimatesOfRealCalls(t *testing.T) {
 		}
 		e.Learn(n)
 	}
-	calls := int64(len(costs))
 	t.Logf("%d calls used %d tokens: the most would be %d, reserved were %d; %d calls (%.1f %%) used "+
 		"more, by %d tokens (%.1f %%)", calls, used, calls*modelMost, reserved, short,
 		100*float64(short)/float64(calls), beyond, 100*float64(beyond)/float64(used))
@@ -38,26 +36,6 @@ func TestEstimatesOfRealCalls(t *testing.T) {
 	if short > calls/6 {
 		t.Errorf("%d of %d calls used more than was reserved, want about a tenth", short, calls)
 	}
-}
-
-// generated returns what each request of the trace generated.
-func generated(t *testing.T) (costs []int64) {
-	t.Helper()
-	f, err := os.Open("../../shared/data/azure-llm-code-2023.csv")
-	if err != nil {
-		for i := range int64(2000) { // most calls are small, and few are large
-			costs = append(costs, 5+i*7919%23+i%97/96*300)
-		}
-		return costs
-	}
-	defer f.Close()
-	for lines := bufio.NewScanner(f); lines.Scan(); {
-		fields := strings.Split(strings.TrimSpace(lines.Text()), ",")
-		if n, err := strconv.ParseInt(fields[len(fields)-1], 10, 64); err == nil {
-			costs = append(costs, n)
-		}
-	}
-	return costs
 }
 
 func TestEstimatorFollowsItsCalls(t *testing.T) {

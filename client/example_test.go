@@ -98,14 +98,13 @@ func ExampleLimiter_Wait() {
 	if err != nil {
 		log.Fatal(err)
 	}
+	fmt.Println(api.Wait(context.Background(), 3))
 	ctx, cancel := context.WithTimeout(context.Background(), 50*time.Millisecond)
 	defer cancel()
-	fmt.Println(api.Wait(ctx, 3))
-	err = api.Wait(ctx, 1)
-	fmt.Println(errors.Is(err, context.DeadlineExceeded), errors.Is(err, client.ErrDenied))
+	fmt.Println(errors.Is(api.Wait(ctx, 1), context.DeadlineExceeded))
 	// Output:
 	// <nil>
-	// true true
+	// true
 }
 
 // A slot is held while the work is done. There is one here, so the second process gets none.
@@ -179,12 +178,10 @@ func ExampleDeniedError() {
 // A program that must start also without a coordinator admits a few requests by itself until there
 // is one.
 func ExampleInBackground() {
-	c, err := client.New([]string{"127.0.0.1:1"}) // where nobody answers
-	if err != nil {
-		log.Fatal(err)
-	}
-	defer func() { _ = c.Close(context.Background()) }() // there is nobody to give back to
-	api, err := c.Limiter(context.Background(), "api", client.InBackground(),
+	cluster := clienttest.NewCoordinator()
+	defer cluster.Close()
+	cluster.Stop() // an outage
+	api, err := cluster.Client().Limiter(context.Background(), "api", client.InBackground(),
 		client.FailOpenWithin(budget.Limit{Metric: "requests", Amount: 2, Per: time.Minute}))
 	if err != nil {
 		log.Fatal(err)

@@ -12,6 +12,7 @@ import (
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/client/clienttest"
 	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/internal/testseed"
 )
 
 var retrySeeds = flag.Int("retry.seeds", 4, "seeds of TestRetryAfterIsRight for each shape")
@@ -70,9 +71,10 @@ func TestRetryAfterIsRight(t *testing.T) {
 	for name, shape := range shapes {
 		t.Run(name, func(t *testing.T) {
 			told, unknown := 0, 0
-			for seed := range *retrySeeds {
+			first := testseed.Get(t)
+			for i := range *retrySeeds {
 				synctest.Test(t, func(t *testing.T) {
-					a, b := retryAfter(t, uint64(seed), shape)
+					a, b := retryAfter(t, first+uint64(i), shape)
 					told, unknown = told+a, unknown+b
 				})
 				if t.Failed() {

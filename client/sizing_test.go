@@ -4,6 +4,7 @@ import (
 	"context"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/leased-io/leased/client/internal/fake"
@@ -108,11 +109,14 @@ func TestSizingSeedsDiffer(t *testing.T) {
 
 // A sizer adds no allocation to what is admitted.
 func TestSizedAdmissionsDoNotAllocate(t *testing.T) {
-	f := fake.New(t, 1)
-	f.Put("llm", perMinute("requests", budget.MaxAmount))
-	f.Grant = func(_, left budget.Credits) budget.Credits { return left / 2 }
-	l := open(t, newClient(t, f), "llm", WithSizing(sizing.DefaultConfig()))
-	if got := testing.AllocsPerRun(1000, func() { want(t, l.Allow(), Allowed) }); got != 0 {
-		t.Errorf("got %v allocations, want 0", got)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		f := fake.New(t, 1)
+		f.Put("llm", perMinute("requests", budget.MaxAmount))
+		f.Grant = func(_, left budget.Credits) budget.Credits { return left / 2 }
+		l := open(t, newClient(t, f), "llm", WithSizing(sizing.DefaultConfig()))
+		synctest.Wait() // background requests allocate
+		if got := testing.AllocsPerRun(1000, func() { want(t, l.Allow(), Allowed) }); got != 0 {
+			t.Errorf("got %v allocations, want 0", got)
+		}
+	})
 }

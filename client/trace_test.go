@@ -6,6 +6,7 @@ import (
 	"io"
 	"path/filepath"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/leased-io/leased/client/internal/fake"
@@ -19,13 +20,16 @@ import (
 // fleetHeader is that of a client process's trace.
 var fleetHeader = trace.Event{Run: "test", Recorder: "fleet-1", Role: trace.RoleFleet}
 
-// TestTraceAccountsForEveryAdmission runs in real time, since the trace's clock is the
-// machine's: what was admitted is in the trace, at the time that it was.
-func TestTraceAccountsForEveryAdmission(t *testing.T) {
+// TestTraceAccountsForEveryAdmission: the trace has every admission, with its time on the trace's
+// clock, which differs from the client's.
+func TestTraceAccountsForEveryAdmission(t *testing.T) { synctest.Test(t, traceEveryAdmission) }
+
+func traceEveryAdmission(t *testing.T) {
 	f := fake.New(t, 1)
 	f.Put("llm", perMinute("requests", 1000))
 	path := filepath.Join(t.TempDir(), "fleet.jsonl")
-	w, err := trace.Create(path, fleetHeader, trace.SystemClock())
+	w, err := trace.Create(path, fleetHeader,
+		trace.Clock{Name: "virtual", Now: func() int64 { return time.Now().UnixNano() }})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -45,6 +45,7 @@ func everywhere(t *testing.T, test func(t *testing.T)) {
 
 func TestALimitersLife(t *testing.T) {
 	everywhere(t, func(t *testing.T) {
+		start := time.Now()
 		c := NewCoordinator(requests("api", 100))
 		defer c.Close()
 		l := open(t, c.Client(), "api")
@@ -52,8 +53,8 @@ func TestALimitersLife(t *testing.T) {
 		c.Exhaust("api")
 		d := l.Allow()
 		want(t, d, client.Denied)
-		if got := d.RetryAfter.Round(10 * time.Second); got != time.Minute {
-			t.Errorf("retry after %s, want a minute", got)
+		if d.RetryAfter > time.Minute || d.RetryAfter < time.Minute-time.Since(start) {
+			t.Errorf("retry after %s, want the rest of the minute", d.RetryAfter)
 		}
 		c.Advance(d.RetryAfter)
 		want(t, l.Allow(), client.Allowed)
@@ -85,6 +86,7 @@ func TestSlotsAreKeptAndLost(t *testing.T) {
 			t.Errorf("without a coordinator: %v", err)
 		}
 		<-slot.Lost()
+		c.Start() // or Close waits for its timeout
 	})
 }
 

@@ -50,9 +50,12 @@ func Example() {
 	coordinator.Stop()
 	coordinator.Advance(2 * time.Minute)
 	fmt.Println("in an outage:", get())
+	coordinator.Start()
+	fmt.Println("after the outage:", get())
 	// Output:
 	// within the limit: 200
 	// others took the rest: 429
 	// a minute later: 200
 	// in an outage: 503
+	// after the outage: 200
 }

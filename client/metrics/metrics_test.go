@@ -3,6 +3,7 @@ package metrics_test
 import (
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -21,7 +22,9 @@ func ExampleOf() {
 }
 
 // TestOf: what a program has registered tells what its limiters did, those of keys as a sum.
-func TestOf(t *testing.T) {
+func TestOf(t *testing.T) { synctest.Test(t, testOf) }
+
+func testOf(t *testing.T) {
 	requests := []budget.Limit{{Metric: "requests", Amount: 100, Per: time.Minute}}
 	coordinator := clienttest.NewCoordinator(budget.Budget{Name: "api", Limits: requests},
 		budget.Budget{Name: "users", Keyed: true, Limits: requests})
