@@ -81,7 +81,7 @@ leaves no files behind.`,
 			if err != nil {
 				return err
 			}
-			return report(cmd.OutOrStdout(), output, examineMachine(cmd.Context(), cfg))
+			return report(cmd.OutOrStdout(), output, examineMachine(cmd.Context(), *cfg.Node))
 		},
 	}
 	f.add(cmd)

@@ -7,6 +7,7 @@ import (
 	"syscall"
 
 	"github.com/leased-io/leased/client"
+	"github.com/leased-io/leased/internal/daemon"
 )
 
 // exitCode is what the process ends with. A script may rely on the numbers.
@@ -86,6 +87,9 @@ func codeOf(err error) exitCode {
 	}
 	if c, ok := errors.AsType[*coded](err); ok {
 		return c.code
+	}
+	if _, ok := errors.AsType[*daemon.Error](err); ok {
+		return exitFailed
 	}
 	switch {
 	case errors.Is(err, client.ErrNotAllowed):

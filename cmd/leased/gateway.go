@@ -7,7 +7,6 @@ import (
 	"io"
 	"log/slog"
 	"net"
-	"net/http"
 	"net/url"
 	"strings"
 	"syscall"
@@ -20,15 +19,7 @@ import (
 	"github.com/leased-io/leased/client/llm/dialect"
 	"github.com/leased-io/leased/client/llm/tokens"
 	"github.com/leased-io/leased/gateway"
-)
-
-const (
-	// maxHeaderBytes bounds the header of a call, of which keys and cookies are the longest part.
-	maxHeaderBytes = 128 << 10
-	// headerTimeout and idleTimeout bound connections on which nothing is called. Calls have no bound:
-	// models think for a quarter of an hour before the first word.
-	headerTimeout = 30 * time.Second
-	idleTimeout   = 3 * time.Minute
+	"github.com/leased-io/leased/internal/daemon"
 )
 
 // gatewayFlags are the flags of gateway that gateway.Config does not hold as they are.
@@ -68,10 +59,8 @@ By default, the gateway runs standalone and stores the budget in its data direct
 			if err := f.read(); err != nil {
 				return err
 			}
-			f.cfg.Logger = serverLog(cmd.ErrOrStderr(), func(out io.Writer) slog.Handler {
-				return slog.NewTextHandler(out, &slog.HandlerOptions{Level: slog.LevelWarn})
-			})
-			return f.run(cmd.Context(), cmd.OutOrStdout())
+			f.cfg.Logger = daemon.NewLogger(cmd.ErrOrStderr(), slog.LevelWarn, false)
+			return f.run(cmd.Context(), f.config(cmd.Context()), cmd.OutOrStdout())
 		},
 	}
 	flags := cmd.Flags()
@@ -155,100 +144,68 @@ func (f *gatewayFlags) read() (err error) {
 	return f.budget.check()
 }
 
-// run serves until ctx ends, and then lets open calls end.
-func (f *gatewayFlags) run(ctx context.Context, out io.Writer) (err error) {
-	// The port first: a second gateway must not touch the budget of the first.
-	listener, err := (&net.ListenConfig{}).Listen(ctx, "tcp", f.listen)
-	if errors.Is(err, syscall.EADDRINUSE) {
+// config returns the preset of gateway: one HTTP front end, and an embedded node unless there are
+// endpoints.
+func (f *gatewayFlags) config(ctx context.Context) daemon.Config {
+	options := append(f.budget.clientOptions(ctx), client.WithLogger(f.cfg.Logger))
+	return daemon.Config{
+		Logger:    f.cfg.Logger,
+		Node:      f.budget.embeddedNode(),
+		Endpoints: trimmed(f.budget.endpoints),
+		NewClient: func(endpoints []string) (*client.Client, error) {
+			return newClient(endpoints, options...)
+		},
+		Frontends:    []daemon.Frontend{{Name: "--listen", Address: f.listen, NewServer: f.newServer}},
+		DrainDelay:   f.stopDelay,
+		DrainTimeout: f.stopAfter,
+	}
+}
+
+// run serves until ctx is cancelled, and then lets in-flight requests finish.
+func (f *gatewayFlags) run(ctx context.Context, cfg daemon.Config, out io.Writer) error {
+	d, err := daemon.Start(ctx, cfg)
+	if e, ok := errors.AsType[*daemon.Error](err); ok && e.Op == "--listen" &&
+		errors.Is(e, syscall.EADDRINUSE) {
 		return failf(exitFailed,
 			"--listen: %s is in use by another program, perhaps a gateway: choose another port", f.listen)
 	}
 	if err != nil {
-		return failf(exitFailed, "--listen: %w", err)
-	}
-	defer listener.Close()
-	c, err := f.budget.open(ctx, f.cfg.Each, f.cfg.Logger)
-	if err != nil {
 		return err
 	}
-	defer func() {
-		stopping, cancel := context.WithTimeout(context.WithoutCancel(ctx), stopTimeout)
-		defer cancel()
-		err = errors.Join(err, c.close(stopping))
-	}()
-	f.cfg.Client = c.client
-	if f.cfg.Each == (gateway.Each{}) {
-		f.cfg.Limiter, err = c.client.Limiter(ctx, f.budget.name)
+	fmt.Fprintf(out, "leased: gateway is ready: http://%s passes on to %s, budget %s is at %s\n",
+		d.Addr(0), f.cfg.Upstream.Redacted(), f.budget.name, strings.Join(d.Endpoints(), ","))
+	return d.Wait(ctx)
+}
+
+// newServer applies the budget flags, opens the budget's limiter, and creates the gateway.
+func (f *gatewayFlags) newServer(ctx context.Context, c *client.Client) (daemon.Server, error) {
+	keyed := f.cfg.Each != gateway.Each{}
+	err := f.budget.put(ctx, c.Admin(), keyed)
+	if err != nil {
+		return nil, err
+	}
+	f.cfg.Client = c
+	if keyed {
+		f.cfg.Keyed, err = c.Keyed(ctx, f.budget.name)
 	} else {
-		f.cfg.Keyed, err = c.client.Keyed(ctx, f.budget.name)
+		f.cfg.Limiter, err = c.Limiter(ctx, f.budget.name)
 	}
 	if errors.Is(err, client.ErrUnknownBudget) {
-		return failf(exitNotFound,
+		return nil, failf(exitNotFound,
 			"budget %q does not exist: create it with --rpm and --tpm", f.budget.name)
 	}
 	if err != nil {
-		return err
+		return nil, err
 	}
 	g, err := gateway.New(f.cfg)
 	if err != nil {
-		return failf(exitUsage, "%w", err)
+		return nil, failf(exitUsage, "%w", err)
 	}
-	fmt.Fprintf(out, "leased: gateway is ready: http://%s passes on to %s, budget %s is at %s\n",
-		listener.Addr(), f.cfg.Upstream.Redacted(), f.budget.name, strings.Join(c.endpoints, ","))
-	return f.serve(ctx, g, listener)
+	return daemon.NewHTTPServer(gatewayHandler{g}, f.cfg.Logger), nil
 }
 
-// noneOpen waits until no call is open. The error is ctx's.
-func noneOpen(ctx context.Context, g *gateway.Gateway) error {
-	look := time.NewTicker(50 * time.Millisecond)
-	defer look.Stop()
-	for g.Status().Open > 0 {
-		select {
-		case <-look.C:
-		case <-ctx.Done():
-			return ctx.Err()
-		}
-	}
-	return nil
-}
+// gatewayHandler adapts a gateway to daemon.HTTPHandler.
+type gatewayHandler struct{ *gateway.Gateway }
 
-// serve serves calls until ctx ends and the last one is over, or the time for that.
-func (f *gatewayFlags) serve(ctx context.Context, g *gateway.Gateway, l net.Listener) error {
-	server := &http.Server{
-		Handler: g, ReadHeaderTimeout: headerTimeout, IdleTimeout: idleTimeout,
-		MaxHeaderBytes: maxHeaderBytes,
-		ErrorLog:       slog.NewLogLogger(f.cfg.Logger.Handler(), slog.LevelDebug),
-	}
-	served := make(chan error, 1)
-	go func() { served <- server.Serve(l) }()
-	select {
-	case err := <-served:
-		return failf(exitFailed, "serve: %w", err)
-	case <-ctx.Done():
-	}
-	g.Stop()
-	delay := time.NewTimer(f.stopDelay)
-	defer delay.Stop()
-	select {
-	case <-delay.C:
-	case err := <-served:
-		return failf(exitFailed, "serve: %w", err)
-	}
-	ending, cancel := context.WithTimeout(context.WithoutCancel(ctx), f.stopAfter)
-	defer cancel()
-	err := server.Shutdown(ending)
-	if err == nil {
-		err = noneOpen(ending, g) // it does not know of websockets
-	}
-	if errors.Is(err, context.DeadlineExceeded) {
-		f.cfg.Logger.Warn("aborting in-flight requests: --stop-timeout expired", "open", g.Status().Open)
-		err = server.Close()
-	}
-	if ended := <-served; !errors.Is(ended, http.ErrServerClosed) {
-		err = errors.Join(err, ended)
-	}
-	if err != nil {
-		return failf(exitFailed, "stop: %w", err)
-	}
-	return nil
-}
+func (h gatewayHandler) Drain()          { h.Stop() }
+func (h gatewayHandler) InFlight() int64 { return h.Status().Open }

@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"errors"
-	"log/slog"
 	"strings"
 	"time"
 
@@ -13,7 +12,6 @@ import (
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/client/admin"
 	"github.com/leased-io/leased/client/llm/dialect"
-	"github.com/leased-io/leased/gateway"
 	"github.com/leased-io/leased/node"
 )
 
@@ -57,50 +55,26 @@ func (b *gatewayBudget) check() error {
 	return nil
 }
 
-// opened is what a gateway has open of its budget.
-type opened struct {
-	endpoints []string
-	client    *client.Client
-	node      *node.Node // nil: there is a cluster
+// embeddedNode returns the configuration of a single-node cluster, or nil if there are endpoints.
+func (b *gatewayBudget) embeddedNode() *node.Config {
+	if len(b.endpoints) > 0 {
+		return nil
+	}
+	cfg := node.DefaultConfig()
+	cfg.DataDir, cfg.ListenAPI, cfg.ListenRaft = b.dataDir, b.listen, "127.0.0.1:0"
+	cfg.BootstrapExpect, cfg.Version, cfg.TLSDir = 1, buildVersion(), b.tlsDir
+	return &cfg
 }
 
-// open starts the node, if need be, and puts the budget that the flags describe.
-func (b *gatewayBudget) open(
-	ctx context.Context, each gateway.Each, log *slog.Logger,
-) (o *opened, err error) {
-	o = &opened{endpoints: trimmed(b.endpoints)}
-	defer func() {
-		if err != nil {
-			stopping, cancel := context.WithTimeout(context.WithoutCancel(ctx), stopTimeout)
-			defer cancel()
-			err = errors.Join(err, o.close(stopping))
-		}
-	}()
-	if len(b.endpoints) == 0 {
-		cfg := node.DefaultConfig()
-		cfg.DataDir, cfg.ListenAPI, cfg.ListenRaft = b.dataDir, b.listen, "127.0.0.1:0"
-		cfg.BootstrapExpect, cfg.Logger, cfg.Version = 1, log, buildVersion()
-		cfg.TLSDir = b.tlsDir
-		if o.node, err = node.Start(ctx, cfg); err != nil {
-			return o, failf(exitFailed, "start node: %w", err)
-		}
-		o.endpoints = []string{o.node.APIAddr()}
-	}
-	options := append(b.clientOptions(ctx), client.WithLogger(log))
-	if o.client, err = newClient(o.endpoints, options...); err != nil {
-		return o, err
-	}
+// put applies --rpm and --tpm, if either is set. A remote cluster's budget may have other users, so
+// it is created but never changed.
+func (b *gatewayBudget) put(ctx context.Context, c *admin.Client, keyed bool) error {
 	if b.rpm == 0 && b.tpm == 0 {
-		return o, nil
+		return nil
 	}
-	answering, cancel := context.WithTimeout(ctx, defaultTimeout)
+	ctx, cancel := context.WithTimeout(ctx, defaultTimeout)
 	defer cancel()
-	return o, b.put(answering, o, each)
-}
-
-// put puts the budget. That of a cluster may be others' as well: it is created, and never changed.
-func (b *gatewayBudget) put(ctx context.Context, o *opened, each gateway.Each) error {
-	want := budget.Budget{Name: b.name, Keyed: each != gateway.Each{}}
+	want := budget.Budget{Name: b.name, Keyed: keyed}
 	for _, l := range []struct {
 		metric string
 		amount int64
@@ -111,15 +85,15 @@ func (b *gatewayBudget) put(ctx context.Context, o *opened, each gateway.Each) e
 		}
 	}
 	want = want.Canonical()
-	if o.node != nil {
-		_, err := o.client.Admin().PutBudget(ctx, want)
+	if len(b.endpoints) == 0 {
+		_, err := c.PutBudget(ctx, want)
 		return err
 	}
-	_, err := o.client.Admin().PutBudget(ctx, want, admin.IfAbsent())
+	_, err := c.PutBudget(ctx, want, admin.IfAbsent())
 	if !errors.Is(err, client.ErrConflict) {
 		return err
 	}
-	there, err := o.client.Admin().GetBudget(ctx, b.name, "")
+	there, err := c.GetBudget(ctx, b.name, "")
 	if err != nil {
 		return err
 	}
@@ -128,16 +102,4 @@ func (b *gatewayBudget) put(ctx context.Context, o *opened, each gateway.Each) e
 			"--tpm, or change it with 'leased budget apply'", b.name)
 	}
 	return nil
-}
-
-// close gives back what is left, and stops the node.
-func (o *opened) close(ctx context.Context) error {
-	var errs []error
-	if o.client != nil {
-		errs = append(errs, o.client.Close(ctx))
-	}
-	if o.node != nil {
-		errs = append(errs, o.node.Stop(ctx))
-	}
-	return errors.Join(errs...)
 }

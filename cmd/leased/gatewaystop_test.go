@@ -15,9 +15,11 @@ import (
 	"google.golang.org/grpc/test/bufconn"
 
 	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/client/clienttest"
 	"github.com/leased-io/leased/client/llm/dialect"
 	"github.com/leased-io/leased/gateway"
+	"github.com/leased-io/leased/internal/daemon"
 	"github.com/leased-io/leased/test/provider"
 )
 
@@ -49,7 +51,16 @@ func TestBalancersHaveTheTimeToNotice(t *testing.T) {
 		defer callers.CloseIdleConnections()
 		ctx, signal := context.WithCancel(t.Context())
 		ended := make(chan error)
-		go func() { ended <- f.serve(ctx, g, listener) }()
+		d, err := daemon.Start(ctx, daemon.Config{DrainDelay: f.stopDelay, DrainTimeout: f.stopAfter,
+			Listen: func(context.Context, string, string) (net.Listener, error) { return listener, nil },
+			Frontends: []daemon.Frontend{{
+				NewServer: func(context.Context, *client.Client) (daemon.Server, error) {
+					return daemon.NewHTTPServer(gatewayHandler{g}, f.cfg.Logger), nil
+				}}}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		go func() { ended <- d.Wait(ctx) }()
 		call := func(method, path string) *http.Response {
 			r, _ := http.NewRequestWithContext(t.Context(), method, "http://gateway"+path,
 				strings.NewReader(`{"model":"m"}`))

@@ -10,34 +10,17 @@ import (
 	"os"
 	"os/signal"
 	"syscall"
+
+	"github.com/leased-io/leased/internal/daemon"
 )
 
 func main() {
 	// A write fails instead, if the reader of a pipe has gone: what was begun is finished, or stops in
 	// order. With this signal, 'leased budget apply -f FILE | head -1' would end half-way.
 	signal.Ignore(syscall.SIGPIPE)
-	ctx, stop := withSignals(context.Background())
+	ctx, stop := daemon.WithSignals(context.Background(), func() { os.Exit(int(exitInterrupted)) })
 	code := run(ctx, os.Args[1:],
 		streams{in: input{os.Stdin, ctx.Done()}, out: os.Stdout, err: os.Stderr})
 	stop()
 	os.Exit(int(code))
-}
-
-// withSignals returns a context that the first SIGINT or SIGTERM cancels. The second one ends
-// the process at once, without any stop in order.
-func withSignals(parent context.Context) (context.Context, context.CancelFunc) {
-	ctx, cancel := context.WithCancel(parent)
-	signals := make(chan os.Signal, 2)
-	signal.Notify(signals, os.Interrupt, syscall.SIGTERM)
-	go func() {
-		select {
-		case <-signals:
-			cancel()
-		case <-ctx.Done():
-			return
-		}
-		<-signals
-		os.Exit(int(exitInterrupted))
-	}()
-	return ctx, cancel
 }

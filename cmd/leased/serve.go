@@ -6,22 +6,12 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
-	"os"
-	"os/signal"
 	"strings"
-	"syscall"
-	"time"
 
 	"github.com/spf13/cobra"
 
+	"github.com/leased-io/leased/internal/daemon"
 	"github.com/leased-io/leased/node"
-)
-
-const (
-	// stopTimeout bounds the stop in order after the first signal.
-	stopTimeout = 15 * time.Second
-	// leaderPoll is how often a starting node looks for a leader.
-	leaderPoll = 50 * time.Millisecond
 )
 
 // serveFlags are the flags of serve that node.Config does not hold as they are.
@@ -56,7 +46,7 @@ node forms a cluster. Three nodes tolerate one node failure, and five nodes tole
 			for _, name := range unusedEnv(cmd.Flags()) {
 				cfg.Logger.Warn("environment variable has no effect: use the flag", "variable", name)
 			}
-			return f.traced(cmd.Context(), cfg, cmd.OutOrStdout())
+			return serve(cmd.Context(), cfg, cmd.OutOrStdout())
 		},
 	}
 	f.add(cmd)
@@ -123,112 +113,49 @@ var flagNames = strings.NewReplacer(
 	"DriftPPM", "--max-clock-drift", "LogStore", "--log-store", "Join", "--join", "ID:", "--id:",
 )
 
-// config turns the flags into a configuration, and checks it.
-func (f *serveFlags) config(stderr io.Writer) (node.Config, error) {
-	cfg := f.cfg
+// config validates the flags and returns the preset of serve: a node without front ends.
+func (f *serveFlags) config(stderr io.Writer) (daemon.Config, error) {
+	cfg := daemon.Config{Node: &f.cfg, ExitWithNode: true, ReloadOnSIGHUP: true}
 	var level slog.Level
 	if err := level.UnmarshalText([]byte(f.logLevel)); err != nil {
 		return cfg, failf(exitUsage, "--log-level is %q: want debug, info, warn or error",
 			f.logLevel)
 	}
-	options := &slog.HandlerOptions{Level: level}
-	switch f.logFormat {
-	case "text":
-		cfg.Logger = serverLog(stderr, func(out io.Writer) slog.Handler {
-			return slog.NewTextHandler(out, options)
-		})
-	case "json":
-		cfg.Logger = serverLog(stderr, func(out io.Writer) slog.Handler {
-			return slog.NewJSONHandler(out, options)
-		})
-	default:
+	if f.logFormat != "text" && f.logFormat != "json" {
 		return cfg, failf(exitUsage, "--log-format is %q: want text or json", f.logFormat)
 	}
+	cfg.Logger = daemon.NewLogger(stderr, level, f.logFormat == "json")
 	if f.otlp != "" {
-		if _, err := collectorURL(f.otlp); err != nil {
-			return cfg, err
+		var ok bool
+		if cfg.Collector, ok = daemon.CollectorURL(f.otlp); !ok {
+			return cfg, failf(exitUsage, "--otlp-endpoint is %q: want host:port, or for TLS a URL "+
+				"such as https://collector.example:4317", f.otlp)
 		}
 	}
-	cfg.Version = buildVersion()
-	if err := cfg.Validate(); err != nil {
+	cfg.Node.Version = buildVersion()
+	if err := cfg.Node.Validate(); err != nil {
 		return cfg, failf(exitUsage, "%s", flagNames.Replace(err.Error()))
 	}
 	return cfg, nil
 }
 
-// traced is serve with spans for a collector, if there is one.
-func (f *serveFlags) traced(ctx context.Context, cfg node.Config, out io.Writer) error {
-	if f.otlp == "" {
-		return serve(ctx, cfg, out)
+// serve runs a node until ctx is cancelled or the node fails. It prints one line with the node's
+// addresses once a leader is known.
+func serve(ctx context.Context, cfg daemon.Config, out io.Writer) error {
+	d, err := daemon.Start(ctx, cfg)
+	if stopped := ctx.Err(); stopped != nil && errors.Is(err, stopped) {
+		return nil // a stop signal arrived while the node waited for its name or its addresses
 	}
-	collector, err := collectorURL(f.otlp)
 	if err != nil {
 		return err
 	}
-	spans, err := newTracing(ctx, collector, cfg.ID, cfg.Version, cfg.Logger)
-	if err != nil {
-		return failf(exitFailed, "--otlp-endpoint: %w", err)
+	n := d.Node()
+	if leader, ok := d.WaitForLeader(ctx); ok {
+		fmt.Fprintf(out, "leased: node %s is ready: api %s, raft %s, gossip %s, leader %s\n",
+			n.ID(), n.APIAddr(), n.RaftAddr(), n.GossipAddr(), leader)
 	}
-	defer func() {
-		last, cancel := context.WithTimeout(context.WithoutCancel(ctx), spansGrace)
-		defer cancel()
-		_ = spans.Shutdown(last) // what the collector did not take by now is lost
-	}()
-	cfg.Tracing = spans
-	return serve(ctx, cfg, out)
-}
-
-// serve runs a node until ctx ends or the node fails, and stops it in order.
-func serve(ctx context.Context, cfg node.Config, out io.Writer) error {
-	reload := make(chan os.Signal, 1) // size 1: one look serves all signals before it
-	signal.Notify(reload, syscall.SIGHUP)
-	defer signal.Stop(reload)
-	n, err := node.Start(ctx, cfg)
-	if told := ctx.Err(); told != nil && errors.Is(err, told) {
-		return nil // to stop, while it waited for its name or its addresses
-	}
-	if err != nil {
-		return failf(exitFailed, "start node: %w", err)
-	}
-	go func() { // it ends with the node
-		for {
-			select {
-			case <-reload:
-				n.ReloadCertificates()
-			case <-n.Done():
-				return
-			}
-		}
-	}()
-	announce(ctx, n, out)
-	select {
-	case <-ctx.Done():
-	case <-n.Done():
-	}
-	stopping, cancel := context.WithTimeout(context.WithoutCancel(ctx), stopTimeout)
-	defer cancel()
-	if err := n.Stop(stopping); err != nil { // also if it has ended by itself
+	if err := d.Wait(ctx); err != nil {
 		return failf(exitFailed, "node %s: %w", n.ID(), err)
 	}
 	return nil
-}
-
-// announce waits until the node knows a leader, and says in one line where it is reached.
-func announce(ctx context.Context, n *node.Node, out io.Writer) {
-	tick := time.NewTicker(leaderPoll)
-	defer tick.Stop()
-	for {
-		if leader, _ := n.Leader(); leader != "" {
-			fmt.Fprintf(out, "leased: node %s is ready: api %s, raft %s, gossip %s, leader %s\n",
-				n.ID(), n.APIAddr(), n.RaftAddr(), n.GossipAddr(), leader)
-			return
-		}
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
-			return
-		case <-n.Done():
-			return
-		}
-	}
 }

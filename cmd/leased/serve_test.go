@@ -60,7 +60,7 @@ func (s *served) end(t *testing.T) {
 		if r.code != exitOK || r.err != "" {
 			t.Errorf("serve ended with %d and said %s", r.code, r.err)
 		}
-	case <-time.After(stopTimeout + time.Second):
+	case <-time.After(time.Minute):
 		t.Fatal("serve did not stop")
 	}
 }

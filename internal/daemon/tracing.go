@@ -1,4 +1,4 @@
-package main
+package daemon
 
 import (
 	"context"
@@ -21,56 +21,54 @@ import (
 )
 
 const (
-	// maxSpans bounds the spans that wait for the collector. More are dropped.
+	// maxSpans bounds the spans that are queued for export. More are dropped.
 	maxSpans = 2048
-	// spansTimeout bounds one attempt to send some, and spansGrace the last one when the node stops.
-	spansTimeout = 5 * time.Second
-	spansGrace   = time.Second
-	// spansComplaint is how often it is logged that the collector takes none.
-	spansComplaint = time.Minute
+	// exportTimeout bounds one export, and finalExportTimeout the one at shutdown.
+	exportTimeout      = 5 * time.Second
+	finalExportTimeout = time.Second
+	// exportLogInterval is the minimum time between two warnings about failed exports.
+	exportLogInterval = time.Minute
 )
 
-// collectorURL returns the URL of a collector that was named by host:port or by its URL.
-func collectorURL(endpoint string) (string, error) {
-	full := endpoint
+// CollectorURL converts host:port or an http or https URL to a value for Config.Collector. It
+// returns false if the endpoint is malformed.
+func CollectorURL(endpoint string) (string, bool) {
 	if !strings.Contains(endpoint, "://") {
-		full = "http://" + endpoint
+		endpoint = "http://" + endpoint
 	}
-	u, err := url.Parse(full)
+	u, err := url.Parse(endpoint)
 	if err == nil {
 		_, _, err = net.SplitHostPort(u.Host)
 	}
 	if err != nil || u.Scheme != "http" && u.Scheme != "https" || strings.Trim(u.Path, "/") != "" {
-		return "", failf(exitUsage, "--otlp-endpoint is %q: want host:port, or for TLS a URL "+
-			"such as https://collector.example:4317", endpoint)
+		return "", false
 	}
-	return full, nil
+	return endpoint, true
 }
 
-// newTracing returns what sends the spans of calls that their callers trace to a collector, by OTLP
-// over gRPC. Nothing ever waits for the collector. The other OTEL_ variables, such as those for
-// headers, count too.
-func newTracing(
+// newTracerProvider returns a provider that exports the spans of sampled requests by OTLP over
+// gRPC. Requests never wait for the collector. The standard OTEL_ variables apply.
+func newTracerProvider(
 	ctx context.Context, collector, node, version string, log *slog.Logger,
 ) (*sdktrace.TracerProvider, error) {
-	var complained atomic.Int64
+	var lastWarning atomic.Int64
 	otel.SetErrorHandler(otel.ErrorHandlerFunc(func(err error) {
 		if errors.Is(err, resource.ErrPartialResource) { // the SDK reads the variable a second time
 			return
 		}
-		last, now := complained.Load(), time.Now().UnixNano()
-		if now-last > int64(spansComplaint) && complained.CompareAndSwap(last, now) {
+		last, now := lastWarning.Load(), time.Now().UnixNano()
+		if now-last > int64(exportLogInterval) && lastWarning.CompareAndSwap(last, now) {
 			log.Warn("spans not sent", "collector", collector, "error", err)
 		}
 	}))
 	otel.SetLogger(logr.New(otelLog{log}))
 	exporter, err := otlptracegrpc.New(ctx, otlptracegrpc.WithEndpointURL(collector),
-		otlptracegrpc.WithTimeout(spansTimeout),
+		otlptracegrpc.WithTimeout(exportTimeout),
 		otlptracegrpc.WithRetry(otlptracegrpc.RetryConfig{}))
 	if err != nil {
 		return nil, err
 	}
-	about, err := resource.New(ctx, resource.WithAttributes(attribute.String("service.name", "leased"),
+	res, err := resource.New(ctx, resource.WithAttributes(attribute.String("service.name", "leased"),
 		attribute.String("service.instance.id", node), attribute.String("service.version", version)),
 		resource.WithFromEnv())
 	if err != nil { // the resource still has every attribute that was well-formed
@@ -78,12 +76,12 @@ func newTracing(
 	}
 	batchSize := positiveEnv("OTEL_BSP_MAX_EXPORT_BATCH_SIZE", sdktrace.DefaultMaxExportBatchSize, log)
 	delay := positiveEnv("OTEL_BSP_SCHEDULE_DELAY", sdktrace.DefaultScheduleDelay, log)
-	return sdktrace.NewTracerProvider(sdktrace.WithResource(about),
+	return sdktrace.NewTracerProvider(sdktrace.WithResource(res),
 		sdktrace.WithSampler(sdktrace.ParentBased(sdktrace.NeverSample())),
 		sdktrace.WithBatcher(exporter, sdktrace.WithMaxQueueSize(maxSpans),
 			sdktrace.WithMaxExportBatchSize(min(batchSize, maxSpans)),
 			sdktrace.WithBatchTimeout(time.Duration(delay)*time.Millisecond),
-			sdktrace.WithExportTimeout(spansTimeout))), nil
+			sdktrace.WithExportTimeout(exportTimeout))), nil
 }
 
 // malformedTelemetry is the warning about an OTEL_ variable. Telemetry never keeps a node from
@@ -106,7 +104,7 @@ func positiveEnv(name string, fallback int, log *slog.Logger) int {
 	return int(n)
 }
 
-// otelLog writes the SDK's complaints about its settings to the node's log, in the node's format.
+// otelLog writes the SDK's configuration errors to the node's log, in the node's format.
 // It drops their attributes, which may quote the credentials in OTEL_EXPORTER_OTLP_HEADERS.
 type otelLog struct{ log *slog.Logger }
 

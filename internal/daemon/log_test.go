@@ -1,4 +1,4 @@
-package main
+package daemon
 
 import (
 	"bufio"
@@ -11,21 +11,21 @@ import (
 	"time"
 )
 
-// TestStuckLogHoldsNobodyUp: a terminal that was paused with Ctrl-S, or a log driver that hung,
-// held the node up at its next line, and with it a leader that the others went on to follow.
-func TestStuckLogHoldsNobodyUp(t *testing.T) {
+// TestBlockedLogOutput: a terminal that was paused with Ctrl-S, or a log driver that hung, blocked
+// the node at its next log line, while the other nodes kept following it as their leader.
+func TestBlockedLogOutput(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		out, in := io.Pipe() // its writer waits for a reader
-		w := &patientWriter{out: in, own: slog.New(slog.NewTextHandler(in, nil))}
+		w := &asyncWriter{out: in, direct: slog.New(slog.NewTextHandler(in, nil))}
 		line := strings.Repeat("x", 1000) + "\n"
-		began, lines := time.Now(), 2*maxUnwritten/len(line)
+		began, lines := time.Now(), 2*maxLogBuffer/len(line)
 		for range lines {
 			if n, err := io.WriteString(w, line); n != len(line) || err != nil {
 				t.Fatalf("got %d, %v", n, err)
 			}
 		}
-		if took := time.Since(began); took != logPatience {
-			t.Errorf("%d lines took %s, want %s", lines, took, logPatience)
+		if took := time.Since(began); took != maxLogBlock {
+			t.Errorf("%d lines took %s, want %s", lines, took, maxLogBlock)
 		}
 		read, reader := 0, bufio.NewReader(out)
 		for {

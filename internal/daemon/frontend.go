@@ -1,0 +1,111 @@
+package daemon
+
+import (
+	"context"
+	"errors"
+	"net"
+	"sync"
+	"time"
+
+	"github.com/leased-io/leased/client"
+)
+
+// Frontend is a protocol that the daemon serves on one listener.
+type Frontend struct {
+	// Name is the Op of a listen error: the flag that sets Address.
+	Name string
+	// Address is a TCP address, host:port.
+	Address string
+	// NewServer creates the server. The client stays open until all servers have stopped.
+	NewServer func(context.Context, *client.Client) (Server, error)
+}
+
+// Server serves one listener. It holds no resources until Serve is called.
+type Server interface {
+	// Serve blocks until Shutdown is called, and then returns nil. An error stops the daemon.
+	Serve(net.Listener) error
+	// Drain makes the server report that it is not ready. The server keeps serving requests.
+	Drain()
+	// Shutdown stops accepting connections and waits for in-flight requests. It aborts the remaining
+	// ones when ctx ends, which is not an error.
+	Shutdown(ctx context.Context) error
+}
+
+func (d *Daemon) listen(ctx context.Context) error {
+	listen := d.cfg.Listen
+	if listen == nil {
+		listen = (&net.ListenConfig{}).Listen
+	}
+	for _, f := range d.cfg.Frontends {
+		l, err := listen(ctx, "tcp", f.Address)
+		if err != nil {
+			return &Error{f.Name, err}
+		}
+		d.listeners = append(d.listeners, l)
+		d.onClose(func(context.Context) error {
+			_ = l.Close() // a server that has run has closed it already
+			return nil
+		})
+	}
+	return nil
+}
+
+// startServers creates all servers before it starts any, so a failed start has served no request.
+func (d *Daemon) startServers(ctx context.Context) error {
+	for _, f := range d.cfg.Frontends {
+		s, err := f.NewServer(ctx, d.client)
+		if err != nil {
+			return err
+		}
+		d.servers = append(d.servers, s)
+	}
+	for i, s := range d.servers {
+		d.serving.Go(func() {
+			if err := s.Serve(d.listeners[i]); err != nil {
+				d.failed <- err
+			}
+		})
+	}
+	return nil
+}
+
+// drain gives load balancers DrainDelay to notice that the servers are not ready. It returns early
+// with the error of a server that fails.
+func (d *Daemon) drain() error {
+	for _, s := range d.servers {
+		s.Drain()
+	}
+	select {
+	case <-time.After(d.cfg.DrainDelay):
+		return nil
+	case err := <-d.failed:
+		return err
+	}
+}
+
+// stopServers shuts all servers down concurrently. In-flight requests get DrainTimeout if graceful
+// is set, and are aborted immediately otherwise.
+func (d *Daemon) stopServers(ctx context.Context, graceful bool) error {
+	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	defer cancel()
+	if !graceful {
+		cancel()
+	}
+	ctx, cancelTimeout := context.WithTimeout(ctx, d.cfg.DrainTimeout)
+	defer cancelTimeout()
+	errs := make([]error, len(d.servers))
+	var stopping sync.WaitGroup
+	for i, s := range d.servers {
+		stopping.Go(func() { errs[i] = s.Shutdown(ctx) })
+	}
+	stopping.Wait()
+	d.serving.Wait()
+	close(d.failed)
+	for err := range d.failed {
+		errs = append(errs, err)
+	}
+	if err := errors.Join(errs...); err != nil {
+		return &Error{"stop", err}
+	}
+	return nil
+}

@@ -1,0 +1,70 @@
+package daemon
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"net"
+	"net/http"
+	"time"
+)
+
+const (
+	// maxHeaderBytes bounds a request's headers, of which API keys and cookies are the longest.
+	maxHeaderBytes = 128 << 10
+	// headerTimeout and idleTimeout bound connections without a request. Requests have no timeout: a
+	// model can take a quarter of an hour to produce its first token.
+	headerTimeout = 30 * time.Second
+	idleTimeout   = 3 * time.Minute
+)
+
+// HTTPHandler is the handler of an HTTP front end.
+type HTTPHandler interface {
+	http.Handler
+	// Drain is called for Server.Drain.
+	Drain()
+	// InFlight returns the number of requests in progress. It includes hijacked connections, such as
+	// WebSockets, which net/http does not track.
+	InFlight() int64
+}
+
+type httpServer struct {
+	HTTPHandler
+	server *http.Server
+	log    *slog.Logger
+}
+
+// NewHTTPServer returns a Server for a handler.
+func NewHTTPServer(h HTTPHandler, log *slog.Logger) Server {
+	return &httpServer{h, &http.Server{
+		Handler: h, ReadHeaderTimeout: headerTimeout, IdleTimeout: idleTimeout,
+		MaxHeaderBytes: maxHeaderBytes, ErrorLog: slog.NewLogLogger(log.Handler(), slog.LevelDebug),
+	}, log}
+}
+
+// Serve implements Server.
+func (s *httpServer) Serve(l net.Listener) error {
+	if err := s.server.Serve(l); !errors.Is(err, http.ErrServerClosed) {
+		return err
+	}
+	return nil
+}
+
+// Shutdown implements Server.
+func (s *httpServer) Shutdown(ctx context.Context) error {
+	err := s.server.Shutdown(ctx)
+	for err == nil && s.InFlight() > 0 {
+		select {
+		case <-time.After(pollInterval):
+		case <-ctx.Done():
+			err = ctx.Err()
+		}
+	}
+	switch {
+	case errors.Is(err, context.DeadlineExceeded):
+		s.log.Warn("aborting in-flight requests: --stop-timeout expired", "open", s.InFlight())
+	case !errors.Is(err, context.Canceled):
+		return err
+	}
+	return s.server.Close()
+}

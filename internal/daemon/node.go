@@ -1,0 +1,79 @@
+package daemon
+
+import (
+	"context"
+	"os"
+	"os/signal"
+	"syscall"
+	"time"
+
+	"github.com/leased-io/leased/node"
+)
+
+// startNode starts the embedded node, with its tracing and its SIGHUP handler.
+func (d *Daemon) startNode(ctx context.Context) (err error) {
+	if d.cfg.Node == nil {
+		return nil
+	}
+	cfg := *d.cfg.Node
+	cfg.Logger = d.cfg.Logger
+	if d.cfg.Collector != "" {
+		tp, err := newTracerProvider(ctx, d.cfg.Collector, cfg.ID, cfg.Version, cfg.Logger)
+		if err != nil {
+			return &Error{"--otlp-endpoint", err}
+		}
+		cfg.Tracing = tp
+		d.onClose(func(ctx context.Context) error {
+			ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), finalExportTimeout)
+			defer cancel()
+			_ = tp.Shutdown(ctx) // spans that the collector has not accepted by now are dropped
+			return nil
+		})
+	}
+	// The handler is installed first, so that a signal during a slow start is not fatal.
+	hangup := make(chan os.Signal, 1) // size 1: one reload serves all earlier signals
+	if d.cfg.ReloadOnSIGHUP {
+		signal.Notify(hangup, syscall.SIGHUP)
+		d.onClose(func(context.Context) error {
+			signal.Stop(hangup)
+			return nil
+		})
+	}
+	if d.node, err = node.Start(ctx, cfg); err != nil {
+		return &Error{"start node", err}
+	}
+	d.onClose(d.node.Stop) // which also returns the error of a node that has failed
+	go reloadOn(hangup, d.node)
+	return nil
+}
+
+// reloadOn reloads a node's certificates on each signal, until the node has stopped.
+func reloadOn(signals <-chan os.Signal, n *node.Node) {
+	for {
+		select {
+		case <-signals:
+			n.ReloadCertificates()
+		case <-n.Done():
+			return
+		}
+	}
+}
+
+// WaitForLeader blocks until the embedded node knows a leader, and returns the leader's ID. It
+// returns false if ctx is cancelled or the node stops first.
+func (d *Daemon) WaitForLeader(ctx context.Context) (id string, ok bool) {
+	tick := time.NewTicker(pollInterval)
+	defer tick.Stop()
+	for {
+		if id, _ := d.node.Leader(); id != "" {
+			return id, true
+		}
+		select {
+		case <-tick.C:
+		case <-ctx.Done():
+			return "", false
+		case <-d.node.Done():
+			return "", false
+		}
+	}
+}
