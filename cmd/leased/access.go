@@ -17,6 +17,7 @@ import (
 	"github.com/leased-io/leased/budget/spelling"
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/client/admin"
+	"github.com/leased-io/leased/cmd/leased/internal/display"
 	"github.com/leased-io/leased/core/access"
 )
 
@@ -170,7 +171,8 @@ func printAccessChange(out io.Writer, before, after, file []access.Client) {
 	}
 	for _, old := range before {
 		if named(after, old.Name) == nil {
-			fmt.Fprintf(out, "client %s: removed, with %s\n", old.Name, counted(len(old.Tokens), "token"))
+			fmt.Fprintf(out, "client %s: removed, with %s\n", old.Name,
+				display.Count(len(old.Tokens), "token"))
 		}
 	}
 }
@@ -255,7 +257,7 @@ func newAccessList(to *target) *cobra.Command {
 					one := &is.Clients[i]
 					rows = append(rows, []string{one.Name, strconv.Itoa(len(one.Tokens)), rightsText(one)})
 				}
-				if err := printTable(out, rows); err != nil || inForce {
+				if err := display.Table(out, rows); err != nil || inForce {
 					return err
 				}
 				return printLines(out, "Access control is disabled: no client has the operate permission, "+
@@ -335,7 +337,7 @@ already granted stay valid until they expire.`,
 				return err
 			}
 			fmt.Fprintf(cmd.OutOrStdout(), "client %s: revoked %s, %d left\n", args[0],
-				counted(ended, "token"), left)
+				display.Count(ended, "token"), left)
 			return nil
 		},
 	}

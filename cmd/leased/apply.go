@@ -8,10 +8,9 @@ import (
 	"io"
 
 	"github.com/spf13/cobra"
-	"golang.org/x/sync/errgroup"
 
-	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client"
+	"github.com/leased-io/leased/internal/plan"
 )
 
 const applyHelp = `Create or update budgets from YAML files. Nothing is changed unless all budgets
@@ -66,26 +65,29 @@ func newApply(to *target) *cobra.Command {
 			return to.work(cmd.Context(), func(
 				ctx context.Context, c *client.Client, answered func(),
 			) error {
-				p, err := askPlan(ctx, c, parsed, answered)
+				p, err := plan.Prepare(ctx, c.Admin(), parsed, answered)
+				if _, ok := errors.AsType[plan.FileError](err); ok {
+					return failf(exitUsage, "nothing was applied: %w", err)
+				}
 				if err != nil {
 					return err
 				}
-				for _, warning := range p.overrideWarnings {
+				for _, warning := range p.OverrideWarnings {
 					fmt.Fprintln(cmd.ErrOrStderr(), warning)
 				}
 				if dryRun {
 					return output.printPlan(cmd.OutOrStdout(), p)
 				}
-				if !p.confirm(yes, cmd.InOrStdin(), cmd.ErrOrStderr()) {
+				if !yes && !confirm(p.DenialWarnings, cmd.InOrStdin(), cmd.ErrOrStderr()) {
 					return failf(exitUsage, "nothing was applied")
 				}
 				answered()
+				options := plan.ApplyOptions{Conditions: expect.conditions(), OnResponse: answered}
 				if output != formatJSON {
-					_, err := p.apply(ctx, c, expect, answered, cmd.OutOrStdout())
-					return err
+					return applyPlan(ctx, c, p, options, cmd.OutOrStdout())
 				}
-				results, err := p.apply(ctx, c, expect, answered, io.Discard)
-				unread := printJSON(cmd.OutOrStdout(), p.changes(results))
+				err = applyPlan(ctx, c, p, options, io.Discard)
+				unread := printJSON(cmd.OutOrStdout(), p.Changes())
 				return cmp.Or(err, unread) // what was not applied matters more
 			})
 		},
@@ -97,81 +99,4 @@ func newApply(to *target) *cobra.Command {
 	expect.addFlag(cmd, true)
 	output.addFlag(cmd)
 	return cmd
-}
-
-// askPlan plans how to apply budgets to those that the cluster has.
-func askPlan(
-	ctx context.Context, c *client.Client, files *budget.Parsed, answered func(),
-) (*plan, error) {
-	there, err := c.Budgets(ctx)
-	if err != nil {
-		return nil, err
-	}
-	p, err := newPlan(files, there)
-	if err != nil {
-		return nil, failf(exitUsage, "nothing was applied: %w", err)
-	}
-	usage := make(map[string][]client.LimitUsage, len(there))
-	for _, b := range there {
-		usage[b.Budget.Name] = b.Limits
-	}
-	for _, s := range p.steps {
-		p.closes = append(p.closes, s.closes(usage[s.want.Name])...)
-	}
-	return p, p.warnOfOverrides(ctx, c, there, answered)
-}
-
-const (
-	// applyAtOnce is how many budgets are under way together. They share entries of the log.
-	applyAtOnce = 64
-	// applyShown is up to how many budgets each has a line. Of more, there is a line now and then.
-	applyShown = 100
-	// applyEvery is how many budgets lie between two such lines.
-	applyEvery = 1000
-)
-
-// apply takes the steps of the plan, and says what became of each budget. It returns that as well:
-// nil is of a budget that was not applied.
-func (p *plan) apply(
-	ctx context.Context, c *client.Client, expect expectation, answered func(), out io.Writer,
-) ([]*client.PutResult, error) {
-	told := applied{out: out, plan: p, results: make([]*client.PutResult, len(p.steps)),
-		opening: make([][]string, len(p.steps))}
-	for i, s := range p.steps {
-		if s.same {
-			told.results[i], told.done = &client.PutResult{}, told.done+1
-		}
-	}
-	told.print()
-	for wave := range p.waves {
-		var group errgroup.Group
-		group.SetLimit(applyAtOnce)
-		for i, s := range p.steps {
-			if s.same || s.wave != wave {
-				continue
-			}
-			if told.failed() {
-				break
-			}
-			group.Go(func() error {
-				result, err := c.PutBudget(ctx, s.want, expect.conditions()...)
-				if err != nil {
-					return told.fail(err)
-				}
-				answered()
-				told.add(i, result, s.openingAfter(ctx, c, result))
-				return nil
-			})
-		}
-		if err := group.Wait(); err != nil {
-			why := "%w: %d of %d budgets were applied"
-			if errors.Is(err, client.ErrMisfit) {
-				why += "; another client changed other budgets concurrently"
-			}
-			told.rest()
-			return told.results, fmt.Errorf(why, err, told.done, len(p.steps))
-		}
-	}
-	told.sum()
-	return told.results, nil
 }

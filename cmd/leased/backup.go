@@ -9,6 +9,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/leased-io/leased/client"
+	"github.com/leased-io/leased/client/admin"
+	"github.com/leased-io/leased/cmd/leased/internal/display"
 	"github.com/leased-io/leased/node"
 )
 
@@ -52,7 +54,7 @@ create a backup from the disk of a surviving node. Stop that node first.`,
 				return writeBackup(out, file, b, force, worthOf(b))
 			}
 			return to.call(cmd.Context(), func(ctx context.Context, c *client.Client) error {
-				b, err := c.Backup(ctx)
+				b, err := c.Admin().Backup(ctx)
 				if err != nil {
 					return err
 				}
@@ -69,7 +71,7 @@ create a backup from the disk of a surviving node. Stop that node first.`,
 }
 
 // writeBackup writes a backup to a file, or out if that is -, and says what it has.
-func writeBackup(out io.Writer, file string, b client.Backup, force bool, more string) error {
+func writeBackup(out io.Writer, file string, b admin.Backup, force bool, more string) error {
 	if file == "-" {
 		_, err := out.Write(b.Encode())
 		return err
@@ -78,6 +80,7 @@ func writeBackup(out io.Writer, file string, b client.Backup, force bool, more s
 		return err
 	}
 	_, err := fmt.Fprintf(out, "backup %s: %s as of cluster time %s, id %.*s\n%s", file,
-		counted(len(b.Budgets), "budget"), b.ClusterTime.Round(time.Millisecond), shownID, b.ID(), more)
+		display.Count(len(b.Budgets), "budget"), b.ClusterTime.Round(time.Millisecond),
+		shownID, b.ID(), more)
 	return err
 }

@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 
 	"github.com/leased-io/leased/client"
+	"github.com/leased-io/leased/client/admin"
 )
 
 // mayWrite refuses a file that would be overwritten, before anyone is asked.
@@ -54,15 +55,15 @@ func writeWhole(file string, data []byte, force bool) (err error) {
 }
 
 // readBackup reads and checks a backup's file.
-func readBackup(file string, stdin io.Reader) (client.Backup, error) {
+func readBackup(file string, stdin io.Reader) (admin.Backup, error) {
 	// One byte too many is enough for ParseBackup to refuse.
-	data, err := readUpTo(file, stdin, client.MaxBackupSize+1)
+	data, err := readUpTo(file, stdin, admin.MaxBackupSize+1)
 	if err != nil {
-		return client.Backup{}, failf(exitUsage, "read backup: %w", err)
+		return admin.Backup{}, failf(exitUsage, "read backup: %w", err)
 	}
-	b, err := client.ParseBackup(data)
+	b, err := admin.ParseBackup(data)
 	if err != nil {
-		return client.Backup{}, failf(exitUsage, "%s: nothing was restored: %s", file,
+		return admin.Backup{}, failf(exitUsage, "%s: nothing was restored: %s", file,
 			reason(err, client.ErrInvalid))
 	}
 	return b, nil

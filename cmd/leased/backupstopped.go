@@ -6,14 +6,14 @@ import (
 	"io"
 	"time"
 
-	"github.com/leased-io/leased/client"
+	"github.com/leased-io/leased/client/admin"
 	"github.com/leased-io/leased/fsm"
 	"github.com/leased-io/leased/node"
 )
 
 // backupOfStopped returns a backup of what a stopped node has in its data directory. Drift is the
 // --max-clock-drift that the nodes ran with, which is not kept there.
-func backupOfStopped(dir string, drift int64) (client.Backup, error) {
+func backupOfStopped(dir string, drift int64) (admin.Backup, error) {
 	var data bytes.Buffer
 	state := fsm.NewFSM(nil)
 	err := node.CopyState(dir, &data)
@@ -21,14 +21,14 @@ func backupOfStopped(dir string, drift int64) (client.Backup, error) {
 		err = state.Restore(io.NopCloser(&data))
 	}
 	if err != nil {
-		return client.Backup{}, failf(exitUsage, "nothing was backed up: %w", err)
+		return admin.Backup{}, failf(exitUsage, "nothing was backed up: %w", err)
 	}
-	b := client.Backup{DriftPPM: drift}
+	b := admin.Backup{DriftPPM: drift}
 	state.View(func(s *fsm.State) {
 		last := s.Last()
 		b.ClusterTime, b.AppliedIndex, b.Digest = time.Duration(s.T()), s.Index(), s.Digest()
 		b.Cluster = s.ClusterID()
-		b.Last = client.Serials{Session: uint64(last.Session), Lease: uint64(last.Lease),
+		b.Last = admin.Serials{Session: uint64(last.Session), Lease: uint64(last.Lease),
 			Limit: last.Limit, Revision: last.Revision}
 		b.Access, _ = s.Access()
 		for _, one := range s.Budgets(s.T()) {
@@ -36,7 +36,7 @@ func backupOfStopped(dir string, drift int64) (client.Backup, error) {
 		}
 		for _, r := range s.Removed() {
 			b.Removed = append(b.Removed,
-				client.RemovedLimit{Budget: r.Budget, Metric: r.Metric, Out: r.Out})
+				admin.RemovedLimit{Budget: r.Budget, Metric: r.Metric, Out: r.Out})
 		}
 	})
 	if b.AppliedIndex == 0 {
@@ -46,7 +46,7 @@ func backupOfStopped(dir string, drift int64) (client.Backup, error) {
 }
 
 // worthOf says what a backup of a stopped node has.
-func worthOf(b client.Backup) string {
+func worthOf(b admin.Backup) string {
 	return fmt.Sprintf("The backup has this node's state up to log entry %d. If the disks of other "+
 		"nodes survive, back up\n"+
 		"each of them and restore the backup with the highest entry.\n", b.AppliedIndex)

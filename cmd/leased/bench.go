@@ -9,6 +9,7 @@ import (
 
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/cmd/leased/bench"
+	"github.com/leased-io/leased/cmd/leased/internal/display"
 )
 
 func newBench() *cobra.Command {
@@ -50,7 +51,7 @@ budget that it deletes afterwards; no node is killed and no trace is recorded.`,
 			cfg.Node = []string{program, "serve", "--" + tlsDirFlag + "=" + cfg.TLSDir}
 			progress := output.progress(cmd)
 			ctx, out := followed(cmd.Context(), progress)
-			report, err := bench.Run(ctx, cfg, out, isTerminal(progress))
+			report, err := bench.Run(ctx, cfg, out, display.IsTerminal(progress))
 			if err != nil {
 				return benchError(err)
 			}

@@ -11,6 +11,8 @@ import (
 
 	"github.com/leased-io/leased/budget/spelling"
 	"github.com/leased-io/leased/client"
+	"github.com/leased-io/leased/client/admin"
+	"github.com/leased-io/leased/internal/plan"
 )
 
 func newBudget(endpoints string) *cobra.Command {
@@ -33,7 +35,7 @@ label of its key.`,
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return to.call(cmd.Context(), func(ctx context.Context, c *client.Client) error {
-				budgets, err := c.Budgets(ctx)
+				budgets, err := c.Admin().Budgets(ctx)
 				if err != nil {
 					return err
 				}
@@ -54,7 +56,7 @@ func newDelete(to *target) *cobra.Command {
 		ValidArgsFunction: to.complete(budgetNames),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return to.call(cmd.Context(), func(ctx context.Context, c *client.Client) error {
-				if err := c.DeleteBudget(ctx, args[0], expect.conditions()...); err != nil {
+				if err := c.Admin().DeleteBudget(ctx, args[0], expect.conditions()...); err != nil {
 					return noBudget(ctx, c, args[0], err)
 				}
 				fmt.Fprintf(cmd.OutOrStdout(), "budget %s: deleted\n", args[0])
@@ -68,7 +70,7 @@ func newDelete(to *target) *cobra.Command {
 
 // budgetNames returns the names of all budgets.
 func budgetNames(ctx context.Context, c *client.Client) ([]string, error) {
-	budgets, err := c.Budgets(ctx)
+	budgets, err := c.Admin().Budgets(ctx)
 	names := make([]string, len(budgets))
 	for i, b := range budgets {
 		names[i] = b.Budget.Name
@@ -89,20 +91,9 @@ func noBudget(ctx context.Context, c *client.Client, name string, err error) err
 	return failf(exitNotFound, "no budget %q: 'leased budget list' lists the budgets", name)
 }
 
-// changeOf returns in one word what became of a budget.
-func changeOf(r client.PutResult) string {
-	switch {
-	case r.Created:
-		return "created"
-	case r.Changed:
-		return "changed"
-	}
-	return "unchanged"
-}
-
 // printChange says what became of a budget, and by when the fleet complies with it.
-func printChange(out io.Writer, name string, r client.PutResult) {
-	change := changeOf(r)
+func printChange(out io.Writer, name string, r admin.PutResult) {
+	change := plan.Outcome(r)
 	if r.Complies > 0 {
 		change += fmt.Sprintf(", in effect on all limiters within %s",
 			r.Complies.Round(time.Millisecond))

@@ -3,7 +3,7 @@ package main
 import (
 	"time"
 
-	"github.com/leased-io/leased/client"
+	"github.com/leased-io/leased/client/admin"
 	"github.com/leased-io/leased/core/budget"
 )
 
@@ -67,7 +67,7 @@ type overrideView struct {
 }
 
 // viewOf returns the view of a budget and of the account that has a key; empty: none was asked for.
-func viewOf(b client.BudgetStatus, account string) budgetView {
+func viewOf(b admin.BudgetStatus, account string) budgetView {
 	rules := b.Budget.Rules
 	view := budgetView{Name: b.Budget.Name, Keyed: b.Budget.Keyed, Revision: b.Revision,
 		Key: b.Budget.Template, Parent: b.Budget.Parent, Weights: weightViews(b.Budget.Weights),
@@ -89,7 +89,7 @@ func viewOf(b client.BudgetStatus, account string) budgetView {
 	return view
 }
 
-func overrideViews(b client.BudgetStatus) (views []overrideView) {
+func overrideViews(b admin.BudgetStatus) (views []overrideView) {
 	for _, o := range b.Overrides {
 		l := b.Budget.Limits[o.Limit]
 		views = append(views, overrideView{
@@ -117,7 +117,7 @@ func weightViews(weights []budget.Weight) map[string]map[string]int64 {
 
 // beganAt returns when the window of a limit on calendar time began, as RFC 3339 in UTC. Of other
 // limits it is empty.
-func beganAt(u client.LimitUsage) string {
+func beganAt(u admin.LimitUsage) string {
 	if u.Limit.Align == "" {
 		return ""
 	}

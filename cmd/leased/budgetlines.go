@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/leased-io/leased/client"
+	"github.com/leased-io/leased/client/admin"
 	"github.com/leased-io/leased/core/budget"
 )
 
@@ -66,7 +66,7 @@ func portionList(portions []budget.Portion, unit string) string {
 
 // relationLines has a line for the key of each budget that several labels make, for its parent, and
 // for each metric that costs draw on by weight.
-func relationLines(budgets []client.BudgetStatus) (lines []string) {
+func relationLines(budgets []admin.BudgetStatus) (lines []string) {
 	for _, status := range budgets {
 		b := status.Budget
 		if b.Template != "" {

@@ -7,14 +7,15 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/leased-io/leased/client"
+	"github.com/leased-io/leased/client/admin"
+	"github.com/leased-io/leased/cmd/leased/internal/display"
 	"github.com/leased-io/leased/core/budget"
 )
 
 // printBudget writes the first of budgets; the others are its ancestors, parent first. accounts has
 // the key of each one's account. What is used of a keyed budget is left out if there is none.
 func (f format) printBudget(
-	out io.Writer, budgets []client.BudgetStatus, accounts []string,
+	out io.Writer, budgets []admin.BudgetStatus, accounts []string,
 ) error {
 	asked := budgets[0]
 	if f == formatJSON {
@@ -28,7 +29,7 @@ func (f format) printBudget(
 	for i, b := range budgets {
 		rows = append(rows, budgetRows(b, !b.Budget.Keyed || accounts[i] != "")...)
 	}
-	if err := printTable(out, rows); err != nil {
+	if err := display.Table(out, rows); err != nil {
 		return err
 	}
 	lines := []string{fmt.Sprintf("revision %d", asked.Revision)}
@@ -41,7 +42,7 @@ func (f format) printBudget(
 }
 
 // printBudgets writes all budgets. What is used of a keyed one depends on the key, and is left out.
-func (f format) printBudgets(out io.Writer, budgets []client.BudgetStatus) error {
+func (f format) printBudgets(out io.Writer, budgets []admin.BudgetStatus) error {
 	views := make([]budgetView, len(budgets))
 	rows := budgetHeader()
 	for i, b := range budgets {
@@ -54,7 +55,7 @@ func (f format) printBudgets(out io.Writer, budgets []client.BudgetStatus) error
 	case len(budgets) == 0:
 		return printLines(out, "no budgets: create one with 'leased budget apply -f FILE'")
 	}
-	if err := printTable(out, rows); err != nil {
+	if err := display.Table(out, rows); err != nil {
 		return err
 	}
 	return printDetails(out, budgets)
@@ -62,8 +63,8 @@ func (f format) printBudgets(out io.Writer, budgets []client.BudgetStatus) error
 
 // printDetails writes what the table of limits has no column for: what set-limit has set, and how
 // budgets belong together.
-func printDetails(out io.Writer, budgets []client.BudgetStatus) error {
-	if err := printTable(out, overrideRows(budgets)); err != nil {
+func printDetails(out io.Writer, budgets []admin.BudgetStatus) error {
+	if err := display.Table(out, overrideRows(budgets)); err != nil {
 		return err
 	}
 	lines := relationLines(budgets)
@@ -79,7 +80,7 @@ func budgetHeader() [][]string {
 
 // budgetRows has a table row for each limit of a budget. known says that its account is the one
 // that was asked for.
-func budgetRows(b client.BudgetStatus, known bool) [][]string {
+func budgetRows(b admin.BudgetStatus, known bool) [][]string {
 	rows := make([][]string, len(b.Limits))
 	for i, u := range b.Limits {
 		used, left := "(by key)", "(by key)"
@@ -109,7 +110,7 @@ func amountOf(l budget.Limit) string {
 // fullIn says when all of a limit can be granted again. With leases out, a bucket may take longer
 // than until they end, and slots take until their holders release them. Of a keyed limit whose
 // account is not known, only the end of a window is.
-func fullIn(u client.LimitUsage, known bool) string {
+func fullIn(u admin.LimitUsage, known bool) string {
 	text := max(0, u.OpensIn).Round(time.Millisecond).String()
 	switch {
 	case u.Limit.Blocked && u.OpensIn >= budget.MaxPer:
@@ -150,7 +151,7 @@ func kindOf(l budget.Limit) string {
 
 // overrideRows has a header and a table row for each override of budgets, and no rows if there is
 // no override.
-func overrideRows(budgets []client.BudgetStatus) (rows [][]string) {
+func overrideRows(budgets []admin.BudgetStatus) (rows [][]string) {
 	for _, b := range budgets {
 		for _, o := range b.Overrides {
 			if rows == nil {

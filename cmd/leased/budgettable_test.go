@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/leased-io/leased/client"
+	"github.com/leased-io/leased/client/admin"
 	"github.com/leased-io/leased/core/budget"
 )
 
@@ -33,7 +33,7 @@ func TestFullIn(t *testing.T) {
 		{slots, 10, time.Second, 0, true, "now"},
 		{slots, 10, time.Second, 0, false, "(by key)"},
 	} {
-		u := client.LimitUsage{Limit: tt.limit, Left: tt.left, EndsIn: tt.ends, OpensIn: tt.full}
+		u := admin.LimitUsage{Limit: tt.limit, Left: tt.left, EndsIn: tt.ends, OpensIn: tt.full}
 		if got := fullIn(u, tt.known); got != tt.want {
 			t.Errorf("%+v: got %q, want %q", u, got, tt.want)
 		}
@@ -42,14 +42,14 @@ func TestFullIn(t *testing.T) {
 
 // TestRuleLines: what limiters do outside the bound is told in numbers.
 func TestRuleLines(t *testing.T) {
-	b := client.BudgetStatus{Budget: budget.Budget{Name: "b",
+	b := admin.BudgetStatus{Budget: budget.Budget{Name: "b",
 		Rules: budget.Rules{Mode: budget.ModeShadow, Degraded: budget.DegradedShare, Share: 20,
 			Unlimited: []string{"hits"}},
 		Limits: []budget.Limit{
 			{Metric: "requests", Kind: budget.KindWindow, Amount: 610, Per: time.Minute},
 			{Metric: "jobs", Kind: budget.KindSlots, Amount: 40, Per: time.Minute}}}}
 	var text strings.Builder
-	if err := formatText.printBudget(&text, []client.BudgetStatus{b}, []string{""}); err != nil {
+	if err := formatText.printBudget(&text, []admin.BudgetStatus{b}, []string{""}); err != nil {
 		t.Fatal(err)
 	}
 	for _, want := range []string{"hits", "unlimited",
@@ -61,7 +61,7 @@ func TestRuleLines(t *testing.T) {
 		}
 	}
 	text.Reset()
-	if err := formatJSON.printBudget(&text, []client.BudgetStatus{b}, []string{""}); err != nil ||
+	if err := formatJSON.printBudget(&text, []admin.BudgetStatus{b}, []string{""}); err != nil ||
 		!strings.Contains(text.String(), `"degraded": "share"`) {
 		t.Errorf("got %v\n%s", err, &text)
 	}
@@ -76,12 +76,12 @@ func TestRuleLines(t *testing.T) {
 
 // TestSharingLines: who shares a budget is told as text, and as the JSON of the budget.
 func TestSharingLines(t *testing.T) {
-	b := client.BudgetStatus{Budget: budget.Budget{Name: "b", Limits: []budget.Limit{
+	b := admin.BudgetStatus{Budget: budget.Budget{Name: "b", Limits: []budget.Limit{
 		{Metric: "requests", Kind: budget.KindWindow, Amount: 10, Per: time.Minute}},
 		Sharing: &budget.Sharing{By: "team", Weights: []budget.Portion{{Tenant: "a", N: 3},
 			{Tenant: "b", N: 2}}, Guaranteed: []budget.Portion{{Tenant: "a", N: 20}}, Reserved: 60}}}
 	var text strings.Builder
-	if err := formatText.printBudget(&text, []client.BudgetStatus{b}, []string{""}); err != nil {
+	if err := formatText.printBudget(&text, []admin.BudgetStatus{b}, []string{""}); err != nil {
 		t.Fatal(err)
 	}
 	for _, want := range []string{`shared by team: `, `by demand and weight: "a" 3, "b" 2`,
@@ -92,7 +92,7 @@ func TestSharingLines(t *testing.T) {
 		}
 	}
 	text.Reset()
-	if err := formatJSON.printBudget(&text, []client.BudgetStatus{b}, []string{""}); err != nil ||
+	if err := formatJSON.printBudget(&text, []admin.BudgetStatus{b}, []string{""}); err != nil ||
 		!strings.Contains(text.String(), `"by": "team"`) {
 		t.Errorf("got %v\n%s", err, &text)
 	}

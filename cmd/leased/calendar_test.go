@@ -5,19 +5,18 @@ import (
 	"testing"
 	"time"
 
-	"github.com/leased-io/leased/client"
+	"github.com/leased-io/leased/client/admin"
+	"github.com/leased-io/leased/cmd/leased/internal/nodestatus"
 	"github.com/leased-io/leased/core/budget"
 )
 
 func TestCalendarView(t *testing.T) {
 	at := time.Date(2026, 3, 1, 23, 0, 0, 0, time.UTC)
-	stale := client.CalendarStatus{Time: at.Add(-time.Hour)}
-	views := []memberView{{Applied: 9, Calendar: calendarOf(&client.CalendarStatus{Time: at,
+	calendar := nodestatus.CalendarOf
+	views := []nodestatus.Node{{Applied: 9, Calendar: calendar(&admin.CalendarStatus{Time: at,
 		LeapIn: 40 * time.Second, LeapBy: 24 * time.Hour, Slow: time.Second})},
-		{Applied: 3, Calendar: calendarOf(&stale)}, {Applied: 12, Calendar: calendarOf(nil)}}
-	for i := range views {
-		views[i].Holdings = &Holdings{}
-	}
+		{Applied: 3, Calendar: calendar(&admin.CalendarStatus{Time: at.Add(-time.Hour)})},
+		{Applied: 12, Calendar: calendar(nil)}}
 	var out strings.Builder
 	if err := printStatus(&out, views); err != nil {
 		t.Fatal(err)
@@ -27,11 +26,11 @@ func TestCalendarView(t *testing.T) {
 	if !strings.Contains(out.String(), want) {
 		t.Errorf("got\n%s\nwant %s", &out, want)
 	}
-	if newest(nil) != nil {
+	if nodestatus.LatestCalendar(nil) != nil {
 		t.Error("a calendar of nobody")
 	}
 	daily := budget.Limit{Kind: budget.KindWindow, Amount: 10, Align: "day", Zone: "Asia/Tokyo"}
-	view := viewOf(client.BudgetStatus{Limits: []client.LimitUsage{
+	view := viewOf(admin.BudgetStatus{Limits: []admin.LimitUsage{
 		{Limit: daily, Window: budget.Window(at.Unix())}}}, "").Limits[0]
 	if view.Began != "2026-03-01T23:00:00Z" || view.Align != "day" ||
 		kindOf(daily) != "day of Asia/Tokyo" {

@@ -15,6 +15,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/cmd/leased/internal/display"
 	"github.com/leased-io/leased/internal/certs"
 )
 
@@ -116,10 +117,10 @@ func (f *certFlags) run(args []string, out io.Writer) error {
 	// The CA may be mounted read-only. The node certificates then remain as the only record.
 	if len(domains.known) > 0 {
 		if err := certs.RecordDomains(dir, domains.known); err != nil && len(domains.known) > recorded {
-			about += " The domain was not recorded, so repeat --cluster next time: " + oneLine(err)
+			about += " The domain was not recorded, so repeat --cluster next time: " + display.OneLine(err)
 		}
 	}
-	if err := printTable(out, rows); err != nil {
+	if err := display.Table(out, rows); err != nil {
 		return err
 	}
 	return printLines(out, "", about,

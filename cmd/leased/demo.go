@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/leased-io/leased/cmd/leased/demo"
+	"github.com/leased-io/leased/cmd/leased/internal/display"
 	"github.com/leased-io/leased/spec/twin"
 )
 
@@ -53,7 +54,7 @@ replay is slowed down if this machine needs it.`,
 			}
 			defer page.discard()
 			ctx, out := followed(cmd.Context(), progress)
-			report, err := demo.Run(ctx, cfg, out, isTerminal(progress))
+			report, err := demo.Run(ctx, cfg, out, display.IsTerminal(progress))
 			if err != nil {
 				return demoError(err)
 			}
@@ -107,7 +108,7 @@ func readWorkload(path string, cfg *demo.Config, fit bool, progress io.Writer) e
 		notes = append(notes, fmt.Sprintf("is sent %g times as fast as recorded", cfg.Speedup))
 	}
 	for _, note := range notes {
-		fmt.Fprintf(progress, "%s: %s\n", visible(path), note)
+		fmt.Fprintf(progress, "%s: %s\n", display.Escape(path), note)
 	}
 	return nil
 }

@@ -8,24 +8,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/leased-io/leased/client"
+	"github.com/leased-io/leased/cmd/leased/internal/display"
+	"github.com/leased-io/leased/cmd/leased/internal/doctor"
 	"github.com/leased-io/leased/node"
 )
-
-// check is something that the doctor looked at. What is not OK is a finding.
-type check struct {
-	Check string `json:"check"`          // what was looked at: quorum, ports, disk and so on
-	Node  string `json:"node,omitempty"` // empty: it is about the cluster, or this machine
-	OK    bool   `json:"ok"`
-	Text  string `json:"text"`
-	Fix   string `json:"fix,omitempty"` // what to do about a finding
-}
-
-// well and found make checks.
-func well(what, text string) check { return check{Check: what, OK: true, Text: text} }
-
-func found(what, node, text, fix string) check {
-	return check{Check: what, Node: node, Text: text, Fix: fix}
-}
 
 func newDoctor(endpoints string) *cobra.Command {
 	var output format
@@ -45,9 +31,9 @@ The exit code is 0 if all checks pass, and 1 if there are findings.`,
 		Args:              cobra.NoArgs,
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			var checks []check
+			var checks []doctor.Check
 			err := to.call(cmd.Context(), func(ctx context.Context, c *client.Client) (err error) {
-				checks, err = examineCluster(ctx, c, to)
+				checks, err = doctor.CheckCluster(ctx, c.Admin(), to.endpoints, to.tlsDir)
 				return err
 			})
 			if err != nil {
@@ -81,7 +67,7 @@ leaves no files behind.`,
 			if err != nil {
 				return err
 			}
-			return report(cmd.OutOrStdout(), output, examineMachine(cmd.Context(), *cfg.Node))
+			return report(cmd.OutOrStdout(), output, doctor.CheckHost(cmd.Context(), *cfg.Node))
 		},
 	}
 	f.add(cmd)
@@ -90,8 +76,8 @@ leaves no files behind.`,
 }
 
 // report prints a line for each check, findings first, and fails if there are any.
-func report(out io.Writer, output format, checks []check) error {
-	slices.SortStableFunc(checks, func(a, b check) int {
+func report(out io.Writer, output format, checks []doctor.Check) error {
+	slices.SortStableFunc(checks, func(a, b doctor.Check) int {
 		switch {
 		case a.OK == b.OK:
 			return 0
@@ -108,11 +94,11 @@ func report(out io.Writer, output format, checks []check) error {
 			text = c.Node + ": " + text
 		}
 		if c.OK {
-			lines = append(lines, "ok       "+fill(c.Check, 9)+visible(text))
+			lines = append(lines, "ok       "+display.Pad(c.Name, 9)+display.Escape(text))
 			continue
 		}
 		findings++
-		lines = append(lines, "FINDING  "+fill(c.Check, 9)+visible(text+": "+c.Fix))
+		lines = append(lines, "FINDING  "+display.Pad(c.Name, 9)+display.Escape(text+": "+c.Fix))
 	}
 	var err error
 	if output == formatJSON {
@@ -121,7 +107,7 @@ func report(out io.Writer, output format, checks []check) error {
 		err = printLines(out, lines...)
 	}
 	if err == nil && findings > 0 {
-		err = failf(exitViolation, "%s", counted(findings, "finding"))
+		err = failf(exitViolation, "%s", display.Count(findings, "finding"))
 	}
 	return err
 }

@@ -6,7 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/leased-io/leased/client"
+	"github.com/leased-io/leased/client/admin"
 )
 
 // expectation is the value of --expect-revision: a revision, or that there is no such budget. The
@@ -59,12 +59,12 @@ func (e *expectation) addFlag(cmd *cobra.Command, mayLack bool) {
 
 func (e *expectation) is() bool { return e.absent || e.revision > 0 }
 
-func (e *expectation) conditions() []client.Condition {
+func (e *expectation) conditions() []admin.Condition {
 	switch {
 	case e.absent:
-		return []client.Condition{client.IfAbsent()}
+		return []admin.Condition{admin.IfAbsent()}
 	case e.revision > 0:
-		return []client.Condition{client.IfRevision(e.revision)}
+		return []admin.Condition{admin.IfRevision(e.revision)}
 	}
 	return nil
 }

@@ -3,13 +3,10 @@ package main
 import (
 	"errors"
 	"fmt"
-	"io"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
-	"unicode"
-	"unicode/utf8"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -102,34 +99,4 @@ func refuseEmpty(cmd *cobra.Command, args []string) error {
 		}
 	})
 	return err
-}
-
-// visible returns text with control characters and others that a terminal does not show as escapes.
-// Names out of files may hold them.
-func visible(text string) string {
-	if strings.IndexFunc(text, hidden) < 0 && utf8.ValidString(text) {
-		return text
-	}
-	var b strings.Builder
-	for _, r := range text {
-		if hidden(r) {
-			quoted := strconv.QuoteRuneToASCII(r)
-			b.WriteString(quoted[1 : len(quoted)-1])
-		} else {
-			b.WriteRune(r)
-		}
-	}
-	return b.String()
-}
-
-func hidden(r rune) bool { return r != '\n' && r != '\t' && !unicode.IsPrint(r) }
-
-// visibleWriter writes text as visible returns it.
-type visibleWriter struct{ io.Writer }
-
-func (w visibleWriter) Write(text []byte) (int, error) {
-	if _, err := io.WriteString(w.Writer, visible(string(text))); err != nil {
-		return 0, err
-	}
-	return len(text), nil
 }

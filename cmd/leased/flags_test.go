@@ -111,17 +111,6 @@ func TestWhoseFigures(t *testing.T) {
 	s.end(t)
 }
 
-func TestVisible(t *testing.T) {
-	for text, want := range map[string]string{
-		"plain é 漢 🙂\n\t": "plain é 漢 🙂\n\t", "\x1b[31mred\x07": `\x1b[31mred\a`,
-		"a\u202eb\u00a0c": `a\u202eb\u00a0c`, "\xff": "\ufffd", "a\rb": `a\rb`,
-	} {
-		if got := visible(text); got != want {
-			t.Errorf("%q: got %q, want %q", text, got, want)
-		}
-	}
-}
-
 // TestUnusedVariables: LEASED_DATA_DIR, which other programs would read, was ignored without a
 // word.
 func TestUnusedVariables(t *testing.T) {

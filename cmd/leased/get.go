@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/leased-io/leased/client"
+	"github.com/leased-io/leased/client/admin"
 	"github.com/leased-io/leased/core/budget"
 )
 
@@ -72,15 +73,15 @@ func (l labelFlag) Set(text string) error {
 // admission draws on.
 func getWithAncestors(
 	ctx context.Context, c *client.Client, name, key string, labels map[string]string,
-) (budgets []client.BudgetStatus, err error) {
+) (budgets []admin.BudgetStatus, err error) {
 	if key != "" && len(labels) > 0 {
 		return nil, failf(exitUsage, "--key and --label are mutually exclusive")
 	}
-	var b client.BudgetStatus
+	var b admin.BudgetStatus
 	if len(labels) > 0 {
-		b, err = c.GetBudgetOf(ctx, name, labels)
+		b, err = c.Admin().GetBudgetOf(ctx, name, labels)
 	} else {
-		b, err = c.GetBudget(ctx, name, key)
+		b, err = c.Admin().GetBudget(ctx, name, key)
 	}
 	if err != nil {
 		return nil, noBudget(ctx, c, name, err)
@@ -93,12 +94,12 @@ func getWithAncestors(
 		return budgets, nil // the labels of its ancestors' accounts are not known
 	}
 	for b.Budget.Parent != "" && len(budgets) < budget.MaxLevels {
-		up, err := c.GetBudget(ctx, b.Budget.Parent, "") // which says what its key is made of
+		up, err := c.Admin().GetBudget(ctx, b.Budget.Parent, "") // which says what its key is made of
 		if err != nil {
 			return nil, err
 		}
 		if t := up.Budget.KeyTemplate(); len(t.Labels()) > 0 {
-			if up, err = c.GetBudgetOf(ctx, b.Budget.Parent, only(labels, t.Labels())); err != nil {
+			if up, err = c.Admin().GetBudgetOf(ctx, b.Budget.Parent, only(labels, t.Labels())); err != nil {
 				return nil, err
 			}
 		}
@@ -109,7 +110,7 @@ func getWithAncestors(
 
 // accountsOf returns the keys of the accounts that were asked for, of a budget and its ancestors.
 // The key is empty where the budget has none, or none was asked for.
-func accountsOf(budgets []client.BudgetStatus, key string, labels map[string]string) []string {
+func accountsOf(budgets []admin.BudgetStatus, key string, labels map[string]string) []string {
 	accounts := make([]string, len(budgets))
 	if accounts[0] = key; len(labels) == 0 && key != "" {
 		labels = map[string]string{"key": key}

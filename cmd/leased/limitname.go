@@ -7,13 +7,13 @@ import (
 	"strings"
 
 	files "github.com/leased-io/leased/budget"
-	"github.com/leased-io/leased/client"
+	"github.com/leased-io/leased/client/admin"
 	"github.com/leased-io/leased/core/budget"
 )
 
 // parseLimitName reads METRIC[/PER][/KIND] into the fields of those names. A part that reads as a
 // period is PER, any other one KIND.
-func parseLimitName(text string, into *client.LimitSetting) error {
+func parseLimitName(text string, into *admin.LimitSetting) error {
 	parts := strings.Split(text, "/")
 	into.Metric = parts[0]
 	for _, part := range parts[1:] {
@@ -44,7 +44,7 @@ func knownKind(k budget.Kind) bool {
 
 // limitNamed returns the index of the one limit of b that name fits.
 func limitNamed(b budget.Budget, name string) (int, error) {
-	var want client.LimitSetting
+	var want admin.LimitSetting
 	if err := parseLimitName(name, &want); err != nil {
 		return 0, err
 	}

@@ -9,6 +9,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/leased-io/leased/client"
+	"github.com/leased-io/leased/client/admin"
+	"github.com/leased-io/leased/cmd/leased/internal/display"
+	"github.com/leased-io/leased/cmd/leased/internal/nodestatus"
 )
 
 func newMembers(to *target) *cobra.Command {
@@ -27,7 +30,7 @@ func newMembers(to *target) *cobra.Command {
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return to.call(cmd.Context(), func(ctx context.Context, c *client.Client) error {
-				members, err := c.Members(ctx)
+				members, err := c.Admin().Members(ctx)
 				if err != nil {
 					return err
 				}
@@ -52,13 +55,13 @@ type serverView struct {
 	Raft  string `json:"raft"`
 	// Refused is why a server with the role "refused" takes no part.
 	Refused string `json:"refused,omitempty"`
-	rulesView
+	nodestatus.Versions
 }
 
 // viewMembers returns a view of each server. Those that are alive are asked for the version of
 // their rules. Those that do not vote are asked whether they were removed, which the leader cannot
 // tell from joining.
-func viewMembers(ctx context.Context, c *client.Client, members []client.Member) []serverView {
+func viewMembers(ctx context.Context, c *client.Client, members []admin.Member) []serverView {
 	views := make([]serverView, len(members))
 	var asking sync.WaitGroup
 	for i, m := range members {
@@ -78,22 +81,19 @@ func viewMembers(ctx context.Context, c *client.Client, members []client.Member)
 			continue
 		}
 		asking.Go(func() {
-			s, err := c.Status(ctx, m.APIAddress)
+			s, err := c.Admin().Status(ctx, m.APIAddress)
 			if err != nil {
 				return
 			}
-			views[i].rulesView = rulesOf(s)
-			if !m.Voter && s.State == stateRemoved {
-				views[i].Role = stateRemoved
+			views[i].Versions = nodestatus.VersionsOf(s)
+			if !m.Voter && s.State == nodestatus.StateRemoved {
+				views[i].Role = nodestatus.StateRemoved
 			}
 		})
 	}
 	asking.Wait()
 	return views
 }
-
-// stateRemoved is what a node says of itself that is no member any more.
-const stateRemoved = "removed"
 
 // printMembers writes a line per server.
 func printMembers(out io.Writer, views []serverView) error {
@@ -105,18 +105,18 @@ func printMembers(out io.Writer, views []serverView) error {
 		}
 		rows = append(rows, []string{v.ID, v.Role, alive, cmp.Or(v.API, "?"), v.Raft})
 	}
-	if err := printTable(out, rows); err != nil {
+	if err := display.Table(out, rows); err != nil {
 		return err
 	}
-	rules := map[string]rulesView{}
+	rules := map[string]nodestatus.Versions{}
 	var refusals []string
 	for _, v := range views {
 		if v.Refused != "" {
 			refusals = append(refusals, v.ID+" at "+v.Raft+" is refused: "+v.Refused)
 		}
-		if v.Rules > 0 && v.Role != stateRemoved {
-			rules[v.ID] = v.rulesView
+		if v.Rules > 0 && v.Role != nodestatus.StateRemoved {
+			rules[v.ID] = v.Versions
 		}
 	}
-	return printLines(out, append(refusals, rulesLine(rules)...)...)
+	return printLines(out, append(refusals, nodestatus.DescribeVersions(rules)...)...)
 }

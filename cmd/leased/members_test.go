@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/leased-io/leased/client"
+	"github.com/leased-io/leased/client/admin"
 )
 
 // TestMembers: what an operator sees of the members, and that the last one stays.
@@ -54,7 +55,7 @@ func TestRoles(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	views := viewMembers(t.Context(), c, []client.Member{
+	views := viewMembers(t.Context(), c, []admin.Member{
 		{ID: "a", Voter: true, Leader: true, Alive: true, APIAddress: "a:1", RaftAddress: "a:2"},
 		{ID: "b", Voter: true}, {ID: "c"},
 	})

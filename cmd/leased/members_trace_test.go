@@ -83,7 +83,7 @@ func recordChanges(t *testing.T) *traceRun {
 	defer stop()
 	team := budget.Budget{Name: "team", Limits: []budget.Limit{
 		{Metric: "requests", Amount: 60, Per: time.Second}}}
-	if _, err := fleet.PutBudget(ctx, team); err != nil {
+	if _, err := fleet.Admin().PutBudget(ctx, team); err != nil {
 		t.Fatal(err)
 	}
 	limiter, err := fleet.Limiter(ctx, "team")
@@ -98,10 +98,10 @@ func recordChanges(t *testing.T) *traceRun {
 	})
 	c.await("n2 to vote", func() bool { return c.votes("n2") })
 	c.await("n1 to be removed", func() bool {
-		_, err := fleet.RemoveMember(ctx, "n1")
+		_, err := fleet.Admin().RemoveMember(ctx, "n1")
 		return err == nil
 	})
-	if _, err := fleet.PutBudget(ctx, team); err != nil { // an entry after it
+	if _, err := fleet.Admin().PutBudget(ctx, team); err != nil { // an entry after it
 		t.Errorf("after the removal: %v", err)
 	}
 	stop()

@@ -34,7 +34,7 @@ func waitTraced(t *testing.T, api string, p trace.TracerProvider) trace.SpanCont
 	defer func() { _ = c.Close(ctx) }()
 	b := budget.Budget{Name: "api", Rules: budget.Rules{Mode: budget.ModeStrict},
 		Limits: []budget.Limit{{Metric: "requests", Amount: 100, Per: time.Minute}}}
-	if _, err := c.PutBudget(ctx, b); err != nil {
+	if _, err := c.Admin().PutBudget(ctx, b); err != nil {
 		t.Fatal(err)
 	}
 	l, err := c.Limiter(ctx, "api")

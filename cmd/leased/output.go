@@ -4,7 +4,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
-	"strings"
 
 	"github.com/spf13/cobra"
 )
@@ -65,22 +64,4 @@ func printLines(w io.Writer, lines ...string) error {
 		}
 	}
 	return nil
-}
-
-// oneLine folds an error's text into one line: joined errors become a list.
-func oneLine(err error) string {
-	text := strings.ReplaceAll(err.Error(), "leased: ", "") // of package client; a line has its own
-	lines := strings.FieldsFunc(text, func(r rune) bool { return r == '\n' || r == '\r' })
-	for i := range lines {
-		lines[i] = strings.TrimSpace(lines[i])
-	}
-	return visible(strings.Join(lines, "; "))
-}
-
-// counted returns a number of things in words, such as "1 budget" or "2 budgets".
-func counted(n int, thing string) string {
-	if n == 1 {
-		return "1 " + thing
-	}
-	return fmt.Sprintf("%d %ss", n, thing)
 }

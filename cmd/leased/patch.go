@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/leased-io/leased/client"
+	"github.com/leased-io/leased/client/admin"
 	"github.com/leased-io/leased/core/budget"
 )
 
@@ -35,7 +36,7 @@ limits. An added limit is a fixed window unless KIND is given.`,
 				return failf(exitUsage, "patch needs --set, --add or --remove")
 			}
 			return to.call(cmd.Context(), func(ctx context.Context, c *client.Client) error {
-				result, err := c.PatchBudget(ctx, args[0], p.change)
+				result, err := c.Admin().PatchBudget(ctx, args[0], p.change)
 				if err != nil {
 					return noBudget(ctx, c, args[0], err)
 				}
@@ -84,7 +85,7 @@ func (p *patch) change(b *budget.Budget) error {
 		if err != nil {
 			return err
 		}
-		var named client.LimitSetting
+		var named admin.LimitSetting
 		if err := parseLimitName(name, &named); err != nil {
 			return err
 		}

@@ -39,7 +39,7 @@ node can rejoin once its data directory is empty.`,
 
 // remove removes a server, and says what there is to do next.
 func remove(ctx context.Context, c *client.Client, id string, out io.Writer) error {
-	removed, err := c.RemoveMember(ctx, id)
+	removed, err := c.Admin().RemoveMember(ctx, id)
 	switch {
 	case errors.Is(err, client.ErrQuorum):
 		return failf(exitRefused,
@@ -48,7 +48,7 @@ func remove(ctx context.Context, c *client.Client, id string, out io.Writer) err
 	case err != nil:
 		return err
 	}
-	members, err := c.Members(ctx)
+	members, err := c.Admin().Members(ctx)
 	if removed {
 		next := "stop it if it is still running"
 		for _, m := range members {
@@ -75,7 +75,7 @@ func remove(ctx context.Context, c *client.Client, id string, out io.Writer) err
 
 // memberIDs returns the ids of all servers, for completion.
 func memberIDs(ctx context.Context, c *client.Client) ([]string, error) {
-	members, err := c.Members(ctx)
+	members, err := c.Admin().Members(ctx)
 	ids := make([]string, len(members))
 	for i, m := range members {
 		ids[i] = m.ID

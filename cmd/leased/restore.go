@@ -13,7 +13,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/leased-io/leased/client"
+	"github.com/leased-io/leased/client/admin"
+	"github.com/leased-io/leased/cmd/leased/internal/display"
 	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/internal/plan"
 )
 
 const (
@@ -56,10 +59,10 @@ leases and is lost too, restore a backup taken from it.`,
 
 // restore restores b and says what became of it, and how long it takes until limits grant.
 func restore(
-	ctx context.Context, c *client.Client, b client.Backup, answered func(), out io.Writer,
+	ctx context.Context, c *client.Client, b admin.Backup, answered func(), out io.Writer,
 ) error {
 	done, created := 0, map[string]bool{}
-	already, err := c.Restore(ctx, b, func(r client.RestoredBudget) {
+	already, err := c.Admin().Restore(ctx, b, func(r admin.RestoredBudget) {
 		done++
 		answered()
 		if r.Created {
@@ -83,24 +86,24 @@ func restore(
 	}
 	if already {
 		fmt.Fprintf(out, "backup %.*s was restored here before: %s, %d of them restored now\n",
-			shownID, b.ID(), counted(len(b.Budgets), "budget"), len(created))
+			shownID, b.ID(), display.Count(len(b.Budgets), "budget"), len(created))
 	} else {
 		fmt.Fprintf(out, "backup %.*s is restored: %s\n", shownID, b.ID(),
-			counted(len(b.Budgets), "budget"))
+			display.Count(len(b.Budgets), "budget"))
 	}
 	for _, assumed := range b.AssumedBlocked() {
 		for _, l := range assumed.Limits {
 			if created[assumed.Name] {
 				fmt.Fprintf(out, "budget %s: %s is restored as blocked: older releases backed up an amount "+
 					"of 0 as %d. If that amount was intended, apply the budget again\n",
-					assumed.Name, limitText(l), l.Amount)
+					assumed.Name, plan.LimitName(l), l.Amount)
 			}
 		}
 	}
 	if len(created) == 0 {
 		return nil
 	}
-	budgets, err := c.Budgets(ctx)
+	budgets, err := c.Admin().Budgets(ctx)
 	if err != nil {
 		return err
 	}
@@ -117,7 +120,7 @@ type wait struct {
 
 // waitsOf returns the waits of the budgets named, by period and kind. A limit that grants nothing
 // yet, to any key, opens where its first window begins that does.
-func waitsOf(budgets []client.BudgetStatus, named map[string]bool) []wait {
+func waitsOf(budgets []admin.BudgetStatus, named map[string]bool) []wait {
 	type group struct {
 		kind budget.Kind
 		per  time.Duration
@@ -158,5 +161,5 @@ func printWaits(out io.Writer, waits []wait) error {
 		rows = append(rows, []string{string(w.kind), budget.FormatPer(w.per), strconv.Itoa(w.limits),
 			w.atMost.Round(time.Millisecond).String()})
 	}
-	return printTable(out, rows)
+	return display.Table(out, rows)
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/leased-io/leased/budget/spelling"
+	"github.com/leased-io/leased/cmd/leased/internal/display"
 )
 
 // endpointsEnv replaces the default of --endpoints. The environment is read only here.
@@ -46,12 +47,12 @@ func run(ctx context.Context, args []string, std streams) exitCode {
 		if cmd.Name() == "help" {
 			cmd = cmd.Parent()
 		}
-		fmt.Fprintf(std.err, "leased: %s; see '%s --help'\n", oneLine(err), cmd.CommandPath())
+		fmt.Fprintf(std.err, "leased: %s; see '%s --help'\n", display.OneLine(err), cmd.CommandPath())
 		return exitUsage
 	}
 	code := codeOf(err)
 	if code != exitUnread { // who has closed the output knows
-		fmt.Fprintf(std.err, "leased: %s\n", oneLine(err))
+		fmt.Fprintf(std.err, "leased: %s\n", display.OneLine(err))
 	}
 	return code
 }

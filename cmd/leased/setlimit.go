@@ -6,12 +6,13 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/leased-io/leased/client"
+	"github.com/leased-io/leased/client/admin"
 	"github.com/leased-io/leased/core/budget"
 )
 
 func newSetLimit(to *target) *cobra.Command {
 	var (
-		set    client.LimitSetting
+		set    admin.LimitSetting
 		expect expectation
 		burst  int64
 	)
@@ -49,7 +50,7 @@ PER and KIND are required only if the budget has several limits for the metric.`
 			}
 			set.Burst = budget.Credits(burst)
 			return to.call(cmd.Context(), func(ctx context.Context, c *client.Client) error {
-				result, err := c.SetLimit(ctx, args[0], set, expect.conditions()...)
+				result, err := c.Admin().SetLimit(ctx, args[0], set, expect.conditions()...)
 				if err != nil {
 					return noBudget(ctx, c, args[0], err)
 				}

@@ -5,24 +5,12 @@ import (
 	"errors"
 	"io"
 	"os"
-
-	"golang.org/x/term"
 )
 
 // streams are where a command reads and writes.
 type streams struct {
 	in       io.Reader
 	out, err io.Writer
-}
-
-// descriptor is a stream of the operating system's.
-type descriptor interface{ Fd() uintptr }
-
-// isTerminal reports whether a stream is a terminal, which can redraw in place and answer
-// questions. /dev/null is none.
-func isTerminal(stream any) bool {
-	file, ok := stream.(descriptor)
-	return ok && os.Getenv("TERM") != "dumb" && term.IsTerminal(int(file.Fd()))
 }
 
 // errInterrupted is returned by reads that an interrupt has ended.

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"bytes"
 	"errors"
 	"io"
 	"os"
@@ -32,19 +31,6 @@ func TestInterruptEndsReads(t *testing.T) {
 	}
 	if err := in.Close(); err != nil { // which also ends the read
 		t.Error(err)
-	}
-}
-
-// TestNullIsNoTerminal: cron gives /dev/null to the programs that it runs. 'leased top' drew on it
-// for ever, and 'leased budget apply' asked it a question.
-func TestNullIsNoTerminal(t *testing.T) {
-	null, err := os.OpenFile(os.DevNull, os.O_RDWR, 0)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer null.Close()
-	if isTerminal(null) || isTerminal(&bytes.Buffer{}) {
-		t.Error("it is taken for one")
 	}
 }
 
@@ -85,20 +71,5 @@ func TestReaderGone(t *testing.T) {
 	ctx, out := followed(t.Context(), closedPipe{})
 	if _, err := io.WriteString(out, "1 of 2"); err == nil || ctx.Err() == nil {
 		t.Errorf("a run goes on that nobody follows: %v, %v", err, ctx.Err())
-	}
-}
-
-// TestWideNames: names in East Asian scripts, and emoji, pushed the columns behind them to the
-// right.
-func TestWideNames(t *testing.T) {
-	var out strings.Builder
-	err := printTable(&out,
-		[][]string{{"KEY", "USED"}, {"世蓮", "1"}, {"🚀x", "2"}, {"e\u0301", "3"}})
-	want := "KEY    USED\n世蓮   1\n🚀x    2\ne\u0301      3\n"
-	if err != nil || out.String() != want {
-		t.Errorf("got %v\n%swant\n%s", err, out.String(), want)
-	}
-	if got := cut("世蓮株式会社", 6); got != "世蓮~" {
-		t.Errorf("got %q", got)
 	}
 }

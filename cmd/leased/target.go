@@ -130,7 +130,7 @@ func (t *target) giveUpWithoutTLS(
 	timer := time.AfterFunc(tlsPatience, func() {
 		defer asking.Done()
 		for _, endpoint := range t.endpoints {
-			_, err := c.Status(ctx, endpoint)
+			_, err := c.Admin().Status(ctx, endpoint)
 			if _, ok := errors.AsType[*certs.Problem](err); !ok {
 				return
 			}

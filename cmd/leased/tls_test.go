@@ -143,7 +143,7 @@ func (s *secured) load(options ...client.Option) (stop func() time.Duration) {
 	go func() {
 		gap, last := time.Duration(0), time.Now()
 		for ctx.Err() == nil {
-			_, err := c.PutBudget(ctx, budget.Budget{Name: "llm", Limits: []budget.Limit{
+			_, err := c.Admin().PutBudget(ctx, budget.Budget{Name: "llm", Limits: []budget.Limit{
 				{Metric: "tokens", Kind: budget.KindWindow, Amount: 10, Per: time.Hour}}})
 			if err == nil {
 				last = time.Now()

@@ -6,6 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/leased-io/leased/cmd/leased/internal/display"
 	"github.com/leased-io/leased/spec/twin"
 	"github.com/leased-io/leased/trace"
 )
@@ -47,7 +48,7 @@ The exit code is the result: 0 valid, 1 violation, 3 unknown, 2 if the input is 
 			if output == formatJSON {
 				err = report.WriteJSON(cmd.OutOrStdout())
 			} else {
-				err = report.WriteText(visibleWriter{cmd.OutOrStdout()})
+				err = report.WriteText(display.EscapeWriter{Writer: cmd.OutOrStdout()})
 			}
 			// The verdict first: it decides the exit code.
 			return errors.Join(verdictError(report), notDrawn, err)

@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"github.com/leased-io/leased/budget"
-	"github.com/leased-io/leased/client"
+	"github.com/leased-io/leased/client/admin"
 	"github.com/leased-io/leased/cmd/leased/accessfile"
 )
 
@@ -56,7 +56,7 @@ func TestWrongFiles(t *testing.T) {
 	if err := errors.Join(os.WriteFile(huge, nil, 0o600), os.Truncate(huge, 4<<30)); err != nil {
 		t.Fatal(err)
 	}
-	other := write("other", client.MaxBackupSize, `{"a": [`, `{"b": [1, 2]}, `, "0]}")
+	other := write("other", admin.MaxBackupSize, `{"a": [`, `{"b": [1, 2]}, `, "0]}")
 	for _, line := range []string{
 		"budget apply -f", "access apply -f", "cluster restore", "trace check", "demo --input",
 	} {
@@ -114,7 +114,7 @@ func TestWrongFiles(t *testing.T) {
 		"one budget":     {form + `"budgets": [`, `{"name": "a", "limits": [{"metric": "m"}]},`, "{}]}"},
 		"budget unended": {form + `"budgets": [`, `{"name": "a", "limits": [{"metric": "m"}]},`, ""},
 	} {
-		refusedWithin(t, "cluster restore", write(name, client.MaxBackupSize, part[0], part[1], part[2]))
+		refusedWithin(t, "cluster restore", write(name, admin.MaxBackupSize, part[0], part[1], part[2]))
 	}
 }
 

@@ -1,14 +1,14 @@
-package main
+package nodestatus
 
 import (
 	"fmt"
 	"time"
 
-	"github.com/leased-io/leased/client"
+	"github.com/leased-io/leased/client/admin"
 )
 
-// calendarView is calendar time, as JSON.
-type calendarView struct {
+// Calendar is the cluster's calendar time and its pending corrections.
+type Calendar struct {
 	Time     string `json:"time"` // RFC 3339, UTC
 	OffsetNS int64  `json:"offset_ns"`
 	LeapInNS int64  `json:"leap_in_ns,omitempty"`
@@ -16,19 +16,19 @@ type calendarView struct {
 	SlowNS   int64  `json:"slow_ns,omitempty"`
 }
 
-func calendarOf(c *client.CalendarStatus) *calendarView {
+// CalendarOf converts a calendar status, which may be nil.
+func CalendarOf(c *admin.CalendarStatus) *Calendar {
 	if c == nil {
 		return nil
 	}
-	return &calendarView{c.Time.Format(time.RFC3339Nano), int64(c.Offset), int64(c.LeapIn),
+	return &Calendar{c.Time.Format(time.RFC3339Nano), int64(c.Offset), int64(c.LeapIn),
 		int64(c.LeapBy), int64(c.Slow)}
 }
 
-// newest returns the calendar of the member that has applied the most entries, or nil if none tells
-// one.
-func newest(views []memberView) (found *calendarView) {
+// LatestCalendar returns the calendar of the node that has applied the most entries, or nil.
+func LatestCalendar(nodes []Node) (found *Calendar) {
 	applied := uint64(0)
-	for _, v := range views {
+	for _, v := range nodes {
 		if v.Calendar != nil && v.Applied >= applied {
 			found, applied = v.Calendar, v.Applied
 		}
@@ -36,8 +36,8 @@ func newest(views []memberView) (found *calendarView) {
 	return found
 }
 
-// String tells calendar time, and what is to be done about it.
-func (v *calendarView) String() string {
+// String describes the calendar in one sentence.
+func (v *Calendar) String() string {
 	text := "Calendar time is " + v.Time
 	short := func(ns int64) time.Duration { return time.Duration(ns).Round(time.Millisecond) }
 	if v.LeapInNS > 0 {

@@ -1,7 +1,6 @@
-package main
+package plan
 
 import (
-	"bytes"
 	"fmt"
 	"reflect"
 	"strings"
@@ -9,7 +8,7 @@ import (
 	"time"
 
 	"github.com/leased-io/leased/budget"
-	"github.com/leased-io/leased/client"
+	"github.com/leased-io/leased/client/admin"
 )
 
 // parsed reads a budget file that has no errors.
@@ -22,22 +21,21 @@ func parsed(t *testing.T, text string) *budget.Parsed {
 	return files
 }
 
-func statusOf(budgets []budget.Budget) []client.BudgetStatus {
-	there := make([]client.BudgetStatus, len(budgets))
+func statusOf(budgets []budget.Budget) []admin.BudgetStatus {
+	list := make([]admin.BudgetStatus, len(budgets))
 	for i, b := range budgets {
-		there[i].Budget = b
+		list[i].Budget = b
 	}
-	return there
+	return list
 }
 
-// TestPlan: after each step, all budgets fit together, and steps of one wave are of no concern to
-// each other.
+// TestPlan: the hierarchy is valid after each step, and the steps of one wave are independent.
 func TestPlan(t *testing.T) {
 	const limits = ", limits: [{metric: m, amount: 1, per: 1h}]}\n"
 	file := func(budgets ...string) string {
 		return "budgets:\n- {" + strings.Join(budgets, limits+"- {") + limits
 	}
-	for name, c := range map[string]struct{ there, files, want string }{
+	for name, c := range map[string]struct{ existing, files, want string }{
 		"a family, children first": {"", file("name: c, parent: b", "name: b, parent: a", "name: a",
 			"name: x"),
 			"a0 x0 b1 c2"},
@@ -48,28 +46,28 @@ func TestPlan(t *testing.T) {
 		"swapped": {file("name: b, parent: a", "name: a"), file("name: a, parent: b",
 			"name: b"), "b0 a1"},
 	} {
-		var there []client.BudgetStatus
-		if c.there != "" {
-			there = statusOf(parsed(t, c.there).Budgets)
+		var existing []admin.BudgetStatus
+		if c.existing != "" {
+			existing = statusOf(parsed(t, c.existing).Budgets)
 		}
-		p, err := newPlan(parsed(t, c.files), there)
+		p, err := newPlan(parsed(t, c.files), existing)
 		if err != nil {
 			t.Errorf("%s: %v", name, err)
 			continue
 		}
 		var got []string
-		for _, s := range p.steps {
-			if s.same {
-				got = append(got, s.want.Name+"=")
+		for _, s := range p.Steps {
+			if s.unchanged {
+				got = append(got, s.Desired.Name+"=")
 			} else {
-				got = append(got, fmt.Sprint(s.want.Name, s.wave))
+				got = append(got, fmt.Sprint(s.Desired.Name, s.wave))
 			}
 		}
 		if text := strings.Join(got, " "); text != c.want {
 			t.Errorf("%s: got %s, want %s", name, text, c.want)
 		}
 	}
-	for want, c := range map[string]struct{ there, files string }{
+	for want, c := range map[string]struct{ existing, files string }{
 		"f:3:62: budgets[1].limits[1].zone: \"europe/berlin\" is not allowed: did you mean " +
 			"Europe/Berlin? Want the " +
 			"name of a zone ": {file("name: a"), "budgets:\n- {name: b" + limits + "- {name: c, limits: [" +
@@ -84,15 +82,15 @@ func TestPlan(t *testing.T) {
 			`without a parent: `: {file(`name: b, parent: a, key: "{o}"`, `name: a, key: "{o}"`),
 			file(`name: b, parent: a, key: "{p}"`, `name: a, key: "{p}"`)},
 	} {
-		_, err := newPlan(parsed(t, c.files), statusOf(parsed(t, c.there).Budgets))
+		_, err := newPlan(parsed(t, c.files), statusOf(parsed(t, c.existing).Budgets))
 		if err == nil || !strings.HasPrefix(err.Error(), want) {
 			t.Errorf("got  %v\nwant %s", err, want)
 		}
 	}
 }
 
-// TestPlanOfMany: as many budgets as a cluster may have, each below another one.
-func TestPlanOfMany(t *testing.T) {
+// TestLargestPlan plans the maximum number of budgets, all with one parent.
+func TestLargestPlan(t *testing.T) {
 	var file strings.Builder
 	file.WriteString("budgets:\n- {name: root, limits: [{metric: m, amount: 1, per: 1h}]}\n")
 	for i := range 9_999 {
@@ -100,7 +98,7 @@ func TestPlanOfMany(t *testing.T) {
 	}
 	all := parsed(t, file.String())
 	p, err := newPlan(all, nil)
-	if err != nil || p.waves != 2 || len(p.steps) != 10_000 {
+	if err != nil || p.waves != 2 || len(p.Steps) != 10_000 {
 		t.Fatalf("got %+v, %v", p, err)
 	}
 	more := parsed(t, "budgets: [{name: one, limits: [{metric: m, amount: 1, per: 1h}]}]")
@@ -110,7 +108,7 @@ func TestPlanOfMany(t *testing.T) {
 	}
 }
 
-func TestPrintPlan(t *testing.T) {
+func TestChanges(t *testing.T) {
 	p, err := newPlan(parsed(t, `budgets:
 - name: llm
   limits:
@@ -132,55 +130,26 @@ func TestPrintPlan(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	var out bytes.Buffer
-	if err := formatText.printPlan(&out, p); err != nil {
-		t.Fatal(err)
-	}
-	const want = `budget llm: would be changed
-  - limit: {metric: requests, amount: 400, per: 1m}
-  - mode: shadow
-  + limit: {metric: requests, amount: 500, per: 1m}
-budget new: would be created
-  + key: "{org}"
-  + limit: {metric: jobs, amount: 5, per: 1m, kind: slots}
-  + limit: {metric: m, amount: 5, per: 1h, kind: bucket, burst: 5}
-  + limit: {metric: m, amount: 5, per: 1h, kind: sliding, slots: 10}
-  + limit: {metric: m, amount: 5, align: day, zone: UTC}
-  + degraded: {share: 2}
-2 of 2 budgets would be created or changed; nothing was applied
-`
-	if out.String() != want {
-		t.Errorf("got\n%s", out.String())
-	}
-	// As JSON, after a failure: what was not applied is left out.
-	got := p.changes([]*client.PutResult{
-		{Revision: 2, Changed: true, Complies: 1500 * time.Millisecond}, nil,
-	})
-	views := []changeView{{Name: "llm", Change: "changed", Revision: 2, CompliesInMS: 1500,
-		Diff: []string{"- limit: {metric: requests, amount: 400, per: 1m}", "- mode: shadow",
-			"+ limit: {metric: requests, amount: 500, per: 1m}"}}}
-	if !reflect.DeepEqual(got, views) {
+	want := []Change{{Name: "llm", Change: "changed", Diff: []string{
+		"- limit: {metric: requests, amount: 400, per: 1m}",
+		"- mode: shadow",
+		"+ limit: {metric: requests, amount: 500, per: 1m}",
+	}}, {Name: "new", Change: "created", Diff: []string{
+		`+ key: "{org}"`,
+		"+ limit: {metric: jobs, amount: 5, per: 1m, kind: slots}",
+		"+ limit: {metric: m, amount: 5, per: 1h, kind: bucket, burst: 5}",
+		"+ limit: {metric: m, amount: 5, per: 1h, kind: sliding, slots: 10}",
+		"+ limit: {metric: m, amount: 5, align: day, zone: UTC}",
+		"+ degraded: {share: 2}",
+	}}}
+	if got := p.Preview(); !reflect.DeepEqual(got, want) {
 		t.Errorf("got %+v", got)
 	}
-}
-
-// TestApplySeveralFiles: of several -f, all but the last were once not even read.
-func TestApplySeveralFiles(t *testing.T) {
-	s := serveOne(t, t.TempDir())
-	t.Setenv(endpointsEnv, s.api)
-	one := "budgets: [{name: one, parent: llm, limits: [{metric: tokens, amount: 5, per: 1h}]}]"
-	wantOut(t, leased(t, one, "budget", "apply", "-f", "testdata/budgets.yaml", "-f", "-",
-		"--dry-run"),
-		"budget llm: would be created.*budget one: would be created.*3 of 3 .*; nothing was applied\n")
-	wantOut(t, leased(t, "", "budget", "list"), "no budgets: .*")
-	wantError(t, leased(t, strings.Replace(one, "llm", "lml", 1), "budget", "apply",
-		"-f", "testdata/budgets.yaml", "-f", "-"), exitUsage,
-		`nothing was applied: -:1:31: budgets\[0\].parent: "lml" is not allowed: did you mean llm\? .*`)
-	wantOut(t, leased(t, "", "budget", "list"), "no budgets: .*")
-	// As the shell makes it of -f *.yaml.
-	wantOut(t, leased(t, one, "budget", "apply", "-f", "testdata/budgets.yaml", "-"),
-		"budget llm: created\nbudget tenants: created\nbudget one: created\n")
-	wantError(t, leased(t, "", "budget", "apply", "budgets.yaml"), exitUsage,
-		`pass the file with -f: leased budget apply -f budgets.yaml; see .*`)
-	s.end(t)
+	// After a failure, the steps that were not applied are omitted.
+	p.Steps[0].Result = &Result{PutResult: admin.PutResult{Revision: 2, Changed: true,
+		Complies: 1500 * time.Millisecond}}
+	want[0].Revision, want[0].CompliesInMS = 2, 1500
+	if got := p.Changes(); !reflect.DeepEqual(got, want[:1]) {
+		t.Errorf("got %+v", got)
+	}
 }

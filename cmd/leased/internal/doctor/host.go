@@ -1,4 +1,4 @@
-package main
+package doctor
 
 import (
 	"cmp"
@@ -18,13 +18,14 @@ import (
 	"go.etcd.io/bbolt"
 	bolterrors "go.etcd.io/bbolt/errors"
 
+	"github.com/leased-io/leased/cmd/leased/internal/display"
 	"github.com/leased-io/leased/internal/certs"
 	"github.com/leased-io/leased/internal/overview"
 	"github.com/leased-io/leased/node"
 )
 
 const (
-	// lookupTimeout bounds the search for one name, and joinTimeout a connection to another node.
+	// lookupTimeout bounds one DNS lookup, and joinTimeout a connection to another node.
 	lookupTimeout = 3 * time.Second
 	joinTimeout   = time.Second
 	// diskWrites is how many synced writes are tried, within diskTimeout.
@@ -32,40 +33,41 @@ const (
 	diskTimeout = 3 * time.Second
 )
 
-// examineMachine tries what a node with this configuration would need here.
-func examineMachine(ctx context.Context, cfg node.Config) []check {
+// CheckHost checks that a node with this configuration could run on this machine.
+func CheckHost(ctx context.Context, cfg node.Config) []Check {
 	return slices.Concat(checkPorts(ctx, cfg), checkNames(ctx, cfg), checkJoin(ctx, cfg),
-		checkDataDir(cfg), checkSpace(freeSpace(existing(cfg.DataDir))), checkClock(clockKept()),
+		checkDataDir(cfg), checkSpace(freeSpace(nearestExisting(cfg.DataDir))), checkClock(clockSynced()),
 		checkCertificate(cfg))
 }
 
-// checkClock looks whether the wall clock is kept right. The limits do not depend on it, but
-// windows that follow the calendar do, and certificates.
-func checkClock(kept, known bool) []check {
+// checkClock checks that the wall clock is synchronized. Only calendar windows and certificates
+// depend on it.
+func checkClock(synced, known bool) []Check {
 	switch {
 	case !known:
 		return nil
-	case !kept:
-		return []check{found("clocks", "", "this machine's wall clock is not synchronized",
+	case !synced:
+		return []Check{finding("clocks", "", "this machine's wall clock is not synchronized",
 			"run chrony, systemd-timesyncd or another NTP client")}
 	}
-	return []check{well("clocks", "this machine's wall clock is synchronized")}
+	return []Check{passed("clocks", "this machine's wall clock is synchronized")}
 }
 
-// checkSpace looks whether the data directory has room.
-func checkSpace(free uint64, known bool) []check {
+// checkSpace checks the free space for the data directory.
+func checkSpace(free uint64, known bool) []Check {
 	switch {
 	case !known:
 		return nil
 	case free < overview.MinFreeBytes:
-		return []check{found("space", "", fmt.Sprintf("%d MB are free for the data directory", free/1e6),
+		return []Check{finding("space", "",
+			fmt.Sprintf("%d MB are free for the data directory", free/1e6),
 			"free up disk space: a node exits when its disk is full")}
 	}
-	return []check{well("space", fmt.Sprintf("%d GB are free for the data directory", free/1e9))}
+	return []Check{passed("space", fmt.Sprintf("%d GB are free for the data directory", free/1e9))}
 }
 
-// existing returns a directory, or the one that it would be made in.
-func existing(dir string) string {
+// nearestExisting returns dir, or its closest ancestor that exists.
+func nearestExisting(dir string) string {
 	for {
 		_, err := os.Stat(dir)
 		missing := errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR)
@@ -77,8 +79,8 @@ func existing(dir string) string {
 	}
 }
 
-// checkPorts listens where the node would, for a moment.
-func checkPorts(ctx context.Context, cfg node.Config) (checks []check) {
+// checkPorts briefly binds each of the node's addresses.
+func checkPorts(ctx context.Context, cfg node.Config) (checks []Check) {
 	free := 0
 	for _, p := range []struct{ network, address, flag string }{
 		{"tcp", cfg.ListenAPI, "--listen"}, {"tcp", cfg.ListenRaft, "--raft-listen"},
@@ -102,15 +104,12 @@ func checkPorts(ctx context.Context, cfg node.Config) (checks []check) {
 		case errors.Is(err, fs.ErrPermission):
 			text = "is not permitted for this user"
 		default:
-			text = "cannot be used (" + oneLine(err) + ")"
+			text = "cannot be used (" + display.OneLine(err) + ")"
 		}
-		checks = append(checks, found("ports", "",
+		checks = append(checks, finding("ports", "",
 			fmt.Sprintf("%s %s %s", p.address, strings.ToUpper(p.network), text), fix))
 	}
-	if len(checks) == 0 {
-		return []check{well("ports", counted(free, "port")+" available")}
-	}
-	return checks
+	return orPassed(checks, "ports", display.Count(free, "port")+" available")
 }
 
 func tryListen(ctx context.Context, network, address string) error {
@@ -128,7 +127,7 @@ func tryListen(ctx context.Context, network, address string) error {
 	return err
 }
 
-// advertisedHosts are those at which others reach the node.
+// advertisedHosts returns the hosts at which other nodes reach this one.
 func advertisedHosts(cfg node.Config) (hosts []string) {
 	for _, at := range [][2]string{{cfg.AdvertiseAPI, cfg.ListenAPI},
 		{cfg.AdvertiseRaft, cfg.ListenRaft}, {cfg.AdvertiseGossip, cfg.ListenGossip}} {
@@ -142,7 +141,7 @@ func advertisedHosts(cfg node.Config) (hosts []string) {
 }
 
 // checkNames resolves the names of this node and of those that it joins.
-func checkNames(ctx context.Context, cfg node.Config) (checks []check) {
+func checkNames(ctx context.Context, cfg node.Config) (checks []Check) {
 	hosts := advertisedHosts(cfg)
 	own := len(hosts)
 	for _, address := range cfg.Join {
@@ -165,36 +164,36 @@ func checkNames(ctx context.Context, cfg node.Config) (checks []check) {
 				"the name resolves"
 		}
 		if err != nil {
-			checks = append(checks, found("names", "", fmt.Sprintf("%q does not resolve", host), fix))
+			checks = append(checks, finding("names", "", fmt.Sprintf("%q does not resolve", host), fix))
 		}
 	}
 	if len(checks) == 0 && names > 0 {
-		return []check{well("names", counted(names, "name")+" resolved")}
+		return []Check{passed("names", display.Count(names, "name")+" resolved")}
 	}
 	return checks
 }
 
-// checkReach finds a node that only its own machine could reach, though it is to join others.
-func checkReach(cfg node.Config) []check {
-	far := ""
+// checkReach finds a node that advertises a loopback address but is to join a remote one.
+func checkReach(cfg node.Config) []Check {
+	remote := ""
 	for _, address := range cfg.Join {
 		host, _, _ := net.SplitHostPort(address)
 		if ip := net.ParseIP(host); ip != nil && !ip.IsLoopback() {
-			far = address
+			remote = address
 		}
 	}
 	for _, host := range advertisedHosts(cfg) {
-		if ip := net.ParseIP(host); far != "" && ip != nil && ip.IsLoopback() {
-			return []check{found("join", "", far+" cannot reach this node, which is at "+host,
+		if ip := net.ParseIP(host); remote != "" && ip != nil && ip.IsLoopback() {
+			return []Check{finding("join", "", remote+" cannot reach this node, which is at "+host,
 				"listen on a non-loopback address, or set --advertise-host")}
 		}
 	}
 	return nil
 }
 
-// checkJoin looks for one of the nodes that are to be joined. When a cluster is founded, none may
-// be there yet.
-func checkJoin(ctx context.Context, cfg node.Config) []check {
+// checkJoin tries to connect to one of the nodes to join. During bootstrap, none may be running
+// yet.
+func checkJoin(ctx context.Context, cfg node.Config) []Check {
 	if unreachable := checkReach(cfg); len(unreachable) > 0 {
 		return unreachable
 	}
@@ -204,61 +203,61 @@ func checkJoin(ctx context.Context, cfg node.Config) []check {
 		}
 		conn, err := (&net.Dialer{Timeout: joinTimeout}).DialContext(ctx, "tcp", address)
 		if err == nil {
-			_ = conn.Close() // nothing was said
-			return []check{well("join", address+" is reachable")}
+			_ = conn.Close() // nothing was sent
+			return []Check{passed("join", address+" is reachable")}
 		}
 	}
 	switch {
 	case len(cfg.Join) == 0:
 		return nil
 	case cfg.BootstrapExpect == 0:
-		return []check{found("join", "", "no node responds at "+strings.Join(cfg.Join, ", "),
+		return []Check{finding("join", "", "no node responds at "+strings.Join(cfg.Join, ", "),
 			"start a member there, open its gossip port, or correct --join")}
 	}
-	return []check{well("join", "no other node is running yet")}
+	return []Check{passed("join", "no other node is running yet")}
 }
 
-// checkDataDir looks whose the data directory is, and tries its disk.
-func checkDataDir(cfg node.Config) (checks []check) {
+// checkDataDir checks which node owns the data directory, and measures its disk.
+func checkDataDir(cfg node.Config) (checks []Check) {
 	dir := cfg.DataDir
 	id, err := os.ReadFile(filepath.Join(dir, "node-id"))
-	if kept := strings.TrimSpace(string(id)); err == nil && cfg.ID != "" && kept != cfg.ID {
-		checks = append(checks, found("data", "", fmt.Sprintf("%s belongs to node %q, not to %q",
-			dir, kept, cfg.ID), "correct --id or --data-dir"))
+	if stored := strings.TrimSpace(string(id)); err == nil && cfg.ID != "" && stored != cfg.ID {
+		checks = append(checks, finding("data", "", fmt.Sprintf("%s belongs to node %q, not to %q",
+			dir, stored, cfg.ID), "correct --id or --data-dir"))
 	}
 	bolt := filepath.Join(dir, "raft.db")
 	if _, err := os.Stat(bolt); err == nil {
 		db, err := bbolt.Open(bolt, 0o600, &bbolt.Options{ReadOnly: true, Timeout: time.Millisecond})
 		switch {
 		case errors.Is(err, bolterrors.ErrTimeout):
-			checks = append(checks, found("data", "", dir+" is in use by a running node",
+			checks = append(checks, finding("data", "", dir+" is in use by a running node",
 				"stop that node, or choose another directory with --data-dir"))
 		case errors.Is(err, fs.ErrPermission):
-			checks = append(checks, found("data", "", bolt+" belongs to another user",
+			checks = append(checks, finding("data", "", bolt+" belongs to another user",
 				"start the node as that user, or make this user the owner of "+dir+" (chown -R)"))
 		case err != nil:
-			checks = append(checks, found("data", "", bolt+" cannot be read ("+oneLine(err)+")",
+			checks = append(checks, finding("data", "", bolt+" cannot be read ("+display.OneLine(err)+")",
 				"restore the file, or remove the member and let it rejoin with an empty data directory"))
 		default:
 			_ = db.Close() // nothing was written
 		}
 	}
-	median, worst, err := tryDisk(dir)
+	median, worst, err := measureDisk(dir)
 	if err != nil {
-		return append(checks, found("disk", "", "cannot write to "+dir+" ("+oneLine(err)+")",
+		return append(checks, finding("disk", "", "cannot write to "+dir+" ("+display.OneLine(err)+")",
 			"grant this user write permission, free up disk space, or choose another "+
 				"directory with --data-dir"))
 	}
-	if text := slow(median, worst); text != "" {
-		return append(checks, found("disk", "", text, diskFix))
+	if text := diskProblem(median, worst); text != "" {
+		return append(checks, finding("disk", "", text, diskFix))
 	}
-	return append(checks, well("disk", fmt.Sprintf("a synced write in %s takes %.1f ms", dir,
+	return append(checks, passed("disk", fmt.Sprintf("a synced write in %s takes %.1f ms", dir,
 		float64(median.Microseconds())/1000)))
 }
 
-// tryDisk returns how long synced writes take in dir, or in the directory that it would be made in.
-func tryDisk(dir string) (median, worst time.Duration, err error) {
-	dir = existing(dir)
+// measureDisk returns the latency of synced writes in dir, or in its closest existing ancestor.
+func measureDisk(dir string) (median, worst time.Duration, err error) {
+	dir = nearestExisting(dir)
 	if info, err := os.Stat(dir); err == nil && !info.IsDir() {
 		return 0, 0, fmt.Errorf("%s is not a directory", dir)
 	}
@@ -283,36 +282,33 @@ func tryDisk(dir string) (median, worst time.Duration, err error) {
 }
 
 // checkCertificate reads the certificates as the node would, and compares them with its addresses.
-func checkCertificate(cfg node.Config) (checks []check) {
+func checkCertificate(cfg node.Config) (checks []Check) {
 	hosts := advertisedHosts(cfg)
 	if cfg.TLSDir == "" {
 		for _, host := range hosts {
 			if ip := net.ParseIP(host); host != "localhost" && (ip == nil || !ip.IsLoopback()) {
-				return []check{found("tls", "", "TLS is disabled: any host on the network of "+host+
+				return []Check{finding("tls", "", "TLS is disabled: any host on the network of "+host+
 					" can read and change all data", "create certificates with 'leased cert'")}
 			}
 		}
-		return []check{well("tls", "plaintext traffic does not leave this machine")}
+		return []Check{passed("tls", "plaintext traffic does not leave this machine")}
 	}
 	store, err := certs.Open(cfg.TLSDir, true, slog.New(slog.DiscardHandler))
 	if err != nil {
-		return []check{found("tls", "", oneLine(err),
+		return []Check{finding("tls", "", display.OneLine(err),
 			"correct the files, or create new ones with 'leased cert'")}
 	}
 	if warning := store.Warning(); warning != "" {
 		text, fix, _ := strings.Cut(warning, ": ")
-		checks = append(checks, found("tls", "", text, fix))
+		checks = append(checks, finding("tls", "", text, fix))
 	}
 	for _, host := range hosts {
 		if !store.HasHost(host) {
-			checks = append(checks, found("tls", "", "the certificate in "+cfg.TLSDir+" is not valid "+
+			checks = append(checks, finding("tls", "", "the certificate in "+cfg.TLSDir+" is not valid "+
 				"for "+host,
 				"create a certificate for this host with 'leased cert': third-party clients verify "+
 					"the host name"))
 		}
 	}
-	if len(checks) == 0 {
-		return []check{well("tls", "the certificate is valid for "+strings.Join(hosts, ", "))}
-	}
-	return checks
+	return orPassed(checks, "tls", "the certificate is valid for "+strings.Join(hosts, ", "))
 }

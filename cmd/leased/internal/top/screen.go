@@ -1,4 +1,4 @@
-package main
+package top
 
 import (
 	"errors"
@@ -9,49 +9,50 @@ import (
 
 	"golang.org/x/term"
 
+	"github.com/leased-io/leased/cmd/leased/internal/display"
 	"github.com/leased-io/leased/internal/overview"
 )
 
-// resizeEvery is how often the size of the terminal is looked at.
-const resizeEvery = 250 * time.Millisecond
+// resizeInterval is how often the terminal's size is checked.
+const resizeInterval = 250 * time.Millisecond
 
-// Control sequences of terminals. A screen is drawn beside what was there, without a cursor, and
-// lines that are too long are cut and not wrapped.
+// ANSI escape sequences. The view uses the alternate screen buffer, hides the cursor, and turns off
+// line wrapping.
 const (
 	openSequence  = "\x1b[?1049h\x1b[?25l\x1b[?7l"
 	closeSequence = "\x1b[?7h\x1b[?25h\x1b[?1049l"
 	homeSequence  = "\x1b[H"
-	clearLine     = "\x1b[K" // before its text: after it, that would lose the last column
+	clearLine     = "\x1b[K" // precedes the text: after it, it would erase the last column
 	clearBelow    = "\x1b[J"
 )
 
-// screen is a terminal that is drawn on until close.
-type screen struct {
-	out  *os.File
-	quit <-chan struct{} // closed when a key ends it
-	keys int             // the terminal that keys come from; -1: none
-	was  *term.State     // of keys
+// Screen is a terminal in full-screen mode.
+type Screen struct {
+	out   *os.File
+	quit  <-chan struct{} // closed when the user quits
+	inFd  int             // the input terminal; -1: none
+	saved *term.State     // the mode of inFd before it was made raw
 
 	latest        *overview.Document
 	problem       string
 	width, height int
 }
 
-// openScreen takes over a terminal. Keys are read from in if that is a terminal too.
-func openScreen(in io.Reader, out *os.File) (*screen, error) {
-	s := &screen{out: out, keys: -1}
+// OpenScreen switches out to full-screen mode. It reads keys from in if that is a terminal too.
+func OpenScreen(in io.Reader, out *os.File) (*Screen, error) {
+	s := &Screen{out: out, inFd: -1}
 	quit := make(chan struct{})
 	s.quit = quit
-	if file, ok := in.(descriptor); ok && isTerminal(in) {
-		was, err := term.MakeRaw(int(file.Fd()))
+	if file, ok := in.(display.File); ok && display.IsTerminal(in) {
+		saved, err := term.MakeRaw(int(file.Fd()))
 		if err != nil {
 			return nil, err
 		}
-		s.keys, s.was = int(file.Fd()), was
+		s.inFd, s.saved = int(file.Fd()), saved
 		go readKeys(in, quit) // it ends with the process: nothing interrupts a read of a terminal
 	}
 	if _, err := io.WriteString(out, openSequence); err != nil {
-		return nil, errors.Join(err, s.close())
+		return nil, errors.Join(err, s.Close())
 	}
 	return s, nil
 }
@@ -68,24 +69,24 @@ func readKeys(in io.Reader, quit chan<- struct{}) {
 	}
 }
 
-// close gives the terminal back as it was.
-func (s *screen) close() error {
+// Close restores the terminal.
+func (s *Screen) Close() error {
 	_, err := io.WriteString(s.out, closeSequence)
-	if s.was != nil {
-		err = errors.Join(err, term.Restore(s.keys, s.was))
+	if s.saved != nil {
+		err = errors.Join(err, term.Restore(s.inFd, s.saved))
 	}
 	return err
 }
 
-// draw shows a document, which is nil before there is any, and what is wrong; empty: nothing.
-func (s *screen) draw(d *overview.Document, problem string) {
+// draw shows a document, which is nil until the first response, and an optional error message.
+func (s *Screen) draw(d *overview.Document, problem string) {
 	s.latest, s.problem = d, problem
 	s.width = 0
 	s.redraw()
 }
 
-// redraw draws again what is shown if the terminal has another size.
-func (s *screen) redraw() {
+// redraw draws the view again if the terminal's size has changed.
+func (s *Screen) redraw() {
 	width, height, err := term.GetSize(int(s.out.Fd()))
 	if err != nil || width < 1 || height < 1 {
 		width, height = 80, 24
@@ -94,12 +95,12 @@ func (s *screen) redraw() {
 		return
 	}
 	s.width, s.height = width, height
-	lines := []topLine{{text: "Loading ..."}}
+	lines := []line{{text: "Loading ..."}}
 	if s.latest != nil {
 		lines = frame(s.latest, width, height)
 	}
 	if s.problem != "" {
-		lines[0] = topLine{text: s.problem, style: styleBad}
+		lines[0] = line{text: s.problem, style: styleRed}
 	}
 	var b strings.Builder
 	b.WriteString(homeSequence)

@@ -1,14 +1,15 @@
-package main
+package top
 
 import (
 	"fmt"
 	"strings"
 	"testing"
 
+	"github.com/leased-io/leased/cmd/leased/internal/display"
 	"github.com/leased-io/leased/internal/overview"
 )
 
-// busy is what a node with n budgets shows. One name would move the cursor.
+// busy returns the overview of a node with n budgets, whose names contain an escape sequence.
 func busy(n int) *overview.Document {
 	d := &overview.Document{Node: "n1", Leader: "n1", State: "leader",
 		Members: []overview.Member{{ID: "n1", Role: "leader", Alive: true}},
@@ -27,9 +28,8 @@ func busy(n int) *overview.Document {
 	return d
 }
 
-// TestFrameFits: whatever the terminal's size is, a frame fits it, names the fullest budget and its
-// limit, and lets no name move the cursor. Narrow terminals showed several rows of one budget and
-// not which limit each was of.
+// TestFrameFits: a frame fits any terminal size, names the fullest budget and its limit, and
+// escapes names. Narrow terminals once showed several rows of a budget without their limits.
 func TestFrameFits(t *testing.T) {
 	for _, n := range []int{1, 1000} {
 		for _, size := range [][2]int{{80, 24}, {200, 60}, {56, 14}, {45, 12}, {30, 6}, {1, 1}} {
@@ -39,18 +39,19 @@ func TestFrameFits(t *testing.T) {
 				t.Errorf("%d budgets, %v: %d lines", n, size, len(lines))
 			}
 			for _, l := range lines {
-				if text := cut(l.text, width); columnsOf(text) > width || strings.Contains(text, "\x1b") {
+				text := display.Truncate(l.text, width)
+				if display.Width(text) > width || strings.Contains(text, "\x1b") {
 					t.Errorf("%v: %q", size, text)
 				}
 			}
 			row := lines[3].text
 			named := strings.Contains(row, "budget") && strings.Contains(row, "requests")
-			if width >= 30 && (!named || columnsOf(row) > width) {
+			if width >= 30 && (!named || display.Width(row) > width) {
 				t.Errorf("%v: got %q", size, row)
 			}
 		}
 	}
-	text := strings.Join(plainFrame(busy(1000)), "\n")
+	text := strings.Join(Lines(busy(1000)), "\n")
 	for _, want := range []string{"n1 is the only node", "BUDGET (900 more)", "300k/300k    21s",
 		"12 x budget-", "HOLDER (1000 total)"} {
 		if !strings.Contains(text, want) {
@@ -59,10 +60,10 @@ func TestFrameFits(t *testing.T) {
 	}
 }
 
-// TestTopOfNothing: of a budget that there is not, an empty table was shown.
-func TestTopOfNothing(t *testing.T) {
+// TestNoMatches: a filter without matches printed an empty table.
+func TestNoMatches(t *testing.T) {
 	d := &overview.Document{Node: "n1", Find: "llmm"}
-	lines := strings.Join(plainFrame(d), "\n")
+	lines := strings.Join(Lines(d), "\n")
 	if !strings.Contains(lines, `"llmm"`) || strings.Contains(lines, "BUDGET") {
 		t.Errorf("got\n%s", lines)
 	}

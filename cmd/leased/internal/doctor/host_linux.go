@@ -1,11 +1,11 @@
-package main
+package doctor
 
 import "golang.org/x/sys/unix"
 
-// clockKept reports whether something keeps the machine's wall clock right, as far as the kernel
-// was told. Known is false where it cannot be asked.
-func clockKept() (kept, known bool) {
-	var t unix.Timex // asks, and changes nothing
+// clockSynced reports whether the kernel considers the wall clock synchronized. known is false if
+// the query fails.
+func clockSynced() (synced, known bool) {
+	var t unix.Timex // the zero value only reads
 	state, err := unix.Adjtimex(&t)
 	return state != unix.TIME_ERROR && t.Status&unix.STA_UNSYNC == 0, err == nil
 }

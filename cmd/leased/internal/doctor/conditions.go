@@ -1,4 +1,4 @@
-package main
+package doctor
 
 import (
 	"fmt"
@@ -12,11 +12,11 @@ import (
 
 // conditions returns what a node reports about itself. Earlier releases have only warnings, all of
 // which are about TLS.
-func (p patient) conditions() (all []overview.Condition) {
-	if p.shown != nil && p.shown.Conditions != nil {
-		return p.shown.Conditions
+func (r report) conditions() (all []overview.Condition) {
+	if r.doc != nil && r.doc.Conditions != nil {
+		return r.doc.Conditions
 	}
-	for _, warning := range p.Warnings {
+	for _, warning := range r.Warnings {
 		message, action, split := strings.Cut(warning, ": ")
 		if !split {
 			action = "see docs/tls.md"
@@ -29,15 +29,15 @@ func (p patient) conditions() (all []overview.Condition) {
 func isCritical(c overview.Condition) bool { return c.Summary() != "" }
 
 // reported returns the nodes' conditions that belong to a check, as findings.
-func reported(patients []patient, name string) (checks []check) {
+func reported(reports []report, name string) (checks []Check) {
 	// Once a node is known to have diverged, the others' mismatches with it add nothing.
-	explained := slices.ContainsFunc(patients, func(p patient) bool {
-		return overview.Has(p.conditions(), overview.ReplicaDiverged)
+	explained := slices.ContainsFunc(reports, func(r report) bool {
+		return overview.Has(r.conditions(), overview.ReplicaDiverged)
 	})
-	for _, p := range patients {
-		for _, c := range p.conditions() {
+	for _, r := range reports {
+		for _, c := range r.conditions() {
 			if c.Check == name && (!explained || c.Type != overview.DigestMismatch) {
-				checks = append(checks, found(name, p.Node, c.Message, c.Action))
+				checks = append(checks, finding(name, r.Node, c.Message, c.Action))
 			}
 		}
 	}
@@ -47,44 +47,38 @@ func reported(patients []patient, name string) (checks []check) {
 // checkReplicas reports the nodes' own comparisons of digests. It also compares the digests of
 // nodes that happen to be at the same index, which covers earlier releases and nodes that cannot
 // reach each other.
-func checkReplicas(patients []patient) []check {
-	if checks := reported(patients, "replicas"); len(checks) > 0 {
+func checkReplicas(reports []report) []Check {
+	if checks := reported(reports, "replicas"); len(checks) > 0 {
 		return checks
 	}
-	for i, a := range patients {
-		for _, b := range patients[:i] {
-			if a.Digest != "" && b.Digest != "" && a.State != stateRemoved && b.State != stateRemoved &&
+	for i, a := range reports {
+		for _, b := range reports[:i] {
+			if a.Digest != "" && b.Digest != "" && !a.removed() && !b.removed() &&
 				a.ClusterID == b.ClusterID && a.Applied == b.Applied && a.Digest != b.Digest {
-				return []check{found("replicas", "", fmt.Sprintf(
+				return []Check{finding("replicas", "", fmt.Sprintf(
 					"%s and %s have different digests at log index %d", b.Node, a.Node, a.Applied),
 					"replace the node that differs from the majority in 'leased status' (docs/failures.md)")}
 			}
 		}
 	}
-	return []check{well("replicas", "no digests differ")}
+	return []Check{passed("replicas", "no digests differ")}
 }
 
-func checkFreeSpace(patients []patient) []check {
-	if checks := reported(patients, "space"); len(checks) > 0 {
-		return checks
-	}
-	return []check{well("space", "no node reports a nearly full disk")}
+func checkFreeSpace(reports []report) []Check {
+	return orPassed(reported(reports, "space"), "space", "no node reports a nearly full disk")
 }
 
-// checkTLS reports the nodes' conditions, and looks at the certificates of this command.
-func checkTLS(patients []patient, dir string) []check {
-	checks := reported(patients, "tls")
+// checkTLS reports the nodes' conditions, and checks the client's own certificates.
+func checkTLS(reports []report, dir string) []Check {
+	checks := reported(reports, "tls")
 	if dir != "" {
 		if store, err := certs.Open(dir, false, slog.New(slog.DiscardHandler)); err == nil {
 			if warning := store.Warning(); warning != "" {
 				text, fix, _ := strings.Cut(warning, ": ")
-				checks = append(checks, found("tls", "", text, fix))
+				checks = append(checks, finding("tls", "", text, fix))
 			}
 		}
 	}
-	if len(checks) == 0 {
-		return []check{well("tls",
-			"no certificate expires soon, and no plaintext traffic leaves a machine")}
-	}
-	return checks
+	return orPassed(checks, "tls",
+		"no certificate expires soon, and no plaintext traffic leaves a machine")
 }

@@ -1,4 +1,4 @@
-package main
+package nodestatus
 
 import (
 	"cmp"
@@ -7,34 +7,35 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/leased-io/leased/client"
+	"github.com/leased-io/leased/client/admin"
 )
 
-// rulesView is what a node says of the cluster and the version of its rules. It is a part of the
-// JSON of status and of cluster members.
-type rulesView struct {
+// Versions are the cluster ID and cluster version that a node reports, and the latest cluster
+// version that it supports.
+type Versions struct {
 	ClusterID string `json:"cluster_id,omitempty"`
 	Rules     int    `json:"rules_version,omitempty"`
 	MaxRules  int    `json:"max_rules_version,omitempty"`
 }
 
-func rulesOf(s client.NodeStatus) rulesView {
-	return rulesView{s.ClusterID, s.RulesVersion, s.MaxRulesVersion}
+// VersionsOf extracts the versions from a status.
+func VersionsOf(s admin.NodeStatus) Versions {
+	return Versions{s.ClusterID, s.RulesVersion, s.MaxRulesVersion}
 }
 
-// rulesLine says which version of the rules a cluster has, by the member that has applied the
-// latest, and which members keep it from a later one. There is no line if no member says anything.
-func rulesLine(members map[string]rulesView) []string {
+// DescribeVersions returns a line with the highest cluster version that any member reports, and the
+// members that prevent an upgrade. It returns no line if there are no members.
+func DescribeVersions(members map[string]Versions) []string {
 	if len(members) == 0 {
 		return nil
 	}
 	all := slices.Collect(maps.Values(members))
-	now := slices.MaxFunc(all, func(a, b rulesView) int { return cmp.Compare(a.Rules, b.Rules) })
+	now := slices.MaxFunc(all, func(a, b Versions) int { return cmp.Compare(a.Rules, b.Rules) })
 	text := fmt.Sprintf("Cluster version %d", now.Rules)
 	if now.ClusterID != "" {
 		text = fmt.Sprintf("Cluster %s, cluster version %d", now.ClusterID, now.Rules)
 	}
-	next := slices.MaxFunc(all, func(a, b rulesView) int {
+	next := slices.MaxFunc(all, func(a, b Versions) int {
 		return cmp.Compare(a.MaxRules, b.MaxRules)
 	})
 	var behind []string

@@ -1,14 +1,15 @@
-package main
+package top
 
 import (
 	"fmt"
 	"strings"
 
+	"github.com/leased-io/leased/cmd/leased/internal/display"
 	"github.com/leased-io/leased/internal/overview"
 )
 
-// whyNoLimits says more than an empty table.
-func whyNoLimits(d *overview.Document) string {
+// emptyMessage explains why there are no limits to show.
+func emptyMessage(d *overview.Document) string {
 	switch {
 	case d.Find != "":
 		return fmt.Sprintf("No budget, key or holder has %q in its name.", d.Find)
@@ -18,22 +19,22 @@ func whyNoLimits(d *overview.Document) string {
 	return "There are no budgets: create one with 'leased budget apply -f FILE'."
 }
 
-// The widths of columns, with a space behind each.
+// Column widths, including one space of padding.
 const (
 	barWidth    = 11
 	shareWidth  = 6
 	amountWidth = 16
 	resetsWidth = 7
-	// namesWidth is what a budget and its limit have together, before there is any other column than
-	// that of the share. With wideNames there are bars as well.
+	// namesWidth is reserved for the budget and limit names before any optional column is added, and
+	// wideNames before the bars are.
 	namesWidth = 24
 	wideNames  = 34
-	// limitWidth is enough for most names of limits, as other commands write them.
+	// limitWidth fits most limit names in their short form.
 	limitWidth = 13
 )
 
-// limitColumns are the columns that a terminal has room for. What a row is of, and how much of that
-// is used, is always there.
+// limitColumns are the columns that fit into a terminal. The names and the used share are always
+// shown.
 type limitColumns struct {
 	budget, limit        int // their widths
 	amount, resets, bars bool
@@ -57,9 +58,9 @@ func columnsWithin(width int) limitColumns {
 
 // row returns a row of the table.
 func (c limitColumns) row(budget, limit, bar, share, amount, resets string) string {
-	text := fill(budget, c.budget-1) + " " + fill(limit, c.limit-1) + " "
+	text := display.Pad(budget, c.budget-1) + " " + display.Pad(limit, c.limit-1) + " "
 	if c.bars {
-		text += fill(bar, barWidth)
+		text += display.Pad(bar, barWidth)
 	}
 	text += fmt.Sprintf("%*s", shareWidth-1, share)
 	if c.amount {
@@ -72,15 +73,15 @@ func (c limitColumns) row(budget, limit, bar, share, amount, resets string) stri
 }
 
 // limitLines returns a header and n limits.
-func limitLines(d *overview.Document, width, n int) []topLine {
+func limitLines(d *overview.Document, width, n int) []line {
 	if d.Total.Limits == 0 {
-		return []topLine{{text: whyNoLimits(d)}}
+		return []line{{text: emptyMessage(d)}}
 	}
 	columns, name := columnsWithin(width), "BUDGET"
 	if rest := d.Total.Limits - n; rest > 0 {
 		name = fmt.Sprintf("BUDGET (%d more)", rest)
 	}
-	lines := []topLine{{style: styleSoft,
+	lines := []line{{style: styleDim,
 		text: columns.row(name, "LIMIT", "", "USED", "OF", "RESETS")}}
 	for _, l := range d.Limits[:n] {
 		lines = append(lines, limitLine(l, columns))
@@ -88,26 +89,26 @@ func limitLines(d *overview.Document, width, n int) []topLine {
 	return lines
 }
 
-func limitLine(l overview.Limit, columns limitColumns) topLine {
+func limitLine(l overview.Limit, columns limitColumns) line {
 	ends, share := "", fmt.Sprintf("%d%%", int(100*l.Share()))
 	if l.Window != nil {
-		ends = short(l.EndsInMS)
+		ends = formatMillis(l.EndsInMS)
 	}
 	style := styleNone
 	if l.Left == 0 {
-		style = styleFull
+		style = styleYellow
 	}
 	full := min(barWidth-1, int(l.Share()*(barWidth-1)+0.5))
 	bar := strings.Repeat("#", full) + strings.Repeat(".", barWidth-1-full)
-	amount := compact(l.Used) + "/" + compact(l.Amount)
+	amount := formatCount(l.Used) + "/" + formatCount(l.Amount)
 	if l.Keyed && l.Key == "" {
-		bar, share, amount = "", "", compact(l.Amount)+" per key"
+		bar, share, amount = "", "", formatCount(l.Amount)+" per key"
 	}
 	text := l.Text
-	if columnsOf(text) >= columns.limit {
-		// As other commands name it.
+	if display.Width(text) >= columns.limit {
+		// The short form, which other commands use too.
 		text = strings.TrimSuffix(l.Metric+"/"+l.Per+"/"+l.Kind, "/window")
 	}
-	return topLine{style: style,
+	return line{style: style,
 		text: columns.row(strings.TrimSpace(l.Budget+" "+l.Key), text, bar, share, amount, ends)}
 }

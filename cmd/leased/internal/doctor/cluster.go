@@ -1,0 +1,253 @@
+package doctor
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/leased-io/leased/client/admin"
+	"github.com/leased-io/leased/cmd/leased/internal/display"
+	"github.com/leased-io/leased/cmd/leased/internal/nodestatus"
+	"github.com/leased-io/leased/internal/overview"
+)
+
+// Thresholds for findings.
+const (
+	// maxClockSkew is how far wall clocks may differ. Only calendar windows and certificate expiry
+	// depend on them.
+	maxClockSkew = 2 * time.Second
+	// maxLag is how many log entries a node may be behind: a busy cluster writes a few hundred while
+	// the nodes are queried.
+	maxLag = 1000
+	// flappingChanges leader changes within flappingWindow are more than a rolling restart explains.
+	flappingChanges = 5
+	flappingWindow  = 10 * time.Minute
+)
+
+// report is what one node reports about itself.
+type report struct {
+	status
+	doc         *overview.Document // nil: the node returned no overview
+	clockOffset time.Duration      // how far its wall clock is ahead of this machine's
+	roundTrip   time.Duration      // bounds the error of clockOffset
+}
+
+// status names the embedded field, so that report.Node is the node's ID.
+type status = nodestatus.Node
+
+func (r report) removed() bool { return r.State == nodestatus.StateRemoved }
+
+// CheckCluster queries every node and checks the cluster's health. It also checks the client's own
+// certificates in tlsDir, if that is set.
+func CheckCluster(
+	ctx context.Context, c *admin.Client, endpoints []string, tlsDir string,
+) ([]Check, error) {
+	nodes, err := nodestatus.Collect(ctx, c, endpoints)
+	if err != nil {
+		return nil, err
+	}
+	if slices.ContainsFunc(nodes, func(n status) bool { return n.Partial }) {
+		return nil, fmt.Errorf("%w: diagnosing nodes requires the read permission on all budgets",
+			admin.ErrNotAllowed)
+	}
+	reports := make([]report, len(nodes))
+	var requests sync.WaitGroup
+	for i, n := range nodes {
+		reports[i].status = n
+		if n.Error != "" {
+			continue
+		}
+		requests.Go(func() {
+			r, began := &reports[i], time.Now()
+			d, _, err := nodestatus.Overview(ctx, c, n.Endpoint, "")
+			if err != nil {
+				return // an older release, which has no overview
+			}
+			r.doc, r.roundTrip = d, time.Since(began)
+			r.clockOffset = time.UnixMilli(d.WallMS).Sub(began.Add(r.roundTrip / 2))
+		})
+	}
+	requests.Wait()
+	return checkReports(reports, tlsDir), nil
+}
+
+func checkReports(reports []report, tlsDir string) []Check {
+	return slices.Concat(checkNodes(reports), checkQuorum(reports), checkLogs(reports),
+		checkReplicas(reports), checkVersions(reports), checkClocks(reports), checkDisks(reports),
+		checkFreeSpace(reports), checkAccounting(reports), checkTLS(reports, tlsDir))
+}
+
+func checkNodes(reports []report) (checks []Check) {
+	for _, r := range reports {
+		switch {
+		case r.Error != "":
+			checks = append(checks, finding("nodes", r.Node, "does not respond at "+
+				cmp.Or(r.Endpoint, "any address")+" ("+r.Cause()+")",
+				"start the node, or open its port to this machine; remove it if it is permanently lost"))
+		case r.removed():
+			checks = append(checks, finding("nodes", r.Node, "was removed but is still running",
+				"stop the node; it can rejoin with an empty data directory"))
+		}
+	}
+	return orPassed(checks, "nodes", display.Count(len(reports), "node")+" responded")
+}
+
+// checkQuorum uses the leader's view of the members, or else that of any node.
+func checkQuorum(reports []report) (checks []Check) {
+	var d *overview.Document
+	impaired := 0
+	for _, r := range reports {
+		if r.Error != "" || slices.ContainsFunc(r.conditions(), isCritical) {
+			impaired++
+		}
+		if r.doc != nil && (d == nil || r.doc.Node == r.doc.Leader) {
+			d = r.doc
+		}
+	}
+	if d == nil {
+		return []Check{finding("quorum", "", "no node reports the cluster's health",
+			"upgrade the nodes to this release")}
+	}
+	if len(d.Conditions) > 0 { // they are findings of other checks
+		d = new(*d)
+		d.JudgeQuorum()
+	}
+	switch {
+	case d.Health == overview.HealthOK && impaired == 0:
+		checks = append(checks, passed("quorum", d.Summary))
+	case d.Health == overview.HealthOK: // another check names the impaired node
+	case d.Health == overview.HealthAtRisk:
+		checks = append(checks, finding("quorum", "", strings.TrimSuffix(d.Summary, "."),
+			"start the nodes that are down, or add one with 'leased serve --join'"))
+	default:
+		checks = append(checks, finding("quorum", "", strings.TrimSuffix(d.Summary, "."),
+			"start nodes until a majority is up, and check their logs"))
+	}
+	for _, m := range d.Members {
+		if m.Refused != "" {
+			checks = append(checks, finding("quorum", m.ID, "was refused by the cluster: "+m.Refused,
+				"fix the node's configuration, or stop it"))
+		}
+	}
+	changes := 0
+	for _, l := range d.Leaders {
+		if l.Leader != "" && l.BeganAgoMS < flappingWindow.Milliseconds() {
+			changes++
+		}
+	}
+	if changes >= flappingChanges {
+		checks = append(checks, finding("quorum", "", fmt.Sprintf("the leader changed %d times in %s",
+			changes, flappingWindow), "check for slow disks, an overloaded host or network problems"))
+	}
+	return checks
+}
+
+// checkLogs finds nodes that lag behind the others, as a node does for a while after its start.
+func checkLogs(reports []report) (checks []Check) {
+	latest := uint64(0)
+	for _, r := range reports {
+		latest = max(latest, r.Applied)
+	}
+	for _, r := range reports {
+		if r.Error == "" && !r.removed() && r.Applied+maxLag < latest {
+			checks = append(checks, finding("log", r.Node,
+				fmt.Sprintf("is %d log entries behind the other nodes", latest-r.Applied),
+				"do not stop another node until it has caught up; if it does not, check its disk and CPU"))
+		}
+	}
+	return orPassed(checks, "log", "all nodes are up to date")
+}
+
+func checkVersions(reports []report) []Check {
+	by, rules := map[string][]string{}, map[string]nodestatus.Versions{}
+	for _, r := range reports {
+		if r.Error == "" {
+			by[r.Version] = append(by[r.Version], r.Node)
+			rules[r.Node] = r.Versions
+		}
+	}
+	if len(by) > 1 {
+		var parts []string
+		for _, version := range slices.Sorted(maps.Keys(by)) {
+			parts = append(parts, strings.Join(by[version], ", ")+" with "+version)
+		}
+		return []Check{finding("versions", "",
+			"the nodes run different releases: "+strings.Join(parts, "; "),
+			"upgrade the older nodes")}
+	}
+	return []Check{passed("versions", strings.Join(nodestatus.DescribeVersions(rules), " "))}
+}
+
+func checkClocks(reports []report) (checks []Check) {
+	var offsets []time.Duration
+	for _, r := range reports {
+		if r.doc != nil {
+			offsets = append(offsets, r.clockOffset)
+		}
+	}
+	if len(offsets) == 0 {
+		return nil
+	}
+	slices.Sort(offsets)
+	median := offsets[len(offsets)/2]
+	for _, r := range reports {
+		if r.doc == nil {
+			continue
+		}
+		if off := r.clockOffset - median; off.Abs() > maxClockSkew+r.roundTrip {
+			checks = append(checks, finding("clocks", r.Node, fmt.Sprintf(
+				"its wall clock differs from the other nodes' by %s", off.Abs().Round(time.Second)),
+				"set the clock and synchronize it with NTP"))
+		}
+		for _, m := range r.doc.Members {
+			if bound := float64(r.DriftPPM) / 2; m.DriftPPM > bound || m.DriftPPM < -bound {
+				checks = append(checks, finding("clocks", m.ID, fmt.Sprintf(
+					"its clock runs %.0f ppm faster than the clock of %s; the maximum drift is %d ppm",
+					m.DriftPPM, r.Node, r.DriftPPM), "replace the host: the rate limits depend on its clock"))
+			}
+		}
+	}
+	if median.Abs() > maxClockSkew+reports[0].roundTrip {
+		checks = append(checks, finding("clocks", "", fmt.Sprintf(
+			"this machine's wall clock differs from the nodes' by %s", median.Abs().Round(time.Second)),
+			"set the clock and synchronize it with NTP"))
+	}
+	return orPassed(checks, "clocks", "the nodes' clocks agree")
+}
+
+func checkDisks(reports []report) []Check {
+	checks := reported(reports, "disk")
+	slowest := 0.0
+	for _, r := range reports {
+		if r.doc == nil || r.doc.Disk.Writes == 0 {
+			continue
+		}
+		d := r.doc.Disk
+		slowest = max(slowest, d.MedianMS)
+		if c := diskProblem(ms(d.MedianMS), ms(d.WorstMS)); c != "" {
+			checks = append(checks, finding("disk", r.Node, c, diskFix))
+		}
+	}
+	return orPassed(checks, "disk", fmt.Sprintf("a synced write takes %.1f ms on the slowest node",
+		slowest))
+}
+
+// checkAccounting finds nodes with granted credits that are neither spent, returned, expired nor
+// still leased.
+func checkAccounting(reports []report) (checks []Check) {
+	for _, r := range reports {
+		if r.doc != nil && r.doc.Unaccounted != 0 {
+			checks = append(checks, finding("books", r.Node, fmt.Sprintf(
+				"%d credits are not accounted for", r.doc.Unaccounted),
+				"keep the node's data directory, report a bug, and replace the node"))
+		}
+	}
+	return orPassed(checks, "books", "every credit is accounted for")
+}
+
+func ms(n float64) time.Duration { return time.Duration(n * float64(time.Millisecond)) }

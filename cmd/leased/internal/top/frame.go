@@ -1,0 +1,164 @@
+package top
+
+import (
+	"cmp"
+	"fmt"
+	"os"
+	"strings"
+	"time"
+
+	"github.com/leased-io/leased/cmd/leased/internal/display"
+	"github.com/leased-io/leased/internal/overview"
+)
+
+// style is an ANSI SGR parameter.
+type style string
+
+const (
+	styleNone   style = ""
+	styleBold   style = "1"
+	styleDim    style = "2"
+	styleRed    style = "31"
+	styleYellow style = "33"
+)
+
+// line is one line of a frame.
+type line struct {
+	text  string
+	style style
+}
+
+// styled returns the line, truncated to a width, with its escape sequences. With NO_COLOR, colored
+// lines are bold instead.
+func (l line) styled(width int) string {
+	text, style := display.Truncate(l.text, width), l.style
+	switch {
+	case style == styleNone:
+		return text
+	case (style == styleRed || style == styleYellow) && os.Getenv("NO_COLOR") != "":
+		style = styleBold
+	}
+	return "\x1b[" + string(style) + "m" + text + "\x1b[0m"
+}
+
+// frame returns at most height lines of at most width characters. Limits get most of them.
+func frame(d *overview.Document, width, height int) []line {
+	head := line{text: d.Summary, style: styleBold}
+	if d.Health != overview.HealthOK {
+		head.style = styleRed
+	}
+	lines := []line{head, {style: styleDim, text: fmt.Sprintf(
+		"q quits; %s, %s%s, as seen by %s", display.Count(d.Total.Budgets, "budget"),
+		display.Count(d.Total.Sessions, "limiter"), visibleTo(d), d.Node)}}
+	room := height - len(lines)
+	denials, holders := min(len(d.Denials), 3), min(len(d.Holders), 4)
+	if height < 16 {
+		denials, holders = min(denials, 1), 0
+	}
+	below := 0 // lines for denials and holders, with their headers
+	for _, n := range []int{denials, holders} {
+		if n > 0 {
+			below += n + 1
+		}
+	}
+	limits := min(len(d.Limits), max(1, room-below-1))
+	lines = append(lines, limitLines(d, width, limits)...)
+	lines = append(lines, denialLines(d, denials)...)
+	return append(lines, holderLines(d, width, holders)...)
+}
+
+// visibleTo names the client whose permissions restrict a partial document.
+func visibleTo(d *overview.Document) string {
+	switch {
+	case !d.Partial:
+		return ""
+	case d.Client == "":
+		return " visible to all clients"
+	}
+	return " visible to client " + d.Client
+}
+
+// plainWidth is the width of the output of Lines.
+const plainWidth = 100
+
+// Lines renders the whole document as plain text, for an output that is not a terminal.
+func Lines(d *overview.Document) (all []string) {
+	lines := []line{{text: d.Summary}}
+	if d.Partial {
+		lines = append(lines, line{text: fmt.Sprintf("%s, %s%s", display.Count(d.Total.Budgets, "budget"),
+			display.Count(d.Total.Sessions, "limiter"), visibleTo(d))})
+	}
+	for _, warning := range d.Warnings {
+		lines = append(lines, line{text: "WARNING: " + d.Node + ": " + warning})
+	}
+	lines = append(lines, limitLines(d, plainWidth, len(d.Limits))...)
+	lines = append(lines, denialLines(d, len(d.Denials))...)
+	for _, l := range append(lines, holderLines(d, plainWidth, len(d.Holders))...) {
+		all = append(all, strings.TrimRight(display.Escape(l.text), " "))
+	}
+	return all
+}
+
+// reasons describes the reasons for denials.
+var reasons = map[string]string{
+	"used_up": "exhausted", "shared": "remainder reserved for other tenants",
+	"opening": "new limit, waiting for older leases to expire", "too_large": "cost exceeds the limit",
+}
+
+func denialLines(d *overview.Document, n int) (lines []line) {
+	if n == 0 {
+		return nil
+	}
+	lines = []line{{text: "DENIED", style: styleDim}}
+	for _, denial := range d.Denials[:n] {
+		lines = append(lines, line{text: fmt.Sprintf("%s x %s, %s: %s, last %s ago",
+			formatCount(int64(denial.Count)), denial.Budget, denial.Text,
+			cmp.Or(reasons[denial.Reason], denial.Reason), formatMillis(denial.LastAgoMS))})
+	}
+	return lines
+}
+
+func holderLines(d *overview.Document, width, n int) (lines []line) {
+	if n == 0 {
+		return nil
+	}
+	name := min(32, width*2/5)
+	lines = []line{{style: styleDim,
+		text: display.Pad(fmt.Sprintf("HOLDER (%d total)", d.Total.Holders), name) + " HAS"}}
+	for _, h := range d.Holders[:n] {
+		var has []string
+		for _, o := range h.Holdings {
+			has = append(has, formatCount(o.Amount)+"/"+formatCount(o.Of)+" "+o.Text)
+		}
+		lines = append(lines, line{text: display.Pad(strings.TrimSpace(fmt.Sprintf("#%d %s %s",
+			h.Session, h.Budget, h.Labels)), name) + " " + strings.Join(has, ", ")})
+	}
+	return lines
+}
+
+// formatCount formats a number in at most seven characters.
+func formatCount(n int64) string {
+	for _, unit := range []struct {
+		name string
+		of   int64
+	}{{"T", 1e12}, {"G", 1e9}, {"M", 1e6}, {"k", 1e3}} {
+		if n >= 10*unit.of {
+			return fmt.Sprintf("%d%s", n/unit.of, unit.name)
+		}
+	}
+	return fmt.Sprint(n)
+}
+
+// formatMillis formats a duration in milliseconds with a single unit.
+func formatMillis(ms int64) string {
+	d := time.Duration(ms) * time.Millisecond
+	switch {
+	case d < 100*time.Second:
+		return fmt.Sprintf("%ds", int(d.Seconds()))
+	case d < 100*time.Minute:
+		return fmt.Sprintf("%dm", int(d.Minutes()))
+	case d < 48*time.Hour:
+		return fmt.Sprintf("%dh", int(d.Hours()))
+	}
+	return fmt.Sprintf("%dd", int(d.Hours()/24))
+}
