@@ -1,18 +1,15 @@
 package main
 
 import (
-	"io"
-	"net/http"
 	"os"
 	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/core/access"
-	"github.com/leased-io/leased/node"
+	"github.com/leased-io/leased/internal/testcluster"
 )
 
 const twoBudgets = `budgets:
@@ -38,10 +35,10 @@ func tokenOf(t *testing.T, dir, name string, args ...string) (file string) {
 }
 
 // TestAccess: a cluster is closed, used by those who may, and restored, by commands alone.
-func TestAccess(t *testing.T) {
+func TestAccess(t *testing.T) { inCluster(t, testAccess) }
+
+func testAccess(t *testing.T, c *testcluster.Cluster) {
 	dir := t.TempDir()
-	old := serveOne(t, filepath.Join(dir, "old"))
-	t.Setenv(endpointsEnv, old.api)
 	wantOut(t, leased(t, twoBudgets, "budget", "apply", "-f", "-"), ".*")
 	wantError(t, leased(t, rightsOfWeb, "access", "apply", "-f", "-"), exitUsage,
 		"put access: invalid argument: clients: this request has neither a token nor a certificate.*")
@@ -73,15 +70,12 @@ func TestAccess(t *testing.T) {
 		exitNotAllowed, ".*may not operate the cluster")
 
 	// Programs go on while their token is replaced.
-	c, err := client.New([]string{old.api}, client.WithTokenFile(web))
+	fleet := c.Client(client.WithTokenFile(web), client.TokenInPlainText())
+	l, err := fleet.Limiter(t.Context(), "a")
 	if err != nil {
 		t.Fatal(err)
 	}
-	l, err := c.Limiter(t.Context(), "a")
-	if err != nil {
-		t.Fatal(err)
-	}
-	if _, err := c.Limiter(t.Context(), "b"); err == nil || codeOf(err) != exitNotAllowed {
+	if _, err := fleet.Limiter(t.Context(), "b"); err == nil || codeOf(err) != exitNotAllowed {
 		t.Errorf("a limiter of another's budget: %v", err)
 	}
 	tokenOf(t, dir, "web", "--token-file", ops)
@@ -92,16 +86,12 @@ func TestAccess(t *testing.T) {
 	if err := l.Wait(t.Context(), 500); err != nil {
 		t.Errorf("with the next token: %v", err)
 	}
-	if err := c.Close(t.Context()); err != nil {
+	if err := fleet.Close(t.Context()); err != nil {
 		t.Error(err)
 	}
 
 	// Nobody locks himself out, and the environment says who it is, too.
-	text, err := os.ReadFile(ops)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Setenv(tokenEnv, strings.TrimSpace(string(text)))
+	t.Setenv(tokenEnv, strings.TrimSpace(string(readAll(t, ops))))
 	for _, args := range []string{"access revoke ops --all", "access apply --prune -f -"} {
 		r := leased(t, "clients: [{name: web, operate: true}]", strings.Fields(args)...)
 		if r.code != exitUsage || strings.Contains(r.err, os.Getenv(tokenEnv)) {
@@ -112,15 +102,13 @@ func TestAccess(t *testing.T) {
 		"ops +1 +operates the cluster\nweb +1 +leases a\n")
 
 	// What comes back, or is restored, is as closed as it was.
-	old.end(t)
-	old = serveOne(t, filepath.Join(dir, "old"))
-	t.Setenv(endpointsEnv, old.api)
+	c.Restart("n1")
 	wantError(t, leased(t, "", "budget", "list", "--token-file", web+"x"), exitUsage, ".*token.*")
 	wantOut(t, leased(t, "", "access", "list"), "CLIENT.*")
 	file := filepath.Join(dir, "cluster.json")
 	wantOut(t, leased(t, "", "cluster", "backup", file), ".*")
-	old.end(t)
-	t.Setenv(endpointsEnv, serveOne(t, filepath.Join(dir, "new")).api)
+	c.Stop("n1")
+	startCluster(t, testcluster.Config{})
 	t.Setenv(tokenEnv, "")
 	wantError(t, leased(t, "", "cluster", "restore", file), exitUsage, ".*neither a token nor.*")
 	wantOut(t, leased(t, "", "cluster", "restore", file, "--token-file", ops), ".*")
@@ -131,52 +119,11 @@ func TestAccess(t *testing.T) {
 	wantOut(t, leased(t, "", "budget", "list"), ".*")
 }
 
-// TestAccessByCertificate: the name in a certificate counts at each node of a cluster, also where
-// that passes the call on. A member's certificate opens what everybody is locked out of.
-func TestAccessByCertificate(t *testing.T) {
-	s := newSecured(t)
-	s.issue("--client", "web")
-	s.restart(func(c *node.Config) {
-		c.TLSDir, c.ListenHTTP = filepath.Join(s.certs, c.ID), "127.0.0.1:0"
-	})
-	t.Setenv(endpointsEnv, strings.Join(s.endpoints(), ","))
-	by := func(who string) []string { return []string{"--tls-dir", filepath.Join(s.certs, who)} }
-	do := func(who, stdin string, args ...string) result {
-		return leased(t, stdin, append(args, by(who)...)...)
-	}
-	wantOut(t, do("client", twoBudgets, "budget", "apply", "-f", "-"), ".*")
-	wantOut(t, do("client", strings.ReplaceAll(rightsOfWeb, "ops", "client"),
-		"access", "apply", "-f", "-"), ".*")
-	s.awaitWhole()
-	for _, endpoint := range s.endpoints() {
-		wantOut(t, do("web", "", "budget", "get", "a", "--endpoints", endpoint), ".*")
-		wantError(t, do("web", "", "budget", "get", "b", "--endpoints", endpoint), exitNotAllowed,
-			`.*client "web" may not see this budget`)
-		wantOut(t, do("client", "", "budget", "get", "b", "--endpoints", endpoint), ".*")
-	}
-	wantOut(t, do("n2", "", "access", "disable", "--yes"), "")
-	wantOut(t, do("web", "", "budget", "get", "b"), ".*")
-	wantOut(t, do("client", strings.ReplaceAll(rightsOfWeb, "ops", "client"),
-		"access", "apply", "-f", "-"), ".*")
-	s.awaitWhole()
-	for path, want := range map[string]int{"/": 200, "/livez": 200, "/metrics": 200,
-		"/overview.json": http.StatusUnauthorized} {
-		get := http.Client{Timeout: 10 * time.Second}
-		resp, err := get.Get("http://" + s.nodes["n1"].HTTPAddr() + path)
-		if err != nil {
-			t.Fatal(err)
-		}
-		text, _ := io.ReadAll(resp.Body)
-		_ = resp.Body.Close()
-		if resp.StatusCode != want {
-			t.Errorf("%s: got %s: %.80s", path, resp.Status, text)
-		}
-	}
-}
-
 // TestAccessFiles: several files count as one, and what is wrong is told before anything is asked.
 // Of two -f, only the second one once counted.
-func TestAccessFiles(t *testing.T) {
+func TestAccessFiles(t *testing.T) { inCluster(t, testAccessFiles) }
+
+func testAccessFiles(t *testing.T, _ *testcluster.Cluster) {
 	dir := t.TempDir()
 	a, b := filepath.Join(dir, "a.yaml"), filepath.Join(dir, "b.yaml")
 	writeFile(t, a, []byte(rightsOfWeb))
@@ -186,7 +133,6 @@ func TestAccessFiles(t *testing.T) {
 	wantError(t, leased(t, "", "access", "apply", a, b), exitUsage,
 		"pass the file with -f: leased access apply -f .*a.yaml -f .*b.yaml; .*")
 	writeFile(t, b, []byte("clients: [{name: b, read: b}]\n"))
-	t.Setenv(endpointsEnv, serveOne(t, filepath.Join(dir, "node")).api)
 	tokenOf(t, dir, "ops")
 	wantOut(t, leased(t, "", "access", "apply", "--dry-run", "-f", a, b), "client b: new: reads b\n"+
 		"client ops: changed: operates the cluster\nclient web: new: leases a\n")

@@ -3,9 +3,6 @@ package main
 import (
 	"bytes"
 	"encoding/json"
-	"fmt"
-	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -15,15 +12,9 @@ import (
 
 // TestDashboardIsOfOurSeries: each series in the dashboard and the alerts is one that a node has.
 func TestDashboardIsOfOurSeries(t *testing.T) {
-	page, err := os.ReadFile("../../docs/metrics.md")
-	if err != nil {
-		t.Fatal(err)
-	}
+	page := readAll(t, "../../docs/metrics.md")
 	for _, file := range []string{"alerts.yaml", "dashboard.json"} {
-		text, err := os.ReadFile(filepath.Join("../../deploy/prometheus", file))
-		if err != nil {
-			t.Fatal(err)
-		}
+		text := readAll(t, filepath.Join("../../deploy/prometheus", file))
 		if filepath.Ext(file) == ".json" && !json.Valid(text) {
 			t.Errorf("%s is no JSON", file)
 		}
@@ -41,10 +32,7 @@ func TestDashboardIsOfOurSeries(t *testing.T) {
 
 // dashboard has the panels of the dashboard, but for the headings between them.
 func dashboard(t *testing.T) (panels []panel) {
-	text, err := os.ReadFile("../../deploy/prometheus/dashboard.json")
-	if err != nil {
-		t.Fatal(err)
-	}
+	text := readAll(t, "../../deploy/prometheus/dashboard.json")
 	var board struct{ Panels []panel }
 	if err := json.Unmarshal(text, &board); err != nil {
 		t.Fatal(err)
@@ -91,36 +79,5 @@ func TestDashboardIsReadable(t *testing.T) {
 				t.Errorf("%s does not use $__rate_interval: %s", panel.Title, target.Expr)
 			}
 		}
-	}
-}
-
-// TestDashboardIsPromQL has promtool read what the panels ask for.
-func TestDashboardIsPromQL(t *testing.T) {
-	promtool, err := exec.LookPath("promtool")
-	if err != nil {
-		t.Skip("there is no promtool")
-	}
-	variables := strings.NewReplacer("$__rate_interval", "1m", "$__range", "1h", "$__interval", "15s")
-	type rule struct {
-		Record string `json:"record"`
-		Expr   string `json:"expr"`
-	}
-	var rules []rule
-	for _, panel := range dashboard(t) {
-		for _, target := range panel.Targets {
-			rules = append(rules, rule{fmt.Sprint("panel", len(rules)), variables.Replace(target.Expr)})
-		}
-	}
-	text, err := json.Marshal(map[string]any{ // JSON is YAML, too
-		"groups": []any{map[string]any{"name": "dashboard", "rules": rules}}})
-	if err != nil {
-		t.Fatal(err)
-	}
-	file := filepath.Join(t.TempDir(), "rules.yaml")
-	if err := os.WriteFile(file, text, 0o600); err != nil {
-		t.Fatal(err)
-	}
-	if out, err := exec.Command(promtool, "check", "rules", file).CombinedOutput(); err != nil {
-		t.Errorf("%v: %s", err, out)
 	}
 }

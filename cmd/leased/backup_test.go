@@ -6,22 +6,16 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/leased-io/leased/internal/testcluster"
 )
 
-// wantOut fails the test unless a command was done and printed what pattern describes.
-func wantOut(t *testing.T, r result, pattern string) {
-	t.Helper()
-	if r.code != exitOK || r.err != "" || !regexp.MustCompile("(?s)^"+pattern+"$").MatchString(r.out) {
-		t.Errorf("got %+v, want %s", r, pattern)
-	}
-}
-
 // TestBackupAndRestoreByHand: the commands as an operator uses them, and what they refuse.
-func TestBackupAndRestoreByHand(t *testing.T) {
+func TestBackupAndRestoreByHand(t *testing.T) { inCluster(t, testBackupAndRestoreByHand) }
+
+func testBackupAndRestoreByHand(t *testing.T, c *testcluster.Cluster) {
 	dir := t.TempDir()
 	file := filepath.Join(dir, "cluster.json")
-	old := serveOne(t, filepath.Join(dir, "old"))
-	t.Setenv(endpointsEnv, old.api)
 	wantOut(t, leased(t, "", "budget", "apply", "-f", "testdata/budgets.yaml"), ".*")
 	id := `[0-9a-f]{12}`
 	wantOut(t, leased(t, "", "cluster", "backup", file),
@@ -36,18 +30,12 @@ func TestBackupAndRestoreByHand(t *testing.T) {
 	wantError(t, leased(t, "", "cluster", "restore", file), exitUsage,
 		`nothing was restored: restore backup `+id+`: this cluster has had budgets of its own; `+
 			`restore requires a newly bootstrapped cluster with empty data directories`)
-	old.end(t)
-	for _, left := range []string{"part", "tmp"} { // what a crash in the middle would leave
-		if found, err := filepath.Glob(filepath.Join(dir, ".*"+left+"*")); len(found) > 0 || err != nil {
-			t.Errorf("left behind: %v, %v", found, err)
-		}
-	}
-	if entries, err := os.ReadDir(dir); err != nil || len(entries) != 2 {
-		t.Errorf("got %v, %v; want the directory of the node and one file", entries, err)
+	c.Stop("n1")
+	if entries, err := os.ReadDir(dir); err != nil || len(entries) != 1 {
+		t.Errorf("got %v, %v; want the backup and no temporary file", entries, err)
 	}
 
-	fresh := serveOne(t, filepath.Join(dir, "new"))
-	t.Setenv(endpointsEnv, fresh.api)
+	startCluster(t, testcluster.Config{})
 	wantOut(t, leased(t, "", "cluster", "restore", file), `budget llm: restored\n`+
 		`budget tenants: restored\nbackup `+id+` is restored: 2 budgets\nBackups do not contain limit `+
 		`overrides or blocks.*\n\nLeases from the old cluster.*\n\nKIND +PER +LIMITS +GRANT `+
@@ -65,42 +53,11 @@ func TestBackupAndRestoreByHand(t *testing.T) {
 	wantError(t, leased(t, next.out, "cluster", "restore", "-"), exitUsage,
 		`nothing was restored: restore backup .*: this cluster was restored from another backup, `+
 			id+`; restore requires .*`)
-	fresh.end(t)
-}
-
-// TestBackupOfStopped: when a majority was lost for good, nobody could get a backup out of the node
-// that was left. What its directory has is what the leader would have said.
-func TestBackupOfStopped(t *testing.T) {
-	dir := t.TempDir()
-	data := filepath.Join(dir, "node")
-	s := serveOne(t, data)
-	t.Setenv(endpointsEnv, s.api)
-	wantOut(t, leased(t, "", "budget", "apply", "-f", "testdata/budgets.yaml"), ".*")
-	wantOut(t, leased(t, "", "budget", "delete", "tenants"), ".*")
-	wantError(t, leased(t, "", "cluster", "backup", "-", "--data-dir", data), exitUsage,
-		"nothing was backed up: .* is in use by another process: stop the node first")
-	var running result
-	for running.code == exitOK && !strings.Contains(running.out, "cluster_id") { // comes by itself
-		running = leased(t, "", "cluster", "backup", "-")
-	}
-	s.end(t)
-	if stopped := leased(t, "", "cluster", "backup", "-", "--data-dir", data); stopped != running ||
-		stopped.code != exitOK {
-		t.Errorf("got %+v, want %+v", stopped, running)
-	}
-	file := filepath.Join(dir, "cluster.json")
-	wantOut(t, leased(t, "", "cluster", "backup", file, "--data-dir", data),
-		`backup .*: 1 budget as of .*\nThe backup has this node's state up to log entry \d+\..*`)
-	wantError(t, leased(t, "", "cluster", "backup", "-", "--data-dir", dir), exitUsage,
-		"nothing was backed up: .*no such file or directory")
-	if left, err := os.ReadDir(dir); err != nil || len(left) != 2 {
-		t.Errorf("got %v, %v: want the node's directory and the backup", left, err)
-	}
 }
 
 // TestBadBackups: a file that is not as it was written is refused without asking anyone.
 func TestBadBackups(t *testing.T) {
-	t.Setenv(endpointsEnv, closedPort(t))
+	offline(t)
 	refused := `-: nothing was restored: `
 	for want, file := range map[string]string{
 		refused + `not a backup: missing form "leased backup"`: "budgets: []\n",
@@ -117,21 +74,13 @@ func TestBadBackups(t *testing.T) {
 		`read backup: open testdata/none.json: no such file or directory`)
 	wantError(t, leased(t, "", "cluster", "restore"), exitUsage,
 		`FILE is missing; see 'leased cluster restore --help'`)
-	wantError(t, leased(t, "", "cluster", "backup", "-", "--timeout", "100ms"), exitUnavailable,
-		`no response from .*`)
 }
 
 // TestWriteWhole: what cannot be written leaves what was there.
 func TestWriteWhole(t *testing.T) {
 	dir := t.TempDir()
 	file := filepath.Join(dir, "b")
-	read := func() string {
-		data, err := os.ReadFile(file)
-		if err != nil {
-			t.Fatal(err)
-		}
-		return string(data)
-	}
+	read := func() string { return string(readAll(t, file)) }
 	if err := writeWhole(file, []byte("one"), false); err != nil || read() != "one" {
 		t.Fatalf("got %v", err)
 	}

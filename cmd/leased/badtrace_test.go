@@ -61,19 +61,22 @@ var brokenHeaders = map[string]struct{ from, to, want string }{
 // its last fleet file.
 func fleetFile(t *testing.T) (path string, text []byte) {
 	t.Helper()
-	run := theRuns(t)[0]
-	dir := t.TempDir()
-	run.write(t, dir)
+	run := fixtures(t, "demo")[0]
+	dir := run.write(t)
 	fleet := run.fleet()
 	last := fleet[len(fleet)-1]
 	return filepath.Join(dir, last.name), last.bytes(t)
 }
 
-func put(t *testing.T, path string, text []byte) {
+// replaceFleetFile is fleetFile with a suffix added to the file's name, and its content changed.
+func replaceFleetFile(t *testing.T, suffix string, change func([]byte) []byte) string {
 	t.Helper()
-	if err := os.WriteFile(path, text, 0o644); err != nil {
+	path, text := fleetFile(t)
+	if err := os.Remove(path); err != nil {
 		t.Fatal(err)
 	}
+	writeFile(t, path+suffix, change(text))
+	return path + suffix
 }
 
 // wantRefused checks the directory of a file and wants an error that names the file and line.
@@ -89,23 +92,23 @@ func TestBrokenLinesAreNamed(t *testing.T) {
 			path, text := fleetFile(t)
 			lines := bytes.SplitAfter(text, []byte("\n"))
 			lines[badLine-1] = []byte(broken.text)
-			put(t, path, bytes.Join(lines, nil))
+			writeFile(t, path, bytes.Join(lines, nil))
 			wantRefused(t, path, "100", broken.want)
 		})
 	}
 	t.Run("a line after the end", func(t *testing.T) {
 		path, text := fleetFile(t)
-		put(t, path, append(text, `{"kind":"drop","at":1}`+"\n"...))
+		writeFile(t, path, append(text, `{"kind":"drop","at":1}`+"\n"...))
 		last := bytes.Count(text, []byte("\n")) + 1
 		wantRefused(t, path, strconv.Itoa(last), "a line after the end line")
 	})
 	t.Run("a fleet's event", func(t *testing.T) {
 		path, _ := fleetFile(t)
-		run := theRuns(t)[0].clone()
+		run := fixtures(t, "demo")[0].clone()
 		node := run.nodes()[0]
 		node.insertAfter(node.lines[0], trace.Event{Kind: trace.KindAdmit, At: 1})
 		path = filepath.Join(filepath.Dir(path), node.name)
-		put(t, path, node.bytes(t))
+		writeFile(t, path, node.bytes(t))
 		wantRefused(t, path, "2", ".* does not belong in a node's file")
 	})
 }
@@ -119,7 +122,7 @@ func TestBrokenHeadersAreNamed(t *testing.T) {
 			if bytes.Equal(changed, header) {
 				t.Fatalf("%s has no %s", header, broken.from)
 			}
-			put(t, path, bytes.Join([][]byte{changed, rest}, []byte("\n")))
+			writeFile(t, path, bytes.Join([][]byte{changed, rest}, []byte("\n")))
 			if name == "another run" {
 				// Whichever comes first is taken for the run; the names sort the fleet first.
 				other := filepath.Join(filepath.Dir(path), "z.jsonl")
@@ -133,12 +136,11 @@ func TestBrokenHeadersAreNamed(t *testing.T) {
 	}
 	t.Run("two runs", func(t *testing.T) {
 		path, _ := fleetFile(t)
-		other := theRuns(t)[1]
+		other := fixtures(t, "family")[0]
 		node := other.nodes()[0]
 		path = filepath.Join(filepath.Dir(path), "z.jsonl")
-		put(t, path, node.bytes(t))
-		wantRefused(t, path, "1", `run "demo-[^"]*"; the files before are of run "demo-[^"]*", `+
-			`and runs do not mix`)
+		writeFile(t, path, node.bytes(t))
+		wantRefused(t, path, "1", `run "r"; the files before are of run "demo-.*", and runs do not mix`)
 	})
 }
 
@@ -155,10 +157,10 @@ func TestBrokenFilesAreNamed(t *testing.T) {
 		"torn in its header": {"", func(text []byte) []byte { return text[:20] }, "1",
 			"no header: the file is empty, or ends in its first line"},
 		"rubbish behind the frames": {".zst", func(text []byte) []byte {
-			return append(compress(t, text), "rubbish, not a frame"...)
+			return append(zstd.EncodeTo(nil, text), "rubbish, not a frame"...)
 		}, `\d+`, "compressed data: .*"},
 		"compressed, a byte changed": {".zst", func(text []byte) []byte {
-			data := compress(t, text)
+			data := zstd.EncodeTo(nil, text)
 			data[len(data)-2] ^= 1 // of the checksum
 			return data
 		}, `\d+`, "compressed data: .*"},
@@ -166,23 +168,10 @@ func TestBrokenFilesAreNamed(t *testing.T) {
 			"no header: the file is empty, or ends in its first line"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			path, text := fleetFile(t)
-			if err := os.Remove(path); err != nil {
-				t.Fatal(err)
-			}
-			put(t, path+test.suffix, test.change(text))
-			wantRefused(t, path+test.suffix, test.line, test.want)
+			path := replaceFleetFile(t, test.suffix, test.change)
+			wantRefused(t, path, test.line, test.want)
 		})
 	}
-}
-
-func compress(t *testing.T, text []byte) []byte {
-	t.Helper()
-	w, err := zstd.NewWriter(nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return w.EncodeAll(text, nil)
 }
 
 // A file that ends in the middle of a line, or of a frame, is what a process leaves that died.
@@ -198,7 +187,7 @@ func TestTornFilesAreNoErrors(t *testing.T) {
 		}, "ends in a torn line: its process died while writing"},
 		"a frame": {".zst", func(text []byte) []byte {
 			half := bytes.IndexByte(text[len(text)/2:], '\n') + len(text)/2 + 1
-			data := append(compress(t, text[:half]), compress(t, text[half:])...)
+			data := append(zstd.EncodeTo(nil, text[:half]), zstd.EncodeTo(nil, text[half:])...)
 			return data[:len(data)-1]
 		}, "ends in a torn line: its process died while writing"},
 		"between lines": {"", func(text []byte) []byte {
@@ -206,14 +195,10 @@ func TestTornFilesAreNoErrors(t *testing.T) {
 		}, "has no end line: its process died"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			path, text := fleetFile(t)
-			if err := os.Remove(path); err != nil {
-				t.Fatal(err)
-			}
-			put(t, path+test.suffix, test.change(text))
+			path := replaceFleetFile(t, test.suffix, test.change)
 			r := leased(t, "", "trace", "check", filepath.Dir(path))
 			if r.code != exitOK || r.err != "" || !strings.HasPrefix(r.out, "VALID: ") ||
-				!strings.Contains(r.out, path+test.suffix+" "+test.note) {
+				!strings.Contains(r.out, path+" "+test.note) {
 				t.Errorf("%+v", r)
 			}
 		})

@@ -6,9 +6,11 @@ import (
 	"errors"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/leased-io/leased/client"
+	"github.com/leased-io/leased/internal/testcluster"
 )
 
 // runtimeBudgets is a file as an operator has it under version control.
@@ -22,6 +24,12 @@ const runtimeBudgets = `budgets:
   limits:
   - {metric: requests, amount: 100, per: 1d}
 `
+
+// ok runs a command that must succeed, and print what the pattern describes.
+func ok(t *testing.T, stdin, pattern string, args ...string) {
+	t.Helper()
+	wantOut(t, leased(t, stdin, args...), pattern)
+}
 
 // usedOf returns what a budget's limits are charged.
 func usedOf(t *testing.T, name string) (used []int64) {
@@ -39,26 +47,19 @@ func usedOf(t *testing.T, name string) (used []int64) {
 
 // TestAReloadResetsNothing: a file that is applied again, with one limit changed, added or removed,
 // leaves what was charged to the others as it is, and what was set.
-func TestAReloadResetsNothing(t *testing.T) {
-	s := serveOne(t, t.TempDir())
-	t.Setenv(endpointsEnv, s.api)
-	ok := func(stdin, want string, args ...string) {
-		t.Helper()
-		wantOut(t, leased(t, stdin, args...), want)
-	}
-	ok(runtimeBudgets, ".*", "budget", "apply", "-f", "-")
-	c, err := client.New([]string{s.api})
-	if err != nil {
-		t.Fatal(err)
-	}
-	l, err := c.Limiter(t.Context(), "llm")
+func TestAReloadResetsNothing(t *testing.T) { inCluster(t, testAReloadResetsNothing) }
+
+func testAReloadResetsNothing(t *testing.T, c *testcluster.Cluster) {
+	ok(t, runtimeBudgets, ".*", "budget", "apply", "-f", "-")
+	fleet := c.Client()
+	l, err := fleet.Limiter(t.Context(), "llm")
 	if err != nil {
 		t.Fatal(err)
 	}
 	if err := l.WaitCost(t.Context(), client.Cost{"requests": 40, "tokens": 500}); err != nil {
 		t.Fatal(err)
 	}
-	if err := c.Close(context.WithoutCancel(t.Context())); err != nil {
+	if err := fleet.Close(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	charged := func(want ...int64) {
@@ -71,42 +72,38 @@ func TestAReloadResetsNothing(t *testing.T) {
 	}
 	charged(40, 500)
 	complies := `, in effect on all limiters within \S+\n`
-	ok("", "budget llm: changed"+complies, "budget", "set-limit", "llm", "requests", "50")
-	ok(runtimeBudgets, "budget llm: unchanged\nbudget tenants: unchanged\n",
+	ok(t, "", "budget llm: changed"+complies, "budget", "set-limit", "llm", "requests", "50")
+	ok(t, runtimeBudgets, "budget llm: unchanged\nbudget tenants: unchanged\n",
 		"budget", "apply", "-f", "-")
 	charged(40, 500)
-	ok("", "budget llm: changed"+complies, "budget", "patch", "llm", "--set", "tokens=8_000")
+	ok(t, "", "budget llm: changed"+complies, "budget", "patch", "llm", "--set", "tokens=8_000")
 	charged(40, 500)
-	ok("", "budget llm: changed"+complies, "budget", "patch", "llm",
+	ok(t, "", "budget llm: changed"+complies, "budget", "patch", "llm",
 		"--add", "aids/1h/bucket=1_000:500", "--set", "tokens/1d=9_000")
 	charged(0, 40, 500) // the new one comes first
-	ok("", `BUDGET .*\nllm +aids +bucket of 500 +1000 .*\nllm +requests +window +50 +1d +40 +10 `+
+	ok(t, "", `BUDGET .*\nllm +aids +bucket of 500 +1000 .*\nllm +requests +window +50 +1d +40 +10 `+
 		`.*\nllm +tokens +window +9000 .*\nrevision 5\nOVERRIDE OF +LIMIT +FOR +AMOUNT +INSTEAD OF `+
 		`+EXPIRES IN\nllm +requests/1d/window +all +50 +600 +when cleared\n`, "budget", "get", "llm")
-	ok("", "budget llm: changed\n", "budget", "patch", "llm", "--remove", "aids") // nobody has any
-	ok(strings.Replace(runtimeBudgets, "600", "700", 1), "budget llm: changed"+complies+
+	ok(t, "", "budget llm: changed\n", "budget", "patch", "llm", "--remove", "aids") // nobody has any
+	ok(t, strings.Replace(runtimeBudgets, "600", "700", 1), "budget llm: changed"+complies+
 		"budget tenants: unchanged\n", "budget", "apply", "-f", "-") // and the setting ends
 	charged(40, 500)
-	ok("", `BUDGET .*\nllm +requests +window +700 +1d +40 +660 .*\nllm +tokens .*\nrevision 7\n`,
+	ok(t, "", `BUDGET .*\nllm +requests +window +700 +1d +40 +660 .*\nllm +tokens .*\nrevision 7\n`,
 		"budget", "get", "llm")
-	s.end(t)
 }
 
 // TestAChangeReachesLimiters: of a real node, in less than a limiter that was denied waits by
 // itself, which is a minute.
-func TestAChangeReachesLimiters(t *testing.T) {
-	s := serveOne(t, t.TempDir())
-	t.Setenv(endpointsEnv, s.api)
+func TestAChangeReachesLimiters(t *testing.T) { inCluster(t, testAChangeReachesLimiters) }
+
+func testAChangeReachesLimiters(t *testing.T, c *testcluster.Cluster) {
 	wantOut(t, leased(t, runtimeBudgets, "budget", "apply", "-f", "-"), ".*")
-	c, err := client.New([]string{s.api})
-	if err != nil {
-		t.Fatal(err)
-	}
+	fleet := c.Client()
 	ctx, cancel := context.WithTimeout(t.Context(), 40*time.Second)
 	defer cancel()
 	var limiters []*client.Limiter
 	for _, key := range []string{"acme", "apex"} {
-		l, err := c.Limiter(ctx, "tenants", client.WithKey(key))
+		l, err := fleet.Limiter(ctx, "tenants", client.WithKey(key))
 		if err == nil {
 			err = l.Wait(ctx, 100)
 		}
@@ -118,6 +115,7 @@ func TestAChangeReachesLimiters(t *testing.T) {
 	served, hopeless := make(chan error, 1), make(chan error, 1)
 	go func() { served <- limiters[0].Wait(ctx, 60) }()
 	go func() { hopeless <- limiters[1].Wait(ctx, 60) }()
+	synctest.Wait()
 	set := func(amount, key string) {
 		t.Helper()
 		wantOut(t, leased(t, "", "budget", "set-limit", "tenants", "requests", amount,
@@ -131,40 +129,33 @@ func TestAChangeReachesLimiters(t *testing.T) {
 	if err := <-hopeless; !errors.Is(err, client.ErrTooLarge) {
 		t.Errorf("who can never be served: %v", err)
 	}
-	if err := c.Close(context.WithoutCancel(t.Context())); err != nil {
-		t.Error(err)
-	}
-	s.end(t)
 }
 
 // TestSetLimitByHand: a limit for one key and a time, and what is refused.
-func TestSetLimitByHand(t *testing.T) {
-	s := serveOne(t, t.TempDir())
-	t.Setenv(endpointsEnv, s.api)
-	ok := func(want string, args ...string) {
-		t.Helper()
-		wantOut(t, leased(t, runtimeBudgets, args...), want)
-	}
-	ok(".*", "budget", "apply", "-f", "-")
+func TestSetLimitByHand(t *testing.T) { inCluster(t, testSetLimitByHand) }
+
+func testSetLimitByHand(t *testing.T, _ *testcluster.Cluster) {
+	ok(t, runtimeBudgets, ".*", "budget", "apply", "-f", "-")
 	complies := `, in effect on all limiters within \S+\n`
-	ok("budget tenants: changed"+complies, "budget", "set-limit", "tenants", "requests/1d/window",
-		"500", "--key", "acme", "--for", "2h")
-	ok(`BUDGET .*\ntenants +requests +window +500 +1d +0 +500 .*\nrevision 3\nOVERRIDE OF.*\n`+
+	ok(t, "", "budget tenants: changed"+complies, "budget", "set-limit", "tenants",
+		"requests/1d/window", "500", "--key", "acme", "--for", "2h")
+	sleep(time.Second)
+	ok(t, "", `BUDGET .*\ntenants +requests +window +500 +1d +0 +500 .*\nrevision 3\nOVERRIDE OF.*\n`+
 		`tenants +requests/1d/window +key "acme" +500 +100 +1h59m\S+\n`,
 		"budget", "get", "tenants", "--key", "acme")
-	ok(`BUDGET .*\ntenants +requests +window +100 +1d +0 +100 .*`,
+	ok(t, "", `BUDGET .*\ntenants +requests +window +100 +1d +0 +100 .*`,
 		"budget", "get", "tenants", "--key", "x")
-	ok(`BUDGET [^"]*`, "budget", "list")
+	ok(t, "", `BUDGET [^"]*`, "budget", "list")
 	var view budgetView
 	r := leased(t, "", "budget", "get", "tenants", "--output", "json")
 	if err := json.Unmarshal([]byte(r.out), &view); err != nil || len(view.Overrides) != 1 ||
 		view.Overrides[0].Instead != 100 || view.Overrides[0].Key != "acme" {
 		t.Errorf("%v: got %+v", err, view)
 	}
-	ok("budget tenants: changed"+complies,
+	ok(t, "", "budget tenants: changed"+complies,
 		"budget", "set-limit", "tenants", "requests", "--key", "acme", "--clear")
-	ok("budget tenants: unchanged\n", "budget", "set-limit", "tenants", "requests", "--key", "acme",
-		"--clear")
+	ok(t, "", "budget tenants: unchanged\n", "budget", "set-limit", "tenants", "requests",
+		"--key", "acme", "--clear")
 	for want, args := range map[string][]string{
 		"set-limit requires either an AMOUNT or --clear, but not both": {"llm", "requests"},
 		`amount: "many" is not allowed: 0..9007199254740992`:           {"llm", "requests", "many"},
@@ -180,23 +171,19 @@ func TestSetLimitByHand(t *testing.T) {
 	}
 	wantError(t, leased(t, "", "budget", "set-limit", "none", "requests", "5"), exitNotFound,
 		`no budget.*`)
-	s.end(t)
 }
 
 // TestBlockByHand: an amount of 0, for one key and in a budget file, is shown as a block. Whoever
 // applies such a file is warned.
-func TestBlockByHand(t *testing.T) {
-	s := serveOne(t, t.TempDir())
-	t.Setenv(endpointsEnv, s.api)
+func TestBlockByHand(t *testing.T) { inCluster(t, testBlockByHand) }
+
+func testBlockByHand(t *testing.T, _ *testcluster.Cluster) {
 	file := "budgets:\n- name: users\n  keyed: true\n" +
 		"  limits:\n  - {metric: calls, amount: 5, per: 1h}\n"
 	wantOut(t, leased(t, file, "budget", "apply", "-f", "-"), ".*")
-	set := []string{"budget", "set-limit", "users", "calls", "0", "--key", "acme", "--for", "1h"}
-	r := leased(t, "", set...)
-	for r.code != exitOK && strings.Contains(r.err, "upgrade every member") { // it has just begun
-		r = leased(t, "", set...)
-	}
-	wantOut(t, r, "budget users: changed.*\n")
+	wantOut(t, leased(t, "", "budget", "set-limit", "users", "calls", "0", "--key", "acme",
+		"--for", "1h"), "budget users: changed.*\n")
+	sleep(time.Second)
 	wantOut(t, leased(t, "", "budget", "get", "users", "--key", "acme"),
 		`BUDGET .*\nusers +calls +window +0, blocked +1h +0 +0 .*\nrevision 2\nOVERRIDE OF.*\n`+
 			`users +calls/1h/window +key "acme" +0, blocked +5 +59m\S+\n`)
@@ -205,7 +192,7 @@ func TestBlockByHand(t *testing.T) {
 		`budget users: would be changed\n`+
 			`  - limit: {metric: calls, amount: 5, per: 1h}\n`+
 			`  \+ limit: {metric: calls, amount: 0, per: 1h}\n.*`)
-	r = leased(t, zero, "budget", "apply", "-f", "-")
+	r := leased(t, zero, "budget", "apply", "-f", "-")
 	if r.code != exitOK || !strings.Contains(r.err, "budget users: calls/1h is blocked by its "+
 		"amount of 0: it denies all requests until the amount is changed") {
 		t.Errorf("got %+v", r)
@@ -215,13 +202,12 @@ func TestBlockByHand(t *testing.T) {
 		"budget users: changed.*\n")
 	wantOut(t, leased(t, "", "budget", "get", "users", "--key", "x"),
 		`BUDGET .*\nusers +calls +window +7 .*`)
-	s.end(t)
 }
 
 // TestExpectRevision: a change that is made on condition, by hand.
-func TestExpectRevision(t *testing.T) {
-	s := serveOne(t, t.TempDir())
-	t.Setenv(endpointsEnv, s.api)
+func TestExpectRevision(t *testing.T) { inCluster(t, testExpectRevision) }
+
+func testExpectRevision(t *testing.T, _ *testcluster.Cluster) {
 	one := "budgets:\n- name: llm\n  limits:\n  - {metric: tokens, amount: 5, per: 1h}\n"
 	other := strings.Replace(one, "5", "6", 1)
 	apply := func(stdin, expect string) result {
@@ -244,13 +230,12 @@ func TestExpectRevision(t *testing.T) {
 		`invalid argument "absent" .*`)
 	wantOut(t, leased(t, "", "budget", "delete", "llm", "--expect-revision", "2"),
 		"budget llm: deleted\n")
-	s.end(t)
 }
 
 // TestPatchRefuses: what no patch can be made of.
-func TestPatchRefuses(t *testing.T) {
-	s := serveOne(t, t.TempDir())
-	t.Setenv(endpointsEnv, s.api)
+func TestPatchRefuses(t *testing.T) { inCluster(t, testPatchRefuses) }
+
+func testPatchRefuses(t *testing.T, _ *testcluster.Cluster) {
 	wantOut(t, leased(t, runtimeBudgets, "budget", "apply", "-f", "-"), ".*")
 	wantOut(t, leased(t, "", "budget", "patch", "llm", "--add", "requests/1m=60"), ".*changed\n")
 	for want, args := range map[string][]string{
@@ -267,5 +252,61 @@ func TestPatchRefuses(t *testing.T) {
 		wantError(t, leased(t, "", args...), exitUsage, want)
 	}
 	wantError(t, leased(t, "", "budget", "patch", "none", "--set", "m=1"), exitNotFound, `no budget.*`)
-	s.end(t)
+}
+
+// TestPatchUnblocksBucket: a bucket that was created with an amount of 0 kept its placeholder burst
+// of 2^53 when a patch gave it an amount. So it was unlimited, or the patch was refused.
+func TestPatchUnblocksBucket(t *testing.T) { inCluster(t, testPatchUnblocksBucket) }
+
+func testPatchUnblocksBucket(t *testing.T, _ *testcluster.Cluster) {
+	for _, amount := range []string{"10", "1000000000"} {
+		name := "b" + amount
+		wantOut(t, leased(t, "budgets: [{name: "+name+", limits: [{metric: m, kind: bucket, "+
+			"amount: 0, per: 1s}]}]", "budget", "apply", "--yes", "-f", "-"), ".*")
+		wantOut(t, leased(t, "", "budget", "patch", name, "--set", "m="+amount), ".*")
+		wantOut(t, leased(t, "", "budget", "get", name, "-o", "json"), `.*"burst": `+amount+`,.*`)
+	}
+}
+
+// TestBudgetCommands checks the output of each basic command.
+func TestBudgetCommands(t *testing.T) { inCluster(t, testBudgetCommands) }
+
+func testBudgetCommands(t *testing.T, c *testcluster.Cluster) {
+	ok(t, "", "no budgets: create one with 'leased budget apply -f FILE'\n", "budget", "list")
+	ok(t, "", "budget llm: created\nbudget tenants: created\n",
+		"budget", "apply", "-f", "testdata/budgets.yaml")
+	ok(t, "", "budget llm: unchanged\nbudget tenants: unchanged\n",
+		"budget", "apply", "-f", "testdata/budgets.yaml")
+	ok(t, "budgets:\n- name: llm\n  limits:\n  - {metric: tokens, amount: 5, per: 1h}\n",
+		"budget llm: changed\n  tokens/1h: all 5 can be granted now\n", "budget", "apply", "-f", "-")
+	ok(t, "", `BUDGET +METRIC +KIND +AMOUNT +PER +USED +LEFT +FULL IN\n`+
+		`llm +tokens +window +5 +1h +0 +5 +\S+\n`+
+		`tenants +requests +window +100 +1m +\(by key\) +\(by key\) +\S+\n`, "budget", "list")
+	ok(t, "", `BUDGET +METRIC +KIND +AMOUNT +PER +USED +LEFT +FULL IN\n`+
+		`tenants +requests +window +100 +1m +0 +100 +\S+\nrevision \d\n`,
+		"budget", "get", "tenants", "--key", "acme")
+	ok(t, "", `NODE +API +STATE +LEADER +TERM +EPOCH +APPLIED +CLUSTER TIME +SESSIONS\n`+
+		`n1 +`+c.Endpoint("n1")+` +leader +n1 +\d+ +\d+ +\d+ +\S+ +0\n`+
+		`[^\n]*luster version \d[^\n]*\nEach line is that node's own view, [^\n]*\n`, "status")
+	ok(t, "", `BUDGET[^\n]*\ntenants +requests +window +100 +1m +\(by key\) +\(by key\) +\S+\n`+
+		`revision \d\n`, "budget", "get", "tenants")
+	if r := leased(t, "", "__complete", "budget", "delete", "ll"); r.out != "llm\n:4\n" {
+		t.Errorf("completion: got %+v", r)
+	}
+	ok(t, "", "budget llm: deleted\n", "budget", "delete", "llm")
+	wantError(t, leased(t, "", "budget", "get", "llm"), exitNotFound,
+		`no budget "llm": 'leased budget list' lists the budgets`)
+	wantError(t, leased(t, "", "budget", "delete", "llm"), exitNotFound,
+		`no budget "llm": 'leased budget list' lists the budgets`)
+	wantError(t, leased(t, "", "budget", "apply", "-f", "testdata/budgets.yaml", "extra"),
+		exitUsage, `read budgets: open extra: no such file or directory`)
+
+	r := leased(t, "", "budget", "get", "tenants", "--key", "acme", "--output", "json")
+	var view budgetView
+	if err := json.Unmarshal([]byte(r.out), &view); err != nil {
+		t.Fatalf("%v: %+v", err, r)
+	}
+	if l := view.Limits[0]; !view.Keyed || l.Amount != 100 || l.Per != "1m" || l.Kind != "window" {
+		t.Errorf("got %+v", view)
+	}
 }

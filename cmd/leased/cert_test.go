@@ -1,15 +1,14 @@
 package main
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
 
-	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/internal/certs"
-	"github.com/leased-io/leased/node"
 )
 
 // TestCertDomains: without --cluster, a new or renewed node got the default domain and could not
@@ -67,51 +66,39 @@ func TestCertExpiryNote(t *testing.T) {
 	}
 }
 
-// TestTokenAuth: with --tls-token-auth a CA and a token are enough at every node, but only while
-// access control is in force.
-func TestTokenAuth(t *testing.T) {
-	s, onlyCA := newSecured(t), t.TempDir()
-	s.restart(func(c *node.Config) { c.TLSDir, c.TLSTokenAuth = filepath.Join(s.certs, c.ID), true })
-	writeFile(t, filepath.Join(onlyCA, certs.CAFile),
-		readAll(t, filepath.Join(s.certs, caDir, certs.CAFile)))
-	t.Setenv(endpointsEnv, strings.Join(s.endpoints(), ","))
-	t.Setenv(tlsDirEnv, filepath.Join(s.certs, "client"))
-	wantOut(t, leased(t, twoBudgets, "budget", "apply", "-f", "-"), ".*")
-	file := tokenOf(t, t.TempDir(), "web")
-	get := func(name string, args ...string) result {
-		return leased(t, "", append([]string{"budget", "get", name, "--tls-dir", onlyCA}, args...)...)
+// TestCert: what is typed wrong is refused before anything is written.
+func TestCert(t *testing.T) {
+	out := filepath.Join(t.TempDir(), "certs")
+	for _, tc := range []struct{ args, want string }{
+		{"", "specify the hosts that run nodes, or a client: .*"},
+		{"n1:7101", `host "n1:7101" is not allowed: want a name or an IP address, without a port`},
+		{"https://n1", `host "https://n1" is not allowed: .*`},
+		{"../n1", `host "../n1" is not allowed: .*`},
+		{"n1 N1", `"N1" is listed twice .*`},
+		{"ca", `"ca" is listed twice or reserved for the CA: .*`},
+		{"n1 --client a/b", `--client "a/b" is not allowed: .*`},
+		{"n1 --valid 0s", `--valid 0s is not allowed: .*`},
+	} {
+		args := append([]string{"cert", "--out", out}, strings.Fields(tc.args)...)
+		wantError(t, leased(t, "", args...), exitUsage, tc.want)
 	}
-	const noRules = ".*only while access control is enabled.*"
-	wantError(t, get("a"), exitNotAllowed, ".*needs a token.*")
-	wantError(t, get("a", "--token-file", file), exitNotAllowed, noRules)
-
-	wantOut(t, leased(t, strings.ReplaceAll(rightsOfWeb, "ops", "client"),
-		"access", "apply", "-f", "-"), ".*")
-	for _, endpoint := range s.endpoints() {
-		as := []string{"--endpoints", endpoint, "--token-file", file, "--tls-cluster", "internal"}
-		wantOut(t, get("a", as...), ".*")
-		wantError(t, get("b", as...), exitNotAllowed, `.*client "web" may not see this budget`)
-		wantError(t, get("a", "--endpoints", endpoint), exitNotAllowed, ".*needs a token.*")
+	if _, err := os.Stat(out); !os.IsNotExist(err) {
+		t.Errorf("something was written: %v", err)
 	}
-	wantError(t, get("a", "--token-file", file, "--tls-cluster", "prod"), exitUnavailable,
-		".*member of another cluster.*")
-	wantError(t, get("a", "--tls-system-ca"), exitUsage, ".*are mutually exclusive")
-	wantError(t, leased(t, "", "budget", "get", "a", "--tls-system-ca"), exitUnavailable,
-		".*the certificate of CN=n.*")
-
-	c, err := client.New(s.endpoints(), client.WithTLS(onlyCA), client.WithTokenFile(file))
-	if err != nil {
-		t.Fatal(err)
+	if r := leased(t, "", "cert", "--out", out, "n1.example,10.0.0.1", "::1"); r.code != exitOK {
+		t.Fatalf("%+v", r)
 	}
-	defer func() { _ = c.Close(t.Context()) }()
-	limiter, err := c.Limiter(t.Context(), "a")
-	if err == nil {
-		err = limiter.Wait(t.Context(), 1)
+	if r := leased(t, "", "cert", "--out", out, "--client", "billing"); r.code != exitOK ||
+		!strings.Contains(r.out, "signed the certificates") {
+		t.Fatalf("%+v", r)
 	}
-	if err != nil {
-		t.Errorf("a limiter with a token: %v", err)
+	for name, mode := range map[string]os.FileMode{
+		"ca/ca.key": 0o600, "n1.example/tls.key": 0o600, "billing/tls.key": 0o600,
+		"ca": 0o700, "client": 0o700, "n1.example/tls.crt": 0o644,
+	} {
+		info, err := os.Stat(filepath.Join(out, name))
+		if err != nil || info.Mode().Perm() != mode {
+			t.Errorf("%s: got %s, %v, want %s", name, fmt.Sprint(info), err, mode)
+		}
 	}
-
-	wantOut(t, leased(t, "", "access", "disable", "--yes"), "")
-	wantError(t, get("a", "--token-file", file), exitNotAllowed, noRules)
 }

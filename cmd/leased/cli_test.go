@@ -1,115 +1,39 @@
 package main
 
 import (
-	"bytes"
 	"context"
-	"flag"
-	"net"
-	"os"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"testing"
 
 	"github.com/leased-io/leased/client"
+	"github.com/leased-io/leased/internal/testcluster"
 )
 
-var rewrite = flag.Bool("rewrite", false, "rewrite the golden files")
-
-// result is what a command line came to.
-type result struct {
-	code     exitCode
-	out, err string
-}
-
-// leased runs a command line in this process.
-func leased(t *testing.T, stdin string, args ...string) result {
-	t.Helper()
-	return leasedWithin(t.Context(), stdin, args...)
-}
-
-// leasedWithin is leased until ctx ends, as an interrupt ends it.
-func leasedWithin(ctx context.Context, stdin string, args ...string) result {
-	var out, err bytes.Buffer
-	code := run(ctx, args, streams{in: strings.NewReader(stdin), out: &out, err: &err})
-	return result{code: code, out: out.String(), err: err.String()}
-}
-
-// wantError fails the test unless r printed nothing but one line on stderr, as wanted.
-func wantError(t *testing.T, r result, code exitCode, pattern string) {
-	t.Helper()
-	if r.code != code {
-		t.Errorf("exit code: got %d, want %d", r.code, code)
-	}
-	if r.out != "" {
-		t.Errorf("stdout: %s", r.out)
-	}
-	if !regexp.MustCompile(`^leased: ` + pattern + `\n$`).MatchString(r.err) {
-		t.Errorf("stderr: got  %swant leased: %s", r.err, pattern)
-	}
-}
-
+// TestHelp compares help texts with the golden files in testdata/help, named after the commands.
 func TestHelp(t *testing.T) {
 	t.Setenv(endpointsEnv, "")
-	for name, args := range map[string][]string{
-		"root":         {"help"},
-		"exit-codes":   {"help", "exit-codes"},
-		"environment":  {"help", "environment"},
-		"serve":        {"serve", "--help"},
-		"cert":         {"cert", "--help"},
-		"demo":         {"help", "demo"},
-		"bench":        {"help", "bench"},
-		"budget":       {"budget", "--help"},
-		"budget-apply": {"help", "budget", "apply"},
-		"budget-list":  {"help", "budget", "list"},
-		"budget-get":   {"help", "budget", "get"},
-		"status":       {"help", "status"},
-		"top":          {"help", "top"},
-		"doctor":       {"help", "doctor"},
-		"members":      {"help", "cluster", "members"},
-		"remove":       {"help", "cluster", "remove"},
-		"backup":       {"help", "cluster", "backup"},
-		"restore":      {"help", "cluster", "restore"},
-		"trace-check":  {"help", "trace", "check"},
-		"reserve":      {"help", "reserve"},
-		"settle":       {"help", "settle"},
-		"access":       {"access", "--help"},
-		"access-apply": {"help", "access", "apply"},
-		"access-token": {"help", "access", "token"},
-	} {
-		t.Run(name, func(t *testing.T) {
-			r := leased(t, "", args...)
-			if r.code != exitOK || r.err != "" {
-				t.Fatalf("exit code %d, stderr %s", r.code, r.err)
-			}
-			golden(t, "help-"+name+".txt", r.out)
-			for line := range strings.Lines(r.out) {
-				if len(line) > 101 {
-					t.Errorf("%d columns: %s", len(line)-1, line)
-				}
-			}
-		})
+	files, err := filepath.Glob("testdata/help/*.txt")
+	if err != nil || len(files) == 0 {
+		t.Fatalf("got %q, %v", files, err)
 	}
-}
-
-func golden(t *testing.T, name, got string) {
-	t.Helper()
-	path := filepath.Join("testdata", name)
-	if *rewrite {
-		if err := os.MkdirAll("testdata", 0o755); err != nil {
-			t.Fatal(err)
+	for _, file := range files {
+		command := strings.Split(strings.TrimSuffix(filepath.Base(file), ".txt"), "_")[1:]
+		r := leased(t, "", append([]string{"help"}, command...)...)
+		if *rewrite {
+			writeFile(t, file, []byte(r.out))
 		}
-		if err := os.WriteFile(path, []byte(got), 0o644); err != nil {
-			t.Fatal(err)
+		if r != (result{out: string(readAll(t, file))}) {
+			t.Errorf("%s differs; run the test with -rewrite and read the diff. got\n%+v", file, r)
 		}
-		return
-	}
-	want, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if got != string(want) {
-		t.Errorf("%s differs; run the test with -rewrite and read the diff. got\n%s", path, got)
+		if byFlag := leased(t, "", append(command, "--help")...); byFlag != r {
+			t.Errorf("%q: --help prints %+v", command, byFlag)
+		}
+		for line := range strings.Lines(r.out) {
+			if len(line) > 101 {
+				t.Errorf("%s: %d columns: %s", file, len(line)-1, line)
+			}
+		}
 	}
 }
 
@@ -138,6 +62,7 @@ func TestExitTable(t *testing.T) {
 }
 
 func TestUsageErrors(t *testing.T) {
+	offline(t)
 	for _, tc := range []struct{ line, want string }{
 		{"frobnicate", `unknown command "frobnicate" for "leased"; see 'leased --help'`},
 		{"serve --frob", `unknown flag: --frob; see 'leased serve --help'`},
@@ -169,6 +94,7 @@ func TestUsageErrors(t *testing.T) {
 			`a speed-up of 0 is not allowed: want more than 0`},
 		{"demo --speedup 0.001", `a speed-up of 0.001 is not allowed: .*`},
 		{"demo --speedup 1e9", `a speed-up of 1e\+09 is not allowed: .*`},
+		{"demo --html testdata", `--html: .*`},
 		{"demo --input testdata/missing.csv", `--input: open testdata/missing.csv: no such file ` +
 			`or directory`},
 	} {
@@ -179,6 +105,7 @@ func TestUsageErrors(t *testing.T) {
 }
 
 func TestBadBudgets(t *testing.T) {
+	offline(t)
 	for name, tc := range map[string]struct{ file, want string }{
 		"malformed": {"budgets: [", `nothing was applied: -:2:1: .*`},
 		"limit -1": {"budgets:\n- name: a\n  limits:\n  - {metric: tokens, amount: -1, per: 1m}\n",
@@ -189,9 +116,7 @@ func TestBadBudgets(t *testing.T) {
 		"nothing": {"", `nothing was applied: -: budgets: missing; want 1 or more budgets`},
 	} {
 		t.Run(name, func(t *testing.T) {
-			// Nobody listens there: a bad file is refused without asking anyone.
-			r := leased(t, tc.file, "budget", "apply", "-f", "-", "--endpoints", "127.0.0.1:1")
-			wantError(t, r, exitUsage, tc.want)
+			wantError(t, leased(t, tc.file, "budget", "apply", "-f", "-"), exitUsage, tc.want)
 		})
 	}
 	r := leased(t, "", "budget", "apply", "-f", "testdata/missing.yaml")
@@ -199,22 +124,14 @@ func TestBadBudgets(t *testing.T) {
 		`read budgets: open testdata/missing.yaml: no such file or directory`)
 }
 
-// closedPort returns an address that nobody listens on.
-func closedPort(t *testing.T) string {
-	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer l.Close()
-	return l.Addr().String()
-}
+func TestUnreachable(t *testing.T) { inCluster(t, testUnreachable) }
 
-func TestUnreachable(t *testing.T) {
-	addr := closedPort(t)
+func testUnreachable(t *testing.T, c *testcluster.Cluster) {
+	c.Kill("n1")
+	addr := c.Endpoint("n1")
 	for _, line := range []string{
 		"budget list", "budget get llm", "budget delete llm",
-		"budget apply -f testdata/budgets.yaml",
+		"budget apply -f testdata/budgets.yaml", "cluster backup -", "cluster members",
 	} {
 		args := append(strings.Fields(line), "--endpoints", addr, "--timeout", "200ms")
 		wantError(t, leased(t, "", args...), exitUnavailable,
@@ -243,4 +160,14 @@ func TestVersion(t *testing.T) {
 	if r.code != exitOK || !strings.Contains(r.out, `"platform": "`) {
 		t.Errorf("got %+v", r)
 	}
+}
+
+// TestStoppedBeforeItStarted: a node that waits until its own name resolves, and is told to stop
+// meanwhile, ended with an error.
+func TestStoppedBeforeItStarted(t *testing.T) {
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	wantOut(t, leasedWithin(ctx, "", "serve", "--id", "n1", "--data-dir", t.TempDir(),
+		"--listen", "127.0.0.1:0", "--raft-listen", "127.0.0.1:0", "--gossip-listen", "127.0.0.1:0",
+		"--log-level", "error"), "")
 }

@@ -39,16 +39,12 @@ var holderCorruptions = []corruption{
 			e.Session = r.otherSession(e.Session)
 		})
 	}},
-	{"a lease is accepted that was never granted", twin.OneHolder, func(r *traceRun) []func() {
-		return on(r.lives(), func(life *leaseLife) {
-			life.file.last(life.accept.event, func(e *trace.Event) { e.Lease += beyond })
-		})
-	}},
-	{"a lease is spent that was never granted", twin.OneHolder, func(r *traceRun) []func() {
-		return on(r.lives(wasSpent), func(life *leaseLife) {
-			life.file.last(life.admits[0].event, func(e *trace.Event) { e.Lease += beyond })
-		})
-	}},
+	{"a lease is accepted that was never granted", twin.OneHolder, onLives(func(life *leaseLife) {
+		life.file.last(life.accept.event, func(e *trace.Event) { e.Lease += beyond })
+	})},
+	{"a lease is spent that was never granted", twin.OneHolder, onLives(func(life *leaseLife) {
+		life.file.last(life.admits[0].event, func(e *trace.Event) { e.Lease += beyond })
+	}, wasSpent)},
 	{"a session asks that was never opened", twin.OneHolder, func(r *traceRun) []func() {
 		sessions := r.logged(trace.KindSession)
 		return on(sessions[len(sessions)-1:], r.drop)
@@ -60,32 +56,25 @@ var holderCorruptions = []corruption{
 					OK: true})
 			})
 		}},
-	{"a session ends twice", twin.OneHolder, func(r *traceRun) []func() {
-		return on(r.logged(trace.KindSessionEnd), r.twice)
-	}},
-	{"a lease is granted on another key", twin.OneHolder, func(r *traceRun) []func() {
-		return on(r.logged(trace.KindGrant), func(l *line) {
-			r.change(l, func(e *trace.Event) { e.Key = "elsewhere" })
-		})
-	}},
+	{"a session ends twice", twin.OneHolder, repeated(2, trace.KindSessionEnd)},
+	{"a lease is granted on another key", twin.OneHolder,
+		onLogged(trace.KindGrant, func(e *trace.Event) { e.Key = "elsewhere" })},
 }
 
 // coverCorruptions are leases used outside their lives, and answers taken that must not be.
 var coverCorruptions = []corruption{
-	{"a life is a nanosecond longer", twin.LeaseCover, func(r *traceRun) []func() {
-		return on(r.lives(), func(life *leaseLife) { life.accept.event.Life++ })
-	}},
-	{"a life is without the drift margin", twin.LeaseCover, func(r *traceRun) []func() {
-		return on(r.lives(), func(life *leaseLife) {
-			life.accept.event.Life = life.accept.event.TTL
-		})
-	}},
-	{"one credit more is accepted than granted", twin.LeaseCover, func(r *traceRun) []func() {
-		return on(r.lives(), func(life *leaseLife) { life.accept.event.Amount++ })
-	}},
-	{"a lease is accepted for the next window", twin.LeaseCover, func(r *traceRun) []func() {
-		return on(r.lives(), func(life *leaseLife) { life.accept.event.Window++ })
-	}},
+	{"a life is a nanosecond longer", twin.LeaseCover, onLives(func(life *leaseLife) {
+		life.accept.event.Life++
+	})},
+	{"a life is without the drift margin", twin.LeaseCover, onLives(func(life *leaseLife) {
+		life.accept.event.Life = life.accept.event.TTL
+	})},
+	{"one credit more is accepted than granted", twin.LeaseCover, onLives(func(life *leaseLife) {
+		life.accept.event.Amount++
+	})},
+	{"a lease is accepted for the next window", twin.LeaseCover, onLives(func(life *leaseLife) {
+		life.accept.event.Window++
+	})},
 	{"an answer is accepted without a send", twin.LeaseCover, func(r *traceRun) []func() {
 		return on(r.lives(), func(life *leaseLife) {
 			same := func(other *leaseLife) bool { return other.send == life.send }
@@ -94,42 +83,32 @@ var coverCorruptions = []corruption{
 			}
 		})
 	}},
-	{"a lease is spent without an accept", twin.LeaseCover, func(r *traceRun) []func() {
-		return on(r.lives(spentNext), func(life *leaseLife) { life.file.remove(life.accept) })
-	}},
-	{"an admission is moved across the roll", twin.LeaseCover, func(r *traceRun) []func() {
-		return on(r.lives(wasSpent, wasRolled), func(life *leaseLife) {
-			e := &life.admits[len(life.admits)-1].event
-			late := life.end.event.At + int64(time.Millisecond) - e.First
-			e.First, e.Last = e.First+late, e.Last+late
-		})
-	}},
-	{"an admission ends with the life", twin.LeaseCover, func(r *traceRun) []func() {
-		return on(r.lives(wasSpent), func(life *leaseLife) {
-			e := &life.admits[len(life.admits)-1].event
-			e.Last = life.send.event.At + life.accept.event.Life
-		})
-	}},
-	{"an admission is before its send", twin.LeaseCover, func(r *traceRun) []func() {
-		return on(r.lives(wasSpent), func(life *leaseLife) {
-			life.admits[0].event.First = life.send.event.At - 1
-		})
-	}},
-	{"an answer is accepted twice", twin.FirstAnswer, func(r *traceRun) []func() {
-		return on(r.lives(), func(life *leaseLife) {
-			life.file.insertAfter(life.accept, life.accept.event)
-		})
-	}},
-	{"a second attempt's answer is accepted too", twin.FirstAnswer, func(r *traceRun) []func() {
-		return on(r.lives(), func(life *leaseLife) {
-			first := life.accept.event
-			life.resend()
-			second := life.accept.event
-			second.Attempt = first.Attempt + 1
-			life.accept.event = first
-			life.file.insertAfter(life.accept, second)
-		})
-	}},
+	{"a lease is spent without an accept", twin.LeaseCover, onLives(func(life *leaseLife) {
+		life.file.remove(life.accept)
+	}, spentNext)},
+	{"an admission is moved across the roll", twin.LeaseCover, onLives(func(life *leaseLife) {
+		e := &life.admits[len(life.admits)-1].event
+		late := life.end.event.At + int64(time.Millisecond) - e.First
+		e.First, e.Last = e.First+late, e.Last+late
+	}, wasSpent, wasRolled)},
+	{"an admission ends with the life", twin.LeaseCover, onLives(func(life *leaseLife) {
+		e := &life.admits[len(life.admits)-1].event
+		e.Last = life.send.event.At + life.accept.event.Life
+	}, wasSpent)},
+	{"an admission is before its send", twin.LeaseCover, onLives(func(life *leaseLife) {
+		life.admits[0].event.First = life.send.event.At - 1
+	}, wasSpent)},
+	{"an answer is accepted twice", twin.FirstAnswer, onLives(func(life *leaseLife) {
+		life.file.insertAfter(life.accept, life.accept.event)
+	})},
+	{"a second attempt's answer is accepted too", twin.FirstAnswer, onLives(func(life *leaseLife) {
+		first := life.accept.event
+		life.resend()
+		second := life.accept.event
+		second.Attempt = first.Attempt + 1
+		life.accept.event = first
+		life.file.insertAfter(life.accept, second)
+	})},
 	{"a request's leases are of two attempts", twin.FirstAnswer, func(r *traceRun) []func() {
 		taken := map[[2]uint64]bool{}
 		second := func(life *leaseLife) bool {
@@ -143,9 +122,9 @@ var coverCorruptions = []corruption{
 			life.accept.event.Attempt++
 		})
 	}},
-	{"a lease is taken for the next request", twin.FirstAnswer, func(r *traceRun) []func() {
-		return on(r.lives(), func(life *leaseLife) { life.accept.event.Seq++ })
-	}},
+	{"a lease is taken for the next request", twin.FirstAnswer, onLives(func(life *leaseLife) {
+		life.accept.event.Seq++
+	})},
 }
 
 // spendingCorruptions are credits spent that must not be.
@@ -194,11 +173,9 @@ var spendingCorruptions = []corruption{
 			}
 		})
 	}},
-	{"one credit more is spent than the lease has", twin.Books, func(r *traceRun) []func() {
-		return on(r.lives(wasSpent), func(life *leaseLife) {
-			life.admits[0].event.N = life.grant.event.Amount + 1
-		})
-	}},
+	{"one credit more is spent than the lease has", twin.Books, onLives(func(life *leaseLife) {
+		life.admits[0].event.N = life.grant.event.Amount + 1
+	}, wasSpent)},
 	{"an admission is counted twice", twin.Books, func(r *traceRun) []func() {
 		dear := func(life *leaseLife) bool {
 			return len(life.given) == 0 &&
@@ -216,27 +193,23 @@ var spendingCorruptions = []corruption{
 			life.admits[0].event.Lease = life.older(lives).grant.event.Lease
 		})
 	}},
-	{"an admission is after its lease's last event", twin.Books, func(r *traceRun) []func() {
-		return on(r.lives(wasSpent), func(life *leaseLife) {
-			last := life.admits[len(life.admits)-1]
-			life.file.remove(last)
-			life.file.insertAfter(life.expire, last.event)
-		})
-	}},
-	{"an admission is left out", twin.Books, func(r *traceRun) []func() {
-		return on(r.lives(wasSpent), func(life *leaseLife) { life.file.remove(life.admits[0]) })
-	}},
-	{"a lease expires twice", twin.Books, func(r *traceRun) []func() {
-		return on(r.lives(), func(life *leaseLife) {
-			life.file.insertAfter(life.expire, life.expire.event)
-		})
-	}},
-	{"a lease expires with one credit more", twin.Books, func(r *traceRun) []func() {
-		return on(r.lives(), func(life *leaseLife) { life.expire.event.N++ })
-	}},
-	{"an admission is of the next window", twin.Books, func(r *traceRun) []func() {
-		return on(r.lives(wasSpent), func(life *leaseLife) { life.admits[0].event.Window++ })
-	}},
+	{"an admission is after its lease's last event", twin.Books, onLives(func(life *leaseLife) {
+		last := life.admits[len(life.admits)-1]
+		life.file.remove(last)
+		life.file.insertAfter(life.expire, last.event)
+	}, wasSpent)},
+	{"an admission is left out", twin.Books, onLives(func(life *leaseLife) {
+		life.file.remove(life.admits[0])
+	}, wasSpent)},
+	{"a lease expires twice", twin.Books, onLives(func(life *leaseLife) {
+		life.file.insertAfter(life.expire, life.expire.event)
+	})},
+	{"a lease expires with one credit more", twin.Books, onLives(func(life *leaseLife) {
+		life.expire.event.N++
+	})},
+	{"an admission is of the next window", twin.Books, onLives(func(life *leaseLife) {
+		life.admits[0].event.Window++
+	}, wasSpent)},
 	{"credits are given up twice", twin.Books, func(r *traceRun) []func() {
 		given := func(life *leaseLife) bool { return len(life.given) > 0 }
 		return on(r.lives(given), func(life *leaseLife) {

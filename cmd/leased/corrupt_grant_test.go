@@ -25,22 +25,11 @@ var grantCorruptions = []corruption{
 		})
 	}},
 	{"a limit is a quarter of what was granted from", twin.NoOverGrant,
-		func(r *traceRun) []func() {
-			return on(r.logged(trace.KindLimit), func(l *line) {
-				r.change(l, func(e *trace.Event) { e.Amount /= 4 })
-			})
-		}},
-	{"a limit is blocked, and grants", twin.Blocked, func(r *traceRun) []func() {
-		return on(r.logged(trace.KindLimit), func(l *line) {
-			r.change(l, func(e *trace.Event) { e.Blocked = true })
-		})
-	}},
+		onLogged(trace.KindLimit, func(e *trace.Event) { e.Amount /= 4 })},
+	{"a limit is blocked, and grants", twin.Blocked,
+		onLogged(trace.KindLimit, func(e *trace.Event) { e.Blocked = true })},
 	{"a grant is from a limit that is not in force", twin.NoOverGrant,
-		func(r *traceRun) []func() {
-			return on(r.logged(trace.KindGrant), func(l *line) {
-				r.change(l, func(e *trace.Event) { e.Limit += beyond })
-			})
-		}},
+		onLogged(trace.KindGrant, func(e *trace.Event) { e.Limit += beyond })},
 	{"a denial tells one credit more than is left", twin.NoOverGrant,
 		func(r *traceRun) []func() {
 			return on(r.firstTold(), func(l *line) {
@@ -56,11 +45,8 @@ var grantCorruptions = []corruption{
 			r.replace(l, again)
 		})
 	}},
-	{"a retry is told one credit more", twin.RequestOnce, func(r *traceRun) []func() {
-		return on(r.logged(trace.KindReplay), func(l *line) {
-			r.change(l, func(e *trace.Event) { e.Amount++ })
-		})
-	}},
+	{"a retry is told one credit more", twin.RequestOnce,
+		onLogged(trace.KindReplay, func(e *trace.Event) { e.Amount++ })},
 	{"a retry is told another session's lease", twin.RequestOnce, func(r *traceRun) []func() {
 		return on(r.logged(trace.KindReplay), func(l *line) {
 			other := slices.IndexFunc(r.logged(trace.KindGrant), func(g *line) bool {
@@ -84,9 +70,7 @@ var grantCorruptions = []corruption{
 			r.change(l, func(e *trace.Event) { e.Lease = used })
 		})
 	}},
-	{"a grant comes twice", twin.FencingMonotonic, func(r *traceRun) []func() {
-		return on(r.logged(trace.KindGrant), r.twice)
-	}},
+	{"a grant comes twice", twin.FencingMonotonic, repeated(2, trace.KindGrant)},
 	{"a session's number was used before", twin.FencingMonotonic, func(r *traceRun) []func() {
 		sessions := r.logged(trace.KindSession)
 		return on(sessions[1:], func(l *line) {
@@ -103,11 +87,8 @@ var grantCorruptions = []corruption{
 
 // answerCorruptions are what an answer must not tell.
 var answerCorruptions = []corruption{
-	{"a TTL is a nanosecond longer", twin.TTL, func(r *traceRun) []func() {
-		return on(r.logged(trace.KindGrant), func(l *line) {
-			r.change(l, func(e *trace.Event) { e.TTL++ })
-		})
-	}},
+	{"a TTL is a nanosecond longer", twin.TTL,
+		onLogged(trace.KindGrant, func(e *trace.Event) { e.TTL++ })},
 	{"a retry is told the first answer's TTL", twin.TTL, func(r *traceRun) []func() {
 		byLease := r.granted()
 		later := func(e trace.Event) bool { return e.TTL < byLease[e.Lease].grant.event.TTL }
@@ -120,20 +101,15 @@ var answerCorruptions = []corruption{
 			r.change(l, func(e *trace.Event) { e.TTL++ })
 		})
 	}},
-	{"a lease is of the window before", twin.Roll, func(r *traceRun) []func() {
-		return on(r.logged(trace.KindGrant), func(l *line) {
-			r.change(l, func(e *trace.Event) { e.Window-- })
-		})
-	}},
+	{"a lease is of the window before", twin.Roll,
+		onLogged(trace.KindGrant, func(e *trace.Event) { e.Window-- })},
 }
 
 func taken(e trace.Event) bool { return e.OK }
 
 // returnCorruptions are returns that must not be taken.
 var returnCorruptions = []corruption{
-	{"a return is taken twice", twin.ReturnOnce, func(r *traceRun) []func() {
-		return on(r.logged(trace.KindReturn, taken), r.twice)
-	}},
+	{"a return is taken twice", twin.ReturnOnce, repeated(2, trace.KindReturn, taken)},
 	{"a return is taken after the roll", twin.ReturnOnce, func(r *traceRun) []func() {
 		unspent := func(life *leaseLife) bool { return life.expire.event.N > 0 }
 		return on(r.lives(wasKept, wasRolled, unspent), func(life *leaseLife) {
@@ -158,29 +134,21 @@ var returnCorruptions = []corruption{
 				Amount: 1, OK: true})
 		})
 	}},
-	{"a return is of what nobody gave up", twin.ReturnOnce, func(r *traceRun) []func() {
-		return on(r.lives(wasReturned), func(life *leaseLife) {
-			for _, l := range life.given {
-				life.file.remove(l)
-				life.expire.event.N += l.event.N
-			}
-		})
-	}},
+	{"a return is of what nobody gave up", twin.ReturnOnce, onLives(func(life *leaseLife) {
+		for _, l := range life.given {
+			life.file.remove(l)
+			life.expire.event.N += l.event.N
+		}
+	}, wasReturned)},
 	{"a return is another session's", twin.ReturnOnce, func(r *traceRun) []func() {
 		return on(r.logged(trace.KindReturn, taken), func(l *line) {
 			r.change(l, func(e *trace.Event) { e.Session = r.otherSession(e.Session) })
 		})
 	}},
-	{"a return is under the next window", twin.ReturnOnce, func(r *traceRun) []func() {
-		return on(r.logged(trace.KindReturn, taken), func(l *line) {
-			r.change(l, func(e *trace.Event) { e.Window++ })
-		})
-	}},
-	{"a return is of a lease that never was", twin.ReturnOnce, func(r *traceRun) []func() {
-		return on(r.logged(trace.KindReturn, taken), func(l *line) {
-			r.change(l, func(e *trace.Event) { e.Lease += beyond })
-		})
-	}},
+	{"a return is under the next window", twin.ReturnOnce,
+		onLogged(trace.KindReturn, func(e *trace.Event) { e.Window++ }, taken)},
+	{"a return is of a lease that never was", twin.ReturnOnce,
+		onLogged(trace.KindReturn, func(e *trace.Event) { e.Lease += beyond }, taken)},
 }
 
 // eves returns for each entry the line of the log before it, unless that one's entry opened an

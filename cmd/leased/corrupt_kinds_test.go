@@ -9,7 +9,7 @@ import (
 )
 
 // kindCorruptions are what sliding limits and buckets must not do. They need the trace of some, see
-// theKinds.
+// spendKinds.
 var kindCorruptions = []corruption{
 	{"slots are a nanosecond shorter than the period", twin.InBudget, onLimit(twin.KindSliding,
 		func(e *trace.Event) { e.Span-- })},
@@ -70,11 +70,7 @@ func onLimit(kind string, how func(*trace.Event)) func(*traceRun) []func() {
 
 // onSet is on the limits that were set for a time.
 func onSet(how func(*trace.Event)) func(*traceRun) []func() {
-	return func(r *traceRun) []func() {
-		set := slices.DeleteFunc(r.logged(trace.KindLimit),
-			func(l *line) bool { return l.event.Lapse == 0 })
-		return on(set, func(l *line) { r.change(l, how) })
-	}
+	return onLogged(trace.KindLimit, how, func(e trace.Event) bool { return e.Lapse != 0 })
 }
 
 func onGrant(kind string, how func(*trace.Event)) func(*traceRun) []func() {

@@ -22,15 +22,9 @@ func (r *traceRun) replicas(kind trace.Kind) []replica {
 			copies[l.place]++
 		}
 	}
-	var list []replica
-	for _, f := range r.nodes() {
-		for _, l := range f.lines {
-			if l.event.Kind == kind && copies[l.place] > 1 {
-				list = append(list, replica{f, l})
-			}
-		}
-	}
-	return list
+	return slices.DeleteFunc(linesOf(r.nodes(), kind), func(at replica) bool {
+		return copies[at.line.place] < 2
+	})
 }
 
 // next returns the entry after at in its file; 0 if it is the last.
@@ -93,7 +87,7 @@ var replicaCorruptions = []corruption{
 		})
 	}},
 	{"a return is taken in some replicas only", twin.ReplicasAgree, func(r *traceRun) []func() {
-		return on(r.replicas(trace.KindReturn), func(at replica) { at.file.remove(at.line) })
+		return on(r.replicas(trace.KindReturn), replica.leaveOut)
 	}},
 	{"a grant is of one credit more in a replica", twin.ReplicasAgree,
 		func(r *traceRun) []func() {
@@ -172,11 +166,8 @@ func (r *traceRun) usedEpochs() []uint64 {
 
 // timeCorruptions are what clocks and epochs must not do.
 var timeCorruptions = []corruption{
-	{"T is a nanosecond behind the stamp", twin.Monotone, func(r *traceRun) []func() {
-		return on(r.logged(trace.KindEntry, stamped), func(l *line) {
-			r.change(l, func(e *trace.Event) { e.T-- })
-		})
-	}},
+	{"T is a nanosecond behind the stamp", twin.Monotone,
+		onLogged(trace.KindEntry, func(e *trace.Event) { e.T-- }, stamped)},
 	{"T goes back to the entry before the last", twin.Monotone, func(r *traceRun) []func() {
 		entries := r.logged(trace.KindEntry, stamped)
 		return on(entries[2:], func(l *line) {
@@ -192,14 +183,9 @@ var timeCorruptions = []corruption{
 			})
 		})
 	}},
-	{"a stamp of the open epoch does not count", twin.EpochOnly, func(r *traceRun) []func() {
-		return on(r.logged(trace.KindEntry, stamped), func(l *line) {
-			r.change(l, func(e *trace.Event) { e.OK = false })
-		})
-	}},
-	{"a leader stamps without opening its epoch", twin.EpochOnly, func(r *traceRun) []func() {
-		return on(r.logged(trace.KindEpoch), r.drop)
-	}},
+	{"a stamp of the open epoch does not count", twin.EpochOnly,
+		onLogged(trace.KindEntry, func(e *trace.Event) { e.OK = false }, stamped)},
+	{"a leader stamps without opening its epoch", twin.EpochOnly, repeated(0, trace.KindEpoch)},
 	{"a term goes back", twin.EpochOnly, func(r *traceRun) []func() {
 		epochs := r.epochs()
 		last := epochs[len(epochs)-1]
@@ -236,32 +222,19 @@ var timeCorruptions = []corruption{
 			}
 		})
 	}},
-	{"a roll is left out", twin.Roll, func(r *traceRun) []func() {
-		return on(r.logged(trace.KindRoll), r.drop)
-	}},
-	{"a roll comes twice", twin.Roll, func(r *traceRun) []func() {
-		return on(r.logged(trace.KindRoll), r.twice)
-	}},
-	{"a roll is into the window after", twin.Roll, func(r *traceRun) []func() {
-		return on(r.logged(trace.KindRoll), func(l *line) {
-			r.change(l, func(e *trace.Event) { e.Window++ })
-		})
-	}},
-	{"a limit rolls that is not in force", twin.Roll, func(r *traceRun) []func() {
-		return on(r.logged(trace.KindRoll), func(l *line) {
-			r.change(l, func(e *trace.Event) { e.Limit += beyond })
-		})
-	}},
+	{"a roll is left out", twin.Roll, repeated(0, trace.KindRoll)},
+	{"a roll comes twice", twin.Roll, repeated(2, trace.KindRoll)},
+	{"a roll is into the window after", twin.Roll,
+		onLogged(trace.KindRoll, func(e *trace.Event) { e.Window++ })},
+	{"a limit rolls that is not in force", twin.Roll,
+		onLogged(trace.KindRoll, func(e *trace.Event) { e.Limit += beyond })},
 }
 
 // proposals returns what was proposed under an epoch, in order. One node did.
-func (r *traceRun) proposals(epoch uint64) []*line {
-	var list []*line
-	for _, f := range r.nodes() {
-		for _, l := range f.lines {
-			if l.event.Kind == trace.KindPropose && l.event.Epoch == epoch {
-				list = append(list, l)
-			}
+func (r *traceRun) proposals(epoch uint64) (list []*line) {
+	for _, at := range linesOf(r.nodes(), trace.KindPropose) {
+		if at.line.event.Epoch == epoch {
+			list = append(list, at.line)
 		}
 	}
 	return list

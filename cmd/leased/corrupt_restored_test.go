@@ -10,11 +10,9 @@ import (
 )
 
 // takeOverCorruptions change what a restored cluster's first entry says. They need the trace of
-// one, see theRestored.
+// one, see recordRestore.
 var takeOverCorruptions = []corruption{
-	{"a cluster takes over twice", twin.TakeOver, func(r *traceRun) []func() {
-		return on(r.logged(trace.KindTakeOver), r.twice)
-	}},
+	{"a cluster takes over twice", twin.TakeOver, repeated(2, trace.KindTakeOver)},
 	{"a cluster that has limits takes over", twin.TakeOver,
 		func(r *traceRun) []func() {
 			return on(r.logged(trace.KindTakeOver), func(l *line) {
@@ -31,35 +29,28 @@ var takeOverCorruptions = []corruption{
 			})
 		}},
 	{"the old leases are counted from before the restore", twin.TakeOver,
-		onTakeOver(func(e *trace.Event) { e.T -= int64(time.Millisecond) })},
+		onLogged(trace.KindTakeOver, func(e *trace.Event) { e.T -= int64(time.Millisecond) })},
 	{"the old leases are counted from after the restore", twin.TakeOver,
-		onTakeOver(func(e *trace.Event) { e.T++ })},
+		onLogged(trace.KindTakeOver, func(e *trace.Event) { e.T++ })},
 	{"sessions go on after those of the backup", twin.TakeOver,
-		onTakeOver(func(e *trace.Event) { e.Session -= fsm.SerialJump })},
+		onLogged(trace.KindTakeOver, func(e *trace.Event) { e.Session -= fsm.SerialJump })},
 	{"limits go on after those of the backup", twin.TakeOver,
-		onTakeOver(func(e *trace.Event) { e.Limit -= fsm.SerialJump })},
+		onLogged(trace.KindTakeOver, func(e *trace.Event) { e.Limit -= fsm.SerialJump })},
 	{"leases go on after those of the backup", twin.TakeOver,
-		onTakeOver(func(e *trace.Event) { e.Lease -= fsm.SerialJump })},
+		onLogged(trace.KindTakeOver, func(e *trace.Event) { e.Lease -= fsm.SerialJump })},
 	{"sessions go on after more than there are", twin.TakeOver,
-		onTakeOver(func(e *trace.Event) { e.Session = fsm.MaxSerial + 1 })},
-	{"no backup is named", twin.Behaviour, onTakeOver(func(e *trace.Event) { e.Hash = "" })},
-	{"a cluster takes over without a word", twin.Behaviour, func(r *traceRun) []func() {
-		return on(r.logged(trace.KindTakeOver), r.drop)
-	}},
+		onLogged(trace.KindTakeOver, func(e *trace.Event) { e.Session = fsm.MaxSerial + 1 })},
+	{"no backup is named", twin.Behaviour,
+		onLogged(trace.KindTakeOver, func(e *trace.Event) { e.Hash = "" })},
+	{"a cluster takes over without a word", twin.Behaviour, repeated(0, trace.KindTakeOver)},
 }
 
 // heirCorruptions change what a restored cluster did while the old one's leases were about.
 var heirCorruptions = []corruption{
-	{"a limit does not wait for the old leases", twin.TakeOver, func(r *traceRun) []func() {
-		return on(r.logged(trace.KindLimit), func(l *line) {
-			r.change(l, func(e *trace.Event) { e.OK, e.Until = true, 0 })
-		})
-	}},
-	{"a limit waits too shortly for the old leases", twin.TakeOver, func(r *traceRun) []func() {
-		return on(r.logged(trace.KindLimit), func(l *line) {
-			r.change(l, func(e *trace.Event) { e.Until-- })
-		})
-	}},
+	{"a limit does not wait for the old leases", twin.TakeOver,
+		onLogged(trace.KindLimit, func(e *trace.Event) { e.OK, e.Until = true, 0 })},
+	{"a limit waits too shortly for the old leases", twin.TakeOver,
+		onLogged(trace.KindLimit, func(e *trace.Event) { e.Until-- })},
 	{"a limit grants while the old leases live", twin.TakeOver, func(r *traceRun) []func() {
 		return on(r.waiting(), func(l *line) {
 			limit := r.logged(trace.KindLimit)[0].event
@@ -98,14 +89,6 @@ var heirCorruptions = []corruption{
 
 // restoredCorruptions are all of a restored cluster's trace.
 var restoredCorruptions = slices.Concat(takeOverCorruptions, heirCorruptions)
-
-// onTakeOver returns the choices of an edit of the entry by which a cluster took another one's
-// place.
-func onTakeOver(how func(*trace.Event)) func(*traceRun) []func() {
-	return func(r *traceRun) []func() {
-		return on(r.logged(trace.KindTakeOver), func(l *line) { r.change(l, how) })
-	}
-}
 
 // fromOld takes the restore's jump from one number of a line: the old cluster may have handed
 // that one out.

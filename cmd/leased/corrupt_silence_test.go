@@ -25,9 +25,9 @@ var silenceCorruptions = []corruption{
 				}
 			})
 		}},
-	{"a TTL is accepted that no answer told", twin.LeaseCover, func(r *traceRun) []func() {
-		return on(r.lives(), func(life *leaseLife) { life.accept.event.TTL++ })
-	}},
+	{"a TTL is accepted that no answer told", twin.LeaseCover, onLives(func(life *leaseLife) {
+		life.accept.event.TTL++
+	})},
 	{"a lease's end is left out", twin.Books, func(r *traceRun) []func() {
 		closed := map[uint64]bool{}
 		for _, l := range r.logged(trace.KindSessionEnd, taken) {
@@ -38,15 +38,12 @@ var silenceCorruptions = []corruption{
 		}
 		return on(r.lives(told), func(life *leaseLife) { life.file.remove(life.expire) })
 	}},
-	{"a lease that is long over is accepted again", twin.FirstAnswer,
-		func(r *traceRun) []func() {
-			return on(r.lives(wasRolled), func(life *leaseLife) {
-				f := life.file
-				f.last(life.accept.event, func(e *trace.Event) {
-					e.At = f.lines[len(f.lines)-1].event.At
-				})
-			})
-		}},
+	{"a lease that is long over is accepted again", twin.FirstAnswer, onLives(func(life *leaseLife) {
+		f := life.file
+		f.last(life.accept.event, func(e *trace.Event) {
+			e.At = f.lines[len(f.lines)-1].event.At
+		})
+	}, wasRolled)},
 	{"a node's clock leaps forward and back", twin.Behaviour, func(r *traceRun) []func() {
 		return on(r.applied(), func(at replica) { at.line.event.At += int64(time.Hour) })
 	}},
@@ -76,22 +73,13 @@ func (r *traceRun) onlyAttempts(decision trace.Kind) []replica {
 	for _, l := range r.logged(decision) {
 		decided[requestOf(&l.event)] = true
 	}
-	var list []replica
-	for _, f := range r.fleet() {
-		times := map[request]int{}
-		for _, l := range f.lines {
-			if l.event.Kind == trace.KindSend {
-				times[requestOf(&l.event)]++
-			}
-		}
-		for _, l := range f.lines {
-			key := requestOf(&l.event)
-			if l.event.Kind == trace.KindSend && times[key] == 1 && decided[key] && key.seq > 1 {
-				list = append(list, replica{f, l})
-			}
-		}
+	times := map[request]int{}
+	for _, at := range linesOf(r.fleet(), trace.KindSend) {
+		times[requestOf(&at.line.event)]++
 	}
-	return list
+	return linesOf(r.fleet(), trace.KindSend, func(e trace.Event) bool {
+		return times[requestOf(&e)] == 1 && decided[requestOf(&e)] && e.Seq > 1
+	})
 }
 
 // denying returns the entries in which requests were denied and nothing else happened, and that

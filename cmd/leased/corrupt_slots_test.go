@@ -7,7 +7,7 @@ import (
 	"github.com/leased-io/leased/trace"
 )
 
-// slotCorruptions are what slots must not do. They need the trace of some, see theSlots.
+// slotCorruptions are what slots must not do. They need the trace of some, see useSlots.
 var slotCorruptions = []corruption{
 	{"more slots are granted than there are", twin.Granted, onGrant(twin.KindSlots,
 		func(e *trace.Event) { e.Amount += 3 })},
@@ -47,11 +47,7 @@ var slotCorruptions = []corruption{
 			})
 		}},
 	{"more slots are released than are in use", twin.Books, func(r *traceRun) []func() {
-		var releases []*line
-		for _, f := range r.fleet() {
-			releases = append(releases, f.told(trace.KindRelease)...)
-		}
-		return on(releases, func(l *line) { l.event.N += 3 })
+		return on(linesOf(r.fleet(), trace.KindRelease), func(at replica) { at.line.event.N += 3 })
 	}},
 }
 

@@ -11,25 +11,17 @@ import (
 // stand there, but not after those before it.
 var stepCorruptions = []corruption{
 	{"a proposal is left out", twin.Behaviour, func(r *traceRun) []func() {
-		return on(r.proposed(), func(at replica) { at.file.remove(at.line) })
+		return on(r.proposed(), replica.leaveOut)
 	}},
 	{"a leader gains no leadership", twin.Behaviour, func(r *traceRun) []func() {
-		var gains []replica
-		for _, f := range r.nodes() {
-			for _, l := range f.lines {
-				if l.event.Kind == trace.KindLeader && l.event.OK {
-					gains = append(gains, replica{f, l})
-				}
-			}
-		}
-		return on(gains, func(at replica) { at.file.remove(at.line) })
+		return on(linesOf(r.nodes(), trace.KindLeader, taken), replica.leaveOut)
 	}},
 	{"an attempt is left out", twin.Behaviour, func(r *traceRun) []func() {
 		var retries []replica
 		for _, f := range r.fleet() {
 			retries = append(retries, f.retries()...)
 		}
-		return on(retries, func(at replica) { at.file.remove(at.line) })
+		return on(retries, replica.leaveOut)
 	}},
 	{"a grant is left out", twin.Behaviour, func(r *traceRun) []func() {
 		return on(r.followed(), r.drop)
@@ -99,13 +91,7 @@ func (r *traceRun) proposed() []replica {
 	for _, l := range r.logged(trace.KindEntry, stamped) {
 		entries[stamp{l.event.Epoch, l.event.Stamp}] = true
 	}
-	var list []replica
-	for _, f := range r.nodes() {
-		for _, l := range f.lines {
-			if e := &l.event; e.Kind == trace.KindPropose && entries[stamp{e.Epoch, e.Stamp}] {
-				list = append(list, replica{f, l})
-			}
-		}
-	}
-	return list
+	return linesOf(r.nodes(), trace.KindPropose, func(e trace.Event) bool {
+		return entries[stamp{e.Epoch, e.Stamp}]
+	})
 }

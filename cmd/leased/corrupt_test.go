@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/leased-io/leased/spec/twin"
+	"github.com/leased-io/leased/trace"
 )
 
 // corruption makes a trace tell of something that the specification forbids.
@@ -27,6 +28,31 @@ func on[V any](list []V, corrupt func(V)) []func() {
 	return choices
 }
 
+// onLogged edits one log event of a kind that meets the conditions, in every node's file.
+func onLogged(
+	kind trace.Kind, edit func(*trace.Event), conditions ...func(trace.Event) bool,
+) func(*traceRun) []func() {
+	return func(r *traceRun) []func() {
+		return on(r.logged(kind, conditions...), func(l *line) { r.change(l, edit) })
+	}
+}
+
+// repeated writes one log event of a kind that meets the conditions n times; 0 drops it.
+func repeated(
+	n int, kind trace.Kind, conditions ...func(trace.Event) bool,
+) func(*traceRun) []func() {
+	return func(r *traceRun) []func() {
+		return on(r.logged(kind, conditions...), func(l *line) {
+			r.replace(l, slices.Repeat([]trace.Event{l.event}, n)...)
+		})
+	}
+}
+
+// onLives edits one lease that meets the conditions.
+func onLives(edit func(*leaseLife), conditions ...func(*leaseLife) bool) func(*traceRun) []func() {
+	return func(r *traceRun) []func() { return on(r.lives(conditions...), edit) }
+}
+
 // corruptions are all of them.
 func corruptions() []corruption {
 	return slices.Concat(replicaCorruptions, timeCorruptions, grantCorruptions,
@@ -40,9 +66,7 @@ var violates = regexp.MustCompile(`^leased: the trace violates (\w+): .*\n$`)
 // or the verdict if none was, and what was said.
 func verdictOn(t *testing.T, run *traceRun) (invariant, text string) {
 	t.Helper()
-	dir := t.TempDir()
-	run.write(t, dir)
-	r := leased(t, "", "trace", "check", "--output", "json", dir)
+	r := leased(t, "", "trace", "check", "--output", "json", run.write(t))
 	var report twin.Report
 	if err := json.Unmarshal([]byte(r.out), &report); err != nil {
 		t.Errorf("no report: %v: %+v", err, r)

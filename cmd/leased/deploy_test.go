@@ -1,7 +1,6 @@
 package main
 
 import (
-	"os"
 	"regexp"
 	"strings"
 	"testing"
@@ -11,10 +10,7 @@ import (
 
 // TestExampleBudgetsApply keeps the example file valid.
 func TestExampleBudgetsApply(t *testing.T) {
-	data, err := os.ReadFile("../../deploy/budgets.yaml")
-	if err != nil {
-		t.Fatal(err)
-	}
+	data := readAll(t, "../../deploy/budgets.yaml")
 	budgets, err := budget.Parse(data)
 	if err != nil {
 		t.Fatal(err)
@@ -28,10 +24,7 @@ func TestExampleBudgetsApply(t *testing.T) {
 // disk had been full for a moment stayed down. So did one that panicked, because the unit exempted
 // exit status 2 from restarts.
 func TestUnitStartsAgain(t *testing.T) {
-	data, err := os.ReadFile("../../deploy/leased.service")
-	if err != nil {
-		t.Fatal(err)
-	}
+	data := readAll(t, "../../deploy/leased.service")
 	unit, service, _ := strings.Cut(string(data), "[Service]")
 	if !strings.Contains(unit, "\nStartLimitIntervalSec=0\n") {
 		t.Error("the unit has a start limit")
@@ -45,10 +38,7 @@ func TestUnitStartsAgain(t *testing.T) {
 // TestPodsAreRestricted: no pod was made in a namespace that enforces Kubernetes' restricted
 // profile, which wants all of these.
 func TestPodsAreRestricted(t *testing.T) {
-	data, err := os.ReadFile("../../deploy/kubernetes.yaml")
-	if err != nil {
-		t.Fatal(err)
-	}
+	data := readAll(t, "../../deploy/kubernetes.yaml")
 	for _, want := range []string{"runAsNonRoot: true", "seccompProfile: {type: RuntimeDefault}",
 		"allowPrivilegeEscalation: false", "capabilities: {drop: [ALL]}"} {
 		if !strings.Contains(string(data), want) {
@@ -64,10 +54,7 @@ func TestDeployedFlagsExist(t *testing.T) {
 	for file, least := range map[string]int{
 		"leased.service": 8, "kubernetes.yaml": 10, "Dockerfile": 3, "release.sh": 1,
 	} {
-		data, err := os.ReadFile("../../deploy/" + file)
-		if err != nil {
-			t.Fatal(err)
-		}
+		data := readAll(t, "../../deploy/"+file)
 		found := 0
 		for line := range strings.Lines(string(data)) {
 			if !serves.MatchString(line) {

@@ -2,7 +2,6 @@ package main
 
 import (
 	"fmt"
-	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -21,10 +20,7 @@ func blocks(t *testing.T) (found []block) {
 		t.Fatal(err)
 	}
 	for _, page := range append(pages, "../../README.md") {
-		data, err := os.ReadFile(page)
-		if err != nil {
-			t.Fatal(err)
-		}
+		data := readAll(t, page)
 		for i, part := range strings.Split("\n"+string(data), "\n```") {
 			if i%2 == 1 {
 				language, text, _ := strings.Cut(part, "\n")
@@ -59,10 +55,7 @@ func TestBudgetsInDocs(t *testing.T) {
 
 // TestExitCodesInDocs: the page about failures lists what "leased help exit-codes" does.
 func TestExitCodesInDocs(t *testing.T) {
-	page, err := os.ReadFile("../../docs/failures.md")
-	if err != nil {
-		t.Fatal(err)
-	}
+	page := readAll(t, "../../docs/failures.md")
 	for _, row := range exitTable {
 		line := fmt.Sprintf("\n| %d | %s |\n", row.code, row.meaning)
 		if !strings.Contains(string(page), line) {

@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"golang.org/x/sync/errgroup"
 
@@ -37,21 +38,17 @@ const familyBudgets = `budgets:
 
 // TestFamilyByHand: an operator applies budgets of several levels, limiters draw on all of them
 // or on none, what is shown says so, a backup has all, and the trace of it is valid.
-func TestFamilyByHand(t *testing.T) {
-	dir := t.TempDir()
-	node := serveOne(t, filepath.Join(dir, "data"), "--trace-dir", dir+"/trace", "--trace-run", "r")
-	t.Setenv(endpointsEnv, node.api)
-	wantOut(t, leased(t, familyBudgets, "budget", "apply", "-f", "-"),
-		"budget org: created\nbudget team: created\nbudget app: created\n")
+func TestFamilyByHand(t *testing.T) { synctest.Test(t, testFamilyByHand) }
+
+func testFamilyByHand(t *testing.T) {
+	r := newRecorder(t, familyBudgets, 0)
 	wantOut(t, leased(t, familyBudgets, "budget", "apply", "-f", "-"),
 		"budget org: unchanged\nbudget team: unchanged\nbudget app: unchanged\n")
-	fleet := newFleetClient(t, filepath.Join(dir, "trace", "fleet.jsonl"), "r", node.api)
-	ctx, cancel := context.WithTimeout(t.Context(), fleetPatience)
+	ctx, cancel := context.WithTimeout(t.Context(), fleetTimeout)
 	defer cancel()
-	if err := spendFamily(ctx, t, fleet.Client); err != nil {
+	if err := errors.Join(spendFamily(ctx, t, r.Client), r.Close(ctx)); err != nil {
 		t.Fatal(err)
 	}
-	fleet.end(t)
 
 	wantOut(t, leased(t, "", "budget", "list"),
 		`BUDGET .*\nteam: key {org}/{team}\nteam: parent org\n`+
@@ -64,22 +61,17 @@ func TestFamilyByHand(t *testing.T) {
 	wantOut(t, leased(t, "", "budget", "get", "app"), `BUDGET .*\(by key\).*`)
 	familyRefusals(t)
 
-	file := filepath.Join(dir, "cluster.json")
+	file := filepath.Join(t.TempDir(), "cluster.json")
 	wantOut(t, leased(t, "", "cluster", "backup", file), ".*")
-	node.end(t)
-	wantOut(t, leased(t, "", "trace", "check", dir+"/trace"),
+	r.stop()
+	wantOut(t, leased(t, "", "trace", "check", r.read("first").write(t)),
 		`VALID: run r,.*fullest +org tokens per 1h0m0s, key "acme", window 0: 350 of 350.*`)
-	heir := serveOne(t, filepath.Join(dir, "heir"))
-	t.Setenv(endpointsEnv, heir.api)
+	r.startCluster("restored", 0)
 	wantOut(t, leased(t, "", "cluster", "restore", file),
 		"budget org: restored\nbudget team: restored\nbudget app: restored\n.*")
 	wantOut(t, leased(t, familyBudgets, "budget", "apply", "-f", "-"), ".*unchanged\n.*unchanged\n.*"+
 		"unchanged\n")
-	heir.end(t)
 }
-
-// theFamily is the trace of limiters on budgets of several levels.
-var theFamily = recording{budgets: familyBudgets, work: spendFamily}
 
 // spendFamily has two teams use up what their organisation may.
 func spendFamily(ctx context.Context, _ *testing.T, c *client.Client) error {

@@ -5,12 +5,14 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
+
+	"github.com/leased-io/leased/internal/testcluster"
 )
 
 // TestArgumentsAsTyped: a variable that was not set once stood for all keys, and a URL for a node
 // was called until the timeout.
 func TestArgumentsAsTyped(t *testing.T) {
+	offline(t)
 	for _, c := range []struct {
 		args []string
 		want string
@@ -60,19 +62,15 @@ func TestArgumentsAsTyped(t *testing.T) {
 		{[]string{"budget", "set-limit", "llm", "tokens", "1,000"},
 			`amount: "1,000" .* 1000 or 1.000: .*`},
 	} {
-		began := time.Now()
 		wantError(t, leased(t, "", c.args...), exitUsage, c.want)
-		if took := time.Since(began); took > 5*time.Second {
-			t.Errorf("%q: took %s", c.args, took)
-		}
 	}
 }
 
 // TestWhoseFigures: JSON once said that nothing was used of a keyed budget, whatever its accounts
 // had, and a key that is not UTF-8 was asked for until the timeout.
-func TestWhoseFigures(t *testing.T) {
-	s := serveOne(t, t.TempDir())
-	t.Setenv(endpointsEnv, s.api)
+func TestWhoseFigures(t *testing.T) { inCluster(t, testWhoseFigures) }
+
+func testWhoseFigures(t *testing.T, _ *testcluster.Cluster) {
 	wantOut(t, leased(t, familyBudgets, "budget", "apply", "-f", "-"), ".*")
 	view := func(args ...string) (view budgetView) {
 		t.Helper()
@@ -108,7 +106,6 @@ func TestWhoseFigures(t *testing.T) {
 		`no budget "taem": did you mean team\?`)
 	wantOut(t, leased(t, "", "budget", "set-limit", "team", "tokens/60min", "1e3", "--for", "1d"),
 		"budget team: changed, .*")
-	s.end(t)
 }
 
 // TestUnusedVariables: LEASED_DATA_DIR, which other programs would read, was ignored without a

@@ -1,107 +1,30 @@
 package main
 
 import (
-	"bufio"
 	"context"
 	"io"
+	"log/slog"
 	"net"
 	"net/http"
-	"net/http/httptest"
+	"net/url"
 	"os"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/spf13/pflag"
+	"google.golang.org/grpc/test/bufconn"
 
+	"github.com/leased-io/leased/client/llm/dialect"
 	"github.com/leased-io/leased/gateway"
+	"github.com/leased-io/leased/internal/testcluster"
 	"github.com/leased-io/leased/test/provider"
 )
 
-// gatewayRun is a gateway that runs as a command.
-type gatewayRun struct {
-	url, node string
-	stop      context.CancelFunc
-	ended     chan result
-}
-
-// startGateway runs the command until stop is called, and waits until it is ready.
-func startGateway(t *testing.T, args ...string) *gatewayRun {
-	t.Helper()
-	ctx, stop := context.WithCancel(context.Background())
-	g := &gatewayRun{stop: stop, ended: make(chan result, 1)}
-	said, out := io.Pipe()
-	var errs strings.Builder
-	go func() {
-		code := run(ctx, append([]string{"gateway", "--listen", "127.0.0.1:0"}, args...),
-			streams{in: strings.NewReader(""), out: out, err: &errs})
-		_ = out.Close()
-		g.ended <- result{code: code, err: errs.String()}
-	}()
-	line, _ := bufio.NewReader(said).ReadString('\n')
-	ready := regexp.MustCompile(`ready: (http://\S+) passes on to \S+, budget llm is at (\S+)`)
-	m := ready.FindStringSubmatch(line)
-	if m == nil {
-		stop()
-		t.Fatalf("got %q, %+v", line, <-g.ended)
-	}
-	g.url, g.node = m[1], m[2]
-	return g
-}
-
-// TestGateway: one command is enough, its budget outlives it, and a stop in order lets streams end.
-func TestGateway(t *testing.T) {
-	held := make(chan struct{})
-	upstream := httptest.NewServer(provider.New(provider.Config{
-		Answer: func(provider.Request) provider.Answer {
-			return provider.Answer{Input: 100, Output: 50, Before: func(ctx context.Context, event int) {
-				if event == 1 {
-					select {
-					case <-held:
-					case <-ctx.Done():
-					}
-				}
-			}}
-		},
-	}))
-	defer upstream.Close()
-	dir := filepath.Join(t.TempDir(), "node")
-	args := []string{"--upstream", upstream.URL, "--rpm", "500", "--tpm", "30000", "--data-dir", dir}
-	g := startGateway(t, args...)
-	r, err := http.NewRequestWithContext(t.Context(), http.MethodPost, g.url+"/v1/chat/completions",
-		strings.NewReader(`{"model":"m","stream":true}`))
-	if err != nil {
-		t.Fatal(err)
-	}
-	resp, err := http.DefaultTransport.RoundTrip(r)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer resp.Body.Close()
-	g.stop()
-	held <- struct{}{}
-	if text, err := io.ReadAll(resp.Body); err != nil || !strings.Contains(string(text), "[DONE]") {
-		t.Errorf("the stream has ended with %v behind %s", err, text)
-	}
-	if r := <-g.ended; r.code != exitOK || r.err != "" {
-		t.Errorf("stop: %+v", r)
-	}
-
-	g = startGateway(t, args...)
-	got := leased(t, "", "budget", "get", "llm", "--endpoints", g.node)
-	if !regexp.MustCompile(`llm +requests +sliding, 10 slots +500 +1m +[1-9]`).MatchString(got.out) {
-		t.Errorf("got %+v, want a budget of which something was used before the restart", got)
-	}
-	g.stop()
-	if r := <-g.ended; r.code != exitOK {
-		t.Errorf("stop: %+v", r)
-	}
-}
-
 func TestGatewayFlags(t *testing.T) {
+	offline(t)
 	dir := t.TempDir()
 	empty, two := filepath.Join(dir, "empty"), filepath.Join(dir, "two")
 	writeFile(t, empty, []byte("\n"))
@@ -179,7 +102,7 @@ func TestKeysAreReplaced(t *testing.T) {
 		}
 		for _, step := range [][2]string{{"sk-2\n", "sk-2"}, {"", "sk-2"}, {"sk-3", "sk-3"}} {
 			writeFile(t, file, []byte(step[0]))
-			time.Sleep(keyFor) //nolint:forbidigo // in a bubble
+			sleep(keyFor)
 			if got := key.now(); got != step[1] {
 				t.Errorf("with %q in the file it is %q", step[0], got)
 			}
@@ -193,13 +116,57 @@ func TestCredentialsOfAWS(t *testing.T) {
 	for _, key := range []string{"one", "two"} {
 		file := "[x]\naws_access_key_id=x\n\n[default]\naws_access_key_id = " + key +
 			"\naws_secret_access_key=a=b\n[y]\naws_session_token=y\n"
-		if err := os.WriteFile(of.credentials, []byte(file), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		writeFile(t, of.credentials, []byte(file))
 		got, err := of.read()
 		if want := (gateway.AWSCredentials{AccessKeyID: key, SecretAccessKey: "a=b"}); got != want ||
 			err != nil {
 			t.Errorf("got %+v, %v", got, err)
 		}
+	}
+}
+
+// TestStopDelay: a gateway exited as soon as it was told to stop, so each deployment lost the
+// requests that load balancers still sent.
+func TestStopDelay(t *testing.T) { inCluster(t, testStopDelay) }
+
+func testStopDelay(t *testing.T, c *testcluster.Cluster) {
+	f := gatewayFlags{cfg: gateway.DefaultConfig(), stopDelay: 10 * time.Second,
+		stopAfter: time.Minute, budget: gatewayBudget{name: "llm", rpm: 100, endpoints: c.Endpoints()}}
+	f.cfg.Logger = slog.New(slog.DiscardHandler)
+	f.cfg.Upstream = &url.URL{Scheme: "http", Host: "provider"}
+	f.cfg.Base = provider.Pipe(t, provider.New(provider.Config{}))
+	f.cfg.Provider, _ = dialect.Named("openai")
+	listener := bufconn.Listen(1 << 16)
+	callers := &http.Transport{DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
+		return listener.DialContext(ctx)
+	}}
+	defer callers.CloseIdleConnections()
+	ctx, signal := context.WithCancel(withClientOptions(t.Context()))
+	cfg, ended := f.config(ctx), make(chan error)
+	cfg.Listen = func(context.Context, string, string) (net.Listener, error) { return listener, nil }
+	go func() { ended <- f.run(ctx, cfg, io.Discard) }()
+	call := func(method, path string) *http.Response {
+		r, _ := http.NewRequestWithContext(t.Context(), method, "http://gateway"+path,
+			strings.NewReader(`{"model":"m"}`))
+		resp, err := callers.RoundTrip(r)
+		if err != nil {
+			t.Fatalf("%s: %v", path, err)
+		}
+		defer resp.Body.Close()
+		_, _ = io.Copy(io.Discard, resp.Body)
+		return resp
+	}
+	call(http.MethodPost, "/v1/chat/completions")
+	signal()
+	began := time.Now()
+	synctest.Wait()
+	if resp := call(http.MethodGet, "/-/leased/ready"); resp.StatusCode != 503 {
+		t.Errorf("a draining gateway reports that it is ready: %s", resp.Status)
+	}
+	if resp := call(http.MethodPost, "/v1/chat/completions"); resp.StatusCode != 200 || !resp.Close {
+		t.Errorf("a late request gets %s, with keep-alive: %t", resp.Status, !resp.Close)
+	}
+	if err := <-ended; err != nil || time.Since(began) < f.stopDelay {
+		t.Errorf("the gateway stopped after %s: %v", time.Since(began), err)
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"testing"
+	"testing/synctest"
 
 	"golang.org/x/sync/errgroup"
 
@@ -30,9 +31,6 @@ const kindsBudgets = `budgets:
   - {metric: requests, amount: 60, per: 3s}
 `
 
-// theKinds is the trace of limiters on a sliding limit and on a bucket.
-var theKinds = recording{budgets: kindsBudgets, work: spendKinds}
-
 // spendKinds uses both limits, while an override of a third one ends.
 func spendKinds(ctx context.Context, t *testing.T, c *client.Client) error {
 	t.Helper()
@@ -58,11 +56,11 @@ func spendKind(ctx context.Context, c *client.Client, budget string) error {
 	return nil
 }
 
-// TestKindsAreRecorded: what a sliding limit and a bucket did in real time is valid, and used all
-// that an interval may have, or nearly.
+// TestKindsAreRecorded: the trace of a sliding limit and a bucket is valid, and shows that nearly
+// all credits of an interval were used.
 func TestKindsAreRecorded(t *testing.T) {
-	dir := t.TempDir()
-	theKinds.get(t).write(t, dir)
-	r := leased(t, "", "trace", "check", dir)
-	wantOut(t, r, `VALID: run r,.*any time .*: \d+ of 60 \((9\d|100)\.\d%\).*`)
+	synctest.Test(t, func(t *testing.T) {
+		wantOut(t, leased(t, "", "trace", "check", record(t, kindsBudgets, spendKinds).write(t)),
+			`VALID: run r,.*any time .*: \d+ of 60 \((9\d|100)\.\d%\).*`)
+	})
 }

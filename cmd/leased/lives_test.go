@@ -51,14 +51,7 @@ func (r *traceRun) lives(conditions ...func(*leaseLife) bool) []*leaseLife {
 	slices.SortFunc(lives, func(a, b *leaseLife) int {
 		return cmp.Compare(a.grant.event.Lease, b.grant.event.Lease)
 	})
-	return slices.DeleteFunc(lives, func(life *leaseLife) bool {
-		for _, holds := range conditions {
-			if !holds(life) {
-				return true
-			}
-		}
-		return false
-	})
+	return slices.DeleteFunc(lives, func(life *leaseLife) bool { return !meets(life, conditions) })
 }
 
 // granted reads the log's side of all lives.

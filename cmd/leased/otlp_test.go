@@ -2,21 +2,20 @@ package main
 
 import (
 	"context"
-	"net"
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	sdktrace "go.opentelemetry.io/otel/sdk/trace"
 	"go.opentelemetry.io/otel/sdk/trace/tracetest"
 	"go.opentelemetry.io/otel/trace"
-	"google.golang.org/grpc"
-	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/metadata"
 
 	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/client/tracing"
+	"github.com/leased-io/leased/internal/testcluster"
 	"github.com/leased-io/leased/node"
 	"github.com/leased-io/leased/transport/leasedv1"
 )
@@ -27,7 +26,7 @@ func waitTraced(t *testing.T, api string, p trace.TracerProvider) trace.SpanCont
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 	defer cancel()
-	c, err := client.New([]string{api}, tracing.With(p))
+	c, err := client.New([]string{api}, append(clientOptions, tracing.With(p))...)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -51,30 +50,14 @@ func waitTraced(t *testing.T, api string, p trace.TracerProvider) trace.SpanCont
 
 // TestOneTrace: a trace shows a caller's wait, the call that it waits for, and the log entry. So it
 // does for a call that a follower forwards.
-func TestOneTrace(t *testing.T) {
+func TestOneTrace(t *testing.T) { synctest.Test(t, testOneTrace) }
+
+func testOneTrace(t *testing.T) {
 	spans := tracetest.NewInMemoryExporter()
 	p := sdktrace.NewTracerProvider(sdktrace.WithSyncer(spans))
-	nodes := make([]*node.Node, 2)
-	for i := range nodes {
-		cfg := node.DefaultConfig()
-		cfg.ID, cfg.DataDir, cfg.BootstrapExpect = []string{"n1", "n2"}[i], t.TempDir(), 2
-		cfg.ListenAPI, cfg.ListenRaft, cfg.ListenGossip = "127.0.0.1:0", "127.0.0.1:0", "127.0.0.1:0"
-		cfg.Tracing = p
-		if i > 0 {
-			cfg.Join = []string{nodes[0].GossipAddr()}
-		}
-		n, err := node.Start(t.Context(), cfg)
-		if err != nil {
-			t.Fatal(err)
-		}
-		t.Cleanup(n.Kill)
-		nodes[i] = n
-	}
-	until(t, func() bool { return nodes[0].IsLeader() || nodes[1].IsLeader() })
-	follower := nodes[0]
-	if follower.IsLeader() {
-		follower = nodes[1]
-	}
+	c := startCluster(t, testcluster.Config{Nodes: 2,
+		Configure: func(cfg *node.Config) { cfg.Tracing = p }})
+	follower := c.Follower()
 	has := func(of trace.SpanContext, want ...string) func() bool {
 		return func() bool {
 			var names []string
@@ -94,53 +77,18 @@ func TestOneTrace(t *testing.T) {
 		}
 	}
 	entry := []string{"leased queue", "leased entry", "leased commit", "leased apply"}
-	until(t, has(waitTraced(t, follower.APIAddr(), p), append([]string{"leased wait", "leased acquire",
-		"leased.v1.Leases/AcquireBatch"}, entry...)...))
+	testcluster.Eventually(t, "the spans of a wait", has(waitTraced(t, c.Endpoint(follower), p),
+		append([]string{"leased wait", "leased acquire", "leased.v1.Leases/AcquireBatch"}, entry...)...))
 
-	conn, err := grpc.NewClient(follower.APIAddr(),
-		grpc.WithTransportCredentials(insecure.NewCredentials()))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer conn.Close()
 	_, span := p.Tracer("test").Start(t.Context(), "operator")
 	of := span.SpanContext()
 	ctx := metadata.AppendToOutgoingContext(t.Context(), "traceparent",
 		"00-"+of.TraceID().String()+"-"+of.SpanID().String()+"-01")
-	if _, err := leasedv1.NewBudgetsClient(conn).DeleteBudget(ctx,
+	if _, err := leasedv1.NewBudgetsClient(c.Conn(follower)).DeleteBudget(ctx,
 		&leasedv1.DeleteBudgetRequest{Name: "api"}); err != nil {
 		t.Fatal(err)
 	}
 	const method = "leased.v1.Budgets/DeleteBudget" // at the follower, from there, and at the leader
-	until(t, has(of, append([]string{method, method, method}, entry...)...))
-}
-
-// until waits for a condition.
-func until(t *testing.T, is func() bool) {
-	t.Helper()
-	patience := time.NewTimer(30 * time.Second)
-	defer patience.Stop()
-	look := time.NewTicker(10 * time.Millisecond)
-	defer look.Stop()
-	for !is() {
-		select {
-		case <-look.C:
-		case <-patience.C:
-			t.Fatal("it never came to that")
-		}
-	}
-}
-
-// TestSilentCollector: a collector that takes connections and never answers delays nothing.
-func TestSilentCollector(t *testing.T) {
-	lis, err := (&net.ListenConfig{}).Listen(t.Context(), "tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer lis.Close()
-	s := serveOne(t, t.TempDir(), "--otlp-endpoint", lis.Addr().String())
-	for range 3 {
-		waitTraced(t, s.api, sdktrace.NewTracerProvider())
-	}
-	s.end(t)
+	testcluster.Eventually(t, "the spans of a forwarded call",
+		has(of, append([]string{method, method, method}, entry...)...))
 }

@@ -2,31 +2,19 @@ package main
 
 import (
 	"bytes"
-	"context"
 	"encoding/json"
-	"errors"
-	"fmt"
-	"io"
-	"os"
 	"path/filepath"
-	"sync"
+	"strings"
 	"testing"
 	"time"
 
-	"golang.org/x/sync/errgroup"
+	"github.com/klauspost/compress/zstd"
 
-	"github.com/leased-io/leased/cmd/leased/demo"
 	"github.com/leased-io/leased/trace"
 )
 
-// The runs that the tests of traces share: the demo, in short, its leader killed.
-const (
-	recordedRuns     = 3 // seeds from 1
-	recordedDuration = 3 * time.Second
-	recordedWindow   = 400 * time.Millisecond // about fifteen rolls
-	recordedLimiters = 14                     // of two processes
-	recordTries      = 3
-)
+// recordedWindow is the window of the demo runs among the fixtures: about fifteen rolls each.
+const recordedWindow = 400 * time.Millisecond
 
 // line is a line of a trace file.
 type line struct {
@@ -51,100 +39,57 @@ type traceFile struct {
 
 // traceRun is the trace of one run, to be edited.
 type traceRun struct {
-	seed  uint64
+	name  string
 	files []*traceFile
 }
 
-// recorded returns the traces of the runs. Nobody may change them. On a machine that is too
-// busy a run may show too little: then it is recorded again, for longer and less at a time.
-var recorded = sync.OnceValues(func() (runs []*traceRun, err error) {
-	for try := range recordTries {
-		if runs, err = recordAll(max(1, recordedRuns-try), recordedDuration<<try); err == nil {
-			return runs, nil
-		}
-	}
-	return nil, err
-})
+// fixtureCache has the results of fixtures.
+var fixtureCache = map[string][]*traceRun{}
 
-// recordAll runs the demo for so long with all seeds, some at a time. It fails if what the runs
-// show does not suffice for every corruption.
-func recordAll(atOnce int, length time.Duration) ([]*traceRun, error) {
-	dir, err := os.MkdirTemp("", "leased-recorded-")
-	if err != nil {
-		return nil, err
-	}
-	runs := make([]*traceRun, recordedRuns)
-	var running errgroup.Group
-	running.SetLimit(atOnce)
-	for i := range runs {
-		running.Go(func() (err error) {
-			runs[i], err = recordDemo(filepath.Join(dir, fmt.Sprint(i)), uint64(i+1), length)
-			return err
-		})
-	}
-	if err := errors.Join(running.Wait(), os.RemoveAll(dir)); err != nil {
-		return nil, err
-	}
-	for _, c := range corruptions() {
-		total := 0
-		for _, run := range runs {
-			total += len(c.choices(run))
-		}
-		if total == 0 {
-			return nil, fmt.Errorf("the traces have no place for this: %s", c.name)
+// fixtures returns the runs in testdata/traces/SET, which the caller must not modify. They are
+// stored because no two recordings are equal. TestFreshTraces regenerates them.
+func fixtures(t *testing.T, set string) []*traceRun {
+	t.Helper()
+	if fixtureCache[set] == nil {
+		dirs, _ := filepath.Glob(filepath.Join("testdata/traces", set, "*")) // a well-formed pattern
+		for _, dir := range dirs {
+			fixtureCache[set] = append(fixtureCache[set], readRun(t, dir))
 		}
 	}
-	return runs, nil
+	return fixtureCache[set]
 }
 
-// recordDemo runs the demo and reads its trace.
-func recordDemo(dir string, seed uint64, length time.Duration) (*traceRun, error) {
-	cfg := demo.DefaultConfig()
-	cfg.Limiters = recordedLimiters
-	cfg.Duration = length
-	cfg.Window = recordedWindow
-	cfg.Seed = seed
-	cfg.TraceDir = dir
-	report, err := demo.Run(context.Background(), cfg, io.Discard, false)
+// readRun reads the files and directories of one run.
+func readRun(t *testing.T, paths ...string) *traceRun {
+	t.Helper()
+	files, err := traceFiles(paths)
 	if err != nil {
-		return nil, err
+		t.Fatal(err)
 	}
-	if report.Failover == nil || report.Requests.Admitted == 0 {
-		return nil, fmt.Errorf("seed %d: no leader was killed, or nothing admitted: %s",
-			seed, report.Text())
+	run := &traceRun{name: filepath.Base(paths[0])}
+	for _, path := range files {
+		run.files = append(run.files, readLines(t, path))
 	}
-	paths, err := trace.Files(dir)
-	if err != nil {
-		return nil, err
-	}
-	return readRun(seed, paths...)
-}
-
-// readRun reads the files of one run.
-func readRun(seed uint64, paths ...string) (*traceRun, error) {
-	run := &traceRun{seed: seed}
-	for _, path := range paths {
-		file, err := readLines(path)
-		if err != nil {
-			return nil, err
-		}
-		run.files = append(run.files, file)
-	}
-	return run, nil
+	return run
 }
 
 // readLines reads a file without the reader under test.
-func readLines(path string) (*traceFile, error) {
-	data, err := os.ReadFile(path)
-	if err != nil {
-		return nil, err
+func readLines(t *testing.T, path string) *traceFile {
+	t.Helper()
+	data := readAll(t, path)
+	name, compressed := strings.CutSuffix(filepath.Base(path), ".zst")
+	if compressed {
+		var err error
+		if data, err = zstd.DecodeTo(nil, data); err != nil {
+			t.Fatal(err)
+		}
 	}
-	f := &traceFile{name: filepath.Base(path)}
+	f := &traceFile{name: name}
 	at := place{}
 	for text := range bytes.Lines(data) {
 		l := &line{text: text}
 		if err := json.Unmarshal(text, &l.event); err != nil {
-			return nil, fmt.Errorf("%s:%d: %w", path, len(f.lines)+1, err)
+			t.Fatalf("%s:%d: %v", path, len(f.lines)+1, err)
 		}
 		l.was = l.event
 		switch l.event.Kind {
@@ -159,12 +104,12 @@ func readLines(path string) (*traceFile, error) {
 		}
 		f.lines = append(f.lines, l)
 	}
-	return f, nil
+	return f
 }
 
 // clone returns a copy that may be edited.
 func (r *traceRun) clone() *traceRun {
-	c := &traceRun{seed: r.seed}
+	c := &traceRun{name: r.name}
 	for _, f := range r.files {
 		lines := make([]line, len(f.lines))
 		g := &traceFile{name: f.name, lines: make([]*line, len(f.lines))}
@@ -177,14 +122,14 @@ func (r *traceRun) clone() *traceRun {
 	return c
 }
 
-// write writes the run's files into dir.
-func (r *traceRun) write(t *testing.T, dir string) {
+// write writes the run's files into a new directory, and returns it.
+func (r *traceRun) write(t *testing.T) (dir string) {
 	t.Helper()
+	dir = t.TempDir()
 	for _, f := range r.files {
-		if err := os.WriteFile(filepath.Join(dir, f.name), f.bytes(t), 0o644); err != nil {
-			t.Fatal(err)
-		}
+		writeFile(t, filepath.Join(dir, f.name), f.bytes(t))
 	}
+	return dir
 }
 
 // bytes returns the file's content. Lines that nobody edited are as they were recorded.
@@ -208,14 +153,4 @@ func encode(t *testing.T, e trace.Event) []byte {
 		t.Fatal(err)
 	}
 	return append(text, '\n')
-}
-
-// theRuns returns the recorded runs.
-func theRuns(t *testing.T) []*traceRun {
-	t.Helper()
-	runs, err := recorded()
-	if err != nil {
-		t.Fatal(err)
-	}
-	return runs
 }

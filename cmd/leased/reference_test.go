@@ -2,7 +2,6 @@ package main
 
 import (
 	"fmt"
-	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -19,14 +18,9 @@ const cliReferencePath = "../../docs/cli.md"
 func TestCLIReference(t *testing.T) {
 	page := cliReference()
 	if *rewrite {
-		if err := os.WriteFile(cliReferencePath, []byte(page), 0o644); err != nil {
-			t.Fatal(err)
-		}
+		writeFile(t, cliReferencePath, []byte(page))
 	}
-	committed, err := os.ReadFile(cliReferencePath)
-	if err != nil {
-		t.Fatal(err)
-	}
+	committed := readAll(t, cliReferencePath)
 	if string(committed) != page {
 		t.Error("docs/cli.md is stale; run: make docs")
 	}
@@ -51,19 +45,17 @@ func TestCLIReferenceIsReproducible(t *testing.T) {
 func TestEnvironmentTable(t *testing.T) {
 	variable := regexp.MustCompile(
 		`(?:Getenv|LookupEnv)\("(\w+)"\)|Env += "([A-Z_]+)"|"((?:LEASED|OTEL|AWS)_\w+)"`)
-	files, err := filepath.Glob("*.go")
-	if err != nil {
-		t.Fatal(err)
+	var files []string
+	for _, dir := range []string{".", "internal/*", "../../internal/daemon"} {
+		more, _ := filepath.Glob(dir + "/*.go") // the pattern is well-formed
+		files = append(files, more...)
 	}
 	found := 0
 	for _, file := range files {
 		if strings.HasSuffix(file, "_test.go") || file == "environment.go" {
 			continue
 		}
-		source, err := os.ReadFile(file)
-		if err != nil {
-			t.Fatal(err)
-		}
+		source := readAll(t, file)
 		for _, m := range variable.FindAllStringSubmatch(string(source), -1) {
 			found++
 			if name := m[1] + m[2] + m[3]; !strings.Contains(environmentHelp(), "  "+name+"\n") {

@@ -3,12 +3,14 @@ package main
 import (
 	"strings"
 	"testing"
+
+	"github.com/leased-io/leased/internal/testcluster"
 )
 
 // TestReserveFromAShell: a script reserves, and another one settles. Used is what counts then.
-func TestReserveFromAShell(t *testing.T) {
-	s := serveOne(t, t.TempDir())
-	t.Setenv(endpointsEnv, s.api)
+func TestReserveFromAShell(t *testing.T) { inCluster(t, testReserveFromAShell) }
+
+func testReserveFromAShell(t *testing.T, _ *testcluster.Cluster) {
 	wantOut(t, leased(t, runtimeBudgets, "budget", "apply", "-f", "-"), ".*")
 	reserve := func(args ...string) string {
 		t.Helper()

@@ -3,182 +3,101 @@ package main
 import (
 	"context"
 	"fmt"
-	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/fsm"
+	"github.com/leased-io/leased/internal/testcluster"
 	"github.com/leased-io/leased/spec/twin"
 	"github.com/leased-io/leased/trace"
 )
 
-// restoredLimiters is how many limiters live on through the restore.
-const restoredLimiters = 4
-
-// restoring is a fleet that lives on while its cluster is lost and another one takes its place.
-type restoring struct {
-	t        *testing.T
-	client   *fleetClient
-	admitted chan struct{} // one for each admission
-	tasks    sync.WaitGroup
-}
-
-// begin starts n limiters that ask for one credit after the other, all the time.
-func (r *restoring) begin(ctx context.Context, n int) []*client.Limiter {
-	r.t.Helper()
-	var limiters []*client.Limiter
-	for range n {
-		l, err := r.client.Limiter(ctx, "team")
-		if err != nil {
-			r.t.Fatal(err)
-		}
-		limiters = append(limiters, l)
-		r.tasks.Go(func() { r.spend(ctx, l) })
-	}
-	return limiters
-}
-
-// spend admits until ctx ends. While the budget is lost too, Wait says so at once.
-func (r *restoring) spend(ctx context.Context, l *client.Limiter) {
+// spend admits one credit after the other until ctx ends, and signals each admission.
+func spend(ctx context.Context, l *client.Limiter, admitted chan<- struct{}) {
 	for ctx.Err() == nil {
-		patience, cancel := context.WithTimeout(ctx, time.Second)
-		err := l.Wait(patience, 1)
-		if err != nil {
-			<-patience.Done() // at most once a second
+		attempt, cancel := context.WithTimeout(ctx, time.Second)
+		if l.Wait(attempt, 1) != nil {
+			<-attempt.Done() // Wait fails immediately while the budget is missing
+		} else {
+			select {
+			case admitted <- struct{}{}:
+			case <-ctx.Done():
+			}
 		}
 		cancel()
-		if err != nil {
-			continue
-		}
-		select {
-		case r.admitted <- struct{}{}:
-		case <-ctx.Done():
-		}
 	}
 }
 
-// await waits for n admissions more.
-func (r *restoring) await(n int) {
-	r.t.Helper()
-	deadline := time.After(fleetPatience)
-	for i := range n {
-		select {
-		case <-r.admitted:
-		case <-deadline:
-			r.t.Fatalf("%d of %d admissions in %v", i, n, fleetPatience)
-		}
-	}
-}
+const teamBudget = "budgets: [{name: team, limits: [{metric: requests, amount: 60, per: 1s}]}]"
 
-// restoredRuns are what two clusters recorded, of which one took the other's place, each with
-// the file of the fleet that lived through that.
-type restoredRuns struct {
-	old, fresh *traceRun
-	sessions   []uint64 // of the limiters, at the end
-	before     []uint64 // the same, of the old cluster
-}
-
-// lastRestored is the last recording.
-var lastRestored *restoredRuns
-
-// theRestored returns a recording of a restore, which nobody may change.
-func theRestored(t *testing.T) *restoredRuns {
+// recordRestore backs a cluster up under load, lets it run on, and then replaces it by a restored
+// one. The limiters must continue with new sessions. It returns the traces of both clusters.
+func recordRestore(t *testing.T) (old, restored *traceRun) {
 	t.Helper()
-	if lastRestored == nil {
-		lastRestored = recordRestored(t)
-	}
-	return lastRestored
-}
-
-// recordRestored backs a cluster up under traffic, lets it go on, and loses it; another one is
-// restored at its address.
-func recordRestored(t *testing.T) *restoredRuns {
-	t.Helper()
-	dir := t.TempDir()
-	traces := func(name string) string { return filepath.Join(dir, name, "trace") }
-	serveAt := func(name string, args ...string) *served {
-		return serveOne(t, filepath.Join(dir, name, "data"),
-			append([]string{"--trace-dir", traces(name), "--trace-run", "r"}, args...)...)
-	}
-	old := serveAt("old")
-	t.Setenv(endpointsEnv, old.api)
-	wantOut(t, leased(t, "budgets:\n- name: team\n  limits:\n"+
-		"  - {metric: requests, amount: 60, per: 1s}\n", "budget", "apply", "-f", "-"), ".*")
-
-	fleet := filepath.Join(dir, "fleet.jsonl")
-	r := &restoring{t: t, client: newFleetClient(t, fleet, "r", old.api),
-		admitted: make(chan struct{})}
-	ctx, stop := context.WithCancel(t.Context())
+	r := newRecorder(t, teamBudget, 0)
+	ctx, stop := context.WithTimeout(t.Context(), fleetTimeout)
 	defer stop()
-	limiters := r.begin(ctx, restoredLimiters)
-	r.await(30)
-	file := filepath.Join(dir, "cluster.json")
-	wantOut(t, leased(t, "", "cluster", "backup", file), ".*")
-	limiters = append(limiters, r.begin(ctx, 1)...) // of a session that the backup does not know
-	r.await(30)
-	runs := &restoredRuns{before: sessionsOf(limiters)}
-	old.end(t)
-
-	fresh := serveAt("new", "--listen", old.api)
-	wantOut(t, leased(t, "", "cluster", "restore", file), ".*is restored: 1 budget\n.*")
-	r.await(40)
+	var limiters []*client.Limiter
+	var tasks sync.WaitGroup
+	admitted := make(chan struct{})
+	// load adds limiters, and waits for admissions.
+	load := func(more, admissions int) {
+		for range more {
+			l, err := r.Limiter(ctx, "team")
+			if err != nil {
+				t.Fatal(err)
+			}
+			limiters = append(limiters, l)
+			tasks.Go(func() { spend(ctx, l, admitted) })
+		}
+		for i := range admissions {
+			select {
+			case <-admitted:
+			case <-ctx.Done():
+				t.Fatalf("got %d of %d admissions", i, admissions)
+			}
+		}
+	}
+	load(4, 30)
+	backup := leased(t, "", "cluster", "backup", "-")
+	load(1, 30) // a session that is not in the backup
+	r.cluster.Load().Stop("n1")
+	r.startCluster("restored", 0)
+	wantOut(t, leased(t, backup.out, "cluster", "restore", "-"), ".*is restored: 1 budget\n.*")
+	load(0, 40)
+	for _, l := range limiters {
+		testcluster.Eventually(t, "a session of the new cluster", func() bool {
+			return uint64(l.Status().Session) >= fsm.SerialJump
+		})
+	}
 	stop()
-	r.tasks.Wait()
-	runs.sessions = sessionsOf(limiters)
-	r.client.end(t)
-	fresh.end(t)
-	runs.old, runs.fresh = clusterRun(t, traces("old"), fleet), clusterRun(t, traces("new"), fleet)
-	return runs
-}
-
-// clusterRun reads what the nodes of a cluster wrote, and a fleet's file.
-func clusterRun(t *testing.T, nodes, fleet string) *traceRun {
-	t.Helper()
-	files, err := trace.Files(nodes)
-	if err != nil {
-		t.Fatal(err)
-	}
-	run, err := readRun(0, append(files, fleet)...)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return run
-}
-
-func sessionsOf(limiters []*client.Limiter) []uint64 {
-	sessions := make([]uint64, len(limiters))
-	for i, l := range limiters {
-		sessions[i] = uint64(l.Status().Session)
-	}
-	return sessions
+	tasks.Wait()
+	r.stop()
+	return r.read("first"), r.read("restored")
 }
 
 // TestAFleetLivesThroughARestore: the limiters of a cluster that is lost go on with the one that
 // takes its place under new sessions, and what both clusters and the fleet recorded is valid.
-func TestAFleetLivesThroughARestore(t *testing.T) {
-	runs := recordRestored(t)
-	lastRestored = runs
-	for _, id := range runs.sessions {
-		if id < fsm.SerialJump || slices.Contains(runs.before, id) {
-			t.Errorf("session %d is not the new cluster's", id)
-		}
-	}
-	for name, run := range map[string]*traceRun{"old": runs.old, "new": runs.fresh} {
-		judgeRestored(t, name, run)
-	}
-	fleet := runs.fresh.fleet()[0]
+func TestAFleetLivesThroughARestore(t *testing.T) { synctest.Test(t, testRestoreUnderLoad) }
+
+func testRestoreUnderLoad(t *testing.T) {
+	old, restored := recordRestore(t)
+	judgeRestored(t, "old", old)
+	judgeRestored(t, "new", restored)
+	fleet := restored.fleet()[0]
 	if err := acrossRestore(fleet); err != nil {
 		t.Error(err)
 	}
-	late := runs.fresh.clone().fleet()[0]
+	late := restored.clone().fleet()[0]
 	first := slices.IndexFunc(late.lines, func(l *line) bool {
 		return l.event.Kind == trace.KindAdmit
 	})
-	late.lines[first].shift(int64(fleetPatience))
+	late.lines[first].shift(int64(fleetTimeout))
 	if err := acrossRestore(late); err == nil {
 		t.Error("a lease of the old cluster that is spent late does not show")
 	}
@@ -187,9 +106,7 @@ func TestAFleetLivesThroughARestore(t *testing.T) {
 // judgeRestored holds a cluster's trace against the specification.
 func judgeRestored(t *testing.T, name string, run *traceRun) {
 	t.Helper()
-	dir := t.TempDir()
-	run.write(t, dir)
-	files, err := trace.Files(dir)
+	files, err := trace.Files(run.write(t))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -21,9 +22,6 @@ const (
 const slotsBudget = `budgets:
 - {name: work, limits: [{metric: jobs, kind: slots, amount: 3, per: 600ms}]}
 `
-
-// theSlots is the trace of limiters on slots.
-var theSlots = recording{budgets: slotsBudget, work: useSlots}
 
 // useSlots has limiters share the slots, and then one that keeps them.
 func useSlots(ctx context.Context, _ *testing.T, c *client.Client) error {
@@ -45,9 +43,7 @@ func jobs(ctx context.Context, c *client.Client) error {
 		if err != nil {
 			return err
 		}
-		if err := passes(ctx, slotsPer/20); err != nil {
-			return err
-		}
+		sleep(slotsPer / 20)
 		if err := s.Err(); err != nil {
 			return err
 		}
@@ -70,29 +66,16 @@ func hog(ctx context.Context, c *client.Client) error {
 	if err != nil {
 		return err
 	}
-	if err := passes(ctx, 2*slotsPer); err != nil {
-		return err
-	}
+	sleep(2 * slotsPer)
 	one.Release()
-	return errors.Join(passes(ctx, slotsPer), three.Err())
+	sleep(slotsPer)
+	return three.Err()
 }
 
-// passes waits for so much of real time, which the coordinator's clock needs.
-func passes(ctx context.Context, d time.Duration) error {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
-}
-
-// TestSlotsAreRecorded: what limiters did with slots in real time is valid, and had all of them.
+// TestSlotsAreRecorded: the trace of limiters on slots is valid, and shows all slots in use.
 func TestSlotsAreRecorded(t *testing.T) {
-	dir := t.TempDir()
-	theSlots.get(t).write(t, dir)
-	r := leased(t, "", "trace", "check", dir)
-	wantOut(t, r, `VALID: run r,.*any time .*: 3 of 3 \(100\.0%\).*`)
+	synctest.Test(t, func(t *testing.T) {
+		wantOut(t, leased(t, "", "trace", "check", record(t, slotsBudget, useSlots).write(t)),
+			`VALID: run r,.*any time .*: 3 of 3 \(100\.0%\).*`)
+	})
 }

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"github.com/leased-io/leased/internal/testcluster"
 )
 
 // TestInterruptEndsReads: Ctrl-C did nothing while a command read from a terminal or a pipe, and
@@ -43,10 +45,9 @@ func (closedPipe) Write([]byte) (int, error) {
 
 // TestReaderGone: 'leased budget apply | grep -q created' applied the budgets up to the first line
 // that grep did not wait for, and no more.
-func TestReaderGone(t *testing.T) {
-	s := serveOne(t, t.TempDir())
-	defer s.end(t)
-	t.Setenv(endpointsEnv, s.api)
+func TestReaderGone(t *testing.T) { inCluster(t, testReaderGone) }
+
+func testReaderGone(t *testing.T, _ *testcluster.Cluster) {
 	file := "budgets:\n"
 	for _, name := range []string{"a", "b", "c", "d"} {
 		file += "- {name: " + name + ", limits: [{metric: requests, amount: 1, per: 1s}]}\n"
@@ -61,7 +62,8 @@ func TestReaderGone(t *testing.T) {
 	} {
 		var said strings.Builder
 		std := streams{in: strings.NewReader(file), out: closedPipe{}, err: &said}
-		if got := run(t.Context(), strings.Fields(c.args), std); got != c.want || said.Len() > 0 {
+		got := run(withClientOptions(t.Context()), strings.Fields(c.args), std)
+		if got != c.want || said.Len() > 0 {
 			t.Errorf("%s: got %d, %s", c.args, got, said.String())
 		}
 	}

@@ -40,16 +40,25 @@ func (r *traceRun) log() []*line {
 // logged returns the lines of the log that are of a kind and meet all conditions.
 func (r *traceRun) logged(kind trace.Kind, conditions ...func(trace.Event) bool) []*line {
 	return slices.DeleteFunc(r.log(), func(l *line) bool {
-		if l.event.Kind != kind {
-			return true
-		}
-		for _, holds := range conditions {
-			if !holds(l.event) {
-				return true
+		return l.event.Kind != kind || !meets(l.event, conditions)
+	})
+}
+
+// linesOf returns the lines of files that are of a kind and meet all conditions.
+func linesOf(files []*traceFile, kind trace.Kind, conditions ...func(trace.Event) bool) []replica {
+	var list []replica
+	for _, f := range files {
+		for _, l := range f.lines {
+			if l.event.Kind == kind && meets(l.event, conditions) {
+				list = append(list, replica{f, l})
 			}
 		}
-		return false
-	})
+	}
+	return list
+}
+
+func meets[V any](v V, conditions []func(V) bool) bool {
+	return !slices.ContainsFunc(conditions, func(holds func(V) bool) bool { return !holds(v) })
 }
 
 // change edits a line of the log in every node's file.
@@ -86,10 +95,8 @@ func (f *traceFile) splice(at place, by ...trace.Event) {
 	f.lines = slices.Replace(f.lines, i, i+1, lines...)
 }
 
-// drop leaves a line of the log out, twice writes it twice, before and after put another one
-// beside it.
+// drop leaves a line of the log out; before and after put another one beside it.
 func (r *traceRun) drop(l *line)                  { r.replace(l) }
-func (r *traceRun) twice(l *line)                 { r.replace(l, l.event, l.event) }
 func (r *traceRun) before(l *line, e trace.Event) { r.replace(l, e, l.event) }
 func (r *traceRun) after(l *line, e trace.Event)  { r.replace(l, l.event, e) }
 

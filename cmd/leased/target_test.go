@@ -4,34 +4,33 @@ import (
 	"context"
 	"errors"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/leased-io/leased/client"
+	"github.com/leased-io/leased/internal/testcluster"
 )
 
 // TestTimeoutOfAJob: --timeout once bounded a whole apply, so that one of 10,000 budgets could not
-// succeed. It bounds the wait for an answer. The endpoint is nobody's: a node that runs at the
-// default one would answer, and the clock of the bubble would stand still.
-func TestTimeoutOfAJob(t *testing.T) {
-	nobody := closedPort(t)
-	synctest.Test(t, func(t *testing.T) {
-		to := target{endpoints: []string{nobody}, timeout: defaultTimeout}
-		began := time.Now()
-		err := to.work(t.Context(), func(ctx context.Context, _ *client.Client, answered func()) error {
-			for range 5 {
-				time.Sleep(defaultTimeout - time.Second) //nolint:forbidigo // in a synctest bubble
-				answered()
-			}
-			if ctx.Err() != nil {
-				return errors.New("ended while answers came")
-			}
-			<-ctx.Done()
-			return nil
-		})
-		want := 5*(defaultTimeout-time.Second) + defaultTimeout
-		if took := time.Since(began); err != nil || took != want {
-			t.Errorf("got %v after %s, want nil after %s", err, took, want)
+// succeed. It bounds the wait for an answer.
+func TestTimeoutOfAJob(t *testing.T) { inCluster(t, testTimeoutOfAJob) }
+
+func testTimeoutOfAJob(t *testing.T, c *testcluster.Cluster) {
+	to := target{endpoints: c.Endpoints(), timeout: defaultTimeout}
+	began := time.Now()
+	ctx := withClientOptions(t.Context())
+	err := to.work(ctx, func(ctx context.Context, _ *client.Client, answered func()) error {
+		for range 5 {
+			sleep(defaultTimeout - time.Second)
+			answered()
 		}
+		if ctx.Err() != nil {
+			return errors.New("ended while answers came")
+		}
+		<-ctx.Done()
+		return nil
 	})
+	want := 5*(defaultTimeout-time.Second) + defaultTimeout
+	if took := time.Since(began); err != nil || took != want {
+		t.Errorf("got %v after %s, want nil after %s", err, took, want)
+	}
 }

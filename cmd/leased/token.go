@@ -18,6 +18,10 @@ const (
 
 type tokenKey struct{}
 
+// clientOptionsKey is the context key of further options for every client of a command. Tests use
+// it to connect commands to an in-memory cluster.
+type clientOptionsKey struct{}
+
 // withToken returns a context whose commands show a token, unless they are given a file of one. It
 // is no default of a flag, which a help text would print.
 func withToken(ctx context.Context, token string) context.Context {
@@ -63,5 +67,6 @@ func (a *authFlags) clientOptions(ctx context.Context) []client.Option {
 	} else if token != "" {
 		options = append(options, client.WithToken(token))
 	}
-	return options
+	more, _ := ctx.Value(clientOptionsKey{}).([]client.Option)
+	return append(options, more...)
 }

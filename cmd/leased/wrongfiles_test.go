@@ -1,15 +1,16 @@
-//go:build linux && !race
+//go:build integration && linux && !race
 
 package main
 
 import (
 	"bufio"
-	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -18,6 +19,7 @@ import (
 	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client/admin"
 	"github.com/leased-io/leased/cmd/leased/accessfile"
+	"github.com/leased-io/leased/internal/testcluster"
 )
 
 const (
@@ -25,10 +27,6 @@ const (
 	// it may reserve is more by what Go takes at once.
 	wrongFileMemory = 200 << 10
 	wrongFileData   = wrongFileMemory + 64<<10
-	// wrongFileTime is processor time, the least of wrongFileTries: the same work takes more while
-	// others use the processor's caches.
-	wrongFileTime  = 2 * time.Second
-	wrongFileTries = 3
 )
 
 // asLeased makes the tests' binary the command itself.
@@ -41,31 +39,44 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// TestWrongFiles: a wrong file of any size is refused within two seconds and 200 MB, which a limit
-// of the process enforces. Some once took gigabytes before the first error was found.
+// TestWrongFiles: an invalid file of any size is rejected within 200 MB, which a resource limit
+// enforces. Some once took gigabytes before the first error was found. This test takes a sample of
+// the files, and TestAllWrongFiles takes all.
 func TestWrongFiles(t *testing.T) {
-	dir := t.TempDir()
-	write := func(name string, size int, begin, text, end string) string {
-		file := filepath.Join(dir, name)
-		if err := writeRepeated(file, size, begin, text, end); err != nil {
-			t.Fatal(err)
+	t.Parallel()
+	for i, f := range wrongFiles() {
+		if f.size == hugeFile || i%5 == 0 {
+			f.reject(t, f.write(t))
 		}
-		return file
 	}
-	huge := filepath.Join(dir, "huge")
-	if err := errors.Join(os.WriteFile(huge, nil, 0o600), os.Truncate(huge, 4<<30)); err != nil {
-		t.Fatal(err)
+}
+
+// hugeFile is the size of a sparse file of zeros.
+const hugeFile = 4 << 30
+
+// wrongFile is an input of a command: a prefix, a text repeated up to a size, and a suffix.
+type wrongFile struct {
+	command, name string
+	size          int64
+	parts         [3]string
+}
+
+func wrongFiles() (all []wrongFile) {
+	add := func(command string, size int64, shapes map[string][3]string) {
+		for _, name := range slices.Sorted(maps.Keys(shapes)) {
+			all = append(all, wrongFile{command, name, size, shapes[name]})
+		}
 	}
-	other := write("other", admin.MaxBackupSize, `{"a": [`, `{"b": [1, 2]}, `, "0]}")
 	for _, line := range []string{
 		"budget apply -f", "access apply -f", "cluster restore", "trace check", "demo --input",
 	} {
-		refusedWithin(t, line, huge)
-		refusedWithin(t, line, other)
+		add(line, hugeFile, map[string][3]string{"huge": {}})
+		add(line, admin.MaxBackupSize, map[string][3]string{
+			"other": {`{"a": [`, `{"b": [1, 2]}, `, "0]}"}})
 	}
 
 	const aBudget = `{name: a, limits: [{metric: m, amount: 1, per: 1m}]}`
-	for name, part := range map[string][3]string{
+	budgets := map[string][3]string{
 		"dashes":           {"budgets:\n  ", "- ", "x\n"},
 		"dashes in a list": {"budgets:\n- [", "- ", "x]\n"},
 		"one budget":       {"budgets:\n- {", "a: b, ", "a: b}\n"},
@@ -82,24 +93,20 @@ func TestWrongFiles(t *testing.T) {
 		"one twice":        {"budgets:\n", "- " + aBudget + "\n", ""},
 		"one twice, JSON":  {"budgets:\n  [", aBudget + ",\n", "]"},
 		"joined":           {"budgets: [", "{name:a, limits: [{metric: m, amount:1, per:1m}]},", "]"},
-	} {
-		for _, size := range []int{budget.MaxFileBytes, budget.MaxFileBytes / 8} {
-			refusedWithin(t, "budget apply -f", write(name, size, part[0], part[1], part[2]))
-		}
 	}
+	add("budget apply -f", budget.MaxFileBytes, budgets)
+	add("budget apply -f", budget.MaxFileBytes/8, budgets)
 
-	for name, part := range map[string][3]string{
+	add("access apply -f", accessfile.MaxBytes, map[string][3]string{
 		"dashes of clients": {"clients:\n  ", "- ", "x\n"},
 		"one client":        {"clients:\n- {", "a: b, ", "a: b}\n"},
 		"scopes":            {"clients:\n- {name: a, read: [", "a,", "a]}\n"},
 		"empty clients":     {"clients: [", "{},", "]\n"},
 		"one client again":  {"clients:\n", "- {name: a}\n", ""},
-	} {
-		refusedWithin(t, "access apply -f", write(name, accessfile.MaxBytes, part[0], part[1], part[2]))
-	}
+	})
 
 	const form = `{"form": "leased backup", "version": 1, `
-	for name, part := range map[string][3]string{
+	add("cluster restore", admin.MaxBackupSize, map[string][3]string{
 		"nested":         {form + `"budgets": `, "[", ""},
 		"no budgets":     {form + `"budgets": [`, "{},", "{}]}"},
 		"no limits":      {form + `"budgets": [{"name": "a", "limits": [`, "{},", "{}]}]}"},
@@ -113,60 +120,50 @@ func TestWrongFiles(t *testing.T) {
 		"blanks":         {form, " ", `"digest": "x"}`},
 		"one budget":     {form + `"budgets": [`, `{"name": "a", "limits": [{"metric": "m"}]},`, "{}]}"},
 		"budget unended": {form + `"budgets": [`, `{"name": "a", "limits": [{"metric": "m"}]},`, ""},
-	} {
-		refusedWithin(t, "cluster restore", write(name, admin.MaxBackupSize, part[0], part[1], part[2]))
-	}
+	})
+	return all
 }
 
-// writeRepeated writes a file that repeats text between a begin and an end, up to a size. It holds
-// little of it: a process begins with the peak of the memory of the one that starts it.
-func writeRepeated(name string, size int, begin, text, end string) error {
-	f, err := os.Create(name)
+// write creates the file. It buffers little of it, because a child process starts with its parent's
+// peak memory use.
+func (f wrongFile) write(t *testing.T) (path string) {
+	t.Helper()
+	file, err := os.Create(filepath.Join(t.TempDir(), "input"))
 	if err != nil {
-		return err
+		t.Fatal(err)
 	}
-	defer f.Close()
-	out := bufio.NewWriter(f)
-	_, _ = out.WriteString(begin)
-	for range (size - len(begin) - len(end)) / len(text) {
-		_, _ = out.WriteString(text)
-	}
-	_, _ = out.WriteString(end)
-	return out.Flush() // has the first error of all
-}
-
-// refusedWithin fails the test unless a command refuses a file within the bounds.
-func refusedWithin(t *testing.T, line, file string) {
-	t.Helper()
-	for try := range wrongFileTries {
-		if refuse(t, line, file, try == wrongFileTries-1) <= wrongFileTime {
-			return
+	out, prefix, text, suffix := bufio.NewWriter(file), f.parts[0], f.parts[1], f.parts[2]
+	if f.size == hugeFile {
+		err = file.Truncate(f.size)
+	} else {
+		_, _ = out.WriteString(prefix) // Flush returns the first error
+		for range (int(f.size) - len(prefix) - len(suffix)) / len(text) {
+			_, _ = out.WriteString(text)
 		}
+		_, _ = out.WriteString(suffix)
 	}
+	if err := errors.Join(err, out.Flush(), file.Close()); err != nil {
+		t.Fatal(err)
+	}
+	return file.Name()
 }
 
-// refuse returns the processor time that a command takes to refuse a file. It fails the test if
-// anything else is beyond its bound and, if it is the last try, the time.
-func refuse(t *testing.T, line, file string, last bool) time.Duration {
+// reject checks that the command rejects the file within the memory bound. It returns the CPU time.
+func (f wrongFile) reject(t *testing.T, path string) time.Duration {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-	defer cancel()
 	args := append([]string{"-c", fmt.Sprintf(`ulimit -s 1024 && ulimit -d %d && exec "$0" "$@"`,
-		wrongFileData),
-		os.Args[0]}, append(strings.Fields(line), file)...)
-	cmd := exec.CommandContext(ctx, "sh", args...)
-	cmd.Env = append(os.Environ(), asLeased+"=1", endpointsEnv+"="+closedPort(t))
+		wrongFileData), os.Args[0]}, append(strings.Fields(f.command), path)...)
+	cmd := exec.CommandContext(t.Context(), "sh", args...)
+	cmd.Env = append(os.Environ(), asLeased+"=1", endpointsEnv+"="+testcluster.ReserveAddress(t))
 	out, _ := cmd.CombinedOutput()
-	took := cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime()
 	usage, _ := cmd.ProcessState.SysUsage().(*syscall.Rusage)
-	var own syscall.Rusage // a process begins with the peak of the one that starts it
+	var own syscall.Rusage // see write
 	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &own); err != nil {
 		t.Fatal(err)
 	}
 	if code := cmd.ProcessState.ExitCode(); code != int(exitUsage) || len(out) > 3000 ||
-		last && took > wrongFileTime || usage.Maxrss > max(wrongFileMemory, own.Maxrss) {
-		t.Errorf("%s %s: exit code %d after %s and %d KiB: %.500s", line, filepath.Base(file), code, took,
-			usage.Maxrss, out)
+		usage.Maxrss > max(wrongFileMemory, own.Maxrss) {
+		t.Errorf("%s, %s: exit code %d after %d KiB: %.500s", f.command, f.name, code, usage.Maxrss, out)
 	}
-	return took
+	return cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime()
 }

@@ -7,6 +7,8 @@ import (
 
 	"github.com/go-logr/logr"
 	"go.opentelemetry.io/otel"
+
+	"github.com/leased-io/leased/internal/testcluster"
 )
 
 func TestCollectorURL(t *testing.T) {
@@ -37,8 +39,8 @@ func TestMalformedTelemetryVariables(t *testing.T) {
 				otel.SetErrorHandler(otel.ErrorHandlerFunc(func(error) {}))
 			})
 			var out strings.Builder
-			spans, err := newTracerProvider(t.Context(), "http://127.0.0.1:4317", "n1", "dev",
-				slog.New(slog.NewTextHandler(&out, nil)))
+			spans, err := newTracerProvider(t.Context(), "http://"+testcluster.ReserveAddress(t),
+				"n1", "dev", slog.New(slog.NewTextHandler(&out, nil)))
 			if err != nil {
 				t.Fatal(err)
 			}

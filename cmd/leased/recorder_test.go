@@ -1,0 +1,95 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"net"
+	"path/filepath"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"google.golang.org/grpc"
+
+	"github.com/leased-io/leased/client"
+	"github.com/leased-io/leased/internal/testcluster"
+	"github.com/leased-io/leased/node"
+	"github.com/leased-io/leased/trace"
+)
+
+// fleetTimeout bounds what a fleet does in a test.
+const fleetTimeout = 30 * time.Second
+
+// recorder records the trace of in-memory clusters and one client, in virtual or real time.
+type recorder struct {
+	*client.Client // connects to the latest cluster
+	t              *testing.T
+	dir            string
+	clock          trace.Clock
+	writer         *trace.Writer
+	cluster        atomic.Pointer[testcluster.Cluster]
+}
+
+// newRecorder starts a cluster named "first" with a budget file, and a client.
+func newRecorder(t *testing.T, budgets string, spares int) *recorder {
+	t.Helper()
+	began := time.Now().Add(-24 * time.Hour) // corruptions move timestamps back
+	r := &recorder{t: t, dir: t.TempDir(),
+		clock: trace.Clock{Name: "test", Now: func() int64 { return int64(time.Since(began)) }}}
+	c := r.startCluster("first", spares)
+	wantOut(t, leased(t, budgets, "budget", "apply", "-f", "-"), ".*")
+	var err error
+	r.writer, err = trace.Create(filepath.Join(r.dir, "fleet.jsonl"),
+		trace.Event{Run: "r", Recorder: "fleet", Role: trace.RoleFleet}, r.clock)
+	if err != nil {
+		t.Fatal(err)
+	}
+	r.Client = c.Client(client.WithTrace(r.writer), client.WithDialOptions(grpc.WithContextDialer(
+		func(ctx context.Context, endpoint string) (net.Conn, error) {
+			return r.cluster.Load().Dial(ctx, endpoint)
+		})))
+	return r
+}
+
+// startCluster starts a cluster at the addresses of the previous one.
+func (r *recorder) startCluster(name string, spares int) *testcluster.Cluster {
+	r.t.Helper()
+	c := startCluster(r.t, testcluster.Config{Spares: spares, Configure: func(cfg *node.Config) {
+		cfg.TraceDir, cfg.Run, cfg.TraceClock = filepath.Join(r.dir, name), "r", r.clock
+	}})
+	r.cluster.Store(c)
+	return c
+}
+
+// stop closes the client and stops the cluster, which completes the trace.
+func (r *recorder) stop() {
+	r.t.Helper()
+	if err := errors.Join(r.Close(r.t.Context()), r.writer.Close()); err != nil {
+		r.t.Error(err)
+	}
+	for _, id := range r.cluster.Load().Running() {
+		r.cluster.Load().Stop(id)
+	}
+}
+
+// read returns the trace of one cluster and the client.
+func (r *recorder) read(name string) *traceRun {
+	r.t.Helper()
+	return readRun(r.t, filepath.Join(r.dir, name), filepath.Join(r.dir, "fleet.jsonl"))
+}
+
+// workload is what a client does while a trace is recorded.
+type workload func(context.Context, *testing.T, *client.Client) error
+
+// record returns the trace of a workload on a single node.
+func record(t *testing.T, budgets string, work workload) *traceRun {
+	t.Helper()
+	r := newRecorder(t, budgets, 0)
+	ctx, cancel := context.WithTimeout(t.Context(), fleetTimeout)
+	defer cancel()
+	err := work(ctx, t, r.Client)
+	if r.stop(); err != nil {
+		t.Fatal(err)
+	}
+	return r.read("first")
+}
