@@ -10,6 +10,8 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.etcd.io/etcd/server/v3/embed"
+
+	"github.com/leased-io/leased/internal/testcluster"
 )
 
 // etcdNodes are as many as leased's.
@@ -86,5 +88,5 @@ func startEtcd(b *testing.B) []string {
 }
 
 func local(b *testing.B) url.URL {
-	return url.URL{Scheme: "http", Host: freeAddress(b)}
+	return url.URL{Scheme: "http", Host: testcluster.ReserveAddress(b)}
 }

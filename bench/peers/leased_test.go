@@ -2,16 +2,12 @@ package peers
 
 import (
 	"context"
-	"errors"
-	"fmt"
-	"io"
-	"log/slog"
 	"testing"
 	"time"
 
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/core/budget"
-	"github.com/leased-io/leased/node"
+	"github.com/leased-io/leased/internal/testcluster"
 	"github.com/leased-io/leased/sizing"
 )
 
@@ -63,23 +59,12 @@ type fleet struct {
 }
 
 func (f *fleet) open(b *testing.B, n int) []caller {
-	var err error
-	if f.client, err = client.New(f.endpoints); err != nil {
-		b.Fatal(err)
-	}
-	c := f.client
-	b.Cleanup(func() {
-		if err := c.Close(context.WithoutCancel(b.Context())); err != nil {
-			b.Error(err)
-		}
-	})
-	if _, err := c.PutBudget(b.Context(), f.policy); err != nil {
-		b.Fatal(err)
-	}
+	f.client = connectLeased(b, f.endpoints)
+	put(b, f.client, f.policy)
 	f.limiters = make([]*client.Limiter, n)
 	all := make([]caller, n)
 	for i := range all {
-		l, err := c.Limiter(b.Context(), f.policy.Name, f.options...)
+		l, err := f.client.Limiter(b.Context(), f.policy.Name, f.options...)
 		if err != nil {
 			b.Fatal(err)
 		}
@@ -107,40 +92,28 @@ func (f *fleet) after(b *testing.B, _ int64) {
 
 // startLeased returns where its nodes answer.
 func startLeased(b *testing.B) []string {
-	var all []*node.Node
-	for i := range leasedNodes {
-		cfg := node.DefaultConfig()
-		cfg.ID, cfg.DataDir = fmt.Sprintf("n%d", i+1), b.TempDir()
-		cfg.ListenAPI, cfg.ListenRaft, cfg.ListenGossip = "127.0.0.1:0", "127.0.0.1:0", "127.0.0.1:0"
-		cfg.BootstrapExpect = leasedNodes
-		cfg.Logger = slog.New(slog.NewTextHandler(io.Discard, nil))
-		if i > 0 {
-			cfg.Join = []string{all[0].GossipAddr()}
-		}
-		n, err := node.Start(b.Context(), cfg)
-		if err != nil {
-			b.Fatal(err)
-		}
-		b.Cleanup(func() {
-			ctx, cancel := context.WithTimeout(context.WithoutCancel(b.Context()), patience)
-			defer cancel()
-			if err := n.Stop(ctx); err != nil {
-				b.Error(err)
-			}
-		})
-		all = append(all, n)
+	return testcluster.New(b, testcluster.Config{
+		Mode: testcluster.Loopback, Nodes: leasedNodes, Failover: true}).Endpoints()
+}
+
+// connectLeased returns a client that is closed with b, which may be a sub-benchmark.
+func connectLeased(b *testing.B, endpoints []string, opts ...client.Option) *client.Client {
+	b.Helper()
+	c, err := client.New(endpoints, opts...)
+	if err != nil {
+		b.Fatal(err)
 	}
-	eventually(b, "leased has a leader", func(context.Context) error {
-		for _, n := range all {
-			if n.IsLeader() {
-				return nil
-			}
+	b.Cleanup(func() {
+		if err := c.Close(context.WithoutCancel(b.Context())); err != nil {
+			b.Error(err)
 		}
-		return errors.New("nobody leads")
 	})
-	var endpoints []string
-	for _, n := range all {
-		endpoints = append(endpoints, n.APIAddr())
+	return c
+}
+
+func put(b *testing.B, c *client.Client, policy budget.Budget) {
+	b.Helper()
+	if _, err := c.Admin().PutBudget(b.Context(), policy); err != nil {
+		b.Fatal(err)
 	}
-	return endpoints
 }

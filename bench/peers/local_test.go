@@ -1,7 +1,6 @@
 package peers
 
 import (
-	"context"
 	"testing"
 	"time"
 
@@ -41,20 +40,10 @@ func BenchmarkLocal(b *testing.B) {
 
 // openLocal returns a limiter that holds more than a benchmark spends.
 func openLocal(b *testing.B, endpoints []string, opts []client.Option) *client.Limiter {
-	c, err := client.New(endpoints, opts...)
-	if err != nil {
-		b.Fatal(err)
-	}
-	b.Cleanup(func() {
-		if err := c.Close(context.WithoutCancel(b.Context())); err != nil {
-			b.Error(err)
-		}
-	})
-	if _, err := c.PutBudget(b.Context(), budget.Budget{Name: "local", Limits: []budget.Limit{{
+	c := connectLeased(b, endpoints, opts...)
+	put(b, c, budget.Budget{Name: "local", Limits: []budget.Limit{{
 		Metric: "requests", Kind: budget.KindWindow, Amount: budget.MaxAmount, Per: 24 * time.Hour,
-	}}}); err != nil {
-		b.Fatal(err)
-	}
+	}}})
 	l, err := c.Limiter(b.Context(), "local")
 	if err != nil {
 		b.Fatal(err)

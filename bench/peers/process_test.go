@@ -2,7 +2,6 @@ package peers
 
 import (
 	"context"
-	"net"
 	"os/exec"
 	"testing"
 	"time"
@@ -21,20 +20,6 @@ func installed(b *testing.B, program, how string) string {
 			program, how)
 	}
 	return path
-}
-
-// freeAddress returns an address that nobody listens on.
-func freeAddress(b *testing.B) string {
-	b.Helper()
-	var config net.ListenConfig
-	l, err := config.Listen(b.Context(), "tcp", "127.0.0.1:0")
-	if err != nil {
-		b.Fatal(err)
-	}
-	if err := l.Close(); err != nil {
-		b.Fatal(err)
-	}
-	return l.Addr().String()
 }
 
 // start starts a program, which is killed at the benchmark's end.

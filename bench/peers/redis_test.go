@@ -11,6 +11,8 @@ import (
 
 	"github.com/go-redis/redis_rate/v10"
 	"github.com/redis/go-redis/v9"
+
+	"github.com/leased-io/leased/internal/testcluster"
 )
 
 // plentyPerSec is a limit that nobody here reaches.
@@ -41,7 +43,7 @@ func BenchmarkRedis(b *testing.B) {
 // startRedis starts a server on a free port, with its files in a directory of its own.
 func startRedis(b *testing.B, args []string) string {
 	program := installed(b, "redis-server", "apt-get install redis-server")
-	address := freeAddress(b)
+	address := testcluster.ReserveAddress(b)
 	_, port, err := net.SplitHostPort(address)
 	if err != nil {
 		b.Fatal(err)

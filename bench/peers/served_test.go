@@ -164,10 +164,8 @@ func leasedReplicas(b *testing.B, ask func(*client.Limiter) replica) (all []repl
 	endpoints := startLeased(b)
 	for range replicas {
 		c := connectLeased(b, endpoints)
-		if _, err := c.PutBudget(b.Context(), budget.Budget{Name: "served", Limits: []budget.Limit{{
-			Metric: "requests", Amount: servedAmount, Per: servedPer}}}); err != nil {
-			b.Fatal(err)
-		}
+		put(b, c, budget.Budget{Name: "served", Limits: []budget.Limit{{
+			Metric: "requests", Amount: servedAmount, Per: servedPer}}})
 		l, err := c.Limiter(b.Context(), "served")
 		if err != nil {
 			b.Fatal(err)
@@ -175,20 +173,6 @@ func leasedReplicas(b *testing.B, ask func(*client.Limiter) replica) (all []repl
 		all = append(all, ask(l))
 	}
 	return all
-}
-
-func connectLeased(b *testing.B, endpoints []string) *client.Client {
-	b.Helper()
-	c, err := client.New(endpoints)
-	if err != nil {
-		b.Fatal(err)
-	}
-	b.Cleanup(func() {
-		if err := c.Close(context.WithoutCancel(b.Context())); err != nil {
-			b.Error(err)
-		}
-	})
-	return c
 }
 
 // countInWindow counts a request in a window that begins with the first one.
@@ -225,10 +209,8 @@ func BenchmarkComeback(b *testing.B) {
 	var took []time.Duration
 	for b.Loop() {
 		name := "comeback-" + time.Now().Format("150405.000")
-		if _, err := rich.PutBudget(b.Context(), budget.Budget{Name: name, Limits: []budget.Limit{{
-			Metric: "requests", Amount: waiting, Per: time.Hour}}}); err != nil {
-			b.Fatal(err)
-		}
+		put(b, rich, budget.Budget{Name: name, Limits: []budget.Limit{{
+			Metric: "requests", Amount: waiting, Per: time.Hour}}})
 		all, err := rich.Limiter(b.Context(), name)
 		if err != nil {
 			b.Fatal(err)

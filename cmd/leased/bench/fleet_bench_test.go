@@ -1,19 +1,15 @@
 package bench
 
 import (
-	"context"
 	"fmt"
 	"io"
-	"log/slog"
 	"testing"
 	"time"
 
-	"github.com/leased-io/leased/client"
+	"github.com/leased-io/leased/client/admin"
 	"github.com/leased-io/leased/cmd/leased/demo"
+	"github.com/leased-io/leased/core/budget"
 )
-
-// The nodes of the test binary log as "leased serve" does with --log-level warn.
-func init() { slog.SetDefault(slog.New(slog.DiscardHandler)) }
 
 // fleetRun is how long one row of the fleet's table is measured: some windows.
 const fleetRun = 2 * time.Second
@@ -58,24 +54,13 @@ func BenchmarkFleet(b *testing.B) {
 }
 
 func benchFleet(b *testing.B, cluster *nodes, cfg Config) {
-	policy := cfg.policy()
-	admin, err := client.New(cluster.endpoints())
-	if err != nil {
-		b.Fatal(err)
-	}
-	if _, err := admin.PutBudget(b.Context(), policy); err != nil {
-		b.Fatal(err)
-	}
-	f, err := demo.OpenFleet(b.Context(), cfg.fleet(cluster.endpoints(), policy.Name, "", ""))
+	policy := putPolicy(b, cluster, cfg)
+	f, err := demo.OpenFleet(b.Context(), cfg.fleet(cluster.endpoints, policy.Name, "", ""))
 	if err != nil {
 		b.Fatal(err)
 	}
 	defer func() {
-		ctx := context.WithoutCancel(b.Context())
-		if err := f.Close(ctx); err != nil {
-			b.Error(err)
-		}
-		if err := admin.Close(ctx); err != nil {
+		if err := f.Close(b.Context()); err != nil {
 			b.Error(err)
 		}
 	}()
@@ -95,6 +80,20 @@ func benchFleet(b *testing.B, cluster *nodes, cfg Config) {
 		}
 	}
 	reportFleet(b, cfg, sum, cpu)
+}
+
+// putPolicy creates the budget that cfg loads.
+func putPolicy(b *testing.B, cluster *nodes, cfg Config) budget.Budget {
+	policy := cfg.policy()
+	operator, err := admin.New(cluster.endpoints)
+	if err != nil {
+		b.Fatal(err)
+	}
+	defer operator.Close()
+	if _, err := operator.PutBudget(b.Context(), policy); err != nil {
+		b.Fatal(err)
+	}
+	return policy
 }
 
 func nodesCPU(b *testing.B, cluster *nodes) time.Duration {

@@ -13,7 +13,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/cmd/leased/demo"
 )
 
@@ -87,7 +86,7 @@ type limiters struct {
 // startLimiters runs a process until the benchmark ends; it has opened its limiters then.
 func startLimiters(b *testing.B, cfg Config, endpoints []string, budget string) *limiters {
 	b.Helper()
-	l := &limiters{cmd: exec.CommandContext(context.Background(), testNode(b)[0], "limit",
+	l := &limiters{cmd: exec.CommandContext(context.Background(), os.Args[0], "limit",
 		"--endpoints", strings.Join(endpoints, ","), "--budget", budget,
 		"--limiters", fmt.Sprint(cfg.Limiters), "--rate", fmt.Sprint(cfg.Rate),
 		"--duration", cfg.Duration.String())}
@@ -125,20 +124,12 @@ func (l *limiters) hear(b *testing.B) []byte {
 
 // benchProcesses loads limiters that are spread over processes of the operating system.
 func benchProcesses(b *testing.B, cluster *nodes, cfg Config, processes int) {
-	policy := cfg.policy()
-	admin, err := client.New(cluster.endpoints())
-	if err != nil {
-		b.Fatal(err)
-	}
-	defer admin.Close(context.WithoutCancel(b.Context())) //nolint:errcheck // it holds nothing
-	if _, err := admin.PutBudget(b.Context(), policy); err != nil {
-		b.Fatal(err)
-	}
+	policy := putPolicy(b, cluster, cfg)
 	one := cfg
 	one.Limiters, one.Rate = cfg.Limiters/processes, cfg.Rate/processes
 	all := make([]*limiters, processes)
 	for i := range all {
-		all[i] = startLimiters(b, one, cluster.endpoints(), policy.Name)
+		all[i] = startLimiters(b, one, cluster.endpoints, policy.Name)
 	}
 	for _, l := range all {
 		l.hear(b)

@@ -16,10 +16,8 @@ const (
 	setupTimeout = 30 * time.Second
 	// lookEvery is how often the run is looked at.
 	lookEvery = 250 * time.Millisecond
-	// findTimeout bounds the question who leads, before the kill, and findEvery is the pause before it
-	// is asked again.
-	findTimeout = 3 * time.Second
-	findEvery   = 20 * time.Millisecond
+	// findEvery is the pause between two queries for the leader, before the kill.
+	findEvery = 20 * time.Millisecond
 	// columns is how many slices of time the plot shows.
 	columns = 60
 )
@@ -60,46 +58,46 @@ func (s *stage) play(ctx context.Context) (err error) {
 			return err
 		}
 		defer func() { err = errors.Join(err, s.nodes.stop()) }()
-		endpoints = s.nodes.endpoints()
+		endpoints = s.nodes.endpoints
 	}
-	admin, err := s.cfg.connect(endpoints)
+	operator, err := s.cfg.connect(endpoints)
 	if err != nil {
 		return err
 	}
-	err = s.withBudget(ctx, admin, endpoints)
+	err = s.withBudget(ctx, operator, endpoints)
 	closing, cancel := context.WithTimeout(context.WithoutCancel(ctx), stopTimeout)
 	defer cancel()
-	return errors.Join(err, admin.Close(closing))
+	return errors.Join(err, operator.Close(closing))
 }
 
 // withBudget creates the budget, loads it, and deletes it where the cluster is another's.
 func (s *stage) withBudget(
-	ctx context.Context, admin *client.Client, endpoints []string,
+	ctx context.Context, operator *client.Client, endpoints []string,
 ) (err error) {
 	setup, cancel := context.WithTimeout(ctx, setupTimeout)
 	defer cancel()
-	if _, err := admin.PutBudget(setup, s.policy); err != nil {
+	if _, err := operator.Admin().PutBudget(setup, s.policy); err != nil {
 		return err
 	}
 	if s.nodes == nil {
 		defer func() {
 			stopping, cancel := context.WithTimeout(context.WithoutCancel(ctx), stopTimeout)
 			defer cancel()
-			err = errors.Join(err, admin.DeleteBudget(stopping, s.policy.Name))
+			err = errors.Join(err, operator.Admin().DeleteBudget(stopping, s.policy.Name))
 		}()
 	}
 	s.fleet, err = demo.OpenFleet(setup, s.cfg.fleet(endpoints, s.policy.Name, s.dir, s.run))
 	if err != nil {
 		return err
 	}
-	s.perform(ctx, admin)
+	s.perform(ctx, operator)
 	closing, cancel := context.WithTimeout(context.WithoutCancel(ctx), stopTimeout)
 	defer cancel()
 	return s.fleet.Close(closing)
 }
 
 // perform sends the load and watches it until its time is up, or ctx ends.
-func (s *stage) perform(ctx context.Context, admin *client.Client) {
+func (s *stage) perform(ctx context.Context, operator *client.Client) {
 	s.load = newLoad(s.cfg, columns)
 	sent := s.fleet.Calls()
 	cpu, known := s.coordinatorCPU()
@@ -110,7 +108,7 @@ func (s *stage) perform(ctx context.Context, admin *client.Client) {
 		defer close(done)
 		s.load.drive(ctx, s.fleet.Limiters, s.cfg.Duration)
 	}()
-	s.watch(ctx, admin, started, done)
+	s.watch(ctx, operator, started, done)
 	s.interrupted = ctx.Err() != nil
 
 	now := s.fleet.Calls()
@@ -122,7 +120,7 @@ func (s *stage) perform(ctx context.Context, admin *client.Client) {
 
 // watch shows the load until it is done, and kills the leader half-way.
 func (s *stage) watch(
-	ctx context.Context, admin *client.Client, started time.Time, done <-chan struct{},
+	ctx context.Context, operator *client.Client, started time.Time, done <-chan struct{},
 ) {
 	tick := time.NewTicker(lookEvery)
 	defer tick.Stop()
@@ -132,7 +130,7 @@ func (s *stage) watch(
 		select {
 		case <-aim.C:
 			if s.cfg.Kill {
-				s.killLeader(ctx, admin, started)
+				s.killLeader(ctx, operator, started)
 			}
 		case <-tick.C:
 		case <-done:
@@ -147,13 +145,13 @@ func (s *stage) watch(
 
 // killLeader kills the leader's process. If none is known within the time, none is killed, and
 // the report says so.
-func (s *stage) killLeader(ctx context.Context, admin *client.Client, started time.Time) {
-	within, cancel := context.WithTimeout(ctx, findTimeout)
+func (s *stage) killLeader(ctx context.Context, operator *client.Client, started time.Time) {
+	within, cancel := context.WithTimeout(ctx, electTimeout)
 	defer cancel()
 	again := time.NewTicker(findEvery)
 	defer again.Stop()
 	for within.Err() == nil { // while leadership changes, a node may name no leader
-		members, err := admin.Members(within)
+		members, err := operator.Admin().Members(within)
 		if err != nil {
 			return
 		}
