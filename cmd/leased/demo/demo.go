@@ -203,6 +203,6 @@ func putBudget(ctx context.Context, endpoints []string, b budget.Budget) error {
 	if err != nil {
 		return err
 	}
-	_, err = c.PutBudget(ctx, b)
+	_, err = c.Admin().PutBudget(ctx, b)
 	return errors.Join(err, c.Close(ctx))
 }

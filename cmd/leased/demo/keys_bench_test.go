@@ -9,6 +9,7 @@ import (
 
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/internal/testcluster"
 )
 
 const (
@@ -30,28 +31,12 @@ func BenchmarkManyKeys(b *testing.B) {
 
 func playManyKeys(b *testing.B) {
 	ctx := b.Context()
-	nodes, err := startCluster(ctx, 3, "", "keys")
-	if err != nil {
-		b.Fatal(err)
-	}
-	defer func() {
-		if err := nodes.stop(b.Context()); err != nil {
-			b.Error(err)
-		}
-	}()
-	c, err := client.New(nodes.endpoints())
-	if err != nil {
-		b.Fatal(err)
-	}
-	limit := budget.Limit{
-		Metric: "requests", Kind: budget.KindWindow, Amount: 10_000, Per: time.Hour,
-	}
-	_, err = c.PutBudget(ctx, budget.Budget{
-		Name: "users", Keyed: true, Limits: []budget.Limit{limit},
-	})
-	if err != nil {
-		b.Fatal(err)
-	}
+	nodes := testcluster.New(b, testcluster.Config{
+		Mode: testcluster.Loopback, Nodes: 3, Failover: true})
+	defer nodes.Close()
+	nodes.Put(budget.Budget{Name: "users", Keyed: true, Limits: []budget.Limit{
+		{Metric: "requests", Kind: budget.KindWindow, Amount: 10_000, Per: time.Hour}}})
+	c := nodes.Client()
 	var before runtime.MemStats
 	runtime.GC()
 	runtime.ReadMemStats(&before)
@@ -95,7 +80,7 @@ func sweep(b *testing.B, k *client.KeyedLimiter, keys []string) {
 	for range keyCallers {
 		callers.Go(func() {
 			for key := range next {
-				if err := k.WaitKey(b.Context(), key, 1); err != nil {
+				if err := k.For(key).Wait(b.Context(), 1); err != nil {
 					b.Error(err)
 				}
 			}

@@ -20,8 +20,8 @@ const (
 	// setupTimeout bounds the creation of the budget and of the limiters.
 	setupTimeout = 10 * time.Second
 	// overtime is how much longer than its duration the traffic may last, so that the run does
-	// not end in the middle of the failover.
-	overtime = 5 * time.Second
+	// not end before the kill or in the middle of the failover.
+	overtime = electTimeout
 	// perProcess is how many limiters share a client, as those of one process would.
 	perProcess = 10
 )
@@ -154,8 +154,11 @@ func (s *stage) perform(ctx context.Context, rng *rand.Rand) error {
 // timeIsUp reports whether the traffic is to end.
 func (s *stage) timeIsUp() bool {
 	into := time.Since(s.started)
-	if s.kill == nil || into >= s.cfg.Duration+overtime {
+	switch {
+	case !s.cfg.Kill || into >= s.cfg.Duration+overtime:
 		return into >= s.cfg.Duration
+	case s.kill == nil:
+		return false
 	}
 	_, granting := s.ledger.Failover(s.kill.at)
 	return into >= s.cfg.Duration && granting
