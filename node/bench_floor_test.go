@@ -31,12 +31,13 @@ func bareRaft(b *testing.B) *raft.Raft {
 	var members raft.Configuration
 	nodes := make([]*Node, servers)
 	for i := range servers {
-		cfg := localConfig(b, fmt.Sprintf("r%d", i+1))
+		cfg := DefaultConfig()
+		cfg.ID, cfg.DataDir = fmt.Sprintf("r%d", i+1), b.TempDir()
 		n := &Node{cfg: cfg, id: cfg.ID, log: slog.New(slog.NewTextHandler(io.Discard, nil))}
 		if err := n.openStores(b.Context()); err != nil {
 			b.Fatal(err)
 		}
-		lis, err := listen(b.Context(), "raft", flagRaft, cfg.ListenRaft)
+		lis, err := listen(b.Context(), "raft", flagRaft, "127.0.0.1:0")
 		if err != nil {
 			b.Fatal(err)
 		}

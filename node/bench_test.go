@@ -3,10 +3,7 @@ package node
 import (
 	"context"
 	"fmt"
-	"io"
-	"log/slog"
 	"testing"
-	"time"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials"
@@ -81,35 +78,15 @@ type acquirer interface {
 		*leasedv1.AcquireBatchResponse, error)
 }
 
-// benchCluster starts nodes on loopback and returns the leader.
+// benchCluster starts nodes on loopback with the production timeouts, and returns the leader.
 func benchCluster(b *testing.B, nodes int, changes ...func(*Config)) *Node {
 	b.Helper()
-	var all []*Node
-	for i := range nodes {
-		cfg := localConfig(b, fmt.Sprintf("n%d", i+1))
-		cfg.Logger = slog.New(slog.NewTextHandler(io.Discard, nil))
-		cfg.BootstrapExpect = nodes
-		if nodes > 1 {
-			cfg.ListenGossip = "127.0.0.1:0"
-		}
-		if i > 0 {
-			cfg.Join = []string{all[0].GossipAddr()}
-		}
+	c := NewLoopback(b, LoopbackConfig{Nodes: nodes, Failover: true, Configure: func(cfg *Config) {
 		for _, change := range changes {
-			change(&cfg)
+			change(cfg)
 		}
-		all = append(all, startLocal(b, cfg))
-	}
-	var leader *Node
-	eventually(b, 15*time.Second, "a leader", func() bool {
-		for _, n := range all {
-			if n.IsLeader() {
-				leader = n
-			}
-		}
-		return leader != nil
-	})
-	return leader
+	}})
+	return c.Node(c.Leader())
 }
 
 // dialNode connects as a few clients would.

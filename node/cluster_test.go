@@ -154,12 +154,7 @@ func TestSnapshots(t *testing.T) {
 		})
 		leader := c.leader("")
 		h := openHolder(t, leader, 1000)
-		var away string
-		for id := range c.nodes {
-			if id != leader.ID() {
-				away = id
-			}
-		}
+		away := c.followersOf(leader)[0]
 		c.cut(away)
 		for range 200 {
 			propose(t, leader, h.ask(1))

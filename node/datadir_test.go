@@ -1,15 +1,11 @@
 package node
 
 import (
-	"context"
-	"errors"
-	"log/slog"
 	"os"
 	"path/filepath"
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
 	"github.com/leased-io/leased/node/internal/raftio"
 )
@@ -48,74 +44,4 @@ func TestAdviceKeepsTheDirectory(t *testing.T) {
 			t.Errorf("%v: got %q", err, advice)
 		}
 	}
-}
-
-// TestEmptiedDiskTakesNoPart: a member that comes back on an empty data directory under its id is
-// no member: it would vote without knowing what it has acknowledged. Removed, it may join anew.
-func TestEmptiedDiskTakesNoPart(t *testing.T) {
-	warned := make(chan string, 16)
-	configs, nodes := map[string]Config{}, map[string]*Node{}
-	var join []string
-	for _, id := range []string{"n1", "n2", "n3"} {
-		cfg := localConfig(t, id)
-		cfg.ListenGossip, cfg.BootstrapExpect, cfg.Join = "127.0.0.1:0", 3, join
-		cfg.Logger = slog.New(slog.NewTextHandler(noPartWriter(warned), nil))
-		configs[id], nodes[id] = cfg, startLocal(t, cfg)
-		join = append(join, nodes[id].GossipAddr())
-	}
-	var leader *Node
-	eventually(t, realPatience, "a leader", func() bool {
-		for _, n := range nodes {
-			if n.IsLeader() {
-				leader = n
-			}
-		}
-		return leader != nil
-	})
-	for id, n := range nodes {
-		if n != leader {
-			n.Kill()
-			if err := os.RemoveAll(configs[id].DataDir); err != nil {
-				t.Fatal(err)
-			}
-			cfg := configs[id]
-			cfg.BootstrapExpect, cfg.Join = 0, join
-			nodes[id] = startLocal(t, cfg)
-			break
-		}
-	}
-	select {
-	case <-warned:
-	case <-time.After(realPatience):
-		t.Fatal("nobody says that the member lost its disk")
-	}
-	ctx, cancel := context.WithTimeout(t.Context(), realPatience)
-	defer cancel()
-	for id, n := range nodes {
-		if n.raft.LastIndex() > 0 {
-			continue
-		}
-		if n.raft.Stats()["num_peers"] != "0" {
-			t.Errorf("%s, on an empty disk, has heard of the cluster: %v", id, n.raft.Stats())
-		}
-		for err := errors.New(""); err != nil && ctx.Err() == nil; {
-			_, err = service{leader}.RemoveMember(ctx, id)
-		}
-	}
-	if ctx.Err() != nil {
-		t.Error("it cannot be removed")
-	}
-}
-
-// noPartWriter passes on the warnings of members that lost their disks.
-type noPartWriter chan<- string
-
-func (w noPartWriter) Write(line []byte) (int, error) {
-	if strings.Contains(string(line), "has another data directory") {
-		select {
-		case w <- string(line):
-		default: // one is enough
-		}
-	}
-	return len(line), nil
 }

@@ -65,10 +65,8 @@ func TestAFailedDiskEndsTheNode(t *testing.T) {
 			leader := c.leader("")
 			h := openHolder(t, leader, 100)
 			victim := leader
-			for id, n := range c.nodes {
-				if !leads && id != leader.ID() {
-					victim = n
-				}
+			if !leads {
+				victim = c.nodes[c.followersOf(leader)[0]]
 			}
 			disks[victim.ID()].fails.Store(1)
 			if leads {

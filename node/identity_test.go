@@ -3,12 +3,9 @@ package node
 import (
 	"context"
 	"io"
-	"io/fs"
 	"log/slog"
 	"net"
 	"net/http"
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -83,7 +80,6 @@ func TestNewcomerBelongsToOneCluster(t *testing.T) {
 // own, if that one's gossip came before it had looked at its log.
 func TestAFounderJoinsNobody(t *testing.T) {
 	cfg := localConfig(t, "n1")
-	cfg.BootstrapExpect = 1
 	n := &Node{cfg: cfg, log: cfg.Logger, stopFollow: make(chan struct{}), stopLook: func() {},
 		hard: make(chan struct{}), done: make(chan struct{})}
 	defer n.unwind()
@@ -126,91 +122,12 @@ func TestEarlierStateOfADirectory(t *testing.T) {
 	}
 }
 
-// TestClonedDirectory: a copy of a member's data directory, started while the member runs, changes
-// nothing for the others. With both votes, a candidate could win that lacks committed entries.
-func TestClonedDirectory(t *testing.T) {
-	nodes, configs, join := map[string]*Node{}, map[string]Config{}, []string(nil)
-	for _, id := range []string{"n1", "n2", "n3"} {
-		cfg := localConfig(t, id)
-		cfg.ListenGossip, cfg.BootstrapExpect, cfg.Join = "127.0.0.1:0", 3, join
-		configs[id], nodes[id] = cfg, startLocal(t, cfg)
-		join = append(join, nodes[id].GossipAddr())
-	}
-	var leader, follower *Node
-	eventually(t, realPatience, "a leader whose cluster has an id that all know", func() bool {
-		leader, follower = nil, nil
-		for _, n := range nodes {
-			if cluster, _ := n.identity.clusterIDs(); cluster == "" {
-				return false
-			}
-			if n.IsLeader() {
-				leader = n
-			} else {
-				follower = n
-			}
-		}
-		return leader != nil && follower != nil
-	})
-	clone := configs[follower.ID()]
-	clone.DataDir = filepath.Join(t.TempDir(), "clone")
-	copyRunning(t, configs[follower.ID()].DataDir, clone.DataDir)
-	clone.BootstrapExpect, clone.Join = 0, join
-	copied := startLocal(t, clone)
-	eventually(t, realPatience, "the copy to be refused", func() bool {
-		copied.identity.mu.Lock()
-		life := copied.identity.life
-		copied.identity.mu.Unlock()
-		for _, n := range nodes {
-			n.identity.mu.Lock()
-			refused := n.identity.copies[life]
-			n.identity.mu.Unlock()
-			if refused {
-				return true
-			}
-		}
-		return false
-	})
-	for _, s := range leader.members.configuration() {
-		if at := raftio.ParseAddress(string(s.Address)).HostPort; at == copied.RaftAddr() {
-			t.Errorf("the copy took the place of member %s", s.ID)
-		}
-	}
-	if copied.IsLeader() || !leader.IsLeader() {
-		t.Error("the copy changed who leads")
-	}
-}
-
-// copyRunning copies the data directory of a node that runs, as a snapshot of its disk would.
-func copyRunning(t *testing.T, from, to string) {
-	t.Helper()
-	err := filepath.WalkDir(from, func(path string, d fs.DirEntry, err error) error {
-		if err != nil {
-			return err
-		}
-		target := filepath.Join(to, strings.TrimPrefix(path, from))
-		if d.IsDir() {
-			return os.MkdirAll(target, 0o700)
-		}
-		data, err := os.ReadFile(path)
-		if err != nil {
-			return err
-		}
-		return os.WriteFile(target, data, 0o600)
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
 // TestProbes: a node without a leader is live and not ready.
 func TestProbes(t *testing.T) {
 	cfg := localConfig(t, "n1")
 	cfg.ListenGossip, cfg.BootstrapExpect, cfg.ListenHTTP = "127.0.0.1:0", 3, "127.0.0.1:0"
 	alone := startLocal(t, cfg)
-	cfg = localConfig(t, "n2")
-	cfg.BootstrapExpect, cfg.ListenHTTP = 1, "127.0.0.1:0"
-	leader := startLocal(t, cfg)
-	eventually(t, realPatience, "a leader", leader.IsLeader)
+	leader := startSingle(t, serveHTTP)
 	for _, tt := range []struct {
 		node *Node
 		path string
@@ -237,10 +154,7 @@ func TestProbes(t *testing.T) {
 // TestClientsAreRefusedAboveTheBound: clients that take all connections are refused, and the
 // members go on calling each other.
 func TestClientsAreRefusedAboveTheBound(t *testing.T) {
-	cfg := localConfig(t, "n1")
-	cfg.BootstrapExpect, cfg.MaxConnections = 1, 2
-	n := startLocal(t, cfg)
-	eventually(t, realPatience, "a leader", n.IsLeader)
+	n := startSingle(t, func(cfg *Config) { cfg.MaxConnections = 2 })
 	var open []net.Conn
 	for i := range 3 {
 		conn, err := net.Dial("tcp", n.APIAddr())
@@ -273,30 +187,25 @@ func TestClientsAreRefusedAboveTheBound(t *testing.T) {
 	})
 }
 
-// TestIPv6: nodes find each other and elect a leader on IPv6 addresses.
-func TestIPv6(t *testing.T) {
-	if lis, err := net.Listen("tcp", "[::1]:0"); err != nil {
-		t.Skipf("this machine has no IPv6: %v", err)
-	} else {
-		_ = lis.Close()
+// TestGreetingSupersedes: an old greeting must not replace what gossip has said since.
+func TestGreetingSupersedes(t *testing.T) {
+	of := func(raft string, starts uint64, gossip string) member {
+		return member{gossip: gossip, meta: meta{Raft: raft, Starts: starts}}
 	}
-	var nodes []*Node
-	for _, id := range []string{"n1", "n2", "n3"} {
-		cfg := localConfig(t, id)
-		cfg.ListenAPI, cfg.ListenRaft, cfg.ListenGossip = "[::1]:0", "[::1]:0", "[::1]:0"
-		cfg.BootstrapExpect = 3
-		if len(nodes) > 0 {
-			cfg.Join = []string{nodes[0].GossipAddr()}
+	greeting := of("d1@h:1", 5, "h:3")
+	for name, tt := range map[string]struct {
+		known member
+		want  bool
+	}{
+		"unknown":           {member{}, true},
+		"earlier start":     {of("d1@g:1", 4, "g:3"), true},
+		"replaced disk":     {of("d0@g:1", 9, "g:3"), true},
+		"no gossip address": {of("d1@h:1", 5, ""), true},
+		"same start":        {of("d1@h:1", 5, "h:3"), false},
+		"later start":       {of("d1@i:1", 6, "i:3"), false},
+	} {
+		if got := supersedes(greeting, tt.known); got != tt.want {
+			t.Errorf("%s: got %v, want %v", name, got, tt.want)
 		}
-		nodes = append(nodes, startLocal(t, cfg))
 	}
-	eventually(t, realPatience, "a leader that all know", func() bool {
-		for _, n := range nodes {
-			if _, api := n.Leader(); api == "" {
-				return false
-			}
-		}
-		return true
-	})
-	clientOf(t, nodes[0]).put("b", 10)
 }

@@ -65,9 +65,7 @@ func TestMalformedGossip(t *testing.T) {
 	if err := lzw.NewWriter(&nothing, lzw.LSB, 8).Close(); err != nil {
 		t.Fatal(err)
 	}
-	cfg := localConfig(t, "n1")
-	cfg.BootstrapExpect, cfg.ListenGossip = 1, "127.0.0.1:0"
-	n := startLocal(t, cfg)
+	n := startSingle(t, nil)
 	for name, message := range map[string]string{
 		"a short list of versions": pushPull + "\x82\xa5Nodes\x01\xa4Join\xc3" +
 			"\x83\xa4Name\xa1x\xa5State\x02\xa3Vsn\xa3\x01\x05\x02",

@@ -2,14 +2,11 @@ package node
 
 import (
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
-
-	"github.com/leased-io/leased/fsm"
 )
 
 // TestADirectoryKeepsItsLogStore: a node that starts again finds what it had, and with the other
@@ -19,8 +16,7 @@ func TestADirectoryKeepsItsLogStore(t *testing.T) {
 		LogStoreBolt: LogStoreWAL, LogStoreWAL: LogStoreBolt,
 	} {
 		t.Run(has, func(t *testing.T) {
-			cfg := localConfig(t, "n1")
-			cfg.BootstrapExpect = 1
+			cfg := localConfig(t, "") // the directory keeps the generated id
 			cfg.LogStore = has
 			n := startLocal(t, cfg)
 			c := clientOf(t, n)
@@ -38,61 +34,20 @@ func TestADirectoryKeepsItsLogStore(t *testing.T) {
 				t.Errorf("%q does not name the directory and --log-store=%s", err, has)
 			}
 			cfg.LogStore = has
-			again := clientOf(t, startLocal(t, cfg)).acquire(s, 1, 10)
+			restarted := startLocal(t, cfg)
+			c = clientOf(t, restarted)
+			again := c.acquire(s, 1, 10)
 			if len(again.GetGrants()) != 1 ||
 				again.GetGrants()[0].GetLease() != before.GetGrants()[0].GetLease() {
 				t.Errorf("got %v after the restart, want what was granted: %v", again, before)
 			}
+			if used := c.used("b"); used != 10 || restarted.ID() != n.ID() {
+				t.Errorf("node %s has used %d, want node %s and 10", restarted.ID(), used, n.ID())
+			}
+			if err := restarted.Stop(t.Context()); err != nil {
+				t.Error(err)
+			}
 		})
-	}
-}
-
-// TestWALOverAGap: a server that was sent a snapshot goes on appending after it, and does so when
-// it is started again.
-func TestWALOverAGap(t *testing.T) {
-	var cfgs []Config
-	var nodes []*Node
-	for _, id := range []string{"n1", "n2", "n3"} {
-		cfg := localConfig(t, id)
-		cfg.LogStore = LogStoreWAL
-		cfg.BootstrapExpect = 3
-		cfg.ListenGossip = "127.0.0.1:0"
-		cfg.SnapshotInterval, cfg.SnapshotThreshold = minHeartbeat, 64
-		cfg.TrailingLogs = MinTrailingLogs
-		if len(nodes) > 0 {
-			cfg.Join = []string{nodes[0].GossipAddr()}
-		}
-		cfgs, nodes = append(cfgs, cfg), append(nodes, startLocal(t, cfg))
-	}
-	leading := func() int { // on a slow machine not always the same
-		leader := -1
-		eventually(t, realPatience, "a leader", func() bool {
-			leader = slices.IndexFunc(nodes, (*Node).IsLeader)
-			return leader >= 0
-		})
-		return leader
-	}
-	away := (leading() + 1) % len(nodes)
-	other := nodes[(away+1)%len(nodes)]
-	cfgs[away].Join = []string{other.GossipAddr()}
-	propose := func(entries int) {
-		for range entries {
-			retry(t, func() (fsm.Result, error) {
-				return service{nodes[leading()]}.Propose(t.Context(),
-					fsm.Command{Return: &fsm.Return{Session: 1}})
-			})
-		}
-	}
-	for range 2 {
-		nodes[away].Kill()
-		propose(MinTrailingLogs + 100)
-		nodes[away] = startLocal(t, cfgs[away])
-		caughtUp := func() bool {
-			return nodes[away].Status().Applied >= other.Status().Applied
-		}
-		eventually(t, realPatience, "what was missed", caughtUp)
-		propose(10)
-		eventually(t, realPatience, "what came since", caughtUp)
 	}
 }
 

@@ -23,10 +23,7 @@ import (
 // TestMetrics: what a node tells Prometheus has the form that is usual there, says what was decided
 // and how much of a budget is used, and leaves out budgets with keys.
 func TestMetrics(t *testing.T) {
-	cfg := localConfig(t, "n1")
-	cfg.BootstrapExpect, cfg.ListenHTTP = 1, "127.0.0.1:0"
-	n := startLocal(t, cfg)
-	eventually(t, realPatience, "a leader", n.IsLeader)
+	n := startSingle(t, serveHTTP)
 	requests := []budget.Limit{{Metric: "requests", Amount: 500, Per: time.Minute}}
 	for _, c := range []fsm.Command{
 		{PutBudget: &fsm.PutBudget{Budget: budget.Budget{Name: "llm", Limits: requests}}},

@@ -62,12 +62,7 @@ func TestOverview(t *testing.T) {
 			t.Errorf("found %+v", d)
 		}
 
-		var follower *Node
-		for id, n := range c.nodes {
-			if id != leader.ID() {
-				follower = n
-			}
-		}
+		follower := c.nodes[c.followersOf(leader)[0]]
 		c.converged()
 		d = overviewOf(t, follower, "")
 		if len(d.Limits) != 1 || d.Limits[0].Used != 80 || len(d.Holders) != 1 || len(d.Denials) != 0 {
@@ -88,10 +83,7 @@ func TestOverview(t *testing.T) {
 
 // TestPageIsServed: the page, its data, and nothing else are below /, and only to be read.
 func TestPageIsServed(t *testing.T) {
-	cfg := localConfig(t, "n1")
-	cfg.BootstrapExpect, cfg.ListenHTTP = 1, "127.0.0.1:0"
-	n := startLocal(t, cfg)
-	eventually(t, realPatience, "a leader", n.IsLeader)
+	n := startSingle(t, serveHTTP)
 	keyed := budget.Budget{Name: "users", Keyed: true,
 		Limits: []budget.Limit{{Metric: "requests", Amount: 500, Per: time.Minute}}}
 	propose(t, n, fsm.Command{PutBudget: &fsm.PutBudget{Budget: keyed}})

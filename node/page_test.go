@@ -22,12 +22,8 @@ import (
 // TestPageAsksWhoLooks: the page's data is for whom a token names, in plain text on this machine
 // and by TLS from anywhere, and the probes are for everybody as before.
 func TestPageAsksWhoLooks(t *testing.T) {
-	cfg := localConfig(t, "n1")
-	cfg.BootstrapExpect, cfg.ListenHTTP = 1, "127.0.0.1:0"
-	cfg.TLSDir = certstest.Member(t, "127.0.0.1")
-	n := startLocal(t, cfg)
-	eventually(t, realPatience, "the latest rules",
-		func() bool { return n.rules() == fsm.LatestVersion })
+	certDir := certstest.Member(t, "127.0.0.1")
+	n := startSingle(t, func(cfg *Config) { cfg.ListenHTTP, cfg.TLSDir = "127.0.0.1:0", certDir })
 	for _, name := range []string{"team-a", "team-b"} {
 		propose(t, n, fsm.Command{PutBudget: &fsm.PutBudget{Budget: budget.Budget{Name: name,
 			Limits: []budget.Limit{{Metric: "requests", Amount: 5, Per: time.Minute}}}}})
@@ -39,11 +35,11 @@ func TestPageAsksWhoLooks(t *testing.T) {
 		{Name: "idle", Tokens: token("t-idle")}}}})
 
 	roots := x509.NewCertPool()
-	ca, err := os.ReadFile(filepath.Join(cfg.TLSDir, certs.CAFile))
+	ca, err := os.ReadFile(filepath.Join(certDir, certs.CAFile))
 	if err != nil || !roots.AppendCertsFromPEM(ca) {
 		t.Fatal("no CA", err)
 	}
-	browser := &http.Client{Timeout: 10 * time.Second,
+	browser := &http.Client{Timeout: realPatience,
 		Transport:     &http.Transport{TLSClientConfig: &tls.Config{RootCAs: roots}},
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
 	t.Cleanup(browser.CloseIdleConnections)

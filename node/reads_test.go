@@ -79,12 +79,7 @@ func TestOnlyVotersConfirmReads(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startVirtual(t, 3, nil)
 		leader := c.leader("")
-		var others []string
-		for id := range c.nodes {
-			if id != leader.ID() {
-				others = append(others, id)
-			}
-		}
+		others := c.followersOf(leader)
 		if err := leader.raft.DemoteVoter(raft.ServerID(others[0]), 0, 0).Error(); err != nil {
 			t.Fatal(err)
 		}

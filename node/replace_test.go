@@ -77,12 +77,7 @@ func TestRemoveIsRefused(t *testing.T) {
 		c := startFounders(t, 3, NewDirectory(), nil)
 		c.voters("n1", "n2", "n3")
 		leader := c.leader("").ID()
-		var others []string
-		for id := range c.nodes {
-			if id != leader {
-				others = append(others, id)
-			}
-		}
+		others := c.followersOf(c.nodes[leader])
 		c.kill(others[0])
 		pass(time.Second)
 		for _, id := range []string{others[1], leader} {

@@ -2,7 +2,6 @@ package node
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -53,17 +52,6 @@ func (c *virtualCluster) diverge(id string, amount budget.Credits) *Node {
 		}
 		return c.start(id)
 	}
-}
-
-// followersOf returns the ids of the nodes other than leader, sorted.
-func (c *virtualCluster) followersOf(leader *Node) (ids []string) {
-	for id := range c.nodes {
-		if id != leader.ID() {
-			ids = append(ids, id)
-		}
-	}
-	slices.Sort(ids)
-	return ids
 }
 
 // makeLeader transfers leadership to a node, and returns when Raft has elected it.

@@ -80,12 +80,7 @@ func TestLostAnswerAfterSnapshot(t *testing.T) {
 		})
 		leader := c.leader("")
 		h := openHolder(t, leader, 1000)
-		var away string
-		for id := range c.nodes {
-			if id != leader.ID() {
-				away = id
-			}
-		}
+		away := c.followersOf(leader)[0]
 		l.mu.Lock()
 		l.to = raft.ServerID(away)
 		l.mu.Unlock()
@@ -114,7 +109,6 @@ func TestLostAnswerAfterSnapshot(t *testing.T) {
 func TestStalledSnapshot(t *testing.T) {
 	cfg := localConfig(t, "n1")
 	cfg.BootstrapExpect, cfg.ListenGossip = 3, "127.0.0.1:0" // it follows, in an empty cluster
-	cfg.HeartbeatTimeout, cfg.LeaderLeaseTimeout = 50*time.Millisecond, 50*time.Millisecond
 	n := startLocal(t, cfg)
 	sender := func() raftio.Transport {
 		lis, err := listen(t.Context(), "raft", flagRaft, "127.0.0.1:0")

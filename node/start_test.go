@@ -19,14 +19,12 @@ func TestStartErrors(t *testing.T) {
 	defer taken.Close()
 	busy := taken.Addr().String()
 	running := localConfig(t, "running")
-	running.BootstrapExpect = 1
 	startLocal(t, running)
 	file := filepath.Join(t.TempDir(), "file")
 	if err := os.WriteFile(file, nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
 	other := localConfig(t, "other")
-	other.BootstrapExpect = 1
 	startLocal(t, other).Kill()
 
 	for _, tc := range []struct {
@@ -53,7 +51,6 @@ func TestStartErrors(t *testing.T) {
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			cfg := localConfig(t, "n1")
-			cfg.BootstrapExpect = 1
 			tc.change(&cfg)
 			n, err := Start(t.Context(), cfg)
 			if err == nil {
@@ -75,9 +72,7 @@ func TestStartErrors(t *testing.T) {
 func TestStartIsCancelled(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	cfg := localConfig(t, "n1")
-	cfg.BootstrapExpect = 1
-	if n, err := Start(ctx, cfg); err == nil {
+	if n, err := Start(ctx, localConfig(t, "n1")); err == nil {
 		n.Kill()
 		t.Fatal("started")
 	}
@@ -85,9 +80,7 @@ func TestStartIsCancelled(t *testing.T) {
 
 // TestListenerFails: a node that can no longer serve ends by itself, and says why.
 func TestListenerFails(t *testing.T) {
-	cfg := localConfig(t, "n1")
-	cfg.BootstrapExpect = 1
-	n := startLocal(t, cfg)
+	n := startLocal(t, localConfig(t, "n1"))
 	if n.Err() != nil {
 		t.Errorf("a running node has failed: %v", n.Err())
 	}

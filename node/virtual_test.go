@@ -189,6 +189,17 @@ func (c *virtualCluster) leader(but string) *Node {
 	return leader
 }
 
+// followersOf returns the ids of the nodes other than leader, sorted.
+func (c *virtualCluster) followersOf(leader *Node) (ids []string) {
+	for id := range c.nodes {
+		if id != leader.ID() {
+			ids = append(ids, id)
+		}
+	}
+	slices.Sort(ids)
+	return ids
+}
+
 // converged waits until all nodes have applied the same entries to the same effect.
 func (c *virtualCluster) converged() {
 	c.t.Helper()

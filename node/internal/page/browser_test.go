@@ -1,3 +1,5 @@
+//go:build nightly
+
 package page
 
 import (
@@ -5,7 +7,6 @@ import (
 	"context"
 	"encoding/base64"
 	"encoding/json"
-	"flag"
 	"fmt"
 	"io"
 	"os"
@@ -15,8 +16,6 @@ import (
 	"testing"
 	"time"
 )
-
-var inBrowser = flag.Bool("browser", false, "look at the page in Chromium: make page")
 
 // browser is a headless Chromium with one tab, which is told what to do by the DevTools protocol
 // over two pipes.
@@ -40,9 +39,6 @@ type answer struct {
 // openBrowser skips the test unless it was asked for, and there is a Chromium.
 func openBrowser(t *testing.T) *browser {
 	t.Helper()
-	if !*inBrowser {
-		t.Skip("looks at the page in Chromium: make page")
-	}
 	path, err := exec.LookPath("chromium")
 	if err != nil {
 		t.Skip("there is no chromium on PATH: install Debian's package of that name")

@@ -60,16 +60,7 @@ func TestVotesAreForOneDisk(t *testing.T) {
 	voter, at := newTestTransport(t, "theirs")
 	done := make(chan struct{})
 	defer close(done)
-	go func() {
-		for {
-			select {
-			case rpc := <-voter.Consumer():
-				rpc.Respond(&raft.RequestVoteResponse{Granted: true}, nil)
-			case <-done:
-				return
-			}
-		}
-	}()
+	go grant(voter.Consumer(), done)
 	candidate, _ := newTestTransport(t, "ours")
 	for address, want := range map[string]bool{
 		"theirs@" + at: true, at: true, "others@" + at: false, "their@" + at: false,

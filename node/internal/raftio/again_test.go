@@ -6,22 +6,24 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
+
+	"github.com/leased-io/leased/internal/nodeproc"
 )
 
 // TestVotesAfterARestart: a request for a vote was lost, and with it the election, when the
 // connection that raft had kept was from before the voter's restart.
 func TestVotesAfterARestart(t *testing.T) {
 	candidate, _ := newTestTransport(t, "ours")
-	lis, err := net.Listen("tcp", "127.0.0.1:0")
+	port, err := nodeproc.Reserve(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}
-	at := lis.Addr().String()
+	defer port.Release() //nolint:errcheck // the test is over
+	at := port.Address
 	for life := range 3 {
-		if life > 0 {
-			if lis, err = net.Listen("tcp", at); err != nil {
-				t.Fatal(err)
-			}
+		lis, err := net.Listen("tcp", at)
+		if err != nil {
+			t.Fatal(err)
 		}
 		voter := NewTransport(NewConns(lis, Address{"theirs", at}, anyone{}), hclog.NewNullLogger())
 		done := make(chan struct{})
