@@ -166,7 +166,7 @@ func TestAnswersLeadBack(t *testing.T) {
 // TestPagesMayReadRefusals: a browser hid them from a page of another origin, whose user read that
 // the network had failed.
 func TestPagesMayReadRefusals(t *testing.T) {
-	d := newWorld(t, provider.Config{}).door(func(c *gateway.Config) { c.MaxWait = 0 })
+	d := newWorld(t, provider.Config{}).door(maxWait(0))
 	d.empty()
 	for path, want := range map[string]int{chat: 429, "/v1/new": 404} {
 		resp, _ := d.call(path, `{"model":"m","max_tokens":100}`, "Origin: http://app")

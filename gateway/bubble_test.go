@@ -3,9 +3,6 @@ package gateway_test
 import (
 	"cmp"
 	"context"
-	"io"
-	"net/http"
-	"net/url"
 	"strconv"
 	"strings"
 	"testing"
@@ -45,16 +42,17 @@ func TestWhatTakesLong(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				aDay := []budget.Limit{{Metric: "tokens", Amount: tokensAnHour, Per: 24 * time.Hour}}
-				fleet := clienttest.NewCoordinator(budget.Budget{Name: "team", Limits: aDay},
-					budget.Budget{Name: "user", Parent: "team", Limits: aDay},
-					budget.Budget{Name: "tokyo", Limits: []budget.Limit{{Metric: "tokens",
-						Amount: tokensAnHour, Align: budget.AlignDay, Zone: "Asia/Tokyo"}}})
-				defer fleet.Close()
-				g := inBubble(t, fleet, tt.budget, 0, provider.Answer{Before: thinks})
+				w := newPipedWorld(t, always(provider.Answer{Before: thinks}))
+				w.fleet.Put(budget.Budget{Name: "team", Limits: aDay})
+				w.fleet.Put(budget.Budget{Name: "user", Parent: "team", Limits: aDay})
+				w.fleet.Put(budget.Budget{Name: "tokyo", Limits: []budget.Limit{{Metric: "tokens",
+					Amount: tokensAnHour, Align: budget.AlignDay, Zone: "Asia/Tokyo"}}})
+				w.budget = tt.budget
+				d := w.door(maxWait(0), withoutAdmin)
 				if tt.exhaust != "" {
-					fleet.Exhaust(tt.exhaust)
+					w.fleet.Exhaust(tt.exhaust)
 				}
-				resp, text := ask(t, g)
+				resp, text := d.call(chat, stream)
 				if resp.StatusCode != tt.status || !strings.Contains(text, tt.mentions) {
 					t.Errorf("got %s %s", resp.Status, text)
 				}
@@ -96,12 +94,11 @@ func TestNobodyWaitsInVain(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				fleet := clienttest.NewCoordinator(aDay)
-				defer fleet.Close()
-				g := inBubble(t, fleet, "llm", gateway.DefaultMaxWait, provider.Answer{})
-				tt.begin(fleet)
+				w := newPipedWorld(t, provider.Config{}, func(b *budget.Budget) { *b = aDay })
+				d := w.door(withoutAdmin)
+				tt.begin(w.fleet)
 				began := time.Now()
-				resp, text := ask(t, g)
+				resp, text := d.call(chat, stream)
 				if resp.StatusCode != tt.status || !strings.Contains(text, tt.mentions) ||
 					(resp.Header.Get("X-Should-Retry") == "") != tt.retry {
 					t.Errorf("got %s %v %s", resp.Status, resp.Header, text)
@@ -114,39 +111,5 @@ func TestNobodyWaitsInVain(t *testing.T) {
 	}
 }
 
-// inBubble returns a gateway before a provider that gives one answer to all calls.
-func inBubble(t *testing.T, fleet *clienttest.Coordinator, budget string, wait time.Duration,
-	a provider.Answer,
-) http.Handler {
-	t.Helper()
-	config := gateway.DefaultConfig()
-	config.Upstream, config.MaxWait = &url.URL{Scheme: "http", Host: "provider"}, wait
-	config.Base = provider.Pipe(t, provider.New(always(a)))
-	of("openai")(&config)
-	var err error
-	if config.Limiter, err = fleet.Client().Limiter(t.Context(), budget); err != nil {
-		t.Fatal(err)
-	}
-	g, err := gateway.New(config)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return g
-}
-
-// ask calls a gateway for a stream, and returns the whole answer.
-func ask(t *testing.T, g http.Handler) (*http.Response, string) {
-	t.Helper()
-	r, _ := http.NewRequestWithContext(t.Context(), http.MethodPost, "http://gateway"+chat,
-		strings.NewReader(stream))
-	resp, err := provider.Pipe(t, g).RoundTrip(r)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer resp.Body.Close()
-	text, err := io.ReadAll(resp.Body)
-	if err != nil {
-		t.Errorf("%v behind %s", err, text)
-	}
-	return resp, string(text)
-}
+// withoutAdmin gives a gateway a limiter only, and no client for the admin API.
+func withoutAdmin(c *gateway.Config) { c.Client = nil }

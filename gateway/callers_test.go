@@ -8,6 +8,7 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/leased-io/leased/gateway"
 	"github.com/leased-io/leased/test/provider"
@@ -71,62 +72,67 @@ func TestTheProvidersKeyDoesNotComeBack(t *testing.T) {
 // TestEachHasItsOwnAccount, and one who does not say who he is has one, too: an administrator's key
 // once went past all limits.
 func TestEachHasItsOwnAccount(t *testing.T) {
-	const small, large = `{"model":"gpt-4o","max_tokens":100}`, `{"model":"gpt-4o","max_tokens":29000}`
-	for _, tt := range []struct {
-		each, path       string
-		one, same, other []string
-	}{
-		{"key", chat, []string{"Authorization: Bearer sk-1"}, []string{"X-Api-Key: sk-1"},
-			[]string{"Authorization: Bearer sk-2"}},
-		{"key", chat, nil, []string{"X-Other: x"}, []string{"Authorization: Bearer sk-2"}},
-		{"header:x-team", chat, []string{"X-Team: red"}, []string{"X-Team: red", "X-Api-Key: y"},
-			[]string{"X-Team: blue"}},
-		{"header:x-team", chat, nil, []string{"X-Team: a\tb"}, []string{"X-Team: blue"}},
-	} {
-		var log bytes.Buffer
-		w := newWorld(t, always(provider.Answer{Input: 10_000, Output: 10_000}), keyed)
-		d := w.door(each(tt.each), func(c *gateway.Config) {
-			c.MaxWait = 0
-			c.Logger = slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelDebug}))
-		})
-		for _, call := range []struct {
-			body    string
-			headers []string
-			want    int
-		}{{small, tt.one, 200}, {large, tt.same, 429}, {large, tt.other, 200}} {
-			if resp, text := d.call(tt.path, call.body, call.headers...); resp.StatusCode != call.want {
-				t.Errorf("%s: %q got %s %s, want %d", tt.each, call.headers, resp.Status, text, call.want)
+	synctest.Test(t, func(t *testing.T) {
+		const small = `{"model":"gpt-4o","max_tokens":100}`
+		const large = `{"model":"gpt-4o","max_tokens":29000}`
+		for _, tt := range []struct {
+			each, path       string
+			one, same, other []string
+		}{
+			{"key", chat, []string{"Authorization: Bearer sk-1"}, []string{"X-Api-Key: sk-1"},
+				[]string{"Authorization: Bearer sk-2"}},
+			{"key", chat, nil, []string{"X-Other: x"}, []string{"Authorization: Bearer sk-2"}},
+			{"header:x-team", chat, []string{"X-Team: red"}, []string{"X-Team: red", "X-Api-Key: y"},
+				[]string{"X-Team: blue"}},
+			{"header:x-team", chat, nil, []string{"X-Team: a\tb"}, []string{"X-Team: blue"}},
+		} {
+			var log bytes.Buffer
+			w := newPipedWorld(t, always(provider.Answer{Input: 10_000, Output: 10_000}), keyed)
+			d := w.door(each(tt.each), func(c *gateway.Config) {
+				c.MaxWait = 0
+				c.Logger = slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelDebug}))
+			})
+			for _, call := range []struct {
+				body    string
+				headers []string
+				want    int
+			}{{small, tt.one, 200}, {large, tt.same, 429}, {large, tt.other, 200}} {
+				if resp, text := d.call(tt.path, call.body, call.headers...); resp.StatusCode != call.want {
+					t.Errorf("%s: %q got %s %s, want %d", tt.each, call.headers, resp.Status, text, call.want)
+				}
+			}
+			if strings.Contains(log.String(), "sk-") {
+				t.Errorf("the log has a key: %s", &log)
+			}
+			for _, r := range w.provider.Requests() {
+				if r.Header.Get("X-Team") != "" {
+					t.Error("the provider is told of a team")
+				}
 			}
 		}
-		if strings.Contains(log.String(), "sk-") {
-			t.Errorf("the log has a key: %s", &log)
-		}
-		for _, r := range w.provider.Requests() {
-			if r.Header.Get("X-Team") != "" {
-				t.Error("the provider is told of a team")
-			}
-		}
-	}
+	})
 }
 
 // TestEachModelHasItsOwnAccount, wherever its name is.
 func TestEachModelHasItsOwnAccount(t *testing.T) {
-	w := newWorld(t, always(provider.Answer{Input: 10_000, Output: 10_000}), keyed)
-	d := w.door(each("model"), func(c *gateway.Config) { c.MaxWait = 0 })
-	for _, call := range []struct {
-		path, body string
-		want       int
-	}{
-		{chat, `{"messages":[],"model":"gpt-4o-2024-08-06","max_tokens":9}`, 200},
-		{"/openai/deployments/gpt-4o/chat/completions", `{"max_tokens":29000}`, 429},
-		{"/v1beta/models/gpt-4o:generateContent", `{"generationConfig":{"maxOutputTokens":29000}}`, 429},
-		{chat, `{"messages":[],"model":"o3","max_tokens":29000}`, 200},
-		{chat, `{"messages":[],"max_tokens":29000}`, 200}, // is said to be unknown
-	} {
-		if resp, text := d.call(call.path, call.body); resp.StatusCode != call.want {
-			t.Errorf("%s %s: got %s %s, want %d", call.path, call.body, resp.Status, text, call.want)
+	synctest.Test(t, func(t *testing.T) {
+		w := newPipedWorld(t, always(provider.Answer{Input: 10_000, Output: 10_000}), keyed)
+		d := w.door(each("model"), maxWait(0))
+		for _, call := range []struct {
+			path, body string
+			want       int
+		}{
+			{chat, `{"messages":[],"model":"gpt-4o-2024-08-06","max_tokens":9}`, 200},
+			{"/openai/deployments/gpt-4o/chat/completions", `{"max_tokens":29000}`, 429},
+			{"/v1beta/models/gpt-4o:generateContent", `{"generationConfig":{"maxOutputTokens":29000}}`, 429},
+			{chat, `{"messages":[],"model":"o3","max_tokens":29000}`, 200},
+			{chat, `{"messages":[],"max_tokens":29000}`, 200}, // is said to be unknown
+		} {
+			if resp, text := d.call(call.path, call.body); resp.StatusCode != call.want {
+				t.Errorf("%s %s: got %s %s, want %d", call.path, call.body, resp.Status, text, call.want)
+			}
 		}
-	}
+	})
 }
 
 // TestSignedCallsAreRefusedWithTheReason: the signature covers the gateway's address.

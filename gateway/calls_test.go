@@ -11,6 +11,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/leased-io/leased/core/budget"
@@ -53,27 +54,29 @@ func TestEveryAPIPaysWhatItUses(t *testing.T) {
 // TestOneBudgetForAllGateways: a limit for each process is a limit times the processes, and one
 // that counts after the answer lets every burst through.
 func TestOneBudgetForAllGateways(t *testing.T) {
-	w := newWorld(t, always(provider.Answer{Input: 100, Output: 900}))
-	const waits = gateway.WaitHeader + ": 1s"
-	doors := []*door{w.door(), w.door(), w.door()}
-	var calls sync.WaitGroup
-	var passed atomic.Int64
-	for i := range 90 {
-		calls.Go(func() {
-			resp, text := doors[i%len(doors)].call(chat, `{"model":"m","max_tokens":990}`, waits)
-			switch resp.StatusCode {
-			case http.StatusOK:
-				passed.Add(1)
-			case http.StatusTooManyRequests:
-			default:
-				t.Errorf("got %s %s", resp.Status, text)
-			}
-		})
-	}
-	calls.Wait()
-	if r := w.provider.Report(); r.Tokens > tokensAnHour || passed.Load() < 10 {
-		t.Errorf("%d calls have passed, with %d tokens of %d", passed.Load(), r.Tokens, tokensAnHour)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		w := newPipedWorld(t, always(provider.Answer{Input: 100, Output: 900}))
+		const waits = gateway.WaitHeader + ": 1s"
+		doors := []*door{w.door(), w.door(), w.door()}
+		var calls sync.WaitGroup
+		var passed atomic.Int64
+		for i := range 90 {
+			calls.Go(func() {
+				resp, text := doors[i%len(doors)].call(chat, `{"model":"m","max_tokens":990}`, waits)
+				switch resp.StatusCode {
+				case http.StatusOK:
+					passed.Add(1)
+				case http.StatusTooManyRequests:
+				default:
+					t.Errorf("got %s %s", resp.Status, text)
+				}
+			})
+		}
+		calls.Wait()
+		if r := w.provider.Report(); r.Tokens > tokensAnHour || passed.Load() < 10 {
+			t.Errorf("%d calls have passed, with %d tokens of %d", passed.Load(), r.Tokens, tokensAnHour)
+		}
+	})
 }
 
 // TestFreeCallsPassAnEmptyBudget: agents count tokens 50 times as they start, and a file of batch
@@ -81,9 +84,7 @@ func TestOneBudgetForAllGateways(t *testing.T) {
 func TestFreeCallsPassAnEmptyBudget(t *testing.T) {
 	w := newWorld(t, provider.Config{})
 	d := w.door()
-	if err := d.limiter.WaitCost(t.Context(), map[string]int64{"tokens": tokensAnHour}); err != nil {
-		t.Fatal(err)
-	}
+	d.empty()
 	for _, c := range [][2]string{{"/v1/models", ""}, {"/v1/messages/count_tokens", "{}"},
 		{"/v1/batches", "{}"}} {
 		if resp, text := d.call(c[0], c[1]); resp.StatusCode != 200 {
@@ -144,29 +145,31 @@ func TestTheGatewayTriesOnce(t *testing.T) {
 
 // TestEveryLayerMustGrant, and the refusal names the one that binds.
 func TestEveryLayerMustGrant(t *testing.T) {
-	w := newWorld(t, provider.Config{})
-	parent := w.budget
-	w.budget, w.keyed = parent+"-each", true
-	w.put(budget.Budget{Name: w.budget, Keyed: true, Parent: parent,
-		Limits: []budget.Limit{{Metric: "tokens", Amount: 20_000, Per: time.Hour}}})
-	d := w.door(each("key"), func(c *gateway.Config) { c.MaxWait = 0 })
-	want := func(status, tokens int, key, says string) {
-		t.Helper()
-		resp, text := d.call(chat, fmt.Sprintf(`{"model":"m","max_tokens":%d}`, tokens),
-			"Authorization: Bearer "+key)
-		if resp.StatusCode != status || !strings.Contains(text, says) {
-			t.Errorf("%s: got %s %s", key, resp.Status, text)
+	synctest.Test(t, func(t *testing.T) {
+		w := newPipedWorld(t, provider.Config{})
+		parent := w.budget
+		w.budget, w.keyed = parent+"-each", true
+		w.fleet.Put(budget.Budget{Name: w.budget, Keyed: true, Parent: parent,
+			Limits: []budget.Limit{{Metric: "tokens", Amount: 20_000, Per: time.Hour}}})
+		d := w.door(each("key"), maxWait(0))
+		want := func(status, tokens int, key, says string) {
+			t.Helper()
+			resp, text := d.call(chat, fmt.Sprintf(`{"model":"m","max_tokens":%d}`, tokens),
+				"Authorization: Bearer "+key)
+			if resp.StatusCode != status || !strings.Contains(text, says) {
+				t.Errorf("%s: got %s %s", key, resp.Status, text)
+			}
 		}
-	}
-	want(200, 10, "a", "")
-	others, err := w.client.Limiter(t.Context(), parent)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := others.WaitCost(t.Context(), map[string]int64{"tokens": 15_000}); err != nil {
-		t.Fatal(err)
-	}
-	want(429, 19_000, "b", fmt.Sprintf(`of budget \"%s\"`, parent))
+		want(200, 10, "a", "")
+		others, err := w.client.Limiter(t.Context(), parent)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := others.WaitCost(t.Context(), map[string]int64{"tokens": 15_000}); err != nil {
+			t.Fatal(err)
+		}
+		want(429, 19_000, "b", fmt.Sprintf(`of budget \"%s\"`, parent))
+	})
 }
 
 // TestAnAnswerMayBeginBeforeItsCallHasEnded: Go's server closed the body of the call then, and one
@@ -183,7 +186,7 @@ func TestAnAnswerMayBeginBeforeItsCallHasEnded(t *testing.T) {
 	}))
 	defer upstream.Close()
 	w.upstream, _ = url.Parse(upstream.URL)
-	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	body, rest := io.Pipe()
 	r, err := http.NewRequestWithContext(ctx, http.MethodPost, w.door().url+"/v1/files", body)

@@ -13,6 +13,7 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/leased-io/leased/test/provider"
@@ -28,19 +29,10 @@ func TestACallerThatLeavesStopsTheProvider(t *testing.T) {
 	}})
 	d := w.door()
 	for _, path := range []string{chat, "/v1/responses", "/v1/messages"} {
-		ctx, cancel := context.WithCancel(t.Context())
-		ended := make(chan error)
-		go func() {
-			resp, err := d.send(ctx, path, `{"model":"m","max_tokens":100}`)
-			if err == nil {
-				_ = resp.Body.Close()
-			}
-			ended <- err
-		}()
+		cancel := d.sendInBackground(path, `{"model":"m","max_tokens":100}`)
 		w.eventually(func() bool { return w.provider.Report().Open == 1 },
 			func() string { return "the provider was not called" })
-		cancel()
-		if err := <-ended; err == nil {
+		if cancel() == nil {
 			t.Errorf("%s: it was answered", path)
 		}
 		w.eventually(func() bool { return w.provider.Report().Open == 0 },
@@ -86,21 +78,23 @@ func TestAUsageBesideTheLastWordCounts(t *testing.T) {
 
 // TestWhatIsLeftFallsByWhatWasUsed: it stayed as it was, or fell by 1 a call.
 func TestWhatIsLeftFallsByWhatWasUsed(t *testing.T) {
-	w := newWorld(t, provider.Config{Answer: func(r provider.Request) provider.Answer {
-		if r.Model == "large" {
-			return provider.Answer{Input: 9000, Output: 1000}
+	synctest.Test(t, func(t *testing.T) {
+		w := newPipedWorld(t, provider.Config{Answer: func(r provider.Request) provider.Answer {
+			if r.Model == "large" {
+				return provider.Answer{Input: 9000, Output: 1000}
+			}
+			return provider.Answer{Input: 1, Output: 1}
+		}})
+		d := w.door()
+		left := func(model string) int {
+			resp, _ := d.call(chat, `{"model":"`+model+`","max_tokens":10}`)
+			n, _ := strconv.Atoi(resp.Header.Get("X-Ratelimit-Remaining-Tokens"))
+			return n
 		}
-		return provider.Answer{Input: 1, Output: 1}
-	}})
-	d := w.door()
-	left := func(model string) int {
-		resp, _ := d.call(chat, `{"model":"`+model+`","max_tokens":10}`)
-		n, _ := strconv.Atoi(resp.Header.Get("X-Ratelimit-Remaining-Tokens"))
-		return n
-	}
-	before := left("large")
-	w.eventually(func() bool { n := left("small"); return 0 < n && n <= before-9900 },
-		func() string { return "as much is left as before" })
+		before := left("large")
+		w.eventually(func() bool { n := left("small"); return 0 < n && n <= before-9900 },
+			func() string { return "as much is left as before" })
+	})
 }
 
 // TestOtherHeadersOfLimitsPass: agents show their users how much of a plan is left.
@@ -135,26 +129,28 @@ func TestAPackedErrorIsPackedOnce(t *testing.T) {
 // TestOneBudgetWhileGatewaysComeAndGo: what a gateway held that was killed is not spent again, and
 // a new one brings no limit of its own.
 func TestOneBudgetWhileGatewaysComeAndGo(t *testing.T) {
-	w := newWorld(t, always(provider.Answer{Input: 100, Output: 900}))
-	began, passed := time.Now(), 0
-	for refused := 0; refused < 3; {
-		d := w.door() // whose limiter nobody closes
-		for range 4 {
-			resp, text := d.call(chat, `{"model":"m","max_tokens":990}`, "X-Leased-Max-Wait: 0.2")
-			switch resp.StatusCode {
-			case http.StatusOK:
-				passed++
-			case http.StatusTooManyRequests:
-				refused++
-			default:
-				t.Fatalf("got %s %s", resp.Status, text)
+	synctest.Test(t, func(t *testing.T) {
+		w := newPipedWorld(t, always(provider.Answer{Input: 100, Output: 900}))
+		began, passed := time.Now(), 0
+		for refused := 0; refused < 3; {
+			d := w.door() // whose limiter nobody closes
+			for range 4 {
+				resp, text := d.call(chat, `{"model":"m","max_tokens":990}`, "X-Leased-Max-Wait: 0.2")
+				switch resp.StatusCode {
+				case http.StatusOK:
+					passed++
+				case http.StatusTooManyRequests:
+					refused++
+				default:
+					t.Fatalf("got %s %s", resp.Status, text)
+				}
 			}
 		}
-	}
-	r := w.provider.Report()
-	if r.Tokens > tokensAnHour || passed < 10 || time.Since(began) > time.Minute {
-		t.Errorf("%d calls have passed, with %d tokens of %d", passed, r.Tokens, tokensAnHour)
-	}
+		r := w.provider.Report()
+		if r.Tokens > tokensAnHour || passed < 10 || time.Since(began) > time.Minute {
+			t.Errorf("%d calls have passed, with %d tokens of %d", passed, r.Tokens, tokensAnHour)
+		}
+	})
 }
 
 // TestTheStatusCountsTheNamelessAndTheRepeated: nobody sees who has no account, nor what SDKs try

@@ -5,6 +5,7 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/leased-io/leased/core/budget"
@@ -55,75 +56,81 @@ func TestAnswersTellWhatIsLeft(t *testing.T) {
 // TestTheFleetPausesOneFamily: what one gateway is told holds for all of them, whatever accounts
 // they have, but for no other model and no other key.
 func TestTheFleetPausesOneFamily(t *testing.T) {
-	const mine, theirs = "Authorization: Bearer sk-1", "Authorization: Bearer sk-2"
-	for _, by := range []string{"", "model", "key"} {
-		w := newWorld(t, provider.Config{Answer: func(r provider.Request) provider.Answer {
-			if r.Model == "busy" && r.Header.Get("Authorization") == "Bearer sk-1" {
-				return provider.Answer{Status: 429, Header: http.Header{"Retry-After": {"60"}}, Body: "{}"}
+	synctest.Test(t, func(t *testing.T) {
+		const mine, theirs = "Authorization: Bearer sk-1", "Authorization: Bearer sk-2"
+		for _, by := range []string{"", "model", "key"} {
+			w := newPipedWorld(t, provider.Config{Answer: func(r provider.Request) provider.Answer {
+				if r.Model == "busy" && r.Header.Get("Authorization") == "Bearer sk-1" {
+					return provider.Answer{Status: 429, Header: http.Header{"Retry-After": {"60"}}, Body: "{}"}
+				}
+				return provider.Answer{}
+			}}, func(b *budget.Budget) { b.Keyed = by != "" })
+			accounts := func(c *gateway.Config) {
+				if by != "" {
+					each(by)(c)
+				}
 			}
-			return provider.Answer{}
-		}}, func(b *budget.Budget) { b.Keyed = by != "" })
-		accounts := func(c *gateway.Config) {
-			if by != "" {
-				each(by)(c)
+			for _, call := range []struct {
+				model, key string
+				want       int
+				reaches    bool // the provider
+			}{
+				{"busy", mine, 429, true}, {"busy-2026-01-01", mine, 429, false}, {"other", mine, 200, true},
+				{"busy", theirs, 200, true},
+			} {
+				before := len(w.provider.Requests())
+				resp, text := w.door(accounts).call(chat, `{"model":"`+call.model+`"}`, call.key,
+					gateway.WaitHeader+": 0.5")
+				reached := len(w.provider.Requests()) > before
+				if resp.StatusCode != call.want || reached != call.reaches {
+					t.Errorf("each %q: %s with %s got %s %s, and the provider a call: %t", by, call.model,
+						call.key, resp.Status, text, reached)
+				}
+				if after := resp.Header.Get("Retry-After"); !reached && (len(after) != 2 || after < "50") {
+					t.Errorf("each %q: it may try again in %s seconds, want some 60", by, after)
+				}
 			}
 		}
-		for _, call := range []struct {
-			model, key string
-			want       int
-			reaches    bool // the provider
-		}{
-			{"busy", mine, 429, true}, {"busy-2026-01-01", mine, 429, false}, {"other", mine, 200, true},
-			{"busy", theirs, 200, true},
-		} {
-			before := len(w.provider.Requests())
-			resp, text := w.door(accounts).call(chat, `{"model":"`+call.model+`"}`, call.key,
-				gateway.WaitHeader+": 0.5")
-			reached := len(w.provider.Requests()) > before
-			if resp.StatusCode != call.want || reached != call.reaches {
-				t.Errorf("each %q: %s with %s got %s %s, and the provider a call: %t", by, call.model,
-					call.key, resp.Status, text, reached)
-			}
-			if after := resp.Header.Get("Retry-After"); !reached && (len(after) != 2 || after < "50") {
-				t.Errorf("each %q: it may try again in %s seconds, want some 60", by, after)
-			}
-		}
-	}
+	})
 }
 
 // TestCountingTokensHasItsOwnLimit: agents do so 50 times in the first second, and a storm of it
 // locked out real calls.
 func TestCountingTokensHasItsOwnLimit(t *testing.T) {
-	w := newWorld(t, provider.Config{}, limited(budget.Limit{Metric: "counting_requests", Amount: 3,
-		Per: time.Hour}))
-	d := w.door(func(c *gateway.Config) { c.MaxWait = 0 })
-	if resp, text := d.call(chat, `{"model":"m"}`); resp.StatusCode != 200 {
-		t.Fatalf("got %s %s", resp.Status, text)
-	}
-	for i := range 5 {
-		resp, text := d.call("/v1/messages/count_tokens", `{"model":"m"}`)
-		if passes := i < 3; passes != (resp.StatusCode == 200) ||
-			!passes && !strings.Contains(text, "rate_limit_error") {
-			t.Errorf("count %d: got %s %s", i, resp.Status, text)
+	synctest.Test(t, func(t *testing.T) {
+		w := newPipedWorld(t, provider.Config{}, limited(budget.Limit{Metric: "counting_requests",
+			Amount: 3, Per: time.Hour}))
+		d := w.door(maxWait(0))
+		if resp, text := d.call(chat, `{"model":"m"}`); resp.StatusCode != 200 {
+			t.Fatalf("got %s %s", resp.Status, text)
 		}
-	}
-	if resp, text := d.call(chat, `{"model":"m"}`); resp.StatusCode != 200 {
-		t.Errorf("behind the storm: got %s %s", resp.Status, text)
-	}
+		for i := range 5 {
+			resp, text := d.call("/v1/messages/count_tokens", `{"model":"m"}`)
+			if passes := i < 3; passes != (resp.StatusCode == 200) ||
+				!passes && !strings.Contains(text, "rate_limit_error") {
+				t.Errorf("count %d: got %s %s", i, resp.Status, text)
+			}
+		}
+		if resp, text := d.call(chat, `{"model":"m"}`); resp.StatusCode != 200 {
+			t.Errorf("behind the storm: got %s %s", resp.Status, text)
+		}
+	})
 }
 
 // TestBatchJobsHaveAQueue beside the tokens of a minute, which none of them would ever fit.
 func TestBatchJobsHaveAQueue(t *testing.T) {
-	w := newWorld(t, provider.Config{}, limited(budget.Limit{Metric: "queued_kilotokens",
-		Kind: budget.KindSlots, Amount: 1000, Per: time.Minute}))
-	d := w.door(func(c *gateway.Config) { c.MaxWait = 100 * time.Millisecond })
-	if resp, text := d.call(chat, `{"model":"m"}`); resp.StatusCode != 200 {
-		t.Fatalf("got %s %s", resp.Status, text)
-	}
-	for _, want := range []int{200, 429} {
-		resp, text := d.call("/v1/batches", `{"input_file_id":"file-2400000"}`)
-		if resp.StatusCode != want {
-			t.Errorf("got %s %s, want %d", resp.Status, text, want)
+	synctest.Test(t, func(t *testing.T) {
+		w := newPipedWorld(t, provider.Config{}, limited(budget.Limit{Metric: "queued_kilotokens",
+			Kind: budget.KindSlots, Amount: 1000, Per: time.Minute}))
+		d := w.door(maxWait(100 * time.Millisecond))
+		if resp, text := d.call(chat, `{"model":"m"}`); resp.StatusCode != 200 {
+			t.Fatalf("got %s %s", resp.Status, text)
 		}
-	}
+		for _, want := range []int{200, 429} {
+			resp, text := d.call("/v1/batches", `{"input_file_id":"file-2400000"}`)
+			if resp.StatusCode != want {
+				t.Errorf("got %s %s, want %d", resp.Status, text, want)
+			}
+		}
+	})
 }

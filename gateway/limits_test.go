@@ -59,14 +59,7 @@ func TestOpenCallsAreBounded(t *testing.T) {
 		w.eventually(func() bool { return d.Gateway.Status().Open == 0 },
 			func() string { return "a call is open after it has ended" })
 	}
-	ctx, cancel := context.WithCancel(t.Context())
-	ended := make(chan struct{})
-	go func() {
-		defer close(ended)
-		if resp, err := d.send(ctx, chat, `{"model":"slow"}`); err == nil {
-			_ = resp.Body.Close()
-		}
-	}()
+	cancel := d.sendInBackground(chat, `{"model":"slow"}`)
 	w.eventually(func() bool { return d.Gateway.Status().Open == 1 },
 		func() string { return "no call is open" })
 	if resp, text := d.call(chat, `{"model":"m"}`); resp.StatusCode != 503 {
@@ -79,8 +72,7 @@ func TestOpenCallsAreBounded(t *testing.T) {
 	if resp, _ := d.call("/-/leased/ready", ""); resp.StatusCode != 503 {
 		t.Errorf("a gateway that stops is ready: %s", resp.Status)
 	}
-	cancel()
-	<-ended
+	_ = cancel() // it was never answered
 }
 
 // TestValidate: everything that is wrong is told at once, by the names of the fields.

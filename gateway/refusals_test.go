@@ -2,7 +2,6 @@ package gateway_test
 
 import (
 	"bytes"
-	"context"
 	"encoding/json"
 	"errors"
 	"log/slog"
@@ -11,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/leased-io/leased/gateway"
@@ -28,7 +28,7 @@ func (d *door) empty() {
 // TestRefusalsSpeakTheCallersDialect: SDKs cannot tell what another provider's error means, and try
 // three times within a millisecond if the time to wait is 0.
 func TestRefusalsSpeakTheCallersDialect(t *testing.T) {
-	d := newWorld(t, provider.Config{}).door(func(c *gateway.Config) { c.MaxWait = 0 })
+	d := newWorld(t, provider.Config{}).door(maxWait(0))
 	d.empty()
 	for path, want := range map[string]string{
 		chat:                               `"code":"rate_limit_exceeded"`,
@@ -51,17 +51,23 @@ func TestRefusalsSpeakTheCallersDialect(t *testing.T) {
 // TestCallersWaitAsLongAsTheySay, and no longer: balancers cut silent connections, the caller tries
 // again, and the old one would still wait.
 func TestCallersWaitAsLongAsTheySay(t *testing.T) {
-	d := newWorld(t, provider.Config{}).door()
-	d.empty()
-	for _, says := range []string{gateway.WaitHeader + ": 50ms", gateway.WaitHeader + ": 0.05",
-		"X-Stainless-Timeout: 1", "X-Server-Timeout: 1.05"} {
-		began := time.Now()
-		resp, text := d.call(chat, `{"model":"m","max_tokens":100}`, says)
-		if resp.StatusCode != http.StatusTooManyRequests || resp.Header.Get("Retry-After") == "" ||
-			time.Since(began) > 10*time.Second {
-			t.Errorf("%s: after %s got %s %s", says, time.Since(began), resp.Status, text)
+	synctest.Test(t, func(t *testing.T) {
+		d := newPipedWorld(t, provider.Config{}).door()
+		d.empty()
+		for says, longest := range map[string]time.Duration{
+			gateway.WaitHeader + ": 50ms": 50 * time.Millisecond,
+			gateway.WaitHeader + ": 0.05": 50 * time.Millisecond,
+			"X-Stainless-Timeout: 1":      500 * time.Millisecond,
+			"X-Server-Timeout: 1.05":      525 * time.Millisecond,
+		} {
+			began := time.Now()
+			resp, text := d.call(chat, `{"model":"m","max_tokens":100}`, says)
+			if resp.StatusCode != http.StatusTooManyRequests || resp.Header.Get("Retry-After") == "" ||
+				time.Since(began) > longest {
+				t.Errorf("%s: after %s got %s %s", says, time.Since(began), resp.Status, text)
+			}
 		}
-	}
+	})
 }
 
 // TestWhoLeavesTheQueueFreesItsPlace at once.
@@ -69,20 +75,11 @@ func TestWhoLeavesTheQueueFreesItsPlace(t *testing.T) {
 	w := newWorld(t, provider.Config{})
 	d := w.door()
 	d.empty()
-	ctx, cancel := context.WithCancel(t.Context())
-	ended := make(chan error)
-	go func() {
-		resp, err := d.send(ctx, chat, `{"model":"m","max_tokens":100}`)
-		if err == nil {
-			_ = resp.Body.Close()
-		}
-		ended <- err
-	}()
+	cancel := d.sendInBackground(chat, `{"model":"m","max_tokens":100}`)
 	w.eventually(
 		func() bool { return d.limiter.Status().Waiting == 1 && d.Gateway.Status().Waiting == 1 },
 		func() string { return "nobody waits" })
-	cancel()
-	if err := <-ended; err == nil {
+	if cancel() == nil {
 		t.Error("it was answered")
 	}
 	w.eventually(

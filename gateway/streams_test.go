@@ -12,7 +12,6 @@ import (
 
 	"golang.org/x/net/websocket"
 
-	"github.com/leased-io/leased/gateway"
 	"github.com/leased-io/leased/test/provider"
 )
 
@@ -30,7 +29,7 @@ func TestStreamsPassByteByByte(t *testing.T) {
 		c.Now = func() time.Time { return time.Unix(1e9, 0) } // which is in the answers
 		w := newWorld(t, c)
 		d := w.door()
-		straight := &door{world: w, url: w.upstream.String()}
+		straight := &door{world: w, via: direct, url: w.upstream.String()}
 		for path, body := range map[string]string{
 			chat:                           stream,
 			chat + "?x=a%2Fb":              `{"stream":true,"stream_options":{"include_usage":true}}`,
@@ -185,7 +184,7 @@ func TestAUsageThatCameCounts(t *testing.T) {
 // TestWebsocketsPayForEachAnswer: other proxies logged a usage of 0 for all of them.
 func TestWebsocketsPayForEachAnswer(t *testing.T) {
 	w := newWorld(t, always(provider.Answer{Input: 100, Output: 50}))
-	d := w.door(withKey("sk-ours"), func(c *gateway.Config) { c.MaxWait = 0 })
+	d := w.door(withKey("sk-ours"), maxWait(0))
 	config, err := websocket.NewConfig("ws"+strings.TrimPrefix(d.url, "http")+"/v1/responses", d.url)
 	if err != nil {
 		t.Fatal(err)

@@ -4,54 +4,28 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"log/slog"
 	"net/http"
 	"net/http/httptest"
 	"net/url"
 	"os"
 	"strings"
-	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/leased-io/leased/client"
+	"github.com/leased-io/leased/client/clienttest"
 	"github.com/leased-io/leased/client/llm/dialect"
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/gateway"
-	"github.com/leased-io/leased/node"
 	"github.com/leased-io/leased/test/provider"
 )
-
-// api is where the node is that has the budgets of all tests.
-var api string
 
 func TestMain(m *testing.M) {
 	if os.Getenv(loaderEnv) != "" {
 		runLoader()
 		return
 	}
-	os.Exit(withNode(m.Run))
-}
-
-func withNode(run func() int) int {
-	dir, err := os.MkdirTemp("", "gateway")
-	if err != nil {
-		panic(err)
-	}
-	defer os.RemoveAll(dir) //nolint:errcheck // it is a temporary one
-	cfg := node.DefaultConfig()
-	cfg.DataDir, cfg.BootstrapExpect, cfg.Logger = dir, 1, slog.New(slog.DiscardHandler)
-	cfg.ListenAPI, cfg.ListenRaft = "127.0.0.1:0", "127.0.0.1:0"
-	n, err := node.Start(context.Background(), cfg)
-	if err != nil {
-		panic(err)
-	}
-	api = n.APIAddr()
-	code := run()
-	if err := n.Stop(context.Background()); err != nil {
-		panic(err)
-	}
-	return code
+	os.Exit(m.Run())
 }
 
 // world is a budget of a thousand requests and 30,000 tokens an hour, and a provider.
@@ -61,32 +35,41 @@ type world struct {
 	keyed    bool
 	provider *provider.Server
 	upstream *url.URL
+	pipe     *http.Transport // to the provider; nil: all HTTP servers listen on sockets
+	fleet    *clienttest.Coordinator
 	client   *client.Client
 	doors    []*door
 }
-
-var budgets atomic.Int64
 
 const (
 	requestsAnHour = 1000
 	tokensAnHour   = 30_000
 )
 
+// newWorld returns a world whose provider and gateways listen on loopback sockets.
 func newWorld(t testing.TB, c provider.Config, change ...func(*budget.Budget)) *world {
 	t.Helper()
-	w := &world{t: t, budget: fmt.Sprint("b", budgets.Add(1)), provider: provider.New(c)}
+	w := newUnservedWorld(t, c, change)
 	server := httptest.NewServer(w.provider)
 	t.Cleanup(server.Close)
 	w.upstream, _ = url.Parse(server.URL)
-	var err error
-	if w.client, err = client.New([]string{api}); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		if err := w.client.Close(context.Background()); err != nil {
-			t.Error(err)
-		}
-	})
+	return w
+}
+
+// newPipedWorld returns a world without sockets, for a synctest bubble. Tests with short waits use
+// it, so that their outcome does not depend on the machine's speed.
+func newPipedWorld(t testing.TB, c provider.Config, change ...func(*budget.Budget)) *world {
+	t.Helper()
+	w := newUnservedWorld(t, c, change)
+	w.upstream, w.pipe = &url.URL{Scheme: "http", Host: "provider"}, provider.Pipe(t, w.provider)
+	return w
+}
+
+func newUnservedWorld(t testing.TB, c provider.Config, change []func(*budget.Budget)) *world {
+	t.Helper()
+	w := &world{t: t, budget: "llm", provider: provider.New(c), fleet: clienttest.NewCoordinator()}
+	t.Cleanup(w.fleet.Close)
+	w.client = w.fleet.Client()
 	b := budget.Budget{Name: w.budget, Limits: []budget.Limit{
 		{Metric: "requests", Amount: requestsAnHour, Per: time.Hour},
 		{Metric: "tokens", Amount: tokensAnHour, Per: time.Hour},
@@ -94,25 +77,19 @@ func newWorld(t testing.TB, c provider.Config, change ...func(*budget.Budget)) *
 	for _, f := range change {
 		f(&b)
 	}
-	w.put(b)
+	w.fleet.Put(b)
 	w.keyed = b.Keyed
 	return w
 }
 
 func keyed(b *budget.Budget) { b.Keyed = true }
 
-func (w *world) put(b budget.Budget) {
-	w.t.Helper()
-	if _, err := w.client.Admin().PutBudget(w.t.Context(), b); err != nil {
-		w.t.Fatal(err)
-	}
-}
-
 // door is one gateway.
 type door struct {
 	*world
 	*gateway.Gateway
 	url     string
+	via     http.RoundTripper // reaches url
 	limiter *client.Limiter
 }
 
@@ -135,6 +112,10 @@ func of(name string) func(*gateway.Config) {
 	}
 }
 
+func maxWait(d time.Duration) func(*gateway.Config) {
+	return func(c *gateway.Config) { c.MaxWait = d }
+}
+
 func withKey(key string) func(*gateway.Config) {
 	return func(c *gateway.Config) { c.Key = key }
 }
@@ -145,6 +126,9 @@ func (w *world) door(change ...func(*gateway.Config)) *door {
 	d := &door{world: w}
 	cfg := gateway.DefaultConfig()
 	cfg.Upstream, cfg.Client = w.upstream, w.client
+	if w.pipe != nil {
+		cfg.Base = w.pipe
+	}
 	of("openai")(&cfg)
 	var err error
 	if w.keyed {
@@ -162,9 +146,13 @@ func (w *world) door(change ...func(*gateway.Config)) *door {
 	if d.Gateway, err = gateway.New(cfg); err != nil {
 		w.t.Fatal(err)
 	}
-	server := httptest.NewServer(d)
-	w.t.Cleanup(server.Close)
-	d.url = server.URL
+	if w.pipe != nil {
+		d.url, d.via = "http://gateway", provider.Pipe(w.t, d)
+	} else {
+		server := httptest.NewServer(d)
+		w.t.Cleanup(server.Close)
+		d.url, d.via = server.URL, direct
+	}
 	w.doors = append(w.doors, d)
 	return d
 }
@@ -189,10 +177,24 @@ func (d *door) send(
 		name, value, _ := strings.Cut(h, ": ")
 		r.Header.Set(name, value)
 	}
-	return direct.RoundTrip(r) // which follows no redirect
+	return d.via.RoundTrip(r) // which follows no redirect
 }
 
 var direct = &http.Transport{DisableCompression: true}
+
+// sendInBackground sends a call, and returns a function that cancels it and returns its error.
+func (d *door) sendInBackground(path, body string) (cancel func() error) {
+	ctx, stop := context.WithCancel(d.t.Context())
+	ended := make(chan error, 1) // size 1: the test may have failed
+	go func() {
+		resp, err := d.send(ctx, path, body)
+		if err == nil {
+			_ = resp.Body.Close()
+		}
+		ended <- err
+	}()
+	return func() error { stop(); return <-ended }
+}
 
 // call sends a call and returns its whole answer.
 func (d *door) call(path, body string, headers ...string) (*http.Response, string) {
@@ -231,12 +233,12 @@ func (w *world) wantSpent(requests, tokens int64) {
 	})
 }
 
-// eventually fails the test unless something becomes true within some seconds.
+// eventually fails the test unless something becomes true within a minute.
 func (w *world) eventually(is func() bool, otherwise func() string) {
 	w.t.Helper()
 	tick := time.NewTicker(5 * time.Millisecond)
 	defer tick.Stop()
-	for end := time.Now().Add(10 * time.Second); !is(); <-tick.C {
+	for end := time.Now().Add(time.Minute); !is(); <-tick.C {
 		if time.Now().After(end) {
 			w.t.Fatal(otherwise())
 		}

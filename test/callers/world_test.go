@@ -6,7 +6,6 @@ package callers
 import (
 	"cmp"
 	"context"
-	"log/slog"
 	"net/http"
 	"net/http/httptest"
 	"net/url"
@@ -15,11 +14,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/leased-io/leased/client"
+	"github.com/leased-io/leased/client/clienttest"
 	"github.com/leased-io/leased/client/llm/dialect"
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/gateway"
-	"github.com/leased-io/leased/node"
 	"github.com/leased-io/leased/test/provider"
 )
 
@@ -61,30 +59,16 @@ func call(t *testing.T, name string, args ...string) {
 	t.Helper()
 	upstream := httptest.NewServer(provider.New(provider.Config{Answer: answer}))
 	defer upstream.Close()
-	cfg := node.DefaultConfig()
-	cfg.DataDir, cfg.BootstrapExpect, cfg.Logger = t.TempDir(), 1, slog.New(slog.DiscardHandler)
-	cfg.ListenAPI, cfg.ListenRaft = "127.0.0.1:0", "127.0.0.1:0"
-	n, err := node.Start(t.Context(), cfg)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer n.Stop(context.Background()) //nolint:errcheck // the test is over
-	c, err := client.New([]string{n.APIAddr()})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer c.Close(context.Background()) //nolint:errcheck // likewise
-	_, err = c.Admin().PutBudget(t.Context(), budget.Budget{Name: "llm", Limits: []budget.Limit{
+	coordinator := clienttest.NewCoordinator(budget.Budget{Name: "llm", Limits: []budget.Limit{
 		{Metric: "requests", Amount: 500, Per: time.Hour},
 		{Metric: "tokens", Amount: tokensPerHour, Per: time.Hour},
 	}})
-	if err != nil {
-		t.Fatal(err)
-	}
+	defer coordinator.Close()
 	config := gateway.DefaultConfig()
 	config.Upstream, _ = url.Parse(upstream.URL)
 	config.Provider, _ = dialect.Named("compatible")
-	if config.Limiter, err = c.Limiter(t.Context(), "llm"); err != nil {
+	var err error
+	if config.Limiter, err = coordinator.Client().Limiter(t.Context(), "llm"); err != nil {
 		t.Fatal(err)
 	}
 	g, err := gateway.New(config)

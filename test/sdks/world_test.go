@@ -2,7 +2,6 @@ package sdks
 
 import (
 	"context"
-	"log/slog"
 	"net/http"
 	"net/http/httptest"
 	"sync/atomic"
@@ -11,13 +10,13 @@ import (
 
 	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client"
+	"github.com/leased-io/leased/client/clienttest"
 	"github.com/leased-io/leased/client/llm"
 	"github.com/leased-io/leased/client/llm/dialect"
-	"github.com/leased-io/leased/node"
 	"github.com/leased-io/leased/test/provider"
 )
 
-// world is a node with a budget, a provider, and a process that calls it.
+// world is a coordinator with a budget, a provider, and a process that calls it.
 type world struct {
 	t         *testing.T
 	provider  *provider.Server
@@ -37,33 +36,20 @@ func (w *world) RoundTrip(r *http.Request) (*http.Response, error) {
 
 const tokensPerHour = 100_000
 
-// newWorld starts all on 127.0.0.1.
+// newWorld starts the provider on 127.0.0.1.
 func newWorld(t *testing.T, of string, answer func(provider.Request) provider.Answer) *world {
 	t.Helper()
 	w := &world{t: t, provider: provider.New(provider.Config{Answer: answer})}
 	server := httptest.NewServer(w.provider)
 	t.Cleanup(server.Close)
 	w.url = server.URL
-	config := node.DefaultConfig()
-	config.ID, config.DataDir, config.BootstrapExpect = "n1", t.TempDir(), 1
-	config.ListenAPI, config.ListenRaft = "127.0.0.1:0", "127.0.0.1:0"
-	config.Logger = slog.New(slog.DiscardHandler)
-	n, err := node.Start(t.Context(), config)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = n.Stop(context.Background()) })
-	if w.client, err = client.New([]string{n.APIAddr()}); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = w.client.Close(context.Background()) })
-	_, err = w.client.PutBudget(t.Context(), budget.Budget{Name: "llm", Limits: []budget.Limit{
+	coordinator := clienttest.NewCoordinator(budget.Budget{Name: "llm", Limits: []budget.Limit{
 		{Metric: "requests", Kind: budget.KindWindow, Amount: 1000, Per: time.Hour},
 		{Metric: "tokens", Kind: budget.KindWindow, Amount: tokensPerHour, Per: time.Hour},
 	}})
-	if err != nil {
-		t.Fatal(err)
-	}
+	t.Cleanup(coordinator.Close)
+	w.client = coordinator.Client()
+	var err error
 	if w.limiter, err = w.client.Limiter(t.Context(), "llm"); err != nil {
 		t.Fatal(err)
 	}
@@ -81,12 +67,12 @@ func newWorld(t *testing.T, of string, answer func(provider.Request) provider.An
 // wantSpent waits until so much is charged and not held by the limiter.
 func (w *world) wantSpent(requests, tokens int64) {
 	w.t.Helper()
-	ctx, cancel := context.WithTimeout(w.t.Context(), 5*time.Second)
+	ctx, cancel := context.WithTimeout(w.t.Context(), time.Minute)
 	defer cancel()
 	tick := time.NewTicker(20 * time.Millisecond)
 	defer tick.Stop()
 	for {
-		status, err := w.client.GetBudget(ctx, "llm", "")
+		status, err := w.client.Admin().GetBudget(ctx, "llm", "")
 		if err != nil {
 			w.t.Fatal(err)
 		}
