@@ -1,4 +1,4 @@
-//go:build linux
+//go:build linux && nightly
 
 // Package abuse measures what a program gets while another one misbehaves: three nodes, the one and
 // the other are processes of their own.
@@ -15,7 +15,7 @@ import (
 )
 
 var (
-	duration = flag.Duration("abuse.duration", 0, "how long each program misbehaves; 0: none does")
+	duration = flag.Duration("abuse.duration", 20*time.Second, "how long each program misbehaves")
 	leased   = flag.String("abuse.leased", "", "the binary to measure; empty: that of this tree")
 	only     = flag.String("abuse.only", "", "programs to run, separated by commas; empty: all")
 )
@@ -42,11 +42,7 @@ func TestMain(m *testing.M) {
 // TestAbuse prints a row for each program that misbehaves: what one that does not got meanwhile,
 // the memory of the largest node, and the part of a processor that the busiest one took.
 func TestAbuse(t *testing.T) {
-	if *duration == 0 {
-		t.Skip("it is measured with -abuse.duration, as by: make abuse DURATION=20s")
-	}
-	binary := build(t)
-	inPeace := startCluster(t, binary, alone)
+	inPeace := startCluster(t, alone)
 	machine := watchMachine(t)
 	peaceful := startGood(t, inPeace, machine, false)
 	var table strings.Builder
@@ -60,7 +56,7 @@ func TestAbuse(t *testing.T) {
 		}
 		played++
 		t.Run(p.name, func(t *testing.T) {
-			c := startCluster(t, binary, p.on)
+			c := startCluster(t, p.on)
 			good := startGood(t, c, machine, p.on == shared)
 			good.measure(warmUp)
 			small, worked := c.memory(), c.processorTime()

@@ -1,116 +1,44 @@
-//go:build linux
+//go:build linux && nightly
 
 package abuse
 
 import (
-	"bufio"
 	"context"
 	"fmt"
-	"net"
 	"os"
-	"os/exec"
-	"path/filepath"
-	"regexp"
 	"strconv"
 	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
 
-	"github.com/leased-io/leased/client"
+	"github.com/leased-io/leased/internal/nodeproc"
+	"github.com/leased-io/leased/internal/testcluster"
 )
 
-// cluster is three nodes on the loopback.
+// cluster is three node processes.
 type cluster struct {
-	endpoints []string
-	certs     string // the directory of certificates; empty: there are none
-	nodes     []*exec.Cmd
-	most      atomic.Int64 // the largest memory of a node that was seen, in bytes
+	*testcluster.Cluster
+	clientCerts string // the directory of a client's certificate; empty: there is none
+	nodes       []*nodeproc.Process
+	most        atomic.Int64 // the largest memory of a node that was seen, in bytes
 }
 
-// build returns the binary to measure.
-func build(t *testing.T) string {
+func startCluster(t *testing.T, on setting) *cluster {
 	t.Helper()
-	if *leased != "" {
-		return *leased
+	binary := *leased
+	if binary == "" {
+		binary = testcluster.Binary(t)
 	}
-	binary := filepath.Join(t.TempDir(), "leased")
-	out, err := exec.CommandContext(t.Context(), "go", "build", "-o", binary,
-		"github.com/leased-io/leased/cmd/leased").CombinedOutput()
-	if err != nil {
-		t.Fatalf("%v: %s", err, out)
-	}
-	return binary
-}
-
-var ready = regexp.MustCompile(`is ready: api ([^,]+),`)
-
-func startCluster(t *testing.T, binary string, on setting) *cluster {
-	t.Helper()
-	lis, err := net.Listen("tcp", "127.0.0.1:0") // finds a free port
-	if err != nil {
-		t.Fatal(err)
-	}
-	gossip := lis.Addr().String()
-	if err := lis.Close(); err != nil {
-		t.Fatal(err)
-	}
-	c, dir := &cluster{}, t.TempDir()
-	var more []string
+	c := &cluster{Cluster: testcluster.New(t, testcluster.Config{
+		Mode: testcluster.Subprocess, Nodes: 3, TLS: on == encrypted,
+		Command: func(string) []string { return []string{binary, "serve", "--log-level", "warn"} },
+	})}
 	if on == encrypted {
-		c.certs = filepath.Join(dir, "certs")
-		out, err := exec.CommandContext(t.Context(), binary, "cert", "127.0.0.1", "--out", c.certs).
-			CombinedOutput()
-		if err != nil {
-			t.Fatalf("%v: %s", err, out)
-		}
-		more = []string{"--tls-dir", filepath.Join(c.certs, "127.0.0.1")}
+		c.clientCerts = c.CertDir("client")
 	}
-	apis := make(chan string, 3)
-	for i, at := range []string{gossip, "127.0.0.1:0", "127.0.0.1:0"} {
-		id := fmt.Sprintf("n%d", i+1)
-		node := exec.CommandContext(context.Background(), binary, "serve", "--id", id,
-			"--data-dir", filepath.Join(dir, id), "--bootstrap-expect", "3", "--log-level", "warn",
-			"--listen", "127.0.0.1:0", "--raft-listen", "127.0.0.1:0", "--gossip-listen", at,
-			"--join", gossip)
-		node.Args = append(node.Args, more...)
-		log, err := os.Create(filepath.Join(dir, id+".log"))
-		if err != nil {
-			t.Fatal(err)
-		}
-		node.Stderr = log
-		out, err := node.StdoutPipe()
-		if err != nil {
-			t.Fatal(err)
-		}
-		if err := node.Start(); err != nil {
-			t.Fatal(err)
-		}
-		t.Cleanup(func() {
-			_ = node.Process.Kill()
-			_ = node.Wait()
-			_ = log.Close()
-			if text, err := os.ReadFile(log.Name()); err == nil && len(text) > 0 {
-				t.Logf("%s logged: %.2000s", id, text)
-			}
-		})
-		c.nodes = append(c.nodes, node)
-		go func() {
-			for lines := bufio.NewScanner(out); lines.Scan(); {
-				if m := ready.FindStringSubmatch(lines.Text()); m != nil {
-					apis <- m[1]
-				}
-			}
-		}()
-	}
-	late := time.After(30 * time.Second)
-	for range c.nodes {
-		select {
-		case api := <-apis:
-			c.endpoints = append(c.endpoints, api)
-		case <-late:
-			t.Fatal("the nodes did not find each other")
-		}
+	for _, id := range c.Running() {
+		c.nodes = append(c.nodes, c.Process(id))
 	}
 	done := make(chan struct{})
 	t.Cleanup(func() { close(done) })
@@ -127,25 +55,10 @@ func startCluster(t *testing.T, binary string, on setting) *cluster {
 	return c
 }
 
-// clientCerts returns the directory with a client's certificate; empty: there is none.
-func (c *cluster) clientCerts() string {
-	if c.certs == "" {
-		return ""
-	}
-	return filepath.Join(c.certs, "client")
-}
-
-func (c *cluster) client() (*client.Client, error) {
-	if c.certs == "" {
-		return client.New(c.endpoints)
-	}
-	return client.New(c.endpoints, client.WithTLS(c.clientCerts()))
-}
-
 // memory returns how much memory the largest node has, in bytes.
 func (c *cluster) memory() (most int64) {
 	for _, node := range c.nodes {
-		status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", node.Process.Pid))
+		status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", node.PID()))
 		if err != nil {
 			continue
 		}
@@ -158,21 +71,11 @@ func (c *cluster) memory() (most int64) {
 	return most
 }
 
-// processorTime returns what each node has had of the processors.
+// processorTime returns the CPU time of each node.
 func (c *cluster) processorTime() []time.Duration {
-	const tick = 10 * time.Millisecond // of /proc, on every Linux that Go runs on
 	all := make([]time.Duration, len(c.nodes))
 	for i, node := range c.nodes {
-		stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", node.Process.Pid))
-		if err != nil {
-			continue
-		}
-		_, rest, _ := strings.Cut(string(stat), ") ") // the name before it may have spaces
-		if fields := strings.Fields(rest); len(fields) > 12 {
-			user, _ := strconv.Atoi(fields[11])
-			system, _ := strconv.Atoi(fields[12])
-			all[i] = time.Duration(user+system) * tick
-		}
+		all[i], _ = node.CPUTime() // Linux reports it
 	}
 	return all
 }
@@ -182,10 +85,7 @@ func (c *cluster) openLimiter() time.Duration {
 	began := time.Now()
 	ctx, cancel := context.WithTimeout(context.Background(), openPatience)
 	defer cancel()
-	by, err := c.client()
-	if err != nil {
-		return openPatience
-	}
+	by := c.Client()
 	defer by.Close(context.Background()) //nolint:errcheck // it has nothing to give back
 	if _, err := by.Limiter(ctx, goodBudget); err != nil {
 		return openPatience

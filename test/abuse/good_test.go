@@ -1,4 +1,4 @@
-//go:build linux
+//go:build linux && nightly
 
 package abuse
 
@@ -33,11 +33,7 @@ type good struct {
 
 func startGood(t *testing.T, c *cluster, machine *standstills, shared bool) *good {
 	t.Helper()
-	by, err := c.client()
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = by.Close(context.Background()) })
+	by := c.Client()
 	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
 	defer cancel()
 	per := 5 * time.Second
@@ -49,7 +45,7 @@ func startGood(t *testing.T, c *cluster, machine *standstills, shared bool) *goo
 	all = append(all, budget.Budget{Name: keyedBudget, Keyed: true, Limits: all[0].Limits})
 	for _, b := range all {
 		b.Rules = budget.Rules{Mode: budget.ModeStrict}
-		if _, err := by.PutBudget(ctx, b); err != nil {
+		if _, err := by.Admin().PutBudget(ctx, b); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -1,4 +1,4 @@
-//go:build linux
+//go:build linux && nightly
 
 package abuse
 
@@ -90,7 +90,7 @@ func (c *cluster) startProgram(t *testing.T, name string) *process {
 	p := &process{stopped: make(chan struct{}), capped: make(chan struct{}),
 		Cmd: exec.CommandContext(context.Background(), "nice", "-n", after, os.Args[0])}
 	p.Env = append(os.Environ(), programEnv+"="+name, "GOMAXPROCS=1",
-		endpointsEnv+"="+strings.Join(c.endpoints, ","), certsEnv+"="+c.clientCerts())
+		endpointsEnv+"="+strings.Join(c.Endpoints(), ","), certsEnv+"="+c.clientCerts)
 	p.Stdout, p.Stderr = &p.said, &p.said
 	if err := p.Start(); err != nil {
 		t.Fatal(err)

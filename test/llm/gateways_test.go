@@ -1,3 +1,6 @@
+// Counting tokens takes two minutes under the race detector.
+//go:build !race
+
 package llm
 
 import (
@@ -35,9 +38,6 @@ const (
 // way. With the kind of budget that docs/llm.md names for it, 95 % of the limit is used, and the
 // provider refuses nothing. Of a bucket it was 91 %, when leases ended with what was left of them.
 func TestTenGatewaysUseOneLimit(t *testing.T) {
-	if raceEnabled {
-		t.Skip("it counts tokens, and takes the race detector two minutes")
-	}
 	for _, of := range []struct {
 		name, api, path string
 		provider        provider.Limit

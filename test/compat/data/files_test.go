@@ -2,14 +2,13 @@ package data
 
 import (
 	"encoding/json"
-	"log/slog"
 	"os"
 	"path/filepath"
 	"testing"
 
 	"github.com/leased-io/leased/budget"
-	"github.com/leased-io/leased/client"
-	"github.com/leased-io/leased/node"
+	"github.com/leased-io/leased/client/admin"
+	"github.com/leased-io/leased/internal/testcluster"
 	"github.com/leased-io/leased/spec/twin"
 	"github.com/leased-io/leased/trace"
 )
@@ -48,20 +47,11 @@ func TestBackup(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		backup, err := client.ParseBackup(data)
+		backup, err := admin.ParseBackup(data)
 		if err != nil {
 			t.Fatal(err)
 		}
-		config := node.DefaultConfig()
-		config.ID, config.DataDir, config.BootstrapExpect = "n1", t.TempDir(), 1
-		config.ListenAPI, config.ListenRaft = "127.0.0.1:0", "127.0.0.1:0"
-		config.Logger = slog.New(slog.DiscardHandler)
-		n, err := node.Start(t.Context(), config)
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer n.Kill()
-		c := connect(t, n.APIAddr())
+		c := operator(testcluster.New(t, testcluster.Config{Mode: testcluster.Loopback}))
 		if again, err := c.Restore(t.Context(), backup, nil); again || err != nil {
 			t.Fatalf("restored before: %t, %v", again, err)
 		}

@@ -16,7 +16,7 @@ import (
 
 	"github.com/klauspost/compress/zstd"
 
-	"github.com/leased-io/leased/client"
+	"github.com/leased-io/leased/client/admin"
 )
 
 // each runs a test on the files of every release that match a pattern.
@@ -52,12 +52,12 @@ func eachCluster(
 // expected is what a cluster said just before its nodes were killed. Accounts and budgets are
 // compared field by field: see missing.
 type expected struct {
-	Wall     time.Time      `json:"wall"`
-	Index    uint64         `json:"index"`
-	Digest   string         `json:"digest"`
-	Hash     string         `json:"hash"`
-	Sessions uint64         `json:"sessions"`
-	Last     client.Serials `json:"last"`
+	Wall     time.Time     `json:"wall"`
+	Index    uint64        `json:"index"`
+	Digest   string        `json:"digest"`
+	Hash     string        `json:"hash"`
+	Sessions uint64        `json:"sessions"`
+	Last     admin.Serials `json:"last"`
 	Leases   []struct {
 		Session uint64 `json:"session"`
 		Lease   uint64 `json:"lease"`

@@ -1,20 +1,18 @@
 package data
 
 import (
-	"context"
-	"log/slog"
 	"os"
 	"path/filepath"
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
-	"github.com/hashicorp/raft"
-	"google.golang.org/grpc"
-	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/metadata"
 
 	"github.com/leased-io/leased/client"
+	"github.com/leased-io/leased/client/admin"
+	"github.com/leased-io/leased/internal/testcluster"
 	"github.com/leased-io/leased/node"
 	"github.com/leased-io/leased/transport/leasedv1"
 	"github.com/leased-io/leased/transport/wire"
@@ -30,7 +28,9 @@ const operatorToken = "fixture-operator"
 // account, override and session is as it was, and every outstanding lease can be given back.
 func TestRestart(t *testing.T) {
 	eachCluster(t, inMemory, func(t *testing.T, dir string, want expected) {
-		check(t, start(t, dir, want.Wall), want)
+		synctest.Test(t, func(t *testing.T) {
+			check(t, start(t, testcluster.InMemory, dir, want.Wall), want)
+		})
 	})
 }
 
@@ -41,14 +41,7 @@ func TestRestartElsewhere(t *testing.T) {
 		for _, account := range want.Accounts {
 			dropTimes(account.Status)
 		}
-		config := configOf(dir, "n1", want.Wall)
-		config.ListenRaft, config.BootstrapExpect = "127.0.0.1:0", 1
-		n, err := node.Start(t.Context(), config)
-		if err != nil {
-			t.Fatal(err)
-		}
-		t.Cleanup(n.Kill)
-		check(t, leader(t, n), want)
+		check(t, start(t, testcluster.Loopback, dir, want.Wall), want)
 	})
 }
 
@@ -69,9 +62,9 @@ func dropTimes(value any) {
 }
 
 // check compares what a cluster says now with what it said before.
-func check(t *testing.T, address string, want expected) {
+func check(t *testing.T, cluster *testcluster.Cluster, want expected) {
 	t.Helper()
-	c := connect(t, address)
+	c, leader := operator(cluster), cluster.Leader()
 	budgets, err := c.Budgets(t.Context())
 	if err != nil {
 		t.Fatal(err)
@@ -89,7 +82,7 @@ func check(t *testing.T, address string, want expected) {
 			t.Errorf("%s %v: %s", name, account.Labels, at)
 		}
 	}
-	status, err := c.Status(t.Context(), address)
+	status, err := c.Status(t.Context(), cluster.Endpoint(leader))
 	if err != nil || status.Sessions != want.Sessions {
 		t.Errorf("%d sessions, want %d: %v", status.Sessions, want.Sessions, err)
 	}
@@ -97,18 +90,11 @@ func check(t *testing.T, address string, want expected) {
 	if err != nil || b.Last != want.Last {
 		t.Errorf("the last numbers are %+v, want %+v: %v", b.Last, want.Last, err)
 	}
-	giveBack(t, address, want)
+	giveBack(t, leasedv1.NewLeasesClient(cluster.Conn(leader)), want)
 }
 
-func giveBack(t *testing.T, address string, want expected) {
+func giveBack(t *testing.T, leases leasedv1.LeasesClient, want expected) {
 	t.Helper()
-	connection, err := grpc.NewClient(address,
-		grpc.WithTransportCredentials(insecure.NewCredentials()))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer connection.Close()
-	leases := leasedv1.NewLeasesClient(connection)
 	for _, l := range want.Leases {
 		ctx := t.Context()
 		if l.Token != "" {
@@ -127,63 +113,22 @@ func giveBack(t *testing.T, address string, want expected) {
 	}
 }
 
-// start runs the nodes whose data is in dir, which talk in memory, and returns the API address of
-// the leader.
-func start(t *testing.T, dir string, wall time.Time) string {
+// start runs the nodes whose data is in dir. Their clocks stand still, so that the cluster stays at
+// the instant at which it was killed.
+func start(t *testing.T, mode testcluster.Mode, dir string, wall time.Time) *testcluster.Cluster {
 	t.Helper()
-	directory := node.NewDirectory()
-	var networks []*raft.InmemTransport
-	var nodes []*node.Node
-	for _, id := range nodesIn(t, dir) {
-		_, network := raft.NewInmemTransport(raft.ServerAddress(id))
-		for _, other := range networks {
-			other.Connect(network.LocalAddr(), network)
-			network.Connect(other.LocalAddr(), other)
-		}
-		networks = append(networks, network)
-		config := configOf(dir, id, wall)
-		config.RaftTransport, config.Directory = network, directory
-		n, err := node.Start(t.Context(), config)
-		if err != nil {
-			t.Fatal(err)
-		}
-		t.Cleanup(n.Kill)
-		nodes = append(nodes, n)
-	}
-	return leader(t, nodes...)
+	return testcluster.New(t, testcluster.Config{Mode: mode, Nodes: len(nodesIn(t, dir)),
+		Configure: func(config *node.Config) {
+			config.Stores, config.DataDir = nil, filepath.Join(dir, config.ID)
+			if _, err := os.Stat(filepath.Join(config.DataDir, "wal")); err == nil {
+				config.LogStore = node.LogStoreWAL
+			}
+			config.Clock = func() time.Duration { return 0 }
+			config.Wall = func() time.Time { return wall }
+		}})
 }
 
-// configOf returns the configuration of a node whose data is in dir. Its clocks stand still, so
-// that the cluster stays at the instant at which it was killed.
-func configOf(dir, id string, wall time.Time) node.Config {
-	config := node.DefaultConfig()
-	config.ID, config.DataDir = id, filepath.Join(dir, id)
-	if _, err := os.Stat(filepath.Join(dir, id, "wal")); err == nil {
-		config.LogStore = node.LogStoreWAL
-	}
-	config.ListenAPI = "127.0.0.1:0"
-	config.Logger = slog.New(slog.DiscardHandler)
-	config.Clock = func() time.Duration { return 0 }
-	config.Wall = func() time.Time { return wall }
-	return config
-}
-
-// leader waits until one of the nodes leads, and returns its API address.
-func leader(t *testing.T, nodes ...*node.Node) string {
-	t.Helper()
-	for tick := time.Tick(10 * time.Millisecond); ; <-tick {
-		if i := slices.IndexFunc(nodes, (*node.Node).IsLeader); i >= 0 {
-			return nodes[i].APIAddr()
-		}
-	}
-}
-
-func connect(t *testing.T, address string) *client.Client {
-	t.Helper()
-	c, err := client.New([]string{address}, client.WithToken(operatorToken))
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = c.Close(context.Background()) })
-	return c
+// operator returns a client that may operate the cluster.
+func operator(cluster *testcluster.Cluster) *admin.Client {
+	return cluster.Admin(client.WithToken(operatorToken), client.TokenInPlainText())
 }

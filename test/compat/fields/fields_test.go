@@ -14,7 +14,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/leased-io/leased/budget"
-	"github.com/leased-io/leased/client"
+	"github.com/leased-io/leased/client/admin"
 	"github.com/leased-io/leased/client/clienttest"
 	core "github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/fsm"
@@ -236,11 +236,11 @@ func throughBackup(t *testing.T, in []budget.Budget) (out []budget.Budget) {
 	lost, successor := clienttest.NewCoordinator(in...), clienttest.NewCoordinator()
 	defer lost.Close()
 	defer successor.Close()
-	backup, err := lost.Client().Backup(t.Context())
+	backup, err := lost.Client().Admin().Backup(t.Context())
 	check(t, err)
-	backup, err = client.ParseBackup(backup.Encode())
+	backup, err = admin.ParseBackup(backup.Encode())
 	check(t, err)
-	c := successor.Client()
+	c := successor.Client().Admin()
 	_, err = c.Restore(t.Context(), backup, nil)
 	check(t, err)
 	restored, err := c.Budgets(t.Context())

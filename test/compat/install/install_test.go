@@ -1,10 +1,11 @@
+//go:build integration
+
 // Package install builds the module where nobody has a checkout of it: from a module proxy, and
 // from a git URL.
 package install
 
 import (
 	"bytes"
-	"flag"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -20,8 +21,6 @@ import (
 	_ "github.com/leased-io/leased/client"
 	_ "github.com/leased-io/leased/node"
 )
-
-var builds = flag.Bool("install", false, "build the command and a program outside of the checkout")
 
 const (
 	path     = "github.com/leased-io/leased"
@@ -69,9 +68,6 @@ func TestEmbedding(t *testing.T) {
 // the client in a module of his own. All other modules come from this machine's module cache, and
 // nothing from the network: one that is not there fails the test.
 func TestInstall(t *testing.T) {
-	if !*builds {
-		t.Skip("it builds everything anew: make install-check")
-	}
 	proxy, modules := t.TempDir(), t.TempDir()
 	serve(t, proxy, "v0.0.1")
 	cached := "file://" + command(t, nil, ".", "go", "env", "GOMODCACHE") + "/cache/download"

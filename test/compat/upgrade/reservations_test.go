@@ -1,3 +1,5 @@
+//go:build integration
+
 package upgrade
 
 import (
@@ -29,7 +31,7 @@ func (c *cluster) useReservations() {
 	c.rounds++
 	name, r := fmt.Sprint("reserved-", c.rounds), c.client.Reservations()
 	put := func(per time.Duration) {
-		must(c.client.PutBudget(ctx, budget.Budget{Name: name, Limits: []budget.Limit{
+		must(c.client.Admin().PutBudget(ctx, budget.Budget{Name: name, Limits: []budget.Limit{
 			{Metric: "tokens", Amount: 100, Per: per}, {Metric: "tokens", Amount: 150, Per: 12 * per},
 		}}))
 	}

@@ -90,7 +90,7 @@ func run(endpoints, budgets, traceFile string) error {
 		}
 		calling.Go(func() {
 			repeat(stop, func(ctx context.Context) {
-				_, err := c.GetBudget(ctx, budget, "")
+				_, err := c.GetBudget(ctx, budget, "") //nolint:staticcheck // the first release has no Admin
 				r.add(err)
 			})
 		})
