@@ -90,7 +90,8 @@ func TestInstall(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			work := t.TempDir()
 			env := append(source.env, "GOSUMDB=off", "GOWORK=off", "GOTOOLCHAIN=local",
-				"GOFLAGS=-trimpath -modcacherw", "GOBIN="+work, "GOMODCACHE="+modules)
+				"GOFLAGS="+os.Getenv("GOFLAGS")+" -trimpath -modcacherw", // keeps the build cache's keys
+				"GOBIN="+work, "GOMODCACHE="+modules)
 			command(t, env, work, "go", "install", path+"/cmd/leased@"+source.version)
 			version := command(t, env, work, "./leased", "version")
 			if !strings.HasPrefix(version, "leased v0.0.") {
