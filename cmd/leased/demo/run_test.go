@@ -81,18 +81,8 @@ func TestRun(t *testing.T) {
 	}
 }
 
-func TestRunMixesNoTraces(t *testing.T) {
-	cfg := short(t)
-	cfg.Nodes, cfg.Kill, cfg.Duration = 1, false, time.Second
-	if _, err := Run(t.Context(), cfg, io.Discard, false); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := Run(t.Context(), cfg, io.Discard, false); !errors.Is(err, ErrConfig) {
-		t.Errorf("a second run into the same directory: %v", err)
-	}
-}
-
-// A run that is interrupted stops in order, and what it recorded is checked.
+// A run that is interrupted stops in order, and what it recorded is checked. Its trace directory
+// cannot be used again.
 func TestInterrupt(t *testing.T) {
 	cfg := short(t)
 	cfg.Nodes, cfg.Kill, cfg.Duration = 1, false, time.Hour
@@ -104,6 +94,9 @@ func TestInterrupt(t *testing.T) {
 	}
 	if !report.Interrupted || report.Check.Verdict != twin.Valid || report.Requests.Admitted == 0 {
 		t.Errorf("got %s", report.Text())
+	}
+	if _, err := Run(t.Context(), cfg, io.Discard, false); !errors.Is(err, ErrConfig) {
+		t.Errorf("a second run into the same directory: %v", err)
 	}
 }
 
