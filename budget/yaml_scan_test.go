@@ -4,6 +4,8 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
+
+	"github.com/leased-io/leased/internal/testseed"
 )
 
 // samples are budget files in forms that are read in pieces.
@@ -58,7 +60,7 @@ func TestPieces(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	const seed = 1
+	seed := testseed.Get(t)
 	random := rand.New(rand.NewPCG(seed, 0))
 	parts := []string{"", "\n", " ", "  ", "- ", "-", "[", "]", "{", "}", ",", ":", ": ", "#", " #",
 		`"`, "'", "---\n", "x", "? ", "&a ", "*a", "!t ", "|\n", "name: g", "\t", "\r"}

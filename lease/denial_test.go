@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/internal/testseed"
 )
 
 // denied makes the holder ask for cost and be denied.
@@ -209,7 +210,7 @@ func TestDenialsOfTwoLimits(t *testing.T) {
 // the holder had given back what it held: smaller requests were told that nothing was left.
 func TestWhatIsLeftIsNeverRefused(t *testing.T) {
 	const amount = 100
-	for seed := range uint64(200) {
+	for seed := range testseed.Range(t, 200) {
 		rnd := rand.New(rand.NewPCG(seed, 0))
 		r := newRig(t, budget.Limit{
 			Metric: "a", Kind: budget.KindWindow, Amount: amount, Per: time.Hour,
@@ -284,7 +285,7 @@ func (r *rig) decide(account *budget.Account, req Request) Answer {
 // further ahead than to the end of a window, a small part of the time in which a bucket fills: it
 // used to say "a moment" again and again.
 func TestABucketSaysWhenItHasEnough(t *testing.T) {
-	for seed := range uint64(600) {
+	for seed := range testseed.Range(t, 600) {
 		rnd := rand.New(rand.NewPCG(seed, 1))
 		limit := budget.Limit{
 			Metric: "a", Kind: budget.KindBucket, Amount: 1 + budget.Credits(rnd.IntN(40)),

@@ -2,16 +2,15 @@ package lease
 
 import (
 	"flag"
-	"fmt"
 	"maps"
 	"math/rand/v2"
-	"os"
 	"slices"
-	"strconv"
 	"strings"
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"github.com/leased-io/leased/internal/testseed"
 )
 
 // TestSafetyUnderRapid drives the world step by step: whatever the clocks, the network and the
@@ -21,7 +20,7 @@ func TestSafetyUnderRapid(t *testing.T) {
 	if err := flag.Set("rapid.steps", "300"); err != nil {
 		t.Fatal(err)
 	}
-	rapid.Check(t, func(rt *rapid.T) {
+	testseed.Check(t, func(rt *rapid.T) {
 		pick := func(n int) int { return rapid.IntRange(0, n-1).Draw(rt, "pick") }
 		w := newWorld(intact, rapid.SampledFrom(drifts).Draw(rt, "rho"), pick)
 		steps := map[string]func(*rapid.T){"": func(rt *rapid.T) { fatal(rt, w.broken) }}
@@ -42,33 +41,22 @@ func fatal(rt *rapid.T, err error) {
 	}
 }
 
-// seedEnv replays one run of TestSafety: LEASE_SEED=7 go test -run TestSafety$ ./lease
-const seedEnv = "LEASE_SEED"
-
 // TestSafety runs longer worlds than rapid does, and demands that they get somewhere: a world in
 // which little happens would be safe too.
 func TestSafety(t *testing.T) {
-	first, last := uint64(1), uint64(150)
-	if s := os.Getenv(seedEnv); s != "" {
-		seed, err := strconv.ParseUint(s, 10, 64)
-		if err != nil {
-			t.Fatalf("%s=%q: %v", seedEnv, s, err)
-		}
-		first, last = seed, seed
-	}
+	const runs = 150
 	var admitted, spent, taken, drops, renewals int
-	for seed := first; seed <= last; seed++ {
+	for seed := range testseed.Range(t, runs) {
 		w := run(intact, seed, 24_000)
 		w.finish()
 		if w.broken != nil {
-			t.Fatalf("%v\nreplay: %s=%d go test -run 'TestSafety$' ./lease", w.broken, seedEnv, seed)
+			t.Fatalf("seed %d: %v", seed, w.broken)
 		}
 		admitted, taken = admitted+w.admitted, taken+w.grantsTaken
 		spent, drops, renewals = spent+w.spent, drops+w.drops, renewals+w.renewals
 	}
 	t.Logf("%d runs: %d admissions, %d from purses, %d leases, %d late answers, %d renewals",
-		last-first+1, admitted, spent, taken, drops, renewals)
-	runs := int(last - first + 1)
+		runs, admitted, spent, taken, drops, renewals)
 	if admitted < 400*runs || spent < 40*runs || taken < 200*runs || drops < 400*runs ||
 		renewals < runs/4 {
 		t.Errorf("too little happened to vouch for anything")
@@ -120,7 +108,7 @@ func TestAblations(t *testing.T) {
 				if !strings.Contains(err.Error(), c.want) {
 					t.Fatalf("seed %d broke otherwise: %v, want: %s", seed, err, c.want)
 				}
-				t.Log(fmt.Sprintf("seed %d: ", seed), err)
+				t.Logf("seed %d: %v", seed, err)
 				return
 			}
 			t.Errorf("not noticed in %d runs", seeds)

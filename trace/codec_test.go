@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"github.com/leased-io/leased/internal/testseed"
 )
 
 // everything returns an event with a distinct value in every field, by reflection, so that a
@@ -72,7 +74,7 @@ func TestCodecAgreesOnAnyEvent(t *testing.T) {
 		0, math.MaxUint64, math.MaxUint64 / 10, 9_999_999_999_999_999_999}))
 	text := rapid.OneOf(rapid.String(), rapid.StringMatching(`[ -~]*`),
 		rapid.SampledFrom([]string{"<&>", `"\`, "é", "\x00", "\u2028", "\xff"}))
-	rapid.Check(t, func(t *rapid.T) {
+	testseed.Check(t, func(t *rapid.T) {
 		agree(t, Event{
 			Kind: kind.Draw(t, "kind"), At: number.Draw(t, "at"), Run: text.Draw(t, "run"),
 			Budget: text.Draw(t, "budget"), Key: text.Draw(t, "key"),

@@ -7,13 +7,14 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/internal/testseed"
 )
 
 // TestAccountArithmetic runs random charges, returns and changes of the amount against a list of
 // charges and the largest amount that any of them was made under, besides what is charged to
 // windows before. A window limit is one without those.
 func TestAccountArithmetic(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	testseed.Check(t, func(t *rapid.T) {
 		var a budget.Account
 		var charges []budget.Credits
 		var peak budget.Credits
@@ -101,7 +102,7 @@ func TestShare(t *testing.T) {
 // it is 0 exactly if less is left than needed. Asking again exhausts the account.
 func TestShareBounds(t *testing.T) {
 	amounts := rapid.Int64Range(1, int64(budget.MaxAmount))
-	rapid.Check(t, func(t *rapid.T) {
+	testseed.Check(t, func(t *rapid.T) {
 		a := budget.Account{
 			Askers:     rapid.Uint32().Draw(t, "askers"),
 			PrevAskers: rapid.Uint32().Draw(t, "prev"),

@@ -8,6 +8,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/internal/testseed"
 )
 
 // tank is the bucket of BucketLease.tla in exact arithmetic: it runs from event to event, and knows
@@ -72,7 +73,7 @@ func (k *tank) left() budget.Credits {
 // interval admits at most burst + rate * time follows there, as BucketLease.tla shows; here it is
 // held against the grants that were ever made: the least bucket that would have let them pass.
 func TestBucket(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	testseed.Check(t, func(t *rapid.T) {
 		l := budget.Limit{Metric: "m", Kind: budget.KindBucket,
 			Amount: budget.Credits(rapid.Int64Range(1, 2000).Draw(t, "amount")),
 			Burst:  budget.Credits(rapid.Int64Range(1, 3000).Draw(t, "burst")),

@@ -7,12 +7,14 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/leased-io/leased/internal/testseed"
 )
 
 // TestDivideIsMaxMin compares the division with one that gives credit by credit: to whoever is
 // furthest behind for its weight, of those that want more.
 func TestDivideIsMaxMin(t *testing.T) {
-	for seed := range uint64(2000) {
+	for seed := range testseed.Range(t, 2000) {
 		rng := rand.New(rand.NewPCG(seed, 1))
 		claims := make([]claim, 1+rng.IntN(6))
 		floors := Credits(0)
@@ -82,7 +84,7 @@ var shareable = []Limit{
 // again within the window.
 func TestAdversarialTables(t *testing.T) {
 	wild := []Credits{-MaxAmount * 512, -1, 0, 1, 7, 100, MaxAmount, MaxAmount * 512}
-	for seed := range uint64(3000) {
+	for seed := range testseed.Range(t, 3000) {
 		rng := rand.New(rand.NewPCG(seed, 2))
 		pick := func() Credits { return wild[rng.IntN(len(wild))] }
 		l := shareable[rng.IntN(len(shareable))].canonical()

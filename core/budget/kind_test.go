@@ -7,6 +7,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/internal/testseed"
 )
 
 // canonical returns a limit as a state machine has it.
@@ -94,7 +95,7 @@ func TestEveryKind(t *testing.T) {
 			t.Fatal(err)
 		}
 		t.Run(string(l.Kind), func(t *testing.T) {
-			rapid.Check(t, func(t *rapid.T) { checkKind(t, l) })
+			testseed.Check(t, func(t *rapid.T) { checkKind(t, l) })
 		})
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/internal/testseed"
 )
 
 func TestParsePer(t *testing.T) {
@@ -49,7 +50,7 @@ func TestFormatPer(t *testing.T) {
 }
 
 func TestPerRoundTrips(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	testseed.Check(t, func(t *rapid.T) {
 		unit := rapid.SampledFrom([]time.Duration{
 			1, time.Microsecond, time.Millisecond, time.Second, time.Minute, time.Hour,
 		}).Draw(t, "unit")

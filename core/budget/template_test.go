@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/internal/testseed"
 )
 
 func TestParseTemplate(t *testing.T) {
@@ -66,7 +67,7 @@ func TestTemplateKey(t *testing.T) {
 // TestKeysNeverCollide draws values of few characters, among them all that are escaped and those
 // that escapes are made of: other labels, another key.
 func TestKeysNeverCollide(t *testing.T) {
-	const seed = 7
+	seed := testseed.Get(t)
 	r := rand.New(rand.NewPCG(seed, 0))
 	for _, text := range []string{"{a}/{b}", "x{a}:/{b}y", "{a}/2{b}@%{c}", "{a}"} {
 		tmpl, err := budget.ParseTemplate(text)

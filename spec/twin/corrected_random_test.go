@@ -4,6 +4,8 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
+
+	"github.com/leased-io/leased/internal/testseed"
 )
 
 // chargeOf is a charge of the proof: what a lease may spend, and until when.
@@ -99,7 +101,7 @@ func (c *correcting) correct() {
 // last grant is of a credit more than the rule lets it be.
 func TestCorrectionsRandomly(t *testing.T) {
 	late := 0
-	for seed := range uint64(300) {
+	for seed := range testseed.Range(t, 300) {
 		for more, want := range []Verdict{Valid, Invalid} {
 			c := &correcting{w: upgraded(), r: rand.New(rand.NewPCG(seed, 11))}
 			c.correct()

@@ -7,6 +7,8 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
+
+	"github.com/leased-io/leased/internal/testseed"
 )
 
 // randomSpends are admissions in the order of their ends, as a file might tell them: at instants,
@@ -27,7 +29,7 @@ func randomSpends(r *rand.Rand) []spend {
 
 // TestSlidingJudgeIsExact: the judge's sums are those of all intervals, tried one by one.
 func TestSlidingJudgeIsExact(t *testing.T) {
-	for seed := range uint64(300) {
+	for seed := range testseed.Range(t, 300) {
 		r := rand.New(rand.NewPCG(seed, 3))
 		list := randomSpends(r)
 		j := &slidingJudge{per: 1 + r.Int64N(300)}
@@ -59,7 +61,7 @@ func TestSlidingJudgeIsExact(t *testing.T) {
 // need, tried one by one; for others no larger one. The amount and the burst change on the way.
 func TestBucketJudge(t *testing.T) {
 	needed := 0
-	for seed := range uint64(300) {
+	for seed := range testseed.Range(t, 300) {
 		r := rand.New(rand.NewPCG(seed, 4))
 		list, per := randomSpends(r), int64(100)
 		instants := r.IntN(2) == 0
@@ -109,7 +111,7 @@ func TestBucketJudge(t *testing.T) {
 // TestTheLargerRateCounts: while it is not known which of two was in force, the larger counts;
 // and of many changes none is less than it was.
 func TestTheLargerRateCounts(t *testing.T) {
-	for seed := range uint64(200) {
+	for seed := range testseed.Range(t, 200) {
 		r := rand.New(rand.NewPCG(seed, 5))
 		type change struct{ from, to, amount int64 }
 		changes := []change{{math.MinInt64, 0, 1 + r.Int64N(50)}}
@@ -150,7 +152,7 @@ func TestWide(t *testing.T) {
 		v := new(big.Int).Lsh(big.NewInt(w.hi), 64)
 		return v.Add(v, new(big.Int).SetUint64(w.lo))
 	}
-	for seed := range uint64(2000) {
+	for seed := range testseed.Range(t, 2000) {
 		r := rand.New(rand.NewPCG(seed, 6))
 		number := func() int64 { return r.Int64() >> r.IntN(63) }
 		v, w, d := product(number(), number()>>1), product(number(), number()>>1), 1+number()>>1

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"github.com/leased-io/leased/internal/testseed"
 )
 
 // TestIntervalsNeedOneClock: without one clock that covers all recorders no interval is judged, and
@@ -238,7 +240,7 @@ func TestANewClusterWaitsForKinds(t *testing.T) {
 func TestKindsRandomly(t *testing.T) {
 	steps := []string{"GrantPast", "DenySlides", "DenyRefills", "RefillCapped", "RefillOver"}
 	var seen []string
-	for seed := range uint64(40) {
+	for seed := range testseed.Range(t, 40) {
 		w := randomKinds(seed)
 		r, err := checkFiles(t, w.files, Options{})
 		if err != nil || r.Verdict != Valid {

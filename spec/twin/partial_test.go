@@ -5,15 +5,15 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/leased-io/leased/internal/testseed"
 	"github.com/leased-io/leased/trace"
 )
 
 // TestPartialRecordingsAreNotInvalid: of a run that keeps the rules, any part may be recorded:
-// files end early, lose events, or are not there. No such recording is invalid. A failure is
-// replayed by its seed.
+// files end early, lose events, or are not there. No such recording is invalid.
 func TestPartialRecordingsAreNotInvalid(t *testing.T) {
 	seen := map[Verdict]int{}
-	for seed := range uint64(600) {
+	for seed := range testseed.Range(t, 600) {
 		rng := rand.New(rand.NewPCG(seed, 1))
 		w := story()
 		if seed%3 > 0 {
@@ -26,9 +26,7 @@ func TestPartialRecordingsAreNotInvalid(t *testing.T) {
 		}
 		report, err := checkFiles(t, r.files, Options{})
 		if err != nil || report.Verdict == Invalid {
-			t.Fatalf("seed %d,%s: %v %v; "+
-				"replay: go test ./spec/twin -run TestPartialRecordingsAreNotInvalid",
-				seed, how, report.Violation, err)
+			t.Fatalf("seed %d,%s: %v %v", seed, how, report.Violation, err)
 		}
 		seen[report.Verdict]++
 	}

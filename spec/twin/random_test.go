@@ -4,17 +4,18 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
+
+	"github.com/leased-io/leased/internal/testseed"
 )
 
 // TestRandomRunsAreValid: runs of the world in which anything happens at any time, as the rules
-// allow it, are accepted. A failure is replayed by its seed, which is the name of the subtest.
+// allow it, are accepted.
 func TestRandomRunsAreValid(t *testing.T) {
-	for seed := range uint64(150) {
+	for seed := range testseed.Range(t, 150) {
 		w := randomRun(rand.New(rand.NewPCG(seed, 0)), 120)
 		r, err := checkFiles(t, w.files, Options{})
 		if err != nil || r.Verdict == Invalid {
-			t.Fatalf("seed %d: %v, %v; replay: randomRun(rand.New(rand.NewPCG(%d, 0)), 120)",
-				seed, r, err, seed)
+			t.Fatalf("seed %d: %v, %v", seed, r, err)
 		}
 		if r.Verdict != Valid && r.Credits > 0 {
 			t.Fatalf("seed %d: %s, %v", seed, r.Verdict, r.Reasons)

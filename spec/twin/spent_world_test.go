@@ -4,6 +4,7 @@ import (
 	"math/rand/v2"
 	"testing"
 
+	"github.com/leased-io/leased/internal/testseed"
 	"github.com/leased-io/leased/trace"
 )
 
@@ -162,7 +163,7 @@ func TestRulesChangeAsAWindowEnds(t *testing.T) {
 // TestEarlyRandomly: runs in which holders tell what they spent, at any time or never, and give
 // back the rest in time or late, are valid.
 func TestEarlyRandomly(t *testing.T) {
-	for seed := range uint64(60) {
+	for seed := range testseed.Range(t, 60) {
 		w := randomEarly(seed)
 		r, err := checkFiles(t, w.files, Options{})
 		if err != nil || r.Verdict != Valid {
