@@ -1,113 +1,51 @@
 package certs
 
 import (
-	"bytes"
 	"crypto"
-	"crypto/ecdsa"
 	"crypto/ed25519"
-	"crypto/elliptic"
 	"crypto/rand"
 	"crypto/rsa"
 	"crypto/tls"
 	"crypto/x509"
-	"crypto/x509/pkix"
-	"math/big"
+	"fmt"
 	"net"
-	"os"
-	"path/filepath"
 	"testing"
 	"testing/synctest"
-	"time"
 
 	"google.golang.org/grpc/credentials"
 )
-
-// signed is a certificate that another CA than ours made, with its key.
-type signed struct {
-	cert *x509.Certificate
-	key  crypto.Signer
-}
-
-// sign makes a certificate; a nil parent signs itself.
-func sign(t *testing.T, key crypto.Signer, to *x509.Certificate, parent *signed) *signed {
-	t.Helper()
-	to.SerialNumber = big.NewInt(time.Now().UnixNano())
-	to.NotBefore, to.NotAfter = time.Now().Add(-time.Hour), time.Now().Add(year)
-	by := parent
-	if by == nil {
-		by = &signed{to, key}
-	}
-	der, err := x509.CreateCertificate(rand.Reader, to, by.cert, key.Public(), by.key)
-	if err != nil {
-		t.Fatal(err)
-	}
-	cert, err := x509.ParseCertificate(der)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return &signed{cert, key}
-}
-
-func ecKey(t *testing.T) crypto.Signer {
-	t.Helper()
-	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return key
-}
-
-func newCA(t *testing.T, name string, parent *signed) *signed {
-	return sign(t, ecKey(t), &x509.Certificate{Subject: pkix.Name{CommonName: name}, IsCA: true,
-		BasicConstraintsValid: true, KeyUsage: x509.KeyUsageCertSign}, parent)
-}
 
 // TestOtherCAs: certificates as other CAs make them work: with a CA in between, from the second of
 // two CAs of one name, with keys of each kind, without a subject, with text between the blocks, and
 // for a name that is no address. A client that checks names by itself works, too.
 func TestOtherCAs(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		first, second := newCA(t, "kubernetes", nil), newCA(t, "kubernetes", nil)
-		between := newCA(t, "between", second)
+		first := certify(nil, caTemplate("kubernetes"), year, nil)
+		second := certify(nil, caTemplate("kubernetes"), year, nil)
+		between := certify(second, caTemplate("between"), year, nil)
 		_, edKey, err := ed25519.GenerateKey(rand.Reader)
 		if err != nil {
 			t.Fatal(err)
 		}
-		rsaKey, err := rsa.GenerateKey(rand.Reader, 2048)
-		if err != nil {
-			t.Fatal(err)
-		}
-		pkcs8, err := x509.MarshalPKCS8PrivateKey(edKey)
-		if err != nil {
-			t.Fatal(err)
-		}
+		rsaKey := must(rsa.GenerateKey(rand.Reader, 2048))
 		var dirs []string
 		for _, by := range []struct {
 			key crypto.Signer
 			pem []byte
 		}{
-			{edKey, encode("PRIVATE KEY", pkcs8)},
+			{edKey, encode("PRIVATE KEY", must(x509.MarshalPKCS8PrivateKey(edKey)))},
 			{rsaKey, encode("RSA PRIVATE KEY", x509.MarshalPKCS1PrivateKey(rsaKey))},
 		} {
-			leaf := sign(t, by.key, &x509.Certificate{
+			leaf := certify(between, x509.Certificate{
 				DNSNames:    []string{"n1.example", ClusterName("prod")},
 				IPAddresses: []net.IP{net.IPv4(10, 0, 0, 1)},
 				ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth},
-			}, between)
-			dir := t.TempDir()
-			for name, parts := range map[string][][]byte{
-				CAFile: {[]byte("# the first\n"), encode("CERTIFICATE", first.cert.Raw),
-					[]byte("\n# the second\n"), encode("CERTIFICATE", second.cert.Raw)},
-				CertFile: {encode("CERTIFICATE", leaf.cert.Raw), []byte("\n"),
-					encode("CERTIFICATE", between.cert.Raw)},
-				KeyFile: {by.pem},
-			} {
-				err := os.WriteFile(filepath.Join(dir, name), bytes.Join(parts, nil), 0o600)
-				if err != nil {
-					t.Fatal(err)
-				}
-			}
-			dirs = append(dirs, dir)
+			}, year, by.key)
+			dirs = append(dirs, directory(t, map[string][]byte{
+				CAFile:   fmt.Appendf(nil, "# the first\n%s\n# the second\n%s", bundle(first), bundle(second)),
+				CertFile: fmt.Appendf(nil, "%s\n%s", bundle(leaf), bundle(between)),
+				KeyFile:  by.pem,
+			}))
 		}
 		var log logged
 		called := NewGate(open(t, dirs[1], true, log.to()), false, log.to())

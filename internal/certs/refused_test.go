@@ -5,8 +5,6 @@ import (
 	"crypto/x509"
 	"io"
 	"net"
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -45,20 +43,16 @@ func TestExpiredMeanwhile(t *testing.T) {
 // TestAnotherName: a client takes a server that is no member only for the name that it called.
 func TestAnotherName(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		ca := newCA(t, "web", nil)
-		dir := t.TempDir()
-		err := os.WriteFile(filepath.Join(dir, CAFile), encode("CERTIFICATE", ca.cert.Raw), 0o600)
-		if err != nil {
-			t.Fatal(err)
-		}
+		ca := certify(nil, caTemplate("web"), year, nil)
+		dir := tlsDir(t, bundle(ca))
 		for host, want := range map[string]string{
 			"10.0.0.1": "\x00", // which callAPI calls
 			"10.0.0.2": "is for 10.0.0.2, and is neither for 10.0.0.1 nor a member certificate",
 		} {
-			leaf := sign(t, ecKey(t), &x509.Certificate{IPAddresses: []net.IP{net.ParseIP(host)},
-				ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth}}, ca)
+			leaf := certify(ca, x509.Certificate{IPAddresses: []net.IP{net.ParseIP(host)},
+				ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth}}, year, nil)
 			server := credentials.NewTLS(&tls.Config{Certificates: []tls.Certificate{
-				{Certificate: [][]byte{leaf.cert.Raw}, PrivateKey: leaf.key}}})
+				{Certificate: [][]byte{leaf.Raw}, PrivateKey: leaf.key}}})
 			got := callServer(t, func(raw net.Conn) {
 				if conn, _, err := server.ServerHandshake(raw); err == nil {
 					_, _ = conn.Write([]byte{0})
