@@ -1,4 +1,4 @@
-//go:build unix
+//go:build unix && integration
 
 package tutorial
 
@@ -19,10 +19,7 @@ import (
 	"time"
 )
 
-var (
-	enabled = flag.Bool("tutorial.run", false, "run the commands of the tutorials")
-	write   = flag.Bool("tutorial.write", false, "replace output that differs in the pages")
-)
+var write = flag.Bool("tutorial.write", false, "replace output that differs in the pages")
 
 const (
 	root = "../.."
@@ -40,9 +37,6 @@ go() { command go -C "$REPOSITORY" "${@/#bin\//$PWD/bin/}"; }
 `
 
 func TestTutorials(t *testing.T) {
-	if !*enabled {
-		t.Skip("it builds binaries and uses fixed ports: make tutorials")
-	}
 	pages, err := filepath.Glob(root + "/docs/tutorial-*.md")
 	if err != nil || len(pages) < 3 {
 		t.Fatalf("found the pages %v: %v", pages, err)
