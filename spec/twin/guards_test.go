@@ -1,3 +1,5 @@
+//go:build nightly
+
 package twin
 
 import (
@@ -8,15 +10,13 @@ import (
 	"testing"
 )
 
-// refusedBy are the guards that have refused an event in this run of the tests.
-var refusedBy = map[string]bool{}
-
-// TestMain runs the tests, and fails if there is a guard that refused nothing in any of them.
+// TestMain runs the tests with every mutant, and fails if a guard rejected nothing in any of them.
 func TestMain(m *testing.M) {
+	exhaustive = true
 	code := m.Run()
 	all := flag.Lookup("test.run").Value.String() == "" &&
 		flag.Lookup("test.list").Value.String() == ""
-	if all && code == 0 && !testing.Short() && !raceEnabled { // which tries fewer changes
+	if all && code == 0 {
 		for _, r := range rules {
 			for _, g := range r.guards {
 				for _, name := range strings.Fields(g.names) {

@@ -147,6 +147,9 @@ func pledged(base []*file, session uint64) bool {
 	})
 }
 
+// exhaustive is whether every mutant is checked, or one in ten. The nightly build sets it.
+var exhaustive bool
+
 // TestEveryMutantIsRejectedOrExplained changes every event of the stories in every way and
 // accepts no survivor without a reason.
 func TestEveryMutantIsRejectedOrExplained(t *testing.T) {
@@ -155,7 +158,7 @@ func TestEveryMutantIsRejectedOrExplained(t *testing.T) {
 		everyMutant(t, run.tell().files, used)
 	}
 	for k := range harmless {
-		if !used[k] && !raceEnabled {
+		if exhaustive && !used[k] {
 			t.Errorf("no accepted mutant needs the explanation of %s", k)
 		}
 	}
@@ -174,8 +177,8 @@ func everyMutant(t *testing.T, base []*file, used map[string]bool) {
 			}
 			seen[e.id] = true
 			for _, m := range mutants(base, e) {
-				if drawn++; raceEnabled && drawn%10 != 0 {
-					continue // all of them take more than a minute, with one goroutine
+				if drawn++; !exhaustive && drawn%10 != 0 {
+					continue
 				}
 				total++
 				r := recordingOf(t, base)

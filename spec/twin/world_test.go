@@ -324,6 +324,9 @@ func (w *world) remove(p *policy) {
 	})
 }
 
+// refusedBy are the guards that have refused an event in this run of the tests.
+var refusedBy = map[string]bool{}
+
 // checkFiles checks a recording, which it rewinds first.
 func checkFiles(t testing.TB, files []*file, opts Options) (*Report, error) {
 	t.Helper()

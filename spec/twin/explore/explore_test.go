@@ -1,28 +1,13 @@
 package explore
 
 import (
-	"flag"
-	"fmt"
-	"runtime"
 	"strings"
 	"testing"
-	"time"
 )
 
-var proof = flag.Bool("explore.proof", false, "run every configuration, and print a table")
-
-// skipped is why a configuration runs under -explore.proof only, or "".
-func skipped(c Count) string {
-	switch {
-	case *proof:
-		return "TestProof runs it"
-	case c.Generated == 0:
-		return "TLC did not exhaust it; run with -explore.proof"
-	case c.Generated > quick:
-		return "large; run with -explore.proof"
-	}
-	return ""
-}
+// quick is the most states, as TLC counted them, of a configuration that TestAgainstTLC explores.
+// TestProof explores the larger ones too.
+const quick = 300_000
 
 // judge fails the test if r is not what TLC found.
 func judge(t *testing.T, c Count, r Result) {
@@ -68,41 +53,14 @@ func TestRecorded(t *testing.T) {
 // where a rule was taken away or a witness is wanted.
 func TestAgainstTLC(t *testing.T) {
 	for _, c := range Recorded() {
+		if c.Generated == 0 || c.Generated > quick {
+			continue
+		}
 		t.Run(c.Config, func(t *testing.T) {
-			if why := skipped(c); why != "" {
-				t.Skip(why)
-			}
 			t.Parallel()
 			config, _ := Find(c.Config)
 			judge(t, c, config.Run(Options{}))
 		})
-	}
-}
-
-// TestProof runs everything, which takes some minutes and gigabytes.
-func TestProof(t *testing.T) {
-	if !*proof {
-		t.Skip("run with -explore.proof")
-	}
-	fmt.Fprintf(t.Output(), "%-22s %11s %10s %11s %10s %5s %6s %9s  %s\n", "configuration",
-		"generated", "distinct", "TLC gen.", "TLC dist.", "depth", "equal", "states/s", "verdict")
-	for _, c := range Recorded() {
-		runtime.GC() // the last one's states
-		config, _ := Find(c.Config)
-		begin := time.Now()
-		r := config.Run(Options{})
-		rate := float64(r.Generated) / time.Since(begin).Seconds()
-		equal := "-" // where TLC's counts are no figure to compare with
-		if c.Comparable() {
-			equal = "no"
-			if r.Generated == c.Generated && r.Distinct == c.Distinct {
-				equal = "yes"
-			}
-		}
-		depth := max(r.Depth, len(r.Trace))
-		fmt.Fprintf(t.Output(), "%-22s %11d %10d %11d %10d %5d %6s %9.0f  %s\n", c.Config,
-			r.Generated, r.Distinct, c.Generated, c.Distinct, depth, equal, rate, r.Verdict())
-		judge(t, c, r)
 	}
 }
 
