@@ -2,7 +2,6 @@
 package docs
 
 import (
-	"bufio"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -50,20 +49,13 @@ func pages(t *testing.T) []string {
 // lines returns the lines of a page that are outside of fenced code.
 func lines(t *testing.T, path string) []string {
 	t.Helper()
-	f, err := os.Open(path)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer f.Close()
 	var prose []string
 	fenced := false
-	for s := bufio.NewScanner(f); s.Scan(); {
-		if strings.HasPrefix(strings.TrimSpace(s.Text()), "```") {
+	for line := range strings.SplitSeq(read(t, path), "\n") {
+		if strings.HasPrefix(strings.TrimSpace(line), "```") {
 			fenced = !fenced
-			continue
-		}
-		if !fenced {
-			prose = append(prose, s.Text())
+		} else if !fenced {
+			prose = append(prose, line)
 		}
 	}
 	return prose

@@ -3,7 +3,6 @@ package trace
 import (
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"path/filepath"
 	"sync"
@@ -43,22 +42,11 @@ func create(t *testing.T, name string, opts ...Option) (string, *Writer) {
 // content reads a whole file.
 func content(t *testing.T, path string) ([]Event, *Reader) {
 	t.Helper()
-	r, err := Open(path)
+	events, r, err := readAll(path)
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer r.Close()
-	var events []Event
-	for {
-		e, err := r.Next()
-		if errors.Is(err, io.EOF) {
-			return events, r
-		}
-		if err != nil {
-			t.Fatal(err)
-		}
-		events = append(events, e)
-	}
+	return events, r
 }
 
 func TestWhatIsRecordedIsRead(t *testing.T) {
@@ -103,11 +91,7 @@ func TestWhatIsRecordedIsRead(t *testing.T) {
 }
 
 func TestCreateRefuses(t *testing.T) {
-	dir := t.TempDir()
-	there := filepath.Join(dir, "there.jsonl")
-	if err := os.WriteFile(there, nil, 0o600); err != nil {
-		t.Fatal(err)
-	}
+	dir, there := t.TempDir(), write(t, "there.jsonl", "")
 	edit := func(f func(*Event)) Event { h := nodeHeader; f(&h); return h }
 	tests := []struct {
 		name, path string

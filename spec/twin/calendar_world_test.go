@@ -103,13 +103,9 @@ func days() *world {
 // each of its days.
 func TestDaysAreValid(t *testing.T) {
 	windows := 0
-	r, err := checkFiles(t, days().files, Options{OnWindow: func(WindowTally) { windows++ }})
-	if err != nil {
-		t.Fatal(err)
-	}
-	if r.Verdict != Valid || r.Credits != 18 || windows != 2 {
-		t.Fatalf("got %v %v %v, %d credits in %d windows", r.Verdict, r.Violation, r.Reasons,
-			r.Credits, windows)
+	checkValid(t, days(), 18, Options{OnWindow: func(WindowTally) { windows++ }})
+	if windows != 2 {
+		t.Errorf("got %d windows, want 2", windows)
 	}
 }
 

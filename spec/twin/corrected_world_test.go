@@ -218,10 +218,7 @@ func corrections() *world {
 
 // TestCorrectionsAreValid: the run that the plants change is sound.
 func TestCorrectionsAreValid(t *testing.T) {
-	r, err := checkFiles(t, corrections().files, Options{})
-	if err != nil || r.Verdict != Valid || r.Credits != 127 {
-		t.Fatalf("got %v %v %v, %d credits: %v", r.Verdict, r.Violation, r.Reasons, r.Credits, err)
-	}
+	checkValid(t, corrections(), 127, Options{})
 }
 
 // plantedInCorrections are violations, each one change of corrections.

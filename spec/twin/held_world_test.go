@@ -132,10 +132,7 @@ func jobs() *world {
 
 // TestJobsAreValid: reservations that are settled early, late, never, or as more than they were.
 func TestJobsAreValid(t *testing.T) {
-	r, err := checkFiles(t, jobs().files, Options{})
-	if err != nil || r.Verdict != Valid || r.Credits != 75 {
-		t.Fatalf("got %v %v %v, %d credits: %v", r.Verdict, r.Violation, r.Reasons, r.Credits, err)
-	}
+	checkValid(t, jobs(), 75, Options{})
 }
 
 var plantedInJobs = []plantedViolation{

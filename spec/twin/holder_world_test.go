@@ -165,15 +165,9 @@ func (h *holder) expire(leases ...*held) {
 // that it is not an empty one.
 func TestTheWorldIsValid(t *testing.T) {
 	var windows []WindowTally
-	r, err := checkFiles(t, story().files, Options{OnWindow: func(w WindowTally) {
+	r := checkValid(t, story(), 248, Options{OnWindow: func(w WindowTally) {
 		windows = append(windows, w)
 	}})
-	if err != nil {
-		t.Fatal(err)
-	}
-	if r.Verdict != Valid {
-		t.Fatalf("got %s %v %v, want valid", r.Verdict, r.Violation, r.Reasons)
-	}
 	if !r.RealTimeChecked || r.Incomparable != 0 || r.Gaps != 0 {
 		t.Errorf("real time checked %v, incomparable %d, gaps %d",
 			r.RealTimeChecked, r.Incomparable, r.Gaps)

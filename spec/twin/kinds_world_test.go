@@ -223,15 +223,12 @@ func (h *holder) refusedEmpty(p *policy) {
 // TestKindsAreValid: the run that the plants change is sound, and not an empty one.
 func TestKindsAreValid(t *testing.T) {
 	tallies := map[string]int{}
-	r, err := checkFiles(t, kinds().files, Options{OnWindow: func(w WindowTally) {
+	r := checkValid(t, kinds(), kindsCredits, Options{OnWindow: func(w WindowTally) {
 		tallies[w.Kind]++
 		if w.Admitted > w.Bound || w.Span >= w.Per {
 			t.Errorf("window %+v", w)
 		}
 	}})
-	if err != nil || r.Verdict != Valid || r.Credits != kindsCredits {
-		t.Fatalf("got %v %v, %d credits: %v", r.Verdict, r.Violation, r.Credits, err)
-	}
 	if tallies[KindSliding] != 4 || tallies[KindBucket] != 5 || len(tallies) != 2 {
 		t.Errorf("windows of %v", tallies)
 	}

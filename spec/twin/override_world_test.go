@@ -114,10 +114,8 @@ var plantedInBlocks = []plantedViolation{
 
 // TestBlocksAreValid: the run that the plants change is sound, and not an empty one.
 func TestBlocksAreValid(t *testing.T) {
-	report, err := checkFiles(t, blocks().files, Options{})
-	if err != nil || report.Verdict != Valid || report.Credits != 15 || report.Denials != 2 {
-		t.Fatalf("got %v %v, %d credits, %d denials: %v", report.Verdict, report.Violation,
-			report.Credits, report.Denials, err)
+	if r := checkValid(t, blocks(), 15, Options{}); r.Denials != 2 {
+		t.Errorf("got %d denials, want 2", r.Denials)
 	}
 }
 
@@ -192,14 +190,11 @@ var plantedInOverrides = []plantedViolation{
 // TestOverridesAreValid: the run that the plants change is sound, and not an empty one.
 func TestOverridesAreValid(t *testing.T) {
 	bounds := map[string]int64{}
-	r, err := checkFiles(t, overrides().files, Options{OnWindow: func(w WindowTally) {
+	checkValid(t, overrides(), 28, Options{OnWindow: func(w WindowTally) {
 		if w.Window == 0 {
 			bounds[w.Key] = w.Bound
 		}
 	}})
-	if err != nil || r.Verdict != Valid || r.Credits != 28 {
-		t.Fatalf("got %v %v, %d credits: %v", r.Verdict, r.Violation, r.Credits, err)
-	}
 	if bounds["k"] != 8 || bounds["j"] != 10 {
 		t.Errorf("the first windows are bounded by %v, want 8 for k and 10 for j", bounds)
 	}

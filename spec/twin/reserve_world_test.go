@@ -74,10 +74,7 @@ func calls() *world {
 
 // TestCallsAreValid: what a reservation did not use is admitted again, within the bound.
 func TestCallsAreValid(t *testing.T) {
-	r, err := checkFiles(t, calls().files, Options{})
-	if err != nil || r.Verdict != Valid || r.Credits != 100+100+40 {
-		t.Fatalf("got %v %v %v, %d credits: %v", r.Verdict, r.Violation, r.Reasons, r.Credits, err)
-	}
+	r := checkValid(t, calls(), 100+100+40, Options{})
 	if f := r.FullestInterval; f == nil || f.Admitted != 100 {
 		t.Errorf("the fullest interval is %+v, want one with 100", f)
 	}

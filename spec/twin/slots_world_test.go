@@ -124,10 +124,7 @@ func work() *world {
 
 // TestSlotsAreValid: the run that the plants change is sound, and all slots are held at an instant.
 func TestSlotsAreValid(t *testing.T) {
-	r, err := checkFiles(t, work().files, Options{})
-	if err != nil || r.Verdict != Valid || r.Credits != 6 {
-		t.Fatalf("got %v %v %v, %d credits: %v", r.Verdict, r.Violation, r.Reasons, r.Credits, err)
-	}
+	r := checkValid(t, work(), 6, Options{})
 	if f := r.FullestInterval; f == nil || f.Kind != KindSlots || f.Admitted != 3 || f.Bound != 3 {
 		t.Errorf("the fullest instant is %+v, want one with all three", f)
 	}

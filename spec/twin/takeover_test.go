@@ -147,10 +147,7 @@ var plantedInHeirs = []plantedViolation{
 
 // TestHeirsAreValid: a cluster that takes another one's place in order is.
 func TestHeirsAreValid(t *testing.T) {
-	r, err := checkFiles(t, heirs().files, Options{})
-	if err != nil || r.Verdict != Valid || r.Credits != 150 {
-		t.Fatalf("got %v %v, %d credits: %v", r.Verdict, r.Violation, r.Credits, err)
-	}
+	r := checkValid(t, heirs(), 150, Options{})
 	for _, step := range r.Coverage.Steps {
 		if step.Name == "TakeOver" && step.Count != 1 {
 			t.Errorf("another one's place was taken %d times", step.Count)

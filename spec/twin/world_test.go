@@ -341,3 +341,17 @@ func checkFiles(t testing.TB, files []*file, opts Options) (*Report, error) {
 	}
 	return report, err
 }
+
+// checkValid checks a run that must be valid and must have admitted the given credits.
+func checkValid(t *testing.T, w *world, credits int64, opts Options) *Report {
+	t.Helper()
+	r, err := checkFiles(t, w.files, opts)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if r.Verdict != Valid || r.Credits != credits {
+		t.Fatalf("got %s with %d credits (%v %v), want valid with %d",
+			r.Verdict, r.Credits, r.Violation, r.Reasons, credits)
+	}
+	return r
+}
