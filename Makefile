@@ -1,5 +1,5 @@
-# Every check that guards this repository is a target here; `make ci` runs them all.
-# Tools are pinned in tools/NAME.mod and built by `go tool` on first use.
+# The checks have three tiers: make test, make ci and make nightly. See docs/TESTING.md.
+# Tools are pinned in tools/NAME.mod and built on first use.
 
 SHELL := bash
 .SHELLFLAGS := -euo pipefail -c
@@ -8,21 +8,17 @@ SHELL := bash
 
 # How long fuzz and sim run, as a Go duration.
 DURATION ?= 60s
-# The simulation's seed. Without one, each run explores a new one and prints it.
+# The seed of the nightly targets. Without one, each run picks a new one and prints it.
 SEED ?= $(shell date +%s)
+# How many schedules kinds and linear run.
+RUNS ?= 300
 # Which benchmarks, and how often each; benchstat wants at least 6 runs.
 BENCH ?= .
 COUNT ?= 1
 
-# The shares of a full CI run; longer ones are for `make fuzz` and `make sim`.
-# CI's seed is fixed, so a red run is the change's doing and not the seed's.
-CI_FUZZ_DURATION := 5s
-CI_SEED := 1
-# A tenth of the planted bugs is hunted, by the commit's time, so that CI stays under half an hour.
-CI_PART = $(shell echo $$(( $$(git log -1 --format=%ct 2>/dev/null || echo 0) % 10 + 1 )))
-CI_JEPSEN_DURATION := 45s
-CI_JEPSEN_RUNS2 := 1
-CI_JEPSEN_HOURS2 := 0.5
+# The build tags of the tests outside make test.
+TAGS := integration,nightly
+
 DEMO_DURATION := 8s
 
 # The pure core, and the share of its statements that its own tests must reach.
@@ -32,9 +28,23 @@ COVER_MIN := 90
 # An archive without git history, and a repository without tags, still build.
 VERSION = $(shell git describe --tags --always --dirty 2>/dev/null || echo dev)
 
-GOLANGCI := go tool -modfile=tools/golangci-lint.mod golangci-lint
-BUF := go tool -modfile=tools/buf.mod buf
-BENCHSTAT := go tool -modfile=tools/benchstat.mod benchstat
+# go tool ignores the build flags in GOFLAGS, so it would compile the standard library a second time
+# in CI. go run does not, and also caches the executable.
+tool = $(LESS_GC) go run -modfile=tools/$(1).mod $(3) $(2)
+GOLANGCI = $(call tool,golangci-lint,github.com/golangci/golangci-lint/v2/cmd/golangci-lint)
+BUF = $(call tool,buf,github.com/bufbuild/buf/cmd/buf,$(call unoptimized,github.com))
+BENCHSTAT = $(call tool,benchstat,golang.org/x/perf/cmd/benchstat)
+
+# The compiler and the linters trade memory for CPU time. Tests run without this.
+LESS_GC := GOGC=400 GOMEMLIMIT=3GiB
+# COMPILE compiles packages and their tests into the build cache, without linking.
+COMPILE := $(LESS_GC) go list -export -deps -test >/dev/null
+# unoptimized turns optimization off below the given import paths. It is for large dependencies that
+# take minutes to compile and run for seconds.
+unoptimized = $(foreach path,$(1),-gcflags='$(path)/...=-N -l -dwarf=false')
+
+# except lists all packages but those in the given directories.
+except = $(filter-out $(addprefix github.com/leased-io/leased/,$(1)),$(shell go list $(2) ./...))
 
 # What releases are for.
 PLATFORMS := linux/amd64 linux/arm64 linux/386 linux/arm darwin/amd64 darwin/arm64 \
@@ -53,7 +63,7 @@ seconds = awk -v d='$(1)' 'BEGIN { \
 
 .PHONY: help
 help: ## list the targets
-	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  %-15s %s\n", $$1, $$2 }' Makefile
+	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  %-17s %s\n", $$1, $$2 }' Makefile
 
 .PHONY: build
 build: ## build bin/leased
@@ -68,50 +78,54 @@ release: ## archives for PLATFORMS=, Debian packages and checksums, in release/
 	deploy/release.sh "$(VERSION)" $(PLATFORMS)
 
 .PHONY: test
-test: ## run the tests
-	go test ./...
+test: ## tier 1: run the tests that need only Go, with fixed seeds; EXCEPT= leaves out directories
+	go test -count=1 $(if $(EXCEPT),$(call except,$(EXCEPT)),./...)
 
-# The race detector changes what tests of memory, refusals and use count. Such a test is in a file
-# that is built without it alone. The packages of make cover are run there.
+# make test includes the tests that the race detector would distort.
 .PHONY: figures
-figures: ## run the tests that the race detector changes
-	@go test -shuffle=on ./client ./spec/twin ./test/llm
-	files=$$(grep -rl --include='*_test.go' '^//go:build .*!race' . | xargs grep -l '^func Test')
-	tests=$$(sed -nE 's/^func (Test\w+)\(t \*testing\.T\).*/\1/p' $$files | paste -sd '|')
-	go test -short -run "^($$tests)$$" $$(dirname $$files | sort -u)
+figures: test
 
+# These packages have integration tests with a target, and a CI step, of their own.
+OWN_STEP := test/compat/api test/compat/install test/compat/upgrade test/tutorial
+
+.PHONY: integration
+integration: ## run the tests with real-time clusters and subprocesses, one package at a time; PACKAGES= selects
+	@.ci/integration $(or $(PACKAGES),$(call except,$(OWN_STEP),-tags integration))
+
+RACE := CGO_ENABLED=1 GORACE=atexit_sleep_ms=10
+
+# -cpu 1 prevents a crash of the race detector (golang/go issue 78156). All timers of a synctest
+# bubble share one detector context, and a goroutine that receives from an expired timer runs that
+# timer on its own thread (runtime.timer.maybeRunChan). Two threads that do so at once corrupt the
+# context. The detector tracks happens-before order, so it finds races without parallel execution.
 .PHONY: race
-# The race detector itself dies now and then in a package of synctest bubbles (golang/go issue
-# 78156), by a check of its own or a fault in its C code, which begins a line: then nothing was
-# tested, and the packages that it died in are run again. Most packages wait, or have one goroutine
-# that works: twice as many run at a time as there are processors.
-race: ## run the tests in random order under the race detector
-	@out=$$(mktemp)
-	trap 'rm -f "$$out"' EXIT
-	packages=./...
-	export CGO_ENABLED=1 GORACE=atexit_sleep_ms=10 # of a second, at the end of each package
-	for try in 1 2 3; do
-		if go test -race -shuffle=on -p "$$((2 * $$(getconf _NPROCESSORS_ONLN)))" $$packages 2>&1 | tee "$$out"; then
-			exit 0
-		fi
-		packages=$$(awk '$$1 == "FAIL" && NF > 1 { print $$2 }' "$$out")
-		died=$$(grep -c -e 'ThreadSanitizer: CHECK failed' -e '^SIGSEGV: segmentation violation' "$$out" || true)
-		if grep -q -e '^ *--- FAIL' -e 'DATA RACE' "$$out" || ((died < $$(wc -w <<<"$$packages"))); then
-			exit 1
-		fi
-		echo "race: the race detector died; once more:" $$packages
-	done
-	exit 1
+race: ## run the tests of make test under the race detector
+	@export $(RACE)
+	$(COMPILE) -race ./...
+	go test -race -count=1 -cpu 1 ./...
+
+.PHONY: race-integration
+race-integration: ## run the tests of make integration under the race detector
+	@$(RACE) GOFLAGS="$$(go env GOFLAGS) -race" $(MAKE) --no-print-directory integration
+
+# These nightly tests have a target of their own, except TestDetect, which only make mutants runs.
+OWN_TARGET := TestAbuse|TestAlerts|TestDetect|TestMutants|TestProof|TestSoak
+
+.PHONY: random
+random: seed := $(SEED)
+random: ## run the tests of all tiers in random order from SEED=, including long searches and sweeps
+	@echo "random: make random SEED=$(seed)"
+	LEASED_TEST_SEED=$(seed) go test -tags $(TAGS) -count=1 -shuffle=$(seed) -p 1 -timeout 1h \
+		-skip '^($(OWN_TARGET))$$' $(call except,$(OWN_STEP),-tags $(TAGS))
 
 .PHONY: lint
-lint: ## run the linters, the import map among them
-	$(GOLANGCI) run ./...
+lint: ## run the linters, including go vet and the import rules
+	$(GOLANGCI) run --build-tags '$(TAGS)' ./...
 	$(BUF) lint
 
-# go test ./... compares the same; this names what is new, too, and records it for a release.
 .PHONY: api
 api: ## fail if programs written against an earlier release may break; WRITE=1 records what is new
-	go test ./test/compat/api -count=1 -v -run '^(TestExportedAPI|TestWire)$$' $(if $(WRITE),-write)
+	go test -tags integration ./test/compat/api -count=1 -v $(if $(WRITE),-write)
 
 .PHONY: alerts
 alerts: ## have promtool fire each alert of deploy/prometheus by made-up series, and none where all is well
@@ -119,12 +133,13 @@ alerts: ## have promtool fire each alert of deploy/prometheus by made-up series,
 
 .PHONY: alerts-live
 alerts-live: ## have a Prometheus scrape real clusters, and fire each alert by something that goes wrong: a minute
-	go test ./test/jepsen-lite/process -count=1 -timeout 9m -v -run '^TestAlerts$$' -process.alerts
+	go test -tags $(TAGS) ./test/jepsen-lite/process -count=1 -timeout 9m -v -run '^TestAlerts$$'
 
 .PHONY: page
 page: ## look at a node's page in Chromium, on a phone and wide; pictures are in bin/page
 	mkdir -p bin/page
-	go test ./node/internal/page -count=1 -v -run '^TestPage(OfSome|BehindProxies)?$$' -browser -artifacts -outputdir $(CURDIR)/bin/page
+	go test -tags $(TAGS) ./node/internal/page -count=1 -v -run '^TestPage(OfSome|BehindProxies)?$$' \
+		-artifacts -outputdir $(CURDIR)/bin/page
 
 .PHONY: node-sdks
 node-sdks: ## call the gateway with Node's LLM SDKs, which npm installs
@@ -144,7 +159,7 @@ python-sdks: ## call it with Python's, and frameworks; PYTHON= has them installe
 # The other modules come from this machine's module cache: nothing is asked of the network.
 .PHONY: install-check
 install-check: ## install the command, and build a program with the client, where there is no checkout
-	go test ./test/compat/install -count=1 -timeout 20m -v -run '^TestInstall$$' -install
+	go test -tags integration ./test/compat/install -count=1 -timeout 20m -v
 
 # It builds the earlier releases, which needs the repository's history.
 RELEASES ?= 5ca54ca ad3b822
@@ -159,7 +174,7 @@ upgrade: ## upgrade a cluster of each of RELEASES= node by node, roll it back, a
 		fi
 	done
 	[[ -n $$found ]] || exit 0
-	go test ./test/compat/upgrade -count=1 -timeout 20m -v -run '^TestUpgrade$$' -upgrade.from="$$found"
+	go test -tags integration ./test/compat/upgrade -count=1 -timeout 20m -v -upgrade.from="$$found"
 
 .PHONY: fmt
 fmt: ## format the code
@@ -174,7 +189,7 @@ fmt-check: ## fail if the code is not formatted
 
 .PHONY: vet
 vet: ## run go vet, also on the modules of the peers
-	go vet ./...
+	go vet -tags $(TAGS) ./...
 	go -C bench/peers vet ./...
 	go -C bench/peers/gubernator vet ./...
 
@@ -191,8 +206,8 @@ docs: ## regenerate docs/cli.md, docs/api.md and docs/budget.schema.json
 # Needs curl, and the ports that the pages name.
 .PHONY: tutorials
 tutorials: ## run the commands of the tutorials and compare their output; WRITE=1 updates the output
-	go test ./test/tutorial -count=1 -timeout 25m -v -run '^TestTutorials$$' \
-		-tutorial.run $(if $(WRITE),-tutorial.write)
+	go test -tags integration ./test/tutorial -count=1 -timeout 25m -v -run '^TestTutorials$$' \
+		$(if $(WRITE),-tutorial.write)
 
 # Compared in a copy, so that it needs neither a clean work tree nor git. A file that
 # is missing or left over on either side is a difference too.
@@ -215,7 +230,7 @@ generate-check: ## fail if the wire types are not what their .proto generates
 .PHONY: cover
 cover: ## fail if the pure core's own tests reach too little of it
 	@mkdir -p coverage
-	go test -shuffle=on -coverprofile=coverage/all.out $(COVER_PACKAGES:%=./%) |
+	go test -count=1 -coverprofile=coverage/all.out $(COVER_PACKAGES:%=./%) |
 		awk '{ print } \
 			$$4 == "coverage:" { n++; if ($$5 + 0 < $(COVER_MIN)) short = short " " $$2 } \
 			END { if (n != $(words $(COVER_PACKAGES)) || short != "") { \
@@ -245,7 +260,7 @@ fuzz: ## fuzz every target for an equal share of DURATION=
 	while read -r dir name; do
 		echo "fuzz: $$dir $$name for $${share}s, seed corpus $$dir/testdata/fuzz/$$name"
 		if [[ $$dir != "$$built" ]]; then
-			go test -c $$guided -o "$$tmp/fuzz.test" "./$$dir"
+			go test -c -tags $(TAGS) $$guided -o "$$tmp/fuzz.test" "./$$dir"
 			built=$$dir
 		fi
 		(cd "$$dir" && "$$tmp/fuzz.test" -test.run '^$$' -test.fuzz "^$$name\$$" \
@@ -258,8 +273,7 @@ fuzz: ## fuzz every target for an equal share of DURATION=
 		exit 1
 	fi
 
-# Only packages with a TestSim are run: another one does not know the sim flags. The test
-# binary's own limit leaves room for the healed phase and the checkers.
+# The test binary's time limit leaves room for the healed phase and the checkers.
 .PHONY: sim
 sim: seed := $(SEED)
 sim: ## simulate faults for DURATION= from SEED=, check every run
@@ -267,12 +281,8 @@ sim: ## simulate faults for DURATION= from SEED=, check every run
 	log=$$(mktemp)
 	trap 'rm -f "$$log"' EXIT
 	echo "sim: make sim SEED=$(seed) DURATION=$(DURATION)"
-	packages=$$(go test -list '^TestSim' ./test/jepsen-lite/... |
-		awk '/^TestSim/ { found = 1 } /^ok/ { if (found) print $$2; found = 0 }')
-	if [[ -n $$packages ]]; then
-		go test $$packages -count=1 -timeout "$$((2 * total + 600))s" \
-			-run TestSim -sim.seed=$(seed) -sim.duration=$(DURATION) -v | tee "$$log"
-	fi
+	go test ./test/jepsen-lite/sim -count=1 -timeout "$$((2 * total + 600))s" \
+		-run TestSim -sim.seed=$(seed) -sim.duration=$(DURATION) -v | tee "$$log"
 	if ! grep -q '^--- PASS: TestSim' "$$log"; then
 		echo "sim: no TestSim ran; a run of none proves nothing"
 		exit 1
@@ -295,33 +305,34 @@ rocq: ## check the proofs for every fleet size, print their axioms (none), and b
 
 .PHONY: proof
 proof: ## explore every state of every model, and compare with TLC's counts: minutes, some GB
-	go test ./spec/twin/explore -count=1 -timeout 60m -v -run '^TestProof$$' -explore.proof
+	go test -tags $(TAGS) ./spec/twin/explore -count=1 -timeout 60m -v -run '^TestProof$$'
 
-# make race walks an even smaller scope, since the race detector makes a step ten times as slow.
+# make test walks even smaller scopes.
 .PHONY: lockstep-small
 lockstep-small: ## walk the code along every edge of the model's graph, at a small scope
-	go test ./test/jepsen-lite/lockstep -count=1 -v -run '^TestTour$$'
+	go test ./test/jepsen-lite/lockstep -count=1 -v -run '^TestTour$$' -lockstep.scope=small
 
 .PHONY: lockstep
 lockstep: ## the same at every scope: minutes, some GB
 	go test ./test/jepsen-lite/lockstep -count=1 -timeout 60m -v -run '^TestTour$$' -lockstep.full
 
-# A build for each mutant: some minutes. make test compares the table with the code.
+# Each mutant needs a build of its own.
 .PHONY: mutants
-mutants: ## plant every bug, and show who catches it; ONLY=regexp some, WRITE=1 writes the table beside the code, FIRST=1 ends each hunt at its first catch, PART=1 to 10 plants a tenth of them
-	go test ./test/jepsen-lite/mutants -count=1 -timeout 40m -v -run '^TestMutants$$' \
-		-mutants.run -mutants.only='$(ONLY)' $(if $(WRITE),-mutants.write) $(if $(FIRST),-mutants.first) \
-		$(if $(PART),-mutants.part=$(PART))
+mutants: ## check that the tests catch every mutant; ONLY=regexp selects, FIRST=1 stops at the first catch, WRITE=1 updates the table
+	go test -tags $(TAGS) ./test/jepsen-lite/mutants -count=1 -timeout 3h -v \
+		-run '^TestMutants$$' -mutants.only='$(ONLY)' \
+		$(if $(WRITE),-mutants.write) $(if $(FIRST),-mutants.first)
 
 .PHONY: kinds
-kinds: HOURS ?= 24
-kinds: ## play each kind of limit under all faults for HOURS= virtual hours, from SEED= on
-	go test ./test/jepsen-lite/kinds -count=1 -timeout 2h -v -run '^TestHours$$' \
-		-kinds.hours=$(HOURS) $(if $(SEED),-kinds.seed=$(SEED))
+kinds: seed := $(SEED)
+kinds: ## simulate each kind of limit under all faults, in RUNS= runs from SEED=
+	go test ./test/jepsen-lite/kinds -count=1 -timeout 2h -v -run '^(TestSchedules|TestLogs)$$' \
+		-kinds.seed=$(seed) -kinds.runs=$(RUNS)
 
 .PHONY: utilisation
 utilisation: ## how much of a budget 2 to 512 limiters use under threefold overload, and how fairly
-	go test ./test/jepsen-lite/cluster -count=1 -v -run '^(TestUtilisation|TestSharing)' -cluster.crowds
+	go test -tags $(TAGS) ./test/jepsen-lite/cluster -count=1 -timeout 1h -v \
+		-run '^(TestUtilisation|TestSharing)' -cluster.crowds
 
 # Ring 1 is simulated, 2 whole nodes in virtual time, 3 real processes; RING=all is one after the
 # other. Rings 1 and 3 break things for DURATION= of real time, ring 2 in RUNS2= runs of HOURS2=
@@ -353,7 +364,7 @@ jepsen: ## break ring RING= for DURATION= from SEED=, check all that was recorde
 			-process.seed=$(seed) -process.duration=$(DURATION) -process.out="$$out/ring3" \
 			$(if $(ELECT),-process.elect=$(ELECT)) ;;
 		esac
-		go test "$$1" -count=1 -timeout 5h -v "$${@:2}" || failed+=" $$ring"
+		go test -tags integration "$$1" -count=1 -timeout 5h -v "$${@:2}" || failed+=" $$ring"
 	done
 	go run ./test/jepsen-lite/report/merge -html "$$out/report.html" -table "$$out/report.md" \
 		"$$out"/ring*/campaign.json
@@ -363,6 +374,12 @@ jepsen: ## break ring RING= for DURATION= from SEED=, check all that was recorde
 		exit 1
 	fi
 
+.PHONY: jepsen-seeds
+jepsen-seeds: seed := $(SEED)
+jepsen-seeds: ## run 20 short in-process fault injection runs from SEED=
+	go test ./test/jepsen-lite/cluster -count=1 -timeout 30m -run '^(TestCluster|TestCalendar)$$' \
+		-cluster.seed=$(seed) -cluster.runs=20
+
 # It takes a quarter of a processor. Levels are judged of what lives for ten minutes.
 # ELECT= is as for jepsen.
 .PHONY: soak
@@ -371,15 +388,15 @@ soak: ## have a cluster live for DURATION= under a low load while all is renewed
 	@echo "soak: make soak DURATION=$(DURATION) SEED=$(seed)"
 	out=$(abspath artifacts/soak-$(seed))
 	mkdir -p "$$out"
-	go test ./test/jepsen-lite/process -count=1 -timeout 5h -v -run '^TestSoak$$' \
-		-process.soak -process.seed=$(seed) -process.duration=$(DURATION) -process.out="$$out" \
+	go test -tags $(TAGS) ./test/jepsen-lite/process -count=1 -timeout 5h -v -run '^TestSoak$$' \
+		-process.seed=$(seed) -process.duration=$(DURATION) -process.out="$$out" \
 		$(if $(ELECT),-process.elect=$(ELECT))
 	echo "soak: $$out/soak.txt"
 
 # Each program runs for DURATION= beside one that behaves well.
 .PHONY: abuse
 abuse: ## have programs misbehave for DURATION= each (ONLY= some), and measure what another one gets
-	go test ./test/abuse -count=1 -timeout 60m -v -run '^TestAbuse$$' \
+	go test -tags $(TAGS) ./test/abuse -count=1 -timeout 60m -v -run '^TestAbuse$$' \
 		-abuse.duration=$(DURATION) -abuse.only='$(ONLY)'
 
 .PHONY: report
@@ -387,18 +404,6 @@ report: ## one page and one table of CAMPAIGNS= (campaign.json files) in OUT=
 	@mkdir -p "$(OUT)"
 	go run ./test/jepsen-lite/report/merge -html "$(OUT)/report.html" -table "$(OUT)/report.md" \
 		$(CAMPAIGNS)
-
-# A build for each bug and ring. All of them take most of an hour.
-.PHONY: discriminate
-discriminate: ## have the rings of the fault campaigns look for planted bugs (ONLY= some); WRITE=1 writes the table
-	go test ./test/jepsen-lite/discriminate -count=1 -timeout 3h -v -run '^TestDiscriminate$$' \
-		-discriminate.run -discriminate.only='$(ONLY)' $(if $(WRITE),-discriminate.write)
-
-.PHONY: discriminate-small
-discriminate-small: ## have rings 1 and 2 look for two planted bugs
-	go test ./test/jepsen-lite/discriminate -count=1 -timeout 10m -v -run '^TestDiscriminate$$' \
-		-discriminate.run -discriminate.rings=12 -discriminate.bound=20s \
-		-discriminate.only='^(clock-at-wall|epoch-ignored)$$'
 
 .PHONY: check-long
 check-long: ## have the trace checker check 100,000,000 events, and print what lived on its heap: minutes
@@ -409,11 +414,9 @@ check-long: ## have the trace checker check 100,000,000 events, and print what l
 failover: KILLS ?= 50
 failover: LOSS ?= kill
 failover: ## take KILLS= leaders away by LOSS=kill|hang|cut|stop|stall, and measure how long nothing is granted
-	go test ./test/jepsen-lite/process -count=1 -timeout 1h -v -run '^TestCampaign$$' \
+	go test -tags integration ./test/jepsen-lite/process -count=1 -timeout 1h -v -run '^TestCampaign$$' \
 		-process.kills=$(KILLS) -process.loss=$(LOSS)
 
-# How many schedules linear runs.
-RUNS ?= 300
 .PHONY: linear
 linear: seed := $(SEED)
 linear: ## judge RUNS= recorded histories of clients from SEED=: are they linearizable?
@@ -455,10 +458,15 @@ charts: ## regenerate the charts in docs/images and the benchmark pages, without
 bench-go: ## run the benchmarks BENCH= of all packages, COUNT= times
 	go test -run '^$$' -bench '$(BENCH)' -benchmem -count $(COUNT) ./...
 
-# They take minutes to compile the first time.
+SDK_FLAGS := $(call unoptimized,github.com/openai github.com/anthropics google.golang.org/genai)
+
+.PHONY: sdks-compile
+sdks-compile:
+	cd test/sdks && $(COMPILE) $(SDK_FLAGS) ./...
+
 .PHONY: sdks
 sdks: ## call a fake LLM provider through client/llm with the SDKs of OpenAI, Anthropic, Google and others
-	go -C test/sdks test -count=1 -timeout 10m -v ./...
+	go -C test/sdks test $(SDK_FLAGS) -count=1 -timeout 10m ./...
 
 .PHONY: peers
 peers: ## measure Redis, gubernator and etcd beside leased: a minute
@@ -483,37 +491,58 @@ benchstat: ## compare two saved outputs of bench-go: OLD= NEW=
 tools: ## build the tools and print their versions
 	$(GOLANGCI) version
 	$(BUF) --version
-	go tool -modfile=tools/protoc-gen-go.mod protoc-gen-go --version
-	go tool -modfile=tools/protoc-gen-go-grpc.mod protoc-gen-go-grpc --version
+	$(call tool,protoc-gen-go,google.golang.org/protobuf/cmd/protoc-gen-go) --version
+	$(call tool,protoc-gen-go-grpc,google.golang.org/grpc/cmd/protoc-gen-go-grpc) --version
 
-# Every step runs, even after a failure, and the summary names those that failed. Steps that leave a core
-# idle run beside each other: make -j2 prints each whole when it ends.
+# Later steps share these packages, and would each compile them if they ran at the same time.
+.PHONY: compile
+compile:
+	$(COMPILE) ./...
+	$(COMPILE) -tags integration ./...
+
+# Each line is a stage; see .ci/steps. Only steps that do not depend on machine speed share the
+# CPUs with a compiler. upgrade and tutorials mostly wait, and rocq leaves them a whole core.
+CI_STAGES := \
+	compile \
+	'test EXCEPT=$$(COVER_PACKAGES)' \
+	race \
+	tools,sdks-compile,cover \
+	lint,install-check,platforms,bench-check,api,generate-check,fmt-check,alerts \
+	rocq,upgrade,tutorials \
+	integration \
+	sdks \
+	node-sdks \
+	demo-check
+
+# -trimpath makes the build cache independent of directories, so that install-check and the earlier
+# releases reuse the compiled dependencies. No step needs debug information, and lint runs go vet.
+CI_GOFLAGS := -trimpath -gcflags=all=-dwarf=false -ldflags=-w -vet=off
+
 .PHONY: ci
-ci: ## run every check, as CI does
-	@steps=(
-		tools
-		vet
-		"-j2 -O lint fmt-check api upgrade install-check platforms alerts generate-check"
-		race
-		"-j2 -O rocq figures cover tutorials"
-		"fuzz DURATION=$(CI_FUZZ_DURATION)"
-		"jepsen SEED=$(CI_SEED) DURATION=$(CI_JEPSEN_DURATION) RUNS2=$(CI_JEPSEN_RUNS2) HOURS2=$(CI_JEPSEN_HOURS2) ELECT=60s"
-		"-j2 -O linear discriminate-small bench-check SEED=$(CI_SEED) RUNS=100"
-		"mutants FIRST=1 PART=$(CI_PART)"
-		demo-check
-	)
-	summary="" verdict=ok
-	SECONDS=0
-	for i in "$${!steps[@]}"; do
-		step=$${steps[i]}
-		began=$$SECONDS
-		echo "=== ci $$((i + 1))/$${#steps[@]}: make $$step"
-		result=ok
-		# The step is several words: a target and its variables.
-		$(MAKE) --no-print-directory --keep-going $$step || result=FAILED verdict=FAILED
-		line=$$(printf '%-6s %4ds  make %s' "$$result" "$$((SECONDS - began))" "$$step")
-		echo "=== ci $$((i + 1))/$${#steps[@]}: $$line"
-		summary+="  $$line"$$'\n'
-	done
-	printf '=== ci: %s in %ds\n%s' "$$verdict" "$$SECONDS" "$$summary"
-	[[ $$verdict == ok ]]
+ci: ## tier 2: run every check that a change must pass; STEPS= selects targets
+	@unset LEASED_TEST_SEED
+	GOFLAGS="$$(go env GOFLAGS) $(CI_GOFLAGS)" MAKE=$(MAKE) .ci/steps ci $(CI_STAGES)
+
+NIGHTLY_STAGES := \
+	random \
+	race-integration \
+	vet \
+	'fuzz DURATION=20m' \
+	'mutants FIRST=1' \
+	'jepsen DURATION=5m' \
+	jepsen-seeds \
+	linear \
+	kinds \
+	utilisation \
+	lockstep \
+	proof \
+	'abuse DURATION=20s' \
+	python-sdks \
+	alerts-live \
+	'soak DURATION=1h'
+
+.PHONY: nightly
+nightly: seed := $(SEED)
+nightly: ## tier 3: search for bugs from a new SEED= and run the long tests; STEPS= selects targets
+	@echo "nightly: make nightly SEED=$(seed)"
+	SEED=$(seed) LEASED_TEST_SEED=$(seed) MAKE=$(MAKE) .ci/steps nightly $(NIGHTLY_STAGES)
