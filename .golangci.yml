@@ -49,6 +49,7 @@ linters:
             - github.com/leased-io/leased/budget$
             - github.com/leased-io/leased/budget/
             - github.com/leased-io/leased/core/budget$
+            - github.com/leased-io/leased/internal/testseed$
         core:
           list-mode: lax
           files: ["${base-path}/core/**", "!$test"]
@@ -68,6 +69,7 @@ linters:
           allow:
             - github.com/leased-io/leased/core/budget$
             - github.com/leased-io/leased/budget/zones$
+            - github.com/leased-io/leased/internal/testseed$
         lease:
           list-mode: lax
           files: ["${base-path}/lease/**"]
@@ -79,6 +81,7 @@ linters:
             - github.com/leased-io/leased/lease/
             - github.com/leased-io/leased/core/budget$
             - github.com/leased-io/leased/trace$
+            - github.com/leased-io/leased/internal/testseed$
         sizing:
           list-mode: lax
           files: ["${base-path}/sizing/**", "!$test"]
@@ -99,6 +102,7 @@ linters:
             - github.com/leased-io/leased/sizing$
             - github.com/leased-io/leased/core/budget$
             - github.com/leased-io/leased/lease$
+            - github.com/leased-io/leased/internal/testseed$
         trace:
           list-mode: lax
           files: ["${base-path}/trace/**"]
@@ -108,6 +112,7 @@ linters:
           allow:
             - github.com/leased-io/leased/trace$
             - github.com/leased-io/leased/trace/
+            - github.com/leased-io/leased/internal/testseed$
         fsm:
           list-mode: lax
           files: ["${base-path}/fsm/**", "!$test"]
@@ -121,6 +126,7 @@ linters:
             - github.com/leased-io/leased/core/budget$
             - github.com/leased-io/leased/lease$
             - github.com/leased-io/leased/trace$
+            - github.com/leased-io/leased/internal/unreplicated$
         # The differential tests run fsm and the twin side by side.
         fsm-test:
           list-mode: lax
@@ -136,6 +142,8 @@ linters:
             - github.com/leased-io/leased/lease$
             - github.com/leased-io/leased/trace$
             - github.com/leased-io/leased/spec/twin$
+            - github.com/leased-io/leased/internal/testseed$
+            - github.com/leased-io/leased/internal/unreplicated$
         twin:
           list-mode: lax
           files: ["${base-path}/spec/**"]
@@ -147,6 +155,7 @@ linters:
             - github.com/leased-io/leased/spec/twin$
             - github.com/leased-io/leased/spec/twin/
             - github.com/leased-io/leased/trace$
+            - github.com/leased-io/leased/internal/testseed$
         wire:
           list-mode: lax
           files: ["${base-path}/transport/leasedv1/**"]
@@ -187,6 +196,7 @@ linters:
             - github.com/leased-io/leased/budget/zones$
             # A door is a client of its own node.
             - github.com/leased-io/leased/client$
+            - github.com/leased-io/leased/internal/testseed$
         node:
           list-mode: lax
           files: ["${base-path}/node/**"]
@@ -209,9 +219,17 @@ linters:
             - github.com/leased-io/leased/core/budget$
             - github.com/leased-io/leased/budget/zones$
             - github.com/leased-io/leased/lease$
+            - github.com/leased-io/leased/internal/testseed$
+            - github.com/leased-io/leased/internal/nodeproc$
+            - github.com/leased-io/leased/internal/testcluster$
         client:
           list-mode: lax
-          files: ["${base-path}/client/**", "!$test", "!${base-path}/client/clienttest/**"]
+          files:
+            - "${base-path}/client/**"
+            - "!$test"
+            - "!${base-path}/client/clienttest/**"
+            - "!${base-path}/client/internal/fake/**"
+            - "!${base-path}/client/internal/machine/**"
           deny:
             - pkg: github.com/leased-io/leased
               desc: client imports lease, sizing, budget, trace, the wire types and their conversion only
@@ -233,6 +251,8 @@ linters:
           files:
             - "${base-path}/client/**_test.go"
             - "${base-path}/client/clienttest/**"
+            - "${base-path}/client/internal/fake/**"
+            - "${base-path}/client/internal/machine/**"
             - "!${base-path}/client/llm/**"
             - "!${base-path}/client/internal/scenarios/**"
           deny:
@@ -252,6 +272,7 @@ linters:
             - github.com/leased-io/leased/transport$
             - github.com/leased-io/leased/transport/leasedv1$
             - github.com/leased-io/leased/transport/wire$
+            - github.com/leased-io/leased/internal/testseed$
         # The tests of client/llm call the fake provider.
         llm-test:
           list-mode: lax
@@ -264,6 +285,7 @@ linters:
             - github.com/leased-io/leased/client/
             - github.com/leased-io/leased/core/budget$
             - github.com/leased-io/leased/test/provider$
+            - github.com/leased-io/leased/internal/testseed$
         certs:
           list-mode: lax
           files: ["${base-path}/internal/certs/**"]
@@ -272,6 +294,7 @@ linters:
               desc: internal/certs imports no other package of ours; clients and nodes use it
           allow:
             - github.com/leased-io/leased/internal/certs$
+            - github.com/leased-io/leased/internal/testseed$
         cputime:
           list-mode: lax
           files: ["${base-path}/internal/cputime/**"]
@@ -292,6 +315,64 @@ linters:
               desc: internal/overview imports core/budget only; nodes and the command use it
           allow:
             - github.com/leased-io/leased/core/budget$
+        unreplicated:
+          list-mode: lax
+          files: ["${base-path}/internal/unreplicated/**"]
+          deny:
+            - pkg: github.com/leased-io/leased
+              desc: internal/unreplicated reads the state machine through its View, and does not import fsm
+          allow:
+            - github.com/leased-io/leased/core/budget$
+            - github.com/leased-io/leased/lease$
+        daemon:
+          list-mode: lax
+          files: ["${base-path}/internal/daemon/**"]
+          deny:
+            - pkg: github.com/leased-io/leased
+              desc: internal/daemon imports client and node only; presets supply the front ends
+          allow:
+            - github.com/leased-io/leased/budget$
+            - github.com/leased-io/leased/client$
+            - github.com/leased-io/leased/internal/testcluster$
+            - github.com/leased-io/leased/node$
+        plan:
+          list-mode: lax
+          files: ["${base-path}/internal/plan/**"]
+          deny:
+            - pkg: github.com/leased-io/leased
+              desc: internal/plan imports budget, client/admin and fsm only
+          allow:
+            - github.com/leased-io/leased/budget$
+            - github.com/leased-io/leased/budget/
+            - github.com/leased-io/leased/client/admin$
+            - github.com/leased-io/leased/core/budget$
+            - github.com/leased-io/leased/fsm$
+        nodeproc:
+          list-mode: lax
+          files: ["${base-path}/internal/nodeproc/**"]
+          deny:
+            - pkg: github.com/leased-io/leased
+              desc: internal/nodeproc imports no other package of ours
+        testcluster:
+          list-mode: lax
+          files: ["${base-path}/internal/testcluster/**"]
+          deny:
+            - pkg: github.com/leased-io/leased
+              desc: internal/testcluster uses the exported API of client and node only
+          allow:
+            - github.com/leased-io/leased/client$
+            - github.com/leased-io/leased/client/admin$
+            - github.com/leased-io/leased/core/budget$
+            - github.com/leased-io/leased/internal/certs$
+            - github.com/leased-io/leased/internal/nodeproc$
+            - github.com/leased-io/leased/internal/testcluster$
+            - github.com/leased-io/leased/node$
+        testseed:
+          list-mode: lax
+          files: ["${base-path}/internal/testseed/**"]
+          deny:
+            - pkg: github.com/leased-io/leased
+              desc: internal/testseed imports no other package of ours; all tests use it
         gateway:
           list-mode: lax
           files: ["${base-path}/gateway/**", "!$test"]
@@ -351,7 +432,13 @@ linters:
             - "!${base-path}/client/**"
             - "!${base-path}/internal/certs/**"
             - "!${base-path}/internal/cputime/**"
+            - "!${base-path}/internal/daemon/**"
             - "!${base-path}/internal/look/**"
+            - "!${base-path}/internal/nodeproc/**"
+            - "!${base-path}/internal/plan/**"
+            - "!${base-path}/internal/testcluster/**"
+            - "!${base-path}/internal/testseed/**"
+            - "!${base-path}/internal/unreplicated/**"
             - "!${base-path}/internal/overview/**"
             - "!${base-path}/examples/**"
             - "!${base-path}/bench/**"
@@ -364,6 +451,7 @@ linters:
             - "!${base-path}/test/jepsen-lite/**"
             - "!${base-path}/test/compat/**"
             - "!${base-path}/test/llm/**"
+            - "!${base-path}/test/model/**"
             - "!${base-path}/test/verdicts/**"
           deny:
             - pkg: github.com/leased-io/leased
@@ -377,14 +465,15 @@ linters:
             - "!${base-path}/fsm/raft.go"
             - "!${base-path}/fsm/raft*_test.go"
             - "!${base-path}/node/**"
-            - "!${base-path}/client/clienttest/**"
+            - "!${base-path}/client/internal/machine/**"
+            - "!${base-path}/internal/testcluster/**"
             - "!${base-path}/cmd/leased/**"
             - "!${base-path}/test/jepsen-lite/**"
             - "!${base-path}/test/compat/**"
             - "!${base-path}/client/internal/scenarios/**_test.go"
           deny:
             - pkg: github.com/hashicorp/raft
-              desc: only fsm/raft.go, node and client/clienttest see hashicorp/raft
+              desc: only fsm/raft.go, node and the test clusters see hashicorp/raft
         pure:
           list-mode: lax
           files:
@@ -392,6 +481,7 @@ linters:
             - "${base-path}/lease/**"
             - "${base-path}/sizing/**"
             - "${base-path}/fsm/**"
+            - "${base-path}/internal/unreplicated/**"
             - "${base-path}/spec/twin/**"
             - "!$test"
           deny:
@@ -438,6 +528,8 @@ linters:
           msg: "pure: a pure package prints nothing; return the fact"
         - pattern: ^(print|println)$
           msg: "pure: a pure package prints nothing; return the fact"
+        - pattern: ^rapid\.Check$
+          msg: "seed: rapid.Check draws a random seed; call testseed.Check"
         - pattern: ^float(32|64)$
           msg: "integers: replicated state has no floats; machines may round differently"
 
@@ -471,7 +563,7 @@ linters:
       - path: _test\.go$
         linters: [funlen]
       # The pure rules hold in the pure packages, outside tests.
-      - path-except: ^(core/access|core/budget|lease|sizing|fsm|spec/twin)/
+      - path-except: ^(core/access|core/budget|lease|sizing|fsm|internal/unreplicated|spec/twin)/
         linters: [forbidigo]
         text: '"pure: '
       - path: _test\.go$
@@ -485,9 +577,12 @@ linters:
         linters: [forbidigo]
         text: '"integers: '
       # Sleeping is banned in the pure packages and in every test.
-      - path-except: (^(core/access|core/budget|lease|sizing|fsm|spec/twin)/.*|_test)\.go$
+      - path-except: (^(core/access|core/budget|lease|sizing|fsm|internal/unreplicated|spec/twin)/.*|_test)\.go$
         linters: [forbidigo]
         text: '"sleep: '
+      - path: ^internal/testseed/
+        linters: [forbidigo]
+        text: '"seed: '
       # A deferred close ends a reader or an error path. What was written is closed,
       # and its error checked, before the function returns.
       - linters: [errcheck]
