@@ -51,7 +51,7 @@ func (w *Writer) drain(spare []byte, lost int64) ([]byte, int64) {
 	w.queue = batch{lines: spare[:0]}
 	w.mu.Unlock()
 	if len(b.lines) == 0 {
-		return b.lines, lost
+		return reusable(b.lines), lost
 	}
 	lines := b.lines
 	if lost > 0 {
@@ -60,9 +60,18 @@ func (w *Writer) drain(spare []byte, lost int64) ([]byte, int64) {
 	}
 	if err := w.file.write(lines); err != nil {
 		w.keepError(err)
-		return b.lines, lost + b.events
+		return reusable(b.lines), lost + b.events
 	}
-	return b.lines, 0
+	return reusable(b.lines), 0
+}
+
+// reusable returns a buffer for the next batch, or nil if the last batch left most of a large one
+// unused. Otherwise one burst, such as the log replay at a node's start, would pin its peak memory.
+func reusable(used []byte) []byte {
+	if cap(used) > keptBytes && len(used) < cap(used)/8 {
+		return nil
+	}
+	return used
 }
 
 // output is the file, written in runs of whole lines. A run that fails is cut off again, so
@@ -90,8 +99,8 @@ func (o *output) write(lines []byte) error {
 			}
 			o.encoder = encoder
 		}
-		o.frame = o.encoder.EncodeAll(lines, o.frame[:0])
-		lines = o.frame
+		lines = o.encoder.EncodeAll(lines, o.frame[:0])
+		o.frame = reusable(lines)
 	}
 	if _, err := o.file.WriteAt(lines, o.size); err != nil {
 		// If even this fails, the next run overwrites what this one left.

@@ -18,6 +18,8 @@ const (
 	MaxLine = 16 << 10
 	// batchBytes wakes the writing goroutine without waiting for more.
 	batchBytes = 256 << 10
+	// keptBytes is the capacity up to which a buffer is reused, however little of it is needed.
+	keptBytes = 32 << 10
 	// patience bounds Flush and Close: a disk that does not answer must not hold up a stop.
 	patience = 5 * time.Second
 )
