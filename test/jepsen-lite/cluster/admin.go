@@ -48,7 +48,7 @@ func (a *admin) put(ctx context.Context, i int, b budget.Budget) error {
 	ctx, cancel := context.WithTimeout(ctx, adminPatience)
 	defer cancel()
 	s := &a.state[i]
-	result, err := a.client.PutBudget(ctx, b)
+	result, err := a.client.Admin().PutBudget(ctx, b)
 	if err != nil {
 		s.unsure = append(s.unsure, b)
 		return err
@@ -115,7 +115,7 @@ func (a *admin) replace(ctx context.Context) {
 	s := &a.state[i]
 	patient, cancel := context.WithTimeout(ctx, adminPatience)
 	defer cancel()
-	err := a.client.DeleteBudget(patient, a.loads[i].Budget.Name)
+	err := a.client.Admin().DeleteBudget(patient, a.loads[i].Budget.Name)
 	if err != nil && !errors.Is(err, client.ErrUnknownBudget) {
 		s.changes = 0 // it may be there, or not
 		return
@@ -130,12 +130,12 @@ func (a *admin) verify(ctx context.Context) error {
 	var errs []error
 	for i := range a.state {
 		s := &a.state[i]
-		var got client.BudgetStatus
-		same := func(b budget.Budget) bool { return got.Budget.Equal(b.Canonical().Adopt(got.Budget)) }
-		got, err := a.client.GetBudget(ctx, a.loads[i].Budget.Name, "")
+		key := ""
 		if a.loads[i].Budget.Keyed {
-			got, err = a.client.GetBudget(ctx, a.loads[i].Budget.Name, "k0")
+			key = "k0"
 		}
+		got, err := a.client.Admin().GetBudget(ctx, a.loads[i].Budget.Name, key)
+		same := func(b budget.Budget) bool { return got.Budget.Equal(b.Canonical().Adopt(got.Budget)) }
 		switch {
 		case err != nil:
 			errs = append(errs, err)

@@ -119,7 +119,7 @@ func (c *nodes) onTime(ctx context.Context, a *admin) error {
 	pause(ctx, setting)
 	for range watched / glimpse {
 		pause(ctx, glimpse)
-		if err := a.client.DeleteBudget(ctx, "nobody"); !errors.Is(err, client.ErrUnknownBudget) {
+		if err := a.client.Admin().DeleteBudget(ctx, "nobody"); !errors.Is(err, client.ErrUnknownBudget) {
 			return fmt.Errorf("cluster: the calendar: got %w, want an unknown budget", err)
 		}
 		right := c.walls.right(c.now())

@@ -94,20 +94,20 @@ func TestVerify(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer other.Close(ctx) //nolint:errcheck // nothing is held
-		if _, err := other.PutBudget(ctx, requests("b", 7, time.Second)); err != nil {
+		if _, err := other.Admin().PutBudget(ctx, requests("b", 7, time.Second)); err != nil {
 			t.Fatal(err)
 		}
 		if err := a.verify(ctx); err == nil || !strings.Contains(err.Error(), "acknowledged was") {
 			t.Errorf("changed by another: got %v", err)
 		}
-		if err := other.DeleteBudget(ctx, "b"); err != nil {
+		if err := other.Admin().DeleteBudget(ctx, "b"); err != nil {
 			t.Fatal(err)
 		}
 		if err := a.verify(ctx); err == nil || !strings.Contains(err.Error(), "unknown budget") {
 			t.Errorf("deleted by another: got %v", err)
 		}
 		a.state[0].unsure = []budget.Budget{requests("b", 7, time.Second)}
-		if _, err := other.PutBudget(ctx, a.state[0].unsure[0]); err != nil {
+		if _, err := other.Admin().PutBudget(ctx, a.state[0].unsure[0]); err != nil {
 			t.Fatal(err)
 		}
 		if err := a.verify(ctx); err != nil {

@@ -52,7 +52,8 @@ func newErrands(ctx context.Context, c *nodes) (*errands, error) {
 	if err := errors.Join(errs[:]...); err != nil {
 		return nil, err
 	}
-	_, err := e.clients[0].PutBudget(ctx, budget.Budget{Name: errandBudget, Limits: []budget.Limit{
+	operator := e.clients[0].Admin()
+	_, err := operator.PutBudget(ctx, budget.Budget{Name: errandBudget, Limits: []budget.Limit{
 		{Metric: "requests", Kind: budget.KindSliding, Amount: errandAmount, Per: errandPer},
 		{Metric: "tokens", Kind: budget.KindWindow, Amount: 40 * errandAmount, Per: errandPer},
 	}})

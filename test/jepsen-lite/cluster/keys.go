@@ -45,12 +45,12 @@ type oneOf struct {
 
 // AllowCost decides on the key's account.
 func (o oneOf) AllowCost(cost client.Cost) client.Decision {
-	return o.keys.AllowCostKey(o.key, cost)
+	return o.keys.For(o.key).AllowCost(cost)
 }
 
 // WaitCost waits for the key's account.
 func (o oneOf) WaitCost(ctx context.Context, cost client.Cost) error {
-	return o.keys.WaitCostKey(ctx, o.key, cost)
+	return o.keys.For(o.key).WaitCost(ctx, cost)
 }
 
 func (p *process) drawKey() string { return fmt.Sprintf("k%d", p.rng.IntN(p.load.Keys)) }

@@ -146,7 +146,7 @@ func (out *Outcome) succeed(ctx context.Context, s *storm) (err error) {
 func rest(ctx context.Context, c *nodes, a *admin) error {
 	given := c.history.Now()
 	pause(ctx, settling)
-	if err := a.client.DeleteBudget(ctx, "nobody"); !errors.Is(err, client.ErrUnknownBudget) {
+	if err := a.client.Admin().DeleteBudget(ctx, "nobody"); !errors.Is(err, client.ErrUnknownBudget) {
 		return fmt.Errorf("cluster: at rest: got %w, want an unknown budget", err)
 	}
 	c.history.Settle(given)

@@ -39,7 +39,7 @@ func TestMembers(t *testing.T) {
 		if err := settled(ctx, c, a); err != nil {
 			t.Errorf("got %v, want nil", err)
 		}
-		if _, err := a.client.RemoveMember(ctx, "n5"); err != nil {
+		if _, err := a.client.Admin().RemoveMember(ctx, "n5"); err != nil {
 			t.Fatal(err)
 		}
 		err := c.assembled(ctx)
@@ -61,7 +61,7 @@ func TestRefusedNewcomer(t *testing.T) {
 		for waited := look * 0; waited < patience && !c.votes(id); waited += look {
 			pause(ctx, look)
 		}
-		if _, err := a.client.RemoveMember(ctx, id); err != nil {
+		if _, err := a.client.Admin().RemoveMember(ctx, id); err != nil {
 			t.Fatal(err)
 		}
 		c.mu.Lock()

@@ -20,7 +20,8 @@ const mostSends = 5
 func TestNobodyKnocks(t *testing.T) {
 	inCluster(t, func(ctx context.Context, c *nodes, a *admin) {
 		const clients, each, kills = 4, 50, 4
-		if _, err := a.client.PutBudget(ctx, requests("crowd", 1_000_000_000, time.Minute)); err != nil {
+		crowd := requests("crowd", 1_000_000_000, time.Minute)
+		if _, err := a.client.Admin().PutBudget(ctx, crowd); err != nil {
 			t.Fatal(err)
 		}
 		var all []*client.Limiter

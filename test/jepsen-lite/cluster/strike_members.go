@@ -113,7 +113,7 @@ func (c *nodes) remove(ctx context.Context, a *admin, id string) error {
 	ctx, cancel := context.WithTimeout(ctx, removal)
 	defer cancel()
 	c.become(id, leaving)
-	_, err := a.client.RemoveMember(ctx, id)
+	_, err := a.client.Admin().RemoveMember(ctx, id)
 	switch {
 	case errors.Is(err, client.ErrQuorum):
 		c.become(id, member)

@@ -9,7 +9,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/core/budget"
 )
 
@@ -51,7 +50,7 @@ func (s *storm) succeed(ctx context.Context, rng *hand) (parting, error) {
 		return errors.Join(append(errs, <-blown)...)
 	}
 	pause(ctx, s.o.window()+between(rng, s.o.window()/2))
-	b, err := s.admin.client.Backup(ctx)
+	b, err := s.admin.client.Admin().Backup(ctx)
 	if err != nil {
 		return parting{}, end(fmt.Errorf("cluster: before it is lost: %w", err))
 	}
@@ -64,8 +63,8 @@ func (s *storm) succeed(ctx context.Context, rng *hand) (parting, error) {
 	if err := s.c.succeed(ctx, lost); err != nil {
 		return p, end(err)
 	}
-	_, err = s.admin.client.Restore(ctx, b, nil)
-	s.admin.adopt(b)
+	_, err = s.admin.client.Admin().Restore(ctx, b, nil)
+	s.admin.adopt(b.Budgets)
 	s.c.tally.lasted("cluster lost", fmt.Sprint(lost), begun, s.c.now())
 	p.counts, _ = s.c.tally.all()
 	// A limit grants from its first window that begins a period after the restore.
@@ -102,15 +101,15 @@ func (c *nodes) succeed(ctx context.Context, lost []string) error {
 	return nil
 }
 
-// adopt takes what is in a backup for what is there.
-func (a *admin) adopt(b client.Backup) {
+// adopt makes the budgets of a backup the expected ones.
+func (a *admin) adopt(budgets []budget.Budget) {
 	for i := range a.state {
 		a.state[i] = policy{}
-		at := slices.IndexFunc(b.Budgets, func(is budget.Budget) bool {
+		at := slices.IndexFunc(budgets, func(is budget.Budget) bool {
 			return is.Name == a.loads[i].Budget.Name
 		})
 		if at >= 0 {
-			a.state[i].acked, a.state[i].changes = b.Budgets[at], 1
+			a.state[i].acked, a.state[i].changes = budgets[at], 1
 		}
 	}
 }

@@ -171,7 +171,7 @@ func (s *stage) fillTable(*member) (func(), error) {
 	putting.SetLimit(putsAtATime)
 	for i := range manyBudgets {
 		putting.Go(func() error {
-			_, err := c.PutBudget(ctx, budget.Budget{
+			_, err := c.Admin().PutBudget(ctx, budget.Budget{
 				Name:   fmt.Sprintf("many-%d", i),
 				Limits: []budget.Limit{{Metric: Requests, Amount: 1, Per: time.Hour}},
 			})

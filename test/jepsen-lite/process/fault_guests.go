@@ -139,7 +139,7 @@ func (s *stage) estrange(g *guest) error {
 	}
 	ctx, cancel := context.WithTimeout(s.ctx, foundBound)
 	defer cancel()
-	_, err = c.PutBudget(ctx, s.w.Budget(bait*s.w.Amount))
+	_, err = c.Admin().PutBudget(ctx, s.w.Budget(bait*s.w.Amount))
 	g.script.Join, g.script.Expect = join, 0
 	return errors.Join(err, c.Close(ctx), g.proc.end(stopBound))
 }

@@ -156,7 +156,7 @@ func (s *stage) remove(m *member) error {
 	defer cancel()
 	done := make(chan error, 1) // size 1: the answer may come when nobody waits any more
 	go func() {
-		_, err := s.admin.RemoveMember(ctx, m.id)
+		_, err := s.admin.Admin().RemoveMember(ctx, m.id)
 		done <- err
 	}()
 	var err error

@@ -13,7 +13,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/leased-io/leased/client"
+	"github.com/leased-io/leased/client/admin"
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/test/jepsen-lite/linear"
 )
@@ -113,7 +113,7 @@ func (s *stage) takeOver(file string) error {
 	if err != nil {
 		return err
 	}
-	b, err := client.ParseBackup(data)
+	b, err := admin.ParseBackup(data)
 	if err != nil {
 		return err
 	}

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/leased-io/leased/client"
+	"github.com/leased-io/leased/client/admin"
 )
 
 const (
@@ -57,7 +58,7 @@ type member struct {
 	ailing   bool  // its disk has failed under it: it may end of that at any time
 
 	mu     sync.Mutex
-	status client.NodeStatus
+	status admin.NodeStatus
 	seen   time.Time
 }
 
@@ -137,7 +138,7 @@ func (m *member) watch(
 	defer tick.Stop()
 	for {
 		asking, cancel := context.WithTimeout(ctx, lookTimeout)
-		status, err := c.Status(asking, address)
+		status, err := c.Admin().Status(asking, address)
 		cancel()
 		if err == nil {
 			m.mu.Lock()
@@ -153,7 +154,7 @@ func (m *member) watch(
 }
 
 // look returns what the node said last, if that was just now.
-func (m *member) look() (client.NodeStatus, bool) {
+func (m *member) look() (admin.NodeStatus, bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.status, time.Since(m.seen) < freshFor

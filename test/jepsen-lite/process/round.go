@@ -96,7 +96,7 @@ func (s *stage) changeBudget(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, putTimeout)
 	defer cancel()
 	amount := s.w.Amount/4 + s.rng.Int64N(2*s.w.Amount)
-	_, _ = s.admin.PutBudget(ctx, s.w.Budget(amount)) // its outcome is the trace's to tell
+	_, _ = s.admin.Admin().PutBudget(ctx, s.w.Budget(amount)) // its outcome is the trace's to tell
 }
 
 // bury notes processes that ended though nobody made them, once each, and starts others.

@@ -216,7 +216,7 @@ func (s *stage) put(ctx context.Context, amount int64) error {
 func (s *stage) putBudget(ctx context.Context, w Workload, amount int64) error {
 	ctx, cancel := context.WithTimeout(ctx, max(electBound, s.o.Elect))
 	defer cancel()
-	_, err := s.admin.PutBudget(ctx, w.Budget(amount))
+	_, err := s.admin.Admin().PutBudget(ctx, w.Budget(amount))
 	return err
 }
 

@@ -15,7 +15,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/leased-io/leased/client"
+	"github.com/leased-io/leased/client/admin"
 	"github.com/leased-io/leased/test/jepsen-lite/report"
 )
 
@@ -310,7 +310,7 @@ func TestFailoverTargets(t *testing.T) {
 func TestAgree(t *testing.T) {
 	s := stageOf(Options{})
 	for _, state := range []string{"leader", "follower"} {
-		s.nodes = append(s.nodes, &member{id: state, seen: time.Now(), status: client.NodeStatus{
+		s.nodes = append(s.nodes, &member{id: state, seen: time.Now(), status: admin.NodeStatus{
 			State: state, Leader: "leader", Term: 1, AppliedIndex: 7, Digest: "d"}})
 	}
 	if ok, why := s.agree(); !ok {
