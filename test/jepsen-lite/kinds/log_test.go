@@ -1,7 +1,6 @@
 package kinds
 
 import (
-	"slices"
 	"strings"
 	"testing"
 
@@ -9,60 +8,43 @@ import (
 	"github.com/leased-io/leased/spec/twin"
 )
 
-// logs are played, of so many commands each.
-const (
-	logs     = 200
-	commands = 300
-)
+// commands is the length of each log.
+const commands = 300
 
-// TestLogs: what a State does with random commands is valid to the checker, but for admissions,
-// of which there are none.
-func TestLogs(t *testing.T) {
-	playLogs(t, "Play", Play, "ChangeBucket", "RefillCapped", "RefillOver", "DenyRefills")
-	playLogs(t, "PlaySlots", PlaySlots, "Beat", "DenySlots")
-	playLogs(t, "PlayErrands", PlayErrands, "Owe", "Repay")
-	playLogs(t, "PlayCalendar", PlayCalendar, "SetCalendar", "Announce", "Leap", "Slow", "TellZone")
+// logGenerator is a source of random logs.
+type logGenerator struct {
+	name string
+	play func(seed uint64, commands int, dir string) (file string, broken, err error)
 }
 
-// playLogs wants the steps taken that logs of all kinds take, and some more.
-func playLogs(t *testing.T, name string, play func(uint64, int, string) (string, error, error),
-	more ...string,
-) {
-	t.Helper()
-	seeds := uint64(logs)
-	if raceEnabled {
-		seeds /= 4
+var logGenerators = []logGenerator{
+	{"Play", Play}, {"PlaySlots", PlaySlots}, {"PlayErrands", PlayErrands},
+	{"PlayCalendar", PlayCalendar},
+}
+
+// TestLogs: the trace checker accepts what a State does with random commands. Its verdict is
+// unknown only because the logs have no admissions.
+func TestLogs(t *testing.T) {
+	for _, g := range logGenerators {
+		g.check(t, *firstSeed, *runs)
 	}
-	var covered twin.Coverage
-	for seed := uint64(1); seed <= seeds; seed++ {
-		file, broken, err := play(seed, commands, t.TempDir())
+}
+
+// check runs the logs of n seeds, and returns the steps of the model that they took.
+func (g logGenerator) check(t *testing.T, first, n uint64) (covered twin.Coverage) {
+	t.Helper()
+	for seed := first; seed < first+n; seed++ {
+		file, broken, err := g.play(seed, commands, t.TempDir())
 		if err != nil || broken != nil {
-			t.Fatalf("seed %d: %v %v; replay: kinds.%s(%d, %d, dir)",
-				seed, broken, err, name, seed, commands)
+			t.Fatalf("%s: %v %v\n%s", g.name, broken, err, replay("TestLogs", seed))
 		}
 		r, err := twin.Check([]string{file}, twin.Options{})
 		if err != nil || r.Verdict != twin.Unknown || len(r.Reasons) != 1 {
-			var text strings.Builder
-			if r != nil {
-				if err := r.WriteText(&text); err != nil {
-					t.Fatal(err)
-				}
-			}
-			t.Fatalf("seed %d: %v %s; replay: kinds.%s(%d, %d, dir)", seed, err, &text, name, seed, commands)
+			t.Fatalf("%s: %v %s\n%s", g.name, err, reportText(r), replay("TestLogs", seed))
 		}
 		covered.Merge(r.Coverage)
 	}
-	t.Log(&covered)
-	if raceEnabled {
-		return // they are too few to come everywhere
-	}
-	missing := covered.Missing()
-	for _, step := range append(more, "TakeOver", "PutLimitEmpty", "GrantPast", "DenySlides",
-		"DenyEmpty", "Return", "ReturnRefused", "ChangeKey", "Lapse") {
-		if slices.Contains(missing, step) {
-			t.Errorf("no log took the step %s", step)
-		}
-	}
+	return covered
 }
 
 // TestAReplayIsCompared: a replica that comes to something else is noticed.

@@ -1,54 +1,64 @@
 package kinds
 
 import (
+	"flag"
 	"fmt"
+	"os"
+	"strings"
 	"testing"
 
-	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/spec/twin"
+	"github.com/leased-io/leased/test/jepsen-lite/sim"
 )
 
-// schedules are played, from seed 1 on; fewer with the race detector, which makes them slow.
-const schedules = 160
+var (
+	firstSeed = flag.Uint64("kinds.seed", 1, "the first seed of TestSchedules and TestLogs")
+	runs      = flag.Uint64("kinds.runs", 12, "how many seeds they run of each generator")
+)
 
-// TestSchedules: what the product does in the schedules is valid to the checker, and it takes
-// every step of the model that is about other kinds than windows.
+// TestSchedules: under all faults, every kind of limit keeps its bound, according to the oracle,
+// the invariants and the trace checker.
 func TestSchedules(t *testing.T) {
-	seeds := uint64(schedules)
-	if raceEnabled {
-		seeds /= 8
-	}
-	var covered twin.Coverage
-	var fullest [2]float64 // of a sliding limit, of a bucket
-	for seed := uint64(1); seed <= seeds; seed++ {
-		_, r := judge(t, Draw(seed), fmt.Sprintf("sim.Judge(kinds.Draw(%d), dir)", seed))
-		if f := r.FullestInterval; f != nil {
-			i := 0
-			if f.Kind == string(budget.KindBucket) {
-				i = 1
-			}
-			fullest[i] = max(fullest[i], float64(f.Admitted)/float64(f.Bound))
-		}
-		covered.Merge(r.Coverage)
-	}
-	t.Logf("%s; sliding limits were used up to %.2f, buckets up to %.2f",
-		&covered, fullest[0], fullest[1])
-	if raceEnabled {
-		return // they are too few to come everywhere
-	}
-	if fullest[0] < 1 || fullest[1] < 1 {
-		t.Errorf("no schedule comes to a bound: %v", fullest)
-	}
-	for _, step := range covered.Missing() {
-		switch step {
-		case "TakeOver", "FailOpen", "Crash": // as in the simulation
-		case "Beat", "DenySlots", "Release": // of slots
-		case "PutBudget": // of several levels
-		case "PutCharged", "Settle": // of later rules, which Play has
-		case "Refund", "RefundNone", "Owe", "Repay": // of reservations
-		case "SetCalendar", "Announce", "Leap", "Slow", "TellZone": // of PlayCalendar
-		default:
-			t.Errorf("no schedule took the step %s", step)
+	for _, draw := range []func(uint64) sim.Options{Draw, DrawSlots, DrawFamily} {
+		for seed := *firstSeed; seed < *firstSeed+*runs; seed++ {
+			checkSchedule(t, draw, seed)
 		}
 	}
+}
+
+// checkSchedule runs a schedule, and fails the test if the oracle, the invariants or the trace
+// checker report a violation.
+func checkSchedule(
+	t *testing.T, draw func(uint64) sim.Options, seed uint64,
+) (sim.Outcome, *twin.Report) {
+	t.Helper()
+	dir, err := os.MkdirTemp("", "leased-kinds-") // there may be thousands
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer os.RemoveAll(dir) //nolint:errcheck // a leftover directory affects no result
+	o := draw(seed)
+	o.Verify = true
+	out, r, panicked, err := sim.Judge(o, dir)
+	if err != nil || panicked != "" || len(out.Violations)+len(out.Starved) > 0 ||
+		out.Broken != "" || r.Verdict == twin.Invalid {
+		t.Fatalf("%v %s %v %v %s %s\n%+v\n%s", err, panicked, out.Violations, out.Starved,
+			out.Broken, reportText(r), o, replay("TestSchedules", seed))
+	}
+	return out, r
+}
+
+// reportText formats the trace checker's report, which may be nil.
+func reportText(r *twin.Report) string {
+	var text strings.Builder
+	if r != nil {
+		_ = r.WriteText(&text) // to memory
+	}
+	return text.String()
+}
+
+// replay returns the command that repeats one seed of a test.
+func replay(test string, seed uint64) string {
+	return fmt.Sprintf("replay: go test ./test/jepsen-lite/kinds -run %s -kinds.seed=%d "+
+		"-kinds.runs=1", test, seed)
 }

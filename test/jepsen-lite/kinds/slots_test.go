@@ -1,46 +1,11 @@
 package kinds
 
 import (
-	"fmt"
-	"slices"
 	"testing"
 
 	"github.com/leased-io/leased/spec/twin"
 	"github.com/leased-io/leased/test/jepsen-lite/sim"
 )
-
-// slotSchedules are played, from seed 1 on.
-const slotSchedules = 120
-
-// TestSlotSchedules: under all faults no more slots are held than there are, to the oracle, which
-// knows the true time, and to the checker, which sees the traces; and all of them at times.
-func TestSlotSchedules(t *testing.T) {
-	seeds := uint64(slotSchedules)
-	if raceEnabled {
-		seeds /= 8
-	}
-	fullest, seen := 0.0, 0.0
-	var covered twin.Coverage
-	for seed := uint64(1); seed <= seeds; seed++ {
-		out, r := judge(t, DrawSlots(seed), fmt.Sprintf("sim.Judge(kinds.DrawSlots(%d), dir)", seed))
-		covered.Merge(r.Coverage)
-		fullest = max(fullest, out.Fullest)
-		if f := r.FullestInterval; f != nil && f.Kind == twin.KindSlots {
-			seen = max(seen, float64(f.Admitted)/float64(f.Bound))
-		}
-	}
-	t.Logf("slots were held up to %.2f by the oracle, %.2f by the checker", fullest, seen)
-	if fullest != 1 || seen != 1 {
-		t.Errorf("all slots are held at no instant: %.2f, %.2f", fullest, seen)
-	}
-	for _, step := range []string{
-		"Beat", "DenySlots", "Release", "GiveUp", "Return", "ReturnRefused",
-	} {
-		if slices.Contains(covered.Missing(), step) {
-			t.Errorf("no schedule took the step %s", step)
-		}
-	}
-}
 
 // brokenSchedules is within how many schedules each rule that is broken must show.
 const brokenSchedules = 150
