@@ -273,8 +273,12 @@ var histories = []struct {
 	{"an answer that makes no sense", begun().did(ask(1, 1, 1, 6), Output{}), Invalid},
 }
 
-// TestHistories has small histories judged.
+// TestHistories checks small histories, or the one that -linear.history names.
 func TestHistories(t *testing.T) {
+	if *kept != "" {
+		checkFile(t, *kept)
+		return
+	}
 	for _, c := range histories {
 		if v := Check(c.h.ops, patience); v.Result != c.want {
 			t.Errorf("%s: got %s, want %s", c.name, v, c.want)

@@ -32,8 +32,8 @@ func (v *Verdict) Keep(dir string) error {
 	if err := os.WriteFile(name+".jsonl", text.Bytes(), 0o600); err != nil {
 		return err
 	}
-	v.Why += "\njudge it again: go test ./test/jepsen-lite/linear -run TestAgain -linear.history=" +
-		name + ".jsonl"
+	v.Why += "\njudge it again: go test ./test/jepsen-lite/linear -run TestHistories " +
+		"-linear.history=" + name + ".jsonl"
 	if v.picture == nil {
 		return nil
 	}

@@ -8,12 +8,10 @@ import (
 	"testing"
 )
 
-// TestAgain judges a history that was kept, without playing anything.
-func TestAgain(t *testing.T) {
-	if *kept == "" {
-		t.Skip("-linear.history names no file")
-	}
-	v := Check(readKept(t, *kept), patience)
+// checkFile checks a history that Keep has saved.
+func checkFile(t *testing.T, file string) {
+	t.Helper()
+	v := Check(readKept(t, file), patience)
 	if err := v.Keep(t.ArtifactDir()); err != nil {
 		t.Error(err)
 	}

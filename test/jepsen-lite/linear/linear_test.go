@@ -7,7 +7,7 @@ import (
 
 var (
 	seed = flag.Uint64("linear.seed", 1, "the first seed")
-	kept = flag.String("linear.history", "", "a file of Verdict.Keep, which TestAgain judges")
+	kept = flag.String("linear.history", "", "a file of Verdict.Keep, for TestHistories to check")
 )
 
 // patience bounds the checking of one history, in real time.

@@ -32,7 +32,7 @@ var (
 	slowHolder = []int{2}
 )
 
-// Small returns the scope that every test run walks.
+// Small returns the scope of make lockstep-small.
 func Small() Scope {
 	return Scope{Name: "small", KeyOf: []int{0, 1}, Limit: 3, LRate: fastLeader,
 		CRate: slowHolder, MaxLog: 1, MaxAhead: 4, Window: 8}

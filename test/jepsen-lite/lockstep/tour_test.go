@@ -15,13 +15,11 @@ var (
 	flagBreak = flag.String("lockstep.break", "", "what TestReplay breaks, such as R7-from-receipt")
 )
 
-// TestTour walks every edge of the small scopes, and under the race detector of smaller ones. Each
-// kind of edge that is expected must be there and be walked to the last, and nothing may be left
-// out but what is expected to be.
+// TestTour walks every edge of the scopes pair and retry, or of those that the flags select. Every
+// expected kind of edge must occur, and only the expected kinds may be left out.
 func TestTour(t *testing.T) {
 	for _, scope := range Scopes() {
-		quick := scope.Name == "small" && !raceEnabled || scope.Name == "pair" && raceEnabled ||
-			scope.Name == "retry"
+		quick := scope.Name == "pair" || scope.Name == "retry"
 		if *flagScope != "" && scope.Name != *flagScope || *flagScope == "" && !quick && !*flagFull {
 			continue
 		}

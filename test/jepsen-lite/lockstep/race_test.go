@@ -1,6 +1,0 @@
-//go:build race
-
-package lockstep
-
-// raceEnabled: every step costs ten times as much.
-const raceEnabled = true
