@@ -1,9 +1,8 @@
-//go:build linux
+//go:build linux && integration && nightly
 
 package process
 
 import (
-	"flag"
 	"os/exec"
 	"path/filepath"
 	"strings"
@@ -13,14 +12,9 @@ import (
 	"github.com/leased-io/leased/test/jepsen-lite/mutants"
 )
 
-var fireAlerts = flag.Bool("process.alerts", false, "have each alert fire: make alerts-live")
-
 // TestAlerts has a Prometheus scrape real clusters, and makes each alert that users have fire by
 // something that goes wrong. While all is well nothing may fire.
 func TestAlerts(t *testing.T) {
-	if !*fireAlerts {
-		t.Skip("needs Prometheus: make alerts-live")
-	}
 	if _, err := exec.LookPath("prometheus"); err != nil {
 		t.Fatal(err)
 	}

@@ -1,4 +1,4 @@
-//go:build linux
+//go:build linux && integration
 
 package process
 
@@ -8,11 +8,11 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"net/netip"
 	"os"
 	"os/exec"
 	"os/signal"
 	"path/filepath"
-	"runtime"
 	"strconv"
 	"strings"
 	"sync"
@@ -52,7 +52,7 @@ var binaries = sync.OnceValues(func() (string, error) {
 	}
 	built = dir
 	const module = "github.com/leased-io/leased/"
-	build := exec.Command("go", "build", "-o", dir+"/", module+"cmd/leased",
+	build := exec.Command("go", "build", "-ldflags=-w", "-o", dir+"/", module+"cmd/leased",
 		module+"test/jepsen-lite/process/actor")
 	if out, err := build.CombinedOutput(); err != nil {
 		return "", fmt.Errorf("%w: %s", err, out)
@@ -75,14 +75,7 @@ func sweep() {
 	}
 }
 
-// atATime is how many campaigns run beside each other: they wait more than they work.
-const atATime = 6
-
 func TestMain(m *testing.M) {
-	flag.Parse()
-	if n := runtime.GOMAXPROCS(0); flag.Lookup("test.parallel").Value.String() == strconv.Itoa(n) {
-		_ = flag.Set("test.parallel", strconv.Itoa(max(n, atATime)))
-	}
 	code := m.Run()
 	if built != "" {
 		_ = os.RemoveAll(built)
@@ -127,13 +120,13 @@ func failing(r *report.Run) (judges []string) {
 	return judges
 }
 
-// amidOthers is how long a healed cluster may take in an ordinary run of all tests, of which many
-// go on at a time: what is held to a bound there is that it gets well, and not how soon.
-const amidOthers = 90 * time.Second
+// defaultElect is how long a healed cluster may take to recover when no duration is given. Such a
+// run checks that the cluster recovers, on a machine of any speed, and not how soon.
+const defaultElect = 90 * time.Second
 
 func tryPlay(ctx context.Context, o Options, out, scratch string) (*report.Campaign, error) {
 	if *duration == shortly && *kills == 0 {
-		o.Elect = cmp.Or(o.Elect, amidOthers)
+		o.Elect = cmp.Or(o.Elect, defaultElect)
 	}
 	dir, err := binaries()
 	if err != nil {
@@ -159,9 +152,6 @@ func out(t *testing.T) string {
 
 // TestCampaign plays the campaign that belongs to the seed: nothing may fail.
 func TestCampaign(t *testing.T) {
-	if *duration == shortly && *kills == 0 {
-		t.Parallel() // a longer one is alone, so that its figures mean something
-	}
 	o := Draw(*seed, *duration)
 	o.Kills, o.Loss, o.MajorityLoss, o.Elect = *kills, *loss, *majority, *patience
 	if *workload != "" {
@@ -177,8 +167,8 @@ func TestCampaign(t *testing.T) {
 	if *only != "" {
 		o.Only = strings.Split(*only, ",")
 	}
-	replay := fmt.Sprintf("go test ./test/jepsen-lite/process -run TestCampaign -v -count=1 "+
-		"-timeout=%s -process.seed=%d -process.duration=%s -process.workload=%s "+
+	replay := fmt.Sprintf("go test -tags integration ./test/jepsen-lite/process -run TestCampaign "+
+		"-v -count=1 -timeout=%s -process.seed=%d -process.duration=%s -process.workload=%s "+
 		"-process.nodes=%d -process.only=%s -process.kills=%d -process.loss=%s "+
 		"-process.majority=%t",
 		(o.limit() + time.Minute).Round(time.Minute), o.Seed, o.Duration, o.Workload, o.Nodes,
@@ -192,5 +182,21 @@ func TestCampaign(t *testing.T) {
 	}
 	if len(r.Faults) == 0 || r.Story.Admitted+r.Story.Slots == 0 || r.Served.Healings == 0 {
 		t.Error("the campaign exercised too little to prove anything")
+	}
+}
+
+// TestStubborn: a process that does not stop in time is a failure, and is killed.
+func TestStubborn(t *testing.T) {
+	h, err := newHost(netip.MustParseAddr("127.0.0.1"), nil, false)
+	if err != nil {
+		t.Fatal(err)
+	}
+	p, err := startProc(h, t.TempDir(), "stubborn",
+		[]string{"sh", "-c", "trap '' TERM; while :; do sleep 1; done"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := p.end(time.Millisecond); err == nil || !p.ended() {
+		t.Errorf("error %v, ended %t", err, p.ended())
 	}
 }

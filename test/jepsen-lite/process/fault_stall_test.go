@@ -3,28 +3,12 @@
 package process
 
 import (
-	"strings"
 	"testing"
 	"time"
 
 	"github.com/leased-io/leased/node"
 	"github.com/leased-io/leased/test/jepsen-lite/report"
 )
-
-// TestStalledLeader: a leader whose fsync never returned kept sending heartbeats, so there was no
-// election and no grant.
-func TestStalledLeader(t *testing.T) {
-	t.Parallel()
-	o := Draw(*seed, 3*time.Second)
-	o.Nodes, o.Fleets, o.Workload, o.Only = 3, 2, Ample, []string{stallLeader}
-	c, r := play(t, o, t.TempDir())
-	if bad := failing(r); len(bad) > 0 {
-		t.Errorf("%q: %s", bad, summary(t, c))
-	}
-	if r.Counts[stallLeader] == 0 && !strings.Contains(strings.Join(c.Without, "\n"), "stalling") {
-		t.Errorf("no disk was stalled: %s", summary(t, c))
-	}
-}
 
 // TestStallBound: one slow failover after a stalled disk is a failure, however few were measured.
 func TestStallBound(t *testing.T) {

@@ -1,4 +1,4 @@
-//go:build linux
+//go:build linux && integration && nightly
 
 package process
 
@@ -18,7 +18,6 @@ import (
 
 // TestPlants breaks the harness itself: the judge of each must say so, by name.
 func TestPlants(t *testing.T) {
-	t.Parallel()
 	for _, plant := range []struct {
 		name string
 		// judges must all fail; and may, if the moment suits; and no other.
@@ -35,7 +34,6 @@ func TestPlants(t *testing.T) {
 		{PlantHistory, []string{judgeLinear}, nil, nil},
 	} {
 		t.Run(plant.name, func(t *testing.T) {
-			t.Parallel()
 			o := Draw(*seed, 2*time.Second)
 			o.Nodes, o.Fleets, o.Workload, o.Plant = 3, 2, Ample, plant.name
 			if plant.name == PlantUnhealed {
@@ -61,7 +59,6 @@ func TestPlants(t *testing.T) {
 
 // TestFaults: faults that an ordinary campaign may not come to begin, and come to their end.
 func TestFaults(t *testing.T) {
-	t.Parallel()
 	for kind, duration := range map[string]time.Duration{
 		"stranger":        5 * time.Second,
 		"new-addresses":   5 * time.Second,
@@ -70,7 +67,6 @@ func TestFaults(t *testing.T) {
 		"lose-cluster":    atStake + 5*time.Second, // no cluster is lost before
 	} {
 		t.Run(kind, func(t *testing.T) {
-			t.Parallel()
 			o := Draw(*seed, duration)
 			o.Nodes, o.Fleets, o.Workload, o.Only = 3, 2, "hot", []string{kind}
 			o.Round = duration
@@ -88,10 +84,23 @@ func TestFaults(t *testing.T) {
 	}
 }
 
+// TestStalledLeader: a leader whose fsync never returned kept sending heartbeats, so there was no
+// election and no grant.
+func TestStalledLeader(t *testing.T) {
+	o := Draw(*seed, 3*time.Second)
+	o.Nodes, o.Fleets, o.Workload, o.Only = 3, 2, Ample, []string{stallLeader}
+	c, r := play(t, o, t.TempDir())
+	if bad := failing(r); len(bad) > 0 {
+		t.Errorf("%q: %s", bad, summary(t, c))
+	}
+	if r.Counts[stallLeader] == 0 && !strings.Contains(strings.Join(c.Without, "\n"), "stalling") {
+		t.Errorf("no disk was stalled: %s", summary(t, c))
+	}
+}
+
 // TestWithout plays short campaigns as where the system forbids what a campaign uses: they say
 // so, and judge all the rest.
 func TestWithout(t *testing.T) {
-	t.Parallel()
 	for _, test := range []struct {
 		name  string
 		avoid []string
@@ -103,7 +112,6 @@ func TestWithout(t *testing.T) {
 			[]string{"network faults", "failing and stalling disks"}},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			t.Parallel()
 			o := Draw(*seed, 2*time.Second)
 			o.Nodes, o.Fleets, o.Workload, o.Avoid = 3, 2, "hot", test.avoid
 			c, r := play(t, o, t.TempDir())
@@ -124,10 +132,8 @@ func TestWithout(t *testing.T) {
 
 // TestNothingIsLeft kills a campaign in its middle: all its processes die with it.
 func TestNothingIsLeft(t *testing.T) {
-	t.Parallel()
 	for _, avoid := range [][]string{nil, {AvoidNamespaces}} {
 		t.Run(fmt.Sprintf("avoid=%q", avoid), func(t *testing.T) {
-			t.Parallel()
 			o := Draw(*seed, time.Minute)
 			o.Nodes, o.Avoid = 3, avoid
 			ctx, cancel := context.WithCancel(t.Context())

@@ -334,22 +334,6 @@ func TestAgree(t *testing.T) {
 	}
 }
 
-// TestStubborn: a process that does not stop in time is a failure, and is killed.
-func TestStubborn(t *testing.T) {
-	h, err := newHost(netip.MustParseAddr("127.0.0.1"), nil, false)
-	if err != nil {
-		t.Fatal(err)
-	}
-	p, err := startProc(h, t.TempDir(), "stubborn",
-		[]string{"sh", "-c", "trap '' TERM; while :; do sleep 1; done"})
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := p.end(time.Millisecond); err == nil || !p.ended() {
-		t.Errorf("error %v, ended %t", err, p.ended())
-	}
-}
-
 // pipe connects address to the wire, and returns what is a host's interface elsewhere.
 func pipe(t *testing.T, w *wire, address netip.Addr) *os.File {
 	t.Helper()
