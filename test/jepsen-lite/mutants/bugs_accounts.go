@@ -18,7 +18,7 @@ var accountMutants = []Mutant{
 		Edits: []Edit{{"core/budget.Account.Charge", "assign 2 of 3", "$1 += max(1, $2-1)"}},
 	},
 	{
-		Name: "charge-unbounded", Rule: "Books", By: Pure, Rings: "123",
+		Name: "charge-unbounded", Rule: "Books", By: Pure,
 		Means: "neither the share nor the charge is limited to what is left",
 		Edits: []Edit{
 			{"core/budget.Account.Charge", "if > condition", left},
@@ -27,7 +27,7 @@ var accountMutants = []Mutant{
 		},
 	},
 	{
-		Name: "charge-one-over", Rule: "Books", By: Pure, Rings: "12",
+		Name: "charge-one-over", Rule: "Books", By: Pure,
 		Means: "an account may be charged one credit more than its limit",
 		Edits: []Edit{{"core/budget.windowKind.left", "return > sum 1 of 2", oneMore}},
 	},

@@ -47,7 +47,7 @@ var budgetMutants = []Mutant{
 		Edits: []Edit{{"fsm.State.removeLimit", "assign 3 of 4", drop}},
 	},
 	{
-		Name: "tombstone-ignored", Rule: "Books", By: Pure, Rings: "12",
+		Name: "tombstone-ignored", Rule: "Books", By: Pure,
 		Means: "a limit is created full, though leases of the removed one are still live",
 		Edits: []Edit{{"fsm.State.startsEmptyUntil", "assign 1 of 4", after("until = 0")}},
 	},

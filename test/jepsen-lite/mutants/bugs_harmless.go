@@ -4,14 +4,14 @@ package mutants
 // another line makes up for each. They are judged too: one that is caught is a bug after all.
 var harmlessMutants = []Mutant{
 	{
-		Name: "time-follows-stamp", Rule: "R4", By: Pure, Rings: "12", Ablation: "W_abl_xi_back",
+		Name: "time-follows-stamp", Rule: "R4", By: Pure, Ablation: "W_abl_xi_back",
 		Means: "cluster time is set to the stamp of each entry that has an effect",
 		Harmless: "R3 lets only entries of the open epoch take effect. Their stamps are in order and " +
 			"of one clock, which started at T. Without R3 as well: time-goes-back.",
 		Edits: []Edit{{"fsm.State.advance", "assign 2 of 4 > call", "$3"}},
 	},
 	{
-		Name: "timed-by-stamp", Rule: "R5", Rings: "12",
+		Name: "timed-by-stamp", Rule: "R5", By: Pure,
 		Means: "a lease's duration counts from its entry's stamp, not from its effect",
 		Harmless: "by R3 the stamp of an entry that has an effect is T. Without R3 as well: " +
 			"timed-by-stale-stamp.",
@@ -39,14 +39,14 @@ var harmlessMutants = []Mutant{
 		Edits: []Edit{{"lease.limitState.addLease", "call 1 of 6", drop}},
 	},
 	{
-		Name: "read-before-lock", Rule: "R10", Rings: "2",
+		Name: "read-before-lock", Rule: "R10", By: Cluster,
 		Means: "a limiter reads its clock before it takes the lock on its leases",
 		Harmless: "a holder ignores a reading from before one that it has seen. Without that as " +
 			"well: clock-goes-back.",
 		Edits: readBeforeLock,
 	},
 	{
-		Name: "charge-unchecked", Rule: "Books", By: Pure, Rings: "12",
+		Name: "charge-unchecked", Rule: "Books", By: Pure,
 		Means: "a charge does not look at what is left",
 		Harmless: "a share is never more than what is left. Without that as well: " +
 			"charge-unbounded.",

@@ -3,17 +3,17 @@ package mutants
 // admitMutants break how a holder spends its leases (R10).
 var admitMutants = []Mutant{
 	{
-		Name: "clock-goes-back", Rule: "R10", By: Pure, Rings: "1",
+		Name: "clock-goes-back", Rule: "R10", By: Pure,
 		Means: "a holder uses a clock reading that is older than one it has seen",
 		Edits: []Edit{{"lease.Holder.observe", "assign 1 of 3", "$1 += 0 * h.latest.Mono"}},
 	},
 	{
-		Name: "expiry-not-checked", Rule: "R10", By: Pure, Rings: "123", Ablation: "W_abl_xii_noclock",
+		Name: "expiry-not-checked", Rule: "R10", By: Pure, Ablation: "W_abl_xii_noclock",
 		Means: "a holder spends credits without ending expired leases first",
 		Edits: []Edit{{"lease.Holder.admit", "call 1 of 5", drop}},
 	},
 	{
-		Name: "carries-over", Rule: "R10", By: Pure, Rings: "123",
+		Name: "carries-over", Rule: "R10", By: Pure,
 		Means: "the rest of a window's leases is added to the first lease of the next window",
 		Edits: []Edit{{"lease.limitState.addLease", "call 1 of 6", `
 				for i := range l.leases {
@@ -26,7 +26,7 @@ var admitMutants = []Mutant{
 				l.endSpent(rec)`}},
 	},
 	{
-		Name: "merged-in-one-window", Rule: "R10", By: Pure, Rings: "12",
+		Name: "merged-in-one-window", Rule: "R10", By: Pure,
 		Means: "older leases of a window get the expiry time of the newest one",
 		Edits: []Edit{{"lease.limitState.addLease", "assign 2 of 5", before(`
 				for i := range l.leases {

@@ -4,11 +4,10 @@ package mutants
 // guarantees, and with them all rules, are those of one cluster whose servers forget nothing.
 var identityMutants = []Mutant{
 	{
-		Name: "gossip-with-anybody", Rule: "Books", By: Tested, Rings: "3",
-		Faults: "stranger,copied-configuration,kill-leader",
-		Means:  "whoever gossips under a member's name is taken for the member",
-		Test:   Test{"node", "TestWhoTakesPart"},
-		Edits:  []Edit{{"node.identity.judge", "assign 1 of 4", after("why = nil")}},
+		Name: "gossip-with-anybody", Rule: "Books", By: Tested,
+		Means: "whoever gossips under a member's name is taken for the member",
+		Test:  Test{"node", "TestWhoTakesPart"},
+		Edits: []Edit{{"node.identity.judge", "assign 1 of 4", after("why = nil")}},
 	},
 	{
 		Name: "raft-with-a-copy", Rule: "R8", By: Tested,
@@ -17,18 +16,16 @@ var identityMutants = []Mutant{
 		Edits: []Edit{{"node.identity.isOver", Body, "return false"}},
 	},
 	{
-		Name: "raft-with-anybody", Rule: "R8", By: Tested, Rings: "3",
-		Faults: "stranger",
-		Means:  "a server takes raft's messages from whoever calls, and whomever they are for",
-		Test:   Test{"node/internal/raftio", "TestCallersAreToldWhy"},
-		Edits:  []Edit{{"node/internal/raftio.greetedConn.receiveNamed", "if 3 of 6 > condition", never}},
+		Name: "raft-with-anybody", Rule: "R8", By: Tested,
+		Means: "a server takes raft's messages from whoever calls, and whomever they are for",
+		Test:  Test{"node/internal/raftio", "TestCallersAreToldWhy"},
+		Edits: []Edit{{"node/internal/raftio.greetedConn.receiveNamed", "if 3 of 6 > condition", never}},
 	},
 	{
-		Name: "calls-for-anybody", Rule: "Books", By: Tested, Rings: "3",
-		Faults: "stranger",
-		Means:  "a server decides calls that are for another cluster",
-		Test:   Test{"transport", "TestCallsForOtherClusters"},
-		Edits:  []Edit{{"transport.Server.checkCluster", "if 3 of 3 > condition", never}},
+		Name: "calls-for-anybody", Rule: "Books", By: Tested,
+		Means: "a server decides calls that are for another cluster",
+		Test:  Test{"transport", "TestCallsForOtherClusters"},
+		Edits: []Edit{{"transport.Server.checkCluster", "if 3 of 3 > condition", never}},
 	},
 	{
 		Name: "calls-before-the-id", Rule: "Books", By: Tested,
@@ -43,11 +40,10 @@ var identityMutants = []Mutant{
 		Edits: []Edit{{"node.whoStands", Body, "return true, true"}},
 	},
 	{
-		Name: "client-names-no-cluster", Rule: "Books", By: Tested, Rings: "3",
-		Faults: "stranger",
-		Means:  "a client does not say which cluster its calls are for, so that none refuses them",
-		Test:   Test{"client/internal/rpc", "TestAnEndpointThatOthersTookOver"},
-		Edits:  []Edit{{"client/internal/rpc.identity.GetRequestMetadata", "if > condition", never}},
+		Name: "client-names-no-cluster", Rule: "Books", By: Tested,
+		Means: "a client does not say which cluster its calls are for, so that none refuses them",
+		Test:  Test{"client/internal/rpc", "TestAnEndpointThatOthersTookOver"},
+		Edits: []Edit{{"client/internal/rpc.identity.GetRequestMetadata", "if > condition", never}},
 	},
 	{
 		Name: "client-of-two-clusters", Rule: "Books", By: Tested,

@@ -22,7 +22,7 @@ var leaseMutants = []Mutant{
 		},
 	},
 	{
-		Name: "lease-number-reused", Rule: "Books", By: Pure, Rings: "123",
+		Name: "lease-number-reused", Rule: "Books", By: Pure,
 		Means: "leases get the log's index as their number, so two leases of one entry share it",
 		Edits: []Edit{{"fsm.State.grant", "assign 7 of 11", "$1 = lease.ID(s.index)"}},
 	},
@@ -76,7 +76,7 @@ var leaseMutants = []Mutant{
 		Edits: []Edit{{"fsm.State.endSession", "call 1 of 5", "_ = h"}},
 	},
 	{
-		Name: "session-end-frees-leases", Rule: "Books", By: Pure, Rings: "12",
+		Name: "session-end-frees-leases", Rule: "Books", By: Pure,
 		Means: "the leases of an ended session are returned, though its holder may still spend them",
 		Edits: []Edit{{"fsm.State.endSession", "call 1 of 5", `
 				if l := s.limits[h.Limit]; s.returnable(h) {

@@ -3,7 +3,7 @@ package mutants
 // nodeMutants break the node's own clock and commits (R1-R3), and the limiter's calls (R7).
 var nodeMutants = []Mutant{
 	{
-		Name: "node-stamp-cached", Rule: "R1", By: Cluster, Rings: "23", Ablation: "W_abl_vii_stale",
+		Name: "node-stamp-cached", Rule: "R1", By: Cluster, Ablation: "W_abl_vii_stale",
 		Means: "a node stamps an entry with its clock reading from the entry before",
 		Edits: []Edit{
 			{"node.committer.commit", "assign 7 of 12 > call", "clock.cached()"},
@@ -17,18 +17,18 @@ var nodeMutants = []Mutant{
 		},
 	},
 	{
-		Name: "node-clock-ahead", Rule: "R2", By: Cluster, Rings: "2", Ablation: "C_abl_wall",
+		Name: "node-clock-ahead", Rule: "R2", By: Cluster, Ablation: "C_abl_wall",
 		Means: "the clock of a new leader starts ahead of cluster time",
 		Edits: []Edit{{"node.startClock", "return > element 2 of 4", "$1: $2.Add(5 * time.Second)"}},
 	},
 	{
-		Name: "node-clock-of-process", Rule: "R2", By: Cluster, Rings: "23", Ablation: "W_abl_iii_wall",
+		Name: "node-clock-of-process", Rule: "R2", By: Cluster, Ablation: "W_abl_iii_wall",
 		Means: "the clock of a new leader starts at its process's clock, if that is ahead",
 		Edits: []Edit{{"node.startClock", "return > element 2 of 4",
 			"$1: max($2, budget.Instant(mono()))"}},
 	},
 	{
-		Name: "node-clock-survives", Rule: "R2", By: Cluster, Rings: "2", Ablation: "C_abl_neverback",
+		Name: "node-clock-survives", Rule: "R2", By: Cluster, Ablation: "C_abl_neverback",
 		Means: "a leader that comes back goes on with the clock of its first epoch",
 		Edits: []Edit{
 			{"node.leadership", "body", before("first  *epochClock")},
@@ -40,7 +40,7 @@ var nodeMutants = []Mutant{
 		},
 	},
 	{
-		Name: "node-stamps-before-epoch", Rule: "R3", By: Cluster, Rings: "2",
+		Name: "node-stamps-before-epoch", Rule: "R3", By: Cluster,
 		Ablation: "C_abl_neverback",
 		Means:    "until its epoch is open, a new leader stamps by the clock of its last epoch",
 		Edits: []Edit{
@@ -54,7 +54,7 @@ var nodeMutants = []Mutant{
 		},
 	},
 	{
-		Name: "node-epoch-of-later", Rule: "R3", By: Cluster, Rings: "2", Ablation: "C_abl_anyepoch_fast",
+		Name: "node-epoch-of-later", Rule: "R3", By: Cluster, Ablation: "C_abl_anyepoch_fast",
 		Means: "an entry names the epoch that is open when it is appended, not its stamp's",
 		Edits: []Edit{{"node.committer.commit", "assign 9 of 12", before(`
 				if again := c.leadership.current.Load(); again != nil {

@@ -4,12 +4,12 @@ package mutants
 // that one answer closes a request (R9).
 var onceMutants = []Mutant{
 	{
-		Name: "retry-charged-again", Rule: "R8", By: Pure, Rings: "123", Ablation: "W_abl_viii_nodedupe",
+		Name: "retry-charged-again", Rule: "R8", By: Pure, Ablation: "W_abl_viii_nodedupe",
 		Means: "a request that is sent again is executed again",
 		Edits: []Edit{{"fsm.State.acquire", "case 5 of 6 > compare", "$ && $2 == 0"}},
 	},
 	{
-		Name: "older-request-charged", Rule: "R8", By: Pure, Rings: "12", Ablation: "W_abl_viii_nodedupe",
+		Name: "older-request-charged", Rule: "R8", By: Pure, Ablation: "W_abl_viii_nodedupe",
 		Means: "a late copy of an earlier request is executed again",
 		Edits: []Edit{{"fsm.State.acquire", "case 4 of 6 > compare", "$ && $1 == 0"}},
 	},
@@ -19,7 +19,7 @@ var onceMutants = []Mutant{
 		Edits: []Edit{{"fsm.State.acquire", "assign 11 of 11", "_, $2 = $3, $4"}},
 	},
 	{
-		Name: "returned-twice", Rule: "R8", By: Pure, Rings: "123", Ablation: "W_abl_v_twice",
+		Name: "returned-twice", Rule: "R8", By: Pure, Ablation: "W_abl_v_twice",
 		Means: "a lease can be returned again",
 		Edits: []Edit{
 			{"fsm.State.takeReturns", "assign 7 of 10", drop},
@@ -28,7 +28,7 @@ var onceMutants = []Mutant{
 		},
 	},
 	{
-		Name: "rest-returnable", Rule: "R8", By: Pure, Rings: "1", Ablation: "W_abl_v_twice",
+		Name: "rest-returnable", Rule: "R8", By: Pure, Ablation: "W_abl_v_twice",
 		Means: "what a return left of a lease can be returned later",
 		Edits: []Edit{
 			{"fsm.State.takeReturns", "assign 7 of 10", `
@@ -40,7 +40,7 @@ var onceMutants = []Mutant{
 		},
 	},
 	{
-		Name: "returned-after-roll", Rule: "R8", By: Pure, Rings: "123", Ablation: "W_abl_v_late",
+		Name: "returned-after-roll", Rule: "R8", By: Pure, Ablation: "W_abl_v_late",
 		Means: "a return that arrives after its window has ended is credited to the next window",
 		Edits: []Edit{{"fsm.State.returnable", "return 3 of 3 > compare 2 of 2", "$2 <= $1"}},
 	},
@@ -75,7 +75,7 @@ var onceMutants = []Mutant{
 		Edits: []Edit{{"fsm.State.mayReturn", "return > and 3 of 3", left}},
 	},
 	{
-		Name: "spends-returned-credits", Rule: "R8", By: Pure, Rings: "12",
+		Name: "spends-returned-credits", Rule: "R8", By: Pure,
 		Means: "a holder goes on spending credits that it has returned",
 		Edits: []Edit{
 			{"lease.limitState.giveUp", "assign 1 of 6", drop},
@@ -88,12 +88,12 @@ var onceMutants = []Mutant{
 		Edits: []Edit{{"lease.limitState.giveUp", "assign 2 of 6", drop}},
 	},
 	{
-		Name: "second-answer-accepted", Rule: "R9", By: Pure, Rings: "1", Ablation: "W_abl_xiii_closes",
+		Name: "second-answer-accepted", Rule: "R9", By: Pure, Ablation: "W_abl_xiii_closes",
 		Means: "a holder accepts an answer to each attempt of a request",
 		Edits: []Edit{{"lease.Holder.Accept", "if 2 of 2 > condition", right}},
 	},
 	{
-		Name: "answer-to-old-request-accepted", Rule: "R9", By: Pure, Rings: "1",
+		Name: "answer-to-old-request-accepted", Rule: "R9", By: Pure,
 		Ablation: "W_abl_xiii_closes",
 		Means:    "an answer to an earlier request closes the present one",
 		Edits:    []Edit{{"lease.Holder.Accept", "if 2 of 2 > compare", "$1 == 0"}},

@@ -24,22 +24,22 @@ var snapshotMutants = []Mutant{
 				}`)}},
 	},
 	{
-		Name: "snapshot-without-time", Rule: "Books", By: Pure, Rings: "12",
+		Name: "snapshot-without-time", Rule: "Books", By: Pure,
 		Means: "a restored replica does not know the cluster time",
 		Edits: []Edit{{"fsm.State.image", "assign 1 of 11 > element 4 of 18", "$1: 0 * $2"}},
 	},
 	{
-		Name: "snapshot-without-epoch", Rule: "R3", By: Pure, Rings: "123",
+		Name: "snapshot-without-epoch", Rule: "R3", By: Pure,
 		Means: "a restored replica has no epoch",
 		Edits: []Edit{{"fsm.State.image", "assign 1 of 11 > element 5 of 18", "$1: 0 * $2"}},
 	},
 	{
-		Name: "snapshot-without-leases", Rule: "Books", By: Pure, Rings: "12",
+		Name: "snapshot-without-leases", Rule: "Books", By: Pure,
 		Means: "a restored session has no leases",
 		Edits: without("part.Leases = nil"),
 	},
 	{
-		Name: "snapshot-without-decisions", Rule: "R8", By: Pure, Rings: "12",
+		Name: "snapshot-without-decisions", Rule: "R8", By: Pure,
 		Ablation: "W_abl_viii_nodedupe",
 		Means:    "a restored session does not remember decisions, so a retry is charged again",
 		Edits:    without("part.Seq, part.Decided = 0, decision{}"),
@@ -59,7 +59,7 @@ var snapshotMutants = []Mutant{
 		Edits: []Edit{{"fsm.limit.image", "assign 1 of 2 > element 7 of 11", "$1: 0 * $2"}},
 	},
 	{
-		Name: "snapshot-without-counters", Rule: "Books", By: Pure, Rings: "12",
+		Name: "snapshot-without-counters", Rule: "Books", By: Pure,
 		Means: "a restored replica numbers new leases after the largest number that is still held",
 		Edits: []Edit{
 			{"fsm.State.image", "assign 1 of 11 > element 10 of 18", "$1: last"},

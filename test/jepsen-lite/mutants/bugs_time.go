@@ -4,12 +4,12 @@ package mutants
 // the simulation's model of a node; nodeMutants break the node's own.
 var clockMutants = []Mutant{
 	{
-		Name: "stamp-cached", Rule: "R1", By: Pure, Rings: "1", Ablation: "W_abl_vii_stale",
+		Name: "stamp-cached", Rule: "R1", By: Pure, Ablation: "W_abl_vii_stale",
 		Means: "a batch is stamped with the clock reading from when the last batch was sent",
 		Edits: []Edit{{"test/jepsen-lite/sim.cluster.closeBatch", "if 2 of 3 > condition", always}},
 	},
 	{
-		Name: "stamp-at-opening", Rule: "R1", By: Pure, Rings: "1", Ablation: "W_abl_vii_stale",
+		Name: "stamp-at-opening", Rule: "R1", By: Pure, Ablation: "W_abl_vii_stale",
 		Means: "a batch is stamped when its first command arrives, not when it closes",
 		Edits: []Edit{
 			{"test/jepsen-lite/sim.cluster.closeBatch", "assign 1 of 10 > call",
@@ -21,18 +21,18 @@ var clockMutants = []Mutant{
 		},
 	},
 	{
-		Name: "clock-ahead", Rule: "R2", By: Pure, Rings: "1", Ablation: "C_abl_wall",
+		Name: "clock-ahead", Rule: "R2", By: Pure, Ablation: "C_abl_wall",
 		Means: "a new leader's clock starts half a window ahead of cluster time",
 		Edits: []Edit{{"test/jepsen-lite/sim.cluster.open", "if 2 of 2 > condition", always}},
 	},
 	{
-		Name: "clock-at-wall", Rule: "R2", By: Pure, Rings: "1", Ablation: "W_abl_iii_wall",
+		Name: "clock-at-wall", Rule: "R2", By: Pure, Ablation: "W_abl_iii_wall",
 		Means: "a new leader's clock starts at its wall clock's value, so time without a leader counts",
 		Edits: []Edit{{"test/jepsen-lite/sim.cluster.open", "assign 4 of 6 > call 1 of 3",
 			"max($, c.w.now)"}},
 	},
 	{
-		Name: "epoch-ignored", Rule: "R3", By: Pure, Rings: "123", Ablation: "C_abl_anyepoch",
+		Name: "epoch-ignored", Rule: "R3", By: Pure, Ablation: "C_abl_anyepoch",
 		Means: "an entry has an effect whatever epoch it was stamped under",
 		Edits: []Edit{{"fsm.State.Apply", "assign 2 of 9 > and", right}},
 	},
@@ -45,7 +45,7 @@ var clockMutants = []Mutant{
 		},
 	},
 	{
-		Name: "epoch-not-opened", Rule: "R3", By: Pure, Rings: "12", Ablation: "C_abl_anyepoch_fast",
+		Name: "epoch-not-opened", Rule: "R3", By: Pure, Ablation: "C_abl_anyepoch_fast",
 		Means: "only the first epoch command opens an epoch, so that epoch never ends",
 		Edits: []Edit{{"fsm.State.Apply", "assign 5 of 9", "$1 = max(1, $1)"}},
 	},
@@ -67,7 +67,7 @@ var clockMutants = []Mutant{
 // timeMutants break how an entry moves cluster time (R4), and the duration in an answer (R5).
 var timeMutants = []Mutant{
 	{
-		Name: "time-goes-back", Rule: "R4", By: Pure, Rings: "123", Ablation: "W_abl_xi_back",
+		Name: "time-goes-back", Rule: "R4", By: Pure, Ablation: "W_abl_xi_back",
 		Means: "cluster time is set to the stamp of each entry, also of another epoch, so it may go back",
 		Edits: []Edit{
 			{"fsm.State.Apply", "assign 2 of 9 > and", right},
@@ -75,7 +75,7 @@ var timeMutants = []Mutant{
 		},
 	},
 	{
-		Name: "no-roll", Rule: "R4", By: Pure, Rings: "12",
+		Name: "no-roll", Rule: "R4", By: Pure,
 		Means: "a limit never rolls",
 		Edits: []Edit{{"fsm.State.advance", "for > compare 2 of 2", "$1 <= $2-$2"}},
 	},
@@ -109,7 +109,7 @@ var timeMutants = []Mutant{
 				}`)}},
 	},
 	{
-		Name: "retry-told-first-ttl", Rule: "R5", By: Pure, Rings: "123", Ablation: "W_abl_vi_rearm",
+		Name: "retry-told-first-ttl", Rule: "R5", By: Pure, Ablation: "W_abl_vi_rearm",
 		Means: "the answer to a retry repeats the duration of the first answer",
 		Edits: []Edit{{"fsm.decision.answer", "assign 4 of 8", "$1 -= 0 * $2"}},
 	},
@@ -124,7 +124,7 @@ var timeMutants = []Mutant{
 		Edits: []Edit{{"fsm.State.grant", "assign 8 of 11 > call 2 of 2", "l.End(l.window + 1)"}},
 	},
 	{
-		Name: "ttl-of-whole-window", Rule: "R5", By: Pure, Rings: "12",
+		Name: "ttl-of-whole-window", Rule: "R5", By: Pure,
 		Means: "the duration of a lease is a whole window, whenever the lease was granted",
 		Edits: []Edit{{"fsm.State.grant", "assign 8 of 11 > call 1 of 2", "l.Per"}},
 	},
@@ -138,7 +138,7 @@ var timeMutants = []Mutant{
 // lifeMutants break how a holder measures a lease's duration (R6, R7).
 var lifeMutants = []Mutant{
 	{
-		Name: "no-margin", Rule: "R6", By: Pure, Rings: "12", Ablation: "W_abl_iv_nomargin",
+		Name: "no-margin", Rule: "R6", By: Pure, Ablation: "W_abl_iv_nomargin",
 		Means: "a holder uses a lease for its whole duration, without the margin for clock drift",
 		Edits: []Edit{{"lease.Life", "assign 2 of 2 > sum", "1_000_000-$2"}},
 	},
@@ -158,7 +158,7 @@ var lifeMutants = []Mutant{
 		Edits: []Edit{{"lease.Holder.acceptGrants", "assign 1 of 11 > call", toLess}},
 	},
 	{
-		Name: "monotonic-only", Rule: "R6", By: Pure, Rings: "12",
+		Name: "monotonic-only", Rule: "R6", By: Pure,
 		Means: "a holder ignores its wall clock, so it misses a suspend, which stops the monotonic clock",
 		Edits: []Edit{{"lease.Reading.before", "return > and", left}},
 	},
@@ -168,7 +168,7 @@ var lifeMutants = []Mutant{
 		Edits: []Edit{{"lease.Reading.before", "return > and", right}},
 	},
 	{
-		Name: "expires-by-both-clocks", Rule: "R6", By: Pure, Rings: "12",
+		Name: "expires-by-both-clocks", Rule: "R6", By: Pure,
 		Means: "a lease expires when both clocks say so, not when one of them does",
 		Edits: []Edit{{"lease.Reading.before", "return > and", use("||")}},
 	},
@@ -181,18 +181,18 @@ var lifeMutants = []Mutant{
 		},
 	},
 	{
-		Name: "timed-from-receipt", Rule: "R7", By: Pure, Rings: "123", Ablation: "W_abl_ii_receipt",
+		Name: "timed-from-receipt", Rule: "R7", By: Pure, Ablation: "W_abl_ii_receipt",
 		Means: "the duration of a lease counts from the arrival of the answer",
 		Edits: []Edit{{"lease.Holder.acceptGrants", "assign 9 of 11 > call", "now.plus($2)"}},
 	},
 	{
-		Name: "timed-from-last-send", Rule: "R7", By: Pure, Rings: "1", Ablation: "W_abl_vi_lastsend",
+		Name: "timed-from-last-send", Rule: "R7", By: Pure, Ablation: "W_abl_vi_lastsend",
 		Means: "the duration counts from the latest attempt, though the answer is to an earlier one",
 		Edits: []Edit{{"lease.Holder.acceptGrants", "assign 9 of 11 > call",
 			"h.request.attempts[h.request.lastAttempt%MaxAttempts].start.plus($2)"}},
 	},
 	{
-		Name: "timed-from-another-attempt", Rule: "R7", By: Pure, Rings: "1",
+		Name: "timed-from-another-attempt", Rule: "R7", By: Pure,
 		Ablation: "W_abl_vi_lastsend",
 		Means: "an answer to a forgotten attempt is timed from the attempt that took its place in the " +
 			"list",
@@ -243,13 +243,13 @@ var calendarMutants = []Mutant{
 		Edits: []Edit{{"core/budget.Zone.fullAfter", "assign 2 of 4 > sum 1 of 2", oneLess}},
 	},
 	{
-		Name: "calendar-no-median", Rule: "R2", By: Cluster, Ablation: "K_abl_wall_ahead",
+		Name: "calendar-no-median", Rule: "R2", By: Calendar, Ablation: "K_abl_wall_ahead",
 		Means: "a leader corrects the calendar by its own wall clock alone",
 		Edits: []Edit{{"node.calendarKeeper.readClocks", "return 2 of 2 > call",
 			"$1([]time.Duration{0}, 1)"}},
 	},
 	{
-		Name: "calendar-furthest-clock", Rule: "R2", By: Cluster, Ablation: "K_abl_wall_ahead",
+		Name: "calendar-furthest-clock", Rule: "R2", By: Calendar, Ablation: "K_abl_wall_ahead",
 		Means: "a leader corrects the calendar by the wall clock that is furthest ahead",
 		Edits: []Edit{{"node.medianOf", "assign 4 of 6 > index", "$1[len($1)-1]"}},
 	},

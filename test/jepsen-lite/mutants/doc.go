@@ -1,6 +1,6 @@
 // Package mutants tests the tests: each mutant is a bug planted in a rule of the protocol, or in
 // a line of the books that the bound depends on, and one of the judges must catch it. The product
-// has no switches for this. A mutant is an edit of its source, laid over the file for one build.
+// has no switches for this. A mutant is an edit of its source, applied with go build -overlay.
 //
 // The detectors play the same schedules with every build. In the unchanged code they must find
 // nothing. What no detector reaches, such as files, is left to a named test of the module. A

@@ -13,17 +13,15 @@ import (
 )
 
 var mend = flag.String("mutants.mend", "",
-	"a commit that the rows fitted: give each row the number that its statement has now")
+	"a commit that the rows fitted: TestMutantsFit renumbers them for the current source")
 
-// TestMend renumbers the places of the rows after functions have gained or lost statements. A
+// renumber updates the places of the rows after functions have gained or lost statements. A
 // statement is known by its first line; a row whose statement itself was changed stays as it is.
-func TestMend(t *testing.T) {
-	if *mend == "" {
-		t.Skip("run with -mutants.mend")
-	}
+func renumber(t *testing.T, commit string) {
+	t.Helper()
 	root, before := moduleRoot(t), t.TempDir()
 	unpack := exec.CommandContext(t.Context(), "sh", "-c",
-		`git archive "$1" | tar x -C "$2"`, "sh", *mend, before)
+		`git archive "$1" | tar x -C "$2"`, "sh", commit, before)
 	unpack.Dir = root
 	if out, err := unpack.CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)

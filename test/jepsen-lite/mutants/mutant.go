@@ -1,9 +1,6 @@
 package mutants
 
-import (
-	"slices"
-	"strings"
-)
+import "slices"
 
 // Mutant is one planted bug.
 type Mutant struct {
@@ -16,13 +13,8 @@ type Mutant struct {
 	// Ablation is the configuration of spec/twin/explore that breaks the same rule in the model;
 	// empty where the model has no such line.
 	Ablation string
-	// By is the detector that the mutant is built into. Empty: only the campaigns look for it.
+	// By is the detector that must catch the mutant.
 	By Detector
-	// Rings has the number of each ring of the fault campaigns that looks for the mutant too, such
-	// as "12"; see package discriminate.
-	Rings string
-	// Faults are the kinds that ring 3 plays to find the mutant, by comma; empty: all.
-	Faults string
 	// Harmless says why the bound holds all the same. Then only the lockstep, which compares the
 	// code with the specification, may notice anything.
 	Harmless string
@@ -45,8 +37,12 @@ type Detector string
 const (
 	// Pure runs the state machine and the holder alone: the simulation and the lockstep.
 	Pure Detector = "pure"
-	// Cluster runs whole nodes and limiters in virtual time.
+	// Cluster runs whole nodes and limiters in virtual time, while leaders fail.
 	Cluster Detector = "cluster"
+	// Calendar runs them with calendar windows, and wall clocks that are hours apart.
+	Calendar Detector = "calendar"
+	// Faults runs them with 20 limiters and every kind of fault, as make jepsen RING=2 does.
+	Faults Detector = "faults"
 	// Tested is a test by name, for what the others do not reach, such as files.
 	Tested Detector = "tested"
 )
@@ -66,14 +62,6 @@ const (
 // Judges returns the judges of the detectors, in the order of the table's columns.
 func Judges() []Judge { return []Judge{Lockstep, Invariants, Oracle, Checker, ByTest} }
 
-// Rings returns the rings of the fault campaigns, as judges.
-func Rings() []Judge { return []Judge{"ring 1", "ring 2", "ring 3"} }
-
-// InRing reports whether a ring looks for the mutant.
-func (m Mutant) InRing(ring Judge) bool {
-	return strings.Contains(m.Rings, strings.TrimPrefix(string(ring), "ring "))
-}
-
 // All returns every mutant, in the order of the table.
 func All() []Mutant {
 	return slices.Concat(
@@ -82,7 +70,7 @@ func All() []Mutant {
 		slidingMutants, bucketMutants, slotMutants, familyMutants,
 		overrideMutants, calendarMutants, sharedMutants,
 		nodeMutants, streamMutants, logMutants, identityMutants, reservationMutants,
-		replicaMutants, campaignMutants, harmlessMutants,
+		replicaMutants, failoverMutants, harmlessMutants,
 	)
 }
 

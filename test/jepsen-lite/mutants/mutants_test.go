@@ -1,92 +1,78 @@
+//go:build nightly
+
 package mutants
 
 import (
+	"cmp"
 	"flag"
-	"os/exec"
-	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 )
 
 var (
-	run = flag.Bool("mutants.run", false,
-		"build and judge every mutant and the unchanged code: minutes")
-	write = flag.Bool("mutants.write", false,
-		"with -mutants.run, write what was found to "+TableFile)
-	first = flag.Bool("mutants.first", false,
-		"with -mutants.run, end each hunt at its first catch, and write nothing")
-	only  = flag.String("mutants.only", "", "with -mutants.run, a regular expression: only these")
-	share = flag.Int("mutants.part", 0, "with -mutants.run, 1 to 10: only every tenth mutant, from "+
-		"the one of that number on")
+	write = flag.Bool("mutants.write", false, "write the results to "+TableFile)
+	first = flag.Bool("mutants.first", false, "stop at each mutant's first catch")
+	only  = flag.String("mutants.only", "", "a regular expression that selects mutants")
 )
 
-// parts is how many runs with -mutants.part it takes for all mutants.
-const parts = 10
+// controls returns a run of the unchanged code for each detector and test that the mutants use.
+// Without it, a test that always fails would count as a catch.
+func controls(mutants []Mutant) (all []Mutant) {
+	for _, m := range mutants {
+		if !slices.ContainsFunc(all, func(c Mutant) bool { return c.By == m.By && c.Test == m.Test }) {
+			all = append(all, Mutant{Name: "unchanged-" + cmp.Or(m.Test.Name, string(m.By)), By: m.By,
+				Test: m.Test, Harmless: "it is the unchanged code"})
+		}
+	}
+	return all
+}
 
-// atATime is how many mutants are built and judged at once.
-const atATime = 2
-
-func moduleRoot(t *testing.T) string {
-	t.Helper()
-	out, err := exec.Command("go", "env", "GOMOD").Output()
+// TestMutants: every bug is caught, and neither a harmless mutant nor the unchanged code is.
+func TestMutants(t *testing.T) {
+	root, pattern := moduleRoot(t), regexp.MustCompile(*only)
+	chosen := slices.DeleteFunc(All(), func(m Mutant) bool { return !pattern.MatchString(m.Name) })
+	runner, err := NewRunner(root, t.TempDir(), chosen)
 	if err != nil {
 		t.Fatal(err)
 	}
-	return filepath.Dir(strings.TrimSpace(string(out)))
-}
-
-// unchanged is the code as it is, built into a detector.
-func unchanged(by Detector) Mutant {
-	return Mutant{Name: "unchanged-" + string(by), By: by, Harmless: "it is as it should be"}
-}
-
-// TestMutants judges every mutant that a detector looks for: each bug must be caught, and nothing
-// else.
-func TestMutants(t *testing.T) {
-	if !*run {
-		t.Skip("run with -mutants.run, or make mutants")
-	}
-	runner := Runner{Root: moduleRoot(t), Schedules: Schedules, First: *first}
-	all := append([]Mutant{unchanged(Pure), unchanged(Cluster)}, All()...)
+	runner.First = *first
+	all := append(controls(chosen), chosen...)
 	found := make([]*Findings, len(all))
-	chosen := regexp.MustCompile(*only)
-	t.Run("judged", func(t *testing.T) {
-		gate := make(chan struct{}, atATime)
+	t.Run("run", func(t *testing.T) {
 		for i, m := range all {
-			if m.By == "" || !chosen.MatchString(m.Name) || *share > 0 && i%parts != *share-1 {
-				continue
-			}
 			t.Run(m.Name, func(t *testing.T) {
 				t.Parallel()
-				gate <- struct{}{}
-				defer func() { <-gate }()
-				f := judge(t, runner, m)
-				found[i] = &f
+				found[i] = check(t, runner, m)
 			})
 		}
 	})
-	if !*write || *first || t.Failed() {
+	if !*write || t.Failed() {
 		return
 	}
-	table, err := ReadTable(runner.Root)
+	table, err := ReadTable(root)
 	if err != nil {
 		t.Fatal(err)
 	}
 	for i, m := range all {
-		if found[i] != nil {
-			table.Note(m, Judges(), *found[i])
+		if found[i] != nil { // nil: -run or -skip left it out
+			table.Note(m, *found[i])
 		}
 	}
-	if err := table.Write(runner.Root); err != nil {
+	if err := table.Write(root); err != nil {
 		t.Fatal(err)
 	}
 }
 
-// judge runs one mutant. The test fails if a bug is not caught, or if something harmless is.
-func judge(t *testing.T, runner Runner, m Mutant) Findings {
+// check runs one mutant. The test fails if a bug is not caught, or if something harmless is.
+func check(t *testing.T, runner *Runner, m Mutant) *Findings {
 	t.Helper()
-	found, err := runner.Run(t.Context(), t.TempDir(), m)
+	schedules := Schedules
+	if runner.First && m.Harmless != "" && len(m.Edits) > 0 { // no catch ends its run early
+		schedules /= 10
+	}
+	found, err := runner.Run(t.Context(), t.TempDir(), m, schedules)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -104,65 +90,24 @@ func judge(t *testing.T, runner Runner, m Mutant) Findings {
 	if m.Harmless == "" && !found.Caught() {
 		t.Errorf("%s survives: %s", m.Name, m.Means)
 	}
-	return found
+	return &found
 }
 
-// TestSomeMutants judges the unchanged code and one mutant each of state machine and node, so
-// that every test run has seen the judges fail. The rest is behind -mutants.run.
-func TestSomeMutants(t *testing.T) {
-	if *run || testing.Short() {
-		t.Skip("TestMutants runs them")
-	}
-	runner := Runner{Root: moduleRoot(t), Schedules: 40}
-	for _, name := range []string{"unchanged", "returned-twice", "node-clock-ahead"} {
-		m, ok := Find(name)
-		if !ok {
-			m = unchanged(Pure)
+// TestRunner: a compiler error names its mutant, and neither that nor a missing test is a catch.
+func TestRunner(t *testing.T) {
+	run := func(edit string) (Findings, error) {
+		m := Mutant{Name: "sample", By: Tested, Test: Test{"core/budget", "TestOfNothing"},
+			Edits: []Edit{{"core/budget.Account.Charge", "assign 2 of 3", edit}}}
+		runner, err := NewRunner(moduleRoot(t), t.TempDir(), []Mutant{m})
+		if err != nil {
+			t.Fatal(err)
 		}
-		t.Run(m.Name, func(t *testing.T) { judge(t, runner, m) })
+		return runner.Run(t.Context(), t.TempDir(), m, 1)
 	}
-}
-
-// TestUnfitMutants: what cannot be built, and what the source has grown away from, is an error
-// and no catch.
-func TestUnfitMutants(t *testing.T) {
-	root := moduleRoot(t)
-	const charge = "core/budget.Account.Charge"
-	broken := Mutant{Name: "unbuildable", By: Pure, Edits: []Edit{
-		{charge, "assign 2 of 3", "$1 += nowhere"},
-	}}
-	runner := Runner{Root: root, Schedules: 1}
-	if _, err := runner.Run(t.Context(), t.TempDir(), broken); err == nil ||
-		!strings.Contains(err.Error(), "does not build") {
-		t.Errorf("got %v, want that it does not build", err)
+	if _, err := run("$1 += nowhere"); err == nil || !strings.Contains(err.Error(), "mutant-sample:") {
+		t.Errorf("got %v, want a compiler error in the mutant", err)
 	}
-	idle := Mutant{Name: "tested-elsewhere", By: Tested, Test: Test{"budget", "TestOfNothing"},
-		Edits: []Edit{{charge, "assign 2 of 3", "$1 += $2 + 1"}}}
-	found, err := runner.Run(t.Context(), t.TempDir(), idle)
-	if err != nil || found.Caught() {
-		t.Errorf("got %v, %v of a test that is not there, want that nothing is caught", found, err)
-	}
-	compiler, err := NewCompiler(t.Context(), root)
-	if err != nil {
-		t.Fatal(err)
-	}
-	for want, edits := range map[string][]Edit{
-		"undefined: nowhere":              broken.Edits,
-		"cannot use":                      {{charge, "assign 2 of 3", `$1 = "one"`}},
-		"expected operand":                {{charge, "assign 2 of 3", "$1 = := $2"}},
-		"no such function":                {{"core/budget.Account.Pay", "if", drop}},
-		"core/none.Account.Charge: there": {{"core/none.Account.Charge", "if", drop}},
-		"there are 3 now":                 {{charge, "assign 2 of 4", drop}},
-		"assign 2 of 3, line":             {{charge, "assign", drop}},
-		`want one such as "if 2 of 3"`:    {{charge, "if 2", drop}},
-		"has 2 parts, and no $3":          {{charge, "assign 2 of 3", "$3"}},
-		"change the same text":            {{charge, "if", drop}, {charge, "if > condition", always}},
-		"nothing is changed":              {{charge, "assign 2 of 3", "$"}},
-		"edits nothing":                   nil,
-	} {
-		err := compiler.Check(Mutant{Name: "unfit", Edits: edits})
-		if err == nil || !strings.Contains(err.Error(), want) {
-			t.Errorf("got %v, want %q", err, want)
-		}
+	if found, err := run("$1 += $2 + 1"); err != nil || found.Caught() {
+		t.Errorf("got %v, %v from a test that does not exist, want no catch", found, err)
 	}
 }

@@ -123,12 +123,18 @@ func (f *file) offsets(n ast.Node) (start, end int) {
 	return f.set.Position(n.Pos()).Offset, f.set.Position(n.End()).Offset
 }
 
-// find returns what an edit replaces, and in which file.
-func (s *Source) find(e Edit) (*file, []change, error) {
+// find returns the file and the declaration of an edit, and what it replaces there.
+func (s *Source) find(e Edit) (*file, ast.Node, []change, error) {
 	f, decl, err := s.declaration(e.In)
 	if err != nil {
-		return nil, nil, err
+		return nil, nil, nil, err
 	}
+	changes, err := f.find(decl, e)
+	return f, decl, changes, err
+}
+
+// find returns what an edit replaces in a declaration of the file.
+func (f *file) find(decl ast.Node, e Edit) ([]change, error) {
 	var block ast.Node
 	switch fn, ok := decl.(*ast.FuncDecl); {
 	case ok:
@@ -140,18 +146,17 @@ func (s *Source) find(e Edit) (*file, []change, error) {
 	case e.At == Import:
 		for _, i := range f.tree.Imports {
 			if i.Path.Value == strconv.Quote(e.Do) {
-				return f, nil, nil
+				return nil, nil
 			}
 		}
 		_, end := f.offsets(f.tree.Name)
-		return f, []change{{end, end, "\nimport " + strconv.Quote(e.Do)}}, nil
+		return []change{{end, end, "\nimport " + strconv.Quote(e.Do)}}, nil
 	case e.At == Whole:
-		changes, err := e.changes(f, decl)
-		return f, changes, err
+		return e.changes(f, decl)
 	case e.At == Body && block != nil:
 		start, end := f.offsets(block)
 		pre, post, _ := strings.Cut(e.Do, "$")
-		return f, []change{{start + 1, start + 1, pre}, {end - 1, end - 1, post}}, nil
+		return []change{{start + 1, start + 1, pre}, {end - 1, end - 1, post}}, nil
 	}
 	at := decl
 	for i, step := range strings.Split(e.At, " > ") {
@@ -160,13 +165,13 @@ func (s *Source) find(e Edit) (*file, []change, error) {
 			look = expressions
 		}
 		within := at
+		var err error
 		at, err = f.pick(step, func(kind string) []ast.Node { return look(within, kind) })
 		if err != nil {
-			return nil, nil, err
+			return nil, err
 		}
 	}
-	changes, err := e.changes(f, at)
-	return f, changes, err
+	return e.changes(f, at)
 }
 
 // Patch returns the files that the mutant changes, as they are then. It returns an error if the
@@ -175,7 +180,7 @@ func (s *Source) find(e Edit) (*file, []change, error) {
 func (m Mutant) Patch(source *Source) (map[string]string, error) {
 	changed := map[*file][]change{}
 	for _, e := range m.Edits {
-		f, changes, err := source.find(e)
+		f, _, changes, err := source.find(e)
 		if err != nil {
 			return nil, fmt.Errorf("mutant %s: %s: %w", m.Name, e.In, err)
 		}
@@ -205,6 +210,11 @@ func (m Mutant) Overlay(root, dir string) (string, error) {
 	if err != nil {
 		return "", err
 	}
+	return writeOverlay(root, dir, files)
+}
+
+// writeOverlay writes files under dir, and returns the path of their description for -overlay.
+func writeOverlay(root, dir string, files map[string]string) (string, error) {
 	replace := map[string]string{}
 	for file, text := range files {
 		path := filepath.Join(dir, strconv.Itoa(len(replace))+".go")

@@ -8,53 +8,67 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 )
 
-// patience bounds one detector's run: several times what the unchanged code takes.
-const patience = 2 * time.Minute
+// runTimeout bounds one detector's run: several times what the unchanged code takes.
+const runTimeout = 5 * time.Minute
 
-// Runner builds mutants and has them judged.
-type Runner struct {
-	Root string // of the module
-	// Schedules is how many a judge sees at most; of a cluster's runs a tenth.
-	Schedules int
-	// First ends the hunt for a mutant at its first catch: whether it is caught is known then,
-	// who else would have caught it is not.
-	First bool
-}
-
-// Schedules is how many a judge sees at most in a full run: several times as many as the mutant
-// needs that shows last.
+// Schedules is how many schedules a detector runs at most: several times as many as the most
+// elusive mutant needs.
 const Schedules = 400
 
-// Run builds the mutant's detector with the mutant in it, under dir, and returns what its judges
-// found. Without edits that is the unchanged code. A mutant that does not compile, or hangs, is
-// an error: it proves nothing of the judges.
-func (r Runner) Run(ctx context.Context, dir string, m Mutant) (Findings, error) {
-	root := r.Root
-	program, output := filepath.Join(dir, "detect"), filepath.Join(dir, "findings.json")
-	build, look := r.commands(m, program, output)
-	if len(m.Edits) > 0 {
-		overlay, err := m.Overlay(root, dir)
-		if err != nil {
-			return Findings{}, err
-		}
-		build = slices.Insert(build, len(build)-1, "-overlay="+overlay)
+// Runner builds detectors with mutants in them, and runs them. It is safe for concurrent use.
+type Runner struct {
+	root, dir string
+	shared    string // the overlay that contains all switchable mutants
+	// First stops a run at its first catch, so that the other checks' results stay unknown.
+	First bool
+
+	compiling sync.Mutex // concurrent builds would compile their common packages twice
+	programs  sync.Map   // by target, a func() (string, error) that builds it once
+}
+
+// target is a detector's package with an overlay.
+type target struct{ pkg, overlay string }
+
+// pureDetector is the only detector that is a command and not a test.
+const pureDetector = "test/jepsen-lite/mutants/detect"
+
+// NewRunner returns a runner for these mutants of the module at root. It builds under dir.
+func NewRunner(root, dir string, mutants []Mutant) (*Runner, error) {
+	files, err := patchAll(NewSource(root), mutants)
+	if err != nil {
+		return nil, err
 	}
-	if out, err := execute(ctx, root, dir, build); err != nil {
-		return Findings{}, fmt.Errorf("mutant %s does not build: %w\n%s", m.Name, err, out)
+	shared, err := writeOverlay(root, dir, files)
+	return &Runner{root: root, dir: dir, shared: shared}, err
+}
+
+// Run runs one of the runner's mutants, or the unchanged code if m has no edits, with temporary
+// files under dir. A mutant that does not compile, or hangs, is an error and not a catch.
+func (r *Runner) Run(ctx context.Context, dir string, m Mutant, schedules int) (Findings, error) {
+	output := filepath.Join(dir, "findings.json")
+	pkg, args := r.detector(m, schedules, output)
+	program, err := r.program(ctx, dir, pkg, m)
+	if err != nil {
+		return Findings{}, fmt.Errorf("mutant %s does not build: %w", m.Name, err)
 	}
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, runTimeout)
 	defer cancel()
+	cmd := exec.CommandContext(ctx, program, args...)
+	cmd.Dir = filepath.Join(r.root, filepath.FromSlash(pkg))
+	// A property test that fails must neither shrink its input nor save it in the checkout.
+	cmd.Env = append(os.Environ(), "TMPDIR="+dir, activeEnv+"="+m.Name,
+		"RAPID_SHRINKTIME=1ms", "RAPID_NOFAILFILE=true")
 	began := time.Now()
-	out, err := execute(ctx, root, dir, look)
+	out, err := cmd.CombinedOutput()
 	if m.By == Tested && failedIn(out, m.Test) {
 		return Findings{[]Catch{{Judge: ByTest, Caught: true, What: m.Test.Name, Text: string(out),
-			Replay: "go test ./" + m.Test.Package + " -run '^" + m.Test.Name + "$'",
+			Replay: "go test -tags " + allTags + " ./" + pkg + " -run '^" + m.Test.Name + "$'",
 			After:  time.Since(began), Schedules: 1}}}, nil
 	}
 	if err != nil {
@@ -64,12 +78,12 @@ func (r Runner) Run(ctx context.Context, dir string, m Mutant) (Findings, error)
 	if m.By == Tested {
 		return Findings{[]Catch{{Judge: ByTest, After: time.Since(began), Schedules: 1}}}, nil
 	}
-	data, err := os.ReadFile(output)
-	if err != nil {
-		return Findings{}, fmt.Errorf("mutant %s: %w", m.Name, err)
-	}
 	var found Findings
-	if err := json.Unmarshal(data, &found); err != nil {
+	data, err := os.ReadFile(output)
+	if err == nil {
+		err = json.Unmarshal(data, &found)
+	}
+	if err != nil {
 		return Findings{}, fmt.Errorf("mutant %s: %w", m.Name, err)
 	}
 	return found, nil
@@ -81,31 +95,61 @@ func failedIn(output []byte, t Test) bool {
 	return strings.Contains("\n"+string(output), "\n--- FAIL: "+t.Name+" ")
 }
 
-// lean leaves out what debuggers read, and with it a good part of the linker's work.
-const lean = "-ldflags=-s -w"
-
-// commands are how a detector is built, its package last, and how it is run.
-func (r Runner) commands(m Mutant, program, output string) (build, look []string) {
+// detector returns the package of a mutant's detector, and the arguments that run it.
+func (r *Runner) detector(m Mutant, schedules int, output string) (pkg string, args []string) {
 	switch m.By {
 	case Tested:
-		return []string{"go", "test", "-c", lean, "-o", program, "./" + m.Test.Package},
-			[]string{program, "-test.run=^" + m.Test.Name + "$"}
-	case Cluster:
-		return []string{"go", "test", "-c", lean, "-o", program, "./test/jepsen-lite/cluster"},
-			[]string{program, "-test.run=^TestDetect$", "-cluster.findings=" + output,
-				"-cluster.runs=" + strconv.Itoa(r.Schedules/10)}
-	}
-	return []string{"go", "build", lean, "-o", program,
-			"./test/jepsen-lite/mutants/detect"},
-		[]string{program, "-findings=" + output, "-schedules=" + strconv.Itoa(r.Schedules),
+		return m.Test.Package, []string{"-test.run=^" + m.Test.Name + "$", "-test.failfast"}
+	case Pure:
+		return pureDetector, []string{"-findings=" + output, "-schedules=" + strconv.Itoa(schedules),
 			"-first=" + strconv.FormatBool(r.First)}
+	}
+	runs := schedules / 10 // a run of whole nodes takes a second
+	if m.By != Cluster {   // and these take three
+		runs /= 4
+	}
+	return "test/jepsen-lite/cluster", []string{"-test.run=^TestDetect$",
+		"-cluster.findings=" + output, "-cluster.detector=" + string(m.By),
+		"-cluster.runs=" + strconv.Itoa(runs)}
 }
 
-// execute runs a command in the module's root, with its temporary files under dir.
-func execute(ctx context.Context, root, dir string, command []string) ([]byte, error) {
-	cmd := exec.CommandContext(ctx, command[0], command[1:]...)
-	cmd.Dir, cmd.Env = root, append(os.Environ(), "TMPDIR="+dir)
-	return cmd.CombinedOutput()
+// program returns the binary of a package that contains the mutant, and builds it on first use.
+func (r *Runner) program(ctx context.Context, dir, pkg string, m Mutant) (_ string, err error) {
+	t := target{pkg, r.shared}
+	if !m.switchable() {
+		if t.overlay, err = m.Overlay(r.root, dir); err != nil {
+			return "", err
+		}
+	}
+	build, _ := r.programs.LoadOrStore(t, sync.OnceValues(func() (string, error) {
+		return r.build(ctx, t)
+	}))
+	return build.(func() (string, error))()
+}
+
+// allTags makes a build contain the tests of every tier.
+const allTags = "integration,nightly"
+
+func (r *Runner) build(ctx context.Context, t target) (program string, err error) {
+	r.compiling.Lock()
+	defer r.compiling.Unlock()
+	dir, err := os.MkdirTemp(r.dir, "build")
+	if err != nil {
+		return "", err
+	}
+	program = filepath.Join(dir, "detect")
+	args := []string{"test", "-c", "-vet=off"}
+	if t.pkg == pureDetector {
+		args = []string{"build"}
+	}
+	// Without debugging information the linker is much faster.
+	cmd := exec.CommandContext(ctx, "go", append(args, "-tags="+allTags, "-ldflags=-s -w",
+		"-overlay="+t.overlay, "-o", program, "./"+t.pkg)...)
+	cmd.Dir = r.root
+	if out, err := cmd.CombinedOutput(); err != nil {
+		return "", fmt.Errorf("%w\n%s", err, out)
+	}
+	return program, nil
 }
 
 // Catch is what one judge has to say of a build.

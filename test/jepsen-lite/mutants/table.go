@@ -21,13 +21,8 @@ type Table map[string]map[Judge]string
 //go:embed testdata/page.md
 var page string
 
-const (
-	none   = "-"       // a judge noticed nothing, or did not look
-	noneIn = "none in" // a ring found nothing in the time that follows
-)
-
-// columns returns the judges in the order of the page.
-func columns() []Judge { return append(Judges(), Rings()...) }
+// none marks a check that found nothing, or did not run.
+const none = "-"
 
 // ReadTable returns the table that is kept under the module's root.
 func ReadTable(root string) (Table, error) {
@@ -40,25 +35,20 @@ func parseTable(text string) Table {
 	t := Table{}
 	for line := range strings.Lines(text) {
 		cells := strings.Split(strings.Trim(line, "| \n"), " | ")
-		if len(cells) != 4+len(columns()) {
+		if len(cells) != 4+len(Judges()) {
 			continue
 		}
 		t[cells[0]] = map[Judge]string{}
-		for i, judge := range columns() {
+		for i, judge := range Judges() {
 			t[cells[0]][judge] = cells[4+i]
 		}
 	}
 	return t
 }
 
-// Note keeps what some judges found of a mutant, in place of what they had found before.
-func (t Table) Note(m Mutant, judges []Judge, found Findings) {
-	if t[m.Name] == nil {
-		t[m.Name] = map[Judge]string{}
-	}
-	for _, judge := range judges {
-		delete(t[m.Name], judge)
-	}
+// Note replaces the row of a mutant.
+func (t Table) Note(m Mutant, found Findings) {
+	t[m.Name] = map[Judge]string{}
 	for _, c := range found.Catches {
 		t[m.Name][c.Judge] = cmp.Or(t[m.Name][c.Judge], c.What) // the first of several detectors
 	}
@@ -72,10 +62,10 @@ func (t Table) Write(root string) error {
 // Page returns the page, with the mutants as they are now.
 func (t Table) Page() string {
 	heading := "| mutant | rule | what is wrong | explorer |"
-	for _, judge := range columns() {
+	for _, judge := range Judges() {
 		heading += " " + string(judge) + " |"
 	}
-	heading += "\n" + strings.Repeat("|---", 4+len(columns())) + "|\n"
+	heading += "\n" + strings.Repeat("|---", 4+len(Judges())) + "|\n"
 	bugs, harmless := heading, heading
 	for _, m := range All() {
 		if m.Harmless == "" {
@@ -89,7 +79,7 @@ func (t Table) Page() string {
 
 func (t Table) row(m Mutant, text string) string {
 	row := fmt.Sprintf("| %s | %s | %s | %s |", m.Name, m.Rule, text, cmp.Or(m.Ablation, none))
-	for _, judge := range columns() {
+	for _, judge := range Judges() {
 		row += " " + cmp.Or(t[m.Name][judge], none) + " |"
 	}
 	return row + "\n"
@@ -97,10 +87,7 @@ func (t Table) row(m Mutant, text string) string {
 
 // caught reports whether one of the judges caught the mutant.
 func (t Table) caught(m Mutant, by ...Judge) bool {
-	return slices.ContainsFunc(by, func(j Judge) bool {
-		cell := cmp.Or(t[m.Name][j], none)
-		return cell != none && !strings.HasPrefix(cell, noneIn)
-	})
+	return slices.ContainsFunc(by, func(j Judge) bool { return cmp.Or(t[m.Name][j], none) != none })
 }
 
 // Problems says what is wrong with a page: it is not of the mutants as they are, a bug was caught
@@ -113,17 +100,10 @@ func Problems(text string) []string {
 	}
 	for _, m := range All() {
 		switch {
-		case m.Harmless != "" && t.caught(m, columns()[1:]...):
+		case m.Harmless != "" && t.caught(m, Judges()[1:]...):
 			found = append(found, m.Name+" is harmless, and was caught")
-		case m.Harmless == "" && m.By != "" && !t.caught(m, Judges()...):
+		case m.Harmless == "" && !t.caught(m, Judges()...):
 			found = append(found, m.Name+" was caught by no detector")
-		case m.Harmless == "" && m.Rings != "" && !t.caught(m, Rings()...):
-			found = append(found, m.Name+" was found by no ring")
-		}
-		for _, ring := range Rings() {
-			if m.InRing(ring) && cmp.Or(t[m.Name][ring], none) == none {
-				found = append(found, string(ring)+" has not looked for "+m.Name)
-			}
 		}
 	}
 	return found

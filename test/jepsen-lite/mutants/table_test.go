@@ -1,6 +1,9 @@
 package mutants
 
 import (
+	"errors"
+	"go/parser"
+	"go/token"
 	"os"
 	"path/filepath"
 	"strings"
@@ -9,16 +12,37 @@ import (
 	"github.com/leased-io/leased/spec/twin/explore"
 )
 
-// fewest is how many mutants there are to be at least.
-const fewest = 45
-
-// TestMutantsFit: each mutant is named, finds its places in the source as it is, compiles, and
-// names an ablation that is there and must fail. Every rule has one.
-func TestMutantsFit(t *testing.T) {
-	compiler, err := NewCompiler(t.Context(), moduleRoot(t))
+func moduleRoot(t *testing.T) string {
+	t.Helper()
+	root, err := filepath.Abs("../../..")
 	if err != nil {
 		t.Fatal(err)
 	}
+	return root
+}
+
+// checkFit returns why a mutant does not fit the source, or is no valid syntax there.
+func checkFit(source *Source, m Mutant) error {
+	files, err := m.Patch(source)
+	return errors.Join(err, checkSyntax(files))
+}
+
+func checkSyntax(files map[string]string) (err error) {
+	for name, text := range files {
+		_, bad := parser.ParseFile(token.NewFileSet(), name, text, parser.SkipObjectResolution)
+		err = errors.Join(err, bad)
+	}
+	return err
+}
+
+// TestMutantsFit: each mutant has a unique name, finds its places in the current source, and names
+// an ablation that exists and must fail. Every rule has a mutant. Only make mutants compiles them.
+func TestMutantsFit(t *testing.T) {
+	if *mend != "" {
+		renumber(t, *mend)
+		return
+	}
+	source := NewSource(moduleRoot(t))
 	ablations := map[string]string{}
 	for _, c := range explore.Recorded() {
 		ablations[c.Config] = c.Violates
@@ -27,7 +51,7 @@ func TestMutantsFit(t *testing.T) {
 	rules := map[string]int{}
 	seen := map[string]bool{}
 	for _, m := range All() {
-		if seen[m.Name] || m.Name == "" || m.Means == "" || m.By == "" && m.Rings == "" ||
+		if seen[m.Name] || m.Name == "" || m.Means == "" || m.By == "" ||
 			strings.ContainsAny(m.Name+m.Means+m.Harmless, "|\n") {
 			t.Errorf("mutant %q: its name is taken, or something is left out", m.Name)
 		}
@@ -36,8 +60,8 @@ func TestMutantsFit(t *testing.T) {
 		}
 		seen[m.Name] = true
 		rules[m.Rule]++
-		if err := compiler.Check(m); err != nil {
-			t.Error(err)
+		if err := checkFit(source, m); err != nil {
+			t.Errorf("%s: %v", m.Name, err)
 			unfit = true
 		}
 		if m.Ablation == "" {
@@ -49,7 +73,9 @@ func TestMutantsFit(t *testing.T) {
 	}
 	if unfit {
 		t.Log("new numbers for statements that others were put before: " +
-			"go test ./test/jepsen-lite/mutants -run TestMend -mutants.mend=HEAD")
+			"go test ./test/jepsen-lite/mutants -run Fit -mutants.mend=HEAD")
+	} else if files, err := patchAll(source, All()); err != nil || checkSyntax(files) != nil {
+		t.Errorf("the shared build: %v", errors.Join(err, checkSyntax(files)))
 	}
 	want := []string{"R1", "R2", "R3", "R4", "R5", "R6", "R7", "R8", "R9", "R10", "Books"}
 	for _, rule := range want {
@@ -61,8 +87,28 @@ func TestMutantsFit(t *testing.T) {
 	if len(rules) > 0 {
 		t.Errorf("rules that there are not: %v", rules)
 	}
-	if n := len(All()); n < fewest {
-		t.Errorf("%d mutants, want at least %d", n, fewest)
+}
+
+// TestUnfitMutants: an edit that the source no longer fits is an error.
+func TestUnfitMutants(t *testing.T) {
+	const charge = "core/budget.Account.Charge"
+	source := NewSource(moduleRoot(t))
+	for want, edits := range map[string][]Edit{
+		"expected operand":                {{charge, "assign 2 of 3", "$1 = := $2"}},
+		"no such function":                {{"core/budget.Account.Pay", "if", drop}},
+		"core/none.Account.Charge: there": {{"core/none.Account.Charge", "if", drop}},
+		"there are 3 now":                 {{charge, "assign 2 of 4", drop}},
+		"assign 2 of 3, line":             {{charge, "assign", drop}},
+		`want one such as "if 2 of 3"`:    {{charge, "if 2", drop}},
+		"has 2 parts, and no $3":          {{charge, "assign 2 of 3", "$3"}},
+		"change the same text":            {{charge, "if", drop}, {charge, "if > condition", always}},
+		"nothing is changed":              {{charge, "assign 2 of 3", "$"}},
+		"edits nothing":                   nil,
+	} {
+		err := checkFit(source, Mutant{Name: "unfit", Edits: edits})
+		if err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("got %v, want %q", err, want)
+		}
 	}
 }
 
@@ -102,17 +148,8 @@ func TestTableIsOfTheCode(t *testing.T) {
 func asTheyShouldBe() Table {
 	table := Table{}
 	for _, m := range All() {
-		what := "Safe"
-		if m.Harmless != "" {
-			what = noneIn + " 60 s"
-		}
-		if m.By != "" && m.Harmless == "" {
-			table.Note(m, Judges(), Findings{[]Catch{{Judge: Checker, What: what}}})
-		}
-		for _, ring := range Rings() {
-			if m.InRing(ring) {
-				table.Note(m, []Judge{ring}, Findings{[]Catch{{Judge: ring, What: what}}})
-			}
+		if m.Harmless == "" {
+			table.Note(m, Findings{[]Catch{{Judge: Checker, What: "Safe"}}})
 		}
 	}
 	return table
@@ -127,12 +164,8 @@ func TestProblems(t *testing.T) {
 		"rolls-one-limit was caught by no detector": func(t Table) {
 			delete(t["rolls-one-limit"], Checker)
 		},
-		"clock-survives was found by no ring": func(t Table) {
-			t["clock-survives"]["ring 1"] = noneIn + " 60 s"
-		},
-		"ring 2 has not looked for no-margin": func(t Table) { delete(t["no-margin"], "ring 2") },
 		"charge-unchecked is harmless, and was caught": func(t Table) {
-			t["charge-unchecked"][Oracle] = "bound"
+			t["charge-unchecked"] = map[Judge]string{Oracle: "bound"}
 		},
 	} {
 		table := asTheyShouldBe()

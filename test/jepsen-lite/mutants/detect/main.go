@@ -25,20 +25,26 @@ func main() {
 	}
 }
 
-// glance is how many schedules each detector plays before any plays all, if the first catch ends
-// the hunt: most mutants are caught within as many.
-const glance = 5
+// quickRounds are the numbers of schedules that every detector runs first, if the first catch ends
+// the search: most mutants are caught within them.
+var quickRounds = []int{2, 20}
+
+// search runs all detectors. The lockstep is left out of the quick rounds: it takes seconds.
+func search(seed uint64, schedules int, first bool) (mutants.Findings, error) {
+	detectors := []detector{simulate, succeed, logged, dated, slotted, related, shared}
+	for _, n := range quickRounds {
+		if !first || n >= schedules {
+			break
+		}
+		if found, err := hunt(detectors, seed, n, first); err != nil || found.Caught() {
+			return found, err
+		}
+	}
+	return hunt(append(detectors, lockstepped), seed, schedules, first)
+}
 
 func run(seed uint64, schedules int, first bool, output string) error {
-	hunt := func(schedules int) (mutants.Findings, error) { return hunt(seed, schedules, first) }
-	var found mutants.Findings
-	var err error
-	if first && schedules > glance {
-		found, err = hunt(glance)
-	}
-	if err == nil && !found.Caught() {
-		found, err = hunt(schedules)
-	}
+	found, err := search(seed, schedules, first)
 	if err != nil {
 		return err
 	}
@@ -54,13 +60,14 @@ func run(seed uint64, schedules int, first bool, output string) error {
 }
 
 // hunt has every detector look, or until the first catch.
-func hunt(seed uint64, schedules int, first bool) (found mutants.Findings, err error) {
+func hunt(
+	detectors []detector, seed uint64, schedules int, first bool,
+) (found mutants.Findings, err error) {
 	dir, err := os.MkdirTemp("", "detect")
 	if err != nil {
 		return found, err
 	}
-	for _, look := range []detector{simulate, succeed, logged, dated, slotted, related, shared,
-		lockstepped} {
+	for _, look := range detectors {
 		catches, err := look(dir, seed, schedules)
 		if err != nil {
 			return found, err

@@ -26,11 +26,11 @@ func swapped(calls, command string) string {
 		}`
 }
 
-// campaignMutants are for the fault campaigns alone. Ring 1 has models of the node and of the
-// limiter's calls, so some bugs are here twice: in a model, and in the real code for rings 2 and 3.
-var campaignMutants = []Mutant{
+// failoverMutants show only under failovers and concurrent requests. The simulation has models of
+// the node and of the limiter's calls, so some bugs are here twice: in a model and in the product.
+var failoverMutants = []Mutant{
 	{
-		Name: "node-stamp-at-opening", Rule: "R1", Rings: "2",
+		Name: "node-stamp-at-opening", Rule: "R1", By: Faults,
 		Means: "a node stamps a batch when it opens, not when it closes",
 		Edits: []Edit{
 			{"node.committer", Body, before("opened budget.Instant")},
@@ -43,17 +43,17 @@ var campaignMutants = []Mutant{
 		},
 	},
 	{
-		Name: "clock-not-resumed", Rule: "R2", Rings: "1",
+		Name: "clock-not-resumed", Rule: "R2", By: Pure,
 		Means: "a new leader's clock starts at zero, so T stands still until the clock has caught up",
 		Edits: []Edit{{"test/jepsen-lite/sim.cluster.open", "assign 4 of 6 > call 1 of 3", nothing}},
 	},
 	{
-		Name: "node-clock-not-resumed", Rule: "R2", Rings: "2",
+		Name: "node-clock-not-resumed", Rule: "R2", By: Faults,
 		Means: "the clock of a node that becomes the leader starts at zero",
 		Edits: []Edit{{"node.startClock", "return > element 2 of 4", "$1: 0 * $2"}},
 	},
 	{
-		Name: "clock-survives", Rule: "R2", Rings: "1",
+		Name: "clock-survives", Rule: "R2", By: Pure,
 		Means: "a leader that comes back goes on with the clock of its first epoch",
 		Edits: []Edit{
 			{"test/jepsen-lite/sim.cluster", Body, before("firsts map[int]clock")},
@@ -68,13 +68,13 @@ var campaignMutants = []Mutant{
 		},
 	},
 	{
-		Name: "stamps-before-epoch", Rule: "R3", Rings: "1",
+		Name: "stamps-before-epoch", Rule: "R3", By: Pure,
 		Means: "until its epoch is open, a new leader stamps by the clock of its last epoch",
 		Edits: []Edit{{"test/jepsen-lite/sim.cluster.elect", "call 2 of 3",
 			before("c.epoch, c.ready = term, true")}},
 	},
 	{
-		Name: "epoch-of-later", Rule: "R3", Rings: "1",
+		Name: "epoch-of-later", Rule: "R3", By: Pure,
 		Means: "an entry names the epoch that is open when it is appended, not its stamp's",
 		Edits: []Edit{{"test/jepsen-lite/sim.cluster.append", "assign 2 of 2", before(`
 				if c.ready {
@@ -82,12 +82,12 @@ var campaignMutants = []Mutant{
 				}`)}},
 	},
 	{
-		Name: "timed-by-stale-stamp", Rule: "R5", Rings: "12",
+		Name: "timed-by-stale-stamp", Rule: "R5", By: Pure,
 		Means: "a lease's duration counts from its entry's stamp, even if another epoch is open",
 		Edits: append([]Edit{{"fsm.State.Apply", "assign 2 of 9 > and", right}}, timedByStamp...),
 	},
 	{
-		Name: "client-timed-from-wrong-attempt", Rule: "R7", Rings: "2",
+		Name: "client-timed-from-wrong-attempt", Rule: "R7", By: Faults,
 		Means: "an answer may come after its attempt was given up, and is timed from the latest one",
 		Edits: []Edit{
 			{"client/internal/rpc.Request", Body, before("late chan answer")},
@@ -133,7 +133,7 @@ var campaignMutants = []Mutant{
 		},
 	},
 	{
-		Name: "decisions-lost-at-failover", Rule: "R8", Rings: "123",
+		Name: "decisions-lost-at-failover", Rule: "R8", By: Pure,
 		Means: "a new leader has forgotten what was decided, and executes a retry again",
 		Edits: []Edit{{"fsm.State.Apply", "call 3 of 6", before(`
 				for _, ss := range s.sessions {
@@ -141,18 +141,19 @@ var campaignMutants = []Mutant{
 				}`)}},
 	},
 	{
-		Name: "log-not-synced", Rule: "R8", Rings: "2",
+		Name: "log-not-synced", Rule: "R8", By: Tested,
 		Means: "a node answers before its log is synced, and loses the log's end with the power",
+		Test:  Test{"test/jepsen-lite/cluster", "TestPowerLoss"},
 		Edits: []Edit{{"test/jepsen-lite/cluster.newDisk", "assign > element 2 of 2", "$1: $2 || true"}},
 	},
 	{
-		Name: "answers-mixed-in-entry", Rule: "R9", Rings: "1",
+		Name: "answers-mixed-in-entry", Rule: "R9", By: Pure,
 		Means: "each of two requests in one entry gets the other's answer",
 		Edits: []Edit{{"test/jepsen-lite/sim.cluster.settle", "for",
 			before(swapped("p.calls", ".cmd"))}},
 	},
 	{
-		Name: "node-answers-mixed-in-entry", Rule: "R9", Rings: "23",
+		Name: "node-answers-mixed-in-entry", Rule: "R9", By: Faults,
 		Means: "a node gives each of two requests in one entry the other's answer",
 		Edits: []Edit{{"node.committer.answer", "for 2 of 2", before(`
 				var commands []fsm.Command
@@ -161,7 +162,7 @@ var campaignMutants = []Mutant{
 				}` + swapped("commands", ""))}},
 	},
 	{
-		Name: "node-forwarded-answers-mixed", Rule: "R9", Rings: "23",
+		Name: "node-forwarded-answers-mixed", Rule: "R9", By: Faults,
 		Means: "a follower that forwards two requests at once gives one the other's answer",
 		Edits: []Edit{
 			{"transport.call", "if 5 of 5", before(`
