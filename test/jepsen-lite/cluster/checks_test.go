@@ -193,12 +193,3 @@ func TestDeath(t *testing.T) {
 		}
 	})
 }
-
-// TestPlants: a plant that nobody knows is refused.
-func TestPlants(t *testing.T) {
-	for p, ok := range map[Plant]bool{"": true, PlantNoSync: true, "sync": false} {
-		if err := p.check(); (err == nil) != ok {
-			t.Errorf("%q: got %v", p, err)
-		}
-	}
-}

@@ -13,8 +13,8 @@
 // restored in its place, and the fleet lives on: then no lease of the first one may be admitted on
 // once the second one grants.
 //
-// A disk keeps what was synced when its node loses power, which the product waits for. With a plant
-// (-cluster.plant) it does not, and runs must fail.
+// A disk keeps what was synced when its node loses power, which the product waits for. With
+// Options.NoSync it does not, and runs must fail.
 //
 // A run belongs to a testing/synctest bubble: minutes of cluster time take a second. It is not
 // replayable to the byte, since schedules of goroutines are not; its faults are, from the seed.

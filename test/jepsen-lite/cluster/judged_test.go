@@ -32,19 +32,11 @@ func TestPowerLoss(t *testing.T) {
 	o := short()
 	o.Every, o.Length, o.Holders = 2*time.Second, 20*time.Second, 6
 	o.Majority, o.Strikes = true, []string{"blackout"}
-	for _, test := range []struct {
-		plant Plant
-		trace twin.Verdict
-	}{
-		{"", twin.Valid},
-		{PlantNoSync, twin.Invalid},
-	} {
-		o.Plant = test.plant
+	for noSync, want := range map[bool]twin.Verdict{false: twin.Valid, true: twin.Invalid} {
+		o.NoSync = noSync
 		out, j := Judge(t, o, t.TempDir())
-		if j.Trace == nil || j.Trace.Verdict != test.trace ||
-			j.OK() != (test.plant == "") || out.Faults["blackout"] == 0 {
-			t.Errorf("plant %q: %v; %+v", test.plant, out.Faults, j.verdicts())
+		if j.Trace == nil || j.Trace.Verdict != want || j.OK() == noSync || out.Faults["blackout"] == 0 {
+			t.Errorf("NoSync %t: %v; %+v", noSync, out.Faults, j.verdicts())
 		}
-		t.Logf("plant %q: %v; %+v", test.plant, out.Faults, j.verdicts())
 	}
 }

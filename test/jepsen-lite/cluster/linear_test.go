@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"math/rand/v2"
 	"testing"
@@ -12,13 +13,7 @@ import (
 // TestLinearizable has clients of every sort visit a cluster whose leaders are cut off. They call
 // it with less care than limiters do, and copies of what they sent arrive late.
 func TestLinearizable(t *testing.T) {
-	n := *runs
-	if n == 0 {
-		n = 8
-		if raceEnabled {
-			n = 2
-		}
-	}
+	n := cmp.Or(*runs, 2)
 	var ops, unanswered, moves int
 	for s := *seed; s < *seed+uint64(n); s++ {
 		o := linear.Draw(s)

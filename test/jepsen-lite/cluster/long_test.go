@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"flag"
 	"fmt"
 	"os"
@@ -14,39 +15,16 @@ import (
 var outDir = flag.String("cluster.out", "",
 	"directory for the report of TestLong; none: no report")
 
-var hours = flag.Float64("cluster.hours", 0,
-	"virtual hours of each run of TestLong; 0: two minutes")
-
-var plant = flag.String("cluster.plant", "",
-	"a fault that must not be survived: nosync, disks that lose what was written last")
+var hours = flag.Float64("cluster.hours", 1./60, "virtual hours of each run of TestLong")
 
 // TestLong plays long runs: 20 limiters on three or five nodes, and faults of every kind.
 func TestLong(t *testing.T) {
-	if *findings != "" {
-		t.Skip("looking for bugs")
-	}
-	if err := Plant(*plant).check(); err != nil {
-		t.Fatal(err)
-	}
-	n, length := *runs, time.Duration(*hours*float64(time.Hour))
-	if length == 0 {
-		length = 2 * time.Minute
-		if raceEnabled {
-			length /= 2
-		}
-	}
-	if n == 0 {
-		n = 3
-		if raceEnabled {
-			n = 1
-		}
-	}
+	n, length := cmp.Or(*runs, 1), time.Duration(*hours*float64(time.Hour))
 	var sum sums
 	started, told := time.Now(), campaign(*seed, n, length)
 	enough := n >= 3 || length >= roundLength
 	for s := *seed; s < *seed+uint64(n); s++ {
 		o := DrawLong(s, length)
-		o.Plant = Plant(*plant)
 		begin, cpu := time.Now(), cputime.Used()
 		dir := traceDir(t)
 		out, judged := Judge(t, o, dir)

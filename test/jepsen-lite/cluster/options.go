@@ -48,26 +48,14 @@ type Options struct {
 	// Calendar: nodes have wall clocks that are hours apart and step, see walls.
 	Calendar bool
 
-	// Plant is a fault that the product does not promise to survive. A run must fail with it.
-	Plant Plant
+	// NoSync makes disks lose their last writes at a power failure. The product does not promise to
+	// survive that, so a run must fail.
+	NoSync bool
 
 	// Of the nodes; zero: the product's default.
 	Heartbeat time.Duration
 	Threshold uint64 // of snapshots
 	Trailing  uint64
-}
-
-// Plant is a fault that is planted.
-type Plant string
-
-// PlantNoSync has disks lose what was written last when their nodes lose power.
-const PlantNoSync Plant = "nosync"
-
-func (p Plant) check() error {
-	if p != "" && p != PlantNoSync {
-		return fmt.Errorf("cluster: plant %q: allowed is %q, or none", p, PlantNoSync)
-	}
-	return nil
 }
 
 // Load is one budget, and what is asked of it.

@@ -45,7 +45,7 @@ func (c *nodes) recruit(founder bool) string {
 	defer c.mu.Unlock()
 	id := fmt.Sprintf("n%d", len(c.servers)+1)
 	c.servers = append(c.servers, &server{
-		id: id, founder: founder, disk: newDisk(c.o.Plant == PlantNoSync),
+		id: id, founder: founder, disk: newDisk(c.o.NoSync),
 		nap: newSleeper(c, id, c.o.clockSeed(len(c.servers))),
 	})
 	c.net.admit(id)
@@ -74,7 +74,7 @@ func (c *nodes) disk(id string) *disk {
 
 // wipe gives a server that is down another disk, which is empty.
 func (c *nodes) wipe(id string) {
-	s, empty := c.server(id), newDisk(c.o.Plant == PlantNoSync)
+	s, empty := c.server(id), newDisk(c.o.NoSync)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	s.disk = empty

@@ -1,4 +1,4 @@
-//go:build !race
+//go:build nightly && !race
 
 package cluster
 
@@ -8,9 +8,6 @@ import (
 
 	"github.com/leased-io/leased/core/budget"
 )
-
-// theTenants are three whose demand in a window of 1,000 credits is unlike.
-var theTenants = []Part{{"modest", 2, 150}, {"heavy", 3, 1500}, {"greedy", 12, 6000}}
 
 // TestSharing: real limiters of three tenants, one of which wants six times what there is, get what
 // is fair within a few percent, use nearly all of it, and leave a trace that is valid. Beside it
