@@ -49,7 +49,7 @@ func Launch(ctx context.Context, o Options, out io.Writer) (*report.Campaign, er
 	if err := cmd.Wait(); err != nil {
 		return nil, fmt.Errorf("process: the stage: %w", errors.Join(err, context.Cause(ctx)))
 	}
-	return report.ReadFile(filepath.Join(o.Out, CampaignFile))
+	return report.ReadFile(filepath.Join(o.Out, report.FormFile))
 }
 
 // startStage starts the stage, in namespaces of its own if the system allows that. It is killed

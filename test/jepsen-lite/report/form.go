@@ -64,10 +64,10 @@ func ReadFile(path string) (*Campaign, error) {
 	return c, nil
 }
 
-// The names of what Save writes.
+// FormFile and PageFile are the names of the files that Save writes.
 const (
-	formFile = "campaign.json"
-	pageFile = "campaign.html"
+	FormFile = "campaign.json"
+	PageFile = "campaign.html"
 )
 
 // Save writes the campaign's form and page into a directory, which it makes if it is not there.
@@ -75,8 +75,8 @@ func (c *Campaign) Save(dir string) error {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return fmt.Errorf("report: %w", err)
 	}
-	return errors.Join(c.WriteFile(filepath.Join(dir, formFile)),
-		WriteHTMLFile(filepath.Join(dir, pageFile), []*Campaign{c}))
+	return errors.Join(c.WriteFile(filepath.Join(dir, FormFile)),
+		WriteHTMLFile(filepath.Join(dir, PageFile), []*Campaign{c}))
 }
 
 // writeFile creates a file and has write fill it.

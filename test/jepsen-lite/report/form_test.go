@@ -64,10 +64,10 @@ func TestFormRoundTrip(t *testing.T) {
 		if err := want.Save(dir); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := os.Stat(filepath.Join(dir, pageFile)); err != nil {
+		if _, err := os.Stat(filepath.Join(dir, PageFile)); err != nil {
 			t.Error(err)
 		}
-		got, err := ReadFile(filepath.Join(dir, formFile))
+		got, err := ReadFile(filepath.Join(dir, FormFile))
 		if err != nil || !reflect.DeepEqual(got, want) {
 			t.Errorf("seed %d: %v: got %+v, want %+v", seed, err, got, want)
 		}

@@ -21,11 +21,11 @@ func TestReport(t *testing.T) {
 	if err := c.report(time.Second, dir); err != nil {
 		t.Fatal(err)
 	}
-	got, err := report.ReadFile(filepath.Join(dir, reportFile))
+	got, err := report.ReadFile(filepath.Join(dir, report.FormFile))
 	if err != nil {
 		t.Fatal(err)
 	}
-	if page, err := os.ReadFile(filepath.Join(dir, pageFile)); err != nil || len(page) == 0 {
+	if page, err := os.ReadFile(filepath.Join(dir, report.PageFile)); err != nil || len(page) == 0 {
 		t.Errorf("the page has %d bytes: %v", len(page), err)
 	}
 	if len(got.Runs) != 1+samples || got.Runs[0].Lives != 256 || got.Runs[0].Story.Admitted == 0 {

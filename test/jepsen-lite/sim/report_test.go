@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"maps"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -16,9 +15,6 @@ import (
 )
 
 const (
-	// reportFile is what a campaign leaves in its directory, and pageFile shows it.
-	reportFile = "campaign.json"
-	pageFile   = "campaign.html"
 	// samples is how many schedules a report shows whole, and sampleTries how many seeds it
 	// looks at to find them.
 	samples, sampleTries = 2, 2 * large
@@ -34,9 +30,6 @@ const (
 
 // report writes what the campaign came to, and a page that shows it, into dir.
 func (c *campaign) report(took time.Duration, dir string) error {
-	if err := os.MkdirAll(dir, 0o750); err != nil {
-		return fmt.Errorf("-sim.out: %w", err)
-	}
 	r := &report.Campaign{
 		Ring: 1, Seed: c.first, Took: took,
 		Command: fmt.Sprintf("make jepsen RING=1 SEED=%d DURATION=%v", c.first, *duration),
@@ -49,8 +42,7 @@ func (c *campaign) report(took time.Duration, dir string) error {
 		}
 		r.Runs = append(r.Runs, run)
 	}
-	return errors.Join(r.WriteFile(filepath.Join(dir, reportFile)),
-		report.WriteHTMLFile(filepath.Join(dir, pageFile), []*report.Campaign{r}))
+	return r.Save(dir)
 }
 
 // sum is the run that stands for all schedules.
