@@ -85,28 +85,33 @@ var accountMutants = []Mutant{
 // bound holds in all.
 var sharedMutants = []Mutant{
 	{
-		Name: "withheld-ignored", Rule: "Books", By: Pure,
+		Name: "withheld-ignored", Rule: "Books", By: Tested,
 		Means: "nothing is kept back for other tenants, so the first one takes all",
+		Test:  Test{"fsm", "TestWithheldDenial"},
 		Edits: []Edit{{"core/budget.Division.May", "assign 7 of 7", drop}},
 	},
 	{
-		Name: "guarantee-not-kept", Rule: "Books", By: Pure,
+		Name: "guarantee-not-kept", Rule: "Books", By: Tested,
 		Means: "late in a window, other tenants may take what is guaranteed to one",
+		Test:  Test{"fsm", "TestGuarantee"},
 		Edits: []Edit{{"core/budget.claim.withheld", "return > call 1 of 3", right}},
 	},
 	{
-		Name: "reserve-for-all", Rule: "Books", By: Pure,
+		Name: "reserve-for-all", Rule: "Books", By: Tested,
 		Means: "requests of normal priority take what is reserved for high priority",
+		Test:  Test{"fsm", "TestGuarantee"},
 		Edits: []Edit{{"core/budget.Sharing.Divide", "assign 4 of 14", "$1 -= 0 * $2"}},
 	},
 	{
-		Name: "weights-ignored", Rule: "Books", By: Pure,
+		Name: "weights-ignored", Rule: "Books", By: Tested,
 		Means: "all tenants have the same weight",
+		Test:  Test{"core/budget", "TestDivideIsMaxMin"},
 		Edits: []Edit{{"core/budget.Sharing.claim", "assign 3 of 6", "$1 = min($2, 1)"}},
 	},
 	{
-		Name: "tenant-not-debited", Rule: "Books", By: Pure,
+		Name: "tenant-not-debited", Rule: "Books", By: Tested,
 		Means: "credits that a tenant has returned still count as its own",
+		Test:  Test{"fsm", "TestTenantsReplayed"},
 		Edits: []Edit{{"fsm.State.takeBack", "call 1 of 3", drop}},
 	},
 	{

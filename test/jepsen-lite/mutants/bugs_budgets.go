@@ -219,8 +219,9 @@ var takeOverMutants = []Mutant{
 		Edits: []Edit{{"fsm.origin.countsUntil", "assign > call 3 of 3", "0"}},
 	},
 	{
-		Name: "backup-without-removed-limits", Rule: "Books", By: Pure,
+		Name: "backup-without-removed-limits", Rule: "Books", By: Tested,
 		Means: "a backup does not say for how long leases of removed limits are out",
+		Test:  Test{"fsm", "TestTakeOverCoversRemovedLimits"},
 		Edits: []Edit{{"fsm.State.Removed", "for 1 of 5", drop}},
 	},
 	{
