@@ -63,7 +63,7 @@ scrape_configs:
 			config += fmt.Sprintf("    - {targets: [%q], labels: {cluster: %q}}\n", m.http(), c.cluster)
 		}
 	}
-	port, portErr := s.freePort()
+	port, portErr := s.reservePort()
 	h, hostErr := s.newHost(observer, false)
 	err = errors.Join(portErr, hostErr, os.MkdirAll(dir, 0o755),
 		os.WriteFile(filepath.Join(dir, "rules.yaml"), text, 0o600),

@@ -5,8 +5,7 @@ package process
 import (
 	"context"
 	"fmt"
-	"math/rand/v2"
-	"net"
+	"net/netip"
 	"os"
 	"path/filepath"
 	"slices"
@@ -14,6 +13,7 @@ import (
 	"syscall"
 
 	"github.com/leased-io/leased/client"
+	"github.com/leased-io/leased/internal/nodeproc"
 )
 
 // maxJoins bounds how many more servers a cluster has, for a while, than it was founded with.
@@ -39,32 +39,22 @@ func (s *stage) newSite(i int) (*site, error) {
 		return p, nil
 	}
 	for _, port := range []*int{&p.api, &p.raft, &p.gossip, &p.http} {
-		if *port, err = s.freePort(); err != nil {
+		if *port, err = s.reservePort(); err != nil {
 			return nil, err
 		}
 	}
 	return p, nil
 }
 
-// The ports of the loopback that servers get: below those that the system gives to whoever
-// connects, since a server's port stays free while it is down.
-const (
-	firstPort = 10_000
-	ports     = 20_000
-)
-
-// freePort returns a port of the loopback that was free just now.
-func (s *stage) freePort() (int, error) {
-	var err error
-	for range tries {
-		port := firstPort + rand.IntN(ports) // two campaigns of a seed may share the loopback
-		var l net.Listener
-		l, err = (&net.ListenConfig{}).Listen(s.ctx, "tcp", fmt.Sprintf("127.0.0.1:%d", port))
-		if err == nil {
-			return port, l.Close()
-		}
+// reservePort returns a loopback port that stays reserved until the stage's process exits, also
+// while its server is down.
+func (s *stage) reservePort() (int, error) {
+	port, err := nodeproc.Reserve(s.ctx)
+	if err != nil {
+		return 0, err
 	}
-	return 0, err
+	address, err := netip.ParseAddrPort(port.Address)
+	return int(address.Port()), err
 }
 
 // endpoints are where servers may be found.
