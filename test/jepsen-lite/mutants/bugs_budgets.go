@@ -232,7 +232,7 @@ var takeOverMutants = []Mutant{
 	{
 		Name: "takeover-again", Rule: "R8", By: Pure,
 		Means: "a cluster that was restored, and has granted since, accepts the same take-over again",
-		Edits: []Edit{{"fsm.State.takeOver", "return 3 of 6",
+		Edits: []Edit{{"fsm.State.takeOver", "return 1 of 4",
 			before("s.last = c.Last.plus(SerialJump)")}},
 	},
 	{

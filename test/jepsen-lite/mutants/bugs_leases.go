@@ -121,6 +121,6 @@ var leaseMutants = []Mutant{
 	{
 		Name: "opened-with-any-key", Rule: "Books", By: Pure,
 		Means: "a session that names a key for a budget without keys is opened without one",
-		Edits: []Edit{{"fsm.State.newSession", "case 4 of 5 > unary", "$ && p.Keyed"}},
+		Edits: []Edit{{"fsm.State.newSession", "case 3 of 4 > unary", "$ && p.Keyed"}},
 	},
 }

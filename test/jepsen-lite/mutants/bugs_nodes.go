@@ -143,7 +143,7 @@ var streamMutants = []Mutant{
 		Name: "nobody-is-told-to-ask", Rule: "Books", By: Tested,
 		Means: "those who were refused are not told when credits come back",
 		Test:  Test{"test/jepsen-lite/cluster", "TestCreditsThatComeBack"},
-		Edits: []Edit{{"fsm.Waitlist.free", "if 1 of 3 > condition", always}},
+		Edits: []Edit{{"internal/unreplicated.Waitlist.Freed", "if 1 of 3 > condition", always}},
 	},
 	{
 		Name: "votes-asked-for-once", Rule: "Books", By: Tested,

@@ -6,12 +6,12 @@ var onceMutants = []Mutant{
 	{
 		Name: "retry-charged-again", Rule: "R8", By: Pure, Ablation: "W_abl_viii_nodedupe",
 		Means: "a request that is sent again is executed again",
-		Edits: []Edit{{"fsm.State.acquire", "case 5 of 6 > compare", "$ && $2 == 0"}},
+		Edits: []Edit{{"fsm.State.acquire", "case 3 of 4 > compare", "$ && $2 == 0"}},
 	},
 	{
 		Name: "older-request-charged", Rule: "R8", By: Pure, Ablation: "W_abl_viii_nodedupe",
 		Means: "a late copy of an earlier request is executed again",
-		Edits: []Edit{{"fsm.State.acquire", "case 4 of 6 > compare", "$ && $1 == 0"}},
+		Edits: []Edit{{"fsm.State.acquire", "case 2 of 4 > compare", "$ && $1 == 0"}},
 	},
 	{
 		Name: "decision-not-kept", Rule: "R8", By: Pure, Ablation: "W_abl_viii_nodedupe",

@@ -46,7 +46,7 @@ var reservationMutants = []Mutant{
 		Name: "reserved-again", Rule: "Books", By: Tested,
 		Means: "a reservation whose answer was lost is charged a second time",
 		Test:  Test{"fsm", "TestRandomReservations"},
-		Edits: []Edit{{"fsm.State.reserve", "if 2 of 11 > condition", never}},
+		Edits: []Edit{{"fsm.State.reserve", "if 1 of 10 > condition", never}},
 	},
 	{
 		Name: "settled-again", Rule: "Books", By: Tested,
@@ -69,7 +69,7 @@ var reservationMutants = []Mutant{
 	{
 		Name: "settled-into-another-window", Rule: "R10", By: Pure,
 		Means: "what a reservation did not use goes to the present window, whenever it is settled",
-		Edits: []Edit{{"fsm.State.settleReservation", "assign 6 of 14", before(`
+		Edits: []Edit{{"fsm.State.settleReservation", "assign 5 of 13", before(`
 				h = ss.Leases[i]
 				if l := s.limits[h.Limit]; l != nil {
 					h.Window = l.window
