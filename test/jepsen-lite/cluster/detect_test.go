@@ -40,10 +40,12 @@ func TestDetect(t *testing.T) {
 	for s := *seed; s < *seed+uint64(*runs) && !c.Caught; s++ {
 		_, judged := Judge(t, d.draw(s), t.TempDir())
 		c.Schedules, c.Seed = c.Schedules+1, s
-		if r := judged.Trace; r != nil && r.Violation != nil {
-			c.Caught, c.What, c.Text = true, r.Violation.Invariant, r.Violation.Error()
-		} else if judged.Err != nil {
-			c.Judge, c.Caught, c.What, c.Text = mutants.Oracle, true, "fails", judged.Err.Error()
+		for j := &judged; j != nil && !c.Caught; j = j.Next { // Next: the restored cluster
+			if r := j.Trace; r != nil && r.Violation != nil {
+				c.Caught, c.What, c.Text = true, r.Violation.Invariant, r.Violation.Error()
+			} else if j.Err != nil {
+				c.Judge, c.Caught, c.What, c.Text = mutants.Oracle, true, "fails", j.Err.Error()
+			}
 		}
 	}
 	c.After = time.Since(begin)

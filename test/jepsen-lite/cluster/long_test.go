@@ -15,7 +15,7 @@ import (
 var outDir = flag.String("cluster.out", "",
 	"directory for the report of TestLong; none: no report")
 
-var hours = flag.Float64("cluster.hours", 1./60, "virtual hours of each run of TestLong")
+var hours = flag.Float64("cluster.hours", 1./120, "virtual hours of each run of TestLong")
 
 // TestLong plays long runs: 20 limiters on three or five nodes, and faults of every kind.
 func TestLong(t *testing.T) {

@@ -186,8 +186,9 @@ var overrideMutants = []Mutant{
 // lost one.
 var takeOverMutants = []Mutant{
 	{
-		Name: "takeover-reuses-numbers", Rule: "R8", By: Pure,
+		Name: "takeover-reuses-numbers", Rule: "R8", By: Tested,
 		Means: "a restored cluster uses numbers that the lost one has used since the backup",
+		Test:  Test{"fsm", "TestTakeOverCoversRemovedLimits"},
 		Edits: []Edit{{"fsm.State.takeOver", "assign 1 of 3 > call", "$1(0 * $2)"}},
 	},
 	{
@@ -196,26 +197,30 @@ var takeOverMutants = []Mutant{
 		Edits: []Edit{{"fsm.origin.countsUntil", "return 2 of 2 > sum", nothing}},
 	},
 	{
-		Name: "takeover-waits-half", Rule: "Books", By: Pure,
+		Name: "takeover-waits-half", Rule: "Books", By: Tested,
 		Means: "a restored cluster waits for half as long as leases of the lost one can last",
+		Test:  Test{"fsm", "TestTakeOverCoversTheOldLeases"},
 		Edits: []Edit{{"fsm.origin.countsUntil", "return 2 of 2 > sum", "$ / 2"}},
 	},
 	{
-		Name: "takeover-waits-for-leases-alone", Rule: "Books", By: Pure,
+		Name: "takeover-waits-for-leases-alone", Rule: "Books", By: Tested,
 		Means: "a restored cluster waits until the lost one's leases expire, not until they stop " +
 			"counting",
+		Test:  Test{"fsm", "TestTakeOverKeepsEveryInterval"},
 		Edits: []Edit{{"fsm.origin.countsUntil", "return 2 of 2 > sum", left}},
 	},
 	{
-		Name: "takeover-waits-for-new-leases", Rule: "Books", By: Pure,
+		Name: "takeover-waits-for-new-leases", Rule: "Books", By: Tested,
 		Means: "a restored cluster waits for leases of the present length, though the lost one's were " +
 			"longer",
+		Test:  Test{"fsm", "TestTakeOverKeepsEveryInterval"},
 		Edits: []Edit{{"fsm.origin.countsUntil", "assign > call 2 of 3", "l.Span()"}},
 	},
 	{
-		Name: "takeover-ignores-removed-limits", Rule: "Books", By: Pure,
+		Name: "takeover-ignores-removed-limits", Rule: "Books", By: Tested,
 		Means: "a restored cluster does not wait for leases of a limit that the lost one had replaced " +
 			"by one with a shorter period",
+		Test:  Test{"fsm", "TestTakeOverCoversRemovedLimits"},
 		Edits: []Edit{{"fsm.origin.countsUntil", "assign > call 3 of 3", "0"}},
 	},
 	{
@@ -225,8 +230,9 @@ var takeOverMutants = []Mutant{
 		Edits: []Edit{{"fsm.State.Removed", "for 1 of 5", drop}},
 	},
 	{
-		Name: "takeover-waits-from-the-start", Rule: "Books", By: Pure,
+		Name: "takeover-waits-from-the-start", Rule: "Books", By: Tested,
 		Means: "a restored cluster counts its wait from its own first instant, not from the restore",
+		Test:  Test{"fsm", "TestTakeOverCoversTheOldLeases"},
 		Edits: []Edit{{"fsm.State.takeOver", "assign 2 of 3 > element 2 of 5", "$1: 0 * $2"}},
 	},
 	{
@@ -236,9 +242,10 @@ var takeOverMutants = []Mutant{
 			before("s.last = c.Last.plus(SerialJump)")}},
 	},
 	{
-		Name: "takeover-not-in-the-tombstone", Rule: "Books", By: Pure,
+		Name: "takeover-not-in-the-tombstone", Rule: "Books", By: Tested,
 		Means: "a limit that is removed during the wait after a restore is forgotten when its window " +
 			"ends",
+		Test:  Test{"fsm", "TestScripts"},
 		Edits: []Edit{{"fsm.State.removeLimit", "assign 2 of 4 > call 1 of 2", "$1($2, $3)"}},
 	},
 	{

@@ -119,8 +119,9 @@ var leaseMutants = []Mutant{
 		Edits: []Edit{{"fsm.session.fits", "return 1 of 2 > compare 1 of 2", "!$1 || $2"}},
 	},
 	{
-		Name: "opened-with-any-key", Rule: "Books", By: Pure,
+		Name: "opened-with-any-key", Rule: "Books", By: Tested,
 		Means: "a session that names a key for a budget without keys is opened without one",
+		Test:  Test{"fsm", "TestScripts"},
 		Edits: []Edit{{"fsm.State.newSession", "case 3 of 4 > unary", "$ && p.Keyed"}},
 	},
 }
