@@ -105,7 +105,7 @@ var sharedMutants = []Mutant{
 	{
 		Name: "weights-ignored", Rule: "Books", By: Tested,
 		Means: "all tenants have the same weight",
-		Test:  Test{"core/budget", "TestDivideIsMaxMin"},
+		Test:  Test{"fsm", "TestFairness"},
 		Edits: []Edit{{"core/budget.Sharing.claim", "assign 3 of 6", "$1 = min($2, 1)"}},
 	},
 	{
