@@ -126,14 +126,19 @@ func (s *stage) watch(
 	defer tick.Stop()
 	aim := time.NewTimer(s.cfg.Duration / 2)
 	defer aim.Stop()
-	for {
+	for aimed := false; ; {
 		select {
 		case <-aim.C:
+			aimed = true
 			if s.cfg.Kill {
 				s.killLeader(ctx, operator, started)
 			}
 		case <-tick.C:
 		case <-done:
+			// After a long stall of this process, the kill is due at the same time.
+			if s.cfg.Kill && !aimed && ctx.Err() == nil {
+				s.killLeader(ctx, operator, started)
+			}
 			s.elapsed = min(time.Since(started), s.cfg.Duration)
 			s.screen.finish()
 			return
