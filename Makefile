@@ -316,7 +316,6 @@ lockstep-small: ## walk the code along every edge of the model's graph, at a sma
 lockstep: ## the same at every scope: minutes, some GB
 	go test ./test/jepsen-lite/lockstep -count=1 -timeout 60m -v -run '^TestTour$$' -lockstep.full
 
-# Each mutant needs a build of its own.
 .PHONY: mutants
 mutants: ## check that the tests catch every mutant; ONLY=regexp selects, FIRST=1 stops at the first catch, WRITE=1 updates the table
 	go test -tags $(TAGS) ./test/jepsen-lite/mutants -count=1 -timeout 3h -v \
