@@ -2,6 +2,7 @@ package client
 
 import (
 	"bytes"
+	"context"
 	"log/slog"
 	"strings"
 	"testing"
@@ -70,6 +71,27 @@ func TestInBackground(t *testing.T) {
 			})
 		})
 	}
+}
+
+// A limiter that did not know its budget yet admitted every caller that had to wait, because the
+// caller's cost drew on no limit.
+func TestInBackgroundAdmitsNoWaiterWithoutCredits(t *testing.T) {
+	bubble(t, 1, func(t *testing.T, f *fake.Cluster, c *Client) {
+		f.Put("llm", perMinute("requests", 5))
+		f.Blackhole(true)
+		d, _ := open(t, c, "llm", InBackground()).Decide(t.Context(), 1)
+		want(t, d, Unavailable)
+
+		l := open(t, c, "llm", InBackground(), FailOpenWithin(perMinute("requests", 2)))
+		want(t, l.AllowN(2), FailedOpen)
+		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+		defer cancel()
+		wantErr(t, l.Wait(ctx, 1), ErrUnavailable)
+		f.Blackhole(false)
+		if err := l.Wait(t.Context(), 1); err != nil {
+			t.Errorf("after the outage: %v", err)
+		}
+	})
 }
 
 // A client that knows a budget from another limiter goes by what the budget says for an outage.

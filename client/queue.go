@@ -153,9 +153,10 @@ func (l *Limiter) serveLocked() {
 func (l *Limiter) serveHeadLocked() (d Decision, stays bool) {
 	w := l.queue.first()
 	now := l.clock.now() // R10: again for each waiter, since the queue may be long
-	v := l.spendLocked(now, w.admission, w.cost, true)
 	d = Decision{Verdict: Allowed, Decider: l.by}
-	if v != lease.Admitted {
+	if l.blind { // w.cost is empty until the limits are known, so the holder would admit it
+		d = l.judgeBlindLocked(now, w.admission)
+	} else if v := l.spendLocked(now, w.admission, w.cost, true); v != lease.Admitted {
 		d = l.shadeLocked(now, l.explainLocked(now, v, w.cost), w.cost)
 	}
 	if untilAdmitted.stays(d.Verdict) {
