@@ -35,6 +35,7 @@ func (l *Limiter) acquireCallLocked(request lease.Request) *call {
 			return false
 		}
 		l.acceptLocked(attempt, answer)
+		l.resetBackoffLocked(request, answer)
 		return isUseful(answer)
 	})
 }
@@ -87,6 +88,14 @@ func (l *Limiter) acceptLocked(attempt uint64, a lease.Answer) {
 	if l.first != nil {
 		close(l.first)
 		l.first = nil
+	}
+}
+
+// resetBackoffLocked keeps changes of the budget from counting as repeated faults. Otherwise each
+// would double the pause of an idle limiter, which would then learn of the next one late.
+func (l *Limiter) resetBackoffLocked(request lease.Request, a lease.Answer) {
+	if a.Outcome == lease.Changed && a.Revision > request.Revision {
+		l.faults = rpc.Backoff{Max: faultMax}
 	}
 }
 
