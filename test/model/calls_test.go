@@ -1,0 +1,375 @@
+package model
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/client"
+	"github.com/leased-io/leased/sizing"
+)
+
+// traits tell the model what kind of call an operation makes.
+type traits int
+
+const (
+	byNumber  traits = 1 << iota // passes a number, so the budget must have one metric
+	costsOne                     // ignores the parameter n
+	waits                        // waits for credits
+	reserves                     // works with and without slots
+	takesSlot                    // needs slots
+	metered                      // draws on the metric req only
+	records                      // reports usage instead of requesting admission
+	durable                      // asks the cluster, without a limiter
+	replaces                     // cancels an earlier durable reservation if it succeeds
+
+	single = byNumber | costsOne
+)
+
+// shortLife is the lifetime of reservations and idle keys with option=expiring.
+const shortLife = 2 * time.Second
+
+// fallback is the local limit of policy=fallback.
+var fallback = budget.Limit{Metric: "req", Amount: 3, Per: time.Minute}
+
+// limiter has the methods that client.Limiter and client.Key share.
+type limiter interface {
+	Allow() client.Decision
+	AllowN(int64) client.Decision
+	AllowCost(client.Cost) client.Decision
+	Decide(context.Context, int64) (client.Decision, error)
+	DecideCost(context.Context, client.Cost) (client.Decision, error)
+	Wait(context.Context, int64) error
+	WaitCost(context.Context, client.Cost) error
+	Reserve(context.Context, client.Cost) (*client.Reservation, error)
+	TryReserve(context.Context, client.Cost) (*client.Reservation, error)
+	Do(context.Context, client.Cost, func(context.Context) (client.Cost, error)) error
+	Record(client.Cost) error
+	Meter(string, int64) *client.Meter
+	Status() client.Status
+}
+
+// handle is an open limiter or keyed limiter.
+type handle struct {
+	forKey func(string) limiter
+	close  func(context.Context) error
+}
+
+// request is one client call: its arguments, what the model expects, and its outcome.
+type request struct {
+	step    step
+	traits  traits
+	process *process
+
+	ctx       context.Context
+	client    *client.Client
+	limiter   limiter
+	budget    string
+	account   []client.LimiterOption
+	n         int64
+	cost      client.Cost // n of every metric
+	id, oldID client.ReservationID
+	old       *request // the reservation that it replaces
+
+	definition budget.Budget // when the call began
+	refusal    refusal
+	coldKey    bool // a keyed limiter had not opened the key
+	queued     bool // other callers were waiting on the limiter
+	opening    bool // the limiter had no session
+
+	start       time.Time
+	end         instant
+	err         error
+	verdict     client.Verdict // of an admission
+	uncertain   bool           // the verdict may be that of a concurrent call
+	spent       int64          // n, less what was refunded
+	settled     bool
+	reservation *client.Reservation
+	slot        *client.Slot
+}
+
+func (r *request) is(t traits) bool { return r.traits&t != 0 }
+
+func (r *request) decided(d client.Decision, err error) error {
+	if err != nil {
+		return err
+	}
+	r.verdict = d.Verdict
+	return d.Err()
+}
+
+// settle refunds what was not used, and returns the usage as a cost.
+func (r *request) settle(used int64) client.Cost {
+	if !r.settled {
+		r.spent, r.settled = min(r.spent, used), true
+	}
+	cost := client.Cost{}
+	for metric := range r.cost {
+		cost[metric] = used
+	}
+	return cost
+}
+
+func (r *request) holdsSlots() bool {
+	switch {
+	case r.settled:
+		return false
+	case r.slot != nil:
+		return r.slot.Err() == nil
+	case r.reservation == nil || r.reservation.Lost() == nil,
+		r.step.get("option") == "expiring" && time.Since(r.end.Time) >= shortLife:
+		return false
+	}
+	select {
+	case <-r.reservation.Lost():
+		return false
+	default:
+		return true
+	}
+}
+
+// call returns the operation for a method that requests admission.
+func call(name, covers string, t traits, method func(*request) error) operation {
+	return operation{name, 2, ofCall, func(w *world, s step) {
+		for range s.number("repeat") {
+			r := w.newRequest(s, t)
+			done := w.begin(r, method)
+			if s.get("async") == "no" {
+				<-done
+			}
+			w.sleep(0)
+		}
+	}, covers}
+}
+
+func (w *world) newRequest(s step, t traits) *request {
+	p := w.processes[s.get("client")]
+	r := &request{step: s, traits: t, process: p, client: p.client, budget: s.get("budget"),
+		n: s.number("n"), id: client.NewReservationID(), oldID: client.NewReservationID()}
+	if r.is(costsOne) {
+		r.n = 1
+	}
+	r.cost, r.spent = client.Cost{"req": r.n}, r.n
+	h := w.hierarchy(r.budget)
+	if h.hasMetric("tok") && !r.is(metered|byNumber) {
+		r.cost["tok"] = r.n
+	}
+	if len(h) > 0 {
+		r.definition = h[0].Budget
+	}
+	switch key := s.get("key"); {
+	case r.definition.Template != "":
+		r.account = append(r.account, client.WithLabels(labels(key)))
+	case r.definition.Keyed:
+		r.account = append(r.account, client.WithKey(key))
+	}
+	if r.is(replaces) {
+		if r.old = w.held(0, func(old *request) bool { return old.is(durable) }); r.old != nil {
+			r.oldID = r.old.id
+		}
+	}
+	return r
+}
+
+func labels(key string) map[string]string { return map[string]string{"key": key, "region": "eu"} }
+
+// begin opens the request's limiter if necessary, and makes the call in a goroutine.
+func (w *world) begin(r *request, method func(*request) error) (done chan struct{}) {
+	r.start = time.Now()
+	if !r.is(durable) {
+		if r.err = w.open(r); r.err == nil {
+			r.start = time.Now()
+			w.sleep(0)
+		}
+	}
+	r.refusal = w.hierarchy(r.budget).refusal(r)
+	if r.process.revoked != "" && r.limiter == nil {
+		r.refusal = notAllowed
+	}
+	done = make(chan struct{})
+	w.calls.Go(func() {
+		defer close(done)
+		if r.err == nil {
+			ctx, cancel := context.WithTimeout(w.t.Context(), r.step.duration("deadline"))
+			defer cancel()
+			r.ctx = ctx
+			r.invoke(method)
+		}
+		r.end.Time = time.Now()
+		w.mu.Lock()
+		defer w.mu.Unlock()
+		w.finished = append(w.finished, r)
+	})
+	return done
+}
+
+// invoke makes the call. If the method returns no verdict, the limiter's counters tell whether an
+// admission was within the guarantee.
+func (r *request) invoke(method func(*request) error) {
+	if r.limiter == nil {
+		r.err, r.verdict = method(r), client.Allowed
+		return
+	}
+	before := r.limiter.Status()
+	r.opening, r.coldKey = before.Opening, before.Session == 0 && !before.Opening
+	r.queued = before.Waiting > 0
+	if r.err = method(r); r.verdict != 0 {
+		return
+	}
+	switch after := r.limiter.Status().Counters; {
+	case after.FailedOpen > before.Counters.FailedOpen:
+		r.verdict, r.uncertain = client.FailedOpen, true
+	case after.Shadowed > before.Counters.Shadowed:
+		r.verdict, r.uncertain = client.Shadowed, true
+	default:
+		r.verdict = client.Allowed
+	}
+}
+
+// handleName identifies the limiter of a request within its process. A request uses a keyed limiter
+// if the script says so and Client.Keyed supports the budget.
+func (w *world) handleName(r *request) (name string, keyed bool) {
+	b, s := r.definition, r.step
+	name = fmt.Sprint(r.budget, " ", s.get("policy"), " ", s.get("option"))
+	if s.get("via") == "keyed" && b.Keyed && b.Template == "" && !r.is(takesSlot) &&
+		!w.hierarchy(r.budget).has(budget.Limit.Concurrent) {
+		return name + " keyed", true
+	}
+	return name + " key=" + accountKey(b, s.get("key")), false
+}
+
+func (w *world) open(r *request) error {
+	name, keyed := w.handleName(r)
+	if r.process.limiters[name] == nil {
+		ctx, cancel := context.WithTimeout(w.t.Context(), 2*time.Second)
+		defer cancel()
+		if keyed {
+			k, err := r.client.Keyed(ctx, r.budget, limiterOptions(r.step, true)...)
+			if err != nil {
+				return err
+			}
+			r.process.limiters[name] = &handle{func(key string) limiter {
+				k.Status() // must not panic
+				return k.For(key)
+			}, k.Close}
+		} else {
+			options := append(limiterOptions(r.step, false), r.account...)
+			l, err := r.client.Limiter(ctx, r.budget, options...)
+			if err != nil {
+				return err
+			}
+			r.process.limiters[name] = &handle{func(string) limiter { return l }, l.Close}
+		}
+	}
+	r.limiter = r.process.limiters[name].forKey(r.step.get("key"))
+	return nil
+}
+
+func limiterOptions(s step, keyed bool) []client.LimiterOption {
+	byValue := map[string][]client.LimiterOption{
+		"open":       {client.FailOpen()},
+		"fallback":   {client.FailOpenWithin(fallback)},
+		"background": {client.InBackground()},
+		"expiring":   {client.ReservationLifetime(shortLife)},
+		"sizing":     {client.WithSizing(sizing.DefaultConfig())},
+		"priority":   {client.WithPriority(budget.PriorityHigh)},
+	}
+	if keyed {
+		byValue["expiring"] = append(byValue["expiring"],
+			client.ForgetAfter(shortLife), client.MaxKeys(2))
+	}
+	return slices.Concat(byValue[s.get("policy")], byValue[s.get("option")])
+}
+
+// held returns the nth latest admitted request that matches, or nil.
+func (w *world) held(n int64, match func(*request) bool) *request {
+	for _, r := range slices.Backward(w.admitted) {
+		if match(r) {
+			if n--; n < 0 {
+				return r
+			}
+		}
+	}
+	return nil
+}
+
+// withHeld calls use for the reservation or slot that a step refers to. Its error is only noted:
+// the model assumes the refund in any case, which can hide a violation but cannot cause one.
+func (w *world) withHeld(s step, use func(context.Context, *request) error) {
+	r := w.held(s.number("ref"), func(r *request) bool {
+		return r.reservation != nil || r.slot != nil || r.is(durable)
+	})
+	if r != nil {
+		ctx, cancel := context.WithTimeout(w.t.Context(), prompt)
+		defer cancel()
+		w.note("of %s: error %v", r.step.op.name, use(ctx, r))
+	}
+}
+
+func (w *world) settle(s step) {
+	w.withHeld(s, func(ctx context.Context, r *request) (err error) {
+		switch {
+		case r.slot != nil:
+			r.settled = true
+			r.slot.Release()
+		case r.reservation != nil:
+			err = r.reservation.Settle(r.settle(s.number("used")))
+		default:
+			_, err = r.process.client.Reservations().Settle(ctx, r.id, r.settle(s.number("used")))
+		}
+		return err
+	})
+}
+
+func (w *world) cancel(s step) {
+	w.withHeld(s, func(ctx context.Context, r *request) error {
+		switch {
+		case r.reservation != nil:
+			r.settle(0)
+			r.reservation.Cancel()
+		case r.is(durable):
+			r.settle(0)
+			return r.process.client.Reservations().Cancel(ctx, r.id)
+		}
+		return nil
+	})
+}
+
+// retry repeats a durable reservation, which must not free its credits.
+func (w *world) retry(s step) {
+	w.withHeld(s, func(ctx context.Context, r *request) error {
+		if !r.is(durable) {
+			return nil
+		}
+		reservations := r.process.client.Reservations()
+		_, getErr := reservations.Get(ctx, r.id)
+		_, err := reservations.TryReserve(ctx, r.id, r.budget, r.cost, r.account...)
+		return errors.Join(getErr, err)
+	})
+}
+
+func (w *world) closeLimiter(s step) {
+	r := w.newRequest(s, 0)
+	name, _ := w.handleName(r)
+	h := r.process.limiters[name]
+	if h == nil {
+		return
+	}
+	delete(r.process.limiters, name)
+	_ = h.close(w.t.Context()) // fails during an outage
+	ctx, cancel := context.WithTimeout(w.t.Context(), prompt)
+	defer cancel()
+	if err := h.forKey(s.get("key")).WaitCost(ctx, r.cost); !errors.Is(err, client.ErrClosed) {
+		w.violate("refusal", nil, "a closed limiter returned %v", err)
+	}
+}
+
+func (w *world) exit(s step) { w.restartClient(w.processes[s.get("client")]) }
+
+func (w *world) restartClient(p *process) {
+	_ = p.client.Close(w.t.Context()) // fails during an outage
+	w.newClient(p)
+}

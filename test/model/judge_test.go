@@ -1,0 +1,160 @@
+package model
+
+import (
+	"errors"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/client"
+)
+
+// retryTime is the longest pause of a limiter whose session the cluster has rejected.
+const retryTime = 3 * time.Second
+
+// violation is a broken property, as the predicates of known faults see it.
+type violation struct {
+	property, message string
+	step              step     // during which it was found
+	request           *request // nil unless a client call caused it
+}
+
+func (w *world) hierarchy(name string) (h hierarchy) {
+	for p := w.policies[name]; p != nil; p = w.policies[p.Parent] {
+		h = append(h, p)
+	}
+	return h
+}
+
+// judge compares a finished request with the model.
+func (w *world) judge(r *request) {
+	if r.err != nil {
+		w.note("%s at %s: %v", r.step.op.name, r.end.cluster, r.err)
+	} else {
+		w.note("%s at %s: %s", r.step.op.name, r.end.cluster, r.verdict)
+	}
+	if r.is(records) || r.n == 0 {
+		return
+	}
+	if r.err == nil {
+		w.admitted = append(w.admitted, r)
+		switch r.verdict {
+		case client.Allowed:
+			w.judgeAllowed(r)
+		case client.Shadowed:
+			w.judgeShadowed(r)
+		default:
+			w.judgeFailedOpen(r)
+		}
+	}
+	if w.inSync(r.process, r.start) || r.refusal == notAllowed && w.connected(r.process, r.start) {
+		w.judgeRefusal(r)
+		if r.verdict == client.Allowed && r.err == nil {
+			r.process.epochBase = w.epochBase
+		}
+	}
+}
+
+// judgeAllowed charges an admission to the exact counters.
+func (w *world) judgeAllowed(r *request) {
+	h := w.hierarchy(r.budget)
+	if len(h) == 0 || !h[0].SameKeys(r.definition) ||
+		r.process.missedEdit && !w.inSync(r.process, r.end.Time) {
+		return // admitted on leases of an earlier definition
+	}
+	h.each(r, func(l *limit, key string, weight int64) {
+		if l.Align != "" && r.end.Before(w.calendarLags) {
+			return
+		}
+		if err := l.admit(key, r, weight); err != nil {
+			w.violate("limit", r, "%v", err)
+		}
+	})
+}
+
+// mayApply reports whether a request may have been decided under a definition that matches.
+func (w *world) mayApply(r *request, match func(budget.Budget) bool) bool {
+	if w.inSync(r.process, r.start) && !r.opening && r.refusal != unknownBudget {
+		return match(r.definition)
+	}
+	return slices.ContainsFunc(w.history[r.budget], match)
+}
+
+func (w *world) judgeShadowed(r *request) {
+	if !w.mayApply(r, func(b budget.Budget) bool { return b.Mode == budget.ModeShadow }) {
+		w.violate("limit", r, "admitted in shadow mode, but the budget is enforced")
+	}
+}
+
+func (w *world) judgeFailedOpen(r *request) {
+	history, option := w.history[r.budget], r.step.get("policy")
+	degrades := func(b budget.Budget) bool { return b.Degraded != budget.DegradedClosed }
+	switch {
+	case option == "closed" && !w.mayApply(r, degrades):
+		w.violate("limit", r, "failed open without such a policy")
+	case w.connected(r.process, r.start) && !r.opening && !r.coldKey:
+		w.violate("limit", r, "failed open while the cluster is available")
+	case option == "fallback":
+		w.judgeFallback(r, fallback)
+	case option == "closed" && len(history) == 1 && history[0].Degraded == budget.DegradedShare:
+		w.hierarchy(r.budget).each(r, func(l *limit, key string, _ int64) {
+			if _, rate := l.peak(key, time.Time{}); !l.Concurrent() && !l.Blocked &&
+				slices.Contains(w.policies[r.budget].limits, l) {
+				share := budget.Credits(math.Round(rate*l.Per.Seconds())) / budget.Credits(history[0].Share)
+				w.judgeFallback(r, budget.Limit{Metric: l.Metric, Amount: share, Per: l.Per})
+			}
+		})
+	}
+}
+
+// judgeFallback checks a local limit. Its periods start at admissions that the model may not know
+// of, but an interval of one period overlaps at most two of them.
+func (w *world) judgeFallback(r *request, l budget.Limit) {
+	var sum int64
+	for _, q := range w.admitted {
+		if q.verdict == client.FailedOpen && !q.uncertain && q.limiter == r.limiter &&
+			q.cost[l.Metric] > 0 && r.end.Sub(q.end.Time) < l.Per {
+			sum += q.spent
+		}
+	}
+	if sum > 2*int64(l.Amount) {
+		w.violate("limit", r, "fallback limit of %d per %s: %d admitted", l.Amount, l.Per, sum)
+	}
+}
+
+// judgeRefusal checks the outcome of a request whose client knew the configuration throughout.
+func (w *world) judgeRefusal(r *request) {
+	patience := prompt
+	if r.opening {
+		patience = retryTime
+	}
+	switch took := r.end.Sub(r.start); {
+	case r.refusal == "" && r.queued && errors.Is(r.err, client.ErrBlocked):
+		// Callers are served in order, so the denial of an earlier one applies to this one too.
+	case r.refusal == "":
+		if slices.ContainsFunc(permanentErrors, func(e error) bool { return errors.Is(r.err, e) }) {
+			w.violate(w.blame(r), r, "refused permanently without a reason: %v", r.err)
+		}
+	case r.err == nil && r.verdict == client.Allowed && r.refusal != unknownBudget:
+		w.violate("limit", r, "admitted although %s", r.refusal)
+	case took > patience && (r.refusal != blocked || !r.is(waits)):
+		w.violate("refusal", r, "%s, but the call took %s: %v", r.refusal, took, r.err)
+	}
+}
+
+var permanentErrors = []error{client.ErrTooLarge, client.ErrBlocked, client.ErrCost,
+	client.ErrInvalid, client.ErrUnknownBudget, client.ErrNotAllowed}
+
+// blame returns the property that an unfounded refusal violates.
+func (w *world) blame(r *request) string {
+	property := "refusal"
+	w.hierarchy(r.budget).each(r, func(l *limit, key string, _ int64) {
+		for other := range l.overrides {
+			if other != key && other != "" {
+				property = "isolation"
+			}
+		}
+	})
+	return property
+}

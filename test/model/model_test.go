@@ -1,0 +1,270 @@
+package model
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/leased-io/leased/budget"
+)
+
+// This file is the model: the operator's configuration, and an exact counter for each account. Its
+// rules come from docs/guarantees.md, docs/budgets.md and docs/proof-details.md.
+
+// policy is a budget as the operator defined it.
+type policy struct {
+	budget.Budget
+	limits []*limit // in the order of Budget.Limits
+}
+
+// limit is one limit, from its creation until it is replaced or deleted.
+type limit struct {
+	budget.Limit
+	overrides map[string]override // by key; "" applies to all keys without their own
+	accounts  map[string]*account
+	// Until restoredUntil, a restored limit admits only on leases of the lost cluster, whose clock
+	// had reached lostAt.
+	restoredUntil time.Time
+	lostAt        time.Duration
+}
+
+type override struct {
+	amount budget.Credits
+	ends   time.Duration // in cluster time; 0: never
+}
+
+// account counts the admissions of one limit and key.
+type account struct {
+	charges []charge // oldest first
+	former  []setting
+}
+
+// setting is the size of a limit for one key. A former one covers admissions until its leases end.
+type setting struct {
+	amount, burst budget.Credits // an amount of 0 blocks
+	per           time.Duration
+	until         time.Time
+}
+
+// charge is one admission. Its request knows what was refunded and released since.
+type charge struct {
+	request     *request
+	weight      int64
+	clusterTime time.Duration
+}
+
+func (c charge) credits() int64 { return c.request.spent * c.weight }
+
+// accountKey returns the account that a caller's key selects in b.
+func accountKey(b budget.Budget, key string) string {
+	switch {
+	case b.Template != "":
+		return key + "/eu"
+	case b.Keyed:
+		return key
+	}
+	return ""
+}
+
+func sameLimit(l, m budget.Limit) bool {
+	return l.Metric == m.Metric && l.Kind == m.Kind && l.Per == m.Per && l.Align == m.Align
+}
+
+// edit returns the policy that results from putting b, and the limits that are gone. Old may be
+// nil. New limits inherit the usage of those that this edit or an earlier one removed.
+func edit(old *policy, b budget.Budget, removed []*limit, now instant) (*policy, []*limit) {
+	next := &policy{Budget: b, limits: make([]*limit, len(b.Limits))}
+	if old != nil && old.SameKeys(b) {
+		for _, l := range old.limits {
+			i := slices.IndexFunc(b.Limits, func(m budget.Limit) bool { return sameLimit(l.Limit, m) })
+			if i < 0 {
+				removed = append(removed, l)
+				continue
+			}
+			l.Limit, next.limits[i] = b.Limits[i], l
+		}
+	}
+	replaced := map[string]bool{}
+	for i, def := range b.Limits {
+		if next.limits[i] != nil {
+			continue
+		}
+		l := &limit{Limit: def, overrides: map[string]override{}, accounts: map[string]*account{}}
+		for _, key := range parameters["key"] {
+			l.accounts[accountKey(b, key)] = &account{}
+		}
+		for _, from := range removed {
+			l.inherit(from, now)
+		}
+		next.limits[i], replaced[def.Metric] = l, true
+	}
+	return next, slices.DeleteFunc(removed, func(l *limit) bool { return replaced[l.Metric] })
+}
+
+// inherit takes over the usage that a removed limit still counts. Only a token bucket inherits from
+// a token bucket. Calendar-aligned windows may retain less than their period.
+func (l *limit) inherit(from *limit, now instant) {
+	if l.Metric != from.Metric || l.Refills() != from.Refills() || l.Concurrent() ||
+		from.Concurrent() || l.Align != "" || from.Align != "" {
+		return
+	}
+	for key, a := range l.accounts {
+		old := from.accounts[key]
+		if old == nil {
+			continue
+		}
+		if l.Refills() {
+			a.former = append(a.former, old.former...)
+		}
+		for _, c := range old.charges {
+			known := func(d charge) bool { return d.request == c.request }
+			if from.counts(c, now) && !slices.ContainsFunc(a.charges, known) {
+				a.charges = append(a.charges, c)
+			}
+		}
+		slices.SortStableFunc(a.charges, func(c, d charge) int {
+			return c.request.end.Compare(d.request.end.Time)
+		})
+	}
+}
+
+// setting returns the size of the limit for a key.
+func (l *limit) setting(key string) setting {
+	for _, scope := range []string{key, ""} {
+		if o, ok := l.overrides[scope]; ok {
+			return setting{amount: o.amount, burst: o.amount, per: l.Per}
+		}
+	}
+	if l.Blocked {
+		return setting{per: l.Per}
+	}
+	return setting{amount: l.Amount, burst: l.Bound(), per: l.Per}
+}
+
+// retire precedes a change of the limit: leases of its present size stay valid until a time.
+func (l *limit) retire(until time.Time) {
+	for key, a := range l.accounts {
+		former := l.setting(key)
+		former.until = until
+		a.former = append(a.former, former)
+	}
+}
+
+// peak returns the largest burst and the fastest rate per second that applied since a time.
+func (l *limit) peak(key string, since time.Time) (burst int64, rate float64) {
+	settings := []setting{l.setting(key)}
+	for _, s := range l.accounts[key].former {
+		if !s.until.Before(since) {
+			settings = append(settings, s)
+		}
+	}
+	if l.Refills() && slices.ContainsFunc(settings, func(s setting) bool { return s.amount == 0 }) {
+		// A blocked bucket keeps refilling at an earlier rate.
+		settings = append(settings, l.accounts[key].former...)
+	}
+	for _, s := range settings {
+		burst, rate = max(burst, int64(s.burst)), max(rate, float64(s.amount)/s.per.Seconds())
+	}
+	return burst, rate
+}
+
+// counts reports whether a charge counts against the limit at an instant.
+func (l *limit) counts(c charge, now instant) bool {
+	switch {
+	case l.Kind == budget.KindBucket:
+		return true
+	case l.Kind == budget.KindSlots:
+		return c.request.holdsSlots()
+	case l.Kind == budget.KindSliding:
+		return now.Sub(c.request.end.Time) < l.Per
+	case l.Align != "":
+		return c.request.end.Truncate(l.Per).Equal(now.Truncate(l.Per))
+	}
+	return c.clusterTime/l.Per == now.cluster/l.Per
+}
+
+// admit counts an admission, and returns an error if it exceeds the limit.
+func (l *limit) admit(key string, r *request, weight int64) error {
+	now, a := r.end, l.accounts[key]
+	if now.Before(l.restoredUntil) {
+		now.cluster = l.lostAt
+	}
+	a.charges = append(a.charges, charge{r, weight, now.cluster})
+	var sum int64
+	for _, c := range slices.Backward(a.charges) {
+		if !l.counts(c, now) {
+			continue
+		}
+		sum += c.credits()
+		bound, _ := l.peak(key, now.Time)
+		if l.Kind == budget.KindBucket {
+			burst, rate := l.peak(key, c.request.end.Time)
+			bound = burst + int64(rate*now.Sub(c.request.end.Time).Seconds())
+		}
+		if sum > bound {
+			return fmt.Errorf("%s limit of %s per %s, key %q: %d admitted, at most %d allowed",
+				l.Kind, l.Metric, l.Per, key, sum, bound)
+		}
+	}
+	return nil
+}
+
+// hierarchy lists the budgets that a request is charged to, from its own up to the root.
+type hierarchy []*policy
+
+func (h hierarchy) has(match func(budget.Limit) bool) bool {
+	return slices.ContainsFunc(h, func(p *policy) bool { return slices.ContainsFunc(p.Limits, match) })
+}
+
+func (h hierarchy) hasMetric(metric string) bool {
+	return h.has(func(l budget.Limit) bool { return l.Metric == metric })
+}
+
+// each calls visit for every limit that a request draws on.
+func (h hierarchy) each(r *request, visit func(l *limit, key string, weight int64)) {
+	weights := map[string]int64{} // the levels agree, since there is one value besides 1
+	for _, p := range h {
+		for _, w := range p.Weights {
+			weights[w.Metric] = w.Times
+		}
+	}
+	for _, p := range h {
+		for _, l := range p.limits {
+			if r.cost[l.Metric] > 0 {
+				visit(l, accountKey(p.Budget, r.step.get("key")), max(1, weights[l.Metric]))
+			}
+		}
+	}
+}
+
+// A refusal is why a request cannot be admitted under the present configuration.
+type refusal string
+
+const (
+	unknownBudget refusal = "the budget does not exist"
+	invalidCost   refusal = "the cost is invalid"
+	tooLarge      refusal = "the cost exceeds a limit"
+	blocked       refusal = "a limit is blocked"
+	notAllowed    refusal = "the client has no permission"
+)
+
+// refusal returns why a request can never be admitted, or "" if it can.
+func (h hierarchy) refusal(r *request) (reason refusal) {
+	slots := h.has(budget.Limit.Concurrent)
+	switch {
+	case len(h) == 0:
+		return unknownBudget
+	case r.n < 0, r.is(byNumber) && h.hasMetric("tok"),
+		!r.is(reserves) && slots != r.is(takesSlot):
+		return invalidCost
+	}
+	h.each(r, func(l *limit, key string, weight int64) {
+		switch s := l.setting(key); {
+		case s.amount == 0:
+			reason = blocked
+		case r.n*weight > int64(s.burst) && reason == "":
+			reason = tooLarge
+		}
+	})
+	return reason
+}

@@ -1,0 +1,285 @@
+package model
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/client/admin"
+	"github.com/leased-io/leased/core/access"
+)
+
+// Operator actions start the node first if it is down.
+
+func (w *world) operator() *admin.Client { return w.operators["operator"].Admin() }
+
+// command runs an admin call, which an available cluster must accept or refuse at once.
+func (w *world) command(do func(context.Context) error) error {
+	ctx, cancel := context.WithTimeout(w.t.Context(), time.Second)
+	defer cancel()
+	start := time.Now()
+	err := do(ctx)
+	if took := time.Since(start); took > prompt {
+		w.violate("refusal", nil, "the command took %s: %v", took, err)
+	}
+	if err != nil {
+		w.note("%v", err)
+	}
+	return err
+}
+
+// changed gives connected clients the time to learn of a change, and verifies the configuration.
+func (w *world) changed() {
+	w.unsyncAll(time.Now().Add(notifyTime))
+	w.sleep(notifyTime)
+	w.verifyConfiguration()
+}
+
+// budgetFile returns the YAML file that a step describes.
+func budgetFile(s step) string {
+	limit := func(metric, kind, amount, per, burst string) string {
+		fields := "kind: " + kind + ", per: " + per
+		if kind == "aligned" {
+			fields = "align: minute"
+		} else if burst != "none" && kind != "slots" {
+			fields += ", burst: " + burst
+		}
+		return fmt.Sprintf("{metric: %s, amount: %s, %s}", metric, amount, fields)
+	}
+	limits := limit("req", s.get("kind"), s.get("amount"), s.get("per"), s.get("burst"))
+	if s.get("kind2") != "none" {
+		limits += ", " + limit(s.get("metric2"), s.get("kind2"), s.get("amount2"), s.get("per2"), "none")
+	}
+	file := fmt.Sprintf("name: %s, limits: [%s], mode: %s, degraded: %s", s.get("budget"), limits,
+		s.get("mode"), strings.Replace(s.get("degraded"), "share", "{share: 2}", 1))
+	file += map[string]string{
+		"plain": ", keyed: true", "template": `, key: "{key}/{region}"`}[s.get("keys")]
+	names := parameters["budget"]
+	if i := slices.Index(names, s.get("budget")) + 1; s.get("parent") == "yes" && i < len(names) {
+		file += ", parent: " + names[i]
+	}
+	if s.get("weight") != "1" {
+		file += ", weights: {req: {req: " + s.get("weight") + "}}"
+	}
+	if s.get("sharing") != "none" && !strings.Contains(limits, "slots") {
+		file += ", sharing: {by: " + s.get("sharing") + "}"
+	}
+	return "budgets: [{" + file + "}]"
+}
+
+func (w *world) put(s step) {
+	w.apply(s, func(ctx context.Context, c *admin.Client, b budget.Budget) (admin.PutResult, error) {
+		return c.PutBudget(ctx, b)
+	})
+}
+
+func (w *world) patch(s step) {
+	if w.policies[s.get("budget")] == nil {
+		return
+	}
+	w.apply(s, func(ctx context.Context, c *admin.Client, b budget.Budget) (admin.PutResult, error) {
+		return c.PatchBudget(ctx, b.Name, func(old *budget.Budget) error {
+			*old = b
+			return nil
+		})
+	})
+}
+
+// apply makes a dry run of a budget file, writes the budget, and compares the two.
+func (w *world) apply(
+	s step, write func(context.Context, *admin.Client, budget.Budget) (admin.PutResult, error),
+) {
+	file, err := budget.ParseFiles(budget.File{Data: []byte(budgetFile(s))})
+	if err != nil {
+		w.note("%v", err)
+		return
+	}
+	w.startNode()
+	b, c := file.Budgets[0], w.operators[s.get("as")]
+	predicted, warnings := dryRun(w.t.Context(), c, file)
+	var result admin.PutResult
+	err = w.command(func(ctx context.Context) (err error) {
+		result, err = write(ctx, c.Admin(), b)
+		return err
+	})
+	actual := outcome(result.Created, result.Changed, err)
+	if actual != predicted && (predicted != "unchanged" || !errors.Is(err, admin.ErrNotAllowed)) {
+		w.violate("dry-run", nil, "predicted %s, but the budget was %s: %v", predicted, actual, err)
+	}
+	if err == nil {
+		overrides := w.retire(b.Name, time.Now().Add(result.Complies))
+		w.define(b)
+		w.carryOver(overrides, warnings)
+	}
+	w.changed()
+}
+
+// outcome names what an apply does to a budget.
+func outcome(created, changed bool, err error) string {
+	switch {
+	case err != nil:
+		return "refused"
+	case created:
+		return "created"
+	case changed:
+		return "changed"
+	}
+	return "unchanged"
+}
+
+// define puts a budget into the model.
+func (w *world) define(b budget.Budget) {
+	old := w.policies[b.Name]
+	if (old == nil || !old.SameKeys(b)) && w.hasLimiter(b.Name) {
+		w.unsyncAll(time.Now().Add(retryTime)) // the cluster has rejected the sessions until now
+	}
+	if old != nil && !old.SameKeys(b) {
+		w.removed[b.Name] = nil
+	}
+	w.policies[b.Name], w.removed[b.Name] = edit(old, b, w.removed[b.Name], w.now())
+	w.history[b.Name] = append(w.history[b.Name], b)
+	for _, p := range w.processes {
+		p.missedEdit = true
+	}
+}
+
+func (w *world) hasLimiter(budgetName string) bool {
+	for _, p := range w.processes {
+		for name := range p.limiters {
+			if strings.HasPrefix(name, budgetName+" ") {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+func (w *world) deleteBudget(s step) {
+	w.startNode()
+	name := s.get("budget")
+	err := w.command(func(ctx context.Context) error { return w.operator().DeleteBudget(ctx, name) })
+	if p := w.policies[name]; err == nil && p != nil {
+		w.retire(name, time.Now())
+		w.removed[name] = append(w.removed[name], p.limits...)
+		delete(w.policies, name)
+	}
+	w.changed()
+}
+
+func (w *world) override(s step) {
+	amount := budget.Credits(s.number("amount"))
+	w.setLimit(s, admin.LimitSetting{Amount: amount, For: s.duration("for")})
+}
+
+func (w *world) block(s step) { w.setLimit(s, admin.LimitSetting{For: s.duration("for")}) }
+
+func (w *world) clearOverride(s step) { w.setLimit(s, admin.LimitSetting{Clear: true}) }
+
+func (w *world) setLimit(s step, setting admin.LimitSetting) {
+	if p := w.policies[s.get("budget")]; p != nil {
+		w.startNode()
+		if s.get("scope") == "key" {
+			setting.Key = accountKey(p.Budget, s.get("key"))
+		}
+		w.setLimitOf(p, p.limits[int(s.number("limit"))%len(p.limits)], setting)
+		w.changed()
+	}
+}
+
+// importOverrides gives more customers their own amount than docs/bounds.md allows.
+func (w *world) importOverrides(s step) {
+	if p := w.policies[s.get("budget")]; p != nil {
+		w.startNode()
+		for i := range 1025 {
+			if !w.setLimitOf(p, p.limits[0], admin.LimitSetting{Key: fmt.Sprint("c", i), Amount: 7}) {
+				break
+			}
+		}
+		w.changed()
+	}
+}
+
+func (w *world) setLimitOf(p *policy, l *limit, setting admin.LimitSetting) (ok bool) {
+	setting.Metric, setting.Kind, setting.Per = l.Metric, l.Kind, l.Per
+	if l.Refills() {
+		setting.Burst = setting.Amount
+	}
+	err := w.command(func(ctx context.Context) error {
+		result, err := w.operator().SetLimit(ctx, p.Name, setting)
+		if err != nil {
+			return err
+		}
+		if setting.Key == "" || l.accounts[setting.Key] != nil {
+			l.retire(time.Now().Add(result.Complies))
+		}
+		if l.overrides[setting.Key] = w.newOverride(setting.Amount, setting.For); setting.Clear {
+			delete(l.overrides, setting.Key)
+		}
+		return nil
+	})
+	return err == nil
+}
+
+func (w *world) newOverride(amount budget.Credits, lasts time.Duration) override {
+	if lasts == 0 {
+		return override{amount: amount}
+	}
+	return override{amount, w.now().cluster + lasts}
+}
+
+// expireOverrides ends the overrides whose time is over.
+func (w *world) expireOverrides(now instant) {
+	for _, p := range w.policies {
+		for _, l := range p.limits {
+			for key, o := range l.overrides {
+				if o.ends != 0 && o.ends <= now.cluster && !w.down {
+					ended := now.Add(o.ends - now.cluster)
+					l.retire(ended.Add(l.Per + l.Per/100))
+					delete(l.overrides, key)
+					w.unsyncAll(ended.Add(notifyTime))
+				}
+			}
+		}
+	}
+}
+
+// accessPolicy returns the permissions that the model expects.
+func (w *world) accessPolicy() []access.Client {
+	all := []access.Scope{{Budget: "*"}}
+	token := func(name string) []access.TokenHash { return []access.TokenHash{access.HashToken(name)} }
+	var clients []access.Client
+	for _, name := range slices.Sorted(maps.Keys(w.processes)) {
+		c := access.Client{Name: "client" + name, Tokens: token("client" + name), Lease: all}
+		switch w.processes[name].revoked {
+		case "token":
+			c.Tokens = nil
+		case "permission":
+			c.Lease = nil
+		}
+		clients = append(clients, c)
+	}
+	return append(clients,
+		access.Client{Name: "developer", Tokens: token("developer"), Lease: all, Read: all,
+			Change: []access.Scope{{Budget: "api"}}},
+		access.Client{Name: "operator", Tokens: token("operator"), Operate: true})
+}
+
+func (w *world) putAccess() {
+	policy, err := w.operator().GetAccess(w.t.Context())
+	w.check(err)
+	policy.Clients = w.accessPolicy()
+	_, err = w.operator().PutAccess(w.t.Context(), policy, false)
+	w.check(err)
+}
+
+func (w *world) revoke(s step) {
+	w.startNode()
+	w.processes[s.get("client")].revoked = s.get("what")
+	w.putAccess()
+	w.changed()
+}
