@@ -8,7 +8,8 @@ import (
 
 // parameters lists the values that scripts draw from. The first value is the default.
 var parameters = map[string][]string{
-	// Budgets. The parent of each, if it has one, is the next in the list.
+	// Budgets. The parent of each, if it has one, is the next in the list. A 2 marks the
+	// parameters of a second limit.
 	"budget":   {"api", "team", "org"},
 	"parent":   {"no", "yes"},
 	"keys":     {"none", "plain", "plain", "template"},
@@ -16,7 +17,7 @@ var parameters = map[string][]string{
 	"amount":   {"5", "1", "3", "8", "20"},
 	"per":      {"10s", "2s", "1m"},
 	"burst":    {"none", "none", "2"},
-	"kind2":    {"none", "none", "window", "window", "sliding", "bucket", "slots"}, // of a second limit
+	"kind2":    {"none", "none", "window", "window", "sliding", "bucket", "slots"},
 	"metric2":  {"req", "req", "tok"},
 	"amount2":  {"8", "5", "20"},
 	"per2":     {"30s", "5s", "2m"},
