@@ -47,11 +47,17 @@ func (s service) Propose(ctx context.Context, cmd fsm.Command) (fsm.Result, erro
 
 // setClient records the caller in a command that opens a session or makes a reservation.
 func setClient(ctx context.Context, cmd fsm.Command) {
+	var client *uint64
 	switch {
 	case cmd.OpenSession != nil:
-		cmd.OpenSession.Client = transport.CallerOf(ctx).Number()
+		client = &cmd.OpenSession.Client
 	case cmd.Reserve != nil:
-		cmd.Reserve.Whom.Client = transport.CallerOf(ctx).Number()
+		client = &cmd.Reserve.Whom.Client
+	default:
+		return
+	}
+	if caller := transport.CallerOf(ctx).Number(); caller != 0 {
+		*client = caller
 	}
 }
 
