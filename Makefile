@@ -93,16 +93,22 @@ integration: ## run the tests with real-time clusters and subprocesses, one pack
 	@.ci/integration $(or $(PACKAGES),$(call except,$(OWN_STEP),-tags integration))
 
 RACE := CGO_ENABLED=1 GORACE=atexit_sleep_ms=10
+# The tests of these packages are long computations without shared state, which the detector slows
+# down tenfold. Only make nightly runs them under it, except the tests of fsm's Raft adapter.
+SEQUENTIAL := budget core/% docs fsm sizing spec/% \
+	$(addprefix test/jepsen-lite/,kinds linear lockstep mutants report sim)
 
 # -cpu 1 prevents a crash of the race detector (golang/go issue 78156). All timers of a synctest
 # bubble share one detector context, and a goroutine that receives from an expired timer runs that
 # timer on its own thread (runtime.timer.maybeRunChan). Two threads that do so at once corrupt the
 # context. The detector tracks happens-before order, so it finds races without parallel execution.
 .PHONY: race
-race: ## run the tests of make test under the race detector
+race: ## run the concurrent tests of make test under the race detector; SEQUENTIAL= runs all
 	@export $(RACE)
-	$(COMPILE) -race ./...
-	go test -race -count=1 -cpu 1 ./...
+	$(COMPILE) -race $(call except,$(SEQUENTIAL))
+	go test -race -count=1 -cpu 1 $(call except,$(SEQUENTIAL))
+	adapter=$$(sed -nE 's/^func (Test\w+).*/\1/p' fsm/raft*_test.go | paste -sd '|')
+	go test -race -count=1 -run "^($$adapter)$$" ./fsm
 
 .PHONY: race-integration
 race-integration: ## run the tests of make integration under the race detector
@@ -524,6 +530,7 @@ ci: ## tier 2: run every check that a change must pass; STEPS= selects targets
 
 NIGHTLY_STAGES := \
 	random \
+	'race SEQUENTIAL=' \
 	race-integration \
 	vet \
 	'fuzz DURATION=20m' \
