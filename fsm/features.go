@@ -3,6 +3,7 @@ package fsm
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/lease"
@@ -131,6 +132,11 @@ var gates = []gate{
 		strip: func(c Command) { c.Reserve.Whom.Client = 0 }},
 }
 
+// acquireGates are the gates of Acquire, the most frequent command.
+var acquireGates = slices.DeleteFunc(slices.Clone(gates), func(g gate) bool {
+	return !strings.HasPrefix(g.field, "Acquire.")
+})
+
 // stage is the point on a command's way at which the gates are checked.
 type stage uint8
 
@@ -145,8 +151,12 @@ func (v Version) checkGates(c Command, at stage) *gate {
 	if v == LatestVersion {
 		return nil
 	}
-	for i := range gates {
-		switch g := &gates[i]; {
+	relevant := gates
+	if c.Acquire != nil { // a valid command has one field
+		relevant = acquireGates
+	}
+	for i := range relevant {
+		switch g := &relevant[i]; {
 		case v.has(g.feature), at == onApply && g.inHandler, !g.isSet(c):
 		case at == onProposal && g.strip != nil:
 			g.strip(c)
