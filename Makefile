@@ -187,9 +187,10 @@ fmt: ## format the code
 	$(GOLANGCI) fmt
 
 .PHONY: fmt-check
-fmt-check: ## fail if the code is not formatted
-	@if ! $(GOLANGCI) fmt --diff; then
-		echo "fmt-check: not formatted as above; run: make fmt"
+fmt-check: ## fail if a Go file of any module or platform is not formatted; lint checks import order
+	@files=$$(git ls-files '*.go' | xargs gofmt -l)
+	if [[ -n $$files ]]; then
+		echo "fmt-check: not formatted; run make fmt:" $$files
 		exit 1
 	fi
 
