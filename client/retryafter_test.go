@@ -2,6 +2,7 @@ package client_test
 
 import (
 	"context"
+	"errors"
 	"flag"
 	"fmt"
 	"math/rand/v2"
@@ -218,4 +219,32 @@ func retryAfter(
 		}
 	}
 	return told, unknown
+}
+
+// A waiter that one limit denies makes its limiter return the credits of the other limits. The
+// limiter then reported an unknown retry time, and SDKs retried each second for the whole window.
+func TestRetryAfterSurvivesReturns(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		coordinator := clienttest.NewCoordinator(budget.Budget{Name: "llm", Limits: []budget.Limit{
+			{Metric: "requests", Amount: 1000, Per: time.Hour},
+			{Metric: "tokens", Amount: 100_000, Per: time.Hour},
+		}})
+		defer coordinator.Close()
+		l, err := coordinator.Client().Limiter(t.Context(), "llm")
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := l.WaitCost(t.Context(), client.Cost{"tokens": 100_000}); err != nil {
+			t.Fatal(err)
+		}
+		for try := range 3 {
+			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+			_, err := l.Reserve(ctx, client.Cost{"requests": 1, "tokens": 10})
+			cancel()
+			denied, ok := errors.AsType[*client.DeniedError](err)
+			if !ok || denied.RetryAfter < 59*time.Minute {
+				t.Errorf("try %d: got %v, want a retry time of nearly an hour", try, err)
+			}
+		}
+	})
 }

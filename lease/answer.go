@@ -19,7 +19,7 @@ func (h *Holder) applyAnswer(now Reading, a attempt, answer Answer) {
 	case Granted:
 		valid = h.acceptGrants(now, a, answer)
 		h.clearMiss()
-		h.forgetAnswered()
+		h.forgetAnsweredAfter(answer.Grants)
 		h.acceptDenial(now, answer.Denial, answer.Turn) // of an ask without a need, if any
 	case Denied:
 		if valid = h.acceptDenial(now, answer.Denial, answer.Turn); valid {

@@ -75,6 +75,7 @@ func (h *Holder) Poll(now Reading) (Request, bool) {
 	h.giveUpUnkept()
 	for _, g := range h.plan.returns {
 		l := &h.states[g.limit]
+		l.noteReturning()
 		req.Returns = append(req.Returns, l.giveUp(&l.leases[g.lease], g.n, &h.rec))
 		l.tidied = after(l.demand.last, 1)
 	}

@@ -79,6 +79,28 @@ func (h *Holder) forgetAnswered() {
 	}
 }
 
+// isFixedWindow reports whether returned credits stay available until others take them.
+func (l *limitState) isFixedWindow() bool { return !l.keepsCharge && !l.concurrent }
+
+// noteReturning precedes a return. The credits that the holder has will be available again, so a
+// caller that another limit denies still knows when to retry.
+func (l *limitState) noteReturning() {
+	if l.isFixedWindow() {
+		l.answered = max(l.answered, l.live)
+	}
+}
+
+// forgetAnsweredAfter is forgetAnswered, except that a response without grants, which acknowledges
+// returns, has taken nothing from a fixed window.
+func (h *Holder) forgetAnsweredAfter(grants []Grant) {
+	h.refilled = 0
+	for i := range h.states {
+		if l := &h.states[i]; len(grants) > 0 || !l.isFixedWindow() {
+			l.answered = 0
+		}
+	}
+}
+
 // refilledFor returns when the buckets that cost draws on have as much, beside the limit that has
 // denied it. It is a Reading.Mono, and 0 if there are none or it is not known.
 func (h *Holder) refilledFor(cost Cost) int64 {
