@@ -26,6 +26,9 @@ func TestLeasesThatAreOverMakeRoom(t *testing.T) {
 	for seq := uint64(2); seq < 2*MaxSessionLeases; seq++ {
 		ask(seq, 1)
 	}
+	if held := s.sessions[1].Leases; len(held) != 2 {
+		t.Errorf("the session has %d leases, want the daily one and the latest", len(held))
+	}
 	r := s.applyAt(sec(2*MaxSessionLeases), Command{Return: &Return{Session: 1,
 		Returns: []lease.Return{{Lease: first.Lease, Window: first.Window, Amount: first.Amount}}}})[0]
 	if len(r.Taken) != 1 || r.Taken[0] != first.Amount {

@@ -8,8 +8,9 @@ var slidingMutants = []Mutant{
 		Edits: []Edit{{"core/budget.slidingKind.past", "return", "return $1 - 1"}},
 	},
 	{
-		Name: "slides-a-slot-late", Rule: "Books", By: Pure,
-		Means: "a sliding limit counts one window too many",
+		Name: "slides-a-slot-late", Rule: "Books", By: Tested,
+		Means: "a sliding limit remembers one window too many",
+		Test:  Test{"core/budget", "TestSpans"},
 		Edits: []Edit{{"core/budget.slidingKind.past", "return", "return $1 + 1"}},
 	},
 	{
