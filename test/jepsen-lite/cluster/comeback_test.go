@@ -36,7 +36,9 @@ func TestCreditsThatComeBack(t *testing.T) {
 // the workers of a process queue for slots or each process has one.
 func TestSlotsChangeHands(t *testing.T) {
 	for _, jobs := range []Jobs{
-		{Seed: 1, Workers: 1, Each: 4},
+		// The goroutine schedule may leave one worker's last job for an extra round, so one round must
+		// be much less than a tenth of the run.
+		{Seed: 1, Workers: 1, Each: 12},
 		{Seed: 2, Workers: 4, Each: 1},
 		{Seed: 3, Workers: 3, Each: 3},
 	} {
