@@ -149,7 +149,7 @@ func (e *entry) free(ctx context.Context) bool {
 	if e.job != "" {
 		err = e.log.Cancel(ctx, e.job)
 	}
-	// The draft still holds the room if nobody counted the job, or if its replacement was refused.
+	// The draft is still reserved if the job was not counted, or if its replacement was rejected.
 	unknown := errors.Is(err, client.ErrUnknownReservation)
 	if e.draft != "" && (unknown || e.taken && !errors.Is(err, client.ErrUnavailable)) {
 		err = e.log.Cancel(ctx, e.draft)

@@ -10,8 +10,8 @@ import (
 	"github.com/leased-io/leased/internal/testcluster"
 )
 
-// TestBackupOfStopped: when a majority was lost for good, nobody could get a backup out of the node
-// that was left. What its directory has is what the leader would have said.
+// TestBackupOfStopped: after a permanent loss of quorum, the surviving node could not be backed up.
+// A backup of its data directory must match the one that the leader would have returned.
 func TestBackupOfStopped(t *testing.T) {
 	c := startCluster(t, testcluster.Config{Mode: testcluster.Loopback})
 	dir, data := t.TempDir(), c.DataDir("n1")

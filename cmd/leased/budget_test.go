@@ -84,7 +84,7 @@ func testAReloadResetsNothing(t *testing.T, c *testcluster.Cluster) {
 	ok(t, "", `BUDGET .*\nllm +aids +bucket of 500 +1000 .*\nllm +requests +window +50 +1d +40 +10 `+
 		`.*\nllm +tokens +window +9000 .*\nrevision 5\nOVERRIDE OF +LIMIT +FOR +AMOUNT +INSTEAD OF `+
 		`+EXPIRES IN\nllm +requests/1d/window +all +50 +600 +when cleared\n`, "budget", "get", "llm")
-	ok(t, "", "budget llm: changed\n", "budget", "patch", "llm", "--remove", "aids") // nobody has any
+	ok(t, "", "budget llm: changed\n", "budget", "patch", "llm", "--remove", "aids") // has no leases
 	ok(t, strings.Replace(runtimeBudgets, "600", "700", 1), "budget llm: changed"+complies+
 		"budget tenants: unchanged\n", "budget", "apply", "-f", "-") // and the setting ends
 	charged(40, 500)

@@ -135,7 +135,7 @@ func BenchmarkFailover(b *testing.B) {
 		cfg.Kill, cfg.Window = true, DefaultConfig().Window
 		r := measured(b, cfg)
 		if r.Failover.GapSec == 0 || r.Edges.AfterKill == nil {
-			b.Fatalf("nobody was killed, or no node granted leases after that: %+v", r.Failover)
+			b.Fatalf("no node was killed, or none granted leases after that: %+v", r.Failover)
 		}
 		b.ReportMetric(r.Failover.GapSec*1000, "gap-ms")
 		b.ReportMetric(r.Edges.AfterKill.Mean, "requests/limiter")

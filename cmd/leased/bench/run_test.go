@@ -55,7 +55,7 @@ func TestRun(t *testing.T) {
 	}
 }
 
-// TestExisting loads a cluster that somebody else started.
+// TestExisting sends load to a cluster that is already running.
 func TestExisting(t *testing.T) {
 	own, err := startNodes(t.Context(), testNode(t), "", "")
 	if err != nil {
