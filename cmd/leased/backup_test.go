@@ -39,7 +39,7 @@ func testBackupAndRestoreByHand(t *testing.T, c *testcluster.Cluster) {
 	wantOut(t, leased(t, "", "cluster", "restore", file), `budget llm: restored\n`+
 		`budget tenants: restored\nbackup `+id+` is restored: 2 budgets\nBackups do not contain limit `+
 		`overrides or blocks.*\n\nLeases from the old cluster.*\n\nKIND +PER +LIMITS +GRANT `+
-		`WITHIN\nwindow +1m +3 +1m\S+s\n`)
+		`WITHIN\nwindow +1m +3 +(1m\S+s|2m0s)\n`) // 2m0s in a cluster that is under 0.5 ms old
 	wantOut(t, leased(t, "", "budget", "delete", "tenants"), ".*")
 	wantOut(t, leased(t, "budgets:\n- name: llm\n  limits:\n  - {metric: x, amount: 5, per: 1h}\n",
 		"budget", "apply", "-f", "-"), ".*changed\n.*")
