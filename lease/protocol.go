@@ -30,6 +30,17 @@ type Ask struct {
 	// only if there is room (SlotLease!Room).
 	Lease ID             `cbor:"4,keyasint,omitempty"`
 	Keep  budget.Credits `cbor:"5,keyasint,omitempty"`
+
+	// TTL is the requested duration of the lease, 0..budget.MaxPer. A sliding window or a token bucket
+	// grants a timed lease of at least that duration, up to Limit.MaxTTL. With a TTL of 0, for the
+	// other kinds, and before cluster version 7, a lease ends as Limit.Until says.
+	TTL time.Duration `cbor:"6,keyasint,omitempty"`
+	// Due is the part of Want that callers need for a decision now: 0..Want. It is granted as far as
+	// credits are left, whereas the rest of Want is limited to the holder's share.
+	Due budget.Credits `cbor:"7,keyasint,omitempty"`
+	// Spare says that the holder keeps the credits although it expects no caller, so the leader
+	// recalls them when the account runs low. It is not in the log.
+	Spare bool `cbor:"-"`
 }
 
 // Return gives back credits of one lease. The holder has given them up for good before this is sent
@@ -45,12 +56,15 @@ type Return struct {
 
 // Spent says that credits of a lease of a sliding limit were spent before the end of a tick of its
 // window: as surely as if the lease had ended there (R5 to R7). Without that they count as spent at
-// the end of the window.
+// the end of the window. For a timed lease, Early replaces Tick, and token buckets take reports too.
 type Spent struct {
 	Lease  ID             `cbor:"1,keyasint"`
 	Window budget.Window  `cbor:"2,keyasint"`
 	Tick   int            `cbor:"3,keyasint"` // 0..budget.Ticks-2
 	Amount budget.Credits `cbor:"4,keyasint"` // at least 1
+	// Early is positive for a timed lease, and Tick is 0: the credits were spent at least that much
+	// cluster time before the lease ends.
+	Early time.Duration `cbor:"5,keyasint,omitempty"`
 }
 
 // MaxSpent bounds Request.Spent.
@@ -73,7 +87,34 @@ type Request struct {
 	Ended []uint64 `cbor:"6,keyasint,omitempty"`
 	// Spent takes effect before Returns. What it names can neither be returned nor be named again.
 	Spent []Spent `cbor:"7,keyasint,omitempty"`
+	// Open makes this the request of a key that has no session. Session is 0 then.
+	Open *Open `cbor:"8,keyasint,omitempty"`
+
+	// Wait is how long the holder waits for credits if the request is denied, and Waited how long it
+	// has waited already. With a positive Wait, the leader queues the session, in the order of Waited.
+	// Neither is in the log.
+	Wait   time.Duration `cbor:"-"`
+	Waited time.Duration `cbor:"-"`
 }
+
+// Open identifies a key that has no session. A process has one parent session for all keys of a
+// budget. A key gets a child session only in the command that needs one, and the process closes the
+// child as soon as the key holds nothing.
+type Open struct {
+	Parent SessionID `cbor:"1,keyasint"`
+	// Serial numbers the requests under Parent from 1, and a retry has the same number (R8). The
+	// process will not send any request below Floor again (Ongaro's thesis, section 6.3).
+	Serial uint64 `cbor:"2,keyasint"`
+	Floor  uint64 `cbor:"3,keyasint,omitempty"`
+	// Key stands for the label "key" if there is no other label. Labels must be empty then.
+	Key    string        `cbor:"4,keyasint,omitempty"`
+	Labels budget.Labels `cbor:"5,keyasint,omitempty"`
+	// Close lists at most MaxClose children of Parent that hold nothing any more.
+	Close []SessionID `cbor:"6,keyasint,omitempty"`
+}
+
+// MaxClose bounds Open.Close.
+const MaxClose = 64
 
 // Grant is one lease: credits of one limit in one window.
 type Grant struct {
@@ -85,6 +126,21 @@ type Grant struct {
 	// answers (R5). It ends with its window, or a lease of slots a period after it was granted. If TTL
 	// is zero or less, the lease is over.
 	TTL time.Duration `cbor:"5,keyasint"`
+	// Timed says that the lease has its own expiry, which Ask.TTL chose. Window is then the window in
+	// which it was granted, and the lease may end before or after that window does.
+	Timed bool `cbor:"6,keyasint,omitempty"`
+}
+
+// Balance describes an account just after a request was decided. It is a hint: no admission relies
+// on it.
+type Balance struct {
+	Left budget.Credits // what the account can still grant
+	// Reset is the cluster time until the whole limit is available again if nothing more is granted.
+	// It is 0 if that is unknown, as for slots.
+	Reset time.Duration
+	// Holders is the number of sessions that share the account: the larger of those that asked in
+	// this window and in the one before.
+	Holders int
 }
 
 // Denial says which limit denied a request, and for how long it will.
@@ -131,11 +187,16 @@ type Answer struct {
 	Outcome Outcome
 	Grants  []Grant // with Granted
 	Denial  *Denial // with Denied, and perhaps with Granted
-	// Turn is how long it takes until a bucket that has denied has served those who were refused
-	// before as well. It is a hint of the leader, not of the state machine. 0: there is none.
+	// Turn is how long a denied holder that waits should pause before it asks again, unless it is
+	// notified earlier. It is a hint of the leader, not of the state machine. 0: there is none.
 	Turn time.Duration
+	// Balances has one entry for each limit, with Granted and Denied. Older nodes send none.
+	Balances []Balance
+	// Session is the child session that a request with Open has opened, or 0 if it needed none.
+	Session SessionID
 	// Revision, Limits, Lives, Levels and Rules are those in force, as in Config. They are set with
-	// Changed.
+	// Changed. In any other answer to a request with Open, Limits alone is set if the key has an
+	// override.
 	Revision uint64
 	Limits   []budget.Limit
 	Lives    []uint64
