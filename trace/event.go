@@ -71,28 +71,37 @@ const (
 	// unless it is of one that is called "key". OK: the budget has no limits of its own. With Until it
 	// stands for a reservation that the log holds, which is over then if nobody settles it before.
 	// What an account owes, since more was used than such reservations had, has a session of its own,
-	// with the Limit; before version 5 of the rules, without it.
+	// with the Limit; before version 5 of the rules, without it. IsParent: it is a parent
+	// session, which has no key and holds no lease. With ParentSession it is a child session, opened
+	// by the request Serial under that parent, which is its request Seq. Floor is the parent's floor
+	// after that request.
 	KindSession Kind = "session"
 	// KindSessionEnd: Session was closed (OK), or forgotten after its idle time or at its Until.
 	// If it stands for a debt and is not OK, the debt has expired.
 	KindSessionEnd Kind = "session_end"
 	// KindGrant: Session's request Seq was charged Amount on (Limit, Key) in Window: Lease, TTL. A
-	// heartbeat's is in place of lease From, of which it has Kept slots; the others are free.
+	// heartbeat's is in place of lease From, of which it has Kept slots; the others are free. A Timed
+	// lease expires TTL after its grant, which may be before or after the end of Window.
 	KindGrant Kind = "grant"
 	// KindReplay: a retry of a charged request was answered again: Lease, with what TTL is left.
 	KindReplay Kind = "replay"
 	// KindDeny: Session's request Seq was refused by Limit, which had Amount left; RetryAfter
-	// is in TTL. Of a limit that shares it is what was left for Session.
+	// is in TTL. Of a limit that shares it is what was left for Session. Timed: the request asked for
+	// timed leases. A denial has no event if the leader answered it outside the log, or if the request
+	// had no session and opened none.
 	KindDeny Kind = "deny"
 	// KindReturn: Session gave back Amount of Lease, of Window; OK if it was taken.
 	KindReturn Kind = "return"
 	// KindSpent: Session told that Amount of Lease, of Window, was spent before the end of that
 	// window's Tick; OK if it was taken. It is then charged to that tick, not to the window's end.
+	// A report of a timed lease has Early in place of Tick: Amount was spent at least that long before
+	// the lease expires. If OK, it is then charged to the instant Until.
 	KindSpent Kind = "spent"
 	// KindSettle: from here on Session spends no lease that it has of Limit. What it was charged and
 	// did not return is spent. OK: its holder closed it; or else has learned that the limit ended. If
 	// Session stands for a reservation, N credits were used of it; before version 5 of the rules, that
-	// is not told. From version 7 on, N leaves out an overrun beyond the cap of a common limit.
+	// is not told. From version 7 on, N leaves out an overrun beyond the cap of a common limit. With
+	// Until, what Session keeps of its timed leases of Limit is charged to that instant at the latest.
 	KindSettle Kind = "settle"
 	// KindTakeOver: at T this new cluster took the place of the one that backup Hash is of. The
 	// numbers up to Session, Limit and Lease are that one's; and no limit grants in a window
@@ -113,8 +122,13 @@ const (
 
 // Events of a limiter.
 const (
-	// KindSend: Session sent Attempt of request Seq; At was read just before (R7).
+	// KindSend: Session sent Attempt of request Seq; At was read just before (R7). An attempt that
+	// was sent without a session is recorded only when its response names a child session, and At is
+	// still the time of the send. OK: the holder records KindDenied, which older holders do not.
 	KindSend Kind = "send"
+	// KindDenied: Session closed request Seq because Attempt was denied. The leader may have denied it
+	// outside the log, so another copy of the request may still be granted.
+	KindDenied Kind = "denied"
 	// KindAccept: Session took the answer to Attempt of Seq: Lease, Window, Amount, TTL as told,
 	// and Life, the part of it that it will use, counted from the attempt's send (R6).
 	KindAccept Kind = "accept"
@@ -155,8 +169,8 @@ const (
 
 // Event is one line of a trace. A field that does not belong to its kind is zero and absent.
 // Times that start with At, First or Last are nanoseconds on the recorder's monotonic clock;
-// those in Stamp, T, Until and Lapse are cluster time; TTL, Life, Per and Span are durations in
-// nanoseconds.
+// those in Stamp, T, Until and Lapse are cluster time; TTL, Life, Early, Per and Span are
+// durations in nanoseconds.
 type Event struct {
 	Kind Kind  `json:"kind"`
 	At   int64 `json:"at"`
@@ -223,6 +237,16 @@ type Event struct {
 	// from there.
 	From uint64 `json:"from,omitempty"`
 	Kept int64  `json:"kept,omitempty"`
+	// Timed marks a lease with its own expiry. Early is how long before that expiry credits were spent.
+	Timed bool  `json:"timed,omitempty"`
+	Early int64 `json:"early,omitempty"`
+
+	// Parent and child sessions. Serial numbers the requests under ParentSession, and no request below
+	// Floor may be decided any more.
+	IsParent      bool   `json:"is_parent,omitempty"`
+	ParentSession uint64 `json:"parent_session,omitempty"`
+	Serial        uint64 `json:"serial,omitempty"`
+	Floor         uint64 `json:"floor,omitempty"`
 
 	// Reservation numbers a session's reservations.
 	Reservation uint64 `json:"reservation,omitempty"`
