@@ -45,7 +45,9 @@ func (l *Limiter) acquireCallLocked(request lease.Request) *call {
 func (l *Limiter) sending() (attempt uint64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.holder.StartAttempt(l.clock.now())
+	now := l.clock.now()
+	l.sentAt = now.Mono
+	return l.holder.StartAttempt(now)
 }
 
 // callTimeoutLocked returns how long one attempt may take.
@@ -85,6 +87,7 @@ func (l *Limiter) acceptLocked(attempt uint64, a lease.Answer) {
 		l.lost = true
 	}
 	l.serveLocked()
+	l.denyUnservedLocked(a.Balances)
 	if l.first != nil {
 		close(l.first)
 		l.first = nil
@@ -105,7 +108,7 @@ func isUseful(a lease.Answer) bool {
 	case lease.Granted:
 		return !slices.ContainsFunc(a.Grants, func(g lease.Grant) bool { return g.TTL <= 0 })
 	case lease.Denied:
-		return a.Denial.RetryAfter > 0
+		return a.Denial.RetryAfter > 0 || a.Turn > 0
 	default:
 		return false
 	}

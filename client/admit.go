@@ -48,7 +48,8 @@ func (l *Limiter) admit(ctx context.Context, a admission, p patience) (Decision,
 	if d, decided := fast.decide(l, a, p); decided {
 		return d, nil
 	}
-	d, w, err := l.decideOrQueue(a, fast, p, l.spanOf(ctx))
+	deadline, _ := ctx.Deadline()
+	d, w, err := l.decideOrQueue(a, fast, p, l.spanOf(ctx), deadline)
 	if w == nil {
 		return d, err
 	}
@@ -92,14 +93,14 @@ func (l *Limiter) allow(a admission) Decision {
 
 // decide is allow after the fast path could not decide.
 func (l *Limiter) decide(a admission, tried *fastPath) Decision {
-	d, _, _ := l.decideOrQueue(a, tried, none, nil)
+	d, _, _ := l.decideOrQueue(a, tried, none, nil, time.Time{})
 	return d
 }
 
 // decideOrQueue decides under the lock, or puts the caller in the queue and returns its place
-// there. tried is the fast path that could not decide.
+// there. tried is the fast path that could not decide. A zero deadline stands for none.
 func (l *Limiter) decideOrQueue(
-	a admission, tried *fastPath, p patience, span inside.Span,
+	a admission, tried *fastPath, p patience, span inside.Span, deadline time.Time,
 ) (Decision, *waiter, error) {
 	if l.setup == nil {
 		return unopened, nil, nil
@@ -118,9 +119,12 @@ func (l *Limiter) decideOrQueue(
 	// the clock is read, and only then credits are spent.
 	now := l.clock.now()
 	followed := time.Duration(now.Mono - l.usage.last)
-	d := l.decideLocked(now, a)
+	d := l.decideLocked(now, a, p)
 	if p.stays(d.Verdict) {
-		w, err := l.queueLocked(now, a, p, span)
+		w, err := l.queueLocked(now, a, p, span, deadline)
+		if w != nil {
+			w.denied = d.Verdict == Denied
+		}
 		return l.undecided(), w, err
 	}
 	if d.Verdict == Pending && l.lost && l.outage.refused {
@@ -130,22 +134,29 @@ func (l *Limiter) decideOrQueue(
 	l.countLocked(d)
 	l.wakeAfterLocked(now, cmp.Or(d.Would, d.Verdict))
 	if followed <= renewWithin && a.reservation == nil {
-		l.renewFastLocked(now)
+		l.renewFastLocked(now, p)
 	}
 	return d, nil, nil
 }
 
-// decideLocked decides on an admission, and spends its cost if it is admitted.
-func (l *Limiter) decideLocked(now lease.Reading, a admission) Decision {
+// decideLocked decides on an admission, and spends its cost if it is admitted. In shadow mode, a
+// blocking caller still waits for the cluster's response, which is what enforcement would act on.
+func (l *Limiter) decideLocked(now lease.Reading, a admission, p patience) Decision {
 	l.usage.last = now.Mono
-	d := l.shadeLocked(now, l.judgeLocked(now, a), l.scratch)
+	d := l.judgeLocked(now, a, p)
+	if d.Verdict == Pending && p != none && l.queue.length < MaxWaiters {
+		return d
+	}
+	if d.Verdict != Allowed {
+		d = l.shadeLocked(now, d, l.scratch)
+	}
 	if d.Allowed() {
 		l.holdLocked(now, a, l.scratch, d.Verdict)
 	}
 	return d
 }
 
-func (l *Limiter) judgeLocked(now lease.Reading, a admission) Decision {
+func (l *Limiter) judgeLocked(now lease.Reading, a admission, p patience) Decision {
 	if l.closed {
 		return Decision{Verdict: Closed, Decider: l.by}
 	}
@@ -156,30 +167,26 @@ func (l *Limiter) judgeLocked(now lease.Reading, a admission) Decision {
 		return l.invalid(err)
 	}
 	if isFree(l.scratch) {
-		return Decision{Verdict: Allowed, Decider: l.by}
+		return l.allowedLocked(now, nil)
 	}
 	if l.queue.length > 0 {
-		return l.judgeBehindLocked(now, l.scratch)
+		return l.judgeBehindLocked(now, l.scratch, p)
 	}
-	v := l.spendLocked(now, a, l.scratch, false)
-	if v == lease.Admitted {
-		return Decision{Verdict: Allowed, Decider: l.by}
+	return l.explainLocked(now, l.spendLocked(now, a, p), l.scratch)
+}
+
+// spendLocked makes a caller's first offer to the holder. The cost is in scratch.
+func (l *Limiter) spendLocked(now lease.Reading, a admission, p patience) lease.Verdict {
+	switch {
+	case a.reservation != nil: // every method that reserves blocks
+		return l.holder.ReserveBlocking(now, l.scratch, &l.reservations.next().taken)
+	case p == none:
+		return l.holder.Admit(now, l.scratch)
 	}
-	return l.explainLocked(now, v, l.scratch)
+	return l.holder.AdmitBlocking(now, l.scratch)
 }
 
 // isFree reports whether a cost draws on no limit: it is zero, or of unlimited metrics alone.
 func isFree(cost lease.Cost) bool {
 	return !slices.ContainsFunc(cost, func(n budget.Credits) bool { return n > 0 })
-}
-
-// judgeBehindLocked decides on a cost while others wait: whatever is held is for them.
-func (l *Limiter) judgeBehindLocked(now lease.Reading, cost lease.Cost) Decision {
-	if l.exceededLocked(cost) >= 0 {
-		return l.explainLocked(now, lease.Oversized, cost)
-	}
-	if l.denial.remaining(now) > 0 {
-		return l.deniedLocked(now)
-	}
-	return l.explainLocked(now, lease.Pending, cost)
 }

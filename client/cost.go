@@ -3,6 +3,7 @@ package client
 import (
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/leased-io/leased/client/internal/rpc"
 	"github.com/leased-io/leased/core/budget"
@@ -100,6 +101,11 @@ type layout struct {
 	names  []costName // that a Cost may have: distinct, the unlimited ones first
 	slots  bool       // some limit is of slots
 	free   []string   // the unlimited metrics
+
+	// deciders has an entry for each limit, made on first use. All users of a layout have the same
+	// budget.
+	deciders     []Decider
+	decidersOnce sync.Once
 }
 
 // costName is a name that a Cost may have, with what it draws: on no limit twice.

@@ -41,6 +41,7 @@ const (
 	FailedOpen
 	// Shadowed means that the request was admitted without credits, outside the budget's guarantee,
 	// because the budget is in shadow mode. Decision.Would has the verdict under enforcement.
+	// For Allow and TrySlot that can be Pending, which enforcement would have rejected too.
 	Shadowed
 	// TooManyKeys means that a KeyedLimiter has MaxKeys keys and none of them is idle. No credits were
 	// spent or requested.
@@ -68,9 +69,7 @@ func (v Verdict) String() string {
 }
 
 // Decision is a verdict with its details. Fields that do not apply to the verdict are zero.
-//
-// Decision has only four fields so that the compiler returns it in registers, which keeps Allow
-// fast.
+// Quota returns the limit, the remaining credits and the reset time.
 type Decision struct {
 	Verdict Verdict
 	// Would is set with Shadowed: the verdict if the budget were enforced. The fields below then
@@ -81,15 +80,17 @@ type Decision struct {
 	// Decider identifies the budget or limit that made the decision. It is nil only in a Decision that
 	// did not come from a limiter.
 	*Decider
+
+	balance balance
 }
 
 // Decider identifies the budget that made a decision and, for some verdicts, the limit. It must not
 // be modified.
 type Decider struct {
 	Budget string
-	// These fields describe the deciding limit, and are set with Denied and TooLarge. LimitOf is the
-	// budget that defines it: Budget or an ancestor. Amount is the most that the limit allows at once;
-	// for a token bucket, its burst.
+	// These fields describe the deciding limit, and are set if Decision.Quota is known. LimitOf is
+	// the budget that defines it: Budget or an ancestor. Amount is the most that the limit allows at
+	// once; for a token bucket, its burst.
 	LimitOf string
 	Metric  string
 	Kind    budget.Kind

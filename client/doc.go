@@ -6,8 +6,9 @@
 //   - [New] connects to the cluster, and [Client.Close] returns unused credits.
 //   - [Client.Limiter] opens a budget. [Client.Keyed] and [KeyedLimiter.For] serve per-key limits.
 //   - [Limiter.Allow], [Limiter.Decide] and [Limiter.Wait] admit a request. See [Decision].
+//   - [Decision.Quota] has the limit, the remaining credits and the reset time.
 //   - [Limiter.Reserve] admits a request whose actual [Cost] is known only afterwards.
-//   - [Limiter.AcquireSlot] enforces a concurrency limit.
+//   - [Limiter.AcquireSlot] and [Limiter.DecideSlot] enforce a concurrency limit.
 //
 // # Connecting
 //

@@ -148,6 +148,9 @@ const (
 	// are found after the longer one.
 	leastAskAgain = 10 * time.Millisecond
 	mostAskAgain  = 5 * time.Second
+	// minBeginWithin is the time beyond the round trip that a reservation requests for starting its
+	// work.
+	minBeginWithin = 10 * time.Millisecond
 )
 
 func (r Reservations) reserve(
@@ -170,6 +173,7 @@ func (r Reservations) reserve(
 			return got, err
 		default: // the answer came too late: once the coordinator agrees, it is charged anew
 			req.Seq, err = got.seq+1, ErrPending
+			req.TtlNanos = int64(min(2*time.Duration(req.GetTtlNanos()), budget.MaxPer))
 		}
 		if ended := r.client.cluster.Pause(ctx, wait); ended != nil {
 			return nil, rpc.Errorf("%w: %w", ended, err)
@@ -252,11 +256,13 @@ func (r Reservations) ask(
 	ctx context.Context, req *leasedv1.ReserveRequest,
 ) (got *HeldReservation, refused *refusal, err error) {
 	err = r.call(ctx, func(ctx context.Context, node *rpc.Node) error {
+		req.TtlNanos = max(req.GetTtlNanos(), int64(r.client.roundTrip().Timeout()+minBeginWithin))
 		from := r.client.clock.now() // R7
 		resp, err := node.Reservations().Reserve(ctx, req)
 		if err != nil {
 			return err
 		}
+		r.client.recordRoundTrip(time.Duration(r.client.clock.now().Mono - from.Mono))
 		got, refused = nil, nil
 		switch {
 		case resp.GetReservation() != nil:

@@ -8,6 +8,10 @@ import (
 	"github.com/leased-io/leased/lease"
 )
 
+// minRetryAfter is the retry time of a denial that was over when its response arrived. Zero would
+// mean that the time is unknown.
+const minRetryAfter = time.Millisecond
+
 // denial is the coordinator's last refusal. The zero value is none.
 type denial struct {
 	limit int
@@ -55,7 +59,7 @@ func (o *outage) remaining(now lease.Reading, unavailableAfter time.Duration) ti
 }
 
 func (l *Limiter) unavailableLocked(now lease.Reading) bool {
-	return l.outage.remaining(now, l.unavailableAfter) <= 0
+	return l.untilUnavailableLocked(now) <= 0
 }
 
 // notAllowedLocked reports whether the coordinator has refused this client a session.
@@ -63,63 +67,73 @@ func (l *Limiter) notAllowedLocked() bool {
 	return l.lost && errors.Is(l.outage.last, ErrNotAllowed)
 }
 
-// explainLocked turns a verdict of the holder other than Admitted into a decision. Where the
-// coordinator is unavailable, a policy may admit the cost without credits.
+// explainLocked turns the holder's verdict on a cost into a decision. If the cluster is
+// unavailable, a policy may admit the cost without credits.
 func (l *Limiter) explainLocked(now lease.Reading, v lease.Verdict, cost lease.Cost) Decision {
-	d := Decision{Decider: l.by}
 	switch v {
+	case lease.Admitted:
+		return l.allowedLocked(now, cost)
 	case lease.Refused:
 		l.noteDenialLocked(now)
 		return l.deniedLocked(now)
 	case lease.Oversized:
-		d.Verdict = TooLarge
 		i := l.exceededLocked(cost)
 		if i < 0 {
 			i = l.tooLarge
 		}
-		d.Decider = l.decider(i)
+		d := Decision{Verdict: TooLarge, Decider: l.decider(i), balance: l.balanceLocked(now, i)}
 		d.Cost = cost[i]
+		return d
 	case lease.NoBudget:
-		d.Verdict = UnknownBudget
+		return Decision{Verdict: UnknownBudget, Decider: l.by}
 	case lease.Closed:
-		d.Verdict = Closed
-	default: // Pending, or Lost: another session is being opened
-		blocked := l.blockedLocked(cost)
-		switch {
-		case l.notAllowedLocked():
-			return l.notAllowed(l.outage.last)
-		case !l.unavailableLocked(now):
-			d.Verdict = Pending
-		case blocked >= 0: // by the coordinator's last word; nobody knows for how long
-			d.Verdict, d.Decider = Denied, l.decider(blocked)
-		case l.failOpenLocked(now, cost):
-			d.Verdict = FailedOpen
-		default:
-			d.Verdict = Unavailable
-		}
+		return Decision{Verdict: Closed, Decider: l.by}
 	}
-	return d
+	switch { // Pending, or Lost: another session is being opened
+	case l.notAllowedLocked():
+		return l.notAllowed(l.outage.last)
+	case l.unavailableLocked(now):
+		return l.outageDecisionLocked(now, cost)
+	}
+	return Decision{Verdict: Pending, Decider: l.by}
 }
 
-// deniedLocked returns the decision that the last refusal stands for.
+// outageDecisionLocked decides on a cost that the cluster has not responded to. A block or a denial
+// that is not over still applies, so that an outage does not open an exhausted limit.
+func (l *Limiter) outageDecisionLocked(now lease.Reading, cost lease.Cost) Decision {
+	switch blocked := l.blockedLocked(cost); {
+	case !l.blind && l.holder.Denies(now, cost):
+		return l.explainLocked(now, lease.Refused, cost)
+	case blocked >= 0: // for an unknown time
+		return Decision{Verdict: Denied, Decider: l.decider(blocked)}
+	case l.failOpenLocked(now, cost):
+		return Decision{Verdict: FailedOpen, Decider: l.by}
+	}
+	return Decision{Verdict: Unavailable, Decider: l.by}
+}
+
+// deniedLocked returns the decision for the latest denial.
 func (l *Limiter) deniedLocked(now lease.Reading) Decision {
 	if l.denial.by == nil {
 		l.denial.by = l.decider(l.denial.limit)
 		l.denial.by.Left = l.denial.left
 	}
-	d := Decision{Verdict: Denied, Decider: l.denial.by}
-	if !l.denial.guess {
-		d.RetryAfter = l.denial.remaining(now)
+	d := Decision{Verdict: Denied, Decider: l.denial.by, balance: l.balanceLocked(now, l.denial.limit)}
+	if l.denial.guess {
+		return d
 	}
+	if d.RetryAfter = l.denial.remaining(now); d.RetryAfter <= 0 {
+		d.RetryAfter = minRetryAfter
+	}
+	d.balance.reset = max(d.balance.reset, d.RetryAfter)
 	return d
 }
 
-// decider names a limit as what decided.
+// decider returns a new Decider for a rejection by limit i.
 func (l *Limiter) decider(i int) *Decider {
-	limit := l.layout.limits[i]
-	return &Decider{Budget: l.budget, LimitOf: l.layout.owner(i, l.budget), Metric: limit.Metric,
-		Kind: limit.Kind, Per: limit.Per, Amount: limit.Bound(), Blocked: limit.Blocked,
-		refused: l.record.limit(limit)}
+	by := l.layout.describe(i, l.budget)
+	by.refused = l.record.limit(l.layout.limits[i])
+	return &by
 }
 
 func (l *Limiter) invalid(cause error) Decision {
@@ -142,8 +156,12 @@ func (l *Limiter) noteDenialLocked(now lease.Reading) {
 	l.denial.until, l.denial.guess = now.Mono+int64(d.RetryAfter), d.Guess
 }
 
-// exceededLocked returns the first limit that is smaller than cost, or -1.
+// exceededLocked returns the first limit that is smaller than cost, or -1. A key is not judged by
+// the budget's amounts before it knows whether it has an override.
 func (l *Limiter) exceededLocked(cost lease.Cost) int {
+	if !l.holder.LimitsKnown() {
+		return -1
+	}
 	for i, n := range cost {
 		if limit := &l.layout.limits[i]; n > limit.Bound() && !limit.Blocked {
 			return i

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"runtime"
 	"time"
 	"unsafe"
@@ -25,24 +26,32 @@ type fastPath struct {
 	layout *layout
 	// plain says that n credits cost just that of the only limit.
 	plain bool
-	// refusal is the decision if the pool is one of refusals, which stands until then; nil: it has
-	// credits.
-	refusal *Decision
-	until   int64 // Mono
+	// by is the limit that the pool reports on, and resetAt the Mono of its reset. If that is unknown,
+	// resetAt has passed.
+	by      *Decider
+	resetAt int64
+
+	// denies is true if the pool has denials in place of credits. They end at until, a Mono, if
+	// knowsUntil. They apply to callers of Decide only if fresh, because those ask the cluster again
+	// sooner than callers of Allow do.
+	denies, knowsUntil, fresh bool
+	until                     int64
 }
 
-// decide decides on an admission if it can. A caller with the patience to wait is not refused here.
+// decide decides on an admission if it can. A caller that waits for credits is not denied here.
 func (f *fastPath) decide(l *Limiter, a admission, p patience) (d Decision, decided bool) {
-	if f == nil || a.slot != nil || a.reservation != nil || p == untilAdmitted && f.refusal != nil {
+	if f == nil || a.slot != nil || a.reservation != nil ||
+		f.denies && (p == untilAdmitted || p == untilDecided && !f.fresh) {
 		return Decision{}, false
 	}
 	var now lease.Reading
+	var remaining budget.Credits
 	if a.byMetric == nil {
 		if !f.plain {
 			return Decision{}, false
 		}
 		now = l.clock.now() // R10: after the grant was loaded
-		decided = f.pool.Spend(now, callerHint(), budget.Credits(a.n))
+		remaining, decided = f.pool.Take(now, callerHint(), budget.Credits(a.n))
 	} else {
 		var credits [lease.MaxPoolLimits]budget.Credits
 		cost := lease.Cost(credits[:len(f.layout.limits)])
@@ -50,39 +59,46 @@ func (f *fastPath) decide(l *Limiter, a admission, p patience) (d Decision, deci
 			return Decision{}, false
 		}
 		now = l.clock.now() // R10
-		decided = f.pool.SpendCost(now, callerHint(), cost)
+		remaining, decided = f.pool.TakeCost(now, callerHint(), cost)
 	}
 	switch {
 	case !decided:
 		return Decision{}, false
-	case f.refusal != nil:
-		return f.refused(now.Mono), true
+	case f.denies:
+		return Decision{Verdict: Denied, RetryAfter: f.retryAfter(now), Decider: f.by,
+			balance: balance{reset: time.Duration(f.resetAt - now.Mono)}}, true
 	}
-	return Decision{Verdict: Allowed, Decider: l.by}, true
+	return Decision{Verdict: Allowed, Decider: f.by,
+		balance: balance{remaining, time.Duration(f.resetAt - now.Mono)}}, true
 }
 
-// refused is the decision of a pool of refusals.
-func (f *fastPath) refused(mono int64) Decision {
-	d := *f.refusal
-	if d.RetryAfter > 0 { // it is known
-		d.RetryAfter = time.Duration(f.until - mono)
+// retryAfter returns Decision.RetryAfter for a pool of denials.
+func (f *fastPath) retryAfter(now lease.Reading) time.Duration {
+	if !f.knowsUntil {
+		return 0
 	}
-	return d
+	return time.Duration(f.until - now.Mono)
 }
 
-// renewFastLocked makes a fast path for the callers to come, if the holder has something to lend.
-func (l *Limiter) renewFastLocked(now lease.Reading) {
+// renewFastLocked makes a fast path for the next callers, if the holder has something to lend. p is
+// of the caller that was just decided.
+func (l *Limiter) renewFastLocked(now lease.Reading, p patience) {
 	pool := l.holder.CheckOut(now, lookEvery, l.client.maxShards)
 	if pool == nil {
 		return
 	}
-	f := &fastPath{pool: pool, layout: l.layout, plain: l.layout.plain()}
+	quota := pool.Quota()
+	f := &fastPath{pool: pool, layout: l.layout, plain: l.layout.plain(),
+		by: l.sharedDecider(quota.Limit), resetAt: cmp.Or(quota.ResetAt, now.Mono)}
 	if pool.Refuses() {
-		if l.denial.remaining(now) <= 0 {
+		if l.denial.by == nil || l.denial.remaining(now) <= 0 {
 			return
 		}
-		d := l.deniedLocked(now)
-		f.refusal, f.until = &d, l.denial.until
+		f.by, f.until = l.denial.by, l.denial.until
+		f.denies, f.knowsUntil, f.fresh = true, !l.denial.guess, p != none
+		if f.knowsUntil {
+			f.resetAt = max(f.resetAt, f.until)
+		}
 	}
 	l.fast.Store(f)
 	// Nobody may come after this burst who notices that credits run low.

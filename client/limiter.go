@@ -29,7 +29,7 @@ import (
 //
 // AllowN, Decide and Wait take a number of credits, for budgets with one metric. AllowCost,
 // DecideCost and WaitCost take a cost per metric. For concurrency limits (slots), AcquireSlot waits
-// for a slot and TrySlot takes one if it is available.
+// for a slot, DecideSlot waits for the cluster's response, and TrySlot does not wait.
 //
 // If the cost is known only afterwards, Reserve takes an estimate and Reservation.Settle refunds
 // the unused part.
@@ -133,11 +133,13 @@ func (l *Limiter) AllowN(n int64) Decision {
 		} else {
 			now = l.clock.both()
 		}
-		if fast.pool.Spend(now, callerHint(), budget.Credits(n)) {
-			if fast.refusal == nil {
-				return Decision{Verdict: Allowed, Decider: l.by}
+		if remaining, ok := fast.pool.Take(now, callerHint(), budget.Credits(n)); ok {
+			reset := time.Duration(fast.resetAt - now.Mono)
+			if fast.denies {
+				return Decision{Verdict: Denied, RetryAfter: fast.retryAfter(now), Decider: fast.by,
+					balance: balance{reset: reset}}
 			}
-			return fast.refused(now.Mono)
+			return Decision{Verdict: Allowed, Decider: fast.by, balance: balance{remaining, reset}}
 		}
 	}
 	return l.decide(admission{n: n}, fast)
@@ -153,9 +155,12 @@ func (l *Limiter) AllowCost(cost Cost) Decision { return l.allow(cost.admission(
 // only if an earlier Allow returned Pending and requested them.
 //
 // Callers are served in FIFO order, including callers of Wait: if a caller of Wait is denied, so is
-// every caller of Decide queued behind it. If ctx has no deadline, the verdict is Unavailable after
-// DefaultPatience. The error is nil if a decision was made. Otherwise it matches ctx's error or
-// ErrOverloaded, and whether the budget has credits left is unknown.
+// every caller of Decide queued behind it. The exception is a caller of Wait that needs the next
+// fixed window: callers of Decide may use the rest of the current one.
+//
+// If ctx has no deadline, the verdict is Unavailable after DefaultPatience. The error is nil if a
+// decision was made. Otherwise it matches ctx's error or ErrOverloaded, and whether the budget has
+// credits left is unknown.
 func (l *Limiter) Decide(ctx context.Context, n int64) (Decision, error) {
 	return l.admit(ctx, admission{n: n}, untilDecided)
 }
@@ -171,7 +176,7 @@ func (l *Limiter) DecideCost(ctx context.Context, cost Cost) (Decision, error) {
 // If ctx is done first, the error matches ctx's error and, if the cause is known, ErrDenied (a
 // *DeniedError) or ErrUnavailable. Wait does not fail early if the deadline is before the end of
 // the window, because another holder may return credits sooner. If the cluster is unavailable, Wait
-// keeps waiting until ctx is done.
+// keeps waiting until ctx is done. In shadow mode, Wait blocks no longer than Decide does.
 //
 // Errors that occur immediately, or because the budget changed during the wait, match ErrTooLarge
 // (a *TooLargeError), ErrCost, ErrUnknownBudget, ErrClosed or ErrOverloaded.

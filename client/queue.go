@@ -2,9 +2,12 @@ package client
 
 import (
 	"maps"
+	"math"
+	"time"
 
 	"github.com/leased-io/leased/client/internal/inside"
 	"github.com/leased-io/leased/client/internal/rpc"
+	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/lease"
 )
 
@@ -13,75 +16,117 @@ import (
 // would not be served in time.
 const MaxWaiters = 65_536
 
-// waiter is a caller that waits in the queue.
+// noDeadline is the deadline of a waiter whose context has none.
+const noDeadline = time.Duration(math.MaxInt64)
+
+// waiter is a queued caller.
 type waiter struct {
 	admission admission
 	cost      lease.Cost // of the admission, in the current layout
 	patience  patience
 	since     int64         // Mono
+	deadline  time.Duration // the scheduler's uptime, or noDeadline
 	done      chan struct{} // closed once decision is set
 	decision  Decision
 	span      inside.Span // nil: it is not traced
 
-	place link[waiter] // in the queue
+	// deciding is true if the caller waits only for a decision, and false if it waits for credits.
+	deciding bool
+	// denied is true if the caller waits for credits and its latest attempt was denied.
+	denied bool
+	// overtakes is true if the caller is deciding and goes before the head of the queue.
+	overtakes bool
+	// passedOver is true if the caller is deciding and a grant has already fallen short of its cost.
+	passedOver bool
+
+	place        link[waiter] // in the queue
+	deciderPlace link[waiter] // in queue.deciders
 }
 
-// queue has the callers that wait, first come first served.
+// queue has the waiting callers in FIFO order.
 type queue struct {
 	list[waiter]
-	length   int
-	deciding int        // those with the patience untilDecided
-	total    lease.Cost // the sum of all costs
+	length int
+	total  lease.Cost // the sum of all costs
+
+	deciders list[waiter] // the waiters that are deciding; those that overtake come first
+	deciding int          // the length of deciders
+	due      lease.Cost   // the sum of the deciders' costs
+
+	// deadline is an upper bound on the deadlines of the waiters that are not deciding.
+	deadline time.Duration
+}
+
+// newQueue returns an empty queue for costs with the given number of limits.
+func newQueue(limits int) queue {
+	sums := make(lease.Cost, 2*limits)
+	return queue{total: sums[:limits:limits], due: sums[limits:]}
 }
 
 // push puts w at the end.
 func (q *queue) push(w *waiter) {
 	q.list.push(w, &w.place)
 	q.length++
-	if w.patience == untilDecided {
-		q.deciding++
+	addCost(q.total, w.cost, 1)
+	if !w.deciding {
+		q.deadline = max(q.deadline, w.deadline)
+		return
 	}
-	for i, n := range w.cost {
-		q.total[i] += n
-	}
+	q.deciders.push(w, &w.deciderPlace)
+	q.deciding++
+	addCost(q.due, w.cost, 1)
 }
 
 // remove takes w out, wherever it stands.
 func (q *queue) remove(w *waiter) {
 	q.list.remove(&w.place)
 	q.length--
-	if w.patience == untilDecided {
+	addCost(q.total, w.cost, -1)
+	if w.deciding {
+		q.deciders.remove(&w.deciderPlace)
 		q.deciding--
+		addCost(q.due, w.cost, -1)
 	}
-	for i, n := range w.cost {
-		q.total[i] -= n
+	if q.length == q.deciding {
+		q.deadline = 0
 	}
 }
 
-// resolveLocked takes w out of the queue, counts its decision and returns that to its caller.
-func (l *Limiter) resolveLocked(w *waiter, d Decision) {
-	l.queue.remove(w)
-	l.countLocked(d)
-	w.decision = d
-	close(w.done)
+func addCost(sum, cost lease.Cost, sign budget.Credits) {
+	for i, n := range cost {
+		sum[i] += sign * n
+	}
 }
 
-// queueLocked puts an admission that was not decided into the queue. Its cost is in scratch.
+// next returns the waiter to serve next, or nil if the queue is empty.
+func (q *queue) next() *waiter {
+	if w := q.deciders.first(); w != nil && w.overtakes {
+		return w
+	}
+	return q.first()
+}
+
+// queueLocked queues an admission that was not decided. Its cost is in scratch. A zero deadline
+// stands for none.
 func (l *Limiter) queueLocked(
-	now lease.Reading, a admission, p patience, span inside.Span,
+	now lease.Reading, a admission, p patience, span inside.Span, deadline time.Time,
 ) (*waiter, error) {
 	if l.queue.length >= MaxWaiters {
 		return nil, rpc.Named("budget", l.budget, ErrOverloaded)
 	}
 	a.byMetric = maps.Clone(a.byMetric)
 	l.usage.counts.Waited++
-	w := &waiter{admission: a, patience: p, since: now.Mono, done: make(chan struct{}),
-		cost: append(lease.Cost(nil), l.scratch...), span: span}
+	w := &waiter{admission: a, patience: p, since: now.Mono, deadline: noDeadline,
+		done: make(chan struct{}), cost: append(lease.Cost(nil), l.scratch...), span: span,
+		deciding: l.decidesOnlyLocked(p)}
+	if !deadline.IsZero() {
+		w.deadline = l.client.scheduler.uptime() + min(time.Until(deadline), budget.MaxPer)
+	}
 	if l.queue.length > 0 {
 		l.holder.RecordDemand(now, w.cost) // the holder was not asked to admit it
 	}
 	l.queue.push(w)
-	l.tellBacklogLocked()
+	l.tellBacklogLocked(now)
 	l.wakeLocked()
 	if l.phase == calling || l.phase == pausing {
 		l.client.scheduler.lookIn(l.outageWaitLocked(now), l)
@@ -89,98 +134,68 @@ func (l *Limiter) queueLocked(
 	return w, nil
 }
 
-// leave takes w out of the queue because its caller's context has ended. If w was served meanwhile,
-// that stands.
+// decidesOnlyLocked reports whether a queued caller waits only for a decision. In shadow mode no
+// caller waits for credits.
+func (l *Limiter) decidesOnlyLocked(p patience) bool {
+	return p == untilDecided || l.shadowModeLocked()
+}
+
+func (l *Limiter) shadowModeLocked() bool { return l.holder.Rules().Mode == budget.ModeShadow }
+
+// resolveLocked removes w from the queue and gives its caller the decision.
+func (l *Limiter) resolveLocked(now lease.Reading, w *waiter, d Decision) {
+	l.queue.remove(w)
+	d = l.shadeLocked(now, d, w.cost)
+	if d.Allowed() {
+		l.holdLocked(now, w.admission, w.cost, d.Verdict)
+	}
+	l.countLocked(d)
+	w.decision = d
+	close(w.done)
+}
+
+// leave removes w from the queue because its caller's context has ended. If w was served meanwhile,
+// that decision stands. In shadow mode the caller is admitted.
 func (l *Limiter) leave(w *waiter, cause error) (Decision, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if !l.leaveLocked(w) {
+	if w.place.of == nil {
 		return w.decision, nil
 	}
+	now := l.clock.now()
+	defer l.leftLocked(now)
+	if l.shadowModeLocked() {
+		l.resolveLocked(now, w, Decision{Verdict: Pending, Decider: l.by})
+		return w.decision, nil
+	}
+	l.queue.remove(w)
 	if w.patience == untilAdmitted {
-		if why := l.whyLocked(l.clock.now()); why != nil {
+		if why := l.whyLocked(now); why != nil {
 			return l.undecided(), rpc.Errorf("%w: %w", why, cause)
 		}
 	}
 	return l.undecided(), rpc.Named("budget", l.budget, cause)
 }
 
-// leaveLocked takes w out of the queue, and reports false if w was served meanwhile.
-func (l *Limiter) leaveLocked(w *waiter) bool {
-	if w.place.of == nil {
-		return false
-	}
-	l.queue.remove(w)
-	l.tellBacklogLocked()
-	l.serveLocked()
-	l.wakeLocked() // the next one may need less than is left
-	return true
-}
-
-// leaveUndecided takes w out of the queue because its patience has ended, and decides on it as in
-// an outage.
+// leaveUndecided removes w from the queue because it has timed out, and decides on it as in an
+// outage.
 func (l *Limiter) leaveUndecided(w *waiter) Decision {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if !l.leaveLocked(w) {
-		return w.decision
+	if w.place.of != nil {
+		now := l.clock.now()
+		l.resolveLocked(now, w, l.outageDecisionLocked(now, w.cost))
+		l.leftLocked(now)
 	}
-	d, now := Decision{Verdict: Unavailable, Decider: l.by}, l.clock.now()
-	if l.failOpenLocked(now, w.cost) {
-		d.Verdict = FailedOpen
-		l.holdLocked(now, w.admission, w.cost, d.Verdict)
-	}
-	l.countLocked(d)
-	return d
+	return w.decision
 }
 
-// serveLocked admits waiters in order until one has to wait on. Those who wait for a decision alone
-// get the decision on that one, since nobody overtakes.
-func (l *Limiter) serveLocked() {
-	before := l.queue.length
-	for l.queue.length > 0 {
-		if d, stays := l.serveHeadLocked(); stays {
-			l.answerLocked(d)
-			break
-		}
-	}
-	if l.queue.length != before {
-		l.tellBacklogLocked()
-	}
-}
-
-// serveHeadLocked decides on the head of the queue, and reports whether it stays there.
-func (l *Limiter) serveHeadLocked() (d Decision, stays bool) {
-	w := l.queue.first()
-	now := l.clock.now() // R10: again for each waiter, since the queue may be long
-	d = Decision{Verdict: Allowed, Decider: l.by}
-	if l.blind { // w.cost is empty until the limits are known, so the holder would admit it
-		d = l.judgeBlindLocked(now, w.admission)
-	} else if v := l.spendLocked(now, w.admission, w.cost, true); v != lease.Admitted {
-		d = l.shadeLocked(now, l.explainLocked(now, v, w.cost), w.cost)
-	}
-	if untilAdmitted.stays(d.Verdict) {
-		return d, true
-	}
-	if d.Allowed() {
-		l.holdLocked(now, w.admission, w.cost, d.Verdict)
-	}
-	l.resolveLocked(w, d)
-	return d, false
-}
-
-// answerLocked gives all who wait for a decision alone the one on the head of the queue.
-func (l *Limiter) answerLocked(d Decision) {
-	if l.queue.deciding == 0 || untilDecided.stays(d.Verdict) {
-		return
-	}
-	for w := l.queue.first(); w != nil; {
-		next := w.place.after()
-		if w.patience == untilDecided {
-			l.resolveLocked(w, d)
-		}
-		w = next
-	}
+// leftLocked follows a caller's departure from the queue. The next caller may need fewer credits.
+// If there is none, the holder leaves the leader's queue and returns what it got for the caller.
+func (l *Limiter) leftLocked(now lease.Reading) {
+	l.tellBacklogLocked(now)
+	l.serveLocked()
+	l.wakeLocked()
 }
 
 // failAllLocked ends all waiting with d.
@@ -188,39 +203,63 @@ func (l *Limiter) failAllLocked(d Decision) {
 	if l.queue.length == 0 {
 		return
 	}
+	now := l.clock.now()
 	for l.queue.length > 0 {
-		l.resolveLocked(l.queue.first(), d)
+		l.resolveLocked(now, l.queue.first(), d)
 	}
-	l.tellBacklogLocked()
+	l.tellBacklogLocked(now)
 }
 
-// tellBacklogLocked tells the holder what the queue wants in sum.
-func (l *Limiter) tellBacklogLocked() {
-	if l.queue.length == 0 {
+// tellBacklogLocked describes the queue to the holder. While deciders overtake the head, the holder
+// sees only the deciders.
+func (l *Limiter) tellBacklogLocked(now lease.Reading) {
+	q := &l.queue
+	next := q.next()
+	if next == nil {
 		l.holder.SetBacklog(nil)
 		return
 	}
-	l.holder.SetBacklog(l.queue.total)
+	total, waiters := q.total, lease.Waiters{Since: next.since}
+	if q.deciding > 0 {
+		waiters.Due = q.due
+	}
+	switch {
+	case next.overtakes || q.deciding == q.length:
+		total = q.due
+	case q.deadline == noDeadline:
+		waiters.Until = math.MaxInt64
+	default: // converted each time, because contexts do not follow a clock given to WithClock
+		waiters.Until = now.Mono + int64(q.deadline-l.client.scheduler.uptime())
+	}
+	l.holder.SetBacklog(total)
+	l.holder.SetWaiters(waiters)
 }
 
-// requeueLocked writes the costs of all waiters anew after the layout changed. Waiters whose cost
-// does not fit any more are refused, wherever they stand.
+// requeueLocked recomputes the costs of all waiters after the limits or the rules have changed. It
+// rejects those whose cost is no longer valid, wherever they stand.
 func (l *Limiter) requeueLocked() {
 	waiting := l.queue.list
-	l.queue = queue{total: make(lease.Cost, len(l.layout.limits))}
+	l.queue = newQueue(len(l.layout.limits))
+	if waiting.first() == nil {
+		l.holder.SetBacklog(nil)
+		return
+	}
+	now := l.clock.now()
 	for w := waiting.first(); w != nil; w = waiting.first() {
 		waiting.remove(&w.place)
+		w.deciderPlace = link[waiter]{}
+		w.deciding, w.denied, w.overtakes = l.decidesOnlyLocked(w.patience), false, false
 		w.cost = make(lease.Cost, len(l.layout.limits))
 		err := l.layout.write(w.cost, w.admission)
 		l.queue.push(w)
-		if err != nil {
-			l.resolveLocked(w, l.invalid(err))
-		} else if isFree(w.cost) { // its metrics are unlimited now
-			l.holdLocked(l.clock.now(), w.admission, w.cost, Allowed)
-			l.resolveLocked(w, Decision{Verdict: Allowed, Decider: l.by})
-		} else if l.exceededLocked(w.cost) >= 0 {
-			l.resolveLocked(w, l.explainLocked(l.clock.now(), lease.Oversized, w.cost))
+		switch {
+		case err != nil:
+			l.resolveLocked(now, w, l.invalid(err))
+		case isFree(w.cost): // its metrics are unlimited now
+			l.resolveLocked(now, w, l.allowedLocked(now, nil))
+		case l.exceededLocked(w.cost) >= 0:
+			l.resolveLocked(now, w, l.explainLocked(now, lease.Oversized, w.cost))
 		}
 	}
-	l.tellBacklogLocked()
+	l.tellBacklogLocked(now)
 }

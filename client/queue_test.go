@@ -262,7 +262,7 @@ func TestTheQueueIsBounded(t *testing.T) {
 }
 
 func TestQueueKeepsOrderAndTotal(t *testing.T) {
-	q := queue{total: make([]budget.Credits, 1)}
+	q := newQueue(1)
 	ws := make([]*waiter, 5)
 	for i := range ws {
 		ws[i] = &waiter{cost: []budget.Credits{budget.Credits(i + 1)}, done: make(chan struct{})}

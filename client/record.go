@@ -19,6 +19,8 @@ type record struct {
 	waits [inside.WaitBuckets + 1]atomic.Uint64 // by duration; the last one has all longer ones
 	took  atomic.Int64                          // by all, in nanoseconds
 
+	warnedSlow atomic.Bool // the client has logged that the round trip is too long for a limit
+
 	mu     sync.Mutex
 	gone   Counters // of limiters that are closed
 	limits map[inside.Limit]*limitRecord

@@ -18,8 +18,8 @@ const (
 	// It is well within the shortest time that a holder asks ahead for, and rare enough to cost
 	// nothing.
 	lookEvery = time.Millisecond
-	// lookAfter is how soon a limiter is looked at after callers spent from it without its lock, or a
-	// reservation gave something back.
+	// lookAfter is how soon a limiter is looked at after any decision, which may have given the
+	// holder something to report or to return.
 	lookAfter = 5 * time.Millisecond
 	// reportEvery is how often admissions are handed to the trace.
 	reportEvery = 50 * time.Millisecond
@@ -34,8 +34,9 @@ const (
 // repeated until it is decided.
 type refresh struct {
 	phase phase
-	// lookSoon says that the next look is due within lookAfter.
-	lookSoon bool
+	// nextLook says how soon a look was already asked for, so that most decisions need not tell the
+	// scheduler.
+	nextLook nextLook
 	call     *call         // under way, or to be repeated after a pause; nil: there is none
 	resume   time.Duration // the uptime when a pause is over
 	// tries paces the attempts of one call. faults paces the calls whose decision was of no use, so
@@ -43,6 +44,7 @@ type refresh struct {
 	tries, faults rpc.Backoff
 	looked        int64         // Mono of the latest look
 	reported      int64         // Mono of the latest report to the trace
+	sentAt        int64         // Mono of the latest attempt of a request for credits
 	first         chan struct{} // closed with the first decision; nil: nobody waits for it
 
 	// Guarded by the scheduler's mu.
@@ -59,6 +61,15 @@ const (
 	calling              // a call is under way
 	pausing              // the latest call came to nothing, and none is sent before resume
 	over                 // the limiter was closed and has given back what it could
+)
+
+// nextLook is an upper bound on the time until the scheduler looks at a limiter.
+type nextLook uint8
+
+const (
+	lookUnscheduled nextLook = iota
+	lookLater                // within lookAfter
+	lookSoon                 // within lookEvery
 )
 
 // call is a request to the coordinator, with what is to be done with the decision.
@@ -98,7 +109,7 @@ func (l *Limiter) look() {
 		next = l.nextCallLocked(now)
 	}
 	l.noteLostSlotsLocked()
-	l.looked, l.lookSoon = now.Mono, false
+	l.looked, l.nextLook = now.Mono, lookUnscheduled
 	if l.phase == over {
 		l.mu.Unlock()
 		l.warnOverdue(overdue)
@@ -106,8 +117,10 @@ func (l *Limiter) look() {
 	}
 	wait := l.waitLocked(uptime, now)
 	forget := l.keys != nil && !l.closed && l.idleLocked(now, l.keys.options.forgetAfter)
+	slow := l.checkLatencyLocked()
 	l.mu.Unlock()
 	l.warnOverdue(overdue)
+	l.warnSlow(slow)
 	if next != nil {
 		l.client.batcher.Send(&next.Request)
 	}
@@ -164,25 +177,17 @@ func (l *Limiter) wakeLocked() {
 // for that long.
 func (l *Limiter) wakeSoonLocked(now lease.Reading) {
 	switch since := time.Duration(now.Mono - l.looked); {
-	case l.phase != resting || l.lookSoon:
+	case l.phase != resting || l.nextLook == lookSoon:
 	case since >= lookEvery:
 		l.wakeLocked()
 	default:
-		l.lookSoon = true
+		l.nextLook = lookSoon
 		l.client.scheduler.lookIn(lookEvery-since, l)
 	}
 }
 
-// lookLaterLocked has the scheduler look at the limiter within lookAfter.
-func (l *Limiter) lookLaterLocked() {
-	if l.phase == resting && !l.lookSoon {
-		l.lookSoon = true
-		l.client.scheduler.lookIn(lookAfter, l)
-	}
-}
-
-// wakeAfterLocked wakes the limiter after a decision if there may be something to send: where
-// asking can help the caller, and now and then while callers are admitted, if credits run low.
+// wakeAfterLocked schedules a look after a decision, because the holder may have something to send:
+// at once if a request can help the caller, soon if credits run low, and otherwise later.
 func (l *Limiter) wakeAfterLocked(now lease.Reading, v Verdict) {
 	if l.phase != resting {
 		return
@@ -191,9 +196,12 @@ func (l *Limiter) wakeAfterLocked(now lease.Reading, v Verdict) {
 	switch {
 	case v == Pending, v == UnknownBudget, v == NotAllowed, since >= reportEvery && l.reports():
 		l.wakeLocked()
-	case l.lookSoon: // which asks for more if credits run low
+	case l.nextLook == lookSoon:
 	case l.holder.BelowLowWater(now): // this may be the last caller for a while
 		l.wakeSoonLocked(now)
+	case l.nextLook == lookUnscheduled:
+		l.nextLook = lookLater
+		l.client.scheduler.lookIn(lookAfter, l)
 	}
 }
 

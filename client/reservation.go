@@ -41,6 +41,8 @@ type Reservation struct {
 	limiter *Limiter
 	cost    costParts // which has its parts in few, if they are
 	few     [3]costPart
+	by      *Decider // with balance, the quota at admission
+	balance balance
 
 	// Guarded by the limiter's mu.
 	slot  *Slot    // nil: it holds none
@@ -48,9 +50,9 @@ type Reservation struct {
 }
 
 // Reserve waits until all of cost is admitted, as WaitCost does, and returns a reservation, which
-// the caller must settle. This limiter serves its callers in FIFO order, so its small costs wait
-// behind a large one; those of other limiters do not. Errors are those of Wait. ctx limits only the
-// wait, and does not affect the reservation afterwards.
+// the caller must settle. Callers are served in FIFO order, so small costs wait behind a large one.
+// Errors are those of Wait. ctx limits only the wait, and does not affect the reservation
+// afterwards.
 func (l *Limiter) Reserve(ctx context.Context, cost Cost) (*Reservation, error) {
 	return l.reserve(ctx, cost, untilAdmitted)
 }
@@ -61,21 +63,39 @@ func (l *Limiter) TryReserve(ctx context.Context, cost Cost) (*Reservation, erro
 	return l.reserve(ctx, cost, untilDecided)
 }
 
+// DecideReserve is like TryReserve, but returns the decision, as DecideCost does. The reservation
+// is nil unless the decision allows the caller to proceed. Errors are those of Decide.
+func (l *Limiter) DecideReserve(ctx context.Context, cost Cost) (*Reservation, Decision, error) {
+	return l.admitReservation(ctx, cost, untilDecided)
+}
+
 func (l *Limiter) reserve(ctx context.Context, cost Cost, p patience) (*Reservation, error) {
+	r, d, err := l.admitReservation(ctx, cost, p)
+	if r == nil && err == nil {
+		err = d.Err()
+	}
+	return r, err
+}
+
+func (l *Limiter) admitReservation(
+	ctx context.Context, cost Cost, p patience,
+) (*Reservation, Decision, error) {
 	if l.setup == nil {
-		return nil, unopened.Err()
+		return nil, unopened, nil
 	}
 	r := &Reservation{limiter: l}
 	r.cost = l.declared.Load().parts(cost, r.few[:0])
 	d, err := l.admit(ctx, admission{reservation: r}, p)
-	if err == nil {
-		err = d.Err()
+	if !d.Allowed() {
+		return nil, d, err
 	}
-	if err != nil {
-		return nil, err
-	}
-	return r, nil
+	r.by, r.balance = d.Decider, d.balance
+	return r, d, nil
 }
+
+// Quota returns the quota just after the reservation was admitted, as Decision.Quota does. It
+// counts the reserved cost as used.
+func (r *Reservation) Quota() Quota { return r.balance.quota(r.by) }
 
 // Settle reports the actual usage, with the same names as the reserved cost. A metric that actual
 // omits counts as used as reserved; set it to 0 if none of it was used. Settle(nil) reports that

@@ -105,15 +105,16 @@ func (l *Limiter) settleLocked(r *Reservation, used lease.Cost) error {
 		l.reservations.free(r)
 		return rpc.Named("budget", l.budget, ErrClosed)
 	}
+	now := l.clock.now()
 	if !h.outside {
-		l.holder.Settle(l.clock.now(), &h.taken, used)
+		l.holder.Settle(now, &h.taken, used)
 	}
 	l.reservations.free(r)
 	l.serveLocked()
-	if l.holder.Owed() != nil {
+	if r.slot != nil || l.holder.Owed() != nil {
 		l.wakeLocked()
 	} else {
-		l.lookLaterLocked() // others can wait that long for what was not used
+		l.wakeSoonLocked(now) // to return what was not used
 	}
 	if overdue {
 		return rpc.Named("budget", l.budget, ErrExpired)
@@ -151,22 +152,6 @@ func (h *holding) reserved() lease.Cost {
 	cost := make(lease.Cost, len(h.layout.limits))
 	h.layout.writeUsed(cost, h.of.cost, nil) //nolint:errcheck // it was admitted, so it fits
 	return cost
-}
-
-// spendLocked spends the cost of an admission, or reserves it. waiting: it is the head of the
-// queue.
-func (l *Limiter) spendLocked(
-	now lease.Reading, a admission, cost lease.Cost, waiting bool,
-) lease.Verdict {
-	switch r := a.reservation; {
-	case r != nil && waiting:
-		return l.holder.ReserveWaiting(now, cost, &l.reservations.next().taken)
-	case r != nil:
-		return l.holder.Reserve(now, cost, &l.reservations.next().taken)
-	case waiting:
-		return l.holder.AdmitWaiting(now, cost)
-	}
-	return l.holder.Admit(now, cost)
 }
 
 // warnOverdue logs that reservations were never settled.

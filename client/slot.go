@@ -17,6 +17,8 @@ import (
 type Slot struct {
 	limiter *Limiter
 	lost    chan struct{}
+	by      *Decider // with balance, the quota at admission
+	balance balance
 
 	// Guarded by the limiter's mu.
 	uses       []lease.Use
@@ -41,24 +43,52 @@ func (l *Limiter) AcquireSlotCost(ctx context.Context, cost Cost) (*Slot, error)
 }
 
 func (l *Limiter) acquireSlot(ctx context.Context, a admission) (*Slot, error) {
-	a.slot = l.newSlot()
-	if err := l.wait(ctx, a); err != nil {
+	s, d, err := l.admitSlot(ctx, a, untilAdmitted)
+	if err != nil {
 		return nil, err
 	}
-	return a.slot, nil
+	return s, d.Err()
+}
+
+// DecideSlot acquires a slot of the budget's only metric if one is free. Like Decide, it blocks
+// until the cluster has responded, about one round trip, and does not wait for a release. The slot
+// is nil unless the decision allows the caller to proceed. Errors are those of Decide.
+func (l *Limiter) DecideSlot(ctx context.Context) (*Slot, Decision, error) {
+	return l.admitSlot(ctx, admission{n: 1}, untilDecided)
+}
+
+// DecideSlotCost is DecideSlot for all of cost, or none of it.
+func (l *Limiter) DecideSlotCost(ctx context.Context, cost Cost) (*Slot, Decision, error) {
+	return l.admitSlot(ctx, cost.admission(), untilDecided)
+}
+
+func (l *Limiter) admitSlot(ctx context.Context, a admission, p patience) (*Slot, Decision, error) {
+	a.slot = l.newSlot()
+	d, err := l.admit(ctx, a, p)
+	return a.slot.ifAllowed(d), d, err
 }
 
 // TrySlot acquires a slot of the budget's only metric if the limiter holds an idle one. Otherwise
 // the slot is nil and the decision gives the reason. TrySlot never waits for the network: it
-// requests a missing slot in the background, which arrives shortly afterwards if one is free.
+// requests a missing slot in the background, for the next caller. Use DecideSlot if the caller can
+// wait for one round trip.
 func (l *Limiter) TrySlot() (*Slot, Decision) {
 	a := admission{n: 1, slot: l.newSlot()}
 	d := l.allow(a)
-	if !d.Allowed() {
-		return nil, d
-	}
-	return a.slot, d
+	return a.slot.ifAllowed(d), d
 }
+
+// ifAllowed returns s with the quota of d, or nil if d does not admit the caller.
+func (s *Slot) ifAllowed(d Decision) *Slot {
+	if !d.Allowed() {
+		return nil
+	}
+	s.by, s.balance = d.Decider, d.balance
+	return s
+}
+
+// Quota returns the quota just after the slot was acquired, as Decision.Quota does.
+func (s *Slot) Quota() Quota { return s.balance.quota(s.by) }
 
 func (l *Limiter) newSlot() *Slot { return &Slot{limiter: l, lost: make(chan struct{})} }
 

@@ -32,6 +32,8 @@ type Status struct {
 	Reservations int // open reservations
 	// Endpoint is the node that gets the client's next request: the leader, once it is known.
 	Endpoint string
+	// RoundTrip is the smoothed response time of the cluster; 0 until it has been measured.
+	RoundTrip time.Duration
 	// Unavailable reports that a request to the cluster has had no response for too long.
 	Unavailable bool
 	// Opening reports that the limiter's session is not open yet, or must be reopened.
@@ -60,6 +62,13 @@ type LimitStatus struct {
 	Low, Target budget.Credits
 	// Sizing is the choice made by WithSizing; nil without that option.
 	Sizing *sizing.Status
+	// Remaining and Reset describe the whole account, as in Quota.
+	Remaining budget.Credits
+	Reset     time.Duration
+	// MaxRoundTrip is the longest round trip at which the limit works. TooSlow reports that the
+	// measured one is longer, so that leases can expire before they are used.
+	MaxRoundTrip time.Duration
+	TooSlow      bool
 }
 
 // Counters are cumulative counts since a limiter was opened.
@@ -168,11 +177,11 @@ func (l *Limiter) idleTimeLocked(now lease.Reading) time.Duration {
 	return time.Duration(now.Mono - l.usage.last)
 }
 
-// idleLocked reports whether nobody waits, nothing is reserved or owed, and nothing was decided for
-// so long.
+// idleLocked reports whether nobody waits, nothing is reserved or owed, no slot is in use, and
+// nothing was decided for so long.
 func (l *Limiter) idleLocked(now lease.Reading, since time.Duration) bool {
-	return l.queue.length == 0 && l.reservations.open == 0 && l.holder.Owed() == nil &&
-		l.idleTimeLocked(now) >= since
+	return l.queue.length == 0 && l.reservations.open == 0 && len(l.slots.inUse) == 0 &&
+		l.holder.Owed() == nil && l.idleTimeLocked(now) >= since
 }
 
 // Status returns a consistent copy. It does not block on the network.
@@ -200,11 +209,13 @@ func (l *Limiter) Status() Status {
 		LastError:   l.outage.last,
 		Counters:    l.countersLocked(),
 
+		RoundTrip:    l.holder.RTT().Smoothed,
 		ExpectedWait: l.holder.ExpectedWait(now),
 		Reason:       l.whyLocked(now),
 		Reservations: int(l.reservations.open),
 	}
 	for i, limit := range l.layout.limits {
+		quota := l.balanceLocked(now, i).quota(l.sharedDecider(i))
 		s.Limits = append(s.Limits, LimitStatus{
 			Budget: l.layout.owner(i, l.budget),
 			Metric: limit.Metric,
@@ -220,6 +231,11 @@ func (l *Limiter) Status() Status {
 			Low:    held.Limits[i].LowWater,
 			Target: held.Limits[i].Target,
 			Sizing: sizingStatus(held.Limits[i].Sizer, now),
+
+			Remaining:    quota.Remaining,
+			Reset:        quota.Reset,
+			MaxRoundTrip: limit.MaxRoundTrip(),
+			TooSlow:      tooSlow(limit, l.holder.RTT()),
 		})
 	}
 	return s

@@ -62,9 +62,15 @@ func run(ctx context.Context, address string, endpoints []string) (err error) {
 func hello(w http.ResponseWriter, _ *http.Request) { fmt.Fprintln(w, "hello") }
 
 // limited is middleware that passes a request to next only if it is within its user's rate limit.
+// It reports the state of the limit in RateLimit headers.
 func limited(users *client.KeyedLimiter, next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		d, err := users.For(r.Header.Get("Api-Key")).Decide(r.Context(), 1)
+		if q := d.Quota(); q.Known() {
+			w.Header().Set("RateLimit-Limit", fmt.Sprint(q.Limit))
+			w.Header().Set("RateLimit-Remaining", fmt.Sprint(q.Remaining))
+			w.Header().Set("RateLimit-Reset", seconds(q.Reset))
+		}
 		switch {
 		case err != nil: // the request was cancelled, or too many requests are waiting
 			http.Error(w, err.Error(), http.StatusServiceUnavailable)
@@ -72,7 +78,7 @@ func limited(users *client.KeyedLimiter, next http.Handler) http.Handler {
 			next.ServeHTTP(w, r)
 		case d.Verdict == client.Denied:
 			if d.RetryAfter > 0 { // 0 means unknown
-				w.Header().Set("Retry-After", strconv.Itoa(int(d.RetryAfter/time.Second)+1))
+				w.Header().Set("Retry-After", seconds(d.RetryAfter))
 			}
 			http.Error(w, d.Err().Error(), http.StatusTooManyRequests)
 		case d.Verdict == client.Invalid:
@@ -81,4 +87,9 @@ func limited(users *client.KeyedLimiter, next http.Handler) http.Handler {
 			http.Error(w, d.Err().Error(), http.StatusServiceUnavailable)
 		}
 	})
+}
+
+// seconds formats d as whole seconds, rounded up.
+func seconds(d time.Duration) string {
+	return strconv.FormatInt(int64((d+time.Second-1)/time.Second), 10)
 }

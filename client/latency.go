@@ -1,0 +1,54 @@
+package client
+
+import (
+	"slices"
+	"time"
+
+	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/lease"
+)
+
+// Keys of the log attributes of a latency warning.
+const (
+	keyMetric       = "metric"
+	keyPer          = "per"
+	keyRoundTrip    = "round_trip"
+	keyMaxRoundTrip = "max_round_trip"
+)
+
+// tooSlow reports whether a limit cannot work at the measured round trip. It subtracts the
+// deviation so that one slow response does not count.
+func tooSlow(limit budget.Limit, rtt lease.RTT) bool {
+	return rtt.Smoothed-rtt.Deviation > limit.MaxRoundTrip()
+}
+
+// slowLimit is a limit that cannot work at the measured round trip.
+type slowLimit struct {
+	limit     budget.Limit
+	roundTrip time.Duration
+}
+
+// checkLatencyLocked returns a limit to warn about, or nil. A client warns once for each budget.
+func (l *Limiter) checkLatencyLocked() *slowLimit {
+	if l.record.warnedSlow.Load() {
+		return nil
+	}
+	rtt := l.holder.RTT()
+	i := slices.IndexFunc(l.layout.limits, func(limit budget.Limit) bool {
+		return tooSlow(limit, rtt)
+	})
+	if i < 0 || l.record.warnedSlow.Swap(true) {
+		return nil
+	}
+	return &slowLimit{limit: l.layout.limits[i], roundTrip: rtt.Smoothed}
+}
+
+// warnSlow logs s unless it is nil.
+func (l *Limiter) warnSlow(s *slowLimit) {
+	if s == nil {
+		return
+	}
+	l.log.Warn("round trip to the cluster is too long for a limit: raise its period or burst",
+		keyMetric, s.limit.Metric, keyPer, s.limit.Per, keyRoundTrip, s.roundTrip,
+		keyMaxRoundTrip, s.limit.MaxRoundTrip())
+}

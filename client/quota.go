@@ -1,0 +1,140 @@
+package client
+
+import (
+	"time"
+
+	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/lease"
+)
+
+// Quota is the state of one limit, as reported in RateLimit headers. The zero Quota is unknown.
+//
+// Remaining and Reset are computed from the cluster's latest response and from what the limiter has
+// spent since. They are exact if one process uses the account. Otherwise they are estimates: they
+// count credits that other processes hold as used, and miss what those processes have taken or
+// returned since the response. No admission depends on them.
+type Quota struct {
+	// Limit is the most that the limit allows at once: its amount, or the burst of a token bucket. It
+	// is 0 if the limit is blocked.
+	Limit budget.Credits
+	// Remaining is the number of credits or slots that are still available, in 0..Limit.
+	Remaining budget.Credits
+	// Reset is the time until the whole limit is available again if nothing more is admitted. It is 0
+	// if that time has passed or is unknown, as for slots.
+	Reset time.Duration
+
+	Budget string // the budget that defines the limit, possibly an ancestor
+	Metric string
+	Kind   budget.Kind
+	Per    time.Duration
+}
+
+// Known reports whether q describes a limit.
+func (q Quota) Known() bool { return q.Metric != "" }
+
+// Quota returns the state of the deciding limit just after the decision. With Denied and TooLarge,
+// that is the limit that rejected the cost. With Allowed, it is the limit with the smallest
+// fraction remaining; limits that the cost does not draw on may be left out. With Shadowed, the
+// quota is that of Would. With all other verdicts, and for a budget without limits, it is unknown.
+func (d Decision) Quota() Quota { return d.balance.quota(d.Decider) }
+
+// Quota returns the state of the limit with the smallest fraction remaining. It spends nothing and
+// does not use the network, so it reflects the cluster's latest response to this limiter.
+func (l *Limiter) Quota() Quota {
+	if l.setup == nil {
+		return Quota{}
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.closed {
+		return Quota{}
+	}
+	return l.allowedLocked(l.clock.now(), nil).Quota()
+}
+
+// Quotas is like Quota, but returns the state of every limit, in the order of Status.Limits. It
+// returns nil while the limits are unknown, and after Close.
+func (l *Limiter) Quotas() []Quota {
+	if l.setup == nil {
+		return nil
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.closed || !l.hasQuotaLocked() {
+		return nil
+	}
+	now := l.clock.now()
+	quotas := make([]Quota, len(l.layout.limits))
+	for i := range quotas {
+		quotas[i] = l.balanceLocked(now, i).quota(l.sharedDecider(i))
+	}
+	return quotas
+}
+
+// balance is the part of a Quota that changes with each decision. A Decider has the rest. The
+// fields are not clamped, because the fast path sets them.
+type balance struct {
+	remaining budget.Credits
+	reset     time.Duration
+}
+
+func balanceOf(now lease.Reading, q lease.Quota) balance {
+	if q.ResetAt == 0 {
+		return balance{remaining: q.Remaining}
+	}
+	return balance{remaining: q.Remaining, reset: time.Duration(q.ResetAt - now.Mono)}
+}
+
+// quota returns the Quota of the limit that by describes. by may be nil.
+func (b balance) quota(by *Decider) Quota {
+	if by == nil || by.Metric == "" {
+		return Quota{}
+	}
+	limit := by.Amount
+	if by.Blocked {
+		limit = 0
+	}
+	return Quota{
+		Limit: limit, Remaining: min(max(0, b.remaining), limit), Reset: max(0, b.reset),
+		Budget: by.LimitOf, Metric: by.Metric, Kind: by.Kind, Per: by.Per,
+	}
+}
+
+// hasQuotaLocked reports whether the limiter has limits and knows their amounts for its account.
+func (l *Limiter) hasQuotaLocked() bool {
+	return len(l.layout.limits) > 0 && l.holder.LimitsKnown()
+}
+
+func (l *Limiter) balanceLocked(now lease.Reading, limit int) balance {
+	return balanceOf(now, l.holder.QuotaOf(now, limit))
+}
+
+// allowedLocked returns the decision for a cost that was just spent. A nil cost stands for one that
+// draws on no limit.
+func (l *Limiter) allowedLocked(now lease.Reading, cost lease.Cost) Decision {
+	if !l.hasQuotaLocked() {
+		return Decision{Verdict: Allowed, Decider: l.by}
+	}
+	q := l.holder.Quota(now, cost)
+	return Decision{Verdict: Allowed, Decider: l.sharedDecider(q.Limit), balance: balanceOf(now, q)}
+}
+
+// sharedDecider returns the Decider that all admissions by a limit share, so that they do not
+// allocate.
+func (l *Limiter) sharedDecider(limit int) *Decider {
+	lay := l.layout
+	lay.decidersOnce.Do(func() {
+		lay.deciders = make([]Decider, len(lay.limits))
+		for i := range lay.deciders {
+			lay.deciders[i] = lay.describe(i, l.budget)
+		}
+	})
+	return &lay.deciders[limit]
+}
+
+// describe returns the Decider of a limit. own is the limiter's budget.
+func (lay *layout) describe(i int, own string) Decider {
+	limit := &lay.limits[i]
+	return Decider{Budget: own, LimitOf: lay.owner(i, own), Metric: limit.Metric, Kind: limit.Kind,
+		Per: limit.Per, Amount: limit.Bound(), Blocked: limit.Blocked}
+}

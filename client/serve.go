@@ -1,0 +1,151 @@
+package client
+
+import (
+	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/lease"
+)
+
+// Queued callers are served in FIFO order. A decider (a caller of Decide, DecideSlot or TryReserve)
+// behind a caller that waits for credits gets that caller's denial. The exception is a caller that
+// needs the next fixed window: the rest of the current window is of no use to it, so deciders that
+// may fit into that rest go first.
+
+// serveLocked decides on queued callers until one has to keep waiting.
+func (l *Limiter) serveLocked() {
+	var last deniedCost
+	for w := l.queue.next(); w != nil; w = l.queue.next() {
+		now := l.clock.now() // R10: again for each waiter, since the queue may be long
+		l.tellBacklogLocked(now)
+		d := l.offerLocked(now, w)
+		if d.Verdict == Pending && w.deciding && w.since <= l.sentAt && last.covers(w.cost) {
+			d = last.decision
+		}
+		if d.Verdict == Pending {
+			w.denied = false
+			return
+		}
+		if !w.deciding && untilAdmitted.stays(d.Verdict) {
+			w.denied = d.Verdict == Denied
+			if l.answerDecidersLocked(now, d); l.queue.next() == w {
+				l.tellBacklogLocked(now)
+				return
+			}
+			continue
+		}
+		if d.Verdict == Denied && !d.Blocked {
+			last = deniedCost{decision: d, limit: l.denial.limit, n: w.cost[l.denial.limit]}
+		}
+		l.resolveLocked(now, w, d)
+		if l.queue.length == 0 {
+			l.tellBacklogLocked(now)
+		}
+	}
+}
+
+// deniedCost is the denial of n credits of a limit. It also applies to the deciders that were
+// queued when the request was sent, even if its retry time has passed in transit. Otherwise each of
+// them would wait for a round trip of its own.
+type deniedCost struct {
+	decision Decision
+	limit    int
+	n        budget.Credits // 0: nothing was denied
+}
+
+func (d *deniedCost) covers(cost lease.Cost) bool { return d.n > 0 && cost[d.limit] >= d.n }
+
+// offerLocked decides on the waiter that is next, and spends its cost if it is admitted.
+func (l *Limiter) offerLocked(now lease.Reading, w *waiter) Decision {
+	if l.blind { // w.cost is empty until the limits are known, so the holder would admit it
+		return l.judgeBlindLocked(now, w.admission)
+	}
+	var v lease.Verdict
+	if w.admission.reservation != nil {
+		v = l.holder.ReserveWaiting(now, w.cost, &l.reservations.next().taken)
+	} else {
+		v = l.holder.AdmitWaiting(now, w.cost)
+	}
+	return l.explainLocked(now, v, w.cost)
+}
+
+// answerDecidersLocked gives d, the decision on a head that keeps waiting, to the deciders behind
+// it. Those that may overtake the head stay in the queue.
+func (l *Limiter) answerDecidersLocked(now lease.Reading, d Decision) {
+	for w := l.queue.deciders.first(); w != nil; {
+		next := w.deciderPlace.after()
+		if w.overtakes = l.mayOvertakeLocked(now, d, w.cost); !w.overtakes {
+			l.resolveLocked(now, w, d)
+		}
+		w = next
+	}
+}
+
+// mayOvertakeLocked reports whether a decider's cost may go before the head of the queue, whose
+// decision is head.
+func (l *Limiter) mayOvertakeLocked(now lease.Reading, head Decision, cost lease.Cost) bool {
+	return head.Verdict == Denied && head.Kind == budget.KindWindow && !head.Blocked &&
+		!l.holder.Denies(now, cost)
+}
+
+// judgeBehindLocked decides on a new caller while others are queued. The credits that the limiter
+// holds are for them.
+func (l *Limiter) judgeBehindLocked(now lease.Reading, cost lease.Cost, p patience) Decision {
+	if l.exceededLocked(cost) >= 0 {
+		return l.explainLocked(now, lease.Oversized, cost)
+	}
+	if l.queue.first().denied && l.denial.remaining(now) > 0 {
+		d := l.deniedLocked(now)
+		if p == none || !l.decidesOnlyLocked(p) || !l.mayOvertakeLocked(now, d, cost) {
+			return d
+		}
+	}
+	if p == none && l.holder.Denies(now, cost) || p != none && l.holder.Refuses(now, cost) {
+		return l.explainLocked(now, lease.Refused, cost)
+	}
+	return l.explainLocked(now, lease.Pending, cost)
+}
+
+// denyUnservedLocked denies the deciders for which the account had too few credits in two
+// responses. An overloaded token bucket or sliding window can free enough for the head of the queue
+// during each round trip. The cluster then never denies a request, and the queue would grow without
+// bound. One response is not enough, because the next is usually a denial with an exact retry time.
+func (l *Limiter) denyUnservedLocked(balances []lease.Balance) {
+	if l.queue.deciding == 0 || len(balances) != len(l.layout.limits) {
+		return
+	}
+	now, before := l.clock.now(), l.queue.length
+	for w := l.queue.deciders.first(); w != nil && w.since <= l.sentAt; {
+		next := w.deciderPlace.after()
+		if i := lackingLimit(l.layout.limits, balances, w.cost); i >= 0 {
+			if w.passedOver {
+				l.resolveLocked(now, w, l.unservedLocked(now, i, balances[i].Left, w.cost[i]))
+			}
+			w.passedOver = true
+		}
+		w = next
+	}
+	if l.queue.length < before {
+		l.leftLocked(now)
+	}
+}
+
+// lackingLimit returns the first token bucket or sliding window whose balance is less than cost, or
+// -1.
+func lackingLimit(limits []budget.Limit, balances []lease.Balance, cost lease.Cost) int {
+	for i, n := range cost {
+		if n > 0 && balances[i].Left < n && limits[i].Timed() {
+			return i
+		}
+	}
+	return -1
+}
+
+// unservedLocked returns the denial of n credits by limit i, which has left credits. The retry time
+// of a sliding window is unknown.
+func (l *Limiter) unservedLocked(now lease.Reading, i int, left, n budget.Credits) Decision {
+	d := Decision{Verdict: Denied, Decider: l.decider(i), balance: l.balanceLocked(now, i)}
+	d.Left = max(0, left)
+	if limit := l.layout.limits[i]; limit.Refills() {
+		d.RetryAfter = limit.RefillTime(n - d.Left)
+	}
+	return d
+}
