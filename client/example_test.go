@@ -130,6 +130,29 @@ func ExampleLimiter_AcquireSlot() {
 	// Output: work
 }
 
+// Every decision has the values for RateLimit headers.
+func ExampleDecision_Quota() {
+	ctx := context.Background()
+	c, done := connect()
+	defer done()
+	users, err := c.Keyed(ctx, "users")
+	if err != nil {
+		log.Fatal(err)
+	}
+	for range 3 {
+		d, err := users.For("ann").Decide(ctx, 1)
+		if err != nil {
+			log.Fatal(err)
+		}
+		q := d.Quota()
+		fmt.Println(d.Verdict, q.Limit, q.Remaining, q.Reset.Round(time.Minute))
+	}
+	// Output:
+	// allowed 2 1 1m0s
+	// allowed 2 0 1m0s
+	// denied 2 0 1m0s
+}
+
 // Each user has a limit. The first request of a user is served, too.
 func ExampleKeyedLimiter_For() {
 	ctx := context.Background()

@@ -184,12 +184,12 @@ func TestDecide(t *testing.T) {
 		if time.Since(start) > time.Second {
 			t.Errorf("it took %v: it waits for more than a decision", time.Since(start))
 		}
-		// One who waits for credits is first; nobody behind overtakes.
+		// A caller that waits for the next window does not hold up the rest of this one.
 		waiting, cancel := context.WithCancel(t.Context())
 		waited := make(chan error, 1)
 		go func() { waited <- l.WaitCost(waiting, Cost{"tokens": 60}) }()
 		pass(100 * time.Millisecond)
-		want(t, decide(Cost{"tokens": 1}), Denied)
+		want(t, decide(Cost{"tokens": 1}), Allowed)
 		cancel()
 		wantErr(t, <-waited, context.Canceled)
 

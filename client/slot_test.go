@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/leased-io/leased/client/internal/fake"
@@ -240,5 +241,62 @@ func TestAChangeOfLimitsAndSlots(t *testing.T) {
 		if !gone(s) || !gone(other) {
 			t.Error("slots outlived their limit")
 		}
+	})
+}
+
+// TestDecideSlot: the caller gets a free slot on its first call, a denial if there is none, and a
+// slot that another process has just released.
+func TestDecideSlot(t *testing.T) {
+	bubble(t, 1, func(t *testing.T, f *fake.Cluster, c *Client) {
+		f.Put("work", slotsPer(3, time.Minute))
+		here, there := open(t, c, "work"), open(t, newClient(t, f), "work")
+		decideSlots := func(l *Limiter, n int64, v Verdict) *Slot {
+			t.Helper()
+			start := time.Now()
+			s, d, err := l.DecideSlotCost(t.Context(), Cost{"jobs": n})
+			want(t, d, v)
+			if err != nil || (s != nil) != d.Allowed() || time.Since(start) > 10*time.Millisecond {
+				t.Fatalf("got %v, %v with %v after %v", s, err, v, time.Since(start))
+			}
+			return s
+		}
+		two := decideSlots(here, 2, Allowed)
+		if q := two.Quota(); q.Limit != 3 || q.Remaining != 1 || q.Reset != 0 {
+			t.Errorf("got %+v", q)
+		}
+		decideSlots(there, 2, Denied)
+		decideSlots(there, 4, TooLarge)
+		if s, d, err := there.DecideSlot(t.Context()); s == nil {
+			t.Fatalf("got %v, %v for the last slot", d.Err(), err)
+		}
+		two.Release()
+		pass(10 * time.Millisecond)
+		decideSlots(there, 2, Allowed)
+	})
+}
+
+// A slot that no local caller needs goes back at once, also when a reservation held it.
+func TestReleasedSlotGoesBackAtOnce(t *testing.T) {
+	bubble(t, 1, func(t *testing.T, f *fake.Cluster, c *Client) {
+		f.Put("work", slotsPer(1, time.Minute))
+		l := open(t, c, "work")
+		wantFree := func(after string) {
+			t.Helper()
+			synctest.Wait()
+			if n := f.Used("work", "", 0); n != 0 {
+				t.Errorf("%d slots are leased after %s", n, after)
+			}
+		}
+		s := acquire(t, l)
+		pass(time.Second)
+		s.Release()
+		wantFree("Release")
+		r, err := l.Reserve(t.Context(), Cost{"jobs": 1})
+		if err != nil {
+			t.Fatal(err)
+		}
+		pass(time.Second)
+		r.Cancel()
+		wantFree("Cancel")
 	})
 }

@@ -1,6 +1,7 @@
 package verdicts
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"reflect"
@@ -34,7 +35,9 @@ func (m method) waitsFor(w *world, v client.Verdict) bool {
 }
 
 // notAdmissions are the methods that ask for no admission. Meter is tested by its Spend.
-var notAdmissions = []string{"Close", "For", "Key", "Meter", "Record", "Reservations", "Status"}
+var notAdmissions = []string{
+	"Close", "For", "ForLabels", "Key", "Meter", "Quota", "Quotas", "Record", "Reservations", "Status",
+}
 
 // allMethods returns every exported method of the limiters that asks for an admission.
 func allMethods() (all []method) {
@@ -53,12 +56,12 @@ func allMethods() (all []method) {
 			}
 			one := method{name: strings.TrimLeft(receiver.typ.String(), "*") + "." + m.Name,
 				shape:    receiver.shape,
-				costsOne: slices.Contains([]string{"Allow", "AcquireSlot", "TrySlot"}, m.Name),
+				costsOne: m.Name == "Allow" || strings.HasSuffix(m.Name, "Slot"),
 				value: func(w *world) reflect.Value {
 					return reflect.ValueOf(receiver.of(w)).MethodByName(m.Name)
 				}}
 			if strings.Contains(m.Name, "Slot") {
-				one.shape = slots
+				one.shape |= slots
 			}
 			all = append(all, one)
 		}
@@ -100,6 +103,8 @@ func (m method) call(w *world) (d client.Decision, err error) {
 	return d, err
 }
 
+var verdictsWithQuota = []client.Verdict{client.Allowed, client.Denied, client.TooLarge}
+
 // TestEveryVerdictThroughEveryMethod: the counters had no entry for NotAllowed, so revoking a token
 // crashed the program. Several other verdicts were in no counter and no metric.
 func TestEveryVerdictThroughEveryMethod(t *testing.T) {
@@ -116,6 +121,10 @@ func TestEveryVerdictThroughEveryMethod(t *testing.T) {
 			}
 			if !errors.Is(err, s.err) || d.Verdict != 0 && d.Verdict != v {
 				w.t.Errorf("got %v, %v; want %v, %v", d.Verdict, err, v, s.err)
+			}
+			hasQuota := slices.Contains(verdictsWithQuota, cmp.Or(d.Would, d.Verdict))
+			if d.Quota().Known() != hasQuota {
+				w.t.Errorf("got the quota %+v with %v", d.Quota(), d.Verdict)
 			}
 			if s.counter == nil {
 				return

@@ -58,6 +58,7 @@ func eachOutage(
 func TestLimitersResume(t *testing.T) {
 	for _, m := range []method{
 		{name: "limiter"}, {name: "slots", shape: slots}, {name: "keyed", shape: keyed},
+		{name: "keyed slots", shape: keyed | slots},
 	} {
 		eachOutage(t, m, func(w *world, restore func()) {
 			if reason := w.status().Reason; !errors.Is(reason, client.ErrNotAllowed) {

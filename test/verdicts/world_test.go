@@ -2,7 +2,6 @@ package verdicts
 
 import (
 	"context"
-	"errors"
 	"os"
 	"path/filepath"
 	"strings"
@@ -36,10 +35,19 @@ const (
 type shape int
 
 const (
-	plain shape = iota // a Limiter of a window
-	slots              // a Limiter of slots
-	keyed              // a KeyedLimiter
+	plain shape = 0 // a Limiter of a window
+	slots shape = 1 // of slots instead
+	keyed shape = 2 // a KeyedLimiter instead
 )
+
+func (s shape) has(flag shape) bool { return s&flag != 0 }
+
+// admitter has the methods that a Limiter and a Key share.
+type admitter interface {
+	AllowN(n int64) client.Decision
+	TrySlot() (*client.Slot, client.Decision)
+	DecideSlotCost(context.Context, client.Cost) (*client.Slot, client.Decision, error)
+}
 
 // world is a coordinator with access control, and one observed client with a token file. It lives
 // in a synctest bubble.
@@ -67,9 +75,9 @@ func newWorld(t *testing.T, s shape, opts ...client.Option) *world {
 	dir := t.TempDir()
 	w := &world{t: t, shape: s, cost: 1, tokenFile: filepath.Join(dir, "token"),
 		spans: tracetest.NewSpanRecorder(),
-		budget: budget.Budget{Name: name, Keyed: s == keyed,
+		budget: budget.Budget{Name: name, Keyed: s.has(keyed),
 			Limits: []budget.Limit{{Metric: metric, Amount: amount, Per: period}}}}
-	if s == slots {
+	if s.has(slots) {
 		w.budget.Limits[0].Kind, w.budget.Limits[0].Amount = budget.KindSlots, 100
 	}
 	w.coordinator = clienttest.NewCoordinator(w.budget)
@@ -134,7 +142,7 @@ func (w *world) issueToken(token string) {
 func (w *world) open(opts ...client.LimiterOption) {
 	w.t.Helper()
 	var err error
-	if w.shape == keyed {
+	if w.shape.has(keyed) {
 		w.keys, err = w.client.Keyed(w.t.Context(), name, opts...)
 	} else {
 		w.limiter, err = w.client.Limiter(w.t.Context(), name, opts...)
@@ -142,21 +150,23 @@ func (w *world) open(opts ...client.LimiterOption) {
 	w.must(err)
 }
 
-// probe makes one decision without waiting.
-func (w *world) probe() client.Decision {
-	switch {
-	case w.shape == keyed:
-		return w.keys.For(key).AllowN(w.cost)
-	case w.shape == plain:
-		return w.limiter.AllowN(w.cost)
-	case w.cost != 1: // no method decides at once on several slots
-		_, err := w.limiter.AcquireSlotCost(w.context(), client.Cost{metric: w.cost})
-		if errors.Is(err, client.ErrTooLarge) {
-			return client.Decision{Verdict: client.TooLarge}
-		}
-		w.t.Fatalf("%d slots: %v", w.cost, err)
+// probe makes one decision, without waiting if there is a method for that.
+func (w *world) probe() (d client.Decision) {
+	var l admitter = w.limiter
+	if w.shape.has(keyed) {
+		l = w.keys.For(key)
 	}
-	slot, d := w.limiter.TrySlot()
+	var slot *client.Slot
+	switch {
+	case !w.shape.has(slots):
+		return l.AllowN(w.cost)
+	case w.cost == 1:
+		slot, d = l.TrySlot()
+	default:
+		var err error
+		slot, d, err = l.DecideSlotCost(w.context(), client.Cost{metric: w.cost})
+		w.must(err)
+	}
 	if slot != nil {
 		slot.Release()
 	}
@@ -180,14 +190,14 @@ func (w *world) reach(v client.Verdict) {
 }
 
 func (w *world) counters() client.Counters {
-	if w.shape == keyed {
+	if w.shape.has(keyed) {
 		return w.keys.Status().Counters
 	}
 	return w.limiter.Status().Counters
 }
 
 func (w *world) status() client.Status {
-	if w.shape == keyed {
+	if w.shape.has(keyed) {
 		return w.keys.For(key).Status()
 	}
 	return w.limiter.Status()
@@ -297,7 +307,7 @@ var scenarios = map[client.Verdict]scenario{
 		},
 		err: client.ErrTooManyKeys, status: 503,
 		counter: func(c client.Counters) uint64 { return c.TooManyKeys },
-		only:    func(m method) bool { return m.shape == keyed },
+		only:    func(m method) bool { return m.shape.has(keyed) },
 	},
 	client.NotAllowed: {
 		arrange: func(w *world) {
@@ -312,7 +322,7 @@ var scenarios = map[client.Verdict]scenario{
 }
 
 func (w *world) exhaust() {
-	if w.shape == keyed {
+	if w.shape.has(keyed) {
 		w.coordinator.Exhaust(name, key)
 	} else {
 		w.coordinator.Exhaust(name)

@@ -1,0 +1,120 @@
+package client
+
+import (
+	"testing"
+	"time"
+
+	"github.com/leased-io/leased/client/internal/fake"
+	"github.com/leased-io/leased/core/budget"
+)
+
+func TestQuotaIsExactThroughOneProcess(t *testing.T) {
+	for _, kind := range []budget.Kind{budget.KindWindow, budget.KindSliding, budget.KindBucket} {
+		t.Run(string(kind), func(t *testing.T) {
+			bubble(t, 1, func(t *testing.T, f *fake.Cluster, c *Client) {
+				const amount = 300
+				f.Put("api", budget.Limit{Metric: "requests", Kind: kind, Amount: amount, Per: time.Hour})
+				l := open(t, c, "api")
+				for i := range budget.Credits(amount + 1) {
+					d := decide(t, l, 1)
+					got := d.Quota()
+					want := Quota{Limit: amount, Remaining: max(0, amount-i-1), Reset: got.Reset,
+						Budget: "api", Metric: "requests", Kind: kind, Per: time.Hour}
+					if got != want || d.Allowed() != (i < amount) {
+						t.Fatalf("request %d: got %v, %+v, want %+v", i, d.Verdict, got, want)
+					}
+					if got.Reset <= 0 || got.Reset < d.RetryAfter || got.Reset > 2*time.Hour+time.Minute {
+						t.Fatalf("request %d: reset in %v, retry after %v", i, got.Reset, d.RetryAfter)
+					}
+				}
+			})
+		})
+	}
+}
+
+// The fast path and the locked path count the same credits.
+func TestQuotaOfAllowCountsDown(t *testing.T) {
+	bubble(t, 1, func(t *testing.T, f *fake.Cluster, c *Client) {
+		f.Put("api", perMinute("requests", 1000))
+		f.Grant = func(_, left budget.Credits) budget.Credits { return left / 2 }
+		l := open(t, c, "api")
+		pass(10 * time.Second)
+		for i := range budget.Credits(100) {
+			d := l.Allow()
+			if i%2 == 0 {
+				l.Status() // ends the fast path now and then
+			}
+			if q := d.Quota(); q.Remaining != 999-i || q.Reset != 50*time.Second ||
+				d.Amount != 1000 || d.Metric != "requests" || d.Per != time.Minute {
+				t.Fatalf("request %d: got %v, %+v by %+v", i, d.Verdict, q, d.Decider)
+			}
+		}
+	})
+}
+
+func TestQuotaNamesTheTightestLimit(t *testing.T) {
+	bubble(t, 1, func(t *testing.T, f *fake.Cluster, c *Client) {
+		f.Put("org", perMinute("tokens", 1000))
+		f.PutBudget(budget.Budget{Name: "app", Parent: "org",
+			Limits: []budget.Limit{perMinute("requests", 10)}})
+		l := open(t, c, "app")
+		for _, step := range []struct {
+			tokens    int64
+			verdict   Verdict
+			budget    string
+			remaining budget.Credits
+		}{
+			{10, Allowed, "app", 9}, {890, Allowed, "org", 100}, {101, Denied, "org", 100},
+			{1001, TooLarge, "org", 100},
+		} {
+			r, d, err := l.DecideReserve(t.Context(), Cost{"requests": 1, "tokens": step.tokens})
+			q := d.Quota()
+			if err != nil || d.Verdict != step.verdict || q.Budget != step.budget ||
+				q.Remaining != step.remaining {
+				t.Errorf("%d tokens: got %v, %+v, %v", step.tokens, d.Verdict, q, err)
+			}
+			if (r != nil) != d.Allowed() || r != nil && r.Quota() != q {
+				t.Errorf("%d tokens: got the reservation %+v with %v", step.tokens, r, d.Verdict)
+			}
+		}
+		calls := len(f.Calls())
+		all, status := l.Quotas(), l.Status()
+		if len(all) != 2 || all[0].Remaining != 8 || all[1] != l.Quota() ||
+			status.Limits[0].Remaining != 8 || status.Limits[1].Reset != time.Minute {
+			t.Errorf("got %+v, %+v and %+v", l.Quota(), all, status.Limits)
+		}
+		if len(f.Calls()) != calls {
+			t.Error("reading the quota sent a request")
+		}
+	})
+}
+
+func TestQuotaOfABlockedLimitIsZero(t *testing.T) {
+	bubble(t, 1, func(t *testing.T, f *fake.Cluster, c *Client) {
+		limit := perMinute("requests", 10)
+		limit.Blocked = true
+		f.Put("api", limit)
+		q := decide(t, open(t, c, "api"), 1).Quota()
+		if !q.Known() || q.Limit != 0 || q.Remaining != 0 {
+			t.Errorf("got %+v", q)
+		}
+	})
+}
+
+func TestQuotaIsUnknownWithoutALimit(t *testing.T) {
+	bubble(t, 1, func(t *testing.T, f *fake.Cluster, c *Client) {
+		f.Put("api", perMinute("requests", 10))
+		f.PutBudget(budget.Budget{Name: "free", Rules: budget.Rules{Unlimited: []string{"requests"}}})
+		l, free := open(t, c, "api"), open(t, c, "free")
+		for name, q := range map[string]Quota{
+			"zero Decision": Decision{}.Quota(), "zero Limiter": new(Limiter).Quota(),
+			"zero Slot": new(Slot).Quota(), "zero Reservation": new(Reservation).Quota(),
+			"invalid": l.AllowN(-1).Quota(), "pending": l.AllowN(10).Quota(),
+			"unlimited": free.Allow().Quota(), "unlimited Limiter": free.Quota(),
+		} {
+			if q.Known() || q != (Quota{}) {
+				t.Errorf("%s: got %+v", name, q)
+			}
+		}
+	})
+}
