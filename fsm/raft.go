@@ -46,7 +46,7 @@ func NewFSM(sink trace.Sink) *FSM {
 	f := &FSM{sink: sink, state: New(sink), stopped: make(chan struct{})}
 	state := lockedState{f}
 	f.watches = unreplicated.NewWatches(state)
-	f.waitlist = Waitlist{unreplicated.NewWaitlist(state), unreplicated.NewTurns(state)}
+	f.waitlist = Waitlist{unreplicated.NewWaitlist(state)}
 	f.publishLocked()
 	return f
 }
@@ -151,25 +151,34 @@ func (f *FSM) Apply(log *raft.Log) any {
 		return Applied{Err: f.stopLocked(fmt.Errorf("fsm: log entry %d of term %d cannot be read, "+
 			"since a newer release wrote it or the log is damaged: %w", log.Index, log.Term, err))}
 	}
-	applied, revised, freed := f.apply(log, e)
-	f.watches.Notify(revised)
-	f.waitlist.queues.Freed(applied.T, freed)
+	applied, changed := f.apply(log, e)
+	f.watches.Notify(changed.revised)
+	f.waitlist.applied(&e, applied.Results, &changed)
 	return applied
 }
 
-// apply also returns the names of the budgets that changed, and the accounts that credits were
-// returned to. They are good until the next entry.
-func (f *FSM) apply(log *raft.Log, e Entry) (Applied, []string, []unreplicated.AccountID) {
+// effects is what an entry means for the unreplicated state. It is valid until the next entry.
+type effects struct {
+	revised []string // the budgets that have changed
+	// freed has the accounts that credits were returned to, and low those that have run low.
+	freed, low []unreplicated.AccountID
+}
+
+func (f *FSM) apply(log *raft.Log, e Entry) (Applied, effects) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	results := f.state.Apply(log.Index, log.Term, e)
 	f.publishLocked()
 	if f.state.err != nil {
-		return Applied{Err: f.stopLocked(f.state.err)}, nil, nil
+		return Applied{Err: f.stopLocked(f.state.err)}, effects{}
 	}
 	f.digests.Add(f.state.index, f.state.digest)
+	changed := effects{revised: f.state.revised, freed: f.state.freed}
+	if f.waitlist.queues.HasSpares() {
+		changed.low = f.state.lowAccounts(e.Commands, results)
+	}
 	return Applied{Results: results, T: f.state.T(), Epoch: f.state.Epoch(),
-		Index: f.state.Index()}, f.state.revised, f.state.freed
+		Index: f.state.Index()}, changed
 }
 
 // maxVoters bounds the ids in one event, so that it fits a line of a trace: 128 ids of at most 64

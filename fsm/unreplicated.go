@@ -1,7 +1,7 @@
 package fsm
 
 import (
-	"time"
+	"cmp"
 
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/internal/unreplicated"
@@ -21,7 +21,8 @@ type (
 	Listener = unreplicated.Listener
 	// Reply summarises the response to a session's request.
 	Reply = unreplicated.Reply
-	// Notice lists the sessions of one client that should retry (Again) or return idle slots (Wanted).
+	// Notice lists the sessions of one client that should retry (Again) or return what is idle
+	// (Wanted).
 	Notice = unreplicated.Notice
 )
 
@@ -44,38 +45,6 @@ func (f *FSM) Watch(budgets []string) (*Watch, error) { return f.watches.Add(bud
 // Revised returns a channel, for one reader, that is signalled when any budget has changed.
 func (f *FSM) Revised() <-chan struct{} { return f.watches.Changed() }
 
-// Waitlist returns the sessions that wait at this replica.
-func (f *FSM) Waitlist() *Waitlist { return &f.waitlist }
-
-// Waitlist tells denied sessions when to retry. It grants nothing and is not replicated.
-type Waitlist struct {
-	queues *unreplicated.Waitlist
-	turns  *unreplicated.Turns
-}
-
-// Listen registers a client. Notify is called from any goroutine and must not block. The caller
-// closes the listener.
-func (w *Waitlist) Listen(notify func(Notice)) *Listener { return w.queues.Listen(notify) }
-
-// Changed returns a channel that is signalled when Tell has work to do.
-func (w *Waitlist) Changed() <-chan struct{} { return w.queues.Changed() }
-
-// Tell notifies the sessions that returned credits can serve. Now is the time since any fixed
-// instant. Tell returns the delay until its next call, or 0 if that can wait for Changed.
-func (w *Waitlist) Tell(now time.Duration) time.Duration { return w.queues.Dispatch(now) }
-
-// Turn records the result of a request, and returns the delay after which the session should retry.
-// That is 0 unless a token bucket denied the request for lack of credits.
-func (w *Waitlist) Turn(r *lease.Request, res *Result) time.Duration {
-	switch {
-	case res.Code == CodeDone:
-		w.turns.Granted(r.Session, res.Grants)
-	case res.Code == CodeDenied && res.Refusal.Reason == ReasonUsedUp && !res.Denial.Guess:
-		return w.turns.Denied(r, res.Refusal.Limit, res.Denial)
-	}
-	return 0
-}
-
 // lockedState implements unreplicated.State.
 type lockedState struct{ f *FSM }
 
@@ -91,6 +60,8 @@ type stateView struct{ s *State }
 
 func (v stateView) Now() budget.Instant { return v.s.t }
 
+func (v stateView) Epoch() uint64 { return v.s.epoch }
+
 func (v stateView) Revision(name string) uint64 {
 	if p := v.s.budgets[name]; p != nil {
 		return p.hierarchy.revision
@@ -98,46 +69,121 @@ func (v stateView) Revision(name string) uint64 {
 	return 0
 }
 
-func (v stateView) Session(id lease.SessionID) (unreplicated.Session, bool) {
+func (v stateView) Accounts(id lease.SessionID, revision uint64) []unreplicated.Account {
+	ss, at := v.s.scopeOf(id)
+	if at.hierarchy == nil || !at.isCurrent(revision) {
+		return nil
+	}
+	return at.accounts(ss)
+}
+
+func (v stateView) KeyAccounts(open *lease.Open) []unreplicated.Account {
+	parent := v.s.sessions[open.Parent]
+	if parent == nil {
+		return nil
+	}
+	ss, at, refused := v.s.newSession(&OpenSession{Budget: parent.Budget, Key: open.Key,
+		Labels: open.Labels, Priority: parent.Priority, Client: parent.Client})
+	if refused.Code != 0 {
+		return nil
+	}
+	return at.accounts(ss)
+}
+
+func (v stateView) Slots(id lease.SessionID) (slots []unreplicated.AccountID, exists bool) {
 	ss := v.s.sessions[id]
 	if ss == nil {
-		return unreplicated.Session{}, false
+		return nil, false
 	}
-	session := unreplicated.Session{Seq: ss.Seq, DecidedAt: ss.Decided.At}
 	for _, h := range ss.Leases {
-		if h.Until > 0 {
-			session.SlotLimits = append(session.SlotLimits, h.Limit)
+		if h.Until == 0 {
+			continue
+		}
+		if l := v.s.limits[h.Limit]; l != nil {
+			slots = append(slots, unreplicated.AccountID{Limit: h.Limit, Key: v.s.keyOf(ss, l)})
 		}
 	}
-	return session, true
+	return slots, true
 }
 
-func (v stateView) Limit(id lease.SessionID, revision uint64, index int) (uint64, bool) {
-	ss := v.s.sessions[id]
-	if ss == nil {
-		return 0, false
+func (v stateView) Limit(id unreplicated.AccountID) (budget.Limit, bool) {
+	l := v.inForce(id)
+	if l == nil {
+		return budget.Limit{}, false
 	}
-	at, err := ss.scope(v.s.budgets[ss.Budget])
-	if err != nil || at.hierarchy == nil || at.revision != revision || index >= len(at.states) {
-		return 0, false
-	}
-	return at.states[index].serial, true
+	return l.forKey(id.Key), true
 }
 
-func (v stateView) Account(id lease.SessionID, limit uint64) (unreplicated.Account, bool) {
-	ss, l := v.s.sessions[id], v.s.limits[limit]
-	if ss == nil || l == nil {
-		return unreplicated.Account{}, false
-	}
-	return unreplicated.Account{ID: unreplicated.AccountID{Limit: limit, Key: v.s.keyOf(ss, l)},
-		Limit: l.Limit, Shared: l.sharing != nil}, true
-}
-
-func (v stateView) Available(account unreplicated.AccountID) budget.Credits {
-	l := v.s.limits[account.Limit]
-	if l == nil || l.gone != nil {
+func (v stateView) Left(id unreplicated.AccountID, t budget.Instant) budget.Credits {
+	l := v.inForce(id)
+	if l == nil {
 		return 0
 	}
-	a := l.present(account.Key, v.s.t)
-	return l.left(&a, account.Key, v.s.t)
+	return v.s.availableAt(l, id.Key, t)
+}
+
+func (v stateView) ReadyAt(
+	id unreplicated.AccountID, need budget.Credits, t budget.Instant,
+) budget.Instant {
+	l := v.inForce(id)
+	if l == nil {
+		return never
+	}
+	return v.s.readyAt(l, id.Key, min(need, l.forKey(id.Key).Bound()), t)
+}
+
+// inForce returns the limit of an account, or nil if it was removed.
+func (v stateView) inForce(id unreplicated.AccountID) *limit {
+	if l := v.s.limits[id.Limit]; l != nil && l.gone == nil {
+		return l
+	}
+	return nil
+}
+
+// scopeOf returns a session and what it draws on, without changing the state. The scope has no
+// hierarchy if the session has no accounts.
+func (s *State) scopeOf(id lease.SessionID) (*session, scope) {
+	ss := s.sessions[id]
+	if ss == nil || ss.Family != nil {
+		return nil, scope{}
+	}
+	at, _ := ss.scope(s.budgets[ss.Budget]) // it is empty after an error
+	return ss, at
+}
+
+// accounts describes the accounts of a session.
+func (at *scope) accounts(ss *session) []unreplicated.Account {
+	accounts := make([]unreplicated.Account, len(at.states))
+	for i := range accounts {
+		l, key := at.limit(i)
+		accounts[i] = unreplicated.Account{ID: unreplicated.AccountID{Limit: l.serial, Key: key},
+			Limit: l.forKey(key), Level: at.owners[i], Shared: l.sharing != nil}
+		if l.sharing != nil {
+			accounts[i].Class = unreplicated.Class{Tenant: ss.tenant(l.sharing.By), Priority: ss.Priority}
+		}
+	}
+	return accounts
+}
+
+// lowAccounts returns the accounts that an entry has granted credits of, and that have run low.
+func (s *State) lowAccounts(commands []Command, results []Result) (low []unreplicated.AccountID) {
+	for i := range results {
+		res, r := &results[i], commands[i].Acquire
+		if r == nil || len(res.Grants) == 0 {
+			continue
+		}
+		_, at := s.scopeOf(cmp.Or(r.Session, res.Session))
+		if at.hierarchy == nil || len(res.Balances) != len(at.states) {
+			continue
+		}
+		for _, g := range res.Grants {
+			if g.Limit >= len(at.states) {
+				continue
+			}
+			if l, key := at.limit(g.Limit); unreplicated.IsLow(l.forKey(key), res.Balances[g.Limit].Left) {
+				low = append(low, unreplicated.AccountID{Limit: l.serial, Key: key})
+			}
+		}
+	}
+	return low
 }

@@ -117,6 +117,15 @@ func (l *leadership) run(stop <-chan struct{}) {
 	}
 }
 
+// now returns cluster time and the open epoch, or zeros unless this node leads and may stamp.
+func (l *leadership) now() (budget.Instant, uint64) {
+	clock := l.current.Load()
+	if clock == nil {
+		return 0, 0
+	}
+	return clock.now(), clock.epoch
+}
+
 // gained starts to open an epoch.
 func (l *leadership) gained() {
 	term := l.raft.CurrentTerm()

@@ -100,6 +100,7 @@ func (n *Node) leaderChanged() {
 	n.updateServing()
 	n.upgrader.wake()
 	n.leaderNews.wake()
+	n.fsm.Waitlist().Wake()
 }
 
 // clusterIDs returns the id of the cluster, and that of the cluster that it was restored from, as

@@ -152,6 +152,7 @@ func (n *Node) listen(ctx context.Context) (err error) {
 func (n *Node) startRaft(context.Context) (err error) {
 	n.fsm = fsm.NewFSM(n.recorder.sink())
 	n.leadership = newLeadership(n.cfg.Clock, n.log, n.recorder.record, n.leaderChanged)
+	n.fsm.Waitlist().SetClock(n.leadership.now)
 	n.server, err = transport.New(transport.Config{
 		Coordinator: service{n},
 		Cluster:     service{n},
@@ -159,6 +160,7 @@ func (n *Node) startRaft(context.Context) (err error) {
 		MaxCalls:    n.cfg.MaxCalls,
 		Watch:       n.watch,
 		Waitlist:    n.fsm.Waitlist(),
+		Screened:    n.metrics.Decided,
 		Dial:        n.dialMember,
 		Overview:    n.overview,
 		Fingerprint: n.fingerprint,

@@ -116,7 +116,10 @@ func (s *leasesServer) AcquireBatch(
 	}
 	decide := func(ctx context.Context) (*leasedv1.AcquireBatchResponse, error) {
 		all, err := decideAll(ctx, s.Server, req.GetRequests(), wire.DecodeRequest,
-			func(r *lease.Request) fsm.Command { return fsm.Command{Acquire: r} }, s.acquired)
+			func(r *lease.Request) fsm.Command { return fsm.Command{Acquire: r} },
+			func(r lease.Request, res fsm.Result) (*leasedv1.AcquireResponse, error) {
+				return s.acquired(ctx, r, res)
+			})
 		if err != nil {
 			return nil, err
 		}

@@ -3,7 +3,6 @@ package transport
 import (
 	"context"
 	"fmt"
-	"time"
 
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/fsm"
@@ -46,7 +45,7 @@ func (s *Server) opened(
 	}
 	return wire.EncodeSession(wire.Session{ID: res.Session, Revision: res.Revision,
 		Limits: res.Limits, Lives: res.Lives, Levels: res.Levels, Rules: rulesOf(res),
-		DriftPPM: s.driftPPM}), nil
+		DriftPPM: s.driftPPM, Parent: open.Parent, Template: res.Template}), nil
 }
 
 // rulesOf returns the rules that a result tells. The default ones are left out of it.
@@ -81,25 +80,22 @@ func (s *leasesServer) Acquire(
 		if err != nil {
 			return nil, toStatus(err)
 		}
-		return s.acquired(acquire, res)
+		return s.acquired(ctx, acquire, res)
 	}
 	return call(ctx, s.Server, leasedv1.Leases_Acquire_FullMethodName, req, decide)
 }
 
 func (s *Server) acquired(
-	acquire lease.Request, res fsm.Result,
+	ctx context.Context, acquire lease.Request, res fsm.Result,
 ) (*leasedv1.AcquireResponse, error) {
 	outcome, ok := outcomes[res.Code]
 	if !ok {
 		return nil, refusal(res, fmt.Sprintf("acquire of session %d", acquire.Session))
 	}
-	turn := time.Duration(0)
-	if s.waitlist != nil {
-		turn = s.waitlist.Turn(&acquire, &res)
-	}
 	return wire.EncodeAnswer(lease.Answer{Outcome: outcome, Grants: res.Grants, Denial: res.Denial,
 		Revision: res.Revision, Limits: res.Limits, Lives: res.Lives, Levels: res.Levels,
-		Rules: rulesOf(res), Limit: res.Limit, DriftPPM: s.driftPPM, Turn: turn}), nil
+		Rules: rulesOf(res), Limit: res.Limit, DriftPPM: s.driftPPM, Session: res.Session,
+		Balances: res.Balances, Turn: s.turn(ctx, &acquire, &res)}), nil
 }
 
 // Return gives credits back. An unknown session is an answer: its credits count as spent.

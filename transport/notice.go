@@ -1,6 +1,7 @@
 package transport
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/leased-io/leased/core/budget"
@@ -9,7 +10,7 @@ import (
 	"github.com/leased-io/leased/transport/leasedv1"
 )
 
-// tellWaiting tells sessions that were refused when credits come back, until the server stops.
+// tellWaiting notifies denied sessions when their turn has come, until the server stops.
 func (s *Server) tellWaiting() {
 	began := time.Now()
 	timer := time.NewTimer(0)
@@ -94,7 +95,9 @@ func (x *exchange) answered(req *leasedv1.AcquireBatchRequest, a *leasedv1.Acqui
 	}
 	replies := make([]fsm.Reply, 0, len(a.GetResults()))
 	for i, result := range a.GetResults() {
-		if answer := result.GetResponse(); answer != nil {
+		// A caller that may not use a session is told that it is unknown.
+		if answer := result.GetResponse(); answer != nil &&
+			answer.GetOutcome() != leasedv1.Outcome_OUTCOME_UNKNOWN_SESSION {
 			replies = append(replies, replyTo(req.GetRequests()[i], answer))
 		}
 	}
@@ -102,18 +105,23 @@ func (x *exchange) answered(req *leasedv1.AcquireBatchRequest, a *leasedv1.Acqui
 }
 
 func replyTo(req *leasedv1.AcquireRequest, a *leasedv1.AcquireResponse) fsm.Reply {
-	r := fsm.Reply{Session: lease.SessionID(req.GetSession()), Seq: req.GetSeq(),
-		Revision: req.GetRevision()}
+	r := fsm.Reply{Session: lease.SessionID(cmp.Or(req.GetSession(), a.GetSession())),
+		Seq: req.GetSeq(), Revision: max(req.GetRevision(), a.GetRevision())}
 	if d := a.GetDenial(); d != nil {
 		r.Denied, r.Limit = true, int(d.GetLimit())
 	}
+	granted := a.GetOutcome() == leasedv1.Outcome_OUTCOME_GRANTED
 	for _, ask := range req.GetAsks() {
 		if r.Denied && int(ask.GetLimit()) == r.Limit {
 			r.Need = budget.Credits(ask.GetNeed())
 		}
 		// An ask that wants nothing only keeps slots.
-		r.Served = r.Served || !r.Denied && ask.GetWant() > 0 &&
-			a.GetOutcome() == leasedv1.Outcome_OUTCOME_GRANTED
+		r.Served = r.Served || !r.Denied && ask.GetWant() > 0 && granted
+		// Clients that set no TTL do not say whether they wait.
+		r.NoWait = r.NoWait || ask.GetTtlNanos() > 0 && req.GetWaitNanos() <= 0
+		if granted && ask.GetSpare() {
+			r.Spare |= 1 << ask.GetLimit()
+		}
 	}
 	return r
 }

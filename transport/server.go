@@ -62,8 +62,10 @@ type Config struct {
 	// Watch begins to watch budgets; nil: nothing is pushed, and limiters learn of changes when they
 	// next ask.
 	Watch func(budgets []string) (Watch, error)
-	// Waitlist has the sessions that were refused; nil: they find by themselves what comes back.
+	// Waitlist queues the sessions that were denied; nil: they retry on their own timers.
 	Waitlist *fsm.Waitlist
+	// Screened is told of the commands that the Waitlist has answered without the log; nil: nobody is.
+	Screened func([]fsm.Command, []fsm.Result)
 	// Overview returns what the node shows a caller of the cluster, as JSON; nil: nothing.
 	Overview func(by access.Grants, find string) ([]byte, error)
 	// Fingerprint returns a value that replicas share if they agree up to a log index, or "" if the
@@ -151,6 +153,9 @@ func New(cfg Config) (*Server, error) {
 		open:        NewRoom("open calls", maxOpen),
 		requests:    NewRoom("requests in flight", maxRequests),
 		watches:     NewRoom("budgets watched", maxWatched),
+	}
+	if cfg.Waitlist != nil {
+		s.coordinator.Coordinator = screened{cfg.Coordinator, cfg.Waitlist, cfg.Screened}
 	}
 	s.open.each, s.watches.each = clientOpen, clientWatched
 	if cfg.Log != nil {

@@ -82,6 +82,9 @@ func (c *Coordinator) Advance(d time.Duration) {
 	c.settle()
 }
 
+// Commands returns the number of commands that a cluster would have written to its log so far.
+func (c *Coordinator) Commands() int64 { return c.machine.Commands() }
+
 // Exhaust uses up a budget, or one key's account, as if other processes had taken the remaining
 // credits, and makes the clients' limiters spend the credits that they hold. Decisions are then
 // Denied until the window ends or the token bucket has refilled enough.

@@ -1,7 +1,7 @@
 package unreplicated
 
 import (
-	"slices"
+	"time"
 
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/lease"
@@ -12,15 +12,18 @@ type Listener struct {
 	list   *Waitlist
 	notify func(Notice)
 
-	waiters     map[lease.SessionID]*waiter
-	slotHolders map[lease.SessionID]struct{}
+	closed  bool
+	waiters map[lease.SessionID]*waiter
+	// trips has the last two times from a notice to the client's request, if any was measured.
+	trips    [2]time.Duration
+	measured bool
 }
 
 // Notice is a notification for some sessions of one client.
 type Notice struct {
-	// Again were denied by a limit that has credits again: they should retry.
+	// Again were denied, and should retry: their turn has come, or the leader has changed.
 	Again []lease.SessionID
-	// Wanted hold slots that others wait for: they should return their idle ones.
+	// Wanted hold slots or spare credits that others need: they should return the idle ones.
 	Wanted []lease.SessionID
 }
 
@@ -28,23 +31,22 @@ type Notice struct {
 type Reply struct {
 	Session  lease.SessionID
 	Seq      uint64
-	Revision uint64 // of the request
+	Revision uint64 // under which the request was decided
 	// Denied means that Limit had fewer credits than Need. Served means that the session was granted
 	// credits. If neither is set, it requested none.
 	Denied, Served bool
 	Limit          int
 	Need           budget.Credits
+	// NoWait means that the client has said that it does not wait for credits.
+	NoWait bool
+	// Spare has one bit for each limit of which the session was granted spare credits.
+	Spare uint64
 }
 
 // Listen registers a client. Notify is called from any goroutine and must not block. The caller
 // closes the listener.
 func (w *Waitlist) Listen(notify func(Notice)) *Listener {
-	l := &Listener{list: w, notify: notify, waiters: map[lease.SessionID]*waiter{},
-		slotHolders: map[lease.SessionID]struct{}{}}
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.listeners[l] = struct{}{}
-	return l
+	return &Listener{list: w, notify: notify, waiters: map[lease.SessionID]*waiter{}}
 }
 
 // Close unregisters the client and removes its sessions from their queues.
@@ -52,7 +54,7 @@ func (l *Listener) Close() {
 	w := l.list
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	delete(w.listeners, l)
+	l.closed = true
 	for _, r := range l.waiters {
 		w.removeLocked(r)
 	}
@@ -61,102 +63,81 @@ func (l *Listener) Close() {
 // Answered records responses to the client's sessions. Call it after they were sent, so that no
 // notice overtakes the denial that it refers to.
 func (l *Listener) Answered(replies []Reply) {
-	w, out := l.list, outbox{}
-	defer out.send()
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	view := w.state.RLock()
-	defer w.state.RUnlock()
+	tx := l.list.begin()
+	defer tx.end()
 	for i := range replies {
-		r := &replies[i]
-		session, exists := view.Session(r.Session)
-		if r.Served || !exists {
-			w.removeLocked(l.waiters[r.Session])
+		reply := &replies[i]
+		if !l.list.leading {
+			tx.relay(reply)
 		}
-		if len(session.SlotLimits) > 0 {
-			l.slotHolders[r.Session] = struct{}{}
-			if w.contendedLocked(view, r.Session, session.SlotLimits) {
-				out.to(l).Wanted = append(out.to(l).Wanted, r.Session)
-			}
-		} else {
-			delete(l.slotHolders, r.Session)
+		if r := l.list.waiters[reply.Session]; r != nil && reply.Seq >= r.seq {
+			tx.attach(r, l, reply.Seq)
 		}
-		if exists && r.Denied {
-			l.deniedLocked(view, session, r, out)
-		}
+		tx.registerHolder(l, reply)
 	}
 }
 
-// deniedLocked queues a denied session. One that already waits at the account keeps its position.
-func (l *Listener) deniedLocked(view View, session Session, r *Reply, out outbox) {
-	w := l.list
-	limit, ok := view.Limit(r.Session, r.Revision, r.Limit)
-	if !ok {
-		return // the client learns from its watch that the budget has changed
+// attach records that a waiter has received a response through a listener.
+func (tx *Tx) attach(r *waiter, l *Listener, seq uint64) {
+	if l.closed {
+		tx.list.removeLocked(r)
+		return
 	}
-	account, _ := view.Account(r.Session, limit)
-	queued := l.waiters[r.Session]
-	if queued != nil && queued.queue.account != account.ID {
-		w.removeLocked(queued)
-		queued = nil
-	}
-	if queued == nil {
-		if w.waiters >= MaxWaiting {
-			return
+	if r.listener != l {
+		if r.listener != nil {
+			delete(r.listener.waiters, r.session)
 		}
-		queued = w.enqueueLocked(l, r.Session, account.ID)
-		if account.Limit.Concurrent() && queued.queue.waiters.Len() == 1 {
-			w.notifyHoldersLocked(view, account.ID, r.Session, out)
+		r.listener, l.waiters[r.session] = l, r
+		for _, e := range r.entries { // its lead has changed
+			tx.list.touchLocked(e.queue)
 		}
 	}
-	queued.need, queued.notified, queued.returns = max(1, r.Need), 0, queued.queue.returns
-	// Credits may have been returned since the denial; Freed reports the returns that this node has
-	// not applied yet. A shared account may withhold the credits for other tenants, so a notified
-	// session could be denied again, and notified again, without delay.
-	if freed, ok := w.freedAt[account.ID]; ok && !account.Shared && session.Seq == r.Seq &&
-		freed >= session.DecidedAt {
-		w.freedLocked(queued.queue)
-	}
+	r.answered = max(r.answered, seq)
+	tx.notify(r)
 }
 
-// contendedLocked reports whether other sessions wait for slots that a session holds.
-func (w *Waitlist) contendedLocked(view View, id lease.SessionID, limits []uint64) bool {
-	return slices.ContainsFunc(limits, func(limit uint64) bool {
-		account, _ := view.Account(id, limit)
-		q := w.queues[account.ID]
-		return q != nil && (q.waiters.Len() > 1 || q.waiters.Front().Value.(*waiter).session != id)
-	})
+// relay updates the queues for a request that another node has decided.
+func (tx *Tx) relay(reply *Reply) {
+	w, id := tx.list, reply.Session
+	var accounts []Account
+	if reply.Denied {
+		accounts = tx.view.Accounts(id, reply.Revision)
+	}
+	denied := reply.Limit >= 0 && reply.Limit < len(accounts)
+	if denied {
+		tx.recall(accounts[reply.Limit].ID, id)
+	}
+	if reply.Served || reply.NoWait {
+		w.removeLocked(w.waiters[id])
+	}
+	if !denied || reply.NoWait {
+		return
+	}
+	repeated := w.waiters[id] != nil
+	if repeated && w.waiters[id].seq >= reply.Seq {
+		return
+	}
+	r := w.waiterLocked(position{tx.now, id})
+	if r == nil {
+		return
+	}
+	w.leaveAllLocked(r)
+	need := max(1, reply.Need)
+	r.demands = []demand{{accounts[reply.Limit], reply.Limit, need, need}}
+	r.seq, r.denied, r.implicit, r.deadline = reply.Seq, reply.Limit, true, never
+	// The leader may keep the credits for its own waiters, or for other tenants. So after one attempt
+	// the session waits for a return, and is not notified and denied in a loop.
+	if repeated || accounts[reply.Limit].Shared {
+		r.notBefore = never
+	}
+	tx.place(r)
 }
 
-// notifyHoldersLocked tells the other sessions that hold slots of an account that one is waiting.
-func (w *Waitlist) notifyHoldersLocked(
-	view View, wanted AccountID, waiting lease.SessionID, out outbox,
-) {
-	for l := range w.listeners {
-		for id := range l.slotHolders {
-			session, _ := view.Session(id)
-			if id == waiting || !slices.Contains(session.SlotLimits, wanted.Limit) {
-				continue
-			}
-			if account, _ := view.Account(id, wanted.Limit); account.ID == wanted {
-				out.to(l).Wanted = append(out.to(l).Wanted, id)
-			}
-		}
+// observe records the time from a notice to the client's request.
+func (l *Listener) observe(trip time.Duration) {
+	trip = min(trip, maxRoundTrip)
+	if !l.measured {
+		l.trips[0], l.measured = trip, true
 	}
-}
-
-// outbox collects notices, which are sent after all locks are released.
-type outbox map[*Listener]*Notice
-
-func (o outbox) to(l *Listener) *Notice {
-	if o[l] == nil {
-		o[l] = &Notice{}
-	}
-	return o[l]
-}
-
-func (o outbox) send() {
-	for l, notice := range o {
-		l.notify(*notice)
-	}
+	l.trips = [2]time.Duration{trip, l.trips[0]}
 }

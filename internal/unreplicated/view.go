@@ -1,9 +1,9 @@
 // Package unreplicated holds the state that a node keeps beside the replicated state machine:
-// watches on budgets, the wait list of denied sessions, and recent digests.
+// watches on budgets, the queues of denied sessions, and recent digests.
 //
-// This state differs between nodes and is lost in a restart. It only produces hints, so safety does
-// not depend on it: the package grants nothing, and reads the replicated state only through View.
-// Package fsm implements View, and reports changes after it has applied each log entry.
+// This state differs between nodes and is lost in a restart. Safety does not depend on it: the
+// package grants nothing, and reads the replicated state only through View. Package fsm implements
+// View, and reports changes after it has applied each log entry.
 package unreplicated
 
 import (
@@ -18,31 +18,28 @@ type State interface {
 	RUnlock()
 }
 
-// View is read-only access to the replicated state. A false result means that the session or the
-// limit does not exist.
+// View is read-only access to the replicated state. No instant that is passed to it is before Now.
 type View interface {
-	// Now returns cluster time.
+	// Now returns the cluster time of the last log entry.
 	Now() budget.Instant
+	// Epoch returns the open epoch.
+	Epoch() uint64
 	// Revision returns the latest revision of a budget and its ancestors, or 0 if it does not exist.
 	Revision(name string) uint64
-	// Session describes a session.
-	Session(id lease.SessionID) (Session, bool)
-	// Limit returns the serial number of the limit with an index in a session's requests. It also
-	// returns false if the session's budget no longer has that revision.
-	Limit(id lease.SessionID, revision uint64, index int) (serial uint64, ok bool)
-	// Account returns a session's account in a limit that the session has used.
-	Account(id lease.SessionID, limit uint64) (Account, bool)
-	// Available returns the credits that an account can grant now; 0 if its limit was removed.
-	Available(AccountID) budget.Credits
-}
-
-// Session describes a session.
-type Session struct {
-	// Seq is the number of the last request that was decided, and DecidedAt the time of the decision.
-	Seq       uint64
-	DecidedAt budget.Instant
-	// SlotLimits has the serial numbers of the limits of which the session holds slots.
-	SlotLimits []uint64
+	// Accounts returns a session's accounts, indexed like lease.Ask.Limit. It returns nil if the
+	// session does not exist or the revision is outdated.
+	Accounts(id lease.SessionID, revision uint64) []Account
+	// KeyAccounts returns the accounts of a key without session, or nil if it has none.
+	KeyAccounts(*lease.Open) []Account
+	// Slots returns the accounts of which a session holds slots, and whether the session exists.
+	Slots(id lease.SessionID) ([]AccountID, bool)
+	// Limit returns the limit in force for an account, or false if it was removed.
+	Limit(AccountID) (budget.Limit, bool)
+	// Left returns what an account can grant at t, if nothing is granted or returned until then.
+	Left(id AccountID, t budget.Instant) budget.Credits
+	// ReadyAt returns the first instant from t on at which Left is at least need, or at least the
+	// limit's bound if that is less. For slots it is an estimate.
+	ReadyAt(id AccountID, need budget.Credits, t budget.Instant) budget.Instant
 }
 
 // AccountID identifies an account.
@@ -51,11 +48,22 @@ type AccountID struct {
 	Key   string
 }
 
-// Account describes an account.
+// Account describes an account as one session uses it.
 type Account struct {
-	ID     AccountID
-	Limit  budget.Limit
-	Shared bool // tenants share the credits, so some may be withheld from a session
+	ID    AccountID
+	Limit budget.Limit
+	// Level is 0 for a limit of the session's own budget, 1 for one of its parent, and so on.
+	Level int
+	// Shared says that the state machine divides the credits among tenants and priorities. Only
+	// sessions of the same Class compete in FIFO order then. Class is zero for other accounts.
+	Shared bool
+	Class  Class
+}
+
+// Class is the tenant and the priority of a session in a shared account.
+type Class struct {
+	Tenant   string
+	Priority budget.Priority
 }
 
 // signal sends on a channel of size 1, unless a signal is already pending.

@@ -1,44 +1,40 @@
 package unreplicated
 
 import (
-	"sync"
-
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/lease"
 )
 
-// fakeState is a replicated state in which all sessions use one account.
+// fakeState is a replicated state in which all sessions use one account of slots. Package fsm tests
+// the queues against the real state machine.
 type fakeState struct {
-	mu        sync.RWMutex
-	now       budget.Instant
-	limit     budget.Limit
-	shared    bool
-	available budget.Credits
-	sessions  map[lease.SessionID]Session
+	left      budget.Credits
+	holding   map[lease.SessionID]bool
 	revisions map[string]uint64
 }
 
-var onlyAccount = AccountID{Limit: 1}
+var onlyAccount = Account{ID: AccountID{Limit: 1},
+	Limit: budget.Limit{Kind: budget.KindSlots, Amount: 10, Per: budget.MaxPer}}
 
-func (s *fakeState) RLock() View {
-	s.mu.RLock()
-	return s
+func (s *fakeState) RLock() View                 { return s }
+func (s *fakeState) RUnlock()                    {}
+func (s *fakeState) Now() budget.Instant         { return 1 }
+func (s *fakeState) Epoch() uint64               { return 1 }
+func (s *fakeState) Revision(name string) uint64 { return s.revisions[name] }
+
+func (s *fakeState) Accounts(lease.SessionID, uint64) []Account { return []Account{onlyAccount} }
+func (s *fakeState) KeyAccounts(*lease.Open) []Account          { return []Account{onlyAccount} }
+func (s *fakeState) Limit(AccountID) (budget.Limit, bool)       { return onlyAccount.Limit, true }
+
+func (s *fakeState) Left(AccountID, budget.Instant) budget.Credits { return s.left }
+
+func (s *fakeState) ReadyAt(AccountID, budget.Credits, budget.Instant) budget.Instant {
+	return never
 }
 
-func (s *fakeState) RUnlock()                           { s.mu.RUnlock() }
-func (s *fakeState) Now() budget.Instant                { return s.now }
-func (s *fakeState) Revision(name string) uint64        { return s.revisions[name] }
-func (s *fakeState) Available(AccountID) budget.Credits { return s.available }
-
-func (s *fakeState) Session(id lease.SessionID) (Session, bool) {
-	session, ok := s.sessions[id]
-	return session, ok
-}
-
-func (s *fakeState) Limit(lease.SessionID, uint64, int) (uint64, bool) {
-	return onlyAccount.Limit, true
-}
-
-func (s *fakeState) Account(lease.SessionID, uint64) (Account, bool) {
-	return Account{onlyAccount, s.limit, s.shared}, true
+func (s *fakeState) Slots(id lease.SessionID) ([]AccountID, bool) {
+	if s.holding[id] {
+		return []AccountID{onlyAccount.ID}, true
+	}
+	return nil, true
 }

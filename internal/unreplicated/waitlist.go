@@ -1,99 +1,106 @@
 package unreplicated
 
 import (
-	"container/list"
-	"iter"
+	"math"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/lease"
 )
 
-// Waitlist queues the denied sessions of the clients that are connected to this node, in one FIFO
-// queue per account. When credits are returned, it notifies as many sessions as the credits can
-// serve, oldest first. That only reduces latency: a session that is not notified retries anyway.
+// Waitlist queues denied sessions, in one FIFO queue per account. A request passes it in four
+// steps:
 //
-// The server opens a Listener for each client, passes it the responses to the client's sessions,
-// and calls Dispatch when Changed is signalled.
+//  1. Screen tells the leader what is reserved for earlier waiters, before it proposes the request.
+//  2. Record queues the session if it was denied and waits, or removes it from the queues.
+//  3. Listener.Answered reports that the response was sent, so notices may follow it.
+//  4. Dispatch offers credits to the oldest waiters, and notifies them to repeat their requests.
+//
+// A follower performs the last two steps only, for the clients whose requests it forwards. Its
+// waiters reserve nothing. The queues are emptied when the leader changes: the waiters are
+// notified, and regain their positions from lease.Request.Waited.
+//
+// A Waitlist is safe for concurrent use.
 type Waitlist struct {
 	state   State
+	clock   Clock
 	changed chan struct{} // size 1: signals are coalesced
 
+	// These let requests and log entries skip mu while nobody waits.
+	waiting  atomic.Int64 // len(waiters)
+	spares   atomic.Int64 // the holders of spare credits
+	recently recentDenials
+
 	// mu guards the fields below and every Listener. It is taken before the state's lock.
-	mu        sync.Mutex
-	listeners map[*Listener]struct{}
-	queues    map[AccountID]*queue // none is empty
-	pending   map[*queue]struct{}  // the queues that Dispatch has to examine
-	waiters   int                  // in all queues
-	// freedAt has the time of the last return to each account, for at most maxFreedAt accounts.
-	freedAt map[AccountID]budget.Instant
+	mu      sync.Mutex
+	epoch   uint64
+	leading bool
+	now     budget.Instant // never goes back within an epoch
+	anchor  anchor
+	waiters map[lease.SessionID]*waiter
+	queues  map[AccountID]*queue // none is empty
+	timers  timers               // all queues
+	holders holders
+	// demoted has the earliest arrival time of the sessions that reserved credits and did not claim
+	// them, for at most maxDemoted sessions.
+	demoted map[lease.SessionID]budget.Instant
+}
+
+// Clock returns the leader's cluster time and its open epoch. The epoch is 0 on a node that does
+// not lead.
+type Clock func() (now budget.Instant, epoch uint64)
+
+// anchor relates cluster time to the argument of Dispatch, on a node without a cluster clock.
+type anchor struct {
+	cluster budget.Instant
+	local   time.Duration
 }
 
 const (
 	// MaxWaiting bounds the waiters of one node. Further sessions retry on their own timers.
 	MaxWaiting = 100_000
-	// maxFreedAt bounds the memory for sessions that were denied just before credits were returned.
-	maxFreedAt = 1024
-	// maxQueues and maxScanned bound one call of Dispatch, which delays log entries: the queues that
-	// it examines, and the waiters in each.
-	maxQueues, maxScanned = 64, 1024
-	// retryTimeout is how long a notified session has to retry before others are notified in its
-	// place. It is several round trips, even between continents.
-	retryTimeout = 100 * time.Millisecond
-	// overbooking multiplies the number of notified sessions after each round with a timeout, so a
-	// thousand sessions that have given up are skipped in half a second.
-	overbooking = 4
-	// maxAvailable caps the credits that are counted, so that no product overflows.
-	maxAvailable budget.Credits = 1 << 40
+	// maxDemoted bounds Waitlist.demoted, which is cleared when it is full.
+	maxDemoted = 4096
+
+	never = budget.Instant(math.MaxInt64)
 )
-
-// queue has the waiters of one account.
-type queue struct {
-	account AccountID
-	waiters list.List      // of *waiter, oldest first
-	returns uint64         // counts the times that credits were returned
-	factor  budget.Credits // multiplies the credits that are offered: see overbooking
-}
-
-// waiter is a denied session in a queue.
-type waiter struct {
-	session  lease.SessionID
-	listener *Listener
-	queue    *queue
-	element  *list.Element
-	need     budget.Credits
-	returns  uint64        // queue.returns at its last denial
-	notified time.Duration // when it was told to retry; 0: not since its last denial
-}
 
 // NewWaitlist returns an empty wait list.
 func NewWaitlist(state State) *Waitlist {
 	return &Waitlist{state: state, changed: make(chan struct{}, 1),
-		listeners: map[*Listener]struct{}{}, queues: map[AccountID]*queue{},
-		pending: map[*queue]struct{}{}, freedAt: map[AccountID]budget.Instant{}}
+		clock:   func() (budget.Instant, uint64) { return 0, 0 },
+		waiters: map[lease.SessionID]*waiter{}, queues: map[AccountID]*queue{},
+		holders: holders{byAccount: map[AccountID]map[lease.SessionID]holder{}},
+		demoted: map[lease.SessionID]budget.Instant{}}
 }
 
-// Freed reports that credits were returned to some accounts at cluster time t.
-func (w *Waitlist) Freed(t budget.Instant, accounts []AccountID) {
-	if len(accounts) == 0 {
+// SetClock sets the cluster clock. Call it before any other method. A wait list without a clock
+// behaves like that of a follower.
+func (w *Waitlist) SetClock(clock Clock) { w.clock = clock }
+
+// Changed returns a channel that is signalled when Dispatch has work to do.
+func (w *Waitlist) Changed() <-chan struct{} { return w.changed }
+
+// Wake signals Changed. Call it when the leader has changed or the clock has jumped.
+func (w *Waitlist) Wake() { signal(w.changed) }
+
+// Freed reports that credits were returned to some accounts, or stop counting earlier.
+func (w *Waitlist) Freed(accounts []AccountID) {
+	if len(accounts) == 0 || w.waiting.Load() == 0 {
 		return
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if len(w.listeners) == 0 {
-		return
-	}
-	if len(w.freedAt)+len(accounts) > maxFreedAt {
-		clear(w.freedAt)
-	}
-	for _, account := range accounts[:min(len(accounts), maxFreedAt)] {
-		w.freedAt[account] = t
-		w.freedLocked(w.queues[account])
+	for _, account := range accounts {
+		if q := w.queues[account]; q != nil {
+			w.freedLocked(q)
+		}
 	}
 }
 
-// FreedAll reports that credits may have been returned to any account.
+// FreedAll reports that any account may have more credits.
 func (w *Waitlist) FreedAll() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -103,114 +110,88 @@ func (w *Waitlist) FreedAll() {
 }
 
 func (w *Waitlist) freedLocked(q *queue) {
-	if q == nil {
-		return
+	q.batchUntil = 0
+	for _, e := range q.front() {
+		e.waiter.notBefore = 0
 	}
-	q.returns++
-	w.pending[q] = struct{}{}
-	signal(w.changed)
+	w.touchLocked(q)
 }
 
-// Changed returns a channel that is signalled when Dispatch has work to do.
-func (w *Waitlist) Changed() <-chan struct{} { return w.changed }
-
-// Dispatch notifies the sessions that should retry. Now is the time since any fixed instant.
-// Dispatch returns the delay until its next call, or 0 if that can wait for Changed.
-func (w *Waitlist) Dispatch(now time.Duration) (delay time.Duration) {
-	now++ // 0 means never
-	out := outbox{}
-	defer out.send()
+// Closed removes a session that has ended from its queues.
+func (w *Waitlist) Closed(id lease.SessionID) {
+	if w.waiting.Load() == 0 {
+		return
+	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	view := w.state.RLock()
-	defer w.state.RUnlock()
-	examined := 0
-	for q := range w.pending { // in any order, since accounts are independent
-		if examined++; examined > maxQueues {
-			return time.Nanosecond
-		}
-		if w.offerLocked(view, q, now, out) {
-			delay = retryTimeout
-		} else {
-			q.factor = 1
-			delete(w.pending, q)
-		}
-	}
-	return delay
+	w.removeLocked(w.waiters[id])
 }
 
-// offerLocked notifies the waiters that the available credits can serve, and removes those that
-// have ended or timed out. It reports whether any retries are outstanding.
-func (w *Waitlist) offerLocked(
-	view View, q *queue, now time.Duration, out outbox,
-) (outstanding bool) {
-	available := min(view.Available(q.account), maxAvailable)
-	unclaimed, timedOut := available*q.factor, false
-	for r := range q.front() {
-		switch _, exists := view.Session(r.session); {
-		case !exists:
-			w.removeLocked(r)
-		case r.notified > 0 && now-r.notified >= retryTimeout:
-			w.removeLocked(r)
-			timedOut = true
-		case r.notified > 0:
-			unclaimed -= r.need
-			outstanding = true
-		}
-	}
-	if available == 0 {
-		return outstanding
-	}
-	if timedOut {
-		unclaimed += available * q.factor * (overbooking - 1)
-		q.factor = min(q.factor*overbooking, maxScanned)
-	}
-	for r := range q.front() {
-		if r.notified == 0 && r.returns < q.returns && r.need <= min(available, unclaimed) {
-			r.notified, outstanding = now, true
-			unclaimed -= r.need
-			out.to(r.listener).Again = append(out.to(r.listener).Again, r.session)
-		}
-	}
-	return outstanding
+// Tx is a Waitlist and the replicated state, while both are locked.
+type Tx struct {
+	list *Waitlist
+	view View
+	now  budget.Instant
+	out  outbox
 }
 
-// front yields the first maxScanned waiters. The caller may remove the one that it is given.
-func (q *queue) front() iter.Seq[*waiter] {
-	return func(yield func(*waiter) bool) {
-		for n, next := 0, q.waiters.Front(); n < maxScanned && next != nil; n++ {
-			r := next.Value.(*waiter)
-			if next = next.Next(); !yield(r) {
-				return
-			}
+// begin locks the wait list and the state, and reads the clock. The caller calls end.
+func (w *Waitlist) begin() Tx {
+	now, epoch := w.clock()
+	w.mu.Lock()
+	tx := Tx{list: w, view: w.state.RLock()}
+	if leading := epoch != 0 && epoch == tx.view.Epoch(); leading != w.leading ||
+		tx.view.Epoch() != w.epoch {
+		w.epoch, w.leading, w.now = tx.view.Epoch(), leading, 0
+		clear(w.demoted)
+		for _, r := range w.waiters {
+			tx.dismiss(r)
 		}
+	}
+	if w.leading {
+		w.now = max(w.now, now)
+	}
+	w.now = max(w.now, tx.view.Now())
+	tx.now = w.now
+	return tx
+}
+
+// end releases the locks, and then sends the notices.
+func (tx *Tx) end() {
+	tx.list.state.RUnlock()
+	tx.list.mu.Unlock()
+	for l, notice := range tx.out {
+		l.notify(*notice)
 	}
 }
 
-// enqueueLocked appends a session to an account's queue.
-func (w *Waitlist) enqueueLocked(l *Listener, id lease.SessionID, account AccountID) *waiter {
-	q := w.queues[account]
-	if q == nil {
-		q = &queue{account: account, factor: 1}
-		w.queues[account] = q
+// dismiss removes a waiter and tells it to ask again.
+func (tx *Tx) dismiss(r *waiter) {
+	if r.listener != nil {
+		notice := tx.noticeTo(r.listener)
+		notice.Again = append(notice.Again, r.session)
 	}
-	r := &waiter{session: id, listener: l, queue: q}
-	r.element = q.waiters.PushBack(r)
-	l.waiters[id] = r
-	w.waiters++
-	return r
+	tx.list.removeLocked(r)
 }
 
-// removeLocked takes a waiter out of its queue. It does nothing with nil.
-func (w *Waitlist) removeLocked(r *waiter) {
-	if r == nil {
-		return
+// demote moves a session behind those that wait now, whatever waiting time it reports later. So a
+// client cannot block an account by reserving credits that it never claims.
+func (tx *Tx) demote(id lease.SessionID) {
+	if len(tx.list.demoted) >= maxDemoted {
+		clear(tx.list.demoted)
 	}
-	delete(r.listener.waiters, r.session)
-	r.queue.waiters.Remove(r.element)
-	w.waiters--
-	if r.queue.waiters.Len() == 0 {
-		delete(w.queues, r.queue.account)
-		delete(w.pending, r.queue)
+	tx.list.demoted[id] = tx.now
+}
+
+// outbox collects the notices of a Tx.
+type outbox map[*Listener]*Notice
+
+func (tx *Tx) noticeTo(l *Listener) *Notice {
+	if tx.out == nil {
+		tx.out = outbox{}
 	}
+	if tx.out[l] == nil {
+		tx.out[l] = &Notice{}
+	}
+	return tx.out[l]
 }

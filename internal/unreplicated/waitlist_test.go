@@ -20,120 +20,91 @@ type waitTest struct {
 
 func newWaitTest(t *testing.T) *waitTest {
 	w := &waitTest{t: t}
-	w.limit.Kind, w.sessions = budget.KindWindow, map[lease.SessionID]Session{}
 	w.list = NewWaitlist(&w.fakeState)
 	w.client = w.list.Listen(func(n Notice) { w.retry = append(w.retry, n.Again...) })
 	return w
 }
 
-// decide grants or denies n credits to a session.
-func (w *waitTest) decide(id lease.SessionID, n budget.Credits) []Reply {
-	w.now++
-	w.sessions[id] = Session{Seq: w.sessions[id].Seq + 1, DecidedAt: w.now}
-	served := n <= w.available
-	if served {
-		w.available -= n
-	}
-	return []Reply{{Session: id, Seq: w.sessions[id].Seq, Denied: !served, Served: served, Need: n}}
-}
+func (w *waitTest) lead() { w.list.SetClock(func() (budget.Instant, uint64) { return 1, 1 }) }
 
-// request decides a request and reports the response to the listener.
-func (w *waitTest) request(id lease.SessionID, n budget.Credits) {
-	w.client.Answered(w.decide(id, n))
+// deny records the leader's denial of a request that waits.
+func (w *waitTest) deny(id lease.SessionID, seq uint64) {
+	r := &lease.Request{Session: id, Seq: seq, Wait: time.Minute,
+		Asks: []lease.Ask{{Need: 1, Want: 1, TTL: 1}}}
+	w.list.Record(r, &lease.Answer{Outcome: lease.Denied, Denial: &lease.Denial{}}, true)
 }
 
 func (w *waitTest) free(n budget.Credits) {
-	w.now++
-	w.available += n
-	w.list.Freed(w.now, []AccountID{onlyAccount})
+	w.left += n
+	w.list.Freed([]AccountID{onlyAccount.ID})
 }
 
-// dispatch checks which sessions are notified at a time.
-func (w *waitTest) dispatch(now time.Duration, want ...lease.SessionID) (delay time.Duration) {
+// dispatch checks which sessions were notified since the last call.
+func (w *waitTest) dispatch(want ...lease.SessionID) {
 	w.t.Helper()
+	if w.list.Dispatch(0); !slices.Equal(w.retry, want) {
+		w.t.Fatalf("sessions %v were notified, want %v", w.retry, want)
+	}
 	w.retry = nil
-	delay = w.list.Dispatch(now)
-	if !slices.Equal(w.retry, want) {
-		w.t.Fatalf("at %v, sessions %v were notified, want %v", now, w.retry, want)
-	}
-	return delay
 }
 
-// The oldest waiters are notified first, and only as many as the credits can serve. A session that
-// is denied again keeps its position, and is not notified twice of the same credits.
-func TestWaitersAreNotifiedInOrder(t *testing.T) {
+// Credits may be returned between a denial and its delivery. The notice must not overtake it.
+func TestNoticesFollowTheDenial(t *testing.T) {
 	w := newWaitTest(t)
-	w.request(2, 8)
-	w.request(3, 2)
-	w.request(4, 1)
-	w.request(5, 2)
-	if delay := w.dispatch(0); delay != 0 {
-		t.Errorf("got a delay of %v before any credits were returned, want 0", delay)
-	}
-	w.free(4)
-	w.dispatch(0, 3, 4) // 2 needs too much, and too little remains for 5
-	w.request(4, 1)
-	w.request(3, 4) // it needs more now, and 3 are available
-	w.dispatch(time.Millisecond, 5)
-	w.request(5, 2)
-	w.dispatch(time.Millisecond)
-	w.free(6)
-	w.dispatch(2*time.Millisecond, 3)
-}
-
-// Credits may be returned between a denial and the call of Answered.
-func TestReturnBeforeTheDenialIsReported(t *testing.T) {
-	w := newWaitTest(t)
-	denied := w.decide(2, 1)
-	w.free(10)
-	w.dispatch(0)
-	w.client.Answered(denied)
-	w.dispatch(0, 2)
-	w.request(2, 10)
-	w.request(3, 1) // denied after the last return
-	w.dispatch(0)
-	denied = w.decide(3, 1)
-	w.shared = true // the credits may be withheld for other tenants
-	w.free(10)
-	w.client.Answered(denied)
-	w.dispatch(0)
+	w.lead()
+	w.deny(2, 1)
 	w.free(1)
-	w.dispatch(0, 3)
+	w.dispatch()
+	w.client.Answered([]Reply{{Session: 2, Seq: 1, Denied: true}})
+	w.dispatch(2)
 }
 
-// Sessions that do not retry delay the others only briefly, however many they are.
-func TestUnresponsiveWaitersAreSkipped(t *testing.T) {
-	const last = 301
+// A follower notifies its clients of returned credits. It does not know the leader's waiters, so it
+// must not notify a session again and again of credits that are reserved for them.
+func TestFollowersNotifyOfReturns(t *testing.T) {
 	w := newWaitTest(t)
-	for id := range lease.SessionID(last) {
-		w.request(id+1, 10)
-	}
-	w.free(10)
-	now := time.Duration(0)
-	for !slices.Contains(w.retry, last) {
-		delay := w.list.Dispatch(now)
-		if delay == 0 || now > 500*time.Millisecond {
-			t.Fatalf("after %v, %d sessions were notified, but not the last one", now, len(w.retry))
-		}
-		now += delay
-	}
-	w.request(last, 10)
-	if w.dispatch(now+retryTimeout) != 0 || len(w.list.queues) > 0 {
-		t.Errorf("%d queues are left", len(w.list.queues))
-	}
+	w.client.Answered([]Reply{{Session: 2, Seq: 1, Denied: true, Need: 8},
+		{Session: 3, Seq: 1, Denied: true, Need: 2}, {Session: 4, Seq: 1, Denied: true, NoWait: true},
+		{Session: 5, Seq: 1, Denied: true, Need: 2}})
+	w.dispatch()
+	w.free(3)
+	w.dispatch(3) // 2 needs too much, and too little remains for 5
+	w.client.Answered([]Reply{{Session: 3, Seq: 2, Denied: true, Need: 2}})
+	w.dispatch(5)
+	w.client.Answered([]Reply{{Session: 5, Seq: 2, Served: true}})
+	w.dispatch()
+	w.free(1)
+	w.dispatch(3)
 }
 
-func TestEndedSessionsAndClientsLeaveTheQueue(t *testing.T) {
+func TestClosedClientsLeaveNothingBehind(t *testing.T) {
 	w := newWaitTest(t)
-	w.request(2, 1)
-	w.request(3, 1)
-	delete(w.sessions, 2)
-	w.free(10)
-	w.dispatch(0, 3)
+	w.client.Answered([]Reply{{Session: 2, Seq: 1, Denied: true}, {Session: 3, Seq: 1, Denied: true}})
 	w.client.Close()
-	if l := w.list; len(l.queues)+len(l.pending)+len(l.listeners)+l.waiters > 0 {
-		t.Errorf("the wait list is not empty: %+v", l)
+	w.client.Answered([]Reply{{Session: 4, Seq: 1, Denied: true}})
+	if l := w.list; len(l.queues)+len(l.timers)+len(l.waiters) > 0 || l.Waiting() {
+		t.Errorf("%d queues and %d waiters are left", len(l.queues), len(l.waiters))
 	}
-	w.free(10)
-	w.dispatch(0)
+}
+
+func TestWaitersAreBounded(t *testing.T) {
+	w := newWaitTest(t)
+	replies := make([]Reply, MaxWaiting+10)
+	for i := range replies {
+		replies[i] = Reply{Session: lease.SessionID(i + 1), Seq: 1, Denied: true}
+	}
+	if w.client.Answered(replies); len(w.list.waiters) != MaxWaiting {
+		t.Errorf("got %d waiters, want %d", len(w.list.waiters), MaxWaiting)
+	}
+}
+
+func TestFormerHoldersAreForgotten(t *testing.T) {
+	w := newWaitTest(t)
+	for id := range lease.SessionID(4 * minSweep) {
+		w.holding = map[lease.SessionID]bool{id + 1: true}
+		w.client.Answered([]Reply{{Session: id + 1, Seq: 1, Served: true}})
+		if n := w.list.holders.count; n < 1 || n > minSweep+1 {
+			t.Fatalf("got %d holders, want 1..%d", n, minSweep+1)
+		}
+	}
 }

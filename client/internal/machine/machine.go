@@ -28,6 +28,7 @@ type Machine struct {
 	id, endpoint string // of the node
 	born         time.Time
 	skipped      atomic.Int64 // nanoseconds that Advance has added to the process's clock
+	commands     atomic.Int64
 	fsm          *fsm.FSM
 
 	mu    sync.Mutex // held while an entry is stamped and applied, so that stamps are in order
@@ -44,6 +45,7 @@ const epoch = 1
 // New returns a machine at the latest cluster version. Cluster time starts now.
 func New(id, endpoint string) *Machine {
 	m := &Machine{id: id, endpoint: endpoint, born: time.Now(), fsm: fsm.NewFSM(nil)}
+	m.fsm.Waitlist().SetClock(func() (budget.Instant, uint64) { return m.Now(), epoch })
 	m.apply(fsm.Entry{Open: true})
 	m.Commit(fsm.Command{Upgrade: &fsm.Upgrade{Version: fsm.LatestVersion,
 		Cluster: strings.Repeat("0", fsm.ClusterIDLen)}})
@@ -61,7 +63,8 @@ func (m *Machine) Reading() lease.Reading {
 	return lease.Reading{Mono: now, Wall: m.born.UnixNano() + now}
 }
 
-// Advance moves the clock forward, and expires the overrides that are due, as a leader does.
+// Advance moves the clock forward. Like a leader, it then expires the overrides that are due, and
+// notifies the waiters whose turn has come.
 func (m *Machine) Advance(d time.Duration) {
 	m.skipped.Add(int64(d))
 	var next budget.Instant
@@ -69,10 +72,16 @@ func (m *Machine) Advance(d time.Duration) {
 	if next > 0 && next <= m.Now() {
 		m.Commit()
 	}
+	m.fsm.Waitlist().Tell(0)
+	m.fsm.Waitlist().Wake() // the server's timer runs on the process's clock
 }
+
+// Commands returns the number of commands that the machine has applied.
+func (m *Machine) Commands() int64 { return m.commands.Load() }
 
 func (m *Machine) apply(e fsm.Entry) []fsm.Result {
 	m.index++
+	m.commands.Add(int64(len(e.Commands)))
 	data, err := fsm.EncodeEntry(e)
 	if err != nil {
 		panic(err) // only this package creates entries

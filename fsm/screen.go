@@ -1,0 +1,200 @@
+package fsm
+
+import (
+	"slices"
+	"time"
+
+	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/internal/unreplicated"
+	"github.com/leased-io/leased/lease"
+)
+
+// The leader answers a command without the log if it would be denied and has no other effect. That
+// is safe whatever the leader's state is, since nothing is granted. An earlier attempt of the same
+// request may still be granted afterwards. The holder drops that answer (R9), so its credits are
+// lost like those of any answer that does not arrive.
+
+const (
+	// maxUnlogged is for how long a session's requests may bypass the log, which alone keeps the
+	// session alive.
+	maxUnlogged = SessionTTL / 5
+	// demandReports is how often in a window a denied session records its demand of a shared limit.
+	demandReports = 8
+)
+
+// Screen prepares commands for the log. It replaces each Acquire that competes with waiters by a
+// copy that respects their order. It returns nil if all commands must be proposed. Otherwise it
+// returns a result for each, whose Code is 0 if that command must be proposed. The caller has
+// checked the permissions.
+func (w *Waitlist) Screen(cmds []Command) (results []Result) {
+	if !slices.ContainsFunc(cmds, w.concerns) {
+		return nil
+	}
+	w.queues.Screen(func(tx *unreplicated.Tx, view unreplicated.View, now budget.Instant) {
+		s := view.(stateView).s
+		// An override that is due ends with the next entry.
+		current := s.version.has(featureTimedLeases) && (s.NextExpiry() == 0 || now < s.NextExpiry())
+		for i := range cmds {
+			var res Result
+			switch c := &cmds[i]; {
+			case !w.concerns(*c):
+			case c.Acquire != nil:
+				res = w.screenAcquire(tx, s, c, now)
+			default:
+				res = s.screenReserve(tx, c.Reserve, now)
+			}
+			if res.Code == 0 || !current {
+				continue
+			}
+			if results == nil {
+				results = make([]Result, len(cmds))
+			}
+			results[i] = res
+		}
+	})
+	return results
+}
+
+// concerns reports whether a command may be denied, or may compete with a waiter. It takes no lock.
+func (w *Waitlist) concerns(c Command) bool {
+	return c.Reserve != nil ||
+		c.Acquire != nil && (w.queues.Waiting() || w.queues.DeniedLately(c.Acquire))
+}
+
+// screenAcquire adjusts an Acquire to the queues, and returns its result unless it needs the log.
+func (w *Waitlist) screenAcquire(
+	tx *unreplicated.Tx, s *State, c *Command, now budget.Instant,
+) Result {
+	ss, at, ok := s.peek(c.Acquire)
+	if !ok || at.hierarchy == nil || ss.Family != nil {
+		return Result{}
+	}
+	if w.queues.Waiting() && len(c.Acquire.Asks) > 0 {
+		c.Acquire = tx.Adjust(c.Acquire, at.accounts(ss))
+	}
+	r := c.Acquire
+	if hasEffects(r) || now.Sub(ss.Touched) > maxUnlogged {
+		return Result{}
+	}
+	res := Result{Code: CodeDone} // a request without asks only leaves the queue
+	if len(r.Asks) > 0 {
+		if res = s.foresee(&at, r.Asks, now); res.Code == 0 || at.owesDemand(ss, r, &res, now) {
+			return Result{}
+		}
+	} else if r.Open != nil || !w.queues.DeniedLately(r) {
+		return Result{}
+	}
+	res.Revision, res.Balances = at.revision, s.balancesAt(&at, now)
+	if r.Open != nil {
+		res.Limits = at.overriddenLimits()
+	}
+	return res
+}
+
+// hasEffects reports whether a request changes the state even if it is denied.
+func hasEffects(r *lease.Request) bool {
+	return len(r.Returns)+len(r.Spent)+len(r.Ended) > 0 ||
+		r.Open != nil && (r.Open.Waits || len(r.Open.Close) > 0) ||
+		slices.ContainsFunc(r.Asks, func(a lease.Ask) bool { return a.Keep > 0 })
+}
+
+// owesDemand reports whether a denied request must be logged to record its demand of a shared
+// limit. A key without session has no record of its own, so it is logged if that limit denies it.
+func (at *scope) owesDemand(ss *session, r *lease.Request, res *Result, now budget.Instant) bool {
+	return slices.ContainsFunc(r.Asks, func(a lease.Ask) bool {
+		l, last := at.states[a.Limit], &ss.Decided
+		switch {
+		case l.sharing == nil:
+			return false
+		case r.Open != nil:
+			return a.Limit == res.Denial.Limit
+		}
+		return last.Result.Denial == nil || last.At < l.start() || now >= l.end() ||
+			now.Sub(last.At) > l.Span()/demandReports
+	})
+}
+
+// screenReserve returns the denial of a new reservation, or the zero Result if it needs the log.
+func (s *State) screenReserve(tx *unreplicated.Tx, c *Reserve, now budget.Instant) Result {
+	if c.Instead != nil || c.problem() != "" || s.reservations.byID[c.ID] != nil {
+		return Result{}
+	}
+	ss, at, refused := s.newSession(&c.Whom)
+	if refused.Code != 0 || at.costProblem(c) != "" {
+		return Result{}
+	}
+	asks, _ := at.asks(c.Cost)
+	accounts := at.accounts(ss)
+	for i := range asks {
+		a := &asks[i]
+		a.TTL, a.Reserved = c.TTL, tx.ReservedForLarger(&accounts[a.Limit], a.Need)
+	}
+	res := s.foresee(&at, asks, now)
+	if res.Code == 0 || accounts[res.Denial.Limit].Shared { // its demand must be recorded
+		return Result{}
+	}
+	res.Limits, res.Detail = at.only(res.Denial.Limit)
+	res.Denial.Limit = 0
+	return res
+}
+
+// foresee returns the denial that unmet would find for some asks at t, without changing the state.
+// It returns the zero Result if they may be granted, are too large, or would repay a debt. It does
+// not know what a shared limit withholds for other tenants.
+func (s *State) foresee(at *scope, asks []lease.Ask, t budget.Instant) Result {
+	var lefts [budget.MaxLimits]budget.Credits
+	short, some := false, false
+	for _, a := range asks {
+		l, key := at.limit(a.Limit)
+		in := l.forKey(key)
+		if _, owes := l.owed[key]; owes || a.Need > in.Bound() && !in.Blocked {
+			return Result{}
+		}
+		left := max(0, s.availableAt(l, key, t)-a.Reserved)
+		lefts[a.Limit], short, some = left, short || left < a.Need, some || left > 0
+	}
+	if len(asks) == 0 || some && !short {
+		return Result{}
+	}
+	res, guess, refilled := Result{Code: CodeDenied}, false, time.Duration(1)
+	for _, a := range asks {
+		if short && lefts[a.Limit] >= a.Need {
+			continue
+		}
+		l, key := at.limit(a.Limit)
+		d, reason := s.denialAt(s.limitAt(l, t), key, a, t)
+		d.Left, guess, refilled = lefts[a.Limit], guess || d.Guess, max(refilled, d.Refilled)
+		if res.Denial == nil || d.RetryAfter > res.Denial.RetryAfter {
+			res.Denial, res.Refusal = &d, Refusal{l.serial, reason}
+		}
+	}
+	if res.Denial.Guess, res.Denial.Refilled = guess, refilled; guess {
+		res.Denial.Refilled = 0
+	}
+	return res
+}
+
+// denialAt says why, and for how long, a limit that was advanced to t denies an ask.
+func (s *State) denialAt(
+	l *limit, key string, a lease.Ask, t budget.Instant,
+) (d lease.Denial, reason Reason) {
+	d.Limit = a.Limit
+	if until := l.blockedUntil(key); until > 0 {
+		d.RetryAfter, d.Guess = min(until.Sub(t), budget.MaxWait), until == never
+		return d, ReasonBlocked
+	}
+	a.Need, a.Reserved = min(l.forKey(key).Bound(), max(1, a.Need)+a.Reserved), 0
+	account := l.present(key, t)
+	d.RetryAfter = min(l.retryAt(&account, key, a, t).Sub(t), budget.MaxWait)
+	d.Guess = l.sharing != nil
+	if l.Refills() {
+		d.Refilled = min(s.readyAt(s.limits[l.serial], key, a.Need, t).Sub(t), budget.MaxWait)
+	}
+	if l.empty() {
+		return d, ReasonOpening
+	}
+	if l.Concurrent() {
+		d.RetryAfter = min(d.RetryAfter, l.Per/slotRetries)
+	}
+	return d, ReasonUsedUp
+}

@@ -1,0 +1,84 @@
+package fsm
+
+import (
+	"time"
+
+	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/internal/unreplicated"
+	"github.com/leased-io/leased/lease"
+)
+
+// Waitlist returns the sessions that wait at this replica.
+func (f *FSM) Waitlist() *Waitlist { return &f.waitlist }
+
+// Waitlist queues denied sessions in FIFO order, and tells them when to retry. It grants nothing
+// and is not replicated. A server passes each command through Screen before it proposes it, each
+// result of an Acquire through Turn or Queue, and calls Tell when Changed is signalled.
+type Waitlist struct{ queues *unreplicated.Waitlist }
+
+// SetClock sets the function that returns the leader's cluster time and its open epoch, or an epoch
+// of 0 if this node does not lead. Call it before the FSM is used. Without a clock, Screen does
+// nothing.
+func (w *Waitlist) SetClock(clock func() (now budget.Instant, epoch uint64)) {
+	w.queues.SetClock(clock)
+}
+
+// Listen registers a client. Notify is called from any goroutine and must not block. The caller
+// closes the listener.
+func (w *Waitlist) Listen(notify func(Notice)) *Listener { return w.queues.Listen(notify) }
+
+// Changed returns a channel that is signalled when Tell has work to do.
+func (w *Waitlist) Changed() <-chan struct{} { return w.queues.Changed() }
+
+// Wake signals Changed. Call it when the leader has changed or the clock has jumped.
+func (w *Waitlist) Wake() { w.queues.Wake() }
+
+// Tell notifies the sessions whose turn has come. Now is the time since any fixed instant. Tell
+// returns the delay until its next call, or 0 if that can wait for Changed.
+func (w *Waitlist) Tell(now time.Duration) time.Duration { return w.queues.Dispatch(now) }
+
+// Turn records the result of a request of a client that gets no notices, and returns the value of
+// lease.Answer.Turn.
+func (w *Waitlist) Turn(r *lease.Request, res *Result) time.Duration {
+	return w.record(r, res, false)
+}
+
+// Queue is Turn for a client that has a Listener.
+func (w *Waitlist) Queue(r *lease.Request, res *Result) time.Duration {
+	return w.record(r, res, true)
+}
+
+func (w *Waitlist) record(r *lease.Request, res *Result, stream bool) time.Duration {
+	a := lease.Answer{Denial: res.Denial, Session: res.Session, Revision: res.Revision}
+	switch res.Code {
+	case CodeDone:
+		a.Outcome = lease.Granted
+	case CodeDenied:
+		a.Outcome = lease.Denied
+	case CodeChanged, CodeTooLarge, CodeUnknownBudget:
+		a.Outcome = lease.Changed // each of them ends the wait
+	default: // the request had no effect, and may not be the session's own
+		return 0
+	}
+	return w.queues.Record(r, &a, stream)
+}
+
+// applied updates the queues after a log entry. The caller does not hold the state's lock.
+func (w *Waitlist) applied(e *Entry, results []Result, changed *effects) {
+	w.queues.Recall(changed.low)
+	if !w.queues.Waiting() {
+		return
+	}
+	w.queues.Freed(changed.freed)
+	if len(changed.revised) > 0 {
+		w.queues.FreedAll()
+	}
+	if e.Open {
+		w.queues.Wake()
+	}
+	for i := range results {
+		if c := e.Commands[i].Return; c != nil && c.Close && results[i].Code == CodeDone {
+			w.queues.Closed(c.Session)
+		}
+	}
+}
