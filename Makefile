@@ -115,7 +115,7 @@ race-integration: ## run the tests of make integration under the race detector
 	@$(RACE) GOFLAGS="$$(go env GOFLAGS) -race" $(MAKE) --no-print-directory integration
 
 # These nightly tests have a target of their own, except TestDetect, which only make mutants runs.
-OWN_TARGET := TestAbuse|TestAlerts|TestDetect|TestMutants|TestProof|TestSoak
+OWN_TARGET := TestAbuse|TestAlerts|TestDetect|TestEfficiency(OnProcesses)?|TestMutants|TestProof|TestSoak
 
 .PHONY: random
 random: seed := $(SEED)
@@ -335,6 +335,13 @@ kinds: ## simulate each kind of limit under all faults, in RUNS= runs from SEED=
 	go test ./test/jepsen-lite/kinds -count=1 -timeout 2h -v -run '^(TestSchedules|TestLogs)$$' \
 		-kinds.seed=$(seed) -kinds.runs=$(RUNS)
 
+# The test reads its settings from the environment: see docs/efficiency.md. It runs in its own
+# directory, where go test prints each line at once.
+.PHONY: efficiency
+efficiency: ## compare leased with an exact counter; CELLS= or ONLY= select, SEEDS=, REAL=1, WRITE=1
+	@go -C test/efficiency test -count=1 -timeout 3h $(if $(CPUS),-cpu $(CPUS)) \
+		$(if $(REAL),-tags $(TAGS) -run '^TestEfficiencyOnProcesses$$',-tags nightly -run '^TestEfficiency$$')
+
 .PHONY: utilisation
 utilisation: ## how much of a budget 2 to 512 limiters use under threefold overload, and how fairly
 	go test -tags $(TAGS) ./test/jepsen-lite/cluster -count=1 -timeout 1h -v \
@@ -478,6 +485,16 @@ sdks: ## call a fake LLM provider through client/llm with the SDKs of OpenAI, An
 peers: ## measure Redis, gubernator and etcd beside leased: a minute
 	go -C bench/peers test -run '^$$' -bench . -benchtime 1x -timeout 10m -v
 
+.PHONY: cold-keys
+cold-keys: ## measure first requests of new keys per second on three nodes, beside one Redis
+	go -C bench/peers test -run '^$$' -bench '^BenchmarkColdKeys$$' -benchtime 1x -timeout 10m
+
+.PHONY: million-keys
+million-keys: KEYS ?= 1000000
+million-keys: ## send KEYS= keys through 20 processes, and report the nodes' memory and sessions
+	go test ./cmd/leased/bench -run '^$$' -bench '^BenchmarkMillionKeys$$' -benchtime 1x -timeout 30m \
+		-keys $(KEYS)
+
 # Needs valgrind. It counts the same whoever else runs on the machine.
 .PHONY: bench-check
 bench-check: ## fail if a key benchmark takes a tenth more instructions or allocations than bench/baseline.tsv says
@@ -541,6 +558,7 @@ NIGHTLY_STAGES := \
 	linear \
 	kinds \
 	utilisation \
+	efficiency \
 	lockstep \
 	proof \
 	'abuse DURATION=20s' \

@@ -1,0 +1,167 @@
+package efficiency
+
+import (
+	"context"
+	"strconv"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/leased-io/leased/client"
+)
+
+// limiter has the methods that client.Limiter and client.Key share.
+type limiter interface {
+	AllowN(int64) client.Decision
+	Decide(context.Context, int64) (client.Decision, error)
+	Wait(context.Context, int64) error
+	TryReserve(context.Context, client.Cost) (*client.Reservation, error)
+	TrySlot() (*client.Slot, client.Decision)
+	DecideSlot(context.Context) (*client.Slot, client.Decision, error)
+	AcquireSlot(context.Context) (*client.Slot, error)
+}
+
+// fleet is the processes of a cell: all of them in virtual time, and one of them in real time.
+type fleet struct {
+	cell
+	budget   string
+	connect  func(...client.Option) *client.Client
+	running  map[int]*process // by number; nil values if each request has its own process
+	requests atomic.Int64     // sent to the coordinator
+}
+
+// process is one client with one limiter.
+type process struct {
+	client *client.Client
+	link   *link
+	forKey func(key int) limiter
+}
+
+// start starts the processes with the numbers from..to-1.
+func (f *fleet) start(ctx context.Context, from, to int) {
+	started := make([]*process, to-from)
+	var starting sync.WaitGroup
+	for i := range started {
+		if f.life == "" || from+i >= f.processes {
+			starting.Go(func() { started[i] = f.newProcess(ctx) })
+		}
+	}
+	starting.Wait()
+	f.running = map[int]*process{}
+	for i, p := range started {
+		f.running[from+i] = p
+	}
+}
+
+func (f *fleet) newProcess(ctx context.Context) *process {
+	p := &process{link: &link{delay: f.rtt / 2, requests: &f.requests}}
+	p.client = f.connect(p.link.option())
+	if f.keys > 0 {
+		keyed := must(p.client.Keyed(ctx, f.budget))
+		p.forKey = func(key int) limiter { return keyed.For(strconv.Itoa(key)) }
+	} else {
+		only := must(p.client.Limiter(ctx, f.budget))
+		p.forKey = func(int) limiter { return only }
+	}
+	return p
+}
+
+func (f *fleet) stop(ctx context.Context) {
+	var stopping sync.WaitGroup
+	for _, p := range f.running {
+		if p != nil {
+			stopping.Go(func() { _ = p.client.Close(ctx) }) // the measurement is over
+		}
+	}
+	stopping.Wait()
+}
+
+// play makes the requests of the running processes, and returns the outcome of each arrival and the
+// number of requests to the coordinator from zero on.
+func (f *fleet) play(ctx context.Context, all []arrival, zero time.Time) ([]outcome, int64) {
+	got := make([]outcome, len(all))
+	var calls sync.WaitGroup
+	sleepUntil(zero)
+	before := f.requests.Load()
+	for i, a := range all {
+		p, ours := f.running[a.process]
+		if !ours {
+			continue
+		}
+		sleepUntil(zero.Add(a.at))
+		if f.method == "Allow" && p != nil {
+			got[i] = f.serve(ctx, p, a, zero)
+		} else {
+			calls.Go(func() { got[i] = f.serve(ctx, p, a, zero) })
+		}
+	}
+	calls.Wait()
+	return got, f.requests.Load() - before
+}
+
+// serve makes one request. If p is nil, it starts a process for this request alone.
+func (f *fleet) serve(ctx context.Context, p *process, a arrival, zero time.Time) outcome {
+	if p == nil {
+		p = f.newProcess(ctx)
+		defer func() {
+			sleepUntil(time.Now().Add(f.hold))
+			p.link.dead.Store(f.life == "exit")
+			_ = p.client.Close(ctx) // fails if the link is dead
+		}()
+	}
+	within := ctx
+	if f.method == "Wait" {
+		var cancel context.CancelFunc
+		within, cancel = context.WithTimeout(ctx, min(f.patience, f.run-a.at))
+		defer cancel()
+	}
+	var verdict client.Verdict
+	if l := p.forKey(a.key); f.kind == "slots" {
+		verdict = f.takeSlot(within, l, a.hold)
+	} else {
+		verdict = f.spend(within, l, int64(a.cost))
+	}
+	return outcome{verdict == client.Allowed, verdict == client.Pending, time.Since(zero)}
+}
+
+func (f *fleet) spend(ctx context.Context, l limiter, n int64) client.Verdict {
+	switch f.method {
+	case "Allow":
+		return l.AllowN(n).Verdict
+	case "Decide":
+		d, _ := l.Decide(ctx, n) // an error counts as a rejection
+		return d.Verdict
+	}
+	return verdictOf(l.Wait(ctx, n))
+}
+
+func (f *fleet) takeSlot(ctx context.Context, l limiter, hold time.Duration) client.Verdict {
+	var slot *client.Slot
+	var d client.Decision
+	var err error
+	switch f.method {
+	case "Allow":
+		slot, d = l.TrySlot()
+	case "DecideSlot":
+		slot, d, _ = l.DecideSlot(ctx) // an error counts as a rejection
+	case "Wait":
+		slot, err = l.AcquireSlot(ctx)
+		d.Verdict = verdictOf(err)
+	case "Decide":
+		r, err := l.TryReserve(ctx, client.Cost{"n": 1})
+		if d.Verdict = verdictOf(err); err == nil {
+			time.AfterFunc(hold, func() { _ = r.Settle(nil) }) // fails once the limiter is closed
+		}
+	}
+	if slot != nil {
+		time.AfterFunc(hold, slot.Release)
+	}
+	return d.Verdict
+}
+
+func verdictOf(err error) client.Verdict {
+	if err != nil {
+		return client.Denied
+	}
+	return client.Allowed
+}

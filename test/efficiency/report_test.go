@@ -1,0 +1,105 @@
+package efficiency
+
+import (
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// The generated files, relative to this directory.
+const (
+	resultsFile = "results.tsv"
+	pageFile    = "../../docs/efficiency.md"
+	heatMapFile = "../../docs/images/efficiency.svg"
+)
+
+// The page's generated part lies between these lines.
+const (
+	beginMarker = "<!-- begin of the results of: make efficiency WRITE=1 -->\n"
+	endMarker   = "<!-- end of the results -->\n"
+)
+
+const (
+	resultsHeader = "# mean of %d seeds\n# cell\tserved\trequests\tcommands\tmisses\n"
+	// maxListed bounds the misses on the page.
+	maxListed = 12
+)
+
+// generate returns the contents of the generated files, by name.
+func generate(results []result, seeds int) map[string]string {
+	table := fmt.Sprintf(resultsHeader, seeds)
+	for _, r := range results {
+		row := fmt.Sprintf("%s\t%.3f\t%.3f\t%.3f\t%s", r.line, r.served, r.requests, r.commands,
+			r.misses())
+		table += strings.TrimSpace(row) + "\n"
+	}
+	before, rest, _ := strings.Cut(string(must(os.ReadFile(pageFile))), beginMarker)
+	_, after, _ := strings.Cut(rest, endMarker)
+	return map[string]string{resultsFile: table, heatMapFile: heatMap(results),
+		pageFile: before + beginMarker + summary(results, seeds) + endMarker + after}
+}
+
+// summary returns a Markdown table with a row for each class of target, and one of the misses.
+func summary(results []result, seeds int) string {
+	text := fmt.Sprintf("\nThe sweep has %d cells. Seeds per cell: %d.\n\n", len(results), seeds) +
+		"| cells | number | target | lowest served | median served | below target |\n" +
+		"| --- | ---: | ---: | ---: | ---: | ---: |\n"
+	for _, class := range []targetClass{nearClass, middleClass, farClass, allowClass, otherClass} {
+		var served []float64
+		for _, r := range results {
+			if r.class() == class {
+				served = append(served, r.served)
+			}
+		}
+		if len(served) == 0 {
+			continue
+		}
+		slices.Sort(served)
+		target := strings.Replace(fmt.Sprintf("%.2f", class.served), "0.00", "none", 1)
+		text += fmt.Sprintf("| %s | %d | %s | %.3f | %.3f | %d |\n", class.name, len(served), target,
+			served[0], served[len(served)/2],
+			count(results, func(r result) bool { return r.class() == class && r.missesServed() }))
+	}
+	text += fmt.Sprintf("\nCells above their target for commands per decision: %d.\n\n",
+		count(results, result.missesCommands))
+	misses := slices.DeleteFunc(slices.Clone(results), func(r result) bool { return r.misses() == "" })
+	if len(misses) == 0 || len(misses) > maxListed {
+		return text
+	}
+	text += "| cell | served | commands | missed target |\n| --- | ---: | ---: | --- |\n"
+	for _, r := range misses {
+		text += fmt.Sprintf("| `%s` | %.3f | %.3f | %s |\n", r.line, r.served, r.commands, r.misses())
+	}
+	return text + "\n"
+}
+
+func count(results []result, match func(result) bool) (n int) {
+	for _, r := range results {
+		if match(r) {
+			n++
+		}
+	}
+	return n
+}
+
+// TestDocsMatchResults fails if the page or the heat map shows other figures than the results file.
+func TestDocsMatchResults(t *testing.T) {
+	text := string(must(os.ReadFile(resultsFile)))
+	var seeds int
+	must(fmt.Sscanf(text, "# mean of %d seeds", &seeds))
+	var results []result
+	for line := range strings.Lines(text) {
+		if name, numbers, _ := strings.Cut(line, "\t"); line[0] != '#' {
+			r := result{cell: must(parseCell(name)), baseline: catalog().baselines[name]}
+			must(fmt.Sscan(numbers, &r.served, &r.requests, &r.commands))
+			results = append(results, r)
+		}
+	}
+	for name, want := range generate(results, seeds) {
+		if string(must(os.ReadFile(name))) != want {
+			t.Errorf("%s is stale; run: make efficiency WRITE=1", name)
+		}
+	}
+}

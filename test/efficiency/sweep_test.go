@@ -1,0 +1,91 @@
+//go:build nightly
+
+package efficiency
+
+import (
+	"cmp"
+	"fmt"
+	"os"
+	"regexp"
+	"runtime"
+	"runtime/debug"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+)
+
+// TestEfficiency is the sweep of "make efficiency". It runs one cell per CPU at a time.
+func TestEfficiency(t *testing.T) {
+	seeds, err := strconv.Atoi(cmp.Or(os.Getenv("SEEDS"), "5"))
+	if err != nil || seeds < 1 {
+		t.Fatalf("SEEDS is %q, want a positive number", os.Getenv("SEEDS"))
+	}
+	defer debug.SetGCPercent(debug.SetGCPercent(800))
+	cells := selectCells(t, catalog().cells)
+	results := make([]result, len(cells))
+	var next atomic.Int64
+	var workers sync.WaitGroup
+	for range runtime.GOMAXPROCS(0) {
+		workers.Go(func() {
+			for i := next.Add(1) - 1; i < int64(len(cells)); i = next.Add(1) - 1 {
+				t.Run(cells[i].line, func(t *testing.T) {
+					results[i] = measure(t, cells[i], seeds)
+					fmt.Println(results[i])
+				})
+			}
+		})
+	}
+	workers.Wait()
+	if t.Failed() {
+		return
+	}
+	if os.Getenv("WRITE") != "" {
+		for name, text := range generate(results, seeds) {
+			if err := os.WriteFile(name, []byte(text), 0o644); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+	reportMisses(t, results)
+}
+
+// selectCells returns the cells in CELLS, or else the given ones, as far as they match ONLY.
+func selectCells(t *testing.T, cells []cell) []cell {
+	only, err := regexp.Compile(os.Getenv("ONLY"))
+	if err != nil {
+		t.Fatalf("ONLY: %v", err)
+	}
+	if lines := os.Getenv("CELLS"); lines != "" {
+		cells = nil
+		separator := func(r rune) bool { return r == ';' || r == '\n' }
+		for line := range strings.FieldsFuncSeq(lines, separator) {
+			c, err := parseCell(line)
+			if err != nil {
+				t.Fatal(err)
+			}
+			cells = append(cells, c)
+		}
+	}
+	excluded := func(c cell) bool { return !only.MatchString(c.line) }
+	if cells = slices.DeleteFunc(slices.Clone(cells), excluded); len(cells) == 0 {
+		t.Fatalf("no cell matches ONLY=%s", only)
+	}
+	return cells
+}
+
+func reportMisses(t *testing.T, results []result) {
+	var misses []string
+	for _, r := range results {
+		if r.misses() != "" {
+			misses = append(misses,
+				fmt.Sprintf("%s: %s (%.3f, %.3f)", r.line, r.misses(), r.served, r.commands))
+		}
+	}
+	if len(misses) > 0 {
+		t.Errorf("%d of %d cells miss a target:\n%s", len(misses), len(results),
+			strings.Join(misses, "\n"))
+	}
+}

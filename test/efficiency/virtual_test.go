@@ -1,0 +1,121 @@
+package efficiency
+
+import (
+	"fmt"
+	"os"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/leased-io/leased/client/clienttest"
+)
+
+// runVirtual runs a cell once, in virtual time.
+func runVirtual(t *testing.T, c cell) (f figures) {
+	budgets, err := c.budgets("b")
+	if err != nil {
+		t.Fatal(err)
+	}
+	synctest.Test(t, func(t *testing.T) {
+		// The fleet is up before the first request, which comes with a new window.
+		zero := time.Now().Add(c.per * ((10*time.Second + c.per - 1) / c.per))
+		coordinator := clienttest.NewCoordinator(budgets...)
+		fleet, all := &fleet{cell: c, budget: "b", connect: coordinator.Client}, c.arrivals()
+		fleet.start(t.Context(), 0, c.processes+c.idle)
+		sleepUntil(zero)
+		before := coordinator.Commands()
+		got, requests := fleet.play(t.Context(), all, zero)
+		f = c.compare(all, got, 0, requests, coordinator.Commands()-before)
+		fleet.stop(t.Context())
+		coordinator.Close()
+		sleepUntil(time.Now().Add(time.Minute)) // until the slots are released and the links are empty
+	})
+	return f
+}
+
+// measure returns the mean of a cell's runs with consecutive seeds.
+func measure(t *testing.T, c cell, seeds int) result {
+	var runs []figures
+	for i := range seeds {
+		run := c
+		run.seed += i
+		runs = append(runs, runVirtual(t, run))
+	}
+	return result{c, mean(runs), catalog().baselines[c.line]}
+}
+
+// cellFile is testdata/cells.txt.
+type cellFile struct {
+	cells     []cell
+	baselines map[string]*figures // by line
+}
+
+var catalog = sync.OnceValue(func() cellFile {
+	file := cellFile{baselines: map[string]*figures{}}
+	for line := range strings.Lines(string(must(os.ReadFile("testdata/cells.txt")))) {
+		if line = strings.TrimSpace(line); line == "" || line[0] == '#' {
+			continue
+		}
+		line, was, measured := strings.Cut(line, "|")
+		c := must(parseCell(line))
+		file.cells = append(file.cells, c)
+		if measured {
+			f := &figures{}
+			must(fmt.Sscan(was, &f.served, &f.commands))
+			file.baselines[c.line] = f
+		}
+	}
+	return file
+})
+
+func TestCellFile(t *testing.T) {
+	seen := map[string]bool{}
+	for _, c := range catalog().cells {
+		if _, err := c.budgets("b"); err != nil || seen[c.line] {
+			t.Errorf("%s: listed before: %t, error: %v", c.line, seen[c.line], err)
+		}
+		seen[c.line] = true
+	}
+}
+
+func TestBadCells(t *testing.T) {
+	for line, want := range map[string]string{
+		"window 10/1s":                    "want KIND",
+		"leaky 10/1s 1 1 Allow":           `kind is "leaky"`,
+		"window 0/1s 1 1 Allow":           "must be positive",
+		"window 10/1s 1 1 DecideSlot":     `method is "DecideSlot"`,
+		"window 10/1s 1 1 Allow rtt=fast": "invalid duration",
+		"window 10/1s 1 1 Allow cost=11":  "want 1..10",
+		"window 10/1s 1 1 Allow rate=3":   `unknown option "rate"`,
+	} {
+		if _, err := parseCell(line); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: got error %v, want %q", line, err, want)
+		}
+	}
+}
+
+// TestSample judges a few cells with one seed each. They meet their targets with enough margin that
+// the order of goroutines does not matter.
+func TestSample(t *testing.T) {
+	for _, line := range []string{
+		"window 5/1m 20 1 Decide keys=50 shape=visit gap=2s",
+		"window 100/1m 50 0.5 Decide keys=4 shape=visit",
+		"window 100/1m 3 0.05 Decide keys=20 parent=200 run=2m",
+		"window 10/1s 20 0.5 Decide rtt=1ms",
+		"sliding 10/1s 20 0.5 Decide rtt=1ms",
+		"sliding 100/1m 20 3 Wait run=3m",
+		"bucket 10/1s 3 0.5 Allow rtt=1ms",
+		"bucket 10/1s 3 0.5 Decide rtt=80ms",
+		"slots 10/30s 20 0.5 Allow run=10s",
+		"slots 10/30s 20 0.3 DecideSlot run=10s",
+		"window 6000/1m 3 0.5 Decide run=1m",
+	} {
+		t.Run(line, func(t *testing.T) {
+			if r := measure(t, must(parseCell(line)), 1); r.misses() != "" {
+				t.Error(r)
+			}
+		})
+	}
+}
