@@ -73,7 +73,7 @@ func CheckCluster(
 		})
 	}
 	requests.Wait()
-	return checkReports(reports, tlsDir), nil
+	return append(checkReports(reports, tlsDir), checkLatency(ctx, c, reports)...), nil
 }
 
 func checkReports(reports []report, tlsDir string) []Check {

@@ -1,0 +1,75 @@
+package doctor
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"google.golang.org/grpc"
+
+	"github.com/leased-io/leased/client"
+	"github.com/leased-io/leased/client/admin"
+	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/internal/testcluster"
+)
+
+func withLimit(l budget.Limit) []admin.BudgetStatus {
+	l.Metric = "requests"
+	b := budget.Budget{Name: "api", Limits: []budget.Limit{l}}.Canonical()
+	return []admin.BudgetStatus{{Budget: b, Limits: []admin.LimitUsage{{Limit: b.Limits[0]}}}}
+}
+
+func TestCheckLimits(t *testing.T) {
+	const roundTrip = 80 * time.Millisecond
+	bucket := budget.Limit{Kind: budget.KindBucket, Amount: 100, Per: time.Second}
+	small := budget.Limit{Kind: budget.KindBucket, Amount: 100, Per: time.Second, Burst: 10}
+	for _, test := range []struct {
+		limit   budget.Limit
+		version int
+		fix     string
+	}{
+		{bucket, 7, ""},
+		{bucket, 6, "upgrade all nodes"},
+		{small, 7, "raise burst"},
+		{small, 6, "raise burst"},
+		{budget.Limit{Amount: 10, Per: time.Second}, 6, ""},
+		{budget.Limit{Amount: 10, Per: 100 * time.Millisecond}, 7, "raise per and amount"},
+		{budget.Limit{Kind: budget.KindSlots, Amount: 10, Per: 100 * time.Millisecond}, 7, "raise per,"},
+	} {
+		got := checkLimits(withLimit(test.limit), roundTrip, test.version)
+		if len(got) != 1 || got[0].OK != (test.fix == "") || !strings.HasPrefix(got[0].Fix, test.fix) {
+			t.Errorf("%+v at version %d: got %+v, want the fix %q", test.limit, test.version, got, test.fix)
+		}
+	}
+	got := checkLimits(slices.Repeat(withLimit(small), maxSlowLimits+5), roundTrip, 7)
+	if len(got) != maxSlowLimits+1 || !strings.Contains(got[maxSlowLimits].Text, "5 more") {
+		t.Errorf("got %+v, want %d limits and a count of the others", got, maxSlowLimits)
+	}
+}
+
+// TestDistantClient: doctor reported no problem while every lease of a limit expired in transit.
+func TestDistantClient(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		cluster := testcluster.New(t, testcluster.Config{})
+		cluster.Put(withLimit(budget.Limit{Amount: 10, Per: 100 * time.Millisecond})[0].Budget,
+			budget.Budget{Name: "users", Keyed: true,
+				Limits: []budget.Limit{{Metric: "requests", Amount: 10, Per: time.Second}}})
+		distant := client.WithDialOptions(grpc.WithChainUnaryInterceptor(func(ctx context.Context,
+			method string, req, reply any, cc *grpc.ClientConn, next grpc.UnaryInvoker,
+			opts ...grpc.CallOption,
+		) error {
+			<-time.After(80 * time.Millisecond)
+			return next(ctx, method, req, reply, cc, opts...)
+		}))
+		checks, err := CheckCluster(t.Context(), cluster.Admin(distant), cluster.Endpoints(), "")
+		checks = slices.DeleteFunc(checks, func(c Check) bool { return c.Name != "latency" })
+		const want = "limit requests/100ms/window of budget api needs a round trip of at most 50ms, " +
+			"but this machine's is 80ms"
+		if err != nil || len(checks) != 1 || checks[0].Text != want {
+			t.Errorf("got %+v, %v; want %q", checks, err, want)
+		}
+	})
+}
