@@ -12,9 +12,10 @@ import (
 
 // TestMain lets the test binary run limiters, for benchmarks that spread them over processes.
 func TestMain(m *testing.M) {
-	if len(os.Args) < 2 || os.Args[1] != "limit" {
+	children := map[string]func([]string) error{"limit": limiting, "keys": requestKeys}
+	if len(os.Args) < 2 || children[os.Args[1]] == nil {
 		goleak.VerifyTestMain(m)
-	} else if err := limiting(os.Args[2:]); err != nil {
+	} else if err := children[os.Args[1]](os.Args[2:]); err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1)
 	}
