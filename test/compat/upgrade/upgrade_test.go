@@ -33,7 +33,27 @@ const (
 	// settled is how long all nodes run the new release, one of them holding the upgrade, before it is
 	// believed that the rules stay: several times what a leader takes to ask everybody.
 	settled = 6 * time.Second
+	// mixed is how long clients of both releases share the upgraded cluster: more than a period.
+	mixed = 5 * time.Second
 )
+
+// budgets are shared by the clients of both releases. The small limits are always exhausted, so
+// leases of both releases compete for one account, and callers of both wait for it.
+var budgets = []budget.Budget{
+	{Name: "leased", Limits: limit(budget.KindWindow, 100_000)},
+	{Name: "strict", Limits: limit(budget.KindWindow, 100_000),
+		Rules: budget.Rules{Mode: budget.ModeStrict}},
+	{Name: "sliding", Limits: limit(budget.KindSliding, 200)},
+	{Name: "bucket", Limits: limit(budget.KindBucket, 200)},
+	{Name: "keyed-window", Keyed: true, Limits: limit(budget.KindWindow, 200)},
+	{Name: "keyed-sliding", Keyed: true, Limits: limit(budget.KindSliding, 100_000)},
+	{Name: "keyed-bucket", Keyed: true, Limits: limit(budget.KindBucket, 200)},
+}
+
+// limit has a period long enough that the leases of earlier releases outlast a slow round trip.
+func limit(kind budget.Kind, amount budget.Credits) []budget.Limit {
+	return []budget.Limit{{Metric: "requests", Kind: kind, Amount: amount, Per: 4 * time.Second}}
+}
 
 // TestUpgrade: three nodes of each earlier release are upgraded one by one under load, rolled back,
 // and upgraded again. While one of them holds the upgrade the cluster keeps its version, so that a
@@ -48,9 +68,7 @@ func TestUpgrade(t *testing.T) {
 
 func upgrade(t *testing.T, old, now binaries) {
 	c := newCluster(t, old.leased)
-	requests := []budget.Limit{{Metric: "requests", Amount: 100_000, Per: time.Second}}
-	c.Put(budget.Budget{Name: "leased", Limits: requests},
-		budget.Budget{Name: "strict", Limits: requests, Rules: budget.Rules{Mode: budget.ModeStrict}})
+	c.Put(budgets...)
 	version := c.status("n1").RulesVersion
 	loads := []*load{c.load(old.load, "old"), c.load(now.load, "new")}
 
@@ -78,6 +96,9 @@ func upgrade(t *testing.T, old, now binaries) {
 		})
 	})
 	c.useReservations()
+	// Clients that start now use all features of the latest version, or none of them.
+	loads = append(loads, c.load(old.load, "late-old"), c.load(now.load, "late-new"))
+	c.rulesStay(int(fsm.LatestVersion), mixed)
 	for _, l := range loads {
 		l.end(t)
 	}
@@ -179,7 +200,12 @@ type load struct {
 // load starts one, and waits until it is at work.
 func (c *cluster) load(binary, name string) *load {
 	c.t.Helper()
-	l := &load{name: name, cmd: exec.Command(binary, "-budgets", "leased,strict",
+	names := map[bool][]string{}
+	for _, b := range budgets {
+		names[b.Keyed] = append(names[b.Keyed], b.Name)
+	}
+	l := &load{name: name, cmd: exec.Command(binary,
+		"-budgets", strings.Join(names[false], ","), "-keyed", strings.Join(names[true], ","),
 		"-endpoints", strings.Join(c.Endpoints(), ","),
 		"-trace", filepath.Join(c.traces, "load-"+name+".jsonl"))}
 	l.cmd.Stderr = c.t.Output()

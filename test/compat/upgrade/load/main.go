@@ -13,6 +13,7 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/leased-io/leased/client"
@@ -21,9 +22,11 @@ import (
 
 const (
 	// callers is how many goroutines share each limiter.
-	callers = 4
+	callers = 2
 	// pause is between two calls of one of them.
-	pause = 5 * time.Millisecond
+	pause = 20 * time.Millisecond
+	// rareKeys is how many keys take turns: each is used about every two seconds.
+	rareKeys = 100
 	// patience is far longer than an upgrade keeps a call waiting.
 	patience = 30 * time.Second
 )
@@ -52,15 +55,16 @@ func (r *report) add(err error) {
 func main() {
 	endpoints := flag.String("endpoints", "", "API addresses, separated by commas")
 	budgets := flag.String("budgets", "", "names, separated by commas")
+	keyed := flag.String("keyed", "", "names of keyed budgets, separated by commas")
 	traceFile := flag.String("trace", "", "the file to record in")
 	flag.Parse()
-	if err := run(*endpoints, *budgets, *traceFile); err != nil {
+	if err := run(*endpoints, *budgets, *keyed, *traceFile); err != nil {
 		fmt.Fprintln(os.Stderr, "load:", err)
 		os.Exit(1)
 	}
 }
 
-func run(endpoints, budgets, traceFile string) error {
+func run(endpoints, budgets, keyed, traceFile string) error {
 	name := strings.TrimSuffix(filepath.Base(traceFile), filepath.Ext(traceFile))
 	header := trace.Event{Run: "default", Role: trace.RoleFleet, Recorder: name}
 	w, err := trace.Create(traceFile, header, trace.SystemClock())
@@ -95,6 +99,15 @@ func run(endpoints, budgets, traceFile string) error {
 			})
 		})
 	}
+	for _, budget := range strings.Split(keyed, ",") {
+		call, err := openKeyed(c, budget)
+		if err != nil {
+			return err
+		}
+		for range callers {
+			calling.Go(func() { repeat(stop, func(ctx context.Context) { r.add(call(ctx)) }) })
+		}
+	}
 	fmt.Println("running")
 	_, _ = io.Copy(io.Discard, os.Stdin)
 	close(stop)
@@ -111,6 +124,21 @@ func run(endpoints, budgets, traceFile string) error {
 		return err
 	}
 	return json.NewEncoder(os.Stdout).Encode(&r)
+}
+
+// openKeyed returns a call that alternates between one busy key and many that are rarely used.
+func openKeyed(c *client.Client, budget string) (func(context.Context) error, error) {
+	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	defer cancel()
+	k, err := c.Keyed(ctx, budget)
+	var calls atomic.Int64
+	return func(ctx context.Context) error {
+		key := "busy"
+		if n := calls.Add(1); n%2 == 0 {
+			key = fmt.Sprint("rare-", n/2%rareKeys)
+		}
+		return k.WaitKey(ctx, key, 1) //nolint:staticcheck // the first release has no For
+	}, err
 }
 
 // repeat makes one call after the other until stop is closed.
