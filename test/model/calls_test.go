@@ -18,6 +18,7 @@ type traits int
 const (
 	byNumber  traits = 1 << iota // passes a number, so the budget must have one metric
 	costsOne                     // ignores the parameter n
+	decides                      // waits for a decision, and returns it
 	waits                        // waits for credits
 	reserves                     // works with and without slots
 	takesSlot                    // needs slots
@@ -46,6 +47,14 @@ type limiter interface {
 	WaitCost(context.Context, client.Cost) error
 	Reserve(context.Context, client.Cost) (*client.Reservation, error)
 	TryReserve(context.Context, client.Cost) (*client.Reservation, error)
+	DecideReserve(context.Context, client.Cost) (*client.Reservation, client.Decision, error)
+	AcquireSlot(context.Context) (*client.Slot, error)
+	AcquireSlotCost(context.Context, client.Cost) (*client.Slot, error)
+	TrySlot() (*client.Slot, client.Decision)
+	DecideSlot(context.Context) (*client.Slot, client.Decision, error)
+	DecideSlotCost(context.Context, client.Cost) (*client.Slot, client.Decision, error)
+	Quota() client.Quota
+	Quotas() []client.Quota
 	Do(context.Context, client.Cost, func(context.Context) (client.Cost, error)) error
 	Record(client.Cost) error
 	Meter(string, int64) *client.Meter
@@ -55,6 +64,7 @@ type limiter interface {
 // handle is an open limiter or keyed limiter.
 type handle struct {
 	forKey func(string) limiter
+	only   limiter // nil for a keyed limiter
 	close  func(context.Context) error
 }
 
@@ -63,6 +73,10 @@ type request struct {
 	step    step
 	traits  traits
 	process *process
+	// number counts the requests that have begun, including this one. judgedAfter is that count when
+	// it was judged.
+	number, judgedAfter int
+	judged              bool
 
 	ctx       context.Context
 	client    *client.Client
@@ -76,7 +90,6 @@ type request struct {
 
 	definition budget.Budget // when the call began
 	refusal    refusal
-	coldKey    bool // a keyed limiter had not opened the key
 	queued     bool // other callers were waiting on the limiter
 	opening    bool // the limiter had no session
 
@@ -84,6 +97,7 @@ type request struct {
 	end         instant
 	err         error
 	verdict     client.Verdict // of an admission
+	quota       client.Quota   // of a decision
 	uncertain   bool           // the verdict may be that of a concurrent call
 	spent       int64          // n, less what was refunded
 	settled     bool
@@ -97,8 +111,13 @@ func (r *request) decided(d client.Decision, err error) error {
 	if err != nil {
 		return err
 	}
-	r.verdict = d.Verdict
+	r.verdict, r.quota = d.Verdict, d.Quota()
 	return d.Err()
+}
+
+func (r *request) decidedSlot(slot *client.Slot, d client.Decision, err error) error {
+	r.slot = slot
+	return r.decided(d, err)
 }
 
 // settle refunds what was not used, and returns the usage as a cost.
@@ -189,6 +208,9 @@ func (w *world) begin(r *request, method func(*request) error) (done chan struct
 	if r.process.revoked != "" && r.limiter == nil {
 		r.refusal = notAllowed
 	}
+	w.begun++
+	r.number = w.begun
+	w.noteRequest(r)
 	done = make(chan struct{})
 	w.calls.Go(func() {
 		defer close(done)
@@ -214,8 +236,7 @@ func (r *request) invoke(method func(*request) error) {
 		return
 	}
 	before := r.limiter.Status()
-	r.opening, r.coldKey = before.Opening, before.Session == 0 && !before.Opening
-	r.queued = before.Waiting > 0
+	r.opening, r.queued = before.Opening, before.Waiting > 0
 	if r.err = method(r); r.verdict != 0 {
 		return
 	}
@@ -230,13 +251,12 @@ func (r *request) invoke(method func(*request) error) {
 }
 
 // handleName identifies the limiter of a request within its process. A request uses a keyed limiter
-// if the script says so and Client.Keyed supports the budget.
+// if the script says so and the budget has keys.
 func (w *world) handleName(r *request) (name string, keyed bool) {
 	b, s := r.definition, r.step
 	name = fmt.Sprint(r.budget, " ", s.get("policy"), " ", s.get("option"))
-	if s.get("via") == "keyed" && b.Keyed && b.Template == "" && !r.is(takesSlot) &&
-		!w.hierarchy(r.budget).has(budget.Limit.Concurrent) {
-		return name + " keyed", true
+	if s.get("via") == "keyed" && b.Keyed {
+		return name + " keyed " + b.Template, true
 	}
 	return name + " key=" + accountKey(b, s.get("key")), false
 }
@@ -251,17 +271,21 @@ func (w *world) open(r *request) error {
 			if err != nil {
 				return err
 			}
+			template := r.definition.Template
 			r.process.limiters[name] = &handle{func(key string) limiter {
 				k.Status() // must not panic
+				if template != "" {
+					return k.ForLabels(labels(key))
+				}
 				return k.For(key)
-			}, k.Close}
+			}, nil, k.Close}
 		} else {
 			options := append(limiterOptions(r.step, false), r.account...)
 			l, err := r.client.Limiter(ctx, r.budget, options...)
 			if err != nil {
 				return err
 			}
-			r.process.limiters[name] = &handle{func(string) limiter { return l }, l.Close}
+			r.process.limiters[name] = &handle{func(string) limiter { return l }, l, l.Close}
 		}
 	}
 	r.limiter = r.process.limiters[name].forKey(r.step.get("key"))
@@ -311,6 +335,7 @@ func (w *world) withHeld(s step, use func(context.Context, *request) error) {
 
 func (w *world) settle(s step) {
 	w.withHeld(s, func(ctx context.Context, r *request) (err error) {
+		w.indebted = w.indebted || s.number("used") > r.n
 		switch {
 		case r.slot != nil:
 			r.settled = true

@@ -1,8 +1,10 @@
 // Package model is a model-based test across features. It plays random scripts of client calls and
 // operator actions against a real node in virtual time, through the public APIs and the planner of
-// "leased budget apply", and compares the outcomes with exact counters. It checks six properties:
+// "leased budget apply", and compares the outcomes with exact counters. It checks eight properties:
 //
 //	limit        No more is admitted than the limit, or than a fallback limit during an outage.
+//	accuracy     Decide and Wait admit what an exact counter admits: see lowerbound_test.go.
+//	quota        A decision reports the limit and the remaining credits of the exact counter.
 //	panic        No client or node panics.
 //	persistence  Nothing that the operator configured disappears unannounced.
 //	dry-run      A dry run predicts its apply.

@@ -52,6 +52,7 @@ func (w *world) eachAccount(visit func(*account)) {
 }
 
 func (w *world) reconnect() {
+	w.disturbAll()
 	w.calendarLags = time.Now().Add(longestPeriod)
 	w.unsyncAll(time.Now().Add(reconnectTime))
 	w.connect()
@@ -83,6 +84,7 @@ func (w *world) recoverAll(s step) {
 		if p.isolated || p.revoked != "" {
 			p.isolated, p.revoked = false, ""
 			p.unsync(time.Now().Add(reconnectTime))
+			w.disturbAll()
 		}
 	}
 	w.putAccess()

@@ -34,9 +34,11 @@ func (w *world) judge(r *request) {
 	} else {
 		w.note("%s at %s: %s", r.step.op.name, r.end.cluster, r.verdict)
 	}
+	r.judged, r.judgedAfter = true, w.begun
 	if r.is(records) || r.n == 0 {
 		return
 	}
+	w.checkQuota(r, r.quota)
 	if r.err == nil {
 		w.admitted = append(w.admitted, r)
 		switch r.verdict {
@@ -54,6 +56,7 @@ func (w *world) judge(r *request) {
 			r.process.epochBase = w.epochBase
 		}
 	}
+	w.judgeLowerBound(r)
 }
 
 // judgeAllowed charges an admission to the exact counters.
@@ -93,7 +96,7 @@ func (w *world) judgeFailedOpen(r *request) {
 	switch {
 	case option == "closed" && !w.mayApply(r, degrades):
 		w.violate("limit", r, "failed open without such a policy")
-	case w.connected(r.process, r.start) && !r.opening && !r.coldKey:
+	case w.connected(r.process, r.start) && !r.opening:
 		w.violate("limit", r, "failed open while the cluster is available")
 	case option == "fallback":
 		w.judgeFallback(r, fallback)

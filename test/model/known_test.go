@@ -1,11 +1,6 @@
 package model
 
-import (
-	"errors"
-	"strings"
-
-	"github.com/leased-io/leased/client"
-)
+import "strings"
 
 // knownFaults lists the faults that are not fixed yet. A script continues after a violation that
 // one of them matches, so keep the predicates narrow. testdata/known/NAME.txt reproduces each. Once
@@ -34,18 +29,6 @@ var knownFaults = map[string]func(violation) bool{
 	// SetLimit retries a refusal for lack of space until its deadline.
 	"full-override-table-reads-as-outage": func(v violation) bool {
 		return v.says("refusal", "overrides: 1024 is the most")
-	},
-	// A keyed limiter judges a key's first request by the limits that another key saw last.
-	"cold-key-judged-by-cached-limits": func(v violation) bool {
-		r := v.request
-		return r != nil && r.coldKey && (v.says("limit", "the budget is enforced") ||
-			r.refusal == "" && (errors.Is(r.err, client.ErrTooLarge) || errors.Is(r.err, client.ErrCost)))
-	},
-	// A key that is forgotten during an outage gets a new fallback allowance.
-	"forgotten-key-renews-fallback": func(v violation) bool {
-		r := v.request
-		return v.says("limit", "fallback limit") && r.step.get("via") == "keyed" &&
-			r.step.get("option") == "expiring"
 	},
 }
 

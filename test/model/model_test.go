@@ -20,8 +20,9 @@ type policy struct {
 // limit is one limit, from its creation until it is replaced or deleted.
 type limit struct {
 	budget.Limit
-	overrides map[string]override // by key; "" applies to all keys without their own
-	accounts  map[string]*account
+	overrides  map[string]override // by key; "" applies to all keys without their own
+	accounts   map[string]*account
+	overridden bool // it has had an override
 	// Until restoredUntil, a restored limit admits only on leases of the lost cluster, whose clock
 	// had reached lostAt.
 	restoredUntil time.Time
@@ -35,8 +36,11 @@ type override struct {
 
 // account counts the admissions of one limit and key.
 type account struct {
-	charges []charge // oldest first
-	former  []setting
+	charges  []charge // oldest first
+	former   []setting
+	requests []*request // admitted or not
+	// inexactUntil is when the charges are all of its usage again: see lowerbound_test.go.
+	inexactUntil time.Time
 }
 
 // setting is the size of a limit for one key. A former one covers admissions until its leases end.

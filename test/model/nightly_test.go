@@ -38,11 +38,15 @@ func TestNightly(t *testing.T) {
 	}
 	reported := map[string]bool{}
 	for seed := range testseed.Range(t, *scripts) {
-		r := playInChild(t, generate(seed))
+		s := generate(seed)
+		if seed%4 == 3 {
+			s = generateExact(seed)
+		}
+		r := playInChild(t, s)
 		kind := fmt.Sprintf("%s %.30s", r.Property, digits.ReplaceAllString(r.Message, ""))
 		if r.Property != "" && !reported[kind] {
 			reported[kind] = true
-			t.Error(report(t, seed, r, playInChild))
+			t.Error(report(t, seed, s, r, playInChild))
 		}
 	}
 }

@@ -85,10 +85,10 @@ var operations = []operation{
 	call("AllowCost", "Limiter.AllowCost Key.AllowCost", 0, func(r *request) error {
 		return r.decided(r.limiter.AllowCost(r.cost), nil)
 	}),
-	call("Decide", "Limiter.Decide Key.Decide", byNumber, func(r *request) error {
+	call("Decide", "Limiter.Decide Key.Decide", byNumber|decides, func(r *request) error {
 		return r.decided(r.limiter.Decide(r.ctx, r.n))
 	}),
-	call("DecideCost", "Limiter.DecideCost Key.DecideCost", 0, func(r *request) error {
+	call("DecideCost", "Limiter.DecideCost Key.DecideCost", decides, func(r *request) error {
 		return r.decided(r.limiter.DecideCost(r.ctx, r.cost))
 	}),
 	call("Wait", "Limiter.Wait Key.Wait", byNumber|waits, func(r *request) error {
@@ -124,19 +124,30 @@ var operations = []operation{
 		defer meter.Close()
 		return meter.Debit(r.ctx, r.n)
 	}),
-	call("AcquireSlot", "Limiter.AcquireSlot", takesSlot|single|waits, func(r *request) (err error) {
-		r.slot, err = r.limiter.(*client.Limiter).AcquireSlot(r.ctx)
-		return err
+	call("DecideReserve", "Limiter.DecideReserve Key.DecideReserve", reserves|decides,
+		func(r *request) error {
+			reservation, decision, err := r.limiter.DecideReserve(r.ctx, r.cost)
+			r.reservation = reservation
+			return r.decided(decision, err)
+		}),
+	call("AcquireSlot", "Limiter.AcquireSlot Key.AcquireSlot", takesSlot|single|waits,
+		func(r *request) (err error) {
+			r.slot, err = r.limiter.AcquireSlot(r.ctx)
+			return err
+		}),
+	call("AcquireSlotCost", "Limiter.AcquireSlotCost Key.AcquireSlotCost", takesSlot|waits,
+		func(r *request) (err error) {
+			r.slot, err = r.limiter.AcquireSlotCost(r.ctx, r.cost)
+			return err
+		}),
+	call("TrySlot", "Limiter.TrySlot Key.TrySlot", takesSlot|single, func(r *request) error {
+		slot, decision := r.limiter.TrySlot()
+		return r.decidedSlot(slot, decision, nil)
 	}),
-	call("AcquireSlotCost", "Limiter.AcquireSlotCost", takesSlot|waits, func(r *request) (err error) {
-		r.slot, err = r.limiter.(*client.Limiter).AcquireSlotCost(r.ctx, r.cost)
-		return err
-	}),
-	call("TrySlot", "Limiter.TrySlot", takesSlot|single, func(r *request) error {
-		slot, decision := r.limiter.(*client.Limiter).TrySlot()
-		r.slot = slot
-		return r.decided(decision, nil)
-	}),
+	call("DecideSlot", "Limiter.DecideSlot Key.DecideSlot", takesSlot|single|decides,
+		func(r *request) error { return r.decidedSlot(r.limiter.DecideSlot(r.ctx)) }),
+	call("DecideSlotCost", "Limiter.DecideSlotCost Key.DecideSlotCost", takesSlot|decides,
+		func(r *request) error { return r.decidedSlot(r.limiter.DecideSlotCost(r.ctx, r.cost)) }),
 	call("DurableReserve", "Client.Reservations Reservations.Reserve", durable|waits,
 		func(r *request) error {
 			_, err := r.client.Reservations().Reserve(r.ctx, r.id, r.budget, r.cost, r.account...)
@@ -153,6 +164,7 @@ var operations = []operation{
 	{"Settle", 3, "ref used", (*world).settle, "Reservation.Settle Reservations.Settle Slot.Release"},
 	{"Cancel", 2, "ref", (*world).cancel, "Reservation.Cancel Reservations.Cancel"},
 	{"retry", 1, "ref", (*world).retry, "Reservations.Get"},
+	{"Quota", 1, ofLimiter, (*world).quota, "Limiter.Quota Key.Quota Limiter.Quotas Key.Quotas"},
 	{"Close", 1, ofLimiter, (*world).closeLimiter, "Limiter.Close KeyedLimiter.Close"},
 	{"exit", 1, "client", (*world).exit, "Client.Close"},
 
@@ -178,10 +190,10 @@ var operations = []operation{
 var withoutOperation = map[string]string{
 	"the test calls them around its operations": `Client.Limiter Client.Keyed Client.Admin
 		KeyedLimiter.For KeyedLimiter.Status Limiter.Status Key.Status Slot.Err Reservation.Lost
-		admin.Budgets admin.GetBudget admin.GetBudgetOf admin.GetAccess`,
+		admin.Budgets admin.GetBudget admin.GetBudgetOf admin.GetAccess KeyedLimiter.ForLabels`,
 	"they return local state and decide nothing": `Client.Calls KeyedLimiter.Key Meter.Total Slot.Lost
 		Limiter.Reservations Key.Reservations Reservation.Cost Reservations.Closed
-		HeldReservation.BeginWithin`,
+		HeldReservation.BeginWithin Reservation.Quota Slot.Quota`,
 	"test/jepsen-lite covers membership and node status": `admin.Members admin.RemoveMember
 		admin.Status admin.Overview admin.Close`,
 	"deprecated forwarders": `KeyedLimiter.AllowKey KeyedLimiter.AllowCostKey KeyedLimiter.DecideKey

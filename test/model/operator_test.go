@@ -135,6 +135,9 @@ func outcome(created, changed bool, err error) string {
 // define puts a budget into the model.
 func (w *world) define(b budget.Budget) {
 	old := w.policies[b.Name]
+	if len(w.history[b.Name]) > 0 || w.hasLimiter(b.Name) {
+		w.disturbAll()
+	}
 	if (old == nil || !old.SameKeys(b)) && w.hasLimiter(b.Name) {
 		w.unsyncAll(time.Now().Add(retryTime)) // the cluster has rejected the sessions until now
 	}
@@ -216,6 +219,12 @@ func (w *world) setLimitOf(p *policy, l *limit, setting admin.LimitSetting) (ok 
 		}
 		if setting.Key == "" || l.accounts[setting.Key] != nil {
 			l.retire(time.Now().Add(result.Complies))
+		}
+		l.overridden = true
+		for key, a := range l.accounts {
+			if l.Refills() && (setting.Key == "" || setting.Key == key) { // its refill rate has changed
+				a.disturb(time.Now().Add(setting.For + 3*longestPeriod))
+			}
 		}
 		if l.overrides[setting.Key] = w.newOverride(setting.Amount, setting.For); setting.Clear {
 			delete(l.overrides, setting.Key)

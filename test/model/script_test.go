@@ -145,6 +145,32 @@ func generate(seed uint64) (s script) {
 	return s
 }
 
+// generateExact returns the script of a seed, changed so that the lower bound applies to most of
+// its calls: they block for one request at a time, and nothing fails or is redefined.
+func generateExact(seed uint64) script {
+	s, random := generate(seed), rand.New(rand.NewPCG(seed, 1))
+	kept := strings.Fields("sleep override block clear Close exit Quota")
+	calls := strings.Fields("Decide DecideCost DecideCost Wait WaitCost")
+	for i := range s {
+		args := s[i].args
+		switch {
+		case i < len(parameters["budget"]):
+			maps.DeleteFunc(args, func(name, value string) bool {
+				return name == "sharing" || value == "slots"
+			})
+		case slices.Contains(kept, s[i].op.name):
+		case s[i].op.params == ofCall:
+			s[i].op = operationNamed(pick(random, calls))
+			args["client"] = pick(random, parameters["client"])
+			delete(args, "async")
+			delete(args, "repeat")
+		default:
+			s[i] = step{operationNamed("sleep"), map[string]string{}}
+		}
+	}
+	return s
+}
+
 func pick[T any](random *rand.Rand, from []T) T { return from[random.IntN(len(from))] }
 
 // shrink removes steps and arguments from a failing script for as long as it still fails.

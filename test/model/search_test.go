@@ -21,14 +21,32 @@ func TestRandomScripts(t *testing.T) {
 	for seed := range testseed.Range(t, scriptsPerRun) {
 		fmt.Println("seed", seed) // a panic would lose the output of t.Log
 		if first := play(t, generate(seed)); first.Property != "" {
-			t.Fatal(report(t, seed, first, play))
+			t.Fatal(report(t, seed, generate(seed), first, play))
 		}
 	}
 }
 
+// TestLowerBound plays scripts to which the lower bound applies, as it seldom does to the others.
+func TestLowerBound(t *testing.T) {
+	const scripts = 20
+	exact := 0
+	for seed := range testseed.Range(t, scripts) {
+		fmt.Println("seed", seed)
+		r := play(t, generateExact(seed))
+		if exact += r.Exact; r.Property != "" {
+			t.Fatal(report(t, seed, generateExact(seed), r, play))
+		}
+	}
+	if t.Logf("the lower bound applied to %d requests", exact); exact < scripts {
+		t.Errorf("want at least %d", scripts)
+	}
+}
+
 // report shrinks the script of a seed that has failed, and describes the failure.
-func report(t *testing.T, seed uint64, last result, play func(*testing.T, script) result) string {
-	shrink(generate(seed), func(s script) bool {
+func report(
+	t *testing.T, seed uint64, failed script, last result, play func(*testing.T, script) result,
+) string {
+	shrink(failed, func(s script) bool {
 		r := play(t, s)
 		if r.Property != last.Property {
 			return false

@@ -41,6 +41,7 @@ type result struct {
 	Property, Message string          // of the first violation that is not a known fault
 	Known             map[string]bool // the known faults that occurred
 	Transcript        string
+	Exact             int // the number of requests to which the lower bound applied
 }
 
 // world is the system under test together with its model. Only the script's goroutine uses it.
@@ -54,6 +55,8 @@ type world struct {
 	clockZero    time.Time     // when cluster time was 0, had it never stopped
 	epochBase    time.Duration // a generation for each restore
 	calendarLags time.Time     // until when calendar time may be catching up after a restart
+	inexactUntil time.Time     // until when the lower bound is suspended for all accounts
+	indebted     bool          // usage may have exceeded what was admitted, which ends the lower bound
 	operators    map[string]*client.Client
 	processes    map[string]*process
 
@@ -66,6 +69,7 @@ type world struct {
 	mu       sync.Mutex
 	finished []*request // guarded by mu: not judged yet
 	admitted []*request
+	begun    int // the number of requests
 }
 
 // process is a program with one client.

@@ -1,0 +1,202 @@
+package model
+
+import (
+	"errors"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/client"
+)
+
+// This file has the lower bound: Decide and Wait admit what the exact counters admit, and the quota
+// of a decision is that of the counter. It applies while an account is exact, which means that no
+// credits can be out of the counter's sight: see world.isExact. The tolerances are these:
+//
+//   - A credit may become available late, by lag: leases outlast the round trip, their expiry is
+//     rounded up, and the cluster allows for clock drift.
+//   - Each other Limiter may hold one spare credit of a limit above smallLimit.
+
+const (
+	// smallLimit is the largest limit of which an idle limiter must hold nothing.
+	smallLimit = 8
+	// busyCalls is the number of recent calls after which a limiter may lease ahead.
+	busyCalls = 4
+)
+
+// horizon returns the period of a limit, or the fill time of a token bucket if that is longer.
+func (l *limit) horizon() time.Duration {
+	if !l.Refills() {
+		return l.Per
+	}
+	return max(l.Per, time.Duration(float64(l.Per)*float64(l.Burst)/float64(l.Amount)))
+}
+
+// lag returns how much later than at the exact counter a credit may become available.
+func (l *limit) lag() time.Duration { return prompt + l.horizon()/50 }
+
+// recovery returns how long credits that were leased ahead can matter: a limiter may ask for them
+// for one horizon after its last call, hold them for another, and they count for a third.
+func (l *limit) recovery() time.Duration { return 3 * l.horizon() }
+
+func (a *account) disturb(until time.Time) {
+	if until.After(a.inexactUntil) {
+		a.inexactUntil = until
+	}
+}
+
+// disturbAll suspends the lower bound after an edit or a failure, which can strand any lease.
+func (w *world) disturbAll() { w.inexactUntil = time.Now().Add(3 * longestPeriod) }
+
+// isPlain reports whether a request blocks for exactly its cost, and never returns any of it.
+func (r *request) isPlain() bool {
+	return r.is(decides|waits) && !r.is(reserves|durable|takesSlot)
+}
+
+// noteRequest records a request that begins.
+func (w *world) noteRequest(r *request) {
+	if r.is(records) || r.step.op.name == "Do" && r.step.number("used") > r.n {
+		w.indebted = true
+	}
+	w.hierarchy(r.budget).each(r, func(l *limit, key string, _ int64) {
+		a := l.accounts[key]
+		a.requests = append(a.requests, r)
+		calls := 0
+		for _, q := range a.requests {
+			if q.limiter == r.limiter && r.start.Sub(q.start) < l.horizon() {
+				calls++
+			}
+		}
+		if !r.isPlain() || calls > busyCalls {
+			a.disturb(r.start.Add(r.step.duration("deadline") + l.recovery()))
+		}
+	})
+}
+
+// isExact reports whether the exact counters know all usage of a request's accounts. They do not
+// after a failure, an edit or a debt, beside a concurrent call, which the fair queue may serve
+// first, or after a call that lets a limiter lease ahead.
+func (w *world) isExact(r *request) bool {
+	h := w.hierarchy(r.budget)
+	exact := r.isPlain() && r.refusal == "" && r.limiter != nil && !r.opening && !w.indebted &&
+		!r.start.Before(w.inexactUntil) && !h.has(budget.Limit.Concurrent) &&
+		!slices.ContainsFunc(h, func(p *policy) bool { return p.Sharing != nil })
+	for _, p := range w.processes {
+		exact = exact && w.inSync(p, r.start)
+	}
+	h.each(r, func(l *limit, key string, _ int64) {
+		a := l.accounts[key]
+		exact = exact && !r.start.Before(a.inexactUntil) &&
+			!slices.ContainsFunc(a.requests, func(q *request) bool {
+				return q != r && (!q.judged || q.judgedAfter >= r.number)
+			})
+	})
+	return exact
+}
+
+// left returns the credits that the exact counter has for a key, if each credit becomes available
+// lag later than it should.
+func (l *limit) left(key string, now instant, lag time.Duration) int64 {
+	s := l.setting(key)
+	left, sum := int64(s.burst), int64(0)
+	for _, c := range slices.Backward(l.accounts[key].charges) {
+		age := now.Sub(c.request.end.Time) - lag
+		switch {
+		case l.Refills():
+			sum += c.credits()
+			refill := float64(s.amount) * max(0, age).Seconds() / s.per.Seconds()
+			left = min(left, int64(s.burst)-sum+int64(math.Floor(refill)))
+		case l.Kind == budget.KindSliding:
+			if age < l.Per {
+				left -= c.credits()
+			}
+		case l.Align != "":
+			if !c.request.end.Before(now.Add(-lag).Truncate(l.Per)) {
+				left -= c.credits()
+			}
+		case c.clusterTime/l.Per >= (now.cluster-lag)/l.Per:
+			left -= c.credits()
+		}
+	}
+	return left
+}
+
+// spares returns how many credits of an account idle limiters may hold.
+func (w *world) spares(l *limit, key string, r *request) (n int64) {
+	if max(l.Bound(), l.setting(key).burst) <= smallLimit && !l.overridden {
+		return 0
+	}
+	for _, p := range w.processes {
+		for _, h := range p.limiters {
+			if h.only != nil && h.only != r.limiter {
+				n += 2 // the largest weight
+			}
+		}
+	}
+	return n
+}
+
+// judgeLowerBound checks a request whose outcome the counters include already.
+func (w *world) judgeLowerBound(r *request) {
+	if !w.isExact(r) || errors.Is(r.err, client.ErrTooManyKeys) || errors.Is(r.err, client.ErrClosed) {
+		return
+	}
+	w.Exact++
+	if r.err == nil && r.verdict == client.Allowed {
+		w.judgeQuota(r)
+		return
+	}
+	fits := true
+	w.hierarchy(r.budget).each(r, func(l *limit, key string, weight int64) {
+		fits = fits && l.left(key, r.end, l.lag())-w.spares(l, key, r) >= r.n*weight
+	})
+	if fits {
+		w.violate("accuracy", r, "an exact counter admits the request, but got %s: %v", r.verdict, r.err)
+	}
+}
+
+// judgeQuota compares the quota of an admission with the counter, if one limiter has made all
+// requests to the account.
+func (w *world) judgeQuota(r *request) {
+	q, h := r.quota, w.hierarchy(r.budget)
+	if !r.is(decides) {
+		return
+	}
+	named := false
+	h.each(r, func(l *limit, key string, _ int64) {
+		if p := w.policies[q.Budget]; p == nil || !slices.Contains(p.limits, l) ||
+			l.Metric != q.Metric || l.Kind != q.Kind || l.Per != q.Per {
+			return
+		}
+		named = true
+		another := func(other *request) bool { return other.limiter != r.limiter }
+		if slices.ContainsFunc(l.accounts[key].requests, another) {
+			return
+		}
+		least, most := l.left(key, r.end, l.lag())-w.spares(l, key, r), l.left(key, r.end, -l.lag())
+		if got := int64(q.Remaining); q.Limit != l.setting(key).burst || got < least || got > most {
+			w.violate("quota", r, "got %+v, want %d to %d remaining of %d",
+				q, least, most, l.setting(key).burst)
+		}
+	})
+	if !named {
+		w.violate("quota", r, "the quota %+v names no limit of the request", q)
+	}
+}
+
+// checkQuota checks what holds of every quota, also of an estimate.
+func (w *world) checkQuota(r *request, q client.Quota) {
+	if q.Remaining < 0 || q.Remaining > q.Limit || q.Reset < 0 {
+		w.violate("quota", r, "the quota %+v is out of range", q)
+	}
+}
+
+// quota reads a limiter's quotas.
+func (w *world) quota(s step) {
+	if r := w.newRequest(s, 0); w.open(r) == nil {
+		for _, q := range append(r.limiter.Quotas(), r.limiter.Quota()) {
+			w.checkQuota(nil, q)
+		}
+	}
+}
