@@ -23,8 +23,8 @@ const (
 	maxSlowLimits = 10
 )
 
-// checkLatency finds the limits that cannot work for a client on this machine. A lease request takes
-// as long as a linearizable read, which needs a majority too, plus a synced write.
+// checkLatency finds the limits that cannot work for a client on this machine. A lease request
+// takes as long as a linearizable read, which needs a majority too, plus a synced write.
 func checkLatency(ctx context.Context, c *admin.Client, reports []report) []Check {
 	i := slices.IndexFunc(reports, func(r report) bool { return r.State == "leader" })
 	if i < 0 {
