@@ -84,6 +84,19 @@ func (g Grants) MayLease(name string, labels budget.Labels) bool {
 	return g.any(func(c *Client) bool { return covers(c.Lease, name, labels) })
 }
 
+// MayLeaseSome reports whether the caller may lease of a budget with some labels that include the
+// given ones.
+func (g Grants) MayLeaseSome(name string, labels budget.Labels) bool {
+	return g.any(func(c *Client) bool {
+		for _, s := range c.Lease {
+			if matches(s.Budget, name) && !s.excludes(labels) {
+				return true
+			}
+		}
+		return false
+	})
+}
+
 // MayChange reports whether the caller may put, delete and override a budget. With a key, it is
 // about an override of that one alone.
 func (g Grants) MayChange(name, key string) bool {
@@ -157,6 +170,16 @@ func (s Scope) has(labels budget.Labels) bool {
 		}
 	}
 	return true
+}
+
+// excludes reports whether one of the labels has a value that the scope does not allow.
+func (s Scope) excludes(labels budget.Labels) bool {
+	for _, l := range labels {
+		if pattern, limited := s.Labels[l.Name]; limited && !matches(pattern, l.Value) {
+			return true
+		}
+	}
+	return false
 }
 
 func matches(pattern, text string) bool {
