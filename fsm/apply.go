@@ -172,13 +172,15 @@ func (s *State) appendDigestRecord(b []byte, results []Result) ([]byte, error) {
 
 // appendResult appends a result. Those of Acquires, which most are, are written by hand.
 func appendResult(b []byte, r *Result) ([]byte, error) {
-	if r.Detail != "" || r.Session != 0 || len(r.Limits) > 0 || r.Rules != nil ||
+	opened := r.Session != 0 && (len(r.Levels) > 0 || r.Template != "")
+	if r.Detail != "" || opened || len(r.Limits) > 0 || r.Rules != nil ||
 		r.Created || r.Changed || r.Reservation != nil || r.Need != 0 {
 		return appendOther(b, r)
 	}
 	start := len(b)
 	b = append(b, mapItem+1, 1)
 	b = appendHead(b, unsignedItem, uint64(r.Code))
+	b = appendPair(b, start, 3, uint64(r.Session))
 	b = appendPair(b, start, 4, r.Revision)
 	if len(r.Grants) > 0 {
 		b[start]++
@@ -215,10 +217,12 @@ func appendResult(b []byte, r *Result) ([]byte, error) {
 }
 
 func appendGrant(b []byte, g *lease.Grant) []byte {
+	start := len(b)
 	b = append(b, mapItem+5, 1)
 	b = appendHead(b, unsignedItem, uint64(g.Lease))
 	b = appendInt(append(b, 2), int64(g.Limit))
 	b = appendInt(append(b, 3), int64(g.Window))
 	b = appendInt(append(b, 4), int64(g.Amount))
-	return appendInt(append(b, 5), int64(g.TTL))
+	b = appendInt(append(b, 5), int64(g.TTL))
+	return appendFlag(b, start, 6, g.Timed)
 }

@@ -19,6 +19,8 @@ type policy struct {
 	// revision, and changes the budget on condition that it is still in force, changes what it has
 	// read.
 	revision uint64
+	// changes is nil unless the last change was of one key's override.
+	changes *keyChanges
 	// states has the state of each limit of Budget.Limits, in the same order.
 	states []*limit
 	// template makes the keys of the budget's accounts.
@@ -131,10 +133,13 @@ func (s *State) deleteBudget(c *DeleteBudget) Result {
 	return Result{Code: CodeDone, Complies: complies}
 }
 
-// revise gives a budget in force the next revision, and with it all budgets below.
-func (s *State) revise(p *policy) {
+// revise gives a budget in force the next revision, and with it all budgets below, after a change
+// for all keys.
+func (s *State) revise(p *policy) { s.nextRevision(p, nil) }
+
+func (s *State) nextRevision(p *policy, changes *keyChanges) {
 	s.last.Revision++
-	p.revision = s.last.Revision
+	p.revision, p.changes = s.last.Revision, changes
 	s.rebuildHierarchies(p.Name)
 	s.revised = append(s.revised, s.descendants(p.Name)...)
 }

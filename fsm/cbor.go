@@ -3,6 +3,7 @@ package fsm
 import (
 	"encoding/binary"
 	"math"
+	"unicode/utf8"
 
 	"github.com/fxamacker/cbor/v2"
 
@@ -97,6 +98,14 @@ func appendIntPair(b []byte, start int, key byte, n int64) []byte {
 	return appendInt(append(b, key), n)
 }
 
+func appendFlag(b []byte, start int, key byte, set bool) []byte {
+	if !set {
+		return b
+	}
+	b[start]++
+	return append(b, key, trueItem)
+}
+
 // appendOther appends an item that is not written by hand.
 func appendOther(b []byte, v any) ([]byte, error) {
 	rest, err := encoding.Marshal(v)
@@ -157,6 +166,7 @@ func (r *reader) text() string {
 	}
 	text := string(r.b[:n])
 	r.b = r.b[n:]
+	r.other = r.other || !utf8.ValidString(text)
 	return text
 }
 

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"math/rand/v2"
 	"reflect"
+	"strings"
 	"testing"
 	"time"
 
@@ -23,6 +24,9 @@ func anyEntry(r *rand.Rand, others bool) Entry {
 			a := lease.Ask{Limit: int(n()), Need: budget.Credits(n()), Want: budget.Credits(n())}
 			a.Lease = lease.ID(u() * uint64(r.IntN(2)))
 			a.Keep = budget.Credits(n() * int64(r.IntN(2)))
+			a.TTL = time.Duration(n() * int64(r.IntN(2)))
+			a.Due = budget.Credits(n() * int64(r.IntN(2)))
+			a.Reserved = budget.Credits(n() * int64(r.IntN(2)))
 			req.Asks = append(req.Asks, a)
 		}
 		for range r.IntN(30) * r.IntN(2) {
@@ -34,7 +38,16 @@ func anyEntry(r *rand.Rand, others bool) Entry {
 		}
 		for range r.IntN(9) * r.IntN(2) {
 			req.Spent = append(req.Spent, lease.Spent{Lease: lease.ID(u()), Window: budget.Window(n()),
-				Tick: int(n()), Amount: budget.Credits(n())})
+				Tick: int(n()), Amount: budget.Credits(n()), Early: time.Duration(n() * int64(r.IntN(2)))})
+		}
+		if r.IntN(2) == 0 {
+			req.Open = &lease.Open{Parent: lease.SessionID(u()), Serial: u(),
+				Floor: u() * uint64(r.IntN(2)), Key: strings.Repeat("ä", r.IntN(20)), Waits: r.IntN(2) == 0}
+			for range r.IntN(3) {
+				req.Open.Labels = append(req.Open.Labels,
+					budget.Label{Name: "org", Value: strings.Repeat("x", r.IntN(30))})
+				req.Open.Close = append(req.Open.Close, lease.SessionID(u()))
+			}
 		}
 		c := Command{Acquire: req}
 		if others && r.IntN(9) == 0 {
@@ -56,9 +69,11 @@ func TestEntryCodec(t *testing.T) {
 		known int
 	}{
 		{reflect.TypeFor[Entry](), 4},
-		{reflect.TypeFor[lease.Request](), 7},
-		{reflect.TypeFor[lease.Spent](), 4},
-		{reflect.TypeFor[lease.Ask](), 5},
+		{reflect.TypeFor[lease.Request](), 10}, // Wait and Waited are not in the log
+		{reflect.TypeFor[lease.Open](), 7},
+		{reflect.TypeFor[budget.Label](), 2},
+		{reflect.TypeFor[lease.Spent](), 5},
+		{reflect.TypeFor[lease.Ask](), 9}, // nor is Spare
 		{reflect.TypeFor[lease.Return](), 4},
 	} {
 		if n := c.of.NumField(); n != c.known {
@@ -123,8 +138,8 @@ func TestDigestRecord(t *testing.T) {
 		of    reflect.Type
 		known int
 	}{
-		{reflect.TypeFor[Result](), 18},
-		{reflect.TypeFor[lease.Grant](), 5},
+		{reflect.TypeFor[Result](), 20},
+		{reflect.TypeFor[lease.Grant](), 6},
 		{reflect.TypeFor[lease.Denial](), 5},
 	} {
 		if n := c.of.NumField(); n != c.known {
@@ -142,7 +157,7 @@ func TestDigestRecord(t *testing.T) {
 			res := Result{Code: Code(r.IntN(14)), Revision: u() * uint64(r.IntN(2))}
 			for range r.IntN(4) * r.IntN(2) {
 				res.Grants = append(res.Grants, lease.Grant{Lease: lease.ID(u()), Limit: r.IntN(3),
-					Window: budget.Window(n()), Amount: budget.Credits(n()), TTL: 3})
+					Window: budget.Window(n()), Amount: budget.Credits(n()), TTL: 3, Timed: r.IntN(2) == 0})
 			}
 			if r.IntN(3) == 0 {
 				res.Denial = &lease.Denial{Limit: r.IntN(3), Left: budget.Credits(n()), RetryAfter: 1,
@@ -163,6 +178,12 @@ func TestDigestRecord(t *testing.T) {
 				if r.IntN(2) == 0 { // there are none without limits
 					res.Levels, res.Lives = budget.Levels{{Budget: "b", Limits: 1}}, []uint64{u()}
 				}
+			case 4:
+				res.Session = lease.SessionID(u())
+			case 5:
+				res.Session, res.Template = 7, "{org}"
+			case 6:
+				res.Session, res.Levels = 7, budget.Levels{{Budget: "b"}}
 			case 2:
 				res.Created = true
 			case 3:

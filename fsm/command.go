@@ -39,6 +39,9 @@ type OpenSession struct {
 	// Owner is whose the session is, by a certificate or a token: nobody else may use it. Empty:
 	// whoever may lease of its budget may use it.
 	Owner string `cbor:"6,keyasint,omitempty"`
+	// Parent opens a parent session, for all keys of the budget: see parent.go. Key and Labels must be
+	// empty then. Reserve.Whom ignores it.
+	Parent bool `cbor:"7,keyasint,omitempty"`
 }
 
 // Return gives back credits without asking for others, and closes the session if Close is set.
@@ -111,6 +114,8 @@ func (c OpenSession) problem() string {
 	switch err := c.Priority.Validate(); {
 	case err != nil:
 		return oneLine(err)
+	case c.Parent && (c.Key != "" || len(c.Labels) > 0):
+		return "parent: is set beside a key or labels, must be instead"
 	case c.Key == "":
 		return oneLine(c.Labels.Validate())
 	case len(c.Labels) > 0:
@@ -120,8 +125,11 @@ func (c OpenSession) problem() string {
 }
 
 func acquireProblem(r *lease.Request) string {
-	if r.Seq == 0 {
+	if r.Seq == 0 && (r.Open == nil || hasKey(r.Open)) {
 		return "seq: is 0, must be at least 1"
+	}
+	if p := openProblem(r); p != "" {
+		return p
 	}
 	if len(r.Asks) > budget.MaxLimits {
 		return fmt.Sprintf("asks: %d, at most %d", len(r.Asks), budget.MaxLimits)
@@ -144,16 +152,50 @@ func acquireProblem(r *lease.Request) string {
 		case a.Want < leastWant(a) || a.Want > budget.MaxAmount:
 			return fmt.Sprintf("asks[%d].want: is %d, must be in %d..%d",
 				i, a.Want, leastWant(a), budget.MaxAmount)
+		case a.TTL < 0 || a.TTL > budget.MaxPer:
+			return fmt.Sprintf("asks[%d].ttl: is %s, must be in 0s..%s", i, a.TTL, budget.MaxPer)
+		case a.Due < 0 || a.Due > a.Want:
+			return fmt.Sprintf("asks[%d].due: is %d, must be in 0..%d", i, a.Due, a.Want)
+		case a.Reserved < 0 || a.Reserved > budget.MaxAmount:
+			return fmt.Sprintf("asks[%d].reserved: is %d, must be in 0..%d",
+				i, a.Reserved, budget.MaxAmount)
 		}
 		seen[a.Limit] = true
 	}
 	if len(r.Spent) > lease.MaxSpent {
 		return fmt.Sprintf("spent: %d, at most %d", len(r.Spent), lease.MaxSpent)
 	}
+	for i, sp := range r.Spent {
+		if sp.Early < 0 || sp.Early > budget.MaxWait {
+			return fmt.Sprintf("spent[%d].early: is %s, must be in 0s..%s", i, sp.Early, budget.MaxWait)
+		}
+	}
 	if len(r.Ended) > budget.MaxLimits {
 		return fmt.Sprintf("ended: %d limits, at most %d", len(r.Ended), budget.MaxLimits)
 	}
 	return returnsProblem(r.Returns)
+}
+
+// openProblem says how r.Open is malformed, or returns "". An opening request holds no leases, so
+// its returns and reports are ignored like any for unknown leases.
+func openProblem(r *lease.Request) string {
+	o := r.Open
+	switch {
+	case o == nil:
+		return ""
+	case r.Session != 0:
+		return fmt.Sprintf("session: is %d, must be 0 with open", r.Session)
+	case len(o.Close) > lease.MaxClose:
+		return fmt.Sprintf("open.close: %d, at most %d", len(o.Close), lease.MaxClose)
+	case !hasKey(o) && len(r.Asks) > 0:
+		return "open.key: is empty, must be set with asks unless there are labels"
+	case hasKey(o) && o.Serial == 0:
+		return "open.serial: is 0, must be at least 1"
+	}
+	if p := (OpenSession{Key: o.Key, Labels: o.Labels}).problem(); p != "" {
+		return "open." + p
+	}
+	return ""
 }
 
 // leastWant returns the least that an ask may want. That can be 0 only if it keeps slots.

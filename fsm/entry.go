@@ -137,14 +137,47 @@ func appendRequest(b []byte, r *lease.Request) []byte {
 			b = appendSpent(b, &r.Spent[i])
 		}
 	}
+	if r.Open != nil {
+		b[start]++
+		b = appendOpen(append(b, 8), r.Open)
+	}
 	return b
 }
 
+func appendOpen(b []byte, o *lease.Open) []byte {
+	start := len(b)
+	b = appendHead(append(b, mapItem+2, 1), unsignedItem, uint64(o.Parent))
+	b = appendHead(append(b, 2), unsignedItem, o.Serial)
+	b = appendPair(b, start, 3, o.Floor)
+	if o.Key != "" {
+		b[start]++
+		b = appendText(append(b, 4), o.Key)
+	}
+	if len(o.Labels) > 0 {
+		b[start]++
+		b = appendHead(append(b, 5), arrayItem, uint64(len(o.Labels)))
+		for _, l := range o.Labels {
+			b = appendText(append(b, mapItem+2, 1), l.Name)
+			b = appendText(append(b, 2), l.Value)
+		}
+	}
+	if len(o.Close) > 0 {
+		b[start]++
+		b = appendHead(append(b, 6), arrayItem, uint64(len(o.Close)))
+		for _, id := range o.Close {
+			b = appendHead(b, unsignedItem, uint64(id))
+		}
+	}
+	return appendFlag(b, start, 7, o.Waits)
+}
+
 func appendSpent(b []byte, s *lease.Spent) []byte {
+	start := len(b)
 	b = appendHead(append(b, mapItem+4, 1), unsignedItem, uint64(s.Lease))
 	b = appendInt(append(b, 2), int64(s.Window))
 	b = appendInt(append(b, 3), int64(s.Tick))
-	return appendInt(append(b, 4), int64(s.Amount))
+	b = appendInt(append(b, 4), int64(s.Amount))
+	return appendIntPair(b, start, 5, int64(s.Early))
 }
 
 func appendReturn(b []byte, r *lease.Return) []byte {
@@ -161,134 +194,8 @@ func appendAsk(b []byte, a *lease.Ask) []byte {
 	b = appendInt(append(b, 2), int64(a.Need))
 	b = appendInt(append(b, 3), int64(a.Want))
 	b = appendPair(b, start, 4, uint64(a.Lease))
-	return appendIntPair(b, start, 5, int64(a.Keep))
-}
-
-// entryReader reads entries that have only Acquires. Every replica reads every entry, and nothing
-// else is done meanwhile, so this has to be fast.
-type entryReader struct {
-	reader
-	asks    arena[lease.Ask]
-	returns arena[lease.Return]
-}
-
-// arena hands out short slices of long ones, so that the parts of an entry take few allocations.
-// Each keeps the whole alive, so the state copies what it keeps beyond the entry.
-type arena[T any] struct {
-	free []T
-	next int // the least number to allocate at once
-}
-
-func (a *arena[T]) take(n int) []T {
-	if n > len(a.free) {
-		a.free = make([]T, max(n, a.next))
-	}
-	got := a.free[:n:n]
-	a.free = a.free[n:]
-	return got
-}
-
-// readEntry reads an entry that has Acquires and nothing else. It returns false for any other.
-func readEntry(b []byte) (Entry, bool) {
-	r := entryReader{reader: reader{b: b}}
-	pairs := r.head(mapItem)
-	var e Entry
-	if pairs > 0 && r.key(2) {
-		e.Epoch, pairs = r.head(unsignedItem), pairs-1
-	}
-	if pairs > 0 && r.key(3) {
-		e.Stamp, pairs = budget.Instant(r.integer()), pairs-1
-	}
-	if pairs != 1 || !r.key(4) {
-		return Entry{}, false
-	}
-	n := r.length()
-	if n > MaxCommands {
-		return Entry{}, false
-	}
-	e.Commands = make([]Command, n)
-	requests := make([]lease.Request, n)
-	r.asks.next, r.returns.next = n, n
-	for i := range requests {
-		if r.head(mapItem) != 1 || !r.key(2) || r.other {
-			return Entry{}, false
-		}
-		r.request(&requests[i])
-		e.Commands[i].Acquire = &requests[i]
-	}
-	return e, n > 0 && !r.other && len(r.b) == 0
-}
-
-func (r *entryReader) request(into *lease.Request) {
-	pairs := r.head(mapItem)
-	into.Session = lease.SessionID(r.unsigned(1))
-	into.Seq = r.unsigned(2)
-	into.Revision = r.unsigned(3)
-	left := pairs - 3
-	if left > 0 && r.key(4) {
-		into.Asks = r.asks.take(r.length())
-		for i := range into.Asks {
-			r.ask(&into.Asks[i])
-		}
-		left--
-	}
-	if left > 0 && r.key(5) {
-		into.Returns = r.returns.take(r.length())
-		for i := range into.Returns {
-			r.giveBack(&into.Returns[i])
-		}
-		left--
-	}
-	if left > 0 && r.key(6) {
-		into.Ended = make([]uint64, r.length())
-		for i := range into.Ended {
-			into.Ended[i] = r.head(unsignedItem)
-		}
-		left--
-	}
-	if left > 0 && r.key(7) {
-		into.Spent = make([]lease.Spent, r.length())
-		for i := range into.Spent {
-			r.spent(&into.Spent[i])
-		}
-		left--
-	}
-	r.other = r.other || left != 0
-}
-
-func (r *entryReader) giveBack(into *lease.Return) {
-	left := r.head(mapItem) - 3
-	into.Lease = lease.ID(r.unsigned(1))
-	into.Window = budget.Window(r.signed(2))
-	into.Amount = budget.Credits(r.signed(3))
-	if left > 0 && r.key(4) {
-		into.Keep, left = budget.Credits(r.integer()), left-1
-	}
-	r.other = r.other || left != 0
-}
-
-func (r *entryReader) spent(into *lease.Spent) {
-	pairs := r.head(mapItem)
-	into.Lease = lease.ID(r.unsigned(1))
-	into.Window = budget.Window(r.signed(2))
-	tick := r.signed(3)
-	into.Tick = int(tick)
-	into.Amount = budget.Credits(r.signed(4))
-	r.other = r.other || pairs != 4 || int64(into.Tick) != tick
-}
-
-func (r *entryReader) ask(into *lease.Ask) {
-	pairs := r.head(mapItem)
-	limit := r.signed(1)
-	into.Limit = int(limit)
-	into.Need = budget.Credits(r.signed(2))
-	into.Want = budget.Credits(r.signed(3))
-	left := pairs - 3
-	if left > 0 && r.key(4) {
-		into.Lease, left = lease.ID(r.head(unsignedItem)), left-1
-	}
-	if left > 0 && r.key(5) {
-		into.Keep, left = budget.Credits(r.integer()), left-1
-	}
-	r.other = r.other || left != 0 || int64(into.Limit) != limit
+	b = appendIntPair(b, start, 5, int64(a.Keep))
+	b = appendIntPair(b, start, 6, int64(a.TTL))
+	b = appendIntPair(b, start, 7, int64(a.Due))
+	return appendIntPair(b, start, 8, int64(a.Reserved))
 }

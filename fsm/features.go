@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/lease"
@@ -46,6 +47,10 @@ const (
 	featureDebtExpiry        = feature(version7) // debts expire: debt_expiry.go
 	featureOverrunCap        = feature(version7) // overruns on common limits are capped: overrun.go
 	featureOverflowCheck     = feature(version7) // limit.canBecome detects an overflow
+	featureTimedLeases       = feature(version7) // a lease has its own expiry: lease.Ask.TTL
+	featureChildSessions     = feature(version7) // keys need no session: parent.go, child.go
+	featureKeyChanges        = feature(version7) // an override outdates one key: key_changes.go
+	featureFairQueue         = feature(version7) // waiters reserve credits: lease.Ask.Reserved
 )
 
 // The cluster versions that introduced optional command fields. FSM.Gate checks all of them.
@@ -130,7 +135,47 @@ var gates = []gate{
 	{field: "Reserve.Whom.Client", feature: featureAccountQuotas, inHandler: true,
 		isSet: func(c Command) bool { return c.Reserve != nil && c.Reserve.Whom.Client != 0 },
 		strip: func(c Command) { c.Reserve.Whom.Client = 0 }},
+
+	{field: "OpenSession.Parent", feature: featureChildSessions, subject: "a parent session",
+		isSet: func(c Command) bool { return c.OpenSession != nil && c.OpenSession.Parent }},
+	{field: "Reserve.Whom.Parent", feature: featureChildSessions, subject: "a parent session",
+		isSet: func(c Command) bool { return c.Reserve != nil && c.Reserve.Whom.Parent }},
+	{field: "Acquire.Open", feature: featureChildSessions, subject: "acquire.open",
+		isSet: func(c Command) bool { return c.Acquire != nil && c.Acquire.Open != nil }},
+	askGate("TTL", featureTimedLeases, func(a *lease.Ask) *time.Duration { return &a.TTL }),
+	askGate("Due", featureTimedLeases, func(a *lease.Ask) *budget.Credits { return &a.Due }),
+	askGate("Reserved", featureFairQueue, func(a *lease.Ask) *budget.Credits { return &a.Reserved }),
+	// Without Early, a report would claim that its credits were spent in the first tick.
+	{field: "Acquire.Spent.Early", feature: featureTimedLeases, subject: "acquire.spent.early",
+		isSet: func(c Command) bool {
+			return c.Acquire != nil && slices.ContainsFunc(c.Acquire.Spent, isEarly)
+		},
+		strip: func(c Command) { c.Acquire.Spent = slices.DeleteFunc(c.Acquire.Spent, isEarly) }},
+	{field: "Reserve.TTL", feature: featureTimedLeases, subject: "reserve.ttl",
+		isSet: func(c Command) bool { return c.Reserve != nil && c.Reserve.TTL != 0 },
+		strip: func(c Command) { c.Reserve.TTL = 0 }},
 }
+
+// askGate returns the gate that strips a numeric field of asks.
+func askGate[T ~int64](name string, f feature, field func(*lease.Ask) *T) gate {
+	return gate{field: "Acquire.Asks." + name, feature: f,
+		subject: "acquire.asks." + strings.ToLower(name),
+		isSet: func(c Command) bool {
+			for i := 0; c.Acquire != nil && i < len(c.Acquire.Asks); i++ {
+				if *field(&c.Acquire.Asks[i]) != 0 {
+					return true
+				}
+			}
+			return false
+		},
+		strip: func(c Command) {
+			for i := range c.Acquire.Asks {
+				*field(&c.Acquire.Asks[i]) = 0
+			}
+		}}
+}
+
+func isEarly(sp lease.Spent) bool { return sp.Early != 0 }
 
 // acquireGates are the gates of Acquire, the most frequent command.
 var acquireGates = slices.DeleteFunc(slices.Clone(gates), func(g gate) bool {

@@ -27,6 +27,8 @@ func gatedCommands() map[string]Command {
 	partial := func() []lease.Return { return []lease.Return{{Lease: 1, Amount: 1, Keep: 2}} }
 	owned, counted := reserveOf(2, "b", 1), reserveOf(2, "unused", 1)
 	owned.Reserve.Whom.Owner, counted.Reserve.Whom.Client = "ops", 7
+	timed, ofParent := reserveOf(2, "b", 1), reserveOf(2, "b", 1)
+	timed.Reserve.TTL, ofParent.Reserve.Whom.Parent = time.Second, true
 	acquire := func(r lease.Request) Command {
 		r.Session, r.Seq, r.Revision = 1, 2, 1
 		return Command{Acquire: &r}
@@ -54,17 +56,27 @@ func gatedCommands() map[string]Command {
 		"Reserve.Instead":      replacing(1, reserveOf(2, "b", 1)),
 		"Reserve.Whom.Owner":   owned,
 		"Reserve.Whom.Client":  counted,
+
+		"OpenSession.Parent":    parentOn("keyed"),
+		"Reserve.Whom.Parent":   ofParent,
+		"Acquire.Open":          opening(3, 1, 3, "alice", 1),
+		"Acquire.Asks.TTL":      acquire(lease.Request{Asks: []lease.Ask{{Want: 1, TTL: time.Second}}}),
+		"Acquire.Asks.Due":      acquire(lease.Request{Asks: []lease.Ask{{Want: 1, Due: 1}}}),
+		"Acquire.Asks.Reserved": acquire(lease.Request{Asks: []lease.Ask{{Want: 1, Reserved: 1}}}),
+		"Acquire.Spent.Early": acquire(lease.Request{
+			Spent: []lease.Spent{{Lease: 1, Amount: 1, Early: time.Second}}}),
+		"Reserve.TTL": timed,
 	}
 }
 
 // gateTestState applies c at version v, and describes the state after it. Unless c is a TakeOver,
-// the state has a lease and, if the version allows it, a reservation.
+// the state has a lease and, if the version allows them, a reservation and parent session 3.
 func gateTestState(v Version, field string, c Command) (Result, string) {
 	s := newState(upgradeTo(v))
 	s.bounds.sampled = 1
 	if !strings.HasPrefix(field, "TakeOver") {
 		s.applyAt(0, put("b", hourly(10)), put("unused", hourly(10)), sessionOn("b", ""),
-			ask(1, 1, 1, 5), reserveOf(1, "b", 1))
+			ask(1, 1, 1, 5), reserveOf(1, "b", 1), keyed(put("keyed", hourly(10))), parentOn("keyed"))
 	}
 	res := s.applyAt(0, c)[0]
 	return res, showState(s) + "clients " + strconv.Itoa(len(s.clients)+len(s.made))
@@ -162,7 +174,8 @@ func fieldsOf(typ reflect.Type, at string, src *sources) (paths []string) {
 		return fieldsOf(typ.Elem(), at, src)
 	case reflect.Struct:
 		for f := range typ.Fields() {
-			if name := strings.TrimPrefix(at+"."+f.Name, "."); f.IsExported() || f.Anonymous {
+			name := strings.TrimPrefix(at+"."+f.Name, ".")
+			if (f.IsExported() || f.Anonymous) && f.Tag.Get("cbor") != "-" {
 				paths = append(append(paths, name), fieldsOf(f.Type, name, src)...)
 			}
 		}

@@ -18,6 +18,8 @@ type hierarchy struct {
 	// revision is the latest one of the policies. Revisions are numbered over all budgets, so every
 	// change of any of the policies changes it.
 	revision uint64
+	// common and since are the latest keyChanges.Common and keyChanges.Since of the policies.
+	common, since uint64
 	// limits, states and owners have one element for each limit: its definition, its state, and the
 	// index in policies of the budget that it belongs to.
 	limits []budget.Limit
@@ -37,6 +39,10 @@ func newHierarchy(policies []*policy) *hierarchy {
 	first := policies[0]
 	h := &hierarchy{policies: policies, revision: first.revision, limits: first.Limits,
 		states: first.states, owners: make([]int, len(first.states)), rules: first.rules()}
+	for _, p := range policies {
+		c := p.history()
+		h.common, h.since = max(h.common, c.Common), max(h.since, c.Since)
+	}
 	if len(policies) == 1 && len(first.Weights) == 0 {
 		h.lives = livesOf(h.states)
 		return h
@@ -99,14 +105,21 @@ func (at *scope) limit(i int) (l *limit, key string) { return at.states[i], at.k
 
 // limitsForKeys returns the limits as they are for the session's keys. They are read-only.
 func (at *scope) limitsForKeys() []budget.Limit {
-	limits, cloned := at.limits, false
+	if limits := at.overriddenLimits(); limits != nil {
+		return limits
+	}
+	return at.limits
+}
+
+// overriddenLimits is limitsForKeys if one of the session's keys has an override, and else nil.
+func (at *scope) overriddenLimits() (limits []budget.Limit) {
 	for i := range at.states {
 		l, key := at.limit(i)
 		if key == "" || l.overrides[key] == nil {
 			continue
 		}
-		if !cloned {
-			limits, cloned = slices.Clone(limits), true
+		if limits == nil {
+			limits = slices.Clone(at.limits)
 		}
 		limits[i] = l.forKey(key)
 	}

@@ -213,7 +213,7 @@ func appendAccount(b []byte, r *row, maker uint64) ([]byte, error) {
 }
 
 func appendSession(b []byte, ss *session) ([]byte, error) {
-	if len(ss.Labels) > 0 || ss.Priority != budget.PriorityNormal {
+	if len(ss.Labels) > 0 || ss.Priority != budget.PriorityNormal || ss.Family != nil {
 		return appendOther(b, ss)
 	}
 	start := len(b)
@@ -256,7 +256,8 @@ func appendSession(b []byte, ss *session) ([]byte, error) {
 		b[start]++
 		b = appendText(append(b, 13), ss.Owner)
 	}
-	return b, nil
+	b = appendPair(b, start, 14, uint64(ss.Parent))
+	return appendPair(b, start, 15, ss.Serial), nil
 }
 
 func appendHeldLease(b []byte, h *heldLease) []byte {

@@ -42,6 +42,8 @@ var Invariants = []Invariant{
 	{"DebtsExpire", debtsExpire},
 	{"Access", accessOK},
 	{"Makers", makersOK},
+	{"ChildSessions", childSessionsOK},
+	{"KeyChanges", keyChangesOK},
 }
 
 // Check returns the first invariant that s breaks, with its name, or nil.

@@ -127,7 +127,7 @@ func (s *State) setLimit(c *SetLimit) Result {
 	} else {
 		s.emitChange(l, c.Key, want.Amount, o.until)
 	}
-	s.revise(p)
+	s.reviseKey(p, c.Key)
 	return Result{Code: CodeDone, Revision: p.revision, Changed: true, Complies: s.outstanding(l)}
 }
 

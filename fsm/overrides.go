@@ -90,7 +90,7 @@ func (s *State) endOverride(p *policy, i int, o *override) {
 	} else {
 		s.emitChange(o.limit, o.key, 0, 0)
 	}
-	s.revise(p)
+	s.reviseKey(p, o.key)
 }
 
 // addOverride adds an override to its limit, and to State.expiring if it ends by itself.

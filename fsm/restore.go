@@ -89,9 +89,7 @@ func (s *State) readItems(in *itemReader) error {
 		if err := in.decode(ss); err != nil {
 			return fmt.Errorf("session %d of %d: %w", i, h.Sessions, err)
 		}
-		s.sessions[ss.ID] = ss
-		s.lru.add(ss)
-		s.countSession(ss, 1)
+		s.addSession(ss)
 	}
 	for i := range h.Reserved {
 		r := &reservation{}

@@ -24,18 +24,19 @@ const (
 	// CodeUnknownSession is the answer to an Acquire or a Return of a session that does not exist, or
 	// no longer: it expired, it was closed, or its labels no longer fit its budget.
 	CodeUnknownSession
-	// CodeStale is the answer to an Acquire whose Seq is below the session's last. It had no effect.
+	// CodeStale is the answer to an Acquire whose Seq is below the session's last, and to an opening
+	// request whose serial is below the floor or whose child has ended. Nothing was charged.
 	CodeStale
 	// CodeUnknownBudget is the answer to a command on a budget that does not exist.
 	CodeUnknownBudget
-	// CodeChanged is the answer to an Acquire under another revision than the budget's. Its returns
-	// were taken.
+	// CodeChanged is the answer to an Acquire under a revision that is not current for its keys: see
+	// key_changes.go. Its returns were taken.
 	CodeChanged
 	// CodeTooLarge is the answer to an Acquire that needs more than a limit can ever grant at once.
 	// Its returns were taken.
 	CodeTooLarge
-	// CodeKeyNotAllowed is the answer to an OpenSession whose labels are not those that the budget
-	// makes its keys of, or make a key that is too long.
+	// CodeKeyNotAllowed is the answer to an OpenSession or an opening request whose labels are not
+	// those that the budget makes its keys of, or make a key that is too long.
 	CodeKeyNotAllowed
 	// CodeFull means that a table is full, or has no more room for this client. Detail begins with the
 	// table's name. The returns of an Acquire were taken, and a retry of it is decided anew.
@@ -93,20 +94,23 @@ type Result struct {
 	// Detail says more about the codes whose comments mention it, and about CodeKeyNotAllowed.
 	Detail string `cbor:"2,keyasint,omitempty"`
 
-	// Session is the new session of an OpenSession.
+	// Session is the new session of an OpenSession, or the child session of an opening request.
 	Session lease.SessionID `cbor:"3,keyasint,omitempty"`
 	// Revision is the budget's after a PutBudget or SetLimit. After an OpenSession or Acquire it is
 	// the latest one of the budget and of those above it.
 	Revision uint64 `cbor:"4,keyasint,omitempty"`
 	// Limits are told with OpenSession and with CodeChanged: those of the budget and then those of
 	// each budget above it, as they are for the session's keys. Levels say which limits belong to
-	// which budget. They are left out for a budget without parent and weights.
+	// which budget. They are left out for a budget without parent and weights. Other decisions on an
+	// opening request have Limits alone, and only if the key has an override.
 	Limits []budget.Limit `cbor:"5,keyasint,omitempty"`
 	Levels budget.Levels  `cbor:"14,keyasint,omitempty"`
 	// Lives has the serial number of each of Limits, from version 3 on: see lease.Request.Ended.
 	Lives []uint64 `cbor:"21,keyasint,omitempty"`
 	// Rules are the budget's, and told with Limits. They are left out if they are the default.
 	Rules *budget.Rules `cbor:"20,keyasint,omitempty"`
+	// Template is the budget's key template, for a new parent session.
+	Template string `cbor:"24,keyasint,omitempty"`
 
 	// Grants are the leases of an Acquire with CodeDone, in the order of its asks. An ask without a
 	// need has none if nothing was left for it.
@@ -132,6 +136,9 @@ type Result struct {
 	// Complies is for how long, in cluster time, leases may be out that were granted before a
 	// PutBudget, DeleteBudget or SetLimit. It follows from the state, so the digest does without it.
 	Complies time.Duration `cbor:"-"`
+	// Balances has one entry for each limit, after an Acquire with CodeDone or CodeDenied. It follows
+	// from the state, too.
+	Balances []lease.Balance `cbor:"-"`
 	// Refusal is set with CodeDenied and CodeTooLarge. Retries after a restart do without it.
 	Refusal Refusal `cbor:"-"`
 }

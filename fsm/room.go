@@ -24,10 +24,17 @@ func (s *State) clientHasRoom(client uint64) bool {
 	return client == 0 || HasRoom(s.clients[client], 1, len(s.sessions), s.bounds.sessions)
 }
 
-// noRoom refuses a session.
-func (s *State) noRoom(client uint64) Result {
-	return Result{Code: CodeFull, Detail: fmt.Sprintf("sessions: this client has %d, and may have no "+
-		"more than are free; each ends %s after its last command", s.clients[client], SessionTTL)}
+// refuseSession returns the result for a client that may open no more sessions. Its code is 0 if
+// there is room. Parent and child sessions count like all others.
+func (s *State) refuseSession(client uint64) Result {
+	switch {
+	case len(s.sessions) >= s.bounds.sessions:
+		return full("sessions", s.bounds.sessions)
+	case !s.clientHasRoom(client):
+		return Result{Code: CodeFull, Detail: fmt.Sprintf("sessions: this client has %d, and may have "+
+			"no more than are free; each ends %s after its last command", s.clients[client], SessionTTL)}
+	}
+	return Result{}
 }
 
 // countSession counts a session that its client has opened, or with -1 one that has ended.

@@ -45,6 +45,9 @@ import (
 //	block NAME METRIC[/PER][/KIND] [key=KEY] [for=10m] [expect=REVISION]
 //	clear NAME METRIC[/PER][/KIND] [key=KEY] [expect=REVISION]
 //	session NAME [KEY | LABEL=VALUE ...] [by=OWNER] [client=N]
+//	parent NAME [by=OWNER] [client=N]
+//	child pPARENT [nSERIAL] [floor=N] [key=KEY | label=NAME:VALUE ...] [close=SESSION ...] [waits]
+//	    and the words of acquire  an opening request
 //	access REVISION [open] CLIENT[:operate | :lease=BUDGET ...] ...
 //	                              replaces who may do what
 //	acquire sN #SEQ rREVISION LIMIT:NEED..WANT [keep=LEASE:SLOTS] ... [ended=SERIAL ...]
@@ -240,6 +243,8 @@ func scanCommand(t *testing.T, words []string) Command {
 			}
 		}
 		return Command{OpenSession: &c}
+	case "parent", "child":
+		return scanChild(t, words)
 	case "acquire":
 		return scanAcquire(t, words)
 	case "return":

@@ -34,6 +34,12 @@ type session struct {
 	Client uint64 `cbor:"12,keyasint,omitempty"`
 	// Owner is that of OpenSession.
 	Owner string `cbor:"13,keyasint,omitempty"`
+	// Parent and Serial are those of the request that opened a child session, and 0 otherwise. A child
+	// may outlive its parent.
+	Parent lease.SessionID `cbor:"14,keyasint,omitempty"`
+	Serial uint64          `cbor:"15,keyasint,omitempty"`
+	// Family is set if this is a parent session.
+	Family *family `cbor:"16,keyasint,omitempty"`
 
 	// pruned is State.endings at the time when every lease in Leases could be returned. It is 0 if
 	// some lease may have ended since then.
@@ -90,17 +96,31 @@ func (ss *session) expires() budget.Instant { return ss.Touched.Add(SessionTTL) 
 // newSession returns the session that c asks for, without a number, and what it draws on. The code
 // of refused is 0 unless the budget does not take it.
 func (s *State) newSession(c *OpenSession) (ss *session, at scope, refused Result) {
-	p := s.budgets[c.Budget]
-	ss = &session{Budget: c.Budget, Key: c.Key, Labels: c.Labels, Priority: c.Priority,
-		Client: c.Client, Owner: c.Owner, Touched: s.t}
-	if key, only := c.Labels.Key(); only {
+	ss = &session{Budget: c.Budget, Priority: c.Priority, Client: c.Client, Owner: c.Owner,
+		Touched: s.t}
+	ss.setKey(c.Key, c.Labels)
+	// The gates of OpenSession also apply to Reserve.Whom, but not to a retry of a Reserve.
+	if g := s.version.checkGates(Command{OpenSession: c}, onApply); g != nil {
+		return ss, scope{}, g.rejection(s.version)
+	}
+	at, refused = s.resolve(ss)
+	return ss, at, refused
+}
+
+// setKey sets Key and Labels in their canonical form.
+func (ss *session) setKey(key string, labels budget.Labels) {
+	ss.Key, ss.Labels = key, labels
+	if key, only := labels.Key(); only {
 		ss.Key, ss.Labels = key, nil
 	}
+}
+
+// resolve returns what a new session draws on. The code of refused is 0 unless the budget does not
+// take the session.
+func (s *State) resolve(ss *session) (at scope, refused Result) {
+	p := s.budgets[ss.Budget]
 	at, err := ss.scope(p)
-	// The gates of OpenSession also apply to Reserve.Whom, but not to a retry of a Reserve.
-	switch g := s.version.checkGates(Command{OpenSession: c}, onApply); {
-	case g != nil:
-		refused = g.rejection(s.version)
+	switch {
 	case p == nil:
 		refused = Result{Code: CodeUnknownBudget}
 	case !ss.fits(p):
@@ -108,28 +128,38 @@ func (s *State) newSession(c *OpenSession) (ss *session, at scope, refused Resul
 	case err != nil:
 		refused = Result{Code: CodeKeyNotAllowed, Detail: err.Error()}
 	}
-	return ss, at, refused
+	return at, refused
 }
 
 // openSession starts a session.
 func (s *State) openSession(c *OpenSession) Result {
+	if c.Parent {
+		return s.openParent(c)
+	}
 	ss, at, refused := s.newSession(c)
-	switch {
-	case refused.Code != 0:
+	if refused.Code == 0 {
+		refused = s.refuseSession(c.Client)
+	}
+	if refused.Code != 0 {
 		return refused
-	case len(s.sessions) >= s.bounds.sessions:
-		return full("sessions", s.bounds.sessions)
-	case !s.clientHasRoom(c.Client):
-		return s.noRoom(c.Client)
 	}
 	s.last.Session++
 	ss.ID = s.last.Session
+	s.addSession(ss)
+	s.emitSession(ss, &at, 0, nil)
+	res := s.describe(CodeDone, &at)
+	res.Session = ss.ID
+	return res
+}
+
+// addSession adds a session to all tables, as the most recently touched one.
+func (s *State) addSession(ss *session) {
 	s.sessions[ss.ID] = ss
 	s.lru.add(ss)
 	s.countSession(ss, 1)
-	s.emitSession(ss, &at, 0, nil)
-	return Result{Code: CodeDone, Session: ss.ID, Revision: at.revision, Limits: at.limitsForKeys(),
-		Lives: s.livesOf(&at), Levels: at.levels, Rules: at.rules}
+	if ss.Parent != 0 {
+		s.indexChild(ss)
+	}
 }
 
 // session returns the session with an id and what it draws on, or nil if there is no such session.
@@ -141,23 +171,42 @@ func (s *State) session(id lease.SessionID) (*session, scope) {
 	if ss == nil || ss.expires() <= s.t {
 		return nil, scope{}
 	}
-	p := s.budgets[ss.Budget]
-	at, err := ss.scope(p)
-	if p != nil && (err != nil || !ss.fits(p)) {
+	at, fits := s.scopeOf(ss)
+	if !fits {
 		s.endSession(ss, false)
 		return nil, scope{}
 	}
 	return ss, at
 }
 
-// touch puts off the end of a session, and returns the session for writing: a snapshot may still be
-// reading the old one. So whatever changes a session touches it first.
+// scopeOf returns what a session draws on, and whether it still fits its budget. The scope of a
+// parent session has no keys.
+func (s *State) scopeOf(ss *session) (at scope, fits bool) {
+	p := s.budgets[ss.Budget]
+	switch {
+	case p == nil:
+		return scope{}, true
+	case ss.Family != nil:
+		return scope{hierarchy: p.hierarchy}, p.Keyed && p.Template == ss.Family.Template
+	}
+	at, err := ss.scope(p)
+	return at, err == nil && ss.fits(p)
+}
+
+// touch puts off the end of a session, and returns the session for writing.
 func (s *State) touch(ss *session) *session {
+	ss = s.writable(ss)
+	ss.Touched = s.t
+	s.lru.touch(ss)
+	return ss
+}
+
+// writable returns a session for writing: a snapshot may still be reading the old one. Whatever
+// changes a session calls this or touch first.
+func (s *State) writable(ss *session) *session {
 	if own := s.lru.writable(ss); own != ss {
 		ss, s.sessions[ss.ID] = own, own
 	}
-	ss.Touched = s.t
-	s.lru.touch(ss)
 	return ss
 }
 
@@ -181,6 +230,20 @@ func (s *State) expireSessions() {
 	}
 }
 
+// closeSession ends a writable session whose holder spends nothing any more.
+func (s *State) closeSession(ss *session) {
+	if s.version.has(featureRetiredLimits) {
+		s.settleAll(ss)
+	}
+	switch {
+	case ss.Family != nil:
+		s.endChildren(ss)
+	case ss.Parent != 0:
+		s.uncountAsker(ss)
+	}
+	s.endSession(ss, true)
+}
+
 // endSession forgets a session. What its leases still hold counts as spent.
 func (s *State) endSession(ss *session, closed bool) {
 	for _, h := range ss.Leases {
@@ -189,6 +252,9 @@ func (s *State) endSession(ss *session, closed bool) {
 	delete(s.sessions, ss.ID)
 	s.lru.remove(ss)
 	s.countSession(ss, -1)
+	if ss.Parent != 0 {
+		s.unindexChild(ss)
+	}
 	s.emitSessionEnd(ss, closed)
 }
 
@@ -228,74 +294,4 @@ func (ss *session) labels() budget.Labels {
 		return budget.Labels{{Name: "key", Value: ss.Key}}
 	}
 	return ss.Labels
-}
-
-// sessionLRU lists the sessions from the least to the most recently touched.
-type sessionLRU struct {
-	oldest, newest *session // the ends of a doubly linked list
-	touches        uint64   // counts the calls of add and touch
-	// list has the same sessions in any order, for snapshots.
-	list cowList[*session]
-}
-
-// add adds a session as the most recently touched one.
-func (r *sessionLRU) add(ss *session) {
-	ss.listIndex = r.list.n
-	r.list.push(ss)
-	r.link(ss)
-}
-
-// remove takes a session out.
-func (r *sessionLRU) remove(ss *session) {
-	r.unlink(ss)
-	if moved := r.list.remove(ss.listIndex); moved != nil {
-		(*moved).listIndex = ss.listIndex
-	}
-}
-
-// touch makes a session the most recently touched one.
-func (r *sessionLRU) touch(ss *session) {
-	r.unlink(ss)
-	r.link(ss)
-}
-
-// writable returns a session that may be written to. If a snapshot may still be reading ss, that is
-// a copy, which has taken the place of ss in the list.
-func (r *sessionLRU) writable(ss *session) *session {
-	at, first := r.list.writable(ss.listIndex)
-	if !first {
-		return ss
-	}
-	own := *ss
-	own.Asked, own.Leases = slices.Clone(ss.Asked), slices.Clone(ss.Leases)
-	*at = &own
-	r.join(own.older, &own)
-	r.join(&own, own.newer)
-	return &own
-}
-
-func (r *sessionLRU) link(ss *session) {
-	r.touches++
-	ss.touchedSeq = r.touches
-	r.join(r.newest, ss)
-	r.join(ss, nil)
-}
-
-func (r *sessionLRU) unlink(ss *session) {
-	r.join(ss.older, ss.newer)
-	ss.older, ss.newer = nil, nil
-}
-
-// join makes newer follow older. A nil session stands for the end of the list.
-func (r *sessionLRU) join(older, newer *session) {
-	if older != nil {
-		older.newer = newer
-	} else {
-		r.oldest = newer
-	}
-	if newer != nil {
-		newer.older = older
-	} else {
-		r.newest = older
-	}
 }

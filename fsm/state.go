@@ -63,6 +63,8 @@ type State struct {
 	lru      sessionLRU
 	// clients counts the sessions of each client that is known: see countSession.
 	clients map[uint64]int
+	// childSessions has the ids of child sessions by parent and serial.
+	childSessions map[lease.SessionID]map[uint64]lease.SessionID
 	// overdue is true if the last entry left expired sessions to the next one: see expireSessions.
 	overdue bool
 
@@ -152,7 +154,8 @@ func New(sink trace.Sink) *State {
 		sizes:      map[string]*LeaseSizes{},
 		bounds: bounds{MaxBudgets, MaxSessions, MaxClientAccounts, MaxTombstones, maxExpired, maxHashed,
 			MaxReservations, sampledKeys, maxDebts},
-		reservations: newReservations(),
+		reservations:  newReservations(),
+		childSessions: map[lease.SessionID]map[uint64]lease.SessionID{},
 	}
 }
 

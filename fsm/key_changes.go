@@ -1,0 +1,163 @@
+package fsm
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/leased-io/leased/core/budget"
+)
+
+// Every change gives a budget a new revision, but a change of one key's override outdates only the
+// sessions of that key. So a budget remembers which of its latest revisions concern single keys,
+// and a request under an earlier revision is current if none of them concerns its keys.
+
+// keyChanges lists the changes of single keys since the last change for all keys. It is immutable,
+// so snapshots share it.
+type keyChanges struct {
+	// Common is the revision of the last change for all keys.
+	Common uint64 `cbor:"1,keyasint"`
+	// Since is Common, or the revision of the last change that was dropped from Keys for lack of room.
+	Since uint64 `cbor:"2,keyasint"`
+	// Keys has the last change of each key that changed after Since, by key: 1..maxKeyChanges.
+	Keys []keyChange `cbor:"3,keyasint"`
+}
+
+type keyChange struct {
+	Key      string `cbor:"1,keyasint"`
+	Revision uint64 `cbor:"2,keyasint"`
+}
+
+// maxKeyChanges bounds keyChanges.Keys. A session that has missed more changes than these is
+// answered CodeChanged once.
+const maxKeyChanges = MaxOverrides
+
+func (c *keyChanges) find(key string) (int, bool) {
+	return slices.BinarySearchFunc(c.Keys, key,
+		func(k keyChange, key string) int { return cmp.Compare(k.Key, key) })
+}
+
+// history returns the budget's changes of single keys, which may be none.
+func (p *policy) history() keyChanges {
+	if p.changes == nil {
+		return keyChanges{Common: p.revision, Since: p.revision}
+	}
+	return *p.changes
+}
+
+// reviseKey is revise after a change of key's override. The empty key stands for all keys.
+func (s *State) reviseKey(p *policy, key string) {
+	if key == "" || !s.version.has(featureKeyChanges) {
+		s.revise(p)
+		return
+	}
+	c := p.history()
+	c.Keys = slices.Clone(c.Keys)
+	i, found := c.find(key)
+	if !found {
+		c.Keys = slices.Insert(c.Keys, i, keyChange{Key: key})
+	}
+	c.Keys[i].Revision = s.last.Revision + 1
+	if len(c.Keys) > maxKeyChanges {
+		oldest := slices.MinFunc(c.Keys,
+			func(a, b keyChange) int { return cmp.Compare(a.Revision, b.Revision) })
+		i, _ = c.find(oldest.Key)
+		c.Since, c.Keys = oldest.Revision, slices.Delete(c.Keys, i, i+1)
+	}
+	s.nextRevision(p, &c)
+}
+
+// isCurrent reports whether a session that was told its limits at a revision has those in force.
+func (at *scope) isCurrent(revision uint64) bool {
+	if revision == at.revision {
+		return true
+	}
+	if revision < at.since || revision > at.revision {
+		return false
+	}
+	for level, p := range at.policies {
+		if p.changes == nil || p.revision <= revision {
+			continue
+		}
+		if i, found := p.changes.find(at.keys[level]); found && p.changes.Keys[i].Revision > revision {
+			return false
+		}
+	}
+	return true
+}
+
+// isCurrentForNewKey is isCurrent for an opening request. Its sender knows only the limits for all
+// keys, and the answer tells it those of its key.
+func (h *hierarchy) isCurrentForNewKey(revision uint64) bool {
+	return h.common <= revision && revision <= h.revision
+}
+
+// KeyChange is the last change of one key's overrides.
+type KeyChange struct {
+	// Labels are those that the key is made of. The change concerns sessions that have all of them.
+	Labels   budget.Labels
+	Revision uint64
+}
+
+// KeyChanges describes the latest changes of a budget and its ancestors. It is zero if the budget
+// does not exist.
+type KeyChanges struct {
+	// Revision is the latest one. Every change after Since concerns only Keys.
+	Revision, Since uint64
+	Keys            []KeyChange // oldest first
+}
+
+// KeyChangesAfter returns the changes of single keys after a revision, at most most of them. Since
+// is later than that revision if Keys is not all that has changed.
+func (s *State) KeyChangesAfter(name string, after uint64, most int) KeyChanges {
+	p := s.budgets[name]
+	if p == nil {
+		return KeyChanges{}
+	}
+	h := p.hierarchy
+	out := KeyChanges{Revision: h.revision, Since: max(h.since, min(after, h.revision))}
+	type change struct {
+		keyChange
+		of *policy
+	}
+	var all []change
+	for _, up := range h.policies {
+		for _, c := range up.history().Keys {
+			if c.Revision > out.Since {
+				all = append(all, change{c, up})
+			}
+		}
+	}
+	slices.SortFunc(all, func(a, b change) int { return cmp.Compare(a.Revision, b.Revision) })
+	if over := len(all) - most; over > 0 {
+		out.Since, all = all[over-1].Revision, all[over:]
+	}
+	for _, c := range all {
+		if labels, ok := c.of.template.Match(c.Key); ok { // otherwise no session has the key
+			out.Keys = append(out.Keys, KeyChange{labels, c.Revision})
+		}
+	}
+	return out
+}
+
+// keyChangesOK: the changes of keys are bounded and in order, and the last of them made the
+// budget's revision.
+func keyChangesOK(s *State) error {
+	for name, p := range s.budgets {
+		c := p.changes
+		if c == nil {
+			continue
+		}
+		ok := s.version.has(featureKeyChanges) && p.Keyed && len(c.Keys) <= maxKeyChanges &&
+			c.Common >= 1 && c.Common <= c.Since
+		latest := uint64(0)
+		for i, k := range c.Keys {
+			ok = ok && k.Key != "" && k.Revision > c.Since && (i == 0 || c.Keys[i-1].Key < k.Key)
+			latest = max(latest, k.Revision)
+		}
+		if !ok || latest != p.revision {
+			return fmt.Errorf("budget %q has revision %d and the key changes %+v", name, p.revision, *c)
+		}
+	}
+	return nil
+}
