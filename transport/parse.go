@@ -23,30 +23,22 @@ func checkName(field, name string) error {
 	return nil
 }
 
-// parseLabels checks the form of a key, or of the labels in its place. Whether the budget takes
-// them is known to the state alone.
 func parseLabels(key string, values map[string]string) (budget.Labels, error) {
-	switch {
-	case len(values) == 0:
-		return nil, budget.ValidateKey(key != "", key)
-	case key != "":
-		return nil, errors.New("labels: key and labels are mutually exclusive")
-	case len(values) > budget.MaxLabels: // before they are sorted
-		return nil, fmt.Errorf("labels: %d, at most %d", len(values), budget.MaxLabels)
-	}
-	labels := budget.LabelsOf(values)
-	return labels, labels.Validate()
+	return wire.DecodeLabels(key, values)
 }
 
 func parseOpenSession(req *leasedv1.OpenSessionRequest) (fsm.OpenSession, error) {
 	open := fsm.OpenSession{Budget: req.GetBudget(), Key: req.GetKey(),
-		Priority: budget.Priority(req.GetPriority())}
+		Priority: budget.Priority(req.GetPriority()), Parent: req.GetParent()}
 	if err := checkName("budget", open.Budget); err != nil {
 		return open, err
 	}
 	var err error
 	if open.Labels, err = parseLabels(open.Key, req.GetLabels()); err != nil {
 		return open, err
+	}
+	if open.Parent && (open.Key != "" || open.Labels != nil) {
+		return open, errors.New("parent: is mutually exclusive with key and labels")
 	}
 	return open, open.Priority.Validate()
 }

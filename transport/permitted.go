@@ -92,7 +92,7 @@ func (p permitted) mayRefuse(ctx context.Context, cmds []fsm.Command) (may bool)
 		for i := range cmds {
 			switch c := &cmds[i]; {
 			case c.Acquire != nil:
-				may = may || !st.MayUse(client, c.Acquire.Session)
+				may = may || !st.MayUse(client, fsm.SessionOf(c.Acquire))
 			case c.Return != nil:
 				may = may || !st.MayUse(client, c.Return.Session)
 			}
@@ -137,19 +137,18 @@ func findingOf(g access.Grants, by Caller, st *fsm.State, cmd *fsm.Command) find
 	case cmd.OpenSession != nil:
 		c := cmd.OpenSession
 		c.Owner = g.Name
-		return mayNot(g.MayLease(c.Budget, labelsOf(c)), "lease of", c.Budget)
-	case cmd.Acquire != nil:
-		u, refused := useOf(g, by, st, cmd.Acquire.Session)
-		if refused == (finding{}) && !g.MayLease(u.Budget, u.Labels) {
-			refused = finding{unknown: true, what: fmt.Sprintf("lease of budget %q any more", u.Budget)}
+		if c.Parent { // each of its keys is checked when it is used
+			return mayNot(g.MayLeaseSome(c.Budget, nil), "lease of", c.Budget)
 		}
-		return refused
+		return mayNot(g.MayLease(c.Budget, labelsOf(c.Key, c.Labels)), "lease of", c.Budget)
+	case cmd.Acquire != nil:
+		return acquireFinding(g, by, st, cmd.Acquire)
 	case cmd.Return != nil: // who may lease no more still gives back
 		_, refused := useOf(g, by, st, cmd.Return.Session)
 		return refused
 	case cmd.Reserve != nil:
 		c := &cmd.Reserve.Whom
-		return mayNot(g.MayLease(c.Budget, labelsOf(c)), "lease of", c.Budget)
+		return mayNot(g.MayLease(c.Budget, labelsOf(c.Key, c.Labels)), "lease of", c.Budget)
 	case cmd.Settle != nil: // whoever knows the secret id
 		return finding{}
 	case cmd.PutBudget != nil:
@@ -166,6 +165,23 @@ func findingOf(g access.Grants, by Caller, st *fsm.State, cmd *fsm.Command) find
 		return mayNot(g.MayChange(cmd.SetLimit.Budget, cmd.SetLimit.Key), "change", cmd.SetLimit.Budget)
 	}
 	return finding{what: "operate the cluster"}
+}
+
+// acquireFinding returns what keeps a caller from an Acquire. A session that its owner may use no
+// more counts as unknown, but a forbidden key does not end the parent session of other keys.
+func acquireFinding(g access.Grants, by Caller, st *fsm.State, r *lease.Request) finding {
+	u, refused := useOf(g, by, st, fsm.SessionOf(r))
+	switch o := r.Open; {
+	case refused != finding{}:
+		return refused
+	case o == nil && !g.MayLease(u.Budget, u.Labels), o != nil && !g.MayLeaseSome(u.Budget, nil):
+		return finding{unknown: true, what: fmt.Sprintf("lease of budget %q any more", u.Budget)}
+	case o != nil:
+		if labels := labelsOf(o.Key, o.Labels); len(labels) > 0 && !g.MayLease(u.Budget, labels) {
+			return finding{what: fmt.Sprintf("lease of budget %q", u.Budget)}
+		}
+	}
+	return finding{}
 }
 
 // useOf returns what a session is of, or what keeps the caller from using it. To others than its
@@ -189,11 +205,11 @@ func useOf(
 }
 
 // labelsOf returns the labels of a session that is opened, of which a key is one.
-func labelsOf(c *fsm.OpenSession) budget.Labels {
-	if c.Key != "" {
-		return budget.Labels{{Name: "key", Value: c.Key}}
+func labelsOf(key string, labels budget.Labels) budget.Labels {
+	if key != "" {
+		return budget.Labels{{Name: "key", Value: key}}
 	}
-	return c.Labels
+	return labels
 }
 
 // refuse says in the log who may not do what, and returns the answer.

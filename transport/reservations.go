@@ -138,7 +138,8 @@ func parseReserve(req *leasedv1.ReserveRequest) (fsm.Reserve, error) {
 		return fsm.Reserve{}, err
 	}
 	reserve := fsm.Reserve{ID: id, Whom: whom, Cost: costOf(req.GetCost()), Seq: req.GetSeq(),
-		Lifetime: cmp.Or(time.Duration(req.GetLifetimeNanos()), defaultReservationLifetime)}
+		Lifetime: cmp.Or(time.Duration(req.GetLifetimeNanos()), defaultReservationLifetime),
+		TTL:      time.Duration(req.GetTtlNanos())}
 	if other := req.GetInstead(); len(other) > 0 {
 		instead, err := parseReservationID(other)
 		if err != nil {

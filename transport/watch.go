@@ -7,8 +7,10 @@ import (
 
 	"google.golang.org/grpc"
 
+	"github.com/leased-io/leased/core/access"
 	"github.com/leased-io/leased/fsm"
 	"github.com/leased-io/leased/transport/leasedv1"
+	"github.com/leased-io/leased/transport/wire"
 )
 
 // watchBeat is how often a stream sends an empty message when nothing changes. The client can then
@@ -69,6 +71,7 @@ func (s *leasesServer) Watch(
 	defer w.Close()
 	beat := time.NewTicker(watchBeat)
 	defer beat.Stop()
+	sent := map[string]uint64{} // the last revision that was sent, by budget
 	for {
 		if leader := s.cluster.Leader(); leader == (Leader{}) {
 			return toStatus(ErrNotLeader)
@@ -86,7 +89,11 @@ func (s *leasesServer) Watch(
 		}
 		revisions := slices.DeleteFunc(w.Take(),
 			func(r fsm.Revision) bool { return !g.MaySee(r.Budget) })
-		if err := stream.Send(watchEvent(revisions)); err != nil {
+		event := watchEvent(revisions)
+		if req.GetKeys() {
+			s.nameKeys(event, g, sent)
+		}
+		if err := stream.Send(event); err != nil {
 			return err
 		}
 	}
@@ -99,4 +106,27 @@ func watchEvent(revisions []fsm.Revision) *leasedv1.WatchResponse {
 			&leasedv1.WatchResponse_Revision{Budget: r.Budget, Revision: r.Revision})
 	}
 	return event
+}
+
+// maxChangedKeys bounds the keys that one message names. If more have changed, the message reports
+// the older changes as concerning all keys.
+const maxChangedKeys = 1024
+
+// nameKeys adds to an event the keys that have changed since the revisions in sent, and updates
+// these. It leaves out the keys that the caller may neither use nor read.
+func (s *Server) nameKeys(event *leasedv1.WatchResponse, g access.Grants, sent map[string]uint64) {
+	room := maxChangedKeys
+	for _, r := range event.GetRevisions() {
+		name := r.GetBudget()
+		var changes fsm.KeyChanges
+		s.coordinator.View(func(st *fsm.State) { changes = st.KeyChangesAfter(name, sent[name], room) })
+		r.Revision, r.Since, sent[name] = changes.Revision, changes.Since, changes.Revision
+		room -= len(changes.Keys)
+		for _, c := range changes.Keys {
+			if g.MayLeaseSome(name, c.Labels) || g.MayRead(name, c.Labels) {
+				r.Keys = append(r.Keys,
+					&leasedv1.ChangedKey{Labels: wire.EncodeLabels(c.Labels), Revision: c.Revision})
+			}
+		}
+	}
 }

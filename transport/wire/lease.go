@@ -19,6 +19,10 @@ type Session struct {
 	Levels   budget.Levels // which budget each of Limits belongs to
 	Rules    budget.Rules
 	DriftPPM int64 // the cluster's rho
+	// Parent says that this is a parent session: see lease.Open. Template is then the budget's key
+	// template, or empty if the key is the label "key".
+	Parent   bool
+	Template string
 }
 
 // EncodeSession converts the answer to OpenSession.
@@ -31,6 +35,8 @@ func EncodeSession(s Session) *leasedv1.OpenSessionResponse {
 		Levels:   encodeLevels(s.Levels),
 		DriftPpm: s.DriftPPM,
 		Rules:    EncodeRules(s.Rules),
+		Parent:   s.Parent,
+		Template: s.Template,
 	}
 }
 
@@ -40,9 +46,14 @@ func DecodeSession(in *leasedv1.OpenSessionResponse) (s Session, err error) {
 		ID:       lease.SessionID(in.GetSession()),
 		Revision: in.GetRevision(),
 		DriftPPM: in.GetDriftPpm(),
+		Parent:   in.GetParent(),
+		Template: in.GetTemplate(),
 	}
 	if s.ID == 0 {
 		return s, errors.New("session: is 0, must be at least 1")
+	}
+	if _, err := budget.ParseTemplate(s.Template); s.Template != "" && err != nil {
+		return s, fmt.Errorf("template: is %.40q, must be %w", s.Template, err)
 	}
 	if err = CheckDrift(s.DriftPPM); err != nil {
 		return s, err
@@ -81,11 +92,16 @@ func EncodeRequest(r lease.Request) *leasedv1.AcquireRequest {
 		Returns:  EncodeReturns(r.Returns),
 		Ended:    r.Ended,
 		Spent:    encodeSpent(r.Spent),
+		Open:     encodeOpen(r.Open),
+
+		WaitNanos:   int64(r.Wait),
+		WaitedNanos: int64(r.Waited),
 	}
 	for _, a := range r.Asks {
 		out.Asks = append(out.Asks, &leasedv1.Ask{
 			Limit: uint32(a.Limit), Need: int64(a.Need), Want: int64(a.Want),
 			Lease: uint64(a.Lease), Keep: int64(a.Keep),
+			TtlNanos: int64(a.TTL), Due: int64(a.Due), Spare: a.Spare,
 		})
 	}
 	return out
@@ -97,11 +113,19 @@ func DecodeRequest(in *leasedv1.AcquireRequest) (r lease.Request, err error) {
 		Session:  lease.SessionID(in.GetSession()),
 		Seq:      in.GetSeq(),
 		Revision: in.GetRevision(),
+		Wait:     min(time.Duration(in.GetWaitNanos()), budget.MaxWait),
+		Waited:   min(time.Duration(in.GetWaitedNanos()), budget.MaxWait),
 	}
-	if r.Session == 0 {
+	switch {
+	case r.Wait < 0 || r.Waited < 0:
+		return r, fmt.Errorf("wait %s, waited %s: must not be negative", r.Wait, r.Waited)
+	case in.GetOpen() != nil:
+		if r.Open, err = decodeOpen(in); err != nil {
+			return r, err
+		}
+	case r.Session == 0:
 		return r, errors.New("session: is 0, must be at least 1")
-	}
-	if r.Seq == 0 {
+	case r.Seq == 0:
 		return r, errors.New("seq: is 0, must be at least 1")
 	}
 	if r.Returns, err = DecodeReturns(in.GetReturns()); err != nil {
@@ -118,7 +142,8 @@ func DecodeRequest(in *leasedv1.AcquireRequest) (r lease.Request, err error) {
 		}
 		a := lease.Ask{Limit: int(w.GetLimit()), Need: budget.Credits(w.GetNeed()),
 			Want: budget.Credits(w.GetWant()), Lease: lease.ID(w.GetLease()),
-			Keep: budget.Credits(w.GetKeep())}
+			Keep: budget.Credits(w.GetKeep()), TTL: time.Duration(w.GetTtlNanos()),
+			Due: budget.Credits(w.GetDue()), Spare: w.GetSpare()}
 		if seen[a.Limit] {
 			return r, fmt.Errorf("asks[%d].limit: a second ask of limit %d", i, a.Limit)
 		}
@@ -140,7 +165,7 @@ func encodeSpent(spent []lease.Spent) []*leasedv1.Spent {
 	out := make([]*leasedv1.Spent, len(spent))
 	for i, s := range spent {
 		out[i] = &leasedv1.Spent{Lease: uint64(s.Lease), Window: int64(s.Window), Tick: int32(s.Tick),
-			Amount: int64(s.Amount)}
+			Amount: int64(s.Amount), EarlyNanos: int64(s.Early)}
 	}
 	return out
 }
@@ -151,7 +176,8 @@ func decodeSpent(in []*leasedv1.Spent) (out []lease.Spent, err error) {
 	}
 	for i, w := range in {
 		s := lease.Spent{Lease: lease.ID(w.GetLease()), Window: budget.Window(w.GetWindow()),
-			Tick: int(w.GetTick()), Amount: budget.Credits(w.GetAmount())}
+			Tick: int(w.GetTick()), Amount: budget.Credits(w.GetAmount()),
+			Early: time.Duration(w.GetEarlyNanos())}
 		switch {
 		case s.Lease == 0:
 			return nil, fmt.Errorf("spent[%d].lease: is 0, must be at least 1", i)
@@ -161,6 +187,8 @@ func decodeSpent(in []*leasedv1.Spent) (out []lease.Spent, err error) {
 			return nil, fmt.Errorf("spent[%d].tick: is %d, must be 0..%d", i, s.Tick, budget.Ticks-2)
 		case s.Amount < 1 || s.Amount > budget.MaxAmount:
 			return nil, fmt.Errorf("spent[%d].amount: is %d, must be 1..%d", i, s.Amount, budget.MaxAmount)
+		case s.Early < 0 || s.Early > budget.MaxWait:
+			return nil, fmt.Errorf("spent[%d].early: is %s, must be 0s..%s", i, s.Early, budget.MaxWait)
 		}
 		out = append(out, s)
 	}
@@ -179,6 +207,10 @@ func checkAsk(a lease.Ask) error {
 	case a.Need < 0 || a.Want < leastWant || a.Want > budget.MaxAmount:
 		return fmt.Errorf("need %d, want %d: must be 0 <= need <= want and 1 <= want <= %d",
 			a.Need, a.Want, budget.MaxAmount)
+	case a.Due < 0 || a.Due > a.Want:
+		return fmt.Errorf("due %d: must be 0..%d, which is wanted", a.Due, a.Want)
+	case a.TTL < 0 || a.TTL > budget.MaxPer:
+		return fmt.Errorf("ttl %s: must be 0s..%s", a.TTL, budget.MaxPer)
 	}
 	return nil
 }
@@ -220,150 +252,4 @@ func DecodeReturns(in []*leasedv1.Return) (out []lease.Return, err error) {
 		out = append(out, r)
 	}
 	return out, nil
-}
-
-// outcomes has the messages' word for each outcome of a request.
-var outcomes = map[lease.Outcome]leasedv1.Outcome{
-	lease.Granted:        leasedv1.Outcome_OUTCOME_GRANTED,
-	lease.Denied:         leasedv1.Outcome_OUTCOME_DENIED,
-	lease.TooLarge:       leasedv1.Outcome_OUTCOME_TOO_LARGE,
-	lease.Changed:        leasedv1.Outcome_OUTCOME_CHANGED,
-	lease.UnknownBudget:  leasedv1.Outcome_OUTCOME_UNKNOWN_BUDGET,
-	lease.UnknownSession: leasedv1.Outcome_OUTCOME_UNKNOWN_SESSION,
-	lease.Stale:          leasedv1.Outcome_OUTCOME_STALE,
-}
-
-// outcomeOf is the inverse of outcomes.
-var outcomeOf = func() map[leasedv1.Outcome]lease.Outcome {
-	inverse := map[leasedv1.Outcome]lease.Outcome{}
-	for outcome, word := range outcomes {
-		inverse[word] = outcome
-	}
-	return inverse
-}()
-
-// EncodeAnswer converts the decision on a request.
-func EncodeAnswer(a lease.Answer) *leasedv1.AcquireResponse {
-	out := &leasedv1.AcquireResponse{
-		Outcome:  outcomes[a.Outcome],
-		Revision: a.Revision,
-		Limits:   EncodeLimits(a.Limits),
-		Lives:    a.Lives,
-		Levels:   encodeLevels(a.Levels),
-		Limit:    uint32(a.Limit),
-		DriftPpm: a.DriftPPM,
-		Rules:    EncodeRules(a.Rules),
-
-		TurnNanos: int64(a.Turn),
-	}
-	for _, g := range a.Grants { // in the order of the asks
-		out.Grants = append(out.Grants, &leasedv1.Grant{
-			Lease:    uint64(g.Lease),
-			Limit:    uint32(g.Limit),
-			Window:   int64(g.Window),
-			Amount:   int64(g.Amount),
-			TtlNanos: int64(g.TTL),
-		})
-	}
-	if d := a.Denial; d != nil {
-		out.Denial = &leasedv1.Denial{Limit: uint32(d.Limit), Left: int64(d.Left),
-			RetryAfterNanos: int64(d.RetryAfter), Guess: d.Guess, RefilledNanos: int64(d.Refilled)}
-	}
-	return out
-}
-
-// DecodeAnswer converts the decision on r. It grants and denies only limits that r asked for.
-func DecodeAnswer(in *leasedv1.AcquireResponse, r lease.Request) (a lease.Answer, err error) {
-	a = lease.Answer{
-		Outcome:  outcomeOf[in.GetOutcome()],
-		Revision: in.GetRevision(),
-		Limit:    int(in.GetLimit()),
-		DriftPPM: in.GetDriftPpm(),
-		Turn:     min(max(0, time.Duration(in.GetTurnNanos())), budget.MaxWait),
-	}
-	if err := CheckDrift(a.DriftPPM); err != nil {
-		return a, err
-	}
-	switch a.Outcome {
-	case 0:
-		return a, fmt.Errorf("outcome: %d is unknown", in.GetOutcome())
-	case lease.Granted:
-		a.Grants, err = decodeGrants(in.GetGrants(), r.Asks)
-		if err == nil && in.GetDenial() != nil { // of an ask without a need
-			a.Denial, err = decodeDenial(in.GetDenial(), r.Asks)
-		}
-	case lease.Denied:
-		a.Denial, err = decodeDenial(in.GetDenial(), r.Asks)
-	case lease.TooLarge:
-		if !asksFor(r.Asks, a.Limit) {
-			err = fmt.Errorf("limit: %d is too small, but was not asked for", a.Limit)
-		}
-	case lease.Changed:
-		a.Limits, a.Rules, err = decodePolicy(in.GetLimits(), in.GetRules())
-		if err == nil {
-			a.Lives = decodeLives(in.GetLives(), a.Limits)
-			a.Levels, err = decodeLevels(in.GetLevels(), a.Limits)
-		}
-	}
-	return a, err
-}
-
-// decodeGrants accepts one grant per ask, in any order. An ask without a need may have none.
-func decodeGrants(in []*leasedv1.Grant, asks []lease.Ask) (out []lease.Grant, err error) {
-	var seen [budget.MaxLimits]bool
-	for i, w := range in {
-		g := lease.Grant{
-			Lease:  lease.ID(w.GetLease()),
-			Limit:  int(w.GetLimit()),
-			Window: budget.Window(w.GetWindow()),
-			Amount: budget.Credits(w.GetAmount()),
-			TTL:    time.Duration(w.GetTtlNanos()),
-		}
-		switch {
-		case !asksFor(asks, g.Limit):
-			return nil, fmt.Errorf("grants[%d].limit: %d was not asked for", i, g.Limit)
-		case seen[g.Limit]:
-			return nil, fmt.Errorf("grants[%d].limit: %d was granted already", i, g.Limit)
-		case g.Amount < 1 || g.Amount > budget.MaxAmount:
-			return nil, fmt.Errorf("grants[%d].amount: is %d, must be 1..%d",
-				i, g.Amount, budget.MaxAmount)
-		}
-		seen[g.Limit] = true
-		out = append(out, g)
-	}
-	for _, a := range asks {
-		if a.Need+a.Keep > 0 && !seen[a.Limit] {
-			return nil, fmt.Errorf("grants: none on limit %d, which needed %d", a.Limit, a.Need+a.Keep)
-		}
-	}
-	return out, nil
-}
-
-func decodeDenial(in *leasedv1.Denial, asks []lease.Ask) (*lease.Denial, error) {
-	d := &lease.Denial{
-		Limit: int(in.GetLimit()),
-		Left:  budget.Credits(in.GetLeft()),
-		// A denial that is repeated after its limit has rolled has nothing left to wait for.
-		RetryAfter: time.Duration(max(0, in.GetRetryAfterNanos())),
-		Guess:      in.GetGuess(),
-		Refilled:   min(max(0, time.Duration(in.GetRefilledNanos())), budget.MaxWait),
-	}
-	switch {
-	case !asksFor(asks, d.Limit):
-		return nil, fmt.Errorf("denial.limit: %d was not asked for", d.Limit)
-	case d.Left < 0:
-		return nil, fmt.Errorf("denial.left: is %d, must not be negative", d.Left)
-	case d.RetryAfter > budget.MaxWait:
-		return nil, fmt.Errorf("denial.retry_after: is %s, at most %s", d.RetryAfter, budget.MaxWait)
-	}
-	return d, nil
-}
-
-func asksFor(asks []lease.Ask, limit int) bool {
-	for _, a := range asks {
-		if a.Limit == limit {
-			return true
-		}
-	}
-	return false
 }

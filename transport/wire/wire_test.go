@@ -63,7 +63,7 @@ func TestWhatIsEncodedIsDecoded(t *testing.T) {
 		{Budget: "team", Limits: 2}, {Budget: "org", Limits: 1, Weights: b.Weights},
 	}
 	session := Session{ID: 7, Revision: 8, Limits: b.Limits, Levels: levels, Rules: b.Rules,
-		DriftPPM: 9}
+		DriftPPM: 9, Parent: true, Template: b.Template}
 	same(t, session, EncodeSession(session), DecodeSession)
 
 	request := lease.Request{Session: 1, Seq: 2, Revision: 3,

@@ -9,6 +9,7 @@ import (
 
 	"google.golang.org/grpc"
 
+	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/transport/leasedv1"
 )
 
@@ -28,29 +29,34 @@ const (
 // breaks is opened again and begins with the revisions in force, so that nothing is missed. Without
 // any stream a limiter learns the same when it next asks.
 type Watcher struct {
-	cluster *Cluster
-	changed func(budget string, revision uint64)
-	resumed func()
-	task    sync.WaitGroup
-	start   sync.Once
-	stop    context.CancelFunc // nil until the task was started
-	grown   chan struct{}      // size 1: there are more budgets than the stream is about
-	broke   bool               // the last stream did; only the task knows
+	cluster     *Cluster
+	changed     func(budget string, revision uint64)
+	keysChanged func(budget string, keys []budget.Labels)
+	resumed     func()
+	task        sync.WaitGroup
+	start       sync.Once
+	stop        context.CancelFunc // nil until the task was started
+	grown       chan struct{}      // size 1: there are more budgets than the stream is about
+	broke       bool               // the last stream did; only the task knows
+	seen        map[string]uint64  // the last revision reported of each watched budget; likewise
 
 	mu       sync.Mutex
 	limiters map[string]int     // how many there are of each budget; at least 1
 	hangUp   context.CancelFunc // of the stream that is open; nil: none is
 }
 
-// NewWatcher returns a watcher that calls changed with the revision that a budget has now; 0: it
-// was deleted. It calls resumed when a node answers again after a stream has broken. Notices may
-// have been lost then, since all streams to a node break together.
+// NewWatcher returns a watcher that calls changed with a revision that every limiter of a budget
+// must know; 0: the budget was deleted. If only overrides of single keys have changed, it calls
+// keysChanged instead, with the labels of each key; they concern limiters that have all of them.
+// It calls resumed when a node answers again after a stream has broken. Notices may have been lost
+// then, since all streams to a node break together.
 func NewWatcher(
-	c *Cluster, changed func(budget string, revision uint64), resumed func(),
+	c *Cluster, changed func(budget string, revision uint64),
+	keysChanged func(budget string, keys []budget.Labels), resumed func(),
 ) *Watcher {
 	return &Watcher{
-		cluster: c, changed: changed, resumed: resumed,
-		grown: make(chan struct{}, 1), limiters: make(map[string]int),
+		cluster: c, changed: changed, keysChanged: keysChanged, resumed: resumed,
+		grown: make(chan struct{}, 1), seen: make(map[string]uint64), limiters: make(map[string]int),
 	}
 }
 
@@ -97,6 +103,10 @@ func (w *Watcher) run(ctx context.Context) {
 	pace := Backoff{Max: rewatchMax}
 	for nth := 0; ; nth++ {
 		budgets := w.budgets()
+		maps.DeleteFunc(w.seen, func(name string, _ uint64) bool {
+			_, watched := slices.BinarySearch(budgets, name)
+			return !watched
+		})
 		if len(budgets) == 0 {
 			select {
 			case <-w.grown:
@@ -145,7 +155,8 @@ func (w *Watcher) follow(ctx context.Context, budgets []string, nth int) (grown 
 	if len(w.grown) > 0 { // a budget came after the list was made, when there was nothing to hang up
 		return true
 	}
-	stream, err := leasedv1.NewLeasesClient(cc).Watch(ctx, &leasedv1.WatchRequest{Budgets: budgets})
+	stream, err := leasedv1.NewLeasesClient(cc).Watch(ctx,
+		&leasedv1.WatchRequest{Budgets: budgets, Keys: true})
 	for first := w.broke; err == nil; first = false {
 		var event *leasedv1.WatchResponse
 		if event, err = stream.Recv(); err != nil {
@@ -156,10 +167,34 @@ func (w *Watcher) follow(ctx context.Context, budgets []string, nth int) (grown 
 		}
 		silence.Reset(maxSilence)
 		for _, r := range event.GetRevisions() {
-			w.changed(r.GetBudget(), r.GetRevision())
+			if _, watched := slices.BinarySearch(budgets, r.GetBudget()); watched {
+				w.report(r)
+			}
 		}
 	}
 	return len(w.grown) > 0
+}
+
+// report passes on what is new in a budget's revision.
+func (w *Watcher) report(r *leasedv1.WatchResponse_Revision) {
+	name, seen := r.GetBudget(), w.seen[r.GetBudget()]
+	w.seen[name] = r.GetRevision()
+	if r.GetSince() == 0 || seen == 0 { // nothing says which keys have changed
+		w.changed(name, r.GetRevision())
+		return
+	}
+	if r.GetSince() > seen {
+		w.changed(name, r.GetSince())
+	}
+	var keys []budget.Labels
+	for _, k := range r.GetKeys() {
+		if k.GetRevision() > seen {
+			keys = append(keys, budget.LabelsOf(k.GetLabels()))
+		}
+	}
+	if len(keys) > 0 {
+		w.keysChanged(name, keys)
+	}
 }
 
 func (w *Watcher) setHangUp(hangUp context.CancelFunc) {

@@ -1,6 +1,7 @@
 package rpc
 
 import (
+	"fmt"
 	"maps"
 	"slices"
 	"sync"
@@ -8,6 +9,8 @@ import (
 	"time"
 
 	"github.com/leased-io/leased/client/internal/fake"
+	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/transport/leasedv1"
 )
 
 // revisions collects what a watcher says.
@@ -33,7 +36,7 @@ func (r *revisions) resumed() {
 func watch(t *testing.T, c *Cluster, limiters ...string) (*Watcher, *revisions) {
 	t.Helper()
 	r := &revisions{latest: make(map[string]uint64)}
-	w := NewWatcher(c, r.changed, r.resumed)
+	w := NewWatcher(c, r.changed, func(string, []budget.Labels) {}, r.resumed)
 	t.Cleanup(w.Close)
 	for _, budget := range limiters {
 		w.Add(budget)
@@ -106,4 +109,42 @@ func TestASilentStreamIsGivenUp(t *testing.T) {
 		pass(2 * maxSilence)
 		heard.want(t, map[string]uint64{"llm": 2})
 	})
+}
+
+// TestKeyChangesAreReportedOnce: a change of single keys is not reported for the whole budget, also
+// not when a new stream repeats it.
+func TestKeyChangesAreReportedOnce(t *testing.T) {
+	var got string
+	w := NewWatcher(nil,
+		func(_ string, revision uint64) { got += fmt.Sprintf("all@%d ", revision) },
+		func(_ string, keys []budget.Labels) {
+			for _, labels := range keys {
+				got += labels[0].Value + " "
+			}
+		}, nil)
+	for _, step := range []struct {
+		what            string
+		revision, since uint64
+		keys            []uint64 // the revision at which each key has changed
+		want            string
+	}{
+		{"the first message", 3, 1, []uint64{2, 3}, "all@3 "},
+		{"one key", 4, 3, []uint64{4}, "k4 "},
+		{"nothing new", 4, 4, nil, ""},
+		{"a new stream", 5, 1, []uint64{2, 3, 4, 5}, "k5 "},
+		{"all keys, then one", 7, 6, []uint64{7}, "all@6 k7 "},
+		{"a node that names no keys", 8, 0, nil, "all@8 "},
+		{"deleted", 0, 0, nil, "all@0 "},
+		{"created again", 9, 9, nil, "all@9 "},
+	} {
+		r := &leasedv1.WatchResponse_Revision{Budget: "b", Revision: step.revision, Since: step.since}
+		for _, at := range step.keys {
+			r.Keys = append(r.Keys, &leasedv1.ChangedKey{Revision: at,
+				Labels: map[string]string{"key": fmt.Sprint("k", at)}})
+		}
+		got = ""
+		if w.report(r); got != step.want {
+			t.Errorf("%s: got %q, want %q", step.what, got, step.want)
+		}
+	}
 }
