@@ -276,6 +276,10 @@ func TestAppendItems(t *testing.T) {
 			ss.Labels = budget.Labels{{Name: "n", Value: "v"}}
 		case 2:
 			maker = u()
+		case 6:
+			ss.Owner, ss.Parent, ss.Serial = "web", lease.SessionID(u()), u()
+		case 7:
+			ss.Family = &family{Floor: u()}
 		}
 		data := encoded(t, accountItem{a.key, a.Account, maker})
 		if got, err := appendAccount(nil, &a, maker); err != nil || !bytes.Equal(got, data) {

@@ -64,7 +64,8 @@ func (n keyedNode) override(key string, amount budget.Credits) {
 
 func openParent(ctx context.Context, t *testing.T, c api) lease.SessionID {
 	t.Helper()
-	resp, err := c.leases.OpenSession(ctx, &leasedv1.OpenSessionRequest{Budget: "users", Parent: true})
+	resp, err := c.leases.OpenSession(ctx,
+		&leasedv1.OpenSessionRequest{Budget: "users", Parent: true})
 	if err != nil || !resp.GetParent() {
 		t.Fatalf("got %v, %v, want a parent session", resp, err)
 	}
@@ -120,7 +121,8 @@ func TestOpeningRequestsNeedPermission(t *testing.T) {
 	check(app, "another's parent", lease.Open{Parent: webs, Serial: 9, Floor: 9, Key: "app1",
 		Close: child}, lease.UnknownSession)
 	check(app, "another's child", lease.Open{Parent: apps, Close: child}, lease.Granted)
-	closed, err := c.leases.Return(app, &leasedv1.ReturnRequest{Session: uint64(child[0]), Close: true})
+	closed, err := c.leases.Return(app,
+		&leasedv1.ReturnRequest{Session: uint64(child[0]), Close: true})
 	if err != nil || closed.GetSessionKnown() {
 		t.Errorf("closed another's child: %v, %v", closed, err)
 	}

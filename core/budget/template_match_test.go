@@ -31,8 +31,8 @@ func TestMatchRejectsForeignKeys(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, key := range []string{"", "o:a", "o:a/", "a/b-end", "o:/b-end", "o:a/b/c-end", "o:a/%41-end",
-		"o:a/%-end", "o:a/b-END"} {
+	for _, key := range []string{"", "o:a", "o:a/", "a/b-end", "o:/b-end", "o:a/b/c-end",
+		"o:a/%41-end", "o:a/%-end", "o:a/b-END"} {
 		if got, ok := template.Match(key); ok {
 			t.Errorf("%q: got %v, want no match", key, got)
 		}
