@@ -1,0 +1,119 @@
+package admission
+
+import (
+	"cmp"
+	"context"
+
+	"github.com/leased-io/leased/client"
+)
+
+// Account is one caller's view of one account, for a front end that keeps reservations and slots in
+// its own process. It implements llm.Limiter. Each method authorizes the caller and finds the
+// limiter as the service's methods do, and Classify gives the outcome of its error.
+//
+// The service cannot see when these reservations end, so it never evicts a limiter that has served
+// an Account. The budget's name must therefore come from configuration, not from a request.
+type Account struct {
+	service *Service
+	request Request
+}
+
+// Account returns a caller's account. It does not block. The labels must not be modified while the
+// account is in use.
+func (s *Service) Account(caller Caller, budget string, labels map[string]string) *Account {
+	return &Account{s, Request{Caller: caller, Budget: budget, Labels: labels}}
+}
+
+// Reserve waits until cost is admitted or ctx ends, as client.Limiter.Reserve does.
+func (a *Account) Reserve(ctx context.Context, cost client.Cost) (*client.Reservation, error) {
+	held, err := a.hold(ctx, func(l limiter) (r resource, err error) {
+		r.reservation, err = l.Reserve(ctx, cost)
+		return r, err
+	})
+	return held.reservation, err
+}
+
+// TryReserve decides within about one round trip, as client.Limiter.TryReserve does.
+func (a *Account) TryReserve(ctx context.Context, cost client.Cost) (*client.Reservation, error) {
+	held, err := a.hold(ctx, func(l limiter) (r resource, err error) {
+		r.reservation, err = l.TryReserve(ctx, cost)
+		return r, err
+	})
+	return held.reservation, err
+}
+
+// AcquireSlotCost waits for slots until ctx ends, as client.Limiter.AcquireSlotCost does.
+func (a *Account) AcquireSlotCost(ctx context.Context, cost client.Cost) (*client.Slot, error) {
+	held, err := a.hold(ctx, func(l limiter) (r resource, err error) {
+		r.slot, err = l.AcquireSlotCost(ctx, cost)
+		return r, err
+	})
+	return held.slot, err
+}
+
+func (a *Account) hold(ctx context.Context, op func(limiter) (resource, error)) (resource, error) {
+	l, err := a.limiter(ctx)
+	if err != nil {
+		return resource{}, err
+	}
+	a.service.waiting.Add(1)
+	defer a.service.waiting.Add(-1)
+	held, err := op(l)
+	if err != nil {
+		return resource{}, err
+	}
+	return a.service.reauthorize(ctx, a.request, held)
+}
+
+// Status returns the status of the account's limiter. If the caller cannot use the limiter, only
+// Budget and Reason are set. It may block until the limiter is open.
+func (a *Account) Status() client.Status {
+	l, err := a.limiter(context.Background())
+	if err != nil {
+		return client.Status{Budget: a.request.Budget, Reason: err}
+	}
+	return l.Status()
+}
+
+// Quotas returns the quota of each limit of the account and its ancestors, as of the limiter's
+// latest decision. It returns nil if they are unknown. It blocks as Status does.
+func (a *Account) Quotas() []client.Quota {
+	l, err := a.limiter(context.Background())
+	if err != nil || !l.Quota().Known() {
+		return nil
+	}
+	status := l.Status()
+	if status.Unavailable {
+		return nil
+	}
+	quotas := make([]client.Quota, len(status.Limits))
+	for i, limit := range status.Limits {
+		quotas[i] = client.Quota{Limit: cmp.Or(limit.Burst, limit.Amount), Remaining: limit.Remaining,
+			Reset: limit.Reset, Budget: limit.Budget, Metric: limit.Metric, Kind: limit.Kind,
+			Per: limit.Per}
+	}
+	return quotas
+}
+
+// Reservations returns the client for reservations that the cluster stores. It has the permissions
+// of the service's client, so it is closed for a caller that may not use the account.
+func (a *Account) Reservations() client.Reservations {
+	l, err := a.limiter(context.Background())
+	if err != nil {
+		return client.Reservations{}
+	}
+	return l.Reservations()
+}
+
+// limiter authorizes the caller and returns the account's limiter, which it pins in the cache.
+func (a *Account) limiter(ctx context.Context) (limiter, error) {
+	_, entry, err := a.service.prepare(ctx, a.request)
+	if err != nil {
+		return nil, err
+	}
+	defer entry.release()
+	if !entry.pinned.Load() {
+		entry.pinned.Store(true)
+	}
+	return entry.limiter(a.request.Labels), nil
+}

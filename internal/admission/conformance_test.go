@@ -1,0 +1,38 @@
+package admission_test
+
+import (
+	"context"
+	"testing"
+
+	"github.com/leased-io/leased/client"
+	"github.com/leased-io/leased/internal/admission"
+	"github.com/leased-io/leased/internal/admission/admissiontest"
+)
+
+func TestConformance(t *testing.T) {
+	admissiontest.Suite{Start: direct, Authorizes: true, SelectsBudget: true}.Run(t)
+}
+
+// direct is the front end that calls the service without a protocol.
+func direct(t *testing.T, c *client.Client) admissiontest.Frontend {
+	s := newService(t, admission.DefaultConfig(c))
+	adapt := func(
+		op func(context.Context, admission.Request) admission.Decision,
+	) func(context.Context, admissiontest.Request) admission.Decision {
+		return func(ctx context.Context, r admissiontest.Request) admission.Decision {
+			return op(ctx, admission.Request{Caller: admission.TokenCaller(r.Token), Budget: r.Budget,
+				Labels: r.Labels, Cost: r.Cost, MaxWait: r.MaxWait, TTL: r.TTL})
+		}
+	}
+	return admissiontest.Frontend{
+		Check: adapt(s.Check), Peek: adapt(s.Peek), Wait: adapt(s.Wait), Reserve: adapt(s.Reserve),
+		Acquire: adapt(s.Acquire),
+		Settle: func(_ context.Context, h admission.Handle, used client.Cost) admission.Decision {
+			return s.Settle(h, used)
+		},
+		Renew: func(ctx context.Context, token string, h admission.Handle) admission.Decision {
+			return s.Renew(ctx, admission.TokenCaller(token), h)
+		},
+		Release: func(_ context.Context, h admission.Handle) admission.Decision { return s.Release(h) },
+	}
+}

@@ -1,0 +1,112 @@
+package admission
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"maps"
+
+	"github.com/leased-io/leased/client"
+)
+
+// Reserve charges an estimated cost, and waits up to r.MaxWait for credits. The caller passes the
+// decision's handle to Settle or Release. If the handle expires first, the whole estimate counts as
+// used.
+func (s *Service) Reserve(ctx context.Context, r Request) Decision {
+	r.TTL = cmp.Or(r.TTL, MaxTTL)
+	return s.hold(ctx, r, reserve)
+}
+
+// Acquire takes slots of a concurrency limit, and waits up to r.MaxWait for them. The caller passes
+// the decision's handle to Renew before each expiry, and finally to Release. If the handle expires,
+// the slots are released.
+//
+// If this process crashes or loses the cluster, the slots become free within the limit's period.
+// Their holder learns of that only from Renew.
+func (s *Service) Acquire(ctx context.Context, r Request) Decision {
+	r.TTL = cmp.Or(r.TTL, DefaultSlotTTL)
+	return s.hold(ctx, r, acquire)
+}
+
+// hold performs op and registers a handle for its resource. It claims the handle's place first, so
+// that a full table charges nothing.
+func (s *Service) hold(ctx context.Context, r Request, op operation) Decision {
+	owner, entry, err := s.prepare(ctx, r)
+	if err != nil {
+		return rejection(err)
+	}
+	if err := s.handles.claim(owner); err != nil {
+		entry.release()
+		return rejection(err)
+	}
+	held, d := s.admit(ctx, entry.limiter(r.Labels), r, op)
+	if d.Outcome != Allowed {
+		s.handles.unclaim(owner)
+		entry.release()
+		return d
+	}
+	d.TTL = r.TTL
+	d.Handle, err = s.handles.add(&holding{resource: held, owner: owner, budget: r.Budget,
+		labels: maps.Clone(r.Labels), entry: entry, ttl: r.TTL})
+	if err != nil {
+		return rejection(err)
+	}
+	return d
+}
+
+// Settle reports the actual usage of a reservation, as client.Reservation.Settle does, and closes
+// its handle. If used is invalid, the handle stays open.
+//
+// Settle and Release need no permission, only the handle, which is a secret. So a caller can return
+// credits after its revocation and during an outage, as it can at the cluster.
+func (s *Service) Settle(h Handle, used client.Cost) Decision {
+	held := s.handles.get(h)
+	if held == nil {
+		return rejection(ErrUnknownHandle)
+	}
+	if held.reservation == nil {
+		return rejection(invalidf("handle: belongs to a slot, must belong to a reservation"))
+	}
+	err := held.reservation.Settle(used)
+	if !errors.Is(err, client.ErrCost) {
+		s.handles.remove(h)
+	}
+	if err != nil {
+		return rejection(err)
+	}
+	return Decision{Outcome: Allowed, Quota: held.quota()}
+}
+
+// Release returns the slots of a handle, or cancels its reservation, and closes the handle.
+func (s *Service) Release(h Handle) Decision {
+	held := s.handles.get(h)
+	if held == nil {
+		return rejection(ErrUnknownHandle)
+	}
+	held.release()
+	s.handles.remove(h)
+	return Decision{Outcome: Allowed, Quota: held.quota()}
+}
+
+// Renew restarts the TTL of a slot's handle. The caller must still have permission for the slot's
+// account. After the outcome Invalid, the caller no longer holds the slot and must stop its work.
+func (s *Service) Renew(ctx context.Context, caller Caller, h Handle) Decision {
+	held := s.handles.get(h)
+	if held == nil {
+		return rejection(ErrUnknownHandle)
+	}
+	if held.slot == nil {
+		return rejection(invalidf("handle: belongs to a reservation, must belong to a slot"))
+	}
+	if _, err := s.authorizer.authorize(ctx, caller, held.budget, held.labels); err != nil {
+		return rejection(err)
+	}
+	if err := held.slot.Err(); err != nil {
+		s.handles.remove(h)
+		return rejection(err)
+	}
+	if !s.handles.renew(h) {
+		return rejection(ErrUnknownHandle)
+	}
+	return Decision{Outcome: Allowed, Quota: held.quota(), Handle: h, TTL: held.ttl}
+}

@@ -1,0 +1,97 @@
+package admission
+
+import (
+	"context"
+	"strings"
+	"sync/atomic"
+
+	"github.com/leased-io/leased/client"
+	"github.com/leased-io/leased/core/budget"
+)
+
+// limiter has the methods that *client.Limiter and client.Key share.
+type limiter interface {
+	Decide(context.Context, int64) (client.Decision, error)
+	DecideCost(context.Context, client.Cost) (client.Decision, error)
+	Wait(context.Context, int64) error
+	WaitCost(context.Context, client.Cost) error
+	DecideReserve(context.Context, client.Cost) (*client.Reservation, client.Decision, error)
+	TryReserve(context.Context, client.Cost) (*client.Reservation, error)
+	Reserve(context.Context, client.Cost) (*client.Reservation, error)
+	DecideSlotCost(context.Context, client.Cost) (*client.Slot, client.Decision, error)
+	AcquireSlotCost(context.Context, client.Cost) (*client.Slot, error)
+	Reservations() client.Reservations
+	Quota() client.Quota
+	Status() client.Status
+}
+
+var (
+	_ limiter = (*client.Limiter)(nil)
+	_ limiter = client.Key{}
+)
+
+// limiterID identifies a cached limiter.
+type limiterID struct {
+	budget string
+	keyed  bool   // a KeyedLimiter, which serves all labels
+	labels string // of a Limiter: see encodeLabels
+}
+
+// encodeLabels returns a different string for each valid set of labels, which contain no control
+// characters.
+func encodeLabels(labels budget.Labels) string {
+	var b strings.Builder
+	for _, l := range labels {
+		b.WriteString(l.Name + "\x00" + l.Value + "\x00")
+	}
+	return b.String()
+}
+
+// cacheEntry is an open Limiter or KeyedLimiter.
+type cacheEntry struct {
+	single   *client.Limiter
+	keyed    *client.KeyedLimiter
+	attached bool // the service's user closes it
+
+	// The cache evicts only entries that are not pinned and have no references.
+	refs   atomic.Int64
+	pinned atomic.Bool
+	// lastUsed is the cache's generation at the entry's latest use.
+	lastUsed atomic.Uint64
+}
+
+// openEntry opens the limiter for id. It retries until ctx ends.
+func openEntry(
+	ctx context.Context, c *client.Client, id limiterID, labels map[string]string, maxKeys int,
+) (e *cacheEntry, err error) {
+	e = &cacheEntry{}
+	if id.keyed {
+		e.keyed, err = c.Keyed(ctx, id.budget, client.MaxKeys(maxKeys))
+	} else {
+		e.single, err = c.Limiter(ctx, id.budget, client.WithLabels(labels))
+	}
+	return e, err
+}
+
+// limiter returns the limiter for the labels with which the entry was looked up.
+func (e *cacheEntry) limiter(labels map[string]string) limiter {
+	if e.keyed == nil {
+		return e.single
+	}
+	if key, ok := labels["key"]; ok && len(labels) == 1 {
+		return e.keyed.For(key)
+	}
+	return e.keyed.ForLabels(labels)
+}
+
+func (e *cacheEntry) release() { e.refs.Add(-1) }
+
+func (e *cacheEntry) close(ctx context.Context) error {
+	switch {
+	case e.attached:
+		return nil
+	case e.keyed != nil:
+		return e.keyed.Close(ctx)
+	}
+	return e.single.Close(ctx)
+}

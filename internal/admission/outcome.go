@@ -1,0 +1,115 @@
+package admission
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/leased-io/leased/client"
+)
+
+// Outcome classifies a decision. A front end maps each outcome to one status of its protocol.
+type Outcome uint8
+
+// The outcomes. Only Allowed lets the caller proceed.
+const (
+	// Allowed means that the request was admitted.
+	Allowed Outcome = iota + 1
+	// Denied means that a limit has too few credits. If the error matches client.ErrTooLarge, it
+	// never has enough.
+	Denied
+	// Unavailable means that no decision was possible, usually because the cluster did not respond.
+	Unavailable
+	// Forbidden means that the caller lacks permission or, with ErrUnauthenticated, a valid token.
+	// The outcome does not depend on whether the budget exists.
+	Forbidden
+	// Invalid means that the request is malformed, does not fit the budget, or names a handle that
+	// is no longer open.
+	Invalid
+	// UnknownBudget means that the budget does not exist.
+	UnknownBudget
+	// Overloaded means that a queue or table of this process is full. Nothing was charged.
+	Overloaded
+)
+
+var outcomeNames = [...]string{
+	Allowed: "allowed", Denied: "denied", Unavailable: "unavailable", Forbidden: "forbidden",
+	Invalid: "invalid", UnknownBudget: "unknown budget", Overloaded: "overloaded",
+}
+
+// String returns the name of the outcome.
+func (o Outcome) String() string {
+	if o == 0 || int(o) >= len(outcomeNames) {
+		return fmt.Sprintf("outcome %d", uint8(o))
+	}
+	return outcomeNames[o]
+}
+
+// The errors of this package. Match them with errors.Is.
+var (
+	// ErrUnauthenticated is returned when a caller's token is unknown, or is required and missing.
+	ErrUnauthenticated = errors.New("leased: the token is missing or unknown")
+	// ErrUnknownHandle is returned when a handle has expired, was settled or released, or was not
+	// issued by this service.
+	ErrUnknownHandle = errors.New("leased: unknown or expired handle")
+)
+
+// classes has the outcome of each error. The first match counts.
+var classes = []struct {
+	err     error
+	outcome Outcome
+}{
+	{client.ErrDenied, Denied},
+	{client.ErrTooLarge, Denied},
+	{client.ErrNotAllowed, Forbidden},
+	{ErrUnauthenticated, Forbidden},
+	{client.ErrUnknownBudget, UnknownBudget},
+	{client.ErrOverloaded, Overloaded},
+	{client.ErrTooManyKeys, Overloaded},
+	{client.ErrUnavailable, Unavailable},
+	{client.ErrPending, Unavailable},
+	{client.ErrClosed, Unavailable},
+	{client.ErrInvalid, Invalid},
+	{client.ErrCost, Invalid},
+	{client.ErrSettled, Invalid},
+	{client.ErrExpired, Invalid},
+	{client.ErrUnknownReservation, Invalid},
+	{client.ErrSlotLost, Invalid},
+	{ErrUnknownHandle, Invalid},
+}
+
+// Classify returns the outcome for an error of this package or of a limiter, and Allowed for nil.
+// For any other error, including that of a context, it returns Unavailable and false.
+func Classify(err error) (o Outcome, known bool) {
+	if err == nil {
+		return Allowed, true
+	}
+	for _, c := range classes {
+		if errors.Is(err, c.err) {
+			return c.outcome, true
+		}
+	}
+	return Unavailable, false
+}
+
+// classifiedError has its own message, and matches a sentinel error.
+type classifiedError struct {
+	sentinel error
+	message  string
+}
+
+func (e classifiedError) Error() string { return "leased: " + e.message }
+func (e classifiedError) Unwrap() error { return e.sentinel }
+
+// errorf returns an error that matches sentinel and nothing else.
+func errorf(sentinel error, format string, args ...any) error {
+	return classifiedError{sentinel, fmt.Sprintf(format, args...)}
+}
+
+func invalidf(format string, args ...any) error {
+	return errorf(client.ErrInvalid, format, args...)
+}
+
+var (
+	errClosed   = errorf(client.ErrClosed, "the admission service is closed")
+	errNoClient = errorf(client.ErrUnavailable, "the admission service has no client")
+)

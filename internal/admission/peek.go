@@ -1,0 +1,103 @@
+package admission
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/leased-io/leased/client"
+	"github.com/leased-io/leased/client/admin"
+	"github.com/leased-io/leased/core/budget"
+)
+
+// peekTimeout bounds the reads of one Peek.
+const peekTimeout = 2 * time.Second
+
+// Peek reports whether the account has credits for a request, and charges nothing. A request
+// without Cost and Count asks for one credit of every limit if the budget has several metrics. The
+// caller needs the permission to lease.
+//
+// Peek reads the account and its ancestors from the leader, so it is correct for a key that this
+// process has never seen, and Unavailable during an outage. Credits that other processes have
+// leased count as used, and sharing and waiting requests are ignored. RetryAfter is an upper bound.
+func (s *Service) Peek(ctx context.Context, r Request) Decision {
+	if err := r.validate(); err != nil {
+		return rejection(err)
+	}
+	if _, err := s.authorizer.authorize(ctx, r.Caller, r.Budget, r.Labels); err != nil {
+		return rejection(err)
+	}
+	labels, err := validateAccount(r.Budget, r.Labels)
+	if err != nil {
+		return rejection(err)
+	}
+	if s.client == nil {
+		return rejection(errNoClient)
+	}
+	ctx, cancel := context.WithTimeout(ctx, peekTimeout)
+	defer cancel()
+	levels, err := readHierarchy(ctx, s.client.Admin(), r.Budget, r.Labels)
+	if err == nil {
+		err = checkLabels(levels, labels)
+	}
+	if err != nil {
+		return rejection(err)
+	}
+	var local []client.LimitStatus
+	if entry := s.limiters.cached(r.Budget, r.Labels); entry != nil {
+		local = entry.limiter(r.Labels).Status().Limits
+		entry.release()
+	}
+	return newUsage(levels, local).decide(r)
+}
+
+// readHierarchy reads the accounts that labels select in a budget and in each of its ancestors.
+func readHierarchy(
+	ctx context.Context, c *admin.Client, name string, labels map[string]string,
+) (levels []admin.BudgetStatus, err error) {
+	// Usually the labels are exactly those of the budget's key, and one read is enough.
+	level, err := c.GetBudgetOf(ctx, name, labels)
+	if errors.Is(err, client.ErrInvalid) {
+		level, err = readAccount(ctx, c, name, labels)
+	}
+	for err == nil {
+		levels = append(levels, level)
+		if level.Budget.Parent == "" || len(levels) == budget.MaxLevels {
+			return levels, nil
+		}
+		level, err = readAccount(ctx, c, level.Budget.Parent, labels)
+	}
+	return nil, err
+}
+
+// readAccount reads an account of a budget whose key template may use only some of the labels.
+func readAccount(
+	ctx context.Context, c *admin.Client, name string, labels map[string]string,
+) (admin.BudgetStatus, error) {
+	status, err := c.GetBudget(ctx, name, "")
+	if err != nil || !status.Budget.Keyed {
+		return status, err
+	}
+	used := status.Budget.KeyTemplate().Labels()
+	labels = maps.Clone(labels)
+	maps.DeleteFunc(labels, func(label, _ string) bool { return !slices.Contains(used, label) })
+	return c.GetBudgetOf(ctx, name, labels)
+}
+
+// checkLabels applies the rule of a session: the labels are those of the key template, and
+// optionally those by which a budget of the hierarchy is shared.
+func checkLabels(levels []admin.BudgetStatus, labels budget.Labels) error {
+	template := levels[0].Budget.KeyTemplate()
+	labels = slices.DeleteFunc(labels, func(l budget.Label) bool {
+		return !slices.Contains(template.Labels(), l.Name) &&
+			slices.ContainsFunc(levels, func(level admin.BudgetStatus) bool {
+				return level.Budget.Sharing != nil && level.Budget.Sharing.By == l.Name
+			})
+	})
+	if err := template.Fits(labels); err != nil {
+		return invalidf("budget %q: %v", levels[0].Budget.Name, err)
+	}
+	return nil
+}

@@ -1,0 +1,90 @@
+package admission_test
+
+import (
+	"errors"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/leased-io/leased/client"
+	"github.com/leased-io/leased/client/admin"
+	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/internal/admission"
+)
+
+func TestPeekCountsLocalLeasesAsRemaining(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const limit, used = 100_000, 500
+		s := newService(t, admission.DefaultConfig(newCluster(t, perMinute("api", limit)).Client()))
+		for range used {
+			want(t, s.Check(t.Context(), own("api")), admission.Allowed)
+			sleep(time.Millisecond)
+		}
+		if d := want(t, s.Peek(t.Context(), own("api")), admission.Allowed); d.Remaining != limit-used {
+			t.Errorf("got %d remaining, want %d", d.Remaining, limit-used)
+		}
+	})
+}
+
+func TestPeekReadsAncestorsAndWeights(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		tokens := func(n budget.Credits) []budget.Limit {
+			return []budget.Limit{{Metric: "tokens", Amount: n, Per: time.Minute}}
+		}
+		cluster := newCluster(t, budget.Budget{Name: "org", Template: "{org}", Limits: tokens(120)},
+			budget.Budget{Name: "team", Template: "{org}/{team}", Parent: "org", Limits: tokens(100),
+				Weights: []budget.Weight{{Metric: "tokens", Cost: "input", Times: 1},
+					{Metric: "tokens", Cost: "output", Times: 5}}})
+		request := func(team string, cost client.Cost) admission.Request {
+			r := own("team")
+			r.Labels, r.Cost = map[string]string{"org": "acme", "team": team}, cost
+			return r
+		}
+		first := newService(t, admission.DefaultConfig(cluster.Client()))
+		want(t, first.Check(t.Context(), request("red", client.Cost{"output": 20})), admission.Allowed)
+		s := newService(t, admission.DefaultConfig(cluster.Client()))
+		for _, tt := range []struct {
+			cost client.Cost
+			want admission.Outcome
+		}{
+			{nil, admission.Allowed},
+			{client.Cost{"input": 5, "output": 3}, admission.Allowed},
+			{client.Cost{"input": 6, "output": 3}, admission.Denied},
+		} {
+			d := want(t, s.Peek(t.Context(), request("blue", tt.cost)), tt.want)
+			if d.Budget != "org" || d.Limit != 120 || d.Remaining != 20 {
+				t.Errorf("%v: got %+v, want 20 of the organization's 120", tt.cost, d.Quota)
+			}
+		}
+		d := want(t, s.Peek(t.Context(), request("blue", client.Cost{"output": 21})), admission.Denied)
+		if !errors.Is(d.Err, client.ErrTooLarge) {
+			t.Errorf("a cost over the limit: got %v", d.Err)
+		}
+	})
+}
+
+func TestPeekSeesOverridesOfAnUnseenKey(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := perMinute("api", 5)
+		b.Keyed = true
+		c := newCluster(t, b).Client()
+		for key, amount := range map[string]budget.Credits{"large": 50, "blocked": 0} {
+			setting := admin.LimitSetting{Metric: "requests", Key: key, Amount: amount}
+			if _, err := c.Admin().SetLimit(t.Context(), "api", setting); err != nil {
+				t.Fatal(err)
+			}
+		}
+		s, r := newService(t, admission.DefaultConfig(c)), own("api")
+		r.Labels, r.Count = map[string]string{"key": "large"}, 20
+		if d := want(t, s.Peek(t.Context(), r), admission.Allowed); d.Limit != 50 || d.Remaining != 50 {
+			t.Errorf("got %+v, want 50 of 50", d.Quota)
+		}
+		r.Labels["key"] = "blocked"
+		if d := want(t, s.Peek(t.Context(), r), admission.Denied); !errors.Is(d.Err, client.ErrBlocked) {
+			t.Errorf("got %v", d.Err)
+		}
+		if n := c.Calls().Requests; n != 0 {
+			t.Errorf("Peek sent %d requests for sessions or credits", n)
+		}
+	})
+}

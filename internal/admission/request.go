@@ -1,0 +1,114 @@
+package admission
+
+import (
+	"cmp"
+	"errors"
+	"strings"
+	"time"
+
+	"github.com/leased-io/leased/client"
+)
+
+const (
+	// MaxWait bounds Request.MaxWait. Proxies and clients give up on a request long before.
+	MaxWait = 10 * time.Minute
+	// MaxTTL bounds Request.TTL, and is the default for a reservation. The limiter would expire a
+	// reservation after this time anyway.
+	MaxTTL = client.DefaultReservationLifetime
+	// DefaultSlotTTL is the default TTL of a slot's handle, and so bounds how long a crashed holder
+	// blocks others.
+	DefaultSlotTTL = 30 * time.Second
+)
+
+// Request asks for credits of a budget. The service does not retain its maps.
+type Request struct {
+	Caller Caller
+	Budget string
+	// Labels select the account, as in client.WithLabels. A plain key is the label "key".
+	Labels map[string]string
+	// Cost is the amount of each metric. If it is nil, the cost is Count credits of the budget's only
+	// metric, and a Count of 0 means 1.
+	Cost  client.Cost
+	Count int64
+	// MaxWait is how long Wait, Reserve and Acquire wait for credits, in 0..MaxWait. With 0, they
+	// decide within one round trip.
+	MaxWait time.Duration
+	// TTL is the lifetime of the handle that Reserve or Acquire returns, in 0..MaxTTL; 0 selects the
+	// default.
+	TTL time.Duration
+}
+
+func (r Request) validate() error {
+	switch {
+	case r.MaxWait < 0 || r.MaxWait > MaxWait:
+		return invalidf("max wait: is %s, must be in 0..%s", r.MaxWait, MaxWait)
+	case r.TTL < 0 || r.TTL > MaxTTL:
+		return invalidf("ttl: is %s, must be in 0..%s", r.TTL, MaxTTL)
+	case r.Cost != nil && r.Count != 0:
+		return invalidf("count: is %d, must be 0 if a cost is given", r.Count)
+	}
+	return nil
+}
+
+func (r Request) count() int64 { return cmp.Or(r.Count, 1) }
+
+// namedCost returns the request's cost by name. names returns the budget's cost names.
+func (r Request) namedCost(names func() []string) (client.Cost, error) {
+	if r.Cost != nil {
+		return r.Cost, nil
+	}
+	all := names()
+	if len(all) != 1 {
+		return nil, invalidf("cost: missing, must name metrics of budget %q: %s", r.Budget,
+			strings.Join(all, ", "))
+	}
+	return client.Cost{all[0]: r.count()}, nil
+}
+
+// Decision is the result of a request.
+type Decision struct {
+	Outcome Outcome
+	// Err explains every outcome but Allowed. It matches the errors of package client.
+	Err error
+	// Quota has the limit, the remaining credits and the reset time of the limit that denied the
+	// request, or else of the tightest one. It is exact if one process uses the account, and an
+	// estimate otherwise. It is zero if it is unknown.
+	client.Quota
+	// RetryAfter is set with Denied if the time is known: see client.DeniedError.
+	RetryAfter time.Duration
+	// Shadowed reports that the request was allowed only because the budget is in shadow mode, and
+	// FailedOpen that it was allowed without credits during an outage. Neither is reported for a
+	// request with a MaxWait.
+	Shadowed, FailedOpen bool
+	// Handle identifies an allowed reservation or slot. It expires after TTL.
+	Handle Handle
+	TTL    time.Duration
+}
+
+// rejection returns the decision for an error that is not nil.
+func rejection(err error) Decision {
+	d := Decision{Err: err}
+	d.Outcome, _ = Classify(err)
+	if denied, ok := errors.AsType[*client.DeniedError](err); ok {
+		d.Quota, d.RetryAfter = denied.Quota, denied.RetryAfter
+	}
+	if large, ok := errors.AsType[*client.TooLargeError](err); ok {
+		d.Quota = client.Quota{Limit: large.Amount, Budget: cmp.Or(large.LimitOf, large.Budget),
+			Metric: large.Metric, Kind: large.Kind, Per: large.Per}
+	}
+	return d
+}
+
+// decisionOf converts the results of a limiter's Decide method.
+func decisionOf(verdict client.Decision, err error) Decision {
+	if err != nil {
+		return rejection(err)
+	}
+	d := Decision{Outcome: Allowed, Shadowed: verdict.Verdict == client.Shadowed,
+		FailedOpen: verdict.Verdict == client.FailedOpen}
+	if err := verdict.Err(); err != nil {
+		d = rejection(err)
+	}
+	d.Quota = verdict.Quota()
+	return d
+}

@@ -1,0 +1,104 @@
+package admission
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync/atomic"
+	"time"
+
+	"github.com/leased-io/leased/client"
+)
+
+// Config configures a Service. Start from DefaultConfig.
+type Config struct {
+	// Client opens limiters and reads the access control policy. If it is nil, the service serves
+	// only Self and only attached limiters, and cannot Peek.
+	Client *client.Client
+	// MaxLimiters bounds the cached limiters. A budget needs one, or one for each set of labels if
+	// it is shared and has no keys.
+	MaxLimiters int
+	// MaxKeys bounds the keys in use of one budget: see client.MaxKeys.
+	MaxKeys int
+	// MaxHandles bounds the open handles, and MaxCallerHandles those of one authenticated caller.
+	// A request that waits for a handle counts as one.
+	MaxHandles, MaxCallerHandles int
+	// MaxPolicyAge is how long the last access control policy stays in use while the cluster is
+	// unavailable. It must be at least PolicyInterval.
+	MaxPolicyAge time.Duration
+}
+
+// DefaultConfig returns the default configuration for a client, which may be nil.
+func DefaultConfig(c *client.Client) Config {
+	return Config{
+		Client:      c,
+		MaxLimiters: 1024, // a client watches at most this many budgets for changes
+		MaxKeys:     client.DefaultMaxKeys,
+		MaxHandles:  100_000, MaxCallerHandles: 50_000,
+		// Without the cluster, a revoked caller can only spend existing leases or fail open.
+		MaxPolicyAge: time.Hour,
+	}
+}
+
+// Validate reports every invalid field of c.
+func (c Config) Validate() error {
+	var problems []error
+	check := func(ok bool, format string, args ...any) {
+		if !ok {
+			problems = append(problems, fmt.Errorf(format, args...))
+		}
+	}
+	check(c.MaxLimiters >= 1, "MaxLimiters: is %d, must be 1 or more", c.MaxLimiters)
+	check(c.MaxKeys >= 1 && c.MaxKeys <= client.MaxMaxKeys,
+		"MaxKeys: is %d, must be in 1..%d", c.MaxKeys, client.MaxMaxKeys)
+	check(c.MaxHandles >= 1, "MaxHandles: is %d, must be 1 or more", c.MaxHandles)
+	check(c.MaxCallerHandles >= 1, "MaxCallerHandles: is %d, must be 1 or more", c.MaxCallerHandles)
+	check(c.MaxPolicyAge >= PolicyInterval,
+		"MaxPolicyAge: is %s, must be at least %s", c.MaxPolicyAge, PolicyInterval)
+	return errors.Join(problems...)
+}
+
+// Service makes admission decisions for any budget of a cluster. It is safe for concurrent use.
+type Service struct {
+	client     *client.Client
+	authorizer *authorizer
+	limiters   *limiterCache
+	handles    *handleTable
+	waiting    atomic.Int64
+}
+
+// New returns a service. It does not contact the cluster. A service that has served only Accounts
+// of Self with attached limiters holds no resources; any other must be closed.
+func New(c Config) (*Service, error) {
+	if err := c.Validate(); err != nil {
+		return nil, fmt.Errorf("admission: %w", err)
+	}
+	return &Service{
+		client: c.Client, authorizer: newAuthorizer(c), limiters: newLimiterCache(c),
+		handles: newHandleTable(c),
+	}, nil
+}
+
+// Attach makes l serve its budget's requests without labels. Call it before the first request. The
+// service never evicts or closes l.
+func (s *Service) Attach(l *client.Limiter) {
+	s.limiters.attach(limiterID{budget: l.Status().Budget}, &cacheEntry{single: l})
+}
+
+// AttachKeyed is like Attach, for the requests with labels.
+func (s *Service) AttachKeyed(k *client.KeyedLimiter) {
+	s.limiters.attach(limiterID{budget: k.Status().Budget, keyed: true}, &cacheEntry{keyed: k})
+}
+
+// Waiting returns the number of requests that are waiting for credits, slots or a reservation.
+func (s *Service) Waiting() int64 { return s.waiting.Load() }
+
+// Close closes the limiters that the service has opened, but not its client. Their waiting requests
+// and all later requests get Unavailable. Open reservations count as fully used. Slots in use stay
+// taken until their leases expire, because their holders may still be working.
+func (s *Service) Close(ctx context.Context) error {
+	s.authorizer.close()
+	err := s.limiters.close(ctx)
+	s.handles.close()
+	return err
+}
