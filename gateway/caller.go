@@ -2,53 +2,16 @@ package gateway
 
 import (
 	"context"
-	"crypto/sha256"
-	"encoding/hex"
-	"fmt"
+	"maps"
 	"net/http"
 	"strconv"
-	"strings"
 	"time"
-	"unicode"
-	"unicode/utf8"
 
+	"github.com/leased-io/leased/client/llm"
 	"github.com/leased-io/leased/client/llm/dialect"
 	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/internal/admission"
 )
-
-// Each selects the request attribute that identifies an account in a keyed budget. The zero Each
-// selects none.
-type Each struct {
-	by     string
-	header string
-}
-
-// ParseEach parses key, model, or header:NAME.
-func ParseEach(text string) (Each, error) {
-	by, header, hasHeader := strings.Cut(text, ":")
-	switch {
-	case (by == "key" || by == "model") && !hasHeader:
-		return Each{by: by}, nil
-	case by == "header" && header != "" && strings.IndexFunc(header, notOfHeader) < 0:
-		return Each{by: by, header: http.CanonicalHeaderKey(header)}, nil
-	}
-	return Each{}, fmt.Errorf("%q is not allowed: key, model or header:NAME", text)
-}
-
-func notOfHeader(c rune) bool {
-	return c > unicode.MaxASCII || c != '-' && c != '_' && !unicode.IsLetter(c) && !unicode.IsDigit(c)
-}
-
-// String returns the form that ParseEach accepts.
-func (e Each) String() string {
-	if e.header != "" {
-		return e.by + ":" + e.header
-	}
-	return e.by
-}
-
-// nobody is the account of calls that do not say whose they are: they are limited as well.
-const nobody = "unknown"
 
 // ours is how the headers between callers and the gateway begin. They pass neither way.
 const ours = "X-Leased-"
@@ -57,14 +20,16 @@ const ours = "X-Leased-"
 // 10s or a number of seconds.
 const WaitHeader = ours + "Max-Wait"
 
-// caller is what a request says of who sends it.
+// caller is the gateway's state for one request.
 type caller struct {
-	account string
-	address string        // at which it has reached the gateway
-	wait    time.Duration // for its turn, at most
-	body    *body         // nil: it passes through
-	charged string        // the account that it was charged to
-	key     string        // of the gateway's own, with which it was sent
+	class   dialect.Class
+	labels  map[string]string // select the account; a model's label is still "unknown"
+	address string            // at which it has reached the gateway
+	wait    time.Duration     // for capacity, at most
+	body    *body             // nil: it passes through
+	key     string            // of the gateway's own, with which it was sent
+	// account is the account that a request with a buffered body was charged to.
+	account *admission.Account
 }
 
 type callerKey struct{}
@@ -73,37 +38,46 @@ func callerOf(ctx context.Context) *caller {
 	if c, ok := ctx.Value(callerKey{}).(*caller); ok {
 		return c
 	}
-	return &caller{account: nobody}
+	return &caller{}
 }
 
-// callerOf returns who sends a request. Where accounts are by model, the account is left out.
-func (g *Gateway) callerOf(r *http.Request) *caller {
-	c := &caller{
-		account: nobody, address: addressFor(r), wait: waitOf(r.Header, g.config.MaxWait),
+// identify returns the caller of a request, or a denial if its labels make no valid key.
+func (g *Gateway) identify(r *http.Request, call dialect.Call) (*caller, *dialect.Denial) {
+	labels, complete := g.config.Each.labelsOf(r)
+	if !complete {
+		g.counts.nameless.Add(1)
 	}
-	switch g.config.Each.by {
-	case "key":
-		u := *r.URL
-		if key := dialect.TakeKey(r.Header.Clone(), &u); key != "" {
-			c.account = accountOfKey(key)
-		}
-	case "header":
-		if name := r.Header.Get(g.config.Each.header); isAccount(name) {
-			c.account = name
+	if len(labels) > 1 { // a single valid value is a valid key
+		if _, err := g.template.Key(budget.LabelsOf(labels)); err != nil {
+			return nil, &dialect.Denial{Reason: dialect.Malformed, Message: err.Error()}
 		}
 	}
-	return c
+	return &caller{class: call.Class, labels: labels, address: addressFor(r),
+		wait: waitOf(r.Header, g.config.MaxWait)}, nil
 }
 
-// accountOfKey returns the account of an API key, which does not tell the key.
-func accountOfKey(key string) string {
-	sum := sha256.Sum256([]byte(key))
-	return "key-" + hex.EncodeToString(sum[:12])
-}
-
-func isAccount(name string) bool {
-	return name != "" && len(name) <= budget.MaxKeyLen && utf8.ValidString(name) &&
-		strings.IndexFunc(name, unicode.IsControl) < 0
+// limiterFor implements llm.Transport.LimiterFor. The gateway does not authenticate its callers, so
+// it uses every account with its own permissions.
+func (g *Gateway) limiterFor(ctx context.Context, family string) llm.Limiter {
+	c := callerOf(ctx)
+	labels := c.labels
+	for _, source := range g.config.Each.list() {
+		if source.kind != fromModel {
+			continue
+		}
+		if c.body == nil && c.class != dialect.Session {
+			return nil // a batch job has no model, and so no account
+		}
+		if family != "" {
+			labels = maps.Clone(labels) // a WebSocket uses them from two goroutines
+			labels[source.name()] = family
+		}
+	}
+	account := g.admission.Account(admission.Self(), g.budget, labels)
+	if c.body != nil {
+		c.account = account
+	}
+	return account
 }
 
 // timeouts are the headers in which SDKs say for how long they wait for an answer, in seconds.

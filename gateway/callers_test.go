@@ -147,6 +147,7 @@ func TestSignedCallsAreRefusedWithTheReason(t *testing.T) {
 func TestParseEach(t *testing.T) {
 	for text, want := range map[string]string{
 		"key": "key", "model": "model", "header:x-team": "header:X-Team",
+		"org=header:x-org, user=key,model=model": "org=header:X-Org,user=key,model=model",
 	} {
 		if got, err := gateway.ParseEach(text); err != nil || got.String() != want {
 			t.Errorf("%s: got %s, %v", text, got, err)
@@ -154,6 +155,8 @@ func TestParseEach(t *testing.T) {
 	}
 	for _, text := range []string{
 		"", "team", "header", "header:", "header:a b", "key:x", "header:ä",
+		"{org}/{team}", "org=", "=key", "org=key,", "org=key,model", "org=key,org=model", "Org=key",
+		"a}/{b=key", "a=key,b=key,c=key,d=key,e=key,f=key,g=key,h=key,i=key",
 	} {
 		if _, err := gateway.ParseEach(text); err == nil {
 			t.Errorf("%q is allowed", text)

@@ -37,8 +37,8 @@ type Config struct {
 	Limiter *client.Limiter
 	Keyed   *client.KeyedLimiter
 	Each    Each
-	// Client, if set, is the limiter's client. With it, responses report the remaining capacity of the
-	// whole fleet, and all gateways pause when the provider requests a backoff: see llm.Transport.
+	// Client, if set, is the limiter's client. With it, all gateways pause when the provider
+	// requests a backoff: see llm.Transport.
 	Client *client.Client
 
 	// Key is the provider's API key. If it is empty, callers send their own, which is forwarded only

@@ -11,6 +11,8 @@ import (
 
 	"github.com/leased-io/leased/client/llm"
 	"github.com/leased-io/leased/client/llm/dialect"
+	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/internal/admission"
 )
 
 // Gateway is an http.Handler that forwards each LLM API request once the budget admits it. It is
@@ -20,9 +22,11 @@ type Gateway struct {
 	log       *slog.Logger
 	proxy     *httputil.ReverseProxy
 	transport *llm.Transport
+	admission *admission.Service
+	budget    string
+	template  budget.Template // of Each
 	bodies    bodies
 	counts    counts
-	left      left
 	stopping  atomic.Bool
 	keyless   atomic.Bool // a call had no key, and the operator knows
 }
@@ -37,7 +41,8 @@ func New(c Config) (*Gateway, error) {
 	if c.Key != "" {
 		c.CurrentKey = func() string { return c.Key }
 	}
-	g := &Gateway{config: c, log: c.Logger, bodies: bodies{one: c.MaxBody, all: c.MaxBodies}}
+	g := &Gateway{config: c, log: c.Logger, template: c.Each.Template(),
+		bodies: bodies{one: c.MaxBody, all: c.MaxBodies}}
 	if g.log == nil {
 		g.log = slog.New(slog.DiscardHandler)
 	}
@@ -47,12 +52,19 @@ func New(c Config) (*Gateway, error) {
 	if c.AWS != nil {
 		c.Base = signing{c.Base, c.AWS, c.MaxBody}
 	}
-	g.transport = &llm.Transport{
-		Provider: c.Provider, Base: c.Base, Logger: g.log, MaxWait: c.MaxWait,
+	var err error
+	if g.admission, err = admission.New(admission.DefaultConfig(c.Client)); err != nil {
+		return nil, fmt.Errorf("gateway: %w", err)
 	}
-	g.transport.Limiter = turn{gateway: g}
-	if c.Each.by == "model" {
-		g.transport.Families = func(family string) llm.Limiter { return turn{g, family} }
+	if c.Keyed != nil {
+		g.budget = c.Keyed.Status().Budget
+		g.admission.AttachKeyed(c.Keyed)
+	} else {
+		g.budget = c.Limiter.Status().Budget
+		g.admission.Attach(c.Limiter)
+	}
+	g.transport = &llm.Transport{
+		LimiterFor: g.limiterFor, Provider: c.Provider, Base: c.Base, Logger: g.log, MaxWait: c.MaxWait,
 	}
 	if c.Client != nil {
 		g.transport.Admin = c.Client.Admin()
@@ -99,9 +111,10 @@ func (g *Gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		g.refuse(w, r, call.Format, *denial)
 		return
 	}
-	c := g.callerOf(r)
-	if by := g.config.Each.by; c.account == nobody && by != "" && by != "model" {
-		g.counts.nameless.Add(1)
+	c, denial := g.identify(r, call)
+	if denial != nil {
+		g.refuse(w, r, call.Format, *denial)
+		return
 	}
 	if tries := r.Header.Get("X-Stainless-Retry-Count"); tries != "" && tries != "0" {
 		g.counts.repeated.Add(1)

@@ -1,7 +1,6 @@
 package gateway
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"net"
@@ -9,9 +8,9 @@ import (
 	"net/http/httputil"
 	"strings"
 
-	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/client/llm"
 	"github.com/leased-io/leased/client/llm/dialect"
+	"github.com/leased-io/leased/internal/admission"
 )
 
 // rewrite makes of a caller's request the one that the provider gets: with the one credential that
@@ -41,8 +40,10 @@ func (g *Gateway) rewrite(r *httputil.ProxyRequest) {
 	}
 	dropOurs(header)
 	dropTracks(header)
-	if g.config.Each.header != "" {
-		header.Del(g.config.Each.header)
+	for _, source := range g.config.Each.list() {
+		if source.header != "" {
+			header.Del(source.header)
+		}
 	}
 	header.Del("Expect") // the body is here, or comes: nobody has to wait for leave to send it
 	if namesResults(r.Out) {
@@ -84,7 +85,9 @@ func (g *Gateway) answered(resp *http.Response) error {
 	g.leadBack(resp, c.address)
 	if c.body != nil {
 		c.body.answered()
-		g.tellLeft(resp.Header, g.config.Provider.Call(resp.Request).Format, c)
+		if c.account != nil {
+			writeQuotas(resp.Header, g.config.Provider.Call(resp.Request).Format, c.account.Quotas())
+		}
 	}
 	if resp.StatusCode == http.StatusUnauthorized {
 		g.explainKeys(resp.Request)
@@ -124,7 +127,7 @@ func (g *Gateway) failed(w http.ResponseWriter, r *http.Request, err error) {
 		g.counts.left.Add(1)
 		panic(http.ErrAbortHandler) // or the server would call it a success
 	}
-	if ofBudget(err) {
+	if _, fromLimiter := admission.Classify(err); fromLimiter {
 		g.log.Warn("budget unavailable", "error", err)
 		g.refuse(w, r, format, dialect.Denial{Reason: dialect.Unavailable, Message: err.Error()})
 		return
@@ -135,16 +138,4 @@ func (g *Gateway) failed(w http.ResponseWriter, r *http.Request, err error) {
 		message = fmt.Sprintf("the gateway cannot resolve the provider's host %q", lookup.Name)
 	}
 	g.refuse(w, r, format, dialect.Denial{Reason: dialect.Unavailable, Message: message})
-}
-
-// ofBudget reports whether an error is of the client, and not of the way to the provider.
-func ofBudget(err error) bool {
-	for _, known := range []error{client.ErrUnavailable, client.ErrPending, client.ErrUnknownBudget,
-		client.ErrClosed, client.ErrCost, client.ErrInvalid, client.ErrOverloaded,
-		client.ErrTooManyKeys, client.ErrNotAllowed, context.DeadlineExceeded} {
-		if errors.Is(err, known) {
-			return true
-		}
-	}
-	return false
 }

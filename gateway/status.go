@@ -13,9 +13,9 @@ const ownPaths = "/-/leased/"
 
 // counts are what the gateway counts.
 type counts struct {
-	calls                        [dialect.Session + 1]atomic.Int64
-	open, waiting, refused, left atomic.Int64
-	nameless, repeated           atomic.Int64
+	calls               [dialect.Session + 1]atomic.Int64
+	open, refused, left atomic.Int64
+	nameless, repeated  atomic.Int64
 }
 
 // Status has a gateway's current load and cumulative counters.
@@ -35,7 +35,7 @@ type Status struct {
 // Status returns the gateway's counters.
 func (g *Gateway) Status() Status {
 	s := Status{
-		Open: g.counts.open.Load(), Waiting: g.counts.waiting.Load(), Calls: map[string]int64{},
+		Open: g.counts.open.Load(), Waiting: g.admission.Waiting(), Calls: map[string]int64{},
 		Refused: g.counts.refused.Load(), Left: g.counts.left.Load(),
 		Nameless: g.counts.nameless.Load(), Repeated: g.counts.repeated.Load(),
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/client/llm/dialect"
 	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/internal/admission"
 )
 
 // ledger is a queue that the cluster keeps. Each job is a reservation there, under an id that
@@ -75,8 +76,8 @@ func (e *entry) reserve(ctx context.Context, way reserving, most time.Duration) 
 // admits reports whether the budget lets pass what it refuses, or what nobody can decide on.
 func (l *ledger) admits(err error) bool {
 	rules := l.account.Rules
-	refused := errors.Is(err, client.ErrDenied) || errors.Is(err, client.ErrTooLarge)
-	return refused && rules.Mode == budget.ModeShadow ||
+	outcome, _ := admission.Classify(err)
+	return outcome == admission.Denied && rules.Mode == budget.ModeShadow ||
 		errors.Is(err, client.ErrUnavailable) && rules.Degraded == budget.DegradedOpen
 }
 

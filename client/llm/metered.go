@@ -12,6 +12,7 @@ import (
 
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/client/llm/dialect"
+	"github.com/leased-io/leased/internal/admission"
 )
 
 // metered is one call that draws on a budget.
@@ -37,9 +38,9 @@ const maxFits = 16
 
 // metered returns a call that asks for something of an account: see accountOf. Its limiter is nil
 // if the family has none.
-func (t *Transport) metered(r dialect.Request, account string) *metered {
+func (t *Transport) metered(ctx context.Context, r dialect.Request, account string) *metered {
 	c := &metered{transport: t, request: r, family: t.dialect().Family(r.Model)}
-	if c.limiter = t.limiter(c.family); c.limiter != nil {
+	if c.limiter = t.limiter(ctx, c.family); c.limiter != nil {
 		status := c.limiter.Status()
 		c.names = status.Names
 		c.limit = limitOf(c.family, status.Budget, account)
@@ -87,7 +88,7 @@ const longWait = time.Minute
 func denialOf(err error, most time.Duration) *dialect.Denial {
 	enough := most >= longWait
 	denied, isDenied := errors.AsType[*client.DeniedError](err)
-	switch {
+	switch outcome, _ := admission.Classify(err); {
 	case errors.Is(err, client.ErrTooLarge):
 		return &dialect.Denial{Reason: dialect.NeverFits, Message: err.Error()}
 	case isDenied:
@@ -95,8 +96,8 @@ func denialOf(err error, most time.Duration) *dialect.Denial {
 			Final: enough || denied.Blocked}
 	case errors.Is(err, client.ErrUnavailable):
 		return &dialect.Denial{Reason: dialect.Unavailable, Message: saidOf(err)}
-	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, client.ErrOverloaded),
-		errors.Is(err, client.ErrDenied):
+	case outcome == admission.Denied, errors.Is(err, context.DeadlineExceeded),
+		errors.Is(err, client.ErrOverloaded):
 		return &dialect.Denial{Message: saidOf(err),
 			Final: enough || errors.Is(err, client.ErrOverloaded)}
 	}
@@ -136,6 +137,7 @@ type decider interface {
 var (
 	_ decider = (*client.Limiter)(nil)
 	_ decider = client.Key{}
+	_ decider = (*admission.Account)(nil)
 )
 
 func (c *metered) cost(u dialect.Usage, names []string) client.Cost {

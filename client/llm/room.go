@@ -9,6 +9,7 @@ import (
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/client/llm/dialect"
 	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/internal/admission"
 )
 
 // queue is where batch jobs take room of a budget.
@@ -29,7 +30,7 @@ type room interface {
 	Lost() <-chan struct{}
 }
 
-// slotter is a limiter with slots: a *client.Limiter.
+// slotter is a limiter with slots.
 type slotter interface {
 	AcquireSlotCost(ctx context.Context, cost client.Cost) (*client.Slot, error)
 }
@@ -41,6 +42,9 @@ type reserver interface {
 
 var (
 	_ slotter  = (*client.Limiter)(nil)
+	_ slotter  = client.Key{}
+	_ slotter  = (*admission.Account)(nil)
+	_ reserver = (*admission.Account)(nil)
 	_ reserver = (*client.Limiter)(nil)
 	_ reserver = client.Key{}
 )
@@ -50,23 +54,15 @@ func has(l Limiter, metric string) bool {
 	return l != nil && slices.Contains(l.Status().Names, metric)
 }
 
-// accountFor returns the limiter that a call's context chooses, where it does.
-func accountFor(ctx context.Context, of Limiter) Limiter {
-	if all, is := of.(interface {
-		AccountOf(context.Context) Limiter
-	}); is {
-		return all.AccountOf(ctx)
-	}
-	return of
-}
-
 // queueOf returns where the jobs of whoever sends r take room; nil: they are not limited.
 func (t *Transport) queueOf(r *http.Request) queue {
-	of := t.Limiter
-	if t.Families != nil || !has(of, dialect.QueuedKilotokens) {
+	if t.Families != nil && t.LimiterFor == nil { // a job has no model family
 		return nil
 	}
-	of = accountFor(r.Context(), of)
+	of := t.limiter(r.Context(), "")
+	if !has(of, dialect.QueuedKilotokens) {
+		return nil
+	}
 	account := of.Status()
 	if slices.ContainsFunc(account.Limits, func(l client.LimitStatus) bool {
 		return l.Metric == dialect.QueuedKilotokens && l.Kind == budget.KindSlots

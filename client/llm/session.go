@@ -34,7 +34,7 @@ type session struct {
 	call      dialect.Call
 	conn      io.ReadWriteCloser
 	id        string // under which the length of the conversation is remembered
-	account   string // see accountOf
+	metered   func(r dialect.Request) *metered
 	reserve   func(c *metered) (*dialect.Denial, error)
 
 	// What the caller sends. Only Write uses it.
@@ -58,7 +58,7 @@ type session struct {
 
 // openSession opens a websocket.
 func (t *Transport) openSession(r *http.Request, call dialect.Call) (*http.Response, error) {
-	if t.Limiter == nil && t.Families == nil {
+	if !t.hasLimiter() {
 		return nil, errNoLimiter
 	}
 	sent := r.Clone(r.Context())
@@ -71,10 +71,12 @@ func (t *Transport) openSession(r *http.Request, call dialect.Call) (*http.Respo
 	if !ok {
 		return resp, nil // Base has said so, and nobody can write to it
 	}
-	s := &session{
-		transport: t, call: call, conn: conn, answer: call.NewMessages(), account: accountOf(r),
-	}
+	s := &session{transport: t, call: call, conn: conn, answer: call.NewMessages()}
 	s.id = fmt.Sprint("session ", t.sessions.add(s))
+	account := accountOf(r)
+	s.metered = func(request dialect.Request) *metered {
+		return t.metered(r.Context(), request, account)
+	}
 	s.reserve = func(c *metered) (*dialect.Denial, error) {
 		return c.reserve(r.Context(), min(t.maxWait(r.Context()), maxSessionWait))
 	}
@@ -120,7 +122,7 @@ func (s *session) pass(raw []byte, part websocket.Part) error {
 
 // ask asks for an answer once the budget admits it.
 func (s *session) ask(frames []byte) error {
-	c := s.transport.metered(s.request(bytes.NewReader(websocket.Text(frames))), s.account)
+	c := s.metered(s.request(bytes.NewReader(websocket.Text(frames))))
 	if c.limiter == nil {
 		_, err := s.conn.Write(frames)
 		return err
@@ -238,7 +240,7 @@ func (s *session) heardLocked() {
 // charge charges an answer that no event has asked for: some providers answer speech by themselves.
 // What it has used is owed.
 func (s *session) charge(result dialect.Result) {
-	c := s.transport.metered(s.request(http.NoBody), s.account)
+	c := s.metered(s.request(http.NoBody))
 	if c.limiter == nil {
 		return
 	}

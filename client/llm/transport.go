@@ -46,6 +46,10 @@ type Transport struct {
 	//
 	//	Families: func(family string) llm.Limiter { return keyed.For(family) }
 	Families func(family string) Limiter
+	// LimiterFor, if set, is used instead of Limiter and Families. It returns the limiter for a
+	// request, or nil if the request is not limited. ctx is the request's context, and family is empty
+	// for a batch job. Use it to give each tenant of a program its own account.
+	LimiterFor func(ctx context.Context, family string) Limiter
 
 	// Provider is the API provider; nil means OpenAI. See dialect.Named.
 	Provider *dialect.Provider
@@ -149,9 +153,9 @@ func (t *Transport) RoundTrip(r *http.Request) (*http.Response, error) {
 		body.close()
 		return nil, fmt.Errorf("read request: %w", err)
 	}
-	c := t.metered(request, accountOf(r))
+	c := t.metered(r.Context(), request, accountOf(r))
 	if c.body = body; c.limiter == nil {
-		if t.Families == nil {
+		if !t.hasLimiter() {
 			body.close()
 			return nil, errNoLimiter
 		}
@@ -174,8 +178,15 @@ func (t *Transport) RoundTrip(r *http.Request) (*http.Response, error) {
 
 var errNoLimiter = errors.New("leased: the transport has neither a Limiter nor Families")
 
-func (t *Transport) limiter(family string) Limiter {
-	if t.Families != nil {
+func (t *Transport) hasLimiter() bool {
+	return t.Limiter != nil || t.Families != nil || t.LimiterFor != nil
+}
+
+func (t *Transport) limiter(ctx context.Context, family string) Limiter {
+	switch {
+	case t.LimiterFor != nil:
+		return t.LimiterFor(ctx, family)
+	case t.Families != nil:
 		return t.Families(family)
 	}
 	return t.Limiter

@@ -21,12 +21,11 @@ const (
 // call that hangs until its time is over tells its caller nothing, and in an outage they pile up.
 func (c *metered) endInVain(waiting context.Context) (context.Context, context.CancelFunc) {
 	waiting, end := context.WithCancel(waiting)
-	account := accountFor(waiting, c.limiter)
 	look := time.AfterFunc(vainEvery, func() { // until the waiting has ended
 		again := time.NewTicker(vainEvery)
 		defer again.Stop()
 		for was := false; ; {
-			is := isVain(waiting, account.Status().Reason)
+			is := isVain(waiting, c.limiter.Status().Reason)
 			if was && is {
 				end()
 				return

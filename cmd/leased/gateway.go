@@ -71,7 +71,8 @@ By default, the gateway runs standalone and stores the budget in its data direct
 	flags.StringVar(&f.listen, "listen", "127.0.0.1:8080", "listen `address` for client requests")
 	f.budget.addFlags(flags, endpoints)
 	flags.StringVar(&f.each, "each", "",
-		"use a separate account per `key`, model or header:NAME (default: one shared account)")
+		"use a separate account per `key`, model or header:NAME, or per combination such as "+
+			"org=header:X-Org,model=model (default: one shared account)")
 	flags.StringVar(&f.keyFile, "key-file", "",
 		"`file` with the provider's API key, reloaded on change (default: clients send their own)")
 	f.aws.addFlags(flags)
@@ -180,7 +181,7 @@ func (f *gatewayFlags) run(ctx context.Context, cfg daemon.Config, out io.Writer
 // newServer applies the budget flags, opens the budget's limiter, and creates the gateway.
 func (f *gatewayFlags) newServer(ctx context.Context, c *client.Client) (daemon.Server, error) {
 	keyed := f.cfg.Each != gateway.Each{}
-	err := f.budget.put(ctx, c.Admin(), keyed)
+	err := f.budget.put(ctx, c.Admin(), f.cfg.Each.Template())
 	if err != nil {
 		return nil, err
 	}
@@ -193,6 +194,9 @@ func (f *gatewayFlags) newServer(ctx context.Context, c *client.Client) (daemon.
 	if errors.Is(err, client.ErrUnknownBudget) {
 		return nil, failf(exitNotFound,
 			"budget %q does not exist: create it with --rpm and --tpm", f.budget.name)
+	}
+	if err == nil && keyed {
+		err = f.budget.checkLabels(ctx, c, f.cfg.Each)
 	}
 	if err != nil {
 		return nil, err

@@ -170,3 +170,31 @@ func testStopDelay(t *testing.T, c *testcluster.Cluster) {
 		t.Errorf("the gateway stopped after %s: %v", time.Since(began), err)
 	}
 }
+
+func TestEachMustFitTheBudget(t *testing.T) { inCluster(t, testEachMustFitTheBudget) }
+
+func testEachMustFitTheBudget(t *testing.T, c *testcluster.Cluster) {
+	start := func(each string, rpm int64) error {
+		f := gatewayFlags{cfg: gateway.DefaultConfig(), upstream: "http://provider", listen: ":1",
+			each: each, budget: gatewayBudget{name: "llm", rpm: rpm, endpoints: c.Endpoints(),
+				flags: &pflag.FlagSet{}}}
+		f.cfg.Logger = slog.New(slog.DiscardHandler)
+		if err := f.read(); err != nil {
+			t.Fatal(err)
+		}
+		_, err := f.newServer(t.Context(), c.Client())
+		return err
+	}
+	if err := start("org=header:X-Org,team=key", 100); err != nil {
+		t.Fatal(err)
+	}
+	created, err := c.Client().Admin().GetBudget(t.Context(), "llm", "")
+	if err != nil || created.Budget.Template != "{org}/{team}" {
+		t.Errorf("got %+v, %v", created.Budget, err)
+	}
+	for _, each := range []string{"key", "org=key", "org=key,team=key,user=key"} {
+		if err := start(each, 0); codeOf(err) != exitUsage || !strings.Contains(err.Error(), "labels.") {
+			t.Errorf("--each %s: got %v", each, err)
+		}
+	}
+}

@@ -12,6 +12,8 @@ import (
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/client/admin"
 	"github.com/leased-io/leased/client/llm/dialect"
+	"github.com/leased-io/leased/gateway"
+	"github.com/leased-io/leased/internal/admission"
 	"github.com/leased-io/leased/node"
 )
 
@@ -68,13 +70,13 @@ func (b *gatewayBudget) embeddedNode() *node.Config {
 
 // put applies --rpm and --tpm, if either is set. A remote cluster's budget may have other users, so
 // it is created but never changed.
-func (b *gatewayBudget) put(ctx context.Context, c *admin.Client, keyed bool) error {
+func (b *gatewayBudget) put(ctx context.Context, c *admin.Client, keys budget.Template) error {
 	if b.rpm == 0 && b.tpm == 0 {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, defaultTimeout)
 	defer cancel()
-	want := budget.Budget{Name: b.name, Keyed: keyed}
+	want := budget.Budget{Name: b.name, Keyed: keys.String() != "", Template: keys.String()}
 	for _, l := range []struct {
 		metric string
 		amount int64
@@ -102,4 +104,24 @@ func (b *gatewayBudget) put(ctx context.Context, c *admin.Client, keyed bool) er
 			"--tpm, or change it with 'leased budget apply'", b.name)
 	}
 	return nil
+}
+
+// checkLabels fails if the labels of --each do not fit the budget's key template. The gateway would
+// otherwise start, and reject every request.
+func (b *gatewayBudget) checkLabels(
+	ctx context.Context, c *client.Client, each gateway.Each,
+) error {
+	service, err := admission.New(admission.DefaultConfig(c))
+	if err != nil {
+		return err
+	}
+	labels := map[string]string{}
+	for _, name := range each.Template().Labels() {
+		labels[name] = "unknown"
+	}
+	d := service.Peek(ctx, admission.Request{Caller: admission.Self(), Budget: b.name, Labels: labels})
+	if d.Outcome == admission.Invalid {
+		err = failf(exitUsage, "--each is %q, which does not fit the budget: %w", each, d.Err)
+	}
+	return errors.Join(err, service.Close(ctx))
 }

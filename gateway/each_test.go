@@ -1,0 +1,88 @@
+package gateway_test
+
+import (
+	"context"
+	"net/http"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/gateway"
+	"github.com/leased-io/leased/test/provider"
+)
+
+func TestEachFillsATemplate(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newPipedWorld(t, provider.Config{}, keyed, func(b *budget.Budget) {
+			b.Template = "{org}/{team}:{model}"
+			b.Limits = []budget.Limit{{Metric: "requests", Amount: 1, Per: time.Hour}}
+		})
+		d := w.door(each("model=model,org=header:X-Org,team=header:X-Team"), maxWait(0))
+		long := strings.Repeat("x", 200)
+		for _, call := range []struct {
+			org, team, model string
+			want             int
+		}{
+			{"acme", "red", "gpt-4o", 200}, {"acme", "red", "gpt-4o-2024-08-06", 429},
+			{"acme", "red", "o3", 200}, {"acme", "blue", "o3", 200},
+			{"a/b", "c", "o3", 200}, {"a", "b/c", "o3", 200},
+			{"acme", "", "o3", 200}, {"acme", "unknown", "o3", 429}, {long, long, "o3", 400},
+		} {
+			resp, text := d.call(chat, `{"model":"`+call.model+`"}`, "X-Org: "+call.org,
+				"X-Team: "+call.team)
+			if resp.StatusCode != call.want {
+				t.Errorf("%+v: got %s %s", call, resp.Status, text)
+			}
+		}
+		for _, r := range w.provider.Requests() {
+			if r.Header.Get("X-Org") != "" || r.Header.Get("X-Team") != "" {
+				t.Errorf("the provider got the labels: %v", r.Header)
+			}
+		}
+	})
+}
+
+// TestBatchJobsWithLabels: jobs are limited by account, with either kind of limit, even if the
+// gateway has not seen the account before.
+func TestBatchJobsWithLabels(t *testing.T) {
+	for _, limit := range []budget.Limit{
+		{Metric: "queued_kilotokens", Kind: budget.KindSliding, Amount: 1000, Per: 24 * time.Hour},
+		{Metric: "queued_kilotokens", Kind: budget.KindSlots, Amount: 1000, Per: time.Minute},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			w := newPipedWorld(t, provider.Config{}, keyed, limited(limit),
+				func(b *budget.Budget) { b.Template = "{org}/{team}" })
+			d := w.door(each("org=header:X-Org,team=header:X-Team"), maxWait(0))
+			for _, call := range []struct {
+				team string
+				want int
+			}{{"red", 200}, {"red", 429}, {"blue", 200}} {
+				resp, text := d.call("/v1/batches", `{"input_file_id":"file-2400000"}`, "X-Org: acme",
+					"X-Team: "+call.team)
+				if resp.StatusCode != call.want {
+					t.Errorf("%s, %+v: got %s %s", limit.Kind, call, resp.Status, text)
+				}
+			}
+		})
+	}
+}
+
+type timingOut struct{}
+
+func (timingOut) RoundTrip(r *http.Request) (*http.Response, error) {
+	_ = r.Body.Close()
+	return nil, context.DeadlineExceeded // as a dial timeout does
+}
+
+// TestProviderTimeoutIsNotBlamedOnTheBudget: it was logged and reported as "budget unavailable".
+func TestProviderTimeoutIsNotBlamedOnTheBudget(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d := newPipedWorld(t, provider.Config{}).door(func(c *gateway.Config) { c.Base = timingOut{} })
+		resp, text := d.call(chat, `{"model":"m"}`)
+		if resp.StatusCode != 503 || !strings.Contains(text, "no response from the provider") {
+			t.Errorf("got %s %s", resp.Status, text)
+		}
+	})
+}
