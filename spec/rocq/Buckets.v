@@ -10,7 +10,7 @@ Context `{Clocks}.
 Local Existing Instance rule.
 Context (B R : Z) (s0 : State) (R0 : Run Init s0) (PR : 0 <= R).
 
-(** That a credit was spent earlier is of no use to a bucket: it is out until its lease is over. *)
+(** No lease that was out has ended earlier.  Then whatever is no longer charged was given back. *)
 Definition Still_out (s s' : State) := forall k, T s < u (tab s k) -> T s < u (tab s' k).
 
 (** [Bucket s tok]: a run from s0 led to s, and now there are tok credits in the bucket. *)
@@ -32,7 +32,10 @@ Inductive Bucket : State -> Z -> Prop :=
 | Other s tok s' :                         (* what a report gives back is in the bucket again *)
     Bucket s tok -> Next s s' -> T s' = T s -> reqs s' = reqs s -> lim s' = lim s ->
     Still_out s s' ->
-    Bucket s' (tok + (Charged s (T s) - Charged s' (T s))).
+    Bucket s' (tok + (Charged s (T s) - Charged s' (T s)))
+| Spent_early s tok k e :                  (* a timed lease: that makes room, and adds no credit *)
+    Bucket s tok -> Due s (Early k e) ->
+    Bucket (s |> tab' (upd (tab s) k {| n := n (tab s k); u := Z.min (u (tab s k)) e |})) tok.
 
 Ltac bits := repeat match goal with |- context [?x <? ?y] => destruct (Z.ltb_spec x y) end.
 
@@ -69,7 +72,7 @@ Lemma keeps s tok : Bucket s tok ->
 Proof.
   assert (J : forall s, Run s0 s -> Inv s) by (intros s' R'; exact (proj1 (since _ _ R0 R'))).
   induction 1 as [tok El Ht Hb|s tok x _ IH Hx|s tok t x _ IH Hd Hx Hb|s tok k c _ IH Hl Hk Hn
-    |s tok s' _ IH N Et Er El So]; [|destruct IH as (Ru & H1 & H2 & H3 & IH)..].
+    |s tok s' _ IH N Et Er El So|s tok k e _ IH Hl]; [|destruct IH as (Ru & H1 & H2 & H3 & IH)..].
   - split; [constructor|]. split; [lia|]. split; [easy|]. split; [easy|].
     intros a Ha. replace a with (T s0) by lia. lia.
   - do 3 (split; [easy|]). split; [lia|]. intros a Ha. specialize (IH a Ha). lia.
@@ -88,6 +91,10 @@ Proof.
   - pose proof (J s Ru) as I. rewrite Et, El. split; [exact (step _ _ _ Ru N)|]. do 2 (split; [easy|]).
     split; [pose proof (given_back s s' (T s) I N Et Er So); lia|].
     intros a Ha. specialize (IH a Ha). pose proof (given_back s s' a I N Et Er So). lia.
+  - split; [exact (step _ _ _ Ru (Told s k e Hl))|]. do 3 (split; [easy|]).
+    intros a Ha. eapply Z.le_trans; [|exact (IH a Ha)]. apply Zplus_le_compat_l, sum_le_in.
+    intros i Hi. destruct (i_tab s (J s Ru) i Hi) as (? & ? & _). cbn.
+    is_it i k; [|lia]. unfold from. cbn. bits; lia.
 Qed.
 
 (** THEOREM.  Between any two moments, x apart in real time: at most B + R phi x, on old and new leases. *)

@@ -6,8 +6,8 @@
 (* (Notations: see WindowLease.)                                             *)
 (*                                                                           *)
 (* The bucket holds tok.  A grant moves tokens from tok to OUTSTANDING       *)
-(* until it expires, Tau units of cluster time after its stamp.  Refill      *)
-(* stops when                                                                *)
+(* until it expires, at most Tau units of cluster time after its stamp, or   *)
+(* until its holder reports that they are spent.  Refill stops when          *)
 (*                     tok + outstanding = B.                                *)
 (* That one rule is the whole proof: what is spent in an interval was in     *)
 (* tok + outstanding when it began (<= B) or was refilled in it (<= R*t).    *)
@@ -37,7 +37,7 @@ RECURSIVE Sum(_, _)
 Sum(f, D) == IF D = {} THEN 0
              ELSE LET x == CHOOSE x \in D : TRUE IN f[x] + Sum(f, D \ {x})
 Free == [exp |-> -1, amt |-> 0, ret |-> FALSE]
-Idle == [st |-> "idle", age |-> 0, left |-> 0, cred |-> 0, back |-> 0]
+Idle == [st |-> "idle", age |-> 0, left |-> 0, cred |-> 0, back |-> 0, told |-> 0]
 Live(t) == {r \in Req : tab[r].exp > t}
 Out(t) == Sum([r \in Req |-> tab[r].amt], Live(t))
 
@@ -59,6 +59,11 @@ Life(ttl) == (ttl * CMin) \div LMax
 \* R8: once, and before the grant expires.  Without the latter: B_abl_latereturn.
 MayReturn(e, t) == e.exp > t /\ ~e.ret
 PutBack(x, b, t) == x + b
+\* R8: a report is taken once.  Without it: B_abl_again.
+AfterTold(n) == 0
+\* Timed leases choose their duration and report what they spend: B_p5_timed.
+Durations == {Tau}
+Tells == FALSE
 
 Init == /\ C = 0 /\ T = 0 /\ z = 0
         /\ tab = [r \in Req |-> Free] /\ cli = [r \in Req |-> Idle]
@@ -87,12 +92,12 @@ Send(r) ==
 Grant(r) ==
   /\ cli[r].st # "idle" /\ tab[r] = Free /\ Refill(C) >= Q
   /\ T' = C
-  /\ \E g \in 1..(Refill(C) \div Q) :
+  /\ \E g \in 1..(Refill(C) \div Q), d \in Durations :
        /\ tok' = Refill(C) - g * Q
-       /\ tab' = [tab EXCEPT ![r] = [exp |-> C + Tau, amt |-> g * Q, ret |-> FALSE]]
+       /\ tab' = [tab EXCEPT ![r] = [exp |-> C + d, amt |-> g * Q, ret |-> FALSE]]
        /\ cli' = IF cli[r].st # "sent" THEN cli
-                 ELSE [cli EXCEPT ![r] = [st |-> "held", age |-> 0, cred |-> g, back |-> 0,
-                                          left |-> Max(0, Life(Tau) - cli[r].age)]]
+                 ELSE [cli EXCEPT ![r] = [Idle EXCEPT !.st = "held", !.cred = g,
+                                          !.left = Max(0, Life(d) - cli[r].age)]]
   /\ UNCHANGED <<C, z>>
 
 Admit(r) ==
@@ -100,6 +105,19 @@ Admit(r) ==
   /\ cli' = [cli EXCEPT ![r].cred = @ - 1]
   /\ z' = z + Q
   /\ UNCHANGED <<C, T, tok, tab>>
+
+Tell(r) ==             \* an Admit that the client will report
+  /\ Tells /\ cli[r].st = "held" /\ cli[r].cred > 0 /\ cli[r].left > 0
+  /\ cli' = [cli EXCEPT ![r].cred = @ - 1, ![r].told = @ + 1]
+  /\ z' = z + Q
+  /\ UNCHANGED <<C, T, tok, tab>>
+
+Told(r) ==             \* what was reported is no longer outstanding; tok does not grow
+  /\ cli[r].told > 0 /\ tab[r].exp > C /\ tab[r].amt >= cli[r].told * Q
+  /\ T' = C /\ tok' = Refill(C)
+  /\ tab' = [tab EXCEPT ![r].amt = @ - cli[r].told * Q]
+  /\ cli' = [cli EXCEPT ![r].told = AfterTold(@)]
+  /\ UNCHANGED <<C, z>>
 
 Return(r) ==
   /\ cli[r].st = "held" /\ cli[r].cred > 0 /\ cli[r].back = 0
@@ -118,7 +136,8 @@ Touch ==               \* any other command: time passes in the state machine
 
 Crash(r) ==
   /\ cli[r].st \in {"sent", "held"}
-  /\ cli' = [cli EXCEPT ![r] = [Idle EXCEPT !.st = "gone", !.back = cli[r].back]]
+  /\ cli' = [cli EXCEPT ![r] = [Idle EXCEPT !.st = "gone", !.back = cli[r].back,
+                                       !.told = cli[r].told]]
   /\ UNCHANGED <<C, T, tok, tab, z>>
 
 Recycle(r) ==
@@ -127,8 +146,8 @@ Recycle(r) ==
   /\ UNCHANGED <<C, T, tok, z>>
 
 Next == \/ Tick \/ Failover \/ Touch
-        \/ \E r \in Req : \/ Send(r) \/ Grant(r) \/ Admit(r) \/ Return(r)
-                          \/ TakeBack(r) \/ Crash(r) \/ Recycle(r)
+        \/ \E r \in Req : \/ Send(r) \/ Grant(r) \/ Admit(r) \/ Tell(r) \/ Told(r)
+                          \/ Return(r) \/ TakeBack(r) \/ Crash(r) \/ Recycle(r)
 Spec == Init /\ [][Next]_vars
 -----------------------------------------------------------------------------
 \* z is the least bucket (rate R*LMax a tick) that would admit everything that

@@ -31,4 +31,8 @@ DropFirst(t) == Min(B - Out(t), tok + R * (t - T))
 DropLast(t) == Min(B - Out(T), tok + R * (t - T))
 \* B_abl_latereturn
 LateReturn(e, t) == ~e.ret
+\* B_p5_timed, B_abl_again
+AnyDuration == 1..Tau
+Always == TRUE
+TellAgain(n) == n
 =============================================================================

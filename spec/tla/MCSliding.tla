@@ -18,4 +18,6 @@ ReturnTwice(e, t) == Counts(e, t)
 \* S_abl_anytime, S_abl_again.
 AnyTime(left) == TRUE
 TellAgain(n) == n
+\* S_p7_timed.
+AnyShorter == 0..X
 =============================================================================

@@ -65,6 +65,8 @@ MayReturn(e, t) == Counts(e, t) /\ ~e.ret
 IsEarly(left) == S * CMin < left * LMax
 \* R8: what was told is taken once.  Without it: S_abl_again.
 AfterTold(n) == 0
+\* By how many slots a grant may end before the X-th.  Timed leases choose: S_p7_timed.
+Shorter == {0}
 
 Init == /\ C = 0 /\ T = 0
         /\ tab = [r \in Req |-> Free] /\ cli = [r \in Req |-> Idle]
@@ -93,11 +95,11 @@ Send(r) ==
 Grant(r) ==
   /\ cli[r].st # "idle" /\ tab[r] = Free /\ Charged(C) < Limit
   /\ T' = C
-  /\ \E g \in 1..(Limit - Charged(C)) :
-       /\ tab' = [tab EXCEPT ![r] = [Free EXCEPT !.slot = ChargeSlot(C), !.amt = g]]
+  /\ \E g \in 1..(Limit - Charged(C)), d \in Shorter :
+       /\ tab' = [tab EXCEPT ![r] = [Free EXCEPT !.slot = ChargeSlot(C) - d, !.amt = g]]
        /\ cli' = IF cli[r].st # "sent" THEN cli
                  ELSE [cli EXCEPT ![r] = [Idle EXCEPT !.st = "held", !.cred = g,
-                                          !.left = Max(0, Life(Ttl(C)) - cli[r].age)]]
+                                          !.left = Max(0, Life(Ttl(C) - d * S) - cli[r].age)]]
   /\ UNCHANGED <<C, hist>>
 
 Admit(r) ==

@@ -10,6 +10,7 @@ type bucketParams struct {
 	R        int   // rate, a unit of cluster time
 	Q        int   // parts an admission
 	Tau      int   // a grant's duration, in units of cluster time
+	Timed    bool  // grants last 1..Tau, and clients report what they have spent
 	LRate    []int // units that a leader's clock may advance in a tick, ascending
 	CRate    []int // the same of a client's
 	MaxAhead int   // bound: how far the leader's clock is ahead of T
@@ -46,6 +47,8 @@ type bucketRules struct {
 	MayReturn func(s *bucketState, r, t int) bool
 	// PutBack: what the bucket holds once b tokens were returned to its x.
 	PutBack func(m *bucketModel, x, b int) int
+	// AfterTold, R8: how much of what was reported may be taken again.
+	AfterTold func(n int8) int8
 }
 
 // theBucketRules are the rules of the specification.
@@ -58,6 +61,7 @@ func theBucketRules() bucketRules {
 		},
 		MayReturn: mayReturnLive,
 		PutBack:   func(_ *bucketModel, x, b int) int { return x + b },
+		AfterTold: func(int8) int8 { return 0 },
 	}
 }
 
@@ -148,13 +152,15 @@ const (
 	bTouch
 	bGrant
 	bAdmit
+	bTell
+	bTold
 	bTakeBack
 	bRecycle
 )
 
 func nameBucket(a Action) string {
 	names := [...]string{"Send", "Return", "Crash", "Tick", "Failover", "Touch", "Grant",
-		"Admit", "TakeBack", "Recycle"}
+		"Admit", "Tell", "Told", "TakeBack", "Recycle"}
 	if k := a.kind(); k >= bTick && k <= bTouch {
 		return names[k]
 	}
@@ -197,12 +203,18 @@ func (m *bucketModel) grant(s *bucketState, touched bucketState, r int, emit buc
 	if s.Cli[r].St == idle || s.Tab[r] != noHold || s.Ret[r] {
 		return
 	}
+	shortest := m.p.Tau
+	if m.p.Timed {
+		shortest = 1
+	}
 	for g := 1; g <= floorDiv(int(touched.Tok), m.p.Q); g++ {
-		to := touched
-		to.Tok -= int16(g * m.p.Q)
-		to.Tab[r] = hold{Exp: s.C + int16(m.p.Tau), Amt: int16(g * m.p.Q)}
-		to.Cli[r].take(g, m.r.Life(m, m.p.Tau))
-		emit(act(bGrant, r), to)
+		for d := shortest; d <= m.p.Tau; d++ {
+			to := touched
+			to.Tok -= int16(g * m.p.Q)
+			to.Tab[r] = hold{Exp: s.C + int16(d), Amt: int16(g * m.p.Q)}
+			to.Cli[r].take(g, m.r.Life(m, d))
+			emit(act(bGrant, r), to)
+		}
 	}
 }
 
@@ -214,6 +226,16 @@ func (m *bucketModel) client(s *bucketState, touched bucketState, r int, emit bu
 		to.Cli[r].Cred--
 		to.Z += int16(m.p.Q)
 		emit(act(bAdmit, r), to)
+		if m.p.Timed {
+			to.Cli[r].Told++
+			emit(act(bTell, r), to)
+		}
+	}
+	if told := int16(int(v.Told) * m.p.Q); told > 0 && s.Tab[r].Exp > s.C && s.Tab[r].Amt >= told {
+		to := touched
+		to.Tab[r].Amt -= told
+		to.Cli[r].Told = m.r.AfterTold(v.Told)
+		emit(act(bTold, r), to)
 	}
 	if v.Back > 0 && m.r.MayReturn(s, r, int(s.C)) {
 		to := touched

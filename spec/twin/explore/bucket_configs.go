@@ -108,6 +108,10 @@ func bucketConfigs() []Config {
 		return bucketParams{Req: req, B: b, R: 1, Q: 1, Tau: tau,
 			LRate: []int{1}, CRate: []int{1}, MaxAhead: 4}
 	}
+	timed := func(p bucketParams) bucketParams {
+		p.Timed = true
+		return p
+	}
 	static := func(r *bucketRules) {
 		r.Cap, r.Refill, r.PutBack = capStatic, refillAtOnce, putBackStatic
 	}
@@ -120,6 +124,7 @@ func bucketConfigs() []Config {
 		{name: "B_p2_nodrift", p: plain(2, 3, 2), check: checks},
 		{name: "B_p3_three", p: plain(3, 2, 3), check: checks},
 		{name: "B_p4_tau6", p: drift(6), check: checks},
+		{name: "B_p5_timed", p: timed(drift(4)), check: checks},
 		{name: "B_s1_droplast", p: drift(4), check: checks,
 			ablate: func(r *bucketRules) { r.Refill = refillDropLast }},
 		{name: "B_s2_static_noreturn", p: drift(4), check: interval, ablate: staticNoReturn},
@@ -135,6 +140,8 @@ func bucketConfigs() []Config {
 			ablate: func(r *bucketRules) { r.Refill = refillAtOnce }},
 		{name: "B_abl_latereturn", p: plain(2, 3, 2), check: interval,
 			ablate: func(r *bucketRules) { r.MayReturn = mayReturnExpired }},
+		{name: "B_abl_again", p: timed(plain(2, 3, 3)), check: interval,
+			ablate: func(r *bucketRules) { r.AfterTold = func(n int8) int8 { return n } }},
 		{name: "B_abl_margin", p: drift(6), check: interval,
 			ablate: func(r *bucketRules) {
 				r.Life = func(_ *bucketModel, ttl int) int { return ttl }

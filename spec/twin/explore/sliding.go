@@ -10,6 +10,7 @@ type slidingParams struct {
 	N        int   // slots before the current one that count
 	X        int   // slots that a grant lives beyond its own
 	Tells    bool  // clients tell what they have spent before the last slot of their grants
+	Timed    bool  // a grant may end up to X slots earlier
 	LRate    []int // units that a leader's clock may advance in a tick, ascending
 	CRate    []int // the same of a client's
 	M        int   // real instants watched: any M consecutive ones
@@ -158,12 +159,18 @@ func (m *slidingModel) grant(s *slidingState, r int, emit slidingEmit) {
 	}
 	c := int(s.C)
 	ttl := (m.slot(c)+m.p.X+1)*m.p.S - c
+	shorter := 0
+	if m.p.Timed {
+		shorter = m.p.X
+	}
 	for g := 1; g <= m.p.Limit-m.charged(s, c); g++ {
-		to := *s
-		to.T = s.C
-		to.Tab[r] = charge{Slot: int8(m.r.ChargeSlot(m, c)), Amt: int8(g)}
-		to.Cli[r].take(g, m.r.Life(m, ttl))
-		emit(act(sGrant, r), to)
+		for d := range shorter + 1 {
+			to := *s
+			to.T = s.C
+			to.Tab[r] = charge{Slot: int8(m.r.ChargeSlot(m, c) - d), Amt: int8(g)}
+			to.Cli[r].take(g, m.r.Life(m, ttl-d*m.p.S))
+			emit(act(sGrant, r), to)
+		}
 	}
 }
 

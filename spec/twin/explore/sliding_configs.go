@@ -115,6 +115,8 @@ func slidingConfigs() []Config {
 		p.Tells = true
 		return p
 	}
+	timed := tells(p(2, 2, 4, 2, 1, drift, 2, 12))
+	timed.Timed = true
 	checks, interval := []string{"AnyInterval", "InBudget"}, []string{"AnyInterval"}
 	// The margin for drift left out.
 	noMargin := func(r *slidingRules) {
@@ -128,6 +130,7 @@ func slidingConfigs() []Config {
 		{name: "S_p4_x1", p: p(2, 2, 4, 2, 1, drift, 2, 12), check: checks},
 		{name: "S_p5_fixed", p: p(2, 2, 6, 0, 0, drift, 1, 12), check: checks},
 		{name: "S_p6_tells", p: tells(p(2, 2, 4, 2, 1, drift, 2, 12)), check: checks},
+		{name: "S_p7_timed", p: timed, check: checks},
 		{name: "S_reach", p: p(2, 2, 6, 2, 0, drift, 3, 20), check: []string{"NeverFull"}},
 		// N slots summed, the current one among them.
 		{name: "S_abl_horizon", p: p(3, 2, 2, 2, 0, none, 4, 8), check: interval,

@@ -6,7 +6,6 @@ import "fmt"
 // attempt or what is left of its grant's life, on its own clock, and its credits. There an
 // attempt is answered by the step that grants; one that is still on its way is a grant not
 // used yet, since the life counts from the send anyway.
-// Told is in SlidingLease only.
 type spender struct{ St, Age, Left, Cred, Back, Told int8 }
 
 // maxRequests is the most requests of a configuration of these modules.
