@@ -19,17 +19,18 @@ type bucketLimit struct {
 	changed                []int64
 	leastAmount, mostBurst int64
 	changedOften           bool
-	startedLate            bool  // it may have begun with less than it must
-	rates                  rates // in real time
-	watches                watches
+	startedLate            bool // it may have begun with less than it must
+	// outUntil is when the timed leases expire that were granted before the latest change.
+	outUntil int64
+	rates    rates // in real time
+	watches  watches
 }
 
 // bucket is an account at an instant.
 type bucket struct {
 	tokens wide // in parts, with what it is charged for limits before: that may come back
 	at     int64
-	// out is granted and not taken back, on leases that are over at end, all of them.
-	out, end int64
+	out    expiries // granted, and neither taken back nor expired
 }
 
 func newBucketLimit(w windowLimit) *bucketLimit {
@@ -78,14 +79,15 @@ func (l *bucketLimit) begin(m *model) {
 }
 
 // refill lets time pass to t (BucketLease!Refill). Refill stops where tokens and what is out fill
-// the bucket, and at the leases' end, since what is out then never comes back.
+// the bucket, and at each lease's end, since what is out then never comes back.
 func (b *bucket) refill(l *bucketLimit, key string, t int64) (capped, over bool) {
 	old := func(after int64) wide { return product(l.chargedAfter(key, after), l.pace()) }
 	for _, end := range append(l.endsBefore(key, b.at, t), t) {
 		was := old(b.at)
-		if b.out > 0 && b.end <= end {
-			capped = b.pour(l, was, b.end) || capped
-			b.out, over = 0, true
+		for b.out.due(end) {
+			capped = b.pour(l, was, b.out.list[0].at) || capped
+			b.out.drop(b.at)
+			over = true
 		}
 		capped = b.pour(l, was, end) || capped
 		b.tokens = b.tokens.minus(was).plus(old(end))
@@ -105,13 +107,13 @@ func (b *bucket) pour(l *bucketLimit, old wide, t int64) (capped bool) {
 	}
 	b.tokens = b.tokens.plus(product(t-b.at, l.amount))
 	b.at = t
-	room := product(max(0, l.burst-b.out), l.pace())
+	room := product(max(0, l.burst-b.out.sum), l.pace())
 	if room.less(old) {
 		room = old
 	}
 	if room.less(b.tokens) {
 		b.tokens = room
-		return b.out > 0
+		return b.out.sum > 0
 	}
 	return false
 }
@@ -160,25 +162,50 @@ func (m *model) countRefill(capped, over bool) {
 }
 
 func (l *bucketLimit) left(key string) int64 {
-	b := l.buckets[key]
-	return max(0, min(b.tokens.floor(l.pace()), l.burst-b.out)-l.inherited(key))
+	return max(0, l.available(l.buckets[key])-l.inherited(key))
+}
+
+func (l *bucketLimit) available(b *bucket) int64 {
+	return min(b.tokens.floor(l.pace()), l.burst-b.out.sum)
+}
+
+func (l *bucketLimit) maxTTL(amount int64) int64 { return l.fill(amount, l.burst) + l.span/64 }
+
+func (l *bucketLimit) move(key string, from, to, n int64) {
+	b := l.bucket(key)
+	b.refill(l, key, l.m.T)
+	b.out.add(from, -n)
+	if to > b.at {
+		b.out.add(to, n)
+	}
+}
+
+// frees: the bucket gains a credit at now+d.
+func (l *bucketLimit) frees(key string, now, d int64) (bool, step) {
+	if d < 1 || d > never {
+		return false, deniesRefills
+	}
+	b := *l.buckets[key]
+	b.refill(l, key, now+d-1) // it does not write to the list of expiries
+	before := l.available(&b)
+	b.refill(l, key, now+d)
+	return l.loose() || l.available(&b) > max(0, before), deniesRefills
 }
 
 func (l *bucketLimit) full(string) int64 { return l.burst }
 
 func (l *bucketLimit) charge(m *model, g, _ *lease) step {
-	m.watch(g.account, &l.watches)
+	m.watch(g, &l.watches)
 	b := l.buckets[g.key]
 	b.tokens = b.tokens.minus(product(g.amount, l.pace()))
-	b.out += g.amount
-	b.end = l.end() // those of the windows before are over
+	b.out.add(g.ends, g.amount)
 	return grants
 }
 
 func (l *bucketLimit) takeBack(g *lease, n int64) {
 	b := l.buckets[g.key]
 	b.tokens = b.tokens.plus(product(n, l.pace()))
-	b.out -= n
+	b.out.add(g.ends, -n)
 }
 
 // waits: there is one credit more after d, if the request needs that one; or the window is over, if
@@ -193,9 +220,9 @@ func (l *bucketLimit) waits(key string, now, d int64) (bool, step) {
 	case d < 1 || d > rest:
 		return false, denies
 	case d == rest:
-		return l.loose() || b.out > 0 || after(d-1).less(product(l.burst, l.pace())), denies
+		return l.loose() || b.out.sum > 0 || after(d-1).less(product(l.burst, l.pace())), denies
 	}
-	n := min(after(d).floor(l.pace()), l.burst-b.out)
+	n := min(after(d).floor(l.pace()), l.burst-b.out.sum)
 	more := n > l.left(key) && after(d-1).less(product(n, l.pace()))
 	return l.loose() || more, deniesRefills
 }
@@ -210,7 +237,7 @@ func (l *bucketLimit) loose() bool { return l.changedOften || l.startedLate }
 // at the old ones. What a window may admit is the most that it might between two of its grants.
 func (l *bucketLimit) change(m *model, amount, burst int64) {
 	m.countRefill(l.refillAll(m.T))
-	l.amount, l.burst = amount, burst
+	l.amount, l.burst, l.outUntil = amount, burst, l.lastExpiry
 	l.mostBurst, l.leastAmount = max(l.mostBurst, burst), min(l.leastAmount, amount)
 	since := m.T - l.fill(l.leastAmount, l.mostBurst) - 4*l.span
 	l.changed = slices.DeleteFunc(l.changed, func(at int64) bool { return at < since || at == m.T })
@@ -232,10 +259,10 @@ func (l *bucketLimit) change(m *model, amount, burst int64) {
 func (l *bucketLimit) roll(m *model, _ *window) *Violation {
 	m.countRefill(l.refillAll(m.T))
 	maps.DeleteFunc(l.buckets, func(_ string, b *bucket) bool {
-		return b.tokens == l.untouched.tokens && b.out == 0 && l.before == nil
+		return b.tokens == l.untouched.tokens && b.out.sum == 0 && l.before == nil
 	})
 	// It was made smaller in this window, or more was out of limits before.
-	if m.oneClock() && l.rates.last().burst > l.burst && l.lastBefore() <= m.T {
+	if m.oneClock() && l.rates.last().burst > l.burst && max(l.lastBefore(), l.outUntil) <= m.T {
 		from, to := m.entry.around()
 		l.rates.set(l.amount, l.burst, from, to)
 	}

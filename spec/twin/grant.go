@@ -14,6 +14,9 @@ func (m *model) decided(action string, e *trace.Event) (*session, *limit, *Viola
 	case s == nil || s.over:
 		return nil, nil, refuse(action, "Session", "session %d asked and was answered, and is not open",
 			e.Session)
+	case s.serials != nil:
+		return nil, nil, refuse(action, "Session", "session %d was answered, and is a parent session",
+			e.Session)
 	case l == nil:
 		return nil, nil, refuse(action, "Limit", "limit %d is not in force", e.Limit)
 	}
@@ -55,7 +58,7 @@ func (m *model) grant(at *Located) *Violation {
 		return v
 	}
 	companion := m.entry.granting == s && e.Seq == s.decided
-	switch ends := l.kind.ends(m.T); {
+	switch lasts := m.mayLast(l, e); {
 	case e.Lease <= m.lastLease:
 		return refuse("Grant", "Unused", "lease %d was granted after lease %d", e.Lease, m.lastLease)
 	case !companion && e.Seq <= s.decided:
@@ -69,9 +72,8 @@ func (m *model) grant(at *Located) *Violation {
 	case e.Window != l.number:
 		return refuse("Grant", "Window", "a lease of window %d was granted at %d, in window %d", e.Window,
 			m.T, l.number)
-	case e.TTL != ends-m.T:
-		return refuse("Grant", "Ttl", "the lease was told %d ns; from %d to its end it has %d", e.TTL,
-			m.T, ends-m.T)
+	case lasts != nil:
+		return lasts
 	case l.start() < l.heirs:
 		return refuse("Grant", "Heir", "a lease of window %d was granted, which began at %d; those of "+
 			"the old cluster count until %d", e.Window, l.start(), l.heirs)
@@ -100,7 +102,7 @@ func (m *model) grant(at *Located) *Violation {
 	if v := m.wasSent("Grant", s, at); v != nil {
 		return v
 	}
-	if s.tells() && e.Seq < s.sent && !s.homeless {
+	if s.tells() && e.Seq < s.sent && !m.mayHaveLeft(s, e.Seq) {
 		return m.outstanding(s, e)
 	}
 	taken := m.charge(s, l, from, at, companion)
@@ -138,6 +140,11 @@ func (m *model) charge(s *session, l *limit, from *lease, at *Located, companion
 		amount: e.Amount, rest: e.Amount, bound: l.amountOf(e.Key), window: e.Window, ends: m.T + e.TTL,
 		granted: copyOf(at), born: m.entry.now(), told: []told{{m.T, m.index}}}
 	m.leases[g.id] = g
+	if e.Timed {
+		m.beginTimed(g)
+	} else {
+		a.used += e.Amount
+	}
 	a.window.leases = append(a.window.leases, g)
 	s.charged = append(s.charged, g)
 	if s.live++; len(s.leases) > 2*s.live+maxReturnable {
@@ -150,7 +157,7 @@ func (m *model) charge(s *session, l *limit, from *lease, at *Located, companion
 		})
 		if len(s.returnable) >= maxReturnable { // one that is over is of the least use
 			i := max(0, slices.IndexFunc(s.returnable, func(g *lease) bool {
-				return g.slots == nil && g.account.window.closed != nil
+				return g.slots == nil && g.term().closed != nil
 			}))
 			s.returnable = slices.Delete(s.returnable, i, i+1)
 		}
@@ -158,7 +165,6 @@ func (m *model) charge(s *session, l *limit, from *lease, at *Located, companion
 	s.returnable = append(s.returnable, g)
 	taken := l.kind.charge(m, g, from)
 	a.live++
-	a.used += e.Amount
 	a.tally.Leases++
 	a.tally.Granted += e.Amount
 	a.tally.Bound = max(a.tally.Bound, l.kind.most(g.bound), a.most)
@@ -170,7 +176,9 @@ func (m *model) charge(s *session, l *limit, from *lease, at *Located, companion
 // isOver reports whether the log takes back nothing of the lease any more at t.
 func (g *lease) isOver(t int64) bool {
 	switch {
-	case g.slots != nil:
+	case g.timed != nil && g.limit.name == KindSliding && !g.limit.gone:
+		return g.ends+g.limit.kind.memory(0) <= t
+	case g.slots != nil, g.timed != nil:
 		return g.ends <= t
 	case g.account == nil:
 		return true
@@ -251,6 +259,7 @@ func (m *model) deny(at *Located) *Violation {
 	if l.empty() {
 		left = 0
 	}
+	left = max(0, left-max(0, e.Kept)) // the leader's queue has reserved these
 	// A shared limit may withhold what is left from some who ask, for others.
 	late := l.isLate()
 	withheld := e.Amount >= 0 && (l.shares && e.Amount < left || late && e.Amount <= left)
@@ -294,7 +303,15 @@ func (m *model) waits(l *limit, e *trace.Event, withheld bool) *Violation {
 		latest = max(latest, l.late+l.span+l.kind.memory(l.amount))
 	}
 	ok, taken := l.kind.waits(e.Key, m.T, e.TTL)
+	if k, is := l.kind.(timedKind); is && m.version >= timedLeases && !l.empty() {
+		latest = max(latest, max(l.lastExpiry, m.T+m.longestTimed(l))+l.kind.memory(l.amount))
+		if e.Timed || !ok && l.lastExpiry > 0 {
+			ok, taken = k.frees(e.Key, m.T, e.TTL)
+		}
+	}
 	switch {
+	case e.Kept > 0 && e.TTL >= 0: // the waiters before it may need more than the limit has
+		taken = denies
 	case withheld && (e.TTL < 1 || e.TTL > latest-m.T):
 		return refuse("Deny", "Withheld", "the denial was told to last %d ns; what is withheld from "+
 			"it at %d is free in %d at most", e.TTL, m.T, latest-m.T)
@@ -367,7 +384,9 @@ func (m *model) giveBack(at *Located) *Violation {
 		r.charge(g.key, g.ends, -e.Amount)
 	}
 	l.kind.takeBack(g, e.Amount)
-	a.used -= e.Amount
+	if g.timed == nil {
+		a.used -= e.Amount
+	}
 	a.tally.Returned += e.Amount
 	m.report.Returned += e.Amount
 	m.counts.of(l, returns, 1)
@@ -406,7 +425,7 @@ func (m *model) mayBeLate(s *session, i int, why refusal) bool {
 	}
 	g := s.returnable[i]
 	if g.limit.retired == nil { // its window was over before the rules took back anything late
-		return why == noRefusal && g.slots == nil && g.account.window.old
+		return why == noRefusal && g.slots == nil && g.timed == nil && g.account.window.old
 	}
 	return g.ends <= m.T || g.limit.retired.unsure
 }

@@ -67,7 +67,7 @@ func (m *model) useOf(s *session, at *Located) *Violation {
 			continue
 		}
 		unused := max(0, g.amount-e.N)
-		open := l != nil && g.account.window.closed == nil // or else it may come back, or may not
+		open := l != nil && g.term().closed == nil // or else it may come back, or may not
 		if g.returned != unused && (g.returned > 0 || open) {
 			return refuse("Settle", "Unused", "%d of %d credits were used that lease %d had reserved, and "+
 				"%d came back", e.N, g.amount, g.id, g.returned)

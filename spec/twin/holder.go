@@ -85,7 +85,7 @@ func (m *model) admit(p *process, g *lease, at *Located) *Violation {
 	case g.slots != nil && g.slots.inUse+e.N > g.left():
 		return refuse("Admit", "InUse", "%d slots of lease %d are taken into use, which has %d, and "+
 			"%d in use", e.N, g.id, g.left(), g.slots.inUse)
-	case g.timed && (e.First < g.start || e.Last-g.start >= g.life):
+	case g.started && (e.First < g.start || e.Last-g.start >= g.life):
 		return refuse("Admit", "Life", "lease %d was spent from %d to %d ns after its attempt was "+
 			"sent; its life was %d", g.id, e.First-g.start, e.Last-g.start, g.life)
 	}
@@ -99,7 +99,7 @@ func (m *model) admit(p *process, g *lease, at *Located) *Violation {
 	case e.First < g.read:
 		return refuse("Admit", "Clock", "lease %d is spent from %d to %d; its holder had read %d", g.id,
 			e.First, e.Last, g.read)
-	case g.session.hasNewer(g, e.Last):
+	case g.timed == nil && g.session.hasNewer(g, e.Last):
 		return refuse("Admit", "Newest", "lease %d of window %d is spent after one of a newer window "+
 			"was taken", g.id, g.window)
 	}
@@ -136,7 +136,7 @@ func (m *model) admitted(p *process, g *lease, at *Located) *Violation {
 	if g.slots != nil {
 		return nil
 	}
-	if v := m.inWindow(a.window, at, p.clock); v != nil {
+	if v := m.inWindow(g.term(), at, p.clock); v != nil {
 		return v
 	}
 	if a.watch != nil {
@@ -180,7 +180,8 @@ func (m *model) beforeRoll(w *window, at *Located, clock int) *Violation {
 	}
 	if at.Event.Last-m.slack() >= left {
 		return violated(NoCarryOver, []Located{*at, w.closed.entry},
-			"credits of window %d were spent %d ns after the log had left it", w.number, at.Event.Last-left)
+			"credits of window %d were spent %d ns after the log had passed the end of their lease",
+			w.number, at.Event.Last-left)
 	}
 	return nil
 }
@@ -253,10 +254,10 @@ func (m *model) expire(p *process, g *lease, at *Located) *Violation {
 			return v
 		}
 	}
-	if v := g.toldTruly(at); v != nil {
+	if v := m.toldTruly(g, at); v != nil {
 		return v
 	}
-	if g.limit == nil || g.account.window.closed != nil && (g.slots == nil || g.slots.out == 0) {
+	if g.limit == nil || g.isClosed() && (g.slots == nil || g.slots.out == 0) {
 		m.forget(g)
 	}
 	return nil

@@ -197,11 +197,11 @@ func TestTheWorldIsValid(t *testing.T) {
 	for _, k := range kindsInOrder {
 		// Nothing is lost in the story, heirs has the cluster that takes another one's place, work
 		// has slots, kin budgets of several levels, days a calendar, calls reservations, corrections what
-		// is settled, and early what is told to be spent.
+		// is settled, early what is told to be spent, and children denials outside the log.
 		switch k {
 		case trace.KindGap, trace.KindTakeOver, trace.KindRelease, trace.KindBudget, trace.KindLeap,
 			trace.KindSlow, trace.KindZone, trace.KindSettle, trace.KindRefund, trace.KindOwe,
-			trace.KindRepay, trace.KindSpent:
+			trace.KindRepay, trace.KindSpent, trace.KindDenied:
 			continue
 		}
 		if !has(r.Kinds, k) {

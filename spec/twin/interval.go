@@ -11,7 +11,8 @@ import (
 //
 // A process's file may tell an admission long after others of the time. But the admissions of a
 // window are before those of the next (NoCarryOver), and when a window's leases are over all of
-// them are known. So they are judged window by window, when all before are over.
+// them are known. So they are judged window by window, when all before are over. Admissions on
+// timed leases may be later than those of the next window, and then wait to be judged with them.
 
 // judge takes the admissions of an account in the order of real time. It returns what was admitted
 // in the fullest interval that ends with s, and what that may be.
@@ -31,7 +32,9 @@ type watch struct {
 	limit   *limit
 	key     string
 	queue   []*account // its windows that are not judged yet, oldest first
-	newest  int64      // its newest window
+	newest  int64      // the last window in which its leases may be spent
+	late    []spend    // admissions after the end of the window that was judged last
+	timed   bool       // it had a timed lease
 	judge   judge
 	fullest IntervalTally
 	before  []*generation // of limits whose leases may have been spent meanwhile
@@ -81,11 +84,12 @@ func (m *model) reportInterval(t IntervalTally) {
 	}
 }
 
-// watch has a's admissions judged, where that can be done.
-func (m *model) watch(a *account, of *watches) {
-	if !m.oneClock() || a.watch != nil {
+// watch has the admissions on a new lease judged, where that can be done.
+func (m *model) watch(g *lease, of *watches) {
+	if !m.oneClock() {
 		return
 	}
+	a := g.account
 	l, w := a.window.limit, (*of)[a.key]
 	if w == nil {
 		w = &watch{limit: l, key: a.key, judge: l.kind.judge(m), fullest: tallyOf(l, a.key),
@@ -98,7 +102,11 @@ func (m *model) watch(a *account, of *watches) {
 		}
 		(*of)[a.key] = w
 	}
-	a.watch, w.newest = w, a.window.number
+	w.newest, w.timed = max(w.newest, l.windowAt(g.ends-1)), w.timed || g.timed != nil
+	if a.watch != nil {
+		return
+	}
+	a.watch = w
 	if len(w.queue) == 0 {
 		m.watched[w] = true
 	}
@@ -123,10 +131,13 @@ func (m *model) judged(a *account) {
 
 // judge holds the admissions of one of w's windows against AnyInterval.
 func (m *model) judge(w *watch, a *account) {
+	left := a.window.left()
+	if w.timed {
+		left = w.holdBack(a, left)
+	}
 	if len(w.before) > 0 {
-		left := a.window.left()
 		a.spent = append(a.spent, w.limit.spentBefore(w.before, w.key, w.taken, left)...)
-		w.taken = left
+		w.taken = max(w.taken, left)
 	}
 	slices.SortFunc(a.spent, func(s, t spend) int {
 		return cmp.Or(cmp.Compare(s.last, t.last), cmp.Compare(s.first, t.first))
@@ -151,6 +162,25 @@ func (m *model) judge(w *watch, a *account) {
 		}
 	}
 	a.spent = nil
+}
+
+// holdBack leaves a the admissions that none of a later window can precede, and returns the instant
+// up to which it has all. If no later window has a lease, that is all of them: the timed leases of
+// a have expired, so any new lease is spent later.
+func (w *watch) holdBack(a *account, left int64) int64 {
+	all := append(w.late, a.spent...)
+	a.spent, w.late = nil, nil
+	for _, s := range all {
+		if len(w.queue) == 1 {
+			left = max(left, s.last)
+		}
+		if s.last > left {
+			w.late = append(w.late, s)
+		} else {
+			a.spent = append(a.spent, s)
+		}
+	}
+	return left
 }
 
 // judgeStuck judges the windows of w that were over a horizon ago: their leases were taken, and

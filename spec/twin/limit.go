@@ -28,6 +28,7 @@ type limit struct {
 	// does not start empty. heirs is when leases that another cluster granted of such a limit
 	// count no more.
 	until, heirs int64
+	lastExpiry   int64 // of its timed leases
 	aligned
 	heir
 	retired *retired // nil: it has not
@@ -237,7 +238,8 @@ func (m *model) mayChange(action string, l *limit, e *trace.Event) *Violation {
 		action != "RemoveLimit" && is != l.shape || e.Amount > 0 && l.kind.wrong(e) != "":
 		return refuse(action, "Same", "limit %d is %s %s per %d ns and cannot become another one",
 			l.serial, l.budget, l.metric, l.per)
-	case e.TTL != 0 && e.TTL != longest: // an older recorder does not say
+	case e.TTL != 0 && e.TTL != longest && // an older recorder does not say
+		(e.TTL < longest || m.longestTimed(l) == 0):
 		return refuse(action, "Ttl", "limit %d was changed, and its leases said to be out for %d ns; "+
 			"they may be for %d", l.serial, e.TTL, longest)
 	case e.Lapse != 0 && (e.Lapse <= m.T || e.Amount == 0):

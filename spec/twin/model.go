@@ -55,8 +55,9 @@ type model struct {
 	nextEnd int64    // no window ends before
 	// nextLapse is no later than any instant at which an override lapses; 0: there is none.
 	nextLapse int64
-	dying     []*window       // of limits that were removed, until they end
-	closing   []*window       // ended, with leases that may still be heard of; by window.forget
+	dying     []*window // of limits that were removed, until they end
+	closing   []*window // ended, with leases that may still be heard of; by window.forget
+	expiring  expiring
 	graves    map[grave]int64 // until when leases of removed limits count
 	version   int             // of the state machine's rules
 	retired   map[uint64]*retired
@@ -204,7 +205,7 @@ type latest struct {
 type account struct {
 	window *window
 	key    string
-	used   int64   // granted and not taken back: the specification's Limit - avail
+	used   int64   // granted and not taken back, without timed leases: Limit - avail
 	early  []int64 // of that, by tick but the last: surely spent before its end
 	live   int     // leases not forgotten
 	tally  WindowTally
@@ -236,12 +237,12 @@ type lease struct {
 	returned int64
 	back     *Located // the return that was taken
 
-	// The holder's side (WindowLease: cli). start is the send of the answered attempt; timed: it
+	// The holder's side (WindowLease: cli). start is the send of the answered attempt; started: it
 	// and life are known; read is the last reading of the holder's clock that is known.
 	state             leaseState
 	accepted          *Located // nil: not yet, or lost in a gap
 	start, life, read int64
-	timed             bool
+	started           bool
 	admitted, givenUp int64
 	ahead             []spend // admissions after all that the log has told
 	// gaveUps are what was given up at a time, and rest is how much of the lease may yet be returned.
@@ -252,6 +253,7 @@ type lease struct {
 	// reserved has the open reservations that took credits of it, by their numbers.
 	reserved map[uint64]reserved
 
+	timed     *timed // nil: it ends with its window, or is a lease of slots
 	slots     *slots // nil: its credits are spent, not used
 	forgotten bool
 }

@@ -592,7 +592,8 @@ var runs = []struct {
 	{kin, plantedInKin}, {overrides, plantedInOverrides}, {blocks, plantedInBlocks},
 	{days, plantedInDays},
 	{calls, plantedInCalls}, {corrections, plantedInCorrections}, {jobs, plantedInJobs},
-	{early, plantedInEarly},
+	{early, plantedInEarly}, {timedCalls, plantedInTimedCalls}, {timedTokens, plantedInTimedTokens},
+	{children, plantedInChildren},
 }
 
 // TestPlantedViolationsAreNamed: for each invariant, changes that break it, and only their

@@ -111,7 +111,7 @@ func (c *checker) happens(p *process, at *Located) (blocked bool, err error) {
 	}
 	var v *Violation
 	switch e.Kind {
-	case trace.KindSend, trace.KindAccept, trace.KindDrop, trace.KindOwe:
+	case trace.KindSend, trace.KindDenied, trace.KindAccept, trace.KindDrop, trace.KindOwe:
 		if e.Session > c.lastSession {
 			return wait(c.awaitSession, e.Session)
 		}
@@ -144,6 +144,8 @@ func (c *checker) happens(p *process, at *Located) (blocked bool, err error) {
 			}
 			return wait(c.awaitLease, e.Lease)
 		}
+	case trace.KindDenied:
+		v = c.denied(p, at)
 	case trace.KindDrop:
 		v = c.drop(p, at)
 	case trace.KindOwe:

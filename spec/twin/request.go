@@ -52,11 +52,11 @@ func (m *model) send(p *process, at *Located) *Violation {
 		}
 	}
 	if !p.gap {
-		if first && s.early > 0 {
+		if first && s.early > s.opening {
 			return refuse("Send", "Met", "request %d of session %d was decided before its process recorded "+
 				"anything of it", s.early, s.id)
 		}
-		if v := s.maySend(e); v != nil {
+		if v := m.maySend(s, e); v != nil {
 			return v
 		}
 	}
@@ -69,18 +69,25 @@ func (m *model) send(p *process, at *Located) *Violation {
 		m.counts.step(retries)
 	}
 	s.sent, s.attempt, s.looked = e.Seq, e.Attempt, e.At
-	s.attempts[e.Attempt%maxAttempts] = attempt{e.Attempt, e.Seq, e.At, at.Line, m.index}
+	s.recordsDenials = e.OK
+	index := m.index
+	if s.isOpening(e.Seq) {
+		index = 0 // it was sent before the entry that opened the session
+	}
+	s.attempts[e.Attempt%maxAttempts] = attempt{e.Attempt, e.Seq, e.At, at.Line, index}
 	return nil
 }
 
 // maySend are the guards of send that rest on what the session did before.
-func (s *session) maySend(e *trace.Event) *Violation {
+func (m *model) maySend(s *session, e *trace.Event) *Violation {
 	last := &s.attempts[s.attempt%maxAttempts]
 	switch {
+	case s.opening > 0 && s.sent == 0:
+		return s.mayAdopt(e)
 	case e.Seq != s.sent && e.Seq != s.sent+1:
 		return refuse("Send", "Serial", "request %d of session %d is sent after request %d", e.Seq, s.id,
 			s.sent)
-	case s.sent > 0 && e.Attempt != s.attempt+1:
+	case s.sent > 0 && (e.Attempt <= s.attempt || e.Attempt > s.attempt+1 && !s.isOpening(s.sent)):
 		return refuse("Send", "Attempt", "attempt %d of session %d is sent after attempt %d", e.Attempt,
 			s.id, s.attempt)
 	case s.sent > 0 && e.At < last.at:
@@ -90,7 +97,7 @@ func (s *session) maySend(e *trace.Event) *Violation {
 		return refuse("Send", "Idle", "request %d of session %d is sent again after it was closed", e.Seq,
 			s.id)
 	case e.Seq == s.sent+1 && s.decided == s.sent && len(s.charged) > 0 && s.answered.seq != s.sent &&
-		!s.homeless:
+		!m.mayHaveLeft(s, s.sent):
 		return refuse("Send", "Closes", "request %d of session %d is sent, and no lease of request %d "+
 			"was taken, which was granted %d", e.Seq, s.id, s.sent, len(s.charged))
 	}
@@ -152,10 +159,10 @@ func (m *model) accept(p *process, at *Located) (early bool, _ *Violation) {
 	s.answered, s.looked = answer{e.Seq, e.Attempt, e.At, t, true}, e.At
 	g.accepted, g.told, g.state, g.life, g.read = copyOf(at), nil, leaseHeld, e.Life, e.At
 	if s.made(e) {
-		g.start, g.timed = s.attempts[e.Attempt%maxAttempts].at, true
+		g.start, g.started = s.attempts[e.Attempt%maxAttempts].at, true
 	}
 	s.held = append(s.held, g)
-	if g.slots == nil {
+	if g.slots == nil && g.timed == nil {
 		s.hasTaken(g)
 	}
 	m.countAccept(s, g, e, again)
@@ -291,7 +298,7 @@ func (m *model) drop(p *process, at *Located) *Violation {
 	switch {
 	case s == nil:
 		m.counts.refused(droppedForgotten)
-	case !p.gap && !s.made(e):
+	case !p.gap && !s.made(e) && !s.isOpening(e.Seq):
 		return refuse("Drop", "Sent", "attempt %d of request %d of session %d is answered, and was "+
 			"not sent", e.Attempt, e.Seq, s.id)
 	case e.Seq < s.sent:

@@ -83,17 +83,19 @@ func (m *model) retire(l *limit) {
 		unsure: m.entry.at.Event.Version > 0}
 	r.keepsUsage = m.version >= keepsUsage && !r.unsure
 	r.remembers = min(l.kind.since(), l.start()) - l.span
-	for _, g := range l.kind.leases() {
-		if u := g.mayBeSpentUntil(); u > m.T {
-			r.charge(g.key, u, g.charged())
-			r.until = max(r.until, u)
+	for _, g := range m.leasesOut(l) {
+		for _, c := range g.charges() {
+			if c.at > m.T {
+				r.charge(g.key, c.at, c.n)
+				r.until = max(r.until, c.at)
+			}
 		}
 		r.spent[g.key], g.ahead = append(r.spent[g.key], g.ahead...), nil
 	}
 	l.retired = r
 	m.retired[l.serial] = r
 	name := grave{l.budget, l.metric}
-	m.lastCharge[name] = max(m.lastCharge[name], l.end(), l.kind.ends(m.T))
+	m.lastCharge[name] = max(m.lastCharge[name], l.end(), l.kind.ends(m.T), l.lastExpiry)
 	all := m.generations[name]
 	if n := len(all); n > 0 && l.serial <= all[n-1].limit && m.lastLease == all[n-1].lease {
 		all[n-1].limits = append(all[n-1].limits, r)
@@ -141,12 +143,32 @@ func (r *retired) charge(key string, until, n int64) {
 	r.whole[until] += n
 }
 
-// charged is what a lease is charged: what was granted and not given back.
-func (g *lease) charged() int64 {
-	if g.slots != nil {
-		return g.slots.out
+// leasesOut returns the leases of l that may not have expired.
+func (m *model) leasesOut(l *limit) []*lease {
+	all := slices.DeleteFunc(slices.Clone(l.kind.leases()), func(g *lease) bool {
+		return g.timed != nil
+	})
+	for _, g := range m.expiring {
+		if g.limit == l {
+			all = append(all, g)
+		}
 	}
-	return g.amount - g.returned
+	return all
+}
+
+// charges returns what a lease is charged, and until when: what was granted and not given back.
+func (g *lease) charges() (all []expiry) {
+	until, n := g.mayBeSpentUntil(), g.amount-g.returned
+	switch {
+	case g.slots != nil:
+		n = g.slots.out
+	case g.timed != nil:
+		n -= g.timed.moved.sum
+		for _, c := range g.timed.moved.list {
+			all = append(all, expiry{min(c.at, until), c.n})
+		}
+	}
+	return append(all, expiry{until, n})
 }
 
 // mayBeSpentUntil returns the first instant at which nothing of a lease can be spent, as far as the

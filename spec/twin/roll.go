@@ -108,17 +108,14 @@ func (m *model) closeWindow(w *window) *Violation {
 	if w == nil {
 		return nil
 	}
-	w.closed, w.forget = m.entry.now(), m.T+m.horizon()
+	w.forget = m.T + m.horizon()
 	w.old = m.version < countsSpent || m.entry.at.Event.Version > 0 // or it was so when that began
-	if n := len(w.leases); n > 0 {                                  // leases of slots outlive it
-		w.forget = max(w.forget, w.leases[n-1].ends+m.horizon())
+	for _, g := range w.leases {                                    // timed leases and leases of slots outlive it
+		w.forget = max(w.forget, g.ends+m.horizon())
 	}
-	for i := range w.last {
-		if v := m.beforeRoll(w, &w.last[i].at, w.last[i].clock); v != nil {
-			return v
-		}
+	if v := m.closeTerm(w); v != nil {
+		return v
 	}
-	w.last = nil
 	m.forgetLeases(w)
 	if len(w.leases) > 0 {
 		m.closing = append(m.closing, w)
@@ -126,10 +123,25 @@ func (m *model) closeWindow(w *window) *Violation {
 	return nil
 }
 
+// closeTerm checks that the admissions in w were made before the current entry.
+func (m *model) closeTerm(w *window) *Violation {
+	w.closed = m.entry.now()
+	for i := range w.last {
+		if v := m.beforeRoll(w, &w.last[i].at, w.last[i].clock); v != nil {
+			return v
+		}
+	}
+	w.last = nil
+	return nil
+}
+
 // recycle forgets what can take no further step, after T has moved (WindowLease!Recycle): leases
 // that nobody took a horizon after their windows, and sessions a horizon after their ends. It
 // closes the windows of removed limits, which do not roll.
 func (m *model) recycle() *Violation {
+	if v := m.expireTimed(); v != nil {
+		return v
+	}
 	if m.T >= m.nextEnd {
 		living := m.dying[:0]
 		for _, w := range m.dying {
@@ -183,6 +195,10 @@ func (m *model) forgetLeases(w *window) {
 // holder said so, or its process's file is at an end, or nobody took it for a horizon.
 func (m *model) isOver(g *lease) bool {
 	switch {
+	case g.forgotten:
+		return true
+	case g.timed != nil && g.timed.term.closed == nil:
+		return false
 	case g.slots != nil && g.slots.out > 0 && g.account.window.forget > m.T:
 		return false // it may be kept or returned
 	case g.state == leaseOffered:

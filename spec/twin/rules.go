@@ -60,6 +60,9 @@ var rules = []rule{
 		{FencingMonotonic, "Unused"}, {OneHolder, "Key"}, {DebtFirst, "Owes"},
 		{Behaviour, "Next Budget"},
 	}},
+	{"OpenChild", "", []guards{
+		{OneHolder, "Parent"}, {RequestOnce, "Once Floor"}, {Behaviour, "Request"},
+	}},
 	{"EndSession", "", []guards{
 		{OneHolder, "Open"}, {SettledOnce, "Lifetime Spent"}, {DebtFirst, "Expired"},
 	}},
@@ -79,7 +82,7 @@ var rules = []rule{
 		[]guards{
 			{OneHolder, "Session Account"}, {NoOverGrant, "Limit Avail"}, {Lapse, "Lapsed"},
 			{FencingMonotonic, "Unused"}, {RequestOnce, "Once Companion"}, {Roll, "Window"},
-			{TTL, "Ttl"}, {TakeOver, "Heir"}, {Granted, "Hold Room"}, {NeverEarly, "GivenUp"},
+			{TTL, "Ttl Timed"}, {TakeOver, "Heir"}, {Granted, "Hold Room"}, {NeverEarly, "GivenUp"},
 			{ofKind, "Empty"}, {InBudget, "Charged"}, {Whole, "Refill"},
 			{Blocked, "Blocked"}, {DebtFirst, "Owing Owed"}, {SettledOnce, "Reserved"},
 			{Behaviour, "Next Sent Outstanding"},
@@ -99,18 +102,19 @@ var rules = []rule{
 	{"ReturnRefused", "WindowLease!Commit", []guards{
 		{Behaviour, "Session MayReturn Granted Mine GivenUp"},
 	}},
-	{"Told", "SlidingLease!Told", []guards{
-		{ReturnOnce, "Session MayTell"}, {LeaseCover, "Tick"},
+	{"Told", "SlidingLease!Told, BucketLease!Told", []guards{
+		{ReturnOnce, "Session MayTell"}, {LeaseCover, "Tick Early"},
 	}},
 	{"ToldRefused", "", []guards{{Behaviour, "Session MayTell"}}},
 	{"Settle", "", []guards{
-		{OneHolder, "Session"}, {Settled, "Spent Ended"}, {SettledOnce, "Pledged Unused"},
+		{OneHolder, "Session"}, {Settled, "Spent Ended Until"}, {SettledOnce, "Pledged Unused"},
 		{DebtFirst, "Owed"}, {Behaviour, "Limit"},
 	}},
 	{"Send", "WindowLease!Send", []guards{
 		{OneHolder, "Session Mine"}, {FirstAnswer, "Latest"},
-		{Behaviour, "Met Serial Attempt Clock Idle Closes"},
+		{Behaviour, "Met Opening Serial Attempt Clock Idle Closes"},
 	}},
+	{"Denied", "", []guards{{OneHolder, "Mine"}, {FirstAnswer, "Closes"}, {Behaviour, "Sent"}}},
 	{"Accept", "WindowLease!Accept", []guards{
 		{OneHolder, "Mine"}, {FirstAnswer, "Request Waits Latest Closes"},
 		{LeaseCover, "Sent Content Life"}, {Settled, "Settled"},

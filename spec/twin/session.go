@@ -26,6 +26,10 @@ type session struct {
 	pledges []pledge
 	owes    accountOf
 
+	// A parent session has serials. A child session has opening, the request that opened it.
+	serials *serials
+	opening uint64
+
 	// The log's side (WindowLease: tab): its last decided request, the leases that it was charged
 	// for (none: it was denied), how many of these were told in the replay that is under way, and
 	// the leases that it may still return, oldest first.
@@ -43,13 +47,17 @@ type session struct {
 	attempts      [maxAttempts]attempt
 	answered      answer
 	silent        uint64 // the latest request that was closed with no lease taken
-	newest        []newest
-	settled       []settlement // of the log
-	leases        []*lease     // granted to it, and perhaps forgotten
-	last          int64        // the instant of its last event
-	looked        int64        // when its holder last sent or took anything
-	held          []*lease     // taken, and not over when last looked through
-	debts         map[debtor]debt
+	// denied has the requests that were closed by a denial, if the holder recordsDenials.
+	denied         []seqRange
+	recordsDenials bool
+
+	newest  []newest
+	settled []settlement // of the log
+	leases  []*lease     // granted to it, and perhaps forgotten
+	last    int64        // the instant of its last event
+	looked  int64        // when its holder last sent or took anything
+	held    []*lease     // taken, and not over when last looked through
+	debts   map[debtor]debt
 }
 
 // attempt is one send of a request.
@@ -94,7 +102,7 @@ func (m *model) openSession(at *Located) *Violation {
 	case e.Session <= m.lastSession:
 		return refuse("OpenSession", "Unused", "session %d was opened after session %d", e.Session,
 			m.lastSession)
-	case !ok || key != e.Key:
+	case !e.IsParent && (!ok || key != e.Key):
 		return refuse("OpenSession", "Key", "session %d was opened for key %q of budget %s; its labels "+
 			"make %q", e.Session, e.Key, e.Budget, key)
 	case e.Session != m.lastSession+1:
@@ -106,10 +114,17 @@ func (m *model) openSession(at *Located) *Violation {
 	}
 	m.lastSession = e.Session
 	s := &session{id: e.Session, owner: o, until: e.Until, opened: m.index}
-	if e.Limit != 0 {
-		if v := m.opensDebtor(s, e.Limit, e.Key); v != nil {
-			return v
-		}
+	var v *Violation
+	switch {
+	case e.ParentSession != 0:
+		v = m.openChild(s, e)
+	case e.IsParent:
+		s.serials = &serials{children: make(map[uint64]uint64)}
+	case e.Limit != 0:
+		v = m.opensDebtor(s, e.Limit, e.Key)
+	}
+	if v != nil {
+		return v
 	}
 	s.line = m.lineOf(s, at)
 	m.sessions[e.Session] = s
@@ -163,7 +178,7 @@ func (s *session) endsTold(p *process, at *Located) *Violation {
 		if len(g.reserved) > 0 && g.limit != nil && g.limit.name == KindSliding {
 			continue
 		}
-		if g.timed && s.looked-g.start >= g.life {
+		if g.started && s.looked-g.start >= g.life {
 			return violated(Books, []Located{*at, *g.accepted, *g.granted},
 				"lease %d was over %d ns after its attempt was sent, and %d ns later its holder "+
 					"had not said so", g.id, g.life, s.looked-g.start-g.life)
@@ -187,7 +202,7 @@ func (m *model) ends(p *process) *Violation {
 	}
 	for _, g := range m.leasesOf(func(g *lease) bool {
 		return g.state != leaseOffered && g.session.process == p &&
-			(g.limit == nil || g.account.window.closed != nil) && (g.slots == nil || g.slots.out == 0)
+			(g.limit == nil || g.isClosed()) && (g.slots == nil || g.slots.out == 0)
 	}) {
 		m.forget(g)
 	}

@@ -54,9 +54,16 @@ func (m *model) settleLimit(at *Located) *Violation {
 		if v := m.mayBeSettled(g, at); v != nil {
 			return v
 		}
-		if u := g.mayBeSpentUntil(); r != nil && u > m.T+1 {
-			r.charge(g.key, u, -g.charged())
-			r.charge(g.key, m.T+1, g.charged())
+		for _, c := range g.charges() {
+			if r != nil && c.at > m.T+1 {
+				r.charge(g.key, c.at, -c.n)
+				r.charge(g.key, m.T+1, c.n)
+			}
+		}
+	}
+	if e.Until != 0 {
+		if v := m.settleTimed(s, e); v != nil {
+			return v
 		}
 	}
 	if len(s.settled) == maxSettled {

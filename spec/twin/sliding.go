@@ -2,6 +2,7 @@ package twin
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/leased-io/leased/trace"
@@ -15,6 +16,7 @@ type slidingLimit struct {
 	windowLimit
 	past    []*window // those before the current one that count, oldest first
 	watches watches
+	timed   map[string]*expiries // the charges of timed leases, by key
 }
 
 func (l *slidingLimit) rules() kindRules { return kindRules{InBudget, "Charged", "Slides", false} }
@@ -45,6 +47,7 @@ func (l *slidingLimit) roll(_ *model, w *window) *Violation {
 		l.past[0] = nil
 		l.past = l.past[1:]
 	}
+	maps.DeleteFunc(l.timed, func(key string, _ *expiries) bool { return l.timedOf(key).sum == 0 })
 	l.watches.recycle(l.limit)
 	return nil
 }
@@ -62,15 +65,68 @@ func (l *slidingLimit) before(key string) (sum int64) {
 }
 
 func (l *slidingLimit) left(key string) int64 {
-	return l.windowLimit.left(key) - l.before(key)
+	return l.windowLimit.left(key) - l.before(key) - l.timedOf(key).sum
+}
+
+// timedOf returns the charges of key's timed leases that count now.
+func (l *slidingLimit) timedOf(key string) *expiries {
+	x := l.timed[key]
+	if x == nil {
+		return &expiries{}
+	}
+	x.drop(l.m.T - l.memory(0))
+	return x
+}
+
+func (l *slidingLimit) maxTTL(int64) int64 { return l.per + l.per/1024 }
+
+func (l *slidingLimit) move(key string, from, to, n int64) {
+	x := l.timedOf(key)
+	x.add(from, -n)
+	x.add(to, n)
+}
+
+func (l *slidingLimit) takeBack(g *lease, n int64) {
+	if g.timed != nil {
+		l.timedOf(g.key).add(g.ends, -n)
+	}
+}
+
+// frees: a charge stops counting at now+d, and something is left then.
+func (l *slidingLimit) frees(key string, now, d int64) (bool, step) {
+	left, ends := l.left(key), false
+	free := func(leaves, n int64) {
+		if n > 0 && now < leaves && leaves <= now+d {
+			left, ends = left+n, ends || leaves == now+d
+		}
+	}
+	for _, c := range l.timedOf(key).list {
+		free(c.at+l.memory(0), c.n)
+	}
+	for _, w := range append(slices.Clone(l.past), l.current) {
+		for tick, n := range w.charged(key) {
+			if n > 0 {
+				free(l.leaves(w.number, tick), n)
+			}
+		}
+	}
+	return ends && left > 0, deniesSlides
 }
 
 func (l *slidingLimit) charge(m *model, g, _ *lease) step {
-	m.watch(g.account, &l.watches)
-	if l.before(g.key) > 0 {
-		return grantsPast
+	m.watch(g, &l.watches)
+	taken := grants
+	if l.before(g.key)+l.timedOf(g.key).sum > 0 {
+		taken = grantsPast
 	}
-	return grants
+	if g.timed != nil {
+		if l.timed == nil {
+			l.timed = make(map[string]*expiries)
+		}
+		l.timed[g.key] = l.timedOf(g.key)
+		l.timed[g.key].add(g.ends, g.amount)
+	}
+	return taken
 }
 
 // leaves returns the first instant at which what is charged to a tick of window number counts no

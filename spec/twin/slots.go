@@ -228,7 +228,7 @@ func (g *lease) passOn() *Violation {
 
 // believedUntil returns until when the holder of g believes to hold it.
 func (g *lease) believedUntil() (until int64, known bool) {
-	if !g.timed {
+	if !g.started {
 		return g.slots.endAt, g.state == leaseGone
 	}
 	until = g.start + g.life

@@ -67,7 +67,11 @@ func (m *model) tickAt(p *process, g *lease, at int64) int {
 
 // spentAt notes that n credits of a lease were admitted at an instant, or that they were not.
 func (m *model) spentAt(p *process, g *lease, at, n int64) {
-	if g.limit != nil && g.limit.name == KindSliding && g.timed {
+	switch {
+	case !g.started:
+	case g.timed != nil:
+		g.timed.noteSpent(at-g.start, n)
+	case g.limit != nil && g.limit.name == KindSliding:
 		g.ticks().spent[m.tickAt(p, g, at)] += n
 	}
 }
@@ -109,7 +113,21 @@ func (m *model) spentEarly(at *Located) *Violation {
 	if g.rest -= e.Amount; g.rest == 0 {
 		s.returnable = slices.Delete(s.returnable, i, i+1)
 	}
-	a := g.account
+	if g.timed == nil {
+		g.reportTick(at)
+	} else if v := m.reportTimed(g, at); v != nil {
+		return v
+	}
+	m.counts.of(g.limit, tolds, 1)
+	if g.state == leaseGone {
+		return m.toldTruly(g, at)
+	}
+	return nil
+}
+
+// reportTick charges the reported credits of a lease to their tick.
+func (g *lease) reportTick(at *Located) {
+	e, a := &at.Event, g.account
 	if a.early == nil {
 		a.early = make([]int64, lastTick)
 	}
@@ -117,11 +135,6 @@ func (m *model) spentEarly(at *Located) *Violation {
 	t := g.ticks()
 	t.told[e.Tick] += e.Amount
 	t.last = copyOf(at)
-	m.counts.of(g.limit, tolds, 1)
-	if g.state == leaseGone {
-		return g.toldTruly(at)
-	}
-	return nil
 }
 
 // mayTell is SlidingLease!MayTell: what may be returned, may be told to be spent.
@@ -130,8 +143,12 @@ func (m *model) mayTell(s *session, e *trace.Event) (int, refusal) {
 	if why != noRefusal {
 		return i, why
 	}
-	if l := s.returnable[i].limit; m.version < countsSpent || l.gone || l.name != KindSliding ||
-		e.Tick < 0 || e.Tick >= lastTick {
+	g := s.returnable[i]
+	fits := g.limit.name == KindSliding && e.Early == 0 && e.Tick >= 0 && e.Tick < lastTick
+	if g.timed != nil {
+		fits = e.Early > 0 && e.Tick == 0
+	}
+	if m.version < countsSpent || g.limit.gone || !fits {
 		return i, returnedElsewhere
 	}
 	return i, noRefusal
@@ -139,9 +156,14 @@ func (m *model) mayTell(s *session, e *trace.Event) (int, refusal) {
 
 // toldTruly checks, once a lease is over for its holder, that it has told nothing to be spent
 // before it may have been.
-func (g *lease) toldTruly(at *Located) *Violation {
+func (m *model) toldTruly(g *lease, at *Located) *Violation {
 	t := g.ticked
-	if t == nil || t.last == nil || !g.timed || g.session.process.gap {
+	switch {
+	case !g.started || g.session.process.gap:
+		return nil
+	case g.timed != nil:
+		return m.reportedTruly(g, at)
+	case t == nil || t.last == nil:
 		return nil
 	}
 	told, spent := int64(0), int64(0)

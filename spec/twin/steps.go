@@ -69,6 +69,10 @@ const (
 	expiresSpent                 // a lease ends with none
 	failOpens                    // credits are admitted with no lease
 	crashes                      // a process ends without an end line
+	opensChild                   // a request of a key without session opens a child session
+	closesDenied                 // a holder closes a request because it was denied
+	grantsTimed                  // a lease is granted with its own expiry
+	toldTimed                    // credits of a timed lease count from when they were spent
 	numSteps
 )
 
@@ -93,7 +97,8 @@ var stepNames = [numSteps]string{
 	acceptsOver: "AcceptOver", drops: "Drop", admits: "Admit", admitsLast: "AdmitLast",
 	givesUp: "GiveUp", releases: "Release", refunds: "Refund", refundsNone: "RefundNone",
 	owes: "Owe", repays: "Repay", expires: "Expire", expiresSpent: "ExpireSpent",
-	failOpens: "FailOpen", crashes: "Crash",
+	failOpens: "FailOpen", crashes: "Crash", opensChild: "OpenChild", closesDenied: "Denied",
+	grantsTimed: "GrantTimed", toldTimed: "ToldTimed",
 }
 
 // refusal is why a recorded refusal was one: the guard of the product's step that did not hold.

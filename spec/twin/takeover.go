@@ -9,6 +9,7 @@ type successor struct {
 	is      bool
 	t       int64
 	removed map[grave]int64 // that without a name stands for any limit
+	timed   bool            // the old cluster may have granted timed leases
 	session uint64
 	at      Located
 }
@@ -28,6 +29,9 @@ func (h *successor) over(l *limit, amount int64) int64 {
 		return 0
 	}
 	longest := max(l.kind.longest(amount), h.removed[grave{l.budget, l.metric}], h.removed[grave{}])
+	if k, timed := l.kind.(timedKind); timed && h.timed {
+		longest = max(longest, k.maxTTL(amount))
+	}
 	return h.t + longest + l.kind.memory(amount)
 }
 
@@ -52,7 +56,8 @@ func (m *model) takeOver(at *Located) *Violation {
 	case e.Hash == "":
 		return refuse("TakeOver", "Backup", "another one's place is taken without its backup")
 	}
-	m.successor = successor{is: true, t: e.T, removed: map[grave]int64{}, session: e.Session, at: *at}
+	m.successor = successor{is: true, t: e.T, removed: map[grave]int64{}, session: e.Session, at: *at,
+		timed: m.version >= timedLeases}
 	m.lastSession, m.lastLimit, m.lastLease = e.Session, e.Limit, e.Lease
 	m.counts.step(takesOver)
 	return nil

@@ -14,7 +14,7 @@ func (t *Timeline) fleet(at *twin.Located) {
 	case trace.KindSend:
 		s.sends.push(sending{e.Attempt, e.At}, maxSends)
 		return
-	case trace.KindDrop:
+	case trace.KindDenied, trace.KindDrop:
 		return
 	case trace.KindFailOpen, trace.KindShadow:
 		t.failOpen(at, s)

@@ -1,0 +1,195 @@
+package twin
+
+import (
+	"container/heap"
+	"slices"
+
+	"github.com/leased-io/leased/trace"
+)
+
+// A timed lease of a sliding limit or a bucket has its own expiry, which may be before or after the
+// end of the window that granted it. Its credits are charged to that expiry, or to the earlier
+// instant that a report or a settlement moves them to (Charges!Grant, Charges!Told). The account of
+// the granting window only keeps its tally.
+
+// timedLeases is the cluster version that has timed leases.
+const timedLeases = 7
+
+// timedKind is a kind of limit that grants timed leases.
+type timedKind interface {
+	// maxTTL returns the longest timed lease, with its rounding, of a limit with that amount.
+	maxTTL(amount int64) int64
+	// move charges n credits of key to an earlier instant.
+	move(key string, from, to, n int64)
+	// frees reports whether more is left for key after exactly d than just before.
+	frees(key string, now, d int64) (bool, step)
+}
+
+var (
+	_ timedKind = (*slidingLimit)(nil)
+	_ timedKind = (*bucketLimit)(nil)
+)
+
+// timed is what the model knows of a timed lease in addition.
+type timed struct {
+	// term closes when the log reaches the expiry, as a window does for the other leases.
+	term window
+	// moved are the credits that are charged to an instant before the expiry.
+	moved expiries
+	// spent are the admissions, by the time since the attempt was sent. reports are the accepted
+	// reports, by how long before the expiry the credits were spent.
+	spent, reports expiries
+	lastReport     *Located
+}
+
+// maxSpentTimes bounds timed.spent. Beyond it, every second admission counts as made earlier.
+const maxSpentTimes = 4096
+
+// expiring is a heap of the timed leases that have not expired, with the earliest at its root.
+type expiring []*lease
+
+var _ heap.Interface = (*expiring)(nil)
+
+func (h expiring) Len() int           { return len(h) }
+func (h expiring) Less(i, j int) bool { return h[i].ends < h[j].ends }
+func (h expiring) Swap(i, j int)      { h[i], h[j] = h[j], h[i] }
+func (h *expiring) Push(x any)        { *h = append(*h, x.(*lease)) }
+func (h *expiring) Pop() any {
+	last := (*h)[len(*h)-1]
+	*h = slices.Delete(*h, len(*h)-1, len(*h))
+	return last
+}
+
+// longestTimed returns the longest timed lease that l may grant now, or 0 if it grants none.
+func (m *model) longestTimed(l *limit) int64 {
+	k, ok := l.kind.(timedKind)
+	if !ok || m.version < timedLeases {
+		return 0
+	}
+	return k.maxTTL(l.amount)
+}
+
+// mayLast is the guard for the duration of a new lease.
+func (m *model) mayLast(l *limit, e *trace.Event) *Violation {
+	switch ends, longest := l.kind.ends(m.T), m.longestTimed(l); {
+	case !e.Timed && e.TTL != ends-m.T:
+		return refuse("Grant", "Ttl", "the lease was told %d ns; from %d to its end it has %d", e.TTL,
+			m.T, ends-m.T)
+	case e.Timed && (e.TTL < 1 || e.TTL > longest):
+		return refuse("Grant", "Timed", "a timed lease of %d ns is granted; those of limit %d last at "+
+			"most %d ns", e.TTL, l.serial, longest)
+	}
+	return nil
+}
+
+// beginTimed gives a new lease its own expiry.
+func (m *model) beginTimed(g *lease) {
+	g.timed = &timed{term: window{number: g.window}}
+	g.limit.lastExpiry = max(g.limit.lastExpiry, g.ends)
+	heap.Push(&m.expiring, g)
+	m.counts.step(grantsTimed)
+}
+
+// expireTimed closes the terms of the timed leases that have expired at T (NoCarryOver).
+func (m *model) expireTimed() *Violation {
+	for len(m.expiring) > 0 && m.expiring[0].ends <= m.T {
+		g := heap.Pop(&m.expiring).(*lease)
+		if v := m.closeTerm(&g.timed.term); v != nil {
+			return v
+		}
+		if !g.forgotten && g.isClosed() && g.doneWith() {
+			m.forget(g)
+		}
+	}
+	return nil
+}
+
+// term returns the interval of the log in which a lease may be spent.
+func (g *lease) term() *window {
+	if g.timed != nil {
+		return &g.timed.term
+	}
+	return g.account.window
+}
+
+// isClosed reports whether the log has left both the lease's window and its term.
+func (g *lease) isClosed() bool { return g.account.window.closed != nil && g.term().closed != nil }
+
+// move charges n credits of a timed lease to an earlier instant than its expiry.
+func (g *lease) move(to, n int64) {
+	if to >= g.ends || n == 0 {
+		return
+	}
+	g.timed.moved.add(to, n)
+	g.limit.kind.(timedKind).move(g.key, g.ends, to, n)
+}
+
+// reportTimed takes a report that credits of a timed lease were spent before its expiry.
+func (m *model) reportTimed(g *lease, at *Located) *Violation {
+	e := &at.Event
+	if e.Until < g.ends-e.Early || e.Until > g.ends {
+		return refuse("Told", "Early", "credits of lease %d, which expires at %d, were spent %d ns "+
+			"before that, and are charged to %d", g.id, g.ends, e.Early, e.Until)
+	}
+	g.move(e.Until, e.Amount)
+	g.timed.reports.add(e.Early, e.Amount)
+	g.timed.lastReport = copyOf(at)
+	m.counts.step(toldTimed)
+	return nil
+}
+
+// settleTimed charges the rest of a session's timed leases of a limit to the settlement.
+func (m *model) settleTimed(s *session, e *trace.Event) *Violation {
+	if e.Until < m.T {
+		return refuse("Settle", "Until", "session %d settles limit %d at %d, and its leases are "+
+			"charged to %d", s.id, e.Limit, m.T, e.Until)
+	}
+	for _, g := range s.leases {
+		if g.timed != nil && g.limit.serial == e.Limit && !g.limit.gone && g.settlement() == nil {
+			g.move(e.Until, g.amount-g.returned-g.timed.moved.sum)
+		}
+	}
+	return nil
+}
+
+// noteSpent records that n credits were admitted so long after the attempt was sent. A negative n
+// is a refund of such an admission.
+func (t *timed) noteSpent(elapsed, n int64) {
+	list := t.spent.list
+	if n < 0 { // its admission may count as made earlier
+		for _, s := range slices.Backward(list) {
+			if s.at <= elapsed && s.n >= -n {
+				t.spent.add(s.at, n)
+				return
+			}
+		}
+		return
+	}
+	if len(list) >= maxSpentTimes {
+		t.spent = expiries{}
+		for i, s := range list {
+			t.spent.add(list[i-i%2].at, s.n)
+		}
+	}
+	t.spent.add(elapsed, n)
+}
+
+// reportedTruly checks that the holder of a timed lease has reported no credit as spent before it
+// was: had the lease expired that much earlier, it would still have been alive (R5 to R7).
+func (m *model) reportedTruly(g *lease, at *Located) *Violation {
+	drift := max(m.report.DriftPPM, g.session.process.header.DriftPPM)
+	reported, spent, admissions := int64(0), int64(0), g.timed.spent.list
+	for _, r := range slices.Backward(g.timed.reports.list) {
+		life := lifeOf(g.accepted.Event.TTL-r.at, drift)
+		for ; len(admissions) > 0 && admissions[0].at < life; admissions = admissions[1:] {
+			spent += admissions[0].n
+		}
+		if reported += r.n; reported > spent {
+			v := refuse("Told", "Tick", "the holder of lease %d reported %d credits as spent %d ns before "+
+				"the expiry; it had surely admitted no more than %d by then", g.id, reported, r.at, spent)
+			v.Events = []Located{*at, *g.timed.lastReport}
+			return v
+		}
+	}
+	return nil
+}
