@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -156,6 +157,7 @@ func partHistory(
 	var errs []error
 	for _, op := range h {
 		in, out := op.Input, op.Output
+		in.Session = cmp.Or(in.Session, in.Parent)
 		switch {
 		case op.Call < p.at && in.Session == 0 && out != nil && out.Session >= p.first:
 			second = append(second, op) // it opened one

@@ -29,6 +29,7 @@ func withKeys(o Options) Options {
 // admitter is a limiter of one account.
 type admitter interface {
 	AllowCost(cost client.Cost) client.Decision
+	DecideCost(ctx context.Context, cost client.Cost) (client.Decision, error)
 	WaitCost(ctx context.Context, cost client.Cost) error
 }
 
@@ -46,6 +47,11 @@ type oneOf struct {
 // AllowCost decides on the key's account.
 func (o oneOf) AllowCost(cost client.Cost) client.Decision {
 	return o.keys.For(o.key).AllowCost(cost)
+}
+
+// DecideCost decides on the key's account, after at most one round trip.
+func (o oneOf) DecideCost(ctx context.Context, cost client.Cost) (client.Decision, error) {
+	return o.keys.For(o.key).DecideCost(ctx, cost)
 }
 
 // WaitCost waits for the key's account.

@@ -28,6 +28,7 @@ type process struct {
 	allKeys    bool              // of the budget, each request on one of them
 	labels     map[string]string // that budgets are shared by
 	failOpen   bool
+	blocking   bool          // its callers use Decide in place of Allow
 	afterwards bool          // some of its costs are known only then
 	policy     sizing.Policy // empty: the holder goes by the demand it has seen
 	suspends   bool          // its monotonic clock may stop; otherwise its wall clock may be stepped
@@ -85,6 +86,7 @@ func newProcess(c *nodes, i, life int) (*process, error) {
 		p.failOpen = p.rng.IntN(8) == 0
 		p.clocks.wall = p.rng.Int64N(int64(24*time.Hour)) - int64(12*time.Hour)
 	}
+	p.blocking = p.load.Demand > 0 && !p.failOpen && (i+life)%3 == 2
 	p.afterwards = o.Errands && !p.failOpen && len(p.load.Budget.Limits) == 1
 	now := c.life()
 	header := trace.Event{
@@ -259,12 +261,26 @@ func (p *process) ask(ctx context.Context) {
 		}
 		return
 	}
-	switch l.AllowCost(cost).Verdict {
+	switch p.decide(ctx, l, cost) {
 	case client.Allowed:
 		p.allowed, p.credits = p.allowed+1, p.credits+total
 	case client.FailedOpen:
 		p.open += total
 	}
+}
+
+// decide returns the verdict on a request. In some processes, callers wait for one round trip.
+func (p *process) decide(ctx context.Context, l admitter, cost client.Cost) client.Verdict {
+	if !p.blocking {
+		return l.AllowCost(cost).Verdict
+	}
+	ctx, cancel := context.WithTimeout(ctx, retryPause)
+	defer cancel()
+	d, err := l.DecideCost(ctx, cost)
+	if err != nil {
+		return client.Pending
+	}
+	return d.Verdict
 }
 
 // isBlind reports whether the limiter fails open and has had no session yet. What it admits then is

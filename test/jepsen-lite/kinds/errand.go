@@ -45,6 +45,9 @@ func (l *log) errand() {
 func (l *log) job() fsm.Reserve {
 	r := fsm.Reserve{Whom: fsm.OpenSession{Budget: "b", Client: l.client()},
 		Lifetime: fsm.MinReservationLifetime + time.Duration(l.r.Int64N(int64(20*time.Second)))}
+	if l.s.Version() == fsm.LatestVersion && l.r.IntN(2) == 0 {
+		r.TTL = time.Duration(1 + l.r.Int64N(int64(l.b.Limits[0].Per)))
+	}
 	l.number++
 	binary.BigEndian.PutUint64(r.ID[:], l.number)
 	if l.b.Keyed {

@@ -34,6 +34,10 @@ type log struct {
 	calendar bool
 	wait     func() int64
 	broken   error
+
+	parent lease.SessionID // 0: none is open
+	opens  []lease.Request // the latest opening requests, to be sent again
+	serial uint64
 }
 
 // user is a session and what it was granted.
@@ -151,6 +155,10 @@ func (l *log) step() {
 		l.errand()
 		return
 	}
+	if l.b.Keyed && l.s.Version() == fsm.LatestVersion && l.r.IntN(10) == 0 {
+		l.openChild()
+		return
+	}
 	switch n := l.r.IntN(46); {
 	case n < 22:
 		l.ask()
@@ -226,7 +234,11 @@ func (l *log) ask() {
 	if l.r.IntN(8) > 0 {
 		u.seq++
 	}
-	var asks []lease.Ask
+	l.acquire(u, l.asks(u))
+}
+
+// asks draws the asks of a request.
+func (l *log) asks(u *user) (asks []lease.Ask) {
 	for i, limit := range l.b.Limits {
 		if l.r.IntN(3) > 0 {
 			need := budget.Credits(l.r.Int64N(int64(limit.Bound()) + 1))
@@ -237,10 +249,11 @@ func (l *log) ask() {
 			if limit.Kind == budget.KindSlots && len(u.grants) > 0 && l.r.IntN(3) > 0 {
 				l.keep(u, &a)
 			}
+			l.timed(&a, limit)
 			asks = append(asks, a)
 		}
 	}
-	l.acquire(u, asks)
+	return asks
 }
 
 // keep makes an ask a heartbeat: of a lease that is there, or is over, or is of another limit.
@@ -259,7 +272,11 @@ func (l *log) acquire(u *user, asks []lease.Ask) {
 	if l.r.IntN(4) == 0 { // of limits that may have been replaced since
 		r.Ended, u.lives = u.lives, nil
 	}
-	res := l.do(l.wait(), fsm.Command{Acquire: r})
+	wait := l.wait()
+	if r.Spent = l.reports(u); len(r.Spent) > 0 {
+		wait = min(wait, l.wait())
+	}
+	res := l.do(wait, fsm.Command{Acquire: r})
 	if len(res.Lives) > 0 {
 		u.lives = res.Lives
 	}
@@ -285,6 +302,9 @@ func (l *log) giveBack() {
 	g := u.grants[l.r.IntN(len(u.grants))]
 	back := lease.Return{Lease: g.Lease, Window: g.Window,
 		Amount: 1 + budget.Credits(l.r.Int64N(int64(g.Amount)))}
+	if g.Timed && l.r.IntN(2) == 0 {
+		back.Keep = budget.Credits(l.r.Int64N(int64(g.Amount-back.Amount) + 1))
+	}
 	l.do(min(l.wait(), l.wait()), fsm.Command{Return: &fsm.Return{Session: u.id,
 		Close: l.r.IntN(20) == 0, Returns: []lease.Return{back}}})
 }

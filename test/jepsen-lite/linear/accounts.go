@@ -13,16 +13,27 @@ func (a Account) Compare(b Account) int {
 	return cmp.Or(cmp.Compare(a.Budget, b.Budget), cmp.Compare(a.Key, b.Key))
 }
 
+// opened returns the session that an operation opened, or 0.
+func (op *Op) opened() uint64 {
+	switch {
+	case op.Input.Opens:
+		return op.Input.Session
+	case op.Input.Kind == OpenSession && op.Output != nil && op.Output.Answer == Done:
+		return op.Output.Session
+	}
+	return 0
+}
+
 // byAccount parts a history by the accounts that its operations are of: with the same changes of
 // its budget in all parts of it, they have nothing in common but the numbers of sessions, leases
 // and revisions. A budget that was only changed is in one part, with no key.
 func byAccount(h History) (map[Account]History, string) {
 	opened := map[uint64]Account{} // by session
 	for _, op := range h {
-		if op.Input.Kind != OpenSession || op.Output == nil || op.Output.Answer != Done {
+		account, id := Account{op.Input.Budget, op.Input.Key}, op.opened()
+		if id == 0 {
 			continue
 		}
-		account, id := Account{op.Input.Budget, op.Input.Key}, op.Output.Session
 		if other, twice := opened[id]; twice && other != account {
 			return nil, fmt.Sprintf("session %d was opened on %v and on %v", id, other, account)
 		}

@@ -55,7 +55,7 @@ func (v Verdict) String() string {
 func Check(h History, timeout time.Duration) Verdict {
 	verdict := Verdict{Result: Valid}
 	until := time.Now().Add(timeout)
-	rest, of := apart(h)
+	rest, of := apart(withoutParents(h))
 	verdict.checkReservations(of, until)
 	if verdict.Result == Invalid {
 		return verdict
@@ -144,7 +144,7 @@ func (c *checker) run() (Result, string) {
 func tellsLives(ops []porcupine.Operation) bool {
 	return slices.ContainsFunc(ops, func(op porcupine.Operation) bool {
 		out := op.Output.(*Output)
-		return out != nil && out.Lives
+		return out != nil && out.Lives || op.Input.(*command).Opens
 	})
 }
 

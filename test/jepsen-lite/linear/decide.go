@@ -115,7 +115,7 @@ func (s *state) granted(c *command, ss *session, out *Output) bool {
 		l := &s.lives[a.Limit]
 		if told == len(out.Grants) || out.Grants[told].Limit != a.Limit {
 			spared = true
-			if a.Need > 0 || !s.left(a.Limit, 0) {
+			if a.Need > 0 || !c.queued && !s.left(a.Limit, 0) {
 				return false
 			}
 			continue

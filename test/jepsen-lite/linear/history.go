@@ -79,6 +79,12 @@ type Input struct {
 	Limits   []Limit // in canonical order
 	At       int64   // cluster time
 
+	// Parent and Serial identify a request of a Key that has no session. Check replaces them by the
+	// child Session, the Budget and Opens.
+	Parent, Serial uint64
+	Opens          bool
+	Waits          bool // the request asked to be queued if it is denied
+
 	Reservation string           // its id
 	Cost        map[string]int64 // that is reserved, or was used; Close: nothing was
 }
@@ -112,6 +118,8 @@ type Output struct {
 	Keyed        bool
 	Limits       []Limit
 	Lives        bool // the limits' lives were told
+	Parent       bool // Session is a parent session
+	Balances     bool // the response has balances, so its node may answer outside the log
 	Grants       []Grant
 	Denial       *Denial
 	Limit        int     // the one that is too small, with TooLarge

@@ -11,7 +11,8 @@ import (
 // was not answered is one that is done at once: the model has it wait for its effect. Porcupine
 // would have to try every place for it in every order of all others.
 func operations(h History) []porcupine.Operation {
-	h = decided(h)
+	waiters := queued(h)
+	h = decided(withoutUnlogged(h, waiters))
 	horizon := h.dates()
 	h = slices.DeleteFunc(h, func(op Op) bool { return op.repeats() })
 	before, after := numbers(h), alike(h)
@@ -23,7 +24,7 @@ func operations(h History) []porcupine.Operation {
 	for i, op := range h {
 		c := &command{Input: op.Input, number: i, until: op.until, horizon: horizon,
 			before: before(op), after: after[op.request()], earlier: [2]int{revisions(&op), instants(&op)},
-			claimed: claimed, latest: latest(&op)}
+			claimed: claimed, latest: latest(&op), queued: waiters}
 		if op.at > 0 {
 			c.until = op.at
 		}

@@ -28,6 +28,8 @@ type command struct {
 	// been in force when the call had its effect.
 	claimed []uint64
 	latest  uint64
+	// queued says that the leader may have withheld credits for waiters.
+	queued bool
 	// settled are the lost calls that can have no effect any more, of a Settle.
 	settled []int
 	// end, if it is set, notes the states after all operations before it; more: and wants others.
@@ -39,6 +41,7 @@ type command struct {
 func step(ctx context.Context, s *state, c *command, out *Output) []*state {
 	if out == nil {
 		n := s.clone()
+		n.openChild(c)
 		n.lose(c)
 		return []*state{n.seal()}
 	}
@@ -66,6 +69,7 @@ func (s *state) do(c *command, out *Output) []*state {
 	now := *s
 	now.until = c.until
 	s = &now
+	s.openChild(c)
 	switch c.Kind {
 	case OpenSession:
 		return s.open(c, out)

@@ -16,8 +16,8 @@ func ofWindows(h History, reservations map[string]History) (rest History, left i
 	}
 	budgetOf := map[uint64]string{} // by session
 	for _, op := range h {
-		if op.Input.Kind == OpenSession && op.Output != nil && op.Output.Session > 0 {
-			budgetOf[op.Output.Session] = op.Input.Budget
+		if id := op.opened(); id > 0 {
+			budgetOf[id] = op.Input.Budget
 		}
 	}
 	name := func(op *Op) string {

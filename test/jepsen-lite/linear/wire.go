@@ -115,7 +115,8 @@ func input(req any) (Input, bool) {
 		return Input{Kind: OpenSession, Budget: m.GetBudget(), Key: m.GetKey()}, true
 	case *leasedv1.AcquireRequest:
 		in := Input{Kind: Acquire, Session: m.GetSession(), Seq: m.GetSeq(),
-			Revision: m.GetRevision(), Returns: returns(m.GetReturns())}
+			Revision: m.GetRevision(), Returns: returns(m.GetReturns()), Waits: m.GetWaitNanos() > 0,
+			Parent: m.GetOpen().GetParent(), Serial: m.GetOpen().GetSerial(), Key: m.GetOpen().GetKey()}
 		for _, a := range m.GetAsks() {
 			in.Asks = append(in.Asks, Ask{int(a.GetLimit()), a.GetNeed(), a.GetWant()})
 		}
@@ -151,7 +152,7 @@ func output(resp any) Output {
 	switch m := resp.(type) {
 	case *leasedv1.OpenSessionResponse:
 		return Output{Answer: Done, Session: m.GetSession(), Revision: m.GetRevision(),
-			Limits: limits(m.GetLimits()), Lives: len(m.GetLives()) > 0}
+			Limits: limits(m.GetLimits()), Lives: len(m.GetLives()) > 0, Parent: m.GetParent()}
 	case *leasedv1.AcquireResponse:
 		return acquired(m)
 	case *leasedv1.ReturnResponse:
@@ -175,7 +176,8 @@ func output(resp any) Output {
 
 func acquired(m *leasedv1.AcquireResponse) Output {
 	out := Output{Answer: answers[m.GetOutcome()], Revision: m.GetRevision(),
-		Limits: limits(m.GetLimits()), Limit: int(m.GetLimit())}
+		Limits: limits(m.GetLimits()), Limit: int(m.GetLimit()), Session: m.GetSession(),
+		Balances: len(m.GetBalances()) > 0}
 	for _, g := range m.GetGrants() {
 		out.Grants = append(out.Grants, Grant{g.GetLease(), int(g.GetLimit()), g.GetWindow(),
 			g.GetAmount(), g.GetTtlNanos()})

@@ -154,7 +154,7 @@ func (h *holder) see(e trace.Event) {
 		h.sends[e.Attempt] = h.now
 		return
 	}
-	if e.Kind == trace.KindDrop {
+	if e.Kind == trace.KindDrop || e.Kind == trace.KindDenied {
 		return
 	}
 	l := &h.lease

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"math"
 	"slices"
 	"time"
 
@@ -12,12 +13,22 @@ import (
 // ask sends what the holder has to ask, or sets the timer for when it may have.
 func (p *process) ask(now lease.Reading) {
 	p.holder.SetBacklog(p.backlog())
+	if p.blocking && len(p.queue) > 0 {
+		p.holder.SetWaiters(lease.Waiters{Since: p.since, Until: math.MaxInt64})
+	}
 	if req, ok := p.holder.Poll(now); ok {
+		if p.legacy {
+			req = withoutTimedLeases(req)
+		}
+		if req.Session == 0 {
+			req.Open = p.nextOpen(req.Wait > 0)
+		}
 		p.pending = p.w.requests.one()
 		*p.pending = p.resize(req)
 		p.transmit()
 		return
 	}
+	p.detach(now)
 	if d, ok := p.holder.WakeAfter(now); ok && p.pending == nil {
 		// Some timers are exact, and have a request come at the very instant at which something
 		// ends: it is over then, not still good (R6).
@@ -44,6 +55,10 @@ func (p *process) resize(req lease.Request) lease.Request {
 			a.Need = min(a.Need, 1)
 		}
 		a.Want = max(1, a.Need, budget.Credits(p.w.rng.Int64N(2*int64(amount)+1)))
+		a.Due = min(a.Due, a.Want)
+		if a.TTL > 0 {
+			a.TTL = 1 + p.w.spread(p.w.o.Limits[0].Per)
+		}
 	}
 	return req
 }
@@ -72,7 +87,7 @@ func (p *process) transmit() {
 // sending tells the holder of an attempt.
 func (p *process) sending(now lease.Reading) uint64 {
 	p.latest = p.holder.StartAttempt(now)
-	p.starts[p.latest%lease.MaxAttempts] = now
+	p.starts[p.latest%lease.MaxAttempts], p.sentAt[p.latest%lease.MaxAttempts] = now, p.w.now
 	return p.latest
 }
 
@@ -109,6 +124,7 @@ func answerOf(r *fsm.Result, drift int64) (lease.Answer, bool) {
 	return lease.Answer{
 		Outcome: outcome, Grants: r.Grants, Denial: r.Denial, Revision: r.Revision,
 		Limits: r.Limits, Lives: r.Lives, Levels: r.Levels, Limit: r.Limit, DriftPPM: drift,
+		Balances: r.Balances, Session: r.Session,
 	}, ok
 }
 

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"fmt"
 	"time"
 
@@ -22,13 +23,15 @@ type process struct {
 
 	there, back way
 
-	holder  *lease.Holder
-	purse   *lease.TokenPool // the last that was lent
-	session lease.SessionID
-	life    int // counts incarnations: messages to an earlier one are not for this one
-	mono    clock
-	wall    clock
-	asleep  int64 // suspended until this true instant
+	holder           *lease.Holder
+	purse            *lease.TokenPool // the last that was lent
+	parent           parent           // its session is 0 if the holder has a session of its own
+	legacy, blocking bool             // see Options
+	since            int64            // Mono at which the head of the queue arrived
+	life             int              // counts incarnations: messages to an earlier one are not for this one
+	mono             clock
+	wall             clock
+	asleep           int64 // suspended until this true instant
 	// sleepy processes are suspended, and their wall clocks are never set back: a suspend and a
 	// step back of the wall clock within one lease would hide each other (R6's stated edge).
 	sleepy bool
@@ -43,9 +46,10 @@ type process struct {
 	latest  uint64 // the last attempt that was sent
 	// starts are the readings that the holder was told just before it sent its latest attempts.
 	starts [lease.MaxAttempts]lease.Reading
-	slots  bool   // there are some
-	losses uint64 // the holder's, when it was last looked at
-	owed   bool   // slots were lost since
+	sentAt [lease.MaxAttempts]int64 // the true instants of these readings
+	slots  bool                     // there are some
+	losses uint64                   // the holder's, when it was last looked at
+	owed   bool                     // slots were lost since
 	// patience is when the pending request is sent again.
 	patience timer
 	queue    []lease.Cost
@@ -60,6 +64,7 @@ type process struct {
 func newProcess(w *world, c *cluster, i int) *process {
 	p := &process{w: w, c: c, name: fmt.Sprintf("p%d", i), sleepy: i%2 == 0}
 	p.trusting = i%4 >= 2
+	p.legacy, p.blocking = w.o.Legacy && i%3 == 2, w.o.Blocking && i%2 == 1
 	p.slots = w.o.slots()
 	if w.o.onlyWindows() {
 		p.reserves = w.o.Reserve
@@ -101,6 +106,10 @@ func (p *process) sink(e trace.Event) {
 	if e.Kind == trace.KindAdmit {
 		e.First, e.Last = p.w.now, p.w.now
 	}
+	deferred := e.Kind == trace.KindSend && e.Attempt <= p.latest // of an opening request
+	if deferred {
+		e.At = p.sentAt[e.Attempt%lease.MaxAttempts]
+	}
 	p.w.judge.see(&e)
 	p.rightful(&e)
 	if p.slots {
@@ -111,6 +120,9 @@ func (p *process) sink(e trace.Event) {
 	}
 	if p.w.o.Local {
 		e.At = p.mono.at(p.w.now) + recorderBorn
+		if deferred {
+			e.At = p.starts[e.Attempt%lease.MaxAttempts].Mono + recorderBorn
+		}
 		if e.Kind == trace.KindAdmit {
 			e.First, e.Last = e.At, e.At
 		}
@@ -133,7 +145,7 @@ func (p *process) open(life int) {
 	if life != p.life || p.holder != nil {
 		return
 	}
-	l := p.letter(fsm.Command{OpenSession: p.opener})
+	l := p.letter(fsm.Command{OpenSession: p.sessionOpener()})
 	l.life = life
 	p.w.send(l)
 	p.w.after(20*time.Millisecond+p.w.spread(p.w.o.Limits[0].Per), (*opening)(p), life)
@@ -145,13 +157,17 @@ type opening process
 func (p *opening) run(n int) { (*process)(p).open(n) }
 
 // opened takes the result of what open sent.
-func (p *process) opened(life int, r *fsm.Result) {
-	if life != p.life || p.holder != nil || r.Code != fsm.CodeDone {
+func (p *process) opened(l *letter, r *fsm.Result) {
+	if l.life != p.life || p.holder != nil || r.Code != fsm.CodeDone {
 		return
 	}
-	p.session = r.Session
+	session := r.Session
+	p.parent, p.latest = parent{}, 0
+	if l.cmd.OpenSession.Parent {
+		p.parent.session, session = r.Session, 0
+	}
 	p.holder = lease.NewHolder(lease.Config{
-		Session: r.Session, Revision: r.Revision, Limits: r.Limits,
+		Session: session, Revision: r.Revision, Limits: r.Limits,
 		Levels: r.Levels, DriftPPM: p.drift(), Sink: p.sink,
 	})
 	p.holder.SetLives(r.Lives)
@@ -196,7 +212,7 @@ func (y *hearing) run(int) {
 	case y.to.cmd.Acquire != nil:
 		p.answered(y.to, y.result)
 	case y.to.cmd.OpenSession != nil:
-		p.opened(y.to.life, y.result)
+		p.opened(y.to, y.result)
 	}
 }
 
@@ -222,9 +238,10 @@ func (p *process) closing() {
 		return
 	}
 	p.w.strike(Closed, p.name, 0)
+	session := cmp.Or(p.holder.Session(), p.parent.session)
 	returns := p.holder.Close(p.reading())
 	l := p.letter(fsm.Command{Return: &fsm.Return{
-		Session: p.session, Returns: returns, Close: p.w.rng.IntN(2) == 0,
+		Session: session, Returns: returns, Close: p.w.rng.IntN(2) == 0,
 	}})
 	for range 2 {
 		p.w.send(l)

@@ -43,7 +43,9 @@ func (f onResult) answer(*fsm.Result) { f() }
 func (l *letter) run(n int) {
 	there, _ := l.from.ways()
 	there.came(l.c.w, n)
-	l.c.propose(l.cmd, l)
+	if cmd, logged := l.c.queued(l); logged {
+		l.c.propose(cmd, l)
+	}
 }
 
 // answer sends the result back.

@@ -44,6 +44,7 @@ type Options struct {
 	Odd             int           // of each request: asks for more or less than anybody needs
 	Patience        time.Duration // mean time after which a request is sent again
 	Reserve         int           // of each offer: its cost is known only afterwards
+	Queue           int           // of each request: the leader's queue denies it, or withholds credits
 	Sleep           int           // of each proposal: sleeps before it is appended
 	Failover        time.Duration // mean time between failovers; 0: none
 	Crash           time.Duration // mean time between holder crashes; 0: none
@@ -60,6 +61,12 @@ type Options struct {
 
 	// Upgrade is when the latest rules of the state machine come into force; 0: never.
 	Upgrade time.Duration
+	// Legacy: every third process requests leases that end with their windows, as older clients do.
+	Legacy bool
+	// Blocking: the callers of every second process wait for credits, so its leases are short.
+	Blocking bool
+	// Children: processes that have a key use a parent session and opening requests.
+	Children bool
 	// Heir: the cluster takes the place of another one, of which there is a backup.
 	Heir bool
 	// Local: a process has one oscillator, which its wall clock drifts with and its recorder

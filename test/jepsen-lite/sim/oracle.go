@@ -55,6 +55,7 @@ type claim struct {
 	left   int64
 	bound  int64 // of its limit when it was granted
 	lent   *lent // of slots
+	expiry int64 // of a timed lease, in cluster time; 0 for any other lease
 }
 
 // maxViolations bounds what one schedule reports.
@@ -119,18 +120,21 @@ func (o *oracle) step(e *trace.Event) {
 		if c := o.claim(e.Lease); c != nil && c.lent != nil && e.OK {
 			c.lent.out -= e.Amount
 		} else if c != nil && e.OK {
-			c.tally.uncharge(c.window, e.Amount)
+			if c.expiry == 0 {
+				c.tally.uncharge(c.window, e.Amount)
+			}
 			c.left -= e.Amount
 		}
 	case trace.KindSpent:
-		if c := o.claim(e.Lease); c != nil && e.OK {
+		if c := o.claim(e.Lease); c != nil && e.OK && c.expiry == 0 {
 			c.tally.uncharge(c.window, e.Amount)
 			c.tally.earlier = append(c.tally.earlier, c.tally.limit.charge(c.window, e.Tick, e.Amount))
 		}
 	}
 }
 
-// grant holds a grant against what is charged. What a bucket has left is known to others.
+// grant holds a grant against what is charged. The trace checker and fsm.Check know what a bucket
+// has left, and what timed leases are charged. The oracle judges only their admissions.
 func (o *oracle) grant(e *trace.Event) {
 	o.grants++
 	t := o.tally(account{e.Limit, e.Key})
@@ -139,9 +143,15 @@ func (o *oracle) grant(e *trace.Event) {
 		o.lend(e, t)
 		return
 	}
-	o.file(e.Lease, claim{t, e.Window, e.Amount, l.of(e.Key), nil})
+	c := claim{tally: t, window: e.Window, left: e.Amount, bound: l.of(e.Key)}
 	t.turn(e.Window)
-	t.charged += e.Amount
+	if e.Timed {
+		c.expiry = o.t + e.TTL
+		l.lastExpiry = max(l.lastExpiry, c.expiry)
+	} else {
+		t.charged += e.Amount
+	}
+	o.file(e.Lease, c)
 	if t.bound == 0 {
 		o.books.Windows++
 		t.seen = max(0, len(l.levels)-1)
@@ -230,16 +240,23 @@ func (o *oracle) admit(e *trace.Event) {
 		o.violate(e, "lease %d is overspent by %d", e.Lease, -c.left)
 	}
 	t := c.tally
-	if now := t.limit.window(o.t); now != c.window {
+	switch now := t.limit.window(o.t); {
+	case c.expiry > o.t:
+	case c.expiry > 0:
+		o.books.Overshoot = max(o.books.Overshoot, e.N)
+		o.violate(e, "admission on lease %d, which expired at %d", e.Lease, c.expiry)
+		return
+	case now != c.window:
 		o.books.Overshoot = max(o.books.Overshoot, e.N) // that window is over
 		o.violate(e, "admission on lease %d of window %d in window %d", e.Lease, c.window, now)
 		return
-	}
-	t.turn(c.window)
-	if t.admitted += e.N; t.admitted > t.bound {
-		o.books.Overshoot = max(o.books.Overshoot, t.admitted-t.bound)
-		o.violate(e, "window %d of limit %d key %q: %d admitted of %d",
-			c.window, t.serial, t.key, t.admitted, t.bound)
+	default:
+		t.turn(c.window)
+		if t.admitted += e.N; t.admitted > t.bound {
+			o.books.Overshoot = max(o.books.Overshoot, t.admitted-t.bound)
+			o.violate(e, "window %d of limit %d key %q: %d admitted of %d",
+				c.window, t.serial, t.key, t.admitted, t.bound)
+		}
 	}
 	if over := t.take(t.limit, e, c.bound, o.t); over > 0 {
 		o.books.Overshoot = max(o.books.Overshoot, over)

@@ -19,15 +19,24 @@ func withRules(o Options) Options {
 	default:
 		o.Upgrade = time.Nanosecond
 	}
-	return o
+	return withProtocols(o)
+}
+
+// version returns the cluster version in force at the leader, or 0 if there is no leader.
+func (c *cluster) version() fsm.Version {
+	if c.leader < 0 {
+		return 0
+	}
+	return c.replicas[c.leader].state.Version()
 }
 
 // forRules leaves out of a request what the rules in force do not know, as a node does.
 func (c *cluster) forRules(cmd fsm.Command) fsm.Command {
-	if r := cmd.Acquire; r != nil && len(r.Spent) > 0 &&
-		c.replicas[c.leader].state.Version() < fsm.SpentSince {
-		known := *r
-		known.Spent = nil
+	if r := cmd.Acquire; r != nil && c.version() < fsm.LatestVersion {
+		known := withoutTimedLeases(*r)
+		if c.version() < fsm.SpentSince {
+			known.Spent = nil
+		}
 		cmd.Acquire = &known
 	}
 	return cmd

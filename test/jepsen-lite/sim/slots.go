@@ -78,7 +78,7 @@ func (o *oracle) lend(e *trace.Event, t *tally) {
 		o.violate(e, "grant of lease %d: %d slots leased of %d", e.Lease, sum, l.of(e.Key))
 	}
 	o.books.Windows++
-	o.file(e.Lease, claim{t, e.Window, e.Amount, g.bound, g})
+	o.file(e.Lease, claim{tally: t, window: e.Window, left: e.Amount, bound: g.bound, lent: g})
 }
 
 // holds is a lease of slots that its holder has from now on, for as long as it believes so. Nobody

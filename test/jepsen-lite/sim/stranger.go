@@ -56,6 +56,9 @@ func (s *stranger) act() {
 		if s.w.rng.IntN(3) == 0 {
 			s.last.Returns = s.returns()
 		}
+		if len(s.loot) > 0 && s.w.rng.IntN(3) == 0 {
+			s.last.Spent = []lease.Spent{s.report()}
+		}
 	}
 	req := s.last
 	s.call(fsm.Command{Acquire: &req})
@@ -84,6 +87,9 @@ func (s *stranger) asks() []lease.Ask {
 			need = budget.Credits(s.w.rng.Int64N(int64(s.w.o.Limits[0].Amount) + 2))
 		}
 		a := lease.Ask{Limit: i, Need: need, Want: max(1, need)}
+		if s.w.rng.IntN(2) == 0 {
+			a.TTL = s.w.spread(s.w.o.Limits[0].Per)
+		}
 		if s.w.o.slots() && len(s.loot) > 0 && s.w.rng.IntN(2) == 0 { // also where there are no slots
 			g := s.loot[s.w.rng.IntN(len(s.loot))]
 			a.Lease, a.Keep = g.Lease, max(1, g.Amount+budget.Credits(s.w.rng.IntN(3)-1))
@@ -128,6 +134,18 @@ func (s *stranger) returns() []lease.Return {
 		}
 	}
 	return returns
+}
+
+// report draws a report of spent credits: by tick or by time, whatever sort of lease it names.
+func (s *stranger) report() lease.Spent {
+	g := s.loot[len(s.loot)-1-s.w.rng.IntN(min(3, len(s.loot)))]
+	r := lease.Spent{Lease: g.Lease, Window: g.Window, Amount: budget.Credits(1 + s.w.rng.IntN(2))}
+	if s.w.rng.IntN(2) == 0 {
+		r.Tick = s.w.rng.IntN(budget.Ticks - 1)
+	} else {
+		r.Early = 1 + s.w.spread(s.w.o.Limits[0].Per/2)
+	}
+	return r
 }
 
 // call sends a command.

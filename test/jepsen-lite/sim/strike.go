@@ -31,6 +31,7 @@ const (
 	Created  // again
 	Override // of a limit, for a time
 	Inherit  // another cluster's place
+	Queued   // a request that the leader's queue denies, or withholds credits from
 	faults
 )
 
@@ -41,7 +42,7 @@ var faultNames = [faults]string{
 	"late reading", "drift change", "wall clock jump", "leader failover", "log suffix lost",
 	"log suffix committed late", "proposal pause", "proposal under a later term",
 	"snapshot restore", "limits changed", "limits reshaped", "budget deleted", "budget created",
-	"limit overridden", "cluster restored from a backup",
+	"limit overridden", "cluster restored from a backup", "request held back by the queue",
 }
 
 // String returns the fault's name in reports.

@@ -19,6 +19,8 @@ type terms struct {
 	levels     []level          // that a bucket had, oldest first
 	real       int64            // how long the intervals are, in true time, that the bound is about
 	since, top int64            // the largest burst in window since, of which leases may be out
+	// lastExpiry is when the last timed lease expires, and topUntil was that at the last change.
+	lastExpiry, topUntil int64
 	// filled is what has run into a bucket that is never full, in true time, until at.
 	filled float64
 	at     int64
@@ -60,7 +62,7 @@ func (l *terms) learn(e *trace.Event, t, driftPPM int64) {
 	}
 	if l.kind == budget.KindBucket {
 		l.top = max(l.full(t), e.Burst)
-		l.since = l.window(t)
+		l.since, l.topUntil = l.window(t), l.lastExpiry
 		l.levels = append(l.levels, level{e.Amount, e.Burst})
 	}
 	if e.Amount > l.amount || e.Burst > l.burst {
@@ -93,7 +95,7 @@ func (l *terms) fill(now int64) {
 
 // full is the most that a bucket may hold, with what is out, at cluster time t.
 func (l *terms) full(t int64) int64 {
-	if l.window(t) == l.since {
+	if l.window(t) == l.since || t < l.topUntil {
 		return l.top
 	}
 	return l.burst

@@ -63,7 +63,7 @@ func flags(o *Options) *flag.FlagSet {
 	for name, p := range map[string]*int{
 		"replicas": &o.Replicas, "holders": &o.Holders, "keys": &o.Keys, "overload": &o.Overload,
 		"loss": &o.Loss, "dup": &o.Dup, "slow": &o.Slow, "late": &o.Late, "exact": &o.Exact,
-		"sleep": &o.Sleep, "odd": &o.Odd, "reserve": &o.Reserve,
+		"sleep": &o.Sleep, "odd": &o.Odd, "reserve": &o.Reserve, "queue": &o.Queue,
 	} {
 		set.IntVar(p, name, *p, "")
 	}
@@ -80,6 +80,9 @@ func flags(o *Options) *flag.FlagSet {
 	set.Int64Var(&o.DriftPPM, "drift", o.DriftPPM, "")
 	set.BoolVar(&o.Local, "local", o.Local, "")
 	set.BoolVar(&o.Waves, "waves", o.Waves, "")
+	set.BoolVar(&o.Legacy, "legacy", o.Legacy, "")
+	set.BoolVar(&o.Blocking, "blocking", o.Blocking, "")
+	set.BoolVar(&o.Children, "children", o.Children, "")
 	set.BoolVar(&o.Heir, "heir", o.Heir, "")
 	set.BoolVar(&o.Verify, "verify", o.Verify, "")
 	set.StringVar((*string)(&o.Broken), "broken", string(o.Broken), "")

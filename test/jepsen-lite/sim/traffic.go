@@ -98,15 +98,26 @@ func (p *process) offer() {
 	if later := p.w.odds(p.reserves); later && len(p.queue) == 0 && p.reserve(now, cost) {
 		// It is settled later.
 	} else if !later && len(p.queue) == 0 &&
-		(p.spend(now, cost) || p.holder.Admit(now, cost) == lease.Admitted) {
+		(p.spend(now, cost) || p.admit(now, cost) == lease.Admitted) {
 		p.took(cost)
 	} else if len(p.queue) < maxWaiting {
+		if len(p.queue) == 0 {
+			p.since = now.Mono
+		}
 		p.queue = append(p.queue, cost)
 	}
 	p.step()
 	if p.holder != nil { // what is lent is there for the next offer, unless something happens first
 		p.purse = p.holder.CheckOut(p.reading(), budget.MaxPer, 1)
 	}
+}
+
+// admit makes a caller's first offer.
+func (p *process) admit(now lease.Reading, cost lease.Cost) lease.Verdict {
+	if p.blocking {
+		return p.holder.AdmitBlocking(now, cost)
+	}
+	return p.holder.Admit(now, cost)
 }
 
 // spend serves an offer from what was lent, if it can.
