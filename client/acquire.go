@@ -65,19 +65,19 @@ func (l *Limiter) callTimeoutLocked() time.Duration {
 func (l *Limiter) acceptLocked(attempt uint64, a lease.Answer) {
 	l.outage = outage{}
 	now := l.clock.now()
+	if l.keys != nil {
+		l.keyAnsweredLocked(&a)
+	}
 	l.holder.Accept(now, attempt, a)
 	l.noteLostSlotsLocked()
+	if a.Outcome == lease.Changed || a.Limits != nil && !slices.Equal(a.Limits, l.layout.limits) {
+		l.layOutLocked()
+	}
 	switch a.Outcome {
 	case lease.Granted:
 		l.denial = denial{}
 	case lease.Denied:
 		l.noteDenialLocked(now)
-	case lease.Changed:
-		l.layOutLocked()
-		if l.keys != nil {
-			l.keys.learn(wire.Session{Revision: a.Revision, Limits: a.Limits, Levels: a.Levels,
-				Rules: a.Rules, DriftPPM: a.DriftPPM})
-		}
 	case lease.TooLarge:
 		l.tooLarge = a.Limit
 	case lease.UnknownBudget:
@@ -88,6 +88,9 @@ func (l *Limiter) acceptLocked(attempt uint64, a lease.Answer) {
 	}
 	l.serveLocked()
 	l.denyUnservedLocked(a.Balances)
+	if a.Session != 0 {
+		l.subscribeLocked(now)
+	}
 	if l.first != nil {
 		close(l.first)
 		l.first = nil
@@ -114,12 +117,17 @@ func isUseful(a lease.Answer) bool {
 	}
 }
 
-// refusedLocked notes a request that the coordinator finds malformed. It should not have been made:
-// a new session starts over without it.
+// refusedLocked notes a request that the cluster has rejected as malformed or not permitted. A new
+// session starts over without it.
 func (l *Limiter) refusedLocked(err error) {
+	opening := l.key.opening != nil
+	l.finishOpeningLocked(0)
 	if errors.Is(err, ErrClosed) {
 		return
 	}
 	l.outage = outage{last: err}
 	l.lost = true
+	if opening {
+		l.notOpenedLocked(err)
+	}
 }

@@ -67,6 +67,7 @@ func New(endpoints []string, opts ...Option) (*Client, error) {
 		Endpoints: endpoints, CallTimeout: o.callTimeout, TLSDir: o.tlsDir, Logger: o.logger,
 		TLSSystemCA: o.tlsSystemCA, TLSCluster: o.tlsCluster, Token: o.token,
 		DialOptions: o.dialOptions, Unary: o.unaryCalls, Notified: c.notified,
+		Interrupted: c.interrupted,
 	})
 	if err != nil {
 		return nil, err
@@ -86,7 +87,7 @@ func New(endpoints []string, opts ...Option) (*Client, error) {
 		limiters:  make(map[openLimiter]struct{}),
 	}
 	c.batcher.Tracer = o.tracer
-	c.watcher = rpc.NewWatcher(cluster, c.budgetChanged, c.resumed)
+	c.watcher = rpc.NewWatcher(cluster, c.budgetChanged, c.keysChanged, c.resumed)
 	return c, nil
 }
 
@@ -100,6 +101,8 @@ type openLimiter interface {
 	on() string
 	// changed says that the budget has a revision now; 0: it was deleted.
 	changed(revision uint64)
+	// keysChanged says that the overrides of some keys have changed.
+	keysChanged(keys []budget.Labels)
 	Close(ctx context.Context) error
 }
 
@@ -187,19 +190,10 @@ func (c *Client) openSession(ctx context.Context, budget string, of account) (wi
 	return opened, err
 }
 
-// wantOneLocked has the holder, which has nothing yet, ask for its first credits. It reports false
-// where others might need what nobody has come for yet: of slots, and in strict mode.
+// wantOneLocked has the holder, which has nothing yet, request its first credits. It reports false
+// if the holder does not prefetch, as for slots and in strict mode.
 func (l *Limiter) wantOneLocked() bool {
-	one := make(lease.Cost, len(l.layout.limits))
-	if len(one) == 0 || l.layout.slots || l.holder.Rules().Mode == budget.ModeStrict {
-		return false
-	}
-	for i := range one {
-		one[i] = 1
-	}
-	l.holder.Admit(l.clock.now(), one) // nothing is held yet: this only says what is wanted
-	l.holder.ExpectOne()
-	return true
+	return len(l.layout.limits) > 0 && l.holder.Prefetch(l.clock.now())
 }
 
 // start has the limiter ask for its first credits, and waits until that is decided, for a call
@@ -245,20 +239,37 @@ func (c *Client) forget(l openLimiter) {
 	c.watcher.Remove(l.on())
 }
 
-// budgetChanged tells the limiters of a budget which revision it has now.
-func (c *Client) budgetChanged(budget string, revision uint64) {
-	var of []openLimiter
+// limitersOn returns the limiters that are open on a budget.
+func (c *Client) limitersOn(budget string) (of []openLimiter) {
 	c.mu.Lock()
+	defer c.mu.Unlock()
 	for l := range c.limiters {
 		if l.on() == budget {
 			of = append(of, l)
 		}
 	}
-	c.mu.Unlock()
-	for _, l := range of {
+	return of
+}
+
+// budgetChanged tells the limiters of a budget which revision it has now.
+func (c *Client) budgetChanged(budget string, revision uint64) {
+	for _, l := range c.limitersOn(budget) {
 		l.changed(revision)
 	}
 }
+
+// keysChanged tells the limiters of a budget which keys have other overrides now.
+func (c *Client) keysChanged(name string, keys []budget.Labels) {
+	for _, l := range c.limitersOn(name) {
+		l.keysChanged(keys)
+	}
+}
+
+// roundTrip returns the client's estimate of the round-trip time to the cluster.
+func (c *Client) roundTrip() lease.RTT { return c.batcher.RoundTrip() }
+
+// recordRoundTrip adds the duration of an RPC that did not go through the batcher to the estimate.
+func (c *Client) recordRoundTrip(d time.Duration) { c.batcher.RecordRoundTrip(d) }
 
 // Close closes all limiters concurrently, as Limiter.Close does, and then closes the connections.
 // It blocks until it is done, with the same timeouts as Limiter.Close. Credits that were not

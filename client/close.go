@@ -109,8 +109,11 @@ func (l *Limiter) shutLocked() {
 // session.
 func (l *Limiter) returnCallLocked(now lease.Reading) *call {
 	returns := l.closeHolderLocked(now)
-	if l.lost {
-		l.endLocked(nil) // with the session, the coordinator has forgotten what it could take back
+	if len(returns) == 0 && l.key.parent != 0 && l.keys.parent.isCurrent(l.key.parent) {
+		l.closeChildLocked()
+	}
+	if !l.hasSessionLocked() {
+		l.endLocked(nil) // without a session, the cluster cannot take anything back
 		return nil
 	}
 	return l.newCall(rpc.Request{
@@ -159,6 +162,7 @@ func (l *Limiter) endLocked(cause error) {
 		l.client.batcher.Drop(&l.call.Request)
 	}
 	l.phase, l.call = over, nil
+	l.finishOpeningLocked(0)
 	l.record.close(l)
 	l.client.sessions.put(l, 0)
 	if cause != nil && !l.lost && (l.returning > 0 || undecided) {

@@ -10,6 +10,9 @@ import (
 
 func init() {
 	inside.Wake = func(c any) {
+		for _, p := range c.(*Client).parents() {
+			p.loop.wake()
+		}
 		for l := range c.(*Client).each() {
 			l.mu.Lock()
 			l.wakeLocked()
@@ -17,6 +20,11 @@ func init() {
 		}
 	}
 	inside.Rest = func(c any, outage bool) (next time.Duration, atRest bool) {
+		for _, p := range c.(*Client).parents() {
+			if !p.rests(outage) {
+				return 0, false
+			}
+		}
 		next = idleMost
 		for l := range c.(*Client).each() {
 			wait, rests := l.rests(outage)
@@ -36,6 +44,18 @@ func init() {
 		}
 		return spent
 	}
+}
+
+// parents returns the parent sessions of the open keyed limiters.
+func (c *Client) parents() (all []*parent) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for l := range c.limiters {
+		if k, keyed := l.(*KeyedLimiter); keyed {
+			all = append(all, &k.parent)
+		}
+	}
+	return all
 }
 
 // each returns the open limiters, those of keys included.
@@ -74,7 +94,7 @@ func (l *Limiter) rests(outage bool) (wait time.Duration, rests bool) {
 	case resting:
 		return l.waitLocked(l.client.scheduler.uptime(), l.clock.now()), true
 	}
-	return idleMost, outage && l.outage.last != nil
+	return idleMost, outage && l.lastErrorLocked(l.clock.now()) != nil
 }
 
 // spendAll spends what the limiter holds, has it ask for more, and reports whether it held

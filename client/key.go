@@ -12,12 +12,13 @@ import (
 // If MaxKeys keys are in use, a new key is rejected with TooManyKeys, and no credits are spent or
 // requested.
 type Key struct {
-	of  *KeyedLimiter
-	key string
+	of      *KeyedLimiter
+	id      string // the key, or the result of encodeLabels
+	labeled bool   // id is the result of encodeLabels
 }
 
 // For returns the limiter for a key. It is cheap and does not open the key.
-func (k *KeyedLimiter) For(key string) Key { return Key{k, key} }
+func (k *KeyedLimiter) For(key string) Key { return Key{of: k, id: key} }
 
 // Allow is AllowN(1).
 func (k Key) Allow() Decision { return k.AllowN(1) }
@@ -26,83 +27,110 @@ func (k Key) Allow() Decision { return k.AllowN(1) }
 // open: the verdict is Pending until the first credits arrive.
 func (k Key) AllowN(n int64) Decision {
 	if k.of.opens() {
-		if l := k.of.table.cached(k.key); l != nil {
+		if l := k.of.table.cached(k.id); k.is(l) {
 			if d := l.AllowN(n); d.Verdict != Closed {
 				return d
 			}
 		}
 	}
-	return k.allow(admission{n: n})
+	d, _ := k.decide(func(l *Limiter) (Decision, error) { return l.AllowN(n), nil })
+	return d
 }
 
 // AllowCost decides immediately on all of cost or none of it, as Limiter.AllowCost does.
-func (k Key) AllowCost(cost Cost) Decision { return k.allow(cost.admission()) }
-
-func (k Key) allow(a admission) Decision {
-	for {
-		l, refusal := k.of.find(k.key)
-		if l == nil {
-			return refusal
-		}
-		if d := l.allow(a); d.Verdict != Closed {
-			return d
-		}
-		// The key was given up just now: find opens it again, or says that all is closed.
-	}
+func (k Key) AllowCost(cost Cost) Decision {
+	d, _ := k.decide(func(l *Limiter) (Decision, error) { return l.AllowCost(cost), nil })
+	return d
 }
 
 // Decide decides on n credits, as Limiter.Decide does. If the credits are not held locally, it
 // blocks until the cluster responds, so it also serves the first request for a key.
 func (k Key) Decide(ctx context.Context, n int64) (Decision, error) {
-	return k.decide(ctx, admission{n: n})
+	return k.decide(func(l *Limiter) (Decision, error) { return l.Decide(ctx, n) })
 }
 
 // DecideCost is Decide for all of cost, or none of it.
 func (k Key) DecideCost(ctx context.Context, cost Cost) (Decision, error) {
-	return k.decide(ctx, cost.admission())
-}
-
-func (k Key) decide(ctx context.Context, a admission) (Decision, error) {
-	for {
-		l, refusal := k.of.find(k.key)
-		if l == nil {
-			return refusal, nil
-		}
-		if d, err := l.admit(ctx, a, untilDecided); err != nil || d.Verdict != Closed {
-			return d, err
-		}
-		// As in allow.
-	}
+	return k.decide(func(l *Limiter) (Decision, error) { return l.DecideCost(ctx, cost) })
 }
 
 // Wait blocks until n credits are spent, as Limiter.Wait does, and returns the same errors. If the
 // key limit is reached, it does not wait but returns an error that matches ErrTooManyKeys.
-func (k Key) Wait(ctx context.Context, n int64) error { return k.wait(ctx, admission{n: n}) }
+func (k Key) Wait(ctx context.Context, n int64) error {
+	return k.do(func(l *Limiter) error { return l.Wait(ctx, n) })
+}
 
 // WaitCost is Wait for all of cost, or none of it.
-func (k Key) WaitCost(ctx context.Context, cost Cost) error { return k.wait(ctx, cost.admission()) }
+func (k Key) WaitCost(ctx context.Context, cost Cost) error {
+	return k.do(func(l *Limiter) error { return l.WaitCost(ctx, cost) })
+}
 
-func (k Key) wait(ctx context.Context, a admission) error {
-	for {
-		l, refusal := k.of.find(k.key)
-		if l == nil {
-			return refusal.Err()
-		}
-		if err := l.wait(ctx, a); !errors.Is(err, ErrClosed) {
-			return err
-		}
-		// As in allow.
+// Quota returns the key's tightest limit, as Limiter.Quota does. It does not open the key, and
+// returns the zero Quota if the key is not open.
+func (k Key) Quota() Quota {
+	if l := k.lookup(); l != nil {
+		return l.Quota()
 	}
+	return Quota{}
+}
+
+// Quotas returns the quota of each of the key's limits, as Limiter.Quotas does. It does not open
+// the key, and returns nil if the key is not open.
+func (k Key) Quotas() []Quota {
+	if l := k.lookup(); l != nil {
+		return l.Quotas()
+	}
+	return nil
 }
 
 // Status returns the status of the key. If the key is not open, because it was never used or has
 // been idle, the status describes only the budget.
 func (k Key) Status() Status {
-	if k.of.opens() {
-		if l := k.of.table.get(k.key); l != nil {
-			return l.Status()
-		}
-		return k.of.statusWithout(k.key)
+	if l := k.lookup(); l != nil {
+		return l.Status()
 	}
-	return Status{Key: k.key}
+	of := k.account()
+	if !k.of.opens() {
+		return Status{Key: of.key, Labels: of.labels}
+	}
+	return newLimiter(k.of.setup, of, k.of.parent.terms.Load().Session, nil).Status()
+}
+
+// lookup returns the key's limiter, or nil if the key is not open. It does not count as a use.
+func (k Key) lookup() *Limiter {
+	if k.of.opens() {
+		if l := k.of.table.get(k.id); k.is(l) {
+			return l
+		}
+	}
+	return nil
+}
+
+// is reports whether l, which the table has under k.id, is the key's limiter. An invalid key can
+// equal the encoding of some labels.
+func (k Key) is(l *Limiter) bool { return l != nil && k.labeled == (l.account.labels != nil) }
+
+// decide returns the result of call on the key's limiter, or the decision that explains why the key
+// cannot be opened. If the key is evicted before call gets to it, decide opens it again.
+func (k Key) decide(call func(*Limiter) (Decision, error)) (Decision, error) {
+	for {
+		l, refusal := k.of.find(k)
+		if l == nil {
+			return refusal, nil
+		}
+		if d, err := call(l); d.Verdict != Closed && !errors.Is(err, ErrClosed) {
+			return d, err
+		}
+	}
+}
+
+// do is decide for methods that report a refusal as an error.
+func (k Key) do(call func(*Limiter) error) error {
+	d, err := k.decide(func(l *Limiter) (Decision, error) {
+		return Decision{Verdict: Allowed}, call(l)
+	})
+	if d.Verdict != Allowed {
+		return d.Err()
+	}
+	return err
 }

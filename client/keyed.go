@@ -10,6 +10,8 @@ import (
 	"github.com/leased-io/leased/client/admin"
 	"github.com/leased-io/leased/client/internal/rpc"
 	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/lease"
+	"github.com/leased-io/leased/transport/leasedv1"
 	"github.com/leased-io/leased/transport/wire"
 )
 
@@ -21,16 +23,18 @@ import (
 //
 //	d, err := users.For(apiKey).Decide(ctx, 1)
 //
-// A key is opened on first use. Decide and Wait block until it is open; Allow does not. An idle key
-// returns its credits and is evicted. The cluster stores the key's account, so eviction does not
-// reset its usage. The zero KeyedLimiter is closed.
+// A key is opened on first use. Its first Decide or Wait takes one round trip; its first Allow is
+// Pending. An idle key returns its credits and is evicted. The cluster stores the key's account, so
+// eviction does not reset its usage. The zero KeyedLimiter is closed.
 type KeyedLimiter struct {
 	*setup  // shared by all keys
 	options limiterOptions
 
-	table  keyTable
-	opened atomic.Uint64          // keys, ever
-	layout atomic.Pointer[layout] // of the limits that a key heard of last; most keys share it
+	table      keyTable
+	parent     parent
+	allowances allowances
+	opened     atomic.Uint64 // keys, ever
+	watched    atomic.Uint64 // the latest revision that all keys were notified of
 
 	// leaving counts the keys that were given up and may still have something to give back.
 	leaving atomic.Int64
@@ -43,19 +47,17 @@ type KeyedLimiter struct {
 	ended    chan struct{} // closed when Close is done
 	closeErr error         // set before ended is closed
 
-	mu     sync.Mutex
-	known  wire.Session // what new keys start from: the budget as a key heard of it last
-	outage outage       // how long no key has had an answer
-	gone   Counters     // of the keys that are over, or were never opened
+	mu   sync.Mutex
+	gone Counters // of the keys that are over, or were never opened
 }
 
-// Keyed opens a limiter for all keys of a keyed budget. It blocks until it has fetched the budget's
-// limits from the cluster, retrying until ctx is done. Keys are opened on demand. A process should
-// open one KeyedLimiter per budget and share it.
+// Keyed opens a limiter for all keys of a keyed budget. It blocks until the cluster has opened the
+// one session that all keys share, retrying until ctx is done. Keys are opened on demand. A process
+// should open one KeyedLimiter per budget and share it.
 //
-// Errors match ErrUnknownBudget, ErrInvalid (the budget is not keyed or has slots, or an option
-// does not apply), ErrClosed, or ErrUnavailable together with ctx's error. With FailOpen, Keyed
-// also returns a limiter if the cluster is unavailable, as Client.Limiter does.
+// Errors match ErrUnknownBudget, ErrInvalid (the budget is not keyed, or an option does not apply),
+// ErrClosed, or ErrUnavailable together with ctx's error. With FailOpen, Keyed also returns a
+// limiter if the cluster is unavailable, as Client.Limiter does.
 func (c *Client) Keyed(
 	ctx context.Context, name string, opts ...LimiterOption,
 ) (*KeyedLimiter, error) {
@@ -66,86 +68,100 @@ func (c *Client) Keyed(
 	if err != nil {
 		return nil, err
 	}
-	var known wire.Session
+	var opened wire.Session
 	if o.background {
 		err = errNotYet
 	} else {
 		opening, cancel := o.opening(ctx)
 		defer cancel()
-		known, err = c.knownKeyed(opening, name)
+		opened, err = c.openParent(opening, name, o.priority, nil)
 	}
-	if err != nil && !o.startsWithout(ctx, err) {
+	switch {
+	case err == nil:
+		c.learn(name, opened)
+	case o.startsWithout(ctx, err):
+		opened = withoutBlocks(c.recall(name))
+	default:
 		return nil, err
 	}
-	k := newKeyedLimiter(c, name, o, known)
+	k := newKeyedLimiter(c, name, o, opened)
 	if err != nil {
-		k.known, k.outage = c.recall(name), k.outageBefore(err)
+		k.parent.refused, k.parent.outage = false, k.initialOutage(err, opened.Rules)
 		logOutage(k.log, false, true, err)
 	}
+	k.parent.start()
 	if !c.add(k) {
+		k.parent.stop()
 		return nil, rpc.Named("open limiter on", name, ErrClosed)
 	}
 	return k, nil
 }
 
-// knownKeyed returns what the sessions of a budget's keys start from, if Keyed can have them.
-func (c *Client) knownKeyed(ctx context.Context, name string) (wire.Session, error) {
-	b, err := c.Admin().GetBudget(ctx, name, "")
-	if err != nil {
-		return wire.Session{}, rpc.Errorf("open limiter: %w", err)
-	}
-	switch {
-	case !b.Budget.Keyed:
-		return wire.Session{}, rpc.Invalidf("budget %q is not keyed: use Limiter", name)
-	case b.Budget.Template != "":
-		return wire.Session{}, rpc.Invalidf("budget %q builds its keys from %s: use Limiter "+
-			"and WithLabels",
-			name, b.Budget.Template)
-	}
-	known, err := c.sessionOf(ctx, b)
-	if err != nil {
-		return wire.Session{}, rpc.Errorf("open limiter: %w", err)
-	}
-	for _, limit := range known.Limits {
-		if limit.Kind == budget.KindSlots {
-			return wire.Session{},
-				rpc.Invalidf("budget %q has slots, which require a separate Limiter for each key", name)
-		}
-	}
-	return known, nil
-}
-
-func newKeyedLimiter(c *Client, name string, o limiterOptions, known wire.Session) *KeyedLimiter {
+// newKeyedLimiter returns a limiter with the parent session s, whose loop is not started yet. If s
+// has no ID, each key opens its own session.
+func newKeyedLimiter(c *Client, name string, o limiterOptions, s wire.Session) *KeyedLimiter {
 	k := &KeyedLimiter{
 		setup:   c.setup(name, o),
 		options: o,
 		allLeft: make(chan struct{}, 1),
 		ended:   make(chan struct{}),
-		known:   known,
 	}
 	k.keys = k
 	k.table.init()
-	if known.Revision > 0 {
-		k.layout.Store(newLayout(known.Limits, known.Levels, known.Rules.Unlimited))
-	}
+	k.allowances.capacity = max(o.maxKeys, DefaultMaxKeys)
+	k.watched.Store(s.Revision)
+	p := &k.parent
+	p.keys, p.id, p.refused, p.revision = k, s.ID, s.ID == 0, s.Revision
+	p.terms.Store(newTerms(s))
+	p.loop.signal, p.answeredAt = make(chan struct{}, 1), k.clock.now().Mono
+	p.confirmLocked(0)
 	return k
 }
 
-// statusWithout returns the status of a key that is not open.
-func (k *KeyedLimiter) statusWithout(key string) Status {
-	s := Status{Budget: k.budget, Key: key}
-	if known := k.layout.Load(); known != nil {
-		s.Names = known.costNames()
+// withoutBlocks returns s with no limit blocked. What a client recalls may be from a blocked key.
+func withoutBlocks(s wire.Session) wire.Session {
+	s.Limits = slices.Clone(s.Limits)
+	for i := range s.Limits {
+		s.Limits[i].Blocked = false
 	}
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	s.Rules = k.known.Rules
 	return s
+}
+
+// openParent opens a parent session, and retries until that is decided or ctx is done. If the
+// cluster refuses one, as it does before version 7, the result describes the budget and has no ID.
+// attempted, if not nil, takes the outcome of each attempt to open the session.
+func (c *Client) openParent(
+	ctx context.Context, name string, priority budget.Priority, attempted func(error),
+) (wire.Session, error) {
+	var opened wire.Session
+	request := openRequest(name, account{priority: priority}, &opened)
+	request.Message.(*leasedv1.OpenSessionRequest).Parent = true
+	request.Optional, request.Done = true, attempted
+	err := c.batcher.Call(ctx, &request)
+	_, refused := errors.AsType[*rpc.Refusal](err)
+	switch {
+	case err == nil && opened.Parent:
+		return opened, nil
+	case err != nil && !refused, errors.Is(err, ErrUnknownBudget):
+		return wire.Session{}, rpc.Named("open limiter on", name, err)
+	}
+	b, err := c.Admin().GetBudget(ctx, name, "")
+	if err != nil {
+		return wire.Session{}, rpc.Errorf("open limiter: %w", err)
+	}
+	if !b.Budget.Keyed {
+		return wire.Session{}, rpc.Invalidf("budget %q is not keyed: use Limiter", name)
+	}
+	known, err := c.sessionOf(ctx, b)
+	if err != nil {
+		return wire.Session{}, rpc.Errorf("open limiter: %w", err)
+	}
+	return known, nil
 }
 
 // sessionOf returns what a session on b starts from: its limits, and those of each budget above it.
 func (c *Client) sessionOf(ctx context.Context, b admin.BudgetStatus) (wire.Session, error) {
-	s := wire.Session{Rules: b.Budget.Rules}
+	s := wire.Session{Rules: b.Budget.Rules, Template: b.Budget.Template}
 	for range budget.MaxLevels {
 		s.Revision = max(s.Revision, b.Revision)
 		s.Limits = append(s.Limits, b.Budget.Limits...)
@@ -167,49 +183,44 @@ func (k *KeyedLimiter) opens() bool { return k != nil && k.setup != nil }
 
 func (k *KeyedLimiter) on() string { return k.budget }
 
-// changed notifies every key. What they ask for then travels in batches.
+// changed notifies the parent and every key of a change that may concern all keys. Keys without
+// session send no request for it.
 func (k *KeyedLimiter) changed(revision uint64) {
+	if k.watched.Swap(revision) == revision {
+		return
+	}
+	k.parent.noteRevision(revision)
 	for l := range k.table.all() {
-		l.changed(revision)
+		l.notify(func(now lease.Reading) bool {
+			if l.session == 0 {
+				return l.forgetLimitsLocked(now)
+			}
+			return l.holder.NotifyRevision(now, revision)
+		})
 	}
 }
 
-// learn remembers what the budget is, for the keys to come. Whether it is blocked is only known of
-// the key that was told so.
-func (k *KeyedLimiter) learn(s wire.Session) {
-	s.ID, s.Limits = 0, slices.Clone(s.Limits)
-	for i := range s.Limits {
-		s.Limits[i].Blocked = false
+// keysChanged notifies the keys whose overrides have changed.
+func (k *KeyedLimiter) keysChanged(keys []budget.Labels) {
+	for l := range k.table.all() {
+		l.keysChanged(keys)
 	}
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	k.known = s
-	k.client.learn(k.budget, s)
 }
 
-// called takes the outcome of a call of any key. It logs when no key is answered any more: what
-// happens to all keys at once is not worth a line for each.
-func (k *KeyedLimiter) called(err error) {
-	now := k.client.clock.now()
-	_, undecided := errors.AsType[*rpc.Undecided](err)
-	k.mu.Lock()
-	before := k.outage.warned
-	if undecided {
-		k.outage.begin(now)
-		k.outage.failed(now, err, k.unavailableAfter)
-	} else {
-		k.outage = outage{}
+// resume wakes the keys that wait for the parent, and passes on its terms.
+func (k *KeyedLimiter) resume() {
+	for l := range k.table.all() {
+		l.mu.Lock()
+		l.resumeLocked()
+		l.mu.Unlock()
 	}
-	after := k.outage.warned
-	k.mu.Unlock()
-	logOutage(k.log, before, after, err)
 }
 
 // KeyedStatus describes a KeyedLimiter, with totals over all keys.
 type KeyedStatus struct {
 	Budget  string
 	Keys    int // open keys
-	Opening int // open keys that have no session yet
+	Opening int // open keys that wait for a session
 	Leaving int // evicted keys that may still have credits to return
 	Waiting int // waiting callers
 	// Endpoint is the node that gets the client's next request: the leader, once it is known.
@@ -232,14 +243,14 @@ func (k *KeyedLimiter) Status() KeyedStatus {
 	if !k.opens() {
 		return KeyedStatus{}
 	}
-	now := k.client.clock.now()
+	untilUnavailable, lastError := k.parent.untilUnavailable(k.clock.now())
 	k.mu.Lock()
 	s := KeyedStatus{
 		Budget:      k.budget,
 		Leaving:     int(k.leaving.Load()),
 		Endpoint:    k.client.cluster.Leader(),
-		Unavailable: k.outage.remaining(now, k.unavailableAfter) <= 0,
-		LastError:   k.outage.last,
+		Unavailable: untilUnavailable <= 0,
+		LastError:   lastError,
 		Counters:    k.gone,
 		Evicted:     k.evicted.Load(),
 		Forgotten:   k.forgotten.Load(),
@@ -251,7 +262,7 @@ func (k *KeyedLimiter) Status() KeyedStatus {
 		l.mu.Lock()
 		s.Keys++
 		s.Waiting += l.queue.length
-		if l.lost {
+		if l.isOpeningLocked() {
 			s.Opening++
 		}
 		s.Counters.add(l.countersLocked())
@@ -263,10 +274,7 @@ func (k *KeyedLimiter) Status() KeyedStatus {
 // Key returns the status of one key. It returns false if the key is not open, because it was never
 // used or has been idle.
 func (k *KeyedLimiter) Key(key string) (Status, bool) {
-	if !k.opens() {
-		return Status{}, false
-	}
-	l := k.table.get(key)
+	l := k.For(key).lookup()
 	if l == nil {
 		return Status{}, false
 	}

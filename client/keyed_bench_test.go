@@ -25,23 +25,22 @@ func heldKeys(
 	tb.Cleanup(func() { c.Close(context.Background()) }) //nolint:errcheck // it holds nothing
 	k := newKeyedLimiter(c, "llm",
 		limiterOptions{maxKeys: n, forgetAfter: time.Hour, unavailableAfter: time.Second},
-		wire.Session{Revision: 1, Limits: limits})
+		wire.Session{ID: 1, Revision: 1, Limits: limits})
 	keys := make([]string, n)
 	for i := range keys {
 		keys[i] = fmt.Sprintf("tenant-%06d", i)
 	}
 	for i, key := range keys {
 		k.For(key).AllowN(1)
-		l, _ := k.find(key)
+		l, _ := k.find(k.For(key))
 		l.mu.Lock()
-		l.restartLocked(wire.Session{ID: lease.SessionID(i + 1), Revision: 1, Limits: limits})
 		request, due := l.holder.Poll(l.clock.now())
 		l.phase = resting
 		l.mu.Unlock()
 		if !due {
 			tb.Fatal("a key without credits asks for none")
 		}
-		answer := lease.Answer{Outcome: lease.Granted, Revision: 1}
+		answer := lease.Answer{Outcome: lease.Granted, Revision: 1, Session: lease.SessionID(i + 2)}
 		for j, ask := range request.Asks {
 			answer.Grants = append(answer.Grants, lease.Grant{
 				Lease: lease.ID(i*len(limits) + j + 1), Limit: ask.Limit,

@@ -2,12 +2,10 @@ package client
 
 import (
 	"context"
-	"strings"
 	"sync/atomic"
 	"time"
 
 	"github.com/leased-io/leased/client/internal/rpc"
-	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/lease"
 )
 
@@ -15,7 +13,7 @@ import (
 // when the KeyedLimiter is closed.
 
 const (
-	// evictAfter is how long a key must not have been used to make room for another.
+	// evictAfter is how long a key that holds credits must be idle before a new key evicts it.
 	evictAfter = lease.IdleAfter
 	// readyKey is how long a key that is not used has credits ready.
 	readyKey = time.Minute
@@ -33,22 +31,26 @@ const (
 
 // find returns the limiter of a key, and opens it if there is none. If it is nil, the decision says
 // why the key cannot be opened.
-func (k *KeyedLimiter) find(key string) (*Limiter, Decision) {
+func (k *KeyedLimiter) find(key Key) (*Limiter, Decision) {
 	if !k.opens() {
 		return nil, unopened
 	}
-	if l := k.table.use(key); l != nil {
+	if l := k.table.use(key.id); key.is(l) {
 		return l, Decision{}
 	}
-	if err := budget.ValidateKey(true, key); err != nil {
+	of, id := key.account(), key.id
+	if !key.labeled {
+		id = of.key
+	}
+	if err := of.validate(k.parent.terms.Load().template); err != nil {
 		k.countRefusal(Invalid)
 		return nil, Decision{Verdict: Invalid, Decider: &Decider{Budget: k.budget, cause: err}}
 	}
-	if !k.reserve() {
+	if !k.reserve(id) {
 		k.countRefusal(TooManyKeys)
 		return nil, Decision{Verdict: TooManyKeys, Decider: k.by}
 	}
-	l, opened := k.table.add(strings.Clone(key), k.open)
+	l, opened := k.table.add(id, func() *Limiter { return k.open(id, of) })
 	if !opened {
 		k.table.count.Add(-1)
 	}
@@ -65,95 +67,118 @@ func (k *KeyedLimiter) countRefusal(v Verdict) {
 	k.record.mu.Unlock()
 }
 
-// open returns the limiter of a new key, or nil once all is closed. It begins without a session,
-// which it asks for at once.
-func (k *KeyedLimiter) open(key string) *Limiter {
+// open returns the limiter of a new key, which has no session, or nil once all is closed.
+func (k *KeyedLimiter) open(id string, of account) *Limiter {
 	if k.closed.Load() {
 		return nil
 	}
-	k.mu.Lock()
-	known, cause := k.known, k.outage.last
-	k.mu.Unlock()
-	l := newLimiter(k.setup, account{key: key}, known, k.options.sizer(k.opened.Add(1)))
+	terms := k.parent.terms.Load()
+	of.priority = k.options.priority
+	l := newLimiter(k.setup, of, terms.Session, k.options.sizer(k.opened.Add(1)))
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.lost = true
-	l.usage.last = l.clock.now().Mono
-	if !knows(known) {
-		l.startWithoutLocked(cause)
-		return l
+	l.key.id, l.key.terms, l.usage.last = id, terms, l.clock.now().Mono
+	k.allowances.restoreLocked(l)
+	if l.blind = !knows(terms.Session); l.blind {
+		l.wakeLocked()
+	} else {
+		k.client.scheduler.lookIn(min(idleMost, k.options.forgetAfter), l)
 	}
-	l.wakeLocked()
 	return l
 }
 
-// reserve makes room for one key, and reports whether there is: if need be, the key that was idle
-// for longest goes.
-func (k *KeyedLimiter) reserve() bool {
+// reserve takes a place in the table for a new key, and evicts another key if need be. It reports
+// false if no key can be evicted.
+func (k *KeyedLimiter) reserve(id string) bool {
 	for {
 		if k.table.count.Add(1) <= int64(k.options.maxKeys) {
 			return true
 		}
 		k.table.count.Add(-1)
-		if !k.evict() {
+		if !k.evict(k.table.hash(id)) {
 			return false
 		}
 	}
 }
 
-// evict gives up the key that was idle for longest, of those at which nobody waits. It reports
-// false if none was idle for evictAfter.
-func (k *KeyedLimiter) evict() bool {
+// evict evicts the first key that it finds to hold nothing, starting at the shard of hash.
+// Otherwise it evicts the key that has been idle longest, if that is at least evictAfter. It
+// reports whether there is space now.
+func (k *KeyedLimiter) evict(hash uint64) bool {
 	if k.leaving.Load() >= maxLeaving {
 		return false
 	}
 	var longest *Limiter
 	var since int64
-	for i := range k.table.shards {
-		l, used := k.table.shards[i].oldestIdle()
-		if l != nil && (longest == nil || used < since) {
+	for i := range uint64(keyShards) {
+		l, used, empty := k.table.shard(hash + i).oldestEvictable()
+		switch {
+		case l == nil:
+		case empty:
+			if k.giveUp(l, (*Limiter).isEmptyLocked, &k.evicted) {
+				return true
+			}
+		case longest == nil || used < since:
 			longest, since = l, used
 		}
 	}
-	return longest != nil && k.giveUp(longest, evictAfter, &k.evicted)
+	return longest != nil && k.giveUp(longest, idleFor(evictAfter), &k.evicted)
 }
 
-// oldestIdle returns the key of a shard that was idle for longest, and when it was used last; nil:
-// none was idle for evictAfter.
-func (s *keyShard) oldestIdle() (l *Limiter, used int64) {
+// oldestEvictable returns the least recently used key of a shard that is empty or has been idle for
+// evictAfter, and when it was last used. It returns nil if it finds none.
+func (s *keyShard) oldestEvictable() (l *Limiter, used int64, empty bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for range maxPassed {
+	for range min(maxPassed, len(s.byKey)) {
 		l := s.order.first()
-		if l == nil {
-			break
-		}
-		if used, idle := l.idleSince(evictAfter); idle {
-			return l, used
+		l.mu.Lock()
+		now := l.clock.now()
+		empty := l.isEmptyLocked(now)
+		idle := empty || l.isUnusedLocked(now, evictAfter)
+		used := l.usage.last
+		l.mu.Unlock()
+		if idle {
+			return l, used, empty
 		}
 		s.moveUp(l) // it was used since it was looked up in the table
 	}
-	return nil, 0
+	return nil, 0, false
 }
 
-// idleSince returns when the limiter was last used, and reports whether it was idle for so long.
-func (l *Limiter) idleSince(d time.Duration) (used int64, idle bool) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	idle = l.idleLocked(l.clock.now(), d)
-	return l.usage.last, idle
+// isUnusedLocked reports whether a key has been idle for d, and has no slot in use that it got by
+// failing open.
+func (l *Limiter) isUnusedLocked(now lease.Reading, d time.Duration) bool {
+	return l.idleLocked(now, d) && !l.usesOutsideSlotsLocked()
 }
 
-// forget gives up a key that nobody has used for a while.
-func (k *KeyedLimiter) forget(l *Limiter) { k.giveUp(l, k.options.forgetAfter, &k.forgotten) }
+// isEmptyLocked reports whether a key has no callers, credits or request, so that evicting it costs
+// nothing. A key that has not served the caller that opened it is not empty.
+func (l *Limiter) isEmptyLocked(now lease.Reading) bool {
+	return l.call == nil && l.phase != woken && l.usage.counts != (Counters{}) &&
+		l.isUnusedLocked(now, 0) && (!l.hasSessionLocked() || l.detachLocked(now))
+}
 
-// giveUp takes a key out of the table if it was idle for so long, and has it give back what it has.
-// It reports false if the key was used just now, and true if it is gone, whoever did it.
-func (k *KeyedLimiter) giveUp(l *Limiter, idle time.Duration, count *atomic.Uint64) bool {
+// idleFor returns the condition that a key has been idle for d.
+func idleFor(d time.Duration) func(*Limiter, lease.Reading) bool {
+	return func(l *Limiter, now lease.Reading) bool { return l.isUnusedLocked(now, d) }
+}
+
+// forget evicts a key that has been idle for ForgetAfter.
+func (k *KeyedLimiter) forget(l *Limiter) {
+	k.giveUp(l, idleFor(k.options.forgetAfter), &k.forgotten)
+}
+
+// giveUp evicts a key if evictable, which is called with the key's mu held, agrees. The key then
+// returns its credits. giveUp reports whether the key is gone, whoever evicted it.
+func (k *KeyedLimiter) giveUp(
+	l *Limiter, evictable func(*Limiter, lease.Reading) bool, count *atomic.Uint64,
+) bool {
 	removed, gone := k.table.remove(l, func() bool {
 		l.mu.Lock()
 		defer l.mu.Unlock()
-		if l.closed || !l.idleLocked(l.clock.now(), idle) {
+		now := l.clock.now()
+		if l.closed || !evictable(l, now) || !k.allowances.saveLocked(l, now) {
 			return false
 		}
 		l.shutLocked()
@@ -208,6 +233,7 @@ func (k *KeyedLimiter) Close(ctx context.Context) error {
 			return rpc.Named("close limiter on", k.budget, ctx.Err())
 		}
 	}
+	k.parent.stop()
 	before := k.unreturned.Load()
 	var keys []*Limiter
 	for l := range k.table.all() {
@@ -236,6 +262,7 @@ func (k *KeyedLimiter) Close(ctx context.Context) error {
 		k.closeErr = rpc.Named("close limiter on", k.budget,
 			rpc.Errorf("%w: %d keys may not have returned their credits", ErrUnavailable, n))
 	}
+	k.parent.close(closing)
 	k.client.forget(k)
 	close(k.ended)
 	return k.closeErr

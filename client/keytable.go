@@ -53,7 +53,7 @@ func (t *keyTable) cachePlace(hash uint64) *atomic.Pointer[Limiter] {
 
 // cached returns a key's limiter if it is in the cache, or nil.
 func (t *keyTable) cached(key string) *Limiter {
-	if l := t.cachePlace(t.hash(key)).Load(); l != nil && l.account.key == key {
+	if l := t.cachePlace(t.hash(key)).Load(); l != nil && l.key.id == key {
 		return l
 	}
 	return nil
@@ -83,36 +83,36 @@ func (t *keyTable) get(key string) *Limiter {
 
 // add puts in what open returns, unless the key is there already or open returns nil. It returns
 // the key's limiter.
-func (t *keyTable) add(key string, open func(string) *Limiter) (l *Limiter, added bool) {
+func (t *keyTable) add(key string, open func() *Limiter) (l *Limiter, added bool) {
 	s := t.shard(t.hash(key))
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if l = s.byKey[key]; l != nil {
 		return l, false
 	}
-	if l = open(key); l == nil {
+	if l = open(); l == nil {
 		return nil, false
 	}
 	s.byKey[key] = l
-	s.order.push(l, &l.byUse)
+	s.order.push(l, &l.key.byUse)
 	return l, true
 }
 
 // remove takes l out if shut agrees. It reports whether l is out, whoever did it.
 func (t *keyTable) remove(l *Limiter, shut func() bool) (removed, gone bool) {
-	hash := t.hash(l.account.key)
+	hash := t.hash(l.key.id)
 	s := t.shard(hash)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.byKey[l.account.key] != l {
+	if s.byKey[l.key.id] != l {
 		return false, true
 	}
 	if !shut() {
 		return false, false
 	}
-	delete(s.byKey, l.account.key)
+	delete(s.byKey, l.key.id)
 	t.cachePlace(hash).CompareAndSwap(l, nil)
-	s.order.remove(&l.byUse)
+	s.order.remove(&l.key.byUse)
 	t.count.Add(-1)
 	return true, true
 }
@@ -136,8 +136,8 @@ func (t *keyTable) all() iter.Seq[*Limiter] {
 
 // moveUp makes l, which is in the order, the most recently used key.
 func (s *keyShard) moveUp(l *Limiter) {
-	if s.order.tail != &l.byUse {
-		s.order.remove(&l.byUse)
-		s.order.push(l, &l.byUse)
+	if s.order.tail != &l.key.byUse {
+		s.order.remove(&l.key.byUse)
+		s.order.push(l, &l.key.byUse)
 	}
 }

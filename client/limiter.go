@@ -74,7 +74,7 @@ type Limiter struct {
 
 	noticesFor lease.SessionID // under which client.sessions has the limiter; guarded by its mu
 
-	byUse link[Limiter] // of a key: its place in its shard's order. The shard's mu guards it instead
+	key keyState // of a key of a KeyedLimiter
 }
 
 // setup is what a limiter was opened with. It never changes. All keys of a KeyedLimiter share one.
@@ -106,6 +106,7 @@ func newLimiter(with *setup, of account, s wire.Session, sizing lease.Sizing) *L
 		Session:  s.ID,
 		Revision: s.Revision,
 		Limits:   s.Limits,
+		Lives:    s.Lives,
 		Rules:    s.Rules,
 		Levels:   s.Levels,
 		DriftPPM: max(s.DriftPPM, with.client.driftPPM),
@@ -113,6 +114,7 @@ func newLimiter(with *setup, of account, s wire.Session, sizing lease.Sizing) *L
 		Sizing:   sizing,
 		ReadyFor: readyFor,
 	})
+	l.holder.SetRTT(with.client.roundTrip())
 	l.layOutLocked()
 	return l
 }

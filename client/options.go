@@ -165,8 +165,7 @@ const (
 	DefaultMaxKeys = 100_000
 	// MaxMaxKeys is the largest value of MaxKeys. It equals the session capacity of a cluster.
 	MaxMaxKeys = 1_000_000
-	// DefaultForgetAfter is how long an idle key is kept. The key returns its credits much earlier,
-	// and reopening it costs about a tenth of an RPC.
+	// DefaultForgetAfter is how long an idle key is kept. Reopening a key costs no extra request.
 	DefaultForgetAfter = time.Minute
 	// leastForgetAfter keeps a key that is used now and then from being opened anew each time.
 	leastForgetAfter = time.Second
@@ -229,7 +228,8 @@ func FailOpen() LimiterOption { return func(o *limiterOptions) { o.failOpen = tr
 // FailOpenWithin is like FailOpen, but applies local fallback limits, such as the process's share
 // of the budget. Each allows an amount of a metric per period, starting at the first admission.
 // Beyond these limits the verdict is Unavailable. Each limit needs a Metric, an Amount and a Per,
-// and must be of KindWindow.
+// and must be of KindWindow. With Keyed, the limits apply to each key, and evicting a key does not
+// reset its usage.
 func FailOpenWithin(limits ...budget.Limit) LimiterOption {
 	return func(o *limiterOptions) { o.failOpen, o.own = true, limits }
 }
@@ -256,10 +256,10 @@ func ReservationLifetime(d time.Duration) LimiterOption {
 	return func(o *limiterOptions) { o.reservationLifetime = d }
 }
 
-// MaxKeys sets the maximum number of keys in a KeyedLimiter. At the maximum, a new key evicts the
-// key that has been idle longest. If no key has been idle for two seconds, the new key is rejected
-// with TooManyKeys. The value must be in 1..MaxMaxKeys, and the default is DefaultMaxKeys. It
-// applies only to Keyed.
+// MaxKeys sets the maximum number of keys in a KeyedLimiter. At the maximum, a new key evicts a key
+// that holds no credits, or else the key that has been idle longest. If every key holds credits or
+// has callers, and none has been idle for two seconds, the new key is rejected with TooManyKeys.
+// The value must be in 1..MaxMaxKeys, and the default is DefaultMaxKeys. It applies only to Keyed.
 func MaxKeys(n int) LimiterOption {
 	return func(o *limiterOptions) { o.maxKeys, o.keysSet = n, true }
 }
@@ -327,6 +327,9 @@ func optionsOfKeys(opts []LimiterOption) (limiterOptions, error) {
 	if o.key != "" {
 		problems = append(problems, rpc.Invalidf("key %q: Keyed serves all keys and does "+
 			"not accept one", o.key))
+	}
+	if err := o.priority.Validate(); err != nil {
+		problems = append(problems, rpc.Invalidf("%w", err))
 	}
 	if o.maxKeys < 1 || o.maxKeys > MaxMaxKeys {
 		problems = append(problems, rpc.Invalidf("MaxKeys is %d, "+

@@ -126,10 +126,31 @@ func (l *Limiter) withinOwnLocked(now lease.Reading, of func(metric string) budg
 	return true
 }
 
+// untilUnavailableLocked returns how long it takes until the cluster counts as unavailable; zero or
+// less if it does. A key does not wait for its own timeout if the other keys have had theirs.
+func (l *Limiter) untilUnavailableLocked(now lease.Reading) time.Duration {
+	wait := l.outage.remaining(now, l.unavailableAfter)
+	if l.keys != nil {
+		shared, _ := l.keys.parent.untilUnavailable(now)
+		wait = min(wait, shared)
+	}
+	return wait
+}
+
+// lastErrorLocked returns the error of the latest request if that has failed. For a key that waits
+// for the parent, that is the latest request of the parent or of any key.
+func (l *Limiter) lastErrorLocked(now lease.Reading) error {
+	if l.outage.last == nil && l.key.parked {
+		_, err := l.keys.parent.untilUnavailable(now)
+		return err
+	}
+	return l.outage.last
+}
+
 // outageWaitLocked returns how long until an outage may change the decisions on waiters: until the
 // coordinator counts as unavailable, and from then on until the share of a limit is there again.
 func (l *Limiter) outageWaitLocked(now lease.Reading) time.Duration {
-	if wait := l.outage.remaining(now, l.unavailableAfter); wait > 0 {
+	if wait := l.untilUnavailableLocked(now); wait > 0 {
 		return wait
 	}
 	wait := idleMost
@@ -142,6 +163,16 @@ func (l *Limiter) outageWaitLocked(now lease.Reading) time.Duration {
 		}
 	}
 	return wait
+}
+
+// usesOutsideSlotsLocked reports whether slots that were admitted without credits are in use.
+func (l *Limiter) usesOutsideSlotsLocked() bool {
+	for i := 0; l.outside != nil && i < len(l.outside.shares); i++ {
+		if l.layout.limits[i].Kind == budget.KindSlots && l.outside.shares[i].used > 0 {
+			return true
+		}
+	}
+	return false
 }
 
 // releaseOutsideLocked gives back slots that were admitted without credits. Their limit may be

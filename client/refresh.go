@@ -78,7 +78,8 @@ type call struct {
 	// decided takes the decision, which is nil or a refusal, and reports whether it was of use. The
 	// limiter's mu is held.
 	decided func(err error) (useful bool)
-	sent    bool // at least once
+	sent    bool  // at least once
+	since   int64 // Mono at which it was first given to the batcher
 }
 
 func (l *Limiter) newCall(r rpc.Request, decided func(err error) (useful bool)) *call {
@@ -214,6 +215,8 @@ func (l *Limiter) nextCallLocked(now lease.Reading) *call {
 		switch {
 		case l.closed:
 			l.call = l.returnCallLocked(now)
+		case l.keys != nil:
+			l.call = l.nextKeyCallLocked(now)
 		case l.lost:
 			l.call = l.openCall()
 		default:
@@ -234,16 +237,22 @@ func (l *Limiter) nextCallLocked(now lease.Reading) *call {
 			l.usage.counts.Retries++
 		}
 	}
-	if c.Method == rpc.Acquire {
+	if c.Method == rpc.Acquire && l.session != 0 {
 		l.client.sessions.put(l, l.session)
 	}
-	c.sent = true
+	if !c.sent {
+		c.sent, c.since = true, now.Mono
+	}
 	return c
 }
 
 // called takes the outcome of a call, and has the scheduler look at what is next: at once after a
 // decision that was of use, and otherwise after a pause. The batcher calls it.
 func (l *Limiter) called(c *call, err error) {
+	undecided, failed := errors.AsType[*rpc.Undecided](err)
+	if l.keys != nil { // first, so that the key's waiters are not served as in an outage that is over
+		l.keys.parent.called(c.since, err)
+	}
 	l.mu.Lock()
 	if l.phase == over {
 		l.mu.Unlock()
@@ -251,7 +260,7 @@ func (l *Limiter) called(c *call, err error) {
 	}
 	before := l.healthLocked()
 	pause := time.Duration(0)
-	if undecided, ok := errors.AsType[*rpc.Undecided](err); ok {
+	if failed {
 		pause = l.tries.After(undecided)
 		l.undecidedLocked(c, undecided)
 	} else {
@@ -269,9 +278,7 @@ func (l *Limiter) called(c *call, err error) {
 	}
 	after := l.healthLocked()
 	l.mu.Unlock()
-	if l.keys != nil {
-		l.keys.called(err)
-	} else {
+	if l.keys == nil {
 		l.logChange(before, after, err)
 	}
 	l.client.scheduler.lookIn(pause, l)

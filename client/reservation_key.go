@@ -1,32 +1,33 @@
 package client
 
-import (
-	"context"
-	"errors"
-)
+import "context"
 
 // Reserve waits until all of cost is admitted, as Limiter.Reserve does. A key with an open
 // reservation is not evicted.
-func (k Key) Reserve(ctx context.Context, cost Cost) (*Reservation, error) {
-	return k.reserve(ctx, cost, untilAdmitted)
+func (k Key) Reserve(ctx context.Context, cost Cost) (r *Reservation, err error) {
+	err = k.do(func(l *Limiter) (err error) {
+		r, err = l.Reserve(ctx, cost)
+		return err
+	})
+	return r, err
 }
 
 // TryReserve is like Reserve, but does not wait for credits. See Limiter.TryReserve.
-func (k Key) TryReserve(ctx context.Context, cost Cost) (*Reservation, error) {
-	return k.reserve(ctx, cost, untilDecided)
+func (k Key) TryReserve(ctx context.Context, cost Cost) (r *Reservation, err error) {
+	err = k.do(func(l *Limiter) (err error) {
+		r, err = l.TryReserve(ctx, cost)
+		return err
+	})
+	return r, err
 }
 
-func (k Key) reserve(ctx context.Context, cost Cost, p patience) (*Reservation, error) {
-	for {
-		l, refusal := k.of.find(k.key)
-		if l == nil {
-			return nil, refusal.Err()
-		}
-		if r, err := l.reserve(ctx, cost, p); !errors.Is(err, ErrClosed) {
-			return r, err
-		}
-		// As in allow.
-	}
+// DecideReserve is like TryReserve, but also returns the decision. See Limiter.DecideReserve.
+func (k Key) DecideReserve(ctx context.Context, cost Cost) (r *Reservation, d Decision, err error) {
+	d, err = k.decide(func(l *Limiter) (d Decision, err error) {
+		r, d, err = l.DecideReserve(ctx, cost)
+		return d, err
+	})
+	return r, d, err
 }
 
 // Do reserves cost, calls fn, and settles with the usage that fn returns, as Limiter.Do does.
@@ -42,14 +43,5 @@ func (k Key) Do(
 
 // Record reports usage without requesting admission, as Limiter.Record does.
 func (k Key) Record(cost Cost) error {
-	for {
-		l, refusal := k.of.find(k.key)
-		if l == nil {
-			return refusal.Err()
-		}
-		if err := l.Record(cost); !errors.Is(err, ErrClosed) {
-			return err
-		}
-		// As in allow.
-	}
+	return k.do(func(l *Limiter) error { return l.Record(cost) })
 }

@@ -58,8 +58,8 @@ func (l *Limiter) openCall() *call {
 	})
 }
 
-// restartLocked goes on with another session. What the limiter held in the lost one is forgotten:
-// it stays charged until its window ends.
+// restartLocked continues with another session, or without one if s has no ID. What the limiter
+// held in the lost one is forgotten: it stays charged until its window ends.
 func (l *Limiter) restartLocked(s wire.Session) {
 	l.outage = outage{}
 	l.holder.Reset(l.clock.now(), s.ID, s.Revision, s.Limits,
@@ -68,15 +68,17 @@ func (l *Limiter) restartLocked(s wire.Session) {
 	l.holder.SetRules(s.Rules)
 	l.noteLostSlotsLocked()
 	l.layOutLocked() // reports what is not reported yet under the lost session
-	l.session, l.lost = s.ID, false
+	l.session, l.lost, l.key.parent = s.ID, false, 0
 	if l.blind {
 		l.blind = false
 		l.wantOneLocked()
 	}
-	if l.keys != nil {
-		l.keys.learn(s)
-	} else {
+	switch {
+	case l.keys == nil:
 		l.client.learn(l.budget, s)
+	case s.ID != 0:
+		l.key.terms = nil // the holder has the key's limits now
+		l.keys.parent.noteRevision(s.Revision)
 	}
 }
 
@@ -114,17 +116,14 @@ func (l *Limiter) layOutLocked() {
 	l.requeueLocked()
 }
 
-// layoutOf returns the layout of these limits. The keys of a KeyedLimiter share it.
+// layoutOf returns the layout of these limits. Keys without override share one.
 func (l *Limiter) layoutOf(
 	limits []budget.Limit, levels budget.Levels, unlimited []string,
 ) *layout {
-	if l.keys == nil {
-		return newLayout(limits, levels, unlimited)
+	if l.keys != nil {
+		if shared := l.keys.parent.terms.Load().layout; shared.isOf(limits, levels, unlimited) {
+			return shared
+		}
 	}
-	shared := l.keys.layout.Load()
-	if shared == nil || !shared.isOf(limits, levels, unlimited) {
-		shared = newLayout(limits, levels, unlimited)
-		l.keys.layout.Store(shared)
-	}
-	return shared
+	return newLayout(limits, levels, unlimited)
 }

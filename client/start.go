@@ -47,22 +47,20 @@ func (c *Client) recall(budget string) wire.Session {
 	return wire.Session{}
 }
 
-// outageBefore returns the outage of a coordinator that has not answered since before there was a
-// limiter.
-func (s *setup) outageBefore(cause error) outage {
-	since := s.clock.now().Mono - int64(s.unavailableAfter)
-	return outage{owed: true, since: since, warned: true, last: cause}
+// initialOutage returns the outage of a limiter that starts without a session because of cause. A
+// limiter in the background that can only reject requests first gives the cluster time to respond.
+func (s *setup) initialOutage(cause error, rules budget.Rules) outage {
+	o := outage{owed: true, since: s.clock.now().Mono, warned: true, last: cause}
+	if s.failOpen || rules.Degraded != budget.DegradedClosed || !errors.Is(cause, errNotYet) {
+		o.since -= int64(s.unavailableAfter)
+	}
+	return o
 }
 
-// startWithoutLocked has a new limiter begin without a session, and ask for one. If it has no other
-// answer than to refuse, it first gives the coordinator the time to answer.
+// startWithoutLocked has a new limiter begin without a session, and ask for one.
 func (l *Limiter) startWithoutLocked(cause error) {
 	l.lost, l.blind = true, len(l.layout.limits) == 0 && len(l.layout.free) == 0
-	l.outage = l.outageBefore(cause)
-	refuses := !l.failOpen && l.holder.Rules().Degraded == budget.DegradedClosed
-	if refuses && errors.Is(cause, errNotYet) {
-		l.outage.since = l.clock.now().Mono
-	}
+	l.outage = l.initialOutage(cause, l.holder.Rules())
 	l.wakeLocked()
 }
 

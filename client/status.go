@@ -15,8 +15,8 @@ type Status struct {
 	Budget   string
 	Key      string
 	Labels   map[string]string // set instead of Key with WithLabels
-	Session  lease.SessionID
-	Revision uint64 // the latest budget revision known to the limiter
+	Session  lease.SessionID   // 0 for a key of a KeyedLimiter that holds nothing
+	Revision uint64            // the latest budget revision known to the limiter
 	Limits   []LimitStatus
 	Names    []string // valid in a Cost; empty until the budget is known
 	// Rules are the budget's mode and its policy for when the cluster is unavailable.
@@ -205,8 +205,8 @@ func (l *Limiter) Status() Status {
 		Waiting:     l.queue.length,
 		Endpoint:    endpoint,
 		Unavailable: l.unavailableLocked(now),
-		Opening:     l.lost && !l.closed,
-		LastError:   l.outage.last,
+		Opening:     l.isOpeningLocked(),
+		LastError:   l.lastErrorLocked(now),
 		Counters:    l.countersLocked(),
 
 		RoundTrip:    l.holder.RTT().Smoothed,

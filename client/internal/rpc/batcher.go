@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/leased-io/leased/client/internal/inside"
+	"github.com/leased-io/leased/lease"
 	"github.com/leased-io/leased/transport/wire"
 )
 
@@ -40,6 +41,9 @@ type Request struct {
 	Done func(error)
 	// Waiting are the spans of some callers who wait for the request.
 	Waiting []inside.Span
+	// Optional says that the caller can do without the request if the cluster's version is too old
+	// for it. The outcome is then a *Refusal; otherwise it is an *Undecided.
+	Optional bool
 
 	dropped bool // guarded by the batcher's mu
 }
@@ -63,6 +67,7 @@ type Batcher struct {
 	// queues has an entry for each queue that a task works on, which may be empty.
 	queues map[queueKey][]*Request
 	counts Counts
+	rtt    lease.RTT
 }
 
 // Counts says what a batcher has sent.
@@ -81,6 +86,20 @@ func (b *Batcher) Counts() Counts {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return b.counts
+}
+
+// RoundTrip returns the estimated round-trip time of a batch. It is zero before the first response.
+func (b *Batcher) RoundTrip() lease.RTT {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.rtt
+}
+
+// RecordRoundTrip adds a measurement to the estimate of RoundTrip.
+func (b *Batcher) RecordRoundTrip(d time.Duration) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.rtt.Record(d)
 }
 
 // Send sends r with the next batch. It does not block. Done is called when there is an outcome.
@@ -111,20 +130,28 @@ func (b *Batcher) Drop(r *Request) {
 	r.dropped = true
 }
 
-// Call sends r until it is decided, and fails as Cluster.Call does.
+// Call sends r until it is decided, and fails as Cluster.Call does. See Attempt for r.Done.
 func (b *Batcher) Call(ctx context.Context, r *Request) error {
-	return b.cluster.retry(ctx, func(ctx context.Context) error {
-		done := make(chan error, 1) // size 1: the batcher does not wait for the caller
-		r.Done = func(err error) { done <- err }
-		b.Send(r)
-		select {
-		case err := <-done:
-			return err
-		case <-ctx.Done():
-			b.Drop(r)
-			return &Undecided{Endpoint: b.cluster.Leader(), Cause: ctx.Err()}
+	return b.cluster.retry(ctx, func(ctx context.Context) error { return b.Attempt(ctx, r) })
+}
+
+// Attempt sends r once and waits for the outcome, which is as Cluster.Attempt returns it. r.Done
+// may be nil. It is not called if ctx is done first.
+func (b *Batcher) Attempt(ctx context.Context, r *Request) error {
+	done := make(chan error, 1) // size 1: the batcher does not wait for the caller
+	attempt := *r
+	attempt.Done = func(err error) { done <- err }
+	b.Send(&attempt)
+	select {
+	case err := <-done:
+		if r.Done != nil {
+			r.Done(err)
 		}
-	})
+		return err
+	case <-ctx.Done():
+		b.Drop(&attempt)
+		return &Undecided{Endpoint: b.cluster.Leader(), Cause: ctx.Err()}
+	}
 }
 
 // work sends batch after batch of one queue until that is empty.
@@ -179,10 +206,12 @@ func (b *Batcher) send(key queueKey, batch []*Request) (tooFast bool) {
 				r.Sending()
 			}
 		}
+		start := time.Now()
 		answers, err := key.method.call(ctx, node.Leases(), batch)
 		if err != nil {
 			return err
 		}
+		b.RecordRoundTrip(time.Since(start))
 		return b.read(batch, answers, outcomes)
 	})
 	ended(err)
@@ -190,6 +219,9 @@ func (b *Batcher) send(key queueKey, batch []*Request) (tooFast bool) {
 		failAll(outcomes, err)
 	}
 	for i, r := range batch {
+		if r.Optional && wire.InfoOf(outcomes[i]).GetReason() == wire.ReasonVersion {
+			outcomes[i] = &Refusal{Err: ErrInvalid, Message: outcomes[i].Error()}
+		}
 		r.Done(outcomes[i])
 	}
 	return isTooFast(err)

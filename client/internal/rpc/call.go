@@ -113,8 +113,8 @@ func (c *Cluster) judge(ctx context.Context, addr, leader string, err error) err
 	case isOver(ctx): // the caller's time was up, which says nothing of the endpoint
 	case info.GetReason() == wire.ReasonOtherCluster: // its address belongs to somebody else by now
 		c.failed(addr)
-	case undecided.NoRoom, undecided.TooFast: // the others would say the same
-		c.answered(addr, leader)
+	case undecided.NoRoom, undecided.TooFast, info.GetReason() == wire.ReasonVersion:
+		c.answered(addr, leader) // the others would say the same
 	case info != nil: // the node itself answered: it is there, but cannot decide this now
 		// A node that names itself has come to lead while the call waited.
 		undecided.Redirected = c.answered(addr, leader) || leader == addr

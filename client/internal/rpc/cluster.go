@@ -48,6 +48,9 @@ type Config struct {
 	// Notified takes the notices of nodes, which come on such streams. It must not block. Nil: they
 	// are dropped.
 	Notified func(*leasedv1.Notice)
+	// Interrupted is called when a stream that has carried responses ends, which ends its notices. It
+	// must not block, and may be nil.
+	Interrupted func()
 }
 
 // Cluster has a client's connections: one for each endpoint, and one to a leader that is not among
@@ -60,6 +63,7 @@ type Cluster struct {
 	secured     bool   // the connections may well be encrypted
 	unary       bool
 	notified    func(*leasedv1.Notice)
+	interrupted func()
 	closed      chan struct{}
 	// tasks are the streams, and the connections that are being closed. grpc takes up to five
 	// seconds to close a connection whose other end reads nothing any more.
@@ -82,6 +86,7 @@ func NewCluster(config Config) (*Cluster, error) {
 		callTimeout: config.CallTimeout,
 		unary:       config.Unary,
 		notified:    config.Notified,
+		interrupted: config.Interrupted,
 		closed:      make(chan struct{}),
 		byAddr:      make(map[string]*grpc.ClientConn),
 	}
@@ -179,6 +184,7 @@ func (c *Cluster) dial(addr string) (*grpc.ClientConn, error) {
 			goUntilClosed: c.goUntilClosed,
 			heard:         func(header metadata.MD) { c.heard(addr, header) },
 			notified:      c.notified,
+			interrupted:   c.interrupted,
 			token:         c.token,
 		}
 		opts = append(slices.Clip(opts), grpc.WithChainUnaryInterceptor(share.intercept))

@@ -27,6 +27,7 @@ type streamInterceptor struct {
 	goUntilClosed func(func()) bool
 	heard         func(header metadata.MD) // called with what a node says first on a stream
 	notified      func(*leasedv1.Notice)   // called with what a node says without being asked
+	interrupted   func()                   // see Config.Interrupted
 	token         *token                   // nil: the client has none
 
 	mu         sync.Mutex
@@ -100,7 +101,12 @@ func (i *streamInterceptor) open(cc *grpc.ClientConn) *stream {
 	if i.token != nil {
 		s.token = i.token.now()
 	}
-	if !i.goUntilClosed(func() { s.run(cc, i.heard) }) {
+	run := func() {
+		if s.run(cc, i.heard); s.responded && i.interrupted != nil {
+			i.interrupted()
+		}
+	}
+	if !i.goUntilClosed(run) {
 		return nil
 	}
 	i.stream = s

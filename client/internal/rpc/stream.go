@@ -24,6 +24,8 @@ const maxStreamCalls = 1024
 type stream struct {
 	notified func(*leasedv1.Notice)
 	token    string // that the client had when it opened the stream
+	// responded says that the node has sent something. It may be read after run has returned.
+	responded bool
 
 	out    chan *leasedv1.ExchangeRequest // size 0: a call that waits here was not sent
 	broken chan struct{}                  // closed when the stream is of no more use
@@ -145,6 +147,7 @@ func (s *stream) receive(wire leasedv1.Leases_ExchangeClient) {
 			s.fail(err)
 			return
 		}
+		s.responded = true
 		if notice := answer.GetNotice(); notice != nil {
 			s.notified(notice)
 			continue

@@ -1,0 +1,205 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/leased-io/leased/client/internal/rpc"
+	"github.com/leased-io/leased/lease"
+	"github.com/leased-io/leased/transport/leasedv1"
+	"github.com/leased-io/leased/transport/wire"
+)
+
+// closeDelay is how long lease.MaxClose children wait for an opening request to close them, before
+// the parent spends a command on them.
+const closeDelay = time.Second
+
+// parentLoop is the goroutine that opens the parent session, keeps it alive, refreshes its terms,
+// and probes the cluster during an outage.
+type parentLoop struct {
+	task   sync.WaitGroup
+	cancel context.CancelFunc // nil until the loop is started
+	signal chan struct{}      // size 1: one signal is enough, more are dropped
+
+	// Guarded by the parent's mu. Instants are Mono.
+	renewAt int64 // when to send a keepalive, or to try again for a session that was refused
+	closeAt int64 // when to close children; 0: there are too few
+	busy    bool  // the loop is sending a request or resuming keys
+}
+
+// wake has the loop check whether a request is due. It does not block.
+func (l *parentLoop) wake() {
+	select {
+	case l.signal <- struct{}{}:
+	default:
+	}
+}
+
+// start starts the loop.
+func (p *parent) start() {
+	ctx, cancel := context.WithCancel(context.Background())
+	p.loop.cancel = cancel
+	p.loop.task.Go(func() { p.run(ctx) })
+}
+
+// stop ends the loop and waits for it.
+func (p *parent) stop() {
+	if p.loop.cancel != nil {
+		p.loop.cancel()
+	}
+	p.loop.task.Wait()
+}
+
+func (p *parent) run(ctx context.Context) {
+	timer := time.NewTimer(idleMost)
+	defer timer.Stop()
+	faults := rpc.Backoff{Max: faultMax}
+	for ctx.Err() == nil {
+		p.mu.Lock()
+		wait := p.waitLocked(p.keys.clock.now())
+		id, changes, resume := p.id, p.changes, p.resumesLocked()
+		p.parked = p.parked && !resume
+		p.loop.busy = resume || wait <= 0
+		p.mu.Unlock()
+		switch {
+		case resume:
+			p.keys.resume()
+		case wait > 0:
+			timer.Reset(wait)
+			select {
+			case <-ctx.Done():
+			case <-p.loop.signal:
+			case <-timer.C:
+			}
+		case id == 0:
+			p.open(ctx, changes)
+		case p.renew(ctx, id, changes):
+			faults = rpc.Backoff{Max: faultMax}
+		default:
+			_ = p.keys.client.cluster.Pause(ctx, faults.Next()) // it fails only when ctx is done
+		}
+	}
+}
+
+// waitLocked returns how long it takes until the parent's next request is due.
+func (p *parent) waitLocked(now lease.Reading) time.Duration {
+	if p.changes != p.confirmed || p.id == 0 && !p.refused {
+		return 0
+	}
+	wait := min(time.Duration(p.loop.renewAt-now.Mono),
+		p.outage.remaining(now, p.keys.unavailableAfter))
+	if len(p.closable) < lease.MaxClose {
+		p.loop.closeAt = 0
+		return wait
+	}
+	return min(wait, time.Duration(p.loop.closeAt-now.Mono))
+}
+
+// resumesLocked reports whether keys wait for a parent that is ready now.
+func (p *parent) resumesLocked() bool {
+	return p.parked && !p.outage.warned && (p.refused || p.id != 0 && p.changes == p.confirmed)
+}
+
+// rests reports whether the parent has nothing to do now or, in an outage, knows of it.
+func (p *parent) rests(outage bool) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return outage && p.outage.last != nil ||
+		!p.loop.busy && !p.resumesLocked() && p.waitLocked(p.keys.clock.now()) > 0
+}
+
+// open opens a parent session, or learns that keys need sessions of their own.
+func (p *parent) open(ctx context.Context, changes uint64) {
+	k := p.keys
+	s, err := k.client.openParent(ctx, k.budget, k.options.priority, p.reporter())
+	if ctx.Err() != nil && err != nil {
+		return
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.id, p.refused = s.ID, s.ID == 0
+	if err == nil {
+		p.revision = s.Revision // which may be lower in a restored cluster
+		p.learnLocked(s)
+	}
+	p.confirmLocked(changes)
+}
+
+// renew sends an opening request without key, which keeps the parent session alive, closes children
+// and returns the budget's terms if they have changed. It reports whether the session is usable.
+func (p *parent) renew(ctx context.Context, id lease.SessionID, changes uint64) bool {
+	known, o := p.terms.Load().Session, p.newOpening(id)
+	request := lease.Request{Seq: 1, Revision: known.Revision,
+		Open: &lease.Open{Parent: id, Close: o.closes}}
+	message := wire.EncodeRequest(request)
+	var a lease.Answer
+	err := p.keys.client.batcher.Call(ctx, &rpc.Request{
+		Method: rpc.Acquire, Message: message, Done: p.reporter(),
+		Sending: func() { p.number(o, message.GetOpen()) },
+		Read: func(m proto.Message) (err error) {
+			a, err = wire.DecodeAnswer(m.(*leasedv1.AcquireResponse), request)
+			return err
+		},
+	})
+	if err != nil {
+		outcome := lease.Outcome(0)
+		if _, refused := errors.AsType[*rpc.Refusal](err); refused {
+			outcome = lease.UnknownSession // opening another session shows what is wrong
+		}
+		p.finish(o, outcome)
+		return false
+	}
+	p.finish(o, a.Outcome)
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.id != id {
+		return false
+	}
+	if a.Outcome == lease.Changed {
+		known.Revision, known.Limits, known.Lives = a.Revision, a.Limits, a.Lives
+		known.Levels, known.Rules, known.DriftPPM = a.Levels, a.Rules, a.DriftPPM
+		p.revision = max(p.revision, a.Revision)
+		p.learnLocked(known)
+	}
+	p.confirmLocked(changes)
+	return true
+}
+
+// reporter returns the function that takes the outcome of each attempt of a request that is made
+// now.
+func (p *parent) reporter() func(error) {
+	since := p.keys.clock.now().Mono
+	return func(err error) { p.called(since, err) }
+}
+
+// learnLocked replaces the terms. The loop then passes them on to the keys without session.
+func (p *parent) learnLocked(s wire.Session) {
+	p.terms.Store(newTerms(s))
+	p.parked = true
+	p.keys.client.learn(p.keys.budget, s)
+}
+
+func (p *parent) confirmLocked(changes uint64) {
+	p.confirmed, p.loop.renewAt = changes, p.keys.clock.now().Mono+int64(lease.KeepAlive)
+}
+
+// close ends the parent session and its children, after the loop has stopped and all keys have
+// ended. It makes one attempt: the sessions hold no credits, and otherwise expire by themselves.
+func (p *parent) close(ctx context.Context) {
+	p.mu.Lock()
+	id, unavailable := p.id, p.outage.warned
+	p.id, p.closable = 0, nil
+	p.mu.Unlock()
+	if id == 0 || unavailable || ctx.Err() != nil {
+		return
+	}
+	_ = p.keys.client.batcher.Attempt(ctx, &rpc.Request{
+		Method: rpc.Return, Timeout: returnTimeout,
+		Message: &leasedv1.ReturnRequest{Session: uint64(id), Close: true},
+		Read:    func(proto.Message) error { return nil },
+	})
+}

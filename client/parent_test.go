@@ -1,0 +1,388 @@
+package client
+
+import (
+	"context"
+	"fmt"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"google.golang.org/grpc/codes"
+
+	"github.com/leased-io/leased/client/admin"
+	"github.com/leased-io/leased/client/internal/fake"
+	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/lease"
+	"github.com/leased-io/leased/transport/leasedv1"
+	"github.com/leased-io/leased/transport/wire"
+)
+
+// decides fails the test unless Decide on n credits has the verdict v.
+func decides(t testing.TB, key Key, n int64, v Verdict) Decision {
+	t.Helper()
+	d, err := key.Decide(within(t, 10*time.Second), n)
+	if err != nil {
+		t.Fatal(err)
+	}
+	want(t, d, v)
+	return d
+}
+
+// override sets the amount of one key of the budget "llm". An amount of 0 blocks the key.
+func override(t testing.TB, c *Client, key string, amount budget.Credits) {
+	t.Helper()
+	_, err := c.Admin().SetLimit(t.Context(), "llm",
+		admin.LimitSetting{Metric: "requests", Key: key, Amount: amount})
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func TestAColdKeyCostsOneRequestAndLeavesNoSession(t *testing.T) {
+	bubble(t, 1, func(t *testing.T, f *fake.Cluster, c *Client) {
+		const keys = 200
+		k := openKeyed(t, f, c, 5)
+		for i := range keys {
+			decides(t, k.For(fmt.Sprint(i)), 1, Allowed)
+			pass(10 * time.Millisecond)
+		}
+		if n := f.Sessions(); n != 2 {
+			t.Errorf("%d sessions, want the parent and the last child", n)
+		}
+		pass(2 * DefaultForgetAfter)
+		if s := k.Status(); s.Keys != 0 || s.Forgotten != keys {
+			t.Errorf("%+v, want all keys evicted", s)
+		}
+		if err := k.Close(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		if n := c.Calls().Requests; n != keys+2 {
+			t.Errorf("%d requests, want one for each of %d keys, and two for the parent", n, keys)
+		}
+		if n := f.Sessions(); n != 0 {
+			t.Errorf("%d sessions after Close", n)
+		}
+	})
+}
+
+// After a burst of keys, no opening request follows that could close their children.
+func TestTheParentClosesChildrenAfterABurst(t *testing.T) {
+	bubble(t, 1, func(t *testing.T, f *fake.Cluster, c *Client) {
+		k := openKeyed(t, f, c, 5)
+		var callers sync.WaitGroup
+		beforeAnyAnswer(f, func() {
+			for i := range 5 * lease.MaxClose {
+				callers.Go(func() {
+					if err := k.For(fmt.Sprint(i)).Wait(t.Context(), 1); err != nil {
+						t.Error(err)
+					}
+				})
+			}
+			synctest.Wait()
+		})
+		callers.Wait()
+		pass(2 * closeDelay)
+		if n := f.Sessions(); n > lease.MaxClose {
+			t.Errorf("%d sessions, want at most %d", n, lease.MaxClose)
+		}
+		pass(lease.KeepAlive)
+		if n := f.Sessions(); n != 1 {
+			t.Errorf("%d sessions after a keepalive, want only the parent", n)
+		}
+	})
+}
+
+func TestKeysContinueAfterTheParentIsLost(t *testing.T) {
+	bubble(t, 1, func(t *testing.T, f *fake.Cluster, c *Client) {
+		k := openKeyed(t, f, c, 5)
+		decides(t, k.For("a"), 3, Allowed)
+		synctest.Wait()
+		f.ExpireSessions()
+		decides(t, k.For("a"), 2, Allowed)
+		decides(t, k.For("a"), 1, Denied)
+		decides(t, k.For("b"), 5, Allowed)
+		pass(lease.KeepAlive + time.Second)
+		if n := f.Sessions(); n != 1 {
+			t.Errorf("%d sessions, want only the new parent", n)
+		}
+	})
+}
+
+func TestKeysOpenOwnSessionsUntilTheClusterIsUpgraded(t *testing.T) {
+	for name, refusal := range map[string]error{
+		"old node":  fake.Refuse(codes.InvalidArgument, "INVALID", "key: is empty"),
+		"version 6": fake.Refuse(codes.FailedPrecondition, wire.ReasonVersion, "needs version 7"),
+	} {
+		t.Run(name, func(t *testing.T) {
+			bubble(t, 3, func(t *testing.T, f *fake.Cluster, c *Client) {
+				var openings atomic.Int64
+				var upgraded atomic.Bool
+				f.Intercept(func(_ context.Context, req any, decide func() (any, error)) (any, error) {
+					if r, is := req.(*leasedv1.OpenSessionRequest); is && r.GetParent() && !upgraded.Load() {
+						return nil, refusal
+					}
+					if r, is := req.(*leasedv1.AcquireRequest); is && r.GetOpen() != nil {
+						openings.Add(1)
+					}
+					return decide()
+				})
+				k := openKeyed(t, f, c, 5)
+				override(t, c, "large", 50)
+				decides(t, k.For("a"), 5, Allowed)
+				decides(t, k.For("a"), 1, Denied)
+				decides(t, k.For("large"), 50, Allowed)
+				decides(t, k.For("b"), 6, TooLarge)
+				if n := openings.Load(); n != 0 || f.SessionsOf("a") != 1 {
+					t.Errorf("%d opening requests and %d sessions of a key", n, f.SessionsOf("a"))
+				}
+				upgraded.Store(true)
+				pass(lease.KeepAlive + time.Second)
+				decides(t, k.For("c"), 1, Allowed)
+				if n := openings.Load(); n != 1 {
+					t.Errorf("%d opening requests after the upgrade, want 1", n)
+				}
+			})
+		})
+	}
+}
+
+// A key's first request used to be judged by the limits of the key that was opened last.
+func TestAKeyIsJudgedByItsOwnAmount(t *testing.T) {
+	bubble(t, 1, func(t *testing.T, f *fake.Cluster, c *Client) {
+		f.EnableWatch()
+		k := openKeyed(t, f, c, 10)
+		override(t, c, "small", 1)
+		override(t, c, "large", 100)
+		decides(t, k.For("small"), 2, TooLarge)
+		decides(t, k.For("plain"), 10, Allowed)
+		if q := decides(t, k.For("large"), 60, Allowed).Quota(); q.Limit != 100 || q.Remaining != 40 {
+			t.Errorf("got %+v, want 40 of 100", q)
+		}
+		decides(t, k.For("other"), 11, TooLarge)
+		if q := k.For("large").Quota(); q.Limit != 100 || q.Remaining != 40 {
+			t.Errorf("got %+v, want 40 of 100", q)
+		}
+		_, err := c.Admin().SetLimit(t.Context(), "llm",
+			admin.LimitSetting{Metric: "requests", Key: "small", Clear: true})
+		if err != nil {
+			t.Fatal(err)
+		}
+		pass(time.Second)
+		if q := decides(t, k.For("small"), 2, Allowed).Quota(); q.Limit != 10 {
+			t.Errorf("got %+v after the override was cleared, want a limit of 10", q)
+		}
+	})
+}
+
+// A KeyedLimiter without open keys used to miss changes of its budget.
+func TestAColdKeyFollowsTheLatestBudget(t *testing.T) {
+	bubble(t, 1, func(t *testing.T, f *fake.Cluster, c *Client) {
+		f.EnableWatch()
+		k := openKeyed(t, f, c, 10)
+		f.PutKeyed("llm", perMinute("tokens", 20))
+		pass(time.Second)
+		d, err := k.For("a").DecideCost(t.Context(), Cost{"tokens": 20})
+		if err != nil || d.Verdict != Allowed {
+			t.Errorf("got %v, %v", d.Err(), err)
+		}
+	})
+}
+
+func TestAChangeOfOneKeyCausesNoRequestsOfOthers(t *testing.T) {
+	bubble(t, 1, func(t *testing.T, f *fake.Cluster, c *Client) {
+		f.EnableWatch()
+		k := openKeyed(t, f, c, 1000)
+		open(t, c, "llm", WithKey("single"))
+		for i := range 20 {
+			k.For(fmt.Sprint(i)).Allow()
+		}
+		pass(100 * time.Millisecond)
+		blocked := k.For("7").Status().Session
+		before := len(f.Acquires())
+		override(t, c, "7", 0)
+		pass(100 * time.Millisecond)
+		for _, call := range f.Acquires()[before:] {
+			if lease.SessionID(call.Acquire.GetSession()) != blocked &&
+				call.Acquire.GetOpen().GetKey() != "7" {
+				t.Errorf("request of another key: %v", call.Acquire)
+			}
+		}
+		if d := decides(t, k.For("7"), 1, Denied); !d.Blocked {
+			t.Errorf("got %v, want a block", d.Err())
+		}
+		decides(t, k.For("8"), 1, Allowed)
+		override(t, c, "7", 5)
+		pass(100 * time.Millisecond)
+		decides(t, k.For("7"), 1, Allowed)
+	})
+}
+
+// Each new key used to wait for its own timeout.
+func TestNewKeysFailOpenAtOnceInAKnownOutage(t *testing.T) {
+	bubble(t, 1, func(t *testing.T, f *fake.Cluster, c *Client) {
+		k := openKeyed(t, f, c, 10, FailOpen(), MaxKeys(20))
+		decides(t, k.For("idle"), 1, Allowed)
+		f.Blackhole(true)
+		decides(t, k.For("first"), 1, FailedOpen)
+		pass(DefaultCallTimeout)
+		if !k.Status().Unavailable {
+			t.Fatal("the outage is not known")
+		}
+		start := time.Now()
+		decides(t, k.For("idle"), 1, FailedOpen)
+		for i := range 100 {
+			decides(t, k.For(fmt.Sprint(i)), 1, FailedOpen)
+			synctest.Wait()
+		}
+		if took := time.Since(start); took != 0 {
+			t.Errorf("new keys waited for %v", took)
+		}
+		pass(2 * DefaultForgetAfter) // no key is left to notice that the outage ends
+		f.Blackhole(false)
+		pass(10 * time.Second)
+		decides(t, k.For("last"), 1, Allowed)
+	})
+}
+
+// A key used to get a new allowance each time that it was evicted.
+func TestEvictionDoesNotRenewAFallbackAllowance(t *testing.T) {
+	for name, opts := range map[string][]LimiterOption{
+		"FailOpenWithin": {FailOpenWithin(perMinute("requests", 3))},
+		"share":          nil,
+	} {
+		t.Run(name, func(t *testing.T) {
+			bubble(t, 1, func(t *testing.T, f *fake.Cluster, c *Client) {
+				f.PutKeyed("llm", perMinute("requests", 30))
+				f.SetRules("llm", budget.Rules{Degraded: budget.DegradedShare, Share: 10})
+				k, err := c.Keyed(t.Context(), "llm", append(opts, ForgetAfter(time.Second))...)
+				if err != nil {
+					t.Fatal(err)
+				}
+				f.Blackhole(true)
+				decides(t, k.For("a"), 3, FailedOpen)
+				pass(20 * time.Second)
+				if _, open := k.Key("a"); open {
+					t.Fatal("the key was not evicted")
+				}
+				decides(t, k.For("a"), 1, Unavailable)
+				decides(t, k.For("b"), 3, FailedOpen)
+				pass(41 * time.Second)
+				decides(t, k.For("a"), 3, FailedOpen)
+			})
+		})
+	}
+}
+
+func TestAKeyStaysIfItsAllowanceCannotBeKept(t *testing.T) {
+	bubble(t, 1, func(t *testing.T, f *fake.Cluster, c *Client) {
+		k := openKeyed(t, f, c, 30, FailOpenWithin(perMinute("requests", 1)), MaxKeys(1))
+		k.allowances.capacity = 1
+		f.Blackhole(true)
+		for _, key := range []string{"a", "b"} {
+			decides(t, k.For(key), 1, FailedOpen)
+			pass(10 * time.Second)
+		}
+		decides(t, k.For("c"), 1, TooManyKeys)
+		pass(time.Minute)
+		decides(t, k.For("c"), 1, FailedOpen)
+	})
+}
+
+// New keys used to be rejected for two seconds.
+func TestAFullTableEvictsEmptyKeysAtOnce(t *testing.T) {
+	bubble(t, 1, func(t *testing.T, f *fake.Cluster, c *Client) {
+		k := openKeyed(t, f, c, 1, MaxKeys(2))
+		for _, v := range []Verdict{Allowed, Denied} {
+			for i := range 50 {
+				decides(t, k.For(fmt.Sprint(i)), 1, v)
+				synctest.Wait()
+			}
+		}
+		if s := k.Status(); s.Keys != 2 || s.Refused != 0 || s.Leaving != 0 {
+			t.Errorf("%+v, want two keys and no rejection", s)
+		}
+	})
+}
+
+func TestSlotsOfKeys(t *testing.T) {
+	bubble(t, 1, func(t *testing.T, f *fake.Cluster, c *Client) {
+		f.PutKeyed("jobs", budget.Limit{
+			Metric: "jobs", Kind: budget.KindSlots, Amount: 1, Per: 10 * time.Second,
+		})
+		k, err := c.Keyed(t.Context(), "jobs", MaxKeys(2), ForgetAfter(time.Second))
+		if err != nil {
+			t.Fatal(err)
+		}
+		a, err := k.For("a").AcquireSlot(t.Context())
+		if err != nil {
+			t.Fatal(err)
+		}
+		b, d, _ := k.For("b").DecideSlotCost(t.Context(), Cost{"jobs": 1})
+		want(t, d, Allowed)
+		pass(time.Minute)
+		_, d, _ = k.For("a").DecideSlot(t.Context())
+		want(t, d, Denied)
+		_, d = k.For("c").TrySlot()
+		want(t, d, TooManyKeys)
+		if a.Err() != nil || b.Err() != nil {
+			t.Errorf("slots in use were lost: %v, %v", a.Err(), b.Err())
+		}
+		a.Release()
+		b.Release()
+		pass(5 * time.Second)
+		if s := k.Status(); s.Keys != 0 || f.Used("jobs", "a", 0) != 0 {
+			t.Errorf("%+v with %d slots, want none", s, f.Used("jobs", "a", 0))
+		}
+	})
+}
+
+func TestKeysWithLabels(t *testing.T) {
+	bubble(t, 1, func(t *testing.T, f *fake.Cluster, c *Client) {
+		f.EnableWatch()
+		f.PutBudget(budget.Budget{Name: "llm", Keyed: true, Template: "{org}/{team}",
+			Limits: []budget.Limit{perMinute("requests", 3)}})
+		k, err := c.Keyed(t.Context(), "llm")
+		if err != nil {
+			t.Fatal(err)
+		}
+		labels := map[string]string{"org": "acme", "team": "red"}
+		red := k.ForLabels(labels)
+		labels["team"] = "blue"
+		if s := red.Status(); s.Labels["team"] != "red" || len(s.Limits) != 1 {
+			t.Errorf("status of a key that is not open: %+v", s)
+		}
+		decides(t, red, 3, Allowed)
+		decides(t, red, 1, Denied)
+		decides(t, k.ForLabels(labels), 3, Allowed)
+		override(t, c, "acme/red", 4)
+		pass(time.Second)
+		decides(t, red, 1, Allowed)
+		for _, bad := range []Key{
+			k.For("acme/red"), k.For(red.id), k.ForLabels(nil),
+			k.ForLabels(map[string]string{"org": "acme"}),
+			k.ForLabels(map[string]string{"org": "acme", "team": ""}),
+			k.ForLabels(map[string]string{"org": "acme", "team": "red", "user": "ann"}),
+		} {
+			decides(t, bad, 1, Invalid)
+			want(t, bad.Allow(), Invalid)
+		}
+		if k.ForLabels(map[string]string{"key": "a"}) != k.For("a") {
+			t.Error(`the label "key" differs from the key`)
+		}
+	})
+}
+
+func TestANoticeBeforeTheSessionIsKnownIsKept(t *testing.T) {
+	var s sessions
+	s.of([]uint64{7, 8}, noticeAgain)
+	s.of([]uint64{7}, noticeWanted)
+	for id, want := range map[lease.SessionID]notices{
+		7: noticeAgain | noticeWanted, 8: noticeAgain, 9: 0,
+	} {
+		if got := s.put(&Limiter{}, id); got != want {
+			t.Errorf("session %d: got notices %b, want %b", id, got, want)
+		}
+	}
+}
