@@ -1,7 +1,6 @@
 package admission
 
 import (
-	"cmp"
 	"context"
 
 	"github.com/leased-io/leased/client"
@@ -79,20 +78,10 @@ func (a *Account) Status() client.Status {
 // latest decision. It returns nil if they are unknown. It blocks as Status does.
 func (a *Account) Quotas() []client.Quota {
 	l, err := a.limiter(context.Background())
-	if err != nil || !l.Quota().Known() {
+	if err != nil {
 		return nil
 	}
-	status := l.Status()
-	if status.Unavailable {
-		return nil
-	}
-	quotas := make([]client.Quota, len(status.Limits))
-	for i, limit := range status.Limits {
-		quotas[i] = client.Quota{Limit: cmp.Or(limit.Burst, limit.Amount), Remaining: limit.Remaining,
-			Reset: limit.Reset, Budget: limit.Budget, Metric: limit.Metric, Kind: limit.Kind,
-			Per: limit.Per}
-	}
-	return quotas
+	return l.Quotas()
 }
 
 // Reservations returns the client for reservations that the cluster stores. It has the permissions

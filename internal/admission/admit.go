@@ -2,6 +2,7 @@ package admission
 
 import (
 	"context"
+	"errors"
 
 	"github.com/leased-io/leased/client"
 )
@@ -54,9 +55,9 @@ func (s *Service) admit(
 	waiting, cancel := context.WithTimeout(ctx, r.MaxWait)
 	defer cancel()
 	held, d := op(waiting, l, r, true)
-	if _, known := Classify(d.Err); !known && ctx.Err() == nil {
-		// The wait ended while a request to the cluster was in flight. Only the response can tell a
-		// denial from an outage.
+	if errors.Is(d.Err, context.DeadlineExceeded) && ctx.Err() == nil {
+		// The wait may have ended while a request to the cluster was in flight. Only a decision can
+		// tell a denial from an outage, and it has the quota.
 		held, d = op(ctx, l, r, false)
 	}
 	if d.Outcome != Allowed {

@@ -22,6 +22,7 @@ type limiter interface {
 	AcquireSlotCost(context.Context, client.Cost) (*client.Slot, error)
 	Reservations() client.Reservations
 	Quota() client.Quota
+	Quotas() []client.Quota
 	Status() client.Status
 }
 
@@ -77,9 +78,6 @@ func openEntry(
 func (e *cacheEntry) limiter(labels map[string]string) limiter {
 	if e.keyed == nil {
 		return e.single
-	}
-	if key, ok := labels["key"]; ok && len(labels) == 1 {
-		return e.keyed.For(key)
 	}
 	return e.keyed.ForLabels(labels)
 }

@@ -30,8 +30,8 @@ type Request struct {
 	// metric, and a Count of 0 means 1.
 	Cost  client.Cost
 	Count int64
-	// MaxWait is how long Wait, Reserve and Acquire wait for credits, in 0..MaxWait. With 0, they
-	// decide within one round trip.
+	// MaxWait is how long Wait, Reserve and Acquire wait for credits, in 0..MaxWait. After that,
+	// they decide within one round trip.
 	MaxWait time.Duration
 	// TTL is the lifetime of the handle that Reserve or Acquire returns, in 0..MaxTTL; 0 selects the
 	// default.
@@ -78,7 +78,7 @@ type Decision struct {
 	RetryAfter time.Duration
 	// Shadowed reports that the request was allowed only because the budget is in shadow mode, and
 	// FailedOpen that it was allowed without credits during an outage. Neither is reported for a
-	// request with a MaxWait.
+	// request that is admitted while it waits.
 	Shadowed, FailedOpen bool
 	// Handle identifies an allowed reservation or slot. It expires after TTL.
 	Handle Handle
@@ -90,7 +90,7 @@ func rejection(err error) Decision {
 	d := Decision{Err: err}
 	d.Outcome, _ = Classify(err)
 	if denied, ok := errors.AsType[*client.DeniedError](err); ok {
-		d.Quota, d.RetryAfter = denied.Quota, denied.RetryAfter
+		d.RetryAfter = denied.RetryAfter
 	}
 	if large, ok := errors.AsType[*client.TooLargeError](err); ok {
 		d.Quota = client.Quota{Limit: large.Amount, Budget: cmp.Or(large.LimitOf, large.Budget),

@@ -58,6 +58,9 @@ func quotaOf(name string, account admin.LimitUsage, local []client.LimitStatus) 
 			q.Remaining += l.Live - l.Owed
 		}
 	}
+	if limit.Concurrent() {
+		q.Reset = 0 // slots become free when their holders release them
+	}
 	if limit.Blocked {
 		q.Limit = 0
 	}
@@ -71,34 +74,35 @@ func (u usage) decide(r Request) Decision {
 	if err != nil {
 		return rejection(err)
 	}
-	d := Decision{Outcome: Allowed}
+	var tightest, denying client.Quota
 	for i, l := range u.limits {
 		q := l.quota
 		switch {
 		case needs[i] > q.Limit && !l.blocked:
-			d = rejection(&client.TooLargeError{Budget: u.budget, LimitOf: q.Budget, Metric: q.Metric,
-				Kind: q.Kind, Per: q.Per, Amount: q.Limit, Cost: needs[i]})
-			d.Quota = q
-			return u.applyShadowMode(d)
-		case needs[i] > q.Remaining && (d.Outcome == Allowed || l.blocked || q.Reset > d.RetryAfter):
-			denied := &client.DeniedError{Budget: u.budget, LimitOf: q.Budget, Metric: q.Metric,
-				Per: q.Per, Left: q.Remaining, Blocked: l.blocked, Quota: q}
-			if l.blocked {
-				return u.applyShadowMode(rejection(denied))
-			}
-			denied.RetryAfter = q.Reset
-			d = rejection(denied)
-		case needs[i] > 0 && d.Outcome == Allowed && (d.Limit == 0 || isTighter(q, d.Quota)):
-			d.Quota = q
+			return u.deny(q, &client.TooLargeError{Budget: u.budget, LimitOf: q.Budget,
+				Metric: q.Metric, Kind: q.Kind, Per: q.Per, Amount: q.Limit, Cost: needs[i]})
+		case needs[i] > 0 && l.blocked:
+			return u.deny(q, &client.DeniedError{Budget: u.budget, LimitOf: q.Budget,
+				Metric: q.Metric, Per: q.Per, Blocked: true})
+		case needs[i] > q.Remaining && (!denying.Known() || q.Reset > denying.Reset):
+			denying = q
+		case needs[i] > 0 && (!tightest.Known() || isTighter(q, tightest)):
+			tightest = q
 		}
 	}
-	return u.applyShadowMode(d)
+	if q := denying; q.Known() {
+		return u.deny(q, &client.DeniedError{Budget: u.budget, LimitOf: q.Budget, Metric: q.Metric,
+			Per: q.Per, Left: q.Remaining, RetryAfter: q.Reset})
+	}
+	return Decision{Outcome: Allowed, Quota: tightest}
 }
 
-func (u usage) applyShadowMode(d Decision) Decision {
-	if u.shadow && d.Outcome == Denied {
-		return Decision{Outcome: Allowed, Shadowed: true, Quota: d.Quota}
+func (u usage) deny(q client.Quota, err error) Decision {
+	d := rejection(err)
+	if u.shadow {
+		d = Decision{Outcome: Allowed, Shadowed: true}
 	}
+	d.Quota = q
 	return d
 }
 
