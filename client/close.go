@@ -109,7 +109,7 @@ func (l *Limiter) shutLocked() {
 // session.
 func (l *Limiter) returnCallLocked(now lease.Reading) *call {
 	returns := l.closeHolderLocked(now)
-	if len(returns) == 0 && l.key.parent != 0 && l.keys.parent.isCurrent(l.key.parent) {
+	if len(returns) == 0 && !l.lost && l.key.parent != 0 && l.keys.parent.isCurrent(l.key.parent) {
 		l.closeChildLocked()
 	}
 	if !l.hasSessionLocked() {

@@ -55,7 +55,8 @@ func TestAKeyIsOpenedByItsFirstUse(t *testing.T) {
 		beforeAnyAnswer(f, func() { want(t, k.For("a").AllowN(3), Pending) })
 		synctest.Wait() // a session, and credits for what was asked
 		want(t, k.For("a").AllowN(3), Allowed)
-		want(t, k.For("b").AllowN(11), TooLarge) // the limits are known before a session is
+		decides(t, k.For("b"), 11, TooLarge) // only the cluster knows that b has no override
+		want(t, k.For("b").AllowN(11), TooLarge)
 		if err := k.For("b").Wait(within(t, time.Second), 10); err != nil {
 			t.Fatal(err)
 		}
@@ -389,9 +390,6 @@ func TestOptionsOfKeyed(t *testing.T) {
 	bubble(t, 1, func(t *testing.T, f *fake.Cluster, c *Client) {
 		f.PutKeyed("llm", perMinute("requests", 10))
 		f.Put("plain", perMinute("requests", 10))
-		f.PutKeyed("slots", budget.Limit{
-			Metric: "jobs", Kind: budget.KindSlots, Amount: 3, Per: time.Second,
-		})
 		for _, tc := range []struct {
 			budget string
 			opts   []LimiterOption
@@ -400,7 +398,7 @@ func TestOptionsOfKeyed(t *testing.T) {
 		}{
 			{"none", nil, ErrUnknownBudget, `"none"`},
 			{"plain", nil, ErrInvalid, `budget "plain" is not keyed`},
-			{"slots", nil, ErrInvalid, `budget "slots" has slots`},
+			{"llm", []LimiterOption{WithPriority("urgent")}, ErrInvalid, "urgent"},
 			{"llm", []LimiterOption{WithKey("a")}, ErrInvalid, `key "a"`},
 			{"llm", []LimiterOption{MaxKeys(0)}, ErrInvalid, "MaxKeys is 0, must be in 1..1000000"},
 			{"llm", []LimiterOption{MaxKeys(1_000_001)}, ErrInvalid, "MaxKeys is 1000001"},
@@ -487,31 +485,23 @@ func TestKeysChooseSizes(t *testing.T) {
 	})
 }
 
-// TestSessionsOfIdleKeysAreKeptTogether: sessions of keys that are remembered though nobody uses
-// them are kept alive, in few messages.
-func TestSessionsOfIdleKeysAreKeptTogether(t *testing.T) {
+// Idle keys have no sessions, so only the parent needs keepalives.
+func TestIdleKeysCauseNoRequests(t *testing.T) {
 	bubble(t, 1, func(t *testing.T, f *fake.Cluster, c *Client) {
 		const keys = 1500
 		k := openKeyed(t, f, c, 1000, ForgetAfter(time.Hour))
 		for i := range keys {
 			k.For(fmt.Sprint(i)).AllowN(1)
 		}
-		synctest.Wait()
-		pass(readyKey + 2*lease.IdleAfter) // they give back what they had ready
-		synctest.Wait()
+		pass(lease.KeepAlive + time.Second) // they return what they had ready
 		before := c.Calls()
 		const rounds = 3
-		pass(rounds*lease.KeepAlive + time.Minute)
-		after := c.Calls()
-		requests, calls := after.Requests-before.Requests, after.Calls-before.Calls
-		if requests < rounds*keys || requests > (rounds+1)*keys {
+		pass(rounds * lease.KeepAlive)
+		if requests := c.Calls().Requests - before.Requests; requests != rounds {
 			t.Errorf("%d requests of %d keys in %d times KeepAlive", requests, keys, rounds)
 		}
-		if calls > requests/20 {
-			t.Errorf("%d calls for %d requests, want them together", calls, requests)
-		}
-		if s := k.Status(); s.Keys != keys || s.Opening != 0 {
-			t.Errorf("%+v, want all keys", s)
+		if s := k.Status(); s.Keys != keys || s.Opening != 0 || f.Sessions() != 1 {
+			t.Errorf("%+v with %d sessions, want all keys and only the parent", s, f.Sessions())
 		}
 	})
 }

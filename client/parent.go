@@ -67,9 +67,10 @@ type opening struct {
 	closes []lease.SessionID // the children that it closes
 
 	// Guarded by the parent's mu.
-	sent, finished bool
-	serial         uint64
-	place          link[opening] // in parent.inFlight
+	finished bool
+	attempts int
+	serial   uint64
+	place    link[opening] // in parent.inFlight
 }
 
 // route says how a key without session gets credits.
@@ -120,11 +121,11 @@ func (p *parent) newOpening(id lease.SessionID) *opening {
 func (p *parent) number(o *opening, message *leasedv1.Open) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if o.sent {
+	if o.attempts++; o.attempts > 1 {
 		return
 	}
 	p.serial++
-	o.sent, o.serial = true, p.serial
+	o.serial = p.serial
 	message.Serial, message.Floor = o.serial, o.serial
 	if oldest := p.inFlight.first(); oldest != nil {
 		message.Floor = oldest.serial
@@ -147,8 +148,9 @@ func (p *parent) finish(o *opening, outcome lease.Outcome) {
 	case o.parent != p.id:
 	case outcome == 0:
 		p.closeLaterLocked(o.closes...)
-	case outcome == lease.UnknownSession, outcome == lease.Stale:
-		// Stale can mean that a clone of this process uses the same serials.
+	case outcome == lease.UnknownSession, outcome == lease.Stale && o.attempts == 1:
+		// The cluster may forget the serial of a late retry. If a new serial is stale, a clone of this
+		// process uses the same parent.
 		p.id, p.closable = 0, nil
 		p.loop.wake()
 	}

@@ -110,6 +110,30 @@ func TestKeysContinueAfterTheParentIsLost(t *testing.T) {
 	})
 }
 
+// The cluster forgets the serial of a request that is retried late. That must not end the parent,
+// whose children could then not be closed. A stale first attempt means that a clone uses the parent.
+func TestAStaleOpeningRequestIsSentAgain(t *testing.T) {
+	for failures, wantParents := range []int{2, 1} {
+		bubble(t, 1, func(t *testing.T, f *fake.Cluster, c *Client) {
+			k := openKeyed(t, f, c, 5)
+			var attempts atomic.Int64
+			f.Intercept(func(_ context.Context, _ any, decide func() (any, error)) (any, error) {
+				switch n := int(attempts.Add(1)); {
+				case n <= failures:
+					return nil, fake.Lost()
+				case n == failures+1:
+					return &leasedv1.AcquireResponse{Outcome: leasedv1.Outcome_OUTCOME_STALE}, nil
+				}
+				return decide()
+			})
+			decides(t, k.For("a"), 1, Allowed)
+			if n := f.SessionsOf(""); n != wantParents {
+				t.Errorf("%d parents after %d failures, want %d", n, failures, wantParents)
+			}
+		})
+	}
+}
+
 func TestKeysOpenOwnSessionsUntilTheClusterIsUpgraded(t *testing.T) {
 	for name, refusal := range map[string]error{
 		"old node":  fake.Refuse(codes.InvalidArgument, "INVALID", "key: is empty"),

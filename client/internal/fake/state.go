@@ -1,6 +1,8 @@
 package fake
 
 import (
+	"cmp"
+
 	"google.golang.org/protobuf/proto"
 
 	"github.com/leased-io/leased/core/budget"
@@ -107,9 +109,9 @@ func (c *Cluster) rewrite(req *leasedv1.AcquireRequest) *leasedv1.AcquireRequest
 	}
 	var limits []fsm.LimitStatus
 	c.machine.View(func(s *fsm.State) {
-		session, _ := s.UseOf(lease.SessionID(req.GetSession()))
+		session, _ := s.UseOf(lease.SessionID(cmp.Or(req.GetSession(), req.GetOpen().GetParent())))
 		key, _ := session.Labels.Get("key")
-		limits, _ = s.Use(session.Budget, key, c.machine.Now())
+		limits, _ = s.Use(session.Budget, cmp.Or(key, req.GetOpen().GetKey()), c.machine.Now())
 	})
 	for _, ask := range req.GetAsks() {
 		need, i := max(1, budget.Credits(ask.GetNeed())), int(ask.GetLimit())

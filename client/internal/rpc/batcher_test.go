@@ -256,3 +256,33 @@ func TestTooManyCallsGoSlower(t *testing.T) {
 		}
 	})
 }
+
+func TestOnlyResponsesCountForTheRoundTrip(t *testing.T) {
+	bubble(t, 1, func(t *testing.T, f *fake.Cluster, _ *Cluster, b *Batcher) {
+		const delay = 30 * time.Millisecond
+		f.Intercept(func(_ context.Context, _ any, decide func() (any, error)) (any, error) {
+			pass(delay)
+			return decide()
+		})
+		if err := open(b); err != nil {
+			t.Fatal(err)
+		}
+		f.Blackhole(true)
+		wantErr(t, open(b), ErrUnavailable)
+		if got := b.RoundTrip().Smoothed; got != delay {
+			t.Errorf("got %v, want %v", got, delay)
+		}
+	})
+}
+
+func TestAnOptionalRequestIsNotRetriedOnAnOldCluster(t *testing.T) {
+	bubble(t, 3, func(t *testing.T, f *fake.Cluster, _ *Cluster, b *Batcher) {
+		f.Intercept(func(context.Context, any, func() (any, error)) (any, error) {
+			return nil, fake.Refuse(codes.FailedPrecondition, wire.ReasonVersion, "needs version 7")
+		})
+		r := opening("llm", "")
+		wantErr(t, b.Call(within(t, time.Second), r), ErrUnavailable)
+		r.Optional = true
+		wantErr(t, b.Call(within(t, time.Second), r), ErrInvalid)
+	})
+}

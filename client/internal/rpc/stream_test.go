@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -51,6 +52,24 @@ func TestANodeThatKnowsNoStreams(t *testing.T) {
 		}
 		if opened, calls := n.OnStreams(); opened != 2 || calls != 1 {
 			t.Errorf("%d streams, %d calls, want another stream", opened, calls)
+		}
+	})
+}
+
+// The end of a stream ends its notices, unless the node never responded on it.
+func TestTheEndOfAStreamIsReported(t *testing.T) {
+	var interruptions atomic.Int64
+	config := Config{Interrupted: func() { interruptions.Add(1) }}
+	bubbleOf(t, config, 1, func(t *testing.T, f *fake.Cluster, _ *Cluster, b *Batcher) {
+		if err := open(b); err != nil {
+			t.Fatal(err)
+		}
+		f.Node("a:1").Kill()
+		synctest.Wait()
+		wantErr(t, open(b), ErrUnavailable)
+		synctest.Wait()
+		if n := interruptions.Load(); n != 1 {
+			t.Errorf("%d interruptions, want 1", n)
 		}
 	})
 }
