@@ -9,10 +9,13 @@ import (
 // This file finds the account of a key in a limit, and asks what it has left.
 
 // find returns key's account, and how many windows ago it was last asked. That is 0 unless the
-// account outlives its window. It returns nil if there is none.
+// account outlives its window, or has timed charges. It returns nil if there is none.
 func (l *limit) find(key string) (a *budget.Account, ago int) {
-	if a := l.accounts.get(key); a != nil || !l.Lasts() {
+	if a := l.accounts.get(key); a != nil {
 		return a, 0
+	}
+	if !l.Lasts() {
+		return l.findTimed(key)
 	}
 	for i, window := range l.past {
 		if a := window.get(key); a != nil {
@@ -20,6 +23,16 @@ func (l *limit) find(key string) (a *budget.Account, ago int) {
 		}
 	}
 	return nil, 0
+}
+
+// moves reports whether an account of a past window that find returned leaves that window when it
+// is asked again. That of a sliding limit stays if it has window leases, which count there.
+func (l *limit) moves(a *budget.Account) bool { return l.Lasts() || a.Used == 0 }
+
+// addsAccount reports whether asking for key adds an account to the limit.
+func (l *limit) addsAccount(key string) bool {
+	a, ago := l.find(key)
+	return a == nil || ago > 0 && !l.moves(a)
 }
 
 // present returns a copy of key's account, as it is at t. A key that has none gets an unused one.
@@ -33,10 +46,14 @@ func (l *limit) advanced(key string, a *budget.Account, ago int, t budget.Instan
 	switch {
 	case a == nil:
 		return l.NewAccount(l.pacesOf(key), t)
-	case !l.Lasts():
-		return *a
-	default:
+	case l.Lasts():
 		return l.Advance(*a, l.pacesOf(key), l.End(l.window-budget.Window(ago)), t)
+	case ago > 0:
+		return l.Advance(budget.Account{Peak: a.Peak, Timed: a.Timed}, nil, never, t)
+	case len(a.Timed.List) > 0:
+		return l.Advance(*a, nil, never, t)
+	default:
+		return *a
 	}
 }
 
@@ -44,28 +61,45 @@ func (l *limit) advanced(key string, a *budget.Account, ago int, t budget.Instan
 // account, or moves it there from an earlier window.
 func (l *limit) writable(key string, t budget.Instant) *budget.Account {
 	if a := l.accounts.writable(key); a != nil {
-		l.tally.over += a.Used
+		l.tally.over += a.Charged()
 		*a = l.advanced(key, a, 0, t)
-		l.tally.over -= a.Used
+		l.tally.over -= a.Charged()
 		return a
 	}
 	a, ago := l.find(key)
 	now := l.advanced(key, a, ago, t)
-	if a != nil {
-		l.tally.over += a.Used - now.Used
+	moves := a != nil && l.moves(a)
+	if moves {
+		l.tally.over += a.Charged() - now.Charged()
+	} else if a != nil {
+		l.tally.over += a.Timed.Sum - now.Timed.Sum
+		l.past[ago-1].writable(key).Timed = budget.Charges{}
 	}
-	now.Out = slices.Clone(now.Out)
+	now.Out, now.Timed = slices.Clone(now.Out), now.Timed.Clone()
 	if len(l.past) > 0 {
 		if p := l.past[0].get(key); p != nil {
 			now.PrevAskers = p.Askers
 		}
 	}
 	now.Tenants = l.carryTenants(key)
-	if ago > 0 {
+	if moves {
 		l.current().takeMaker(key, l.past[ago-1])
 		l.past[ago-1].remove(key)
 	}
 	return l.current().put(key, now)
+}
+
+// newest returns the latest account of a key for writing, without advancing it, or nil.
+func (l *limit) newest(key string) *budget.Account {
+	if a := l.accounts.writable(key); a != nil {
+		return a
+	}
+	for _, window := range l.past {
+		if a := window.writable(key); a != nil {
+			return a
+		}
+	}
+	return nil
 }
 
 // current returns the table of the current window, for writing.

@@ -52,6 +52,37 @@ func benchmarkApply(b *testing.B, n int, sink trace.Sink) {
 	}
 }
 
+// BenchmarkApplyTimed measures one entry of 64 acquires with timed leases. Each reports its last
+// lease as spent, so that the account has as many charges as it can.
+func BenchmarkApplyTimed(b *testing.B) {
+	for _, kind := range []budget.Kind{budget.KindSliding, budget.KindBucket} {
+		b.Run(string(kind), func(b *testing.B) {
+			s := newState(upgradeTo(LatestVersion), put("b", limitOfKind(kind, 1e12, time.Second)))
+			e := Entry{Epoch: 1, Commands: make([]Command, 64)}
+			for i := range e.Commands {
+				e.Commands[i].Acquire = &lease.Request{Session: s.applyAt(0, sessionOn("b", ""))[0].Session,
+					Revision: 1, Asks: []lease.Ask{{Need: 1, Want: 100, TTL: time.Duration(i+1) * 1e7}},
+					Spent: make([]lease.Spent, 1)}
+			}
+			b.ReportAllocs()
+			for b.Loop() {
+				e.Stamp += budget.Instant(time.Millisecond)
+				for i := range e.Commands {
+					e.Commands[i].Acquire.Seq++
+				}
+				for i, r := range s.Apply(s.index+1, 1, e) {
+					if r.Code != CodeDone {
+						b.Fatalf("got %+v", r)
+					}
+					g := r.Grants[0]
+					e.Commands[i].Acquire.Spent[0] =
+						lease.Spent{Lease: g.Lease, Window: g.Window, Amount: g.Amount, Early: g.TTL / 2}
+				}
+			}
+		})
+	}
+}
+
 // crowd returns a state with n accounts, each with a session that holds a lease.
 func crowd(b *testing.B, n int) *State {
 	b.Helper()

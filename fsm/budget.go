@@ -149,7 +149,7 @@ func (s *State) nextRevision(p *policy, changes *keyChanges) {
 // the new ones.
 func (s *State) outstanding(limits ...*limit) (longest time.Duration) {
 	for _, l := range limits {
-		longest = max(longest, l.Until(s.t).Sub(s.t))
+		longest = max(longest, l.leasesEnd(s.t).Sub(s.t))
 	}
 	return longest
 }

@@ -25,6 +25,7 @@ type chargeWorld struct {
 	lives    []*chargedLimit
 	sessions []*chargedSession
 	grants   int // under a limit that took the place of others
+	timed    int // under a limit while timed leases of its predecessor may be out
 	early    int // charges that were told to be spent early
 	told     strings.Builder
 }
@@ -51,6 +52,7 @@ type charge struct {
 	window   budget.Window
 	n        budget.Credits
 	from, u  budget.Instant
+	timed    bool
 	returned bool
 	told     bool // it was spent early, and the session has told so
 }
@@ -247,7 +249,7 @@ func (w *chargeWorld) acquire(now budget.Instant, ss *chargedSession) {
 	r := &lease.Request{Session: ss.id, Seq: ss.seq, Revision: ss.revision}
 	for i := range ss.knows {
 		if n := budget.Credits(w.rng.IntN(30)); w.rng.IntN(4) > 0 {
-			r.Asks = append(r.Asks, lease.Ask{Limit: i, Want: n + 1})
+			r.Asks = append(r.Asks, lease.Ask{Limit: i, Want: n + 1, TTL: w.ttl()})
 		}
 	}
 	if w.s.version.has(featureSpentReports) {
@@ -274,14 +276,27 @@ func (w *chargeWorld) acquire(now budget.Instant, ss *chargedSession) {
 		l := w.inForce(g.Limit)
 		key := l.key(ss)
 		l.leases = append(l.leases, &charge{session: ss, key: key, id: g.Lease, window: g.Window,
-			n: g.Amount, from: now, u: now.Add(g.TTL)})
+			n: g.Amount, from: now, u: now.Add(g.TTL), timed: g.Timed})
 		if w.s.limits[l.serial].created > 0 || len(w.lives) == 1 {
 			w.check(l, key, now)
+		}
+		for _, b := range w.s.limits[l.serial].replaced {
+			if b.limit.timedUntil > now {
+				w.timed++
+			}
 		}
 		if len(w.s.limits[l.serial].replaced) > 0 {
 			w.grants++
 		}
 	}
+}
+
+// ttl draws the duration of a lease: none, far less than a window, or up to more than a period.
+func (w *chargeWorld) ttl() time.Duration {
+	if !w.s.version.has(featureTimedLeases) {
+		return 0
+	}
+	return []time.Duration{0, time.Millisecond, 4 * time.Second, time.Hour}[w.rng.IntN(4)]
 }
 
 func (l *chargedLimit) key(ss *chargedSession) string {
@@ -294,21 +309,27 @@ func (l *chargedLimit) key(ss *chargedSession) string {
 	return ""
 }
 
-// spend has the session tell of some credits of sliding limits that it spent them before the end of
-// a tick. It may have, if the lease was granted before that. They are a charge of their own then.
+// spend has the session report that it spent some credits before the end of a tick, or before a
+// timed lease ended. It may have, if the lease was granted before that. They are a charge of their
+// own then.
 func (w *chargeWorld) spend(ss *chargedSession) (spent []lease.Spent) {
 	for _, l := range w.lives {
-		if l.Kind != budget.KindSliding || l.gone > 0 {
+		if !l.Timed() || l.gone > 0 {
 			continue
 		}
 		for _, c := range slices.Clone(l.leases) {
-			tick := w.rng.IntN(budget.Ticks - 1)
-			end := l.End(c.window).Add(-l.AfterTick(tick))
+			sp := lease.Spent{Lease: c.id, Window: c.window, Tick: w.rng.IntN(budget.Ticks - 1)}
+			end := l.End(c.window).Add(-l.AfterTick(sp.Tick))
+			if c.timed {
+				sp.Tick, sp.Early = 0, 1+time.Duration(w.rng.Int64N(int64(c.u-c.from)))
+				end = c.u.Add(-sp.Early)
+			}
 			if c.session != ss || c.n == 0 || c.told || end <= c.from || w.rng.IntN(3) == 0 {
 				continue
 			}
 			n := 1 + budget.Credits(w.rng.IntN(int(c.n)))
-			spent = append(spent, lease.Spent{Lease: c.id, Window: c.window, Tick: tick, Amount: n})
+			sp.Amount = n
+			spent = append(spent, sp)
 			if w.s.maySpend(w.held(ss, c.id), spent[len(spent)-1]) {
 				early := *c
 				early.u, early.n, early.told = end, n, true
@@ -372,6 +393,9 @@ func (w *chargeWorld) mayReturn(l *chargedLimit, c *charge, t budget.Instant) bo
 		return false
 	}
 	late := w.s.version.has(featureSpentReports) && l.Kind == budget.KindSliding && l.gone == 0
+	if c.timed {
+		return c.u > t || late && c.u.Add(l.Memory()) > t
+	}
 	return c.u > t || late && l.WindowAt(t)-c.window <= budget.Window(l.Slots)
 }
 
@@ -420,7 +444,7 @@ func (w *chargeWorld) step(now budget.Instant) {
 // then in the interval that it bounds stays within it, on old and new leases together.
 func TestCorrectedLimits(t *testing.T) {
 	runs, slow, base := sample(3000), sample(100), testseed.Get(t)
-	grants, early := 0, 0
+	grants, early, timed := 0, 0, 0
 	for seed := range runs {
 		w := &chargeWorld{t: t, rng: rand.New(rand.NewPCG(13+base, uint64(seed)))}
 		fmt.Fprintf(&w.told, "seed %d\n", seed)
@@ -435,7 +459,7 @@ func TestCorrectedLimits(t *testing.T) {
 			if i == 0 && seed%8 > 0 || i == 20 {
 				w.do(now, upgradeTo(version3))
 			}
-			if i == 25 && seed%2 > 0 {
+			if i == 25 && seed%2 > 0 || i == 0 && seed%4 == 3 {
 				w.do(now, upgradeTo(LatestVersion))
 			}
 			now = now.Add([]time.Duration{0, 1, time.Second / 2, 3 * time.Second,
@@ -445,10 +469,13 @@ func TestCorrectedLimits(t *testing.T) {
 		if err := Check(w.s); err != nil {
 			t.Fatalf("%s\n%v", w.told.String(), err)
 		}
-		grants, early = grants+w.grants, early+w.early
+		grants, early, timed = grants+w.grants, early+w.early, timed+w.timed
 	}
 	if early < runs/2 {
 		t.Errorf("only %d charges in %d runs were told to be spent early", early, runs)
+	}
+	if timed < runs/4 {
+		t.Errorf("only %d grants in %d runs counted timed leases of a retired limit", timed, runs)
 	}
 	if grants < runs {
 		t.Errorf("only %d grants in %d runs counted what old leases may spend", grants, runs)

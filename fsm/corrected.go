@@ -57,7 +57,27 @@ func (b predecessor) charged(key string, t budget.Instant) (n budget.Credits) {
 }
 
 // charges returns what key is charged: credits, and until when they can be spent.
-func (b predecessor) charges(key string) (list []budget.Out) {
+func (b predecessor) charges(key string) []budget.Out {
+	list := b.windowCharges(key)
+	for _, o := range b.timedCharges(key) {
+		list = append(list, budget.Out{Until: min(o.Until, b.lastCharge()), N: o.N})
+	}
+	return list
+}
+
+// timedCharges returns key's charges of timed leases, for reading, even where they are covered.
+func (b predecessor) timedCharges(key string) []budget.Out {
+	if b.otherKeys {
+		return b.all.Timed.List
+	}
+	if a, _ := b.limit.find(key); a != nil {
+		return a.Timed.List
+	}
+	return nil
+}
+
+// windowCharges returns the other charges of key.
+func (b predecessor) windowCharges(key string) (list []budget.Out) {
 	last := cmp.Or(b.coveredFrom, never)
 	add := func(a *budget.Account, end budget.Instant) {
 		rest := a.Used
@@ -149,7 +169,7 @@ func (l *limit) correctedOpensAt(
 	case l.Refills():
 		return l.correctedRefillAt(*a, key, need, charges)
 	}
-	left, at := l.forKey(key).Amount-l.chargedBefore(a, key, t)-a.Used, l.end()
+	left, at := l.forKey(key).Amount-l.chargedBefore(a, key, t)-a.Charged(), l.end()
 	var list []frees
 	for _, c := range charges {
 		list = append(list, frees{l.counts(c.Until, a.At), c.N})

@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/leased-io/leased/core/budget"
@@ -18,6 +19,7 @@ func (l *limit) pacesOf(key string) []budget.Pace {
 		return l.paces
 	}
 	charges := l.bucketCharges(key)
+	slices.SortFunc(charges, func(c, d budget.Out) int { return cmp.Compare(c.Until, d.Until) })
 	var ends []budget.Instant
 	for _, c := range charges {
 		ends = append(ends, c.Until)
@@ -26,18 +28,18 @@ func (l *limit) pacesOf(key string) []budget.Pace {
 		ends = append(ends, p.Until)
 	}
 	slices.Sort(ends)
-	var paces []budget.Pace
-	for _, end := range slices.Compact(ends) {
+	ends = slices.Compact(ends)
+	paces, charged := make([]budget.Pace, len(ends)), budget.Credits(0)
+	for at, end := range slices.Backward(ends) {
 		pace := budget.Pace{Until: end, Amount: l.Amount, Burst: l.Burst}
 		if i := slices.IndexFunc(l.paces, func(p budget.Pace) bool { return p.Until >= end }); i >= 0 {
 			pace.Amount, pace.Burst = l.paces[i].Amount, l.paces[i].Burst
 		}
-		for _, c := range charges {
-			if c.Until >= end {
-				pace.Burst = max(0, pace.Burst-c.N)
-			}
+		for last := len(charges) - 1; last >= 0 && charges[last].Until >= end; last-- {
+			charged, charges = min(charged+charges[last].N, budget.MaxAmount), charges[:last]
 		}
-		paces = append(paces, pace)
+		pace.Burst = max(0, pace.Burst-charged)
+		paces[at] = pace
 	}
 	return paces
 }
@@ -45,7 +47,7 @@ func (l *limit) pacesOf(key string) []budget.Pace {
 // bucketCharges returns the charges of retired limits that drain key's bucket.
 func (l *limit) bucketCharges(key string) []budget.Out {
 	return l.inheritedCharges(func(b predecessor) (list []budget.Out) {
-		for _, c := range b.charges(key) {
+		for _, c := range b.windowCharges(key) {
 			if c.Until <= l.created && b.generation == 0 {
 				continue
 			}
@@ -57,8 +59,25 @@ func (l *limit) bucketCharges(key string) []budget.Out {
 		if c := b.deficit(key); c.N > 0 {
 			list = append(list, budget.Out{Until: min(c.Until, b.lastCharge()), N: c.N})
 		}
-		return list
+		return b.appendTimed(list, key)
 	})
+}
+
+// appendTimed appends key's charges of timed leases. Those that had ended when the limit retired
+// are merged by window, since every request of the bucket sorts the list.
+func (b predecessor) appendTimed(list []budget.Out, key string) []budget.Out {
+	for _, c := range b.timedCharges(key) {
+		if c.Until < b.at {
+			c.Until = min(b.limit.Until(c.Until-1), b.at)
+		}
+		c.Until = min(c.Until, b.lastCharge())
+		if last := len(list) - 1; last >= 0 && list[last].Until == c.Until {
+			list[last].N += c.N
+		} else {
+			list = append(list, c)
+		}
+	}
+	return list
 }
 
 // deficit returns what key's retired bucket had spent and not yet refilled when it was last used.
@@ -75,7 +94,7 @@ func (r *retirement) deficitOf(a *budget.Account) budget.Out {
 	if a == nil || r.generation == 0 || !r.limit.Refills() {
 		return budget.Out{}
 	}
-	return budget.Out{Until: a.At, N: max(0, r.limit.Burst-a.Tokens-a.Used)}
+	return budget.Out{Until: a.At, N: max(0, r.limit.Burst-a.Tokens-a.Charged())}
 }
 
 // sumDeficits returns the deficits of all keys as one charge.

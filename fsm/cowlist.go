@@ -17,8 +17,8 @@ type cowList[T any] struct {
 	freezes uint32 // counts the calls of freeze
 }
 
-// pageLen is the number of elements of a full page: 19 accounts with their keys take 2 KB.
-const pageLen = 19
+// pageLen is the number of elements of a full page: 15 accounts with their keys take 2 KB.
+const pageLen = 15
 
 // page is a part of a list. Its elements may be written to only if the page is newer than the last
 // frozen copy: if freezes is the list's. An older page is shared with that copy.

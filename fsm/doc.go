@@ -24,10 +24,10 @@
 // # Where to begin
 //
 // Read state.go for the parts of the state, apply.go for what happens to an entry, and acquire.go
-// for how a lease is granted. limit.go and account.go have the books of one limit, and table.go and
-// cowlist.go the memory that they live in. raft.go is the only file that knows raft. The watches,
-// the wait list and all other state that differs between nodes are in internal/unreplicated, which
-// reads a State through the view in unreplicated.go.
+// for how a lease is granted. limit.go, account.go and timed.go have the books of one limit, and
+// table.go and cowlist.go the memory that they live in. raft.go is the only file that knows raft.
+// The watches, the wait list and all other state that differs between nodes are in
+// internal/unreplicated, which reads a State through the view in unreplicated.go.
 //
 // # Serial numbers
 //
@@ -36,7 +36,7 @@
 //
 // # Removed limits
 //
-// Leases of a limit outlive it, at most until its window ends. So it retires: it keeps its accounts
+// Leases of a limit outlive it, until they expire. So the limit retires: it keeps its accounts
 // and takes returns until its last lease is over, and the limits that come after it under the same
 // budget name and metric count what its leases may still spend, or have spent. See retired.go. A
 // limit whose amount is changed is not removed: it keeps its accounts, and grants under the new

@@ -63,7 +63,8 @@ func (w *editLedger) do(c Command) Result {
 	res := w.apply(w.now, c)
 	switch {
 	case c.Reserve != nil && res.Code == CodeDone:
-		fmt.Fprintln(&w.log, clock(w.now), "reserve", c.Reserve.ID[0], c.Reserve.Whom.Key, c.Reserve.Cost)
+		fmt.Fprintln(&w.log, clock(w.now), "reserve", c.Reserve.ID[0], c.Reserve.Whom.Key, c.Reserve.Cost,
+			c.Reserve.TTL)
 	case c.Settle != nil:
 		fmt.Fprintln(&w.log, clock(w.now), "settle", c.Settle.ID[0], c.Settle.Used)
 	case c.DeleteBudget != nil:
@@ -145,6 +146,7 @@ func (w *editLedger) reserve() {
 		c.Reserve.Whom.Budget = "b"
 	}
 	c.Reserve.Whom.Key = a.key
+	c.Reserve.TTL = []time.Duration{0, 0, time.Millisecond, time.Second, time.Hour}[w.rng.IntN(5)]
 	if w.do(c).Code != CodeDone {
 		return
 	}
@@ -190,8 +192,8 @@ func (w *editLedger) check(l *ledgerLimit, key string) {
 }
 
 // TestEditsAgainstLedger edits up to three limits of one metric at random, between reservations
-// and settlements. No limit admits more than its amount, counting all that the limits it replaced
-// would still count.
+// with window leases and timed leases, and settlements. No limit admits more than its amount,
+// counting all that the limits it replaced would still count.
 func TestEditsAgainstLedger(t *testing.T) {
 	runs, withSnapshots, base := sample(1000), sample(10), testseed.Get(t)
 	inherited := 0

@@ -205,7 +205,7 @@ func (s *State) emitGrant(
 	if s.sink != nil {
 		s.emit(trace.Event{Kind: trace.KindGrant, Session: uint64(ss.ID), Seq: seq,
 			Lease: uint64(g.Lease), Limit: l.serial, Key: key, Window: int64(g.Window),
-			Amount: int64(g.Amount), TTL: int64(g.TTL),
+			Amount: int64(g.Amount), TTL: int64(g.TTL), Timed: g.Timed,
 			From: uint64(from.Lease), Kept: int64(from.Amount)})
 	}
 }
@@ -226,7 +226,8 @@ func (s *State) emitDeny(
 ) {
 	if s.sink != nil {
 		s.emit(trace.Event{Kind: trace.KindDeny, Session: uint64(ss.ID), Seq: seq, Limit: l.serial,
-			Key: key, Amount: int64(d.Left), TTL: int64(d.RetryAfter)})
+			Key: key, Amount: int64(d.Left), TTL: int64(d.RetryAfter),
+			Timed: l.Timed() && s.version.has(featureTimedLeases)})
 	}
 }
 
@@ -258,7 +259,11 @@ func (s *State) emitSpent(ss *session, sp lease.Spent, at int, ok bool) {
 		return
 	}
 	ev := trace.Event{Kind: trace.KindSpent, Session: uint64(ss.ID), Lease: uint64(sp.Lease),
-		Window: int64(sp.Window), Tick: int64(sp.Tick), Amount: int64(sp.Amount), OK: ok}
+		Window: int64(sp.Window), Tick: int64(sp.Tick), Early: int64(sp.Early),
+		Amount: int64(sp.Amount), OK: ok}
+	if ok && ss.Leases[at].timed() {
+		ev.Until = int64(s.spentUntil(ss.Leases[at], sp.Early))
+	}
 	if at >= 0 {
 		ev.Limit, ev.Key = ss.Leases[at].Limit, ss.Key
 		if l := s.limits[ev.Limit]; l != nil {
@@ -269,12 +274,15 @@ func (s *State) emitSpent(ss *session, sp lease.Spent, at int, ok bool) {
 }
 
 // emitSettle reports that a session spends no lease of a limit any more, and what a reservation
-// used of it.
-func (s *State) emitSettle(ss *session, l *limit, closed bool, used budget.Credits) {
+// used of it. Until is the instant that timed charges have moved to, or 0.
+func (s *State) emitSettle(
+	ss *session, l *limit, closed bool, used budget.Credits, until budget.Instant,
+) {
 	if s.sink == nil {
 		return
 	}
-	ev := trace.Event{Kind: trace.KindSettle, Session: uint64(ss.ID), Limit: l.serial, OK: closed}
+	ev := trace.Event{Kind: trace.KindSettle, Session: uint64(ss.ID), Limit: l.serial, OK: closed,
+		Until: int64(until)}
 	if s.version.has(featureUsageEvents) {
 		ev.N = int64(used)
 	}

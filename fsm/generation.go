@@ -29,7 +29,7 @@ func (s *State) retireGeneration(gone []*limit) {
 		from := never
 		for _, m := range gone {
 			if m.covers(l, s.t) {
-				from = min(from, m.horizon(l))
+				from = min(from, m.horizon(l, s.t))
 			}
 			if m.Metric == l.Metric { // a covered limit is incomplete without the others
 				l.gone.keep = max(l.gone.keep, m.gone.keep)
@@ -38,7 +38,7 @@ func (s *State) retireGeneration(gone []*limit) {
 		switch {
 		case from <= l.created:
 			l.gone.spare = true
-		case from < l.gone.until:
+		case from < l.gone.end():
 			l.gone.coveredFrom = from
 		}
 	}
@@ -56,14 +56,18 @@ func (l *limit) extendPredecessors(t budget.Instant) {
 // Slots neither cover nor are covered: they forget what was released, and outlast other leases.
 func (l *limit) covers(m *limit, t budget.Instant) bool {
 	return l.Metric == m.Metric && !l.Concurrent() && !m.Concurrent() &&
-		cmp.Or(cmp.Compare(l.Until(t), m.Until(t)), cmp.Compare(l.serial, m.serial)) < 0
+		cmp.Or(cmp.Compare(l.leasesEnd(t), m.leasesEnd(t)), cmp.Compare(l.serial, m.serial)) < 0
 }
 
-// horizon returns the instant from which l has a charge for all that is spent on the leases of m.
-func (l *limit) horizon(m *limit) budget.Instant {
+// horizon returns the instant from which l has a charge for all that is spent on the leases of m,
+// if both retire at t.
+func (l *limit) horizon(m *limit, t budget.Instant) budget.Instant {
 	from := l.start()
 	if l.Align == "" && !l.Refills() {
 		from = l.End(l.window - budget.Window(l.Past()) - 1)
+	}
+	if l.timedUntil > from { // timed charges are dropped as soon as they stop counting
+		from = max(from, t.Add(-l.CountsAfterExpiry()))
 	}
 	switch {
 	case l.serial < m.serial:
@@ -71,11 +75,11 @@ func (l *limit) horizon(m *limit) budget.Instant {
 	case m.Align != "": // l is newer: holders of m's earlier leases did not know it
 		return max(from, l.created.Add(budget.MaxAlignedLease))
 	}
-	return max(from, m.Until(l.created))
+	return max(from, m.leasesEnd(l.created))
 }
 
 // lastCharge returns the instant at which the last charge of the retired limit ends.
-func (r *retirement) lastCharge() budget.Instant { return cmp.Or(r.coveredFrom, r.until) }
+func (r *retirement) lastCharge() budget.Instant { return cmp.Or(r.coveredFrom, r.end()) }
 
 // generations yields the predecessors of l by generation. One that retired before version 7 is a
 // generation by itself.

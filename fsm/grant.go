@@ -38,8 +38,7 @@ func (s *State) newAccounts(at *scope, asks []lease.Ask) (n int) {
 		if a.Limit >= len(at.states) { // under another revision
 			continue
 		}
-		l, key := at.limit(a.Limit)
-		if found, _ := l.find(key); found == nil {
+		if l, key := at.limit(a.Limit); l.addsAccount(key) {
 			n++
 		}
 	}
@@ -115,7 +114,7 @@ func (s *State) unmet(ss *session, at *scope, asks []lease.Ask) (refused, spared
 	for _, a := range asks {
 		l, _ := at.limit(a.Limit)
 		a, kept := s.keptLease(ss, l, a)
-		switch left := s.grantable(at, a.Limit); {
+		switch left := s.grantable(at, a); {
 		case left < a.Need:
 			refused = later(refused, a, left)
 		case left == 0 && kept == nil:
@@ -144,14 +143,37 @@ func (s *State) retryAfter(at *scope, a lease.Ask) time.Duration {
 	if until := l.blockedUntil(key); until > 0 {
 		return min(until.Sub(s.t), budget.MaxWait)
 	}
-	if l.sharing == nil || l.left(l.accounts.get(key), key, s.t) < max(1, a.Need) {
-		wait := l.opensAt(l.accounts.get(key), key, a.Need, s.t).Sub(s.t)
-		if l.Concurrent() && !l.empty() {
-			return min(wait, l.Per/slotRetries)
-		}
-		return wait
+	account, need := l.accounts.get(key), l.needOf(key, a)
+	if l.sharing == nil || l.left(account, key, s.t) < max(1, need) {
+		return l.retryAt(account, key, a, s.t).Sub(s.t)
 	}
-	return at.divisions[a.Limit].Opens(s.t, a.Need).Sub(s.t)
+	return at.divisions[a.Limit].Opens(s.t, need).Sub(s.t)
+}
+
+// needOf returns how much must be left for an ask, with what is reserved for earlier waiters.
+func (l *limit) needOf(key string, a lease.Ask) budget.Credits {
+	if a.Reserved == 0 {
+		return a.Need
+	}
+	return min(l.forKey(key).Bound(), max(1, a.Need)+a.Reserved)
+}
+
+// retryAt returns when to repeat an ask that key's account, which was advanced to t, has too little
+// for. For an ask without TTL, a bucket looks no further than to the end of its window.
+func (l *limit) retryAt(
+	a *budget.Account, key string, ask lease.Ask, t budget.Instant,
+) budget.Instant {
+	var at budget.Instant
+	if need := l.needOf(key, ask); ask.TTL > 0 {
+		at = l.coversAt(a, key, need, t)
+	} else {
+		at = l.opensAt(a, key, need, t)
+	}
+	// An account that is unused, but reserved for waiters, is ready when they have been served.
+	if soon := t.Add(l.Span() / slotRetries); at <= t || l.Concurrent() && !l.empty() && soon < at {
+		return soon
+	}
+	return at
 }
 
 // grant charges every ask of which anything is left. Unmet has found that this is enough.
@@ -169,25 +191,47 @@ func (s *State) grant(ss *session, at *scope, r *lease.Request) []lease.Grant {
 		if amount == 0 && kept == nil {
 			continue
 		}
-		if amount > 0 && !account.Charge(l.forKey(key), l.chargedBefore(account, key, s.t), amount) {
-			panic(broken("NoOverGrant", s.index, s.term, fmt.Sprintf(
-				"limit %d cannot be charged %d: %+v", l.serial, amount, *account)))
-		}
+		expires := l.expiry(a, s.t)
+		s.charge(l, key, account, amount, expires)
 		ss.addGranted(l, account, amount)
-		if amount > 0 && s.version.has(featureRetiredLimits) {
+		if amount > 0 && expires == 0 && s.version.has(featureRetiredLimits) {
 			ss.recordCharge(l, amount)
 		}
 		from := s.replaceLease(ss, l, key, a, kept)
 		s.last.Lease++
 		g := lease.Grant{Lease: s.last.Lease, Limit: a.Limit, Window: l.window,
 			Amount: amount + from.Amount, TTL: l.Until(s.t).Sub(s.t)}
-		grants = append(grants, g)
 		h := heldLease{Lease: s.last.Lease, Limit: l.serial, Window: l.window, Amount: g.Amount}
 		if l.Concurrent() {
 			h.Until = l.Until(s.t)
+		} else if expires > 0 {
+			g.TTL, g.Timed = expires.Sub(s.t), true
+			h.Granted, h.Expires = s.t, expires
+			l.noteTimed(h)
 		}
+		grants = append(grants, g)
 		s.addLease(ss, h)
 		s.emitGrant(ss, r.Seq, l, key, g, from)
 	}
 	return grants
+}
+
+// charge charges n credits, which are left, to key's account: until expires, or if that is 0, to
+// the current window.
+func (s *State) charge(
+	l *limit, key string, a *budget.Account, n budget.Credits, expires budget.Instant,
+) {
+	if n == 0 {
+		return
+	}
+	var ok bool
+	if in, before := l.forKey(key), l.chargedBefore(a, key, s.t); expires > 0 {
+		ok = a.ChargeUntil(in, before, n, expires)
+	} else {
+		ok = a.Charge(in, before, n)
+	}
+	if !ok {
+		panic(broken("NoOverGrant", s.index, s.term, fmt.Sprintf(
+			"limit %d cannot be charged %d: %+v", l.serial, n, *a)))
+	}
 }

@@ -72,7 +72,8 @@ type replicas struct {
 }
 
 func newReplicas() *replicas {
-	r := &replicas{ledger: ledger{}, term: 1}
+	r := &replicas{term: 1,
+		ledger: ledger{map[uint64]map[string]budget.Credits{}, map[uint64]bool{}}}
 	r.a = New(func(e trace.Event) { r.events = append(r.events, e) })
 	r.b = New(nil)
 	return r
@@ -179,8 +180,12 @@ func encoded(t fataler, v any) []byte {
 }
 
 // ledger keeps the accounts of current windows from events alone: what was granted less what was
-// returned. Unlike the sessions, it never forgets a lease.
-type ledger map[uint64]map[string]budget.Credits // limit -> key
+// returned. Unlike the sessions, it never forgets a lease. It leaves out timed leases, which belong
+// to no window: see TestTimedLeasesAgainstLedger.
+type ledger struct {
+	used  map[uint64]map[string]budget.Credits // limit -> key
+	timed map[uint64]bool                      // by lease
+}
 
 func (g ledger) record(t fataler, s *State, events []trace.Event) {
 	t.Helper()
@@ -188,19 +193,21 @@ func (g ledger) record(t fataler, s *State, events []trace.Event) {
 		switch e.Kind {
 		case trace.KindLimit:
 			if e.Amount == 0 && e.Key == "" {
-				delete(g, e.Limit)
-			} else if g[e.Limit] == nil {
-				g[e.Limit] = map[string]budget.Credits{}
+				delete(g.used, e.Limit)
+			} else if g.used[e.Limit] == nil {
+				g.used[e.Limit] = map[string]budget.Credits{}
 			}
 		case trace.KindRoll:
-			g[e.Limit] = map[string]budget.Credits{}
+			g.used[e.Limit] = map[string]budget.Credits{}
 		case trace.KindGrant:
-			g[e.Limit][e.Key] += budget.Credits(e.Amount)
+			if g.timed[e.Lease] = e.Timed; !e.Timed {
+				g.used[e.Limit][e.Key] += budget.Credits(e.Amount)
+			}
 		case trace.KindReturn:
 			l := s.limits[e.Limit]
 			late := l != nil && l.TrailingWindows() > 0 && l.window > budget.Window(e.Window)
-			if e.OK && g[e.Limit] != nil && !late { // not of a limit that retired
-				g[e.Limit][e.Key] -= budget.Credits(e.Amount)
+			if e.OK && g.used[e.Limit] != nil && !late && !g.timed[e.Lease] { // nor of a retired limit
+				g.used[e.Limit][e.Key] -= budget.Credits(e.Amount)
 			}
 		}
 	}
@@ -208,10 +215,10 @@ func (g ledger) record(t fataler, s *State, events []trace.Event) {
 
 func (g ledger) compare(t fataler, s *State) {
 	t.Helper()
-	if len(g) != s.Counts().Limits {
-		t.Fatalf("events tell of %d limits, there are %d", len(g), s.Counts().Limits)
+	if len(g.used) != s.Counts().Limits {
+		t.Fatalf("events tell of %d limits, there are %d", len(g.used), s.Counts().Limits)
 	}
-	for serial, keys := range g {
+	for serial, keys := range g.used {
 		if s.limits[serial].Lasts() { // time frees its credits, and no event tells
 			continue
 		}

@@ -79,10 +79,10 @@ func (s *State) Holder(id lease.SessionID, now budget.Instant) (h Holder, ok boo
 // holdings returns what a session's leases come to that are good at now.
 func (s *State) holdings(ss *session, now budget.Instant) (all []Holding) {
 	for _, h := range ss.Leases {
-		if !s.spendable(h) {
+		if !s.spendable(h) || h.Amount == 0 {
 			continue
 		}
-		l, until := s.limits[h.Limit], h.Until
+		l, until := s.limits[h.Limit], max(h.Until, h.Expires)
 		if until == 0 {
 			until = l.expectedEnd()
 		}

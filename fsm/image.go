@@ -29,6 +29,7 @@ type Image struct {
 type budgetImage struct {
 	budget   budget.Budget // in force, with its overrides
 	revision uint64
+	changes  *keyChanges // immutable
 	states   []limitImage
 }
 
@@ -124,7 +125,7 @@ func (t tombstoneItem) compare(u tombstoneItem) int {
 }
 
 func (b *budgetImage) write(out *itemWriter) error {
-	item := budgetItem{Budget: b.budget, Revision: b.revision,
+	item := budgetItem{Budget: b.budget, Revision: b.revision, Changes: b.changes,
 		States: make([]limitItem, len(b.states))}
 	item.Budget.Limits = make([]budget.Limit, len(b.states))
 	for i, l := range b.states {
@@ -209,7 +210,22 @@ func appendAccount(b []byte, r *row, maker uint64) ([]byte, error) {
 	b = appendPair(b, start, 4, uint64(r.PrevAskers))
 	b = appendIntPair(b, start, 5, int64(r.Tokens))
 	b = appendPair(b, start, 6, r.Parts)
-	return appendIntPair(b, start, 7, int64(r.At)), nil
+	b = appendIntPair(b, start, 7, int64(r.At))
+	if len(r.Timed.List) > 0 {
+		b[start]++
+		b = appendCharges(append(b, 13), r.Timed)
+	}
+	return b, nil
+}
+
+func appendCharges(b []byte, c budget.Charges) []byte {
+	b = appendInt(append(b, mapItem+2, 1), int64(c.Sum))
+	b = appendHead(append(b, 2), arrayItem, uint64(len(c.List)))
+	for _, o := range c.List {
+		b = appendInt(append(b, mapItem+2, 1), int64(o.Until))
+		b = appendInt(append(b, 2), int64(o.N))
+	}
+	return b
 }
 
 func appendSession(b []byte, ss *session) ([]byte, error) {
@@ -267,5 +283,8 @@ func appendHeldLease(b []byte, h *heldLease) []byte {
 	b = appendHead(append(b, 2), unsignedItem, h.Limit)
 	b = appendInt(append(b, 3), int64(h.Window))
 	b = appendInt(append(b, 4), int64(h.Amount))
-	return appendIntPair(b, start, 5, int64(h.Until))
+	b = appendIntPair(b, start, 5, int64(h.Until))
+	b = appendIntPair(b, start, 6, int64(h.Expires))
+	b = appendIntPair(b, start, 7, int64(h.Granted))
+	return appendIntPair(b, start, 8, int64(h.Rest))
 }

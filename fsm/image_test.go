@@ -219,6 +219,9 @@ func (b *bustle) step() {
 			continue
 		}
 		ask := lease.Ask{Want: budget.Credits(1 + b.r.IntN(9))}
+		if b.s.version.has(featureTimedLeases) {
+			ask.TTL = time.Duration(b.r.IntN(4)) * 10 * time.Second
+		}
 		request := &lease.Request{Session: id, Seq: ss.Seq + 1,
 			Revision: b.s.budgets["b"].revision, Asks: []lease.Ask{ask}}
 		if g, has := b.last[id]; has && b.r.IntN(2) == 0 {
@@ -264,7 +267,10 @@ func TestAppendItems(t *testing.T) {
 		for range r.IntN(40) * r.IntN(2) {
 			ss.Asked = append(ss.Asked, askedLimit{Limit: u(), Window: budget.Window(n())})
 			ss.Leases = append(ss.Leases, heldLease{lease.ID(u()), u(), budget.Window(n()),
-				budget.Credits(n()), budget.Instant(n())})
+				budget.Credits(n()), budget.Instant(n()), budget.Instant(n()), budget.Instant(n()),
+				budget.Credits(n())})
+			a.Timed = budget.Charges{Sum: budget.Credits(n()),
+				List: append(a.Timed.List, budget.Out{Until: budget.Instant(n()), N: budget.Credits(n())})}
 		}
 		maker := uint64(0)
 		switch r.IntN(8) {

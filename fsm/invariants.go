@@ -26,8 +26,10 @@ var Invariants = []Invariant{
 	{"FencingMonotonic", fencingMonotonic},
 	{"SessionsBounded", sessionsBounded},
 	{"Overrides", overridesInOrder},
+	{"TimedCharges", timedChargesOK},
 	{"NoOverGrant", noOverGrant},
 	{"Books", books},
+	{"TimedBooks", timedBooks},
 	{"Audited", audited},
 	{"TenantsWhole", tenantsWhole},
 	{"StartsEmpty", startsEmpty},
@@ -42,6 +44,8 @@ var Invariants = []Invariant{
 	{"DebtsExpire", debtsExpire},
 	{"Access", accessOK},
 	{"Makers", makersOK},
+	{"ChildSessions", childSessionsOK},
+	{"KeyChanges", keyChangesOK},
 	{"ChildSessions", childSessionsOK},
 	{"KeyChanges", keyChangesOK},
 }
@@ -71,7 +75,8 @@ func typeOK(s *State) error {
 				l.heapIndex >= len(*s.heapOf(l)) || (*s.heapOf(l))[l.heapIndex] != l {
 				return fmt.Errorf("limit %d of budget %q is filed wrongly: %+v", i, name, *l)
 			}
-			if len(l.past) > maxPast || l.remembered() > maxPast || len(l.paces) > maxPaces {
+			if len(l.past) > maxPast+budget.MaxTimedWindows || l.remembered() > maxPast ||
+				len(l.paces) > maxPaces {
 				return fmt.Errorf("limit %d remembers %d windows and was %v", l.serial, len(l.past), l.paces)
 			}
 			for _, gen := range l.tables() {
@@ -196,7 +201,7 @@ func sessionsBounded(s *State) error {
 }
 
 func (s *State) holdsOnlyReturnable(ss *session) bool {
-	return !slices.ContainsFunc(ss.Leases, func(h heldLease) bool { return !s.returnable(h) })
+	return !slices.ContainsFunc(ss.Leases, s.obsolete)
 }
 
 // decisionsRemembered: the answer for a retry is complete, and of a code that is remembered.

@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"fmt"
+	"math"
 
 	"github.com/leased-io/leased/core/budget"
 )
@@ -35,7 +36,7 @@ func noOverGrant(s *State) error {
 					now = l.present(key, s.t)
 				}
 				if a.Used < 0 || sum > peak || a.Peak > budget.MaxAmount || a.Tokens < 0 ||
-					!l.Refills() && a.Tokens > 0 || now.Tokens > 0 && now.Tokens+now.Used > burst {
+					!l.Refills() && a.Tokens > 0 || now.Tokens > 0 && now.Tokens+now.Charged() > burst {
 					return fmt.Errorf("limit %d key %q %d windows ago: %+v, %d in all of %d",
 						l.serial, key, i, *a, sum, peak)
 				}
@@ -64,6 +65,9 @@ func books(s *State) error {
 	slots := map[leasedUntil]budget.Credits{}
 	for ss := range s.holders() {
 		for _, h := range ss.Leases {
+			if h.timed() {
+				continue // see timedBooks
+			}
 			if h.Amount < 1 || h.Amount > budget.MaxAmount {
 				return fmt.Errorf("session %d holds %+v", ss.ID, h)
 			}
@@ -153,7 +157,11 @@ func tenantsWhole(s *State) error {
 					if a.Tenants == nil {
 						continue
 					}
-					if err := a.Tenants.Check(a.Used); err != nil {
+					granted := a.Used
+					if l.timedUntil > 0 { // their timed leases may have expired, or moved on
+						granted = math.MaxInt64
+					}
+					if err := a.Tenants.Check(granted); err != nil {
 						return fmt.Errorf("limit %d key %q: %w", l.serial, key, err)
 					}
 				}
@@ -173,7 +181,7 @@ func startsEmpty(s *State) error {
 			return fmt.Errorf("limit %d is empty until %d at T %d", l.serial, l.emptyUntil, s.t)
 		}
 		for key, a := range l.accounts.all() {
-			if a.Used != 0 {
+			if a.Charged() != 0 {
 				return fmt.Errorf("limit %d key %q is used, and empty: %+v", l.serial, key, *a)
 			}
 		}

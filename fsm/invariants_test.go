@@ -70,6 +70,8 @@ func TestInvariantsCanBreak(t *testing.T) {
 		}},
 		{"NoOverGrant", func(s *State) { account(s).Used = account(s).Peak + 1 }},
 		{"NoOverGrant", func(s *State) { account(s).Used = -1 }},
+		{"TimedCharges", func(s *State) { account(s).Timed.Sum++ }}, // more in timed_test.go
+		{"TimedBooks", func(s *State) { s.sessions[2].Leases[0].Rest++ }},
 		{"NoOverGrant", func(s *State) { account(s).Peak = budget.MaxAmount + 1 }},
 		{"Books", func(s *State) { account(s).Used-- }},
 		{"Books", func(s *State) { account(s).Used++ }},
@@ -140,7 +142,7 @@ func TestInvariantsCanBreak(t *testing.T) {
 		{"Retired", func(s *State) { retiredIn(s).until = s.t }},
 		{"Retired", func(s *State) { retiredIn(s).after = 0 }},
 		{"Retired", func(s *State) { retiredIn(s).limit.gone = &retirement{} }},
-		{"Retired", func(s *State) { retiredIn(s).account("").Settle(9, 9, 9) }},
+		{"Retired", func(s *State) { retiredIn(s).limit.newest("").Settle(9, 9, 9) }},
 		{"Retired", func(s *State) { retiredIn(s).all = &budget.Account{Used: 9} }},
 		{"TakenOver", func(s *State) { s.origin = &origin{} }}, // more in takeover_test.go
 		{"VersionKnown", func(s *State) { s.version = 0 }},     // more in version_test.go

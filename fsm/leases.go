@@ -15,8 +15,14 @@ type heldLease struct {
 	Limit  uint64         `cbor:"2,keyasint"` // the serial number
 	Window budget.Window  `cbor:"3,keyasint"`
 	Amount budget.Credits `cbor:"4,keyasint"`
-	// Until is when a lease of slots ends. It is 0 for other leases, which end with their window.
+	// Until is when a lease of slots ends. It is 0 for other leases.
 	Until budget.Instant `cbor:"5,keyasint,omitempty"`
+	// Expires is when a timed lease ends, and Granted when it began. They are 0 for other leases. A
+	// lease with neither Until nor Expires ends with its window.
+	Expires budget.Instant `cbor:"6,keyasint,omitempty"`
+	Granted budget.Instant `cbor:"7,keyasint,omitempty"`
+	// Rest is the part of a timed lease that a return left out. Amount may be 0 then.
+	Rest budget.Credits `cbor:"8,keyasint,omitempty"`
 }
 
 // returnCredits takes a session's returns, and closes the session if it says so (TLA+: Commit,
@@ -29,10 +35,7 @@ func (s *State) returnCredits(c *Return) Result {
 	ss = s.touch(ss)
 	taken := s.takeReturns(nil, ss, c.Returns)
 	if c.Close {
-		if s.version.has(featureRetiredLimits) {
-			s.settleAll(ss)
-		}
-		s.endSession(ss, true)
+		s.closeSession(ss)
 	}
 	return Result{Code: CodeDone, Taken: taken}
 }
@@ -52,7 +55,6 @@ func (s *State) takeReturns(
 		if !ok {
 			continue
 		}
-		s.splitKept(ss, at, r)
 		h := ss.Leases[at]
 		l := s.limits[h.Limit]
 		key := s.keyOf(ss, l)
@@ -60,13 +62,35 @@ func (s *State) takeReturns(
 			panic(broken("Books", s.index, s.term, fmt.Sprintf(
 				"lease %d of %d is not charged to limit %d", h.Lease, h.Amount, h.Limit)))
 		}
-		ss.Leases = slices.Delete(ss.Leases, at, at+1)
-		h.Amount -= r.Amount
-		l.writeOff(h)
+		if h.timed() {
+			s.keepTimed(ss, at, r)
+		} else {
+			ss.Leases[at].Amount = s.keptOf(h, r)
+			h.Amount -= r.Amount + ss.Leases[at].Amount
+			l.writeOff(h)
+			s.dropEmpty(ss, at)
+		}
 		s.freed = s.appendFreed(s.freed, l, key)
 		taken[i] = r.Amount
 	}
 	return taken
+}
+
+// dropEmpty removes the lease at an index if nothing of it is left to return or to settle.
+func (s *State) dropEmpty(ss *session, at int) {
+	if h := ss.Leases[at]; h.Amount == 0 && (h.Rest == 0 || h.Expires <= s.t) {
+		ss.Leases = slices.Delete(ss.Leases, at, at+1)
+	}
+}
+
+// keptOf returns how much of a lease a return keeps for later ones. A lease whose credits are
+// reserved by calls in progress is returned in parts, as they end. So each credit is returned once
+// (R8), and a duplicate return finds too little left.
+func (s *State) keptOf(h heldLease, r lease.Return) budget.Credits {
+	if !s.version.has(featurePartialReturns) || h.Until > 0 {
+		return 0
+	}
+	return r.Keep
 }
 
 // mayReturn reports whether a return of a lease is taken (R8): 1 credit up to all of them, while
@@ -80,6 +104,9 @@ func (s *State) mayReturn(h heldLease, r lease.Return) bool {
 // not ended.
 func (s *State) returnable(h heldLease) bool {
 	l := s.limits[h.Limit]
+	if h.timed() {
+		return l != nil && s.t < l.returnsEnd(h)
+	}
 	if l != nil && l.gone != nil && l.gone.until <= s.t {
 		return false
 	}
@@ -109,17 +136,30 @@ func (s *State) pruneLeases(ss *session) {
 	if ss.pruned == s.endings {
 		return
 	}
-	ss.Leases = slices.DeleteFunc(ss.Leases, func(h heldLease) bool { return !s.returnable(h) })
+	ss.Leases = slices.DeleteFunc(ss.Leases, s.obsolete)
 	ss.pruned = s.endings
 	if slices.ContainsFunc(ss.Leases, func(h heldLease) bool { return h.Until > 0 }) {
 		ss.pruned = 0
 	}
 }
 
+// obsolete reports whether pruneLeases forgets a lease. A timed lease stays until the window ends
+// in which it became unreturnable, so that a request need not scan the session's leases.
+func (s *State) obsolete(h heldLease) bool {
+	if l := s.limits[h.Limit]; l != nil && h.timed() {
+		return l.returnsEnd(h) <= l.start()
+	}
+	return !s.returnable(h)
+}
+
 // writeOff counts what a lease still holds of the current window as spent, since nobody can return
 // it any more. Slots need no such account: they are in use until their lease ends.
 func (l *limit) writeOff(h heldLease) {
-	if l != nil && l.window == h.Window && h.Until == 0 {
+	switch {
+	case l == nil:
+	case h.timed():
+		l.tally.timedOut.Remove(h.Expires, h.Amount)
+	case l.window == h.Window && h.Until == 0:
 		l.writtenOff += h.Amount
 	}
 }

@@ -34,8 +34,10 @@ type limit struct {
 	// session ended, has too many other leases, or returned the rest of the lease. They count as
 	// spent.
 	writtenOff budget.Credits
+	// timedUntil is the latest expiry of any timed lease that the limit has granted, or 0.
+	timedUntil budget.Instant
 	// accounts are those of window, and past[i] those of the window i+1 before it. Past windows are
-	// kept while they matter: see remembered. An account that outlives its window (Lasts) is in one
+	// kept while they matter: see rememberedAt. An account that outlives its window (Lasts) is in one
 	// table only, that of the window in which it was last asked. Otherwise a key has an account in
 	// each window in which somebody asked for it.
 	accounts *table
@@ -174,10 +176,10 @@ func (l *limit) empty() bool { return l.emptyUntil > 0 && l.start() < l.emptyUnt
 
 // countsUntil returns when nothing counts any more that the limit has granted.
 func (l *limit) countsUntil() budget.Instant {
-	return l.end().Add(slowest(l.Limit, l.paces).Memory())
+	return max(l.end(), l.timedUntil).Add(slowest(l.Limit, l.paces).Memory())
 }
 
-// remembered returns how many windows before the current one the limit remembers.
+// remembered returns for how many windows the limit remembers the window in which a lease ends.
 func (l *limit) remembered() int {
 	if past := slowest(l.Limit, l.paces).Past(); past >= 0 {
 		return past
@@ -201,7 +203,7 @@ func (l *limit) roll(t budget.Instant) (over []*table) {
 	l.endWindow()
 	w := l.WindowAt(t)
 	// The last window with accounts is w-l.window windows back from now on. Those between had none.
-	keep := l.remembered()
+	keep := l.rememberedAt(w)
 	between := min(int64(w-l.window-1), int64(keep))
 	l.past = append(make([]*table, between), l.tables()...)
 	if len(l.past) > keep {
@@ -212,6 +214,7 @@ func (l *limit) roll(t budget.Instant) (over []*table) {
 		l.past = l.past[:len(l.past)-1]
 	}
 	l.accounts, l.writtenOff, l.window = nil, 0, w
+	l.tally.expired += l.tally.timedOut.Expire(l.End(w - 1))
 	l.endForgetting()
 	if !l.empty() {
 		l.emptyUntil = 0

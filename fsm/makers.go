@@ -70,7 +70,7 @@ func (s *State) noteMakers(ss *session, at *scope, asks []lease.Ask) {
 		if !s.samples(key) {
 			continue
 		}
-		if found, _ := l.find(key); found == nil {
+		if l.addsAccount(key) {
 			l.current().setMaker(key, ss.Client)
 			s.made[ss.Client]++
 		}

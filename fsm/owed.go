@@ -83,7 +83,7 @@ func (s *State) repay(l *limit, key string) {
 		s.endDebt(l, key, false)
 		return
 	}
-	if found, _ := l.find(key); found == nil {
+	if l.addsAccount(key) {
 		if s.accounts >= s.maxAccounts() {
 			return
 		}
@@ -93,10 +93,7 @@ func (s *State) repay(l *limit, key string) {
 	o.N = min(o.N, l.forKey(key).Bound())
 	n := min(o.N, l.left(account, key, s.t))
 	if n > 0 {
-		if !account.Charge(l.forKey(key), l.chargedBefore(account, key, s.t), n) {
-			panic(broken("NoOverGrant", s.index, s.term, fmt.Sprintf(
-				"limit %d cannot be charged %d: %+v", l.serial, n, *account)))
-		}
+		s.charge(l, key, account, n, 0)
 		l.writtenOff += n
 		s.last.Lease++
 		o.N, o.Seq = o.N-n, o.Seq+1

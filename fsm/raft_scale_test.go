@@ -46,8 +46,10 @@ func tenants(tb testing.TB, n int, limit budget.Limit) *State {
 // visit charges one credit to key, by a session that it opens and closes.
 func (s *State) visit(tb testing.TB, key string) {
 	session := s.last.Session + 1
+	c := ask(session, 1, 1, 1)
+	c.Acquire.Asks[0].TTL = time.Second
 	got := s.applyAt(s.t, Command{OpenSession: &OpenSession{Budget: "b", Key: key, Client: 1}},
-		ask(session, 1, 1, 1), Command{Return: &Return{Session: session, Close: true}})
+		c, Command{Return: &Return{Session: session, Close: true}})
 	if got[1].Code != CodeDone || got[2].Code != CodeDone {
 		tb.Fatalf("key %s: got %+v", key, got)
 	}

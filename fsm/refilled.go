@@ -21,7 +21,7 @@ func (s *State) refilledIn(at *scope, asks []lease.Ask) time.Duration {
 		if l.empty() || len(l.replaced) > 0 { // what was granted before it counts as well
 			return 0
 		}
-		refilled = max(refilled, l.refilledAt(*l.accounts.get(key), key, a.Need))
+		refilled = max(refilled, l.refilledAt(*l.accounts.get(key), key, l.needOf(key, a)))
 	}
 	return min(refilled.Sub(s.t), budget.MaxWait)
 }

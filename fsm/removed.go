@@ -41,7 +41,7 @@ func (s *State) Removed() []Removed {
 		note(name, until)
 	}
 	for _, r := range s.retired {
-		note(tombstone{r.limit.budget, r.limit.Metric}, r.until)
+		note(tombstone{r.limit.budget, r.limit.Metric}, r.end())
 	}
 	if s.origin != nil {
 		for _, r := range s.origin.Removed {
@@ -53,6 +53,10 @@ func (s *State) Removed() []Removed {
 		own := max(s.t.Add(l.LongestLease()+l.Memory()), s.origin.countsUntil(l.budget, l.Limit))
 		if l.empty() && l.emptyUntil > own {
 			note(tombstone{l.budget, l.Metric}, l.emptyUntil)
+		}
+		// A bucket that was made faster may have timed leases that are longer than its new ones.
+		if l.timedUntil > s.t.Add(l.asPut().LongestTimedLease()) {
+			note(tombstone{l.budget, l.Metric}, l.timedUntil)
 		}
 	}
 	all := make([]Removed, 0, len(out))

@@ -76,10 +76,13 @@ func (s *State) refundTentatively(r *reservation, undo *undoLog) {
 		}
 		l := s.limits[h.Limit]
 		key := s.keyOf(ss, l)
-		if l.gone == nil {
+		switch {
+		case l.gone == nil && h.timed():
+			undo.save(func() *budget.Account { return l.timedAccount(key, s.t) })
+		case l.gone == nil:
 			undo.save(func() *budget.Account { return l.accountIn(h.Window, key) })
-		} else {
-			undo.save(func() *budget.Account { return l.gone.account(key) })
+		default:
+			undo.save(func() *budget.Account { return l.newest(key) })
 			undo.save(func() *budget.Account { return l.gone.all })
 			for _, to := range s.advanceSuccessors(l, key) {
 				undo.save(func() *budget.Account { return to.limit.accounts.writable(key) })
@@ -102,7 +105,7 @@ type savedAccount struct {
 func (u *undoLog) save(writable func() *budget.Account) {
 	if a := writable(); a != nil {
 		was := *a
-		was.Out, was.Tenants = slices.Clone(a.Out), a.Tenants.Clone()
+		was.Out, was.Timed, was.Tenants = slices.Clone(a.Out), a.Timed.Clone(), a.Tenants.Clone()
 		*u = append(*u, savedAccount{writable, was})
 	}
 }

@@ -100,7 +100,11 @@ func (r *reservation) session() *session {
 		ss.Key, ss.Labels = key, nil
 	}
 	for _, h := range r.Leases {
-		ss.Asked = append(ss.Asked, askedLimit{Limit: h.Limit, Window: h.Window, Charged: h.Amount})
+		m := askedLimit{Limit: h.Limit, Window: h.Window}
+		if !h.timed() {
+			m.Charged = h.Amount
+		}
+		ss.Asked = append(ss.Asked, m)
 	}
 	return ss
 }

@@ -35,6 +35,9 @@ type Reserve struct {
 	// there for this one before anybody else can get them. It may be closed, or unknown. Version 6 of
 	// the rules knows it. From version 7 on, it stays open unless the result is CodeDone.
 	Instead *ReservationID `cbor:"6,keyasint,omitempty"`
+	// TTL is how long the caller needs to begin what it reserves for: 0..budget.MaxPer. If it is
+	// positive, sliding windows and buckets grant timed leases: see leaseTTL. Version 7 knows it.
+	TTL time.Duration `cbor:"7,keyasint,omitempty"`
 }
 
 // Settle says what was used of a reservation. Only the first one counts, and others are told of it.
@@ -73,6 +76,8 @@ func (c Reserve) problem() string {
 		return "cost: names no metric, must name at least 1"
 	case c.Instead != nil && *c.Instead == c.ID:
 		return "instead: is the reservation itself, must be another one"
+	case c.TTL < 0 || c.TTL > budget.MaxPer:
+		return fmt.Sprintf("ttl: is %s, must be in 0s..%s", c.TTL, budget.FormatPer(budget.MaxPer))
 	}
 	if p := c.Whom.problem(); p != "" {
 		return p
@@ -151,6 +156,9 @@ func (s *State) reserve(c *Reserve) Result {
 		return Result{Code: CodeInvalid, Detail: p}
 	}
 	asks, draws := at.asks(c.Cost)
+	for i := range asks {
+		asks[i].TTL = c.leaseTTL(at.limits[asks[i].Limit])
+	}
 	if refused, is := s.refuseDebtors(&at, asks); is {
 		return refused
 	}
@@ -233,6 +241,15 @@ func (at *scope) costProblem(c *Reserve) string {
 		}
 	}
 	return ""
+}
+
+// leaseTTL returns the duration of the lease that a reservation asks of a limit. A bucket takes
+// refunds only while the lease lasts, so it is asked for the whole lifetime.
+func (c *Reserve) leaseTTL(l budget.Limit) time.Duration {
+	if c.TTL > 0 && l.Refills() {
+		return max(c.TTL, c.Lifetime)
+	}
+	return c.TTL
 }
 
 // asks returns what a cost needs of each limit, and by which weights. The weights are nil if they

@@ -21,7 +21,7 @@ func scanReserve(t *testing.T, words []string) Command {
 	var cost []Cost
 	seq := uint64(0)
 	var instead *ReservationID
-	lifetime, cancel := time.Minute, false
+	lifetime, ttl, cancel := time.Minute, time.Duration(0), false
 	rest := words[2:]
 	if words[0] == "reserve" {
 		rest = rest[1:]
@@ -30,6 +30,8 @@ func scanReserve(t *testing.T, words []string) Command {
 		switch name, n, _ := strings.Cut(w, "="); name {
 		case "for":
 			lifetime = scan(t, n, budget.ParsePer)
+		case "ttl":
+			ttl = scan(t, n, budget.ParsePer)
 		case "seq":
 			seq = uint64(scan(t, n, strconv.Atoi))
 		case "instead":
@@ -53,7 +55,7 @@ func scanReserve(t *testing.T, words []string) Command {
 		whom.Key = ""
 	}
 	return Command{Reserve: &Reserve{ID: id, Whom: whom, Cost: cost, Lifetime: lifetime,
-		Seq: seq, Instead: instead}}
+		Seq: seq, Instead: instead, TTL: ttl}}
 }
 
 func showReservation(r ReservationStatus) string {

@@ -98,6 +98,9 @@ func (s *State) readItems(in *itemReader) error {
 		}
 		s.reservations.add(r)
 	}
+	for l, out := range s.timedOut() { // in any order
+		l.tally.timedOut = out
+	}
 	s.overdue = s.lru.oldest != nil && s.lru.oldest.expires() <= s.t
 	switch err := in.decode(new(any)); {
 	case err == nil:
@@ -119,7 +122,8 @@ func (s *State) readBudget(in *itemReader) error {
 	if len(item.States) != len(item.Budget.Limits) {
 		return fmt.Errorf("%d lives of %d limits", len(item.States), len(item.Budget.Limits))
 	}
-	p := &policy{Budget: item.Budget, revision: item.Revision, template: item.Budget.KeyTemplate()}
+	p := &policy{Budget: item.Budget, revision: item.Revision, changes: item.Changes,
+		template: item.Budget.KeyTemplate()}
 	s.budgets[p.Name] = p
 	for i, state := range item.States {
 		l := state.limit(p.Limits[i], p.Name)
@@ -147,7 +151,7 @@ func (s *State) readBudget(in *itemReader) error {
 func (item limitItem) limit(l budget.Limit, of string) *limit {
 	return &limit{Limit: l, budget: of, serial: item.Serial, window: item.Window,
 		emptyUntil: item.EmptyUntil, writtenOff: item.WrittenOff, paces: item.Paces,
-		created: item.Created}
+		created: item.Created, timedUntil: item.TimedUntil}
 }
 
 // accountsOf reads the accounts of a limit, by window.
@@ -161,6 +165,11 @@ func (in *itemReader) accountsOf(l *limit, item limitItem) (err error) {
 			return err
 		}
 		l.past = append(l.past, window)
+	}
+	for i, window := range l.tables() {
+		if window != nil && i < len(item.TablesUntil) {
+			window.timedUntil = item.TablesUntil[i]
+		}
 	}
 	l.tally.granted = l.charged()
 	return nil
@@ -260,11 +269,25 @@ func (r *reader) account() (a row) {
 			a.Parts = r.head(unsignedItem)
 		case 7:
 			a.At = budget.Instant(r.integer())
+		case 13:
+			a.Timed = r.charges()
 		default:
 			r.other = true
 		}
 	}
 	return a
+}
+
+func (r *reader) charges() (c budget.Charges) {
+	r.other = r.head(mapItem) != 2 || r.other
+	c.Sum = budget.Credits(r.signed(1))
+	r.other = !r.key(2) || r.other
+	c.List = make([]budget.Out, r.length())
+	for i := range c.List {
+		r.other = r.head(mapItem) != 2 || r.other
+		c.List[i] = budget.Out{Until: budget.Instant(r.signed(1)), N: budget.Credits(r.signed(2))}
+	}
+	return c
 }
 
 // decode reads the next item into v. It returns io.EOF if there is none.

@@ -17,8 +17,9 @@ import (
 // retirement is what a retired limit has beside its accounts, which stay as they were.
 type retirement struct {
 	limit *limit
-	// at is when the limit retired, and until when its last lease is over. after is the serial number
-	// of the last limit before that: those with larger ones count what this one is charged.
+	// at is when the limit retired, and until when its last lease is over, except for timed ones: see
+	// end. after is the serial number of the last limit before that: those with larger ones count what
+	// this one is charged.
 	at, until budget.Instant
 	after     uint64
 	// keep is until when the limit itself would count its charges. It is remembered for so long at
@@ -42,6 +43,9 @@ type retirement struct {
 	review    budget.Instant
 	heapIndex int
 }
+
+// end returns when the last lease of the retired limit is over.
+func (r *retirement) end() budget.Instant { return max(r.until, r.limit.timedUntil) }
 
 // removeLimits takes limits of one budget out of force.
 func (s *State) removeLimits(gone []*limit) {
@@ -132,7 +136,7 @@ func (s *State) reviewRetired() {
 // countsRetired returns until when, as far as is known, somebody counts what a retired limit is
 // charged. That is not after T if nobody does.
 func (s *State) countsRetired(r *retirement) budget.Instant {
-	until := max(r.until, r.keep)
+	until := max(r.end(), r.keep)
 	if p := s.budgets[r.limit.budget]; p != nil {
 		for _, l := range p.states {
 			if slices.ContainsFunc(l.replaced, func(b predecessor) bool { return b.retirement == r }) {
@@ -172,6 +176,9 @@ func (r *retirement) sum() *budget.Account {
 	for i, window := range r.limit.tables() {
 		for _, a := range window.all() {
 			all.Used += a.Used
+			for _, o := range a.Timed.List {
+				all.Timed.Add(o.Until, o.N)
+			}
 			switch {
 			case r.limit.Concurrent(): // counts to the end of the last lease
 			case i > 0:
@@ -195,16 +202,6 @@ func (r *retirement) sum() *budget.Account {
 		}
 	}
 	return all
-}
-
-// account returns the account of a key for writing, as it was when the limit retired, or nil.
-func (r *retirement) account(key string) *budget.Account {
-	for _, window := range r.limit.tables() {
-		if a := window.writable(key); a != nil {
-			return a
-		}
-	}
-	return nil
 }
 
 // before orders retired limits by their next review, and then by age.

@@ -115,7 +115,7 @@ func retiredOK(s *State) error {
 				l.serial, r.at, r.until, r.review, s.t)
 		}
 		if r.generation > r.after || r.generation > 0 && !s.version.has(featureGenerations) ||
-			r.coveredFrom < 0 || r.coveredFrom >= r.until {
+			r.coveredFrom < 0 || r.coveredFrom >= r.end() {
 			return fmt.Errorf("limit %d retired until %d in generation %d, and is covered from %d",
 				l.serial, r.until, r.generation, r.coveredFrom)
 		}

@@ -32,6 +32,7 @@ import (
 //	events                        shows the events of the last entry
 //	state                         shows the state
 //	usage NAME at=1m              shows the limits of a budget at a time, and applies no entry
+//	balances NAME at=1m           shows their balances likewise
 //	snapshot                      shows the bytes of the state
 //	encode [at=1m] [epoch=N]      shows the bytes of an entry, and does not apply it
 //
@@ -50,12 +51,16 @@ import (
 //	    and the words of acquire  an opening request
 //	access REVISION [open] CLIENT[:operate | :lease=BUDGET ...] ...
 //	                              replaces who may do what
-//	acquire sN #SEQ rREVISION LIMIT:NEED..WANT [keep=LEASE:SLOTS] ... [ended=SERIAL ...]
-//	    [back LEASE@WINDOW:AMOUNT[+KEEP] ...]
+//	acquire sN #SEQ rREVISION LIMIT:NEED..WANT [keep=LEASE:SLOTS] [ttl=1s] [due=N] [reserved=N] ...
+//	    [ended=SERIAL ...] [back LEASE@WINDOW:AMOUNT[+KEEP] ...]
+//	    [spent LEASE@WINDOW/TICK:AMOUNT [early=1s] ...]
+//	parent NAME [by=OWNER] [client=N]
+//	child pN nSERIAL [floor=N] [key=KEY | label=NAME:VALUE ...] [close=N,...] [waits]
+//	    #SEQ rREVISION ASKS
 //	return sN LEASE@WINDOW:AMOUNT[+KEEP] ... [close]
 //	takeover DIGIT last=SESSION,LEASE,LIMIT,REVISION [cluster=DIGIT] [operator=CLIENT]
 //	                              of the backup whose name is all DIGIT
-//	reserve ID NAME[/KEY | /LABEL=VALUE,...] COST=N ... [for=10m] [seq=N] [instead=ID]
+//	reserve ID NAME[/KEY | /LABEL=VALUE,...] COST=N ... [for=10m] [seq=N] [instead=ID] [ttl=1s]
 //	settle ID [COST=N ... | cancel]
 //	upgrade VERSION DIGIT         which the id of the cluster is made of
 //	nothing | both                malformed: no field is set, or two
@@ -117,6 +122,13 @@ func (r *replicas) run(t *testing.T, d *datadriven.TestData) string {
 		var out strings.Builder
 		for _, l := range st.Limits {
 			fmt.Fprintf(&out, "used %d left %d opens %s\n", l.Used, l.Left, clock(l.Opens))
+		}
+		return out.String()
+	case "balances":
+		at := budget.Instant(scan(t, d.CmdArgs[1].Vals[0], budget.ParsePer))
+		var out strings.Builder
+		for _, b := range r.a.balancesAt(&scope{hierarchy: r.a.budgets[d.CmdArgs[0].Key].hierarchy}, at) {
+			fmt.Fprintf(&out, "left %d reset in %s holders %d\n", b.Left, b.Reset, b.Holders)
 		}
 		return out.String()
 	}
@@ -216,6 +228,8 @@ func scanCommand(t *testing.T, words []string) Command {
 			c.Cluster = strings.Repeat(strings.TrimPrefix(w, "cluster="), ClusterIDLen)
 		}
 		return Command{TakeOver: &c}
+	case "parent", "child":
+		return scanChild(t, words)
 	case "access":
 		return scanAccess(t, words)
 	case "reserve", "settle":
@@ -333,6 +347,14 @@ func scanAcquire(t *testing.T, words []string) Command {
 		case strings.HasPrefix(w, "keep="):
 			a := &r.Asks[len(r.Asks)-1]
 			scanf(t, w, "keep=%d:%d", &a.Lease, &a.Keep)
+		case strings.HasPrefix(w, "ttl="):
+			r.Asks[len(r.Asks)-1].TTL = scan(t, w[len("ttl="):], budget.ParsePer)
+		case strings.HasPrefix(w, "due="):
+			scanf(t, w, "due=%d", &r.Asks[len(r.Asks)-1].Due)
+		case strings.HasPrefix(w, "reserved="):
+			scanf(t, w, "reserved=%d", &r.Asks[len(r.Asks)-1].Reserved)
+		case strings.HasPrefix(w, "early="):
+			r.Spent[len(r.Spent)-1].Early = scan(t, w[len("early="):], budget.ParsePer)
 		case strings.HasPrefix(w, "ended="):
 			r.Ended = append(r.Ended, uint64(scan(t, w[len("ended="):], strconv.Atoi)))
 		case w == "back":
@@ -423,6 +445,9 @@ func show(r Result) string {
 	for _, g := range r.Grants {
 		add("lease %d@%d:%d of limit %d for %s", g.Lease, g.Window, g.Amount, g.Limit,
 			budget.FormatPer(g.TTL))
+		if g.Timed {
+			add("timed")
+		}
 	}
 	if d := r.Denial; d != nil && r.Code == CodeDone {
 		add("nothing of limit %d for %s", d.Limit, budget.FormatPer(d.RetryAfter))
@@ -493,6 +518,8 @@ func showEvent(e trace.Event) string {
 	add("blocked", e.Blocked, e.Blocked)
 	add("ttl", budget.FormatPer(time.Duration(e.TTL)), e.TTL != 0)
 	add("until", clock(budget.Instant(e.Until)), e.Until != 0)
+	add("early", budget.FormatPer(time.Duration(e.Early)), e.Early != 0)
+	add("timed", e.Timed, e.Timed)
 	add("lapse", clock(budget.Instant(e.Lapse)), e.Lapse != 0)
 	add("ok", e.OK, e.OK)
 	return strings.Join(out, " ")

@@ -23,7 +23,7 @@ func (ss *session) mark(limit uint64) *askedLimit {
 }
 
 // recordCharge notes that the session was granted n credits of a limit, or returned -n. Only those
-// of the limit's present window are known, and none from before version 3.
+// of the limit's present window are known, and none of timed leases or from before version 3.
 func (ss *session) recordCharge(l *limit, n budget.Credits) {
 	if m := ss.mark(l.serial); m != nil && m.Window == l.window && !l.Concurrent() {
 		m.Charged = max(0, m.Charged+n)
@@ -55,7 +55,7 @@ func (s *State) settle(ss *session, l *limit, closed bool, used budget.Credits) 
 	if l.Concurrent() {
 		return
 	}
-	s.emitSettle(ss, l, closed, used)
+	s.emitSettle(ss, l, closed, used, s.settleTimed(ss, l))
 	ss.Leases = slices.DeleteFunc(ss.Leases, func(h heldLease) bool {
 		if h.Limit == l.serial {
 			l.writeOff(h)
@@ -71,7 +71,7 @@ func (s *State) settle(ss *session, l *limit, closed bool, used budget.Credits) 
 		l.writable(key, s.t).Settle(m.Charged, s.t+1, 0)
 	} else {
 		s.advanceSuccessors(l, key)
-		l.gone.account(key).Settle(m.Charged, s.t+1, l.gone.at)
+		l.newest(key).Settle(m.Charged, s.t+1, l.gone.at)
 		if l.gone.all != nil {
 			l.gone.all.Settle(m.Charged, s.t+1, l.gone.at)
 		}
@@ -86,34 +86,47 @@ func (s *State) takeBack(
 	var account *budget.Account
 	var successors []successor
 	switch {
-	case l.gone == nil && h.Until == 0 && h.Window != l.window:
-		account = l.accountIn(h.Window, key)
-	case l.gone == nil:
-		account = l.writable(key, s.t)
-	default:
+	case l.gone != nil:
 		successors = s.advanceSuccessors(l, key)
-		account = l.gone.account(key)
+		account = l.newest(key)
+	case h.timed():
+		account = l.timedAccount(key, s.t)
+	case h.Until == 0 && h.Window != l.window:
+		account = l.accountIn(h.Window, key)
+	default:
+		account = l.writable(key, s.t)
 	}
-	ok := account != nil
-	if ok && h.Until > 0 {
-		ok = account.Free(h.Until, n)
-	} else if ok {
-		ok = account.Return(l.Limit, n)
-	}
-	if !ok {
+	if account == nil || !l.uncharge(account, h, n) {
 		return false
 	}
-	ss.subtractGranted(account, n)
-	if s.version.has(featureRetiredLimits) && h.Window == l.window {
+	if !h.timed() || h.Window == l.window { // tenants count the grants of one window
+		ss.subtractGranted(account, n)
+	}
+	if s.version.has(featureRetiredLimits) && h.Window == l.window && !h.timed() {
 		ss.recordCharge(l, -n)
 	}
-	if l.gone != nil && l.gone.all != nil {
+	switch {
+	case l.gone == nil || l.gone.all == nil:
+	case h.timed():
+		l.gone.all.Timed.Remove(h.Expires, n)
+	default:
 		l.gone.all.Used -= n
 	}
 	for _, to := range successors {
 		to.refill(key, n)
 	}
 	return true
+}
+
+// uncharge removes n credits of a lease from its account, and reports whether it did.
+func (l *limit) uncharge(a *budget.Account, h heldLease, n budget.Credits) bool {
+	switch {
+	case h.timed():
+		return a.ReturnTimed(l.Limit, h.Expires, n)
+	case h.Until > 0:
+		return a.Free(h.Until, n)
+	}
+	return a.Return(l.Limit, n)
 }
 
 // appendFreed appends the accounts that may grant what was returned to key's account: itself, or if
@@ -169,6 +182,6 @@ func (s *State) advanceSuccessors(l *limit, key string) (successors []successor)
 
 // refill gives the bucket n credits that were returned, as far as there is room.
 func (h successor) refill(key string, n budget.Credits) {
-	room := h.limit.Burst - h.account.Used - h.limit.inherited(h.account, key)
+	room := h.limit.Burst - h.account.Charged() - h.limit.inherited(h.account, key)
 	h.account.Tokens = max(h.account.Tokens, min(h.account.Tokens+h.refund(key, n), room))
 }

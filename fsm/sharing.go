@@ -107,19 +107,19 @@ func (s *State) recordDemand(ss *session, at *scope, asks []lease.Ask) {
 // may want that in the next window.
 const spareParts = 64
 
-// grantable returns what the session may be granted of a limit: what is left, less what is withheld
-// for other tenants and for sessions of a higher priority.
-func (s *State) grantable(at *scope, limit int) budget.Credits {
-	l, key := at.limit(limit)
+// grantable returns what an ask may be granted: what is left, less what is withheld for other
+// tenants, for sessions of a higher priority and for earlier waiters.
+func (s *State) grantable(at *scope, a lease.Ask) budget.Credits {
+	l, key := at.limit(a.Limit)
 	left := l.left(l.accounts.get(key), key, s.t)
-	if l.sharing == nil {
-		return left
+	if l.sharing != nil {
+		left = min(left, at.divisions[a.Limit].May(s.t))
 	}
-	return min(left, at.divisions[limit].May(s.t))
+	return max(0, left-a.Reserved)
 }
 
-// grantSize returns how much to grant to an ask: see budget.Account.Share. Of a shared account, a
-// tenant gets its part, which is divided among the tenant's own holders.
+// grantSize returns how much to grant to an ask: see budget.Account.GrantSize, and Share for an ask
+// without TTL. Of a shared account, a tenant gets its part, which is divided among its own holders.
 func (s *State) grantSize(ss *session, at *scope, a lease.Ask) budget.Credits {
 	l, key := at.limit(a.Limit)
 	account := l.accounts.get(key)
@@ -129,7 +129,10 @@ func (s *State) grantSize(ss *session, at *scope, a lease.Ask) budget.Credits {
 		tenant.Askers, tenant.PrevAskers = row.Holders, row.PrevHolders
 		account = &tenant
 	}
-	left := s.grantable(at, a.Limit)
+	left := s.grantable(at, a)
+	if a.TTL > 0 {
+		return account.GrantSize(l.forKey(key), a.Need, a.Due, a.Want, left)
+	}
 	size := account.Share(a.Need, a.Want, left)
 	if s.version.has(featureSpentReports) && l.TrailingWindows() > 0 {
 		size = max(size, min(a.Want, left, l.tickShare(account)))
@@ -148,7 +151,9 @@ func (l *limit) tickShare(a *budget.Account) budget.Credits {
 // addGranted notes that the session's tenant was granted n credits.
 func (ss *session) addGranted(l *limit, a *budget.Account, n budget.Credits) {
 	if l.sharing != nil {
-		l.tenantsOf(a).Row(l.sharing, ss.tenant(l.sharing.By)).Granted += n
+		// With timed leases, a bucket can grant more than its burst in one window.
+		row := l.tenantsOf(a).Row(l.sharing, ss.tenant(l.sharing.By))
+		row.Granted = min(row.Granted+n, budget.MaxAmount)
 	}
 }
 

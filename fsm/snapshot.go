@@ -55,6 +55,7 @@ type budgetItem struct {
 	Budget   budget.Budget `cbor:"1,keyasint"` // as it was put, without overrides
 	Revision uint64        `cbor:"2,keyasint"`
 	States   []limitItem   `cbor:"3,keyasint"` // of Budget.Limits
+	Changes  *keyChanges   `cbor:"4,keyasint,omitempty"`
 }
 
 // limitItem has the fields of limit with the same names.
@@ -71,6 +72,10 @@ type limitItem struct {
 	Overrides []overrideItem `cbor:"10,keyasint,omitempty"` // by key
 	Created   budget.Instant `cbor:"11,keyasint,omitempty"`
 	Owed      []owedItem     `cbor:"12,keyasint,omitempty"` // by key
+	// TablesUntil has table.timedUntil of the current window and of each before it, if TimedUntil is
+	// set.
+	TimedUntil  budget.Instant   `cbor:"13,keyasint,omitempty"`
+	TablesUntil []budget.Instant `cbor:"14,keyasint,omitempty"`
 }
 
 type accountItem struct {
@@ -132,7 +137,8 @@ func (s *State) image(frozen bool) *Image {
 }
 
 func (p *policy) image(frozen bool) budgetImage {
-	b := budgetImage{budget: p.Budget, revision: p.revision, states: make([]limitImage, len(p.states))}
+	b := budgetImage{budget: p.Budget, revision: p.revision, changes: p.changes,
+		states: make([]limitImage, len(p.states))}
 	for i, l := range p.states {
 		l.overridesShared = l.overridesShared || frozen
 		l.owedShared = l.owedShared || frozen
@@ -149,6 +155,14 @@ func (l *limit) image(frozen bool) limitImage {
 	for _, window := range l.past {
 		m.item.Past = append(m.item.Past, window.len())
 		m.add(window, frozen)
+	}
+	if m.item.TimedUntil = l.timedUntil; l.timedUntil > 0 {
+		m.item.TablesUntil = make([]budget.Instant, 1+len(l.past))
+		for i, window := range l.tables() {
+			if window != nil {
+				m.item.TablesUntil[i] = window.timedUntil
+			}
+		}
 	}
 	return m
 }

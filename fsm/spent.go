@@ -12,8 +12,8 @@ import (
 // longer than a period from that tick on. And what was not spent may come back as long as it
 // counts, also after the window (docs/proof-details.md, "Credits count from when they were spent").
 
-// takeSpent moves the charges of credits that a session has spent to the ticks in which it did. A
-// part of a lease may be told at a time, so a request that a retry decides anew must not come here.
+// takeSpent moves the charges of credits that a session has spent to the time at which it did. A
+// lease may be reported in parts, so a request that a retry decides anew must not come here.
 func (s *State) takeSpent(ss *session, spent []lease.Spent) {
 	for _, sp := range spent {
 		at := slices.IndexFunc(ss.Leases, func(h heldLease) bool { return h.Lease == sp.Lease })
@@ -24,26 +24,34 @@ func (s *State) takeSpent(ss *session, spent []lease.Spent) {
 		}
 		h := ss.Leases[at]
 		l := s.limits[h.Limit]
+		ss.Leases[at].Amount -= sp.Amount
+		s.dropEmpty(ss, at)
+		h.Amount = sp.Amount
+		l.writeOff(h)
+		if h.timed() {
+			s.shorten(ss, h, sp.Amount, s.spentUntil(h, sp.Early))
+			continue
+		}
 		key := s.keyOf(ss, l)
 		l.accountIn(h.Window, key).Spend(sp.Tick, sp.Amount)
-		if h.Window == l.window {
-			l.writtenOff += sp.Amount
-		}
-		if ss.Leases[at].Amount -= sp.Amount; ss.Leases[at].Amount == 0 {
-			ss.Leases = slices.Delete(ss.Leases, at, at+1)
-		}
 		if l.window-h.Window == budget.Window(l.TrailingWindows()) && sp.Tick < l.TickAt(s.t) {
 			s.freed = s.appendFreed(s.freed, l, key)
 		}
 	}
 }
 
-// maySpend reports whether credits of a lease are taken for spent in a tick: up to what may still
-// be returned of it.
+// maySpend reports whether a report of spent credits is taken: up to what may still be returned of
+// the lease, with a tick for a window lease and with Early for a timed one.
 func (s *State) maySpend(h heldLease, sp lease.Spent) bool {
 	l := s.limits[h.Limit]
-	return s.returnable(h) && l.gone == nil && l.TrailingWindows() > 0 && sp.Window == h.Window &&
-		sp.Tick >= 0 && sp.Tick < budget.Ticks-1 && sp.Amount >= 1 && sp.Amount <= h.Amount
+	switch {
+	case !s.returnable(h) || l.gone != nil || sp.Window != h.Window,
+		sp.Amount < 1 || sp.Amount > h.Amount:
+		return false
+	case h.timed():
+		return sp.Early > 0 && sp.Tick == 0
+	}
+	return l.TrailingWindows() > 0 && sp.Early == 0 && sp.Tick >= 0 && sp.Tick < budget.Ticks-1
 }
 
 // countsLate reports whether a lease is over, and its window still counts.
@@ -54,6 +62,9 @@ func (s *State) countsLate(l *limit, h heldLease) bool {
 
 // spendable reports whether somebody may still spend of a lease.
 func (s *State) spendable(h heldLease) bool {
+	if h.timed() {
+		return s.t < h.Expires && s.limits[h.Limit] != nil
+	}
 	return s.returnable(h) && !s.countsLate(s.limits[h.Limit], h)
 }
 

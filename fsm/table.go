@@ -10,7 +10,7 @@ import (
 // table has the accounts of one window of a limit, by key. A nil table is empty, and nothing can be
 // put into it.
 type table struct {
-	index map[string]int32 // from keys to rows; MaxAccounts fits
+	index keyIndex
 	rows  cowList[row]
 	// makers has the clients that made the accounts, for a sample of the keys: see makers.go.
 	makers map[string]uint64
@@ -23,6 +23,11 @@ type table struct {
 	// to last, and may be written to yet. With open 0 there is none.
 	rest budget.Credits
 	open int32
+	// restTimed is like rest, for timed charges.
+	restTimed budget.Credits
+	// timedUntil is the latest expiry of any timed charge that the accounts have had in this table. It
+	// is 0 if they had none, or if there are no accounts.
+	timedUntil budget.Instant
 }
 
 type row struct {
@@ -48,6 +53,23 @@ func (t *table) charged() budget.Credits {
 	return t.rest + t.rows.get(int(t.open-1)).Used
 }
 
+// chargedTimed returns the sum of the accounts' timed charges.
+func (t *table) chargedTimed() budget.Credits {
+	switch {
+	case t == nil:
+		return 0
+	case t.open == 0:
+		return t.restTimed
+	}
+	return t.restTimed + t.rows.get(int(t.open-1)).Timed.Sum
+}
+
+// exclude takes row i out of the running sums, before it is written to or removed.
+func (t *table) exclude(i int32) {
+	r := t.rows.get(int(i))
+	t.rest, t.restTimed = t.charged()-r.Used, t.chargedTimed()-r.Timed.Sum
+}
+
 // hint names the row that is probably asked for next.
 func (t *table) hint(row int32) {
 	if t != nil {
@@ -60,8 +82,7 @@ func (t *table) locate(key string) (i int32, ok bool) {
 	if i = t.guess; int(i) < t.rows.n && t.rows.get(int(i)).key == key {
 		return i, true
 	}
-	i, ok = t.index[key]
-	return i, ok
+	return t.index.find(key, &t.rows)
 }
 
 // get returns key's account for reading, or nil.
@@ -77,7 +98,7 @@ func (t *table) get(key string) *budget.Account {
 }
 
 // writable returns key's account for writing, or nil. A snapshot that is being written keeps what
-// the account was, so its slots and tenants are copied before they can change.
+// the account was, so its charges and tenants are copied before they can change.
 func (t *table) writable(key string) *budget.Account {
 	if t == nil {
 		return nil
@@ -88,11 +109,12 @@ func (t *table) writable(key string) *budget.Account {
 	}
 	t.guess = i
 	if t.open != i+1 {
-		t.rest, t.open = t.charged()-t.rows.get(int(i)).Used, i+1
+		t.exclude(i)
+		t.open = i + 1
 	}
 	r, first := t.rows.writable(int(i))
 	if first {
-		r.Out = slices.Clone(r.Out)
+		r.Out, r.Timed = slices.Clone(r.Out), r.Timed.Clone()
 		r.Tenants = r.Tenants.Clone()
 		if r.Ticked != nil {
 			ticked := *r.Ticked
@@ -105,29 +127,28 @@ func (t *table) writable(key string) *budget.Account {
 // put adds the account of a key that has none. Whatever the account points to belongs to the table
 // from now on.
 func (t *table) put(key string, a budget.Account) *budget.Account {
-	if t.index == nil {
-		t.index = map[string]int32{}
-	}
 	t.guess = int32(t.rows.n)
-	t.index[key] = t.guess
-	t.rest, t.open = t.charged(), t.guess+1
+	t.index.add(key, t.guess)
+	t.rest, t.restTimed, t.open = t.charged(), t.chargedTimed(), t.guess+1
+	t.timedUntil = max(t.timedUntil, a.Timed.Last())
 	return &t.rows.push(row{key, a}).Account
 }
 
 // remove forgets key's account. A table without accounts takes no memory.
 func (t *table) remove(key string) {
-	i, ok := t.index[key]
+	i, ok := t.index.find(key, &t.rows)
 	if !ok {
 		return
 	}
-	delete(t.index, key)
+	t.index.remove(key)
 	delete(t.makers, key)
-	t.rest, t.open = t.charged()-t.rows.get(int(i)).Used, 0
+	t.exclude(i)
+	t.open = 0
 	if moved := t.rows.remove(int(i)); moved != nil {
-		t.index[moved.key] = i
+		t.index.move(moved.key, i)
 	}
 	if t.rows.n == 0 {
-		t.index = nil
+		t.index, t.timedUntil = keyIndex{}, 0
 	}
 }
 
@@ -149,13 +170,14 @@ func (t *table) takeMaker(key string, from *table) {
 // buildIndex makes the index of rows that were read from a snapshot, and adds them up. It returns a
 // key that is there twice, if there is one.
 func (t *table) buildIndex() (key string, twice bool) {
-	t.index = make(map[string]int32, t.rows.n)
+	t.index.byHash = make(map[uint32]int32, t.rows.n)
 	for i := range t.rows.n {
-		t.index[t.rows.get(i).key] = int32(i)
-		t.rest += t.rows.get(i).Used
-		if len(t.index) == i {
-			return t.rows.get(i).key, true
+		r := t.rows.get(i)
+		if _, twice := t.index.find(r.key, &t.rows); twice {
+			return r.key, true
 		}
+		t.index.add(r.key, int32(i))
+		t.rest, t.restTimed = t.rest+r.Used, t.restTimed+r.Timed.Sum
 	}
 	return "", false
 }

@@ -111,3 +111,34 @@ func TestCowList(t *testing.T) {
 		}
 	})
 }
+
+// TestKeysWithOneHash: a table tells apart keys whose hashes collide, in any order of removal.
+func TestKeysWithOneHash(t *testing.T) {
+	seen := map[uint32]string{}
+	var a, b string
+	for i := 0; a == ""; i++ {
+		b = fmt.Sprint("tenant-", i)
+		a, seen[hashKey(b)] = seen[hashKey(b)], b
+	}
+	if len(seen) < 10_000 {
+		t.Errorf("the first collision is among %d keys, want about 80,000", len(seen))
+	}
+	for _, order := range [][]string{{a, b, "c"}, {b, a, "c"}, {"c", a, b}, {"c", b, a}} {
+		table := &table{}
+		want := map[string]budget.Credits{"c": 1, a: 2, b: 3}
+		for _, key := range []string{"c", a, b} {
+			table.put(key, budget.Account{Used: want[key]})
+		}
+		for _, gone := range order {
+			table.remove(gone)
+			delete(want, gone)
+			for _, key := range order {
+				table.hint(9)
+				got := table.get(key)
+				if (got != nil) != (want[key] > 0) || got != nil && got.Used != want[key] {
+					t.Fatalf("order %q, without %q: key %q has %+v", order, gone, key, got)
+				}
+			}
+		}
+	}
+}

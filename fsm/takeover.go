@@ -56,6 +56,9 @@ type origin struct {
 	Cluster string `cbor:"4,keyasint,omitempty"`
 	// Removed has the limits that the old cluster had removed before.
 	Removed []Removed `cbor:"5,keyasint,omitempty"`
+	// Timed says that the old cluster may have granted timed leases. The backup may be older than its
+	// upgrade, so this goes by the version of the new cluster.
+	Timed bool `cbor:"6,keyasint,omitempty"`
 }
 
 // Validate returns the first field that is out of its range, as what it is and must be.
@@ -101,7 +104,7 @@ func (s *State) takeOver(c *TakeOver) Result {
 	}
 	s.last = c.Last.plus(SerialJump)
 	s.origin = &origin{Backup: c.Backup, At: s.t, Floor: s.last, Cluster: c.Cluster,
-		Removed: c.Removed}
+		Removed: c.Removed, Timed: s.version.has(featureTimedLeases)}
 	if len(c.Access) > 0 {
 		s.access = newAccessItem(s.access.Revision+1, c.Access)
 	}
@@ -117,6 +120,9 @@ func (o *origin) countsUntil(name string, l budget.Limit) budget.Instant {
 		return 0
 	}
 	longest := max(l.LongestLease(), outOf(o.Removed, name, l.Metric))
+	if o.Timed {
+		longest = max(longest, l.LongestTimedLease())
+	}
 	return o.At.Add(longest + l.Memory())
 }
 

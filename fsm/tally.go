@@ -35,6 +35,9 @@ type tally struct {
 	// since it no longer counts.
 	expired, over budget.Credits
 	sizes         *LeaseSizes // of the metric; nil before the first grant
+	// timedOut is what sessions may still return of timed leases. It counts as expired at the end of
+	// the window in which it expires.
+	timedOut budget.Charges
 }
 
 // tallied returns the limit's Tally. Slots are never spent. Those of a lease that is over stay Out
@@ -46,7 +49,7 @@ func (l *limit) tallied() Tally {
 		t.Expired, t.Out = l.tally.over, charged
 		return t
 	}
-	t.Expired, t.Out = l.tally.expired, l.out()
+	t.Expired, t.Out = l.tally.expired, l.out()+l.tally.timedOut.Sum
 	t.Spent = charged + l.tally.over - t.Expired - t.Out
 	return t
 }
@@ -64,15 +67,31 @@ func (s *State) Tallies(name string, now budget.Instant) (all []Tally) {
 
 // charged returns what all accounts are charged, of each window that is remembered.
 func (l *limit) charged() budget.Credits {
-	sum := l.accounts.charged()
+	sum := l.accounts.charged() + l.accounts.chargedTimed()
 	for _, window := range l.past {
-		sum += window.charged()
+		sum += window.charged() + window.chargedTimed()
 	}
 	return sum
 }
 
-// out returns what sessions may still return of the current window.
+// out returns what sessions may still return of the leases that end with the current window.
 func (l *limit) out() budget.Credits { return l.accounts.charged() - l.writtenOff }
+
+// timedOut returns what each limit's tally has of timed leases, as the sessions hold them.
+func (s *State) timedOut() map[*limit]budget.Charges {
+	out := map[*limit]budget.Charges{}
+	for ss := range s.holders() { // in any order, since charges are sorted
+		for _, h := range ss.Leases {
+			l := s.limits[h.Limit]
+			if h.timed() && h.Amount > 0 && l != nil && l.Timed() && h.Expires > l.start() {
+				charges := out[l]
+				charges.Add(h.Expires, h.Amount)
+				out[l] = charges
+			}
+		}
+	}
+	return out
+}
 
 // endWindow notes what is out when a window ends. Its accounts may be forgotten, until
 // endForgetting.
@@ -145,13 +164,13 @@ func audited(s *State) error {
 				l.serial, t.Unaccounted(), t)
 		}
 		for i, window := range l.tables() {
-			sum := budget.Credits(0)
+			var sum, timed budget.Credits
 			for _, a := range window.all() {
-				sum += a.Used
+				sum, timed = sum+a.Used, timed+a.Timed.Sum
 			}
-			if sum != window.charged() {
-				return fmt.Errorf("limit %d %d windows ago: accounts are charged %d, and %d in all",
-					l.serial, i, sum, window.charged())
+			if sum != window.charged() || timed != window.chargedTimed() {
+				return fmt.Errorf("limit %d %d windows ago: accounts are charged %d+%d, and %d+%d in all",
+					l.serial, i, sum, timed, window.charged(), window.chargedTimed())
 			}
 		}
 	}

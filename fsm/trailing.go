@@ -8,12 +8,16 @@ import (
 
 // A sliding limit counts what was charged to its trailing windows: as many before the current one
 // as its period has. What was spent before the end of a tick of the oldest of them counts up to the
-// same tick of the current window, and the rest to the end of that.
+// same tick of the current window, and the rest to the end of that. Timed charges belong to no
+// window: see timed.go.
 
 // trailing returns what was charged to key in earlier windows and still counts at t.
 func (l *limit) trailing(key string, t budget.Instant) (sum budget.Credits) {
 	windows := l.TrailingWindows()
 	for i, window := range l.past[:min(windows, len(l.past))] {
+		if window.charged() == 0 {
+			continue
+		}
 		over := 0 // of its ticks
 		if i == windows-1 {
 			over = l.TickAt(t)
@@ -30,7 +34,7 @@ func (l *limit) trailing(key string, t budget.Instant) (sum budget.Credits) {
 func (l *limit) trailingOpensAt(
 	a *budget.Account, key string, need budget.Credits, t budget.Instant,
 ) budget.Instant {
-	left := l.forKey(key).Amount - l.trailing(key, t) - a.Used
+	left := l.forKey(key).Amount - l.trailing(key, t) - a.Charged()
 	if left >= need {
 		return l.end()
 	}
@@ -49,11 +53,37 @@ func (l *limit) trailingOpensAt(
 // frees. The account is that of the current window.
 func (l *limit) frees(a *budget.Account, key string) iter.Seq2[budget.Instant, budget.Credits] {
 	return func(yield func(budget.Instant, budget.Credits) bool) {
+		timed, memory := a.Timed.List, l.Memory()
+		yieldTimed := func(until budget.Instant) bool {
+			for ; len(timed) > 0 && timed[0].Until.Add(memory) <= until; timed = timed[1:] {
+				if !yield(timed[0].Until.Add(memory), timed[0].N) {
+					return false
+				}
+			}
+			return true
+		}
+		for end, n := range l.windowFrees(a, key) {
+			if !yieldTimed(end) || !yield(end, n) {
+				return
+			}
+		}
+		yieldTimed(never)
+	}
+}
+
+// windowFrees is frees for the charges of window leases.
+func (l *limit) windowFrees(
+	a *budget.Account, key string,
+) iter.Seq2[budget.Instant, budget.Credits] {
+	return func(yield func(budget.Instant, budget.Credits) bool) {
 		windows := l.TrailingWindows()
 		for ago := min(windows, len(l.past)); ago >= 0; ago-- {
 			charged := a
 			if ago > 0 {
 				charged = l.past[ago-1].get(key)
+			}
+			if charged == nil || charged.Used == 0 {
+				continue
 			}
 			for tick := range budget.Ticks {
 				end := l.End(l.window + budget.Window(windows-ago)).Add(-l.AfterTick(tick))
@@ -63,4 +93,30 @@ func (l *limit) frees(a *budget.Account, key string) iter.Seq2[budget.Instant, b
 			}
 		}
 	}
+}
+
+// trailingResetAt returns when the last charge of key stops counting, or t if none counts. The
+// account is that of the current window.
+func (l *limit) trailingResetAt(a *budget.Account, key string, t budget.Instant) budget.Instant {
+	if last := a.Timed.Last(); last > 0 {
+		t = max(t, last.Add(l.Memory()))
+	}
+	windows := l.TrailingWindows()
+	for ago := range min(windows, len(l.past)) + 1 {
+		if ago > 0 {
+			if l.past[ago-1].charged() == 0 {
+				continue
+			}
+			a = l.past[ago-1].get(key)
+		}
+		if a == nil || a.Used == 0 {
+			continue
+		}
+		tick := budget.Ticks - 1
+		for tick > 0 && a.UsedIn(tick) == 0 {
+			tick--
+		}
+		return max(t, l.End(l.window+budget.Window(windows-ago)).Add(-l.AfterTick(tick)))
+	}
+	return t
 }

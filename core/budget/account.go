@@ -18,7 +18,7 @@ type Account struct {
 	PrevAskers uint32 `cbor:"4,keyasint,omitempty"`
 
 	// Tokens are the credits in a token bucket at the instant At, and Parts the fraction of one more:
-	// see refill. Tokens plus Used is at most the burst. They are 0 for the other kinds.
+	// see refill. Tokens plus Charged is at most the burst. They are 0 for the other kinds.
 	Tokens Credits `cbor:"5,keyasint,omitempty"`
 	Parts  uint64  `cbor:"6,keyasint,omitempty"`
 	At     Instant `cbor:"7,keyasint,omitempty"`
@@ -33,6 +33,10 @@ type Account struct {
 
 	// Ticked is nil if no tick data is recorded. A copy of the account shares it.
 	Ticked *Ticked `cbor:"12,keyasint,omitempty"`
+
+	// Timed has the charges of timed leases, whichever window they were granted in. They are not part
+	// of Used. A copy of the account shares them.
+	Timed Charges `cbor:"13,keyasint,omitzero"`
 }
 
 // NewAccount returns the initial account for a key at t. The paces are as in Advance.
@@ -59,7 +63,7 @@ func (l Limit) Used(a Account, before Credits) Credits {
 	if l.Refills() {
 		return l.Burst - max(0, l.Kind.row().left(l, a, before))
 	}
-	return a.Used + before
+	return a.Charged() + before
 }
 
 // Left returns what l may still grant from an account that was advanced to the present. Before is
@@ -112,4 +116,23 @@ func (a Account) Share(need, want, left Credits) Credits {
 	holders := Credits(max(1, a.Askers, a.PrevAskers))
 	share := (left + 2*holders - 1) / (2 * holders)
 	return max(need, min(want, share))
+}
+
+// leastShareParts: GrantSize may always add this fraction of a holder's equal share of the whole
+// limit, so that a large limit that is nearly used up is not leased credit by credit.
+const leastShareParts = 64
+
+// GrantSize is Share for a holder that says how many credits are due, because callers are waiting
+// for them. These are granted as far as any are left. The rest of want is a prefetch, capped at
+// half of the holder's equal share of what remains, rounded down. So the last credits of a small
+// limit go only to callers that are waiting.
+func (a Account) GrantSize(l Limit, need, due, want, left Credits) Credits {
+	need = max(1, need)
+	if left < need {
+		return 0
+	}
+	base := max(need, min(due, left))
+	holders := Credits(max(1, a.Askers, a.PrevAskers))
+	share := max((left-base)/(2*holders), l.Bound()/(leastShareParts*holders))
+	return base + max(0, min(want-base, left-base, share))
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math"
 	"math/bits"
+	"slices"
 	"strconv"
 	"time"
 )
@@ -13,13 +14,14 @@ import (
 // grant moves credits from Account.Tokens to Account.Used, where they stay until the end of the
 // window: from then on they count as spent, and are refilled. Tokens and Used together never exceed
 // the burst, so a bucket is not refilled for credits that somebody may still spend. Hence any
-// interval t admits at most Burst + Amount*t/Per.
+// interval t admits at most Burst + Amount*t/Per. The credits of a timed lease are in Account.Timed
+// instead, and stay there until that lease expires.
 //
 // A window is a small part of the time in which the bucket fills, so that what is spent soon comes
 // back. A changed bucket keeps the windows that it has as long as it fills in 4 to 64 of them.
 type bucketKind struct{ windowKind }
 
-var bucketRow = kindRow{refills: true, kindRules: bucketKind{}}
+var bucketRow = kindRow{refills: true, timed: true, kindRules: bucketKind{}}
 
 const (
 	// usualSpans is the number of windows in which a new bucket fills. A changed bucket keeps its
@@ -78,6 +80,8 @@ func (bucketKind) memory(l Limit) time.Duration { return l.fill() }
 
 func (bucketKind) longestLease(l Limit) time.Duration { return l.fill() / leastSpans }
 
+func (bucketKind) maxTTL(l Limit) time.Duration { return l.fill() }
+
 func (bucketKind) perWindow(l Limit) Credits {
 	hi, lo := bits.Mul64(uint64(l.Amount), uint64(l.Lease))
 	if pace := uint64(l.pace()); hi < pace {
@@ -97,22 +101,26 @@ func (k bucketKind) newAccount(l Limit, was []Pace, t Instant) Account {
 }
 
 // advance refills the bucket up to t (BucketLease!Refill). It stops at each instant on the way at
-// which the refill changes: where the limit was changed, and at the end of the account's window,
-// when the leased credits are gone for good. It costs a few divisions, whatever the time that has
-// passed. An earlier t changes nothing.
+// which the refill changes: where the limit was changed, and where leased credits expire, which is
+// at the end of the account's window and of each timed lease. It costs a few divisions for each
+// stop, whatever the time that has passed. An earlier t changes nothing.
 func (bucketKind) advance(l Limit, a Account, was []Pace, end, t Instant) Account {
 	for a.At < t {
 		to, pace := t, l
-		for _, p := range was {
-			if p.Until > a.At {
-				to, pace.Amount, pace.Burst = min(to, p.Until), p.Amount, p.Burst
-				break
-			}
+		for len(was) > 0 && was[0].Until <= a.At {
+			was = was[1:]
+		}
+		if len(was) > 0 {
+			to, pace.Amount, pace.Burst = min(to, was[0].Until), was[0].Amount, was[0].Burst
 		}
 		if a.At < end {
 			to = min(to, end)
 		}
+		if len(a.Timed.List) > 0 {
+			to = min(to, max(a.At, a.Timed.List[0].Until))
+		}
 		a.refill(pace, to)
+		a.Timed.Expire(to)
 		if to >= end {
 			a.Used, a.Out = 0, nil
 		}
@@ -127,7 +135,7 @@ func (bucketKind) advance(l Limit, a Account, was []Pace, end, t Instant) Accoun
 func (a *Account) refill(l Limit, t Instant) {
 	passed := uint64(t.Sub(a.At))
 	a.At = t
-	room := max(0, l.Burst-a.Used)
+	room := max(0, l.Burst-a.Charged())
 	if a.Tokens < room {
 		// Tokens are whole credits and Parts of one more. A credit has as many parts as a period has
 		// nanoseconds, so that each nanosecond refills Amount parts.
@@ -146,7 +154,7 @@ func (a *Account) refill(l Limit, t Instant) {
 }
 
 func (bucketKind) left(l Limit, a Account, before Credits) Credits {
-	return min(a.Tokens, l.Burst-before-a.Used)
+	return min(a.Tokens, l.Burst-before-a.Charged())
 }
 
 func (bucketKind) charge(_ Limit, a Account, n Credits) Account {
@@ -160,6 +168,11 @@ func (bucketKind) refund(_ Limit, a Account, n Credits) Account {
 }
 
 func (bucketKind) readyAt(l Limit, a Account, need Credits, end Instant) Instant {
+	// Once the bucket has room for need, later expiries do not speed up the refill.
+	for need > l.Burst-a.Charged() && len(a.Timed.List) > 0 && a.Timed.List[0].Until < end {
+		a.refill(l, max(a.At, a.Timed.List[0].Until))
+		a.Timed.Expire(a.At)
+	}
 	return min(end, a.refilledAt(l, need))
 }
 
@@ -167,7 +180,7 @@ func (bucketKind) readyAt(l Limit, a Account, need Credits, end Instant) Instant
 // until then. That is now if it has them, and never if it has no room for as many.
 func (a *Account) refilledAt(l Limit, n Credits) Instant {
 	switch {
-	case n > l.Burst-a.Used:
+	case n > l.Burst-a.Charged():
 		return math.MaxInt64
 	case n <= a.Tokens:
 		return a.At
@@ -185,6 +198,36 @@ func (a *Account) refilledAt(l Limit, n Credits) Instant {
 		return math.MaxInt64
 	}
 	return a.At + Instant(wait)
+}
+
+// fullAtCharges bounds the work of FullAt, which runs for every request.
+const fullAtCharges = 8
+
+// FullAt returns when a bucket is full if nothing is granted or returned until then. The account
+// must be advanced to the present, and its window ends at end. The result may be too early if the
+// account has many timed charges, since only the latest are considered.
+func (l Limit) FullAt(a Account, end Instant) Instant {
+	// Credits that are leased until an instant or later are refilled only after it.
+	full := l.refilledFrom(a.At, max(0, l.Burst-a.Tokens), a.Parts)
+	if a.Used > 0 {
+		full = max(full, l.refilledFrom(end, a.Used+a.Timed.After(end-1), 0))
+	}
+	later := Credits(0)
+	for _, o := range slices.Backward(a.Timed.List[max(0, len(a.Timed.List)-fullAtCharges):]) {
+		later += o.N
+		n := later
+		if o.Until <= end {
+			n += a.Used
+		}
+		full = max(full, l.refilledFrom(o.Until, n, 0))
+	}
+	return full
+}
+
+// refilledFrom returns when a bucket that has only parts of a credit at t has n, or is full.
+func (l Limit) refilledFrom(t Instant, n Credits, parts uint64) Instant {
+	empty := Account{At: t, Parts: parts}
+	return empty.refilledAt(l, min(n, l.Burst))
 }
 
 // RefillTime returns how long a bucket takes to refill n credits.

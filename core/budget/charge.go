@@ -13,8 +13,8 @@ func (a *Account) Settle(n Credits, until, since Instant) {
 	a.Out = append(a.Out, Out{until, n})
 }
 
-// ChargedAfter returns how many of the used credits a holder may spend, or may have spent, at t or
-// later. The last lease of the credits that are not in Out expires at end.
+// ChargedAfter returns how many of the charged credits a holder may spend, or may have spent, at t
+// or later. The last lease of the used credits that are not in Out expires at end.
 func (a *Account) ChargedAfter(t, end Instant) (n Credits) {
 	rest := a.Used
 	for _, o := range a.Out {
@@ -26,5 +26,5 @@ func (a *Account) ChargedAfter(t, end Instant) (n Credits) {
 	if end > t {
 		n += rest
 	}
-	return n
+	return n + a.Timed.After(t)
 }

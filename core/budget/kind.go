@@ -8,7 +8,8 @@ import "time"
 // cluster time in which it was granted, so one protocol and one lease expiry rule (R6) serve all
 // three. They differ in the length of a window (Limit.Span), in how long its charges count after it
 // ends (Limit.Memory), and therefore in what is left to grant. A lease of slots lasts one period
-// from when it is granted, and its holder renews it for as long as it needs the slots.
+// from when it is granted, and its holder renews it for as long as it needs the slots. Sliding
+// windows and token buckets also grant leases with an expiry of their own: see timed.go.
 type Kind string
 
 const (
@@ -31,6 +32,7 @@ type kindRow struct {
 	// refills and concurrent are explained at the methods of Limit that tell them. A limit that
 	// refills has a burst.
 	refills, concurrent bool
+	timed               bool // see Limit.Timed
 	maxSlots            int  // the most that a limit's Slots may be; 0: it has none
 	aligns              bool // a limit may have Align and Zone
 	kindRules
@@ -74,6 +76,7 @@ type kindRules interface {
 	past(l Limit) int
 	memory(l Limit) time.Duration
 	longestLease(l Limit) time.Duration
+	maxTTL(l Limit) time.Duration
 	until(l Limit, t Instant) Instant
 	// perWindow returns what the tenants of an account divide in one window, in the long run.
 	perWindow(l Limit) Credits

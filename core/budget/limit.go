@@ -149,7 +149,8 @@ func (l Limit) Past() int { return l.Kind.row().past(l) }
 func (l Limit) Memory() time.Duration { return l.Kind.row().memory(l) }
 
 // LongestLease returns the longest time that a lease of such a limit may last, whatever span its
-// windows have: a bucket that was changed may have longer windows than a new one.
+// windows have: a bucket that was changed may have longer windows than a new one. It does not cover
+// timed leases: see LongestTimedLease.
 func (l Limit) LongestLease() time.Duration { return l.Kind.row().longestLease(l) }
 
 // Until returns the expiry of a lease that is granted at t.

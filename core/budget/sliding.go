@@ -12,7 +12,7 @@ import (
 // amount. So any interval as long as the period is within the amount, wherever it begins.
 type slidingKind struct{ windowKind }
 
-var slidingRow = kindRow{maxSlots: MaxSlots, kindRules: slidingKind{}}
+var slidingRow = kindRow{timed: true, maxSlots: MaxSlots, kindRules: slidingKind{}}
 
 const (
 	// DefaultSlots is the number of windows in a period if the limit names none. With more of them,
@@ -49,6 +49,20 @@ func (slidingKind) memory(l Limit) time.Duration { return time.Duration(l.Slots)
 
 func (slidingKind) perWindow(l Limit) Credits {
 	return (l.Amount + Credits(l.Slots) - 1) / Credits(l.Slots)
+}
+
+func (slidingKind) maxTTL(l Limit) time.Duration { return l.Per }
+
+// advance drops the timed charges that no longer count at t.
+func (k slidingKind) advance(l Limit, a Account, _ []Pace, _, t Instant) Account {
+	if len(a.Timed.List) > 0 {
+		a.Timed.Expire(t.Add(-k.memory(l)))
+	}
+	return a
+}
+
+func (slidingKind) left(l Limit, a Account, before Credits) Credits {
+	return l.Amount - before - a.Charged()
 }
 
 // Ticked has the used credits of an account that were surely spent before the end of a tick, for

@@ -29,6 +29,8 @@ func (windowKind) memory(Limit) time.Duration { return 0 }
 
 func (windowKind) longestLease(l Limit) time.Duration { return l.Span() }
 
+func (windowKind) maxTTL(l Limit) time.Duration { return l.Span() }
+
 func (windowKind) until(l Limit, t Instant) Instant {
 	span := Instant(l.Span())
 	return (t/span + 1) * span // the end of the window that t lies in

@@ -1,0 +1,156 @@
+package fsm
+
+import (
+	"bytes"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/lease"
+)
+
+// askTimed returns a request for exactly n credits of the first limit, under revision 1.
+func askTimed(session lease.SessionID, seq uint64, n budget.Credits, ttl time.Duration) Command {
+	return Command{Acquire: &lease.Request{Session: session, Seq: seq, Revision: 1,
+		Asks: []lease.Ask{{Need: n, Want: n, TTL: ttl}}}}
+}
+
+// timedState returns a state in which session 1 has a timed lease of 60 of a limit of 100 a minute.
+func timedState(t *testing.T, kind budget.Kind) *State {
+	t.Helper()
+	s := newState(upgradeTo(LatestVersion), put("b", limitOfKind(kind, 100, time.Minute)),
+		sessionOn("b", ""))
+	if got := s.applyAt(0, askTimed(1, 1, 60, time.Hour))[0]; got.Code != CodeDone {
+		t.Fatalf("got %+v", got)
+	}
+	return s
+}
+
+// TestTimedInvariantsCanBreak plants each way in which timed charges can be wrong.
+func TestTimedInvariantsCanBreak(t *testing.T) {
+	timed := func(s *State) *budget.Charges { return &s.limits[1].accounts.get("").Timed }
+	held := func(s *State) *heldLease { return &s.sessions[1].Leases[0] }
+	for name, tt := range map[string]struct {
+		fault func(*State)
+		want  string
+	}{
+		"before its version":  {func(s *State) { s.version = version6 }, "TimedCharges"},
+		"the limit forgets":   {func(s *State) { s.limits[1].timedUntil-- }, "TimedCharges"},
+		"the table forgets":   {func(s *State) { s.limits[1].accounts.timedUntil-- }, "TimedCharges"},
+		"an endless lease":    {func(s *State) { s.limits[1].timedUntil *= 99 }, "TimedCharges"},
+		"too much is charged": {func(s *State) { timed(s).Add(1, 41) }, "TimedCharges"},
+		"an empty charge":     {func(s *State) { timed(s).Add(1, 0) }, "TimedCharges"},
+		"a hidden charge": {func(s *State) {
+			l := s.limits[1]
+			l.past, l.accounts = []*table{l.accounts}, nil
+			l.current().put("", budget.Account{})
+			s.accounts++
+		}, "TimedCharges"},
+		"charged too briefly": {func(s *State) { timed(s).Move(held(s).Expires, 1, 1) }, "TimedBooks"},
+		"more is held":        {func(s *State) { held(s).Rest++ }, "TimedBooks"},
+		"granted too late":    {func(s *State) { held(s).Granted = never }, "TimedBooks"},
+		"the tally forgets":   {func(s *State) { s.limits[1].tally.timedOut.Expire(never) }, "TimedBooks"},
+		"a wrong sum":         {func(s *State) { s.limits[1].accounts.restTimed++ }, "Audited"},
+	} {
+		s := timedState(t, budget.KindSliding)
+		if err := Check(s); err != nil {
+			t.Fatal(err)
+		}
+		tt.fault(s)
+		if err := Check(s); err == nil || !strings.HasPrefix(err.Error(), "invariant "+tt.want+" ") {
+			t.Errorf("%s: got %v, want %s broken", name, err, tt.want)
+		}
+	}
+}
+
+// TestRestoreWaitsForTimedLeases: a lease that the old cluster granted at its last instant can be
+// spent for a period, and counts for another one. If a bucket was made faster, the backup says how
+// long its earlier leases last.
+func TestRestoreWaitsForTimedLeases(t *testing.T) {
+	faster := limitOfKind(budget.KindBucket, 300, time.Minute)
+	faster.Burst = 100
+	for _, next := range []budget.Limit{limitOfKind(budget.KindSliding, 100, time.Minute),
+		limitOfKind(budget.KindBucket, 100, time.Minute), faster} {
+		old := timedState(t, next.Kind)
+		old.applyAt(0, put("b", next))
+		counts := old.sessions[1].Leases[0].Expires.Add(old.limits[1].Memory())
+
+		s := newState(upgradeTo(LatestVersion), Command{TakeOver: &TakeOver{Backup: backupID('b'),
+			Last: old.Last(), Removed: old.Removed()}}, put("b", next))
+		l := restored(t, s, nil).budgets["b"].states[0]
+		if opens := s.readyAt(l, "", 1, 0); opens < counts || opens > counts.Add(2*l.Span()) {
+			t.Errorf("%+v opens at %v, and the old lease counts until %v", next, clock(opens), clock(counts))
+		}
+	}
+}
+
+// TestTimedAccountsAreForgotten: a key has one account however many windows it asks in, and none
+// soon after its last charge stops counting.
+func TestTimedAccountsAreForgotten(t *testing.T) {
+	for _, kind := range []budget.Kind{budget.KindSliding, budget.KindBucket} {
+		for _, ttl := range []time.Duration{time.Millisecond, time.Minute} {
+			s := newState(upgradeTo(LatestVersion), put("b", limitOfKind(kind, 100, time.Minute)),
+				sessionOn("b", ""))
+			for seq := range uint64(20) {
+				s.applyAt(s.t.Add(7*time.Second), askTimed(1, seq+1, 1, ttl))
+			}
+			counts := s.t.Add(ttl + time.Minute)
+			s.applyAt(counts)
+			before := s.accounts
+			if s.applyAt(counts.Add(9 * time.Second)); before != 1 || s.accounts != 0 {
+				t.Errorf("%s for %v: got %d and %d accounts, want 1 and 0", kind, ttl, before, s.accounts)
+			}
+		}
+	}
+}
+
+// TestImagesKeepTimedCharges: a snapshot that is being written does not see later reports, returns
+// and grants, whether the account has moved to another window or not.
+func TestImagesKeepTimedCharges(t *testing.T) {
+	for _, kind := range []budget.Kind{budget.KindSliding, budget.KindBucket} {
+		for _, at := range []budget.Instant{1, 20e9} {
+			s := timedState(t, kind)
+			s.applyAt(0, askTimed(1, 2, 5, 30*time.Second))
+			want, image := snapshotOf(t, s), s.Freeze()
+			c := askTimed(1, 3, 1, time.Hour)
+			c.Acquire.Spent = []lease.Spent{{Lease: 1, Amount: 9, Early: time.Second}}
+			c.Acquire.Returns = []lease.Return{{Lease: 2, Amount: 5}}
+			s.applyAt(at, c)
+			var got bytes.Buffer
+			if err := image.Write(&got); err != nil || !bytes.Equal(got.Bytes(), want) {
+				t.Errorf("%s at %v: the image has changed: %v", kind, clock(at), err)
+			}
+		}
+	}
+}
+
+// TestSpentReportsAreTakenOnce: a request that is refused for lack of accounts is decided anew, so
+// it must not take its reports. Returning a key's last timed charge must not make it need one.
+func TestSpentReportsAreTakenOnce(t *testing.T) {
+	s := timedState(t, budget.KindSliding)
+	s.bounds.accounts = 1
+	c := askTimed(1, 2, 1, time.Second)
+	c.Acquire.Returns = []lease.Return{{Lease: 1, Amount: 60}}
+	if got := s.applyAt(20e9, c)[0]; got.Code != CodeDone || s.accounts != 1 {
+		t.Errorf("got %+v and %d accounts, want a grant from the only one", got, s.accounts)
+	}
+}
+
+// TestTallyOfTimedLeases: a timed lease is out beyond its window, also on a restored replica.
+func TestTallyOfTimedLeases(t *testing.T) {
+	for _, kind := range []budget.Kind{budget.KindSliding, budget.KindBucket} {
+		s := timedState(t, kind)
+		check := func(s *State, at budget.Instant, want Tally) {
+			t.Helper()
+			if got := s.Tallies("b", at)[0]; got != want {
+				t.Errorf("%s at %v: got %+v, want %+v", kind, clock(at), got, want)
+			}
+		}
+		s.applyAt(20e9, Command{Return: &Return{Session: 1,
+			Returns: []lease.Return{{Lease: 1, Amount: 10, Keep: 30}}}})
+		check(s, 50e9, Tally{Granted: 60, Returned: 10, Spent: 20, Out: 30})
+		check(restored(t, s, nil), 50e9, Tally{Granted: 50, Spent: 20, Out: 30})
+		check(s, 200e9, Tally{Granted: 60, Returned: 10, Spent: 20, Expired: 30})
+	}
+}
