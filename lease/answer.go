@@ -15,22 +15,25 @@ const UnknownBudgetRetry = time.Second
 // sense is ignored, and the holder pauses, so that it does not get the same answer again at once.
 func (h *Holder) applyAnswer(now Reading, a attempt, answer Answer) {
 	valid := true
+	h.startGrace(now)
+	h.denialUnseen = false
 	switch answer.Outcome {
 	case Granted:
+		h.acceptBalances(now, a.start, answer)
 		valid = h.acceptGrants(now, a, answer)
 		h.clearMiss()
 		h.forgetAnsweredAfter(answer.Grants)
 		h.acceptDenial(now, answer.Denial, answer.Turn) // of an ask without a need, if any
 	case Denied:
+		h.rec.denied(a)
+		h.acceptBalances(now, a.start, answer)
 		if valid = h.acceptDenial(now, answer.Denial, answer.Turn); valid {
 			h.deniedBy = answer.Denial.Limit
 			ask, _ := h.request.askOf(h.deniedBy)
 			h.deniedCost = max(1, ask.Need)
 			h.noteDenied(h.asked)
-			if !h.missedWaits && !h.states[h.deniedBy].denial.isDoubtful(now) {
-				h.told = true
-			}
-			h.forgetRefilled(h.deniedBy)
+			h.denialUnseen = h.request.forHead && h.missedWaits
+			h.clearMiss()
 			h.heartbeatDenied(answer.Denial.Limit)
 		}
 	case TooLarge:
@@ -39,6 +42,7 @@ func (h *Holder) applyAnswer(now Reading, a attempt, answer Answer) {
 	case Changed:
 		if valid = validTerms(answer.Limits, answer.Levels, answer.Rules); valid {
 			h.revision, h.rules, h.lives = answer.Revision, answer.Rules, answer.Lives
+			h.limitsKnown = true
 			h.setLimits(answer.Limits, answer.Levels)
 		}
 	case UnknownBudget:
@@ -65,6 +69,10 @@ func (h *Holder) applyAnswer(now Reading, a attempt, answer Answer) {
 		return
 	}
 	h.state = 0
+	if h.keyChanged && h.rec.session == 0 {
+		h.keyChanged = false
+		h.forgetLimits()
+	}
 }
 
 // acceptGrants adds at most one lease for each ask. It reports whether the answer had one, or there
@@ -79,29 +87,48 @@ func (h *Holder) acceptGrants(now Reading, a attempt, answer Answer) bool {
 			continue
 		}
 		accepted++
-		l := &h.states[g.Limit]
-		l.leased = true
-		ttl := min(max(0, g.TTL), l.span)
-		life := Life(ttl, drift)
-		d := heldLease{
-			id: g.Lease, window: g.Window, left: g.Amount,
-			ttl: ttl, life: life, end: a.start.plus(life),
-		}
-		l.startTicking(&d, a.start, drift)
-		h.rec.accepted(a, g, d.life)
-		l.tally.Accepted += g.Amount
-		if l.concurrent {
-			l.renewSlots(now, d, ask.Lease, &h.rec)
-		} else if !l.addLease(now, d, a.start.plus(ttl), &h.rec) {
-			// The window is about to end. Wait for the next one.
-			wait := min(max(minWake, l.windowLeft(now)), UnknownBudgetRetry)
-			h.request.pause(now, wait)
-		}
-		l.denial.granted(now, g.Amount-ask.Keep)
-		l.refuseOwing(now)
-		l.noteGranted(ask.Want+ask.Keep, g.Amount)
+		h.acceptGrant(now, a, ask, g, drift)
 	}
 	return accepted > 0 || len(h.request.asks) == 0
+}
+
+// acceptGrant adds the lease that was granted for an ask.
+func (h *Holder) acceptGrant(now Reading, a attempt, ask Ask, g Grant, driftPPM int64) {
+	l := &h.states[g.Limit]
+	timed, most := g.Timed && l.timed, l.span
+	if timed {
+		most = l.maxTTL
+	}
+	ttl := min(max(0, g.TTL), most)
+	life := Life(ttl, driftPPM)
+	d := heldLease{
+		id: g.Lease, window: g.Window, left: g.Amount, ttl: ttl, life: life, end: a.start.plus(life),
+		timed: timed, refundsLate: l.limit.TrailingWindows() > 0,
+	}
+	l.startTicking(&d, a.start, driftPPM, h.request.rtt)
+	h.rec.accepted(a, g, d.life)
+	l.leased = true
+	l.tally.Accepted += g.Amount
+	if l.concurrent {
+		l.renewSlots(now, d, ask.Lease, &h.rec)
+	} else if !l.addLease(now, d, a.start.plus(ttl), &h.rec) {
+		// Wait for the next window, or rarely try a limit whose longest lease expires in transit.
+		wait := l.windowLeft(now)
+		if timed && ask.TTL >= l.maxTTL {
+			wait = l.maxTTL / 4
+		}
+		h.request.pause(now, min(max(minWake, wait), UnknownBudgetRetry))
+	}
+	if fresh := g.Amount - ask.Keep; fresh > 0 {
+		l.stocked = fresh > max(ask.Need, l.askedBacklog)
+		l.parked = l.concurrent && !h.request.forHead && l.expectsNonBlocking(now)
+		l.denial.granted(now, fresh)
+		h.noteQueued(false)
+		if fresh < ask.Want && l.balance.left == 0 && !l.denial.set {
+			l.pauseRefill(now)
+		}
+	}
+	l.refuseOwing(now)
 }
 
 // grantFor returns the first grant of a limit. It returns false if there is none, or if the grant
@@ -147,14 +174,6 @@ func (h *Holder) acceptCeiling(limit int) bool {
 func (h *Holder) clearMiss() {
 	if !h.missedWaits {
 		h.hasMissed = false
-	}
-}
-
-// forgetRefilled forgets the missed cost if a bucket has refused it and it does not wait: its
-// caller was told when to come again (suppressesRefresh).
-func (h *Holder) forgetRefilled(limit int) {
-	if h.states[limit].denial.refills {
-		h.clearMiss()
 	}
 }
 

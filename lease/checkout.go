@@ -80,6 +80,7 @@ func (h *Holder) CheckOut(now Reading, span time.Duration, maxShards int) *Token
 	if empty {
 		return h.checkOutRefusals(now, p)
 	}
+	p.quota = h.tightest(now, nil)
 	h.fill(p, total, maxShards)
 	return p
 }
@@ -87,24 +88,17 @@ func (h *Holder) CheckOut(now Reading, span time.Duration, maxShards int) *Token
 // checkOutRefusals fills p with refusals, or returns nil if not every cost is refused at present.
 func (h *Holder) checkOutRefusals(now Reading, p *TokenPool) *TokenPool {
 	l := &h.states[0]
-	if len(h.states) > 1 || l.live > 0 || l.denial.left > 0 || !l.denial.suppressesAsks(now) ||
-		l.denial.isDoubtful(now) {
+	if len(h.states) > 1 || l.live > 0 || !h.refuses(now, l, 1, blocking) {
 		return nil
 	}
-	p.refuses, p.maxCost = true, min(l.ceiling, maxPooled)
-	if l.denial.refills { // each cost has its own time until it can be met
+	p.refuses, p.maxCost, p.quota = true, min(l.ceiling, maxPooled), h.quotaOf(now, 0)
+	if l.timed { // each cost has its own time until it can be met
 		if h.deniedCost != 1 {
 			return nil
 		}
 		p.maxCost = 1
 	}
-	if l.limit.TrailingWindows() > 0 { // more of it is there only later
-		p.maxCost = min(p.maxCost, l.answered)
-	}
-	p.end.Mono = min(p.end.Mono, l.denial.until, l.denial.probe)
-	if l.denial.doubtful > 0 {
-		p.end.Mono = min(p.end.Mono, l.denial.doubtful)
-	}
+	p.end.Mono = min(p.end.Mono, l.denial.until, l.denial.fresh)
 	h.fill(p, amounts{maxPooled}, MaxPoolShards)
 	return p
 }
@@ -141,6 +135,7 @@ func (h *Holder) fill(p *TokenPool, total amounts, maxShards int) {
 	}
 	for s := range shards {
 		p.shards[s].fill(&c.dealt[s])
+		p.shards[s].elsewhere = p.quota.Remaining - c.dealt[s][p.quota.Limit]
 	}
 }
 
@@ -222,9 +217,7 @@ func (h *Holder) recordSpent(p *TokenPool, i int, n budget.Credits, count, last 
 		l.sizer.Offered(last, n)
 	}
 	if p.refuses {
-		h.missed[i], h.hasMissed = l.demand.unit, true
 		h.deniedBy, h.deniedCost = i, l.demand.unit
-		h.forgetRefilled(i)
 		return
 	}
 	d := &l.leases[0]
@@ -233,7 +226,7 @@ func (h *Holder) recordSpent(p *TokenPool, i int, n budget.Credits, count, last 
 	l.tally.Spent += n
 	l.forgetSpent()
 	d.left -= n
-	d.noteInTick(n)
+	l.noteInTick(d, n, last)
 	if d.unreported.count == 0 {
 		d.unreported.first = p.start
 	}

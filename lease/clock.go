@@ -4,6 +4,8 @@ import (
 	"math"
 	"math/bits"
 	"time"
+
+	"github.com/leased-io/leased/core/budget"
 )
 
 // Reading is one look at a process's clocks, in nanoseconds. Only the difference of two readings of
@@ -69,4 +71,15 @@ func Life(ttl time.Duration, driftPPM int64) time.Duration {
 	hi, lo := bits.Mul64(uint64(ttl), uint64(1_000_000-driftPPM))
 	q, _ := bits.Div64(hi, lo, uint64(1_000_000+driftPPM))
 	return time.Duration(q)
+}
+
+// stretch is the inverse of Life: it returns a ttl whose life is longer than d, at most twice
+// budget.MaxPer.
+func stretch(d time.Duration, driftPPM int64) time.Duration {
+	const most = 2 * budget.MaxPer
+	if driftPPM < 0 || driftPPM >= 1_000_000 {
+		return most
+	}
+	ttl := mulDiv(uint64(max(0, d))+1, uint64(1_000_000+driftPPM), uint64(1_000_000-driftPPM))
+	return time.Duration(min(ttl, uint64(most)-1) + 1)
 }

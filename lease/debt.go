@@ -94,9 +94,9 @@ func (l *limitState) repay(rec *recorder) {
 func (h *Holder) planDebts(now Reading) bool {
 	for i := range h.states {
 		l := &h.states[i]
-		again := h.missedWaits && now.Mono >= l.denial.retry
-		if l.debt > 0 && (again || !l.denial.suppressesAsks(now)) {
-			h.plan.ask(i, 0, l.debt)
+		if l.debt > 0 && !h.askPaused(now, l) {
+			h.plan.asks = append(h.plan.asks,
+				Ask{Limit: i, Want: l.debt, Due: l.debt, TTL: h.leaseTTL(l, l.debt, false)})
 		}
 	}
 	return len(h.plan.asks) > 0
@@ -121,6 +121,7 @@ func (l *limitState) refuseOwing(now Reading) {
 	}
 	wait := l.limit.RefillTime(l.debt)
 	again := after(now.Mono, min(max(wait/2, minIdle), RefundWithin))
-	l.denial = denial{set: true, need: l.debt, until: after(now.Mono, max(wait, minIdle)),
-		probe: again, retry: again, refills: true}
+	until := after(now.Mono, max(wait, minIdle))
+	l.denial = denial{set: true, need: l.debt, since: now.Mono, until: until, fresh: until,
+		retry: again, local: true}
 }

@@ -11,7 +11,7 @@ import (
 // This file estimates demand, so that callers are served at once and few credits are stranded. No
 // safety depends on it: whatever these functions return, only granted credits are admitted.
 
-// A holder asks for the demand of a horizon: an eighth of the limit's period, within these bounds.
+// A holder asks for the demand of a horizon: an eighth of the limit's MaxTTL, within these bounds.
 // The shortest one covers a round trip or two. The longest one keeps a limit of days from hoarding
 // hours of demand, at the price of a request every few seconds.
 const (
@@ -20,16 +20,18 @@ const (
 )
 
 // IdleAfter is how long a limit must go without an offer before the holder returns its credits, or
-// a quarter of a window if that is shorter. Callers that come seldom but steadily do not make a
+// a quarter of its MaxTTL if that is shorter. Callers that come seldom but steadily do not make a
 // limit idle: gapsToIdle times the usual gap between offers must have passed as well.
 const IdleAfter = 2 * time.Second
 
 const (
-	gapsToIdle = 4
+	gapsToIdle = 6
+	// busyOffers is how many offers within a horizon make a limit busy.
+	busyOffers = 3
 	// gapWeight smooths the usual gap: the latest gap counts for one gapWeight-th.
 	gapWeight = 4
 	// maxGap bounds how much one long gap counts.
-	maxGap = 15 * time.Second
+	maxGap = 10 * time.Minute
 	// gapsLearned is the number of equal gaps after which the usual gap is practically the same.
 	gapsLearned = 16
 	// minIdle keeps a limit with short windows from returning credits within a round trip or two.
@@ -54,6 +56,7 @@ type demand struct {
 	level     uint64
 	fresh     budget.Credits // offered since the level last decayed, at most MaxAmount
 	decayedAt int64          // Reading.Mono of that
+	offers    uint64         // counts the offers as level sums them up, in parts of one
 
 	unit budget.Credits // the size of the last offer: while callers come, one more is expected
 	last int64          // Reading.Mono of the last offer
@@ -77,6 +80,7 @@ func (d *demand) record(now int64, n budget.Credits) {
 	}
 	d.unit, d.last = min(n, budget.MaxAmount), now
 	d.fresh = min(d.fresh+d.unit, budget.MaxAmount)
+	d.offers += levelScale
 }
 
 // recordMany counts several offers, of n credits in sum, that came since the last recorded one. The
@@ -90,6 +94,7 @@ func (d *demand) recordMany(now int64, n budget.Credits, count int64) {
 		d.last = now - int64(gap) // so that record learns the last gap like the others
 	}
 	d.record(now, n)
+	d.offers += uint64(count-1) * levelScale
 	d.unit = (d.unit + budget.Credits(count) - 1) / budget.Credits(count)
 }
 
@@ -121,6 +126,7 @@ func (d *demand) decay(now int64) {
 	}
 	dt := elapsed(d.decayedAt, now)
 	d.level = mulDiv(d.parts(), uint64(d.horizon), uint64(d.horizon)+uint64(dt))
+	d.offers = mulDiv(d.offers, uint64(d.horizon), uint64(d.horizon)+uint64(dt))
 	d.fresh, d.decayedAt = 0, now
 }
 
@@ -137,38 +143,39 @@ func (d *demand) expected(t time.Duration) budget.Credits {
 	return budget.Credits((parts + levelScale - 1) / levelScale)
 }
 
-// idleAfter returns how long the limit must go without an offer to be idle. Credits that are only
-// asked for on demand are not kept for callers that come seldom, since others may need them.
+// mean returns the usual size of an offer: at least 1.
+func (d *demand) mean() budget.Credits {
+	return budget.Credits(max(1, (d.parts()+d.offers/2)/max(levelScale, d.offers)))
+}
+
+// idleAfter returns how long the limit must go without an offer to be idle.
 func (l *limitState) idleAfter() time.Duration {
-	switch {
-	case l.wanted:
-		return minIdle
-	case l.onDemand:
-		return max(minIdle, min(IdleAfter, l.span/8))
-	}
 	if l.reserves {
-		return max(minIdle, min(RefundWithin, l.span/4))
+		return max(minIdle, min(RefundWithin, l.maxTTL/4))
 	}
-	usual := gapsToIdle * l.demand.gap
-	if usual > l.span && l.limit.Refills() && l.limit.RefillTime(l.demand.unit) > l.span {
-		usual = 0 // what is held and not used in each window would drain the bucket
-	}
-	return max(minIdle, min(IdleAfter, l.span/4), usual)
+	usual := min(gapsToIdle*l.demand.gap, gapsToIdle*l.demand.horizon/2)
+	return max(minIdle, min(IdleAfter, l.maxTTL/4), usual)
 }
 
-// idle reports whether no further callers are expected.
+// idle reports whether no further callers are expected soon.
 func (l *limitState) idle(now Reading) bool {
-	return elapsed(l.demand.last, now.Mono) >= l.idleAfter()
+	return l.unused || elapsed(l.demand.last, now.Mono) >= l.idleAfter()
 }
 
-// lookahead returns for how long it is of use to hold credits: the horizon, but not past the
-// window's end. The next window, whose end is not known yet, lasts for a span at most.
-func (l *limitState) lookahead(now Reading) time.Duration {
+// busy reports whether several further callers are expected within the horizon.
+func (l *limitState) busy(now Reading) bool {
+	d := &l.demand
+	return d.offers >= busyOffers*levelScale && d.gap <= min(d.horizon, l.idleAfter()) && !l.idle(now)
+}
+
+// lookahead returns for how long it is of use to hold credits: the horizon or several round trips,
+// but not past the end of the window that they are leased in.
+func (l *limitState) lookahead(now Reading, rtt time.Duration) time.Duration {
 	left := l.windowLeft(now)
 	if left == 0 {
-		left = l.span
+		left = l.maxTTL
 	}
-	return min(l.demand.horizon, left)
+	return min(max(l.demand.horizon, min(8*rtt, l.maxTTL/2)), left)
 }
 
 // mulDiv returns a*b/c, rounded down and saturated. c is positive.

@@ -7,21 +7,8 @@ import (
 )
 
 // ProbeEvery is the longest time for which a cached denial keeps the holder from asking again. In a
-// window of hours, others may return credits or the budget may be raised. Until there is an answer,
-// callers still get Refused.
+// window of hours, others may return credits or the budget may be raised.
 const ProbeEvery = time.Minute
-
-// retryFraction bounds how often a limit is asked while the head of the queue is denied. The holder
-// asks again after half of the time until the limit has more, so that the queue gets what others
-// return. It waits for one retryFraction-th of a window at least, which makes three times a window.
-const retryFraction = 8
-
-// What reservations refund comes back at any time, and whoever waits for it should have it soon. So
-// where they are made, the holder asks again after retrySoon, or a soonFraction-th of a window.
-const (
-	retrySoon    = 500 * time.Millisecond
-	soonFraction = 120
-)
 
 // A sliding limit has more at each of many instants. The holder's clock may be this much ahead of
 // them.
@@ -37,22 +24,18 @@ const (
 // from the send, but these here only decide when to ask, never what to admit.
 type denial struct {
 	set bool
-	// left is what was left, with what the holder has given back since. A shortfall of no more than
-	// this may be granted.
-	left budget.Credits
-	need budget.Credits // what was denied
-	// until is when the limit has more, because its window has ended or it has refilled. At probe the
-	// holder asks again even so, and at retry it does if the head of the queue was denied.
-	until, probe, retry int64
-	// From doubtful on, the denial refuses nobody, and callers have the holder ask again: others may
-	// have taken what was to be there at until (othersTake). 0: it is never doubtful.
-	doubtful int64
-	// refills says that the limit is a bucket that may not have enough at until: the coordinator looks
-	// no further ahead than to the end of the present window.
-	refills bool
-	// sharedUntil is set in place of all others once credits came back that others wait for too. Up to
-	// then the holder asks for what callers need alone.
-	sharedUntil int64
+	// left is what was left and need what was denied, each with what the holder has returned since.
+	left, need budget.Credits
+	// until is when the limit has enough. Non-blocking callers are refused until then. Blocking ones
+	// are until fresh; after that, a caller makes the holder ask again. Without a new caller, the
+	// holder asks again at retry if it still waits or prefetches.
+	until, fresh, retry int64
+	since               int64 // the first of the denials that followed each other without a gap
+	// partial says that a bucket may not have enough at until: an older coordinator looks no further
+	// ahead than to the end of the present window.
+	partial bool
+	// local says that the holder has paused its own requests, for waiters too.
+	local bool
 	// guess says that nobody knows when the limit has enough.
 	guess bool
 }
@@ -60,18 +43,12 @@ type denial struct {
 // stands reports whether the limit has no more than when it denied.
 func (d *denial) stands(now Reading) bool { return d.set && now.Mono < d.until }
 
-// isDoubtful reports whether a caller is not to be refused without asking again.
-func (d *denial) isDoubtful(now Reading) bool { return d.doubtful > 0 && now.Mono >= d.doubtful }
-
-// suppressesAsks reports whether it is too early to ask again for what was denied.
-func (d *denial) suppressesAsks(now Reading) bool { return d.stands(now) && now.Mono < d.probe }
+// paused reports whether it is too early to ask again without a new caller.
+func (d *denial) paused(now Reading) bool { return d.set && now.Mono < d.retry }
 
 // granted notes that the limit has granted n credits after it denied. If it had not as many left by
 // the denial, that is not true any more, and is forgotten. So is one that is over.
 func (d *denial) granted(now Reading, n budget.Credits) {
-	if now.Mono < d.sharedUntil {
-		return
-	}
 	if n > d.left || !d.stands(now) {
 		*d = denial{}
 		return
@@ -79,67 +56,123 @@ func (d *denial) granted(now Reading, n budget.Credits) {
 	d.left -= n
 }
 
-// suppressesRefresh reports whether it is too early to ask for more than callers need. After a
-// bucket has denied, only a caller brings about the next ask: the bucket counts what is held ahead
-// and not used by the end of a window as spent, and those who were refused would come too late.
-func (l *limitState) suppressesRefresh(now Reading) bool {
-	return l.limit.Blocked || l.denial.suppressesAsks(now) || l.denial.refills ||
-		now.Mono < l.denial.sharedUntil
+// returned notes that the holder has given back n credits, which a later request may get again.
+func (l *limitState) returned(n budget.Credits) {
+	l.denial.left += n
+	l.denial.need += n
+	l.balance.left += n
 }
 
-// denies reports whether a caller who wants n is refused without asking.
-func (l *limitState) denies(now Reading, n budget.Credits) bool {
-	return !l.denial.isDoubtful(now) && l.lacks(now, n)
+// lacks reports whether the cached denial covers a cost of n. Where credits come back bit by bit, a
+// smaller cost than the denied one may fit at any time.
+func (l *limitState) lacks(n budget.Credits) bool {
+	d, short := &l.denial, l.shortfall(n)
+	return d.set && n > 0 && (l.limit.Blocked || short > d.left && (!l.timed || short >= d.need))
 }
 
-// lacks reports whether the cached denial covers a cost of n, because more credits are missing for
-// it than were left. Where reservations are made it does so until the holder asks again, and no
-// longer: what they refund may be there.
-func (l *limitState) lacks(now Reading, n budget.Credits) bool {
-	if l.limit.Blocked {
-		return l.denial.stands(now) && n > 0
+// caller is how an offer reacts if the holder has too few credits.
+type caller uint8
+
+const (
+	nonBlocking caller = iota // it leaves
+	blocking                  // it joins the limiter's queue
+	head                      // it is the first in that queue
+)
+
+// refuses reports whether a caller who wants n credits of a limit is refused without asking.
+func (h *Holder) refuses(now Reading, l *limitState, n budget.Credits, c caller) bool {
+	switch d := &l.denial; {
+	case !l.lacks(n):
+		return false
+	case c == nonBlocking:
+		return now.Mono < d.until
+	case c == head && (h.denialUnseen || h.headIsQueued(now) && d.paused(now)):
+		return true
+	default:
+		return now.Mono < d.fresh
 	}
-	if l.reserves && now.Mono >= l.denial.probe {
+}
+
+// Refuses reports whether a recent denial covers cost, so that a blocking caller is denied without
+// a request. Denial then describes it.
+func (h *Holder) Refuses(now Reading, cost Cost) bool {
+	return h.findDenial(h.observe(now), cost, blocking)
+}
+
+// Denies reports whether the last denial covers cost and is not over, however old it is. Denial
+// then describes it.
+func (h *Holder) Denies(now Reading, cost Cost) bool {
+	return h.findDenial(h.observe(now), cost, nonBlocking)
+}
+
+// findDenial reports whether some limit refuses cost, and remembers the one that opens last.
+func (h *Holder) findDenial(now Reading, cost Cost, c caller) bool {
+	if len(cost) != len(h.states) {
 		return false
 	}
-	return l.denial.stands(now) && l.shortfall(n) > l.denial.left
-}
-
-// opensAt returns when the limit has n credits again if nobody else takes any, by the cached
-// denial. It is a Reading.Mono. Of a bucket it is rather too late: the answer does not tell how
-// much of the next credit has run in. Live credits are not counted, since they may be over by then.
-func (l *limitState) opensAt(n budget.Credits) int64 {
-	d := &l.denial
-	if !d.refills || n <= d.left {
-		return d.until
-	}
-	wait := l.limit.RefillTime(n - d.left)
-	if n > d.need {
-		wait += l.span // the window may end later than until, and the bucket have no room before
-	}
-	return after(d.until, wait)
-}
-
-// denyingLimit returns the first limit whose cached denial covers cost.
-func (h *Holder) denyingLimit(now Reading, cost Cost) (limit int, denied bool) {
+	last := -1
 	for i, n := range cost {
-		if h.states[i].denies(now, n) {
-			return i, true
-		}
-	}
-	return 0, false
-}
-
-// lastToOpen returns which of the limits that deny cost opens last. The first of them is known.
-func (h *Holder) lastToOpen(now Reading, cost Cost, first int) int {
-	last := first
-	for i := first + 1; i < len(cost); i++ {
-		l := &h.states[i]
-		if l.denies(now, cost[i]) && l.opensAt(cost[i]) > h.states[last].opensAt(cost[last]) {
+		if l := &h.states[i]; h.refuses(now, l, n, c) &&
+			(last < 0 || l.opensAt(n) > h.states[last].opensAt(cost[last])) {
 			last = i
 		}
 	}
-	return last
+	if last < 0 {
+		return false
+	}
+	h.deniedBy, h.deniedCost = last, cost[last]
+	h.noteDenied(cost)
+	return true
+}
+
+// askSuppressed reports whether a cached denial covers cost, and it is too early to ask again.
+func (h *Holder) askSuppressed(now Reading, cost Cost) bool {
+	for i, n := range cost {
+		if l := &h.states[i]; l.lacks(n) && h.askPaused(now, l) {
+			return true
+		}
+	}
+	return false
+}
+
+// askPaused reports whether it is too early to ask a limit again for what it has denied. A head
+// that waits asks at once if it is not in the leader's queue yet.
+func (h *Holder) askPaused(now Reading, l *limitState) bool {
+	switch d := &l.denial; {
+	case !d.set || d.local:
+		return d.paused(now)
+	case h.waits(now):
+		return h.headIsQueued(now) && d.paused(now)
+	case h.missedWaits || h.hasMissed && now.Mono >= h.queuedUntil:
+		return now.Mono < d.fresh
+	default:
+		return d.paused(now)
+	}
+}
+
+// deniesNow reports whether some limit has denied, so that callers may not spend of the others.
+func (h *Holder) deniesNow(now Reading) bool {
+	for i := range h.states {
+		if h.states[i].denial.paused(now) {
+			return true
+		}
+	}
+	return false
+}
+
+// opensAt returns when the limit has n credits again if nobody else takes any, by the cached
+// denial. It is a Reading.Mono. Live credits are not counted, since they may be over by then.
+func (l *limitState) opensAt(n budget.Credits) int64 {
+	d := &l.denial
+	switch {
+	case !l.limit.Refills() || l.limit.Blocked:
+		return d.until
+	case !d.partial:
+		return after(d.until, l.limit.RefillTime(max(0, n-d.need)))
+	case n > d.need: // the window may end later than until, and the bucket have no room before
+		return after(d.until, l.limit.RefillTime(n-d.left)+l.span)
+	}
+	return after(d.until, l.limit.RefillTime(max(0, n-d.left)))
 }
 
 // acceptDenial caches d, and reports whether it makes sense as an answer to the request. The turn
@@ -152,54 +185,71 @@ func (h *Holder) acceptDenial(now Reading, d *Denial, turn time.Duration) bool {
 	if !ok {
 		return false
 	}
-	wait := min(max(d.RetryAfter, minWake), budget.MaxPer)
 	l := &h.states[d.Limit]
-	if l.limit.TrailingWindows() > 0 { // who asks a little too early has to ask twice
-		wait += min(wait/lateFraction, maxLate)
-	}
 	h.noteAnswered(now, d)
-	soon := wait <= l.span
-	if l.limit.Refills() && !l.limit.Blocked {
-		wait = max(wait, min(turn, budget.MaxPer))
+	h.noteQueued(true)
+	wait := d.RetryAfter
+	if l.limit.Refills() {
+		wait = max(wait, d.Refilled)
 	}
-	l.denial = denial{
-		set:   true,
-		need:  ask.Need,
-		left:  min(max(0, d.Left), max(0, ask.Need-1)),
-		until: after(now.Mono, wait),
-		probe: after(now.Mono, min(wait, l.probeAfter())),
-		retry: after(now.Mono, min(l.retryAfter(wait), l.probeAfter())),
-
-		refills: l.limit.Refills() && soon && !l.limit.Blocked,
+	wait = min(max(wait, minWake), budget.MaxPer)
+	next := denial{
+		set: true, need: max(1, ask.Need), left: min(max(0, d.Left), max(0, ask.Need-1)),
+		since: now.Mono, until: after(now.Mono, wait),
+		partial: l.limit.Refills() && d.Refilled == 0 && wait <= l.span,
 		guess:   d.Guess || l.concurrent && !l.limit.Blocked,
 	}
-	if l.othersTake() && !l.limit.Blocked {
-		l.denial.doubtful = max(1, now.Mono)
-		if !h.askedAhead && d.Limit < len(h.asked) && h.asked[d.Limit] > 0 { // it is for a caller
-			l.denial.doubtful = after(now.Mono, max(retrySoon, l.span/retryFraction))
-		}
+	if l.denial.stands(now) {
+		next.since = l.denial.since
 	}
+	if l.limit.TrailingWindows() > 0 { // who asks a little too early has to ask twice
+		next.until = after(next.until, min(wait/lateFraction, maxLate))
+	}
+	// A request that is sent one round trip earlier arrives when the credits do.
+	lead := h.request.rtt.Smoothed - h.request.rtt.Smoothed/16
+	retry := wait
+	if turn > 0 && h.queuedUntil > now.Mono {
+		retry = turn
+	}
+	next.fresh = after(now.Mono, max(0, min(wait-lead, h.trust(now, l, &next, ask))))
+	next.retry = after(now.Mono, min(max(retry-lead, minWake), ProbeEvery))
+	l.denial = next
 	if h.request.outdated == h.request.seq {
-		l.denial = denialOver(now)
+		l.denial = denial{}
+	} else if h.queuedUntil <= now.Mono {
+		l.pauseRefill(now)
 	}
 	return true
 }
 
-// retryAfter returns after how long the holder asks again for the head of the queue, when the limit
-// has more after wait. A bucket is asked then, since it serves one after the other.
-func (l *limitState) retryAfter(wait time.Duration) time.Duration {
-	if l.limit.Refills() {
-		return wait
+// trust returns for how long at most blocking callers are refused by a new denial. The leader tells
+// a session when credits are returned, so a fixed window's denial holds until the window ends.
+// Other denials are cached briefly, and longer the longer they have gone on.
+func (h *Holder) trust(now Reading, l *limitState, d *denial, ask Ask) time.Duration {
+	notified := h.rec.session != 0 && !h.child && !d.guess && !l.reserves && !ask.Spare
+	switch {
+	case l.concurrent && !l.limit.Blocked: // a slot may be released at any time
+		return 0
+	case notified && !l.timed:
+		return ProbeEvery
+	case notified:
+		return l.demand.horizon
 	}
-	return min(wait, max(wait/2, l.span/retryFraction))
+	return min(max(elapsed(d.since, now.Mono), min(l.tick(), time.Second)), l.demand.horizon)
 }
 
-// probeAfter returns for how long at most a denial keeps the holder from asking again.
-func (l *limitState) probeAfter() time.Duration {
-	if l.reserves {
-		return min(ProbeEvery, max(retrySoon, l.span/soonFraction))
+// pauseRefill lets an empty bucket that refills quickly gather credits for a tick, so that it is
+// not asked for each of them.
+func (l *limitState) pauseRefill(now Reading) {
+	d, pause := &l.denial, min(l.tick(), time.Second)
+	if !l.limit.Refills() || l.limit.Blocked || l.limit.RefillTime(max(1, d.need)) >= pause {
+		return
 	}
-	return ProbeEvery
+	end := after(now.Mono, pause)
+	if !d.set {
+		*d = denial{set: true, need: 1, since: now.Mono, until: end, fresh: end, retry: end, local: true}
+	}
+	d.until, d.fresh, d.retry = max(d.until, end), max(d.fresh, end), max(d.retry, end)
 }
 
 // Denial returns the limit behind the last verdict Refused or outcome Denied, what it has left as
@@ -212,8 +262,11 @@ func (h *Holder) Denial(now Reading) Denial {
 	l := &h.states[h.deniedBy]
 	d := Denial{
 		Limit: h.deniedBy, Left: l.denial.left,
-		RetryAfter: max(0, elapsed(now.Mono, max(l.opensAt(h.deniedCost), h.refilledFor(h.deniedFor)))),
-		Guess:      l.denial.guess || !l.limit.Blocked && !h.knowsWhen(now, h.deniedFor),
+		Guess: l.denial.guess || !l.limit.Blocked && !h.knowsWhen(now, h.deniedFor),
+	}
+	if l.denial.set {
+		opens := max(l.opensAt(h.deniedCost), h.refilledFor(h.deniedFor))
+		d.RetryAfter = max(0, elapsed(now.Mono, opens))
 	}
 	if l.limit.Blocked {
 		d.Left = 0

@@ -67,3 +67,13 @@ func (h *Holder) Take(now Reading, id uint64, answer Answer) { h.Accept(now, id,
 func (h *Holder) Told(now Reading, revision uint64) bool {
 	return h.NotifyRevision(now, revision)
 }
+
+// ExpectOne says that no caller has made the offers so far.
+//
+// Deprecated: use Prefetch in place of Admit and ExpectOne.
+func (h *Holder) ExpectOne() {
+	for i := range h.states {
+		l := &h.states[i]
+		l.bursts, l.opened = bursts{}, true
+	}
+}

@@ -18,7 +18,10 @@
 //   - holder.go, verdict.go: the holder, and how it decides an offer
 //   - limit.go: the leases of one limit
 //   - request.go, answer.go, denial.go: requests, their attempts and their answers
-//   - plan.go, renew.go, demand.go, size.go: what to ask for, and when
+//   - plan.go, wake.go, waiters.go: what to ask for and to give back, and when
+//   - prefetch.go, demand.go, balance.go, size.go: how many credits to lease ahead of callers
+//   - renew.go, rtt.go, spent.go: how long a lease lasts, and reports of when it was spent
+//   - session.go: keys that have no session
 //   - slots.go: leases of slots, which are kept by heartbeats
 //   - reserve.go, debt.go, pledge.go: reservations, which are settled when their cost is known
 //   - pool.go, checkout.go: the local token pool, from which many goroutines spend without a lock

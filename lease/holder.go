@@ -1,6 +1,7 @@
 package lease
 
 import (
+	"math"
 	"time"
 
 	"github.com/leased-io/leased/core/budget"
@@ -9,8 +10,8 @@ import (
 
 // Config is what a holder starts from. Most of it the coordinator said when the session was opened.
 type Config struct {
-	Session  SessionID
-	Revision uint64 // of the budget
+	Session  SessionID // 0 for a key that has none: see session.go
+	Revision uint64    // of the budget
 	// Limits are those of the budget, in canonical order, followed by those of each budget above it:
 	// at most budget.MaxLimits. A Cost has its entries in this order.
 	Limits []budget.Limit
@@ -28,8 +29,8 @@ type Config struct {
 	Sink trace.Sink
 	// Sizing makes a sizer for each limit. With nil, the holder goes by the demand that it has seen.
 	Sizing Sizing
-	// ReadyFor is how long after the last offer the holder keeps some credits for the next callers:
-	// see ready.go. With 0 it keeps none.
+	// ReadyFor is how long after the last offer the holder may keep spare credits for the next
+	// callers: see prefetch.go. With 0 it keeps none.
 	ReadyFor time.Duration
 }
 
@@ -79,14 +80,16 @@ type Holder struct {
 	missed      Cost
 	hasMissed   bool
 	missedWaits bool
-	// told says that the caller of missed was refused, and asks no more. What is asked for it now is
-	// only to be ready.
-	told bool
-	// askedAhead says that the caller of asked had been told already.
-	askedAhead bool
+	// denialUnseen says that the last answer denied the head of the queue, which was not told yet.
+	denialUnseen bool
 	// backlog is the sum of the costs in the limiter's queue, if hasBacklog.
 	backlog    Cost
 	hasBacklog bool
+	waiting
+
+	// child says that an opening request opened the session. limitsKnown is LimitsKnown, and
+	// keyChanged says that NotifyKeyChanged was called since the last request was planned.
+	child, limitsKnown, keyChanged bool
 
 	// notified says that NotifyRevision told of notifiedRevision since the last request was planned.
 	notified         bool
@@ -120,6 +123,9 @@ func NewHolder(cfg Config) *Holder {
 		sizing:   cfg.Sizing,
 		readyFor: cfg.ReadyFor,
 		rec:      recorder{sink: cfg.Sink, session: cfg.Session},
+
+		limitsKnown: cfg.Session != 0,
+		waiting:     waiting{since: math.MaxInt64, until: math.MaxInt64, queuedUntil: math.MinInt64},
 	}
 	h.setLimits(cfg.Limits, cfg.Levels)
 	return h
@@ -141,18 +147,30 @@ func (h *Holder) SetRules(r budget.Rules) {
 	h.setLimits(h.limits, h.levels)
 }
 
-// Admit decides a new offer (TLA+ Admit). It spends the whole cost from live leases, or nothing at
-// all. The offer is recorded as demand once, whatever the verdict. Admit allocates nothing.
-func (h *Holder) Admit(now Reading, cost Cost) Verdict { return h.admit(now, cost, false) }
+// Admit decides the offer of a non-blocking caller (TLA+ Admit). It spends the whole cost from live
+// leases, or nothing at all. The offer is recorded as demand once, whatever the verdict, and the
+// holder prefetches credits while such callers keep coming. Admit allocates nothing.
+func (h *Holder) Admit(now Reading, cost Cost) Verdict { return h.admit(now, cost, nonBlocking) }
+
+// AdmitBlocking is Admit for a caller that joins the limiter's queue if the verdict is Pending. The
+// holder asks for its cost once it is the head of the queue, and prefetches only where that pays.
+func (h *Holder) AdmitBlocking(now Reading, cost Cost) Verdict {
+	return h.admit(now, cost, blocking)
+}
 
 // AdmitWaiting decides the head of the limiter's queue as Admit would, but does not record it as
 // demand again. The holder then asks for what the head needs, until it is admitted or the queue is
 // empty, which SetBacklog(nil) says.
-func (h *Holder) AdmitWaiting(now Reading, cost Cost) Verdict { return h.admit(now, cost, true) }
+func (h *Holder) AdmitWaiting(now Reading, cost Cost) Verdict { return h.admit(now, cost, head) }
 
-func (h *Holder) admit(now Reading, cost Cost, waiting bool) Verdict {
+func (h *Holder) admit(now Reading, cost Cost, c caller) Verdict {
 	now = h.observe(now)
-	if v := h.checkCost(cost); v != Admitted {
+	v := h.checkCost(cost)
+	if v == Oversized && h.rec.session == 0 && elapsed(h.request.answeredAt, now.Mono) >= ProbeEvery {
+		h.forgetLimits() // no keepalive would reveal a missed change
+		v = h.checkCost(cost)
+	}
+	if v != Admitted {
 		return v
 	}
 	short := false
@@ -163,14 +181,18 @@ func (h *Holder) admit(now Reading, cost Cost, waiting bool) Verdict {
 		l := &h.states[i]
 		l.expire(now, &h.rec)
 		short = short || l.live < n || l.turnIsOver(now)
-		if waiting {
+		if c == head {
+			l.unused = false
 			l.demand.touch(now.Mono)
 		} else {
 			l.recordDemand(now.Mono, n)
 		}
+		if c == nonBlocking {
+			l.sawNonBlocking, l.lastNonBlocking = true, now.Mono
+		}
 	}
 	if short || h.state == NoBudget {
-		return h.recordMiss(now, cost, waiting)
+		return h.recordMiss(now, cost, c)
 	}
 	for i, n := range cost {
 		if n > 0 {
@@ -178,8 +200,8 @@ func (h *Holder) admit(now Reading, cost Cost, waiting bool) Verdict {
 		}
 	}
 	h.rec.admissionMade()
-	if waiting {
-		h.hasMissed, h.missedWaits = false, false
+	if c == head {
+		h.hasMissed, h.missedWaits, h.denialUnseen = false, false, false
 	}
 	return Admitted
 }
@@ -219,25 +241,21 @@ func (h *Holder) checkCost(cost Cost) Verdict {
 }
 
 // recordMiss remembers a cost that was not admitted, so that the next request asks for it, and
-// returns why it was not. The head of the queue is not replaced by an offer that does not wait.
-func (h *Holder) recordMiss(now Reading, cost Cost, waiting bool) Verdict {
-	if waiting || !h.missedWaits {
+// returns why it was not. The head of the queue is not replaced by an offer that does not wait. A
+// blocking caller becomes the head first, or leaves for good.
+func (h *Holder) recordMiss(now Reading, cost Cost, c caller) Verdict {
+	if c == head || !h.missedWaits && (c == nonBlocking || h.state == NoBudget) {
 		copy(h.missed, cost)
-		h.hasMissed, h.missedWaits, h.told = true, waiting, false
+		h.hasMissed, h.missedWaits = true, c == head
 	}
 	if h.state == NoBudget {
 		return NoBudget
 	}
-	if limit, denied := h.denyingLimit(now, cost); denied {
-		if len(cost) > 1 {
-			limit = h.lastToOpen(now, cost, limit)
-		}
-		h.told = !h.missedWaits
-		h.deniedBy, h.deniedCost = limit, cost[limit]
-		h.noteDenied(cost)
-		if !waiting && h.states[limit].denial.refills {
-			h.clearMiss()
-		}
+	refused := h.findDenial(now, cost, c)
+	if c == head {
+		h.denialUnseen = false
+	}
+	if refused {
 		return Refused
 	}
 	return Pending
@@ -258,33 +276,18 @@ func (h *Holder) RecordDemand(now Reading, cost Cost) {
 	}
 }
 
-// SetBacklog sets the sum of the costs in the limiter's queue, its head included. Nil says that the
-// queue is empty, and so does a total with another number of entries than there are limits.
-func (h *Holder) SetBacklog(total Cost) {
-	clear(h.backlog)
-	h.hasBacklog = total != nil && len(total) == len(h.backlog)
-	if !h.hasBacklog {
-		if h.missedWaits {
-			h.hasMissed, h.missedWaits = false, false
-		}
-		return
-	}
-	for i, n := range total {
-		h.backlog[i] = min(max(0, n), budget.MaxAmount)
-	}
-}
-
-// BelowLowWater reports whether some limit has fewer live credits than the low-water mark, below
-// which the holder asks for more, and may be asked. It is cheap and changes nothing, so that a
-// limiter with many holders can find those that need a call of Poll.
+// BelowLowWater reports whether the last offers may have made a request due: some limit has fewer
+// live credits than the low-water mark and may be asked, a refused caller's denial is old, or spent
+// credits must be reported. It is cheap and changes nothing, so that a limiter with many holders
+// can find those that need a call of Poll.
 func (h *Holder) BelowLowWater(now Reading) bool {
 	for i := range h.states {
 		l := &h.states[i]
-		if l.live < l.lowWater(now, h.request.rtt) && !l.suppressesRefresh(now) {
+		if !l.denial.paused(now) && l.live < l.lowWater(now, h.request.rtt.Smoothed) {
 			return true
 		}
 	}
-	return false
+	return h.hasMissed && !h.askSuppressed(now, h.missed) || h.reportsDue(now)
 }
 
 // NotifyRevision says that the budget has a revision now, or that it was deleted if that is 0. It
@@ -296,6 +299,9 @@ func (h *Holder) NotifyRevision(now Reading, revision uint64) bool {
 		return false
 	}
 	h.notified, h.notifiedRevision, h.request.paused = true, revision, false
+	if h.rec.session == 0 {
+		h.forgetLimits()
+	}
 	return true
 }
 
@@ -320,15 +326,14 @@ func (h *Holder) Reset(
 	}
 	h.endAll()
 	h.rec.session, h.revision, h.driftPPM = session, revision, driftPPM
-	h.state = 0
+	h.state, h.child, h.limitsKnown, h.keyChanged = 0, false, session != 0, false
+	h.noteQueued(false)
 	h.request = request{attempts: h.request.attempts, lastAttempt: h.request.lastAttempt,
 		rtt: h.request.rtt, answeredAt: now.Mono}
 	h.lives = nil
 	h.setLimits(limits, levels)
 	for i := range h.states {
-		if h.states[i].slides != nil {
-			*h.states[i].slides = slides{}
-		}
+		h.states[i].unsent = nil
 		if h.states[i].debt > 0 {
 			h.rec.owes(&h.states[i]) // the new session, too
 		}
@@ -357,6 +362,11 @@ func (h *Holder) Close(now Reading) []Return {
 	}
 	for _, r := range h.reports {
 		returns = append(returns, r.returns[:min(len(r.returns), MaxReturns-len(returns))]...)
+	}
+	for i := range h.states {
+		if u := h.states[i].unsent; u != nil {
+			returns = append(returns, u.late[:min(len(u.late), MaxReturns-len(returns))]...)
+		}
 	}
 	h.endAll()
 	h.state, h.request.outstanding, h.reports = Closed, false, nil
@@ -414,7 +424,7 @@ func (h *Holder) setLimits(limits []budget.Limit, levels budget.Levels) {
 	h.concurrent = false
 	for i, limit := range h.limits {
 		l := &h.states[i]
-		*l = newLimitState(limit, h.rules.Mode)
+		*l = newLimitState(limit, h.rules.Mode, h.limitsKnown)
 		l.life = h.lifeOf(i)
 		l.readyFor = h.readyFor
 		if of, up := levels.Of(i); up > 0 {
@@ -438,7 +448,9 @@ func (h *Holder) setLimits(limits []budget.Limit, levels budget.Levels) {
 	}
 	h.inheritDebts(old)
 	if !allStay {
-		h.missed, h.backlog = make(Cost, len(limits)), make(Cost, len(limits))
+		n := len(limits)
+		costs := make(Cost, 3*n)
+		h.missed, h.backlog, h.due = costs[:n:n], costs[n:2*n:2*n], costs[2*n:]
 		h.hasMissed, h.missedWaits, h.hasBacklog = false, false, false
 	}
 }

@@ -36,7 +36,10 @@ type heldLease struct {
 	// reserved is what open reservations have taken of the lease and may give back. It is not left.
 	reserved budget.Credits
 
-	ticking *ticking // nil but for sliding limits
+	// timed is Grant.Timed. refundsLate says that the lease is of a sliding limit, which takes back
+	// credits after the lease has ended.
+	timed, refundsLate bool
+	ticking            *ticking // nil unless the holder reports when the credits were spent
 
 	unreported admissions
 }
@@ -53,22 +56,22 @@ func (d *heldLease) remaining(now Reading) time.Duration { return now.until(d.en
 
 // limitState is what the holder has of one limit.
 //
-// All its leases are of one window, so that credits of two windows are never merged (R10). Leases
-// of slots are the exception. Each lease has at least one credit left or in use, and ends when it
-// has none.
+// All its leases that end with a window are of one window, so that credits of two windows are never
+// merged (R10). Timed leases and leases of slots each have their own end. Each lease has at least
+// one credit left or in use, and ends when it has none.
 type limitState struct {
 	limit  budget.Limit
 	parent string        // the budget that has the limit, if it is not the holder's own but one above
 	life   uint64        // see Config.Lives; 0 if it was not told
 	leased bool          // there was a lease of this life
 	span   time.Duration // limit.Span
-	// concurrent is limit.Concurrent: the credits are slots.
-	concurrent bool
+	maxTTL time.Duration // limit.MaxTTL
+	// concurrent is limit.Concurrent: the credits are slots. timed is limit.Timed.
+	concurrent, timed bool
 	// keepsCharge says that credits which are not used by the end of their lease stay charged.
 	keepsCharge bool
-	// onDemand says that credits are asked for only when callers need them, and not ahead. It is set
-	// for slots and in strict mode.
-	onDemand bool
+	// strict says that credits are asked for only when callers need them, and not ahead.
+	strict bool
 	// ceiling is the largest cost that may be asked for: the limit's bound, or less after the
 	// coordinator has answered TooLarge.
 	ceiling budget.Credits
@@ -76,48 +79,51 @@ type limitState struct {
 	leases    []heldLease    // at most MaxLeasesPerLimit, the first to end first
 	pledged   []heldLease    // those with nothing left that may be refunded, by id
 	live      budget.Credits // the sum of what the leases have left
-	windowEnd Reading        // where the window of the latest lease ends, as far as is known
+	window    budget.Window  // of the latest lease that ends with its window
+	windowEnd Reading        // where that window ends, as far as is known
 
 	// wanted says that others wait for the limit's slots, and wantedSince since when this is known: a
 	// Reading.Mono.
 	wanted      bool
 	wantedSince int64
+	// parked says that a slot was fetched for a non-blocking caller, and not used yet.
+	parked bool
 
-	*slides // nil for the other kinds: see spent.go
+	unsent *unsent // nil until there is something: see spent.go
 
-	denial denial
+	balance lastBalance
+	denial  denial
 	// answered is the largest cost for which the coordinator has said when there is enough of all.
 	answered budget.Credits
 	demand   demand
 	sizer    Sizer // nil: demand alone decides how much to hold
 
 	settling
-	// These decide what is ready for callers to come: see ready.go.
-	readyFor time.Duration
-	bursts   bursts
-	allowed  budget.Credits // the most that the coordinator lets the holder have ready
-	tidied   int64          // just after the last offer, if what is not needed was returned since
+	prefetch
 }
 
-func newLimitState(l budget.Limit, mode budget.Mode) limitState {
-	ceiling := l.Bound()
-	if l.Blocked { // whoever asks is told so, however much it is
-		ceiling = budget.MaxAmount
-	}
-	state := limitState{
+func newLimitState(l budget.Limit, mode budget.Mode, known bool) limitState {
+	maxTTL := max(0, l.MaxTTL())
+	return limitState{
 		limit:       l,
 		span:        l.Span(),
+		maxTTL:      maxTTL,
 		concurrent:  l.Concurrent(),
-		onDemand:    l.Concurrent() || mode == budget.ModeStrict,
-		ceiling:     max(0, min(ceiling, budget.MaxAmount)),
-		demand:      demand{horizon: horizon(l.Per)},
-		keepsCharge: keepsCharge(l),
-		allowed:     budget.MaxAmount,
+		timed:       l.Timed(),
+		keepsCharge: !l.Independent() || l.Span() < l.Per,
+		strict:      mode == budget.ModeStrict,
+		ceiling:     ceilingOf(l, known),
+		demand:      demand{horizon: horizon(maxTTL)},
 	}
-	if l.TrailingWindows() > 0 {
-		state.slides = new(slides)
+}
+
+// ceilingOf returns the largest cost that may be asked of a limit. The coordinator judges any cost
+// if the limit is blocked, or not known to be that of the holder's key.
+func ceilingOf(l budget.Limit, known bool) budget.Credits {
+	if l.Blocked || !known {
+		return budget.MaxAmount
 	}
-	return state
+	return max(0, min(l.Bound(), budget.MaxAmount))
 }
 
 // same reports whether l and m are of the same limit, perhaps with another amount. The limits of
@@ -135,13 +141,12 @@ func (l *limitState) inherit(old *limitState) {
 	l.leases, old.leases = old.leases, nil
 	l.live, old.live = old.live, 0
 	l.leased, old.leased = old.leased, false
-	l.windowEnd, l.demand = old.windowEnd, old.demand
+	l.window, l.windowEnd, l.demand = old.window, old.windowEnd, old.demand
 	l.pledged, old.pledged = old.pledged, nil
-	l.slides = old.slides
+	l.unsent, l.prefetch = old.unsent, old.prefetch
 	l.settling, old.settling = old.settling, settling{}
-	l.bursts = old.bursts
 	if l.limit.Bound() == old.limit.Bound() {
-		l.sizer = old.sizer
+		l.sizer, l.balance = old.sizer, old.balance
 	}
 }
 
@@ -166,6 +171,7 @@ func (l *limitState) windowLeft(now Reading) time.Duration {
 
 // recordDemand records an offer of n credits at a monotonic reading.
 func (l *limitState) recordDemand(now int64, n budget.Credits) {
+	l.unused = false
 	l.demand.record(now, n)
 	l.bursts.record(now, n)
 	if l.sizer != nil {
@@ -173,23 +179,11 @@ func (l *limitState) recordDemand(now int64, n budget.Credits) {
 	}
 }
 
-// addLease adds a lease whose window ends at windowEnd, and reports whether it is live. Leases of
-// older windows end, since the cluster has left these (R10). A lease of an older window than the
-// others', or one whose life is over, ends at once.
+// addLease adds a lease, and reports whether it is live. One whose life is over ends at once.
 func (l *limitState) addLease(now Reading, d heldLease, windowEnd Reading, rec *recorder) bool {
-	l.endOlder(d.window, rec)
-	if len(l.leases) > 0 && l.leases[0].window > d.window {
-		l.tally.Expired += d.left
-		rec.expired(&d)
-		return false
-	}
-	l.windowEnd = windowEnd
-	if l.slides != nil {
-		l.window = d.window
-	}
-	if !now.before(d.end) {
-		l.tally.Expired += d.left
-		rec.expired(&d)
+	if !d.timed && !l.enterWindow(d.window, windowEnd, rec) || !now.before(d.end) {
+		l.live += d.left
+		l.finish(&d, rec)
 		return false
 	}
 	if len(l.leases) >= l.mostLeases() {
@@ -201,11 +195,18 @@ func (l *limitState) addLease(now Reading, d heldLease, windowEnd Reading, rec *
 	return true
 }
 
-// endOlder ends the leases of windows before w. Those of sliding limits may still be refunded.
-func (l *limitState) endOlder(w budget.Window, rec *recorder) {
-	older := func(d *heldLease) bool { return d.window < w }
-	l.endPledged(rec, func(d *heldLease) bool { return older(d) && d.ticking == nil })
+// enterWindow notes that the cluster is in window w, which ends at end. The leases that ended with
+// an earlier window end here too (R10); those of sliding limits may still be refunded. It reports
+// false if the limit has a lease of a later window.
+func (l *limitState) enterWindow(w budget.Window, end Reading, rec *recorder) bool {
+	older := func(d *heldLease) bool { return !d.timed && d.window < w }
+	l.endPledged(rec, func(d *heldLease) bool { return older(d) && !d.refundsLate })
 	l.endLeases(rec, older)
+	if slices.ContainsFunc(l.leases, func(d heldLease) bool { return !d.timed && d.window > w }) {
+		return false
+	}
+	l.window, l.windowEnd = w, end
+	return true
 }
 
 // mostLeases returns with how many leases a new one ends another. Where reservations are made that
@@ -233,6 +234,7 @@ func (l *limitState) spend(n budget.Credits, rec *recorder) {
 	l.used += n
 	l.tally.Spent += n
 	l.live -= n
+	l.parked = false
 	l.forgetSpent()
 	for i := 0; n > 0; i++ {
 		d := &l.leases[i]
@@ -266,7 +268,7 @@ func (l *limitState) giveUp(d *heldLease, n budget.Credits, rec *recorder) Retur
 	l.tally.Returned += n
 	keep := l.keepFor(d)
 	d.returned = keep == 0
-	l.denial.left += n // others may have them, and so may a later request of this holder
+	l.returned(n)
 	rec.gaveUp(d, int64(n), int64(keep))
 	return Return{Lease: d.id, Window: d.window, Amount: n, Keep: keep}
 }
@@ -285,7 +287,7 @@ func (l *limitState) expire(now Reading, rec *recorder) {
 // end ends every lease for good: nothing of it comes back late.
 func (l *limitState) end(rec *recorder) {
 	for i := range l.leases {
-		l.leases[i].ticking = nil
+		l.leases[i].ticking, l.leases[i].refundsLate = nil, false
 	}
 	l.endIf(rec, func(*heldLease) bool { return true })
 }
@@ -312,16 +314,24 @@ func (l *limitState) endLeases(rec *recorder, over func(*heldLease) bool) {
 			continue
 		}
 		l.tellSpent(d)
-		if d.ticking != nil {
-			l.returnLate(d, rec)
-		}
-		if d.reserved > 0 && (d.ticking != nil || !over(d)) {
-			l.pledge(*d, rec)
+		if d.reserved == 0 || !d.refundsLate && over(d) {
+			l.finish(d, rec)
 			continue
 		}
-		l.live -= d.left
-		l.tally.Expired += d.left
-		rec.expired(d)
+		if d.refundsLate {
+			l.returnLate(d, rec)
+		}
+		l.pledge(*d, rec)
 	}
 	l.leases = kept
+}
+
+// finish ends a lease that is counted in live, and that the caller drops.
+func (l *limitState) finish(d *heldLease, rec *recorder) {
+	if d.refundsLate {
+		l.returnLate(d, rec)
+	}
+	l.live -= d.left
+	l.tally.Expired += d.left
+	rec.expired(d)
 }

@@ -1,6 +1,7 @@
 package lease
 
 import (
+	"slices"
 	"time"
 
 	"github.com/leased-io/leased/core/budget"
@@ -13,9 +14,6 @@ const KeepAlive = 4 * time.Minute
 // MaxReturns is the largest number of returns in one request that the coordinator takes.
 const MaxReturns = 64
 
-// minWake is the shortest wait that WakeAfter returns, so that rounding never makes a loop spin.
-const minWake = time.Millisecond
-
 // plan is what the next request asks for and gives back. Its slices are reused.
 type plan struct {
 	asks    []Ask
@@ -26,60 +24,152 @@ type plan struct {
 type giveBack struct {
 	limit, lease int // indices into Holder.states and limitState.leases
 	n            budget.Credits
+	renewed      bool // the same request asks for as much again
 }
 
-// ask adds an ask. It wants at least what it needs, and at least 1 credit.
-func (p *plan) ask(limit int, need, want budget.Credits) {
-	p.asks = append(p.asks, Ask{Limit: limit, Need: need, Want: max(1, need, want)})
-}
-
-// giveBack adds a return if there is room for one more, and returns how much it gives back.
-func (p *plan) giveBack(limit, lease int, n budget.Credits) budget.Credits {
-	if len(p.returns) >= MaxReturns {
+// giveBack adds a return, unless the plan is full or has one of that lease. It returns the amount
+// that was added.
+func (p *plan) giveBack(g giveBack) budget.Credits {
+	sameLease := func(o giveBack) bool { return o.limit == g.limit && o.lease == g.lease }
+	if len(p.returns) >= MaxReturns || slices.ContainsFunc(p.returns, sameLease) {
 		return 0
 	}
-	p.returns = append(p.returns, giveBack{limit, lease, n})
-	return n
+	p.returns = append(p.returns, g)
+	return g.n
 }
 
-// planRequest plans the next request, and reports whether one is due. The first reason that there
-// is for a request decides what it asks for. Nothing but the plan changes. The caller has ended the
-// leases that are over.
+// returning returns how many credits of a limit the plan gives back, and how many of them it renews.
+func (p *plan) returning(limit int) (all, renewed budget.Credits) {
+	for _, g := range p.returns {
+		if g.limit == limit {
+			all += g.n
+			if g.renewed {
+				renewed += g.n
+			}
+		}
+	}
+	return all, renewed
+}
+
+// planRequest plans the next request, and reports whether one is due. Each limit gives back what it
+// will not use, and asks for what it then lacks. Nothing but the plan changes. The caller has ended
+// the leases that are over.
 func (h *Holder) planRequest(now Reading) bool {
 	h.plan.asks, h.plan.returns = h.plan.asks[:0], h.plan.returns[:0]
 	r := &h.request
-	if h.state == Closed || h.state == Lost || r.outstanding {
+	if h.state == Closed || h.state == Lost || r.outstanding || r.paused && now.Mono < r.resumeAt {
 		return false
 	}
-	if r.paused && now.Mono < r.resumeAt {
-		return false
+	if h.planSlots(now) {
+		return true
 	}
-	return h.planHeartbeats(now) || h.planWanted(now) || h.planLeftovers(now) ||
-		h.planRenewals(now) || h.planDebts(now) || h.planNeed(now) || h.planRefresh(now) ||
-		h.planRefunds(now) || h.planReturns(now) || len(h.reports) > 0 || h.refundsLate() ||
-		h.notified && h.isNews(h.notifiedRevision) ||
-		elapsed(r.answeredAt, now.Mono) >= KeepAlive
+	due := false
+	for i := range h.states {
+		if !h.states[i].concurrent {
+			expiring, surplus := h.planExpiring(now, i), h.planSurplus(now, i)
+			due = due || expiring || surplus
+		}
+	}
+	if !h.planDebts(now) {
+		h.planAsks(now)
+	}
+	return due || len(h.plan.asks) > 0 || h.rec.session != 0 && h.needsContact(now)
 }
 
-// planNeed plans to ask for what the missed cost needs. The same request asks for what else runs
+// needsContact reports whether the session needs a request even without asks and returns.
+func (h *Holder) needsContact(now Reading) bool {
+	return len(h.reports) > 0 || h.reportsDue(now) || h.leavesQueue(now) || h.keyChanged ||
+		h.notified && h.isNews(h.notifiedRevision) ||
+		elapsed(h.request.answeredAt, now.Mono) >= KeepAlive
+}
+
+// planSurplus plans to return the credits of limit i that others can use better, and reports
+// whether there are any. A lease is returned once (R8), so a part goes back only where the return
+// can keep the rest.
+func (h *Holder) planSurplus(now Reading, i int) bool {
+	l := &h.states[i]
+	returned, _ := h.plan.returning(i)
+	surplus := h.surplus(now, i, l.live-returned)
+	rest := surplus
+	for j := 0; j < len(l.leases) && rest > 0; j++ {
+		d := &l.leases[j]
+		if d.returned || d.left == 0 || d.remaining(now) <= h.request.rtt.Smoothed {
+			continue
+		}
+		n := d.left
+		if l.keepFor(d) > 0 {
+			n = min(n, rest)
+		}
+		rest -= h.plan.giveBack(giveBack{limit: i, lease: j, n: n})
+	}
+	return rest < surplus
+}
+
+// surplus returns how many of the live credits of limit i the holder does not need.
+func (h *Holder) surplus(now Reading, i int, live budget.Credits) budget.Credits {
+	l := &h.states[i]
+	switch {
+	case live == 0 || l.turnIsOver(now) || h.missedWaits && h.askSuppressed(now, h.missed):
+		return live // no caller can be served from them
+	case h.hasBacklog || h.missedWaits:
+		return 0
+	case l.wanted && !l.parked:
+		return live
+	case l.refunded > 0 && elapsed(h.request.answeredAt, now.Mono) < refundEvery:
+		return 0
+	}
+	extra := live - max(l.ahead(now, h.request.rtt.Smoothed), l.idleSlots(now))
+	if !l.concurrent && !l.idle(now) && (l.stocked || l.expectsNonBlocking(now)) {
+		// What was leased ahead stays while callers come, so that a dip in demand costs no request.
+		if extra = min(extra, l.refunded); extra < l.demand.unit {
+			return 0
+		}
+	}
+	return max(0, extra)
+}
+
+// planAsks plans to ask for what the missed cost needs. The same request asks for what else runs
 // low, but without a need, so that a limit that has nothing left does not deny the others.
-func (h *Holder) planNeed(now Reading) bool {
-	if !h.hasMissed || !h.missedWaits && h.missIsStale(now) || h.covered(h.missed) ||
-		h.owesFirst(h.missed) || h.checkCost(h.missed) != Admitted || h.askSuppressed(now, h.missed) ||
-		h.needComesLate(now) {
-		return false
+func (h *Holder) planAsks(now Reading) {
+	missed := h.hasMissed && (h.missedWaits || !h.missIsStale(now)) &&
+		h.checkCost(h.missed) == Admitted && !h.covered(h.missed)
+	if missed && (h.owesFirst(h.missed) || h.askSuppressed(now, h.missed)) {
+		return
 	}
 	for i := range h.states {
 		l := &h.states[i]
-		if need := min(l.shortfall(h.missed[i]), l.ceiling); need > 0 {
-			returned := h.planRoom(i)
-			target := l.target(now, h.backlog[i], h.request.rtt)
-			h.planAsk(i, need+returned, target-l.live+returned)
-		} else {
-			h.planRefreshOf(now, i)
+		returned, renewed := h.plan.returning(i)
+		live := max(0, l.spendable()-returned)
+		switch {
+		case missed && h.missed[i] > live:
+			live -= h.planRoom(i)
+			h.planAsk(now, i, live, h.missed[i]-live, 0)
+		case missed && l.concurrent: // an ask that keeps slots has a need
+		case renewed > 0 || h.runsLow(now, i, live):
+			h.planAsk(now, i, live, 0, renewed)
 		}
 	}
-	return true
+}
+
+// planAsk plans to ask for credits of limit i, of which live stay here. The ask needs need, and
+// takes back renewed credits that the request returns.
+func (h *Holder) planAsk(now Reading, i int, live, need, renewed budget.Credits) {
+	l, rtt := &h.states[i], h.request.rtt.Smoothed
+	a := Ask{Limit: i, Need: min(need, l.ceiling), Spare: l.renewsSpare(now) && l.spare(now) > 0}
+	ahead := l.ahead(now, rtt)
+	if renewed > 0 && l.sizer != nil {
+		ahead = 0 // a sizer's order is not due yet
+	}
+	renewed = min(renewed, l.ceiling)
+	a.Want = max(1, a.Need, renewed, min(l.ceiling, h.backlog[i]+ahead)-live)
+	if l.concurrent {
+		h.keepSlots(l, &a)
+	}
+	if due := min(a.Want, max(renewed, h.due[i]-live, l.standby(now, rtt)-live)); due > a.Need {
+		a.Due = due
+	}
+	a.TTL = h.leaseTTL(l, a.Need, ahead > 0 || a.Want > a.Need)
+	h.plan.asks = append(h.plan.asks, a)
 }
 
 // planRoom makes room for a new lease of limit i if it has MaxLeasesPerLimit. It plans to return
@@ -99,34 +189,39 @@ func (h *Holder) planRoom(i int) budget.Credits {
 	if least < 0 {
 		return 0
 	}
-	return h.plan.giveBack(i, least, l.leases[least].left)
+	return h.plan.giveBack(giveBack{limit: i, lease: least, n: l.leases[least].left})
 }
 
-// askSuppressed reports whether a cached denial covers cost, and it is too early to ask again.
-func (h *Holder) askSuppressed(now Reading, cost Cost) bool {
-	for i, n := range cost {
-		l := &h.states[i]
-		lacks := l.denies(now, n) || h.told && l.lacks(now, n)
-		if again := h.missedWaits && now.Mono >= l.denial.retry; !again &&
-			lacks && l.denial.suppressesAsks(now) {
-			return true
-		}
+// runsLow reports whether limit i, with live credits, should ask for more before a caller misses
+// them: it has less than the queue wants, or less than the low-water mark.
+func (h *Holder) runsLow(now Reading, i int, live budget.Credits) bool {
+	l, rtt := &h.states[i], h.request.rtt.Smoothed
+	if l.limit.Blocked && !l.inGrace(now) || l.denial.paused(now) ||
+		len(l.leases) >= MaxLeasesPerLimit || l.keepsCharge && h.deniesNow(now) {
+		return false
 	}
-	return false
+	if live < min(h.backlog[i], l.ceiling) || l.limit.Blocked {
+		return true
+	}
+	if h.state == NoBudget || live >= l.lowWater(now, rtt) {
+		return false
+	}
+	// The rest of the window must be long enough for the credits to arrive and to find a caller.
+	left, gap := l.windowLeft(now), max(l.demand.gap, elapsed(l.demand.last, now.Mono))
+	return left == 0 || left >= max(2*rtt, gap/16) && (!l.keepsCharge || left > 2*h.returnLead())
 }
 
-// covered reports whether the live credits suffice for cost.
+// covered reports whether the credits that the plan leaves suffice for cost.
 func (h *Holder) covered(cost Cost) bool {
 	for i, n := range cost {
-		if h.states[i].spendable() < n {
+		if returned, _ := h.plan.returning(i); n > 0 && h.states[i].spendable()-returned < n {
 			return false
 		}
 	}
 	return true
 }
 
-// missIsStale reports whether nobody comes any more for what the missed cost, which does not wait,
-// needs.
+// missIsStale reports whether callers have stopped coming for the missed cost, which does not wait.
 func (h *Holder) missIsStale(now Reading) bool {
 	for i, n := range h.missed {
 		if n > 0 && !h.states[i].idle(now) {
@@ -134,149 +229,4 @@ func (h *Holder) missIsStale(now Reading) bool {
 		}
 	}
 	return true
-}
-
-// planRefresh plans to ask for what runs low, before callers or the rest of the queue miss it.
-// While one limit denies the missed cost, credits of the other limits would be of no use here.
-func (h *Holder) planRefresh(now Reading) bool {
-	if h.hasMissed && h.askSuppressed(now, h.missed) {
-		return false
-	}
-	for i := range h.states {
-		h.planRefreshOf(now, i)
-	}
-	return len(h.plan.asks) > 0
-}
-
-// deniesNow reports whether some limit has denied, so that callers may not spend of the others.
-func (h *Holder) deniesNow(now Reading) bool {
-	for i := range h.states {
-		if h.states[i].denial.suppressesAsks(now) {
-			return true
-		}
-	}
-	return false
-}
-
-// planRefreshOf plans an ask without a need for limit i if that runs low: if it has less than the
-// queue wants, or less than the low-water mark while callers come.
-func (h *Holder) planRefreshOf(now Reading, i int) {
-	l := &h.states[i]
-	if l.suppressesRefresh(now) || len(l.leases) >= MaxLeasesPerLimit ||
-		l.keepsCharge && h.deniesNow(now) || h.comesLate(now, l) > 0 {
-		return
-	}
-	rtt := h.request.rtt
-	if l.live >= min(h.backlog[i], l.ceiling) {
-		if l.onDemand || l.live >= l.lowWater(now, rtt) ||
-			l.idle(now) && (h.state == NoBudget || !l.lacksReady(now)) {
-			return
-		}
-		// Credits that arrive after the window's end are wasted. The next window is asked for then.
-		if left := l.windowLeft(now); left > 0 && (left < 2*rtt || h.endsSoon(l, left)) {
-			return
-		}
-	}
-	h.planAsk(i, 0, l.target(now, h.backlog[i], rtt)-l.live)
-}
-
-// planReturns plans to return credits that are of no use here, if they can arrive in time. These
-// are the credits of a limit that is idle, and all credits while the head of the queue is denied,
-// since nobody is served before it.
-func (h *Holder) planReturns(now Reading) bool {
-	blocked := h.missedWaits && h.askSuppressed(now, h.missed)
-	for i := range h.states {
-		l := &h.states[i]
-		if blocked {
-			h.planReturnsOf(now, i)
-		} else if !h.hasBacklog && l.idle(now) {
-			h.planIdle(now, i)
-		}
-	}
-	return len(h.plan.returns)+len(h.plan.asks) > 0
-}
-
-// planReturnsOf plans to return what limit i has and does not use.
-func (h *Holder) planReturnsOf(now Reading, i int) {
-	for j := range h.states[i].leases {
-		d := &h.states[i].leases[j]
-		if d.returned || d.left == 0 || d.remaining(now) <= 2*h.request.rtt {
-			continue
-		}
-		if d.inUse > 0 {
-			h.plan.asks = append(h.plan.asks, Ask{Limit: i, Lease: d.heldAs, Keep: d.inUse})
-		} else {
-			h.plan.giveBack(i, j, d.left)
-		}
-	}
-}
-
-// WakeAfter returns after how long Poll may have a request if nothing else happens: at least a
-// millisecond. It returns false if nothing but another call can bring one about. A holder with a
-// sink may also want to be polled only to report admissions.
-func (h *Holder) WakeAfter(now Reading) (time.Duration, bool) {
-	now = h.observe(now)
-	r := &h.request
-	if h.state == Closed || h.state == Lost || r.outstanding {
-		return 0, false
-	}
-	if r.paused && now.Mono < r.resumeAt {
-		return max(minWake, elapsed(now.Mono, r.resumeAt)), true
-	}
-	for i := range h.states {
-		h.states[i].expire(now, &h.rec)
-	}
-	if h.planRequest(now) {
-		return minWake, true
-	}
-	w := wake{in: elapsed(now.Mono, after(r.answeredAt, KeepAlive))}
-	if h.rec.unreported {
-		w.at(FlushEvery - elapsed(h.rec.unreportedSince, now.Mono))
-	}
-	for i := range h.states {
-		l := &h.states[i]
-		w.at(l.windowLeft(now))
-		w.at(h.comesLate(now, l))
-		w.at(elapsed(now.Mono, l.denial.sharedUntil))
-		if l.denial.set {
-			w.at(elapsed(now.Mono, l.denial.until))
-			w.at(elapsed(now.Mono, l.denial.probe))
-			if h.missedWaits {
-				w.at(elapsed(now.Mono, l.denial.retry))
-			}
-		}
-		if l.refunded > 0 {
-			w.at(refundEvery - elapsed(r.answeredAt, now.Mono))
-		}
-		if l.live > 0 {
-			if l.wanted {
-				w.at(SlotTurn - elapsed(l.wantedSince, now.Mono))
-			}
-			w.at(l.idleAfter() - elapsed(l.demand.last, now.Mono))
-			w.at(usedFor - elapsed(l.demand.last, now.Mono))
-		}
-		for j := range l.leases {
-			d := &l.leases[j]
-			w.at(d.remaining(now))
-			if h.leavesLeftovers(l) {
-				w.at(d.remaining(now) - h.returnLead())
-			}
-			if l.concurrent {
-				w.at(d.remaining(now) - d.heartbeatLead())
-			} else if d.renewable(r.rtt) {
-				w.at(d.remaining(now) - d.renewalLead(r.rtt))
-			}
-		}
-	}
-	return max(minWake, w.in), true
-}
-
-// wake finds the earliest of several waits.
-type wake struct{ in time.Duration }
-
-// at notes a wait of d. What is past needs none.
-func (w *wake) at(d time.Duration) {
-	if d > 0 {
-		w.in = min(w.in, d)
-	}
 }

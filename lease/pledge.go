@@ -56,7 +56,7 @@ func (l *limitState) unpledge(id ID) {
 // refundableUntil returns until when a lease may be refunded: while it lives (R6) or, of a sliding
 // limit, for as long after that as its credits count.
 func (l *limitState) refundableUntil(d *heldLease) Reading {
-	if d.ticking == nil {
+	if !d.refundsLate {
 		return d.end
 	}
 	return d.end.plus(l.limit.Memory())

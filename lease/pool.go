@@ -34,6 +34,7 @@ type TokenPool struct {
 	limits  int            // of the holder
 	maxCost budget.Credits // the largest cost of the only limit; 0 if there are several
 	refuses bool
+	quota   Quota // at checkout
 
 	shards []shard // a power of two
 	shift  uint8   // 63 less the bits that number the shards
@@ -46,16 +47,25 @@ type TokenPool struct {
 // does if n is not positive. The caller must read the clocks after it got hold of the pool (R10).
 // hint is any number. Callers whose hints differ in the upper 53 bits seldom meet at a shard.
 func (p *TokenPool) Spend(now Reading, hint uint64, n budget.Credits) bool {
+	_, ok := p.Take(now, hint, n)
+	return ok
+}
+
+// Take is Spend, and also returns what remains of the pool's Quota. It does not count what
+// concurrent callers took from the pool's other shards.
+func (p *TokenPool) Take(
+	now Reading, hint uint64, n budget.Credits,
+) (remaining budget.Credits, ok bool) {
 	if !p.usable(now) || uint64(n-1) >= uint64(p.maxCost) {
-		return false
+		return 0, false
 	}
 	for s := p.shard(hint); ; p.noteContention() {
 		b := s.first.Load()
 		if !b.covers(n) {
-			return false
+			return 0, false
 		}
 		if s.first.CompareAndSwap(b, b.minus(n)) {
-			return true
+			return max(0, s.elsewhere+b.credits()-n), true
 		}
 	}
 }
@@ -63,31 +73,45 @@ func (p *TokenPool) Spend(now Reading, hint uint64, n budget.Credits) bool {
 // SpendCost takes all of cost or nothing, as Spend does. Cost has an entry for each limit. None of
 // them is negative. Of a cost of nothing it takes nothing, and may say either.
 func (p *TokenPool) SpendCost(now Reading, hint uint64, cost Cost) bool {
+	_, ok := p.TakeCost(now, hint, cost)
+	return ok
+}
+
+// TakeCost is SpendCost, and also returns what remains of the pool's Quota, as Take does.
+func (p *TokenPool) TakeCost(
+	now Reading, hint uint64, cost Cost,
+) (remaining budget.Credits, ok bool) {
 	if len(cost) == 1 {
-		return p.Spend(now, hint, cost[0])
+		return p.Take(now, hint, cost[0])
 	}
 	if len(cost) != p.limits || !p.usable(now) || cost[0] > maxPooled {
-		return false
+		return 0, false
 	}
 	s := p.shard(hint)
 	b := s.first.Load()
 	if !b.covers(cost[0]) {
-		return false
+		return 0, false
 	}
 	if b&locked != 0 || !s.first.CompareAndSwap(b, b|locked) {
 		p.noteContention()
-		return false
+		return 0, false
 	}
-	spent := s.spendOthers(cost[1:])
-	if spent {
+	if ok = s.spendOthers(cost[1:]); ok {
 		b = b.minus(cost[0])
 		if cost[0] == 0 {
 			s.skipped++
 		}
 	}
+	of := b
+	if p.quota.Limit > 0 {
+		of = s.others[p.quota.Limit-1]
+	}
 	s.first.Store(b) // which unlocks the shard
-	return spent
+	return max(0, s.elsewhere+of.credits()), ok
 }
+
+// Quota returns the holder's quota when the pool was checked out, as Holder.Quota does for nil.
+func (p *TokenPool) Quota() Quota { return p.quota }
 
 // Refuses reports whether the pool has refusals in place of credits: the coordinator has said that
 // nothing is left, and whoever has spent from the pool is refused.
@@ -115,7 +139,9 @@ type shard struct {
 	// and the number of admissions that took nothing of the first one.
 	others  [MaxPoolLimits - 1]balance
 	skipped int64
-	_       [56]byte
+	// elsewhere is the pool's quota less what this shard was filled with. It never changes.
+	elsewhere budget.Credits
+	_         [48]byte
 }
 
 // spendOthers takes the rest of a cost, beside its first limit, if all of it is there.

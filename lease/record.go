@@ -35,7 +35,17 @@ type recorder struct {
 func (r *recorder) sent(a attempt) {
 	if r.sink != nil {
 		r.sink(trace.Event{
-			Kind: trace.KindSend, At: a.start.Mono,
+			Kind: trace.KindSend, At: a.start.Mono, OK: true,
+			Session: uint64(a.session), Seq: a.seq, Attempt: a.id,
+		})
+	}
+}
+
+// denied reports a denial, of which the log may have no record.
+func (r *recorder) denied(a attempt) {
+	if r.sink != nil && a.session != 0 {
+		r.sink(trace.Event{
+			Kind: trace.KindDenied, At: r.at,
 			Session: uint64(a.session), Seq: a.seq, Attempt: a.id,
 		})
 	}
@@ -107,7 +117,7 @@ func (r *recorder) refunded(d *heldLease, n budget.Credits, reservation uint64) 
 
 // owes reports how much is owed of a limit: it was used without a lease, and is to be repaid.
 func (r *recorder) owes(l *limitState) {
-	if r.sink != nil {
+	if r.sink != nil && r.session != 0 {
 		r.sink(trace.Event{
 			Kind: trace.KindOwe, At: r.at, Session: uint64(r.session), Budget: l.parent,
 			Metric: l.limit.Metric, Per: int64(l.limit.Per), N: int64(l.debt),

@@ -6,24 +6,84 @@ import (
 	"github.com/leased-io/leased/core/budget"
 )
 
-// A lease ends before its window, by the margin that covers clock drift: with 5,000 ppm, 0.6 s of a
-// window of 60 s are lost. A renewal avoids most of that. Shortly before a lease ends, one request
-// returns it and asks for as much again. The margin of the new lease is that of the little time
-// that is left, so that after two or three renewals it is not worth a round trip.
+// This file decides how long a lease should last, and what happens to its credits when it ends.
+
 const (
-	// leadFraction says when a renewal is sent: when one leadFraction-th of a life remains, or two
-	// round trips if that is longer.
+	// A lease that ends with its window is lost early by the margin that covers clock drift: with
+	// 5,000 ppm, 0.6 s of 60 s. A renewal returns it shortly before that and asks for as much again,
+	// with the margin of the little time that is left. It is sent when one leadFraction-th of the
+	// life remains, or two round trips if that is longer.
 	leadFraction = 10
 	// A margin is worth a renewal if it is longer than worthRTTs round trips and than worthLeast.
 	worthRTTs  = 4
 	worthLeast = time.Millisecond
+	// leastLead is the least time before its end at which a lease's remaining credits are returned.
+	leastLead = 2 * time.Millisecond
 )
 
-// renewable reports whether the margin of the lease is worth a renewal, and it was not returned
-// yet.
+// leaseTTL returns Ask.TTL. Credits count against the limit until their lease ends, so a lease for
+// a waiting caller just outlasts the round trip. One that is held lasts as long as it can, and the
+// holder reports when it was spent.
+func (h *Holder) leaseTTL(l *limitState, need budget.Credits, held bool) time.Duration {
+	ttl := stretch(h.request.rtt.Timeout(), h.driftPPM)
+	if l.limit.Refills() {
+		// A bucket does not take back a lease that expired in transit, whereas a longer one only costs
+		// it refill while it is nearly full.
+		ttl = max(ttl, l.maxTTL/512*time.Duration(min(l.bound(), 8)))
+	} else if l.timed {
+		ttl = max(ttl, l.maxTTL/1024)
+	}
+	switch {
+	case !l.timed:
+	case h.request.rtt.Smoothed == 0 && !held && !l.reserves:
+		ttl = max(ttl, l.maxTTL/16)
+	case l.reserves && l.limit.Refills():
+		// A refund needs a live lease. Meanwhile the rest of the bucket must have room to refill.
+		ttl = max(2*ttl, l.limit.RefillTime(max(0, l.bound()-need))/2)
+	case held:
+		ttl = max(ttl, KeepAlive)
+	}
+	return max(1, min(ttl, l.maxTTL))
+}
+
+// returnLead returns how long before the end of a lease a return must be sent to arrive in time.
+func (h *Holder) returnLead() time.Duration { return max(leastLead, 2*h.request.rtt.Smoothed) }
+
+// planExpiring plans to return or renew the leases of limit i that are about to end, and reports
+// whether that is worth a request of its own.
+func (h *Holder) planExpiring(now Reading, i int) (due bool) {
+	l, rtt, lead := &h.states[i], h.request.rtt.Smoothed, h.returnLead()
+	keep := budget.Credits(-1) // what callers will spend until the renewal has arrived
+	for j := range l.leases {
+		switch d := &l.leases[j]; {
+		case d.returned || d.left == 0:
+		case l.keepsCharge && d.remaining(now) <= lead && (h.missedWaits || d.life > 2*lead):
+			due = h.plan.giveBack(giveBack{limit: i, lease: j, n: d.left}) > l.negligible() || due
+		case d.renewalDue(now, rtt) && h.usesMargin(now, l, d):
+			if keep < 0 {
+				keep = max(l.demand.unit, l.demand.expected(2*rtt), l.spare(now))
+			}
+			kept := min(keep, d.left)
+			if keep -= kept; kept < d.left {
+				g := giveBack{limit: i, lease: j, n: d.left - kept, renewed: true}
+				due = h.plan.giveBack(g) > 0 || due
+			}
+		}
+	}
+	return due
+}
+
+// usesMargin reports whether callers are likely to come in the drift margin of a lease.
+func (h *Holder) usesMargin(now Reading, l *limitState, d *heldLease) bool {
+	return !l.strict && !l.limit.Blocked &&
+		(h.hasBacklog || !l.idle(now) && l.demand.gap <= 2*(d.ttl-d.life))
+}
+
+// renewable reports whether the lease ends with its window, its margin is worth a renewal, and it
+// was not returned yet.
 func (d *heldLease) renewable(rtt time.Duration) bool {
 	margin := d.ttl - d.life
-	return !d.returned && margin > worthRTTs*rtt && margin > worthLeast
+	return !d.timed && !d.returned && margin > worthRTTs*rtt && margin > worthLeast
 }
 
 // renewalDue reports whether it is time to renew the lease.
@@ -34,47 +94,4 @@ func (d *heldLease) renewalDue(now Reading, rtt time.Duration) bool {
 // renewalLead returns how long before the end of its life the lease is renewed.
 func (d *heldLease) renewalLead(rtt time.Duration) time.Duration {
 	return max(2*rtt, d.life/leadFraction)
-}
-
-// planRenewals plans to renew the leases that are due, and reports whether there are any.
-func (h *Holder) planRenewals(now Reading) bool {
-	rtt := h.request.rtt
-	for i := range h.states {
-		l := &h.states[i]
-		if l.onDemand || l.limit.Blocked || l.idle(now) && !h.hasBacklog {
-			continue
-		}
-		for j := range l.leases {
-			if l.leases[j].renewalDue(now, rtt) {
-				h.planRenewal(now, i)
-				break
-			}
-		}
-	}
-	return len(h.plan.returns) > 0
-}
-
-// planRenewal renews the leases of limit i that are due. What callers will spend of them within two
-// round trips, or want at once, is kept, and can be spent until the lease ends. The rest is
-// returned and asked for again. It is also the need: the coordinator takes returns first, so it is
-// there to be granted.
-func (h *Holder) planRenewal(now Reading, i int) {
-	l := &h.states[i]
-	keep := max(l.demand.unit, l.demand.expected(2*h.request.rtt), l.ready(now))
-	var returned budget.Credits
-	for j := range l.leases {
-		d := &l.leases[j]
-		kept := min(keep, d.left)
-		keep -= kept
-		if n := d.left - kept; n > 0 && d.renewalDue(now, h.request.rtt) {
-			returned += h.plan.giveBack(i, j, n)
-		}
-	}
-	if returned > 0 {
-		target := l.target(now, h.backlog[i], h.request.rtt)
-		if l.sizer != nil {
-			target = l.live // a sizer's order is not due yet
-		}
-		h.plan.ask(i, min(returned, l.ceiling), target-(l.live-returned))
-	}
 }

@@ -6,13 +6,6 @@ import "time"
 // dropped, which is always safe. It is never timed from another attempt (R7).
 const MaxAttempts = 16
 
-const (
-	// rttWeight smooths the round-trip time: the latest one counts for one rttWeight-th.
-	rttWeight = 8
-	// maxRTT bounds how much one slow answer counts.
-	maxRTT = 5 * time.Second
-)
-
 // attempt is one send of a request. The first send and each retry are attempts of their own, since
 // the life of what is granted counts from the send that was answered.
 type attempt struct {
@@ -34,11 +27,15 @@ type request struct {
 	// attempt. Ids are never reused, not even by the next incarnation, which numbers its requests from
 	// 1 again. So an answer to an earlier request is never taken for one to this.
 	firstAttempt, lastAttempt uint64
-	// attempts has the latest MaxAttempts attempts, by id modulo MaxAttempts.
-	attempts [MaxAttempts]attempt
+	// attempts has the latest MaxAttempts attempts, by their id less 1 modulo MaxAttempts.
+	attempts []attempt
+	// forHead says that the limiter's queue had a head when the request was made. waitsUntil is the
+	// Reading.Mono until which the request waits if it is denied.
+	forHead    bool
+	waitsUntil int64
 
-	answeredAt int64         // Reading.Mono of the last accepted answer
-	rtt        time.Duration // smoothed time from send to answer; 0 before the first
+	answeredAt int64 // Reading.Mono of the last accepted answer
+	rtt        RTT
 	// Nothing is sent before resumeAt, a Reading.Mono, if paused.
 	paused   bool
 	resumeAt int64
@@ -68,7 +65,7 @@ func (h *Holder) Poll(now Reading) (Request, bool) {
 	r := &h.request
 	r.seq++
 	h.noteAsked()
-	r.outstanding, r.paused, h.notified = true, false, false
+	r.outstanding, r.paused, h.notified, h.keyChanged = true, false, false, false
 	r.firstAttempt = r.lastAttempt + 1
 	r.asks = append([]Ask(nil), h.plan.asks...)
 	req := Request{Session: h.rec.session, Seq: r.seq, Revision: h.revision, Asks: r.asks}
@@ -77,12 +74,18 @@ func (h *Holder) Poll(now Reading) (Request, bool) {
 		l := &h.states[g.limit]
 		l.noteReturning()
 		req.Returns = append(req.Returns, l.giveUp(&l.leases[g.lease], g.n, &h.rec))
-		l.tidied = after(l.demand.last, 1)
 	}
 	for _, g := range h.plan.returns {
 		h.states[g.limit].endSpent(&h.rec)
 	}
-	h.giveWay(now)
+	for i := range h.states {
+		l := &h.states[i]
+		l.askedBacklog = h.backlog[i]
+		if l.live == 0 {
+			l.wanted = false // the leader says so again while others wait
+		}
+	}
+	h.addWait(now, &req)
 	h.addReports(&req)
 	h.addSpent(&req)
 	return req, true
@@ -99,8 +102,14 @@ func (h *Holder) StartAttempt(now Reading) (id uint64) {
 	}
 	r.lastAttempt++
 	a := attempt{id: r.lastAttempt, session: h.rec.session, seq: r.seq, start: now}
-	r.attempts[a.id%MaxAttempts] = a
-	h.rec.sent(a)
+	if len(r.attempts) < MaxAttempts {
+		r.attempts = append(r.attempts, a)
+	} else {
+		r.attempts[(a.id-1)%MaxAttempts] = a
+	}
+	if a.session != 0 {
+		h.rec.sent(a)
+	}
 	return a.id
 }
 
@@ -111,26 +120,20 @@ func (h *Holder) StartAttempt(now Reading) (id uint64) {
 func (h *Holder) Accept(now Reading, id uint64, answer Answer) {
 	now = h.observe(now)
 	r := &h.request
-	a := r.attempts[id%MaxAttempts]
-	if a.id != id {
-		a = attempt{}
+	var a attempt
+	if i := (id - 1) % MaxAttempts; i < uint64(len(r.attempts)) && r.attempts[i].id == id {
+		a = r.attempts[i]
 	}
 	if !r.outstanding || a.id < r.firstAttempt {
 		h.rec.dropped(id, a)
 		return
 	}
 	r.outstanding, r.answeredAt = false, now.Mono
-	r.recordRTT(elapsed(a.start.Mono, now.Mono))
-	h.applyAnswer(now, a, answer)
-}
-
-// recordRTT records the time from send to answer.
-func (r *request) recordRTT(d time.Duration) {
-	d = min(d, maxRTT)
-	if r.rtt == 0 {
-		r.rtt = d
+	r.rtt.Record(elapsed(a.start.Mono, now.Mono))
+	if a.session == 0 {
+		a = h.acceptOpened(a, answer)
 	}
-	r.rtt += (d - r.rtt) / rttWeight
+	h.applyAnswer(now, a, answer)
 }
 
 // pause keeps the holder from sending a request until d from now.

@@ -39,7 +39,7 @@ type taken struct {
 	limit int
 	lease ID
 	n     budget.Credits
-	tick  int // in which it was taken, if the limit slides
+	early time.Duration // before the end of the lease, as in Spent; 0 if that is not reported
 }
 
 // settling is what a limit has of reservations and their settlements.
@@ -60,15 +60,20 @@ type settling struct {
 // Reserve is Admit for an offer that is settled later, once, by Settle. It notes in r, which is
 // empty, what was taken. A cost of nothing is admitted, and may be settled with debt.
 func (h *Holder) Reserve(now Reading, cost Cost, r *Reservation) Verdict {
-	return h.reserve(now, cost, r, false)
+	return h.reserve(now, cost, r, nonBlocking)
+}
+
+// ReserveBlocking is Reserve for a caller that joins the queue, as AdmitBlocking is.
+func (h *Holder) ReserveBlocking(now Reading, cost Cost, r *Reservation) Verdict {
+	return h.reserve(now, cost, r, blocking)
 }
 
 // ReserveWaiting is Reserve for the head of the limiter's queue, as AdmitWaiting is.
 func (h *Holder) ReserveWaiting(now Reading, cost Cost, r *Reservation) Verdict {
-	return h.reserve(now, cost, r, true)
+	return h.reserve(now, cost, r, head)
 }
 
-func (h *Holder) reserve(now Reading, cost Cost, r *Reservation, waiting bool) Verdict {
+func (h *Holder) reserve(now Reading, cost Cost, r *Reservation, c caller) Verdict {
 	h.reservations++
 	r.serial, r.limits, r.levels, r.taken = h.reservations, h.limits, h.levels, r.few[:0]
 	if !slices.ContainsFunc(cost, func(n budget.Credits) bool { return n != 0 }) {
@@ -78,7 +83,7 @@ func (h *Holder) reserve(now Reading, cost Cost, r *Reservation, waiting bool) V
 		h.states[i].reserves = true
 	}
 	h.reserving = r
-	v := h.admit(now, cost, waiting)
+	v := h.admit(now, cost, c)
 	h.reserving = nil
 	return v
 }
@@ -89,7 +94,7 @@ func (h *Holder) reserveOf(i int, n budget.Credits, r *Reservation) {
 	l.used += n
 	l.draw(n, &h.rec, func(d *heldLease, part budget.Credits) {
 		d.reserved += part
-		r.taken = append(r.taken, taken{limit: i, lease: d.id, n: part, tick: l.tickOf(d, h.latest)})
+		r.taken = append(r.taken, taken{limit: i, lease: d.id, n: part, early: l.earlyBy(d, h.latest)})
 		h.rec.reserved(d, part, r.serial)
 	})
 }
@@ -155,7 +160,8 @@ func (h *Holder) refund(now Reading, r *Reservation, i int, n budget.Credits) {
 		part := min(n, t.n)
 		n -= part
 		d.reserved -= t.n
-		l.tell(d, t.tick, t.n-part)
+		l.tell(d, t.early, t.n-part)
+		l.notePending(d, t.n-part, now.Mono)
 		h.rec.refunded(d, part, r.serial)
 		l.refund(now, d, part, &h.rec)
 	}
@@ -217,9 +223,9 @@ func (h *Holder) Record(now Reading, cost Cost) bool {
 }
 
 // keepFor returns how many credits of a lease may be returned after the ones that are given up now:
-// all that it still has, where reservations are made and may refund some, or what is spent is told.
+// all that it still has, where reservations may refund some, or the lease may be reported later.
 func (l *limitState) keepFor(d *heldLease) budget.Credits {
-	if l.concurrent || !l.reserves && d.ticking == nil {
+	if l.concurrent || !l.reserves && !d.timed && !d.refundsLate {
 		return 0
 	}
 	return d.left + d.reserved
@@ -239,30 +245,4 @@ func (h *Holder) leaseOf(id ID) (*limitState, *heldLease) {
 		}
 	}
 	return nil, nil
-}
-
-// planRefunds plans to return what reservations gave back beyond what callers here are expected to
-// take. The rest is for the next ones, and is returned when none come (planReturns).
-func (h *Holder) planRefunds(now Reading) bool {
-	if h.hasBacklog || elapsed(h.request.answeredAt, now.Mono) < refundEvery {
-		return false
-	}
-	for i := range h.states {
-		l := &h.states[i]
-		l.refunded = min(l.refunded, l.live)
-		if l.refunded == 0 {
-			continue
-		}
-		surplus := min(l.refunded, l.live-l.target(now, 0, h.request.rtt))
-		if surplus < max(1, l.demand.unit) {
-			continue
-		}
-		for j := range l.leases {
-			d := &l.leases[j]
-			if n := min(surplus, d.left); n > 0 && !d.returned && d.remaining(now) > 2*h.request.rtt {
-				surplus -= h.plan.giveBack(i, j, n)
-			}
-		}
-	}
-	return len(h.plan.returns) > 0
 }

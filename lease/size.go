@@ -31,30 +31,15 @@ func (s Sizing) sizer(limit budget.Limit) Sizer {
 	return s(limit)
 }
 
-// target returns how many live credits the limit should have after the next request. A sizer's
-// order comes on top of the reserve that is left when it is due.
-func (l *limitState) target(now Reading, backlog budget.Credits, rtt time.Duration) budget.Credits {
-	switch {
-	case l.onDemand:
-		return min(l.ceiling, backlog) // only what callers wait for
-	case l.sizer == nil:
-		return min(l.ceiling,
-			backlog+max(l.demand.unit, l.demand.expected(l.lookahead(now)), l.ready(now)))
-	}
+// sizerTarget returns how many credits a sizer wants at hand. Its order comes on top of the reserve
+// that is left when the order is due.
+func (l *limitState) sizerTarget(now Reading, rtt time.Duration) budget.Credits {
 	size, _ := l.sizer.Size(now.Mono, l.windowLeft(now), 2*rtt)
-	size = min(max(1, size), budget.MaxAmount)
-	return min(l.ceiling, backlog+l.lowWater(now, rtt)+size)
+	return l.sizerReserve(now, rtt) + min(max(1, size), budget.MaxAmount)
 }
 
-// lowWater returns the low-water mark: with fewer live credits the holder asks for more, before
-// callers miss them. It covers what callers will spend until the answer comes, and at least one
-// more offer.
-func (l *limitState) lowWater(now Reading, rtt time.Duration) budget.Credits {
-	d := &l.demand
-	if l.sizer == nil {
-		soon := d.expected(min(l.lookahead(now), max(2*rtt, d.horizon/4)))
-		return min(l.ceiling, max(d.unit, soon, l.ready(now)))
-	}
+// sizerReserve returns a sizer's low-water mark, which covers at least one more offer.
+func (l *limitState) sizerReserve(now Reading, rtt time.Duration) budget.Credits {
 	_, reserve := l.sizer.Size(now.Mono, l.windowLeft(now), 2*rtt)
-	return min(l.ceiling, max(d.unit, reserve))
+	return min(l.ceiling, max(l.demand.unit, reserve))
 }

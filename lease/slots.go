@@ -125,42 +125,45 @@ func (l *limitState) heartbeatLease() *heldLease {
 	return nil
 }
 
-// planAsk plans to ask for credits of limit i. For slots the ask is a heartbeat, which keeps all
-// that the limit has.
-func (h *Holder) planAsk(i int, need, want budget.Credits) {
-	h.plan.ask(i, need, want)
-	if d := h.states[i].heartbeatLease(); d != nil {
-		a := &h.plan.asks[len(h.plan.asks)-1]
-		a.Lease, a.Keep = d.heldAs, d.left+d.inUse
+// keepSlots turns an ask for slots into a heartbeat, which keeps all that the limit has. A heartbeat
+// is never denied for what it only wants, so it needs a slot. Without a lease, an ask for
+// non-blocking callers has no need, so that it can wait in the leader's queue.
+func (h *Holder) keepSlots(l *limitState, a *Ask) {
+	if d := l.heartbeatLease(); d != nil {
+		a.Lease, a.Keep, a.Need = d.heldAs, d.left+d.inUse, max(1, a.Need)
+	} else if !h.missedWaits && a.Need == 1 {
+		a.Need = 0
 	}
 }
 
-// planHeartbeats plans the heartbeats that are due, and reports whether there are any. They have a
-// request of their own, since one that also needs something may be denied.
-func (h *Holder) planHeartbeats(now Reading) bool {
+// planSlots plans the heartbeats that are due and the return of surplus slots, and reports whether
+// there are any. They have a request of their own, since one that also needs something may be
+// denied.
+func (h *Holder) planSlots(now Reading) bool {
+	if !h.concurrent {
+		return false
+	}
 	for i := range h.states {
 		l := &h.states[i]
-		if d := l.heartbeatLease(); d != nil && d.remaining(now) <= d.heartbeatLead() {
-			h.planHeartbeat(now, i, d)
+		for j := 0; l.concurrent && j < len(l.leases); j++ {
+			d := &l.leases[j]
+			if d.unrenewable || d.returned {
+				continue
+			}
+			surplus := min(d.left, h.surplus(now, i, l.live))
+			switch keep := d.inUse + d.left - surplus; {
+			case keep == 0:
+				h.plan.giveBack(giveBack{limit: i, lease: j, n: d.left})
+			case d == l.heartbeatLease() && (surplus > 0 || d.remaining(now) <= d.heartbeatLead()):
+				h.plan.asks = append(h.plan.asks, Ask{Limit: i, Lease: d.heldAs, Keep: keep})
+			}
 		}
 	}
-	return len(h.plan.asks) > 0
+	return len(h.plan.asks)+len(h.plan.returns) > 0
 }
 
 // heartbeatLead returns how long before the end of its life the lease's heartbeat is sent.
 func (d *heldLease) heartbeatLead() time.Duration { return d.life - d.life/heartbeatsPerLife }
-
-// planHeartbeat plans to keep the slots of d that are in use and, unless the limit is idle, the
-// others too. There is no heartbeat that keeps nothing: planReturns returns such a lease.
-func (h *Holder) planHeartbeat(now Reading, i int, d *heldLease) {
-	keep := d.inUse
-	if l := &h.states[i]; !l.turnIsOver(now) && (!l.idle(now) || h.hasBacklog) {
-		keep += d.left
-	}
-	if keep > 0 {
-		h.plan.asks = append(h.plan.asks, Ask{Limit: i, Lease: d.heldAs, Keep: keep})
-	}
-}
 
 // giveUpUnkept gives up the slots that the heartbeats of the request do not keep. It is about to be
 // sent, and its effect frees them.
@@ -174,7 +177,7 @@ func (h *Holder) giveUpUnkept() {
 			n := d.left + d.inUse - a.Keep
 			d.left -= n
 			l.live -= n
-			l.denial.left += n
+			l.returned(n)
 			h.rec.gaveUp(d, int64(n), 0)
 		}
 	}

@@ -1,48 +1,83 @@
 package lease
 
-import "github.com/leased-io/leased/core/budget"
+import (
+	"time"
 
-// Credits of a sliding limit count as spent when their lease's window ends, since they could be
-// spent until then. So a holder tells when it did spend them. It knows that by the same argument as
-// the life of the lease (R5 to R7): had this ended with a tick, it would have lasted for so much
-// less, and what was spent within that time was spent before the end of the tick.
+	"github.com/leased-io/leased/core/budget"
+)
 
-// slides is what a holder has of a sliding limit alone.
-type slides struct {
-	spent  []Spent       // what the next request tells
-	late   []Return      // what it gives back of leases that are over
-	window budget.Window // of the latest lease
+// The credits of a timed lease count as spent when the lease ends, since they could be spent until
+// then. So a holder reports when it did spend them. It knows that by the same argument as the life
+// of the lease (R5 to R7): had the lease been shorter by some time, it would still have been live
+// when they were spent.
+
+// ticksPerTTL is the resolution of these reports, in parts of Limit.MaxTTL.
+const ticksPerTTL = 256
+
+// unsent is what the next request reports of one limit.
+type unsent struct {
+	spent []Spent
+	late  []Return // of leases that are over
+	// pending counts the credits whose report is worth a request, the first of them from since on, a
+	// Reading.Mono.
+	pending budget.Credits
+	since   int64
 }
 
-// ticking is what a holder notes of a lease of a sliding limit.
+// ticking notes when a timed lease is spent.
 type ticking struct {
 	start    Reading // the send of the answered attempt
 	driftPPM int64
-	tick     int            // the first tick that may not be over
-	end      Reading        // where it surely is not over yet
-	spent    budget.Credits // in that tick, and not told yet
+	// Whatever is spent before end is spent at least early before the lease ends.
+	end   Reading
+	early time.Duration
+	spent budget.Credits // before end, and not in unsent yet
+	long  bool           // the lease is much longer than a round trip
 }
 
-// startTicking has a new lease note when it is spent.
-func (l *limitState) startTicking(d *heldLease, start Reading, driftPPM int64) {
-	if l.limit.TrailingWindows() > 0 {
-		d.ticking = &ticking{start: start, driftPPM: driftPPM, tick: -1, end: start}
+// startTicking has a new timed lease note when it is spent, unless it is too short to gain by that.
+func (l *limitState) startTicking(d *heldLease, start Reading, driftPPM int64, rtt RTT) {
+	long := d.ttl > max(l.maxTTL/16, 2*rtt.Timeout())
+	if d.timed && (long || d.refundsLate && d.ttl > 2*l.tick()) {
+		d.ticking = &ticking{start: start, driftPPM: driftPPM, end: start, long: long}
 	}
 }
+
+func (l *limitState) tick() time.Duration { return max(1, l.maxTTL/ticksPerTTL) }
 
 // noteSpent notes that n credits of a lease were spent by now.
 func (l *limitState) noteSpent(d *heldLease, n budget.Credits, now Reading) {
 	if d.ticking != nil {
 		l.tickOn(d, now)
-		d.noteInTick(n)
+		l.noteInTick(d, n, now.Mono)
 	}
 }
 
 // noteInTick notes that n credits of a lease were spent in its present tick.
-func (d *heldLease) noteInTick(n budget.Credits) {
+func (l *limitState) noteInTick(d *heldLease, n budget.Credits, now int64) {
 	if d.ticking != nil {
 		d.ticking.spent += n
+		l.notePending(d, n, now)
 	}
+}
+
+// notePending counts n spent credits of a lease toward the next report.
+func (l *limitState) notePending(d *heldLease, n budget.Credits, now int64) {
+	if d.ticking == nil || !d.ticking.long || n == 0 {
+		return
+	}
+	u := l.toSend()
+	if u.pending == 0 {
+		u.since = now
+	}
+	u.pending = min(u.pending+n, budget.MaxAmount)
+}
+
+func (l *limitState) toSend() *unsent {
+	if l.unsent == nil {
+		l.unsent = new(unsent)
+	}
+	return l.unsent
 }
 
 // poolEnd returns until when a token pool may have credits of a lease. That is not beyond its
@@ -55,93 +90,133 @@ func (l *limitState) poolEnd(d *heldLease, now Reading) Reading {
 	return d.ticking.end
 }
 
-// tickOn brings what is noted of a lease up to now.
+// tickOn starts a new tick if the present one is over by either clock (R6).
 func (l *limitState) tickOn(d *heldLease, now Reading) {
 	t := d.ticking
-	for t.tick < budget.Ticks-1 && !now.before(t.end) {
-		l.tellSpent(d)
-		t.tick++
-		left := max(0, d.ttl-l.limit.AfterTick(t.tick))
-		t.end = t.start.plus(Life(left, t.driftPPM))
+	if now.before(t.end) {
+		return
+	}
+	l.tellSpent(d)
+	passed := max(elapsed(t.start.Mono, now.Mono), elapsed(t.start.Wall, now.Wall))
+	ticks := stretch(min(passed, d.ttl), t.driftPPM)/l.tick() + 1
+	ttl := min(d.ttl, ticks*l.tick())
+	t.end, t.early = t.start.plus(Life(ttl, t.driftPPM)), d.ttl-ttl
+	if !now.before(t.end) {
+		t.end, t.early = d.end, 0
 	}
 }
 
-// tickOf returns the tick of a lease's window that is surely not over before now. It is 0 if the
-// limit does not slide.
-func (l *limitState) tickOf(d *heldLease, now Reading) int {
+// earlyBy returns Spent.Early for credits of a lease that are spent now, or 0.
+func (l *limitState) earlyBy(d *heldLease, now Reading) time.Duration {
 	if d.ticking == nil {
 		return 0
 	}
 	l.tickOn(d, now)
-	return d.ticking.tick
+	return d.ticking.early
 }
 
-// tellSpent has the next request tell what was spent of a lease in its present tick.
+// tellSpent has the next request report what was spent of a lease in its present tick.
 func (l *limitState) tellSpent(d *heldLease) {
 	if d.ticking != nil {
-		l.tell(d, d.ticking.tick, d.ticking.spent)
+		l.tell(d, d.ticking.early, d.ticking.spent)
 		d.ticking.spent = 0
 	}
 }
 
-// tell has the next request tell that n credits of a lease were spent in a tick. Of the last tick
-// there is nothing to tell.
-func (l *limitState) tell(d *heldLease, tick int, n budget.Credits) {
-	if d.ticking == nil || n == 0 || tick >= budget.Ticks-1 {
+// tell has the next request report that n credits were spent early before the end of a lease. Two
+// reports merge into the later one where the time does not matter: a bucket counts from the report.
+func (l *limitState) tell(d *heldLease, early time.Duration, n budget.Credits) {
+	if n == 0 || early <= 0 {
 		return
 	}
-	for i := range l.spent {
-		if s := &l.spent[i]; s.Lease == d.id && s.Tick == tick {
-			s.Amount += n
+	u := l.toSend()
+	merge := l.limit.Refills() || len(u.spent) == MaxSpent
+	for i := len(u.spent) - 1; i >= 0; i-- {
+		if s := &u.spent[i]; s.Lease == d.id && (merge || s.Early == early) {
+			s.Early, s.Amount = min(s.Early, early), s.Amount+n
 			return
 		}
 	}
-	if len(l.spent) == MaxSpent {
-		l.spent = l.spent[1:]
+	if len(u.spent) == MaxSpent {
+		u.spent = u.spent[1:]
 	}
-	l.spent = append(l.spent, Spent{Lease: d.id, Window: d.window, Tick: tick, Amount: n})
+	u.spent = append(u.spent, Spent{Lease: d.id, Window: d.window, Early: early, Amount: n})
 }
 
-// addSpent adds to a request what was spent of sliding limits, as far as it has room.
+// addSpent adds the reports and the late returns to a request, as far as it has room.
 func (h *Holder) addSpent(r *Request) {
 	for i := range h.states {
 		l := &h.states[i]
-		if l.limit.TrailingWindows() == 0 {
-			continue
-		}
 		for j := range l.leases {
-			l.tickOn(&l.leases[j], h.latest)
 			l.tellSpent(&l.leases[j])
 		}
-		n := min(len(l.spent), MaxSpent-len(r.Spent))
-		r.Spent = append(r.Spent, l.spent[:n]...)
-		l.spent = l.spent[n:]
-		n = min(len(l.late), MaxReturns-len(r.Returns))
-		r.Returns = append(r.Returns, l.late[:n]...)
-		l.late = l.late[n:]
+		u := l.unsent
+		if u == nil {
+			continue
+		}
+		n := min(len(u.spent), MaxSpent-len(r.Spent))
+		r.Spent = append(r.Spent, u.spent[:n]...)
+		u.spent = append(u.spent[:0], u.spent[n:]...)
+		n = min(len(u.late), MaxReturns-len(r.Returns))
+		r.Returns = append(r.Returns, u.late[:n]...)
+		u.late = append(u.late[:0], u.late[n:]...)
+		if len(u.spent) == 0 {
+			u.pending = 0
+		}
 	}
 }
 
-// isLate reports whether a lease of a sliding limit is over, or its window is, so that what it gets
-// back is of no use here.
-func (l *limitState) isLate(d *heldLease, now Reading) bool {
-	return d.ticking != nil && (!now.before(d.end) || d.window < l.window)
-}
-
-// returnLate gives up what a lease has left that is over. The window that it was charged to counts
-// for as long as a period.
-func (l *limitState) returnLate(d *heldLease, rec *recorder) {
-	if d.left > 0 && len(l.late) < MaxReturns {
-		l.late = append(l.late, l.giveUp(d, d.left, rec))
-	}
-}
-
-// refundsLate reports whether reservations gave something back that others may wait for.
-func (h *Holder) refundsLate() bool {
+// reportsDue reports whether late returns or reports are worth a request of their own. A bucket
+// does not refill until it has the report, so it gets that as soon as the leases are used up.
+func (h *Holder) reportsDue(now Reading) bool {
 	for i := range h.states {
-		if l := &h.states[i]; l.reserves && l.slides != nil && len(l.late) > 0 {
+		l := &h.states[i]
+		if !l.hasReports() {
+			continue
+		}
+		if len(l.unsent.late) > 0 || len(l.unsent.spent) == MaxSpent || now.Mono >= l.reportBy() ||
+			l.limit.Refills() && len(l.leases) == 0 && !h.hasBacklog && !l.busy(now) {
 			return true
 		}
 	}
 	return false
+}
+
+// hasReports reports whether more than a negligible amount waits to be reported or returned.
+func (l *limitState) hasReports() bool {
+	u := l.unsent
+	if u == nil {
+		return false
+	}
+	n := u.pending
+	for _, r := range u.late {
+		n += r.Amount
+	}
+	return n > l.negligible() || l.reserves && len(u.late) > 0
+}
+
+// reportBy returns when the pending reports are due, as a Reading.Mono. A sliding window needs them
+// before the credits would stop counting.
+func (l *limitState) reportBy() int64 {
+	if l.limit.Refills() {
+		return after(l.unsent.since, l.maxTTL/4)
+	}
+	return after(l.unsent.since, l.maxTTL/2)
+}
+
+// isLate reports whether a lease of a sliding limit is over, or the window that it ends with is, so
+// that what it gets back is of no use here.
+func (l *limitState) isLate(d *heldLease, now Reading) bool {
+	return d.refundsLate && (!now.before(d.end) || !d.timed && d.window < l.window)
+}
+
+// returnLate gives up what a lease of a sliding limit has left when it is over. Its charge counts
+// for another period.
+func (l *limitState) returnLate(d *heldLease, rec *recorder) {
+	if d.left == 0 || d.returned {
+		return
+	}
+	if u := l.toSend(); len(u.late) < MaxReturns {
+		u.late = append(u.late, l.giveUp(d, d.left, rec))
+	}
 }

@@ -26,8 +26,8 @@ type LimitStatus struct {
 	Live   budget.Credits // credits that may be spent now
 	InUse  budget.Credits // slots that are in use
 	Owed   budget.Credits // used and never leased
-	Leases int            // live leases, all of one window
-	Window budget.Window  // their window, if there are any
+	Leases int            // live leases
+	Window budget.Window  // the window of the last of them, if there are any
 	Left   time.Duration  // until the last of them ends
 	// Demand is how many credits callers are expected to want within Horizon.
 	Demand  budget.Credits
@@ -52,7 +52,7 @@ func (h *Holder) Status(now Reading) Status {
 	now = h.observe(now)
 	s := Status{
 		Session: h.rec.session, Revision: h.revision, State: h.state,
-		Seq: h.request.seq, Outstanding: h.request.outstanding, RTT: h.request.rtt,
+		Seq: h.request.seq, Outstanding: h.request.outstanding, RTT: h.request.rtt.Smoothed,
 		Limits: make([]LimitStatus, len(h.states)),
 	}
 	for i := range h.states {
@@ -64,9 +64,9 @@ func (h *Holder) Status(now Reading) Status {
 			Demand: l.demand.expected(l.demand.horizon), Backlog: h.backlog[i], Sizer: l.sizer,
 			Owed: l.debt,
 		}
-		st.LowWater = l.lowWater(now, h.request.rtt)
+		st.LowWater = l.lowWater(now, s.RTT)
 		st.Low = st.LowWater
-		st.Target = l.target(now, h.backlog[i], h.request.rtt)
+		st.Target = min(l.ceiling, h.backlog[i]+l.ahead(now, s.RTT))
 		if l.denial.stands(now) {
 			st.RetryAfter, st.DeniedLeft = elapsed(now.Mono, l.denial.until), l.denial.left
 		}
@@ -103,12 +103,12 @@ func (h *Holder) ExpectedWait(now Reading) (wait time.Duration) {
 		if missing == 0 {
 			continue
 		}
-		wait = max(wait, h.request.rtt)
+		wait = max(wait, h.request.rtt.Smoothed)
 		if !l.denial.stands(now) || missing <= l.denial.left || l.ceiling == 0 {
 			continue
 		}
 		opens := elapsed(now.Mono, l.opensAt(missing))
-		if !l.denial.refills { // what the next window does not have comes with those after it
+		if !l.limit.Refills() { // what the next window does not have comes with those after it
 			opens += time.Duration((missing-1)/l.ceiling) * l.limit.Per
 		}
 		wait = max(wait, opens)

@@ -12,7 +12,6 @@ func (h *Holder) noteAsked() {
 		return
 	}
 	h.asked = append(h.asked[:0], h.missed...)
-	h.askedAhead = h.told
 	if !h.hasMissed {
 		clear(h.asked)
 	}
@@ -44,10 +43,7 @@ func (h *Holder) noteAnswered(now Reading, d *Denial) {
 		// Of a bucket that did not deny, a coordinator that does not say when it is refilled knows no
 		// more than for the present window.
 		l := &h.states[i]
-		if h.askedAhead && l.othersTake() {
-			continue
-		}
-		if (!l.keepsCharge || h.keepsLive(l)) && (i == by || !l.limit.Refills() || h.refilled > 0) {
+		if (!l.keepsCharge || l.keepsLive()) && (i == by || !l.limit.Refills() || h.refilled > 0) {
 			l.answered = n
 		}
 	}
@@ -55,8 +51,8 @@ func (h *Holder) noteAnswered(now Reading, d *Denial) {
 
 // keepsLive reports whether what the holder has of a limit is there as long as nobody spends it:
 // before its lease ends it goes back, and may be granted again.
-func (h *Holder) keepsLive(l *limitState) bool {
-	return l.live == 0 || h.leavesLeftovers(l) &&
+func (l *limitState) keepsLive() bool {
+	return l.live == 0 || l.timed &&
 		!slices.ContainsFunc(l.leases, func(d heldLease) bool { return d.returned })
 }
 
@@ -66,10 +62,6 @@ func (l *limitState) forgetSpent() {
 		l.answered = 0
 	}
 }
-
-// othersTake reports whether credits of the limit come back bit by bit. So when there is enough is
-// only known to whoever asks now: others may take some before.
-func (l *limitState) othersTake() bool { return !l.limit.Independent() && !l.concurrent }
 
 // forgetAnswered forgets that after a grant, which has taken of what was there.
 func (h *Holder) forgetAnswered() {
@@ -123,7 +115,7 @@ func (h *Holder) knowsWhen(now Reading, cost Cost) bool {
 		}
 		l := &h.states[i]
 		known := n <= l.answered || l.live >= n && !l.keepsCharge ||
-			l.denies(now, n) && l.limit.TrailingWindows() == 0
+			l.lacks(n) && l.denial.stands(now) && l.limit.TrailingWindows() == 0
 		if !known {
 			return false
 		}

@@ -1,0 +1,152 @@
+package lease
+
+import (
+	"math"
+	"time"
+
+	"github.com/leased-io/leased/core/budget"
+)
+
+// lastBalance is what the coordinator's last response said of a limit's account. The holder uses it to
+// size its leases and to report the remaining quota. No admission depends on it.
+type lastBalance struct {
+	known bool
+	// inferred says that the coordinator sends no balances, so left is only a guess.
+	inferred bool
+	holders  int32          // at least 1 if known
+	left     budget.Credits // with what the holder has returned since
+	// at is when the response arrived, and resetAt when the whole limit is available again, or 0.
+	// Both are a Reading.Mono.
+	at, resetAt int64
+}
+
+// acceptBalances records the balances of a response to the attempt that was sent at sent.
+func (h *Holder) acceptBalances(now, sent Reading, answer Answer) {
+	if len(answer.Balances) != len(h.states) {
+		h.inferBalances(now, answer)
+		return
+	}
+	for i, b := range answer.Balances {
+		l := &h.states[i]
+		l.recalled = false
+		l.balance = lastBalance{known: true, holders: int32(min(max(1, b.Holders), math.MaxInt32)),
+			left: min(max(0, b.Left), budget.MaxAmount), at: now.Mono}
+		if b.Reset > 0 {
+			l.balance.resetAt = after(sent.Mono, b.Reset)
+		}
+	}
+}
+
+// inferBalances guesses the balances from the response of an older node, which grants at most half
+// of what is left.
+func (h *Holder) inferBalances(now Reading, answer Answer) {
+	for _, ask := range h.request.asks {
+		l := &h.states[ask.Limit]
+		b := lastBalance{known: true, inferred: true, holders: 1, left: l.bound(), at: now.Mono}
+		switch g, granted := grantFor(answer.Grants, ask.Limit); {
+		case answer.Denial != nil && answer.Denial.Limit == ask.Limit:
+			b.left, b.resetAt = 0, after(now.Mono, max(0, answer.Denial.RetryAfter))
+		case granted && g.Amount-ask.Keep < ask.Want:
+			b.left, b.resetAt = min(b.left, 2*g.Amount), after(now.Mono, max(0, g.TTL))
+		}
+		l.balance = b
+	}
+}
+
+// bound returns the most that the limit can grant at once.
+func (l *limitState) bound() budget.Credits { return max(0, min(l.limit.Bound(), budget.MaxAmount)) }
+
+// holders returns how many sessions share the account.
+func (l *limitState) holders() budget.Credits { return budget.Credits(max(1, l.balance.holders)) }
+
+// unleased returns what the account had left at the last response, or the whole limit if its window
+// has ended since.
+func (l *limitState) unleased(now Reading) budget.Credits {
+	b := &l.balance
+	if !b.known || b.resetAt != 0 && now.Mono >= b.resetAt && l.limit.Independent() {
+		return l.bound()
+	}
+	return b.left
+}
+
+// Quota is the holder's estimate of one limit's account. It is exact if no other holder uses the
+// account, except that a sliding window may have freed credits since the last response.
+type Quota struct {
+	Limit     int // index as in Config.Limits; -1 if there are no limits
+	Remaining budget.Credits
+	// ResetAt is the Reading.Mono at which the whole limit is available again; 0 if that is unknown.
+	ResetAt int64
+}
+
+// Quota returns the quota of the limit that has the smallest fraction left, among those that cost
+// draws on, or among all if cost is nil. It allocates nothing.
+func (h *Holder) Quota(now Reading, cost Cost) Quota {
+	now = h.observe(now)
+	return h.tightest(now, cost)
+}
+
+// QuotaOf returns the quota of one limit.
+func (h *Holder) QuotaOf(now Reading, limit int) Quota {
+	now = h.observe(now)
+	if limit < 0 || limit >= len(h.states) {
+		return Quota{Limit: -1}
+	}
+	return h.quotaOf(now, limit)
+}
+
+func (h *Holder) tightest(now Reading, cost Cost) Quota {
+	if len(h.states) == 1 {
+		return h.quotaOf(now, 0)
+	}
+	tightest, least := Quota{Limit: -1}, uint64(math.MaxUint64)
+	for i := range h.states {
+		if cost != nil && (i >= len(cost) || cost[i] <= 0) {
+			continue
+		}
+		q := h.quotaOf(now, i)
+		fraction := mulDiv(uint64(q.Remaining), 1<<60, uint64(max(1, h.states[i].bound())))
+		if fraction < least {
+			tightest, least = q, fraction
+		}
+	}
+	return tightest
+}
+
+func (h *Holder) quotaOf(now Reading, i int) Quota {
+	l := &h.states[i]
+	l.expire(now, &h.rec)
+	q := Quota{Limit: i}
+	if l.limit.Blocked {
+		return q
+	}
+	b, left := &l.balance, l.unleased(now)
+	switch {
+	case b.inferred:
+		left = 0
+	case !b.known:
+	case l.limit.Refills():
+		refilled := mulDiv(uint64(max(0, elapsed(b.at, now.Mono))), uint64(l.limit.Amount),
+			uint64(max(1, l.limit.Per)))
+		left += budget.Credits(min(refilled, uint64(budget.MaxAmount)))
+	case b.resetAt != 0 && now.Mono >= b.resetAt && !l.concurrent:
+		left = l.bound() - l.live
+	}
+	q.Remaining = min(max(0, left+l.live-l.debt), l.bound())
+	q.ResetAt = l.resetAt(now, q.Remaining, h.request.rtt.Smoothed)
+	return q
+}
+
+// resetAt returns Quota.ResetAt. The coordinator counts leased credits until their lease ends, but
+// the holder knows that it has spent them by now.
+func (l *limitState) resetAt(now Reading, remaining budget.Credits, rtt time.Duration) int64 {
+	told := after(l.balance.resetAt, rtt)
+	switch {
+	case l.limit.Refills() && remaining < l.bound():
+		return after(now.Mono, l.limit.RefillTime(l.bound()-remaining))
+	case l.limit.Refills() || l.concurrent || l.balance.resetAt == 0 || told <= now.Mono:
+		return 0
+	case l.limit.TrailingWindows() > 0:
+		return min(told, after(now.Mono, l.limit.Memory()))
+	}
+	return told
+}

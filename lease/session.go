@@ -1,0 +1,100 @@
+package lease
+
+import (
+	"slices"
+
+	"github.com/leased-io/leased/core/budget"
+)
+
+// A holder for one key of many has a session only while it holds something. Without one, its
+// request is an opening request (Open), and the response names the child session if there is one.
+
+// Session returns the holder's session, or 0 if it has none.
+func (h *Holder) Session() SessionID { return h.rec.session }
+
+// LimitsKnown reports whether Limits are those of the holder's own key. Without a session that is
+// only known from a response, and until then no cost is Oversized.
+func (h *Holder) LimitsKnown() bool { return h.limitsKnown }
+
+// Detach gives up the holder's child session if it holds, awaits and owes nothing, and no further
+// callers are expected soon. The caller closes the session that it returns.
+func (h *Holder) Detach(now Reading) (SessionID, bool) {
+	now = h.observe(now)
+	id := h.rec.session
+	if id == 0 || h.state != 0 || h.request.outstanding || h.hasBacklog || h.missedWaits ||
+		len(h.reports) > 0 || h.keyChanged || now.Mono < h.queuedUntil {
+		return 0, false
+	}
+	for i := range h.states {
+		l := &h.states[i]
+		l.expire(now, &h.rec)
+		if len(l.leases)+len(l.pledged) > 0 || l.debt > 0 || l.hasReports() || l.busy(now) {
+			return 0, false
+		}
+	}
+	for i := range h.states {
+		h.states[i].leased, h.states[i].unsent = false, nil
+	}
+	h.rec.session = 0
+	if h.notified && h.isNews(h.notifiedRevision) {
+		h.forgetLimits()
+	}
+	return id, true
+}
+
+// NotifyKeyChanged says that the override of the holder's key has changed. It reports whether the
+// holder may have a request now.
+func (h *Holder) NotifyKeyChanged(now Reading) bool {
+	h.observe(now)
+	if h.state == Closed || h.state == Lost {
+		return false
+	}
+	h.request.paused = false
+	if h.rec.session == 0 {
+		h.forgetLimits()
+	}
+	// The response to an outstanding request may be older than the change.
+	h.keyChanged = h.rec.session != 0 || h.request.outstanding
+	return true
+}
+
+// forgetLimits makes a holder without session leave every decision to the coordinator.
+func (h *Holder) forgetLimits() {
+	h.limitsKnown = false
+	for i := range h.states {
+		l := &h.states[i]
+		l.ceiling, l.denial = ceilingOf(l.limit, false), denial{}
+	}
+}
+
+// acceptOpened takes the session and the key's limits from the response to an opening request. It
+// returns the attempt as one of that session.
+func (h *Holder) acceptOpened(a attempt, answer Answer) attempt {
+	if answer.Session != 0 {
+		h.rec.session, h.child, a.session = answer.Session, true, answer.Session
+		h.rec.sent(a)
+		for i := range h.states {
+			if l := &h.states[i]; l.debt > 0 {
+				h.rec.owes(l)
+			}
+		}
+	}
+	if answer.Outcome != Granted && answer.Outcome != Denied && answer.Outcome != TooLarge {
+		return a
+	}
+	h.limitsKnown, h.revision = true, max(h.revision, answer.Revision)
+	if !slices.Equal(answer.Limits, h.limits) && sameLimits(answer.Limits, h.limits) {
+		h.setLimits(answer.Limits, h.levels)
+	}
+	for i := range h.states {
+		h.states[i].ceiling = ceilingOf(h.limits[i], true)
+	}
+	return a
+}
+
+// sameLimits reports whether a are valid, and the limits of b with other amounts.
+func sameLimits(a, b []budget.Limit) bool {
+	return slices.EqualFunc(a, b, func(l, m budget.Limit) bool {
+		return l.Same(m) && l.Validate() == nil
+	})
+}
