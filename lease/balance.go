@@ -7,8 +7,8 @@ import (
 	"github.com/leased-io/leased/core/budget"
 )
 
-// lastBalance is what the coordinator's last response said of a limit's account. The holder uses it to
-// size its leases and to report the remaining quota. No admission depends on it.
+// lastBalance is what the coordinator's last response said of a limit's account. The holder uses it
+// to size its leases and to report the remaining quota. No admission depends on it.
 type lastBalance struct {
 	known bool
 	// inferred says that the coordinator sends no balances, so left is only a guess.
@@ -54,7 +54,9 @@ func (h *Holder) inferBalances(now Reading, answer Answer) {
 }
 
 // bound returns the most that the limit can grant at once.
-func (l *limitState) bound() budget.Credits { return max(0, min(l.limit.Bound(), budget.MaxAmount)) }
+func (l *limitState) bound() budget.Credits {
+	return max(0, min(l.limit.Bound(), budget.MaxAmount))
+}
 
 // holders returns how many sessions share the account.
 func (l *limitState) holders() budget.Credits { return budget.Credits(max(1, l.balance.holders)) }

@@ -38,7 +38,7 @@ func (p *plan) giveBack(g giveBack) budget.Credits {
 	return g.n
 }
 
-// returning returns how many credits of a limit the plan gives back, and how many of them it renews.
+// returning returns how many credits of a limit the plan gives back, and how many it renews.
 func (p *plan) returning(limit int) (all, renewed budget.Credits) {
 	for _, g := range p.returns {
 		if g.limit == limit {

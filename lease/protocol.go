@@ -38,6 +38,9 @@ type Ask struct {
 	// Due is the part of Want that callers need for a decision now: 0..Want. It is granted as far as
 	// credits are left, whereas the rest of Want is limited to the holder's share.
 	Due budget.Credits `cbor:"7,keyasint,omitempty"`
+	// Reserved is what the leader's queue keeps for earlier waiters, 0..budget.MaxAmount: the ask is
+	// decided as if the account had that much less. The leader sets it; it is not on the wire.
+	Reserved budget.Credits `cbor:"8,keyasint,omitempty"`
 	// Spare says that the holder keeps the credits although it expects no caller, so the leader
 	// recalls them when the account runs low. It is not in the log.
 	Spare bool `cbor:"-"`
@@ -56,7 +59,7 @@ type Return struct {
 
 // Spent says that credits of a lease of a sliding limit were spent before the end of a tick of its
 // window: as surely as if the lease had ended there (R5 to R7). Without that they count as spent at
-// the end of the window. For a timed lease, Early replaces Tick, and token buckets take reports too.
+// the end of the window. For a timed lease, Early replaces Tick, and buckets take reports too.
 type Spent struct {
 	Lease  ID             `cbor:"1,keyasint"`
 	Window budget.Window  `cbor:"2,keyasint"`
@@ -111,6 +114,9 @@ type Open struct {
 	Labels budget.Labels `cbor:"5,keyasint,omitempty"`
 	// Close lists at most MaxClose children of Parent that hold nothing any more.
 	Close []SessionID `cbor:"6,keyasint,omitempty"`
+	// Waits says that Request.Wait is positive, so the key gets a child session even if it is denied.
+	// The node that decodes the request sets it.
+	Waits bool `cbor:"7,keyasint,omitempty"`
 }
 
 // MaxClose bounds Open.Close.

@@ -125,8 +125,8 @@ func (l *limitState) heartbeatLease() *heldLease {
 	return nil
 }
 
-// keepSlots turns an ask for slots into a heartbeat, which keeps all that the limit has. A heartbeat
-// is never denied for what it only wants, so it needs a slot. Without a lease, an ask for
+// keepSlots turns an ask for slots into a heartbeat, which keeps all that the limit has. A
+// heartbeat is never denied for what it only wants, so it needs a slot. Without a lease, an ask for
 // non-blocking callers has no need, so that it can wait in the leader's queue.
 func (h *Holder) keepSlots(l *limitState, a *Ask) {
 	if d := l.heartbeatLease(); d != nil {
