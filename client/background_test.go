@@ -123,7 +123,7 @@ func TestKeyedInBackground(t *testing.T) {
 		want(t, users.For("b").Allow(), FailedOpen)
 		f.Blackhole(false)
 		pass(10 * time.Second)
-		want(t, users.For("a").Allow(), Allowed)
+		decides(t, users.For("a"), 1, Allowed)
 		want(t, users.For("a").AllowN(6), TooLarge)
 	})
 }

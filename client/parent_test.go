@@ -111,7 +111,7 @@ func TestKeysContinueAfterTheParentIsLost(t *testing.T) {
 }
 
 // The cluster forgets the serial of a request that is retried late. That must not end the parent,
-// whose children could then not be closed. A stale first attempt means that a clone uses the parent.
+// whose children could then not be closed. A stale first attempt reveals a cloned process.
 func TestAStaleOpeningRequestIsSentAgain(t *testing.T) {
 	for failures, wantParents := range []int{2, 1} {
 		bubble(t, 1, func(t *testing.T, f *fake.Cluster, c *Client) {
