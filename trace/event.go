@@ -86,8 +86,9 @@ const (
 	// KindReplay: a retry of a charged request was answered again: Lease, with what TTL is left.
 	KindReplay Kind = "replay"
 	// KindDeny: Session's request Seq was refused by Limit, which had Amount left; RetryAfter
-	// is in TTL. Of a limit that shares it is what was left for Session. Timed: the request asked for
-	// timed leases. A denial has no event if the leader answered it outside the log, or if the request
+	// is in TTL. Of a limit that shares it is what was left for Session. Timed: Limit grants timed
+	// leases. Kept credits are reserved for waiters, and not part of Amount.
+	// A denial has no event if the leader answered it outside the log, or if the request
 	// had no session and opened none.
 	KindDeny Kind = "deny"
 	// KindReturn: Session gave back Amount of Lease, of Window; OK if it was taken.

@@ -169,7 +169,7 @@ func (l *bucketLimit) available(b *bucket) int64 {
 	return min(b.tokens.floor(l.pace()), l.burst-b.out.sum)
 }
 
-func (l *bucketLimit) maxTTL(amount int64) int64 { return l.fill(amount, l.burst) + l.span/64 }
+func (l *bucketLimit) maxTTL(amount int64) int64 { return l.fill(amount, l.burst) }
 
 func (l *bucketLimit) move(key string, from, to, n int64) {
 	b := l.bucket(key)
@@ -204,8 +204,11 @@ func (l *bucketLimit) charge(m *model, g, _ *lease) step {
 
 func (l *bucketLimit) takeBack(g *lease, n int64) {
 	b := l.buckets[g.key]
-	b.tokens = b.tokens.plus(product(n, l.pace()))
 	b.out.add(g.ends, -n)
+	if g.timed != nil && !l.loose() { // the burst may have been lowered since the grant
+		n = max(0, min(n, l.burst-b.out.sum-b.tokens.floor(l.pace())))
+	}
+	b.tokens = b.tokens.plus(product(n, l.pace()))
 }
 
 // waits: there is one credit more after d, if the request needs that one; or the window is over, if

@@ -151,18 +151,7 @@ func (m *model) charge(s *session, l *limit, from *lease, at *Located, companion
 		s.leases = slices.DeleteFunc(s.leases, func(g *lease) bool { return g.forgotten })
 	}
 	s.leases = append(s.leases, g)
-	if len(s.returnable) >= maxReturnable {
-		s.returnable = slices.DeleteFunc(s.returnable, func(g *lease) bool {
-			return g.isOver(m.T) || g.limit.gone && g.limit.retired == nil
-		})
-		if len(s.returnable) >= maxReturnable { // one that is over is of the least use
-			i := max(0, slices.IndexFunc(s.returnable, func(g *lease) bool {
-				return g.slots == nil && g.term().closed != nil
-			}))
-			s.returnable = slices.Delete(s.returnable, i, i+1)
-		}
-	}
-	s.returnable = append(s.returnable, g)
+	s.addReturnable(g, m.T)
 	taken := l.kind.charge(m, g, from)
 	a.live++
 	a.tally.Leases++
@@ -303,10 +292,11 @@ func (m *model) waits(l *limit, e *trace.Event, withheld bool) *Violation {
 		latest = max(latest, l.late+l.span+l.kind.memory(l.amount))
 	}
 	ok, taken := l.kind.waits(e.Key, m.T, e.TTL)
-	if k, is := l.kind.(timedKind); is && m.version >= timedLeases && !l.empty() {
+	if k, timed := l.kind.(timedKind); timed && m.version >= timedLeases && !l.empty() {
 		latest = max(latest, max(l.lastExpiry, m.T+m.longestTimed(l))+l.kind.memory(l.amount))
-		if e.Timed || !ok && l.lastExpiry > 0 {
-			ok, taken = k.frees(e.Key, m.T, e.TTL)
+		// An older client's request is told the end of a bucket's window at the latest.
+		if exact, is := k.frees(e.Key, m.T, e.TTL); e.Timed && (exact || l.name == KindSliding) {
+			ok, taken = exact, is
 		}
 	}
 	switch {
@@ -370,10 +360,8 @@ func (m *model) giveBack(at *Located) *Violation {
 		return nil
 	}
 	g := s.returnable[i]
-	if g.rest = e.Kept; g.rest == 0 {
-		s.returnable = slices.Delete(s.returnable, i, i+1)
-	}
-	g.back, g.returned = copyOf(at), g.returned+e.Amount
+	g.rest, g.back, g.returned = e.Kept, copyOf(at), g.returned+e.Amount
+	s.dropEmpty(i, m.T)
 	a := g.account
 	l := a.window.limit
 	if v := l.kind.present(m, a.key); v != nil {

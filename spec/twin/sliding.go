@@ -78,7 +78,7 @@ func (l *slidingLimit) timedOf(key string) *expiries {
 	return x
 }
 
-func (l *slidingLimit) maxTTL(int64) int64 { return l.per + l.per/1024 }
+func (l *slidingLimit) maxTTL(int64) int64 { return l.per }
 
 func (l *slidingLimit) move(key string, from, to, n int64) {
 	x := l.timedOf(key)

@@ -1,10 +1,6 @@
 package twin
 
-import (
-	"slices"
-
-	"github.com/leased-io/leased/trace"
-)
+import "github.com/leased-io/leased/trace"
 
 // From version 5 of the state machine's rules on, what is charged to a window of a sliding limit is
 // moved to the tick of that window before whose end it was surely spent, once its holder tells so,
@@ -110,14 +106,13 @@ func (m *model) spentEarly(at *Located) *Violation {
 		return nil
 	}
 	g := s.returnable[i]
-	if g.rest -= e.Amount; g.rest == 0 {
-		s.returnable = slices.Delete(s.returnable, i, i+1)
-	}
+	g.rest -= e.Amount
 	if g.timed == nil {
 		g.reportTick(at)
 	} else if v := m.reportTimed(g, at); v != nil {
 		return v
 	}
+	s.dropEmpty(i, m.T)
 	m.counts.of(g.limit, tolds, 1)
 	if g.state == leaseGone {
 		return m.toldTruly(g, at)

@@ -30,7 +30,7 @@ func (h *successor) over(l *limit, amount int64) int64 {
 	}
 	longest := max(l.kind.longest(amount), h.removed[grave{l.budget, l.metric}], h.removed[grave{}])
 	if k, timed := l.kind.(timedKind); timed && h.timed {
-		longest = max(longest, k.maxTTL(amount))
+		longest = max(longest, rounded(k.maxTTL(amount)))
 	}
 	return h.t + longest + l.kind.memory(amount)
 }

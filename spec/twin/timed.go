@@ -17,7 +17,7 @@ const timedLeases = 7
 
 // timedKind is a kind of limit that grants timed leases.
 type timedKind interface {
-	// maxTTL returns the longest timed lease, with its rounding, of a limit with that amount.
+	// maxTTL returns the longest timed lease before rounding, of a limit with that amount.
 	maxTTL(amount int64) int64
 	// move charges n credits of key to an earlier instant.
 	move(key string, from, to, n int64)
@@ -66,8 +66,11 @@ func (m *model) longestTimed(l *limit) int64 {
 	if !ok || m.version < timedLeases {
 		return 0
 	}
-	return k.maxTTL(l.amount)
+	return rounded(k.maxTTL(l.amount))
 }
+
+// rounded returns an upper bound on the longest lease after its expiry is rounded up.
+func rounded(maxTTL int64) int64 { return maxTTL + maxTTL/256 }
 
 // mayLast is the guard for the duration of a new lease.
 func (m *model) mayLast(l *limit, e *trace.Event) *Violation {
@@ -144,9 +147,9 @@ func (m *model) settleTimed(s *session, e *trace.Event) *Violation {
 		return refuse("Settle", "Until", "session %d settles limit %d at %d, and its leases are "+
 			"charged to %d", s.id, e.Limit, m.T, e.Until)
 	}
-	for _, g := range s.leases {
-		if g.timed != nil && g.limit.serial == e.Limit && !g.limit.gone && g.settlement() == nil {
-			g.move(e.Until, g.amount-g.returned-g.timed.moved.sum)
+	for _, g := range s.returnable {
+		if g.timed != nil && g.limit.serial == e.Limit && !g.limit.gone {
+			g.move(e.Until, g.unreported())
 		}
 	}
 	return nil
