@@ -117,7 +117,7 @@ func (s *State) decide(ss *session, at *scope, r *lease.Request) Result {
 	if refused != nil {
 		l, key := at.limit(refused.Limit)
 		if ss.ID != 0 {
-			s.emitDeny(ss, r.Seq, l, key, *refused)
+			s.emitDeny(ss, r, l, key, *refused)
 		}
 		return Result{Code: CodeDenied, Denial: refused, Refusal: l.refusal(key, refused, s.t)}
 	}

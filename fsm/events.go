@@ -221,14 +221,14 @@ func (s *State) emitReplay(ss *session, grants []lease.Grant) {
 	}
 }
 
-func (s *State) emitDeny(
-	ss *session, seq uint64, l *limit, key string, d lease.Denial,
-) {
-	if s.sink != nil {
-		s.emit(trace.Event{Kind: trace.KindDeny, Session: uint64(ss.ID), Seq: seq, Limit: l.serial,
-			Key: key, Amount: int64(d.Left), TTL: int64(d.RetryAfter),
-			Timed: l.Timed() && s.version.has(featureTimedLeases)})
+func (s *State) emitDeny(ss *session, r *lease.Request, l *limit, key string, d lease.Denial) {
+	if s.sink == nil {
+		return
 	}
+	a := r.Asks[slices.IndexFunc(r.Asks, func(a lease.Ask) bool { return a.Limit == d.Limit })]
+	s.emit(trace.Event{Kind: trace.KindDeny, Session: uint64(ss.ID), Seq: r.Seq, Limit: l.serial,
+		Key: key, Amount: int64(d.Left), TTL: int64(d.RetryAfter), Kept: int64(a.Reserved),
+		Timed: l.Timed() && a.TTL > 0 || l.timedUntil > 0})
 }
 
 // emitReturn reports a return, and whether it was taken, also to the limit's tally. At is the index

@@ -187,7 +187,7 @@ type bustle struct {
 }
 
 func newBustle(t testing.TB, limit budget.Limit, sharing *budget.Sharing) *bustle {
-	b := &bustle{t: t, r: rand.New(rand.NewPCG(6, 3)), s: newState(),
+	b := &bustle{t: t, r: rand.New(rand.NewPCG(6, 3)), s: newState(upgradeTo(LatestVersion)),
 		last: map[lease.SessionID]lease.Grant{}, shared: sharing != nil}
 	c := put("b", limit)
 	c.PutBudget.Budget.Keyed, c.PutBudget.Budget.Sharing = true, sharing
@@ -218,10 +218,8 @@ func (b *bustle) step() {
 			b.live = slices.DeleteFunc(b.live, func(i lease.SessionID) bool { return i == id })
 			continue
 		}
-		ask := lease.Ask{Want: budget.Credits(1 + b.r.IntN(9))}
-		if b.s.version.has(featureTimedLeases) {
-			ask.TTL = time.Duration(b.r.IntN(4)) * 10 * time.Second
-		}
+		ask := lease.Ask{Want: budget.Credits(1 + b.r.IntN(9)),
+			TTL: time.Duration(b.r.IntN(3)) * 10 * time.Second}
 		request := &lease.Request{Session: id, Seq: ss.Seq + 1,
 			Revision: b.s.budgets["b"].revision, Asks: []lease.Ask{ask}}
 		if g, has := b.last[id]; has && b.r.IntN(2) == 0 {

@@ -46,8 +46,6 @@ var Invariants = []Invariant{
 	{"Makers", makersOK},
 	{"ChildSessions", childSessionsOK},
 	{"KeyChanges", keyChangesOK},
-	{"ChildSessions", childSessionsOK},
-	{"KeyChanges", keyChangesOK},
 }
 
 // Check returns the first invariant that s breaks, with its name, or nil.

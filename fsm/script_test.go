@@ -54,9 +54,6 @@ import (
 //	acquire sN #SEQ rREVISION LIMIT:NEED..WANT [keep=LEASE:SLOTS] [ttl=1s] [due=N] [reserved=N] ...
 //	    [ended=SERIAL ...] [back LEASE@WINDOW:AMOUNT[+KEEP] ...]
 //	    [spent LEASE@WINDOW/TICK:AMOUNT [early=1s] ...]
-//	parent NAME [by=OWNER] [client=N]
-//	child pN nSERIAL [floor=N] [key=KEY | label=NAME:VALUE ...] [close=N,...] [waits]
-//	    #SEQ rREVISION ASKS
 //	return sN LEASE@WINDOW:AMOUNT[+KEEP] ... [close]
 //	takeover DIGIT last=SESSION,LEASE,LIMIT,REVISION [cluster=DIGIT] [operator=CLIENT]
 //	                              of the backup whose name is all DIGIT
@@ -127,7 +124,8 @@ func (r *replicas) run(t *testing.T, d *datadriven.TestData) string {
 	case "balances":
 		at := budget.Instant(scan(t, d.CmdArgs[1].Vals[0], budget.ParsePer))
 		var out strings.Builder
-		for _, b := range r.a.balancesAt(&scope{hierarchy: r.a.budgets[d.CmdArgs[0].Key].hierarchy}, at) {
+		of := &scope{hierarchy: r.a.budgets[d.CmdArgs[0].Key].hierarchy}
+		for _, b := range r.a.balancesAt(of, at) {
 			fmt.Fprintf(&out, "left %d reset in %s holders %d\n", b.Left, b.Reset, b.Holders)
 		}
 		return out.String()
@@ -228,8 +226,6 @@ func scanCommand(t *testing.T, words []string) Command {
 			c.Cluster = strings.Repeat(strings.TrimPrefix(w, "cluster="), ClusterIDLen)
 		}
 		return Command{TakeOver: &c}
-	case "parent", "child":
-		return scanChild(t, words)
 	case "access":
 		return scanAccess(t, words)
 	case "reserve", "settle":
