@@ -22,7 +22,7 @@ const (
 
 	// Version 3.
 	featureRetiredLimits  = feature(version3) // a new limit counts its predecessors: retired.go
-	featurePartialReturns = feature(version3) // a lease is returned in parts: kept.go
+	featurePartialReturns = feature(version3) // a lease is returned in parts: leases.go
 	featureRetryGuess     = feature(version3) // a denial says that its retry time is a guess
 
 	// Version 4.
