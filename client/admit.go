@@ -134,7 +134,7 @@ func (l *Limiter) decideOrQueue(
 	l.countLocked(d)
 	l.wakeAfterLocked(now, cmp.Or(d.Would, d.Verdict))
 	if followed <= renewWithin && a.reservation == nil {
-		l.renewFastLocked(now, p)
+		l.renewFastLocked(now)
 	}
 	return d, nil, nil
 }

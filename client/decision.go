@@ -102,8 +102,9 @@ type Decider struct {
 	Left    budget.Credits
 	Blocked bool
 
-	cause   error        // with Invalid and NotAllowed
-	refused *limitRecord // with Denied and TooLarge: where that is counted
+	limit   *budget.Limit // the deciding limit; nil: there is none
+	cause   error         // with Invalid and NotAllowed
+	refused *limitRecord  // with Denied and TooLarge: where that is counted
 }
 
 // Allowed reports whether the caller may proceed, either within the budget or under an explicit

@@ -228,3 +228,41 @@ func TestRefusedReservations(t *testing.T) {
 		}
 	})
 }
+
+// A reservation's lease ended with a tenth of a sliding window or a sixteenth of a bucket's fill
+// time, so with a longer round trip every response came too late to start the work.
+func TestDurableReservationOutlastsTheRoundTrip(t *testing.T) {
+	const rtt = 150 * time.Millisecond
+	for _, kind := range []string{"sliding", "bucket"} {
+		fields := "limits: [{metric: requests, kind: " + kind + ", amount: 10, per: 1s}]"
+		withBudget(t, fields, func(t *testing.T, c *clienttest.Coordinator) {
+			far := c.Client(afterCall(func(_ string, err error) error {
+				pass(rtt)
+				return err
+			})).Reservations()
+			for i, most := range []time.Duration{3 * rtt, rtt, rtt} { // the first measures the round trip
+				ctx, cancel := context.WithTimeout(t.Context(), most+time.Millisecond)
+				r, err := far.TryReserve(ctx, client.NewReservationID(), "b", client.Cost{"requests": 1})
+				cancel()
+				if err != nil || r.BeginWithin() <= 0 {
+					t.Fatalf("%s, reservation %d: got %+v, %v", kind, i, r, err)
+				}
+			}
+		})
+	}
+}
+
+func TestCanceledDurableReservationsDoNotDrainABucket(t *testing.T) {
+	const fields = "limits: [{metric: failures, kind: bucket, amount: 5, per: 1m}]"
+	withBudget(t, fields, func(t *testing.T, c *clienttest.Coordinator) {
+		reservations := c.Client().Reservations()
+		for i := range 10 {
+			id := client.NewReservationID()
+			_, err := reservations.TryReserve(t.Context(), id, "b", client.Cost{"failures": 5})
+			pass(5 * time.Second)
+			if err := errors.Join(err, reservations.Cancel(t.Context(), id)); err != nil {
+				t.Fatalf("attempt %d: %v", i, err)
+			}
+		}
+	})
+}

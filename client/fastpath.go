@@ -32,16 +32,14 @@ type fastPath struct {
 	resetAt int64
 
 	// denies is true if the pool has denials in place of credits. They end at until, a Mono, if
-	// knowsUntil. They apply to callers of Decide only if fresh, because those ask the cluster again
-	// sooner than callers of Allow do.
-	denies, knowsUntil, fresh bool
-	until                     int64
+	// knowsUntil.
+	denies, knowsUntil bool
+	until              int64
 }
 
 // decide decides on an admission if it can. A caller that waits for credits is not denied here.
 func (f *fastPath) decide(l *Limiter, a admission, p patience) (d Decision, decided bool) {
-	if f == nil || a.slot != nil || a.reservation != nil ||
-		f.denies && (p == untilAdmitted || p == untilDecided && !f.fresh) {
+	if f == nil || a.slot != nil || a.reservation != nil || f.denies && p == untilAdmitted {
 		return Decision{}, false
 	}
 	var now lease.Reading
@@ -80,9 +78,8 @@ func (f *fastPath) retryAfter(now lease.Reading) time.Duration {
 	return time.Duration(f.until - now.Mono)
 }
 
-// renewFastLocked makes a fast path for the next callers, if the holder has something to lend. p is
-// of the caller that was just decided.
-func (l *Limiter) renewFastLocked(now lease.Reading, p patience) {
+// renewFastLocked makes a fast path for the next callers, if the holder has something to lend.
+func (l *Limiter) renewFastLocked(now lease.Reading) {
 	pool := l.holder.CheckOut(now, lookEvery, l.client.maxShards)
 	if pool == nil {
 		return
@@ -95,7 +92,7 @@ func (l *Limiter) renewFastLocked(now lease.Reading, p patience) {
 			return
 		}
 		f.by, f.until = l.denial.by, l.denial.until
-		f.denies, f.knowsUntil, f.fresh = true, !l.denial.guess, p != none
+		f.denies, f.knowsUntil = true, !l.denial.guess
 		if f.knowsUntil {
 			f.resetAt = max(f.resetAt, f.until)
 		}

@@ -16,8 +16,12 @@ const (
 	keyMaxRoundTrip = "max_round_trip"
 )
 
+// minCallsToWarn is how many RPCs a client sends before it warns. The first one also measures how
+// long it takes to connect.
+const minCallsToWarn = 5
+
 // tooSlow reports whether a limit cannot work at the measured round trip. It subtracts the
-// deviation so that one slow response does not count.
+// deviation so that a single slow response after faster ones does not count.
 func tooSlow(limit budget.Limit, rtt lease.RTT) bool {
 	return rtt.Smoothed-rtt.Deviation > limit.MaxRoundTrip()
 }
@@ -37,7 +41,7 @@ func (l *Limiter) checkLatencyLocked() *slowLimit {
 	i := slices.IndexFunc(l.layout.limits, func(limit budget.Limit) bool {
 		return tooSlow(limit, rtt)
 	})
-	if i < 0 || l.record.warnedSlow.Swap(true) {
+	if i < 0 || l.client.Calls().Calls < minCallsToWarn || l.record.warnedSlow.Swap(true) {
 		return nil
 	}
 	return &slowLimit{limit: l.layout.limits[i], roundTrip: rtt.Smoothed}

@@ -87,17 +87,19 @@ func balanceOf(now lease.Reading, q lease.Quota) balance {
 
 // quota returns the Quota of the limit that by describes. by may be nil.
 func (b balance) quota(by *Decider) Quota {
-	if by == nil || by.Metric == "" {
+	if by == nil || by.limit == nil {
 		return Quota{}
 	}
-	limit := by.Amount
+	q := Quota{Reset: max(0, b.reset), Budget: by.LimitOf, Metric: by.Metric, Kind: by.Kind,
+		Per: by.Per}
 	if by.Blocked {
-		limit = 0
+		return q
 	}
-	return Quota{
-		Limit: limit, Remaining: min(max(0, b.remaining), limit), Reset: max(0, b.reset),
-		Budget: by.LimitOf, Metric: by.Metric, Kind: by.Kind, Per: by.Per,
+	q.Limit, q.Remaining = by.Amount, min(max(0, b.remaining), by.Amount)
+	if by.limit.Refills() { // each admission on the fast path moves a bucket's reset time
+		q.Reset = max(q.Reset, by.limit.RefillTime(q.Limit-q.Remaining))
 	}
+	return q
 }
 
 // hasQuotaLocked reports whether the limiter has limits and knows their amounts for its account.
@@ -136,5 +138,5 @@ func (l *Limiter) sharedDecider(limit int) *Decider {
 func (lay *layout) describe(i int, own string) Decider {
 	limit := &lay.limits[i]
 	return Decider{Budget: own, LimitOf: lay.owner(i, own), Metric: limit.Metric, Kind: limit.Kind,
-		Per: limit.Per, Amount: limit.Bound(), Blocked: limit.Blocked}
+		Per: limit.Per, Amount: limit.Bound(), Blocked: limit.Blocked, limit: limit}
 }

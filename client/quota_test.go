@@ -23,6 +23,10 @@ func TestQuotaIsExactThroughOneProcess(t *testing.T) {
 					if got != want || d.Allowed() != (i < amount) {
 						t.Fatalf("request %d: got %v, %+v, want %+v", i, d.Verdict, got, want)
 					}
+					refill := time.Duration(amount-got.Remaining) * time.Hour / amount
+					if kind == budget.KindBucket && got.Reset != refill {
+						t.Fatalf("request %d: reset in %v, want %v", i, got.Reset, refill)
+					}
 					if got.Reset <= 0 || got.Reset < d.RetryAfter || got.Reset > 2*time.Hour+time.Minute {
 						t.Fatalf("request %d: reset in %v, retry after %v", i, got.Reset, d.RetryAfter)
 					}
