@@ -67,7 +67,8 @@ func All() []Mutant {
 	return slices.Concat(
 		clockMutants, timeMutants, lifeMutants, onceMutants, admitMutants,
 		accountMutants, leaseMutants, budgetMutants, snapshotMutants, takeOverMutants,
-		slidingMutants, bucketMutants, slotMutants, familyMutants,
+		slidingMutants, bucketMutants, timedMutants, childMutants, waiterMutants,
+		slotMutants, familyMutants,
 		overrideMutants, calendarMutants, sharedMutants,
 		nodeMutants, streamMutants, logMutants, identityMutants, reservationMutants,
 		replicaMutants, failoverMutants, harmlessMutants,

@@ -31,7 +31,7 @@ var quickRounds = []int{2, 20}
 
 // search runs all detectors. The lockstep is left out of the quick rounds: it takes seconds.
 func search(seed uint64, schedules int, first bool) (mutants.Findings, error) {
-	detectors := []detector{simulate, logged, dated, slotted, related}
+	detectors := []detector{simulate, logged, timed, dated, slotted, related}
 	for _, n := range quickRounds {
 		if !first || n >= schedules {
 			break

@@ -17,6 +17,11 @@ func slotted(dir string, seed uint64, schedules int) ([]mutants.Catch, error) {
 	return drawn("slots", kinds.DrawSlots, dir, seed, schedules)
 }
 
+// timed plays schedules of sliding limits and buckets, most of them with timed leases.
+func timed(dir string, seed uint64, schedules int) ([]mutants.Catch, error) {
+	return drawn("timed", kinds.Draw, dir, seed, schedules)
+}
+
 // related plays schedules of several levels, for the same three judges.
 func related(dir string, seed uint64, schedules int) ([]mutants.Catch, error) {
 	return drawn("family", kinds.DrawFamily, dir, seed, schedules)

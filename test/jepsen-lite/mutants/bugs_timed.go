@@ -1,0 +1,70 @@
+package mutants
+
+// timedMutants break the rules of leases that have their own expiry.
+var timedMutants = []Mutant{
+	{
+		Name: "timed-lease-not-charged", Rule: "Books", By: Pure,
+		Means: "the credits of a timed lease are not added to the account's charges",
+		Edits: []Edit{{"core/budget.Account.ChargeUntil", "call", drop}},
+	},
+	{
+		Name: "timed-charge-ends-at-expiry", Rule: "Books", By: Pure, Ablation: "S_abl_horizon",
+		Means: "a sliding limit stops counting a timed lease when it expires, not a period later",
+		Edits: []Edit{{"core/budget.slidingKind.advance", "call", "a.Timed.Expire(t)"}},
+	},
+	{
+		Name: "timed-lease-too-long", Rule: "R5", By: Pure,
+		Means: "a timed lease may be longer than a restored cluster waits",
+		Edits: []Edit{{"core/budget.Limit.Expiry", Body, "return l.RoundExpiry(t.Add(ttl))"}},
+	},
+	{
+		Name: "timed-tokens-refilled", Rule: "Books", By: Pure, Ablation: "B_abl_plain",
+		Means: "a bucket refills the capacity that its timed leases occupy",
+		Edits: []Edit{{"core/budget.Account.refill", "assign 3 of 10", "$1 := max(0, l.Burst-a.Used)"}},
+	},
+	{
+		Name: "timed-tokens-dropped-first", Rule: "Books", By: Pure, Ablation: "B_abl_dropfirst",
+		Means: "an expired timed lease makes room in a bucket for the time before it expired",
+		Edits: []Edit{{"core/budget.bucketKind.advance", "for 1 of 2", before("a.Timed.Expire(t)")}},
+	},
+	{
+		Name: "timed-return-after-expiry", Rule: "R8", By: Pure, Ablation: "B_abl_latereturn",
+		Means: "a bucket takes back the tokens of a timed lease after it has expired",
+		Edits: []Edit{{"core/budget.Limit.CountsAfterExpiry", Body, "return l.Memory()"}},
+	},
+	{
+		Name: "timed-rest-returnable", Rule: "R8", By: Pure,
+		Means: "what a return left out of a timed lease can be returned later",
+		Edits: []Edit{{"fsm.State.keepTimed", "assign 2 of 2", "$1 -= r.Amount"}},
+	},
+	{
+		Name: "report-moves-too-far", Rule: "Books", By: Pure,
+		Means: "a report moves a charge twice as far as the holder said",
+		Edits: []Edit{{"fsm.State.spentUntil", "assign 2 of 3", before("early *= 2")}},
+	},
+	{
+		Name: "settled-in-the-past", Rule: "Books", By: Pure,
+		Means: "a closed session's timed leases are charged to an instant before it closed",
+		Edits: []Edit{{"fsm.State.settleTimed", "assign 1 of 2", "$1 := max(1, s.t.Add(-l.Span()))"}},
+	},
+	{
+		Name: "timed-table-forgotten", Rule: "Books", By: Pure,
+		Means: "a window's accounts are forgotten while their timed leases still count",
+		Edits: []Edit{{"fsm.limit.rememberedAt", Body, "return l.remembered()"}},
+	},
+	{
+		Name: "replaced-limit-drops-timed", Rule: "Books", By: Pure,
+		Means: "a new limit does not count the timed leases of the limit that it replaces",
+		Edits: []Edit{{"core/budget.Account.ChargedAfter", "return", "return n"}},
+	},
+	{
+		Name: "restore-ignores-timed", Rule: "R6", By: Pure,
+		Means: "a restored cluster waits only for leases that end with their windows",
+		Edits: []Edit{{"fsm.origin.countsUntil", "if 2 of 2", drop}},
+	},
+	{
+		Name: "pool-outlives-tick", Rule: "R6", By: Pure, Ablation: "S_abl_anytime",
+		Means: "credits from the local token pool are reported as spent when the pool was filled",
+		Edits: []Edit{{"lease.limitState.poolEnd", "return 2 of 2", "return d.end"}},
+	},
+}
