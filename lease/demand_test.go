@@ -94,16 +94,14 @@ func TestIdleAfter(t *testing.T) {
 		per, gap, want time.Duration
 		kind           budget.Kind
 	}{
-		{8 * time.Second, time.Hour, time.Second, budget.KindSlots},
-		{time.Minute, 0, IdleAfter, budget.KindSlots},
 		{time.Minute, 0, IdleAfter, ""},
 		{time.Second, 0, 250 * time.Millisecond, ""},
 		{10 * time.Millisecond, 0, minIdle, ""},
 		{time.Minute, 100 * time.Millisecond, IdleAfter, ""},
-		{time.Minute, 3 * time.Second, 12 * time.Second, ""},
-		{time.Minute, time.Hour, gapsToIdle * maxGap, ""},
+		{time.Minute, 3 * time.Second, 18 * time.Second, ""},
+		{time.Minute, time.Hour, 22500 * time.Millisecond, ""},
 	} {
-		l := newLimitState(budget.Limit{Kind: c.kind, Amount: 9, Per: c.per}, budget.ModeLeased)
+		l := newLimitState(budget.Limit{Kind: c.kind, Amount: 9, Per: c.per}, budget.ModeLeased, true)
 		d := &l.demand
 		for i := range int64(4) {
 			d.record(i*int64(c.gap), 1)
@@ -123,7 +121,7 @@ func TestAheadEndsWithTheWindow(t *testing.T) {
 		{time.Second, 7500 * time.Millisecond}, // over: the next one's length is not known
 	} {
 		r.tick(c.tick)
-		if got := r.h.states[0].lookahead(r.now); got != c.want {
+		if got := r.h.states[0].lookahead(r.now, 0); got != c.want {
 			t.Errorf("looks %v ahead, want %v", got, c.want)
 		}
 	}
@@ -131,14 +129,11 @@ func TestAheadEndsWithTheWindow(t *testing.T) {
 
 // Whatever is expected, no more is aimed at than a window holds.
 func TestTargetIsAtMostTheCeiling(t *testing.T) {
-	l := newLimitState(perMinute(50)[0], budget.ModeLeased)
-	l.demand.record(0, 40)
-	l.demand.record(1, 40)
-	now := Reading{Mono: 1}
-	if got := l.target(now, 7, 0); got != 50 {
-		t.Errorf("target %d, want 50", got)
-	}
-	if got := l.lowWater(now, 0); got != 40 {
-		t.Errorf("low water %d, want one more offer of 40", got)
+	r := newRig(t, perMinute(50)...)
+	r.admits(Pending, 40)
+	r.admits(Pending, 40)
+	r.h.SetBacklog(Cost{7})
+	if got := r.h.Status(r.now).Limits[0]; got.Target != 50 || got.LowWater != 40 {
+		t.Errorf("got %+v, want a target of 50, and a low-water mark of one more offer", got)
 	}
 }

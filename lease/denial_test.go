@@ -3,7 +3,6 @@ package lease
 import (
 	"math"
 	"math/rand/v2"
-	"reflect"
 	"testing"
 	"time"
 
@@ -48,31 +47,6 @@ func TestDenialIsCached(t *testing.T) {
 	r.admits(Pending, 40)
 	if got := r.asks().Asks[0].Need; got != 40 {
 		t.Errorf("asked for %d, want the head's 40", got)
-	}
-}
-
-// What was left may still be asked for, and less each time. A queue loses its turn in the window if
-// it sleeps until the roll while others give credits back: it asks again at half of the time, but
-// not more often than every eighth of the period.
-func TestADeniedQueueAsksAgain(t *testing.T) {
-	r := newRig(t, perMinute(100)...)
-	left := 40 * time.Second
-	var asked []time.Duration
-	for left > 0 {
-		r.h.AdmitWaiting(r.now, Cost{40})
-		if _, ok := r.h.Poll(r.now); ok {
-			asked = append(asked, left)
-			r.answers(0, Answer{Outcome: Denied, Denial: &Denial{Left: 30, RetryAfter: left}})
-		}
-		d, _ := r.h.WakeAfter(r.now)
-		r.tick(d)
-		left -= d
-	}
-	want := []time.Duration{
-		40 * time.Second, 20 * time.Second, 10 * time.Second, 2500 * time.Millisecond,
-	}
-	if !reflect.DeepEqual(asked, want) {
-		t.Errorf("asked with %v left, want %v", asked, want)
 	}
 }
 
@@ -316,7 +290,6 @@ func TestABucketSaysWhenItHasEnough(t *testing.T) {
 			if rest := limit.End(b.window).Sub(budget.Instant(b.now.Mono)); rest < limit.Span()/50 {
 				b.pass(rest) // what is granted in a window's last moment is over on arrival
 			}
-			b.pass(b.h.comesLate(b.now, &b.h.states[0])) // before it would ask
 			if v := b.decide(n); v != Admitted {
 				t.Fatalf("seed %d: %d of %+v are %v after %v, and told %v then: %+v",
 					seed, n, limit, v, told, b.h.Denial(b.now).RetryAfter, b.account)

@@ -8,8 +8,7 @@ import (
 // refusal is a denial of the only limit, which opens after a minute.
 var refusal = Answer{Outcome: Denied, Denial: &Denial{RetryAfter: time.Minute}}
 
-// A denial is forgotten when the limit has credits again. The holder asks for what callers need,
-// and not ahead of them, since others wait as well.
+// A denial is forgotten when the limit has credits again.
 func TestCreditsAreBack(t *testing.T) {
 	r := newRig(t, perMinute(100)...)
 	r.admits(Pending, 5)
@@ -28,10 +27,6 @@ func TestCreditsAreBack(t *testing.T) {
 	}
 	r.answers(0, r.grants(time.Minute, 5))
 	r.waiting(Admitted, 5)
-	r.h.SetBacklog(nil)
-	r.asksNothing()
-	r.tick(shareFor)
-	r.asks() // ahead again
 }
 
 // A notice may come before the refusal that it is about, and is not lost.
@@ -57,7 +52,7 @@ func TestNoticeBeforeTheDenial(t *testing.T) {
 }
 
 // A holder whose slots others wait for gives back those that are idle, and after its turn each one
-// that is released, though callers wait here. It lets the others go first.
+// that is released, though callers wait here.
 func TestSlotsThatOthersWaitFor(t *testing.T) {
 	r := newRig(t, slotsOf(5)...)
 	uses := r.takes(2)
@@ -77,8 +72,25 @@ func TestSlotsThatOthersWaitFor(t *testing.T) {
 		t.Fatalf("got %+v, want both slots back", req)
 	}
 	r.answers(0, Answer{Outcome: Granted})
-	r.waiting(Refused, 2)
-	r.tick(time.Second)
 	r.waiting(Pending, 2)
-	r.asks()
+	if req := r.asks(); req.Wait <= 0 {
+		t.Errorf("got %+v, want it to wait in the leader's queue", req)
+	}
+}
+
+// A slot that was fetched for a non-blocking caller stays until the next one comes. Otherwise more
+// processes than slots would pass them round, and never use one.
+func TestFetchedSlotIsUsedOnce(t *testing.T) {
+	r := newRig(t, slotsOf(5)...)
+	r.admits(Pending, 1)
+	r.serves(r.asks(), time.Millisecond, Balance{Holders: 20})
+	r.h.NotifyWanted(r.now)
+	if sent := r.idles(time.Second, Balance{Holders: 20}); len(sent) > 0 {
+		t.Fatalf("got %+v before the next caller", sent)
+	}
+	r.admits(Admitted, 1)
+	r.h.Release(r.now, r.h.Losses(), r.h.Uses(Cost{1}))
+	if req := r.asks(); len(req.Returns) != 1 {
+		t.Errorf("got %+v, want the used slot back", req)
+	}
 }

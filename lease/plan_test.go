@@ -11,7 +11,7 @@ import (
 func (r *rig) wantAsks(want ...Ask) {
 	r.Helper()
 	got := r.asks()
-	if !reflect.DeepEqual(got.Asks, want) || len(got.Returns) > 0 {
+	if !reflect.DeepEqual(sizes(got.Asks), want) || len(got.Returns) > 0 {
 		r.Fatalf("got %+v, want asks %+v", got, want)
 	}
 }
@@ -146,7 +146,7 @@ func TestPrefetchHoldsBack(t *testing.T) {
 	t.Run("when it would arrive after the window", func(t *testing.T) {
 		r := prepared(t)
 		r.h.states[0].windowEnd = r.now.plus(15 * time.Millisecond)
-		r.h.request.rtt = 8 * time.Millisecond
+		r.h.request.rtt.Smoothed = 8 * time.Millisecond
 		r.asksNothing()
 		if d, _ := r.h.WakeAfter(r.now); d != 15*time.Millisecond {
 			t.Errorf("wakes after %v, want when the window is over", d)
@@ -176,7 +176,7 @@ func TestPrefetchHoldsBack(t *testing.T) {
 		}
 		r.admits(Pending, 50) // asks for as much as it returns to make room, and the 42 it misses
 		got := r.asks()
-		if !reflect.DeepEqual(got.Asks, []Ask{{Limit: 0, Need: 43, Want: 43}}) || len(got.Returns) != 1 {
+		if !reflect.DeepEqual(sizes(got.Asks), []Ask{{Need: 43, Want: 43}}) || len(got.Returns) != 1 {
 			t.Errorf("got %+v, want an ask of 43 and a return", got)
 		}
 		r.answers(0, r.grants(time.Minute, 43))
@@ -218,7 +218,7 @@ func TestIdleHoldsBack(t *testing.T) {
 		r := newRig(t, perMinute(100)...)
 		r.holds(2*time.Second+30*time.Millisecond, 10)
 		r.admits(Admitted, 1)
-		r.h.request.rtt = 20 * time.Millisecond
+		r.h.request.rtt.Smoothed = 20 * time.Millisecond
 		r.tick(IdleAfter)
 		r.asksNothing()
 	})

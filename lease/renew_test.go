@@ -41,13 +41,13 @@ func TestRenewalOutlivesTheMargin(t *testing.T) {
 					break // its leases are over, and it asks for other ones
 				}
 				renewals++
-				if req.Asks[0].Need != req.Returns[0].Amount {
+				if req.Asks[0].Due != req.Returns[0].Amount {
 					t.Fatalf("%+v does not ask for what it returns", req)
 				}
 				r.tick(rtt / 2)
 				ttl := left()
 				r.tick(-rtt / 2)
-				r.answers(rtt, r.grants(ttl, req.Asks[0].Need))
+				r.answers(rtt, r.grants(ttl, req.Asks[0].Due))
 				if v := r.h.Admit(r.now, Cost{1}); v != Admitted {
 					t.Fatalf("%v after a renewal", v)
 				}
@@ -63,7 +63,7 @@ func TestRenewalOutlivesTheMargin(t *testing.T) {
 func TestRenewalKeepsWhatIsSpentMeanwhile(t *testing.T) {
 	r := newRig(t, perMinute(10_000)...)
 	r.holds(time.Minute, 3000)
-	r.h.request.rtt = 10 * time.Millisecond
+	r.h.request.rtt.Smoothed = 10 * time.Millisecond
 	r.tick(44 * time.Second)
 	for range 1600 { // one credit every 5 ms
 		r.admits(Admitted, 1)
@@ -77,7 +77,7 @@ func TestRenewalKeepsWhatIsSpentMeanwhile(t *testing.T) {
 	got := r.asks()
 	keep := budget.Credits(3) // within 20 ms, at the rate that it has learned so far
 	want := []Return{{Lease: 1, Amount: 1399 - keep}}
-	if !reflect.DeepEqual(got.Returns, want) || got.Asks[0].Need != 1399-keep {
+	if !reflect.DeepEqual(got.Returns, want) || got.Asks[0].Due != 1399-keep {
 		t.Errorf("got %+v, want %+v and as much asked", got, want)
 	}
 	r.live(keep)
@@ -85,7 +85,7 @@ func TestRenewalKeepsWhatIsSpentMeanwhile(t *testing.T) {
 
 	// The lease is returned once: when it is due again, nothing happens to the rest.
 	r.answers(10*time.Millisecond, Answer{Outcome: Stale})
-	r.h.states[0].denial = denial{set: true, until: 1 << 62, probe: 1 << 62}
+	r.h.states[0].denial = denial{set: true, until: 1 << 62, retry: 1 << 62}
 	for range 100 {
 		r.tick(5 * time.Millisecond)
 		if req, ok := r.h.Poll(r.now); ok {
@@ -117,7 +117,7 @@ func TestRenewalConditions(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			r := newRig(t, perMinute(100)...)
 			r.holds(c.ttl, 100)
-			r.h.request.rtt = c.rtt
+			r.h.request.rtt.Smoothed = c.rtt
 			r.tick(c.tick)
 			r.admits(Admitted, c.spend)
 			req, ok := r.h.Poll(r.now)
@@ -136,9 +136,10 @@ func TestRenewalsGoTogether(t *testing.T) {
 	r.tick(54 * time.Second)
 	r.admits(Admitted, 1, 1)
 	got := r.asks()
+	got.Asks, got.Wait = sizes(got.Asks), 0
 	want := Request{
 		Session: 7, Seq: 3, Revision: 3,
-		Asks:    []Ask{{Limit: 0, Need: 38, Want: 38}, {Limit: 1, Need: 18, Want: 18}},
+		Asks:    []Ask{{Limit: 0, Want: 38}, {Limit: 1, Want: 18}},
 		Returns: []Return{{1, 0, 8, 0}, {3, 0, 30, 0}, {2, 0, 18, 0}},
 	}
 	if fmt.Sprint(got) != fmt.Sprint(want) {
@@ -154,7 +155,7 @@ func TestRenewalUnderALoweredLimit(t *testing.T) {
 	r.h.setLimits(perMinute(50), nil)
 	r.tick(54 * time.Second)
 	r.admits(Admitted, 1)
-	if got := r.asks(); got.Asks[0].Need != 50 || got.Returns[0].Amount != 97 {
+	if got := r.asks(); got.Asks[0].Due != 50 || got.Returns[0].Amount != 97 {
 		t.Errorf("got %+v, want 97 returned and 50 asked for", got)
 	}
 }
@@ -171,9 +172,9 @@ func TestRenewalOfWhatIsKeptGivesBackNothingElse(t *testing.T) {
 	r.holds(time.Minute-53900*time.Millisecond, 50)
 	r.tick(110 * time.Millisecond)
 	first := &r.h.states[0].leases[0]
-	if first.id != 1 || first.left != 1 || !first.renewalDue(r.now, r.h.request.rtt) {
+	if first.id != 1 || first.left != 1 || !first.renewalDue(r.now, r.h.request.rtt.Smoothed) {
 		t.Fatalf("lease %d with %d left is due: %v; want lease 1 with 1", first.id, first.left,
-			first.renewalDue(r.now, r.h.request.rtt))
+			first.renewalDue(r.now, r.h.request.rtt.Smoothed))
 	}
 	for range 3 {
 		if req, ok := r.h.Poll(r.now); ok && len(req.Returns) > 0 {

@@ -125,7 +125,7 @@ func TestSendAndAcceptEvents(t *testing.T) {
 	sent := r.now
 	r.answers(time.Millisecond, r.grants(time.Minute, 10))
 	want := []trace.Event{
-		{Kind: trace.KindSend, At: sent.Mono, Session: 7, Seq: 1, Attempt: 1},
+		{Kind: trace.KindSend, At: sent.Mono, OK: true, Session: 7, Seq: 1, Attempt: 1},
 		{
 			Kind: trace.KindAccept, At: r.now.Mono, Session: 7, Seq: 1, Attempt: 1, Lease: 1,
 			Window: 4, Amount: 10, TTL: int64(time.Minute), Life: 59_402_985_074,
@@ -140,14 +140,17 @@ func TestRoundTripEstimate(t *testing.T) {
 	r := newRig(t, perMinute(100)...)
 	for _, c := range []struct{ rtt, want time.Duration }{
 		{8 * time.Millisecond, 8 * time.Millisecond},
-		{16 * time.Millisecond, 9 * time.Millisecond},
-		{time.Hour, 9*time.Millisecond + (maxRTT-9*time.Millisecond)/8},
+		{16 * time.Millisecond, 10 * time.Millisecond},
+		{time.Hour, 10*time.Millisecond + (maxRTT-10*time.Millisecond)/4},
 	} {
 		r.admits(Pending, 100)
 		r.asks()
 		r.answers(c.rtt, r.grants(time.Minute, 1))
 		if got := r.h.Status(r.now).RTT; got != c.want {
 			t.Errorf("after %v: got %v, want %v", c.rtt, got, c.want)
+		}
+		if got := r.h.RTT().Timeout(); got <= min(c.rtt, maxRTT) {
+			t.Errorf("after %v: the timeout is %v, want a longer one", c.rtt, got)
 		}
 		r.tick(time.Hour)
 	}

@@ -128,3 +128,68 @@ func (r *rig) took(kind trace.Kind) []trace.Event {
 	r.events = nil
 	return found
 }
+
+// sizes returns the asks with only their limit, their amounts and what they keep.
+func sizes(asks []Ask) (plain []Ask) {
+	for _, a := range asks {
+		a.TTL, a.Due, a.Spare = 0, 0, false
+		plain = append(plain, a)
+	}
+	return plain
+}
+
+// limitOf returns a limit of any kind, with its defaults.
+func limitOf(kind budget.Kind, amount budget.Credits, per time.Duration) budget.Limit {
+	return budget.Budget{Name: "b", Limits: []budget.Limit{
+		{Metric: "a", Kind: kind, Amount: amount, Per: per}}}.Canonical().Limits[0]
+}
+
+// serves answers a request for the only limit as a coordinator would that has enough, and leaves
+// the account with the balance b.
+func (r *rig) serves(req Request, rtt time.Duration, b Balance) {
+	r.Helper()
+	a := Answer{Outcome: Granted}
+	if len(req.Asks) > 0 {
+		a = r.grants(time.Minute, req.Asks[0].Want+req.Asks[0].Keep)
+		if r.h.Limits()[0].Timed() {
+			a.Grants[0].TTL, a.Grants[0].Timed = req.Asks[0].TTL, true
+		}
+	}
+	a.Balances = []Balance{b}
+	r.answers(rtt, a)
+}
+
+// decides has a blocking caller take n credits of the only limit. It returns the request that this
+// took, or false if the holder had them.
+func (r *rig) decides(n budget.Credits, rtt time.Duration, b Balance) (Request, bool) {
+	r.Helper()
+	if r.h.AdmitBlocking(r.now, Cost{n}) == Admitted {
+		return Request{}, false
+	}
+	r.h.SetBacklog(Cost{n})
+	r.h.SetWaiters(Waiters{Due: Cost{n}, Since: r.now.Mono})
+	r.waiting(Pending, n)
+	req := r.asks()
+	r.serves(req, rtt, b)
+	r.waiting(Admitted, n)
+	r.h.SetBacklog(nil)
+	return req, true
+}
+
+// idles lets d pass without callers, serves the requests that the holder makes, and returns them.
+func (r *rig) idles(d time.Duration, b Balance) (sent []Request) {
+	r.Helper()
+	for d > 0 {
+		if req, due := r.h.Poll(r.now); due {
+			if sent = append(sent, req); len(sent) > 1000 {
+				r.Fatalf("the holder does not stop asking: %+v", req)
+			}
+			r.serves(req, 0, b)
+			continue
+		}
+		wait, _ := r.h.WakeAfter(r.now)
+		r.tick(min(d, wait))
+		d -= wait
+	}
+	return sent
+}

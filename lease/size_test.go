@@ -76,7 +76,7 @@ func TestSizeStaysWithinTheRules(t *testing.T) {
 		r, made := sizedRig(t, perMinute(1000)...)
 		(*made)[0].size, (*made)[0].reserve = c.size, c.reserve
 		r.admits(Pending, 40)
-		if got := r.asks().Asks; !reflect.DeepEqual(got, []Ask{{Limit: 0, Need: 40, Want: c.want}}) {
+		if got := sizes(r.asks().Asks); !reflect.DeepEqual(got, []Ask{{Limit: 0, Need: 40, Want: c.want}}) {
 			t.Errorf("size %d, reserve %d: asks %+v, want 40..%d", c.size, c.reserve, got, c.want)
 		}
 	}

@@ -49,7 +49,7 @@ func (r *rig) inUse(used, idle budget.Credits) {
 // only is the ask that a request must be, without returns.
 func (r *rig) only(req Request, want Ask) {
 	r.Helper()
-	if !reflect.DeepEqual(req.Asks, []Ask{want}) || req.Returns != nil {
+	if !reflect.DeepEqual(sizes(req.Asks), []Ask{want}) || req.Returns != nil {
 		r.Fatalf("got %+v, want %+v alone", req, want)
 	}
 }
@@ -181,7 +181,7 @@ func TestRefusedHeartbeat(t *testing.T) {
 	r.inUse(2, 0)
 	r.tick(time.Second)
 	r.admits(Pending, 1)
-	r.only(r.asks(), Ask{Need: 1, Want: 1})
+	r.only(r.asks(), Ask{Want: 1})
 	r.answers(0, r.grants(time.Minute, 1))
 	r.admits(Admitted, 1)
 	r.inUse(3, 0)

@@ -1,133 +1,165 @@
 package lease
 
 import (
+	"math/rand/v2"
 	"slices"
 	"testing"
 	"time"
 
 	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/internal/testseed"
 )
 
-// slidingMinute has windows of 6.4 s, and ticks of 800 ms.
-var slidingMinute = budget.Limit{Metric: "a", Kind: budget.KindSliding, Amount: 1000,
-	Per: 64 * 995 * time.Second / 1000, Slots: 10}
+var (
+	slidingMinute = limitOf(budget.KindSliding, 1000, time.Minute)
+	bucketMinute  = limitOf(budget.KindBucket, 1000, time.Minute)
+)
 
-// TestSpentIsToldByTick: credits are told for spent in the first tick that a lease would have ended
-// with, had it lasted for so long by the holder's own clocks (R5 to R7). Of the last tick nothing
-// is told, and nothing twice.
-func TestSpentIsToldByTick(t *testing.T) {
-	r := newRig(t, slidingMinute)
-	tick := slidingMinute.Span() / budget.Ticks
-	r.admits(Pending, 1)
+// holdsTimed makes the holder miss, and grants it a timed lease of n credits after rtt.
+func (r *rig) holdsTimed(rtt, ttl time.Duration, n budget.Credits) {
+	r.Helper()
+	r.waiting(Pending, r.h.states[0].live+1)
 	r.asks()
-	sent := r.now
-	// The grant took effect in the middle of tick 2.
-	ttl := slidingMinute.AfterTick(1) - tick/2
-	r.answers(tick/4, r.grants(ttl, 100))
-	at := func(tick int) time.Duration { // when a lease would have ended
-		return Life(ttl-slidingMinute.AfterTick(tick), DefaultMaxClockDriftPPM)
-	}
-	for _, c := range []struct {
-		after time.Duration // the send
-		n     budget.Credits
-	}{
-		{tick / 4, 1}, {at(2) - 1, 2}, {at(2), 4}, {at(4), 8}, {at(5) - 1, 16}, {at(6), 32},
-	} {
-		r.tick(c.after - time.Duration(r.now.Mono-sent.Mono))
-		r.admits(Admitted, c.n)
-	}
-	r.admits(Pending, 100)
-	got := r.asks().Spent
-	want := []Spent{{Lease: 1, Tick: 2, Amount: 3}, {Lease: 1, Tick: 3, Amount: 4},
-		{Lease: 1, Tick: 5, Amount: 24}} // the last 32 in the last tick
-	if len(got) != len(want) {
-		t.Fatalf("got %+v, want %+v", got, want)
-	}
-	for i := range want {
-		if want[i].Window = got[i].Window; got[i] != want[i] {
-			t.Errorf("got %+v, want %+v", got[i], want[i])
+	a := r.grants(ttl, n)
+	a.Grants[0].Timed = true
+	r.answers(rtt, a)
+	r.h.SetBacklog(nil)
+}
+
+// A report is true by the rule for the life of a lease (R5 to R7): a lease that was shorter by
+// Early would have been live when the credit was spent, by both clocks. It is also precise.
+func TestSpentIsReportedByTheHoldersClocks(t *testing.T) {
+	for seed := range testseed.Range(t, 200) {
+		rnd := rand.New(rand.NewPCG(seed, 2))
+		r := newRig(t, slidingMinute)
+		r.h.driftPPM = drifts[rnd.IntN(len(drifts))]
+		sent, ttl := r.now, 10*time.Second+time.Duration(rnd.Int64N(int64(50*time.Second)))
+		r.holdsTimed(time.Duration(rnd.Int64N(int64(time.Second))), ttl, 100)
+		r.tick(time.Duration(rnd.Int64N(int64(2 * time.Second))))
+		r.now.Wall += rnd.Int64N(2) * rnd.Int64N(int64(2*time.Second)) // a suspend
+		r.admits(Admitted, 7)
+		spentAt := r.now
+		r.tick(time.Second)
+		r.admits(Pending, 100)
+		got := r.asks().Spent
+		if len(got) != 1 || got[0].Amount != 7 || got[0].Lease != 1 {
+			t.Fatalf("seed %d: got %+v, want one report of 7", seed, got)
 		}
-	}
-	r.answers(0, Answer{Outcome: Denied, Denial: &Denial{RetryAfter: time.Millisecond}})
-	r.tick(2 * time.Millisecond)
-	r.admits(Admitted, 5)
-	r.admits(Pending, 100)
-	if again := r.asks().Spent; len(again) > 0 {
-		t.Errorf("got %+v again, want nothing", again)
+		live := func(early time.Duration) bool {
+			return spentAt.before(sent.plus(Life(ttl-early, r.h.driftPPM)))
+		}
+		if early := got[0].Early; !live(early) || live(early+time.Minute/ticksPerTTL+10) {
+			t.Errorf("seed %d: %v early of %v is not the last tick in time", seed, early, ttl)
+		}
+		r.answers(0, Answer{Outcome: Stale})
+		if again := r.asks().Spent; len(again) > 0 {
+			t.Errorf("seed %d: got %+v again", seed, again)
+		}
 	}
 }
 
-// TestPoolsEndWithTheTick: credits were told for spent in the tick in which the holder had last
-// read its clock, although callers with later readings had spent them from a token pool in the next
-// one.
+// Credits were once reported for the tick in which the holder had last read its clock, although
+// callers with later readings had spent them from a token pool in the next one.
 func TestPoolsEndWithTheTick(t *testing.T) {
 	r := newRig(t, slidingMinute)
-	r.holds(slidingMinute.Span(), 100)
-	p := r.h.CheckOut(r.now, slidingMinute.Span(), 1)
-	end := Life(slidingMinute.Span()-slidingMinute.AfterTick(0), DefaultMaxClockDriftPPM)
-	for _, c := range []struct {
-		after time.Duration
-		want  bool
-	}{{end - 1, true}, {end, false}} {
-		if got := p.Spend(r.now.plus(c.after), 0, 1); got != c.want {
-			t.Errorf("spent %v after the send: %t, want %t", c.after, got, c.want)
+	r.holdsTimed(0, time.Minute, 100)
+	p := r.h.CheckOut(r.now, time.Minute, 1)
+	const tick = time.Minute / ticksPerTTL
+	end := Life(tick, DefaultMaxClockDriftPPM)
+	if !p.Spend(r.now.plus(end-1), 0, 1) || p.Spend(r.now.plus(end), 0, 1) {
+		t.Errorf("the pool does not end %v after the send", end)
+	}
+	r.tick(end)
+	r.admits(Admitted, 1)
+	r.admits(Pending, 100)
+	got := r.asks().Spent
+	if len(got) != 2 || got[0].Early != time.Minute-tick || got[1].Early != time.Minute-2*tick {
+		t.Errorf("got %+v, want one credit in each of the first two ticks", got)
+	}
+}
+
+// Timed leases have their own ends, so one of a later window leaves the others.
+func TestTimedLeasesOutliveTheirWindow(t *testing.T) {
+	r := newRig(t, slidingMinute)
+	r.holdsTimed(0, 30*time.Second, 4)
+	r.tick(20 * time.Second)
+	r.window += 3
+	r.holdsTimed(0, time.Hour, 5) // no longer than the period
+	r.live(9)
+	r.tick(10 * time.Second)
+	r.live(5)
+	r.tick(50 * time.Second)
+	r.live(0)
+}
+
+// A sliding window takes back a lease that expired in transit, and the next lease is longer.
+func TestLeaseExpiredInTransit(t *testing.T) {
+	r := newRig(t, limitOf(budget.KindSliding, 10, time.Second))
+	r.h.SetRTT(RTT{Smoothed: time.Millisecond})
+	r.waiting(Pending, 1)
+	r.serves(r.asks(), 80*time.Millisecond, Balance{Left: 9})
+	r.waiting(Pending, 1)
+	r.tick(minWake)
+	req := r.asks()
+	if len(req.Returns) != 1 || req.Returns[0].Amount != 1 {
+		t.Errorf("got %+v, want the credit back", req)
+	}
+	r.serves(req, 80*time.Millisecond, Balance{Left: 9})
+	r.waiting(Admitted, 1)
+}
+
+// Unused credits go back just before their lease ends, since a bucket takes nothing back later.
+func TestLeftoversGoBack(t *testing.T) {
+	for _, limit := range []budget.Limit{slidingMinute, bucketMinute} {
+		r := newRig(t, limit)
+		const ttl = 100 * time.Millisecond
+		r.holdsTimed(0, ttl, 50)
+		r.h.AdmitBlocking(r.now, Cost{2})
+		r.tick(Life(ttl, DefaultMaxClockDriftPPM) - leastLead - 1)
+		r.asksNothing()
+		r.tick(1)
+		if req := r.asks(); len(req.Asks) > 0 || len(req.Returns) != 1 || req.Returns[0].Amount != 48 {
+			t.Errorf("%s: got %+v, want 48 credits back", limit.Kind, req)
 		}
 	}
-	r.tick(end) // the credit was spent before that
-	r.admits(Admitted, 1)
-	r.admits(Pending, 100)
-	if got := r.asks().Spent; len(got) != 2 || got[0].Tick != 0 || got[1].Tick != 1 {
-		t.Errorf("got %+v, want 1 in tick 0 and 1 in tick 1", got)
+}
+
+// A long lease that is used up is reported although the holder needs nothing more: at once to a
+// bucket, which does not refill before, and within half a period to a sliding window.
+func TestUsedUpLeaseIsReported(t *testing.T) {
+	for limit, within := range map[budget.Limit]time.Duration{
+		slidingMinute: 30*time.Second + 1, bucketMinute: 1,
+	} {
+		r := newRig(t, limit)
+		r.holdsTimed(0, time.Minute, 50)
+		r.h.AdmitBlocking(r.now, Cost{50})
+		sent := r.idles(within, Balance{Left: 950})
+		if len(sent) != 1 || len(sent[0].Spent) != 1 || sent[0].Spent[0].Amount != 50 {
+			t.Errorf("%s: got %+v, want one report of 50", limit.Kind, sent)
+		}
 	}
 }
 
-// TestWallClockEndsTicks: a tick is over when one of the two clocks says so, as a lease is (R6).
-func TestWallClockEndsTicks(t *testing.T) {
-	r := newRig(t, slidingMinute)
-	r.holds(slidingMinute.Span(), 100)
-	r.now.Wall += int64(slidingMinute.Span() / 2) // the machine was suspended
-	r.admits(Admitted, 1)
-	r.admits(Pending, 100)
-	if got := r.asks().Spent; len(got) != 1 || got[0].Tick != budget.Ticks/2 {
-		t.Errorf("got %+v, want tick %d", got, budget.Ticks/2)
-	}
-}
-
-// TestLeftoversComeLate: what a lease of a sliding limit has left when it is over goes back with
-// the next request, since its window still counts.
-func TestLeftoversComeLate(t *testing.T) {
-	r := newRig(t, slidingMinute)
-	r.holds(slidingMinute.Span(), 100)
-	r.admits(Admitted, 40)
-	r.tick(slidingMinute.Span())
-	r.admits(Pending, 1)
-	req := r.asks()
-	if len(req.Returns) != 1 || req.Returns[0].Amount != 60 || len(req.Spent) != 1 {
-		t.Errorf("got %+v, want 60 back and 40 spent", req)
-	}
-}
-
-// TestSettledAfterTheLease: what a reservation did not use of a sliding limit goes back also when
-// its lease is over, as long as that counts. What it used was spent when it was reserved.
+// What a reservation did not use of a sliding limit goes back also when its lease is over, as long
+// as that counts. What it used was spent when it was reserved.
 func TestSettledAfterTheLease(t *testing.T) {
 	r := newRig(t, slidingMinute)
-	r.holds(slidingMinute.Span(), 100)
+	const ttl = 6 * time.Second
+	r.holdsTimed(0, ttl, 100)
 	early, late := r.reserves(Admitted, 60), r.reserves(Admitted, 40)
-	r.tick(slidingMinute.Span())
-	r.window++
-	r.holds(slidingMinute.Span(), 10)
+	r.tick(ttl)
 	r.h.Settle(r.now, early, Cost{20})
-	r.live(10) // of another window
+	r.live(0)
 	req := r.asks()
-	if len(req.Returns) != 1 || req.Returns[0].Amount != 40 || req.Returns[0].Keep != 40 ||
-		len(req.Spent) != 1 || req.Spent[0].Amount != 20 || req.Spent[0].Tick != 0 {
-		t.Errorf("got %+v, want 40 back at once, and 20 spent in tick 0", req)
+	want := Spent{Lease: 1, Amount: 20, Early: ttl - time.Minute/ticksPerTTL}
+	if !slices.Equal(req.Returns, []Return{{Lease: 1, Amount: 40, Keep: 40}}) ||
+		!slices.Equal(req.Spent, []Spent{want}) {
+		t.Errorf("got %+v, want 40 back at once, and %+v", req, want)
 	}
-	r.answers(0, Answer{Outcome: Granted})
+	r.answers(0, Answer{Outcome: Stale})
 	r.tick(slidingMinute.Memory())
 	r.h.Settle(r.now, late, Cost{0})
-	if req, _ := r.h.Poll(r.now); slices.ContainsFunc(req.Returns,
-		func(back Return) bool { return back.Lease == 1 }) {
+	if req, _ := r.h.Poll(r.now); len(req.Returns) > 0 {
 		t.Errorf("got %+v, want nothing back of what counts no more", req)
 	}
 }

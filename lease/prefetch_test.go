@@ -1,0 +1,150 @@
+package lease
+
+import (
+	"testing"
+	"time"
+
+	"github.com/leased-io/leased/core/budget"
+)
+
+var spentKinds = []budget.Kind{budget.KindWindow, budget.KindSliding, budget.KindBucket}
+
+// openedRig is a rig whose holder has prefetched as a limiter does when it is opened.
+func openedRig(t *testing.T, limit budget.Limit, b Balance) *rig {
+	t.Helper()
+	r := newRig(t)
+	r.h = NewHolder(Config{Session: 7, Limits: []budget.Limit{limit},
+		DriftPPM: DefaultMaxClockDriftPPM, ReadyFor: budget.MaxPer})
+	if !r.h.Prefetch(r.now) {
+		t.Fatal("nothing is prefetched")
+	}
+	r.serves(r.asks(), time.Millisecond, b)
+	r.live(1)
+	return r
+}
+
+// An occasional blocking caller costs one request for exactly its cost, on a short lease.
+func TestBlockingCallersGetTheirCost(t *testing.T) {
+	for _, kind := range spentKinds {
+		r := newRig(t, limitOf(kind, 100, time.Minute))
+		r.h.SetRTT(RTT{Smoothed: 30 * time.Millisecond})
+		for range 10 {
+			b := Balance{Left: 90, Holders: 20}
+			req, _ := r.decides(3, 30*time.Millisecond, b)
+			if a := req.Asks[0]; a.Need != 3 || a.Want != 3 || a.TTL > time.Second {
+				t.Fatalf("%s: got %+v, want 3 credits for at most a second", kind, a)
+			}
+			if sent := r.idles(10*time.Second, b); len(sent) > 0 {
+				t.Fatalf("%s: got %+v without callers", kind, sent)
+			}
+		}
+	}
+}
+
+// A busy holder leases ahead while its share of the account covers several callers, and not below.
+func TestForecastNeedsAShare(t *testing.T) {
+	for _, kind := range spentKinds {
+		for left, ahead := range map[budget.Credits]bool{900: true, 70: false} {
+			r, requests := newRig(t, limitOf(kind, 1000, time.Minute)), 0
+			for range 100 {
+				if _, asked := r.decides(1, time.Millisecond, Balance{Left: left, Holders: 20}); asked {
+					requests++
+				}
+				r.tick(100 * time.Millisecond)
+			}
+			if ahead && requests > 15 || !ahead && requests != 100 {
+				t.Errorf("%s with %d left: %d requests for 100 callers", kind, left, requests)
+			}
+		}
+	}
+}
+
+// Non-blocking callers that come seldom are admitted from the second one on. The holder stops
+// prefetching when they stay away.
+func TestStandbyServesSeldomCallers(t *testing.T) {
+	for _, kind := range []budget.Kind{budget.KindSliding, budget.KindBucket} {
+		r, b := newRig(t, limitOf(kind, 10, time.Second)), Balance{Left: 5, Holders: 3}
+		r.admits(Pending, 1)
+		for range 20 {
+			r.idles(600*time.Millisecond, b)
+			r.admits(Admitted, 1)
+		}
+		r.idles(5*time.Second, b)
+		r.live(0)
+		if sent := r.idles(time.Minute, b); len(sent) > 0 {
+			t.Errorf("%s: got %+v from an idle holder", kind, sent)
+		}
+	}
+}
+
+// The first credit stays only where the account has plenty for all, and until the leader recalls it.
+func TestSpareCreditNeedsPlenty(t *testing.T) {
+	for _, kind := range spentKinds {
+		limit, crowded := limitOf(kind, 100, time.Minute), Balance{Left: 60, Holders: 40}
+		r := openedRig(t, limit, crowded)
+		if sent := r.idles(3*time.Minute, crowded); len(sent) != 1 || len(sent[0].Returns) != 1 {
+			t.Errorf("%s: got %+v in a crowd, want one return", kind, sent)
+		}
+
+		plenty := Balance{Left: 97, Holders: 3}
+		r = openedRig(t, limit, plenty)
+		if sent := r.idles(150*time.Second, plenty); len(sent) != 2 || !sent[1].Asks[0].Spare {
+			t.Errorf("%s: got %+v, want one request for a spare credit in each period", kind, sent)
+		}
+		r.live(1)
+		r.h.NotifyWanted(r.now)
+		r.idles(time.Second, Balance{Left: 20, Holders: 3})
+		r.live(0)
+	}
+}
+
+// Renewing a spare credit of a short period for ever would be constant traffic.
+func TestIdleHolderFallsSilent(t *testing.T) {
+	b := Balance{Left: 999, Holders: 1}
+	r := openedRig(t, limitOf(budget.KindBucket, 1000, time.Second), b)
+	if sent := r.idles(3*time.Minute, b); len(sent) > spareLeases+1 {
+		t.Errorf("%d requests without a caller", len(sent))
+	}
+}
+
+// What was granted for a caller that has given up goes back at once, and so does a released slot.
+func TestSurplusGoesBackAtOnce(t *testing.T) {
+	r := newRig(t, perMinute(100)...)
+	r.h.SetBacklog(Cost{5})
+	r.waiting(Pending, 5)
+	req := r.asks()
+	r.h.SetBacklog(nil)
+	r.serves(req, time.Millisecond, Balance{Left: 95})
+	if back := r.asks().Returns; len(back) != 1 || back[0].Amount != 5 {
+		t.Errorf("got %+v, want the 5 credits back", back)
+	}
+
+	r = newRig(t, slotsOf(10)...)
+	r.decides(1, time.Millisecond, Balance{Left: 5, Holders: 20})
+	r.h.Release(r.now, r.h.Losses(), r.h.Uses(Cost{1}))
+	if back := r.asks().Returns; len(back) != 1 {
+		t.Errorf("got %+v, want the slot back", back)
+	}
+}
+
+func TestQuota(t *testing.T) {
+	r := newRig(t, perMinute(100, 1000)...)
+	r.waiting(Pending, 1, 1)
+	r.asks()
+	a := r.grants(time.Minute, 10, 100)
+	a.Balances = []Balance{{Left: 70, Reset: 40 * time.Second}, {Left: 100, Reset: 40 * time.Second}}
+	r.answers(0, a)
+	r.waiting(Admitted, 1, 1)
+	reset := r.now.Mono + int64(40*time.Second)
+	if got := r.h.Quota(r.now, Cost{1, 0}); got != (Quota{0, 79, reset}) {
+		t.Errorf("got %+v, want 79 of the limit that the cost draws on", got)
+	}
+	p := r.h.CheckOut(r.now, time.Second, 1)
+	if left, ok := p.TakeCost(r.now, 0, Cost{1, 20}); !ok || left != 179 || p.Quota().Limit != 1 {
+		t.Errorf("got %d, %t of %+v, want 179 of the tighter limit", left, ok, p.Quota())
+	}
+	r.tick(time.Minute)
+	if got := r.h.QuotaOf(r.now, 0); got != (Quota{0, 100, 0}) {
+		t.Errorf("got %+v, want the whole limit in the next window", got)
+	}
+}

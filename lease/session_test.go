@@ -1,0 +1,89 @@
+package lease
+
+import (
+	"testing"
+	"time"
+
+	"github.com/leased-io/leased/trace"
+)
+
+// keyRig is a rig whose holder has no session, on a budget of 100 a minute.
+func keyRig(t *testing.T) *rig {
+	t.Helper()
+	r := newRig(t, perMinute(100)...)
+	r.h.Reset(r.now, 0, 3, perMinute(100), DefaultMaxClockDriftPPM)
+	return r
+}
+
+// A key is judged by its own amount, which the first response tells.
+func TestKeyLearnsItsLimits(t *testing.T) {
+	r := keyRig(t)
+	r.waiting(Pending, 500)
+	if req := r.asks(); req.Session != 0 || req.Asks[0].Need != 500 {
+		t.Fatalf("got %+v, want an opening request for the whole cost", req)
+	}
+	a := r.grants(time.Minute, 500)
+	a.Session, a.Limits = 9, perMinute(1000)
+	sent := r.now.Mono
+	r.answers(time.Millisecond, a)
+	if e := r.took(trace.KindSend); len(e) != 1 || e[0].Session != 9 || e[0].At != sent {
+		t.Errorf("got %+v, want the send under the child session", e)
+	}
+	r.waiting(Admitted, 500)
+	r.admits(Oversized, 1001)
+
+	if id, ok := r.h.Detach(r.now); !ok || id != 9 {
+		t.Fatalf("Detach() = %d, %t, want session 9", id, ok)
+	}
+	r.admits(Oversized, 1001)
+	r.tick(2 * KeepAlive)
+	r.asksNothing()
+	r.h.NotifyKeyChanged(r.now)
+	r.asksNothing()
+	r.admits(Pending, 1001)
+}
+
+func TestKeyKeepsItsSessionWhileItHolds(t *testing.T) {
+	r := keyRig(t)
+	var taken Reservation
+	r.h.ReserveWaiting(r.now, Cost{5}, &taken)
+	r.asks()
+	a := r.grants(time.Minute, 5)
+	a.Session = 9
+	r.answers(0, a)
+	r.h.ReserveWaiting(r.now, Cost{5}, &taken)
+	if _, ok := r.h.Detach(r.now); ok {
+		t.Fatal("it detaches with an open reservation")
+	}
+	r.h.Settle(r.now, &taken, Cost{2})
+	if _, ok := r.h.Detach(r.now); ok {
+		t.Fatal("it detaches with refunded credits")
+	}
+	if sent := r.idles(time.Second, Balance{Left: 98}); len(sent) != 1 || sent[0].Session != 9 {
+		t.Fatalf("got %+v, want one return of the child session", sent)
+	}
+	if _, ok := r.h.Detach(r.now); !ok {
+		t.Error("it keeps a session although it holds nothing")
+	}
+}
+
+// No notice reaches a key without session, so it caches a denial briefly, and longer under a flood.
+func TestKeyBacksOffUnderAFlood(t *testing.T) {
+	r, requests := keyRig(t), 0
+	for left := 50 * time.Second; left > 0; left -= 10 * time.Millisecond {
+		if r.h.AdmitBlocking(r.now, Cost{1}) == Pending {
+			r.h.SetBacklog(Cost{1})
+			r.h.SetWaiters(Waiters{Due: Cost{1}})
+			r.waiting(Pending, 1)
+			r.asks()
+			r.answers(0, Answer{Outcome: Denied, Denial: &Denial{RetryAfter: left}})
+			r.waiting(Refused, 1)
+			r.h.SetBacklog(nil)
+			requests++
+		}
+		r.tick(10 * time.Millisecond)
+	}
+	if requests < 8 || requests > 15 {
+		t.Errorf("%d requests for 5,000 callers, want 8 to 15", requests)
+	}
+}
