@@ -32,6 +32,8 @@ type Config struct {
 	// ReadyFor is how long after the last offer the holder may keep spare credits for the next
 	// callers: see prefetch.go. With 0 it keeps none.
 	ReadyFor time.Duration
+	// Unkeyed says that no override of a key can apply, so Limits are known even without a session.
+	Unkeyed bool
 }
 
 // Cost is what one admission spends: an entry for each limit, in the order of Config.Limits. No
@@ -90,6 +92,7 @@ type Holder struct {
 	// child says that an opening request opened the session. limitsKnown is LimitsKnown, and
 	// keyChanged says that NotifyKeyChanged was called since the last request was planned.
 	child, limitsKnown, keyChanged bool
+	unkeyed                        bool // see Config
 
 	// notified says that NotifyRevision told of notifiedRevision since the last request was planned.
 	notified         bool
@@ -124,7 +127,8 @@ func NewHolder(cfg Config) *Holder {
 		readyFor: cfg.ReadyFor,
 		rec:      recorder{sink: cfg.Sink, session: cfg.Session},
 
-		limitsKnown: cfg.Session != 0,
+		limitsKnown: cfg.Session != 0 || cfg.Unkeyed,
+		unkeyed:     cfg.Unkeyed,
 		waiting:     waiting{since: math.MaxInt64, until: math.MaxInt64, queuedUntil: math.MinInt64},
 	}
 	h.setLimits(cfg.Limits, cfg.Levels)
@@ -326,7 +330,8 @@ func (h *Holder) Reset(
 	}
 	h.endAll()
 	h.rec.session, h.revision, h.driftPPM = session, revision, driftPPM
-	h.state, h.child, h.limitsKnown, h.keyChanged = 0, false, session != 0, false
+	h.state, h.child, h.keyChanged = 0, false, false
+	h.limitsKnown = session != 0 || h.unkeyed
 	h.noteQueued(false)
 	h.request = request{attempts: h.request.attempts, lastAttempt: h.request.lastAttempt,
 		rtt: h.request.rtt, answeredAt: now.Mono}

@@ -39,7 +39,7 @@ func (h *Holder) leaseTTL(l *limitState, need budget.Credits, held bool) time.Du
 		ttl = max(ttl, l.maxTTL/16)
 	case l.reserves && l.limit.Refills():
 		// A refund needs a live lease. Meanwhile the rest of the bucket must have room to refill.
-		ttl = max(2*ttl, l.limit.RefillTime(max(0, l.bound()-need))/2)
+		ttl = max(2*ttl, l.maxTTL/16, l.limit.RefillTime(max(0, l.bound()-need))/2)
 	case held:
 		ttl = max(ttl, KeepAlive)
 	}

@@ -60,10 +60,10 @@ func (h *Holder) NotifyKeyChanged(now Reading) bool {
 
 // forgetLimits makes a holder without session leave every decision to the coordinator.
 func (h *Holder) forgetLimits() {
-	h.limitsKnown = false
+	h.limitsKnown = h.unkeyed
 	for i := range h.states {
 		l := &h.states[i]
-		l.ceiling, l.denial = ceilingOf(l.limit, false), denial{}
+		l.ceiling, l.denial = ceilingOf(l.limit, h.unkeyed), denial{}
 	}
 }
 
