@@ -113,6 +113,7 @@ func newLimiter(with *setup, of account, s wire.Session, sizing lease.Sizing) *L
 		Sink:     with.sink,
 		Sizing:   sizing,
 		ReadyFor: readyFor,
+		Unkeyed:  with.keys == nil && of.key == "" && of.labels == nil,
 	})
 	l.holder.SetRTT(with.client.roundTrip())
 	l.layOutLocked()
