@@ -65,6 +65,7 @@ type limiter interface {
 type handle struct {
 	forKey func(string) limiter
 	only   limiter // nil for a keyed limiter
+	opened time.Time
 	close  func(context.Context) error
 }
 
@@ -278,14 +279,14 @@ func (w *world) open(r *request) error {
 					return k.ForLabels(labels(key))
 				}
 				return k.For(key)
-			}, nil, k.Close}
+			}, nil, time.Now(), k.Close}
 		} else {
 			options := append(limiterOptions(r.step, false), r.account...)
 			l, err := r.client.Limiter(ctx, r.budget, options...)
 			if err != nil {
 				return err
 			}
-			r.process.limiters[name] = &handle{func(string) limiter { return l }, l, l.Close}
+			r.process.limiters[name] = &handle{func(string) limiter { return l }, l, time.Now(), l.Close}
 		}
 	}
 	r.limiter = r.process.limiters[name].forKey(r.step.get("key"))

@@ -16,13 +16,14 @@ import (
 //
 //   - A credit may become available late, by lag: leases outlast the round trip, their expiry is
 //     rounded up, and the cluster allows for clock drift.
-//   - Each other Limiter may hold one spare credit of a limit above smallLimit.
+//   - Each other Limiter may hold one spare credit, for a first non-blocking caller. Of a limit up
+//     to smallLimit, it may do so only just after it was opened.
 
 const (
 	// smallLimit is the largest limit of which an idle limiter must hold nothing.
-	smallLimit = 8
-	// busyCalls is the number of recent calls after which a limiter may lease ahead.
-	busyCalls = 4
+	smallLimit = 3
+	// busyCalls is the number of recent calls from which a limiter may lease ahead.
+	busyCalls = 3
 )
 
 // horizon returns the period of a limit, or the fill time of a token bucket if that is longer.
@@ -68,7 +69,7 @@ func (w *world) noteRequest(r *request) {
 				calls++
 			}
 		}
-		if !r.isPlain() || calls > busyCalls {
+		if !r.isPlain() || calls >= busyCalls {
 			a.disturb(r.start.Add(r.step.duration("deadline") + l.recovery()))
 		}
 	})
@@ -124,13 +125,11 @@ func (l *limit) left(key string, now instant, lag time.Duration) int64 {
 
 // spares returns how many credits of an account idle limiters may hold.
 func (w *world) spares(l *limit, key string, r *request) (n int64) {
-	if max(l.Bound(), l.setting(key).burst) <= smallLimit && !l.overridden {
-		return 0
-	}
+	small := max(l.Bound(), l.setting(key).burst) <= smallLimit && !l.overridden
 	for _, p := range w.processes {
 		for _, h := range p.limiters {
-			if h.only != nil && h.only != r.limiter {
-				n += 2 // the largest weight
+			if h.only != nil && h.only != r.limiter && (!small || r.end.Sub(h.opened) <= 2*prompt) {
+				n++
 			}
 		}
 	}
