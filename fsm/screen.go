@@ -65,8 +65,8 @@ func (w *Waitlist) concerns(c Command) bool {
 func (w *Waitlist) screenAcquire(
 	tx *unreplicated.Tx, s *State, c *Command, now budget.Instant,
 ) Result {
-	ss, at, ok := s.peek(c.Acquire)
-	if !ok || at.hierarchy == nil || ss.Family != nil {
+	ss, at, limits, ok := s.undecided(c.Acquire, now)
+	if !ok {
 		return Result{}
 	}
 	if w.queues.Waiting() && len(c.Acquire.Asks) > 0 {
@@ -84,10 +84,7 @@ func (w *Waitlist) screenAcquire(
 	} else if r.Open != nil || !w.queues.DeniedLately(r) {
 		return Result{}
 	}
-	res.Revision, res.Balances = at.revision, s.balancesAt(&at, now)
-	if r.Open != nil {
-		res.Limits = at.overriddenLimits()
-	}
+	res.Revision, res.Limits, res.Balances = at.revision, limits, s.balancesAt(&at, now)
 	return res
 }
 
@@ -127,7 +124,8 @@ func (s *State) screenReserve(tx *unreplicated.Tx, c *Reserve, now budget.Instan
 	accounts := at.accounts(ss)
 	for i := range asks {
 		a := &asks[i]
-		a.TTL, a.Reserved = c.TTL, tx.ReservedForLarger(&accounts[a.Limit], a.Need)
+		a.TTL = c.leaseTTL(at.limits[a.Limit])
+		a.Reserved = tx.ReservedForLarger(&accounts[a.Limit], a.Need)
 	}
 	res := s.foresee(&at, asks, now)
 	if res.Code == 0 || accounts[res.Denial.Limit].Shared { // its demand must be recorded
@@ -162,7 +160,7 @@ func (s *State) foresee(at *scope, asks []lease.Ask, t budget.Instant) Result {
 			continue
 		}
 		l, key := at.limit(a.Limit)
-		d, reason := s.denialAt(s.limitAt(l, t), key, a, t)
+		d, reason := s.limitAt(l, t).denialAt(key, a, t)
 		d.Left, guess, refilled = lefts[a.Limit], guess || d.Guess, max(refilled, d.Refilled)
 		if res.Denial == nil || d.RetryAfter > res.Denial.RetryAfter {
 			res.Denial, res.Refusal = &d, Refusal{l.serial, reason}
@@ -175,26 +173,20 @@ func (s *State) foresee(at *scope, asks []lease.Ask, t budget.Instant) Result {
 }
 
 // denialAt says why, and for how long, a limit that was advanced to t denies an ask.
-func (s *State) denialAt(
-	l *limit, key string, a lease.Ask, t budget.Instant,
-) (d lease.Denial, reason Reason) {
+func (l *limit) denialAt(key string, a lease.Ask, t budget.Instant) (d lease.Denial, _ Reason) {
 	d.Limit = a.Limit
 	if until := l.blockedUntil(key); until > 0 {
 		d.RetryAfter, d.Guess = min(until.Sub(t), budget.MaxWait), until == never
 		return d, ReasonBlocked
 	}
-	a.Need, a.Reserved = min(l.forKey(key).Bound(), max(1, a.Need)+a.Reserved), 0
 	account := l.present(key, t)
 	d.RetryAfter = min(l.retryAt(&account, key, a, t).Sub(t), budget.MaxWait)
 	d.Guess = l.sharing != nil
 	if l.Refills() {
-		d.Refilled = min(s.readyAt(s.limits[l.serial], key, a.Need, t).Sub(t), budget.MaxWait)
+		d.Refilled = min(l.coversAt(&account, key, l.needOf(key, a), t).Sub(t), budget.MaxWait)
 	}
 	if l.empty() {
 		return d, ReasonOpening
-	}
-	if l.Concurrent() {
-		d.RetryAfter = min(d.RetryAfter, l.Per/slotRetries)
 	}
 	return d, ReasonUsedUp
 }

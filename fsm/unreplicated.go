@@ -70,7 +70,7 @@ func (v stateView) Revision(name string) uint64 {
 }
 
 func (v stateView) Accounts(id lease.SessionID, revision uint64) []unreplicated.Account {
-	ss, at := v.s.scopeOf(id)
+	ss, at := v.s.scopeByID(id)
 	if at.hierarchy == nil || !at.isCurrent(revision) {
 		return nil
 	}
@@ -140,9 +140,9 @@ func (v stateView) inForce(id unreplicated.AccountID) *limit {
 	return nil
 }
 
-// scopeOf returns a session and what it draws on, without changing the state. The scope has no
+// scopeByID returns a session and what it draws on, without changing the state. The scope has no
 // hierarchy if the session has no accounts.
-func (s *State) scopeOf(id lease.SessionID) (*session, scope) {
+func (s *State) scopeByID(id lease.SessionID) (*session, scope) {
 	ss := s.sessions[id]
 	if ss == nil || ss.Family != nil {
 		return nil, scope{}
@@ -172,7 +172,7 @@ func (s *State) lowAccounts(commands []Command, results []Result) (low []unrepli
 		if r == nil || len(res.Grants) == 0 {
 			continue
 		}
-		_, at := s.scopeOf(cmp.Or(r.Session, res.Session))
+		_, at := s.scopeByID(cmp.Or(r.Session, res.Session))
 		if at.hierarchy == nil || len(res.Balances) != len(at.states) {
 			continue
 		}
@@ -180,7 +180,8 @@ func (s *State) lowAccounts(commands []Command, results []Result) (low []unrepli
 			if g.Limit >= len(at.states) {
 				continue
 			}
-			if l, key := at.limit(g.Limit); unreplicated.IsLow(l.forKey(key), res.Balances[g.Limit].Left) {
+			l, key := at.limit(g.Limit)
+			if unreplicated.IsLow(l.forKey(key), res.Balances[g.Limit].Left) {
 				low = append(low, unreplicated.AccountID{Limit: l.serial, Key: key})
 			}
 		}

@@ -38,7 +38,8 @@ func (w *Waitlist) Wake() { w.queues.Wake() }
 func (w *Waitlist) Tell(now time.Duration) time.Duration { return w.queues.Dispatch(now) }
 
 // Turn records the result of a request of a client that gets no notices, and returns the value of
-// lease.Answer.Turn.
+// lease.Answer.Turn. It marks the result's denial as a guess if the account has credits that it
+// withholds, since the waiters that they are reserved for may give up.
 func (w *Waitlist) Turn(r *lease.Request, res *Result) time.Duration {
 	return w.record(r, res, false)
 }
@@ -49,6 +50,11 @@ func (w *Waitlist) Queue(r *lease.Request, res *Result) time.Duration {
 }
 
 func (w *Waitlist) record(r *lease.Request, res *Result, stream bool) time.Duration {
+	if d := res.Denial; d != nil && d.Limit < len(res.Balances) &&
+		d.Left < res.Balances[d.Limit].Left {
+		res.Denial = new(*d) // the state shares the original
+		res.Denial.Guess = true
+	}
 	a := lease.Answer{Denial: res.Denial, Session: res.Session, Revision: res.Revision}
 	switch res.Code {
 	case CodeDone:
@@ -66,10 +72,10 @@ func (w *Waitlist) record(r *lease.Request, res *Result, stream bool) time.Durat
 // applied updates the queues after a log entry. The caller does not hold the state's lock.
 func (w *Waitlist) applied(e *Entry, results []Result, changed *effects) {
 	w.queues.Recall(changed.low)
+	w.queues.Freed(changed.freed)
 	if !w.queues.Waiting() {
 		return
 	}
-	w.queues.Freed(changed.freed)
 	if len(changed.revised) > 0 {
 		w.queues.FreedAll()
 	}

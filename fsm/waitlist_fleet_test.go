@@ -92,7 +92,8 @@ func (p *waitingProcess) ask() {
 	}
 	r := f.next(p.session, 0, p.costs...)
 	if p.timeout > 0 {
-		r.Wait, r.Waited = p.callers[len(p.callers)-1].Add(p.timeout).Sub(f.now), f.now.Sub(p.callers[0])
+		r.Wait = p.callers[len(p.callers)-1].Add(p.timeout).Sub(f.now)
+		r.Waited = f.now.Sub(p.callers[0])
 	}
 	for i := range r.Asks {
 		r.Asks[i].TTL = f.roundTrip * 5 / 4
@@ -139,7 +140,8 @@ func TestLargeCostsAreNotStarved(t *testing.T) {
 		} {
 			for _, timeout := range []time.Duration{0, 200 * time.Millisecond} {
 				t.Run(fmt.Sprint(kind, "/", name, "/", timeout), func(t *testing.T) {
-					f := &waitingFleet{leaderTest: newLeaderTest(t, c.budgets...), roundTrip: time.Millisecond}
+					f := &waitingFleet{leaderTest: newLeaderTest(t, c.budgets...),
+						roundTrip: time.Millisecond}
 					small := []*waitingProcess{f.process(c.keys[0], timeout, c.small...),
 						f.process(c.keys[1], timeout, c.other...)}
 					large := f.process(c.keys[2], time.Minute, c.large...)

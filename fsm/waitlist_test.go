@@ -211,7 +211,9 @@ func TestWaitersThatLeaveReserveNothing(t *testing.T) {
 			small, large := l.open(""), l.open("")
 			l.want(CodeDone, l.next(small, 0, 90))
 			l.want(CodeDenied, l.next(large, 500*time.Millisecond, 50))
-			l.want(CodeDenied, l.next(small, 0, 10))
+			if !l.want(CodeDenied, l.next(small, 0, 10)).Denial.Guess {
+				t.Error("the retry time of a denial for reserved credits is no guess")
+			}
 			leave(l, large)
 			l.want(CodeDone, l.next(small, 0, 10))
 		})
@@ -322,9 +324,11 @@ func TestSomeDenialsNeedTheLog(t *testing.T) {
 			l.now = l.now.Add(maxUnlogged + 1)
 		},
 		"old revision": func(_ *leaderTest, r *lease.Request) { r.Revision-- },
-		"too large":    func(_ *leaderTest, r *lease.Request) { r.Asks[0].Need, r.Asks[0].Want = 11, 11 },
-		"follower":     func(l *leaderTest, _ *lease.Request) { l.epoch = 0 },
-		"other epoch":  func(l *leaderTest, _ *lease.Request) { l.epoch = 2 },
+		"too large": func(_ *leaderTest, r *lease.Request) {
+			r.Asks[0].Need, r.Asks[0].Want = 11, 11
+		},
+		"follower":    func(l *leaderTest, _ *lease.Request) { l.epoch = 0 },
+		"other epoch": func(l *leaderTest, _ *lease.Request) { l.epoch = 2 },
 	} {
 		l := newLeaderTest(t, put("b", hourly(10)))
 		id := l.open("")
@@ -369,6 +373,24 @@ func TestWaitersRetryWhenTheLeaderChanges(t *testing.T) {
 	l.await(time.Second)
 	l.epoch = 0
 	l.await(0, id)
+}
+
+// A limiter caches a window's denial until the window ends, unless it is told of a return.
+func TestReturnsInvalidateCachedDenials(t *testing.T) {
+	l := newLeaderTest(t, put("b", hourly(10)))
+	holder, early, late := l.open(""), l.open(""), l.open("")
+	held := l.want(CodeDone, l.next(holder, 0, 10)).Grants[0]
+	denial := func(id lease.SessionID) []Reply {
+		res := l.want(CodeDenied, l.next(id, 0, 1))
+		return []Reply{{Session: id, Seq: 1, Revision: res.Revision, Denied: true, NoWait: true}}
+	}
+	l.client.Answered(denial(early))
+	inTransit := denial(late)
+	l.giveBack(holder, held, 1)
+	l.client.Answered(inTransit)
+	if !slices.Equal(l.notices.Again, []lease.SessionID{early, late}) {
+		t.Errorf("sessions %v were notified, want %d and %d", l.notices.Again, early, late)
+	}
 }
 
 func TestSpareCreditsAreRecalledOnce(t *testing.T) {

@@ -83,7 +83,7 @@ func (s *budgetsServer) GetBudget(
 	if err := checkName("name", name); err != nil {
 		return nil, invalid(err)
 	}
-	labels, err := parseLabels(key, req.GetLabels())
+	labels, err := wire.DecodeLabels(key, req.GetLabels())
 	if err != nil {
 		return nil, invalid(err)
 	}

@@ -92,10 +92,11 @@ func (s *Server) acquired(
 	if !ok {
 		return nil, refusal(res, fmt.Sprintf("acquire of session %d", acquire.Session))
 	}
+	turn := s.turn(ctx, &acquire, &res)
 	return wire.EncodeAnswer(lease.Answer{Outcome: outcome, Grants: res.Grants, Denial: res.Denial,
 		Revision: res.Revision, Limits: res.Limits, Lives: res.Lives, Levels: res.Levels,
 		Rules: rulesOf(res), Limit: res.Limit, DriftPPM: s.driftPPM, Session: res.Session,
-		Balances: res.Balances, Turn: s.turn(ctx, &acquire, &res)}), nil
+		Balances: res.Balances, Turn: turn}), nil
 }
 
 // Return gives credits back. An unknown session is an answer: its credits count as spent.

@@ -64,7 +64,7 @@ type Config struct {
 	Watch func(budgets []string) (Watch, error)
 	// Waitlist queues the sessions that were denied; nil: they retry on their own timers.
 	Waitlist *fsm.Waitlist
-	// Screened is told of the commands that the Waitlist has answered without the log; nil: nobody is.
+	// Screened is told of commands that the Waitlist answers without the log; nil: nobody is.
 	Screened func([]fsm.Command, []fsm.Result)
 	// Overview returns what the node shows a caller of the cluster, as JSON; nil: nothing.
 	Overview func(by access.Grants, find string) ([]byte, error)

@@ -213,8 +213,7 @@ func (e *entry) share(left, taken budget.Credits) budget.Credits {
 func (tx *Tx) notify(r *waiter) {
 	if r.offered() && !r.offer.notified && r.listener != nil && r.answered >= r.seq {
 		r.offer.notified, r.offer.notifiedAt = true, tx.now
-		notice := tx.noticeTo(r.listener)
-		notice.Again = append(notice.Again, r.session)
+		tx.again(r.listener, r.session)
 	}
 }
 

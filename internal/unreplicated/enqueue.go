@@ -12,8 +12,8 @@ import (
 const (
 	// maxWait bounds the time for which one request queues a session. Waiters ask once a minute.
 	maxWait = 2 * time.Minute
-	// maxTurn caps the estimated time until a turn. maxPolledTurn caps it for a client that may get no
-	// notice: the waiters ahead may give up, and credits would then be unused while it sleeps.
+	// maxTurn caps the estimated time until a turn. maxPolledTurn caps it for a client that may get
+	// no notice: the waiters ahead may give up, and credits would then be unused while it sleeps.
 	maxTurn, maxPolledTurn = time.Minute, 2 * time.Second
 )
 
@@ -36,10 +36,13 @@ func (w *Waitlist) Record(req *lease.Request, a *lease.Answer, stream bool) time
 		tx.demote(id)
 	}
 	if a.Denial == nil {
-		if r != nil && a.Outcome == lease.Granted && r.keepsWaiting(req) {
+		switch granted := r != nil && a.Outcome == lease.Granted; {
+		case granted && r.keepsWaiting(req):
 			r.deadline = max(r.deadline, tx.now.Add(min(req.Wait, maxWait)))
-		} else {
-			w.removeLocked(r)
+		case granted && askOf(req, r.denied).Want > 0:
+			tx.served(r)
+		default:
+			tx.abandon(r)
 		}
 		return 0
 	}
@@ -54,7 +57,7 @@ func (w *Waitlist) Record(req *lease.Request, a *lease.Answer, stream bool) time
 	}
 	tx.recall(accounts[a.Denial.Limit].ID, id)
 	if id == 0 || req.Wait <= 0 && !isImplicit(req) {
-		w.removeLocked(r)
+		tx.abandon(r)
 		return 0
 	}
 	return tx.enqueue(id, req, a, accounts, stream)
@@ -62,7 +65,8 @@ func (w *Waitlist) Record(req *lease.Request, a *lease.Answer, stream bool) time
 
 // isImplicit reports whether a request comes from a client that does not say whether it waits.
 func isImplicit(req *lease.Request) bool {
-	return req.Wait <= 0 && !slices.ContainsFunc(req.Asks, func(a lease.Ask) bool { return a.TTL > 0 })
+	return req.Wait <= 0 &&
+		!slices.ContainsFunc(req.Asks, func(a lease.Ask) bool { return a.TTL > 0 })
 }
 
 // keepsWaiting reports whether a request that was not denied leaves the waiter's demand open, as a

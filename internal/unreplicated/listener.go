@@ -21,7 +21,8 @@ type Listener struct {
 
 // Notice is a notification for some sessions of one client.
 type Notice struct {
-	// Again were denied, and should retry: their turn has come, or the leader has changed.
+	// Again were denied, and should retry: their turn has come, credits were returned, or the
+	// leader has changed.
 	Again []lease.SessionID
 	// Wanted hold slots or spare credits that others need: they should return the idle ones.
 	Wanted []lease.SessionID
@@ -67,14 +68,30 @@ func (l *Listener) Answered(replies []Reply) {
 	defer tx.end()
 	for i := range replies {
 		reply := &replies[i]
+		denied := tx.deniedBy(reply)
 		if !l.list.leading {
-			tx.relay(reply)
+			tx.relay(reply, denied)
 		}
 		if r := l.list.waiters[reply.Session]; r != nil && reply.Seq >= r.seq {
 			tx.attach(r, l, reply.Seq)
 		}
+		if denied != nil {
+			tx.registerDenial(l, reply, denied)
+		}
 		tx.registerHolder(l, reply)
 	}
+}
+
+// deniedBy returns the account that has denied a request, or nil.
+func (tx *Tx) deniedBy(reply *Reply) *Account {
+	if !reply.Denied {
+		return nil
+	}
+	accounts := tx.view.Accounts(reply.Session, reply.Revision)
+	if reply.Limit < 0 || reply.Limit >= len(accounts) {
+		return nil
+	}
+	return &accounts[reply.Limit]
 }
 
 // attach records that a waiter has received a response through a listener.
@@ -97,20 +114,17 @@ func (tx *Tx) attach(r *waiter, l *Listener, seq uint64) {
 }
 
 // relay updates the queues for a request that another node has decided.
-func (tx *Tx) relay(reply *Reply) {
+func (tx *Tx) relay(reply *Reply, denied *Account) {
 	w, id := tx.list, reply.Session
-	var accounts []Account
-	if reply.Denied {
-		accounts = tx.view.Accounts(id, reply.Revision)
+	if denied != nil {
+		tx.recall(denied.ID, id)
 	}
-	denied := reply.Limit >= 0 && reply.Limit < len(accounts)
-	if denied {
-		tx.recall(accounts[reply.Limit].ID, id)
+	if reply.Served {
+		tx.served(w.waiters[id])
+	} else if reply.NoWait {
+		tx.abandon(w.waiters[id])
 	}
-	if reply.Served || reply.NoWait {
-		w.removeLocked(w.waiters[id])
-	}
-	if !denied || reply.NoWait {
+	if denied == nil || reply.NoWait {
 		return
 	}
 	repeated := w.waiters[id] != nil
@@ -123,11 +137,11 @@ func (tx *Tx) relay(reply *Reply) {
 	}
 	w.leaveAllLocked(r)
 	need := max(1, reply.Need)
-	r.demands = []demand{{accounts[reply.Limit], reply.Limit, need, need}}
+	r.demands = []demand{{*denied, reply.Limit, need, need}}
 	r.seq, r.denied, r.implicit, r.deadline = reply.Seq, reply.Limit, true, never
 	// The leader may keep the credits for its own waiters, or for other tenants. So after one attempt
 	// the session waits for a return, and is not notified and denied in a loop.
-	if repeated || accounts[reply.Limit].Shared {
+	if repeated || denied.Shared {
 		r.notBefore = never
 	}
 	tx.place(r)

@@ -1,39 +1,17 @@
 package unreplicated
 
 import (
-	"maps"
 	"slices"
 
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/lease"
 )
 
-// holders has the sessions of this node's clients that hold slots or spare credits, and have not
-// been asked to return them since their last response.
-type holders struct {
-	byAccount map[AccountID]map[lease.SessionID]holder // none is empty
-	count     int                                      // at most maxHolders
-	// untilSweep counts down the registrations until outdated holders are removed.
-	untilSweep int
-}
-
-type holder struct {
-	listener *Listener
-	spare    bool // it holds spare credits, not slots
-}
-
-const (
-	// maxHolders bounds the holders. Further ones return what they hold when it expires or idles.
-	maxHolders = MaxWaiting
-	// minSweep is the least number of registrations between two sweeps.
-	minSweep = 1024
-)
-
 // IsLow reports whether an account has so little left that spare credits are recalled.
 func IsLow(l budget.Limit, left budget.Credits) bool { return 4*left < l.Bound() }
 
 // HasSpares reports whether any client of this node holds spare credits.
-func (w *Waitlist) HasSpares() bool { return w.spares.Load() > 0 }
+func (w *Waitlist) HasSpares() bool { return !w.spareHolders.empty() }
 
 // Recall notifies the holders of spare credits of accounts that have run low.
 func (w *Waitlist) Recall(accounts []AccountID) {
@@ -47,44 +25,38 @@ func (w *Waitlist) Recall(accounts []AccountID) {
 	}
 }
 
-// recall notifies the holders of an account, except for the session that needs the credits.
+// recall asks the holders of an account's slots or spare credits to return them, except for the
+// session that needs them.
 func (tx *Tx) recall(account AccountID, except lease.SessionID) {
-	all := tx.list.holders.byAccount[account]
-	if len(all) == 0 {
-		return
-	}
-	for _, id := range slices.Sorted(maps.Keys(all)) {
-		if id == except {
-			continue
+	keep := func(id lease.SessionID) bool { return id == except }
+	for _, holders := range [...]*registry{&tx.list.slotHolders, &tx.list.spareHolders} {
+		for _, h := range holders.take(tx.view, account, keep) {
+			tx.wanted(h.listener, h.session)
 		}
-		if h := all[id]; tx.stillHolds(id, account, h) {
-			tx.want(h.listener, id)
-		}
-		tx.forgetHolder(account, id)
 	}
 }
 
-func (tx *Tx) want(l *Listener, id lease.SessionID) {
-	notice := tx.noticeTo(l)
-	notice.Wanted = append(notice.Wanted, id)
+func holdsSlots(view View, account AccountID, r registration) bool {
+	slots, _ := view.Slots(r.session)
+	return slices.Contains(slots, account)
 }
 
-func (tx *Tx) stillHolds(id lease.SessionID, account AccountID, h holder) bool {
-	slots, exists := tx.view.Slots(id)
-	return exists && !h.listener.closed && (h.spare || slices.Contains(slots, account))
+func sessionExists(view View, _ AccountID, r registration) bool {
+	_, exists := view.Slots(r.session)
+	return exists
 }
 
 // registerHolder records what a session holds after a response, or recalls it at once if others
 // already need it.
 func (tx *Tx) registerHolder(l *Listener, reply *Reply) {
-	id, wanted := reply.Session, false
+	w, id, wanted := tx.list, reply.Session, false
 	slots, _ := tx.view.Slots(id)
 	for _, account := range slots {
-		q := tx.list.queues[account]
+		q := w.queues[account]
 		if q != nil && (len(q.entries) > 1 || q.entries[0].waiter.session != id) {
 			wanted = true
 		} else {
-			tx.addHolder(account, id, holder{listener: l})
+			w.slotHolders.add(tx.view, account, registration{id, l, tx.now})
 		}
 	}
 	if reply.Spare != 0 {
@@ -94,62 +66,39 @@ func (tx *Tx) registerHolder(l *Listener, reply *Reply) {
 			case IsLow(a.Limit, tx.view.Left(a.ID, tx.now)):
 				wanted = true
 			default:
-				tx.addHolder(a.ID, id, holder{listener: l, spare: true})
+				w.spareHolders.add(tx.view, a.ID, registration{id, l, tx.now})
 			}
 		}
 	}
 	if wanted {
-		tx.want(l, id)
+		tx.wanted(l, id)
 	}
 }
 
-func (tx *Tx) addHolder(account AccountID, id lease.SessionID, h holder) {
-	all := &tx.list.holders
-	if all.byAccount[account][id] == h {
-		return
-	}
-	tx.forgetHolder(account, id)
-	if all.untilSweep--; all.untilSweep < 0 {
-		tx.sweepHolders()
-	}
-	if all.count >= maxHolders {
-		return
-	}
-	if all.byAccount[account] == nil {
-		all.byAccount[account] = map[lease.SessionID]holder{}
-	}
-	all.byAccount[account][id] = h
-	all.count++
-	if h.spare {
-		tx.list.spares.Add(1)
-	}
-}
-
-func (tx *Tx) forgetHolder(account AccountID, id lease.SessionID) {
-	all := &tx.list.holders
-	h, ok := all.byAccount[account][id]
-	if !ok {
-		return
-	}
-	if delete(all.byAccount[account], id); len(all.byAccount[account]) == 0 {
-		delete(all.byAccount, account)
-	}
-	all.count--
-	if h.spare {
-		tx.list.spares.Add(-1)
-	}
-}
-
-// sweepHolders removes the holders that have ended or hold nothing. Its cost per registration is
-// constant.
-func (tx *Tx) sweepHolders() {
-	all := &tx.list.holders
-	for account, sessions := range all.byAccount {
-		for id, h := range sessions {
-			if !tx.stillHolds(id, account, h) {
-				tx.forgetHolder(account, id)
-			}
+// registerDenial records that a session caches a denial by an account.
+func (tx *Tx) registerDenial(l *Listener, reply *Reply, a *Account) {
+	w, id := tx.list, reply.Session
+	if w.leading && !a.Shared && w.waiters[id] == nil {
+		// Credits may have been returned since the denial.
+		left := tx.view.Left(a.ID, tx.now)
+		if left-w.queues[a.ID].reserved(a, position{tx.now, id}, left) >= max(1, reply.Need) {
+			tx.again(l, id)
+			return
 		}
 	}
-	all.untilSweep = max(minSweep, all.count)
+	w.denied.add(tx.view, a.ID, registration{id, l, tx.now})
+}
+
+// cachesDenial reports whether a session may still rely on a denial.
+func cachesDenial(view View, account AccountID, r registration) bool {
+	return view.Now().Sub(r.at) < denialMemory && sessionExists(view, account, r)
+}
+
+// invalidateDenials notifies the sessions that an account has denied and that do not wait. They are
+// offered nothing, since they ask again only for a new caller.
+func (tx *Tx) invalidateDenials(account AccountID) {
+	waits := func(id lease.SessionID) bool { return tx.list.waiters[id] != nil }
+	for _, r := range tx.list.denied.take(tx.view, account, waits) {
+		tx.again(r.listener, r.session)
+	}
 }

@@ -30,7 +30,6 @@ type Waitlist struct {
 
 	// These let requests and log entries skip mu while nobody waits.
 	waiting  atomic.Int64 // len(waiters)
-	spares   atomic.Int64 // the holders of spare credits
 	recently recentDenials
 
 	// mu guards the fields below and every Listener. It is taken before the state's lock.
@@ -42,7 +41,9 @@ type Waitlist struct {
 	waiters map[lease.SessionID]*waiter
 	queues  map[AccountID]*queue // none is empty
 	timers  timers               // all queues
-	holders holders
+	// slotHolders and spareHolders are recalled when others need what they hold. The sessions in
+	// denied are told when credits are returned.
+	slotHolders, spareHolders, denied registry
 	// demoted has the earliest arrival time of the sessions that reserved credits and did not claim
 	// them, for at most maxDemoted sessions.
 	demoted map[lease.SessionID]budget.Instant
@@ -72,7 +73,8 @@ func NewWaitlist(state State) *Waitlist {
 	return &Waitlist{state: state, changed: make(chan struct{}, 1),
 		clock:   func() (budget.Instant, uint64) { return 0, 0 },
 		waiters: map[lease.SessionID]*waiter{}, queues: map[AccountID]*queue{},
-		holders: holders{byAccount: map[AccountID]map[lease.SessionID]holder{}},
+		slotHolders: registry{valid: holdsSlots}, spareHolders: registry{valid: sessionExists},
+		denied:  registry{valid: cachesDenial},
 		demoted: map[lease.SessionID]budget.Instant{}}
 }
 
@@ -88,12 +90,13 @@ func (w *Waitlist) Wake() { signal(w.changed) }
 
 // Freed reports that credits were returned to some accounts, or stop counting earlier.
 func (w *Waitlist) Freed(accounts []AccountID) {
-	if len(accounts) == 0 || w.waiting.Load() == 0 {
+	if len(accounts) == 0 || w.waiting.Load() == 0 && w.denied.empty() {
 		return
 	}
-	w.mu.Lock()
-	defer w.mu.Unlock()
+	tx := w.begin()
+	defer tx.end()
 	for _, account := range accounts {
+		tx.invalidateDenials(account)
 		if q := w.queues[account]; q != nil {
 			w.freedLocked(q)
 		}
@@ -122,9 +125,9 @@ func (w *Waitlist) Closed(id lease.SessionID) {
 	if w.waiting.Load() == 0 {
 		return
 	}
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.removeLocked(w.waiters[id])
+	tx := w.begin()
+	defer tx.end()
+	tx.abandon(w.waiters[id])
 }
 
 // Tx is a Waitlist and the replicated state, while both are locked.
@@ -168,8 +171,28 @@ func (tx *Tx) end() {
 // dismiss removes a waiter and tells it to ask again.
 func (tx *Tx) dismiss(r *waiter) {
 	if r.listener != nil {
-		notice := tx.noticeTo(r.listener)
-		notice.Again = append(notice.Again, r.session)
+		tx.again(r.listener, r.session)
+	}
+	tx.abandon(r)
+}
+
+// abandon removes a waiter that was not served. The retry times of other sessions have counted what
+// it reserved. It does nothing with nil.
+func (tx *Tx) abandon(r *waiter) {
+	if r != nil && r.reserves {
+		for _, e := range r.entries {
+			tx.invalidateDenials(e.ID)
+		}
+	}
+	tx.list.removeLocked(r)
+}
+
+// served removes a waiter whose denial a grant has replaced. It does nothing with nil.
+func (tx *Tx) served(r *waiter) {
+	if r != nil {
+		for i := range r.demands {
+			tx.list.denied.remove(r.demands[i].ID, r.session)
+		}
 	}
 	tx.list.removeLocked(r)
 }
@@ -185,6 +208,16 @@ func (tx *Tx) demote(id lease.SessionID) {
 
 // outbox collects the notices of a Tx.
 type outbox map[*Listener]*Notice
+
+func (tx *Tx) again(l *Listener, id lease.SessionID) {
+	notice := tx.noticeTo(l)
+	notice.Again = append(notice.Again, id)
+}
+
+func (tx *Tx) wanted(l *Listener, id lease.SessionID) {
+	notice := tx.noticeTo(l)
+	notice.Wanted = append(notice.Wanted, id)
+}
 
 func (tx *Tx) noticeTo(l *Listener) *Notice {
 	if tx.out == nil {

@@ -68,7 +68,7 @@ func TestFollowersNotifyOfReturns(t *testing.T) {
 		{Session: 5, Seq: 1, Denied: true, Need: 2}})
 	w.dispatch()
 	w.free(3)
-	w.dispatch(3) // 2 needs too much, and too little remains for 5
+	w.dispatch(4, 3) // 4 only drops its denial, 2 needs too much, and too little remains for 5
 	w.client.Answered([]Reply{{Session: 3, Seq: 2, Denied: true, Need: 2}})
 	w.dispatch(5)
 	w.client.Answered([]Reply{{Session: 5, Seq: 2, Served: true}})
@@ -103,7 +103,7 @@ func TestFormerHoldersAreForgotten(t *testing.T) {
 	for id := range lease.SessionID(4 * minSweep) {
 		w.holding = map[lease.SessionID]bool{id + 1: true}
 		w.client.Answered([]Reply{{Session: id + 1, Seq: 1, Served: true}})
-		if n := w.list.holders.count; n < 1 || n > minSweep+1 {
+		if n := w.list.slotHolders.count.Load(); n < 1 || n > minSweep+1 {
 			t.Fatalf("got %d holders, want 1..%d", n, minSweep+1)
 		}
 	}
