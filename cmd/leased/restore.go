@@ -154,7 +154,7 @@ func printWaits(out io.Writer, waits []wait) error {
 	fmt.Fprint(out, "Backups do not contain limit overrides or blocks: set them again. "+
 		"Reservations\n"+
 		"held by the old cluster are lost: settling one fails as unknown.\n\n"+
-		"Leases from the old cluster can be spent for one more period. Keep its nodes stopped.\n"+
+		"Leases from the old cluster can be spent until they expire. Keep its nodes stopped.\n"+
 		"Until those leases have expired and no longer count, these limits grant nothing:\n\n")
 	rows := [][]string{{"KIND", "PER", "LIMITS", "GRANT WITHIN"}}
 	for _, w := range waits {
