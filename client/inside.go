@@ -19,6 +19,11 @@ func init() {
 			l.mu.Unlock()
 		}
 	}
+	inside.Retry = func(c any) {
+		for l := range c.(*Client).each() {
+			l.notify(func(now lease.Reading) bool { return l.holder.NotifyMissed(now, 0) })
+		}
+	}
 	inside.Rest = func(c any, outage bool) (next time.Duration, atRest bool) {
 		for _, p := range c.(*Client).parents() {
 			if !p.rests(outage) {

@@ -71,11 +71,17 @@ func (c *Coordinator) Put(b budget.Budget) {
 // they request.
 func (c *Coordinator) Advance(d time.Duration) {
 	for d > 0 {
-		step := max(min(d, c.settle()), time.Millisecond)
-		step = min(step, d)
+		step, dispatch := min(d, c.settle()), c.machine.NextDispatch()
+		if dispatch > 0 {
+			step = min(step, dispatch)
+		}
+		step = min(max(step, time.Millisecond), d)
 		c.machine.Advance(step)
 		d -= step
 		for _, each := range c.all() {
+			if dispatch > 0 && dispatch <= step {
+				inside.Retry(each) // settle cannot see the notices that are in transit
+			}
 			inside.Wake(each)
 		}
 	}

@@ -12,6 +12,8 @@ import (
 var (
 	// Wake has every limiter look at its clock, which was moved.
 	Wake func(client any)
+	// Retry has every limiter that waits for a notice ask again at once.
+	Retry func(client any)
 	// Rest reports whether every limiter is at rest: nothing is under way or due or, in an outage, it
 	// knows that nobody answers. Next is how long nothing will be due.
 	Rest func(client any, outage bool) (next time.Duration, atRest bool)

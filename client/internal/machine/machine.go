@@ -76,6 +76,9 @@ func (m *Machine) Advance(d time.Duration) {
 	m.fsm.Waitlist().Wake() // the server's timer runs on the process's clock
 }
 
+// NextDispatch returns the time until the leader's queues need attention, or 0 if none does.
+func (m *Machine) NextDispatch() time.Duration { return m.fsm.Waitlist().Tell(0) }
+
 // Commands returns the number of commands that the machine has applied.
 func (m *Machine) Commands() int64 { return m.commands.Load() }
 
