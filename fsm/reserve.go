@@ -244,12 +244,16 @@ func (at *scope) costProblem(c *Reserve) string {
 }
 
 // leaseTTL returns the duration of the lease that a reservation asks of a limit. A bucket takes
-// refunds only while the lease lasts, so it is asked for the whole lifetime.
+// refunds only while the lease lasts, so it is asked for the whole lifetime. Other leases last for a
+// window at least, since the caller does not know the limit and may begin a little later.
 func (c *Reserve) leaseTTL(l budget.Limit) time.Duration {
-	if c.TTL > 0 && l.Refills() {
-		return max(c.TTL, c.Lifetime)
+	switch {
+	case c.TTL == 0:
+		return 0
+	case l.Refills():
+		return max(c.TTL, c.Lifetime, l.Span())
 	}
-	return c.TTL
+	return max(c.TTL, l.Span())
 }
 
 // asks returns what a cost needs of each limit, and by which weights. The weights are nil if they

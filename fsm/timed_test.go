@@ -50,7 +50,7 @@ func TestTimedInvariantsCanBreak(t *testing.T) {
 		"charged too briefly": {func(s *State) { timed(s).Move(held(s).Expires, 1, 1) }, "TimedBooks"},
 		"more is held":        {func(s *State) { held(s).Rest++ }, "TimedBooks"},
 		"granted too late":    {func(s *State) { held(s).Granted = never }, "TimedBooks"},
-		"the tally forgets":   {func(s *State) { s.limits[1].tally.timedOut.Expire(never) }, "TimedBooks"},
+		"a wrong tally":       {func(s *State) { s.limits[1].tally = tally{} }, "TimedBooks"},
 		"a wrong sum":         {func(s *State) { s.limits[1].accounts.restTimed++ }, "Audited"},
 	} {
 		s := timedState(t, budget.KindSliding)
