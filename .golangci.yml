@@ -230,6 +230,7 @@ linters:
             - "!${base-path}/client/clienttest/**"
             - "!${base-path}/client/internal/fake/**"
             - "!${base-path}/client/internal/machine/**"
+            - "!${base-path}/client/llm/**"
           deny:
             - pkg: github.com/leased-io/leased
               desc: client imports lease, sizing, budget, trace, the wire types and their conversion only
@@ -273,6 +274,17 @@ linters:
             - github.com/leased-io/leased/transport/leasedv1$
             - github.com/leased-io/leased/transport/wire$
             - github.com/leased-io/leased/internal/testseed$
+        llm:
+          list-mode: lax
+          files: ["${base-path}/client/llm/**", "!$test"]
+          deny:
+            - pkg: github.com/leased-io/leased
+              desc: client/llm imports client, internal/admission and budget only
+          allow:
+            - github.com/leased-io/leased/client$
+            - github.com/leased-io/leased/client/
+            - github.com/leased-io/leased/core/budget$
+            - github.com/leased-io/leased/internal/admission$
         # The tests of client/llm call the fake provider.
         llm-test:
           list-mode: lax
@@ -286,6 +298,19 @@ linters:
             - github.com/leased-io/leased/core/budget$
             - github.com/leased-io/leased/test/provider$
             - github.com/leased-io/leased/internal/testseed$
+        admission:
+          list-mode: lax
+          files: ["${base-path}/internal/admission/**"]
+          deny:
+            - pkg: github.com/leased-io/leased
+              desc: internal/admission imports client and core only; front ends import it
+          allow:
+            - github.com/leased-io/leased/client$
+            - github.com/leased-io/leased/client/admin$
+            - github.com/leased-io/leased/client/clienttest$
+            - github.com/leased-io/leased/core/access$
+            - github.com/leased-io/leased/core/budget$
+            - github.com/leased-io/leased/internal/admission
         certs:
           list-mode: lax
           files: ["${base-path}/internal/certs/**"]
@@ -378,8 +403,9 @@ linters:
           files: ["${base-path}/gateway/**", "!$test"]
           deny:
             - pkg: github.com/leased-io/leased
-              desc: gateway imports client, client/llm, its dialects and budget only
+              desc: gateway imports client, client/llm, internal/admission and budget only
           allow:
+            - github.com/leased-io/leased/internal/admission$
             - github.com/leased-io/leased/client$
             - github.com/leased-io/leased/client/llm
             - github.com/leased-io/leased/core/budget$
@@ -430,6 +456,7 @@ linters:
             - "!${base-path}/transport/**"
             - "!${base-path}/node/**"
             - "!${base-path}/client/**"
+            - "!${base-path}/internal/admission/**"
             - "!${base-path}/internal/certs/**"
             - "!${base-path}/internal/cputime/**"
             - "!${base-path}/internal/daemon/**"
@@ -450,6 +477,7 @@ linters:
             - "!${base-path}/test/abuse/**"
             - "!${base-path}/test/jepsen-lite/**"
             - "!${base-path}/test/compat/**"
+            - "!${base-path}/test/efficiency/**"
             - "!${base-path}/test/llm/**"
             - "!${base-path}/test/model/**"
             - "!${base-path}/test/verdicts/**"
