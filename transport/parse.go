@@ -23,10 +23,6 @@ func checkName(field, name string) error {
 	return nil
 }
 
-func parseLabels(key string, values map[string]string) (budget.Labels, error) {
-	return wire.DecodeLabels(key, values)
-}
-
 func parseOpenSession(req *leasedv1.OpenSessionRequest) (fsm.OpenSession, error) {
 	open := fsm.OpenSession{Budget: req.GetBudget(), Key: req.GetKey(),
 		Priority: budget.Priority(req.GetPriority()), Parent: req.GetParent()}
@@ -34,7 +30,7 @@ func parseOpenSession(req *leasedv1.OpenSessionRequest) (fsm.OpenSession, error)
 		return open, err
 	}
 	var err error
-	if open.Labels, err = parseLabels(open.Key, req.GetLabels()); err != nil {
+	if open.Labels, err = wire.DecodeLabels(open.Key, req.GetLabels()); err != nil {
 		return open, err
 	}
 	if open.Parent && (open.Key != "" || open.Labels != nil) {
