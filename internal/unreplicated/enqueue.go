@@ -22,7 +22,7 @@ const (
 // connected to this node by a stream, so it gets notices. Only the answer's Outcome, Denial,
 // Session and Revision are read.
 func (w *Waitlist) Record(req *lease.Request, a *lease.Answer, stream bool) time.Duration {
-	if a.Denial == nil && w.waiting.Load() == 0 {
+	if a.Denial == nil && !w.isQueued(req.Session) {
 		return 0
 	}
 	tx := w.begin()
@@ -61,6 +61,16 @@ func (w *Waitlist) Record(req *lease.Request, a *lease.Answer, stream bool) time
 		return 0
 	}
 	return tx.enqueue(id, req, a, accounts, stream)
+}
+
+// isQueued reports whether a session waits. It does not take the state's lock.
+func (w *Waitlist) isQueued(id lease.SessionID) bool {
+	if id == 0 || !w.Waiting() {
+		return false
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.waiters[id] != nil
 }
 
 // isImplicit reports whether a request comes from a client that does not say whether it waits.
