@@ -244,8 +244,8 @@ func (at *scope) costProblem(c *Reserve) string {
 }
 
 // leaseTTL returns the duration of the lease that a reservation asks of a limit. A bucket takes
-// refunds only while the lease lasts, so it is asked for the whole lifetime. Other leases last for a
-// window at least, since the caller does not know the limit and may begin a little later.
+// refunds only while the lease lasts, so it is asked for the whole lifetime. Other leases last for
+// a window at least, since the caller does not know the limit and may begin a little later.
 func (c *Reserve) leaseTTL(l budget.Limit) time.Duration {
 	switch {
 	case c.TTL == 0:
