@@ -573,7 +573,7 @@ func (w *world) observe(e trace.Event) {
 	if e.Kind == trace.KindDrop {
 		w.drops++
 	}
-	if e.Kind == trace.KindSend || e.Kind == trace.KindDrop {
+	if e.Kind == trace.KindSend || e.Kind == trace.KindDenied || e.Kind == trace.KindDrop {
 		return
 	}
 	l, ok := w.leases[ID(e.Lease)]
