@@ -44,7 +44,8 @@ const (
 	Outcome_OUTCOME_UNKNOWN_BUDGET Outcome = 5
 	// The session has expired, was closed, or no longer matches its budget. Open a new session.
 	Outcome_OUTCOME_UNKNOWN_SESSION Outcome = 6
-	// `seq` is lower than that of the session's latest request. The request had no effect.
+	// `seq` is lower than that of the session's latest request, or `open.serial` is below the floor
+	// or belongs to a closed child session. The request had no effect.
 	Outcome_OUTCOME_STALE Outcome = 7
 )
 
@@ -744,7 +745,10 @@ type OpenSessionRequest struct {
 	// The labels of the budget's key template. Mutually exclusive with `key`.
 	Labels map[string]string `protobuf:"bytes,3,rep,name=labels,proto3" json:"labels,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	// "high", "low", or empty for normal priority. It applies only to budgets with sharing.
-	Priority      string `protobuf:"bytes,11,opt,name=priority,proto3" json:"priority,omitempty"`
+	Priority string `protobuf:"bytes,11,opt,name=priority,proto3" json:"priority,omitempty"`
+	// Opens a parent session for all keys of a keyed budget. `key` and `labels` must be empty. A
+	// parent session holds no credits: see Open. Requires cluster version 7.
+	Parent        bool `protobuf:"varint,12,opt,name=parent,proto3" json:"parent,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -807,6 +811,13 @@ func (x *OpenSessionRequest) GetPriority() string {
 	return ""
 }
 
+func (x *OpenSessionRequest) GetParent() bool {
+	if x != nil {
+		return x.Parent
+	}
+	return false
+}
+
 // OpenSessionResponse describes a new session and the budget that it uses.
 type OpenSessionResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -825,7 +836,11 @@ type OpenSessionResponse struct {
 	Rules *Rules `protobuf:"bytes,20,opt,name=rules,proto3" json:"rules,omitempty"`
 	// The unique ID of each limit. A limit that is removed and created again gets a new ID. Empty
 	// before cluster version 3.
-	Lives         []uint64 `protobuf:"varint,21,rep,packed,name=lives,proto3" json:"lives,omitempty"`
+	Lives []uint64 `protobuf:"varint,21,rep,packed,name=lives,proto3" json:"lives,omitempty"`
+	// The session is a parent session. A node that does not support them leaves this false.
+	Parent bool `protobuf:"varint,22,opt,name=parent,proto3" json:"parent,omitempty"`
+	// The budget's key template, for a parent session. Empty if the key is the label "key".
+	Template      string `protobuf:"bytes,23,opt,name=template,proto3" json:"template,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -909,6 +924,20 @@ func (x *OpenSessionResponse) GetLives() []uint64 {
 	return nil
 }
 
+func (x *OpenSessionResponse) GetParent() bool {
+	if x != nil {
+		return x.Parent
+	}
+	return false
+}
+
+func (x *OpenSessionResponse) GetTemplate() string {
+	if x != nil {
+		return x.Template
+	}
+	return ""
+}
+
 // Ask requests credits of one limit, with 0 <= `need` <= `want` and 1 <= `want`. The request is
 // denied unless every ask in it gets at least its `need`. An ask whose `need` is 0 gets whatever
 // remains, which can be nothing.
@@ -928,7 +957,16 @@ type Ask struct {
 	// The lease to renew. It must be 0 unless `keep` is set.
 	Lease uint64 `protobuf:"varint,4,opt,name=lease,proto3" json:"lease,omitempty"`
 	// The number of slots to keep, 0 to 1,000,000.
-	Keep          int64 `protobuf:"varint,5,opt,name=keep,proto3" json:"keep,omitempty"`
+	Keep int64 `protobuf:"varint,5,opt,name=keep,proto3" json:"keep,omitempty"`
+	// The requested duration of the lease. From cluster version 7 on, a sliding window or a token
+	// bucket grants a timed lease of at least this duration, up to its period or fill time.
+	TtlNanos int64 `protobuf:"varint,6,opt,name=ttl_nanos,json=ttlNanos,proto3" json:"ttl_nanos,omitempty"`
+	// The part of `want` that callers need for a decision now. It is granted as far as credits are
+	// left, whereas the rest is limited to the session's share of them.
+	Due int64 `protobuf:"varint,7,opt,name=due,proto3" json:"due,omitempty"`
+	// The limiter keeps these credits although it expects no caller. The leader recalls them when the
+	// account runs low.
+	Spare         bool `protobuf:"varint,8,opt,name=spare,proto3" json:"spare,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -996,6 +1034,27 @@ func (x *Ask) GetKeep() int64 {
 		return x.Keep
 	}
 	return 0
+}
+
+func (x *Ask) GetTtlNanos() int64 {
+	if x != nil {
+		return x.TtlNanos
+	}
+	return 0
+}
+
+func (x *Ask) GetDue() int64 {
+	if x != nil {
+		return x.Due
+	}
+	return 0
+}
+
+func (x *Ask) GetSpare() bool {
+	if x != nil {
+		return x.Spare
+	}
+	return false
 }
 
 // Return gives back unused credits of one lease.
@@ -1089,7 +1148,14 @@ type AcquireRequest struct {
 	// that it does not return were spent before this request.
 	Ended []uint64 `protobuf:"varint,6,rep,packed,name=ended,proto3" json:"ended,omitempty"`
 	// At most 64 reports of when credits of sliding windows were spent.
-	Spent         []*Spent `protobuf:"bytes,7,rep,name=spent,proto3" json:"spent,omitempty"`
+	Spent []*Spent `protobuf:"bytes,7,rep,name=spent,proto3" json:"spent,omitempty"`
+	// Identifies a key that has no session. `session` must be 0 then. Requires cluster version 7.
+	Open *Open `protobuf:"bytes,8,opt,name=open,proto3" json:"open,omitempty"`
+	// How long the limiter waits for credits if the request is denied. If it is positive, the leader
+	// queues the session and notifies it at its turn.
+	WaitNanos int64 `protobuf:"varint,9,opt,name=wait_nanos,json=waitNanos,proto3" json:"wait_nanos,omitempty"`
+	// How long the limiter has waited already, which determines its position in the queue.
+	WaitedNanos   int64 `protobuf:"varint,10,opt,name=waited_nanos,json=waitedNanos,proto3" json:"waited_nanos,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1173,6 +1239,120 @@ func (x *AcquireRequest) GetSpent() []*Spent {
 	return nil
 }
 
+func (x *AcquireRequest) GetOpen() *Open {
+	if x != nil {
+		return x.Open
+	}
+	return nil
+}
+
+func (x *AcquireRequest) GetWaitNanos() int64 {
+	if x != nil {
+		return x.WaitNanos
+	}
+	return 0
+}
+
+func (x *AcquireRequest) GetWaitedNanos() int64 {
+	if x != nil {
+		return x.WaitedNanos
+	}
+	return 0
+}
+
+// Open requests credits for a key in one round trip, under the process's parent session. The key
+// gets a child session if it is granted credits or waits for them. A request with neither `key` nor
+// `labels` has no asks: it only closes children, raises the floor and keeps the parent alive.
+type Open struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The parent session ID.
+	Parent uint64 `protobuf:"varint,1,opt,name=parent,proto3" json:"parent,omitempty"`
+	// The number of this request under the parent, from 1. A retry has the same number.
+	Serial uint64 `protobuf:"varint,2,opt,name=serial,proto3" json:"serial,omitempty"`
+	// The process will not send any request with a lower number again.
+	Floor uint64 `protobuf:"varint,3,opt,name=floor,proto3" json:"floor,omitempty"`
+	// The account's key, as in OpenSessionRequest.
+	Key string `protobuf:"bytes,4,opt,name=key,proto3" json:"key,omitempty"`
+	// The account's labels, as in OpenSessionRequest.
+	Labels map[string]string `protobuf:"bytes,5,rep,name=labels,proto3" json:"labels,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// At most 64 child sessions of the parent to close, because they hold nothing any more.
+	Close         []uint64 `protobuf:"varint,6,rep,packed,name=close,proto3" json:"close,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Open) Reset() {
+	*x = Open{}
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[12]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Open) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Open) ProtoMessage() {}
+
+func (x *Open) ProtoReflect() protoreflect.Message {
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[12]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Open.ProtoReflect.Descriptor instead.
+func (*Open) Descriptor() ([]byte, []int) {
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{12}
+}
+
+func (x *Open) GetParent() uint64 {
+	if x != nil {
+		return x.Parent
+	}
+	return 0
+}
+
+func (x *Open) GetSerial() uint64 {
+	if x != nil {
+		return x.Serial
+	}
+	return 0
+}
+
+func (x *Open) GetFloor() uint64 {
+	if x != nil {
+		return x.Floor
+	}
+	return 0
+}
+
+func (x *Open) GetKey() string {
+	if x != nil {
+		return x.Key
+	}
+	return ""
+}
+
+func (x *Open) GetLabels() map[string]string {
+	if x != nil {
+		return x.Labels
+	}
+	return nil
+}
+
+func (x *Open) GetClose() []uint64 {
+	if x != nil {
+		return x.Close
+	}
+	return nil
+}
+
 // Spent reports that credits of a lease were spent before a certain point in its window, as if the
 // lease had expired there. Without a report, credits count as spent at the end of the window.
 type Spent struct {
@@ -1181,17 +1361,20 @@ type Spent struct {
 	Lease uint64 `protobuf:"varint,1,opt,name=lease,proto3" json:"lease,omitempty"`
 	// The window, from the Grant.
 	Window int64 `protobuf:"varint,2,opt,name=window,proto3" json:"window,omitempty"`
-	// The credits were spent before the end of this part, 0 to 14, of the window's 16 equal parts.
+	// The credits were spent before the end of this part, 0 to 6, of the window's 8 equal parts.
 	Tick int32 `protobuf:"varint,3,opt,name=tick,proto3" json:"tick,omitempty"`
 	// The number of credits.
-	Amount        int64 `protobuf:"varint,4,opt,name=amount,proto3" json:"amount,omitempty"`
+	Amount int64 `protobuf:"varint,4,opt,name=amount,proto3" json:"amount,omitempty"`
+	// For a timed lease, in place of `tick`: the credits were spent at least this long before the
+	// lease expires.
+	EarlyNanos    int64 `protobuf:"varint,5,opt,name=early_nanos,json=earlyNanos,proto3" json:"early_nanos,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Spent) Reset() {
 	*x = Spent{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[12]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1203,7 +1386,7 @@ func (x *Spent) String() string {
 func (*Spent) ProtoMessage() {}
 
 func (x *Spent) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[12]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1216,7 +1399,7 @@ func (x *Spent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Spent.ProtoReflect.Descriptor instead.
 func (*Spent) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{12}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Spent) GetLease() uint64 {
@@ -1247,6 +1430,13 @@ func (x *Spent) GetAmount() int64 {
 	return 0
 }
 
+func (x *Spent) GetEarlyNanos() int64 {
+	if x != nil {
+		return x.EarlyNanos
+	}
+	return 0
+}
+
 // Grant is one lease.
 type Grant struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1258,17 +1448,20 @@ type Grant struct {
 	Window int64 `protobuf:"varint,3,opt,name=window,proto3" json:"window,omitempty"`
 	// The number of credits.
 	Amount int64 `protobuf:"varint,4,opt,name=amount,proto3" json:"amount,omitempty"`
-	// The cluster time from the grant until the lease expires. Except for slots, a lease expires at
-	// the end of its window. The limiter must shorten this duration to allow for clock drift (rule
-	// R6), and count it from just before it sent the attempt that got this response (rule R7).
-	TtlNanos      int64 `protobuf:"varint,5,opt,name=ttl_nanos,json=ttlNanos,proto3" json:"ttl_nanos,omitempty"`
+	// The cluster time from the grant until the lease expires. Except for slots and timed leases, a
+	// lease expires at the end of its window. The limiter must shorten this duration to allow for
+	// clock drift (rule R6), and count it from just before it sent the attempt that got this response
+	// (rule R7).
+	TtlNanos int64 `protobuf:"varint,5,opt,name=ttl_nanos,json=ttlNanos,proto3" json:"ttl_nanos,omitempty"`
+	// The lease has its own expiry, which can be before or after the end of its window.
+	Timed         bool `protobuf:"varint,6,opt,name=timed,proto3" json:"timed,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Grant) Reset() {
 	*x = Grant{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[13]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1280,7 +1473,7 @@ func (x *Grant) String() string {
 func (*Grant) ProtoMessage() {}
 
 func (x *Grant) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[13]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1293,7 +1486,7 @@ func (x *Grant) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Grant.ProtoReflect.Descriptor instead.
 func (*Grant) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{13}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Grant) GetLease() uint64 {
@@ -1331,6 +1524,13 @@ func (x *Grant) GetTtlNanos() int64 {
 	return 0
 }
 
+func (x *Grant) GetTimed() bool {
+	if x != nil {
+		return x.Timed
+	}
+	return false
+}
+
 // Denial says which limit has too few credits, and when to retry.
 type Denial struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1351,7 +1551,7 @@ type Denial struct {
 
 func (x *Denial) Reset() {
 	*x = Denial{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[14]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1363,7 +1563,7 @@ func (x *Denial) String() string {
 func (*Denial) ProtoMessage() {}
 
 func (x *Denial) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[14]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1376,7 +1576,7 @@ func (x *Denial) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Denial.ProtoReflect.Descriptor instead.
 func (*Denial) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{14}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Denial) GetLimit() uint32 {
@@ -1414,6 +1614,70 @@ func (x *Denial) GetRefilledNanos() int64 {
 	return 0
 }
 
+// Balance describes an account just after a request was decided. It is an estimate.
+type Balance struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The credits that the account can still grant.
+	Left int64 `protobuf:"varint,1,opt,name=left,proto3" json:"left,omitempty"`
+	// The time until the whole limit is available again if nothing more is granted. 0 means unknown.
+	ResetNanos int64 `protobuf:"varint,2,opt,name=reset_nanos,json=resetNanos,proto3" json:"reset_nanos,omitempty"`
+	// The number of sessions that share the account.
+	Holders       uint32 `protobuf:"varint,3,opt,name=holders,proto3" json:"holders,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Balance) Reset() {
+	*x = Balance{}
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[16]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Balance) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Balance) ProtoMessage() {}
+
+func (x *Balance) ProtoReflect() protoreflect.Message {
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[16]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Balance.ProtoReflect.Descriptor instead.
+func (*Balance) Descriptor() ([]byte, []int) {
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{16}
+}
+
+func (x *Balance) GetLeft() int64 {
+	if x != nil {
+		return x.Left
+	}
+	return 0
+}
+
+func (x *Balance) GetResetNanos() int64 {
+	if x != nil {
+		return x.ResetNanos
+	}
+	return 0
+}
+
+func (x *Balance) GetHolders() uint32 {
+	if x != nil {
+		return x.Holders
+	}
+	return 0
+}
+
 // AcquireResponse is the cluster's decision on an AcquireRequest.
 type AcquireResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1425,7 +1689,7 @@ type AcquireResponse struct {
 	Denial *Denial `protobuf:"bytes,3,opt,name=denial,proto3" json:"denial,omitempty"`
 	// The current revision of the budget.
 	Revision uint64 `protobuf:"varint,4,opt,name=revision,proto3" json:"revision,omitempty"`
-	// The new limits, with OUTCOME_CHANGED.
+	// The new limits, with OUTCOME_CHANGED. Also set in response to `open` if the key has an override.
 	Limits []*Limit `protobuf:"bytes,5,rep,name=limits,proto3" json:"limits,omitempty"`
 	// The index of the limit that is too small, with OUTCOME_TOO_LARGE.
 	Limit uint32 `protobuf:"varint,6,opt,name=limit,proto3" json:"limit,omitempty"`
@@ -1437,16 +1701,20 @@ type AcquireResponse struct {
 	Rules *Rules `protobuf:"bytes,20,opt,name=rules,proto3" json:"rules,omitempty"`
 	// The new limit IDs, with OUTCOME_CHANGED. See OpenSessionResponse.
 	Lives []uint64 `protobuf:"varint,21,rep,packed,name=lives,proto3" json:"lives,omitempty"`
-	// If a token bucket denied the request, the time until it is this session's turn among the denied
-	// sessions. This is a hint; 0 means that there is none.
-	TurnNanos     int64 `protobuf:"varint,22,opt,name=turn_nanos,json=turnNanos,proto3" json:"turn_nanos,omitempty"`
+	// How long a denied session that waits should pause before it asks again, unless it is notified
+	// earlier. This is a hint; 0 means that there is none.
+	TurnNanos int64 `protobuf:"varint,22,opt,name=turn_nanos,json=turnNanos,proto3" json:"turn_nanos,omitempty"`
+	// The account of each limit, with OUTCOME_GRANTED and OUTCOME_DENIED.
+	Balances []*Balance `protobuf:"bytes,23,rep,name=balances,proto3" json:"balances,omitempty"`
+	// The child session that a request with `open` has opened, or 0 if it needed none.
+	Session       uint64 `protobuf:"varint,24,opt,name=session,proto3" json:"session,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *AcquireResponse) Reset() {
 	*x = AcquireResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[15]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1458,7 +1726,7 @@ func (x *AcquireResponse) String() string {
 func (*AcquireResponse) ProtoMessage() {}
 
 func (x *AcquireResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[15]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1471,7 +1739,7 @@ func (x *AcquireResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcquireResponse.ProtoReflect.Descriptor instead.
 func (*AcquireResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{15}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *AcquireResponse) GetOutcome() Outcome {
@@ -1551,6 +1819,20 @@ func (x *AcquireResponse) GetTurnNanos() int64 {
 	return 0
 }
 
+func (x *AcquireResponse) GetBalances() []*Balance {
+	if x != nil {
+		return x.Balances
+	}
+	return nil
+}
+
+func (x *AcquireResponse) GetSession() uint64 {
+	if x != nil {
+		return x.Session
+	}
+	return 0
+}
+
 // ReturnRequest returns unused credits of a session.
 type ReturnRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1566,7 +1848,7 @@ type ReturnRequest struct {
 
 func (x *ReturnRequest) Reset() {
 	*x = ReturnRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[16]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1578,7 +1860,7 @@ func (x *ReturnRequest) String() string {
 func (*ReturnRequest) ProtoMessage() {}
 
 func (x *ReturnRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[16]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1591,7 +1873,7 @@ func (x *ReturnRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReturnRequest.ProtoReflect.Descriptor instead.
 func (*ReturnRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{16}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *ReturnRequest) GetSession() uint64 {
@@ -1628,7 +1910,7 @@ type ReturnResponse struct {
 
 func (x *ReturnResponse) Reset() {
 	*x = ReturnResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[17]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1640,7 +1922,7 @@ func (x *ReturnResponse) String() string {
 func (*ReturnResponse) ProtoMessage() {}
 
 func (x *ReturnResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[17]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1653,7 +1935,7 @@ func (x *ReturnResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReturnResponse.ProtoReflect.Descriptor instead.
 func (*ReturnResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{17}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *ReturnResponse) GetTaken() []int64 {
@@ -1685,7 +1967,7 @@ type Failure struct {
 
 func (x *Failure) Reset() {
 	*x = Failure{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[18]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1697,7 +1979,7 @@ func (x *Failure) String() string {
 func (*Failure) ProtoMessage() {}
 
 func (x *Failure) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[18]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1710,7 +1992,7 @@ func (x *Failure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Failure.ProtoReflect.Descriptor instead.
 func (*Failure) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{18}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Failure) GetCode() uint32 {
@@ -1745,7 +2027,7 @@ type AcquireBatchRequest struct {
 
 func (x *AcquireBatchRequest) Reset() {
 	*x = AcquireBatchRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[19]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1757,7 +2039,7 @@ func (x *AcquireBatchRequest) String() string {
 func (*AcquireBatchRequest) ProtoMessage() {}
 
 func (x *AcquireBatchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[19]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1770,7 +2052,7 @@ func (x *AcquireBatchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcquireBatchRequest.ProtoReflect.Descriptor instead.
 func (*AcquireBatchRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{19}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *AcquireBatchRequest) GetRequests() []*AcquireRequest {
@@ -1794,7 +2076,7 @@ type AcquireResult struct {
 
 func (x *AcquireResult) Reset() {
 	*x = AcquireResult{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[20]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1806,7 +2088,7 @@ func (x *AcquireResult) String() string {
 func (*AcquireResult) ProtoMessage() {}
 
 func (x *AcquireResult) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[20]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1819,7 +2101,7 @@ func (x *AcquireResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcquireResult.ProtoReflect.Descriptor instead.
 func (*AcquireResult) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{20}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *AcquireResult) GetDecision() isAcquireResult_Decision {
@@ -1876,7 +2158,7 @@ type AcquireBatchResponse struct {
 
 func (x *AcquireBatchResponse) Reset() {
 	*x = AcquireBatchResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[21]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1888,7 +2170,7 @@ func (x *AcquireBatchResponse) String() string {
 func (*AcquireBatchResponse) ProtoMessage() {}
 
 func (x *AcquireBatchResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[21]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1901,7 +2183,7 @@ func (x *AcquireBatchResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcquireBatchResponse.ProtoReflect.Descriptor instead.
 func (*AcquireBatchResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{21}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *AcquireBatchResponse) GetResults() []*AcquireResult {
@@ -1922,7 +2204,7 @@ type OpenSessionsRequest struct {
 
 func (x *OpenSessionsRequest) Reset() {
 	*x = OpenSessionsRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[22]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1934,7 +2216,7 @@ func (x *OpenSessionsRequest) String() string {
 func (*OpenSessionsRequest) ProtoMessage() {}
 
 func (x *OpenSessionsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[22]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1947,7 +2229,7 @@ func (x *OpenSessionsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenSessionsRequest.ProtoReflect.Descriptor instead.
 func (*OpenSessionsRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{22}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *OpenSessionsRequest) GetRequests() []*OpenSessionRequest {
@@ -1971,7 +2253,7 @@ type OpenSessionResult struct {
 
 func (x *OpenSessionResult) Reset() {
 	*x = OpenSessionResult{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[23]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1983,7 +2265,7 @@ func (x *OpenSessionResult) String() string {
 func (*OpenSessionResult) ProtoMessage() {}
 
 func (x *OpenSessionResult) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[23]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1996,7 +2278,7 @@ func (x *OpenSessionResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenSessionResult.ProtoReflect.Descriptor instead.
 func (*OpenSessionResult) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{23}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *OpenSessionResult) GetDecision() isOpenSessionResult_Decision {
@@ -2053,7 +2335,7 @@ type OpenSessionsResponse struct {
 
 func (x *OpenSessionsResponse) Reset() {
 	*x = OpenSessionsResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[24]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2065,7 +2347,7 @@ func (x *OpenSessionsResponse) String() string {
 func (*OpenSessionsResponse) ProtoMessage() {}
 
 func (x *OpenSessionsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[24]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2078,7 +2360,7 @@ func (x *OpenSessionsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenSessionsResponse.ProtoReflect.Descriptor instead.
 func (*OpenSessionsResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{24}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *OpenSessionsResponse) GetResults() []*OpenSessionResult {
@@ -2099,7 +2381,7 @@ type ReturnBatchRequest struct {
 
 func (x *ReturnBatchRequest) Reset() {
 	*x = ReturnBatchRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[25]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2111,7 +2393,7 @@ func (x *ReturnBatchRequest) String() string {
 func (*ReturnBatchRequest) ProtoMessage() {}
 
 func (x *ReturnBatchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[25]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2124,7 +2406,7 @@ func (x *ReturnBatchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReturnBatchRequest.ProtoReflect.Descriptor instead.
 func (*ReturnBatchRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{25}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *ReturnBatchRequest) GetRequests() []*ReturnRequest {
@@ -2148,7 +2430,7 @@ type ReturnResult struct {
 
 func (x *ReturnResult) Reset() {
 	*x = ReturnResult{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[26]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2160,7 +2442,7 @@ func (x *ReturnResult) String() string {
 func (*ReturnResult) ProtoMessage() {}
 
 func (x *ReturnResult) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[26]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2173,7 +2455,7 @@ func (x *ReturnResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReturnResult.ProtoReflect.Descriptor instead.
 func (*ReturnResult) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{26}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *ReturnResult) GetDecision() isReturnResult_Decision {
@@ -2230,7 +2512,7 @@ type ReturnBatchResponse struct {
 
 func (x *ReturnBatchResponse) Reset() {
 	*x = ReturnBatchResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[27]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2242,7 +2524,7 @@ func (x *ReturnBatchResponse) String() string {
 func (*ReturnBatchResponse) ProtoMessage() {}
 
 func (x *ReturnBatchResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[27]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2255,7 +2537,7 @@ func (x *ReturnBatchResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReturnBatchResponse.ProtoReflect.Descriptor instead.
 func (*ReturnBatchResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{27}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *ReturnBatchResponse) GetResults() []*ReturnResult {
@@ -2284,7 +2566,7 @@ type ExchangeRequest struct {
 
 func (x *ExchangeRequest) Reset() {
 	*x = ExchangeRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[28]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2296,7 +2578,7 @@ func (x *ExchangeRequest) String() string {
 func (*ExchangeRequest) ProtoMessage() {}
 
 func (x *ExchangeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[28]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2309,7 +2591,7 @@ func (x *ExchangeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExchangeRequest.ProtoReflect.Descriptor instead.
 func (*ExchangeRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{28}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *ExchangeRequest) GetId() uint64 {
@@ -2406,7 +2688,7 @@ type ExchangeResponse struct {
 
 func (x *ExchangeResponse) Reset() {
 	*x = ExchangeResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[29]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2418,7 +2700,7 @@ func (x *ExchangeResponse) String() string {
 func (*ExchangeResponse) ProtoMessage() {}
 
 func (x *ExchangeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[29]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2431,7 +2713,7 @@ func (x *ExchangeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExchangeResponse.ProtoReflect.Descriptor instead.
 func (*ExchangeResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{29}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *ExchangeResponse) GetId() uint64 {
@@ -2545,7 +2827,7 @@ type Notice struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Sessions that were denied and should retry, because the limit has credits again.
 	Again []uint64 `protobuf:"varint,1,rep,packed,name=again,proto3" json:"again,omitempty"`
-	// Sessions that should release their idle slots, because other sessions are waiting for them.
+	// Sessions that should return their idle slots and spare credits, because others need them.
 	Wanted        []uint64 `protobuf:"varint,2,rep,packed,name=wanted,proto3" json:"wanted,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2553,7 +2835,7 @@ type Notice struct {
 
 func (x *Notice) Reset() {
 	*x = Notice{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[30]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2565,7 +2847,7 @@ func (x *Notice) String() string {
 func (*Notice) ProtoMessage() {}
 
 func (x *Notice) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[30]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2578,7 +2860,7 @@ func (x *Notice) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Notice.ProtoReflect.Descriptor instead.
 func (*Notice) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{30}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *Notice) GetAgain() []uint64 {
@@ -2617,14 +2899,17 @@ type ReserveRequest struct {
 	Seq uint64 `protobuf:"varint,8,opt,name=seq,proto3" json:"seq,omitempty"`
 	// The ID of a reservation to cancel first, or empty. Its credits become available to this
 	// reservation atomically, so no other client can take them. Requires cluster version 6.
-	Instead       []byte `protobuf:"bytes,9,opt,name=instead,proto3" json:"instead,omitempty"`
+	Instead []byte `protobuf:"bytes,9,opt,name=instead,proto3" json:"instead,omitempty"`
+	// The minimum time in which to start the operation, on a sliding window or a token bucket. It
+	// should exceed the round trip. Ignored before cluster version 7.
+	TtlNanos      int64 `protobuf:"varint,10,opt,name=ttl_nanos,json=ttlNanos,proto3" json:"ttl_nanos,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ReserveRequest) Reset() {
 	*x = ReserveRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[31]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2636,7 +2921,7 @@ func (x *ReserveRequest) String() string {
 func (*ReserveRequest) ProtoMessage() {}
 
 func (x *ReserveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[31]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2649,7 +2934,7 @@ func (x *ReserveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReserveRequest.ProtoReflect.Descriptor instead.
 func (*ReserveRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{31}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *ReserveRequest) GetId() []byte {
@@ -2715,6 +3000,13 @@ func (x *ReserveRequest) GetInstead() []byte {
 	return nil
 }
 
+func (x *ReserveRequest) GetTtlNanos() int64 {
+	if x != nil {
+		return x.TtlNanos
+	}
+	return 0
+}
+
 // Reservation describes credits that the cluster holds for a client.
 type Reservation struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -2742,7 +3034,7 @@ type Reservation struct {
 
 func (x *Reservation) Reset() {
 	*x = Reservation{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[32]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2754,7 +3046,7 @@ func (x *Reservation) String() string {
 func (*Reservation) ProtoMessage() {}
 
 func (x *Reservation) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[32]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2767,7 +3059,7 @@ func (x *Reservation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Reservation.ProtoReflect.Descriptor instead.
 func (*Reservation) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{32}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *Reservation) GetState() ReservationState {
@@ -2841,7 +3133,7 @@ type ReserveResponse struct {
 
 func (x *ReserveResponse) Reset() {
 	*x = ReserveResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[33]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2853,7 +3145,7 @@ func (x *ReserveResponse) String() string {
 func (*ReserveResponse) ProtoMessage() {}
 
 func (x *ReserveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[33]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2866,7 +3158,7 @@ func (x *ReserveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReserveResponse.ProtoReflect.Descriptor instead.
 func (*ReserveResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{33}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *ReserveResponse) GetReservation() *Reservation {
@@ -2911,7 +3203,7 @@ type Refusal struct {
 
 func (x *Refusal) Reset() {
 	*x = Refusal{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[34]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2923,7 +3215,7 @@ func (x *Refusal) String() string {
 func (*Refusal) ProtoMessage() {}
 
 func (x *Refusal) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[34]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2936,7 +3228,7 @@ func (x *Refusal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Refusal.ProtoReflect.Descriptor instead.
 func (*Refusal) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{34}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *Refusal) GetBudget() string {
@@ -2996,7 +3288,7 @@ type SettleRequest struct {
 
 func (x *SettleRequest) Reset() {
 	*x = SettleRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[35]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3008,7 +3300,7 @@ func (x *SettleRequest) String() string {
 func (*SettleRequest) ProtoMessage() {}
 
 func (x *SettleRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[35]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3021,7 +3313,7 @@ func (x *SettleRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SettleRequest.ProtoReflect.Descriptor instead.
 func (*SettleRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{35}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *SettleRequest) GetId() []byte {
@@ -3056,7 +3348,7 @@ type SettleResponse struct {
 
 func (x *SettleResponse) Reset() {
 	*x = SettleResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[36]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3068,7 +3360,7 @@ func (x *SettleResponse) String() string {
 func (*SettleResponse) ProtoMessage() {}
 
 func (x *SettleResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[36]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3081,7 +3373,7 @@ func (x *SettleResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SettleResponse.ProtoReflect.Descriptor instead.
 func (*SettleResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{36}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *SettleResponse) GetReservation() *Reservation {
@@ -3102,7 +3394,7 @@ type GetReservationRequest struct {
 
 func (x *GetReservationRequest) Reset() {
 	*x = GetReservationRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[37]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3114,7 +3406,7 @@ func (x *GetReservationRequest) String() string {
 func (*GetReservationRequest) ProtoMessage() {}
 
 func (x *GetReservationRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[37]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3127,7 +3419,7 @@ func (x *GetReservationRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetReservationRequest.ProtoReflect.Descriptor instead.
 func (*GetReservationRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{37}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *GetReservationRequest) GetId() []byte {
@@ -3148,7 +3440,7 @@ type GetReservationResponse struct {
 
 func (x *GetReservationResponse) Reset() {
 	*x = GetReservationResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[38]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3160,7 +3452,7 @@ func (x *GetReservationResponse) String() string {
 func (*GetReservationResponse) ProtoMessage() {}
 
 func (x *GetReservationResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[38]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3173,7 +3465,7 @@ func (x *GetReservationResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetReservationResponse.ProtoReflect.Descriptor instead.
 func (*GetReservationResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{38}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *GetReservationResponse) GetReservation() *Reservation {
@@ -3200,7 +3492,7 @@ type PutBudgetRequest struct {
 
 func (x *PutBudgetRequest) Reset() {
 	*x = PutBudgetRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[39]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3212,7 +3504,7 @@ func (x *PutBudgetRequest) String() string {
 func (*PutBudgetRequest) ProtoMessage() {}
 
 func (x *PutBudgetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[39]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3225,7 +3517,7 @@ func (x *PutBudgetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutBudgetRequest.ProtoReflect.Descriptor instead.
 func (*PutBudgetRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{39}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *PutBudgetRequest) GetBudget() *Budget {
@@ -3260,7 +3552,7 @@ type PutBudgetResponse struct {
 
 func (x *PutBudgetResponse) Reset() {
 	*x = PutBudgetResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[40]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3272,7 +3564,7 @@ func (x *PutBudgetResponse) String() string {
 func (*PutBudgetResponse) ProtoMessage() {}
 
 func (x *PutBudgetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[40]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3285,7 +3577,7 @@ func (x *PutBudgetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutBudgetResponse.ProtoReflect.Descriptor instead.
 func (*PutBudgetResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{40}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *PutBudgetResponse) GetRevision() uint64 {
@@ -3329,7 +3621,7 @@ type DeleteBudgetRequest struct {
 
 func (x *DeleteBudgetRequest) Reset() {
 	*x = DeleteBudgetRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[41]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3341,7 +3633,7 @@ func (x *DeleteBudgetRequest) String() string {
 func (*DeleteBudgetRequest) ProtoMessage() {}
 
 func (x *DeleteBudgetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[41]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3354,7 +3646,7 @@ func (x *DeleteBudgetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteBudgetRequest.ProtoReflect.Descriptor instead.
 func (*DeleteBudgetRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{41}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *DeleteBudgetRequest) GetName() string {
@@ -3382,7 +3674,7 @@ type DeleteBudgetResponse struct {
 
 func (x *DeleteBudgetResponse) Reset() {
 	*x = DeleteBudgetResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[42]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3394,7 +3686,7 @@ func (x *DeleteBudgetResponse) String() string {
 func (*DeleteBudgetResponse) ProtoMessage() {}
 
 func (x *DeleteBudgetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[42]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3407,7 +3699,7 @@ func (x *DeleteBudgetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteBudgetResponse.ProtoReflect.Descriptor instead.
 func (*DeleteBudgetResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{42}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *DeleteBudgetResponse) GetCompliesNanos() int64 {
@@ -3447,7 +3739,7 @@ type SetLimitRequest struct {
 
 func (x *SetLimitRequest) Reset() {
 	*x = SetLimitRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[43]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3459,7 +3751,7 @@ func (x *SetLimitRequest) String() string {
 func (*SetLimitRequest) ProtoMessage() {}
 
 func (x *SetLimitRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[43]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3472,7 +3764,7 @@ func (x *SetLimitRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetLimitRequest.ProtoReflect.Descriptor instead.
 func (*SetLimitRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{43}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *SetLimitRequest) GetBudget() string {
@@ -3560,7 +3852,7 @@ type SetLimitResponse struct {
 
 func (x *SetLimitResponse) Reset() {
 	*x = SetLimitResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[44]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3572,7 +3864,7 @@ func (x *SetLimitResponse) String() string {
 func (*SetLimitResponse) ProtoMessage() {}
 
 func (x *SetLimitResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[44]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3585,7 +3877,7 @@ func (x *SetLimitResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetLimitResponse.ProtoReflect.Descriptor instead.
 func (*SetLimitResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{44}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *SetLimitResponse) GetRevision() uint64 {
@@ -3630,7 +3922,7 @@ type Override struct {
 
 func (x *Override) Reset() {
 	*x = Override{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[45]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3642,7 +3934,7 @@ func (x *Override) String() string {
 func (*Override) ProtoMessage() {}
 
 func (x *Override) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[45]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3655,7 +3947,7 @@ func (x *Override) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Override.ProtoReflect.Descriptor instead.
 func (*Override) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{45}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *Override) GetLimit() uint32 {
@@ -3704,14 +3996,16 @@ func (x *Override) GetBlocked() bool {
 type WatchRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// 1 to 1,024 budget names.
-	Budgets       []string `protobuf:"bytes,1,rep,name=budgets,proto3" json:"budgets,omitempty"`
+	Budgets []string `protobuf:"bytes,1,rep,name=budgets,proto3" json:"budgets,omitempty"`
+	// Name the keys whose overrides have changed, so that limiters of other keys need not react.
+	Keys          bool `protobuf:"varint,2,opt,name=keys,proto3" json:"keys,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *WatchRequest) Reset() {
 	*x = WatchRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[46]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3723,7 +4017,7 @@ func (x *WatchRequest) String() string {
 func (*WatchRequest) ProtoMessage() {}
 
 func (x *WatchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[46]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3736,7 +4030,7 @@ func (x *WatchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchRequest.ProtoReflect.Descriptor instead.
 func (*WatchRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{46}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *WatchRequest) GetBudgets() []string {
@@ -3744,6 +4038,69 @@ func (x *WatchRequest) GetBudgets() []string {
 		return x.Budgets
 	}
 	return nil
+}
+
+func (x *WatchRequest) GetKeys() bool {
+	if x != nil {
+		return x.Keys
+	}
+	return false
+}
+
+// ChangedKey is a key whose override was set, was cleared or has expired.
+type ChangedKey struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The labels that the key is made of, by the template of the watched budget or of an ancestor.
+	// The change concerns every session that has all of these labels.
+	Labels map[string]string `protobuf:"bytes,1,rep,name=labels,proto3" json:"labels,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// The revision of the change.
+	Revision      uint64 `protobuf:"varint,2,opt,name=revision,proto3" json:"revision,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ChangedKey) Reset() {
+	*x = ChangedKey{}
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[49]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ChangedKey) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ChangedKey) ProtoMessage() {}
+
+func (x *ChangedKey) ProtoReflect() protoreflect.Message {
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[49]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ChangedKey.ProtoReflect.Descriptor instead.
+func (*ChangedKey) Descriptor() ([]byte, []int) {
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{49}
+}
+
+func (x *ChangedKey) GetLabels() map[string]string {
+	if x != nil {
+		return x.Labels
+	}
+	return nil
+}
+
+func (x *ChangedKey) GetRevision() uint64 {
+	if x != nil {
+		return x.Revision
+	}
+	return 0
 }
 
 // WatchResponse reports new revisions.
@@ -3757,7 +4114,7 @@ type WatchResponse struct {
 
 func (x *WatchResponse) Reset() {
 	*x = WatchResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[47]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3769,7 +4126,7 @@ func (x *WatchResponse) String() string {
 func (*WatchResponse) ProtoMessage() {}
 
 func (x *WatchResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[47]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3782,7 +4139,7 @@ func (x *WatchResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchResponse.ProtoReflect.Descriptor instead.
 func (*WatchResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{47}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *WatchResponse) GetRevisions() []*WatchResponse_Revision {
@@ -3807,7 +4164,7 @@ type GetBudgetRequest struct {
 
 func (x *GetBudgetRequest) Reset() {
 	*x = GetBudgetRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[48]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3819,7 +4176,7 @@ func (x *GetBudgetRequest) String() string {
 func (*GetBudgetRequest) ProtoMessage() {}
 
 func (x *GetBudgetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[48]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3832,7 +4189,7 @@ func (x *GetBudgetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetBudgetRequest.ProtoReflect.Descriptor instead.
 func (*GetBudgetRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{48}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *GetBudgetRequest) GetName() string {
@@ -3878,7 +4235,7 @@ type LimitStatus struct {
 
 func (x *LimitStatus) Reset() {
 	*x = LimitStatus{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[49]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3890,7 +4247,7 @@ func (x *LimitStatus) String() string {
 func (*LimitStatus) ProtoMessage() {}
 
 func (x *LimitStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[49]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3903,7 +4260,7 @@ func (x *LimitStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LimitStatus.ProtoReflect.Descriptor instead.
 func (*LimitStatus) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{49}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *LimitStatus) GetLimit() *Limit {
@@ -3965,7 +4322,7 @@ type GetBudgetResponse struct {
 
 func (x *GetBudgetResponse) Reset() {
 	*x = GetBudgetResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[50]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3977,7 +4334,7 @@ func (x *GetBudgetResponse) String() string {
 func (*GetBudgetResponse) ProtoMessage() {}
 
 func (x *GetBudgetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[50]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3990,7 +4347,7 @@ func (x *GetBudgetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetBudgetResponse.ProtoReflect.Descriptor instead.
 func (*GetBudgetResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{50}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *GetBudgetResponse) GetBudget() *Budget {
@@ -4030,7 +4387,7 @@ type ListBudgetsRequest struct {
 
 func (x *ListBudgetsRequest) Reset() {
 	*x = ListBudgetsRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[51]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4042,7 +4399,7 @@ func (x *ListBudgetsRequest) String() string {
 func (*ListBudgetsRequest) ProtoMessage() {}
 
 func (x *ListBudgetsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[51]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4055,7 +4412,7 @@ func (x *ListBudgetsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListBudgetsRequest.ProtoReflect.Descriptor instead.
 func (*ListBudgetsRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{51}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{54}
 }
 
 // ListBudgetsResponse is the result of ListBudgets.
@@ -4069,7 +4426,7 @@ type ListBudgetsResponse struct {
 
 func (x *ListBudgetsResponse) Reset() {
 	*x = ListBudgetsResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[52]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4081,7 +4438,7 @@ func (x *ListBudgetsResponse) String() string {
 func (*ListBudgetsResponse) ProtoMessage() {}
 
 func (x *ListBudgetsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[52]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4094,7 +4451,7 @@ func (x *ListBudgetsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListBudgetsResponse.ProtoReflect.Descriptor instead.
 func (*ListBudgetsResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{52}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *ListBudgetsResponse) GetBudgets() []*GetBudgetResponse {
@@ -4113,7 +4470,7 @@ type StatusRequest struct {
 
 func (x *StatusRequest) Reset() {
 	*x = StatusRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[53]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4125,7 +4482,7 @@ func (x *StatusRequest) String() string {
 func (*StatusRequest) ProtoMessage() {}
 
 func (x *StatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[53]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4138,7 +4495,7 @@ func (x *StatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusRequest.ProtoReflect.Descriptor instead.
 func (*StatusRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{53}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{56}
 }
 
 // Member is one node, as the called node sees it.
@@ -4164,7 +4521,7 @@ type Member struct {
 
 func (x *Member) Reset() {
 	*x = Member{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[54]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4176,7 +4533,7 @@ func (x *Member) String() string {
 func (*Member) ProtoMessage() {}
 
 func (x *Member) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[54]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4189,7 +4546,7 @@ func (x *Member) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Member.ProtoReflect.Descriptor instead.
 func (*Member) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{54}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *Member) GetId() string {
@@ -4302,7 +4659,7 @@ type StatusResponse struct {
 
 func (x *StatusResponse) Reset() {
 	*x = StatusResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[55]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4314,7 +4671,7 @@ func (x *StatusResponse) String() string {
 func (*StatusResponse) ProtoMessage() {}
 
 func (x *StatusResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[55]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4327,7 +4684,7 @@ func (x *StatusResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusResponse.ProtoReflect.Descriptor instead.
 func (*StatusResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{55}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *StatusResponse) GetNode() string {
@@ -4516,7 +4873,7 @@ type ReadClockRequest struct {
 
 func (x *ReadClockRequest) Reset() {
 	*x = ReadClockRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[56]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4528,7 +4885,7 @@ func (x *ReadClockRequest) String() string {
 func (*ReadClockRequest) ProtoMessage() {}
 
 func (x *ReadClockRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[56]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4541,7 +4898,7 @@ func (x *ReadClockRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadClockRequest.ProtoReflect.Descriptor instead.
 func (*ReadClockRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{56}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *ReadClockRequest) GetOnlyMono() bool {
@@ -4564,7 +4921,7 @@ type ReadClockResponse struct {
 
 func (x *ReadClockResponse) Reset() {
 	*x = ReadClockResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[57]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4576,7 +4933,7 @@ func (x *ReadClockResponse) String() string {
 func (*ReadClockResponse) ProtoMessage() {}
 
 func (x *ReadClockResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[57]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4589,7 +4946,7 @@ func (x *ReadClockResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadClockResponse.ProtoReflect.Descriptor instead.
 func (*ReadClockResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{57}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *ReadClockResponse) GetWallNanos() int64 {
@@ -4617,7 +4974,7 @@ type OverviewRequest struct {
 
 func (x *OverviewRequest) Reset() {
 	*x = OverviewRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[58]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4629,7 +4986,7 @@ func (x *OverviewRequest) String() string {
 func (*OverviewRequest) ProtoMessage() {}
 
 func (x *OverviewRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[58]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4642,7 +4999,7 @@ func (x *OverviewRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OverviewRequest.ProtoReflect.Descriptor instead.
 func (*OverviewRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{58}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *OverviewRequest) GetFind() string {
@@ -4663,7 +5020,7 @@ type OverviewResponse struct {
 
 func (x *OverviewResponse) Reset() {
 	*x = OverviewResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[59]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4675,7 +5032,7 @@ func (x *OverviewResponse) String() string {
 func (*OverviewResponse) ProtoMessage() {}
 
 func (x *OverviewResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[59]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4688,7 +5045,7 @@ func (x *OverviewResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OverviewResponse.ProtoReflect.Descriptor instead.
 func (*OverviewResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{59}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *OverviewResponse) GetJson() []byte {
@@ -4709,7 +5066,7 @@ type RemoveMemberRequest struct {
 
 func (x *RemoveMemberRequest) Reset() {
 	*x = RemoveMemberRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[60]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4721,7 +5078,7 @@ func (x *RemoveMemberRequest) String() string {
 func (*RemoveMemberRequest) ProtoMessage() {}
 
 func (x *RemoveMemberRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[60]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4734,7 +5091,7 @@ func (x *RemoveMemberRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveMemberRequest.ProtoReflect.Descriptor instead.
 func (*RemoveMemberRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{60}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *RemoveMemberRequest) GetId() string {
@@ -4755,7 +5112,7 @@ type RemoveMemberResponse struct {
 
 func (x *RemoveMemberResponse) Reset() {
 	*x = RemoveMemberResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[61]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4767,7 +5124,7 @@ func (x *RemoveMemberResponse) String() string {
 func (*RemoveMemberResponse) ProtoMessage() {}
 
 func (x *RemoveMemberResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[61]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4780,7 +5137,7 @@ func (x *RemoveMemberResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveMemberResponse.ProtoReflect.Descriptor instead.
 func (*RemoveMemberResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{61}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *RemoveMemberResponse) GetRemoved() bool {
@@ -4807,7 +5164,7 @@ type Counters struct {
 
 func (x *Counters) Reset() {
 	*x = Counters{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[62]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4819,7 +5176,7 @@ func (x *Counters) String() string {
 func (*Counters) ProtoMessage() {}
 
 func (x *Counters) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[62]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4832,7 +5189,7 @@ func (x *Counters) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Counters.ProtoReflect.Descriptor instead.
 func (*Counters) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{62}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *Counters) GetSession() uint64 {
@@ -4872,7 +5229,7 @@ type BackupRequest struct {
 
 func (x *BackupRequest) Reset() {
 	*x = BackupRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[63]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4884,7 +5241,7 @@ func (x *BackupRequest) String() string {
 func (*BackupRequest) ProtoMessage() {}
 
 func (x *BackupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[63]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4897,7 +5254,7 @@ func (x *BackupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupRequest.ProtoReflect.Descriptor instead.
 func (*BackupRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{63}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{66}
 }
 
 // BackupResponse is a backup of the cluster.
@@ -4925,7 +5282,7 @@ type BackupResponse struct {
 
 func (x *BackupResponse) Reset() {
 	*x = BackupResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[64]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4937,7 +5294,7 @@ func (x *BackupResponse) String() string {
 func (*BackupResponse) ProtoMessage() {}
 
 func (x *BackupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[64]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4950,7 +5307,7 @@ func (x *BackupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupResponse.ProtoReflect.Descriptor instead.
 func (*BackupResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{64}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *BackupResponse) GetLast() *Counters {
@@ -5024,7 +5381,7 @@ type RemovedLimit struct {
 
 func (x *RemovedLimit) Reset() {
 	*x = RemovedLimit{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[65]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5036,7 +5393,7 @@ func (x *RemovedLimit) String() string {
 func (*RemovedLimit) ProtoMessage() {}
 
 func (x *RemovedLimit) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[65]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5049,7 +5406,7 @@ func (x *RemovedLimit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemovedLimit.ProtoReflect.Descriptor instead.
 func (*RemovedLimit) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{65}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *RemovedLimit) GetBudget() string {
@@ -5092,7 +5449,7 @@ type RestoreRequest struct {
 
 func (x *RestoreRequest) Reset() {
 	*x = RestoreRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[66]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5104,7 +5461,7 @@ func (x *RestoreRequest) String() string {
 func (*RestoreRequest) ProtoMessage() {}
 
 func (x *RestoreRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[66]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5117,7 +5474,7 @@ func (x *RestoreRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreRequest.ProtoReflect.Descriptor instead.
 func (*RestoreRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{66}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *RestoreRequest) GetBackup() string {
@@ -5166,7 +5523,7 @@ type RestoreResponse struct {
 
 func (x *RestoreResponse) Reset() {
 	*x = RestoreResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[67]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5178,7 +5535,7 @@ func (x *RestoreResponse) String() string {
 func (*RestoreResponse) ProtoMessage() {}
 
 func (x *RestoreResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[67]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5191,7 +5548,7 @@ func (x *RestoreResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreResponse.ProtoReflect.Descriptor instead.
 func (*RestoreResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{67}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *RestoreResponse) GetAlready() bool {
@@ -5214,7 +5571,7 @@ type AccessScope struct {
 
 func (x *AccessScope) Reset() {
 	*x = AccessScope{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[68]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5226,7 +5583,7 @@ func (x *AccessScope) String() string {
 func (*AccessScope) ProtoMessage() {}
 
 func (x *AccessScope) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[68]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5239,7 +5596,7 @@ func (x *AccessScope) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AccessScope.ProtoReflect.Descriptor instead.
 func (*AccessScope) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{68}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *AccessScope) GetBudget() string {
@@ -5278,7 +5635,7 @@ type AccessClient struct {
 
 func (x *AccessClient) Reset() {
 	*x = AccessClient{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[69]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5290,7 +5647,7 @@ func (x *AccessClient) String() string {
 func (*AccessClient) ProtoMessage() {}
 
 func (x *AccessClient) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[69]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5303,7 +5660,7 @@ func (x *AccessClient) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AccessClient.ProtoReflect.Descriptor instead.
 func (*AccessClient) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{69}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *AccessClient) GetName() string {
@@ -5357,7 +5714,7 @@ type GetAccessRequest struct {
 
 func (x *GetAccessRequest) Reset() {
 	*x = GetAccessRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[70]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5369,7 +5726,7 @@ func (x *GetAccessRequest) String() string {
 func (*GetAccessRequest) ProtoMessage() {}
 
 func (x *GetAccessRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[70]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5382,7 +5739,7 @@ func (x *GetAccessRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetAccessRequest.ProtoReflect.Descriptor instead.
 func (*GetAccessRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{70}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{73}
 }
 
 // GetAccessResponse is the access control configuration.
@@ -5398,7 +5755,7 @@ type GetAccessResponse struct {
 
 func (x *GetAccessResponse) Reset() {
 	*x = GetAccessResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[71]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5410,7 +5767,7 @@ func (x *GetAccessResponse) String() string {
 func (*GetAccessResponse) ProtoMessage() {}
 
 func (x *GetAccessResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[71]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5423,7 +5780,7 @@ func (x *GetAccessResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetAccessResponse.ProtoReflect.Descriptor instead.
 func (*GetAccessResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{71}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *GetAccessResponse) GetRevision() uint64 {
@@ -5455,7 +5812,7 @@ type PutAccessRequest struct {
 
 func (x *PutAccessRequest) Reset() {
 	*x = PutAccessRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[72]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5467,7 +5824,7 @@ func (x *PutAccessRequest) String() string {
 func (*PutAccessRequest) ProtoMessage() {}
 
 func (x *PutAccessRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[72]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5480,7 +5837,7 @@ func (x *PutAccessRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutAccessRequest.ProtoReflect.Descriptor instead.
 func (*PutAccessRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{72}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *PutAccessRequest) GetExpect() uint64 {
@@ -5517,7 +5874,7 @@ type PutAccessResponse struct {
 
 func (x *PutAccessResponse) Reset() {
 	*x = PutAccessResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[73]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5529,7 +5886,7 @@ func (x *PutAccessResponse) String() string {
 func (*PutAccessResponse) ProtoMessage() {}
 
 func (x *PutAccessResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[73]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5542,7 +5899,7 @@ func (x *PutAccessResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutAccessResponse.ProtoReflect.Descriptor instead.
 func (*PutAccessResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{73}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *PutAccessResponse) GetRevision() uint64 {
@@ -5565,14 +5922,19 @@ type WatchResponse_Revision struct {
 	// The name of the budget.
 	Budget string `protobuf:"bytes,1,opt,name=budget,proto3" json:"budget,omitempty"`
 	// The revision. 0 means that the budget does not exist.
-	Revision      uint64 `protobuf:"varint,2,opt,name=revision,proto3" json:"revision,omitempty"`
+	Revision uint64 `protobuf:"varint,2,opt,name=revision,proto3" json:"revision,omitempty"`
+	// Every change after this revision concerns only the keys in `keys`. 0 means that any key may
+	// be concerned, which is always so if the request did not set `keys`.
+	Since uint64 `protobuf:"varint,3,opt,name=since,proto3" json:"since,omitempty"`
+	// The keys that have changed after `since`, as far as the caller has permission to see them.
+	Keys          []*ChangedKey `protobuf:"bytes,4,rep,name=keys,proto3" json:"keys,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *WatchResponse_Revision) Reset() {
 	*x = WatchResponse_Revision{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[80]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5584,7 +5946,7 @@ func (x *WatchResponse_Revision) String() string {
 func (*WatchResponse_Revision) ProtoMessage() {}
 
 func (x *WatchResponse_Revision) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[80]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5597,7 +5959,7 @@ func (x *WatchResponse_Revision) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchResponse_Revision.ProtoReflect.Descriptor instead.
 func (*WatchResponse_Revision) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{47, 0}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{50, 0}
 }
 
 func (x *WatchResponse_Revision) GetBudget() string {
@@ -5612,6 +5974,20 @@ func (x *WatchResponse_Revision) GetRevision() uint64 {
 		return x.Revision
 	}
 	return 0
+}
+
+func (x *WatchResponse_Revision) GetSince() uint64 {
+	if x != nil {
+		return x.Since
+	}
+	return 0
+}
+
+func (x *WatchResponse_Revision) GetKeys() []*ChangedKey {
+	if x != nil {
+		return x.Keys
+	}
+	return nil
 }
 
 var File_transport_leasedv1_leased_proto protoreflect.FileDescriptor
@@ -5663,15 +6039,16 @@ const file_transport_leasedv1_leased_proto_rawDesc = "" +
 	"\x04mode\x18\x01 \x01(\tR\x04mode\x12\x1a\n" +
 	"\bdegraded\x18\x02 \x01(\tR\bdegraded\x12\x14\n" +
 	"\x05share\x18\x03 \x01(\x03R\x05share\x12\x1c\n" +
-	"\tunlimited\x18\x04 \x03(\tR\tunlimited\"\xd8\x01\n" +
+	"\tunlimited\x18\x04 \x03(\tR\tunlimited\"\xf0\x01\n" +
 	"\x12OpenSessionRequest\x12\x16\n" +
 	"\x06budget\x18\x01 \x01(\tR\x06budget\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\tR\x03key\x12A\n" +
 	"\x06labels\x18\x03 \x03(\v2).leased.v1.OpenSessionRequest.LabelsEntryR\x06labels\x12\x1a\n" +
-	"\bpriority\x18\v \x01(\tR\bpriority\x1a9\n" +
+	"\bpriority\x18\v \x01(\tR\bpriority\x12\x16\n" +
+	"\x06parent\x18\f \x01(\bR\x06parent\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xfa\x01\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xae\x02\n" +
 	"\x13OpenSessionResponse\x12\x18\n" +
 	"\asession\x18\x01 \x01(\x04R\asession\x12\x1a\n" +
 	"\brevision\x18\x02 \x01(\x04R\brevision\x12(\n" +
@@ -5680,18 +6057,23 @@ const file_transport_leasedv1_leased_proto_rawDesc = "" +
 	"\x06levels\x18\n" +
 	" \x03(\v2\x10.leased.v1.LevelR\x06levels\x12&\n" +
 	"\x05rules\x18\x14 \x01(\v2\x10.leased.v1.RulesR\x05rules\x12\x14\n" +
-	"\x05lives\x18\x15 \x03(\x04R\x05lives\"m\n" +
+	"\x05lives\x18\x15 \x03(\x04R\x05lives\x12\x16\n" +
+	"\x06parent\x18\x16 \x01(\bR\x06parent\x12\x1a\n" +
+	"\btemplate\x18\x17 \x01(\tR\btemplate\"\xb2\x01\n" +
 	"\x03Ask\x12\x14\n" +
 	"\x05limit\x18\x01 \x01(\rR\x05limit\x12\x12\n" +
 	"\x04need\x18\x02 \x01(\x03R\x04need\x12\x12\n" +
 	"\x04want\x18\x03 \x01(\x03R\x04want\x12\x14\n" +
 	"\x05lease\x18\x04 \x01(\x04R\x05lease\x12\x12\n" +
-	"\x04keep\x18\x05 \x01(\x03R\x04keep\"b\n" +
+	"\x04keep\x18\x05 \x01(\x03R\x04keep\x12\x1b\n" +
+	"\tttl_nanos\x18\x06 \x01(\x03R\bttlNanos\x12\x10\n" +
+	"\x03due\x18\a \x01(\x03R\x03due\x12\x14\n" +
+	"\x05spare\x18\b \x01(\bR\x05spare\"b\n" +
 	"\x06Return\x12\x14\n" +
 	"\x05lease\x18\x01 \x01(\x04R\x05lease\x12\x16\n" +
 	"\x06window\x18\x02 \x01(\x03R\x06window\x12\x16\n" +
 	"\x06amount\x18\x03 \x01(\x03R\x06amount\x12\x12\n" +
-	"\x04keep\x18\x04 \x01(\x03R\x04keep\"\xe7\x01\n" +
+	"\x04keep\x18\x04 \x01(\x03R\x04keep\"\xce\x02\n" +
 	"\x0eAcquireRequest\x12\x18\n" +
 	"\asession\x18\x01 \x01(\x04R\asession\x12\x10\n" +
 	"\x03seq\x18\x02 \x01(\x04R\x03seq\x12\x1a\n" +
@@ -5699,24 +6081,47 @@ const file_transport_leasedv1_leased_proto_rawDesc = "" +
 	"\x04asks\x18\x04 \x03(\v2\x0e.leased.v1.AskR\x04asks\x12+\n" +
 	"\areturns\x18\x05 \x03(\v2\x11.leased.v1.ReturnR\areturns\x12\x14\n" +
 	"\x05ended\x18\x06 \x03(\x04R\x05ended\x12&\n" +
-	"\x05spent\x18\a \x03(\v2\x10.leased.v1.SpentR\x05spent\"a\n" +
+	"\x05spent\x18\a \x03(\v2\x10.leased.v1.SpentR\x05spent\x12#\n" +
+	"\x04open\x18\b \x01(\v2\x0f.leased.v1.OpenR\x04open\x12\x1d\n" +
+	"\n" +
+	"wait_nanos\x18\t \x01(\x03R\twaitNanos\x12!\n" +
+	"\fwaited_nanos\x18\n" +
+	" \x01(\x03R\vwaitedNanos\"\xe4\x01\n" +
+	"\x04Open\x12\x16\n" +
+	"\x06parent\x18\x01 \x01(\x04R\x06parent\x12\x16\n" +
+	"\x06serial\x18\x02 \x01(\x04R\x06serial\x12\x14\n" +
+	"\x05floor\x18\x03 \x01(\x04R\x05floor\x12\x10\n" +
+	"\x03key\x18\x04 \x01(\tR\x03key\x123\n" +
+	"\x06labels\x18\x05 \x03(\v2\x1b.leased.v1.Open.LabelsEntryR\x06labels\x12\x14\n" +
+	"\x05close\x18\x06 \x03(\x04R\x05close\x1a9\n" +
+	"\vLabelsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x82\x01\n" +
 	"\x05Spent\x12\x14\n" +
 	"\x05lease\x18\x01 \x01(\x04R\x05lease\x12\x16\n" +
 	"\x06window\x18\x02 \x01(\x03R\x06window\x12\x12\n" +
 	"\x04tick\x18\x03 \x01(\x05R\x04tick\x12\x16\n" +
-	"\x06amount\x18\x04 \x01(\x03R\x06amount\"\x80\x01\n" +
+	"\x06amount\x18\x04 \x01(\x03R\x06amount\x12\x1f\n" +
+	"\vearly_nanos\x18\x05 \x01(\x03R\n" +
+	"earlyNanos\"\x96\x01\n" +
 	"\x05Grant\x12\x14\n" +
 	"\x05lease\x18\x01 \x01(\x04R\x05lease\x12\x14\n" +
 	"\x05limit\x18\x02 \x01(\rR\x05limit\x12\x16\n" +
 	"\x06window\x18\x03 \x01(\x03R\x06window\x12\x16\n" +
 	"\x06amount\x18\x04 \x01(\x03R\x06amount\x12\x1b\n" +
-	"\tttl_nanos\x18\x05 \x01(\x03R\bttlNanos\"\x9b\x01\n" +
+	"\tttl_nanos\x18\x05 \x01(\x03R\bttlNanos\x12\x14\n" +
+	"\x05timed\x18\x06 \x01(\bR\x05timed\"\x9b\x01\n" +
 	"\x06Denial\x12\x14\n" +
 	"\x05limit\x18\x01 \x01(\rR\x05limit\x12\x12\n" +
 	"\x04left\x18\x02 \x01(\x03R\x04left\x12*\n" +
 	"\x11retry_after_nanos\x18\x03 \x01(\x03R\x0fretryAfterNanos\x12\x14\n" +
 	"\x05guess\x18\x04 \x01(\bR\x05guess\x12%\n" +
-	"\x0erefilled_nanos\x18\x05 \x01(\x03R\rrefilledNanos\"\x94\x03\n" +
+	"\x0erefilled_nanos\x18\x05 \x01(\x03R\rrefilledNanos\"X\n" +
+	"\aBalance\x12\x12\n" +
+	"\x04left\x18\x01 \x01(\x03R\x04left\x12\x1f\n" +
+	"\vreset_nanos\x18\x02 \x01(\x03R\n" +
+	"resetNanos\x12\x18\n" +
+	"\aholders\x18\x03 \x01(\rR\aholders\"\xde\x03\n" +
 	"\x0fAcquireResponse\x12,\n" +
 	"\aoutcome\x18\x01 \x01(\x0e2\x12.leased.v1.OutcomeR\aoutcome\x12(\n" +
 	"\x06grants\x18\x02 \x03(\v2\x10.leased.v1.GrantR\x06grants\x12)\n" +
@@ -5730,7 +6135,9 @@ const file_transport_leasedv1_leased_proto_rawDesc = "" +
 	"\x05rules\x18\x14 \x01(\v2\x10.leased.v1.RulesR\x05rules\x12\x14\n" +
 	"\x05lives\x18\x15 \x03(\x04R\x05lives\x12\x1d\n" +
 	"\n" +
-	"turn_nanos\x18\x16 \x01(\x03R\tturnNanos\"l\n" +
+	"turn_nanos\x18\x16 \x01(\x03R\tturnNanos\x12.\n" +
+	"\bbalances\x18\x17 \x03(\v2\x12.leased.v1.BalanceR\bbalances\x12\x18\n" +
+	"\asession\x18\x18 \x01(\x04R\asession\"l\n" +
 	"\rReturnRequest\x12\x18\n" +
 	"\asession\x18\x01 \x01(\x04R\asession\x12+\n" +
 	"\areturns\x18\x02 \x03(\v2\x11.leased.v1.ReturnR\areturns\x12\x14\n" +
@@ -5787,7 +6194,7 @@ const file_transport_leasedv1_leased_proto_rawDesc = "" +
 	"\x06answer\"6\n" +
 	"\x06Notice\x12\x14\n" +
 	"\x05again\x18\x01 \x03(\x04R\x05again\x12\x16\n" +
-	"\x06wanted\x18\x02 \x03(\x04R\x06wanted\"\xa5\x03\n" +
+	"\x06wanted\x18\x02 \x03(\x04R\x06wanted\"\xc2\x03\n" +
 	"\x0eReserveRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12\x16\n" +
 	"\x06budget\x18\x02 \x01(\tR\x06budget\x12\x10\n" +
@@ -5797,7 +6204,9 @@ const file_transport_leasedv1_leased_proto_rawDesc = "" +
 	"\x04cost\x18\x06 \x03(\v2#.leased.v1.ReserveRequest.CostEntryR\x04cost\x12%\n" +
 	"\x0elifetime_nanos\x18\a \x01(\x03R\rlifetimeNanos\x12\x10\n" +
 	"\x03seq\x18\b \x01(\x04R\x03seq\x12\x18\n" +
-	"\ainstead\x18\t \x01(\fR\ainstead\x1a9\n" +
+	"\ainstead\x18\t \x01(\fR\ainstead\x12\x1b\n" +
+	"\tttl_nanos\x18\n" +
+	" \x01(\x03R\bttlNanos\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a7\n" +
@@ -5880,14 +6289,24 @@ const file_transport_leasedv1_leased_proto_rawDesc = "" +
 	"\x06amount\x18\x03 \x01(\x03R\x06amount\x12\x14\n" +
 	"\x05burst\x18\x04 \x01(\x03R\x05burst\x12\"\n" +
 	"\rends_in_nanos\x18\x05 \x01(\x03R\vendsInNanos\x12\x18\n" +
-	"\ablocked\x18\x06 \x01(\bR\ablocked\"(\n" +
+	"\ablocked\x18\x06 \x01(\bR\ablocked\"<\n" +
 	"\fWatchRequest\x12\x18\n" +
-	"\abudgets\x18\x01 \x03(\tR\abudgets\"\x90\x01\n" +
+	"\abudgets\x18\x01 \x03(\tR\abudgets\x12\x12\n" +
+	"\x04keys\x18\x02 \x01(\bR\x04keys\"\x9e\x01\n" +
+	"\n" +
+	"ChangedKey\x129\n" +
+	"\x06labels\x18\x01 \x03(\v2!.leased.v1.ChangedKey.LabelsEntryR\x06labels\x12\x1a\n" +
+	"\brevision\x18\x02 \x01(\x04R\brevision\x1a9\n" +
+	"\vLabelsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xd1\x01\n" +
 	"\rWatchResponse\x12?\n" +
-	"\trevisions\x18\x01 \x03(\v2!.leased.v1.WatchResponse.RevisionR\trevisions\x1a>\n" +
+	"\trevisions\x18\x01 \x03(\v2!.leased.v1.WatchResponse.RevisionR\trevisions\x1a\x7f\n" +
 	"\bRevision\x12\x16\n" +
 	"\x06budget\x18\x01 \x01(\tR\x06budget\x12\x1a\n" +
-	"\brevision\x18\x02 \x01(\x04R\brevision\"\xb4\x01\n" +
+	"\brevision\x18\x02 \x01(\x04R\brevision\x12\x14\n" +
+	"\x05since\x18\x03 \x01(\x04R\x05since\x12)\n" +
+	"\x04keys\x18\x04 \x03(\v2\x15.leased.v1.ChangedKeyR\x04keys\"\xb4\x01\n" +
 	"\x10GetBudgetRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\tR\x03key\x12?\n" +
@@ -6074,7 +6493,7 @@ func file_transport_leasedv1_leased_proto_rawDescGZIP() []byte {
 }
 
 var file_transport_leasedv1_leased_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_transport_leasedv1_leased_proto_msgTypes = make([]protoimpl.MessageInfo, 83)
+var file_transport_leasedv1_leased_proto_msgTypes = make([]protoimpl.MessageInfo, 88)
 var file_transport_leasedv1_leased_proto_goTypes = []any{
 	(Outcome)(0),                   // 0: leased.v1.Outcome
 	(ReservationState)(0),          // 1: leased.v1.ReservationState
@@ -6090,207 +6509,217 @@ var file_transport_leasedv1_leased_proto_goTypes = []any{
 	(*Ask)(nil),                    // 11: leased.v1.Ask
 	(*Return)(nil),                 // 12: leased.v1.Return
 	(*AcquireRequest)(nil),         // 13: leased.v1.AcquireRequest
-	(*Spent)(nil),                  // 14: leased.v1.Spent
-	(*Grant)(nil),                  // 15: leased.v1.Grant
-	(*Denial)(nil),                 // 16: leased.v1.Denial
-	(*AcquireResponse)(nil),        // 17: leased.v1.AcquireResponse
-	(*ReturnRequest)(nil),          // 18: leased.v1.ReturnRequest
-	(*ReturnResponse)(nil),         // 19: leased.v1.ReturnResponse
-	(*Failure)(nil),                // 20: leased.v1.Failure
-	(*AcquireBatchRequest)(nil),    // 21: leased.v1.AcquireBatchRequest
-	(*AcquireResult)(nil),          // 22: leased.v1.AcquireResult
-	(*AcquireBatchResponse)(nil),   // 23: leased.v1.AcquireBatchResponse
-	(*OpenSessionsRequest)(nil),    // 24: leased.v1.OpenSessionsRequest
-	(*OpenSessionResult)(nil),      // 25: leased.v1.OpenSessionResult
-	(*OpenSessionsResponse)(nil),   // 26: leased.v1.OpenSessionsResponse
-	(*ReturnBatchRequest)(nil),     // 27: leased.v1.ReturnBatchRequest
-	(*ReturnResult)(nil),           // 28: leased.v1.ReturnResult
-	(*ReturnBatchResponse)(nil),    // 29: leased.v1.ReturnBatchResponse
-	(*ExchangeRequest)(nil),        // 30: leased.v1.ExchangeRequest
-	(*ExchangeResponse)(nil),       // 31: leased.v1.ExchangeResponse
-	(*Notice)(nil),                 // 32: leased.v1.Notice
-	(*ReserveRequest)(nil),         // 33: leased.v1.ReserveRequest
-	(*Reservation)(nil),            // 34: leased.v1.Reservation
-	(*ReserveResponse)(nil),        // 35: leased.v1.ReserveResponse
-	(*Refusal)(nil),                // 36: leased.v1.Refusal
-	(*SettleRequest)(nil),          // 37: leased.v1.SettleRequest
-	(*SettleResponse)(nil),         // 38: leased.v1.SettleResponse
-	(*GetReservationRequest)(nil),  // 39: leased.v1.GetReservationRequest
-	(*GetReservationResponse)(nil), // 40: leased.v1.GetReservationResponse
-	(*PutBudgetRequest)(nil),       // 41: leased.v1.PutBudgetRequest
-	(*PutBudgetResponse)(nil),      // 42: leased.v1.PutBudgetResponse
-	(*DeleteBudgetRequest)(nil),    // 43: leased.v1.DeleteBudgetRequest
-	(*DeleteBudgetResponse)(nil),   // 44: leased.v1.DeleteBudgetResponse
-	(*SetLimitRequest)(nil),        // 45: leased.v1.SetLimitRequest
-	(*SetLimitResponse)(nil),       // 46: leased.v1.SetLimitResponse
-	(*Override)(nil),               // 47: leased.v1.Override
-	(*WatchRequest)(nil),           // 48: leased.v1.WatchRequest
-	(*WatchResponse)(nil),          // 49: leased.v1.WatchResponse
-	(*GetBudgetRequest)(nil),       // 50: leased.v1.GetBudgetRequest
-	(*LimitStatus)(nil),            // 51: leased.v1.LimitStatus
-	(*GetBudgetResponse)(nil),      // 52: leased.v1.GetBudgetResponse
-	(*ListBudgetsRequest)(nil),     // 53: leased.v1.ListBudgetsRequest
-	(*ListBudgetsResponse)(nil),    // 54: leased.v1.ListBudgetsResponse
-	(*StatusRequest)(nil),          // 55: leased.v1.StatusRequest
-	(*Member)(nil),                 // 56: leased.v1.Member
-	(*StatusResponse)(nil),         // 57: leased.v1.StatusResponse
-	(*ReadClockRequest)(nil),       // 58: leased.v1.ReadClockRequest
-	(*ReadClockResponse)(nil),      // 59: leased.v1.ReadClockResponse
-	(*OverviewRequest)(nil),        // 60: leased.v1.OverviewRequest
-	(*OverviewResponse)(nil),       // 61: leased.v1.OverviewResponse
-	(*RemoveMemberRequest)(nil),    // 62: leased.v1.RemoveMemberRequest
-	(*RemoveMemberResponse)(nil),   // 63: leased.v1.RemoveMemberResponse
-	(*Counters)(nil),               // 64: leased.v1.Counters
-	(*BackupRequest)(nil),          // 65: leased.v1.BackupRequest
-	(*BackupResponse)(nil),         // 66: leased.v1.BackupResponse
-	(*RemovedLimit)(nil),           // 67: leased.v1.RemovedLimit
-	(*RestoreRequest)(nil),         // 68: leased.v1.RestoreRequest
-	(*RestoreResponse)(nil),        // 69: leased.v1.RestoreResponse
-	(*AccessScope)(nil),            // 70: leased.v1.AccessScope
-	(*AccessClient)(nil),           // 71: leased.v1.AccessClient
-	(*GetAccessRequest)(nil),       // 72: leased.v1.GetAccessRequest
-	(*GetAccessResponse)(nil),      // 73: leased.v1.GetAccessResponse
-	(*PutAccessRequest)(nil),       // 74: leased.v1.PutAccessRequest
-	(*PutAccessResponse)(nil),      // 75: leased.v1.PutAccessResponse
-	nil,                            // 76: leased.v1.OpenSessionRequest.LabelsEntry
-	nil,                            // 77: leased.v1.ReserveRequest.LabelsEntry
-	nil,                            // 78: leased.v1.ReserveRequest.CostEntry
-	nil,                            // 79: leased.v1.Reservation.CostEntry
-	nil,                            // 80: leased.v1.Reservation.UsedEntry
-	nil,                            // 81: leased.v1.SettleRequest.UsedEntry
-	(*WatchResponse_Revision)(nil), // 82: leased.v1.WatchResponse.Revision
-	nil,                            // 83: leased.v1.GetBudgetRequest.LabelsEntry
-	nil,                            // 84: leased.v1.AccessScope.LabelsEntry
+	(*Open)(nil),                   // 14: leased.v1.Open
+	(*Spent)(nil),                  // 15: leased.v1.Spent
+	(*Grant)(nil),                  // 16: leased.v1.Grant
+	(*Denial)(nil),                 // 17: leased.v1.Denial
+	(*Balance)(nil),                // 18: leased.v1.Balance
+	(*AcquireResponse)(nil),        // 19: leased.v1.AcquireResponse
+	(*ReturnRequest)(nil),          // 20: leased.v1.ReturnRequest
+	(*ReturnResponse)(nil),         // 21: leased.v1.ReturnResponse
+	(*Failure)(nil),                // 22: leased.v1.Failure
+	(*AcquireBatchRequest)(nil),    // 23: leased.v1.AcquireBatchRequest
+	(*AcquireResult)(nil),          // 24: leased.v1.AcquireResult
+	(*AcquireBatchResponse)(nil),   // 25: leased.v1.AcquireBatchResponse
+	(*OpenSessionsRequest)(nil),    // 26: leased.v1.OpenSessionsRequest
+	(*OpenSessionResult)(nil),      // 27: leased.v1.OpenSessionResult
+	(*OpenSessionsResponse)(nil),   // 28: leased.v1.OpenSessionsResponse
+	(*ReturnBatchRequest)(nil),     // 29: leased.v1.ReturnBatchRequest
+	(*ReturnResult)(nil),           // 30: leased.v1.ReturnResult
+	(*ReturnBatchResponse)(nil),    // 31: leased.v1.ReturnBatchResponse
+	(*ExchangeRequest)(nil),        // 32: leased.v1.ExchangeRequest
+	(*ExchangeResponse)(nil),       // 33: leased.v1.ExchangeResponse
+	(*Notice)(nil),                 // 34: leased.v1.Notice
+	(*ReserveRequest)(nil),         // 35: leased.v1.ReserveRequest
+	(*Reservation)(nil),            // 36: leased.v1.Reservation
+	(*ReserveResponse)(nil),        // 37: leased.v1.ReserveResponse
+	(*Refusal)(nil),                // 38: leased.v1.Refusal
+	(*SettleRequest)(nil),          // 39: leased.v1.SettleRequest
+	(*SettleResponse)(nil),         // 40: leased.v1.SettleResponse
+	(*GetReservationRequest)(nil),  // 41: leased.v1.GetReservationRequest
+	(*GetReservationResponse)(nil), // 42: leased.v1.GetReservationResponse
+	(*PutBudgetRequest)(nil),       // 43: leased.v1.PutBudgetRequest
+	(*PutBudgetResponse)(nil),      // 44: leased.v1.PutBudgetResponse
+	(*DeleteBudgetRequest)(nil),    // 45: leased.v1.DeleteBudgetRequest
+	(*DeleteBudgetResponse)(nil),   // 46: leased.v1.DeleteBudgetResponse
+	(*SetLimitRequest)(nil),        // 47: leased.v1.SetLimitRequest
+	(*SetLimitResponse)(nil),       // 48: leased.v1.SetLimitResponse
+	(*Override)(nil),               // 49: leased.v1.Override
+	(*WatchRequest)(nil),           // 50: leased.v1.WatchRequest
+	(*ChangedKey)(nil),             // 51: leased.v1.ChangedKey
+	(*WatchResponse)(nil),          // 52: leased.v1.WatchResponse
+	(*GetBudgetRequest)(nil),       // 53: leased.v1.GetBudgetRequest
+	(*LimitStatus)(nil),            // 54: leased.v1.LimitStatus
+	(*GetBudgetResponse)(nil),      // 55: leased.v1.GetBudgetResponse
+	(*ListBudgetsRequest)(nil),     // 56: leased.v1.ListBudgetsRequest
+	(*ListBudgetsResponse)(nil),    // 57: leased.v1.ListBudgetsResponse
+	(*StatusRequest)(nil),          // 58: leased.v1.StatusRequest
+	(*Member)(nil),                 // 59: leased.v1.Member
+	(*StatusResponse)(nil),         // 60: leased.v1.StatusResponse
+	(*ReadClockRequest)(nil),       // 61: leased.v1.ReadClockRequest
+	(*ReadClockResponse)(nil),      // 62: leased.v1.ReadClockResponse
+	(*OverviewRequest)(nil),        // 63: leased.v1.OverviewRequest
+	(*OverviewResponse)(nil),       // 64: leased.v1.OverviewResponse
+	(*RemoveMemberRequest)(nil),    // 65: leased.v1.RemoveMemberRequest
+	(*RemoveMemberResponse)(nil),   // 66: leased.v1.RemoveMemberResponse
+	(*Counters)(nil),               // 67: leased.v1.Counters
+	(*BackupRequest)(nil),          // 68: leased.v1.BackupRequest
+	(*BackupResponse)(nil),         // 69: leased.v1.BackupResponse
+	(*RemovedLimit)(nil),           // 70: leased.v1.RemovedLimit
+	(*RestoreRequest)(nil),         // 71: leased.v1.RestoreRequest
+	(*RestoreResponse)(nil),        // 72: leased.v1.RestoreResponse
+	(*AccessScope)(nil),            // 73: leased.v1.AccessScope
+	(*AccessClient)(nil),           // 74: leased.v1.AccessClient
+	(*GetAccessRequest)(nil),       // 75: leased.v1.GetAccessRequest
+	(*GetAccessResponse)(nil),      // 76: leased.v1.GetAccessResponse
+	(*PutAccessRequest)(nil),       // 77: leased.v1.PutAccessRequest
+	(*PutAccessResponse)(nil),      // 78: leased.v1.PutAccessResponse
+	nil,                            // 79: leased.v1.OpenSessionRequest.LabelsEntry
+	nil,                            // 80: leased.v1.Open.LabelsEntry
+	nil,                            // 81: leased.v1.ReserveRequest.LabelsEntry
+	nil,                            // 82: leased.v1.ReserveRequest.CostEntry
+	nil,                            // 83: leased.v1.Reservation.CostEntry
+	nil,                            // 84: leased.v1.Reservation.UsedEntry
+	nil,                            // 85: leased.v1.SettleRequest.UsedEntry
+	nil,                            // 86: leased.v1.ChangedKey.LabelsEntry
+	(*WatchResponse_Revision)(nil), // 87: leased.v1.WatchResponse.Revision
+	nil,                            // 88: leased.v1.GetBudgetRequest.LabelsEntry
+	nil,                            // 89: leased.v1.AccessScope.LabelsEntry
 }
 var file_transport_leasedv1_leased_proto_depIdxs = []int32{
-	2,  // 0: leased.v1.Budget.limits:type_name -> leased.v1.Limit
-	6,  // 1: leased.v1.Budget.weights:type_name -> leased.v1.Weight
-	8,  // 2: leased.v1.Budget.rules:type_name -> leased.v1.Rules
-	4,  // 3: leased.v1.Budget.sharing:type_name -> leased.v1.Sharing
-	5,  // 4: leased.v1.Sharing.weights:type_name -> leased.v1.Portion
-	5,  // 5: leased.v1.Sharing.guaranteed:type_name -> leased.v1.Portion
-	6,  // 6: leased.v1.Level.weights:type_name -> leased.v1.Weight
-	76, // 7: leased.v1.OpenSessionRequest.labels:type_name -> leased.v1.OpenSessionRequest.LabelsEntry
-	2,  // 8: leased.v1.OpenSessionResponse.limits:type_name -> leased.v1.Limit
-	7,  // 9: leased.v1.OpenSessionResponse.levels:type_name -> leased.v1.Level
-	8,  // 10: leased.v1.OpenSessionResponse.rules:type_name -> leased.v1.Rules
-	11, // 11: leased.v1.AcquireRequest.asks:type_name -> leased.v1.Ask
-	12, // 12: leased.v1.AcquireRequest.returns:type_name -> leased.v1.Return
-	14, // 13: leased.v1.AcquireRequest.spent:type_name -> leased.v1.Spent
-	0,  // 14: leased.v1.AcquireResponse.outcome:type_name -> leased.v1.Outcome
-	15, // 15: leased.v1.AcquireResponse.grants:type_name -> leased.v1.Grant
-	16, // 16: leased.v1.AcquireResponse.denial:type_name -> leased.v1.Denial
-	2,  // 17: leased.v1.AcquireResponse.limits:type_name -> leased.v1.Limit
-	7,  // 18: leased.v1.AcquireResponse.levels:type_name -> leased.v1.Level
-	8,  // 19: leased.v1.AcquireResponse.rules:type_name -> leased.v1.Rules
-	12, // 20: leased.v1.ReturnRequest.returns:type_name -> leased.v1.Return
-	13, // 21: leased.v1.AcquireBatchRequest.requests:type_name -> leased.v1.AcquireRequest
-	17, // 22: leased.v1.AcquireResult.response:type_name -> leased.v1.AcquireResponse
-	20, // 23: leased.v1.AcquireResult.failure:type_name -> leased.v1.Failure
-	22, // 24: leased.v1.AcquireBatchResponse.results:type_name -> leased.v1.AcquireResult
-	9,  // 25: leased.v1.OpenSessionsRequest.requests:type_name -> leased.v1.OpenSessionRequest
-	10, // 26: leased.v1.OpenSessionResult.response:type_name -> leased.v1.OpenSessionResponse
-	20, // 27: leased.v1.OpenSessionResult.failure:type_name -> leased.v1.Failure
-	25, // 28: leased.v1.OpenSessionsResponse.results:type_name -> leased.v1.OpenSessionResult
-	18, // 29: leased.v1.ReturnBatchRequest.requests:type_name -> leased.v1.ReturnRequest
-	19, // 30: leased.v1.ReturnResult.response:type_name -> leased.v1.ReturnResponse
-	20, // 31: leased.v1.ReturnResult.failure:type_name -> leased.v1.Failure
-	28, // 32: leased.v1.ReturnBatchResponse.results:type_name -> leased.v1.ReturnResult
-	24, // 33: leased.v1.ExchangeRequest.open_sessions:type_name -> leased.v1.OpenSessionsRequest
-	21, // 34: leased.v1.ExchangeRequest.acquire:type_name -> leased.v1.AcquireBatchRequest
-	27, // 35: leased.v1.ExchangeRequest.give_back:type_name -> leased.v1.ReturnBatchRequest
-	26, // 36: leased.v1.ExchangeResponse.open_sessions:type_name -> leased.v1.OpenSessionsResponse
-	23, // 37: leased.v1.ExchangeResponse.acquire:type_name -> leased.v1.AcquireBatchResponse
-	29, // 38: leased.v1.ExchangeResponse.give_back:type_name -> leased.v1.ReturnBatchResponse
-	20, // 39: leased.v1.ExchangeResponse.failure:type_name -> leased.v1.Failure
-	32, // 40: leased.v1.ExchangeResponse.notice:type_name -> leased.v1.Notice
-	77, // 41: leased.v1.ReserveRequest.labels:type_name -> leased.v1.ReserveRequest.LabelsEntry
-	78, // 42: leased.v1.ReserveRequest.cost:type_name -> leased.v1.ReserveRequest.CostEntry
-	1,  // 43: leased.v1.Reservation.state:type_name -> leased.v1.ReservationState
-	79, // 44: leased.v1.Reservation.cost:type_name -> leased.v1.Reservation.CostEntry
-	80, // 45: leased.v1.Reservation.used:type_name -> leased.v1.Reservation.UsedEntry
-	34, // 46: leased.v1.ReserveResponse.reservation:type_name -> leased.v1.Reservation
-	36, // 47: leased.v1.ReserveResponse.denied:type_name -> leased.v1.Refusal
-	36, // 48: leased.v1.ReserveResponse.too_large:type_name -> leased.v1.Refusal
-	2,  // 49: leased.v1.Refusal.limit:type_name -> leased.v1.Limit
-	81, // 50: leased.v1.SettleRequest.used:type_name -> leased.v1.SettleRequest.UsedEntry
-	34, // 51: leased.v1.SettleResponse.reservation:type_name -> leased.v1.Reservation
-	34, // 52: leased.v1.GetReservationResponse.reservation:type_name -> leased.v1.Reservation
-	3,  // 53: leased.v1.PutBudgetRequest.budget:type_name -> leased.v1.Budget
-	82, // 54: leased.v1.WatchResponse.revisions:type_name -> leased.v1.WatchResponse.Revision
-	83, // 55: leased.v1.GetBudgetRequest.labels:type_name -> leased.v1.GetBudgetRequest.LabelsEntry
-	2,  // 56: leased.v1.LimitStatus.limit:type_name -> leased.v1.Limit
-	3,  // 57: leased.v1.GetBudgetResponse.budget:type_name -> leased.v1.Budget
-	51, // 58: leased.v1.GetBudgetResponse.limits:type_name -> leased.v1.LimitStatus
-	47, // 59: leased.v1.GetBudgetResponse.overrides:type_name -> leased.v1.Override
-	52, // 60: leased.v1.ListBudgetsResponse.budgets:type_name -> leased.v1.GetBudgetResponse
-	56, // 61: leased.v1.StatusResponse.members:type_name -> leased.v1.Member
-	64, // 62: leased.v1.BackupResponse.last:type_name -> leased.v1.Counters
-	3,  // 63: leased.v1.BackupResponse.budgets:type_name -> leased.v1.Budget
-	67, // 64: leased.v1.BackupResponse.removed:type_name -> leased.v1.RemovedLimit
-	71, // 65: leased.v1.BackupResponse.access:type_name -> leased.v1.AccessClient
-	64, // 66: leased.v1.RestoreRequest.last:type_name -> leased.v1.Counters
-	67, // 67: leased.v1.RestoreRequest.removed:type_name -> leased.v1.RemovedLimit
-	71, // 68: leased.v1.RestoreRequest.access:type_name -> leased.v1.AccessClient
-	84, // 69: leased.v1.AccessScope.labels:type_name -> leased.v1.AccessScope.LabelsEntry
-	70, // 70: leased.v1.AccessClient.lease:type_name -> leased.v1.AccessScope
-	70, // 71: leased.v1.AccessClient.change:type_name -> leased.v1.AccessScope
-	70, // 72: leased.v1.AccessClient.read:type_name -> leased.v1.AccessScope
-	71, // 73: leased.v1.GetAccessResponse.clients:type_name -> leased.v1.AccessClient
-	71, // 74: leased.v1.PutAccessRequest.clients:type_name -> leased.v1.AccessClient
-	9,  // 75: leased.v1.Leases.OpenSession:input_type -> leased.v1.OpenSessionRequest
-	13, // 76: leased.v1.Leases.Acquire:input_type -> leased.v1.AcquireRequest
-	18, // 77: leased.v1.Leases.Return:input_type -> leased.v1.ReturnRequest
-	24, // 78: leased.v1.Leases.OpenSessions:input_type -> leased.v1.OpenSessionsRequest
-	21, // 79: leased.v1.Leases.AcquireBatch:input_type -> leased.v1.AcquireBatchRequest
-	27, // 80: leased.v1.Leases.ReturnBatch:input_type -> leased.v1.ReturnBatchRequest
-	30, // 81: leased.v1.Leases.Exchange:input_type -> leased.v1.ExchangeRequest
-	48, // 82: leased.v1.Leases.Watch:input_type -> leased.v1.WatchRequest
-	41, // 83: leased.v1.Budgets.PutBudget:input_type -> leased.v1.PutBudgetRequest
-	43, // 84: leased.v1.Budgets.DeleteBudget:input_type -> leased.v1.DeleteBudgetRequest
-	45, // 85: leased.v1.Budgets.SetLimit:input_type -> leased.v1.SetLimitRequest
-	50, // 86: leased.v1.Budgets.GetBudget:input_type -> leased.v1.GetBudgetRequest
-	53, // 87: leased.v1.Budgets.ListBudgets:input_type -> leased.v1.ListBudgetsRequest
-	33, // 88: leased.v1.Reservations.Reserve:input_type -> leased.v1.ReserveRequest
-	37, // 89: leased.v1.Reservations.Settle:input_type -> leased.v1.SettleRequest
-	39, // 90: leased.v1.Reservations.GetReservation:input_type -> leased.v1.GetReservationRequest
-	55, // 91: leased.v1.Cluster.Status:input_type -> leased.v1.StatusRequest
-	62, // 92: leased.v1.Cluster.RemoveMember:input_type -> leased.v1.RemoveMemberRequest
-	65, // 93: leased.v1.Cluster.Backup:input_type -> leased.v1.BackupRequest
-	68, // 94: leased.v1.Cluster.Restore:input_type -> leased.v1.RestoreRequest
-	58, // 95: leased.v1.Cluster.ReadClock:input_type -> leased.v1.ReadClockRequest
-	60, // 96: leased.v1.Cluster.Overview:input_type -> leased.v1.OverviewRequest
-	72, // 97: leased.v1.Cluster.GetAccess:input_type -> leased.v1.GetAccessRequest
-	74, // 98: leased.v1.Cluster.PutAccess:input_type -> leased.v1.PutAccessRequest
-	10, // 99: leased.v1.Leases.OpenSession:output_type -> leased.v1.OpenSessionResponse
-	17, // 100: leased.v1.Leases.Acquire:output_type -> leased.v1.AcquireResponse
-	19, // 101: leased.v1.Leases.Return:output_type -> leased.v1.ReturnResponse
-	26, // 102: leased.v1.Leases.OpenSessions:output_type -> leased.v1.OpenSessionsResponse
-	23, // 103: leased.v1.Leases.AcquireBatch:output_type -> leased.v1.AcquireBatchResponse
-	29, // 104: leased.v1.Leases.ReturnBatch:output_type -> leased.v1.ReturnBatchResponse
-	31, // 105: leased.v1.Leases.Exchange:output_type -> leased.v1.ExchangeResponse
-	49, // 106: leased.v1.Leases.Watch:output_type -> leased.v1.WatchResponse
-	42, // 107: leased.v1.Budgets.PutBudget:output_type -> leased.v1.PutBudgetResponse
-	44, // 108: leased.v1.Budgets.DeleteBudget:output_type -> leased.v1.DeleteBudgetResponse
-	46, // 109: leased.v1.Budgets.SetLimit:output_type -> leased.v1.SetLimitResponse
-	52, // 110: leased.v1.Budgets.GetBudget:output_type -> leased.v1.GetBudgetResponse
-	54, // 111: leased.v1.Budgets.ListBudgets:output_type -> leased.v1.ListBudgetsResponse
-	35, // 112: leased.v1.Reservations.Reserve:output_type -> leased.v1.ReserveResponse
-	38, // 113: leased.v1.Reservations.Settle:output_type -> leased.v1.SettleResponse
-	40, // 114: leased.v1.Reservations.GetReservation:output_type -> leased.v1.GetReservationResponse
-	57, // 115: leased.v1.Cluster.Status:output_type -> leased.v1.StatusResponse
-	63, // 116: leased.v1.Cluster.RemoveMember:output_type -> leased.v1.RemoveMemberResponse
-	66, // 117: leased.v1.Cluster.Backup:output_type -> leased.v1.BackupResponse
-	69, // 118: leased.v1.Cluster.Restore:output_type -> leased.v1.RestoreResponse
-	59, // 119: leased.v1.Cluster.ReadClock:output_type -> leased.v1.ReadClockResponse
-	61, // 120: leased.v1.Cluster.Overview:output_type -> leased.v1.OverviewResponse
-	73, // 121: leased.v1.Cluster.GetAccess:output_type -> leased.v1.GetAccessResponse
-	75, // 122: leased.v1.Cluster.PutAccess:output_type -> leased.v1.PutAccessResponse
-	99, // [99:123] is the sub-list for method output_type
-	75, // [75:99] is the sub-list for method input_type
-	75, // [75:75] is the sub-list for extension type_name
-	75, // [75:75] is the sub-list for extension extendee
-	0,  // [0:75] is the sub-list for field type_name
+	2,   // 0: leased.v1.Budget.limits:type_name -> leased.v1.Limit
+	6,   // 1: leased.v1.Budget.weights:type_name -> leased.v1.Weight
+	8,   // 2: leased.v1.Budget.rules:type_name -> leased.v1.Rules
+	4,   // 3: leased.v1.Budget.sharing:type_name -> leased.v1.Sharing
+	5,   // 4: leased.v1.Sharing.weights:type_name -> leased.v1.Portion
+	5,   // 5: leased.v1.Sharing.guaranteed:type_name -> leased.v1.Portion
+	6,   // 6: leased.v1.Level.weights:type_name -> leased.v1.Weight
+	79,  // 7: leased.v1.OpenSessionRequest.labels:type_name -> leased.v1.OpenSessionRequest.LabelsEntry
+	2,   // 8: leased.v1.OpenSessionResponse.limits:type_name -> leased.v1.Limit
+	7,   // 9: leased.v1.OpenSessionResponse.levels:type_name -> leased.v1.Level
+	8,   // 10: leased.v1.OpenSessionResponse.rules:type_name -> leased.v1.Rules
+	11,  // 11: leased.v1.AcquireRequest.asks:type_name -> leased.v1.Ask
+	12,  // 12: leased.v1.AcquireRequest.returns:type_name -> leased.v1.Return
+	15,  // 13: leased.v1.AcquireRequest.spent:type_name -> leased.v1.Spent
+	14,  // 14: leased.v1.AcquireRequest.open:type_name -> leased.v1.Open
+	80,  // 15: leased.v1.Open.labels:type_name -> leased.v1.Open.LabelsEntry
+	0,   // 16: leased.v1.AcquireResponse.outcome:type_name -> leased.v1.Outcome
+	16,  // 17: leased.v1.AcquireResponse.grants:type_name -> leased.v1.Grant
+	17,  // 18: leased.v1.AcquireResponse.denial:type_name -> leased.v1.Denial
+	2,   // 19: leased.v1.AcquireResponse.limits:type_name -> leased.v1.Limit
+	7,   // 20: leased.v1.AcquireResponse.levels:type_name -> leased.v1.Level
+	8,   // 21: leased.v1.AcquireResponse.rules:type_name -> leased.v1.Rules
+	18,  // 22: leased.v1.AcquireResponse.balances:type_name -> leased.v1.Balance
+	12,  // 23: leased.v1.ReturnRequest.returns:type_name -> leased.v1.Return
+	13,  // 24: leased.v1.AcquireBatchRequest.requests:type_name -> leased.v1.AcquireRequest
+	19,  // 25: leased.v1.AcquireResult.response:type_name -> leased.v1.AcquireResponse
+	22,  // 26: leased.v1.AcquireResult.failure:type_name -> leased.v1.Failure
+	24,  // 27: leased.v1.AcquireBatchResponse.results:type_name -> leased.v1.AcquireResult
+	9,   // 28: leased.v1.OpenSessionsRequest.requests:type_name -> leased.v1.OpenSessionRequest
+	10,  // 29: leased.v1.OpenSessionResult.response:type_name -> leased.v1.OpenSessionResponse
+	22,  // 30: leased.v1.OpenSessionResult.failure:type_name -> leased.v1.Failure
+	27,  // 31: leased.v1.OpenSessionsResponse.results:type_name -> leased.v1.OpenSessionResult
+	20,  // 32: leased.v1.ReturnBatchRequest.requests:type_name -> leased.v1.ReturnRequest
+	21,  // 33: leased.v1.ReturnResult.response:type_name -> leased.v1.ReturnResponse
+	22,  // 34: leased.v1.ReturnResult.failure:type_name -> leased.v1.Failure
+	30,  // 35: leased.v1.ReturnBatchResponse.results:type_name -> leased.v1.ReturnResult
+	26,  // 36: leased.v1.ExchangeRequest.open_sessions:type_name -> leased.v1.OpenSessionsRequest
+	23,  // 37: leased.v1.ExchangeRequest.acquire:type_name -> leased.v1.AcquireBatchRequest
+	29,  // 38: leased.v1.ExchangeRequest.give_back:type_name -> leased.v1.ReturnBatchRequest
+	28,  // 39: leased.v1.ExchangeResponse.open_sessions:type_name -> leased.v1.OpenSessionsResponse
+	25,  // 40: leased.v1.ExchangeResponse.acquire:type_name -> leased.v1.AcquireBatchResponse
+	31,  // 41: leased.v1.ExchangeResponse.give_back:type_name -> leased.v1.ReturnBatchResponse
+	22,  // 42: leased.v1.ExchangeResponse.failure:type_name -> leased.v1.Failure
+	34,  // 43: leased.v1.ExchangeResponse.notice:type_name -> leased.v1.Notice
+	81,  // 44: leased.v1.ReserveRequest.labels:type_name -> leased.v1.ReserveRequest.LabelsEntry
+	82,  // 45: leased.v1.ReserveRequest.cost:type_name -> leased.v1.ReserveRequest.CostEntry
+	1,   // 46: leased.v1.Reservation.state:type_name -> leased.v1.ReservationState
+	83,  // 47: leased.v1.Reservation.cost:type_name -> leased.v1.Reservation.CostEntry
+	84,  // 48: leased.v1.Reservation.used:type_name -> leased.v1.Reservation.UsedEntry
+	36,  // 49: leased.v1.ReserveResponse.reservation:type_name -> leased.v1.Reservation
+	38,  // 50: leased.v1.ReserveResponse.denied:type_name -> leased.v1.Refusal
+	38,  // 51: leased.v1.ReserveResponse.too_large:type_name -> leased.v1.Refusal
+	2,   // 52: leased.v1.Refusal.limit:type_name -> leased.v1.Limit
+	85,  // 53: leased.v1.SettleRequest.used:type_name -> leased.v1.SettleRequest.UsedEntry
+	36,  // 54: leased.v1.SettleResponse.reservation:type_name -> leased.v1.Reservation
+	36,  // 55: leased.v1.GetReservationResponse.reservation:type_name -> leased.v1.Reservation
+	3,   // 56: leased.v1.PutBudgetRequest.budget:type_name -> leased.v1.Budget
+	86,  // 57: leased.v1.ChangedKey.labels:type_name -> leased.v1.ChangedKey.LabelsEntry
+	87,  // 58: leased.v1.WatchResponse.revisions:type_name -> leased.v1.WatchResponse.Revision
+	88,  // 59: leased.v1.GetBudgetRequest.labels:type_name -> leased.v1.GetBudgetRequest.LabelsEntry
+	2,   // 60: leased.v1.LimitStatus.limit:type_name -> leased.v1.Limit
+	3,   // 61: leased.v1.GetBudgetResponse.budget:type_name -> leased.v1.Budget
+	54,  // 62: leased.v1.GetBudgetResponse.limits:type_name -> leased.v1.LimitStatus
+	49,  // 63: leased.v1.GetBudgetResponse.overrides:type_name -> leased.v1.Override
+	55,  // 64: leased.v1.ListBudgetsResponse.budgets:type_name -> leased.v1.GetBudgetResponse
+	59,  // 65: leased.v1.StatusResponse.members:type_name -> leased.v1.Member
+	67,  // 66: leased.v1.BackupResponse.last:type_name -> leased.v1.Counters
+	3,   // 67: leased.v1.BackupResponse.budgets:type_name -> leased.v1.Budget
+	70,  // 68: leased.v1.BackupResponse.removed:type_name -> leased.v1.RemovedLimit
+	74,  // 69: leased.v1.BackupResponse.access:type_name -> leased.v1.AccessClient
+	67,  // 70: leased.v1.RestoreRequest.last:type_name -> leased.v1.Counters
+	70,  // 71: leased.v1.RestoreRequest.removed:type_name -> leased.v1.RemovedLimit
+	74,  // 72: leased.v1.RestoreRequest.access:type_name -> leased.v1.AccessClient
+	89,  // 73: leased.v1.AccessScope.labels:type_name -> leased.v1.AccessScope.LabelsEntry
+	73,  // 74: leased.v1.AccessClient.lease:type_name -> leased.v1.AccessScope
+	73,  // 75: leased.v1.AccessClient.change:type_name -> leased.v1.AccessScope
+	73,  // 76: leased.v1.AccessClient.read:type_name -> leased.v1.AccessScope
+	74,  // 77: leased.v1.GetAccessResponse.clients:type_name -> leased.v1.AccessClient
+	74,  // 78: leased.v1.PutAccessRequest.clients:type_name -> leased.v1.AccessClient
+	51,  // 79: leased.v1.WatchResponse.Revision.keys:type_name -> leased.v1.ChangedKey
+	9,   // 80: leased.v1.Leases.OpenSession:input_type -> leased.v1.OpenSessionRequest
+	13,  // 81: leased.v1.Leases.Acquire:input_type -> leased.v1.AcquireRequest
+	20,  // 82: leased.v1.Leases.Return:input_type -> leased.v1.ReturnRequest
+	26,  // 83: leased.v1.Leases.OpenSessions:input_type -> leased.v1.OpenSessionsRequest
+	23,  // 84: leased.v1.Leases.AcquireBatch:input_type -> leased.v1.AcquireBatchRequest
+	29,  // 85: leased.v1.Leases.ReturnBatch:input_type -> leased.v1.ReturnBatchRequest
+	32,  // 86: leased.v1.Leases.Exchange:input_type -> leased.v1.ExchangeRequest
+	50,  // 87: leased.v1.Leases.Watch:input_type -> leased.v1.WatchRequest
+	43,  // 88: leased.v1.Budgets.PutBudget:input_type -> leased.v1.PutBudgetRequest
+	45,  // 89: leased.v1.Budgets.DeleteBudget:input_type -> leased.v1.DeleteBudgetRequest
+	47,  // 90: leased.v1.Budgets.SetLimit:input_type -> leased.v1.SetLimitRequest
+	53,  // 91: leased.v1.Budgets.GetBudget:input_type -> leased.v1.GetBudgetRequest
+	56,  // 92: leased.v1.Budgets.ListBudgets:input_type -> leased.v1.ListBudgetsRequest
+	35,  // 93: leased.v1.Reservations.Reserve:input_type -> leased.v1.ReserveRequest
+	39,  // 94: leased.v1.Reservations.Settle:input_type -> leased.v1.SettleRequest
+	41,  // 95: leased.v1.Reservations.GetReservation:input_type -> leased.v1.GetReservationRequest
+	58,  // 96: leased.v1.Cluster.Status:input_type -> leased.v1.StatusRequest
+	65,  // 97: leased.v1.Cluster.RemoveMember:input_type -> leased.v1.RemoveMemberRequest
+	68,  // 98: leased.v1.Cluster.Backup:input_type -> leased.v1.BackupRequest
+	71,  // 99: leased.v1.Cluster.Restore:input_type -> leased.v1.RestoreRequest
+	61,  // 100: leased.v1.Cluster.ReadClock:input_type -> leased.v1.ReadClockRequest
+	63,  // 101: leased.v1.Cluster.Overview:input_type -> leased.v1.OverviewRequest
+	75,  // 102: leased.v1.Cluster.GetAccess:input_type -> leased.v1.GetAccessRequest
+	77,  // 103: leased.v1.Cluster.PutAccess:input_type -> leased.v1.PutAccessRequest
+	10,  // 104: leased.v1.Leases.OpenSession:output_type -> leased.v1.OpenSessionResponse
+	19,  // 105: leased.v1.Leases.Acquire:output_type -> leased.v1.AcquireResponse
+	21,  // 106: leased.v1.Leases.Return:output_type -> leased.v1.ReturnResponse
+	28,  // 107: leased.v1.Leases.OpenSessions:output_type -> leased.v1.OpenSessionsResponse
+	25,  // 108: leased.v1.Leases.AcquireBatch:output_type -> leased.v1.AcquireBatchResponse
+	31,  // 109: leased.v1.Leases.ReturnBatch:output_type -> leased.v1.ReturnBatchResponse
+	33,  // 110: leased.v1.Leases.Exchange:output_type -> leased.v1.ExchangeResponse
+	52,  // 111: leased.v1.Leases.Watch:output_type -> leased.v1.WatchResponse
+	44,  // 112: leased.v1.Budgets.PutBudget:output_type -> leased.v1.PutBudgetResponse
+	46,  // 113: leased.v1.Budgets.DeleteBudget:output_type -> leased.v1.DeleteBudgetResponse
+	48,  // 114: leased.v1.Budgets.SetLimit:output_type -> leased.v1.SetLimitResponse
+	55,  // 115: leased.v1.Budgets.GetBudget:output_type -> leased.v1.GetBudgetResponse
+	57,  // 116: leased.v1.Budgets.ListBudgets:output_type -> leased.v1.ListBudgetsResponse
+	37,  // 117: leased.v1.Reservations.Reserve:output_type -> leased.v1.ReserveResponse
+	40,  // 118: leased.v1.Reservations.Settle:output_type -> leased.v1.SettleResponse
+	42,  // 119: leased.v1.Reservations.GetReservation:output_type -> leased.v1.GetReservationResponse
+	60,  // 120: leased.v1.Cluster.Status:output_type -> leased.v1.StatusResponse
+	66,  // 121: leased.v1.Cluster.RemoveMember:output_type -> leased.v1.RemoveMemberResponse
+	69,  // 122: leased.v1.Cluster.Backup:output_type -> leased.v1.BackupResponse
+	72,  // 123: leased.v1.Cluster.Restore:output_type -> leased.v1.RestoreResponse
+	62,  // 124: leased.v1.Cluster.ReadClock:output_type -> leased.v1.ReadClockResponse
+	64,  // 125: leased.v1.Cluster.Overview:output_type -> leased.v1.OverviewResponse
+	76,  // 126: leased.v1.Cluster.GetAccess:output_type -> leased.v1.GetAccessResponse
+	78,  // 127: leased.v1.Cluster.PutAccess:output_type -> leased.v1.PutAccessResponse
+	104, // [104:128] is the sub-list for method output_type
+	80,  // [80:104] is the sub-list for method input_type
+	80,  // [80:80] is the sub-list for extension type_name
+	80,  // [80:80] is the sub-list for extension extendee
+	0,   // [0:80] is the sub-list for field type_name
 }
 
 func init() { file_transport_leasedv1_leased_proto_init() }
@@ -6298,24 +6727,24 @@ func file_transport_leasedv1_leased_proto_init() {
 	if File_transport_leasedv1_leased_proto != nil {
 		return
 	}
-	file_transport_leasedv1_leased_proto_msgTypes[20].OneofWrappers = []any{
+	file_transport_leasedv1_leased_proto_msgTypes[22].OneofWrappers = []any{
 		(*AcquireResult_Response)(nil),
 		(*AcquireResult_Failure)(nil),
 	}
-	file_transport_leasedv1_leased_proto_msgTypes[23].OneofWrappers = []any{
+	file_transport_leasedv1_leased_proto_msgTypes[25].OneofWrappers = []any{
 		(*OpenSessionResult_Response)(nil),
 		(*OpenSessionResult_Failure)(nil),
 	}
-	file_transport_leasedv1_leased_proto_msgTypes[26].OneofWrappers = []any{
+	file_transport_leasedv1_leased_proto_msgTypes[28].OneofWrappers = []any{
 		(*ReturnResult_Response)(nil),
 		(*ReturnResult_Failure)(nil),
 	}
-	file_transport_leasedv1_leased_proto_msgTypes[28].OneofWrappers = []any{
+	file_transport_leasedv1_leased_proto_msgTypes[30].OneofWrappers = []any{
 		(*ExchangeRequest_OpenSessions)(nil),
 		(*ExchangeRequest_Acquire)(nil),
 		(*ExchangeRequest_GiveBack)(nil),
 	}
-	file_transport_leasedv1_leased_proto_msgTypes[29].OneofWrappers = []any{
+	file_transport_leasedv1_leased_proto_msgTypes[31].OneofWrappers = []any{
 		(*ExchangeResponse_OpenSessions)(nil),
 		(*ExchangeResponse_Acquire)(nil),
 		(*ExchangeResponse_GiveBack)(nil),
@@ -6328,7 +6757,7 @@ func file_transport_leasedv1_leased_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_transport_leasedv1_leased_proto_rawDesc), len(file_transport_leasedv1_leased_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   83,
+			NumMessages:   88,
 			NumExtensions: 0,
 			NumServices:   4,
 		},
