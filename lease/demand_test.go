@@ -21,8 +21,8 @@ func TestHorizon(t *testing.T) {
 	}
 }
 
-// offers offers n credits every gap for a while, from the reading now, and returns the end.
-func (d *demand) offers(now int64, n budget.Credits, gap, during time.Duration) int64 {
+// offerEvery offers n credits every gap for a while, from the reading now, and returns the end.
+func (d *demand) offerEvery(now int64, n budget.Credits, gap, during time.Duration) int64 {
 	for end := now + int64(during); now < end; now += int64(gap) {
 		d.record(now, n)
 	}
@@ -32,7 +32,7 @@ func (d *demand) offers(now int64, n budget.Credits, gap, during time.Duration) 
 
 func TestDemandLearnsARate(t *testing.T) {
 	d := demand{horizon: 10 * time.Second}
-	now := d.offers(1<<40, 5, 10*time.Millisecond, 100*time.Second) // 500 a second
+	now := d.offerEvery(1<<40, 5, 10*time.Millisecond, 100*time.Second) // 500 a second
 	for _, c := range []struct {
 		t    time.Duration
 		want budget.Credits
@@ -54,7 +54,7 @@ func TestDemandLearnsARate(t *testing.T) {
 // Right after a start the demand of a horizon is what was offered so far.
 func TestDemandDoublesAtFirst(t *testing.T) {
 	d := demand{horizon: 10 * time.Second}
-	d.offers(0, 1, time.Millisecond, 50*time.Millisecond)
+	d.offerEvery(0, 1, time.Millisecond, 50*time.Millisecond)
 	if got := d.expected(10 * time.Second); got != 50 {
 		t.Errorf("expects %d, want the 50 offered", got)
 	}
