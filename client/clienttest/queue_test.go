@@ -22,7 +22,7 @@ func TestAdvanceServesWaitersInOrder(t *testing.T) {
 		order := []int{2, 0, 1}
 		for _, i := range order {
 			go func() {
-				if err := limiters[i].Wait(t.Context()); err != nil {
+				if err := limiters[i].Wait(t.Context(), 1); err != nil {
 					t.Error(err)
 				}
 				served <- i
@@ -53,7 +53,11 @@ func TestRepeatedDenialsNeedNoCommands(t *testing.T) {
 		c.Exhaust("api", "alice")
 		before := c.Commands()
 		for range 50 {
-			want(t, keys.For("alice").Decide(t.Context()), client.Denied)
+			d, err := keys.For("alice").Decide(t.Context(), 1)
+			if err != nil {
+				t.Fatal(err)
+			}
+			want(t, d, client.Denied)
 			time.Sleep(time.Second)
 		}
 		if n := c.Commands() - before; n > 2 {
