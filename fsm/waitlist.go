@@ -38,8 +38,7 @@ func (w *Waitlist) Wake() { w.queues.Wake() }
 func (w *Waitlist) Tell(now time.Duration) time.Duration { return w.queues.Dispatch(now) }
 
 // Turn records the result of a request of a client that gets no notices, and returns the value of
-// lease.Answer.Turn. It marks the result's denial as a guess if the account has credits that it
-// withholds, since the waiters that they are reserved for may give up.
+// lease.Answer.Turn. It marks the result's denial as a guess if its retry time is uncertain.
 func (w *Waitlist) Turn(r *lease.Request, res *Result) time.Duration {
 	return w.record(r, res, false)
 }
@@ -50,8 +49,7 @@ func (w *Waitlist) Queue(r *lease.Request, res *Result) time.Duration {
 }
 
 func (w *Waitlist) record(r *lease.Request, res *Result, stream bool) time.Duration {
-	if d := res.Denial; d != nil && d.Limit < len(res.Balances) &&
-		d.Left < res.Balances[d.Limit].Left {
+	if d := res.Denial; d != nil && !d.Guess && isUncertain(d, res.Balances) {
 		res.Denial = new(*d) // the state shares the original
 		res.Denial.Guess = true
 	}
@@ -67,6 +65,13 @@ func (w *Waitlist) record(r *lease.Request, res *Result, stream bool) time.Durat
 		return 0
 	}
 	return w.queues.Record(r, &a, stream)
+}
+
+// isUncertain reports whether a denial is for credits that are reserved for waiters, who may give
+// up, or for a block without end. The state machine marks the latter only if nothing is granted.
+func isUncertain(d *lease.Denial, balances []lease.Balance) bool {
+	return d.RetryAfter >= budget.MaxWait ||
+		d.Limit < len(balances) && d.Left < balances[d.Limit].Left
 }
 
 // applied updates the queues after a log entry. The caller does not hold the state's lock.

@@ -39,6 +39,8 @@ func (w *Waitlist) Record(req *lease.Request, a *lease.Answer, stream bool) time
 		switch granted := r != nil && a.Outcome == lease.Granted; {
 		case granted && r.keepsWaiting(req):
 			r.deadline = max(r.deadline, tx.now.Add(min(req.Wait, maxWait)))
+			// A holder ignores a notice that crosses its request, so the notice is repeated.
+			r.seq, r.offer.notified = req.Seq, false
 		case granted && askOf(req, r.denied).Want > 0:
 			tx.served(r)
 		default:
@@ -103,16 +105,22 @@ func askOf(req *lease.Request, limit int) lease.Ask {
 
 // positionOf returns the position of a request of a session, which is 0 if it has none.
 func (tx *Tx) positionOf(id lease.SessionID, req *lease.Request) position {
-	at := position{tx.now.Add(-min(req.Waited, budget.MaxWait)), id}
+	at := tx.nextPosition(id, min(req.Waited, budget.MaxWait))
 	// Waited excludes the time in transit, which varies.
 	if r := tx.list.waiters[id]; r != nil &&
 		(isImplicit(req) || at.arrival.Sub(r.arrival).Abs() < claimTimeout) {
-		at.arrival = r.arrival
+		at = r.position
 	}
 	if floor, ok := tx.list.demoted[id]; ok {
 		at.arrival = max(at.arrival, floor)
 	}
 	return at
+}
+
+// nextPosition returns the position behind all sessions that have waited at least as long.
+func (tx *Tx) nextPosition(id lease.SessionID, waited time.Duration) position {
+	tx.list.tickets++
+	return position{tx.now.Add(-waited), tx.list.tickets, id}
 }
 
 // enqueue queues a denied session, and returns the value of lease.Answer.Turn.

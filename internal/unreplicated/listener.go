@@ -131,7 +131,7 @@ func (tx *Tx) relay(reply *Reply, denied *Account) {
 	if repeated && w.waiters[id].seq >= reply.Seq {
 		return
 	}
-	r := w.waiterLocked(position{tx.now, id})
+	r := w.waiterLocked(tx.nextPosition(id, 0))
 	if r == nil {
 		return
 	}

@@ -17,11 +17,12 @@ const maxScanned = 1024
 // position orders waiters, in the same way in all queues. So two waiters never wait for each other.
 type position struct {
 	arrival budget.Instant
+	ticket  uint64 // orders equal arrival times
 	session lease.SessionID
 }
 
 func (p position) compare(o position) int {
-	return cmp.Or(cmp.Compare(p.arrival, o.arrival), cmp.Compare(p.session, o.session))
+	return cmp.Or(cmp.Compare(p.arrival, o.arrival), cmp.Compare(p.ticket, o.ticket))
 }
 
 // waiter is a denied session.

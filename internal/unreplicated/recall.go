@@ -81,7 +81,7 @@ func (tx *Tx) registerDenial(l *Listener, reply *Reply, a *Account) {
 	if w.leading && !a.Shared && w.waiters[id] == nil {
 		// Credits may have been returned since the denial.
 		left := tx.view.Left(a.ID, tx.now)
-		if left-w.queues[a.ID].reserved(a, position{tx.now, id}, left) >= max(1, reply.Need) {
+		if left-w.queues[a.ID].reserved(a, tx.nextPosition(id, 0), left) >= max(1, reply.Need) {
 			tx.again(l, id)
 			return
 		}

@@ -38,6 +38,7 @@ type Waitlist struct {
 	leading bool
 	now     budget.Instant // never goes back within an epoch
 	anchor  anchor
+	tickets uint64 // counts the positions
 	waiters map[lease.SessionID]*waiter
 	queues  map[AccountID]*queue // none is empty
 	timers  timers               // all queues
