@@ -19,7 +19,12 @@ func TestCloseGivesEverythingBack(t *testing.T) {
 		l := open(t, c, "llm")
 		cost := Cost{"requests": 2, "tokens": 30}
 		for range 10 {
-			want(t, l.AllowCost(cost), Allowed)
+			if err := l.WaitCost(t.Context(), cost); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if s := l.Status(); s.Limits[0].Live == 0 || s.Limits[1].Live == 0 {
+			t.Fatalf("%+v, want credits to return", s.Limits)
 		}
 		if err := l.Close(within(t, time.Second)); err != nil {
 			t.Fatal(err)

@@ -330,6 +330,8 @@ func TestALeaderThatOthersCannotReachIsNotFollowed(t *testing.T) {
 		}
 		f.Intercept(nil)
 		pass(10 * time.Second)
+		l.AllowN(50) // the next request goes to the leader that the response named
+		pass(10 * time.Second)
 		if !followed.Load() {
 			t.Error("not followed when an answer named it")
 		}

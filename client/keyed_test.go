@@ -133,9 +133,10 @@ func TestTheKeyThatWasIdleLongestMakesRoom(t *testing.T) {
 		f.Grant = func(_, left budget.Credits) budget.Credits { return left }
 		k := openKeyed(t, f, c, 10, MaxKeys(3))
 		for _, key := range []string{"a", "b", "c"} {
-			if err := k.For(key).Wait(within(t, time.Second), 4); err != nil {
+			if err := k.For(key).Wait(within(t, time.Second), 3); err != nil {
 				t.Fatal(err)
 			}
+			want(t, k.For(key).Allow(), Allowed) // so the key keeps a credit for the next caller
 			pass(100 * time.Millisecond)
 		}
 		before := len(f.Calls())
@@ -151,8 +152,10 @@ func TestTheKeyThatWasIdleLongestMakesRoom(t *testing.T) {
 		pass(200 * time.Millisecond)
 		beforeAnyAnswer(f, func() { want(t, k.For("d").AllowN(1), Pending) })
 		synctest.Wait()
-		if f.SessionsOf("b") != 0 || f.SessionsOf("a") != 1 || f.SessionsOf("c") != 1 {
-			t.Error("another than the one that was idle for longest made room")
+		for key, wantOpen := range map[string]bool{"a": true, "b": false, "c": true} {
+			if _, open := k.Key(key); open != wantOpen {
+				t.Errorf("key %s is open: %t, want only the longest idle key evicted", key, open)
+			}
 		}
 		if used := f.Used("llm", "b", 0); used != 4 {
 			t.Errorf("charged %d, want the 4 that were spent", used)
@@ -204,8 +207,8 @@ func TestIdleKeysAreForgotten(t *testing.T) {
 		if s := k.Status().Counters; s.Admitted != 501 || s.Pending != 500 {
 			t.Errorf("counted %+v, want what forgotten keys did too", s)
 		}
-		if sessions := f.Sessions(); sessions != 1 {
-			t.Errorf("%d sessions, want one", sessions)
+		if sessions := f.Sessions(); sessions != 2 {
+			t.Errorf("%d sessions, want the parent and one child", sessions)
 		}
 	})
 }
@@ -292,7 +295,9 @@ func TestKeysOutliveWhatHappensToBudgetsAndSessions(t *testing.T) {
 		err := k.For("new").Wait(within(t, time.Minute), 1)
 		wantErr(t, err, ErrUnknownBudget)
 		f.PutKeyed("llm", perMinute("requests", 5))
-		wait("new", 5)
+		k.For("new").Allow() // without a watch, only a request reveals that the budget is back
+		pass(2 * time.Second)
+		wait("new", 4)
 		f.Blackhole(true)
 		want(t, k.For("late").AllowN(1), Pending)
 		pass(DefaultUnavailableAfter + DefaultCallTimeout)

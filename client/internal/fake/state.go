@@ -117,7 +117,7 @@ func (c *Cluster) rewrite(req *leasedv1.AcquireRequest) *leasedv1.AcquireRequest
 		need, i := max(1, budget.Credits(ask.GetNeed())), int(ask.GetLimit())
 		if i < len(limits) && limits[i].Left >= need {
 			ask.Need = int64(max(need, c.Grant(need, limits[i].Left)))
-			ask.Want = ask.Need
+			ask.Want, ask.Due = ask.Need, 0
 		}
 	}
 	return req
