@@ -181,21 +181,6 @@ func TestABatchLeavesReservedCredits(t *testing.T) {
 	l.want(CodeDone, l.next(waiter, time.Minute, 5))
 }
 
-// A waiter's own return can free its credits. The notice then arrives before the response, and a
-// holder ignores it.
-func TestANoticeThatCrossesARequestIsRepeated(t *testing.T) {
-	l := newLeaderTest(t, put("b", hourly(10)))
-	holder, waiter := l.open(""), l.open("")
-	held := l.want(CodeDone, l.next(holder, 0, 10)).Grants[0]
-	l.want(CodeDenied, l.next(waiter, time.Minute, 5))
-	l.giveBack(holder, held, 5)
-	l.await(0, waiter)
-	l.want(CodeDone, l.next(waiter, time.Minute))
-	if !slices.Equal(l.notices.Again, []lease.SessionID{waiter, waiter}) {
-		t.Errorf("sessions %v were notified, want %d twice", l.notices.Again, waiter)
-	}
-}
-
 func TestTheRestOfAWindowIsNotReserved(t *testing.T) {
 	l := newLeaderTest(t, put("b", perSecond(budget.KindWindow, 100)))
 	small, large := l.open(""), l.open("")

@@ -39,8 +39,6 @@ func (w *Waitlist) Record(req *lease.Request, a *lease.Answer, stream bool) time
 		switch granted := r != nil && a.Outcome == lease.Granted; {
 		case granted && r.keepsWaiting(req):
 			r.deadline = max(r.deadline, tx.now.Add(min(req.Wait, maxWait)))
-			// A holder ignores a notice that crosses its request, so the notice is repeated.
-			r.seq, r.offer.notified = req.Seq, false
 		case granted && askOf(req, r.denied).Want > 0:
 			tx.served(r)
 		default:
