@@ -95,9 +95,10 @@ var plantedInChildren = []plantedViolation{
 	{"an attempt is denied that was not sent", Behaviour,
 		change(trace.KindDenied, 1, func(e *trace.Event) { e.Attempt++ })},
 	{"another process records a denial", OneHolder, func(r *recording) {
-		other := &file{name: "web", header: r.files[1].header, complete: true,
-			events: []recorded{{event: r.event(r.find(trace.KindDenied, 1, nil))}}}
-		r.files = append(r.files, other)
+		e := r.event(r.find(trace.KindDenied, 1, nil))
+		e.Lease = 3 // so that the checker reads it after the events of the session's own process
+		r.files = append(r.files, &file{name: "web", header: r.files[1].header, complete: true,
+			events: []recorded{{event: e}}})
 	}},
 	{"a request is denied outside the log under older rules", Behaviour, func(r *recording) {
 		r.edit(r.find(trace.KindEntry, 1, func(e trace.Event) bool { return e.Version > 0 }),

@@ -109,7 +109,7 @@ func (t *Timeline) roll(e *trace.Event) {
 	t.enter(l, e.Window)
 	late := t.late[:0]
 	for _, g := range t.late {
-		if g.account.limit == l && g.window < e.Window-1 && g.grantedAt+g.ttl < t.axis.now {
+		if g.account.limit == l && g.window < e.Window-1 && g.expiry <= t.axis.now {
 			delete(t.leases, g.id)
 		} else {
 			late = append(late, g)

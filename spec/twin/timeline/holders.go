@@ -47,6 +47,7 @@ type lease struct {
 	unspent                    int64 // given up or expired
 	ttl, life                  int64 // nanoseconds
 	grantedAt                  int64 // cluster time of its last answer
+	expiry                     int64 // of a timed lease, in cluster time; otherwise 0
 	granted, accepted          instant
 	lifeEnds, ended            instant
 	taken                      bool
@@ -117,6 +118,9 @@ func (t *Timeline) grant(e *trace.Event) {
 	g := &lease{id: e.Lease, account: a, session: t.session(e.Session), tally: w,
 		window: e.Window, amount: e.Amount, ttl: e.TTL, granted: t.axis.log,
 		grantedAt: t.axis.now, ending: untaken, spanLimit: maxSpans}
+	if e.Timed {
+		g.expiry = t.axis.now + e.TTL
+	}
 	t.leases[g.id] = g
 	t.draw(g)
 }
