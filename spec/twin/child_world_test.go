@@ -97,7 +97,7 @@ var plantedInChildren = []plantedViolation{
 	{"another process records a denial", OneHolder, func(r *recording) {
 		e := r.event(r.find(trace.KindDenied, 1, nil))
 		e.Lease = 3 // so that the checker reads it after the events of the session's own process
-		r.files = append(r.files, &file{name: "web", header: r.files[1].header, complete: true,
+		r.files = append(r.files, &file{name: "web.jsonl", header: r.files[1].header, complete: true,
 			events: []recorded{{event: e}}})
 	}},
 	{"a request is denied outside the log under older rules", Behaviour, func(r *recording) {

@@ -108,6 +108,13 @@ var harmless = map[string]string{
 	"settle.swap":        "with what does not rest on it",
 	"settle.twice":       "what is settled stays so",
 
+	"send.OK":        "a holder that records no denials is checked less strictly",
+	"session.Floor":  "a floor that no later request is below",
+	"session.Serial": "a serial that no other request has",
+	"settle.Until":   "a nanosecond, and no grant or denial depends on that instant",
+	"spent.Early+":   "a nanosecond, and the credits were spent earlier still",
+	"spent.Until+":   "a charge may count for longer",
+
 	// A limit may wait for longer than for the limits that were removed before.
 	"take_over.Budget": "that no limit has to wait for then",
 	"take_over.Metric": "that no limit has to wait for then",

@@ -112,7 +112,7 @@ var sharedMutants = []Mutant{
 		Name: "tenant-not-debited", Rule: "Books", By: Tested,
 		Means: "credits that a tenant has returned still count as its own",
 		Test:  Test{"fsm", "TestTenantsReplayed"},
-		Edits: []Edit{{"fsm.State.takeBack", "call 1 of 3", drop}},
+		Edits: []Edit{{"fsm.State.takeBack", "call 1 of 4", drop}},
 	},
 	{
 		Name: "part-free-at-the-end", Rule: "Books", By: Tested,
@@ -132,7 +132,7 @@ var familyMutants = []Mutant{
 	{
 		Name: "parent-not-charged", Rule: "Books", By: Pure,
 		Means: "a grant is not charged to the parent's account",
-		Edits: []Edit{{"fsm.State.grant", "if 3 of 5 > compare", "$ && at.owners[a.Limit] == 0"}},
+		Edits: []Edit{{"fsm.State.grant", "call 2 of 7", "if at.owners[a.Limit] == 0 {\n$\n}"}},
 	},
 	{
 		Name: "parent-by-the-childs-key", Rule: "Books", By: Pure,
@@ -164,13 +164,13 @@ var familyMutants = []Mutant{
 	{
 		Name: "parent-not-spent", Rule: "R10", By: Pure,
 		Means: "an admission spends nothing of the parent's limits",
-		Edits: []Edit{{"lease.Holder.admit", "if 5 of 6 > condition",
+		Edits: []Edit{{"lease.Holder.admit", "if 7 of 8 > condition",
 			"$ && h.states[i].parent == \"\""}},
 	},
 	{
 		Name: "parents-change-not-notified", Rule: "Books", By: Pure,
 		Means: "a limiter is not notified that the parent of its budget has changed",
-		Edits: []Edit{{"fsm.newHierarchy", "assign 5 of 10", drop}},
+		Edits: []Edit{{"fsm.newHierarchy", "assign 7 of 12", drop}},
 	},
 	{
 		Name: "parent-deleted", Rule: "Books", By: Pure,

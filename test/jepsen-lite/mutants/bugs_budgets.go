@@ -61,7 +61,7 @@ var budgetMutants = []Mutant{
 		Name: "report-forgets-what-was-spent", Rule: "Books", By: Tested,
 		Means: "when a holder reports what it has not spent of an old limit, the rest counts no more",
 		Test:  Test{"fsm", "TestCorrectedLimits"},
-		Edits: []Edit{{"fsm.State.settle", "call 5 of 6", "l.gone.account(key).Used -= m.Charged"}},
+		Edits: []Edit{{"fsm.State.settle", "call 5 of 6", "l.newest(key).Used -= m.Charged"}},
 	},
 	{
 		Name: "edit-forgets-the-longer-limit", Rule: "Books", By: Tested,
@@ -123,7 +123,7 @@ var overrideMutants = []Mutant{
 	{
 		Name: "snapshot-without-overrides", Rule: "Books", By: Pure,
 		Means: "a restored limit has lost its overrides",
-		Edits: []Edit{{"fsm.limit.image", "assign 1 of 2 > element 2 of 11", drop}},
+		Edits: []Edit{{"fsm.limit.image", "assign 1 of 5 > element 2 of 11", drop}},
 	},
 	{
 		Name: "override-never-expires", Rule: "Books", By: Pure,
@@ -214,14 +214,14 @@ var takeOverMutants = []Mutant{
 		Means: "a restored cluster waits for leases of the present length, though the lost one's were " +
 			"longer",
 		Test:  Test{"fsm", "TestTakeOverKeepsEveryInterval"},
-		Edits: []Edit{{"fsm.origin.countsUntil", "assign > call 2 of 3", "l.Span()"}},
+		Edits: []Edit{{"fsm.origin.countsUntil", "assign 1 of 2 > call 2 of 3", "l.Span()"}},
 	},
 	{
 		Name: "takeover-ignores-removed-limits", Rule: "Books", By: Tested,
 		Means: "a restored cluster does not wait for leases of a limit that the lost one had replaced " +
 			"by one with a shorter period",
 		Test:  Test{"fsm", "TestTakeOverCoversRemovedLimits"},
-		Edits: []Edit{{"fsm.origin.countsUntil", "assign > call 3 of 3", "0"}},
+		Edits: []Edit{{"fsm.origin.countsUntil", "assign 1 of 2 > call 3 of 3", "0"}},
 	},
 	{
 		Name: "backup-without-removed-limits", Rule: "Books", By: Tested,
@@ -233,7 +233,7 @@ var takeOverMutants = []Mutant{
 		Name: "takeover-waits-from-the-start", Rule: "Books", By: Tested,
 		Means: "a restored cluster counts its wait from its own first instant, not from the restore",
 		Test:  Test{"fsm", "TestTakeOverCoversTheOldLeases"},
-		Edits: []Edit{{"fsm.State.takeOver", "assign 2 of 3 > element 2 of 5", "$1: 0 * $2"}},
+		Edits: []Edit{{"fsm.State.takeOver", "assign 2 of 3 > element 2 of 6", "$1: 0 * $2"}},
 	},
 	{
 		Name: "takeover-again", Rule: "R8", By: Pure,

@@ -3,14 +3,14 @@ package mutants
 // readBeforeLock has a limiter read its clock before it takes the lock on its leases.
 var readBeforeLock = []Edit{
 	{"client.Limiter.decideOrQueue", "call 1 of 4", before("now := l.clock.now()")},
-	{"client.Limiter.decideOrQueue", "assign 3 of 7", drop},
+	{"client.Limiter.decideOrQueue", "assign 3 of 8", drop},
 }
 
 // timedByStamp has a lease's duration count from its entry's stamp, not from its effect.
 var timedByStamp = []Edit{
 	{"fsm.State", Body, before("stamp budget.Instant")},
 	{"fsm.State.advance", "assign 2 of 4", "$1, s.stamp = $2, stamp"},
-	{"fsm.State.grant", "assign 8 of 11 > call 1 of 2", "$1(s.stamp)"},
+	{"fsm.State.grant", "assign 9 of 14 > call 1 of 2", "$1(s.stamp)"},
 }
 
 // swapped returns statements that exchange the results of neighbouring acquires. calls names the
@@ -95,7 +95,7 @@ var failoverMutants = []Mutant{
 				if r.late == nil {
 					r.late = make(chan answer, 64)
 				}`)},
-			{"client/internal/rpc.Batcher.send", "assign 5 of 5", `
+			{"client/internal/rpc.Batcher.send", "assign 6 of 7", `
 				failed, ok := make(chan error, 1), make(chan struct{})
 				go func() {
 					const lateness = 20 * time.Second
@@ -129,7 +129,7 @@ var failoverMutants = []Mutant{
 						answers[i].failure = errNoDecision
 					}
 				}`},
-			{"client/internal/rpc.Batcher.send", "if 2 of 3", drop},
+			{"client/internal/rpc.Batcher.send", "if 2 of 4", drop},
 		},
 	},
 	{

@@ -22,21 +22,21 @@ var harmlessMutants = []Mutant{
 		Means: "a holder goes on spending the leases of a session that the cluster has ended",
 		Harmless: "those leases count as spent until their windows end. The holder ends them only to " +
 			"keep its books simple.",
-		Edits: []Edit{{"lease.Holder.applyAnswer", "call 11 of 12", drop}},
+		Edits: []Edit{{"lease.Holder.applyAnswer", "call 15 of 17", drop}},
 	},
 	{
 		Name: "live-lease-accepted-again", Rule: "R9", By: Pure,
 		Means: "a holder accepts a grant of a lease that it already has",
 		Harmless: "such a grant is a second answer, which R9 has dropped before. Without that: " +
 			"second-answer-taken.",
-		Edits: []Edit{{"lease.Holder.acceptGrants", "if 1 of 3 > or 3 of 3", left}},
+		Edits: []Edit{{"lease.Holder.acceptGrants", "if > or 3 of 3", left}},
 	},
 	{
 		Name: "older-windows-kept", Rule: "R10", By: Pure,
 		Means: "a lease of a newer window does not end the older ones",
 		Harmless: "they are over by then: by R6 each ends before the roll that the newer one was " +
 			"granted after. Merged with it: carries-over.",
-		Edits: []Edit{{"lease.limitState.addLease", "call 1 of 6", drop}},
+		Edits: []Edit{{"lease.limitState.enterWindow", "call 2 of 2", drop}},
 	},
 	{
 		Name: "read-before-lock", Rule: "R10", By: Cluster,

@@ -26,17 +26,17 @@ var slidingMutants = []Mutant{
 	{
 		Name: "others-windows-counted", Rule: "Books", By: Pure,
 		Means: "charges of other keys in earlier windows count as well",
-		Edits: []Edit{{"fsm.limit.trailing", "if 2 of 2", "for _, a := range window.all() $3"}},
+		Edits: []Edit{{"fsm.limit.trailing", "if 3 of 3", "for _, a := range window.all() $3"}},
 	},
 	{
 		Name: "far-roll-is-a-near-one", Rule: "R4", By: Pure,
 		Means: "after a roll over several windows, the earlier windows are taken for the last ones",
-		Edits: []Edit{{"fsm.limit.roll", "assign 4 of 11 > call 2 of 3", nothing}},
+		Edits: []Edit{{"fsm.limit.roll", "assign 4 of 12 > call 2 of 3", nothing}},
 	},
 	{
 		Name: "roll-is-a-far-one", Rule: "R4", By: Pure,
 		Means: "each roll moves the earlier windows back by one too many",
-		Edits: []Edit{{"fsm.limit.roll", "assign 4 of 11 > sum 1 of 2", left}},
+		Edits: []Edit{{"fsm.limit.roll", "assign 4 of 12 > sum 1 of 2", left}},
 	},
 	{
 		Name: "roll-forgets-the-window", Rule: "R4", By: Pure,
@@ -51,19 +51,18 @@ var slidingMutants = []Mutant{
 	{
 		Name: "sliding-retry-too-early", Rule: "Books", By: Pure,
 		Means: "a denied limiter is told to retry one slot before anything stops counting",
-		Edits: []Edit{{"fsm.limit.frees", "assign 6 of 7",
+		Edits: []Edit{{"fsm.limit.windowFrees", "assign 6 of 7",
 			"end := l.End(l.window + budget.Window(max(0, windows-ago-1))).Add(-l.AfterTick(tick))"}},
 	},
 	{
 		Name: "told-again", Rule: "Books", By: Pure, Ablation: "S_abl_again",
 		Means: "credits that were told to be spent may be told again, or returned",
-		Edits: []Edit{{"fsm.State.takeSpent", "assign 7 of 9", "$1 -= 0 * $2"}},
+		Edits: []Edit{{"fsm.State.takeSpent", "assign 5 of 8", "$1 -= 0 * $2"}},
 	},
 	{
 		Name: "told-a-tick-early", Rule: "R6", By: Pure, Ablation: "S_abl_anytime",
 		Means: "a holder tells that it has spent credits a tick earlier than it knows",
-		Edits: []Edit{{"lease.limitState.tickOn", "assign 3 of 4",
-			"$1 := $2 + l.limit.Span()/budget.Ticks"}},
+		Edits: []Edit{{"lease.limitState.tickOn", "assign 5 of 6 > sum", "$ + l.tick()"}},
 	},
 	{
 		Name: "tick-counts-too-short", Rule: "Books", By: Pure,
@@ -73,17 +72,17 @@ var slidingMutants = []Mutant{
 	{
 		Name: "late-return-to-this-window", Rule: "R8", By: Pure,
 		Means: "what comes back after its window is taken from the charge of the present one",
-		Edits: []Edit{{"fsm.State.takeBack", "assign 1 of 8", "account = l.writable(key, s.t)"}},
+		Edits: []Edit{{"fsm.State.takeBack", "assign 4 of 6", "account = l.writable(key, s.t)"}},
 	},
 	{
 		Name: "tombstone-ignores-sliding", Rule: "Books", By: Pure,
 		Means: "a tombstone lasts until the leases expire, not until they stop counting",
-		Edits: []Edit{{"fsm.limit.countsUntil", "return > call 3 of 4", nothing}},
+		Edits: []Edit{{"fsm.limit.countsUntil", "return > call 4 of 5", nothing}},
 	},
 	{
 		Name: "restore-without-past", Rule: "Books", By: Pure,
 		Means: "a restored sliding limit or bucket does not know the earlier windows",
-		Edits: []Edit{{"fsm.itemReader.accountsOf", "assign 3 of 4", before(`
+		Edits: []Edit{{"fsm.itemReader.accountsOf", "assign 3 of 5", before(`
 				if l.Kind != "window" {
 					window = nil
 				}`)}},
@@ -117,7 +116,7 @@ var bucketMutants = []Mutant{
 		Name: "bucket-holds-one-more", Rule: "Books", By: Pure,
 		Means: "a bucket holds one credit more than its burst",
 		Edits: []Edit{
-			{"core/budget.bucketKind.left", "return > call", right},
+			{"core/budget.bucketKind.left", "return > call 1 of 2", right},
 			{"core/budget.Account.refill", "assign 3 of 10 > sum", oneMore},
 		},
 	},
@@ -126,7 +125,7 @@ var bucketMutants = []Mutant{
 		Means: "a bucket is refilled to its burst, whatever is out on leases",
 		Edits: []Edit{
 			{"core/budget.Account.refill", "assign 3 of 10 > sum", left},
-			{"core/budget.bucketKind.left", "return > call", right},
+			{"core/budget.bucketKind.left", "return > call 1 of 2", right},
 		},
 	},
 	{
@@ -140,12 +139,12 @@ var bucketMutants = []Mutant{
 	{
 		Name: "bucket-does-not-stop", Rule: "Books", By: Pure,
 		Means: "expired leases make no room in a bucket until it is next looked at",
-		Edits: []Edit{{"core/budget.bucketKind.advance", "assign 3 of 5 > call", "$1($2, max($2, $3))"}},
+		Edits: []Edit{{"core/budget.bucketKind.advance", "assign 4 of 7 > call", "$1($2, max($2, $3))"}},
 	},
 	{
 		Name: "bucket-leases-never-expire", Rule: "Books", By: Pure,
 		Means: "credits that are out on leases of a bucket stay out for ever",
-		Edits: []Edit{{"core/budget.bucketKind.advance", "assign 4 of 5", "$1 += 0"}},
+		Edits: []Edit{{"core/budget.bucketKind.advance", "assign 6 of 7", "$1 += 0"}},
 	},
 	{
 		Name: "bucket-charge-leaves-tokens", Rule: "Books", By: Pure,
@@ -195,7 +194,7 @@ var bucketMutants = []Mutant{
 	{
 		Name: "bucket-found-too-young", Rule: "Books", By: Pure,
 		Means: "leases of an account from earlier windows are believed to expire one window later",
-		Edits: []Edit{{"fsm.limit.advanced", "return 3 of 3 > call 4 of 4", "$1(max(0, $2-1))"}},
+		Edits: []Edit{{"fsm.limit.advanced", "return 2 of 5 > call 4 of 4", "$1(max(0, $2-1))"}},
 	},
 	{
 		Name: "bucket-account-stays-behind", Rule: "Books", By: Pure,
@@ -215,7 +214,7 @@ var bucketMutants = []Mutant{
 	{
 		Name: "snapshot-without-bucket-changes", Rule: "Books", By: Pure,
 		Means: "a restored bucket does not know the rates that it had before it was changed",
-		Edits: []Edit{{"fsm.limit.image", "assign 1 of 2 > call 2 of 2", "$1($2[:0])"}},
+		Edits: []Edit{{"fsm.limit.image", "assign 1 of 5 > call 2 of 2", "$1($2[:0])"}},
 	},
 }
 
@@ -239,7 +238,7 @@ var slotMutants = []Mutant{
 	{
 		Name: "slots-not-in-snapshots", Rule: "Books", By: Pure,
 		Means: "a restored account does not know which of its slots are leased",
-		Edits: []Edit{{"core/budget.Account", "field 8 of 10", "$1 $2 `cbor:\"-\"`"}},
+		Edits: []Edit{{"core/budget.Account", "field 8 of 11", "$1 $2 `cbor:\"-\"`"}},
 	},
 	{
 		Name: "slots-tombstone-too-short", Rule: "Books", By: Pure,
@@ -269,7 +268,7 @@ var slotMutants = []Mutant{
 	{
 		Name: "late-heartbeat-needs-no-room", Rule: "R8", By: Pure,
 		Means: "slots that a late heartbeat takes again are not charged",
-		Edits: []Edit{{"fsm.State.grant", "assign 7 of 11", before(`
+		Edits: []Edit{{"fsm.State.grant", "assign 8 of 14", before(`
 				if kept == nil && r.Asks[0].Keep > 0 {
 					from.Amount = r.Asks[0].Keep
 				}`)}},
@@ -288,14 +287,14 @@ var slotMutants = []Mutant{
 		Name: "given-up-slots-are-used", Rule: "R8", By: Pure,
 		Means: "a holder goes on with slots that its heartbeat gives up",
 		Edits: []Edit{
-			{"lease.Holder.giveUpUnkept", "assign 4 of 6", drop},
-			{"lease.Holder.giveUpUnkept", "assign 5 of 6", drop},
+			{"lease.Holder.giveUpUnkept", "assign 4 of 5", drop},
+			{"lease.Holder.giveUpUnkept", "assign 5 of 5", drop},
 		},
 	},
 	{
 		Name: "heartbeat-drops-slots-in-use", Rule: "R8", By: Pure,
 		Means: "a heartbeat keeps one slot less than are in use",
-		Edits: []Edit{{"lease.Holder.planHeartbeat", "assign 1 of 4", "$1 := max(1, $2-1)"}},
+		Edits: []Edit{{"lease.Holder.planSlots", "assign 6 of 7 > sum 1 of 2", "max(min(1, $), $-1)"}},
 	},
 	{
 		Name: "slots-in-use-never-expire", Rule: "R6", By: Pure,

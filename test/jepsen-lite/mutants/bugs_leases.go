@@ -5,12 +5,12 @@ var leaseMutants = []Mutant{
 	{
 		Name: "grants-more-than-charged", Rule: "Books", By: Pure,
 		Means: "a lease has one credit more than was charged",
-		Edits: []Edit{{"fsm.State.grant", "assign 8 of 11 > sum", oneMore}},
+		Edits: []Edit{{"fsm.State.grant", "assign 9 of 14 > sum", oneMore}},
 	},
 	{
 		Name: "held-for-more", Rule: "Books", By: Pure,
 		Means: "a session may return one credit more than it was granted",
-		Edits: []Edit{{"fsm.State.grant", "assign 10 of 11 > element 4 of 4", "$1: $2 + 1"}},
+		Edits: []Edit{{"fsm.State.grant", "assign 10 of 14 > element 4 of 4", "$1: $2 + 1"}},
 	},
 	{
 		Name: "grants-when-refused", Rule: "Books", By: Pure,
@@ -24,12 +24,12 @@ var leaseMutants = []Mutant{
 	{
 		Name: "lease-number-reused", Rule: "Books", By: Pure,
 		Means: "leases get the log's index as their number, so two leases of one entry share it",
-		Edits: []Edit{{"fsm.State.grant", "assign 7 of 11", "$1 = lease.ID(s.index)"}},
+		Edits: []Edit{{"fsm.State.grant", "assign 8 of 14", "$1 = lease.ID(s.index)"}},
 	},
 	{
 		Name: "session-number-reused", Rule: "Books", By: Pure,
 		Means: "sessions are numbered by their count, so the number of an ended one is used again",
-		Edits: []Edit{{"fsm.State.openSession", "assign 2 of 4",
+		Edits: []Edit{{"fsm.State.openSession", "assign 3 of 6",
 			"$1 = lease.SessionID(len(s.sessions)) + 1"}},
 	},
 	{
@@ -50,35 +50,35 @@ var leaseMutants = []Mutant{
 	{
 		Name: "rest-not-counted", Rule: "Books", By: Pure,
 		Means: "what a return leaves of a lease is not counted as spent",
-		Edits: []Edit{{"fsm.State.takeReturns", "call 5 of 5", drop}},
+		Edits: []Edit{{"fsm.State.takeReturns", "call 5 of 6", drop}},
 	},
 	{
 		Name: "returned-part-counted", Rule: "Books", By: Pure,
 		Means: "returned credits count as spent too",
-		Edits: []Edit{{"fsm.State.takeReturns", "assign 8 of 10", drop}},
+		Edits: []Edit{{"fsm.State.takeReturns", "assign 8 of 10 > sum", right}},
 	},
 	{
 		Name: "rest-returned-too", Rule: "Books", By: Pure,
 		Means: "a return of a part gives back what the session has spent of the lease",
 		Edits: []Edit{
-			{"fsm.State.takeReturns", "if 2 of 2 > call", "$1(ss, l, key, h, h.Amount)"},
+			{"fsm.State.takeReturns", "if 2 of 3 > call", "$1(ss, l, key, h, h.Amount)"},
 			{"fsm.State.takeReturns", "assign 8 of 10", "h.Amount = 0"},
 		},
 	},
 	{
 		Name: "forgotten-of-any-window", Rule: "Books", By: Pure,
 		Means: "a forgotten lease of an earlier window counts in the present one",
-		Edits: []Edit{{"fsm.limit.writeOff", "if > and 2 of 2", left}},
+		Edits: []Edit{{"fsm.limit.writeOff", "case 3 of 3 > and", right}},
 	},
 	{
 		Name: "session-end-forgets-nothing", Rule: "Books", By: Pure,
 		Means: "the leases of an ended session are neither returnable nor counted as spent",
-		Edits: []Edit{{"fsm.State.endSession", "call 1 of 5", "_ = h"}},
+		Edits: []Edit{{"fsm.State.endSession", "call 1 of 6", "_ = h"}},
 	},
 	{
 		Name: "session-end-frees-leases", Rule: "Books", By: Pure,
 		Means: "the leases of an ended session are returned, though its holder may still spend them",
-		Edits: []Edit{{"fsm.State.endSession", "call 1 of 5", `
+		Edits: []Edit{{"fsm.State.endSession", "call 1 of 6", `
 				if l := s.limits[h.Limit]; s.returnable(h) {
 					l.accounts.writable(ss.Key).Return(l.Limit, h.Amount)
 				}`}},
@@ -92,21 +92,20 @@ var leaseMutants = []Mutant{
 		Name: "session-expires-in-use", Rule: "Books", By: Pure,
 		Means: "a session expires although it sends requests",
 		Edits: []Edit{
-			{"fsm.State.touch", "assign 3 of 3", drop},
+			{"fsm.State.touch", "assign 2 of 2", drop},
 			{"fsm.State.touch", "call", drop},
 		},
 	},
 	{
 		Name: "session-of-other-key", Rule: "Books", By: Pure,
 		Means: "a session stays when its budget gets or loses its keys",
-		Edits: []Edit{{"fsm.State.session", "if 2 of 2 > condition",
-			"$1 && err != nil && ss.ID == 0"}},
+		Edits: []Edit{{"fsm.State.session", "if 2 of 2 > condition", "$ && ss.ID == 0"}},
 	},
 	{
 		Name: "expired-leases-kept", Rule: "Books", By: Tested,
 		Means: "expired leases of short windows take the room of a lease that may still be returned",
 		Test:  Test{"fsm", "TestLeasesThatAreOverMakeRoom"},
-		Edits: []Edit{{"fsm.State.grant", "call 1 of 6", drop}},
+		Edits: []Edit{{"fsm.State.grant", "call 1 of 7", drop}},
 	},
 	{
 		Name: "roll-ends-no-lease", Rule: "Books", By: Pure,
@@ -122,6 +121,6 @@ var leaseMutants = []Mutant{
 		Name: "opened-with-any-key", Rule: "Books", By: Tested,
 		Means: "a session that names a key for a budget without keys is opened without one",
 		Test:  Test{"fsm", "TestScripts"},
-		Edits: []Edit{{"fsm.State.newSession", "case 3 of 4 > unary", "$ && p.Keyed"}},
+		Edits: []Edit{{"fsm.State.resolve", "case 2 of 3 > unary", "$ && p.Keyed"}},
 	},
 }

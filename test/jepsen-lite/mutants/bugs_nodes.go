@@ -76,7 +76,7 @@ var nodeMutants = []Mutant{
 		Name: "client-batch-timed-from-answer", Rule: "R7", By: Cluster, Ablation: "W_abl_ii_receipt",
 		Means: "the attempts of a batch start when the batch's answer has arrived",
 		Edits: []Edit{
-			{"client/internal/rpc.Batcher.send", "if 1 of 3", "_ = r.Sending"},
+			{"client/internal/rpc.Batcher.send", "if 1 of 4", "_ = r.Sending"},
 			{"client/internal/rpc.Batcher.send", "return 2 of 3", before(`
 				for _, r := range batch {
 					if r.Sending != nil {
@@ -143,7 +143,7 @@ var streamMutants = []Mutant{
 		Name: "nobody-is-told-to-ask", Rule: "Books", By: Tested,
 		Means: "those who were refused are not told when credits come back",
 		Test:  Test{"test/jepsen-lite/cluster", "TestCreditsThatComeBack"},
-		Edits: []Edit{{"internal/unreplicated.Waitlist.Freed", "if 1 of 3 > condition", always}},
+		Edits: []Edit{{"internal/unreplicated.Waitlist.Freed", "if 1 of 2 > condition", always}},
 	},
 	{
 		Name: "votes-asked-for-once", Rule: "Books", By: Tested,
@@ -161,7 +161,7 @@ var streamMutants = []Mutant{
 		Name: "slots-kept-from-others", Rule: "Books", By: Tested,
 		Means: "a process uses its slots again and again, though others wait for them",
 		Test:  Test{"test/jepsen-lite/cluster", "TestSlotsChangeHands"},
-		Edits: []Edit{{"lease.Holder.NotifyWanted", "if", drop}},
+		Edits: []Edit{{"lease.Holder.NotifyWanted", "assign 5 of 6", drop}},
 	},
 }
 

@@ -6,43 +6,35 @@ var onceMutants = []Mutant{
 	{
 		Name: "retry-charged-again", Rule: "R8", By: Pure, Ablation: "W_abl_viii_nodedupe",
 		Means: "a request that is sent again is executed again",
-		Edits: []Edit{{"fsm.State.acquire", "case 3 of 4 > compare", "$ && $2 == 0"}},
+		Edits: []Edit{{"fsm.State.acquire", "case 4 of 5 > compare", "$ && $2 == 0"}},
 	},
 	{
 		Name: "older-request-charged", Rule: "R8", By: Pure, Ablation: "W_abl_viii_nodedupe",
 		Means: "a late copy of an earlier request is executed again",
-		Edits: []Edit{{"fsm.State.acquire", "case 2 of 4 > compare", "$ && $1 == 0"}},
+		Edits: []Edit{{"fsm.State.acquire", "case 3 of 5 > compare", "$ && $1 == 0"}},
 	},
 	{
 		Name: "decision-not-kept", Rule: "R8", By: Pure, Ablation: "W_abl_viii_nodedupe",
 		Means: "the number of the last decided request is not remembered",
-		Edits: []Edit{{"fsm.State.acquire", "assign 11 of 11", "_, $2 = $3, $4"}},
+		Edits: []Edit{{"fsm.State.acquire", "assign 12 of 12", "_, $2 = $3, $4"}},
 	},
 	{
 		Name: "returned-twice", Rule: "R8", By: Pure, Ablation: "W_abl_v_twice",
 		Means: "a lease can be returned again",
 		Edits: []Edit{
 			{"fsm.State.takeReturns", "assign 7 of 10", drop},
-			{"fsm.State.takeReturns", "assign 8 of 10", drop},
-			{"fsm.State.takeReturns", "call 5 of 5", drop},
+			{"fsm.State.takeReturns", "call 5 of 6", drop},
 		},
 	},
 	{
 		Name: "rest-returnable", Rule: "R8", By: Pure, Ablation: "W_abl_v_twice",
 		Means: "what a return left of a lease can be returned later",
-		Edits: []Edit{
-			{"fsm.State.takeReturns", "assign 7 of 10", `
-				if $1[at].Amount -= r.Amount; $1[at].Amount == 0 {
-					$
-				}`},
-			{"fsm.State.takeReturns", "assign 8 of 10", drop},
-			{"fsm.State.takeReturns", "call 5 of 5", drop},
-		},
+		Edits: []Edit{{"fsm.State.takeReturns", "assign 7 of 10", "$1 -= r.Amount"}},
 	},
 	{
 		Name: "returned-after-roll", Rule: "R8", By: Pure, Ablation: "W_abl_v_late",
 		Means: "a return that arrives after its window has ended is credited to the next window",
-		Edits: []Edit{{"fsm.State.returnable", "return 3 of 3 > compare 2 of 2", "$2 <= $1"}},
+		Edits: []Edit{{"fsm.State.returnable", "return 4 of 4 > compare 2 of 2", "$2 <= $1"}},
 	},
 	{
 		Name: "return-of-others", Rule: "R8", By: Pure,
@@ -78,24 +70,24 @@ var onceMutants = []Mutant{
 		Name: "spends-returned-credits", Rule: "R8", By: Pure,
 		Means: "a holder goes on spending credits that it has returned",
 		Edits: []Edit{
-			{"lease.limitState.giveUp", "assign 1 of 6", drop},
-			{"lease.limitState.giveUp", "assign 2 of 6", drop},
+			{"lease.limitState.giveUp", "assign 1 of 5", drop},
+			{"lease.limitState.giveUp", "assign 2 of 5", drop},
 		},
 	},
 	{
 		Name: "return-not-remembered", Rule: "R8", By: Pure,
 		Means: "a lease keeps the credits that its holder has returned, and the holder spends them again",
-		Edits: []Edit{{"lease.limitState.giveUp", "assign 2 of 6", drop}},
+		Edits: []Edit{{"lease.limitState.giveUp", "assign 2 of 5", drop}},
 	},
 	{
 		Name: "second-answer-accepted", Rule: "R9", By: Pure, Ablation: "W_abl_xiii_closes",
 		Means: "a holder accepts an answer to each attempt of a request",
-		Edits: []Edit{{"lease.Holder.Accept", "if 2 of 2 > condition", right}},
+		Edits: []Edit{{"lease.Holder.Accept", "if 2 of 3 > condition", right}},
 	},
 	{
 		Name: "answer-to-old-request-accepted", Rule: "R9", By: Pure,
 		Ablation: "W_abl_xiii_closes",
 		Means:    "an answer to an earlier request closes the present one",
-		Edits:    []Edit{{"lease.Holder.Accept", "if 2 of 2 > compare", "$1 == 0"}},
+		Edits:    []Edit{{"lease.Holder.Accept", "if 2 of 3 > compare", "$1 == 0"}},
 	},
 }

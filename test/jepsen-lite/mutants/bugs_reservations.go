@@ -5,7 +5,7 @@ var reservationMutants = []Mutant{
 	{
 		Name: "refunded-twice", Rule: "Books", By: Pure,
 		Means: "what a reservation did not use goes back to its lease twice",
-		Edits: []Edit{{"lease.Holder.refund", "call 3 of 3", after("l.refund(now, d, part, &h.rec)")}},
+		Edits: []Edit{{"lease.Holder.refund", "call 4 of 4", after("l.refund(now, d, part, &h.rec)")}},
 	},
 	{
 		Name: "refunded-to-another-window", Rule: "R10", By: Pure,
@@ -28,7 +28,7 @@ var reservationMutants = []Mutant{
 		Name: "refunds-kept", Rule: "Books", By: Tested,
 		Means: "what reservations did not use is not returned before the limit is idle",
 		Test:  Test{"lease", "TestRefundsReturnTogether"},
-		Edits: []Edit{{"lease.Holder.planRefunds", "if 1 of 4 > condition", always}},
+		Edits: []Edit{{"lease.Holder.surplus", "case 4 of 4 > and", left}},
 	},
 	{
 		Name: "debt-forgotten", Rule: "Books", By: Pure,
@@ -64,7 +64,7 @@ var reservationMutants = []Mutant{
 		Name: "reservations-not-restored", Rule: "Books", By: Tested,
 		Means: "a snapshot that is read has no reservations",
 		Test:  Test{"fsm", "TestSettlingTwiceCreditsOnce"},
-		Edits: []Edit{{"fsm.State.readItems", "call 4 of 4", drop}},
+		Edits: []Edit{{"fsm.State.readItems", "call 3 of 3", drop}},
 	},
 	{
 		Name: "settled-into-another-window", Rule: "R10", By: Pure,

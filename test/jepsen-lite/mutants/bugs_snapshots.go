@@ -18,7 +18,7 @@ var snapshotMutants = []Mutant{
 	{
 		Name: "snapshot-shares-sessions", Rule: "R8", By: Pure,
 		Means: "an entry changes sessions in a snapshot that is still being written",
-		Edits: []Edit{{"fsm.sessionLRU.writable", "assign 2 of 4", before(`
+		Edits: []Edit{{"fsm.sessionLRU.writable", "assign 2 of 5", before(`
 				if at != nil {
 					return ss
 				}`)}},
@@ -56,7 +56,7 @@ var snapshotMutants = []Mutant{
 	{
 		Name: "snapshot-without-emptiness", Rule: "Books", By: Pure,
 		Means: "a restored limit does not know that it has to stay empty for now",
-		Edits: []Edit{{"fsm.limit.image", "assign 1 of 2 > element 7 of 11", "$1: 0 * $2"}},
+		Edits: []Edit{{"fsm.limit.image", "assign 1 of 5 > element 7 of 11", "$1: 0 * $2"}},
 	},
 	{
 		Name: "snapshot-without-counters", Rule: "Books", By: Pure,
@@ -79,7 +79,7 @@ var snapshotMutants = []Mutant{
 	{
 		Name: "snapshot-without-forgotten", Rule: "Books", By: Pure,
 		Means: "a restored limit does not count the credits of forgotten leases",
-		Edits: []Edit{{"fsm.limit.image", "assign 1 of 2 > element 9 of 11", drop}},
+		Edits: []Edit{{"fsm.limit.image", "assign 1 of 5 > element 9 of 11", drop}},
 	},
 	{
 		Name: "restore-without-purge", Rule: "Books", By: Pure,
@@ -94,7 +94,7 @@ var snapshotMutants = []Mutant{
 	{
 		Name: "restore-without-prev", Rule: "Books", By: Pure,
 		Means: "a restored limit does not know who asked in the last window, and grants other shares",
-		Edits: []Edit{{"fsm.itemReader.accountsOf", "assign 3 of 4", before(`
+		Edits: []Edit{{"fsm.itemReader.accountsOf", "assign 3 of 5", before(`
 				if l.Kind == "window" {
 					window = nil
 				}`)}},

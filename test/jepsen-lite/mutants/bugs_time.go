@@ -93,12 +93,12 @@ var timeMutants = []Mutant{
 	{
 		Name: "roll-keeps-accounts", Rule: "R4", By: Pure,
 		Means: "a limit that rolls keeps the accounts of its last window",
-		Edits: []Edit{{"fsm.limit.roll", "assign 8 of 11", "$2, $3 = 0, $6"}},
+		Edits: []Edit{{"fsm.limit.roll", "assign 8 of 12", "$2, $3 = 0, $6"}},
 	},
 	{
 		Name: "roll-keeps-forgotten", Rule: "R4", By: Pure,
 		Means: "credits of forgotten leases of the last window still count in the next one",
-		Edits: []Edit{{"fsm.limit.roll", "assign 8 of 11", "$1, $3 = nil, $6"}},
+		Edits: []Edit{{"fsm.limit.roll", "assign 8 of 12", "$1, $3 = nil, $6"}},
 	},
 	{
 		Name: "roll-at-every-entry", Rule: "R4", By: Pure,
@@ -116,22 +116,22 @@ var timeMutants = []Mutant{
 	{
 		Name: "ttl-one-too-long", Rule: "R5", By: Pure,
 		Means: "the duration of a lease is one nanosecond longer than the rest of its window",
-		Edits: []Edit{{"fsm.State.grant", "assign 8 of 11 > call 1 of 2", oneMore}},
+		Edits: []Edit{{"fsm.State.grant", "assign 9 of 14 > call 1 of 2", oneMore}},
 	},
 	{
 		Name: "ttl-of-next-window", Rule: "R5", By: Pure,
 		Means: "the duration of a lease reaches to the end of the next window",
-		Edits: []Edit{{"fsm.State.grant", "assign 8 of 11 > call 2 of 2", "l.End(l.window + 1)"}},
+		Edits: []Edit{{"fsm.State.grant", "assign 9 of 14 > call 2 of 2", "l.End(l.window + 1)"}},
 	},
 	{
 		Name: "ttl-of-whole-window", Rule: "R5", By: Pure,
 		Means: "the duration of a lease is a whole window, whenever the lease was granted",
-		Edits: []Edit{{"fsm.State.grant", "assign 8 of 11 > call 1 of 2", "l.Per"}},
+		Edits: []Edit{{"fsm.State.grant", "assign 9 of 14 > call 1 of 2", "l.Per"}},
 	},
 	{
 		Name: "retry-loses-time-twice", Rule: "R5", By: Pure,
 		Means: "a remembered decision has no time, so the answer to a retry is too short",
-		Edits: []Edit{{"fsm.State.acquire", "assign 11 of 11 > element 1 of 2", drop}},
+		Edits: []Edit{{"fsm.State.acquire", "assign 12 of 12 > element 1 of 2", drop}},
 	},
 }
 
@@ -155,7 +155,7 @@ var lifeMutants = []Mutant{
 	{
 		Name: "smaller-drift", Rule: "R6", By: Pure, Ablation: "W_abl_iv_nomargin",
 		Means: "the smaller of the holder's and the cluster's drift bounds counts, not the larger",
-		Edits: []Edit{{"lease.Holder.acceptGrants", "assign 1 of 11 > call", toLess}},
+		Edits: []Edit{{"lease.Holder.acceptGrants", "assign 1 of 4 > call", toLess}},
 	},
 	{
 		Name: "monotonic-only", Rule: "R6", By: Pure,
@@ -183,20 +183,20 @@ var lifeMutants = []Mutant{
 	{
 		Name: "timed-from-receipt", Rule: "R7", By: Pure, Ablation: "W_abl_ii_receipt",
 		Means: "the duration of a lease counts from the arrival of the answer",
-		Edits: []Edit{{"lease.Holder.acceptGrants", "assign 9 of 11 > call", "now.plus($2)"}},
+		Edits: []Edit{{"lease.Holder.acceptGrant", "assign 6 of 13 > call 1 of 2", "now.plus($2)"}},
 	},
 	{
 		Name: "timed-from-last-send", Rule: "R7", By: Pure, Ablation: "W_abl_vi_lastsend",
 		Means: "the duration counts from the latest attempt, though the answer is to an earlier one",
-		Edits: []Edit{{"lease.Holder.acceptGrants", "assign 9 of 11 > call",
-			"h.request.attempts[h.request.lastAttempt%MaxAttempts].start.plus($2)"}},
+		Edits: []Edit{{"lease.Holder.acceptGrant", "assign 6 of 13 > call 1 of 2",
+			"h.request.attempts[(h.request.lastAttempt-1)%MaxAttempts].start.plus($2)"}},
 	},
 	{
 		Name: "timed-from-another-attempt", Rule: "R7", By: Pure,
 		Ablation: "W_abl_vi_lastsend",
 		Means: "an answer to a forgotten attempt is timed from the attempt that took its place in the " +
 			"list",
-		Edits: []Edit{{"lease.Holder.Accept", "if 1 of 2 > condition", use("<")}},
+		Edits: []Edit{{"lease.Holder.Accept", "if 1 of 3 > compare 2 of 2", use(">=")}},
 	},
 }
 
