@@ -11,7 +11,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/gateway"
 	"github.com/leased-io/leased/internal/admission"
@@ -22,14 +21,14 @@ import (
 func TestConformance(t *testing.T) { admissiontest.Suite{Start: startFrontend}.Run(t) }
 
 // startFrontend starts a gateway that takes the suite's labels from request headers.
-func startFrontend(t *testing.T, c *client.Client) admissiontest.Frontend {
+func startFrontend(t *testing.T, c admission.Config) admissiontest.Frontend {
 	config := gateway.DefaultConfig()
 	config.Upstream = &url.URL{Scheme: "http", Host: "provider"}
 	config.Base, config.MaxWait = provider.Pipe(t, provider.New(provider.Config{})), time.Hour
 	of("openai")(&config)
 	each("org=header:X-Org,team=header:X-Team")(&config)
 	var err error
-	if config.Keyed, err = c.Keyed(t.Context(), admissiontest.Budget); err != nil {
+	if config.Keyed, err = c.Client.Keyed(t.Context(), admissiontest.Budget); err != nil {
 		t.Fatal(err)
 	}
 	g, err := gateway.New(config)

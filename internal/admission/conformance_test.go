@@ -14,8 +14,8 @@ func TestConformance(t *testing.T) {
 }
 
 // direct is the front end that calls the service without a protocol.
-func direct(t *testing.T, c *client.Client) admissiontest.Frontend {
-	s := newService(t, admission.DefaultConfig(c))
+func direct(t *testing.T, c admission.Config) admissiontest.Frontend {
+	s := newService(t, c)
 	adapt := func(
 		op func(context.Context, admission.Request) admission.Decision,
 	) func(context.Context, admissiontest.Request) admission.Decision {

@@ -14,6 +14,7 @@ import (
 const (
 	limit         = 5
 	operatorToken = "operator-token"
+	maxPolicyAge  = 2 * time.Minute
 	// returnDelay is long enough for a refund or a release to reach the cluster.
 	returnDelay = 2 * time.Second
 )
@@ -31,7 +32,9 @@ func (s Suite) newFleet(t *testing.T, budgets ...budget.Budget) *fleet {
 	t.Cleanup(f.cluster.Close)
 	f.setAccess()
 	for i := range f.frontends {
-		f.frontends[i] = s.Start(t, f.operator())
+		config := admission.DefaultConfig(f.operator())
+		config.MaxPolicyAge = maxPolicyAge
+		f.frontends[i] = s.Start(t, config)
 	}
 	return f
 }

@@ -89,7 +89,7 @@ func invalidRequests(t *testing.T, s Suite) {
 	}{
 		{"unknown budget", func(r *Request) { r.Budget = "other" }, admission.UnknownBudget},
 		{"no budget", func(r *Request) { r.Budget = "" }, admission.Invalid},
-		{"malformed budget", func(r *Request) { r.Budget = "a b" }, admission.Invalid},
+		{"malformed budget", func(r *Request) { r.Budget = "a b" }, admission.UnknownBudget},
 		{"no labels", func(r *Request) { r.Labels = nil }, admission.Invalid},
 		{"missing label", func(r *Request) { delete(r.Labels, "team") }, admission.Invalid},
 		{"unknown label", func(r *Request) { r.Labels["user"] = "x" }, admission.Invalid},

@@ -41,10 +41,11 @@ type Frontend struct {
 
 // Suite describes a front end.
 type Suite struct {
-	// Start starts an instance on a client that has the operate permission, and registers its shutdown
-	// with t.Cleanup. It runs in a synctest bubble, so it must not use sockets.
-	Start func(t *testing.T, c *client.Client) Frontend
-	// Authorizes says that the front end passes tokens to a service with the default configuration.
+	// Start starts an instance, and registers its shutdown with t.Cleanup. c configures its service,
+	// with a client that has the operate permission. Start runs in a synctest bubble, so it must not
+	// use sockets.
+	Start func(t *testing.T, c admission.Config) Frontend
+	// Authorizes says that the front end passes its callers' tokens to the service.
 	Authorizes bool
 	// SelectsBudget says that a request chooses its budget, labels and cost, and so can be invalid.
 	SelectsBudget bool
