@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"bytes"
+	"cmp"
 	"io"
 	"maps"
 	"math/rand/v2"
@@ -37,13 +38,16 @@ func plainSnapshot(t fataler, s *State) []byte {
 	}}
 	for _, name := range slices.Sorted(maps.Keys(s.budgets)) {
 		p := s.budgets[name]
-		item := budgetItem{Budget: p.asPut(), Revision: p.revision}
+		item := budgetItem{Budget: p.asPut(), Revision: p.revision, Changes: p.changes}
 		var accounts []any
 		for _, l := range p.states {
 			life := limitItem{Serial: l.serial, Window: l.window, EmptyUntil: l.emptyUntil,
 				WrittenOff: l.writtenOff, Accounts: l.accounts.len(), Paces: l.paces,
-				Overrides: overrideItems(l.overrides)}
+				Overrides: overrideItems(l.overrides), Created: l.created, TimedUntil: l.timedUntil}
 			for i, gen := range l.tables() {
+				if l.timedUntil > 0 {
+					life.TablesUntil = append(life.TablesUntil, cmp.Or(gen, &table{}).timedUntil)
+				}
 				if i > 0 {
 					life.Past = append(life.Past, gen.len())
 				}

@@ -40,7 +40,7 @@ func TestMemoryPerAccount(t *testing.T) {
 const (
 	// maxSessionBytes bounds the memory of a session with one lease, its part of the tables included,
 	// and maxLeaseBytes that of each further lease.
-	maxSessionBytes = 700
+	maxSessionBytes = 800
 	maxLeaseBytes   = 80
 )
 
