@@ -184,7 +184,7 @@ func (l *limit) correctedOpensAt(
 		if left < need {
 			at = t
 		}
-		for end, n := range l.frees(a, key) {
+		for end, n := range l.frees(*a, key) {
 			if end > t {
 				list = append(list, frees{end, n})
 			}

@@ -38,7 +38,7 @@ func (l *limit) trailingOpensAt(
 	if left >= need {
 		return l.end()
 	}
-	for at, n := range l.frees(a, key) {
+	for at, n := range l.frees(*a, key) {
 		if at > t {
 			left += n
 		}
@@ -50,8 +50,8 @@ func (l *limit) trailingOpensAt(
 }
 
 // frees tells when charges of key count no more, the earliest first, and how many credits that
-// frees. The account is that of the current window.
-func (l *limit) frees(a *budget.Account, key string) iter.Seq2[budget.Instant, budget.Credits] {
+// frees. The account is that of the current window, by value so that the caller's does not escape.
+func (l *limit) frees(a budget.Account, key string) iter.Seq2[budget.Instant, budget.Credits] {
 	return func(yield func(budget.Instant, budget.Credits) bool) {
 		timed, memory := a.Timed.List, l.Memory()
 		yieldTimed := func(until budget.Instant) bool {
@@ -62,7 +62,7 @@ func (l *limit) frees(a *budget.Account, key string) iter.Seq2[budget.Instant, b
 			}
 			return true
 		}
-		for end, n := range l.windowFrees(a, key) {
+		for end, n := range l.windowFrees(&a, key) {
 			if !yieldTimed(end) || !yield(end, n) {
 				return
 			}
