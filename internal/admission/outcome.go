@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/leased-io/leased/client"
+	"github.com/leased-io/leased/core/budget"
 )
 
 // Outcome classifies a decision. A front end maps each outcome to one status of its protocol.
@@ -87,6 +88,9 @@ func Classify(err error) (o Outcome, known bool) {
 		if errors.Is(err, c.err) {
 			return c.outcome, true
 		}
+	}
+	if _, ok := errors.AsType[*budget.FieldError](err); ok {
+		return Invalid, true
 	}
 	return Unavailable, false
 }
