@@ -24,9 +24,31 @@ func plentyWith(tb testing.TB, opts []Option, limits ...budget.Limit) *Limiter {
 		limits[i].Amount, limits[i].Per = budget.MaxAmount, 24*time.Hour
 	}
 	f.Put("llm", limits...)
-	f.Grant = func(_, left budget.Credits) budget.Credits { return left / 2 }
 	// However slow the machine is, opening waits for the first credits.
-	return open(tb, newClient(tb, f, append(opts, WithCallTimeout(time.Minute))...), "llm")
+	return stocked(tb, f, newClient(tb, f, append(opts, WithCallTimeout(time.Minute))...))
+}
+
+// stockingCost is what stocked spends of each limit.
+const stockingCost = 3
+
+// stocked returns a limiter on budget llm that holds half of each limit. The grant answers a caller,
+// because a limiter without callers would return it.
+func stocked(tb testing.TB, f *fake.Cluster, c *Client, opts ...LimiterOption) *Limiter {
+	tb.Helper()
+	f.Grant = func(need, left budget.Credits) budget.Credits {
+		if need == 1 {
+			return 1
+		}
+		return left / 2
+	}
+	l, cost := open(tb, c, "llm", opts...), Cost{}
+	for _, name := range l.Status().Names {
+		cost[name] = stockingCost
+	}
+	if err := l.WaitCost(tb.Context(), cost); err != nil {
+		tb.Fatal(err)
+	}
+	return l
 }
 
 // BenchmarkFloorNowAtomic is what no decision that reads both clocks can cost less than (R6, R10).

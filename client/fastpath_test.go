@@ -14,20 +14,17 @@ import (
 func TestAdmissionsAtZeroAreSpentOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := fake.New(t, 1)
-		f.Put("llm", perMinute("requests", 100))
-		f.Grant = func(_, left budget.Credits) budget.Credits { return left }
-		l := open(t, newClient(t, f, WithClock(func() lease.Reading { return lease.Reading{} })), "llm")
-		for range 60 {
+		f.Put("llm", perMinute("requests", 1000))
+		l := stocked(t, f, newClient(t, f, WithClock(func() lease.Reading { return lease.Reading{} })))
+		held := l.Status().Limits[0].Live
+		for i := range budget.Credits(40) {
 			want(t, l.Allow(), Allowed)
 			want(t, l.AllowCost(Cost{"requests": 1}), Allowed)
-			if s := l.Status(); s.Limits[0].Live+budget.Credits(s.Counters.Admitted) != 100 {
-				t.Fatalf("%d live after %d admissions of 100", s.Limits[0].Live, s.Counters.Admitted)
-			}
-			if l.Status().Counters.Admitted == 80 {
-				return
+			s, spent := l.Status(), 2*(i+1)
+			if s.Limits[0].Live != held-spent || s.Counters.Admitted != uint64(1+spent) {
+				t.Fatalf("%d of %d are live after %d admissions: %+v", s.Limits[0].Live, held, spent, s)
 			}
 		}
-		t.Error("fewer than 80 admissions were counted")
 	})
 }
 

@@ -154,9 +154,11 @@ func TestStrictHoldsNothingAhead(t *testing.T) {
 		}
 		want(t, l.Allow(), Allowed)
 		want(t, l.Allow(), Pending)
-		pass(time.Minute / 2) // nobody comes back for it: it is given back
-		if f.Used("llm", "", 0) != 1 {
-			t.Errorf("got %d charged, want what nobody spent given back", f.Used("llm", "", 0))
+		pass(time.Minute / 2) // the credit stays for the next caller of Allow
+		want(t, l.Allow(), Allowed)
+		pass(time.Second)
+		if f.Used("llm", "", 0) != 2 {
+			t.Errorf("got %d charged, want the two admissions", f.Used("llm", "", 0))
 		}
 	})
 }

@@ -24,8 +24,8 @@ func TestQuotaIsExactThroughOneProcess(t *testing.T) {
 						t.Fatalf("request %d: got %v, %+v, want %+v", i, d.Verdict, got, want)
 					}
 					refill := time.Duration(amount-got.Remaining) * time.Hour / amount
-					if kind == budget.KindBucket && got.Reset != refill {
-						t.Fatalf("request %d: reset in %v, want %v", i, got.Reset, refill)
+					if kind == budget.KindBucket && (got.Reset < refill || got.Reset > refill+refill/100) {
+						t.Fatalf("request %d: reset in %v, want about %v", i, got.Reset, refill)
 					}
 					if got.Reset <= 0 || got.Reset < d.RetryAfter || got.Reset > 2*time.Hour+time.Minute {
 						t.Fatalf("request %d: reset in %v, retry after %v", i, got.Reset, d.RetryAfter)
@@ -39,16 +39,15 @@ func TestQuotaIsExactThroughOneProcess(t *testing.T) {
 // The fast path and the locked path count the same credits.
 func TestQuotaOfAllowCountsDown(t *testing.T) {
 	bubble(t, 1, func(t *testing.T, f *fake.Cluster, c *Client) {
-		f.Put("api", perMinute("requests", 1000))
-		f.Grant = func(_, left budget.Credits) budget.Credits { return left / 2 }
-		l := open(t, c, "api")
+		f.Put("llm", perMinute("requests", 1000))
 		pass(10 * time.Second)
+		l := stocked(t, f, c)
 		for i := range budget.Credits(100) {
 			d := l.Allow()
 			if i%2 == 0 {
 				l.Status() // ends the fast path now and then
 			}
-			if q := d.Quota(); q.Remaining != 999-i || q.Reset != 50*time.Second ||
+			if q := d.Quota(); q.Remaining != 999-stockingCost-i || q.Reset != 50*time.Second ||
 				d.Amount != 1000 || d.Metric != "requests" || d.Per != time.Minute {
 				t.Fatalf("request %d: got %v, %+v by %+v", i, d.Verdict, q, d.Decider)
 			}

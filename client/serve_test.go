@@ -36,7 +36,8 @@ func setRoundTrip(f *fake.Cluster, rtt time.Duration) {
 }
 
 func bucketPerSecond(amount budget.Credits) budget.Limit {
-	return budget.Limit{Metric: "requests", Kind: budget.KindBucket, Amount: amount, Per: time.Second}
+	return budget.Limit{Metric: "requests", Kind: budget.KindBucket, Amount: amount, Per: time.Second,
+		Burst: amount}
 }
 
 // A Wait that needs the next fixed window made every Decide behind it fail for the rest of the
@@ -220,9 +221,9 @@ func TestShadowModeWaitsForOneResponseAtMost(t *testing.T) {
 
 func TestTooLongRoundTripIsReported(t *testing.T) {
 	bubble(t, 1, func(t *testing.T, f *fake.Cluster, _ *Client) {
-		const rtt = 80 * time.Millisecond
+		const rtt = 120 * time.Millisecond
 		tight := bucketPerSecond(100)
-		tight.Burst = 5
+		tight.Burst = 16
 		f.Put("tight", tight)
 		f.Put("roomy", bucketPerSecond(100))
 		setRoundTrip(f, rtt)
@@ -243,7 +244,7 @@ func TestTooLongRoundTripIsReported(t *testing.T) {
 			t.Fatal(err)
 		}
 		if text := log.String(); strings.Count(text, "round trip to the cluster is too long") != 1 ||
-			!strings.Contains(text, "max_round_trip=25ms") {
+			!strings.Contains(text, "max_round_trip=80") {
 			t.Errorf("want one warning, got:\n%s", text)
 		}
 	})

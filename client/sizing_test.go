@@ -112,8 +112,7 @@ func TestSizedAdmissionsDoNotAllocate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := fake.New(t, 1)
 		f.Put("llm", perMinute("requests", budget.MaxAmount))
-		f.Grant = func(_, left budget.Credits) budget.Credits { return left / 2 }
-		l := open(t, newClient(t, f), "llm", WithSizing(sizing.DefaultConfig()))
+		l := stocked(t, f, newClient(t, f), WithSizing(sizing.DefaultConfig()))
 		synctest.Wait() // background requests allocate
 		if got := testing.AllocsPerRun(1000, func() { want(t, l.Allow(), Allowed) }); got != 0 {
 			t.Errorf("got %v allocations, want 0", got)
