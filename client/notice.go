@@ -123,8 +123,12 @@ func (l *Limiter) subscribeLocked(now lease.Reading) {
 	}
 }
 
+// creditsReturnedLocked has the holder ask again. For waiting callers the denial remains the reason
+// until the response: the leader also sends this notice when their deadline passes.
 func (l *Limiter) creditsReturnedLocked(now lease.Reading) bool {
-	l.denial = denial{}
+	if l.queue.length == 0 {
+		l.denial = denial{}
+	}
 	return l.holder.NotifyCredits(now)
 }
 
