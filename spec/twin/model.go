@@ -256,6 +256,7 @@ type lease struct {
 	timed     *timed // nil: it ends with its window, or is a lease of slots
 	slots     *slots // nil: its credits are spent, not used
 	forgotten bool
+	revived   bool // its holder accepted it after it was forgotten
 }
 
 // leaseState is WindowLease's cli.st, of one lease.

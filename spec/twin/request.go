@@ -162,6 +162,7 @@ func (m *model) accept(p *process, at *Located) (early bool, _ *Violation) {
 		g.start, g.started = s.attempts[e.Attempt%maxAttempts].at, true
 	}
 	s.held = append(s.held, g)
+	m.dropMovedDebts(s, g.limit)
 	if g.slots == nil && g.timed == nil {
 		s.hasTaken(g)
 	}
@@ -265,6 +266,9 @@ func (m *model) revive(p *process, s *session, at *Located) *Violation {
 	}
 	if s.answered.seq != e.Seq {
 		s.answered = answer{seq: e.Seq, attempt: e.Attempt, at: e.At}
+	}
+	for _, g := range s.returnable { // what its holder gives up is noted of the new one only
+		g.revived = g.revived || g.id == e.Lease
 	}
 	s.live++
 	m.leases[e.Lease] = &lease{id: e.Lease, session: s, seq: e.Seq, amount: e.Amount, window: e.Window,

@@ -1,6 +1,7 @@
 package twin
 
 import (
+	"maps"
 	"slices"
 
 	"github.com/leased-io/leased/trace"
@@ -140,6 +141,17 @@ func (m *model) owe(p *process, at *Located) *Violation {
 	s.line = nil // what is owed of one level may be held of another
 	m.counts.step(owes)
 	return nil
+}
+
+// dropMovedDebts forgets a session's debts on limits that l has replaced. Its holder has moved them
+// to l, and records them under that name.
+func (m *model) dropMovedDebts(s *session, l *limit) {
+	maps.DeleteFunc(s.debts, func(of debtor, _ debt) bool {
+		return of.budget == l.budget && of.metric == l.metric && of.per != l.per &&
+			!slices.ContainsFunc(m.inForce, func(k *limit) bool {
+				return of == debtor{k.budget, k.metric, k.per}
+			})
+	})
 }
 
 // owesNothing refuses an admission while its session owes something of that limit. Admissions may

@@ -123,3 +123,23 @@ var plantedInCalls = []plantedViolation{
 		r.insert(id, owe)
 	}},
 }
+
+// TestDebtMovesWithItsLimit: a limit is replaced and then restored. The checker still expected the
+// debt that the holder had moved to the replacement and repaid there.
+func TestDebtMovesWithItsLimit(t *testing.T) {
+	w := timedWorld()
+	app := w.process("app")
+	first := w.put("team", "requests", 100, second, 0)
+	h := w.open(app, "team", "")
+	owe := func(per, n int64) {
+		w.record(app, trace.Event{Kind: trace.KindOwe, Session: h.id, Metric: "requests", Per: per, N: n})
+	}
+	owe(second, 3)
+	w.remove(first)
+	longer := w.put("team", "requests", 100, 2*second, 0)
+	owe(2*second, 3)
+	l := h.acquire(3, longer)[0]
+	w.record(app, trace.Event{Kind: trace.KindRepay, Session: h.id, Lease: l.id, N: 3})
+	owe(second, 1)
+	checkValid(t, w, 3, Options{})
+}

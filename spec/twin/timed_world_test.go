@@ -288,3 +288,26 @@ func TestRestoreWaitsForTimedLeases(t *testing.T) {
 		}
 	}
 }
+
+// TestLateLeaseIsReturned: a holder returns a lease whose response arrived after the checker had
+// forgotten it. The checker reported that the holder had not given those credits up.
+func TestLateLeaseIsReturned(t *testing.T) {
+	w := timedWorld()
+	s := w.sliding(30, 0)
+	h := w.open(w.process("app"), "team", "")
+	h.admit(h.acquireTimed(1, s, 10*ms), 1)
+	h.expire(&held{id: 1})
+	h.seq++
+	attempt := h.send()
+	var l *held
+	w.entry(func() { l = h.chargeTimed(5, s, 10*ms) })
+	w.until(second)
+	w.until(100 * second)
+	other := w.open(h.file, "team", "")
+	other.send() // the checker reads no further before the log has opened that session
+	h.accept(attempt, l)
+	h.giveUp(l, 5)
+	h.expire(l)
+	w.entry(func() { h.refuseBack(l, 5) })
+	checkValid(t, w, 1, Options{})
+}

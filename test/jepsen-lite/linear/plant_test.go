@@ -58,6 +58,7 @@ var plants = []struct {
 		}
 		return after(h, i, retold(h, i, func(o *Output) {
 			o.Answer, o.Grants, o.Denial = Denied, nil, &Denial{RetryAfter: 1}
+			o.Balances = false // by the log: a deposed leader may deny it outside the log
 		}))
 	}},
 	{"a grant that the next read does not know", func(h History, i int) History {

@@ -40,7 +40,8 @@ func (op *Op) mayBeUnlogged(queued bool) bool {
 	if out.Answer != Denied || out.Denial == nil {
 		return out.Answer == Granted && len(in.Asks)+len(in.Returns) == 0
 	}
-	return (queued || len(in.Returns) == 0) && slices.ContainsFunc(in.Asks, func(a Ask) bool {
+	advice := out.Balances && (queued || len(in.Returns) == 0)
+	return advice && slices.ContainsFunc(in.Asks, func(a Ask) bool {
 		return a.Limit == out.Denial.Limit && out.Denial.Left < max(1, a.Need)
 	})
 }

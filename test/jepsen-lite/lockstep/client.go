@@ -143,9 +143,10 @@ func (y *system) idleReturn(at *attempt, h *holder) bool {
 	if len(req.Returns) == 0 {
 		return false
 	}
-	if len(req.Asks) > 0 || len(req.Returns) != 1 || req.Returns[0].Lease != h.lease.id ||
+	req.Asks = nil // those of a renewal, which is more than a Return
+	if len(req.Returns) != 1 || req.Returns[0].Lease != h.lease.id ||
 		req.Returns[0].Amount != budget.Credits(at.back) {
-		y.failf("an idle holder asks %+v and returns %+v", req.Asks, req.Returns)
+		y.failf("an idle holder returns %+v", req.Returns)
 	}
 	at.giveID = h.core.StartAttempt(h.reading())
 	at.giving = fsm.Command{Acquire: &req}

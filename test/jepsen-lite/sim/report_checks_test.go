@@ -124,7 +124,8 @@ func TestWatch(t *testing.T) {
 		}
 		for f := range faults {
 			switch f {
-			case Lost, Duplicated, Delayed, Reordered, Odd, Strange, Late, LostSuffix, LateSuffix, Sleeper:
+			case Lost, Duplicated, Delayed, Reordered, Odd, Strange, Late, LostSuffix, LateSuffix, Sleeper,
+				Queued:
 			default:
 				if told[f] != out.Struck[f] {
 					t.Errorf("seed %d: told of %d, counted %d: %v", seed, told[f], out.Struck[f], f)
