@@ -38,6 +38,9 @@ func (l *Limiter) nextKeyCallLocked(now lease.Reading) *call {
 		l.detachLocked(now)
 		return nil
 	}
+	if l.queue.length > 0 || l.holder.BelowLowWater(now) { // the key is about to send a request
+		l.keys.parent.reopenIfExpired(now)
+	}
 	via, parent, terms := l.keys.parent.route()
 	if via == viaNothing {
 		l.parkLocked(now)

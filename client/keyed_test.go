@@ -490,7 +490,7 @@ func TestKeysChooseSizes(t *testing.T) {
 	})
 }
 
-// Idle keys have no sessions, so only the parent needs keepalives.
+// Idle keys have no sessions, and the parent sends no keepalives.
 func TestIdleKeysCauseNoRequests(t *testing.T) {
 	bubble(t, 1, func(t *testing.T, f *fake.Cluster, c *Client) {
 		const keys = 1500
@@ -500,13 +500,12 @@ func TestIdleKeysCauseNoRequests(t *testing.T) {
 		}
 		pass(lease.KeepAlive + time.Second) // they return what they had ready
 		before := c.Calls()
-		const rounds = 3
-		pass(rounds * lease.KeepAlive)
-		if requests := c.Calls().Requests - before.Requests; requests != rounds {
-			t.Errorf("%d requests of %d keys in %d times KeepAlive", requests, keys, rounds)
+		pass(3 * lease.KeepAlive)
+		if requests := c.Calls().Requests - before.Requests; requests != 0 {
+			t.Errorf("%d requests of %d idle keys", requests, keys)
 		}
-		if s := k.Status(); s.Keys != keys || s.Opening != 0 || f.Sessions() != 1 {
-			t.Errorf("%+v with %d sessions, want all keys and only the parent", s, f.Sessions())
+		if s := k.Status(); s.Keys != keys || s.Opening != 0 {
+			t.Errorf("%+v, want all keys", s)
 		}
 	})
 }

@@ -44,7 +44,8 @@ func (k *KeyedLimiter) find(key Key) (*Limiter, Decision) {
 	}
 	if err := of.validate(k.parent.terms.Load().template); err != nil {
 		k.countRefusal(Invalid)
-		return nil, Decision{Verdict: Invalid, Decider: &Decider{Budget: k.budget, cause: err}}
+		return nil, Decision{Verdict: Invalid,
+			Decider: &Decider{Budget: k.budget, cause: rpc.Invalidf("%w", err)}}
 	}
 	if !k.reserve(id) {
 		k.countRefusal(TooManyKeys)

@@ -13,6 +13,10 @@ import (
 	"github.com/leased-io/leased/transport/wire"
 )
 
+// parentTTL is how long the cluster keeps a session without requests. A parent sends no keepalives,
+// which would outnumber the requests of a quiet process. It is reopened on its next use instead.
+const parentTTL = 10 * time.Minute
+
 // parent is the one session that a KeyedLimiter has for all of its keys (ADR 0017). A key without
 // session sends an opening request under it: see child.go. The parent also tracks whether the
 // cluster responds to any key. Its own requests are in parent_loop.go.
@@ -24,8 +28,9 @@ type parent struct {
 	terms atomic.Pointer[terms]
 	loop  parentLoop
 
-	mu sync.Mutex
-	id lease.SessionID // 0: there is no parent session
+	mu     sync.Mutex
+	id     lease.SessionID // 0: there is no parent session
+	usedAt int64           // Mono of the latest response under it
 	// refused says that the cluster has refused a parent session, as older versions do. Each key then
 	// opens a session of its own.
 	refused bool
@@ -97,6 +102,21 @@ func (p *parent) route() (route, lease.SessionID, *terms) {
 	return viaParent, p.id, p.terms.Load()
 }
 
+// reopenIfExpired has the loop open another parent session if this one has not been used for
+// parentTTL. That saves the request that the cluster would answer with UnknownSession.
+func (p *parent) reopenIfExpired(now lease.Reading) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.id != 0 && time.Duration(now.Mono-p.usedAt) >= parentTTL {
+		p.dropLocked()
+	}
+}
+
+func (p *parent) dropLocked() {
+	p.id, p.closable = 0, nil
+	p.loop.wake()
+}
+
 // isCurrent reports whether id is the parent session.
 func (p *parent) isCurrent(id lease.SessionID) bool {
 	p.mu.Lock()
@@ -151,8 +171,9 @@ func (p *parent) finish(o *opening, outcome lease.Outcome) {
 	case outcome == lease.UnknownSession, outcome == lease.Stale && o.attempts == 1:
 		// The cluster may forget the serial of a late retry. If a new serial is stale, a clone of this
 		// process uses the same parent.
-		p.id, p.closable = 0, nil
-		p.loop.wake()
+		p.dropLocked()
+	default:
+		p.usedAt = p.keys.clock.now().Mono
 	}
 }
 

@@ -18,7 +18,11 @@ import (
 // the parent spends a command on them.
 const closeDelay = time.Second
 
-// parentLoop is the goroutine that opens the parent session, keeps it alive, refreshes its terms,
+// retryParentAfter is how often a KeyedLimiter asks a cluster that has refused a parent session,
+// which may have been upgraded since.
+const retryParentAfter = 4 * time.Minute
+
+// parentLoop is the goroutine that opens the parent session, refreshes its terms, closes children,
 // and probes the cluster during an outage.
 type parentLoop struct {
 	task   sync.WaitGroup
@@ -26,7 +30,7 @@ type parentLoop struct {
 	signal chan struct{}      // size 1: one signal is enough, more are dropped
 
 	// Guarded by the parent's mu. Instants are Mono.
-	renewAt int64 // when to send a keepalive, or to try again for a session that was refused
+	retryAt int64 // when to try again for a parent session that was refused
 	closeAt int64 // when to close children; 0: there are too few
 	busy    bool  // the loop is sending a request or resuming keys
 }
@@ -77,7 +81,7 @@ func (p *parent) run(ctx context.Context) {
 			}
 		case id == 0:
 			p.open(ctx, changes)
-		case p.renew(ctx, id, changes):
+		case p.refresh(ctx, id, changes):
 			faults = rpc.Backoff{Max: faultMax}
 		default:
 			_ = p.keys.client.cluster.Pause(ctx, faults.Next()) // it fails only when ctx is done
@@ -90,8 +94,10 @@ func (p *parent) waitLocked(now lease.Reading) time.Duration {
 	if p.changes != p.confirmed || p.id == 0 && !p.refused {
 		return 0
 	}
-	wait := min(time.Duration(p.loop.renewAt-now.Mono),
-		p.outage.remaining(now, p.keys.unavailableAfter))
+	wait := p.outage.remaining(now, p.keys.unavailableAfter)
+	if p.refused {
+		wait = min(wait, time.Duration(p.loop.retryAt-now.Mono))
+	}
 	if len(p.closable) < lease.MaxClose {
 		p.loop.closeAt = 0
 		return wait
@@ -129,9 +135,9 @@ func (p *parent) open(ctx context.Context, changes uint64) {
 	p.confirmLocked(changes)
 }
 
-// renew sends an opening request without key, which keeps the parent session alive, closes children
-// and returns the budget's terms if they have changed. It reports whether the session is usable.
-func (p *parent) renew(ctx context.Context, id lease.SessionID, changes uint64) bool {
+// refresh sends an opening request without key, which closes children and returns the budget's terms
+// if they have changed. It reports whether the session is usable.
+func (p *parent) refresh(ctx context.Context, id lease.SessionID, changes uint64) bool {
 	known, o := p.terms.Load().Session, p.newOpening(id)
 	request := lease.Request{Seq: 1, Revision: known.Revision,
 		Open: &lease.Open{Parent: id, Close: o.closes}}
@@ -184,7 +190,8 @@ func (p *parent) learnLocked(s wire.Session) {
 }
 
 func (p *parent) confirmLocked(changes uint64) {
-	p.confirmed, p.loop.renewAt = changes, p.keys.clock.now().Mono+int64(lease.KeepAlive)
+	p.confirmed, p.usedAt = changes, p.keys.clock.now().Mono
+	p.loop.retryAt = p.usedAt + int64(retryParentAfter)
 }
 
 // close ends the parent session and its children, after the loop has stopped and all keys have

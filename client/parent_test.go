@@ -87,10 +87,6 @@ func TestTheParentClosesChildrenAfterABurst(t *testing.T) {
 		if n := f.Sessions(); n > lease.MaxClose {
 			t.Errorf("%d sessions, want at most %d", n, lease.MaxClose)
 		}
-		pass(lease.KeepAlive)
-		if n := f.Sessions(); n != 1 {
-			t.Errorf("%d sessions after a keepalive, want only the parent", n)
-		}
 	})
 }
 
@@ -103,10 +99,30 @@ func TestKeysContinueAfterTheParentIsLost(t *testing.T) {
 		decides(t, k.For("a"), 2, Allowed)
 		decides(t, k.For("a"), 1, Denied)
 		decides(t, k.For("b"), 5, Allowed)
-		pass(lease.KeepAlive + time.Second)
-		if n := f.Sessions(); n != 1 {
-			t.Errorf("%d sessions, want only the new parent", n)
+		if n := f.SessionsOf(""); n != 1 {
+			t.Errorf("%d parents, want one", n)
 		}
+	})
+}
+
+func TestAnExpiredParentIsReopenedOnItsNextUse(t *testing.T) {
+	bubble(t, 1, func(t *testing.T, f *fake.Cluster, c *Client) {
+		k := openKeyed(t, f, c, 5)
+		for i, step := range []struct {
+			idle     time.Duration
+			requests uint64
+		}{{parentTTL - time.Second, 1}, {parentTTL - time.Second, 1}, {parentTTL, 2}, {time.Hour, 2}} {
+			before := c.Calls().Requests
+			pass(step.idle)
+			decides(t, k.For("a"), 1, Allowed)
+			if n := c.Calls().Requests - before; n != step.requests {
+				t.Errorf("step %d: %d requests, want %d", i, n, step.requests)
+			}
+		}
+		pass(time.Hour)
+		want(t, k.For("b").Allow(), Pending)
+		synctest.Wait()
+		want(t, k.For("b").Allow(), Allowed)
 	})
 }
 
@@ -162,7 +178,7 @@ func TestKeysOpenOwnSessionsUntilTheClusterIsUpgraded(t *testing.T) {
 					t.Errorf("%d opening requests and %d sessions of a key", n, f.SessionsOf("a"))
 				}
 				upgraded.Store(true)
-				pass(lease.KeepAlive + time.Second)
+				pass(retryParentAfter + time.Second)
 				decides(t, k.For("c"), 1, Allowed)
 				if n := openings.Load(); n != 1 {
 					t.Errorf("%d opening requests after the upgrade, want 1", n)
@@ -390,7 +406,7 @@ func TestKeysWithLabels(t *testing.T) {
 			k.ForLabels(map[string]string{"org": "acme", "team": "red", "user": "ann"}),
 		} {
 			decides(t, bad, 1, Invalid)
-			want(t, bad.Allow(), Invalid)
+			wantErr(t, bad.Allow().Err(), ErrInvalid)
 		}
 		if k.ForLabels(map[string]string{"key": "a"}) != k.For("a") {
 			t.Error(`the label "key" differs from the key`)
