@@ -98,6 +98,12 @@ func (p *waitingProcess) ask() {
 	for i := range r.Asks {
 		r.Asks[i].TTL = f.roundTrip * 5 / 4
 	}
+	if seq := r.Seq; p.timeout > 0 { // the leader drops the session then
+		f.after(r.Wait, func() {
+			p.queued = p.queued && f.seq[p.session] != seq
+			p.ask()
+		})
+	}
 	p.busy = true
 	f.requests++
 	f.after(f.roundTrip/2, func() {

@@ -204,7 +204,7 @@ func TestWaitersThatLeaveReserveNothing(t *testing.T) {
 			l.commit(Command{Return: &Return{Session: id, Close: true}})
 		},
 		"closed stream": func(l *leaderTest, _ lease.SessionID) { l.client.Close() },
-		"deadline":      func(l *leaderTest, id lease.SessionID) { l.await(time.Second, id) },
+		"deadline":      func(l *leaderTest, _ lease.SessionID) { l.await(500 * time.Millisecond) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			l := newLeaderTest(t, put("b", perSecond(budget.KindSliding, 100)))

@@ -122,10 +122,8 @@ func (p *round) expire(exists bool) {
 			p.list.removeLocked(r)
 		case p.now < r.deadline:
 			p.wakeAt(r.deadline)
-		case r.reserves: // later callers of the limiter may still be waiting
-			p.dismiss(r)
-		default:
-			p.list.removeLocked(r)
+		default: // the holder asks again by itself if later callers still wait
+			p.abandon(r)
 		}
 	}
 	if missed {
