@@ -138,7 +138,8 @@ func (h *crowdHolder) request(s *State, want int64) Command {
 	}
 	h.seq++
 	return Command{Acquire: &lease.Request{Session: h.session, Seq: h.seq,
-		Revision: s.last.Revision, Asks: []lease.Ask{{Need: need, Want: budget.Credits(want)}}}}
+		Revision: s.last.Revision,
+		Asks:     []lease.Ask{{Need: need, Want: budget.Credits(want), TTL: crowdPer}}}}
 }
 
 func (h *crowdHolder) take(t *testing.T, r Result, now budget.Instant) {

@@ -120,6 +120,8 @@ func (s *State) grantable(at *scope, a lease.Ask) budget.Credits {
 
 // grantSize returns how much to grant to an ask: see budget.Account.GrantSize, and Share for an ask
 // without TTL. Of a shared account, a tenant gets its part, which is divided among its own holders.
+// That goes by Share too: GrantSize adds a part of the whole limit, which would let a busy tenant
+// take at once what is released late in a window.
 func (s *State) grantSize(ss *session, at *scope, a lease.Ask) budget.Credits {
 	l, key := at.limit(a.Limit)
 	account := l.accounts.get(key)
@@ -130,10 +132,10 @@ func (s *State) grantSize(ss *session, at *scope, a lease.Ask) budget.Credits {
 		account = &tenant
 	}
 	left := s.grantable(at, a)
-	if a.TTL > 0 {
+	if a.TTL > 0 && l.sharing == nil {
 		return account.GrantSize(l.forKey(key), a.Need, a.Due, a.Want, left)
 	}
-	size := account.Share(a.Need, a.Want, left)
+	size := account.Share(max(a.Need, min(a.Due, left)), a.Want, left)
 	if s.version.has(featureSpentReports) && l.TrailingWindows() > 0 {
 		size = max(size, min(a.Want, left, l.tickShare(account)))
 	}

@@ -154,3 +154,29 @@ func TestTallyOfTimedLeases(t *testing.T) {
 		check(s, 200e9, Tally{Granted: 60, Returned: 10, Spent: 20, Expired: 30})
 	}
 }
+
+// TestTimedLeasesOfTwoReplacedLimits: of limits that retire together, the one whose leases end
+// first stands in for the other only where it has all charges.
+func TestTimedLeasesOfTwoReplacedLimits(t *testing.T) {
+	left := func(s *State) budget.Credits { return s.availableAt(s.budgets["b"].states[0], "", s.t) }
+	both := func(seq uint64, n budget.Credits) Command {
+		c := askTimed(1, seq, n, time.Millisecond)
+		c.Acquire.Asks = append(c.Acquire.Asks, lease.Ask{Limit: 1, Need: n, Want: n})
+		return c
+	}
+	short := limitOfKind(budget.KindSliding, 100, 10*time.Second)
+	short.Slots = 1
+	s := newState(upgradeTo(LatestVersion),
+		put("b", short, limitOfKind(budget.KindWindow, 150, oneDay)), sessionOn("b", ""), both(1, 100))
+	s.applyAt(12e9, both(2, 1), put("b", limitOfKind(budget.KindSliding, 150, oneDay)))
+	if got := left(s); got != 49 {
+		t.Errorf("got %d left, want 49: the short limit has dropped the first 100", got)
+	}
+
+	s = timedState(t, budget.KindSliding)
+	s.applyAt(1e9, put("b", s.limits[1].Limit, limitOfKind(budget.KindWindow, 100, time.Second)))
+	s.applyAt(20e9, put("b", limitOfKind(budget.KindWindow, 100, 2*time.Second)))
+	if got := left(s); got != 40 {
+		t.Errorf("got %d left, want 40: the lease of 60 is older than the short limit", got)
+	}
+}
