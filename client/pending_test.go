@@ -51,6 +51,11 @@ func TestFewArePending(t *testing.T) {
 			})
 		}
 		opening.Wait()
+		for _, key := range keys { // Decide prefetches nothing, so the first burst is Pending
+			for range burst {
+				key.Allow()
+			}
+		}
 		rng := rand.New(rand.NewPCG(1, 2))
 		counts := map[client.Verdict]int{}
 		for range rounds {

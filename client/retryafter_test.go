@@ -127,7 +127,7 @@ func TestRetryAfterIsFresh(t *testing.T) {
 				if d := decide(l, 18); d.Verdict != client.Denied {
 					t.Fatalf("got %v", d)
 				}
-				pass(1100 * time.Millisecond) // l returns its prefetched credit after a second
+				pass(time.Second)
 				take(4)
 				d := decide(l, 18)
 				if d.Verdict != client.Denied || d.RetryAfter == 0 {
