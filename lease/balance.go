@@ -28,7 +28,6 @@ func (h *Holder) acceptBalances(now, sent Reading, answer Answer) {
 	}
 	for i, b := range answer.Balances {
 		l := &h.states[i]
-		l.recalled = false
 		l.balance = lastBalance{known: true, holders: int32(min(max(1, b.Holders), math.MaxInt32)),
 			left: min(max(0, b.Left), budget.MaxAmount), at: now.Mono}
 		if b.Reset > 0 {

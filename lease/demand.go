@@ -153,7 +153,11 @@ func (l *limitState) idleAfter() time.Duration {
 	if l.reserves {
 		return max(minIdle, min(RefundWithin, l.maxTTL/4))
 	}
-	usual := min(gapsToIdle*l.demand.gap, gapsToIdle*l.demand.horizon/2)
+	most := gapsToIdle * l.demand.horizon / 2
+	if l.sawNonBlocking && !l.concurrent { // their standby credit would be leased again at once
+		most = max(most, min(l.maxTTL, maxStandby))
+	}
+	usual := min(gapsToIdle*l.demand.gap, most)
 	return max(minIdle, min(IdleAfter, l.maxTTL/4), usual)
 }
 
@@ -164,8 +168,11 @@ func (l *limitState) idle(now Reading) bool {
 
 // busy reports whether several further callers are expected within the horizon.
 func (l *limitState) busy(now Reading) bool {
-	d := &l.demand
-	return d.offers >= busyOffers*levelScale && d.gap <= min(d.horizon, l.idleAfter()) && !l.idle(now)
+	d, offers := &l.demand, uint64(busyOffers)
+	if !l.timed && !l.concurrent { // a fixed window needs no report of when credits were spent
+		offers--
+	}
+	return d.offers >= offers*levelScale && d.gap <= min(d.horizon, l.idleAfter()) && !l.idle(now)
 }
 
 // lookahead returns for how long it is of use to hold credits: the horizon or several round trips,

@@ -228,6 +228,8 @@ func (h *Holder) acceptDenial(now Reading, d *Denial, turn time.Duration) bool {
 func (h *Holder) trust(now Reading, l *limitState, d *denial, ask Ask) time.Duration {
 	notified := h.rec.session != 0 && !h.child && !d.guess && !l.reserves && !ask.Spare
 	switch {
+	case l.concurrent && !l.limit.Blocked && ask.Keep >= l.bound(): // no other process has a slot
+		return l.demand.horizon
 	case l.concurrent && !l.limit.Blocked: // a slot may be released at any time
 		return 0
 	case notified && !l.timed:

@@ -28,6 +28,10 @@ func TestDenialIsCached(t *testing.T) {
 	r := newRig(t, perMinute(100)...)
 	r.denied(Denial{Left: 30, RetryAfter: 10 * time.Second}, 40)
 	r.h.SetBacklog(nil)
+	if got := r.asks(); len(got.Asks) > 0 || got.Wait != 0 {
+		t.Errorf("got %+v, want a request that leaves the leader's queue", got)
+	}
+	r.answers(0, Answer{Outcome: Granted})
 	r.admits(Refused, 40)
 	r.admits(Refused, 31)
 	r.asksNothing()
@@ -335,11 +339,13 @@ func (b *bucket) settle() {
 
 // decide offers n credits until it is known whether they are there.
 func (b *bucket) decide(n budget.Credits) Verdict {
-	v := b.h.Admit(b.now, Cost{n})
-	for range 5 {
-		if v == Pending {
+	v := b.h.AdmitBlocking(b.now, Cost{n})
+	defer b.h.SetBacklog(nil)
+	for i := 0; i < 5 && v == Pending; i++ {
+		b.h.SetBacklog(Cost{n})
+		b.h.SetWaiters(Waiters{Due: Cost{n}, Since: b.now.Mono})
+		if v = b.h.AdmitWaiting(b.now, Cost{n}); v == Pending {
 			b.settle()
-			v = b.h.Admit(b.now, Cost{n})
 		}
 	}
 	return v

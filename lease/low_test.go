@@ -29,6 +29,7 @@ func TestRunsLow(t *testing.T) {
 		t.Error("low while the coordinator has refused more")
 	}
 	r.tick(31 * time.Second)
+	r.admits(Admitted, r.h.states[0].live, 1)
 	if !r.h.BelowLowWater(r.now) {
 		t.Error("not low once it may be asked again")
 	}

@@ -83,6 +83,10 @@ func TestMissGoesStale(t *testing.T) {
 		t.Error("asks nothing while the miss is fresh")
 	}
 	r.tick(1)
+	r.wantAsks(Ask{Need: 0, Want: 7}) // a standby for the next caller, which reserves nothing
+	r = newRig(t, perMinute(1000)...)
+	r.admits(Pending, 7)
+	r.tick(maxStandby)
 	r.asksNothing()
 }
 
@@ -166,7 +170,7 @@ func TestPrefetchHoldsBack(t *testing.T) {
 	})
 	t.Run("when nobody comes", func(t *testing.T) {
 		r := prepared(t)
-		r.tick(IdleAfter)
+		r.tick(maxStandby)
 		r.asksNothing()
 	})
 	t.Run("when no more leases fit", func(t *testing.T) {
@@ -187,7 +191,8 @@ func TestPrefetchHoldsBack(t *testing.T) {
 func TestIdleCreditsAreReturned(t *testing.T) {
 	r := newRig(t, perMinute(100, 100)...)
 	r.holds(time.Minute, 10, 20)
-	r.admits(Admitted, 1, 1)
+	r.blocks(Admitted, 1, 1)
+	r.h.states[0].stocked, r.h.states[1].stocked = true, true
 	r.tick(IdleAfter - 1)
 	r.asksNothing()
 	if d, _ := r.h.WakeAfter(r.now); d != minWake {
@@ -252,32 +257,22 @@ func TestKeepAlive(t *testing.T) {
 	}
 }
 
-// Renewal, need, prefetch, idle return, keep-alive: the first that is due is sent.
-func TestOrderOfDecisions(t *testing.T) {
+// One request carries a need, a prefetch and the return of what nobody uses, and also serves as the
+// keepalive.
+func TestOneRequestCarriesAllThatIsDue(t *testing.T) {
 	r := newRig(t, perMinute(100, 100, 1000)...)
-	r.holds(time.Minute, 10, 0, 5)
-	r.tick(54 * time.Second)
-	r.admits(Admitted, 2, 0, 0) // due for renewal
-	r.admits(Pending, 0, 30, 0) // need
-	r.h.request.answeredAt -= int64(KeepAlive)
-	if got := r.asks(); len(got.Returns) != 1 || got.Returns[0].Lease != 1 {
-		t.Errorf("got %+v, want the renewal", got)
-	}
-	r.answers(0, Answer{Outcome: Stale})
-	r.wantAsks(Ask{Limit: 1, Need: 30, Want: 30})
-	r.answers(0, r.grants(time.Minute, 0, 30))
-	r.admits(Admitted, 0, 30, 0) // low
+	r.holds(time.Minute, 2, 0, 5)
+	r.tick(10 * time.Second)
 	r.admits(Admitted, 2, 0, 0)
-	r.wantAsks(Ask{Limit: 0, Need: 0, Want: 4}, Ask{Limit: 1, Need: 0, Want: 60})
-	r.answers(0, r.grants(time.Minute, 4, 60))
-	if got := r.asks(); len(got.Asks) > 0 || len(got.Returns) != 1 || got.Returns[0].Lease != 2 {
-		t.Errorf("got %+v, want the return of what was never asked for", got)
-	}
-	r.answers(0, Answer{Outcome: Granted})
+	r.admits(Pending, 0, 30, 0)
 	r.h.request.answeredAt -= int64(KeepAlive)
-	if got := r.asks(); len(got.Asks)+len(got.Returns) > 0 {
-		t.Errorf("got %+v, want a keep-alive", got)
+	got := r.asks()
+	if want := []Ask{{Limit: 0, Want: 2}, {Limit: 1, Need: 30, Want: 30}}; !reflect.DeepEqual(
+		sizes(got.Asks), want) || !reflect.DeepEqual(got.Returns, []Return{{Lease: 2, Amount: 5}}) {
+		t.Errorf("got %+v, want asks %+v and the return of lease 2", got, want)
 	}
+	r.answers(0, r.grants(50*time.Second, 2, 30))
+	r.asksNothing()
 }
 
 // TestWakeAfterMissesNothing has callers stop after a run of the world, and waits as WakeAfter

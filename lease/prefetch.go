@@ -1,6 +1,7 @@
 package lease
 
 import (
+	"cmp"
 	"math"
 	"time"
 
@@ -18,6 +19,8 @@ import (
 const (
 	// worthOffers is for how many callers the holder's share must suffice to lease a forecast.
 	worthOffers = 2
+	// sparseOffers is for how many rare non-blocking callers a fixed window is leased at once.
+	sparseOffers = 4
 	// leastShares: the coordinator leases a leastShares-th of a limit ahead, however little is left.
 	leastShares = 64
 	// spareShares: all holders together keep at most a spareShares-th of a limit as spare credits.
@@ -54,7 +57,7 @@ type prefetch struct {
 	// asked.
 	stocked      bool
 	askedBacklog budget.Credits
-	// recalled says that the leader has recalled spare credits since the last response.
+	// recalled says that the leader has recalled spare credits since the last request.
 	recalled bool
 }
 
@@ -118,12 +121,22 @@ func (l *limitState) forecast(now Reading, rtt time.Duration) budget.Credits {
 		return 0
 	case l.sizer != nil:
 		return l.sizerTarget(now, rtt)
-	case l.busy(now) && l.share(now) >= worthOffers*d.mean():
 	case !l.timed && l.expectsNonBlocking(now): // in a fixed window, holding a credit costs nothing
-	default:
+		return max(d.expected(l.lookahead(now, rtt)), l.sparseForecast(now))
+	case l.busy(now) && l.share(now) >= worthOffers*d.mean():
+		return d.expected(l.lookahead(now, rtt))
+	}
+	return 0
+}
+
+// sparseForecast returns the credits for a few callers that are expected before the window ends. It
+// matters where they are too rare for the demand of a horizon to show them.
+func (l *limitState) sparseForecast(now Reading) budget.Credits {
+	if l.demand.gap == 0 {
 		return 0
 	}
-	return l.demand.expected(l.lookahead(now, rtt))
+	callers := cmp.Or(l.windowLeft(now), l.span)/l.demand.gap + 1
+	return l.demand.unit * budget.Credits(min(callers, sparseOffers))
 }
 
 // share returns how many credits the coordinator would lease to this holder beyond its need: see

@@ -88,6 +88,7 @@ func TestSpareCreditNeedsPlenty(t *testing.T) {
 
 		plenty := Balance{Left: 97, Holders: 3}
 		r = openedRig(t, limit, plenty)
+		r.idles(time.Second, plenty) // the first lease is short
 		if sent := r.idles(150*time.Second, plenty); len(sent) != 2 || !sent[1].Asks[0].Spare {
 			t.Errorf("%s: got %+v, want one request for a spare credit in each period", kind, sent)
 		}
@@ -146,5 +147,19 @@ func TestQuota(t *testing.T) {
 	r.tick(time.Minute)
 	if got := r.h.QuotaOf(r.now, 0); got != (Quota{0, 100, 0}) {
 		t.Errorf("got %+v, want the whole limit in the next window", got)
+	}
+}
+
+// A recall can overtake the response that grants the spare credit, whose balance is then stale.
+func TestRecallThatOvertakesTheGrant(t *testing.T) {
+	r := newRig(t, perMinute(100)...)
+	r.h = NewHolder(Config{Session: 7, Limits: perMinute(100), ReadyFor: time.Hour})
+	r.h.Prefetch(r.now)
+	req := r.asks()
+	r.h.NotifyWanted(r.now)
+	r.serves(req, 0, Balance{Left: 99, Holders: 1})
+	r.tick(openingGrace)
+	if got := r.asks(); len(got.Returns) != 1 || len(got.Asks) > 0 {
+		t.Errorf("got %+v, want the return of the spare credit", got)
 	}
 }

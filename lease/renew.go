@@ -1,6 +1,7 @@
 package lease
 
 import (
+	"math"
 	"time"
 
 	"github.com/leased-io/leased/core/budget"
@@ -40,6 +41,9 @@ func (h *Holder) leaseTTL(l *limitState, need budget.Credits, held bool) time.Du
 	case l.reserves && l.limit.Refills():
 		// A refund needs a live lease. Meanwhile the rest of the bucket must have room to refill.
 		ttl = max(2*ttl, l.maxTTL/16, l.limit.RefillTime(max(0, l.bound()-need))/2)
+	case l.graceEnds == math.MaxInt64 && l.tick() >= openingGrace:
+		// The first lease is short, since the process may exit without reporting when it spent it.
+		ttl += min(l.tick(), time.Second)
 	case held:
 		ttl = max(ttl, KeepAlive)
 	}

@@ -155,6 +155,7 @@ func TestRenewalUnderALoweredLimit(t *testing.T) {
 	r.h.setLimits(perMinute(50), nil)
 	r.tick(54 * time.Second)
 	r.admits(Admitted, 1)
+	r.h.states[0].demand.gap = time.Second // callers will come in the lease's margin
 	if got := r.asks(); got.Asks[0].Due != 50 || got.Returns[0].Amount != 97 {
 		t.Errorf("got %+v, want 97 returned and 50 asked for", got)
 	}

@@ -1,6 +1,9 @@
 package lease
 
-import "time"
+import (
+	"math"
+	"time"
+)
 
 // MaxAttempts is the number of attempts that a holder remembers. An answer to an older attempt is
 // dropped, which is always safe. It is never timed from another attempt (R7).
@@ -80,14 +83,18 @@ func (h *Holder) Poll(now Reading) (Request, bool) {
 	}
 	for i := range h.states {
 		l := &h.states[i]
-		l.askedBacklog = h.backlog[i]
+		// A recall may overtake a response, so only the response to a later request supersedes it.
+		l.askedBacklog, l.recalled = h.backlog[i], false
 		if l.live == 0 {
 			l.wanted = false // the leader says so again while others wait
 		}
 	}
+	wasQueued := h.queuedUntil != math.MinInt64
 	h.addWait(now, &req)
 	h.addReports(&req)
-	h.addSpent(&req)
+	if wasQueued || !h.onlyJoinsQueue(now, &req) {
+		h.addSpent(&req)
+	}
 	return req, true
 }
 

@@ -52,6 +52,14 @@ func (r *rig) admits(want Verdict, cost ...budget.Credits) {
 	}
 }
 
+// blocks is admits for a blocking caller.
+func (r *rig) blocks(want Verdict, cost ...budget.Credits) {
+	r.Helper()
+	if got := r.h.AdmitBlocking(r.now, cost); got != want {
+		r.Fatalf("AdmitBlocking(%v) = %v, want %v", cost, got, want)
+	}
+}
+
 // asks polls a request that must be due.
 func (r *rig) asks() Request {
 	r.Helper()

@@ -151,6 +151,9 @@ func (h *Holder) planSlots(now Reading) bool {
 				continue
 			}
 			surplus := min(d.left, h.surplus(now, i, l.live))
+			if l.isOnlyUser(now) && d.remaining(now) > d.heartbeatLead() {
+				continue
+			}
 			switch keep := d.inUse + d.left - surplus; {
 			case keep == 0:
 				h.plan.giveBack(giveBack{limit: i, lease: j, n: d.left})
@@ -160,6 +163,13 @@ func (h *Holder) planSlots(now Reading) bool {
 		}
 	}
 	return len(h.plan.asks)+len(h.plan.returns) > 0
+}
+
+// isOnlyUser reports whether a busy limit has its account to itself. Its surplus slots can then wait
+// for the next heartbeat, or for the leader's recall.
+func (l *limitState) isOnlyUser(now Reading) bool {
+	return l.balance.known && !l.balance.inferred && l.holders() == 1 && !l.wanted && !l.strict &&
+		!l.limit.Blocked && l.busy(now)
 }
 
 // heartbeatLead returns how long before the end of its life the lease's heartbeat is sent.

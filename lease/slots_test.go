@@ -165,10 +165,24 @@ func TestSlotsAreNotPrefetched(t *testing.T) {
 	r.only(r.asks(), Ask{Need: 3, Want: 3, Lease: 1, Keep: 2})
 	r.answers(0, Answer{Outcome: Denied, Denial: &Denial{Left: 1, RetryAfter: time.Second}})
 	r.inUse(2, 0)
-	r.admits(Refused, 3)
 	r.asksNothing()
 	r.tick(slotLife / heartbeatsPerLife)
 	r.only(r.asks(), Ask{Lease: 1, Keep: 2})
+}
+
+// A holder that has every slot needs no request to know that there is no other.
+func TestHolderOfAllSlotsDeniesLocally(t *testing.T) {
+	for _, tc := range []struct {
+		slots budget.Credits
+		want  Verdict
+	}{{2, Refused}, {3, Pending}} {
+		r := newRig(t, slotsOf(tc.slots)...)
+		r.takes(2)
+		r.admits(Pending, 1)
+		r.asks()
+		r.answers(0, Answer{Outcome: Denied, Denial: &Denial{RetryAfter: time.Second}})
+		r.blocks(tc.want, 1)
+	}
 }
 
 // A heartbeat that is refused is not repeated: the slots are there until their life is over.

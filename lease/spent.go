@@ -166,6 +166,16 @@ func (h *Holder) addSpent(r *Request) {
 	}
 }
 
+// onlyJoinsQueue reports whether a request will probably be denied by a sliding window, and wait.
+// Without reports the leader answers it outside the log, and the request on its turn carries them.
+func (h *Holder) onlyJoinsQueue(now Reading, r *Request) bool {
+	if r.Wait == 0 || len(r.Asks) != 1 || len(r.Returns) > 0 || h.reportsDue(now) {
+		return false
+	}
+	l := &h.states[r.Asks[0].Limit]
+	return l.limit.TrailingWindows() > 0 && l.unleased(now) < max(1, r.Asks[0].Need)
+}
+
 // reportsDue reports whether late returns or reports are worth a request of their own. A bucket
 // does not refill until it has the report, so it gets that as soon as the leases are used up.
 func (h *Holder) reportsDue(now Reading) bool {

@@ -64,7 +64,17 @@ func copyAmounts(to, from Cost) {
 }
 
 // waits reports whether the queue stays if the coordinator denies its head.
-func (h *Holder) waits(now Reading) bool { return h.missedWaits && h.until > now.Mono }
+func (h *Holder) waits(now Reading) bool { return h.missedWaits && h.lastTurn() > now.Mono }
+
+// lastTurn returns the Reading.Mono after which the leader's notice would come too late: the callers
+// would give up before the credits arrive. Under overload, the oldest waiter is always that close to
+// its deadline.
+func (h *Holder) lastTurn() int64 {
+	if h.until == math.MaxInt64 || h.until <= 0 {
+		return h.until
+	}
+	return h.until - int64(2*h.request.rtt.Smoothed+h.request.rtt.Smoothed/4)
+}
 
 // headIsQueued reports whether the leader will notify the holder when its head can be served.
 func (h *Holder) headIsQueued(now Reading) bool {
@@ -81,7 +91,7 @@ func (h *Holder) leavesQueue(now Reading) bool {
 func (h *Holder) addWait(now Reading, r *Request) {
 	until := int64(math.MinInt64)
 	if h.waits(now) {
-		until, r.Waited = h.until, min(max(0, elapsed(h.since, now.Mono)), budget.MaxWait)
+		until = h.lastTurn()
 	} else if !h.missedWaits {
 		for _, a := range r.Asks {
 			if a.Need > 0 {
@@ -92,6 +102,9 @@ func (h *Holder) addWait(now Reading, r *Request) {
 				until = max(until, l.standbyEnds())
 			}
 		}
+	}
+	if h.missedWaits && h.until > now.Mono {
+		r.Waited = min(max(0, elapsed(h.since, now.Mono)), budget.MaxWait)
 	}
 	r.Wait = min(max(0, elapsed(now.Mono, until)), maxWait)
 	h.request.waitsUntil, h.request.forHead = after(now.Mono, r.Wait), h.missedWaits

@@ -70,3 +70,17 @@ func TestCachedDenialEndsARoundTripEarly(t *testing.T) {
 	r.asksNothing()
 	r.queues(1, time.Second, 0)
 }
+
+// Under overload the oldest waiter is about to give up. It must leave the leader's queue while a
+// grant could still reach it, or the credits are lost.
+func TestWaiterLeavesTheQueueBeforeItsDeadline(t *testing.T) {
+	const rtt = 40 * time.Millisecond
+	r := newRig(t, perMinute(100)...)
+	r.h.SetRTT(RTT{Smoothed: rtt})
+	r.h.SetBacklog(Cost{1})
+	r.h.SetWaiters(Waiters{Since: r.now.Mono, Until: r.now.Mono + int64(time.Second)})
+	r.waiting(Pending, 1)
+	if got := r.asks().Wait; got <= 0 || got > time.Second-2*rtt {
+		t.Errorf("Wait = %v, want at most the caller's second less two round trips", got)
+	}
+}
