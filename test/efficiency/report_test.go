@@ -92,7 +92,8 @@ func TestDocsMatchResults(t *testing.T) {
 	var results []result
 	for line := range strings.Lines(text) {
 		if name, numbers, _ := strings.Cut(line, "\t"); line[0] != '#' {
-			r := result{cell: must(parseCell(name)), baseline: catalog().baselines[name]}
+			c := must(parseCell(name))
+			r := result{cell: c, baseline: c.baseline()}
 			must(fmt.Sscan(numbers, &r.served, &r.requests, &r.commands))
 			results = append(results, r)
 		}

@@ -43,13 +43,18 @@ func measure(t *testing.T, c cell, seeds int) result {
 		run.seed += i
 		runs = append(runs, runVirtual(t, run))
 	}
-	return result{c, mean(runs), catalog().baselines[c.line]}
+	return result{c, mean(runs), c.baseline()}
 }
+
+// name returns the cell's line without a round trip that is the default.
+func (c cell) name() string { return strings.Replace(c.line, " rtt=1ms", "", 1) }
+
+func (c cell) baseline() *figures { return catalog().baselines[c.name()] }
 
 // cellFile is testdata/cells.txt.
 type cellFile struct {
 	cells     []cell
-	baselines map[string]*figures // by line
+	baselines map[string]*figures // by name
 }
 
 var catalog = sync.OnceValue(func() cellFile {
@@ -64,7 +69,7 @@ var catalog = sync.OnceValue(func() cellFile {
 		if measured {
 			f := &figures{}
 			must(fmt.Sscan(was, &f.served, &f.commands))
-			file.baselines[c.line] = f
+			file.baselines[c.name()] = f
 		}
 	}
 	return file
@@ -101,12 +106,12 @@ func TestBadCells(t *testing.T) {
 func TestSample(t *testing.T) {
 	for _, line := range []string{
 		"window 5/1m 20 1 Decide keys=50 shape=visit gap=2s",
-		"window 100/1m 50 0.5 Decide keys=4 shape=visit",
+		"window 100/1m 50 0.5 Decide keys=4 shape=visit run=1m",
 		"window 100/1m 3 0.05 Decide keys=20 parent=200 run=2m",
-		"window 10/1s 20 0.5 Decide rtt=1ms",
-		"sliding 10/1s 20 0.5 Decide rtt=1ms",
+		"window 10/1s 20 0.5 Decide",
+		"sliding 10/1s 20 0.5 Decide",
 		"sliding 100/1m 20 3 Wait run=3m",
-		"bucket 10/1s 3 0.5 Allow rtt=1ms",
+		"bucket 10/1s 3 0.5 Allow",
 		"bucket 10/1s 3 0.5 Decide rtt=80ms",
 		"slots 10/30s 20 0.5 Allow run=10s",
 		"slots 10/30s 20 0.3 DecideSlot run=10s",

@@ -52,7 +52,8 @@ func (w *world) disturbAll() { w.inexactUntil = time.Now().Add(3 * longestPeriod
 
 // isPlain reports whether a request blocks for exactly its cost, and never returns any of it.
 func (r *request) isPlain() bool {
-	return r.is(decides|waits) && !r.is(reserves|durable|takesSlot)
+	return r.is(decides|waits) && !r.is(reserves|durable|takesSlot) &&
+		r.step.get("option") != "sizing" // a sizing policy leases ahead from the first call
 }
 
 // noteRequest records a request that begins.
