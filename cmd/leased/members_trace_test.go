@@ -26,10 +26,18 @@ func recordChanges(t *testing.T) *traceRun {
 	}
 	var spending sync.WaitGroup
 	admitted := make(chan struct{}, 10_000) // more than the limit admits within the timeout
-	spending.Go(func() { spend(ctx, limiter, admitted) })
+	joining, pause := context.WithCancel(ctx)
+	spending.Go(func() { spend(joining, limiter, admitted) })
 	r.cluster.Load().Start("n2")
 	r.cluster.Load().WaitReady()
+	// A waiter would ask the new leader in the first instant of its epoch, which leaves no earlier
+	// stamp for a lost proposal.
+	pause()
+	spending.Wait()
+	synctest.Wait()
 	wantOut(t, leased(t, "", "cluster", "remove", "n1"), "node n1: removed; .*")
+	sleep(time.Millisecond)
+	spending.Go(func() { spend(ctx, limiter, admitted) })
 	sleep(2 * time.Second) // the load adds entries after the removal
 	stop()
 	spending.Wait()
