@@ -19,20 +19,18 @@ func newClock(o options) *clock {
 	return &clock{custom: o.clock, monotonic: o.monotonic, base: time.Now().Add(-time.Second)}
 }
 
-// now returns a reading.
+// now returns a reading. It reads both clocks with one call of time.Now: about 50 ns on Linux.
 func (c *clock) now() lease.Reading {
-	if c.monotonic {
+	switch {
+	case c.monotonic:
 		return lease.Reading{Mono: int64(time.Since(c.base))}
-	}
-	return c.both()
-}
-
-// both reads both clocks, with one call of time.Now: about 50 ns on Linux.
-func (c *clock) both() lease.Reading {
-	if c.custom != nil {
+	case c.custom != nil:
 		return c.custom()
 	}
-	now := time.Now()
+	return c.reading(time.Now())
+}
+
+func (c *clock) reading(now time.Time) lease.Reading {
 	return lease.Reading{Mono: int64(now.Sub(c.base)), Wall: now.UnixNano()}
 }
 

@@ -31,15 +31,16 @@ type fastPath struct {
 	by      *Decider
 	resetAt int64
 
-	// denies is true if the pool has denials in place of credits. They end at until, a Mono, if
-	// knowsUntil.
-	denies, knowsUntil bool
-	until              int64
+	// verdict is Allowed, or Denied if the pool has denials in place of credits. Those end at until, a
+	// Mono, if knowsUntil.
+	verdict    Verdict
+	knowsUntil bool
+	until      int64
 }
 
 // decide decides on an admission if it can. A caller that waits for credits is not denied here.
 func (f *fastPath) decide(l *Limiter, a admission, p patience) (d Decision, decided bool) {
-	if f == nil || a.slot != nil || a.reservation != nil || f.denies && p == untilAdmitted {
+	if f == nil || a.slot != nil || a.reservation != nil || f.verdict == Denied && p == untilAdmitted {
 		return Decision{}, false
 	}
 	var now lease.Reading
@@ -59,23 +60,22 @@ func (f *fastPath) decide(l *Limiter, a admission, p patience) (d Decision, deci
 		now = l.clock.now() // R10
 		remaining, decided = f.pool.TakeCost(now, callerHint(), cost)
 	}
-	switch {
-	case !decided:
-		return Decision{}, false
-	case f.denies:
-		return Decision{Verdict: Denied, RetryAfter: f.retryAfter(now), Decider: f.by,
-			balance: balance{reset: time.Duration(f.resetAt - now.Mono)}}, true
+	if decided {
+		f.fill(&d, now, remaining)
 	}
-	return Decision{Verdict: Allowed, Decider: f.by,
-		balance: balance{remaining, time.Duration(f.resetAt - now.Mono)}}, true
+	return d, decided
 }
 
-// retryAfter returns Decision.RetryAfter for a pool of denials.
-func (f *fastPath) retryAfter(now lease.Reading) time.Duration {
-	if !f.knowsUntil {
-		return 0
+// fill sets the zero Decision d for a caller that has taken from the pool. A Decision is too large
+// to stay in registers, so assigning its fields is cheaper than returning a new one.
+func (f *fastPath) fill(d *Decision, now lease.Reading, remaining budget.Credits) {
+	d.Verdict, d.Decider = f.verdict, f.by
+	d.balance.reset = time.Duration(f.resetAt - now.Mono)
+	if f.verdict == Allowed {
+		d.balance.remaining = remaining
+	} else if f.knowsUntil {
+		d.RetryAfter = time.Duration(f.until - now.Mono)
 	}
-	return time.Duration(f.until - now.Mono)
 }
 
 // renewFastLocked makes a fast path for the next callers, if the holder has something to lend.
@@ -85,14 +85,14 @@ func (l *Limiter) renewFastLocked(now lease.Reading) {
 		return
 	}
 	quota := pool.Quota()
-	f := &fastPath{pool: pool, layout: l.layout, plain: l.layout.plain(),
+	f := &fastPath{pool: pool, layout: l.layout, plain: l.layout.plain(), verdict: Allowed,
 		by: l.sharedDecider(quota.Limit), resetAt: cmp.Or(quota.ResetAt, now.Mono)}
 	if pool.Refuses() {
 		if l.denial.by == nil || l.denial.remaining(now) <= 0 {
 			return
 		}
 		f.by, f.until = l.denial.by, l.denial.until
-		f.denies, f.knowsUntil = true, !l.denial.guess
+		f.verdict, f.knowsUntil = Denied, !l.denial.guess
 		if f.knowsUntil {
 			f.resetAt = max(f.resetAt, f.until)
 		}

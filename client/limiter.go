@@ -126,26 +126,27 @@ func (l *Limiter) Allow() Decision { return l.AllowN(1) }
 // AllowN decides immediately on n credits of the budget's only metric. n must be in
 // 0..budget.MaxAmount. If the budget has several metrics, the verdict is Invalid: use AllowCost.
 // AllowN never waits for the network, and does not overtake waiting callers.
-func (l *Limiter) AllowN(n int64) Decision {
+func (l *Limiter) AllowN(n int64) (d Decision) {
 	fast := l.fast.Load()
-	if fast != nil && fast.plain {
-		// R10: the grant was loaded. Only now the clock is read, and only then credits are spent.
-		var now lease.Reading
-		if l.clock.monotonic { // as in clock.now, which the compiler does not inline here
-			now.Mono = int64(time.Since(l.clock.base))
-		} else {
-			now = l.clock.both()
-		}
-		if remaining, ok := fast.pool.Take(now, callerHint(), budget.Credits(n)); ok {
-			reset := time.Duration(fast.resetAt - now.Mono)
-			if fast.denies {
-				return Decision{Verdict: Denied, RetryAfter: fast.retryAfter(now), Decider: fast.by,
-					balance: balance{reset: reset}}
-			}
-			return Decision{Verdict: Allowed, Decider: fast.by, balance: balance{remaining, reset}}
-		}
+	if fast == nil || !fast.plain {
+		return l.decide(admission{n: n}, fast)
 	}
-	return l.decide(admission{n: n}, fast)
+	// R10: the grant was loaded. Only now the clock is read, and only then credits are spent.
+	var now lease.Reading
+	switch c := l.clock; { // as in clock.now, which the compiler does not inline here
+	case c.monotonic:
+		now.Mono = int64(time.Since(c.base))
+	case c.custom != nil:
+		now = c.custom()
+	default:
+		now = c.reading(time.Now())
+	}
+	remaining, ok := fast.pool.Take(now, callerHint(), budget.Credits(n))
+	if !ok {
+		return l.decide(admission{n: n}, fast)
+	}
+	fast.fill(&d, now, remaining)
+	return d
 }
 
 // AllowCost decides immediately on all of cost or none of it. It never waits for the network, and
