@@ -304,6 +304,7 @@ func TestLateLeaseIsReturned(t *testing.T) {
 	w.until(second)
 	w.until(100 * second)
 	other := w.open(h.file, "team", "")
+	other.seq++
 	other.send() // the checker reads no further before the log has opened that session
 	h.accept(attempt, l)
 	h.giveUp(l, 5)
