@@ -3,7 +3,9 @@ package cluster
 import (
 	"cmp"
 	"math/rand/v2"
+	"runtime"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -87,7 +89,23 @@ func (s *sleeper) asleep() time.Duration {
 	return time.Duration(s.until.Load() - s.c.clock.Now())
 }
 
+// readByQueue reports whether the leader's queue is reading the clock. Such a reading stamps no
+// entry, and may be taken under a lock, where a sleep would stop virtual time.
+func readByQueue() bool {
+	var callers [8]uintptr
+	frames := runtime.CallersFrames(callers[:runtime.Callers(3, callers[:])])
+	for {
+		frame, more := frames.Next()
+		if found := strings.Contains(frame.Function, "internal/unreplicated."); found || !more {
+			return found
+		}
+	}
+}
+
 func (s *sleeper) nap() time.Duration {
+	if s.c.o.Sleep == 0 && s.due.Load() == 0 || readByQueue() {
+		return 0
+	}
 	if d := s.due.Swap(0); d > 0 {
 		return time.Duration(d)
 	}
