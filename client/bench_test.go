@@ -31,8 +31,8 @@ func plentyWith(tb testing.TB, opts []Option, limits ...budget.Limit) *Limiter {
 // stockingCost is what stocked spends of each limit.
 const stockingCost = 3
 
-// stocked returns a limiter on budget llm that holds half of each limit. The grant answers a caller,
-// because a limiter without callers would return it.
+// stocked returns a limiter on budget llm that holds half of each limit. The grant is for a
+// caller, because a limiter without callers would return it.
 func stocked(tb testing.TB, f *fake.Cluster, c *Client, opts ...LimiterOption) *Limiter {
 	tb.Helper()
 	f.Grant = func(need, left budget.Credits) budget.Credits {
