@@ -29,9 +29,8 @@ func TestFewArePending(t *testing.T) {
 		// The bursts of a round come at so many instants, so that the calls of keys travel together as in
 		// a busy process.
 		instants = 100
-		// At most so many of a million decisions may be Pending. Leases end 0.5 % of a window early, for
-		// clock drift, and callers this rare are not worth a renewal.
-		most = 10_000
+		// At most so many of a million decisions may be Pending.
+		most = 100
 	)
 	synctest.Test(t, func(t *testing.T) {
 		c := clienttest.NewCoordinator(budget.Budget{Name: "users", Keyed: true,

@@ -94,7 +94,7 @@ func (l *limitState) repay(rec *recorder) {
 func (h *Holder) planDebts(now Reading) bool {
 	for i := range h.states {
 		l := &h.states[i]
-		if l.debt > 0 && !h.askPaused(now, l) {
+		if l.debt > 0 && (l.denial.left > 0 || !h.askPaused(now, l)) {
 			h.plan.asks = append(h.plan.asks,
 				Ask{Limit: i, Want: l.debt, Due: l.debt, TTL: h.leaseTTL(l, l.debt, false)})
 		}

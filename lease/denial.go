@@ -234,8 +234,8 @@ func (h *Holder) trust(now Reading, l *limitState, d *denial, ask Ask) time.Dura
 		return 0
 	case notified && !l.timed:
 		return ProbeEvery
-	case notified:
-		return l.demand.horizon
+	case notified: // others may take what comes back, which makes the retry time too early
+		return min(l.demand.horizon, max(time.Second/2, l.span/8))
 	}
 	return min(max(elapsed(d.since, now.Mono), min(l.tick(), time.Second)), l.demand.horizon)
 }

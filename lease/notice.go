@@ -18,7 +18,6 @@ func (h *Holder) NotifyCredits(now Reading) bool {
 	}
 	if h.request.outstanding { // the answer may be older than the notice
 		h.request.outdated = h.request.seq
-		return false
 	}
 	denied := false
 	for i := range h.states {

@@ -119,7 +119,9 @@ func (h *Holder) surplus(now Reading, i int, live budget.Credits) budget.Credits
 		return 0
 	}
 	extra := live - max(l.ahead(now, h.request.rtt.Smoothed), l.idleSlots(now))
-	if !l.concurrent && !l.idle(now) && (l.stocked || l.expectsNonBlocking(now)) {
+	stocked := l.stocked && !l.denial.stands(now)
+	active := !l.idle(now) || extra <= l.demand.unit && l.expectsNonBlocking(now)
+	if !l.concurrent && active && (stocked || l.expectsNonBlocking(now)) {
 		// What was leased ahead stays while callers come, so that a dip in demand costs no request.
 		if extra = min(extra, l.refunded); extra < l.demand.unit {
 			return 0
@@ -208,6 +210,9 @@ func (h *Holder) runsLow(now Reading, i int, live budget.Credits) bool {
 	}
 	// The rest of the window must be long enough for the credits to arrive and to find a caller.
 	left, gap := l.windowLeft(now), max(l.demand.gap, elapsed(l.demand.last, now.Mono))
+	if l.bursts.largest() > busyOffers*l.demand.unit { // a whole burst may come at any time
+		gap = 0
+	}
 	return left == 0 || left >= max(2*rtt, gap/16) && (!l.keepsCharge || left > 2*h.returnLead())
 }
 

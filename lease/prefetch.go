@@ -19,7 +19,7 @@ import (
 const (
 	// worthOffers is for how many callers the holder's share must suffice to lease a forecast.
 	worthOffers = 2
-	// sparseOffers is for how many rare non-blocking callers a fixed window is leased at once.
+	// sparseOffers is for how many rare non-blocking callers credits are leased at once.
 	sparseOffers = 4
 	// leastShares: the coordinator leases a leastShares-th of a limit ahead, however little is left.
 	leastShares = 64
@@ -125,17 +125,19 @@ func (l *limitState) forecast(now Reading, rtt time.Duration) budget.Credits {
 		return max(d.expected(l.lookahead(now, rtt)), l.sparseForecast(now))
 	case l.busy(now) && l.share(now) >= worthOffers*d.mean():
 		return d.expected(l.lookahead(now, rtt))
+	case l.expectsNonBlocking(now) && l.isHalfUnused(now):
+		return l.sparseForecast(now)
 	}
 	return 0
 }
 
-// sparseForecast returns the credits for a few callers that are expected before the window ends. It
+// sparseForecast returns the credits for a few callers that are expected before a lease ends. It
 // matters where they are too rare for the demand of a horizon to show them.
 func (l *limitState) sparseForecast(now Reading) budget.Credits {
 	if l.demand.gap == 0 {
 		return 0
 	}
-	callers := cmp.Or(l.windowLeft(now), l.span)/l.demand.gap + 1
+	callers := cmp.Or(l.windowLeft(now), l.maxTTL)/l.demand.gap + 1
 	return l.demand.unit * budget.Credits(min(callers, sparseOffers))
 }
 
@@ -220,11 +222,14 @@ func (l *limitState) spareEnds() int64 {
 // plenty returns how many spare credits the holder may keep. The leader recalls them when a quarter
 // of the limit is left, before they are missed.
 func (l *limitState) plenty(now Reading) budget.Credits {
-	if l.recalled || l.unleased(now)+l.live < l.bound()/2 {
+	if l.recalled || !l.isHalfUnused(now) {
 		return 0
 	}
 	return l.bound() / spareShares / l.holders()
 }
+
+// isHalfUnused reports whether the account and the holder together have half of the limit left.
+func (l *limitState) isHalfUnused(now Reading) bool { return l.unleased(now)+l.live >= l.bound()/2 }
 
 // negligible returns how many credits the holder may waste in one period. A calendar window has
 // many leases in a period, so nothing is negligible there.

@@ -88,7 +88,7 @@ func TestSpareCreditNeedsPlenty(t *testing.T) {
 
 		plenty := Balance{Left: 97, Holders: 3}
 		r = openedRig(t, limit, plenty)
-		r.idles(time.Second, plenty) // the first lease is short
+		r.idles(2*time.Second, plenty) // the first lease is short
 		if sent := r.idles(150*time.Second, plenty); len(sent) != 2 || !sent[1].Asks[0].Spare {
 			t.Errorf("%s: got %+v, want one request for a spare credit in each period", kind, sent)
 		}

@@ -184,12 +184,20 @@ func (h *Holder) reportsDue(now Reading) bool {
 		if !l.hasReports() {
 			continue
 		}
-		if len(l.unsent.late) > 0 || len(l.unsent.spent) == MaxSpent || now.Mono >= l.reportBy() ||
+		if len(l.unsent.late) > 0 || len(l.unsent.spent) == MaxSpent ||
+			now.Mono >= l.reportBy() && !l.reportsWithRenewal(now) ||
 			l.limit.Refills() && len(l.leases) == 0 && !h.hasBacklog && !l.busy(now) {
 			return true
 		}
 	}
 	return false
+}
+
+// reportsWithRenewal reports whether reports can wait for the request that replaces the standby
+// credits, which is due when their lease ends at the latest. A nearly empty bucket needs them sooner.
+func (l *limitState) reportsWithRenewal(now Reading) bool {
+	return l.live > 0 && l.expectsNonBlocking(now) &&
+		(!l.limit.Refills() || l.unleased(now) >= l.bound()/spareShares)
 }
 
 // hasReports reports whether more than a negligible amount waits to be reported or returned.

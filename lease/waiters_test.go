@@ -56,10 +56,10 @@ func TestCachedDenialEndsARoundTripEarly(t *testing.T) {
 	r.h.SetWaiters(Waiters{Due: Cost{1}, Since: r.now.Mono})
 	r.waiting(Pending, 1)
 	r.asks()
-	r.answers(rtt, Answer{Outcome: Denied, Denial: &Denial{RetryAfter: time.Second}})
+	r.answers(rtt, Answer{Outcome: Denied, Denial: &Denial{RetryAfter: time.Second / 2}})
 	r.waiting(Refused, 1)
 	r.h.SetBacklog(nil)
-	r.tick(time.Second - rtt)
+	r.tick(time.Second/2 - rtt)
 	if !r.h.Refuses(r.now, Cost{1}) {
 		t.Error("the denial is not cached")
 	}

@@ -115,6 +115,7 @@ func (h *Holder) knowsWhen(now Reading, cost Cost) bool {
 		}
 		l := &h.states[i]
 		known := n <= l.answered || l.live >= n && !l.keepsCharge ||
+			l.isFixedWindow() && !l.balance.inferred && l.unleased(now)+l.live >= n ||
 			l.lacks(n) && l.denial.stands(now) && l.limit.TrailingWindows() == 0
 		if !known {
 			return false
