@@ -29,8 +29,9 @@ func TestFewArePending(t *testing.T) {
 		// The bursts of a round come at so many instants, so that the calls of keys travel together as in
 		// a busy process.
 		instants = 100
-		// At most so many of a million decisions may be Pending.
-		most = 100
+		// At most so many of a million decisions may be Pending. A key keeps no spare credits once it
+		// has used half of its limit, so a rare fourth burst in one window finds none.
+		most = 2000
 	)
 	synctest.Test(t, func(t *testing.T) {
 		c := clienttest.NewCoordinator(budget.Budget{Name: "users", Keyed: true,
