@@ -70,9 +70,9 @@ func TestSuccession(t *testing.T) {
 	if err == nil || !strings.Contains(err.Error(), "of the lost cluster was told") {
 		t.Errorf("a grant to a session of the first cluster: got %v", err)
 	}
-	_, h, _ := partHistory(out.history, out.parting, 0) // as if no leases lived on
+	_, h, _ := partHistory(out.history, out.parting, at+int64(time.Hour))
 	if v := linear.Check(h, searchBound(h)); v.Result != linear.Invalid {
-		t.Errorf("denials for which there is no reason: got %s", v)
+		t.Errorf("grants while the leases of the lost cluster may live: got %s", v)
 	}
 }
 
