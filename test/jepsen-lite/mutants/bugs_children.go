@@ -13,7 +13,8 @@ var childMutants = []Mutant{
 		Edits: []Edit{{"fsm.family.isStale", Body, "return serial < f.Floor"}},
 	},
 	{
-		Name: "floor-ignored", Rule: "R8", By: Pure,
+		Name: "floor-ignored", Rule: "R8", By: Tested,
+		Test:  Test{"fsm", "TestOpeningRequestsAreChargedOnce"},
 		Means: "an opening request below the parent's floor is charged",
 		Edits: []Edit{{"fsm.family.isStale", "return > or", left}},
 	},
@@ -41,13 +42,16 @@ var waiterMutants = []Mutant{
 	{
 		Name: "waiter-admitted-without-budget", Rule: "R10", By: Tested,
 		Means: "a limiter admits its waiters while it does not know the budget",
-		Test:  Test{"client", "TestInBackgroundAdmitsNoWaiterWithoutCredits"},
+		Test:  Test{"client", "TestNextWaiterNeedsAKnownBudget"},
 		Edits: []Edit{{"client.Limiter.offerLocked", "if 1 of 2", drop}},
 	},
 	{
 		Name: "return-loses-retry-time", Rule: "Books", By: Tested,
 		Means: "a waiter's retry time becomes unknown when the credits of its other limits go back",
 		Test:  Test{"client", "TestRetryAfterSurvivesReturns"},
-		Edits: []Edit{{"lease.limitState.noteReturning", "if", drop}},
+		Edits: []Edit{
+			{"lease.limitState.noteReturning", "if", drop},
+			{"lease.Holder.knowsWhen", "assign 2 of 2 > or 2 of 3", left},
+		},
 	},
 }
