@@ -65,7 +65,7 @@ func (p *TokenPool) Take(
 			return 0, false
 		}
 		if s.first.CompareAndSwap(b, b.minus(n)) {
-			return max(0, s.elsewhere+b.credits()-n), true
+			return s.elsewhere + b.minus(n).credits(), true
 		}
 	}
 }
@@ -207,7 +207,7 @@ func (b balance) covers(n budget.Credits) bool {
 // minus returns the balance after an admission of n credits.
 func (b balance) minus(n budget.Credits) balance { return b - balanceOf(n) + 1 }
 
-func (b balance) credits() budget.Credits { return budget.Credits(b / oneCredit) }
+func (b balance) credits() budget.Credits { return budget.Credits(b >> (countBits + 1)) }
 
 func (b balance) count() int64 { return int64(b & maxCount) }
 
