@@ -22,6 +22,8 @@ const heartbeatsPerLife = 3
 type Use struct {
 	Limit budget.Limit
 	N     budget.Credits
+	// parent is limitState.parent, which tells equal limits of a budget and its ancestors apart.
+	parent string
 }
 
 // Uses returns the slots in a cost, which are in use from its admission until Release. It returns
@@ -29,7 +31,7 @@ type Use struct {
 func (h *Holder) Uses(cost Cost) (uses []Use) {
 	for i, n := range cost {
 		if n > 0 && h.states[i].concurrent {
-			uses = append(uses, Use{h.limits[i], n})
+			uses = append(uses, Use{h.limits[i], n, h.states[i].parent})
 		}
 	}
 	return uses
@@ -49,7 +51,7 @@ func (h *Holder) Release(now Reading, losses uint64, uses []Use) {
 	}
 	for _, u := range uses {
 		for i := range h.states {
-			if l := &h.states[i]; l.limit.Same(u.Limit) {
+			if l := &h.states[i]; l.parent == u.parent && l.limit.Same(u.Limit) {
 				l.release(u.N, &h.rec)
 			}
 		}

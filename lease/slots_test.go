@@ -277,7 +277,7 @@ func TestSlotsOfSeveralLimits(t *testing.T) {
 	r.live(0, 0, 0)
 	before := r.h.Losses()
 	uses := r.h.Uses(Cost{1, 1, 1})
-	if want := []Use{{limits[0], 1}, {limits[1], 1}}; !reflect.DeepEqual(uses, want) {
+	if want := []Use{{limits[0], 1, ""}, {limits[1], 1, ""}}; !reflect.DeepEqual(uses, want) {
 		t.Errorf("got %+v, want %+v", uses, want)
 	}
 	r.tick(time.Second)
