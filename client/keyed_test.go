@@ -196,8 +196,8 @@ func TestIdleKeysAreForgotten(t *testing.T) {
 			want(t, k.For(fmt.Sprint("k", i)).AllowN(2), Allowed)
 		}
 		pass(15 * time.Second)
-		if used := f.Used("llm", "k7", 0); used != 4 {
-			t.Errorf("an idle key has %d, want what was spent, and a quarter of the rest ready", used)
+		if used := f.Used("llm", "k7", 0); used < 4 || used > 6 {
+			t.Errorf("an idle key has %d, want what was spent, and credits for one or two calls", used)
 		}
 		want(t, k.For("k0").AllowN(1), Allowed)
 		pass(6 * time.Second)

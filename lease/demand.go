@@ -169,7 +169,8 @@ func (l *limitState) idle(now Reading) bool {
 // busy reports whether several further callers are expected within the horizon.
 func (l *limitState) busy(now Reading) bool {
 	d, offers := &l.demand, uint64(busyOffers)
-	if !l.timed && !l.concurrent { // a fixed window needs no report of when credits were spent
+	if !l.timed && !l.concurrent && l.share(now) >= 2*worthOffers*d.mean() {
+		// A fixed window needs no report of when credits were spent, so leasing ahead pays sooner.
 		offers--
 	}
 	return d.offers >= offers*levelScale && d.gap <= min(d.horizon, l.idleAfter()) && !l.idle(now)

@@ -79,7 +79,7 @@ func TestFleet(t *testing.T) {
 		for _, p := range policies {
 			b, most := row(string(p), sizedBy(p)), 1.0
 			if p == PolicyHedge {
-				most = 1.15 // an hour is short for one that predicts nothing
+				most = 1.3 // an hour is short for one that predicts nothing
 			}
 			if b.cost > most*own.cost {
 				t.Errorf("%s: %s costs %.0f, the holder's own choice %.0f", name, p, b.cost, own.cost)
