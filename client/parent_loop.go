@@ -135,8 +135,8 @@ func (p *parent) open(ctx context.Context, changes uint64) {
 	p.confirmLocked(changes)
 }
 
-// refresh sends an opening request without key, which closes children and returns the budget's terms
-// if they have changed. It reports whether the session is usable.
+// refresh sends an opening request without key, which closes children and returns the budget's
+// terms if they have changed. It reports whether the session is usable.
 func (p *parent) refresh(ctx context.Context, id lease.SessionID, changes uint64) bool {
 	known, o := p.terms.Load().Session, p.newOpening(id)
 	request := lease.Request{Seq: 1, Revision: known.Revision,

@@ -77,7 +77,7 @@ func TestStandbyServesSeldomCallers(t *testing.T) {
 	}
 }
 
-// The first credit stays only where the account has plenty for all, and until the leader recalls it.
+// The first credit stays only where the account has plenty for all, until the leader recalls it.
 func TestSpareCreditNeedsPlenty(t *testing.T) {
 	for _, kind := range spentKinds {
 		limit, crowded := limitOf(kind, 100, time.Minute), Balance{Left: 60, Holders: 40}

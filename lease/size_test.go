@@ -76,7 +76,8 @@ func TestSizeStaysWithinTheRules(t *testing.T) {
 		r, made := sizedRig(t, perMinute(1000)...)
 		(*made)[0].size, (*made)[0].reserve = c.size, c.reserve
 		r.admits(Pending, 40)
-		if got := sizes(r.asks().Asks); !reflect.DeepEqual(got, []Ask{{Limit: 0, Need: 40, Want: c.want}}) {
+		got := sizes(r.asks().Asks)
+		if !reflect.DeepEqual(got, []Ask{{Limit: 0, Need: 40, Want: c.want}}) {
 			t.Errorf("size %d, reserve %d: asks %+v, want 40..%d", c.size, c.reserve, got, c.want)
 		}
 	}

@@ -167,8 +167,8 @@ func (h *Holder) planSlots(now Reading) bool {
 	return len(h.plan.asks)+len(h.plan.returns) > 0
 }
 
-// isOnlyUser reports whether a busy limit has its account to itself. Its surplus slots can then wait
-// for the next heartbeat, or for the leader's recall.
+// isOnlyUser reports whether a busy limit has its account to itself. Its surplus slots can then
+// wait for the next heartbeat, or for the leader's recall.
 func (l *limitState) isOnlyUser(now Reading) bool {
 	return l.balance.known && !l.balance.inferred && l.holders() == 1 && !l.wanted && !l.strict &&
 		!l.limit.Blocked && l.busy(now)

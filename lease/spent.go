@@ -194,7 +194,7 @@ func (h *Holder) reportsDue(now Reading) bool {
 }
 
 // reportsWithRenewal reports whether reports can wait for the request that replaces the standby
-// credits, which is due when their lease ends at the latest. A nearly empty bucket needs them sooner.
+// credits, which is due when their lease ends at the latest. A nearly empty bucket cannot wait.
 func (l *limitState) reportsWithRenewal(now Reading) bool {
 	return l.live > 0 && l.expectsNonBlocking(now) &&
 		(!l.limit.Refills() || l.unleased(now) >= l.bound()/spareShares)

@@ -66,9 +66,9 @@ func copyAmounts(to, from Cost) {
 // waits reports whether the queue stays if the coordinator denies its head.
 func (h *Holder) waits(now Reading) bool { return h.missedWaits && h.lastTurn() > now.Mono }
 
-// lastTurn returns the Reading.Mono after which the leader's notice would come too late: the callers
-// would give up before the credits arrive. Under overload, the oldest waiter is always that close to
-// its deadline.
+// lastTurn returns the Reading.Mono after which the leader's notice would come too late: the
+// callers would give up before the credits arrive. Under overload, the oldest waiter is always that
+// close to its deadline.
 func (h *Holder) lastTurn() int64 {
 	if h.until == math.MaxInt64 || h.until <= 0 {
 		return h.until

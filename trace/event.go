@@ -238,7 +238,7 @@ type Event struct {
 	// from there.
 	From uint64 `json:"from,omitempty"`
 	Kept int64  `json:"kept,omitempty"`
-	// Timed marks a lease with its own expiry. Early is how long before that expiry credits were spent.
+	// Timed marks a lease with its own expiry. Early is how long before it credits were spent.
 	Timed bool  `json:"timed,omitempty"`
 	Early int64 `json:"early,omitempty"`
 

@@ -27,7 +27,7 @@ func TestAdvanceServesWaitersInOrder(t *testing.T) {
 				}
 				served <- i
 			}()
-			time.Sleep(time.Second)
+			time.Sleep(time.Second) //nolint:forbidigo // in a synctest bubble
 		}
 		for _, want := range order {
 			c.Advance(time.Minute)
@@ -58,7 +58,7 @@ func TestRepeatedDenialsNeedNoCommands(t *testing.T) {
 				t.Fatal(err)
 			}
 			want(t, d, client.Denied)
-			time.Sleep(time.Second)
+			time.Sleep(time.Second) //nolint:forbidigo // in a synctest bubble
 		}
 		if n := c.Commands() - before; n > 2 {
 			t.Errorf("50 denials took %d commands, want at most 2", n)

@@ -110,7 +110,8 @@ func (m *model) closeWindow(w *window) *Violation {
 	}
 	w.forget = m.T + m.horizon()
 	w.old = m.version < countsSpent || m.entry.at.Event.Version > 0 // or it was so when that began
-	for _, g := range w.leases {                                    // timed leases and leases of slots outlive it
+	// Timed leases and leases of slots outlive the window.
+	for _, g := range w.leases {
 		w.forget = max(w.forget, g.ends+m.horizon())
 	}
 	if v := m.closeTerm(w); v != nil {

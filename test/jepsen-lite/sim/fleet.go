@@ -28,7 +28,7 @@ type process struct {
 	parent           parent           // its session is 0 if the holder has a session of its own
 	legacy, blocking bool             // see Options
 	since            int64            // Mono at which the head of the queue arrived
-	life             int              // counts incarnations: messages to an earlier one are not for this one
+	life             int              // counts incarnations, whose messages are kept apart
 	mono             clock
 	wall             clock
 	asleep           int64 // suspended until this true instant

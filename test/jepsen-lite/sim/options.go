@@ -44,7 +44,7 @@ type Options struct {
 	Odd             int           // of each request: asks for more or less than anybody needs
 	Patience        time.Duration // mean time after which a request is sent again
 	Reserve         int           // of each offer: its cost is known only afterwards
-	Queue           int           // of each request: the leader's queue denies it, or withholds credits
+	Queue           int           // of each request: the leader's queue denies it or keeps credits
 	Sleep           int           // of each proposal: sleeps before it is appended
 	Failover        time.Duration // mean time between failovers; 0: none
 	Crash           time.Duration // mean time between holder crashes; 0: none
