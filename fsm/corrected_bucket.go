@@ -120,10 +120,18 @@ func (l *limit) initialTokens(key string) budget.Credits {
 
 // refund returns how many of n credits that were returned to a retired limit reach the bucket: as
 // many as it would have started with in addition. So a refund that comes back through several
-// limits of a generation counts once.
+// limits of a generation counts once. Where a charge has ended, because another limit covers it,
+// the bucket may have refilled it already, and gets only what it cannot have refilled.
 func (h successor) refund(key string, n budget.Credits) budget.Credits {
 	if last := h.limit.replaced[len(h.limit.replaced)-1]; last.generation == 0 {
 		return n // all of them retired before version 7
 	}
-	return h.limit.initialTokens(key) - h.initialTokens
+	l := h.limit
+	more := l.initialTokens(key) - h.initialTokens
+	outstanding := min(more, h.inherited-l.inherited(h.account, key))
+	if len(l.paces) > 0 { // its rate or size has changed since
+		return outstanding
+	}
+	refilled := l.Advance(budget.Account{At: l.created}, nil, 0, h.account.At)
+	return max(outstanding, more-refilled.Tokens-budget.Credits(min(1, refilled.Parts)))
 }

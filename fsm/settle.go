@@ -158,8 +158,8 @@ func (l *limit) succeeds(old *limit) bool {
 type successor struct {
 	limit   *limit
 	account *budget.Account
-	// initialTokens is limit.initialTokens before the charge becomes less.
-	initialTokens budget.Credits
+	// initialTokens and inherited are the limit's, before the charge becomes less.
+	initialTokens, inherited budget.Credits
 }
 
 // advanceSuccessors advances the accounts of key in all buckets that count what a retired limit l
@@ -174,7 +174,8 @@ func (s *State) advanceSuccessors(l *limit, key string) (successors []successor)
 			continue
 		}
 		if a, _ := m.find(key); a != nil {
-			successors = append(successors, successor{m, m.writable(key, s.t), m.initialTokens(key)})
+			a = m.writable(key, s.t)
+			successors = append(successors, successor{m, a, m.initialTokens(key), m.inherited(a, key)})
 		}
 	}
 	return successors
