@@ -48,9 +48,10 @@ var waiterMutants = []Mutant{
 	{
 		Name: "return-loses-retry-time", Rule: "Books", By: Tested,
 		Means: "a waiter's retry time becomes unknown when the credits of its other limits go back",
-		Test:  Test{"client", "TestRetryAfterSurvivesReturns"},
+		Test:  Test{"client", "TestRetryAfterSurvivesReturnOfPrefetch"},
 		Edits: []Edit{
 			{"lease.limitState.noteReturning", "if", drop},
+			{"lease.Holder.forgetAnsweredAfter", "if > condition", "$ || true"},
 			{"lease.Holder.knowsWhen", "assign 2 of 2 > or 2 of 3", left},
 		},
 	},

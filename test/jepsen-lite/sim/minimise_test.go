@@ -22,7 +22,9 @@ func TestMinimise(t *testing.T) {
 			if s > brokenSeeds {
 				t.Fatalf("no schedule of %d broke the bound", brokenSeeds)
 			}
-			o = Draw(s)
+			if o = Draw(s); !o.onlyWindows() { // the other kinds need longer schedules to overshoot
+				continue
+			}
 			o.Broken = rule
 			why = reason(t, o)
 		}
