@@ -179,7 +179,7 @@ func (l *Limiter) usesOutsideSlotsLocked() bool {
 // gone.
 func (l *Limiter) releaseOutsideLocked(uses []lease.Use) {
 	for _, u := range uses {
-		if i := slices.IndexFunc(l.layout.limits, u.Limit.Same); i >= 0 {
+		if i := l.holder.IndexOf(u); i >= 0 {
 			s := &l.outsideLocked().shares[i]
 			s.used = max(0, s.used-u.N)
 		}

@@ -50,12 +50,20 @@ func (h *Holder) Release(now Reading, losses uint64, uses []Use) {
 		return
 	}
 	for _, u := range uses {
-		for i := range h.states {
-			if l := &h.states[i]; l.parent == u.parent && l.limit.Same(u.Limit) {
-				l.release(u.N, &h.rec)
-			}
+		if i := h.IndexOf(u); i >= 0 {
+			h.states[i].release(u.N, &h.rec)
 		}
 	}
+}
+
+// IndexOf returns the index in Limits of the limit that a use is of, or -1 if that limit is gone.
+func (h *Holder) IndexOf(u Use) int {
+	for i := range h.states {
+		if l := &h.states[i]; l.parent == u.parent && l.limit.Same(u.Limit) {
+			return i
+		}
+	}
+	return -1
 }
 
 // SlotsExpireIn returns for how long the slots in use are safe if no heartbeat is answered until

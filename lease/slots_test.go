@@ -395,3 +395,13 @@ func checkBeats(t *testing.T, req Request) {
 		}
 	}
 }
+
+// A budget and its parent may have equal limits, whose slots are not the same.
+func TestUsesOfEqualLimitsAreKeptApart(t *testing.T) {
+	h := NewHolder(Config{Session: 7, Limits: append(slotsOf(9), slotsOf(9)...),
+		Levels: budget.Levels{{Budget: "team", Limits: 1}, {Budget: "org", Limits: 1}}})
+	uses := h.Uses(Cost{1, 1})
+	if got := []int{h.IndexOf(uses[0]), h.IndexOf(uses[1])}; !reflect.DeepEqual(got, []int{0, 1}) {
+		t.Errorf("the uses are of limits %v, want 0 and 1", got)
+	}
+}
