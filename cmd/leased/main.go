@@ -19,6 +19,7 @@ func main() {
 	// order. With this signal, 'leased budget apply -f FILE | head -1' would end half-way.
 	signal.Ignore(syscall.SIGPIPE)
 	ctx, stop := daemon.WithSignals(context.Background(), func() { os.Exit(int(exitInterrupted)) })
+	go tuneGC(ctx)
 	code := run(ctx, os.Args[1:],
 		streams{in: input{os.Stdin, ctx.Done()}, out: os.Stdout, err: os.Stderr})
 	stop()
