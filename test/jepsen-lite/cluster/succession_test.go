@@ -70,10 +70,28 @@ func TestSuccession(t *testing.T) {
 	if err == nil || !strings.Contains(err.Error(), "of the lost cluster was told") {
 		t.Errorf("a grant to a session of the first cluster: got %v", err)
 	}
-	_, h, _ := partHistory(out.history, out.parting, at+int64(time.Hour))
-	if v := linear.Check(h, searchBound(h)); v.Result != linear.Invalid {
-		t.Errorf("grants while the leases of the lost cluster may live: got %s", v)
+	for restored, want := range map[int64]linear.Result{
+		at: linear.Valid, at + int64(time.Hour): linear.Invalid,
+	} {
+		_, h, _ := partHistory(out.history, out.parting, restored)
+		if v := linear.Check(withFirstGrant(h), searchBound(h)); v.Result != want {
+			t.Errorf("the first grant after a restore at %d: got %s, want %s", restored, v, want)
+		}
 	}
+}
+
+// withFirstGrant removes all requests, returns and reads but the first request that was granted a
+// lease, so that the search for an order is short.
+func withFirstGrant(h linear.History) linear.History {
+	granted := false
+	return slices.DeleteFunc(h, func(op linear.Op) bool {
+		if !granted && op.Output != nil && len(op.Output.Grants) > 0 {
+			granted = true
+			return false
+		}
+		kind := op.Input.Kind
+		return kind == linear.Acquire || kind == linear.GiveBack || kind == linear.GetBudget
+	})
 }
 
 // plantAdmission copies files, with the last admission of one of them at another instant.
