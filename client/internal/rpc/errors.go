@@ -52,7 +52,9 @@ func Named(verb, name string, err error) error {
 	if err == nil {
 		return nil
 	}
-	if r, refused := errors.AsType[*Refusal](err); refused {
+	if shared, refused := err.(*Refusal); refused { //nolint:errorlint // a wrapper's text is fixed
+		r := new(*shared) // the waiters of one limiter get the same refusal
+		err = r
 		// A node says what it was asked for, too.
 		if _, detail, found := strings.Cut(r.Message, strconv.Quote(name)+": "); found {
 			r.Message = detail
