@@ -84,12 +84,10 @@ func count(results []result, match func(result) bool) (n int) {
 	return n
 }
 
-// TestDocsMatchResults fails if the page or the heat map shows other figures than the results file.
-func TestDocsMatchResults(t *testing.T) {
+// published returns the contents of the results file.
+func published() (results []result, seeds int) {
 	text := string(must(os.ReadFile(resultsFile)))
-	var seeds int
 	must(fmt.Sscanf(text, "# mean of %d seeds", &seeds))
-	var results []result
 	for line := range strings.Lines(text) {
 		if name, numbers, _ := strings.Cut(line, "\t"); line[0] != '#' {
 			c := must(parseCell(name))
@@ -98,7 +96,12 @@ func TestDocsMatchResults(t *testing.T) {
 			results = append(results, r)
 		}
 	}
-	for name, want := range generate(results, seeds) {
+	return results, seeds
+}
+
+// TestDocsMatchResults fails if the page or the heat map shows other figures than the results file.
+func TestDocsMatchResults(t *testing.T) {
+	for name, want := range generate(published()) {
 		if string(must(os.ReadFile(name))) != want {
 			t.Errorf("%s is stale; run: make efficiency WRITE=1", name)
 		}

@@ -49,7 +49,8 @@ var accountMutants = []Mutant{
 			"max($1, a.Peak)-$2"}},
 	},
 	{
-		Name: "left-in-debt", Rule: "Books", By: Pure,
+		Name: "left-in-debt", Rule: "Books", By: Tested,
+		Test:  Test{"core/budget", "TestFreeAt"},
 		Means: "after a limit was lowered below the used credits, what is left is negative",
 		Edits: []Edit{{"core/budget.Account.Left", "return 2 of 2 > call 1 of 3", "$3"}},
 	},
