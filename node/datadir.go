@@ -13,7 +13,6 @@ import (
 	"syscall"
 
 	"github.com/hashicorp/go-hclog"
-	"github.com/hashicorp/raft"
 
 	"github.com/leased-io/leased/fsm"
 	"github.com/leased-io/leased/node/internal/raftio"
@@ -113,7 +112,7 @@ func (d *dataDir) open(cfg Config, log hclog.Logger) error {
 		return err
 	}
 	d.close = func() error { return errors.Join(closer.Close(), bolt.Close()) }
-	cache, err := raft.NewLogCache(cachedEntries, entries)
+	cache, err := raftio.NewLogCache(cachedEntries, entries)
 	d.Stores = Stores{Logs: cache, Stable: bolt, Snapshots: snapshots}
 	return err
 }
