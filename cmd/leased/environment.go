@@ -24,6 +24,7 @@ var environmentTable = []struct{ name, meaning string }{
 	{"OTEL_EXPORTER_OTLP_HEADERS", "With --otlp-endpoint, the headers to send to the collector."},
 	{"OTEL_RESOURCE_ATTRIBUTES", "With --otlp-endpoint, additional resource attributes."},
 	{"NO_COLOR", "Any value turns off colors in 'leased top'."},
+	{"GOGC", "The garbage collection target. If unset, leased lowers it as the heap grows."},
 	{"TERM", "With the value dumb, commands do not treat their output as a terminal."},
 }
 
