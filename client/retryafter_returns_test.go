@@ -30,7 +30,7 @@ func TestRetryAfterSurvivesReturnOfPrefetch(t *testing.T) {
 		}
 		for range 10 {
 			l.AllowCost(client.Cost{"requests": 1})
-			time.Sleep(10 * time.Millisecond)
+			time.Sleep(10 * time.Millisecond) //nolint:forbidigo // in a synctest bubble
 		}
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
