@@ -171,7 +171,7 @@ func (k *KeyedLimiter) forget(l *Limiter) {
 }
 
 // giveUp evicts a key if evictable, which is called with the key's mu held, agrees. The key then
-// returns its credits. giveUp reports whether the key is gone, whoever evicted it.
+// returns its credits. giveUp reports whether this call or another one evicted the key.
 func (k *KeyedLimiter) giveUp(
 	l *Limiter, evictable func(*Limiter, lease.Reading) bool, count *atomic.Uint64,
 ) bool {

@@ -177,8 +177,8 @@ func (l *Limiter) idleTimeLocked(now lease.Reading) time.Duration {
 	return time.Duration(now.Mono - l.usage.last)
 }
 
-// idleLocked reports whether nobody waits, nothing is reserved or owed, no slot is in use, and
-// nothing was decided for so long.
+// idleLocked reports whether the limiter has no waiters, reservations, debts or slots in use, and
+// has made no decision for the given time.
 func (l *Limiter) idleLocked(now lease.Reading, since time.Duration) bool {
 	return l.queue.length == 0 && l.reservations.open == 0 && len(l.slots.inUse) == 0 &&
 		l.holder.Owed() == nil && l.idleTimeLocked(now) >= since

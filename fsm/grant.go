@@ -137,7 +137,7 @@ func (s *State) unmet(ss *session, at *scope, asks []lease.Ask) (refused, spared
 
 // retryAfter returns for how long it is of no use to repeat a denied ask: until the limit opens, or
 // is blocked no more, or, if enough is left and withheld for other tenants, until it may be
-// released. The longest time stands for a block that somebody has to clear.
+// released. A block without expiry gets the longest retry time.
 func (s *State) retryAfter(at *scope, a lease.Ask) time.Duration {
 	l, key := at.limit(a.Limit)
 	if until := l.blockedUntil(key); until > 0 {
