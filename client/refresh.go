@@ -177,13 +177,18 @@ func (l *Limiter) wakeLocked() {
 // wakeSoonLocked has the scheduler look at the limiter within lookEvery, for what others can wait
 // for that long.
 func (l *Limiter) wakeSoonLocked(now lease.Reading) {
-	switch since := time.Duration(now.Mono - l.looked); {
-	case l.phase != resting || l.nextLook == lookSoon:
-	case since >= lookEvery:
+	if since := time.Duration(now.Mono - l.looked); since < lookEvery {
+		l.lookSoonLocked(lookEvery - since)
+	} else if l.nextLook != lookSoon {
 		l.wakeLocked()
-	default:
+	}
+}
+
+// lookSoonLocked schedules a look after delay, which is at most lookEvery, unless one is scheduled.
+func (l *Limiter) lookSoonLocked(delay time.Duration) {
+	if l.phase == resting && l.nextLook != lookSoon {
 		l.nextLook = lookSoon
-		l.client.scheduler.lookIn(lookEvery-since, l)
+		l.client.scheduler.lookIn(delay, l)
 	}
 }
 

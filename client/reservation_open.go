@@ -114,7 +114,8 @@ func (l *Limiter) settleLocked(r *Reservation, used lease.Cost) error {
 	if r.slot != nil || l.holder.Owed() != nil {
 		l.wakeLocked()
 	} else {
-		l.wakeSoonLocked(now) // to return what was not used
+		// The refund is returned after a short delay, so the caller's next reservation can use it.
+		l.lookSoonLocked(lookEvery)
 	}
 	if overdue {
 		return rpc.Named("budget", l.budget, ErrExpired)

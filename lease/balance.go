@@ -63,11 +63,15 @@ func (l *limitState) holders() budget.Credits { return budget.Credits(max(1, l.b
 // unleased returns what the account had left at the last response, or the whole limit if its window
 // has ended since.
 func (l *limitState) unleased(now Reading) budget.Credits {
-	b := &l.balance
-	if !b.known || b.resetAt != 0 && now.Mono >= b.resetAt && l.limit.Independent() {
+	if !l.balance.known || l.hasReset(now) {
 		return l.bound()
 	}
-	return b.left
+	return l.balance.left
+}
+
+// hasReset reports whether a fixed window has ended since the last response.
+func (l *limitState) hasReset(now Reading) bool {
+	return l.balance.resetAt != 0 && now.Mono >= l.balance.resetAt && l.limit.Independent()
 }
 
 // Quota is the holder's estimate of one limit's account. It is exact if no other holder uses the

@@ -38,6 +38,8 @@ type denial struct {
 	local bool
 	// guess says that nobody knows when the limit has enough.
 	guess bool
+	// repeated says that the denial answers the retry after an imminent one: see isImminent.
+	repeated bool
 }
 
 // stands reports whether the limit has no more than when it denied.
@@ -86,11 +88,25 @@ func (h *Holder) refuses(now Reading, l *limitState, n budget.Credits, c caller)
 		return false
 	case c == nonBlocking:
 		return now.Mono < d.until
+	case h.isImminent(now, l) && !(c == head && (h.waits(now) || h.denialUnseen && d.repeated)):
+		return false
 	case c == head && (h.denialUnseen || h.headIsQueued(now) && d.paused(now)):
 		return true
 	default:
 		return now.Mono < d.fresh
 	}
+}
+
+// imminentRoundTrips is how many round trips before its end a denial is imminent.
+const imminentRoundTrips = 3
+
+// isImminent reports whether a sliding window is about to have enough. Its credits count until their
+// leases end, which is up to a round trip after they were spent, so an exact counter may have them
+// already. A blocking caller is therefore not denied yet, but waits for one retry.
+func (h *Holder) isImminent(now Reading, l *limitState) bool {
+	d, rtt := &l.denial, h.request.rtt.Smoothed
+	return d.set && l.limit.TrailingWindows() > 0 && !d.guess && !l.limit.Blocked && rtt > 0 &&
+		elapsed(now.Mono, d.until) <= min(imminentRoundTrips*rtt, l.maxTTL/16)
 }
 
 // Refuses reports whether a recent denial covers cost, so that a blocking caller is denied without
@@ -143,6 +159,8 @@ func (h *Holder) askPaused(now Reading, l *limitState) bool {
 		return d.paused(now)
 	case h.waits(now):
 		return h.headIsQueued(now) && d.paused(now)
+	case h.missedWaits && h.isImminent(now, l):
+		return d.paused(now)
 	case h.missedWaits || h.hasMissed && now.Mono >= h.queuedUntil:
 		return now.Mono < d.fresh
 	default:
@@ -196,8 +214,9 @@ func (h *Holder) acceptDenial(now Reading, d *Denial, turn time.Duration) bool {
 	next := denial{
 		set: true, need: max(1, ask.Need), left: min(max(0, d.Left), max(0, ask.Need-1)),
 		since: now.Mono, until: after(now.Mono, wait),
-		partial: l.limit.Refills() && d.Refilled == 0 && wait <= l.span,
-		guess:   d.Guess || l.concurrent && !l.limit.Blocked,
+		partial:  l.limit.Refills() && d.Refilled == 0 && wait <= l.span,
+		guess:    d.Guess || l.concurrent && !l.limit.Blocked,
+		repeated: h.isImminent(now, l),
 	}
 	if l.denial.stands(now) {
 		next.since = l.denial.since

@@ -86,6 +86,8 @@ type limitState struct {
 	// Reading.Mono.
 	wanted      bool
 	wantedSince int64
+	// minTurn is how long the holder may then go on using them.
+	minTurn time.Duration
 	// parked says that a slot was fetched for a non-blocking caller, and not used yet.
 	parked bool
 

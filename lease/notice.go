@@ -9,6 +9,10 @@ import "time"
 // for them. After that it gives back each slot that is released, even if callers wait here.
 const SlotTurn = 100 * time.Millisecond
 
+// turnRoundTrips extends SlotTurn on a slow network, where a slot is unused for two round trips
+// each time that it moves to another process.
+const turnRoundTrips = 16
+
 // NotifyCredits says that a limit which denied has credits again. The holder forgets its denials.
 // It reports whether it may have something to ask for now.
 func (h *Holder) NotifyCredits(now Reading) bool {
@@ -53,6 +57,7 @@ func (h *Holder) NotifyWanted(now Reading) bool {
 			l.recalled = true
 		} else if !l.wanted {
 			l.wanted, l.wantedSince = true, now.Mono
+			l.minTurn = min(max(SlotTurn, turnRoundTrips*h.request.rtt.Smoothed), IdleAfter)
 		}
 		holds = holds || len(l.leases) > 0
 	}
@@ -64,13 +69,13 @@ func (h *Holder) NotifyWanted(now Reading) bool {
 // pass it round unused.
 func (l *limitState) turn() time.Duration {
 	if !l.parked {
-		return SlotTurn
+		return l.minTurn
 	}
 	most := min(l.span/8, IdleAfter)
 	if l.demand.gap > 0 {
 		most = min(most, 2*l.demand.gap)
 	}
-	return max(SlotTurn, most)
+	return max(l.minTurn, most)
 }
 
 // turnIsOver reports whether the holder must give back what is idle: slots to others who wait for

@@ -78,6 +78,21 @@ func TestSlotsThatOthersWaitFor(t *testing.T) {
 	}
 }
 
+// Moving a slot takes two round trips, so on a slow network a turn lasts longer.
+func TestTurnGrowsWithTheRoundTrip(t *testing.T) {
+	const rtt = 30 * time.Millisecond
+	r := newRig(t, slotsOf(5)...)
+	uses := r.takes(2)
+	r.h.SetRTT(RTT{Smoothed: rtt})
+	r.h.NotifyWanted(r.now)
+	r.tick(turnRoundTrips*rtt - 1)
+	r.h.Release(r.now, r.h.Losses(), uses)
+	r.waiting(Admitted, 2)
+	r.tick(1)
+	r.h.Release(r.now, r.h.Losses(), uses)
+	r.waiting(Pending, 2)
+}
+
 // A slot that was fetched for a non-blocking caller stays until the next one comes. Otherwise more
 // processes than slots would pass them round, and never use one.
 func TestFetchedSlotIsUsedOnce(t *testing.T) {

@@ -86,7 +86,7 @@ func TestMissGoesStale(t *testing.T) {
 	r.wantAsks(Ask{Need: 0, Want: 7}) // a standby for the next caller, which reserves nothing
 	r = newRig(t, perMinute(1000)...)
 	r.admits(Pending, 7)
-	r.tick(maxStandby)
+	r.tick(maxStandby + maxStandby/retryMargin)
 	r.asksNothing()
 }
 
@@ -170,7 +170,7 @@ func TestPrefetchHoldsBack(t *testing.T) {
 	})
 	t.Run("when nobody comes", func(t *testing.T) {
 		r := prepared(t)
-		r.tick(maxStandby)
+		r.tick(maxStandby + maxStandby/retryMargin)
 		r.asksNothing()
 	})
 	t.Run("when no more leases fit", func(t *testing.T) {

@@ -40,6 +40,8 @@ const (
 	// IdleAfter..maxStandby, or for gapsToIdle of their usual gaps up to standbyLeases periods.
 	maxStandby    = time.Minute
 	standbyLeases = 256
+	// The period is extended by one retryMargin-th, for a denied caller that retries when told to.
+	retryMargin = 16
 )
 
 // prefetch is what a limit knows of its callers, beside their demand.
@@ -167,7 +169,7 @@ func (l *limitState) expectsNonBlocking(now Reading) bool {
 
 // standbyEnds returns until when non-blocking callers are expected, as a Reading.Mono.
 func (l *limitState) standbyEnds() int64 {
-	least := min(max(l.maxTTL, IdleAfter), maxStandby)
+	least := min(max(l.maxTTL+l.maxTTL/retryMargin, IdleAfter), maxStandby+maxStandby/retryMargin)
 	if l.concurrent { // an idle slot is always missed by others
 		least = IdleAfter
 	}
@@ -222,7 +224,7 @@ func (l *limitState) spareEnds() int64 {
 // plenty returns how many spare credits the holder may keep. The leader recalls them when a quarter
 // of the limit is left, before they are missed.
 func (l *limitState) plenty(now Reading) budget.Credits {
-	if l.recalled || !l.isHalfUnused(now) {
+	if l.recalled && !l.hasReset(now) || !l.isHalfUnused(now) {
 		return 0
 	}
 	return l.bound() / spareShares / l.holders()

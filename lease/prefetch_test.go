@@ -99,6 +99,30 @@ func TestSpareCreditNeedsPlenty(t *testing.T) {
 	}
 }
 
+// A non-blocking caller that was denied for a whole period, and retries when told to, is admitted.
+func TestRetryAfterAPeriodFindsACredit(t *testing.T) {
+	r, b := newRig(t, limitOf(budget.KindWindow, 3, time.Minute)), Balance{Left: 2, Holders: 1}
+	r.admits(Pending, 1)
+	r.asks()
+	r.answers(time.Millisecond, Answer{Outcome: Denied, Denial: &Denial{RetryAfter: time.Minute}})
+	r.idles(time.Minute+time.Second, b)
+	r.admits(Admitted, 1)
+}
+
+// A recall concerns the present window. In the next one, the holder has a spare credit again.
+func TestRecallEndsWithTheWindow(t *testing.T) {
+	plenty := Balance{Left: 97, Holders: 1, Reset: time.Minute}
+	r := openedRig(t, limitOf(budget.KindWindow, 100, time.Minute), plenty)
+	r.blocks(Admitted, 1)
+	r.admits(Pending, 1)
+	r.asks()
+	r.answers(time.Millisecond, Answer{Outcome: Denied, Denial: &Denial{RetryAfter: 2 * time.Minute},
+		Balances: []Balance{{Holders: 1, Reset: 2 * time.Minute}}})
+	r.h.NotifyWanted(r.now)
+	r.idles(2*time.Minute+time.Second, plenty)
+	r.admits(Admitted, 1)
+}
+
 // Renewing a spare credit of a short period for ever would be constant traffic.
 func TestIdleHolderFallsSilent(t *testing.T) {
 	b := Balance{Left: 999, Holders: 1}

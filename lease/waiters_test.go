@@ -50,7 +50,7 @@ func TestQueueLearnsOfChanges(t *testing.T) {
 // A cached denial refuses a blocking caller only until a request would arrive with the credits, and
 // never keeps a waiter out of the leader's queue.
 func TestCachedDenialEndsARoundTripEarly(t *testing.T) {
-	r := newRig(t, slidingMinute)
+	r := newRig(t, limitOf(budget.KindBucket, 100, time.Minute))
 	const rtt = 160 * time.Millisecond
 	r.h.SetBacklog(Cost{1})
 	r.h.SetWaiters(Waiters{Due: Cost{1}, Since: r.now.Mono})
@@ -69,6 +69,30 @@ func TestCachedDenialEndsARoundTripEarly(t *testing.T) {
 	}
 	r.asksNothing()
 	r.queues(1, time.Second, 0)
+}
+
+// A sliding window counts a credit for a round trip longer than an exact counter does. So a decider
+// that it denies by less than that retries, but only once.
+func TestImminentDenialIsRetriedOnce(t *testing.T) {
+	const rtt = 160 * time.Millisecond
+	for retryAfter, first := range map[time.Duration]Verdict{2 * rtt: Pending, 4 * rtt: Refused} {
+		r := newRig(t, slidingMinute)
+		denied := Answer{Outcome: Denied, Denial: &Denial{RetryAfter: retryAfter}}
+		r.h.SetBacklog(Cost{1})
+		r.h.SetWaiters(Waiters{Due: Cost{1}, Since: r.now.Mono})
+		r.waiting(Pending, 1)
+		r.asks()
+		r.answers(rtt, denied)
+		r.waiting(first, 1)
+		if first == Refused {
+			continue
+		}
+		r.asksNothing()
+		r.tick(rtt + rtt/8)
+		r.asks()
+		r.answers(rtt, denied)
+		r.waiting(Refused, 1)
+	}
 }
 
 // Under overload the oldest waiter is about to give up. It must leave the leader's queue while a

@@ -23,7 +23,7 @@ func (s *Server) tellWaiting() {
 		case <-timer.C:
 		}
 		if again := s.waitlist.Tell(time.Since(began)); again > 0 {
-			timer.Reset(again)
+			timer.Reset(max(again, minDispatchDelay))
 		} else {
 			timer.Stop()
 		}
@@ -125,3 +125,7 @@ func replyTo(req *leasedv1.AcquireRequest, a *leasedv1.AcquireResponse) fsm.Repl
 	}
 	return r
 }
+
+// minDispatchDelay bounds how often a timer dispatches the queues, so that a cluster clock that
+// stands still cannot make the server spin.
+const minDispatchDelay = 200 * time.Microsecond

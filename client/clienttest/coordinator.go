@@ -75,17 +75,34 @@ func (c *Coordinator) Advance(d time.Duration) {
 		if dispatch > 0 {
 			step = min(step, dispatch)
 		}
-		step = min(max(step, time.Millisecond), d)
-		c.machine.Advance(step)
+		step = min(max(step, minStep), d)
+		c.step(step, dispatch > 0 && dispatch <= step)
 		d -= step
-		for _, each := range c.all() {
-			if dispatch > 0 && dispatch <= step {
-				inside.Retry(each) // settle cannot see the notices that are in transit
-			}
-			inside.Wake(each)
-		}
 	}
-	c.settle()
+	// Outside a synctest bubble, real time passes too. A limiter may then have sent its request just
+	// before a limit reset, and be about to retry.
+	for retry := 0; c.settle() <= minStep && retry < maxRetrySteps; retry++ {
+		c.step(minStep, false)
+	}
+}
+
+const (
+	// minStep is the shortest time for which a limiter schedules a retry.
+	minStep = time.Millisecond
+	// maxRetrySteps bounds the steps that Advance adds for retries.
+	maxRetrySteps = 2
+)
+
+// step advances the clock and wakes all limiters. If dispatched, the leader notifies its waiters in
+// this step.
+func (c *Coordinator) step(d time.Duration, dispatched bool) {
+	c.machine.Advance(d)
+	for _, each := range c.all() {
+		if dispatched {
+			inside.Retry(each) // settle cannot see the notices that are in transit
+		}
+		inside.Wake(each)
+	}
 }
 
 // Commands returns the number of commands that a cluster would have written to its log so far.

@@ -230,7 +230,7 @@ func (r *waiter) lead(l budget.Limit) time.Duration {
 	case !l.Timed() || r.listener == nil:
 		return 0
 	case r.listener.measured:
-		return min(r.listener.trips[0], r.listener.trips[1], r.ttl) * 7 / 8
+		return min(r.listener.trips[0], r.listener.trips[1], r.ttl) * 15 / 16
 	case r.ttl <= min(l.MaxTTL()/4, maxAssumedTrip): // a short TTL is just over a round trip
 		return r.ttl / 2
 	}
