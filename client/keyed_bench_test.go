@@ -66,13 +66,14 @@ func keyBytes(tb testing.TB, n int, limits ...budget.Limit) float64 {
 	tb.Helper()
 	var before, after runtime.MemStats
 	runtime.GC()
+	runtime.GC() // frees what earlier tests left in a sync.Pool
 	runtime.ReadMemStats(&before)
 	k, keys := heldKeys(tb, n, nil, limits...)
 	runtime.GC()
 	runtime.ReadMemStats(&after)
 	runtime.KeepAlive(k)
 	runtime.KeepAlive(keys)
-	return float64(after.HeapAlloc-before.HeapAlloc) / float64(n)
+	return (float64(after.HeapAlloc) - float64(before.HeapAlloc)) / float64(n)
 }
 
 func TestAKeyIsSmall(t *testing.T) {

@@ -50,6 +50,7 @@ type refresh struct {
 	// Guarded by the scheduler's mu.
 	due   time.Duration // the uptime when the scheduler looks next
 	place int           // in its timetable
+	ready link[Limiter] // in its ready list
 }
 
 // phase is what a limiter's refresh does now.
@@ -114,6 +115,7 @@ func (l *Limiter) look() {
 	if l.phase == over {
 		l.mu.Unlock()
 		l.warnOverdue(overdue)
+		l.client.scheduler.forget(l)
 		return
 	}
 	wait := l.waitLocked(uptime, now)

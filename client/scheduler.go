@@ -17,6 +17,9 @@ type scheduler struct {
 
 	mu  sync.Mutex
 	due timetable
+	// ready has the limiters that are due at once, in order. Most looks are of that sort, and would
+	// otherwise travel through the whole heap twice.
+	ready list[Limiter]
 }
 
 func newScheduler() *scheduler {
@@ -35,7 +38,11 @@ func (s *scheduler) uptime() time.Duration { return time.Since(s.born) + 1 }
 // lookIn has the scheduler look at l in d from now, or earlier if that was asked for before. It
 // does not block, and may be called with the limiter's mu held.
 func (s *scheduler) lookIn(d time.Duration, l *Limiter) {
-	at := s.uptime() + max(0, d)
+	if d <= 0 {
+		s.lookNow(l)
+		return
+	}
+	at := s.uptime() + d
 	s.mu.Lock()
 	switch {
 	case l.place == 0:
@@ -51,25 +58,53 @@ func (s *scheduler) lookIn(d time.Duration, l *Limiter) {
 	first := s.due[0] == l
 	s.mu.Unlock()
 	if first {
-		select {
-		case s.wake <- struct{}{}:
-		default:
-		}
+		s.signal()
 	}
 }
 
-// next takes the first limiter out of the timetable if it is due. If none is, it returns nil and
-// how long until one will be.
+// lookNow adds l to the ready list. Its place in the timetable stays.
+func (s *scheduler) lookNow(l *Limiter) {
+	s.mu.Lock()
+	if l.ready.of == nil {
+		s.ready.push(l, &l.ready)
+	}
+	s.mu.Unlock()
+	s.signal()
+}
+
+func (s *scheduler) signal() {
+	select {
+	case s.wake <- struct{}{}:
+	default:
+	}
+}
+
+// next takes the next limiter that is due. If none is, it returns nil and how long until one will
+// be.
 func (s *scheduler) next() (*Limiter, time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if len(s.due) == 0 {
-		return nil, idleMost
+	wait := idleMost
+	if len(s.due) > 0 {
+		wait = s.due[0].due - s.uptime()
 	}
-	if wait := s.due[0].due - s.uptime(); wait > 0 {
-		return nil, wait
+	if wait <= 0 {
+		return heap.Pop(&s.due).(*Limiter), 0
 	}
-	return heap.Pop(&s.due).(*Limiter), 0
+	l := s.ready.first()
+	if l != nil {
+		s.ready.remove(&l.ready)
+	}
+	return l, wait
+}
+
+// forget removes a limiter that is over from the timetable, so that its memory can be freed.
+func (s *scheduler) forget(l *Limiter) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if l.place != 0 {
+		heap.Remove(&s.due, l.place-1)
+	}
 }
 
 // run looks at limiters until stop is closed.

@@ -16,7 +16,7 @@ import (
 )
 
 // maxUnderWay bounds the undecided calls of one stream. At that number nothing more is read from
-// it. A client has one batch of each kind under way at a time.
+// it. A client has at most a few batches of each kind in flight.
 const maxUnderWay = 64
 
 const (

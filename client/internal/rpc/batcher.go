@@ -20,6 +20,10 @@ const (
 	MaxBatch = 512
 	// maxBatchBytes bounds the sum of their sizes, at half of what a node reads.
 	maxBatchBytes = wire.MaxRequest / 2
+	// maxInFlight bounds the batches of one queue that are in flight. A further one is sent only when
+	// pipelineAt requests wait, so that a busy client and the cluster work at the same time.
+	maxInFlight = 3
+	pipelineAt  = 64
 	// slower is the pause before the next batch when the program makes too many calls.
 	slower = 50 * time.Millisecond
 	// maxLinks is with how many waiting callers a batch is tied to no more.
@@ -54,18 +58,28 @@ type queueKey struct {
 	timeout time.Duration
 }
 
-// Batcher sends the requests of all limiters of a client. For each method and timeout one batch is
-// under way at a time, and the next one gathers meanwhile: no request waits for a timer, and one
-// that is alone goes at once.
+// queue has the requests that wait for a batch, and counts the goroutines that send them.
+type queue struct {
+	requests []*Request
+	senders  int
+	starting bool // a sender has not gathered its first batch yet
+	// throttled says that the cluster has rejected the latest batch for the client's request rate.
+	// Only one sender goes on then.
+	throttled bool
+}
+
+// Batcher sends the requests of all limiters of a client. For each method and timeout, the next
+// batch gathers while one is in flight: no request waits for a timer, and one that is alone goes at
+// once.
 type Batcher struct {
 	cluster *Cluster
 	Tracer  inside.Tracer  // nil: no call is traced. It is set before the first one.
-	tasks   sync.WaitGroup // one for each queue
+	tasks   sync.WaitGroup // the senders
 
 	mu     sync.Mutex
 	closed bool
-	// queues has an entry for each queue that a task works on, which may be empty.
-	queues map[queueKey][]*Request
+	// queues has an entry for each queue that has a sender. It may be empty.
+	queues map[queueKey]*queue
 	counts Counts
 	rtt    lease.RTT
 }
@@ -78,7 +92,7 @@ type Counts struct {
 
 // NewBatcher returns a batcher that sends to a cluster.
 func NewBatcher(c *Cluster) *Batcher {
-	return &Batcher{cluster: c, queues: make(map[queueKey][]*Request)}
+	return &Batcher{cluster: c, queues: make(map[queueKey]*queue)}
 }
 
 // Counts returns what was sent so far.
@@ -116,9 +130,15 @@ func (b *Batcher) Send(r *Request) {
 	}
 	defer b.mu.Unlock()
 	r.dropped = false
-	queue, working := b.queues[key]
-	b.queues[key] = append(queue, r)
-	if !working {
+	q := b.queues[key]
+	if q == nil {
+		q = &queue{}
+		b.queues[key] = q
+	}
+	q.requests = append(q.requests, r)
+	backlog := len(q.requests) >= pipelineAt && !q.starting && !q.throttled
+	if q.senders == 0 || backlog && q.senders < maxInFlight {
+		q.senders, q.starting = q.senders+1, true
 		b.tasks.Go(func() { b.work(key) })
 	}
 }
@@ -167,13 +187,14 @@ func (b *Batcher) work(key queueKey) {
 	}
 }
 
-// gather takes the next batch from a queue. If there is none, the queue ends.
+// gather takes the next batch from a queue. If there is none, the caller stops being its sender.
 func (b *Batcher) gather(key queueKey) []*Request {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	var batch []*Request
-	queue, size := b.queues[key], 0
-	for len(queue) > 0 && len(batch) < MaxBatch {
+	q := b.queues[key]
+	queue, size := q.requests, 0
+	for len(queue) > 0 && len(batch) < MaxBatch && (!q.throttled || q.senders == 1) {
 		r := queue[0]
 		if !r.dropped {
 			if size += proto.Size(r.Message); size > maxBatchBytes && len(batch) > 0 {
@@ -183,9 +204,11 @@ func (b *Batcher) gather(key queueKey) []*Request {
 		}
 		queue[0], queue = nil, queue[1:]
 	}
-	b.queues[key] = queue
+	q.requests, q.starting = queue, false
 	if len(batch) == 0 {
-		delete(b.queues, key)
+		if q.senders--; q.senders == 0 {
+			delete(b.queues, key)
+		}
 		return nil
 	}
 	b.counts.Calls++
@@ -218,13 +241,17 @@ func (b *Batcher) send(key queueKey, batch []*Request) (tooFast bool) {
 	if err != nil {
 		failAll(outcomes, err)
 	}
+	tooFast = isTooFast(err)
+	b.mu.Lock()
+	b.queues[key].throttled = tooFast
+	b.mu.Unlock()
 	for i, r := range batch {
 		if r.Optional && wire.InfoOf(outcomes[i]).GetReason() == wire.ReasonVersion {
 			outcomes[i] = &Refusal{Err: ErrInvalid, Message: outcomes[i].Error()}
 		}
 		r.Done(outcomes[i])
 	}
-	return isTooFast(err)
+	return tooFast
 }
 
 func isTooFast(err error) bool {

@@ -50,7 +50,7 @@ func TestOneOfABatchIsRefused(t *testing.T) {
 		}
 		b.mu.Lock() // so that none goes before all are there
 		key := queueKey{OpenSession, c.callTimeout}
-		b.queues[key] = batch
+		b.queues[key] = &queue{requests: batch, senders: 1}
 		b.tasks.Go(func() { b.work(key) })
 		b.mu.Unlock()
 		synctest.Wait()
@@ -83,10 +83,11 @@ func TestBatchesAreCut(t *testing.T) {
 	}
 	large := &Request{Message: returns}
 	dropped := &Request{Message: small.Message, dropped: true}
+	var requests []*Request
 	for range 2*MaxBatch + 1 {
-		b.queues[key] = append(b.queues[key], small, dropped)
+		requests = append(requests, small, dropped)
 	}
-	b.queues[key] = append(b.queues[key], large, large, large, small)
+	b.queues[key] = &queue{requests: append(requests, large, large, large, small), senders: 1}
 	var got []int
 	for batch := b.gather(key); len(batch) > 0; batch = b.gather(key) {
 		got = append(got, len(batch))
@@ -97,6 +98,34 @@ func TestBatchesAreCut(t *testing.T) {
 	if _, used := b.queues[key]; used {
 		t.Error("the queue is still there")
 	}
+}
+
+// TestBatchesArePipelined: a backlog does not wait for the batch in flight, up to maxInFlight.
+func TestBatchesArePipelined(t *testing.T) {
+	bubble(t, 1, func(t *testing.T, f *fake.Cluster, _ *Cluster, b *Batcher) {
+		release := make(chan struct{})
+		f.Intercept(func(_ context.Context, _ any, decide func() (any, error)) (any, error) {
+			<-release
+			return decide()
+		})
+		var callers sync.WaitGroup
+		for _, step := range []struct{ requests, calls int }{
+			{1, 1}, {pipelineAt - 1, 1}, {1, 2}, {pipelineAt, 3}, {pipelineAt, maxInFlight},
+		} {
+			for range step.requests {
+				callers.Go(func() {
+					if err := open(b); err != nil {
+						t.Error(err)
+					}
+				})
+			}
+			if synctest.Wait(); b.Counts().Calls != uint64(step.calls) {
+				t.Errorf("%+v: %d batches are in flight", step, b.Counts().Calls)
+			}
+		}
+		close(release)
+		callers.Wait()
+	})
 }
 
 // TestALostBatchIsSentAgain: the node has decided three requests, and its answers are lost. Each is
@@ -251,7 +280,7 @@ func TestTooManyCallsGoSlower(t *testing.T) {
 			})
 		}
 		calling.Wait()
-		if most := uint64(time.Second/slower) + 1; refused.Load() > most {
+		if most := uint64(time.Second/slower) + maxInFlight; refused.Load() > most {
 			t.Errorf("%d calls of a hundred limiters in a second, want %d", refused.Load(), most)
 		}
 	})

@@ -15,7 +15,7 @@ import (
 	"github.com/leased-io/leased/transport/leasedv1"
 )
 
-// maxStreamCalls bounds the calls under way on one stream. A client has one batch under way for
+// maxStreamCalls bounds the calls under way on one stream. A client has a few batches in flight for
 // each method and timeout, so that only one with very many timeouts comes near.
 const maxStreamCalls = 1024
 
