@@ -14,6 +14,9 @@ import (
 // ticksPerTTL is the resolution of these reports, in parts of Limit.MaxTTL.
 const ticksPerTTL = 256
 
+// firstTickParts is how many times shorter the first tick of a lease is.
+const firstTickParts = 16
+
 // unsent is what the next request reports of one limit.
 type unsent struct {
 	spent []Spent
@@ -100,6 +103,9 @@ func (l *limitState) tickOn(d *heldLease, now Reading) {
 	passed := max(elapsed(t.start.Mono, now.Mono), elapsed(t.start.Wall, now.Wall))
 	ticks := stretch(min(passed, d.ttl), t.driftPPM)/l.tick() + 1
 	ttl := min(d.ttl, ticks*l.tick())
+	if t.long && t.end == t.start { // waiters spend a lease on arrival, so its first tick is short
+		ttl = min(ttl, stretch(min(passed, d.ttl), t.driftPPM)+l.tick()/firstTickParts+1)
+	}
 	t.end, t.early = t.start.plus(Life(ttl, t.driftPPM)), d.ttl-ttl
 	if !now.before(t.end) {
 		t.end, t.early = d.end, 0

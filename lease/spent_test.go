@@ -65,7 +65,8 @@ func TestPoolsEndWithTheTick(t *testing.T) {
 	r.holdsTimed(0, time.Minute, 100)
 	p := r.h.CheckOut(r.now, time.Minute, 1)
 	const tick = time.Minute / ticksPerTTL
-	end := Life(tick, DefaultMaxClockDriftPPM)
+	const first = tick/firstTickParts + 1
+	end := Life(first, DefaultMaxClockDriftPPM)
 	if !p.Spend(r.now.plus(end-1), 0, 1) || p.Spend(r.now.plus(end), 0, 1) {
 		t.Errorf("the pool does not end %v after the send", end)
 	}
@@ -73,7 +74,7 @@ func TestPoolsEndWithTheTick(t *testing.T) {
 	r.admits(Admitted, 1)
 	r.admits(Pending, 100)
 	got := r.asks().Spent
-	if len(got) != 2 || got[0].Early != time.Minute-tick || got[1].Early != time.Minute-2*tick {
+	if len(got) != 2 || got[0].Early != time.Minute-first || got[1].Early != time.Minute-tick {
 		t.Errorf("got %+v, want one credit in each of the first two ticks", got)
 	}
 }
@@ -151,7 +152,7 @@ func TestSettledAfterTheLease(t *testing.T) {
 	r.h.Settle(r.now, early, Cost{20})
 	r.live(0)
 	req := r.asks()
-	want := Spent{Lease: 1, Amount: 20, Early: ttl - time.Minute/ticksPerTTL}
+	want := Spent{Lease: 1, Amount: 20, Early: ttl - time.Minute/ticksPerTTL/firstTickParts - 1}
 	if !slices.Equal(req.Returns, []Return{{Lease: 1, Amount: 40, Keep: 40}}) ||
 		!slices.Equal(req.Spent, []Spent{want}) {
 		t.Errorf("got %+v, want 40 back at once, and %+v", req, want)
