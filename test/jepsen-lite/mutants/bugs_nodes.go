@@ -161,7 +161,7 @@ var streamMutants = []Mutant{
 		Name: "slots-kept-from-others", Rule: "Books", By: Tested,
 		Means: "a process uses its slots again and again, though others wait for them",
 		Test:  Test{"test/jepsen-lite/cluster", "TestSlotsChangeHands"},
-		Edits: []Edit{{"lease.Holder.NotifyWanted", "assign 5 of 6", drop}},
+		Edits: []Edit{{"lease.Holder.NotifyWanted", "assign 5 of 7", drop}},
 	},
 }
 
