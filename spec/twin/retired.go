@@ -189,8 +189,14 @@ func (r *retired) borneBy(l *limit, key string) []charges {
 	return []charges{r.byKey[key], r.byKey[""]}
 }
 
+// bearsAll reports whether key bears the charges of all keys of r. A window of l may be checked
+// after l has retired too, when its budget has another template or is deleted.
 func (r *retired) bearsAll(l *limit, key string) bool {
-	return key == "" || r.template != l.m.families[l.budget].template
+	template := l.m.families[l.budget].template
+	if l.retired != nil {
+		template = l.retired.template
+	}
+	return key == "" || r.template != template
 }
 
 // chargedAfter returns what key is charged for leases of limits before l that may be spent after an

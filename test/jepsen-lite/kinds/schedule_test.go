@@ -26,6 +26,10 @@ func TestSchedules(t *testing.T) {
 	}
 }
 
+// TestBudgetDeletedTwiceInOneWindow: the trace checker once took the second deletion for a change
+// of the key template, and charged one key's old leases to another key.
+func TestBudgetDeletedTwiceInOneWindow(t *testing.T) { checkSchedule(t, DrawFamily, 83) }
+
 // checkSchedule runs a schedule, and fails the test if the oracle, the invariants or the trace
 // checker report a violation.
 func checkSchedule(
