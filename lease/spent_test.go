@@ -65,7 +65,7 @@ func TestPoolsEndWithTheTick(t *testing.T) {
 	r.holdsTimed(0, time.Minute, 100)
 	p := r.h.CheckOut(r.now, time.Minute, 1)
 	const tick = time.Minute / ticksPerTTL
-	const first = tick/firstTickParts + 1
+	first := stretch(0, DefaultMaxClockDriftPPM) + tick/firstTickParts + 1
 	end := Life(first, DefaultMaxClockDriftPPM)
 	if !p.Spend(r.now.plus(end-1), 0, 1) || p.Spend(r.now.plus(end), 0, 1) {
 		t.Errorf("the pool does not end %v after the send", end)
@@ -152,7 +152,8 @@ func TestSettledAfterTheLease(t *testing.T) {
 	r.h.Settle(r.now, early, Cost{20})
 	r.live(0)
 	req := r.asks()
-	want := Spent{Lease: 1, Amount: 20, Early: ttl - time.Minute/ticksPerTTL/firstTickParts - 1}
+	first := stretch(0, DefaultMaxClockDriftPPM) + time.Minute/ticksPerTTL/firstTickParts + 1
+	want := Spent{Lease: 1, Amount: 20, Early: ttl - first}
 	if !slices.Equal(req.Returns, []Return{{Lease: 1, Amount: 40, Keep: 40}}) ||
 		!slices.Equal(req.Spent, []Spent{want}) {
 		t.Errorf("got %+v, want 40 back at once, and %+v", req, want)
