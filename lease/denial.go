@@ -88,7 +88,9 @@ func (h *Holder) refuses(now Reading, l *limitState, n budget.Credits, c caller)
 		return false
 	case c == nonBlocking:
 		return now.Mono < d.until
-	case h.isImminent(now, l) && !(c == head && (h.waits(now) || h.denialUnseen && d.repeated)):
+	case c == head && h.denialUnseen && d.repeated:
+		return true
+	case h.isImminent(now, l) && (c != head || !h.waits(now)):
 		return false
 	case c == head && (h.denialUnseen || h.headIsQueued(now) && d.paused(now)):
 		return true
@@ -100,9 +102,9 @@ func (h *Holder) refuses(now Reading, l *limitState, n budget.Credits, c caller)
 // imminentRoundTrips is how many round trips before its end a denial is imminent.
 const imminentRoundTrips = 3
 
-// isImminent reports whether a sliding window is about to have enough. Its credits count until their
-// leases end, which is up to a round trip after they were spent, so an exact counter may have them
-// already. A blocking caller is therefore not denied yet, but waits for one retry.
+// isImminent reports whether a sliding window is about to have enough. Its credits count until
+// their leases end, which is up to a round trip after they were spent, so an exact counter may have
+// them already. A blocking caller is therefore not denied yet, but waits for one retry.
 func (h *Holder) isImminent(now Reading, l *limitState) bool {
 	d, rtt := &l.denial, h.request.rtt.Smoothed
 	return d.set && l.limit.TrailingWindows() > 0 && !d.guess && !l.limit.Blocked && rtt > 0 &&
