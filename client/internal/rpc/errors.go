@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strconv"
 	"strings"
+	"unicode"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -34,7 +35,19 @@ const Prefix = "leased: "
 type message struct{ error }
 
 // Error is the text of the wrapped errors behind one prefix.
-func (m message) Error() string { return Prefix + strings.ReplaceAll(m.error.Error(), Prefix, "") }
+func (m message) Error() string {
+	var b strings.Builder
+	b.WriteString(Prefix)
+	for part := range strings.SplitAfterSeq(m.error.Error(), Prefix) {
+		// The end of a word such as "released" is no prefix.
+		rest := strings.TrimSuffix(part, Prefix)
+		if rest == "" || !unicode.IsLetter(rune(rest[len(rest)-1])) {
+			part = rest
+		}
+		b.WriteString(part)
+	}
+	return b.String()
+}
 
 // Unwrap returns what the message wraps.
 func (m message) Unwrap() error { return m.error }

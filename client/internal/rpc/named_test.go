@@ -14,3 +14,11 @@ func TestNamedLeavesTheRefusalUnchanged(t *testing.T) {
 		t.Errorf("the refusal now says %q", refusal.Message)
 	}
 }
+
+// TestPrefixIsNotCutFromWords: "must be released: use" once became "must be reuse".
+func TestPrefixIsNotCutFromWords(t *testing.T) {
+	got := Errorf("open: %w: slots must be released: use Release", ErrInvalid).Error()
+	if want := "leased: open: invalid argument: slots must be released: use Release"; got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
