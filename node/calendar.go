@@ -201,7 +201,9 @@ func (k *calendarKeeper) prepare(ctx context.Context, b budget.Budget) error {
 		}
 		if !now.Set {
 			if err := k.correct(ctx); err != nil {
-				k.log.Warn("calendar not set", "error", err)
+				if _, now, ok = k.read(); !ok || !now.Set { // a concurrent request may have set it
+					k.log.Warn("calendar not set", "error", err)
+				}
 			}
 		}
 		if err := k.commitZone(ctx, l.Zone); err != nil {
