@@ -173,6 +173,9 @@ func (l *limitState) windowLeft(now Reading) time.Duration {
 
 // recordDemand records an offer of n credits at a monotonic reading.
 func (l *limitState) recordDemand(now int64, n budget.Credits) {
+	if !l.demand.seen || l.idle(Reading{Mono: now}) {
+		l.activeSince = now
+	}
 	l.unused = false
 	l.demand.record(now, n)
 	l.bursts.record(now, n)

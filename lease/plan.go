@@ -119,7 +119,7 @@ func (h *Holder) surplus(now Reading, i int, live budget.Credits) budget.Credits
 		return 0
 	}
 	extra := live - max(l.ahead(now, h.request.rtt.Smoothed), l.idleSlots(now))
-	stocked := l.stocked && !l.denial.stands(now)
+	stocked := l.stocked && !l.denial.stands(now) && (!l.recalled || !l.inBurst(now))
 	active := !l.idle(now) || extra <= l.demand.unit && l.expectsNonBlocking(now)
 	if !l.concurrent && active && (stocked || l.expectsNonBlocking(now)) {
 		// What was leased ahead stays while callers come, so that a dip in demand costs no request.
@@ -157,8 +157,8 @@ func (h *Holder) planAsks(now Reading) {
 // takes back renewed credits that the request returns.
 func (h *Holder) planAsk(now Reading, i int, live, need, renewed budget.Credits) {
 	l, rtt := &h.states[i], h.request.rtt.Smoothed
-	a := Ask{Limit: i, Need: min(need, l.ceiling), Spare: l.renewsSpare(now) && l.spare(now) > 0}
 	ahead := l.ahead(now, rtt)
+	a := Ask{Limit: i, Need: min(need, l.ceiling), Spare: l.isRecallable(now, ahead)}
 	if renewed > 0 && l.sizer != nil {
 		ahead = 0 // a sizer's order is not due yet
 	}

@@ -28,6 +28,12 @@ const (
 	// negligibleShares: a negligibleShares-th of a limit, over all holders, is not worth a request.
 	negligibleShares = 128
 
+	// A burst of blocking callers may move to another process at any time, and strand what was leased
+	// ahead. So it leases ahead only from a limit with room for burstMinOffers callers, and not from
+	// the last half or the last burstExactOffers callers' credits, whichever is less.
+	burstMinOffers   = 64
+	burstExactOffers = 1024
+
 	// A holder without callers renews its spare credits for spareLeases leases, or for ever if each
 	// lasts spareTTL, so that it causes next to no traffic.
 	spareLeases = 8
@@ -48,6 +54,8 @@ const (
 type prefetch struct {
 	readyFor time.Duration // see Config.ReadyFor
 	bursts   bursts
+	// activeSince is the Reading.Mono of the first caller after the limit was idle.
+	activeSince int64
 	// lastNonBlocking is the Reading.Mono of the last non-blocking caller, if sawNonBlocking.
 	lastNonBlocking int64
 	sawNonBlocking  bool
@@ -123,6 +131,9 @@ func (l *limitState) forecast(now Reading, rtt time.Duration) budget.Credits {
 		return 0
 	case l.sizer != nil:
 		return l.sizerTarget(now, rtt)
+	case l.inBurst(now) && (l.recalled || l.bound()/burstMinOffers < d.mean() ||
+		!l.isHalfUnused(now) && l.unleased(now)/burstExactOffers < d.mean()):
+		return 0
 	case !l.timed && l.expectsNonBlocking(now): // in a fixed window, holding a credit costs nothing
 		return max(d.expected(l.lookahead(now, rtt)), l.sparseForecast(now))
 	case l.busy(now) && l.share(now) >= worthOffers*d.mean():
@@ -131,6 +142,19 @@ func (l *limitState) forecast(now Reading, rtt time.Duration) budget.Credits {
 		return l.sparseForecast(now)
 	}
 	return 0
+}
+
+// inBurst reports whether blocking callers have come for too short a time to count as steady.
+func (l *limitState) inBurst(now Reading) bool {
+	return !l.concurrent && l.sizer == nil && !l.expectsNonBlocking(now) &&
+		elapsed(l.activeSince, now.Mono) < min(l.limit.Per/4, maxStandby)
+}
+
+// isRecallable reports whether the leader should recall what is leased ahead now, once the account
+// runs low.
+func (l *limitState) isRecallable(now Reading, ahead budget.Credits) bool {
+	return l.renewsSpare(now) && l.spare(now) > 0 ||
+		ahead > 0 && l.inBurst(now) && l.unleased(now) > l.bound()/spareShares
 }
 
 // sparseForecast returns the credits for a few callers that are expected before a lease ends. It

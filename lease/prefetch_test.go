@@ -59,6 +59,30 @@ func TestForecastNeedsAShare(t *testing.T) {
 	}
 }
 
+// A burst may move to another process. So it leases nothing ahead of a small limit, or of the last
+// half of a larger one, and it returns what it holds when the leader recalls that.
+func TestBurstStrandsNoCredits(t *testing.T) {
+	for _, kind := range spentKinds {
+		for _, c := range []struct {
+			amount, left budget.Credits
+			ahead        bool
+		}{{10, 9, false}, {300, 100, false}, {300, 290, true}} {
+			r, b := newRig(t, limitOf(kind, c.amount, time.Hour)), Balance{Left: c.left, Holders: 1}
+			recallable := false
+			for range 5 {
+				req, asked := r.decides(1, time.Millisecond, b)
+				recallable = recallable || asked && req.Asks[0].Spare
+			}
+			if ahead := r.h.Status(r.now).Limits[0].Live > 0; ahead != c.ahead || recallable != c.ahead {
+				t.Errorf("%s %+v: leases ahead: %t, recallable: %t", kind, c, ahead, recallable)
+			}
+			r.h.NotifyWanted(r.now)
+			r.idles(time.Millisecond, Balance{Left: c.amount / 5, Holders: 2})
+			r.live(0)
+		}
+	}
+}
+
 // Non-blocking callers that come seldom are admitted from the second one on. The holder stops
 // prefetching when they stay away.
 func TestStandbyServesSeldomCallers(t *testing.T) {
