@@ -13,7 +13,7 @@ import (
 // when the KeyedLimiter is closed.
 
 const (
-	// evictAfter is how long a key that holds credits must be idle before a new key evicts it.
+	// evictAfter is the default of EvictAfter.
 	evictAfter = lease.IdleAfter
 	// readyKey is how long a key that is not used has credits ready.
 	readyKey = time.Minute
@@ -103,7 +103,7 @@ func (k *KeyedLimiter) reserve(id string) bool {
 }
 
 // evict evicts the first key that it finds to hold nothing, starting at the shard of hash.
-// Otherwise it evicts the key that has been idle longest, if that is at least evictAfter. It
+// Otherwise it evicts the key that has been idle longest, if that is at least EvictAfter. It
 // reports whether there is space now.
 func (k *KeyedLimiter) evict(hash uint64) bool {
 	if k.leaving.Load() >= maxLeaving {
@@ -112,7 +112,7 @@ func (k *KeyedLimiter) evict(hash uint64) bool {
 	var longest *Limiter
 	var since int64
 	for i := range uint64(keyShards) {
-		l, used, empty := k.table.shard(hash + i).oldestEvictable()
+		l, used, empty := k.table.shard(hash + i).oldestEvictable(k.options.evictAfter)
 		switch {
 		case l == nil:
 		case empty:
@@ -123,12 +123,12 @@ func (k *KeyedLimiter) evict(hash uint64) bool {
 			longest, since = l, used
 		}
 	}
-	return longest != nil && k.giveUp(longest, idleFor(evictAfter), &k.evicted)
+	return longest != nil && k.giveUp(longest, idleFor(k.options.evictAfter), &k.evicted)
 }
 
 // oldestEvictable returns the least recently used key of a shard that is empty or has been idle for
-// evictAfter, and when it was last used. It returns nil if it finds none.
-func (s *keyShard) oldestEvictable() (l *Limiter, used int64, empty bool) {
+// minIdle, and when it was last used. It returns nil if it finds none.
+func (s *keyShard) oldestEvictable(minIdle time.Duration) (l *Limiter, used int64, empty bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for range min(maxPassed, len(s.byKey)) {
@@ -136,7 +136,7 @@ func (s *keyShard) oldestEvictable() (l *Limiter, used int64, empty bool) {
 		l.mu.Lock()
 		now := l.clock.now()
 		empty := l.isEmptyLocked(now)
-		idle := empty || l.isUnusedLocked(now, evictAfter)
+		idle := empty || l.isUnusedLocked(now, minIdle)
 		used := l.usage.last
 		l.mu.Unlock()
 		if idle {

@@ -189,6 +189,7 @@ type limiterOptions struct {
 	// Only for Keyed.
 	maxKeys     int
 	forgetAfter time.Duration
+	evictAfter  time.Duration
 	keysSet     bool // one of these was set
 }
 
@@ -258,7 +259,7 @@ func ReservationLifetime(d time.Duration) LimiterOption {
 
 // MaxKeys sets the maximum number of keys in a KeyedLimiter. At the maximum, a new key evicts a key
 // that holds no credits, or else the key that has been idle longest. If every key holds credits or
-// has callers, and none has been idle for two seconds, the new key is rejected with TooManyKeys.
+// has callers, and none has been idle for EvictAfter, the new key is rejected with TooManyKeys.
 // The value must be in 1..MaxMaxKeys, and the default is DefaultMaxKeys. It applies only to Keyed.
 func MaxKeys(n int) LimiterOption {
 	return func(o *limiterOptions) { o.maxKeys, o.keysSet = n, true }
@@ -270,12 +271,20 @@ func ForgetAfter(d time.Duration) LimiterOption {
 	return func(o *limiterOptions) { o.forgetAfter, o.keysSet = d, true }
 }
 
+// EvictAfter sets how long a key that holds credits must be idle before a new key may evict it at
+// MaxKeys. A shorter time rejects fewer new keys, and causes more requests to the cluster. It must
+// be positive, and the default is two seconds. It applies only to Keyed.
+func EvictAfter(d time.Duration) LimiterOption {
+	return func(o *limiterOptions) { o.evictAfter, o.keysSet = d, true }
+}
+
 // newLimiterOptions returns what opts set, and all that is wrong with it for any limiter.
 func newLimiterOptions(opts []LimiterOption) (limiterOptions, []error) {
 	o := limiterOptions{
 		unavailableAfter: DefaultUnavailableAfter,
 		maxKeys:          DefaultMaxKeys,
 		forgetAfter:      DefaultForgetAfter,
+		evictAfter:       evictAfter,
 
 		reservationLifetime: DefaultReservationLifetime,
 	}
@@ -316,7 +325,8 @@ func newLimiterOptions(opts []LimiterOption) (limiterOptions, []error) {
 func optionsOfOne(opts []LimiterOption) (limiterOptions, error) {
 	o, problems := newLimiterOptions(opts)
 	if o.keysSet {
-		problems = append(problems, rpc.Invalidf("MaxKeys and ForgetAfter apply only to Keyed"))
+		problems = append(problems,
+			rpc.Invalidf("MaxKeys and ForgetAfter apply only to Keyed, and so does EvictAfter"))
 	}
 	return o, joined(problems)
 }
@@ -334,6 +344,9 @@ func optionsOfKeys(opts []LimiterOption) (limiterOptions, error) {
 	if o.maxKeys < 1 || o.maxKeys > MaxMaxKeys {
 		problems = append(problems, rpc.Invalidf("MaxKeys is %d, "+
 			"must be in 1..%d", o.maxKeys, MaxMaxKeys))
+	}
+	if o.evictAfter <= 0 {
+		problems = append(problems, rpc.Invalidf("EvictAfter is %s, must be positive", o.evictAfter))
 	}
 	if o.forgetAfter < leastForgetAfter {
 		problems = append(problems, rpc.Invalidf("ForgetAfter is %s, must be at least %s",

@@ -14,6 +14,8 @@ type BudgetStatus struct {
 	Limits   []LimitStatus // of Budget.Limits, in the same order
 	// Overrides are those in force for all keys, by limit and key.
 	Overrides []OverrideStatus
+	// Idle says that no key has an account that still counts, or an override.
+	Idle bool
 }
 
 // OverrideStatus is an override in force.
@@ -53,9 +55,10 @@ func (s *State) BudgetAt(name, key string, now budget.Instant) (BudgetStatus, bo
 	if !ok {
 		return BudgetStatus{}, false
 	}
-	st := BudgetStatus{Budget: p.asPut(), Revision: p.revision}
+	st := BudgetStatus{Budget: p.asPut(), Revision: p.revision, Idle: true}
 	for i, l := range p.states {
 		l = l.at(now)
+		st.Idle = st.Idle && l.countedAccounts() == 0 && len(l.overrides) == 0
 		for _, o := range overrideItems(l.overrides) {
 			st.Overrides = append(st.Overrides, OverrideStatus{Limit: i, Key: o.Key, Amount: o.Amount,
 				Burst: o.Burst, Until: o.Until})

@@ -3,6 +3,7 @@ package transport
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 
 	healthv1 "google.golang.org/grpc/health/grpc_health_v1"
@@ -65,7 +66,7 @@ var needs = map[string]need{
 	leasedv1.Cluster_RemoveMember_FullMethodName: operator,
 	leasedv1.Cluster_Backup_FullMethodName:       operator,
 	leasedv1.Cluster_Restore_FullMethodName:      byCommand,
-	leasedv1.Cluster_GetAccess_FullMethodName:    operator,
+	leasedv1.Cluster_GetAccess_FullMethodName:    {what: operator.what, may: mayGetAccess},
 	leasedv1.Cluster_PutAccess_FullMethodName:    byCommand,
 
 	healthv1.Health_Check_FullMethodName: anybody,
@@ -85,6 +86,12 @@ func mayGet(g access.Grants, st *fsm.State, request any) bool {
 		return g.MayRead(req.GetName(), labels)
 	}
 	return seesAny(g, st.Below(req.GetName()))
+}
+
+// mayGetAccess lets a program that authorizes its own callers look up the tokens that they present.
+// Only operators may read the whole policy.
+func mayGetAccess(g access.Grants, _ *fsm.State, request any) bool {
+	return g.Operates() || request.(*leasedv1.GetAccessRequest).GetByToken() && g.MaySeeAny()
 }
 
 func seesAny(g access.Grants, names []string) bool { return slices.ContainsFunc(names, g.MaySee) }
@@ -144,11 +151,19 @@ func (s *Server) grants(ctx context.Context) (access.Grants, error) {
 func (s *clusterServer) GetAccess(
 	ctx context.Context, req *leasedv1.GetAccessRequest,
 ) (*leasedv1.GetAccessResponse, error) {
+	tokens, err := parseTokenHashes(req.GetTokenHashes())
+	if err != nil {
+		return nil, invalid(err)
+	}
 	decide := func(ctx context.Context) (*leasedv1.GetAccessResponse, error) {
 		resp := &leasedv1.GetAccessResponse{}
 		err := s.coordinator.Read(ctx, func(st *fsm.State, _ budget.Instant) {
 			clients, revision := st.Access()
+			if req.GetByToken() {
+				clients = access.WithTokens(clients, tokens)
+			}
 			resp.Revision, resp.Clients = revision, wire.EncodeAccess(clients)
+			resp.Enabled = st.Rights() != nil
 		})
 		if err != nil {
 			return nil, toStatus(err)
@@ -156,6 +171,21 @@ func (s *clusterServer) GetAccess(
 		return resp, nil
 	}
 	return call(ctx, s.Server, leasedv1.Cluster_GetAccess_FullMethodName, req, decide)
+}
+
+func parseTokenHashes(in [][]byte) (map[access.TokenHash]bool, error) {
+	if len(in) > access.MaxLookup {
+		return nil, fmt.Errorf("token_hashes: has %d entries, must have at most %d",
+			len(in), access.MaxLookup)
+	}
+	hashes := make(map[access.TokenHash]bool, len(in))
+	for i, hash := range in {
+		if size := len(access.TokenHash{}); len(hash) != size {
+			return nil, fmt.Errorf("token_hashes[%d]: has %d bytes, must have %d", i, len(hash), size)
+		}
+		hashes[access.TokenHash(hash)] = true
+	}
+	return hashes, nil
 }
 
 // PutAccess replaces who may do what.

@@ -171,7 +171,8 @@ func (s *budgetsServer) ListBudgets(
 
 // statusOf puts a budget's use at now into a message.
 func statusOf(b fsm.BudgetStatus, now budget.Instant) *leasedv1.GetBudgetResponse {
-	resp := &leasedv1.GetBudgetResponse{Budget: wire.EncodeBudget(b.Budget), Revision: b.Revision}
+	resp := &leasedv1.GetBudgetResponse{Budget: wire.EncodeBudget(b.Budget), Revision: b.Revision,
+		Idle: b.Idle}
 	for _, l := range b.Limits {
 		resp.Limits = append(resp.Limits, &leasedv1.LimitStatus{
 			Limit:        wire.EncodeLimit(l.Limit),

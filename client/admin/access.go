@@ -45,6 +45,34 @@ func (c *Client) GetAccess(ctx context.Context) (Access, error) {
 	return is, nil
 }
 
+// LookupTokens returns the permissions of up to access.MaxLookup tokens, and those of anonymous
+// callers, confirmed by the leader. It is for a program that authorizes its own callers, and needs
+// only the permission to see some budget. The result is nil if access control is disabled. Errors
+// are those of GetAccess.
+func (c *Client) LookupTokens(
+	ctx context.Context, tokens []access.TokenHash,
+) (rights *access.Rights, err error) {
+	req := &leasedv1.GetAccessRequest{ByToken: true}
+	for i := range tokens {
+		req.TokenHashes = append(req.TokenHashes, tokens[i][:])
+	}
+	err = c.call(ctx, func(ctx context.Context, node *rpc.Node) error {
+		resp, err := node.Cluster().GetAccess(ctx, req)
+		if err != nil {
+			return err
+		}
+		clients, err := wire.DecodeAccess(resp.GetClients())
+		if rights = access.NewRights(clients); resp.GetEnabled() {
+			rights = access.PartialRights(clients)
+		}
+		return err
+	})
+	if err != nil {
+		return nil, rpc.Errorf("look up tokens: %w", err)
+	}
+	return rights, nil
+}
+
 // PutAccess replaces the access control policy with a, if the current revision is still a's. To
 // prevent lockout, it rejects a policy that this client could not change again. A policy in which
 // no client has the operate permission disables access control; set open to confirm that this is

@@ -32,6 +32,9 @@ type BudgetStatus struct {
 	Limits   []LimitUsage // in the order of Budget.Limits
 	// Overrides are the amounts set by SetLimit. Budgets omits per-key overrides.
 	Overrides []Override
+	// Idle reports that no key has usage that still counts, or an override. It is always false if the
+	// leader runs an older release.
+	Idle bool
 }
 
 // LimitUsage is the usage of one limit for one key.
@@ -167,7 +170,7 @@ func toBudgetStatus(in *leasedv1.GetBudgetResponse) (BudgetStatus, error) {
 	if err != nil {
 		return BudgetStatus{}, err
 	}
-	b := BudgetStatus{Budget: put, Revision: in.GetRevision()}
+	b := BudgetStatus{Budget: put, Revision: in.GetRevision(), Idle: in.GetIdle()}
 	if len(in.GetLimits()) != len(put.Limits) {
 		return BudgetStatus{}, fmt.Errorf("budget %q: %d accounts for %d limits",
 			put.Name, len(in.GetLimits()), len(put.Limits))

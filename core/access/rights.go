@@ -1,6 +1,7 @@
 package access
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/leased-io/leased/core/budget"
@@ -17,18 +18,37 @@ type Rights struct {
 // NewRights returns the rights that valid clients have. They are nil, and not in force, unless one
 // of the clients operates the cluster: otherwise nobody could ever change them.
 func NewRights(clients []Client) *Rights {
+	if !slices.ContainsFunc(clients, func(c Client) bool { return c.Operate }) {
+		return nil
+	}
+	return PartialRights(clients)
+}
+
+// MaxLookup bounds the tokens of one lookup: all valid ones, and as many others.
+const MaxLookup = 4096
+
+// WithTokens returns the part of a policy that applies to callers with the given tokens or with
+// none. It reveals no other token's hash.
+func WithTokens(clients []Client, tokens map[TokenHash]bool) (part []Client) {
+	other := func(t TokenHash) bool { return !tokens[t] }
+	for _, c := range clients {
+		c.Tokens = slices.DeleteFunc(slices.Clone(c.Tokens), other)
+		if len(c.Tokens) > 0 || c.Name == Everybody {
+			part = append(part, c)
+		}
+	}
+	return part
+}
+
+// PartialRights returns the rights of some clients of a policy that is in force.
+func PartialRights(clients []Client) *Rights {
 	r := &Rights{byName: map[string]*Client{}, byToken: map[TokenHash]*Client{}}
-	inForce := false
 	for i := range clients {
 		c := &clients[i]
-		inForce = inForce || c.Operate
 		r.byName[c.Name] = c
 		for _, t := range c.Tokens {
 			r.byToken[t] = c
 		}
-	}
-	if !inForce {
-		return nil
 	}
 	return r
 }

@@ -4315,7 +4315,9 @@ type GetBudgetResponse struct {
 	// The usage of each limit.
 	Limits []*LimitStatus `protobuf:"bytes,3,rep,name=limits,proto3" json:"limits,omitempty"`
 	// The overrides. ListBudgets omits overrides for single keys.
-	Overrides     []*Override `protobuf:"bytes,4,rep,name=overrides,proto3" json:"overrides,omitempty"`
+	Overrides []*Override `protobuf:"bytes,4,rep,name=overrides,proto3" json:"overrides,omitempty"`
+	// No key has usage that still counts, or an override. Older nodes do not set it.
+	Idle          bool `protobuf:"varint,5,opt,name=idle,proto3" json:"idle,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4376,6 +4378,13 @@ func (x *GetBudgetResponse) GetOverrides() []*Override {
 		return x.Overrides
 	}
 	return nil
+}
+
+func (x *GetBudgetResponse) GetIdle() bool {
+	if x != nil {
+		return x.Idle
+	}
+	return false
 }
 
 // ListBudgetsRequest has no fields.
@@ -5705,9 +5714,14 @@ func (x *AccessClient) GetRead() []*AccessScope {
 	return nil
 }
 
-// GetAccessRequest has no fields.
+// GetAccessRequest selects what GetAccess returns.
 type GetAccessRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Return only the client "*" and the clients that have one of `token_hashes`. This needs the
+	// permission to see any budget instead of `operate`. Older nodes ignore it.
+	ByToken bool `protobuf:"varint,1,opt,name=by_token,json=byToken,proto3" json:"by_token,omitempty"`
+	// SHA-256 hashes of tokens, at most 4,096.
+	TokenHashes   [][]byte `protobuf:"bytes,2,rep,name=token_hashes,json=tokenHashes,proto3" json:"token_hashes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5742,13 +5756,29 @@ func (*GetAccessRequest) Descriptor() ([]byte, []int) {
 	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{73}
 }
 
+func (x *GetAccessRequest) GetByToken() bool {
+	if x != nil {
+		return x.ByToken
+	}
+	return false
+}
+
+func (x *GetAccessRequest) GetTokenHashes() [][]byte {
+	if x != nil {
+		return x.TokenHashes
+	}
+	return nil
+}
+
 // GetAccessResponse is the access control configuration.
 type GetAccessResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The revision of the configuration. 0 means that it has never been set.
 	Revision uint64 `protobuf:"varint,1,opt,name=revision,proto3" json:"revision,omitempty"`
 	// The clients, sorted by name.
-	Clients       []*AccessClient `protobuf:"bytes,2,rep,name=clients,proto3" json:"clients,omitempty"`
+	Clients []*AccessClient `protobuf:"bytes,2,rep,name=clients,proto3" json:"clients,omitempty"`
+	// Access control is enabled: some client has `operate`. Older nodes do not set it.
+	Enabled       bool `protobuf:"varint,3,opt,name=enabled,proto3" json:"enabled,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5795,6 +5825,13 @@ func (x *GetAccessResponse) GetClients() []*AccessClient {
 		return x.Clients
 	}
 	return nil
+}
+
+func (x *GetAccessResponse) GetEnabled() bool {
+	if x != nil {
+		return x.Enabled
+	}
+	return false
 }
 
 // PutAccessRequest replaces the access control configuration.
@@ -6320,12 +6357,13 @@ const file_transport_leasedv1_leased_proto_rawDesc = "" +
 	"\x04used\x18\x03 \x01(\x03R\x04used\x12\"\n" +
 	"\rends_in_nanos\x18\x04 \x01(\x03R\vendsInNanos\x12\x12\n" +
 	"\x04left\x18\x05 \x01(\x03R\x04left\x12$\n" +
-	"\x0eopens_in_nanos\x18\x06 \x01(\x03R\fopensInNanos\"\xbd\x01\n" +
+	"\x0eopens_in_nanos\x18\x06 \x01(\x03R\fopensInNanos\"\xd1\x01\n" +
 	"\x11GetBudgetResponse\x12)\n" +
 	"\x06budget\x18\x01 \x01(\v2\x11.leased.v1.BudgetR\x06budget\x12\x1a\n" +
 	"\brevision\x18\x02 \x01(\x04R\brevision\x12.\n" +
 	"\x06limits\x18\x03 \x03(\v2\x16.leased.v1.LimitStatusR\x06limits\x121\n" +
-	"\toverrides\x18\x04 \x03(\v2\x13.leased.v1.OverrideR\toverrides\"\x14\n" +
+	"\toverrides\x18\x04 \x03(\v2\x13.leased.v1.OverrideR\toverrides\x12\x12\n" +
+	"\x04idle\x18\x05 \x01(\bR\x04idle\"\x14\n" +
 	"\x12ListBudgetsRequest\"M\n" +
 	"\x13ListBudgetsResponse\x126\n" +
 	"\abudgets\x18\x01 \x03(\v2\x1c.leased.v1.GetBudgetResponseR\abudgets\"\x0f\n" +
@@ -6424,11 +6462,14 @@ const file_transport_leasedv1_leased_proto_rawDesc = "" +
 	"\aoperate\x18\x03 \x01(\bR\aoperate\x12,\n" +
 	"\x05lease\x18\x04 \x03(\v2\x16.leased.v1.AccessScopeR\x05lease\x12.\n" +
 	"\x06change\x18\x05 \x03(\v2\x16.leased.v1.AccessScopeR\x06change\x12*\n" +
-	"\x04read\x18\x06 \x03(\v2\x16.leased.v1.AccessScopeR\x04read\"\x12\n" +
-	"\x10GetAccessRequest\"b\n" +
+	"\x04read\x18\x06 \x03(\v2\x16.leased.v1.AccessScopeR\x04read\"P\n" +
+	"\x10GetAccessRequest\x12\x19\n" +
+	"\bby_token\x18\x01 \x01(\bR\abyToken\x12!\n" +
+	"\ftoken_hashes\x18\x02 \x03(\fR\vtokenHashes\"|\n" +
 	"\x11GetAccessResponse\x12\x1a\n" +
 	"\brevision\x18\x01 \x01(\x04R\brevision\x121\n" +
-	"\aclients\x18\x02 \x03(\v2\x17.leased.v1.AccessClientR\aclients\"q\n" +
+	"\aclients\x18\x02 \x03(\v2\x17.leased.v1.AccessClientR\aclients\x12\x18\n" +
+	"\aenabled\x18\x03 \x01(\bR\aenabled\"q\n" +
 	"\x10PutAccessRequest\x12\x16\n" +
 	"\x06expect\x18\x01 \x01(\x04R\x06expect\x121\n" +
 	"\aclients\x18\x02 \x03(\v2\x17.leased.v1.AccessClientR\aclients\x12\x12\n" +
