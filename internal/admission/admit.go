@@ -3,19 +3,26 @@ package admission
 import (
 	"context"
 	"errors"
+	"slices"
+	"sync"
 
 	"github.com/leased-io/leased/client"
+	"github.com/leased-io/leased/core/budget"
 )
 
 // Check decides on a request within about one round trip, and charges its cost if it is allowed.
 func (s *Service) Check(ctx context.Context, r Request) Decision {
 	r.MaxWait = 0
-	return s.Wait(ctx, r)
+	return s.run(ctx, OpCheck, r, s.charge)
 }
 
 // Wait is like Check, but waits up to r.MaxWait for credits, in the order of arrival across the
 // fleet.
 func (s *Service) Wait(ctx context.Context, r Request) Decision {
+	return s.run(ctx, OpWait, r, s.charge)
+}
+
+func (s *Service) charge(ctx context.Context, r Request) Decision {
 	_, entry, err := s.prepare(ctx, r)
 	if err != nil {
 		return rejection(err)
@@ -24,6 +31,30 @@ func (s *Service) Wait(ctx context.Context, r Request) Decision {
 	_, d := s.admit(ctx, entry.limiter(r.Labels), r, spend)
 	return d
 }
+
+// Enter is Wait for work that runs in this process. If the budget has a concurrency limit, the work
+// also holds a slot until the caller calls exit. exit is never nil.
+func (s *Service) Enter(ctx context.Context, r Request) (d Decision, exit func()) {
+	_, entry, err := s.prepare(ctx, r)
+	if err != nil {
+		return rejection(err), func() {}
+	}
+	l := entry.limiter(r.Labels)
+	held, d := s.admit(ctx, l, r, spend)
+	if errors.Is(d.Err, client.ErrCost) && slices.ContainsFunc(l.Status().Limits, isSlots) {
+		held, d = s.admit(ctx, l, r, acquire)
+	}
+	if held.slot == nil {
+		entry.release()
+		return d, func() {}
+	}
+	return d, sync.OnceFunc(func() {
+		held.release()
+		entry.release()
+	})
+}
+
+func isSlots(l client.LimitStatus) bool { return l.Kind == budget.KindSlots }
 
 // prepare validates and authorizes a request. It returns the caller's name and the cache entry of
 // the limiter, which must be released.
@@ -82,13 +113,13 @@ func (s *Service) reauthorize(ctx context.Context, r Request, held resource) (re
 // spend is the operation of Check and Wait.
 func spend(ctx context.Context, l limiter, r Request, wait bool) (resource, Decision) {
 	var err error
-	switch {
-	case !wait && r.Cost == nil:
-		return resource{}, decisionOf(l.Decide(ctx, r.count()))
+	switch n, unnamed := r.count(); {
+	case !wait && unnamed:
+		return resource{}, decisionOf(l.Decide(ctx, n))
 	case !wait:
 		return resource{}, decisionOf(l.DecideCost(ctx, r.Cost))
-	case r.Cost == nil:
-		err = l.Wait(ctx, r.count())
+	case unnamed:
+		err = l.Wait(ctx, n)
 	default:
 		err = l.WaitCost(ctx, r.Cost)
 	}

@@ -2,23 +2,10 @@ package admission
 
 import (
 	"context"
-	"errors"
-	"fmt"
-	"sync"
-	"sync/atomic"
-	"time"
 
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/core/access"
 	"github.com/leased-io/leased/core/budget"
-)
-
-const (
-	// PolicyInterval is the pause between two reads of the access control policy. A change takes
-	// effect within this time plus the duration of two reads.
-	PolicyInterval = 2 * time.Second
-	// policyTimeout bounds one read, and so the wait of the first callers in an outage.
-	policyTimeout = 2 * time.Second
 )
 
 // Caller identifies the sender of a request. The zero Caller is anonymous.
@@ -40,28 +27,31 @@ func TokenCaller(token string) Caller {
 	return Caller{Caller: access.Caller{Token: access.HashToken(token), HasToken: true}}
 }
 
-// policy is a copy of the access control policy, or the reason why there is none.
-type policy struct {
-	rights *access.Rights // nil while access control is disabled
-	readAt time.Time
-	err    error
-}
-
-// authorizer checks callers against a copy of the policy. It starts polling for the policy when the
-// first caller other than Self arrives.
+// authorizer checks callers against the cluster's access control policy.
 type authorizer struct {
-	client *client.Client
-	maxAge time.Duration
-
-	start   sync.Once
-	cancel  context.CancelFunc // set by start, if it starts the polling
-	polling sync.WaitGroup
-	ready   chan struct{} // closed once current is set
-	current atomic.Pointer[policy]
+	*policyCache
+	requireToken bool
 }
 
 func newAuthorizer(c Config) *authorizer {
-	return &authorizer{client: c.Client, maxAge: c.MaxPolicyAge, ready: make(chan struct{})}
+	return &authorizer{newPolicyCache(c), c.RequireToken}
+}
+
+// authenticate returns a caller's permissions.
+func (a *authorizer) authenticate(ctx context.Context, c Caller) (access.Grants, error) {
+	var rights *access.Rights // nil rights allow everything
+	if !c.self {
+		var err error
+		if rights, err = a.rights(ctx, c.Caller); err != nil {
+			return access.Grants{}, err
+		}
+		c.TokenOnly = a.requireToken
+	}
+	grants, known := rights.Of(c.Caller)
+	if !known {
+		return grants, ErrUnauthenticated
+	}
+	return grants, nil
 }
 
 // authorize checks that a caller may lease from an account. It returns the caller's name, which is
@@ -69,92 +59,39 @@ func newAuthorizer(c Config) *authorizer {
 func (a *authorizer) authorize(
 	ctx context.Context, c Caller, name string, labels map[string]string,
 ) (string, error) {
-	if c.self {
-		return "", nil
-	}
-	rights, err := a.rights(ctx)
-	if err != nil {
-		return "", err
-	}
-	grants, known := rights.Of(c.Caller)
+	grants, err := a.authenticate(ctx, c)
 	switch {
-	case !known:
-		return "", ErrUnauthenticated
+	case err != nil:
+		return "", err
 	case grants.Operates() || grants.MayLease(name, budget.LabelsOf(labels)):
 		return grants.Name, nil
-	case grants.Name == "":
-		return "", ErrUnauthenticated
 	}
-	return "", errorf(client.ErrNotAllowed,
-		"client %q has no permission to lease from budget %.128q with these labels", grants.Name, name)
+	return "", forbidden(grants, "lease from budget %.128q with these labels", name)
 }
 
-// rights returns the current policy. It blocks only until the first read has ended.
-func (a *authorizer) rights(ctx context.Context) (*access.Rights, error) {
-	if p := a.current.Load(); p != nil {
-		return p.rights, p.err
+// authorizeChange checks that a caller may create a budget.
+func (a *authorizer) authorizeChange(ctx context.Context, c Caller, name string) error {
+	grants, err := a.authenticate(ctx, c)
+	if err != nil || grants.Operates() || grants.MayChange(name, "") {
+		return err
 	}
-	if a.client == nil {
-		return nil, errNoClient
-	}
-	a.start.Do(func() {
-		var polling context.Context
-		polling, a.cancel = context.WithCancel(context.Background())
-		a.polling.Go(func() { a.poll(polling) })
-	})
-	select {
-	case <-a.ready:
-		p := a.current.Load()
-		return p.rights, p.err
-	case <-ctx.Done():
-		return nil, fmt.Errorf("%w: read access control policy: %w", client.ErrUnavailable, ctx.Err())
-	}
+	return forbidden(grants, "change budget %.128q, which an inline limit needs", name)
 }
 
-// poll refreshes the policy until ctx is canceled.
-func (a *authorizer) poll(ctx context.Context) {
-	a.refresh(ctx)
-	close(a.ready)
-	for {
-		select {
-		case <-time.After(PolicyInterval):
-			a.refresh(ctx)
-		case <-ctx.Done():
-			return
-		}
+// AuthorizeRead checks that a caller may see how all keys use a budget. If not, Classify gives the
+// outcome of the error.
+func (s *Service) AuthorizeRead(ctx context.Context, c Caller, name string) error {
+	grants, err := s.authorizer.authenticate(ctx, c)
+	if err != nil || grants.Operates() || grants.MayRead(name, nil) {
+		return err
 	}
+	return forbidden(grants, "read budget %.128q", name)
 }
 
-func (a *authorizer) refresh(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, policyTimeout)
-	defer cancel()
-	began := time.Now()
-	read, err := a.client.Admin().GetAccess(ctx)
-	last := a.current.Load()
-	switch {
-	case err == nil:
-		a.current.Store(&policy{rights: access.NewRights(read.Clients), readAt: began})
-	case errors.Is(err, client.ErrNotAllowed):
-		// The policy has changed in an unknown way. The callers are not at fault, so the outcome is
-		// not Forbidden.
-		a.current.Store(&policy{err: errorf(client.ErrUnavailable, "cannot authorize callers: the "+
-			"service's own client needs the operate permission to read the access control policy")})
-	case last == nil || last.err != nil || time.Since(last.readAt) > a.maxAge:
-		a.current.Store(&policy{err: errorf(client.ErrUnavailable,
-			"cannot authorize callers: %v", err)})
+// forbidden returns the error for an action on a budget. The action has one verb for the name.
+func forbidden(grants access.Grants, action, name string) error {
+	if grants.Name == "" {
+		return ErrUnauthenticated
 	}
-}
-
-// close stops the polling, and rejects all later callers.
-func (a *authorizer) close() {
-	closed := &policy{err: errClosed}
-	a.start.Do(func() {
-		a.current.Store(closed)
-		close(a.ready)
-	})
-	if a.cancel != nil {
-		a.cancel()
-		a.polling.Wait()
-		a.current.Store(closed)
-	}
+	return errorf(client.ErrNotAllowed, "client %q has no permission to "+action, grants.Name, name)
 }

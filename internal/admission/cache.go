@@ -20,13 +20,16 @@ const (
 	failureTTL = time.Second
 	// maxLookups bounds how often a request opens a limiter that others evict before it can use it.
 	maxLookups = 3
+	// evictKeysAfter is so short that a full key table costs round trips, and rejects no request.
+	evictKeysAfter = 20 * time.Millisecond
 )
 
 // limiterCache opens limiters on demand. When it is full, it evicts the least recently used one.
 type limiterCache struct {
-	client            *client.Client
-	capacity, maxKeys int
-	workers           sync.WaitGroup
+	client     *client.Client
+	capacity   int
+	keyOptions []client.LimiterOption
+	workers    sync.WaitGroup
 
 	mu      sync.RWMutex
 	entries map[limiterID]*cacheEntry // nil once the cache is closed
@@ -46,7 +49,9 @@ type openAttempt struct {
 }
 
 func newLimiterCache(c Config) *limiterCache {
-	return &limiterCache{client: c.Client, capacity: c.MaxLimiters, maxKeys: c.MaxKeys,
+	return &limiterCache{client: c.Client, capacity: c.MaxLimiters,
+		keyOptions: []client.LimiterOption{client.MaxKeys(c.MaxKeys),
+			client.ForgetAfter(c.ForgetKeysAfter), client.EvictAfter(evictKeysAfter)},
 		entries: map[limiterID]*cacheEntry{}, attempts: map[limiterID]*openAttempt{}}
 }
 
@@ -180,7 +185,7 @@ func (c *limiterCache) run(
 	ctx context.Context, a *openAttempt, id limiterID, labels map[string]string,
 ) {
 	defer a.cancel()
-	e, err := openEntry(ctx, c.client, id, labels, c.maxKeys)
+	e, err := openEntry(ctx, c.client, id, labels, c.keyOptions)
 	var surplus *cacheEntry
 	c.mu.Lock()
 	if err == nil {
@@ -223,6 +228,15 @@ func (c *limiterCache) insertLocked(id limiterID, e *cacheEntry) (surplus *cache
 	e.lastUsed.Store(c.generation)
 	c.entries[id] = e
 	return surplus, nil
+}
+
+// forgetFailures drops the cached failures to open a budget, which has just been created.
+func (c *limiterCache) forgetFailures(name string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	maps.DeleteFunc(c.attempts, func(id limiterID, a *openAttempt) bool {
+		return id.budget == name && !a.failedAt.IsZero()
+	})
 }
 
 func (c *limiterCache) errFull() error {

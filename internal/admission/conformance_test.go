@@ -21,18 +21,20 @@ func direct(t *testing.T, c admission.Config) admissiontest.Frontend {
 	) func(context.Context, admissiontest.Request) admission.Decision {
 		return func(ctx context.Context, r admissiontest.Request) admission.Decision {
 			return op(ctx, admission.Request{Caller: admission.TokenCaller(r.Token), Budget: r.Budget,
-				Labels: r.Labels, Cost: r.Cost, MaxWait: r.MaxWait, TTL: r.TTL})
+				Labels: r.Labels, Cost: r.Cost, MaxWait: r.MaxWait, TTL: r.TTL, ID: r.ID, Local: r.Local})
 		}
 	}
 	return admissiontest.Frontend{
 		Check: adapt(s.Check), Peek: adapt(s.Peek), Wait: adapt(s.Wait), Reserve: adapt(s.Reserve),
 		Acquire: adapt(s.Acquire),
-		Settle: func(_ context.Context, h admission.Handle, used client.Cost) admission.Decision {
-			return s.Settle(h, used)
+		Settle: func(ctx context.Context, h admission.Handle, used client.Cost) admission.Decision {
+			return s.Settle(ctx, admission.Caller{}, h, used)
 		},
 		Renew: func(ctx context.Context, token string, h admission.Handle) admission.Decision {
 			return s.Renew(ctx, admission.TokenCaller(token), h)
 		},
-		Release: func(_ context.Context, h admission.Handle) admission.Decision { return s.Release(h) },
+		Release: func(ctx context.Context, h admission.Handle) admission.Decision {
+			return s.Release(ctx, admission.Caller{}, h)
+		},
 	}
 }

@@ -5,6 +5,8 @@
 //	Check    decides within one round trip, and charges the cost if it is admitted
 //	Peek     reports what Check would decide, and charges nothing
 //	Wait     is Check, but waits for credits
+//	Take     charges as much of a cost as is left
+//	Enter    is Wait, and holds a slot while the caller works if the budget has slots
 //	Reserve  charges an estimate and returns a handle, for Settle or Release
 //	Acquire  takes slots of a concurrency limit and returns a handle, for Renew and Release
 //
@@ -13,11 +15,11 @@
 //
 // # Authorization
 //
-// The cluster sees only the service's client, so the service authorizes each Caller itself, with a
-// copy of the cluster's access control policy. Reading the policy requires the operate permission.
-// The copy is refreshed every PolicyInterval, which bounds the delay of a revocation. During an
-// outage the copy stays in use for Config.MaxPolicyAge; after that, every caller but Self gets
-// Unavailable.
+// The cluster sees only the service's client, so the service authorizes each Caller itself. It
+// looks up the permissions of each token when it first sees it, and again every PolicyInterval, which
+// bounds the delay of a revocation. During an outage the permissions stay in use for
+// Config.MaxPolicyAge; after that, every caller but Self gets Unavailable. A caller can never do
+// more than the service's client may.
 //
 // The cluster's quotas per program, and sharing by client, count all callers as one program. To
 // share a budget between callers, a front end passes the label "client".

@@ -3,14 +3,21 @@ package admission
 import (
 	"crypto/rand"
 	"log/slog"
+	"strings"
 	"sync"
 	"time"
 
 	"github.com/leased-io/leased/client"
 )
 
-// Handle identifies a reservation or a slot at the service that issued it. It is a random secret.
+// Handle identifies a reservation or a slot. It is the ID of a durable reservation, or else a
+// random secret that only the service that issued it knows.
 type Handle string
+
+// localPrefix starts every handle that is not the ID of a durable reservation.
+const localPrefix = "local:"
+
+func (h Handle) isLocal() bool { return strings.HasPrefix(string(h), localPrefix) }
 
 // LogValue redacts the handle in logs.
 func (Handle) LogValue() slog.Value { return slog.StringValue("secret") }
@@ -103,7 +110,7 @@ func (t *handleTable) unclaimLocked(owner string) {
 
 // add registers held in a claimed place. If the table is closed, it releases held and fails.
 func (t *handleTable) add(held *holding) (Handle, error) {
-	h := Handle(rand.Text())
+	h := Handle(localPrefix + rand.Text())
 	t.mu.Lock()
 	if t.open == nil {
 		t.mu.Unlock()

@@ -63,11 +63,12 @@ type cacheEntry struct {
 
 // openEntry opens the limiter for id. It retries until ctx ends.
 func openEntry(
-	ctx context.Context, c *client.Client, id limiterID, labels map[string]string, maxKeys int,
+	ctx context.Context, c *client.Client, id limiterID, labels map[string]string,
+	keyOptions []client.LimiterOption,
 ) (e *cacheEntry, err error) {
 	e = &cacheEntry{}
 	if id.keyed {
-		e.keyed, err = c.Keyed(ctx, id.budget, client.MaxKeys(maxKeys))
+		e.keyed, err = c.Keyed(ctx, id.budget, keyOptions...)
 	} else {
 		e.single, err = c.Limiter(ctx, id.budget, client.WithLabels(labels))
 	}

@@ -12,8 +12,9 @@ import (
 	"github.com/leased-io/leased/core/budget"
 )
 
-// peekTimeout bounds the reads of one Peek.
-const peekTimeout = 2 * time.Second
+// callTimeout bounds a request to the cluster that does not go through a limiter. It covers a
+// leader election.
+const callTimeout = 2 * time.Second
 
 // Peek reports whether the account has credits for a request, and charges nothing. A request
 // without Cost and Count asks for one credit of every limit if the budget has several metrics. The
@@ -23,34 +24,55 @@ const peekTimeout = 2 * time.Second
 // process has never seen, and Unavailable during an outage. Credits that other processes have
 // leased count as used, and sharing and waiting requests are ignored. RetryAfter is an upper bound.
 func (s *Service) Peek(ctx context.Context, r Request) Decision {
-	if err := r.validate(); err != nil {
-		return rejection(err)
-	}
-	if _, err := s.authorizer.authorize(ctx, r.Caller, r.Budget, r.Labels); err != nil {
-		return rejection(err)
-	}
-	labels, err := validateAccount(r.Budget, r.Labels)
+	return s.run(ctx, OpPeek, r, s.peek)
+}
+
+func (s *Service) peek(ctx context.Context, r Request) Decision {
+	u, err := s.readUsage(ctx, r)
 	if err != nil {
 		return rejection(err)
 	}
-	if s.client == nil {
-		return rejection(errNoClient)
+	return u.decide(r)
+}
+
+// checkAccount validates and authorizes a request that needs no limiter. It returns the caller's name
+// and the sorted labels.
+func (s *Service) checkAccount(ctx context.Context, r Request) (string, budget.Labels, error) {
+	if err := r.validate(); err != nil {
+		return "", nil, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, peekTimeout)
+	name, err := s.authorizer.authorize(ctx, r.Caller, r.Budget, r.Labels)
+	if err != nil {
+		return "", nil, err
+	}
+	if s.client == nil {
+		return "", nil, errNoClient
+	}
+	labels, err := validateAccount(r.Budget, r.Labels)
+	return name, labels, err
+}
+
+// readUsage checks a request, and reads its account.
+func (s *Service) readUsage(ctx context.Context, r Request) (usage, error) {
+	_, labels, err := s.checkAccount(ctx, r)
+	if err != nil {
+		return usage{}, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	levels, err := readHierarchy(ctx, s.client.Admin(), r.Budget, r.Labels)
 	if err == nil {
 		err = checkLabels(levels, labels)
 	}
 	if err != nil {
-		return rejection(err)
+		return usage{}, err
 	}
 	var local []client.LimitStatus
 	if entry := s.limiters.cached(r.Budget, r.Labels); entry != nil {
 		local = entry.limiter(r.Labels).Status().Limits
 		entry.release()
 	}
-	return newUsage(levels, local).decide(r)
+	return newUsage(levels, local), nil
 }
 
 // readHierarchy reads the accounts that labels select in a budget and in each of its ancestors.

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/leased-io/leased/client"
+	"github.com/leased-io/leased/core/budget"
 )
 
 const (
@@ -18,6 +19,12 @@ const (
 	// DefaultSlotTTL is the default TTL of a slot's handle, and so bounds how long a crashed holder
 	// blocks others.
 	DefaultSlotTTL = 30 * time.Second
+	// MaxDurableTTL bounds the TTL of a reservation that the cluster stores, and MaxIDLen its ID.
+	MaxDurableTTL = 24 * time.Hour
+	MaxIDLen      = 128
+
+	// OnlyMetric, as the only name in a cost, stands for the only metric of the budget.
+	OnlyMetric = ""
 )
 
 // Request asks for credits of a budget. The service does not retain its maps.
@@ -34,35 +41,52 @@ type Request struct {
 	// they decide within one round trip.
 	MaxWait time.Duration
 	// TTL is the lifetime of the handle that Reserve or Acquire returns, in 0..MaxTTL; 0 selects the
-	// default.
+	// default. A durable reservation may have up to MaxDurableTTL.
 	TTL time.Duration
+	// ID makes Reserve idempotent. If it is empty, the service generates one.
+	ID string
+	// Local keeps a reservation in this process instead of the cluster.
+	Local bool
+
+	// Declared is the definition of Budget, which the service creates if it does not exist. It must
+	// come from the front end's configuration.
+	Declared *budget.Budget
+	// Limit is an inline limit, which comes from the caller. Budget is then only a namespace: see
+	// InlineBudget.
+	Limit *budget.Limit
 }
 
 func (r Request) validate() error {
 	switch {
 	case r.MaxWait < 0 || r.MaxWait > MaxWait:
 		return invalidf("max wait: is %s, must be in 0..%s", r.MaxWait, MaxWait)
-	case r.TTL < 0 || r.TTL > MaxTTL:
-		return invalidf("ttl: is %s, must be in 0..%s", r.TTL, MaxTTL)
 	case r.Cost != nil && r.Count != 0:
 		return invalidf("count: is %d, must be 0 if a cost is given", r.Count)
 	}
 	return nil
 }
 
-func (r Request) count() int64 { return cmp.Or(r.Count, 1) }
+// count returns the credits of a request that names no metric, and false if it names some.
+func (r Request) count() (int64, bool) {
+	if r.Cost == nil {
+		return cmp.Or(r.Count, 1), true
+	}
+	n, found := r.Cost[OnlyMetric]
+	return n, found && len(r.Cost) == 1
+}
 
 // namedCost returns the request's cost by name. names returns the budget's cost names.
 func (r Request) namedCost(names func() []string) (client.Cost, error) {
-	if r.Cost != nil {
+	n, unnamed := r.count()
+	if !unnamed {
 		return r.Cost, nil
 	}
 	all := names()
 	if len(all) != 1 {
-		return nil, invalidf("cost: missing, must name metrics of budget %q: %s", r.Budget,
+		return nil, invalidf("cost: must name metrics of budget %q: %s", r.Budget,
 			strings.Join(all, ", "))
 	}
-	return client.Cost{all[0]: r.count()}, nil
+	return client.Cost{all[0]: n}, nil
 }
 
 // Decision is the result of a request.
@@ -83,6 +107,10 @@ type Decision struct {
 	// Handle identifies an allowed reservation or slot. It expires after TTL.
 	Handle Handle
 	TTL    time.Duration
+	// BeginWithin is the time in which the work of a durable reservation must start.
+	BeginWithin time.Duration
+	// Granted is the number of credits that Take has charged.
+	Granted int64
 }
 
 // rejection returns the decision for an error that is not nil.

@@ -8,11 +8,12 @@ import (
 	"time"
 
 	"github.com/leased-io/leased/client"
+	"github.com/leased-io/leased/core/budget"
 )
 
 // Config configures a Service. Start from DefaultConfig.
 type Config struct {
-	// Client opens limiters and reads the access control policy. If it is nil, the service serves
+	// Client opens limiters and looks up the callers' permissions. If it is nil, the service serves
 	// only Self and only attached limiters, and cannot Peek.
 	Client *client.Client
 	// MaxLimiters bounds the cached limiters. A budget needs one, or one for each set of labels if
@@ -20,6 +21,16 @@ type Config struct {
 	MaxLimiters int
 	// MaxKeys bounds the keys in use of one budget: see client.MaxKeys.
 	MaxKeys int
+	// ForgetKeysAfter is how long an idle key stays in memory: see client.ForgetAfter.
+	ForgetKeysAfter time.Duration
+	// MaxInlineLimits bounds the budgets of inline limits in the cluster; 0 rejects inline limits.
+	// MaxInlineAmount bounds their amounts and bursts.
+	MaxInlineLimits int
+	MaxInlineAmount int64
+	// RequireToken rejects callers without a known token, even if access control is disabled.
+	RequireToken bool
+	// Observe is called after each operation, and must not block. It may be nil.
+	Observe func(Operation, Outcome, time.Duration)
 	// MaxHandles bounds the open handles, and MaxCallerHandles those of one authenticated caller.
 	// A request that waits for a handle counts as one.
 	MaxHandles, MaxCallerHandles int
@@ -33,8 +44,9 @@ func DefaultConfig(c *client.Client) Config {
 	return Config{
 		Client:      c,
 		MaxLimiters: 1024, // a client watches at most this many budgets for changes
-		MaxKeys:     client.DefaultMaxKeys,
-		MaxHandles:  100_000, MaxCallerHandles: 50_000,
+		MaxKeys:     client.DefaultMaxKeys, ForgetKeysAfter: client.DefaultForgetAfter,
+		MaxInlineLimits: 256, MaxInlineAmount: int64(budget.MaxAmount),
+		MaxHandles: 100_000, MaxCallerHandles: 50_000,
 		// Without the cluster, a revoked caller can only spend existing leases or fail open.
 		MaxPolicyAge: time.Hour,
 	}
@@ -51,6 +63,10 @@ func (c Config) Validate() error {
 	check(c.MaxLimiters >= 1, "MaxLimiters: is %d, must be 1 or more", c.MaxLimiters)
 	check(c.MaxKeys >= 1 && c.MaxKeys <= client.MaxMaxKeys,
 		"MaxKeys: is %d, must be in 1..%d", c.MaxKeys, client.MaxMaxKeys)
+	check(c.ForgetKeysAfter >= time.Second,
+		"ForgetKeysAfter: is %s, must be at least 1s", c.ForgetKeysAfter)
+	check(c.MaxInlineLimits >= 0, "MaxInlineLimits: is %d, must be 0 or more", c.MaxInlineLimits)
+	check(c.MaxInlineAmount >= 1, "MaxInlineAmount: is %d, must be 1 or more", c.MaxInlineAmount)
 	check(c.MaxHandles >= 1, "MaxHandles: is %d, must be 1 or more", c.MaxHandles)
 	check(c.MaxCallerHandles >= 1, "MaxCallerHandles: is %d, must be 1 or more", c.MaxCallerHandles)
 	check(c.MaxPolicyAge >= PolicyInterval,
@@ -64,6 +80,8 @@ type Service struct {
 	authorizer *authorizer
 	limiters   *limiterCache
 	handles    *handleTable
+	budgets    *budgetCreator
+	observer   func(Operation, Outcome, time.Duration) // may be nil
 	waiting    atomic.Int64
 }
 
@@ -75,7 +93,7 @@ func New(c Config) (*Service, error) {
 	}
 	return &Service{
 		client: c.Client, authorizer: newAuthorizer(c), limiters: newLimiterCache(c),
-		handles: newHandleTable(c),
+		handles: newHandleTable(c), budgets: newBudgetCreator(c), observer: c.Observe,
 	}, nil
 }
 
@@ -92,6 +110,9 @@ func (s *Service) AttachKeyed(k *client.KeyedLimiter) {
 
 // Waiting returns the number of requests that are waiting for credits, slots or a reservation.
 func (s *Service) Waiting() int64 { return s.waiting.Load() }
+
+// Ready returns nil if the cluster's leader has responded recently, and otherwise the reason.
+func (s *Service) Ready(ctx context.Context) error { return s.authorizer.reachable(ctx) }
 
 // Close closes the limiters that the service has opened, but not its client. Their waiting requests
 // and all later requests get Unavailable. Open reservations count as fully used. Slots in use stay

@@ -47,7 +47,7 @@ func slots(name string, n budget.Credits) budget.Budget {
 
 // own returns a request of the process itself for one credit.
 func own(name string) admission.Request {
-	return admission.Request{Caller: admission.Self(), Budget: name}
+	return admission.Request{Caller: admission.Self(), Budget: name, Local: true}
 }
 
 func want(t *testing.T, d admission.Decision, o admission.Outcome) admission.Decision {
@@ -119,7 +119,6 @@ func TestRequestsAreValidated(t *testing.T) {
 		s, ctx := newService(t, admission.DefaultConfig(cluster.Client())), t.Context()
 		for _, r := range []admission.Request{
 			{Budget: "api", MaxWait: -1}, {Budget: "api", MaxWait: admission.MaxWait + 1},
-			{Budget: "api", TTL: -1}, {Budget: "api", TTL: admission.MaxTTL + 1},
 			{Budget: "api", Count: -1}, {Budget: "api", Count: 1, Cost: client.Cost{"requests": 1}},
 			{Budget: "api", Labels: map[string]string{"key": "x"}}, {Budget: "two"},
 			{Budget: strings.Repeat("x", 129)},
@@ -127,10 +126,17 @@ func TestRequestsAreValidated(t *testing.T) {
 			want(t, s.Wait(ctx, r), admission.Invalid)
 			want(t, s.Reserve(ctx, r), admission.Invalid)
 		}
+		for _, r := range []admission.Request{
+			{Budget: "api", TTL: -1}, {Budget: "api", TTL: admission.MaxDurableTTL + 1},
+			{Budget: "api", Local: true, TTL: admission.MaxTTL + 1}, {Budget: "api", Local: true, ID: "a"},
+			{Budget: "api", ID: "local:a"}, {Budget: "api", ID: strings.Repeat("x", 129)}, {Budget: "db"},
+		} {
+			want(t, s.Reserve(ctx, r), admission.Invalid)
+		}
 		want(t, s.Check(ctx, own("db")), admission.Invalid)
 		want(t, s.Acquire(ctx, own("api")), admission.Invalid)
 		slot := want(t, s.Acquire(ctx, own("db")), admission.Allowed)
-		want(t, s.Settle(slot.Handle, nil), admission.Invalid)
+		want(t, s.Settle(t.Context(), admission.Self(), slot.Handle, nil), admission.Invalid)
 		reservation := want(t, s.Reserve(ctx, own("api")), admission.Allowed)
 		want(t, s.Renew(ctx, admission.Self(), reservation.Handle), admission.Invalid)
 	})
@@ -181,10 +187,10 @@ func TestLimiterCacheIsBounded(t *testing.T) {
 			synctest.Wait()
 		}
 		want(t, s.Check(ctx, own("a")), admission.Overloaded)
-		want(t, s.Settle(b.Handle, nil), admission.Allowed)
+		want(t, s.Settle(t.Context(), admission.Self(), b.Handle, nil), admission.Allowed)
 		sleep(time.Second)
 		want(t, s.Check(ctx, own("a")), admission.Denied)
-		want(t, s.Settle(c.Handle, nil), admission.Allowed)
+		want(t, s.Settle(t.Context(), admission.Self(), c.Handle, nil), admission.Allowed)
 	})
 }
 
@@ -243,7 +249,8 @@ func TestHandlesAreBounded(t *testing.T) {
 		s := newService(t, config)
 		reserve := func(token string, o admission.Outcome) admission.Handle {
 			t.Helper()
-			return want(t, s.Reserve(t.Context(), admission.Request{Budget: "api", TTL: time.Second,
+			return want(t, s.Reserve(t.Context(), admission.Request{Budget: "api", Local: true,
+				TTL:    time.Second,
 				Caller: admission.TokenCaller(token)}), o).Handle
 		}
 		first := reserve("a", admission.Allowed)
@@ -251,7 +258,7 @@ func TestHandlesAreBounded(t *testing.T) {
 		reserve("a", admission.Overloaded)
 		reserve("b", admission.Allowed)
 		reserve("b", admission.Overloaded)
-		want(t, s.Settle(first, nil), admission.Allowed)
+		want(t, s.Settle(t.Context(), admission.Self(), first, nil), admission.Allowed)
 		reserve("a", admission.Allowed)
 		sleep(2 * time.Second)
 		reserve("a", admission.Allowed) // the fifth credit: the rejected requests were not charged
@@ -283,13 +290,19 @@ func TestUnreadablePolicyFailsClosed(t *testing.T) {
 		c := cluster.Client(client.WithToken("agent"), client.TokenInPlainText())
 		s, anonymous := newService(t, admission.DefaultConfig(c)), admission.Request{Budget: "api"}
 		want(t, s.Check(t.Context(), anonymous), admission.Allowed)
-		enableAccess(t, cluster, "agent")
+		ops := enableAccess(t, cluster, "agent")
 		sleep(admission.PolicyInterval + time.Second)
-		d := want(t, s.Check(t.Context(), anonymous), admission.Unavailable)
-		if !strings.Contains(d.Err.Error(), "operate permission") {
-			t.Errorf("got %v", d.Err)
-		}
+		want(t, s.Check(t.Context(), anonymous), admission.Forbidden)
 		want(t, s.Check(t.Context(), own("api")), admission.Allowed)
+		policy, err := ops.Admin().GetAccess(t.Context())
+		if policy.Clients = policy.Clients[1:]; err == nil { // all but the service's own client
+			_, err = ops.Admin().PutAccess(t.Context(), policy, false)
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		sleep(admission.PolicyInterval + time.Second)
+		want(t, s.Check(t.Context(), anonymous), admission.Unavailable)
 	})
 }
 
@@ -340,7 +353,7 @@ func TestClose(t *testing.T) {
 		}
 		want(t, <-waited, admission.Unavailable)
 		want(t, s.Acquire(ctx, own("db")), admission.Unavailable)
-		want(t, s.Release(h), admission.Invalid)
+		want(t, s.Release(t.Context(), admission.Self(), h), admission.Invalid)
 		other := newService(t, admission.DefaultConfig(cluster.Client()))
 		want(t, other.Acquire(ctx, own("db")), admission.Denied) // the holder may still be working
 		sleep(11 * time.Second)

@@ -20,7 +20,7 @@ type usage struct {
 
 type limitUsage struct {
 	quota   client.Quota
-	blocked bool
+	limit   budget.Limit
 	weights []budget.Weight // the costs that draw on the limit
 }
 
@@ -41,7 +41,7 @@ func newUsage(statuses []admin.BudgetStatus, local []client.LimitStatus) usage {
 				u.names = append(u.names, w.Cost)
 			}
 			u.limits = append(u.limits, limitUsage{quota: quotaOf(s.Budget.Name, account, local),
-				blocked: account.Limit.Blocked, weights: weights})
+				limit: account.Limit, weights: weights})
 		}
 	}
 	slices.Sort(u.names)
@@ -65,6 +65,12 @@ func quotaOf(name string, account admin.LimitUsage, local []client.LimitStatus) 
 		q.Limit = 0
 	}
 	q.Remaining = min(max(q.Remaining, 0), q.Limit)
+	if limit.Refills() && !limit.Blocked { // the cluster looks no further than the present window
+		q.Reset = max(q.Reset, limit.RefillTime(q.Limit-q.Remaining))
+	}
+	if limit.Timed() && !limit.Blocked && q.Remaining == q.Limit {
+		q.Reset = 0
+	}
 	return q
 }
 
@@ -78,10 +84,10 @@ func (u usage) decide(r Request) Decision {
 	for i, l := range u.limits {
 		q := l.quota
 		switch {
-		case needs[i] > q.Limit && !l.blocked:
+		case needs[i] > q.Limit && !l.limit.Blocked:
 			return u.deny(q, &client.TooLargeError{Budget: u.budget, LimitOf: q.Budget,
 				Metric: q.Metric, Kind: q.Kind, Per: q.Per, Amount: q.Limit, Cost: needs[i]})
-		case needs[i] > 0 && l.blocked:
+		case needs[i] > 0 && l.limit.Blocked:
 			return u.deny(q, &client.DeniedError{Budget: u.budget, LimitOf: q.Budget,
 				Metric: q.Metric, Per: q.Per, Blocked: true})
 		case needs[i] > q.Remaining && (!denying.Known() || q.Reset > denying.Reset):

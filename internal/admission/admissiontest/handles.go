@@ -9,8 +9,9 @@ import (
 )
 
 // reservations checks that unused credits return to the fleet, once.
-func reservations(t *testing.T, s Suite) {
+func reservations(t *testing.T, s Suite, local bool) {
 	f, r, ctx := s.newFleet(t, perMinute(limit)), request("acme", "red"), t.Context()
+	r.Local = local
 	one, all := f.frontends[0], r
 	all.Cost = client.Cost{Metric: limit}
 	canceled := f.want("reserve", one.Reserve(ctx, all), admission.Allowed)
@@ -31,16 +32,37 @@ func reservations(t *testing.T, s Suite) {
 }
 
 // reservationExpiry checks that an abandoned reservation counts as fully used.
-func reservationExpiry(t *testing.T, s Suite) {
+func reservationExpiry(t *testing.T, s Suite, local bool) {
 	f, r, ctx := s.newFleet(t, perMinute(limit)), request("acme", "red"), t.Context()
 	one, all := f.frontends[0], r
-	all.Cost, all.TTL = client.Cost{Metric: limit}, 5*time.Second
+	all.Cost, all.TTL, all.Local = client.Cost{Metric: limit}, 5*time.Second, local
 	d := f.want("reserve", one.Reserve(ctx, all), admission.Allowed)
 	time.Sleep(all.TTL + returnDelay)
 	f.want("a late settle", one.Settle(ctx, d.Handle, client.Cost{Metric: 0}), admission.Invalid)
 	for i := range f.frontends {
 		f.want("after the expiry", f.check(i, r), admission.Denied)
 	}
+}
+
+// durableReservations checks that a reservation is charged once, through whichever front ends, and
+// that another front end can settle it.
+func durableReservations(t *testing.T, s Suite) {
+	f, r, ctx := s.newFleet(t, perMinute(limit)), request("acme", "red"), t.Context()
+	r.ID, r.Cost = "order-1", client.Cost{Metric: 4}
+	for _, frontend := range f.frontends {
+		f.wantRemaining("reserve", f.want("reserve", frontend.Reserve(ctx, r), admission.Allowed), 1)
+	}
+	other := r
+	other.Cost = client.Cost{Metric: 1}
+	f.want("the same ID with another cost", f.frontends[1].Reserve(ctx, other), admission.Invalid)
+	for _, frontend := range f.frontends[1:] {
+		f.want("settle", frontend.Settle(ctx, "order-1", client.Cost{Metric: 2}), admission.Allowed)
+	}
+	f.wantRemaining("after the refund", f.check(0, request("acme", "red")), 2)
+	r.ID, r.MaxWait = "order-2", 2*time.Second
+	f.wantRemaining("a short wait", f.want("wait", f.frontends[0].Reserve(ctx, r), admission.Denied), 2)
+	r.MaxWait = 2 * time.Minute
+	f.wantRemaining("a long wait", f.want("wait", f.frontends[0].Reserve(ctx, r), admission.Allowed), 1)
 }
 
 // slots checks that a slot is exclusive, and passes to a waiter when it is released.

@@ -26,6 +26,8 @@ type Request struct {
 	Labels       map[string]string
 	Cost         client.Cost // one credit of Metric, unless the front end has Reserve
 	MaxWait, TTL time.Duration
+	ID           string // of a reservation
+	Local        bool
 }
 
 // Frontend sends requests through one instance of a front end, and decodes the responses. The suite
@@ -69,8 +71,11 @@ func (s Suite) Run(t *testing.T) {
 		{"invalid requests", s.SelectsBudget, invalidRequests},
 		{"peek", has.Peek != nil, peek},
 		{"wait", has.Wait != nil, wait},
-		{"reservations", has.Reserve != nil, reservations},
-		{"reservation expiry", has.Reserve != nil, reservationExpiry},
+		{"reservations", has.Reserve != nil, withLocal(reservations, false)},
+		{"local reservations", has.Reserve != nil, withLocal(reservations, true)},
+		{"reservation expiry", has.Reserve != nil, withLocal(reservationExpiry, false)},
+		{"local reservation expiry", has.Reserve != nil, withLocal(reservationExpiry, true)},
+		{"idempotent reservations", has.Reserve != nil, durableReservations},
 		{"slots", has.Acquire != nil, slots},
 		{"slot expiry", has.Acquire != nil, slotExpiry},
 		{"permissions", s.Authorizes, permissions},
@@ -85,4 +90,8 @@ func (s Suite) Run(t *testing.T) {
 			})
 		}
 	}
+}
+
+func withLocal(run func(*testing.T, Suite, bool), local bool) func(*testing.T, Suite) {
+	return func(t *testing.T, s Suite) { run(t, s, local) }
 }

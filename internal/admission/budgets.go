@@ -1,0 +1,237 @@
+package admission
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+	"golang.org/x/sync/singleflight"
+
+	"github.com/leased-io/leased/client"
+	"github.com/leased-io/leased/client/admin"
+	"github.com/leased-io/leased/core/budget"
+)
+
+// This file creates the budgets that front ends derive from their configuration or from requests.
+
+const (
+	// InlineMetric is the metric of an inline limit.
+	InlineMetric = "requests"
+	// inlineSuffix ends the name of every budget of an inline limit.
+	inlineSuffix = ":inline"
+	// defaultInlineKey is the key of a request that has an inline limit and no labels.
+	defaultInlineKey = "default"
+	// inlineRecountAfter is how long the number of inline limits in the cluster is cached.
+	inlineRecountAfter = time.Second
+
+	// A request for a budget that was just created is retried, because a limiter that has seen the
+	// budget's deletion learns of its return only with a notification.
+	createAttempts = 30
+	createPause    = 50 * time.Millisecond
+	// maxConcurrentPuts bounds the requests of Declare that are in flight.
+	maxConcurrentPuts = 32
+)
+
+// InlineBudget returns the keyed budget that enforces an inline limit. Its name consists of the
+// namespace and the limit, so all services derive the same one, and another limit has other counts.
+func InlineBudget(namespace string, l budget.Limit) budget.Budget {
+	l.Metric = InlineMetric
+	b := budget.Budget{Keyed: true, Limits: []budget.Limit{l.ZeroBlocks()}}.Canonical()
+	l = b.Limits[0]
+	period := budget.FormatPer(l.Per)
+	if l.Align != "" {
+		period = string(l.Align)
+	}
+	b.Name = fmt.Sprintf("%s/%s-%d-per-%s", namespace, l.Kind, l.InForce(), period)
+	if l.Refills() && l.Burst != l.Amount {
+		b.Name += fmt.Sprintf("-burst-%d", l.Burst)
+	}
+	b.Name += inlineSuffix
+	return b
+}
+
+// isInline reports whether InlineBudget has made a budget.
+func isInline(b budget.Budget) bool {
+	end := strings.LastIndexByte(b.Name, '/')
+	return strings.HasSuffix(b.Name, inlineSuffix) && end > 0 && len(b.Limits) == 1 &&
+		InlineBudget(b.Name[:end], b.Limits[0]).Name == b.Name
+}
+
+// resolveInline returns a request with an inline limit as one for that limit's budget.
+func (s *Service) resolveInline(ctx context.Context, r Request) (Request, error) {
+	c, l := s.budgets, r.Limit
+	switch {
+	case c.maxInline == 0:
+		return r, errorf(client.ErrNotAllowed, "limit: inline limits are disabled")
+	case r.Budget == "":
+		return r, invalidf("budget: is empty, must name the inline limit")
+	case l.Amount < 0 || int64(max(l.Amount, l.Burst)) > c.maxAmount:
+		return r, invalidf("limit: amount is %d and burst is %d, both must be in 0..%d",
+			l.Amount, l.Burst, c.maxAmount)
+	}
+	b := InlineBudget(r.Budget, *l)
+	if err := b.Validate(); err != nil {
+		return r, invalidf("limit: %v", err)
+	}
+	if r.Budget, r.Declared = b.Name, &b; len(r.Labels) == 0 {
+		r.Labels = map[string]string{KeyLabel: defaultInlineKey}
+	}
+	return r, s.authorizer.authorizeChange(ctx, r.Caller, b.Name)
+}
+
+// createAndRetry creates a request's declared budget, and calls h again.
+func (s *Service) createAndRetry(ctx context.Context, r Request, h handler) (d Decision) {
+	for range createAttempts {
+		if err := s.budgets.create(ctx, *r.Declared); err != nil {
+			return rejection(err)
+		}
+		s.limiters.forgetFailures(r.Budget)
+		if d = h(ctx, r); d.Outcome != UnknownBudget {
+			return d
+		}
+		select {
+		case <-time.After(createPause):
+		case <-ctx.Done():
+			return rejection(ctx.Err())
+		}
+	}
+	return rejection(errorf(client.ErrUnavailable, "budget %q is being created", r.Budget))
+}
+
+// budgetCreator creates budgets on demand, and bounds those of inline limits.
+type budgetCreator struct {
+	client    *client.Client
+	maxInline int
+	maxAmount int64
+	creating  singleflight.Group
+
+	// counting is held, by sending to it, while the fields below are used. Size 1.
+	counting  chan struct{}
+	inline    map[string]bool // the names of the cluster's inline limits
+	countedAt time.Time
+}
+
+func newBudgetCreator(c Config) *budgetCreator {
+	return &budgetCreator{client: c.Client, maxInline: c.MaxInlineLimits,
+		maxAmount: c.MaxInlineAmount, counting: make(chan struct{}, 1)}
+}
+
+// create creates a budget unless it exists. Concurrent calls for one budget share a request.
+func (c *budgetCreator) create(ctx context.Context, b budget.Budget) error {
+	_, err, _ := c.creating.Do(b.Name, func() (any, error) {
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), callTimeout)
+		defer cancel()
+		if isInline(b) {
+			if err := c.claimInline(ctx, b.Name); err != nil {
+				return nil, err
+			}
+		}
+		return c.client.Admin().PutBudget(ctx, b, admin.IfAbsent())
+	})
+	switch {
+	case errors.Is(err, client.ErrConflict):
+		return nil
+	case errors.Is(err, client.ErrNotAllowed): // the caller is not at fault
+		return errorf(client.ErrUnavailable, "cannot create budget %q: %v", b.Name, err)
+	}
+	return err
+}
+
+// claimInline counts a new inline limit, and fails if there are too many.
+func (c *budgetCreator) claimInline(ctx context.Context, name string) error {
+	select {
+	case c.counting <- struct{}{}:
+		defer func() { <-c.counting }()
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	if time.Since(c.countedAt) >= inlineRecountAfter {
+		if err := c.recount(ctx); err != nil {
+			return err
+		}
+	}
+	if !c.inline[name] && len(c.inline) >= c.maxInline {
+		return errorf(client.ErrOverloaded, "limit: the maximum of %d different inline limits is in use",
+			c.maxInline)
+	}
+	c.inline[name] = true
+	return nil
+}
+
+// recount lists the cluster's inline limits. If they are at the maximum, it deletes the idle ones.
+// A limit that is deleted just as it is used loses no count: creating it revives the accounts.
+func (c *budgetCreator) recount(ctx context.Context) error {
+	all, err := c.client.Admin().Budgets(ctx)
+	if err != nil {
+		return err
+	}
+	c.inline, c.countedAt = map[string]bool{}, time.Now()
+	var idle []admin.BudgetStatus
+	for _, b := range all {
+		if isInline(b.Budget) {
+			if c.inline[b.Budget.Name] = true; b.Idle {
+				idle = append(idle, b)
+			}
+		}
+	}
+	if len(c.inline) < c.maxInline {
+		return nil
+	}
+	deleted := make([]bool, len(idle))
+	var deletes errgroup.Group
+	deletes.SetLimit(maxConcurrentPuts)
+	for i, b := range idle {
+		deletes.Go(func() error {
+			err := c.client.Admin().DeleteBudget(ctx, b.Budget.Name, admin.IfRevision(b.Revision))
+			deleted[i] = err == nil || errors.Is(err, client.ErrUnknownBudget)
+			return nil // a budget that stays still counts
+		})
+	}
+	err = deletes.Wait()
+	for i, b := range idle {
+		if deleted[i] {
+			delete(c.inline, b.Budget.Name)
+		}
+	}
+	return err
+}
+
+// Declare creates or updates budgets that have no parents. It writes only those that differ from
+// the cluster's, so that it keeps overrides and needs no permission to change the others.
+func (s *Service) Declare(ctx context.Context, budgets []budget.Budget) error {
+	all, err := s.client.Admin().Budgets(ctx)
+	if err != nil {
+		return err
+	}
+	existing := make(map[string]budget.Budget, len(all))
+	for _, b := range all {
+		existing[b.Budget.Name] = b.Budget
+	}
+	puts, ctx := errgroup.WithContext(ctx)
+	puts.SetLimit(maxConcurrentPuts)
+	for _, b := range budgets {
+		if old, found := existing[b.Name]; found && old.Equal(b.Canonical().Adopt(old)) {
+			continue
+		}
+		puts.Go(func() error {
+			_, err := s.client.Admin().PutBudget(ctx, b)
+			s.limiters.forgetFailures(b.Name)
+			return err
+		})
+	}
+	return puts.Wait()
+}
+
+// Override sets the amount of a budget's only limit for all keys, for a time.
+func (s *Service) Override(
+	ctx context.Context, b budget.Budget, amount int64, duration time.Duration,
+) error {
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	_, err := s.client.Admin().SetLimit(ctx, b.Name, admin.LimitSetting{Metric: b.Limits[0].Metric,
+		Amount: budget.Credits(amount), For: duration})
+	return err
+}

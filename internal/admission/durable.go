@@ -1,0 +1,198 @@
+package admission
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/leased-io/leased/client"
+	"github.com/leased-io/leased/core/budget"
+)
+
+// shadowHandle is the handle of a durable reservation that only shadow mode has allowed. Nothing is
+// stored for it, so settling it has no effect.
+const shadowHandle Handle = localPrefix + "shadow"
+
+// durableID returns the cluster's ID for a caller's ID, which is unique per client.
+func durableID(owner string, h Handle) (client.ReservationID, error) {
+	if h == "" || len(h) > MaxIDLen || h.isLocal() {
+		return "", invalidf("id: has %d bytes, must have 1..%d and must not start with %q",
+			len(h), MaxIDLen, localPrefix)
+	}
+	return client.ReservationID(HashKey(owner + "\x00" + string(h))[1:]), nil
+}
+
+// reserveDurably is Reserve for a reservation that the cluster stores.
+func (s *Service) reserveDurably(ctx context.Context, r Request) Decision {
+	h := Handle(cmp.Or(r.ID, rand.Text()))
+	r, id, err := s.prepareDurable(ctx, r, h)
+	if err != nil {
+		return rejection(err)
+	}
+	held, err := s.storeReservation(ctx, id, r, 0)
+	if errors.Is(err, client.ErrDenied) && r.MaxWait > 0 {
+		if u, _ := s.readUsage(ctx, r); !u.shadow {
+			held, err = s.awaitReservation(ctx, id, r)
+		}
+	}
+	if outcome, _ := Classify(err); outcome != Allowed && outcome != Denied && outcome != Invalid {
+		if ctx.Err() != nil && r.ID == "" {
+			s.abandon(ctx, id)
+		}
+		return rejection(err)
+	}
+	// The cluster's response has no quota. Reading it also authorizes a caller that has waited again.
+	u, readErr := s.readUsage(ctx, r)
+	if err != nil {
+		return u.refuseReservation(r, err)
+	}
+	if outcome, _ := Classify(readErr); outcome == Forbidden {
+		s.abandon(ctx, id)
+		return rejection(readErr)
+	}
+	return Decision{Outcome: Allowed, Quota: u.tightest(), Handle: h, TTL: held.EndsIn,
+		BeginWithin: held.BeginWithin()}
+}
+
+// prepareDurable validates and authorizes a request. It returns the request with a cost by name, and
+// the cluster's ID for the handle.
+func (s *Service) prepareDurable(
+	ctx context.Context, r Request, h Handle,
+) (_ Request, id client.ReservationID, err error) {
+	if r.TTL < time.Second || r.TTL > MaxDurableTTL {
+		return r, "", invalidf("ttl: is %s, must be in 1s..%s", r.TTL, MaxDurableTTL)
+	}
+	owner, _, err := s.checkAccount(ctx, r)
+	if err != nil {
+		return r, "", err
+	}
+	if _, unnamed := r.count(); unnamed {
+		var u usage
+		if u, err = s.readUsage(ctx, r); err == nil {
+			r.Cost, err = r.namedCost(func() []string { return u.names })
+		}
+		if r.Count = 0; err != nil {
+			return r, "", err
+		}
+	}
+	id, err = durableID(owner, h)
+	return r, id, err
+}
+
+// storeReservation asks the cluster for a reservation, and retries a denial for up to wait.
+func (s *Service) storeReservation(
+	ctx context.Context, id client.ReservationID, r Request, wait time.Duration,
+) (*client.HeldReservation, error) {
+	reserve := s.client.Reservations().TryReserve
+	if wait > 0 {
+		reserve = s.client.Reservations().Reserve
+	}
+	ctx, cancel := context.WithTimeout(ctx, cmp.Or(wait, callTimeout))
+	defer cancel()
+	return reserve(ctx, id, r.Budget, r.Cost, client.WithLabels(r.Labels),
+		client.ReservationLifetime(r.TTL))
+}
+
+func (s *Service) awaitReservation(
+	ctx context.Context, id client.ReservationID, r Request,
+) (*client.HeldReservation, error) {
+	s.waiting.Add(1)
+	defer s.waiting.Add(-1)
+	held, err := s.storeReservation(ctx, id, r, r.MaxWait)
+	if errors.Is(err, context.DeadlineExceeded) && ctx.Err() == nil {
+		return s.storeReservation(ctx, id, r, 0) // the last attempt may have succeeded
+	}
+	return held, err
+}
+
+// abandon cancels a reservation that its caller will never learn of.
+func (s *Service) abandon(ctx context.Context, id client.ReservationID) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), callTimeout)
+	defer cancel()
+	_ = s.client.Reservations().Cancel(ctx, id) // otherwise it expires
+}
+
+func (s *Service) settleDurably(
+	ctx context.Context, caller Caller, h Handle, used client.Cost,
+) Decision {
+	return s.closeDurably(ctx, caller, h, func(ctx context.Context, id client.ReservationID) error {
+		if _, unnamed := used[OnlyMetric]; unnamed {
+			held, err := s.client.Reservations().Get(ctx, id)
+			if err == nil {
+				used, err = namedUsage(used, held.Cost)
+			}
+			if err != nil {
+				return err
+			}
+		}
+		_, err := s.client.Reservations().Settle(ctx, id, used)
+		return err
+	})
+}
+
+func (s *Service) cancelDurably(ctx context.Context, caller Caller, h Handle) Decision {
+	return s.closeDurably(ctx, caller, h, func(ctx context.Context, id client.ReservationID) error {
+		return s.client.Reservations().Cancel(ctx, id)
+	})
+}
+
+// closeDurably authenticates the caller, and calls end with the cluster's ID for a handle.
+func (s *Service) closeDurably(
+	ctx context.Context, caller Caller, h Handle,
+	end func(context.Context, client.ReservationID) error,
+) Decision {
+	if s.client == nil {
+		return rejection(errNoClient)
+	}
+	grants, err := s.authorizer.authenticate(ctx, caller)
+	if err != nil {
+		return rejection(err)
+	}
+	id, err := durableID(grants.Name, h)
+	if err != nil {
+		return rejection(err)
+	}
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	if err := end(ctx, id); err != nil {
+		return rejection(err)
+	}
+	return Decision{Outcome: Allowed}
+}
+
+// tightest returns the quota with the smallest part left.
+func (u usage) tightest() (tightest client.Quota) {
+	for _, l := range u.limits {
+		if !tightest.Known() || isTighter(l.quota, tightest) {
+			tightest = l.quota
+		}
+	}
+	return tightest
+}
+
+// refuseReservation returns the decision for a reservation that the cluster has not made.
+func (u usage) refuseReservation(r Request, err error) Decision {
+	hasSlots := func(l limitUsage) bool { return l.quota.Kind == budget.KindSlots }
+	if slices.ContainsFunc(u.limits, hasSlots) {
+		err = invalidf("budget %q has a concurrency limit, so its reservations must be local", u.budget)
+	}
+	d := rejection(err)
+	if denied, ok := errors.AsType[*client.DeniedError](err); ok {
+		for _, l := range u.limits {
+			q := l.quota
+			if q.Budget == cmp.Or(denied.LimitOf, denied.Budget) && q.Metric == denied.Metric &&
+				q.Per == denied.Per {
+				d.Quota = q
+				d.Remaining, d.Reset = denied.Left, max(q.Reset, denied.RetryAfter)
+			}
+		}
+	}
+	if d.Outcome == Denied && u.shadow {
+		return Decision{Outcome: Allowed, Shadowed: true, Quota: d.Quota, Handle: shadowHandle,
+			TTL: r.TTL}
+	}
+	return d
+}

@@ -1,0 +1,92 @@
+package admission
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"github.com/leased-io/leased/core/budget"
+)
+
+// Operation identifies a method of the service, for metrics.
+type Operation uint8
+
+// The operations.
+const (
+	OpCheck Operation = iota
+	OpPeek
+	OpWait
+	OpTake
+	OpReserve
+	OpSettle
+	OpAcquire
+	OpRenew
+	OpRelease
+	// Operations is the number of operations.
+	Operations
+)
+
+var operationNames = [Operations]string{
+	"check", "peek", "wait", "take", "reserve", "settle", "acquire", "renew", "release",
+}
+
+// String returns the name of the operation.
+func (o Operation) String() string { return operationNames[o] }
+
+// handler decides on a request whose budget is resolved.
+type handler func(context.Context, Request) Decision
+
+// run resolves the request's budget, calls h, and reports the outcome to the observer.
+func (s *Service) run(ctx context.Context, op Operation, r Request, h handler) Decision {
+	began := s.now()
+	if r.Limit != nil {
+		var err error
+		if r, err = s.resolveInline(ctx, r); err != nil {
+			return s.observe(op, began, rejection(err))
+		}
+	}
+	d := h(ctx, r)
+	if d.Outcome == UnknownBudget && r.Declared != nil {
+		d = s.createAndRetry(ctx, r, h)
+	}
+	return s.observe(op, began, d)
+}
+
+// now reads the clock if there is an observer.
+func (s *Service) now() time.Time {
+	if s.observer == nil {
+		return time.Time{}
+	}
+	return time.Now()
+}
+
+func (s *Service) observe(op Operation, began time.Time, d Decision) Decision {
+	if s.observer != nil {
+		s.observer(op, d.Outcome, time.Since(began))
+	}
+	return d
+}
+
+// Batch calls decide for each index of requests, and waits for all calls. Requests for different
+// accounts run concurrently, and those for the same account in order.
+func Batch(requests []Request, decide func(i int)) {
+	if len(requests) == 1 {
+		decide(0)
+		return
+	}
+	type account struct{ budget, labels string }
+	groups := map[account][]int{}
+	for i, r := range requests {
+		a := account{r.Budget, encodeLabels(budget.LabelsOf(r.Labels))}
+		groups[a] = append(groups[a], i)
+	}
+	var calls sync.WaitGroup
+	for _, group := range groups {
+		calls.Go(func() {
+			for _, i := range group {
+				decide(i)
+			}
+		})
+	}
+	calls.Wait()
+}
