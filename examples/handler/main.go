@@ -8,88 +8,27 @@
 package main
 
 import (
-	"context"
-	"errors"
 	"flag"
 	"fmt"
+	"log"
 	"net/http"
-	"os"
-	"os/signal"
-	"strconv"
-	"syscall"
-	"time"
 
 	"github.com/leased-io/leased/client"
+	"github.com/leased-io/leased/client/middleware"
 )
 
 func main() {
 	address := flag.String("listen", "127.0.0.1:8081", "address to listen on")
 	flag.Parse()
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	defer stop()
-	if err := run(ctx, *address, flag.Args()); err != nil {
-		fmt.Fprintln(os.Stderr, "handler:", err)
-		os.Exit(1)
-	}
-}
-
-func run(ctx context.Context, address string, endpoints []string) (err error) {
-	c, err := client.New(endpoints)
+	c, err := client.New(flag.Args())
 	if err != nil {
-		return err
+		log.Fatal(err)
 	}
-	defer func() { err = errors.Join(err, c.Close(ctx)) }() // returns unused credits
-	users, err := c.Keyed(ctx, "users")
+	users, err := middleware.New(c, middleware.Config{Budget: "users", Key: middleware.Header("Api-Key")})
 	if err != nil {
-		return err
+		log.Fatal(err)
 	}
-	server := &http.Server{
-		Addr: address, Handler: limited(users, http.HandlerFunc(hello)),
-		ReadHeaderTimeout: 10 * time.Second,
-	}
-	served := make(chan error, 1)
-	go func() { served <- server.ListenAndServe() }()
-	select {
-	case err := <-served:
-		return err
-	case <-ctx.Done():
-	}
-	last, cancel := context.WithTimeout(context.WithoutCancel(ctx), 10*time.Second)
-	defer cancel()
-	return server.Shutdown(last) // waits for requests in progress
+	log.Fatal(http.ListenAndServe(*address, users.Handler(http.HandlerFunc(hello))))
 }
 
 func hello(w http.ResponseWriter, _ *http.Request) { fmt.Fprintln(w, "hello") }
-
-// limited is middleware that passes a request to next only if it is within its user's rate limit.
-// It reports the state of the limit in RateLimit headers.
-func limited(users *client.KeyedLimiter, next http.Handler) http.Handler {
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		d, err := users.For(r.Header.Get("Api-Key")).Decide(r.Context(), 1)
-		if q := d.Quota(); q.Known() {
-			w.Header().Set("RateLimit-Limit", fmt.Sprint(q.Limit))
-			w.Header().Set("RateLimit-Remaining", fmt.Sprint(q.Remaining))
-			w.Header().Set("RateLimit-Reset", seconds(q.Reset))
-		}
-		switch {
-		case err != nil: // the request was cancelled, or too many requests are waiting
-			http.Error(w, err.Error(), http.StatusServiceUnavailable)
-		case d.Allowed():
-			next.ServeHTTP(w, r)
-		case d.Verdict == client.Denied:
-			if d.RetryAfter > 0 { // 0 means unknown
-				w.Header().Set("Retry-After", seconds(d.RetryAfter))
-			}
-			http.Error(w, d.Err().Error(), http.StatusTooManyRequests)
-		case d.Verdict == client.Invalid:
-			http.Error(w, "the Api-Key header is missing or malformed", http.StatusUnauthorized)
-		default:
-			http.Error(w, d.Err().Error(), http.StatusServiceUnavailable)
-		}
-	})
-}
-
-// seconds formats d as whole seconds, rounded up.
-func seconds(d time.Duration) string {
-	return strconv.FormatInt(int64((d+time.Second-1)/time.Second), 10)
-}

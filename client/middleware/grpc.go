@@ -1,0 +1,149 @@
+package middleware
+
+import (
+	"context"
+	"errors"
+	"net/http"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/metadata"
+	"google.golang.org/grpc/peer"
+	"google.golang.org/grpc/status"
+
+	"github.com/leased-io/leased/internal/admission"
+	"github.com/leased-io/leased/internal/frontend/grpcapi"
+	"github.com/leased-io/leased/internal/ratelimithttp"
+)
+
+// UnaryServerInterceptor returns the equivalent of Handler for gRPC. The headers are metadata.
+func (l *Limiter) UnaryServerInterceptor() grpc.UnaryServerInterceptor {
+	return func(
+		ctx context.Context, request any, info *grpc.UnaryServerInfo, next grpc.UnaryHandler,
+	) (any, error) {
+		exit, err := l.serveCall(ctx, info.FullMethod)
+		if err != nil {
+			return nil, err
+		}
+		defer exit()
+		return next(ctx, request)
+	}
+}
+
+// StreamServerInterceptor is like UnaryServerInterceptor. A stream counts as one request.
+func (l *Limiter) StreamServerInterceptor() grpc.StreamServerInterceptor {
+	return func(
+		server any, stream grpc.ServerStream, info *grpc.StreamServerInfo, next grpc.StreamHandler,
+	) error {
+		exit, err := l.serveCall(stream.Context(), info.FullMethod)
+		if err != nil {
+			return err
+		}
+		defer exit()
+		return next(server, stream)
+	}
+}
+
+func (l *Limiter) serveCall(ctx context.Context, method string) (exit func(), err error) {
+	incoming, _ := metadata.FromIncomingContext(ctx)
+	request := grpcRequest(ctx, method, incoming)
+	if p, ok := peer.FromContext(ctx); ok && p.Addr != nil {
+		request.RemoteAddr = p.Addr.String()
+	}
+	d, exit, err := l.serve(ctx, request)
+	switch {
+	case errors.Is(err, ErrNoKey):
+		return nil, status.Error(codes.Unauthenticated, err.Error())
+	case err != nil:
+		return nil, status.Error(codes.InvalidArgument, err.Error())
+	}
+	header, outgoing := http.Header{}, metadata.MD{}
+	ratelimithttp.SetHeaders(header, &d)
+	for name, values := range header {
+		outgoing.Set(name, values...)
+	}
+	_ = grpc.SetHeader(ctx, outgoing) // it fails if the client has gone
+	switch d.Outcome {
+	case admission.Allowed:
+		return exit, nil
+	case admission.Denied:
+		return nil, status.Error(codes.ResourceExhausted, "rate limit exceeded")
+	case admission.Unavailable, admission.Overloaded:
+		return nil, status.Error(codes.Unavailable, "the rate limiter is unavailable")
+	}
+	return nil, status.Error(codes.Internal, "the rate limiter is misconfigured")
+}
+
+func grpcRequest(ctx context.Context, method string, md metadata.MD) *Request {
+	r := &Request{Context: ctx, Method: http.MethodPost, Path: method, Route: method,
+		Header: make(http.Header, len(md))}
+	for name, values := range md {
+		r.Header[http.CanonicalHeaderKey(name)] = values
+	}
+	if authority := md[":authority"]; len(authority) > 0 {
+		r.Host = authority[0]
+	}
+	return r
+}
+
+// UnaryClientInterceptor returns the equivalent of Transport for gRPC. Its errors also have a status.
+func (l *Limiter) UnaryClientInterceptor() grpc.UnaryClientInterceptor {
+	return func(
+		ctx context.Context, method string, request, reply any, conn *grpc.ClientConn,
+		next grpc.UnaryInvoker, opts ...grpc.CallOption,
+	) error {
+		exit, err := l.sendCall(ctx, method, conn)
+		if err != nil {
+			return err
+		}
+		defer exit()
+		return next(ctx, method, request, reply, conn, opts...)
+	}
+}
+
+// StreamClientInterceptor is like UnaryClientInterceptor. A stream counts as one request.
+func (l *Limiter) StreamClientInterceptor() grpc.StreamClientInterceptor {
+	return func(
+		ctx context.Context, desc *grpc.StreamDesc, conn *grpc.ClientConn, method string,
+		next grpc.Streamer, opts ...grpc.CallOption,
+	) (grpc.ClientStream, error) {
+		exit, err := l.sendCall(ctx, method, conn)
+		if err != nil {
+			return nil, err
+		}
+		finish := grpc.OnFinish(func(error) { exit() })
+		stream, err := next(ctx, desc, conn, method, append([]grpc.CallOption{finish}, opts...)...)
+		if err != nil {
+			exit()
+		}
+		return stream, err
+	}
+}
+
+func (l *Limiter) sendCall(ctx context.Context, method string, conn *grpc.ClientConn) (func(), error) {
+	outgoing, _ := metadata.FromOutgoingContext(ctx)
+	request := grpcRequest(ctx, method, outgoing)
+	request.Host = conn.Target()
+	exit, err := l.send(ctx, request)
+	if err != nil {
+		return nil, callError{err}
+	}
+	return exit, nil
+}
+
+// callError is the reason why a call was not sent.
+type callError struct{ error }
+
+func (e callError) Unwrap() error { return e.error }
+
+// GRPCStatus is used by status.FromError.
+func (e callError) GRPCStatus() *status.Status {
+	code := grpcapi.Code(e.error)
+	switch {
+	case errors.Is(e.error, context.Canceled):
+		code = codes.Canceled
+	case errors.Is(e.error, ErrNoKey):
+		code = codes.InvalidArgument
+	}
+	return status.New(code, e.Error())
+}

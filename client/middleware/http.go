@@ -1,0 +1,104 @@
+package middleware
+
+import (
+	"cmp"
+	"errors"
+	"io"
+	"net/http"
+
+	"github.com/leased-io/leased/internal/admission"
+	"github.com/leased-io/leased/internal/ratelimithttp"
+)
+
+// Handler returns a handler that passes requests within the limit to next. It sets the headers
+// RateLimit, RateLimit-Policy and Retry-After, and writes rejections as application/problem+json.
+func (l *Limiter) Handler(next http.Handler) http.Handler {
+	mux, _ := next.(*http.ServeMux)
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		request := httpRequest(r)
+		if mux != nil {
+			_, request.Route = mux.Handler(r)
+		}
+		d, exit, err := l.serve(r.Context(), request)
+		switch {
+		case errors.Is(err, ErrNoKey):
+			ratelimithttp.Reject(w, ratelimithttp.NewProblem(http.StatusUnauthorized, "no_key", err.Error()))
+			return
+		case err != nil:
+			ratelimithttp.Reject(w, ratelimithttp.NewProblem(http.StatusBadRequest, "invalid", err.Error()))
+			return
+		}
+		defer exit()
+		if ratelimithttp.SetHeaders(w.Header(), &d); d.Outcome != admission.Allowed {
+			ratelimithttp.Reject(w, ratelimithttp.PublicProblemOf(&d))
+			return
+		}
+		next.ServeHTTP(w, r)
+	})
+}
+
+func httpRequest(r *http.Request) *Request {
+	path := cleanPath(r.URL.Path)
+	return &Request{Context: r.Context(), Method: r.Method, Host: cmp.Or(r.Host, r.URL.Host),
+		Path: path, Route: cmp.Or(r.Pattern, path), Header: r.Header, RemoteAddr: r.RemoteAddr}
+}
+
+// Transport returns a RoundTripper that waits until a request is within the limit, and then sends it
+// with base, or with http.DefaultTransport if base is nil. A request that is not admitted is not
+// sent, and its error matches those of client.Limiter.Wait.
+func (l *Limiter) Transport(base http.RoundTripper) http.RoundTripper {
+	if base == nil {
+		base = http.DefaultTransport
+	}
+	return transport{l, base}
+}
+
+type transport struct {
+	limiter *Limiter
+	base    http.RoundTripper
+}
+
+// RoundTrip implements http.RoundTripper.
+func (t transport) RoundTrip(r *http.Request) (*http.Response, error) {
+	exit, err := t.limiter.send(r.Context(), httpRequest(r))
+	if err != nil {
+		if r.Body != nil {
+			_ = r.Body.Close() // as every RoundTripper must
+		}
+		return nil, err
+	}
+	response, err := t.base.RoundTrip(r)
+	if err != nil || response.Body == nil || response.Body == http.NoBody {
+		exit()
+		return response, err
+	}
+	body := &responseBody{response.Body, exit}
+	if upgraded, ok := response.Body.(io.Writer); ok {
+		response.Body = struct {
+			io.ReadCloser
+			io.Writer
+		}{body, upgraded}
+	} else {
+		response.Body = body
+	}
+	return response, nil
+}
+
+// responseBody calls exit when the response has ended.
+type responseBody struct {
+	io.ReadCloser
+	exit func()
+}
+
+func (b *responseBody) Read(p []byte) (int, error) {
+	n, err := b.ReadCloser.Read(p)
+	if err != nil {
+		b.exit()
+	}
+	return n, err
+}
+
+func (b *responseBody) Close() error {
+	defer b.exit()
+	return b.ReadCloser.Close()
+}
