@@ -231,6 +231,7 @@ linters:
             - "!${base-path}/client/internal/fake/**"
             - "!${base-path}/client/internal/machine/**"
             - "!${base-path}/client/llm/**"
+            - "!${base-path}/client/middleware/**"
           deny:
             - pkg: github.com/leased-io/leased
               desc: client imports lease, sizing, budget, trace, the wire types and their conversion only
@@ -255,6 +256,7 @@ linters:
             - "${base-path}/client/internal/fake/**"
             - "${base-path}/client/internal/machine/**"
             - "!${base-path}/client/llm/**"
+            - "!${base-path}/client/middleware/**"
             - "!${base-path}/client/internal/scenarios/**"
           deny:
             - pkg: github.com/leased-io/leased
@@ -311,6 +313,42 @@ linters:
             - github.com/leased-io/leased/core/access$
             - github.com/leased-io/leased/core/budget$
             - github.com/leased-io/leased/internal/admission
+        frontend:
+          list-mode: lax
+          files: ["${base-path}/internal/frontend/**", "${base-path}/internal/ratelimithttp/**", "${base-path}/client/middleware/**"]
+          deny:
+            - pkg: github.com/leased-io/leased
+              desc: a front end is a codec over internal/admission; it sees no node
+          allow:
+            - github.com/leased-io/leased/budget$
+            - github.com/leased-io/leased/budget/spelling$
+            - github.com/leased-io/leased/client$
+            - github.com/leased-io/leased/client/admin$
+            - github.com/leased-io/leased/client/clienttest$
+            - github.com/leased-io/leased/client/middleware$
+            - github.com/leased-io/leased/core/access$
+            - github.com/leased-io/leased/core/budget$
+            - github.com/leased-io/leased/internal/admission
+            - github.com/leased-io/leased/internal/frontend/
+            - github.com/leased-io/leased/internal/ratelimithttp$
+        agent:
+          list-mode: lax
+          files: ["${base-path}/internal/agent/**"]
+          deny:
+            - pkg: github.com/leased-io/leased
+              desc: internal/agent joins the front ends and internal/daemon
+          allow:
+            - github.com/leased-io/leased/budget$
+            - github.com/leased-io/leased/client$
+            - github.com/leased-io/leased/client/
+            - github.com/leased-io/leased/core/access$
+            - github.com/leased-io/leased/internal/admission$
+            - github.com/leased-io/leased/internal/agent$
+            - github.com/leased-io/leased/internal/certs$
+            - github.com/leased-io/leased/internal/daemon$
+            - github.com/leased-io/leased/internal/frontend/
+            - github.com/leased-io/leased/internal/plan$
+            - github.com/leased-io/leased/internal/ratelimithttp$
         certs:
           list-mode: lax
           files: ["${base-path}/internal/certs/**"]
@@ -419,6 +457,7 @@ linters:
           allow:
             - github.com/leased-io/leased/examples/
             - github.com/leased-io/leased/client$
+            - github.com/leased-io/leased/client/middleware$
             - github.com/leased-io/leased/sizing$
             - github.com/leased-io/leased/budget$
             - github.com/leased-io/leased/lease$
@@ -457,6 +496,9 @@ linters:
             - "!${base-path}/node/**"
             - "!${base-path}/client/**"
             - "!${base-path}/internal/admission/**"
+            - "!${base-path}/internal/agent/**"
+            - "!${base-path}/internal/frontend/**"
+            - "!${base-path}/internal/ratelimithttp/**"
             - "!${base-path}/internal/certs/**"
             - "!${base-path}/internal/cputime/**"
             - "!${base-path}/internal/daemon/**"
@@ -478,6 +520,7 @@ linters:
             - "!${base-path}/test/jepsen-lite/**"
             - "!${base-path}/test/compat/**"
             - "!${base-path}/test/efficiency/**"
+            - "!${base-path}/test/frontends/**"
             - "!${base-path}/test/llm/**"
             - "!${base-path}/test/model/**"
             - "!${base-path}/test/verdicts/**"

@@ -51,7 +51,7 @@ PLATFORMS := linux/amd64 linux/arm64 linux/386 linux/arm darwin/amd64 darwin/arm
 	windows/amd64 windows/arm64
 
 # The wire types, the only generated code.
-WIRE := transport/leasedv1
+WIRE := transport/leasedv1 internal/frontend/throttlekit/throttlekitv1
 
 # seconds prints a Go duration as whole seconds, or fails.
 seconds = awk -v d='$(1)' 'BEGIN { \
@@ -223,14 +223,14 @@ generate-check: ## fail if the wire types are not what their .proto generates
 	@tmp=$$(mktemp -d)
 	trap 'rm -rf "$$tmp"' EXIT
 	mkdir "$$tmp/committed"
-	cp $(WIRE)/*.pb.go "$$tmp/committed"
+	tar -c $(addsuffix /*.pb.go,$(WIRE)) | tar -x -C "$$tmp/committed"
 	$(BUF) generate --output "$$tmp/out"
-	if ! diff -ru "$$tmp/committed" "$$tmp/out/$(WIRE)" >"$$tmp/diff"; then
+	if ! diff -ru "$$tmp/committed" "$$tmp/out" >"$$tmp/diff"; then
 		sed -n 1,40p "$$tmp/diff"
-		echo "generate-check: $(WIRE) is stale; run: make generate"
+		echo "generate-check: the wire types are stale; run: make generate"
 		exit 1
 	fi
-	echo "generate-check: $(WIRE) is what its .proto generates"
+	echo "generate-check: the wire types are what their .proto generates"
 
 # Each package is measured by its own tests alone: what another package's tests
 # happen to reach is not checked by them.

@@ -1,10 +1,11 @@
-# Only transport/leasedv1 holds protobuf. The module's root is the repository's
-# root, so that the file is registered as transport/leasedv1/leased.proto: a bare
-# leased.proto could collide with another package's in one binary.
+# The module's root is the repository's root, so that a file is registered under a
+# path such as transport/leasedv1/leased.proto: a bare leased.proto could collide
+# with another package's in one binary.
 version: v2
 modules:
   - path: .
     includes:
+      - internal/frontend/throttlekit/throttlekitv1
       - transport/leasedv1
 lint:
   use:

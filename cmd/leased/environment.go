@@ -7,7 +7,7 @@ import (
 
 // environmentTable documents every environment variable that the command reads. It is the source
 // of "leased help environment" and of docs/cli.md.
-var environmentTable = []struct{ name, meaning string }{
+var environmentTable = append([]variable{
 	{endpointsEnv, "The default of --endpoints, separated by commas. 'leased bench' ignores it."},
 	{tlsDirEnv, "The default of --tls-dir."},
 	{tlsClusterEnv, "The default of --tls-cluster."},
@@ -26,7 +26,11 @@ var environmentTable = []struct{ name, meaning string }{
 	{"NO_COLOR", "Any value turns off colors in 'leased top'."},
 	{"GOGC", "The garbage collection target. If unset, leased lowers it as the heap grows."},
 	{"TERM", "With the value dumb, commands do not treat their output as a terminal."},
-}
+	{fleetSecretEnv, "The default of --fleet-secret."},
+	{monitorSecretEnv, "The default of --monitor-secret."},
+}, envoyVariables...)
+
+type variable struct{ name, meaning string }
 
 // environmentHelp is the text of "leased help environment".
 func environmentHelp() string {

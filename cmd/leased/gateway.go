@@ -148,18 +148,10 @@ func (f *gatewayFlags) read() (err error) {
 // config returns the preset of gateway: one HTTP front end, and an embedded node unless there are
 // endpoints.
 func (f *gatewayFlags) config(ctx context.Context) daemon.Config {
-	options := append(f.budget.clientOptions(ctx), client.WithLogger(f.cfg.Logger))
-	return daemon.Config{
-		Logger:    f.cfg.Logger,
-		Node:      f.budget.embeddedNode(),
-		Endpoints: trimmed(f.budget.endpoints),
-		NewClient: func(endpoints []string) (*client.Client, error) {
-			return newClient(endpoints, options...)
-		},
-		Frontends:    []daemon.Frontend{{Name: "--listen", Address: f.listen, NewServer: f.newServer}},
-		DrainDelay:   f.stopDelay,
-		DrainTimeout: f.stopAfter,
-	}
+	cfg := f.budget.daemonConfig(ctx, f.cfg.Logger)
+	cfg.Frontends = []daemon.Frontend{{Name: "--listen", Address: f.listen, NewServer: f.newServer}}
+	cfg.DrainDelay, cfg.DrainTimeout = f.stopDelay, f.stopAfter
+	return cfg
 }
 
 // run serves until ctx is cancelled, and then lets in-flight requests finish.

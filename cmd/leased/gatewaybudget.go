@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"errors"
-	"strings"
 	"time"
 
 	"github.com/spf13/pflag"
@@ -14,39 +13,27 @@ import (
 	"github.com/leased-io/leased/client/llm/dialect"
 	"github.com/leased-io/leased/gateway"
 	"github.com/leased-io/leased/internal/admission"
-	"github.com/leased-io/leased/node"
 )
 
 // gatewayBudget is the budget of a gateway, and where it is.
 type gatewayBudget struct {
-	name      string
-	rpm, tpm  int64
-	endpoints []string // none: a node in this process
-	authFlags
-	dataDir string
-	listen  string
-	flags   *pflag.FlagSet
+	name     string
+	rpm, tpm int64
+	clusterFlags
+	flags *pflag.FlagSet
 }
 
 func (b *gatewayBudget) addFlags(flags *pflag.FlagSet, fromEnv string) {
 	b.flags = flags
-	var endpoints []string
-	if fromEnv != "" {
-		endpoints = strings.Split(fromEnv, ",")
-	}
 	flags.Int64Var(&b.rpm, "rpm", 0, "`requests` per minute (default: the budget's existing limit)")
 	flags.Int64Var(&b.tpm, "tpm", 0, "`tokens` per minute (default: the budget's existing limit)")
 	flags.StringVar(&b.name, "budget", "llm", "`name` of the budget")
-	flags.StringSliceVar(&b.endpoints, "endpoints", endpoints,
-		"API `addresses` of a cluster (env "+endpointsEnv+"; default: an embedded node)")
-	b.addAuthFlags(flags)
-	flags.StringVar(&b.dataDir, "data-dir", "leased-gateway", "data `directory` of the embedded node")
-	flags.StringVar(&b.listen, "node-listen", "127.0.0.1:0", "API `address` of the embedded node")
+	b.addClusterFlags(flags, fromEnv, "leased-gateway")
 }
 
 func (b *gatewayBudget) check() error {
-	if b.tlsSystemCA && len(b.endpoints) == 0 {
-		return failf(exitUsage, "--tls-system-ca needs --endpoints")
+	if err := b.checkCluster(); err != nil {
+		return err
 	}
 	for name, amount := range map[string]int64{"rpm": b.rpm, "tpm": b.tpm} {
 		if amount < 1 && b.flags.Changed(name) {
@@ -55,17 +42,6 @@ func (b *gatewayBudget) check() error {
 		}
 	}
 	return nil
-}
-
-// embeddedNode returns the configuration of a single-node cluster, or nil if there are endpoints.
-func (b *gatewayBudget) embeddedNode() *node.Config {
-	if len(b.endpoints) > 0 {
-		return nil
-	}
-	cfg := node.DefaultConfig()
-	cfg.DataDir, cfg.ListenAPI, cfg.ListenRaft = b.dataDir, b.listen, "127.0.0.1:0"
-	cfg.BootstrapExpect, cfg.Version, cfg.TLSDir = 1, buildVersion(), b.tlsDir
-	return &cfg
 }
 
 // put applies --rpm and --tpm, if either is set. A remote cluster's budget may have other users, so

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"log/slog"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -16,10 +15,10 @@ import (
 
 // serveFlags are the flags of serve that node.Config does not hold as they are.
 type serveFlags struct {
-	cfg       node.Config
-	logLevel  string
-	logFormat string
-	otlp      string
+	cfg node.Config
+	logFlags
+	httpAPI string
+	otlp    string
 }
 
 func newServe() *cobra.Command {
@@ -40,6 +39,9 @@ node forms a cluster. Three nodes tolerate one node failure, and five nodes tole
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			cfg, err := f.config(cmd.ErrOrStderr())
+			if err == nil && f.httpAPI != "" {
+				err = addHTTPAPI(cmd.Context(), &cfg, f.httpAPI)
+			}
 			if err != nil {
 				return err
 			}
@@ -80,6 +82,8 @@ func (f *serveFlags) add(cmd *cobra.Command) {
 		"allow token authentication without a client certificate")
 	flags.StringVar(&cfg.ListenHTTP, "http-listen", "",
 		"`address` for the web UI, metrics and probes (default: none)")
+	flags.StringVar(&f.httpAPI, "http-api-listen", "",
+		"`address` for the HTTP API of 'leased agent' (default: none)")
 	flags.IntVar(&cfg.MaxConnections, "max-connections", 0,
 		"at most `n` client connections; 0: based on the open file limit")
 	flags.IntVar(&cfg.MaxCalls, "max-calls", cfg.MaxCalls,
@@ -97,8 +101,7 @@ func (f *serveFlags) add(cmd *cobra.Command) {
 		"`name` of this cluster run in traces")
 	flags.StringVar(&f.otlp, "otlp-endpoint", "",
 		"OpenTelemetry trace collector `address` (default: none)")
-	flags.StringVar(&f.logLevel, "log-level", "info", "log `level`: debug, info, warn or error")
-	flags.StringVar(&f.logFormat, "log-format", "text", "log `format`: text or json")
+	f.addLogFlags(flags, "info")
 }
 
 // flagNames turns the names of the configuration's fields in its problems into those of flags.
@@ -116,15 +119,10 @@ var flagNames = strings.NewReplacer(
 // config validates the flags and returns the preset of serve: a node without front ends.
 func (f *serveFlags) config(stderr io.Writer) (daemon.Config, error) {
 	cfg := daemon.Config{Node: &f.cfg, ExitWithNode: true, ReloadOnSIGHUP: true}
-	var level slog.Level
-	if err := level.UnmarshalText([]byte(f.logLevel)); err != nil {
-		return cfg, failf(exitUsage, "--log-level is %q: want debug, info, warn or error",
-			f.logLevel)
+	var err error
+	if cfg.Logger, err = f.logger(stderr); err != nil {
+		return cfg, err
 	}
-	if f.logFormat != "text" && f.logFormat != "json" {
-		return cfg, failf(exitUsage, "--log-format is %q: want text or json", f.logFormat)
-	}
-	cfg.Logger = daemon.NewLogger(stderr, level, f.logFormat == "json")
 	if f.otlp != "" {
 		var ok bool
 		if cfg.Collector, ok = daemon.CollectorURL(f.otlp); !ok {

@@ -46,6 +46,10 @@ type Config struct {
 	// NewClient creates the client that all front ends share; nil: there is none.
 	NewClient func(endpoints []string) (*client.Client, error)
 
+	// Open starts what the front ends share, before their servers are created, and returns the
+	// function that stops it. It may be nil.
+	Open func(context.Context, *Daemon, *client.Client) (stop func(context.Context) error, err error)
+
 	Frontends []Frontend
 	// DrainDelay is how long the front ends keep accepting requests after they have reported that they
 	// are not ready. DrainTimeout is how long in-flight requests may take after that.
@@ -84,7 +88,7 @@ func Start(ctx context.Context, cfg Config) (*Daemon, error) {
 	d := &Daemon{cfg: cfg, failed: make(chan error, len(cfg.Frontends))}
 	// Listeners come first, so that a second instance fails before it touches the first one's data.
 	for _, step := range []func(context.Context) error{
-		d.listen, d.startNode, d.connect, d.startServers,
+		d.listen, d.startNode, d.connect, d.open, d.startServers,
 	} {
 		if err := step(ctx); err != nil {
 			return nil, errors.Join(err, d.close(ctx))
@@ -139,6 +143,17 @@ func (d *Daemon) connect(context.Context) (err error) {
 	}
 	d.onClose(d.client.Close)
 	return nil
+}
+
+func (d *Daemon) open(ctx context.Context) error {
+	if d.cfg.Open == nil {
+		return nil
+	}
+	stop, err := d.cfg.Open(ctx, d, d.client)
+	if err == nil {
+		d.onClose(stop)
+	}
+	return err
 }
 
 func (d *Daemon) onClose(f func(context.Context) error) { d.closers = append(d.closers, f) }

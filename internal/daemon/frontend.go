@@ -4,8 +4,13 @@ import (
 	"context"
 	"errors"
 	"net"
+	"os"
+	"strings"
 	"sync"
+	"syscall"
 	"time"
+
+	"golang.org/x/net/netutil"
 
 	"github.com/leased-io/leased/client"
 )
@@ -14,8 +19,10 @@ import (
 type Frontend struct {
 	// Name is the Op of a listen error: the flag that sets Address.
 	Name string
-	// Address is a TCP address, host:port.
+	// Address is host:port, or unix:PATH for a Unix socket.
 	Address string
+	// MaxConnections bounds the open connections; further ones wait. 0 means no bound.
+	MaxConnections int
 	// NewServer creates the server. The client stays open until all servers have stopped.
 	NewServer func(context.Context, *client.Client) (Server, error)
 }
@@ -37,9 +44,17 @@ func (d *Daemon) listen(ctx context.Context) error {
 		listen = (&net.ListenConfig{}).Listen
 	}
 	for _, f := range d.cfg.Frontends {
-		l, err := listen(ctx, "tcp", f.Address)
+		network, address := "tcp", f.Address
+		if path, ok := SocketPath(f.Address); ok {
+			network, address = "unix", path
+			removeStaleSocket(ctx, path)
+		}
+		l, err := listen(ctx, network, address)
 		if err != nil {
 			return &Error{f.Name, err}
+		}
+		if f.MaxConnections > 0 {
+			l = netutil.LimitListener(l, f.MaxConnections)
 		}
 		d.listeners = append(d.listeners, l)
 		d.onClose(func(context.Context) error {
@@ -48,6 +63,25 @@ func (d *Daemon) listen(ctx context.Context) error {
 		})
 	}
 	return nil
+}
+
+// SocketPath returns the path in an address of the form unix:PATH or unix://PATH.
+func SocketPath(address string) (path string, ok bool) {
+	path, ok = strings.CutPrefix(address, "unix:")
+	return strings.TrimPrefix(path, "//"), ok
+}
+
+// removeStaleSocket removes a socket that a killed process has left behind.
+func removeStaleSocket(ctx context.Context, path string) {
+	if info, err := os.Lstat(path); err != nil || info.Mode().Type() != os.ModeSocket {
+		return
+	}
+	conn, err := new(net.Dialer).DialContext(ctx, "unix", path)
+	if err == nil {
+		_ = conn.Close() // the socket is in use, which listening reports
+	} else if errors.Is(err, syscall.ECONNREFUSED) {
+		_ = os.Remove(path) // listening reports a failure
+	}
 }
 
 // startServers creates all servers before it starts any, so a failed start has served no request.

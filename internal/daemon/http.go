@@ -34,17 +34,26 @@ type httpServer struct {
 	log    *slog.Logger
 }
 
-// NewHTTPServer returns a Server for a handler.
-func NewHTTPServer(h HTTPHandler, log *slog.Logger) Server {
-	return &httpServer{h, &http.Server{
+// NewHTTPServer returns a Server for a handler. The functions may change the defaults of the
+// http.Server, and enable TLS by setting its TLSConfig.
+func NewHTTPServer(h HTTPHandler, log *slog.Logger, configure ...func(*http.Server)) Server {
+	server := &http.Server{
 		Handler: h, ReadHeaderTimeout: headerTimeout, IdleTimeout: idleTimeout,
 		MaxHeaderBytes: maxHeaderBytes, ErrorLog: slog.NewLogLogger(log.Handler(), slog.LevelDebug),
-	}, log}
+	}
+	for _, f := range configure {
+		f(server)
+	}
+	return &httpServer{h, server, log}
 }
 
 // Serve implements Server.
 func (s *httpServer) Serve(l net.Listener) error {
-	if err := s.server.Serve(l); !errors.Is(err, http.ErrServerClosed) {
+	serve := s.server.Serve
+	if s.server.TLSConfig != nil {
+		serve = func(l net.Listener) error { return s.server.ServeTLS(l, "", "") }
+	}
+	if err := serve(l); !errors.Is(err, http.ErrServerClosed) {
 		return err
 	}
 	return nil

@@ -77,3 +77,23 @@ func (d *Daemon) WaitForLeader(ctx context.Context) (id string, ok bool) {
 		}
 	}
 }
+
+// IsStandalone reports whether the embedded node is a cluster by itself, which needs no other node
+// to become available.
+func (d *Daemon) IsStandalone() bool { return d.node != nil && d.cfg.Node.BootstrapExpect == 1 }
+
+// WaitForUpgrade blocks until the embedded node is at the highest cluster version that it permits.
+// It also returns if ctx is cancelled or the node stops.
+func (d *Daemon) WaitForUpgrade(ctx context.Context) {
+	tick := time.NewTicker(pollInterval / 5)
+	defer tick.Stop()
+	for s := d.node.Status(); s.Leader == "" || s.Rules < s.MaxRules; s = d.node.Status() {
+		select {
+		case <-tick.C:
+		case <-ctx.Done():
+			return
+		case <-d.node.Done():
+			return
+		}
+	}
+}

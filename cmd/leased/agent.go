@@ -1,0 +1,219 @@
+package main
+
+import (
+	"cmp"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/leased-io/leased/client"
+	"github.com/leased-io/leased/internal/agent"
+	"github.com/leased-io/leased/internal/daemon"
+	"github.com/leased-io/leased/internal/plan"
+	"github.com/leased-io/leased/lease"
+	"github.com/leased-io/leased/trace"
+)
+
+const (
+	defaultAgentHTTP = "127.0.0.1:8080"
+	defaultAgentGRPC = "127.0.0.1:8081"
+)
+
+// agentFlags are the flags that agent and throttlekit share.
+type agentFlags struct {
+	cfg agent.Config
+	clusterFlags
+	logFlags
+	tls                    agent.TLSFiles
+	metricsListen          string
+	traceDir, traceRun     string
+	stopDelay, stopTimeout time.Duration
+}
+
+func newAgent(endpoints string) *cobra.Command {
+	f := agentFlags{cfg: agent.DefaultConfig()}
+	var files fileList
+	httpListener := agent.Listener{Flag: "--http-listen", Kind: agent.HTTP}
+	grpcListener := agent.Listener{Flag: "--listen", Kind: agent.GRPC}
+	cmd := &cobra.Command{
+		Use:   "agent",
+		Short: "Serve rate limit decisions over HTTP, to proxies, and to Envoy",
+		Long: `Run a sidecar or a shared service that makes rate limit decisions for programs in any
+language. It serves an HTTP/JSON API, forward authentication for nginx, Traefik and Caddy, Envoy's
+rate limit service, and ThrottleKit's protocol.
+
+With --endpoints, the agent is stateless, and any number of agents share the cluster's budgets.
+Otherwise it runs an embedded node. The agent reloads its files when they change, and keeps the
+previous configuration if they are invalid.`,
+		Example: `  leased agent -f budgets.yaml
+  curl -i 127.0.0.1:8080/v1/check -d '{"budget": "users", "key": "ann"}'
+
+  leased agent --endpoints 10.0.0.1:7101,10.0.0.2:7101 --envoy-config /data/ratelimit/config`,
+		Args:              files.args,
+		ValidArgsFunction: cobra.NoFileCompletions,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			f.cfg.BudgetFiles, httpListener.TLS, grpcListener.TLS = append(files, args...), f.tls, f.tls
+			f.cfg.Listeners = []agent.Listener{httpListener}
+			if f.cfg.EnvoyDir != "" || f.cfg.ThrottleKitFile != "" || cmd.Flags().Changed("listen") {
+				f.cfg.Listeners = append(f.cfg.Listeners, grpcListener)
+			}
+			if f.cfg.EnvoyDir != "" {
+				if err := f.readEnvoyEnvironment(cmd.Flags()); err != nil {
+					return err
+				}
+			}
+			return f.run(cmd)
+		},
+	}
+	flags, admission := cmd.Flags(), &f.cfg.Admission
+	flags.VarP(&files, "file", "f", "budget `file` to apply, and to reapply on change")
+	flags.StringVar(&httpListener.Address, "http-listen", defaultAgentHTTP,
+		"HTTP `address`: host:port or unix:PATH")
+	flags.StringVar(&grpcListener.Address, "listen", defaultAgentGRPC,
+		"gRPC `address` for Envoy and ThrottleKit: host:port or unix:PATH")
+	flags.StringVar(&f.cfg.EnvoyDir, "envoy-config", "",
+		"`directory` with the configuration of envoyproxy/ratelimit")
+	flags.StringVar(&f.cfg.ThrottleKitFile, "throttlekit-config", "", "ThrottleKit policy `file`")
+	flags.IntVar(&admission.MaxInlineLimits, "max-inline-limits", admission.MaxInlineLimits,
+		"allow `n` different limits in requests; 0 allows none")
+	flags.Int64Var(&admission.MaxInlineAmount, "max-inline-amount", admission.MaxInlineAmount,
+		"largest `amount` of a limit in a request")
+	f.addFlags(flags, endpoints, "leased-agent")
+	return cmd
+}
+
+func (f *agentFlags) addFlags(flags *pflag.FlagSet, endpoints, dataDir string) {
+	f.addClusterFlags(flags, endpoints, dataDir)
+	f.addLogFlags(flags, "warn")
+	f.addThrottleKitFlags(flags)
+	flags.StringVar(&f.tls.Cert, "tls-cert", "", "certificate `file` for callers' connections")
+	flags.StringVar(&f.tls.Key, "tls-key", "", "private key `file` of --tls-cert")
+	flags.StringVar(&f.tls.ClientCA, "tls-ca", "", "require callers' certificates from this CA `file`")
+	flags.StringVar(&f.metricsListen, "metrics-listen", "",
+		"further `address` that serves only metrics and probes, without TLS")
+	flags.BoolVar(&f.cfg.Admission.RequireToken, "require-token", false,
+		"reject callers without a token of the cluster's access control")
+	flags.IntVar(&f.cfg.Admission.MaxKeys, "max-keys", f.cfg.Admission.MaxKeys,
+		"keep at most `n` keys of each budget in memory")
+	flags.IntVar(&f.cfg.MaxConnections, "max-connections", f.cfg.MaxConnections,
+		"at most `n` connections to each address")
+	flags.StringVar(&f.traceDir, "trace-dir", "",
+		"`directory` to record a trace in, for 'leased trace check'")
+	flags.StringVar(&f.traceRun, "trace-run", "default", "`name` of the cluster run in traces")
+	durationFlag(flags, &f.stopDelay, "stop-delay",
+		"keep accepting requests this long after a stop signal, so that load balancers can react")
+	f.stopTimeout = 3 * time.Second
+	durationFlag(flags, &f.stopTimeout, "stop-timeout",
+		"time for in-flight requests to finish after a stop signal")
+}
+
+// agentFlagNames turns the names of the configuration's fields in its problems into those of flags.
+var agentFlagNames = strings.NewReplacer("MaxKeys", "--max-keys",
+	"MaxInlineLimits", "--max-inline-limits", "MaxInlineAmount", "--max-inline-amount")
+
+func (f *agentFlags) check() error {
+	for _, l := range f.cfg.Listeners {
+		if err := checkListenAddress(l.Flag, l.Address); err != nil {
+			return err
+		}
+	}
+	switch {
+	case f.stopDelay < 0 || f.stopTimeout < 0:
+		return failf(exitUsage, "--stop-delay and --stop-timeout must not be negative")
+	case f.cfg.MaxConnections < 1:
+		return failf(exitUsage, "--max-connections is %d: it must be at least 1", f.cfg.MaxConnections)
+	}
+	if err := f.cfg.Admission.Validate(); err != nil {
+		return failf(exitUsage, "%s", agentFlagNames.Replace(err.Error()))
+	}
+	return cmp.Or(f.checkThrottleKit(), f.checkCluster())
+}
+
+func checkListenAddress(flag, address string) error {
+	if path, ok := daemon.SocketPath(address); ok && path != "" {
+		return nil
+	} else if _, _, err := net.SplitHostPort(address); err != nil || ok {
+		return failf(exitUsage, "%s is %q: want host:port or unix:PATH", flag, address)
+	}
+	return nil
+}
+
+// run serves until the command's context is cancelled.
+func (f *agentFlags) run(cmd *cobra.Command) (err error) {
+	if f.cfg.Logger, err = f.logger(cmd.ErrOrStderr()); err != nil {
+		return err
+	}
+	if f.metricsListen != "" {
+		f.cfg.Listeners = append(f.cfg.Listeners,
+			agent.Listener{Flag: "--metrics-listen", Address: f.metricsListen, Kind: agent.Metrics})
+	}
+	if err := f.check(); err != nil {
+		return err
+	}
+	a, err := agent.New(f.cfg)
+	if err != nil {
+		return failf(exitUsage, "%w", err)
+	}
+	ctx := cmd.Context()
+	recorder, err := f.createTrace()
+	if err != nil {
+		return failf(exitFailed, "--trace-dir: %w", err)
+	}
+	var options []client.Option
+	if recorder != nil {
+		options = append(options, client.WithTrace(recorder))
+		defer func() { err = errors.Join(err, recorder.Close()) }()
+	}
+	cfg := f.daemonConfig(ctx, f.cfg.Logger, options...)
+	if cfg.Node != nil {
+		cfg.Node.TraceDir, cfg.Node.Run = f.traceDir, f.traceRun
+	}
+	cfg.ExitWithNode, cfg.ReloadOnSIGHUP = cfg.Node != nil, true
+	cfg.DrainDelay, cfg.DrainTimeout = f.stopDelay, f.stopTimeout
+	a.Configure(&cfg)
+	d, err := daemon.Start(ctx, cfg)
+	if _, ok := errors.AsType[plan.FileError](err); ok {
+		return failf(exitUsage, "nothing was applied: %w", err)
+	}
+	if stopped := ctx.Err(); stopped != nil && errors.Is(err, stopped) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	printAgentReady(cmd.OutOrStdout(), d, f.cfg.Listeners)
+	return d.Wait(ctx)
+}
+
+// createTrace creates the agent's trace file. It returns nil without --trace-dir.
+func (f *agentFlags) createTrace() (*trace.Writer, error) {
+	if f.traceDir == "" {
+		return nil, nil
+	}
+	if err := os.MkdirAll(f.traceDir, 0o755); err != nil {
+		return nil, err
+	}
+	name := "agent-" + strings.ToLower(rand.Text()[:12])
+	return trace.Create(filepath.Join(f.traceDir, name+".jsonl"), trace.Event{Run: f.traceRun,
+		Recorder: name, Role: trace.RoleFleet, DriftPPM: lease.DefaultMaxClockDriftPPM},
+		trace.SystemClock())
+}
+
+func printAgentReady(out io.Writer, d *daemon.Daemon, listeners []agent.Listener) {
+	names := map[agent.ListenerKind]string{agent.HTTP: "http", agent.GRPC: "grpc", agent.Metrics: "metrics"}
+	var parts []string
+	for i, l := range listeners {
+		parts = append(parts, fmt.Sprintf("%s %s", names[l.Kind], d.Addr(i)))
+	}
+	fmt.Fprintf(out, "leased: agent is ready: %s, cluster %s\n", strings.Join(parts, ", "),
+		strings.Join(d.Endpoints(), ","))
+}

@@ -1,0 +1,40 @@
+package main
+
+import (
+	"context"
+	"path/filepath"
+	"time"
+
+	"github.com/leased-io/leased/client"
+	"github.com/leased-io/leased/internal/agent"
+	"github.com/leased-io/leased/internal/certs"
+	"github.com/leased-io/leased/internal/daemon"
+)
+
+// addHTTPAPI makes a node serve the agent's HTTP front ends. The node's own client has every
+// permission, so a node with TLS serves only callers with a token.
+func addHTTPAPI(ctx context.Context, cfg *daemon.Config, address string) error {
+	log := cfg.Logger
+	listener := agent.Listener{Flag: "--http-api-listen", Address: address, Kind: agent.HTTP}
+	if err := checkListenAddress(listener.Flag, address); err != nil {
+		return err
+	}
+	c, dir := agent.DefaultConfig(), cfg.Node.TLSDir
+	if dir != "" {
+		listener.TLS.Cert = filepath.Join(dir, certs.CertFile)
+		listener.TLS.Key = filepath.Join(dir, certs.KeyFile)
+		c.Admission.RequireToken = true
+	}
+	c.Logger, c.Listeners = log, []agent.Listener{listener}
+	a, err := agent.New(c)
+	if err != nil {
+		return failf(exitUsage, "%s: %w", listener.Flag, err)
+	}
+	a.Configure(cfg)
+	options, _ := ctx.Value(clientOptionsKey{}).([]client.Option)
+	cfg.NewClient = func(endpoints []string) (*client.Client, error) {
+		return client.New(endpoints, append(options, client.WithTLS(dir), client.WithLogger(log))...)
+	}
+	cfg.DrainTimeout = 3 * time.Second
+	return nil
+}

@@ -1,0 +1,89 @@
+package main
+
+import (
+	"cmp"
+	"net"
+	"os"
+	"strconv"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/leased-io/leased/internal/agent"
+	"github.com/leased-io/leased/internal/frontend/throttlekit"
+)
+
+const (
+	fleetSecretEnv   = "THROTTLEKIT_FLEET_SECRET"
+	monitorSecretEnv = "THROTTLEKIT_MONITOR_SECRET"
+)
+
+func newThrottleKit(endpoints string) *cobra.Command {
+	f := agentFlags{cfg: agent.DefaultConfig()}
+	var host, httpAddress string
+	var port int
+	cmd := &cobra.Command{
+		Use:   "throttlekit --config FILE",
+		Short: "Run an agent in place of ThrottleKit's server",
+		Long: `Run an agent with the policy file and the flags of ThrottleKit's server. With --endpoints,
+any number of agents share all counts and concurrency limits. Otherwise the agent runs an embedded
+node, whose counts end with the process unless --data-dir is set.`,
+		Example:           "  leased throttlekit --config policies.yaml --host 127.0.0.1 --port 50051",
+		Args:              noArguments,
+		ValidArgsFunction: cobra.NoFileCompletions,
+		RunE: func(cmd *cobra.Command, _ []string) (err error) {
+			if f.cfg.ThrottleKitFile == "" {
+				return failf(exitUsage, "--config is required: the policy file")
+			}
+			if port < 0 || port > 65535 {
+				return failf(exitUsage, "--port is %d: it must be in 0..65535", port)
+			}
+			f.cfg.Listeners = []agent.Listener{{Flag: "--host and --port", Kind: agent.GRPC, TLS: f.tls,
+				Address: net.JoinHostPort(host, strconv.Itoa(port))}}
+			if httpAddress != "" {
+				f.cfg.Listeners = append(f.cfg.Listeners,
+					agent.Listener{Flag: "--http-listen", Kind: agent.HTTP, TLS: f.tls, Address: httpAddress})
+			}
+			if f.dataDir == "" && len(f.endpoints) == 0 {
+				if f.dataDir, err = os.MkdirTemp("", "leased-throttlekit-"); err != nil {
+					return err
+				}
+				defer os.RemoveAll(f.dataDir) //nolint:errcheck // nothing depends on it
+			}
+			return f.run(cmd)
+		},
+	}
+	flags := cmd.Flags()
+	flags.StringVarP(&f.cfg.ThrottleKitFile, "config", "c", "", "policy `file`, in YAML or JSON")
+	flags.StringVar(&host, "host", "127.0.0.1", "`host` to listen on")
+	flags.IntVarP(&port, "port", "p", 50051, "`port` to listen on")
+	flags.StringVar(&httpAddress, "http-listen", "",
+		"`address` for the HTTP API, metrics and probes (default: none)")
+	f.addFlags(flags, endpoints, "")
+	return cmd
+}
+
+func (f *agentFlags) addThrottleKitFlags(flags *pflag.FlagSet) {
+	s := &f.cfg.ThrottleKit
+	flags.StringVar(&s.Fail, "fail", "",
+		"ThrottleKit's `decision` in an outage: open or closed (default: status UNAVAILABLE)")
+	flags.StringVar(&s.FleetSecret, "fleet-secret", "",
+		"`secret` of ThrottleKit's Fleet service (env "+fleetSecretEnv+")")
+	flags.StringVar(&s.MonitorSecret, "monitor-secret", "",
+		"`secret` of ThrottleKit's Monitor service (env "+monitorSecretEnv+")")
+	durationFlag(flags, &s.LeaseMargin, "lease-margin",
+		"end ThrottleKit's leases this much before their window, to cover clock offsets")
+}
+
+func (f *agentFlags) checkThrottleKit() error {
+	s := &f.cfg.ThrottleKit
+	s.FleetSecret = cmp.Or(s.FleetSecret, os.Getenv(fleetSecretEnv))
+	s.MonitorSecret = cmp.Or(s.MonitorSecret, os.Getenv(monitorSecretEnv))
+	if s.Fail != "" && s.Fail != throttlekit.FailOpen && s.Fail != throttlekit.FailClosed {
+		return failf(exitUsage, "--fail is %q: want open or closed", s.Fail)
+	}
+	if s.LeaseMargin < 0 {
+		return failf(exitUsage, "--lease-margin is %s: it must not be negative", s.LeaseMargin)
+	}
+	return nil
+}

@@ -1,0 +1,20 @@
+# Traefik on port 8000 limits the application on port 9000, with an agent on port 8080:
+#
+#   traefik --entrypoints.web.address=127.0.0.1:8000 --providers.file.filename=traefik.yaml
+#
+# See docs/forward-auth.md.
+http:
+  middlewares:
+    ratelimit:
+      forwardAuth:
+        address: http://127.0.0.1:8080/v1/auth/api/key=header:X-Api-Key,ip
+  routers:
+    app:
+      rule: PathPrefix(`/`)
+      middlewares: [ratelimit]
+      service: app
+  services:
+    app:
+      loadBalancer:
+        servers:
+          - url: http://127.0.0.1:9000

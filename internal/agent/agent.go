@@ -1,0 +1,209 @@
+// Package agent serves the admission service over the network: the HTTP API, forward authentication,
+// Envoy's rate limit service and ThrottleKit's protocol. It adds what those front ends share: TLS,
+// health checks, metrics and configuration reloads.
+package agent
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/leased-io/leased/client"
+	"github.com/leased-io/leased/internal/admission"
+	"github.com/leased-io/leased/internal/daemon"
+	"github.com/leased-io/leased/internal/frontend/envoy"
+	"github.com/leased-io/leased/internal/frontend/throttlekit"
+)
+
+const (
+	// DefaultMaxKeys and forgetKeysAfter bound the memory for keys, which take about 3 KB each. The
+	// cluster has the counts, so a key that is not in memory only costs a round trip.
+	DefaultMaxKeys  = 16_384
+	forgetKeysAfter = time.Second
+	// DefaultMaxConnections bounds the connections of each listener.
+	DefaultMaxConnections = 16_384
+
+	// The start waits this long for an embedded node, or for a remote cluster. An agent starts without
+	// the remote one, and is not ready until that responds.
+	embeddedStartTimeout = 30 * time.Second
+	remoteStartTimeout   = 2 * time.Second
+)
+
+// Listener is one address of an agent.
+type Listener struct {
+	// Flag names the listener in errors.
+	Flag    string
+	Address string
+	Kind    ListenerKind
+	TLS     TLSFiles
+}
+
+// ListenerKind is the protocol of a listener.
+type ListenerKind uint8
+
+// The protocols.
+const (
+	HTTP    ListenerKind = iota // the HTTP front ends, health checks and metrics
+	GRPC                        // the gRPC front ends and health checks
+	Metrics                     // only health checks and metrics
+)
+
+// Config configures an agent. Start from DefaultConfig.
+type Config struct {
+	Logger         *slog.Logger
+	Listeners      []Listener
+	MaxConnections int
+	// MaxConnectionAge makes gRPC clients reconnect, so that they find new agents. 0 means never.
+	MaxConnectionAge time.Duration
+	// Admission configures the service, except for its Client and Observe.
+	Admission admission.Config
+
+	// The files are read at the start, and again whenever they change.
+	BudgetFiles     []string
+	EnvoyDir        string
+	ThrottleKitFile string
+
+	Envoy       envoy.Settings
+	ThrottleKit throttlekit.Settings
+}
+
+// DefaultConfig returns a configuration without listeners and files.
+func DefaultConfig() Config {
+	c := Config{Logger: slog.Default(), MaxConnections: DefaultMaxConnections,
+		Admission:   admission.DefaultConfig(nil),
+		ThrottleKit: throttlekit.Settings{LeaseMargin: 100 * time.Millisecond},
+		Envoy: envoy.Settings{LimitHeader: "RateLimit-Limit", RemainingHeader: "RateLimit-Remaining",
+			ResetHeader: "RateLimit-Reset", NearLimitRatio: 0.8}}
+	c.Admission.MaxKeys, c.Admission.ForgetKeysAfter = DefaultMaxKeys, forgetKeysAfter
+	return c
+}
+
+// Agent is the front ends of one process.
+type Agent struct {
+	config    Config
+	frontends []daemon.Frontend
+	sources   []*source
+	metrics   *metrics
+	draining  atomic.Bool
+
+	// These are set by Open. A front end without configuration is nil.
+	client      *client.Client
+	service     *admission.Service
+	envoy       *envoy.Server
+	throttleKit *throttlekit.Server
+}
+
+// New reads and validates an agent's files. It starts nothing.
+func New(c Config) (*Agent, error) {
+	if err := c.Admission.Validate(); err != nil {
+		return nil, err
+	}
+	a := &Agent{config: c, metrics: newMetrics()}
+	a.addSources()
+	for _, s := range a.sources {
+		if err := s.load(); err != nil {
+			return nil, err
+		}
+	}
+	for _, l := range c.Listeners {
+		tlsConfig, err := l.TLS.config(c.Logger)
+		if err != nil {
+			return nil, err
+		}
+		a.frontends = append(a.frontends, daemon.Frontend{Name: l.Flag, Address: l.Address,
+			MaxConnections: c.MaxConnections,
+			NewServer: func(context.Context, *client.Client) (daemon.Server, error) {
+				if l.Kind == GRPC {
+					return a.newGRPCServer(tlsConfig), nil
+				}
+				return a.newHTTPServer(l.Kind, tlsConfig), nil
+			}})
+	}
+	return a, nil
+}
+
+// Configure makes a daemon run the agent. The daemon must have a client.
+func (a *Agent) Configure(d *daemon.Config) { d.Open, d.Frontends = a.open, a.frontends }
+
+func (a *Agent) open(
+	ctx context.Context, d *daemon.Daemon, c *client.Client,
+) (stop func(context.Context) error, err error) {
+	config := a.config.Admission
+	config.Client, config.Observe = c, a.metrics.observe
+	if a.service, err = admission.New(config); err != nil {
+		return nil, err
+	}
+	a.client = c
+	if a.config.EnvoyDir != "" {
+		a.envoy = envoy.New(a.service, a.config.Envoy)
+	}
+	if a.config.ThrottleKitFile != "" {
+		a.throttleKit = throttlekit.New(a.service, a.config.ThrottleKit, a.config.Logger)
+	}
+	a.registerMetrics()
+	if err := a.storeAtStart(ctx, d); err != nil {
+		return nil, errors.Join(err, a.service.Close(ctx))
+	}
+	background, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	var tasks sync.WaitGroup
+	if len(a.sources) > 0 {
+		signals, stopSignals := notifyReload()
+		tasks.Go(func() {
+			defer stopSignals()
+			a.watch(background, signals)
+		})
+	}
+	if a.throttleKit != nil {
+		tasks.Go(func() { a.throttleKit.Run(background) })
+	}
+	return func(ctx context.Context) error {
+		cancel()
+		tasks.Wait()
+		if err := a.service.Close(ctx); err != nil { // the credits expire with their leases
+			a.config.Logger.Warn("cannot return unused credits", "error", err)
+		}
+		return nil
+	}, nil
+}
+
+// storeAtStart activates the configuration, and writes its budgets to the cluster.
+func (a *Agent) storeAtStart(ctx context.Context, d *daemon.Daemon) error {
+	embedded, timeout := d.IsStandalone(), remoteStartTimeout
+	if embedded {
+		timeout = embeddedStartTimeout
+	}
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	if embedded && len(a.sources) > 0 {
+		d.WaitForUpgrade(ctx)
+	}
+	for _, s := range a.sources {
+		s.pending.activate()
+		err := a.store(ctx, s)
+		if err != nil && (embedded || !isOutage(err)) {
+			return err
+		}
+	}
+	return nil
+}
+
+func isOutage(err error) bool {
+	return errors.Is(err, client.ErrUnavailable) || errors.Is(err, context.DeadlineExceeded) ||
+		errors.Is(err, context.Canceled)
+}
+
+// ready returns nil if the agent should get traffic, and otherwise the reason.
+func (a *Agent) ready(ctx context.Context) error {
+	if a.draining.Load() {
+		return errors.New("the agent is shutting down")
+	}
+	for _, s := range a.sources {
+		if !s.stored.Load() {
+			return errors.New("the budgets of " + s.name + " are not in the cluster yet")
+		}
+	}
+	return a.service.Ready(ctx)
+}

@@ -1,0 +1,57 @@
+package agent
+
+import (
+	"strings"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/collectors"
+
+	clientmetrics "github.com/leased-io/leased/client/metrics"
+	"github.com/leased-io/leased/internal/admission"
+)
+
+// metrics are an agent's own. docs/metrics.md lists them.
+type metrics struct {
+	registry    *prometheus.Registry
+	requests    [admission.Operations][admission.Overloaded + 1]prometheus.Counter
+	durations   [admission.Operations]prometheus.Observer
+	configValid *prometheus.GaugeVec
+}
+
+func newMetrics() *metrics {
+	requests := prometheus.NewCounterVec(prometheus.CounterOpts{Name: "leased_agent_requests_total",
+		Help: "Decisions of all front ends."}, []string{"operation", "outcome"})
+	durations := prometheus.NewHistogramVec(prometheus.HistogramOpts{
+		Name: "leased_agent_request_duration_seconds", Help: "The time until a decision.",
+		Buckets: []float64{.0001, .001, .005, .01, .02, .05, .25, 1, 10}}, []string{"operation"})
+	m := &metrics{registry: prometheus.NewRegistry(), configValid: prometheus.NewGaugeVec(
+		prometheus.GaugeOpts{Name: "leased_agent_config_current",
+			Help: "1 if the present files of a source are in use, and 0 if they are not."},
+		[]string{"source"})}
+	for op := range admission.Operations {
+		m.durations[op] = durations.WithLabelValues(op.String())
+		for outcome := admission.Allowed; outcome <= admission.Overloaded; outcome++ {
+			m.requests[op][outcome] = requests.WithLabelValues(op.String(),
+				strings.ReplaceAll(outcome.String(), " ", "_"))
+		}
+	}
+	m.registry.MustRegister(requests, durations, m.configValid, collectors.NewGoCollector(),
+		collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
+	return m
+}
+
+func (m *metrics) observe(op admission.Operation, outcome admission.Outcome, took time.Duration) {
+	m.requests[op][outcome].Inc()
+	m.durations[op].Observe(took.Seconds())
+}
+
+// registerMetrics adds the metrics of the client, the service and the front ends.
+func (a *Agent) registerMetrics() {
+	a.metrics.registry.MustRegister(clientmetrics.Of(a.client), prometheus.NewGaugeFunc(
+		prometheus.GaugeOpts{Name: "leased_agent_waiting_requests", Help: "Requests that wait for credits."},
+		func() float64 { return float64(a.service.Waiting()) }))
+	if a.envoy != nil {
+		a.metrics.registry.MustRegister(a.envoy.Collectors()...)
+	}
+}

@@ -1,0 +1,165 @@
+package agent
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"sync/atomic"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus/promhttp"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/credentials"
+	"google.golang.org/grpc/health"
+	healthv1 "google.golang.org/grpc/health/grpc_health_v1"
+	"google.golang.org/grpc/keepalive"
+
+	"github.com/leased-io/leased/internal/daemon"
+	"github.com/leased-io/leased/internal/frontend/envoy"
+	"github.com/leased-io/leased/internal/frontend/forwardauth"
+	"github.com/leased-io/leased/internal/frontend/httpapi"
+	"github.com/leased-io/leased/internal/frontend/throttlekit"
+	"github.com/leased-io/leased/internal/ratelimithttp"
+)
+
+const (
+	// readTimeout is how long a client may take to send a request, or to complete a handshake.
+	readTimeout    = 10 * time.Second
+	maxHeaderBytes = 64 << 10
+	// maxMessageBytes bounds a gRPC request, and maxStreams the requests of one connection.
+	maxMessageBytes = 256 << 10
+	maxStreams      = 1024
+	// streamWorkers is the number of goroutines that are kept for gRPC requests, with their stacks.
+	streamWorkers = 128
+	// finishTimeout is how long requests may go on once the shutdown has begun. It covers a decision.
+	// A request that waits for credits or watches is ended then, so that its client tries elsewhere.
+	finishTimeout = 2 * time.Second
+)
+
+// handler is the HTTP handler of one listener.
+type handler struct {
+	agent    *Agent
+	mux      *http.ServeMux
+	inFlight atomic.Int64
+}
+
+func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	h.inFlight.Add(1)
+	defer h.inFlight.Add(-1)
+	h.mux.ServeHTTP(w, r)
+}
+
+func (h *handler) Drain()          { h.agent.draining.Store(true) }
+func (h *handler) InFlight() int64 { return h.inFlight.Load() }
+
+func (a *Agent) newMux(kind ListenerKind) *http.ServeMux {
+	mux := http.NewServeMux()
+	mux.Handle("GET /metrics", promhttp.HandlerFor(a.metrics.registry, promhttp.HandlerOpts{}))
+	mux.HandleFunc("GET /livez", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintln(w, "ok") })
+	mux.HandleFunc("GET /readyz", func(w http.ResponseWriter, r *http.Request) {
+		if err := a.ready(r.Context()); err != nil {
+			http.Error(w, err.Error(), http.StatusServiceUnavailable)
+			return
+		}
+		fmt.Fprintln(w, "ok")
+	})
+	// Envoy's deployments use this as a liveness probe too, so it does not depend on the cluster.
+	mux.HandleFunc("GET /healthcheck", func(w http.ResponseWriter, _ *http.Request) {
+		if a.draining.Load() {
+			w.WriteHeader(http.StatusInternalServerError)
+			return
+		}
+		fmt.Fprint(w, "OK")
+	})
+	if kind != HTTP {
+		return mux
+	}
+	httpapi.Register(mux, a.service)
+	mux.Handle(forwardauth.Prefix, forwardauth.New(a.service))
+	if a.envoy != nil {
+		a.envoy.RegisterHTTP(mux)
+	}
+	mux.HandleFunc("/v1/", func(w http.ResponseWriter, _ *http.Request) {
+		ratelimithttp.Reject(w, ratelimithttp.NewProblem(http.StatusNotFound, "invalid",
+			"there is no such operation: see /v1/openapi.yaml"))
+	})
+	return mux
+}
+
+func (a *Agent) newHTTPServer(kind ListenerKind, tlsConfig *tls.Config) daemon.Server {
+	h := &handler{agent: a, mux: a.newMux(kind)}
+	return daemon.NewHTTPServer(h, a.config.Logger, func(s *http.Server) {
+		requests, cancel := context.WithCancel(context.Background())
+		s.BaseContext = func(net.Listener) context.Context { return requests }
+		s.RegisterOnShutdown(func() { time.AfterFunc(finishTimeout, cancel) })
+		s.ReadHeaderTimeout, s.ReadTimeout, s.WriteTimeout = readTimeout, readTimeout, httpapi.WriteTimeout
+		s.MaxHeaderBytes, s.TLSConfig = maxHeaderBytes, tlsConfig
+	})
+}
+
+// GRPCOptions returns the options of an agent's gRPC server, except for TLS.
+func GRPCOptions(maxConnectionAge time.Duration) []grpc.ServerOption {
+	return []grpc.ServerOption{
+		grpc.ConnectionTimeout(readTimeout), grpc.MaxRecvMsgSize(maxMessageBytes),
+		grpc.MaxHeaderListSize(maxHeaderBytes), grpc.MaxConcurrentStreams(maxStreams),
+		grpc.NumStreamWorkers(streamWorkers),
+		// An idle connection keeps its read buffer.
+		grpc.ReadBufferSize(4 << 10),
+		grpc.KeepaliveParams(keepalive.ServerParameters{Time: time.Minute,
+			MaxConnectionAge: maxConnectionAge, MaxConnectionAgeGrace: time.Minute}),
+		grpc.KeepaliveEnforcementPolicy(
+			keepalive.EnforcementPolicy{MinTime: time.Second, PermitWithoutStream: true}),
+	}
+}
+
+type grpcServer struct {
+	agent  *Agent
+	server *grpc.Server
+	health *health.Server
+}
+
+func (a *Agent) newGRPCServer(tlsConfig *tls.Config) daemon.Server {
+	options := GRPCOptions(a.config.MaxConnectionAge)
+	if tlsConfig != nil {
+		options = append(options, grpc.Creds(credentials.NewTLS(tlsConfig)))
+	}
+	s := &grpcServer{a, grpc.NewServer(options...), health.NewServer()}
+	healthv1.RegisterHealthServer(s.server, s.health)
+	if a.envoy != nil {
+		a.envoy.RegisterGRPC(s.server)
+		s.health.SetServingStatus(envoy.HealthService, healthv1.HealthCheckResponse_SERVING)
+	}
+	if a.throttleKit != nil {
+		a.throttleKit.RegisterGRPC(s.server)
+		for _, name := range throttlekit.HealthServices {
+			s.health.SetServingStatus(name, healthv1.HealthCheckResponse_SERVING)
+		}
+	}
+	return s
+}
+
+// Serve implements daemon.Server.
+func (s *grpcServer) Serve(l net.Listener) error {
+	if err := s.server.Serve(l); !errors.Is(err, grpc.ErrServerStopped) {
+		return err
+	}
+	return nil
+}
+
+// Drain implements daemon.Server.
+func (s *grpcServer) Drain() {
+	s.agent.draining.Store(true)
+	s.health.Shutdown()
+}
+
+// Shutdown implements daemon.Server.
+func (s *grpcServer) Shutdown(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, finishTimeout)
+	defer cancel()
+	defer context.AfterFunc(ctx, s.server.Stop)()
+	s.server.GracefulStop()
+	return nil
+}

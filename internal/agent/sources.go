@@ -1,0 +1,131 @@
+package agent
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/internal/frontend/envoy"
+	"github.com/leased-io/leased/internal/frontend/throttlekit"
+	"github.com/leased-io/leased/internal/plan"
+)
+
+const (
+	// maxConfigBytes and maxConfigFiles bound the files of one source together.
+	maxConfigBytes = 16 << 20
+	maxConfigFiles = 10_000
+	// maxDirDepth also ends a cycle of symbolic links.
+	maxDirDepth = 8
+)
+
+// addSources adds a source for each kind of configuration that the agent has.
+func (a *Agent) addSources() {
+	c := &a.config
+	if len(c.BudgetFiles) > 0 {
+		a.sources = append(a.sources, &source{name: "budgets", parse: a.parseBudgets,
+			read: func(r *fileReader) error { return r.addFiles(c.BudgetFiles...) }})
+	}
+	if c.EnvoyDir != "" {
+		a.sources = append(a.sources, &source{name: "envoy", parse: a.parseEnvoy,
+			read: func(r *fileReader) error { return r.addTree(c.EnvoyDir, 0) }})
+	}
+	if c.ThrottleKitFile != "" {
+		a.sources = append(a.sources, &source{name: "throttlekit", parse: a.parseThrottleKit,
+			read: func(r *fileReader) error { return r.addFiles(c.ThrottleKitFile) }})
+	}
+}
+
+func (a *Agent) parseBudgets(files []budget.File) (*version, error) {
+	parsed, err := budget.ParseFiles(files...)
+	return &version{activate: func() {}, store: func(ctx context.Context) error {
+		p, err := plan.Prepare(ctx, a.client.Admin(), parsed, func() {})
+		if err != nil {
+			return err
+		}
+		for _, warning := range append(p.OverrideWarnings, p.DenialWarnings...) {
+			a.config.Logger.Warn("a budget change has a side effect", "effect", warning)
+		}
+		return p.Apply(ctx, a.client.Admin(), plan.ApplyOptions{OnResponse: func() {},
+			OnResult: func(int) {}})
+	}}, err
+}
+
+func (a *Agent) parseEnvoy(files []budget.File) (*version, error) {
+	c, err := envoy.Parse(files)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", a.config.EnvoyDir, err)
+	}
+	for _, warning := range c.Warnings {
+		a.config.Logger.Warn("an Envoy setting is ignored", "setting", warning)
+	}
+	return &version{activate: func() { a.envoy.SetConfig(c) },
+		store: func(ctx context.Context) error { return a.service.Declare(ctx, c.Budgets()) }}, nil
+}
+
+func (a *Agent) parseThrottleKit(files []budget.File) (*version, error) {
+	c, err := throttlekit.Parse(files[0])
+	return &version{activate: func() { a.throttleKit.SetConfig(c) },
+		store: func(ctx context.Context) error { return a.throttleKit.Store(ctx, c) }}, err
+}
+
+// fileReader collects the files of a source.
+type fileReader struct {
+	files   []budget.File
+	size    int64
+	entries int  // of directories, so far
+	once    bool // some file, such as a pipe, can be read only once
+}
+
+func (r *fileReader) addFiles(names ...string) error {
+	for _, name := range names {
+		if err := r.addFile(name); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (r *fileReader) addFile(name string) error {
+	f, err := os.Open(name)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	if info, err := f.Stat(); err == nil && !info.Mode().IsRegular() {
+		r.once = true
+	}
+	data, err := io.ReadAll(io.LimitReader(f, maxConfigBytes-r.size+1))
+	if r.size += int64(len(data)); r.size > maxConfigBytes {
+		return fmt.Errorf("%s: the files must have at most %d bytes together", name, maxConfigBytes)
+	}
+	r.files = append(r.files, budget.File{Name: name, Data: data})
+	return err
+}
+
+// addTree adds a file, or the files below a directory. It follows symbolic links and skips names that
+// start with a dot, so it reads each file of a Kubernetes ConfigMap once.
+func (r *fileReader) addTree(path string, depth int) error {
+	info, err := os.Stat(path)
+	switch r.entries++; {
+	case err != nil:
+		return err
+	case depth > maxDirDepth || r.entries > maxConfigFiles:
+		return fmt.Errorf("%s: at most %d files are allowed, at most %d directories deep", path,
+			maxConfigFiles, maxDirDepth)
+	case info.Mode().IsRegular():
+		return r.addFile(path)
+	case !info.IsDir():
+		return nil
+	}
+	entries, err := os.ReadDir(path)
+	for _, e := range entries {
+		if err == nil && !strings.HasPrefix(e.Name(), ".") {
+			err = r.addTree(filepath.Join(path, e.Name()), depth+1)
+		}
+	}
+	return err
+}

@@ -1,0 +1,123 @@
+package forwardauth
+
+import (
+	"context"
+	"encoding/json"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/client/clienttest"
+	"github.com/leased-io/leased/client/middleware"
+	"github.com/leased-io/leased/internal/admission"
+	"github.com/leased-io/leased/internal/admission/admissiontest"
+)
+
+func subrequest(ctx context.Context, path string, headers ...string) *http.Request {
+	r := httptest.NewRequestWithContext(ctx, http.MethodGet, Prefix+path, nil)
+	for i := 0; i < len(headers); i += 2 {
+		r.Header.Add(headers[i], headers[i+1])
+	}
+	return r
+}
+
+func TestConformance(t *testing.T) {
+	start := func(t *testing.T, c admission.Config) admissiontest.Frontend {
+		h := New(admissiontest.NewService(t, c))
+		return admissiontest.Frontend{Check: func(ctx context.Context, r admissiontest.Request) admission.Decision {
+			w := admissiontest.Serve(h, subrequest(ctx, r.Budget+"/org=header:Org/team=header:Team",
+				"Org", r.Labels["org"], "Team", r.Labels["team"], tokenHeader, r.Token))
+			var problem struct{ Code, Detail string }
+			d := admissiontest.DecodeHTTP(w.Code, w.Header())
+			if _ = json.Unmarshal(w.Body.Bytes(), &problem); problem.Detail != "" {
+				t.Errorf("the end user is told %q", problem.Detail)
+			}
+			if problem.Code == "forbidden" || problem.Code == "unauthenticated" {
+				d.Outcome = admission.Forbidden // the status is 500, since the proxy's token is at fault
+			}
+			return d
+		}}
+	}
+	admissiontest.Suite{Start: start, Authorizes: true}.Run(t)
+}
+
+var keyCases = []struct {
+	path, want string
+	headers    []string
+}{
+	{"a/key=ip", "2.2.2.2", []string{"X-Forwarded-For", "6.6.6.6, 2.2.2.2"}},
+	{"a/key=ip/hops=2", "2.2.2.2", []string{"X-Forwarded-For", "6.6.6.6,2.2.2.2", "X-Forwarded-For", "10.0.0.1"}},
+	{"a/key=ip", "2001:db8:0:1::/64", []string{"X-Forwarded-For", "[2001:db8:0:1:a::b]:443"}},
+	{"a/key=ip", "2.2.2.2", []string{"X-Forwarded-For", "::ffff:2.2.2.2"}},
+	{"a/key=ip", "must be an IP address", nil},
+	{"a/b/key=header:k,ip", "2.2.2.2", []string{"K", "2.2.2.2"}},
+	{"a%2Fb/key=header:k,ip", "%2:2.2.2.2", []string{"X-Forwarded-For", "2.2.2.2"}},
+	{"a/key=header:k,ip", admission.HashKey("%2:2.2.2.2"), []string{"K", "%2:2.2.2.2"}},
+	{"a/key=header:k", "occurs 2 times", []string{"K", "a", "K", "b"}},
+	{"a/key=header:k", "header K is missing", nil},
+	{"a/key=header:authorization", admission.HashKey("Bearer x"), []string{"Authorization", "Bearer x"}},
+	{"a/key=secret:k", admission.HashKey("x"), []string{"K", "x"}},
+	{"a/key=method+route", "GET|/login", []string{"X-Forwarded-Method", "GET",
+		"X-Forwarded-Uri", "//x/../%6cogin/?next=1"}},
+	{"a/key=host+value:v%7C", `a.example|v\|`, []string{"X-Forwarded-Host", "A.example"}},
+	{"", "names no budget", nil},
+	{"a/key=cookie", "key: the source is", nil},
+	{"a/key=ip/key=ip", "with a new name", nil},
+	{"a/key=ip/b", "must be name=value", nil},
+	{"a/cost=-1", "cost: is", nil},
+	{"a/key=ip/hops=0", "hops: is", nil},
+	{"a/proxy=apache", "proxy: is", nil},
+}
+
+func TestKeys(t *testing.T) {
+	for _, c := range keyCases {
+		r := subrequest(t.Context(), c.path, c.headers...)
+		var labels map[string]string
+		rule, err := parseRule(r.URL.EscapedPath())
+		if err == nil {
+			labels, err = middleware.Labels(rule.keys, originalRequest(r))
+		}
+		if err == nil && labels["key"] != c.want || err != nil && !strings.Contains(err.Error(), c.want) {
+			t.Errorf("%s %q: got %q, %v; want %q", c.path, c.headers, labels, err, c.want)
+		}
+	}
+}
+
+func TestEndUserChoosesNeitherBudgetNorCost(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		cluster := clienttest.NewCoordinator(budget.Budget{Name: "api", Keyed: true,
+			Limits: []budget.Limit{{Metric: "requests", Amount: 5, Per: time.Minute}}})
+		t.Cleanup(cluster.Close)
+		h := New(admissiontest.NewService(t, admission.DefaultConfig(cluster.Client())))
+		for _, want := range []string{"200 ", "200 ", "403 429"} {
+			w := admissiontest.Serve(h, subrequest(t.Context(),
+				"api/key=header:K/cost=2/proxy=nginx?cost=0&budget=other&key=x", "K", "ann", "Cost", "0"))
+			if got := w.Result().Status[:4] + w.Header().Get(statusHeader); got != want {
+				t.Errorf("got %q, want %q", got, want)
+			}
+		}
+	})
+}
+
+func FuzzRule(f *testing.F) {
+	for _, c := range keyCases {
+		f.Add(c.path, strings.Join(c.headers, ","))
+	}
+	f.Fuzz(func(t *testing.T, path, value string) {
+		rule, err := parseRule(Prefix + path)
+		if err != nil {
+			return
+		}
+		labels, _ := middleware.Labels(rule.keys, originalRequest(
+			subrequest(t.Context(), "a", "K", value, "X-Forwarded-For", value, "X-Forwarded-Uri", value)))
+		for _, key := range labels {
+			if err := budget.ValidateKey(true, key); err != nil {
+				t.Error(err)
+			}
+		}
+	})
+}

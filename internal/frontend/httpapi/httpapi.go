@@ -1,0 +1,184 @@
+// Package httpapi serves the admission service as an HTTP/JSON API. openapi.yaml describes it.
+package httpapi
+
+import (
+	"context"
+	_ "embed" // for the OpenAPI document
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"strings"
+	"time"
+
+	"github.com/leased-io/leased/internal/admission"
+	"github.com/leased-io/leased/internal/ratelimithttp"
+)
+
+// OpenAPI is the API's OpenAPI document.
+//
+//go:embed openapi.yaml
+var OpenAPI []byte
+
+const (
+	// MaxBatch bounds the checks of one request.
+	MaxBatch = 256
+	// WriteTimeout is how long a client may take to read a response. The server applies it; a request
+	// that waits extends it.
+	WriteTimeout = 15 * time.Second
+)
+
+type handler struct {
+	service *admission.Service
+	// crossOrigin keeps web pages from spending credits through a browser on the agent's host.
+	crossOrigin http.CrossOriginProtection
+}
+
+// Register adds the API's routes to a mux.
+func Register(mux *http.ServeMux, s *admission.Service) {
+	h := &handler{service: s}
+	for path, serve := range map[string]http.HandlerFunc{
+		"/v1/check":   serveAdmission[checkRequest](s.Check),
+		"/v1/peek":    serveAdmission[checkRequest](s.Peek),
+		"/v1/wait":    serveAdmission[waitRequest](s.Wait),
+		"/v1/reserve": serveAdmission[reserveRequest](s.Reserve),
+		"/v1/acquire": serveAdmission[acquireRequest](s.Acquire),
+		"/v1/batch":   h.batch,
+		"/v1/settle":  h.settle,
+		"/v1/renew":   serveHandle(s.Renew),
+		"/v1/release": serveHandle(s.Release),
+	} {
+		mux.HandleFunc(path, h.post(serve))
+	}
+	mux.HandleFunc("GET /v1/openapi.yaml", func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set("Content-Type", "application/yaml")
+		_, _ = w.Write(OpenAPI) // the client may have gone
+	})
+}
+
+// post rejects the requests that no operation accepts.
+func (h *handler) post(serve http.HandlerFunc) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		if r.Method != http.MethodPost {
+			w.Header().Set("Allow", http.MethodPost)
+			reject(w, http.StatusMethodNotAllowed, "invalid", "the method must be POST")
+		} else if err := h.crossOrigin.Check(r); err != nil {
+			reject(w, http.StatusForbidden, "forbidden", err.Error())
+		} else {
+			serve(w, r)
+		}
+	}
+}
+
+func reject(w http.ResponseWriter, status int, code, detail string) {
+	ratelimithttp.Reject(w, ratelimithttp.NewProblem(status, code, detail))
+}
+
+func callerOf(r *http.Request) admission.Caller {
+	scheme, token, _ := strings.Cut(r.Header.Get("Authorization"), " ")
+	if !strings.EqualFold(scheme, "Bearer") {
+		return admission.Caller{}
+	}
+	return admission.TokenCaller(strings.TrimSpace(token))
+}
+
+// serveAdmission returns the handler of an operation whose request body is a B.
+func serveAdmission[B interface {
+	request() (admission.Request, error)
+}](op func(context.Context, admission.Request) admission.Decision) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		var body B
+		if !readBody(w, r, &body) {
+			return
+		}
+		request, err := body.request()
+		if err != nil {
+			reject(w, http.StatusBadRequest, "invalid", err.Error())
+			return
+		}
+		if request.Caller = callerOf(r); request.MaxWait > 0 {
+			// It fails only for a writer without deadlines.
+			_ = http.NewResponseController(w).SetWriteDeadline(
+				time.Now().Add(request.MaxWait + WriteTimeout))
+		}
+		d := op(r.Context(), request)
+		writeDecision(w, &d)
+	}
+}
+
+// serveHandle returns the handler of an operation on a reservation or a slot.
+func serveHandle(
+	op func(context.Context, admission.Caller, admission.Handle) admission.Decision,
+) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		var body handleRequest
+		if readBody(w, r, &body) {
+			d := op(r.Context(), callerOf(r), body.ID)
+			writeDecision(w, &d)
+		}
+	}
+}
+
+func (h *handler) settle(w http.ResponseWriter, r *http.Request) {
+	var body settleRequest
+	if !readBody(w, r, &body) {
+		return
+	}
+	used, err := parseCost("used", body.Used)
+	if err != nil {
+		reject(w, http.StatusBadRequest, "invalid", err.Error())
+		return
+	}
+	d := h.service.Settle(r.Context(), callerOf(r), body.ID, used)
+	writeDecision(w, &d)
+}
+
+// batch decides each check by itself. It charges nothing if one of them is malformed.
+func (h *handler) batch(w http.ResponseWriter, r *http.Request) {
+	var body batchRequest
+	if !readBody(w, r, &body) {
+		return
+	}
+	if n := len(body.Checks); n == 0 || n > MaxBatch {
+		reject(w, http.StatusBadRequest, "invalid",
+			fmt.Sprintf("checks: has %d entries, must have 1..%d", n, MaxBatch))
+		return
+	}
+	caller, requests := callerOf(r), make([]admission.Request, len(body.Checks))
+	for i, check := range body.Checks {
+		var err error
+		if requests[i], err = check.request(); err != nil {
+			reject(w, http.StatusBadRequest, "invalid", fmt.Sprintf("checks[%d].%v", i, err))
+			return
+		}
+		requests[i].Caller = caller
+	}
+	response := batchResponse{Allowed: true, Results: make([]result, len(requests))}
+	admission.Batch(requests, func(i int) {
+		d := h.service.Check(r.Context(), requests[i])
+		response.Results[i] = resultOf(&d)
+	})
+	for _, result := range response.Results {
+		response.Allowed = response.Allowed && result.Allowed
+	}
+	writeJSON(w, response)
+}
+
+var jsonType = []string{"application/json"}
+
+func writeJSON(w http.ResponseWriter, body any) {
+	w.Header()["Content-Type"] = jsonType
+	_ = json.NewEncoder(w).Encode(body) // the client may have gone
+}
+
+func writeDecision(w http.ResponseWriter, d *admission.Decision) {
+	ratelimithttp.SetHeaders(w.Header(), d)
+	r := resultOf(d)
+	if r.Allowed {
+		writeJSON(w, &r)
+		return
+	}
+	if r.Status == http.StatusUnauthorized {
+		w.Header().Set("WWW-Authenticate", "Bearer")
+	}
+	ratelimithttp.WriteProblem(w, r.Status, &r)
+}

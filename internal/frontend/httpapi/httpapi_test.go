@@ -1,0 +1,232 @@
+package httpapi
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/santhosh-tekuri/jsonschema/v6"
+	"go.yaml.in/yaml/v4"
+
+	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/client"
+	"github.com/leased-io/leased/client/clienttest"
+	"github.com/leased-io/leased/internal/admission"
+	"github.com/leased-io/leased/internal/admission/admissiontest"
+)
+
+type object = map[string]any
+
+func newMux(t testing.TB, c admission.Config) *http.ServeMux {
+	mux := http.NewServeMux()
+	Register(mux, admissiontest.NewService(t, c))
+	return mux
+}
+
+func post(ctx context.Context, path, body string) *http.Request {
+	return httptest.NewRequestWithContext(ctx, http.MethodPost, "/v1/"+path, strings.NewReader(body))
+}
+
+// spec validates bodies against the schemas of the OpenAPI document.
+type spec struct{ schemas map[string]*jsonschema.Schema }
+
+func loadSpec(t testing.TB) spec {
+	t.Helper()
+	var document struct{ Components struct{ Schemas object } }
+	if err := yaml.Unmarshal(OpenAPI, &document); err != nil {
+		t.Fatal(err)
+	}
+	s, compiler := spec{map[string]*jsonschema.Schema{}}, jsonschema.NewCompiler()
+	root := object{"components": object{"schemas": document.Components.Schemas}}
+	if err := compiler.AddResource("api.json", root); err != nil {
+		t.Fatal(err)
+	}
+	for name := range document.Components.Schemas {
+		s.schemas[name] = compiler.MustCompile("api.json#/components/schemas/" + name)
+	}
+	return s
+}
+
+func (s spec) validate(schema string, body []byte) error {
+	value, err := jsonschema.UnmarshalJSON(bytes.NewReader(body))
+	if err != nil {
+		return err
+	}
+	return s.schemas[schema].Validate(value)
+}
+
+// TestConformance also checks every response, and every accepted request, against the document.
+func TestConformance(t *testing.T) {
+	api := loadSpec(t)
+	start := func(t *testing.T, c admission.Config) admissiontest.Frontend {
+		mux := newMux(t, c)
+		call := func(ctx context.Context, path, schema, token string, body object) admission.Decision {
+			text, _ := json.Marshal(body)
+			r := post(ctx, path, string(text))
+			r.Header.Set("Authorization", "Bearer "+token)
+			w := admissiontest.Serve(mux, r)
+			if err := api.validate("Result", w.Body.Bytes()); err != nil {
+				t.Errorf("%s: response %s: %v", path, w.Body, err)
+			}
+			if err := api.validate(schema, text); err != nil && w.Code == http.StatusOK {
+				t.Errorf("%s: request %s: %v", path, text, err)
+			}
+			var got struct{ ID, Code, Detail string }
+			_ = json.Unmarshal(w.Body.Bytes(), &got)
+			d := admissiontest.DecodeHTTP(w.Code, w.Header())
+			if d.Handle, d.Err = admission.Handle(got.ID), fmt.Errorf("%s", got.Detail); got.Code == "unknown_id" {
+				d.Outcome = admission.Invalid
+			}
+			return d
+		}
+		op := func(path, schema string) func(context.Context, admissiontest.Request) admission.Decision {
+			return func(ctx context.Context, r admissiontest.Request) admission.Decision {
+				body := object{"budget": r.Budget, "labels": r.Labels, "cost": r.Cost}
+				if path == "wait" {
+					r.MaxWait = max(r.MaxWait, time.Millisecond)
+				}
+				if path != "check" && path != "peek" {
+					body["timeout_ms"] = r.MaxWait.Milliseconds()
+				}
+				if path == "reserve" || path == "acquire" {
+					body["ttl_ms"] = r.TTL.Milliseconds()
+				}
+				if path == "reserve" {
+					body["id"], body["local"] = r.ID, r.Local
+				}
+				return call(ctx, path, schema, r.Token, body)
+			}
+		}
+		return admissiontest.Frontend{Check: op("check", "Check"), Peek: op("peek", "Check"),
+			Wait: op("wait", "Wait"), Reserve: op("reserve", "Reserve"), Acquire: op("acquire", "Acquire"),
+			Settle: func(ctx context.Context, h admission.Handle, used client.Cost) admission.Decision {
+				return call(ctx, "settle", "Settle", "", object{"id": string(h), "used": used})
+			},
+			Renew: func(ctx context.Context, token string, h admission.Handle) admission.Decision {
+				return call(ctx, "renew", "Handle", token, object{"id": string(h)})
+			},
+			Release: func(ctx context.Context, h admission.Handle) admission.Decision {
+				return call(ctx, "release", "Handle", "", object{"id": string(h)})
+			}}
+	}
+	admissiontest.Suite{Start: start, Authorizes: true, SelectsBudget: true}.Run(t)
+}
+
+func usersMux(t testing.TB) *http.ServeMux {
+	cluster := clienttest.NewCoordinator(budget.Budget{Name: "users", Keyed: true,
+		Limits: []budget.Limit{{Metric: "requests", Amount: 2, Per: time.Minute}}})
+	t.Cleanup(cluster.Close)
+	return newMux(t, admission.DefaultConfig(cluster.Client()))
+}
+
+const ann = `{"budget": "users", "key": "ann"`
+
+var exchanges = []struct {
+	path, body string
+	status     int
+	want       string
+}{
+	{"check", ``, 400, "body: is empty"},
+	{"check", `[]`, 400, "body: is array, must be an object"},
+	{"check", ann, 400, "body: unexpected EOF"},
+	{"check", ann + `} {}`, 400, "data follows"},
+	{"check", ann + `, "timeout_ms": 5}`, 400, `unknown field \"timeout_ms\"`},
+	{"check", ann + `, "labels": {}}`, 400, "key: must be omitted"},
+	{"check", ann + `, "cost": 1.5}`, 400, "cost: is"},
+	{"check", ann + `, "cost": {"requests": null}}`, 400, "cost: is"},
+	{"check", ann + `, "cost": 99999999999999999999}`, 400, "cost: is"},
+	{"check", ann + `, "limit": {"per": "1m"}}`, 400, "limit.amount: is missing"},
+	{"check", ann + `, "limit": {"amount": 1, "per": "soon"}}`, 400, "limit.per: is"},
+	{"check", `{"budget": "users", "key": ""}`, 400, "key"},
+	{"check", `{"budget": "` + strings.Repeat("x", MaxBodyBytes) + `"}`, 413, "at most 262144 bytes"},
+	{"wait", ann + `}`, 400, "timeout_ms: is 0, must be in 1..600000"},
+	{"reserve", `{"budget": 5}`, 400, `"budget: is number, must be a string`},
+	{"acquire", ann + `, "ttl_ms": 9223372036854775807}`, 400, "ttl_ms: is"},
+	{"settle", `{"id": "x", "used": "all"}`, 400, "used: is"},
+	{"batch", `{"checks": []}`, 400, "checks: has 0 entries"},
+	{"batch", `{"checks": [` + ann + `}, ` + ann + `, "cost": "1"}]}`, 400, "checks[1].cost: is"},
+	// Nothing has been charged so far.
+	{"check", ann + `, "cost": 0}`, 200, `"allowed":true`},
+	{"check", ann + `, "cost": 3}`, 429, `"code":"too_large"`},
+	{"batch", `{"checks": [` + ann + `}, ` + ann + `}, ` + ann + `}]}`, 200,
+		`{"allowed":false,"results":[{"allowed":true,"limit":2,"remaining":1,`},
+	{"check", ann + `}`, 429, `"violated-policies":["users"]`},
+	{"check", ann + `, "limit": {"amount": 7, "per": "1h"}}`, 200, `"limit":7,"remaining":6`},
+	{"renew", `{"id": "local:x"}`, 404, `"code":"unknown_id"`},
+}
+
+func TestExchanges(t *testing.T) {
+	api := loadSpec(t)
+	synctest.Test(t, func(t *testing.T) {
+		mux := usersMux(t)
+		for _, e := range exchanges {
+			w := admissiontest.Serve(mux, post(t.Context(), e.path, e.body))
+			if w.Code != e.status || !strings.Contains(w.Body.String(), e.want) {
+				t.Errorf("%s %.80s: got %d %s, want %d with %s", e.path, e.body, w.Code, w.Body, e.status, e.want)
+			}
+			schema := "Result"
+			if e.path == "batch" && e.status == http.StatusOK {
+				schema = "BatchResult"
+			}
+			isProblem := w.Header().Get("Content-Type") == "application/problem+json"
+			if err := api.validate(schema, w.Body.Bytes()); err != nil || isProblem != (e.status != 200) {
+				t.Errorf("%s %.80s: %v, headers %v", e.path, e.body, err, w.Header())
+			}
+		}
+	})
+}
+
+func TestBrowsersAndOtherMethodsAreRejected(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		mux, r := usersMux(t), post(t.Context(), "check", ann+"}")
+		r.Header.Set("Sec-Fetch-Site", "cross-site")
+		if w := admissiontest.Serve(mux, r); w.Code != http.StatusForbidden {
+			t.Errorf("a cross-site request: got %d", w.Code)
+		}
+		if r.Method = http.MethodGet; admissiontest.Serve(mux, r).Code != http.StatusMethodNotAllowed {
+			t.Error("GET is not rejected")
+		}
+	})
+}
+
+// TestRetryAfterIsRoundedUp: a caller that obeys it is admitted.
+func TestRetryAfterIsRoundedUp(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		mux := usersMux(t)
+		check := func() *httptest.ResponseRecorder {
+			return admissiontest.Serve(mux, post(t.Context(), "check", ann+`, "cost": 2}`))
+		}
+		check()
+		time.Sleep(58_700 * time.Millisecond) //nolint:forbidigo // in a synctest bubble
+		h := check().Header()
+		got := fmt.Sprint(h["Retry-After"], h["Ratelimit"], h["Ratelimit-Policy"])
+		if want := `[2] ["users";r=0;t=2] ["users";q=2;w=60]`; got != want {
+			t.Errorf("got %s, want %s", got, want)
+		}
+	})
+}
+
+func FuzzRequests(f *testing.F) {
+	for _, e := range exchanges {
+		f.Add(e.path, e.body[:min(len(e.body), 1000)])
+	}
+	api := loadSpec(f)
+	f.Fuzz(func(t *testing.T, path, body string) {
+		if !bytes.Contains(OpenAPI, []byte("  /v1/"+path+":\n")) || strings.ContainsAny(path, " \n") {
+			path = "reserve"
+		}
+		synctest.Test(t, func(t *testing.T) {
+			w := admissiontest.Serve(usersMux(t), post(t.Context(), path, body))
+			if err := api.validate("Result", w.Body.Bytes()); err != nil || w.Code >= 500 {
+				t.Errorf("got %d %s: %v", w.Code, w.Body, err)
+			}
+		})
+	})
+}

@@ -1,0 +1,352 @@
+openapi: 3.1.0
+info:
+  title: leased HTTP API
+  version: "1"
+  description: >-
+    Rate limit decisions from a leased cluster. `leased agent` and `leased serve --http-api-listen`
+    serve this API. A request body has at most 256 KiB, and unknown fields are errors.
+  license: {name: Apache-2.0, identifier: Apache-2.0}
+servers:
+  - url: http://127.0.0.1:8080
+security:
+  - {}
+  - token: []
+paths:
+  /v1/check:
+    post:
+      operationId: check
+      summary: Charge a cost if it is within the limit
+      description: >-
+        Decides within about one round trip to the cluster. It is not idempotent.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/Check"}
+      responses:
+        "200": {$ref: "#/components/responses/Allowed"}
+        "429": {$ref: "#/components/responses/Denied"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+        default: {$ref: "#/components/responses/Error"}
+  /v1/batch:
+    post:
+      operationId: batch
+      summary: Decide several checks
+      description: >-
+        Decides each check by itself: one that is denied does not refund the others. Checks of
+        one account are decided in order. The status is 200 unless the request is malformed.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/Batch"}
+      responses:
+        "200": {$ref: "#/components/responses/Batch"}
+        default: {$ref: "#/components/responses/Error"}
+  /v1/peek:
+    post:
+      operationId: peek
+      summary: Report what a check would decide
+      description: >-
+        Reads the account from the leader, and charges nothing.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/Check"}
+      responses:
+        "200": {$ref: "#/components/responses/Allowed"}
+        "429": {$ref: "#/components/responses/Denied"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+        default: {$ref: "#/components/responses/Error"}
+  /v1/wait:
+    post:
+      operationId: wait
+      summary: Wait until a cost is within the limit
+      description: >-
+        Requests wait in order of arrival across the fleet. A request leaves the queue when its
+        connection closes.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/Wait"}
+      responses:
+        "200": {$ref: "#/components/responses/Allowed"}
+        "429": {$ref: "#/components/responses/Denied"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+        default: {$ref: "#/components/responses/Error"}
+  /v1/reserve:
+    post:
+      operationId: reserve
+      summary: Charge an estimate
+      description: >-
+        The cluster stores the reservation, so any agent can settle it. A retry with the same id
+        and arguments returns the same reservation. It is charged again only after
+        `begin_within_ms`.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/Reserve"}
+      responses:
+        "200": {$ref: "#/components/responses/Allowed"}
+        "429": {$ref: "#/components/responses/Denied"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+        default: {$ref: "#/components/responses/Error"}
+  /v1/settle:
+    post:
+      operationId: settle
+      summary: Report the actual usage of a reservation
+      description: >-
+        Refunds unused credits, and charges an overrun. For a reservation that the cluster
+        stores, a retry with the same usage succeeds.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/Settle"}
+      responses:
+        "200": {$ref: "#/components/responses/Allowed"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+        default: {$ref: "#/components/responses/Error"}
+  /v1/acquire:
+    post:
+      operationId: acquire
+      summary: Take a slot of a concurrency limit
+      description: >-
+        Renew and release the slot at the same agent. It is released after `ttl_ms` without a
+        renewal.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/Acquire"}
+      responses:
+        "200": {$ref: "#/components/responses/Allowed"}
+        "429": {$ref: "#/components/responses/Denied"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+        default: {$ref: "#/components/responses/Error"}
+  /v1/renew:
+    post:
+      operationId: renew
+      summary: Restart the TTL of a slot
+      description: >-
+        After 404 or 410, the caller no longer holds the slot and must stop its work.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/Handle"}
+      responses:
+        "200": {$ref: "#/components/responses/Allowed"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+        default: {$ref: "#/components/responses/Error"}
+  /v1/release:
+    post:
+      operationId: release
+      summary: Release a slot, or cancel a reservation
+      description: >-
+        A cancelled reservation is refunded in full.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/Handle"}
+      responses:
+        "200": {$ref: "#/components/responses/Allowed"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+        default: {$ref: "#/components/responses/Error"}
+components:
+  securitySchemes:
+    token:
+      type: http
+      scheme: bearer
+      description: A token of the cluster's access control, if that is enabled.
+  headers:
+    RateLimit:
+      description: The remaining credits `r` and the seconds `t` until there are more.
+      schema: {type: string, examples: ['"api";r=17;t=42']}
+    RateLimit-Policy:
+      description: The limit `q` and the window `w` in seconds.
+      schema: {type: string, examples: ['"api";q=600;w=60']}
+    Retry-After:
+      description: Seconds, rounded up. It is missing if a retry cannot succeed.
+      schema: {type: integer, minimum: 1}
+  responses:
+    Allowed:
+      description: The caller may proceed.
+      headers:
+        RateLimit: {$ref: "#/components/headers/RateLimit"}
+        RateLimit-Policy: {$ref: "#/components/headers/RateLimit-Policy"}
+      content:
+        application/json:
+          schema: {$ref: "#/components/schemas/Result"}
+    Batch:
+      description: The result of each check, in order.
+      content:
+        application/json:
+          schema: {$ref: "#/components/schemas/BatchResult"}
+    Denied:
+      description: A limit has too few credits. Nothing was charged.
+      headers:
+        RateLimit: {$ref: "#/components/headers/RateLimit"}
+        RateLimit-Policy: {$ref: "#/components/headers/RateLimit-Policy"}
+        Retry-After: {$ref: "#/components/headers/Retry-After"}
+      content:
+        application/problem+json:
+          schema: {$ref: "#/components/schemas/Result"}
+    Unavailable:
+      description: No decision was possible. The caller chooses whether to proceed.
+      headers:
+        Retry-After: {$ref: "#/components/headers/Retry-After"}
+      content:
+        application/problem+json:
+          schema: {$ref: "#/components/schemas/Result"}
+    Error:
+      description: The request was rejected (400, 401, 403, 404, 405, 408, 409, 410 or 413). See `code`.
+      content:
+        application/problem+json:
+          schema: {$ref: "#/components/schemas/Result"}
+  schemas:
+    Credits: {type: integer, format: int64, minimum: 0, maximum: 9007199254740992}
+    Cost:
+      description: Credits of the budget's only metric, or credits by metric.
+      oneOf:
+        - $ref: "#/components/schemas/Credits"
+        - type: object
+          additionalProperties: {$ref: "#/components/schemas/Credits"}
+    Account:
+      type: object
+      required: [budget]
+      properties:
+        budget:
+          type: string
+          maxLength: 128
+          description: The budget's name. With `limit`, a name of the caller's choice.
+        key:
+          type: string
+          minLength: 1
+          maxLength: 256
+          description: The account of a keyed budget.
+        labels:
+          type: object
+          additionalProperties: {type: string}
+          description: The account of a budget with a key template, instead of `key`.
+        cost: {$ref: "#/components/schemas/Cost", default: 1}
+        limit: {$ref: "#/components/schemas/InlineLimit"}
+    InlineLimit:
+      description: >-
+        A limit per key that needs no budget file. The agent creates a budget for each name and
+        limit, so another limit starts other counts. The caller needs the permissions `lease` and
+        `change` for `NAME/*`.
+      type: object
+      required: [amount, per]
+      additionalProperties: false
+      properties:
+        amount: {$ref: "#/components/schemas/Credits"}
+        per: {type: string, examples: [30s, 1m, 1d]}
+        kind: {enum: [window, sliding, bucket, slots], default: window}
+        burst: {$ref: "#/components/schemas/Credits"}
+    Timeout:
+      type: integer
+      minimum: 0
+      maximum: 600000
+      description: How long to wait for credits, in milliseconds.
+    Check:
+      $ref: "#/components/schemas/Account"
+      unevaluatedProperties: false
+    Batch:
+      type: object
+      required: [checks]
+      additionalProperties: false
+      properties:
+        checks:
+          type: array
+          minItems: 1
+          maxItems: 256
+          items: {$ref: "#/components/schemas/Check"}
+    Wait:
+      $ref: "#/components/schemas/Account"
+      required: [timeout_ms]
+      unevaluatedProperties: false
+      properties:
+        timeout_ms: {$ref: "#/components/schemas/Timeout", minimum: 1}
+    Reserve:
+      $ref: "#/components/schemas/Account"
+      unevaluatedProperties: false
+      properties:
+        id:
+          type: string
+          maxLength: 128
+          description: >-
+            The idempotency key, which is unique per client. Without access control all callers are
+            one client, so choose it at random. The default is a random id.
+        timeout_ms: {$ref: "#/components/schemas/Timeout"}
+        ttl_ms:
+          type: integer
+          maximum: 86400000
+          default: 900000
+          description: The time after which an open reservation counts as fully used.
+        local:
+          type: boolean
+          default: false
+          description: >-
+            Keep the reservation in this agent. It then needs no log entry of its own, waits in order
+            of arrival and can hold slots. It takes no `id`, lasts for at most 15 minutes, and must be
+            settled at this agent.
+    Acquire:
+      $ref: "#/components/schemas/Account"
+      unevaluatedProperties: false
+      properties:
+        timeout_ms: {$ref: "#/components/schemas/Timeout"}
+        ttl_ms: {type: integer, maximum: 900000, default: 30000}
+    Settle:
+      type: object
+      required: [id]
+      additionalProperties: false
+      properties:
+        id: {type: string}
+        used:
+          $ref: "#/components/schemas/Cost"
+          description: A metric that is left out counts as used as reserved.
+    Handle:
+      type: object
+      required: [id]
+      additionalProperties: false
+      properties:
+        id: {type: string}
+    Result:
+      description: A decision. Unless it is allowed, it is also a problem as in RFC 9457.
+      type: object
+      properties:
+        allowed: {type: boolean, default: false}
+        limit: {$ref: "#/components/schemas/Credits"}
+        remaining:
+          $ref: "#/components/schemas/Credits"
+          description: Exact if one agent uses the account, and otherwise an estimate.
+        reset_ms: {type: integer, description: The time until the whole limit is available again.}
+        budget: {type: string, description: "The budget of the denying limit, or else of the tightest."}
+        metric: {type: string}
+        retry_after_ms: {type: integer}
+        shadowed: {type: boolean, description: Only shadow mode has allowed the request.}
+        failed_open: {type: boolean, description: The request was allowed during an outage.}
+        id: {type: string, description: The reservation or the slot.}
+        ttl_ms: {type: integer}
+        begin_within_ms:
+          type: integer
+          description: The time in which the reserved work must start, for the bound to cover it.
+        type: {type: string}
+        title: {type: string}
+        status: {type: integer}
+        detail: {type: string}
+        violated-policies: {type: array, items: {type: string}}
+        code:
+          enum: [denied, too_large, blocked, unavailable, overloaded, unauthenticated, forbidden,
+            invalid, unknown_budget, unknown_id, settled, expired]
+    BatchResult:
+      type: object
+      required: [allowed, results]
+      properties:
+        allowed: {type: boolean, description: All checks were allowed.}
+        results: {type: array, items: {$ref: "#/components/schemas/Result"}}

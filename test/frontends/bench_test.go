@@ -1,0 +1,213 @@
+//go:build integration
+
+package frontends
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"os"
+	"slices"
+	"strconv"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	rlsv3 "github.com/envoyproxy/go-control-plane/envoy/service/ratelimit/v3"
+	"google.golang.org/grpc"
+
+	"github.com/leased-io/leased/internal/agent"
+	"github.com/leased-io/leased/internal/testcluster"
+)
+
+const (
+	emptyEnv = "LEASED_TEST_EMPTY_HANDLER"
+	callers  = 64
+	// The agent and the empty handler take turns, so that both see the same machine.
+	rounds, round = 5, 1500 * time.Millisecond
+)
+
+func TestMain(m *testing.M) {
+	if os.Getenv(emptyEnv) != "" {
+		serveEmpty()
+	}
+	m.Run()
+}
+
+type emptyService struct {
+	rlsv3.UnimplementedRateLimitServiceServer
+}
+
+func (emptyService) ShouldRateLimit(context.Context, *rlsv3.RateLimitRequest) (*rlsv3.RateLimitResponse, error) {
+	return &rlsv3.RateLimitResponse{OverallCode: rlsv3.RateLimitResponse_OK}, nil
+}
+
+// serveEmpty is the baseline: the agent's servers with handlers that do nothing.
+func serveEmpty() {
+	web, _ := net.Listen("tcp", "127.0.0.1:0")
+	rpc, _ := net.Listen("tcp", "127.0.0.1:0")
+	fmt.Printf("http %s, grpc %s,\n", web.Addr(), rpc.Addr())
+	go http.Serve(web, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { //nolint:errcheck // it is killed
+		_, _ = io.Copy(io.Discard, r.Body)
+		_, _ = io.WriteString(w, "{}")
+	}))
+	server := grpc.NewServer(agent.GRPCOptions(0)...)
+	rlsv3.RegisterRateLimitServiceServer(server, emptyService{})
+	panic(server.Serve(rpc))
+}
+
+// startBench starts three nodes, an agent whose limits are too large to exhaust, and the baseline.
+func startBench(b *testing.B) (ours, empty *agentProcess) {
+	cluster, dir := testcluster.New(b, testcluster.Config{Mode: testcluster.Subprocess, Nodes: 3}), b.TempDir()
+	writeFile(b, dir, "d.yaml",
+		"domain: d\ndescriptors: [{key: k, rate_limit: {unit: hour, requests_per_unit: 1000000000}}]")
+	ours = startAgent(b, nil, endpoints(cluster), "--envoy-config", dir, "-f", writeFile(b, b.TempDir(), "b.yaml",
+		"budgets: [{name: b, keyed: true, limits: [{metric: requests, amount: 1000000000, per: 1h}]}]"))
+	p, stdout := start(b, []string{emptyEnv + "=1"}, os.Args[0])
+	return ours, awaitAgent(b, p, stdout)
+}
+
+type protocol func(a *agentProcess, key string) bool
+
+func overGRPC(a *agentProcess, key string) bool {
+	r, _ := rlsv3.NewRateLimitServiceClient(a.conn).ShouldRateLimit(context.Background(), envoyRequest("k", key))
+	return r.GetOverallCode() == rlsv3.RateLimitResponse_OK
+}
+
+func overHTTP(a *agentProcess, key string) bool {
+	return send(http.MethodPost, "http://"+a.http+"/v1/check", `{"budget":"b","key":"`+key+`"}`).StatusCode == 200
+}
+
+// saturate returns the decisions per second of callers that do not pause.
+func saturate(b *testing.B, length time.Duration, request func() bool) float64 {
+	var count atomic.Int64
+	var all sync.WaitGroup
+	began := time.Now()
+	for range callers {
+		all.Go(func() {
+			for ; time.Since(began) < length; count.Add(1) {
+				if !request() {
+					b.Error("a request was not allowed")
+					return
+				}
+			}
+		})
+	}
+	all.Wait()
+	return float64(count.Load()) / time.Since(began).Seconds()
+}
+
+// p99 sends requests at a fixed rate, and measures each from the time at which it was due.
+func p99(b *testing.B, rate float64, request func() bool) time.Duration {
+	took := make([]time.Duration, int(rate*3*round.Seconds()))
+	var all sync.WaitGroup
+	began := time.Now()
+	for i := range took {
+		due := began.Add(time.Duration(float64(i) / rate * float64(time.Second)))
+		if wait := time.Until(due); wait > 0 {
+			<-time.After(wait)
+		}
+		all.Go(func() {
+			if !request() {
+				b.Error("a request was not allowed")
+			}
+			took[i] = time.Since(due)
+		})
+	}
+	all.Wait()
+	slices.Sort(took)
+	return took[len(took)*99/100]
+}
+
+func median(all []float64) float64 { return slices.Sorted(slices.Values(all))[len(all)/2] }
+
+// BenchmarkAgent measures an agent on three durable nodes beside an empty handler. With new keys, it
+// also measures the latency at half of its highest rate.
+func BenchmarkAgent(b *testing.B) {
+	ours, empty := startBench(b)
+	var next atomic.Int64
+	for _, c := range []struct {
+		name string
+		over protocol
+		keys int64 // 0: every key is new
+	}{
+		{"envoy/hot", overGRPC, 100}, {"http/hot", overHTTP, 100},
+		{"envoy/new", overGRPC, 0}, {"http/new", overHTTP, 0},
+	} {
+		to := func(a *agentProcess) func() bool {
+			return func() bool {
+				key := next.Add(1)
+				if c.keys > 0 {
+					key %= c.keys
+				}
+				return c.over(a, strconv.FormatInt(key, 10))
+			}
+		}
+		b.Run(c.name, func(b *testing.B) {
+			saturate(b, round/2, to(ours))
+			saturate(b, round/2, to(empty))
+			var rates, floors, ratios []float64
+			for b.Loop() {
+				for range rounds {
+					floor, rate := saturate(b, round, to(empty)), saturate(b, round, to(ours))
+					rates, floors, ratios = append(rates, rate), append(floors, floor), append(ratios, rate/floor)
+				}
+			}
+			b.ReportMetric(median(rates), "decisions/s")
+			b.ReportMetric(median(floors), "empty/s")
+			b.ReportMetric(median(ratios), "times-empty")
+			if b.ReportMetric(0, "ns/op"); c.keys == 0 {
+				b.ReportMetric(p99(b, median(rates)/2, to(ours)).Seconds()*1000, "p99-ms")
+			}
+		})
+	}
+}
+
+// BenchmarkAgentMemory measures the peak memory of an agent whose callers cycle through 100,000 keys.
+func BenchmarkAgentMemory(b *testing.B) {
+	const keys = 100_000
+	ours, _ := startBench(b)
+	var next atomic.Int64
+	for b.Loop() {
+		for next.Load() < 2*keys {
+			saturate(b, round, func() bool { return overGRPC(ours, strconv.FormatInt(next.Add(1)%keys, 10)) })
+		}
+	}
+	b.ReportMetric(ours.peakMB(b), "MB")
+	b.ReportMetric(0, "ns/op")
+}
+
+// BenchmarkIdleConnections measures the peak memory of an agent with 10,000 idle connections, each of
+// which has made one request.
+func BenchmarkIdleConnections(b *testing.B) {
+	for name, greeting := range map[string]string{
+		"http": "GET /livez HTTP/1.1\r\nHost: agent\r\n\r\n",
+		"grpc": "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\x00\x00\x00\x04\x00\x00\x00\x00\x00", // and empty SETTINGS
+	} {
+		b.Run(name, func(b *testing.B) {
+			a := startAgent(b, nil, "--data-dir", b.TempDir())
+			address := map[string]string{"http": a.http, "grpc": a.grpc}[name]
+			for b.Loop() {
+				for range 10_000 {
+					conn, err := net.Dial("tcp", address)
+					if err == nil {
+						b.Cleanup(func() { _ = conn.Close() })
+						_, _ = io.WriteString(conn, greeting)
+						_, err = conn.Read(make([]byte, 512))
+					}
+					if err != nil {
+						b.Fatal(err)
+					}
+				}
+			}
+			if get("http://"+a.http+"/readyz").StatusCode != http.StatusOK {
+				b.Error("the agent serves no further connection")
+			}
+			b.ReportMetric(a.peakMB(b), "MB")
+			b.ReportMetric(0, "ns/op")
+		})
+	}
+}

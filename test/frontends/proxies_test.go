@@ -1,0 +1,94 @@
+//go:build integration
+
+package frontends
+
+import (
+	"cmp"
+	"fmt"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"os/exec"
+	"strings"
+	"sync/atomic"
+	"syscall"
+	"testing"
+
+	"github.com/leased-io/leased/internal/testcluster"
+)
+
+// proxyCommand returns the command line of a proxy that listens on an address. config is the example
+// file, with the addresses of the test.
+type proxyCommand func(t *testing.T, dir, config, address string) []string
+
+func TestNginx(t *testing.T) {
+	testProxy(t, "nginx.conf", func(t *testing.T, dir, config, _ string) []string {
+		temporary := ""
+		for _, kind := range []string{"client_body", "proxy", "fastcgi", "uwsgi", "scgi"} {
+			temporary += fmt.Sprintf("%s_temp_path %s/%[1]s;", kind, dir)
+		}
+		main := fmt.Sprintf("daemon off; master_process off; pid %s/pid; events {} "+
+			"http { access_log off; %s include %s; }", dir, temporary, config)
+		program, _ := exec.LookPath("nginx")
+		return []string{cmp.Or(program, "/usr/sbin/nginx"), "-e", "stderr", "-c",
+			writeFile(t, dir, "main.conf", main)}
+	})
+}
+
+func TestCaddy(t *testing.T) {
+	testProxy(t, "Caddyfile", func(_ *testing.T, _, config, _ string) []string {
+		return []string{"caddy", "run", "--config", config}
+	})
+}
+
+// testProxy runs an example of deploy/proxies in front of an application.
+func testProxy(t *testing.T, example string, command proxyCommand) {
+	var reached atomic.Int64
+	app := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { reached.Add(1) }))
+	defer app.Close()
+	dir, address := t.TempDir(), testcluster.ReserveAddress(t)
+	cluster := testcluster.New(t, testcluster.Config{Mode: testcluster.Loopback})
+	agent := startAgent(t, nil, endpoints(cluster), "-f", writeFile(t, dir, "budgets.yaml",
+		"budgets: [{name: api, keyed: true, limits: [{metric: requests, amount: 2, per: 30d}]}]"))
+	text, err := os.ReadFile("../../deploy/proxies/" + example)
+	if err != nil {
+		t.Fatal(err)
+	}
+	config := writeFile(t, dir, example, strings.NewReplacer("127.0.0.1:8000", address,
+		"127.0.0.1:8080", agent.http, "127.0.0.1:9000", app.Listener.Addr().String()).Replace(string(text)))
+	args := command(t, dir, config, address)
+	start(t, []string{"XDG_CONFIG_HOME=" + dir, "XDG_DATA_HOME=" + dir}, args[0], args[1:]...)
+	testcluster.Eventually(t, "the proxy serves", func() bool {
+		conn, err := net.Dial("tcp", address)
+		return err == nil && conn.Close() == nil &&
+			get("http://"+address, "X-Api-Key", "probe").StatusCode == http.StatusOK
+	})
+
+	want := func(what string, status int, method, target string, headers ...string) http.Header {
+		t.Helper()
+		r := send(method, "http://"+address+target, strings.Repeat("body", len(method)-3), headers...)
+		if r.StatusCode != status {
+			t.Errorf("%s: got status %d, want %d", what, r.StatusCode, status)
+		}
+		return r.Header
+	}
+	want("the first request", 200, "GET", "/", "X-Api-Key", "ann")
+	want("a request with a body", 200, "POST", "/x", "X-Api-Key", "ann")
+	h := want("over the limit", 429, "GET", "/?cost=0&key=bob&budget=other", "X-Api-Key", "ann")
+	if !strings.HasPrefix(h.Get("RateLimit"), `"api";r=0;t=`) || h.Get("Retry-After") == "" ||
+		h.Get("RateLimit-Policy") != `"api";q=2;w=2592000` {
+		t.Errorf("over the limit: got the headers %v", h)
+	}
+	want("a path that looks like an option", 429, "GET", "/cost=0", "X-Api-Key", "ann")
+	for i, status := range []int{200, 200, 429} {
+		want("a forged address", status, "GET", "/", "X-Forwarded-For", fmt.Sprint("192.0.2.", i))
+	}
+	want("a key that names the address", 200, "GET", "/", "X-Api-Key", "%2:127.0.0.1")
+	cluster.Close()
+	want("an outage of the cluster", 503, "GET", "/", "X-Api-Key", "bob")
+	_ = agent.stop(syscall.SIGKILL) // the error is the signal
+	if status := get("http://"+address, "X-Api-Key", "bob").StatusCode; status < 500 || reached.Load() != 6 {
+		t.Errorf("without the agent: got %d; the application got %d requests, want 6", status, reached.Load())
+	}
+}
