@@ -1,8 +1,9 @@
 # Traefik on port 8000 limits the application on port 9000, with an agent on port 8080:
 #
-#   traefik --entrypoints.web.address=127.0.0.1:8000 --providers.file.filename=traefik.yaml
+#   traefik --entrypoints.web.address=127.0.0.1:8000 --providers.file.filename=traefik-dynamic.yaml
 #
-# See docs/forward-auth.md.
+# Do not name this file traefik.yaml: Traefik would load it as its static configuration, and
+# ignore the flags. See docs/forward-auth.md.
 http:
   middlewares:
     ratelimit:
