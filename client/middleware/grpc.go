@@ -86,7 +86,8 @@ func grpcRequest(ctx context.Context, method string, md metadata.MD) *Request {
 	return r
 }
 
-// UnaryClientInterceptor returns the equivalent of Transport for gRPC. Its errors also have a status.
+// UnaryClientInterceptor returns the equivalent of Transport for gRPC. Its errors also have a
+// status.
 func (l *Limiter) UnaryClientInterceptor() grpc.UnaryClientInterceptor {
 	return func(
 		ctx context.Context, method string, request, reply any, conn *grpc.ClientConn,
@@ -120,7 +121,9 @@ func (l *Limiter) StreamClientInterceptor() grpc.StreamClientInterceptor {
 	}
 }
 
-func (l *Limiter) sendCall(ctx context.Context, method string, conn *grpc.ClientConn) (func(), error) {
+func (l *Limiter) sendCall(
+	ctx context.Context, method string, conn *grpc.ClientConn,
+) (func(), error) {
 	outgoing, _ := metadata.FromOutgoingContext(ctx)
 	request := grpcRequest(ctx, method, outgoing)
 	request.Host = conn.Target()

@@ -43,8 +43,8 @@ func httpRequest(r *http.Request) *Request {
 		Path: path, Route: cmp.Or(r.Pattern, path), Header: r.Header, RemoteAddr: r.RemoteAddr}
 }
 
-// Transport returns a RoundTripper that waits until a request is within the limit, and then sends it
-// with base, or with http.DefaultTransport if base is nil. A request that is not admitted is not
+// Transport returns a RoundTripper that waits until a request is within the limit, and then sends
+// it with base, or with http.DefaultTransport if base is nil. A request that is not admitted is not
 // sent, and its error matches those of client.Limiter.Wait.
 func (l *Limiter) Transport(base http.RoundTripper) http.RoundTripper {
 	if base == nil {

@@ -15,8 +15,8 @@ import (
 	"github.com/leased-io/leased/internal/admission"
 )
 
-// ErrNoKey is returned when a request lacks what its key is made of. A server then responds with 401
-// or UNAUTHENTICATED. After any other error of a key, it responds with 400 or INVALID_ARGUMENT.
+// ErrNoKey is returned when a request lacks what its key is made of. A server then responds with
+// 401 or UNAUTHENTICATED. After any other error of a key, it responds with 400 or INVALID_ARGUMENT.
 var ErrNoKey = errors.New("the request has no rate limit key")
 
 // ipv6Prefix is the size of the smallest network that a subscriber gets, in bits.
@@ -61,9 +61,9 @@ func Labels(keys map[string]Key, r *Request) (labels map[string]string, err erro
 	return labels, nil
 }
 
-// Header returns the key that is the value of a header. Keys are visible to the cluster's operators,
-// so Authorization and Cookie are hashed; see also Hashed. A repeated header is an error, because the
-// application might use another value than the limiter.
+// Header returns the key that is the value of a header. Keys are visible to the cluster's
+// operators, so Authorization and Cookie are hashed; see also Hashed. A repeated header is an
+// error, because the application might use another value than the limiter.
 func Header(name string) Key {
 	name = http.CanonicalHeaderKey(name)
 	key := KeyFunc(func(r *Request) (string, error) {
@@ -102,11 +102,13 @@ func Host() Key {
 }
 
 // Constant returns the same key for all requests.
-func Constant(text string) Key { return KeyFunc(func(*Request) (string, error) { return text, nil }) }
+func Constant(text string) Key {
+	return KeyFunc(func(*Request) (string, error) { return text, nil })
+}
 
-// ClientIP returns the key that is the client's IPv4 address or IPv6 /64 network. trustedHops is the
-// number of proxies in front of the server that append to X-Forwarded-For. The entries before theirs
-// come from the client, and are ignored. With 0, the key is the address of the connection.
+// ClientIP returns the key that is the client's IPv4 address or IPv6 /64 network. trustedHops is
+// the number of proxies in front of the server that append to X-Forwarded-For. The entries before
+// theirs come from the client, and are ignored. With 0, the key is the address of the connection.
 func ClientIP(trustedHops int) Key {
 	return KeyFunc(func(r *Request) (string, error) {
 		text := r.RemoteAddr
@@ -147,7 +149,8 @@ func Join(keys ...Key) Key {
 }
 
 // FirstOf returns the first of the keys that a request has, such as an API key or else the client's
-// address. The second starts with "%2:", and so on, so that no header can name an address's account.
+// address. The second starts with "%2:", and so on, so that no header can name an address's
+// account.
 func FirstOf(keys ...Key) Key {
 	keys = slices.Clone(keys)
 	return Key{func(r *Request) (text string, err error) {

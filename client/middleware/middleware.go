@@ -1,17 +1,19 @@
 // Package middleware applies a budget to HTTP and gRPC requests, in servers and in clients.
 //
-//	limit, err := middleware.New(c, middleware.Config{Budget: "users", Key: middleware.Header("Api-Key")})
+//	limit, err := middleware.New(c, middleware.Config{
+//		Budget: "users", Key: middleware.Header("Api-Key"),
+//	})
 //	if err != nil {
 //		return err
 //	}
 //	return http.ListenAndServe(":8080", limit.Handler(mux))
 //
-// A server rejects a request over the limit with 429 or RESOURCE_EXHAUSTED, and reports the limit in
-// RateLimit headers. A client waits until its request is within the limit. If the budget has a
+// A server rejects a request over the limit with 429 or RESOURCE_EXHAUSTED, and reports the limit
+// in RateLimit headers. A client waits until its request is within the limit. If the budget has a
 // concurrency limit, each request holds a slot until it ends.
 //
-// The budget's degraded setting decides what happens while the cluster is unavailable. By default, a
-// server responds with 503 or UNAVAILABLE.
+// The budget's degraded setting decides what happens while the cluster is unavailable. By default,
+// a server responds with 503 or UNAVAILABLE.
 package middleware
 
 import (
@@ -88,8 +90,8 @@ func New(c *client.Client, config Config) (*Limiter, error) {
 // Close returns the limiter's unused credits. Later requests are rejected as during an outage.
 func (l *Limiter) Close(ctx context.Context) error { return l.service.Close(ctx) }
 
-// enter decides on a request. Unless it returns an error, the caller must call exit when the request
-// has ended. The error is that of a key.
+// enter decides on a request. Unless it returns an error, the caller must call exit when the
+// request has ended. The error is that of a key.
 func (l *Limiter) enter(
 	ctx context.Context, r *Request, maxWait time.Duration,
 ) (d admission.Decision, exit func(), err error) {

@@ -44,13 +44,17 @@ func newLimiter(t *testing.T, c *client.Client, config middleware.Config) *middl
 
 func byTeam(t *testing.T, c admission.Config) *middleware.Limiter {
 	return newLimiter(t, c.Client, middleware.Config{Budget: admissiontest.Budget,
-		Labels: map[string]middleware.Key{"org": middleware.Header("org"), "team": middleware.Header("team")}})
+		Labels: map[string]middleware.Key{"org": middleware.Header("org"),
+			"team": middleware.Header("team")}})
 }
 
 // limited returns a limiter of a new cluster with one limit.
-func limited(t *testing.T, l budget.Limit, config middleware.Config, keyed bool) *middleware.Limiter {
+func limited(
+	t *testing.T, l budget.Limit, config middleware.Config, keyed bool,
+) *middleware.Limiter {
 	l.Metric, config.Budget = "requests", "api"
-	cluster := clienttest.NewCoordinator(budget.Budget{Name: "api", Keyed: keyed, Limits: []budget.Limit{l}})
+	cluster := clienttest.NewCoordinator(budget.Budget{Name: "api", Keyed: keyed,
+		Limits: []budget.Limit{l}})
 	t.Cleanup(cluster.Close)
 	return newLimiter(t, cluster.Client(), config)
 }
@@ -63,7 +67,9 @@ var (
 func TestHandlerConformance(t *testing.T) {
 	admissiontest.Suite{Start: func(t *testing.T, c admission.Config) admissiontest.Frontend {
 		h := byTeam(t, c).Handler(ok)
-		return admissiontest.Frontend{Check: func(ctx context.Context, r admissiontest.Request) admission.Decision {
+		return admissiontest.Frontend{Check: func(
+			ctx context.Context, r admissiontest.Request,
+		) admission.Decision {
 			request := httptest.NewRequestWithContext(ctx, http.MethodGet, "/", nil)
 			request.Header = http.Header{"Org": {r.Labels["org"]}, "Team": {r.Labels["team"]}}
 			w := admissiontest.Serve(h, request)
@@ -73,7 +79,9 @@ func TestHandlerConformance(t *testing.T) {
 }
 
 // healthClient serves the gRPC health service in memory, and returns its client.
-func healthClient(t *testing.T, server []grpc.ServerOption, dial ...grpc.DialOption) healthv1.HealthClient {
+func healthClient(
+	t *testing.T, server []grpc.ServerOption, dial ...grpc.DialOption,
+) healthv1.HealthClient {
 	s, listener := grpc.NewServer(server...), bufconn.Listen(1<<16)
 	healthv1.RegisterHealthServer(s, health.NewServer())
 	go s.Serve(listener) //nolint:errcheck // it ends with Stop
@@ -95,7 +103,9 @@ func TestInterceptorConformance(t *testing.T) {
 	admissiontest.Suite{Start: func(t *testing.T, c admission.Config) admissiontest.Frontend {
 		service := healthClient(t,
 			[]grpc.ServerOption{grpc.UnaryInterceptor(byTeam(t, c).UnaryServerInterceptor())})
-		return admissiontest.Frontend{Check: func(ctx context.Context, r admissiontest.Request) admission.Decision {
+		return admissiontest.Frontend{Check: func(
+			ctx context.Context, r admissiontest.Request,
+		) admission.Decision {
 			var md metadata.MD
 			_, err := service.Check(metadata.NewOutgoingContext(ctx, metadata.New(r.Labels)),
 				&healthv1.HealthCheckRequest{}, grpc.Header(&md))
@@ -146,7 +156,8 @@ func TestMistakesAreNotDenials(t *testing.T) {
 
 func TestHandlerHoldsASlotEvenIfItPanics(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l, r := limited(t, oneSlot, middleware.Config{}, false), httptest.NewRequest(http.MethodGet, "/", nil)
+		l := limited(t, oneSlot, middleware.Config{}, false)
+		r := httptest.NewRequest(http.MethodGet, "/", nil)
 		func() {
 			defer func() { _ = recover() }()
 			admissiontest.Serve(l.Handler(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {
@@ -173,8 +184,8 @@ func TestTransportWaits(t *testing.T) {
 		})
 		get := func(c *http.Client) (*http.Response, error) { return c.Get("http://partner.test") }
 		began := time.Now()
-		c := &http.Client{
-			Transport: limited(t, onePerMinute, middleware.Config{Key: middleware.Host()}, true).Transport(base)}
+		l := limited(t, onePerMinute, middleware.Config{Key: middleware.Host()}, true)
+		c := &http.Client{Transport: l.Transport(base)}
 		for range 2 {
 			if _, err := get(c); err != nil {
 				t.Fatal(err)

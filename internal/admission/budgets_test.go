@@ -71,7 +71,8 @@ func TestDeclareKeepsCountsAndOverrides(t *testing.T) {
 		s, r := newService(t, admission.DefaultConfig(cluster.Client())), own("api")
 		r.Declared = &b
 		want(t, s.Check(ctx, r), admission.Allowed) // which creates the budget
-		if err := errors.Join(s.Override(ctx, b, 3, time.Hour), s.Declare(ctx, []budget.Budget{b})); err != nil {
+		err := errors.Join(s.Override(ctx, b, 3, time.Hour), s.Declare(ctx, []budget.Budget{b}))
+		if err != nil {
 			t.Fatal(err)
 		}
 		if d := want(t, s.Peek(ctx, r), admission.Allowed); d.Limit != 3 || d.Remaining != 2 {
@@ -115,7 +116,8 @@ func TestReservationIDsArePerClient(t *testing.T) {
 		want(t, s.Release(ctx, b, "1"), admission.Invalid)
 		want(t, s.Release(ctx, admission.TokenCaller("c"), "1"), admission.Forbidden)
 		want(t, s.Settle(ctx, a, "1", client.Cost{admission.OnlyMetric: 3}), admission.Allowed)
-		d := want(t, s.Reserve(ctx, admission.Request{Caller: b, Budget: "api", ID: "1"}), admission.Allowed)
+		d := want(t, s.Reserve(ctx, admission.Request{Caller: b, Budget: "api", ID: "1"}),
+			admission.Allowed)
 		if d.Remaining != 6 {
 			t.Errorf("got %d remaining, want 6", d.Remaining)
 		}
@@ -139,7 +141,8 @@ func TestTokensAreLookedUp(t *testing.T) {
 		var callers sync.WaitGroup
 		for i := range 3000 {
 			callers.Go(func() {
-				d := s.Check(ctx, admission.Request{Budget: "api", Caller: admission.TokenCaller(strconv.Itoa(i))})
+				d := s.Check(ctx, admission.Request{Budget: "api",
+					Caller: admission.TokenCaller(strconv.Itoa(i))})
 				if d.Outcome != admission.Forbidden && d.Outcome != admission.Overloaded {
 					t.Errorf("an unknown token: got %s (%v)", d.Outcome, d.Err)
 				}
@@ -157,8 +160,8 @@ func TestRequireToken(t *testing.T) {
 		c.RequireToken = true
 		s := newService(t, c)
 		for _, token := range []string{"", "any"} {
-			want(t, s.Check(t.Context(), admission.Request{Budget: "api", Caller: admission.TokenCaller(token)}),
-				admission.Forbidden)
+			r := admission.Request{Budget: "api", Caller: admission.TokenCaller(token)}
+			want(t, s.Check(t.Context(), r), admission.Forbidden)
 		}
 	})
 }
@@ -187,8 +190,10 @@ func FuzzNamesAreValid(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, a, b string) {
 		name := admission.BudgetName("x/", a)
-		err := errors.Join(budget.ValidateKey(true, admission.EscapeKey(a)), perMinute(name, 1).Validate())
-		if a != b && (admission.EscapeKey(a) == admission.EscapeKey(b) || name == admission.BudgetName("x/", b)) {
+		err := errors.Join(budget.ValidateKey(true, admission.EscapeKey(a)),
+			perMinute(name, 1).Validate())
+		if a != b && (admission.EscapeKey(a) == admission.EscapeKey(b) ||
+			name == admission.BudgetName("x/", b)) {
 			err = fmt.Errorf("it collides with %q", b)
 		}
 		if err != nil {

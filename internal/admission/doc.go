@@ -16,8 +16,8 @@
 // # Authorization
 //
 // The cluster sees only the service's client, so the service authorizes each Caller itself. It
-// looks up the permissions of each token when it first sees it, and again every PolicyInterval, which
-// bounds the delay of a revocation. During an outage the permissions stay in use for
+// looks up the permissions of each token when it first sees it, and again every PolicyInterval,
+// which bounds the delay of a revocation. During an outage the permissions stay in use for
 // Config.MaxPolicyAge; after that, every caller but Self gets Unavailable. A caller can never do
 // more than the service's client may.
 //

@@ -57,8 +57,8 @@ func (s *Service) reserveDurably(ctx context.Context, r Request) Decision {
 		BeginWithin: held.BeginWithin()}
 }
 
-// prepareDurable validates and authorizes a request. It returns the request with a cost by name, and
-// the cluster's ID for the handle.
+// prepareDurable validates and authorizes a request. It returns the request with a cost by name,
+// and the cluster's ID for the handle.
 func (s *Service) prepareDurable(
 	ctx context.Context, r Request, h Handle,
 ) (_ Request, id client.ReservationID, err error) {

@@ -35,8 +35,8 @@ func (s *Service) peek(ctx context.Context, r Request) Decision {
 	return u.decide(r)
 }
 
-// checkAccount validates and authorizes a request that needs no limiter. It returns the caller's name
-// and the sorted labels.
+// checkAccount validates and authorizes a request that needs no limiter. It returns the caller's
+// name and the sorted labels.
 func (s *Service) checkAccount(ctx context.Context, r Request) (string, budget.Labels, error) {
 	if err := r.validate(); err != nil {
 		return "", nil, err

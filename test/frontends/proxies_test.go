@@ -18,8 +18,8 @@ import (
 	"github.com/leased-io/leased/internal/testcluster"
 )
 
-// proxyCommand returns the command line of a proxy that listens on an address. config is the example
-// file, with the addresses of the test.
+// proxyCommand returns the command line of a proxy that listens on an address. config is the
+// example file, with the addresses of the test.
 type proxyCommand func(t *testing.T, dir, config, address string) []string
 
 func TestNginx(t *testing.T) {
@@ -45,7 +45,9 @@ func TestCaddy(t *testing.T) {
 // testProxy runs an example of deploy/proxies in front of an application.
 func testProxy(t *testing.T, example string, command proxyCommand) {
 	var reached atomic.Int64
-	app := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { reached.Add(1) }))
+	app := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {
+		reached.Add(1)
+	}))
 	defer app.Close()
 	dir, address := t.TempDir(), testcluster.ReserveAddress(t)
 	cluster := testcluster.New(t, testcluster.Config{Mode: testcluster.Loopback})
@@ -55,8 +57,9 @@ func testProxy(t *testing.T, example string, command proxyCommand) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	config := writeFile(t, dir, example, strings.NewReplacer("127.0.0.1:8000", address,
-		"127.0.0.1:8080", agent.http, "127.0.0.1:9000", app.Listener.Addr().String()).Replace(string(text)))
+	addresses := strings.NewReplacer("127.0.0.1:8000", address, "127.0.0.1:8080", agent.http,
+		"127.0.0.1:9000", app.Listener.Addr().String())
+	config := writeFile(t, dir, example, addresses.Replace(string(text)))
 	args := command(t, dir, config, address)
 	start(t, []string{"XDG_CONFIG_HOME=" + dir, "XDG_DATA_HOME=" + dir}, args[0], args[1:]...)
 	testcluster.Eventually(t, "the proxy serves", func() bool {
@@ -88,7 +91,9 @@ func testProxy(t *testing.T, example string, command proxyCommand) {
 	cluster.Close()
 	want("an outage of the cluster", 503, "GET", "/", "X-Api-Key", "bob")
 	_ = agent.stop(syscall.SIGKILL) // the error is the signal
-	if status := get("http://"+address, "X-Api-Key", "bob").StatusCode; status < 500 || reached.Load() != 6 {
-		t.Errorf("without the agent: got %d; the application got %d requests, want 6", status, reached.Load())
+	status := get("http://"+address, "X-Api-Key", "bob").StatusCode
+	if status < 500 || reached.Load() != 6 {
+		t.Errorf("without the agent: got %d; the application got %d requests, want 6", status,
+			reached.Load())
 	}
 }

@@ -60,9 +60,11 @@ func durableReservations(t *testing.T, s Suite) {
 	}
 	f.wantRemaining("after the refund", f.check(0, request("acme", "red")), 2)
 	r.ID, r.MaxWait = "order-2", 2*time.Second
-	f.wantRemaining("a short wait", f.want("wait", f.frontends[0].Reserve(ctx, r), admission.Denied), 2)
+	f.wantRemaining("a short wait",
+		f.want("wait", f.frontends[0].Reserve(ctx, r), admission.Denied), 2)
 	r.MaxWait = 2 * time.Minute
-	f.wantRemaining("a long wait", f.want("wait", f.frontends[0].Reserve(ctx, r), admission.Allowed), 1)
+	f.wantRemaining("a long wait",
+		f.want("wait", f.frontends[0].Reserve(ctx, r), admission.Allowed), 1)
 }
 
 // slots checks that a slot is exclusive, and passes to a waiter when it is released.

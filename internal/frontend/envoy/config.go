@@ -79,8 +79,8 @@ func (c *Config) Budgets() (all []budget.Budget) {
 	return all
 }
 
-// Parse reads configuration files. Files of the same domain are merged. The error names the file and
-// the line of each problem.
+// Parse reads configuration files. Files of the same domain are merged. The error names the file
+// and the line of each problem.
 func Parse(files []budget.File) (*Config, error) {
 	p := parser{config: &Config{domains: map[string]*node{}}}
 	for _, f := range files {

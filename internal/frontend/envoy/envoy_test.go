@@ -32,7 +32,8 @@ descriptors:
   - {key: site, rate_limit: {<<: *two, requests_per_unit: 1_0, name: site}, metadata: {a: {b: 1}}}
   - {key: path, value: "/a/*/z*", share_threshold: true, rate_limit: *two}
   - {key: path, value: "/a/*", descriptors: [{key: code, value: 007, rate_limit: *two}]}
-  - {key: trial, shadow_mode: true, rate_limit: {unit: minute, unit_multiplier: 5, requests_per_unit: 1}}
+  - {key: trial, shadow_mode: true,
+     rate_limit: {unit: minute, unit_multiplier: 5, requests_per_unit: 1}}
   - {key: model, quota_mode: true, rate_limit: {unit: second, requests_per_unit: 1}}
   - {key: huge, rate_limit: {unit: month, requests_per_unit: 4294967295}}
 `
@@ -209,13 +210,15 @@ func TestHeadersAndMetadata(t *testing.T) {
 var badFiles = map[string]string{
 	"":                                     "f1:1: domain: is missing",
 	"domain: [":                            "f1: ",
-	"domain: e\ndescriptor: []":            `f1:2: unknown field "descriptor": did you mean descriptors?`,
 	"domain: d\ndescriptors:\n- key: site": `f1:3: descriptor "site" is already defined at f0:6`,
 	"domain: e\ndescriptors: [{value: v}]": "key: is missing",
 	withRule("share_threshold: true"):      "share_threshold: needs",
 	withRule("rate_limit: {unit: eon}"):    `unit: is "eon", must be second`,
 
-	withRule("rate_limit: {unit: day, unlimited: true}"):                "must be omitted with unlimited",
+	"domain: e\ndescriptor: []": `f1:2: unknown field "descriptor": did you mean descriptors?`,
+
+	withRule("rate_limit: {unit: day, unlimited: true}"): "must be omitted with unlimited",
+
 	withRule("rate_limit: {unit: year, unit_multiplier: 2}"):            "unit_multiplier: is 2",
 	withRule("rate_limit: {unit: day, requests_per_unit: -1}"):          "-1",
 	withRule("rate_limit: {unit: day, name: n, replaces: [{name: n}]}"): "must name another rule",
@@ -230,7 +233,8 @@ func TestBadFilesAreRejected(t *testing.T) {
 			t.Errorf("%q: got %v, want %s", text, err, want)
 		}
 	}
-	c, err := parse(rules, "domain: d\ndescriptors:\n- {key: k, rate_limit: {unit: day, shadow_mode: true}}")
+	c, err := parse(rules,
+		"domain: d\ndescriptors:\n- {key: k, rate_limit: {unit: day, shadow_mode: true}}")
 	if err != nil || fmt.Sprint(c.Warnings) != "[f1:3: shadow_mode has no effect at this level]" {
 		t.Errorf("a domain in two files: got %v, %v", c, err)
 	}
@@ -260,15 +264,17 @@ func FuzzParse(f *testing.F) {
 
 func FuzzJSON(f *testing.F) {
 	const start = `{"domain": "d", "descriptors": [{"entries": [{"key": "user", "value": "\u0000"}]`
-	for _, body := range []string{"", "{", `{"domain": "d"}`, start + "}]}", start + `, "limit": {}}]}`,
-		start + `, "limit": {"unit": 99}}]}`, start + `, "limit": {"unit": "YEAR", "unitMultiplier": 1}}]}`} {
+	for _, body := range []string{"", "{", `{"domain": "d"}`, start + "}]}",
+		start + `, "limit": {}}]}`, start + `, "limit": {"unit": 99}}]}`,
+		start + `, "limit": {"unit": "YEAR", "unitMultiplier": 1}}]}`} {
 		f.Add(body)
 	}
 	f.Fuzz(func(t *testing.T, body string) {
 		synctest.Test(t, func(t *testing.T) {
 			mux := http.NewServeMux()
 			newWorld(t, Settings{DynamicMetadata: true}).RegisterHTTP(mux)
-			w := admissiontest.Serve(mux, httptest.NewRequest(http.MethodPost, "/json", strings.NewReader(body)))
+			w := admissiontest.Serve(mux,
+				httptest.NewRequest(http.MethodPost, "/json", strings.NewReader(body)))
 			if w.Code >= 500 || (w.Code == 429) != (w.Header().Get("Retry-After") != "") {
 				t.Errorf("got %d %v %s", w.Code, w.Header(), w.Body)
 			}

@@ -22,7 +22,8 @@ func newMetrics() *metrics {
 			[]string{"domain", "key1", "key2"})
 	}
 	counter := func(name, help string) prometheus.Counter {
-		return prometheus.NewCounter(prometheus.CounterOpts{Name: "leased_agent_envoy_" + name, Help: help})
+		return prometheus.NewCounter(prometheus.CounterOpts{Name: "leased_agent_envoy_" + name,
+			Help: help})
 	}
 	return &metrics{
 		total:  byRule("total_hits", "Hits."),

@@ -72,8 +72,8 @@ func (r rate) period() string {
 	return name
 }
 
-// untilReset returns the whole seconds until the window ends. reported is the cluster's figure, which
-// is 0 for an account that is unused or blocked.
+// untilReset returns the whole seconds until the window ends. reported is the cluster's figure,
+// which is 0 for an account that is unused or blocked.
 func (r rate) untilReset(reported time.Duration) time.Duration {
 	longest := units[r.unit].length * time.Duration(r.multiplier)
 	if r.limit.Align == budget.AlignMonth {

@@ -58,7 +58,9 @@ func New(s *admission.Service, settings Settings) *Server {
 func (s *Server) SetConfig(c *Config) { s.config.Store(c) }
 
 // RegisterGRPC adds the service to a gRPC server.
-func (s *Server) RegisterGRPC(r grpc.ServiceRegistrar) { rlsv3.RegisterRateLimitServiceServer(r, s) }
+func (s *Server) RegisterGRPC(r grpc.ServiceRegistrar) {
+	rlsv3.RegisterRateLimitServiceServer(r, s)
+}
 
 // ShouldRateLimit implements the gRPC service.
 func (s *Server) ShouldRateLimit(

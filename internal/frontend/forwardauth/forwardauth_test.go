@@ -28,7 +28,9 @@ func subrequest(ctx context.Context, path string, headers ...string) *http.Reque
 func TestConformance(t *testing.T) {
 	start := func(t *testing.T, c admission.Config) admissiontest.Frontend {
 		h := New(admissiontest.NewService(t, c))
-		return admissiontest.Frontend{Check: func(ctx context.Context, r admissiontest.Request) admission.Decision {
+		return admissiontest.Frontend{Check: func(
+			ctx context.Context, r admissiontest.Request,
+		) admission.Decision {
 			w := admissiontest.Serve(h, subrequest(ctx, r.Budget+"/org=header:Org/team=header:Team",
 				"Org", r.Labels["org"], "Team", r.Labels["team"], tokenHeader, r.Token))
 			var problem struct{ Code, Detail string }
@@ -50,7 +52,8 @@ var keyCases = []struct {
 	headers    []string
 }{
 	{"a/key=ip", "2.2.2.2", []string{"X-Forwarded-For", "6.6.6.6, 2.2.2.2"}},
-	{"a/key=ip/hops=2", "2.2.2.2", []string{"X-Forwarded-For", "6.6.6.6,2.2.2.2", "X-Forwarded-For", "10.0.0.1"}},
+	{"a/key=ip/hops=2", "2.2.2.2", []string{"X-Forwarded-For", "6.6.6.6,2.2.2.2", "X-Forwarded-For",
+		"10.0.0.1"}},
 	{"a/key=ip", "2001:db8:0:1::/64", []string{"X-Forwarded-For", "[2001:db8:0:1:a::b]:443"}},
 	{"a/key=ip", "2.2.2.2", []string{"X-Forwarded-For", "::ffff:2.2.2.2"}},
 	{"a/key=ip", "must be an IP address", nil},
@@ -59,7 +62,8 @@ var keyCases = []struct {
 	{"a/key=header:k,ip", admission.HashKey("%2:2.2.2.2"), []string{"K", "%2:2.2.2.2"}},
 	{"a/key=header:k", "occurs 2 times", []string{"K", "a", "K", "b"}},
 	{"a/key=header:k", "header K is missing", nil},
-	{"a/key=header:authorization", admission.HashKey("Bearer x"), []string{"Authorization", "Bearer x"}},
+	{"a/key=header:authorization", admission.HashKey("Bearer x"),
+		[]string{"Authorization", "Bearer x"}},
 	{"a/key=secret:k", admission.HashKey("x"), []string{"K", "x"}},
 	{"a/key=method+route", "GET|/login", []string{"X-Forwarded-Method", "GET",
 		"X-Forwarded-Uri", "//x/../%6cogin/?next=1"}},

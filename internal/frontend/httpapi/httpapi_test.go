@@ -81,7 +81,8 @@ func TestConformance(t *testing.T) {
 			var got struct{ ID, Code, Detail string }
 			_ = json.Unmarshal(w.Body.Bytes(), &got)
 			d := admissiontest.DecodeHTTP(w.Code, w.Header())
-			if d.Handle, d.Err = admission.Handle(got.ID), fmt.Errorf("%s", got.Detail); got.Code == "unknown_id" {
+			d.Handle, d.Err = admission.Handle(got.ID), fmt.Errorf("%s", got.Detail)
+			if got.Code == "unknown_id" {
 				d.Outcome = admission.Invalid
 			}
 			return d
@@ -169,7 +170,8 @@ func TestExchanges(t *testing.T) {
 		for _, e := range exchanges {
 			w := admissiontest.Serve(mux, post(t.Context(), e.path, e.body))
 			if w.Code != e.status || !strings.Contains(w.Body.String(), e.want) {
-				t.Errorf("%s %.80s: got %d %s, want %d with %s", e.path, e.body, w.Code, w.Body, e.status, e.want)
+				t.Errorf("%s %.80s: got %d %s, want %d with %s", e.path, e.body, w.Code, w.Body, e.status,
+					e.want)
 			}
 			schema := "Result"
 			if e.path == "batch" && e.status == http.StatusOK {

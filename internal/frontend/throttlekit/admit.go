@@ -170,8 +170,8 @@ func (s *Server) dropExpired() {
 	})
 }
 
-// Store writes a configuration's budgets to the cluster. It also lowers a concurrency limit that had
-// adapted to more than the new maxLimit.
+// Store writes a configuration's budgets to the cluster. It also lowers a concurrency limit that
+// had adapted to more than the new maxLimit.
 func (s *Server) Store(ctx context.Context, c *Config) error {
 	if err := s.service.Declare(ctx, c.Budgets()); err != nil {
 		return err

@@ -169,7 +169,8 @@ func (e *policyEntry) policy(name string) (p *policy, err error) {
 
 // applyBlock sets what the policy's block determines, and returns the limit.
 func (e *policyEntry) applyBlock(p *policy, b *budget.Budget) (budget.Limit, error) {
-	switch m, fair := cmp.Or(e.TokenBudget, e.FleetBudget), cmp.Or(e.FairEscrow, e.FederatedFairEscrow); {
+	m, fair := cmp.Or(e.TokenBudget, e.FleetBudget), cmp.Or(e.FairEscrow, e.FederatedFairEscrow)
+	switch {
 	case m != nil:
 		p.kind, p.strategy = meter, "tokenBudget"
 		return window("budget", m.Budget, m.WindowMs)
@@ -263,10 +264,12 @@ func (e *policyEntry) tokenBucket() (budget.Limit, error) {
 	}
 	l := budget.Limit{Kind: budget.KindBucket, Burst: budget.Credits(e.Capacity)}
 	rate, _ := new(big.Rat).SetString(strconv.FormatFloat(perSecond, 'f', -1, 64))
-	if seconds := rate.Denom(); seconds.IsInt64() && seconds.Int64() <= longest && rate.Num().IsInt64() {
+	seconds := rate.Denom()
+	if seconds.IsInt64() && seconds.Int64() <= longest && rate.Num().IsInt64() {
 		l.Amount, l.Per = budget.Credits(rate.Num().Int64()), time.Duration(seconds.Int64())*time.Second
 	} else {
-		l.Amount, l.Per = budget.Credits(min(perSecond*longest, float64(budget.MaxAmount))), longest*time.Second
+		l.Amount = budget.Credits(min(perSecond*longest, float64(budget.MaxAmount)))
+		l.Per = longest * time.Second
 	}
 	return l, nil
 }

@@ -80,7 +80,8 @@ func (s *Server) Reserve(ctx context.Context, r *pb.ReserveRequest) (*pb.Reserve
 	}
 	lease := &pb.Lease{Capacity: d.Granted, ExpiryMs: expiry.UnixMilli(), Limit: int64(d.Limit)}
 	if d.Granted == 0 || lease.ExpiryMs <= now.UnixMilli() {
-		lease.Capacity, lease.RetryAfterMs = 0, max(1, ratelimithttp.Millis(cmp.Or(d.RetryAfter, d.Reset)))
+		lease.Capacity = 0
+		lease.RetryAfterMs = max(1, ratelimithttp.Millis(cmp.Or(d.RetryAfter, d.Reset)))
 		lease.ExpiryMs = now.UnixMilli() + lease.RetryAfterMs
 	}
 	lease.SafeCapacity, lease.RefreshIntervalMs = lease.Capacity, lease.ExpiryMs-now.UnixMilli()

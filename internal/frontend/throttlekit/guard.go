@@ -26,8 +26,8 @@ type guardEntry struct {
 }
 
 // guard adapts a concurrency limit to the latency of the work. The limit in force is an override of
-// the budget's amount, so all agents share it and the cluster enforces it. Each agent adds the change
-// that its own samples suggest, and never sets more than MaxLimit.
+// the budget's amount, so all agents share it and the cluster enforces it. Each agent adds the
+// change that its own samples suggest, and never sets more than MaxLimit.
 type guard struct {
 	guardEntry
 	budget budget.Budget
@@ -63,8 +63,9 @@ func (e guardEntry) guard(name string) (*guard, error) {
 			e.RTTWindow, e.Tolerance)
 	}
 	// In strict mode no agent holds idle slots, so the slots in use are known exactly.
-	b := budget.Budget{Name: name, Rules: budget.Rules{Mode: budget.ModeStrict}, Limits: []budget.Limit{
-		{Metric: metric, Kind: budget.KindSlots, Amount: budget.Credits(e.InitialLimit), Per: slotLease}}}
+	b := budget.Budget{Name: name, Rules: budget.Rules{Mode: budget.ModeStrict},
+		Limits: []budget.Limit{{Metric: metric, Kind: budget.KindSlots,
+			Amount: budget.Credits(e.InitialLimit), Per: slotLease}}}
 	return &guard{guardEntry: e, budget: b.Canonical(), shared: e.InitialLimit}, b.Validate()
 }
 

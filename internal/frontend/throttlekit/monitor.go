@@ -124,7 +124,9 @@ func lensSnapshot(s *pb.Snapshot) object {
 }
 
 // Watch implements Monitor. It drops the denials that the client does not read in time.
-func (s *Server) Watch(r *pb.WatchRequest, stream grpc.ServerStreamingServer[pb.WatchResponse]) error {
+func (s *Server) Watch(
+	r *pb.WatchRequest, stream grpc.ServerStreamingServer[pb.WatchResponse],
+) error {
 	ctx := stream.Context()
 	if err := authenticate(ctx, monitorKey, s.settings.MonitorSecret); err != nil {
 		return err

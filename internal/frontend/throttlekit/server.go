@@ -102,7 +102,8 @@ func (p *policy) request(caller admission.Caller, key string, n int64) admission
 		label = tenantLabel
 	}
 	return admission.Request{Caller: caller, Budget: p.rate.Name, Declared: p.rate,
-		Labels: map[string]string{label: admission.EscapeKey(key)}, Count: min(n, int64(budget.MaxAmount))}
+		Labels: map[string]string{label: admission.EscapeKey(key)},
+		Count:  min(n, int64(budget.MaxAmount))}
 }
 
 // decision converts a decision on a budget.
@@ -179,8 +180,8 @@ func (s *Server) CheckMany(
 	return &pb.CheckManyResponse{Decisions: decisions}, cmp.Or(errs...)
 }
 
-// Debit implements RateLimiter. The tokens were used already, so the debit that crosses the limit is
-// allowed, and uses up what is left.
+// Debit implements RateLimiter. The tokens were used already, so the debit that crosses the limit
+// is allowed, and uses up what is left.
 func (s *Server) Debit(ctx context.Context, r *pb.DebitRequest) (*pb.DebitResponse, error) {
 	p, err := s.policy(r.GetPolicy(), "Debit", meter)
 	if err != nil {
@@ -203,7 +204,9 @@ func (s *Server) Peek(ctx context.Context, r *pb.PeekRequest) (*pb.PeekResponse,
 }
 
 // Forecast implements RateLimiter.
-func (s *Server) Forecast(ctx context.Context, r *pb.ForecastRequest) (*pb.ForecastResponse, error) {
+func (s *Server) Forecast(
+	ctx context.Context, r *pb.ForecastRequest,
+) (*pb.ForecastResponse, error) {
 	p, err := s.policy(r.GetPolicy(), "Forecast", plain)
 	if err != nil {
 		return nil, err

@@ -39,8 +39,8 @@ type policyStats struct {
 	latencies             []float64 // the latest samples, in milliseconds
 }
 
-// keyCounts estimates the most frequent keys, by the algorithm of Misra and Gries. A count is too low
-// by at most one trackedKeys-th of all requests.
+// keyCounts estimates the most frequent keys, by the algorithm of Misra and Gries. A count is too
+// low by at most one trackedKeys-th of all requests.
 type keyCounts map[string]int64
 
 func (c keyCounts) add(key string) {
@@ -69,7 +69,9 @@ func (c keyCounts) top() (top []*pb.KeyCount) {
 func (s *stats) keep(c *Config) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	maps.DeleteFunc(s.policies, func(name string, _ *policyStats) bool { return c.policies[name] == nil })
+	maps.DeleteFunc(s.policies, func(name string, _ *policyStats) bool {
+		return c.policies[name] == nil
+	})
 }
 
 func (s *stats) windowLocked(policy string, now time.Time) *policyStats {
@@ -104,8 +106,8 @@ func (s *stats) record(p *policy, key, axis string, d *pb.Decision, began time.T
 	}
 	w.denied++
 	w.deniedKeys.add(key)
-	denial := &pb.DenialEvent{At: now.UnixMilli(), Policy: p.name, Key: key, Axis: axis, Limit: d.Limit,
-		Remaining: d.Remaining, RetryAfterMs: d.RetryAfterMs}
+	denial := &pb.DenialEvent{At: now.UnixMilli(), Policy: p.name, Key: key, Axis: axis,
+		Limit: d.Limit, Remaining: d.Remaining, RetryAfterMs: d.RetryAfterMs}
 	s.denials = append(s.denials[max(0, len(s.denials)-recentDenials+1):], denial)
 	for watcher := range s.watchers {
 		select {

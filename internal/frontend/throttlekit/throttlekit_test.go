@@ -35,7 +35,9 @@ limiters:
   queue: {distributedConcurrency: {minLimit: 2, maxLimit: 12, algorithm: aimd}}
 `
 
-func parse(text string) (*Config, error) { return Parse(budget.File{Name: "f", Data: []byte(text)}) }
+func parse(text string) (*Config, error) {
+	return Parse(budget.File{Name: "f", Data: []byte(text)})
+}
 
 func sleep(d time.Duration) { time.Sleep(d) } //nolint:forbidigo // in a synctest bubble
 
@@ -117,7 +119,8 @@ func TestAgentsShareCounts(t *testing.T) {
 			t.Errorf("got %v, %v", d, err)
 		}
 		forecast, err := a.Forecast(f.ctx, &pb.ForecastRequest{Policy: "api"})
-		if got := forecast.GetForecast(); err != nil || got.SpendableNow != 0 || got.FullAt <= got.NextReplenishAt {
+		got := forecast.GetForecast()
+		if err != nil || got.SpendableNow != 0 || got.FullAt <= got.NextReplenishAt {
 			t.Errorf("got %v, %v", got, err)
 		}
 		for i, want := range []string{"true 3/10", "true 0/10", "false 0/10"} {
@@ -139,7 +142,9 @@ func TestAgentsShareCounts(t *testing.T) {
 
 // The Python client's middleware fails open or closed only on UNAVAILABLE, and sets no deadline.
 func TestOutage(t *testing.T) {
-	for fail, want := range map[string]string{"": "Unavailable", FailOpen: "true 2/2", FailClosed: "false 0/2"} {
+	for fail, want := range map[string]string{
+		"": "Unavailable", FailOpen: "true 2/2", FailClosed: "false 0/2",
+	} {
 		synctest.Test(t, func(t *testing.T) {
 			f, began := newFleet(t, Settings{Fail: fail}), time.Now()
 			f.cluster.Stop()
@@ -157,10 +162,12 @@ func TestSlots(t *testing.T) {
 		f.want(f.admit(1, "export").BindingAxis, axisConcurrency)
 		for range 3 {
 			sleep(time.Second)
-			beat, err := f.agents[0].Heartbeat(f.ctx, &pb.HeartbeatRequest{LeaseIds: []string{kept.LeaseId, "x"}})
+			beat, err := f.agents[0].Heartbeat(f.ctx,
+				&pb.HeartbeatRequest{LeaseIds: []string{kept.LeaseId, "x"}})
 			f.want(fmt.Sprint(len(beat.GetLiveIds()), beat.GetReclaimedIds(), err), "1 [x] <nil>")
 		}
-		beat, _ := f.agents[1].Heartbeat(f.ctx, &pb.HeartbeatRequest{LeaseIds: []string{abandoned.LeaseId}})
+		beat, _ := f.agents[1].Heartbeat(f.ctx,
+			&pb.HeartbeatRequest{LeaseIds: []string{abandoned.LeaseId}})
 		f.want(fmt.Sprint(len(beat.GetReclaimedIds())), "1")
 		f.release(0, f.admit(0, "export"), false) // the third of the hour
 		for range 2 {                             // a denial by the rate limit keeps no slot
@@ -245,7 +252,8 @@ func TestSecrets(t *testing.T) {
 			_, err := f.agents[0].GetSnapshot(ctx, nil)
 			f.want(status.Code(err).String(), want.String())
 		}
-		_, err := f.agents[0].Reserve(fromPeer(t.Context(), "192.0.2.1"), &pb.ReserveRequest{Policy: "crawl"})
+		_, err := f.agents[0].Reserve(fromPeer(t.Context(), "192.0.2.1"),
+			&pb.ReserveRequest{Policy: "crawl"})
 		f.want(status.Code(err).String(), "Unauthenticated")
 		_, err = f.agents[0].Reserve(f.ctx, &pb.ReserveRequest{Policy: "api"})
 		f.want(status.Code(err).String(), "NotFound")
@@ -269,7 +277,8 @@ func TestMonitor(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := newFleet(t, Settings{})
 		stream := watchStream{ctx: f.ctx, denials: make(chan *pb.DenialEvent, 10)}
-		go f.agents[0].Watch(&pb.WatchRequest{Policy: "api"}, stream) //nolint:errcheck // it ends with the test
+		//nolint:errcheck // it ends with the test
+		go f.agents[0].Watch(&pb.WatchRequest{Policy: "api"}, stream)
 		synctest.Wait()
 		for i := range 2 * trackedKeys {
 			f.check(0, "api", fmt.Sprint(i))
@@ -291,15 +300,22 @@ func TestMonitor(t *testing.T) {
 }
 
 var policyCases = map[string]string{
-	`{strategy: tokenBucket, capacity: 5, refillPerSec: 0.25}`:                    "bucket 1/4s burst 5",
-	`{strategy: tokenBucket, capacity: 5, refillPerSec: 0.333333333333333}`:       "bucket 2879999/2400h0m0s burst 5",
-	`{"strategy": "fixedWindow", "limit": 5, "windowMs": 60000, "new": 1}`:        "window 5/1m0s UTC",
-	`{strategy: slidingWindowLog, limit: 5, period: 100}`:                         "sliding 5/100ms",
+	`{strategy: tokenBucket, capacity: 5, refillPerSec: 0.25}`: "bucket 1/4s burst 5",
+
+	`{strategy: tokenBucket, capacity: 5, refillPerSec: 0.333333333333333}`: "bucket 2879999/" +
+		"2400h0m0s burst 5",
+
+	`{"strategy": "fixedWindow", "limit": 5, "windowMs": 60000, "new": 1}`: "window 5/1m0s UTC",
+	`{strategy: slidingWindowLog, limit: 5, period: 100}`:                  "sliding 5/100ms",
+
 	`{strategy: quota, limit: 5, resetCadence: calendar-day, offsetMinutes: 120}`: "Etc/GMT-2",
-	`{strategy: quota, limit: 5, resetCadence: calendar-day, offsetMinutes: 330}`: "offsetMinutes: is 330",
-	`{strategy: quota, limit: 5, resetCadence: calendar-week, weekStartsOn: 0}`:   "weekStartsOn: is 0",
-	`{strategy: gcra, period: 1m}`:                                                `f:2: policy "p": limit: is missing`,
-	`{strategy: gcra, limit: 1, period: soon}`:                                    `period: is "soon"`,
+	`{strategy: quota, limit: 5, resetCadence: calendar-day, offsetMinutes: 330}`: "offsetMinutes: " +
+		"is 330",
+	`{strategy: quota, limit: 5, resetCadence: calendar-week, weekStartsOn: 0}`: "weekStartsOn: " +
+		"is 0",
+
+	`{strategy: gcra, period: 1m}`:                `f:2: policy "p": limit: is missing`,
+	`{strategy: gcra, limit: 1, period: soon}`:    `period: is "soon"`,
 	`{strategy: leaky}`:                           `strategy: is "leaky"`,
 	`{twoTier: {}, federated: {}}`:                "has 2 blocks",
 	`{concurrency: {minLimit: 9, maxLimit: 3}}`:   "must be in this order",
@@ -313,8 +329,8 @@ func TestPolicies(t *testing.T) {
 		got := fmt.Sprint(err)
 		if err == nil {
 			l := c.Budgets()[0].Limits[0]
-			got = strings.Replace(fmt.Sprintf("%s %d/%s burst %d%s", l.Kind, l.Amount, l.Per, l.Burst, l.Zone),
-				"burst 0", "", 1)
+			got = fmt.Sprintf("%s %d/%s burst %d%s", l.Kind, l.Amount, l.Per, l.Burst, l.Zone)
+			got = strings.Replace(got, "burst 0", "", 1)
 		}
 		if !strings.Contains(got, want) {
 			t.Errorf("%s: got %s, want %s", text, got, want)
