@@ -21,7 +21,7 @@ const module = "github.com/leased-io/leased/"
 var exampleImports = []string{
 	"context", "net/http", "time", module + "budget", module + "client", module + "client/clienttest",
 	module + "client/llm", module + "client/llm/dialect", module + "client/metrics",
-	module + "client/tracing", module + "trace",
+	module + "client/middleware", module + "client/tracing", module + "trace",
 }
 
 // exampleVariables are the variables that an example may take from the surrounding text.

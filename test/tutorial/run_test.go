@@ -48,13 +48,22 @@ func TestTutorials(t *testing.T) {
 		t.Fatalf("%v\n%s", err, out)
 	}
 	for _, path := range pages {
-		t.Run(filepath.Base(path), func(t *testing.T) { checkTutorial(t, clone, path) })
+		t.Run(filepath.Base(path), func(t *testing.T) { checkTutorial(t, clone, path, "") })
 	}
 	t.Run("README.md", func(t *testing.T) { checkREADME(t, clone) })
+	t.Run("README.md agent", func(t *testing.T) {
+		checkTutorial(t, clone, root+"/README.md", "\n## Rate limit from any language\n")
+	})
 }
 
-func checkTutorial(t *testing.T, clone, path string) {
-	page := readFile(t, path)
+// checkTutorial runs the section of a page that starts with heading, or the whole page if heading
+// is empty.
+func checkTutorial(t *testing.T, clone, path, heading string) {
+	before, page, _ := strings.Cut(readFile(t, path), heading)
+	var after string
+	if end := strings.Index(page, "\n## "); heading != "" && end >= 0 {
+		page, after = page[:end], page[end:]
+	}
 	steps := parseSteps(t, page)
 	if len(steps) == 0 {
 		t.Fatal("the page has no commands")
@@ -72,7 +81,7 @@ func checkTutorial(t *testing.T, clone, path string) {
 		}
 	}
 	if *write {
-		if err := os.WriteFile(path, []byte(page), 0o644); err != nil {
+		if err := os.WriteFile(path, []byte(before+heading+page+after), 0o644); err != nil {
 			t.Fatal(err)
 		}
 	}
