@@ -131,7 +131,8 @@ func TestStopDelay(t *testing.T) { inCluster(t, testStopDelay) }
 
 func testStopDelay(t *testing.T, c *testcluster.Cluster) {
 	f := gatewayFlags{cfg: gateway.DefaultConfig(), stopDelay: 10 * time.Second,
-		stopAfter: time.Minute, budget: gatewayBudget{name: "llm", rpm: 100, endpoints: c.Endpoints()}}
+		stopAfter: time.Minute, budget: gatewayBudget{name: "llm", rpm: 100,
+			clusterFlags: clusterFlags{endpoints: c.Endpoints()}}}
 	f.cfg.Logger = slog.New(slog.DiscardHandler)
 	f.cfg.Upstream = &url.URL{Scheme: "http", Host: "provider"}
 	f.cfg.Base = provider.Pipe(t, provider.New(provider.Config{}))
@@ -176,8 +177,9 @@ func TestEachMustFitTheBudget(t *testing.T) { inCluster(t, testEachMustFitTheBud
 func testEachMustFitTheBudget(t *testing.T, c *testcluster.Cluster) {
 	start := func(each string, rpm int64) error {
 		f := gatewayFlags{cfg: gateway.DefaultConfig(), upstream: "http://provider", listen: ":1",
-			each: each, budget: gatewayBudget{name: "llm", rpm: rpm, endpoints: c.Endpoints(),
-				flags: &pflag.FlagSet{}}}
+			each: each, budget: gatewayBudget{name: "llm", rpm: rpm,
+				clusterFlags: clusterFlags{endpoints: c.Endpoints()},
+				flags:        &pflag.FlagSet{}}}
 		f.cfg.Logger = slog.New(slog.DiscardHandler)
 		if err := f.read(); err != nil {
 			t.Fatal(err)
