@@ -9,6 +9,7 @@ import (
 
 	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client"
+	"github.com/leased-io/leased/internal/admission"
 	"github.com/leased-io/leased/sizing"
 )
 
@@ -26,6 +27,8 @@ const (
 	records                      // reports usage instead of requesting admission
 	durable                      // asks the cluster, without a limiter
 	replaces                     // cancels an earlier durable reservation if it succeeds
+	served                       // calls the admission service
+	inline                       // passes its limit in the request
 
 	single = byNumber | costsOne
 )
@@ -81,6 +84,7 @@ type request struct {
 
 	ctx       context.Context
 	client    *client.Client
+	service   *admission.Service
 	limiter   limiter
 	budget    string
 	account   []client.LimiterOption
@@ -90,6 +94,8 @@ type request struct {
 	old       *request // the reservation that it replaces
 
 	definition budget.Budget // when the call began
+	epochBase  time.Duration // when the call began
+	edits      int           // when the call began
 	refusal    refusal
 	queued     bool // other callers were waiting on the limiter
 	opening    bool // the limiter had no session
@@ -104,9 +110,20 @@ type request struct {
 	settled     bool
 	reservation *client.Reservation
 	slot        *client.Slot
+	handle      admission.Handle
+	beginWithin time.Duration // of a reservation of the service
 }
 
 func (r *request) is(t traits) bool { return r.traits&t != 0 }
+
+// sameLimiter reports whether two requests used one limiter, which may be that of a service.
+func (r *request) sameLimiter(q *request) bool {
+	if !r.is(served) {
+		return r.limiter == q.limiter
+	}
+	return q.is(served) && r.service == q.service && r.budget == q.budget &&
+		accountKey(r.definition, r.step.get("key")) == accountKey(q.definition, q.step.get("key"))
+}
 
 func (r *request) decided(d client.Decision, err error) error {
 	if err != nil {
@@ -169,6 +186,10 @@ func (w *world) newRequest(s step, t traits) *request {
 	p := w.processes[s.get("client")]
 	r := &request{step: s, traits: t, process: p, client: p.client, budget: s.get("budget"),
 		n: s.number("n"), id: client.NewReservationID(), oldID: client.NewReservationID()}
+	r.service, r.epochBase, r.edits = p.service, w.epochBase, w.edits()
+	if r.is(inline) {
+		r.budget = w.defineInline(s)
+	}
 	if r.is(costsOne) {
 		r.n = 1
 	}
@@ -187,7 +208,8 @@ func (w *world) newRequest(s step, t traits) *request {
 		r.account = append(r.account, client.WithKey(key))
 	}
 	if r.is(replaces) {
-		if r.old = w.held(0, func(old *request) bool { return old.is(durable) }); r.old != nil {
+		own := func(old *request) bool { return old.is(durable) && !old.is(served) }
+		if r.old = w.held(0, own); r.old != nil {
 			r.oldID = r.old.id
 		}
 	}
@@ -199,14 +221,19 @@ func labels(key string) map[string]string { return map[string]string{"key": key,
 // begin opens the request's limiter if necessary, and makes the call in a goroutine.
 func (w *world) begin(r *request, method func(*request) error) (done chan struct{}) {
 	r.start = time.Now()
-	if !r.is(durable) {
+	switch {
+	case r.is(durable):
+	case r.is(served):
+		// The service opens its own limiters, so the model cannot tell whether they have a session.
+		r.process.served[r.budget], r.opening = true, true
+	default:
 		if r.err = w.open(r); r.err == nil {
 			r.start = time.Now()
 			w.sleep(0)
 		}
 	}
 	r.refusal = w.hierarchy(r.budget).refusal(r)
-	if r.process.revoked != "" && r.limiter == nil {
+	if r.process.revoked != "" && r.limiter == nil && !r.opening {
 		r.refusal = notAllowed
 	}
 	w.begun++
@@ -233,7 +260,8 @@ func (w *world) begin(r *request, method func(*request) error) (done chan struct
 // admission was within the guarantee.
 func (r *request) invoke(method func(*request) error) {
 	if r.limiter == nil {
-		r.err, r.verdict = method(r), client.Allowed
+		r.verdict = client.Allowed
+		r.err = method(r)
 		return
 	}
 	before := r.limiter.Status()
@@ -343,6 +371,8 @@ func (w *world) settle(s step) {
 			r.slot.Release()
 		case r.reservation != nil:
 			err = r.reservation.Settle(r.settle(s.number("used")))
+		case r.is(served):
+			err = w.serviceSettle(ctx, r, s.number("used"))
 		default:
 			_, err = r.process.client.Reservations().Settle(ctx, r.id, r.settle(s.number("used")))
 		}
@@ -356,6 +386,8 @@ func (w *world) cancel(s step) {
 		case r.reservation != nil:
 			r.settle(0)
 			r.reservation.Cancel()
+		case r.is(served):
+			return w.serviceRelease(ctx, r)
 		case r.is(durable):
 			r.settle(0)
 			return r.process.client.Reservations().Cancel(ctx, r.id)
@@ -369,6 +401,9 @@ func (w *world) retry(s step) {
 	w.withHeld(s, func(ctx context.Context, r *request) error {
 		if !r.is(durable) {
 			return nil
+		}
+		if r.is(served) {
+			return w.serviceRetry(ctx, r)
 		}
 		reservations := r.process.client.Reservations()
 		_, getErr := reservations.Get(ctx, r.id)
@@ -396,6 +431,6 @@ func (w *world) closeLimiter(s step) {
 func (w *world) exit(s step) { w.restartClient(w.processes[s.get("client")]) }
 
 func (w *world) restartClient(p *process) {
-	_ = p.client.Close(w.t.Context()) // fails during an outage
+	p.close(w.t.Context())
 	w.newClient(p)
 }

@@ -124,7 +124,9 @@ func (w *world) verifyConfiguration() {
 	w.check(err)
 	var got, want []string
 	for _, status := range listed {
-		got = append(got, describe(status.Budget))
+		if !strings.HasPrefix(status.Budget.Name, inlineNamespace+"/") {
+			got = append(got, describe(status.Budget))
+		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(w.policies)) {
 		want = append(want, describe(w.policies[name].Budget))

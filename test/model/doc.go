@@ -1,6 +1,7 @@
 // Package model is a model-based test across features. It plays random scripts of client calls and
-// operator actions against a real node in virtual time, through the public APIs and the planner of
-// "leased budget apply", and compares the outcomes with exact counters. It checks eight properties:
+// operator actions against a real node in virtual time, through the public APIs, the agent's
+// admission service and the planner of "leased budget apply", and compares the outcomes with exact
+// counters. It checks nine properties:
 //
 //	limit        No more is admitted than the limit, or than a fallback limit during an outage.
 //	accuracy     Decide and Wait admit what an exact counter admits: see lowerbound_test.go.
@@ -10,6 +11,7 @@
 //	dry-run      A dry run predicts its apply.
 //	isolation    The settings of one key never affect another key.
 //	refusal      A permanent refusal is immediate, and no other request gets one.
+//	idempotency  Any service instance can repeat a reservation without a charge, and can close it.
 //
 // The properties hold under every goroutine schedule. Where the manual allows several outcomes, as
 // for a client that has not learned of a change yet, the model accepts all of them.

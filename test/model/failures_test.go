@@ -44,6 +44,9 @@ func (w *world) eachAccount(visit func(*account)) {
 	for _, p := range w.policies {
 		limits = append(limits, p.limits...)
 	}
+	for _, p := range w.inline {
+		limits = append(limits, p.limits...)
+	}
 	for _, l := range limits {
 		for _, a := range l.accounts {
 			visit(a)
@@ -163,6 +166,7 @@ func (w *world) restore(s step) {
 	w.check(err)
 
 	clear(w.removed)
+	w.forgetInline()
 	for name, p := range w.policies {
 		w.retire(name, time.Now().Add(longestPeriod))
 		for _, l := range p.limits {

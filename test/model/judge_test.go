@@ -21,6 +21,9 @@ type violation struct {
 }
 
 func (w *world) hierarchy(name string) (h hierarchy) {
+	if p := w.inline[name]; p != nil {
+		return hierarchy{p}
+	}
 	for p := w.policies[name]; p != nil; p = w.policies[p.Parent] {
 		h = append(h, p)
 	}
@@ -51,7 +54,9 @@ func (w *world) judge(r *request) {
 		}
 	}
 	if w.inSync(r.process, r.start) || r.refusal == notAllowed && w.connected(r.process, r.start) {
-		w.judgeRefusal(r)
+		if w.judgeRefusal(r); r.is(served) {
+			w.judgeAvailability(r)
+		}
 		if r.verdict == client.Allowed && r.err == nil {
 			r.process.epochBase = w.epochBase
 		}
@@ -67,7 +72,8 @@ func (w *world) judgeAllowed(r *request) {
 		return // admitted on leases of an earlier definition
 	}
 	h.each(r, func(l *limit, key string, weight int64) {
-		if l.Align != "" && r.end.Before(w.calendarLags) {
+		if l.Align != "" && r.end.Before(w.calendarLags) ||
+			r.is(inline) && r.end.Before(w.inlineUncountedUntil) {
 			return
 		}
 		if err := l.admit(key, r, weight); err != nil {
@@ -116,7 +122,7 @@ func (w *world) judgeFailedOpen(r *request) {
 func (w *world) judgeFallback(r *request, l budget.Limit) {
 	var sum int64
 	for _, q := range w.admitted {
-		if q.verdict == client.FailedOpen && !q.uncertain && q.limiter == r.limiter &&
+		if q.verdict == client.FailedOpen && !q.uncertain && r.sameLimiter(q) &&
 			q.cost[l.Metric] > 0 && r.end.Sub(q.end.Time) < l.Per {
 			sum += q.spent
 		}

@@ -133,6 +133,7 @@ func (w *world) spares(l *limit, key string, r *request) (n int64) {
 				n++
 			}
 		}
+		n += int64(len(p.served))
 	}
 	return n
 }

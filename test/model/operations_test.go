@@ -61,6 +61,8 @@ const (
 	ofOverride = "budget limit scope key"
 	ofLimiter  = "client budget key via policy option"
 	ofCall     = ofLimiter + " n used deadline async repeat"
+	ofService  = "client budget key n deadline async repeat"
+	ofInline   = "client kind amount per burst key n deadline async repeat"
 )
 
 // An operation is one kind of step.
@@ -161,6 +163,9 @@ var operations = []operation{
 		_, err := r.client.Reservations().Replace(r.ctx, r.oldID, r.id, r.budget, r.cost, r.account...)
 		return err
 	}),
+	serviceCall("ServiceCheck", ofService, 0, (*request).serviceCheck),
+	serviceCall("ServiceReserve", ofService, durable, (*request).serviceReserve),
+	inlineCall("ServiceInline"),
 	{"Settle", 3, "ref used", (*world).settle, "Reservation.Settle Reservations.Settle Slot.Release"},
 	{"Cancel", 2, "ref", (*world).cancel, "Reservation.Cancel Reservations.Cancel"},
 	{"retry", 1, "ref", (*world).retry, "Reservations.Get"},
@@ -196,6 +201,7 @@ var withoutOperation = map[string]string{
 		HeldReservation.BeginWithin Reservation.Quota Slot.Quota`,
 	"test/jepsen-lite covers membership and node status": `admin.Members admin.RemoveMember
 		admin.Status admin.Overview admin.Close`,
+	"internal/admission covers the tokens of callers": `admin.LookupTokens`,
 	"deprecated forwarders": `KeyedLimiter.AllowKey KeyedLimiter.AllowCostKey KeyedLimiter.DecideKey
 		KeyedLimiter.DecideCostKey KeyedLimiter.WaitKey KeyedLimiter.WaitCostKey Client.PutBudget
 		Client.PatchBudget Client.DeleteBudget Client.SetLimit Client.GetBudget Client.GetBudgetOf

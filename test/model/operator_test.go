@@ -153,6 +153,9 @@ func (w *world) define(b budget.Budget) {
 
 func (w *world) hasLimiter(budgetName string) bool {
 	for _, p := range w.processes {
+		if p.served[budgetName] {
+			return true
+		}
 		for name := range p.limiters {
 			if strings.HasPrefix(name, budgetName+" ") {
 				return true
@@ -263,12 +266,13 @@ func (w *world) accessPolicy() []access.Client {
 	token := func(name string) []access.TokenHash { return []access.TokenHash{access.HashToken(name)} }
 	var clients []access.Client
 	for _, name := range slices.Sorted(maps.Keys(w.processes)) {
-		c := access.Client{Name: "client" + name, Tokens: token("client" + name), Lease: all}
+		c := access.Client{Name: "client" + name, Tokens: token("client" + name), Lease: all,
+			Change: []access.Scope{{Budget: inlineNamespace + "/*"}}}
 		switch w.processes[name].revoked {
 		case "token":
 			c.Tokens = nil
 		case "permission":
-			c.Lease = nil
+			c.Lease, c.Change = nil, nil
 		}
 		clients = append(clients, c)
 	}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client"
+	"github.com/leased-io/leased/internal/admission"
 	"github.com/leased-io/leased/internal/testcluster"
 	"github.com/leased-io/leased/node"
 )
@@ -65,6 +66,9 @@ type world struct {
 	history  map[string][]budget.Budget // by budget: every definition that it has had
 	saved    *backup
 
+	inline               map[string]*policy // the limits that requests have passed
+	inlineUncountedUntil time.Time
+
 	calls    sync.WaitGroup
 	mu       sync.Mutex
 	finished []*request // guarded by mu: not judged yet
@@ -77,6 +81,8 @@ type process struct {
 	name     string
 	client   *client.Client
 	limiters map[string]*handle
+	service  *admission.Service
+	served   map[string]bool // the budgets for which the service may have a limiter
 	link     link
 	isolated bool
 	revoked  string    // "token", "permission" or ""
@@ -93,7 +99,7 @@ func play(t *testing.T, s script) result {
 	synctest.Test(t, func(t *testing.T) {
 		w = &world{t: t, result: result{Known: map[string]bool{}}, processes: map[string]*process{},
 			policies: map[string]*policy{}, removed: map[string][]*limit{},
-			history: map[string][]budget.Budget{}}
+			history: map[string][]budget.Budget{}, inline: map[string]*policy{}}
 		w.newCluster()
 		w.nodeStarted()
 		for _, name := range parameters["client"] {
@@ -230,6 +236,13 @@ func (w *world) newClient(p *process) {
 		client.TokenInPlainText(), client.WithDialOptions(grpc.WithContextDialer(p.link.dial)))
 	w.check(err)
 	p.limiters, p.epochBase = map[string]*handle{}, w.epochBase
+	p.service, p.served = newService(p.client), map[string]bool{}
+}
+
+// close ignores the errors, which occur during an outage.
+func (p *process) close(ctx context.Context) {
+	_ = p.service.Close(ctx)
+	_ = p.client.Close(ctx)
 }
 
 // connect lets the processes that are not partitioned reach the cluster.
@@ -243,7 +256,7 @@ func (w *world) connect() {
 
 func (w *world) close() {
 	for _, p := range w.processes {
-		_ = p.client.Close(context.Background()) // fails during an outage
+		p.close(context.Background())
 	}
 	w.calls.Wait()
 }
