@@ -93,9 +93,11 @@ integration: ## run the tests with real-time clusters and subprocesses, one pack
 	@.ci/integration $(or $(PACKAGES),$(call except,$(OWN_STEP),-tags integration))
 
 RACE := CGO_ENABLED=1 GORACE=atexit_sleep_ms=10
-# The tests of these packages are long computations without shared state, which the detector slows
-# down tenfold. Only make nightly runs them under it, except the tests of fsm's Raft adapter.
-SEQUENTIAL := budget core/% docs fsm sizing spec/% \
+# The tests of these packages are long computations without shared state, or sweeps over code whose
+# own tests run under the detector, which slows them down tenfold. Only make nightly runs them under
+# it, except the tests of fsm's Raft adapter.
+SEQUENTIAL := bench/% budget budget/% core/% docs fsm sizing spec/% \
+	$(addprefix test/,compat/% efficiency reference reference/% verdicts) \
 	$(addprefix test/jepsen-lite/,kinds linear lockstep mutants report sim)
 
 # -cpu 1 prevents a crash of the race detector (golang/go issue 78156). All timers of a synctest
@@ -115,7 +117,7 @@ race-integration: ## run the tests of make integration under the race detector
 	@$(RACE) GOFLAGS="$$(go env GOFLAGS) -race" $(MAKE) --no-print-directory integration
 
 # These nightly tests have a target of their own, except TestDetect, which only make mutants runs.
-OWN_TARGET := TestAbuse|TestAlerts|TestDetect|TestEfficiency(OnProcesses)?|TestMutants|TestProof|TestSoak
+OWN_TARGET := TestAbuse|TestAlerts|TestDetect|TestEfficiency(OnProcesses)?|TestMutants|TestProof|TestSoak|TestTraefik
 
 .PHONY: random
 random: seed := $(SEED)
@@ -146,6 +148,10 @@ page: ## look at a node's page in Chromium, on a phone and wide; pictures are in
 	mkdir -p bin/page
 	go test -tags $(TAGS) ./node/internal/page -count=1 -v -run '^TestPage(OfSome|BehindProxies)?$$' \
 		-artifacts -outputdir $(CURDIR)/bin/page
+
+.PHONY: traefik
+traefik: ## run the example configuration for Traefik, which must be on the PATH
+	go test -tags $(TAGS) ./test/frontends -count=1 -timeout 5m -run '^TestTraefik$$'
 
 .PHONY: node-sdks
 node-sdks: ## call the gateway with Node's LLM SDKs, which npm installs
@@ -489,6 +495,10 @@ peers: ## measure Redis, gubernator and etcd beside leased: a minute
 cold-keys: ## measure first requests of new keys per second on three nodes, beside one Redis
 	go -C bench/peers test -run '^$$' -bench '^BenchmarkColdKeys$$' -benchtime 1x -timeout 10m
 
+.PHONY: bench-agent
+bench-agent: ## measure the agent's throughput, latency and memory beside an empty handler
+	go test -tags integration ./test/frontends -run '^$$' -bench '$(BENCH)' -benchtime 1x -timeout 10m
+
 .PHONY: million-keys
 million-keys: KEYS ?= 1000000
 million-keys: ## send KEYS= keys through 20 processes, and report the nodes' memory and sessions
@@ -563,6 +573,7 @@ NIGHTLY_STAGES := \
 	proof \
 	'abuse DURATION=20s' \
 	python-sdks \
+	traefik \
 	alerts-live \
 	'soak DURATION=1h'
 
