@@ -24,7 +24,8 @@ func main() {
 	if err != nil {
 		log.Fatal(err)
 	}
-	users, err := middleware.New(c, middleware.Config{Budget: "users", Key: middleware.Header("Api-Key")})
+	users, err := middleware.New(c,
+		middleware.Config{Budget: "users", Key: middleware.Header("Api-Key")})
 	if err != nil {
 		log.Fatal(err)
 	}

@@ -62,7 +62,8 @@ func (p *process) peakMB(t testing.TB) float64 {
 	if err != nil {
 		t.Fatal(err)
 	}
-	kB, _ := strconv.ParseFloat(string(regexp.MustCompile(`VmHWM:\s+(\d+)`).FindSubmatch(status)[1]), 64)
+	peak := regexp.MustCompile(`VmHWM:\s+(\d+)`).FindSubmatch(status)[1]
+	kB, _ := strconv.ParseFloat(string(peak), 64)
 	return kB * 1024 / 1e6
 }
 

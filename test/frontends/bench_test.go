@@ -41,7 +41,9 @@ type emptyService struct {
 	rlsv3.UnimplementedRateLimitServiceServer
 }
 
-func (emptyService) ShouldRateLimit(context.Context, *rlsv3.RateLimitRequest) (*rlsv3.RateLimitResponse, error) {
+func (emptyService) ShouldRateLimit(
+	context.Context, *rlsv3.RateLimitRequest,
+) (*rlsv3.RateLimitResponse, error) {
 	return &rlsv3.RateLimitResponse{OverallCode: rlsv3.RateLimitResponse_OK}, nil
 }
 
@@ -50,7 +52,8 @@ func serveEmpty() {
 	web, _ := net.Listen("tcp", "127.0.0.1:0")
 	rpc, _ := net.Listen("tcp", "127.0.0.1:0")
 	fmt.Printf("http %s, grpc %s,\n", web.Addr(), rpc.Addr())
-	go http.Serve(web, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { //nolint:errcheck // it is killed
+	//nolint:errcheck // the process is killed
+	go http.Serve(web, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		_, _ = io.Copy(io.Discard, r.Body)
 		_, _ = io.WriteString(w, "{}")
 	}))
@@ -61,11 +64,13 @@ func serveEmpty() {
 
 // startBench starts three nodes, an agent whose limits are too large to exhaust, and the baseline.
 func startBench(b *testing.B) (ours, empty *agentProcess) {
-	cluster, dir := testcluster.New(b, testcluster.Config{Mode: testcluster.Subprocess, Nodes: 3}), b.TempDir()
+	cluster := testcluster.New(b, testcluster.Config{Mode: testcluster.Subprocess, Nodes: 3})
+	dir := b.TempDir()
 	writeFile(b, dir, "d.yaml",
 		"domain: d\ndescriptors: [{key: k, rate_limit: {unit: hour, requests_per_unit: 1000000000}}]")
-	ours = startAgent(b, nil, endpoints(cluster), "--envoy-config", dir, "-f", writeFile(b, b.TempDir(), "b.yaml",
-		"budgets: [{name: b, keyed: true, limits: [{metric: requests, amount: 1000000000, per: 1h}]}]"))
+	budgets := writeFile(b, b.TempDir(), "b.yaml",
+		"budgets: [{name: b, keyed: true, limits: [{metric: requests, amount: 1000000000, per: 1h}]}]")
+	ours = startAgent(b, nil, endpoints(cluster), "--envoy-config", dir, "-f", budgets)
 	p, stdout := start(b, []string{emptyEnv + "=1"}, os.Args[0])
 	return ours, awaitAgent(b, p, stdout)
 }
@@ -73,12 +78,14 @@ func startBench(b *testing.B) (ours, empty *agentProcess) {
 type protocol func(a *agentProcess, key string) bool
 
 func overGRPC(a *agentProcess, key string) bool {
-	r, _ := rlsv3.NewRateLimitServiceClient(a.conn).ShouldRateLimit(context.Background(), envoyRequest("k", key))
+	service := rlsv3.NewRateLimitServiceClient(a.conn)
+	r, _ := service.ShouldRateLimit(context.Background(), envoyRequest("k", key))
 	return r.GetOverallCode() == rlsv3.RateLimitResponse_OK
 }
 
 func overHTTP(a *agentProcess, key string) bool {
-	return send(http.MethodPost, "http://"+a.http+"/v1/check", `{"budget":"b","key":"`+key+`"}`).StatusCode == 200
+	body := `{"budget":"b","key":"` + key + `"}`
+	return send(http.MethodPost, "http://"+a.http+"/v1/check", body).StatusCode == http.StatusOK
 }
 
 // saturate returns the decisions per second of callers that do not pause.
@@ -124,8 +131,8 @@ func p99(b *testing.B, rate float64, request func() bool) time.Duration {
 
 func median(all []float64) float64 { return slices.Sorted(slices.Values(all))[len(all)/2] }
 
-// BenchmarkAgent measures an agent on three durable nodes beside an empty handler. With new keys, it
-// also measures the latency at half of its highest rate.
+// BenchmarkAgent measures an agent on three durable nodes beside an empty handler. With new keys,
+// it also measures the latency at half of its highest rate.
 func BenchmarkAgent(b *testing.B) {
 	ours, empty := startBench(b)
 	var next atomic.Int64
@@ -166,26 +173,29 @@ func BenchmarkAgent(b *testing.B) {
 	}
 }
 
-// BenchmarkAgentMemory measures the peak memory of an agent whose callers cycle through 100,000 keys.
+// BenchmarkAgentMemory measures the peak memory of an agent with 100,000 active keys.
 func BenchmarkAgentMemory(b *testing.B) {
 	const keys = 100_000
 	ours, _ := startBench(b)
 	var next atomic.Int64
 	for b.Loop() {
 		for next.Load() < 2*keys {
-			saturate(b, round, func() bool { return overGRPC(ours, strconv.FormatInt(next.Add(1)%keys, 10)) })
+			saturate(b, round, func() bool {
+				return overGRPC(ours, strconv.FormatInt(next.Add(1)%keys, 10))
+			})
 		}
 	}
 	b.ReportMetric(ours.peakMB(b), "MB")
 	b.ReportMetric(0, "ns/op")
 }
 
-// BenchmarkIdleConnections measures the peak memory of an agent with 10,000 idle connections, each of
-// which has made one request.
+// BenchmarkIdleConnections measures the peak memory of an agent with 10,000 idle connections, each
+// of which has made one request.
 func BenchmarkIdleConnections(b *testing.B) {
 	for name, greeting := range map[string]string{
 		"http": "GET /livez HTTP/1.1\r\nHost: agent\r\n\r\n",
-		"grpc": "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\x00\x00\x00\x04\x00\x00\x00\x00\x00", // and empty SETTINGS
+		// The connection preface and an empty SETTINGS frame.
+		"grpc": "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\x00\x00\x00\x04\x00\x00\x00\x00\x00",
 	} {
 		b.Run(name, func(b *testing.B) {
 			a := startAgent(b, nil, "--data-dir", b.TempDir())

@@ -106,9 +106,11 @@ func (f *fleet) frontends(t *testing.T) map[string]frontend {
 	return map[string]frontend{
 		"http check":   post("/v1/check", `{"budget": "b%d", "key": %q}`),
 		"http reserve": post("/v1/reserve", `{"budget": "b%d", "key": %q}`),
-		"http inline":  post("/v1/check", `{"budget": "i", "limit": {"amount": %d, "per": "30d"}, "key": %q}`),
-		"envoy json":   post("/json", `{"domain": "d", "descriptors": [{"entries": [{"key": "k%d", "value": %q}]}]}`),
-		"middleware":   f.middleware(t),
+		"http inline": post("/v1/check",
+			`{"budget": "i", "limit": {"amount": %d, "per": "30d"}, "key": %q}`),
+		"envoy json": post("/json",
+			`{"domain": "d", "descriptors": [{"entries": [{"key": "k%d", "value": %q}]}]}`),
+		"middleware": f.middleware(t),
 		"forward auth": func(i, n int, key string) verdict {
 			return ofStatus(get(fmt.Sprintf("http://%s/v1/auth/b%d/key=header:K", f.agents[i].http, n),
 				"K", key).StatusCode)
@@ -142,12 +144,15 @@ func (f *fleet) middleware(t *testing.T) frontend {
 	for i := range f.agents {
 		name := fmt.Sprint("server-", i)
 		w, err := trace.Create(filepath.Join(f.traces, name+".jsonl"), trace.Event{Run: "default",
-			Recorder: name, Role: trace.RoleFleet, DriftPPM: lease.DefaultMaxClockDriftPPM}, trace.SystemClock())
+			Recorder: name, Role: trace.RoleFleet, DriftPPM: lease.DefaultMaxClockDriftPPM,
+		}, trace.SystemClock())
 		if err != nil {
 			t.Fatal(err)
 		}
 		c := f.cluster.Client(client.WithTrace(w))
-		f.closers = append(f.closers, func() error { return errors.Join(c.Close(context.Background()), w.Close()) })
+		f.closers = append(f.closers, func() error {
+			return errors.Join(c.Close(context.Background()), w.Close())
+		})
 		for _, n := range limits {
 			l, err := middleware.New(c, middleware.Config{Budget: fmt.Sprint("b", n),
 				Key: middleware.Header("K"), Logger: slog.New(slog.DiscardHandler)})
