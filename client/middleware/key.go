@@ -111,17 +111,18 @@ func Constant(text string) Key {
 // theirs come from the client, and are ignored. With 0, the key is the address of the connection.
 func ClientIP(trustedHops int) Key {
 	return KeyFunc(func(r *Request) (string, error) {
-		text := r.RemoteAddr
+		text, source := r.RemoteAddr, "the peer's address"
 		if trustedHops > 0 {
 			hops := strings.Split(strings.Join(r.Header["X-Forwarded-For"], ","), ",")
 			text = strings.TrimSpace(hops[max(0, len(hops)-trustedHops)])
+			source = "the client address in X-Forwarded-For"
 		}
 		address, err := netip.ParseAddr(strings.Trim(text, "[]"))
 		if withPort, portErr := netip.ParseAddrPort(text); portErr == nil {
 			address, err = withPort.Addr(), nil
 		}
 		if err != nil {
-			return "", fmt.Errorf("the client address is %.64q, must be an IP address", text)
+			return "", fmt.Errorf("%s is %.64q, must be an IP address", source, text)
 		}
 		if address = address.Unmap().WithZone(""); address.Is4() {
 			return address.String(), nil

@@ -28,7 +28,12 @@ func (s *Service) charge(ctx context.Context, r Request) Decision {
 		return rejection(err)
 	}
 	defer entry.release()
-	_, d := s.admit(ctx, entry.limiter(r.Labels), r, spend)
+	l := entry.limiter(r.Labels)
+	_, d := s.admit(ctx, l, r, spend)
+	if needsSlot(l, d) {
+		return rejection(errorf(client.ErrCost,
+			"budget %q has a concurrency limit: use acquire and release", r.Budget))
+	}
 	return d
 }
 
@@ -41,7 +46,7 @@ func (s *Service) Enter(ctx context.Context, r Request) (d Decision, exit func()
 	}
 	l := entry.limiter(r.Labels)
 	held, d := s.admit(ctx, l, r, spend)
-	if errors.Is(d.Err, client.ErrCost) && slices.ContainsFunc(l.Status().Limits, isSlots) {
+	if needsSlot(l, d) {
 		held, d = s.admit(ctx, l, r, acquire)
 	}
 	if held.slot == nil {
@@ -54,7 +59,11 @@ func (s *Service) Enter(ctx context.Context, r Request) (d Decision, exit func()
 	})
 }
 
-func isSlots(l client.LimitStatus) bool { return l.Kind == budget.KindSlots }
+// needsSlot reports whether spend has failed because the budget has a concurrency limit.
+func needsSlot(l limiter, d Decision) bool {
+	isSlots := func(s client.LimitStatus) bool { return s.Kind == budget.KindSlots }
+	return errors.Is(d.Err, client.ErrCost) && slices.ContainsFunc(l.Status().Limits, isSlots)
+}
 
 // prepare validates and authorizes a request. It returns the caller's name and the cache entry of
 // the limiter, which must be released.

@@ -95,7 +95,7 @@ func (s *Service) settleLocally(h Handle, used client.Cost) Decision {
 		return rejection(ErrUnknownHandle)
 	}
 	if held.reservation == nil {
-		return rejection(invalidf("handle: belongs to a slot, must belong to a reservation"))
+		return rejection(invalidf("id: belongs to a slot, must belong to a reservation"))
 	}
 	used, err := namedUsage(used, held.reservation.Cost())
 	if err != nil {
@@ -159,7 +159,7 @@ func (s *Service) renew(ctx context.Context, caller Caller, h Handle) Decision {
 		return rejection(ErrUnknownHandle)
 	}
 	if held.slot == nil {
-		return rejection(invalidf("handle: belongs to a reservation, must belong to a slot"))
+		return rejection(invalidf("id: belongs to a reservation, must belong to a slot"))
 	}
 	if _, err := s.authorizer.authorize(ctx, caller, held.budget, held.labels); err != nil {
 		return rejection(err)

@@ -2,9 +2,12 @@ package admission
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"sync"
 	"time"
 
+	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/core/budget"
 )
 
@@ -48,6 +51,11 @@ func (s *Service) run(ctx context.Context, op Operation, r Request, h handler) D
 	d := h(ctx, r)
 	if d.Outcome == UnknownBudget && r.Declared != nil {
 		d = s.createAndRetry(ctx, r, h)
+	}
+	if d.Outcome == Denied && errors.Is(d.Err, context.Canceled) {
+		// A shutdown has cut the wait short, so the caller should retry at another service.
+		d = rejection(
+			fmt.Errorf("%w: the wait ended early: %w", client.ErrUnavailable, context.Canceled))
 	}
 	return s.observe(op, began, d)
 }

@@ -51,7 +51,7 @@ var (
 	ErrUnauthenticated = errors.New("leased: the token is missing or unknown")
 	// ErrUnknownHandle is returned when a handle has expired, was settled or released, or was not
 	// issued by this service.
-	ErrUnknownHandle = errors.New("leased: unknown or expired handle")
+	ErrUnknownHandle = errors.New("leased: unknown or expired id")
 )
 
 // classes has the outcome of each error. The first match counts.

@@ -360,3 +360,34 @@ func TestClose(t *testing.T) {
 		want(t, other.Acquire(ctx, own("db")), admission.Allowed)
 	})
 }
+
+// A shutdown cancels the waiters. They were reported as denied, so nobody retried them elsewhere.
+func TestCanceledWaitIsUnavailable(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newService(t, admission.DefaultConfig(newCluster(t, perMinute("api", 1)).Client()))
+		want(t, s.Check(t.Context(), own("api")), admission.Allowed)
+		local := own("api")
+		local.MaxWait = time.Minute
+		durable := local
+		durable.Local = false
+		for _, wait := range []func(context.Context) admission.Decision{
+			func(ctx context.Context) admission.Decision { return s.Wait(ctx, local) },
+			func(ctx context.Context) admission.Decision { return s.Reserve(ctx, local) },
+			func(ctx context.Context) admission.Decision { return s.Reserve(ctx, durable) },
+		} {
+			ctx, cancel := context.WithCancel(t.Context())
+			time.AfterFunc(time.Second, cancel)
+			want(t, wait(ctx), admission.Unavailable)
+		}
+	})
+}
+
+func TestCheckOfConcurrencyLimitNamesAcquire(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newService(t, admission.DefaultConfig(newCluster(t, slots("jobs", 1)).Client()))
+		d := want(t, s.Check(t.Context(), own("jobs")), admission.Invalid)
+		if !strings.Contains(d.Err.Error(), "use acquire and release") {
+			t.Errorf("got %v", d.Err)
+		}
+	})
+}

@@ -62,6 +62,7 @@ var keyCases = []struct {
 	{"a/key=header:k,ip", admission.HashKey("%2:2.2.2.2"), []string{"K", "%2:2.2.2.2"}},
 	{"a/key=header:k", "occurs 2 times", []string{"K", "a", "K", "b"}},
 	{"a/key=header:k", "header K is missing", nil},
+	{"a/key=ip", `in X-Forwarded-For is ""`, nil},
 	{"a/key=header:authorization", admission.HashKey("Bearer x"),
 		[]string{"Authorization", "Bearer x"}},
 	{"a/key=secret:k", admission.HashKey("x"), []string{"K", "x"}},

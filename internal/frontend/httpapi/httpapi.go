@@ -70,7 +70,8 @@ func (h *handler) post(serve http.HandlerFunc) http.HandlerFunc {
 }
 
 func reject(w http.ResponseWriter, status int, code, detail string) {
-	ratelimithttp.Reject(w, ratelimithttp.NewProblem(status, code, detail))
+	problem := ratelimithttp.NewProblem(status, code, detail)
+	ratelimithttp.WriteProblem(w, status, &result{Problem: &problem})
 }
 
 func callerOf(r *http.Request) admission.Caller {

@@ -140,6 +140,8 @@ var exchanges = []struct {
 	{"check", ann + `} {}`, 400, "data follows"},
 	{"check", ann + `, "timeout_ms": 5}`, 400, `unknown field \"timeout_ms\"`},
 	{"check", ann + `, "labels": {}}`, 400, "key: must be omitted"},
+	{"check", ann + `, "cost": "two"}`, 400, `cost: is \"two\", must be`},
+	{"check", ann + `, "cost": true}`, 400, `{"allowed":false,`},
 	{"check", ann + `, "cost": 1.5}`, 400, "cost: is"},
 	{"check", ann + `, "cost": {"requests": null}}`, 400, "cost: is"},
 	{"check", ann + `, "cost": 99999999999999999999}`, 400, "cost: is"},
@@ -160,7 +162,7 @@ var exchanges = []struct {
 		`{"allowed":false,"results":[{"allowed":true,"limit":2,"remaining":1,`},
 	{"check", ann + `}`, 429, `"violated-policies":["users"]`},
 	{"check", ann + `, "limit": {"amount": 7, "per": "1h"}}`, 200, `"limit":7,"remaining":6`},
-	{"renew", `{"id": "local:x"}`, 404, `"code":"unknown_id"`},
+	{"renew", `{"id": "local:x"}`, 404, `expired id","code":"unknown_id"`},
 }
 
 func TestExchanges(t *testing.T) {

@@ -137,7 +137,7 @@ func parseCost(field string, raw json.RawMessage) (client.Cost, error) {
 		}
 	}
 	if err != nil || len(cost) != len(amounts) {
-		return nil, fmt.Errorf("%s: is %.40q, must be an integer or an object of integers by metric",
+		return nil, fmt.Errorf("%s: is %.40s, must be an integer or an object of integers by metric",
 			field, raw)
 	}
 	return cost, nil
