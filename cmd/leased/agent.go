@@ -26,6 +26,8 @@ import (
 const (
 	defaultAgentHTTP = "127.0.0.1:8080"
 	defaultAgentGRPC = "127.0.0.1:8081"
+	// defaultStopTimeout covers a decision, and the response to a request that is cancelled.
+	defaultStopTimeout = 3 * time.Second
 )
 
 // agentFlags are the flags that agent and throttlekit share.
@@ -111,7 +113,7 @@ func (f *agentFlags) addFlags(flags *pflag.FlagSet, endpoints, dataDir string) {
 	flags.StringVar(&f.traceRun, "trace-run", "default", "`name` of the cluster run in traces")
 	durationFlag(flags, &f.stopDelay, "stop-delay",
 		"keep accepting requests this long after a stop signal, so that load balancers can react")
-	f.stopTimeout = 3 * time.Second
+	f.stopTimeout = defaultStopTimeout
 	durationFlag(flags, &f.stopTimeout, "stop-timeout",
 		"time for in-flight requests to finish after a stop signal")
 }
@@ -129,6 +131,8 @@ func (f *agentFlags) check() error {
 	switch {
 	case f.stopDelay < 0 || f.stopTimeout < 0:
 		return failf(exitUsage, "--stop-delay and --stop-timeout must not be negative")
+	case f.tls != agent.TLSFiles{} && (f.tls.Cert == "" || f.tls.Key == ""):
+		return failf(exitUsage, "TLS for callers needs both --tls-cert and --tls-key")
 	case f.cfg.MaxConnections < 1:
 		return failf(exitUsage, "--max-connections is %d: it must be at least 1", f.cfg.MaxConnections)
 	}
@@ -190,6 +194,9 @@ func (f *agentFlags) run(cmd *cobra.Command) (err error) {
 	if err != nil {
 		return err
 	}
+	if cfg.Node != nil {
+		d.WaitForUpgrade(ctx) // without files, the start has not waited for the embedded node
+	}
 	printAgentReady(cmd.OutOrStdout(), d, f.cfg.Listeners)
 	return d.Wait(ctx)
 }
@@ -209,7 +216,9 @@ func (f *agentFlags) createTrace() (*trace.Writer, error) {
 }
 
 func printAgentReady(out io.Writer, d *daemon.Daemon, listeners []agent.Listener) {
-	names := map[agent.ListenerKind]string{agent.HTTP: "http", agent.GRPC: "grpc", agent.Metrics: "metrics"}
+	names := map[agent.ListenerKind]string{
+		agent.HTTP: "http", agent.GRPC: "grpc", agent.Metrics: "metrics",
+	}
 	var parts []string
 	for i, l := range listeners {
 		parts = append(parts, fmt.Sprintf("%s %s", names[l.Kind], d.Addr(i)))

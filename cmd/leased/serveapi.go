@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"path/filepath"
-	"time"
 
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/internal/agent"
@@ -11,8 +10,9 @@ import (
 	"github.com/leased-io/leased/internal/daemon"
 )
 
-// addHTTPAPI makes a node serve the agent's HTTP front ends. The node's own client has every
-// permission, so a node with TLS serves only callers with a token.
+// addHTTPAPI makes a node serve the agent's HTTP front ends. With TLS, the node's own client has
+// every permission, so it serves only callers with a token. Without TLS, that client needs a token
+// from the environment once access control is enabled.
 func addHTTPAPI(ctx context.Context, cfg *daemon.Config, address string) error {
 	log := cfg.Logger
 	listener := agent.Listener{Flag: "--http-api-listen", Address: address, Kind: agent.HTTP}
@@ -30,11 +30,11 @@ func addHTTPAPI(ctx context.Context, cfg *daemon.Config, address string) error {
 	if err != nil {
 		return failf(exitUsage, "%s: %w", listener.Flag, err)
 	}
+	cfg.DrainTimeout = defaultStopTimeout
 	a.Configure(cfg)
-	options, _ := ctx.Value(clientOptionsKey{}).([]client.Option)
+	options := (&authFlags{tlsDir: dir}).clientOptions(ctx)
 	cfg.NewClient = func(endpoints []string) (*client.Client, error) {
-		return client.New(endpoints, append(options, client.WithTLS(dir), client.WithLogger(log))...)
+		return client.New(endpoints, append(options, client.WithLogger(log))...)
 	}
-	cfg.DrainTimeout = 3 * time.Second
 	return nil
 }

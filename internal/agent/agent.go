@@ -1,6 +1,6 @@
-// Package agent serves the admission service over the network: the HTTP API, forward authentication,
-// Envoy's rate limit service and ThrottleKit's protocol. It adds what those front ends share: TLS,
-// health checks, metrics and configuration reloads.
+// Package agent serves the admission service over the network: the HTTP API, forward
+// authentication, Envoy's rate limit service and ThrottleKit's protocol. It adds what those front
+// ends share: TLS, health checks, metrics and configuration reloads.
 package agent
 
 import (
@@ -26,8 +26,8 @@ const (
 	// DefaultMaxConnections bounds the connections of each listener.
 	DefaultMaxConnections = 16_384
 
-	// The start waits this long for an embedded node, or for a remote cluster. An agent starts without
-	// the remote one, and is not ready until that responds.
+	// The start waits this long for an embedded node, or for a remote cluster. An agent starts
+	// without the remote one, and is not ready until that responds.
 	embeddedStartTimeout = 30 * time.Second
 	remoteStartTimeout   = 2 * time.Second
 )
@@ -88,6 +88,8 @@ type Agent struct {
 	sources   []*source
 	metrics   *metrics
 	draining  atomic.Bool
+	// stopTimeout is the daemon's DrainTimeout.
+	stopTimeout time.Duration
 
 	// These are set by Open. A front end without configuration is nil.
 	client      *client.Client
@@ -125,8 +127,11 @@ func New(c Config) (*Agent, error) {
 	return a, nil
 }
 
-// Configure makes a daemon run the agent. The daemon must have a client.
-func (a *Agent) Configure(d *daemon.Config) { d.Open, d.Frontends = a.open, a.frontends }
+// Configure makes a daemon run the agent. The daemon must have a client, and its DrainTimeout must
+// be set already.
+func (a *Agent) Configure(d *daemon.Config) {
+	d.Open, d.Frontends, a.stopTimeout = a.open, a.frontends, d.DrainTimeout
+}
 
 func (a *Agent) open(
 	ctx context.Context, d *daemon.Daemon, c *client.Client,
@@ -144,22 +149,22 @@ func (a *Agent) open(
 		a.throttleKit = throttlekit.New(a.service, a.config.ThrottleKit, a.config.Logger)
 	}
 	a.registerMetrics()
+	// SIGHUP must not terminate an agent that waits for its cluster, or that has no files.
+	signals, stopSignals := notifyReload()
 	if err := a.storeAtStart(ctx, d); err != nil {
+		stopSignals()
 		return nil, errors.Join(err, a.service.Close(ctx))
 	}
 	background, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	var tasks sync.WaitGroup
 	if len(a.sources) > 0 {
-		signals, stopSignals := notifyReload()
-		tasks.Go(func() {
-			defer stopSignals()
-			a.watch(background, signals)
-		})
+		tasks.Go(func() { a.watch(background, signals) })
 	}
 	if a.throttleKit != nil {
 		tasks.Go(func() { a.throttleKit.Run(background) })
 	}
 	return func(ctx context.Context) error {
+		defer stopSignals()
 		cancel()
 		tasks.Wait()
 		if err := a.service.Close(ctx); err != nil { // the credits expire with their leases

@@ -49,7 +49,8 @@ func (m *metrics) observe(op admission.Operation, outcome admission.Outcome, too
 // registerMetrics adds the metrics of the client, the service and the front ends.
 func (a *Agent) registerMetrics() {
 	a.metrics.registry.MustRegister(clientmetrics.Of(a.client), prometheus.NewGaugeFunc(
-		prometheus.GaugeOpts{Name: "leased_agent_waiting_requests", Help: "Requests that wait for credits."},
+		prometheus.GaugeOpts{Name: "leased_agent_waiting_requests",
+			Help: "Requests that wait for credits."},
 		func() float64 { return float64(a.service.Waiting()) }))
 	if a.envoy != nil {
 		a.metrics.registry.MustRegister(a.envoy.Collectors()...)

@@ -3,6 +3,7 @@ package agent
 import (
 	"context"
 	"crypto/sha256"
+	"errors"
 	"fmt"
 	"os"
 	"os/signal"
@@ -30,7 +31,8 @@ type version struct {
 }
 
 // source is a set of files that is valid or invalid as a whole. Its budgets are written when the
-// files change, and never periodically, so agents with different files do not fight during a rollout.
+// files change, and never periodically, so agents with different files do not overwrite each
+// other's budgets repeatedly during a rollout.
 type source struct {
 	name   string
 	read   func(*fileReader) error
@@ -41,6 +43,7 @@ type source struct {
 	static        bool     // the files cannot be read again
 	seen, handled [32]byte // hashes of the latest read, and of the latest one that was parsed
 	pending       *version // not stored yet; nil: there is none
+	invalid       bool     // the latest files were rejected, so pending is from earlier ones
 	retryAt       time.Time
 	lastError     string // which was logged
 }
@@ -110,7 +113,7 @@ func (a *Agent) poll(s *source, forced bool) {
 	if s.handled, s.lastError = s.seen, ""; err == nil {
 		next, err = s.parse(files)
 	}
-	if err != nil {
+	if s.invalid = err != nil; s.invalid {
 		a.report(s, "the configuration is invalid: the previous one stays in use", err)
 		return
 	}
@@ -125,13 +128,17 @@ func (a *Agent) store(ctx context.Context, s *source) error {
 		if !isOutage(err) {
 			s.retryAt = time.Now().Add(storeRetry)
 		}
-		a.report(s, "cannot write the configuration's budgets to the cluster", err)
+		if !errors.Is(ctx.Err(), context.Canceled) { // a shutdown is no failure
+			a.report(s, "cannot write the configuration's budgets to the cluster", err)
+		}
 		return err
 	}
 	s.pending.activate()
 	s.pending, s.lastError = nil, ""
 	s.stored.Store(true)
-	a.metrics.configValid.WithLabelValues(s.name).Set(1)
+	if !s.invalid {
+		a.metrics.configValid.WithLabelValues(s.name).Set(1)
+	}
 	a.config.Logger.Info("the configuration is in use", "source", s.name)
 	return nil
 }

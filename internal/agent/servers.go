@@ -34,10 +34,15 @@ const (
 	maxStreams      = 1024
 	// streamWorkers is the number of goroutines that are kept for gRPC requests, with their stacks.
 	streamWorkers = 128
-	// finishTimeout is how long requests may go on once the shutdown has begun. It covers a decision.
-	// A request that waits for credits or watches is ended then, so that its client tries elsewhere.
-	finishTimeout = 2 * time.Second
+	// maxAbortTime is the part of the stop timeout in which cancelled requests send their responses.
+	maxAbortTime = time.Second
 )
+
+// finishTimeout is how long requests may go on once the shutdown has begun. A request that still
+// waits for credits or watches is cancelled then, so that its client tries another agent.
+func (a *Agent) finishTimeout() time.Duration {
+	return a.stopTimeout - min(a.stopTimeout/3, maxAbortTime)
+}
 
 // handler is the HTTP handler of one listener.
 type handler struct {
@@ -58,7 +63,9 @@ func (h *handler) InFlight() int64 { return h.inFlight.Load() }
 func (a *Agent) newMux(kind ListenerKind) *http.ServeMux {
 	mux := http.NewServeMux()
 	mux.Handle("GET /metrics", promhttp.HandlerFor(a.metrics.registry, promhttp.HandlerOpts{}))
-	mux.HandleFunc("GET /livez", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintln(w, "ok") })
+	mux.HandleFunc("GET /livez", func(w http.ResponseWriter, _ *http.Request) {
+		fmt.Fprintln(w, "ok")
+	})
 	mux.HandleFunc("GET /readyz", func(w http.ResponseWriter, r *http.Request) {
 		if err := a.ready(r.Context()); err != nil {
 			http.Error(w, err.Error(), http.StatusServiceUnavailable)
@@ -94,8 +101,9 @@ func (a *Agent) newHTTPServer(kind ListenerKind, tlsConfig *tls.Config) daemon.S
 	return daemon.NewHTTPServer(h, a.config.Logger, func(s *http.Server) {
 		requests, cancel := context.WithCancel(context.Background())
 		s.BaseContext = func(net.Listener) context.Context { return requests }
-		s.RegisterOnShutdown(func() { time.AfterFunc(finishTimeout, cancel) })
-		s.ReadHeaderTimeout, s.ReadTimeout, s.WriteTimeout = readTimeout, readTimeout, httpapi.WriteTimeout
+		s.RegisterOnShutdown(func() { time.AfterFunc(a.finishTimeout(), cancel) })
+		s.ReadHeaderTimeout, s.ReadTimeout = readTimeout, readTimeout
+		s.WriteTimeout = httpapi.WriteTimeout
 		s.MaxHeaderBytes, s.TLSConfig = maxHeaderBytes, tlsConfig
 	})
 }
@@ -119,6 +127,7 @@ type grpcServer struct {
 	agent  *Agent
 	server *grpc.Server
 	health *health.Server
+	conns  connSet
 }
 
 func (a *Agent) newGRPCServer(tlsConfig *tls.Config) daemon.Server {
@@ -126,7 +135,7 @@ func (a *Agent) newGRPCServer(tlsConfig *tls.Config) daemon.Server {
 	if tlsConfig != nil {
 		options = append(options, grpc.Creds(credentials.NewTLS(tlsConfig)))
 	}
-	s := &grpcServer{a, grpc.NewServer(options...), health.NewServer()}
+	s := &grpcServer{agent: a, server: grpc.NewServer(options...), health: health.NewServer()}
 	healthv1.RegisterHealthServer(s.server, s.health)
 	if a.envoy != nil {
 		a.envoy.RegisterGRPC(s.server)
@@ -143,7 +152,7 @@ func (a *Agent) newGRPCServer(tlsConfig *tls.Config) daemon.Server {
 
 // Serve implements daemon.Server.
 func (s *grpcServer) Serve(l net.Listener) error {
-	if err := s.server.Serve(l); !errors.Is(err, grpc.ErrServerStopped) {
+	if err := s.server.Serve(s.conns.track(l)); !errors.Is(err, grpc.ErrServerStopped) {
 		return err
 	}
 	return nil
@@ -157,9 +166,12 @@ func (s *grpcServer) Drain() {
 
 // Shutdown implements daemon.Server.
 func (s *grpcServer) Shutdown(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, finishTimeout)
+	ctx, cancel := context.WithTimeout(ctx, s.agent.finishTimeout())
 	defer cancel()
-	defer context.AfterFunc(ctx, s.server.Stop)()
+	defer context.AfterFunc(ctx, func() {
+		s.conns.close() // Stop would wait for those that have not completed their handshake
+		s.server.Stop()
+	})()
 	s.server.GracefulStop()
 	return nil
 }

@@ -57,7 +57,10 @@ func (a *Agent) parseBudgets(files []budget.File) (*version, error) {
 func (a *Agent) parseEnvoy(files []budget.File) (*version, error) {
 	c, err := envoy.Parse(files)
 	if err != nil {
-		return nil, fmt.Errorf("%s: %w", a.config.EnvoyDir, err)
+		if len(files) == 0 { // any other error names a file
+			err = fmt.Errorf("%s: %w", a.config.EnvoyDir, err)
+		}
+		return nil, err
 	}
 	for _, warning := range c.Warnings {
 		a.config.Logger.Warn("an Envoy setting is ignored", "setting", warning)
@@ -106,8 +109,8 @@ func (r *fileReader) addFile(name string) error {
 	return err
 }
 
-// addTree adds a file, or the files below a directory. It follows symbolic links and skips names that
-// start with a dot, so it reads each file of a Kubernetes ConfigMap once.
+// addTree adds a file, or the files below a directory. It follows symbolic links and skips names
+// that start with a dot, so it reads each file of a Kubernetes ConfigMap once.
 func (r *fileReader) addTree(path string, depth int) error {
 	info, err := os.Stat(path)
 	switch r.entries++; {

@@ -1,0 +1,275 @@
+package agent
+
+import (
+	"errors"
+	"io"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	ratelimitv3 "github.com/envoyproxy/go-control-plane/envoy/extensions/common/ratelimit/v3"
+	rlsv3 "github.com/envoyproxy/go-control-plane/envoy/service/ratelimit/v3"
+	"github.com/prometheus/client_golang/prometheus/testutil/promlint"
+	"google.golang.org/grpc/codes"
+	healthv1 "google.golang.org/grpc/health/grpc_health_v1"
+	"google.golang.org/grpc/metadata"
+	"google.golang.org/grpc/status"
+
+	"github.com/leased-io/leased/client"
+	"github.com/leased-io/leased/client/admin"
+	"github.com/leased-io/leased/core/access"
+	"github.com/leased-io/leased/internal/admission"
+	"github.com/leased-io/leased/internal/frontend/envoy"
+)
+
+func envoyRequest(value string) *rlsv3.RateLimitRequest {
+	return &rlsv3.RateLimitRequest{Domain: "d", Descriptors: []*ratelimitv3.RateLimitDescriptor{
+		{Entries: []*ratelimitv3.RateLimitDescriptor_Entry{{Key: "k", Value: value}}}}}
+}
+
+func TestRoutes(t *testing.T) {
+	inBubble(t, func(_ *testing.T, f *fixture) {
+		f.start()
+		f.want(200, `"remaining":1`, "/v1/check", checkAPI)
+		f.want(200, "", "/v1/auth/api", "")
+		f.want(429, "", "/v1/check", checkAPI)
+		f.want(404, "see /v1/openapi.yaml", "/v1/chek", checkAPI)
+		f.want(404, "", "/json", checkEnvoy)
+		for _, path := range []string{"/livez", "/readyz", "/healthcheck", "/metrics"} {
+			f.want(200, "", "http://metrics"+path, "")
+		}
+		f.want(404, "", "http://metrics/v1/check", checkAPI)
+		f.want(404, "", "http://metrics/v1/auth/api", "")
+	})
+}
+
+func TestLivenessDoesNotDependOnTheCluster(t *testing.T) {
+	inBubble(t, func(t *testing.T, f *fixture) {
+		f.withEnvoy()
+		f.cluster.Stop()
+		f.start()
+		health := healthv1.NewHealthClient(f.grpc())
+		wantOnlyAlive := func(reason string) {
+			t.Helper()
+			f.want(503, reason, "/readyz", "")
+			f.want(200, "ok", "/livez", "")
+			f.want(200, "OK", "/healthcheck", "")
+			r, err := health.Check(t.Context(), &healthv1.HealthCheckRequest{Service: envoy.HealthService})
+			if r.GetStatus() != healthv1.HealthCheckResponse_SERVING {
+				t.Errorf("gRPC health: got %v, %v", r, err)
+			}
+		}
+		wantOnlyAlive("not in the cluster yet")
+		f.want(503, "", "/v1/check", checkAPI)
+		f.want(503, "", "/json", checkEnvoy)
+		sleep(2 * storeTimeout)
+
+		f.cluster.Start()
+		sleep(10 * time.Second)
+		f.want(200, "ok", "/readyz", "")
+		f.want(200, "", "/v1/check", checkAPI)
+		f.want(200, `"limitRemaining"`, "/json", checkEnvoy)
+
+		f.cluster.Stop()
+		sleep(15 * time.Second)
+		wantOnlyAlive("has not responded")
+		f.cluster.Start()
+	})
+}
+
+// putAccess enables access control. Each client's token is its name.
+func (f *fixture) putAccess(clients ...access.Client) {
+	f.t.Helper()
+	policy := admin.Access{Clients: append(clients, access.Client{Name: "ops", Operate: true})}
+	for i, c := range policy.Clients {
+		policy.Clients[i].Tokens = []access.TokenHash{access.HashToken(c.Name)}
+	}
+	ops := f.cluster.Client(client.WithToken("ops"), client.TokenInPlainText()).Admin()
+	current, err := ops.GetAccess(f.t.Context())
+	must(f.t, err)
+	policy.Revision = current.Revision
+	_, err = ops.PutAccess(f.t.Context(), policy, false)
+	must(f.t, err)
+}
+
+func TestCallerTokens(t *testing.T) {
+	inBubble(t, func(t *testing.T, f *fixture) {
+		web := access.Client{Name: "web", Lease: []access.Scope{{Budget: "*"}}}
+		other := access.Client{Name: "other", Lease: []access.Scope{{Budget: "jobs"}}}
+		f.putAccess(web, other)
+		f.options = []client.Option{client.WithToken("ops"), client.TokenInPlainText()}
+		f.withEnvoy()
+		f.start()
+		service := rlsv3.NewRateLimitServiceClient(f.grpc())
+		want := func(token string, httpStatus int, code codes.Code) {
+			t.Helper()
+			f.want(httpStatus, "", "/v1/check", checkAPI, "Authorization", "Bearer "+token)
+			if httpStatus == 200 {
+				f.want(200, "", "/v1/auth/api", "", "X-Leased-Token", token)
+			} else { // the token is the proxy's, so the end user is not at fault
+				f.want(500, "", "/v1/auth/api", "", "X-Leased-Token", token)
+			}
+			f.want(httpStatus, "", "/json", checkEnvoy, "X-Leased-Token", token)
+			ctx := metadata.AppendToOutgoingContext(t.Context(), "x-leased-token", token)
+			if _, err := service.ShouldRateLimit(ctx, envoyRequest("v")); status.Code(err) != code {
+				t.Errorf("token %q: got %v, want %s", token, err, code)
+			}
+		}
+		want("", 401, codes.Unauthenticated)
+		want("unknown", 401, codes.Unauthenticated)
+		want("other", 403, codes.PermissionDenied)
+		want("web", 200, codes.OK) // it takes the whole budget, so the others were not charged
+		f.want(200, "ok", "/readyz", "")
+		f.putAccess(other)
+		sleep(admission.PolicyInterval + time.Second)
+		want("web", 401, codes.Unauthenticated)
+	})
+}
+
+func TestStartFailsWithoutThePermissionToWriteBudgets(t *testing.T) {
+	inBubble(t, func(t *testing.T, f *fixture) {
+		f.putAccess(access.Client{Name: "agent", Lease: []access.Scope{{Budget: "*"}}})
+		f.options = []client.Option{client.WithToken("agent"), client.TokenInPlainText()}
+		if err := f.tryStart(); !errors.Is(err, client.ErrNotAllowed) {
+			t.Errorf("got %v, want %v", err, client.ErrNotAllowed)
+		}
+	})
+}
+
+// A waiter was once cancelled after 2 s, whatever the stop timeout: too early for a long timeout,
+// and too late to get a response for a short one.
+func TestShutdownWithAWaiterAndAHeldSlot(t *testing.T) {
+	for timeout, want := range map[time.Duration][]int{
+		time.Second: {429, 503}, 3 * time.Second: {429, 503}, 30 * time.Second: {200},
+	} {
+		inBubble(t, func(t *testing.T, f *fixture) {
+			f.daemon.DrainDelay, f.daemon.DrainTimeout = time.Second, timeout
+			write(t, f.config.BudgetFiles[0], strings.Replace(budgets, "per: 1m", "per: 10s", 1))
+			f.start()
+			f.want(200, "", "/v1/acquire", `{"budget": "jobs", "ttl_ms": 60000}`)
+			f.want(200, "", "/v1/check", `{"budget": "api", "cost": 2}`)
+			var tasks sync.WaitGroup
+			tasks.Go(func() {
+				got, text := f.send("/v1/wait", `{"budget": "api", "cost": 2, "timeout_ms": 60000}`)
+				if !slices.Contains(want, got) {
+					t.Errorf("timeout %s: the waiter got %d %s, want one of %v", timeout, got, text, want)
+				}
+			})
+			sleep(time.Second)
+			f.wantMetric("leased_agent_waiting_requests 1")
+
+			began := time.Now()
+			tasks.Go(f.stop)
+			sleep(time.Millisecond)
+			f.want(503, "shutting down", "/readyz", "")
+			f.want(500, "", "/healthcheck", "")
+			f.want(200, "ok", "/livez", "")
+			tasks.Wait()
+			if took := time.Since(began); took > time.Second+timeout {
+				t.Errorf("the shutdown took %s with a timeout of %s", took, timeout)
+			}
+
+			// The slot's holder may still be working, so the slot is free only once it has expired.
+			f.config.BudgetFiles = nil
+			f.start()
+			f.want(429, "", "/v1/acquire", `{"budget": "jobs"}`)
+			sleep(2 * time.Minute)
+			f.want(200, "", "/v1/acquire", `{"budget": "jobs"}`)
+		})
+	}
+}
+
+// A gRPC connection without a handshake once delayed the shutdown by readTimeout.
+func TestShutdownWithSilentConnections(t *testing.T) {
+	inBubble(t, func(t *testing.T, f *fixture) {
+		f.start()
+		f.dial("grpc", "")
+		f.dial("http", "")
+		watch, err := healthv1.NewHealthClient(f.grpc()).Watch(t.Context(),
+			&healthv1.HealthCheckRequest{})
+		must(t, err)
+		_, err = watch.Recv()
+		must(t, err)
+		began := time.Now()
+		if f.stop(); time.Since(began) > f.daemon.DrainTimeout {
+			t.Errorf("the shutdown took %s", time.Since(began))
+		}
+	})
+}
+
+func TestOversizedRequests(t *testing.T) {
+	inBubble(t, func(t *testing.T, f *fixture) {
+		f.withEnvoy()
+		f.start()
+		large := strings.Repeat("x", maxMessageBytes+1)
+		f.want(413, "at most", "/v1/check", large)
+		f.want(413, "at most", "/json", large)
+		f.want(431, "", "/v1/check", checkAPI, "Cookie", large)
+		_, err := rlsv3.NewRateLimitServiceClient(f.grpc()).ShouldRateLimit(t.Context(),
+			envoyRequest(large))
+		if status.Code(err) != codes.ResourceExhausted {
+			t.Errorf("gRPC: got %v", err)
+		}
+		f.want(200, `"remaining":1`, "/v1/check", checkAPI)
+		sleep(time.Second) // net/http lingers before it closes a connection with unread data
+	})
+}
+
+func TestSlowRequests(t *testing.T) {
+	inBubble(t, func(t *testing.T, f *fixture) {
+		f.start()
+		const head = "POST /v1/check HTTP/1.1\r\nHost: a\r\n"
+		for _, c := range []struct{ listener, sent, want string }{
+			{"http", "", ""}, {"grpc", "", ""}, {"http", head, ""},
+			{"http", head + "Content-Length: 9\r\n\r\n{", "HTTP/1.1 4"},
+		} {
+			began := time.Now()
+			got, err := io.ReadAll(f.dial(c.listener, c.sent))
+			if took := time.Since(began); err != nil || took > readTimeout+time.Second ||
+				!strings.HasPrefix(string(got), c.want) {
+				t.Errorf("%+v: got %q, %v after %s", c, got, err, took)
+			}
+		}
+		// A request that waits for credits outlasts the read and write timeouts.
+		f.want(200, "", "/v1/check", `{"budget": "api", "cost": 2}`)
+		f.want(200, "", "/v1/wait", `{"budget": "api", "cost": 2, "timeout_ms": 120000}`)
+	})
+}
+
+func TestConnectionsAreBounded(t *testing.T) {
+	inBubble(t, func(t *testing.T, f *fixture) {
+		f.config.MaxConnections = 1
+		f.start()
+		f.dial("http", "")
+		f.want(200, "ok", "http://metrics/livez", "")
+		began := time.Now()
+		if f.want(200, "ok", "/livez", ""); time.Since(began) != readTimeout {
+			t.Errorf("served after %s, want once the first connection has timed out", time.Since(began))
+		}
+	})
+}
+
+func TestMetrics(t *testing.T) {
+	inBubble(t, func(t *testing.T, f *fixture) {
+		f.withEnvoy()
+		f.start()
+		f.want(200, "", "/json", checkEnvoy)
+		f.want(200, "", "/v1/check", checkAPI)
+		f.want(404, "", "/v1/check", `{"budget": "from-a-request"}`)
+		f.wantMetric(`leased_agent_requests_total{operation="check",outcome="allowed"} 1`)
+		_, text := f.send("/metrics", "")
+		if strings.Contains(text, "from-a-request") {
+			t.Error("a request has chosen a label")
+		}
+		problems, err := promlint.New(strings.NewReader(text)).Lint()
+		must(t, err)
+		for _, p := range problems {
+			// These counters keep the names that envoyproxy/ratelimit gives them.
+			if !strings.HasPrefix(p.Metric, "ratelimit_service_") || !strings.Contains(p.Text, "_total") {
+				t.Errorf("%s: %s", p.Metric, p.Text)
+			}
+		}
+	})
+}
