@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/spf13/pflag"
+	"golang.org/x/net/http/httpguts"
 
 	"github.com/leased-io/leased/internal/agent"
 )
@@ -53,29 +54,66 @@ type envoyEnvironment struct{ problems []error }
 
 // parseEnv returns the value of a variable, or fallback if it is not set.
 func parseEnv[T any](
-	e *envoyEnvironment, name, want string, fallback T, parse func(string) (T, error),
+	e *envoyEnvironment, name, want string, fallback T, parse func(string) (T, bool),
 ) T {
 	text := os.Getenv(name)
 	if text == "" {
 		return fallback
 	}
-	value, err := parse(text)
-	if err != nil {
+	value, ok := parse(text)
+	if !ok {
 		e.problems = append(e.problems, failf(exitUsage, "%s is %q: want %s", name, text, want))
 	}
 	return value
 }
 
 func (e *envoyEnvironment) isTrue(name string) bool {
-	return parseEnv(e, name, "true or false", false, strconv.ParseBool)
+	return parseEnv(e, name, "true or false", false, func(text string) (bool, bool) {
+		value, err := strconv.ParseBool(text)
+		return value, err == nil
+	})
+}
+
+// choice returns what values has for a variable, in any case.
+func (e *envoyEnvironment) choice(name, want, fallback string, values map[string]string) string {
+	return parseEnv(e, name, want, fallback, func(text string) (string, bool) {
+		value, ok := values[strings.ToLower(text)]
+		return value, ok
+	})
+}
+
+func (e *envoyEnvironment) header(name, fallback string) string {
+	return parseEnv(e, name, "an HTTP header name", fallback, func(text string) (string, bool) {
+		return text, httpguts.ValidHeaderFieldName(text)
+	})
+}
+
+// tlsFiles returns the TLS files for gRPC. A flag replaces only its own variable, so --tls-cert
+// does not switch off the verification of clients.
+func (e *envoyEnvironment) tlsFiles(flags agent.TLSFiles) agent.TLSFiles {
+	files := agent.TLSFiles{
+		Cert:       cmp.Or(flags.Cert, os.Getenv("GRPC_SERVER_TLS_CERT")),
+		Key:        cmp.Or(flags.Key, os.Getenv("GRPC_SERVER_TLS_KEY")),
+		ClientCA:   cmp.Or(flags.ClientCA, os.Getenv("GRPC_CLIENT_TLS_CACERT")),
+		ClientName: os.Getenv("GRPC_CLIENT_TLS_SAN"),
+	}
+	if files.Cert == "" || files.Key == "" {
+		e.problems = append(e.problems, failf(exitUsage,
+			"GRPC_SERVER_USE_TLS needs both GRPC_SERVER_TLS_CERT and GRPC_SERVER_TLS_KEY"))
+	}
+	if files.ClientName != "" && files.ClientCA == "" {
+		e.problems = append(e.problems,
+			failf(exitUsage, "GRPC_CLIENT_TLS_SAN needs GRPC_CLIENT_TLS_CACERT"))
+	}
+	return files
 }
 
 // address replaces the host and the port of a default address by the variables that are set.
 func (e *envoyEnvironment) address(fallback, hostVariable, portVariable string) string {
 	host, port, _ := net.SplitHostPort(fallback)
-	port = parseEnv(e, portVariable, "a port number", port, func(text string) (string, error) {
+	port = parseEnv(e, portVariable, "a port number", port, func(text string) (string, bool) {
 		_, err := strconv.ParseUint(text, 10, 16)
-		return text, err
+		return text, err == nil
 	})
 	return net.JoinHostPort(cmp.Or(os.Getenv(hostVariable), host), port)
 }
@@ -92,39 +130,43 @@ func (f *agentFlags) readEnvoyEnvironment(flags *pflag.FlagSet) error {
 	} else if !flags.Changed("listen") {
 		grpcListener.Address = e.address(defaultAgentGRPC, "GRPC_HOST", "GRPC_PORT")
 	}
-	if e.isTrue("GRPC_SERVER_USE_TLS") && f.tls == (agent.TLSFiles{}) {
-		grpcListener.TLS = agent.TLSFiles{
-			Cert: os.Getenv("GRPC_SERVER_TLS_CERT"), Key: os.Getenv("GRPC_SERVER_TLS_KEY"),
-			ClientCA: os.Getenv("GRPC_CLIENT_TLS_CACERT"), ClientName: os.Getenv("GRPC_CLIENT_TLS_SAN")}
-		if grpcListener.TLS.Cert == "" {
-			return failf(exitUsage, "GRPC_SERVER_USE_TLS is true, but GRPC_SERVER_TLS_CERT is not set")
-		}
+	if e.isTrue("GRPC_SERVER_USE_TLS") {
+		grpcListener.TLS = e.tlsFiles(f.tls)
 	}
-	if e.isTrue("USE_PROMETHEUS") {
-		f.metricsListen = cmp.Or(f.metricsListen, os.Getenv("PROMETHEUS_ADDR"), "127.0.0.1:9090")
+	if e.isTrue("USE_PROMETHEUS") && f.metricsListen == "" {
+		f.metricsListen = cmp.Or(os.Getenv("PROMETHEUS_ADDR"), "127.0.0.1:9090")
+		e.problems = append(e.problems, checkListenAddress("PROMETHEUS_ADDR", f.metricsListen))
 	}
-	if level := strings.ToLower(os.Getenv("LOG_LEVEL")); level != "" && !flags.Changed("log-level") {
-		f.logLevel = cmp.Or(logrusLevels[level], level)
+	if !flags.Changed("log-level") {
+		f.logLevel = e.choice("LOG_LEVEL", "debug, info, warn or error", f.logLevel, logrusLevels)
 	}
 	if !flags.Changed("log-format") {
-		f.logFormat = cmp.Or(strings.ToLower(os.Getenv("LOG_FORMAT")), f.logFormat)
+		f.logFormat = e.choice("LOG_FORMAT", "text or json", f.logFormat,
+			map[string]string{"text": "text", "json": "json"})
 	}
 	f.cfg.MaxConnectionAge = parseEnv(&e, "GRPC_MAX_CONNECTION_AGE", "a duration such as 24h",
-		24*time.Hour, time.ParseDuration)
+		24*time.Hour, func(text string) (time.Duration, bool) {
+			age, err := time.ParseDuration(text)
+			return age, err == nil && age >= 0
+		})
 	s := &f.cfg.Envoy
 	s.ShadowMode, s.QuotaMode = e.isTrue("SHADOW_MODE"), e.isTrue("QUOTA_MODE")
 	s.RefundOthers = e.isTrue("STOP_CACHE_KEY_INCREMENT_WHEN_OVERLIMIT")
 	s.Headers = e.isTrue("LIMIT_RESPONSE_HEADERS_ENABLED")
-	s.LimitHeader = cmp.Or(os.Getenv("LIMIT_LIMIT_HEADER"), s.LimitHeader)
-	s.RemainingHeader = cmp.Or(os.Getenv("LIMIT_REMAINING_HEADER"), s.RemainingHeader)
-	s.ResetHeader = cmp.Or(os.Getenv("LIMIT_RESET_HEADER"), s.ResetHeader)
+	s.LimitHeader = e.header("LIMIT_LIMIT_HEADER", s.LimitHeader)
+	s.RemainingHeader = e.header("LIMIT_REMAINING_HEADER", s.RemainingHeader)
+	s.ResetHeader = e.header("LIMIT_RESET_HEADER", s.ResetHeader)
 	s.DynamicMetadata = e.isTrue("RESPONSE_DYNAMIC_METADATA")
-	s.NearLimitRatio = parseEnv(&e, "NEAR_LIMIT_RATIO", "a number such as 0.8", s.NearLimitRatio,
-		func(text string) (float64, error) { return strconv.ParseFloat(text, 64) })
+	s.NearLimitRatio = parseEnv(&e, "NEAR_LIMIT_RATIO", "a number from 0 to 1", s.NearLimitRatio,
+		func(text string) (float64, bool) {
+			ratio, err := strconv.ParseFloat(text, 64)
+			return ratio, err == nil && ratio >= 0 && ratio <= 1
+		})
 	return errors.Join(e.problems...)
 }
 
-// logrusLevels has the log levels of envoyproxy/ratelimit that have another name here.
+// logrusLevels maps the log levels of envoyproxy/ratelimit to those of --log-level.
 var logrusLevels = map[string]string{
-	"trace": "debug", "warning": "warn", "fatal": "error", "panic": "error",
+	"trace": "debug", "debug": "debug", "info": "info", "warn": "warn", "warning": "warn",
+	"error": "error", "fatal": "error", "panic": "error",
 }
