@@ -19,11 +19,12 @@ const (
 	// DefaultSlotTTL is the default TTL of a slot's handle, and so bounds how long a crashed holder
 	// blocks others.
 	DefaultSlotTTL = 30 * time.Second
-	// MaxDurableTTL bounds the TTL of a reservation that the cluster stores, and MaxIDLen its ID.
+	// MaxDurableTTL bounds the TTL of a reservation that the cluster stores.
 	MaxDurableTTL = 24 * time.Hour
-	MaxIDLen      = 128
+	// MaxIDLen bounds Request.ID, in bytes.
+	MaxIDLen = 128
 
-	// OnlyMetric, as the only name in a cost, stands for the only metric of the budget.
+	// OnlyMetric stands for the budget's only metric, if it is the only name in a cost.
 	OnlyMetric = ""
 )
 
