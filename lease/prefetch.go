@@ -251,7 +251,10 @@ func (l *limitState) plenty(now Reading) budget.Credits {
 	if l.recalled && !l.hasReset(now) || !l.isHalfUnused(now) {
 		return 0
 	}
-	return l.bound() / spareShares / l.holders()
+	// A spare credit that takes the account down to that quarter would be recalled at once, returned
+	// and leased again, without a pause.
+	quarter := l.bound() / spareShares
+	return max(0, min(quarter/l.holders(), l.unleased(now)+l.live-quarter-1))
 }
 
 // isHalfUnused reports whether the account and the holder together have half of the limit left.
