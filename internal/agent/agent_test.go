@@ -3,7 +3,7 @@ package agent
 import (
 	"errors"
 	"io"
-	"slices"
+	"path/filepath"
 	"strings"
 	"sync"
 	"testing"
@@ -42,6 +42,15 @@ func TestRoutes(t *testing.T) {
 		}
 		f.want(404, "", "http://metrics/v1/check", checkAPI)
 		f.want(404, "", "http://metrics/v1/auth/api", "")
+	})
+}
+
+func TestEnvoyMonthIsACalendarMonth(t *testing.T) {
+	inBubble(t, func(t *testing.T, f *fixture) {
+		f.config.EnvoyDir = write(t, filepath.Join(t.TempDir(), "d.yaml"),
+			strings.Replace(envoyRules, "day", "month", 1))
+		f.start()
+		f.want(200, `"2678400s"`, "/json", checkEnvoy) // 31 days: a bubble starts on 1 January
 	})
 }
 
@@ -141,8 +150,8 @@ func TestStartFailsWithoutThePermissionToWriteBudgets(t *testing.T) {
 // A waiter was once cancelled after 2 s, whatever the stop timeout: too early for a long timeout,
 // and too late to get a response for a short one.
 func TestShutdownWithAWaiterAndAHeldSlot(t *testing.T) {
-	for timeout, want := range map[time.Duration][]int{
-		time.Second: {429, 503}, 3 * time.Second: {429, 503}, 30 * time.Second: {200},
+	for timeout, want := range map[time.Duration]int{
+		time.Second: 503, 3 * time.Second: 503, 30 * time.Second: 200,
 	} {
 		inBubble(t, func(t *testing.T, f *fixture) {
 			f.daemon.DrainDelay, f.daemon.DrainTimeout = time.Second, timeout
@@ -152,10 +161,7 @@ func TestShutdownWithAWaiterAndAHeldSlot(t *testing.T) {
 			f.want(200, "", "/v1/check", `{"budget": "api", "cost": 2}`)
 			var tasks sync.WaitGroup
 			tasks.Go(func() {
-				got, text := f.send("/v1/wait", `{"budget": "api", "cost": 2, "timeout_ms": 60000}`)
-				if !slices.Contains(want, got) {
-					t.Errorf("timeout %s: the waiter got %d %s, want one of %v", timeout, got, text, want)
-				}
+				f.want(want, "", "/v1/wait", `{"budget": "api", "cost": 2, "timeout_ms": 60000}`)
 			})
 			sleep(time.Second)
 			f.wantMetric("leased_agent_waiting_requests 1")
