@@ -17,6 +17,10 @@ import (
 // tell silence from a lost connection, and the server notices a client that is gone.
 const watchBeat = 30 * time.Second
 
+// watchRecheck is how often a stream checks whether its caller has gained the permission to see a
+// change that was withheld.
+const watchRecheck = 2 * time.Second
+
 // Watch collects which budgets have changed since Take was last called.
 type Watch interface {
 	// Changed returns a channel that has something when Take has.
@@ -51,8 +55,7 @@ func (s *leasesServer) Watch(
 	if err != nil {
 		return err
 	}
-	names = slices.DeleteFunc(slices.Clone(names), func(name string) bool { return !g.MaySee(name) })
-	if len(names) == 0 {
+	if !slices.ContainsFunc(names, g.MaySee) {
 		_, err := s.coordinator.refuse(stream.Context(), finding{what: "see any of these budgets"})
 		return toStatus(err)
 	}
@@ -69,34 +72,69 @@ func (s *leasesServer) Watch(
 		return toStatus(err)
 	}
 	defer w.Close()
+	return s.sendChanges(stream, w, req.GetKeys())
+}
+
+// sendChanges sends the changes that the caller may see, until the stream ends.
+func (s *leasesServer) sendChanges(
+	stream grpc.ServerStreamingServer[leasedv1.WatchResponse], w Watch, withKeys bool,
+) error {
 	beat := time.NewTicker(watchBeat)
 	defer beat.Stop()
 	sent := map[string]uint64{} // the last revision that was sent, by budget
+	var withheld []fsm.Revision // of budgets that the caller may not see yet
 	for {
 		if leader := s.cluster.Leader(); leader == (Leader{}) {
 			return toStatus(ErrNotLeader)
 		}
+		var recheck <-chan time.Time
+		if len(withheld) > 0 {
+			recheck = time.After(watchRecheck)
+		}
+		isBeat := false
 		select {
 		case <-stream.Context().Done():
 			return toStatus(stream.Context().Err())
 		case <-s.stopping:
 			return toStatus(ErrNotLeader)
 		case <-w.Changed():
+		case <-recheck:
 		case <-beat.C:
+			isBeat = true
 		}
-		if g, err = s.grants(stream.Context()); err != nil {
+		g, err := s.grants(stream.Context())
+		if err != nil {
 			return err // the client comes back with the token that it has by now
 		}
-		revisions := slices.DeleteFunc(w.Take(),
-			func(r fsm.Revision) bool { return !g.MaySee(r.Budget) })
-		event := watchEvent(revisions)
-		if req.GetKeys() {
+		var visible []fsm.Revision
+		visible, withheld = splitVisible(g, withheld, w.Take())
+		if len(visible) == 0 && !isBeat {
+			continue
+		}
+		event := watchEvent(visible)
+		if withKeys {
 			s.nameKeys(event, g, sent)
 		}
 		if err := stream.Send(event); err != nil {
 			return err
 		}
 	}
+}
+
+// splitVisible merges older and newer revisions, one per budget, and divides them by permission.
+func splitVisible(g access.Grants, older, newer []fsm.Revision) (visible, withheld []fsm.Revision) {
+	seen := make(map[string]bool, len(older)+len(newer))
+	for _, r := range slices.Concat(newer, older) {
+		switch {
+		case seen[r.Budget]:
+		case g.MaySee(r.Budget):
+			visible = append(visible, r)
+		default:
+			withheld = append(withheld, r)
+		}
+		seen[r.Budget] = true
+	}
+	return visible, withheld
 }
 
 func watchEvent(revisions []fsm.Revision) *leasedv1.WatchResponse {
