@@ -13,13 +13,19 @@ const (
 	// between minGCPercent and Go's default of 100 % of the live heap.
 	gcHeadroom   = 64 << 20
 	minGCPercent = 30
-	gcTuneEvery  = time.Second
+	// A small heap may grow by gcMinHeadroom, up to maxGCPercent.
+	gcMinHeadroom = 32 << 20
+	maxGCPercent  = 800
+	gcTuneEvery   = time.Second
 )
 
 // gcPercent returns the GOGC value for a live heap of the given size. A large heap consists of
-// accounts, which live long, so doubling it between collections would only waste memory.
+// accounts, which live long, so doubling it between collections would only waste memory. With a
+// small heap, the default would collect the garbage of requests many times a second.
 func gcPercent(liveBytes uint64) int {
-	return int(min(100, max(minGCPercent, 100*gcHeadroom/max(1, liveBytes))))
+	live := max(1, liveBytes)
+	percent := max(min(100, 100*gcHeadroom/live), 100*gcMinHeadroom/live)
+	return int(min(maxGCPercent, max(minGCPercent, percent)))
 }
 
 // tuneGC adapts the garbage collector to the live heap until ctx ends, unless GOGC is set.
