@@ -108,7 +108,7 @@ locally, and together they never admit more than the budget.
 		newTop(endpoints), newDoctor(endpoints),
 		newClusterCommand(endpoints), newTrace(), newGateway(endpoints), newVersion(),
 		newReserve(endpoints), newSettle(endpoints), newAccess(endpoints),
-		newAgent(endpoints), newThrottleKit(endpoints),
+		newAgent(endpoints), newThrottleKit(endpoints), newKey(endpoints),
 		&cobra.Command{Use: "exit-codes", Short: "Exit codes", Long: exitHelp()},
 		&cobra.Command{Use: "environment", Short: "Environment variables", Long: environmentHelp()},
 	)
