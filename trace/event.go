@@ -119,6 +119,25 @@ const (
 	KindSlow Kind = "slow"
 	// KindZone: the clocks of Zone are set as Data says, TZif in base64 of version Hash.
 	KindZone Kind = "zone"
+	// KindCredit: the account (Limit, Key) may grant Amount more credits, and N of its debt is
+	// cancelled. A fixed window may do so until it rolls, and a sliding window until the instant
+	// Until. A bucket gains Amount tokens, and holds that many more until Until, if that is set. With
+	// Lease, the event corrects an earlier credit that had cancelled that lease's charge: Amount of
+	// the credit for Until is withdrawn or, with Lapse, ends at that earlier instant.
+	KindCredit Kind = "credit"
+	// KindPlan: keys on Plan have Amount of Limit, and Burst of a bucket, or are Blocked. With
+	// neither an Amount nor Blocked, the plan no longer names the limit.
+	KindPlan Kind = "plan"
+	// KindKey: Key of Budget is on Plan, or on none. Blocked: no limit of the budget grants anything
+	// to it, until Lapse if that is set. Without a Key, all keys of Budget lose both settings.
+	KindKey Kind = "key"
+	// KindCarry: the new limit Limit inherits the overrides for single keys of the limit From. Their
+	// amounts are scaled by the ratio of the periods, rounded down, and at least 1.
+	KindCarry Kind = "carry"
+	// KindResume: an operator opened Limit, which started empty after a restore. With an Amount, that
+	// much of the backup's usage counts against Key: in the current window of a fixed window, until
+	// the instant Until in a sliding window, and as missing tokens in a bucket.
+	KindResume Kind = "resume"
 )
 
 // Events of a limiter.
@@ -265,6 +284,9 @@ type Event struct {
 	Data  string `json:"data,omitempty"`
 	Off   int64  `json:"off,omitempty"` // calendar time, in nanoseconds since 1970, less cluster time
 	By    int64  `json:"by,omitempty"`
+
+	// Plan names a plan of a budget.
+	Plan string `json:"plan,omitempty"`
 }
 
 // Sink takes events. The pure packages report to one with At left zero; the edge that owns

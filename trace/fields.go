@@ -73,6 +73,7 @@ var fields = [...]field{
 	{name: "data", text: func(e *Event) *string { return &e.Data }},
 	{name: "off", i64: func(e *Event) *int64 { return &e.Off }},
 	{name: "by", i64: func(e *Event) *int64 { return &e.By }},
+	{name: "plan", text: func(e *Event) *string { return &e.Plan }},
 }
 
 // numKinds is more than there are kinds.
@@ -93,7 +94,7 @@ var kinds = func() map[string]known {
 		KindLeader, KindPropose, KindRestore, KindMembers,
 		KindEntry, KindEpoch, KindState, KindLimit, KindBudget, KindRoll, KindSession, KindSessionEnd,
 		KindGrant, KindReplay, KindDeny, KindReturn, KindSpent, KindSettle, KindTakeOver,
-		KindLeap, KindSlow, KindZone,
+		KindLeap, KindSlow, KindZone, KindCredit, KindPlan, KindKey, KindCarry, KindResume,
 		KindSend, KindDenied, KindAccept, KindDrop, KindAdmit, KindGiveUp, KindRelease, KindExpire,
 		KindRefund, KindOwe, KindRepay,
 		KindFailOpen, KindShadow,
