@@ -42,6 +42,8 @@ type OpenSession struct {
 	// Parent opens a parent session, for all keys of the budget: see parent.go. Key and Labels must be
 	// empty then. Reserve.Whom ignores it.
 	Parent bool `cbor:"7,keyasint,omitempty"`
+	// Source identifies the process, for display. Nil: it is not known. Reserve.Whom ignores it.
+	Source *Source `cbor:"8,keyasint,omitempty"`
 }
 
 // Return gives back credits without asking for others, and closes the session if Close is set.
@@ -114,6 +116,8 @@ func (c OpenSession) problem() string {
 	switch err := c.Priority.Validate(); {
 	case err != nil:
 		return oneLine(err)
+	case c.Source.problem() != "":
+		return c.Source.problem()
 	case c.Parent && (c.Key != "" || len(c.Labels) > 0):
 		return "parent: is set beside a key or labels, must be instead"
 	case c.Key == "":

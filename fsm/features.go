@@ -51,6 +51,7 @@ const (
 	featureChildSessions     = feature(version7) // keys need no session: parent.go, child.go
 	featureKeyChanges        = feature(version7) // an override outdates one key: key_changes.go
 	featureFairQueue         = feature(version7) // waiters reserve credits: lease.Ask.Reserved
+	featureSessionSources    = feature(version7) // sessions name their process: session_source.go
 )
 
 // The cluster versions that introduced optional command fields. FSM.Gate checks all of them.
@@ -154,6 +155,12 @@ var gates = []gate{
 	{field: "Reserve.TTL", feature: featureTimedLeases, subject: "reserve.ttl",
 		isSet: func(c Command) bool { return c.Reserve != nil && c.Reserve.TTL != 0 },
 		strip: func(c Command) { c.Reserve.TTL = 0 }},
+	{field: "OpenSession.Source", feature: featureSessionSources, subject: "open_session.source",
+		isSet: func(c Command) bool { return c.OpenSession != nil && c.OpenSession.Source != nil },
+		strip: func(c Command) { c.OpenSession.Source = nil }},
+	{field: "Reserve.Whom.Source", feature: featureSessionSources, subject: "reserve.whom.source",
+		isSet: func(c Command) bool { return c.Reserve != nil && c.Reserve.Whom.Source != nil },
+		strip: func(c Command) { c.Reserve.Whom.Source = nil }},
 }
 
 // askGate returns the gate that strips a numeric field of asks.

@@ -29,6 +29,8 @@ func gatedCommands() map[string]Command {
 	owned.Reserve.Whom.Owner, counted.Reserve.Whom.Client = "ops", 7
 	timed, ofParent := reserveOf(2, "b", 1), reserveOf(2, "b", 1)
 	timed.Reserve.TTL, ofParent.Reserve.Whom.Parent = time.Second, true
+	sourced := reserveOf(2, "b", 1)
+	sourced.Reserve.Whom.Source = &Source{Host: "h"}
 	acquire := func(r lease.Request) Command {
 		r.Session, r.Seq, r.Revision = 1, 2, 1
 		return Command{Acquire: &r}
@@ -56,6 +58,9 @@ func gatedCommands() map[string]Command {
 		"Reserve.Instead":      replacing(1, reserveOf(2, "b", 1)),
 		"Reserve.Whom.Owner":   owned,
 		"Reserve.Whom.Client":  counted,
+
+		"OpenSession.Source":  {OpenSession: &OpenSession{Budget: "b", Source: &Source{Host: "h"}}},
+		"Reserve.Whom.Source": sourced,
 
 		"OpenSession.Parent":    parentOn("keyed"),
 		"Reserve.Whom.Parent":   ofParent,

@@ -15,6 +15,9 @@ type Holder struct {
 	Touched  budget.Instant // when its last command took effect
 	Accounts []AccountKey   // those with keys that it draws on
 	Holdings []Holding      // at most one for each limit
+	// Client is the name that the process authenticated with. Program and Host are those of its
+	// Source. Each is empty if it is not known.
+	Client, Program, Host string
 }
 
 // Holding is what a session has of one account.
@@ -66,6 +69,7 @@ func (s *State) Holder(id lease.SessionID, now budget.Instant) (h Holder, ok boo
 	}
 	h = Holder{Session: id, Budget: ss.Budget, Labels: slices.Clone(ss.labels()), Touched: ss.Touched,
 		Holdings: s.holdings(ss, now)}
+	s.identify(&h, ss)
 	if p := s.budgets[ss.Budget]; p != nil {
 		for _, up := range p.hierarchy.policies {
 			if key, err := ss.keyIn(up); err == nil && key != "" {

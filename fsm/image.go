@@ -273,7 +273,7 @@ func appendSession(b []byte, ss *session) ([]byte, error) {
 		b = appendText(append(b, 13), ss.Owner)
 	}
 	b = appendPair(b, start, 14, uint64(ss.Parent))
-	return appendPair(b, start, 15, ss.Serial), nil
+	return appendSource(appendPair(b, start, 15, ss.Serial), start, ss.Source), nil
 }
 
 func appendHeldLease(b []byte, h *heldLease) []byte {

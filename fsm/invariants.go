@@ -25,6 +25,7 @@ var Invariants = []Invariant{
 	{"OneWindow", oneWindow},
 	{"FencingMonotonic", fencingMonotonic},
 	{"SessionsBounded", sessionsBounded},
+	{"SessionSources", sessionSourcesOK},
 	{"Overrides", overridesInOrder},
 	{"TimedCharges", timedChargesOK},
 	{"NoOverGrant", noOverGrant},

@@ -167,6 +167,7 @@ func TestInvariantsCanBreak(t *testing.T) {
 		{"Access", func(s *State) { s.access = newAccessItem(0, make([]access.Client, 1)) }},
 		{"Access", func(s *State) { s.access = newAccessItem(0, []access.Client{{Name: "a"}}) }},
 		{"ChildSessions", func(s *State) { s.sessions[1].Family = &family{} }},
+		{"SessionSources", func(s *State) { s.lru.sources.retain(&Source{Host: "h"}) }},
 		{"KeyChanges", func(s *State) { s.budgets["org"].changes = &keyChanges{} }},
 		{"Makers", func(s *State) { s.made[7]++ }},
 		{"Makers", func(s *State) { // before its version

@@ -73,7 +73,7 @@ func (s *State) openParent(c *OpenSession) Result {
 	}
 	s.last.Session++
 	ss := &session{ID: s.last.Session, Budget: c.Budget, Priority: c.Priority, Client: c.Client,
-		Owner: c.Owner, Touched: s.t, Family: &family{Template: p.Template}}
+		Owner: c.Owner, Source: c.Source, Touched: s.t, Family: &family{Template: p.Template}}
 	s.addSession(ss)
 	at := scope{hierarchy: p.hierarchy}
 	if s.sink != nil {

@@ -40,6 +40,8 @@ type session struct {
 	Serial uint64          `cbor:"15,keyasint,omitempty"`
 	// Family is set if this is a parent session.
 	Family *family `cbor:"16,keyasint,omitempty"`
+	// Source is that of OpenSession, shared through sessionLRU.sources. A child session has none.
+	Source *Source `cbor:"17,keyasint,omitempty"`
 
 	// pruned is State.endings at the time when every lease in Leases could be returned. It is 0 if
 	// some lease may have ended since then.
@@ -97,7 +99,7 @@ func (ss *session) expires() budget.Instant { return ss.Touched.Add(SessionTTL) 
 // of refused is 0 unless the budget does not take it.
 func (s *State) newSession(c *OpenSession) (ss *session, at scope, refused Result) {
 	ss = &session{Budget: c.Budget, Priority: c.Priority, Client: c.Client, Owner: c.Owner,
-		Touched: s.t}
+		Source: c.Source, Touched: s.t}
 	ss.setKey(c.Key, c.Labels)
 	// The gates of OpenSession also apply to Reserve.Whom, but not to a retry of a Reserve.
 	if g := s.version.checkGates(Command{OpenSession: c}, onApply); g != nil {

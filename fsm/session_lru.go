@@ -8,11 +8,13 @@ type sessionLRU struct {
 	touches        uint64   // counts the calls of add and touch
 	// list has the same sessions in any order, for snapshots.
 	list cowList[*session]
+	// sources has the sources of the sessions.
+	sources sourcePool
 }
 
 // add adds a session as the most recently touched one.
 func (r *sessionLRU) add(ss *session) {
-	ss.listIndex = r.list.n
+	ss.listIndex, ss.Source = r.list.n, r.sources.retain(ss.Source)
 	r.list.push(ss)
 	r.link(ss)
 }
@@ -20,6 +22,7 @@ func (r *sessionLRU) add(ss *session) {
 // remove takes a session out.
 func (r *sessionLRU) remove(ss *session) {
 	r.unlink(ss)
+	r.sources.release(ss.Source)
 	if moved := r.list.remove(ss.listIndex); moved != nil {
 		(*moved).listIndex = ss.listIndex
 	}

@@ -51,6 +51,7 @@ func setClient(ctx context.Context, cmd fsm.Command) {
 	switch {
 	case cmd.OpenSession != nil:
 		client = &cmd.OpenSession.Client
+		cmd.OpenSession.Source = transport.SourceOf(ctx)
 	case cmd.Reserve != nil:
 		client = &cmd.Reserve.Whom.Client
 	default:

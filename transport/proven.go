@@ -65,6 +65,7 @@ func provenFrom(ctx context.Context, header metadata.MD) (c access.Caller) {
 // passOn adds to a call to the leader what its caller has proven.
 func passOn(ctx context.Context) context.Context {
 	ctx = metadata.AppendToOutgoingContext(ctx, ForwardedHeader, CallerOf(ctx).String())
+	ctx = forwardSource(ctx)
 	by := provenOf(ctx)
 	if by.Name != "" {
 		name := url.QueryEscape(by.Name)

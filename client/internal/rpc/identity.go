@@ -4,6 +4,8 @@ import (
 	"context"
 	"crypto/rand"
 	"fmt"
+	"os"
+	"path/filepath"
 	"sync"
 	"time"
 
@@ -33,7 +35,7 @@ type identity struct {
 func (i *identity) GetRequestMetadata(context.Context, ...string) (map[string]string, error) {
 	i.mu.Lock()
 	defer i.mu.Unlock()
-	added := map[string]string{wire.ProcessHeader: process()}
+	added := map[string]string{wire.ProcessHeader: process(), wire.SourceHeader: source()}
 	if i.cluster != "" {
 		added[wire.ClusterHeader] = i.cluster
 	}
@@ -43,6 +45,14 @@ func (i *identity) GetRequestMetadata(context.Context, ...string) (map[string]st
 // process returns the name of this program's life, by which nodes tell it from others. All clients
 // of the program share it: one that opens them in a loop is still one program.
 var process = sync.OnceValue(rand.Text)
+
+// source returns the names of this program and its host, which nodes show beside its leases.
+var source = sync.OnceValue(func() string {
+	path, _ := os.Executable() // a name that is not known stays empty
+	host, _ := os.Hostname()   // likewise
+	_, program := filepath.Split(path)
+	return wire.EncodeSource(program, host)
+})
 
 // RequireTransportSecurity reports false: the id is no secret.
 func (*identity) RequireTransportSecurity() bool { return false }
