@@ -34,6 +34,7 @@ func (s *State) Apply(index, term uint64, e Entry) []Result {
 	}
 	s.index, s.term, s.revised, s.freed, s.upgraded =
 		index, term, s.revised[:0], s.freed[:0], false
+	s.audited = nil // the node keeps the last entry's
 	var results []Result
 	switch {
 	case e.Open:
@@ -44,8 +45,8 @@ func (s *State) Apply(index, term uint64, e Entry) []Result {
 	default:
 		s.advance(e.Stamp)
 		results = make([]Result, len(e.Commands))
-		for i, c := range e.Commands {
-			results[i] = s.do(c)
+		for i := range e.Commands {
+			results[i] = s.doAudited(i, &e.Commands[i])
 		}
 	}
 	s.entries++
@@ -118,6 +119,8 @@ func (s *State) do(c Command) Result {
 		return s.takeOver(c.TakeOver)
 	case c.SetLimit != nil:
 		return s.setLimit(c.SetLimit)
+	case c.RecordCluster != nil:
+		return s.recordCluster(c.RecordCluster)
 	case c.Calendar != nil:
 		return s.setCalendar(c.Calendar)
 	case c.Upgrade != nil:

@@ -9,7 +9,7 @@ import (
 	"github.com/leased-io/leased/lease"
 )
 
-// Command is a change of the state. Exactly one field is set.
+// Command is a change of the state. Exactly one field is set, apart from Actor.
 type Command struct {
 	OpenSession  *OpenSession   `cbor:"1,keyasint,omitempty"`
 	Acquire      *lease.Request `cbor:"2,keyasint,omitempty"`
@@ -23,6 +23,10 @@ type Command struct {
 	Reserve      *Reserve       `cbor:"11,keyasint,omitempty"`
 	Settle       *Settle        `cbor:"12,keyasint,omitempty"`
 	PutAccess    *PutAccess     `cbor:"13,keyasint,omitempty"`
+
+	// Actor is who sent an administrative command, for the audit history.
+	Actor         *Actor         `cbor:"16,keyasint,omitempty"`
+	RecordCluster *RecordCluster `cbor:"17,keyasint,omitempty"`
 }
 
 // OpenSession starts a holder's incarnation on one account of a budget, and on one of each budget
@@ -74,7 +78,8 @@ type DeleteBudget struct {
 // CodeInvalid.
 func (c Command) problem() string {
 	set := 0
-	for _, is := range [...]bool{c.OpenSession != nil, c.Acquire != nil, c.Return != nil,
+	for _, is := range [...]bool{c.RecordCluster != nil,
+		c.OpenSession != nil, c.Acquire != nil, c.Return != nil,
 		c.PutBudget != nil, c.DeleteBudget != nil, c.TakeOver != nil, c.SetLimit != nil,
 		c.Calendar != nil, c.Upgrade != nil, c.Reserve != nil, c.Settle != nil, c.PutAccess != nil} {
 		if is {
@@ -98,6 +103,8 @@ func (c Command) problem() string {
 		return "expect: what must not be there cannot be deleted"
 	case c.SetLimit != nil:
 		return oneLine(c.SetLimit.Validate())
+	case c.RecordCluster != nil:
+		return c.RecordCluster.problem()
 	case c.Calendar != nil:
 		return c.Calendar.problem()
 	case c.Upgrade != nil:

@@ -44,6 +44,7 @@ const (
 	// Version 7.
 	featureGenerations       = feature(version7) // edits of limits keep charges: generation.go
 	featureAtomicReplacement = feature(version7) // a denied replacement cancels nothing: replace.go
+	featureAudit             = feature(version7) // changes have an actor and a history: audit.go
 	featureDebtExpiry        = feature(version7) // debts expire: debt_expiry.go
 	featureOverrunCap        = feature(version7) // overruns on common limits are capped: overrun.go
 	featureOverflowCheck     = feature(version7) // limit.canBecome detects an overflow
@@ -155,6 +156,10 @@ var gates = []gate{
 	{field: "Reserve.TTL", feature: featureTimedLeases, subject: "reserve.ttl",
 		isSet: func(c Command) bool { return c.Reserve != nil && c.Reserve.TTL != 0 },
 		strip: func(c Command) { c.Reserve.TTL = 0 }},
+	{field: "Actor", feature: featureAudit, subject: "actor",
+		isSet: func(c Command) bool { return c.Actor != nil }},
+	{field: "RecordCluster", feature: featureAudit, subject: "an audit record",
+		isSet: func(c Command) bool { return c.RecordCluster != nil }},
 	{field: "OpenSession.Source", feature: featureSessionSources, subject: "open_session.source",
 		isSet: func(c Command) bool { return c.OpenSession != nil && c.OpenSession.Source != nil },
 		strip: func(c Command) { c.OpenSession.Source = nil }},
@@ -204,7 +209,7 @@ func (v Version) checkGates(c Command, at stage) *gate {
 		return nil
 	}
 	relevant := gates
-	if c.Acquire != nil { // a valid command has one field
+	if c.Acquire != nil && c.Actor == nil { // a valid command has one field
 		relevant = acquireGates
 	}
 	for i := range relevant {

@@ -62,6 +62,9 @@ func gatedCommands() map[string]Command {
 		"OpenSession.Source":  {OpenSession: &OpenSession{Budget: "b", Source: &Source{Host: "h"}}},
 		"Reserve.Whom.Source": sourced,
 
+		"Actor":         {DeleteBudget: &DeleteBudget{Name: "unused"}, Actor: &Actor{Client: "ops"}},
+		"RecordCluster": {RecordCluster: &RecordCluster{Members: []ClusterMember{{ID: "n1"}}}},
+
 		"OpenSession.Parent":    parentOn("keyed"),
 		"Reserve.Whom.Parent":   ofParent,
 		"Acquire.Open":          opening(3, 1, 3, "alice", 1),

@@ -44,6 +44,7 @@ var Invariants = []Invariant{
 	{"Owing", owingOK},
 	{"DebtsExpire", debtsExpire},
 	{"Access", accessOK},
+	{"AuditHistory", auditOK},
 	{"Makers", makersOK},
 	{"ChildSessions", childSessionsOK},
 	{"KeyChanges", keyChangesOK},

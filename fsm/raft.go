@@ -138,6 +138,8 @@ type Applied struct {
 	T     budget.Instant
 	Epoch uint64
 	Index uint64
+	// Audit describes the changes that the entry made to the configuration.
+	Audit []Audited
 }
 
 // Apply applies a log entry, and returns an Applied. An entry that cannot be decoded, or needs
@@ -178,7 +180,7 @@ func (f *FSM) apply(log *raft.Log, e Entry) (Applied, effects) {
 		changed.low = f.state.lowAccounts(e.Commands, results)
 	}
 	return Applied{Results: results, T: f.state.T(), Epoch: f.state.Epoch(),
-		Index: f.state.Index()}, changed
+		Index: f.state.Index(), Audit: f.state.audited}, changed
 }
 
 // maxVoters bounds the ids in one event, so that it fits a line of a trace: 128 ids of at most 64

@@ -49,6 +49,7 @@ type header struct {
 	Retired    int              `cbor:"23,keyasint,omitempty"`
 	Reserved   int              `cbor:"24,keyasint,omitempty"` // the number of reservations
 	Access     *accessItem      `cbor:"25,keyasint,omitempty"`
+	Audit      *auditHistory    `cbor:"41,keyasint,omitempty"`
 }
 
 type budgetItem struct {
@@ -111,7 +112,7 @@ func (s *State) image(frozen bool) *Image {
 		Term: s.term, Entries: s.entries, Digest: s.digest, Last: s.last,
 		Budgets: len(s.budgets), Tombstones: len(s.tombstones), Sessions: len(s.sessions),
 		Origin: s.origin, Calendar: s.calendar.item(), Cluster: s.cluster, Retired: len(s.retired),
-		Reserved: s.reservations.list.n,
+		Reserved: s.reservations.list.n, Audit: s.audit.item(),
 	}}
 	if s.version.has(featureVersioning) {
 		m.head.Rules = s.version

@@ -86,11 +86,13 @@ type State struct {
 	retiredAs map[tombstone][]*limit
 
 	calendar calendar
+	audit    auditHistory
 
 	// The fields below belong to the entry at work, and mean nothing after the next one has begun.
 
 	sink     trace.Sink       // takes the trace events; nil records nothing
 	events   []trace.Event    // wait until the entry's KindEntry, which comes first, can be written
+	audited  []Audited        // the changes that the entry made
 	upgraded bool             // the entry raised the version
 	revised  []string         // budgets that got another revision, or were removed
 	returned []budget.Credits // memory for the returns of an Acquire, which reports none of them
