@@ -121,6 +121,8 @@ func (s *State) do(c Command) Result {
 		return s.setLimit(c.SetLimit)
 	case c.RecordCluster != nil:
 		return s.recordCluster(c.RecordCluster)
+	case c.SetKeys != nil:
+		return s.setKeys(c.SetKeys)
 	case c.Calendar != nil:
 		return s.setCalendar(c.Calendar)
 	case c.Upgrade != nil:

@@ -23,6 +23,7 @@ type Command struct {
 	Reserve      *Reserve       `cbor:"11,keyasint,omitempty"`
 	Settle       *Settle        `cbor:"12,keyasint,omitempty"`
 	PutAccess    *PutAccess     `cbor:"13,keyasint,omitempty"`
+	SetKeys      *SetKeys       `cbor:"14,keyasint,omitempty"`
 
 	// Actor is who sent an administrative command, for the audit history.
 	Actor         *Actor         `cbor:"16,keyasint,omitempty"`
@@ -81,6 +82,7 @@ func (c Command) problem() string {
 	for _, is := range [...]bool{c.RecordCluster != nil,
 		c.OpenSession != nil, c.Acquire != nil, c.Return != nil,
 		c.PutBudget != nil, c.DeleteBudget != nil, c.TakeOver != nil, c.SetLimit != nil,
+		c.SetKeys != nil,
 		c.Calendar != nil, c.Upgrade != nil, c.Reserve != nil, c.Settle != nil, c.PutAccess != nil} {
 		if is {
 			set++
@@ -105,6 +107,8 @@ func (c Command) problem() string {
 		return oneLine(c.SetLimit.Validate())
 	case c.RecordCluster != nil:
 		return c.RecordCluster.problem()
+	case c.SetKeys != nil:
+		return oneLine(c.SetKeys.Validate())
 	case c.Calendar != nil:
 		return c.Calendar.problem()
 	case c.Upgrade != nil:

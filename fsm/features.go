@@ -51,6 +51,7 @@ const (
 	featureTimedLeases       = feature(version7) // a lease has its own expiry: lease.Ask.TTL
 	featureChildSessions     = feature(version7) // keys need no session: parent.go, child.go
 	featureKeyChanges        = feature(version7) // an override outdates one key: key_changes.go
+	featureKeySettings       = feature(version7) // plans and blocks of keys: key_settings.go
 	featureFairQueue         = feature(version7) // waiters reserve credits: lease.Ask.Reserved
 	featureSessionSources    = feature(version7) // sessions name their process: session_source.go
 )
@@ -166,6 +167,13 @@ var gates = []gate{
 	{field: "Reserve.Whom.Source", feature: featureSessionSources, subject: "reserve.whom.source",
 		isSet: func(c Command) bool { return c.Reserve != nil && c.Reserve.Whom.Source != nil },
 		strip: func(c Command) { c.Reserve.Whom.Source = nil }},
+
+	{field: "SetKeys", feature: featureKeySettings, subject: "key settings",
+		isSet: func(c Command) bool { return c.SetKeys != nil }},
+	{field: "PutBudget.Budget.Plans", feature: featureKeySettings, subject: "a plan",
+		isSet: func(c Command) bool { return c.PutBudget != nil && len(c.PutBudget.Budget.Plans) > 0 }},
+	{field: "PutBudget.Budget.History", feature: featureKeySettings, subject: "usage history",
+		isSet: func(c Command) bool { return c.PutBudget != nil && c.PutBudget.Budget.History != nil }},
 }
 
 // askGate returns the gate that strips a numeric field of asks.

@@ -136,6 +136,8 @@ type Result struct {
 	// Complies is for how long, in cluster time, leases may be out that were granted before a
 	// PutBudget, DeleteBudget or SetLimit. It follows from the state, so the digest does without it.
 	Complies time.Duration `cbor:"-"`
+	// Keys is the number of keys whose settings a SetKeys changed. It follows from the state, too.
+	Keys int `cbor:"-"`
 	// Balances has one entry for each limit, after an Acquire with CodeDone or CodeDenied. It follows
 	// from the state, too.
 	Balances []lease.Balance `cbor:"-"`

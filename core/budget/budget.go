@@ -67,6 +67,10 @@ type Budget struct {
 	// Sharing divides each account fairly among its tenants. If it is nil, credits are granted first
 	// come, first served.
 	Sharing *Sharing `json:"sharing,omitempty" cbor:"11,keyasint,omitempty"`
+	// Plans has 0..MaxPlans entries, in canonical order by name. Only a keyed budget has any.
+	Plans []Plan `json:"plans,omitempty" cbor:"12,keyasint,omitempty"`
+	// History is the retention of the usage history. If it is nil, the default applies.
+	History *History `json:"history,omitempty" cbor:"13,keyasint,omitempty"`
 }
 
 // Canonical returns a copy of b with its limits in canonical order, an empty kind read as
@@ -90,6 +94,7 @@ func (b Budget) Canonical() Budget {
 	})
 	b.Weights = sortWeights(b.Weights)
 	b.Sharing = b.Sharing.canonical()
+	b.Plans, b.History = b.canonicalPlans(), b.History.canonical()
 	b.Keyed = b.Keyed || b.Template != ""
 	if b.Template == plainTemplate {
 		b.Template = ""
@@ -116,7 +121,8 @@ func (b Budget) Adopt(old Budget) Budget {
 func (b Budget) Equal(c Budget) bool {
 	return b.Name == c.Name && b.SameKeys(c) && b.Parent == c.Parent &&
 		slices.Equal(b.Limits, c.Limits) && slices.Equal(b.Weights, c.Weights) &&
-		b.Rules.Equal(c.Rules) && b.Sharing.Equal(c.Sharing)
+		b.Rules.Equal(c.Rules) && b.Sharing.Equal(c.Sharing) &&
+		slices.EqualFunc(b.Plans, c.Plans, Plan.Equal) && b.History.Equal(c.History)
 }
 
 // SameKeys reports whether b and c, in canonical form, build the same keys from the same labels.

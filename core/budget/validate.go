@@ -77,6 +77,8 @@ func (b Budget) Problems() (found []*FieldError) {
 	}
 	found = append(found, weightProblems(b.Weights, b.Limits)...)
 	found = append(found, b.Sharing.problems(b)...)
+	found = append(found, b.planProblems()...)
+	found = append(found, b.History.problems()...)
 	if b.Template != "" {
 		if _, err := ParseTemplate(b.Template); err != nil {
 			refuse("key", Quote(b.Template), err.Error())

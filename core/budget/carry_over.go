@@ -1,0 +1,52 @@
+package budget
+
+import "slices"
+
+// CarryOver returns, for each limit of old, the index of the limit of next that inherits its
+// overrides, or -1 if they end. Both budgets are canonical. LimitAmount.Resolve gives the inherited
+// amount.
+//
+// A successor has the same metric. Limits are paired in rounds, each less strict than the one
+// before: by period, kind and alignment, by period and kind, by period, by kind, and by metric
+// alone. A round pairs two limits only if neither has another candidate. No overrides are inherited
+// if the budgets build different keys.
+func CarryOver(old, next Budget) []int {
+	successors := slices.Repeat([]int{-1}, len(old.Limits))
+	if !old.SameKeys(next) {
+		return successors
+	}
+	for _, similar := range [...]func(l, m Limit) bool{
+		Limit.duplicates,
+		func(l, m Limit) bool { return l.Per == m.Per && l.Kind == m.Kind },
+		func(l, m Limit) bool { return l.Per == m.Per },
+		func(l, m Limit) bool { return l.Kind == m.Kind },
+		func(Limit, Limit) bool { return true },
+	} {
+		var pairs [][2]int
+		inOld, inNext := make([]int, len(old.Limits)), make([]int, len(next.Limits))
+		for i, l := range old.Limits {
+			for j, m := range next.Limits {
+				if successors[i] < 0 && !slices.Contains(successors, j) && l.Metric == m.Metric &&
+					similar(l, m) {
+					pairs = append(pairs, [2]int{i, j})
+					inOld[i]++
+					inNext[j]++
+				}
+			}
+		}
+		for _, p := range pairs {
+			if inOld[p[0]] == 1 && inNext[p[1]] == 1 {
+				successors[p[0]] = p[1]
+			}
+		}
+	}
+	return successors
+}
+
+// KeepsCommonOverride reports whether an override for everybody with an amount stays in force when
+// an edit turns the limit old into its successor next. A block always stays. Another override ends
+// if the edit changes the amount or the burst, because the newer amount takes precedence.
+func KeepsCommonOverride(old, next Limit, amount Credits) bool {
+	return amount == 0 || old.InForce() == next.InForce() &&
+		(old.Burst == next.Burst || old.Refills() != next.Refills())
+}

@@ -1,0 +1,125 @@
+package budget
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+)
+
+// KeySettings are all settings of one key of a budget. With only Key set, the key has none.
+//
+// A limit has the first amount in this order for the key: a block of the key, the key's override, a
+// block for everybody, the plan's amount, an override for everybody, the budget's amount.
+type KeySettings struct {
+	Key string `json:"key" cbor:"1,keyasint"`
+	// Plan names a plan of the budget. Empty means none.
+	Plan string `json:"plan,omitempty" cbor:"2,keyasint,omitempty"`
+	// Blocked blocks the key on every limit of the budget, including limits that are added later.
+	Blocked bool `json:"blocked,omitempty" cbor:"3,keyasint,omitempty"`
+	// BlockedFor is the remaining duration of the block: 0..MaxPer. 0 means until it is unblocked.
+	BlockedFor time.Duration `json:"blocked_for,omitempty" cbor:"4,keyasint,omitempty"`
+	// Overrides has at most one override for each limit.
+	Overrides []KeyOverride `json:"overrides,omitempty" cbor:"5,keyasint,omitempty"`
+}
+
+// KeyOverride is a key's own amount of one limit.
+type KeyOverride struct {
+	LimitAmount
+	// For is the remaining duration of the override: 0..MaxPer. 0 means until it is cleared.
+	For time.Duration `json:"for,omitempty" cbor:"6,keyasint,omitempty"`
+}
+
+// KeyFields is a set of the fields of KeySettings.
+type KeyFields uint8
+
+// The fields of KeySettings. KeyBlock stands for Blocked and BlockedFor.
+const (
+	KeyPlan KeyFields = 1 << iota
+	KeyBlock
+	KeyOverrides
+
+	KeyAll = KeyPlan | KeyBlock | KeyOverrides
+)
+
+// Empty reports whether the key has no settings.
+func (k KeySettings) Empty() bool { return k.Plan == "" && !k.Blocked && len(k.Overrides) == 0 }
+
+// Merge returns k with the given fields replaced by those of next.
+func (k KeySettings) Merge(next KeySettings, fields KeyFields) KeySettings {
+	k.Key = next.Key
+	if fields&KeyPlan != 0 {
+		k.Plan = next.Plan
+	}
+	if fields&KeyBlock != 0 {
+		k.Blocked, k.BlockedFor = next.Blocked, next.BlockedFor
+	}
+	if fields&KeyOverrides != 0 {
+		k.Overrides = next.Overrides
+	}
+	return k
+}
+
+// Validate returns every problem of k as settings of a key of b, each a *FieldError, joined, or
+// nil.
+func (k KeySettings) Validate(b Budget) error {
+	if err := ValidateKey(true, k.Key); err != nil {
+		return err
+	}
+	if err := ValidateKey(b.Keyed || b.Template != "", k.Key); err != nil {
+		return err
+	}
+	var found []*FieldError
+	if _, ok := b.Plan(k.Plan); !ok && k.Plan != "" {
+		found = append(found, &FieldError{Field: "plan", Value: Quote(k.Plan), Allowed: b.allowedPlan()})
+	}
+	if k.BlockedFor < 0 || k.BlockedFor > MaxPer || k.BlockedFor != 0 && !k.Blocked {
+		found = append(found, &FieldError{Field: "blocked_for", Value: k.BlockedFor.String(),
+			Allowed: "0s..400d, and only for a blocked key"})
+	}
+	amounts := make([]LimitAmount, len(k.Overrides))
+	for i, o := range k.Overrides {
+		if amounts[i] = o.LimitAmount; o.For < 0 || o.For > MaxPer {
+			found = append(found, &FieldError{Field: fmt.Sprintf("limits[%d].for", i),
+				Value: o.For.String(), Allowed: "0s..400d"})
+		}
+	}
+	return joined(append(found, amountProblems("limits", amounts, b.Limits)...))
+}
+
+// allowedPlan names the budget's first plans, for an error.
+func (b Budget) allowedPlan() string {
+	const shown = 10
+	if len(b.Plans) == 0 {
+		return "none, since the budget has no plans"
+	}
+	var names []string
+	for _, p := range b.Plans[:min(len(b.Plans), shown)] {
+		names = append(names, p.Name)
+	}
+	if more := len(b.Plans) - shown; more > 0 {
+		names = append(names, fmt.Sprintf("or %d more", more))
+	}
+	return "one of the budget's plans: " + strings.Join(names, ", ")
+}
+
+// Canonical returns a copy of k whose overrides are in the canonical order of b's limits, with
+// period, kind and burst filled in. The cluster returns settings in this form.
+func (k KeySettings) Canonical(b Budget) KeySettings {
+	overrides := []KeyOverride(nil)
+	for _, o := range k.Overrides {
+		if i, p := o.find(b.Limits); p == nil && o.Problem(b.Limits[i].canonical()) == nil {
+			o.LimitAmount = o.Resolve(b.Limits[i].canonical())
+		}
+		overrides = append(overrides, o)
+	}
+	slices.SortStableFunc(overrides, func(o, p KeyOverride) int { return o.compare(p.LimitAmount) })
+	k.Overrides = overrides
+	return k
+}
+
+// Equal reports whether every field of k and m has the same value, overrides in the same order.
+func (k KeySettings) Equal(m KeySettings) bool {
+	return k.Key == m.Key && k.Plan == m.Plan && k.Blocked == m.Blocked &&
+		k.BlockedFor == m.BlockedFor && slices.Equal(k.Overrides, m.Overrides)
+}

@@ -1,0 +1,168 @@
+package budget
+
+import (
+	"cmp"
+	"fmt"
+	"math/bits"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// LimitAmount is the amount that a plan or a key has instead of the amount of one limit.
+type LimitAmount struct {
+	// Metric, Per and Kind name the limit. A Per of 0 and an empty Kind match any. Exactly one limit
+	// of the budget must match. The canonical form has all three.
+	Metric string        `json:"metric" cbor:"1,keyasint"`
+	Per    time.Duration `json:"per,omitempty" cbor:"2,keyasint,omitempty"`
+	Kind   Kind          `json:"kind,omitempty" cbor:"3,keyasint,omitempty"`
+	// Amount is 0..MaxAmount. An amount of 0 blocks the limit.
+	Amount Credits `json:"amount" cbor:"4,keyasint,omitempty"`
+	// Burst is the capacity of a token bucket. 0 selects a burst in proportion to the amount.
+	Burst Credits `json:"burst,omitempty" cbor:"5,keyasint,omitempty"`
+}
+
+// MaxFillRatio bounds the time in which the token bucket of a plan or key fills, as a multiple of
+// the time in which the budget's does. A limit keeps all its accounts for the longest such time.
+const MaxFillRatio = 16
+
+// Find returns the index of the limit that a names. The error is a *FieldError.
+func (a LimitAmount) Find(limits []Limit) (int, error) {
+	i, problem := a.find(limits)
+	if problem != nil {
+		return -1, problem
+	}
+	return i, nil
+}
+
+func (a LimitAmount) find(limits []Limit) (int, *FieldError) {
+	at, matches := -1, 0
+	for i := range limits {
+		if limits[i].Metric != a.Metric {
+			continue
+		}
+		if l := limits[i].canonical(); cmp.Or(a.Per, l.Per) == l.Per && cmp.Or(a.Kind, l.Kind) == l.Kind {
+			at, matches = i, matches+1
+		}
+	}
+	if matches == 1 {
+		return at, nil
+	}
+	names := make([]string, len(limits))
+	for i, l := range limits {
+		l = l.canonical()
+		names[i] = LimitAmount{Metric: l.Metric, Per: l.Per, Kind: l.Kind}.name()
+	}
+	return -1, &FieldError{Field: "metric", Value: Quote(a.name()),
+		Allowed: "the name of exactly one of the limits " + strings.Join(names, ", ")}
+}
+
+// name returns metric/period/kind, without the parts that are left out.
+func (a LimitAmount) name() string {
+	name := a.Metric
+	if a.Per != 0 {
+		name += "/" + FormatPer(a.Per)
+	}
+	if a.Kind != "" {
+		name += "/" + string(a.Kind)
+	}
+	return name
+}
+
+func (a LimitAmount) compare(b LimitAmount) int {
+	return cmp.Or(cmp.Compare(a.Metric, b.Metric), cmp.Compare(a.Per, b.Per),
+		cmp.Compare(a.Kind, b.Kind))
+}
+
+// Resolve returns a as an amount of the canonical limit l, with all fields set. If a was set for
+// another period, its amount is scaled by the ratio of the periods, rounded down, to at least 1.
+// Concurrency limits are not scaled. An amount or burst that l cannot have is lowered.
+func (a LimitAmount) Resolve(l Limit) LimitAmount {
+	out := LimitAmount{Metric: l.Metric, Per: l.Per, Kind: l.Kind, Amount: a.Amount}
+	switch {
+	case a.Amount <= 0:
+		return out
+	case l.Concurrent():
+		out.Amount = min(a.Amount, MaxSlotHolders)
+	case a.Per > 0 && a.Per != l.Per && a.Kind != KindSlots:
+		out.Amount = scale(a.Amount, int64(l.Per), int64(a.Per))
+	}
+	if l.Refills() {
+		out.Burst = min(cmp.Or(a.Burst, scale(l.Burst, int64(out.Amount), int64(l.Amount))),
+			l.maxBurst(out.Amount))
+	}
+	return out
+}
+
+// With returns l with the amount and burst of a, which Resolve returned.
+func (l Limit) With(a LimitAmount) Limit {
+	if l.Blocked = a.Amount == 0; !l.Blocked {
+		l.Amount, l.Burst = a.Amount, a.Burst
+	}
+	return l
+}
+
+// maxBurst returns the largest burst that a key with an amount may have in the token bucket l.
+func (l Limit) maxBurst(amount Credits) Credits {
+	return scale(amount, int64(l.Burst)*MaxFillRatio, int64(l.Amount))
+}
+
+// scale returns n*num/den, rounded down, within 1..MaxAmount.
+func scale(n Credits, num, den int64) Credits {
+	hi, lo := bits.Mul64(uint64(n), uint64(num))
+	if hi >= uint64(den) {
+		return MaxAmount
+	}
+	q, _ := bits.Div64(hi, lo, uint64(den))
+	return Credits(min(max(1, q), uint64(MaxAmount)))
+}
+
+// Problem returns why a is not a valid amount of the canonical limit l, or nil.
+func (a LimitAmount) Problem(l Limit) *FieldError {
+	burst := strconv.FormatInt(int64(a.Burst), 10)
+	switch {
+	case a.Amount < 0 || a.Amount > MaxAmount:
+		return &FieldError{Field: "amount", Value: strconv.FormatInt(int64(a.Amount), 10),
+			Allowed: AllowedAmount + ", or 0 to block"}
+	case a.Burst < 0 || a.Burst > MaxAmount || a.Burst != 0 && !l.Refills():
+		return &FieldError{Field: "burst", Value: burst, Allowed: AllowedBurst}
+	case a.Amount == 0 && a.Burst != 0:
+		return &FieldError{Field: "burst", Value: burst, Allowed: "none with an amount of 0"}
+	case a.Amount == 0:
+		return nil
+	case l.Refills() && a.Burst > l.maxBurst(a.Amount):
+		return &FieldError{Field: "burst", Value: burst, Allowed: fmt.Sprintf(
+			"at most %d, which takes %d times as long to fill as the budget's burst",
+			l.maxBurst(a.Amount), MaxFillRatio)}
+	}
+	l.Amount, l.Burst, l.Lease, l.Blocked = a.Amount, a.Resolve(l).Burst, 0, false
+	if problems := l.canonical().problems(); len(problems) > 0 {
+		return problems[0]
+	}
+	return nil
+}
+
+// amountProblems returns the validation errors of the amounts in a field.
+func amountProblems(field string, amounts []LimitAmount, limits []Limit) (found []*FieldError) {
+	if len(amounts) > MaxLimits {
+		return []*FieldError{{Field: field, Value: strconv.Itoa(len(amounts)) + " limits",
+			Allowed: fmt.Sprintf("at most %d limits", MaxLimits)}}
+	}
+	var seen []int
+	for n, a := range amounts {
+		i, p := a.find(limits)
+		switch {
+		case p != nil:
+		case slices.Contains(seen, i):
+			p = &FieldError{Field: "metric", Value: Quote(a.name()), Allowed: "each limit once"}
+		case limits[i].Validate() == nil: // an invalid limit has an error of its own
+			p = a.Problem(limits[i].canonical())
+		}
+		if seen = append(seen, i); p != nil {
+			p.Field = fmt.Sprintf("%s[%d].%s", field, n, p.Field)
+			found = append(found, p)
+		}
+	}
+	return found
+}
