@@ -120,9 +120,10 @@ func (l *limit) left(a *budget.Account, key string, t budget.Instant) budget.Cre
 }
 
 // chargedBefore returns what counts against key at t beside what is charged to its account a, which
-// was advanced to then: charges of earlier windows, and of retired limits.
+// was advanced to then: charges of earlier windows and of retired limits, less what was credited.
+// It may be negative.
 func (l *limit) chargedBefore(a *budget.Account, key string, t budget.Instant) budget.Credits {
-	sum := l.trailing(key, t)
+	sum := l.trailing(key, t) - l.credited(key, t)
 	if len(l.replaced) > 0 {
 		sum += l.inherited(a, key)
 	}
@@ -141,6 +142,8 @@ func (l *limit) opensAt(
 		return l.alignedOpensAt()
 	case l.empty():
 		return l.End(l.WindowAt(l.emptyUntil - 1))
+	case l.offsetsAt(key, t):
+		return l.creditedOpensAt(a, key, need, t)
 	case len(l.replaced) > 0:
 		return l.correctedOpensAt(a, key, need, t)
 	case l.TrailingWindows() > 0:

@@ -88,6 +88,7 @@ func (s *State) advance(stamp budget.Instant) {
 	s.expireSessions()
 	s.expireReservations()
 	s.expireDebts()
+	s.expireCredits()
 	if s.purgeAt <= s.t {
 		s.purgeTombstones()
 	}
@@ -123,6 +124,8 @@ func (s *State) do(c Command) Result {
 		return s.recordCluster(c.RecordCluster)
 	case c.SetKeys != nil:
 		return s.setKeys(c.SetKeys)
+	case c.Credit != nil:
+		return s.credit(c.Credit)
 	case c.Calendar != nil:
 		return s.setCalendar(c.Calendar)
 	case c.Upgrade != nil:

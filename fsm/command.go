@@ -23,6 +23,7 @@ type Command struct {
 	Reserve      *Reserve       `cbor:"11,keyasint,omitempty"`
 	Settle       *Settle        `cbor:"12,keyasint,omitempty"`
 	PutAccess    *PutAccess     `cbor:"13,keyasint,omitempty"`
+	Credit       *Credit        `cbor:"15,keyasint,omitempty"`
 	SetKeys      *SetKeys       `cbor:"14,keyasint,omitempty"`
 
 	// Actor is who sent an administrative command, for the audit history.
@@ -82,6 +83,7 @@ func (c Command) problem() string {
 	for _, is := range [...]bool{c.RecordCluster != nil,
 		c.OpenSession != nil, c.Acquire != nil, c.Return != nil,
 		c.PutBudget != nil, c.DeleteBudget != nil, c.TakeOver != nil, c.SetLimit != nil,
+		c.Credit != nil,
 		c.SetKeys != nil,
 		c.Calendar != nil, c.Upgrade != nil, c.Reserve != nil, c.Settle != nil, c.PutAccess != nil} {
 		if is {
@@ -109,6 +111,8 @@ func (c Command) problem() string {
 		return c.RecordCluster.problem()
 	case c.SetKeys != nil:
 		return oneLine(c.SetKeys.Validate())
+	case c.Credit != nil:
+		return oneLine(c.Credit.Validate())
 	case c.Calendar != nil:
 		return c.Calendar.problem()
 	case c.Upgrade != nil:

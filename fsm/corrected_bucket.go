@@ -15,10 +15,10 @@ import (
 // retired limits are charged, a bucket that is smaller by so much. So what may be spent of them
 // leaves no room to refill.
 func (l *limit) pacesOf(key string) []budget.Pace {
-	if len(l.replaced) == 0 || !l.Refills() {
+	if len(l.replaced) == 0 && l.offsetOf(key) == nil || !l.Refills() {
 		return l.paces
 	}
-	charges := l.bucketCharges(key)
+	charges := append(l.bucketCharges(key), l.offsetCharges(key)...)
 	slices.SortFunc(charges, func(c, d budget.Out) int { return cmp.Compare(c.Until, d.Until) })
 	var ends []budget.Instant
 	for _, c := range charges {

@@ -52,6 +52,7 @@ const (
 	featureChildSessions     = feature(version7) // keys need no session: parent.go, child.go
 	featureKeyChanges        = feature(version7) // an override outdates one key: key_changes.go
 	featureKeySettings       = feature(version7) // plans and blocks of keys: key_settings.go
+	featureCredits           = feature(version7) // accounts are reset and credited: credit.go
 	featureFairQueue         = feature(version7) // waiters reserve credits: lease.Ask.Reserved
 	featureSessionSources    = feature(version7) // sessions name their process: session_source.go
 )
@@ -157,6 +158,13 @@ var gates = []gate{
 	{field: "Reserve.TTL", feature: featureTimedLeases, subject: "reserve.ttl",
 		isSet: func(c Command) bool { return c.Reserve != nil && c.Reserve.TTL != 0 },
 		strip: func(c Command) { c.Reserve.TTL = 0 }},
+
+	{field: "Credit", feature: featureCredits, subject: "a reset or credit",
+		isSet: func(c Command) bool { return c.Credit != nil }},
+	{field: "PutAccess.Clients.Credit", feature: featureCredits, subject: "the credit permission",
+		isSet: func(c Command) bool { return c.PutAccess != nil && hasCreditScope(c.PutAccess.Clients) }},
+	{field: "TakeOver.Access.Credit", feature: featureCredits, subject: "the credit permission",
+		isSet: func(c Command) bool { return c.TakeOver != nil && hasCreditScope(c.TakeOver.Access) }},
 	{field: "Actor", feature: featureAudit, subject: "actor",
 		isSet: func(c Command) bool { return c.Actor != nil }},
 	{field: "RecordCluster", feature: featureAudit, subject: "an audit record",

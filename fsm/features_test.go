@@ -24,6 +24,7 @@ import (
 // gateTestState at the gate's version.
 func gatedCommands() map[string]Command {
 	operators := []access.Client{{Name: "ops", Operate: true}}
+	creditors := []access.Client{{Name: "ops", Operate: true, Credit: []access.Scope{{Budget: "b"}}}}
 	partial := func() []lease.Return { return []lease.Return{{Lease: 1, Amount: 1, Keep: 2}} }
 	owned, counted := reserveOf(2, "b", 1), reserveOf(2, "unused", 1)
 	owned.Reserve.Whom.Owner, counted.Reserve.Whom.Client = "ops", 7
@@ -74,6 +75,10 @@ func gatedCommands() map[string]Command {
 		"Acquire.Spent.Early": acquire(lease.Request{
 			Spent: []lease.Spent{{Lease: 1, Amount: 1, Early: time.Second}}}),
 		"Reserve.TTL": timed,
+
+		"Credit":                   {Credit: &Credit{ID: "a", Budget: "b", Reset: true}},
+		"PutAccess.Clients.Credit": {PutAccess: &PutAccess{Clients: creditors}},
+		"TakeOver.Access.Credit":   takeOver(TakeOver{Access: creditors}),
 	}
 }
 

@@ -234,4 +234,7 @@ func (s *State) charge(
 		panic(broken("NoOverGrant", s.index, s.term, fmt.Sprintf(
 			"limit %d cannot be charged %d: %+v", l.serial, n, *a)))
 	}
+	if credited := l.credited(key, s.t); credited > 0 {
+		a.Peak = max(a.Peak, l.forKey(key).Bound()+credited)
+	}
 }

@@ -21,6 +21,7 @@ type Image struct {
 	budgets    []budgetImage // in any order, like the tombstones and sessions
 	tombstones []tombstoneItem
 	retired    []retiredImage
+	credits    creditImage
 	sessions   cowList[*session]
 
 	reservations cowList[*reservation]
@@ -100,6 +101,9 @@ func (m *Image) writeItems(out *itemWriter) error {
 		if err := r.write(out); err != nil {
 			return err
 		}
+	}
+	if err := m.credits.write(out); err != nil {
+		return err
 	}
 	sessions := slices.SortedFunc(m.sessions.all(), func(a, b *session) int {
 		return cmp.Compare(a.touchedSeq, b.touchedSeq)

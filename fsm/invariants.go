@@ -27,6 +27,7 @@ var Invariants = []Invariant{
 	{"SessionsBounded", sessionsBounded},
 	{"SessionSources", sessionSourcesOK},
 	{"Overrides", overridesInOrder},
+	{"Credits", creditsOK},
 	{"TimedCharges", timedChargesOK},
 	{"NoOverGrant", noOverGrant},
 	{"Books", books},

@@ -36,7 +36,8 @@ func noOverGrant(s *State) error {
 					now = l.present(key, s.t)
 				}
 				if a.Used < 0 || sum > peak || a.Peak > budget.MaxAmount || a.Tokens < 0 ||
-					!l.Refills() && a.Tokens > 0 || now.Tokens > 0 && now.Tokens+now.Charged() > burst {
+					!l.Refills() && a.Tokens > 0 ||
+					now.Tokens > 0 && now.Tokens+now.Charged() > burst+l.credited(key, s.t) {
 					return fmt.Errorf("limit %d key %q %d windows ago: %+v, %d in all of %d",
 						l.serial, key, i, *a, sum, peak)
 				}

@@ -58,10 +58,12 @@ func (s *State) takeReturns(
 		h := ss.Leases[at]
 		l := s.limits[h.Limit]
 		key := s.keyOf(ss, l)
+		credited := s.creditedAccounts(l, key)
 		if !s.takeBack(ss, l, key, h, r.Amount) {
 			panic(broken("Books", s.index, s.term, fmt.Sprintf(
 				"lease %d of %d is not charged to limit %d", h.Lease, h.Amount, h.Limit)))
 		}
+		s.followCharges(credited, key, h.Lease)
 		if h.timed() {
 			s.keepTimed(ss, at, r)
 		} else {

@@ -54,6 +54,8 @@ type limit struct {
 	owedShared bool
 	heapIndex  int // in State.tiled or State.aligned
 	tally      tally
+	// offsets is State.offsets, or nil if no account of the limit was ever credited.
+	offsets *offsetTable
 	onCalendar
 }
 

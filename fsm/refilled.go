@@ -30,6 +30,9 @@ func (s *State) refilledIn(at *scope, asks []lease.Ask) time.Duration {
 // present, if nothing is granted or returned until then. What is leased makes room when the window
 // ends.
 func (l *limit) refilledAt(a budget.Account, key string, need budget.Credits) budget.Instant {
+	if l.offsetsAt(key, a.At) {
+		return l.creditedOpensAt(&a, key, need, a.At)
+	}
 	in, end := l.forKey(key), l.end()
 	if at := in.ReadyAt(a, need, end); at < end {
 		return at

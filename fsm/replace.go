@@ -77,6 +77,8 @@ func (s *State) refundTentatively(r *reservation, undo *undoLog) {
 		l := s.limits[h.Limit]
 		key := s.keyOf(ss, l)
 		switch {
+		case s.mayBeCancelled(l, key, h.Lease):
+			continue
 		case l.gone == nil && h.timed():
 			undo.save(func() *budget.Account { return l.timedAccount(key, s.t) })
 		case l.gone == nil:

@@ -85,6 +85,9 @@ func (s *State) readItems(in *itemReader) error {
 		}
 	}
 	s.linkRetired()
+	if err := s.readCredits(in, &h); err != nil {
+		return err
+	}
 	for i := range h.Sessions {
 		ss := &session{}
 		if err := in.decode(ss); err != nil {

@@ -133,6 +133,8 @@ type Result struct {
 	// Reservation is the one that a Reserve or Settle with CodeDone was about.
 	Reservation *ReservationStatus `cbor:"22,keyasint,omitempty"`
 
+	// Credited is the effect of a Credit on each limit. Changed is false if its id was seen before.
+	Credited []LimitCredit `cbor:"-"`
 	// Complies is for how long, in cluster time, leases may be out that were granted before a
 	// PutBudget, DeleteBudget or SetLimit. It follows from the state, so the digest does without it.
 	Complies time.Duration `cbor:"-"`

@@ -14,6 +14,7 @@ import (
 //     limits: by limit, by window from the current one back, and by key;
 //   - one tombstoneItem for each tombstone, by name;
 //   - for each retired limit, by serial number, one retiredItem, and then its accounts;
+//   - the offsets and receipts of credits: see creditImage;
 //   - the sessions, from the least to the most recently touched;
 //   - the reservations, by serial number.
 //
@@ -49,6 +50,8 @@ type header struct {
 	Retired    int              `cbor:"23,keyasint,omitempty"`
 	Reserved   int              `cbor:"24,keyasint,omitempty"` // the number of reservations
 	Access     *accessItem      `cbor:"25,keyasint,omitempty"`
+	Offsets    int              `cbor:"35,keyasint,omitempty"`
+	Receipts   int              `cbor:"36,keyasint,omitempty"`
 	Audit      *auditHistory    `cbor:"41,keyasint,omitempty"`
 }
 
@@ -132,6 +135,7 @@ func (s *State) image(frozen bool) *Image {
 	for _, r := range s.retired { // likewise
 		m.retired = append(m.retired, r.image(frozen))
 	}
+	m.credits = s.creditImage(&m.head, frozen)
 	m.sessions = s.lru.list.image(frozen)
 	m.reservations = s.reservations.list.image(frozen)
 	return m

@@ -33,7 +33,9 @@ func (s *State) takeSpent(ss *session, spent []lease.Spent) {
 			continue
 		}
 		key := s.keyOf(ss, l)
+		credited := s.creditedAccounts(l, key)
 		l.accountIn(h.Window, key).Spend(sp.Tick, sp.Amount)
+		s.followCharges(credited, key, h.Lease)
 		if l.window-h.Window == budget.Window(l.TrailingWindows()) && sp.Tick < l.TickAt(s.t) {
 			s.freed = s.appendFreed(s.freed, l, key)
 		}

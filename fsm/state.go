@@ -73,6 +73,9 @@ type State struct {
 	// owing counts the accounts that owe something: see owed.go.
 	owing      int
 	debtTimers debtTimers
+	// offsets has what was credited to accounts, and receipts the ids of recent credits: credit.go.
+	offsets  offsetTable
+	receipts receiptTable
 
 	// tombstones say of removed limits until when their grants still count. All instants in it are
 	// after t, and none is before purgeAt, so that an entry before purgeAt need not look at them.

@@ -91,7 +91,7 @@ func (l *limit) status(key string, now budget.Instant) LimitStatus {
 		opens = max(opens, min(until, now.Add(budget.MaxPer)))
 	}
 	return LimitStatus{Limit: in, Serial: l.serial, Window: l.window, Ends: l.expectedEnd(),
-		Used: in.Used(a, l.chargedBefore(&a, key, now)), Left: l.left(&a, key, now),
+		Used: max(0, in.Used(a, l.chargedBefore(&a, key, now))), Left: l.left(&a, key, now),
 		Opens: opens}
 }
 

@@ -128,6 +128,7 @@ func (s *State) shorten(ss *session, h heldLease, n budget.Credits, until budget
 	}
 	l := s.limits[h.Limit]
 	key := s.keyOf(ss, l)
+	credited := s.creditedAccounts(l, key)
 	if l.gone != nil {
 		s.advanceSuccessors(l, key)
 		if l.gone.all != nil {
@@ -138,5 +139,6 @@ func (s *State) shorten(ss *session, h heldLease, n budget.Credits, until budget
 		panic(broken("Books", s.index, s.term, fmt.Sprintf(
 			"lease %d of %d is not charged to limit %d", h.Lease, n, h.Limit)))
 	}
+	s.followCharges(credited, key, h.Lease)
 	s.freed = s.appendFreed(s.freed, l, key)
 }

@@ -56,6 +56,8 @@ var needs = map[string]need{
 	leasedv1.Budgets_GetBudget_FullMethodName:    {what: "see this budget", may: mayGet},
 	leasedv1.Budgets_ListBudgets_FullMethodName:  {what: seeAny, may: seesSome},
 
+	leasedv1.Credits_CreditAccount_FullMethodName: byCommand,
+
 	leasedv1.Reservations_Reserve_FullMethodName:        byCommand,
 	leasedv1.Reservations_Settle_FullMethodName:         byCommand,
 	leasedv1.Reservations_GetReservation_FullMethodName: {}, // it takes the secret id

@@ -149,6 +149,9 @@ func findingOf(g access.Grants, by Caller, st *fsm.State, cmd *fsm.Command) find
 	case cmd.Reserve != nil:
 		c := &cmd.Reserve.Whom
 		return mayNot(g.MayLease(c.Budget, labelsOf(c.Key, c.Labels)), "lease of", c.Budget)
+	case cmd.Credit != nil:
+		c := cmd.Credit
+		return mayNot(g.MayCredit(c.Budget, labelsOf(c.Key, c.Labels)), "reset or credit", c.Budget)
 	case cmd.Settle != nil: // whoever knows the secret id
 		return finding{}
 	case cmd.PutBudget != nil:

@@ -183,6 +183,7 @@ func New(cfg Config) (*Server, error) {
 	)
 	leasedv1.RegisterLeasesServer(s.grpc, &leasesServer{Server: s})
 	leasedv1.RegisterBudgetsServer(s.grpc, &budgetsServer{Server: s})
+	leasedv1.RegisterCreditsServer(s.grpc, &creditsServer{Server: s})
 	leasedv1.RegisterReservationsServer(s.grpc, &reservationsServer{Server: s})
 	leasedv1.RegisterClusterServer(s.grpc, &clusterServer{Server: s, overview: cfg.Overview})
 	healthv1.RegisterHealthServer(s.grpc, healthServer{s.health, s.stopping})

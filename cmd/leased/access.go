@@ -182,7 +182,7 @@ func printAccessChange(out io.Writer, before, after, file []access.Client) {
 func warnOfScopes(out io.Writer, file []access.Client, budgets []string) {
 	for i := range file {
 		c := &file[i]
-		for _, s := range slices.Concat(c.Lease, c.Change, c.Read) {
+		for _, s := range slices.Concat(c.Lease, c.Change, c.Read, c.Credit) {
 			begin, open := strings.CutSuffix(s.Budget, "*")
 			if len(budgets) == 0 || slices.ContainsFunc(budgets, func(name string) bool {
 				return name == s.Budget || open && strings.HasPrefix(name, begin)
@@ -206,7 +206,7 @@ func rightsText(c *access.Client) string {
 	for _, r := range []struct {
 		what   string
 		scopes []access.Scope
-	}{{"leases ", c.Lease}, {"changes ", c.Change}, {"reads ", c.Read}} {
+	}{{"leases ", c.Lease}, {"changes ", c.Change}, {"reads ", c.Read}, {"credits ", c.Credit}} {
 		if len(r.scopes) > 0 {
 			all = append(all, r.what+scopeText(r.scopes))
 		}

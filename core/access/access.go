@@ -43,6 +43,8 @@ type Client struct {
 	Lease  []Scope `cbor:"4,keyasint,omitempty" json:"lease,omitempty"`
 	Change []Scope `cbor:"5,keyasint,omitempty" json:"change,omitempty"`
 	Read   []Scope `cbor:"6,keyasint,omitempty" json:"read,omitempty"`
+	// Credit says which accounts it may reset and credit. Change includes it, and it includes Read.
+	Credit []Scope `cbor:"7,keyasint,omitempty" json:"credit,omitempty"`
 }
 
 // Scope names budgets, and perhaps for whom they are used.
@@ -147,8 +149,9 @@ type namedScopes struct {
 	scopes []Scope
 }
 
-func (c *Client) scopes() [3]namedScopes {
-	return [...]namedScopes{{"lease", c.Lease}, {"change", c.Change}, {"read", c.Read}}
+func (c *Client) scopes() [4]namedScopes {
+	return [...]namedScopes{{"lease", c.Lease}, {"change", c.Change}, {"read", c.Read},
+		{"credit", c.Credit}}
 }
 
 func (s Scope) size() int {
@@ -177,7 +180,7 @@ func Canonical(clients []Client) []Client {
 	for i := range sorted {
 		c := &sorted[i]
 		c.Tokens, c.Lease = emptyAsNil(c.Tokens), emptyAsNil(c.Lease)
-		c.Change, c.Read = emptyAsNil(c.Change), emptyAsNil(c.Read)
+		c.Change, c.Read, c.Credit = emptyAsNil(c.Change), emptyAsNil(c.Read), emptyAsNil(c.Credit)
 	}
 	slices.SortFunc(sorted, func(a, b Client) int { return strings.Compare(a.Name, b.Name) })
 	return sorted

@@ -127,11 +127,19 @@ func (g Grants) MayChange(name, key string) bool {
 	return g.any(func(c *Client) bool { return covers(c.Change, name, labels) })
 }
 
+// MayCredit reports whether the caller may reset and credit the account that the labels name. They
+// must be exactly those that its key is made of.
+func (g Grants) MayCredit(name string, labels budget.Labels) bool {
+	return g.any(func(c *Client) bool {
+		return covers(c.Credit, name, labels) || covers(c.Change, name, labels)
+	})
+}
+
 // MayRead reports whether the caller may see how a budget is used by whom the labels name.
 func (g Grants) MayRead(name string, labels budget.Labels) bool {
 	return g.any(func(c *Client) bool {
 		return covers(c.Read, name, labels) || covers(c.Lease, name, labels) ||
-			covers(c.Change, name, labels)
+			covers(c.Change, name, labels) || covers(c.Credit, name, labels)
 	})
 }
 
@@ -152,7 +160,9 @@ func (g Grants) MaySee(name string) bool {
 
 // MaySeeAny reports whether there may be a budget that the caller may see.
 func (g Grants) MaySeeAny() bool {
-	return g.any(func(c *Client) bool { return len(c.Lease)+len(c.Change)+len(c.Read) > 0 })
+	return g.any(func(c *Client) bool {
+		return len(c.Lease)+len(c.Change)+len(c.Read)+len(c.Credit) > 0
+	})
 }
 
 // MayReadAll reports whether the caller may see everything that the cluster shows.

@@ -5637,7 +5637,9 @@ type AccessClient struct {
 	// The budgets that the client can create, change and delete.
 	Change []*AccessScope `protobuf:"bytes,5,rep,name=change,proto3" json:"change,omitempty"`
 	// The budgets that the client can read.
-	Read          []*AccessScope `protobuf:"bytes,6,rep,name=read,proto3" json:"read,omitempty"`
+	Read []*AccessScope `protobuf:"bytes,6,rep,name=read,proto3" json:"read,omitempty"`
+	// The accounts that the client can reset and credit. Needs cluster version 7.
+	Credit        []*AccessScope `protobuf:"bytes,7,rep,name=credit,proto3" json:"credit,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5710,6 +5712,13 @@ func (x *AccessClient) GetChange() []*AccessScope {
 func (x *AccessClient) GetRead() []*AccessScope {
 	if x != nil {
 		return x.Read
+	}
+	return nil
+}
+
+func (x *AccessClient) GetCredit() []*AccessScope {
+	if x != nil {
+		return x.Credit
 	}
 	return nil
 }
@@ -6455,14 +6464,15 @@ const file_transport_leasedv1_leased_proto_rawDesc = "" +
 	"\x06labels\x18\x02 \x03(\v2\".leased.v1.AccessScope.LabelsEntryR\x06labels\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xde\x01\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x8e\x02\n" +
 	"\fAccessClient\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
 	"\x06tokens\x18\x02 \x03(\fR\x06tokens\x12\x18\n" +
 	"\aoperate\x18\x03 \x01(\bR\aoperate\x12,\n" +
 	"\x05lease\x18\x04 \x03(\v2\x16.leased.v1.AccessScopeR\x05lease\x12.\n" +
 	"\x06change\x18\x05 \x03(\v2\x16.leased.v1.AccessScopeR\x06change\x12*\n" +
-	"\x04read\x18\x06 \x03(\v2\x16.leased.v1.AccessScopeR\x04read\"P\n" +
+	"\x04read\x18\x06 \x03(\v2\x16.leased.v1.AccessScopeR\x04read\x12.\n" +
+	"\x06credit\x18\a \x03(\v2\x16.leased.v1.AccessScopeR\x06credit\"P\n" +
 	"\x10GetAccessRequest\x12\x19\n" +
 	"\bby_token\x18\x01 \x01(\bR\abyToken\x12!\n" +
 	"\ftoken_hashes\x18\x02 \x03(\fR\vtokenHashes\"|\n" +
@@ -6705,62 +6715,63 @@ var file_transport_leasedv1_leased_proto_depIdxs = []int32{
 	73,  // 74: leased.v1.AccessClient.lease:type_name -> leased.v1.AccessScope
 	73,  // 75: leased.v1.AccessClient.change:type_name -> leased.v1.AccessScope
 	73,  // 76: leased.v1.AccessClient.read:type_name -> leased.v1.AccessScope
-	74,  // 77: leased.v1.GetAccessResponse.clients:type_name -> leased.v1.AccessClient
-	74,  // 78: leased.v1.PutAccessRequest.clients:type_name -> leased.v1.AccessClient
-	51,  // 79: leased.v1.WatchResponse.Revision.keys:type_name -> leased.v1.ChangedKey
-	9,   // 80: leased.v1.Leases.OpenSession:input_type -> leased.v1.OpenSessionRequest
-	13,  // 81: leased.v1.Leases.Acquire:input_type -> leased.v1.AcquireRequest
-	20,  // 82: leased.v1.Leases.Return:input_type -> leased.v1.ReturnRequest
-	26,  // 83: leased.v1.Leases.OpenSessions:input_type -> leased.v1.OpenSessionsRequest
-	23,  // 84: leased.v1.Leases.AcquireBatch:input_type -> leased.v1.AcquireBatchRequest
-	29,  // 85: leased.v1.Leases.ReturnBatch:input_type -> leased.v1.ReturnBatchRequest
-	32,  // 86: leased.v1.Leases.Exchange:input_type -> leased.v1.ExchangeRequest
-	50,  // 87: leased.v1.Leases.Watch:input_type -> leased.v1.WatchRequest
-	43,  // 88: leased.v1.Budgets.PutBudget:input_type -> leased.v1.PutBudgetRequest
-	45,  // 89: leased.v1.Budgets.DeleteBudget:input_type -> leased.v1.DeleteBudgetRequest
-	47,  // 90: leased.v1.Budgets.SetLimit:input_type -> leased.v1.SetLimitRequest
-	53,  // 91: leased.v1.Budgets.GetBudget:input_type -> leased.v1.GetBudgetRequest
-	56,  // 92: leased.v1.Budgets.ListBudgets:input_type -> leased.v1.ListBudgetsRequest
-	35,  // 93: leased.v1.Reservations.Reserve:input_type -> leased.v1.ReserveRequest
-	39,  // 94: leased.v1.Reservations.Settle:input_type -> leased.v1.SettleRequest
-	41,  // 95: leased.v1.Reservations.GetReservation:input_type -> leased.v1.GetReservationRequest
-	58,  // 96: leased.v1.Cluster.Status:input_type -> leased.v1.StatusRequest
-	65,  // 97: leased.v1.Cluster.RemoveMember:input_type -> leased.v1.RemoveMemberRequest
-	68,  // 98: leased.v1.Cluster.Backup:input_type -> leased.v1.BackupRequest
-	71,  // 99: leased.v1.Cluster.Restore:input_type -> leased.v1.RestoreRequest
-	61,  // 100: leased.v1.Cluster.ReadClock:input_type -> leased.v1.ReadClockRequest
-	63,  // 101: leased.v1.Cluster.Overview:input_type -> leased.v1.OverviewRequest
-	75,  // 102: leased.v1.Cluster.GetAccess:input_type -> leased.v1.GetAccessRequest
-	77,  // 103: leased.v1.Cluster.PutAccess:input_type -> leased.v1.PutAccessRequest
-	10,  // 104: leased.v1.Leases.OpenSession:output_type -> leased.v1.OpenSessionResponse
-	19,  // 105: leased.v1.Leases.Acquire:output_type -> leased.v1.AcquireResponse
-	21,  // 106: leased.v1.Leases.Return:output_type -> leased.v1.ReturnResponse
-	28,  // 107: leased.v1.Leases.OpenSessions:output_type -> leased.v1.OpenSessionsResponse
-	25,  // 108: leased.v1.Leases.AcquireBatch:output_type -> leased.v1.AcquireBatchResponse
-	31,  // 109: leased.v1.Leases.ReturnBatch:output_type -> leased.v1.ReturnBatchResponse
-	33,  // 110: leased.v1.Leases.Exchange:output_type -> leased.v1.ExchangeResponse
-	52,  // 111: leased.v1.Leases.Watch:output_type -> leased.v1.WatchResponse
-	44,  // 112: leased.v1.Budgets.PutBudget:output_type -> leased.v1.PutBudgetResponse
-	46,  // 113: leased.v1.Budgets.DeleteBudget:output_type -> leased.v1.DeleteBudgetResponse
-	48,  // 114: leased.v1.Budgets.SetLimit:output_type -> leased.v1.SetLimitResponse
-	55,  // 115: leased.v1.Budgets.GetBudget:output_type -> leased.v1.GetBudgetResponse
-	57,  // 116: leased.v1.Budgets.ListBudgets:output_type -> leased.v1.ListBudgetsResponse
-	37,  // 117: leased.v1.Reservations.Reserve:output_type -> leased.v1.ReserveResponse
-	40,  // 118: leased.v1.Reservations.Settle:output_type -> leased.v1.SettleResponse
-	42,  // 119: leased.v1.Reservations.GetReservation:output_type -> leased.v1.GetReservationResponse
-	60,  // 120: leased.v1.Cluster.Status:output_type -> leased.v1.StatusResponse
-	66,  // 121: leased.v1.Cluster.RemoveMember:output_type -> leased.v1.RemoveMemberResponse
-	69,  // 122: leased.v1.Cluster.Backup:output_type -> leased.v1.BackupResponse
-	72,  // 123: leased.v1.Cluster.Restore:output_type -> leased.v1.RestoreResponse
-	62,  // 124: leased.v1.Cluster.ReadClock:output_type -> leased.v1.ReadClockResponse
-	64,  // 125: leased.v1.Cluster.Overview:output_type -> leased.v1.OverviewResponse
-	76,  // 126: leased.v1.Cluster.GetAccess:output_type -> leased.v1.GetAccessResponse
-	78,  // 127: leased.v1.Cluster.PutAccess:output_type -> leased.v1.PutAccessResponse
-	104, // [104:128] is the sub-list for method output_type
-	80,  // [80:104] is the sub-list for method input_type
-	80,  // [80:80] is the sub-list for extension type_name
-	80,  // [80:80] is the sub-list for extension extendee
-	0,   // [0:80] is the sub-list for field type_name
+	73,  // 77: leased.v1.AccessClient.credit:type_name -> leased.v1.AccessScope
+	74,  // 78: leased.v1.GetAccessResponse.clients:type_name -> leased.v1.AccessClient
+	74,  // 79: leased.v1.PutAccessRequest.clients:type_name -> leased.v1.AccessClient
+	51,  // 80: leased.v1.WatchResponse.Revision.keys:type_name -> leased.v1.ChangedKey
+	9,   // 81: leased.v1.Leases.OpenSession:input_type -> leased.v1.OpenSessionRequest
+	13,  // 82: leased.v1.Leases.Acquire:input_type -> leased.v1.AcquireRequest
+	20,  // 83: leased.v1.Leases.Return:input_type -> leased.v1.ReturnRequest
+	26,  // 84: leased.v1.Leases.OpenSessions:input_type -> leased.v1.OpenSessionsRequest
+	23,  // 85: leased.v1.Leases.AcquireBatch:input_type -> leased.v1.AcquireBatchRequest
+	29,  // 86: leased.v1.Leases.ReturnBatch:input_type -> leased.v1.ReturnBatchRequest
+	32,  // 87: leased.v1.Leases.Exchange:input_type -> leased.v1.ExchangeRequest
+	50,  // 88: leased.v1.Leases.Watch:input_type -> leased.v1.WatchRequest
+	43,  // 89: leased.v1.Budgets.PutBudget:input_type -> leased.v1.PutBudgetRequest
+	45,  // 90: leased.v1.Budgets.DeleteBudget:input_type -> leased.v1.DeleteBudgetRequest
+	47,  // 91: leased.v1.Budgets.SetLimit:input_type -> leased.v1.SetLimitRequest
+	53,  // 92: leased.v1.Budgets.GetBudget:input_type -> leased.v1.GetBudgetRequest
+	56,  // 93: leased.v1.Budgets.ListBudgets:input_type -> leased.v1.ListBudgetsRequest
+	35,  // 94: leased.v1.Reservations.Reserve:input_type -> leased.v1.ReserveRequest
+	39,  // 95: leased.v1.Reservations.Settle:input_type -> leased.v1.SettleRequest
+	41,  // 96: leased.v1.Reservations.GetReservation:input_type -> leased.v1.GetReservationRequest
+	58,  // 97: leased.v1.Cluster.Status:input_type -> leased.v1.StatusRequest
+	65,  // 98: leased.v1.Cluster.RemoveMember:input_type -> leased.v1.RemoveMemberRequest
+	68,  // 99: leased.v1.Cluster.Backup:input_type -> leased.v1.BackupRequest
+	71,  // 100: leased.v1.Cluster.Restore:input_type -> leased.v1.RestoreRequest
+	61,  // 101: leased.v1.Cluster.ReadClock:input_type -> leased.v1.ReadClockRequest
+	63,  // 102: leased.v1.Cluster.Overview:input_type -> leased.v1.OverviewRequest
+	75,  // 103: leased.v1.Cluster.GetAccess:input_type -> leased.v1.GetAccessRequest
+	77,  // 104: leased.v1.Cluster.PutAccess:input_type -> leased.v1.PutAccessRequest
+	10,  // 105: leased.v1.Leases.OpenSession:output_type -> leased.v1.OpenSessionResponse
+	19,  // 106: leased.v1.Leases.Acquire:output_type -> leased.v1.AcquireResponse
+	21,  // 107: leased.v1.Leases.Return:output_type -> leased.v1.ReturnResponse
+	28,  // 108: leased.v1.Leases.OpenSessions:output_type -> leased.v1.OpenSessionsResponse
+	25,  // 109: leased.v1.Leases.AcquireBatch:output_type -> leased.v1.AcquireBatchResponse
+	31,  // 110: leased.v1.Leases.ReturnBatch:output_type -> leased.v1.ReturnBatchResponse
+	33,  // 111: leased.v1.Leases.Exchange:output_type -> leased.v1.ExchangeResponse
+	52,  // 112: leased.v1.Leases.Watch:output_type -> leased.v1.WatchResponse
+	44,  // 113: leased.v1.Budgets.PutBudget:output_type -> leased.v1.PutBudgetResponse
+	46,  // 114: leased.v1.Budgets.DeleteBudget:output_type -> leased.v1.DeleteBudgetResponse
+	48,  // 115: leased.v1.Budgets.SetLimit:output_type -> leased.v1.SetLimitResponse
+	55,  // 116: leased.v1.Budgets.GetBudget:output_type -> leased.v1.GetBudgetResponse
+	57,  // 117: leased.v1.Budgets.ListBudgets:output_type -> leased.v1.ListBudgetsResponse
+	37,  // 118: leased.v1.Reservations.Reserve:output_type -> leased.v1.ReserveResponse
+	40,  // 119: leased.v1.Reservations.Settle:output_type -> leased.v1.SettleResponse
+	42,  // 120: leased.v1.Reservations.GetReservation:output_type -> leased.v1.GetReservationResponse
+	60,  // 121: leased.v1.Cluster.Status:output_type -> leased.v1.StatusResponse
+	66,  // 122: leased.v1.Cluster.RemoveMember:output_type -> leased.v1.RemoveMemberResponse
+	69,  // 123: leased.v1.Cluster.Backup:output_type -> leased.v1.BackupResponse
+	72,  // 124: leased.v1.Cluster.Restore:output_type -> leased.v1.RestoreResponse
+	62,  // 125: leased.v1.Cluster.ReadClock:output_type -> leased.v1.ReadClockResponse
+	64,  // 126: leased.v1.Cluster.Overview:output_type -> leased.v1.OverviewResponse
+	76,  // 127: leased.v1.Cluster.GetAccess:output_type -> leased.v1.GetAccessResponse
+	78,  // 128: leased.v1.Cluster.PutAccess:output_type -> leased.v1.PutAccessResponse
+	105, // [105:129] is the sub-list for method output_type
+	81,  // [81:105] is the sub-list for method input_type
+	81,  // [81:81] is the sub-list for extension type_name
+	81,  // [81:81] is the sub-list for extension extendee
+	0,   // [0:81] is the sub-list for field type_name
 }
 
 func init() { file_transport_leasedv1_leased_proto_init() }

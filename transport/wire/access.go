@@ -12,7 +12,7 @@ func EncodeAccess(clients []access.Client) []*leasedv1.AccessClient {
 	var out []*leasedv1.AccessClient
 	for _, c := range clients {
 		one := &leasedv1.AccessClient{Name: c.Name, Operate: c.Operate, Lease: encodeScopes(c.Lease),
-			Change: encodeScopes(c.Change), Read: encodeScopes(c.Read)}
+			Change: encodeScopes(c.Change), Read: encodeScopes(c.Read), Credit: encodeScopes(c.Credit)}
 		for _, t := range c.Tokens {
 			one.Tokens = append(one.Tokens, t[:])
 		}
@@ -30,7 +30,7 @@ func DecodeAccess(in []*leasedv1.AccessClient) ([]access.Client, error) {
 	for i, c := range in {
 		one := access.Client{Name: c.GetName(), Operate: c.GetOperate(),
 			Lease: decodeScopes(c.GetLease()), Change: decodeScopes(c.GetChange()),
-			Read: decodeScopes(c.GetRead())}
+			Read: decodeScopes(c.GetRead()), Credit: decodeScopes(c.GetCredit())}
 		for _, t := range c.GetTokens() {
 			if len(t) != len(access.TokenHash{}) {
 				return nil, fmt.Errorf("clients[%d].tokens: a hash has %d bytes, must have %d",

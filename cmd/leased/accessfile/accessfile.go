@@ -15,7 +15,7 @@ import (
 const MaxBytes = 1 << 20
 
 var form = yamlfile.NewForm("clients", MaxBytes, "name", "operate", "lease", "change",
-	"read", "budget", "key", "labels")
+	"read", "credit", "budget", "key", "labels")
 
 // Reader reads the clients of some files, which count as one.
 type Reader struct {
@@ -73,7 +73,7 @@ func (s source) placeOf(field string) yamlfile.Place {
 
 // client reads one client.
 func (r *Reader) client(n *yaml.Node, path string) {
-	f, ok := r.Mapping(n, path, "name", "operate", "lease", "change", "read")
+	f, ok := r.Mapping(n, path, "name", "operate", "lease", "change", "read", "credit")
 	if !ok {
 		return
 	}
@@ -85,6 +85,7 @@ func (r *Reader) client(n *yaml.Node, path string) {
 	c.Lease = r.scopes(f, "lease", from)
 	c.Change = r.scopes(f, "change", from)
 	c.Read = r.scopes(f, "read", from)
+	c.Credit = r.scopes(f, "credit", from)
 	r.clients, r.sources = append(r.clients, c), append(r.sources, from)
 }
 

@@ -1,0 +1,221 @@
+package fsm
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/leased-io/leased/core/budget"
+)
+
+// Credit resets or credits one key's accounts in a budget, not in its parents. It cancels debt
+// first. A fixed window takes any amount, until the window ends. A sliding window or a token bucket
+// takes at most what the key has used. Slots are not credited: their holders release them.
+type Credit struct {
+	// ID makes the command idempotent for its budget and key: 1..MaxCreditIDLen bytes. See
+	// CreditIDMemory.
+	ID     string `cbor:"1,keyasint"`
+	Budget string `cbor:"2,keyasint"`
+	// Key names the account. Labels may be set instead, and must be exactly those of the budget's key
+	// template. Both are empty for a budget without keys.
+	Key    string        `cbor:"3,keyasint,omitempty"`
+	Labels budget.Labels `cbor:"4,keyasint,omitempty"`
+	// Metric, Per and Kind select limits, and match any limit if they are zero. Every selected limit
+	// is credited. Unless Reset is set, all of them must have the same metric.
+	Metric string        `cbor:"5,keyasint,omitempty"`
+	Per    time.Duration `cbor:"6,keyasint,omitempty"`
+	Kind   budget.Kind   `cbor:"7,keyasint,omitempty"`
+	// Amount is 1..budget.MaxAmount, or 0 with Reset, which credits all that the key has used.
+	Amount budget.Credits `cbor:"8,keyasint,omitempty"`
+	Reset  bool           `cbor:"9,keyasint,omitempty"`
+}
+
+// LimitCredit is the effect of a Credit on one limit.
+type LimitCredit struct {
+	Limit budget.Limit `cbor:"1,keyasint"` // in force for the key
+	// Credited is the total, of which Debt cancelled a debt.
+	Credited budget.Credits `cbor:"2,keyasint,omitempty"`
+	Debt     budget.Credits `cbor:"3,keyasint,omitempty"`
+	// Before and Left are what the account could grant before and after the command.
+	Before budget.Credits `cbor:"4,keyasint,omitempty"`
+	Left   budget.Credits `cbor:"5,keyasint,omitempty"`
+}
+
+// MaxCreditIDLen bounds Credit.ID, in bytes.
+const MaxCreditIDLen = 128
+
+// Validate returns the first field of c that is not allowed, whatever the state is.
+func (c Credit) Validate() error {
+	refuse := func(field string, value any, allowed string) error {
+		return &budget.FieldError{Field: field, Value: fmt.Sprint(value), Allowed: allowed}
+	}
+	switch {
+	case len(c.ID) > MaxCreditIDLen || budget.ValidateKey(true, c.ID) != nil:
+		return refuse("id", budget.Quote(c.ID),
+			fmt.Sprintf("1..%d bytes of UTF-8 without control characters", MaxCreditIDLen))
+	case len(c.Metric) > budget.MaxNameLen:
+		return refuse("metric", budget.Quote(c.Metric), "the metric of a limit, or none")
+	case len(c.Kind) > budget.MaxNameLen:
+		return refuse("kind", budget.Quote(string(c.Kind)), "window, sliding or bucket, or none")
+	case c.Reset && c.Amount != 0:
+		return refuse("amount", c.Amount, "0 with a reset")
+	case !c.Reset && (c.Amount < 1 || c.Amount > budget.MaxAmount):
+		return refuse("amount", c.Amount, fmt.Sprintf("1..%d", int64(budget.MaxAmount)))
+	case c.Key != "" && len(c.Labels) > 0:
+		return refuse("labels", "set together with a key", "a key or labels, not both")
+	case c.Key != "":
+		return budget.ValidateKey(true, c.Key)
+	}
+	return c.Labels.Validate()
+}
+
+// CreditKey returns the key of the accounts that c names, or why it names none. It returns c.Key if
+// the budget does not exist.
+func (s *State) CreditKey(c *Credit) (string, error) {
+	p := s.budgets[c.Budget]
+	switch {
+	case p == nil:
+		return c.Key, nil
+	case len(c.Labels) == 0:
+		return c.Key, budget.ValidateKey(p.Keyed, c.Key)
+	}
+	// An extra label must not satisfy a permission's scope.
+	if err := p.template.Fits(c.Labels); err != nil {
+		return "", err
+	}
+	return p.template.Key(c.Labels)
+}
+
+// credit applies a Credit to all selected limits, or to none.
+func (s *State) credit(c *Credit) Result {
+	p := s.budgets[c.Budget]
+	if p == nil {
+		return Result{Code: CodeUnknownBudget}
+	}
+	key, err := s.CreditKey(c)
+	if err != nil {
+		return Result{Code: CodeKeyNotAllowed, Detail: oneLine(err)}
+	}
+	receipt := newReceipt(c, key, s.t)
+	if earlier := s.receipts.byID[receipt.ID]; earlier != nil {
+		if earlier.Request != receipt.Request {
+			return Result{Code: CodeInvalid, Detail: fmt.Sprintf(
+				"id: %s was already used for a different reset or credit of this key", budget.Quote(c.ID))}
+		}
+		return Result{Code: CodeDone, Revision: p.revision, Credited: earlier.Credited}
+	}
+	limits, problem := p.creditedLimits(c)
+	if problem != "" {
+		return Result{Code: CodeInvalid, Detail: problem}
+	}
+	if refused, is := s.refuseCredit(limits, key); is {
+		return refused
+	}
+	for _, l := range limits {
+		receipt.Credited = append(receipt.Credited, s.creditLimit(l, key, c))
+	}
+	s.receipts.add(receipt)
+	if slices.ContainsFunc(receipt.Credited, func(c LimitCredit) bool { return c.Credited > 0 }) {
+		s.reviseKey(p, key) // so that limiters drop cached denials, and waiters are notified
+	}
+	return Result{Code: CodeDone, Revision: p.revision, Changed: true, Credited: receipt.Credited}
+}
+
+// creditedLimits returns the limits that c selects, or says why the selection is not allowed.
+func (p *policy) creditedLimits(c *Credit) (limits []*limit, problem string) {
+	var names []string
+	slots := false
+	for _, l := range p.states {
+		names = append(names, fmt.Sprintf("%s/%s/%s", l.Metric, budget.FormatPer(l.Per), l.Kind))
+		switch {
+		case c.Metric != "" && c.Metric != l.Metric, c.Per != 0 && c.Per != l.Per,
+			c.Kind != "" && c.Kind != l.Kind:
+		case l.Concurrent():
+			slots = true
+		default:
+			limits = append(limits, l)
+		}
+	}
+	all := strings.Join(names, ", ")
+	switch {
+	case len(p.states) == 0:
+		return nil, "limit: the budget has no limits of its own; credit its parent instead"
+	case len(limits) == 0 && slots:
+		return nil, "limit: slots cannot be reset or credited; a slot is free when its holder " +
+			"releases it or stops sending heartbeats"
+	case len(limits) == 0:
+		return nil, "limit: no limit matches; the budget has " + all
+	case !c.Reset && slices.ContainsFunc(limits,
+		func(l *limit) bool { return l.Metric != limits[0].Metric }):
+		return nil, "metric: must be set, because the budget has several: " + all
+	}
+	return limits, ""
+}
+
+// refuseCredit refuses a Credit for which a table has no room.
+func (s *State) refuseCredit(limits []*limit, key string) (refused Result, is bool) {
+	offsets, accounts := len(s.offsets.byAccount), s.accounts
+	for _, l := range limits {
+		if s.offsets.byAccount[accountOf{l.serial, key}] == nil {
+			offsets++
+		}
+		if l.Refills() && l.addsAccount(key) {
+			accounts++
+		}
+	}
+	switch {
+	case offsets > s.offsets.bound():
+		return full("credited accounts", s.offsets.bound()), true
+	case accounts > s.maxAccounts():
+		return full("accounts", s.maxAccounts()), true
+	case !s.receipts.makeRoom(s.t):
+		return Result{Code: CodeFull, Detail: fmt.Sprintf(
+			"credit ids: at most %d resets and credits within %s", s.receipts.bound(),
+			budget.FormatPer(minCreditIDMemory))}, true
+	}
+	return Result{}, false
+}
+
+// creditLimit credits key's account of one limit. A limit that is closed after a restore has no
+// usage, and takes no credit.
+func (s *State) creditLimit(l *limit, key string, c *Credit) LimitCredit {
+	done := LimitCredit{Limit: l.forKey(key), Before: s.availableAt(l, key, s.t)}
+	if l.empty() {
+		return done
+	}
+	amount := c.Amount
+	if c.Reset {
+		amount = 2 * budget.MaxAmount // more than debt and usage together
+	}
+	done.Debt = s.cancelDebt(l, key, amount)
+	done.Credited = done.Debt
+	switch rest := amount - done.Debt; {
+	case rest == 0:
+	case l.Independent() && !c.Reset:
+		done.Credited += s.addExtra(l, key, rest)
+	case l.Refills():
+		refilled := s.refillBucket(l, key, rest)
+		done.Credited += refilled + s.cancelCharges(l, key, rest-refilled)
+	default:
+		done.Credited += s.cancelCharges(l, key, rest)
+	}
+	done.Left = s.availableAt(l, key, s.t)
+	return done
+}
+
+// cancelDebt cancels up to most credits of key's debt, and returns how many.
+func (s *State) cancelDebt(l *limit, key string, most budget.Credits) budget.Credits {
+	n := min(most, l.debtAt(key, s.t))
+	if n == 0 {
+		return 0
+	}
+	s.emitDebtCancelled(l, key, n)
+	if o := l.owed[key]; o.N > n {
+		o.N -= n
+		l.setOwed(key, o)
+	} else {
+		s.endDebt(l, key, true)
+	}
+	return n
+}
