@@ -57,6 +57,7 @@ func (s *State) heapOf(l *limit) *indexHeap[*limit] {
 func (s *State) rollAligned() {
 	for len(s.aligned) > 0 && s.aligned[0].end() <= s.t {
 		l := s.aligned[0]
+		s.holdClosed(l)
 		s.discount(l.rollAligned(s.t))
 		s.endings++
 		heap.Fix(&s.aligned, 0)

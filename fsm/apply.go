@@ -79,6 +79,7 @@ func (s *State) advance(stamp budget.Instant) {
 	s.advanceCalendar(before)
 	for len(s.tiled) > 0 && s.tiled[0].end() <= s.t {
 		l := s.tiled[0]
+		s.holdClosed(l)
 		s.discount(l.roll(s.t))
 		s.endings++
 		heap.Fix(&s.tiled, 0)
@@ -117,7 +118,11 @@ func (s *State) do(c Command) Result {
 	case c.PutBudget != nil:
 		return s.putBudget(c.PutBudget)
 	case c.TakeOver != nil:
-		return s.takeOver(c.TakeOver)
+		return s.beginRestore(c.TakeOver)
+	case c.Load != nil:
+		return s.load(c.Load)
+	case c.Resume != nil:
+		return s.resume()
 	case c.SetLimit != nil:
 		return s.setLimit(c.SetLimit)
 	case c.RecordCluster != nil:

@@ -25,6 +25,8 @@ type Command struct {
 	PutAccess    *PutAccess     `cbor:"13,keyasint,omitempty"`
 	Credit       *Credit        `cbor:"15,keyasint,omitempty"`
 	SetKeys      *SetKeys       `cbor:"14,keyasint,omitempty"`
+	Resume       *Resume        `cbor:"18,keyasint,omitempty"`
+	Load         *Load          `cbor:"19,keyasint,omitempty"`
 
 	// Actor is who sent an administrative command, for the audit history.
 	Actor         *Actor         `cbor:"16,keyasint,omitempty"`
@@ -85,6 +87,7 @@ func (c Command) problem() string {
 		c.PutBudget != nil, c.DeleteBudget != nil, c.TakeOver != nil, c.SetLimit != nil,
 		c.Credit != nil,
 		c.SetKeys != nil,
+		c.Resume != nil, c.Load != nil,
 		c.Calendar != nil, c.Upgrade != nil, c.Reserve != nil, c.Settle != nil, c.PutAccess != nil} {
 		if is {
 			set++
@@ -103,6 +106,8 @@ func (c Command) problem() string {
 		return oneLine(c.PutBudget.Budget.Canonical().Validate())
 	case c.TakeOver != nil:
 		return oneLine(c.TakeOver.Validate())
+	case c.Load != nil:
+		return oneLine(c.Load.Validate())
 	case c.DeleteBudget != nil && c.DeleteBudget.Expect == ExpectAbsent:
 		return "expect: what must not be there cannot be deleted"
 	case c.SetLimit != nil:

@@ -86,7 +86,8 @@ func (s *State) emitTakeOver() {
 		return
 	}
 	s.emit(trace.Event{Kind: trace.KindTakeOver, T: int64(s.t), Hash: s.origin.Backup,
-		Session: uint64(s.last.Session), Limit: s.last.Limit, Lease: uint64(s.last.Lease)})
+		Session: uint64(s.last.Session), Limit: s.last.Limit, Lease: uint64(s.last.Lease),
+		Blocked: s.origin.Staged})
 	for _, r := range s.origin.Removed {
 		s.emit(trace.Event{Kind: trace.KindTakeOver, T: int64(s.t), Budget: r.Budget,
 			Metric: r.Metric, TTL: int64(r.Out)})

@@ -46,6 +46,7 @@ const (
 	featureAtomicReplacement = feature(version7) // a denied replacement cancels nothing: replace.go
 	featureAudit             = feature(version7) // changes have an actor and a history: audit.go
 	featureDebtExpiry        = feature(version7) // debts expire: debt_expiry.go
+	featureStagedRestore     = feature(version7) // restores carry usage: takeover_staged.go
 	featureOverrunCap        = feature(version7) // overruns on common limits are capped: overrun.go
 	featureOverflowCheck     = feature(version7) // limit.canBecome detects an overflow
 	featureTimedLeases       = feature(version7) // a lease has its own expiry: lease.Ask.TTL
@@ -182,6 +183,15 @@ var gates = []gate{
 		isSet: func(c Command) bool { return c.PutBudget != nil && len(c.PutBudget.Budget.Plans) > 0 }},
 	{field: "PutBudget.Budget.History", feature: featureKeySettings, subject: "usage history",
 		isSet: func(c Command) bool { return c.PutBudget != nil && c.PutBudget.Budget.History != nil }},
+
+	{field: "TakeOver.Staged", feature: featureStagedRestore, subject: "a staged restore",
+		isSet: func(c Command) bool { return c.TakeOver != nil && c.TakeOver.Staged }},
+	{field: "TakeOver.Adopt", feature: featureStagedRestore, subject: "take_over.adopt",
+		isSet: func(c Command) bool { return c.TakeOver != nil && c.TakeOver.Adopt }},
+	{field: "Load", feature: featureStagedRestore, subject: "a staged restore",
+		isSet: func(c Command) bool { return c.Load != nil }},
+	{field: "Resume", feature: featureStagedRestore, subject: "resuming usage",
+		isSet: func(c Command) bool { return c.Resume != nil }},
 }
 
 // askGate returns the gate that strips a numeric field of asks.

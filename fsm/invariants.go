@@ -39,6 +39,7 @@ var Invariants = []Invariant{
 	{"GravesInFuture", tombstonesInFuture},
 	{"Retired", retiredOK},
 	{"TakenOver", takenOver},
+	{"RestoreHolds", restoreHolds},
 	{"CalendarOK", calendarOK},
 	{"VersionKnown", versionKnown},
 	{"Reservations", reservationsOK},

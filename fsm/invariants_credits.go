@@ -182,7 +182,7 @@ func startsEmpty(s *State) error {
 			return fmt.Errorf("limit %d is empty until %d at T %d", l.serial, l.emptyUntil, s.t)
 		}
 		for key, a := range l.accounts.all() {
-			if a.Charged() != 0 {
+			if a.Charged() != 0 && (s.origin == nil || !s.origin.Staged) { // or it has a backup's usage
 				return fmt.Errorf("limit %d key %q is used, and empty: %+v", l.serial, key, *a)
 			}
 		}

@@ -97,7 +97,7 @@ func (s *State) startsEmptyUntil(name string, want budget.Limit) budget.Instant 
 	if until > 0 && s.version.has(featureRetiredLimits) {
 		until = until.Add(want.Memory()) // in which the new limit counts what was spent before
 	}
-	until = max(until, s.origin.countsUntil(name, want))
+	until = s.afterRestore(name, want, until)
 	if want.Align != "" {
 		return until
 	}

@@ -10,7 +10,7 @@ import (
 )
 
 // TakeOver lets a new cluster take the place of another one, which has stopped for good and left a
-// backup. It comes before any budget is put.
+// backup. Unless Adopt is set, it comes before any budget is put.
 //
 // Leases of the old cluster may still be out, and the backup does not say how many. So the new
 // cluster assumes the worst: that each limit was spent, and each bucket drained, at the last
@@ -31,6 +31,10 @@ type TakeOver struct {
 	// Access is who might do what in the old cluster, and may in this one from now on. Version 5 of
 	// the rules knows it.
 	Access []access.Client `cbor:"5,keyasint,omitempty"`
+	// Staged keeps every limit closed until a Load finishes the restore. Version 7 knows it.
+	Staged bool `cbor:"6,keyasint,omitempty"`
+	// Adopt accepts a cluster that has had budgets: see beginRestore. Version 7 knows it.
+	Adopt bool `cbor:"7,keyasint,omitempty"`
 }
 
 const (
@@ -59,6 +63,11 @@ type origin struct {
 	// Timed says that the old cluster may have granted timed leases. The backup may be older than its
 	// upgrade, so this goes by the version of the new cluster.
 	Timed bool `cbor:"6,keyasint,omitempty"`
+	// Staged is that of TakeOver: closed limits may hold the backup's usage. Restoring is set until
+	// such a restore is finished, and Resumed after a Resume.
+	Staged    bool `cbor:"44,keyasint,omitempty"`
+	Restoring bool `cbor:"45,keyasint,omitempty"`
+	Resumed   bool `cbor:"46,keyasint,omitempty"`
 }
 
 // Validate returns the first field that is out of its range, as what it is and must be.
@@ -104,7 +113,8 @@ func (s *State) takeOver(c *TakeOver) Result {
 	}
 	s.last = c.Last.plus(SerialJump)
 	s.origin = &origin{Backup: c.Backup, At: s.t, Floor: s.last, Cluster: c.Cluster,
-		Removed: c.Removed, Timed: s.version.has(featureTimedLeases)}
+		Removed: c.Removed, Timed: s.version.has(featureTimedLeases),
+		Staged: c.Staged, Restoring: c.Staged}
 	if len(c.Access) > 0 {
 		s.access = newAccessItem(s.access.Revision+1, c.Access)
 	}
@@ -114,9 +124,9 @@ func (s *State) takeOver(c *TakeOver) Result {
 
 // countsUntil returns when nothing counts any more for a limit of a budget that the old cluster
 // granted: from such a limit, whose windows may have had another span there, or from one that it
-// had removed. It returns 0 if there was no old cluster.
+// had removed. It returns 0 if there was no old cluster, or the limit was resumed.
 func (o *origin) countsUntil(name string, l budget.Limit) budget.Instant {
-	if o == nil {
+	if o == nil || o.resumes(l) {
 		return 0
 	}
 	longest := max(l.LongestLease(), outOf(o.Removed, name, l.Metric))
@@ -165,10 +175,10 @@ func takenOver(s *State) error {
 		}
 	}
 	for _, l := range s.limits {
-		if l.serial <= o.Floor.Limit {
+		if l.gone == nil && l.serial <= o.Floor.Limit { // a retired one may be from before the restore
 			return fmt.Errorf("limit %d has a number up to %d", l.serial, o.Floor.Limit)
 		}
-		if l.gone != nil {
+		if l.gone != nil || o.Resumed {
 			continue
 		}
 		until := o.countsUntil(l.budget, l.Limit)

@@ -71,6 +71,13 @@ var needs = map[string]need{
 	leasedv1.Cluster_GetAccess_FullMethodName:    {what: operator.what, may: mayGetAccess},
 	leasedv1.Cluster_PutAccess_FullMethodName:    byCommand,
 
+	leasedv1.Recovery_BackupUsage_FullMethodName:   operator,
+	leasedv1.Recovery_BeginRestore_FullMethodName:  byCommand,
+	leasedv1.Recovery_LoadUsage_FullMethodName:     byCommand,
+	leasedv1.Recovery_FinishRestore_FullMethodName: byCommand,
+	leasedv1.Recovery_Resume_FullMethodName:        byCommand,
+	leasedv1.Recovery_GetRecovery_FullMethodName:   readsAllBudgets,
+
 	healthv1.Health_Check_FullMethodName: anybody,
 	healthv1.Health_List_FullMethodName:  anybody,
 	healthv1.Health_Watch_FullMethodName: anybody,

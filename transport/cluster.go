@@ -131,10 +131,15 @@ func (s *clusterServer) Backup(
 		defer done()
 		var resp *leasedv1.BackupResponse
 		err = s.coordinator.Read(ctx, func(st *fsm.State, now budget.Instant) {
-			resp = backupOf(st, now)
+			if !st.Restoring() {
+				resp = backupOf(st, now)
+			}
 		})
 		if err != nil {
 			return nil, toStatus(err)
+		}
+		if resp == nil {
+			return nil, invalid(errors.New("a restore of this cluster is not finished: run it again"))
 		}
 		return resp, checkSize(resp)
 	}
@@ -171,24 +176,24 @@ func backupOf(st *fsm.State, now budget.Instant) *leasedv1.BackupResponse {
 func (s *clusterServer) Restore(
 	ctx context.Context, req *leasedv1.RestoreRequest,
 ) (*leasedv1.RestoreResponse, error) {
+	c, err := parseTakeOver(ctx, req)
+	if err != nil {
+		return nil, invalid(err)
+	}
+	return proposeRecovery(ctx, s.Server, leasedv1.Cluster_Restore_FullMethodName, req,
+		fsm.Command{TakeOver: &c}, fmt.Sprintf("restore backup %.12s", c.Backup),
+		func(changed bool) *leasedv1.RestoreResponse {
+			return &leasedv1.RestoreResponse{Already: !changed}
+		})
+}
+
+// parseTakeOver is parseRestore with the access policy, which must not lock the caller out.
+func parseTakeOver(ctx context.Context, req *leasedv1.RestoreRequest) (fsm.TakeOver, error) {
 	c, err := parseRestore(req)
 	if err == nil && len(req.GetAccess()) > 0 {
 		c.Access, err = parseAccess(ctx, req.GetAccess())
 	}
-	if err != nil {
-		return nil, invalid(err)
-	}
-	decide := func(ctx context.Context) (*leasedv1.RestoreResponse, error) {
-		res, err := s.coordinator.Propose(ctx, fsm.Command{TakeOver: &c})
-		if err != nil {
-			return nil, toStatus(err)
-		}
-		if res.Code != fsm.CodeDone {
-			return nil, refusal(res, fmt.Sprintf("restore backup %.12s", c.Backup))
-		}
-		return &leasedv1.RestoreResponse{Already: !res.Changed}, nil
-	}
-	return call(ctx, s.Server, leasedv1.Cluster_Restore_FullMethodName, req, decide)
+	return c, err
 }
 
 // parseRestore refuses a field that this version does not know: half of what a newer client

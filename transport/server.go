@@ -186,6 +186,7 @@ func New(cfg Config) (*Server, error) {
 	leasedv1.RegisterCreditsServer(s.grpc, &creditsServer{Server: s})
 	leasedv1.RegisterReservationsServer(s.grpc, &reservationsServer{Server: s})
 	leasedv1.RegisterClusterServer(s.grpc, &clusterServer{Server: s, overview: cfg.Overview})
+	leasedv1.RegisterRecoveryServer(s.grpc, &recoveryServer{Server: s})
 	healthv1.RegisterHealthServer(s.grpc, healthServer{s.health, s.stopping})
 	s.SetServing(false)
 	return s, nil
