@@ -410,6 +410,16 @@ linters:
             - github.com/leased-io/leased/client/admin$
             - github.com/leased-io/leased/core/budget$
             - github.com/leased-io/leased/fsm$
+        keycsv:
+          list-mode: lax
+          files: ["${base-path}/internal/keycsv/**"]
+          deny:
+            - pkg: github.com/leased-io/leased
+              desc: internal/keycsv imports budget and core/budget only
+          allow:
+            - github.com/leased-io/leased/budget$
+            - github.com/leased-io/leased/budget/
+            - github.com/leased-io/leased/core/budget$
         nodeproc:
           list-mode: lax
           files: ["${base-path}/internal/nodeproc/**"]
@@ -502,6 +512,7 @@ linters:
             - "!${base-path}/internal/certs/**"
             - "!${base-path}/internal/cputime/**"
             - "!${base-path}/internal/daemon/**"
+            - "!${base-path}/internal/keycsv/**"
             - "!${base-path}/internal/look/**"
             - "!${base-path}/internal/nodeproc/**"
             - "!${base-path}/internal/plan/**"

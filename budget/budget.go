@@ -1,5 +1,5 @@
 // Package budget defines budgets, the rate limit policies of leased, for programs that read, write
-// or modify them. Parse loads budgets from a YAML file.
+// or modify them. Parse loads budgets from a YAML file, and Marshal writes one.
 //
 // The types are aliases of those in package core/budget, which documents them. That package has no
 // YAML parser, so programs that only embed the client do not depend on one.
@@ -46,6 +46,13 @@ type (
 	Tenants    = budget.Tenants
 	Tenant     = budget.Tenant
 	Division   = budget.Division
+
+	Plan        = budget.Plan
+	LimitAmount = budget.LimitAmount
+	KeySettings = budget.KeySettings
+	KeyOverride = budget.KeyOverride
+	KeyFields   = budget.KeyFields
+	History     = budget.History
 )
 
 // The kinds of limits: fixed window, sliding window, token bucket, and concurrency limit.
@@ -80,6 +87,14 @@ const (
 	PriorityLow    = budget.PriorityLow
 )
 
+// The settings of a key that a change can select.
+const (
+	KeyPlan      = budget.KeyPlan
+	KeyBlock     = budget.KeyBlock
+	KeyOverrides = budget.KeyOverrides
+	KeyAll       = budget.KeyAll
+)
+
 // The ranges of valid budget values.
 const (
 	MaxAmount       = budget.MaxAmount
@@ -105,6 +120,11 @@ const (
 	MaxWeight       = budget.MaxWeight
 	MaxZoneData     = budget.MaxZoneData
 	UTCZone         = budget.UTCZone
+	MaxPlans        = budget.MaxPlans
+	MaxFillRatio    = budget.MaxFillRatio
+	MaxHistoryHours = budget.MaxHistoryHours
+	MaxHistoryDays  = budget.MaxHistoryDays
+	MaxHistoryKeys  = budget.MaxHistoryKeys
 )
 
 // The range of calendar time, the UTC zone, and the error that ParsePer returns.

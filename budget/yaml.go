@@ -8,7 +8,8 @@ const MaxFileBytes = 8 << 20
 
 var budgetFile = yamlfile.NewForm("budgets", MaxFileBytes, "name", "keyed", "key", "parent",
 	"limits", "weights", "mode", "degraded", "unlimited", "sharing", "metric", "kind", "amount", "per",
-	"slots", "burst", "align", "zone", "share", "by", "guaranteed", "reserved")
+	"slots", "burst", "align", "zone", "share", "by", "guaranteed", "reserved", "plans", "keys",
+	"keys_file", "history", "plan", "blocked", "blocked_for", "for", "hours", "days")
 
 // ParseError is one error in a budget file, with its position. Parse leaves File empty.
 type ParseError = yamlfile.ParseError
@@ -45,6 +46,15 @@ type File struct {
 //	      tokens: {input_tokens: 1, output_tokens: 5}
 //	    sharing: {by: user, weights: {batch: 1}, guaranteed: {web: 20}, reserved: 10}
 //
+// A keyed budget can have plans, and settings for individual keys, which ParseFiles returns:
+//
+//	plans:
+//	  pro: [{metric: tokens, amount: 300_000}]
+//	keys:                    # or keys_file: tenants.csv
+//	  acme: {plan: pro}
+//	  spam: {blocked: true}
+//	history: {hours: 48, days: 62, keys: 100_000}
+//
 // Parse returns the budgets in canonical form, in file order. Multiple YAML documents in one file
 // are treated as one. The file may be UTF-8 or UTF-16, with or without a byte-order mark.
 //
@@ -63,7 +73,14 @@ func Parse(data []byte) ([]Budget, error) {
 // Parsed holds the budgets of one or more files, with their source positions.
 type Parsed struct {
 	Budgets []Budget // in canonical form, in file order
-	sources map[string]source
+	// Keys has the canonical key settings of each budget with a keys field, in file order. KeyFields
+	// has the settings that they define, which is KeyAll for a keys field.
+	Keys      map[string][]KeySettings
+	KeyFields map[string]KeyFields
+	// KeysFiles has the path of each budget's keys_file, joined to the directory of its budget file.
+	// ParseFiles does not read these files, so their budgets have no entry in Keys.
+	KeysFiles map[string]string
+	sources   map[string]source
 }
 
 // ParseFiles parses several budget files as if they were one, like Parse. A budget's parent may be
@@ -73,7 +90,8 @@ func ParseFiles(files ...File) (*Parsed, error) {
 }
 
 func newFileReader() *fileReader {
-	r := &fileReader{named: map[string]yamlfile.Place{}, sources: map[string]source{}}
+	r := &fileReader{named: map[string]yamlfile.Place{}, sources: map[string]source{},
+		keys: map[string][]KeySettings{}, keysFiles: map[string]string{}}
 	again := func() *yamlfile.Reader { return newFileReader().Reader }
 	r.Reader = budgetFile.NewReader(r.budget, again)
 	return r
@@ -87,7 +105,12 @@ func (r *fileReader) files(files ...File) (*Parsed, error) {
 	if err := Join(r.Problems); err != nil {
 		return nil, err
 	}
-	return &Parsed{Budgets: r.budgets, sources: r.sources}, nil
+	fields := make(map[string]KeyFields, len(r.keys))
+	for name := range r.keys {
+		fields[name] = KeyAll
+	}
+	return &Parsed{Budgets: r.budgets, Keys: r.keys, KeyFields: fields, KeysFiles: r.keysFiles,
+		sources: r.sources}, nil
 }
 
 // Written returns the named budget with its limits in file order. The field paths in its errors use

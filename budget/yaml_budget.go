@@ -20,6 +20,9 @@ type fileReader struct {
 	budgets []Budget
 	named   map[string]yamlfile.Place // of each budget's name
 	sources map[string]source         // of the good budgets, by name
+
+	keys      map[string][]KeySettings // by budget
+	keysFiles map[string]string
 }
 
 // source says where a budget is in its file.
@@ -44,7 +47,7 @@ func (p places) note(f yamlfile.Fields, prefix string, names ...string) {
 func (r *fileReader) budget(n *yaml.Node, path string) {
 	before := len(r.Problems)
 	f, ok := r.Mapping(n, path, "name", "keyed", "key", "parent", "limits", "weights",
-		"mode", "degraded", "unlimited", "sharing")
+		"mode", "degraded", "unlimited", "sharing", "plans", "keys", "keys_file", "history")
 	if !ok {
 		return
 	}
@@ -64,7 +67,10 @@ func (r *fileReader) budget(n *yaml.Node, path string) {
 	b.Weights = r.weights(f, at)
 	b.Sharing = r.sharing(f, at)
 	b.Limits = r.limits(f, at, len(b.Unlimited) > 0)
+	b.Plans, b.History = r.plans(f, at), r.history(f, at)
 	r.validate(b, source{path, at, b}, before)
+	canonical := b.Canonical()
+	r.keySettings(f, canonical, len(r.Problems) == before)
 	if first, dup := r.named[b.Name]; dup && b.Name != "" {
 		r.Refuse(at["name"], path+".name", budget.Quote(b.Name), fmt.Sprintf(
 			"a unique name (already defined at %s)", first))
@@ -72,7 +78,7 @@ func (r *fileReader) budget(n *yaml.Node, path string) {
 		r.named[b.Name] = at["name"]
 	}
 	if len(r.Problems) == before {
-		r.budgets = append(r.budgets, b.Canonical())
+		r.budgets = append(r.budgets, canonical)
 		r.sources[b.Name] = source{path, at, b}
 	}
 }

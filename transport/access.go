@@ -58,6 +58,11 @@ var needs = map[string]need{
 
 	leasedv1.Credits_CreditAccount_FullMethodName: byCommand,
 
+	leasedv1.Keys_SetKeys_FullMethodName:         changesKeys,
+	leasedv1.Keys_GetKey_FullMethodName:          readsKey,
+	leasedv1.Keys_ListKeySettings_FullMethodName: readsAllKeys,
+	leasedv1.Keys_CountKeys_FullMethodName:       readsAllKeys,
+
 	leasedv1.Reservations_Reserve_FullMethodName:        byCommand,
 	leasedv1.Reservations_Settle_FullMethodName:         byCommand,
 	leasedv1.Reservations_GetReservation_FullMethodName: {}, // it takes the secret id

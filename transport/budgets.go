@@ -30,9 +30,15 @@ func (s *budgetsServer) PutBudget(
 	if err != nil {
 		return nil, invalid(err)
 	}
-	cmd := fsm.Command{PutBudget: &fsm.PutBudget{Budget: b, Expect: req.GetExpect()}}
-	decide := func(ctx context.Context) (*leasedv1.PutBudgetResponse, error) {
-		res, err := s.coordinator.Propose(ctx, cmd)
+	put := fsm.PutBudget{Budget: b, Expect: req.GetExpect()}
+	ctx, complete := knowsPlans(ctx, b)
+	decide := func(ctx context.Context) (_ *leasedv1.PutBudgetResponse, err error) {
+		var res fsm.Result
+		if complete {
+			res, err = s.coordinator.Propose(ctx, fsm.Command{PutBudget: &put})
+		} else {
+			res, err = s.putKeepingPlans(ctx, put)
+		}
 		if err != nil {
 			return nil, toStatus(err)
 		}

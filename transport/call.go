@@ -9,6 +9,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/metadata"
+	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/leased-io/leased/transport/wire"
@@ -72,6 +73,8 @@ func forward(
 	case reasonOf(err) == wire.ReasonOtherCluster: // the caller is of the right one
 		return toStatus(fmt.Errorf("%w: at its address %s: %w", ErrNotLeader, address, err))
 	case err == nil || ours(err):
+		return err
+	case status.Code(err) == codes.Unimplemented: // the leader runs an older release
 		return err
 	}
 	unknown := row{codes.Unavailable, wire.ReasonOutcomeUnknown}

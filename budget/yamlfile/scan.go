@@ -2,6 +2,7 @@ package yamlfile
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"iter"
 	"slices"
@@ -16,6 +17,8 @@ const (
 	maxValues = 500_000
 	// maxTokens bounds the tokens of one item. A budget with all that it may have has some 5,000.
 	maxTokens = 20_000
+	// maxTableTokens bounds the tokens of an item with plans or keys: some 25,000 keys with a plan.
+	maxTableTokens = 200_000
 	// pieceTokens is from how many tokens on a piece of a file ends with the item that is read.
 	pieceTokens = 10_000
 )
@@ -40,8 +43,9 @@ type scan struct {
 
 	atLeast int // how many tokens a piece has
 	tokens  int
-	item    int // the number of the token that begins the item
-	from    int // where that is
+	item    int  // the number of the token that begins the item
+	from    int  // where that is
+	tables  bool // the item has plans or keys
 	cuts    []cut
 }
 
@@ -87,7 +91,11 @@ func (s *scan) run() error {
 			return &FieldError{Field: "file", Value: strconv.Itoa(s.values) + " values or more",
 				Allowed: "0.." + strconv.Itoa(maxValues)}
 		}
-		if s.tokens-s.item > maxTokens {
+		if s.tokens-s.item > maxTableTokens {
+			return errors.New("YAML: the entry that starts here is too long: move its keys to a " +
+				"keys_file, or check for an unclosed bracket")
+		}
+		if s.tokens-s.item > maxTokens && !s.tables {
 			return fmt.Errorf("YAML: the entry that starts here is too long for one of the %s: check for "+
 				"an unclosed bracket", s.form.list)
 		}
@@ -204,7 +212,7 @@ func (s *scan) dash() {
 
 // begin notes that an item begins, and a piece if the last one is long enough.
 func (s *scan) begin(at int, before string) {
-	s.item, s.from = s.tokens, at
+	s.item, s.from, s.tables = s.tokens, at, false
 	last := s.cuts[len(s.cuts)-1]
 	if s.tokens-last.token < s.atLeast {
 		return
@@ -226,6 +234,7 @@ func (s *scan) place(at int) (line, column int) {
 
 // scalar takes a text, a tag, an anchor or an alias. One without quotes ends with its line here.
 func (s *scan) scalar(c byte) {
+	start := s.at
 	s.values++
 	s.at++
 	switch c {
@@ -238,6 +247,8 @@ func (s *scan) scalar(c byte) {
 	default:
 		s.plain()
 	}
+	name := bytes.Trim(s.text[start:s.at], `"' `)
+	s.tables = s.tables || string(name) == "keys" || string(name) == "plans"
 }
 
 func (s *scan) quoted(quote byte) {

@@ -7,6 +7,8 @@ import (
 	"math"
 	"time"
 
+	"google.golang.org/grpc/metadata"
+
 	"github.com/leased-io/leased/client/internal/rpc"
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/transport/leasedv1"
@@ -30,8 +32,10 @@ type BudgetStatus struct {
 	Budget   budget.Budget // as it was put
 	Revision uint64
 	Limits   []LimitUsage // in the order of Budget.Limits
-	// Overrides are the amounts set by SetLimit. Budgets omits per-key overrides.
-	Overrides []Override
+	// Overrides are those for all keys, those of the requested key, and up to 1,024 others. Budgets
+	// omits per-key overrides. Keys lists all of them, and OverridesTotal counts them.
+	Overrides      []Override
+	OverridesTotal int
 	// Idle reports that no key has usage that still counts, or an override. It is always false if the
 	// leader runs an older release.
 	Idle bool
@@ -74,14 +78,19 @@ func expected(conditions []Condition) (expect uint64) {
 
 // PutBudget creates b or replaces its limits. It blocks until the change is committed or rejected,
 // or ctx is done. It is idempotent, so attempts with an unknown outcome are retried. Without a
-// condition, the last write wins. Errors match ErrInvalid, ErrMisfit, ErrConflict, ErrClosed, or
-// ErrUnavailable together with ctx's error.
+// condition, the last write wins. Errors match ErrInvalid, ErrMisfit, ErrConflict, ErrFull,
+// ErrUnsupported, ErrClosed, or ErrUnavailable together with ctx's error.
 func (c *Client) PutBudget(
 	ctx context.Context, b budget.Budget, conditions ...Condition,
 ) (PutResult, error) {
 	var resp *leasedv1.PutBudgetResponse
 	req := &leasedv1.PutBudgetRequest{Budget: wire.EncodeBudget(b), Expect: expected(conditions)}
-	err := c.call(ctx, func(ctx context.Context, node *rpc.Node) (err error) {
+	call := c.call
+	if len(b.Plans) > 0 || b.History != nil {
+		call = c.callUpgraded
+	}
+	err := call(ctx, func(ctx context.Context, node *rpc.Node) (err error) {
+		ctx = metadata.AppendToOutgoingContext(ctx, wire.PlansHeader, "1")
 		resp, err = node.Budgets().PutBudget(ctx, req)
 		return err
 	})
@@ -190,6 +199,7 @@ func toBudgetStatus(in *leasedv1.GetBudgetResponse) (BudgetStatus, error) {
 		})
 	}
 	b.Overrides, err = toOverrides(in.GetOverrides(), len(put.Limits))
+	b.OverridesTotal = max(len(b.Overrides), int(in.GetOverridesTotal()))
 	return b, err
 }
 
@@ -201,7 +211,7 @@ type LimitSetting struct {
 	Per    time.Duration
 	Kind   budget.Kind
 	// Key restricts the override to one key of a keyed budget. If it is empty, the override applies to
-	// all keys that do not have their own. A token bucket has the same override for all keys.
+	// all keys whose own override or plan does not set the limit. An Amount of 0 also blocks plans.
 	Key string
 	// Amount must be in 0..budget.MaxAmount; 0 blocks the limit (see ErrBlocked in package client).
 	// Burst is the size of a token bucket; 0 scales it in proportion to Amount.
@@ -222,9 +232,8 @@ type Override struct {
 }
 
 // SetLimit overrides the amount of one limit of the named budget, for all keys or for one,
-// temporarily or until it is cleared. A later PutBudget that leaves the limit unchanged keeps the
-// override. One that changes the limit removes the override for all keys, and keeps per-key
-// overrides.
+// temporarily or until it is cleared. A later PutBudget keeps per-key overrides and blocks (see
+// budget.CarryOver). It removes an override for all keys if it changes the limit's amount.
 //
 // SetLimit blocks and fails like PutBudget; errors also match ErrUnknownBudget. An attempt with an
 // unknown outcome is retried, and the override's duration counts from the retry.

@@ -81,5 +81,16 @@ func (c *Client) call(ctx context.Context, do func(context.Context, *rpc.Node) e
 	if c.cluster == nil {
 		return ErrClosed
 	}
-	return c.cluster.Call(ctx, do)
+	return c.cluster.Call(ctx, func(ctx context.Context, node *rpc.Node) error {
+		return rpc.RefuseFull(do(ctx, node))
+	})
+}
+
+// callUpgraded is call for a request that older clusters do not support. It fails at once there.
+func (c *Client) callUpgraded(
+	ctx context.Context, do func(context.Context, *rpc.Node) error,
+) error {
+	return c.call(ctx, func(ctx context.Context, node *rpc.Node) error {
+		return rpc.RefuseUnsupported(do(ctx, node))
+	})
 }

@@ -34,6 +34,12 @@ var (
 	// ErrQuorum is returned when removing a node would lose the quorum: it is the last voter, or fewer
 	// than a majority of the remaining voters are alive.
 	ErrQuorum = rpc.ErrQuorum
+	// ErrFull is returned at once when a change would exceed a capacity limit of the cluster, which
+	// the message names. The request had no effect. It also matches client.ErrNoRoom.
+	ErrFull = rpc.ErrFull
+	// ErrUnsupported is returned at once when the request needs a newer release on the nodes, or a
+	// higher cluster version. The request had no effect.
+	ErrUnsupported = rpc.ErrUnsupported
 )
 
 // ConflictError reports the actual state of a budget after a failed conditional update. It matches

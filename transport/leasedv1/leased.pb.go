@@ -309,7 +309,11 @@ type Budget struct {
 	// How limiters decide. If unset, the defaults apply.
 	Rules *Rules `protobuf:"bytes,7,opt,name=rules,proto3" json:"rules,omitempty"`
 	// How tenants divide an account. If unset, credits are granted first come, first served.
-	Sharing       *Sharing `protobuf:"bytes,11,opt,name=sharing,proto3" json:"sharing,omitempty"`
+	Sharing *Sharing `protobuf:"bytes,11,opt,name=sharing,proto3" json:"sharing,omitempty"`
+	// Up to 256 plans, for a keyed budget. The canonical order is by name.
+	Plans []*Plan `protobuf:"bytes,12,rep,name=plans,proto3" json:"plans,omitempty"`
+	// The retention of the usage history. If unset, the defaults apply.
+	History       *History `protobuf:"bytes,13,opt,name=history,proto3" json:"history,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -400,6 +404,221 @@ func (x *Budget) GetSharing() *Sharing {
 	return nil
 }
 
+func (x *Budget) GetPlans() []*Plan {
+	if x != nil {
+		return x.Plans
+	}
+	return nil
+}
+
+func (x *Budget) GetHistory() *History {
+	if x != nil {
+		return x.History
+	}
+	return nil
+}
+
+// Plan is a named set of amounts to which keys are assigned, such as "free" or "pro".
+type Plan struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The name, 1 to 128 characters.
+	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	// The plan's amounts. A limit that is not listed keeps the budget's amount.
+	Limits        []*LimitAmount `protobuf:"bytes,2,rep,name=limits,proto3" json:"limits,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Plan) Reset() {
+	*x = Plan{}
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Plan) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Plan) ProtoMessage() {}
+
+func (x *Plan) ProtoReflect() protoreflect.Message {
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Plan.ProtoReflect.Descriptor instead.
+func (*Plan) Descriptor() ([]byte, []int) {
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *Plan) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *Plan) GetLimits() []*LimitAmount {
+	if x != nil {
+		return x.Limits
+	}
+	return nil
+}
+
+// LimitAmount is the amount that a plan or a key has for one limit of a budget.
+type LimitAmount struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The metric of the limit.
+	Metric string `protobuf:"bytes,1,opt,name=metric,proto3" json:"metric,omitempty"`
+	// The period of the limit. 0 matches any. Exactly one limit must match.
+	PerNanos int64 `protobuf:"varint,2,opt,name=per_nanos,json=perNanos,proto3" json:"per_nanos,omitempty"`
+	// The kind of the limit. Empty matches any.
+	Kind string `protobuf:"bytes,3,opt,name=kind,proto3" json:"kind,omitempty"`
+	// The amount, 0 to 2^53. 0 blocks the limit.
+	Amount int64 `protobuf:"varint,4,opt,name=amount,proto3" json:"amount,omitempty"`
+	// For a token bucket, the capacity. 0 scales the capacity in proportion to the amount.
+	Burst         int64 `protobuf:"varint,5,opt,name=burst,proto3" json:"burst,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *LimitAmount) Reset() {
+	*x = LimitAmount{}
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *LimitAmount) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*LimitAmount) ProtoMessage() {}
+
+func (x *LimitAmount) ProtoReflect() protoreflect.Message {
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use LimitAmount.ProtoReflect.Descriptor instead.
+func (*LimitAmount) Descriptor() ([]byte, []int) {
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *LimitAmount) GetMetric() string {
+	if x != nil {
+		return x.Metric
+	}
+	return ""
+}
+
+func (x *LimitAmount) GetPerNanos() int64 {
+	if x != nil {
+		return x.PerNanos
+	}
+	return 0
+}
+
+func (x *LimitAmount) GetKind() string {
+	if x != nil {
+		return x.Kind
+	}
+	return ""
+}
+
+func (x *LimitAmount) GetAmount() int64 {
+	if x != nil {
+		return x.Amount
+	}
+	return 0
+}
+
+func (x *LimitAmount) GetBurst() int64 {
+	if x != nil {
+		return x.Burst
+	}
+	return 0
+}
+
+// History is the retention of a budget's usage history.
+type History struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The number of hours for which hourly usage is kept.
+	Hours int64 `protobuf:"varint,1,opt,name=hours,proto3" json:"hours,omitempty"`
+	// The number of days for which daily usage is kept.
+	Days int64 `protobuf:"varint,2,opt,name=days,proto3" json:"days,omitempty"`
+	// The number of keys that are recorded individually.
+	Keys          int64 `protobuf:"varint,3,opt,name=keys,proto3" json:"keys,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *History) Reset() {
+	*x = History{}
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *History) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*History) ProtoMessage() {}
+
+func (x *History) ProtoReflect() protoreflect.Message {
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use History.ProtoReflect.Descriptor instead.
+func (*History) Descriptor() ([]byte, []int) {
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *History) GetHours() int64 {
+	if x != nil {
+		return x.Hours
+	}
+	return 0
+}
+
+func (x *History) GetDays() int64 {
+	if x != nil {
+		return x.Days
+	}
+	return 0
+}
+
+func (x *History) GetKeys() int64 {
+	if x != nil {
+		return x.Keys
+	}
+	return 0
+}
+
 // Sharing defines how tenants divide an account. A tenant is one value of a label that sessions can
 // have in addition to the labels of their key. All sessions without that label form one tenant.
 type Sharing struct {
@@ -418,7 +637,7 @@ type Sharing struct {
 
 func (x *Sharing) Reset() {
 	*x = Sharing{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[2]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -430,7 +649,7 @@ func (x *Sharing) String() string {
 func (*Sharing) ProtoMessage() {}
 
 func (x *Sharing) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[2]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -443,7 +662,7 @@ func (x *Sharing) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Sharing.ProtoReflect.Descriptor instead.
 func (*Sharing) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{2}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *Sharing) GetBy() string {
@@ -487,7 +706,7 @@ type Portion struct {
 
 func (x *Portion) Reset() {
 	*x = Portion{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[3]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -499,7 +718,7 @@ func (x *Portion) String() string {
 func (*Portion) ProtoMessage() {}
 
 func (x *Portion) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[3]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -512,7 +731,7 @@ func (x *Portion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Portion.ProtoReflect.Descriptor instead.
 func (*Portion) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{3}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *Portion) GetTenant() string {
@@ -547,7 +766,7 @@ type Weight struct {
 
 func (x *Weight) Reset() {
 	*x = Weight{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[4]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -559,7 +778,7 @@ func (x *Weight) String() string {
 func (*Weight) ProtoMessage() {}
 
 func (x *Weight) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[4]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -572,7 +791,7 @@ func (x *Weight) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Weight.ProtoReflect.Descriptor instead.
 func (*Weight) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{4}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Weight) GetMetric() string {
@@ -611,7 +830,7 @@ type Level struct {
 
 func (x *Level) Reset() {
 	*x = Level{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[5]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -623,7 +842,7 @@ func (x *Level) String() string {
 func (*Level) ProtoMessage() {}
 
 func (x *Level) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[5]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -636,7 +855,7 @@ func (x *Level) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Level.ProtoReflect.Descriptor instead.
 func (*Level) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{5}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Level) GetBudget() string {
@@ -679,7 +898,7 @@ type Rules struct {
 
 func (x *Rules) Reset() {
 	*x = Rules{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[6]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -691,7 +910,7 @@ func (x *Rules) String() string {
 func (*Rules) ProtoMessage() {}
 
 func (x *Rules) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[6]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -704,7 +923,7 @@ func (x *Rules) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Rules.ProtoReflect.Descriptor instead.
 func (*Rules) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{6}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Rules) GetMode() string {
@@ -755,7 +974,7 @@ type OpenSessionRequest struct {
 
 func (x *OpenSessionRequest) Reset() {
 	*x = OpenSessionRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[7]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -767,7 +986,7 @@ func (x *OpenSessionRequest) String() string {
 func (*OpenSessionRequest) ProtoMessage() {}
 
 func (x *OpenSessionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[7]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -780,7 +999,7 @@ func (x *OpenSessionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenSessionRequest.ProtoReflect.Descriptor instead.
 func (*OpenSessionRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{7}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *OpenSessionRequest) GetBudget() string {
@@ -847,7 +1066,7 @@ type OpenSessionResponse struct {
 
 func (x *OpenSessionResponse) Reset() {
 	*x = OpenSessionResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[8]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -859,7 +1078,7 @@ func (x *OpenSessionResponse) String() string {
 func (*OpenSessionResponse) ProtoMessage() {}
 
 func (x *OpenSessionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[8]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -872,7 +1091,7 @@ func (x *OpenSessionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenSessionResponse.ProtoReflect.Descriptor instead.
 func (*OpenSessionResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{8}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *OpenSessionResponse) GetSession() uint64 {
@@ -973,7 +1192,7 @@ type Ask struct {
 
 func (x *Ask) Reset() {
 	*x = Ask{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[9]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -985,7 +1204,7 @@ func (x *Ask) String() string {
 func (*Ask) ProtoMessage() {}
 
 func (x *Ask) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[9]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -998,7 +1217,7 @@ func (x *Ask) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Ask.ProtoReflect.Descriptor instead.
 func (*Ask) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{9}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Ask) GetLimit() uint32 {
@@ -1075,7 +1294,7 @@ type Return struct {
 
 func (x *Return) Reset() {
 	*x = Return{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[10]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1087,7 +1306,7 @@ func (x *Return) String() string {
 func (*Return) ProtoMessage() {}
 
 func (x *Return) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[10]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1100,7 +1319,7 @@ func (x *Return) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Return.ProtoReflect.Descriptor instead.
 func (*Return) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{10}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Return) GetLease() uint64 {
@@ -1162,7 +1381,7 @@ type AcquireRequest struct {
 
 func (x *AcquireRequest) Reset() {
 	*x = AcquireRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[11]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1174,7 +1393,7 @@ func (x *AcquireRequest) String() string {
 func (*AcquireRequest) ProtoMessage() {}
 
 func (x *AcquireRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[11]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1187,7 +1406,7 @@ func (x *AcquireRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcquireRequest.ProtoReflect.Descriptor instead.
 func (*AcquireRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{11}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *AcquireRequest) GetSession() uint64 {
@@ -1283,7 +1502,7 @@ type Open struct {
 
 func (x *Open) Reset() {
 	*x = Open{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[12]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1295,7 +1514,7 @@ func (x *Open) String() string {
 func (*Open) ProtoMessage() {}
 
 func (x *Open) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[12]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1308,7 +1527,7 @@ func (x *Open) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Open.ProtoReflect.Descriptor instead.
 func (*Open) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{12}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Open) GetParent() uint64 {
@@ -1374,7 +1593,7 @@ type Spent struct {
 
 func (x *Spent) Reset() {
 	*x = Spent{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[13]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1386,7 +1605,7 @@ func (x *Spent) String() string {
 func (*Spent) ProtoMessage() {}
 
 func (x *Spent) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[13]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1399,7 +1618,7 @@ func (x *Spent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Spent.ProtoReflect.Descriptor instead.
 func (*Spent) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{13}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Spent) GetLease() uint64 {
@@ -1461,7 +1680,7 @@ type Grant struct {
 
 func (x *Grant) Reset() {
 	*x = Grant{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[14]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1473,7 +1692,7 @@ func (x *Grant) String() string {
 func (*Grant) ProtoMessage() {}
 
 func (x *Grant) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[14]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1486,7 +1705,7 @@ func (x *Grant) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Grant.ProtoReflect.Descriptor instead.
 func (*Grant) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{14}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Grant) GetLease() uint64 {
@@ -1551,7 +1770,7 @@ type Denial struct {
 
 func (x *Denial) Reset() {
 	*x = Denial{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[15]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1563,7 +1782,7 @@ func (x *Denial) String() string {
 func (*Denial) ProtoMessage() {}
 
 func (x *Denial) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[15]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1576,7 +1795,7 @@ func (x *Denial) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Denial.ProtoReflect.Descriptor instead.
 func (*Denial) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{15}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *Denial) GetLimit() uint32 {
@@ -1629,7 +1848,7 @@ type Balance struct {
 
 func (x *Balance) Reset() {
 	*x = Balance{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[16]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1641,7 +1860,7 @@ func (x *Balance) String() string {
 func (*Balance) ProtoMessage() {}
 
 func (x *Balance) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[16]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1654,7 +1873,7 @@ func (x *Balance) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Balance.ProtoReflect.Descriptor instead.
 func (*Balance) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{16}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *Balance) GetLeft() int64 {
@@ -1714,7 +1933,7 @@ type AcquireResponse struct {
 
 func (x *AcquireResponse) Reset() {
 	*x = AcquireResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[17]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1726,7 +1945,7 @@ func (x *AcquireResponse) String() string {
 func (*AcquireResponse) ProtoMessage() {}
 
 func (x *AcquireResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[17]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1739,7 +1958,7 @@ func (x *AcquireResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcquireResponse.ProtoReflect.Descriptor instead.
 func (*AcquireResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{17}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *AcquireResponse) GetOutcome() Outcome {
@@ -1848,7 +2067,7 @@ type ReturnRequest struct {
 
 func (x *ReturnRequest) Reset() {
 	*x = ReturnRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[18]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1860,7 +2079,7 @@ func (x *ReturnRequest) String() string {
 func (*ReturnRequest) ProtoMessage() {}
 
 func (x *ReturnRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[18]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1873,7 +2092,7 @@ func (x *ReturnRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReturnRequest.ProtoReflect.Descriptor instead.
 func (*ReturnRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{18}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *ReturnRequest) GetSession() uint64 {
@@ -1910,7 +2129,7 @@ type ReturnResponse struct {
 
 func (x *ReturnResponse) Reset() {
 	*x = ReturnResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[19]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1922,7 +2141,7 @@ func (x *ReturnResponse) String() string {
 func (*ReturnResponse) ProtoMessage() {}
 
 func (x *ReturnResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[19]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1935,7 +2154,7 @@ func (x *ReturnResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReturnResponse.ProtoReflect.Descriptor instead.
 func (*ReturnResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{19}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *ReturnResponse) GetTaken() []int64 {
@@ -1967,7 +2186,7 @@ type Failure struct {
 
 func (x *Failure) Reset() {
 	*x = Failure{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[20]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1979,7 +2198,7 @@ func (x *Failure) String() string {
 func (*Failure) ProtoMessage() {}
 
 func (x *Failure) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[20]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1992,7 +2211,7 @@ func (x *Failure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Failure.ProtoReflect.Descriptor instead.
 func (*Failure) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{20}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *Failure) GetCode() uint32 {
@@ -2027,7 +2246,7 @@ type AcquireBatchRequest struct {
 
 func (x *AcquireBatchRequest) Reset() {
 	*x = AcquireBatchRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[21]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2039,7 +2258,7 @@ func (x *AcquireBatchRequest) String() string {
 func (*AcquireBatchRequest) ProtoMessage() {}
 
 func (x *AcquireBatchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[21]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2052,7 +2271,7 @@ func (x *AcquireBatchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcquireBatchRequest.ProtoReflect.Descriptor instead.
 func (*AcquireBatchRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{21}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *AcquireBatchRequest) GetRequests() []*AcquireRequest {
@@ -2076,7 +2295,7 @@ type AcquireResult struct {
 
 func (x *AcquireResult) Reset() {
 	*x = AcquireResult{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[22]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2088,7 +2307,7 @@ func (x *AcquireResult) String() string {
 func (*AcquireResult) ProtoMessage() {}
 
 func (x *AcquireResult) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[22]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2101,7 +2320,7 @@ func (x *AcquireResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcquireResult.ProtoReflect.Descriptor instead.
 func (*AcquireResult) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{22}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *AcquireResult) GetDecision() isAcquireResult_Decision {
@@ -2158,7 +2377,7 @@ type AcquireBatchResponse struct {
 
 func (x *AcquireBatchResponse) Reset() {
 	*x = AcquireBatchResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[23]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2170,7 +2389,7 @@ func (x *AcquireBatchResponse) String() string {
 func (*AcquireBatchResponse) ProtoMessage() {}
 
 func (x *AcquireBatchResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[23]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2183,7 +2402,7 @@ func (x *AcquireBatchResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcquireBatchResponse.ProtoReflect.Descriptor instead.
 func (*AcquireBatchResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{23}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *AcquireBatchResponse) GetResults() []*AcquireResult {
@@ -2204,7 +2423,7 @@ type OpenSessionsRequest struct {
 
 func (x *OpenSessionsRequest) Reset() {
 	*x = OpenSessionsRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[24]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2216,7 +2435,7 @@ func (x *OpenSessionsRequest) String() string {
 func (*OpenSessionsRequest) ProtoMessage() {}
 
 func (x *OpenSessionsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[24]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2229,7 +2448,7 @@ func (x *OpenSessionsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenSessionsRequest.ProtoReflect.Descriptor instead.
 func (*OpenSessionsRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{24}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *OpenSessionsRequest) GetRequests() []*OpenSessionRequest {
@@ -2253,7 +2472,7 @@ type OpenSessionResult struct {
 
 func (x *OpenSessionResult) Reset() {
 	*x = OpenSessionResult{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[25]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2265,7 +2484,7 @@ func (x *OpenSessionResult) String() string {
 func (*OpenSessionResult) ProtoMessage() {}
 
 func (x *OpenSessionResult) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[25]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2278,7 +2497,7 @@ func (x *OpenSessionResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenSessionResult.ProtoReflect.Descriptor instead.
 func (*OpenSessionResult) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{25}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *OpenSessionResult) GetDecision() isOpenSessionResult_Decision {
@@ -2335,7 +2554,7 @@ type OpenSessionsResponse struct {
 
 func (x *OpenSessionsResponse) Reset() {
 	*x = OpenSessionsResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[26]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2347,7 +2566,7 @@ func (x *OpenSessionsResponse) String() string {
 func (*OpenSessionsResponse) ProtoMessage() {}
 
 func (x *OpenSessionsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[26]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2360,7 +2579,7 @@ func (x *OpenSessionsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenSessionsResponse.ProtoReflect.Descriptor instead.
 func (*OpenSessionsResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{26}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *OpenSessionsResponse) GetResults() []*OpenSessionResult {
@@ -2381,7 +2600,7 @@ type ReturnBatchRequest struct {
 
 func (x *ReturnBatchRequest) Reset() {
 	*x = ReturnBatchRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[27]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2393,7 +2612,7 @@ func (x *ReturnBatchRequest) String() string {
 func (*ReturnBatchRequest) ProtoMessage() {}
 
 func (x *ReturnBatchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[27]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2406,7 +2625,7 @@ func (x *ReturnBatchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReturnBatchRequest.ProtoReflect.Descriptor instead.
 func (*ReturnBatchRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{27}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *ReturnBatchRequest) GetRequests() []*ReturnRequest {
@@ -2430,7 +2649,7 @@ type ReturnResult struct {
 
 func (x *ReturnResult) Reset() {
 	*x = ReturnResult{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[28]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2442,7 +2661,7 @@ func (x *ReturnResult) String() string {
 func (*ReturnResult) ProtoMessage() {}
 
 func (x *ReturnResult) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[28]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2455,7 +2674,7 @@ func (x *ReturnResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReturnResult.ProtoReflect.Descriptor instead.
 func (*ReturnResult) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{28}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *ReturnResult) GetDecision() isReturnResult_Decision {
@@ -2512,7 +2731,7 @@ type ReturnBatchResponse struct {
 
 func (x *ReturnBatchResponse) Reset() {
 	*x = ReturnBatchResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[29]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2524,7 +2743,7 @@ func (x *ReturnBatchResponse) String() string {
 func (*ReturnBatchResponse) ProtoMessage() {}
 
 func (x *ReturnBatchResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[29]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2537,7 +2756,7 @@ func (x *ReturnBatchResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReturnBatchResponse.ProtoReflect.Descriptor instead.
 func (*ReturnBatchResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{29}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *ReturnBatchResponse) GetResults() []*ReturnResult {
@@ -2566,7 +2785,7 @@ type ExchangeRequest struct {
 
 func (x *ExchangeRequest) Reset() {
 	*x = ExchangeRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[30]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2578,7 +2797,7 @@ func (x *ExchangeRequest) String() string {
 func (*ExchangeRequest) ProtoMessage() {}
 
 func (x *ExchangeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[30]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2591,7 +2810,7 @@ func (x *ExchangeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExchangeRequest.ProtoReflect.Descriptor instead.
 func (*ExchangeRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{30}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *ExchangeRequest) GetId() uint64 {
@@ -2688,7 +2907,7 @@ type ExchangeResponse struct {
 
 func (x *ExchangeResponse) Reset() {
 	*x = ExchangeResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[31]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2700,7 +2919,7 @@ func (x *ExchangeResponse) String() string {
 func (*ExchangeResponse) ProtoMessage() {}
 
 func (x *ExchangeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[31]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2713,7 +2932,7 @@ func (x *ExchangeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExchangeResponse.ProtoReflect.Descriptor instead.
 func (*ExchangeResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{31}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *ExchangeResponse) GetId() uint64 {
@@ -2835,7 +3054,7 @@ type Notice struct {
 
 func (x *Notice) Reset() {
 	*x = Notice{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[32]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2847,7 +3066,7 @@ func (x *Notice) String() string {
 func (*Notice) ProtoMessage() {}
 
 func (x *Notice) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[32]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2860,7 +3079,7 @@ func (x *Notice) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Notice.ProtoReflect.Descriptor instead.
 func (*Notice) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{32}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *Notice) GetAgain() []uint64 {
@@ -2909,7 +3128,7 @@ type ReserveRequest struct {
 
 func (x *ReserveRequest) Reset() {
 	*x = ReserveRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[33]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2921,7 +3140,7 @@ func (x *ReserveRequest) String() string {
 func (*ReserveRequest) ProtoMessage() {}
 
 func (x *ReserveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[33]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2934,7 +3153,7 @@ func (x *ReserveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReserveRequest.ProtoReflect.Descriptor instead.
 func (*ReserveRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{33}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *ReserveRequest) GetId() []byte {
@@ -3034,7 +3253,7 @@ type Reservation struct {
 
 func (x *Reservation) Reset() {
 	*x = Reservation{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[34]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3046,7 +3265,7 @@ func (x *Reservation) String() string {
 func (*Reservation) ProtoMessage() {}
 
 func (x *Reservation) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[34]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3059,7 +3278,7 @@ func (x *Reservation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Reservation.ProtoReflect.Descriptor instead.
 func (*Reservation) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{34}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *Reservation) GetState() ReservationState {
@@ -3133,7 +3352,7 @@ type ReserveResponse struct {
 
 func (x *ReserveResponse) Reset() {
 	*x = ReserveResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[35]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3145,7 +3364,7 @@ func (x *ReserveResponse) String() string {
 func (*ReserveResponse) ProtoMessage() {}
 
 func (x *ReserveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[35]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3158,7 +3377,7 @@ func (x *ReserveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReserveResponse.ProtoReflect.Descriptor instead.
 func (*ReserveResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{35}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *ReserveResponse) GetReservation() *Reservation {
@@ -3203,7 +3422,7 @@ type Refusal struct {
 
 func (x *Refusal) Reset() {
 	*x = Refusal{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[36]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3215,7 +3434,7 @@ func (x *Refusal) String() string {
 func (*Refusal) ProtoMessage() {}
 
 func (x *Refusal) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[36]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3228,7 +3447,7 @@ func (x *Refusal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Refusal.ProtoReflect.Descriptor instead.
 func (*Refusal) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{36}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *Refusal) GetBudget() string {
@@ -3288,7 +3507,7 @@ type SettleRequest struct {
 
 func (x *SettleRequest) Reset() {
 	*x = SettleRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[37]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3300,7 +3519,7 @@ func (x *SettleRequest) String() string {
 func (*SettleRequest) ProtoMessage() {}
 
 func (x *SettleRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[37]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3313,7 +3532,7 @@ func (x *SettleRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SettleRequest.ProtoReflect.Descriptor instead.
 func (*SettleRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{37}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *SettleRequest) GetId() []byte {
@@ -3348,7 +3567,7 @@ type SettleResponse struct {
 
 func (x *SettleResponse) Reset() {
 	*x = SettleResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[38]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3360,7 +3579,7 @@ func (x *SettleResponse) String() string {
 func (*SettleResponse) ProtoMessage() {}
 
 func (x *SettleResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[38]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3373,7 +3592,7 @@ func (x *SettleResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SettleResponse.ProtoReflect.Descriptor instead.
 func (*SettleResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{38}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *SettleResponse) GetReservation() *Reservation {
@@ -3394,7 +3613,7 @@ type GetReservationRequest struct {
 
 func (x *GetReservationRequest) Reset() {
 	*x = GetReservationRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[39]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3406,7 +3625,7 @@ func (x *GetReservationRequest) String() string {
 func (*GetReservationRequest) ProtoMessage() {}
 
 func (x *GetReservationRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[39]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3419,7 +3638,7 @@ func (x *GetReservationRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetReservationRequest.ProtoReflect.Descriptor instead.
 func (*GetReservationRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{39}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *GetReservationRequest) GetId() []byte {
@@ -3440,7 +3659,7 @@ type GetReservationResponse struct {
 
 func (x *GetReservationResponse) Reset() {
 	*x = GetReservationResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[40]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3452,7 +3671,7 @@ func (x *GetReservationResponse) String() string {
 func (*GetReservationResponse) ProtoMessage() {}
 
 func (x *GetReservationResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[40]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3465,7 +3684,7 @@ func (x *GetReservationResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetReservationResponse.ProtoReflect.Descriptor instead.
 func (*GetReservationResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{40}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *GetReservationResponse) GetReservation() *Reservation {
@@ -3492,7 +3711,7 @@ type PutBudgetRequest struct {
 
 func (x *PutBudgetRequest) Reset() {
 	*x = PutBudgetRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[41]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3504,7 +3723,7 @@ func (x *PutBudgetRequest) String() string {
 func (*PutBudgetRequest) ProtoMessage() {}
 
 func (x *PutBudgetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[41]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3517,7 +3736,7 @@ func (x *PutBudgetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutBudgetRequest.ProtoReflect.Descriptor instead.
 func (*PutBudgetRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{41}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *PutBudgetRequest) GetBudget() *Budget {
@@ -3552,7 +3771,7 @@ type PutBudgetResponse struct {
 
 func (x *PutBudgetResponse) Reset() {
 	*x = PutBudgetResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[42]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3564,7 +3783,7 @@ func (x *PutBudgetResponse) String() string {
 func (*PutBudgetResponse) ProtoMessage() {}
 
 func (x *PutBudgetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[42]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3577,7 +3796,7 @@ func (x *PutBudgetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutBudgetResponse.ProtoReflect.Descriptor instead.
 func (*PutBudgetResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{42}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *PutBudgetResponse) GetRevision() uint64 {
@@ -3621,7 +3840,7 @@ type DeleteBudgetRequest struct {
 
 func (x *DeleteBudgetRequest) Reset() {
 	*x = DeleteBudgetRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[43]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3633,7 +3852,7 @@ func (x *DeleteBudgetRequest) String() string {
 func (*DeleteBudgetRequest) ProtoMessage() {}
 
 func (x *DeleteBudgetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[43]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3646,7 +3865,7 @@ func (x *DeleteBudgetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteBudgetRequest.ProtoReflect.Descriptor instead.
 func (*DeleteBudgetRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{43}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *DeleteBudgetRequest) GetName() string {
@@ -3674,7 +3893,7 @@ type DeleteBudgetResponse struct {
 
 func (x *DeleteBudgetResponse) Reset() {
 	*x = DeleteBudgetResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[44]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3686,7 +3905,7 @@ func (x *DeleteBudgetResponse) String() string {
 func (*DeleteBudgetResponse) ProtoMessage() {}
 
 func (x *DeleteBudgetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[44]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3699,7 +3918,7 @@ func (x *DeleteBudgetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteBudgetResponse.ProtoReflect.Descriptor instead.
 func (*DeleteBudgetResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{44}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *DeleteBudgetResponse) GetCompliesNanos() int64 {
@@ -3739,7 +3958,7 @@ type SetLimitRequest struct {
 
 func (x *SetLimitRequest) Reset() {
 	*x = SetLimitRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[45]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3751,7 +3970,7 @@ func (x *SetLimitRequest) String() string {
 func (*SetLimitRequest) ProtoMessage() {}
 
 func (x *SetLimitRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[45]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3764,7 +3983,7 @@ func (x *SetLimitRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetLimitRequest.ProtoReflect.Descriptor instead.
 func (*SetLimitRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{45}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *SetLimitRequest) GetBudget() string {
@@ -3852,7 +4071,7 @@ type SetLimitResponse struct {
 
 func (x *SetLimitResponse) Reset() {
 	*x = SetLimitResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[46]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3864,7 +4083,7 @@ func (x *SetLimitResponse) String() string {
 func (*SetLimitResponse) ProtoMessage() {}
 
 func (x *SetLimitResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[46]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3877,7 +4096,7 @@ func (x *SetLimitResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetLimitResponse.ProtoReflect.Descriptor instead.
 func (*SetLimitResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{46}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *SetLimitResponse) GetRevision() uint64 {
@@ -3922,7 +4141,7 @@ type Override struct {
 
 func (x *Override) Reset() {
 	*x = Override{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[47]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3934,7 +4153,7 @@ func (x *Override) String() string {
 func (*Override) ProtoMessage() {}
 
 func (x *Override) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[47]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3947,7 +4166,7 @@ func (x *Override) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Override.ProtoReflect.Descriptor instead.
 func (*Override) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{47}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *Override) GetLimit() uint32 {
@@ -4005,7 +4224,7 @@ type WatchRequest struct {
 
 func (x *WatchRequest) Reset() {
 	*x = WatchRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[48]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4017,7 +4236,7 @@ func (x *WatchRequest) String() string {
 func (*WatchRequest) ProtoMessage() {}
 
 func (x *WatchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[48]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4030,7 +4249,7 @@ func (x *WatchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchRequest.ProtoReflect.Descriptor instead.
 func (*WatchRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{48}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *WatchRequest) GetBudgets() []string {
@@ -4061,7 +4280,7 @@ type ChangedKey struct {
 
 func (x *ChangedKey) Reset() {
 	*x = ChangedKey{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[49]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4073,7 +4292,7 @@ func (x *ChangedKey) String() string {
 func (*ChangedKey) ProtoMessage() {}
 
 func (x *ChangedKey) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[49]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4086,7 +4305,7 @@ func (x *ChangedKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangedKey.ProtoReflect.Descriptor instead.
 func (*ChangedKey) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{49}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *ChangedKey) GetLabels() map[string]string {
@@ -4114,7 +4333,7 @@ type WatchResponse struct {
 
 func (x *WatchResponse) Reset() {
 	*x = WatchResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[50]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4126,7 +4345,7 @@ func (x *WatchResponse) String() string {
 func (*WatchResponse) ProtoMessage() {}
 
 func (x *WatchResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[50]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4139,7 +4358,7 @@ func (x *WatchResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchResponse.ProtoReflect.Descriptor instead.
 func (*WatchResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{50}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *WatchResponse) GetRevisions() []*WatchResponse_Revision {
@@ -4164,7 +4383,7 @@ type GetBudgetRequest struct {
 
 func (x *GetBudgetRequest) Reset() {
 	*x = GetBudgetRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[51]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4176,7 +4395,7 @@ func (x *GetBudgetRequest) String() string {
 func (*GetBudgetRequest) ProtoMessage() {}
 
 func (x *GetBudgetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[51]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4189,7 +4408,7 @@ func (x *GetBudgetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetBudgetRequest.ProtoReflect.Descriptor instead.
 func (*GetBudgetRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{51}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *GetBudgetRequest) GetName() string {
@@ -4235,7 +4454,7 @@ type LimitStatus struct {
 
 func (x *LimitStatus) Reset() {
 	*x = LimitStatus{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[52]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4247,7 +4466,7 @@ func (x *LimitStatus) String() string {
 func (*LimitStatus) ProtoMessage() {}
 
 func (x *LimitStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[52]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4260,7 +4479,7 @@ func (x *LimitStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LimitStatus.ProtoReflect.Descriptor instead.
 func (*LimitStatus) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{52}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *LimitStatus) GetLimit() *Limit {
@@ -4314,17 +4533,20 @@ type GetBudgetResponse struct {
 	Revision uint64 `protobuf:"varint,2,opt,name=revision,proto3" json:"revision,omitempty"`
 	// The usage of each limit.
 	Limits []*LimitStatus `protobuf:"bytes,3,rep,name=limits,proto3" json:"limits,omitempty"`
-	// The overrides. ListBudgets omits overrides for single keys.
+	// The overrides for all keys, those of the requested key, and up to 1,024 others. ListBudgets
+	// omits overrides for single keys.
 	Overrides []*Override `protobuf:"bytes,4,rep,name=overrides,proto3" json:"overrides,omitempty"`
 	// No key has usage that still counts, or an override. Older nodes do not set it.
-	Idle          bool `protobuf:"varint,5,opt,name=idle,proto3" json:"idle,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Idle bool `protobuf:"varint,5,opt,name=idle,proto3" json:"idle,omitempty"`
+	// The number of overrides, including those that `overrides` omits. Older nodes do not set it.
+	OverridesTotal uint64 `protobuf:"varint,6,opt,name=overrides_total,json=overridesTotal,proto3" json:"overrides_total,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *GetBudgetResponse) Reset() {
 	*x = GetBudgetResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[53]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4336,7 +4558,7 @@ func (x *GetBudgetResponse) String() string {
 func (*GetBudgetResponse) ProtoMessage() {}
 
 func (x *GetBudgetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[53]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4349,7 +4571,7 @@ func (x *GetBudgetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetBudgetResponse.ProtoReflect.Descriptor instead.
 func (*GetBudgetResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{53}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *GetBudgetResponse) GetBudget() *Budget {
@@ -4387,6 +4609,13 @@ func (x *GetBudgetResponse) GetIdle() bool {
 	return false
 }
 
+func (x *GetBudgetResponse) GetOverridesTotal() uint64 {
+	if x != nil {
+		return x.OverridesTotal
+	}
+	return 0
+}
+
 // ListBudgetsRequest has no fields.
 type ListBudgetsRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -4396,7 +4625,7 @@ type ListBudgetsRequest struct {
 
 func (x *ListBudgetsRequest) Reset() {
 	*x = ListBudgetsRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[54]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4408,7 +4637,7 @@ func (x *ListBudgetsRequest) String() string {
 func (*ListBudgetsRequest) ProtoMessage() {}
 
 func (x *ListBudgetsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[54]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4421,7 +4650,7 @@ func (x *ListBudgetsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListBudgetsRequest.ProtoReflect.Descriptor instead.
 func (*ListBudgetsRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{54}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{57}
 }
 
 // ListBudgetsResponse is the result of ListBudgets.
@@ -4435,7 +4664,7 @@ type ListBudgetsResponse struct {
 
 func (x *ListBudgetsResponse) Reset() {
 	*x = ListBudgetsResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[55]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4447,7 +4676,7 @@ func (x *ListBudgetsResponse) String() string {
 func (*ListBudgetsResponse) ProtoMessage() {}
 
 func (x *ListBudgetsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[55]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4460,7 +4689,7 @@ func (x *ListBudgetsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListBudgetsResponse.ProtoReflect.Descriptor instead.
 func (*ListBudgetsResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{55}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *ListBudgetsResponse) GetBudgets() []*GetBudgetResponse {
@@ -4479,7 +4708,7 @@ type StatusRequest struct {
 
 func (x *StatusRequest) Reset() {
 	*x = StatusRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[56]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4491,7 +4720,7 @@ func (x *StatusRequest) String() string {
 func (*StatusRequest) ProtoMessage() {}
 
 func (x *StatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[56]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4504,7 +4733,7 @@ func (x *StatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusRequest.ProtoReflect.Descriptor instead.
 func (*StatusRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{56}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{59}
 }
 
 // Member is one node, as the called node sees it.
@@ -4530,7 +4759,7 @@ type Member struct {
 
 func (x *Member) Reset() {
 	*x = Member{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[57]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4542,7 +4771,7 @@ func (x *Member) String() string {
 func (*Member) ProtoMessage() {}
 
 func (x *Member) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[57]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4555,7 +4784,7 @@ func (x *Member) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Member.ProtoReflect.Descriptor instead.
 func (*Member) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{57}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *Member) GetId() string {
@@ -4668,7 +4897,7 @@ type StatusResponse struct {
 
 func (x *StatusResponse) Reset() {
 	*x = StatusResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[58]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4680,7 +4909,7 @@ func (x *StatusResponse) String() string {
 func (*StatusResponse) ProtoMessage() {}
 
 func (x *StatusResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[58]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4693,7 +4922,7 @@ func (x *StatusResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusResponse.ProtoReflect.Descriptor instead.
 func (*StatusResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{58}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *StatusResponse) GetNode() string {
@@ -4882,7 +5111,7 @@ type ReadClockRequest struct {
 
 func (x *ReadClockRequest) Reset() {
 	*x = ReadClockRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[59]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4894,7 +5123,7 @@ func (x *ReadClockRequest) String() string {
 func (*ReadClockRequest) ProtoMessage() {}
 
 func (x *ReadClockRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[59]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4907,7 +5136,7 @@ func (x *ReadClockRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadClockRequest.ProtoReflect.Descriptor instead.
 func (*ReadClockRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{59}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *ReadClockRequest) GetOnlyMono() bool {
@@ -4930,7 +5159,7 @@ type ReadClockResponse struct {
 
 func (x *ReadClockResponse) Reset() {
 	*x = ReadClockResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[60]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4942,7 +5171,7 @@ func (x *ReadClockResponse) String() string {
 func (*ReadClockResponse) ProtoMessage() {}
 
 func (x *ReadClockResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[60]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4955,7 +5184,7 @@ func (x *ReadClockResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadClockResponse.ProtoReflect.Descriptor instead.
 func (*ReadClockResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{60}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *ReadClockResponse) GetWallNanos() int64 {
@@ -4983,7 +5212,7 @@ type OverviewRequest struct {
 
 func (x *OverviewRequest) Reset() {
 	*x = OverviewRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[61]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4995,7 +5224,7 @@ func (x *OverviewRequest) String() string {
 func (*OverviewRequest) ProtoMessage() {}
 
 func (x *OverviewRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[61]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5008,7 +5237,7 @@ func (x *OverviewRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OverviewRequest.ProtoReflect.Descriptor instead.
 func (*OverviewRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{61}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *OverviewRequest) GetFind() string {
@@ -5029,7 +5258,7 @@ type OverviewResponse struct {
 
 func (x *OverviewResponse) Reset() {
 	*x = OverviewResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[62]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5041,7 +5270,7 @@ func (x *OverviewResponse) String() string {
 func (*OverviewResponse) ProtoMessage() {}
 
 func (x *OverviewResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[62]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5054,7 +5283,7 @@ func (x *OverviewResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OverviewResponse.ProtoReflect.Descriptor instead.
 func (*OverviewResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{62}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *OverviewResponse) GetJson() []byte {
@@ -5075,7 +5304,7 @@ type RemoveMemberRequest struct {
 
 func (x *RemoveMemberRequest) Reset() {
 	*x = RemoveMemberRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[63]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5087,7 +5316,7 @@ func (x *RemoveMemberRequest) String() string {
 func (*RemoveMemberRequest) ProtoMessage() {}
 
 func (x *RemoveMemberRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[63]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5100,7 +5329,7 @@ func (x *RemoveMemberRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveMemberRequest.ProtoReflect.Descriptor instead.
 func (*RemoveMemberRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{63}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *RemoveMemberRequest) GetId() string {
@@ -5121,7 +5350,7 @@ type RemoveMemberResponse struct {
 
 func (x *RemoveMemberResponse) Reset() {
 	*x = RemoveMemberResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[64]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5133,7 +5362,7 @@ func (x *RemoveMemberResponse) String() string {
 func (*RemoveMemberResponse) ProtoMessage() {}
 
 func (x *RemoveMemberResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[64]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5146,7 +5375,7 @@ func (x *RemoveMemberResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveMemberResponse.ProtoReflect.Descriptor instead.
 func (*RemoveMemberResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{64}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *RemoveMemberResponse) GetRemoved() bool {
@@ -5173,7 +5402,7 @@ type Counters struct {
 
 func (x *Counters) Reset() {
 	*x = Counters{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[65]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5185,7 +5414,7 @@ func (x *Counters) String() string {
 func (*Counters) ProtoMessage() {}
 
 func (x *Counters) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[65]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5198,7 +5427,7 @@ func (x *Counters) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Counters.ProtoReflect.Descriptor instead.
 func (*Counters) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{65}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *Counters) GetSession() uint64 {
@@ -5238,7 +5467,7 @@ type BackupRequest struct {
 
 func (x *BackupRequest) Reset() {
 	*x = BackupRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[66]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5250,7 +5479,7 @@ func (x *BackupRequest) String() string {
 func (*BackupRequest) ProtoMessage() {}
 
 func (x *BackupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[66]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5263,7 +5492,7 @@ func (x *BackupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupRequest.ProtoReflect.Descriptor instead.
 func (*BackupRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{66}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{69}
 }
 
 // BackupResponse is a backup of the cluster.
@@ -5291,7 +5520,7 @@ type BackupResponse struct {
 
 func (x *BackupResponse) Reset() {
 	*x = BackupResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[67]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5303,7 +5532,7 @@ func (x *BackupResponse) String() string {
 func (*BackupResponse) ProtoMessage() {}
 
 func (x *BackupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[67]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5316,7 +5545,7 @@ func (x *BackupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupResponse.ProtoReflect.Descriptor instead.
 func (*BackupResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{67}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *BackupResponse) GetLast() *Counters {
@@ -5390,7 +5619,7 @@ type RemovedLimit struct {
 
 func (x *RemovedLimit) Reset() {
 	*x = RemovedLimit{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[68]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5402,7 +5631,7 @@ func (x *RemovedLimit) String() string {
 func (*RemovedLimit) ProtoMessage() {}
 
 func (x *RemovedLimit) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[68]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5415,7 +5644,7 @@ func (x *RemovedLimit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemovedLimit.ProtoReflect.Descriptor instead.
 func (*RemovedLimit) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{68}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *RemovedLimit) GetBudget() string {
@@ -5458,7 +5687,7 @@ type RestoreRequest struct {
 
 func (x *RestoreRequest) Reset() {
 	*x = RestoreRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[69]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5470,7 +5699,7 @@ func (x *RestoreRequest) String() string {
 func (*RestoreRequest) ProtoMessage() {}
 
 func (x *RestoreRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[69]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5483,7 +5712,7 @@ func (x *RestoreRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreRequest.ProtoReflect.Descriptor instead.
 func (*RestoreRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{69}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *RestoreRequest) GetBackup() string {
@@ -5532,7 +5761,7 @@ type RestoreResponse struct {
 
 func (x *RestoreResponse) Reset() {
 	*x = RestoreResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[70]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5544,7 +5773,7 @@ func (x *RestoreResponse) String() string {
 func (*RestoreResponse) ProtoMessage() {}
 
 func (x *RestoreResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[70]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5557,7 +5786,7 @@ func (x *RestoreResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreResponse.ProtoReflect.Descriptor instead.
 func (*RestoreResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{70}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *RestoreResponse) GetAlready() bool {
@@ -5580,7 +5809,7 @@ type AccessScope struct {
 
 func (x *AccessScope) Reset() {
 	*x = AccessScope{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[71]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5592,7 +5821,7 @@ func (x *AccessScope) String() string {
 func (*AccessScope) ProtoMessage() {}
 
 func (x *AccessScope) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[71]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5605,7 +5834,7 @@ func (x *AccessScope) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AccessScope.ProtoReflect.Descriptor instead.
 func (*AccessScope) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{71}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *AccessScope) GetBudget() string {
@@ -5646,7 +5875,7 @@ type AccessClient struct {
 
 func (x *AccessClient) Reset() {
 	*x = AccessClient{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[72]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5658,7 +5887,7 @@ func (x *AccessClient) String() string {
 func (*AccessClient) ProtoMessage() {}
 
 func (x *AccessClient) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[72]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5671,7 +5900,7 @@ func (x *AccessClient) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AccessClient.ProtoReflect.Descriptor instead.
 func (*AccessClient) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{72}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *AccessClient) GetName() string {
@@ -5737,7 +5966,7 @@ type GetAccessRequest struct {
 
 func (x *GetAccessRequest) Reset() {
 	*x = GetAccessRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[73]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5749,7 +5978,7 @@ func (x *GetAccessRequest) String() string {
 func (*GetAccessRequest) ProtoMessage() {}
 
 func (x *GetAccessRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[73]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5762,7 +5991,7 @@ func (x *GetAccessRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetAccessRequest.ProtoReflect.Descriptor instead.
 func (*GetAccessRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{73}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *GetAccessRequest) GetByToken() bool {
@@ -5794,7 +6023,7 @@ type GetAccessResponse struct {
 
 func (x *GetAccessResponse) Reset() {
 	*x = GetAccessResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[74]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5806,7 +6035,7 @@ func (x *GetAccessResponse) String() string {
 func (*GetAccessResponse) ProtoMessage() {}
 
 func (x *GetAccessResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[74]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5819,7 +6048,7 @@ func (x *GetAccessResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetAccessResponse.ProtoReflect.Descriptor instead.
 func (*GetAccessResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{74}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *GetAccessResponse) GetRevision() uint64 {
@@ -5858,7 +6087,7 @@ type PutAccessRequest struct {
 
 func (x *PutAccessRequest) Reset() {
 	*x = PutAccessRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[75]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5870,7 +6099,7 @@ func (x *PutAccessRequest) String() string {
 func (*PutAccessRequest) ProtoMessage() {}
 
 func (x *PutAccessRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[75]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5883,7 +6112,7 @@ func (x *PutAccessRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutAccessRequest.ProtoReflect.Descriptor instead.
 func (*PutAccessRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{75}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *PutAccessRequest) GetExpect() uint64 {
@@ -5920,7 +6149,7 @@ type PutAccessResponse struct {
 
 func (x *PutAccessResponse) Reset() {
 	*x = PutAccessResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[76]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5932,7 +6161,7 @@ func (x *PutAccessResponse) String() string {
 func (*PutAccessResponse) ProtoMessage() {}
 
 func (x *PutAccessResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[76]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5945,7 +6174,7 @@ func (x *PutAccessResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutAccessResponse.ProtoReflect.Descriptor instead.
 func (*PutAccessResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{76}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *PutAccessResponse) GetRevision() uint64 {
@@ -5980,7 +6209,7 @@ type WatchResponse_Revision struct {
 
 func (x *WatchResponse_Revision) Reset() {
 	*x = WatchResponse_Revision{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[85]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5992,7 +6221,7 @@ func (x *WatchResponse_Revision) String() string {
 func (*WatchResponse_Revision) ProtoMessage() {}
 
 func (x *WatchResponse_Revision) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[85]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6005,7 +6234,7 @@ func (x *WatchResponse_Revision) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchResponse_Revision.ProtoReflect.Descriptor instead.
 func (*WatchResponse_Revision) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{50, 0}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{53, 0}
 }
 
 func (x *WatchResponse_Revision) GetBudget() string {
@@ -6053,7 +6282,7 @@ const file_transport_leasedv1_leased_proto_rawDesc = "" +
 	"\x05align\x18\b \x01(\tR\x05align\x12\x12\n" +
 	"\x04zone\x18\t \x01(\tR\x04zone\x12\x18\n" +
 	"\ablocked\x18\n" +
-	" \x01(\bR\ablocked\"\x9a\x02\n" +
+	" \x01(\bR\ablocked\"\xef\x02\n" +
 	"\x06Budget\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05keyed\x18\x02 \x01(\bR\x05keyed\x12(\n" +
@@ -6062,7 +6291,22 @@ const file_transport_leasedv1_leased_proto_rawDesc = "" +
 	"\fkey_template\x18\x05 \x01(\tR\vkeyTemplate\x12\x16\n" +
 	"\x06parent\x18\x06 \x01(\tR\x06parent\x12&\n" +
 	"\x05rules\x18\a \x01(\v2\x10.leased.v1.RulesR\x05rules\x12,\n" +
-	"\asharing\x18\v \x01(\v2\x12.leased.v1.SharingR\asharing\"\x97\x01\n" +
+	"\asharing\x18\v \x01(\v2\x12.leased.v1.SharingR\asharing\x12%\n" +
+	"\x05plans\x18\f \x03(\v2\x0f.leased.v1.PlanR\x05plans\x12,\n" +
+	"\ahistory\x18\r \x01(\v2\x12.leased.v1.HistoryR\ahistory\"J\n" +
+	"\x04Plan\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12.\n" +
+	"\x06limits\x18\x02 \x03(\v2\x16.leased.v1.LimitAmountR\x06limits\"\x84\x01\n" +
+	"\vLimitAmount\x12\x16\n" +
+	"\x06metric\x18\x01 \x01(\tR\x06metric\x12\x1b\n" +
+	"\tper_nanos\x18\x02 \x01(\x03R\bperNanos\x12\x12\n" +
+	"\x04kind\x18\x03 \x01(\tR\x04kind\x12\x16\n" +
+	"\x06amount\x18\x04 \x01(\x03R\x06amount\x12\x14\n" +
+	"\x05burst\x18\x05 \x01(\x03R\x05burst\"G\n" +
+	"\aHistory\x12\x14\n" +
+	"\x05hours\x18\x01 \x01(\x03R\x05hours\x12\x12\n" +
+	"\x04days\x18\x02 \x01(\x03R\x04days\x12\x12\n" +
+	"\x04keys\x18\x03 \x01(\x03R\x04keys\"\x97\x01\n" +
 	"\aSharing\x12\x0e\n" +
 	"\x02by\x18\x01 \x01(\tR\x02by\x12,\n" +
 	"\aweights\x18\x02 \x03(\v2\x12.leased.v1.PortionR\aweights\x122\n" +
@@ -6366,13 +6610,14 @@ const file_transport_leasedv1_leased_proto_rawDesc = "" +
 	"\x04used\x18\x03 \x01(\x03R\x04used\x12\"\n" +
 	"\rends_in_nanos\x18\x04 \x01(\x03R\vendsInNanos\x12\x12\n" +
 	"\x04left\x18\x05 \x01(\x03R\x04left\x12$\n" +
-	"\x0eopens_in_nanos\x18\x06 \x01(\x03R\fopensInNanos\"\xd1\x01\n" +
+	"\x0eopens_in_nanos\x18\x06 \x01(\x03R\fopensInNanos\"\xfa\x01\n" +
 	"\x11GetBudgetResponse\x12)\n" +
 	"\x06budget\x18\x01 \x01(\v2\x11.leased.v1.BudgetR\x06budget\x12\x1a\n" +
 	"\brevision\x18\x02 \x01(\x04R\brevision\x12.\n" +
 	"\x06limits\x18\x03 \x03(\v2\x16.leased.v1.LimitStatusR\x06limits\x121\n" +
 	"\toverrides\x18\x04 \x03(\v2\x13.leased.v1.OverrideR\toverrides\x12\x12\n" +
-	"\x04idle\x18\x05 \x01(\bR\x04idle\"\x14\n" +
+	"\x04idle\x18\x05 \x01(\bR\x04idle\x12'\n" +
+	"\x0foverrides_total\x18\x06 \x01(\x04R\x0eoverridesTotal\"\x14\n" +
 	"\x12ListBudgetsRequest\"M\n" +
 	"\x13ListBudgetsResponse\x126\n" +
 	"\abudgets\x18\x01 \x03(\v2\x1c.leased.v1.GetBudgetResponseR\abudgets\"\x0f\n" +
@@ -6544,234 +6789,240 @@ func file_transport_leasedv1_leased_proto_rawDescGZIP() []byte {
 }
 
 var file_transport_leasedv1_leased_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_transport_leasedv1_leased_proto_msgTypes = make([]protoimpl.MessageInfo, 88)
+var file_transport_leasedv1_leased_proto_msgTypes = make([]protoimpl.MessageInfo, 91)
 var file_transport_leasedv1_leased_proto_goTypes = []any{
 	(Outcome)(0),                   // 0: leased.v1.Outcome
 	(ReservationState)(0),          // 1: leased.v1.ReservationState
 	(*Limit)(nil),                  // 2: leased.v1.Limit
 	(*Budget)(nil),                 // 3: leased.v1.Budget
-	(*Sharing)(nil),                // 4: leased.v1.Sharing
-	(*Portion)(nil),                // 5: leased.v1.Portion
-	(*Weight)(nil),                 // 6: leased.v1.Weight
-	(*Level)(nil),                  // 7: leased.v1.Level
-	(*Rules)(nil),                  // 8: leased.v1.Rules
-	(*OpenSessionRequest)(nil),     // 9: leased.v1.OpenSessionRequest
-	(*OpenSessionResponse)(nil),    // 10: leased.v1.OpenSessionResponse
-	(*Ask)(nil),                    // 11: leased.v1.Ask
-	(*Return)(nil),                 // 12: leased.v1.Return
-	(*AcquireRequest)(nil),         // 13: leased.v1.AcquireRequest
-	(*Open)(nil),                   // 14: leased.v1.Open
-	(*Spent)(nil),                  // 15: leased.v1.Spent
-	(*Grant)(nil),                  // 16: leased.v1.Grant
-	(*Denial)(nil),                 // 17: leased.v1.Denial
-	(*Balance)(nil),                // 18: leased.v1.Balance
-	(*AcquireResponse)(nil),        // 19: leased.v1.AcquireResponse
-	(*ReturnRequest)(nil),          // 20: leased.v1.ReturnRequest
-	(*ReturnResponse)(nil),         // 21: leased.v1.ReturnResponse
-	(*Failure)(nil),                // 22: leased.v1.Failure
-	(*AcquireBatchRequest)(nil),    // 23: leased.v1.AcquireBatchRequest
-	(*AcquireResult)(nil),          // 24: leased.v1.AcquireResult
-	(*AcquireBatchResponse)(nil),   // 25: leased.v1.AcquireBatchResponse
-	(*OpenSessionsRequest)(nil),    // 26: leased.v1.OpenSessionsRequest
-	(*OpenSessionResult)(nil),      // 27: leased.v1.OpenSessionResult
-	(*OpenSessionsResponse)(nil),   // 28: leased.v1.OpenSessionsResponse
-	(*ReturnBatchRequest)(nil),     // 29: leased.v1.ReturnBatchRequest
-	(*ReturnResult)(nil),           // 30: leased.v1.ReturnResult
-	(*ReturnBatchResponse)(nil),    // 31: leased.v1.ReturnBatchResponse
-	(*ExchangeRequest)(nil),        // 32: leased.v1.ExchangeRequest
-	(*ExchangeResponse)(nil),       // 33: leased.v1.ExchangeResponse
-	(*Notice)(nil),                 // 34: leased.v1.Notice
-	(*ReserveRequest)(nil),         // 35: leased.v1.ReserveRequest
-	(*Reservation)(nil),            // 36: leased.v1.Reservation
-	(*ReserveResponse)(nil),        // 37: leased.v1.ReserveResponse
-	(*Refusal)(nil),                // 38: leased.v1.Refusal
-	(*SettleRequest)(nil),          // 39: leased.v1.SettleRequest
-	(*SettleResponse)(nil),         // 40: leased.v1.SettleResponse
-	(*GetReservationRequest)(nil),  // 41: leased.v1.GetReservationRequest
-	(*GetReservationResponse)(nil), // 42: leased.v1.GetReservationResponse
-	(*PutBudgetRequest)(nil),       // 43: leased.v1.PutBudgetRequest
-	(*PutBudgetResponse)(nil),      // 44: leased.v1.PutBudgetResponse
-	(*DeleteBudgetRequest)(nil),    // 45: leased.v1.DeleteBudgetRequest
-	(*DeleteBudgetResponse)(nil),   // 46: leased.v1.DeleteBudgetResponse
-	(*SetLimitRequest)(nil),        // 47: leased.v1.SetLimitRequest
-	(*SetLimitResponse)(nil),       // 48: leased.v1.SetLimitResponse
-	(*Override)(nil),               // 49: leased.v1.Override
-	(*WatchRequest)(nil),           // 50: leased.v1.WatchRequest
-	(*ChangedKey)(nil),             // 51: leased.v1.ChangedKey
-	(*WatchResponse)(nil),          // 52: leased.v1.WatchResponse
-	(*GetBudgetRequest)(nil),       // 53: leased.v1.GetBudgetRequest
-	(*LimitStatus)(nil),            // 54: leased.v1.LimitStatus
-	(*GetBudgetResponse)(nil),      // 55: leased.v1.GetBudgetResponse
-	(*ListBudgetsRequest)(nil),     // 56: leased.v1.ListBudgetsRequest
-	(*ListBudgetsResponse)(nil),    // 57: leased.v1.ListBudgetsResponse
-	(*StatusRequest)(nil),          // 58: leased.v1.StatusRequest
-	(*Member)(nil),                 // 59: leased.v1.Member
-	(*StatusResponse)(nil),         // 60: leased.v1.StatusResponse
-	(*ReadClockRequest)(nil),       // 61: leased.v1.ReadClockRequest
-	(*ReadClockResponse)(nil),      // 62: leased.v1.ReadClockResponse
-	(*OverviewRequest)(nil),        // 63: leased.v1.OverviewRequest
-	(*OverviewResponse)(nil),       // 64: leased.v1.OverviewResponse
-	(*RemoveMemberRequest)(nil),    // 65: leased.v1.RemoveMemberRequest
-	(*RemoveMemberResponse)(nil),   // 66: leased.v1.RemoveMemberResponse
-	(*Counters)(nil),               // 67: leased.v1.Counters
-	(*BackupRequest)(nil),          // 68: leased.v1.BackupRequest
-	(*BackupResponse)(nil),         // 69: leased.v1.BackupResponse
-	(*RemovedLimit)(nil),           // 70: leased.v1.RemovedLimit
-	(*RestoreRequest)(nil),         // 71: leased.v1.RestoreRequest
-	(*RestoreResponse)(nil),        // 72: leased.v1.RestoreResponse
-	(*AccessScope)(nil),            // 73: leased.v1.AccessScope
-	(*AccessClient)(nil),           // 74: leased.v1.AccessClient
-	(*GetAccessRequest)(nil),       // 75: leased.v1.GetAccessRequest
-	(*GetAccessResponse)(nil),      // 76: leased.v1.GetAccessResponse
-	(*PutAccessRequest)(nil),       // 77: leased.v1.PutAccessRequest
-	(*PutAccessResponse)(nil),      // 78: leased.v1.PutAccessResponse
-	nil,                            // 79: leased.v1.OpenSessionRequest.LabelsEntry
-	nil,                            // 80: leased.v1.Open.LabelsEntry
-	nil,                            // 81: leased.v1.ReserveRequest.LabelsEntry
-	nil,                            // 82: leased.v1.ReserveRequest.CostEntry
-	nil,                            // 83: leased.v1.Reservation.CostEntry
-	nil,                            // 84: leased.v1.Reservation.UsedEntry
-	nil,                            // 85: leased.v1.SettleRequest.UsedEntry
-	nil,                            // 86: leased.v1.ChangedKey.LabelsEntry
-	(*WatchResponse_Revision)(nil), // 87: leased.v1.WatchResponse.Revision
-	nil,                            // 88: leased.v1.GetBudgetRequest.LabelsEntry
-	nil,                            // 89: leased.v1.AccessScope.LabelsEntry
+	(*Plan)(nil),                   // 4: leased.v1.Plan
+	(*LimitAmount)(nil),            // 5: leased.v1.LimitAmount
+	(*History)(nil),                // 6: leased.v1.History
+	(*Sharing)(nil),                // 7: leased.v1.Sharing
+	(*Portion)(nil),                // 8: leased.v1.Portion
+	(*Weight)(nil),                 // 9: leased.v1.Weight
+	(*Level)(nil),                  // 10: leased.v1.Level
+	(*Rules)(nil),                  // 11: leased.v1.Rules
+	(*OpenSessionRequest)(nil),     // 12: leased.v1.OpenSessionRequest
+	(*OpenSessionResponse)(nil),    // 13: leased.v1.OpenSessionResponse
+	(*Ask)(nil),                    // 14: leased.v1.Ask
+	(*Return)(nil),                 // 15: leased.v1.Return
+	(*AcquireRequest)(nil),         // 16: leased.v1.AcquireRequest
+	(*Open)(nil),                   // 17: leased.v1.Open
+	(*Spent)(nil),                  // 18: leased.v1.Spent
+	(*Grant)(nil),                  // 19: leased.v1.Grant
+	(*Denial)(nil),                 // 20: leased.v1.Denial
+	(*Balance)(nil),                // 21: leased.v1.Balance
+	(*AcquireResponse)(nil),        // 22: leased.v1.AcquireResponse
+	(*ReturnRequest)(nil),          // 23: leased.v1.ReturnRequest
+	(*ReturnResponse)(nil),         // 24: leased.v1.ReturnResponse
+	(*Failure)(nil),                // 25: leased.v1.Failure
+	(*AcquireBatchRequest)(nil),    // 26: leased.v1.AcquireBatchRequest
+	(*AcquireResult)(nil),          // 27: leased.v1.AcquireResult
+	(*AcquireBatchResponse)(nil),   // 28: leased.v1.AcquireBatchResponse
+	(*OpenSessionsRequest)(nil),    // 29: leased.v1.OpenSessionsRequest
+	(*OpenSessionResult)(nil),      // 30: leased.v1.OpenSessionResult
+	(*OpenSessionsResponse)(nil),   // 31: leased.v1.OpenSessionsResponse
+	(*ReturnBatchRequest)(nil),     // 32: leased.v1.ReturnBatchRequest
+	(*ReturnResult)(nil),           // 33: leased.v1.ReturnResult
+	(*ReturnBatchResponse)(nil),    // 34: leased.v1.ReturnBatchResponse
+	(*ExchangeRequest)(nil),        // 35: leased.v1.ExchangeRequest
+	(*ExchangeResponse)(nil),       // 36: leased.v1.ExchangeResponse
+	(*Notice)(nil),                 // 37: leased.v1.Notice
+	(*ReserveRequest)(nil),         // 38: leased.v1.ReserveRequest
+	(*Reservation)(nil),            // 39: leased.v1.Reservation
+	(*ReserveResponse)(nil),        // 40: leased.v1.ReserveResponse
+	(*Refusal)(nil),                // 41: leased.v1.Refusal
+	(*SettleRequest)(nil),          // 42: leased.v1.SettleRequest
+	(*SettleResponse)(nil),         // 43: leased.v1.SettleResponse
+	(*GetReservationRequest)(nil),  // 44: leased.v1.GetReservationRequest
+	(*GetReservationResponse)(nil), // 45: leased.v1.GetReservationResponse
+	(*PutBudgetRequest)(nil),       // 46: leased.v1.PutBudgetRequest
+	(*PutBudgetResponse)(nil),      // 47: leased.v1.PutBudgetResponse
+	(*DeleteBudgetRequest)(nil),    // 48: leased.v1.DeleteBudgetRequest
+	(*DeleteBudgetResponse)(nil),   // 49: leased.v1.DeleteBudgetResponse
+	(*SetLimitRequest)(nil),        // 50: leased.v1.SetLimitRequest
+	(*SetLimitResponse)(nil),       // 51: leased.v1.SetLimitResponse
+	(*Override)(nil),               // 52: leased.v1.Override
+	(*WatchRequest)(nil),           // 53: leased.v1.WatchRequest
+	(*ChangedKey)(nil),             // 54: leased.v1.ChangedKey
+	(*WatchResponse)(nil),          // 55: leased.v1.WatchResponse
+	(*GetBudgetRequest)(nil),       // 56: leased.v1.GetBudgetRequest
+	(*LimitStatus)(nil),            // 57: leased.v1.LimitStatus
+	(*GetBudgetResponse)(nil),      // 58: leased.v1.GetBudgetResponse
+	(*ListBudgetsRequest)(nil),     // 59: leased.v1.ListBudgetsRequest
+	(*ListBudgetsResponse)(nil),    // 60: leased.v1.ListBudgetsResponse
+	(*StatusRequest)(nil),          // 61: leased.v1.StatusRequest
+	(*Member)(nil),                 // 62: leased.v1.Member
+	(*StatusResponse)(nil),         // 63: leased.v1.StatusResponse
+	(*ReadClockRequest)(nil),       // 64: leased.v1.ReadClockRequest
+	(*ReadClockResponse)(nil),      // 65: leased.v1.ReadClockResponse
+	(*OverviewRequest)(nil),        // 66: leased.v1.OverviewRequest
+	(*OverviewResponse)(nil),       // 67: leased.v1.OverviewResponse
+	(*RemoveMemberRequest)(nil),    // 68: leased.v1.RemoveMemberRequest
+	(*RemoveMemberResponse)(nil),   // 69: leased.v1.RemoveMemberResponse
+	(*Counters)(nil),               // 70: leased.v1.Counters
+	(*BackupRequest)(nil),          // 71: leased.v1.BackupRequest
+	(*BackupResponse)(nil),         // 72: leased.v1.BackupResponse
+	(*RemovedLimit)(nil),           // 73: leased.v1.RemovedLimit
+	(*RestoreRequest)(nil),         // 74: leased.v1.RestoreRequest
+	(*RestoreResponse)(nil),        // 75: leased.v1.RestoreResponse
+	(*AccessScope)(nil),            // 76: leased.v1.AccessScope
+	(*AccessClient)(nil),           // 77: leased.v1.AccessClient
+	(*GetAccessRequest)(nil),       // 78: leased.v1.GetAccessRequest
+	(*GetAccessResponse)(nil),      // 79: leased.v1.GetAccessResponse
+	(*PutAccessRequest)(nil),       // 80: leased.v1.PutAccessRequest
+	(*PutAccessResponse)(nil),      // 81: leased.v1.PutAccessResponse
+	nil,                            // 82: leased.v1.OpenSessionRequest.LabelsEntry
+	nil,                            // 83: leased.v1.Open.LabelsEntry
+	nil,                            // 84: leased.v1.ReserveRequest.LabelsEntry
+	nil,                            // 85: leased.v1.ReserveRequest.CostEntry
+	nil,                            // 86: leased.v1.Reservation.CostEntry
+	nil,                            // 87: leased.v1.Reservation.UsedEntry
+	nil,                            // 88: leased.v1.SettleRequest.UsedEntry
+	nil,                            // 89: leased.v1.ChangedKey.LabelsEntry
+	(*WatchResponse_Revision)(nil), // 90: leased.v1.WatchResponse.Revision
+	nil,                            // 91: leased.v1.GetBudgetRequest.LabelsEntry
+	nil,                            // 92: leased.v1.AccessScope.LabelsEntry
 }
 var file_transport_leasedv1_leased_proto_depIdxs = []int32{
 	2,   // 0: leased.v1.Budget.limits:type_name -> leased.v1.Limit
-	6,   // 1: leased.v1.Budget.weights:type_name -> leased.v1.Weight
-	8,   // 2: leased.v1.Budget.rules:type_name -> leased.v1.Rules
-	4,   // 3: leased.v1.Budget.sharing:type_name -> leased.v1.Sharing
-	5,   // 4: leased.v1.Sharing.weights:type_name -> leased.v1.Portion
-	5,   // 5: leased.v1.Sharing.guaranteed:type_name -> leased.v1.Portion
-	6,   // 6: leased.v1.Level.weights:type_name -> leased.v1.Weight
-	79,  // 7: leased.v1.OpenSessionRequest.labels:type_name -> leased.v1.OpenSessionRequest.LabelsEntry
-	2,   // 8: leased.v1.OpenSessionResponse.limits:type_name -> leased.v1.Limit
-	7,   // 9: leased.v1.OpenSessionResponse.levels:type_name -> leased.v1.Level
-	8,   // 10: leased.v1.OpenSessionResponse.rules:type_name -> leased.v1.Rules
-	11,  // 11: leased.v1.AcquireRequest.asks:type_name -> leased.v1.Ask
-	12,  // 12: leased.v1.AcquireRequest.returns:type_name -> leased.v1.Return
-	15,  // 13: leased.v1.AcquireRequest.spent:type_name -> leased.v1.Spent
-	14,  // 14: leased.v1.AcquireRequest.open:type_name -> leased.v1.Open
-	80,  // 15: leased.v1.Open.labels:type_name -> leased.v1.Open.LabelsEntry
-	0,   // 16: leased.v1.AcquireResponse.outcome:type_name -> leased.v1.Outcome
-	16,  // 17: leased.v1.AcquireResponse.grants:type_name -> leased.v1.Grant
-	17,  // 18: leased.v1.AcquireResponse.denial:type_name -> leased.v1.Denial
-	2,   // 19: leased.v1.AcquireResponse.limits:type_name -> leased.v1.Limit
-	7,   // 20: leased.v1.AcquireResponse.levels:type_name -> leased.v1.Level
-	8,   // 21: leased.v1.AcquireResponse.rules:type_name -> leased.v1.Rules
-	18,  // 22: leased.v1.AcquireResponse.balances:type_name -> leased.v1.Balance
-	12,  // 23: leased.v1.ReturnRequest.returns:type_name -> leased.v1.Return
-	13,  // 24: leased.v1.AcquireBatchRequest.requests:type_name -> leased.v1.AcquireRequest
-	19,  // 25: leased.v1.AcquireResult.response:type_name -> leased.v1.AcquireResponse
-	22,  // 26: leased.v1.AcquireResult.failure:type_name -> leased.v1.Failure
-	24,  // 27: leased.v1.AcquireBatchResponse.results:type_name -> leased.v1.AcquireResult
-	9,   // 28: leased.v1.OpenSessionsRequest.requests:type_name -> leased.v1.OpenSessionRequest
-	10,  // 29: leased.v1.OpenSessionResult.response:type_name -> leased.v1.OpenSessionResponse
-	22,  // 30: leased.v1.OpenSessionResult.failure:type_name -> leased.v1.Failure
-	27,  // 31: leased.v1.OpenSessionsResponse.results:type_name -> leased.v1.OpenSessionResult
-	20,  // 32: leased.v1.ReturnBatchRequest.requests:type_name -> leased.v1.ReturnRequest
-	21,  // 33: leased.v1.ReturnResult.response:type_name -> leased.v1.ReturnResponse
-	22,  // 34: leased.v1.ReturnResult.failure:type_name -> leased.v1.Failure
-	30,  // 35: leased.v1.ReturnBatchResponse.results:type_name -> leased.v1.ReturnResult
-	26,  // 36: leased.v1.ExchangeRequest.open_sessions:type_name -> leased.v1.OpenSessionsRequest
-	23,  // 37: leased.v1.ExchangeRequest.acquire:type_name -> leased.v1.AcquireBatchRequest
-	29,  // 38: leased.v1.ExchangeRequest.give_back:type_name -> leased.v1.ReturnBatchRequest
-	28,  // 39: leased.v1.ExchangeResponse.open_sessions:type_name -> leased.v1.OpenSessionsResponse
-	25,  // 40: leased.v1.ExchangeResponse.acquire:type_name -> leased.v1.AcquireBatchResponse
-	31,  // 41: leased.v1.ExchangeResponse.give_back:type_name -> leased.v1.ReturnBatchResponse
-	22,  // 42: leased.v1.ExchangeResponse.failure:type_name -> leased.v1.Failure
-	34,  // 43: leased.v1.ExchangeResponse.notice:type_name -> leased.v1.Notice
-	81,  // 44: leased.v1.ReserveRequest.labels:type_name -> leased.v1.ReserveRequest.LabelsEntry
-	82,  // 45: leased.v1.ReserveRequest.cost:type_name -> leased.v1.ReserveRequest.CostEntry
-	1,   // 46: leased.v1.Reservation.state:type_name -> leased.v1.ReservationState
-	83,  // 47: leased.v1.Reservation.cost:type_name -> leased.v1.Reservation.CostEntry
-	84,  // 48: leased.v1.Reservation.used:type_name -> leased.v1.Reservation.UsedEntry
-	36,  // 49: leased.v1.ReserveResponse.reservation:type_name -> leased.v1.Reservation
-	38,  // 50: leased.v1.ReserveResponse.denied:type_name -> leased.v1.Refusal
-	38,  // 51: leased.v1.ReserveResponse.too_large:type_name -> leased.v1.Refusal
-	2,   // 52: leased.v1.Refusal.limit:type_name -> leased.v1.Limit
-	85,  // 53: leased.v1.SettleRequest.used:type_name -> leased.v1.SettleRequest.UsedEntry
-	36,  // 54: leased.v1.SettleResponse.reservation:type_name -> leased.v1.Reservation
-	36,  // 55: leased.v1.GetReservationResponse.reservation:type_name -> leased.v1.Reservation
-	3,   // 56: leased.v1.PutBudgetRequest.budget:type_name -> leased.v1.Budget
-	86,  // 57: leased.v1.ChangedKey.labels:type_name -> leased.v1.ChangedKey.LabelsEntry
-	87,  // 58: leased.v1.WatchResponse.revisions:type_name -> leased.v1.WatchResponse.Revision
-	88,  // 59: leased.v1.GetBudgetRequest.labels:type_name -> leased.v1.GetBudgetRequest.LabelsEntry
-	2,   // 60: leased.v1.LimitStatus.limit:type_name -> leased.v1.Limit
-	3,   // 61: leased.v1.GetBudgetResponse.budget:type_name -> leased.v1.Budget
-	54,  // 62: leased.v1.GetBudgetResponse.limits:type_name -> leased.v1.LimitStatus
-	49,  // 63: leased.v1.GetBudgetResponse.overrides:type_name -> leased.v1.Override
-	55,  // 64: leased.v1.ListBudgetsResponse.budgets:type_name -> leased.v1.GetBudgetResponse
-	59,  // 65: leased.v1.StatusResponse.members:type_name -> leased.v1.Member
-	67,  // 66: leased.v1.BackupResponse.last:type_name -> leased.v1.Counters
-	3,   // 67: leased.v1.BackupResponse.budgets:type_name -> leased.v1.Budget
-	70,  // 68: leased.v1.BackupResponse.removed:type_name -> leased.v1.RemovedLimit
-	74,  // 69: leased.v1.BackupResponse.access:type_name -> leased.v1.AccessClient
-	67,  // 70: leased.v1.RestoreRequest.last:type_name -> leased.v1.Counters
-	70,  // 71: leased.v1.RestoreRequest.removed:type_name -> leased.v1.RemovedLimit
-	74,  // 72: leased.v1.RestoreRequest.access:type_name -> leased.v1.AccessClient
-	89,  // 73: leased.v1.AccessScope.labels:type_name -> leased.v1.AccessScope.LabelsEntry
-	73,  // 74: leased.v1.AccessClient.lease:type_name -> leased.v1.AccessScope
-	73,  // 75: leased.v1.AccessClient.change:type_name -> leased.v1.AccessScope
-	73,  // 76: leased.v1.AccessClient.read:type_name -> leased.v1.AccessScope
-	73,  // 77: leased.v1.AccessClient.credit:type_name -> leased.v1.AccessScope
-	74,  // 78: leased.v1.GetAccessResponse.clients:type_name -> leased.v1.AccessClient
-	74,  // 79: leased.v1.PutAccessRequest.clients:type_name -> leased.v1.AccessClient
-	51,  // 80: leased.v1.WatchResponse.Revision.keys:type_name -> leased.v1.ChangedKey
-	9,   // 81: leased.v1.Leases.OpenSession:input_type -> leased.v1.OpenSessionRequest
-	13,  // 82: leased.v1.Leases.Acquire:input_type -> leased.v1.AcquireRequest
-	20,  // 83: leased.v1.Leases.Return:input_type -> leased.v1.ReturnRequest
-	26,  // 84: leased.v1.Leases.OpenSessions:input_type -> leased.v1.OpenSessionsRequest
-	23,  // 85: leased.v1.Leases.AcquireBatch:input_type -> leased.v1.AcquireBatchRequest
-	29,  // 86: leased.v1.Leases.ReturnBatch:input_type -> leased.v1.ReturnBatchRequest
-	32,  // 87: leased.v1.Leases.Exchange:input_type -> leased.v1.ExchangeRequest
-	50,  // 88: leased.v1.Leases.Watch:input_type -> leased.v1.WatchRequest
-	43,  // 89: leased.v1.Budgets.PutBudget:input_type -> leased.v1.PutBudgetRequest
-	45,  // 90: leased.v1.Budgets.DeleteBudget:input_type -> leased.v1.DeleteBudgetRequest
-	47,  // 91: leased.v1.Budgets.SetLimit:input_type -> leased.v1.SetLimitRequest
-	53,  // 92: leased.v1.Budgets.GetBudget:input_type -> leased.v1.GetBudgetRequest
-	56,  // 93: leased.v1.Budgets.ListBudgets:input_type -> leased.v1.ListBudgetsRequest
-	35,  // 94: leased.v1.Reservations.Reserve:input_type -> leased.v1.ReserveRequest
-	39,  // 95: leased.v1.Reservations.Settle:input_type -> leased.v1.SettleRequest
-	41,  // 96: leased.v1.Reservations.GetReservation:input_type -> leased.v1.GetReservationRequest
-	58,  // 97: leased.v1.Cluster.Status:input_type -> leased.v1.StatusRequest
-	65,  // 98: leased.v1.Cluster.RemoveMember:input_type -> leased.v1.RemoveMemberRequest
-	68,  // 99: leased.v1.Cluster.Backup:input_type -> leased.v1.BackupRequest
-	71,  // 100: leased.v1.Cluster.Restore:input_type -> leased.v1.RestoreRequest
-	61,  // 101: leased.v1.Cluster.ReadClock:input_type -> leased.v1.ReadClockRequest
-	63,  // 102: leased.v1.Cluster.Overview:input_type -> leased.v1.OverviewRequest
-	75,  // 103: leased.v1.Cluster.GetAccess:input_type -> leased.v1.GetAccessRequest
-	77,  // 104: leased.v1.Cluster.PutAccess:input_type -> leased.v1.PutAccessRequest
-	10,  // 105: leased.v1.Leases.OpenSession:output_type -> leased.v1.OpenSessionResponse
-	19,  // 106: leased.v1.Leases.Acquire:output_type -> leased.v1.AcquireResponse
-	21,  // 107: leased.v1.Leases.Return:output_type -> leased.v1.ReturnResponse
-	28,  // 108: leased.v1.Leases.OpenSessions:output_type -> leased.v1.OpenSessionsResponse
-	25,  // 109: leased.v1.Leases.AcquireBatch:output_type -> leased.v1.AcquireBatchResponse
-	31,  // 110: leased.v1.Leases.ReturnBatch:output_type -> leased.v1.ReturnBatchResponse
-	33,  // 111: leased.v1.Leases.Exchange:output_type -> leased.v1.ExchangeResponse
-	52,  // 112: leased.v1.Leases.Watch:output_type -> leased.v1.WatchResponse
-	44,  // 113: leased.v1.Budgets.PutBudget:output_type -> leased.v1.PutBudgetResponse
-	46,  // 114: leased.v1.Budgets.DeleteBudget:output_type -> leased.v1.DeleteBudgetResponse
-	48,  // 115: leased.v1.Budgets.SetLimit:output_type -> leased.v1.SetLimitResponse
-	55,  // 116: leased.v1.Budgets.GetBudget:output_type -> leased.v1.GetBudgetResponse
-	57,  // 117: leased.v1.Budgets.ListBudgets:output_type -> leased.v1.ListBudgetsResponse
-	37,  // 118: leased.v1.Reservations.Reserve:output_type -> leased.v1.ReserveResponse
-	40,  // 119: leased.v1.Reservations.Settle:output_type -> leased.v1.SettleResponse
-	42,  // 120: leased.v1.Reservations.GetReservation:output_type -> leased.v1.GetReservationResponse
-	60,  // 121: leased.v1.Cluster.Status:output_type -> leased.v1.StatusResponse
-	66,  // 122: leased.v1.Cluster.RemoveMember:output_type -> leased.v1.RemoveMemberResponse
-	69,  // 123: leased.v1.Cluster.Backup:output_type -> leased.v1.BackupResponse
-	72,  // 124: leased.v1.Cluster.Restore:output_type -> leased.v1.RestoreResponse
-	62,  // 125: leased.v1.Cluster.ReadClock:output_type -> leased.v1.ReadClockResponse
-	64,  // 126: leased.v1.Cluster.Overview:output_type -> leased.v1.OverviewResponse
-	76,  // 127: leased.v1.Cluster.GetAccess:output_type -> leased.v1.GetAccessResponse
-	78,  // 128: leased.v1.Cluster.PutAccess:output_type -> leased.v1.PutAccessResponse
-	105, // [105:129] is the sub-list for method output_type
-	81,  // [81:105] is the sub-list for method input_type
-	81,  // [81:81] is the sub-list for extension type_name
-	81,  // [81:81] is the sub-list for extension extendee
-	0,   // [0:81] is the sub-list for field type_name
+	9,   // 1: leased.v1.Budget.weights:type_name -> leased.v1.Weight
+	11,  // 2: leased.v1.Budget.rules:type_name -> leased.v1.Rules
+	7,   // 3: leased.v1.Budget.sharing:type_name -> leased.v1.Sharing
+	4,   // 4: leased.v1.Budget.plans:type_name -> leased.v1.Plan
+	6,   // 5: leased.v1.Budget.history:type_name -> leased.v1.History
+	5,   // 6: leased.v1.Plan.limits:type_name -> leased.v1.LimitAmount
+	8,   // 7: leased.v1.Sharing.weights:type_name -> leased.v1.Portion
+	8,   // 8: leased.v1.Sharing.guaranteed:type_name -> leased.v1.Portion
+	9,   // 9: leased.v1.Level.weights:type_name -> leased.v1.Weight
+	82,  // 10: leased.v1.OpenSessionRequest.labels:type_name -> leased.v1.OpenSessionRequest.LabelsEntry
+	2,   // 11: leased.v1.OpenSessionResponse.limits:type_name -> leased.v1.Limit
+	10,  // 12: leased.v1.OpenSessionResponse.levels:type_name -> leased.v1.Level
+	11,  // 13: leased.v1.OpenSessionResponse.rules:type_name -> leased.v1.Rules
+	14,  // 14: leased.v1.AcquireRequest.asks:type_name -> leased.v1.Ask
+	15,  // 15: leased.v1.AcquireRequest.returns:type_name -> leased.v1.Return
+	18,  // 16: leased.v1.AcquireRequest.spent:type_name -> leased.v1.Spent
+	17,  // 17: leased.v1.AcquireRequest.open:type_name -> leased.v1.Open
+	83,  // 18: leased.v1.Open.labels:type_name -> leased.v1.Open.LabelsEntry
+	0,   // 19: leased.v1.AcquireResponse.outcome:type_name -> leased.v1.Outcome
+	19,  // 20: leased.v1.AcquireResponse.grants:type_name -> leased.v1.Grant
+	20,  // 21: leased.v1.AcquireResponse.denial:type_name -> leased.v1.Denial
+	2,   // 22: leased.v1.AcquireResponse.limits:type_name -> leased.v1.Limit
+	10,  // 23: leased.v1.AcquireResponse.levels:type_name -> leased.v1.Level
+	11,  // 24: leased.v1.AcquireResponse.rules:type_name -> leased.v1.Rules
+	21,  // 25: leased.v1.AcquireResponse.balances:type_name -> leased.v1.Balance
+	15,  // 26: leased.v1.ReturnRequest.returns:type_name -> leased.v1.Return
+	16,  // 27: leased.v1.AcquireBatchRequest.requests:type_name -> leased.v1.AcquireRequest
+	22,  // 28: leased.v1.AcquireResult.response:type_name -> leased.v1.AcquireResponse
+	25,  // 29: leased.v1.AcquireResult.failure:type_name -> leased.v1.Failure
+	27,  // 30: leased.v1.AcquireBatchResponse.results:type_name -> leased.v1.AcquireResult
+	12,  // 31: leased.v1.OpenSessionsRequest.requests:type_name -> leased.v1.OpenSessionRequest
+	13,  // 32: leased.v1.OpenSessionResult.response:type_name -> leased.v1.OpenSessionResponse
+	25,  // 33: leased.v1.OpenSessionResult.failure:type_name -> leased.v1.Failure
+	30,  // 34: leased.v1.OpenSessionsResponse.results:type_name -> leased.v1.OpenSessionResult
+	23,  // 35: leased.v1.ReturnBatchRequest.requests:type_name -> leased.v1.ReturnRequest
+	24,  // 36: leased.v1.ReturnResult.response:type_name -> leased.v1.ReturnResponse
+	25,  // 37: leased.v1.ReturnResult.failure:type_name -> leased.v1.Failure
+	33,  // 38: leased.v1.ReturnBatchResponse.results:type_name -> leased.v1.ReturnResult
+	29,  // 39: leased.v1.ExchangeRequest.open_sessions:type_name -> leased.v1.OpenSessionsRequest
+	26,  // 40: leased.v1.ExchangeRequest.acquire:type_name -> leased.v1.AcquireBatchRequest
+	32,  // 41: leased.v1.ExchangeRequest.give_back:type_name -> leased.v1.ReturnBatchRequest
+	31,  // 42: leased.v1.ExchangeResponse.open_sessions:type_name -> leased.v1.OpenSessionsResponse
+	28,  // 43: leased.v1.ExchangeResponse.acquire:type_name -> leased.v1.AcquireBatchResponse
+	34,  // 44: leased.v1.ExchangeResponse.give_back:type_name -> leased.v1.ReturnBatchResponse
+	25,  // 45: leased.v1.ExchangeResponse.failure:type_name -> leased.v1.Failure
+	37,  // 46: leased.v1.ExchangeResponse.notice:type_name -> leased.v1.Notice
+	84,  // 47: leased.v1.ReserveRequest.labels:type_name -> leased.v1.ReserveRequest.LabelsEntry
+	85,  // 48: leased.v1.ReserveRequest.cost:type_name -> leased.v1.ReserveRequest.CostEntry
+	1,   // 49: leased.v1.Reservation.state:type_name -> leased.v1.ReservationState
+	86,  // 50: leased.v1.Reservation.cost:type_name -> leased.v1.Reservation.CostEntry
+	87,  // 51: leased.v1.Reservation.used:type_name -> leased.v1.Reservation.UsedEntry
+	39,  // 52: leased.v1.ReserveResponse.reservation:type_name -> leased.v1.Reservation
+	41,  // 53: leased.v1.ReserveResponse.denied:type_name -> leased.v1.Refusal
+	41,  // 54: leased.v1.ReserveResponse.too_large:type_name -> leased.v1.Refusal
+	2,   // 55: leased.v1.Refusal.limit:type_name -> leased.v1.Limit
+	88,  // 56: leased.v1.SettleRequest.used:type_name -> leased.v1.SettleRequest.UsedEntry
+	39,  // 57: leased.v1.SettleResponse.reservation:type_name -> leased.v1.Reservation
+	39,  // 58: leased.v1.GetReservationResponse.reservation:type_name -> leased.v1.Reservation
+	3,   // 59: leased.v1.PutBudgetRequest.budget:type_name -> leased.v1.Budget
+	89,  // 60: leased.v1.ChangedKey.labels:type_name -> leased.v1.ChangedKey.LabelsEntry
+	90,  // 61: leased.v1.WatchResponse.revisions:type_name -> leased.v1.WatchResponse.Revision
+	91,  // 62: leased.v1.GetBudgetRequest.labels:type_name -> leased.v1.GetBudgetRequest.LabelsEntry
+	2,   // 63: leased.v1.LimitStatus.limit:type_name -> leased.v1.Limit
+	3,   // 64: leased.v1.GetBudgetResponse.budget:type_name -> leased.v1.Budget
+	57,  // 65: leased.v1.GetBudgetResponse.limits:type_name -> leased.v1.LimitStatus
+	52,  // 66: leased.v1.GetBudgetResponse.overrides:type_name -> leased.v1.Override
+	58,  // 67: leased.v1.ListBudgetsResponse.budgets:type_name -> leased.v1.GetBudgetResponse
+	62,  // 68: leased.v1.StatusResponse.members:type_name -> leased.v1.Member
+	70,  // 69: leased.v1.BackupResponse.last:type_name -> leased.v1.Counters
+	3,   // 70: leased.v1.BackupResponse.budgets:type_name -> leased.v1.Budget
+	73,  // 71: leased.v1.BackupResponse.removed:type_name -> leased.v1.RemovedLimit
+	77,  // 72: leased.v1.BackupResponse.access:type_name -> leased.v1.AccessClient
+	70,  // 73: leased.v1.RestoreRequest.last:type_name -> leased.v1.Counters
+	73,  // 74: leased.v1.RestoreRequest.removed:type_name -> leased.v1.RemovedLimit
+	77,  // 75: leased.v1.RestoreRequest.access:type_name -> leased.v1.AccessClient
+	92,  // 76: leased.v1.AccessScope.labels:type_name -> leased.v1.AccessScope.LabelsEntry
+	76,  // 77: leased.v1.AccessClient.lease:type_name -> leased.v1.AccessScope
+	76,  // 78: leased.v1.AccessClient.change:type_name -> leased.v1.AccessScope
+	76,  // 79: leased.v1.AccessClient.read:type_name -> leased.v1.AccessScope
+	76,  // 80: leased.v1.AccessClient.credit:type_name -> leased.v1.AccessScope
+	77,  // 81: leased.v1.GetAccessResponse.clients:type_name -> leased.v1.AccessClient
+	77,  // 82: leased.v1.PutAccessRequest.clients:type_name -> leased.v1.AccessClient
+	54,  // 83: leased.v1.WatchResponse.Revision.keys:type_name -> leased.v1.ChangedKey
+	12,  // 84: leased.v1.Leases.OpenSession:input_type -> leased.v1.OpenSessionRequest
+	16,  // 85: leased.v1.Leases.Acquire:input_type -> leased.v1.AcquireRequest
+	23,  // 86: leased.v1.Leases.Return:input_type -> leased.v1.ReturnRequest
+	29,  // 87: leased.v1.Leases.OpenSessions:input_type -> leased.v1.OpenSessionsRequest
+	26,  // 88: leased.v1.Leases.AcquireBatch:input_type -> leased.v1.AcquireBatchRequest
+	32,  // 89: leased.v1.Leases.ReturnBatch:input_type -> leased.v1.ReturnBatchRequest
+	35,  // 90: leased.v1.Leases.Exchange:input_type -> leased.v1.ExchangeRequest
+	53,  // 91: leased.v1.Leases.Watch:input_type -> leased.v1.WatchRequest
+	46,  // 92: leased.v1.Budgets.PutBudget:input_type -> leased.v1.PutBudgetRequest
+	48,  // 93: leased.v1.Budgets.DeleteBudget:input_type -> leased.v1.DeleteBudgetRequest
+	50,  // 94: leased.v1.Budgets.SetLimit:input_type -> leased.v1.SetLimitRequest
+	56,  // 95: leased.v1.Budgets.GetBudget:input_type -> leased.v1.GetBudgetRequest
+	59,  // 96: leased.v1.Budgets.ListBudgets:input_type -> leased.v1.ListBudgetsRequest
+	38,  // 97: leased.v1.Reservations.Reserve:input_type -> leased.v1.ReserveRequest
+	42,  // 98: leased.v1.Reservations.Settle:input_type -> leased.v1.SettleRequest
+	44,  // 99: leased.v1.Reservations.GetReservation:input_type -> leased.v1.GetReservationRequest
+	61,  // 100: leased.v1.Cluster.Status:input_type -> leased.v1.StatusRequest
+	68,  // 101: leased.v1.Cluster.RemoveMember:input_type -> leased.v1.RemoveMemberRequest
+	71,  // 102: leased.v1.Cluster.Backup:input_type -> leased.v1.BackupRequest
+	74,  // 103: leased.v1.Cluster.Restore:input_type -> leased.v1.RestoreRequest
+	64,  // 104: leased.v1.Cluster.ReadClock:input_type -> leased.v1.ReadClockRequest
+	66,  // 105: leased.v1.Cluster.Overview:input_type -> leased.v1.OverviewRequest
+	78,  // 106: leased.v1.Cluster.GetAccess:input_type -> leased.v1.GetAccessRequest
+	80,  // 107: leased.v1.Cluster.PutAccess:input_type -> leased.v1.PutAccessRequest
+	13,  // 108: leased.v1.Leases.OpenSession:output_type -> leased.v1.OpenSessionResponse
+	22,  // 109: leased.v1.Leases.Acquire:output_type -> leased.v1.AcquireResponse
+	24,  // 110: leased.v1.Leases.Return:output_type -> leased.v1.ReturnResponse
+	31,  // 111: leased.v1.Leases.OpenSessions:output_type -> leased.v1.OpenSessionsResponse
+	28,  // 112: leased.v1.Leases.AcquireBatch:output_type -> leased.v1.AcquireBatchResponse
+	34,  // 113: leased.v1.Leases.ReturnBatch:output_type -> leased.v1.ReturnBatchResponse
+	36,  // 114: leased.v1.Leases.Exchange:output_type -> leased.v1.ExchangeResponse
+	55,  // 115: leased.v1.Leases.Watch:output_type -> leased.v1.WatchResponse
+	47,  // 116: leased.v1.Budgets.PutBudget:output_type -> leased.v1.PutBudgetResponse
+	49,  // 117: leased.v1.Budgets.DeleteBudget:output_type -> leased.v1.DeleteBudgetResponse
+	51,  // 118: leased.v1.Budgets.SetLimit:output_type -> leased.v1.SetLimitResponse
+	58,  // 119: leased.v1.Budgets.GetBudget:output_type -> leased.v1.GetBudgetResponse
+	60,  // 120: leased.v1.Budgets.ListBudgets:output_type -> leased.v1.ListBudgetsResponse
+	40,  // 121: leased.v1.Reservations.Reserve:output_type -> leased.v1.ReserveResponse
+	43,  // 122: leased.v1.Reservations.Settle:output_type -> leased.v1.SettleResponse
+	45,  // 123: leased.v1.Reservations.GetReservation:output_type -> leased.v1.GetReservationResponse
+	63,  // 124: leased.v1.Cluster.Status:output_type -> leased.v1.StatusResponse
+	69,  // 125: leased.v1.Cluster.RemoveMember:output_type -> leased.v1.RemoveMemberResponse
+	72,  // 126: leased.v1.Cluster.Backup:output_type -> leased.v1.BackupResponse
+	75,  // 127: leased.v1.Cluster.Restore:output_type -> leased.v1.RestoreResponse
+	65,  // 128: leased.v1.Cluster.ReadClock:output_type -> leased.v1.ReadClockResponse
+	67,  // 129: leased.v1.Cluster.Overview:output_type -> leased.v1.OverviewResponse
+	79,  // 130: leased.v1.Cluster.GetAccess:output_type -> leased.v1.GetAccessResponse
+	81,  // 131: leased.v1.Cluster.PutAccess:output_type -> leased.v1.PutAccessResponse
+	108, // [108:132] is the sub-list for method output_type
+	84,  // [84:108] is the sub-list for method input_type
+	84,  // [84:84] is the sub-list for extension type_name
+	84,  // [84:84] is the sub-list for extension extendee
+	0,   // [0:84] is the sub-list for field type_name
 }
 
 func init() { file_transport_leasedv1_leased_proto_init() }
@@ -6779,24 +7030,24 @@ func file_transport_leasedv1_leased_proto_init() {
 	if File_transport_leasedv1_leased_proto != nil {
 		return
 	}
-	file_transport_leasedv1_leased_proto_msgTypes[22].OneofWrappers = []any{
+	file_transport_leasedv1_leased_proto_msgTypes[25].OneofWrappers = []any{
 		(*AcquireResult_Response)(nil),
 		(*AcquireResult_Failure)(nil),
 	}
-	file_transport_leasedv1_leased_proto_msgTypes[25].OneofWrappers = []any{
+	file_transport_leasedv1_leased_proto_msgTypes[28].OneofWrappers = []any{
 		(*OpenSessionResult_Response)(nil),
 		(*OpenSessionResult_Failure)(nil),
 	}
-	file_transport_leasedv1_leased_proto_msgTypes[28].OneofWrappers = []any{
+	file_transport_leasedv1_leased_proto_msgTypes[31].OneofWrappers = []any{
 		(*ReturnResult_Response)(nil),
 		(*ReturnResult_Failure)(nil),
 	}
-	file_transport_leasedv1_leased_proto_msgTypes[30].OneofWrappers = []any{
+	file_transport_leasedv1_leased_proto_msgTypes[33].OneofWrappers = []any{
 		(*ExchangeRequest_OpenSessions)(nil),
 		(*ExchangeRequest_Acquire)(nil),
 		(*ExchangeRequest_GiveBack)(nil),
 	}
-	file_transport_leasedv1_leased_proto_msgTypes[31].OneofWrappers = []any{
+	file_transport_leasedv1_leased_proto_msgTypes[34].OneofWrappers = []any{
 		(*ExchangeResponse_OpenSessions)(nil),
 		(*ExchangeResponse_Acquire)(nil),
 		(*ExchangeResponse_GiveBack)(nil),
@@ -6809,7 +7060,7 @@ func file_transport_leasedv1_leased_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_transport_leasedv1_leased_proto_rawDesc), len(file_transport_leasedv1_leased_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   88,
+			NumMessages:   91,
 			NumExtensions: 0,
 			NumServices:   4,
 		},

@@ -453,7 +453,9 @@ const (
 //
 // Budgets is the service that operators use to manage budgets.
 type BudgetsClient interface {
-	// PutBudget creates a budget or replaces its definition.
+	// PutBudget creates a budget or replaces its definition. For compatibility with older clients, a
+	// budget with neither `plans` nor `history` keeps the current ones, unless the call has the
+	// metadata `leased-plans: 1`.
 	PutBudget(ctx context.Context, in *PutBudgetRequest, opts ...grpc.CallOption) (*PutBudgetResponse, error)
 	// DeleteBudget deletes a budget. Its limiters admit nothing after their leases expire.
 	DeleteBudget(ctx context.Context, in *DeleteBudgetRequest, opts ...grpc.CallOption) (*DeleteBudgetResponse, error)
@@ -532,7 +534,9 @@ func (c *budgetsClient) ListBudgets(ctx context.Context, in *ListBudgetsRequest,
 //
 // Budgets is the service that operators use to manage budgets.
 type BudgetsServer interface {
-	// PutBudget creates a budget or replaces its definition.
+	// PutBudget creates a budget or replaces its definition. For compatibility with older clients, a
+	// budget with neither `plans` nor `history` keeps the current ones, unless the call has the
+	// metadata `leased-plans: 1`.
 	PutBudget(context.Context, *PutBudgetRequest) (*PutBudgetResponse, error)
 	// DeleteBudget deletes a budget. Its limiters admit nothing after their leases expire.
 	DeleteBudget(context.Context, *DeleteBudgetRequest) (*DeleteBudgetResponse, error)

@@ -13,7 +13,8 @@ import (
 func EncodeBudget(b budget.Budget) *leasedv1.Budget {
 	return &leasedv1.Budget{Name: b.Name, Keyed: b.Keyed, Limits: EncodeLimits(b.Limits),
 		Weights: encodeWeights(b.Weights), KeyTemplate: b.Template, Parent: b.Parent,
-		Rules: EncodeRules(b.Rules), Sharing: encodeSharing(b.Sharing)}
+		Rules: EncodeRules(b.Rules), Sharing: encodeSharing(b.Sharing), Plans: encodePlans(b.Plans),
+		History: encodeHistory(b.History)}
 }
 
 // DecodePut converts the budget that an operator puts. It is valid, but for what only the
@@ -57,11 +58,14 @@ func DecodeBudget(in *leasedv1.Budget) (budget.Budget, error) {
 // decodeBudget copies a budget. It checks the length of each list, and no value.
 func decodeBudget(in *leasedv1.Budget) (b budget.Budget, err error) {
 	b = budget.Budget{Name: in.GetName(), Keyed: in.GetKeyed(), Rules: decodeRules(in.GetRules()),
-		Template: in.GetKeyTemplate(), Parent: in.GetParent()}
+		Template: in.GetKeyTemplate(), Parent: in.GetParent(), History: decodeHistory(in.GetHistory())}
 	if b.Limits, err = decodeLimits("budget.limits", in.GetLimits()); err != nil {
 		return b, err
 	}
 	if b.Weights, err = decodeWeights("budget.weights", in.GetWeights()); err != nil {
+		return b, err
+	}
+	if b.Plans, err = decodePlans(in.GetPlans()); err != nil {
 		return b, err
 	}
 	b.Sharing, err = decodeSharing("budget.sharing", in.GetSharing())

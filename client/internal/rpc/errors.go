@@ -26,7 +26,37 @@ var (
 	ErrQuorum        = errors.New("leased: the quorum would be lost")
 	ErrNotAllowed    = errors.New("leased: not allowed")
 	ErrNoRoom        = errors.New("leased: the cluster has no capacity left for this client")
+	ErrUnsupported   = errors.New("leased: upgrade the cluster")
+	// ErrFull also matches ErrNoRoom, which earlier releases returned in its place.
+	ErrFull error = fullError{}
 )
+
+type fullError struct{}
+
+func (fullError) Error() string { return "leased: capacity limit reached" }
+func (fullError) Unwrap() error { return ErrNoRoom }
+
+// RefuseFull turns the status of a full table into a *Refusal, so that the call is not retried.
+// Limiters do retry, because sessions and accounts expire. It returns other errors unchanged.
+func RefuseFull(err error) error {
+	if err != nil && wire.InfoOf(err).GetReason() == wire.ReasonFull {
+		return &Refusal{Err: ErrFull, Message: status.Convert(err).Message()}
+	}
+	return err
+}
+
+// RefuseUnsupported turns the status of a cluster that is too old for a request into a *Refusal, so
+// that the call is not retried. It returns other errors unchanged.
+func RefuseUnsupported(err error) error {
+	switch {
+	case err == nil:
+	case status.Code(err) == codes.Unimplemented:
+		return &Refusal{Err: ErrUnsupported, Message: "a node runs a release without this feature"}
+	case wire.InfoOf(err).GetReason() == wire.ReasonVersion:
+		return &Refusal{Err: ErrUnsupported, Message: status.Convert(err).Message()}
+	}
+	return err
+}
 
 // Prefix begins the text of every error that users see.
 const Prefix = "leased: "

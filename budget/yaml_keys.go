@@ -1,0 +1,185 @@
+package budget
+
+import (
+	"errors"
+	"math"
+	"path/filepath"
+	"strconv"
+	"time"
+
+	"go.yaml.in/yaml/v4"
+
+	"github.com/leased-io/leased/budget/yamlfile"
+	"github.com/leased-io/leased/core/budget"
+)
+
+// defaultHistory has the values of the fields that a history mapping omits.
+var defaultHistory = History{Hours: 48, Days: 62, Keys: 100_000}
+
+// history reads {hours: n, days: n, keys: n}.
+func (r *fileReader) history(f yamlfile.Fields, at places) *History {
+	n, ok := f.Values["history"]
+	if !ok {
+		return nil
+	}
+	m, ok := r.Mapping(n, f.At("history"), "hours", "days", "keys")
+	if !ok {
+		return nil
+	}
+	at.note(m, "history.", "hours", "days", "keys")
+	read := func(name string, otherwise, most int) int {
+		if _, set := m.Values[name]; !set {
+			return otherwise
+		}
+		return int(max(math.MinInt32, min(math.MaxInt32, r.amount(m, name, "0.."+strconv.Itoa(most)))))
+	}
+	return &History{
+		Hours: read("hours", defaultHistory.Hours, MaxHistoryHours),
+		Days:  read("days", defaultHistory.Days, MaxHistoryDays),
+		Keys:  read("keys", defaultHistory.Keys, MaxHistoryKeys),
+	}
+}
+
+// plans reads {name: [{metric: m, amount: n}, ...], ...}.
+func (r *fileReader) plans(f yamlfile.Fields, at places) (plans []Plan) {
+	n, ok := f.Values["plans"]
+	if !ok {
+		return nil
+	}
+	at["plans"] = r.Position(n)
+	r.Names(n, f.At("plans"), "plans", func(name string, value *yaml.Node) {
+		field := "plans[" + strconv.Itoa(len(plans)) + "]"
+		at[field+".name"] = r.Position(value)
+		plan := Plan{Name: name}
+		for _, o := range r.amounts(value, f.At(""), field+".limits", at, false) {
+			plan.Limits = append(plan.Limits, o.LimitAmount)
+		}
+		plans = append(plans, plan)
+	})
+	return plans
+}
+
+// amounts reads the list of amounts of a plan or, with temporary, of a key. Its path in the file is
+// prefix + field, and its positions are stored in at under field.
+func (r *fileReader) amounts(
+	n *yaml.Node, prefix, field string, at places, temporary bool,
+) (amounts []KeyOverride) {
+	if at[field] = r.Position(n); !yamlfile.Is(n, yaml.SequenceNode) {
+		r.Refuse(at[field], prefix+field, yamlfile.Shown(n),
+			"a list, such as [{metric: requests, amount: 1000}]")
+		return nil
+	}
+	known := []string{"metric", "amount", "per", "align", "kind", "burst"}
+	if temporary {
+		known = append(known, "for")
+	}
+	for i, item := range n.Content {
+		name := field + "[" + strconv.Itoa(i) + "]"
+		f, ok := r.Mapping(item, prefix+name, known...)
+		var o KeyOverride
+		if ok {
+			at.note(f, name+".", known...)
+			o = KeyOverride{LimitAmount: r.limitAmount(f), For: r.optionalPer(f, "for")}
+		}
+		amounts = append(amounts, o)
+	}
+	return amounts
+}
+
+func (r *fileReader) limitAmount(f yamlfile.Fields) LimitAmount {
+	a := LimitAmount{
+		Metric: r.Text(f, "metric", true),
+		Per:    r.optionalPer(f, "per"),
+		Kind:   yamlfile.Choice(r.Reader, f, "kind", KindWindow, KindSliding, KindBucket, KindSlots),
+		Amount: r.amount(f, "amount", budget.AllowedAmount),
+		Burst:  r.optional(f, "burst", budget.AllowedBurst),
+	}
+	align := yamlfile.Choice(r.Reader, f, "align", AlignMinute, AlignHour, AlignDay, AlignWeek,
+		AlignMonth)
+	if align != "" && a.Per == 0 {
+		a.Per = Budget{Limits: []Limit{{Align: align}}}.Canonical().Limits[0].Per
+	}
+	return a
+}
+
+// optionalPer reads a positive duration, and returns 0 if the field is missing.
+func (r *fileReader) optionalPer(f yamlfile.Fields, name string) time.Duration {
+	n, ok := f.Values[name]
+	if !ok {
+		return 0
+	}
+	before := len(r.Problems)
+	per := r.per(f, name)
+	if per <= 0 && len(r.Problems) == before {
+		r.Refuse(r.Position(n), f.At(name), yamlfile.Shown(n), "a positive duration, or omit the field")
+	}
+	return per
+}
+
+// keySettings reads the keys and keys_file fields of b. It validates keys only if b is valid.
+func (r *fileReader) keySettings(f yamlfile.Fields, b Budget, valid bool) {
+	n, inline := f.Values["keys"]
+	if file, ok := f.Values["keys_file"]; ok {
+		path := r.TextOf(file, f.At("keys_file"))
+		switch pos := r.Position(file); {
+		case !yamlfile.IsText(file):
+		case inline || path == "" || !b.Keyed:
+			r.Refuse(pos, f.At("keys_file"), budget.Quote(path),
+				"the path of a CSV file, in a keyed budget without the keys field")
+		case filepath.IsAbs(path):
+			r.keysFiles[b.Name] = path
+		default:
+			r.keysFiles[b.Name] = filepath.Join(filepath.Dir(pos.File), path)
+		}
+	}
+	if !inline {
+		return
+	}
+	if !b.Keyed {
+		r.Refuse(r.Position(n), f.At("keys"), yamlfile.Shown(n), "only with keyed: true or key")
+		return
+	}
+	keys := []KeySettings{}
+	r.Names(n, f.At("keys"), "keys", func(key string, value *yaml.Node) {
+		path, before := f.At("keys."+budget.Quote(key)), len(r.Problems)
+		at := places{"": r.Position(value)}
+		k := r.key(key, value, path, at)
+		if valid && len(r.Problems) == before {
+			r.refuseAll(k.Validate(b), path, at)
+			keys = append(keys, k.Canonical(b))
+		}
+	})
+	r.keys[b.Name] = keys
+}
+
+// key reads {plan: name, blocked: bool, blocked_for: duration, limits: [...]}.
+func (r *fileReader) key(key string, n *yaml.Node, path string, at places) KeySettings {
+	f, ok := r.Mapping(n, path, "plan", "blocked", "blocked_for", "limits")
+	if !ok {
+		return KeySettings{}
+	}
+	at.note(f, "", "plan", "blocked_for")
+	k := KeySettings{Key: key, Plan: r.Text(f, "plan", false), Blocked: r.Boolean(f, "blocked"),
+		BlockedFor: r.optionalPer(f, "blocked_for")}
+	if limits, ok := f.Values["limits"]; ok {
+		k.Overrides = r.amounts(limits, path+".", "limits", at, true)
+	}
+	return k
+}
+
+// refuseAll reports each *FieldError in err at the position of its field.
+func (r *fileReader) refuseAll(err error, path string, at places) {
+	errs := []error{err}
+	if joined, ok := err.(interface{ Unwrap() []error }); ok { //nolint:errorlint // from errors.Join
+		errs = joined.Unwrap()
+	}
+	for _, err := range errs {
+		if fe, ok := errors.AsType[*FieldError](err); ok {
+			pos, known := at[fe.Field]
+			if !known {
+				pos = at[""]
+			}
+			r.Refuse(pos, path+"."+fe.Field, fe.Value, fe.Allowed)
+		}
+	}
+}

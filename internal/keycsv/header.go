@@ -1,0 +1,163 @@
+package keycsv
+
+import (
+	"encoding/csv"
+	"errors"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/leased-io/leased/budget/spelling"
+	"github.com/leased-io/leased/core/budget"
+)
+
+// The names of the columns that are not limits.
+const (
+	columnKey     = "key"
+	columnPlan    = "plan"
+	columnBlocked = "blocked"
+)
+
+// maxTitleLines bounds the search for the header row.
+const maxTitleLines = 100
+
+// separatorLine is the first line by which a file tells Excel its separator.
+var separatorLine = regexp.MustCompile(`(?i)^"?sep=([,;\t|])"?[,;\t ]*(?:\n|$)`)
+
+// column is a column that holds a setting.
+type column struct {
+	index int
+	name  string
+	field budget.KeyFields
+	limit budget.LimitAmount // with KeyOverrides, the limit's metric, period and kind
+}
+
+// header describes the columns of a file.
+type header struct {
+	line      int
+	separator rune
+	cells     []string // in lower case, without the empty ones at the end
+	key       int      // the index of the key column
+	columns   []column
+	ignored   []string
+	problems  map[int]error // by column index
+}
+
+// findHeader returns the first row that names the key column and a setting, the lines before it,
+// and the text after it. If there is none, it returns the first row that names the key column.
+func (r *reader) findHeader(text string) (h *header, above []string, rest string) {
+	separators := ",;\t"
+	if m := separatorLine.FindStringSubmatch(text); m != nil {
+		separators = m[1]
+	}
+	var first *header
+	for rest = text; rest != "" && len(above) < maxTitleLines; {
+		var line string
+		line, rest, _ = strings.Cut(rest, "\n")
+		for _, separator := range separators {
+			h = r.parseHeader(split(line, separator))
+			if h == nil {
+				continue
+			}
+			h.line, h.separator = len(above)+1, separator
+			if len(h.columns) > 0 {
+				return h, above, rest
+			}
+			if first == nil {
+				first = h
+			}
+		}
+		above = append(above, line)
+	}
+	return first, nil, ""
+}
+
+// split returns the cells of one line, or nil if it is not a complete row.
+func split(line string, separator rune) []string {
+	cells, _ := newCSVReader(line, separator).Read() // a title may contain anything
+	return cells
+}
+
+func newCSVReader(text string, separator rune) *csv.Reader {
+	in := csv.NewReader(strings.NewReader(text))
+	in.Comma, in.FieldsPerRecord, in.TrimLeadingSpace = separator, -1, separator != '\t'
+	return in
+}
+
+// parseHeader interprets a row as the header. It returns nil if no cell names the key column.
+func (r *reader) parseHeader(cells []string) *header {
+	h := &header{cells: normalize(cells), problems: map[int]error{}}
+	if h.key = slices.Index(h.cells, r.keyColumn); h.key < 0 {
+		return nil
+	}
+	for i, name := range h.cells {
+		if i == h.key || name == "" {
+			continue
+		}
+		c, err := r.parseColumn(name)
+		c.index, c.name = i, name
+		repeated := slices.IndexFunc(h.columns, func(d column) bool {
+			return d.field == c.field && d.limit == c.limit
+		})
+		switch {
+		case err != nil:
+			h.problems[i] = fmt.Errorf("column %s: %w", budget.Quote(name), err)
+		case c.field == 0:
+			h.ignored = append(h.ignored, trim(cells[i]))
+		case repeated >= 0:
+			h.problems[i] = fmt.Errorf("column %s: column %d has the same setting", budget.Quote(name),
+				h.columns[repeated].index+1)
+		default:
+			h.columns = append(h.columns, c)
+		}
+	}
+	return h
+}
+
+// normalize returns the cells of a header in lower case, without the empty ones at the end.
+func normalize(cells []string) []string {
+	names := make([]string, len(cells))
+	for i, cell := range cells {
+		names[i] = strings.ToLower(trim(cell))
+	}
+	for len(names) > 0 && names[len(names)-1] == "" {
+		names = names[:len(names)-1]
+	}
+	return names
+}
+
+// parseColumn returns the setting that a column holds. The field is 0 for an unrelated column, such
+// as a customer's address. A name that is close to a known one is an error, not an unrelated one.
+func (r *reader) parseColumn(name string) (column, error) {
+	switch name {
+	case r.keyColumn:
+		return column{}, errors.New("an earlier column has the same name")
+	case columnPlan:
+		return column{field: budget.KeyPlan}, nil
+	case columnBlocked:
+		return column{field: budget.KeyBlock}, nil
+	}
+	known := []string{columnPlan, columnBlocked}
+	for _, l := range r.budget.Limits {
+		known = append(known, l.Metric)
+	}
+	metric, _, _ := strings.Cut(name, "/")
+	if metric = trim(metric); slices.Contains(known[2:], metric) {
+		limit, err := ParseLimitName(r.budget, name)
+		return column{field: budget.KeyOverrides, limit: limit}, err
+	}
+	if meant := spelling.Nearest(metric, known); meant != "" {
+		return column{}, fmt.Errorf("did you mean %s? Rename or remove the column", meant)
+	}
+	return column{}, nil
+}
+
+// settingColumns lists the names of the columns that can hold a setting.
+func (r *reader) settingColumns() string {
+	names := []string{columnPlan, columnBlocked}
+	for i := range r.budget.Limits {
+		names = append(names, LimitName(r.budget, i))
+	}
+	return strings.Join(names, ", ")
+}

@@ -1,0 +1,124 @@
+package transport
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/fsm"
+	"github.com/leased-io/leased/transport/leasedv1"
+	"github.com/leased-io/leased/transport/wire"
+)
+
+// maxSamples is the number of changed keys whose current settings a dry run returns.
+const maxSamples = 10
+
+// SetKeys replaces settings of keys, or reports what that would change.
+func (s *keysServer) SetKeys(
+	ctx context.Context, req *leasedv1.SetKeysRequest,
+) (*leasedv1.SetKeysResponse, error) {
+	set, err := parseSetKeys(req)
+	if err != nil {
+		return nil, invalid(err)
+	}
+	what := fmt.Sprintf("set keys of budget %q", set.Budget)
+	decide := func(ctx context.Context) (*leasedv1.SetKeysResponse, error) {
+		if req.GetDryRun() {
+			return s.dryRun(ctx, set, what)
+		}
+		res, err := s.coordinator.Propose(ctx, fsm.Command{SetKeys: &set})
+		if err != nil {
+			return nil, toStatus(err)
+		}
+		if res.Code != fsm.CodeDone {
+			return nil, refusal(res, what)
+		}
+		return &leasedv1.SetKeysResponse{Revision: res.Revision, Changed: uint32(res.Keys),
+			CompliesNanos: int64(res.Complies)}, nil
+	}
+	return call(ctx, s.Server, leasedv1.Keys_SetKeys_FullMethodName, req, decide)
+}
+
+// parseSetKeys rejects what is invalid for any budget, and drops the fields that are not selected.
+func parseSetKeys(req *leasedv1.SetKeysRequest) (set fsm.SetKeys, err error) {
+	if err := wire.CheckKnown("set keys", req); err != nil {
+		return set, err
+	}
+	if err := checkName("budget", req.GetBudget()); err != nil {
+		return set, err
+	}
+	set = fsm.SetKeys{Budget: req.GetBudget(), Expect: req.GetExpect()}
+	if req.GetSetPlan() {
+		set.Fields |= budget.KeyPlan
+	}
+	if req.GetSetBlock() {
+		set.Fields |= budget.KeyBlock
+	}
+	if req.GetSetOverrides() {
+		set.Fields |= budget.KeyOverrides
+	}
+	if n := len(req.GetKeys()); n > fsm.MaxKeysPerCommand {
+		return set, fmt.Errorf("keys: %d, at most %d", n, fsm.MaxKeysPerCommand)
+	}
+	set.Keys = make([]budget.KeySettings, len(req.GetKeys()))
+	for i, in := range req.GetKeys() {
+		k, err := wire.DecodeKeySettings(in)
+		if err != nil {
+			return set, fmt.Errorf("key %s: %w", budget.Quote(in.GetKey()), err)
+		}
+		set.Keys[i] = budget.KeySettings{}.Merge(k, set.Fields)
+	}
+	return set, set.Validate()
+}
+
+// dryRun validates a command against the current state, and counts what it would change.
+func (s *keysServer) dryRun(
+	ctx context.Context, set fsm.SetKeys, what string,
+) (*leasedv1.SetKeysResponse, error) {
+	resp := &leasedv1.SetKeysResponse{}
+	current := make([]budget.KeySettings, len(set.Keys))
+	var tooOld fsm.Result
+	b, err := s.readBudget(ctx, set.Budget, func(st *fsm.State, now budget.Instant) {
+		tooOld = st.CheckVersion(fsm.Command{SetKeys: &set})
+		resp.Capacity = encodeCapacity(st.KeyCounts(set.Budget))
+		for i, k := range set.Keys {
+			current[i], _ = st.KeySettings(set.Budget, k.Key, now)
+			current[i].Key = k.Key
+		}
+	})
+	switch {
+	case err != nil:
+		return nil, err
+	case tooOld.Code == fsm.CodeVersion:
+		return nil, refusal(tooOld, what)
+	case set.Expect != 0 && set.Expect != b.Revision:
+		return nil, refusal(fsm.Result{Code: fsm.CodeConflict, Revision: b.Revision}, what)
+	}
+	resp.Revision = b.Revision
+	for i, k := range set.Keys {
+		if err := k.Validate(b.Budget); err != nil {
+			return nil, invalid(fmt.Errorf("key %s: %w", budget.Quote(k.Key), err))
+		}
+		next := current[i].Merge(k.Canonical(b.Budget), set.Fields)
+		if next.Equal(current[i]) {
+			continue
+		}
+		if resp.Changed++; resp.Changed <= maxSamples {
+			resp.Samples = append(resp.Samples, wire.EncodeKeySettings(current[i]))
+		}
+		if current[i].Empty() {
+			resp.Added++
+			if onlyBlocks(next) {
+				resp.AddedBlocks++
+			}
+		}
+	}
+	return resp, nil
+}
+
+// onlyBlocks reports whether a key may use the capacity that is reserved for blocks.
+func onlyBlocks(k budget.KeySettings) bool {
+	return k.Plan == "" &&
+		!slices.ContainsFunc(k.Overrides, func(o budget.KeyOverride) bool { return o.Amount > 0 })
+}
