@@ -3,7 +3,6 @@ package fsm
 import (
 	"cmp"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 	"unicode/utf8"
@@ -147,9 +146,9 @@ func truncateText(text string, n int) string {
 	return text[:n] + ellipsis
 }
 
-// auditHistory is the replicated history, as it is in snapshots. A copy stays valid while the
+// auditState is the replicated history, as it is in snapshots. A copy stays valid while the
 // original changes, because no element of its slices is ever overwritten.
-type auditHistory struct {
+type auditState struct {
 	Last uint64 `cbor:"1,keyasint"` // the ID of the latest record
 	// Queues has the records of each category, the oldest first.
 	Queues [auditCategories][]*AuditRecord `cbor:"2,keyasint"`
@@ -160,7 +159,7 @@ type auditHistory struct {
 }
 
 // add numbers a record and stores it, evicting the oldest records of its category.
-func (h *auditHistory) add(r *AuditRecord) {
+func (h *auditState) add(r *AuditRecord) {
 	h.Last++
 	r.ID = h.Last
 	queue, size := append(h.Queues[r.Category], r), h.bytes[r.Category]+r.size()
@@ -171,7 +170,7 @@ func (h *auditHistory) add(r *AuditRecord) {
 }
 
 // item returns the history for a snapshot, or nil if it is empty.
-func (h auditHistory) item() *auditHistory {
+func (h auditState) item() *auditState {
 	if h.Last == 0 {
 		return nil
 	}
@@ -179,7 +178,7 @@ func (h auditHistory) item() *auditHistory {
 }
 
 // readAudit restores the history from a snapshot's item, which may be nil.
-func (s *State) readAudit(item *auditHistory) {
+func (s *State) readAudit(item *auditState) {
 	if item == nil {
 		return
 	}
@@ -195,79 +194,6 @@ func (s *State) readAudit(item *auditHistory) {
 
 // HasAudit reports whether the cluster version keeps a history and accepts Command.Actor.
 func (s *State) HasAudit() bool { return s.version.has(featureAudit) }
-
-// AuditQuery selects records. A zero field selects all.
-type AuditQuery struct {
-	Budget string
-	// Key selects a key's records, and batches that list the key.
-	Key string
-	// BudgetWide adds to a key's records the changes that apply to all keys of its budget.
-	BudgetWide bool
-	// Client is the actor's client name, address or program.
-	Client string
-	// Action is an action such as "budget.update", or its noun.
-	Action string
-	// Since and Until select the records with Since <= time < Until.
-	Since, Until time.Time
-	// Before selects the records with a lower ID, for paging.
-	Before uint64
-	// Limit is the maximum number of records.
-	Limit int
-	// View returns a record as the reader may see it, or false if the reader may not see it. The other
-	// fields select from its results.
-	View func(AuditRecord) (AuditRecord, bool)
-}
-
-// Audit returns the records that q selects, the newest first.
-func (s *State) Audit(q AuditQuery) (found []AuditRecord) {
-	queues := s.audit.Queues
-	for q.Limit <= 0 || len(found) < q.Limit {
-		var newest *AuditRecord
-		for _, queue := range queues {
-			if n := len(queue); n > 0 && (newest == nil || queue[n-1].ID > newest.ID) {
-				newest = queue[n-1]
-			}
-		}
-		if newest == nil {
-			break
-		}
-		queues[newest.Category] = queues[newest.Category][:len(queues[newest.Category])-1]
-		if !q.matchesChange(newest) {
-			continue
-		}
-		r, visible := *newest, true
-		if q.View != nil {
-			r, visible = q.View(r)
-		}
-		if a := r.Actor; visible &&
-			(q.Client == "" || q.Client == a.Client || q.Client == a.Address || q.Client == a.Program) {
-			found = append(found, r)
-		}
-	}
-	return found
-}
-
-func (q *AuditQuery) matchesChange(r *AuditRecord) bool {
-	noun, _, _ := strings.Cut(r.Action, ".")
-	switch {
-	case q.Before != 0 && r.ID >= q.Before,
-		q.Budget != "" && r.Budget != q.Budget,
-		q.Action != "" && q.Action != r.Action && q.Action != noun,
-		!q.Since.IsZero() && r.Actor.Time().Before(q.Since),
-		!q.Until.IsZero() && !r.Actor.Time().Before(q.Until):
-		return false
-	case q.Key == "" || r.Key == q.Key:
-		return true
-	case r.Category == AuditImport:
-		return slices.ContainsFunc(r.Changes, func(c AuditChange) bool {
-			return c.Field == batchKeyPrefix+q.Key
-		})
-	}
-	return q.BudgetWide && r.Key == "" && r.Budget != ""
-}
-
-// batchKeyPrefix precedes the key in the fields of a batch's record.
-const batchKeyPrefix = "keys."
 
 // auditOK: each queue is within its bounds and has records of its category, in order.
 func auditOK(s *State) error {

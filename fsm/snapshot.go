@@ -52,7 +52,7 @@ type header struct {
 	Access     *accessItem      `cbor:"25,keyasint,omitempty"`
 	Offsets    int              `cbor:"35,keyasint,omitempty"`
 	Receipts   int              `cbor:"36,keyasint,omitempty"`
-	Audit      *auditHistory    `cbor:"41,keyasint,omitempty"`
+	Audit      *auditState      `cbor:"41,keyasint,omitempty"`
 }
 
 type budgetItem struct {

@@ -89,7 +89,7 @@ type State struct {
 	retiredAs map[tombstone][]*limit
 
 	calendar calendar
-	audit    auditHistory
+	audit    auditState
 
 	// The fields below belong to the entry at work, and mean nothing after the next one has begun.
 

@@ -46,6 +46,7 @@ type committer struct {
 	fsm        *fsm.FSM // for its version gates, which every command passes
 	leadership *leadership
 	recorder   recorder
+	audit      auditLog
 
 	queue    *queue
 	queued   atomic.Int64  // the commands in queue, at most maxQueued
@@ -85,6 +86,7 @@ func newCommitter(l *leadership, r recorder) *committer {
 type machine struct {
 	*fsm.FSM
 	committed chan<- struct{}
+	audit     *auditLog
 }
 
 // applied is what became of an entry, and when a majority had it.
@@ -97,7 +99,9 @@ type applied struct {
 func (m machine) Apply(log *raft.Log) any {
 	tell(m.committed)
 	committed := time.Now()
-	return applied{m.FSM.Apply(log).(fsm.Applied), committed}
+	done := m.FSM.Apply(log).(fsm.Applied)
+	m.audit.writeInherited(done.Audit, log)
+	return applied{done, committed}
 }
 
 // run commits until it is told to drain. It ends only after the entry in flight was decided, so
@@ -243,6 +247,7 @@ func (c *committer) answer(future raft.ApplyFuture, taken []*proposal, proposed 
 			future.Index(), n, len(results)))
 	}
 	after := time.Since(proposed)
+	c.audit.writeProposed(done.Audit, taken)
 	for _, p := range taken {
 		c.metrics.Waited(proposed.Sub(p.queued))
 		c.metrics.Decided(p.cmds, results)

@@ -40,13 +40,19 @@ func (m *membership) lead(ctx context.Context) {
 		clear(m.newcomers)
 		return
 	}
+	select {
+	case m.changing <- struct{}{}:
+		m.record(ctx, clusterChange{}) // what an earlier leader may have left unrecorded
+		<-m.changing
+	default:
+	}
 	seen := map[string]bool{}
 	for _, a := range m.seen() {
 		if ctx.Err() != nil {
 			return
 		}
 		seen[a.id] = true
-		m.consider(a)
+		m.consider(ctx, a)
 	}
 	for id := range m.newcomers {
 		if !seen[id] {
@@ -57,7 +63,7 @@ func (m *membership) lead(ctx context.Context) {
 
 // consider makes the change that the configuration needs for a server that is seen, if there is
 // one.
-func (m *membership) consider(a member) {
+func (m *membership) consider(ctx context.Context, a member) {
 	select {
 	case m.changing <- struct{}{}:
 		defer func() { <-m.changing }()
@@ -72,31 +78,35 @@ func (m *membership) consider(a member) {
 	case !in && max(1, a.Rules) < m.rules():
 		m.refuseRelease(a)
 	case !in || was != is:
-		m.admit(a)
+		m.admit(ctx, a)
 	case server.Suffrage == raft.Nonvoter && m.keptUp(a.id):
-		m.promote(server)
+		m.promote(ctx, server)
 	}
 }
 
 // admit adds a server as a non-voter, or corrects the address of one that is there, whether it
 // votes or not.
-func (m *membership) admit(a member) {
+func (m *membership) admit(ctx context.Context, a member) {
+	before := m.configuration()
 	id, address := raft.ServerID(a.id), raft.ServerAddress(a.Raft)
 	if err := m.raft.AddNonvoter(id, address, 0, changeTimeout).Error(); err != nil {
 		m.log.Warn("server not added", "server", a.id, "address", a.Raft, "error", err)
 		return
 	}
 	m.log.Info("server added", "server", a.id, "address", a.Raft)
+	m.record(ctx, clusterChange{servers: before})
 }
 
 // promote makes a non-voter a voter.
-func (m *membership) promote(s raft.Server) {
+func (m *membership) promote(ctx context.Context, s raft.Server) {
+	before := m.configuration()
 	if err := m.raft.AddVoter(s.ID, s.Address, 0, changeTimeout).Error(); err != nil {
 		m.log.Warn("failed to promote node to voter", "server", s.ID, "error", err)
 		return
 	}
 	delete(m.newcomers, string(s.ID))
 	m.log.Info("node caught up and was promoted to voter", "server", s.ID)
+	m.record(ctx, clusterChange{servers: before})
 }
 
 // keptUp ends a newcomer's round, if its time is over, and reports whether the newcomer may vote

@@ -46,6 +46,7 @@ type membership struct {
 	onLook  func()
 	rules   func() fsm.Version
 	confirm func(context.Context) (*epochClock, error)
+	record  func(context.Context, clusterChange) // Node.recordCluster
 	// clusterIDs returns the ids that the state machine has: see identity.cluster.
 	clusterIDs func() (cluster, before string)
 	data       *dataDir

@@ -30,6 +30,8 @@ type proposal struct {
 	done   chan decision // size 1: the committer never waits for a caller
 	// traced is nil unless the caller traces the call.
 	traced *tracedCall
+	// actor is the caller, if a command is administrative.
+	actor *fsm.Actor
 }
 
 // weight is how many commands the proposal counts for in an entry. Large commands come alone.
@@ -149,6 +151,10 @@ func (c *committer) proposal(ctx context.Context, cmds []fsm.Command) *proposal 
 	}
 	p.cmds = append(p.cmds, cmds...)
 	p.queued, p.traced = time.Now(), c.spans.call(ctx)
+	p.actor = nil
+	if slices.ContainsFunc(cmds, func(cmd fsm.Command) bool { return cmd.Administrative() }) {
+		p.actor = new(transport.ActorOf(ctx, c.fsm.Rights()))
+	}
 	p.state.Store(proposalWaiting)
 	return p
 }

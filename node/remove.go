@@ -11,6 +11,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/leased-io/leased/fsm"
 	"github.com/leased-io/leased/transport"
 )
 
@@ -24,7 +25,7 @@ const contactPoll = 20 * time.Millisecond
 // A leader that is to be removed hands leadership over and returns ErrNotLeader, so that the
 // caller asks again and the next leader decides. Otherwise the leader would count its own vote on
 // entries that it appends when it is no member any more.
-func (m *membership) remove(ctx context.Context, id raft.ServerID) (bool, error) {
+func (m *membership) remove(ctx context.Context, id raft.ServerID, by fsm.Actor) (bool, error) {
 	if m.leadership.current.Load() == nil {
 		return false, transport.ErrNotLeader
 	}
@@ -53,7 +54,12 @@ func (m *membership) remove(ctx context.Context, id raft.ServerID) (bool, error)
 		return false, m.yield(ctx, servers)
 	}
 	m.noteRemoved(string(id))
-	change := thenCall{m.raft.RemoveServer(id, 0, enqueueTimeout), release}
+	change := thenCall{m.raft.RemoveServer(id, 0, enqueueTimeout), func(err error) {
+		if err == nil { // even if the caller has left
+			m.record(context.WithoutCancel(ctx), clusterChange{by: by, servers: servers})
+		}
+		release()
+	}}
 	if err := m.await(ctx, change); err != nil {
 		return false, err
 	}
@@ -64,12 +70,13 @@ func (m *membership) remove(ctx context.Context, id raft.ServerID) (bool, error)
 // thenCall is a future that calls a function as soon as it is decided.
 type thenCall struct {
 	raft.Future
-	call func()
+	call func(error)
 }
 
 func (t thenCall) Error() error {
-	defer t.call()
-	return t.Future.Error()
+	err := t.Future.Error()
+	t.call(err)
+	return err
 }
 
 // await waits for a future as long as ctx allows. The goroutine that stays behind ends soon: raft

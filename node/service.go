@@ -39,6 +39,12 @@ func (s service) Propose(ctx context.Context, cmd fsm.Command) (fsm.Result, erro
 		if _, is := s.n.fsm.TooEarly(cmd); is {
 			// A restore can reach a new cluster before its first upgrade is committed.
 			_ = s.n.upgrader.upgrade(ctx) // if it fails, the version gate rejects the command
+			supported := false
+			s.View(func(st *fsm.State) { supported = st.HasAudit() })
+			if supported {
+				cmd.Actor = new(transport.ActorOf(ctx, s.Rights()))
+				cmd.Actor.Wall = s.Wall().UnixNano()
+			}
 		}
 	}
 	setClient(ctx, cmd)
@@ -115,7 +121,7 @@ func (s service) Status() transport.Status { return s.n.Status() }
 
 // RemoveMember removes a server from the cluster; see membership.remove.
 func (s service) RemoveMember(ctx context.Context, id string) (bool, error) {
-	return s.n.members.remove(ctx, raft.ServerID(id))
+	return s.n.members.remove(ctx, raft.ServerID(id), transport.ActorOf(ctx, s.Rights()))
 }
 
 // ClusterIDs returns the ids of the cluster, and of the one before it.

@@ -175,6 +175,11 @@ func (n *Node) startRaft(context.Context) (err error) {
 	n.committer = newCommitter(n.leadership, n.recorder)
 	n.committer.metrics, n.committer.spans = n.metrics, newSpans(n.cfg.Tracing)
 	n.lastCommand = lastCommandOf(n.data.Logs)
+	audit := &n.committer.audit
+	audit.log = n.log
+	if audit.replayed, err = n.data.Logs.LastIndex(); err != nil {
+		return fmt.Errorf("raft: %w", err)
+	}
 	var started atomic.Pointer[raftio.Raft] // Raft writes before NewRaft returns
 	n.durable.Wrote = func(took time.Duration) {
 		n.metrics.Wrote(took)
@@ -183,7 +188,7 @@ func (n *Node) startRaft(context.Context) (err error) {
 		}
 	}
 	n.raft, err = raftio.NewRaft(n.raftConfig(),
-		timed{machine{n.fsm, n.committer.committed}, n.cfg.Clock, &n.appliedAt},
+		timed{machine{n.fsm, n.committer.committed, audit}, n.cfg.Clock, &n.appliedAt},
 		n.data.Logs, n.data.Stable, n.data.Snapshots, n.network)
 	if stopped := n.fsm.Err(); stopped != nil { // raft's own error would name every snapshot
 		err = stopped
@@ -192,6 +197,7 @@ func (n *Node) startRaft(context.Context) (err error) {
 		return fmt.Errorf("raft: %w", err)
 	}
 	started.Store(n.raft)
+	audit.raft.Store(n.raft)
 	n.stopRaft = sync.OnceValue(n.raft.Shutdown)
 	n.durable.OnFailure(func() { n.stopRaft() })
 	n.leadership.raft = n.raft
@@ -204,7 +210,7 @@ func (n *Node) startRaft(context.Context) (err error) {
 	n.replicas = newReplicaCheck(n)
 	n.members = newMembership(n.identity, n.cfg, n.leadership, n.network, n.data, n.log)
 	n.members.onLook, n.members.rules, n.members.clusterIDs = n.leaderNews.wake, n.rules, n.clusterIDs
-	n.members.confirm = n.reader.confirm
+	n.members.confirm, n.members.record = n.reader.confirm, n.recordCluster
 	// Before others are heard of: a server without state belongs to the first cluster that it hears
 	// of.
 	founded := n.raft.LastIndex() > 0 || n.cfg.BootstrapExpect == 1

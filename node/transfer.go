@@ -36,7 +36,7 @@ func (t *transfers) start(r *raftio.Raft, to raft.Server) raft.Future {
 	t.running++
 	t.mu.Unlock()
 	future := r.LeadershipTransferToServer(to.ID, to.Address)
-	return thenCall{future, func() {
+	return thenCall{future, func(error) {
 		accepted := !errors.Is(future.Error(), raft.ErrLeadershipTransferInProgress)
 		t.mu.Lock()
 		defer t.mu.Unlock()

@@ -89,6 +89,7 @@ func (u *upgrader) upgrade(ctx context.Context) error {
 		u.wake()
 		return nil
 	}
+	before := u.n.rules()
 	id := make([]byte, fsm.ClusterIDLen/2)
 	_, _ = rand.Read(id) // it never fails
 	cmd := &fsm.Upgrade{Version: version, Cluster: hex.EncodeToString(id)}
@@ -101,6 +102,7 @@ func (u *upgrader) upgrade(ctx context.Context) error {
 	}
 	if res.Changed { // a restore may have proposed the same upgrade
 		u.log.Info("cluster version raised", "version", version)
+		u.n.recordCluster(ctx, clusterChange{upgraded: before})
 	}
 	return why
 }

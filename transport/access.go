@@ -41,6 +41,8 @@ var (
 
 // needs has a row for each method. One without a row is for operators.
 var needs = map[string]need{
+	leasedv1.Audit_ListAuditRecords_FullMethodName: {what: seeAny, may: seesSome},
+
 	leasedv1.Leases_OpenSession_FullMethodName:  byCommand,
 	leasedv1.Leases_Acquire_FullMethodName:      byCommand,
 	leasedv1.Leases_Return_FullMethodName:       byCommand,

@@ -20,7 +20,8 @@ import (
 // believes that may be one no more: a state that is confirmed has the last word.
 type permitted struct {
 	Coordinator
-	log *certs.QuietLog // nil: nobody is told
+	cluster Cluster         // for the time of changes
+	log     *certs.QuietLog // nil: nobody is told
 }
 
 // finding is what keeps a caller from something. The zero finding is nothing.
@@ -47,13 +48,13 @@ func (p permitted) Propose(ctx context.Context, cmd fsm.Command) (fsm.Result, er
 			return p.refuse(ctx, refused[0])
 		}
 	}
-	return p.Coordinator.Propose(ctx, cmd)
+	return p.Coordinator.Propose(ctx, p.withActor(ctx, cmd))
 }
 
 // ProposeAll implements Coordinator. What its caller may not do keeps no other command back.
 func (p permitted) ProposeAll(ctx context.Context, cmds []fsm.Command) []Proposed {
 	if !p.mayRefuse(ctx, cmds) {
-		return p.Coordinator.ProposeAll(ctx, cmds)
+		return p.Coordinator.ProposeAll(ctx, p.withActors(ctx, cmds))
 	}
 	all := make([]Proposed, len(cmds))
 	refused, err := p.judge(ctx, cmds)
@@ -70,7 +71,7 @@ func (p permitted) ProposeAll(ctx context.Context, cmds []fsm.Command) []Propose
 		}
 	}
 	if len(may) > 0 {
-		for i, one := range p.Coordinator.ProposeAll(ctx, may) {
+		for i, one := range p.Coordinator.ProposeAll(ctx, p.withActors(ctx, may)) {
 			all[places[i]] = one
 		}
 	}

@@ -135,7 +135,7 @@ func New(cfg Config) (*Server, error) {
 		cfg.CallTimeout = CallTimeout
 	}
 	s := &Server{
-		coordinator: permitted{Coordinator: cfg.Coordinator},
+		coordinator: permitted{Coordinator: cfg.Coordinator, cluster: cfg.Cluster},
 		cluster:     cfg.Cluster,
 		driftPPM:    cfg.DriftPPM,
 		timeout:     cfg.CallTimeout,
@@ -181,6 +181,7 @@ func New(cfg Config) (*Server, error) {
 			PermitWithoutStream: true,
 		}),
 	)
+	leasedv1.RegisterAuditServer(s.grpc, &auditServer{Server: s})
 	leasedv1.RegisterLeasesServer(s.grpc, &leasesServer{Server: s})
 	leasedv1.RegisterBudgetsServer(s.grpc, &budgetsServer{Server: s})
 	leasedv1.RegisterCreditsServer(s.grpc, &creditsServer{Server: s})

@@ -1,0 +1,159 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/client"
+	"github.com/leased-io/leased/client/admin"
+	"github.com/leased-io/leased/cmd/leased/internal/display"
+	"github.com/leased-io/leased/fsm"
+)
+
+// defaultAuditLimit is the number of records that 'leased audit' shows unless told otherwise.
+const defaultAuditLimit = 50
+
+// auditCommand has the flags of 'leased audit'.
+type auditCommand struct {
+	to           target
+	query        admin.AuditQuery
+	since, until string
+	output       format
+}
+
+func newAudit(endpoints string) *cobra.Command {
+	a := &auditCommand{}
+	cmd := &cobra.Command{
+		Use:   "audit",
+		Short: "Show who changed budgets, keys, access and membership",
+		Long: `Show who changed budgets, keys, access control and membership, with the old and new
+values, the newest change first. Times are in UTC. A client sees the changes of the budgets and
+keys that it may read; only operators see those of access control and membership.`,
+		Example: `  leased audit --budget api --since 24h
+  leased audit --action token --limit 0 --output json`,
+		Args:              noArguments,
+		ValidArgsFunction: cobra.NoFileCompletions,
+		RunE:              func(cmd *cobra.Command, _ []string) error { return a.run(cmd) },
+	}
+	flags := cmd.Flags()
+	flags.StringVar(&a.query.Budget, "budget", "", "only changes of the budget with this `name`")
+	flags.StringVar(&a.query.Key, "key", "", "only changes of this `key`")
+	flags.StringVar(&a.query.Client, "client", "",
+		"only changes by this client `name`, address or program")
+	flags.StringVar(&a.query.Action, "action", "",
+		"only this `action`, such as budget.update, or all with a noun, such as budget")
+	flags.StringVar(&a.since, "since", "",
+		"only changes from this `time` on: 24h, 7d, 2026-01-31 or RFC 3339")
+	flags.StringVar(&a.until, "until", "", "only changes before this `time`")
+	flags.IntVar(&a.query.Limit, "limit", defaultAuditLimit, "maximum number of records; 0 shows all")
+	a.output.addFlag(cmd)
+	a.to.addFlags(cmd, endpoints)
+	return cmd
+}
+
+func (a *auditCommand) run(cmd *cobra.Command) error {
+	q, err := a.parse(time.Now())
+	if err != nil {
+		return err
+	}
+	return a.to.call(cmd.Context(), func(ctx context.Context, c *client.Client) error {
+		records, err := c.Admin().Audit(ctx, q)
+		if err != nil {
+			return err
+		}
+		if n := a.query.Limit; n > 0 && len(records) > n {
+			records = records[:n]
+			defer fmt.Fprintln(cmd.ErrOrStderr(), "older records are not shown: use --limit 0 to see all")
+		}
+		if a.output == formatJSON {
+			return printJSON(cmd.OutOrStdout(), append([]admin.AuditRecord{}, records...))
+		}
+		return printAudit(cmd.OutOrStdout(), records)
+	})
+}
+
+// parse returns the query of the flags. It asks for one more record than --limit, which shows
+// whether there are older ones.
+func (a *auditCommand) parse(now time.Time) (q admin.AuditQuery, err error) {
+	if q = a.query; q.Limit < 0 {
+		return q, failf(exitUsage, "--limit is %d: it must be at least 0", q.Limit)
+	} else if q.Limit > 0 {
+		q.Limit = max(q.Limit, q.Limit+1) // even if it overflows
+	}
+	actions := fsm.AuditActions()
+	if q.Action != "" && !slices.ContainsFunc(actions, func(action string) bool {
+		return action == q.Action || strings.HasPrefix(action, q.Action+".")
+	}) {
+		return q, failf(exitUsage, "--action is %q: it must be one of these, or the part before "+
+			"the dot: %s", q.Action, strings.Join(actions, ", "))
+	}
+	if q.Since, err = parseAuditTime("--since", a.since, now); err != nil {
+		return q, err
+	}
+	if q.Until, err = parseAuditTime("--until", a.until, now); err != nil {
+		return q, err
+	}
+	if !q.Until.IsZero() && !q.Since.Before(q.Until) {
+		return q, failf(exitUsage, "--since is %q: it must be before --until, %q", a.since, a.until)
+	}
+	return q, nil
+}
+
+// parseAuditTime reads a date, a time, or a duration before now. Empty text is the zero time.
+func parseAuditTime(flag, text string, now time.Time) (time.Time, error) {
+	if text == "" {
+		return time.Time{}, nil
+	}
+	for _, layout := range []string{time.RFC3339, time.DateTime, time.DateOnly} {
+		if t, err := time.Parse(layout, text); err == nil {
+			return t, nil
+		}
+	}
+	if ago, err := budget.ParsePer(text); err == nil && ago >= 0 {
+		return now.Add(-ago), nil
+	}
+	return time.Time{}, failf(exitUsage, "%s is %q: it must be a duration such as 24h or 7d, a date "+
+		"such as 2026-01-31, or a time such as 2026-01-31T15:00:00Z", flag, text)
+}
+
+// printAudit writes a table with a line for each changed field.
+func printAudit(out io.Writer, records []admin.AuditRecord) error {
+	if len(records) == 0 {
+		return printLines(out, "no audit records match")
+	}
+	rows := [][]string{{"ID", "TIME", "ACTOR", "ACTION", "OBJECT", "CHANGE"}}
+	for _, r := range records {
+		actor := fsm.Actor{Client: r.Client, Address: r.Address, Program: r.Program, Node: r.Node}
+		when, object := "unknown", cmp.Or(r.Budget, r.Target, "cluster")
+		if !r.Time.IsZero() {
+			when = r.Time.Format(time.RFC3339)
+		}
+		if r.Key != "" {
+			object += " " + strconv.Quote(r.Key)
+		}
+		row := []string{strconv.FormatUint(r.ID, 10), when, actor.Name(), r.Action, object}
+		addLine := func(change string) {
+			row = append(row, change)
+			for i := range row {
+				row[i] = display.Escape(row[i])
+			}
+			rows, row = append(rows, row), make([]string, len(row)-1)
+		}
+		for _, c := range r.Changes {
+			addLine(fsm.AuditChange(c).String())
+		}
+		if r.Omitted > 0 {
+			addLine(fmt.Sprintf("and %d more", r.Omitted))
+		}
+	}
+	return display.Table(out, rows)
+}
