@@ -78,6 +78,7 @@ func clientFields(c access.Client) auditFields {
 	add("lease", c.Lease)
 	add("change", c.Change)
 	add("read", c.Read)
+	add("credit", c.Credit)
 	return f
 }
 

@@ -1,7 +1,9 @@
 package fsm
 
 import (
+	"cmp"
 	"fmt"
+	"maps"
 	"strconv"
 	"strings"
 
@@ -22,7 +24,8 @@ func (s *State) describeBudget(name string) describer {
 // budgetCategory returns the category for a change of a budget. Agents create and delete derived
 // budgets on request, so these have their own.
 func budgetCategory(name string, usual AuditCategory) AuditCategory {
-	if strings.HasSuffix(name, ":inline") {
+	if strings.HasSuffix(name, ":inline") || strings.HasPrefix(name, "envoy/") ||
+		strings.HasPrefix(name, "throttlekit/") {
 		return AuditDerived
 	}
 	return usual
@@ -36,6 +39,13 @@ func (s *State) budgetFields(name string) auditFields {
 	}
 	f := definitionFields(p.asPut())
 	s.addOverrideFields(f, p, "")
+	counts := s.KeyCounts(name)
+	overrides := 0
+	for _, n := range counts.Overrides {
+		overrides += n
+	}
+	f["keys.with_settings"], f["keys.blocked"], f["keys.overrides"] =
+		formatNonZero(counts.Keys), formatNonZero(counts.Blocked), formatNonZero(overrides)
 	return f
 }
 
@@ -51,6 +61,16 @@ func definitionFields(b budget.Budget) auditFields {
 	}
 	for _, w := range b.Weights {
 		f["weights."+w.Metric+"."+w.Cost] = formatNonZero(w.Times)
+	}
+	for _, p := range b.Plans {
+		var amounts []string
+		for _, a := range p.Limits {
+			amounts = append(amounts, a.Metric+" "+formatAmount(a))
+		}
+		f["plans."+p.Name] = cmp.Or(strings.Join(amounts, ", "), "the budget's amounts")
+	}
+	if h := b.History; h != nil {
+		f["history"] = fmt.Sprintf("%d hours, %d days, %d keys", h.Hours, h.Days, h.Keys)
 	}
 	if sharing := b.Sharing; sharing != nil {
 		f["sharing.by"], f["sharing.reserved"] = sharing.By, formatNonZero(sharing.Reserved)
@@ -109,13 +129,18 @@ func (s *State) describeOverride(c *SetLimit) describer {
 	}
 }
 
-// addOverrideFields adds a key's own overrides. The empty key has those for all keys.
+// addOverrideFields adds a key's own settings. The empty key has the overrides for all keys.
 func (s *State) addOverrideFields(f auditFields, p *policy, key string) {
+	if key != "" {
+		settings, _ := s.KeySettings(p.Name, key, s.t)
+		maps.Copy(f, keyFields(settings))
+		return
+	}
 	for _, l := range p.states {
 		if o := l.overrides[key]; o != nil {
 			text := formatLimit(o.on(l.Limit))
 			if o.until != 0 {
-				text += " for " + o.until.Sub(s.t).String()
+				text += formatRemaining(o.until.Sub(s.t))
 			}
 			f.extend("overrides."+l.Metric, text)
 		}

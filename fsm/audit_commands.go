@@ -31,6 +31,10 @@ func (s *State) describeCommand(c *Command) describer {
 		return s.describeBudget(c.DeleteBudget.Name)
 	case c.SetLimit != nil:
 		return s.describeOverride(c.SetLimit)
+	case c.SetKeys != nil:
+		return s.describeKeys(c.SetKeys)
+	case c.Credit != nil:
+		return s.describeCredit(c.Credit)
 	case c.PutAccess != nil:
 		return s.describeAccess()
 	case c.TakeOver != nil:

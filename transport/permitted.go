@@ -3,6 +3,7 @@ package transport
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"google.golang.org/grpc/peer"
 
@@ -165,6 +166,10 @@ func findingOf(g access.Grants, by Caller, st *fsm.State, cmd *fsm.Command) find
 		return mayNot(mayDraw, "lease of", b.Parent)
 	case cmd.DeleteBudget != nil:
 		return mayNot(g.MayChange(cmd.DeleteBudget.Name, ""), "change", cmd.DeleteBudget.Name)
+	case cmd.SetKeys != nil:
+		c := cmd.SetKeys
+		forbidden := func(k budget.KeySettings) bool { return !g.MayChange(c.Budget, k.Key) }
+		return mayNot(!slices.ContainsFunc(c.Keys, forbidden), "change", c.Budget)
 	case cmd.SetLimit != nil:
 		return mayNot(g.MayChange(cmd.SetLimit.Budget, cmd.SetLimit.Key), "change", cmd.SetLimit.Budget)
 	}
