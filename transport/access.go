@@ -58,6 +58,8 @@ var needs = map[string]need{
 	leasedv1.Budgets_GetBudget_FullMethodName:    {what: "see this budget", may: mayGet},
 	leasedv1.Budgets_ListBudgets_FullMethodName:  {what: seeAny, may: seesSome},
 
+	leasedv1.DryRun_CheckChanges_FullMethodName: {what: seeAny, may: seesSome}, // and by command
+
 	leasedv1.Credits_CreditAccount_FullMethodName: byCommand,
 
 	leasedv1.Keys_SetKeys_FullMethodName:         changesKeys,

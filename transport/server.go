@@ -185,6 +185,7 @@ func New(cfg Config) (*Server, error) {
 	leasedv1.RegisterLeasesServer(s.grpc, &leasesServer{Server: s})
 	leasedv1.RegisterBudgetsServer(s.grpc, &budgetsServer{Server: s})
 	leasedv1.RegisterCreditsServer(s.grpc, &creditsServer{Server: s})
+	leasedv1.RegisterDryRunServer(s.grpc, &dryRunServer{Server: s})
 	leasedv1.RegisterKeysServer(s.grpc, &keysServer{Server: s})
 	leasedv1.RegisterReservationsServer(s.grpc, &reservationsServer{Server: s})
 	leasedv1.RegisterClusterServer(s.grpc, &clusterServer{Server: s, overview: cfg.Overview})

@@ -1,0 +1,154 @@
+package admin
+
+import (
+	"context"
+	"errors"
+	"math"
+	"slices"
+
+	"golang.org/x/sync/errgroup"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/leased-io/leased/client/internal/rpc"
+	"github.com/leased-io/leased/core/access"
+	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/transport/leasedv1"
+	"github.com/leased-io/leased/transport/wire"
+)
+
+const (
+	// impossibleRevision is a revision that no cluster reaches. A write that expects it passes the
+	// validation, permission and version checks of every release, and then fails with a conflict.
+	impossibleRevision = math.MaxInt64
+	// maxConcurrentProbes bounds such writes in flight.
+	maxConcurrentProbes = 64
+)
+
+// BudgetChange is an intended call of PutBudget or DeleteBudget.
+type BudgetChange struct {
+	Budget     budget.Budget // a deletion needs only the name
+	Delete     bool
+	Conditions []Condition
+	// Dependent marks a change that is valid only after earlier ones. Its parent and children are not
+	// checked.
+	Dependent bool
+}
+
+// FreeCapacity is how much a cluster can still store. A value that the cluster does not report is
+// math.MaxInt.
+type FreeCapacity struct {
+	Budgets       int
+	RemovedLimits int // deleted or replaced limits, which are kept until their leases have expired
+	KeySettings   int // of all budgets together
+	// HasKeySettings reports that the cluster version has plans and key settings, and that edits of a
+	// budget keep its overrides.
+	HasKeySettings bool
+}
+
+// CheckChanges is a dry run: it returns the error of the first change that the cluster would reject
+// now, and changes nothing. Each change is checked on its own, so the caller compares their sum
+// with the free capacity. Nodes of earlier releases check only validity, permissions, conditions
+// and the cluster version. CheckChanges calls onResponse, perhaps concurrently, after each
+// response; it may be nil.
+func (c *Client) CheckChanges(
+	ctx context.Context, changes []BudgetChange, onResponse func(),
+) (FreeCapacity, error) {
+	if onResponse == nil {
+		onResponse = func() {}
+	}
+	free := FreeCapacity{math.MaxInt, math.MaxInt, math.MaxInt, false}
+	call := c.call
+	if slices.ContainsFunc(changes, func(ch BudgetChange) bool {
+		return len(ch.Budget.Plans) > 0 || ch.Budget.History != nil
+	}) {
+		call = c.callUpgraded // as PutBudget does
+	}
+	for {
+		req := nextCheckRequest(changes)
+		var resp *leasedv1.CheckChangesResponse
+		err := call(ctx, func(ctx context.Context, node *rpc.Node) (err error) {
+			resp, err = leasedv1.NewDryRunClient(node).CheckChanges(ctx, req)
+			if status.Code(err) == codes.Unimplemented { // resp is nil
+				return nil
+			}
+			return err
+		})
+		if err != nil {
+			return free, rpc.Errorf("%w", err)
+		}
+		if resp == nil {
+			return free, c.probeChanges(ctx, changes, onResponse)
+		}
+		onResponse()
+		free = FreeCapacity{int(resp.GetFreeBudgets()), int(resp.GetFreeRemovedLimits()),
+			int(resp.GetFreeKeySettings()), resp.GetHasKeySettings()}
+		if changes = changes[len(req.GetChanges()):]; len(changes) == 0 {
+			return free, nil
+		}
+	}
+}
+
+// nextCheckRequest returns a request with the first change, and as many more as fit.
+func nextCheckRequest(changes []BudgetChange) *leasedv1.CheckChangesRequest {
+	req, size := &leasedv1.CheckChangesRequest{}, 0
+	for _, ch := range changes[:min(len(changes), wire.MaxCheckedChanges)] {
+		one := &leasedv1.BudgetChange{Dependent: ch.Dependent}
+		if expect := expected(ch.Conditions); ch.Delete {
+			one.Request = &leasedv1.BudgetChange_Delete{
+				Delete: &leasedv1.DeleteBudgetRequest{Name: ch.Budget.Name, Expect: expect}}
+		} else {
+			one.Request = &leasedv1.BudgetChange_Put{
+				Put: &leasedv1.PutBudgetRequest{Budget: wire.EncodeBudget(ch.Budget), Expect: expect}}
+		}
+		if size += proto.Size(one); size > wire.MaxRequest/2 && len(req.Changes) > 0 {
+			break
+		}
+		req.Changes = append(req.Changes, one)
+	}
+	return req
+}
+
+// probeChanges checks changes with writes that cannot succeed: see impossibleRevision.
+func (c *Client) probeChanges(
+	ctx context.Context, changes []BudgetChange, onResponse func(),
+) error {
+	group, ctx := errgroup.WithContext(ctx)
+	group.SetLimit(maxConcurrentProbes)
+	for _, ch := range changes {
+		group.Go(func() (err error) {
+			if ch.Delete {
+				err = c.DeleteBudget(ctx, ch.Budget.Name, IfRevision(impossibleRevision))
+			} else {
+				_, err = c.PutBudget(ctx, ch.Budget, IfRevision(impossibleRevision))
+			}
+			conflict, ok := errors.AsType[*ConflictError](err)
+			if err != nil && !ok {
+				return err
+			}
+			onResponse()
+			want := expected(ch.Conditions)
+			if !ok || want == 0 || want == conflict.Revision || want == absent && conflict.Revision == 0 {
+				return nil
+			}
+			return rpc.Named("change budget", ch.Budget.Name, &ConflictError{Revision: conflict.Revision})
+		})
+	}
+	return group.Wait()
+}
+
+// CheckAccess is a dry run of PutAccess without the open option: it returns the error that
+// replacing the policy current with the clients would cause, including a lock-out of this client,
+// and changes nothing.
+func (c *Client) CheckAccess(ctx context.Context, current Access, clients []access.Client) error {
+	_, err := c.PutAccess(ctx, Access{Revision: impossibleRevision, Clients: clients}, false)
+	if err != nil && !errors.Is(err, ErrConflict) {
+		return err
+	}
+	if access.NewRights(current.Clients) != nil && access.NewRights(clients) == nil {
+		return rpc.Errorf("put access: %w", rpc.Invalidf("clients: none of them operates the cluster, "+
+			"so this change would disable access control"))
+	}
+	return nil
+}

@@ -1,0 +1,61 @@
+package fsm
+
+import "github.com/leased-io/leased/core/budget"
+
+// FreeCapacity is how much the state can still store.
+type FreeCapacity struct {
+	Budgets, RemovedLimits, KeySettings int
+	HasKeySettings                      bool // the cluster version has them
+}
+
+// FreeCapacity returns how much the state can still store.
+func (s *State) FreeCapacity() FreeCapacity {
+	return FreeCapacity{
+		Budgets:        s.bounds.budgets - len(s.budgets),
+		RemovedLimits:  s.bounds.tombstones - s.graves(),
+		KeySettings:    s.KeyCounts("").Room,
+		HasKeySettings: s.version.has(featureKeySettings),
+	}
+}
+
+// CheckChange returns the code and detail with which a valid PutBudget or DeleteBudget would be
+// rejected now, or CodeDone. It does not check capacity, which several commands share, the keys of
+// removed plans, or the calendar, which the leader updates on demand. A dependent command follows
+// changes of its hierarchy, which is therefore not checked.
+func (s *State) CheckChange(c Command, dependent bool) Result {
+	if res := s.CheckVersion(c); res.Code != CodeDone {
+		return res
+	}
+	if c.PutBudget != nil {
+		return s.checkPut(c.PutBudget.Budget.Canonical(), c.PutBudget.Expect, dependent)
+	}
+	name := c.DeleteBudget.Name
+	switch p := s.budgets[name]; {
+	case p == nil:
+		return Result{Code: CodeUnknownBudget}
+	case !p.matches(c.DeleteBudget.Expect):
+		return p.conflict()
+	case !dependent && len(s.children[name]) > 0:
+		return Result{Code: CodeIncompatible, Detail: parentOf(name, s.children[name])}
+	}
+	return Result{Code: CodeDone}
+}
+
+func (s *State) checkPut(b budget.Budget, expect uint64, dependent bool) Result {
+	old := s.budgets[b.Name]
+	if old != nil {
+		if b = b.Adopt(old.asPut()); old.asPut().Equal(b) {
+			return Result{Code: CodeDone}
+		}
+	}
+	if !old.matches(expect) {
+		return old.conflict()
+	}
+	if dependent {
+		return Result{Code: CodeDone}
+	}
+	if why := s.incompatibility(b); why != "" {
+		return Result{Code: CodeIncompatible, Detail: why}
+	}
+	return Result{Code: CodeDone}
+}
