@@ -347,6 +347,7 @@ linters:
             - github.com/leased-io/leased/internal/certs$
             - github.com/leased-io/leased/internal/daemon$
             - github.com/leased-io/leased/internal/frontend/
+            - github.com/leased-io/leased/internal/keycsv$
             - github.com/leased-io/leased/internal/plan$
             - github.com/leased-io/leased/internal/ratelimithttp$
         certs:

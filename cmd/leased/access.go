@@ -1,13 +1,11 @@
 package main
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"maps"
-	"reflect"
 	"slices"
 	"strconv"
 	"strings"
@@ -43,64 +41,11 @@ client has all permissions.`
 func newAccess(endpoints string) *cobra.Command {
 	to := &target{}
 	cmd := group("access", "Manage access control: client permissions and tokens",
-		newAccessApply(to), newAccessList(to), newAccessToken(to), newAccessRevoke(to),
-		newAccessDisable(to))
+		newAccessApply(to), newAccessDiff(to), newAccessValidate(), newAccessExport(to),
+		newAccessList(to), newAccessToken(to), newAccessRevoke(to), newAccessDisable(to))
 	to.addFlags(cmd, endpoints)
 	return cmd
 }
-
-func newAccessApply(to *target) *cobra.Command {
-	var (
-		files         fileList
-		dryRun, prune bool
-	)
-	cmd := &cobra.Command{
-		Use:     "apply -f FILE",
-		Short:   "Set client permissions from YAML files",
-		Long:    accessHelp,
-		Example: "  leased access apply -f access.yaml --dry-run",
-		Args:    files.args,
-		RunE: func(cmd *cobra.Command, args []string) error {
-			if files = append(files, args...); len(files) == 0 {
-				return failf(exitUsage, "apply needs an access file: -f FILE, or -f - for stdin")
-			}
-			want, err := readAccess(files, cmd.InOrStdin())
-			if err != nil {
-				return err
-			}
-			var told bytes.Buffer
-			err = changeAccess(cmd.Context(), to, false, func(is *admin.Access) error {
-				before := slices.Clone(is.Clients)
-				mergeAccess(is, want, prune)
-				told.Reset()
-				printAccessChange(&told, before, is.Clients, want)
-				if dryRun {
-					return errNoChange
-				}
-				return nil
-			})
-			if err != nil {
-				return err
-			}
-			if _, err = told.WriteTo(cmd.OutOrStdout()); err != nil {
-				return err
-			}
-			return to.call(cmd.Context(), func(ctx context.Context, c *client.Client) error {
-				if names, err := budgetNames(ctx, c); err == nil { // it is a hint
-					warnOfScopes(cmd.ErrOrStderr(), want, names)
-				}
-				return nil
-			})
-		},
-	}
-	cmd.Flags().VarP(&files, "file", "f", "access `file`, or - for standard input (repeatable)")
-	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show the changes without applying them")
-	cmd.Flags().BoolVar(&prune, "prune", false, "remove clients that the file does not list")
-	return cmd
-}
-
-// errNoChange ends a change without one.
-var errNoChange = errors.New("no change")
 
 // changeAccess changes who may do what. If somebody else was first, it starts over once. Open says
 // that it is meant if everybody may do everything afterwards.
@@ -113,9 +58,7 @@ func changeAccess(
 			if err != nil {
 				return err
 			}
-			if err := change(&is); errors.Is(err, errNoChange) {
-				return nil
-			} else if err != nil {
+			if err := change(&is); err != nil {
 				return err
 			}
 			_, err = c.Admin().PutAccess(ctx, is, open)
@@ -129,52 +72,6 @@ func changeAccess(
 // clientNamed returns the index of a client, or -1.
 func clientNamed(list []access.Client, name string) int {
 	return slices.IndexFunc(list, func(c access.Client) bool { return c.Name == name })
-}
-
-// mergeAccess puts the clients of a file in the place of those with their names, whose tokens they
-// keep.
-func mergeAccess(is *admin.Access, want []access.Client, prune bool) {
-	all := slices.Clone(want)
-	for _, old := range is.Clients {
-		i := clientNamed(all, old.Name)
-		switch {
-		case i >= 0:
-			all[i].Tokens = old.Tokens
-		case !prune:
-			all = append(all, old)
-		}
-	}
-	is.Clients = access.Canonical(all)
-}
-
-// printAccessChange says what becomes of each client.
-func printAccessChange(out io.Writer, before, after, file []access.Client) {
-	named := func(list []access.Client, name string) *access.Client {
-		i := clientNamed(list, name)
-		if i < 0 {
-			return nil
-		}
-		return &list[i]
-	}
-	for i := range after {
-		c := &after[i]
-		what := "changed"
-		switch old := named(before, c.Name); {
-		case named(file, c.Name) == nil:
-			what = "not in the file, left unchanged"
-		case old == nil:
-			what = "new"
-		case reflect.DeepEqual(*old, *c):
-			what = "unchanged"
-		}
-		fmt.Fprintf(out, "client %s: %s: %s\n", c.Name, what, rightsText(c))
-	}
-	for _, old := range before {
-		if named(after, old.Name) == nil {
-			fmt.Fprintf(out, "client %s: removed, with %s\n", old.Name,
-				display.Count(len(old.Tokens), "token"))
-		}
-	}
 }
 
 // warnOfScopes tells of budgets that a file names and that there are not. They may come later, and

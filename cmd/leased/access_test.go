@@ -43,7 +43,7 @@ func testAccess(t *testing.T, c *testcluster.Cluster) {
 	wantError(t, leased(t, rightsOfWeb, "access", "apply", "-f", "-"), exitUsage,
 		"put access: invalid argument: clients: this request has neither a token nor a certificate.*")
 	ops := tokenOf(t, dir, "ops")
-	wantOut(t, leased(t, rightsOfWeb, "access", "apply", "-f", "-", "--dry-run"),
+	wantOut(t, leased(t, rightsOfWeb, "access", "apply", "-f", "-", "--dry-run", "--token-file", ops),
 		"client ops: changed: operates the cluster\nclient web: new: leases a\n")
 	wantOut(t, leased(t, "", "budget", "list"), ".*") // since nothing is in force yet
 	wantOut(t, leased(t, rightsOfWeb, "access", "apply", "-f", "-", "--token-file", ops), ".*")
@@ -133,9 +133,10 @@ func testAccessFiles(t *testing.T, _ *testcluster.Cluster) {
 	wantError(t, leased(t, "", "access", "apply", a, b), exitUsage,
 		"pass the file with -f: leased access apply -f .*a.yaml -f .*b.yaml; .*")
 	writeFile(t, b, []byte("clients: [{name: b, read: b}]\n"))
-	tokenOf(t, dir, "ops")
-	wantOut(t, leased(t, "", "access", "apply", "--dry-run", "-f", a, b), "client b: new: reads b\n"+
-		"client ops: changed: operates the cluster\nclient web: new: leases a\n")
+	ops := tokenOf(t, dir, "ops")
+	wantOut(t, leased(t, "", "access", "apply", "--dry-run", "--token-file", ops, "-f", a, b),
+		"client b: new: reads b\n"+
+			"client ops: changed: operates the cluster\nclient web: new: leases a\n")
 }
 
 // TestScopesOfNoBudget: a scope with a misspelt budget was taken without a word, and the client was

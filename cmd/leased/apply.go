@@ -4,19 +4,23 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"io"
+	"slices"
 
 	"github.com/spf13/cobra"
 
+	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client"
+	"github.com/leased-io/leased/client/admin"
 	"github.com/leased-io/leased/internal/plan"
 )
+
+const budgetFileUsage = "budget `file`, or - for standard input (repeatable)"
 
 const applyHelp = `Create or update budgets from YAML files. Nothing is changed unless all budgets
 are valid and compatible with the existing ones. The command is idempotent and preserves what a
 file does not change, including current usage and overrides made with set-limit. --dry-run shows
-the changes without applying them.
+the changes without applying them, and fails as the real run would, for example without permission.
 
 budgets:
   - name: llm
@@ -33,17 +37,74 @@ budgets:
       - {metric: tokens, amount: 90_000, per: 1m}
     weights:
       tokens: {input_tokens: 1, output_tokens: 5}
+  - name: tenants
+    keyed: true
+    limits: [{metric: calls, amount: 100, per: 1m}]
+    plans: {pro: [{metric: calls, amount: 1000}]}
+    keys: {acme: {plan: pro}}  # or keys_file: tenants.csv
 
 A parent must exist already or be defined in the files; parents are applied first. If the command
-is interrupted, run it again to complete it.`
+is interrupted, run it again to complete it.
+
+--prune also deletes the budgets that the files omit and, in budgets with keys or keys_file, the
+key settings that they omit. Temporary settings always stay, and blocks stay without --unblock.`
+
+// planFlags are the flags that apply and diff share.
+type planFlags struct {
+	files   fileList
+	options plan.Options
+	output  format
+}
+
+func (f *planFlags) addFlags(cmd *cobra.Command) {
+	flags := cmd.Flags()
+	flags.VarP(&f.files, "file", "f", budgetFileUsage)
+	flags.BoolVar(&f.options.Prune, "prune", false,
+		"remove the budgets and key settings that the files omit")
+	flags.StringArrayVar((*[]string)(&f.options.Scope), "match", nil,
+		"prune only budgets that match a `pattern`: a name, or a prefix and * (repeatable)")
+	flags.BoolVar(&f.options.Unblock, "unblock", false,
+		"lift the permanent blocks of keys that the files do not block")
+	f.output.addFlag(cmd)
+	cmd.Args = f.files.args
+}
+
+// read validates the flags and reads the files.
+func (f *planFlags) read(cmd *cobra.Command, args []string) (*budget.Parsed, error) {
+	if err := f.options.Scope.Validate(); err != nil {
+		return nil, failf(exitUsage, "--match: %w", err)
+	}
+	if len(f.options.Scope) > 0 && !f.options.Prune {
+		return nil, failf(exitUsage, "--match limits what --prune removes, so it requires --prune")
+	}
+	return readBudgets(cmd, append(f.files, args...))
+}
+
+// planner is plan.Options.Prepare or plan.Options.Diff.
+type planner func(context.Context, *admin.Client, *budget.Parsed, func()) (*plan.Plan, error)
+
+// makePlan plans the changes, and prints the plan's notes and its warnings about overrides.
+func makePlan(
+	cmd *cobra.Command, to *target, parsed *budget.Parsed, prepare planner,
+) (p *plan.Plan, err error) {
+	err = to.work(cmd.Context(), func(ctx context.Context, c *client.Client, answered func()) error {
+		p, err = prepare(ctx, c.Admin(), parsed, answered)
+		return err
+	})
+	if _, ok := errors.AsType[plan.FileError](err); ok {
+		return nil, invalidFiles(cmd, err)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return p, printLines(cmd.ErrOrStderr(), slices.Concat(p.Notes, p.OverrideWarnings)...)
+}
 
 func newApply(to *target) *cobra.Command {
 	var (
-		files  fileList
-		expect expectation
-		dryRun bool
-		yes    bool
-		output format
+		f           planFlags
+		expect      expectation
+		dryRun, yes bool
 	)
 	cmd := &cobra.Command{
 		Use:   "apply -f FILE",
@@ -51,10 +112,10 @@ func newApply(to *target) *cobra.Command {
 		Long:  applyHelp,
 		Example: "  leased budget apply -f budgets.yaml --dry-run\n" +
 			"  leased budget apply -f common.yaml -f team.yaml\n" +
+			"  leased budget apply -f team-a.yaml --prune --match 'team-a/*'\n" +
 			"  generate-budgets | leased budget apply -f -",
-		Args: files.args,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			parsed, err := readBudgets(append(files, args...), cmd.InOrStdin())
+			parsed, err := f.read(cmd, args)
 			if err != nil {
 				return err
 			}
@@ -62,41 +123,49 @@ func newApply(to *target) *cobra.Command {
 				return failf(exitUsage,
 					"--expect-revision requires exactly one budget, got %d: nothing was applied", n)
 			}
-			return to.work(cmd.Context(), func(
-				ctx context.Context, c *client.Client, answered func(),
-			) error {
-				p, err := plan.Prepare(ctx, c.Admin(), parsed, answered)
-				if _, ok := errors.AsType[plan.FileError](err); ok {
-					return failf(exitUsage, "nothing was applied: %w", err)
-				}
-				if err != nil {
+			f.options.Conditions = expect.conditions()
+			p, err := makePlan(cmd, to, parsed, f.options.Prepare)
+			if err != nil {
+				return err
+			}
+			if dryRun {
+				return f.output.printPlan(cmd.OutOrStdout(), p)
+			}
+			// The prompt is outside of the timeout, which is for the cluster's responses.
+			if !yes {
+				if err := confirmPlan(p, cmd.InOrStdin(), cmd.ErrOrStderr()); err != nil {
 					return err
 				}
-				for _, warning := range p.OverrideWarnings {
-					fmt.Fprintln(cmd.ErrOrStderr(), warning)
-				}
-				if dryRun {
-					return output.printPlan(cmd.OutOrStdout(), p)
-				}
-				if !yes && !confirm(p.DenialWarnings, cmd.InOrStdin(), cmd.ErrOrStderr()) {
-					return failf(exitUsage, "nothing was applied")
-				}
-				answered()
-				options := plan.ApplyOptions{Conditions: expect.conditions(), OnResponse: answered}
-				if output != formatJSON {
-					return applyPlan(ctx, c, p, options, cmd.OutOrStdout())
-				}
-				err = applyPlan(ctx, c, p, options, io.Discard)
-				unread := printJSON(cmd.OutOrStdout(), p.Changes())
-				return cmp.Or(err, unread) // what was not applied matters more
-			})
+			}
+			return f.output.runPlan(cmd, to, p)
 		},
 	}
-	cmd.Flags().VarP(&files, "file", "f", "budget `file`, or - for standard input (repeatable)")
+	f.addFlags(cmd)
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show the changes without applying them")
 	cmd.Flags().BoolVarP(&yes, "yes", "y", false,
-		"do not prompt, even if a limit may deny requests for a while")
+		"do not prompt, even if something is removed or a limit may deny requests for a while")
 	expect.addFlag(cmd, true)
-	output.addFlag(cmd)
 	return cmd
+}
+
+// runPlan applies a plan and prints the results.
+func (f format) runPlan(cmd *cobra.Command, to *target, p *plan.Plan) error {
+	return to.work(cmd.Context(), func(ctx context.Context, c *client.Client, answered func()) error {
+		options := plan.ApplyOptions{OnResponse: answered, OnKeys: keyProgress(f.progress(cmd))}
+		if f != formatJSON {
+			return partialFailure(applyPlan(ctx, c, p, options, cmd.OutOrStdout()))
+		}
+		err := partialFailure(applyPlan(ctx, c, p, options, io.Discard))
+		unread := printJSON(cmd.OutOrStdout(), p.Changes())
+		return cmp.Or(err, unread) // what was not applied matters more
+	})
+}
+
+// partialFailure replaces an exit code that promises that nothing was changed, if something was.
+func partialFailure(err error) error {
+	_, partial := errors.AsType[plan.PartialError](err)
+	if code := codeOf(err); partial && (code == exitNotAllowed || code == exitConflict) {
+		return failf(exitFailed, "%w; the cluster changed during the apply: run it again", err)
+	}
+	return err
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"time"
 
@@ -18,6 +19,8 @@ const (
 	// progress line for every applyEvery budgets, and a summary.
 	applyShown = 100
 	applyEvery = 1000
+	// applyKeysEvery is the number of keys between two progress lines.
+	applyKeysEvery = 50_000
 )
 
 // printPlan prints the changes of a dry run.
@@ -26,8 +29,18 @@ func (f format) printPlan(out io.Writer, p *plan.Plan) error {
 	if f == formatJSON {
 		return printJSON(out, changes)
 	}
-	var lines []string
-	changed := 0
+	lines, changed := changeLines(changes)
+	deleted, _ := p.Removals()
+	summary := fmt.Sprintf("%d of %s would be created or changed", changed-len(deleted),
+		display.Count(len(changes)-len(deleted), "budget"))
+	if len(deleted) > 0 {
+		summary += fmt.Sprintf(", and %d deleted", len(deleted))
+	}
+	return printLines(out, append(lines, summary+"; nothing was applied")...)
+}
+
+// changeLines describes predicted changes, and counts the budgets that they affect.
+func changeLines(changes []plan.Change) (lines []string, changed int) {
 	for _, c := range changes {
 		if c.Change == "unchanged" {
 			continue
@@ -37,24 +50,64 @@ func (f format) printPlan(out io.Writer, p *plan.Plan) error {
 		for _, line := range c.Diff {
 			lines = append(lines, "  "+line)
 		}
+		if c.Keys > 0 {
+			lines = append(lines, "  "+display.Count(c.Keys, "key")+" would change")
+		}
 	}
-	return printLines(out, append(lines, fmt.Sprintf(
-		"%d of %s would be created or changed; nothing was applied",
-		changed, display.Count(len(changes), "budget")))...)
+	return lines, changed
 }
 
-// confirm prints the warnings and, on a terminal, asks whether to continue.
-func confirm(warnings []string, in io.Reader, out io.Writer) bool {
-	if len(warnings) == 0 {
-		return true
+// confirmPlan prints what a plan removes and its warnings and, on a terminal, asks whether to
+// continue. Without a terminal, it accepts a plan with warnings, and rejects one with removals.
+func confirmPlan(p *plan.Plan, in io.Reader, out io.Writer) error {
+	warnings := slices.Clone(p.DenialWarnings)
+	budgets, keys := p.Removals()
+	for _, name := range budgets {
+		warnings = append(warnings, fmt.Sprintf("budget %s: will be deleted", name))
 	}
-	fmt.Fprintln(out, strings.Join(warnings, "\n"))
+	if keys > 0 {
+		warnings = append(warnings, display.Count(keys, "key")+" will lose settings")
+	}
+	if err := printLines(out, warnings...); err != nil || len(warnings)+len(p.OverrideWarnings) == 0 {
+		return err
+	}
 	if !display.IsTerminal(in) || !display.IsTerminal(out) {
-		return true
+		if len(budgets)+keys > 0 {
+			return failf(exitUsage, "nothing was applied: confirm the removals with --yes")
+		}
+		return nil
 	}
 	fmt.Fprint(out, "apply it? [y/N] ")
 	answer, err := bufio.NewReader(in).ReadString('\n')
-	return err == nil && strings.HasPrefix(strings.ToLower(strings.TrimSpace(answer)), "y")
+	if err != nil || !strings.HasPrefix(strings.ToLower(strings.TrimSpace(answer)), "y") {
+		return failf(exitUsage, "nothing was applied")
+	}
+	return nil
+}
+
+// keyProgress returns a callback that prints a line for every applyKeysEvery keys of a budget.
+func keyProgress(out io.Writer) func(name string, done, total int) {
+	printed := map[string]int{}
+	return func(name string, done, total int) {
+		if done < total && done-printed[name] >= applyKeysEvery {
+			printed[name] = done
+			fmt.Fprintf(out, "budget %s: %d of %d keys\n", name, done, total)
+		}
+	}
+}
+
+// printResult prints the outcome of an applied step. A closed output must not stop the changes, so
+// it ignores write errors.
+func printResult(out io.Writer, s *plan.Step) {
+	if s.Delete {
+		fmt.Fprintf(out, "budget %s: deleted\n", s.Desired.Name)
+		return
+	}
+	printChange(out, s.Desired.Name, s.Result.PutResult)
+	if s.Result.Keys > 0 {
+		fmt.Fprintf(out, "  %s changed\n", display.Count(s.Result.Keys, "key"))
+	}
+	_ = printLines(out, s.Result.Capacity...)
 }
 
 // applyPlan applies a plan and prints the results as they arrive, in the order of the plan.
@@ -68,8 +121,7 @@ func applyPlan(
 	flush := func(skipMissing bool) {
 		for ; next < len(p.Steps) && (skipMissing || p.Steps[next].Result != nil); next++ {
 			if s := &p.Steps[next]; s.Result != nil {
-				printChange(out, s.Desired.Name, s.Result.PutResult)
-				_ = printLines(out, s.Result.Capacity...) // a closed output must not stop the changes
+				printResult(out, s)
 			}
 		}
 	}
@@ -90,15 +142,19 @@ func applyLargePlan(
 	if err := p.Apply(ctx, c.Admin(), o); err != nil {
 		return err
 	}
-	outcomes, complies := map[string]int{}, time.Duration(0)
-	for _, s := range p.Steps {
-		outcomes[plan.Outcome(s.Result.PutResult)]++
-		complies = max(complies, s.Result.Complies)
+	outcomes, complies := map[string]int{}, int64(0)
+	for _, c := range p.Changes() {
+		outcomes[c.Change]++
+		complies = max(complies, c.CompliesInMS)
 	}
 	text := fmt.Sprintf("%d budgets: %d created, %d changed, %d unchanged", len(p.Steps),
 		outcomes["created"], outcomes["changed"], outcomes["unchanged"])
+	if n := outcomes["deleted"]; n > 0 {
+		text += fmt.Sprintf(", %d deleted", n)
+	}
 	if complies > 0 {
-		text += fmt.Sprintf(", in effect on all limiters within %s", complies.Round(time.Millisecond))
+		text += fmt.Sprintf(", in effect on all limiters within %s",
+			time.Duration(complies)*time.Millisecond)
 	}
 	fmt.Fprintln(out, text)
 	return nil

@@ -18,7 +18,8 @@ import (
 func newBudget(endpoints string) *cobra.Command {
 	to := &target{}
 	cmd := group("budget", "Manage budgets",
-		newApply(to), newPatch(to), newSetLimit(to), newList(to), newGet(to), newDelete(to))
+		newApply(to), newDiff(to), newValidate(), newExport(to), newPatch(to), newSetLimit(to),
+		newList(to), newGet(to), newDelete(to))
 	to.addFlags(cmd, endpoints)
 	return cmd
 }

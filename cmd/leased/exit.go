@@ -27,6 +27,7 @@ const (
 	exitDenied      exitCode = 9
 	exitSettled     exitCode = 10
 	exitNotAllowed  exitCode = 11
+	exitDrift       exitCode = 12
 	exitInterrupted exitCode = 130
 	exitUnread      exitCode = 141 // as of a program that SIGPIPE ends
 )
@@ -43,8 +44,8 @@ var exitTable = []struct {
 	{exitUnavailable,
 		"unavailable (no reachable node, leader or capacity): the outcome is unknown, retry"},
 	{exitNotFound, "budget or reservation not found"},
-	{exitFailed, "a node, demo or bench failed to start, run or stop, or a file could " +
-		"not be written"},
+	{exitFailed, "a node, demo or bench failed to start, run or stop, a file could " +
+		"not be written, or an apply is incomplete"},
 	{exitRefused, "a node was not removed because the cluster would lose quorum: " +
 		"nothing was changed"},
 	{exitConflict, "a budget's revision is not the expected one: nothing was changed"},
@@ -52,6 +53,7 @@ var exitTable = []struct {
 	{exitSettled,
 		"a reservation was already settled differently, or has expired: nothing was changed"},
 	{exitNotAllowed, "permission denied for this client's certificate or token: nothing was changed"},
+	{exitDrift, "budget diff or access diff found that the cluster differs from the files"},
 	{exitInterrupted, "a second interrupt terminated the process immediately"},
 	{exitUnread, "broken pipe: the program reading the output, such as head, exited early"},
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/cmd/leased/accessfile"
 	"github.com/leased-io/leased/core/access"
+	"github.com/leased-io/leased/internal/keycsv"
 )
 
 // fileList is a flag that names files and may be repeated.
@@ -44,31 +45,37 @@ func (l *fileList) args(cmd *cobra.Command, args []string) error {
 }
 
 // readBudgets reads and validates budget files. Every problem in them is in the error.
-func readBudgets(names []string, stdin io.Reader) (*budget.Parsed, error) {
+func readBudgets(cmd *cobra.Command, names []string) (*budget.Parsed, error) {
 	if len(names) == 0 {
-		return nil, failf(exitUsage, "apply needs a budget file: -f FILE, or -f - for stdin")
+		return nil, failf(exitUsage, "%s needs a budget file: -f FILE, or -f - for stdin", cmd.Name())
 	}
 	files := make([]budget.File, len(names))
 	for i, name := range names {
 		// One byte too many is enough to be refused.
-		data, err := readUpTo(name, stdin, budget.MaxFileBytes+1)
+		data, err := readUpTo(name, cmd.InOrStdin(), budget.MaxFileBytes+1)
 		if err != nil {
 			return nil, failf(exitUsage, "read budgets: %w", err)
 		}
 		files[i] = budget.File{Name: name, Data: data}
 	}
 	parsed, err := budget.ParseFiles(files...)
+	if err == nil {
+		err = keycsv.LoadKeysFiles(parsed)
+	}
 	if err != nil {
-		return nil, failf(exitUsage, "nothing was applied: %w", err)
+		return nil, invalidFiles(cmd, err)
 	}
 	return parsed, nil
 }
 
 // readAccess reads who may do what. Every problem in the files is in the error.
-func readAccess(names []string, stdin io.Reader) ([]access.Client, error) {
+func readAccess(cmd *cobra.Command, names []string) ([]access.Client, error) {
+	if len(names) == 0 {
+		return nil, failf(exitUsage, "%s needs an access file: -f FILE, or -f - for stdin", cmd.Name())
+	}
 	r := accessfile.NewReader()
 	for _, name := range names {
-		data, err := readUpTo(name, stdin, accessfile.MaxBytes+1)
+		data, err := readUpTo(name, cmd.InOrStdin(), accessfile.MaxBytes+1)
 		if err != nil {
 			return nil, failf(exitUsage, "read access: %w", err)
 		}
@@ -76,9 +83,17 @@ func readAccess(names []string, stdin io.Reader) ([]access.Client, error) {
 	}
 	clients, err := r.Clients()
 	if err != nil {
-		return nil, failf(exitUsage, "nothing was applied: %w", err)
+		return nil, invalidFiles(cmd, err)
 	}
 	return clients, nil
+}
+
+// invalidFiles returns the error of a command whose files have problems.
+func invalidFiles(cmd *cobra.Command, err error) error {
+	if cmd.Name() == "apply" {
+		return failf(exitUsage, "nothing was applied: %w", err)
+	}
+	return failf(exitUsage, "%w", err)
 }
 
 // readUpTo reads a file, or the standard input if its name is -, and no more than most bytes of it.

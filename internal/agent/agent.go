@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/leased-io/leased/client"
+	"github.com/leased-io/leased/client/admin"
 	"github.com/leased-io/leased/internal/admission"
 	"github.com/leased-io/leased/internal/daemon"
 	"github.com/leased-io/leased/internal/frontend/envoy"
@@ -188,7 +189,8 @@ func (a *Agent) storeAtStart(ctx context.Context, d *daemon.Daemon) error {
 	for _, s := range a.sources {
 		s.pending.activate()
 		err := a.store(ctx, s)
-		if err != nil && (embedded || !isOutage(err)) {
+		// A new or upgraded cluster raises its version on its own, so the agent waits for that, too.
+		if err != nil && (embedded || !isOutage(err) && !errors.Is(err, admin.ErrUnsupported)) {
 			return err
 		}
 	}

@@ -53,7 +53,7 @@ func (s *source) snapshot() ([]budget.File, error) {
 	var r fileReader
 	err := s.read(&r)
 	hash := sha256.New()
-	fmt.Fprintln(hash, err)
+	fmt.Fprintln(hash, err, r.stamps)
 	for _, f := range r.files {
 		fmt.Fprintln(hash, f.Name, len(f.Data))
 		hash.Write(f.Data)

@@ -11,7 +11,6 @@ import (
 	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/internal/frontend/envoy"
 	"github.com/leased-io/leased/internal/frontend/throttlekit"
-	"github.com/leased-io/leased/internal/plan"
 )
 
 const (
@@ -26,8 +25,8 @@ const (
 func (a *Agent) addSources() {
 	c := &a.config
 	if len(c.BudgetFiles) > 0 {
-		a.sources = append(a.sources, &source{name: "budgets", parse: a.parseBudgets,
-			read: func(r *fileReader) error { return r.addFiles(c.BudgetFiles...) }})
+		files := &budgetFiles{names: c.BudgetFiles}
+		a.sources = append(a.sources, &source{name: "budgets", parse: a.parseBudgets, read: files.read})
 	}
 	if c.EnvoyDir != "" {
 		a.sources = append(a.sources, &source{name: "envoy", parse: a.parseEnvoy,
@@ -37,21 +36,6 @@ func (a *Agent) addSources() {
 		a.sources = append(a.sources, &source{name: "throttlekit", parse: a.parseThrottleKit,
 			read: func(r *fileReader) error { return r.addFiles(c.ThrottleKitFile) }})
 	}
-}
-
-func (a *Agent) parseBudgets(files []budget.File) (*version, error) {
-	parsed, err := budget.ParseFiles(files...)
-	return &version{activate: func() {}, store: func(ctx context.Context) error {
-		p, err := plan.Prepare(ctx, a.client.Admin(), parsed, func() {})
-		if err != nil {
-			return err
-		}
-		for _, warning := range append(p.OverrideWarnings, p.DenialWarnings...) {
-			a.config.Logger.Warn("a budget change has a side effect", "effect", warning)
-		}
-		return p.Apply(ctx, a.client.Admin(), plan.ApplyOptions{OnResponse: func() {},
-			OnResult: func(int) {}})
-	}}, err
 }
 
 func (a *Agent) parseEnvoy(files []budget.File) (*version, error) {
@@ -79,8 +63,10 @@ func (a *Agent) parseThrottleKit(files []budget.File) (*version, error) {
 type fileReader struct {
 	files   []budget.File
 	size    int64
-	entries int  // of directories, so far
-	once    bool // some file, such as a pipe, can be read only once
+	entries int // of directories, so far
+	// stamps has the size and modification time of files that are too large to hash at every poll.
+	stamps []string
+	once   bool // some file, such as a pipe, can be read only once
 }
 
 func (r *fileReader) addFiles(names ...string) error {

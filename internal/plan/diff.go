@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/leased-io/leased/client/admin"
 	"github.com/leased-io/leased/core/budget"
@@ -12,17 +13,19 @@ import (
 // Change is the outcome of a step, or its prediction. It is the JSON output of 'budget apply'.
 type Change struct {
 	Name         string   `json:"name"`
-	Change       string   `json:"change"`                   // created, changed or unchanged
+	Change       string   `json:"change"`                   // created, changed, deleted or unchanged
 	Revision     uint64   `json:"revision,omitempty"`       // after a change that was applied
 	CompliesInMS int64    `json:"complies_in_ms,omitempty"` // until all limiters have the change
 	Diff         []string `json:"diff,omitempty"`           // lines that begin with "- " or "+ "
+	// Keys is the number of keys whose settings change. Diff shows the first ones.
+	Keys int `json:"keys,omitempty"`
 }
 
 // Preview returns the changes that Apply would make.
 func (p *Plan) Preview() []Change {
 	changes := make([]Change, len(p.Steps))
 	for i, s := range p.Steps {
-		changes[i] = s.change(admin.PutResult{Created: s.current.Name == "", Changed: !s.unchanged})
+		changes[i] = s.change(admin.PutResult{Created: s.current.Name == "", Changed: !s.isNoOp()})
 	}
 	return changes
 }
@@ -41,9 +44,13 @@ func (p *Plan) Changes() []Change {
 func (s Step) change(r admin.PutResult) Change {
 	c := Change{Name: s.Desired.Name, Change: Outcome(r), Revision: r.Revision,
 		CompliesInMS: r.Complies.Milliseconds()}
+	if s.Delete {
+		c.Change = "deleted"
+	}
 	if !s.unchanged {
 		c.Diff = diff(s.current, s.Desired)
 	}
+	c.Diff, c.Keys = append(c.Diff, s.keys.diff...), s.keys.changed
 	return c
 }
 
@@ -60,11 +67,7 @@ func Outcome(r admin.PutResult) string {
 
 // diff returns the lines that differ between two budgets.
 func diff(current, desired budget.Budget) (lines []string) {
-	var old []string
-	if current.Name != "" {
-		old = fileLines(current)
-	}
-	now := fileLines(desired)
+	old, now := fileLines(current), fileLines(desired)
 	for _, line := range old {
 		if !slices.Contains(now, line) {
 			lines = append(lines, "- "+line)
@@ -112,7 +115,17 @@ func fileLines(b budget.Budget) (lines []string) {
 	for _, w := range b.Weights {
 		lines = append(lines, fmt.Sprintf("weight: {%s: {%s: %d}}", w.Metric, w.Cost, w.Times))
 	}
-	add(b.Mode != budget.ModeLeased, "mode: %s", b.Mode)
+	for _, p := range b.Plans {
+		amounts := make([]string, len(p.Limits))
+		for i, a := range p.Limits {
+			amounts[i] = formatAmount(a, 0)
+		}
+		add(true, "plan: {%s: [%s]}", p.Name, strings.Join(amounts, ", "))
+	}
+	if h := b.History; h != nil {
+		add(true, "history: {hours: %d, days: %d, keys: %d}", h.Hours, h.Days, h.Keys)
+	}
+	add(b.Mode != "" && b.Mode != budget.ModeLeased, "mode: %s", b.Mode)
 	add(b.Degraded == budget.DegradedShare, "degraded: {share: %d}", b.Share)
 	add(b.Degraded == budget.DegradedOpen, "degraded: open")
 	add(len(b.Unlimited) > 0, "unlimited: [%s]", strings.Join(b.Unlimited, ", "))
@@ -121,6 +134,43 @@ func fileLines(b budget.Budget) (lines []string) {
 			formatPortions(s.Weights), formatPortions(s.Guaranteed), s.Reserved)
 	}
 	return lines
+}
+
+// formatAmount formats the amount of a plan or key. remaining is 0 unless it is temporary.
+func formatAmount(a budget.LimitAmount, remaining time.Duration) string {
+	text := fmt.Sprintf("{metric: %s, amount: %d, per: %s", a.Metric, a.Amount,
+		budget.FormatPer(a.Per))
+	if a.Kind != budget.KindWindow {
+		text += ", kind: " + string(a.Kind)
+	}
+	if a.Burst != 0 {
+		text += fmt.Sprintf(", burst: %d", a.Burst)
+	}
+	if remaining != 0 {
+		text += ", for: " + remaining.Round(time.Second).String()
+	}
+	return text + "}"
+}
+
+// formatKey formats a key's settings in the syntax of budget files.
+func formatKey(k budget.KeySettings) string {
+	var fields, amounts []string
+	if k.Plan != "" {
+		fields = append(fields, "plan: "+k.Plan)
+	}
+	if k.Blocked {
+		fields = append(fields, "blocked: true")
+	}
+	if k.BlockedFor != 0 {
+		fields = append(fields, "for: "+k.BlockedFor.Round(time.Second).String())
+	}
+	for _, o := range k.Overrides {
+		amounts = append(amounts, formatAmount(o.LimitAmount, o.For))
+	}
+	if len(amounts) > 0 {
+		fields = append(fields, "limits: ["+strings.Join(amounts, ", ")+"]")
+	}
+	return fmt.Sprintf("key %q: {%s}", k.Key, strings.Join(fields, ", "))
 }
 
 func formatPortions(portions []budget.Portion) string {

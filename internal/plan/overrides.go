@@ -2,68 +2,162 @@ package plan
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
 
+	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client/admin"
+	core "github.com/leased-io/leased/core/budget"
 )
 
-// An override ends with its limit. So replacing a limit serves a blocked tenant again, which the
-// operator should know before the change is applied.
+// An edit can scale or end overrides, and so serve a blocked tenant again. The operator should know
+// that before the change is applied.
 
-// maxOverridesShown bounds the overrides that one warning names.
-const maxOverridesShown = 10
+// maxSampled bounds the items that one warning names.
+const maxSampled = 10
 
-// checkOverrides adds a warning for each step that replaces a limit with overrides. The listing of
-// budgets omits the overrides of single keys, so it reads each such keyed budget, and calls
-// onResponse after each read.
-func (p *Plan) checkOverrides(
-	ctx context.Context, c *admin.Client, listed []admin.BudgetStatus, onResponse func(),
-) error {
-	byName := make(map[string]admin.BudgetStatus, len(listed))
-	for _, st := range listed {
-		byName[st.Budget.Name] = st
+// sample counts items and keeps the first ones.
+type sample struct {
+	first []string
+	total int
+}
+
+func (s *sample) add(item string) {
+	if s.total++; len(s.first) < maxSampled {
+		s.first = append(s.first, item)
 	}
-	for _, s := range p.Steps {
-		if len(s.replacements()) == 0 {
-			continue
+}
+
+// String lists the first items and counts the others.
+func (s *sample) String() string {
+	text := strings.Join(s.first, ", ")
+	switch more := s.total - len(s.first); {
+	case len(s.first) == 0:
+		return "those of " + countKeys(more)
+	case more > 0:
+		return fmt.Sprintf("%s, and %d more", text, more)
+	}
+	return text
+}
+
+// describeOverrides adds the warnings and notes about what a step does to existing overrides.
+func (p *Plan) describeOverrides(ctx context.Context, r *reader, s *Step) error {
+	if s.current.Name == "" {
+		return nil
+	}
+	next, st := s.Desired.Adopt(s.current), r.statuses[s.current.Name]
+	var counts admin.KeyCounts
+	if s.Delete || !s.current.SameKeys(next) || s.replacesLimit(next) {
+		var err error
+		if st, err = r.overrides(ctx, s.current); err != nil {
+			return err
 		}
-		st := byName[s.current.Name]
-		if s.current.Keyed {
-			var err error
-			st, err = c.GetBudget(ctx, s.current.Name, "")
-			if err != nil && !errors.Is(err, admin.ErrUnknownBudget) {
-				return err
-			}
-			onResponse()
-		}
-		if ended := s.endedOverrides(st); len(ended) > 0 {
-			p.OverrideWarnings = append(p.OverrideWarnings, fmt.Sprintf("budget %s: overrides end with "+
-				"the limits that are replaced: %s; set them again with 'leased budget set-limit'",
-				s.Desired.Name, strings.Join(ended, ", ")))
+		if counts, err = r.keyCounts(ctx, s.current); err != nil {
+			return err
 		}
 	}
+	e := effectsOf(st, counts, next, r.hasKeySettings)
+	add := func(lines *[]string, n int, format string, items any) {
+		if n > 0 {
+			*lines = append(*lines, "budget "+s.Desired.Name+": "+fmt.Sprintf(format, items))
+		}
+	}
+	if s.Delete {
+		add(&p.OverrideWarnings, e.ended.total, "overrides end with the budget: %s", &e.ended)
+	} else {
+		add(&p.OverrideWarnings, e.ended.total, "overrides end with the limits that are replaced: %s; "+
+			"set them again with 'leased budget set-limit'", &e.ended)
+	}
+	if s.dropsKeys() {
+		add(&p.OverrideWarnings, counts.Keys, "the settings of %s end",
+			fmt.Sprintf("%s (%d blocked)", countKeys(counts.Keys), counts.Blocked))
+	}
+	add(&p.Notes, e.scaled.total, "overrides are converted to the new limits: %s", &e.scaled)
+	add(&p.Notes, e.common.total, "overrides for all keys take precedence over the files: %s; "+
+		"'leased budget set-limit --clear' ends one", &e.common)
 	return nil
 }
 
-// endedOverrides describes the overrides of st whose limits do not outlive the step.
-func (s Step) endedOverrides(st admin.BudgetStatus) (ended []string) {
-	want := s.Desired.Adopt(st.Budget)
-	for _, o := range st.Overrides {
-		l := st.Budget.Limits[o.Limit]
-		if st.Budget.SameKeys(want) && slices.ContainsFunc(want.Limits, l.Same) {
-			continue
+// dropsKeys reports whether all key settings of the budget end with the step.
+func (s *Step) dropsKeys() bool { return s.Delete || !s.Desired.Keyed }
+
+// replacesLimit reports whether some current limit has no counterpart in next that counts alike.
+func (s *Step) replacesLimit(next budget.Budget) bool {
+	return slices.ContainsFunc(s.current.Limits, func(l budget.Limit) bool {
+		if l.Refills() { // the bursts of keys depend on the limit's amount and burst
+			return !slices.Contains(next.Limits, l)
 		}
-		text := fmt.Sprintf("%s=%d", LimitName(l), o.Amount)
-		if o.Key != "" {
-			text += fmt.Sprintf(" for key %q", o.Key)
+		return !slices.ContainsFunc(next.Limits, l.Same)
+	})
+}
+
+// effects are what an edit does to a budget's overrides.
+type effects struct {
+	ended, scaled sample
+	common        sample // the overrides for everybody that stay
+}
+
+// effectsOf predicts what becomes of the overrides of st when the budget becomes next. st may list
+// only some overrides of keys; counts has their numbers.
+func effectsOf(
+	st admin.BudgetStatus, counts admin.KeyCounts, next budget.Budget, carriesOver bool,
+) (e effects) {
+	old := st.Budget
+	successors := core.CarryOver(old, next)
+	if !carriesOver {
+		for i, l := range old.Limits {
+			if successors[i] = -1; old.SameKeys(next) {
+				successors[i] = slices.IndexFunc(next.Limits, l.Same)
+			}
 		}
-		ended = append(ended, text)
 	}
-	if more := len(ended) - maxOverridesShown; more > 0 {
-		return append(ended[:maxOverridesShown], fmt.Sprintf("and %d more", more))
+	overrides, unlisted := slices.Clone(st.Overrides), slices.Clone(counts.Overrides)
+	slices.SortStableFunc(overrides, func(a, b admin.Override) int { // blocks first
+		return int(min(a.Amount, 1) - min(b.Amount, 1))
+	})
+	for _, o := range overrides {
+		if o.Key != "" && o.Limit < len(unlisted) {
+			unlisted[o.Limit]--
+		}
+		if j := successors[o.Limit]; j < 0 {
+			e.ended.add(formatOverride(old.Limits[o.Limit], o))
+		} else {
+			e.add(o, old.Limits[o.Limit], next.Limits[j], carriesOver)
+		}
 	}
-	return ended
+	for i, n := range unlisted[:min(len(unlisted), len(successors))] {
+		if j := successors[i]; j < 0 {
+			e.ended.total += max(0, n)
+		} else if next.Limits[j].Per != old.Limits[i].Per {
+			e.scaled.total += max(0, n)
+		}
+	}
+	return e
+}
+
+// add records what becomes of an override whose limit has a successor.
+func (e *effects) add(o admin.Override, from, to budget.Limit, carriesOver bool) {
+	text := formatOverride(from, o)
+	if o.Key == "" && from != to && !(carriesOver && core.KeepsCommonOverride(from, to, o.Amount)) {
+		e.ended.add(text)
+		return
+	}
+	before := o.Amount
+	o.Amount = budget.LimitAmount{Metric: from.Metric, Per: from.Per, Kind: from.Kind,
+		Amount: o.Amount, Burst: o.Burst}.Resolve(to).Amount
+	if o.Amount != before || o.Amount > 0 && from.Per != to.Per {
+		e.scaled.add(fmt.Sprintf("%s becomes %s=%d", text, LimitName(to), o.Amount))
+	}
+	if o.Key == "" {
+		e.common.add(formatOverride(to, o))
+	}
+}
+
+func formatOverride(l budget.Limit, o admin.Override) string {
+	text := fmt.Sprintf("%s=%d", LimitName(l), o.Amount)
+	if o.Key != "" {
+		text += fmt.Sprintf(" for key %q", o.Key)
+	}
+	return text
 }

@@ -50,7 +50,7 @@ func TestPlan(t *testing.T) {
 		if c.existing != "" {
 			existing = statusOf(parsed(t, c.existing).Budgets)
 		}
-		p, err := newPlan(parsed(t, c.files), existing)
+		p, err := newPlan(parsed(t, c.files), existing, nil)
 		if err != nil {
 			t.Errorf("%s: %v", name, err)
 			continue
@@ -82,7 +82,7 @@ func TestPlan(t *testing.T) {
 			`without a parent: `: {file(`name: b, parent: a, key: "{o}"`, `name: a, key: "{o}"`),
 			file(`name: b, parent: a, key: "{p}"`, `name: a, key: "{p}"`)},
 	} {
-		_, err := newPlan(parsed(t, c.files), statusOf(parsed(t, c.existing).Budgets))
+		_, err := newPlan(parsed(t, c.files), statusOf(parsed(t, c.existing).Budgets), nil)
 		if err == nil || !strings.HasPrefix(err.Error(), want) {
 			t.Errorf("got  %v\nwant %s", err, want)
 		}
@@ -97,12 +97,12 @@ func TestLargestPlan(t *testing.T) {
 		fmt.Fprintf(&file, "- {name: b%d, parent: root, limits: [{metric: m, amount: 1, per: 1h}]}\n", i)
 	}
 	all := parsed(t, file.String())
-	p, err := newPlan(all, nil)
+	p, err := newPlan(all, nil, nil)
 	if err != nil || p.waves != 2 || len(p.Steps) != 10_000 {
 		t.Fatalf("got %+v, %v", p, err)
 	}
 	more := parsed(t, "budgets: [{name: one, limits: [{metric: m, amount: 1, per: 1h}]}]")
-	_, err = newPlan(more, statusOf(all.Budgets))
+	_, err = newPlan(more, statusOf(all.Budgets), nil)
 	if err == nil || err.Error() != "the cluster would have 10001 budgets; the maximum is 10000" {
 		t.Errorf("one too many: %v", err)
 	}
@@ -126,7 +126,7 @@ func TestChanges(t *testing.T) {
 - name: llm
   mode: shadow
   limits: [{metric: requests, amount: 400, per: 1m}, {metric: tokens, amount: 9, per: 1m}]
-`).Budgets))
+`).Budgets), nil)
 	if err != nil {
 		t.Fatal(err)
 	}

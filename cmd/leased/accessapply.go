@@ -1,0 +1,144 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"reflect"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"github.com/leased-io/leased/client"
+	"github.com/leased-io/leased/client/admin"
+	"github.com/leased-io/leased/cmd/leased/internal/display"
+	"github.com/leased-io/leased/core/access"
+)
+
+const (
+	accessFileUsage  = "access `file`, or - for standard input (repeatable)"
+	accessPruneUsage = "remove clients that the file does not list"
+)
+
+func newAccessApply(to *target) *cobra.Command {
+	var (
+		files         fileList
+		dryRun, prune bool
+	)
+	cmd := &cobra.Command{
+		Use:     "apply -f FILE",
+		Short:   "Set client permissions from YAML files",
+		Long:    accessHelp,
+		Example: "  leased access apply -f access.yaml --dry-run",
+		Args:    files.args,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			want, err := readAccess(cmd, append(files, args...))
+			if err != nil {
+				return err
+			}
+			var before, after []access.Client
+			if dryRun {
+				err = to.call(cmd.Context(), func(ctx context.Context, c *client.Client) error {
+					current, err := c.Admin().GetAccess(ctx)
+					if err != nil {
+						return err
+					}
+					before, after = current.Clients, mergeAccess(current.Clients, want, prune)
+					return c.Admin().CheckAccess(ctx, current, after)
+				})
+			} else {
+				err = changeAccess(cmd.Context(), to, false, func(a *admin.Access) error {
+					before, after = a.Clients, mergeAccess(a.Clients, want, prune)
+					a.Clients = after
+					return nil
+				})
+			}
+			if err != nil {
+				return err
+			}
+			if err := printAccessChanges(cmd.OutOrStdout(), diffAccess(before, after, want)); err != nil {
+				return err
+			}
+			return to.call(cmd.Context(), func(ctx context.Context, c *client.Client) error {
+				if names, err := budgetNames(ctx, c); err == nil { // the warning is optional
+					warnOfScopes(cmd.ErrOrStderr(), want, names)
+				}
+				return nil
+			})
+		},
+	}
+	cmd.Flags().VarP(&files, "file", "f", accessFileUsage)
+	cmd.Flags().BoolVar(&dryRun, "dry-run", false,
+		"show the changes, and check for a lock-out, without applying them")
+	cmd.Flags().BoolVar(&prune, "prune", false, accessPruneUsage)
+	return cmd
+}
+
+// mergeAccess replaces the current clients with those of a file that have the same names. The
+// clients keep their tokens.
+func mergeAccess(current, want []access.Client, prune bool) []access.Client {
+	all := slices.Clone(want)
+	for _, old := range current {
+		i := clientNamed(all, old.Name)
+		switch {
+		case i >= 0:
+			all[i].Tokens = old.Tokens
+		case !prune:
+			all = append(all, old)
+		}
+	}
+	return access.Canonical(all)
+}
+
+// accessChange is the effect of an apply on one client. It is the JSON output of 'access diff'.
+type accessChange struct {
+	Name   string `json:"name"`
+	Change string `json:"change"`           // created, changed, deleted, unchanged or unlisted
+	Before string `json:"before,omitempty"` // the permissions, as text
+	After  string `json:"after,omitempty"`
+	tokens int
+}
+
+func (c accessChange) isDrift() bool { return c.Change != "unchanged" && c.Change != "unlisted" }
+
+// diffAccess returns the effect on each client, with the deleted ones last.
+func diffAccess(before, after, file []access.Client) (changes []accessChange) {
+	for i := range after {
+		c := &after[i]
+		change := accessChange{Name: c.Name, Change: "created", After: rightsText(c)}
+		if at := clientNamed(before, c.Name); at >= 0 {
+			change.Change, change.Before = "changed", rightsText(&before[at])
+			switch {
+			case clientNamed(file, c.Name) < 0:
+				change.Change = "unlisted"
+			case reflect.DeepEqual(before[at], *c):
+				change.Change = "unchanged"
+			}
+		}
+		changes = append(changes, change)
+	}
+	for i := range before {
+		if old := &before[i]; clientNamed(after, old.Name) < 0 {
+			changes = append(changes, accessChange{Name: old.Name, Change: "deleted",
+				Before: rightsText(old), tokens: len(old.Tokens)})
+		}
+	}
+	return changes
+}
+
+func printAccessChanges(out io.Writer, changes []accessChange) error {
+	lines := make([]string, len(changes))
+	for i, c := range changes {
+		text := c.Change + ": " + c.After
+		switch c.Change {
+		case "created":
+			text = "new: " + c.After
+		case "unlisted":
+			text = "not in the file, left unchanged: " + c.After
+		case "deleted":
+			text = "removed, with " + display.Count(c.tokens, "token")
+		}
+		lines[i] = fmt.Sprintf("client %s: %s", c.Name, text)
+	}
+	return printLines(out, lines...)
+}

@@ -1,0 +1,112 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"io"
+
+	"github.com/spf13/cobra"
+
+	"github.com/leased-io/leased/client"
+	"github.com/leased-io/leased/cmd/leased/internal/display"
+	"github.com/leased-io/leased/core/access"
+)
+
+func newAccessDiff(to *target) *cobra.Command {
+	var (
+		files  fileList
+		prune  bool
+		output format
+	)
+	cmd := &cobra.Command{
+		Use:   "diff -f FILE",
+		Short: "Check whether client permissions differ from YAML files",
+		Long: `Show what 'leased access apply' would change, and exit with code 12 if that is anything.
+Tokens are not compared, because access files have none.`,
+		Example: "  leased access diff -f access.yaml --prune",
+		Args:    files.args,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			want, err := readAccess(cmd, append(files, args...))
+			if err != nil {
+				return err
+			}
+			current, err := getClients(cmd.Context(), to)
+			if err != nil {
+				return err
+			}
+			changes := diffAccess(current, mergeAccess(current, want, prune), want)
+			return output.printAccessDrift(cmd.OutOrStdout(), changes)
+		},
+	}
+	cmd.Flags().VarP(&files, "file", "f", accessFileUsage)
+	cmd.Flags().BoolVar(&prune, "prune", false, "count clients that the files do not list as drift")
+	output.addFlag(cmd)
+	return cmd
+}
+
+func getClients(ctx context.Context, to *target) (clients []access.Client, err error) {
+	err = to.call(ctx, func(ctx context.Context, c *client.Client) error {
+		current, err := c.Admin().GetAccess(ctx)
+		clients = current.Clients
+		return err
+	})
+	return clients, err
+}
+
+// printAccessDrift prints the changes, and returns an error with exitDrift if there are any.
+func (f format) printAccessDrift(out io.Writer, changes []accessChange) (err error) {
+	var lines []string
+	drifted := 0
+	for _, c := range changes {
+		if c.Change == "unlisted" {
+			lines = append(lines, fmt.Sprintf("client %s: not in the files; --prune counts it", c.Name))
+		}
+		if !c.isDrift() {
+			continue
+		}
+		drifted++
+		lines = append(lines, fmt.Sprintf("client %s: would be %s", c.Name, c.Change))
+		if c.Before != "" {
+			lines = append(lines, "  - "+c.Before)
+		}
+		if c.After != "" {
+			lines = append(lines, "  + "+c.After)
+		}
+	}
+	if drifted == 0 {
+		lines = append(lines, noDrift)
+	}
+	if f == formatJSON {
+		err = printJSON(out, changes)
+	} else {
+		err = printLines(out, lines...)
+	}
+	if drifted > 0 {
+		return driftError(display.Count(drifted, "client"))
+	}
+	return err
+}
+
+func newAccessValidate() *cobra.Command {
+	var files fileList
+	cmd := &cobra.Command{
+		Use:   "validate -f FILE",
+		Short: "Check access files without a cluster",
+		Long: `Check the syntax and values of access files. The command connects to no cluster, so it
+cannot detect a lock-out: 'leased access apply --dry-run' does.`,
+		Args: files.args,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			clients, err := readAccess(cmd, append(files, args...))
+			if err != nil {
+				return err
+			}
+			if access.NewRights(clients) == nil {
+				fmt.Fprintln(cmd.ErrOrStderr(), "no client in the files has the operate permission: "+
+					"access control is enabled only if another client has it")
+			}
+			return printLines(cmd.OutOrStdout(), "valid: "+display.Count(len(clients), "client"))
+		},
+	}
+	cmd.Flags().VarP(&files, "file", "f", accessFileUsage)
+	return cmd
+}

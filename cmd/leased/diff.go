@@ -1,0 +1,89 @@
+package main
+
+import (
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	"github.com/leased-io/leased/cmd/leased/internal/display"
+	"github.com/leased-io/leased/internal/plan"
+)
+
+const noDrift = "no drift: the cluster matches the files"
+
+// driftError is the result of a diff that has found differences in what.
+func driftError(what string) error {
+	return failf(exitDrift, "drift: the cluster differs from the files in %s", what)
+}
+
+func newDiff(to *target) *cobra.Command {
+	var f planFlags
+	cmd := &cobra.Command{
+		Use:   "diff -f FILE",
+		Short: "Check whether budgets and key settings differ from YAML files",
+		Long: `Show what 'leased budget apply' would change with the same flags, and exit with code 12 if
+that is anything. With --prune, budgets and key settings that the files omit count as drift. Unlike
+'apply --dry-run', the command needs only the permission to read.`,
+		Example: "  leased budget diff -f budgets.yaml --prune",
+		RunE: func(cmd *cobra.Command, args []string) error {
+			parsed, err := f.read(cmd, args)
+			if err != nil {
+				return err
+			}
+			p, err := makePlan(cmd, to, parsed, f.options.Diff)
+			if err != nil {
+				return err
+			}
+			changes := p.Preview()
+			lines, drifted := changeLines(changes)
+			if drifted == 0 {
+				lines = []string{noDrift}
+			}
+			if f.output == formatJSON {
+				err = printJSON(cmd.OutOrStdout(), changes)
+			} else {
+				err = printLines(cmd.OutOrStdout(), lines...)
+			}
+			if drifted > 0 {
+				return driftError(display.Count(drifted, "budget"))
+			}
+			return err
+		},
+	}
+	f.addFlags(cmd)
+	return cmd
+}
+
+func newValidate() *cobra.Command {
+	var files fileList
+	cmd := &cobra.Command{
+		Use:   "validate -f FILE",
+		Short: "Check budget files without a cluster",
+		Long: `Check the syntax, values, time zones and hierarchy of budget files, and the keys files that
+they name. The command connects to no cluster; 'leased budget apply --dry-run' makes the checks
+that need one.`,
+		Example: "  leased budget validate -f budgets/*.yaml",
+		Args:    files.args,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			parsed, err := readBudgets(cmd, append(files, args...))
+			if err != nil {
+				return err
+			}
+			warnings, err := plan.Validate(parsed)
+			if err != nil {
+				return invalidFiles(cmd, err)
+			}
+			if err := printLines(cmd.ErrOrStderr(), warnings...); err != nil {
+				return err
+			}
+			keys := 0
+			for _, list := range parsed.Keys {
+				keys += len(list)
+			}
+			return printLines(cmd.OutOrStdout(), fmt.Sprintf("valid: %s, %s",
+				display.Count(len(parsed.Budgets), "budget"), display.Count(keys, "key")))
+		},
+	}
+	cmd.Flags().VarP(&files, "file", "f", budgetFileUsage)
+	return cmd
+}

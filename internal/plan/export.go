@@ -1,0 +1,87 @@
+package plan
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/client/admin"
+)
+
+// Export is the part of a cluster's configuration that budget files can express.
+type Export struct {
+	Budgets []budget.Budget // sorted by name
+	// Keys has the permanent settings of each budget that has any, sorted by key.
+	Keys map[string][]budget.KeySettings
+	// Notes say what was left out.
+	Notes []string
+}
+
+// ReadExport reads the budgets in a scope and, if withKeys is set, their key settings. It calls
+// onResponse as its requests progress.
+func ReadExport(
+	ctx context.Context, c *admin.Client, scope Scope, withKeys bool, onResponse func(),
+) (*Export, error) {
+	r, err := newReader(ctx, c, onResponse)
+	if err != nil {
+		return nil, err
+	}
+	e := &Export{Keys: map[string][]budget.KeySettings{}}
+	slices.SortFunc(r.budgets, func(a, b admin.BudgetStatus) int {
+		return strings.Compare(a.Budget.Name, b.Budget.Name)
+	})
+	var derived sample
+	for _, st := range r.budgets {
+		b := st.Budget
+		if !scope.Includes(b.Name) {
+			if len(scope) == 0 {
+				derived.add(b.Name)
+			}
+			continue
+		}
+		e.Budgets = append(e.Budgets, b)
+		if common := effectsOf(st, admin.KeyCounts{}, b, true).common; common.total > 0 {
+			e.note(b.Name, "overrides for all keys are not exported: "+common.String())
+		}
+		if withKeys {
+			if err := e.readKeys(ctx, r, b); err != nil {
+				return nil, err
+			}
+		}
+	}
+	if derived.total > 0 {
+		e.Notes = append(e.Notes, "budgets that agents derive are not exported: "+derived.String())
+	}
+	return e, nil
+}
+
+func (e *Export) readKeys(ctx context.Context, r *reader, b budget.Budget) error {
+	if !r.hasKeySettings {
+		st, err := r.overrides(ctx, b)
+		if slices.ContainsFunc(st.Overrides, func(o admin.Override) bool { return o.Key != "" }) {
+			e.note(b.Name, "overrides of keys are not exported before cluster version 7")
+		}
+		return err
+	}
+	temporary := 0
+	err := r.eachKey(ctx, b, func(k budget.KeySettings) {
+		kept := permanent(k)
+		if !kept.Equal(k) {
+			temporary++
+		}
+		if !kept.Empty() {
+			e.Keys[b.Name] = append(e.Keys[b.Name], kept)
+		}
+	})
+	slices.SortFunc(e.Keys[b.Name], func(a, b budget.KeySettings) int {
+		return strings.Compare(a.Key, b.Key)
+	})
+	if temporary > 0 {
+		e.note(b.Name, fmt.Sprintf("temporary settings of %s are not exported", countKeys(temporary)))
+	}
+	return err
+}
+
+func (e *Export) note(name, text string) { e.Notes = append(e.Notes, "budget "+name+": "+text) }
