@@ -44,10 +44,12 @@ func (s *State) Apply(index, term uint64, e Entry) []Result {
 		results = refuseAll(e.Commands)
 	default:
 		s.advance(e.Stamp)
+		s.advanceUsage(e.Wall)
 		results = make([]Result, len(e.Commands))
 		for i := range e.Commands {
 			results[i] = s.doAudited(i, &e.Commands[i])
 		}
+		s.usage.evict()
 	}
 	s.entries++
 	s.updateDigest(results)

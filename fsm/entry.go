@@ -19,6 +19,9 @@ type Entry struct {
 	// Stamp is the leader's cluster clock, 0..MaxStamp, read when the batch was closed (R1).
 	Stamp    budget.Instant `cbor:"3,keyasint,omitempty"`
 	Commands []Command      `cbor:"4,keyasint,omitempty"`
+	// Wall is the leader's wall time at Stamp, or 0. It only names the hours of the usage history, and
+	// may be set once FSM.RecordsUsage.
+	Wall budget.Calendar `cbor:"5,keyasint,omitempty"`
 }
 
 const (
@@ -76,6 +79,9 @@ const usualCommand = 64
 
 // appendEntry appends an entry. Most commands are Acquires, and are written by hand.
 func appendEntry(b []byte, e *Entry) ([]byte, error) {
+	if e.Wall != 0 {
+		return appendOther(b, *e)
+	}
 	start := len(b)
 	b = append(b, mapItem) // the number of its pairs grows below
 	if e.Open {

@@ -54,6 +54,7 @@ const (
 	featureKeyChanges        = feature(version7) // an override outdates one key: key_changes.go
 	featureKeySettings       = feature(version7) // plans and blocks of keys: key_settings.go
 	featureCredits           = feature(version7) // accounts are reset and credited: credit.go
+	featureUsageHistory      = feature(version7) // usage is recorded by hour: usage.go
 	featureFairQueue         = feature(version7) // waiters reserve credits: lease.Ask.Reserved
 	featureSessionSources    = feature(version7) // sessions name their process: session_source.go
 )

@@ -209,6 +209,9 @@ func (s *State) grant(ss *session, at *scope, r *lease.Request) []lease.Grant {
 			h.Granted, h.Expires = s.t, expires
 			l.noteTimed(h)
 		}
+		if !ss.reserves {
+			h.Hour = s.meterGrant(at.policies[at.owners[a.Limit]], l, key, amount)
+		}
 		grants = append(grants, g)
 		s.addLease(ss, h)
 		s.emitGrant(ss, r.Seq, l, key, g, from)

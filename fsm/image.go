@@ -25,6 +25,7 @@ type Image struct {
 	sessions   cowList[*session]
 
 	reservations cowList[*reservation]
+	usage        []historyImage
 }
 
 type budgetImage struct {
@@ -75,6 +76,9 @@ func (m *Image) Write(w io.Writer) error {
 	out := &itemWriter{w: bufio.NewWriterSize(w, imageBuffer)}
 	out.enc = encoding.NewEncoder(out.w)
 	if err := m.writeItems(out); err != nil {
+		return err
+	}
+	if err := out.usage(m.usage); err != nil {
 		return err
 	}
 	return out.w.Flush()
@@ -290,5 +294,6 @@ func appendHeldLease(b []byte, h *heldLease) []byte {
 	b = appendIntPair(b, start, 5, int64(h.Until))
 	b = appendIntPair(b, start, 6, int64(h.Expires))
 	b = appendIntPair(b, start, 7, int64(h.Granted))
-	return appendIntPair(b, start, 8, int64(h.Rest))
+	b = appendIntPair(b, start, 8, int64(h.Rest))
+	return appendIntPair(b, start, 9, int64(h.Hour))
 }

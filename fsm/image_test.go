@@ -270,7 +270,7 @@ func TestAppendItems(t *testing.T) {
 			ss.Asked = append(ss.Asked, askedLimit{Limit: u(), Window: budget.Window(n())})
 			ss.Leases = append(ss.Leases, heldLease{lease.ID(u()), u(), budget.Window(n()),
 				budget.Credits(n()), budget.Instant(n()), budget.Instant(n()), budget.Instant(n()),
-				budget.Credits(n())})
+				budget.Credits(n()), usageHour(n())})
 			a.Timed = budget.Charges{Sum: budget.Credits(n()),
 				List: append(a.Timed.List, budget.Out{Until: budget.Instant(n()), N: budget.Credits(n())})}
 		}

@@ -43,6 +43,7 @@ var Invariants = []Invariant{
 	{"CalendarOK", calendarOK},
 	{"VersionKnown", versionKnown},
 	{"Reservations", reservationsOK},
+	{"Usage", usageOK},
 	{"Owing", owingOK},
 	{"DebtsExpire", debtsExpire},
 	{"Access", accessOK},

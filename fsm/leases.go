@@ -23,6 +23,8 @@ type heldLease struct {
 	Granted budget.Instant `cbor:"7,keyasint,omitempty"`
 	// Rest is the part of a timed lease that a return left out. Amount may be 0 then.
 	Rest budget.Credits `cbor:"8,keyasint,omitempty"`
+	// Hour is where the usage history has recorded the lease, or 0 if it has not.
+	Hour usageHour `cbor:"9,keyasint,omitempty"`
 }
 
 // returnCredits takes a session's returns, and closes the session if it says so (TLA+: Commit,
@@ -53,6 +55,9 @@ func (s *State) takeReturns(
 		ok := at >= 0 && s.mayReturn(ss.Leases[at], r)
 		s.emitReturn(ss, r, at, ok)
 		if !ok {
+			if at >= 0 {
+				s.meterLateReturn(ss, &ss.Leases[at], r)
+			}
 			continue
 		}
 		h := ss.Leases[at]
@@ -64,6 +69,7 @@ func (s *State) takeReturns(
 				"lease %d of %d is not charged to limit %d", h.Lease, h.Amount, h.Limit)))
 		}
 		s.followCharges(credited, key, h.Lease)
+		s.meterReturn(l, key, h, r.Amount)
 		if h.timed() {
 			s.keepTimed(ss, at, r)
 		} else {

@@ -56,6 +56,7 @@ type limit struct {
 	tally      tally
 	// offsets is State.offsets, or nil if no account of the limit was ever credited.
 	offsets *offsetTable
+	meter   meter
 	onCalendar
 }
 

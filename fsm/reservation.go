@@ -72,6 +72,8 @@ type reservation struct {
 	Leases []heldLease       `cbor:"7,keyasint,omitempty"`
 	Draws  [][]budget.Weight `cbor:"8,keyasint,omitempty"`
 	Used   []Cost            `cbor:"9,keyasint,omitempty"`
+	// Metered is what an open reservation has added to the usage history.
+	Metered []meteredCost `cbor:"10,keyasint,omitempty"`
 
 	heapIndex int // in reservations.open or closed
 	listIndex int // in reservations.list
@@ -251,6 +253,7 @@ func (s *State) closeReservation(
 	for _, h := range ss.Leases {
 		s.limits[h.Limit].writeOff(h)
 	}
+	s.meterSettlement(r, used)
 	s.reservations.remove(r)
 	closed := &reservation{ID: r.ID, Session: r.Session, Asked: r.Asked, State: state, Used: used,
 		Due: s.t.Add(ReservationMemory)}

@@ -185,7 +185,7 @@ func (s *State) reserve(c *Reserve) Result {
 	for _, g := range s.grant(ss, &at, &lease.Request{Seq: 1, Asks: asks}) {
 		r.Begin = min(r.Begin, s.t.Add(g.TTL))
 	}
-	r.Leases = ss.Leases
+	r.Leases, r.Metered = ss.Leases, s.meterReservation(&at, asks)
 	s.reservations.add(r)
 	return Result{Code: CodeDone, Reservation: r.status(s.t)}
 }

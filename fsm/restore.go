@@ -106,6 +106,9 @@ func (s *State) readItems(in *itemReader) error {
 		l.tally.timedOut = out
 	}
 	s.overdue = s.lru.oldest != nil && s.lru.oldest.expires() <= s.t
+	if err := s.readUsage(in, h.Usage); err != nil {
+		return err
+	}
 	switch err := in.decode(new(any)); {
 	case err == nil:
 		return errors.New("there is more after the last item")

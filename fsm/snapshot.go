@@ -53,6 +53,7 @@ type header struct {
 	Offsets    int              `cbor:"35,keyasint,omitempty"`
 	Receipts   int              `cbor:"36,keyasint,omitempty"`
 	Audit      *auditState      `cbor:"41,keyasint,omitempty"`
+	Usage      *usageItem       `cbor:"38,keyasint,omitempty"`
 }
 
 type budgetItem struct {
@@ -136,6 +137,7 @@ func (s *State) image(frozen bool) *Image {
 		m.retired = append(m.retired, r.image(frozen))
 	}
 	m.credits = s.creditImage(&m.head, frozen)
+	m.head.Usage, m.usage = s.usage.image(frozen)
 	m.sessions = s.lru.list.image(frozen)
 	m.reservations = s.reservations.list.image(frozen)
 	return m

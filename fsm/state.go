@@ -90,6 +90,7 @@ type State struct {
 
 	calendar calendar
 	audit    auditState
+	usage    usage
 
 	// The fields below belong to the entry at work, and mean nothing after the next one has begun.
 

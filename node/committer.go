@@ -58,9 +58,10 @@ type committer struct {
 	answered  chan struct{}    // closed when the last entry was answered
 	metrics   *metrics.Metrics // nil: nobody asks for them
 	spans     *spans           // nil: nothing is traced
-	closing   atomic.Bool      // refuses new proposals
-	stop      chan struct{}    // closed: commit what is queued, then end
-	done      chan struct{}    // closed when run has ended
+	usage     usageClock
+	closing   atomic.Bool   // refuses new proposals
+	stop      chan struct{} // closed: commit what is queued, then end
+	done      chan struct{} // closed when run has ended
 
 	// afterStamp is called between the reading of the stamp and raft.Apply, where a goroutine can
 	// sleep through the loss and regain of leadership. Nil except in tests of R3.
@@ -163,6 +164,7 @@ func (c *committer) commit(batch []*proposal) (followed bool) {
 	c.recorder.record(trace.Event{
 		Kind: trace.KindPropose, First: before, Epoch: entry.Epoch, Stamp: int64(entry.Stamp),
 	})
+	c.usage.stamp(&entry)
 	proposed := time.Now()
 	future, err := c.append(entry)
 	if err != nil {

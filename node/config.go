@@ -132,7 +132,7 @@ type Config struct {
 	// Clock is the monotonic clock; nil means the process's. Only differences of its readings are
 	// used.
 	Clock func() time.Duration
-	// Wall is the wall clock, used only if a limit follows the calendar; nil means time.Now.
+	// Wall is the wall clock, for calendar limits and the usage history; nil means time.Now.
 	Wall func() time.Time
 
 	Seams

@@ -49,6 +49,7 @@ func New(id, endpoint string) *Machine {
 	m.apply(fsm.Entry{Open: true})
 	m.Commit(fsm.Command{Upgrade: &fsm.Upgrade{Version: fsm.LatestVersion,
 		Cluster: strings.Repeat("0", fsm.ClusterIDLen)}})
+	m.apply(fsm.Entry{Epoch: epoch, Stamp: m.Now(), Wall: budget.CalendarOf(m.born)})
 	return m
 }
 
