@@ -1,17 +1,26 @@
 package twin
 
-import "time"
+import (
+	"time"
+
+	"github.com/leased-io/leased/trace"
+)
 
 // untilCleared is the time that a denial tells if somebody has to clear the block.
 const untilCleared = int64(1600 * 24 * time.Hour)
+
+// endsBlock reports whether a denial's retry time is the end of a block of its key.
+func (m *model) endsBlock(l *limit, e *trace.Event) bool {
+	until := m.T + e.TTL
+	return e.TTL == untilCleared || until == l.lapses[""] || until == l.lapses[e.Key] ||
+		until == m.keys[l.budget][e.Key].lapse
+}
 
 // denyBlocked refuses a request because its limit is blocked: nothing is left until an override
 // ends, or is cleared.
 func (m *model) denyBlocked(s *session, l *limit, at *Located) *Violation {
 	e := &at.Event
-	until := m.T + e.TTL
-	known := e.TTL == untilCleared || until == l.lapses[""] || until == l.lapses[e.Key]
-	if e.Amount != 0 || e.TTL < 1 || !known {
+	if e.Amount != 0 || e.TTL < 1 || !m.endsBlock(l, e) {
 		return refuse("Deny", "Blocked", "a denial says that %d credits are left, and more in %d ns; "+
 			"limit %d is blocked, and that does not end then", e.Amount, e.TTL, l.serial)
 	}

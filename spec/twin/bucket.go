@@ -20,6 +20,8 @@ type bucketLimit struct {
 	leastAmount, mostBurst int64
 	changedOften           bool
 	startedLate            bool // it may have begun with less than it must
+	// perKey: plans or keys have had rates of their own. The model's buckets are upper bounds then.
+	perKey bool
 	// outUntil is when the timed leases expire that were granted before the latest change.
 	outUntil int64
 	rates    rates // in real time
@@ -82,14 +84,23 @@ func (l *bucketLimit) begin(m *model) {
 // the bucket, and at each lease's end, since what is out then never comes back.
 func (b *bucket) refill(l *bucketLimit, key string, t int64) (capped, over bool) {
 	old := func(after int64) wide { return product(l.chargedAfter(key, after), l.pace()) }
-	for _, end := range append(l.endsBefore(key, b.at, t), t) {
+	ends := append(l.endsBefore(key, b.at, t), t)
+	if x := l.offsets[key]; x != nil {
+		for _, c := range x.list {
+			if b.at < c.at && c.at < t {
+				ends = append(ends, c.at)
+			}
+		}
+		slices.Sort(ends)
+	}
+	for _, end := range ends {
 		was := old(b.at)
 		for b.out.due(end) {
-			capped = b.pour(l, was, b.out.list[0].at) || capped
+			capped = b.pour(l, key, was, b.out.list[0].at) || capped
 			b.out.drop(b.at)
 			over = true
 		}
-		capped = b.pour(l, was, end) || capped
+		capped = b.pour(l, key, was, end) || capped
 		b.tokens = b.tokens.minus(was).plus(old(end))
 	}
 	return capped, over
@@ -98,16 +109,16 @@ func (b *bucket) refill(l *bucketLimit, key string, t int64) (capped, over bool)
 // pour is refill while no lease ends. What a limit was for no time at all leaves no mark: a bucket
 // that was smaller for an instant is as full as before. It holds at least what is charged for
 // limits before, even if that is more than its size.
-func (b *bucket) pour(l *bucketLimit, old wide, t int64) (capped bool) {
+func (b *bucket) pour(l *bucketLimit, key string, old wide, t int64) (capped bool) {
 	if b.tokens.less(old) {
 		b.tokens = old
 	}
 	if t == b.at {
 		return false
 	}
-	b.tokens = b.tokens.plus(product(t-b.at, l.amount))
+	b.tokens = b.tokens.plus(product(t-b.at, l.amountOf(key)))
+	room := product(max(0, l.room(b, key)), l.pace())
 	b.at = t
-	room := product(max(0, l.burst-b.out.sum), l.pace())
 	if room.less(old) {
 		room = old
 	}
@@ -116,6 +127,19 @@ func (b *bucket) pour(l *bucketLimit, old wide, t int64) (capped bool) {
 		return b.out.sum > 0
 	}
 	return false
+}
+
+// room returns how many tokens key's bucket b can hold beside what is leased.
+func (l *bucketLimit) room(b *bucket, key string) int64 {
+	return l.burstOf(key) + l.creditedAfter(key, b.at) - b.out.sum
+}
+
+// unused returns the bucket of a key that was never asked.
+func (l *bucketLimit) unused(key string) bucket {
+	if l.perKey {
+		return bucket{tokens: product(l.burstOf(key), l.pace()), at: l.m.T}
+	}
+	return l.untouched
 }
 
 // refillAll lets time pass for all buckets, and returns what any of them met.
@@ -145,7 +169,7 @@ const nobody = "\x00"
 func (l *bucketLimit) bucket(key string) *bucket {
 	b := l.buckets[key]
 	if b == nil {
-		untouched := l.untouched
+		untouched := l.unused(key)
 		b = &untouched
 		l.buckets[key] = b
 	}
@@ -162,11 +186,11 @@ func (m *model) countRefill(capped, over bool) {
 }
 
 func (l *bucketLimit) left(key string) int64 {
-	return max(0, l.available(l.buckets[key])-l.inherited(key))
+	return max(0, l.available(l.buckets[key], key)-l.inherited(key))
 }
 
-func (l *bucketLimit) available(b *bucket) int64 {
-	return min(b.tokens.floor(l.pace()), l.burst-b.out.sum)
+func (l *bucketLimit) available(b *bucket, key string) int64 {
+	return min(b.tokens.floor(l.pace()), l.room(b, key))
 }
 
 func (l *bucketLimit) maxTTL(amount int64) int64 { return l.fill(amount, l.burst) }
@@ -187,15 +211,18 @@ func (l *bucketLimit) frees(key string, now, d int64) (bool, step) {
 	}
 	b := *l.buckets[key]
 	b.refill(l, key, now+d-1) // it does not write to the list of expiries
-	before := l.available(&b)
+	before := l.available(&b, key)
 	b.refill(l, key, now+d)
-	return l.loose() || l.available(&b) > max(0, before), deniesRefills
+	return l.loose() || l.available(&b, key) > max(0, before), deniesRefills
 }
 
-func (l *bucketLimit) full(string) int64 { return l.burst }
+func (l *bucketLimit) full(key string) int64 { return l.burstOf(key) }
 
 func (l *bucketLimit) charge(m *model, g, _ *lease) step {
 	m.watch(g, &l.watches)
+	a := g.account
+	a.most = max(a.most, l.burstOf(g.key)+product(l.amountOf(g.key), l.span).ceil(l.pace())+
+		l.added[g.key])
 	b := l.buckets[g.key]
 	b.tokens = b.tokens.minus(product(g.amount, l.pace()))
 	b.out.add(g.ends, g.amount)
@@ -206,7 +233,7 @@ func (l *bucketLimit) takeBack(g *lease, n int64) {
 	b := l.buckets[g.key]
 	b.out.add(g.ends, -n)
 	if g.timed != nil && !l.loose() { // the burst may have been lowered since the grant
-		n = max(0, min(n, l.burst-b.out.sum-b.tokens.floor(l.pace())))
+		n = max(0, min(n, l.room(b, g.key)-b.tokens.floor(l.pace())))
 	}
 	b.tokens = b.tokens.plus(product(n, l.pace()))
 }
@@ -234,13 +261,17 @@ func (l *bucketLimit) waits(key string, now, d int64) (bool, step) {
 // tokens may still show. With more the nodes may refill less than the model.
 const exactChanges = 15
 
-func (l *bucketLimit) loose() bool { return l.changedOften || l.startedLate }
+func (l *bucketLimit) loose() bool { return l.changedOften || l.startedLate || l.perKey }
 
 // change gives the limit another amount or burst: what time has refilled until now it has refilled
 // at the old ones. What a window may admit is the most that it might between two of its grants.
 func (l *bucketLimit) change(m *model, amount, burst int64) {
 	m.countRefill(l.refillAll(m.T))
+	if l.perKey {
+		defer m.changeRates(l.limit, "")()
+	}
 	l.amount, l.burst, l.outUntil = amount, burst, l.lastExpiry
+	l.growBursts()
 	l.mostBurst, l.leastAmount = max(l.mostBurst, burst), min(l.leastAmount, amount)
 	since := m.T - l.fill(l.leastAmount, l.mostBurst) - 4*l.span
 	l.changed = slices.DeleteFunc(l.changed, func(at int64) bool { return at < since || at == m.T })
@@ -261,8 +292,8 @@ func (l *bucketLimit) change(m *model, amount, burst int64) {
 // roll forgets the buckets that are as if they had never been asked.
 func (l *bucketLimit) roll(m *model, _ *window) *Violation {
 	m.countRefill(l.refillAll(m.T))
-	maps.DeleteFunc(l.buckets, func(_ string, b *bucket) bool {
-		return b.tokens == l.untouched.tokens && b.out.sum == 0 && l.before == nil
+	maps.DeleteFunc(l.buckets, func(key string, b *bucket) bool {
+		return b.tokens == l.unused(key).tokens && b.out.sum == 0 && l.before == nil
 	})
 	// It was made smaller in this window, or more was out of limits before.
 	if m.oneClock() && l.rates.last().burst > l.burst && max(l.lastBefore(), l.outUntil) <= m.T {
@@ -273,6 +304,11 @@ func (l *bucketLimit) roll(m *model, _ *window) *Violation {
 	return nil
 }
 
-func (l *bucketLimit) judge(m *model) judge {
-	return &bucketJudge{rates: &l.rates, per: l.realPeriod(m.report.DriftPPM), slack: m.slack()}
+func (l *bucketLimit) judge(m *model, key string) judge {
+	j := &bucketJudge{rates: &l.rates, per: l.realPeriod(m.report.DriftPPM), slack: m.slack()}
+	if l.perKey {
+		j.rates = &rates{}
+		j.rates.set(l.amountOf(key), max(l.burstOf(key), l.chargedAfter(key, l.began)), 0, 0)
+	}
+	return j
 }

@@ -1,6 +1,7 @@
 package twin
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/leased-io/leased/trace"
@@ -96,7 +97,7 @@ func (m *model) grant(at *Located) *Violation {
 	case e.Lease != m.lastLease+1:
 		return refuse("Grant", "Next", "lease %d is granted after lease %d", e.Lease, m.lastLease)
 	}
-	if v := m.repaysFirst(s, l, at); v != nil {
+	if v := cmp.Or(l.creditedOnce("Grant", e.Key), m.repaysFirst(s, l, at)); v != nil {
 		return v
 	}
 	if v := m.wasSent("Grant", s, at); v != nil {
@@ -137,8 +138,8 @@ func (m *model) charge(s *session, l *limit, from *lease, at *Located, companion
 	}
 	a := l.account(e.Key)
 	g := &lease{id: e.Lease, seq: e.Seq, session: s, limit: l, key: e.Key, account: a,
-		amount: e.Amount, rest: e.Amount, bound: l.amountOf(e.Key), window: e.Window, ends: m.T + e.TTL,
-		granted: copyOf(at), born: m.entry.now(), told: []told{{m.T, m.index}}}
+		amount: e.Amount, rest: e.Amount, bound: l.amountOf(e.Key) + l.credited(e.Key),
+		window: e.Window, ends: m.T + e.TTL, granted: copyOf(at), born: m.entry.now(), told: []told{{m.T, m.index}}}
 	m.leases[g.id] = g
 	if e.Timed {
 		m.beginTimed(g)
@@ -241,7 +242,7 @@ func (m *model) deny(at *Located) *Violation {
 		return refuse("Deny", "Once", "request %d of session %d was denied after request %d was decided",
 			e.Seq, s.id, s.decided)
 	}
-	if l.blocks(e.Key) {
+	if l.blocks(e.Key) || l.mayBlock(e.Key) && e.Amount == 0 && m.endsBlock(l, e) {
 		return m.denyBlocked(s, l, at)
 	}
 	left, loose := max(0, l.kind.left(e.Key)), l.kind.loose()
@@ -260,7 +261,7 @@ func (m *model) deny(at *Located) *Violation {
 	case e.Amount != left && (!loose || e.Amount < 0 || e.Amount > left):
 		return refuse("Deny", "Left", "a denial says that %d credits are left; there are %d", e.Amount,
 			left)
-	case left == l.kind.full(e.Key) && !loose:
+	case left == l.kind.full(e.Key) && !loose && l.credited(e.Key) == 0:
 		return refuse("Deny", "Short", "request %d of session %d is denied; all %d of limit %d are left",
 			e.Seq, s.id, left, l.serial)
 	}
@@ -302,6 +303,8 @@ func (m *model) waits(l *limit, e *trace.Event, withheld bool) *Violation {
 	switch {
 	case e.Kept > 0 && e.TTL >= 0: // the waiters before it may need more than the limit has
 		taken = denies
+	case e.TTL >= 1 && l.hasOwnRetryTimes(e.Key):
+		taken = denies
 	case withheld && (e.TTL < 1 || e.TTL > latest-m.T):
 		return refuse("Deny", "Withheld", "the denial was told to last %d ns; what is withheld from "+
 			"it at %d is free in %d at most", e.TTL, m.T, latest-m.T)
@@ -319,6 +322,13 @@ func (m *model) waits(l *limit, e *trace.Event, withheld bool) *Violation {
 	}
 	m.counts.of(l, taken, 1)
 	return nil
+}
+
+// hasOwnRetryTimes reports whether key's retry times depend on a credit or on a rate of its own.
+// The checker does not recompute those.
+func (l *limit) hasOwnRetryTimes(key string) bool {
+	b, is := l.kind.(*bucketLimit)
+	return is && b.perKey || l.name != KindWindow && l.credited(key) > 0
 }
 
 // giveBack is a return (WindowLease!Commit, "return"): it is taken if and only if MayReturn.

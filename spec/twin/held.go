@@ -123,7 +123,7 @@ func (m *model) lowerOwing(l *limit) {
 // whole returns what key has of a limit when nothing was granted.
 func (l *limit) whole(key string) int64 {
 	if l.burst > 0 {
-		return l.burst
+		return l.burstOf(key)
 	}
 	return l.amountOf(key)
 }

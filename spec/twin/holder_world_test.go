@@ -203,6 +203,8 @@ func TestTheWorldIsValid(t *testing.T) {
 			trace.KindSlow, trace.KindZone, trace.KindSettle, trace.KindRefund, trace.KindOwe,
 			trace.KindRepay, trace.KindSpent, trace.KindDenied:
 			continue
+		case trace.KindCredit, trace.KindPlan, trace.KindKey, trace.KindCarry, trace.KindResume:
+			continue // see credit_test.go
 		}
 		if !has(r.Kinds, k) {
 			t.Errorf("the story has no %s event", k)

@@ -90,18 +90,8 @@ func (m *model) watch(g *lease, of *watches) {
 		return
 	}
 	a := g.account
-	l, w := a.window.limit, (*of)[a.key]
-	if w == nil {
-		w = &watch{limit: l, key: a.key, judge: l.kind.judge(m), fullest: tallyOf(l, a.key),
-			before: l.before}
-		if len(w.before) > 0 {
-			w.taken = l.born.after[0].at + m.slack()
-		}
-		if *of == nil {
-			*of = make(watches)
-		}
-		(*of)[a.key] = w
-	}
+	l := a.window.limit
+	w := of.of(l, a.key)
 	w.newest, w.timed = max(w.newest, l.windowAt(g.ends-1)), w.timed || g.timed != nil
 	if a.watch != nil {
 		return
@@ -111,6 +101,23 @@ func (m *model) watch(g *lease, of *watches) {
 		m.watched[w] = true
 	}
 	w.queue = append(w.queue, a)
+}
+
+// of returns the watch of a key, and starts one if there is none.
+func (ws *watches) of(l *limit, key string) *watch {
+	w := (*ws)[key]
+	if w == nil {
+		w = &watch{limit: l, key: key, judge: l.kind.judge(l.m, key), fullest: tallyOf(l, key),
+			before: l.before}
+		if len(w.before) > 0 {
+			w.taken = l.born.after[0].at + l.m.slack()
+		}
+		if *ws == nil {
+			*ws = make(watches)
+		}
+		(*ws)[key] = w
+	}
+	return w
 }
 
 // judged is called when nothing more is known to come of a's window.
@@ -211,10 +218,10 @@ func (m *model) judgeRest() *Violation {
 }
 
 // recycle forgets those of which no interval reaches into the limit's window.
-func (ws watches) recycle(l *limit) {
-	for key, w := range ws {
+func (ws *watches) recycle(l *limit) {
+	for key, w := range *ws {
 		if len(w.queue) == 0 && (l.number-w.newest-1)*l.span > l.kind.memory(l.amount) {
-			delete(ws, key)
+			delete(*ws, key)
 		}
 	}
 }

@@ -62,14 +62,14 @@ type kind interface {
 	// loose: what is left may be less than left says.
 	loose() bool
 	// judge returns what judges the admissions of an account in real time, or nil.
-	judge(m *model) judge
+	judge(m *model, key string) judge
 }
 
 // kindRules are the names of what is checked of a kind.
 type kindRules struct {
 	invariant   string // that bounds what is granted
 	left, waits string // the guards of Grant for what is left, and of Deny for when there is more
-	alike       bool   // all accounts have the same amount
+	alike       bool   // before hasPlans, all accounts have the same amount
 }
 
 // newKind has a constructor for each kind.
@@ -196,7 +196,7 @@ func (l windowLimit) roll(*model, *window) *Violation   { return nil }
 func (l windowLimit) present(*model, string) *Violation { return nil }
 
 func (l windowLimit) left(key string) int64 {
-	return l.amountOf(key) - l.current.used(key) - l.inherited(key)
+	return l.amountOf(key) + l.credited(key) - l.current.used(key) - l.inherited(key)
 }
 
 func (l windowLimit) full(key string) int64 { return l.amountOf(key) }
@@ -209,5 +209,5 @@ func (l windowLimit) waits(_ string, now, d int64) (bool, step) {
 	return d == l.opens()-now, denies
 }
 
-func (l windowLimit) loose() bool        { return false }
-func (l windowLimit) judge(*model) judge { return nil }
+func (l windowLimit) loose() bool                { return false }
+func (l windowLimit) judge(*model, string) judge { return nil }

@@ -14,10 +14,11 @@ type limit struct {
 	shape
 	kind   kind // what its kind does otherwise than others, and what it keeps for that
 	amount int64
-	own    map[string]int64 // keys that have another amount, or 0: they are blocked
-	lapses map[string]int64 // by key, "" for all: until when an override is in force
-	shares bool             // what is left of an account may be withheld from some who ask
-	gone   bool             // it was removed
+	own    map[string]override  // by key
+	plans  map[string]keyAmount // by name
+	lapses map[string]int64     // by key, "" for all: until when an override is in force
+	shares bool                 // what is left of an account may be withheld from some who ask
+	gone   bool                 // it was removed
 	// blocked: it grants nothing but to keys that have an amount of their own.
 	blocked bool
 	at      Located // where it came into force or was last changed
@@ -31,6 +32,7 @@ type limit struct {
 	lastExpiry   int64 // of its timed leases
 	aligned
 	heir
+	credits
 	retired *retired // nil: it has not
 }
 
@@ -89,22 +91,6 @@ func (l *limit) opens() int64 {
 	default:
 		return l.end()
 	}
-}
-
-// amountOf returns what l has for key.
-func (l *limit) amountOf(key string) int64 {
-	if own := l.own[key]; own > 0 {
-		return own
-	}
-	return l.amount
-}
-
-// blocks reports whether l grants nothing to key.
-func (l *limit) blocks(key string) bool {
-	if own, has := l.own[key]; has {
-		return own == 0
-	}
-	return l.blocked
 }
 
 // account returns the account of key in the limit's window.
@@ -294,27 +280,30 @@ func (m *model) changeKey(l *limit, e *trace.Event) *Violation {
 		until = l.until
 	}
 	own, has := l.own[e.Key]
-	set := e.Amount
+	set := override{keyAmount{e.Amount, e.Burst}, e.Amount, l.per}
 	if e.Blocked {
-		set = 0
+		set = override{}
+	} else if l.name == KindSlots {
+		set.per = 0
 	}
 	switch {
-	case l.kind.rules().alike && set > 0:
+	case l.kind.rules().alike && set.amount > 0 && m.version < hasPlans:
 		return refuse("ChangeKey", "Alike", "key %q gets a bucket of its own in limit %d; all of a "+
 			"limit are refilled alike", e.Key, l.serial)
 	case e.Amount == 0 && !has || e.Amount > 0 && has && own == set && e.Lapse == l.lapses[e.Key]:
 		return refuse("ChangeKey", "Amount", "key %q has %d of its own of limit %d (%t), and gets %d",
-			e.Key, own, l.serial, has, e.Amount)
+			e.Key, own.amount, l.serial, has, e.Amount)
 	case e.OK != (until == 0) || e.Until != until:
 		return refuse("ChangeKey", "Empty", "limit %d is empty: %t, until %d; it is until %d",
 			l.serial, !e.OK, e.Until, until)
 	}
 	m.setLapse(l, e)
+	defer m.changeRates(l, e.Key)()
 	if e.Amount == 0 {
 		delete(l.own, e.Key)
 	} else {
 		if l.own == nil {
-			l.own = make(map[string]int64)
+			l.own = make(map[string]override)
 		}
 		l.own[e.Key] = set
 	}

@@ -67,9 +67,11 @@ type model struct {
 	calendar    almanac
 	successor   successor
 
-	budgets  map[string]int    // how many limits are in force, by budget
-	families families          // of budgets that are in force
-	changes  map[string]uint64 // how often a budget's limits, parent or weights changed
+	budgets  map[string]int                    // how many limits are in force, by budget
+	families families                          // of budgets that are in force
+	changes  map[string]uint64                 // how often a budget's limits, parent or weights changed
+	keys     map[string]map[string]keySettings // by budget and key
+	resumed  int64                             // how many limits an operator has opened after a restore
 	sessions map[uint64]*session
 	ended    []*session // by session.forget
 	leases   map[uint64]*lease
@@ -100,6 +102,7 @@ func newModel(opts Options, report *Report) model {
 		budgets:  make(map[string]int),
 		families: make(families),
 		changes:  make(map[string]uint64),
+		keys:     make(map[string]map[string]keySettings),
 		sessions: make(map[uint64]*session),
 		leases:   make(map[uint64]*lease),
 		owing:    make(map[accountOf]*owing),
@@ -165,6 +168,16 @@ func (m *model) take(at *Located) *Violation {
 		return m.deny(at)
 	case trace.KindTakeOver:
 		return m.takeOver(at)
+	case trace.KindCredit:
+		return m.credit(e)
+	case trace.KindPlan:
+		return m.setPlan(e)
+	case trace.KindKey:
+		return m.setKey(e)
+	case trace.KindCarry:
+		return m.carry(e)
+	case trace.KindResume:
+		return m.resume(e)
 	case trace.KindZone:
 		return m.tellZone(e)
 	case trace.KindSettle:

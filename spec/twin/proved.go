@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/leased-io/leased/trace"
 )
 
 // Proved says of which theorems of docs/proof.md a valid run is an instance, and which steps of
@@ -131,6 +133,12 @@ func (c *checker) proved() *Proved {
 		for _, n := range summed(nil, []provedStep{b.provedStep}, &c.counts.steps) {
 			p.Beyond = append(p.Beyond, Beyond{n.Name, n.Count, b.theorem})
 		}
+	}
+	if n := c.kinds[trace.KindCredit]; n > 0 {
+		p.Beyond = append(p.Beyond, Beyond{Name: "credits", Count: n, Theorem: 8})
+	}
+	if c.resumed > 0 {
+		p.Beyond = append(p.Beyond, Beyond{Name: "limits resumed from a backup", Count: c.resumed})
 	}
 	if n := len(c.members) - 1; n > 0 { // the first founds the cluster
 		p.Beyond = append(p.Beyond, Beyond{Name: "changes of members", Count: int64(n)})

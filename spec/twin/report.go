@@ -52,6 +52,8 @@ type Report struct {
 	Grants   int64 `json:"grants"`
 	Granted  int64 `json:"granted_credits"`
 	Returned int64 `json:"returned_credits"`
+	// Credited is what resets and credits have added to the bounds, or cancelled of debts.
+	Credited int64 `json:"credited,omitempty"`
 	Replays  int64 `json:"replays"`
 	Denials  int64 `json:"denials"`
 

@@ -126,7 +126,11 @@ func (m *model) owe(p *process, at *Located) *Violation {
 	var limit int64
 	for _, l := range m.inForce {
 		if l.budget == of.budget && l.metric == of.metric && l.per == of.per {
-			limit = max(limit, l.kind.most(l.amount))
+			most := l.kind.most(l.amount)
+			if key, _ := m.families.key(s.owner, l.budget); l.amountOf(key) != l.amount {
+				most = min(most, l.whole(key))
+			}
+			limit = max(limit, most)
 		}
 	}
 	before := s.debts[of]

@@ -42,7 +42,7 @@ func (m *model) roll(e *trace.Event) *Violation {
 
 // enter puts a limit into the window of T, and closes the one before.
 func (m *model) enter(l *limit) *Violation {
-	w := l.current
+	w, left := l.current, l.number
 	l.number, l.current = l.windowAt(m.T), nil
 	l.enters()
 	if l.zone != nil {
@@ -51,6 +51,9 @@ func (m *model) enter(l *limit) *Violation {
 	l.starts()
 	if v := l.kind.roll(m, w); v != nil {
 		return v
+	}
+	if l.number != left {
+		l.forgetCredits()
 	}
 	l.forgetBefore()
 	return m.closeWindow(w)

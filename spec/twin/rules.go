@@ -55,6 +55,11 @@ var rules = []rule{
 	{"RemoveLimit", "", []guards{
 		{FencingMonotonic, "Same"}, {TTL, "Ttl"}, {Lapse, "Lapse"}, {Behaviour, "Empty"},
 	}},
+	{"SetPlan", "", []guards{{Behaviour, "Sane"}}},
+	{"SetKey", "", []guards{{Lapse, "Lapse"}}},
+	{"Carry", "", []guards{{Behaviour, "Same"}}},
+	{"Credit", "", []guards{{Behaviour, "Limit Amount Corrected"}, {ReturnOnce, "Credited"}}},
+	{"Resume", "", []guards{{TakeOver, "Restored"}}},
 	{"PutBudget", "", []guards{{OneHolder, "Template Parent Labels"}}},
 	{"OpenSession", "", []guards{
 		{FencingMonotonic, "Unused"}, {OneHolder, "Key"}, {DebtFirst, "Owes"},
@@ -85,6 +90,7 @@ var rules = []rule{
 			{TTL, "Ttl Timed"}, {TakeOver, "Heir"}, {Granted, "Hold Room"}, {NeverEarly, "GivenUp"},
 			{ofKind, "Empty"}, {InBudget, "Charged"}, {Whole, "Refill"},
 			{Blocked, "Blocked"}, {DebtFirst, "Owing Owed"}, {SettledOnce, "Reserved"},
+			{ReturnOnce, "Credited"},
 			{Behaviour, "Next Sent Outstanding"},
 		}},
 	{"Replay", "WindowLease!Commit, WindowLease!IsDup", []guards{

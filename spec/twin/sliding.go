@@ -163,6 +163,6 @@ func (l *slidingLimit) waits(key string, now, d int64) (bool, step) {
 	return false, deniesSlides
 }
 
-func (l *slidingLimit) judge(m *model) judge {
+func (l *slidingLimit) judge(m *model, _ string) judge {
 	return &slidingJudge{per: l.realPeriod(m.report.DriftPPM) - m.slack()}
 }

@@ -91,7 +91,8 @@ func isLog(k trace.Kind) bool {
 	case trace.KindEpoch, trace.KindLimit, trace.KindBudget, trace.KindRoll, trace.KindSession,
 		trace.KindSessionEnd, trace.KindGrant, trace.KindReplay, trace.KindDeny,
 		trace.KindReturn, trace.KindSpent, trace.KindSettle, trace.KindTakeOver,
-		trace.KindLeap, trace.KindSlow, trace.KindZone:
+		trace.KindLeap, trace.KindSlow, trace.KindZone,
+		trace.KindCredit, trace.KindPlan, trace.KindKey, trace.KindCarry, trace.KindResume:
 		return true
 	}
 	return false

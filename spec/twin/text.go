@@ -59,6 +59,9 @@ func (r *Report) writeFigures(b *bytes.Buffer) {
 		count(r.Replays, "replay"), count(r.Denials, "denial"))
 	fmt.Fprintf(b, "  admissions  %d of %d credits in %s\n",
 		r.Admissions, r.Credits, count(r.Windows, "account window"))
+	if r.Credited > 0 {
+		fmt.Fprintf(b, "  credited    %d by resets and credits, which the bounds include\n", r.Credited)
+	}
 	if f := r.Fullest; f != nil {
 		fmt.Fprintf(b, "  fullest     %s %s per %s, key %q, window %d: %d of %d (%s)\n",
 			f.Budget, f.Metric, time.Duration(f.Per), f.Key, f.Window,

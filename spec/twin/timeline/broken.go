@@ -69,7 +69,8 @@ func ofLog(k trace.Kind) bool {
 	switch k {
 	case trace.KindEpoch, trace.KindLimit, trace.KindBudget, trace.KindRoll, trace.KindSession,
 		trace.KindSessionEnd, trace.KindGrant, trace.KindReplay, trace.KindDeny,
-		trace.KindReturn, trace.KindSettle:
+		trace.KindReturn, trace.KindSettle,
+		trace.KindCredit, trace.KindPlan, trace.KindKey, trace.KindCarry, trace.KindResume:
 		return true
 	}
 	return false

@@ -1,0 +1,236 @@
+package twin
+
+import (
+	"maps"
+
+	"github.com/leased-io/leased/trace"
+)
+
+// A key's amount is, in this order: none if the key is blocked, that of its own override, that of
+// its plan, and the limit's. A plan edit is one event for each limit, so the checker looks up a
+// key's plan whenever it needs the key's amount.
+
+// hasPlans is the version of the rules from which keys have plans, and token buckets of their own.
+const hasPlans = 7
+
+// keySettings are the settings of a key that apply to all limits of its budget.
+type keySettings struct {
+	plan    string
+	blocked bool
+	lapse   int64 // when the block ends; 0: when it is cleared
+}
+
+// keyAmount is the amount and burst of a plan or an override. An amount of 0 blocks.
+type keyAmount struct{ amount, burst int64 }
+
+// override is a key's own amount. Carrying it to another limit scales set, which was for the period
+// per, or for slots if that is 0.
+type override struct {
+	keyAmount
+	set, per int64
+}
+
+// amountsOf returns what key has of l instead of the limit's amount, if anything.
+func (l *limit) amountsOf(key string) (keyAmount, bool) {
+	if own, has := l.own[key]; has {
+		return own.keyAmount, true
+	}
+	if len(l.plans) == 0 {
+		return keyAmount{}, false
+	}
+	a, has := l.plans[l.m.keys[l.budget][key].plan]
+	return a, has
+}
+
+// amountOf returns what l has for key.
+func (l *limit) amountOf(key string) int64 {
+	if a, _ := l.amountsOf(key); a.amount > 0 {
+		return a.amount
+	}
+	return l.amount
+}
+
+// burstOf returns the size of key's bucket.
+func (l *limit) burstOf(key string) int64 {
+	if a, _ := l.amountsOf(key); a.amount > 0 {
+		return a.burst
+	}
+	return l.burst
+}
+
+// blocks reports whether l surely grants nothing to key. An override that blocks everybody also
+// blocks keys on a plan, and a budget's amount of 0 does not. The trace tells the two apart only if
+// the override expires.
+func (l *limit) blocks(key string) bool {
+	if k := l.m.keys[l.budget][key]; k.blocked && (k.lapse == 0 || l.m.T < k.lapse) {
+		return true
+	}
+	if own, has := l.own[key]; has {
+		return own.amount == 0
+	}
+	if a, has := l.amountsOf(key); has {
+		return a.amount == 0 || l.blocked && l.lapses[""] > 0
+	}
+	return l.blocked
+}
+
+// mayBlock reports whether a denial of key may be due to a block.
+func (l *limit) mayBlock(key string) bool {
+	_, has := l.own[key]
+	return l.blocks(key) || l.blocked && !has
+}
+
+// setPlan gives the keys on a plan another amount of one limit.
+func (m *model) setPlan(e *trace.Event) *Violation {
+	l := m.limits[e.Limit]
+	if l == nil || e.Plan == "" || e.Amount < 0 || max(e.Amount, e.Burst) > mostCredits ||
+		!e.Blocked && e.Amount > 0 && (e.Burst > 0) != (l.name == KindBucket) {
+		return refuse("SetPlan", "Sane", "plan %q cannot have %d of limit %d, with a burst of %d",
+			e.Plan, e.Amount, e.Limit, e.Burst)
+	}
+	if l.plans == nil {
+		l.plans = make(map[string]keyAmount)
+	}
+	done := m.changeRates(l, "")
+	switch {
+	case e.Blocked:
+		l.plans[e.Plan] = keyAmount{}
+	case e.Amount > 0:
+		l.plans[e.Plan] = keyAmount{e.Amount, e.Burst}
+	default:
+		delete(l.plans, e.Plan)
+	}
+	done()
+	m.counts.step(changesKey)
+	return nil
+}
+
+// setKey assigns a key to a plan and blocks or unblocks it, or forgets all keys of a budget.
+func (m *model) setKey(e *trace.Event) *Violation {
+	if e.Lapse != 0 && (!e.Blocked || e.Lapse <= m.T) {
+		return refuse("SetKey", "Lapse", "key %q is blocked (%t) until %d, and it is %d", e.Key,
+			e.Blocked, e.Lapse, m.T)
+	}
+	for _, l := range m.inForce {
+		if l.budget == e.Budget && len(l.plans) > 0 {
+			defer m.changeRates(l, e.Key)()
+		}
+	}
+	switch settings := (keySettings{e.Plan, e.Blocked, e.Lapse}); {
+	case e.Key == "":
+		delete(m.keys, e.Budget)
+	case settings == keySettings{}:
+		delete(m.keys[e.Budget], e.Key)
+	case m.keys[e.Budget] == nil:
+		m.keys[e.Budget] = map[string]keySettings{e.Key: settings}
+	default:
+		m.keys[e.Budget][e.Key] = settings
+	}
+	m.counts.step(changesKey)
+	return nil
+}
+
+// carry gives a new limit the overrides of the limit that it replaces.
+func (m *model) carry(e *trace.Event) *Violation {
+	l, old := m.limits[e.Limit], m.limits[e.From]
+	if r := m.retired[e.From]; r != nil {
+		old = r.limit
+	}
+	if l == nil || old == nil || l == old || l.budget != old.budget || l.metric != old.metric {
+		return refuse("Carry", "Same", "limit %d does not replace limit %d", e.Limit, e.From)
+	}
+	defer m.changeRates(l, "")()
+	l.own = maps.Clone(old.own)
+	for key, o := range l.own {
+		if o.amount = o.set; o.set > 0 && o.per > 0 && l.name != KindSlots {
+			o.amount = max(1, min(mostCredits, product(o.set, l.per).floor(o.per)))
+		}
+		l.own[key] = o
+		if until := old.lapses[key]; until > 0 {
+			m.setLapse(l, &trace.Event{Key: key, Lapse: until})
+		}
+	}
+	l.growBursts()
+	return nil
+}
+
+// growBursts raises the burst of each override to the proportion that the limit has now. The trace
+// does not say whether an override has a burst of its own, so the larger of the two counts.
+func (l *limit) growBursts() {
+	for key, o := range l.own {
+		if o.amount > 0 && l.burst > 0 {
+			o.burst = max(1, o.burst, min(mostCredits, product(l.burst, o.amount).floor(l.amount)))
+			l.own[key] = o
+		}
+	}
+}
+
+// changeRates is called before the amount of a key changes, or that of any keys if key is empty.
+// The caller calls the result afterwards.
+func (m *model) changeRates(l *limit, key string) (done func()) {
+	b, is := l.kind.(*bucketLimit)
+	if !is {
+		return func() { m.lowerOwing(l) }
+	}
+	was := b.beforeChange(key)
+	return func() {
+		b.afterChange(was)
+		m.lowerOwing(l)
+	}
+}
+
+// beforeChange refills the buckets of a key, or of all keys, and returns their amounts and bursts.
+func (l *bucketLimit) beforeChange(key string) map[string]keyAmount {
+	was := make(map[string]keyAmount)
+	note := func(key string) {
+		l.bucket(key).refill(l, key, l.m.T)
+		was[key] = keyAmount{l.amountOf(key), l.burstOf(key)}
+	}
+	if key != "" {
+		if l.buckets[key] != nil || l.watches[key] != nil {
+			note(key)
+		}
+		return was
+	}
+	for key := range l.buckets {
+		note(key)
+	}
+	for key := range l.watches {
+		note(key)
+	}
+	return was
+}
+
+// afterChange continues the buckets at their new rates. A bucket that was full may be full at its
+// new size, because the nodes forget full buckets.
+func (l *bucketLimit) afterChange(was map[string]keyAmount) {
+	l.perKey = l.perKey || len(l.plans) > 0 || len(l.own) > 0 && l.m.version >= hasPlans
+	for key, old := range was {
+		now, b := keyAmount{l.amountOf(key), l.burstOf(key)}, l.buckets[key]
+		if now == old {
+			continue
+		}
+		grown := int64(0)
+		if b.out.sum == 0 && !b.tokens.less(product(old.burst, l.pace())) {
+			grown = max(0, now.burst-old.burst)
+			b.tokens = b.tokens.plus(product(grown, l.pace()))
+		}
+		if l.current != nil && l.current.byKey[key] != nil { // its window has had both rates
+			l.addTokens(key, old.burst+product(old.amount, l.span).ceil(l.pace()))
+		}
+		if w := l.watches[key]; w != nil {
+			w.judge.(*bucketJudge).change(l.m, now, grown)
+		}
+	}
+}
+
+// change gives the judge's key a rate of its own. The burst is never lowered, since leases of the
+// larger bucket may be outstanding.
+func (j *bucketJudge) change(m *model, to keyAmount, grown int64) {
+	own := append(rates(nil), *j.rates...)
+	from, until := m.entry.around()
+	own.set(to.amount, max(to.burst, own.last().burst), from, until)
+	if j.rates = &own; grown > 0 {
+		j.boost(m, grown, 0)
+	}
+}
