@@ -29,6 +29,16 @@ type budgetView struct {
 	Overrides []overrideView `json:"overrides,omitempty"`
 	// Sharing is how tenants divide the accounts, as the budget says it.
 	Sharing *budget.Sharing `json:"sharing,omitempty"`
+	History *budget.History `json:"history,omitempty"`
+	Plans   []planView      `json:"plans,omitempty"`
+	// OmittedOverrides counts the overrides of keys that Overrides does not list.
+	OmittedOverrides int `json:"omitted_overrides,omitempty"`
+	// Keys and BlockedKeys count the keys with settings, if no account was requested.
+	Keys        int `json:"keys,omitempty"`
+	BlockedKeys int `json:"blocked_keys,omitempty"`
+	// Plan and Blocked are the settings of the requested account's key.
+	Plan    string `json:"plan,omitempty"`
+	Blocked bool   `json:"blocked,omitempty"`
 }
 
 type limitView struct {
@@ -73,7 +83,8 @@ func viewOf(b admin.BudgetStatus, account string) budgetView {
 		Key: b.Budget.Template, Parent: b.Budget.Parent, Weights: weightViews(b.Budget.Weights),
 		Limits: []limitView{}, Mode: rules.Mode.String(), Degraded: rules.Degraded.String(),
 		Share: rules.Share, Unlimited: rules.Unlimited, Overrides: overrideViews(b),
-		Sharing: b.Budget.Sharing, Account: account}
+		Sharing: b.Budget.Sharing, Account: account, History: b.Budget.History,
+		Plans: planViews(b.Budget), OmittedOverrides: max(0, b.OverridesTotal-len(b.Overrides))}
 	for _, u := range b.Limits {
 		limit := limitView{
 			Metric: u.Limit.Metric, Kind: u.Limit.Kind, Amount: u.Limit.InForce(),

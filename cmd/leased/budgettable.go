@@ -15,11 +15,12 @@ import (
 // printBudget writes the first of budgets; the others are its ancestors, parent first. accounts has
 // the key of each one's account. What is used of a keyed budget is left out if there is none.
 func (f format) printBudget(
-	out io.Writer, budgets []admin.BudgetStatus, accounts []string,
+	out io.Writer, budgets []admin.BudgetStatus, accounts []string, keys keyDetails,
 ) error {
 	asked := budgets[0]
 	if f == formatJSON {
 		view := viewOf(asked, accounts[0])
+		keys.addTo(&view)
 		for i, up := range budgets[1:] {
 			view.Above = append(view.Above, viewOf(up, accounts[i+1]))
 		}
@@ -38,7 +39,10 @@ func (f format) printBudget(
 	if err := printLines(out, lines...); err != nil {
 		return err
 	}
-	return printDetails(out, budgets)
+	if err := printDetails(out, budgets); err != nil {
+		return err
+	}
+	return keys.print(out, asked)
 }
 
 // printBudgets writes all budgets. What is used of a keyed one depends on the key, and is left out.

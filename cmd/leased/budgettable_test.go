@@ -49,7 +49,8 @@ func TestRuleLines(t *testing.T) {
 			{Metric: "requests", Kind: budget.KindWindow, Amount: 610, Per: time.Minute},
 			{Metric: "jobs", Kind: budget.KindSlots, Amount: 40, Per: time.Minute}}}}
 	var text strings.Builder
-	if err := formatText.printBudget(&text, []admin.BudgetStatus{b}, []string{""}); err != nil {
+	if err := formatText.printBudget(&text, []admin.BudgetStatus{b}, []string{""},
+		keyDetails{}); err != nil {
 		t.Fatal(err)
 	}
 	for _, want := range []string{"hits", "unlimited",
@@ -61,7 +62,8 @@ func TestRuleLines(t *testing.T) {
 		}
 	}
 	text.Reset()
-	if err := formatJSON.printBudget(&text, []admin.BudgetStatus{b}, []string{""}); err != nil ||
+	if err := formatJSON.printBudget(&text, []admin.BudgetStatus{b}, []string{""},
+		keyDetails{}); err != nil ||
 		!strings.Contains(text.String(), `"degraded": "share"`) {
 		t.Errorf("got %v\n%s", err, &text)
 	}
@@ -81,7 +83,8 @@ func TestSharingLines(t *testing.T) {
 		Sharing: &budget.Sharing{By: "team", Weights: []budget.Portion{{Tenant: "a", N: 3},
 			{Tenant: "b", N: 2}}, Guaranteed: []budget.Portion{{Tenant: "a", N: 20}}, Reserved: 60}}}
 	var text strings.Builder
-	if err := formatText.printBudget(&text, []admin.BudgetStatus{b}, []string{""}); err != nil {
+	if err := formatText.printBudget(&text, []admin.BudgetStatus{b}, []string{""},
+		keyDetails{}); err != nil {
 		t.Fatal(err)
 	}
 	for _, want := range []string{`shared by team: `, `by demand and weight: "a" 3, "b" 2`,
@@ -92,7 +95,8 @@ func TestSharingLines(t *testing.T) {
 		}
 	}
 	text.Reset()
-	if err := formatJSON.printBudget(&text, []admin.BudgetStatus{b}, []string{""}); err != nil ||
+	if err := formatJSON.printBudget(&text, []admin.BudgetStatus{b}, []string{""},
+		keyDetails{}); err != nil ||
 		!strings.Contains(text.String(), `"by": "team"`) {
 		t.Errorf("got %v\n%s", err, &text)
 	}

@@ -7,6 +7,7 @@ import (
 	"syscall"
 
 	"github.com/leased-io/leased/client"
+	"github.com/leased-io/leased/client/admin"
 	"github.com/leased-io/leased/internal/daemon"
 )
 
@@ -46,8 +47,8 @@ var exitTable = []struct {
 	{exitNotFound, "budget or reservation not found"},
 	{exitFailed, "a node, demo or bench failed to start, run or stop, a file could " +
 		"not be written, or an apply is incomplete"},
-	{exitRefused, "a node was not removed because the cluster would lose quorum: " +
-		"nothing was changed"},
+	{exitRefused, "rejected by a capacity limit, an older cluster, or because a node's removal " +
+		"would lose quorum"},
 	{exitConflict, "a budget's revision is not the expected one: nothing was changed"},
 	{exitDenied, "rate limited: the budget has too few credits left, and nothing was reserved"},
 	{exitSettled,
@@ -105,7 +106,8 @@ func codeOf(err error) exitCode {
 	case errors.Is(err, client.ErrInvalid), errors.Is(err, client.ErrMisfit),
 		errors.Is(err, client.ErrTooLarge):
 		return exitUsage
-	case errors.Is(err, client.ErrQuorum):
+	case errors.Is(err, client.ErrQuorum), errors.Is(err, admin.ErrFull),
+		errors.Is(err, admin.ErrUnsupported):
 		return exitRefused
 	case errors.Is(err, client.ErrConflict) && !errors.Is(err, client.ErrUnavailable):
 		return exitConflict

@@ -23,8 +23,8 @@ func newGet(to *target) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "get NAME",
 		Short: "Show a budget and one of its accounts",
-		Long: `Show a budget and one of its accounts. If you pass all labels that make up the key of a
-keyed budget, the output also shows its ancestor budgets, each with the account that is charged.`,
+		Long: `Show a budget, its plans and one of its accounts. If you pass all labels that make up the
+key of a keyed budget, the output also shows its ancestors, each with the account that is charged.`,
 		Example: "  leased budget get tenants --key acme\n" +
 			"  leased budget get team --label org=acme --label team=red",
 		Args:              oneArgument,
@@ -35,7 +35,12 @@ keyed budget, the output also shows its ancestor budgets, each with the account 
 				if err != nil {
 					return err
 				}
-				return output.printBudget(cmd.OutOrStdout(), budgets, accountsOf(budgets, key, labels))
+				accounts := accountsOf(budgets, key, labels)
+				keys, err := readKeyDetails(ctx, c.Admin(), budgets[0].Budget, accounts[0])
+				if err != nil {
+					return err
+				}
+				return output.printBudget(cmd.OutOrStdout(), budgets, accounts, keys)
 			})
 		},
 	}

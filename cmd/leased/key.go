@@ -4,7 +4,9 @@ import "github.com/spf13/cobra"
 
 func newKey(endpoints string) *cobra.Command {
 	to := &target{}
-	cmd := group("key", "Manage the plans, limits and blocks of individual keys")
+	cmd := group("key", "Manage the plans, limits and blocks of individual keys",
+		newKeySet(to), newKeyGet(to), newKeyBlock(to), newKeyUnblock(to), newKeyClear(to),
+		newKeyImport(to), newKeyExport(to))
 	to.addFlags(cmd, endpoints)
 	return cmd
 }

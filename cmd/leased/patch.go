@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"slices"
 
@@ -9,11 +10,13 @@ import (
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/client/admin"
 	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/internal/keycsv"
 )
 
 // patch is what a patch command changes.
 type patch struct {
 	set, add, remove []string
+	plan             string // the plan whose amounts change; empty: the budget's limits
 }
 
 func newPatch(to *target) *cobra.Command {
@@ -26,17 +29,25 @@ affected. Concurrent changes by other clients are not lost: the patch is reappli
 budget.
 
 METRIC[/PER][/KIND] identifies a limit; PER and KIND are required only if the metric has several
-limits. An added limit is a fixed window unless KIND is given.`,
+limits. An added limit is a fixed window unless KIND is given.
+
+With --plan, --set and --remove change the amounts of that plan, which --set creates if necessary.
+If a patch replaces a limit, the amounts that plans have for it are scaled to the new period.`,
 		Example: "  leased budget patch llm --set tokens=300_000 --set requests/1m=900\n" +
-			"  leased budget patch llm --add requests/24h=100_000 --remove tokens",
+			"  leased budget patch llm --add requests/24h=100_000 --remove tokens\n" +
+			"  leased budget patch tenants --plan pro --set requests=5000",
 		Args:              oneArgument,
 		ValidArgsFunction: to.complete(budgetNames),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(p.set)+len(p.add)+len(p.remove) == 0 {
 				return failf(exitUsage, "patch needs --set, --add or --remove")
 			}
+			change := p.change
+			if p.plan != "" {
+				change = p.changePlan
+			}
 			return to.call(cmd.Context(), func(ctx context.Context, c *client.Client) error {
-				result, err := c.Admin().PatchBudget(ctx, args[0], p.change)
+				result, err := c.Admin().PatchBudget(ctx, args[0], change)
 				if err != nil {
 					return noBudget(ctx, c, args[0], err)
 				}
@@ -49,12 +60,14 @@ limits. An added limit is a fixed window unless KIND is given.`,
 	flags.StringArrayVar(&p.set, "set", nil, "change a limit: `LIMIT=AMOUNT[:BURST]`")
 	flags.StringArrayVar(&p.add, "add", nil, "add a limit: `METRIC/PER[/KIND]=AMOUNT[:BURST]`")
 	flags.StringArrayVar(&p.remove, "remove", nil, "remove a limit: `LIMIT`")
+	flags.StringVar(&p.plan, "plan", "", "change the amounts of the plan with this `name`")
 	return cmd
 }
 
 // change makes the patch of a budget.
 func (p *patch) change(b *budget.Budget) error {
-	b.Limits = slices.Clone(b.Limits)
+	old := *b
+	b.Limits, b.Plans = slices.Clone(b.Limits), nil
 	for _, text := range p.remove {
 		i, err := limitNamed(*b, text)
 		if err != nil {
@@ -94,6 +107,46 @@ func (p *patch) change(b *budget.Budget) error {
 			Blocked: amount == 0,
 		})
 	}
+	if err := checkPatched(*b); err != nil {
+		return err
+	}
+	b.Plans = budget.CarryPlans(old, b.Canonical())
+	return nil
+}
+
+// changePlan applies the patch to the amounts of a plan.
+func (p *patch) changePlan(b *budget.Budget) error {
+	name, unknown := keycsv.FindPlan(*b, p.plan)
+	if unknown != nil && len(p.remove) > 0 {
+		return failf(exitUsage, "--plan: %q is not allowed: %w", p.plan, unknown)
+	}
+	plan, _ := b.Plan(name)
+	plan = budget.Plan{Name: cmp.Or(name, p.plan), Limits: slices.Clone(plan.Limits)}
+	remove := func(a budget.LimitAmount) {
+		plan.Limits = slices.DeleteFunc(plan.Limits,
+			func(other budget.LimitAmount) bool { return sameLimit(a, other) })
+	}
+	for _, text := range p.remove {
+		a, err := keycsv.ParseLimitName(*b, text)
+		if err != nil {
+			return failf(exitUsage, "--remove: %w", err)
+		}
+		remove(a)
+	}
+	for _, text := range slices.Concat(p.set, p.add) {
+		a, err := parseLimitAmount(*b, text)
+		if err != nil {
+			return err
+		}
+		remove(a)
+		plan.Limits = append(plan.Limits, a)
+	}
+	b.Plans = append(slices.DeleteFunc(slices.Clone(b.Plans),
+		func(other budget.Plan) bool { return other.Name == plan.Name }), plan)
+	return checkPatched(*b)
+}
+
+func checkPatched(b budget.Budget) error {
 	if err := b.Canonical().Validate(); err != nil {
 		return failf(exitUsage, "nothing was changed: %w", err)
 	}

@@ -2,6 +2,10 @@ package main
 
 import (
 	"context"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -21,11 +25,12 @@ func newSetLimit(to *target) *cobra.Command {
 		Short: "Override or block a limit, for all keys or for one key",
 		Long: `Override the amount of a limit for all accounts, or for one account with --key. The
 override lasts until --clear, or for the duration given by --for. Applying the budget again keeps
-the override, unless it changes the same limit. 'leased budget get NAME' shows the overrides and
-when they expire.
+the override, except that a new amount ends an override for all accounts. 'leased budget get NAME'
+shows the overrides and when they expire.
 
-An AMOUNT of 0 blocks all requests, or all requests for that key. A key with its own override keeps
-it when the whole limit is blocked.
+An override for all accounts does not apply to keys whose plan sets the limit; change a plan with
+'leased budget patch --plan'. An AMOUNT of 0 blocks all requests, including those of plans, or all
+requests for that key. A key with its own override keeps it when the whole limit is blocked.
 
 PER and KIND are required only if the budget has several limits for the metric.`,
 		Example: "  leased budget set-limit llm tokens 300_000 --for 2h\n" +
@@ -55,6 +60,9 @@ PER and KIND are required only if the budget has several limits for the metric.`
 					return noBudget(ctx, c, args[0], err)
 				}
 				printChange(cmd.OutOrStdout(), args[0], result)
+				if set.Key == "" && set.Amount > 0 {
+					printUnaffectedPlans(ctx, cmd.OutOrStdout(), c.Admin(), args[0], set)
+				}
 				return nil
 			})
 		},
@@ -67,4 +75,23 @@ PER and KIND are required only if the budget has several limits for the metric.`
 	cmd.Flags().BoolVar(&set.Clear, "clear", false, "remove the override")
 	expect.addFlag(cmd, false)
 	return cmd
+}
+
+// printUnaffectedPlans names the plans that take precedence over an override for all accounts.
+func printUnaffectedPlans(
+	ctx context.Context, out io.Writer, c *admin.Client, name string, set admin.LimitSetting,
+) {
+	status, _ := c.GetBudget(ctx, name, "") // the change is made, so a failure only omits the note
+	var plans []string
+	for _, p := range status.Budget.Plans {
+		if slices.ContainsFunc(p.Limits, func(a budget.LimitAmount) bool {
+			return a.Metric == set.Metric && (set.Per == 0 || a.Per == set.Per) &&
+				(set.Kind == "" || a.Kind == set.Kind)
+		}) {
+			plans = append(plans, p.Name)
+		}
+	}
+	if len(plans) > 0 {
+		fmt.Fprintf(out, "keys on these plans keep their plan's amount: %s\n", strings.Join(plans, ", "))
+	}
 }

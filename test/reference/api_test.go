@@ -2,6 +2,7 @@ package reference
 
 import (
 	"fmt"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -20,15 +21,23 @@ func TestAPIReference(t *testing.T) {
 		Resolver:       &protocompile.SourceResolver{ImportPaths: []string{root}},
 		SourceInfoMode: protocompile.SourceInfoStandard,
 	}
-	files, err := compiler.Compile(t.Context(), "transport/leasedv1/leased.proto")
+	paths := []string{"transport/leasedv1/leased.proto"} // the core API comes first
+	for _, found := range glob(t, "transport/leasedv1/*.proto") {
+		if path := "transport/leasedv1/" + filepath.Base(found); path != paths[0] {
+			paths = append(paths, path)
+		}
+	}
+	files, err := compiler.Compile(t.Context(), paths...)
 	if err != nil {
 		t.Fatal(err)
 	}
 	api := &apiWriter{t: t}
-	for i := range files[0].Services().Len() {
-		api.service(files[0].Services().Get(i))
+	for _, file := range files {
+		for i := range file.Services().Len() {
+			api.service(file.Services().Get(i))
+		}
+		api.types(file.Messages(), file.Enums())
 	}
-	api.types(files[0].Messages(), files[0].Enums())
 	var statusRows strings.Builder
 	for _, s := range statuses {
 		fmt.Fprintf(&statusRows, "| `%s` | `%s` | %s |\n", s.code, s.reason, s.meaning)
@@ -105,7 +114,7 @@ func (w *apiWriter) comment(d protoreflect.Descriptor) string {
 	at := d.ParentFile().SourceLocations().ByDescriptor(d)
 	text := strings.TrimSpace(strings.ReplaceAll(at.LeadingComments+at.TrailingComments, "\n ", "\n"))
 	if text == "" {
-		w.t.Errorf("%s has no comment in leased.proto", d.FullName())
+		w.t.Errorf("%s has no comment in %s", d.FullName(), d.ParentFile().Path())
 	}
 	return text
 }
@@ -155,7 +164,7 @@ var statuses = []struct{ code, reason, meaning string }{
 	{"ABORTED", wire.ReasonConflict, "The expected revision is not the current one, which is in " +
 		"the `" + wire.RevisionKey + "` entry of the ErrorInfo metadata. Nothing changed."},
 	{"FAILED_PRECONDITION", wire.ReasonMisfit,
-		"The change is incompatible with the budget's parent or children."},
+		"The change is incompatible with the budget's parent or children, or removes a plan in use."},
 	{"FAILED_PRECONDITION", wire.ReasonVersion,
 		"The request needs a higher cluster version. [Upgrade](upgrading.md) every node first."},
 	{"FAILED_PRECONDITION", wire.ReasonQuorum,

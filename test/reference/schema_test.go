@@ -3,6 +3,7 @@ package reference
 import (
 	"encoding/json"
 	"fmt"
+	"maps"
 	"strings"
 	"testing"
 
@@ -97,9 +98,61 @@ func budgetSchema() object {
 			"type":        "array", "maxItems": budget.MaxLimits, "uniqueItems": true, "items": metric,
 		},
 		"sharing": sharingSchema(),
+		"plans": object{
+			"description": "Named sets of amounts to which keys are assigned, such as free and pro.",
+			"type":        "object", "maxProperties": budget.MaxPlans,
+			"propertyNames": object{"pattern": namePattern}, "additionalProperties": amountsSchema(nil),
+		},
+		"keys": object{
+			"description": "The settings of individual keys.",
+			"type":        "object", "additionalProperties": keySchema(),
+		},
+		"keys_file": object{
+			"description": "A CSV file with the settings of keys, relative to this file.",
+			"type":        "string", "minLength": 1,
+		},
+		"history": mapping("The retention of the usage history.", object{
+			"hours": integer("How many hours of hourly usage are kept.", 0, budget.MaxHistoryHours),
+			"days":  integer("How many days of daily usage are kept.", 0, budget.MaxHistoryDays),
+			"keys":  integer("How many keys are recorded individually.", 0, budget.MaxHistoryKeys),
+		}),
 	}, "name")
 	s["if"], s["else"] = nonEmpty("unlimited"), nonEmpty("limits")
+	s["not"] = object{"required": []any{"keys", "keys_file"}}
 	return s
+}
+
+func keySchema() object {
+	return mapping("The settings of one key.", object{
+		"plan": text("One of the budget's plans.", namePattern, budget.MaxNameLen),
+		"blocked": object{
+			"description": "Deny all requests of the key. Default: false.",
+			"enum":        []any{true, false, "yes", "no", "on", "off"},
+		},
+		"blocked_for": duration("How long the block lasts. Default: until the key is unblocked."),
+		"limits": amountsSchema(object{
+			"for": duration("How long the override lasts. Default: until it is cleared."),
+		}),
+	})
+}
+
+// amountsSchema describes the amounts of a plan or a key, which may have more fields.
+func amountsSchema(more object) object {
+	fields, limit := object{}, limitSchema()["properties"].(object)
+	maps.Copy(fields, more)
+	for _, name := range []string{"metric", "amount", "per", "align", "kind", "burst"} {
+		fields[name] = limit[name]
+	}
+	return object{
+		"description": "Amounts that replace the budget's.", "type": "array",
+		"maxItems": budget.MaxLimits,
+		"items": mapping("The amount of one limit. Specify per, align or kind only if the metric has "+
+			"several limits.", fields, "metric", "amount"),
+	}
+}
+
+func duration(description string) object {
+	return object{"description": description, "type": "string", "pattern": periodPattern}
 }
 
 func sharingSchema() object {
@@ -160,7 +213,7 @@ func limitSchema() object {
 func mapping(description string, properties object, required ...string) object {
 	return object{
 		"description": description, "type": "object", "properties": properties,
-		"required": required, "additionalProperties": false,
+		"required": append([]string{}, required...), "additionalProperties": false,
 	}
 }
 

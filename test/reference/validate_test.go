@@ -109,6 +109,10 @@ func TestSchemaAgreesWithParser(t *testing.T) {
 		fileWithBudget("keyed: yes, mode: leased, degraded: open"),
 		fileWithBudget("degraded: {share: 20}, weights: {m: {input: 1, output: 1_000}}"),
 		fileWithBudget("sharing: {by: team, weights: {a: 3}, guaranteed: {b: 20}, reserved: 0}"),
+		fileWithBudget("keyed: true, plans: {free: [], pro: [{metric: m, amount: 9}]}, " +
+			"keys: {a: {plan: pro, blocked: true, blocked_for: 1h}, " +
+			"b: {limits: [{metric: m, amount: 0, for: 1d}]}}"),
+		fileWithBudget("keyed: true, keys_file: keys.csv, history: {days: 0}"),
 	}
 	for _, amount := range []string{
 		"0", "30_000", `"30 000"`, `"1,000,000"`, "3e4", "30000.0", `"30000"`, "9007199254740992",
@@ -141,6 +145,9 @@ func TestSchemaAgreesWithParser(t *testing.T) {
 		"keyd: true", "keyed: maybe", "key: org", "key: {org}", "mode: dry-run", "degraded: share",
 		"degraded: {share: 0}", "weights: {m: 5}", "weights: {m: {input: 0}}",
 		"sharing: {reserved: 10}", "sharing: {by: team, reserved: 101}",
+		"keyed: true, plans: {pro: {m: 5}}", "keyed: true, plans: {pro: [{metric: m}]}",
+		"keyed: true, keys: {a: pro}", "keyed: true, keys: {a: {blokced: true}}",
+		"keyed: true, keys: {}, keys_file: a.csv", "history: {days: 401}",
 	} {
 		invalid = append(invalid, fileWithBudget(fields))
 	}

@@ -1,0 +1,107 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"slices"
+	"strconv"
+
+	"github.com/spf13/cobra"
+
+	"github.com/leased-io/leased/client"
+	"github.com/leased-io/leased/client/admin"
+	"github.com/leased-io/leased/cmd/leased/internal/display"
+	"github.com/leased-io/leased/core/budget"
+)
+
+// keyView is the JSON output of 'leased key get'.
+type keyView struct {
+	Budget       string         `json:"budget"`
+	Key          string         `json:"key"`
+	Plan         string         `json:"plan,omitempty"`
+	Blocked      bool           `json:"blocked"`
+	BlockedForMS int64          `json:"blocked_for_ms,omitempty"`
+	Limits       []keyLimitView `json:"limits"`
+}
+
+// keyLimitView is a limit as it applies to one key.
+type keyLimitView struct {
+	limitView
+	Source string `json:"source"` // see amountSource
+}
+
+func newKeyGet(to *target) *cobra.Command {
+	var output format
+	cmd := &cobra.Command{
+		Use:   "get BUDGET KEY",
+		Short: "Show a key's settings and its effective limits",
+		Long: `Show a key's plan, overrides and block. For each limit, the output has the effective
+amount, the setting that it comes from, and the key's usage.`,
+		Args:              cobra.ExactArgs(2),
+		ValidArgsFunction: to.complete(budgetNames),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return to.call(cmd.Context(), func(ctx context.Context, c *client.Client) error {
+				status, err := c.Admin().GetBudget(ctx, args[0], args[1])
+				if err != nil {
+					return noBudget(ctx, c, args[0], err)
+				}
+				if !status.Budget.Keyed {
+					return failf(exitUsage, "budget %s has no keys", args[0])
+				}
+				k, err := c.Admin().GetKey(ctx, args[0], args[1])
+				if err != nil {
+					return err
+				}
+				return output.printKey(cmd.OutOrStdout(), status, k)
+			})
+		},
+	}
+	output.addFlag(cmd)
+	return cmd
+}
+
+func (f format) printKey(out io.Writer, status admin.BudgetStatus, k budget.KeySettings) error {
+	if f == formatJSON {
+		view := keyView{Budget: status.Budget.Name, Key: k.Key, Plan: k.Plan, Blocked: k.Blocked,
+			BlockedForMS: k.BlockedFor.Milliseconds(), Limits: []keyLimitView{}}
+		for i, l := range viewOf(status, k.Key).Limits {
+			view.Limits = append(view.Limits, keyLimitView{l, amountSource(status, k, i)})
+		}
+		return printJSON(out, view)
+	}
+	fmt.Fprintf(out, "key %q: %s\n", k.Key, describeKey(status.Budget, k))
+	rows := [][]string{{"METRIC", "KIND", "AMOUNT", "PER", "SOURCE", "USED", "LEFT", "FULL IN"}}
+	for i, u := range status.Limits {
+		rows = append(rows, []string{u.Limit.Metric, kindOf(u.Limit), amountOf(u.Limit),
+			budget.FormatPer(u.Limit.Per), amountSource(status, k, i),
+			strconv.FormatInt(int64(u.Used), 10), strconv.FormatInt(int64(u.Left), 10), fullIn(u, true)})
+	}
+	return display.Table(out, rows)
+}
+
+// amountSource names the setting that gives limit i its amount for a key, by the precedence that
+// budget.KeySettings documents.
+func amountSource(status admin.BudgetStatus, k budget.KeySettings, i int) string {
+	names := func(a budget.LimitAmount) bool {
+		at, err := a.Find(status.Budget.Limits)
+		return err == nil && at == i
+	}
+	overridden := slices.ContainsFunc(k.Overrides,
+		func(o budget.KeyOverride) bool { return names(o.LimitAmount) })
+	plan, _ := status.Budget.Plan(k.Plan)
+	inPlan := slices.ContainsFunc(plan.Limits, names)
+	common := slices.IndexFunc(status.Overrides,
+		func(o admin.Override) bool { return o.Limit == i && o.Key == "" })
+	switch {
+	case k.Blocked:
+		return "block"
+	case overridden:
+		return "override"
+	case common >= 0 && (!inPlan || status.Overrides[common].Amount == 0):
+		return "override for all"
+	case inPlan:
+		return "plan"
+	}
+	return "budget"
+}
