@@ -15,58 +15,41 @@ trap 'rm -rf "$work"' EXIT
 SOURCE_DATE_EPOCH=${SOURCE_DATE_EPOCH:-$(git log -1 --format=%ct 2>/dev/null || echo 0)}
 export SOURCE_DATE_EPOCH
 
-# deb BINARY ARCHITECTURE
-deb() {
-	local root=$work/deb-$2 number=${version#v}
-	[[ $number == [0-9]*.* ]] || number=0~$number # a commit without a tag
-	mkdir -p "$root"/{DEBIAN,usr/bin,usr/lib/systemd/system,etc/leased,usr/share/doc/leased}
-	cp "$1" "$root/usr/bin/leased"
-	sed 's|/usr/local/bin/|/usr/bin/|' deploy/leased.service >"$root/usr/lib/systemd/system/leased.service"
-	cp LICENSE "$root/usr/share/doc/leased/copyright"
-	echo '# The flags of this node: see /usr/lib/systemd/system/leased.service.
-LEASED_FLAGS=--bootstrap-expect 1' >"$root/etc/leased/node.env"
-	echo /etc/leased/node.env >"$root/DEBIAN/conffiles"
-	cat >"$root/DEBIAN/control" <<-END
-		Package: leased
-		Version: $number
-		Architecture: $2
-		Maintainer: The leased project <https://github.com/leased-io/leased>
-		Section: net
-		Priority: optional
-		Recommends: ca-certificates
-		Homepage: https://github.com/leased-io/leased
-		Description: fleet lease coordinator
-		 Holds limits that many processes share, and leases parts of them out.
-	END
-	cat >"$root/DEBIAN/postinst" <<-'END'
-		#!/bin/sh
-		set -e
-		getent passwd leased >/dev/null ||
-			useradd --system --home-dir /var/lib/leased --shell /usr/sbin/nologin leased
-		if [ -d /run/systemd/system ]; then systemctl daemon-reload; fi
-	END
-	chmod -R u=rwX,go=rX "$root"
-	chmod 755 "$root/DEBIAN/postinst" "$root/usr/bin/leased"
-	dpkg-deb --root-owner-group --build "$root" "$out/leased_${number}_$2.deb" >/dev/null
-}
+# The files that every archive has beside its binary.
+common=$work/common
+mkdir "$common"
+cp -R LICENSE README.md CHANGELOG.md SECURITY.md docs examples deploy "$common"
+
+# A link to a file that the archive lacks, such as source code, points to the repository instead.
+repository=https://github.com/leased-io/leased/blob/$(git rev-parse HEAD 2>/dev/null || echo HEAD)
+(cd "$common" && grep -roE --include='*.md' '\]\([^):#]+' . | sort -u) |
+	while IFS=: read -r page link; do
+		link=${link#](}
+		[[ ! -e $common/${page%/*}/$link ]] || continue
+		target=${page%/*}/$link
+		target=$(sed -E -e 's|^\./||' -e :up -e 's|[^/.][^/]*/\.\./||' -e 't up' <<<"$target")
+		text=$(<"$common/$page")
+		text=${text//"]($link)"/"]($repository/$target)"}
+		printf '%s\n' "${text//"]($link#"/"]($repository/$target#"}" >"$common/$page"
+	done
 
 for platform in "$@"; do
 	system=${platform%/*} processor=${platform#*/}
 	name=leased-$version-$system-$processor
 	binary=$work/$name/leased
 	[[ $system != windows ]] || binary+=.exe
-	mkdir "$work/$name"
+	cp -R "$common" "$work/$name"
 	CGO_ENABLED=0 GOOS=$system GOARCH=$processor go build -trimpath -buildvcs=false \
 		-ldflags "-s -w -X main.version=$version" -o "$binary" ./cmd/leased
-	cp -R LICENSE README.md CHANGELOG.md deploy "$work/$name"
-	tar -C "$work" --sort=name --owner=0 --group=0 --numeric-owner --mtime="@$SOURCE_DATE_EPOCH" -c "$name" |
-		gzip -n >"$out/$name.tar.gz"
+	tar -C "$work" --sort=name --owner=0 --group=0 --numeric-owner --mode=u=rwX,go=rX \
+		--mtime="@$SOURCE_DATE_EPOCH" -c "$name" | gzip -n >"$out/$name.tar.gz"
 	if [[ $system == linux ]] && command -v dpkg-deb >/dev/null; then
 		case $processor in
-		386) deb "$binary" i386 ;;
-		arm) deb "$binary" armhf ;;
-		*) deb "$binary" "$processor" ;;
+		386) architecture=i386 ;;
+		arm) architecture=armhf ;;
+		*) architecture=$processor ;;
 		esac
+		deploy/debian/build.sh "$version" "$architecture" "$work/$name" "$out"
 	fi
 	echo "release: $name"
 done

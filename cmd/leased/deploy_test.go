@@ -52,7 +52,7 @@ func TestPodsAreRestricted(t *testing.T) {
 func TestDeployedFlagsExist(t *testing.T) {
 	serve := newServe()
 	for file, least := range map[string]int{
-		"leased.service": 8, "kubernetes.yaml": 10, "Dockerfile": 3, "release.sh": 1,
+		"leased.service": 8, "kubernetes.yaml": 10, "Dockerfile": 3, "debian/node.env": 1,
 	} {
 		data := readAll(t, "../../deploy/"+file)
 		found := 0
