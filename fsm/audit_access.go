@@ -98,19 +98,6 @@ func formatLabels(labels budget.Labels) string {
 	return strings.Join(pairs, ",")
 }
 
-// describeRestore records the backup, and the clients that it brings back.
-func (s *State) describeRestore(c *TakeOver) describer {
-	describeAccess := s.describeAccess()
-	return func(res Result) []AuditRecord {
-		if !res.Changed {
-			return nil
-		}
-		records := appendDiff(nil, AuditRecord{Category: AuditCluster, Action: "cluster.restore"}, nil,
-			auditFields{"backup": c.Backup, "source_cluster": c.Cluster})
-		return append(records, describeAccess(res)...)
-	}
-}
-
 // AuditViewOf returns the AuditQuery.View of a reader. Operators see everything. Others see the
 // records of the budgets and keys that they may read, and addresses only if they may read all
 // budgets.

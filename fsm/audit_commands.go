@@ -39,6 +39,10 @@ func (s *State) describeCommand(c *Command) describer {
 		return s.describeAccess()
 	case c.TakeOver != nil:
 		return s.describeRestore(c.TakeOver)
+	case c.Load != nil: // pages of usage are not recorded
+		return describeSwitch(c.Load.Finish, "cluster.restore", "finished")
+	case c.Resume != nil:
+		return describeSwitch(true, "cluster.resume", "resumed")
 	case c.RecordCluster != nil:
 		return s.describeCluster(c.RecordCluster)
 	}

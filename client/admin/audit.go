@@ -50,8 +50,8 @@ type AuditChange struct {
 }
 
 // Audit returns the records that q selects and this client may read, the newest first. Errors match
-// ErrInvalid, ErrNotAllowed, ErrClosed, or ErrUnavailable together with ctx's error. A cluster keeps
-// a history from version 7 on.
+// ErrInvalid, ErrNotAllowed, ErrClosed, ErrUnsupported before cluster version 7, or ErrUnavailable
+// together with ctx's error.
 func (c *Client) Audit(ctx context.Context, q AuditQuery) ([]AuditRecord, error) {
 	if q.Limit < 0 {
 		return nil, rpc.Invalidf("audit: limit is %d, must be at least 0", q.Limit)
@@ -69,7 +69,7 @@ func (c *Client) Audit(ctx context.Context, q AuditQuery) ([]AuditRecord, error)
 			req.Limit = uint32(min(q.Limit-len(records), math.MaxInt32))
 		}
 		var resp *leasedv1.ListAuditRecordsResponse
-		err := c.call(ctx, func(ctx context.Context, node *rpc.Node) (err error) {
+		err := c.callUpgraded(ctx, func(ctx context.Context, node *rpc.Node) (err error) {
 			resp, err = leasedv1.NewAuditClient(node).ListAuditRecords(ctx, req)
 			return err
 		})

@@ -1,0 +1,178 @@
+package main
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"log/slog"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"google.golang.org/grpc/metadata"
+
+	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/client"
+	"github.com/leased-io/leased/client/admin"
+	"github.com/leased-io/leased/core/access"
+	"github.com/leased-io/leased/internal/testcluster"
+	"github.com/leased-io/leased/node"
+	"github.com/leased-io/leased/transport/leasedv1"
+	"github.com/leased-io/leased/transport/wire"
+)
+
+// clusterLog collects the JSON logs of all nodes.
+type clusterLog struct {
+	mu   sync.Mutex
+	text bytes.Buffer
+}
+
+func (l *clusterLog) Write(p []byte) (int, error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.text.Write(p)
+}
+
+func (l *clusterLog) configure(cfg *node.Config) {
+	cfg.Logger = slog.New(slog.NewJSONHandler(l, nil))
+}
+
+// wantLines checks how often a text is in the log.
+func (l *clusterLog) wantLines(t *testing.T, text string, want int) {
+	t.Helper()
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if got := strings.Count(l.text.String(), text); got != want {
+		t.Errorf("the log has %s %d times, want %d:\n%s", text, got, want, &l.text)
+	}
+}
+
+func auditedBudget(name string, amount budget.Credits) budget.Budget {
+	return budget.Budget{Name: name,
+		Limits: []budget.Limit{{Metric: "calls", Amount: amount, Per: time.Minute}}}
+}
+
+// auditLines returns "actor action object" for each record that a command line selects.
+func auditLines(t *testing.T, args ...string) string {
+	t.Helper()
+	r := leased(t, "", append([]string{"audit", "-o", "json"}, args...)...)
+	var records []admin.AuditRecord
+	if err := json.Unmarshal([]byte(r.out), &records); err != nil {
+		t.Fatalf("%v: %+v", err, r)
+	}
+	var lines []string
+	for _, r := range records {
+		lines = append(lines, r.Client+" "+r.Action+" "+r.Budget+r.Target)
+	}
+	return strings.Join(lines, "\n")
+}
+
+func TestAuditSurvivesFailoverAndRestart(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var log clusterLog
+		c := startCluster(t, testcluster.Config{Nodes: 3, Spares: 1, Configure: log.configure})
+		c.Put(auditedBudget("api", 10), auditedBudget("api", 10))
+		token := admin.NewToken()
+		t.Setenv(tokenEnv, token)
+		_, err := c.Admin(client.WithToken(token), client.TokenInPlainText()).PutAccess(t.Context(),
+			admin.Access{Clients: []access.Client{{Name: "alice", Operate: true,
+				Tokens: []access.TokenHash{access.HashToken(token)}}}}, false)
+		if err != nil {
+			t.Fatal(err)
+		}
+		// A follower forwards this call.
+		ctx := metadata.AppendToOutgoingContext(t.Context(), wire.TokenHeader, token,
+			wire.SourceHeader, wire.EncodeSource("deploy", "ci"))
+		_, err = leasedv1.NewBudgetsClient(c.Conn(c.Follower())).DeleteBudget(ctx,
+			&leasedv1.DeleteBudgetRequest{Name: "api"})
+		if err != nil {
+			t.Fatal(err)
+		}
+		c.Start("n4")
+		c.WaitReady()
+		wantOut(t, leased(t, "", "cluster", "remove", "n4"), ".*")
+		c.Kill("n4")
+		want := "alice member.remove n4\n member.promote n4\n member.join n4\n" +
+			"alice budget.delete api\n token.create alice\n client.create alice\n access.enable \n" +
+			" budget.create api\n cluster.members \n cluster.upgrade "
+		c.Kill(c.Leader())
+		if got := auditLines(t); got != want {
+			t.Errorf("after a failover: got\n%s\nwant\n%s", got, want)
+		}
+		c.Close()
+		for _, id := range []string{"n1", "n2", "n3"} {
+			c.Start(id)
+		}
+		if got := auditLines(t); got != want {
+			t.Errorf("after a restart: got\n%s\nwant\n%s", got, want)
+		}
+		log.wantLines(t, `"action":"budget.create"`, 1)
+		log.wantLines(t, `"action":"budget.delete","client":"alice"`, 1)
+		log.wantLines(t, fmt.Sprintf("%x", access.HashToken(token))[:8], 0)
+		wantOut(t, leased(t, "", "audit", "--client", "deploy", "--since", "1d"),
+			`ID +TIME +ACTOR +ACTION +OBJECT +CHANGE\n`+
+				`7 +2000-01-01T\S+Z +alice +budget.delete +api +limits.calls: 10 per 1m -> \(none\)\n`)
+		t.Setenv(tokenEnv, "")
+		wantError(t, leased(t, "", "audit"), exitNotAllowed, ".*may not see any budget.*")
+	})
+}
+
+// TestAuditBeforeTheUpgrade: an old cluster version has no history, but the log has the changes.
+func TestAuditBeforeTheUpgrade(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var log clusterLog
+		c := startCluster(t, testcluster.Config{Spares: 1, Configure: func(cfg *node.Config) {
+			log.configure(cfg)
+			cfg.HoldUpgrade = true
+		}})
+		c.Put(auditedBudget("api", 10))
+		c.Restart("n1")
+		c.Start("n2")
+		c.WaitReady()
+		sleep(time.Second)
+		log.wantLines(t, `"action":"budget.create","address":"`, 1)
+		log.wantLines(t, `"action":"member.promote","by_node":"n1","target":"n2"`, 1)
+		log.wantLines(t, `"msg":"audit"`, 3)
+		began := time.Now()
+		r := leased(t, "", "audit")
+		if !strings.Contains(r.err, "upgrade") || r.code == exitOK || time.Since(began) > time.Second {
+			t.Errorf("got %+v after %s, want an immediate error", r, time.Since(began))
+		}
+	})
+}
+
+func TestAuditPages(t *testing.T) {
+	inCluster(t, func(t *testing.T, c *testcluster.Cluster) {
+		clients := make([]access.Client, 600) // more than a page
+		for i := range clients {
+			clients[i].Name = fmt.Sprintf("c%03d\u202e", i)
+		}
+		if _, err := c.Admin().PutAccess(t.Context(), admin.Access{Clients: clients}, true); err != nil {
+			t.Fatal(err)
+		}
+		all := auditLines(t, "--action", "client", "--limit", "0")
+		if got := strings.Count(all, "client.create"); got != len(clients) {
+			t.Errorf("got %d records, want %d", got, len(clients))
+		}
+		r := leased(t, "", "audit", "--limit", "550")
+		if strings.Count(r.out, "client.create") != 550 || strings.Contains(r.out, "\u202e") ||
+			!strings.Contains(r.err, "older records") {
+			t.Errorf("got %+v, want 550 escaped records and a note", r)
+		}
+		wantOut(t, leased(t, "", "audit", "--until", "1999-01-01", "-o", "json"), `\[\]\n`)
+	})
+}
+
+func TestAuditFlags(t *testing.T) {
+	offline(t)
+	for args, want := range map[string]string{
+		"--since yesterday":     `--since is "yesterday": it must be a duration .*`,
+		"--since 1h --until 2h": `--since is "1h": it must be before --until, "2h"`,
+		"--action budgets":      `--action is "budgets": it must be one of .*budget.create.*`,
+		"--limit -1":            `--limit is -1: .*`,
+	} {
+		wantError(t, leased(t, "", strings.Fields("audit "+args)...), exitUsage, want)
+	}
+}
