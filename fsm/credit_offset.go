@@ -115,7 +115,12 @@ func (l *limit) bucketRoom(a *budget.Account, key string, t budget.Instant) budg
 // refillBucket refills up to most of the tokens that key has spent, and returns how many.
 func (s *State) refillBucket(l *limit, key string, most budget.Credits) budget.Credits {
 	a := l.present(key, s.t)
-	n := min(most, max(0, l.bucketRoom(&a, key, s.t)-a.Tokens))
+	room := l.bucketRoom(&a, key, s.t)
+	if last := len(l.paces) - 1; last >= 0 && l.paces[last].Until == s.t {
+		// A burst that was raised at this instant may be lowered again without leaving a pace.
+		room -= max(0, l.Burst-l.paces[last].Burst)
+	}
+	n := min(most, max(0, room-a.Tokens))
 	if n > 0 {
 		s.openBucket(l, key).Tokens += n
 		s.emitCredit(l, key, budget.Out{N: n})

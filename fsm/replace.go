@@ -79,7 +79,7 @@ func (s *State) refundTentatively(r *reservation, undo *undoLog) {
 		switch {
 		case s.mayBeCancelled(l, key, h.Lease):
 			continue
-		case l.gone == nil && h.timed():
+		case l.gone == nil && (h.timed() || l.Refills()): // advance first, as the tally counts that
 			undo.save(func() *budget.Account { return l.timedAccount(key, s.t) })
 		case l.gone == nil:
 			undo.save(func() *budget.Account { return l.accountIn(h.Window, key) })
