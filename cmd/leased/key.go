@@ -6,7 +6,7 @@ func newKey(endpoints string) *cobra.Command {
 	to := &target{}
 	cmd := group("key", "Manage the plans, limits and blocks of individual keys",
 		newKeySet(to), newKeyGet(to), newKeyBlock(to), newKeyUnblock(to), newKeyClear(to),
-		newKeyImport(to), newKeyExport(to))
+		newKeyReset(to), newKeyCredit(to), newKeyImport(to), newKeyExport(to))
 	to.addFlags(cmd, endpoints)
 	return cmd
 }
