@@ -25,12 +25,13 @@ const (
 	OpAcquire
 	OpRenew
 	OpRelease
+	OpReset
 	// Operations is the number of operations.
 	Operations
 )
 
 var operationNames = [Operations]string{
-	"check", "peek", "wait", "take", "reserve", "settle", "acquire", "renew", "release",
+	"check", "peek", "wait", "take", "reserve", "settle", "acquire", "renew", "release", "reset",
 }
 
 // String returns the name of the operation.

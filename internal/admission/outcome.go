@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/leased-io/leased/client"
+	"github.com/leased-io/leased/client/admin"
 	"github.com/leased-io/leased/core/budget"
 )
 
@@ -66,6 +67,8 @@ var classes = []struct {
 	{client.ErrUnknownBudget, UnknownBudget},
 	{client.ErrOverloaded, Overloaded},
 	{client.ErrTooManyKeys, Overloaded},
+	{admin.ErrFull, Unavailable},
+	{admin.ErrUnsupported, Unavailable},
 	{client.ErrUnavailable, Unavailable},
 	{client.ErrPending, Unavailable},
 	{client.ErrClosed, Unavailable},

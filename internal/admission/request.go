@@ -44,8 +44,8 @@ type Request struct {
 	// TTL is the lifetime of the handle that Reserve or Acquire returns, in 0..MaxTTL; 0 selects the
 	// default. A durable reservation may have up to MaxDurableTTL.
 	TTL time.Duration
-	// ID makes Reserve idempotent: a repeat is charged again only after Decision.BeginWithin. If it
-	// is empty, the service generates one.
+	// ID makes Reserve idempotent: a repeat is charged again only after Decision.BeginWithin. It does
+	// the same for Reset. If it is empty, the service generates one.
 	ID string
 	// Local keeps a reservation in this process instead of the cluster.
 	Local bool

@@ -42,6 +42,7 @@ func Register(mux *http.ServeMux, s *admission.Service) {
 		"/v1/wait":    serveAdmission[waitRequest](s.Wait),
 		"/v1/reserve": serveAdmission[reserveRequest](s.Reserve),
 		"/v1/acquire": serveAdmission[acquireRequest](s.Acquire),
+		"/v1/reset":   serveAdmission[resetRequest](s.Reset),
 		"/v1/batch":   h.batch,
 		"/v1/settle":  h.settle,
 		"/v1/renew":   serveHandle(s.Renew),

@@ -157,6 +157,23 @@ paths:
         "200": {$ref: "#/components/responses/Allowed"}
         "503": {$ref: "#/components/responses/Unavailable"}
         default: {$ref: "#/components/responses/Error"}
+  /v1/reset:
+    post:
+      operationId: reset
+      summary: Cancel the usage of an account
+      description: >-
+        Makes the account's whole limits available again, for example after a successful login.
+        Parent budgets, concurrency limits and blocks are not changed. The caller and the agent both
+        need the permission `credit` or `change`.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/Reset"}
+      responses:
+        "200": {$ref: "#/components/responses/Allowed"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+        default: {$ref: "#/components/responses/Error"}
 components:
   securitySchemes:
     token:
@@ -301,6 +318,15 @@ components:
       properties:
         timeout_ms: {$ref: "#/components/schemas/Timeout"}
         ttl_ms: {type: integer, maximum: 900000, default: 30000}
+    Reset:
+      $ref: "#/components/schemas/Account"
+      description: An account, without `cost`.
+      unevaluatedProperties: false
+      properties:
+        id:
+          type: string
+          maxLength: 128
+          description: The idempotency key, which is unique per account. The default is a random id.
     Settle:
       type: object
       required: [id]

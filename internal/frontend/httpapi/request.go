@@ -52,6 +52,11 @@ type reserveRequest struct {
 	Local bool   `json:"local"`
 }
 
+type resetRequest struct {
+	checkRequest
+	ID string `json:"id"`
+}
+
 type batchRequest struct {
 	Checks []checkRequest `json:"checks"`
 }
@@ -110,6 +115,15 @@ func (b acquireRequest) request() (admission.Request, error) {
 func (b reserveRequest) request() (admission.Request, error) {
 	r, err := b.acquireRequest.request()
 	r.ID, r.Local = b.ID, b.Local
+	return r, err
+}
+
+func (b resetRequest) request() (admission.Request, error) {
+	if b.Cost != nil {
+		return admission.Request{}, errors.New("cost: must be omitted, since a reset cancels all usage")
+	}
+	r, err := b.checkRequest.request()
+	r.ID = b.ID
 	return r, err
 }
 

@@ -1,0 +1,38 @@
+package admission
+
+import (
+	"context"
+
+	"github.com/leased-io/leased/client/admin"
+)
+
+// Reset cancels the usage and debt of a request's account, as admin.Client.ResetAccount does.
+// Request.ID makes it idempotent. Both the caller and the service's client need the permission to
+// credit the account. Limiters, including the service's own, are notified asynchronously.
+func (s *Service) Reset(ctx context.Context, r Request) Decision {
+	return s.run(ctx, OpReset, r, s.reset)
+}
+
+func (s *Service) reset(ctx context.Context, r Request) Decision {
+	labels, invalid := validateAccount(r.Budget, r.Labels)
+	grants, err := s.authorizer.authenticate(ctx, r.Caller)
+	switch {
+	case err != nil:
+		return rejection(err)
+	case invalid != nil:
+		return rejection(invalid)
+	case !grants.MayCredit(r.Budget, labels):
+		return rejection(forbidden(grants, "reset this account of budget %.128q", r.Budget))
+	case s.client == nil:
+		return rejection(errNoClient)
+	}
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	// The cluster checks that these are exactly the labels of the key.
+	_, err = s.client.Admin().ResetAccount(ctx, r.Budget,
+		admin.CreditTarget{Labels: r.Labels, ID: r.ID})
+	if err != nil {
+		return rejection(err)
+	}
+	return Decision{Outcome: Allowed}
+}
