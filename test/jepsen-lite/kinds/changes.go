@@ -69,7 +69,7 @@ func (l *log) replace() {
 		}
 	}
 	if len(b.Limits) > 0 {
-		l.put(b)
+		l.put(l.withPlans(b))
 	}
 }
 
@@ -85,6 +85,9 @@ func (l *log) put(b budget.Budget) {
 	}
 	before, _ := l.s.Budget("b", "")
 	res := l.do(wait, fsm.Command{PutBudget: &fsm.PutBudget{Budget: b}})
+	if res.Code == fsm.CodeIncompatible { // it lacks a plan that has keys
+		return
+	}
 	l.remains(before)
 	l.b, l.rev = b, res.Revision
 }

@@ -32,6 +32,8 @@ type log struct {
 	changes  int // in a row, at most
 	slots    bool
 	calendar bool
+	credits  bool
+	plans    bool
 	wait     func() int64
 	broken   error
 
@@ -149,6 +151,14 @@ func (l *log) pause() int64 {
 func (l *log) step() {
 	if l.calendar && l.r.IntN(6) == 0 {
 		l.correct()
+		return
+	}
+	if l.credits && l.r.IntN(8) == 0 {
+		l.credit()
+		return
+	}
+	if l.plans && l.r.IntN(10) == 0 {
+		l.setKey()
 		return
 	}
 	if l.errands && l.r.IntN(4) == 0 {

@@ -19,7 +19,7 @@ type logGenerator struct {
 
 var logGenerators = []logGenerator{
 	{"Play", Play}, {"PlaySlots", PlaySlots}, {"PlayErrands", PlayErrands},
-	{"PlayCalendar", PlayCalendar},
+	{"PlayCalendar", PlayCalendar}, {"PlayCredits", PlayCredits}, {"PlayPlans", PlayPlans},
 }
 
 // TestLogs: the trace checker accepts what a State does with random commands. Its verdict is
