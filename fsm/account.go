@@ -44,6 +44,8 @@ func (l *limit) present(key string, t budget.Instant) budget.Account {
 // advanced returns key's account, which find returned, as it is at t.
 func (l *limit) advanced(key string, a *budget.Account, ago int, t budget.Instant) budget.Account {
 	switch {
+	case l.rates.Fill > 0:
+		return l.advancedAtKeyRate(key, a, ago, t)
 	case a == nil:
 		return l.NewAccount(l.pacesOf(key), t)
 	case l.Lasts():

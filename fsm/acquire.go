@@ -31,7 +31,7 @@ func (s *State) acquire(r *lease.Request) Result {
 		}
 		return Result{Code: CodeUnknownBudget}
 	}
-	current := at.isCurrent(r.Revision)
+	current := at.isCurrent(r.Revision) || ss.knowsLimits(&at, r.Revision)
 	if current { // under another revision the asks may have been right
 		if p := at.asksProblem(r.Asks); p != "" {
 			return Result{Code: CodeInvalid, Detail: p}

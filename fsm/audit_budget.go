@@ -137,8 +137,8 @@ func (s *State) addOverrideFields(f auditFields, p *policy, key string) {
 		return
 	}
 	for _, l := range p.states {
-		if o := l.overrides[key]; o != nil {
-			text := formatLimit(o.on(l.Limit))
+		if o := l.common; o != nil {
+			text := formatLimit(l.Limit)
 			if o.until != 0 {
 				text += formatRemaining(o.until.Sub(s.t))
 			}

@@ -99,7 +99,7 @@ func (l *limit) resetAt(a *budget.Account, key string, t budget.Instant) budget.
 	case l.empty() || len(l.replaced) > 0 && l.inherited(a, key) > 0:
 		return l.coversAt(a, key, l.forKey(key).Bound(), t)
 	case l.Refills():
-		return l.FullAt(*a, l.end())
+		return l.forKey(key).FullAt(*a, l.end())
 	case l.TrailingWindows() > 0:
 		return l.trailingResetAt(a, key, t)
 	}

@@ -8,15 +8,17 @@ import "github.com/leased-io/leased/core/budget"
 // cleared.
 
 // blockedUntil returns when a key is blocked no more, as far as is known: never, if somebody has to
-// clear it, and 0 if it is not blocked. Where one override ends, the next one or the budget
-// decides.
+// clear it, and 0 if it is not blocked. Where one override ends, the next one, the plan or the
+// budget decides.
 func (l *limit) blockedUntil(key string) (until budget.Instant) {
 	if !l.forKey(key).Blocked {
 		return 0
 	}
-	for _, of := range [...]string{key, ""} {
-		switch o := l.overrides[of]; {
-		case o == nil || o.until != 0 && o.until <= until:
+	k := l.settings.get(key).value()
+	plan := l.plans[k.plan]
+	for _, o := range [...]*override{k.block, k.override(l.lineage), l.common} {
+		switch {
+		case !o.inForce(max(until, l.asOf)), o == l.common && o.amount > 0 && plan.named:
 		case o.amount > 0:
 			return until
 		case o.until == 0:
@@ -25,7 +27,7 @@ func (l *limit) blockedUntil(key string) (until budget.Instant) {
 			until = o.until
 		}
 	}
-	if l.asPut().Blocked {
+	if plan.named && plan.amount.Amount == 0 || !plan.named && l.asPut().Blocked {
 		return never
 	}
 	return until

@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"slices"
@@ -23,6 +24,8 @@ type policy struct {
 	changes *keyChanges
 	// states has the state of each limit of Budget.Limits, in the same order.
 	states []*limit
+	// settings has the settings of the keys. It is never nil, and outlives edits of the budget.
+	settings *keyTable
 	// template makes the keys of the budget's accounts.
 	template budget.Template
 	// hierarchy is made anew whenever this budget or one above it changes.
@@ -34,8 +37,7 @@ const ExpectAbsent = math.MaxUint64
 
 // putBudget creates a budget or replaces its definition. A limit that is there already, perhaps
 // with another amount or burst, keeps its accounts. It does not if the budget makes other keys than
-// before, since its accounts would mean something else. An override stays if its limit stays as it
-// was put.
+// before, since its accounts would mean something else. For overrides, see budget_edit.go.
 func (s *State) putBudget(c *PutBudget) Result {
 	b := c.Budget.Canonical()
 	old, exists := s.budgets[b.Name]
@@ -70,31 +72,28 @@ func (s *State) putBudget(c *PutBudget) Result {
 	if s.graves()+len(gone) > s.bounds.tombstones {
 		return full("graves", s.bounds.tombstones)
 	}
-	if why := s.incompatibility(b); why != "" {
+	if why := cmp.Or(s.incompatibility(b), old.removedPlan(b)); why != "" {
 		return Result{Code: CodeIncompatible, Detail: why}
 	}
 	complies := s.outstanding(s.asked(gone)...)
+	inherited := s.inheritances(old, b)
 	s.removeLimits(gone)
-	p := &policy{Budget: b, states: kept, template: b.KeyTemplate()}
-	for i, want := range b.Limits {
-		switch l := kept[i]; {
-		case l == nil:
-			if exists { // holders learn of the new limit when the leases end that they have of the others
-				complies = max(complies, s.outstanding(s.asked(old.states)...))
-			}
-			p.states[i] = s.createLimit(b, want)
-		case l.asPut() != want:
-			complies = max(complies, s.outstanding(l))
-			expired := l.overrides[""].expiresAt()
-			s.removeOverride(l.overrides[""])
-			l.sharing = b.Sharing
-			s.changeLimit(l, want, expired, 0)
-		case (l.sharing == nil) != (b.Sharing == nil):
-			l.sharing = b.Sharing
-			s.emitChange(l, "", l.Amount, l.overrides[""].expiresAt())
+	p := &policy{Budget: b, states: kept, template: b.KeyTemplate(), settings: &keyTable{}}
+	p.Limits = slices.Clone(b.Limits)
+	if exists {
+		p.settings = old.settings
+	}
+	for i := range b.Limits {
+		if kept[i] == nil && exists { // holders learn of it when their leases of the others end
+			complies = max(complies, s.outstanding(s.asked(old.states)...))
 		}
+		complies = max(complies, s.putLimit(p, b, i, inherited[i]))
 		p.Limits[i] = p.states[i].Limit
 	}
+	if !p.Keyed {
+		s.dropKeys(p)
+	}
+	s.sweep(p)
 	p.setSharing()
 	s.budgets[b.Name] = p
 	if exists {
@@ -127,6 +126,7 @@ func (s *State) deleteBudget(c *DeleteBudget) Result {
 	}
 	complies := s.outstanding(s.asked(p.states)...)
 	s.removeLimits(p.states)
+	s.dropKeys(p)
 	s.reparent(c.Name, p.Parent, "")
 	delete(s.budgets, c.Name)
 	s.revised = append(s.revised, c.Name)

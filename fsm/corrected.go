@@ -123,7 +123,7 @@ func (l *limit) countsFrom(t budget.Instant) budget.Instant {
 func (l *limit) counts(u, t budget.Instant) budget.Instant {
 	switch {
 	case l.Refills(): // an account that nobody asked since is full by then
-		return u.Add(slowest(l.Limit, l.paces).Memory())
+		return u.Add(l.memory())
 	case l.Concurrent():
 		return u
 	case l.countsFrom(t) >= u:
@@ -220,7 +220,7 @@ func (l *limit) correctedRefillAt(
 		if at := now.ReadyAt(a, need, c.Until); at < c.Until {
 			return at
 		}
-		a = l.Advance(a, paces, end, c.Until)
+		a = l.forKey(key).Advance(a, paces, end, c.Until)
 		now.Burst += c.N
 	}
 	return now.ReadyAt(a, need, never)

@@ -11,29 +11,31 @@ import (
 // ends, and refills from then on. From version 7 on, this includes charges that ended before the
 // bucket was created, and what a retired bucket had not refilled yet. So an edit does not fill it.
 
-// pacesOf returns the rates and sizes that key's bucket had before: those of the limit, and where
+// pacesOf returns the rates and sizes that key's bucket had before: those of ratePaces, and where
 // retired limits are charged, a bucket that is smaller by so much. So what may be spent of them
 // leaves no room to refill.
 func (l *limit) pacesOf(key string) []budget.Pace {
+	own := l.ratePaces(key)
 	if len(l.replaced) == 0 && l.offsetOf(key) == nil || !l.Refills() {
-		return l.paces
+		return own
 	}
+	in := l.forKey(key)
 	charges := append(l.bucketCharges(key), l.offsetCharges(key)...)
 	slices.SortFunc(charges, func(c, d budget.Out) int { return cmp.Compare(c.Until, d.Until) })
 	var ends []budget.Instant
 	for _, c := range charges {
 		ends = append(ends, c.Until)
 	}
-	for _, p := range l.paces {
+	for _, p := range own {
 		ends = append(ends, p.Until)
 	}
 	slices.Sort(ends)
 	ends = slices.Compact(ends)
 	paces, charged := make([]budget.Pace, len(ends)), budget.Credits(0)
 	for at, end := range slices.Backward(ends) {
-		pace := budget.Pace{Until: end, Amount: l.Amount, Burst: l.Burst}
-		if i := slices.IndexFunc(l.paces, func(p budget.Pace) bool { return p.Until >= end }); i >= 0 {
-			pace.Amount, pace.Burst = l.paces[i].Amount, l.paces[i].Burst
+		pace := budget.Pace{Until: end, Amount: in.Amount, Burst: in.Burst}
+		if i := slices.IndexFunc(own, func(p budget.Pace) bool { return p.Until >= end }); i >= 0 {
+			pace.Amount, pace.Burst = own[i].Amount, own[i].Burst
 		}
 		for last := len(charges) - 1; last >= 0 && charges[last].Until >= end; last-- {
 			charged, charges = min(charged+charges[last].N, budget.MaxAmount), charges[:last]
@@ -94,7 +96,7 @@ func (r *retirement) deficitOf(a *budget.Account) budget.Out {
 	if a == nil || r.generation == 0 || !r.limit.Refills() {
 		return budget.Out{}
 	}
-	return budget.Out{Until: a.At, N: max(0, r.limit.Burst-a.Tokens-a.Charged())}
+	return budget.Out{Until: a.At, N: max(0, r.limit.forAccount("", a).Burst-a.Tokens-a.Charged())}
 }
 
 // sumDeficits returns the deficits of all keys as one charge.
@@ -111,7 +113,7 @@ func (r *retirement) sumDeficits() (sum budget.Out) {
 
 // initialTokens returns what the charges of retired limits leave of key's full bucket.
 func (l *limit) initialTokens(key string) budget.Credits {
-	tokens := l.Burst
+	tokens := l.forKey(key).Burst
 	for _, c := range l.bucketCharges(key) {
 		tokens = max(0, tokens-c.N)
 	}
@@ -129,9 +131,9 @@ func (h successor) refund(key string, n budget.Credits) budget.Credits {
 	l := h.limit
 	more := l.initialTokens(key) - h.initialTokens
 	outstanding := min(more, h.inherited-l.inherited(h.account, key))
-	if len(l.paces) > 0 { // its rate or size has changed since
+	if len(l.ratePaces(key)) > 0 { // its rate or size has changed since
 		return outstanding
 	}
-	refilled := l.Advance(budget.Account{At: l.created}, nil, 0, h.account.At)
+	refilled := l.forKey(key).Advance(budget.Account{At: l.created}, nil, 0, h.account.At)
 	return max(outstanding, more-refilled.Tokens-budget.Credits(min(1, refilled.Parts)))
 }

@@ -49,7 +49,7 @@ func (l *limit) debtExpiry() budget.Instant {
 	if l.Align != "" {
 		return l.cal.instantOf(l.zone.End(l.Align, l.ends))
 	}
-	return max(l.end(), l.timedUntil).Add(l.Span() + 2*slowest(l.Limit, l.paces).Memory())
+	return max(l.end(), l.timedUntil).Add(l.Span() + 2*l.memory())
 }
 
 // startDebtExpiry gives the debts from before version 7 the expiry of a new one. It runs once, and

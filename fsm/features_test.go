@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/leased-io/leased/core/access"
+	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/lease"
 )
 
@@ -75,6 +76,12 @@ func gatedCommands() map[string]Command {
 		"Acquire.Spent.Early": acquire(lease.Request{
 			Spent: []lease.Spent{{Lease: 1, Amount: 1, Early: time.Second}}}),
 		"Reserve.TTL": timed,
+
+		"SetKeys": setKeysOf("keyed", budget.KeyAll, budget.KeySettings{Key: "k", Blocked: true}),
+
+		"PutBudget.Budget.Plans": putWithPro(20, hourly(10)),
+		"PutBudget.Budget.History": {PutBudget: &PutBudget{Budget: budget.Budget{Name: "b",
+			Limits: []budget.Limit{hourly(10)}, History: &budget.History{}}}},
 
 		"Credit":                   {Credit: &Credit{ID: "a", Budget: "b", Reset: true}},
 		"PutAccess.Clients.Credit": {PutAccess: &PutAccess{Clients: creditors}},

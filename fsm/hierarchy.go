@@ -111,11 +111,11 @@ func (at *scope) limitsForKeys() []budget.Limit {
 	return at.limits
 }
 
-// overriddenLimits is limitsForKeys if one of the session's keys has an override, and else nil.
+// overriddenLimits is limitsForKeys if one of the session's keys has settings, and else nil.
 func (at *scope) overriddenLimits() (limits []budget.Limit) {
 	for i := range at.states {
 		l, key := at.limit(i)
-		if key == "" || l.overrides[key] == nil {
+		if l.settings.get(key) == nil {
 			continue
 		}
 		if limits == nil {

@@ -33,14 +33,14 @@ type budgetImage struct {
 	revision uint64
 	changes  *keyChanges // immutable
 	states   []limitImage
+	keys     keysImage
 }
 
 type limitImage struct {
-	item      limitItem // without the overrides
-	limit     budget.Limit
-	overrides map[string]*override
-	owed      map[string]owed
-	tables    []tableImage // of the current window, and of each before it that has accounts
+	item   limitItem    // without the overrides of keys
+	limit  budget.Limit // as it was put
+	owed   map[string]owed
+	tables []tableImage // of the current window, and of each before it that has accounts
 }
 
 type tableImage struct {
@@ -92,7 +92,7 @@ func (m *Image) writeItems(out *itemWriter) error {
 		return cmp.Compare(a.budget.Name, b.budget.Name)
 	})
 	for i := range budgets {
-		if err := budgets[i].write(out); err != nil {
+		if err := budgets[i].write(out, m.head.Rules); err != nil {
 			return err
 		}
 	}
@@ -132,16 +132,16 @@ func (t tombstoneItem) compare(u tombstoneItem) int {
 	return cmp.Or(cmp.Compare(t.Budget, u.Budget), cmp.Compare(t.Metric, u.Metric))
 }
 
-func (b *budgetImage) write(out *itemWriter) error {
+func (b *budgetImage) write(out *itemWriter, v Version) error {
 	item := budgetItem{Budget: b.budget, Revision: b.revision, Changes: b.changes,
 		States: make([]limitItem, len(b.states))}
 	item.Budget.Limits = make([]budget.Limit, len(b.states))
 	for i, l := range b.states {
 		item.States[i] = l.item
-		item.States[i].Overrides = overrideItems(l.overrides)
 		item.States[i].Owed = owedItems(l.owed)
-		item.Budget.Limits[i] = asPut(l.limit, l.overrides)
+		item.Budget.Limits[i] = l.limit
 	}
+	b.keys.addTo(&item, v)
 	if err := out.enc.Encode(item); err != nil {
 		return err
 	}
@@ -150,7 +150,7 @@ func (b *budgetImage) write(out *itemWriter) error {
 			return err
 		}
 	}
-	return nil
+	return b.keys.write(out, v)
 }
 
 func (l *limitImage) writeAccounts(out *itemWriter) error {

@@ -43,7 +43,7 @@ func plainSnapshot(t fataler, s *State) []byte {
 		for _, l := range p.states {
 			life := limitItem{Serial: l.serial, Window: l.window, EmptyUntil: l.emptyUntil,
 				WrittenOff: l.writtenOff, Accounts: l.accounts.len(), Paces: l.paces,
-				Overrides: overrideItems(l.overrides), Created: l.created, TimedUntil: l.timedUntil}
+				Overrides: l.overrideItems(), Created: l.created, TimedUntil: l.timedUntil}
 			for i, gen := range l.tables() {
 				if l.timedUntil > 0 {
 					life.TablesUntil = append(life.TablesUntil, cmp.Or(gen, &table{}).timedUntil)

@@ -78,7 +78,8 @@ func typeOK(s *State) error {
 				l.heapIndex >= len(*s.heapOf(l)) || (*s.heapOf(l))[l.heapIndex] != l {
 				return fmt.Errorf("limit %d of budget %q is filed wrongly: %+v", i, name, *l)
 			}
-			if len(l.past) > maxPast+budget.MaxTimedWindows || l.remembered() > maxPast ||
+			if most := max(maxPast, l.keyPast()); len(l.past) > most+budget.MaxTimedWindows ||
+				l.remembered() > most ||
 				len(l.paces) > maxPaces {
 				return fmt.Errorf("limit %d remembers %d windows and was %v", l.serial, len(l.past), l.paces)
 			}

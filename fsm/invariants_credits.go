@@ -37,7 +37,8 @@ func noOverGrant(s *State) error {
 				}
 				if a.Used < 0 || sum > peak || a.Peak > budget.MaxAmount || a.Tokens < 0 ||
 					!l.Refills() && a.Tokens > 0 ||
-					now.Tokens > 0 && now.Tokens+now.Charged() > burst+l.credited(key, s.t) {
+					now.Tokens > 0 &&
+						now.Tokens+now.Charged() > max(burst, l.keyBurst(key, now))+l.credited(key, s.t) {
 					return fmt.Errorf("limit %d key %q %d windows ago: %+v, %d in all of %d",
 						l.serial, key, i, *a, sum, peak)
 				}

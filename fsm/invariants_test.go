@@ -55,17 +55,19 @@ func TestInvariantsCanBreak(t *testing.T) {
 		}},
 		{"Overrides", func(s *State) { overridden(s, "k").burst++ }},
 		{"Overrides", func(s *State) { overridden(s, "").amount = 0 }},
-		{"Overrides", func(s *State) { overridden(s, "").put.Amount = 0 }},
+		{"Overrides", func(s *State) { overridden(s, ""); s.budgets["over"].states[0].put.Amount = 0 }},
 		{"Overrides", func(s *State) { overridden(s, "k").key = "" }},
 		{"Overrides", func(s *State) { overridden(s, "k").until = s.t }},
 		{"Overrides", func(s *State) { overridden(s, "k").until = s.t.Add(MaxFor + 1) }},
 		{"Overrides", func(s *State) { overridden(s, "k").until = 0 }},
 		{"Overrides", func(s *State) { overridden(s, "k").heapIndex = 9 }},
 		{"Overrides", func(s *State) {
-			l := overridden(s, "").limit
+			overridden(s, "")
+			l := s.budgets["over"].states[0]
 			for i := range MaxOverrides {
 				key := fmt.Sprint(i)
-				l.overrides[key] = &override{limit: l, key: key, put: l.Limit, amount: 1}
+				s.storeKey(s.budgets["over"], key,
+					&keySettings{overrides: []*override{l.newOverride(key, 1, 0, 0)}})
 			}
 		}},
 		{"NoOverGrant", func(s *State) { account(s).Used = account(s).Peak + 1 }},
@@ -222,7 +224,11 @@ func overridden(s *State, key string) *override {
 	for _, of := range []string{"", "k"} {
 		s.setLimit(&SetLimit{Budget: "over", Metric: "m", Amount: 5, Key: of, For: time.Hour})
 	}
-	return s.budgets["over"].states[0].overrides[key]
+	l := s.budgets["over"].states[0]
+	if key == "" {
+		return l.common
+	}
+	return l.settings.get(key).override(l.lineage)
 }
 
 // manyLeases returns more leases than a session may hold, of a limit that does not exist.

@@ -45,26 +45,47 @@ func (p *policy) history() keyChanges {
 	return *p.changes
 }
 
-// reviseKey is revise after a change of key's override. The empty key stands for all keys.
-func (s *State) reviseKey(p *policy, key string) {
-	if key == "" || !s.version.has(featureKeyChanges) {
+// reviseKey is revise after a change of one key. The empty key stands for all keys.
+func (s *State) reviseKey(p *policy, key string) { s.reviseKeys(p, []string{key}) }
+
+// reviseKeys is revise after a change of 1..maxKeyChanges keys.
+func (s *State) reviseKeys(p *policy, keys []string) {
+	if keys[0] == "" || !s.version.has(featureKeyChanges) {
 		s.revise(p)
 		return
 	}
 	c := p.history()
-	c.Keys = slices.Clone(c.Keys)
-	i, found := c.find(key)
-	if !found {
-		c.Keys = slices.Insert(c.Keys, i, keyChange{Key: key})
+	old := c.Keys
+	c.Keys = make([]keyChange, 0, len(old)+len(keys))
+	for _, key := range slices.Compact(slices.Sorted(slices.Values(keys))) {
+		i, found := (&keyChanges{Keys: old}).find(key)
+		c.Keys = append(append(c.Keys, old[:i]...), keyChange{key, s.last.Revision + 1})
+		if old = old[i:]; found {
+			old = old[1:]
+		}
 	}
-	c.Keys[i].Revision = s.last.Revision + 1
-	if len(c.Keys) > maxKeyChanges {
-		oldest := slices.MinFunc(c.Keys,
-			func(a, b keyChange) int { return cmp.Compare(a.Revision, b.Revision) })
-		i, _ = c.find(oldest.Key)
-		c.Since, c.Keys = oldest.Revision, slices.Delete(c.Keys, i, i+1)
+	c.Keys = append(c.Keys, old...)
+	if over := len(c.Keys) - maxKeyChanges; over > 0 {
+		revisions := make([]uint64, len(c.Keys))
+		for i, k := range c.Keys {
+			revisions[i] = k.Revision
+		}
+		if c.Since = slices.Min(revisions); over > 1 {
+			slices.Sort(revisions)
+			c.Since = revisions[over-1]
+		}
+		c.Keys = slices.DeleteFunc(c.Keys, func(k keyChange) bool { return k.Revision <= c.Since })
 	}
 	s.nextRevision(p, &c)
+}
+
+// knowsLimits reports whether the session's last answer told it the limits that are still in force
+// for its keys. During an import, keyChanges overflows faster than a session can ask again, and the
+// session would otherwise never be current.
+func (ss *session) knowsLimits(at *scope, revision uint64) bool {
+	told := &ss.Decided.Result
+	return told.Code == CodeChanged && told.Revision == revision && revision >= at.common &&
+		revision < at.since && slices.Equal(told.Limits, at.limitsForKeys())
 }
 
 // isCurrent reports whether a session that was told its limits at a revision has those in force.

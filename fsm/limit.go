@@ -44,12 +44,22 @@ type limit struct {
 	past     []*table
 	// paces has the rates that a bucket had before its latest changes, oldest first: at most maxPaces.
 	paces []budget.Pace
-	// overrides are by key. That of the empty key holds for everybody, and its amount is in Limit. The
-	// map is nil if there are none, and must be cloned before a change if overridesShared is true,
-	// since a snapshot may be reading it.
-	overrides       map[string]*override
-	overridesShared bool
-	// owed is by key. It is treated like overrides.
+	// common is the override for everybody, or nil. Its amount is in Limit, and put is then the limit
+	// as the budget defines it.
+	common *override
+	put    budget.Limit
+	// settings is the budget's key table, or nil if the limit has retired. The overrides in it name
+	// the limit by lineage: its serial number, or the lineage of the limit whose overrides it has
+	// inherited.
+	settings *keyTable
+	lineage  uint64
+	// plans is by name, and never modified. It may lack plans that do not name the limit.
+	plans map[string]planLimit
+	rates keyRates
+	// asOf is 0, except in a copy for reading, which ignores the overrides that have ended by then.
+	asOf budget.Instant
+	// owed is by key. The map is nil if there are no debts, and must be cloned before a change if
+	// owedShared is true, since a snapshot may be reading it.
 	owed       map[string]owed
 	owedShared bool
 	heapIndex  int // in State.tiled or State.aligned
@@ -75,6 +85,7 @@ func (s *State) createLimit(b budget.Budget, want budget.Limit) *limit {
 		Limit:      want,
 		budget:     b.Name,
 		serial:     s.last.Limit,
+		lineage:    s.last.Limit,
 		sharing:    b.Sharing,
 		window:     want.WindowAt(s.t),
 		emptyUntil: s.startsEmptyUntil(b.Name, want),
@@ -127,9 +138,7 @@ func (s *State) changeLimit(l *limit, want budget.Limit, expired, expires budget
 // limit may be spent until its window ends, and its charges count for a while after that. If the
 // limit is still empty, so do those of the limit before it.
 func (s *State) removeLimit(l *limit) {
-	for _, o := range l.overrides {
-		s.removeOverride(o)
-	}
+	s.detachOverrides(l)
 	name := tombstone{l.budget, l.Metric}
 	s.tombstones[name] = max(s.tombstones[name], l.countsUntil(), l.emptyUntil)
 	s.purgeAt = min(s.purgeAt, s.tombstones[name])
@@ -179,13 +188,13 @@ func (l *limit) empty() bool { return l.emptyUntil > 0 && l.start() < l.emptyUnt
 
 // countsUntil returns when nothing counts any more that the limit has granted.
 func (l *limit) countsUntil() budget.Instant {
-	return max(l.end(), l.timedUntil).Add(slowest(l.Limit, l.paces).Memory())
+	return max(l.end(), l.timedUntil).Add(l.memory())
 }
 
 // remembered returns for how many windows the limit remembers the window in which a lease ends.
 func (l *limit) remembered() int {
 	if past := slowest(l.Limit, l.paces).Past(); past >= 0 {
-		return past
+		return max(past, l.keyPast())
 	}
 	return maxPast // it overflowed, after a change before version 7: see canBecome
 }
@@ -220,7 +229,7 @@ func (l *limit) roll(t budget.Instant) (over []*table) {
 	l.tally.expired += l.tally.timedOut.Expire(l.End(w - 1))
 	l.endForgetting()
 	if !l.empty() {
-		l.emptyUntil = 0
+		l.rates.DrainedAt, l.emptyUntil = l.drainedAt(), 0
 	}
 	// Every account that is kept was asked after this instant, and a bucket without account is full.
 	// So nothing needs the paces before it.

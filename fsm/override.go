@@ -9,9 +9,9 @@ import (
 )
 
 // SetLimit overrides the amount of a limit, for everybody or for one key, until it is cleared or
-// for a time. A PutBudget that leaves the limit's definition as it was leaves the override in
-// force. One that changes the definition ends an override for everybody, and leaves those for keys.
-// An override ends with its limit in any case. ADR 0014 has the reasons.
+// for a time. From version 7 on, a PutBudget keeps overrides as budget.CarryOver and
+// budget.KeepsCommonOverride say. Before that, an override ends with its limit, and one for
+// everybody with any change of the limit. ADR 0014 and ADR 0037 have the reasons.
 type SetLimit struct {
 	Budget string `cbor:"1,keyasint"`
 	// Metric, Per and Kind name the limit. A Per of 0 and an empty Kind stand for any. Exactly one
@@ -40,9 +40,8 @@ type SetLimit struct {
 }
 
 const (
-	// MaxOverrides bounds the overrides of a budget, over all its limits. It is enough for some
-	// hundred tenants with a contract of their own. If most tenants have one, give each a budget
-	// instead.
+	// MaxOverrides bounds the overrides of a budget before version 7, and those of other keys that a
+	// BudgetStatus lists.
 	MaxOverrides = 1024
 	// MaxFor bounds how long an override may last, unless it lasts until it is cleared.
 	MaxFor = budget.MaxPer
@@ -93,41 +92,33 @@ func (s *State) setLimit(c *SetLimit) Result {
 		return Result{Code: CodeInvalid, Detail: problem}
 	}
 	l := p.states[i]
-	old := l.overrides[c.Key]
-	if c.Clear {
-		if old == nil {
-			return Result{Code: CodeDone, Revision: p.revision}
+	old := l.common
+	if c.Key != "" {
+		old = p.settings.get(c.Key).override(l.lineage)
+	}
+	var want budget.Limit
+	var o *override
+	if !c.Clear {
+		var err error
+		if want, err = l.overridden(c, s.t, s.version); err != nil {
+			return Result{Code: CodeInvalid, Detail: oneLine(err)}
 		}
-		complies := s.outstanding(l)
-		s.endOverride(p, i, old)
-		return Result{Code: CodeDone, Revision: p.revision, Changed: true, Complies: complies}
-	}
-	want, err := l.overridden(c, s.t, s.version)
-	if err != nil {
-		return Result{Code: CodeInvalid, Detail: oneLine(err)}
-	}
-	o := &override{limit: l, key: c.Key, put: l.asPut(), amount: want.InForce(), burst: want.Burst}
-	if c.Block {
-		o.burst = 0
-	}
-	if c.For > 0 {
-		o.until = s.t.Add(c.For)
+		o = l.newOverride(c.Key, want.InForce(), want.Burst, s.expiryAfter(c.For))
 	}
 	switch {
-	case old != nil && old.amount == o.amount && old.burst == o.burst && old.until == o.until:
+	case old == nil && o == nil, o != nil && l.sameOverride(old, o):
 		return Result{Code: CodeDone, Revision: p.revision}
-	case old == nil && p.countOverrides() >= MaxOverrides:
+	case old == nil && !s.version.has(featureKeySettings) && p.countOverrides() >= MaxOverrides:
 		return full("overrides", MaxOverrides)
-	}
-	s.removeOverride(old)
-	s.addOverride(o)
-	if c.Key == "" {
-		s.changeLimit(l, want, old.expiresAt(), o.until)
+	case c.Key != "":
+		return s.changeKeys(p, []keyEntry{{c.Key, p.settings.get(c.Key).with(l.lineage, o)}}, l)
+	case c.Clear:
+		s.endCommon(p, i)
+	default:
+		s.setCommon(l, want, o.until)
 		p.syncLimit(i)
-	} else {
-		s.emitChange(l, c.Key, want.Amount, o.until)
+		s.revise(p)
 	}
-	s.reviseKey(p, c.Key)
 	return Result{Code: CodeDone, Revision: p.revision, Changed: true, Complies: s.outstanding(l)}
 }
 
@@ -162,6 +153,13 @@ func (l *limit) overridden(c *SetLimit, t budget.Instant, v Version) (budget.Lim
 		want := l.asPut()
 		want.Blocked = true
 		return want, nil
+	}
+	if c.Key != "" && l.Refills() && v.has(featureKeySettings) {
+		a := budget.LimitAmount{Amount: c.Amount, Burst: c.Burst}
+		if problem := a.Problem(l.asPut()); problem != nil {
+			return l.Limit, problem
+		}
+		return l.With(a.Resolve(l.asPut())), nil
 	}
 	if c.Key != "" && l.Refills() {
 		return l.Limit, &budget.FieldError{Field: "key", Value: fmt.Sprintf("%.40q", c.Key),

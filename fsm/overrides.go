@@ -3,73 +3,120 @@ package fsm
 import (
 	"cmp"
 	"container/heap"
-	"fmt"
-	"maps"
-	"slices"
+	"time"
 
 	"github.com/leased-io/leased/core/budget"
 )
 
-// override is a SetLimit in force.
+// override is an amount that is in force instead of the budget's: for everybody in limit.common, or
+// for one key in its keySettings. Only heapIndex ever changes, so snapshots share overrides.
 type override struct {
-	limit *limit
-	// key is whose amount it is. With the empty key, the override holds for all that have none of
-	// their own, and put is what the budget says of the limit.
-	key string
-	put budget.Limit
-	// amount and burst are in force instead of the budget's. burst is 0 unless the limit is a bucket.
-	// With an amount of 0 the limit is blocked, and has the budget's amount and burst.
+	budget string
+	key    string // empty for everybody
+	// lineage is that of the limit, or 0 if the override blocks the whole key.
+	lineage uint64
+	// amount and burst were set for the period per, which is 0 for a concurrency limit. An amount of 0
+	// blocks. burst is 0 unless the amount was set on a token bucket.
 	amount, burst budget.Credits
-	// until is when the override ends by itself. It is 0 if it lasts until it is cleared. Otherwise
-	// the override is in State.expiring, at heapIndex.
+	per           time.Duration
+	// until is when the override expires. It is 0 if it lasts until it is cleared. Otherwise the
+	// override is in State.expiring, at heapIndex.
 	until     budget.Instant
 	heapIndex int
 }
 
-// forKey returns the limit as it is for a key. Whatever is granted to the key is bounded by this.
-func (l *limit) forKey(key string) budget.Limit {
-	if key != "" {
-		if o := l.overrides[key]; o != nil {
-			return o.on(l.Limit)
-		}
+// newOverride returns an override of the limit.
+func (l *limit) newOverride(
+	key string, amount, burst budget.Credits, until budget.Instant,
+) *override {
+	o := &override{budget: l.budget, key: key, lineage: l.lineage, amount: amount, until: until}
+	if amount > 0 {
+		o.burst = burst
 	}
-	return l.Limit
+	if !l.Concurrent() {
+		o.per = l.Per
+	}
+	return o
 }
 
-// on returns a limit as the override has it.
-func (o *override) on(l budget.Limit) budget.Limit {
-	if l.Blocked = o.amount == 0; !l.Blocked {
-		l.Amount, l.Burst = o.amount, o.burst
+// sameOverride reports whether an override of the limit, which may be nil, has the effect of next.
+func (l *limit) sameOverride(old, next *override) bool {
+	switch {
+	case old == nil || old.until != next.until:
+		return false
+	case old.key == "": // it was set on this limit
+		return old.amount == next.amount && old.burst == next.burst
 	}
-	return l
+	return l.resolve(old) == l.resolve(next)
 }
 
-// asPut returns the limit as the budget says, without an override for everybody.
-func (l *limit) asPut() budget.Limit { return asPut(l.Limit, l.overrides) }
-
-func asPut(l budget.Limit, overrides map[string]*override) budget.Limit {
-	if o := overrides[""]; o != nil {
-		return o.put
+// expiryAfter returns the until of an override that lasts for d, or until it is cleared if d is 0.
+func (s *State) expiryAfter(d time.Duration) budget.Instant {
+	if d == 0 {
+		return 0
 	}
-	return l
+	return s.t.Add(d)
 }
 
-// countOverrides returns the number of overrides of all limits.
-func (p *policy) countOverrides() (n int) {
-	for _, l := range p.states {
-		n += len(l.overrides)
-	}
-	return n
+// setCommon overrides a limit for everybody.
+func (s *State) setCommon(l *limit, want budget.Limit, until budget.Instant) {
+	put, expired := l.asPut(), l.common.expiresAt()
+	s.removeCommon(l)
+	s.addCommon(l, put, l.newOverride("", want.InForce(), want.Burst, until))
+	s.changeLimit(l, want, expired, until)
 }
 
-// expireOverrides ends the overrides whose time is over. It comes before the commands of the entry,
-// so none of them is decided by an override that has ended.
+// addCommon records the override for everybody of a limit that the budget defines as put.
+func (s *State) addCommon(l *limit, put budget.Limit, o *override) {
+	if l.common, l.put = o, put; o.until != 0 {
+		heap.Push(&s.expiring, o)
+	}
+}
+
+// removeCommon reverses addCommon, if the limit has an override for everybody.
+func (s *State) removeCommon(l *limit) {
+	if l.common.expiresAt() != 0 {
+		heap.Remove(&s.expiring, l.common.heapIndex)
+	}
+	l.common = nil
+}
+
+// endCommon ends the override for everybody of limit i, which is in force again as it was put.
+func (s *State) endCommon(p *policy, i int) {
+	l := p.states[i]
+	expired := l.common.until
+	s.removeCommon(l)
+	s.changeLimit(l, l.put, expired, 0)
+	p.syncLimit(i)
+	s.revise(p)
+}
+
+// detachOverrides separates a limit that is removed from its overrides and plans.
+func (s *State) detachOverrides(l *limit) {
+	s.removeCommon(l)
+	l.settings, l.plans, l.lineage = nil, nil, l.serial
+}
+
+// expireOverrides ends the overrides and blocks whose time is over. It comes before the commands of
+// the entry, so none of them is decided by an override that has ended.
 func (s *State) expireOverrides() {
+	var keys []string // those that expire together get one revision
 	for len(s.expiring) > 0 && s.expiring[0].until <= s.t {
 		o := s.expiring[0]
-		p := s.budgets[o.limit.budget]
-		s.endOverride(p, slices.Index(p.states, o.limit), o)
+		p := s.budgets[o.budget]
+		if o.key == "" {
+			s.endCommon(p, p.limitOf(o.lineage))
+			continue
+		}
+		s.changeKey(p, o.key, p.settings.get(o.key).with(o.lineage, nil))
+		keys = append(keys, o.key)
+		if !s.version.has(featureKeySettings) || len(keys) == MaxKeysPerCommand ||
+			s.NextExpiry() != o.until || s.expiring[0].budget != o.budget || s.expiring[0].key == "" {
+			s.reviseKeys(p, keys)
+			keys = keys[:0]
+		}
 	}
+	s.sweepKeys()
 }
 
 // NextExpiry returns when the next override ends by itself, or 0 if none does. The first entry from
@@ -81,52 +128,6 @@ func (s *State) NextExpiry() budget.Instant {
 	return s.expiring[0].until
 }
 
-// endOverride ends an override of limit i of a budget, which is in force again as it was put.
-func (s *State) endOverride(p *policy, i int, o *override) {
-	s.removeOverride(o)
-	if o.key == "" {
-		s.changeLimit(o.limit, o.put, o.expiresAt(), 0)
-		p.syncLimit(i)
-	} else {
-		s.emitChange(o.limit, o.key, 0, 0)
-	}
-	s.reviseKey(p, o.key)
-}
-
-// addOverride adds an override to its limit, and to State.expiring if it ends by itself.
-func (s *State) addOverride(o *override) {
-	o.limit.ownOverrides()
-	if o.limit.overrides == nil {
-		o.limit.overrides = map[string]*override{}
-	}
-	o.limit.overrides[o.key] = o
-	if o.until != 0 {
-		heap.Push(&s.expiring, o)
-	}
-}
-
-// removeOverride reverses addOverride. It does nothing if o is nil.
-func (s *State) removeOverride(o *override) {
-	if o == nil {
-		return
-	}
-	o.limit.ownOverrides()
-	delete(o.limit.overrides, o.key)
-	if len(o.limit.overrides) == 0 {
-		o.limit.overrides = nil
-	}
-	if o.until != 0 {
-		heap.Remove(&s.expiring, o.heapIndex)
-	}
-}
-
-// ownOverrides prepares the map of overrides for a change: a snapshot may be reading the old one.
-func (l *limit) ownOverrides() {
-	if l.overridesShared {
-		l.overrides, l.overridesShared = maps.Clone(l.overrides), false
-	}
-}
-
 // expiresAt returns when the override ends by itself, or 0 if it does not or is nil.
 func (o *override) expiresAt() budget.Instant {
 	if o == nil {
@@ -135,114 +136,16 @@ func (o *override) expiresAt() budget.Instant {
 	return o.until
 }
 
-// expired reports whether the override has ended by t.
-func (o *override) expired(t budget.Instant) bool { return o.until != 0 && o.until <= t }
+// inForce reports whether the override is not nil, and has not ended by t.
+func (o *override) inForce(t budget.Instant) bool {
+	return o != nil && (o.until == 0 || t < o.until)
+}
 
 // before orders overrides by the instant at which they end, then by the age of their limit, and
-// then by key.
+// then by budget and key.
 func (o *override) before(p *override) bool {
-	return cmp.Or(cmp.Compare(o.until, p.until), cmp.Compare(o.limit.serial, p.limit.serial),
-		cmp.Compare(o.key, p.key)) < 0
+	return cmp.Or(cmp.Compare(o.until, p.until), cmp.Compare(o.lineage, p.lineage),
+		cmp.Compare(o.budget, p.budget), cmp.Compare(o.key, p.key)) < 0
 }
 
 func (o *override) setHeapIndex(i int) { o.heapIndex = i }
-
-// hasExpired reports whether an override of the limit has ended by t.
-func (l *limit) hasExpired(t budget.Instant) bool {
-	for _, o := range l.overrides {
-		if o.expired(t) {
-			return true
-		}
-	}
-	return false
-}
-
-// withoutExpired returns a copy of the limit without the overrides that have ended by t, as the
-// first entry at t will find it.
-func (l *limit) withoutExpired(t budget.Instant) *limit {
-	rest := *l
-	rest.overrides = maps.Clone(l.overrides)
-	maps.DeleteFunc(rest.overrides, func(_ string, o *override) bool { return o.expired(t) })
-	if o := l.overrides[""]; o != nil && o.expired(t) {
-		rest.change(o.put, t)
-	}
-	return &rest
-}
-
-// overrideItem is an override in a snapshot.
-type overrideItem struct {
-	Key    string         `cbor:"1,keyasint,omitempty"`
-	Amount budget.Credits `cbor:"2,keyasint"`
-	Burst  budget.Credits `cbor:"3,keyasint,omitempty"`
-	Until  budget.Instant `cbor:"4,keyasint,omitempty"`
-}
-
-// overrideItems returns the overrides of a limit by key.
-func overrideItems(overrides map[string]*override) (items []overrideItem) {
-	for _, key := range slices.Sorted(maps.Keys(overrides)) {
-		o := overrides[key]
-		items = append(items, overrideItem{key, o.amount, o.burst, o.until})
-	}
-	return items
-}
-
-// readOverrides restores the overrides of a limit, which is as it was put.
-func (s *State) readOverrides(l *limit, items []overrideItem) error {
-	put := l.Limit
-	for _, item := range items {
-		o := &override{limit: l, key: item.Key, put: put, amount: item.Amount, burst: item.Burst,
-			until: item.Until}
-		if l.overrides[o.key] != nil {
-			return fmt.Errorf("limit %d has two overrides for key %q", l.serial, o.key)
-		}
-		if o.key == "" {
-			l.Limit = o.on(l.Limit)
-			if err := l.Validate(); err != nil {
-				return err // before anything is divided by the burst
-			}
-		}
-		s.addOverride(o)
-	}
-	return nil
-}
-
-// overridesInOrder: what an override says is in force, for as long as the override lasts, and no
-// limit has another amount than its budget for any other reason.
-func overridesInOrder(s *State) error {
-	timed := 0
-	for name, p := range s.budgets {
-		if n := p.countOverrides(); n > MaxOverrides {
-			return fmt.Errorf("budget %q has %d overrides", name, n)
-		}
-		if err := p.asPut().Validate(); err != nil {
-			return err
-		}
-		for _, l := range p.states {
-			for key, o := range l.overrides {
-				in := l.forKey(key)
-				want := l.Limit
-				if key == "" {
-					want = o.put
-				}
-				want = o.on(want)
-				if o.limit != l || o.key != key || key != "" && !p.Keyed || in != want ||
-					in.Validate() != nil || key != "" && l.Refills() && o.amount > 0 {
-					return fmt.Errorf("limit %d is %+v for key %q, and overridden by %+v",
-						l.serial, in, key, *o)
-				}
-				if o.until != 0 {
-					timed++
-				}
-				if o.until != 0 && (o.until <= s.t || o.until.Sub(s.t) > MaxFor ||
-					o.heapIndex >= len(s.expiring) || s.expiring[o.heapIndex] != o) {
-					return fmt.Errorf("limit %d is overridden for key %q until %d, T is %d",
-						l.serial, key, o.until, s.t)
-				}
-			}
-		}
-	}
-	if timed != len(s.expiring) {
-		return fmt.Errorf("%d overrides are for a time, and %d are to lapse", timed, len(s.expiring))
-	}
-	return nil
-}

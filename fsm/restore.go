@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"cmp"
 	"container/heap"
 	"crypto/sha256"
 	"encoding/hex"
@@ -130,11 +131,11 @@ func (s *State) readBudget(in *itemReader) error {
 		return fmt.Errorf("%d lives of %d limits", len(item.States), len(item.Budget.Limits))
 	}
 	p := &policy{Budget: item.Budget, revision: item.Revision, changes: item.Changes,
-		template: item.Budget.KeyTemplate()}
+		template: item.Budget.KeyTemplate(), settings: &keyTable{}}
 	s.budgets[p.Name] = p
 	for i, state := range item.States {
 		l := state.limit(p.Limits[i], p.Name)
-		if err := s.readOverrides(l, state.Overrides); err != nil {
+		if err := s.readOverrides(p, i, l, state); err != nil {
 			return err
 		}
 		s.readOwed(l, state.Owed)
@@ -151,13 +152,15 @@ func (s *State) readBudget(in *itemReader) error {
 		heap.Push(s.heapOf(l), l)
 	}
 	p.setSharing()
-	return nil
+	return s.readKeys(in, p, item.Keys)
 }
 
 // limit returns the limit that the item is of, as far as the item says.
 func (item limitItem) limit(l budget.Limit, of string) *limit {
+	keys := cmp.Or(item.Keys, &limitKeysItem{})
 	return &limit{Limit: l, budget: of, serial: item.Serial, window: item.Window,
 		emptyUntil: item.EmptyUntil, writtenOff: item.WrittenOff, paces: item.Paces,
+		lineage: cmp.Or(keys.Lineage, item.Serial), rates: keys.Rates,
 		created: item.Created, timedUntil: item.TimedUntil}
 }
 

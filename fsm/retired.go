@@ -89,9 +89,7 @@ func (l *limit) oldestLease(t budget.Instant) budget.Instant {
 // retire takes a limit out of force, and keeps it for its leases. Sliding limits and slots keep
 // the accounts of their past windows, and other kinds do with keepPast.
 func (s *State) retire(l *limit, keepPast bool) {
-	for _, o := range l.overrides {
-		s.removeOverride(o)
-	}
+	s.detachOverrides(l)
 	s.forgive(l)
 	if l.emptyUntil > s.t { // since there may be leases without accounts
 		name := tombstone{l.budget, l.Metric}

@@ -559,7 +559,7 @@ func showState(s *State) string {
 				fmt.Fprintf(&out, " written off %d", l.writtenOff)
 			}
 			fmt.Fprintln(&out)
-			for _, o := range overrideItems(l.overrides) {
+			for _, o := range l.overrideItems() {
 				fmt.Fprintf(&out, "    key %q is overridden by %d", o.Key, o.Amount)
 				if o.Until != 0 {
 					fmt.Fprintf(&out, " until %s", clock(o.Until))

@@ -96,7 +96,7 @@ func (s *State) takeBack(
 	default:
 		account = l.writable(key, s.t)
 	}
-	if account == nil || !l.uncharge(account, h, n) {
+	if account == nil || !l.uncharge(key, account, h, n) {
 		return false
 	}
 	if !h.timed() || h.Window == l.window { // tenants count the grants of one window
@@ -119,10 +119,10 @@ func (s *State) takeBack(
 }
 
 // uncharge removes n credits of a lease from its account, and reports whether it did.
-func (l *limit) uncharge(a *budget.Account, h heldLease, n budget.Credits) bool {
+func (l *limit) uncharge(key string, a *budget.Account, h heldLease, n budget.Credits) bool {
 	switch {
 	case h.timed():
-		return a.ReturnTimed(l.Limit, h.Expires, n)
+		return a.ReturnTimed(l.forAccount(key, a), h.Expires, n)
 	case h.Until > 0:
 		return a.Free(h.Until, n)
 	}
@@ -183,6 +183,6 @@ func (s *State) advanceSuccessors(l *limit, key string) (successors []successor)
 
 // refill gives the bucket n credits that were returned, as far as there is room.
 func (h successor) refill(key string, n budget.Credits) {
-	room := h.limit.Burst - h.account.Charged() - h.limit.inherited(h.account, key)
+	room := h.limit.forKey(key).Burst - h.account.Charged() - h.limit.inherited(h.account, key)
 	h.account.Tokens = max(h.account.Tokens, min(h.account.Tokens+h.refund(key, n), room))
 }

@@ -85,6 +85,7 @@ func (s *State) recordDemand(ss *session, at *scope, asks []lease.Ask) {
 		table := l.tenantsOf(a)
 		row := table.Row(l.sharing, tenant)
 		in, want := l.forKey(key), ask.Want
+		in.Lease = l.Lease // tenants share the limit's windows, whatever the key's rate is
 		steady := s.version.has(featureSteadySharing) && l.Independent()
 		if steady {
 			want += row.Granted / spareParts

@@ -11,7 +11,7 @@ import (
 //
 //   - one header;
 //   - for each budget, by name, one budgetItem, and then one accountItem for each account of its
-//     limits: by limit, by window from the current one back, and by key;
+//     limits: by limit, by window from the current one back, and by key; then its keyItems;
 //   - one tombstoneItem for each tombstone, by name;
 //   - for each retired limit, by serial number, one retiredItem, and then its accounts;
 //   - the offsets and receipts of credits: see creditImage;
@@ -61,6 +61,7 @@ type budgetItem struct {
 	Revision uint64        `cbor:"2,keyasint"`
 	States   []limitItem   `cbor:"3,keyasint"` // of Budget.Limits
 	Changes  *keyChanges   `cbor:"4,keyasint,omitempty"`
+	Keys     keysItem      `cbor:"30,keyasint,omitzero"`
 }
 
 // limitItem has the fields of limit with the same names.
@@ -81,6 +82,7 @@ type limitItem struct {
 	// set.
 	TimedUntil  budget.Instant   `cbor:"13,keyasint,omitempty"`
 	TablesUntil []budget.Instant `cbor:"14,keyasint,omitempty"`
+	Keys        *limitKeysItem   `cbor:"30,keyasint,omitempty"`
 }
 
 type accountItem struct {
@@ -145,9 +147,8 @@ func (s *State) image(frozen bool) *Image {
 
 func (p *policy) image(frozen bool) budgetImage {
 	b := budgetImage{budget: p.Budget, revision: p.revision, changes: p.changes,
-		states: make([]limitImage, len(p.states))}
+		keys: p.settings.image(frozen), states: make([]limitImage, len(p.states))}
 	for i, l := range p.states {
-		l.overridesShared = l.overridesShared || frozen
 		l.owedShared = l.owedShared || frozen
 		b.states[i] = l.image(frozen)
 	}
@@ -155,9 +156,10 @@ func (p *policy) image(frozen bool) budgetImage {
 }
 
 func (l *limit) image(frozen bool) limitImage {
-	m := limitImage{limit: l.Limit, overrides: l.overrides, owed: l.owed,
+	m := limitImage{limit: l.asPut(), owed: l.owed,
 		item: limitItem{Serial: l.serial, Window: l.window, EmptyUntil: l.emptyUntil, Created: l.created,
 			WrittenOff: l.writtenOff, Accounts: l.accounts.len(), Paces: slices.Clone(l.paces)}}
+	m.item.Overrides, m.item.Keys = l.commonItems(), l.keysItem()
 	m.add(l.accounts, frozen)
 	for _, window := range l.past {
 		m.item.Past = append(m.item.Past, window.len())

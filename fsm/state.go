@@ -56,7 +56,8 @@ type State struct {
 	accounts int
 	made     map[uint64]int
 	// expiring has the overrides that end by themselves, by the instant at which they do.
-	expiring indexHeap[*override]
+	expiring  indexHeap[*override]
+	keyTotals keyTotals
 
 	// sessions has the sessions by id, and lru has the same ones, the least recently touched first.
 	sessions map[lease.SessionID]*session

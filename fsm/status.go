@@ -12,9 +12,13 @@ type BudgetStatus struct {
 	Budget   budget.Budget // as it was put, without overrides
 	Revision uint64
 	Limits   []LimitStatus // of Budget.Limits, in the same order
-	// Overrides are those in force for all keys, by limit and key.
-	Overrides []OverrideStatus
-	// Idle says that no key has an account that still counts, or an override.
+	// Overrides are in force, by limit and key: those for everybody, those of the requested key, and
+	// at most MaxOverrides others. OverrideCount includes those that are not listed.
+	Overrides     []OverrideStatus
+	OverrideCount int
+	// Key has the settings of the requested key.
+	Key budget.KeySettings
+	// Idle says that there is no override, and no key has settings or an account that still counts.
 	Idle bool
 }
 
@@ -50,19 +54,27 @@ func (s *State) Budget(name, key string) (BudgetStatus, bool) { return s.BudgetA
 // them that took effect at now, or at T if that is later. The key is empty if the budget has no
 // keys. A key that nobody has asked with has unused accounts.
 func (s *State) BudgetAt(name, key string, now budget.Instant) (BudgetStatus, bool) {
+	return s.budgetStatus(name, key, MaxOverrides, now)
+}
+
+// budgetStatus is BudgetAt with the overrides of at most so many other keys.
+func (s *State) budgetStatus(
+	name, key string, others int, now budget.Instant,
+) (BudgetStatus, bool) {
 	now = max(now, s.t)
 	p, ok := s.budgets[name]
 	if !ok {
 		return BudgetStatus{}, false
 	}
-	st := BudgetStatus{Budget: p.asPut(), Revision: p.revision, Idle: true}
-	for i, l := range p.states {
+	st := BudgetStatus{Budget: p.asPut(), Revision: p.revision, Idle: p.settings.len() == 0,
+		Overrides: p.listOverrides(key, others, now), OverrideCount: p.countOverrides(),
+		Key: p.describeKey(key, p.settings.get(key), now)}
+	if st.OverrideCount <= others { // all are listed, except those that have expired by now
+		st.OverrideCount = len(st.Overrides)
+	}
+	for _, l := range p.states {
 		l = l.at(now)
-		st.Idle = st.Idle && l.countedAccounts() == 0 && len(l.overrides) == 0
-		for _, o := range overrideItems(l.overrides) {
-			st.Overrides = append(st.Overrides, OverrideStatus{Limit: i, Key: o.Key, Amount: o.Amount,
-				Burst: o.Burst, Until: o.Until})
-		}
+		st.Idle = st.Idle && l.countedAccounts() == 0 && l.common == nil
 		st.Limits = append(st.Limits, l.status(key, now))
 	}
 	return st, true
@@ -108,11 +120,10 @@ func (s *State) Budgets(now budget.Instant) []BudgetStatus {
 func (s *State) BudgetsNamed(names []string, now budget.Instant) []BudgetStatus {
 	all := make([]BudgetStatus, 0, len(names))
 	for _, name := range names {
-		st, ok := s.BudgetAt(name, "", now)
+		st, ok := s.budgetStatus(name, "", 0, now)
 		if !ok {
 			continue
 		}
-		st.Overrides = slices.DeleteFunc(st.Overrides, func(o OverrideStatus) bool { return o.Key != "" })
 		all = append(all, st)
 	}
 	return all

@@ -21,8 +21,8 @@ func (l *limit) expiry(a lease.Ask, t budget.Instant) budget.Instant {
 	if a.TTL <= 0 || !l.Timed() {
 		return 0
 	}
-	if o := l.overrides[""]; o != nil {
-		a.TTL = min(a.TTL, o.put.MaxTTL())
+	if l.common != nil {
+		a.TTL = min(a.TTL, l.put.MaxTTL())
 	}
 	return l.Expiry(t, a.TTL)
 }

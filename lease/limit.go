@@ -132,8 +132,17 @@ func ceilingOf(l budget.Limit, known bool) budget.Credits {
 // two budgets may look alike, but their leases are of different accounts. So are those of a limit
 // that was removed and created again.
 func (l *limitState) same(m *limitState) bool {
-	return l.parent == m.parent && l.limit.Same(m.limit) &&
-		(l.life == m.life || l.life == 0 || m.life == 0)
+	if l.life != 0 && m.life != 0 {
+		return l.parent == m.parent && l.life == m.life && sameExceptSpan(l.limit, m.limit)
+	}
+	return l.parent == m.parent && l.limit.Same(m.limit)
+}
+
+// sameExceptSpan is budget.Limit.Same, except that token buckets may differ in Lease: a key whose
+// bucket fills much faster or slower than the budget's is told a span that suits its own rate.
+func sameExceptSpan(l, m budget.Limit) bool {
+	l.Lease = m.Lease
+	return l.Same(m)
 }
 
 // inherit takes over the leases and the demand of the same limit with another amount, and leaves

@@ -95,6 +95,6 @@ func (h *Holder) acceptOpened(a attempt, answer Answer) attempt {
 // sameLimits reports whether a are valid, and the limits of b with other amounts.
 func sameLimits(a, b []budget.Limit) bool {
 	return slices.EqualFunc(a, b, func(l, m budget.Limit) bool {
-		return l.Same(m) && l.Validate() == nil
+		return sameExceptSpan(l, m) && l.Validate() == nil
 	})
 }

@@ -111,7 +111,7 @@ func (l Limit) InForce() Credits {
 func (l Limit) Bound() Credits { return cmp.Or(l.Burst, l.Amount) }
 
 // Refills reports whether credits are replenished over time, as in a token bucket. The caller must
-// then keep the limit's earlier rates as Paces, and no key may have its own rate.
+// then keep the limit's earlier rates as Paces.
 func (l Limit) Refills() bool { return l.Kind.row().refills }
 
 // Concurrent reports whether the limit bounds what is in use at the same time, as slots do. An

@@ -77,7 +77,8 @@ func (a LimitAmount) compare(b LimitAmount) int {
 
 // Resolve returns a as an amount of the canonical limit l, with all fields set. If a was set for
 // another period, its amount is scaled by the ratio of the periods, rounded down, to at least 1.
-// Concurrency limits are not scaled. An amount or burst that l cannot have is lowered.
+// Concurrency limits are not scaled. An amount or burst that l cannot have becomes the nearest one
+// that it can.
 func (a LimitAmount) Resolve(l Limit) LimitAmount {
 	out := LimitAmount{Metric: l.Metric, Per: l.Per, Kind: l.Kind, Amount: a.Amount}
 	switch {
@@ -89,8 +90,12 @@ func (a LimitAmount) Resolve(l Limit) LimitAmount {
 		out.Amount = scale(a.Amount, int64(l.Per), int64(a.Per))
 	}
 	if l.Refills() {
-		out.Burst = min(cmp.Or(a.Burst, scale(l.Burst, int64(out.Amount), int64(l.Amount))),
-			l.maxBurst(out.Amount))
+		out.Amount = max(out.Amount, l.minAmount())
+		out.Burst = cmp.Or(a.Burst, scale(l.Burst, int64(out.Amount), int64(l.Amount)))
+		out.Burst = min(out.Burst, l.maxBurst(out.Amount))
+		if l.With(out).fill() < minFill {
+			out.Burst = min(scale(out.Amount, int64(minFill), int64(l.pace()))+1, MaxAmount)
+		}
 	}
 	return out
 }
@@ -105,7 +110,14 @@ func (l Limit) With(a LimitAmount) Limit {
 
 // maxBurst returns the largest burst that a key with an amount may have in the token bucket l.
 func (l Limit) maxBurst(amount Credits) Credits {
-	return scale(amount, int64(l.Burst)*MaxFillRatio, int64(l.Amount))
+	return min(scale(amount, int64(l.Burst)*MaxFillRatio, int64(l.Amount)),
+		scale(amount, int64(MaxPer), int64(l.pace())))
+}
+
+// minAmount returns the least amount that a key may have in the token bucket l: the one at which a
+// burst of 1 fills within MaxFillRatio.
+func (l Limit) minAmount() Credits {
+	return (l.Amount + l.Burst*MaxFillRatio - 1) / (l.Burst * MaxFillRatio)
 }
 
 // scale returns n*num/den, rounded down, within 1..MaxAmount.
@@ -131,12 +143,15 @@ func (a LimitAmount) Problem(l Limit) *FieldError {
 		return &FieldError{Field: "burst", Value: burst, Allowed: "none with an amount of 0"}
 	case a.Amount == 0:
 		return nil
+	case l.Refills() && a.Amount < l.minAmount():
+		return &FieldError{Field: "amount", Value: strconv.FormatInt(int64(a.Amount), 10),
+			Allowed: fmt.Sprintf("at least %d, unless the budget's burst is larger", l.minAmount())}
 	case l.Refills() && a.Burst > l.maxBurst(a.Amount):
 		return &FieldError{Field: "burst", Value: burst, Allowed: fmt.Sprintf(
-			"at most %d, which takes %d times as long to fill as the budget's burst",
+			"at most %d: it may take %d times as long to fill as the budget's burst",
 			l.maxBurst(a.Amount), MaxFillRatio)}
 	}
-	l.Amount, l.Burst, l.Lease, l.Blocked = a.Amount, a.Resolve(l).Burst, 0, false
+	l.Amount, l.Burst, l.Lease, l.Blocked = a.Amount, cmp.Or(a.Burst, a.Resolve(l).Burst), 0, false
 	if problems := l.canonical().problems(); len(problems) > 0 {
 		return problems[0]
 	}

@@ -1,0 +1,140 @@
+package fsm
+
+import (
+	"slices"
+	"time"
+
+	"github.com/leased-io/leased/core/budget"
+)
+
+// A token bucket is refilled lazily, so its account must know the earlier rates of its key. When
+// one key's settings change, its account is refilled up to that instant, and needs no history. When
+// a plan changes, the plan records its earlier rate, and no account is touched (ADR 0037).
+
+// maxKeyPast bounds the windows that a bucket remembers for its slowest key. The limit's own bucket
+// fills in at most 64 windows. The rest allows for rounding.
+const maxKeyPast = 65*budget.MaxFillRatio + 2
+
+// keyRates is the state that a token bucket has only if plans or keys have had their own rates.
+type keyRates struct {
+	// Fill is at least the time in which the bucket of any plan or key has ever filled. An idle
+	// account is kept for that long, because a key without an account has a full bucket.
+	Fill time.Duration `cbor:"1,keyasint,omitempty"`
+	// DrainedAt is when the last leases of a lost cluster or limit ended, or 0. The limit opened when
+	// its own bucket had refilled from then on. Slower buckets were not full yet.
+	DrainedAt budget.Instant `cbor:"2,keyasint,omitempty"`
+}
+
+// noteRate records that a plan or key has the amount a.
+func (l *limit) noteRate(a budget.LimitAmount) {
+	if l.Refills() && a.Amount > 0 {
+		l.rates.Fill = max(l.rates.Fill, min(l.With(a).Memory(), budget.MaxPer))
+	}
+}
+
+// memory returns for how long after the end of a window its charges count, for any key.
+func (l *limit) memory() time.Duration {
+	return max(slowest(l.Limit, l.paces).Memory(), l.rates.Fill)
+}
+
+// keyPast returns the number of windows in which the slowest bucket of a plan or key fills.
+func (l *limit) keyPast() int {
+	if l.rates.Fill == 0 {
+		return 0
+	}
+	return min(int(l.rates.Fill/l.Span())+2, maxKeyPast)
+}
+
+// drainedAt returns keyRates.DrainedAt, also while the limit is still closed.
+func (l *limit) drainedAt() budget.Instant {
+	if l.emptyUntil > 0 && l.rates.Fill > 0 {
+		return max(0, l.emptyUntil.Add(-l.Memory()))
+	}
+	return l.rates.DrainedAt
+}
+
+// ratePaces returns the earlier rates and sizes of key's bucket, oldest first.
+func (l *limit) ratePaces(key string) (paces []budget.Pace) {
+	k := l.settings.get(key)
+	if k == nil {
+		return l.paces
+	}
+	if o := l.ownOverride(k); o == nil || o.amount == 0 {
+		paces = l.planPaces(k.plan)
+	}
+	if at := l.drainedAt(); at > 0 {
+		if in := l.forKey(key); in.Memory() > l.Memory() {
+			paces = append([]budget.Pace{{Until: at, Amount: in.Amount}}, pacesAfter(paces, at)...)
+		}
+	}
+	return paces
+}
+
+// planPaces returns the earlier rates of a plan's keys. While a plan has no rate of its own, its
+// keys follow the limit's changes.
+func (l *limit) planPaces(name string) []budget.Pace {
+	switch plan := l.plans[name]; {
+	case plan.amount.Amount > 0:
+		return plan.paces
+	case len(plan.paces) == 0:
+		return l.paces
+	default:
+		return slices.Concat(plan.paces, pacesAfter(l.paces, plan.paces[len(plan.paces)-1].Until))
+	}
+}
+
+func pacesAfter(paces []budget.Pace, t budget.Instant) []budget.Pace {
+	for len(paces) > 0 && paces[0].Until <= t {
+		paces = paces[1:]
+	}
+	return paces
+}
+
+// beginRateChange refills key's bucket up to t at the rate of its old settings, if the next ones
+// may give it another rate. It returns the account, or nil if there is nothing to do.
+func (l *limit) beginRateChange(
+	key string, old, next *keySettings, t budget.Instant,
+) *budget.Account {
+	if !l.Refills() {
+		return nil
+	}
+	rateOf := func(k *keySettings) *override {
+		if o := k.override(l.lineage); o != nil && o.amount > 0 {
+			return o
+		}
+		return nil
+	}
+	if o := rateOf(next); o == rateOf(old) && old.value().plan == next.value().plan {
+		return nil
+	} else if o != nil {
+		l.noteRate(l.resolve(o))
+	}
+	if a, _ := l.find(key); a == nil {
+		return nil
+	}
+	return l.writable(key, t)
+}
+
+// advancedAtKeyRate is advanced for a token bucket whose keys may have their own rates.
+func (l *limit) advancedAtKeyRate(
+	key string, a *budget.Account, ago int, t budget.Instant,
+) (now budget.Account) {
+	in := l.forKey(key)
+	if a == nil {
+		now = in.NewAccount(l.pacesOf(key), t)
+	} else {
+		now = in.Advance(*a, l.pacesOf(key), l.End(l.window-budget.Window(ago)), t)
+	}
+	now.Peak = max(now.Peak, in.Burst, now.Tokens)
+	return now
+}
+
+// forAccount returns the limit with the burst of key's account a. A retired limit no longer knows
+// the settings of keys, so advancedAtKeyRate records the burst in Account.Peak.
+func (l *limit) forAccount(key string, a *budget.Account) budget.Limit {
+	in := l.forKey(key)
+	if l.gone != nil && l.rates.Fill > 0 && a.Peak > 0 {
+		in.Burst = a.Peak
+	}
+	return in
+}
