@@ -71,11 +71,17 @@ type UsageInfo struct {
 	Now time.Time
 	// Incomplete reports that usage which the query selects may be in rows marked Other.
 	Incomplete bool
+	// Rejection has CodeVersion while the cluster version has no usage history.
+	Rejection Result
 }
 
 // UsageInfo describes the history that a query reads. It reports false if there is neither a budget
 // nor a history of that name.
 func (s *State) UsageInfo(q UsageQuery, now budget.Instant) (info UsageInfo, ok bool) {
+	if !s.version.has(featureUsageHistory) {
+		g := gate{feature: featureUsageHistory, subject: "usage history"}
+		info.Rejection = g.rejection(s.version)
+	}
 	if s.usage.hour != 0 {
 		info.Now = time.UnixMilli(millis(max(now, s.t)) + s.usage.offset).UTC()
 	}

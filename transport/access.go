@@ -87,6 +87,9 @@ var needs = map[string]need{
 	leasedv1.Recovery_Resume_FullMethodName:        byCommand,
 	leasedv1.Recovery_GetRecovery_FullMethodName:   readsAllBudgets,
 
+	leasedv1.Usage_ListAccounts_FullMethodName: {what: "see this budget", may: mayReadSomeKeys},
+	leasedv1.Usage_GetUsage_FullMethodName:     {what: "see this budget", may: mayReadSomeKeys},
+
 	healthv1.Health_Check_FullMethodName: anybody,
 	healthv1.Health_List_FullMethodName:  anybody,
 	healthv1.Health_Watch_FullMethodName: anybody,

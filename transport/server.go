@@ -190,6 +190,7 @@ func New(cfg Config) (*Server, error) {
 	leasedv1.RegisterReservationsServer(s.grpc, &reservationsServer{Server: s})
 	leasedv1.RegisterClusterServer(s.grpc, &clusterServer{Server: s, overview: cfg.Overview})
 	leasedv1.RegisterRecoveryServer(s.grpc, &recoveryServer{Server: s})
+	leasedv1.RegisterUsageServer(s.grpc, &usageServer{Server: s})
 	healthv1.RegisterHealthServer(s.grpc, healthServer{s.health, s.stopping})
 	s.SetServing(false)
 	return s, nil

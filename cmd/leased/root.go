@@ -105,7 +105,7 @@ locally, and together they never admit more than the budget.
 	root.SetFlagErrorFunc(likelyFlag)
 	root.AddCommand(
 		newServe(), newCert(), newDemo(), newBench(), newBudget(endpoints), newStatus(endpoints),
-		newTop(endpoints), newDoctor(endpoints), newAudit(endpoints),
+		newTop(endpoints), newDoctor(endpoints), newAudit(endpoints), newUsage(endpoints),
 		newClusterCommand(endpoints), newTrace(), newGateway(endpoints), newVersion(),
 		newReserve(endpoints), newSettle(endpoints), newAccess(endpoints),
 		newAgent(endpoints), newThrottleKit(endpoints), newKey(endpoints),

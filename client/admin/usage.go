@@ -1,0 +1,83 @@
+package admin
+
+import (
+	"context"
+	"time"
+
+	"github.com/leased-io/leased/client/internal/rpc"
+	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/transport/leasedv1"
+)
+
+// UsageQuery selects the rows that Usage returns.
+type UsageQuery struct {
+	KeyFilter
+	// Sum reports the total of all keys. It excludes a KeyFilter, and needs the permission to read
+	// every key.
+	Sum bool
+	// Metric selects one metric. Empty selects all.
+	Metric string
+	// Hourly reports by UTC hour instead of by UTC day.
+	Hourly bool
+	// From and To select the periods that overlap [From, To). A zero time is no bound.
+	From, To time.Time
+	// PageSize is the approximate maximum number of rows, up to 5,000. 0 means 5,000.
+	PageSize int
+	// Cursor is UsagePage.Next of the previous page.
+	Cursor string
+}
+
+// UsagePage is one page of a budget's usage history.
+type UsagePage struct {
+	// Rows are in order of time. A page before the last one may have none.
+	Rows []UsageRow
+	// Next is the cursor of the next page, or empty after the last one.
+	Next string
+	// Template is the budget's key template, or empty if it has no keys.
+	Template string
+	// KeptHours and KeptDays are the budget's retention of hourly and daily usage.
+	KeptHours, KeptDays int
+	// Incomplete reports that usage which the query selects may be in rows marked Other.
+	Incomplete bool
+}
+
+// UsageRow is the net usage of one key and metric in one period: grants minus returns, and
+// reservations as they were settled.
+type UsageRow struct {
+	Start       time.Time // in UTC
+	Key, Metric string
+	Used        budget.Credits
+	// Other marks the sum of the keys that the history had no room for. Key is empty then. Only an
+	// unfiltered query by a caller that may read every key returns such rows.
+	Other bool
+}
+
+// Usage returns one page of a budget's usage history. The error matches ErrUnsupported before
+// cluster version 7.
+func (c *Client) Usage(ctx context.Context, name string, q UsageQuery) (UsagePage, error) {
+	req := &leasedv1.GetUsageRequest{Budget: name, Keys: q.encode(), Sum: q.Sum, Metric: q.Metric,
+		Hourly: q.Hourly, PageSize: usagePageSize(q.PageSize), Cursor: q.Cursor}
+	if !q.From.IsZero() {
+		req.FromUnix = q.From.Unix()
+	}
+	if !q.To.IsZero() {
+		req.ToUnix = max(1, q.To.Add(time.Second-1).Unix())
+	}
+	var resp *leasedv1.GetUsageResponse
+	err := c.callUpgraded(ctx, func(ctx context.Context, node *rpc.Node) (err error) {
+		resp, err = leasedv1.NewUsageClient(node).GetUsage(ctx, req)
+		return err
+	})
+	if err != nil {
+		return UsagePage{}, rpc.Named("get usage of budget", name, err)
+	}
+	page := UsagePage{Next: resp.GetNextCursor(), Template: resp.GetKeyTemplate(),
+		KeptHours: int(resp.GetKeptHours()), KeptDays: int(resp.GetKeptDays()),
+		Incomplete: resp.GetIncomplete()}
+	for _, r := range resp.GetRows() {
+		page.Rows = append(page.Rows, UsageRow{Start: time.Unix(r.GetStartUnix(), 0).UTC(),
+			Key: r.GetKey(), Metric: r.GetMetric(), Used: budget.Credits(r.GetUsed()),
+			Other: r.GetOther()})
+	}
+	return page, nil
+}

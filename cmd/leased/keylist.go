@@ -1,0 +1,144 @@
+package main
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	"github.com/leased-io/leased/client"
+	"github.com/leased-io/leased/client/admin"
+	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/fsm"
+)
+
+// keyList holds the flags of `leased key list`.
+type keyList struct {
+	query     admin.AccountQuery
+	top, most int
+	by        string
+	all       bool
+	output    reportFormat
+}
+
+func newKeyList(to *target) *cobra.Command {
+	var k keyList
+	cmd := &cobra.Command{
+		Use:   "list BUDGET",
+		Short: "List a budget's keys and their use",
+		Long: `List the keys of a budget that have an account, settings, or usage today, whether or not a
+limiter is open. SPENT and LEASED together count against a limit. LEASED is in live leases and
+open reservations: their holders may have spent it already, or may return it.`,
+		Example: "  leased key list tenants --top 10\n" +
+			"  leased key list tenants --prefix eu- --all -o csv",
+		Args:              oneArgument,
+		ValidArgsFunction: to.complete(budgetNames),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if err := k.parse(cmd); err != nil {
+				return err
+			}
+			return to.work(cmd.Context(), func(ctx context.Context, c *client.Client, done func()) error {
+				return noBudget(ctx, c, args[0], k.run(ctx, cmd, c.Admin(), args[0], done))
+			})
+		},
+	}
+	addKeyFilterFlags(cmd, &k.query.KeyFilter)
+	flags := cmd.Flags()
+	flags.IntVar(&k.top, "top", 0, "list the `n` keys with the highest use, instead of in key order")
+	flags.StringVar(&k.by, "by", "",
+		"the `limit` that --top ranks by, as METRIC[/PER] (default the first metric's longest)")
+	flags.IntVar(&k.most, "limit", fsm.DefaultAccountRows, "list at most `n` keys")
+	flags.StringVar(&k.query.Cursor, "after", "", "continue after this `key`")
+	flags.BoolVar(&k.all, "all", false, "list every key")
+	k.output.addFlag(cmd)
+	return cmd
+}
+
+// parse completes the query from the flags.
+func (k *keyList) parse(cmd *cobra.Command) error {
+	given := cmd.Flags().Changed
+	name := "limit"
+	if k.query.Top = given("top"); k.query.Top {
+		name, k.most = "top", k.top
+	}
+	switch {
+	case k.query.Top && (k.all || given("limit") || given("after")):
+		return failf(exitUsage, "--top excludes --all, --limit and --after")
+	case k.all && given("limit"):
+		return failf(exitUsage, "--all and --limit are mutually exclusive")
+	case k.most < 1 || k.most > fsm.MaxAccountRows:
+		return failf(exitUsage, "--%s is %d: it must be in 1..%d", name, k.most, fsm.MaxAccountRows)
+	case k.by != "" && !k.query.Top:
+		return failf(exitUsage, "--by needs --top")
+	case k.by != "":
+		var by admin.LimitSetting
+		if err := parseLimitName(k.by, &by); err != nil {
+			return err
+		}
+		k.query.Metric, k.query.Per = by.Metric, by.Per
+	}
+	if k.query.PageSize = k.most; k.all {
+		k.query.PageSize = fsm.MaxAccountRows
+	}
+	return nil
+}
+
+func (k *keyList) run(
+	ctx context.Context, cmd *cobra.Command, c *admin.Client, name string, answered func(),
+) error {
+	out := newRowWriter(cmd.OutOrStdout(), k.output,
+		"key", "plan", "limit", "amount", "spent", "leased", "left", "blocked")
+	for more := true; more; more = k.all && k.query.Cursor != "" {
+		page, err := c.Accounts(ctx, name, k.query)
+		if err != nil {
+			return err
+		}
+		answered()
+		for _, a := range page.Accounts {
+			if err := addAccountRows(out, a); err != nil {
+				return err
+			}
+		}
+		k.query.Cursor = page.Next
+	}
+	if err := out.close(); err != nil {
+		return err
+	}
+	if k.query.Cursor != "" {
+		fmt.Fprintf(cmd.ErrOrStderr(), "more keys follow: use --after %q, or --all\n", k.query.Cursor)
+	} else if out.rows == 0 {
+		fmt.Fprintf(cmd.ErrOrStderr(), "no matching keys in budget %s\n", name)
+	}
+	return nil
+}
+
+// accountRowJSON is one key's use of one limit.
+type accountRowJSON struct {
+	Key     string         `json:"key"`
+	Plan    string         `json:"plan,omitempty"`
+	Metric  string         `json:"metric"`
+	Per     string         `json:"per"`
+	Kind    budget.Kind    `json:"kind"`
+	Amount  budget.Credits `json:"amount"`
+	Spent   budget.Credits `json:"spent"`
+	Leased  budget.Credits `json:"leased"`
+	Left    budget.Credits `json:"left"`
+	Blocked bool           `json:"blocked"`
+}
+
+func addAccountRows(out *rowWriter, a admin.Account) error {
+	for _, l := range a.Limits {
+		row := accountRowJSON{a.Key, a.Plan, l.Metric, budget.FormatPer(l.Per), l.Kind, l.Amount,
+			l.Spent, l.Leased, l.Left, a.Blocked || l.Amount == 0}
+		if l.Align != "" {
+			row.Per = string(l.Align)
+		}
+		limit := fmt.Sprintf("%s/%s/%s", row.Metric, row.Per, row.Kind)
+		err := out.add(row, userText(a.Key), userText(a.Plan), limit, l.Amount, l.Spent, l.Leased,
+			l.Left, row.Blocked)
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
