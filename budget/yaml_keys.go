@@ -13,10 +13,7 @@ import (
 	"github.com/leased-io/leased/core/budget"
 )
 
-// defaultHistory has the values of the fields that a history mapping omits.
-var defaultHistory = History{Hours: 48, Days: 62, Keys: 100_000}
-
-// history reads {hours: n, days: n, keys: n}.
+// history reads {hours: n, days: n, keys: n}. An omitted field has its default.
 func (r *fileReader) history(f yamlfile.Fields, at places) *History {
 	n, ok := f.Values["history"]
 	if !ok {
@@ -34,9 +31,9 @@ func (r *fileReader) history(f yamlfile.Fields, at places) *History {
 		return int(max(math.MinInt32, min(math.MaxInt32, r.amount(m, name, "0.."+strconv.Itoa(most)))))
 	}
 	return &History{
-		Hours: read("hours", defaultHistory.Hours, MaxHistoryHours),
-		Days:  read("days", defaultHistory.Days, MaxHistoryDays),
-		Keys:  read("keys", defaultHistory.Keys, MaxHistoryKeys),
+		Hours: read("hours", budget.DefaultHistoryHours, MaxHistoryHours),
+		Days:  read("days", budget.DefaultHistoryDays, MaxHistoryDays),
+		Keys:  read("keys", budget.DefaultHistoryKeys, MaxHistoryKeys),
 	}
 }
 
