@@ -19,6 +19,8 @@ type KeyCounts struct {
 	// Room is the number of further keys that can have settings, in all budgets together. BlockRoom
 	// is that number for keys that are only blocked.
 	Room, BlockRoom int
+	// OverrideRoom is the number of further overrides that keys can have, in all budgets together.
+	OverrideRoom int
 }
 
 // KeySettings returns the settings of a key at now, in canonical form, and whether it has any.
@@ -58,7 +60,8 @@ func (s *State) ListKeySettings(
 func (s *State) KeyCounts(name string) KeyCounts {
 	most, withBlocks := s.keyCapacity()
 	c := KeyCounts{Room: max(0, most-s.keyTotals.keys),
-		BlockRoom: max(0, withBlocks-s.keyTotals.keys)}
+		BlockRoom:    max(0, withBlocks-s.keyTotals.keys),
+		OverrideRoom: max(0, most*(MaxKeyOverrides/MaxKeys)-s.keyTotals.overrides)}
 	p := s.budgets[name]
 	if p == nil {
 		return c

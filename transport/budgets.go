@@ -109,6 +109,7 @@ func (s *budgetsServer) GetBudget(
 				if !g.MayRead(name, nil) { // but one key of it, or less
 					b.Overrides = slices.DeleteFunc(b.Overrides,
 						func(o fsm.OverrideStatus) bool { return o.Key != "" && o.Key != account })
+					b.OverrideCount = len(b.Overrides)
 				}
 				resp = statusOf(b, now)
 			}
@@ -178,7 +179,7 @@ func (s *budgetsServer) ListBudgets(
 // statusOf puts a budget's use at now into a message.
 func statusOf(b fsm.BudgetStatus, now budget.Instant) *leasedv1.GetBudgetResponse {
 	resp := &leasedv1.GetBudgetResponse{Budget: wire.EncodeBudget(b.Budget), Revision: b.Revision,
-		Idle: b.Idle}
+		Idle: b.Idle, OverridesTotal: uint64(b.OverrideCount)}
 	for _, l := range b.Limits {
 		resp.Limits = append(resp.Limits, &leasedv1.LimitStatus{
 			Limit:        wire.EncodeLimit(l.Limit),

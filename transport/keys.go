@@ -25,12 +25,13 @@ var _ leasedv1.KeysServer = (*keysServer)(nil)
 
 // The permissions that the Keys service requires.
 var (
-	changesKeys = need{what: "change these keys", may: func(g access.Grants, _ *fsm.State, r any) bool {
-		req := r.(*leasedv1.SetKeysRequest)
-		return !slices.ContainsFunc(req.GetKeys(), func(k *leasedv1.KeySettings) bool {
-			return !g.MayChange(req.GetBudget(), k.GetKey())
-		})
-	}}
+	changesKeys = need{what: "change these keys",
+		may: func(g access.Grants, _ *fsm.State, r any) bool {
+			req := r.(*leasedv1.SetKeysRequest)
+			return !slices.ContainsFunc(req.GetKeys(), func(k *leasedv1.KeySettings) bool {
+				return !g.MayChange(req.GetBudget(), k.GetKey())
+			})
+		}}
 	readsKey = need{what: "read this key", may: func(g access.Grants, _ *fsm.State, r any) bool {
 		req := r.(*leasedv1.GetKeyRequest)
 		return g.MayRead(req.GetBudget(), labelsOf(req.GetKey(), nil))
@@ -115,7 +116,8 @@ func (s *keysServer) CountKeys(
 
 func encodeCapacity(counts fsm.KeyCounts) *leasedv1.KeyCapacity {
 	return &leasedv1.KeyCapacity{Max: fsm.MaxKeys, Free: uint64(max(0, counts.Room)),
-		FreeForBlocks: uint64(max(0, counts.BlockRoom))}
+		FreeForBlocks: uint64(max(0, counts.BlockRoom)), MaxOverrides: fsm.MaxKeyOverrides,
+		FreeOverrides: uint64(max(0, counts.OverrideRoom))}
 }
 
 // readBudget returns the named budget, and calls read with the same confirmed state. The error is

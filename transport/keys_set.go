@@ -107,9 +107,12 @@ func (s *keysServer) dryRun(
 		if resp.Changed++; resp.Changed <= maxSamples {
 			resp.Samples = append(resp.Samples, wire.EncodeKeySettings(current[i]))
 		}
+		if more := len(next.Overrides) - len(current[i].Overrides); more > 0 && hasAmount(next) {
+			resp.AddedOverrides += uint32(more)
+		}
 		if current[i].Empty() {
 			resp.Added++
-			if onlyBlocks(next) {
+			if next.Plan == "" && !hasAmount(next) {
 				resp.AddedBlocks++
 			}
 		}
@@ -117,8 +120,7 @@ func (s *keysServer) dryRun(
 	return resp, nil
 }
 
-// onlyBlocks reports whether a key may use the capacity that is reserved for blocks.
-func onlyBlocks(k budget.KeySettings) bool {
-	return k.Plan == "" &&
-		!slices.ContainsFunc(k.Overrides, func(o budget.KeyOverride) bool { return o.Amount > 0 })
+// hasAmount reports whether a key has an override that is not a block.
+func hasAmount(k budget.KeySettings) bool {
+	return slices.ContainsFunc(k.Overrides, func(o budget.KeyOverride) bool { return o.Amount > 0 })
 }

@@ -85,8 +85,8 @@ func (c *Client) PutBudget(
 ) (PutResult, error) {
 	var resp *leasedv1.PutBudgetResponse
 	req := &leasedv1.PutBudgetRequest{Budget: wire.EncodeBudget(b), Expect: expected(conditions)}
-	call := c.call
-	if len(b.Plans) > 0 || b.History != nil {
+	call, needsUpgrade := c.call, len(b.Plans) > 0 || b.History != nil
+	if needsUpgrade {
 		call = c.callUpgraded
 	}
 	err := call(ctx, func(ctx context.Context, node *rpc.Node) (err error) {
@@ -94,6 +94,11 @@ func (c *Client) PutBudget(
 		resp, err = node.Budgets().PutBudget(ctx, req)
 		return err
 	})
+	if needsUpgrade && errors.Is(err, ErrInvalid) { // an older node rejects unknown fields
+		if _, probe := c.KeyCounts(ctx, b.Name); errors.Is(probe, ErrUnsupported) {
+			err = &rpc.Refusal{Err: ErrUnsupported, Message: "a node does not support plans and history"}
+		}
+	}
 	return PutResult{
 		Revision: resp.GetRevision(), Created: resp.GetCreated(), Changed: resp.GetChanged(),
 		Complies: time.Duration(resp.GetCompliesNanos()),

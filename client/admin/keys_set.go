@@ -116,12 +116,13 @@ func (w *keyWriter) check(ctx context.Context) (changed int, err error) {
 	if err := w.send(ctx, w.batches, true); err != nil {
 		return 0, err
 	}
-	var added, blocks uint64
+	var added, blocks, overrides uint64
 	var capacity *leasedv1.KeyCapacity
 	for _, b := range w.batches {
 		changed += int(b.resp.GetChanged())
 		added += uint64(b.resp.GetAdded())
 		blocks += uint64(b.resp.GetAddedBlocks())
+		overrides += uint64(b.resp.GetAddedOverrides())
 		capacity = b.resp.GetCapacity()
 	}
 	free := capacity.GetFree()
@@ -132,6 +133,11 @@ func (w *keyWriter) check(ctx context.Context) (changed int, err error) {
 		return 0, &rpc.Refusal{Err: ErrFull, Message: fmt.Sprintf("keys: at most %d keys can have "+
 			"settings; this change adds %d, and %d more fit: clear unused keys first", capacity.GetMax(),
 			added, free)}
+	}
+	if overrides > capacity.GetFreeOverrides() {
+		return 0, &rpc.Refusal{Err: ErrFull, Message: fmt.Sprintf("overrides: keys can have at most %d "+
+			"overrides; this change adds %d, and %d more fit: use plans instead",
+			capacity.GetMaxOverrides(), overrides, capacity.GetFreeOverrides())}
 	}
 	return changed, w.reportSamples()
 }

@@ -276,9 +276,11 @@ type SetKeysResponse struct {
 	// With `dry_run`, the capacity for added keys.
 	Capacity *KeyCapacity `protobuf:"bytes,6,opt,name=capacity,proto3" json:"capacity,omitempty"`
 	// With `dry_run`, the current settings of the first ten keys that would change.
-	Samples       []*KeySettings `protobuf:"bytes,7,rep,name=samples,proto3" json:"samples,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Samples []*KeySettings `protobuf:"bytes,7,rep,name=samples,proto3" json:"samples,omitempty"`
+	// With `dry_run`, the net number of overrides that would be added to keys that get an amount.
+	AddedOverrides uint32 `protobuf:"varint,8,opt,name=added_overrides,json=addedOverrides,proto3" json:"added_overrides,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *SetKeysResponse) Reset() {
@@ -360,6 +362,13 @@ func (x *SetKeysResponse) GetSamples() []*KeySettings {
 	return nil
 }
 
+func (x *SetKeysResponse) GetAddedOverrides() uint32 {
+	if x != nil {
+		return x.AddedOverrides
+	}
+	return 0
+}
+
 // KeyCapacity is the cluster's capacity for keys with settings, which all budgets share.
 type KeyCapacity struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -369,6 +378,10 @@ type KeyCapacity struct {
 	Free uint64 `protobuf:"varint,2,opt,name=free,proto3" json:"free,omitempty"`
 	// How many more keys can be blocked, including the reserve for blocks.
 	FreeForBlocks uint64 `protobuf:"varint,3,opt,name=free_for_blocks,json=freeForBlocks,proto3" json:"free_for_blocks,omitempty"`
+	// The maximum number of overrides of all keys. Overrides that block may exceed it.
+	MaxOverrides uint64 `protobuf:"varint,4,opt,name=max_overrides,json=maxOverrides,proto3" json:"max_overrides,omitempty"`
+	// How many more overrides fit.
+	FreeOverrides uint64 `protobuf:"varint,5,opt,name=free_overrides,json=freeOverrides,proto3" json:"free_overrides,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -420,6 +433,20 @@ func (x *KeyCapacity) GetFree() uint64 {
 func (x *KeyCapacity) GetFreeForBlocks() uint64 {
 	if x != nil {
 		return x.FreeForBlocks
+	}
+	return 0
+}
+
+func (x *KeyCapacity) GetMaxOverrides() uint64 {
+	if x != nil {
+		return x.MaxOverrides
+	}
+	return 0
+}
+
+func (x *KeyCapacity) GetFreeOverrides() uint64 {
+	if x != nil {
+		return x.FreeOverrides
 	}
 	return 0
 }
@@ -784,7 +811,7 @@ const file_transport_leasedv1_keys_proto_rawDesc = "" +
 	"\tset_block\x18\x04 \x01(\bR\bsetBlock\x12#\n" +
 	"\rset_overrides\x18\x05 \x01(\bR\fsetOverrides\x12\x16\n" +
 	"\x06expect\x18\x06 \x01(\x04R\x06expect\x12\x17\n" +
-	"\adry_run\x18\a \x01(\bR\x06dryRun\"\x8d\x02\n" +
+	"\adry_run\x18\a \x01(\bR\x06dryRun\"\xb6\x02\n" +
 	"\x0fSetKeysResponse\x12\x1a\n" +
 	"\brevision\x18\x01 \x01(\x04R\brevision\x12\x18\n" +
 	"\achanged\x18\x02 \x01(\rR\achanged\x12%\n" +
@@ -792,11 +819,14 @@ const file_transport_leasedv1_keys_proto_rawDesc = "" +
 	"\x05added\x18\x04 \x01(\rR\x05added\x12!\n" +
 	"\fadded_blocks\x18\x05 \x01(\rR\vaddedBlocks\x122\n" +
 	"\bcapacity\x18\x06 \x01(\v2\x16.leased.v1.KeyCapacityR\bcapacity\x120\n" +
-	"\asamples\x18\a \x03(\v2\x16.leased.v1.KeySettingsR\asamples\"[\n" +
+	"\asamples\x18\a \x03(\v2\x16.leased.v1.KeySettingsR\asamples\x12'\n" +
+	"\x0fadded_overrides\x18\b \x01(\rR\x0eaddedOverrides\"\xa7\x01\n" +
 	"\vKeyCapacity\x12\x10\n" +
 	"\x03max\x18\x01 \x01(\x04R\x03max\x12\x12\n" +
 	"\x04free\x18\x02 \x01(\x04R\x04free\x12&\n" +
-	"\x0ffree_for_blocks\x18\x03 \x01(\x04R\rfreeForBlocks\"9\n" +
+	"\x0ffree_for_blocks\x18\x03 \x01(\x04R\rfreeForBlocks\x12#\n" +
+	"\rmax_overrides\x18\x04 \x01(\x04R\fmaxOverrides\x12%\n" +
+	"\x0efree_overrides\x18\x05 \x01(\x04R\rfreeOverrides\"9\n" +
 	"\rGetKeyRequest\x12\x16\n" +
 	"\x06budget\x18\x01 \x01(\tR\x06budget\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\tR\x03key\"D\n" +

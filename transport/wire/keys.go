@@ -88,5 +88,6 @@ func decodeHistory(in *leasedv1.History) *budget.History {
 	if in == nil {
 		return nil
 	}
-	return &budget.History{Hours: int(in.GetHours()), Days: int(in.GetDays()), Keys: int(in.GetKeys())}
+	return &budget.History{Hours: int(in.GetHours()), Days: int(in.GetDays()),
+		Keys: int(in.GetKeys())}
 }
