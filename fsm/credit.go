@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -77,6 +78,8 @@ func (s *State) CreditKey(c *Credit) (string, error) {
 	switch {
 	case p == nil:
 		return c.Key, nil
+	case p.Keyed && c.Key == "" && len(c.Labels) == 0:
+		return "", errors.New("key: must be set, because the budget has keys")
 	case len(c.Labels) == 0:
 		return c.Key, budget.ValidateKey(p.Keyed, c.Key)
 	}
