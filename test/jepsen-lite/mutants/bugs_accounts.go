@@ -119,7 +119,7 @@ var sharedMutants = []Mutant{
 		Name: "part-free-at-the-end", Rule: "Books", By: Tested,
 		Means: "late in a window whoever asks for all that is left gets what others go on using",
 		Test:  Test{"fsm", "TestBesideAHoarder"},
-		Edits: []Edit{{"fsm.State.recordDemand", "assign 6 of 11 > and", never}},
+		Edits: []Edit{{"fsm.State.recordDemand", "assign 7 of 12 > and", never}},
 	},
 }
 

@@ -18,7 +18,7 @@ var budgetMutants = []Mutant{
 	{
 		Name: "keys-change-in-place", Rule: "Books", By: Pure,
 		Means: "a budget that gets or loses its keys keeps its accounts",
-		Edits: []Edit{{"fsm.State.putBudget", "if 4 of 9 > condition", left}},
+		Edits: []Edit{{"fsm.State.putBudget", "if 4 of 11 > condition", left}},
 	},
 	{
 		Name: "no-tombstone", Rule: "Books", By: Pure,
@@ -251,6 +251,6 @@ var takeOverMutants = []Mutant{
 	{
 		Name: "snapshot-without-takeover", Rule: "Books", By: Pure,
 		Means: "a replica that restores a snapshot does not know that its cluster came from a backup",
-		Edits: []Edit{{"fsm.State.image", "assign 1 of 11 > element 14 of 18", drop}},
+		Edits: []Edit{{"fsm.State.image", "assign 1 of 13 > element 14 of 18", drop}},
 	},
 }

@@ -10,7 +10,7 @@ var readBeforeLock = []Edit{
 var timedByStamp = []Edit{
 	{"fsm.State", Body, before("stamp budget.Instant")},
 	{"fsm.State.advance", "assign 2 of 4", "$1, s.stamp = $2, stamp"},
-	{"fsm.State.grant", "assign 9 of 14 > call 1 of 2", "$1(s.stamp)"},
+	{"fsm.State.grant", "assign 9 of 15 > call 1 of 2", "$1(s.stamp)"},
 }
 
 // swapped returns statements that exchange the results of neighbouring acquires. calls names the
@@ -84,7 +84,7 @@ var failoverMutants = []Mutant{
 	{
 		Name: "timed-by-stale-stamp", Rule: "R5", By: Pure,
 		Means: "a lease's duration counts from its entry's stamp, even if another epoch is open",
-		Edits: append([]Edit{{"fsm.State.Apply", "assign 2 of 9 > and", right}}, timedByStamp...),
+		Edits: append([]Edit{{"fsm.State.Apply", "assign 2 of 10 > and", right}}, timedByStamp...),
 	},
 	{
 		Name: "client-timed-from-wrong-attempt", Rule: "R7", By: Faults,
@@ -135,7 +135,7 @@ var failoverMutants = []Mutant{
 	{
 		Name: "decisions-lost-at-failover", Rule: "R8", By: Pure,
 		Means: "a new leader has forgotten what was decided, and executes a retry again",
-		Edits: []Edit{{"fsm.State.Apply", "call 3 of 6", before(`
+		Edits: []Edit{{"fsm.State.Apply", "call 3 of 8", before(`
 				for _, ss := range s.sessions {
 					ss.Seq, ss.Decided = 0, decision{}
 				}`)}},

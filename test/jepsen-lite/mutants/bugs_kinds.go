@@ -57,7 +57,7 @@ var slidingMutants = []Mutant{
 	{
 		Name: "told-again", Rule: "Books", By: Pure, Ablation: "S_abl_again",
 		Means: "credits that were told to be spent may be told again, or returned",
-		Edits: []Edit{{"fsm.State.takeSpent", "assign 5 of 8", "$1 -= 0 * $2"}},
+		Edits: []Edit{{"fsm.State.takeSpent", "assign 5 of 9", "$1 -= 0 * $2"}},
 	},
 	{
 		Name: "told-a-tick-early", Rule: "R6", By: Pure, Ablation: "S_abl_anytime",
@@ -194,7 +194,7 @@ var bucketMutants = []Mutant{
 	{
 		Name: "bucket-found-too-young", Rule: "Books", By: Pure,
 		Means: "leases of an account from earlier windows are believed to expire one window later",
-		Edits: []Edit{{"fsm.limit.advanced", "return 2 of 5 > call 4 of 4", "$1(max(0, $2-1))"}},
+		Edits: []Edit{{"fsm.limit.advanced", "return 3 of 6 > call 4 of 4", "$1(max(0, $2-1))"}},
 	},
 	{
 		Name: "bucket-account-stays-behind", Rule: "Books", By: Pure,
@@ -268,7 +268,7 @@ var slotMutants = []Mutant{
 	{
 		Name: "late-heartbeat-needs-no-room", Rule: "R8", By: Pure,
 		Means: "slots that a late heartbeat takes again are not charged",
-		Edits: []Edit{{"fsm.State.grant", "assign 8 of 14", before(`
+		Edits: []Edit{{"fsm.State.grant", "assign 8 of 15", before(`
 				if kept == nil && r.Asks[0].Keep > 0 {
 					from.Amount = r.Asks[0].Keep
 				}`)}},

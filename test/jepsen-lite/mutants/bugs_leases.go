@@ -5,12 +5,12 @@ var leaseMutants = []Mutant{
 	{
 		Name: "grants-more-than-charged", Rule: "Books", By: Pure,
 		Means: "a lease has one credit more than was charged",
-		Edits: []Edit{{"fsm.State.grant", "assign 9 of 14 > sum", oneMore}},
+		Edits: []Edit{{"fsm.State.grant", "assign 9 of 15 > sum", oneMore}},
 	},
 	{
 		Name: "held-for-more", Rule: "Books", By: Pure,
 		Means: "a session may return one credit more than it was granted",
-		Edits: []Edit{{"fsm.State.grant", "assign 10 of 14 > element 4 of 4", "$1: $2 + 1"}},
+		Edits: []Edit{{"fsm.State.grant", "assign 10 of 15 > element 4 of 4", "$1: $2 + 1"}},
 	},
 	{
 		Name: "grants-when-refused", Rule: "Books", By: Pure,
@@ -24,7 +24,7 @@ var leaseMutants = []Mutant{
 	{
 		Name: "lease-number-reused", Rule: "Books", By: Pure,
 		Means: "leases get the log's index as their number, so two leases of one entry share it",
-		Edits: []Edit{{"fsm.State.grant", "assign 8 of 14", "$1 = lease.ID(s.index)"}},
+		Edits: []Edit{{"fsm.State.grant", "assign 8 of 15", "$1 = lease.ID(s.index)"}},
 	},
 	{
 		Name: "session-number-reused", Rule: "Books", By: Pure,
@@ -50,19 +50,19 @@ var leaseMutants = []Mutant{
 	{
 		Name: "rest-not-counted", Rule: "Books", By: Pure,
 		Means: "what a return leaves of a lease is not counted as spent",
-		Edits: []Edit{{"fsm.State.takeReturns", "call 5 of 6", drop}},
+		Edits: []Edit{{"fsm.State.takeReturns", "call 8 of 9", drop}},
 	},
 	{
 		Name: "returned-part-counted", Rule: "Books", By: Pure,
 		Means: "returned credits count as spent too",
-		Edits: []Edit{{"fsm.State.takeReturns", "assign 8 of 10 > sum", right}},
+		Edits: []Edit{{"fsm.State.takeReturns", "assign 9 of 11 > sum", right}},
 	},
 	{
 		Name: "rest-returned-too", Rule: "Books", By: Pure,
 		Means: "a return of a part gives back what the session has spent of the lease",
 		Edits: []Edit{
-			{"fsm.State.takeReturns", "if 2 of 3 > call", "$1(ss, l, key, h, h.Amount)"},
-			{"fsm.State.takeReturns", "assign 8 of 10", "h.Amount = 0"},
+			{"fsm.State.takeReturns", "if 3 of 4 > call", "$1(ss, l, key, h, h.Amount)"},
+			{"fsm.State.takeReturns", "assign 9 of 11", "h.Amount = 0"},
 		},
 	},
 	{

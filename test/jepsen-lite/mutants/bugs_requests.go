@@ -22,14 +22,14 @@ var onceMutants = []Mutant{
 		Name: "returned-twice", Rule: "R8", By: Pure, Ablation: "W_abl_v_twice",
 		Means: "a lease can be returned again",
 		Edits: []Edit{
-			{"fsm.State.takeReturns", "assign 7 of 10", drop},
-			{"fsm.State.takeReturns", "call 5 of 6", drop},
+			{"fsm.State.takeReturns", "assign 8 of 11", drop},
+			{"fsm.State.takeReturns", "call 8 of 9", drop},
 		},
 	},
 	{
 		Name: "rest-returnable", Rule: "R8", By: Pure, Ablation: "W_abl_v_twice",
 		Means: "what a return left of a lease can be returned later",
-		Edits: []Edit{{"fsm.State.takeReturns", "assign 7 of 10", "$1 -= r.Amount"}},
+		Edits: []Edit{{"fsm.State.takeReturns", "assign 8 of 11", "$1 -= r.Amount"}},
 	},
 	{
 		Name: "returned-after-roll", Rule: "R8", By: Pure, Ablation: "W_abl_v_late",
@@ -39,7 +39,7 @@ var onceMutants = []Mutant{
 	{
 		Name: "return-of-others", Rule: "R8", By: Pure,
 		Means: "a session may return another session's lease",
-		Edits: []Edit{{"fsm.State.takeReturns", "assign 2 of 10", before(`
+		Edits: []Edit{{"fsm.State.takeReturns", "assign 2 of 11", before(`
 				for _, other := range s.sessions {
 					if slices.ContainsFunc(other.Leases,
 						func(h heldLease) bool { return h.Lease == r.Lease }) &&
