@@ -327,8 +327,7 @@ func (m *model) waits(l *limit, e *trace.Event, withheld bool) *Violation {
 // hasOwnRetryTimes reports whether key's retry times depend on a credit or on a rate of its own.
 // The checker does not recompute those.
 func (l *limit) hasOwnRetryTimes(key string) bool {
-	b, is := l.kind.(*bucketLimit)
-	return is && b.perKey || l.name != KindWindow && l.credited(key) > 0
+	return l.hasKeyRates() || l.name != KindWindow && l.credited(key) > 0
 }
 
 // giveBack is a return (WindowLease!Commit, "return"): it is taken if and only if MayReturn.

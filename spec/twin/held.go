@@ -171,7 +171,8 @@ func (m *model) endsReservation(s *session, settled bool) *Violation {
 		return refuse("EndSession", "Expired", "the debt of key %q on limit %d expires at %d; it was "+
 			"incurred at %d", s.owes.key, s.owes.limit, m.T, o.since)
 	}
-	if settled && o.least > 0 {
+	// A debt is capped at the burst, which is only an upper bound for a key with its own rate.
+	if l := m.limits[s.owes.limit]; settled && o.least > 0 && (l == nil || !l.hasKeyRates()) {
 		m.entry.unowed = append(m.entry.unowed, unowed{s.owes, o.least, m.entry.at})
 	}
 	delete(m.owing, s.owes)

@@ -13,6 +13,16 @@ import (
 // hasPlans is the version of the rules from which keys have plans, and token buckets of their own.
 const hasPlans = 7
 
+// A key's bucket fills in at least minFill nanoseconds, and at most maxFillRatio times as slowly as
+// the limit's.
+const minFill, maxFillRatio = 160_000_000, 16
+
+// hasKeyRates reports whether the limit is a bucket whose plans or keys have had their own rates.
+func (l *limit) hasKeyRates() bool {
+	b, is := l.kind.(*bucketLimit)
+	return is && b.perKey
+}
+
 // keySettings are the settings of a key that apply to all limits of its budget.
 type keySettings struct {
 	plan    string
@@ -155,11 +165,14 @@ func (m *model) carry(e *trace.Event) *Violation {
 }
 
 // growBursts raises the burst of each override to the proportion that the limit has now. The trace
-// does not say whether an override has a burst of its own, so the larger of the two counts.
+// does not say whether an override has a burst of its own, so the larger of the two counts. The
+// nodes also raise an amount or burst with which the bucket would fill too slowly or too fast.
 func (l *limit) growBursts() {
 	for key, o := range l.own {
 		if o.amount > 0 && l.burst > 0 {
-			o.burst = max(1, o.burst, min(mostCredits, product(l.burst, o.amount).floor(l.amount)))
+			o.amount = max(o.amount, product(l.amount, 1).ceil(l.burst*maxFillRatio))
+			o.burst = min(mostCredits, max(o.burst, product(l.burst, o.amount).floor(l.amount),
+				min(mostCredits, product(o.amount, minFill).floor(l.pace()))+1))
 			l.own[key] = o
 		}
 	}
