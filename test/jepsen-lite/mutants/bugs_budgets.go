@@ -99,7 +99,7 @@ var budgetMutants = []Mutant{
 	{
 		Name: "created-in-window-zero", Rule: "Books", By: Pure,
 		Means: "a new limit starts in the first window of all",
-		Edits: []Edit{{"fsm.State.createLimit", "assign 2 of 4 > element 5 of 6", drop}},
+		Edits: []Edit{{"fsm.State.createLimit", "assign 2 of 4 > element 6 of 7", drop}},
 	},
 	{
 		Name: "removed-limit-counts", Rule: "Books", By: Pure,
@@ -123,7 +123,7 @@ var overrideMutants = []Mutant{
 	{
 		Name: "snapshot-without-overrides", Rule: "Books", By: Pure,
 		Means: "a restored limit has lost its overrides",
-		Edits: []Edit{{"fsm.limit.image", "assign 1 of 5 > element 2 of 11", drop}},
+		Edits: []Edit{{"fsm.limit.image", "assign 2 of 6", "m.item.Keys = l.keysItem()"}},
 	},
 	{
 		Name: "override-never-expires", Rule: "Books", By: Pure,
@@ -143,12 +143,10 @@ var overrideMutants = []Mutant{
 	{
 		Name: "key-override-leaks", Rule: "Books", By: Pure,
 		Means: "an override for one key also raises the amount of the others",
-		Edits: []Edit{{"fsm.limit.forKey", "if 2 of 2", `
-				in := l.Limit
-				for _, o := range l.overrides {
-					in.Amount = max(in.Amount, o.amount)
-				}
-				return in`}},
+		Edits: []Edit{{"fsm.limit.forKey", "if 1 of 4", before(`
+			if k == nil {
+				k = l.settings.get("k0")
+			}`)}},
 	},
 	{
 		Name: "blocked-limit-grants", Rule: "Books", By: Pure,
@@ -158,7 +156,7 @@ var overrideMutants = []Mutant{
 	{
 		Name: "override-blocks-nobody", Rule: "Books", By: Pure,
 		Means: "an override with an amount of 0 leaves the budget's amount in force",
-		Edits: []Edit{{"fsm.override.on", "return", before("l.Blocked = false")}},
+		Edits: []Edit{{"core/budget.Limit.With", "return", before("l.Blocked = false")}},
 	},
 	{
 		Name: "key-override-not-granted", Rule: "Books", By: Pure,
@@ -168,12 +166,12 @@ var overrideMutants = []Mutant{
 	{
 		Name: "override-outlives-its-limit", Rule: "Books", By: Pure,
 		Means: "the override of a removed limit still waits for its end",
-		Edits: []Edit{{"fsm.State.removeLimit", "for", drop}},
+		Edits: []Edit{{"fsm.State.removeLimit", "call 1 of 5", drop}},
 	},
 	{
 		Name: "put-ends-overrides", Rule: "Books", By: Pure,
 		Means: "a put that changes nothing of a limit ends its override",
-		Edits: []Edit{{"fsm.State.putBudget", "case 5 of 6 > call", "l.Limit"}},
+		Edits: []Edit{{"fsm.State.putLimit", "case 1 of 2 > call", "l.Limit"}},
 	},
 	{
 		Name: "change-done-too-early", Rule: "R5", By: Pure,
@@ -233,7 +231,7 @@ var takeOverMutants = []Mutant{
 		Name: "takeover-waits-from-the-start", Rule: "Books", By: Tested,
 		Means: "a restored cluster counts its wait from its own first instant, not from the restore",
 		Test:  Test{"fsm", "TestTakeOverCoversTheOldLeases"},
-		Edits: []Edit{{"fsm.State.takeOver", "assign 2 of 3 > element 2 of 6", "$1: 0 * $2"}},
+		Edits: []Edit{{"fsm.State.takeOver", "assign 2 of 3 > element 2 of 8", "$1: 0 * $2"}},
 	},
 	{
 		Name: "takeover-again", Rule: "R8", By: Pure,
@@ -251,6 +249,6 @@ var takeOverMutants = []Mutant{
 	{
 		Name: "snapshot-without-takeover", Rule: "Books", By: Pure,
 		Means: "a replica that restores a snapshot does not know that its cluster came from a backup",
-		Edits: []Edit{{"fsm.State.image", "assign 1 of 13 > element 14 of 18", drop}},
+		Edits: []Edit{{"fsm.State.image", "assign 1 of 13 > element 14 of 19", drop}},
 	},
 }

@@ -77,7 +77,7 @@ var slidingMutants = []Mutant{
 	{
 		Name: "tombstone-ignores-sliding", Rule: "Books", By: Pure,
 		Means: "a tombstone lasts until the leases expire, not until they stop counting",
-		Edits: []Edit{{"fsm.limit.countsUntil", "return > call 4 of 5", nothing}},
+		Edits: []Edit{{"fsm.limit.countsUntil", "return > call 4 of 4", nothing}},
 	},
 	{
 		Name: "restore-without-past", Rule: "Books", By: Pure,
@@ -214,7 +214,7 @@ var bucketMutants = []Mutant{
 	{
 		Name: "snapshot-without-bucket-changes", Rule: "Books", By: Pure,
 		Means: "a restored bucket does not know the rates that it had before it was changed",
-		Edits: []Edit{{"fsm.limit.image", "assign 1 of 5 > call 2 of 2", "$1($2[:0])"}},
+		Edits: []Edit{{"fsm.limit.image", "assign 1 of 6 > call 3 of 3", "$1($2[:0])"}},
 	},
 }
 

@@ -26,12 +26,12 @@ var snapshotMutants = []Mutant{
 	{
 		Name: "snapshot-without-time", Rule: "Books", By: Pure,
 		Means: "a restored replica does not know the cluster time",
-		Edits: []Edit{{"fsm.State.image", "assign 1 of 13 > element 4 of 18", "$1: 0 * $2"}},
+		Edits: []Edit{{"fsm.State.image", "assign 1 of 13 > element 4 of 19", "$1: 0 * $2"}},
 	},
 	{
 		Name: "snapshot-without-epoch", Rule: "R3", By: Pure,
 		Means: "a restored replica has no epoch",
-		Edits: []Edit{{"fsm.State.image", "assign 1 of 13 > element 5 of 18", "$1: 0 * $2"}},
+		Edits: []Edit{{"fsm.State.image", "assign 1 of 13 > element 5 of 19", "$1: 0 * $2"}},
 	},
 	{
 		Name: "snapshot-without-leases", Rule: "Books", By: Pure,
@@ -48,7 +48,7 @@ var snapshotMutants = []Mutant{
 		Name: "snapshot-without-tombstones", Rule: "Books", By: Pure,
 		Means: "a restored replica has no tombstones of removed limits",
 		Edits: []Edit{
-			{"fsm.State.image", "assign 1 of 13 > call 2 of 5", "0"},
+			{"fsm.State.image", "assign 1 of 13 > call 2 of 6", "0"},
 			{"fsm.State.image", "assign 8 of 13",
 				"_ = tombstoneItem{name.budget, name.metric, until}"},
 		},
@@ -56,13 +56,13 @@ var snapshotMutants = []Mutant{
 	{
 		Name: "snapshot-without-emptiness", Rule: "Books", By: Pure,
 		Means: "a restored limit does not know that it has to stay empty for now",
-		Edits: []Edit{{"fsm.limit.image", "assign 1 of 5 > element 7 of 11", "$1: 0 * $2"}},
+		Edits: []Edit{{"fsm.limit.image", "assign 1 of 6 > element 6 of 10", "$1: 0 * $2"}},
 	},
 	{
 		Name: "snapshot-without-counters", Rule: "Books", By: Pure,
 		Means: "a restored replica numbers new leases after the largest number that is still held",
 		Edits: []Edit{
-			{"fsm.State.image", "assign 1 of 13 > element 10 of 18", "$1: last"},
+			{"fsm.State.image", "assign 1 of 13 > element 10 of 19", "$1: last"},
 			{"fsm.State.image", "assign 1 of 13", before(`
 				last := s.last
 				last.Lease = 0
@@ -79,7 +79,7 @@ var snapshotMutants = []Mutant{
 	{
 		Name: "snapshot-without-forgotten", Rule: "Books", By: Pure,
 		Means: "a restored limit does not count the credits of forgotten leases",
-		Edits: []Edit{{"fsm.limit.image", "assign 1 of 5 > element 9 of 11", drop}},
+		Edits: []Edit{{"fsm.limit.image", "assign 1 of 6 > element 8 of 10", drop}},
 	},
 	{
 		Name: "restore-without-purge", Rule: "Books", By: Pure,

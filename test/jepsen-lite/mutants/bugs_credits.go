@@ -1,0 +1,42 @@
+package mutants
+
+// creditMutants break the rules of resets, credits and plans.
+var creditMutants = []Mutant{
+	{
+		Name: "credit-survives-return", Rule: "R8", By: Tested,
+		Means: "a lease that a reset has cancelled is credited again when it is returned",
+		Test:  Test{"fsm", "TestResetCreditsAReturnedLeaseOnce"},
+		Edits: []Edit{{"fsm.State.creditedAccounts", Body, "return nil"}},
+	},
+	{
+		Name: "credit-retry-applied", Rule: "R8", By: Tested,
+		Means: "a retry of a credit is credited again",
+		Test:  Test{"fsm", "TestCreditIsIdempotent"},
+		Edits: []Edit{{"fsm.receiptTable.add", Body, "_, _ = t, r"}},
+	},
+	{
+		Name: "credit-outlasts-window", Rule: "Books", By: Tested,
+		Means: "a credit of a fixed window applies to later windows too",
+		Test:  Test{"fsm", "TestCreditBeyondUsage"},
+		Edits: []Edit{{"fsm.limit.offsetOf", "if 2 of 2 > condition", "e == nil"}},
+	},
+	{
+		Name: "credit-not-traced", Rule: "Books", By: Tested,
+		Means: "an account grants more than the trace says was credited",
+		Test:  Test{"test/jepsen-lite/kinds", "TestLogs"},
+		Edits: []Edit{{"fsm.State.emitCredit", "if > condition", never}},
+	},
+	{
+		Name: "plan-edit-ignored", Rule: "Books", By: Tested,
+		Means: "keys keep the first amounts of their plan after it is edited",
+		Test:  Test{"test/jepsen-lite/kinds", "TestLogs"},
+		Edits: []Edit{{"fsm.State.setPlans", "return", before("l.plans = was")},
+			{"fsm.State.setPlans", "for", before("was := l.plans\nif was == nil {\nwas = plans\n}")}},
+	},
+	{
+		Name: "plan-rate-retroactive", Rule: "Books", By: Tested,
+		Means: "a key that moves to another plan is refilled at that plan's rate for the time before",
+		Test:  Test{"test/jepsen-lite/kinds", "TestLogs"},
+		Edits: []Edit{{"fsm.limit.beginRateChange", Body, "return nil"}},
+	},
+}
