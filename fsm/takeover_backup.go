@@ -7,6 +7,9 @@ import (
 	"github.com/leased-io/leased/core/budget"
 )
 
+// RecoverySince is the first version with staged restores, whose backups have usage.
+const RecoverySince = Version(featureStagedRestore)
+
 // UsageCursor is a position in the accounts of a budget. The zero value is the beginning.
 type UsageCursor struct {
 	Limit int // the index in Budget.Limits

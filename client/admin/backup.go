@@ -2,7 +2,7 @@ package admin
 
 import (
 	"context"
-	"fmt"
+	"errors"
 	"time"
 
 	"github.com/leased-io/leased/client/internal/rpc"
@@ -12,8 +12,8 @@ import (
 	"github.com/leased-io/leased/transport/wire"
 )
 
-// Backup is what a new cluster needs to replace a lost one: its policy and its latest serial
-// numbers. It does not include leases.
+// Backup is what a new cluster needs to replace a lost one: its policy, its latest serial numbers
+// and the usage of its long limits. It does not include leases.
 type Backup struct {
 	ClusterTime  time.Duration // since the cluster's first epoch began
 	AppliedIndex uint64
@@ -27,6 +27,12 @@ type Backup struct {
 	Removed []RemovedLimit
 	// Access is the access control policy. The restored cluster enforces it from the start.
 	Access []access.Client
+	// Overrides, Keys and Usage are each sorted by budget. Their durations count from Taken, which is
+	// zero if all three are empty.
+	Overrides []BackupOverride
+	Keys      []BackupKey
+	Usage     []BackupUsage
+	Taken     time.Time
 
 	// guessed is set if ParseBackup had to guess which limits were blocked: see AssumedBlocked.
 	guessed bool
@@ -50,32 +56,48 @@ type Serials struct {
 
 // Backup reads a backup of the cluster, confirmed by the leader, so it includes every change that
 // was acknowledged earlier. It blocks until the backup is read or ctx is done. Errors match
-// ErrClosed, ErrInvalid if the backup exceeds 64 MiB, or ErrUnavailable together with ctx's error.
+// ErrClosed, ErrNotAllowed, ErrInvalid if the budgets exceed 64 MiB or a restore is incomplete,
+// ErrConflict if budgets keep changing, or ErrUnavailable together with ctx's error.
 func (c *Client) Backup(ctx context.Context) (Backup, error) {
-	var result Backup
-	err := c.call(ctx, func(ctx context.Context, node *rpc.Node) error {
-		drift, err := driftOf(ctx, node)
-		if err != nil {
-			return err
+	return c.BackupWithProgress(ctx, func(int) {})
+}
+
+// BackupWithProgress is like Backup, and calls progress after responses with the number of
+// overrides, keys and accounts that it has read.
+func (c *Client) BackupWithProgress(
+	ctx context.Context, progress func(records int),
+) (b Backup, err error) {
+	for range backupAttempts {
+		r := collector{client: c, backup: &b, progress: progress}
+		if b, r.version, err = c.backupBudgets(ctx); err == nil {
+			err = r.collect(ctx)
 		}
+		if !errors.Is(err, ErrConflict) {
+			break
+		}
+	}
+	if err != nil {
+		return Backup{}, rpc.Errorf("backup: %w", err)
+	}
+	return b, nil
+}
+
+// backupBudgets reads a backup without its records, and the cluster version.
+func (c *Client) backupBudgets(ctx context.Context) (b Backup, version uint32, err error) {
+	err = c.call(ctx, func(ctx context.Context, node *rpc.Node) error {
 		resp, err := node.Cluster().Backup(ctx, &leasedv1.BackupRequest{})
 		if err != nil {
 			return err
 		}
-		result, err = toBackup(resp)
-		result.DriftPPM = drift
+		status, err := node.Cluster().Status(ctx, &leasedv1.StatusRequest{})
+		if err != nil {
+			return err
+		}
+		b, err = toBackup(resp)
+		b.DriftPPM, version = status.GetDriftPpm(), status.GetRulesVersion()
 		return err
 	})
-	if err != nil {
-		return Backup{}, rpc.Errorf("backup: %w", err)
-	}
-	return result, nil
-}
-
-// driftOf asks a node for the cluster's max_clock_drift.
-func driftOf(ctx context.Context, node *rpc.Node) (int64, error) {
-	resp, err := node.Cluster().Status(ctx, &leasedv1.StatusRequest{})
-	return resp.GetDriftPpm(), err
+	return b, version, err
 }
 
 func toBackup(in *leasedv1.BackupResponse) (Backup, error) {
@@ -107,94 +129,4 @@ func toBackup(in *leasedv1.BackupResponse) (Backup, error) {
 			Budget: r.GetBudget(), Metric: r.GetMetric(), Out: time.Duration(r.GetOutNanos())})
 	}
 	return b, nil
-}
-
-// Restore makes the client's cluster, which must be new, replace the cluster that b came from. The
-// nodes of the old cluster must be stopped permanently: two clusters that serve the same budgets
-// admit twice as much. Limiters of the old cluster can keep running; they open new sessions.
-//
-// Leases from the old cluster may still be spent. Each limit therefore denies all requests until
-// those leases have expired and no longer count, and grants again from the next window. Changes
-// made after the backup are unknown. If a limit had a longer period by then, put that version of
-// its budget right after Restore, before the restored limit starts granting.
-//
-// Restore blocks until every budget exists or ctx is done. It calls each, which may be nil, for
-// every budget: parents first, and otherwise in the order of b. Calling Restore again with the same
-// b resumes an interrupted restore and leaves existing budgets unchanged; already reports that it
-// was called before. Errors match ErrNotNew, ErrInvalid, ErrClosed, or ErrUnavailable together with
-// ctx's error.
-func (c *Client) Restore(
-	ctx context.Context, b Backup, each func(RestoredBudget),
-) (already bool, err error) {
-	if err := b.Validate(); err != nil {
-		return false, rpc.Errorf("restore: %w", err)
-	}
-	if c.cluster == nil {
-		return false, ErrClosed
-	}
-	c.cluster.ForgetCluster()
-	if already, err = c.takeOver(ctx, b); err != nil {
-		return false, rpc.Errorf("restore: %w", err)
-	}
-	there, err := c.Budgets(ctx)
-	if err != nil {
-		return already, rpc.Errorf("restore: %w", err)
-	}
-	have := make(map[string]budget.Budget, len(there))
-	for _, st := range there {
-		have[st.Budget.Name] = st.Budget
-	}
-	for i, want := range budget.ParentsFirst(b.Budgets) {
-		is, found := have[want.Name]
-		restored := RestoredBudget{Budget: want, Created: !found,
-			Differs: found && !is.Equal(want.Canonical().Adopt(is))}
-		if !found {
-			if _, err := c.PutBudget(ctx, want); err != nil {
-				return already, rpc.Errorf("restore: %w: %d of %d budgets were restored",
-					err, i, len(b.Budgets))
-			}
-		}
-		if each != nil {
-			each(restored)
-		}
-	}
-	return already, nil
-}
-
-// RestoredBudget reports what Restore did with one budget of a backup.
-type RestoredBudget struct {
-	Budget budget.Budget // as it is in the backup
-	// Created reports that the budget did not exist and was created.
-	Created bool
-	// Differs reports that the budget exists with different limits, which are kept: it was modified
-	// after an earlier Restore. If neither field is set, the budget already matched the backup.
-	Differs bool
-}
-
-// takeOver makes the cluster the successor of the one that b was read from, unless it is already.
-func (c *Client) takeOver(ctx context.Context, b Backup) (already bool, err error) {
-	req := &leasedv1.RestoreRequest{Backup: b.ID(), ClusterId: b.Cluster, Last: &leasedv1.Counters{
-		Session: b.Last.Session, Lease: b.Last.Lease,
-		Limit: b.Last.Limit, Revision: b.Last.Revision,
-	}}
-	for _, r := range b.Removed {
-		req.Removed = append(req.Removed, &leasedv1.RemovedLimit{
-			Budget: r.Budget, Metric: r.Metric, OutNanos: int64(r.Out)})
-	}
-	req.Access = wire.EncodeAccess(b.Access)
-	err = c.call(ctx, func(ctx context.Context, node *rpc.Node) error {
-		drift, err := driftOf(ctx, node)
-		if err != nil {
-			return err
-		}
-		if drift > b.DriftPPM {
-			return &rpc.Refusal{Err: ErrInvalid, Message: fmt.Sprintf("max_clock_drift: is %d ppm in this "+
-				"cluster, must be at most %d, the value for which the backup's leases were granted",
-				drift, b.DriftPPM)}
-		}
-		resp, err := node.Cluster().Restore(ctx, req)
-		already = resp.GetAlready()
-		return err
-	})
-	return already, err
 }

@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -27,12 +28,14 @@ import (
 const (
 	backupForm = "leased backup"
 	// BackupVersion is the file format version that all releases can read. A backup uses version 2
-	// only if that is needed to mark blocked limits. ParseBackup rejects any other version.
+	// or 3 only if its content needs that. ParseBackup rejects any other version.
 	BackupVersion = 1
 	// blocksVersion is the version of the form that marks blocked limits.
 	blocksVersion = 2
-	// MaxBackupSize is the maximum size of a backup file, in bytes. It fits 10,000 budgets of 16
-	// limits.
+	// recordsVersion is the version with plans, overrides, key settings and usage.
+	recordsVersion = 3
+	// MaxBackupSize is the maximum size of a backup file before version 3, in bytes. It fits 10,000
+	// budgets of 16 limits.
 	MaxBackupSize = 64 << 20
 	// maxSerial is the largest number in a backup: those of its successor stay below 2^53.
 	maxSerial = 1<<53 - 1<<44
@@ -50,6 +53,7 @@ type backupFile struct {
 	Budgets       []budget.Budget `json:"budgets"`
 	Removed       []RemovedLimit  `json:"removed,omitempty"`
 	Access        []access.Client `json:"access,omitempty"`
+	Taken         time.Time       `json:"taken,omitzero"`
 	Checksum      string          `json:"checksum,omitempty"` // SHA-256 of all the rest, compact
 }
 
@@ -70,8 +74,14 @@ func (b Backup) file() backupFile {
 			}
 		}
 	}
+	if b.hasRecords() || slices.ContainsFunc(b.Budgets, needsRecordsVersion) {
+		f.Version, f.Taken = recordsVersion, b.Taken
+	}
 	return f
 }
+
+// needsRecordsVersion reports whether a budget has fields that earlier releases do not know.
+func needsRecordsVersion(b budget.Budget) bool { return len(b.Plans) > 0 || b.History != nil }
 
 // compact is a file's JSON without white space.
 func (f backupFile) compact() []byte {
@@ -85,8 +95,10 @@ func (f backupFile) compact() []byte {
 // ID returns the backup's identifier: a checksum of its content, as 64 hex digits. A restored
 // cluster recognizes the backup by this ID.
 func (b Backup) ID() string {
-	sum := sha256.Sum256(b.file().compact())
-	return hex.EncodeToString(sum[:])
+	sum := sha256.New()
+	_, _ = sum.Write(b.file().compact()) // a hash never fails
+	b.writeRecords(sum)
+	return hex.EncodeToString(sum.Sum(nil))
 }
 
 // Encode serializes the backup in the file format that ParseBackup reads.
@@ -97,7 +109,9 @@ func (b Backup) Encode() []byte {
 	if err := json.Indent(&out, f.compact(), "", "  "); err != nil {
 		panic(fmt.Sprintf("client: backup is not valid JSON: %v", err))
 	}
-	out.WriteByte('\n')
+	out.Truncate(out.Len() - len("\n}"))
+	b.writeRecords(&out)
+	out.WriteString("\n}\n")
 	return out.Bytes()
 }
 
@@ -113,9 +127,8 @@ func ParseBackup(data []byte) (Backup, error) {
 }
 
 func parseBackup(data []byte) (Backup, error) {
-	if len(data) > MaxBackupSize {
-		return Backup{}, fmt.Errorf("the file has %d bytes or more, the maximum for a backup is %d",
-			len(data), MaxBackupSize)
+	if len(data) > maxSizeOf(data) {
+		return Backup{}, tooLarge(data)
 	}
 	data, err := plainText(data)
 	if err != nil {
@@ -124,13 +137,15 @@ func parseBackup(data []byte) (Backup, error) {
 	if err := checkKind(data); err != nil {
 		return Backup{}, err
 	}
-	f, err := readBackup(data)
+	var b Backup
+	f, err := readBackup(data, &b)
 	if err != nil {
 		return Backup{}, err
 	}
-	b := Backup{ClusterTime: time.Duration(f.ClusterTimeNS), AppliedIndex: f.AppliedIndex,
+	b = Backup{ClusterTime: time.Duration(f.ClusterTimeNS), AppliedIndex: f.AppliedIndex,
 		Digest: f.Digest, DriftPPM: f.DriftPPM, Cluster: f.Cluster, Last: f.Last,
-		Budgets: f.Budgets, Removed: f.Removed, Access: f.Access}
+		Budgets: f.Budgets, Removed: f.Removed, Access: f.Access,
+		Overrides: b.Overrides, Keys: b.Keys, Usage: b.Usage, Taken: f.Taken}
 	if f.Version == BackupVersion {
 		b.guessBlocks()
 	}
@@ -138,11 +153,14 @@ func parseBackup(data []byte) (Backup, error) {
 		return Backup{}, fmt.Errorf("checksum: is %.70q, but the content has checksum %s: the file was "+
 			"modified or corrupted", f.Checksum, id)
 	}
+	again := b.file()
+	if f.Version == recordsVersion && again.Version == recordsVersion {
+		return b, b.problems() // too large to compare; the checksum covers all that was read
+	}
 	var compact bytes.Buffer
 	if err := json.Compact(&compact, data); err != nil {
 		return Backup{}, damaged(err)
 	}
-	again := b.file()
 	again.Checksum = f.Checksum
 	if !sameFields(compact.Bytes(), again.compact()) {
 		return Backup{}, errors.New("the file has a duplicate or unknown field: it was not " +
@@ -199,9 +217,9 @@ func checkKind(data []byte) error {
 		return fmt.Errorf("not a backup: form is %.40q, must be %q", strings.Trim(form, `"`), backupForm)
 	}
 	version := string(kind.Version)
-	if version != strconv.Itoa(BackupVersion) && version != strconv.Itoa(blocksVersion) {
-		return fmt.Errorf("version: is %.40q, supported versions are %d and %d",
-			version, BackupVersion, blocksVersion)
+	if n, _ := strconv.Atoi(version); n < BackupVersion || n > recordsVersion {
+		return fmt.Errorf("version: is %.40q, supported versions are %d to %d",
+			version, BackupVersion, recordsVersion)
 	}
 	return nil
 }
@@ -243,7 +261,10 @@ func (b Backup) problems() error {
 		problems = append(problems, removedProblem(b.Removed[:i+1]))
 	}
 	problems = append(problems, access.Validate(b.Access))
-	return errors.Join(problems...)
+	if err := errors.Join(problems...); err != nil {
+		return err
+	}
+	return b.recordProblem()
 }
 
 // budgetProblem returns what is wrong with the last of some budgets, or nil.

@@ -9,7 +9,7 @@ import (
 )
 
 // maxBackupValue bounds one value of a backup's file, such as a budget, with the white space before
-// it. A budget with all that it may have is a tenth of it.
+// it. A budget with 256 plans for 16 limits fits.
 const maxBackupValue = 1 << 20
 
 // errBackupValue is returned for a value that is too long.
@@ -38,7 +38,8 @@ type backupReader struct {
 	dec *json.Decoder
 }
 
-func readBackup(data []byte) (f backupFile, err error) {
+// readBackup returns the fields of a file, and puts its records into b.
+func readBackup(data []byte, b *Backup) (f backupFile, err error) {
 	in := &ration{Reader: bytes.NewReader(data), left: maxBackupValue}
 	r := backupReader{in, json.NewDecoder(in)}
 	r.dec.DisallowUnknownFields()
@@ -48,7 +49,7 @@ func readBackup(data []byte) (f backupFile, err error) {
 	values := map[string]any{"form": &f.Form, "version": &f.Version, "digest": &f.Digest,
 		"cluster_time_ns": &f.ClusterTimeNS, "applied_index": &f.AppliedIndex,
 		"max_clock_drift_ppm": &f.DriftPPM, "cluster_id": &f.Cluster, "last": &f.Last,
-		"checksum": &f.Checksum}
+		"checksum": &f.Checksum, "taken": &f.Taken}
 	seen := map[string]bool{}
 	for r.dec.More() {
 		token, err := r.dec.Token()
@@ -67,6 +68,12 @@ func readBackup(data []byte) (f backupFile, err error) {
 			f.Removed, err = readList(r, removedProblem)
 		case name == "access":
 			f.Access, err = readList(r, clientProblem)
+		case name == "overrides":
+			b.Overrides, err = readList(r, orderProblem[BackupOverride](name))
+		case name == "keys":
+			b.Keys, err = readList(r, orderProblem[BackupKey](name))
+		case name == "usage":
+			b.Usage, err = readList(r, orderProblem[BackupUsage](name))
 		case known:
 			err = r.value(value)
 		default:

@@ -26,14 +26,13 @@ func newBackup(to *target) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "backup FILE",
 		Short: "Back up the cluster to a file",
-		Long: `Write a backup of the cluster, confirmed by the leader. It contains the budgets and the
-cluster's sequence numbers. It does not contain leases: a restored cluster grants nothing until
-all leases of the old cluster have expired. It also omits overrides made with 'set-limit' and
-reservations that the cluster holds.
+		Long: `Write a backup of the cluster, confirmed by the leader. It contains the budgets with their
+plans, key settings, overrides and blocks, the access policy, and the usage of limits of two
+minutes or longer. It does not contain leases, reservations, usage history or the audit history.
 
-Back up after every budget change, because 'restore' cannot recover later changes. If FILE is -,
-the backup goes to standard output. An existing file is overwritten only with --force, and
-atomically: a crash leaves either the old file or the new one.
+Back up after every change, and on a schedule: 'restore' cannot recover later changes or usage. If
+FILE is -, the backup goes to standard output. An existing file is overwritten only with --force,
+and atomically: a crash leaves either the old file or the new one.
 
 If a majority of the nodes is permanently lost and no backup is recent enough, use --data-dir to
 create a backup from the disk of a surviving node. Stop that node first.`,
@@ -53,8 +52,10 @@ create a backup from the disk of a surviving node. Stop that node first.`,
 				}
 				return writeBackup(out, file, b, force, worthOf(b))
 			}
-			return to.call(cmd.Context(), func(ctx context.Context, c *client.Client) error {
-				b, err := c.Admin().Backup(ctx)
+			return to.work(cmd.Context(), func(
+				ctx context.Context, c *client.Client, answered func(),
+			) error {
+				b, err := c.Admin().BackupWithProgress(ctx, func(int) { answered() })
 				if err != nil {
 					return err
 				}
@@ -72,15 +73,34 @@ create a backup from the disk of a surviving node. Stop that node first.`,
 
 // writeBackup writes a backup to a file, or out if that is -, and says what it has.
 func writeBackup(out io.Writer, file string, b admin.Backup, force bool, more string) error {
+	data := b.Encode()
+	if len(data) > admin.MaxLargeBackupSize {
+		return failf(exitFailed, "nothing was backed up: the backup has %d bytes, the maximum is %d",
+			len(data), admin.MaxLargeBackupSize)
+	}
 	if file == "-" {
-		_, err := out.Write(b.Encode())
+		_, err := out.Write(data)
 		return err
 	}
-	if err := writeWhole(file, b.Encode(), force); err != nil {
+	if err := writeWhole(file, data, force); err != nil {
 		return err
 	}
 	_, err := fmt.Fprintf(out, "backup %s: %s as of cluster time %s, id %.*s\n%s", file,
-		display.Count(len(b.Budgets), "budget"), b.ClusterTime.Round(time.Millisecond),
-		shownID, b.ID(), more)
+		contentOf(b), b.ClusterTime.Round(time.Millisecond), shownID, b.ID(), more)
 	return err
+}
+
+// contentOf counts what a backup has.
+func contentOf(b admin.Backup) string {
+	text := display.Count(len(b.Budgets), "budget")
+	if n := len(b.Overrides); n > 0 {
+		text += ", " + display.Count(n, "override")
+	}
+	if n := len(b.Keys); n > 0 {
+		text += ", settings of " + display.Count(n, "key")
+	}
+	if n := len(b.Usage); n > 0 {
+		text += ", usage of " + display.Count(n, "account")
+	}
+	return text
 }

@@ -37,8 +37,8 @@ func testBackupAndRestoreByHand(t *testing.T, c *testcluster.Cluster) {
 
 	startCluster(t, testcluster.Config{})
 	wantOut(t, leased(t, "", "cluster", "restore", file), `budget llm: restored\n`+
-		`budget tenants: restored\nbackup `+id+` is restored: 2 budgets\nBackups do not contain limit `+
-		`overrides or blocks.*\n\nLeases from the old cluster.*\n\nKIND +PER +LIMITS +GRANT `+
+		`budget tenants: restored\nbackup `+id+` is restored: 2 budgets\nThe backup has no overrides, `+
+		`key settings or usage.*\n\nLeases from the old cluster.*\n\nKIND +PER +LIMITS +GRANT `+
 		`WITHIN\nwindow +1m +3 +(1m\S+s|2m0s)\n`) // 2m0s in a cluster that is under 0.5 ms old
 	wantOut(t, leased(t, "", "budget", "delete", "tenants"), ".*")
 	wantOut(t, leased(t, "budgets:\n- name: llm\n  limits:\n  - {metric: x, amount: 5, per: 1h}\n",
@@ -62,7 +62,7 @@ func TestBadBackups(t *testing.T) {
 	for want, file := range map[string]string{
 		refused + `not a backup: missing form "leased backup"`: "budgets: []\n",
 		refused + "not a backup, or corrupted: .*":             `{"form":"leased backup"`,
-		refused + `version: is "7", supported versions are 1 and 2`: `{"version":7,` +
+		refused + `version: is "7", supported versions are 1 to 3`: `{"version":7,` +
 			`"form":"leased backup"}`,
 		refused + `unknown field "x"`: `{"form":"leased backup","version":1,"x":1}`,
 		refused + `checksum: is "", but the content has checksum \S+: the file was modified or ` +

@@ -56,15 +56,21 @@ func writeWhole(file string, data []byte, force bool) (err error) {
 
 // readBackup reads and checks a backup's file.
 func readBackup(file string, stdin io.Reader) (admin.Backup, error) {
-	// One byte too many is enough for ParseBackup to refuse.
-	data, err := readUpTo(file, stdin, admin.MaxBackupSize+1)
-	if err != nil {
-		return admin.Backup{}, failf(exitUsage, "read backup: %w", err)
+	if file != "-" {
+		f, err := os.Open(file)
+		if err != nil {
+			return admin.Backup{}, failf(exitUsage, "read backup: %w", err)
+		}
+		defer f.Close()
+		stdin = f
 	}
-	b, err := admin.ParseBackup(data)
-	if err != nil {
+	b, err := admin.ReadBackup(stdin)
+	switch {
+	case errors.Is(err, client.ErrInvalid):
 		return admin.Backup{}, failf(exitUsage, "%s: nothing was restored: %s", file,
 			reason(err, client.ErrInvalid))
+	case err != nil:
+		return admin.Backup{}, failf(exitUsage, "read backup: %w", err)
 	}
 	return b, nil
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/leased-io/leased/client/admin"
+	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/fsm"
 	"github.com/leased-io/leased/node"
 )
@@ -24,7 +25,9 @@ func backupOfStopped(dir string, drift int64) (admin.Backup, error) {
 		return admin.Backup{}, failf(exitUsage, "nothing was backed up: %w", err)
 	}
 	b := admin.Backup{DriftPPM: drift}
+	restoring := false
 	state.View(func(s *fsm.State) {
+		restoring = s.Restoring()
 		last := s.Last()
 		b.ClusterTime, b.AppliedIndex, b.Digest = time.Duration(s.T()), s.Index(), s.Digest()
 		b.Cluster = s.ClusterID()
@@ -33,6 +36,7 @@ func backupOfStopped(dir string, drift int64) (admin.Backup, error) {
 		b.Access, _ = s.Access()
 		for _, one := range s.Budgets(s.T()) {
 			b.Budgets = append(b.Budgets, one.Budget)
+			addRecords(&b, s, one)
 		}
 		for _, r := range s.Removed() {
 			b.Removed = append(b.Removed,
@@ -42,7 +46,38 @@ func backupOfStopped(dir string, drift int64) (admin.Backup, error) {
 	if b.AppliedIndex == 0 {
 		return b, failf(exitUsage, "nothing was backed up: the node in %s never joined a cluster", dir)
 	}
+	if restoring {
+		return b, failf(exitUsage, "nothing was backed up: the node in %s has an incomplete restore; "+
+			"restore that backup into a new cluster", dir)
+	}
+	b.Seal(time.Now())
 	return b, nil
+}
+
+// addRecords adds the overrides, key settings and usage of one budget to a backup.
+func addRecords(b *admin.Backup, s *fsm.State, st fsm.BudgetStatus) {
+	name, now := st.Budget.Name, s.T()
+	for _, o := range st.Overrides { // those for all keys
+		one := admin.Override{Limit: o.Limit, Amount: o.Amount, Burst: o.Burst}
+		if o.Until > 0 {
+			one.EndsIn = o.Until.Sub(now)
+		}
+		b.AddOverrides(st.Budget, []admin.Override{one})
+	}
+	for cursor, more := "", true; more; more = cursor != "" {
+		var page []budget.KeySettings
+		page, cursor = s.ListKeySettings(name, cursor, fsm.MaxKeysPerCommand, now)
+		for _, k := range page {
+			b.Keys = append(b.Keys, admin.BackupKey{Budget: name, KeySettings: k})
+		}
+	}
+	for cursor, more := (fsm.UsageCursor{}), s.Version() >= fsm.RecoverySince; more; {
+		var page []budget.CarriedUsage
+		page, cursor, more = s.BackupUsage(name, cursor, now)
+		for _, u := range page {
+			b.Usage = append(b.Usage, admin.BackupUsage{Budget: name, CarriedUsage: u})
+		}
+	}
 }
 
 // worthOf says what a backup of a stopped node has.

@@ -21,8 +21,8 @@ func newDoctor(endpoints string) *cobra.Command {
 		Short: "Diagnose a cluster, or check a machine before starting a node",
 		Long: `Check the health of all nodes and suggest a fix for each problem: unreachable nodes, a
 quorum at risk, diverged replicas, clock skew and drift, slow, stalled or nearly full disks,
-expiring or rejected certificates, mixed releases, and limits that cannot work at this
-machine's round trip time to the cluster.
+expiring or rejected certificates, mixed releases, limits that a restore keeps closed, and limits
+that cannot work at this machine's round trip time to the cluster.
 
 To check a node's flags on this machine before starting it, put 'doctor' before 'serve':
 

@@ -8,12 +8,14 @@ import (
 	"io"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/client/admin"
+	"github.com/leased-io/leased/client/llm/dialect"
 	"github.com/leased-io/leased/cmd/leased/internal/display"
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/internal/plan"
@@ -24,25 +26,34 @@ const (
 	restoreShown = 20
 	// restoreEvery is how many budgets lie between two such lines.
 	restoreEvery = 500
+	// recordsEvery is how many keys and accounts lie between two lines of progress.
+	recordsEvery = 100_000
 )
 
 func newRestore(to *target) *cobra.Command {
-	return &cobra.Command{
+	options := admin.RestoreOptions{Automatic: isAutomatic}
+	cmd := &cobra.Command{
 		Use:   "restore FILE",
 		Short: "Restore a backup into a new cluster",
 		Long: `Restore a backup into a newly bootstrapped cluster whose nodes started with empty data
-directories. If FILE is -, the backup is read from standard input.
+directories. If FILE is -, the backup is read from standard input. Gateways and agents may already
+be running. A cluster that seems to be in use is refused without --force.
 
 Permanently stop the old nodes first: two clusters would each grant the whole budget. Processes
 that hold leases from the old cluster may keep running. They can spend those leases for one more
 period of the limit, so no limit grants credits in a window that begins before then: a per-minute
 limit denies requests for one to two minutes, and a per-day limit for one to two days.
 
-If a restore is interrupted, run it again to complete it. Budgets that were changed since the
-first run are not overwritten. Restore a backup into one cluster only: if that cluster has granted
-leases and is lost too, restore a backup taken from it.`,
-		Example: "  leased cluster restore cluster.json",
-		Args:    oneArgument,
+With --resume-usage, limits of two minutes or longer continue from the backup's usage instead. What
+the old cluster admitted after the backup may then be admitted twice. 'leased cluster resume' makes
+the same choice later.
+
+No limit grants until the restore is complete. If it is interrupted, run it again. Restore a backup
+into one cluster only: if that cluster has granted leases and is lost too, restore a backup taken
+from it.`,
+		Example: "  leased cluster restore cluster.json\n" +
+			"  leased cluster restore cluster.json --resume-usage",
+		Args: oneArgument,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			b, err := readBackup(args[0], cmd.InOrStdin())
 			if err != nil {
@@ -51,18 +62,33 @@ leases and is lost too, restore a backup taken from it.`,
 			return to.work(cmd.Context(), func(
 				ctx context.Context, c *client.Client, answered func(),
 			) error {
-				return restore(ctx, c, b, answered, cmd.OutOrStdout())
+				return restore(ctx, c.Admin(), b, options, answered, cmd.OutOrStdout())
 			})
 		},
 	}
+	cmd.Flags().BoolVar(&options.ResumeUsage, "resume-usage", false,
+		"open long limits at once, with the backup's usage")
+	cmd.Flags().BoolVar(&options.Force, "force", false,
+		"restore into a cluster that is in use, which loses its overrides and key settings")
+	return cmd
+}
+
+// isAutomatic reports whether an agent, or a gateway with --rpm or --tpm, may have created a budget.
+func isAutomatic(b budget.Budget) bool {
+	return plan.IsDerived(b.Name) || len(b.Limits) > 0 &&
+		!slices.ContainsFunc(b.Limits, func(l budget.Limit) bool {
+			return l.Kind != budget.KindSliding || l.Per != time.Minute ||
+				l.Metric != dialect.Requests && l.Metric != dialect.Tokens
+		})
 }
 
 // restore restores b and says what became of it, and how long it takes until limits grant.
 func restore(
-	ctx context.Context, c *client.Client, b admin.Backup, answered func(), out io.Writer,
+	ctx context.Context, c *admin.Client, b admin.Backup, options admin.RestoreOptions,
+	answered func(), out io.Writer,
 ) error {
-	done, created := 0, map[string]bool{}
-	already, err := c.Admin().Restore(ctx, b, func(r admin.RestoredBudget) {
+	done, shown, created := 0, 0, map[string]bool{}
+	options.Each = func(r admin.RestoredBudget) {
 		done++
 		answered()
 		if r.Created {
@@ -76,20 +102,49 @@ func restore(
 		case done%restoreEvery == 0 && done < len(b.Budgets):
 			fmt.Fprintf(out, "%d of %d budgets\n", done, len(b.Budgets))
 		}
-	})
+	}
+	options.Progress = func(records, total int) {
+		if answered(); records >= shown+recordsEvery {
+			shown = records
+			fmt.Fprintf(out, "%d of %d keys and accounts\n", records, total)
+		}
+	}
+	result, err := c.RestoreWith(ctx, b, options)
 	switch {
 	case errors.Is(err, client.ErrNotNew):
+		remedy := ""
+		if strings.Contains(err.Error(), "not forced") {
+			remedy = ", or --force"
+		}
 		return failf(exitUsage, "nothing was restored: %s; restore requires a newly bootstrapped "+
-			"cluster with empty data directories", reason(err, client.ErrNotNew))
+			"cluster with empty data directories%s", reason(err, client.ErrNotNew), remedy)
 	case err != nil:
 		return err
 	}
-	if already {
+	printRestored(out, b, result, created)
+	if len(result.Opened) > 0 {
+		fmt.Fprintln(out)
+		if err := printResumed(out, "resumed", result.Opened); err != nil {
+			return err
+		}
+	}
+	if len(created) == 0 {
+		return nil
+	}
+	budgets, err := c.Budgets(ctx)
+	if err != nil {
+		return err
+	}
+	return printWaits(out, waitsOf(budgets, created, options.ResumeUsage))
+}
+
+// printRestored prints the summary of a restore, and its warnings.
+func printRestored(out io.Writer, b admin.Backup, r admin.RestoreResult, created map[string]bool) {
+	if r.Already {
 		fmt.Fprintf(out, "backup %.*s was restored here before: %s, %d of them restored now\n",
-			shownID, b.ID(), display.Count(len(b.Budgets), "budget"), len(created))
+			shownID, r.ID, display.Count(len(b.Budgets), "budget"), len(created))
 	} else {
-		fmt.Fprintf(out, "backup %.*s is restored: %s\n", shownID, b.ID(),
-			display.Count(len(b.Budgets), "budget"))
+		fmt.Fprintf(out, "backup %.*s is restored: %s\n", shownID, r.ID, contentOf(b))
 	}
 	for _, assumed := range b.AssumedBlocked() {
 		for _, l := range assumed.Limits {
@@ -100,14 +155,24 @@ func restore(
 			}
 		}
 	}
-	if len(created) == 0 {
-		return nil
+	for _, skipped := range r.Skipped {
+		fmt.Fprintf(out, "warning: not restored: %s\n", display.Escape(skipped))
 	}
-	budgets, err := c.Admin().Budgets(ctx)
-	if err != nil {
-		return err
+	if len(created) == 0 && r.Already {
+		return
 	}
-	return printWaits(out, waitsOf(budgets, created))
+	if b.Taken.IsZero() {
+		fmt.Fprintln(out, "The backup has no overrides, key settings or usage. Releases before this "+
+			"one did not record them.")
+	} else {
+		fmt.Fprintf(out, "The backup is %s old. Repeat the changes that were made since.\n",
+			r.Age.Round(time.Second))
+	}
+	if len(b.Access) > 0 {
+		fmt.Fprintln(out, "warning: tokens and permissions that were revoked since the backup are "+
+			"valid again: revoke them again")
+	}
+	fmt.Fprintln(out, "Reservations held by the old cluster are lost: settling one fails as unknown.")
 }
 
 // wait is how long the limits of one kind and period deny at most.
@@ -116,11 +181,12 @@ type wait struct {
 	per    time.Duration
 	atMost time.Duration // from when the budgets were listed, in cluster time
 	limits int
+	long   bool // Resume would open some of them
 }
 
 // waitsOf returns the waits of the budgets named, by period and kind. A limit that grants nothing
 // yet, to any key, opens where its first window begins that does.
-func waitsOf(budgets []admin.BudgetStatus, named map[string]bool) []wait {
+func waitsOf(budgets []admin.BudgetStatus, named map[string]bool, resumed bool) []wait {
 	type group struct {
 		kind budget.Kind
 		per  time.Duration
@@ -131,11 +197,14 @@ func waitsOf(budgets []admin.BudgetStatus, named map[string]bool) []wait {
 			continue
 		}
 		for _, u := range b.Limits {
+			if resumed && u.Limit.Long() {
+				continue
+			}
 			g := group{u.Limit.Kind, u.Limit.Per}
 			w := found[g]
 			w.kind, w.per, w.limits = g.kind, g.per, w.limits+1
 			if u.Left == 0 {
-				w.atMost = max(w.atMost, u.OpensIn)
+				w.atMost, w.long = max(w.atMost, u.OpensIn), w.long || u.Limit.Long()
 			}
 			found[g] = w
 		}
@@ -151,15 +220,21 @@ func waitsOf(budgets []admin.BudgetStatus, named map[string]bool) []wait {
 }
 
 func printWaits(out io.Writer, waits []wait) error {
-	fmt.Fprint(out, "Backups do not contain limit overrides or blocks: set them again. "+
-		"Reservations\n"+
-		"held by the old cluster are lost: settling one fails as unknown.\n\n"+
-		"Leases from the old cluster can be spent until they expire. Keep its nodes stopped.\n"+
+	if len(waits) == 0 {
+		return nil
+	}
+	fmt.Fprint(out, "\nLeases from the old cluster can be spent until they expire. Keep its nodes "+
+		"stopped.\n"+
 		"Until those leases have expired and no longer count, these limits grant nothing:\n\n")
 	rows := [][]string{{"KIND", "PER", "LIMITS", "GRANT WITHIN"}}
 	for _, w := range waits {
 		rows = append(rows, []string{string(w.kind), budget.FormatPer(w.per), strconv.Itoa(w.limits),
 			w.atMost.Round(time.Millisecond).String()})
 	}
-	return display.Table(out, rows)
+	err := display.Table(out, rows)
+	if err != nil || !slices.ContainsFunc(waits, func(w wait) bool { return w.long }) {
+		return err
+	}
+	return printLines(out, "",
+		"To open the long limits now, with the backup's usage, run 'leased cluster resume'.")
 }

@@ -73,7 +73,8 @@ func CheckCluster(
 		})
 	}
 	requests.Wait()
-	return append(checkReports(reports, tlsDir), checkLatency(ctx, c, reports)...), nil
+	return slices.Concat(checkReports(reports, tlsDir), checkRestore(ctx, c, reports),
+		checkLatency(ctx, c, reports)), nil
 }
 
 func checkReports(reports []report, tlsDir string) []Check {

@@ -1,0 +1,184 @@
+package admin
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/leased-io/leased/client/internal/rpc"
+	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/transport/leasedv1"
+	"github.com/leased-io/leased/transport/wire"
+)
+
+const (
+	// recoveryVersion is the first cluster version with key settings and the Recovery service.
+	recoveryVersion = 7
+	// backupAttempts bounds how often a backup starts again because a budget was edited meanwhile.
+	backupAttempts = 3
+	// keysPerProgress is how many keys are read between two progress reports.
+	keysPerProgress = 1000
+)
+
+// errEdited is returned when a budget changes while its records are read.
+var errEdited = &rpc.Refusal{Err: ErrConflict,
+	Message: "budgets were edited during each attempt: try again"}
+
+// collector reads the records of a backup.
+type collector struct {
+	client   *Client
+	backup   *Backup
+	version  uint32 // of the cluster
+	progress func(records int)
+}
+
+// collect adds the records of all budgets to the backup. They are read page by page, so they are
+// not a snapshot, but they fit the budgets: otherwise the error is errEdited.
+func (r collector) collect(ctx context.Context) error {
+	listed, err := r.client.Budgets(ctx)
+	if err != nil {
+		return err
+	}
+	backedUp := make(map[string]budget.Budget, len(r.backup.Budgets))
+	for _, b := range r.backup.Budgets {
+		backedUp[b.Name] = b
+	}
+	read := map[string]bool{}
+	for _, st := range listed {
+		if _, found := backedUp[st.Budget.Name]; !found {
+			continue
+		}
+		before := r.records()
+		if err := r.collectBudget(ctx, st); errors.Is(err, ErrUnknownBudget) {
+			return errEdited
+		} else if err != nil {
+			return err
+		}
+		if r.records() > before {
+			read[st.Budget.Name] = true
+		}
+		r.progress(r.records())
+	}
+	if len(read) == 0 {
+		return nil
+	}
+	if listed, err = r.client.Budgets(ctx); err != nil {
+		return err
+	}
+	for _, st := range listed {
+		if read[st.Budget.Name] && st.Budget.Equal(backedUp[st.Budget.Name]) {
+			delete(read, st.Budget.Name)
+		}
+	}
+	if len(read) > 0 {
+		return errEdited
+	}
+	r.backup.Seal(time.Now())
+	return nil
+}
+
+func (r collector) records() int {
+	return len(r.backup.Overrides) + len(r.backup.Keys) + len(r.backup.Usage)
+}
+
+func (r collector) collectBudget(ctx context.Context, st BudgetStatus) (err error) {
+	b := st.Budget
+	if r.version < recoveryVersion {
+		if b.Keyed && !st.Idle { // only this call lists the overrides of keys
+			st, err = r.client.GetBudget(ctx, b.Name, "")
+		}
+		r.backup.AddOverrides(st.Budget, st.Overrides)
+		return err
+	}
+	r.backup.AddOverrides(b, slices.DeleteFunc(st.Overrides,
+		func(o Override) bool { return o.Key != "" }))
+	if b.Keyed {
+		for k, err := range r.client.Keys(ctx, b.Name) {
+			if err != nil {
+				return err
+			}
+			r.backup.Keys = append(r.backup.Keys, BackupKey{b.Name, k})
+			if len(r.backup.Keys)%keysPerProgress == 0 {
+				r.progress(r.records())
+			}
+		}
+	}
+	if !slices.ContainsFunc(b.Limits, budget.Limit.Long) {
+		return nil
+	}
+	return r.collectUsage(ctx, b.Name)
+}
+
+func (r collector) collectUsage(ctx context.Context, name string) error {
+	for req := (&leasedv1.BackupUsageRequest{Budget: name}); ; {
+		var (
+			resp *leasedv1.BackupUsageResponse
+			page []budget.CarriedUsage
+		)
+		err := r.client.callUpgraded(ctx, func(ctx context.Context, node *rpc.Node) (err error) {
+			if resp, err = leasedv1.NewRecoveryClient(node).BackupUsage(ctx, req); err == nil {
+				page, err = wire.DecodeCarried(resp.GetUsage())
+			}
+			return err
+		})
+		if err != nil {
+			return err
+		}
+		for _, u := range page {
+			r.backup.Usage = append(r.backup.Usage, BackupUsage{name, u})
+		}
+		r.progress(r.records())
+		if req.Cursor = resp.GetNext(); req.Cursor == nil {
+			return nil
+		}
+	}
+}
+
+// AddOverrides adds the overrides of a budget to Overrides and Keys. Call Seal afterwards.
+func (b *Backup) AddOverrides(of budget.Budget, overrides []Override) {
+	index := map[string]int{} // in b.Keys
+	for _, o := range overrides {
+		l := of.Limits[o.Limit]
+		one := budget.KeyOverride{For: o.EndsIn, LimitAmount: budget.LimitAmount{
+			Metric: l.Metric, Per: l.Per, Kind: l.Kind, Amount: o.Amount, Burst: o.Burst}}
+		if o.Key == "" {
+			b.Overrides = append(b.Overrides, BackupOverride{of.Name, one})
+			continue
+		}
+		if _, found := index[o.Key]; !found {
+			index[o.Key] = len(b.Keys)
+			b.Keys = append(b.Keys, BackupKey{of.Name, budget.KeySettings{Key: o.Key}})
+		}
+		k := &b.Keys[index[o.Key]]
+		k.Overrides = append(k.Overrides, one)
+	}
+}
+
+// Seal completes a backup whose records were added in any order, and were all read by now. It sorts
+// them, keeps the last usage record of each account, and sets Taken.
+func (b *Backup) Seal(now time.Time) {
+	if !b.hasRecords() {
+		return
+	}
+	b.Taken = now.UTC()
+	slices.SortFunc(b.Overrides, BackupOverride.compare)
+	slices.SortFunc(b.Keys, BackupKey.compare)
+	order := make([]int, len(b.Usage)) // faster than a stable sort of large elements
+	for i := range order {
+		order[i] = i
+	}
+	slices.SortFunc(order, func(i, j int) int {
+		if c := b.Usage[i].compare(b.Usage[j]); c != 0 {
+			return c
+		}
+		return j - i
+	})
+	usage := slices.Grow([]BackupUsage(nil), len(order))
+	for _, i := range order {
+		if len(usage) == 0 || usage[len(usage)-1].compare(b.Usage[i]) != 0 {
+			usage = append(usage, b.Usage[i])
+		}
+	}
+	b.Usage = usage
+}

@@ -1,0 +1,174 @@
+package admin
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"io"
+	"regexp"
+
+	"github.com/leased-io/leased/client/internal/rpc"
+	"github.com/leased-io/leased/core/budget"
+)
+
+// Version 3 of the file format adds plans, and three lists of records that may have millions of
+// elements. They follow the other fields, one record per line.
+
+// MaxLargeBackupSize is the maximum size of a backup file with key settings or usage, in bytes. It
+// fits about ten million records.
+const MaxLargeBackupSize = 1 << 30
+
+// BackupOverride is an override for all keys of a budget.
+type BackupOverride struct {
+	Budget string `json:"budget"`
+	budget.KeyOverride
+}
+
+// BackupKey is the plan, block and overrides of one key.
+type BackupKey struct {
+	Budget string `json:"budget"`
+	budget.KeySettings
+}
+
+// BackupUsage is what one key has used of a long limit.
+type BackupUsage struct {
+	Budget string `json:"budget"`
+	budget.CarriedUsage
+}
+
+func (o BackupOverride) compare(p BackupOverride) int {
+	return cmp.Or(cmp.Compare(o.Budget, p.Budget), cmp.Compare(o.Metric, p.Metric),
+		cmp.Compare(o.Per, p.Per), cmp.Compare(o.Kind, p.Kind))
+}
+
+func (k BackupKey) compare(m BackupKey) int {
+	return cmp.Or(cmp.Compare(k.Budget, m.Budget), cmp.Compare(k.Key, m.Key))
+}
+
+func (u BackupUsage) compare(v BackupUsage) int {
+	return cmp.Or(cmp.Compare(u.Budget, v.Budget), cmp.Compare(u.Limit, v.Limit),
+		cmp.Compare(u.Key, v.Key))
+}
+
+func (o BackupOverride) budgetName() string { return o.Budget }
+func (k BackupKey) budgetName() string      { return k.Budget }
+func (u BackupUsage) budgetName() string    { return u.Budget }
+
+func (o BackupOverride) problem(b budget.Budget) error {
+	if o.For < 0 || o.For > budget.MaxPer {
+		return fmt.Errorf("for: is %d, must be in 0..%d", o.For, budget.MaxPer)
+	}
+	_, err := o.Find(b.Limits)
+	return err
+}
+
+func (k BackupKey) problem(b budget.Budget) error { return k.Validate(b) }
+
+func (u BackupUsage) problem(b budget.Budget) error { return cmp.Or(u.Validate(), u.Fits(b)) }
+
+// record is an element of one of the lists.
+type record[T any] interface {
+	compare(T) int
+	budgetName() string
+	problem(budget.Budget) error
+}
+
+// orderProblem returns why the last record of a list is out of order, or nil.
+func orderProblem[T record[T]](name string) func([]T) error {
+	return func(list []T) error {
+		last := len(list) - 1
+		if list[last].budgetName() == "" || last > 0 && list[last-1].compare(list[last]) >= 0 {
+			return fmt.Errorf("%s[%d]: is of budget %.40q, must name a budget, and be sorted and unique",
+				name, last, list[last].budgetName())
+		}
+		return nil
+	}
+}
+
+// listProblem returns the first problem of a list of records, or nil.
+func listProblem[T record[T]](name string, list []T, budgets map[string]budget.Budget) error {
+	misplaced := orderProblem[T](name)
+	for i, r := range list {
+		if err := misplaced(list[:i+1]); err != nil {
+			return err
+		}
+		b, found := budgets[r.budgetName()]
+		if !found {
+			return fmt.Errorf("%s[%d].budget: is %.40q, must be in the backup", name, i, r.budgetName())
+		}
+		if err := r.problem(b); err != nil {
+			return fmt.Errorf("%s[%d]: %w", name, i, err)
+		}
+	}
+	return nil
+}
+
+// recordProblem returns the first problem of the backup's records, or nil.
+func (b Backup) recordProblem() error {
+	budgets := make(map[string]budget.Budget, len(b.Budgets))
+	for _, one := range b.Budgets {
+		budgets[one.Name] = one.Canonical()
+	}
+	return cmp.Or(listProblem("overrides", b.Overrides, budgets),
+		listProblem("keys", b.Keys, budgets), listProblem("usage", b.Usage, budgets))
+}
+
+func (b Backup) hasRecords() bool { return len(b.Overrides)+len(b.Keys)+len(b.Usage) > 0 }
+
+// writeRecords writes the lists as further fields of a JSON object. The writer must not fail.
+func (b Backup) writeRecords(w io.Writer) {
+	writeList(w, "overrides", b.Overrides)
+	writeList(w, "keys", b.Keys)
+	writeList(w, "usage", b.Usage)
+}
+
+func writeList[T any](w io.Writer, name string, list []T) {
+	if len(list) == 0 {
+		return
+	}
+	separator := fmt.Sprintf(",\n  %q: [\n    ", name)
+	for i := range list {
+		data, err := json.Marshal(&list[i])
+		if err != nil {
+			panic(fmt.Sprintf("client: cannot encode backup: %v", err)) // it has no such types
+		}
+		_, _ = io.WriteString(w, separator)
+		_, _ = w.Write(data)
+		separator = ",\n    "
+	}
+	_, _ = io.WriteString(w, "\n  ]")
+}
+
+// largeHeader matches the beginning of a file that may exceed MaxBackupSize.
+var largeHeader = regexp.MustCompile(
+	`^(\x{feff})?\s*\{\s*"form":\s*"leased backup",\s*"version":\s*3,`)
+
+// maxSizeOf returns the maximum size of a file that begins with data.
+func maxSizeOf(data []byte) int {
+	if largeHeader.Match(data[:min(len(data), 256)]) {
+		return MaxLargeBackupSize
+	}
+	return MaxBackupSize
+}
+
+// ReadBackup reads a backup file and parses it like ParseBackup. It stops reading at the maximum
+// size for the file's version. Errors of r are returned as they are.
+func ReadBackup(r io.Reader) (Backup, error) {
+	var data bytes.Buffer
+	for limit := 0; data.Len() >= limit; {
+		limit = maxSizeOf(data.Bytes()) + 1
+		if data.Len() >= limit {
+			return Backup{}, rpc.Invalidf("%w", tooLarge(data.Bytes()))
+		}
+		if _, err := data.ReadFrom(io.LimitReader(r, int64(limit-data.Len()))); err != nil {
+			return Backup{}, err
+		}
+	}
+	return ParseBackup(data.Bytes())
+}
+
+func tooLarge(data []byte) error {
+	return fmt.Errorf("the file has %d bytes or more, the maximum for a backup is %d",
+		len(data), maxSizeOf(data))
+}

@@ -1,0 +1,155 @@
+package admin
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sort"
+	"time"
+
+	"github.com/leased-io/leased/client/internal/rpc"
+	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/transport/leasedv1"
+	"github.com/leased-io/leased/transport/wire"
+)
+
+const (
+	// maxLoadAccounts is the number of accounts that one LoadUsage RPC accepts.
+	maxLoadAccounts = 2048
+	// maxLoadBytes keeps a batch well below wire.MaxRequest.
+	maxLoadBytes = wire.MaxRequest / 2
+)
+
+// age returns how long ago the backup's durations began to count.
+func (r *restorer) age() time.Duration {
+	if r.backup.Taken.IsZero() {
+		return 0
+	}
+	return max(0, time.Since(r.backup.Taken))
+}
+
+// remaining returns what is left of a duration in which 0 means no end, and false if nothing is.
+func remaining(d, age time.Duration) (time.Duration, bool) {
+	if d == 0 {
+		return 0, true
+	}
+	return max(0, d-age), d > age
+}
+
+// recordsOf returns the records of one budget.
+func recordsOf[T record[T]](list []T, name string) []T {
+	list = list[sort.Search(len(list), func(i int) bool { return list[i].budgetName() >= name }):]
+	return list[:sort.Search(len(list), func(i int) bool { return list[i].budgetName() > name })]
+}
+
+func (r *restorer) report(done int) {
+	if b := r.backup; r.options.Progress != nil {
+		r.options.Progress(done, len(b.Overrides)+len(b.Keys)+len(b.Usage))
+	}
+}
+
+// restoreRecords restores the overrides, key settings and usage of a budget. Usage comes last,
+// because the token bucket of a key depends on its settings.
+func (r *restorer) restoreRecords(ctx context.Context, name string) error {
+	for _, o := range recordsOf(r.backup.Overrides, name) {
+		if err := r.restoreOverride(ctx, name, "", o.KeyOverride); err != nil {
+			return err
+		}
+		r.done++
+	}
+	if err := r.restoreKeys(ctx, name); err != nil || !r.staged {
+		return err
+	}
+	return r.restoreUsage(ctx, name)
+}
+
+// restoreOverride sets an override unless it has expired. One that the cluster rejects is skipped
+// and reported, since no retry could complete the restore otherwise.
+func (r *restorer) restoreOverride(
+	ctx context.Context, name, key string, o budget.KeyOverride,
+) error {
+	left, lasts := remaining(o.For, r.age())
+	if !lasts {
+		return nil
+	}
+	_, err := r.client.SetLimit(ctx, name, LimitSetting{Metric: o.Metric, Per: o.Per, Kind: o.Kind,
+		Key: key, Amount: o.Amount, Burst: o.Burst, For: left})
+	if errors.Is(err, ErrInvalid) {
+		r.result.Skipped = append(r.result.Skipped,
+			fmt.Sprintf("the override of %s to %d: %v", o.Metric, o.Amount, err))
+		return nil
+	}
+	r.report(r.done)
+	return err
+}
+
+func (r *restorer) restoreKeys(ctx context.Context, name string) error {
+	records, age := recordsOf(r.backup.Keys, name), r.age()
+	defer func() { r.done += len(records) }()
+	if r.legacy {
+		return r.restoreLegacyKeys(ctx, records)
+	}
+	keys := make([]budget.KeySettings, 0, len(records))
+	for _, record := range records {
+		k := budget.KeySettings{Key: record.Key, Plan: record.Plan}
+		if record.Blocked {
+			k.BlockedFor, k.Blocked = remaining(record.BlockedFor, age)
+		}
+		for _, o := range record.Overrides {
+			if left, lasts := remaining(o.For, age); lasts {
+				k.Overrides = append(k.Overrides, budget.KeyOverride{LimitAmount: o.LimitAmount, For: left})
+			}
+		}
+		keys = append(keys, k)
+	}
+	if len(keys) == 0 {
+		return nil
+	}
+	_, err := r.client.SetKeys(ctx, name, keys,
+		SetKeysOptions{Progress: func(done, _ int) { r.report(r.done + done) }})
+	return err
+}
+
+// restoreLegacyKeys sets the overrides of keys one by one. Blocks come first, because the limit may
+// open meanwhile.
+func (r *restorer) restoreLegacyKeys(ctx context.Context, keys []BackupKey) error {
+	for _, blocks := range [...]bool{true, false} {
+		for _, k := range keys {
+			for _, o := range k.Overrides {
+				if blocks != (o.Amount == 0) {
+					continue
+				}
+				if err := r.restoreOverride(ctx, k.Budget, k.Key, o); err != nil {
+					return err
+				}
+			}
+		}
+	}
+	return nil
+}
+
+func (r *restorer) restoreUsage(ctx context.Context, name string) error {
+	const accountOverhead, chargeOverhead = 32, 20 // upper bounds of the encoded tags and numbers
+	for records := recordsOf(r.backup.Usage, name); len(records) > 0; {
+		var batch []budget.CarriedUsage
+		age, size := r.age(), 0
+		for ; len(records) > 0 && len(batch) < maxLoadAccounts && size < maxLoadBytes; r.done++ {
+			if u := records[0].Aged(age); len(u.Charges) > 0 {
+				batch = append(batch, u)
+				size += accountOverhead + len(u.Key) + chargeOverhead*len(u.Charges)
+			}
+			records = records[1:]
+		}
+		req := &leasedv1.LoadUsageRequest{Backup: r.result.ID, Budget: name,
+			Usage: wire.EncodeCarried(batch)}
+		err := r.client.callUpgraded(ctx, func(ctx context.Context, node *rpc.Node) error {
+			_, err := leasedv1.NewRecoveryClient(node).LoadUsage(ctx, req)
+			return err
+		})
+		if err != nil {
+			return err
+		}
+		r.report(r.done)
+	}
+	return nil
+}

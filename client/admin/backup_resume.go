@@ -1,0 +1,92 @@
+package admin
+
+import (
+	"context"
+	"time"
+
+	"github.com/leased-io/leased/client/internal/rpc"
+	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/transport/leasedv1"
+	"github.com/leased-io/leased/transport/wire"
+)
+
+// Recovery is the progress of a restore.
+type Recovery struct {
+	Backup string // the backup's ID; empty if the cluster was not restored
+	// Restoring reports that the restore is not complete, so that no limit grants.
+	Restoring bool
+	// Resumed reports that Resume was called.
+	Resumed bool
+	// Closed has the limits that Resume would open, sorted by budget.
+	Closed []ClosedLimit
+
+	usedFor time.Duration // the cluster's age if it has ever had a budget, and otherwise 0
+}
+
+// ClosedLimit is a limit that grants nothing yet because of a restore.
+type ClosedLimit struct {
+	Budget  string
+	Keyed   bool
+	Limit   budget.Limit  // in force for keys without settings
+	OpensIn time.Duration // without Resume, in cluster time
+	// Used is the backup's usage that still counts. It is 0 if the budget has keys.
+	Used budget.Credits
+}
+
+// AdmittedTwice returns how much the limit may admit after Resume although the old cluster has
+// already admitted it, after the backup. For a budget with keys, this is the bound for each key that
+// has no settings and no usage in the backup.
+func (c ClosedLimit) AdmittedTwice() budget.Credits {
+	if c.Limit.Blocked {
+		return 0
+	}
+	return max(0, c.Limit.Bound()-c.Used)
+}
+
+// Recovery reads the progress of the cluster's restore, confirmed by the leader. It requires the
+// read permission on all budgets. Errors match ErrNotAllowed, ErrUnsupported, ErrClosed, or
+// ErrUnavailable together with ctx's error.
+func (c *Client) Recovery(ctx context.Context) (Recovery, error) {
+	var r Recovery
+	err := c.callUpgraded(ctx, func(ctx context.Context, node *rpc.Node) error {
+		resp, err := leasedv1.NewRecoveryClient(node).GetRecovery(ctx, &leasedv1.GetRecoveryRequest{})
+		if err != nil {
+			return err
+		}
+		r = Recovery{Backup: resp.GetBackup(), Restoring: resp.GetRestoring(),
+			Resumed: resp.GetResumed(), usedFor: time.Duration(resp.GetUsedForNanos())}
+		for _, w := range resp.GetClosed() {
+			l, err := wire.DecodeLimit(w.GetLimit())
+			if err != nil {
+				return err
+			}
+			r.Closed = append(r.Closed, ClosedLimit{Budget: w.GetBudget(), Keyed: w.GetKeyed(),
+				Limit: l, OpensIn: time.Duration(w.GetOpensInNanos()), Used: budget.Credits(w.GetUsed())})
+		}
+		return nil
+	})
+	if err != nil {
+		return Recovery{}, rpc.Errorf("read the state of the restore: %w", err)
+	}
+	return r, nil
+}
+
+// Resume opens the long limits of a restored cluster, with the usage that the backup had, and
+// returns them. Long limits that are created later grant immediately too. What the old cluster
+// admitted after the backup may be admitted again: see ClosedLimit.AdmittedTwice. Resume cannot be
+// undone, and repeating it changes nothing. It requires the operate permission. Errors are those of
+// Recovery, or match ErrInvalid if the cluster has no complete restore.
+func (c *Client) Resume(ctx context.Context) (opened []ClosedLimit, err error) {
+	before, err := c.Recovery(ctx)
+	if err != nil {
+		return nil, err
+	}
+	err = c.callUpgraded(ctx, func(ctx context.Context, node *rpc.Node) error {
+		_, err := leasedv1.NewRecoveryClient(node).Resume(ctx, &leasedv1.ResumeRequest{})
+		return err
+	})
+	if err != nil {
+		return nil, rpc.Errorf("resume: %w", err)
+	}
+	return before.Closed, nil
+}

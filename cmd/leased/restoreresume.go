@@ -1,0 +1,88 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"strconv"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/leased-io/leased/client"
+	"github.com/leased-io/leased/client/admin"
+	"github.com/leased-io/leased/cmd/leased/internal/display"
+	"github.com/leased-io/leased/internal/plan"
+)
+
+func newResume(to *target) *cobra.Command {
+	var dryRun bool
+	cmd := &cobra.Command{
+		Use:   "resume",
+		Short: "Open the long limits of a restored cluster, with the backup's usage",
+		Long: `Open the limits of two minutes or longer that a restore has closed. Each key continues from
+its usage in the backup, and long limits that are created later grant immediately.
+
+The usage between the backup and the loss of the old cluster is unknown, so it may be admitted
+twice. The command prints the most that this can be. It cannot be undone, and repeating it changes
+nothing. It requires the operate permission.`,
+		Example: "  leased cluster resume --dry-run\n  leased cluster resume",
+		Args:    noArguments,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			return to.call(cmd.Context(), func(ctx context.Context, c *client.Client) error {
+				return resume(ctx, c.Admin(), dryRun, cmd.OutOrStdout())
+			})
+		},
+	}
+	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "print what would open, and change nothing")
+	return cmd
+}
+
+func resume(ctx context.Context, c *admin.Client, dryRun bool, out io.Writer) error {
+	r, err := c.Recovery(ctx)
+	switch {
+	case err != nil:
+		return err
+	case r.Backup == "":
+		return failf(exitUsage, "nothing was resumed: this cluster was not restored from a backup")
+	case r.Restoring:
+		return failf(exitUsage, "nothing was resumed: the restore of backup %.*s is not complete; "+
+			"run 'leased cluster restore' again", shownID, r.Backup)
+	case dryRun && !r.Resumed:
+		return printResumed(out, "would resume", r.Closed)
+	case !dryRun:
+		if r.Closed, err = c.Resume(ctx); err != nil {
+			return err
+		}
+	}
+	if r.Resumed {
+		return printLines(out, "the long limits were resumed before: nothing changed")
+	}
+	return printResumed(out, "resumed", r.Closed)
+}
+
+// printResumed prints how much each limit may admit twice.
+func printResumed(out io.Writer, verb string, limits []admin.ClosedLimit) error {
+	fmt.Fprintf(out, "%s %s from the backup's usage\n", verb, display.Count(len(limits), "limit"))
+	if len(limits) == 0 {
+		return nil
+	}
+	fmt.Fprint(out, "What the old cluster admitted after the backup may be admitted twice:\n\n")
+	rows, keyed := [][]string{{"BUDGET", "LIMIT", "WAS CLOSED FOR", "ADMITTED TWICE, AT MOST"}}, false
+	for _, l := range limits {
+		twice := strconv.FormatInt(int64(l.AdmittedTwice()), 10)
+		if l.Keyed {
+			twice, keyed = twice+" per key", true
+		}
+		name := plan.LimitName(l.Limit)
+		if l.Limit.Align != "" {
+			name = l.Limit.Metric + "/" + string(l.Limit.Align)
+		}
+		rows = append(rows, []string{l.Budget, name, l.OpensIn.Round(time.Second).String(), twice})
+	}
+	if err := display.Table(out, rows); err != nil || !keyed {
+		return err
+	}
+	return printLines(out, "",
+		"For each key, the bound is its own amount (plan or override) less its usage in the backup.")
+}

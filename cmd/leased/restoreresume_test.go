@@ -1,0 +1,176 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/leased-io/leased/client/admin"
+	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/internal/testcluster"
+)
+
+const quotaBudgets = `budgets:
+- name: fast
+  keyed: true
+  limits: [{metric: calls, amount: 10, per: 1s}]
+  keys: {spam: {blocked: true}}
+- name: quota
+  keyed: true
+  limits: [{metric: calls, amount: 100, per: 30d}]
+  plans: {pro: [{metric: calls, amount: 1000}]}
+  keys: {acme: {plan: pro}}
+- name: total
+  limits: [{metric: calls, amount: 500, per: 30d, kind: sliding}]
+`
+
+// reserveCalls returns the exit code of a reservation.
+func reserveCalls(t *testing.T, name, key string, n int) exitCode {
+	t.Helper()
+	return leased(t, "", "reserve", name, "--key", key, "--cost", fmt.Sprint("calls=", n)).code
+}
+
+// lostQuotaCluster returns the backup of a cluster with plans, blocks, overrides and usage, and
+// connects the commands to a new cluster.
+func lostQuotaCluster(t *testing.T) (backup string, c *testcluster.Cluster) {
+	t.Helper()
+	c = startCluster(t, testcluster.Config{})
+	wantOut(t, leased(t, quotaBudgets, "budget", "apply", "--yes", "-f", "-"), ".*")
+	wantOut(t, leased(t, "", "budget", "set-limit", "total", "calls", "400"), ".*")
+	wantOut(t, leased(t, "", "budget", "set-limit", "fast", "calls", "0", "--key", "paused",
+		"--for", "30m"), ".*")
+	if reserveCalls(t, "quota", "acme", 700) != 0 || reserveCalls(t, "total", "", 150) != 0 {
+		t.Fatal("the old cluster denies")
+	}
+	backup = leased(t, "", "cluster", "backup", "-").out
+	c.Close()
+	sleep(time.Hour)
+	return backup, startCluster(t, testcluster.Config{Nodes: 3})
+}
+
+func wantQuotasResumed(t *testing.T) {
+	t.Helper()
+	sleep(3 * time.Second)
+	for _, tt := range []struct {
+		name, key string
+		n         int
+		served    bool
+	}{
+		{"quota", "acme", 301, false}, {"quota", "acme", 300, true}, {"quota", "other", 100, true},
+		{"total", "", 251, false}, {"total", "", 250, true},
+		{"fast", "spam", 1, false}, {"fast", "paused", 1, true},
+	} {
+		if code := reserveCalls(t, tt.name, tt.key, tt.n); (code == 0) != tt.served {
+			t.Errorf("%+v: exit code %d", tt, code)
+		}
+	}
+}
+
+const twiceTable = `.*quota +calls/30d +\S+ +100 per key\ntotal +calls/30d +\S+ +250\n.*`
+
+func TestRestoreResumesUsage(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		backup, _ := lostQuotaCluster(t)
+		wantOut(t, leased(t, backup, "cluster", "restore", "-", "--resume-usage"),
+			`.*The backup is 1h0m\d+s old.*resumed 2 limits`+twiceTable)
+		wantQuotasResumed(t)
+		wantOut(t, leased(t, backup, "cluster", "restore", "-", "--resume-usage"),
+			`backup \S+ was restored here before: 3 budgets, 0 of them restored now\n`)
+	})
+}
+
+// TestResumeAfterInterruptedRestore also follows the advice of doctor, and changes the leader.
+func TestResumeAfterInterruptedRestore(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		backup, c := lostQuotaCluster(t)
+		wantError(t, leased(t, "", "cluster", "resume"), exitUsage, ".* was not restored from a backup")
+		b, err := admin.ParseBackup([]byte(backup))
+		if err != nil {
+			t.Fatal(err)
+		}
+		ctx, interrupt := context.WithCancel(t.Context())
+		defer interrupt()
+		if _, err := c.Admin().Restore(ctx, b, func(admin.RestoredBudget) { interrupt() }); err == nil {
+			t.Fatal("the restore was not interrupted")
+		}
+		c.Restart(c.Leader())
+		sleep(time.Minute)
+		if reserveCalls(t, "fast", "other", 1) == 0 {
+			t.Error("a limit grants during the restore")
+		}
+		wantError(t, leased(t, "", "cluster", "resume"), exitUsage, ".* is not complete; .*")
+		wantError(t, leased(t, "", "cluster", "backup", "-"), exitUsage, ".* is not finished: .*")
+		wantDoctor := func(text string) {
+			t.Helper()
+			if out := leased(t, "", "doctor").out; !strings.Contains(out, text) {
+				t.Errorf("doctor does not say %q:\n%s", text, out)
+			}
+		}
+		wantDoctor("is not complete, so no limit grants")
+		wantOut(t, leased(t, backup, "cluster", "restore", "-"), `.*run 'leased cluster resume'.\n`)
+		wantOut(t, leased(t, "", "cluster", "resume", "--dry-run"), "would resume 2 limits"+twiceTable)
+		wantDoctor("keeps 2 limits closed")
+		wantOut(t, leased(t, "", "cluster", "resume"), "resumed 2 limits"+twiceTable)
+		wantOut(t, leased(t, "", "cluster", "resume"), ".* resumed before: nothing changed\n")
+		wantDoctor("no long limit is closed")
+		wantQuotasResumed(t)
+	})
+}
+
+// TestRestoreAfterGateway: a gateway that started first used to prevent the restore.
+func TestRestoreAfterGateway(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		backup, c := lostQuotaCluster(t)
+		c.Put(budget.Budget{Name: "llm", Limits: []budget.Limit{
+			{Metric: "requests", Kind: budget.KindSliding, Amount: 500, Per: time.Minute}}})
+		limiter, err := c.Client().Limiter(t.Context(), "llm")
+		if err == nil {
+			err = limiter.Wait(t.Context(), 1)
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		wantOut(t, leased(t, backup, "cluster", "restore", "-", "--resume-usage"), ".*is restored.*")
+		wantQuotasResumed(t)
+		ctx, cancel := context.WithTimeout(t.Context(), 4*time.Minute)
+		defer cancel()
+		if err := limiter.Wait(ctx, 400); err != nil {
+			t.Errorf("the early limiter: %v", err)
+		}
+	})
+}
+
+func TestRestoreRefusesClusterInUse(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		backup, c := lostQuotaCluster(t)
+		c.Put(budget.Budget{Name: "payroll", Limits: []budget.Limit{
+			{Metric: "calls", Amount: 5, Per: time.Second}}})
+		wantError(t, leased(t, backup, "cluster", "restore", "-"), exitUsage,
+			`nothing was restored: .*its budget "payroll" is not in the backup; .*, or --force`)
+		wantOut(t, leased(t, "", "budget", "delete", "payroll"), ".*")
+		sleep(61 * time.Minute)
+		wantError(t, leased(t, backup, "cluster", "restore", "-"), exitUsage,
+			`nothing was restored: .*was bootstrapped 1h1m0s ago; .*, or --force`)
+		wantOut(t, leased(t, backup, "cluster", "restore", "-", "--force"), ".*is restored.*")
+	})
+}
+
+// TestDamagedRecords: the checksum covers the records of a version 3 file.
+func TestDamagedRecords(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		backup, _ := lostQuotaCluster(t)
+		for before, after := range map[string]string{
+			`"n":700`: `"n":70`, `"blocked":true`: `"blocked":false`, `"version": 3`: `"version": 1`,
+			`"plan":"pro"`: `"plan":"pro","x":1`, `"usage": [`: `"usage": [{},`, "\n  ]\n}": "",
+		} {
+			if !strings.Contains(backup, before) {
+				t.Fatalf("%s is not in %s", before, backup)
+			}
+			wantError(t, leased(t, strings.Replace(backup, before, after, 1), "cluster", "restore", "-"),
+				exitUsage, "-: nothing was restored: .*")
+		}
+	})
+}

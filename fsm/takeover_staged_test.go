@@ -1,0 +1,268 @@
+package fsm
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"path/filepath"
+	"strconv"
+	"testing"
+	"time"
+
+	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/internal/testseed"
+	"github.com/leased-io/leased/lease"
+	"github.com/leased-io/leased/spec/twin"
+	"github.com/leased-io/leased/trace"
+)
+
+// recoveryRun drives a state of the latest version. It checks the invariants after every command,
+// and that the state survives a snapshot.
+type recoveryRun struct {
+	testing.TB
+	s   *State
+	now budget.Instant
+}
+
+var (
+	beginStaged = Command{TakeOver: &TakeOver{Backup: backupID('a'), Staged: true, Adopt: true,
+		Last: Counters{Session: 9, Lease: 9, Limit: 9, Revision: 9}}}
+	finishStaged = Command{Load: &Load{Backup: backupID('a'), Finish: true}}
+	resumeUsage  = Command{Resume: &Resume{}}
+	recoveryDate = time.Date(2030, 5, 10, 12, 0, 0, 0, time.UTC)
+)
+
+func newRecoveryRun(t testing.TB, date time.Time, sink trace.Sink) *recoveryRun {
+	r := &recoveryRun{TB: t, s: New(sink)}
+	r.s.Apply(1, 1, Entry{Open: true})
+	r.must(upgradeTo(LatestVersion),
+		Command{Calendar: &SetCalendar{Leap: time.Duration(budget.CalendarOf(date))}})
+	return r
+}
+
+func (r *recoveryRun) do(c Command) Result {
+	r.Helper()
+	res := r.s.applyAt(r.now, c)[0]
+	if r.s.accounts < 100 {
+		restored(r, r.s, nil)
+	}
+	return res
+}
+
+func (r *recoveryRun) must(commands ...Command) {
+	r.Helper()
+	for i, c := range commands {
+		if res := r.do(c); res.Code != CodeDone {
+			r.Fatalf("command %d: got %s (%s)", i, res.Code, res.Detail)
+		}
+	}
+}
+
+func (r *recoveryRun) wait(d time.Duration) {
+	r.now = r.now.Add(d)
+	r.s.applyAt(r.now)
+}
+
+// take leases n credits of the first limit of budget "b" in a new session.
+func (r *recoveryRun) take(key string, n budget.Credits, ttl time.Duration) Result {
+	r.Helper()
+	open := r.do(sessionOn("b", key))
+	return r.do(Command{Acquire: &lease.Request{Session: open.Session, Seq: 1,
+		Revision: open.Revision, Asks: []lease.Ask{{Need: n, Want: n, TTL: ttl}}}})
+}
+
+func (r *recoveryRun) left(key string) budget.Credits {
+	st, _ := r.s.BudgetAt("b", key, r.now)
+	return st.Limits[0].Left
+}
+
+// usage returns the command that loads the usage of budget "b" in a backup of some age.
+func (r *recoveryRun) usage(age time.Duration) Command {
+	c := &Load{Backup: backupID('a'), Budget: "b"}
+	page, _, _ := r.s.BackupUsage("b", UsageCursor{}, r.now)
+	for _, u := range page {
+		if u = u.Aged(age); len(u.Charges) > 0 {
+			c.Usage = append(c.Usage, u)
+		}
+	}
+	return Command{Load: c}
+}
+
+func putKeyedB(l budget.Limit) Command {
+	l.Metric, l.Amount = "m", 100
+	return Command{PutBudget: &PutBudget{Budget: budget.Budget{Name: "b", Keyed: true,
+		Limits: []budget.Limit{l}}}}
+}
+
+// TestResumeCountsCurrentUsage: a key has used 60 of 100. After a restore it has nothing, and after
+// a Resume what the backup's age leaves it.
+func TestResumeCountsCurrentUsage(t *testing.T) {
+	const day = 24 * time.Hour
+	month := budget.Limit{Align: budget.AlignMonth}
+	window := budget.Limit{Per: 30 * day}
+	sliding := budget.Limit{Kind: budget.KindSliding, Per: 10 * day}
+	bucket := budget.Limit{Kind: budget.KindBucket, Per: 10 * day}
+	slots := budget.Limit{Kind: budget.KindSlots, Per: 5 * time.Minute}
+	for _, tt := range []struct {
+		limit      budget.Limit
+		age, later time.Duration // before the restore, and after the Resume
+		least      budget.Credits
+		most       budget.Credits
+	}{
+		{month, 20 * day, 0, 40, 40}, {month, 22 * day, 0, 100, 100}, {month, day, 21 * day, 100, 100},
+		{window, 26 * day, 0, 40, 40}, {window, 28 * day, 0, 100, 100},
+		{sliding, 8 * day, day, 40, 40}, {sliding, 8 * day, 4 * day, 100, 100},
+		{sliding, 12 * day, 0, 100, 100},
+		{bucket, 0, 0, 40, 40}, {bucket, 3 * day, 0, 60, 70}, {bucket, 7 * day, 0, 100, 100},
+		{slots, time.Minute, 0, 40, 40}, {slots, 6 * time.Minute, 0, 100, 100},
+	} {
+		old := newRecoveryRun(t, recoveryDate, nil)
+		old.must(putKeyedB(tt.limit))
+		if tt.limit == window {
+			old.wait(3 * day)
+		}
+		old.take("k", 60, 0)
+		load := old.usage(tt.age)
+
+		r := newRecoveryRun(t, recoveryDate.Add(tt.age), nil)
+		r.must(beginStaged, putKeyedB(tt.limit), load, load, finishStaged)
+		if r.left("other") != 0 || len(r.s.Recovery(r.now).Closed) != 1 {
+			t.Errorf("%+v: is open before a Resume: %+v", tt, r.s.Recovery(r.now))
+		}
+		r.must(resumeUsage, resumeUsage, load)
+		r.wait(tt.later)
+		if got := r.left("k"); got < tt.least || got > tt.most || r.left("other") != 100 {
+			t.Errorf("%+v: %d are left, and %d for another key", tt, got, r.left("other"))
+		}
+	}
+}
+
+// TestStagedRestoreKeepsLimitsClosed: a short limit would open long before a million keys, and
+// their blocks, are restored.
+func TestStagedRestoreKeepsLimitsClosed(t *testing.T) {
+	for _, l := range []budget.Limit{{Per: time.Second}, {Align: budget.AlignMinute},
+		{Kind: budget.KindBucket, Per: time.Second}} {
+		r := newRecoveryRun(t, recoveryDate, nil)
+		r.must(beginStaged, putKeyedB(l))
+		r.wait(time.Hour)
+		if res := r.take("k", 1, 0); res.Code != CodeDenied || r.do(resumeUsage).Code != CodeInvalid {
+			t.Errorf("%+v: got %s during the restore", l, res.Code)
+		}
+		r.must(finishStaged)
+		r.wait(time.Minute)
+		if res := r.take("k", 1, 0); res.Code != CodeDone {
+			t.Errorf("%+v: got %s after the restore", l, res.Code)
+		}
+	}
+}
+
+// TestRestoreAdoptsEarlyBudgets: the old cluster's limiters know other sessions and limits by the
+// early numbers, and what was granted early still counts.
+func TestRestoreAdoptsEarlyBudgets(t *testing.T) {
+	r := newRecoveryRun(t, recoveryDate, nil)
+	r.must(putKeyedB(budget.Limit{Per: time.Hour}))
+	r.take("k", 30, 0)
+	own := *beginStaged.TakeOver
+	own.Cluster = r.s.ClusterID()
+	if res := r.do(Command{TakeOver: &own}); res.Code != CodeNotNew {
+		t.Errorf("the cluster's own backup: got %s", res.Code)
+	}
+	r.must(beginStaged, finishStaged)
+	if res := r.do(Command{Return: &Return{Session: 1}}); res.Code != CodeUnknownSession ||
+		r.left("other") != 0 {
+		t.Errorf("the early session: got %s, and %d are left", res.Code, r.left("other"))
+	}
+	r.must(resumeUsage)
+	if got := r.left("k"); got != 70 {
+		t.Errorf("%d are left, want 70", got)
+	}
+}
+
+// TestResumeOpensLaterLimits: a closed limit that is replaced leaves a tombstone of up to two
+// periods, which would close its successors.
+func TestResumeOpensLaterLimits(t *testing.T) {
+	r := newRecoveryRun(t, recoveryDate, nil)
+	r.must(beginStaged, putKeyedB(budget.Limit{Per: 720 * time.Hour}), finishStaged,
+		putKeyedB(budget.Limit{Per: time.Second}), resumeUsage)
+	r.wait(budget.LongPeriod + time.Second)
+	short := r.left("k")
+	r.must(putKeyedB(budget.Limit{Per: 24 * time.Hour}))
+	if short != 100 || r.left("k") != 100 {
+		t.Errorf("the short limit has %d left, and the long one %d", short, r.left("k"))
+	}
+}
+
+// TestBackupUsageMissesNoAccount: accounts move between tables while the pages are read.
+func TestBackupUsageMissesNoAccount(t *testing.T) {
+	const keys = 2*MaxUsagePage + 100
+	r := newRecoveryRun(t, recoveryDate, nil)
+	r.must(putKeyedB(budget.Limit{Kind: budget.KindBucket, Per: 16 * time.Hour}))
+	for i := range keys {
+		r.take(strconv.Itoa(i), 50, 0)
+	}
+	random, seen := rand.New(rand.NewPCG(testseed.Get(t), 0)), map[string]bool{}
+	for at, more := (UsageCursor{}), true; more; {
+		var page []budget.CarriedUsage
+		page, at, more = r.s.BackupUsage("b", at, r.now)
+		for _, u := range page {
+			seen[u.Key] = true
+		}
+		r.wait(65 * time.Minute)
+		for range 500 {
+			r.take(strconv.Itoa(random.IntN(keys)), 1, 0)
+		}
+	}
+	if len(seen) != keys {
+		t.Errorf("got %d keys, want %d", len(seen), keys)
+	}
+}
+
+// TestRandomRecoveries mixes the steps of a restore with grants, edits and time. The invariants
+// must hold, and the checker must accept the trace.
+func TestRandomRecoveries(t *testing.T) {
+	limits := []budget.Limit{{Per: time.Second}, {Per: time.Hour}, {Align: budget.AlignHour},
+		{Kind: budget.KindSliding, Per: time.Hour}, {Kind: budget.KindSliding, Per: time.Minute},
+		{Kind: budget.KindBucket, Per: time.Hour}, {Kind: budget.KindSlots, Per: 3 * time.Minute}}
+	for _, seed := range testseed.Range(t, sample(160)) {
+		random := rand.New(rand.NewPCG(seed, 0))
+		l := limits[random.IntN(len(limits))]
+		load := func(r *recoveryRun, edits bool) {
+			for range random.IntN(8) {
+				r.take(strconv.Itoa(random.IntN(2)), budget.Credits(1+random.IntN(60)),
+					time.Duration(random.IntN(2))*time.Minute)
+				r.wait([...]time.Duration{0, time.Second, 7 * time.Minute}[random.IntN(3)])
+				if edits && random.IntN(8) == 0 {
+					r.must(putKeyedB(limits[random.IntN(len(limits))]))
+				}
+			}
+		}
+		old := newRecoveryRun(t, recoveryDate, nil)
+		old.must(putKeyedB(l))
+		load(old, false)
+
+		file, ticks := filepath.Join(t.TempDir(), "n1.jsonl"), int64(0)
+		w, err := trace.Create(file,
+			trace.Event{Run: "run", Recorder: "n1", Role: trace.RoleNode, DriftPPM: 5000},
+			trace.Clock{Name: "virtual", Now: func() int64 { ticks++; return ticks }})
+		if err != nil {
+			t.Fatal(err)
+		}
+		r := newRecoveryRun(t, recoveryDate, w.Record)
+		if random.IntN(2) == 0 {
+			r.must(putKeyedB(l))
+			load(r, true)
+		}
+		r.must(beginStaged, putKeyedB(l))
+		for _, c := range []Command{old.usage(0), finishStaged, resumeUsage} {
+			r.must(c)
+			load(r, c.Load == nil || c.Load.Finish)
+		}
+		if err := w.Close(); err != nil {
+			t.Fatal(err)
+		}
+		if report, err := twin.Check([]string{file}, twin.DefaultOptions()); err != nil {
+			t.Fatal(err)
+		} else if report.Violation != nil {
+			t.Fatalf("seed %d: %s", seed, fmt.Sprint(report.Violation))
+		}
+	}
+}
