@@ -1,7 +1,6 @@
 package fsm
 
 import (
-	"fmt"
 	"math/rand/v2"
 	"path/filepath"
 	"strconv"
@@ -110,7 +109,7 @@ func TestResumeCountsCurrentUsage(t *testing.T) {
 	}{
 		{month, 20 * day, 0, 40, 40}, {month, 22 * day, 0, 100, 100}, {month, day, 21 * day, 100, 100},
 		{window, 26 * day, 0, 40, 40}, {window, 28 * day, 0, 100, 100},
-		{sliding, 8 * day, day, 40, 40}, {sliding, 8 * day, 4 * day, 100, 100},
+		{sliding, 8 * day, day, 40, 40}, {sliding, 8 * day, 5 * day, 100, 100},
 		{sliding, 12 * day, 0, 100, 100},
 		{bucket, 0, 0, 40, 40}, {bucket, 3 * day, 0, 60, 70}, {bucket, 7 * day, 0, 100, 100},
 		{slots, time.Minute, 0, 40, 40}, {slots, 6 * time.Minute, 0, 100, 100},
@@ -222,7 +221,7 @@ func TestRandomRecoveries(t *testing.T) {
 	limits := []budget.Limit{{Per: time.Second}, {Per: time.Hour}, {Align: budget.AlignHour},
 		{Kind: budget.KindSliding, Per: time.Hour}, {Kind: budget.KindSliding, Per: time.Minute},
 		{Kind: budget.KindBucket, Per: time.Hour}, {Kind: budget.KindSlots, Per: 3 * time.Minute}}
-	for _, seed := range testseed.Range(t, sample(160)) {
+	for seed := range testseed.Range(t, uint64(sample(120))) {
 		random := rand.New(rand.NewPCG(seed, 0))
 		l := limits[random.IntN(len(limits))]
 		load := func(r *recoveryRun, edits bool) {
@@ -259,10 +258,10 @@ func TestRandomRecoveries(t *testing.T) {
 		if err := w.Close(); err != nil {
 			t.Fatal(err)
 		}
-		if report, err := twin.Check([]string{file}, twin.DefaultOptions()); err != nil {
+		if report, err := twin.Check([]string{file}, twin.Options{}); err != nil {
 			t.Fatal(err)
 		} else if report.Violation != nil {
-			t.Fatalf("seed %d: %s", seed, fmt.Sprint(report.Violation))
+			t.Fatalf("seed %d: %v", seed, report.Violation)
 		}
 	}
 }

@@ -134,9 +134,10 @@ const (
 	// KindCarry: the new limit Limit inherits the overrides for single keys of the limit From. Their
 	// amounts are scaled by the ratio of the periods, rounded down, and at least 1.
 	KindCarry Kind = "carry"
-	// KindResume: an operator opened Limit, which started empty after a restore. With an Amount, that
-	// much of the backup's usage counts against Key: in the current window of a fixed window, until
-	// the instant Until in a sliding window, and as missing tokens in a bucket.
+	// KindResume: an operator opened Limit, which started empty after a restore, at once or from
+	// Until on. Without a Limit: long limits that are created later do not start empty; or, with OK,
+	// a staged restore is complete. Such a restore begins with a KindTakeOver that has Blocked, and
+	// keeps every limit empty in the windows that it enters meanwhile.
 	KindResume Kind = "resume"
 )
 

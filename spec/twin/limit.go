@@ -165,7 +165,7 @@ func (m *model) putLimit(l *limit, e *trace.Event) *Violation {
 		wrong = "it would be for one key, or for a time"
 	}
 	until := m.graves[grave{l.budget, l.metric}]
-	if until <= m.T {
+	if until <= m.T || m.successor.resumes(l, e.Amount) {
 		until = 0
 	}
 	switch {

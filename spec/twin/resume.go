@@ -6,6 +6,10 @@ import "github.com/leased-io/leased/trace"
 // has accepted that the old cluster's leases may be spent as well. The limit counts the backup's
 // usage, which is not in the trace, so its denials are not compared exactly while that may count.
 func (m *model) resume(e *trace.Event) *Violation {
+	if e.Limit == 0 && m.successor.is {
+		m.advanceRestore(e)
+		return nil
+	}
 	l := m.limits[e.Limit]
 	if l == nil || !m.successor.is || e.Until < 0 || e.Until > l.until {
 		return refuse("Resume", "Restored", "limit %d opens at %d, and no restore has closed it until "+
@@ -19,4 +23,34 @@ func (m *model) resume(e *trace.Event) *Violation {
 	}
 	m.resumed++
 	return nil
+}
+
+// longPeriod is the shortest period, or fill time, of a limit that is resumed.
+const longPeriod = 120 * nanos
+
+// advanceRestore ends a staged restore, or notes that the operator has resumed the long limits.
+// Other limits then wait no longer than longPeriod for the limits that they replaced.
+func (m *model) advanceRestore(e *trace.Event) {
+	if e.OK {
+		m.successor.restoring = false
+		return
+	}
+	m.successor.resumed = true
+	for g, out := range m.successor.removed {
+		m.successor.removed[g] = min(out, longPeriod)
+	}
+	for g, until := range m.graves {
+		m.graves[g] = min(until, m.T+longPeriod)
+	}
+}
+
+// resumes reports whether a limit with an amount does not wait for the old cluster's leases.
+func (h *successor) resumes(l *limit, amount int64) bool {
+	if !h.resumed {
+		return false
+	}
+	if _, is := l.kind.(*bucketLimit); is {
+		return l.kind.memory(amount) >= longPeriod
+	}
+	return l.per >= longPeriod
 }

@@ -48,6 +48,9 @@ func (m *model) enter(l *limit) *Violation {
 	if l.zone != nil {
 		l.over = l.zone.Next(l.align, m.T+m.calendar.off)
 	}
+	if m.successor.restoring {
+		l.until = max(l.until, m.T+1)
+	}
 	l.starts()
 	if v := l.kind.roll(m, w); v != nil {
 		return v

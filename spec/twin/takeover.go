@@ -10,8 +10,11 @@ type successor struct {
 	t       int64
 	removed map[grave]int64 // that without a name stands for any limit
 	timed   bool            // the old cluster may have granted timed leases
-	session uint64
-	at      Located
+	// restoring: a staged restore keeps every limit empty. resumed: long limits do not wait.
+	restoring, resumed bool
+	limit              uint64 // the last one that is not its own
+	session            uint64
+	at                 Located
 }
 
 // A successor leaves numberJump numbers to the old cluster, which handed out others after it was
@@ -25,7 +28,7 @@ const (
 // without an old cluster. A lease is used for ttl/phi of real time at most, as long as this
 // cluster's clock takes at least to run for ttl (docs/adr/0009).
 func (h *successor) over(l *limit, amount int64) int64 {
-	if !h.is {
+	if !h.is || h.resumes(l, amount) {
 		return 0
 	}
 	longest := max(l.kind.longest(amount), h.removed[grave{l.budget, l.metric}], h.removed[grave{}])
@@ -35,7 +38,7 @@ func (h *successor) over(l *limit, amount int64) int64 {
 	return h.t + longest + l.kind.memory(amount)
 }
 
-// takeOver makes this cluster another one's successor, as the first thing that it does. Then it
+// takeOver makes this cluster another one's successor, while it has no limits. Then it
 // says which limits that one had removed.
 func (m *model) takeOver(at *Located) *Violation {
 	e := &at.Event
@@ -44,7 +47,8 @@ func (m *model) takeOver(at *Located) *Violation {
 	}
 	least, most := min(e.Session, e.Limit, e.Lease), max(e.Session, e.Limit, e.Lease)
 	switch {
-	case m.successor.is || m.lastSession > 0 || m.lastLimit > 0 || m.lastLease > 0:
+	case m.successor.is || !e.Blocked && (m.lastSession > 0 || m.lastLimit > 0 || m.lastLease > 0),
+		len(m.inForce) > 0, e.Session < m.lastSession, e.Limit < m.lastLimit, e.Lease < m.lastLease:
 		return refuse("TakeOver", "New", "a cluster that is not new takes another one's place")
 	case e.T != m.T:
 		return refuse("TakeOver", "Now", "the old cluster's leases are counted from %d; it is %d", e.T,
@@ -57,7 +61,7 @@ func (m *model) takeOver(at *Located) *Violation {
 		return refuse("TakeOver", "Backup", "another one's place is taken without its backup")
 	}
 	m.successor = successor{is: true, t: e.T, removed: map[grave]int64{}, session: e.Session, at: *at,
-		timed: m.version >= timedLeases}
+		timed: m.version >= timedLeases, restoring: e.Blocked, limit: e.Limit}
 	m.lastSession, m.lastLimit, m.lastLease = e.Session, e.Limit, e.Lease
 	m.counts.step(takesOver)
 	return nil
@@ -66,8 +70,8 @@ func (m *model) takeOver(at *Located) *Violation {
 // removedBefore notes for how long leases may be out of a limit that the old cluster had removed.
 func (m *model) removedBefore(e *trace.Event) *Violation {
 	g := grave{e.Budget, e.Metric}
-	if !m.successor.is || e.T != m.successor.t || len(m.changes) > 0 || e.TTL < 0 ||
-		m.successor.removed[g] > 0 {
+	if !m.successor.is || e.T != m.successor.t || m.lastLimit > m.successor.limit ||
+		e.TTL < 0 || m.successor.removed[g] > 0 {
 		return refuse("TakeOver", "Removed", "leases of the old cluster's %s %s, which it had removed, "+
 			"are said to be out for %d ns from %d on; that is said once, at the take-over", e.Budget,
 			e.Metric, e.TTL, e.T)
