@@ -89,7 +89,7 @@ func (r *restorer) restoreKeys(ctx context.Context, name string) error {
 	if r.legacy {
 		return r.restoreLegacyKeys(ctx, records)
 	}
-	keys := make([]budget.KeySettings, 0, len(records))
+	var keys, blocks []budget.KeySettings
 	for _, record := range records {
 		k := budget.KeySettings{Key: record.Key, Plan: record.Plan}
 		if record.Blocked {
@@ -100,14 +100,29 @@ func (r *restorer) restoreKeys(ctx context.Context, name string) error {
 				k.Overrides = append(k.Overrides, budget.KeyOverride{LimitAmount: o.LimitAmount, For: left})
 			}
 		}
-		keys = append(keys, k)
+		if k.Plan == "" && len(k.Overrides) == 0 {
+			blocks = append(blocks, k)
+		} else {
+			keys = append(keys, k)
+		}
 	}
-	if len(keys) == 0 {
-		return nil
+	// Mere blocks have a reserve beyond the table's capacity, so they come last. Outside a staged
+	// restore the limits may open meanwhile, so they come first.
+	batches, sent := [...][]budget.KeySettings{keys, blocks}, r.done
+	if !r.staged {
+		batches[0], batches[1] = blocks, keys
 	}
-	_, err := r.client.SetKeys(ctx, name, keys,
-		SetKeysOptions{Progress: func(done, _ int) { r.report(r.done + done) }})
-	return err
+	for _, batch := range batches {
+		if len(batch) == 0 {
+			continue
+		}
+		options := SetKeysOptions{Progress: func(done, _ int) { r.report(sent + done) }}
+		if _, err := r.client.SetKeys(ctx, name, batch, options); err != nil {
+			return err
+		}
+		sent += len(batch)
+	}
+	return nil
 }
 
 // restoreLegacyKeys sets the overrides of keys one by one. Blocks come first, because the limit may

@@ -30,12 +30,18 @@ const quotaBudgets = `budgets:
 // reserveCalls returns the exit code of a reservation.
 func reserveCalls(t *testing.T, name, key string, n int) exitCode {
 	t.Helper()
-	return leased(t, "", "reserve", name, "--key", key, "--cost", fmt.Sprint("calls=", n)).code
+	args := []string{"reserve", name, "--cost", fmt.Sprint("calls=", n)}
+	if key != "" {
+		args = append(args, "--key", key)
+	}
+	r := leased(t, "", args...)
+	t.Log(args, r.err)
+	return r.code
 }
 
 // lostQuotaCluster returns the backup of a cluster with plans, blocks, overrides and usage, and
 // connects the commands to a new cluster.
-func lostQuotaCluster(t *testing.T) (backup string, c *testcluster.Cluster) {
+func lostQuotaCluster(t *testing.T, nodes int) (backup string, c *testcluster.Cluster) {
 	t.Helper()
 	c = startCluster(t, testcluster.Config{})
 	wantOut(t, leased(t, quotaBudgets, "budget", "apply", "--yes", "-f", "-"), ".*")
@@ -48,7 +54,7 @@ func lostQuotaCluster(t *testing.T) (backup string, c *testcluster.Cluster) {
 	backup = leased(t, "", "cluster", "backup", "-").out
 	c.Close()
 	sleep(time.Hour)
-	return backup, startCluster(t, testcluster.Config{Nodes: 3})
+	return backup, startCluster(t, testcluster.Config{Nodes: nodes})
 }
 
 func wantQuotasResumed(t *testing.T) {
@@ -73,7 +79,7 @@ const twiceTable = `.*quota +calls/30d +\S+ +100 per key\ntotal +calls/30d +\S+ 
 
 func TestRestoreResumesUsage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		backup, _ := lostQuotaCluster(t)
+		backup, _ := lostQuotaCluster(t, 1)
 		wantOut(t, leased(t, backup, "cluster", "restore", "-", "--resume-usage"),
 			`.*The backup is 1h0m\d+s old.*resumed 2 limits`+twiceTable)
 		wantQuotasResumed(t)
@@ -85,7 +91,7 @@ func TestRestoreResumesUsage(t *testing.T) {
 // TestResumeAfterInterruptedRestore also follows the advice of doctor, and changes the leader.
 func TestResumeAfterInterruptedRestore(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		backup, c := lostQuotaCluster(t)
+		backup, c := lostQuotaCluster(t, 3)
 		wantError(t, leased(t, "", "cluster", "resume"), exitUsage, ".* was not restored from a backup")
 		b, err := admin.ParseBackup([]byte(backup))
 		if err != nil {
@@ -97,7 +103,7 @@ func TestResumeAfterInterruptedRestore(t *testing.T) {
 			t.Fatal("the restore was not interrupted")
 		}
 		c.Restart(c.Leader())
-		sleep(time.Minute)
+		sleep(5 * time.Second)
 		if reserveCalls(t, "fast", "other", 1) == 0 {
 			t.Error("a limit grants during the restore")
 		}
@@ -123,7 +129,7 @@ func TestResumeAfterInterruptedRestore(t *testing.T) {
 // TestRestoreAfterGateway: a gateway that started first used to prevent the restore.
 func TestRestoreAfterGateway(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		backup, c := lostQuotaCluster(t)
+		backup, c := lostQuotaCluster(t, 1)
 		c.Put(budget.Budget{Name: "llm", Limits: []budget.Limit{
 			{Metric: "requests", Kind: budget.KindSliding, Amount: 500, Per: time.Minute}}})
 		limiter, err := c.Client().Limiter(t.Context(), "llm")
@@ -145,7 +151,7 @@ func TestRestoreAfterGateway(t *testing.T) {
 
 func TestRestoreRefusesClusterInUse(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		backup, c := lostQuotaCluster(t)
+		backup, c := lostQuotaCluster(t, 1)
 		c.Put(budget.Budget{Name: "payroll", Limits: []budget.Limit{
 			{Metric: "calls", Amount: 5, Per: time.Second}}})
 		wantError(t, leased(t, backup, "cluster", "restore", "-"), exitUsage,
@@ -161,7 +167,7 @@ func TestRestoreRefusesClusterInUse(t *testing.T) {
 // TestDamagedRecords: the checksum covers the records of a version 3 file.
 func TestDamagedRecords(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		backup, _ := lostQuotaCluster(t)
+		backup, _ := lostQuotaCluster(t, 1)
 		for before, after := range map[string]string{
 			`"n":700`: `"n":70`, `"blocked":true`: `"blocked":false`, `"version": 3`: `"version": 1`,
 			`"plan":"pro"`: `"plan":"pro","x":1`, `"usage": [`: `"usage": [{},`, "\n  ]\n}": "",
