@@ -29,24 +29,28 @@ func testApplySeveralFiles(t *testing.T, _ *testcluster.Cluster) {
 		`pass the file with -f: leased budget apply -f budgets.yaml; see .*`)
 }
 
-// TestApplyNamesEndedOverrides: a new period ended the block of a tenant without any warning.
-func TestApplyNamesEndedOverrides(t *testing.T) { inCluster(t, testApplyNamesEndedOverrides) }
+// TestApplyNamesAffectedOverrides: a new period ended the block of a tenant without any warning.
+func TestApplyNamesAffectedOverrides(t *testing.T) { inCluster(t, testApplyNamesAffectedOverrides) }
 
-func testApplyNamesEndedOverrides(t *testing.T, _ *testcluster.Cluster) {
-	file := func(per string) string {
+func testApplyNamesAffectedOverrides(t *testing.T, _ *testcluster.Cluster) {
+	file := func(metric, per string) string {
 		return "budgets: [{name: tenants, keyed: true, limits: [{metric: bytes, amount: 9, per: 1s}, " +
-			"{metric: calls, amount: 9, per: " + per + "}]}]"
+			"{metric: " + metric + ", amount: 9, per: " + per + "}]}]"
 	}
-	wantOut(t, leased(t, file("1s"), "budget", "apply", "-f", "-"), ".*")
-	wantOut(t, leased(t, "", "budget", "set-limit", "tenants", "calls", "0", "--key", "unpaid"), ".*")
-	wantOut(t, leased(t, "", "budget", "set-limit", "tenants", "bytes", "5", "--key", "kept"), ".*")
-	for _, flag := range []string{"--dry-run", "--dry-run=false"} {
-		got := leased(t, file("2s"), "budget", "apply", "-f", "-", flag)
-		if got.code != exitOK || !strings.Contains(got.err, `replaced: calls/1s=0 for key "unpaid";`) {
-			t.Errorf("%s: got %+v, want a warning of one override", flag, got)
-		}
+	wantOut(t, leased(t, file("calls", "1s"), "budget", "apply", "-f", "-"), ".*")
+	for _, set := range []string{"calls 0 --key unpaid", "calls 7 --key large", "bytes 5 --key kept"} {
+		wantRun(t, exitOK, "", "budget set-limit tenants "+set, "")
 	}
-	wantOut(t, leased(t, file("3s"), "budget", "apply", "-f", "-"), ".*")
+	for _, apply := range []string{"budget apply -f - --dry-run", "budget apply -f -"} {
+		wantRun(t, exitOK, file("calls", "2s"), apply,
+			`^budget tenants: .* new limits: calls/1s=7 for key "large" becomes calls/2s=14\nbudget`)
+	}
+	wantRun(t, exitOK, "", "budget get tenants", `"large" +14 .*"unpaid" +0`)
+	for _, apply := range []string{"budget apply -f - --dry-run", "budget apply -f -"} {
+		wantRun(t, exitOK, file("requests", "2s"), apply,
+			`replaced: calls/2s=0 for key "unpaid", calls/2s=14 for key "large";`)
+	}
+	wantOut(t, leased(t, file("requests", "3s"), "budget", "apply", "-f", "-"), ".*")
 }
 
 // TestApplyManyBudgets: a large file prints progress and a summary, not a line for each budget.
