@@ -148,8 +148,11 @@ func testApplyKeys(t *testing.T, c *testcluster.Cluster) {
 	wantRun(t, exitOK, renamed, "budget apply --unblock -y -f -", `are unblocked: "a"\n`)
 	wantTenantKey(t, c, "a", "gold", false)
 	wantTenantKey(t, c, "spam", "", true)
-	wantRun(t, exitOK, simpleBudgets("tenants"), "budget apply -f -",
-		`the settings of 2 keys \(1 blocked\) end`)
+
+	unkeyed := simpleBudgets("tenants")
+	wantRun(t, exitUsage, unkeyed, "budget apply --dry-run -f -", `removing gold \(1 key\)`)
+	wantRun(t, exitOK, tenantsWith("2h", "gold", ", keys: {}"), "budget apply --prune -y -f -", "")
+	wantRun(t, exitOK, unkeyed, "budget apply -f -", `the settings of 1 key \(1 blocked\) end`)
 }
 
 func TestPrune(t *testing.T) { inCluster(t, testPrune) }

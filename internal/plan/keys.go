@@ -177,7 +177,7 @@ func (s *Step) planRemovedPlans(
 		_, stays := s.Desired.Plan(p.Name)
 		return stays
 	})
-	if len(removed) == 0 || s.dropsKeys() {
+	if len(removed) == 0 || s.Delete {
 		return nil
 	}
 	counts, err := r.keyCounts(ctx, s.current)

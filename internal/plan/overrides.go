@@ -69,7 +69,7 @@ func (p *Plan) describeOverrides(ctx context.Context, r *reader, s *Step) error 
 		add(&p.OverrideWarnings, e.ended.total, "overrides end with the limits that are replaced: %s; "+
 			"set them again with 'leased budget set-limit'", &e.ended)
 	}
-	if s.dropsKeys() {
+	if !s.Desired.Keyed { // also if the budget is deleted
 		add(&p.OverrideWarnings, counts.Keys, "the settings of %s end",
 			fmt.Sprintf("%s (%d blocked)", countKeys(counts.Keys), counts.Blocked))
 	}
@@ -78,9 +78,6 @@ func (p *Plan) describeOverrides(ctx context.Context, r *reader, s *Step) error 
 		"'leased budget set-limit --clear' ends one", &e.common)
 	return nil
 }
-
-// dropsKeys reports whether all key settings of the budget end with the step.
-func (s *Step) dropsKeys() bool { return s.Delete || !s.Desired.Keyed }
 
 // replacesLimit reports whether some current limit has no counterpart in next that counts alike.
 func (s *Step) replacesLimit(next budget.Budget) bool {
