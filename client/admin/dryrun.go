@@ -5,6 +5,8 @@ import (
 	"errors"
 	"math"
 	"slices"
+	"strconv"
+	"strings"
 
 	"golang.org/x/sync/errgroup"
 	"google.golang.org/grpc/codes"
@@ -76,7 +78,7 @@ func (c *Client) CheckChanges(
 			return err
 		})
 		if err != nil {
-			return free, rpc.Errorf("%w", err)
+			return free, changeError(changes[:len(req.GetChanges())], err)
 		}
 		if resp == nil {
 			return free, c.probeChanges(ctx, changes, onResponse)
@@ -88,6 +90,21 @@ func (c *Client) CheckChanges(
 			return free, nil
 		}
 	}
+}
+
+// changeError returns err as the real call would, if it names one of the changes.
+func changeError(changes []BudgetChange, err error) error {
+	refusal, refused := errors.AsType[*rpc.Refusal](err)
+	for _, ch := range changes {
+		verb, name := "put budget", ch.Budget.Name
+		if ch.Delete {
+			verb = "delete budget"
+		}
+		if refused && strings.HasPrefix(refusal.Message, verb+" "+strconv.Quote(name)) {
+			return rpc.Named(verb, name, asConflict(err))
+		}
+	}
+	return rpc.Errorf("check changes: %w", err)
 }
 
 // nextCheckRequest returns a request with the first change, and as many more as fit.

@@ -164,7 +164,7 @@ func (f format) runPlan(cmd *cobra.Command, to *target, p *plan.Plan) error {
 // partialFailure replaces an exit code that promises that nothing was changed, if something was.
 func partialFailure(err error) error {
 	_, partial := errors.AsType[plan.PartialError](err)
-	if code := codeOf(err); partial && (code == exitNotAllowed || code == exitConflict) {
+	if partial && slices.Contains([]exitCode{exitNotAllowed, exitConflict, exitRefused}, codeOf(err)) {
 		return failf(exitFailed, "%w; the cluster changed during the apply: run it again", err)
 	}
 	return err

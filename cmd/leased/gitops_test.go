@@ -58,7 +58,7 @@ const everyField = `budgets:
 - name: org
   limits:
   - {metric: tokens, amount: 900, align: month, zone: Europe/Berlin}
-  - {metric: jobs, amount: 0, per: 1m, kind: slots}
+  - {metric: jobs, amount: 0, per: 1m}
   mode: shadow
   degraded: {share: 2}
   sharing: {by: user, weights: {batch: 1}}

@@ -3,7 +3,25 @@ package agent
 import (
 	"path/filepath"
 	"testing"
+	"time"
+
+	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/internal/admission"
+	"github.com/leased-io/leased/internal/frontend/envoy"
+	"github.com/leased-io/leased/internal/plan"
 )
+
+// TestDerivedBudgetsAreNotPruned: package plan recognizes the names that the front ends derive.
+func TestDerivedBudgetsAreNotPruned(t *testing.T) {
+	rules, err := envoy.Parse([]budget.File{{Name: "rules.yaml", Data: []byte(envoyRules)}})
+	must(t, err)
+	inline := admission.InlineBudget("login", budget.Limit{Amount: 5, Per: time.Minute})
+	for _, b := range append(rules.Budgets(), inline) {
+		if (plan.Scope{}).Includes(b.Name) || (plan.Scope{"*"}).Includes(b.Name) {
+			t.Errorf("%s would be pruned", b.Name)
+		}
+	}
+}
 
 // TestKeysFileIsAppliedAndWatched: a change of only the keys file is a new configuration.
 func TestKeysFileIsAppliedAndWatched(t *testing.T) {
