@@ -22,10 +22,6 @@ var knownFaults = map[string]func(violation) bool{
 		return v.step.op.params == ofBudget && v.says("persistence", "its bucket limit remains") &&
 			strings.Contains(v.message, "=0 for key")
 	},
-	// A dry run succeeds for a budget that the client may not change.
-	"dry-run-ignores-permissions": func(v violation) bool {
-		return v.step.get("as") == "developer" && v.says("dry-run", "may not change budget")
-	},
 	// SetLimit retries a refusal for lack of space until its deadline.
 	"full-override-table-reads-as-outage": func(v violation) bool {
 		return v.says("refusal", "overrides: 1024 is the most")
