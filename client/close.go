@@ -109,7 +109,8 @@ func (l *Limiter) shutLocked() {
 // session.
 func (l *Limiter) returnCallLocked(now lease.Reading) *call {
 	returns := l.closeHolderLocked(now)
-	if len(returns) == 0 && !l.lost && l.key.parent != 0 && l.keys.parent.isCurrent(l.key.parent) {
+	corrections := l.holder.TakeCorrections()
+	if len(returns)+len(corrections) == 0 && !l.lost && l.key.parent != 0 && l.keys.parent.isCurrent(l.key.parent) {
 		l.closeChildLocked()
 	}
 	if !l.hasSessionLocked() {
@@ -120,6 +121,7 @@ func (l *Limiter) returnCallLocked(now lease.Reading) *call {
 		Method: rpc.Return, Timeout: returnTimeout,
 		Message: &leasedv1.ReturnRequest{
 			Session: uint64(l.session), Returns: wire.EncodeReturns(returns), Close: true,
+			Corrections: wire.EncodeCorrections(corrections),
 		},
 		Read: func(proto.Message) error { return nil }, // how much was taken is of no use here
 	}, func(err error) bool {

@@ -107,6 +107,7 @@ func newLimiter(with *setup, of account, s wire.Session, sizing lease.Sizing) *L
 		Revision: s.Revision,
 		Limits:   s.Limits,
 		Lives:    s.Lives,
+		Corrects: true,
 		Rules:    s.Rules,
 		Levels:   s.Levels,
 		DriftPPM: max(s.DriftPPM, with.client.driftPPM),

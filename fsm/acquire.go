@@ -39,9 +39,10 @@ func (s *State) acquire(r *lease.Request) Result {
 	}
 	ss = s.touch(ss)
 	s.hintAccounts(ss)
-	if len(r.Spent) > 0 {
+	if len(r.Spent)+len(r.Corrections) > 0 {
 		if _, is := s.refuseAccounts(ss.Client, s.newAccounts(&at, r.Asks)); !is {
 			s.takeSpent(ss, r.Spent) // once: the request will be remembered
+			s.takeCorrections(ss, r.Corrections)
 		}
 	}
 	s.returned = s.takeReturns(s.returned[:0], ss, r.Returns)

@@ -40,6 +40,10 @@ func anyEntry(r *rand.Rand, others bool) Entry {
 			req.Spent = append(req.Spent, lease.Spent{Lease: lease.ID(u()), Window: budget.Window(n()),
 				Tick: int(n()), Amount: budget.Credits(n()), Early: time.Duration(n() * int64(r.IntN(2)))})
 		}
+		for range r.IntN(3) * r.IntN(2) {
+			req.Corrections = append(req.Corrections,
+				lease.Correction{Life: u(), Amount: budget.Credits(n())})
+		}
 		if r.IntN(2) == 0 {
 			req.Open = &lease.Open{Parent: lease.SessionID(u()), Serial: u(),
 				Floor: u() * uint64(r.IntN(2)), Key: strings.Repeat("ä", r.IntN(20)), Waits: r.IntN(2) == 0}
@@ -68,8 +72,8 @@ func TestEntryCodec(t *testing.T) {
 		of    reflect.Type
 		known int
 	}{
-		{reflect.TypeFor[Entry](), 4},
-		{reflect.TypeFor[lease.Request](), 10}, // Wait and Waited are not in the log
+		{reflect.TypeFor[Entry](), 5},
+		{reflect.TypeFor[lease.Request](), 11}, // Wait and Waited are not in the log
 		{reflect.TypeFor[lease.Open](), 7},
 		{reflect.TypeFor[budget.Label](), 2},
 		{reflect.TypeFor[lease.Spent](), 5},

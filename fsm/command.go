@@ -59,6 +59,8 @@ type Return struct {
 	Session lease.SessionID `cbor:"1,keyasint"`
 	Returns []lease.Return  `cbor:"2,keyasint,omitempty"`
 	Close   bool            `cbor:"3,keyasint,omitempty"`
+	// Corrections count only with Close, so that a retry cannot repeat them.
+	Corrections []lease.Correction `cbor:"4,keyasint,omitempty"`
 }
 
 // PutBudget creates a budget or replaces its definition. It changes nothing if the budget is

@@ -147,6 +147,10 @@ func appendRequest(b []byte, r *lease.Request) []byte {
 		b[start]++
 		b = appendOpen(append(b, 8), r.Open)
 	}
+	if len(r.Corrections) > 0 {
+		b[start]++
+		b = appendCorrections(append(b, 9), r.Corrections)
+	}
 	return b
 }
 

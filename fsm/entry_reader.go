@@ -103,6 +103,9 @@ func (r *entryReader) request(into *lease.Request) {
 		r.open(into.Open)
 		left--
 	}
+	if left > 0 && r.key(9) {
+		into.Corrections, left = r.corrections(), left-1
+	}
 	r.other = r.other || left != 0
 }
 

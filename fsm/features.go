@@ -160,6 +160,12 @@ var gates = []gate{
 	{field: "Reserve.TTL", feature: featureTimedLeases, subject: "reserve.ttl",
 		isSet: func(c Command) bool { return c.Reserve != nil && c.Reserve.TTL != 0 },
 		strip: func(c Command) { c.Reserve.TTL = 0 }},
+	{field: "Acquire.Corrections", feature: featureUsageHistory, subject: "acquire.corrections",
+		isSet: func(c Command) bool { return c.Acquire != nil && len(c.Acquire.Corrections) > 0 },
+		strip: func(c Command) { c.Acquire.Corrections = nil }},
+	{field: "Return.Corrections", feature: featureUsageHistory, subject: "return.corrections",
+		isSet: func(c Command) bool { return c.Return != nil && len(c.Return.Corrections) > 0 },
+		strip: func(c Command) { c.Return.Corrections = nil }},
 
 	{field: "Credit", feature: featureCredits, subject: "a reset or credit",
 		isSet: func(c Command) bool { return c.Credit != nil }},

@@ -77,6 +77,9 @@ func gatedCommands() map[string]Command {
 			Spent: []lease.Spent{{Lease: 1, Amount: 1, Early: time.Second}}}),
 		"Reserve.TTL": timed,
 
+		"Acquire.Corrections": acquire(lease.Request{Corrections: []lease.Correction{{Life: 1}}}),
+		"Return.Corrections":  {Return: &Return{Session: 1, Corrections: []lease.Correction{{Life: 1}}}},
+
 		"SetKeys": setKeysOf("keyed", budget.KeyAll, budget.KeySettings{Key: "k", Blocked: true}),
 
 		"PutBudget.Budget.Plans": putWithPro(20, hourly(10)),

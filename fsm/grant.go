@@ -212,6 +212,9 @@ func (s *State) grant(ss *session, at *scope, r *lease.Request) []lease.Grant {
 		if !ss.reserves {
 			h.Hour = s.meterGrant(at.policies[at.owners[a.Limit]], l, key, amount)
 		}
+		if h.Hour != 0 {
+			ss.noteMetered(l, h.Hour, amount)
+		}
 		grants = append(grants, g)
 		s.addLease(ss, h)
 		s.emitGrant(ss, r.Seq, l, key, g, from)

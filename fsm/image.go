@@ -266,6 +266,8 @@ func appendSession(b []byte, ss *session) ([]byte, error) {
 			b = appendHead(b, unsignedItem, m.Limit)
 			b = appendInt(append(b, 2), int64(m.Window))
 			b = appendIntPair(b, start, 3, int64(m.Charged))
+			b = appendIntPair(b, start, 4, int64(m.Metered))
+			b = appendIntPair(b, start, 5, int64(m.Hour))
 		}
 	}
 	if len(ss.Leases) > 0 {

@@ -37,6 +37,7 @@ func (s *State) returnCredits(c *Return) Result {
 	ss = s.touch(ss)
 	taken := s.takeReturns(nil, ss, c.Returns)
 	if c.Close {
+		s.takeCorrections(ss, c.Corrections)
 		s.closeSession(ss)
 	}
 	return Result{Code: CodeDone, Taken: taken}
@@ -69,7 +70,7 @@ func (s *State) takeReturns(
 				"lease %d of %d is not charged to limit %d", h.Lease, h.Amount, h.Limit)))
 		}
 		s.followCharges(credited, key, h.Lease)
-		s.meterReturn(l, key, h, r.Amount)
+		s.meterReturn(ss, l, key, h, r.Amount)
 		if h.timed() {
 			s.keepTimed(ss, at, r)
 		} else {

@@ -69,6 +69,10 @@ type askedLimit struct {
 	Window budget.Window `cbor:"2,keyasint"`
 	// Charged is what the session was granted in that window and has not returned: see recordCharge.
 	Charged budget.Credits `cbor:"3,keyasint,omitempty"`
+	// Metered is the session's net usage of the limit in the usage history, and Hour that of its last
+	// grant.
+	Metered budget.Credits `cbor:"4,keyasint,omitempty"`
+	Hour    usageHour      `cbor:"5,keyasint,omitempty"`
 	// row is where the session's account was in the limit's table: a hint for table.hint.
 	row int32
 }

@@ -126,13 +126,17 @@ func (u *usage) correct(name, key, metric string, hour usageHour, n budget.Credi
 }
 
 // meterReturn subtracts n returned credits of a lease of l.
-func (s *State) meterReturn(l *limit, key string, h heldLease, n budget.Credits) {
+func (s *State) meterReturn(ss *session, l *limit, key string, h heldLease, n budget.Credits) {
+	if h.Hour == 0 {
+		return
+	}
+	ss.noteMetered(l, 0, -n)
 	u, m := &s.usage, &l.meter
 	if h.Hour == u.hour && m.generation == u.generation && m.day != nil {
 		if row := m.day.row(key); row != noRow || m.day.full {
 			u.record(m.history, m.day, m.series, row, -n)
 		}
-	} else if h.Hour != 0 {
+	} else {
 		u.correct(l.budget, key, l.Metric, h.Hour, -n)
 	}
 }
@@ -146,7 +150,7 @@ func (s *State) meterLateReturn(ss *session, h *heldLease, r lease.Return) {
 		return
 	}
 	if key, err := ss.keyIn(s.keysOf(l)); err == nil {
-		s.meterReturn(l, key, *h, r.Amount)
+		s.meterReturn(ss, l, key, *h, r.Amount)
 	}
 	h.Hour = 0
 }

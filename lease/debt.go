@@ -59,6 +59,7 @@ func (h *Holder) inheritDebts(old []limitState) {
 
 // owe adds n credits to the debt, which is never more than the whole limit, and repays what it can.
 func (l *limitState) owe(n budget.Credits, rec *recorder) {
+	rec.corrections.add(l, max(0, n-(l.ceiling-l.debt)))
 	if n = min(n, l.ceiling-l.debt); n <= 0 {
 		return
 	}
@@ -71,6 +72,7 @@ func (l *limitState) owe(n budget.Credits, rec *recorder) {
 // capDebt forgives what is more than the whole limit after that was lowered.
 func (l *limitState) capDebt(rec *recorder) {
 	if l.debt > l.ceiling {
+		rec.corrections.add(l, l.debt-l.ceiling)
 		l.debt = l.ceiling
 		rec.owes(l)
 	}

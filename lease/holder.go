@@ -34,6 +34,8 @@ type Config struct {
 	ReadyFor time.Duration
 	// Unkeyed says that no override of a key can apply, so Limits are known even without a session.
 	Unkeyed bool
+	// Corrects makes the holder report corrections of the usage history: see Correction.
+	Corrects bool
 }
 
 // Cost is what one admission spends: an entry for each limit, in the order of Config.Limits. No
@@ -131,6 +133,7 @@ func NewHolder(cfg Config) *Holder {
 		unkeyed:     cfg.Unkeyed,
 		waiting:     waiting{since: math.MaxInt64, until: math.MaxInt64, queuedUntil: math.MinInt64},
 	}
+	h.rec.corrections.enabled = cfg.Corrects
 	h.setLimits(cfg.Limits, cfg.Levels)
 	return h
 }
@@ -343,7 +346,7 @@ func (h *Holder) Reset(
 			h.rec.owes(&h.states[i]) // the new session, too
 		}
 	}
-	h.reports = nil // of the session before
+	h.reports, h.rec.corrections.pending = nil, nil // of the session before
 }
 
 // Close gives up every credit, and returns what to give back: at most MaxReturns leases. The caller
@@ -358,6 +361,7 @@ func (h *Holder) Close(now Reading) []Return {
 	for i := range h.states {
 		l := &h.states[i]
 		l.expire(now, &h.rec)
+		h.rec.corrections.add(l, l.debt)
 		for j := range l.leases {
 			l.leases[j].reserved = 0 // what is not settled by now counts as used
 			if !l.leases[j].returned && l.leases[j].left > 0 && len(returns) < MaxReturns {

@@ -347,5 +347,6 @@ func (l *limitState) finish(d *heldLease, rec *recorder) {
 	}
 	l.live -= d.left
 	l.tally.Expired += d.left
+	rec.corrections.add(l, -d.left)
 	rec.expired(d)
 }

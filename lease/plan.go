@@ -79,7 +79,7 @@ func (h *Holder) planRequest(now Reading) bool {
 // needsContact reports whether the session needs a request even without asks and returns.
 func (h *Holder) needsContact(now Reading) bool {
 	return len(h.reports) > 0 || h.reportsDue(now) || h.leavesQueue(now) || h.keyChanged ||
-		h.notified && h.isNews(h.notifiedRevision) ||
+		h.notified && h.isNews(h.notifiedRevision) || h.correctionsDue(now) ||
 		elapsed(h.request.answeredAt, now.Mono) >= KeepAlive
 }
 

@@ -92,6 +92,8 @@ type Request struct {
 	Spent []Spent `cbor:"7,keyasint,omitempty"`
 	// Open makes this the request of a key that has no session. Session is 0 then.
 	Open *Open `cbor:"8,keyasint,omitempty"`
+	// Corrections change the usage history, and no account.
+	Corrections []Correction `cbor:"9,keyasint,omitempty"`
 
 	// Wait is how long the holder waits for credits if the request is denied, and Waited how long it
 	// has waited already. With a positive Wait, the leader queues the session, in the order of Waited.

@@ -29,6 +29,8 @@ type recorder struct {
 	unreportedSince int64
 	// losses counts the leases that ended while some of their slots were in use.
 	losses uint64
+	// corrections go to the cluster, not to the sink.
+	corrections corrections
 }
 
 // sent reports that an attempt is about to be sent.

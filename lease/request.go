@@ -94,6 +94,7 @@ func (h *Holder) Poll(now Reading) (Request, bool) {
 	h.addReports(&req)
 	if wasQueued || !h.onlyJoinsQueue(now, &req) {
 		h.addSpent(&req)
+		req.Corrections = h.TakeCorrections()
 	}
 	return req, true
 }

@@ -136,6 +136,9 @@ func (h *Holder) Settle(now Reading, r *Reservation, used Cost) {
 		if i >= len(r.limits) || r.limits[i].Concurrent() {
 			continue
 		}
+		if n < used[i] {
+			h.correctReserved(r, i, used[i]-n)
+		}
 		n -= r.reserved(i)
 		if n > 0 {
 			h.owe(r, i, n)
@@ -164,6 +167,9 @@ func (h *Holder) refund(now Reading, r *Reservation, i int, n budget.Credits) {
 		l.notePending(d, t.n-part, now.Mono)
 		h.rec.refunded(d, part, r.serial)
 		l.refund(now, d, part, &h.rec)
+	}
+	if n > 0 {
+		h.correctReserved(r, i, -n)
 	}
 }
 
@@ -207,6 +213,7 @@ func (h *Holder) Record(now Reading, cost Cost) bool {
 	}
 	for i, n := range h.capRecorded(cost) {
 		l := &h.states[i]
+		h.rec.corrections.add(l, cost[i]-n)
 		if n == 0 || l.concurrent {
 			continue
 		}

@@ -32,6 +32,9 @@ func (h *Holder) Detach(now Reading) (SessionID, bool) {
 			return 0, false
 		}
 	}
+	if h.correctionsDue(now) {
+		return 0, false
+	}
 	for i := range h.states {
 		h.states[i].leased, h.states[i].unsent = false, nil
 	}

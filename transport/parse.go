@@ -44,8 +44,12 @@ func parseReturn(req *leasedv1.ReturnRequest) (fsm.Return, error) {
 		return fsm.Return{}, errors.New("session: is 0, must be at least 1")
 	}
 	returns, err := wire.DecodeReturns(req.GetReturns())
+	if err != nil {
+		return fsm.Return{}, err
+	}
+	corrections, err := wire.DecodeCorrections(req.GetCorrections())
 	return fsm.Return{Session: lease.SessionID(req.GetSession()), Returns: returns,
-		Close: req.GetClose()}, err
+		Close: req.GetClose(), Corrections: corrections}, err
 }
 
 // parsePutBudget returns the budget in canonical form.

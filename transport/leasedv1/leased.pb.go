@@ -1374,7 +1374,9 @@ type AcquireRequest struct {
 	// queues the session and notifies it at its turn.
 	WaitNanos int64 `protobuf:"varint,9,opt,name=wait_nanos,json=waitNanos,proto3" json:"wait_nanos,omitempty"`
 	// How long the limiter has waited already, which determines its position in the queue.
-	WaitedNanos   int64 `protobuf:"varint,10,opt,name=waited_nanos,json=waitedNanos,proto3" json:"waited_nanos,omitempty"`
+	WaitedNanos int64 `protobuf:"varint,10,opt,name=waited_nanos,json=waitedNanos,proto3" json:"waited_nanos,omitempty"`
+	// Corrections of the usage history, at most 32. Before cluster version 7 they are ignored.
+	Corrections   []*Correction `protobuf:"bytes,11,rep,name=corrections,proto3" json:"corrections,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1477,6 +1479,13 @@ func (x *AcquireRequest) GetWaitedNanos() int64 {
 		return x.WaitedNanos
 	}
 	return 0
+}
+
+func (x *AcquireRequest) GetCorrections() []*Correction {
+	if x != nil {
+		return x.Corrections
+	}
+	return nil
 }
 
 // Open requests credits for a key in one round trip, under the process's parent session. The key
@@ -2060,7 +2069,9 @@ type ReturnRequest struct {
 	// The credits to return.
 	Returns []*Return `protobuf:"bytes,2,rep,name=returns,proto3" json:"returns,omitempty"`
 	// Also close the session.
-	Close         bool `protobuf:"varint,3,opt,name=close,proto3" json:"close,omitempty"`
+	Close bool `protobuf:"varint,3,opt,name=close,proto3" json:"close,omitempty"`
+	// Corrections of the usage history, at most 32. They are ignored without `close`.
+	Corrections   []*Correction `protobuf:"bytes,4,rep,name=corrections,proto3" json:"corrections,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2116,6 +2127,69 @@ func (x *ReturnRequest) GetClose() bool {
 	return false
 }
 
+func (x *ReturnRequest) GetCorrections() []*Correction {
+	if x != nil {
+		return x.Corrections
+	}
+	return nil
+}
+
+// Correction changes the recorded usage of a session. It changes no account.
+type Correction struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The limit, as an element of `lives`.
+	Life uint64 `protobuf:"varint,1,opt,name=life,proto3" json:"life,omitempty"`
+	// Negative for credits that were neither used nor returned, and positive for use that no lease
+	// covered.
+	Amount        int64 `protobuf:"varint,2,opt,name=amount,proto3" json:"amount,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Correction) Reset() {
+	*x = Correction{}
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[22]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Correction) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Correction) ProtoMessage() {}
+
+func (x *Correction) ProtoReflect() protoreflect.Message {
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[22]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Correction.ProtoReflect.Descriptor instead.
+func (*Correction) Descriptor() ([]byte, []int) {
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{22}
+}
+
+func (x *Correction) GetLife() uint64 {
+	if x != nil {
+		return x.Life
+	}
+	return 0
+}
+
+func (x *Correction) GetAmount() int64 {
+	if x != nil {
+		return x.Amount
+	}
+	return 0
+}
+
 // ReturnResponse says which returns the cluster accepted.
 type ReturnResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -2129,7 +2203,7 @@ type ReturnResponse struct {
 
 func (x *ReturnResponse) Reset() {
 	*x = ReturnResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[22]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2141,7 +2215,7 @@ func (x *ReturnResponse) String() string {
 func (*ReturnResponse) ProtoMessage() {}
 
 func (x *ReturnResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[22]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2154,7 +2228,7 @@ func (x *ReturnResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReturnResponse.ProtoReflect.Descriptor instead.
 func (*ReturnResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{22}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *ReturnResponse) GetTaken() []int64 {
@@ -2186,7 +2260,7 @@ type Failure struct {
 
 func (x *Failure) Reset() {
 	*x = Failure{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[23]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2198,7 +2272,7 @@ func (x *Failure) String() string {
 func (*Failure) ProtoMessage() {}
 
 func (x *Failure) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[23]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2211,7 +2285,7 @@ func (x *Failure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Failure.ProtoReflect.Descriptor instead.
 func (*Failure) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{23}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *Failure) GetCode() uint32 {
@@ -2246,7 +2320,7 @@ type AcquireBatchRequest struct {
 
 func (x *AcquireBatchRequest) Reset() {
 	*x = AcquireBatchRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[24]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2258,7 +2332,7 @@ func (x *AcquireBatchRequest) String() string {
 func (*AcquireBatchRequest) ProtoMessage() {}
 
 func (x *AcquireBatchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[24]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2271,7 +2345,7 @@ func (x *AcquireBatchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcquireBatchRequest.ProtoReflect.Descriptor instead.
 func (*AcquireBatchRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{24}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *AcquireBatchRequest) GetRequests() []*AcquireRequest {
@@ -2295,7 +2369,7 @@ type AcquireResult struct {
 
 func (x *AcquireResult) Reset() {
 	*x = AcquireResult{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[25]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2307,7 +2381,7 @@ func (x *AcquireResult) String() string {
 func (*AcquireResult) ProtoMessage() {}
 
 func (x *AcquireResult) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[25]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2320,7 +2394,7 @@ func (x *AcquireResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcquireResult.ProtoReflect.Descriptor instead.
 func (*AcquireResult) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{25}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *AcquireResult) GetDecision() isAcquireResult_Decision {
@@ -2377,7 +2451,7 @@ type AcquireBatchResponse struct {
 
 func (x *AcquireBatchResponse) Reset() {
 	*x = AcquireBatchResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[26]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2389,7 +2463,7 @@ func (x *AcquireBatchResponse) String() string {
 func (*AcquireBatchResponse) ProtoMessage() {}
 
 func (x *AcquireBatchResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[26]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2402,7 +2476,7 @@ func (x *AcquireBatchResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcquireBatchResponse.ProtoReflect.Descriptor instead.
 func (*AcquireBatchResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{26}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *AcquireBatchResponse) GetResults() []*AcquireResult {
@@ -2423,7 +2497,7 @@ type OpenSessionsRequest struct {
 
 func (x *OpenSessionsRequest) Reset() {
 	*x = OpenSessionsRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[27]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2435,7 +2509,7 @@ func (x *OpenSessionsRequest) String() string {
 func (*OpenSessionsRequest) ProtoMessage() {}
 
 func (x *OpenSessionsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[27]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2448,7 +2522,7 @@ func (x *OpenSessionsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenSessionsRequest.ProtoReflect.Descriptor instead.
 func (*OpenSessionsRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{27}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *OpenSessionsRequest) GetRequests() []*OpenSessionRequest {
@@ -2472,7 +2546,7 @@ type OpenSessionResult struct {
 
 func (x *OpenSessionResult) Reset() {
 	*x = OpenSessionResult{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[28]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2484,7 +2558,7 @@ func (x *OpenSessionResult) String() string {
 func (*OpenSessionResult) ProtoMessage() {}
 
 func (x *OpenSessionResult) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[28]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2497,7 +2571,7 @@ func (x *OpenSessionResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenSessionResult.ProtoReflect.Descriptor instead.
 func (*OpenSessionResult) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{28}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *OpenSessionResult) GetDecision() isOpenSessionResult_Decision {
@@ -2554,7 +2628,7 @@ type OpenSessionsResponse struct {
 
 func (x *OpenSessionsResponse) Reset() {
 	*x = OpenSessionsResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[29]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2566,7 +2640,7 @@ func (x *OpenSessionsResponse) String() string {
 func (*OpenSessionsResponse) ProtoMessage() {}
 
 func (x *OpenSessionsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[29]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2579,7 +2653,7 @@ func (x *OpenSessionsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenSessionsResponse.ProtoReflect.Descriptor instead.
 func (*OpenSessionsResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{29}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *OpenSessionsResponse) GetResults() []*OpenSessionResult {
@@ -2600,7 +2674,7 @@ type ReturnBatchRequest struct {
 
 func (x *ReturnBatchRequest) Reset() {
 	*x = ReturnBatchRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[30]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2612,7 +2686,7 @@ func (x *ReturnBatchRequest) String() string {
 func (*ReturnBatchRequest) ProtoMessage() {}
 
 func (x *ReturnBatchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[30]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2625,7 +2699,7 @@ func (x *ReturnBatchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReturnBatchRequest.ProtoReflect.Descriptor instead.
 func (*ReturnBatchRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{30}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *ReturnBatchRequest) GetRequests() []*ReturnRequest {
@@ -2649,7 +2723,7 @@ type ReturnResult struct {
 
 func (x *ReturnResult) Reset() {
 	*x = ReturnResult{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[31]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2661,7 +2735,7 @@ func (x *ReturnResult) String() string {
 func (*ReturnResult) ProtoMessage() {}
 
 func (x *ReturnResult) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[31]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2674,7 +2748,7 @@ func (x *ReturnResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReturnResult.ProtoReflect.Descriptor instead.
 func (*ReturnResult) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{31}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *ReturnResult) GetDecision() isReturnResult_Decision {
@@ -2731,7 +2805,7 @@ type ReturnBatchResponse struct {
 
 func (x *ReturnBatchResponse) Reset() {
 	*x = ReturnBatchResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[32]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2743,7 +2817,7 @@ func (x *ReturnBatchResponse) String() string {
 func (*ReturnBatchResponse) ProtoMessage() {}
 
 func (x *ReturnBatchResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[32]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2756,7 +2830,7 @@ func (x *ReturnBatchResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReturnBatchResponse.ProtoReflect.Descriptor instead.
 func (*ReturnBatchResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{32}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *ReturnBatchResponse) GetResults() []*ReturnResult {
@@ -2785,7 +2859,7 @@ type ExchangeRequest struct {
 
 func (x *ExchangeRequest) Reset() {
 	*x = ExchangeRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[33]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2797,7 +2871,7 @@ func (x *ExchangeRequest) String() string {
 func (*ExchangeRequest) ProtoMessage() {}
 
 func (x *ExchangeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[33]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2810,7 +2884,7 @@ func (x *ExchangeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExchangeRequest.ProtoReflect.Descriptor instead.
 func (*ExchangeRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{33}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *ExchangeRequest) GetId() uint64 {
@@ -2907,7 +2981,7 @@ type ExchangeResponse struct {
 
 func (x *ExchangeResponse) Reset() {
 	*x = ExchangeResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[34]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2919,7 +2993,7 @@ func (x *ExchangeResponse) String() string {
 func (*ExchangeResponse) ProtoMessage() {}
 
 func (x *ExchangeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[34]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2932,7 +3006,7 @@ func (x *ExchangeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExchangeResponse.ProtoReflect.Descriptor instead.
 func (*ExchangeResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{34}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *ExchangeResponse) GetId() uint64 {
@@ -3054,7 +3128,7 @@ type Notice struct {
 
 func (x *Notice) Reset() {
 	*x = Notice{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[35]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3066,7 +3140,7 @@ func (x *Notice) String() string {
 func (*Notice) ProtoMessage() {}
 
 func (x *Notice) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[35]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3079,7 +3153,7 @@ func (x *Notice) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Notice.ProtoReflect.Descriptor instead.
 func (*Notice) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{35}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *Notice) GetAgain() []uint64 {
@@ -3128,7 +3202,7 @@ type ReserveRequest struct {
 
 func (x *ReserveRequest) Reset() {
 	*x = ReserveRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[36]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3140,7 +3214,7 @@ func (x *ReserveRequest) String() string {
 func (*ReserveRequest) ProtoMessage() {}
 
 func (x *ReserveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[36]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3153,7 +3227,7 @@ func (x *ReserveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReserveRequest.ProtoReflect.Descriptor instead.
 func (*ReserveRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{36}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *ReserveRequest) GetId() []byte {
@@ -3253,7 +3327,7 @@ type Reservation struct {
 
 func (x *Reservation) Reset() {
 	*x = Reservation{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[37]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3265,7 +3339,7 @@ func (x *Reservation) String() string {
 func (*Reservation) ProtoMessage() {}
 
 func (x *Reservation) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[37]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3278,7 +3352,7 @@ func (x *Reservation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Reservation.ProtoReflect.Descriptor instead.
 func (*Reservation) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{37}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *Reservation) GetState() ReservationState {
@@ -3352,7 +3426,7 @@ type ReserveResponse struct {
 
 func (x *ReserveResponse) Reset() {
 	*x = ReserveResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[38]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3364,7 +3438,7 @@ func (x *ReserveResponse) String() string {
 func (*ReserveResponse) ProtoMessage() {}
 
 func (x *ReserveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[38]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3377,7 +3451,7 @@ func (x *ReserveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReserveResponse.ProtoReflect.Descriptor instead.
 func (*ReserveResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{38}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *ReserveResponse) GetReservation() *Reservation {
@@ -3422,7 +3496,7 @@ type Refusal struct {
 
 func (x *Refusal) Reset() {
 	*x = Refusal{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[39]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3434,7 +3508,7 @@ func (x *Refusal) String() string {
 func (*Refusal) ProtoMessage() {}
 
 func (x *Refusal) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[39]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3447,7 +3521,7 @@ func (x *Refusal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Refusal.ProtoReflect.Descriptor instead.
 func (*Refusal) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{39}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *Refusal) GetBudget() string {
@@ -3507,7 +3581,7 @@ type SettleRequest struct {
 
 func (x *SettleRequest) Reset() {
 	*x = SettleRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[40]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3519,7 +3593,7 @@ func (x *SettleRequest) String() string {
 func (*SettleRequest) ProtoMessage() {}
 
 func (x *SettleRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[40]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3532,7 +3606,7 @@ func (x *SettleRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SettleRequest.ProtoReflect.Descriptor instead.
 func (*SettleRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{40}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *SettleRequest) GetId() []byte {
@@ -3567,7 +3641,7 @@ type SettleResponse struct {
 
 func (x *SettleResponse) Reset() {
 	*x = SettleResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[41]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3579,7 +3653,7 @@ func (x *SettleResponse) String() string {
 func (*SettleResponse) ProtoMessage() {}
 
 func (x *SettleResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[41]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3592,7 +3666,7 @@ func (x *SettleResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SettleResponse.ProtoReflect.Descriptor instead.
 func (*SettleResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{41}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *SettleResponse) GetReservation() *Reservation {
@@ -3613,7 +3687,7 @@ type GetReservationRequest struct {
 
 func (x *GetReservationRequest) Reset() {
 	*x = GetReservationRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[42]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3625,7 +3699,7 @@ func (x *GetReservationRequest) String() string {
 func (*GetReservationRequest) ProtoMessage() {}
 
 func (x *GetReservationRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[42]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3638,7 +3712,7 @@ func (x *GetReservationRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetReservationRequest.ProtoReflect.Descriptor instead.
 func (*GetReservationRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{42}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *GetReservationRequest) GetId() []byte {
@@ -3659,7 +3733,7 @@ type GetReservationResponse struct {
 
 func (x *GetReservationResponse) Reset() {
 	*x = GetReservationResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[43]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3671,7 +3745,7 @@ func (x *GetReservationResponse) String() string {
 func (*GetReservationResponse) ProtoMessage() {}
 
 func (x *GetReservationResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[43]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3684,7 +3758,7 @@ func (x *GetReservationResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetReservationResponse.ProtoReflect.Descriptor instead.
 func (*GetReservationResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{43}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *GetReservationResponse) GetReservation() *Reservation {
@@ -3711,7 +3785,7 @@ type PutBudgetRequest struct {
 
 func (x *PutBudgetRequest) Reset() {
 	*x = PutBudgetRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[44]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3723,7 +3797,7 @@ func (x *PutBudgetRequest) String() string {
 func (*PutBudgetRequest) ProtoMessage() {}
 
 func (x *PutBudgetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[44]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3736,7 +3810,7 @@ func (x *PutBudgetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutBudgetRequest.ProtoReflect.Descriptor instead.
 func (*PutBudgetRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{44}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *PutBudgetRequest) GetBudget() *Budget {
@@ -3771,7 +3845,7 @@ type PutBudgetResponse struct {
 
 func (x *PutBudgetResponse) Reset() {
 	*x = PutBudgetResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[45]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3783,7 +3857,7 @@ func (x *PutBudgetResponse) String() string {
 func (*PutBudgetResponse) ProtoMessage() {}
 
 func (x *PutBudgetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[45]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3796,7 +3870,7 @@ func (x *PutBudgetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutBudgetResponse.ProtoReflect.Descriptor instead.
 func (*PutBudgetResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{45}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *PutBudgetResponse) GetRevision() uint64 {
@@ -3840,7 +3914,7 @@ type DeleteBudgetRequest struct {
 
 func (x *DeleteBudgetRequest) Reset() {
 	*x = DeleteBudgetRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[46]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3852,7 +3926,7 @@ func (x *DeleteBudgetRequest) String() string {
 func (*DeleteBudgetRequest) ProtoMessage() {}
 
 func (x *DeleteBudgetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[46]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3865,7 +3939,7 @@ func (x *DeleteBudgetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteBudgetRequest.ProtoReflect.Descriptor instead.
 func (*DeleteBudgetRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{46}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *DeleteBudgetRequest) GetName() string {
@@ -3893,7 +3967,7 @@ type DeleteBudgetResponse struct {
 
 func (x *DeleteBudgetResponse) Reset() {
 	*x = DeleteBudgetResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[47]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3905,7 +3979,7 @@ func (x *DeleteBudgetResponse) String() string {
 func (*DeleteBudgetResponse) ProtoMessage() {}
 
 func (x *DeleteBudgetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[47]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3918,7 +3992,7 @@ func (x *DeleteBudgetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteBudgetResponse.ProtoReflect.Descriptor instead.
 func (*DeleteBudgetResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{47}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *DeleteBudgetResponse) GetCompliesNanos() int64 {
@@ -3958,7 +4032,7 @@ type SetLimitRequest struct {
 
 func (x *SetLimitRequest) Reset() {
 	*x = SetLimitRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[48]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3970,7 +4044,7 @@ func (x *SetLimitRequest) String() string {
 func (*SetLimitRequest) ProtoMessage() {}
 
 func (x *SetLimitRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[48]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3983,7 +4057,7 @@ func (x *SetLimitRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetLimitRequest.ProtoReflect.Descriptor instead.
 func (*SetLimitRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{48}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *SetLimitRequest) GetBudget() string {
@@ -4071,7 +4145,7 @@ type SetLimitResponse struct {
 
 func (x *SetLimitResponse) Reset() {
 	*x = SetLimitResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[49]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4083,7 +4157,7 @@ func (x *SetLimitResponse) String() string {
 func (*SetLimitResponse) ProtoMessage() {}
 
 func (x *SetLimitResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[49]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4096,7 +4170,7 @@ func (x *SetLimitResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetLimitResponse.ProtoReflect.Descriptor instead.
 func (*SetLimitResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{49}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *SetLimitResponse) GetRevision() uint64 {
@@ -4141,7 +4215,7 @@ type Override struct {
 
 func (x *Override) Reset() {
 	*x = Override{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[50]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4153,7 +4227,7 @@ func (x *Override) String() string {
 func (*Override) ProtoMessage() {}
 
 func (x *Override) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[50]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4166,7 +4240,7 @@ func (x *Override) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Override.ProtoReflect.Descriptor instead.
 func (*Override) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{50}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *Override) GetLimit() uint32 {
@@ -4224,7 +4298,7 @@ type WatchRequest struct {
 
 func (x *WatchRequest) Reset() {
 	*x = WatchRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[51]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4236,7 +4310,7 @@ func (x *WatchRequest) String() string {
 func (*WatchRequest) ProtoMessage() {}
 
 func (x *WatchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[51]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4249,7 +4323,7 @@ func (x *WatchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchRequest.ProtoReflect.Descriptor instead.
 func (*WatchRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{51}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *WatchRequest) GetBudgets() []string {
@@ -4280,7 +4354,7 @@ type ChangedKey struct {
 
 func (x *ChangedKey) Reset() {
 	*x = ChangedKey{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[52]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4292,7 +4366,7 @@ func (x *ChangedKey) String() string {
 func (*ChangedKey) ProtoMessage() {}
 
 func (x *ChangedKey) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[52]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4305,7 +4379,7 @@ func (x *ChangedKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangedKey.ProtoReflect.Descriptor instead.
 func (*ChangedKey) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{52}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *ChangedKey) GetLabels() map[string]string {
@@ -4333,7 +4407,7 @@ type WatchResponse struct {
 
 func (x *WatchResponse) Reset() {
 	*x = WatchResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[53]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4345,7 +4419,7 @@ func (x *WatchResponse) String() string {
 func (*WatchResponse) ProtoMessage() {}
 
 func (x *WatchResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[53]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4358,7 +4432,7 @@ func (x *WatchResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchResponse.ProtoReflect.Descriptor instead.
 func (*WatchResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{53}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *WatchResponse) GetRevisions() []*WatchResponse_Revision {
@@ -4383,7 +4457,7 @@ type GetBudgetRequest struct {
 
 func (x *GetBudgetRequest) Reset() {
 	*x = GetBudgetRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[54]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4395,7 +4469,7 @@ func (x *GetBudgetRequest) String() string {
 func (*GetBudgetRequest) ProtoMessage() {}
 
 func (x *GetBudgetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[54]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4408,7 +4482,7 @@ func (x *GetBudgetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetBudgetRequest.ProtoReflect.Descriptor instead.
 func (*GetBudgetRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{54}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *GetBudgetRequest) GetName() string {
@@ -4454,7 +4528,7 @@ type LimitStatus struct {
 
 func (x *LimitStatus) Reset() {
 	*x = LimitStatus{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[55]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4466,7 +4540,7 @@ func (x *LimitStatus) String() string {
 func (*LimitStatus) ProtoMessage() {}
 
 func (x *LimitStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[55]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4479,7 +4553,7 @@ func (x *LimitStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LimitStatus.ProtoReflect.Descriptor instead.
 func (*LimitStatus) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{55}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *LimitStatus) GetLimit() *Limit {
@@ -4546,7 +4620,7 @@ type GetBudgetResponse struct {
 
 func (x *GetBudgetResponse) Reset() {
 	*x = GetBudgetResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[56]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4558,7 +4632,7 @@ func (x *GetBudgetResponse) String() string {
 func (*GetBudgetResponse) ProtoMessage() {}
 
 func (x *GetBudgetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[56]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4571,7 +4645,7 @@ func (x *GetBudgetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetBudgetResponse.ProtoReflect.Descriptor instead.
 func (*GetBudgetResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{56}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *GetBudgetResponse) GetBudget() *Budget {
@@ -4625,7 +4699,7 @@ type ListBudgetsRequest struct {
 
 func (x *ListBudgetsRequest) Reset() {
 	*x = ListBudgetsRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[57]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4637,7 +4711,7 @@ func (x *ListBudgetsRequest) String() string {
 func (*ListBudgetsRequest) ProtoMessage() {}
 
 func (x *ListBudgetsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[57]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4650,7 +4724,7 @@ func (x *ListBudgetsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListBudgetsRequest.ProtoReflect.Descriptor instead.
 func (*ListBudgetsRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{57}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{58}
 }
 
 // ListBudgetsResponse is the result of ListBudgets.
@@ -4664,7 +4738,7 @@ type ListBudgetsResponse struct {
 
 func (x *ListBudgetsResponse) Reset() {
 	*x = ListBudgetsResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[58]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4676,7 +4750,7 @@ func (x *ListBudgetsResponse) String() string {
 func (*ListBudgetsResponse) ProtoMessage() {}
 
 func (x *ListBudgetsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[58]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4689,7 +4763,7 @@ func (x *ListBudgetsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListBudgetsResponse.ProtoReflect.Descriptor instead.
 func (*ListBudgetsResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{58}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *ListBudgetsResponse) GetBudgets() []*GetBudgetResponse {
@@ -4708,7 +4782,7 @@ type StatusRequest struct {
 
 func (x *StatusRequest) Reset() {
 	*x = StatusRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[59]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4720,7 +4794,7 @@ func (x *StatusRequest) String() string {
 func (*StatusRequest) ProtoMessage() {}
 
 func (x *StatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[59]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4733,7 +4807,7 @@ func (x *StatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusRequest.ProtoReflect.Descriptor instead.
 func (*StatusRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{59}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{60}
 }
 
 // Member is one node, as the called node sees it.
@@ -4759,7 +4833,7 @@ type Member struct {
 
 func (x *Member) Reset() {
 	*x = Member{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[60]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4771,7 +4845,7 @@ func (x *Member) String() string {
 func (*Member) ProtoMessage() {}
 
 func (x *Member) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[60]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4784,7 +4858,7 @@ func (x *Member) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Member.ProtoReflect.Descriptor instead.
 func (*Member) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{60}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *Member) GetId() string {
@@ -4897,7 +4971,7 @@ type StatusResponse struct {
 
 func (x *StatusResponse) Reset() {
 	*x = StatusResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[61]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4909,7 +4983,7 @@ func (x *StatusResponse) String() string {
 func (*StatusResponse) ProtoMessage() {}
 
 func (x *StatusResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[61]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4922,7 +4996,7 @@ func (x *StatusResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusResponse.ProtoReflect.Descriptor instead.
 func (*StatusResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{61}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *StatusResponse) GetNode() string {
@@ -5111,7 +5185,7 @@ type ReadClockRequest struct {
 
 func (x *ReadClockRequest) Reset() {
 	*x = ReadClockRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[62]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5123,7 +5197,7 @@ func (x *ReadClockRequest) String() string {
 func (*ReadClockRequest) ProtoMessage() {}
 
 func (x *ReadClockRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[62]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5136,7 +5210,7 @@ func (x *ReadClockRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadClockRequest.ProtoReflect.Descriptor instead.
 func (*ReadClockRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{62}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *ReadClockRequest) GetOnlyMono() bool {
@@ -5159,7 +5233,7 @@ type ReadClockResponse struct {
 
 func (x *ReadClockResponse) Reset() {
 	*x = ReadClockResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[63]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5171,7 +5245,7 @@ func (x *ReadClockResponse) String() string {
 func (*ReadClockResponse) ProtoMessage() {}
 
 func (x *ReadClockResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[63]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5184,7 +5258,7 @@ func (x *ReadClockResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadClockResponse.ProtoReflect.Descriptor instead.
 func (*ReadClockResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{63}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *ReadClockResponse) GetWallNanos() int64 {
@@ -5212,7 +5286,7 @@ type OverviewRequest struct {
 
 func (x *OverviewRequest) Reset() {
 	*x = OverviewRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[64]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5224,7 +5298,7 @@ func (x *OverviewRequest) String() string {
 func (*OverviewRequest) ProtoMessage() {}
 
 func (x *OverviewRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[64]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5237,7 +5311,7 @@ func (x *OverviewRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OverviewRequest.ProtoReflect.Descriptor instead.
 func (*OverviewRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{64}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *OverviewRequest) GetFind() string {
@@ -5258,7 +5332,7 @@ type OverviewResponse struct {
 
 func (x *OverviewResponse) Reset() {
 	*x = OverviewResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[65]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5270,7 +5344,7 @@ func (x *OverviewResponse) String() string {
 func (*OverviewResponse) ProtoMessage() {}
 
 func (x *OverviewResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[65]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5283,7 +5357,7 @@ func (x *OverviewResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OverviewResponse.ProtoReflect.Descriptor instead.
 func (*OverviewResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{65}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *OverviewResponse) GetJson() []byte {
@@ -5304,7 +5378,7 @@ type RemoveMemberRequest struct {
 
 func (x *RemoveMemberRequest) Reset() {
 	*x = RemoveMemberRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[66]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5316,7 +5390,7 @@ func (x *RemoveMemberRequest) String() string {
 func (*RemoveMemberRequest) ProtoMessage() {}
 
 func (x *RemoveMemberRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[66]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5329,7 +5403,7 @@ func (x *RemoveMemberRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveMemberRequest.ProtoReflect.Descriptor instead.
 func (*RemoveMemberRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{66}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *RemoveMemberRequest) GetId() string {
@@ -5350,7 +5424,7 @@ type RemoveMemberResponse struct {
 
 func (x *RemoveMemberResponse) Reset() {
 	*x = RemoveMemberResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[67]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5362,7 +5436,7 @@ func (x *RemoveMemberResponse) String() string {
 func (*RemoveMemberResponse) ProtoMessage() {}
 
 func (x *RemoveMemberResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[67]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5375,7 +5449,7 @@ func (x *RemoveMemberResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveMemberResponse.ProtoReflect.Descriptor instead.
 func (*RemoveMemberResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{67}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *RemoveMemberResponse) GetRemoved() bool {
@@ -5402,7 +5476,7 @@ type Counters struct {
 
 func (x *Counters) Reset() {
 	*x = Counters{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[68]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5414,7 +5488,7 @@ func (x *Counters) String() string {
 func (*Counters) ProtoMessage() {}
 
 func (x *Counters) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[68]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5427,7 +5501,7 @@ func (x *Counters) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Counters.ProtoReflect.Descriptor instead.
 func (*Counters) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{68}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *Counters) GetSession() uint64 {
@@ -5467,7 +5541,7 @@ type BackupRequest struct {
 
 func (x *BackupRequest) Reset() {
 	*x = BackupRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[69]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5479,7 +5553,7 @@ func (x *BackupRequest) String() string {
 func (*BackupRequest) ProtoMessage() {}
 
 func (x *BackupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[69]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5492,7 +5566,7 @@ func (x *BackupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupRequest.ProtoReflect.Descriptor instead.
 func (*BackupRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{69}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{70}
 }
 
 // BackupResponse is a backup of the cluster.
@@ -5520,7 +5594,7 @@ type BackupResponse struct {
 
 func (x *BackupResponse) Reset() {
 	*x = BackupResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[70]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5532,7 +5606,7 @@ func (x *BackupResponse) String() string {
 func (*BackupResponse) ProtoMessage() {}
 
 func (x *BackupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[70]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5545,7 +5619,7 @@ func (x *BackupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupResponse.ProtoReflect.Descriptor instead.
 func (*BackupResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{70}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *BackupResponse) GetLast() *Counters {
@@ -5619,7 +5693,7 @@ type RemovedLimit struct {
 
 func (x *RemovedLimit) Reset() {
 	*x = RemovedLimit{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[71]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5631,7 +5705,7 @@ func (x *RemovedLimit) String() string {
 func (*RemovedLimit) ProtoMessage() {}
 
 func (x *RemovedLimit) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[71]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5644,7 +5718,7 @@ func (x *RemovedLimit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemovedLimit.ProtoReflect.Descriptor instead.
 func (*RemovedLimit) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{71}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *RemovedLimit) GetBudget() string {
@@ -5687,7 +5761,7 @@ type RestoreRequest struct {
 
 func (x *RestoreRequest) Reset() {
 	*x = RestoreRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[72]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5699,7 +5773,7 @@ func (x *RestoreRequest) String() string {
 func (*RestoreRequest) ProtoMessage() {}
 
 func (x *RestoreRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[72]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5712,7 +5786,7 @@ func (x *RestoreRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreRequest.ProtoReflect.Descriptor instead.
 func (*RestoreRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{72}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *RestoreRequest) GetBackup() string {
@@ -5761,7 +5835,7 @@ type RestoreResponse struct {
 
 func (x *RestoreResponse) Reset() {
 	*x = RestoreResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[73]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5773,7 +5847,7 @@ func (x *RestoreResponse) String() string {
 func (*RestoreResponse) ProtoMessage() {}
 
 func (x *RestoreResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[73]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5786,7 +5860,7 @@ func (x *RestoreResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreResponse.ProtoReflect.Descriptor instead.
 func (*RestoreResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{73}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *RestoreResponse) GetAlready() bool {
@@ -5809,7 +5883,7 @@ type AccessScope struct {
 
 func (x *AccessScope) Reset() {
 	*x = AccessScope{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[74]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5821,7 +5895,7 @@ func (x *AccessScope) String() string {
 func (*AccessScope) ProtoMessage() {}
 
 func (x *AccessScope) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[74]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5834,7 +5908,7 @@ func (x *AccessScope) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AccessScope.ProtoReflect.Descriptor instead.
 func (*AccessScope) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{74}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *AccessScope) GetBudget() string {
@@ -5875,7 +5949,7 @@ type AccessClient struct {
 
 func (x *AccessClient) Reset() {
 	*x = AccessClient{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[75]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5887,7 +5961,7 @@ func (x *AccessClient) String() string {
 func (*AccessClient) ProtoMessage() {}
 
 func (x *AccessClient) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[75]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5900,7 +5974,7 @@ func (x *AccessClient) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AccessClient.ProtoReflect.Descriptor instead.
 func (*AccessClient) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{75}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *AccessClient) GetName() string {
@@ -5966,7 +6040,7 @@ type GetAccessRequest struct {
 
 func (x *GetAccessRequest) Reset() {
 	*x = GetAccessRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[76]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5978,7 +6052,7 @@ func (x *GetAccessRequest) String() string {
 func (*GetAccessRequest) ProtoMessage() {}
 
 func (x *GetAccessRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[76]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5991,7 +6065,7 @@ func (x *GetAccessRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetAccessRequest.ProtoReflect.Descriptor instead.
 func (*GetAccessRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{76}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *GetAccessRequest) GetByToken() bool {
@@ -6023,7 +6097,7 @@ type GetAccessResponse struct {
 
 func (x *GetAccessResponse) Reset() {
 	*x = GetAccessResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[77]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6035,7 +6109,7 @@ func (x *GetAccessResponse) String() string {
 func (*GetAccessResponse) ProtoMessage() {}
 
 func (x *GetAccessResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[77]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6048,7 +6122,7 @@ func (x *GetAccessResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetAccessResponse.ProtoReflect.Descriptor instead.
 func (*GetAccessResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{77}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *GetAccessResponse) GetRevision() uint64 {
@@ -6087,7 +6161,7 @@ type PutAccessRequest struct {
 
 func (x *PutAccessRequest) Reset() {
 	*x = PutAccessRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[78]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6099,7 +6173,7 @@ func (x *PutAccessRequest) String() string {
 func (*PutAccessRequest) ProtoMessage() {}
 
 func (x *PutAccessRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[78]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6112,7 +6186,7 @@ func (x *PutAccessRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutAccessRequest.ProtoReflect.Descriptor instead.
 func (*PutAccessRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{78}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *PutAccessRequest) GetExpect() uint64 {
@@ -6149,7 +6223,7 @@ type PutAccessResponse struct {
 
 func (x *PutAccessResponse) Reset() {
 	*x = PutAccessResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[79]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6161,7 +6235,7 @@ func (x *PutAccessResponse) String() string {
 func (*PutAccessResponse) ProtoMessage() {}
 
 func (x *PutAccessResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[79]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6174,7 +6248,7 @@ func (x *PutAccessResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutAccessResponse.ProtoReflect.Descriptor instead.
 func (*PutAccessResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{79}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *PutAccessResponse) GetRevision() uint64 {
@@ -6209,7 +6283,7 @@ type WatchResponse_Revision struct {
 
 func (x *WatchResponse_Revision) Reset() {
 	*x = WatchResponse_Revision{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[88]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6221,7 +6295,7 @@ func (x *WatchResponse_Revision) String() string {
 func (*WatchResponse_Revision) ProtoMessage() {}
 
 func (x *WatchResponse_Revision) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[88]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6234,7 +6308,7 @@ func (x *WatchResponse_Revision) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchResponse_Revision.ProtoReflect.Descriptor instead.
 func (*WatchResponse_Revision) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{53, 0}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{54, 0}
 }
 
 func (x *WatchResponse_Revision) GetBudget() string {
@@ -6363,7 +6437,7 @@ const file_transport_leasedv1_leased_proto_rawDesc = "" +
 	"\x05lease\x18\x01 \x01(\x04R\x05lease\x12\x16\n" +
 	"\x06window\x18\x02 \x01(\x03R\x06window\x12\x16\n" +
 	"\x06amount\x18\x03 \x01(\x03R\x06amount\x12\x12\n" +
-	"\x04keep\x18\x04 \x01(\x03R\x04keep\"\xce\x02\n" +
+	"\x04keep\x18\x04 \x01(\x03R\x04keep\"\x87\x03\n" +
 	"\x0eAcquireRequest\x12\x18\n" +
 	"\asession\x18\x01 \x01(\x04R\asession\x12\x10\n" +
 	"\x03seq\x18\x02 \x01(\x04R\x03seq\x12\x1a\n" +
@@ -6376,7 +6450,8 @@ const file_transport_leasedv1_leased_proto_rawDesc = "" +
 	"\n" +
 	"wait_nanos\x18\t \x01(\x03R\twaitNanos\x12!\n" +
 	"\fwaited_nanos\x18\n" +
-	" \x01(\x03R\vwaitedNanos\"\xe4\x01\n" +
+	" \x01(\x03R\vwaitedNanos\x127\n" +
+	"\vcorrections\x18\v \x03(\v2\x15.leased.v1.CorrectionR\vcorrections\"\xe4\x01\n" +
 	"\x04Open\x12\x16\n" +
 	"\x06parent\x18\x01 \x01(\x04R\x06parent\x12\x16\n" +
 	"\x06serial\x18\x02 \x01(\x04R\x06serial\x12\x14\n" +
@@ -6427,11 +6502,16 @@ const file_transport_leasedv1_leased_proto_rawDesc = "" +
 	"\n" +
 	"turn_nanos\x18\x16 \x01(\x03R\tturnNanos\x12.\n" +
 	"\bbalances\x18\x17 \x03(\v2\x12.leased.v1.BalanceR\bbalances\x12\x18\n" +
-	"\asession\x18\x18 \x01(\x04R\asession\"l\n" +
+	"\asession\x18\x18 \x01(\x04R\asession\"\xa5\x01\n" +
 	"\rReturnRequest\x12\x18\n" +
 	"\asession\x18\x01 \x01(\x04R\asession\x12+\n" +
 	"\areturns\x18\x02 \x03(\v2\x11.leased.v1.ReturnR\areturns\x12\x14\n" +
-	"\x05close\x18\x03 \x01(\bR\x05close\"K\n" +
+	"\x05close\x18\x03 \x01(\bR\x05close\x127\n" +
+	"\vcorrections\x18\x04 \x03(\v2\x15.leased.v1.CorrectionR\vcorrections\"8\n" +
+	"\n" +
+	"Correction\x12\x12\n" +
+	"\x04life\x18\x01 \x01(\x04R\x04life\x12\x16\n" +
+	"\x06amount\x18\x02 \x01(\x03R\x06amount\"K\n" +
 	"\x0eReturnResponse\x12\x14\n" +
 	"\x05taken\x18\x01 \x03(\x03R\x05taken\x12#\n" +
 	"\rsession_known\x18\x02 \x01(\bR\fsessionKnown\"O\n" +
@@ -6789,7 +6869,7 @@ func file_transport_leasedv1_leased_proto_rawDescGZIP() []byte {
 }
 
 var file_transport_leasedv1_leased_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_transport_leasedv1_leased_proto_msgTypes = make([]protoimpl.MessageInfo, 91)
+var file_transport_leasedv1_leased_proto_msgTypes = make([]protoimpl.MessageInfo, 92)
 var file_transport_leasedv1_leased_proto_goTypes = []any{
 	(Outcome)(0),                   // 0: leased.v1.Outcome
 	(ReservationState)(0),          // 1: leased.v1.ReservationState
@@ -6815,75 +6895,76 @@ var file_transport_leasedv1_leased_proto_goTypes = []any{
 	(*Balance)(nil),                // 21: leased.v1.Balance
 	(*AcquireResponse)(nil),        // 22: leased.v1.AcquireResponse
 	(*ReturnRequest)(nil),          // 23: leased.v1.ReturnRequest
-	(*ReturnResponse)(nil),         // 24: leased.v1.ReturnResponse
-	(*Failure)(nil),                // 25: leased.v1.Failure
-	(*AcquireBatchRequest)(nil),    // 26: leased.v1.AcquireBatchRequest
-	(*AcquireResult)(nil),          // 27: leased.v1.AcquireResult
-	(*AcquireBatchResponse)(nil),   // 28: leased.v1.AcquireBatchResponse
-	(*OpenSessionsRequest)(nil),    // 29: leased.v1.OpenSessionsRequest
-	(*OpenSessionResult)(nil),      // 30: leased.v1.OpenSessionResult
-	(*OpenSessionsResponse)(nil),   // 31: leased.v1.OpenSessionsResponse
-	(*ReturnBatchRequest)(nil),     // 32: leased.v1.ReturnBatchRequest
-	(*ReturnResult)(nil),           // 33: leased.v1.ReturnResult
-	(*ReturnBatchResponse)(nil),    // 34: leased.v1.ReturnBatchResponse
-	(*ExchangeRequest)(nil),        // 35: leased.v1.ExchangeRequest
-	(*ExchangeResponse)(nil),       // 36: leased.v1.ExchangeResponse
-	(*Notice)(nil),                 // 37: leased.v1.Notice
-	(*ReserveRequest)(nil),         // 38: leased.v1.ReserveRequest
-	(*Reservation)(nil),            // 39: leased.v1.Reservation
-	(*ReserveResponse)(nil),        // 40: leased.v1.ReserveResponse
-	(*Refusal)(nil),                // 41: leased.v1.Refusal
-	(*SettleRequest)(nil),          // 42: leased.v1.SettleRequest
-	(*SettleResponse)(nil),         // 43: leased.v1.SettleResponse
-	(*GetReservationRequest)(nil),  // 44: leased.v1.GetReservationRequest
-	(*GetReservationResponse)(nil), // 45: leased.v1.GetReservationResponse
-	(*PutBudgetRequest)(nil),       // 46: leased.v1.PutBudgetRequest
-	(*PutBudgetResponse)(nil),      // 47: leased.v1.PutBudgetResponse
-	(*DeleteBudgetRequest)(nil),    // 48: leased.v1.DeleteBudgetRequest
-	(*DeleteBudgetResponse)(nil),   // 49: leased.v1.DeleteBudgetResponse
-	(*SetLimitRequest)(nil),        // 50: leased.v1.SetLimitRequest
-	(*SetLimitResponse)(nil),       // 51: leased.v1.SetLimitResponse
-	(*Override)(nil),               // 52: leased.v1.Override
-	(*WatchRequest)(nil),           // 53: leased.v1.WatchRequest
-	(*ChangedKey)(nil),             // 54: leased.v1.ChangedKey
-	(*WatchResponse)(nil),          // 55: leased.v1.WatchResponse
-	(*GetBudgetRequest)(nil),       // 56: leased.v1.GetBudgetRequest
-	(*LimitStatus)(nil),            // 57: leased.v1.LimitStatus
-	(*GetBudgetResponse)(nil),      // 58: leased.v1.GetBudgetResponse
-	(*ListBudgetsRequest)(nil),     // 59: leased.v1.ListBudgetsRequest
-	(*ListBudgetsResponse)(nil),    // 60: leased.v1.ListBudgetsResponse
-	(*StatusRequest)(nil),          // 61: leased.v1.StatusRequest
-	(*Member)(nil),                 // 62: leased.v1.Member
-	(*StatusResponse)(nil),         // 63: leased.v1.StatusResponse
-	(*ReadClockRequest)(nil),       // 64: leased.v1.ReadClockRequest
-	(*ReadClockResponse)(nil),      // 65: leased.v1.ReadClockResponse
-	(*OverviewRequest)(nil),        // 66: leased.v1.OverviewRequest
-	(*OverviewResponse)(nil),       // 67: leased.v1.OverviewResponse
-	(*RemoveMemberRequest)(nil),    // 68: leased.v1.RemoveMemberRequest
-	(*RemoveMemberResponse)(nil),   // 69: leased.v1.RemoveMemberResponse
-	(*Counters)(nil),               // 70: leased.v1.Counters
-	(*BackupRequest)(nil),          // 71: leased.v1.BackupRequest
-	(*BackupResponse)(nil),         // 72: leased.v1.BackupResponse
-	(*RemovedLimit)(nil),           // 73: leased.v1.RemovedLimit
-	(*RestoreRequest)(nil),         // 74: leased.v1.RestoreRequest
-	(*RestoreResponse)(nil),        // 75: leased.v1.RestoreResponse
-	(*AccessScope)(nil),            // 76: leased.v1.AccessScope
-	(*AccessClient)(nil),           // 77: leased.v1.AccessClient
-	(*GetAccessRequest)(nil),       // 78: leased.v1.GetAccessRequest
-	(*GetAccessResponse)(nil),      // 79: leased.v1.GetAccessResponse
-	(*PutAccessRequest)(nil),       // 80: leased.v1.PutAccessRequest
-	(*PutAccessResponse)(nil),      // 81: leased.v1.PutAccessResponse
-	nil,                            // 82: leased.v1.OpenSessionRequest.LabelsEntry
-	nil,                            // 83: leased.v1.Open.LabelsEntry
-	nil,                            // 84: leased.v1.ReserveRequest.LabelsEntry
-	nil,                            // 85: leased.v1.ReserveRequest.CostEntry
-	nil,                            // 86: leased.v1.Reservation.CostEntry
-	nil,                            // 87: leased.v1.Reservation.UsedEntry
-	nil,                            // 88: leased.v1.SettleRequest.UsedEntry
-	nil,                            // 89: leased.v1.ChangedKey.LabelsEntry
-	(*WatchResponse_Revision)(nil), // 90: leased.v1.WatchResponse.Revision
-	nil,                            // 91: leased.v1.GetBudgetRequest.LabelsEntry
-	nil,                            // 92: leased.v1.AccessScope.LabelsEntry
+	(*Correction)(nil),             // 24: leased.v1.Correction
+	(*ReturnResponse)(nil),         // 25: leased.v1.ReturnResponse
+	(*Failure)(nil),                // 26: leased.v1.Failure
+	(*AcquireBatchRequest)(nil),    // 27: leased.v1.AcquireBatchRequest
+	(*AcquireResult)(nil),          // 28: leased.v1.AcquireResult
+	(*AcquireBatchResponse)(nil),   // 29: leased.v1.AcquireBatchResponse
+	(*OpenSessionsRequest)(nil),    // 30: leased.v1.OpenSessionsRequest
+	(*OpenSessionResult)(nil),      // 31: leased.v1.OpenSessionResult
+	(*OpenSessionsResponse)(nil),   // 32: leased.v1.OpenSessionsResponse
+	(*ReturnBatchRequest)(nil),     // 33: leased.v1.ReturnBatchRequest
+	(*ReturnResult)(nil),           // 34: leased.v1.ReturnResult
+	(*ReturnBatchResponse)(nil),    // 35: leased.v1.ReturnBatchResponse
+	(*ExchangeRequest)(nil),        // 36: leased.v1.ExchangeRequest
+	(*ExchangeResponse)(nil),       // 37: leased.v1.ExchangeResponse
+	(*Notice)(nil),                 // 38: leased.v1.Notice
+	(*ReserveRequest)(nil),         // 39: leased.v1.ReserveRequest
+	(*Reservation)(nil),            // 40: leased.v1.Reservation
+	(*ReserveResponse)(nil),        // 41: leased.v1.ReserveResponse
+	(*Refusal)(nil),                // 42: leased.v1.Refusal
+	(*SettleRequest)(nil),          // 43: leased.v1.SettleRequest
+	(*SettleResponse)(nil),         // 44: leased.v1.SettleResponse
+	(*GetReservationRequest)(nil),  // 45: leased.v1.GetReservationRequest
+	(*GetReservationResponse)(nil), // 46: leased.v1.GetReservationResponse
+	(*PutBudgetRequest)(nil),       // 47: leased.v1.PutBudgetRequest
+	(*PutBudgetResponse)(nil),      // 48: leased.v1.PutBudgetResponse
+	(*DeleteBudgetRequest)(nil),    // 49: leased.v1.DeleteBudgetRequest
+	(*DeleteBudgetResponse)(nil),   // 50: leased.v1.DeleteBudgetResponse
+	(*SetLimitRequest)(nil),        // 51: leased.v1.SetLimitRequest
+	(*SetLimitResponse)(nil),       // 52: leased.v1.SetLimitResponse
+	(*Override)(nil),               // 53: leased.v1.Override
+	(*WatchRequest)(nil),           // 54: leased.v1.WatchRequest
+	(*ChangedKey)(nil),             // 55: leased.v1.ChangedKey
+	(*WatchResponse)(nil),          // 56: leased.v1.WatchResponse
+	(*GetBudgetRequest)(nil),       // 57: leased.v1.GetBudgetRequest
+	(*LimitStatus)(nil),            // 58: leased.v1.LimitStatus
+	(*GetBudgetResponse)(nil),      // 59: leased.v1.GetBudgetResponse
+	(*ListBudgetsRequest)(nil),     // 60: leased.v1.ListBudgetsRequest
+	(*ListBudgetsResponse)(nil),    // 61: leased.v1.ListBudgetsResponse
+	(*StatusRequest)(nil),          // 62: leased.v1.StatusRequest
+	(*Member)(nil),                 // 63: leased.v1.Member
+	(*StatusResponse)(nil),         // 64: leased.v1.StatusResponse
+	(*ReadClockRequest)(nil),       // 65: leased.v1.ReadClockRequest
+	(*ReadClockResponse)(nil),      // 66: leased.v1.ReadClockResponse
+	(*OverviewRequest)(nil),        // 67: leased.v1.OverviewRequest
+	(*OverviewResponse)(nil),       // 68: leased.v1.OverviewResponse
+	(*RemoveMemberRequest)(nil),    // 69: leased.v1.RemoveMemberRequest
+	(*RemoveMemberResponse)(nil),   // 70: leased.v1.RemoveMemberResponse
+	(*Counters)(nil),               // 71: leased.v1.Counters
+	(*BackupRequest)(nil),          // 72: leased.v1.BackupRequest
+	(*BackupResponse)(nil),         // 73: leased.v1.BackupResponse
+	(*RemovedLimit)(nil),           // 74: leased.v1.RemovedLimit
+	(*RestoreRequest)(nil),         // 75: leased.v1.RestoreRequest
+	(*RestoreResponse)(nil),        // 76: leased.v1.RestoreResponse
+	(*AccessScope)(nil),            // 77: leased.v1.AccessScope
+	(*AccessClient)(nil),           // 78: leased.v1.AccessClient
+	(*GetAccessRequest)(nil),       // 79: leased.v1.GetAccessRequest
+	(*GetAccessResponse)(nil),      // 80: leased.v1.GetAccessResponse
+	(*PutAccessRequest)(nil),       // 81: leased.v1.PutAccessRequest
+	(*PutAccessResponse)(nil),      // 82: leased.v1.PutAccessResponse
+	nil,                            // 83: leased.v1.OpenSessionRequest.LabelsEntry
+	nil,                            // 84: leased.v1.Open.LabelsEntry
+	nil,                            // 85: leased.v1.ReserveRequest.LabelsEntry
+	nil,                            // 86: leased.v1.ReserveRequest.CostEntry
+	nil,                            // 87: leased.v1.Reservation.CostEntry
+	nil,                            // 88: leased.v1.Reservation.UsedEntry
+	nil,                            // 89: leased.v1.SettleRequest.UsedEntry
+	nil,                            // 90: leased.v1.ChangedKey.LabelsEntry
+	(*WatchResponse_Revision)(nil), // 91: leased.v1.WatchResponse.Revision
+	nil,                            // 92: leased.v1.GetBudgetRequest.LabelsEntry
+	nil,                            // 93: leased.v1.AccessScope.LabelsEntry
 }
 var file_transport_leasedv1_leased_proto_depIdxs = []int32{
 	2,   // 0: leased.v1.Budget.limits:type_name -> leased.v1.Limit
@@ -6896,7 +6977,7 @@ var file_transport_leasedv1_leased_proto_depIdxs = []int32{
 	8,   // 7: leased.v1.Sharing.weights:type_name -> leased.v1.Portion
 	8,   // 8: leased.v1.Sharing.guaranteed:type_name -> leased.v1.Portion
 	9,   // 9: leased.v1.Level.weights:type_name -> leased.v1.Weight
-	82,  // 10: leased.v1.OpenSessionRequest.labels:type_name -> leased.v1.OpenSessionRequest.LabelsEntry
+	83,  // 10: leased.v1.OpenSessionRequest.labels:type_name -> leased.v1.OpenSessionRequest.LabelsEntry
 	2,   // 11: leased.v1.OpenSessionResponse.limits:type_name -> leased.v1.Limit
 	10,  // 12: leased.v1.OpenSessionResponse.levels:type_name -> leased.v1.Level
 	11,  // 13: leased.v1.OpenSessionResponse.rules:type_name -> leased.v1.Rules
@@ -6904,125 +6985,127 @@ var file_transport_leasedv1_leased_proto_depIdxs = []int32{
 	15,  // 15: leased.v1.AcquireRequest.returns:type_name -> leased.v1.Return
 	18,  // 16: leased.v1.AcquireRequest.spent:type_name -> leased.v1.Spent
 	17,  // 17: leased.v1.AcquireRequest.open:type_name -> leased.v1.Open
-	83,  // 18: leased.v1.Open.labels:type_name -> leased.v1.Open.LabelsEntry
-	0,   // 19: leased.v1.AcquireResponse.outcome:type_name -> leased.v1.Outcome
-	19,  // 20: leased.v1.AcquireResponse.grants:type_name -> leased.v1.Grant
-	20,  // 21: leased.v1.AcquireResponse.denial:type_name -> leased.v1.Denial
-	2,   // 22: leased.v1.AcquireResponse.limits:type_name -> leased.v1.Limit
-	10,  // 23: leased.v1.AcquireResponse.levels:type_name -> leased.v1.Level
-	11,  // 24: leased.v1.AcquireResponse.rules:type_name -> leased.v1.Rules
-	21,  // 25: leased.v1.AcquireResponse.balances:type_name -> leased.v1.Balance
-	15,  // 26: leased.v1.ReturnRequest.returns:type_name -> leased.v1.Return
-	16,  // 27: leased.v1.AcquireBatchRequest.requests:type_name -> leased.v1.AcquireRequest
-	22,  // 28: leased.v1.AcquireResult.response:type_name -> leased.v1.AcquireResponse
-	25,  // 29: leased.v1.AcquireResult.failure:type_name -> leased.v1.Failure
-	27,  // 30: leased.v1.AcquireBatchResponse.results:type_name -> leased.v1.AcquireResult
-	12,  // 31: leased.v1.OpenSessionsRequest.requests:type_name -> leased.v1.OpenSessionRequest
-	13,  // 32: leased.v1.OpenSessionResult.response:type_name -> leased.v1.OpenSessionResponse
-	25,  // 33: leased.v1.OpenSessionResult.failure:type_name -> leased.v1.Failure
-	30,  // 34: leased.v1.OpenSessionsResponse.results:type_name -> leased.v1.OpenSessionResult
-	23,  // 35: leased.v1.ReturnBatchRequest.requests:type_name -> leased.v1.ReturnRequest
-	24,  // 36: leased.v1.ReturnResult.response:type_name -> leased.v1.ReturnResponse
-	25,  // 37: leased.v1.ReturnResult.failure:type_name -> leased.v1.Failure
-	33,  // 38: leased.v1.ReturnBatchResponse.results:type_name -> leased.v1.ReturnResult
-	29,  // 39: leased.v1.ExchangeRequest.open_sessions:type_name -> leased.v1.OpenSessionsRequest
-	26,  // 40: leased.v1.ExchangeRequest.acquire:type_name -> leased.v1.AcquireBatchRequest
-	32,  // 41: leased.v1.ExchangeRequest.give_back:type_name -> leased.v1.ReturnBatchRequest
-	31,  // 42: leased.v1.ExchangeResponse.open_sessions:type_name -> leased.v1.OpenSessionsResponse
-	28,  // 43: leased.v1.ExchangeResponse.acquire:type_name -> leased.v1.AcquireBatchResponse
-	34,  // 44: leased.v1.ExchangeResponse.give_back:type_name -> leased.v1.ReturnBatchResponse
-	25,  // 45: leased.v1.ExchangeResponse.failure:type_name -> leased.v1.Failure
-	37,  // 46: leased.v1.ExchangeResponse.notice:type_name -> leased.v1.Notice
-	84,  // 47: leased.v1.ReserveRequest.labels:type_name -> leased.v1.ReserveRequest.LabelsEntry
-	85,  // 48: leased.v1.ReserveRequest.cost:type_name -> leased.v1.ReserveRequest.CostEntry
-	1,   // 49: leased.v1.Reservation.state:type_name -> leased.v1.ReservationState
-	86,  // 50: leased.v1.Reservation.cost:type_name -> leased.v1.Reservation.CostEntry
-	87,  // 51: leased.v1.Reservation.used:type_name -> leased.v1.Reservation.UsedEntry
-	39,  // 52: leased.v1.ReserveResponse.reservation:type_name -> leased.v1.Reservation
-	41,  // 53: leased.v1.ReserveResponse.denied:type_name -> leased.v1.Refusal
-	41,  // 54: leased.v1.ReserveResponse.too_large:type_name -> leased.v1.Refusal
-	2,   // 55: leased.v1.Refusal.limit:type_name -> leased.v1.Limit
-	88,  // 56: leased.v1.SettleRequest.used:type_name -> leased.v1.SettleRequest.UsedEntry
-	39,  // 57: leased.v1.SettleResponse.reservation:type_name -> leased.v1.Reservation
-	39,  // 58: leased.v1.GetReservationResponse.reservation:type_name -> leased.v1.Reservation
-	3,   // 59: leased.v1.PutBudgetRequest.budget:type_name -> leased.v1.Budget
-	89,  // 60: leased.v1.ChangedKey.labels:type_name -> leased.v1.ChangedKey.LabelsEntry
-	90,  // 61: leased.v1.WatchResponse.revisions:type_name -> leased.v1.WatchResponse.Revision
-	91,  // 62: leased.v1.GetBudgetRequest.labels:type_name -> leased.v1.GetBudgetRequest.LabelsEntry
-	2,   // 63: leased.v1.LimitStatus.limit:type_name -> leased.v1.Limit
-	3,   // 64: leased.v1.GetBudgetResponse.budget:type_name -> leased.v1.Budget
-	57,  // 65: leased.v1.GetBudgetResponse.limits:type_name -> leased.v1.LimitStatus
-	52,  // 66: leased.v1.GetBudgetResponse.overrides:type_name -> leased.v1.Override
-	58,  // 67: leased.v1.ListBudgetsResponse.budgets:type_name -> leased.v1.GetBudgetResponse
-	62,  // 68: leased.v1.StatusResponse.members:type_name -> leased.v1.Member
-	70,  // 69: leased.v1.BackupResponse.last:type_name -> leased.v1.Counters
-	3,   // 70: leased.v1.BackupResponse.budgets:type_name -> leased.v1.Budget
-	73,  // 71: leased.v1.BackupResponse.removed:type_name -> leased.v1.RemovedLimit
-	77,  // 72: leased.v1.BackupResponse.access:type_name -> leased.v1.AccessClient
-	70,  // 73: leased.v1.RestoreRequest.last:type_name -> leased.v1.Counters
-	73,  // 74: leased.v1.RestoreRequest.removed:type_name -> leased.v1.RemovedLimit
-	77,  // 75: leased.v1.RestoreRequest.access:type_name -> leased.v1.AccessClient
-	92,  // 76: leased.v1.AccessScope.labels:type_name -> leased.v1.AccessScope.LabelsEntry
-	76,  // 77: leased.v1.AccessClient.lease:type_name -> leased.v1.AccessScope
-	76,  // 78: leased.v1.AccessClient.change:type_name -> leased.v1.AccessScope
-	76,  // 79: leased.v1.AccessClient.read:type_name -> leased.v1.AccessScope
-	76,  // 80: leased.v1.AccessClient.credit:type_name -> leased.v1.AccessScope
-	77,  // 81: leased.v1.GetAccessResponse.clients:type_name -> leased.v1.AccessClient
-	77,  // 82: leased.v1.PutAccessRequest.clients:type_name -> leased.v1.AccessClient
-	54,  // 83: leased.v1.WatchResponse.Revision.keys:type_name -> leased.v1.ChangedKey
-	12,  // 84: leased.v1.Leases.OpenSession:input_type -> leased.v1.OpenSessionRequest
-	16,  // 85: leased.v1.Leases.Acquire:input_type -> leased.v1.AcquireRequest
-	23,  // 86: leased.v1.Leases.Return:input_type -> leased.v1.ReturnRequest
-	29,  // 87: leased.v1.Leases.OpenSessions:input_type -> leased.v1.OpenSessionsRequest
-	26,  // 88: leased.v1.Leases.AcquireBatch:input_type -> leased.v1.AcquireBatchRequest
-	32,  // 89: leased.v1.Leases.ReturnBatch:input_type -> leased.v1.ReturnBatchRequest
-	35,  // 90: leased.v1.Leases.Exchange:input_type -> leased.v1.ExchangeRequest
-	53,  // 91: leased.v1.Leases.Watch:input_type -> leased.v1.WatchRequest
-	46,  // 92: leased.v1.Budgets.PutBudget:input_type -> leased.v1.PutBudgetRequest
-	48,  // 93: leased.v1.Budgets.DeleteBudget:input_type -> leased.v1.DeleteBudgetRequest
-	50,  // 94: leased.v1.Budgets.SetLimit:input_type -> leased.v1.SetLimitRequest
-	56,  // 95: leased.v1.Budgets.GetBudget:input_type -> leased.v1.GetBudgetRequest
-	59,  // 96: leased.v1.Budgets.ListBudgets:input_type -> leased.v1.ListBudgetsRequest
-	38,  // 97: leased.v1.Reservations.Reserve:input_type -> leased.v1.ReserveRequest
-	42,  // 98: leased.v1.Reservations.Settle:input_type -> leased.v1.SettleRequest
-	44,  // 99: leased.v1.Reservations.GetReservation:input_type -> leased.v1.GetReservationRequest
-	61,  // 100: leased.v1.Cluster.Status:input_type -> leased.v1.StatusRequest
-	68,  // 101: leased.v1.Cluster.RemoveMember:input_type -> leased.v1.RemoveMemberRequest
-	71,  // 102: leased.v1.Cluster.Backup:input_type -> leased.v1.BackupRequest
-	74,  // 103: leased.v1.Cluster.Restore:input_type -> leased.v1.RestoreRequest
-	64,  // 104: leased.v1.Cluster.ReadClock:input_type -> leased.v1.ReadClockRequest
-	66,  // 105: leased.v1.Cluster.Overview:input_type -> leased.v1.OverviewRequest
-	78,  // 106: leased.v1.Cluster.GetAccess:input_type -> leased.v1.GetAccessRequest
-	80,  // 107: leased.v1.Cluster.PutAccess:input_type -> leased.v1.PutAccessRequest
-	13,  // 108: leased.v1.Leases.OpenSession:output_type -> leased.v1.OpenSessionResponse
-	22,  // 109: leased.v1.Leases.Acquire:output_type -> leased.v1.AcquireResponse
-	24,  // 110: leased.v1.Leases.Return:output_type -> leased.v1.ReturnResponse
-	31,  // 111: leased.v1.Leases.OpenSessions:output_type -> leased.v1.OpenSessionsResponse
-	28,  // 112: leased.v1.Leases.AcquireBatch:output_type -> leased.v1.AcquireBatchResponse
-	34,  // 113: leased.v1.Leases.ReturnBatch:output_type -> leased.v1.ReturnBatchResponse
-	36,  // 114: leased.v1.Leases.Exchange:output_type -> leased.v1.ExchangeResponse
-	55,  // 115: leased.v1.Leases.Watch:output_type -> leased.v1.WatchResponse
-	47,  // 116: leased.v1.Budgets.PutBudget:output_type -> leased.v1.PutBudgetResponse
-	49,  // 117: leased.v1.Budgets.DeleteBudget:output_type -> leased.v1.DeleteBudgetResponse
-	51,  // 118: leased.v1.Budgets.SetLimit:output_type -> leased.v1.SetLimitResponse
-	58,  // 119: leased.v1.Budgets.GetBudget:output_type -> leased.v1.GetBudgetResponse
-	60,  // 120: leased.v1.Budgets.ListBudgets:output_type -> leased.v1.ListBudgetsResponse
-	40,  // 121: leased.v1.Reservations.Reserve:output_type -> leased.v1.ReserveResponse
-	43,  // 122: leased.v1.Reservations.Settle:output_type -> leased.v1.SettleResponse
-	45,  // 123: leased.v1.Reservations.GetReservation:output_type -> leased.v1.GetReservationResponse
-	63,  // 124: leased.v1.Cluster.Status:output_type -> leased.v1.StatusResponse
-	69,  // 125: leased.v1.Cluster.RemoveMember:output_type -> leased.v1.RemoveMemberResponse
-	72,  // 126: leased.v1.Cluster.Backup:output_type -> leased.v1.BackupResponse
-	75,  // 127: leased.v1.Cluster.Restore:output_type -> leased.v1.RestoreResponse
-	65,  // 128: leased.v1.Cluster.ReadClock:output_type -> leased.v1.ReadClockResponse
-	67,  // 129: leased.v1.Cluster.Overview:output_type -> leased.v1.OverviewResponse
-	79,  // 130: leased.v1.Cluster.GetAccess:output_type -> leased.v1.GetAccessResponse
-	81,  // 131: leased.v1.Cluster.PutAccess:output_type -> leased.v1.PutAccessResponse
-	108, // [108:132] is the sub-list for method output_type
-	84,  // [84:108] is the sub-list for method input_type
-	84,  // [84:84] is the sub-list for extension type_name
-	84,  // [84:84] is the sub-list for extension extendee
-	0,   // [0:84] is the sub-list for field type_name
+	24,  // 18: leased.v1.AcquireRequest.corrections:type_name -> leased.v1.Correction
+	84,  // 19: leased.v1.Open.labels:type_name -> leased.v1.Open.LabelsEntry
+	0,   // 20: leased.v1.AcquireResponse.outcome:type_name -> leased.v1.Outcome
+	19,  // 21: leased.v1.AcquireResponse.grants:type_name -> leased.v1.Grant
+	20,  // 22: leased.v1.AcquireResponse.denial:type_name -> leased.v1.Denial
+	2,   // 23: leased.v1.AcquireResponse.limits:type_name -> leased.v1.Limit
+	10,  // 24: leased.v1.AcquireResponse.levels:type_name -> leased.v1.Level
+	11,  // 25: leased.v1.AcquireResponse.rules:type_name -> leased.v1.Rules
+	21,  // 26: leased.v1.AcquireResponse.balances:type_name -> leased.v1.Balance
+	15,  // 27: leased.v1.ReturnRequest.returns:type_name -> leased.v1.Return
+	24,  // 28: leased.v1.ReturnRequest.corrections:type_name -> leased.v1.Correction
+	16,  // 29: leased.v1.AcquireBatchRequest.requests:type_name -> leased.v1.AcquireRequest
+	22,  // 30: leased.v1.AcquireResult.response:type_name -> leased.v1.AcquireResponse
+	26,  // 31: leased.v1.AcquireResult.failure:type_name -> leased.v1.Failure
+	28,  // 32: leased.v1.AcquireBatchResponse.results:type_name -> leased.v1.AcquireResult
+	12,  // 33: leased.v1.OpenSessionsRequest.requests:type_name -> leased.v1.OpenSessionRequest
+	13,  // 34: leased.v1.OpenSessionResult.response:type_name -> leased.v1.OpenSessionResponse
+	26,  // 35: leased.v1.OpenSessionResult.failure:type_name -> leased.v1.Failure
+	31,  // 36: leased.v1.OpenSessionsResponse.results:type_name -> leased.v1.OpenSessionResult
+	23,  // 37: leased.v1.ReturnBatchRequest.requests:type_name -> leased.v1.ReturnRequest
+	25,  // 38: leased.v1.ReturnResult.response:type_name -> leased.v1.ReturnResponse
+	26,  // 39: leased.v1.ReturnResult.failure:type_name -> leased.v1.Failure
+	34,  // 40: leased.v1.ReturnBatchResponse.results:type_name -> leased.v1.ReturnResult
+	30,  // 41: leased.v1.ExchangeRequest.open_sessions:type_name -> leased.v1.OpenSessionsRequest
+	27,  // 42: leased.v1.ExchangeRequest.acquire:type_name -> leased.v1.AcquireBatchRequest
+	33,  // 43: leased.v1.ExchangeRequest.give_back:type_name -> leased.v1.ReturnBatchRequest
+	32,  // 44: leased.v1.ExchangeResponse.open_sessions:type_name -> leased.v1.OpenSessionsResponse
+	29,  // 45: leased.v1.ExchangeResponse.acquire:type_name -> leased.v1.AcquireBatchResponse
+	35,  // 46: leased.v1.ExchangeResponse.give_back:type_name -> leased.v1.ReturnBatchResponse
+	26,  // 47: leased.v1.ExchangeResponse.failure:type_name -> leased.v1.Failure
+	38,  // 48: leased.v1.ExchangeResponse.notice:type_name -> leased.v1.Notice
+	85,  // 49: leased.v1.ReserveRequest.labels:type_name -> leased.v1.ReserveRequest.LabelsEntry
+	86,  // 50: leased.v1.ReserveRequest.cost:type_name -> leased.v1.ReserveRequest.CostEntry
+	1,   // 51: leased.v1.Reservation.state:type_name -> leased.v1.ReservationState
+	87,  // 52: leased.v1.Reservation.cost:type_name -> leased.v1.Reservation.CostEntry
+	88,  // 53: leased.v1.Reservation.used:type_name -> leased.v1.Reservation.UsedEntry
+	40,  // 54: leased.v1.ReserveResponse.reservation:type_name -> leased.v1.Reservation
+	42,  // 55: leased.v1.ReserveResponse.denied:type_name -> leased.v1.Refusal
+	42,  // 56: leased.v1.ReserveResponse.too_large:type_name -> leased.v1.Refusal
+	2,   // 57: leased.v1.Refusal.limit:type_name -> leased.v1.Limit
+	89,  // 58: leased.v1.SettleRequest.used:type_name -> leased.v1.SettleRequest.UsedEntry
+	40,  // 59: leased.v1.SettleResponse.reservation:type_name -> leased.v1.Reservation
+	40,  // 60: leased.v1.GetReservationResponse.reservation:type_name -> leased.v1.Reservation
+	3,   // 61: leased.v1.PutBudgetRequest.budget:type_name -> leased.v1.Budget
+	90,  // 62: leased.v1.ChangedKey.labels:type_name -> leased.v1.ChangedKey.LabelsEntry
+	91,  // 63: leased.v1.WatchResponse.revisions:type_name -> leased.v1.WatchResponse.Revision
+	92,  // 64: leased.v1.GetBudgetRequest.labels:type_name -> leased.v1.GetBudgetRequest.LabelsEntry
+	2,   // 65: leased.v1.LimitStatus.limit:type_name -> leased.v1.Limit
+	3,   // 66: leased.v1.GetBudgetResponse.budget:type_name -> leased.v1.Budget
+	58,  // 67: leased.v1.GetBudgetResponse.limits:type_name -> leased.v1.LimitStatus
+	53,  // 68: leased.v1.GetBudgetResponse.overrides:type_name -> leased.v1.Override
+	59,  // 69: leased.v1.ListBudgetsResponse.budgets:type_name -> leased.v1.GetBudgetResponse
+	63,  // 70: leased.v1.StatusResponse.members:type_name -> leased.v1.Member
+	71,  // 71: leased.v1.BackupResponse.last:type_name -> leased.v1.Counters
+	3,   // 72: leased.v1.BackupResponse.budgets:type_name -> leased.v1.Budget
+	74,  // 73: leased.v1.BackupResponse.removed:type_name -> leased.v1.RemovedLimit
+	78,  // 74: leased.v1.BackupResponse.access:type_name -> leased.v1.AccessClient
+	71,  // 75: leased.v1.RestoreRequest.last:type_name -> leased.v1.Counters
+	74,  // 76: leased.v1.RestoreRequest.removed:type_name -> leased.v1.RemovedLimit
+	78,  // 77: leased.v1.RestoreRequest.access:type_name -> leased.v1.AccessClient
+	93,  // 78: leased.v1.AccessScope.labels:type_name -> leased.v1.AccessScope.LabelsEntry
+	77,  // 79: leased.v1.AccessClient.lease:type_name -> leased.v1.AccessScope
+	77,  // 80: leased.v1.AccessClient.change:type_name -> leased.v1.AccessScope
+	77,  // 81: leased.v1.AccessClient.read:type_name -> leased.v1.AccessScope
+	77,  // 82: leased.v1.AccessClient.credit:type_name -> leased.v1.AccessScope
+	78,  // 83: leased.v1.GetAccessResponse.clients:type_name -> leased.v1.AccessClient
+	78,  // 84: leased.v1.PutAccessRequest.clients:type_name -> leased.v1.AccessClient
+	55,  // 85: leased.v1.WatchResponse.Revision.keys:type_name -> leased.v1.ChangedKey
+	12,  // 86: leased.v1.Leases.OpenSession:input_type -> leased.v1.OpenSessionRequest
+	16,  // 87: leased.v1.Leases.Acquire:input_type -> leased.v1.AcquireRequest
+	23,  // 88: leased.v1.Leases.Return:input_type -> leased.v1.ReturnRequest
+	30,  // 89: leased.v1.Leases.OpenSessions:input_type -> leased.v1.OpenSessionsRequest
+	27,  // 90: leased.v1.Leases.AcquireBatch:input_type -> leased.v1.AcquireBatchRequest
+	33,  // 91: leased.v1.Leases.ReturnBatch:input_type -> leased.v1.ReturnBatchRequest
+	36,  // 92: leased.v1.Leases.Exchange:input_type -> leased.v1.ExchangeRequest
+	54,  // 93: leased.v1.Leases.Watch:input_type -> leased.v1.WatchRequest
+	47,  // 94: leased.v1.Budgets.PutBudget:input_type -> leased.v1.PutBudgetRequest
+	49,  // 95: leased.v1.Budgets.DeleteBudget:input_type -> leased.v1.DeleteBudgetRequest
+	51,  // 96: leased.v1.Budgets.SetLimit:input_type -> leased.v1.SetLimitRequest
+	57,  // 97: leased.v1.Budgets.GetBudget:input_type -> leased.v1.GetBudgetRequest
+	60,  // 98: leased.v1.Budgets.ListBudgets:input_type -> leased.v1.ListBudgetsRequest
+	39,  // 99: leased.v1.Reservations.Reserve:input_type -> leased.v1.ReserveRequest
+	43,  // 100: leased.v1.Reservations.Settle:input_type -> leased.v1.SettleRequest
+	45,  // 101: leased.v1.Reservations.GetReservation:input_type -> leased.v1.GetReservationRequest
+	62,  // 102: leased.v1.Cluster.Status:input_type -> leased.v1.StatusRequest
+	69,  // 103: leased.v1.Cluster.RemoveMember:input_type -> leased.v1.RemoveMemberRequest
+	72,  // 104: leased.v1.Cluster.Backup:input_type -> leased.v1.BackupRequest
+	75,  // 105: leased.v1.Cluster.Restore:input_type -> leased.v1.RestoreRequest
+	65,  // 106: leased.v1.Cluster.ReadClock:input_type -> leased.v1.ReadClockRequest
+	67,  // 107: leased.v1.Cluster.Overview:input_type -> leased.v1.OverviewRequest
+	79,  // 108: leased.v1.Cluster.GetAccess:input_type -> leased.v1.GetAccessRequest
+	81,  // 109: leased.v1.Cluster.PutAccess:input_type -> leased.v1.PutAccessRequest
+	13,  // 110: leased.v1.Leases.OpenSession:output_type -> leased.v1.OpenSessionResponse
+	22,  // 111: leased.v1.Leases.Acquire:output_type -> leased.v1.AcquireResponse
+	25,  // 112: leased.v1.Leases.Return:output_type -> leased.v1.ReturnResponse
+	32,  // 113: leased.v1.Leases.OpenSessions:output_type -> leased.v1.OpenSessionsResponse
+	29,  // 114: leased.v1.Leases.AcquireBatch:output_type -> leased.v1.AcquireBatchResponse
+	35,  // 115: leased.v1.Leases.ReturnBatch:output_type -> leased.v1.ReturnBatchResponse
+	37,  // 116: leased.v1.Leases.Exchange:output_type -> leased.v1.ExchangeResponse
+	56,  // 117: leased.v1.Leases.Watch:output_type -> leased.v1.WatchResponse
+	48,  // 118: leased.v1.Budgets.PutBudget:output_type -> leased.v1.PutBudgetResponse
+	50,  // 119: leased.v1.Budgets.DeleteBudget:output_type -> leased.v1.DeleteBudgetResponse
+	52,  // 120: leased.v1.Budgets.SetLimit:output_type -> leased.v1.SetLimitResponse
+	59,  // 121: leased.v1.Budgets.GetBudget:output_type -> leased.v1.GetBudgetResponse
+	61,  // 122: leased.v1.Budgets.ListBudgets:output_type -> leased.v1.ListBudgetsResponse
+	41,  // 123: leased.v1.Reservations.Reserve:output_type -> leased.v1.ReserveResponse
+	44,  // 124: leased.v1.Reservations.Settle:output_type -> leased.v1.SettleResponse
+	46,  // 125: leased.v1.Reservations.GetReservation:output_type -> leased.v1.GetReservationResponse
+	64,  // 126: leased.v1.Cluster.Status:output_type -> leased.v1.StatusResponse
+	70,  // 127: leased.v1.Cluster.RemoveMember:output_type -> leased.v1.RemoveMemberResponse
+	73,  // 128: leased.v1.Cluster.Backup:output_type -> leased.v1.BackupResponse
+	76,  // 129: leased.v1.Cluster.Restore:output_type -> leased.v1.RestoreResponse
+	66,  // 130: leased.v1.Cluster.ReadClock:output_type -> leased.v1.ReadClockResponse
+	68,  // 131: leased.v1.Cluster.Overview:output_type -> leased.v1.OverviewResponse
+	80,  // 132: leased.v1.Cluster.GetAccess:output_type -> leased.v1.GetAccessResponse
+	82,  // 133: leased.v1.Cluster.PutAccess:output_type -> leased.v1.PutAccessResponse
+	110, // [110:134] is the sub-list for method output_type
+	86,  // [86:110] is the sub-list for method input_type
+	86,  // [86:86] is the sub-list for extension type_name
+	86,  // [86:86] is the sub-list for extension extendee
+	0,   // [0:86] is the sub-list for field type_name
 }
 
 func init() { file_transport_leasedv1_leased_proto_init() }
@@ -7030,24 +7113,24 @@ func file_transport_leasedv1_leased_proto_init() {
 	if File_transport_leasedv1_leased_proto != nil {
 		return
 	}
-	file_transport_leasedv1_leased_proto_msgTypes[25].OneofWrappers = []any{
+	file_transport_leasedv1_leased_proto_msgTypes[26].OneofWrappers = []any{
 		(*AcquireResult_Response)(nil),
 		(*AcquireResult_Failure)(nil),
 	}
-	file_transport_leasedv1_leased_proto_msgTypes[28].OneofWrappers = []any{
+	file_transport_leasedv1_leased_proto_msgTypes[29].OneofWrappers = []any{
 		(*OpenSessionResult_Response)(nil),
 		(*OpenSessionResult_Failure)(nil),
 	}
-	file_transport_leasedv1_leased_proto_msgTypes[31].OneofWrappers = []any{
+	file_transport_leasedv1_leased_proto_msgTypes[32].OneofWrappers = []any{
 		(*ReturnResult_Response)(nil),
 		(*ReturnResult_Failure)(nil),
 	}
-	file_transport_leasedv1_leased_proto_msgTypes[33].OneofWrappers = []any{
+	file_transport_leasedv1_leased_proto_msgTypes[34].OneofWrappers = []any{
 		(*ExchangeRequest_OpenSessions)(nil),
 		(*ExchangeRequest_Acquire)(nil),
 		(*ExchangeRequest_GiveBack)(nil),
 	}
-	file_transport_leasedv1_leased_proto_msgTypes[34].OneofWrappers = []any{
+	file_transport_leasedv1_leased_proto_msgTypes[35].OneofWrappers = []any{
 		(*ExchangeResponse_OpenSessions)(nil),
 		(*ExchangeResponse_Acquire)(nil),
 		(*ExchangeResponse_GiveBack)(nil),
@@ -7060,7 +7143,7 @@ func file_transport_leasedv1_leased_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_transport_leasedv1_leased_proto_rawDesc), len(file_transport_leasedv1_leased_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   91,
+			NumMessages:   92,
 			NumExtensions: 0,
 			NumServices:   4,
 		},

@@ -94,6 +94,7 @@ func EncodeRequest(r lease.Request) *leasedv1.AcquireRequest {
 		Spent:    encodeSpent(r.Spent),
 		Open:     encodeOpen(r.Open),
 
+		Corrections: EncodeCorrections(r.Corrections),
 		WaitNanos:   int64(r.Wait),
 		WaitedNanos: int64(r.Waited),
 	}
@@ -155,6 +156,9 @@ func DecodeRequest(in *leasedv1.AcquireRequest) (r lease.Request, err error) {
 	}
 	r.Ended = in.GetEnded()
 	if err := checkLen("ended", len(r.Ended), budget.MaxLimits); err != nil {
+		return r, err
+	}
+	if r.Corrections, err = DecodeCorrections(in.GetCorrections()); err != nil {
 		return r, err
 	}
 	r.Spent, err = decodeSpent(in.GetSpent())

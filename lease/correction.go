@@ -1,0 +1,81 @@
+package lease
+
+import (
+	"slices"
+
+	"github.com/leased-io/leased/core/budget"
+)
+
+// The cluster's usage history counts grants minus returns. That differs from what callers used when
+// a lease expires with credits left, a reservation is refunded after its lease has expired, or debt
+// is never repaid. The holder reports these differences. They change no account.
+
+// Correction is a change to the recorded usage of a session.
+type Correction struct {
+	// Life names the limit: see Config.Lives.
+	Life uint64 `cbor:"1,keyasint"`
+	// Amount is negative for credits that were neither used nor returned, and positive for use that
+	// no lease covered. Its magnitude is at most budget.MaxAmount.
+	Amount budget.Credits `cbor:"2,keyasint"`
+}
+
+// MaxCorrections bounds the corrections of one request: two for each limit, since an edit of the
+// budget may have replaced it.
+const MaxCorrections = 2 * budget.MaxLimits
+
+// corrections collects what the next request reports, one entry for each limit.
+type corrections struct {
+	enabled bool
+	pending []Correction
+}
+
+// add adds n to the correction of a limit. If there are too many, it drops the oldest.
+func (c *corrections) add(l *limitState, n budget.Credits) {
+	if n == 0 || !c.enabled || l.life == 0 || l.concurrent {
+		return
+	}
+	i := slices.IndexFunc(c.pending, func(p Correction) bool { return p.Life == l.life })
+	if i < 0 {
+		if len(c.pending) == MaxCorrections {
+			c.pending = c.pending[1:]
+		}
+		i, c.pending = len(c.pending), append(c.pending, Correction{Life: l.life})
+	}
+	n = min(n, budget.MaxAmount)
+	c.pending[i].Amount = min(max(c.pending[i].Amount+n, -budget.MaxAmount), budget.MaxAmount)
+}
+
+// TakeCorrections returns the corrections that no request has reported yet, and forgets them. After
+// Close, the caller sends them with the returns.
+func (h *Holder) TakeCorrections() []Correction {
+	pending := h.rec.corrections.pending
+	h.rec.corrections.pending = nil
+	return pending
+}
+
+// correctReserved adds n to the correction of a reservation's limit i, if that is still in force.
+func (h *Holder) correctReserved(r *Reservation, i int, n budget.Credits) {
+	was := r.stateOf(i)
+	for j := range h.states {
+		if l := &h.states[j]; l.same(&was) {
+			h.rec.corrections.add(l, n)
+		}
+	}
+}
+
+// correctionsDue reports whether corrections or late returns need a request of their own, because a
+// child session is about to end. Otherwise they wait for the next request, at most KeepAlive.
+func (h *Holder) correctionsDue(now Reading) bool {
+	if !h.child || !h.rec.corrections.enabled || h.hasBacklog || h.missedWaits {
+		return false
+	}
+	due := len(h.rec.corrections.pending) > 0
+	for i := range h.states {
+		l := &h.states[i]
+		if len(l.leases)+len(l.pledged) > 0 || l.busy(now) {
+			return false
+		}
+		due = due || l.unsent != nil && len(l.unsent.late) > 0
+	}
+	return due
+}
