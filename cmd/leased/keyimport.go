@@ -41,8 +41,8 @@ func newKeyImport(to *target) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "import BUDGET [-f] FILE",
 		Short: "Set the plans, limits and blocks of keys from a CSV file",
-		Long: `Set the plans, limits and blocks of keys from a CSV file, as spreadsheets save it. The header
-row names the column key and any of these:
+		Long: `Set the plans, limits and blocks of keys from a CSV file, as spreadsheets save it.
+The header row names the column key and any of these:
 
   plan      the name of a plan; empty: none
   blocked   yes, no, or a duration

@@ -36,8 +36,8 @@ func newKeySet(to *target) *cobra.Command {
 	cmd := edit.command(to, &cobra.Command{
 		Use:   "set BUDGET KEY...",
 		Short: "Assign keys to a plan, or give them their own limits",
-		Long: `Assign keys to a plan, or override limits for them. Settings that no flag names stay as they
-are. An override takes precedence over the plan, and 'leased key clear' removes either.
+		Long: `Assign keys to a plan, or override limits for them. Settings that no flag names stay as
+they are. An override takes precedence over the plan, and 'leased key clear' removes either.
 
 LIMIT is METRIC[/PER][/KIND]; PER and KIND are required only if the metric has several limits.`,
 		Example: "  leased key set tenants acme --plan pro\n" +

@@ -70,6 +70,7 @@ var classes = []struct {
 	{admin.ErrFull, Unavailable},
 	{admin.ErrUnsupported, Unavailable},
 	{client.ErrUnavailable, Unavailable},
+	{client.ErrNoRoom, Unavailable},
 	{client.ErrPending, Unavailable},
 	{client.ErrClosed, Unavailable},
 	{client.ErrInvalid, Invalid},
