@@ -66,7 +66,7 @@ func (c *Client) Restore(
 }
 
 // RestoreWith makes the client's cluster, which must be new, replace the cluster that b came from.
-// The nodes of the old cluster must be stopped permanently: two clusters that serve the same budgets
+// The nodes of the old cluster must be stopped permanently: two clusters with the same budgets
 // admit twice as much. Running limiters of either cluster open new sessions.
 //
 // No limit grants until the restore is complete. Leases from the old cluster may still be spent, so

@@ -34,7 +34,7 @@ type ClosedLimit struct {
 }
 
 // AdmittedTwice returns how much the limit may admit after Resume although the old cluster has
-// already admitted it, after the backup. For a budget with keys, this is the bound for each key that
+// already admitted it, after the backup. For a budget with keys, this is the bound for a key that
 // has no settings and no usage in the backup.
 func (c ClosedLimit) AdmittedTwice() budget.Credits {
 	if c.Limit.Blocked {

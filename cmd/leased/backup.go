@@ -26,9 +26,9 @@ func newBackup(to *target) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "backup FILE",
 		Short: "Back up the cluster to a file",
-		Long: `Write a backup of the cluster, confirmed by the leader. It contains the budgets with their
-plans, key settings, overrides and blocks, the access policy, and the usage of limits of two
-minutes or longer. It does not contain leases, reservations, usage history or the audit history.
+		Long: `Write a backup of the cluster, confirmed by the leader. It contains the budgets, plans,
+key settings, overrides and blocks, the access policy, and the usage of limits of two minutes or
+longer. It does not contain leases, reservations, usage history or the audit history.
 
 Back up after every change, and on a schedule: 'restore' cannot recover later changes or usage. If
 FILE is -, the backup goes to standard output. An existing file is overwritten only with --force,

@@ -73,7 +73,7 @@ from it.`,
 	return cmd
 }
 
-// isAutomatic reports whether an agent, or a gateway with --rpm or --tpm, may have created a budget.
+// isAutomatic reports whether an agent or a gateway may have created a budget.
 func isAutomatic(b budget.Budget) bool {
 	return plan.IsDerived(b.Name) || len(b.Limits) > 0 &&
 		!slices.ContainsFunc(b.Limits, func(l budget.Limit) bool {
@@ -162,8 +162,8 @@ func printRestored(out io.Writer, b admin.Backup, r admin.RestoreResult, created
 		return
 	}
 	if b.Taken.IsZero() {
-		fmt.Fprintln(out, "The backup has no overrides, key settings or usage. Releases before this "+
-			"one did not record them.")
+		fmt.Fprintln(out, "The backup has no overrides, key settings or usage. Backups of earlier "+
+			"releases never do.")
 	} else {
 		fmt.Fprintf(out, "The backup is %s old. Repeat the changes that were made since.\n",
 			r.Age.Round(time.Second))
@@ -197,7 +197,7 @@ func waitsOf(budgets []admin.BudgetStatus, named map[string]bool, resumed bool) 
 			continue
 		}
 		for _, u := range b.Limits {
-			if resumed && u.Limit.Long() {
+			if u.Limit.Blocked || resumed && u.Limit.Long() {
 				continue
 			}
 			g := group{u.Limit.Kind, u.Limit.Per}

@@ -20,8 +20,8 @@ func newResume(to *target) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "resume",
 		Short: "Open the long limits of a restored cluster, with the backup's usage",
-		Long: `Open the limits of two minutes or longer that a restore has closed. Each key continues from
-its usage in the backup, and long limits that are created later grant immediately.
+		Long: `Open the limits of two minutes or longer that a restore has closed. Each key continues
+from its usage in the backup, and long limits that are created later grant immediately.
 
 The usage between the backup and the loss of the old cluster is unknown, so it may be admitted
 twice. The command prints the most that this can be. It cannot be undone, and repeating it changes
@@ -68,7 +68,7 @@ func printResumed(out io.Writer, verb string, limits []admin.ClosedLimit) error 
 		return nil
 	}
 	fmt.Fprint(out, "What the old cluster admitted after the backup may be admitted twice:\n\n")
-	rows, keyed := [][]string{{"BUDGET", "LIMIT", "WAS CLOSED FOR", "ADMITTED TWICE, AT MOST"}}, false
+	rows, keyed := [][]string{{"BUDGET", "LIMIT", "WAIT SKIPPED", "ADMITTED TWICE, AT MOST"}}, false
 	for _, l := range limits {
 		twice := strconv.FormatInt(int64(l.AdmittedTwice()), 10)
 		if l.Keyed {
