@@ -40,7 +40,9 @@ func (s *State) describeAccess() describer {
 
 // appendClientChanges describes the change of a client, which has no name where it does not exist.
 // Tokens are only counted: the history has no hashes.
-func appendClientChanges(records []AuditRecord, name string, old, next access.Client) []AuditRecord {
+func appendClientChanges(
+	records []AuditRecord, name string, old, next access.Client,
+) []AuditRecord {
 	r := AuditRecord{Category: AuditAccess, Target: name,
 		Action: lifecycleAction("client", old.Name != "", next.Name != "")}
 	records = appendDiff(records, r, clientFields(old), clientFields(next))

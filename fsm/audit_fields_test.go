@@ -31,8 +31,8 @@ var exemptCommands = strings.Fields("OpenSession Acquire Return Reserve Settle C
 
 // TestEveryCommandIsAudited fails for a new command or field until it is audited or exempt.
 func TestEveryCommandIsAudited(t *testing.T) {
-	s := newState(upgradeTo(LatestVersion))
-	s.budgets[""] = &policy{} // for commands without a budget's name
+	s := newState(upgradeTo(LatestVersion), put("b", hourly(1)))
+	s.budgets[""] = s.budgets["b"] // for commands without a budget's name
 	for f := range reflect.TypeFor[Command]().Fields() {
 		if f.Name == "Actor" {
 			continue

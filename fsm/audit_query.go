@@ -37,8 +37,8 @@ type AuditQuery struct {
 	View func(AuditRecord) (AuditRecord, bool)
 }
 
-// AuditHistory is the history as it was between two entries. Any goroutine may search it while later
-// entries are applied.
+// AuditHistory is the history as it was between two entries. Any goroutine may search it while
+// later entries are applied.
 type AuditHistory struct {
 	queues [auditCategories][]*AuditRecord
 }

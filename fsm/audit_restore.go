@@ -1,7 +1,7 @@
 package fsm
 
-// describeRestore records the backup, the budgets that already exist, and the clients that it brings
-// back. The budgets and keys of the backup have their own commands, and so their own records.
+// describeRestore records the backup, the budgets that already exist, and the clients that it
+// brings back. The backup's budgets and keys have their own commands, and so their own records.
 func (s *State) describeRestore(c *TakeOver) describer {
 	describeAccess := s.describeAccess()
 	after := auditFields{"backup": c.Backup, "source_cluster": c.Cluster}

@@ -169,6 +169,10 @@ func TestNoClockIsRead(t *testing.T) {
 		c := startVirtual(t, 3, w.tune)
 		leader := c.leader("")
 		openHolder(t, leader, 100)
+		synctest.Wait()
+		w.mu.Lock()
+		w.read = 0 // the audit records of the setup have a time
+		w.mu.Unlock()
 		time.Sleep(4 * calendarEvery) //nolint:forbidigo // virtual time: a synctest bubble
 		w.mu.Lock()
 		defer w.mu.Unlock()

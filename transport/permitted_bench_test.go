@@ -20,7 +20,7 @@ func BenchmarkPermitted(b *testing.B) {
 	for i := range cmds {
 		cmds[i].Acquire = &lease.Request{Session: opened.Session, Seq: 1}
 	}
-	p := permitted{Coordinator: node}
+	p := permitted{Coordinator: node, cluster: node}
 	ctx := withProven(b.Context(), access.Caller{Token: access.HashToken("a"), HasToken: true})
 	b.ReportAllocs()
 	for b.Loop() {

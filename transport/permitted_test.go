@@ -13,7 +13,8 @@ import (
 // TestSessionsOfOthers: a program that asked in the name of a session that was not its own, or
 // closed it, once had that done to whoever owned it. Now it is told that there is no such session.
 func TestSessionsOfOthers(t *testing.T) {
-	p := permitted{Coordinator: newFakeNode()}
+	node := newFakeNode()
+	p := permitted{Coordinator: node, cluster: node}
 	owner := Caller{Name: "h", Process: "owner"}
 	own := WithCaller(t.Context(), owner)
 	other := WithCaller(t.Context(), Caller{Name: "h", Process: "other"})

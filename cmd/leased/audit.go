@@ -77,7 +77,7 @@ func (a *auditCommand) run(cmd *cobra.Command) error {
 		if a.output == formatJSON {
 			return printJSON(cmd.OutOrStdout(), append([]admin.AuditRecord{}, records...))
 		}
-		return printAudit(cmd.OutOrStdout(), records)
+		return printAudit(cmd.OutOrStdout(), records, q.Key != "")
 	})
 }
 
@@ -125,8 +125,10 @@ func parseAuditTime(flag, text string, now time.Time) (time.Time, error) {
 		"such as 2026-01-31, or a time such as 2026-01-31T15:00:00Z", flag, text)
 }
 
-// printAudit writes a table with a line for each changed field.
-func printAudit(out io.Writer, records []admin.AuditRecord) error {
+// printAudit writes a table with a line for each changed field. It shortens batches of keys unless
+// allKeys is set, because an import has hundreds of them.
+func printAudit(out io.Writer, records []admin.AuditRecord, allKeys bool) error {
+	const batchLines = 3
 	if len(records) == 0 {
 		return printLines(out, "no audit records match")
 	}
@@ -147,6 +149,9 @@ func printAudit(out io.Writer, records []admin.AuditRecord) error {
 				row[i] = display.Escape(row[i])
 			}
 			rows, row = append(rows, row), make([]string, len(row)-1)
+		}
+		if n := len(r.Changes) - batchLines; r.Action == "key.batch" && !allKeys && n > 0 {
+			r.Changes, r.Omitted = r.Changes[:batchLines], r.Omitted+n
 		}
 		for _, c := range r.Changes {
 			addLine(fsm.AuditChange(c).String())
