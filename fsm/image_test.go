@@ -31,6 +31,8 @@ func plainSnapshot(t fataler, s *State) []byte {
 		rules = 0
 	}
 	items := []any{header{
+		Audit: s.audit.item(),
+
 		Form: snapshotForm, Version: SnapshotVersion, T: s.t, Epoch: s.epoch, Index: s.index,
 		Term: s.term, Entries: s.entries, Digest: s.digest, Last: s.last,
 		Budgets: len(s.budgets), Tombstones: len(s.tombstones), Sessions: len(s.sessions),

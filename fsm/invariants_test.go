@@ -164,6 +164,7 @@ func TestInvariantsCanBreak(t *testing.T) {
 		{"DebtsExpire", func(s *State) { // before its version
 			s.readOwed(s.budgets["chat"].states[0], []owedItem{{"", owed{N: 1, Expires: 1}}})
 		}},
+		{"AuditHistory", func(s *State) { s.audit.bytes[AuditKey]++ }},
 		{"Access", func(s *State) { s.access = newAccessItem(1, nil) }}, // before its version
 		{"Access", func(s *State) { s.sessions[1].Owner = "a" }},        // likewise
 		{"Access", func(s *State) { s.access = newAccessItem(0, make([]access.Client, 1)) }},
