@@ -14,8 +14,8 @@
 //  3. Each limit whose window has ended rolls: its accounts become those of a past window, and the
 //     current one begins without any. Limits roll in the order of their ends, and then of their
 //     age.
-//  4. Sessions end that were idle for SessionTTL. So do overrides whose time is over, and
-//     tombstones of removed limits are purged.
+//  4. Sessions end that were idle for SessionTTL. So do overrides and blocks whose time is
+//     over. Tombstones of removed limits are purged, and so is a batch of their overrides.
 //  5. The commands take effect one after the other.
 //
 // The TLA+ module WindowLease has this as one action, Commit. docs/spec-map.md maps the rules R1 to

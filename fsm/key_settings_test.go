@@ -237,3 +237,38 @@ func TestPlanOfParent(t *testing.T) {
 		t.Errorf("got %s and %s, want the plan's amount and a grant", show(got[1]), show(got[2]))
 	}
 }
+
+// TestKeyTableCanBreak plants faults in plans and in the key table.
+func TestKeyTableCanBreak(t *testing.T) {
+	for name, fault := range map[string]func(*State, *policy){
+		"unknown plan": func(s *State, p *policy) { s.storeKey(p, "x", &keySettings{plan: "gold"}) },
+		"not indexed":  func(_ *State, p *policy) { p.settings.index["k"] = nil },
+		"counted":      func(_ *State, p *policy) { p.settings.blocked++ },
+		"total":        func(s *State, _ *policy) { s.keyTotals.keys++ },
+		"no timer":     func(s *State, _ *policy) { s.expiring = nil },
+		"forgetful":    func(_ *State, p *policy) { p.states[0].rates.Fill = time.Second },
+	} {
+		s := newState(upgradeTo(LatestVersion), putWithPro(600, perMinuteBucket(60)),
+			assignKeys("pro", "k"), blockWholeKey("k", time.Hour))
+		if fault(s, s.budgets["b"]); overridesInOrder(s) == nil {
+			t.Errorf("%s: not detected", name)
+		}
+	}
+}
+
+// TestExtremePlans: amounts at the edges of their ranges leave a state that can be restored.
+func TestExtremePlans(t *testing.T) {
+	yearly := budget.Limit{Metric: "m", Kind: budget.KindBucket, Amount: 100, Burst: 50,
+		Per: budget.MaxPer}
+	blocked := perMinuteBucket(0).ZeroBlocks()
+	for _, l := range []budget.Limit{yearly, blocked, perMinuteBucket(budget.MaxAmount)} {
+		for _, amount := range []budget.Credits{1, 2, budget.MaxAmount} {
+			r := openReplicas(t)
+			r.mustApply(t, 0, upgradeTo(LatestVersion), putWithPro(5, hourly(10)),
+				assignKeys("pro", "j"), overrideKey("k", amount))
+			r.at(t, 0, putWithPro(5, l), putWithPro(amount, l))
+			drain(t, r, "j", sec(1), 0)
+			drain(t, r, "k", sec(2), 0)
+		}
+	}
+}
