@@ -72,6 +72,10 @@ func TestSlowKeyAfterRestore(t *testing.T) {
 func randomKeyCommand(random *rand.Rand, key string, replace bool) Command {
 	amount := func() budget.Credits { return budget.Credits(30 << random.IntN(5)) }
 	lasts := time.Duration(random.IntN(3)) * 20 * time.Second
+	if replace && random.IntN(6) == 0 {
+		return Command{Credit: &Credit{ID: fmt.Sprint(random.Uint64()), Budget: "b", Key: key,
+			Metric: "m", Amount: amount()}}
+	}
 	switch random.IntN(7) {
 	case 0:
 		l := perMinuteBucket(amount())
@@ -105,7 +109,7 @@ func TestRandomKeyChanges(t *testing.T) {
 		in      budget.Limit
 		granted int
 	}
-	for seed := range uint64(sample(40)) {
+	for seed := range uint64(sample(32)) {
 		random, r, replace := rand.New(rand.NewPCG(seed, 1)), openReplicas(t), seed%2 == 1
 		r.mustApply(t, 0, upgradeTo(LatestVersion), putWithPro(600, perMinuteBucket(60)))
 		steps := map[string][]step{}

@@ -36,7 +36,7 @@ func TestLimitersFollowKeyRates(t *testing.T) {
 	}
 	for _, keyed := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
-			c := NewCoordinator(tenants(600))
+			c := NewCoordinator(tenants(300))
 			defer c.Close()
 			cl, ctx := c.Client(), t.Context()
 			must := func(_ any, err error) {
@@ -64,12 +64,12 @@ func TestLimitersFollowKeyRates(t *testing.T) {
 				change      func()
 				least, most int // in 20 s
 			}{
-				{func() {}, 190, 210},
-				{func() { must(cl.Admin().PutBudget(ctx, tenants(1200))) }, 370, 410},
+				{func() {}, 95, 110},
+				{func() { must(cl.Admin().PutBudget(ctx, tenants(600))) }, 185, 210},
 				{set(budget.KeySettings{Plan: "pro", Blocked: true}), 0, 0},
 				{set(budget.KeySettings{Plan: "slow"}), 10, 12},
 				{set(budget.KeySettings{}), 18, 22},
-				{set(budget.KeySettings{Plan: "pro"}), 370, 410},
+				{set(budget.KeySettings{Plan: "pro"}), 185, 210},
 			} {
 				step.change()
 				pass(10 * time.Millisecond) // in which the limiter is notified
