@@ -52,9 +52,9 @@ func (s *State) followCharges(accounts []creditedAccount, key string, id lease.I
 	}
 }
 
-// correctOffset applies the difference between two sets of charges to an offset, and returns how much of
-// the offset it has withdrawn. Charges that the offset did not cancel are changed first, so that a
-// partial credit keeps its value.
+// correctOffset applies the difference between two sets of charges to an offset, and returns how
+// much of the offset it has withdrawn. Charges that the offset did not cancel are changed first, so
+// that a partial credit keeps its value.
 func (s *State) correctOffset(
 	l *limit, o *offset, id lease.ID, before, after budget.Charges,
 ) (withdrawn budget.Credits) {

@@ -63,7 +63,7 @@ func creditsOK(s *State) error {
 		return fmt.Errorf("there are credits, or permissions for them, at version %d", s.version)
 	case offsets != s.offsets.list.n || offsets != len(s.offsets.byExpiry) ||
 		offsets > s.offsets.bound() || receipts != len(s.receipts.byID) || receipts > s.receipts.bound():
-		return fmt.Errorf("%d offsets and %d receipts are indexed wrongly, or too many", offsets, receipts)
+		return fmt.Errorf("%d offsets and %d receipts are misfiled or too many", offsets, receipts)
 	}
 	for of, e := range s.offsets.byAccount {
 		if *s.offsets.list.get(e.listIndex) != e.offset || s.offsets.byExpiry[e.heapIndex] != e {

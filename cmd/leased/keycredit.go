@@ -57,10 +57,10 @@ func newKeyCredit(to *target) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "credit BUDGET [KEY] AMOUNT",
 		Short: "Give a key more credits",
-		Long: `Give a key more credits of every limit of one metric. Debt is cancelled first. A fixed window
-takes the whole amount, which expires with the window. A sliding window or a token bucket takes at
-most what the key has used. Omit KEY for a budget without keys. --limit is required if the budget
-has several metrics. The command needs the permission credit or change.`,
+		Long: `Give a key more credits of every limit of one metric. Debt is cancelled first. A fixed
+window takes the whole amount, which expires with the window. A sliding window or a token bucket
+takes at most what the key has used. Omit KEY for a budget without keys. --limit is required if the
+budget has several metrics. The command needs the permission credit or change.`,
 		Example: "  leased key credit api acme 5000 --id ticket-4711\n" +
 			"  leased key credit llm 200_000 --limit tokens/1d",
 		Args:              cobra.RangeArgs(2, 3),

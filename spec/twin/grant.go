@@ -139,7 +139,8 @@ func (m *model) charge(s *session, l *limit, from *lease, at *Located, companion
 	a := l.account(e.Key)
 	g := &lease{id: e.Lease, seq: e.Seq, session: s, limit: l, key: e.Key, account: a,
 		amount: e.Amount, rest: e.Amount, bound: l.amountOf(e.Key) + l.credited(e.Key),
-		window: e.Window, ends: m.T + e.TTL, granted: copyOf(at), born: m.entry.now(), told: []told{{m.T, m.index}}}
+		window: e.Window, ends: m.T + e.TTL, granted: copyOf(at), born: m.entry.now(),
+		told: []told{{m.T, m.index}}}
 	m.leases[g.id] = g
 	if e.Timed {
 		m.beginTimed(g)

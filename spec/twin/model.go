@@ -67,17 +67,18 @@ type model struct {
 	calendar    almanac
 	successor   successor
 
-	budgets  map[string]int                    // how many limits are in force, by budget
-	families families                          // of budgets that are in force
-	changes  map[string]uint64                 // how often a budget's limits, parent or weights changed
-	keys     map[string]map[string]keySettings // by budget and key
-	resumed  int64                             // how many limits an operator has opened after a restore
+	budgets  map[string]int    // how many limits are in force, by budget
+	families families          // of budgets that are in force
+	changes  map[string]uint64 // how often a budget's limits, parent or weights changed
 	sessions map[uint64]*session
 	ended    []*session // by session.forget
 	leases   map[uint64]*lease
 	owing    map[accountOf]*owing
 	// forgives: what accounts owe is not all known, since the rules were older.
 	forgives bool
+
+	keys    map[string]map[string]keySettings // by budget and key
+	resumed int64                             // limits that an operator has opened after a restore
 
 	lastLimit, lastSession, lastLease uint64
 

@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"errors"
 	"net/http"
 	"testing"
 	"testing/synctest"
@@ -8,6 +9,7 @@ import (
 
 	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client"
+	"github.com/leased-io/leased/client/admin"
 	"github.com/leased-io/leased/client/clienttest"
 	"github.com/leased-io/leased/core/access"
 	"github.com/leased-io/leased/internal/admission"
@@ -24,26 +26,32 @@ func TestReset(t *testing.T) {
 	}
 }
 
-func testReset(t *testing.T, kind budget.Kind) {
+// newLogins starts a cluster that allows 3 login attempts for each key.
+func newLogins(t *testing.T, kind budget.Kind) (connect func(token string) *client.Client) {
 	cluster := clienttest.NewCoordinator(budget.Budget{Name: "logins", Keyed: true,
 		Limits: []budget.Limit{{Metric: "attempts", Kind: kind, Amount: 3, Per: 5 * time.Minute}}})
 	t.Cleanup(cluster.Close)
-	operator := func() *client.Client {
-		return cluster.Client(client.WithToken("ops"), client.TokenInPlainText())
+	connect = func(token string) *client.Client {
+		return cluster.Client(client.WithToken(token), client.TokenInPlainText())
 	}
 	token := func(text string) []access.TokenHash { return []access.TokenHash{access.HashToken(text)} }
-	policy, err := operator().Admin().GetAccess(t.Context())
+	policy, err := connect("ops").Admin().GetAccess(t.Context())
 	if err == nil {
 		policy.Clients = []access.Client{{Name: "ops", Operate: true, Tokens: token("ops")},
 			{Name: "app", Tokens: token("app"), Lease: []access.Scope{{Budget: "*"}},
 				Credit: []access.Scope{{Budget: "logins", Labels: map[string]string{"key": "a*"}}}}}
-		_, err = operator().Admin().PutAccess(t.Context(), policy, false)
+		_, err = connect("ops").Admin().PutAccess(t.Context(), policy, false)
 	}
 	if err != nil {
 		t.Fatal(err)
 	}
-	first := newMux(t, admission.DefaultConfig(operator()))
-	second := newMux(t, admission.DefaultConfig(operator()))
+	return connect
+}
+
+func testReset(t *testing.T, kind budget.Kind) {
+	connect := newLogins(t, kind)
+	first := newMux(t, admission.DefaultConfig(connect("ops")))
+	second := newMux(t, admission.DefaultConfig(connect("ops")))
 	want := func(mux *http.ServeMux, path, fields string, codes ...int) {
 		t.Helper()
 		for _, code := range codes {
@@ -79,4 +87,12 @@ func testReset(t *testing.T, kind budget.Kind) {
 	want(first, "reset", `"key":"bob"`, 403)
 	want(first, "reset", alice+`,"cost":1`, 400)
 	want(first, "reset", `"labels":{"key":"alice","org":"acme"}`, 400)
+
+	app := connect("app").Admin()
+	for key, want := range map[string]error{"ann": nil, "bob": admin.ErrNotAllowed} {
+		_, err := app.CreditAccount(t.Context(), "logins", admin.CreditTarget{Key: key}, 1)
+		if !errors.Is(err, want) {
+			t.Errorf("credit %s at the cluster: got %v, want %v", key, err, want)
+		}
+	}
 }

@@ -12,7 +12,7 @@ var creditMutants = []Mutant{
 		Name: "credit-retry-applied", Rule: "R8", By: Tested,
 		Means: "a retry of a credit is credited again",
 		Test:  Test{"fsm", "TestCreditIsIdempotent"},
-		Edits: []Edit{{"fsm.receiptTable.add", Body, "_, _ = t, r"}},
+		Edits: []Edit{{"fsm.State.credit", "if 3 of 7 > condition", never}},
 	},
 	{
 		Name: "credit-outlasts-window", Rule: "Books", By: Tested,
@@ -36,7 +36,7 @@ var creditMutants = []Mutant{
 	{
 		Name: "plan-rate-retroactive", Rule: "Books", By: Tested,
 		Means: "a key that moves to another plan is refilled at that plan's rate for the time before",
-		Test:  Test{"test/jepsen-lite/kinds", "TestLogs"},
+		Test:  Test{"fsm", "TestKeyBucketRates"},
 		Edits: []Edit{{"fsm.limit.beginRateChange", Body, "return nil"}},
 	},
 }
