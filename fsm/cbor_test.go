@@ -142,7 +142,7 @@ func TestDigestRecord(t *testing.T) {
 		of    reflect.Type
 		known int
 	}{
-		{reflect.TypeFor[Result](), 20},
+		{reflect.TypeFor[Result](), 22},
 		{reflect.TypeFor[lease.Grant](), 6},
 		{reflect.TypeFor[lease.Denial](), 5},
 	} {
