@@ -71,7 +71,13 @@ func (w *chargeWorld) do(at budget.Instant, c Command) Result {
 	w.t.Helper()
 	fmt.Fprintf(&w.told, "%v: %+v\n", clock(at), told(c))
 	if w.r != nil {
-		return w.r.at(w.t, at, c)[0]
+		// The wall clock jumps, so that from version 7 on usage is spread over hours and days.
+		wall := budget.MinCalendar.Add(time.Duration(w.r.index/8%50) * time.Hour)
+		e := Entry{Epoch: w.r.a.Epoch(), Stamp: at, Commands: []Command{c}}
+		if w.r.index%8 == 0 {
+			e.Wall = wall
+		}
+		return w.r.apply(w.t, e)[0]
 	}
 	return w.s.applyAt(at, c)[0]
 }

@@ -65,9 +65,6 @@ func (w *world) entry(t *rapid.T) Entry {
 		0, 0, 1, time.Second, 5 * time.Second, 20 * time.Second, time.Minute, 9 * time.Minute,
 	}).Draw(t, "jump")
 	e.Stamp = max(0, w.r.a.T().Add(jump-time.Duration(rapid.IntRange(0, 1).Draw(t, "back"))))
-	if w.r.a.version.has(featureUsageHistory) && (w.r.a.usage.hour == 0 || rarely(t, 8, "wall")) {
-		e.Wall = budget.MinCalendar.Add(time.Duration(rapid.IntRange(0, 5000).Draw(t, "minute")) * 6e10)
-	}
 	for range rapid.IntRange(0, 5).Draw(t, "commands") {
 		e.Commands = append(e.Commands, w.command(t))
 	}

@@ -51,8 +51,8 @@ func BenchmarkTopKeys(b *testing.B) {
 	}
 }
 
-// BenchmarkUsageGrants measures an entry of 64 renewals, spread over all keys, with the history off,
-// with the default one, and with one that has room for every key.
+// BenchmarkUsageGrants measures an entry of 64 renewals, spread over all keys, with the history
+// off, with the default one, and with one that has room for every key.
 func BenchmarkUsageGrants(b *testing.B) {
 	histories := map[string]*budget.History{"off": {}, "default": nil,
 		"all": {Hours: 48, Days: 62, Keys: budget.MaxHistoryKeys}}

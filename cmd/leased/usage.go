@@ -131,6 +131,10 @@ func (u *usageFlags) run(
 		return err
 	}
 	notes := u.retentionNotes(name, page, table.out.rows == 0, time.Now())
+	if from, to := u.query.From, u.query.To; !u.query.Hourly &&
+		(!from.Truncate(24*time.Hour).Equal(from) || !to.Truncate(24*time.Hour).Equal(to)) {
+		notes = append(notes, "warning: the range was widened to whole UTC days: see --by hour")
+	}
 	if incomplete {
 		notes = append(notes, "warning: the history had no room for some keys: their usage is in the "+
 			`"other" rows of an unfiltered report. Raise history.keys of budget `+name)
