@@ -133,7 +133,7 @@ var familyMutants = []Mutant{
 	{
 		Name: "parent-not-charged", Rule: "Books", By: Pure,
 		Means: "a grant is not charged to the parent's account",
-		Edits: []Edit{{"fsm.State.grant", "call 2 of 7", "if at.owners[a.Limit] == 0 {\n$\n}"}},
+		Edits: []Edit{{"fsm.State.grant", "call 2 of 8", "if at.owners[a.Limit] == 0 {\n$\n}"}},
 	},
 	{
 		Name: "parent-by-the-childs-key", Rule: "Books", By: Pure,

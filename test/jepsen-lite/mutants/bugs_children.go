@@ -21,7 +21,7 @@ var childMutants = []Mutant{
 	{
 		Name: "detached-with-leases", Rule: "R8", By: Pure,
 		Means: "a holder closes its child session, which settles its leases, and still spends them",
-		Edits: []Edit{{"lease.Holder.Detach", "if 2 of 3 > condition", "l.debt > 0"}},
+		Edits: []Edit{{"lease.Holder.Detach", "if 2 of 4 > condition", "l.debt > 0"}},
 	},
 }
 

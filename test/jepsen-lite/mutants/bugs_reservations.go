@@ -5,12 +5,12 @@ var reservationMutants = []Mutant{
 	{
 		Name: "refunded-twice", Rule: "Books", By: Pure,
 		Means: "what a reservation did not use goes back to its lease twice",
-		Edits: []Edit{{"lease.Holder.refund", "call 4 of 4", after("l.refund(now, d, part, &h.rec)")}},
+		Edits: []Edit{{"lease.Holder.refund", "call 4 of 5", after("l.refund(now, d, part, &h.rec)")}},
 	},
 	{
 		Name: "refunded-to-another-window", Rule: "R10", By: Pure,
 		Means: "what a reservation of a past window did not use goes to a lease of the present one",
-		Edits: []Edit{{"lease.Holder.refund", "if 2 of 2", `
+		Edits: []Edit{{"lease.Holder.refund", "if 2 of 3", `
 				if d == nil {
 					if l = &h.states[i]; len(l.leases) == 0 {
 						continue
