@@ -146,7 +146,7 @@ alerts-live: ## have a Prometheus scrape real clusters, and fire each alert by s
 .PHONY: page
 page: ## look at a node's page in Chromium, on a phone and wide; pictures are in bin/page
 	mkdir -p bin/page
-	go test -tags $(TAGS) ./node/internal/page -count=1 -v -run '^TestPage(OfSome|BehindProxies)?$$' \
+	go test -tags $(TAGS) ./node/internal/page -count=1 -v -run '^TestPage(OfKey|OfSome|BehindProxies)?$$' \
 		-artifacts -outputdir $(CURDIR)/bin/page
 
 .PHONY: traefik

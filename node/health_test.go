@@ -46,7 +46,7 @@ func typesOf(conditions []overview.Condition) (types []overview.ConditionType) {
 func wantHealth(t *testing.T, n *Node, ready bool, want ...overview.ConditionType) {
 	t.Helper()
 	anyone, _ := n.fsm.Rights().Of(access.Caller{})
-	data, err := json.Marshal(n.document(anyone, ""))
+	data, err := json.Marshal(n.document(anyone, overviewKey{all: true}))
 	var d overview.Document
 	if err := errors.Join(err, json.Unmarshal(data, &d)); err != nil {
 		t.Fatal(err)

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"context"
 	"encoding/json"
 	"fmt"
 	"slices"
@@ -28,6 +29,9 @@ const (
 	// seenAtOnce is how many budgets, keys or sessions an overview looks at before it lets entries
 	// pass, and skimmedAtOnce how many sessions of which it only finds out whose they are.
 	seenAtOnce, skimmedAtOnce = 100, 1000
+	// The lists of an overview need a scan of all accounts. They are reused for listsReuse times as
+	// long as they took, at most maxListsAge, so an open page takes about a tenth of a CPU at most.
+	listsReuse, maxListsAge = 10, 30 * time.Second
 )
 
 // overviews makes the node's overviews, one at a time. After each it rests for as long as that
@@ -36,10 +40,18 @@ type overviews struct {
 	waiting atomic.Int64
 
 	making sync.Mutex
-	rested time.Time // when the next one may be made
+	rested time.Time   // when the next one may be made
+	lists  []listsMade // the oldest first, at most maxOverviews
 
 	mu   sync.Mutex
 	made []overviewMade // the oldest first, at most maxOverviews
+}
+
+// listsMade has the limits, holders and key reports of an overview.
+type listsMade struct {
+	*overview.Document
+	of          overviewKey
+	at, expires time.Time
 }
 
 type overviewMade struct {
@@ -58,10 +70,13 @@ type overviewKey struct {
 
 // overview returns the node's view of what is found, as an overview.Document in JSON with what the
 // caller may see. The view is the node's own and may be stale, as the document says.
-func (n *Node) overview(by access.Grants, find string) ([]byte, error) {
-	o, of := &n.overviews, overviewKey{by: by, find: find}
-	if by.MayReadAll() {
-		of = overviewKey{all: true, find: find}
+func (n *Node) overview(ctx context.Context, q transport.OverviewQuery) ([]byte, error) {
+	if q.OnlyDenials {
+		return json.Marshal(n.ownDenials(q))
+	}
+	o, of := &n.overviews, overviewKey{by: q.By, find: q.Find}
+	if q.By.MayReadAll() {
+		of = overviewKey{all: true, find: q.Find}
 	}
 	if made := o.latest(of); made != nil {
 		return made, nil
@@ -71,6 +86,7 @@ func (n *Node) overview(by access.Grants, find string) ([]byte, error) {
 		return nil, fmt.Errorf("%w: %d overview requests are "+
 			"queued", transport.ErrOverloaded, maxOverviews)
 	}
+	denials := n.clusterDenials(ctx, q) // before the lock, since it may wait for the leader
 	o.making.Lock()
 	defer o.making.Unlock()
 	if made := o.latest(of); made != nil { // others have waited for the same
@@ -80,9 +96,11 @@ func (n *Node) overview(by access.Grants, find string) ([]byte, error) {
 		time.Sleep(rest)
 	}
 	began := time.Now()
-	data, err := json.Marshal(n.document(by, overview.Search(find)))
+	d := n.document(q.By, of)
+	addDenials(d, denials)
+	data, err := json.Marshal(d)
 	o.rested = time.Now().Add(time.Since(began))
-	if err == nil {
+	if err == nil && ctx.Err() == nil { // a cancelled call may lack the leader's denials
 		o.keep(overviewMade{of, time.Now(), data})
 	}
 	return data, err
@@ -112,34 +130,42 @@ func (o *overviews) keep(m overviewMade) {
 	o.made = append(o.made, m)
 }
 
-// document looks at the node for somebody.
-func (n *Node) document(by access.Grants, find overview.Search) *overview.Document {
+// document returns what a viewer may see, except for the denials. The caller holds
+// n.overviews.making.
+func (n *Node) document(by access.Grants, of overviewKey) *overview.Document {
 	st := n.Status()
 	now, age := n.clusterTime(st)
 	d := &overview.Document{Node: st.Node, Version: st.Version, State: st.State, Leader: st.Leader,
 		Term: st.Term, AgeMS: age.Milliseconds(), WallMS: time.Now().UnixMilli(),
 		Members: n.membersShown(st), Leaders: n.leaders.list(), Warnings: st.Warnings,
-		Conditions: n.conditions(), Disk: n.metrics.Disk(), Find: string(find)}
+		Conditions: n.conditions(), Disk: n.metrics.Disk(), Find: of.find}
 	n.fsm.View(func(s *fsm.State) { d.Unaccounted = int64(s.Unaccounted()) })
 	d.Judge()
-	v := n.viewer(by)
-	if !v.all {
+	if !of.all {
 		d = d.ForSome(by.Name)
 	}
-	ids, sessions := n.sessionsSeen(v, st.Counts.Sessions)
-	d.Total = overview.Total{Budgets: len(v.names), Sessions: sessions,
-		Unseen: max(0, sessions-maxSeenSessions)}
-	var keys map[fsm.AccountKey]bool
-	d.Holders, d.Total.Holders, keys = n.holdersShown(v, find, ids, now)
-	d.Limits, d.Total.Limits = n.limitsShown(v, find, keys, now)
-	denials := overview.NewTop(overview.MaxDenials, overview.ByCount)
-	for _, denial := range n.denials() {
-		if v.maySeeDenials(denial.Budget) && find.In(denial.Budget) {
-			denials.Add(denial)
+	lists := n.overviews.cachedLists(of, func() *overview.Document {
+		return n.newSearch(n.viewer(by), of.find, now).lists(st.Counts.Sessions)
+	})
+	d.Limits, d.Holders, d.Keys, d.Total = lists.Limits, lists.Holders, lists.Keys, lists.Total
+	d.ListsAgeMS = time.Since(lists.at).Milliseconds()
+	return d
+}
+
+// cachedLists returns the lists for a viewer and a search, from the cache or else from read. The
+// caller holds o.making.
+func (o *overviews) cachedLists(of overviewKey, read func() *overview.Document) listsMade {
+	began := time.Now()
+	o.lists = slices.DeleteFunc(o.lists, func(l listsMade) bool { return !began.Before(l.expires) })
+	for _, l := range o.lists {
+		if l.of == of {
+			return l
 		}
 	}
-	d.Denials, d.Total.Denials = denials.Items()
-	return d
+	made := listsMade{Document: read(), of: of, at: began}
+	made.expires = began.Add(min(maxListsAge, listsReuse*time.Since(began)))
+	o.lists = append(o.lists[max(0, len(o.lists)+1-maxOverviews):], made)
+	return made
 }
 
 func (n *Node) membersShown(st transport.Status) []overview.Member {

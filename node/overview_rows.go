@@ -4,7 +4,6 @@ import (
 	"maps"
 	"slices"
 	"strconv"
-	"time"
 
 	"github.com/leased-io/leased/core/access"
 	"github.com/leased-io/leased/core/budget"
@@ -39,91 +38,114 @@ func (n *Node) viewer(by access.Grants) *viewer {
 }
 
 // sessionsSeen returns the sessions that an overview looks at, and how many of all the viewer may
-// see. Who may see all is shown those that were active last.
-func (n *Node) sessionsSeen(v *viewer, all int) (ids []lease.SessionID, total int) {
-	if v.all {
-		n.fsm.View(func(s *fsm.State) { ids = s.RecentSessions(maxSeenSessions) })
-		return ids, all
+// see. Who may see all is shown those that were active last. The holders of the reported keys are
+// included however long they have been idle.
+func (s *search) sessionsSeen(
+	all int, reported []fsm.AccountKey,
+) (ids []lease.SessionID, total int) {
+	scan := func(find func(*fsm.State, int) []lease.SessionID) (found []lease.SessionID, n int) {
+		for from := 0; from < all; from += skimmedAtOnce {
+			s.node.fsm.View(func(st *fsm.State) {
+				some := find(st, from)
+				found, n = append(found, some[:min(len(some), maxSeenSessions-len(found))]...), n+len(some)
+			})
+		}
+		return found, n
 	}
-	for from := 0; from < all; from += skimmedAtOnce {
-		n.fsm.View(func(s *fsm.State) {
-			ids = append(ids, s.SessionsAmong(from, skimmedAtOnce,
-				func(of string, labels budget.Labels) bool { return len(v.seen(of, labels)) > 0 })...)
+	if total = all; s.all {
+		s.node.fsm.View(func(st *fsm.State) { ids = st.RecentSessions(maxSeenSessions) })
+	} else {
+		ids, total = scan(func(st *fsm.State, from int) []lease.SessionID {
+			return st.SessionsAmong(from, skimmedAtOnce,
+				func(of string, labels budget.Labels) bool { return len(s.seen(of, labels)) > 0 })
 		})
 	}
-	return ids[:min(len(ids), maxSeenSessions)], len(ids)
+	if len(reported) > 0 && total > maxSeenSessions {
+		more, _ := scan(func(st *fsm.State, from int) []lease.SessionID {
+			return st.SessionsOf(from, skimmedAtOnce, reported)
+		})
+		ids = append(ids, more...)
+	}
+	slices.Sort(ids)
+	return slices.Compact(ids), total
 }
 
 // limitsShown returns the fullest limits that are found, and how many were found. Of budgets with
-// keys, these are the accounts of keys in use, or one without a key if none is.
-func (n *Node) limitsShown(
-	v *viewer, find overview.Search, keys map[fsm.AccountKey]bool, now budget.Instant,
-) ([]overview.Limit, int) {
+// keys, these are the accounts of keys, or one without a key if there are none. InUse counts the
+// matching accounts of all keys that are in use.
+func (s *search) limitsShown(keys map[fsm.AccountKey]bool, inUse int) ([]overview.Limit, int) {
 	used := map[string]bool{}
 	for k := range keys {
 		used[k.Budget] = true
 	}
-	for name := range v.names {
-		if !used[name] {
+	for name := range s.names {
+		if _, keyed := s.templates[name]; !keyed || !used[name] && !s.inUse[name] {
 			keys[fsm.AccountKey{Budget: name}] = true
 		}
 	}
-	maps.DeleteFunc(keys, func(k fsm.AccountKey, _ bool) bool { return !find.In(k.Budget, k.Key) })
+	maps.DeleteFunc(keys, func(k fsm.AccountKey, _ bool) bool { return !s.matches(k) })
 	top := overview.NewTop(overview.MaxLimits, overview.ByUse)
 	for chunk := range slices.Chunk(slices.Collect(maps.Keys(keys)), seenAtOnce) {
-		n.fsm.View(func(s *fsm.State) {
+		s.node.fsm.View(func(st *fsm.State) {
 			for _, k := range chunk {
-				limits, keyed := s.Use(k.Budget, k.Key, now)
+				limits, keyed := st.Use(k.Budget, k.Key, s.now)
 				for _, in := range limits {
 					l := overview.Limit{LimitName: overview.Name(k.Budget, in.Limit), Key: k.Key,
-						Keyed: keyed}
-					l.Set(in.Limit, in.Used, in.Left, in.Ends.Sub(now))
-					top.Add(l)
+						Keyed: keyed, Blocked: in.Limit.Blocked}
+					l.Set(in.Limit, in.Used, in.Left, in.Ends.Sub(s.now))
+					if top.Add(l); keyed && in.Used > 0 {
+						inUse--
+					}
 				}
 			}
 		})
 	}
-	return top.Items()
+	limits, total := top.Items()
+	return limits, total + max(0, inUse)
 }
 
 // holdersShown returns those of the holders that are found who have most, and how many were found.
-// Keys are the accounts with keys that any session draws on.
-func (n *Node) holdersShown(
-	v *viewer, find overview.Search, ids []lease.SessionID, now budget.Instant,
-) (kept []overview.Holder, total int, keys map[fsm.AccountKey]bool) {
-	keys = map[fsm.AccountKey]bool{}
+// It adds the accounts that the sessions draw on to keys.
+func (s *search) holdersShown(
+	ids []lease.SessionID, keys map[fsm.AccountKey]bool,
+) (kept []overview.Holder, total int) {
 	top := overview.NewTop(overview.MaxHolders, overview.ByHolding)
 	for chunk := range slices.Chunk(ids, seenAtOnce) {
 		var holders []fsm.Holder
-		n.fsm.View(func(s *fsm.State) {
+		s.node.fsm.View(func(st *fsm.State) {
 			for _, id := range chunk {
-				if h, ok := s.Holder(id, now); ok {
+				if h, ok := st.Holder(id, s.now); ok {
 					holders = append(holders, h)
 				}
 			}
 		})
 		for _, h := range holders {
-			h, seen := v.reduce(h)
+			h, seen := s.reduce(h)
 			if !seen {
 				continue
 			}
 			for _, k := range h.Accounts {
 				keys[k] = true
 			}
-			if shown, names := holderShown(h, now); len(h.Holdings) > 0 && find.In(names...) {
+			shown, names := holderShown(h, s.now)
+			if len(h.Holdings) > 0 && (s.text.In(names...) || slices.ContainsFunc(h.Accounts, s.matches)) {
 				top.Add(shown)
 			}
 		}
 	}
-	kept, total = top.Items()
-	return kept, total, keys
+	return top.Items()
 }
 
 // holderShown returns a holder as it is shown, and the names by which it is found.
 func holderShown(h fsm.Holder, now budget.Instant) (shown overview.Holder, names []string) {
 	shown = overview.Holder{Session: uint64(h.Session), Budget: h.Budget,
+		Client: h.Client, Program: h.Program, Host: h.Host,
 		Labels: overview.LabelText(h.Labels), AskedAgoMS: now.Sub(h.Touched).Milliseconds()}
-	names = []string{h.Budget, shown.Labels, "#" + strconv.FormatUint(shown.Session, 10)}
+	names = []string{h.Budget, shown.Labels, "#" + strconv.FormatUint(shown.Session, 10),
+		h.Client, h.Program, h.Host}
+	if len(h.Accounts) > 0 && h.Accounts[0].Budget == h.Budget {
+		shown.Key = h.Accounts[0].Key
+	}
 	for _, o := range h.Holdings {
 		names = append(names, o.Budget)
 		shown.Holdings = append(shown.Holdings, overview.Holding{
@@ -131,23 +153,4 @@ func holderShown(h fsm.Holder, now budget.Instant) (shown overview.Holder, names
 			Of: int64(o.Limit.Bound()), EndsInMS: o.Until.Sub(now).Milliseconds()})
 	}
 	return shown, names
-}
-
-// denials returns what this node has denied as the leader, by limits that are in force.
-func (n *Node) denials() (all []overview.Denial) {
-	names := map[uint64]overview.LimitName{}
-	denied := n.metrics.Denials(func(limit uint64) (found bool) {
-		n.fsm.View(func(s *fsm.State) {
-			name, l, ok := s.LimitNamed(limit)
-			if found = ok; ok {
-				names[limit] = overview.Name(name, l)
-			}
-		})
-		return found
-	})
-	for _, d := range denied {
-		all = append(all, overview.Denial{LimitName: names[d.Limit], Reason: d.Reason.String(),
-			Count: d.Count, LastAgoMS: time.Since(d.Last).Milliseconds()})
-	}
-	return all
 }

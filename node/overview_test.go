@@ -13,13 +13,14 @@ import (
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/fsm"
 	"github.com/leased-io/leased/internal/overview"
+	"github.com/leased-io/leased/transport"
 )
 
 // overviewOf returns what a node shows of what is found, to one who may see everything.
 func overviewOf(t *testing.T, n *Node, find string) (d overview.Document) {
 	t.Helper()
 	everything, _ := (*access.Rights)(nil).Of(access.Caller{})
-	data, err := n.overview(everything, find)
+	data, err := n.overview(t.Context(), transport.OverviewQuery{By: everything, Find: find})
 	if err == nil {
 		err = json.Unmarshal(data, &d)
 	}
@@ -30,7 +31,7 @@ func overviewOf(t *testing.T, n *Node, find string) (d overview.Document) {
 }
 
 // TestOverview: the leader shows what is used, who holds it and what it denied; a follower shows
-// the same but for the denials, in the window that has begun meanwhile, and how old its state is.
+// the same, denials included, in the window that has begun meanwhile, and how old its state is.
 func TestOverview(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startVirtual(t, 3, nil)
@@ -65,7 +66,8 @@ func TestOverview(t *testing.T) {
 		follower := c.nodes[c.followersOf(leader)[0]]
 		c.converged()
 		d = overviewOf(t, follower, "")
-		if len(d.Limits) != 1 || d.Limits[0].Used != 80 || len(d.Holders) != 1 || len(d.Denials) != 0 {
+		if len(d.Limits) != 1 || d.Limits[0].Used != 80 || len(d.Holders) != 1 || len(d.Denials) != 2 ||
+			d.Denials[0].Count != 3 || d.DenialsError != "" {
 			t.Errorf("a follower shows %+v", d)
 		}
 		over := time.Duration(d.Limits[0].EndsInMS+1000) * time.Millisecond
@@ -75,7 +77,8 @@ func TestOverview(t *testing.T) {
 		}
 		c.cut(follower.ID())
 		time.Sleep(10 * time.Second) //nolint:forbidigo // in a synctest bubble
-		if d = overviewOf(t, follower, ""); d.Health != overview.HealthDown || d.AgeMS < 9000 {
+		if d = overviewOf(t, follower, ""); d.Health != overview.HealthDown || d.AgeMS < 9000 ||
+			d.DenialsError == "" {
 			t.Errorf("a follower that was cut off shows %+v", d)
 		}
 	})

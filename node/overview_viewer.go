@@ -65,6 +65,10 @@ func (v *viewer) reduce(h fsm.Holder) (fsm.Holder, bool) {
 	h.Accounts = slices.DeleteFunc(h.Accounts,
 		func(k fsm.AccountKey) bool { return hidden(k.Budget) })
 	h.Holdings = slices.DeleteFunc(h.Holdings, func(o fsm.Holding) bool { return hidden(o.Budget) })
+	// Processes are shown to their own client, and to those who may read all of their budget.
+	if !v.MayRead(h.Budget, nil) && (h.Client == "" || h.Client != v.Name) {
+		h.Client, h.Program, h.Host = "", "", ""
+	}
 	if h.Budget != levels[0] {
 		h.Budget, h.Labels = levels[0], nil
 		for _, k := range h.Accounts {
@@ -75,7 +79,3 @@ func (v *viewer) reduce(h fsm.Holder) (fsm.Holder, bool) {
 	}
 	return h, true
 }
-
-// maySeeDenials reports whether the viewer may see how often a budget denied: whom it denied is not
-// counted.
-func (v *viewer) maySeeDenials(of string) bool { return v.MayRead(of, nil) }

@@ -104,7 +104,8 @@ func TestEachViewerSeesHisPart(t *testing.T) {
 			{access.Client{Name: "nobody"}, "",
 				"public 5, held by public 5, denied by public 1, of 1 and 1"},
 		} {
-			data, err := n.overview(grantsOf(t, tc.client), tc.find)
+			data, err := n.overview(t.Context(),
+				transport.OverviewQuery{By: grantsOf(t, tc.client), Find: tc.find})
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -19,13 +19,23 @@ func (n *Node) addPage(mux *http.ServeMux) {
 	page.Site{TLS: n.certs != nil, Document: func(by page.Viewer, find string) ([]byte, error) {
 		grants, err := mayLook(n.fsm.Rights(), by)
 		if err == nil {
-			return n.overview(grants, find)
+			return n.overview(viewerContext(by), transport.OverviewQuery{By: grants, Find: find})
 		}
 		if from, parsed := netip.ParseAddrPort(by.From); parsed == nil {
 			log.Warn("request rejected", certs.Web.Name, net.TCPAddrFromAddrPort(from), err)
 		}
 		return nil, err
 	}}.Add(mux)
+}
+
+// viewerContext returns the context in which a follower queries the leader for a viewer.
+func viewerContext(by page.Viewer) context.Context {
+	ctx := context.Background() // the query has its own timeout
+	if by.Token != "" {
+		ctx = context.WithValue(ctx, webTokenKey{}, true)
+	}
+	host, _, _ := net.SplitHostPort(by.From) // empty on error
+	return transport.WithWebViewer(ctx, host, by.Token)
 }
 
 const plainToken = "the token was sent in plain text, so others on the network may have it: " +

@@ -6,7 +6,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/leased-io/leased/core/access"
+	"github.com/leased-io/leased/transport"
 )
 
 // TestStalledLeaderFailsOver: a leader whose log write blocked kept sending heartbeats, so there
@@ -31,7 +31,7 @@ func TestStalledLeaderFailsOver(t *testing.T) {
 			if _, api := stalled.Leader(); api != next.APIAddr() {
 				t.Errorf("requests are forwarded to %q, want %q", api, next.APIAddr())
 			}
-			if _, err := stalled.overview(access.Grants{}, ""); err != nil {
+			if _, err := stalled.overview(t.Context(), transport.OverviewQuery{}); err != nil {
 				t.Errorf("overview: %v", err)
 			}
 			stalled.look() // must not block either

@@ -162,12 +162,13 @@ func (n *Node) startRaft(context.Context) (err error) {
 		Waitlist:    n.fsm.Waitlist(),
 		Screened:    n.metrics.Decided,
 		Dial:        n.dialMember,
-		Overview:    n.overview,
 		Fingerprint: n.fingerprint,
 		Answered:    n.metrics.Answered,
 		Log:         n.log,
 		Credentials: n.gate.Credentials(),
 		Tracing:     n.cfg.Tracing,
+
+		QueryOverview: n.overview,
 	})
 	if err != nil {
 		return err

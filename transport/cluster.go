@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/leased-io/leased/core/access"
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/fsm"
 	"github.com/leased-io/leased/lease"
@@ -22,7 +21,7 @@ const maxMemberID = 64
 type clusterServer struct {
 	leasedv1.UnimplementedClusterServer
 	*Server
-	overview func(by access.Grants, find string) ([]byte, error)
+	overview overviewFunc
 }
 
 var _ leasedv1.ClusterServer = (*clusterServer)(nil)

@@ -2,13 +2,43 @@ package transport
 
 import (
 	"context"
+	"errors"
 	"fmt"
 
+	"google.golang.org/grpc/metadata"
+	"google.golang.org/grpc/status"
+
+	"github.com/leased-io/leased/core/access"
 	"github.com/leased-io/leased/transport/leasedv1"
+	"github.com/leased-io/leased/transport/wire"
 )
 
 // maxFind bounds the text of a search, in bytes.
 const maxFind = 256 // as internal/overview has it
+
+// onlyDenialsHeader marks a follower's request for the leader's denials. Earlier releases ignore
+// it, and respond with the whole overview, which includes them.
+const onlyDenialsHeader = "leased-only-denials"
+
+// OverviewQuery is a request for a node's overview.
+type OverviewQuery struct {
+	By   access.Grants // the caller's permissions
+	Find string
+	// OnlyDenials requests a document with nothing but the denials that this node has counted. It
+	// ignores Find.
+	OnlyDenials bool
+}
+
+// overviewFunc returns an overview as JSON.
+type overviewFunc func(context.Context, OverviewQuery) ([]byte, error)
+
+// overviewFunc returns QueryOverview or else Overview. It returns nil if neither is set.
+func (c Config) overviewFunc() overviewFunc {
+	if c.QueryOverview != nil || c.Overview == nil {
+		return c.QueryOverview
+	}
+	return func(_ context.Context, q OverviewQuery) ([]byte, error) { return c.Overview(q.By, q.Find) }
+}
 
 // Overview answers from the node's own, possibly stale state, which the answer tells the age of. It
 // shows what the caller may see.
@@ -26,9 +56,37 @@ func (s *clusterServer) Overview(
 	if err != nil {
 		return nil, err
 	}
-	json, err := s.overview(by, req.GetFind())
+	json, err := s.overview(ctx, OverviewQuery{By: by, Find: req.GetFind(),
+		OnlyDenials: len(metadata.ValueFromIncomingContext(ctx, onlyDenialsHeader)) > 0})
 	if err != nil {
 		return nil, toStatus(err)
 	}
 	return &leasedv1.OverviewResponse{Json: json}, nil
+}
+
+// WithWebViewer returns a context in which ReadDenials acts for a viewer of the web UI, who calls
+// from an address with a token. The token may be empty.
+func WithWebViewer(ctx context.Context, host, token string) context.Context {
+	if token != "" {
+		ctx = metadata.NewIncomingContext(ctx, metadata.Pairs(wire.TokenHeader, token))
+	}
+	return WithCaller(ctx, Caller{Name: host})
+}
+
+// ReadDenials asks the leader, at an API address, for an overview with its denials. It forwards the
+// credentials of the caller in ctx, so the leader checks that caller's permissions.
+func (s *Server) ReadDenials(ctx context.Context, address string) ([]byte, error) {
+	if s.mayForward(ctx) != nil {
+		return nil, errors.New(needsRights)
+	}
+	conn, err := s.peers.conn(address)
+	if err != nil {
+		return nil, err
+	}
+	ctx = metadata.AppendToOutgoingContext(passOn(ctx), onlyDenialsHeader, "1")
+	resp, err := leasedv1.NewClusterClient(conn).Overview(ctx, &leasedv1.OverviewRequest{})
+	if err != nil { // only the code: the message may have addresses, which not every viewer may see
+		return nil, errors.New(status.Code(err).String())
+	}
+	return resp.GetJson(), nil
 }

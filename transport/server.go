@@ -68,6 +68,8 @@ type Config struct {
 	Screened func([]fsm.Command, []fsm.Result)
 	// Overview returns what the node shows a caller of the cluster, as JSON; nil: nothing.
 	Overview func(by access.Grants, find string) ([]byte, error)
+	// QueryOverview takes the place of Overview if it is set. It also gets the call's context.
+	QueryOverview func(context.Context, OverviewQuery) ([]byte, error)
 	// Fingerprint returns a value that replicas share if they agree up to a log index, or "" if the
 	// node has none for it. Any caller may read it. Nil: the node never has one.
 	Fingerprint func(index uint64) string
@@ -188,7 +190,7 @@ func New(cfg Config) (*Server, error) {
 	leasedv1.RegisterDryRunServer(s.grpc, &dryRunServer{Server: s})
 	leasedv1.RegisterKeysServer(s.grpc, &keysServer{Server: s})
 	leasedv1.RegisterReservationsServer(s.grpc, &reservationsServer{Server: s})
-	leasedv1.RegisterClusterServer(s.grpc, &clusterServer{Server: s, overview: cfg.Overview})
+	leasedv1.RegisterClusterServer(s.grpc, &clusterServer{Server: s, overview: cfg.overviewFunc()})
 	leasedv1.RegisterRecoveryServer(s.grpc, &recoveryServer{Server: s})
 	leasedv1.RegisterUsageServer(s.grpc, &usageServer{Server: s})
 	healthv1.RegisterHealthServer(s.grpc, healthServer{s.health, s.stopping})

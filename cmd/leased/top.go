@@ -4,6 +4,7 @@ import (
 	"context"
 	"io"
 	"os"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -21,19 +22,19 @@ func newTop(endpoints string) *cobra.Command {
 	var output format
 	to, every := &target{}, topEvery
 	cmd := &cobra.Command{
-		Use:   "top [TEXT]",
+		Use:   "top [TEXT | BUDGET KEY]",
 		Short: "Monitor budget usage, lease holders and denials",
 		Long: `Show a live view of the most used limits, recent denials and their reasons, and the
-largest lease holders. TEXT filters by budget, key or holder name.
+largest lease holders. TEXT filters by budget, key, client, program or host.
+
+If TEXT is a key, the view explains whether that key is throttled and why, with its plan,
+limits, usage history and recent changes. BUDGET KEY selects a key of one budget.
 
 Press q or Ctrl-C to quit. If the output is not a terminal, the view is printed once.`,
-		Args:              cobra.MaximumNArgs(1),
+		Args:              cobra.MaximumNArgs(2),
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			find := ""
-			if len(args) > 0 {
-				find = args[0]
-			}
+			find := strings.Join(args, " ")
 			if len(find) > overview.MaxSearch {
 				return failf(exitUsage, "TEXT has %d bytes; the maximum is %d", len(find), overview.MaxSearch)
 			}

@@ -46,6 +46,12 @@ type Document struct {
 	Limits  []Limit  `json:"limits"`
 	Holders []Holder `json:"holders"`
 	Denials []Denial `json:"denials"`
+	// DenialsError says why a follower could not fetch the denials from the leader.
+	DenialsError string `json:"denials_error,omitempty"`
+	// Keys are the reports on the keys that Find names, the throttled ones first.
+	Keys []Key `json:"keys,omitempty"`
+	// ListsAgeMS is the age of Limits, Holders and Keys. A node with many accounts caches them.
+	ListsAgeMS int64 `json:"lists_age_ms,omitempty"`
 	// Find is what was searched for; empty: the document is of everything.
 	Find  string `json:"find,omitempty"`
 	Total Total  `json:"total"`
@@ -117,6 +123,8 @@ type Limit struct {
 	Amount int64  `json:"amount"`        // the most at once: the amount, or a bucket's burst
 	Used   int64  `json:"used"`          // what is leased, spent or not
 	Left   int64  `json:"left"`
+	// Blocked says that the limit grants nothing, whatever its amount.
+	Blocked bool `json:"blocked,omitempty"`
 	*Window
 }
 
@@ -131,10 +139,17 @@ type Window struct {
 type Holder struct {
 	Session uint64 `json:"session"`
 	Budget  string `json:"budget"`
+	// Key is that of the session's accounts in Budget, if the budget has keys.
+	Key string `json:"key,omitempty"`
 	// Labels are what the application calls itself, such as "acme" or "org=acme team=web".
 	Labels     string    `json:"labels,omitempty"`
 	AskedAgoMS int64     `json:"asked_ago_ms"`
 	Holdings   []Holding `json:"holdings"`
+	// Client is the name that the process authenticated with. Program and Host are what it reports
+	// itself. Each is empty if it is not known, or hidden from the viewer.
+	Client  string `json:"client,omitempty"`
+	Program string `json:"program,omitempty"`
+	Host    string `json:"host,omitempty"`
 }
 
 // Holding is what a session has of a limit, whether it has spent it already or not.
@@ -145,8 +160,8 @@ type Holding struct {
 	EndsInMS int64 `json:"ends_in_ms"`
 }
 
-// Denial counts the requests for credits that one limit refused for one reason, as this node has
-// decided them while it led.
+// Denial counts the requests for credits that one limit refused for one reason, as the current
+// leader has decided them.
 type Denial struct {
 	LimitName
 	Reason    string `json:"reason"` // used_up, shared, opening, too_large or blocked

@@ -22,6 +22,9 @@ func NewTop[T any](most int, order func(a, b T) int) *Top[T] {
 // Add counts x, and keeps it if it is one of the first.
 func (t *Top[T]) Add(x T) {
 	t.total++
+	if n := len(t.items); n > 0 && n == t.most && t.order(x, t.items[n-1]) > 0 {
+		return // the usual case in a long scan
+	}
 	at, _ := slices.BinarySearchFunc(t.items, x, t.order)
 	if at >= t.most {
 		return

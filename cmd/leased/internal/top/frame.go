@@ -41,7 +41,11 @@ func (l line) styled(width int) string {
 	return "\x1b[" + string(style) + "m" + text + "\x1b[0m"
 }
 
-// frame returns at most height lines of at most width characters. Limits get most of them.
+// shownChanges bounds the audit records of a key in the live view.
+const shownChanges = 3
+
+// frame returns at most height lines of at most width characters. Key reports and limits get most
+// of them.
 func frame(d *overview.Document, width, height int) []line {
 	head := line{text: d.Summary, style: styleBold}
 	if d.Health != overview.HealthOK {
@@ -50,7 +54,9 @@ func frame(d *overview.Document, width, height int) []line {
 	lines := []line{head, {style: styleDim, text: fmt.Sprintf(
 		"q quits; %s, %s%s, as seen by %s", display.Count(d.Total.Budgets, "budget"),
 		display.Count(d.Total.Sessions, "limiter"), visibleTo(d), d.Node)}}
-	room := height - len(lines)
+	if d.ListsAgeMS > 2000 {
+		lines[1].text += ", " + formatMillis(d.ListsAgeMS) + " ago"
+	}
 	denials, holders := min(len(d.Denials), 3), min(len(d.Holders), 4)
 	if height < 16 {
 		denials, holders = min(denials, 1), 0
@@ -61,8 +67,16 @@ func frame(d *overview.Document, width, height int) []line {
 			below += n + 1
 		}
 	}
-	limits := min(len(d.Limits), max(1, room-below-1))
-	lines = append(lines, limitLines(d, width, limits)...)
+	if d.DenialsError != "" {
+		lines = append(lines, line{"Denials are unavailable: " + d.DenialsError, styleYellow})
+	}
+	for _, k := range d.Keys {
+		report := append(keyLines(k, width, shownChanges), line{})
+		lines = append(lines, report[:max(0, min(len(report), height-below-len(lines)))]...)
+	}
+	if room := height - below - len(lines) - 1; room > 0 || len(d.Keys) == 0 {
+		lines = append(lines, limitLines(d, width, min(len(d.Limits), max(1, room)))...)
+	}
 	lines = append(lines, denialLines(d, denials)...)
 	return append(lines, holderLines(d, width, holders)...)
 }
@@ -90,6 +104,12 @@ func Lines(d *overview.Document) (all []string) {
 	}
 	for _, warning := range d.Warnings {
 		lines = append(lines, line{text: "WARNING: " + d.Node + ": " + warning})
+	}
+	if d.DenialsError != "" {
+		lines = append(lines, line{text: "WARNING: denials are unavailable: " + d.DenialsError})
+	}
+	for _, k := range d.Keys {
+		lines = append(append(lines, keyLines(k, plainWidth, len(k.Changes))...), line{})
 	}
 	lines = append(lines, limitLines(d, plainWidth, len(d.Limits))...)
 	lines = append(lines, denialLines(d, len(d.Denials))...)
@@ -122,17 +142,27 @@ func holderLines(d *overview.Document, width, n int) (lines []line) {
 	if n == 0 {
 		return nil
 	}
-	name := min(32, width*2/5)
-	lines = []line{{style: styleDim,
-		text: display.Pad(fmt.Sprintf("HOLDER (%d total)", d.Total.Holders), name) + " HAS"}}
+	title := fmt.Sprintf("HOLDER (%d total)", d.Total.Holders)
+	rows := [][3]string{{title, "CLIENT", "HAS"}}
+	name, client := len(title), 0
 	for _, h := range d.Holders[:n] {
 		var has []string
 		for _, o := range h.Holdings {
 			has = append(has, formatCount(o.Amount)+"/"+formatCount(o.Of)+" "+o.Text)
 		}
-		lines = append(lines, line{text: display.Pad(strings.TrimSpace(fmt.Sprintf("#%d %s %s",
-			h.Session, h.Budget, h.Labels)), name) + " " + strings.Join(has, ", ")})
+		row := [3]string{strings.TrimSpace(fmt.Sprintf("#%d %s %s", h.Session, h.Budget, h.Labels)),
+			strings.Trim(cmp.Or(h.Client, h.Program)+"@"+h.Host, "@"), strings.Join(has, ", ")}
+		name, client = max(name, display.Width(row[0])), max(client, display.Width(row[1]))
+		rows = append(rows, row)
 	}
+	for _, row := range rows {
+		text := display.Pad(row[0], min(name, width/3)) + "  "
+		if client > 0 {
+			text += display.Pad(row[1], min(max(client, len("CLIENT")), width/3)) + "  "
+		}
+		lines = append(lines, line{text: text + row[2]})
+	}
+	lines[0].style = styleDim
 	return lines
 }
 

@@ -75,6 +75,9 @@ func (c limitColumns) row(budget, limit, bar, share, amount, resets string) stri
 // limitLines returns a header and n limits.
 func limitLines(d *overview.Document, width, n int) []line {
 	if d.Total.Limits == 0 {
+		if len(d.Keys)+len(d.Holders) > 0 {
+			return nil
+		}
 		return []line{{text: emptyMessage(d)}}
 	}
 	columns, name := columnsWithin(width), "BUDGET"
@@ -103,6 +106,9 @@ func limitLine(l overview.Limit, columns limitColumns) line {
 	amount := formatCount(l.Used) + "/" + formatCount(l.Amount)
 	if l.Keyed && l.Key == "" {
 		bar, share, amount = "", "", formatCount(l.Amount)+" per key"
+	}
+	if l.Blocked {
+		bar, share, amount, ends = "", "", "blocked", ""
 	}
 	text := l.Text
 	if display.Width(text) >= columns.limit {

@@ -14,9 +14,9 @@ import (
 	"github.com/leased-io/leased/internal/overview"
 )
 
-// Fetch returns the leader's overview, because only the leader counts denials, or else that of the
-// first node that responds. If the members' addresses are hidden from the client, Fetch looks for
-// the leader among the endpoints.
+// Fetch returns the leader's overview, which is never stale, or else that of the first node that
+// responds. If the members' addresses are hidden from the client, Fetch looks for the leader among
+// the endpoints.
 func Fetch(
 	ctx context.Context, c *admin.Client, endpoints []string, filter string,
 ) (d *overview.Document, raw json.RawMessage, err error) {

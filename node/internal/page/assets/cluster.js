@@ -16,7 +16,8 @@ function drawHead() {
     (D.node === D.leader ? "" : " (last leader contact " + span(D.age_ms) + " ago)") + ": " +
     count(D.total.budgets, "budget") + ", " + count(D.total.sessions, "limiter") +
     " in the last 10 minutes." + (D.partial ? " This view shows what " +
-    (D.client ? "client " + D.client : "any client") + " has permission to read." : ""));
+    (D.client ? "client " + D.client : "any client") + " has permission to read." : "") +
+    (D.lists_age_ms > 2000 ? " Usage was read " + span(D.lists_age_ms) + " ago." : ""));
   $("sign-in").hidden = !D.partial || Boolean(D.client);
   $("sign-in").href = HERE + "sign-in";
   const texts = D.warnings || [];

@@ -9,6 +9,7 @@ let asked = 0; // numbers the questions: only the latest is of interest
 
 function draw() {
   drawHead();
+  drawKeys();
   drawLimits();
   drawHolders();
   drawDenials();

@@ -1,6 +1,6 @@
 // The lists of limits, holders and denials.
 
-const SHOWN = { limits: 12, holders: 8, denials: 8 }; // rows before "Show all"
+const SHOWN = { keys: 4, limits: 12, holders: 8, denials: 8 }; // rows before "Show all"
 const opened = new Set(); // the lists of which all rows are shown
 
 // update makes the rows of a list show items. A row keeps its element, and its place while somebody
@@ -52,20 +52,36 @@ function more(id, items, total, rest) {
   p.append(text);
 }
 
-// named returns a budget's name, which finds all that belongs to it.
-function named(budget, key) {
-  const name = make("span", "name");
-  const link = make("a", "", budget);
-  link.href = address(budget);
-  link.title = "Show only " + budget;
+// searchLink returns a link that searches for a text.
+function searchLink(label, text, title) {
+  const link = make("a", "", label);
+  link.href = address(text);
+  link.title = title;
   link.onclick = (e) => {
     if (e.ctrlKey || e.metaKey || e.shiftKey) return; // it opens elsewhere
     e.preventDefault();
-    search(budget);
+    search(text);
+    scrollTo(0, 0);
   };
-  name.append(link);
-  if (key) name.append(make("span", "soft", " " + key));
+  return link;
+}
+
+// named returns links to a budget and, if there is one, to the report on its key.
+function named(budget, key) {
+  const name = make("span", "name");
+  name.append(searchLink(budget, budget, "Show only " + budget));
+  if (!key) return name;
+  const both = budget + " " + key;
+  const link = searchLink(key, new Blob([both]).size <= 256 ? both : key, "Show this key");
+  link.className = "key";
+  name.append(" ", link);
   return name;
+}
+
+// process names the process of a holder: "client web, program shop, host web-1".
+function process(h) {
+  return ["client", "program", "host"].filter((name) => h[name])
+    .map((name) => name + " " + h[name]).join(", ");
 }
 
 function drawLimits() {
@@ -86,9 +102,9 @@ function drawLimits() {
     use.children[0].style.width = Math.min(100, 100 * l.used / Math.max(1, l.amount)) + "%";
     use.children[1].hidden = l.ends_in_ms === undefined;
     use.children[1].style.left = (l.passed || 0) + "%";
-    say(percent, idle ? "" : part(l.used, l.amount));
-    say(amount, idle ? num(l.amount) + " for each key" : num(l.used) + " of " + num(l.amount));
-    say(ends, idle ? "none in use" : l.ends_in_ms === undefined ? "" :
+    say(percent, idle || l.blocked ? "" : part(l.used, l.amount));
+    say(amount, l.blocked ? "blocked" : idle ? num(l.amount) + " for each key" : num(l.used) + " of " + num(l.amount));
+    say(ends, idle ? "none in use" : l.blocked || l.ends_in_ms === undefined ? "" :
       "resets in " + span(l.ends_in_ms));
   }, D.find ? "No budget has “" + D.find + "” in its name or key." :
     D.partial ? "You do not have permission to read any budget." :
@@ -99,8 +115,9 @@ function drawLimits() {
 function drawHolders() {
   update("holders", D.holders, (h) => String(h.session), (h) => {
     const li = make("li");
-    const name = named(h.budget, h.labels);
-    name.append(make("div", "soft small"));
+    const name = named(h.budget, h.key);
+    if (h.labels && !h.key) name.append(make("span", "soft", " " + h.labels));
+    name.append(make("div", "", process(h)), make("div", "soft small"));
     li.append(name, make("span", "holdings"));
     return li;
   }, (li, h) => {
@@ -109,11 +126,10 @@ function drawHolders() {
     li.children[1].replaceChildren(...h.holdings.map((o) => make("div", "", num(o.amount) + " of " +
       num(o.of) + " " + o.text + (o.budget === h.budget ? "" : ", of " + o.budget))));
   }, D.find ? "No holder of “" + D.find + "” has an active lease." : "There are no active leases.");
-  more("holders", D.holders, D.total.holders, "with fewer credits: search by budget or key.");
+  more("holders", D.holders, D.total.holders, "with fewer credits: search by budget, key, client or host.");
 }
 
 function drawDenials() {
-  const leads = D.node === D.leader;
   const keyOf = (d) => [d.budget, d.metric, d.kind, d.per, d.reason].join("\n");
   update("denials", D.denials, keyOf, (d) => {
     const li = make("li");
@@ -127,8 +143,8 @@ function drawDenials() {
     const [count, last] = li.children[1].children;
     say(count, num(d.count) + " ×");
     say(last, "last " + span(d.last_ago_ms) + " ago");
-  }, leads ? "No denials" + (D.partial ? " on budgets you can read" : "") + " since " + D.node +
-    " became the leader." :
-    "Only the leader counts denials" + (D.leader ? ": see the web UI of " + D.leader + "." : "."));
+  }, D.denials_error ? "Denials are unavailable: " + D.denials_error + "." :
+    "No " + (D.find ? "matching " : "") + "denials" + (D.partial ? " on budgets you can read" : "") +
+    " since " + D.leader + " became the leader.");
   more("denials", D.denials, D.total.denials, "with fewer denials.");
 }

@@ -36,7 +36,7 @@ const HERE = location.pathname.replace(/\/?$/, "/");
 // The text that is searched for is in the page's address: it outlives a reload, and can be sent to
 // somebody.
 const address = (text) => HERE + (text ? "?find=" + encodeURIComponent(text) : "");
-const searched = () => (new URLSearchParams(location.search).get("find") || "").slice(0, 64);
+const searched = () => (new URLSearchParams(location.search).get("find") || "").slice(0, 256);
 
 // make returns an element. Its text is text, whatever is in it.
 function make(tag, className, text) {

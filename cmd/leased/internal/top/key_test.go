@@ -1,0 +1,35 @@
+package top
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/leased-io/leased/internal/overview"
+)
+
+// TestKeyReport: the report on a key comes first, fits any terminal, and escapes the key.
+func TestKeyReport(t *testing.T) {
+	d := busy(10)
+	d.Holders[0].Client, d.Holders[0].Host = "nightly", "web-1"
+	k := overview.Key{Budget: "tenants", Key: "acme\x1b[2J", Plan: "pro", Known: true,
+		Limits: []overview.KeyLimit{{Amount: 500, Spent: 500, Reason: "used_up", ClearsInMS: 5000,
+			LimitName: overview.LimitName{Budget: "tenants", Text: "calls per day"}}},
+		Usage:   []overview.Series{{Metric: "calls", By: "hour", Used: []int64{0, 1, 250, 500}}},
+		Changes: []overview.Change{{WallMS: 86_400_000, Client: "ops", Text: "key.set tenants"}}}
+	k.Explain()
+	d.Keys = []overview.Key{k, k, k}
+	text := strings.Join(Lines(d), "\n")
+	for _, want := range []string{`THROTTLED: acme\x1b[2J, key of tenants, plan pro`,
+		"it clears in 5 s.", "    500      0      0\n", "calls, 4 hours      .▁▄█ max 500",
+		"01-02 00:00 ops: key.set tenants", "nightly@web-1"} {
+		if !strings.Contains(text, want) {
+			t.Errorf("no %q in\n%s", want, text)
+		}
+	}
+	for _, size := range [][2]int{{80, 24}, {200, 60}, {45, 12}, {30, 6}, {1, 1}} {
+		lines := frame(d, size[0], size[1])
+		if len(lines) > max(size[1], 6) || size[1] > 1 && !strings.Contains(lines[2].text, "acme") {
+			t.Errorf("%v: got %q", size, lines)
+		}
+	}
+}

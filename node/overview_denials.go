@@ -1,0 +1,102 @@
+package node
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"net"
+	"net/netip"
+	"slices"
+	"time"
+
+	"github.com/leased-io/leased/fsm"
+	"github.com/leased-io/leased/internal/overview"
+	"github.com/leased-io/leased/transport"
+)
+
+// denialsTimeout bounds how long a follower's overview waits for the leader's denials.
+const denialsTimeout = time.Second
+
+// webTokenKey marks the context of a web UI request that has a token.
+type webTokenKey struct{}
+
+// clusterDenials returns a document with the denials that the caller may see. Only the leader
+// counts denials, because it answers many without the log, so a follower asks the leader.
+func (n *Node) clusterDenials(ctx context.Context, q transport.OverviewQuery) *overview.Document {
+	failed := func(format string, args ...any) *overview.Document {
+		return &overview.Document{DenialsError: fmt.Sprintf(format, args...)}
+	}
+	leader := service{n}.Leader()
+	switch {
+	case leader.ID == n.id:
+		return n.ownDenials(q)
+	case leader.ID == "":
+		return failed("only the leader counts them, and this node knows no leader")
+	case leader.API == "":
+		return failed("this node does not know the address of the leader %s", leader.ID)
+	case ctx.Value(webTokenKey{}) != nil && n.certs == nil && !isLoopbackAddress(leader.API):
+		return failed("without TLS, this node does not send your token to the leader %s", leader.ID)
+	}
+	ctx, cancel := context.WithTimeout(ctx, denialsTimeout)
+	defer cancel()
+	d := &overview.Document{}
+	data, err := n.server.ReadDenials(ctx, leader.API)
+	if err == nil {
+		err = json.Unmarshal(data, d)
+	}
+	if err != nil {
+		return failed("this node cannot query the leader %s (%v)", leader.ID, err)
+	}
+	return d
+}
+
+func isLoopbackAddress(address string) bool {
+	host, _, _ := net.SplitHostPort(address) // empty on error
+	ip, err := netip.ParseAddr(host)
+	return host == "localhost" || err == nil && ip.IsLoopback()
+}
+
+// ownDenials returns a document with those of this node's denials that the caller may see. A denial
+// does not record its key, so it needs permission to read the whole budget.
+func (n *Node) ownDenials(q transport.OverviewQuery) *overview.Document {
+	return &overview.Document{Denials: slices.DeleteFunc(n.denials(),
+		func(d overview.Denial) bool { return !q.By.MayRead(d.Budget, nil) })}
+}
+
+// addDenials adds the most frequent denials to d: those of budgets that match its search, or that a
+// reported key draws on.
+func addDenials(d, from *overview.Document) {
+	reported := map[string]bool{}
+	for _, k := range d.Keys {
+		for _, l := range k.Limits {
+			reported[l.Budget] = true
+		}
+	}
+	top := overview.NewTop(overview.MaxDenials, overview.ByCount)
+	for _, denial := range from.Denials {
+		if reported[denial.Budget] || overview.Search(d.Find).In(denial.Budget) {
+			top.Add(denial)
+		}
+	}
+	d.Denials, d.Total.Denials = top.Items()
+	d.DenialsError = from.DenialsError
+}
+
+// denials returns what this node has denied as the leader, by limits that are in force.
+func (n *Node) denials() (all []overview.Denial) {
+	names := map[uint64]overview.LimitName{}
+	denied := n.metrics.Denials(func(limit uint64) (found bool) {
+		n.fsm.View(func(s *fsm.State) {
+			name, l, ok := s.LimitNamed(limit)
+			if found = ok; ok {
+				names[limit] = overview.Name(name, l)
+			}
+		})
+		return found
+	})
+	for _, d := range denied {
+		all = append(all, overview.Denial{LimitName: names[d.Limit], Reason: d.Reason.String(),
+			Count: d.Count, LastAgoMS: time.Since(d.Last).Milliseconds()})
+	}
+	return all
+}
