@@ -47,6 +47,7 @@ func fleet(n int, find string) *overview.Document {
 		l.Set(in, used, in.Bound()-used, 21e9)
 		limits.Add(l)
 		holders.Add(overview.Holder{Session: uint64(i + 1), Budget: name, AskedAgoMS: 2300,
+			Client: "web", Program: "shop", Host: fmt.Sprint("web-", i+1),
 			Holdings: []overview.Holding{{LimitName: l.LimitName, Amount: int64(used / 3),
 				Of: int64(in.Bound())}}})
 	}
