@@ -31,7 +31,7 @@ type usageFlags struct {
 	output   reportFormat
 }
 
-const usageHelp = `Report a budget's net usage: grants minus returns, and reservations as they were settled.
+const usageHelp = `Report a budget's net usage: grants minus returns, and settled reservations.
 Periods are in UTC. Credits in live leases count as used until they are returned.
 
 --from and --to take a month (2026-03), a day (2026-03-14), an RFC 3339 time, or an age (24h, 7d).
