@@ -33,6 +33,8 @@ type Machine struct {
 
 	mu    sync.Mutex // held while an entry is stamped and applied, so that stamps are in order
 	index uint64
+	// sentWall is set once an entry has started the clock of the usage history.
+	sentWall bool
 }
 
 var (
@@ -49,7 +51,6 @@ func New(id, endpoint string) *Machine {
 	m.apply(fsm.Entry{Open: true})
 	m.Commit(fsm.Command{Upgrade: &fsm.Upgrade{Version: fsm.LatestVersion,
 		Cluster: strings.Repeat("0", fsm.ClusterIDLen)}})
-	m.apply(fsm.Entry{Epoch: epoch, Stamp: m.Now(), Wall: budget.CalendarOf(m.born)})
 	return m
 }
 
@@ -101,7 +102,11 @@ func (m *Machine) apply(e fsm.Entry) []fsm.Result {
 func (m *Machine) Commit(commands ...fsm.Command) []fsm.Result {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return m.apply(fsm.Entry{Epoch: epoch, Stamp: m.Now(), Commands: commands})
+	e := fsm.Entry{Epoch: epoch, Stamp: m.Now(), Commands: commands}
+	if !m.sentWall && m.fsm.RecordsUsage() {
+		e.Wall, m.sentWall = budget.CalendarOf(m.born.Add(time.Duration(e.Stamp))), true
+	}
+	return m.apply(e)
 }
 
 // Propose implements transport.Coordinator.
