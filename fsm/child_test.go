@@ -137,7 +137,9 @@ func TestFrozenParentDoesNotChange(t *testing.T) {
 func TestOpeningRequestsAreChargedOnce(t *testing.T) {
 	for seed := range uint64(sample(16)) {
 		rng, r := rand.New(rand.NewPCG(seed, 27)), openReplicas(t)
-		r.at(t, 0, upgradeTo(LatestVersion), keyed(put("b", hourly(20))), parentOn("b"))
+		parent := parentOn("b")
+		parent.OpenSession.Source = &Source{Program: "shop", Host: "web-1"}
+		r.at(t, 0, upgradeTo(LatestVersion), keyed(put("b", hourly(20))), parent)
 		var sent []Command
 		leases := map[uint64]lease.ID{}
 		for range 150 {
