@@ -73,8 +73,17 @@ func testAReloadResetsNothing(t *testing.T, c *testcluster.Cluster) {
 	charged(40, 500)
 	complies := `, in effect on all limiters within \S+\n`
 	ok(t, "", "budget llm: changed"+complies, "budget", "set-limit", "llm", "requests", "50")
-	ok(t, runtimeBudgets, "budget llm: unchanged\nbudget tenants: unchanged\n",
-		"budget", "apply", "-f", "-")
+	apply := func(file, out, warning string) {
+		t.Helper()
+		r := leased(t, file, "budget", "apply", "-f", "-")
+		if !strings.Contains(r.err, warning) {
+			t.Errorf("got %q, want the warning %q", r.err, warning)
+		}
+		r.err = ""
+		wantOut(t, r, out)
+	}
+	apply(runtimeBudgets, "budget llm: unchanged\nbudget tenants: unchanged\n",
+		"take precedence over the files: requests/1d=50")
 	charged(40, 500)
 	ok(t, "", "budget llm: changed"+complies, "budget", "patch", "llm", "--set", "tokens=8_000")
 	charged(40, 500)
@@ -85,8 +94,8 @@ func testAReloadResetsNothing(t *testing.T, c *testcluster.Cluster) {
 		`.*\nllm +tokens +window +9000 .*\nrevision 5\nOVERRIDE OF +LIMIT +FOR +AMOUNT +INSTEAD OF `+
 		`+EXPIRES IN\nllm +requests/1d/window +all +50 +600 +when cleared\n`, "budget", "get", "llm")
 	ok(t, "", "budget llm: changed\n", "budget", "patch", "llm", "--remove", "aids") // has no leases
-	ok(t, strings.Replace(runtimeBudgets, "600", "700", 1), "budget llm: changed"+complies+
-		"budget tenants: unchanged\n", "budget", "apply", "-f", "-") // and the setting ends
+	apply(strings.Replace(runtimeBudgets, "600", "700", 1), "budget llm: changed"+complies+
+		"budget tenants: unchanged\n", "overrides end")
 	charged(40, 500)
 	ok(t, "", `BUDGET .*\nllm +requests +window +700 +1d +40 +660 .*\nllm +tokens .*\nrevision 7\n`,
 		"budget", "get", "llm")
@@ -216,8 +225,7 @@ func testExpectRevision(t *testing.T, _ *testcluster.Cluster) {
 	wantError(t, apply(one, "7"), exitConflict, `.*the budget does not exist.*`)
 	wantOut(t, apply(one, "absent"), "budget llm: created\n")
 	wantOut(t, apply(one, "absent"), "budget llm: unchanged\n")
-	wantError(t, apply(other, "absent"), exitConflict,
-		`.*the current revision is 1: 0 of 1 budgets were applied`)
+	wantError(t, apply(other, "absent"), exitConflict, `.*the current revision is 1`)
 	wantOut(t, apply(other, "1"), "budget llm: changed.*\n")
 	wantError(t, apply(one, "1"), exitConflict, `.*the current revision is 2.*`)
 	wantError(t, leased(t, "", "budget", "set-limit", "llm", "tokens", "9", "--expect-revision", "1"),

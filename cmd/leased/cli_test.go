@@ -67,10 +67,10 @@ func TestUsageErrors(t *testing.T) {
 		{"frobnicate", `unknown command "frobnicate" for "leased"; see 'leased --help'`},
 		{"serve --frob", `unknown flag: --frob; see 'leased serve --help'`},
 		{"serve now", `leased serve takes no arguments, but got "now": .*; see 'leased serve --help'`},
-		{"budget", `budget needs a command: apply, patch, set-limit, list, get, delete; ` +
-			`see 'leased budget --help'`},
-		{"budget put", `budget has no command "put": available commands: apply, patch, set-limit, ` +
+		{"budget", `budget needs a command: apply, diff, validate, export, patch, set-limit, ` +
 			`list, get, delete; see 'leased budget --help'`},
+		{"budget put", `budget has no command "put": available commands: apply, diff, ` +
+			`validate, export, patch, set-limit, list, get, delete; see 'leased budget --help'`},
 		{"budget get", `NAME is missing; see 'leased budget get --help'`},
 		{"budget apply", `apply needs a budget file: -f FILE, or -f - for stdin`},
 		{"trace", `trace needs a command: check; see 'leased trace --help'`},

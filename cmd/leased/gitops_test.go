@@ -54,7 +54,7 @@ func wantTenantKey(t *testing.T, c *testcluster.Cluster, key, plan string, block
 	}
 }
 
-const everyField = `budgets:
+const fullBudgetFile = `budgets:
 - name: org
   limits:
   - {metric: tokens, amount: 900, align: month, zone: Europe/Berlin}
@@ -81,14 +81,14 @@ func TestExportRoundTrip(t *testing.T) { inCluster(t, testExportRoundTrip) }
 
 func testExportRoundTrip(t *testing.T, c *testcluster.Cluster) {
 	wantRun(t, exitNotFound, "", "budget export", "nothing to export")
-	wantRun(t, exitOK, everyField, "budget apply -f -", "budget tenants: created\n  3 keys changed")
+	wantRun(t, exitOK, fullBudgetFile, "budget apply -f -", "budget tenants: created\n  3 keys changed")
 	wantRun(t, exitOK, simpleBudgets("envoy/d/k"), "budget apply -f -", "")
 	wantRun(t, exitOK, "", "budget set-limit org tokens 7", "")
 	setTenantKeys(t, c, budget.KeySettings{Key: "paused", Blocked: true, BlockedFor: time.Hour})
 	inline := wantRun(t, exitOK, "", "budget export", `overrides for all keys are not exported.*`+
 		`temporary settings of 1 key are not.*agents derive are not exported: envoy/d/k`).out
 	wantRun(t, exitOK, inline, "budget diff --prune --unblock -f -", noDrift)
-	wantRun(t, exitOK, everyField, "budget diff --prune -f -", noDrift)
+	wantRun(t, exitOK, fullBudgetFile, "budget diff --prune -f -", noDrift)
 	if out := leased(t, "", "budget", "export", "--no-keys").out; strings.Contains(out, "007") {
 		t.Errorf("--no-keys: %s", out)
 	}
@@ -221,9 +221,9 @@ func testApplyWithoutPermission(t *testing.T) {
 
 func TestValidateNeedsNoCluster(t *testing.T) {
 	offline(t)
-	wantRun(t, exitOK, everyField, "budget validate -f -", "^valid: 2 budgets, 3 keys\n$")
+	wantRun(t, exitOK, fullBudgetFile, "budget validate -f -", "^valid: 2 budgets, 3 keys\n$")
 	wantRun(t, exitOK, simpleBudgets("a, parent: p"), "budget validate -f -", "parent p is not in")
-	wantRun(t, exitUsage, strings.Replace(everyField, "Berlin", "Berlim", 1), "budget validate -f -",
+	wantRun(t, exitUsage, strings.Replace(fullBudgetFile, "Berlin", "Berlim", 1), "budget validate -f -",
 		`^leased: -:4:\d+: .*did you mean Europe/Berlin`)
 	dir := t.TempDir()
 	file := filepath.Join(dir, "b.yaml")

@@ -67,6 +67,11 @@ func loseProposals(r *traceRun) (n int) {
 			if at < 0 {
 				continue // another node leads
 			}
+			if slices.ContainsFunc(f.lines[:i+next], func(l *line) bool {
+				return l.event.Kind == trace.KindEntry && l.event.Stamp == entry.Stamp
+			}) {
+				continue // no time has passed, so there is no earlier stamp
+			}
 			lost := f.lines[at].event
 			lost.Stamp--
 			f.insert(f.lines[at], lost)
