@@ -62,7 +62,7 @@ func (f *planFlags) addFlags(cmd *cobra.Command) {
 	flags.BoolVar(&f.options.Prune, "prune", false,
 		"remove the budgets and key settings that the files omit")
 	flags.StringArrayVar((*[]string)(&f.options.Scope), "match", nil,
-		"prune only budgets that match a `pattern`: a name, or a prefix and * (repeatable)")
+		"prune only a `pattern`: a name, or a prefix and * (repeatable)")
 	flags.BoolVar(&f.options.Unblock, "unblock", false,
 		"lift the permanent blocks of keys that the files do not block")
 	f.output.addFlag(cmd)
@@ -143,7 +143,7 @@ func newApply(to *target) *cobra.Command {
 	f.addFlags(cmd)
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show the changes without applying them")
 	cmd.Flags().BoolVarP(&yes, "yes", "y", false,
-		"do not prompt, even if something is removed or a limit may deny requests for a while")
+		"do not prompt before removals, or changes that deny requests")
 	expect.addFlag(cmd, true)
 	return cmd
 }

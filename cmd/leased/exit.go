@@ -45,8 +45,8 @@ var exitTable = []struct {
 	{exitUnavailable,
 		"unavailable (no reachable node, leader or capacity): the outcome is unknown, retry"},
 	{exitNotFound, "budget or reservation not found"},
-	{exitFailed, "a node, demo or bench failed to start, run or stop, a file could " +
-		"not be written, or an apply is incomplete"},
+	{exitFailed, "a node, demo or bench failed, a file could not be written, " +
+		"or an apply is incomplete"},
 	{exitRefused, "rejected by a capacity limit, an older cluster, or because a node's removal " +
 		"would lose quorum"},
 	{exitConflict, "a budget's revision is not the expected one: nothing was changed"},
