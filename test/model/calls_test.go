@@ -96,6 +96,7 @@ type request struct {
 	definition budget.Budget // when the call began
 	epochBase  time.Duration // when the call began
 	edits      int           // when the call began
+	closes     int           // when the call began
 	refusal    refusal
 	queued     bool // other callers were waiting on the limiter
 	opening    bool // the limiter had no session
@@ -108,6 +109,7 @@ type request struct {
 	uncertain   bool           // the verdict may be that of a concurrent call
 	spent       int64          // n, less what was refunded
 	settled     bool
+	refundLost  bool // the cluster may not have learned of its refund
 	reservation *client.Reservation
 	slot        *client.Slot
 	handle      admission.Handle
@@ -186,7 +188,7 @@ func (w *world) newRequest(s step, t traits) *request {
 	p := w.processes[s.get("client")]
 	r := &request{step: s, traits: t, process: p, client: p.client, budget: s.get("budget"),
 		n: s.number("n"), id: client.NewReservationID(), oldID: client.NewReservationID()}
-	r.service, r.epochBase, r.edits = p.service, w.epochBase, w.edits()
+	r.service, r.epochBase, r.edits, r.closes = p.service, w.epochBase, w.edits(), w.closes
 	if r.is(inline) {
 		r.budget = w.defineInline(s)
 	}
@@ -358,7 +360,13 @@ func (w *world) withHeld(s step, use func(context.Context, *request) error) {
 	if r != nil {
 		ctx, cancel := context.WithTimeout(w.t.Context(), prompt)
 		defer cancel()
-		w.note("of %s: error %v", r.step.op.name, use(ctx, r))
+		settled := r.settled
+		err := use(ctx, r)
+		w.note("of %s: error %v", r.step.op.name, err)
+		if !settled && (err != nil || r.reservation != nil &&
+			(r.closes != w.closes || r.step.get("option") == "expiring")) {
+			r.refundLost = true
+		}
 	}
 }
 
@@ -420,6 +428,7 @@ func (w *world) closeLimiter(s step) {
 		return
 	}
 	delete(r.process.limiters, name)
+	w.closes++
 	_ = h.close(w.t.Context()) // fails during an outage
 	ctx, cancel := context.WithTimeout(w.t.Context(), prompt)
 	defer cancel()
@@ -431,6 +440,7 @@ func (w *world) closeLimiter(s step) {
 func (w *world) exit(s step) { w.restartClient(w.processes[s.get("client")]) }
 
 func (w *world) restartClient(p *process) {
+	w.closes++
 	p.close(w.t.Context())
 	w.newClient(p)
 }

@@ -9,14 +9,15 @@ import (
 
 	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client/admin"
+	core "github.com/leased-io/leased/core/budget"
 )
 
 // savedOverride is an override from before an edit or a restore.
 type savedOverride struct {
-	of     budget.Budget
-	limit  budget.Limit
-	key    string
-	amount budget.Credits
+	of    budget.Budget
+	limit budget.Limit
+	key   string
+	override
 }
 
 // String returns the override as a dry run names it.
@@ -31,7 +32,7 @@ func (o savedOverride) String() string {
 func (p *policy) savedOverrides() (saved []savedOverride) {
 	for _, l := range p.limits {
 		for _, key := range slices.Sorted(maps.Keys(l.overrides)) {
-			saved = append(saved, savedOverride{p.Budget, l.Limit, key, l.overrides[key].amount})
+			saved = append(saved, savedOverride{p.Budget, l.Limit, key, l.overrides[key]})
 		}
 	}
 	return saved
@@ -51,40 +52,61 @@ func (w *world) retire(name string, leasesEnd time.Time) []savedOverride {
 	return saved
 }
 
-// carryOver puts the overrides that the cluster has kept back into the model. The warnings must
-// name exactly the others, except for those whose limit was removed without a successor.
-func (w *world) carryOver(saved []savedOverride, warnings string) {
+// carryOver puts the overrides that the cluster has kept back into the model, and checks their
+// amounts. The warnings must name exactly the others. Overrides that end by a time of the cluster
+// in which they were saved may be gone.
+func (w *world) carryOver(saved []savedOverride, warnings string, until time.Duration) {
 	var status admin.BudgetStatus
+	var listed map[string]budget.KeySettings
 	for _, o := range saved {
 		p := w.policies[o.of.Name]
 		if status.Budget.Name != p.Name {
-			status = w.getBudget(p, "")
+			status, listed = w.getBudget(p, ""), w.listKeys(p)
 		}
 		same := func(l budget.Limit) bool { return sameLimit(l, o.limit) }
-		succeeds := func(l budget.Limit) bool {
-			existed := slices.ContainsFunc(o.of.Limits, func(m budget.Limit) bool { return sameLimit(l, m) })
-			return same(l) || l.Metric == o.limit.Metric && !existed
+		i := core.CarryOver(o.of, p.Budget)[slices.IndexFunc(o.of.Limits, same)]
+		kept := listed[o.key].Overrides
+		for _, c := range status.Overrides {
+			if o.key == "" && c.Key == "" {
+				kept = append(kept, p.limits[c.Limit].keyOverride(c.Amount, c.EndsIn))
+				kept[len(kept)-1].Burst = c.Burst
+			}
 		}
-		i := slices.IndexFunc(status.Overrides, func(kept admin.Override) bool {
-			return kept.Key == o.key && kept.Amount == o.amount && succeeds(p.Limits[kept.Limit])
-		})
 		named := strings.Contains(warnings, " "+o.String()+",") ||
 			strings.Contains(warnings, " "+o.String()+";")
 		switch {
-		case i >= 0:
-			kept := status.Overrides[i]
-			p.limits[kept.Limit].overrides[o.key] = w.newOverride(kept.Amount, kept.EndsIn)
+		case i >= 0 && slices.ContainsFunc(kept, p.limits[i].isNamedBy):
+			got := kept[slices.IndexFunc(kept, p.limits[i].isNamedBy)]
+			w.keepOverride(o, p.limits[i], status.Budget.Limits[i], got, until)
 			if named && !slices.ContainsFunc(saved, o.isNamesake) {
 				w.violate("dry-run", nil, "the override %s was predicted to end, but did not", o)
 			}
-		case named || strings.Contains(warnings, " more;"):
-		case slices.ContainsFunc(p.Limits, same) && p.SameKeys(o.of):
-			w.violate("persistence", nil, "the override %s ended unannounced; its %s limit remains",
-				o, o.limit.Kind)
-		case slices.ContainsFunc(p.Limits, succeeds):
-			w.violate("persistence", nil, "the override %s ended unannounced; its limit was replaced", o)
+		case o.ends != 0 && o.ends <= until+prompt:
+		case (o.key != "" || o.amount == 0) &&
+			(i >= 0 || slices.ContainsFunc(p.Limits, same) && p.SameKeys(o.of)):
+			w.violate("persistence", nil, "the override %s ended, although its limit has a successor", o)
+		case !named && !strings.Contains(warnings, " more;"):
+			w.violate("persistence", nil, "the override %s ended unannounced", o)
 		}
 	}
+}
+
+// keepOverride checks what an override has become in the limit l, which the cluster stores as def.
+func (w *world) keepOverride(
+	o savedOverride, l *limit, def budget.Limit, got budget.KeyOverride, until time.Duration,
+) {
+	scaled := func(a budget.LimitAmount) bool { return a.Resolve(def).Amount == got.Amount }
+	if !slices.ContainsFunc(o.origins, scaled) || (got.For == 0) != (o.ends == 0) ||
+		o.ends != 0 && (got.For-(o.ends-until)).Abs() > prompt {
+		w.violate("persistence", nil, "the override %s (set as %+v, %s left) became %+v",
+			o, o.origins, o.ends-until, got)
+	}
+	if !l.Refills() || got.Amount == 0 {
+		got.Burst = 0
+	}
+	l.overridden = true
+	l.overrides[o.key] = override{got.Amount, got.Burst, w.endOf(got.For),
+		append(slices.Clip(o.origins), got.LimitAmount)}
 }
 
 // isNamesake reports whether other is an override of another limit that warnings name alike.
@@ -108,6 +130,7 @@ func (w *world) getBudget(p *policy, key string) (status admin.BudgetStatus) {
 func describe(b budget.Budget) string {
 	text := fmt.Sprintf("%s keyed=%t key=%q parent=%q %+v weights=%v sharing=%v", b.Name, b.Keyed,
 		b.Template, b.Parent, b.Rules, b.Weights, b.Sharing)
+	text += fmt.Sprint(" plans=", b.Plans)
 	for _, l := range b.Limits {
 		text += fmt.Sprintf(" {%s %s%s %d per %s", l.Metric, l.Kind, l.Align, l.InForce(), l.Per)
 		if l.Refills() && !l.Blocked {
@@ -141,6 +164,7 @@ func (w *world) verifyConfiguration() {
 		w.violate("persistence", nil, "got permissions %s, want %s", got, want)
 	}
 	for _, p := range w.policies {
+		w.verifyKeys(p)
 		w.verifyOverrides(p)
 	}
 }
@@ -158,7 +182,8 @@ func (w *world) verifyOverrides(p *policy) {
 				continue
 			}
 			property := "persistence"
-			if _, own := l.overrides[account]; !own && p.Keyed && l.overrides[""] == (override{}) {
+			if _, own := l.overrides[account]; !own && p.Keyed && l.overrides[""].origins == nil &&
+				p.keys[account] == (keySettings{}) {
 				property = "isolation"
 			}
 			w.violate(property, nil, "budget %s, key %q: got an amount of %d, want %d",

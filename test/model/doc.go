@@ -1,9 +1,9 @@
 // Package model is a model-based test across features. It plays random scripts of client calls and
 // operator actions against a real node in virtual time, through the public APIs, the agent's
 // admission service and the planner of "leased budget apply", and compares the outcomes with exact
-// counters. It checks nine properties:
+// counters. It checks twelve properties:
 //
-//	limit        No more is admitted than the limit, or than a fallback limit during an outage.
+//	limit        No more is admitted than the limit and its credits, or than a fallback limit.
 //	accuracy     Decide and Wait admit what an exact counter admits: see lowerbound_test.go.
 //	quota        A decision reports the limit and the remaining credits of the exact counter.
 //	panic        No client or node panics.
@@ -12,6 +12,9 @@
 //	isolation    The settings of one key never affect another key.
 //	refusal      A permanent refusal is immediate, and no other request gets one.
 //	idempotency  Any service instance can repeat a reservation without a charge, and can close it.
+//	audit        Each accepted change has an audit record that names its client, and no other has.
+//	usage        The usage history has what was admitted: see reports_test.go.
+//	report       All ways to read and list a budget's keys agree.
 //
 // The properties hold under every goroutine schedule. Where the manual allows several outcomes, as
 // for a client that has not learned of a change yet, the model accepts all of them.

@@ -21,7 +21,7 @@ func (w *world) outage(s step) {
 		w.cluster.Stop(nodeID)
 	}
 	w.cluster.Kill(nodeID)
-	w.down = true
+	w.down, w.usageInexact = true, true
 	for _, p := range w.processes {
 		p.link.cut()
 	}
@@ -76,7 +76,7 @@ func (w *world) restart(s step) {
 
 func (w *world) partition(s step) {
 	p := w.processes[s.get("client")]
-	p.isolated = true
+	p.isolated, w.usageInexact = true, true
 	p.link.cut()
 }
 
@@ -111,6 +111,9 @@ type backup struct {
 	file      []byte
 	budgets   map[string]budget.Budget
 	overrides []savedOverride
+	keys      map[string]map[string]keySettings
+	usage     []savedUsage
+	taken     instant
 	revoked   map[string]string
 	edits     int
 }
@@ -128,9 +131,11 @@ func (w *world) backup(step) {
 	taken, err := w.operator().Backup(w.t.Context())
 	w.check(err)
 	w.saved = &backup{file: taken.Encode(), budgets: map[string]budget.Budget{},
-		revoked: map[string]string{}, edits: w.edits()}
+		revoked: map[string]string{}, edits: w.edits(), taken: w.now(),
+		keys: map[string]map[string]keySettings{}}
 	for name, p := range w.policies {
-		w.saved.budgets[name] = p.Budget
+		w.saved.budgets[name], w.saved.keys[name] = p.Budget, maps.Clone(p.keys)
+		w.saved.usage = append(w.saved.usage, w.savedUsage(p)...)
 		w.saved.overrides = append(w.saved.overrides, p.savedOverrides()...)
 	}
 	for name, p := range w.processes {
@@ -162,10 +167,15 @@ func (w *world) restore(s step) {
 	w.nodeStarted()
 	file, err := admin.ParseBackup(saved.file)
 	w.check(err)
-	_, err = w.operator().Restore(w.t.Context(), file, nil)
+	if w.resumed = s.get("usage") == "resume"; w.resumed {
+		_, err = w.operator().RestoreWith(w.t.Context(), file, admin.RestoreOptions{ResumeUsage: true})
+	} else {
+		_, err = w.operator().Restore(w.t.Context(), file, nil)
+	}
 	w.check(err)
 
 	clear(w.removed)
+	clear(w.usage)
 	w.forgetInline()
 	for name, p := range w.policies {
 		w.retire(name, time.Now().Add(longestPeriod))
@@ -185,7 +195,11 @@ func (w *world) restore(s step) {
 	for name, p := range w.processes {
 		p.revoked = saved.revoked[name]
 	}
-	w.carryOver(saved.overrides, "")
+	w.restoreKeys(saved)
+	w.carryOver(saved.overrides, "", saved.taken.cluster+time.Since(saved.taken.Time))
+	if w.resumed {
+		w.verifyResumed(saved)
+	}
 	w.reconnect()
 	w.resync(s)
 }

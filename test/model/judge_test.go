@@ -46,10 +46,13 @@ func (w *world) judge(r *request) {
 		w.admitted = append(w.admitted, r)
 		switch r.verdict {
 		case client.Allowed:
+			w.noteUsage(r)
 			w.judgeAllowed(r)
 		case client.Shadowed:
+			w.usageInexact = true
 			w.judgeShadowed(r)
 		default:
+			w.usageInexact = true
 			w.judgeFailedOpen(r)
 		}
 	}
@@ -75,6 +78,11 @@ func (w *world) judgeAllowed(r *request) {
 		if l.Align != "" && r.end.Before(w.calendarLags) ||
 			r.is(inline) && r.end.Before(w.inlineUncountedUntil) {
 			return
+		}
+		if w.resumed && l.isLong() {
+			if w.forgetLostCluster(l, key); !w.inSync(r.process, r.end.Time) {
+				return // may be a lease of the lost cluster
+			}
 		}
 		if err := l.admit(key, r, weight); err != nil {
 			w.violate("limit", r, "%v", err)

@@ -48,7 +48,9 @@ func (a *account) disturb(until time.Time) {
 }
 
 // disturbAll suspends the lower bound after an edit or a failure, which can strand any lease.
-func (w *world) disturbAll() { w.inexactUntil = time.Now().Add(3 * longestPeriod) }
+func (w *world) disturbAll() {
+	w.inexactUntil, w.usageInexact = time.Now().Add(3*longestPeriod), true
+}
 
 // isPlain reports whether a request blocks for exactly its cost, and never returns any of it.
 func (r *request) isPlain() bool {
@@ -100,9 +102,9 @@ func (w *world) isExact(r *request) bool {
 // left returns the credits that the exact counter has for a key, if each credit becomes available
 // lag later than it should.
 func (l *limit) left(key string, now instant, lag time.Duration) int64 {
-	s := l.setting(key)
+	s, a := l.setting(key), l.accounts[key]
 	left, sum := int64(s.burst), int64(0)
-	for _, c := range slices.Backward(l.accounts[key].charges) {
+	for _, c := range slices.Backward(a.charges[a.cancelled:]) {
 		age := now.Sub(c.request.end.Time) - lag
 		switch {
 		case l.Refills():
@@ -176,6 +178,9 @@ func (w *world) judgeQuota(r *request) {
 			return
 		}
 		least, most := l.left(key, r.end, l.lag())-w.spares(l, key, r), l.left(key, r.end, -l.lag())
+		if len(l.accounts[key].credits) > 0 {
+			least, most = min(least, int64(q.Limit)), int64(q.Limit)
+		}
 		if got := int64(q.Remaining); q.Limit != l.setting(key).burst || got < least || got > most {
 			w.violate("quota", r, "got %+v, want %d to %d remaining of %d",
 				q, least, most, l.setting(key).burst)

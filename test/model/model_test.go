@@ -1,6 +1,7 @@
 package model
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -15,11 +16,13 @@ import (
 type policy struct {
 	budget.Budget
 	limits []*limit // in the order of Budget.Limits
+	keys   map[string]keySettings
 }
 
 // limit is one limit, from its creation until it is replaced or deleted.
 type limit struct {
 	budget.Limit
+	policy     *policy
 	overrides  map[string]override // by key; "" applies to all keys without their own
 	accounts   map[string]*account
 	overridden bool // it has had an override
@@ -30,15 +33,19 @@ type limit struct {
 }
 
 type override struct {
-	amount budget.Credits
-	ends   time.Duration // in cluster time; 0: never
+	amount, burst budget.Credits // only a token bucket has a burst
+	ends          time.Duration  // in cluster time; 0: never
+	// origins are the settings from which an edit may scale the amount.
+	origins []budget.LimitAmount
 }
 
 // account counts the admissions of one limit and key.
 type account struct {
-	charges  []charge // oldest first
-	former   []setting
-	requests []*request // admitted or not
+	charges   []charge // oldest first
+	former    []setting
+	credits   []credit
+	cancelled int        // the number of charges before the last reset
+	requests  []*request // admitted or not
 	// inexactUntil is when the charges are all of its usage again: see lowerbound_test.go.
 	inexactUntil time.Time
 }
@@ -77,7 +84,11 @@ func sameLimit(l, m budget.Limit) bool {
 // edit returns the policy that results from putting b, and the limits that are gone. Old may be
 // nil. New limits inherit the usage of those that this edit or an earlier one removed.
 func edit(old *policy, b budget.Budget, removed []*limit, now instant) (*policy, []*limit) {
-	next := &policy{Budget: b, limits: make([]*limit, len(b.Limits))}
+	next := &policy{Budget: b, limits: make([]*limit, len(b.Limits)),
+		keys: map[string]keySettings{}}
+	if old != nil && b.Keyed {
+		next.keys = old.keys
+	}
 	if old != nil && old.SameKeys(b) {
 		for _, l := range old.limits {
 			i := slices.IndexFunc(b.Limits, func(m budget.Limit) bool { return sameLimit(l.Limit, m) })
@@ -85,7 +96,7 @@ func edit(old *policy, b budget.Budget, removed []*limit, now instant) (*policy,
 				removed = append(removed, l)
 				continue
 			}
-			l.Limit, next.limits[i] = b.Limits[i], l
+			l.Limit, l.policy, next.limits[i] = b.Limits[i], next, l
 		}
 	}
 	replaced := map[string]bool{}
@@ -93,7 +104,8 @@ func edit(old *policy, b budget.Budget, removed []*limit, now instant) (*policy,
 		if next.limits[i] != nil {
 			continue
 		}
-		l := &limit{Limit: def, overrides: map[string]override{}, accounts: map[string]*account{}}
+		l := &limit{Limit: def, policy: next, overrides: map[string]override{},
+			accounts: map[string]*account{}}
 		for _, key := range parameters["key"] {
 			l.accounts[accountKey(b, key)] = &account{}
 		}
@@ -119,6 +131,7 @@ func (l *limit) inherit(from *limit, now instant) {
 		}
 		if l.Refills() {
 			a.former = append(a.former, old.former...)
+			a.credits = append(a.credits, old.credits...)
 		}
 		for _, c := range old.charges {
 			known := func(d charge) bool { return d.request == c.request }
@@ -134,15 +147,35 @@ func (l *limit) inherit(from *limit, now instant) {
 
 // setting returns the size of the limit for a key.
 func (l *limit) setting(key string) setting {
-	for _, scope := range []string{key, ""} {
-		if o, ok := l.overrides[scope]; ok {
-			return setting{amount: o.amount, burst: o.amount, per: l.Per}
-		}
+	o, set := l.overrides[key]
+	common, hasCommon := l.overrides[""]
+	if !set && (!hasCommon || common.amount > 0) {
+		o, set = l.planned(key)
 	}
-	if l.Blocked {
+	if !set {
+		o, set = common, hasCommon
+	}
+	switch {
+	case l.policy.keys[key].blocked, !set && l.Blocked:
 		return setting{per: l.Per}
+	case set:
+		return setting{amount: o.amount, burst: cmp.Or(o.burst, o.amount), per: l.Per}
 	}
 	return setting{amount: l.Amount, burst: l.Bound(), per: l.Per}
+}
+
+// resize precedes a change of the limit's size for a key, or for all keys if it is empty. The
+// change may end by itself after some time.
+func (l *limit) resize(key string, leasesEnd time.Time, lasts time.Duration) {
+	if key == "" || l.accounts[key] != nil {
+		l.retire(leasesEnd)
+	}
+	l.overridden = true
+	for other, a := range l.accounts {
+		if l.Refills() && (key == "" || key == other) { // its refill rate has changed
+			a.disturb(time.Now().Add(lasts + 3*longestPeriod))
+		}
+	}
 }
 
 // retire precedes a change of the limit: leases of its present size stay valid until a time.
@@ -201,10 +234,13 @@ func (l *limit) admit(key string, r *request, weight int64) error {
 		}
 		sum += c.credits()
 		bound, _ := l.peak(key, now.Time)
+		since := now.Add(-l.Per)
 		if l.Kind == budget.KindBucket {
-			burst, rate := l.peak(key, c.request.end.Time)
-			bound = burst + int64(rate*now.Sub(c.request.end.Time).Seconds())
+			since = c.request.end.Time
+			burst, rate := l.peak(key, since)
+			bound = burst + int64(rate*now.Sub(since).Seconds())
 		}
+		bound += l.credited(key, since, now)
 		if sum > bound {
 			return fmt.Errorf("%s limit of %s per %s, key %q: %d admitted, at most %d allowed",
 				l.Kind, l.Metric, l.Per, key, sum, bound)

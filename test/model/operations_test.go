@@ -3,6 +3,7 @@ package model
 import (
 	"context"
 
+	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client"
 )
 
@@ -25,7 +26,12 @@ var parameters = map[string][]string{
 	"degraded": {"closed", "open", "share"},
 	"weight":   {"1", "1", "2"},
 	"sharing":  {"none", "none", "client"},
+	"plans":    {"none", "pro", "both", "both", "both"},
+	"planned":  {"8", "2", "20"}, // the amount of the plan pro
 	// Operator actions.
+	"plan":   {"pro", "free", "none"},
+	"gift":   {"2", "1", "30"}, // the amount of a credit
+	"usage":  {"wait", "resume", "resume"},
 	"as":     {"operator"},
 	"limit":  {"0", "1"}, // an index
 	"scope":  {"key", "all"},
@@ -51,13 +57,13 @@ var parameters = map[string][]string{
 // unusual lists further values. Any step may have one, but no script is made of them.
 var unusual = map[string][]string{
 	"amount": {"0", "0", "1000000000"}, "amount2": {"0"}, "n": {"8", "100", "0", "-1"},
-	"as": {"developer"},
+	"as": {"developer"}, "planned": {"0"},
 }
 
 // Groups of parameters.
 const (
 	ofBudget = "budget parent keys kind amount per burst kind2 metric2 amount2 per2 mode degraded " +
-		"weight sharing as"
+		"weight sharing plans planned as"
 	ofOverride = "budget limit scope key"
 	ofLimiter  = "client budget key via policy option"
 	ofCall     = ofLimiter + " n used deadline async repeat"
@@ -175,14 +181,25 @@ var operations = []operation{
 
 	{"put", 3, ofBudget, (*world).put, "admin.PutBudget"},
 	{"patch", 2, ofBudget, (*world).patch, "admin.PatchBudget"},
-	{"delete", 1, "budget", (*world).deleteBudget, "admin.DeleteBudget"},
+	{"delete", 1, "budget", (*world).deleteBudget, "admin.DeleteBudget admin.CheckChanges"},
 	{"override", 4, ofOverride + " amount for", (*world).override, "admin.SetLimit"},
 	{"block", 2, ofOverride + " for", (*world).block, ""},
 	{"clear", 2, ofOverride, (*world).clearOverride, ""},
-	{"import", rare, "budget", (*world).importOverrides, ""},
+	{"import", rare, "budget", (*world).importOverrides, "admin.SetKeys"},
+	keyOperation("assign", 4, "plan", budget.KeyPlan),
+	keyOperation("block-key", 2, "for", budget.KeyBlock),
+	keyOperation("unblock-key", 1, "", budget.KeyBlock),
+	keyOperation("set-key", 2, "plan limit amount for", budget.KeyAll),
+	keyOperation("clear-key", 1, "", budget.KeyAll),
+	{"reset", 3, "budget key as", (*world).reset, "admin.ResetAccount"},
+	{"credit", 3, "budget key limit gift as", (*world).credit, "admin.CreditAccount"},
+	{"accounts", 1, "budget", (*world).listAccounts, "admin.Accounts admin.GetKey admin.KeyCounts"},
+	{"usage", 1, "", (*world).checkUsage, "admin.Usage"},
+	{"lock-out", 1, "what", (*world).lockOut, "admin.CheckAccess"},
 	{"revoke", 1, "client what", (*world).revoke, "admin.PutAccess"},
-	{"backup", 1, "", (*world).backup, "admin.Backup"},
-	{"restore", 1, "resync", (*world).restore, "admin.Restore"},
+	{"backup", 1, "", (*world).backup, "admin.Backup admin.BackupWithProgress"},
+	{"restore", 1, "resync usage", (*world).restore, "admin.Restore admin.RestoreWith"},
+	{"resume", 1, "", (*world).resume, "admin.Resume admin.Recovery"},
 	{"restart", 1, "stop resync", (*world).restart, ""},
 	{"outage", 1, "stop", (*world).outage, ""},
 	{"partition", 1, "client", (*world).partition, ""},
@@ -195,7 +212,8 @@ var operations = []operation{
 var withoutOperation = map[string]string{
 	"the test calls them around its operations": `Client.Limiter Client.Keyed Client.Admin
 		KeyedLimiter.For KeyedLimiter.Status Limiter.Status Key.Status Slot.Err Reservation.Lost
-		admin.Budgets admin.GetBudget admin.GetBudgetOf admin.GetAccess KeyedLimiter.ForLabels`,
+		admin.Budgets admin.GetBudget admin.GetBudgetOf admin.GetAccess KeyedLimiter.ForLabels
+		admin.Keys admin.Audit`,
 	"they return local state and decide nothing": `Client.Calls KeyedLimiter.Key Meter.Total Slot.Lost
 		Limiter.Reservations Key.Reservations Reservation.Cost Reservations.Closed
 		HeldReservation.BeginWithin Reservation.Quota Slot.Quota`,

@@ -69,7 +69,7 @@ func budgetFile(s step) string {
 	if s.get("sharing") != "none" && !strings.Contains(limits, "slots") {
 		file += ", sharing: {by: " + s.get("sharing") + "}"
 	}
-	return "budgets: [{" + file + "}]"
+	return "budgets: [{" + file + plansField(s) + "}]"
 }
 
 func (w *world) put(s step) {
@@ -103,9 +103,9 @@ func (w *world) apply(
 	b, c := file.Budgets[0], w.operators[s.get("as")]
 	predicted, warnings := dryRun(w.t.Context(), c, file)
 	var result admin.PutResult
-	err = w.command(func(ctx context.Context) (err error) {
+	err = w.change(b.Name, s.get("as"), func(ctx context.Context) (_ bool, err error) {
 		result, err = write(ctx, c.Admin(), b)
-		return err
+		return result.Changed, err
 	})
 	actual := outcome(result.Created, result.Changed, err)
 	if actual != predicted && (predicted != "unchanged" || !errors.Is(err, admin.ErrNotAllowed)) {
@@ -114,7 +114,7 @@ func (w *world) apply(
 	if err == nil {
 		overrides := w.retire(b.Name, time.Now().Add(result.Complies))
 		w.define(b)
-		w.carryOver(overrides, warnings)
+		w.carryOver(overrides, warnings, w.now().cluster)
 	}
 	w.changed()
 }
@@ -168,7 +168,15 @@ func (w *world) hasLimiter(budgetName string) bool {
 func (w *world) deleteBudget(s step) {
 	w.startNode()
 	name := s.get("budget")
-	err := w.command(func(ctx context.Context) error { return w.operator().DeleteBudget(ctx, name) })
+	deletion := []admin.BudgetChange{{Budget: budget.Budget{Name: name}, Delete: true}}
+	_, predicted := w.operator().CheckChanges(w.t.Context(), deletion, nil)
+	err := w.change(name, "operator", func(ctx context.Context) (bool, error) {
+		err := w.operator().DeleteBudget(ctx, name)
+		return err == nil && w.policies[name] != nil, err
+	})
+	if (predicted == nil) != (err == nil) {
+		w.violate("dry-run", nil, "predicted the error %v, but got %v", predicted, err)
+	}
 	if p := w.policies[name]; err == nil && p != nil {
 		w.retire(name, time.Now())
 		w.removed[name] = append(w.removed[name], p.limits...)
@@ -192,61 +200,50 @@ func (w *world) setLimit(s step, setting admin.LimitSetting) {
 		if s.get("scope") == "key" {
 			setting.Key = accountKey(p.Budget, s.get("key"))
 		}
-		w.setLimitOf(p, p.limits[int(s.number("limit"))%len(p.limits)], setting)
-		w.changed()
-	}
-}
-
-// importOverrides gives more customers their own amount than docs/bounds.md allows.
-func (w *world) importOverrides(s step) {
-	if p := w.policies[s.get("budget")]; p != nil {
-		w.startNode()
-		for i := range 1025 {
-			if !w.setLimitOf(p, p.limits[0], admin.LimitSetting{Key: fmt.Sprint("c", i), Amount: 7}) {
-				break
-			}
-		}
+		w.setLimitOf(p, p.limitOf(s), setting)
 		w.changed()
 	}
 }
 
 func (w *world) setLimitOf(p *policy, l *limit, setting admin.LimitSetting) (ok bool) {
-	setting.Metric, setting.Kind, setting.Per = l.Metric, l.Kind, l.Per
-	if l.Refills() {
-		setting.Burst = setting.Amount
-	}
-	err := w.command(func(ctx context.Context) error {
-		result, err := w.operator().SetLimit(ctx, p.Name, setting)
-		if err != nil {
-			return err
-		}
-		if setting.Key == "" || l.accounts[setting.Key] != nil {
-			l.retire(time.Now().Add(result.Complies))
-		}
-		l.overridden = true
-		for key, a := range l.accounts {
-			if l.Refills() && (setting.Key == "" || setting.Key == key) { // its refill rate has changed
-				a.disturb(time.Now().Add(setting.For + 3*longestPeriod))
-			}
-		}
-		if l.overrides[setting.Key] = w.newOverride(setting.Amount, setting.For); setting.Clear {
-			delete(l.overrides, setting.Key)
-		}
-		return nil
+	o := l.keyOverride(setting.Amount, setting.For)
+	setting.Metric, setting.Kind, setting.Per, setting.Burst = o.Metric, o.Kind, o.Per, o.Burst
+	var result admin.PutResult
+	err := w.change(p.Name, "operator", func(ctx context.Context) (_ bool, err error) {
+		result, err = w.operator().SetLimit(ctx, p.Name, setting)
+		return result.Changed, err
 	})
-	return err == nil
+	if err != nil {
+		return false
+	}
+	l.resize(setting.Key, time.Now().Add(result.Complies), setting.For)
+	if w.setOverride(l, setting.Key, o); setting.Clear {
+		delete(l.overrides, setting.Key)
+	}
+	return true
 }
 
-func (w *world) newOverride(amount budget.Credits, lasts time.Duration) override {
-	if lasts == 0 {
-		return override{amount: amount}
+// setOverride puts an override into the model. Repeating the amount may keep the earlier setting.
+func (w *world) setOverride(l *limit, key string, o budget.KeyOverride) {
+	origins := []budget.LimitAmount{o.LimitAmount}
+	if old := l.overrides[key]; old.amount == o.Amount {
+		origins = append(origins, old.origins...)
 	}
-	return override{amount, w.now().cluster + lasts}
+	l.overrides[key] = override{o.Amount, o.Burst, w.endOf(o.For), origins}
+}
+
+// endOf returns the cluster time at which a setting ends, or 0 if it lasts.
+func (w *world) endOf(lasts time.Duration) time.Duration {
+	if lasts == 0 {
+		return 0
+	}
+	return w.now().cluster + lasts
 }
 
 // expireOverrides ends the overrides whose time is over.
 func (w *world) expireOverrides(now instant) {
 	for _, p := range w.policies {
+		w.expireBlocks(p, now)
 		for _, l := range p.limits {
 			for key, o := range l.overrides {
 				if o.ends != 0 && o.ends <= now.cluster && !w.down {
@@ -285,13 +282,38 @@ func (w *world) accessPolicy() []access.Client {
 func (w *world) putAccess() {
 	policy, err := w.operator().GetAccess(w.t.Context())
 	w.check(err)
+	w.check(w.operator().CheckAccess(w.t.Context(), policy, w.accessPolicy()))
+	as := "operator"
+	if len(policy.Clients) == 0 {
+		as = "" // access control is not enabled yet
+	}
 	policy.Clients = w.accessPolicy()
-	_, err = w.operator().PutAccess(w.t.Context(), policy, false)
+	w.check(w.change("", as, func(ctx context.Context) (bool, error) {
+		return w.operator().PutAccess(ctx, policy, false)
+	}))
+}
+
+// lockOut tries a policy that locks the operator out, which the dry run and the apply must refuse.
+func (w *world) lockOut(s step) {
+	w.startNode()
+	policy, err := w.operator().GetAccess(w.t.Context())
 	w.check(err)
+	clients := w.accessPolicy()
+	if operator := &clients[len(clients)-1]; s.get("what") == "token" {
+		operator.Tokens = []access.TokenHash{access.HashToken("another")}
+	} else {
+		operator.Operate = false
+	}
+	predicted := w.operator().CheckAccess(w.t.Context(), policy, clients)
+	policy.Clients = clients
+	if _, err = w.operator().PutAccess(w.t.Context(), policy, false); predicted == nil || err == nil {
+		w.violate("dry-run", nil, "a lock-out: predicted the error %v, and got %v", predicted, err)
+	}
 }
 
 func (w *world) revoke(s step) {
 	w.startNode()
+	w.usageInexact = true
 	w.processes[s.get("client")].revoked = s.get("what")
 	w.putAccess()
 	w.changed()

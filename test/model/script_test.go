@@ -142,14 +142,15 @@ func generate(seed uint64) (s script) {
 	for range scriptLength {
 		s = append(s, draw(pick(random, enabled)))
 	}
-	return s
+	return append(s, draw(operationNamed("usage")))
 }
 
 // generateExact returns the script of a seed, changed so that the lower bound applies to most of
 // its calls: they block for one request at a time, and nothing fails or is redefined.
 func generateExact(seed uint64) script {
 	s, random := generate(seed), rand.New(rand.NewPCG(seed, 1))
-	kept := strings.Fields("sleep override block clear Close exit Quota")
+	kept := strings.Fields("sleep override block clear Close exit Quota assign block-key " +
+		"unblock-key set-key clear-key reset credit accounts")
 	calls := strings.Fields("Decide DecideCost DecideCost Wait WaitCost")
 	for i := range s {
 		args := s[i].args
@@ -158,7 +159,7 @@ func generateExact(seed uint64) script {
 			maps.DeleteFunc(args, func(name, value string) bool {
 				return name == "sharing" || value == "slots"
 			})
-		case slices.Contains(kept, s[i].op.name):
+		case slices.Contains(kept, s[i].op.name), i == len(s)-1:
 		case s[i].op.params == ofCall:
 			s[i].op = operationNamed(pick(random, calls))
 			args["client"] = pick(random, parameters["client"])

@@ -65,6 +65,11 @@ type world struct {
 	removed  map[string][]*limit        // by budget: limits whose usage a successor inherits
 	history  map[string][]budget.Budget // by budget: every definition that it has had
 	saved    *backup
+	resumed  bool // the long limits were opened after the last restore
+
+	usage        map[series][]charge // what the usage history must have
+	usageInexact bool                // the history may have more, such as leases that were never returned
+	closes       int                 // how often a limiter or client was closed
 
 	inline               map[string]*policy // the limits that requests have passed
 	inlineUncountedUntil time.Time
@@ -99,7 +104,8 @@ func play(t *testing.T, s script) result {
 	synctest.Test(t, func(t *testing.T) {
 		w = &world{t: t, result: result{Known: map[string]bool{}}, processes: map[string]*process{},
 			policies: map[string]*policy{}, removed: map[string][]*limit{},
-			history: map[string][]budget.Budget{}, inline: map[string]*policy{}}
+			history: map[string][]budget.Budget{}, inline: map[string]*policy{},
+			usage: map[series][]charge{}}
 		w.newCluster()
 		w.nodeStarted()
 		for _, name := range parameters["client"] {

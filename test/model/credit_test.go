@@ -1,0 +1,93 @@
+package model
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/client/admin"
+)
+
+// This file has resets and credits. Their rules come from docs/credit.md.
+
+// credit is what a reset or credit has added to an account.
+type credit struct {
+	amount int64
+	at     instant
+}
+
+// credited returns by how much credits raise the bound of the admissions from since until now. A
+// credit cancels leases whose holders may still spend them, so it also covers later admissions.
+func (l *limit) credited(key string, since time.Time, now instant) (sum int64) {
+	for _, c := range l.accounts[key].credits {
+		counts := !c.at.Before(since.Add(-l.longestLease()))
+		if l.Kind == budget.KindWindow && l.Align == "" {
+			counts = c.at.cluster/l.Per == now.cluster/l.Per
+		}
+		if counts {
+			sum += c.amount
+		}
+	}
+	return sum
+}
+
+func (w *world) reset(s step) { w.creditAccount(s, 0) }
+
+func (w *world) credit(s step) { w.creditAccount(s, budget.Credits(s.number("gift"))) }
+
+// creditAccount credits an account, or resets it if amount is 0, and repeats the request.
+func (w *world) creditAccount(s step, amount budget.Credits) {
+	p := w.policies[s.get("budget")]
+	if p == nil {
+		return
+	}
+	w.startNode()
+	key, c := accountKey(p.Budget, s.get("key")), w.operators[s.get("as")].Admin()
+	target := admin.CreditTarget{Key: key, ID: fmt.Sprint("step-", len(w.Transcript))}
+	if p.Template != "" {
+		target.Key, target.Labels = "", labels(s.get("key"))
+	}
+	send := func(ctx context.Context) (admin.CreditResult, error) {
+		if amount == 0 {
+			return c.ResetAccount(ctx, p.Name, target)
+		}
+		target.Metric = p.limitOf(s).Metric
+		return c.CreditAccount(ctx, p.Name, target, amount)
+	}
+	var result admin.CreditResult
+	err := w.change(p.Name, s.get("as"), func(ctx context.Context) (_ bool, err error) {
+		result, err = send(ctx)
+		return err == nil, err
+	})
+	if err != nil {
+		return
+	}
+	for _, done := range result.Limits {
+		i := slices.IndexFunc(p.Limits, func(l budget.Limit) bool { return sameLimit(l, done.Limit) })
+		w.addCredit(p.limits[i], key, amount, done)
+	}
+	again, err := send(w.t.Context())
+	if !again.Repeated || !slices.Equal(again.Limits, result.Limits) {
+		w.violate("idempotency", nil, "got %+v, and then %+v: %v", result, again, err)
+	}
+	w.changed()
+}
+
+// addCredit checks the effect of a credit on one limit, and puts it into the model.
+func (w *world) addCredit(l *limit, key string, amount budget.Credits, done admin.LimitCredit) {
+	w.note("%s/%s: credited %d, left %d", l.Metric, l.Per, done.Credited, done.Left)
+	// A blocked limit stays blocked, and a restored one may be closed.
+	a, open := l.accounts[key], w.epochBase == 0 && l.setting(key).amount > 0
+	a.credits = append(a.credits, credit{int64(done.Credited), w.now()})
+	switch {
+	case amount > 0 && done.Credited > amount:
+		w.violate("limit", nil, "a credit of %d had the effect %+v", amount, done)
+	case amount > 0 && open && l.Kind == budget.KindWindow && done.Credited < amount,
+		amount == 0 && open && done.Left < l.setting(key).burst:
+		w.violate("accuracy", nil, "a credit of %d (0: a reset) had the effect %+v", amount, done)
+	case amount == 0:
+		a.cancelled = len(a.charges)
+	}
+}

@@ -1,0 +1,246 @@
+package model
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/client/admin"
+)
+
+// This file has the operations on plans and key settings. Their rules come from docs/plans.md.
+
+// keySettings are the settings of a key that belong to no single limit.
+type keySettings struct {
+	plan    string
+	blocked bool
+	ends    time.Duration // of the block, in cluster time; 0: never
+}
+
+// plansField returns the plans of a step's budget file. The plan pro sets the first limit, and the
+// plan free sets the second, with the default burst.
+func plansField(s step) string {
+	if s.get("plans") == "none" || s.get("keys") == "none" {
+		return ""
+	}
+	kind, per, amount := s.get("kind"), s.get("per"), s.get("planned")
+	if kind == "aligned" {
+		kind, per = "window", "1m"
+	} else if kind == "bucket" && amount != "0" {
+		amount += ", burst: " + amount
+	}
+	const format = "{metric: %s, kind: %s, per: %s, amount: %s}"
+	plans := "pro: [" + fmt.Sprintf(format, "req", kind, per, amount) + "]"
+	switch {
+	case s.get("plans") == "pro":
+	case s.get("kind2") == "none" || s.get("amount2") == "0":
+		plans += ", free: []"
+	default:
+		plans += ", free: [" +
+			fmt.Sprintf(format, s.get("metric2"), s.get("kind2"), s.get("per2"), "3") + "]"
+	}
+	return ", plans: {" + plans + "}"
+}
+
+// planned returns what the plan of a key sets the limit to.
+func (l *limit) planned(key string) (o override, ok bool) {
+	plan, _ := l.policy.Plan(l.policy.keys[key].plan)
+	for _, a := range plan.Limits {
+		if a.Metric == l.Metric && a.Per == l.Per && a.Kind == l.Kind {
+			if l.Refills() && a.Burst == 0 && a.Amount > 0 {
+				a.Burst = max(1, l.Burst*a.Amount/l.Amount)
+			}
+			return override{amount: a.Amount, burst: a.Burst}, true
+		}
+	}
+	return o, false
+}
+
+// keyOperation returns an operation that replaces some fields of a key's settings.
+func keyOperation(name string, weight int, params string, fields budget.KeyFields) operation {
+	return operation{name, weight, "budget key as " + params, func(w *world, s step) {
+		p := w.policies[s.get("budget")]
+		if p == nil || !p.Keyed {
+			return
+		}
+		k := budget.KeySettings{Key: accountKey(p.Budget, s.get("key"))}
+		if s.get("plan") != "none" && name != "clear-key" {
+			k.Plan = s.get("plan")
+		}
+		switch name {
+		case "block-key":
+			k.Blocked, k.BlockedFor = true, s.duration("for")
+		case "set-key":
+			k.Overrides = []budget.KeyOverride{
+				p.limitOf(s).keyOverride(budget.Credits(s.number("amount")), s.duration("for"))}
+		}
+		w.startNode()
+		w.setKeys(p, s.get("as"), fields, k)
+		w.changed()
+	}, ""}
+}
+
+func (p *policy) limitOf(s step) *limit { return p.limits[int(s.number("limit"))%len(p.limits)] }
+
+func (l *limit) keyOverride(amount budget.Credits, lasts time.Duration) budget.KeyOverride {
+	a := budget.LimitAmount{Metric: l.Metric, Per: l.Per, Kind: l.Kind, Amount: amount}
+	if l.Refills() {
+		a.Burst = amount
+	}
+	return budget.KeyOverride{LimitAmount: a, For: lasts}
+}
+
+// setKeys makes a dry run, sets the keys, and compares the two.
+func (w *world) setKeys(
+	p *policy, as string, fields budget.KeyFields, keys ...budget.KeySettings,
+) (ok bool) {
+	c := w.operators[as].Admin()
+	err := w.change(p.Name, as, func(ctx context.Context) (bool, error) {
+		predicted, dryErr := c.SetKeys(ctx, p.Name, keys,
+			admin.SetKeysOptions{Fields: fields, DryRun: true})
+		changed, err := c.SetKeys(ctx, p.Name, keys, admin.SetKeysOptions{Fields: fields})
+		if predicted != changed || (dryErr == nil) != (err == nil) {
+			w.violate("dry-run", nil, "predicted %d changed keys (%v), but got %d (%v)",
+				predicted, dryErr, changed, err)
+		}
+		return changed > 0, err
+	})
+	if err != nil {
+		return false
+	}
+	for _, k := range keys {
+		own := p.keys[k.Key]
+		if fields&budget.KeyPlan != 0 {
+			own.plan = k.Plan
+		}
+		if fields&budget.KeyBlock != 0 {
+			own.blocked, own.ends = k.Blocked, w.endOf(k.BlockedFor)
+		}
+		for _, l := range p.limits {
+			l.resize(k.Key, time.Now().Add(l.longestLease()), w.step.duration("for"))
+			if fields&budget.KeyOverrides == 0 {
+				continue
+			}
+			if i := slices.IndexFunc(k.Overrides, l.isNamedBy); i >= 0 {
+				w.setOverride(l, k.Key, k.Overrides[i])
+			} else {
+				delete(l.overrides, k.Key)
+			}
+		}
+		p.keys[k.Key] = own
+	}
+	return true
+}
+
+func (l *limit) isNamedBy(o budget.KeyOverride) bool {
+	return o.Metric == l.Metric && o.Per == l.Per && o.Kind == l.Kind
+}
+
+// longestLease returns how long a lease of the limit can be valid.
+func (l *limit) longestLease() time.Duration { return l.horizon() + l.horizon()/100 }
+
+// importOverrides gives more keys an override than one batch has and one GetBudget lists.
+func (w *world) importOverrides(s step) {
+	p := w.policies[s.get("budget")]
+	if p == nil || !p.Keyed {
+		return
+	}
+	w.startNode()
+	keys := make([]budget.KeySettings, 1024)
+	for i := range keys {
+		keys[i] = budget.KeySettings{Key: accountKey(p.Budget, fmt.Sprint("c", i)),
+			Overrides: []budget.KeyOverride{p.limits[0].keyOverride(7, 0)}}
+	}
+	last := admin.LimitSetting{Key: accountKey(p.Budget, "last"), Amount: 7}
+	if w.setKeys(p, "operator", budget.KeyOverrides, keys...) && !w.setLimitOf(p, p.limits[0], last) {
+		w.violate("refusal", nil, "the override after %d others was refused", len(keys))
+	}
+	w.changed()
+}
+
+// expireBlocks ends the blocks of keys whose time is over.
+func (w *world) expireBlocks(p *policy, now instant) {
+	for key, k := range p.keys {
+		if k.ends != 0 && k.ends <= now.cluster && !w.down {
+			ended := now.Add(k.ends - now.cluster)
+			for _, l := range p.limits {
+				l.retire(ended)
+			}
+			p.keys[key] = keySettings{plan: k.plan}
+			w.unsyncAll(ended.Add(notifyTime))
+		}
+	}
+}
+
+// listKeys reads the settings of all keys of a budget.
+func (w *world) listKeys(p *policy) map[string]budget.KeySettings {
+	listed := map[string]budget.KeySettings{}
+	if p.Keyed {
+		for k, err := range w.operator().Keys(w.t.Context(), p.Name) {
+			w.check(err)
+			listed[k.Key] = k
+		}
+	}
+	return listed
+}
+
+// verifyKeys compares the cluster's key settings with the model's.
+func (w *world) verifyKeys(p *policy) {
+	listed := w.listKeys(p)
+	keys := slices.Concat(slices.Collect(maps.Keys(listed)), slices.Collect(maps.Keys(p.keys)))
+	for _, key := range keys {
+		got, want := listed[key], p.keys[key]
+		if _, exists := p.Plan(want.plan); got.Plan != want.plan || got.Blocked != want.blocked ||
+			!exists && want.plan != "" {
+			w.violate("persistence", nil, "budget %s, key %q: got %+v, want %+v of the plans %v",
+				p.Name, key, got, want, p.Plans)
+		}
+	}
+}
+
+// listAccounts compares all ways to read a budget's keys with the model and with each other.
+func (w *world) listAccounts(s step) {
+	p := w.policies[s.get("budget")]
+	if p == nil || !p.Keyed {
+		return
+	}
+	w.startNode()
+	ctx, listed, accounts := w.t.Context(), w.listKeys(p), map[string]admin.Account{}
+	for q := (admin.AccountQuery{PageSize: 2 + len(listed)/2}); ; {
+		page, err := w.operator().Accounts(ctx, p.Name, q)
+		w.check(err)
+		for _, a := range page.Accounts {
+			accounts[a.Key] = a
+		}
+		if q.Cursor = page.Next; q.Cursor == "" {
+			break
+		}
+	}
+	if counts, err := w.operator().KeyCounts(ctx, p.Name); counts.Keys != len(listed) {
+		w.violate("report", nil, "counted %d keys (%v), but listed %d", counts.Keys, err, len(listed))
+	}
+	for _, caller := range parameters["key"] {
+		key, status := accountKey(p.Budget, caller), w.getBudget(p, caller)
+		want := listed[key]
+		want.Key = key
+		if got, err := w.operator().GetKey(ctx, p.Name, key); !got.Equal(want) {
+			w.violate("report", nil, "got the key %+v (%v), but listed %+v", got, err, want)
+		}
+		a, found := accounts[key]
+		used := slices.ContainsFunc(status.Limits, func(u admin.LimitUsage) bool { return u.Used > 0 })
+		if !found && (!want.Empty() || used && w.epochBase == 0) ||
+			a.Plan != want.Plan || a.Blocked != want.Blocked {
+			w.violate("report", nil, "got the account %+v for %+v with %+v", a, want, status.Limits)
+		}
+		for i, got := range a.Limits {
+			s := p.limits[i].setting(key)
+			if got.Amount != s.burst || got.Left != status.Limits[i].Left {
+				w.violate("report", nil, "key %q: got %+v, want an amount of %d with %d left",
+					key, got, s.burst, status.Limits[i].Left)
+			}
+		}
+	}
+}
