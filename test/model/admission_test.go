@@ -133,11 +133,7 @@ func (w *world) serviceRetry(ctx context.Context, r *request) (err error) {
 
 // creditsLeft reads what the cluster has left of each limit of a request's account.
 func (w *world) creditsLeft(r *request) (left []budget.Credits) {
-	key := ""
-	if r.definition.Keyed {
-		key = r.step.get("key")
-	}
-	for _, l := range w.getBudget(w.policies[r.budget], key).Limits {
+	for _, l := range w.getBudget(w.policies[r.budget], r.step.get("key")).Limits {
 		left = append(left, l.Left)
 	}
 	return left

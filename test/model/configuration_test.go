@@ -117,6 +117,9 @@ func (o savedOverride) isNamesake(other savedOverride) bool {
 // getBudget reads a budget with the account of a caller's key.
 func (w *world) getBudget(p *policy, key string) (status admin.BudgetStatus) {
 	var err error
+	if !p.Keyed {
+		key = ""
+	}
 	if key != "" && p.Template != "" {
 		status, err = w.operator().GetBudgetOf(w.t.Context(), p.Name, labels(key))
 	} else {

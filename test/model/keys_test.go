@@ -231,8 +231,8 @@ func (w *world) listAccounts(s step) {
 		}
 		a, found := accounts[key]
 		used := slices.ContainsFunc(status.Limits, func(u admin.LimitUsage) bool { return u.Used > 0 })
-		if !found && (!want.Empty() || used && w.epochBase == 0) ||
-			a.Plan != want.Plan || a.Blocked != want.Blocked {
+		used = used && len(w.history[p.Name]) == 1 // otherwise it may be inherited from other keys
+		if !found && (!want.Empty() || used) || a.Plan != want.Plan || a.Blocked != want.Blocked {
 			w.violate("report", nil, "got the account %+v for %+v with %+v", a, want, status.Limits)
 		}
 		for i, got := range a.Limits {

@@ -68,7 +68,7 @@ type world struct {
 	resumed  bool // the long limits were opened after the last restore
 
 	usage        map[series][]charge // what the usage history must have
-	usageInexact bool                // the history may have more, such as leases that were never returned
+	usageInexact bool                // the history may also have stranded leases
 	closes       int                 // how often a limiter or client was closed
 
 	inline               map[string]*policy // the limits that requests have passed
