@@ -418,6 +418,7 @@ linters:
             - pkg: github.com/leased-io/leased
               desc: internal/keycsv imports budget and core/budget only
           allow:
+            - github.com/leased-io/leased/internal/keycsv$
             - github.com/leased-io/leased/budget$
             - github.com/leased-io/leased/budget/
             - github.com/leased-io/leased/core/budget$

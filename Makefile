@@ -505,6 +505,15 @@ million-keys: ## send KEYS= keys through 20 processes, and report the nodes' mem
 	go test ./cmd/leased/bench -run '^$$' -bench '^BenchmarkMillionKeys$$' -benchtime 1x -timeout 30m \
 		-keys $(KEYS)
 
+.PHONY: bench-tenants
+bench-tenants: KEYS ?= 1000000
+bench-tenants: ## measure plan assignments, imports, key lists, usage history and backups at KEYS= keys
+	go test ./fsm -run '^$$' -bench PlanAssignments -benchtime 1x
+	go test ./fsm -run '^$$' -bench 'TopKeys|ScanUse|UsageGrants'
+	go test -tags integration ./cmd/leased -run '^$$' -bench 'KeyImport|BackupAndRestore' -benchtime 1x \
+		-backup.keys $(KEYS)
+	go test ./cmd/leased/bench -run '^$$' -bench UsageHistory -benchtime 1x -timeout 30m -keys $(KEYS)
+
 # Needs valgrind. It counts the same whoever else runs on the machine.
 .PHONY: bench-check
 bench-check: ## fail if a key benchmark takes a tenth more instructions or allocations than bench/baseline.tsv says

@@ -167,7 +167,7 @@ func (r *fileReader) key(key string, n *yaml.Node, path string, at places) KeySe
 // refuseAll reports each *FieldError in err at the position of its field.
 func (r *fileReader) refuseAll(err error, path string, at places) {
 	errs := []error{err}
-	if joined, ok := err.(interface{ Unwrap() []error }); ok { //nolint:errorlint // from errors.Join
+	if joined, ok := err.(interface{ Unwrap() []error }); ok {
 		errs = joined.Unwrap()
 	}
 	for _, err := range errs {

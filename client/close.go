@@ -110,7 +110,8 @@ func (l *Limiter) shutLocked() {
 func (l *Limiter) returnCallLocked(now lease.Reading) *call {
 	returns := l.closeHolderLocked(now)
 	corrections := l.holder.TakeCorrections()
-	if len(returns)+len(corrections) == 0 && !l.lost && l.key.parent != 0 && l.keys.parent.isCurrent(l.key.parent) {
+	if len(returns)+len(corrections) == 0 && !l.lost && l.key.parent != 0 &&
+		l.keys.parent.isCurrent(l.key.parent) {
 		l.closeChildLocked()
 	}
 	if !l.hasSessionLocked() {

@@ -11,12 +11,13 @@ import (
 // searchStep bounds the accounts that ScanUse reads while it holds the state's lock.
 const searchStep = 1024
 
-// ScanUse calls visit with the used fraction of each account of a budget that is in use and whose
-// key matches. Each step of the scan is one call of view, so entries are applied in between, and an
-// account that changes meanwhile may be missed or visited twice. Neither callback may block.
+// ScanUse calls visit with the usage and the positive bound of each account of a budget that is in
+// use and whose key matches. Each step of the scan is one call of view, so entries are applied in
+// between, and an account that changes meanwhile may be missed or visited twice. Neither callback
+// may block.
 func ScanUse(
 	view func(func(*State)), name string, now budget.Instant,
-	match func(key string) bool, visit func(key string, fraction float64),
+	match func(key string) bool, visit func(key string, used, bound budget.Credits),
 ) {
 	type source struct {
 		limit *limit
@@ -65,7 +66,9 @@ func (l *limit) searchedTables() []*table {
 }
 
 // visitRow visits the account of a row, unless it is unused or its key has a newer row.
-func (l *limit) visitRow(in *table, r *row, now budget.Instant, visit func(string, float64)) {
+func (l *limit) visitRow(
+	in *table, r *row, now budget.Instant, visit func(key string, used, bound budget.Credits),
+) {
 	newest, ago := &r.Account, 0
 	if in != l.accounts {
 		if newest, ago = l.find(r.key); newest != nil && newest != &r.Account {
@@ -74,7 +77,7 @@ func (l *limit) visitRow(in *table, r *row, now budget.Instant, visit func(strin
 	}
 	a, own := l.advanced(r.key, newest, ago, now), l.forKey(r.key)
 	if used := own.Used(a, l.chargedBefore(&a, r.key, now)); used > 0 {
-		visit(r.key, float64(used)/float64(max(1, own.Bound())))
+		visit(r.key, used, max(1, own.Bound()))
 	}
 }
 

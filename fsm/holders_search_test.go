@@ -24,7 +24,7 @@ func TestScanUseAndThrottles(t *testing.T) {
 		got := map[string]float64{}
 		ScanUse(func(read func(*State)) { read(s) }, "b", budget.Instant(time.Second),
 			func(key string) bool { return key != "hidden" },
-			func(key string, fraction float64) { got[key] += fraction })
+			func(key string, n, bound budget.Credits) { got[key] += float64(n) / float64(bound) })
 		if want := map[string]float64{"full": 1, "some": 0.1}; !maps.Equal(got, want) {
 			t.Errorf("%s: got %v, want %v", kind, got, want)
 		}
@@ -51,7 +51,7 @@ func BenchmarkScanUse(b *testing.B) {
 				b.Run("find="+text, func(b *testing.B) {
 					for b.Loop() {
 						ScanUse(view, "b", 0, func(key string) bool { return strings.Contains(key, text) },
-							func(string, float64) {})
+							func(string, budget.Credits, budget.Credits) {})
 						if text != "" {
 							KeysWithPrefix(view, "b", text, 100, 0)
 						}

@@ -94,7 +94,8 @@ func (s *search) findKeys() (keys map[fsm.AccountKey]bool, inUse int) {
 			return (wholeBudget || text.In(key)) && (readsAll || s.mayRead(name, key))
 		}
 		used := false
-		fsm.ScanUse(s.node.fsm.View, name, s.now, match, func(key string, fraction float64) {
+		fsm.ScanUse(s.node.fsm.View, name, s.now, match, func(key string, n, bound budget.Credits) {
+			fraction := float64(n) / float64(bound)
 			top.Add(rankedAccount{fsm.AccountKey{Budget: name, Key: key}, fraction})
 			used = true
 		})

@@ -81,7 +81,8 @@ func TestExportRoundTrip(t *testing.T) { inCluster(t, testExportRoundTrip) }
 
 func testExportRoundTrip(t *testing.T, c *testcluster.Cluster) {
 	wantRun(t, exitNotFound, "", "budget export", "nothing to export")
-	wantRun(t, exitOK, fullBudgetFile, "budget apply -f -", "budget tenants: created\n  3 keys changed")
+	wantRun(t, exitOK, fullBudgetFile, "budget apply -f -",
+		"budget tenants: created\n  3 keys changed")
 	wantRun(t, exitOK, simpleBudgets("envoy/d/k"), "budget apply -f -", "")
 	wantRun(t, exitOK, "", "budget set-limit org tokens 7", "")
 	setTenantKeys(t, c, budget.KeySettings{Key: "paused", Blocked: true, BlockedFor: time.Hour})
@@ -223,7 +224,8 @@ func TestValidateNeedsNoCluster(t *testing.T) {
 	offline(t)
 	wantRun(t, exitOK, fullBudgetFile, "budget validate -f -", "^valid: 2 budgets, 3 keys\n$")
 	wantRun(t, exitOK, simpleBudgets("a, parent: p"), "budget validate -f -", "parent p is not in")
-	wantRun(t, exitUsage, strings.Replace(fullBudgetFile, "Berlin", "Berlim", 1), "budget validate -f -",
+	wantRun(t, exitUsage, strings.Replace(fullBudgetFile, "Berlin", "Berlim", 1),
+		"budget validate -f -",
 		`^leased: -:4:\d+: .*did you mean Europe/Berlin`)
 	dir := t.TempDir()
 	file := filepath.Join(dir, "b.yaml")

@@ -16,8 +16,10 @@ const (
 	MaxKeys = 4
 	// MaxChanges bounds the audit records of a report.
 	MaxChanges = 8
-	// MaxHours and MaxDays bound the length of a usage series.
-	MaxHours, MaxDays = 48, 31
+	// MaxHours bounds the length of an hourly usage series.
+	MaxHours = 48
+	// MaxDays bounds the length of a daily one.
+	MaxDays = 31
 )
 
 // Key reports whether one key of a budget is throttled, and why.

@@ -136,7 +136,8 @@ func effectsOf(
 // add records what becomes of an override whose limit has a successor.
 func (e *effects) add(o admin.Override, from, to budget.Limit, carriesOver bool) {
 	text := formatOverride(from, o)
-	if o.Key == "" && from != to && !(carriesOver && core.KeepsCommonOverride(from, to, o.Amount)) {
+	kept := from == to || carriesOver && core.KeepsCommonOverride(from, to, o.Amount)
+	if o.Key == "" && !kept {
 		e.ended.add(text)
 		return
 	}

@@ -18,7 +18,7 @@ import (
 	"github.com/leased-io/leased/internal/testcluster"
 )
 
-var keyCount = flag.Int("keys", 1_000_000, "the number of keys in BenchmarkMillionKeys")
+var keyCount = flag.Int("keys", 1_000_000, "the number of keys in the benchmarks")
 
 const (
 	keyProcesses = 20
