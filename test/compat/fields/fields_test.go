@@ -51,10 +51,21 @@ const sampleFile = `budgets:
       - {metric: f, amount: 9007199254740992, per: 1s}
   - {name: d-no-limits, unlimited: [hits]}
   - {name: e-no-portions, limits: [{metric: a, amount: 1, per: 1s}], sharing: {by: user}}
+  - name: f-plans
+    keyed: true
+    limits: [{metric: a, kind: bucket, amount: 10, per: 1m, burst: 5}]
+    plans:
+      blocked: [{metric: a, amount: 0}]
+      pro: [{metric: a, amount: 100, burst: 20}]
+    history: {hours: 72, days: 40, keys: 500}
+  - name: g-no-history
+    limits: [{metric: a, amount: 1, per: 1s}]
+    history: {hours: 0, days: 0, keys: 0}
 `
 
 // samples returns budgets that together set every field. They also have the zero values with a
-// meaning: an amount of 0, the empty tenant, a sharing without portions, and no limits.
+// meaning: an amount of 0, the empty tenant, a sharing without portions, no limits, and
+// a history that records nothing.
 func samples() []budget.Budget {
 	share := core.Rules{Degraded: core.DegradedShare, Share: 20}
 	all := []budget.Budget{
@@ -81,6 +92,13 @@ func samples() []budget.Budget {
 		{Name: "d-no-limits", Rules: core.Rules{Unlimited: []string{"hits"}}},
 		{Name: "e-no-portions", Limits: []budget.Limit{{Metric: "a", Amount: 1, Per: time.Second}},
 			Sharing: &core.Sharing{By: "user"}},
+		{Name: "f-plans", Keyed: true, History: &core.History{Hours: 72, Days: 40, Keys: 500},
+			Limits: []budget.Limit{
+				{Metric: "a", Kind: core.KindBucket, Amount: 10, Per: time.Minute, Burst: 5}},
+			Plans: []core.Plan{{Name: "blocked", Limits: []core.LimitAmount{{Metric: "a"}}},
+				{Name: "pro", Limits: []core.LimitAmount{{Metric: "a", Amount: 100, Burst: 20}}}}},
+		{Name: "g-no-history", Limits: []budget.Limit{{Metric: "a", Amount: 1, Per: time.Second}},
+			History: &core.History{}},
 	}
 	for i := range all {
 		all[i] = all[i].Canonical()
