@@ -89,15 +89,25 @@ func gatedCommands() map[string]Command {
 		"Credit":                   {Credit: &Credit{ID: "a", Budget: "b", Reset: true}},
 		"PutAccess.Clients.Credit": {PutAccess: &PutAccess{Clients: creditors}},
 		"TakeOver.Access.Credit":   takeOver(TakeOver{Access: creditors}),
+
+		"TakeOver.Staged": takeOver(TakeOver{Staged: true}),
+		"TakeOver.Adopt":  takeOver(TakeOver{Staged: true, Adopt: true}),
+		"Load":            finishStaged,
+		"Resume":          resumeUsage,
 	}
 }
 
-// gateTestState applies c at version v, and describes the state after it. Unless c is a TakeOver,
-// the state has a lease and, if the version allows them, a reservation and parent session 3.
+// gateTestState applies c at version v, and describes the state after it. Unless c is part of a
+// restore, the state has a lease and, if the version allows, a reservation and parent session 3.
 func gateTestState(v Version, field string, c Command) (Result, string) {
 	s := newState(upgradeTo(v))
 	s.bounds.sampled = 1
-	if !strings.HasPrefix(field, "TakeOver") {
+	switch {
+	case field == "Load":
+		s.applyAt(0, gatedCommands()["TakeOver.Staged"])
+	case field == "Resume":
+		s.applyAt(0, gatedCommands()["TakeOver.Staged"], finishStaged)
+	case !strings.HasPrefix(field, "TakeOver"):
 		s.applyAt(0, put("b", hourly(10)), put("unused", hourly(10)), sessionOn("b", ""),
 			ask(1, 1, 1, 5), reserveOf(1, "b", 1), keyed(put("keyed", hourly(10))), parentOn("keyed"))
 	}

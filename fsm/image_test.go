@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"bufio"
 	"bytes"
 	"cmp"
 	"io"
@@ -21,17 +22,17 @@ import (
 
 // plainSnapshot writes the snapshot of a state in the simplest way: it walks the tables as they
 // are, and leaves all encoding to the library. An Image, which is written later and by hand, must
-// have the same bytes.
+// have the same bytes. Key settings and usage histories have one encoder only, which writes them
+// here at once, without freezing them.
 func plainSnapshot(t fataler, s *State) []byte {
 	t.Helper()
-	var b bytes.Buffer
-	enc := encoding.NewEncoder(&b)
+	usage, histories := s.usage.image(false)
 	rules := s.version
 	if rules == version1 {
 		rules = 0
 	}
 	items := []any{header{
-		Audit: s.audit.item(),
+		Audit: s.audit.item(), Usage: usage,
 
 		Form: snapshotForm, Version: SnapshotVersion, T: s.t, Epoch: s.epoch, Index: s.index,
 		Term: s.term, Entries: s.entries, Digest: s.digest, Last: s.last,
@@ -46,6 +47,9 @@ func plainSnapshot(t fataler, s *State) []byte {
 			life := limitItem{Serial: l.serial, Window: l.window, EmptyUntil: l.emptyUntil,
 				WrittenOff: l.writtenOff, Accounts: l.accounts.len(), Paces: l.paces,
 				Overrides: l.overrideItems(), Created: l.created, TimedUntil: l.timedUntil}
+			if s.version.has(featureKeySettings) {
+				life.Overrides, life.Keys = l.commonItems(), l.keysItem()
+			}
 			for i, gen := range l.tables() {
 				if l.timedUntil > 0 {
 					life.TablesUntil = append(life.TablesUntil, cmp.Or(gen, &table{}).timedUntil)
@@ -59,7 +63,12 @@ func plainSnapshot(t fataler, s *State) []byte {
 			}
 			item.States = append(item.States, life)
 		}
+		keys := p.settings.image(false)
+		if s.version.has(featureKeySettings) {
+			keys.addTo(&item, rules)
+		}
 		items = append(append(items, item), accounts...)
+		items = append(items, func(out *itemWriter) error { return keys.write(out, rules) })
 	}
 	for _, g := range slices.SortedFunc(maps.Keys(s.tombstones), tombstone.compare) {
 		items = append(items, tombstoneItem{g.budget, g.metric, s.tombstones[g]})
@@ -67,10 +76,26 @@ func plainSnapshot(t fataler, s *State) []byte {
 	for ss := s.lru.oldest; ss != nil; ss = ss.newer {
 		items = append(items, ss)
 	}
+	return encodeItems(t, append(items, func(out *itemWriter) error { return out.usage(histories) }))
+}
+
+// encodeItems encodes items in order. An item that is a function writes itself.
+func encodeItems(t fataler, items []any) []byte {
+	t.Helper()
+	var b bytes.Buffer
+	out := &itemWriter{w: bufio.NewWriter(&b)}
+	out.enc = encoding.NewEncoder(out.w)
 	for _, item := range items {
-		if err := enc.Encode(item); err != nil {
+		write, ok := item.(func(*itemWriter) error)
+		if !ok {
+			write = func(out *itemWriter) error { return out.enc.Encode(item) }
+		}
+		if err := write(out); err != nil {
 			t.Fatalf("encode %+v: %v", item, err)
 		}
+	}
+	if err := out.w.Flush(); err != nil {
+		t.Fatalf("%v", err)
 	}
 	return b.Bytes()
 }

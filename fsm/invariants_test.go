@@ -164,6 +164,13 @@ func TestInvariantsCanBreak(t *testing.T) {
 		{"DebtsExpire", func(s *State) { // before its version
 			s.readOwed(s.budgets["chat"].states[0], []owedItem{{"", owed{N: 1, Expires: 1}}})
 		}},
+		{"Credits", func(s *State) { s.offsets.byExpiry = append(s.offsets.byExpiry, nil) }},
+		{"RestoreHolds", func(s *State) { // only a staged restore can be in progress
+			*s = *heir(t)
+			s.origin.Restoring = true
+		}},
+		{"Usage", func(s *State) { s.usage.bytes++ }},
+		{"Usage", func(s *State) { s.usage.hour = 1 }}, // before its version
 		{"AuditHistory", func(s *State) { s.audit.bytes[AuditKey]++ }},
 		{"Access", func(s *State) { s.access = newAccessItem(1, nil) }}, // before its version
 		{"Access", func(s *State) { s.sessions[1].Owner = "a" }},        // likewise
