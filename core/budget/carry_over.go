@@ -45,8 +45,21 @@ func CarryOver(old, next Budget) []int {
 
 // KeepsCommonOverride reports whether an override for everybody with an amount stays in force when
 // an edit turns the limit old into its successor next. A block always stays. Another override ends
-// if the edit changes the amount or the burst, because the newer amount takes precedence.
+// if the edit changes the amount or the burst, because the newer amount takes precedence. It also
+// ends if next is a token bucket that the override does not fit.
 func KeepsCommonOverride(old, next Limit, amount Credits) bool {
-	return amount == 0 || old.InForce() == next.InForce() &&
-		(old.Burst == next.Burst || old.Refills() != next.Refills())
+	if amount == 0 {
+		return true
+	}
+	return old.InForce() == next.InForce() &&
+		(old.Burst == next.Burst || old.Refills() != next.Refills()) &&
+		(!next.Refills() || next.fits(LimitAmount{Per: old.Per, Kind: old.Kind, Amount: amount}))
+}
+
+// fits reports whether the token bucket l can keep its accounts under an override for everybody:
+// the override needs the same span, and a rate within MaxFillRatio of the bucket's.
+func (l Limit) fits(a LimitAmount) bool {
+	want := l.With(a.Resolve(l))
+	return want.Adopt(l) == want &&
+		want.Amount <= l.Amount*MaxFillRatio && l.Amount <= want.Amount*MaxFillRatio
 }

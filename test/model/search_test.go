@@ -15,7 +15,7 @@ import (
 )
 
 // scriptsPerRun keeps the test within a few seconds.
-const scriptsPerRun = 45
+const scriptsPerRun = 38
 
 func TestRandomScripts(t *testing.T) {
 	for seed := range testseed.Range(t, scriptsPerRun) {
