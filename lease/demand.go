@@ -163,7 +163,8 @@ func (l *limitState) idleAfter() time.Duration {
 
 // idle reports whether no further callers are expected soon.
 func (l *limitState) idle(now Reading) bool {
-	return l.unused || elapsed(l.demand.last, now.Mono) >= l.idleAfter()
+	since := elapsed(l.demand.last, now.Mono)
+	return l.unused || since >= minIdle && since >= l.idleAfter() // minIdle: a shortcut
 }
 
 // busy reports whether several further callers are expected within the horizon.
