@@ -57,7 +57,9 @@ func setClient(ctx context.Context, cmd fsm.Command) {
 	switch {
 	case cmd.OpenSession != nil:
 		client = &cmd.OpenSession.Client
-		cmd.OpenSession.Source = transport.SourceOf(ctx)
+		if source := transport.SourceOf(ctx); source != nil {
+			cmd.OpenSession.Source = source
+		}
 	case cmd.Reserve != nil:
 		client = &cmd.Reserve.Whom.Client
 	default:
