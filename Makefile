@@ -95,10 +95,10 @@ integration: ## run the tests with real-time clusters and subprocesses, one pack
 RACE := CGO_ENABLED=1 GORACE=atexit_sleep_ms=10
 # The tests of these packages are long computations without shared state, or sweeps over code whose
 # own tests run under the detector, which slows them down tenfold. Only make nightly runs them under
-# it, except the tests of fsm's Raft adapter.
-SEQUENTIAL := bench/% budget budget/% core/% docs fsm sizing spec/% \
-	$(addprefix test/,compat/% efficiency reference reference/% verdicts) \
-	$(addprefix test/jepsen-lite/,kinds linear lockstep mutants report sim)
+# it, except the tests of fsm's Raft adapter and one fault injection run of a whole cluster.
+SEQUENTIAL := bench/% budget budget/% core/% docs fsm lease sizing spec/% \
+	$(addprefix test/,compat/% efficiency model reference reference/% verdicts) \
+	$(addprefix test/jepsen-lite/,cluster kinds linear lockstep mutants report sim)
 
 # -cpu 1 prevents a crash of the race detector (golang/go issue 78156). All timers of a synctest
 # bubble share one detector context, and a goroutine that receives from an expired timer runs that
@@ -110,7 +110,7 @@ race: ## run the concurrent tests of make test under the race detector; SEQUENTI
 	$(COMPILE) -race $(call except,$(SEQUENTIAL))
 	go test -race -count=1 -cpu 1 $(call except,$(SEQUENTIAL))
 	adapter=$$(sed -nE 's/^func (Test\w+).*/\1/p' fsm/raft*_test.go | paste -sd '|')
-	go test -race -count=1 -run "^($$adapter)$$" ./fsm
+	go test -race -count=1 -cpu 1 -run "^($$adapter|TestCluster)$$" ./fsm ./test/jepsen-lite/cluster
 
 .PHONY: race-integration
 race-integration: ## run the tests of make integration under the race detector
