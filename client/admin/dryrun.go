@@ -8,7 +8,6 @@ import (
 	"strconv"
 	"strings"
 
-	"golang.org/x/sync/errgroup"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
@@ -131,28 +130,25 @@ func nextCheckRequest(changes []BudgetChange) *leasedv1.CheckChangesRequest {
 func (c *Client) probeChanges(
 	ctx context.Context, changes []BudgetChange, onResponse func(),
 ) error {
-	group, ctx := errgroup.WithContext(ctx)
-	group.SetLimit(maxConcurrentProbes)
-	for _, ch := range changes {
-		group.Go(func() (err error) {
-			if ch.Delete {
-				err = c.DeleteBudget(ctx, ch.Budget.Name, IfRevision(impossibleRevision))
-			} else {
-				_, err = c.PutBudget(ctx, ch.Budget, IfRevision(impossibleRevision))
-			}
-			conflict, ok := errors.AsType[*ConflictError](err)
-			if err != nil && !ok {
-				return err
-			}
-			onResponse()
-			want := expected(ch.Conditions)
-			if !ok || want == 0 || want == conflict.Revision || want == absent && conflict.Revision == 0 {
-				return nil
-			}
-			return rpc.Named("change budget", ch.Budget.Name, &ConflictError{Revision: conflict.Revision})
-		})
+	probe := func(ctx context.Context, i int) (err error) {
+		ch := changes[i]
+		if ch.Delete {
+			err = c.DeleteBudget(ctx, ch.Budget.Name, IfRevision(impossibleRevision))
+		} else {
+			_, err = c.PutBudget(ctx, ch.Budget, IfRevision(impossibleRevision))
+		}
+		conflict, ok := errors.AsType[*ConflictError](err)
+		if err != nil && !ok {
+			return err
+		}
+		onResponse()
+		want := expected(ch.Conditions)
+		if !ok || want == 0 || want == conflict.Revision || want == absent && conflict.Revision == 0 {
+			return nil
+		}
+		return rpc.Named("change budget", ch.Budget.Name, &ConflictError{Revision: conflict.Revision})
 	}
-	return group.Wait()
+	return forEach(ctx, len(changes), maxConcurrentProbes, probe)
 }
 
 // CheckAccess is a dry run of PutAccess without the open option: it returns the error that

@@ -7,8 +7,6 @@ import (
 	"slices"
 	"sync"
 
-	"golang.org/x/sync/errgroup"
-
 	"github.com/leased-io/leased/client/internal/rpc"
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/transport/leasedv1"
@@ -184,23 +182,17 @@ func (w *keyWriter) write(ctx context.Context) (changed int, err error) {
 
 // send sends batches concurrently, and stops at the first error.
 func (w *keyWriter) send(ctx context.Context, batches []*keyBatch, dryRun bool) error {
-	group, ctx := errgroup.WithContext(ctx)
-	for worker := range min(batchesInFlight, len(batches)) {
-		group.Go(func() error {
-			for i := worker; i < len(batches); i += batchesInFlight {
-				if err := w.sendBatch(ctx, batches[i], dryRun); err != nil {
-					return asConflict(err)
-				}
-				if dryRun == w.options.DryRun {
-					w.advance(len(batches[i].keys))
-				} else {
-					w.advance(0)
-				}
-			}
-			return nil
-		})
-	}
-	return group.Wait()
+	return forEach(ctx, len(batches), batchesInFlight, func(ctx context.Context, i int) error {
+		if err := w.sendBatch(ctx, batches[i], dryRun); err != nil {
+			return asConflict(err)
+		}
+		if dryRun == w.options.DryRun {
+			w.advance(len(batches[i].keys))
+		} else {
+			w.advance(0)
+		}
+		return nil
+	})
 }
 
 func (w *keyWriter) sendBatch(ctx context.Context, b *keyBatch, dryRun bool) error {
