@@ -283,6 +283,7 @@ linters:
             - pkg: github.com/leased-io/leased
               desc: client/llm imports client, internal/admission and budget only
           allow:
+            - github.com/leased-io/leased/budget/yamlfile$
             - github.com/leased-io/leased/client$
             - github.com/leased-io/leased/client/
             - github.com/leased-io/leased/core/budget$

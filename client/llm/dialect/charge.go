@@ -15,7 +15,17 @@ const (
 	// QueuedKilotokens counts thousands of input tokens in unfinished batch jobs. Its limit is a
 	// one-day sliding window, to which a job returns the tokens when it finishes.
 	QueuedKilotokens = "queued_kilotokens"
+	// WebSearches counts the searches of the provider's own web search tool.
+	WebSearches = "web_searches"
 )
+
+// Metrics returns the names of all metrics that requests can be charged in.
+func Metrics() []string {
+	return []string{
+		Requests, Tokens, InputTokens, OutputTokens, CacheReadTokens, CacheWriteTokens, AudioSeconds,
+		WebSearches, CountingRequests, QueuedKilotokens, Microdollars,
+	}
+}
 
 // Charge describes what counts against a provider's rate limits.
 type Charge struct {
@@ -56,16 +66,12 @@ func (p *Provider) Cost(family string, u Usage, names ...string) map[string]int6
 		input += u.CacheRead
 	}
 	if !p.Charge.InputOnly {
-		weight, listed := lookUp(p.Charge.OutputWeights, family)
-		if !listed {
-			weight = 1
-		}
-		output = u.Output * weight
+		output = u.Output * p.OutputWeight(family)
 	}
 	all := map[string]int64{
 		Requests: u.Requests, Tokens: input + output, InputTokens: input, OutputTokens: u.Output,
 		CacheReadTokens: u.CacheRead, CacheWriteTokens: u.CacheWrite, AudioSeconds: u.Seconds,
-		CountingRequests: u.Counts,
+		CountingRequests: u.Counts, WebSearches: u.WebSearches,
 	}
 	cost := make(map[string]int64, len(names))
 	for _, name := range names {
@@ -74,4 +80,12 @@ func (p *Provider) Cost(family string, u Usage, names ...string) map[string]int6
 		}
 	}
 	return cost
+}
+
+// OutputWeight returns how many Tokens one output token of a model of the family counts as.
+func (p *Provider) OutputWeight(family string) int64 {
+	if weight, listed := lookUp(p.Charge.OutputWeights, family); listed {
+		return weight
+	}
+	return 1
 }

@@ -1,14 +1,11 @@
 package dialect
 
-import (
-	"fmt"
-	"slices"
-	"strings"
-)
+import "fmt"
 
 // Provider describes an LLM provider to a rate limiter. Named returns a copy of a built-in
 // provider, which can be used as it is or modified.
 type Provider struct {
+	// Name is the name of a built-in provider. A profile that extends one keeps it.
 	Name string
 	// Routes are matched before the built-in routes, which cover all providers.
 	Routes []Route
@@ -37,25 +34,10 @@ type Key struct {
 }
 
 // Named returns the built-in provider of that name.
-func Named(name string) (*Provider, error) {
-	for _, p := range providers() {
-		if p.Name == name {
-			return &p, nil
-		}
-	}
-	return nil, fmt.Errorf("unknown provider %q, must "+
-		"be one of: %s", name, strings.Join(Names(), ", "))
-}
+func Named(name string) (*Provider, error) { return Profiles{}.Named(name) }
 
 // Names returns the names of the built-in providers, in order.
-func Names() []string {
-	var names []string
-	for _, p := range providers() {
-		names = append(names, p.Name)
-	}
-	slices.Sort(names)
-	return names
-}
+func Names() []string { return Profiles{}.Names() }
 
 // Class describes how a request is charged.
 type Class uint8

@@ -1,17 +1,24 @@
 package dialect
 
-// Settle returns the best known final usage of a request. It is always at least one request, which
-// rejected requests also cost. A request is not free because its caller disconnected before the
-// usage was reported.
+// Settle returns the usage that counts against the provider's rate limits: Billed, or at least the
+// estimate if the provider does not refund it (see Charge.Keeps).
 func (p *Provider) Settle(e Estimate, r Result) Usage {
+	u := p.Billed(e, r)
+	if p.Charge.Keeps {
+		u = u.atLeast(e.Usage)
+	}
+	return u
+}
+
+// Billed returns the best known usage that the provider bills for a request. It is always at least
+// one request, which rejected requests also cost. A request is not free because its caller
+// disconnected before the usage was reported.
+func (p *Provider) Billed(e Estimate, r Result) Usage {
 	if e.Counts > 0 {
 		return e.Usage
 	}
 	u := p.used(e, r)
 	u.Requests = max(e.Requests, 1)
-	if p.Charge.Keeps {
-		u = u.atLeast(e.Usage)
-	}
 	return u
 }
 

@@ -10,6 +10,13 @@ type Usage struct {
 	Output     int64 // reasoning included
 	Seconds    int64 // seconds of audio, if charged by duration
 	Counts     int64 // 1 for a token counting request, which uses nothing else
+
+	WebSearches int64 // searches by the provider's own tool, which are billed per search
+
+	// The remaining fields are subsets of the categories above that have their own prices.
+	CacheWriteHour int64 // of CacheWrite: cached for one hour instead of five minutes
+	AudioInput     int64 // of Input
+	AudioOutput    int64 // of Output
 }
 
 // InputTokens returns the input tokens of all kinds.
@@ -20,12 +27,11 @@ func (u Usage) Tokens() int64 { return u.InputTokens() + u.Output }
 
 // atLeast returns the larger of both in each kind.
 func (u Usage) atLeast(o Usage) Usage {
-	return Usage{
-		Requests:   max(u.Requests, o.Requests),
-		Input:      max(u.Input, o.Input),
-		CacheRead:  max(u.CacheRead, o.CacheRead),
-		CacheWrite: max(u.CacheWrite, o.CacheWrite),
-		Output:     max(u.Output, o.Output),
-		Seconds:    max(u.Seconds, o.Seconds),
-	}
+	u.Requests = max(u.Requests, o.Requests)
+	u.Input = max(u.Input, o.Input)
+	u.CacheRead = max(u.CacheRead, o.CacheRead)
+	u.CacheWrite = max(u.CacheWrite, o.CacheWrite)
+	u.Output = max(u.Output, o.Output)
+	u.Seconds = max(u.Seconds, o.Seconds)
+	return u
 }
