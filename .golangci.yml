@@ -412,6 +412,15 @@ linters:
             - github.com/leased-io/leased/client/admin$
             - github.com/leased-io/leased/core/budget$
             - github.com/leased-io/leased/fsm$
+        virtualkey:
+          list-mode: lax
+          files: ["${base-path}/internal/virtualkey/**", "!$test"]
+          deny:
+            - pkg: github.com/leased-io/leased
+              desc: internal/virtualkey imports client/admin and core/access only
+          allow:
+            - github.com/leased-io/leased/client/admin$
+            - github.com/leased-io/leased/core/access$
         keycsv:
           list-mode: lax
           files: ["${base-path}/internal/keycsv/**"]
@@ -457,6 +466,7 @@ linters:
               desc: gateway imports client, client/llm, internal/admission and budget only
           allow:
             - github.com/leased-io/leased/internal/admission$
+            - github.com/leased-io/leased/internal/virtualkey$
             - github.com/leased-io/leased/client$
             - github.com/leased-io/leased/client/llm
             - github.com/leased-io/leased/core/budget$
@@ -523,6 +533,7 @@ linters:
             - "!${base-path}/internal/testseed/**"
             - "!${base-path}/internal/unreplicated/**"
             - "!${base-path}/internal/overview/**"
+            - "!${base-path}/internal/virtualkey/**"
             - "!${base-path}/examples/**"
             - "!${base-path}/bench/**"
             - "!${base-path}/gateway/**"

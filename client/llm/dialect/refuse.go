@@ -53,6 +53,7 @@ const (
 	Unauthorized               // the caller is not authenticated
 	NotFound                   // the path is in no route table
 	Malformed                  // the request cannot be parsed
+	Forbidden                  // the caller lacks a permission
 )
 
 // patience is the longest wait that an SDK is asked to sit out by itself.
@@ -91,6 +92,10 @@ var denials = [...]struct {
 	Malformed: {
 		400, "invalid_request_error", "invalid_request", "invalid_request_error", "INVALID_ARGUMENT",
 		"ValidationException",
+	},
+	Forbidden: {
+		403, "invalid_request_error", "permission_denied", "permission_error", "PERMISSION_DENIED",
+		"AccessDeniedException",
 	},
 }
 

@@ -1,0 +1,149 @@
+package gateway
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/leased-io/leased/client/llm/dialect"
+	"github.com/leased-io/leased/internal/virtualkey"
+)
+
+// keyStore looks up virtual keys.
+type keyStore interface {
+	Authenticate(ctx context.Context, token string) (*virtualkey.Key, error)
+}
+
+var _ keyStore = (*virtualkey.Store)(nil)
+
+// recheckInterval is how often the key of an open WebSocket is authenticated again.
+const recheckInterval = time.Second
+
+// tokenOf returns the API key of a request, from wherever its SDK sends it.
+func tokenOf(r *http.Request) string {
+	u := *r.URL
+	return strings.TrimSpace(dialect.TakeKey(r.Header.Clone(), &u))
+}
+
+// authenticate returns the virtual key of a request, or a denial that never contains the token. It
+// does not read the body.
+func authenticate(r *http.Request, keys keyStore) (*virtualkey.Key, *dialect.Denial) {
+	denial := func(reason dialect.Reason, message string) (*virtualkey.Key, *dialect.Denial) {
+		return nil, &dialect.Denial{Reason: reason, Message: message}
+	}
+	token := tokenOf(r)
+	switch {
+	case token == "":
+		return denial(dialect.Unauthorized, "the request has no API key: send a virtual key")
+	case strings.HasPrefix(r.Header.Get("Authorization"), "AWS4-"):
+		return denial(dialect.Unauthorized, "the gateway does not accept AWS signatures: send a "+
+			"virtual key as a bearer token, for example with AWS_BEARER_TOKEN_BEDROCK")
+	}
+	switch key, err := keys.Authenticate(r.Context(), token); {
+	case errors.Is(err, virtualkey.ErrUnavailable):
+		return denial(dialect.Unavailable, err.Error())
+	case err != nil:
+		return denial(dialect.Unauthorized, err.Error())
+	default:
+		return key, nil
+	}
+}
+
+// untilRevoked returns a context that also ends when the request's key is revoked or expires. A
+// WebSocket needs it, because it can start new responses for as long as it is open. The caller must
+// call stop.
+func untilRevoked(r *http.Request, keys keyStore) (_ context.Context, stop func()) {
+	ctx, cancel := context.WithCancel(r.Context())
+	token, done := tokenOf(r), make(chan struct{})
+	go func() {
+		defer close(done)
+		ticker := time.NewTicker(recheckInterval)
+		defer ticker.Stop()
+		for ctx.Err() == nil {
+			select {
+			case <-ctx.Done():
+			case <-ticker.C:
+				if _, err := keys.Authenticate(ctx, token); err != nil {
+					cancel()
+				}
+			}
+		}
+	}()
+	return ctx, func() { cancel(); <-done }
+}
+
+// authorize returns a denial unless the key may make the request. The model is the one that the
+// caller named, in the URL or in the body; it is empty if there is none.
+func authorize(
+	key *virtualkey.Key, r *http.Request, call dialect.Call, model string,
+) *dialect.Denial {
+	forbidden := func(format string, args ...any) *dialect.Denial {
+		return &dialect.Denial{Reason: dialect.Forbidden,
+			Message: fmt.Sprintf("virtual key %q ", key.Name) + fmt.Sprintf(format, args...)}
+	}
+	path := strings.Split(strings.Trim(r.URL.Path, "/"), "/")
+	if slices.Contains(path, "..") || slices.Contains(path, ".") {
+		// The provider would resolve it to another route than the one that is authorized here.
+		return &dialect.Denial{Reason: dialect.Malformed,
+			Message: fmt.Sprintf("the path %.200q must have no . or .. segment", r.URL.Path)}
+	}
+	need := permissionFor(r.Method, path, call.Class)
+	switch {
+	case need == needsBatches && !key.Batches:
+		return forbidden("may not use the batch API: it needs a key created with --allow-batches")
+	case need == needsFiles && !key.Files:
+		return forbidden("may not access files or other data stored at the provider: it needs a key " +
+			"created with --allow-files")
+	case need == needsNothing, need != needsModel && model == "", key.AllowsModel(model):
+		return nil
+	}
+	return forbidden("may not use model %.200q: its allowed models are %s",
+		model, strings.Join(key.Models, ", "))
+}
+
+// permission is what a virtual key needs for a route.
+type permission uint8
+
+const (
+	needsNothing permission = iota
+	needsModel
+	needsFiles
+	needsBatches
+)
+
+// Path segments that decide the permission of a route that runs no model.
+var (
+	batchSegments = []string{"batches", "batchPredictionJobs", "model-invocation-job",
+		"model-invocation-jobs"}
+	fileSegments = []string{"files", "uploads", "upload", "download", "vector_stores", "containers"}
+	// resultSegments are followed by the unguessable id of a result that the caller has requested.
+	resultSegments = []string{"responses", "videos", "interactions", "operations"}
+	modelSegments  = []string{"models", "foundation-models", "inference-profiles"}
+)
+
+// permissionFor classifies a route. All callers share the provider's account, so a route that is
+// not known to be harmless counts as access to stored data.
+func permissionFor(method string, path []string, class dialect.Class) permission {
+	has := func(path, segments []string) bool {
+		return slices.ContainsFunc(path, func(s string) bool { return slices.Contains(segments, s) })
+	}
+	reads := method == http.MethodGet || method == http.MethodHead
+	switch {
+	case class == dialect.Queued, has(path, batchSegments):
+		return needsBatches
+	case has(path, fileSegments):
+		return needsFiles
+	case class == dialect.Metered, class == dialect.Counting, class == dialect.Session:
+		return needsModel
+	case class == dialect.Unknown:
+		return needsFiles
+	case has(path[:len(path)-1], resultSegments), reads && has(path, modelSegments),
+		slices.Contains(path, "event_logging"):
+		return needsNothing
+	}
+	return needsFiles
+}
