@@ -432,6 +432,17 @@ linters:
             - github.com/leased-io/leased/budget$
             - github.com/leased-io/leased/budget/
             - github.com/leased-io/leased/core/budget$
+        prices:
+          list-mode: lax
+          files: ["${base-path}/internal/prices/**", "!$test"]
+          deny:
+            - pkg: github.com/leased-io/leased
+              desc: internal/prices imports budget, core/budget and client/llm/dialect only
+          allow:
+            - github.com/leased-io/leased/budget$
+            - github.com/leased-io/leased/budget/
+            - github.com/leased-io/leased/client/llm/dialect$
+            - github.com/leased-io/leased/core/budget$
         nodeproc:
           list-mode: lax
           files: ["${base-path}/internal/nodeproc/**"]
@@ -529,6 +540,7 @@ linters:
             - "!${base-path}/internal/look/**"
             - "!${base-path}/internal/nodeproc/**"
             - "!${base-path}/internal/plan/**"
+            - "!${base-path}/internal/prices/**"
             - "!${base-path}/internal/testcluster/**"
             - "!${base-path}/internal/testseed/**"
             - "!${base-path}/internal/unreplicated/**"

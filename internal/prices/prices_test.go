@@ -1,0 +1,153 @@
+package prices
+
+import (
+	"fmt"
+	"math"
+	"math/big"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/leased-io/leased/client/llm"
+	"github.com/leased-io/leased/client/llm/dialect"
+	"github.com/leased-io/leased/core/budget"
+)
+
+var _ llm.Prices = (*Table)(nil)
+
+const example = `
+prices:
+  - {model: small, input: 0.15, output: 0.60, cache_read: 0.075}
+  - {model: "small-*", input: 1, output: 1}
+  - {model: "small-2*", input: 2, output: 2}
+  - {model: free, input: 0, output: 0}
+  - {model: speech, audio_minute: 0.006}
+  - model: large
+    input: 3
+    output: 15
+    cache_read: 0.30
+    cache_write: 3.75
+    long_context: {above: 200_000, input: 6, output: 22.50, cache_read: 0.60}
+`
+
+func TestMicrodollars(t *testing.T) {
+	table, err := Parse("prices.yaml", []byte(example))
+	if err != nil {
+		t.Fatal(err)
+	}
+	const most = math.MaxInt64
+	for _, c := range []struct {
+		model string
+		usage dialect.Usage
+		want  int64
+	}{
+		{"small", dialect.Usage{Requests: 1}, 0},
+		{"small", dialect.Usage{Input: 1e6, Output: 1e6, CacheRead: 1e6}, 825_000},
+		{"small", dialect.Usage{Input: 1, Output: 1, CacheRead: 1}, 1}, // rounded up once
+		{"small", dialect.Usage{CacheWrite: 1000}, 150},                // defaults to the input price
+		{"small", dialect.Usage{Input: -1e6, Output: 10}, 6},
+		{"small-1", dialect.Usage{Input: 5}, 5},
+		{"small-2026", dialect.Usage{Input: 5}, 10},
+		{"free", dialect.Usage{Input: most, Output: most}, 0},
+		{"speech", dialect.Usage{Seconds: 61}, 6100},
+		{"large", dialect.Usage{Input: 1e5, CacheRead: 1e5, Output: 10}, 330_150},
+		{"large", dialect.Usage{Input: 1e5, CacheRead: 1e5, CacheWrite: 1, Output: 10}, 660_231},
+		{"large", dialect.Usage{Input: most, CacheRead: most, Output: most}, int64(budget.MaxAmount)},
+	} {
+		if got, err := table.Microdollars(c.model, c.usage); got != c.want || err != nil {
+			t.Errorf("%s, %+v: got %d, %v, want %d", c.model, c.usage, got, err, c.want)
+		}
+	}
+	for _, name := range []string{"", "smal", "smaller", "large-2026-01-01", "Large"} {
+		_, err := table.Microdollars(name, dialect.Usage{})
+		if err == nil || !strings.Contains(err.Error(), fmt.Sprintf("%q", name)) {
+			t.Errorf("%q: got %v, want an error that names the model", name, err)
+		}
+	}
+}
+
+func TestAgainstBigRationals(t *testing.T) {
+	random := rand.New(rand.NewPCG(1, 2))
+	for range 300 {
+		var texts [5]any
+		var counts [5]int64
+		sum := new(big.Rat)
+		for i, per := range []int64{1e6, 1e6, 1e6, 1e6, 60} {
+			price := random.Int64N(1e12) >> random.IntN(40)
+			texts[i] = fmt.Sprintf("%d.%06d", price/1e6, price%1e6)
+			counts[i] = random.Int64() >> min(random.IntN(200), 40)
+			sum.Add(sum, new(big.Rat).Mul(big.NewRat(counts[i], per), big.NewRat(price, 1)))
+		}
+		file := fmt.Sprintf("prices: [{model: m, input: %s, output: %s, cache_read: %s, "+
+			"cache_write: %s, audio_minute: %s}]", texts[:]...)
+		table, err := Parse("prices.yaml", []byte(file))
+		if err != nil {
+			t.Fatal(err)
+		}
+		want := new(big.Int).Div(new(big.Int).Neg(sum.Num()), sum.Denom())
+		if want.Neg(want); want.Cmp(big.NewInt(int64(budget.MaxAmount))) > 0 {
+			want.SetInt64(int64(budget.MaxAmount))
+		}
+		got, _ := table.Microdollars("m", dialect.Usage{Input: counts[0], Output: counts[1],
+			CacheRead: counts[2], CacheWrite: counts[3], Seconds: counts[4]})
+		if got != want.Int64() {
+			t.Fatalf("%s, counts %v: got %d, want %d", file, counts, got, want)
+		}
+	}
+}
+
+func TestInvalidFiles(t *testing.T) {
+	const good = "model: m, input: 1, output: 1"
+	for entry, want := range map[string]string{
+		"model: m, input: 1":                         "prices[0].output",
+		"model: m, cache_read: 1, audio_minute: 1":   "prices[0].input",
+		"input: 1, output: 1":                        "prices[0].model",
+		`model: "", input: 1, output: 1`:             "a model name",
+		`model: "a*b", input: 1, output: 1`:          "a prefix followed by *",
+		good + "}, {" + good:                         "each model at most once",
+		good + ", cache_reed: 1":                     "did you mean cache_read",
+		good + ", input: 2":                          "each field at most once",
+		good + ", cache_read: -1":                    "dollars per million tokens",
+		good + ", cache_read: 2.5e-06":               "2.5e-06",
+		good + ", cache_read: 0.0000025":             "at most 6 decimals",
+		good + ", cache_read: 1000000":               "below 1000000",
+		good + ", cache_read: $2":                    "such as 2.50",
+		good + ", cache_read: .nan":                  "prices[0].cache_read",
+		good + ", cache_read: null":                  "prices[0].cache_read",
+		good + ", cache_read: 2,50":                  "50",
+		good + ", audio_minute: free":                "dollars per minute",
+		good + ", long_context: 5":                   "a mapping",
+		good + ", long_context: {above: 1}":          "long_context.input",
+		good + ", long_context: {input: 1}":          "long_context.above",
+		good + ", long_context: {above: 0}":          "long_context.above",
+		good + ", long_context: {above: [1], x: 1}":  "long_context.above",
+		good + ", long_context: {above: '', x: 1}":   "long_context.above",
+		good + ", long_context: {above: 200k, x: 1}": "long_context.above",
+	} {
+		_, err := Parse("prices.yaml", []byte("prices: [{"+entry+"}]"))
+		if err == nil || !strings.Contains(err.Error(), want) ||
+			!strings.HasPrefix(err.Error(), "prices.yaml:1:") {
+			t.Errorf("%s: got %v, want an error with a position and %q", entry, err, want)
+		}
+	}
+}
+
+func TestLoad(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "prices.yaml")
+	if _, err := Load(path); err == nil || !strings.Contains(err.Error(), path) {
+		t.Errorf("a missing file: got %v", err)
+	}
+	for content, valid := range map[string]bool{
+		example: true, "": false, "prices: []": false,
+		example + strings.Repeat("#", maxFileBytes): false,
+	} {
+		if err := os.WriteFile(path, []byte(content), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := Load(path); (err == nil) != valid {
+			t.Errorf("%d bytes: got %v, want valid = %t", len(content), err, valid)
+		}
+	}
+}
