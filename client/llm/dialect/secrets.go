@@ -1,57 +1,97 @@
 package dialect
 
 import (
+	"cmp"
 	"net/http"
 	"net/url"
 	"slices"
 	"strings"
 )
 
-// credentials are the headers in which callers send keys, and with which Bedrock's are signed.
-var credentials = [...]string{
+// keyHeaders are the headers in which callers send API keys.
+var keyHeaders = [...]string{
 	"Authorization", "Proxy-Authorization", "X-Api-Key", "Api-Key", "X-Goog-Api-Key", "Xi-Api-Key",
+}
+
+// credentialHeaders are the other headers that belong to a caller's credentials.
+var credentialHeaders = [...]string{
 	"Cookie", "X-Amz-Date", "X-Amz-Security-Token", "X-Amz-Content-Sha256",
 }
+
+// signatureParameters are the query parameters of a presigned AWS request.
+var signatureParameters = [...]string{
+	"X-Amz-Algorithm", "X-Amz-Credential", "X-Amz-Date", "X-Amz-Expires", "X-Amz-Security-Token",
+	"X-Amz-Signature", "X-Amz-SignedHeaders", "X-Amz-Region-Set",
+}
+
+// signatureScheme begins the Authorization header of AWS Signature Version 4 and 4A.
+const signatureScheme = "AWS4-"
 
 // keyProtocol is how browsers, which cannot set headers of websockets, name a key.
 const keyProtocol = "openai-insecure-api-key."
 
 // TakeKey removes all credentials from a request's header and URL, and returns the first key that
-// it finds, or "" if there is none.
+// it finds, or "" if there is none. The key of a request with an AWS signature is its access key
+// ID; the signature is not verified.
 func TakeKey(header http.Header, u *url.URL) string {
 	var key string
-	for _, name := range credentials {
-		value := header.Get(name)
-		if rest, ok := cutBearer(value); ok {
-			value = rest
-		}
-		if key == "" && name != "Cookie" {
-			key = value
-		}
+	for _, name := range keyHeaders {
+		key = cmp.Or(key, keyIn(header.Get(name)))
 		header.Del(name)
 	}
-	if given := takeProtocolKey(header); key == "" {
-		key = given
+	for _, name := range credentialHeaders {
+		header.Del(name)
 	}
-	if query := u.Query(); query.Has("key") {
-		if key == "" {
-			key = query.Get("key")
-		}
-		query.Del("key")
+	return cmp.Or(key, takeProtocolKey(header), takeQueryKey(u))
+}
+
+// keyIn returns the key in the value of a header.
+func keyIn(value string) string {
+	if strings.HasPrefix(value, signatureScheme) {
+		_, credential, _ := strings.Cut(value, "Credential=")
+		return accessKeyID(credential)
+	}
+	key, _ := cutBearer(value)
+	return key
+}
+
+// accessKeyID returns the ID in a credential such as ID/20260101/eu-west-1/bedrock/aws4_request.
+func accessKeyID(credential string) string {
+	if end := strings.IndexAny(credential, "/, "); end >= 0 {
+		return credential[:end]
+	}
+	return credential
+}
+
+func takeQueryKey(u *url.URL) string {
+	if u.RawQuery == "" {
+		return ""
+	}
+	query := u.Query()
+	key, before := cmp.Or(query.Get("key"), accessKeyID(query.Get("X-Amz-Credential"))), len(query)
+	query.Del("key")
+	for _, name := range signatureParameters {
+		query.Del(name)
+	}
+	if len(query) < before {
 		u.RawQuery = query.Encode()
 	}
 	return key
 }
 
-// passing are how keys begin that each process gets for itself, for some hours.
-var passing = [...]string{"AWS4-", "bedrock-api-key-", "ya29.", "eyJ"}
+// temporaryPrefixes begin the keys that each process gets for itself, for some hours.
+var temporaryPrefixes = [...]string{"bedrock-api-key-", "ya29.", "eyJ"}
 
 // Account returns the key that identifies the provider account of a request, or "" if the request
-// has no key or a temporary one.
+// has no key, a temporary one, or a signature: one AWS account has many access keys.
 func Account(header http.Header, u *url.URL) string {
+	if strings.HasPrefix(header.Get("Authorization"), signatureScheme) ||
+		strings.Contains(u.RawQuery, "X-Amz-Credential=") {
+		return ""
+	}
 	without := *u
 	key := TakeKey(header.Clone(), &without)
-	for _, start := range passing {
+	for _, start := range temporaryPrefixes {
 		if strings.HasPrefix(key, start) {
 			return ""
 		}
@@ -87,9 +127,11 @@ func cutBearer(value string) (string, bool) {
 	return value[bearer:], true
 }
 
-// GiveKey sets the credential that the provider expects.
+// GiveKey sets the credential that the provider expects, which is a bearer token unless the
+// provider names another header.
 func (p *Provider) GiveKey(header http.Header, key string) {
-	if p.Key.Header != "" && key != "" {
-		header.Set(p.Key.Header, p.Key.Prefix+key)
+	if key != "" {
+		format := cmp.Or(p.Key, bearer)
+		header.Set(cmp.Or(format.Header, bearer.Header), format.Prefix+key)
 	}
 }
