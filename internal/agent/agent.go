@@ -33,6 +33,9 @@ const (
 	remoteStartTimeout   = 2 * time.Second
 )
 
+// TLSFiles configures a listener's TLS.
+type TLSFiles = daemon.TLSFiles
+
 // Listener is one address of an agent.
 type Listener struct {
 	// Flag names the listener in errors.
@@ -112,7 +115,7 @@ func New(c Config) (*Agent, error) {
 		}
 	}
 	for _, l := range c.Listeners {
-		tlsConfig, err := l.TLS.config(c.Logger)
+		tlsConfig, err := l.TLS.Config(c.Logger)
 		if err != nil {
 			return nil, err
 		}

@@ -14,6 +14,7 @@ import (
 	healthv1 "google.golang.org/grpc/health/grpc_health_v1"
 
 	"github.com/leased-io/leased/internal/certs"
+	"github.com/leased-io/leased/internal/daemon"
 )
 
 func newAuthority(t *testing.T) *certs.Authority {
@@ -78,13 +79,13 @@ func TestTLS(t *testing.T) {
 		f.wantAccepted(false, clientTLS(t, first, "other"))
 
 		write(t, files.Key, "half a key")
-		sleep(tlsMaxAge)
+		sleep(daemon.TLSMaxAge)
 		f.wantAccepted(true, old)
 		if !strings.Contains(f.log.String(), "the TLS files are invalid") {
 			t.Errorf("no warning in:\n%s", &f.log)
 		}
 		issue(t, second, dir, "agent")
-		sleep(tlsMaxAge)
+		sleep(daemon.TLSMaxAge)
 		f.wantAccepted(true, next)
 		old.RootCAs = next.RootCAs
 		f.wantAccepted(false, old)

@@ -16,6 +16,12 @@ const (
 	// model can take a quarter of an hour to produce its first token.
 	headerTimeout = 30 * time.Second
 	idleTimeout   = 3 * time.Minute
+	// maxStreams bounds the requests of one HTTP/2 connection. Many clients queue the others instead
+	// of opening a second connection, and an LLM response takes minutes.
+	maxStreams = 10_000
+	// pingInterval is after how long a silent HTTP/2 connection is checked, so that the requests of a
+	// vanished client end.
+	pingInterval = time.Minute
 )
 
 // HTTPHandler is the handler of an HTTP front end.
@@ -45,6 +51,16 @@ func NewHTTPServer(h HTTPHandler, log *slog.Logger, configure ...func(*http.Serv
 		f(server)
 	}
 	return &httpServer{h, server, log}
+}
+
+// EnableHTTP2 is an option of NewHTTPServer that also accepts HTTP/2 without TLS, from clients that
+// begin with it ("prior knowledge"). AWS's SDK for JavaScript does.
+func EnableHTTP2(s *http.Server) {
+	s.Protocols = new(http.Protocols)
+	s.Protocols.SetHTTP1(true)
+	s.Protocols.SetHTTP2(true)
+	s.Protocols.SetUnencryptedHTTP2(true)
+	s.HTTP2 = &http.HTTP2Config{MaxConcurrentStreams: maxStreams, SendPingTimeout: pingInterval}
 }
 
 // Serve implements Server.

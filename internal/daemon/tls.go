@@ -1,4 +1,4 @@
-package agent
+package daemon
 
 import (
 	"crypto/tls"
@@ -11,8 +11,8 @@ import (
 	"time"
 )
 
-// tlsMaxAge is how long a listener uses its files before it reads them again.
-const tlsMaxAge = time.Second
+// TLSMaxAge is how long a listener uses its files before it reads them again.
+const TLSMaxAge = time.Second
 
 // TLSFiles configures a listener's TLS. The zero value means plaintext.
 type TLSFiles struct {
@@ -22,8 +22,8 @@ type TLSFiles struct {
 	ClientCA, ClientName string
 }
 
-// config returns a configuration that follows changes of the files, or nil for plaintext.
-func (f TLSFiles) config(log *slog.Logger) (*tls.Config, error) {
+// Config returns a configuration that follows changes of the files, or nil for plaintext.
+func (f TLSFiles) Config(log *slog.Logger) (*tls.Config, error) {
 	if f == (TLSFiles{}) {
 		return nil, nil
 	}
@@ -39,7 +39,7 @@ func (f TLSFiles) config(log *slog.Logger) (*tls.Config, error) {
 	return &tls.Config{GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) {
 		mu.Lock()
 		defer mu.Unlock()
-		if time.Since(loadedAt) >= tlsMaxAge {
+		if time.Since(loadedAt) >= TLSMaxAge {
 			next, err := f.load()
 			if err == nil {
 				current = next
