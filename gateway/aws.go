@@ -1,17 +1,21 @@
 package gateway
 
 import (
-	"crypto/hmac"
+	"bytes"
+	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net/http"
 	"net/url"
-	"slices"
 	"strings"
 	"time"
+
+	"github.com/aws/aws-sdk-go-v2/aws"
+	v4 "github.com/aws/aws-sdk-go-v2/aws/signer/v4"
 )
 
 // AWS signs Bedrock requests with the gateway's own credentials, using Signature Version 4. The
@@ -33,15 +37,18 @@ type AWSCredentials struct {
 
 // AWSOf returns the region and service of a Bedrock host name, or empty values for another host.
 func AWSOf(host string) (region, service string) {
-	part := strings.Split(host, ".") // bedrock-runtime.eu-west-1.amazonaws.com
-	if len(part) < 4 || !strings.HasPrefix(part[0], "bedrock") {
+	// bedrock-runtime.eu-west-1.amazonaws.com; a VPC endpoint has its ID in front.
+	labels := strings.Split(host, ".")
+	if strings.HasPrefix(host, "vpce-") {
+		labels = labels[1:]
+	}
+	if len(labels) < 4 || !strings.HasPrefix(labels[0], "bedrock") {
 		return "", ""
 	}
-	service = "bedrock"
-	if part[0] == "bedrock-mantle" {
-		service = part[0]
+	if labels[0] == "bedrock-mantle" {
+		return labels[1], labels[0]
 	}
-	return part[1], service
+	return labels[1], "bedrock"
 }
 
 // signing is a transport that signs what it sends.
@@ -51,7 +58,7 @@ type signing struct {
 	most int64 // bytes of a body that is not held
 }
 
-// RoundTrip signs a call and sends it.
+// RoundTrip signs a request and sends it.
 func (s signing) RoundTrip(r *http.Request) (*http.Response, error) {
 	r = r.Clone(r.Context())
 	hash, err := s.hash(r)
@@ -62,7 +69,9 @@ func (s signing) RoundTrip(r *http.Request) (*http.Response, error) {
 	if err != nil {
 		return nil, fmt.Errorf("AWS credentials: %w", err)
 	}
-	s.sign(r, key, hash, time.Now())
+	if err := s.sign(r, key, hash); err != nil {
+		return nil, fmt.Errorf("sign request: %w", err)
+	}
 	return s.RoundTripper.RoundTrip(r)
 }
 
@@ -83,65 +92,42 @@ func (s signing) hash(r *http.Request) (string, error) {
 			return "", fmt.Errorf("read request: %w", err)
 		}
 		_, _ = sum.Write(text)
-		r.Body, r.ContentLength = io.NopCloser(strings.NewReader(string(text))), int64(len(text))
+		r.Body, r.ContentLength = io.NopCloser(bytes.NewReader(text)), int64(len(text))
 	}
 	return hex.EncodeToString(sum.Sum(nil)), nil
 }
 
-// sign sets the header that has the signature, and the headers that it covers.
-func (s signing) sign(r *http.Request, key AWSCredentials, hash string, now time.Time) {
-	at := now.UTC().Format("20060102T150405Z")
-	r.Header.Set("X-Amz-Date", at)
-	if key.SessionToken != "" {
-		r.Header.Set("X-Amz-Security-Token", key.SessionToken)
-	}
-	// The path is encoded once more than it is sent.
-	parts := strings.Split(r.URL.EscapedPath(), "/")
-	for i, part := range parts {
-		if plain, err := url.PathUnescape(part); err == nil {
-			parts[i] = awsEscape(plain)
-		}
-	}
-	r.URL.RawPath = strings.Join(parts, "/")
-	for i, part := range parts {
-		parts[i] = awsEscape(part)
-	}
-	host := r.Host
-	if host == "" {
-		host = r.URL.Host
-	}
-	headers := []string{"host:" + host}
-	names := []string{"host"}
+// sign adds the signature headers. Only the host and the X-Amz- headers are signed, because a proxy
+// on the way to AWS may change the others.
+func (s signing) sign(r *http.Request, key AWSCredentials, hash string) error {
+	r.URL.RawPath = awsPath(r.URL)
+	signed := &http.Request{Method: r.Method, URL: r.URL, Host: cmp.Or(r.Host, r.URL.Host),
+		Header: http.Header{}}
 	for name, values := range r.Header {
-		if name = strings.ToLower(name); strings.HasPrefix(name, "x-amz-") {
-			headers = append(headers, name+":"+strings.TrimSpace(strings.Join(values, ",")))
-			names = append(names, name)
+		if strings.HasPrefix(name, "X-Amz-") {
+			signed.Header[name] = values
 		}
 	}
-	slices.Sort(headers)
-	slices.Sort(names)
-	signed := strings.Join(names, ";")
-	call := strings.Join([]string{r.Method, strings.Join(parts, "/"),
-		strings.ReplaceAll(r.URL.Query().Encode(), "+", "%20"), strings.Join(headers, "\n") + "\n",
-		signed, hash}, "\n")
-	callHash := sha256.Sum256([]byte(call))
-	scope := at[:8] + "/" + s.Region + "/" + s.Service + "/aws4_request"
-	by := []byte("AWS4" + key.SecretAccessKey)
-	for _, text := range strings.Split(scope, "/") {
-		by = awsSum(by, text)
+	// A shared signer would cache the derived key by key ID, and miss a corrected secret.
+	err := v4.NewSigner().SignHTTP(r.Context(), aws.Credentials{
+		AccessKeyID: key.AccessKeyID, SecretAccessKey: key.SecretAccessKey,
+		SessionToken: key.SessionToken,
+	}, signed, hash, s.Service, s.Region, time.Now())
+	if err != nil {
+		return err
 	}
-	signature := awsSum(by, "AWS4-HMAC-SHA256\n"+at+"\n"+scope+"\n"+hex.EncodeToString(callHash[:]))
-	r.Header.Set("Authorization", fmt.Sprintf("AWS4-HMAC-SHA256 Credential=%s/%s, SignedHeaders=%s, "+
-		"Signature=%x", key.AccessKeyID, scope, signed, signature))
+	r.Host = signed.Host // the signer removes a default port
+	maps.Copy(r.Header, signed.Header)
+	return nil
 }
 
-func awsSum(key []byte, text string) []byte {
-	sum := hmac.New(sha256.New, key)
-	_, _ = sum.Write([]byte(text))
-	return sum.Sum(nil)
-}
-
-// awsEscape encodes all but letters, digits and -._~
-func awsEscape(text string) string {
-	return strings.ReplaceAll(url.QueryEscape(text), "+", "%20")
+// awsPath returns a path as AWS's SDKs send it: all but letters, digits and -._~ are encoded.
+func awsPath(u *url.URL) string {
+	segments := strings.Split(u.EscapedPath(), "/")
+	for i, segment := range segments {
+		if plain, err := url.PathUnescape(segment); err == nil {
+			segments[i] = strings.ReplaceAll(url.QueryEscape(plain), "+", "%20")
+		}
+	}
+	return strings.Join(segments, "/")
 }

@@ -1,87 +1,127 @@
 package main
 
 import (
+	"cmp"
+	"context"
 	"errors"
 	"net/url"
-	"os"
 	"strings"
+	"time"
 
+	"github.com/aws/aws-sdk-go-v2/aws"
+	awsconfig "github.com/aws/aws-sdk-go-v2/config"
 	"github.com/spf13/pflag"
 
 	"github.com/leased-io/leased/gateway"
 )
 
-// gatewayAWS says how a gateway signs calls for Bedrock.
+// gatewayAWS configures the signing of Bedrock requests.
 type gatewayAWS struct {
-	credentials string // empty: it does not
+	credentials string // fromChain, fromEnv or a file; empty: requests are not signed
 	region      string
 }
 
-// fromEnv has credentials taken from the environment, in place of a file.
-const fromEnv = "env"
+// Sources of credentials other than a file.
+const (
+	fromChain = "default" // the AWS SDK's default credential chain
+	fromEnv   = "env"
+)
+
+const (
+	// awsCredentialsTimeout bounds a request's wait for STS, SSO or a credentials endpoint.
+	awsCredentialsTimeout = 15 * time.Second
+	// awsExpiryWindow is how long before their expiry credentials are refreshed, so that they are
+	// still valid when a large request has been uploaded.
+	awsExpiryWindow = 2 * time.Minute
+)
+
+var errNoAccessKey = errors.New("aws_access_key_id or aws_secret_access_key is missing")
 
 func (a *gatewayAWS) addFlags(flags *pflag.FlagSet) {
 	flags.StringVar(&a.credentials, "aws-credentials", "",
-		"sign Bedrock requests with the [default] profile of this `file`, or with env: "+
-			"AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and AWS_SESSION_TOKEN")
+		"sign Bedrock requests with credentials from this `source`: default (the AWS SDK's "+
+			"credential chain), env, or a file with a [default] profile")
 	flags.StringVar(&a.region, "aws-region", "",
 		"AWS `region` for request signing (default: detected from the host)")
 }
 
-// signer returns what signs calls; nil: nobody does.
+// signer returns the signing configuration, or nil if requests are not signed. It does not use the
+// network: the credential chain is first consulted for a request.
 func (a *gatewayAWS) signer(upstream *url.URL) (*gateway.AWS, error) {
 	if a.credentials == "" {
 		return nil, nil
 	}
 	region, service := gateway.AWSOf(upstream.Hostname())
-	if a.region != "" {
-		region = a.region
+	s := &gateway.AWS{Region: cmp.Or(a.region, region), Service: cmp.Or(service, "bedrock"),
+		Credentials: a.read}
+	var err error
+	switch {
+	case a.credentials == fromChain:
+		err = useCredentialChain(s)
+	case s.Region != "":
+		_, err = a.read()
 	}
-	if region == "" {
+	if err != nil {
+		return nil, failf(exitUsage, "--aws-credentials: %w", err)
+	}
+	if s.Region == "" {
 		return nil, failf(exitUsage,
 			"--aws-region is required: the upstream host name contains no region")
 	}
-	if service == "" {
-		service = "bedrock"
-	}
-	if _, err := a.read(); err != nil {
-		return nil, failf(exitUsage, "--aws-credentials: %w", err)
-	}
-	return &gateway.AWS{Region: region, Service: service, Credentials: a.read}, nil
+	return s, nil
 }
 
-// read reads the credentials. Those in a file are replaced by whoever has made it.
+// useCredentialChain sets the credentials of s, and its region if it has none.
+func useCredentialChain(s *gateway.AWS) error {
+	cfg, err := awsconfig.LoadDefaultConfig(context.Background(),
+		awsconfig.WithDefaultRegion(s.Region), // STS needs one
+		// The mode "auto" would query the instance metadata service while loading.
+		awsconfig.WithDefaultsMode(aws.DefaultsModeStandard),
+		awsconfig.WithCredentialsCacheOptions(func(o *aws.CredentialsCacheOptions) {
+			o.ExpiryWindow = awsExpiryWindow
+		}))
+	if err != nil {
+		return err
+	}
+	s.Region = cmp.Or(s.Region, cfg.Region)
+	s.Credentials = func() (gateway.AWSCredentials, error) {
+		ctx, cancel := context.WithTimeout(context.Background(), awsCredentialsTimeout)
+		defer cancel()
+		return accessKey(cfg.Credentials.Retrieve(ctx))
+	}
+	return nil
+}
+
+// read returns the credentials in the environment or the file. It is called for each request,
+// because tools that rotate credentials rewrite the file.
 func (a *gatewayAWS) read() (gateway.AWSCredentials, error) {
-	lookUp := os.Getenv
-	if a.credentials != fromEnv {
-		text, err := readText(a.credentials, strings.NewReader("")) // it is read again and again
-		if err != nil {
-			return gateway.AWSCredentials{}, err
-		}
-		of := defaultProfile(text)
-		lookUp = func(name string) string { return of[strings.ToLower(name)] }
+	if a.credentials == fromEnv {
+		env, err := awsconfig.NewEnvConfig()
+		return accessKey(env.Credentials, err)
 	}
-	c := gateway.AWSCredentials{
-		AccessKeyID: lookUp("AWS_ACCESS_KEY_ID"), SecretAccessKey: lookUp("AWS_SECRET_ACCESS_KEY"),
-		SessionToken: lookUp("AWS_SESSION_TOKEN"),
+	// The SDK ignores a file that it cannot open, and reads a file of any size.
+	if _, err := readText(a.credentials, strings.NewReader("")); err != nil {
+		return gateway.AWSCredentials{}, err
 	}
-	if c.AccessKeyID == "" || c.SecretAccessKey == "" {
-		return c, errors.New("aws_access_key_id or aws_secret_access_key is missing")
+	profile, err := awsconfig.LoadSharedConfigProfile(context.Background(), "default",
+		func(o *awsconfig.LoadSharedConfigOptions) {
+			o.CredentialsFiles, o.ConfigFiles = []string{a.credentials}, []string{}
+		})
+	if _, missing := errors.AsType[awsconfig.SharedConfigProfileNotExistError](err); missing {
+		err = errNoAccessKey
 	}
-	return c, nil
+	return accessKey(profile.Credentials, err)
 }
 
-// defaultProfile returns the settings of [default] in a file as AWS's tools write it.
-func defaultProfile(text string) map[string]string {
-	settings, in := map[string]string{}, false
-	for line := range strings.Lines(text) {
-		line = strings.TrimSpace(line)
-		if strings.HasPrefix(line, "[") {
-			in = strings.TrimSpace(strings.Trim(line, "[]")) == "default"
-		}
-		if name, value, ok := strings.Cut(line, "="); in && ok {
-			settings[strings.ToLower(strings.TrimSpace(name))] = strings.TrimSpace(value)
-		}
+// accessKey converts a result of the SDK.
+func accessKey(c aws.Credentials, err error) (gateway.AWSCredentials, error) {
+	if err == nil && !c.HasKeys() {
+		err = errNoAccessKey
 	}
-	return settings
+	if err != nil {
+		return gateway.AWSCredentials{}, err
+	}
+	return gateway.AWSCredentials{
+		AccessKeyID: c.AccessKeyID, SecretAccessKey: c.SecretAccessKey, SessionToken: c.SessionToken,
+	}, nil
 }

@@ -1,0 +1,59 @@
+package main
+
+import (
+	"net/url"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/leased-io/leased/gateway"
+)
+
+// isolateAWS hides the machine's AWS configuration, and returns the path of the config file.
+func isolateAWS(t *testing.T) string {
+	t.Helper()
+	for _, variable := range os.Environ() {
+		if name, _, _ := strings.Cut(variable, "="); strings.HasPrefix(name, "AWS_") {
+			t.Setenv(name, "")
+		}
+	}
+	dir := t.TempDir()
+	t.Setenv("AWS_EC2_METADATA_DISABLED", "true")
+	t.Setenv("AWS_SHARED_CREDENTIALS_FILE", filepath.Join(dir, "credentials"))
+	t.Setenv("AWS_CONFIG_FILE", filepath.Join(dir, "config"))
+	return filepath.Join(dir, "config")
+}
+
+func TestAWSCredentialSources(t *testing.T) {
+	writeFile(t, isolateAWS(t), []byte("[profile team]\nregion = eu-north-1\n"+
+		"aws_access_key_id = PROFILE\naws_secret_access_key = secret\n"))
+	const bedrock = "bedrock-runtime.us-east-1.amazonaws.com" // never contacted
+	want := func(source, host, id, region string) {
+		t.Helper()
+		s, err := (&gatewayAWS{credentials: source}).signer(&url.URL{Host: host})
+		if err != nil {
+			t.Fatal(err)
+		}
+		got, err := s.Credentials()
+		if want := (gateway.AWSCredentials{AccessKeyID: id, SecretAccessKey: "secret"}); got != want ||
+			err != nil || s.Region != region {
+			t.Errorf("%s: got %+v in %s, %v; want %s in %s", source, got, s.Region, err, id, region)
+		}
+	}
+	t.Setenv("AWS_PROFILE", "team")
+	want(fromChain, "127.0.0.1", "PROFILE", "eu-north-1")
+	want(fromChain, bedrock, "PROFILE", "us-east-1")
+	if _, err := (&gatewayAWS{credentials: fromEnv}).signer(&url.URL{Host: bedrock}); err == nil {
+		t.Error("the source env uses a profile")
+	}
+	t.Setenv("AWS_PROFILE", "absent")
+	if _, err := (&gatewayAWS{credentials: fromChain}).signer(&url.URL{Host: bedrock}); err == nil {
+		t.Error("an unknown profile is accepted")
+	}
+	t.Setenv("AWS_PROFILE", "")
+	t.Setenv("AWS_ACCESS_KEY_ID", "ENV")
+	t.Setenv("AWS_SECRET_ACCESS_KEY", "secret")
+	want(fromChain, bedrock, "ENV", "us-east-1")
+	want(fromEnv, bedrock, "ENV", "us-east-1")
+}
