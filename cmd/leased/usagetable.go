@@ -2,6 +2,7 @@ package main
 
 import (
 	"cmp"
+	"fmt"
 	"io"
 	"maps"
 	"math"
@@ -10,6 +11,7 @@ import (
 	"time"
 
 	"github.com/leased-io/leased/client/admin"
+	"github.com/leased-io/leased/client/llm/dialect"
 	"github.com/leased-io/leased/core/budget"
 )
 
@@ -155,7 +157,11 @@ func (t *usageTable) write(g usageGroup) error {
 			cells = append(cells, userText(name))
 		}
 	}
-	cells = append(cells, userText(g.metric), row.Used)
+	if g.metric == dialect.Microdollars && t.output != formatCSV {
+		cells = append(cells, "dollars", fmt.Sprintf("$%d.%06d", row.Used/1e6, row.Used%1e6))
+	} else {
+		cells = append(cells, userText(g.metric), row.Used)
+	}
 	if t.output == formatCSV && !t.query.Sum {
 		cells = append(cells, g.other)
 	}
