@@ -148,7 +148,7 @@ func (n *Node) document(by access.Grants, of overviewKey) *overview.Document {
 		return n.newSearch(n.viewer(by), of.find, now).lists(st.Counts.Sessions)
 	})
 	d.Limits, d.Holders, d.Keys, d.Total = lists.Limits, lists.Holders, lists.Keys, lists.Total
-	d.ListsAgeMS = time.Since(lists.at).Milliseconds()
+	d.Spend, d.ListsAgeMS = lists.Spend, time.Since(lists.at).Milliseconds()
 	return d
 }
 

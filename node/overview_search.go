@@ -178,6 +178,7 @@ func (s *search) lists(sessions int) *overview.Document {
 		Unseen: max(0, sessions-maxSeenSessions)}
 	d.Holders, d.Total.Holders = s.holdersShown(ids, keys)
 	d.Limits, d.Total.Limits = s.limitsShown(keys, inUse)
+	d.Spend, d.Total.Spend = s.spend()
 	// A key that was never seen can still be denied, for example by a parent budget.
 	if len(known) > 0 || s.budget == "" && len(d.Limits)+len(d.Holders) > 0 {
 		unknown = nil

@@ -50,7 +50,9 @@ type Document struct {
 	DenialsError string `json:"denials_error,omitempty"`
 	// Keys are the reports on the keys that Find names, the throttled ones first.
 	Keys []Key `json:"keys,omitempty"`
-	// ListsAgeMS is the age of Limits, Holders and Keys. A node with many accounts caches them.
+	// Spend has the budgets that count money, the largest spend first.
+	Spend []Spend `json:"spend,omitempty"`
+	// ListsAgeMS is the age of Limits, Holders, Keys and Spend. A node with many accounts caches them.
 	ListsAgeMS int64 `json:"lists_age_ms,omitempty"`
 	// Find is what was searched for; empty: the document is of everything.
 	Find  string `json:"find,omitempty"`
@@ -61,10 +63,11 @@ type Document struct {
 type Total struct {
 	Budgets  int `json:"budgets"`
 	Sessions int `json:"sessions"`
-	// Limits, Holders and Denials count what was found, the listed ones among them.
+	// Limits, Holders, Denials and Spend count what was found, the listed ones among them.
 	Limits  int `json:"limits"`
 	Holders int `json:"holders"`
 	Denials int `json:"denials"`
+	Spend   int `json:"spend,omitempty"`
 	// Unseen are sessions that were not looked at, the least recently active ones.
 	Unseen int `json:"unseen_sessions"`
 }

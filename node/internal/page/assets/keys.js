@@ -76,7 +76,7 @@ function keyLimit(k, l) {
   const name = make("span", "name");
   const parent = l.budget === k.budget ? "" : "parent budget " + l.budget +
     (l.key ? ", key " + l.key : ", all keys together");
-  name.append(make("b", "", num(l.amount) + " " + l.text),
+  name.append(make("b", "", limitText(l, l.amount)),
     make("div", "soft small", [parent, l.setting].filter(Boolean).join("; ")));
   const bar = make("span", l.reason ? "use stacked full" : "use stacked");
   bar.setAttribute("aria-hidden", "true");
@@ -87,35 +87,37 @@ function keyLimit(k, l) {
     bar.append(fill);
   }
   li.append(name, make("span", "right bad", l.status), bar, make("span", "small counts",
-    num(l.spent) + " spent, " + num(l.leased) + " leased, " + num(l.left) + " remaining"));
+    amountOf(l.spent, l.metric) + " spent, " + amountOf(l.leased, l.metric) + " leased, " +
+    amountOf(l.left, l.metric) + " remaining"));
   return li;
 }
 
 // chart draws a series as bars. Pointing at a bar, or tapping it, shows its value in the caption.
 function chart(s) {
   const peak = Math.max(...s.used);
+  const peakText = amountOf(peak, s.metric) + " per " + s.by;
   const total = s.used.reduce((sum, n) => sum + n, 0);
   const time = (i) => utc(s.start_ms + i * STEPS[s.by], s.by);
-  const summary = num(total) + " " + s.metric + " in the last " + count(s.used.length, s.by) +
+  const summary = withUnit(total, s.metric) + " in the last " + count(s.used.length, s.by) +
     (s.incomplete ? " (incomplete: the history was full)" : "");
   const figure = make("figure", "chart");
   const caption = make("figcaption", "", summary);
   const bars = make("div", "bars");
   bars.setAttribute("role", "img");
-  bars.setAttribute("aria-label", summary + ", at most " + num(peak) + " per " + s.by);
+  bars.setAttribute("aria-label", summary + ", at most " + peakText);
   bars.append(...s.used.map((n, i) => {
     const column = make("span");
     const bar = make("i", n > 0 ? "some" : "");
     bar.style.height = 100 * n / Math.max(1, peak) + "%";
     column.append(bar);
-    column.onpointerenter = () => say(caption, time(i) + " UTC: " + num(n) + " " + s.metric);
+    column.onpointerenter = () => say(caption, time(i) + " UTC: " + withUnit(n, s.metric));
     return column;
   }));
   bars.onmouseleave = () => say(caption, summary);
   const axis = make("div", "axis");
   axis.append(make("span", "", time(0) + " UTC"),
     make("span", "", s.by === "day" ? "today" : "this hour"));
-  figure.append(caption, make("div", "soft small", "peak: " + num(peak) + " per " + s.by), bars, axis);
+  figure.append(caption, make("div", "soft small", "peak: " + peakText), bars, axis);
   return figure;
 }
 

@@ -10,6 +10,7 @@ let asked = 0; // numbers the questions: only the latest is of interest
 function draw() {
   drawHead();
   drawKeys();
+  drawSpend();
   drawLimits();
   drawHolders();
   drawDenials();

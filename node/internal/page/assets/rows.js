@@ -88,7 +88,7 @@ function drawLimits() {
   update("limits", D.limits, (l) => [l.budget, l.key, l.metric, l.kind, l.per].join("\n"), (l) => {
     const li = make("li");
     const name = named(l.budget, l.key);
-    name.append(make("div", "soft small", l.text + (l.keyed && l.key ? ", for this key" : "")));
+    name.append(make("div", "soft small", limitText(l) + (l.keyed && l.key ? ", for this key" : "")));
     const use = make("span", "use");
     use.setAttribute("aria-hidden", "true");
     use.append(make("i"), make("b"));
@@ -103,7 +103,9 @@ function drawLimits() {
     use.children[1].hidden = l.ends_in_ms === undefined;
     use.children[1].style.left = (l.passed || 0) + "%";
     say(percent, idle || l.blocked ? "" : part(l.used, l.amount));
-    say(amount, l.blocked ? "blocked" : idle ? num(l.amount) + " for each key" : num(l.used) + " of " + num(l.amount));
+    const limit = amountOf(l.amount, l.metric);
+    say(amount, l.blocked ? "blocked" : idle ? limit + " for each key" :
+      amountOf(l.used, l.metric) + " of " + limit);
     say(ends, idle ? "none in use" : l.blocked || l.ends_in_ms === undefined ? "" :
       "resets in " + span(l.ends_in_ms));
   }, D.find ? "No budget has “" + D.find + "” in its name or key." :
@@ -123,8 +125,9 @@ function drawHolders() {
   }, (li, h) => {
     say(li.children[0].lastChild,
       "holder #" + h.session + ", last request " + span(h.asked_ago_ms) + " ago");
-    li.children[1].replaceChildren(...h.holdings.map((o) => make("div", "", num(o.amount) + " of " +
-      num(o.of) + " " + o.text + (o.budget === h.budget ? "" : ", of " + o.budget))));
+    li.children[1].replaceChildren(...h.holdings.map((o) => make("div", "",
+      amountOf(o.amount, o.metric) + " of " + limitText(o, o.of) +
+      (o.budget === h.budget ? "" : ", of " + o.budget))));
   }, D.find ? "No holder of “" + D.find + "” has an active lease." : "There are no active leases.");
   more("holders", D.holders, D.total.holders, "with fewer credits: search by budget, key, client or host.");
 }
@@ -134,7 +137,7 @@ function drawDenials() {
   update("denials", D.denials, keyOf, (d) => {
     const li = make("li");
     const name = named(d.budget);
-    name.append(make("div", "soft small", d.text + ": " + (REASONS[d.reason] || d.reason)));
+    name.append(make("div", "soft small", limitText(d) + ": " + (REASONS[d.reason] || d.reason)));
     const times = make("span", "right");
     times.append(make("div"), make("div", "soft small"));
     li.append(name, times);

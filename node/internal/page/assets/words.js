@@ -4,6 +4,24 @@ const $ = (id) => document.getElementById(id);
 const num = (n) => n.toLocaleString("en-US");
 const count = (n, thing) => num(n) + " " + thing + (n === 1 ? "" : "s");
 
+const MONEY = "microdollars";
+
+// dollars formats microdollars in cents, or exactly if they are less than a dollar.
+const dollars = (n) => "$" + (n / 1e6).toLocaleString("en-US",
+  { minimumFractionDigits: 2, maximumFractionDigits: n < 1e6 ? 6 : 2 });
+
+// amountOf formats an amount of a metric, and withUnit adds the metric's name where it is needed.
+const amountOf = (n, metric) => metric === MONEY ? dollars(n) : num(n);
+const withUnit = (n, metric) => metric === MONEY ? dollars(n) : num(n) + " " + metric;
+
+// limitText describes a limit, such as "tokens per minute". With an amount, that comes first.
+function limitText(l, amount) {
+  const rest = l.text.slice(l.metric.length);
+  if (l.metric !== MONEY) return amount === undefined ? l.text : num(amount) + " " + l.text;
+  return (amount === undefined ? "dollars" : dollars(amount)) +
+    rest.replace(/\d+(?= more)/, (refill) => dollars(Number(refill)));
+}
+
 // span returns a duration with one unit.
 function span(ms) {
   const s = ms / 1000;

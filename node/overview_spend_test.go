@@ -1,0 +1,69 @@
+package node
+
+import (
+	"fmt"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/leased-io/leased/core/access"
+	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/fsm"
+	"github.com/leased-io/leased/internal/overview"
+)
+
+// TestSpendReport: the page shows spend by label, and a tenant sees only its own.
+func TestSpendReport(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := startVirtual(t, 1, nil).leader("")
+		for name, metric := range map[string]string{"llm": overview.MoneyMetric, "other": "calls"} {
+			b := budget.Budget{Name: name, Keyed: true, Template: "{team}/{model}",
+				Limits: []budget.Limit{{Metric: metric, Amount: 1e9, Per: time.Hour}}}
+			propose(t, n, fsm.Command{PutBudget: &fsm.PutBudget{Budget: b}})
+			for _, use := range []struct {
+				team, model string
+				amount      budget.Credits
+			}{{"red", "large", 700}, {"red", "small", 20}, {"blue", "large", 100}} {
+				open, err := n.committer.propose(t.Context(), fsm.Command{OpenSession: &fsm.OpenSession{
+					Budget: name, Labels: budget.Labels{{Name: "model", Value: use.model},
+						{Name: "team", Value: use.team}}}})
+				if err != nil || open.Code != fsm.CodeDone {
+					t.Fatalf("got %+v, %v", open, err)
+				}
+				h := holder{t: t, session: open.Session, revision: open.Revision}
+				propose(t, n, h.ask(use.amount))
+			}
+		}
+		all := grantsOf(t, access.Client{Name: "ops", Operate: true})
+		blue := grantsOf(t, access.Client{Name: "blue",
+			Read: []access.Scope{{Budget: "llm", Labels: map[string]string{"team": "blue"}}}})
+		outsider := grantsOf(t, access.Client{Name: "outsider", Read: []access.Scope{{Budget: "other"}}})
+		for _, c := range []struct {
+			by         access.Grants
+			find, want string
+		}{
+			{all, "", "[{llm 2000-01 820 false [{team [{red 720} {blue 100}] 0} " +
+				"{model [{large 800} {small 20}] 0} " +
+				"{{team}/{model} [{red/large 700} {blue/large 100} {red/small 20}] 0}]}]"},
+			{all, "small", "[{llm 2000-01 20 false [{team [{red 20}] 0} {model [{small 20}] 0} " +
+				"{{team}/{model} [{red/small 20}] 0}]}]"},
+			{blue, "", "[{llm 2000-01 100 false [{team [{blue 100}] 0} {model [{large 100}] 0} " +
+				"{{team}/{model} [{blue/large 100}] 0}]}]"},
+			{blue, "red", "[]"},
+			{outsider, "", "[]"},
+		} {
+			now, _ := n.clusterTime(n.Status())
+			got, count := n.newSearch(n.viewer(c.by), c.find, now).spend()
+			if fmt.Sprint(got) != c.want || count != len(got) {
+				t.Errorf("%s finds %q: got %v of %d, want %s", c.by.Name, c.find, got, count, c.want)
+			}
+		}
+		if d := overviewOf(t, n, ""); len(d.Spend) != 1 || d.Total.Spend != 1 {
+			t.Errorf("the document has the spend reports %v of %d, want 1", d.Spend, d.Total.Spend)
+		}
+		now, _ := n.clusterTime(n.Status())
+		if got, _ := n.newSearch(n.viewer(all), "", now.Add(31*24*time.Hour)).spend(); len(got) > 0 {
+			t.Errorf("the next month: got %v, want no spend", got)
+		}
+	})
+}
