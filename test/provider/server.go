@@ -51,6 +51,7 @@ type Server struct {
 	requests []Request
 	charges  []*charge
 	counts   []*charge
+	ledger   []LedgerEntry
 	refused  int
 	left     int
 	open     int
@@ -191,18 +192,7 @@ func (s *Server) answer(w http.ResponseWriter, r *http.Request, req Request) {
 	a := s.config.Answer(req)
 	a.complete(int64(len(req.Body)+3) / 4)
 	made := &delivery{answer: &a, request: r, w: w, headers: admitted.told}
-	defer func() {
-		used := a.tokens()
-		switch {
-		case a.Status >= 300 || a.Body != "":
-			used = 0
-		case made.left && !s.config.BillsAbandoned:
-			used = a.Input + a.CacheRead + a.CacheWrite + a.Output*int64(made.sent)/int64(
-				max(made.events, 1),
-			)
-		}
-		s.settle(admitted, used, made.left)
-	}()
+	defer func() { s.settle(admitted, s.bill(req, made), made.left) }()
 	made.do(req)
 }
 
