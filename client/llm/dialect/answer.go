@@ -28,17 +28,31 @@ type Result struct {
 	// excluding padding.
 	TextBytes int64
 	ID        string // the response ID, with which later requests can continue it
+	Model     string // as the response names it
+	// Pending reports that the provider is still generating the response, by its status field.
+	Pending bool
+
+	outputCurrent bool // no text has followed the last report of output tokens
+	audio         bool // the body is an audio file
 }
 
 // Answer parses a copy of a response: server-sent events, binary frames, or one JSON document. It
 // is not safe for concurrent use.
 type Answer struct {
 	result Result
-	report report  // of the event that is being read
-	limits []Limit // that the event tells
+
+	// Of the event that is being read:
+	block   usageReader
+	limits  []Limit
+	message Message
+
+	// result.Usage is the sum of these.
+	totals     Usage
+	iterations []iteration
 
 	decode   io.Writer // gets JSON out of what carries it; nil: nothing is read
 	begun    bool
+	media    bool // the body may be a file or plain text, which has no final event
 	streams  bool // it is a stream
 	finished bool // the model has said its last word, after which the usage may follow
 }
@@ -50,14 +64,22 @@ func (c Call) NewAnswer(status int, header http.Header) *Answer {
 		a.begun = true // it is not for us to read: ask for an answer as it is
 		return a
 	}
-	if strings.HasPrefix(header.Get("Content-Type"), "application/vnd.amazon.eventstream") {
+	contentType := header.Get("Content-Type")
+	a.media = c.Makes == Media && !strings.HasPrefix(contentType, "text/html")
+	switch {
+	case strings.HasPrefix(contentType, "application/vnd.amazon.eventstream"):
 		a.decode, a.begun, a.streams = newFrames(a), true, true
+	case strings.HasPrefix(contentType, "audio/"),
+		a.media && contentType == "application/octet-stream":
+		a.begun, a.result.audio = true, true
 	}
 	// Bedrock tells the usage of calls without a stream here, too.
-	a.report.input = headerNumber(header, "X-Amzn-Bedrock-Input-Token-Count")
-	a.report.output = headerNumber(header, "X-Amzn-Bedrock-Output-Token-Count")
-	a.report.cacheRead = headerNumber(header, "X-Amzn-Bedrock-Cache-Read-Input-Token-Count")
-	a.report.cacheWrite = headerNumber(header, "X-Amzn-Bedrock-Cache-Write-Input-Token-Count")
+	a.block.counters = counters{
+		inputTokens:  headerNumber(header, "X-Amzn-Bedrock-Input-Token-Count"),
+		outputTokens: headerNumber(header, "X-Amzn-Bedrock-Output-Token-Count"),
+		cacheRead:    headerNumber(header, "X-Amzn-Bedrock-Cache-Read-Input-Token-Count"),
+		cacheWrite:   headerNumber(header, "X-Amzn-Bedrock-Cache-Write-Input-Token-Count"),
+	}
 	a.event()
 	return a
 }
@@ -98,8 +120,9 @@ func (a *Answer) begin(p []byte) {
 // End signals that the body reached EOF, as opposed to failing or being abandoned.
 func (a *Answer) End() {
 	a.result.Ended = true
-	a.result.Complete = a.result.Complete || a.finished
-	a.result.Cut = a.streams && !a.result.Complete && (a.result.Reported || a.result.TextBytes > 0)
+	hasEvents := a.streams && (a.result.Reported || a.result.TextBytes > 0)
+	a.result.Complete = a.result.Complete || a.finished || a.media && !hasEvents
+	a.result.Cut = hasEvents && !a.result.Complete
 }
 
 // Result returns what has been read so far. It can be called at any time.

@@ -362,6 +362,9 @@ func TestWeightsOfProviders(t *testing.T) {
 		{"openai", "gpt-5", 180, 160},
 		{"anthropic", "claude-sonnet-4", 130, 110},
 		{"bedrock", "claude-sonnet-4-5", 210, 110},
+		{"bedrock", "claude-opus-4-8", 410, 110},
+		{"bedrock", "claude-sonnet-5", 310, 110},
+		{"bedrock", "gpt-5.6-sol", 310, 110},
 		{"bedrock", "nova-pro", 130, 110},
 		{"gemini", "gemini-3-pro", 160, 160},
 	} {

@@ -1,51 +1,81 @@
 package dialect
 
-import "strings"
+import (
+	"crypto/sha256"
+	"fmt"
+	"strings"
+)
 
 // maxFamily bounds the length of a family's name, which becomes the key of a budget.
 const maxFamily = 128
 
-// Family returns the name under which a model shares rate limits with its other versions: the entry
-// in Provider.Families, or else the model name without publisher, region and version. It is empty
-// for an empty model.
+// Family returns the name under which a model shares rate limits with its snapshots: the entry in
+// Provider.Families, or else the model name without publisher, region and snapshot date. A
+// fine-tuned model belongs to the family of its base model. Other suffixes, as in llama3:70b or
+// deepseek-v3, name a model of its own. The family is empty for an empty model.
 func (p *Provider) Family(model string) string {
 	if family, ok := lookUp(p.Families, model); ok {
 		return family
 	}
-	family := strings.ToLower(model[strings.LastIndexByte(model, '/')+1:])
+	family := strings.ToLower(model)
+	if tuned, ok := strings.CutPrefix(family, "ft:"); ok { // ft:BASE:ORG:SUFFIX:ID
+		family, _, _ = strings.Cut(tuned, ":")
+	}
+	family = family[strings.LastIndexByte(family, '/')+1:]
 	// Bedrock: us.anthropic.claude-sonnet-4-20250514-v1:0
-	if i := strings.LastIndex(family, "anthropic."); i >= 0 {
-		family = family[i+len("anthropic."):]
-	}
-	// Vertex names a version behind @, fine-tuned and routed models theirs behind a colon.
-	if i := strings.IndexAny(family, "@:"); i > 0 {
-		family = family[:i]
-	}
-	for {
-		shorter := withoutVersion(family)
-		if shorter == family || shorter == "" {
-			return family[:min(len(family), maxFamily)]
+	for _, publisher := range [...]string{"anthropic.", "openai."} {
+		if i := strings.LastIndex(family, publisher); i >= 0 {
+			family = family[i+len(publisher):]
 		}
-		family = shorter
 	}
+	family = withoutSnapshot(withoutRevision(family))
+	if family == "" {
+		family = strings.ToLower(model)
+	}
+	if len(family) > maxFamily { // the hash keeps long names with a common prefix apart
+		sum := sha256.Sum256([]byte(family))
+		return fmt.Sprintf("%s-%x", strings.ToValidUTF8(family[:maxFamily-17], ""), sum[:8])
+	}
+	return family
 }
 
-// withoutVersion cuts a date, -latest or -v1 from the end of a name.
-func withoutVersion(name string) string {
-	for _, shape := range [...]string{"-0000-00-00", "-00000000", "-latest", "-v0"} {
-		at := len(name) - len(shape)
-		if at > 0 && isLike(name[at:], shape) {
-			return name[:at]
-		}
+// withoutRevision removes Vertex's @VERSION, Bedrock's :REVISION after -vN, and the default tag.
+func withoutRevision(name string) string {
+	name, _, _ = strings.Cut(name, "@")
+	base, tag, _ := strings.Cut(name, ":")
+	_, versioned := cutShape(base, "-v#")
+	revision, _, _ := strings.Cut(tag, ":") // a context length may follow
+	if tag == "latest" || tag == "0" || versioned && isLike(revision, "#") {
+		return base
 	}
 	return name
 }
 
-// isLike compares s with a shape of the same length, in which 0 is any digit.
+// withoutSnapshot removes dates, -latest and -v1 from the end of a name. Any other -vN is part of
+// the model's name, unless it follows a date.
+func withoutSnapshot(name string) string {
+	for _, shape := range [...]string{"-v1", "-latest", "-########-v#", "-########", "-####-##-##"} {
+		name, _ = cutShape(name, shape)
+	}
+	return name
+}
+
+// cutShape removes a suffix of the given shape, unless it is the whole name.
+func cutShape(name, shape string) (string, bool) {
+	if at := len(name) - len(shape); at > 0 && isLike(name[at:], shape) {
+		return name[:at], true
+	}
+	return name, false
+}
+
+// isLike compares s with a shape in which # is any digit.
 func isLike(s, shape string) bool {
+	if len(s) != len(shape) {
+		return false
+	}
 	for i := range len(s) {
 		digit := '0' <= s[i] && s[i] <= '9'
-		if s[i] != shape[i] && (!digit || shape[i] != '0') {
+		if shape[i] == '#' && !digit || shape[i] != '#' && s[i] != shape[i] {
 			return false
 		}
 	}

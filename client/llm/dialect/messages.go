@@ -1,7 +1,7 @@
 package dialect
 
 import (
-	"fmt"
+	"encoding/json"
 	"net/http"
 	"strings"
 	"time"
@@ -32,6 +32,43 @@ func (a *Answer) EndMessage() (pause time.Duration) {
 	return pause
 }
 
+// Message describes one WebSocket message of the provider.
+type Message struct {
+	Result // of this message alone
+	Kind   MessageKind
+	// StreamID identifies the request that the message belongs to, if the caller multiplexes several.
+	StreamID string
+	// TranscriptionModel is set by a message that describes a session whose input is transcribed.
+	TranscriptionModel string
+}
+
+// MessageKind identifies the messages that affect charges, apart from the last one of a response.
+type MessageKind uint8
+
+// The kinds of messages.
+const (
+	OtherMessage    MessageKind = iota
+	ResponseStarted             // the provider has started a response
+	Transcribed                 // the provider has transcribed input audio, which it bills separately
+)
+
+var messageKinds = map[string]MessageKind{
+	"response.created": ResponseStarted,
+	"conversation.item.input_audio_transcription.completed": Transcribed,
+}
+
+// TakeMessage returns what was read since its last call. Call it after EndMessage to separate the
+// messages of responses that are interleaved.
+func (a *Answer) TakeMessage() Message {
+	m := a.message
+	m.Result = a.result
+	*a = Answer{
+		result: Result{Status: a.result.Status}, decode: a.decode, limits: a.limits,
+		begun: true, streams: true,
+	}
+	return m
+}
+
 // rateLimits is where OpenAI's event rate_limits.updated has its limits.
 const rateLimits = "rate_limits/*"
 
@@ -45,9 +82,38 @@ func (a *Answer) limit(member string, v jsonscan.Value) {
 }
 
 // RefuseEvent returns the error event for d on a WebSocket, which stays open.
-func RefuseEvent(d Denial) []byte {
+func RefuseEvent(d Denial) []byte { return EventIDs{}.Refuse(d) }
+
+// EventIDs are the IDs by which a caller matches the provider's events to its own event.
+type EventIDs struct {
+	StreamID string `json:"stream_id,omitempty"`
+	EventID  string `json:"event_id,omitempty"`
+}
+
+// ReadEventIDs returns the IDs of a caller's event. IDs that no provider accepts are omitted.
+func ReadEventIDs(event []byte) EventIDs {
+	var ids EventIDs
+	if json.Unmarshal(event, &ids) != nil || max(len(ids.StreamID), len(ids.EventID)) > 2*maxID {
+		return EventIDs{}
+	}
+	return ids
+}
+
+// Refuse returns the error event that rejects the event with these IDs.
+func (ids EventIDs) Refuse(d Denial) []byte {
 	status, _, body := OpenAI.Refuse(d)
-	return append(fmt.Appendf(nil, `{"type":"error","status":%d,`, status), body[1:]...)
+	event := struct {
+		Type     string         `json:"type"`
+		Status   int            `json:"status"`
+		StreamID string         `json:"stream_id,omitempty"`
+		Error    map[string]any `json:"error"`
+	}{Type: "error", Status: status, StreamID: ids.StreamID}
+	_ = json.Unmarshal(body, &event) // Refuse has just encoded it
+	if ids.EventID != "" {
+		event.Error["event_id"] = ids.EventID
+	}
+	body, _ = json.Marshal(event) // strings and numbers only
+	return body
 }
 
 // Intent is the purpose of an event that a caller sends on a WebSocket.

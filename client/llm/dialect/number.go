@@ -25,6 +25,15 @@ func number(v jsonscan.Value) int64 {
 	return int64(min(f, most))
 }
 
+// roundedUp is like number, but rounds a fraction up.
+func roundedUp(v jsonscan.Value) int64 {
+	n := number(v)
+	if f, err := strconv.ParseFloat(string(v.Text), 64); err == nil && f > float64(n) {
+		return clamp(n + 1)
+	}
+	return n
+}
+
 // keep returns a string to be remembered, or nothing if it is too long or none.
 func keep(v jsonscan.Value) string {
 	if v.Kind != '"' || v.Size > maxID {

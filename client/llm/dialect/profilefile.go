@@ -117,7 +117,7 @@ func (r *profileReader) route(n *yaml.Node, path string) Route {
 	if !ok {
 		return Route{}
 	}
-	classes := classNames[Free:]
+	classes := classNames[Free:Session] // WebSocket routes cannot be added
 	r.Require(f, "path", "the last segments of a path")
 	r.Require(f, "class", strings.Join(classes, ", "))
 	return Route{

@@ -3,9 +3,12 @@ package dialect
 // bearer is how most providers take their keys.
 var bearer = Key{Header: "Authorization", Prefix: "Bearer "}
 
-// claude4 are the families of which Bedrock counts a token of output five times.
-var claude4 = map[string]int64{
-	"claude-opus-4*": 5, "claude-sonnet-4*": 5, "claude-haiku-4*": 5, "claude-3-7-sonnet*": 5,
+// bedrockWeights are Bedrock's burndown rates: how many tokens of quota one output token uses.
+// https://docs.aws.amazon.com/bedrock/latest/userguide/quotas-token-burndown.html
+var bedrockWeights = map[string]int64{
+	"claude-3-7-sonnet*": 5, "claude-opus-4*": 5, "claude-sonnet-4*": 5, "claude-haiku-4*": 5,
+	"claude-opus-4-8*": 15, "claude-sonnet-4-8*": 15, "claude-haiku-4-8*": 15,
+	"claude-opus-5*": 10, "claude-sonnet-5*": 10, "claude-fable-5-1*": 10, "gpt-5.6*": 10,
 }
 
 // providers returns those that are built in, anew for each caller. Where a provider does not say
@@ -17,8 +20,10 @@ func providers() []Provider {
 			Charge: Charge{CapAhead: true, CacheReads: true},
 		},
 		{
+			// Azure sums its estimates, including the cap, over the minute and never corrects them.
+			// https://learn.microsoft.com/azure/ai-foundry/openai/how-to/quota
 			Name: "azure", Key: Key{Header: "Api-Key"}, AsksUsage: true,
-			Charge: Charge{CapAhead: true, CacheReads: true},
+			Charge: Charge{CapAhead: true, Keeps: true, CacheReads: true},
 		},
 		{
 			// The output limit counts tokens as they are made; the cap counts for nothing. Input from
@@ -26,10 +31,10 @@ func providers() []Provider {
 			Name: "anthropic", Key: Key{Header: "X-Api-Key"},
 		},
 		{
-			// The cap counts at admission and five times where output does, and what is not used is
-			// given back; input from the cache is, too.
-			Name: "bedrock", BillsAbandoned: true,
-			Charge: Charge{CapAhead: true, OutputWeights: claude4},
+			// Admission deducts the input and the unweighted cap. The final charge is the uncached input
+			// and the weighted output.
+			Name: "bedrock", Key: bearer, BillsAbandoned: true,
+			Charge: Charge{CapAhead: true, OutputWeights: bedrockWeights},
 		},
 		{
 			// Only input counts against the tokens of a minute.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 )
 
@@ -33,11 +34,16 @@ const (
 // routes are those of all providers: no two mean different things by a path. The first that fits
 // counts. Reading, as with GET, is free.
 var routes = []Route{
+	// Anthropic's path is a suffix of this one, which only stores a message.
+	{Path: "threads/*/messages", Class: Unknown, Format: OpenAI},
+
 	{Path: "chat/completions", Class: Metered, Format: OpenAI, AsksUsage: true},
 	{Path: "completions", Class: Metered, Format: OpenAI, AsksUsage: true},
 	{Path: "responses", Class: Metered, Format: OpenAI},
 	{Path: "responses/compact", Class: Metered, Format: OpenAI},
 	{Path: "responses/input_tokens", Class: Counting, Format: OpenAI},
+	{Path: "v1beta/decisions", Class: Metered, Format: Gemini, Makes: Vectors},
+	{Path: "decisions", Class: Metered, Format: OpenAI, Makes: Vectors},
 	{Path: "embeddings", Class: Metered, Format: OpenAI, Makes: Vectors},
 	{Path: "moderations", Class: Metered, Format: OpenAI, Makes: Vectors},
 	{Path: "rerank", Class: Metered, Format: OpenAI, Makes: Vectors},
@@ -48,6 +54,9 @@ var routes = []Route{
 	{Path: "audio/transcriptions", Class: Metered, Format: OpenAI, Makes: Media},
 	{Path: "audio/translations", Class: Metered, Format: OpenAI, Makes: Media},
 	{Path: "videos", Class: Metered, Format: OpenAI, Makes: Media},
+	{Path: "videos/edits", Class: Metered, Format: OpenAI, Makes: Media},
+	{Path: "videos/extensions", Class: Metered, Format: OpenAI, Makes: Media},
+	{Path: "videos/*/remix", Class: Metered, Format: OpenAI, Makes: Media},
 
 	{Path: "messages", Class: Metered, Format: Anthropic},
 	{Path: "v1/complete", Class: Metered, Format: Anthropic},
@@ -67,6 +76,7 @@ var routes = []Route{
 	{Path: "*:computeTokens", Class: Counting, Format: Gemini},
 	{Path: "count-tokens:rawPredict", Class: Counting, Format: Anthropic},
 	{Path: "*:batchGenerateContent", Class: Queued, Format: Gemini},
+	{Path: "*:asyncBatchEmbedContent", Class: Queued, Format: Gemini},
 	{Path: "batchPredictionJobs", Class: Queued, Format: Gemini},
 	{Path: "*:rawPredict", Class: Metered, Format: Anthropic},
 	{Path: "*:streamRawPredict", Class: Metered, Format: Anthropic, Streams: true},
@@ -84,10 +94,27 @@ var routes = []Route{
 	{Path: "uploads/*/parts", Class: Free, Format: OpenAI},
 	{Path: "uploads/*/complete", Class: Free, Format: OpenAI},
 	{Path: "conversations", Class: Free, Format: OpenAI},
+	{Path: "conversations/*", Class: Free, Format: OpenAI},
 	{Path: "conversations/*/items", Class: Free, Format: OpenAI},
 	{Path: "vector_stores", Class: Free, Format: OpenAI},
-	{Path: "vector_stores/*/files", Class: Free, Format: OpenAI},
+	{Path: "vector_stores/*", Class: Free, Format: OpenAI},
+	{Path: "vector_stores/*/files/*", Class: Free, Format: OpenAI},
+	{Path: "vector_stores/*/file_batches", Class: Free, Format: OpenAI},
+	{Path: "vector_stores/*/search", Class: Free, Format: OpenAI},
+	{Path: "containers", Class: Free, Format: OpenAI},
+	{Path: "skills", Class: Free, Format: OpenAI},
+	{Path: "skills/*", Class: Free, Format: OpenAI},
+	{Path: "skills/*/versions", Class: Free, Format: OpenAI},
+	{Path: "files:register", Class: Free, Format: Gemini},
+	{Path: "fileSearchStores", Class: Free, Format: Gemini},
+	{Path: "*:importFile", Class: Free, Format: Gemini},
+	{Path: "*:uploadToFileSearchStore", Class: Free, Format: Gemini},
+
+	// These requests end or read work that was charged when it was submitted.
 	{Path: "cancel", Class: Free, Format: OpenAI},
+	{Path: "*:cancel", Class: Free, Format: Gemini},
+	{Path: "*:fetchPredictOperation", Class: Free, Format: Gemini},
+	{Path: "model-invocation-job/*/stop", Class: Free, Format: Bedrock},
 
 	// Claude's agent tells Anthropic so what it does.
 	{Path: "event_logging/batch", Class: Free, Format: Anthropic},
@@ -127,6 +154,8 @@ func (p *Provider) Call(r *http.Request) Call {
 		known = [][]Route{sessions}
 	case r.Method != http.MethodPost:
 		known = [][]Route{{{Class: Free, Format: formatOf(path)}}}
+	case slices.ContainsFunc(path, hasDotSegment):
+		known = nil // the provider may resolve the path to another route
 	}
 	for _, table := range known {
 		for _, route := range table {
@@ -143,6 +172,21 @@ func (p *Provider) Call(r *http.Request) Call {
 	return call
 }
 
+// Retrieves returns the ID of the response that r reads or cancels, or "" if it does neither. The
+// provider's reply to such a request reports the usage of a background response.
+func Retrieves(r *http.Request) string {
+	path := segments(r.URL)
+	if last := len(path) - 1; r.Method == http.MethodPost && path[last] == "cancel" {
+		path = path[:last]
+	} else if r.Method != http.MethodGet {
+		return ""
+	}
+	if n := len(path); n >= 2 && (path[n-2] == "responses" || path[n-2] == "interactions") {
+		return path[n-1]
+	}
+	return ""
+}
+
 // segments returns the parts of a path, each decoded: a model's name may have slashes of its own.
 func segments(u *url.URL) []string {
 	path := strings.Split(strings.Trim(u.EscapedPath(), "/"), "/")
@@ -154,6 +198,16 @@ func segments(u *url.URL) []string {
 	return path
 }
 
+// hasDotSegment reports whether a decoded segment is or contains "." or "..".
+func hasDotSegment(segment string) bool {
+	for part := range strings.SplitSeq(segment, "/") {
+		if part == "." || part == ".." {
+			return true
+		}
+	}
+	return false
+}
+
 // fits reports whether the path ends like the route's, and which model it names.
 func (r *Route) fits(path []string) (model string, ok bool) {
 	if r.Path == "" {
@@ -163,16 +217,26 @@ func (r *Route) fits(path []string) (model string, ok bool) {
 	if len(path) < len(want) {
 		return "", false
 	}
-	for i, got := range path[len(path)-len(want):] {
+	start := len(path) - len(want)
+	for i, got := range path[start:] {
 		end, named := strings.CutPrefix(want[i], "*")
 		switch {
 		case !named && got != end, !strings.HasSuffix(got, end):
 			return "", false
-		case named:
+		case named && r.namesModel(i, path[:start+i]):
 			model = strings.TrimSuffix(got, end)
 		}
 	}
 	return model, true
+}
+
+// namesModel reports whether the wildcard in segment i of the route stands for a model, and not for
+// the ID of a stored object. before is the request path up to that segment.
+func (r *Route) namesModel(i int, before []string) bool {
+	if n := len(before); n > 0 && (before[n-1] == "models" || before[n-1] == "model") {
+		return true
+	}
+	return i == 0 && r.Class != Free
 }
 
 // deployment returns the model that a URL names elsewhere than at its end: Azure's do, and

@@ -5,6 +5,7 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
+	"unicode/utf8"
 )
 
 func provider(t testing.TB, name string) *Provider {
@@ -42,7 +43,19 @@ func TestNoEndpointEscapes(t *testing.T) {
 		{"/v1/audio/translations", Metered, OpenAI, ""},
 		{"/v1/batches", Queued, OpenAI, ""},
 		{"/v1/files", Free, OpenAI, ""},
-		{"/v1/uploads/upload_1/complete", Free, OpenAI, "upload_1"},
+		{"/v1/uploads/upload_1/complete", Free, OpenAI, ""},
+		{"/v1/decisions", Metered, OpenAI, ""},
+		{"/v1beta/decisions", Metered, Gemini, ""},
+		{"/v1/videos/video_1/remix", Metered, OpenAI, ""},
+		{"/v1/vector_stores/vs_1/file_batches", Free, OpenAI, ""},
+		{"/v1/vector_stores/vs_1/search", Free, OpenAI, ""},
+		{"/v1/containers", Free, OpenAI, ""},
+		{"/v1/skills", Free, OpenAI, ""},
+		{"/v1beta/batches/b1:cancel", Free, Gemini, ""},
+		{"/v1/publishers/google/models/veo-3:fetchPredictOperation", Free, Gemini, "veo-3"},
+		{"/v1/threads/t1/messages", Unknown, OpenAI, ""},
+		{"/v1/chat/completions/skills/..", Unknown, OpenAI, ""},
+		{"/v1/skills/..%2Fchat%2Fcompletions", Unknown, OpenAI, ""},
 		{"/v1/fine_tuning/jobs", Unknown, OpenAI, ""},
 		{"/openai/v1/chat/completions", Metered, OpenAI, ""},
 		{"/api/v1/chat/completions", Metered, OpenAI, ""},
@@ -118,17 +131,26 @@ func TestWebsocketsAreNotFree(t *testing.T) {
 // must not have a budget each.
 func TestModelsShareTheLimitsOfTheirFamily(t *testing.T) {
 	for model, want := range map[string]string{
-		"":                       "",
-		"gpt-4o":                 "gpt-4o",
-		"GPT-4o-2024-08-06":      "gpt-4o",
-		"gpt-4o-latest":          "gpt-4o",
-		"models/gemini-3-pro":    "gemini-3-pro",
-		"openai/gpt-5:free":      "gpt-5",
-		"ft:gpt-4o:org::x":       "ft",
-		"claude-3-haiku@2024":    "claude-3-haiku",
-		"-latest":                "-latest",
-		"-2024-08-06":            "-2024-08-06",
-		strings.Repeat("x", 999): strings.Repeat("x", maxFamily),
+		"":                            "",
+		"gpt-4o":                      "gpt-4o",
+		"GPT-4o-2024-08-06":           "gpt-4o",
+		"gpt-4o-latest":               "gpt-4o",
+		"models/gemini-3-pro":         "gemini-3-pro",
+		"openai/gpt-5:free":           "gpt-5:free",
+		"ft:gpt-4o-2024-08-06:org::x": "gpt-4o",
+		"ft:gpt-4.1-mini:org:a/b:x":   "gpt-4.1-mini",
+		"llama3:latest":               "llama3",
+		"llama3:70b":                  "llama3:70b",
+		"deepseek-v3":                 "deepseek-v3",
+		"deepseek-v3:671b":            "deepseek-v3:671b",
+		"us.openai.gpt-5.6-sol":       "gpt-5.6-sol",
+		"amazon.nova-pro-v1:0:300k":   "amazon.nova-pro",
+		"claude-3-haiku@2024":         "claude-3-haiku",
+		"-latest":                     "-latest",
+		"-2024-08-06":                 "-2024-08-06",
+
+		"anthropic.claude-3-5-sonnet-20241022-v2:0": "claude-3-5-sonnet",
+
 		"arn:aws:bedrock:eu:1:profile/eu.anthropic.claude-haiku-4-5-20251001-v1:0": "claude-haiku-4-5",
 	} {
 		if got := provider(t, "openai").Family(model); got != want {
@@ -146,6 +168,26 @@ func TestModelsShareTheLimitsOfTheirFamily(t *testing.T) {
 	} {
 		if got := p.Family(model); got != want {
 			t.Errorf("family of %q is %q, want %q", model, got, want)
+		}
+	}
+}
+
+// TestDistinctModelsHaveDistinctFamilies: these pairs once shared an account and its pauses.
+func TestDistinctModelsHaveDistinctFamilies(t *testing.T) {
+	long := strings.Repeat("é", maxFamily)
+	p := provider(t, "compatible")
+	for _, pair := range [][2]string{
+		{"ft:gpt-4o:org::a", "ft:gpt-4o-mini:org::b"},
+		{"qwen3:4b", "qwen3:235b"},
+		{"deepseek-v2", "deepseek-v3"},
+		{"whisper-large-v2", "whisper-large-v3"},
+		{"amazon.titan-embed-text-v1", "amazon.titan-embed-text-v2:0"},
+		{"a/", "b/"},
+		{long + "a", long + "b"},
+	} {
+		a, b := p.Family(pair[0]), p.Family(pair[1])
+		if a == b || len(a) > maxFamily || !utf8.ValidString(a) {
+			t.Errorf("%q have the families %q and %q", pair, a, b)
 		}
 	}
 }

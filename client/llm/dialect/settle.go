@@ -25,12 +25,16 @@ func (p *Provider) Billed(e Estimate, r Result) Usage {
 func (p *Provider) used(e Estimate, r Result) Usage {
 	known := r.Reported || r.TextBytes > 0
 	switch {
-	case r.Status >= 300, !known && r.Failed:
+	case r.Status >= 300:
+		return r.Usage
+	case !known && r.Failed:
 		return Usage{}
 	case !known && r.Ended && !r.Complete:
-		return Usage{} // it was no answer: a page of HTML, or nothing
-	case r.Reported && r.Complete:
+		return Usage{} // an HTML page or an empty body
+	case r.Reported && r.Complete && !r.Pending && (!r.Failed || r.outputCurrent):
 		return r.Usage
+	case !r.Reported && r.audio:
+		return Usage{Input: e.Input} // speech is billed by its input text
 	case !r.Reported && e.makes == Media:
 		return Usage{Seconds: e.Seconds}
 	}
@@ -40,9 +44,9 @@ func (p *Provider) used(e Estimate, r Result) Usage {
 	}
 	if e.makes == Text {
 		u.Output = max(u.Output, tokensOf(r.TextBytes, e.bytesPer))
-		// Of an answer that comes whole nobody knows how much was made. Of one that is made in the
-		// background whoever asks for it is told that, later.
-		if e.goesOn || !r.Complete && (p.BillsAbandoned || !e.streams) {
+		// The output is unknown if the provider continues to generate it, or if the response is not
+		// streamed.
+		if !r.Failed && (e.goesOn || !r.Complete && (p.BillsAbandoned || !e.streams)) {
 			u.Output = max(u.Output, e.Output)
 		}
 	}

@@ -1,5 +1,7 @@
 package dialect
 
+import "cmp"
+
 // Usage is the usage of a request, in non-overlapping token categories, regardless of the
 // provider's own convention. The zero value means no usage.
 type Usage struct {
@@ -14,9 +16,26 @@ type Usage struct {
 	WebSearches int64 // searches by the provider's own tool, which are billed per search
 
 	// The remaining fields are subsets of the categories above that have their own prices.
-	CacheWriteHour int64 // of CacheWrite: cached for one hour instead of five minutes
+	CacheWriteHour int64 // of CacheWrite: cached for an hour or more instead of minutes
 	AudioInput     int64 // of Input
 	AudioOutput    int64 // of Output
+	Delegated      Delegated
+}
+
+// Delegated is the part of a request's tokens that another model used, such as an advisor or a
+// fallback model. The provider bills it at that model's prices.
+type Delegated struct {
+	Model                                                string // the first one, if there are several
+	Input, CacheRead, CacheWrite, CacheWriteHour, Output int64
+}
+
+func (d *Delegated) add(model string, u Usage) {
+	d.Model = cmp.Or(d.Model, model)
+	d.Input += u.Input
+	d.CacheRead += u.CacheRead
+	d.CacheWrite += u.CacheWrite
+	d.CacheWriteHour += u.CacheWriteHour
+	d.Output += u.Output
 }
 
 // InputTokens returns the input tokens of all kinds.
@@ -25,13 +44,28 @@ func (u Usage) InputTokens() int64 { return u.Input + u.CacheRead + u.CacheWrite
 // Tokens returns the tokens of all kinds.
 func (u Usage) Tokens() int64 { return u.InputTokens() + u.Output }
 
-// atLeast returns the larger of both in each kind.
+// atLeast raises input, output and duration to those of o. Input is compared as a whole, because an
+// estimate may count the same tokens in another category.
 func (u Usage) atLeast(o Usage) Usage {
 	u.Requests = max(u.Requests, o.Requests)
-	u.Input = max(u.Input, o.Input)
-	u.CacheRead = max(u.CacheRead, o.CacheRead)
-	u.CacheWrite = max(u.CacheWrite, o.CacheWrite)
+	u.Input += max(o.InputTokens()-u.InputTokens(), 0)
 	u.Output = max(u.Output, o.Output)
 	u.Seconds = max(u.Seconds, o.Seconds)
 	return u
+}
+
+// update applies a later usage report of the same response. Reports are running totals that may
+// omit fields. Later input replaces all categories of earlier input at once, because a provider may
+// report the same tokens as uncached first and as cached later.
+func (u *Usage) update(later Usage) {
+	if later.InputTokens() > 0 {
+		u.Input, u.CacheRead, u.CacheWrite = later.Input, later.CacheRead, later.CacheWrite
+	}
+	u.Output = cmp.Or(later.Output, u.Output)
+	u.CacheWriteHour = min(cmp.Or(later.CacheWriteHour, u.CacheWriteHour), u.CacheWrite)
+	u.AudioInput = min(cmp.Or(later.AudioInput, u.AudioInput), u.Input)
+	u.AudioOutput = min(cmp.Or(later.AudioOutput, u.AudioOutput), u.Output)
+	u.Seconds = max(u.Seconds, later.Seconds)
+	u.WebSearches = max(u.WebSearches, later.WebSearches)
+	u.Requests = 1
 }
