@@ -31,7 +31,8 @@ func TestEveryAPIPaysWhatItUses(t *testing.T) {
 		{"openai", chat, `{"model":"m","stream":true,"max_tokens":4000,"messages":[]}`, 150},
 		{"openai", "/v1/responses", `{"model":"m","input":"x","stream":true}`, 150},
 		{"openai", "/v1/embeddings", `{"model":"m","input":["x"]}`, 100},
-		{"azure", "/openai/deployments/m/chat/completions?api-version=1", `{"stream":true}`, 150},
+		{"azure", "/openai/deployments/m/chat/completions?api-version=1",
+			`{"stream":true,"max_tokens":500}`, 620}, // Azure keeps the cap charged
 		{"anthropic", "/v1/messages", `{"model":"m","max_tokens":6400}`, 130},
 		{"anthropic", "/v1/messages", `{"model":"m","max_tokens":6400,"stream":true}`, 130},
 		{"vertex", "/v1beta/models/m:streamGenerateContent?alt=sse", `{"contents":[]}`, 150},

@@ -38,7 +38,8 @@ func TestEveryAPISettlesWhatItTells(t *testing.T) {
 		{"openai", "/v1/responses", `{"model":"m","input":"x"}`, 150},
 		{"openai", "/v1/responses", `{"model":"m","input":"x","stream":true}`, 150},
 		{"openai", "/v1/embeddings", `{"model":"m","input":["x"]}`, 100},
-		{"azure", "/openai/deployments/m/chat/completions?api-version=1", `{"stream":true}`, 150},
+		{"azure", "/openai/deployments/m/chat/completions?api-version=1",
+			`{"stream":true,"max_tokens":500}`, 620}, // Azure keeps the cap charged
 		{"anthropic", "/v1/messages", `{"model":"m","max_tokens":64000}`, 130},
 		{"anthropic", "/v1/messages", `{"model":"m","max_tokens":64000,"stream":true}`, 130},
 		{"vertex", "/v1beta/models/m:generateContent", `{"contents":[{"parts":[{"text":"x"}]}]}`, 150},
