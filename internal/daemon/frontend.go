@@ -23,6 +23,9 @@ type Frontend struct {
 	Address string
 	// MaxConnections bounds the open connections; further ones wait. 0 means no bound.
 	MaxConnections int
+	// StopLast keeps the server running until the others have finished their requests, as metrics and
+	// liveness probes need.
+	StopLast bool
 	// NewServer creates the server. The client stays open until all servers have stopped.
 	NewServer func(context.Context, *client.Client) (Server, error)
 }
@@ -117,8 +120,8 @@ func (d *Daemon) drain() error {
 	}
 }
 
-// stopServers shuts all servers down concurrently. In-flight requests get DrainTimeout if graceful
-// is set, and are aborted immediately otherwise.
+// stopServers shuts the servers down concurrently, except for StopLast. In-flight requests get
+// DrainTimeout if graceful is set, and are aborted immediately otherwise.
 func (d *Daemon) stopServers(ctx context.Context, graceful bool) error {
 	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	defer cancel()
@@ -128,11 +131,15 @@ func (d *Daemon) stopServers(ctx context.Context, graceful bool) error {
 	ctx, cancelTimeout := context.WithTimeout(ctx, d.cfg.DrainTimeout)
 	defer cancelTimeout()
 	errs := make([]error, len(d.servers))
-	var stopping sync.WaitGroup
-	for i, s := range d.servers {
-		stopping.Go(func() { errs[i] = s.Shutdown(ctx) })
+	for _, last := range []bool{false, true} {
+		var stopping sync.WaitGroup
+		for i, s := range d.servers {
+			if d.cfg.Frontends[i].StopLast == last {
+				stopping.Go(func() { errs[i] = s.Shutdown(ctx) })
+			}
+		}
+		stopping.Wait()
 	}
-	stopping.Wait()
 	d.serving.Wait()
 	close(d.failed)
 	for err := range d.failed {

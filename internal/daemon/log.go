@@ -26,10 +26,11 @@ func NewLogger(out io.Writer, level slog.Level, json bool) *slog.Logger {
 		}
 		return slog.New(slog.NewTextHandler(w, options))
 	}
-	if _, ok := out.(*os.File); !ok {
-		return logger(out)
+	switch out.(type) {
+	case *os.File, *LogFile:
+		return logger(&asyncWriter{out: out, direct: logger(out)})
 	}
-	return logger(&asyncWriter{out: out, direct: logger(out)})
+	return logger(out)
 }
 
 // asyncWriter writes lines in order, and buffers them while out is blocked.
