@@ -51,10 +51,12 @@ type LimitStatus struct {
 	Per    time.Duration
 	Amount budget.Credits // the limit for the whole fleet
 	Burst  budget.Credits // the size of a token bucket; otherwise 0
-	Live   budget.Credits // credits that the limiter holds and can spend now
-	InUse  budget.Credits // held slots that are in use
-	Owed   budget.Credits // debt: usage beyond reservations that is not repaid yet
-	Window budget.Window  // the window of the live credits, if any
+	// Blocked reports that the limit admits nothing for this account, whatever its Amount.
+	Blocked bool
+	Live    budget.Credits // credits that the limiter holds and can spend now
+	InUse   budget.Credits // held slots that are in use
+	Owed    budget.Credits // debt: usage beyond reservations that is not repaid yet
+	Window  budget.Window  // the window of the live credits, if any
 	// Left is the time until the last live credit expires: the end of the window minus the clock drift
 	// margin.
 	Left time.Duration
@@ -235,6 +237,7 @@ func (l *Limiter) Status() Status {
 			Remaining:    quota.Remaining,
 			Reset:        quota.Reset,
 			MaxRoundTrip: limit.MaxRoundTrip(),
+			Blocked:      limit.Blocked,
 			TooSlow:      tooSlow(limit, l.holder.RTT()),
 		})
 	}

@@ -90,17 +90,10 @@ func TestWhoLeavesTheQueueFreesItsPlace(t *testing.T) {
 	}
 }
 
-// TestWhatNeverFits is refused for good, with both numbers; a call that does not cap its output is
-// not refused for what it might have said.
-func TestWhatNeverFits(t *testing.T) {
+// TestACapAboveTheLimitIsSent: it used to get a permanent 400.
+func TestACapAboveTheLimitIsSent(t *testing.T) {
 	w := newWorld(t, provider.Config{})
-	d := w.door(func(c *gateway.Config) { c.Provider.Charge.Output = 2 * tokensAnHour })
-	resp, text := d.call(chat, `{"model":"m","max_tokens":30001}`)
-	if resp.StatusCode != 400 || resp.Header.Get("X-Should-Retry") != "false" ||
-		!strings.Contains(text, "30001") || !strings.Contains(text, "30000") {
-		t.Errorf("got %s %v %s", resp.Status, resp.Header, text)
-	}
-	if resp, text := d.call(chat, `{"model":"m"}`); resp.StatusCode != 200 {
+	if resp, text := w.door().call(chat, `{"model":"m","max_tokens":30001}`); resp.StatusCode != 200 {
 		t.Errorf("got %s %s", resp.Status, text)
 	}
 }

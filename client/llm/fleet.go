@@ -37,15 +37,21 @@ type fleet struct {
 	news  chan struct{} // closed once what was asked for is known
 }
 
-// follow reads the fleet's pauses, if what is known of them is old.
-func (f *fleet) follow(ctx context.Context, cluster *admin.Client) {
+// refresh starts to read the fleet's pauses, unless it has done so recently. It returns a channel
+// that is closed when the read ends, and whether the known pauses are too old to rely on.
+func (f *fleet) refresh(cluster *admin.Client) (done <-chan struct{}, old bool) {
 	f.mu.Lock()
+	defer f.mu.Unlock()
 	if time.Since(f.asked) >= followEvery {
 		f.asked, f.news = time.Now(), make(chan struct{})
 		go f.read(cluster, f.news) // for pauseTimeout at most
 	}
-	news, old := f.news, time.Since(f.known) > followFor
-	f.mu.Unlock()
+	return f.news, time.Since(f.known) > followFor
+}
+
+// follow is refresh, but briefly waits for the read if the known pauses are too old.
+func (f *fleet) follow(ctx context.Context, cluster *admin.Client) {
+	news, old := f.refresh(cluster)
 	if !old {
 		return
 	}

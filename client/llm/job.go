@@ -53,12 +53,13 @@ func (j job) ended() bool {
 // handIn hands in a batch job. If the budget limits what is queued, the job waits until there is
 // room, which it takes until it has ended, however it does.
 func (t *Transport) handIn(r *http.Request, call dialect.Call) (*http.Response, error) {
-	q := t.queueOf(r)
-	if q == nil || call.Format != dialect.OpenAI && call.Format != dialect.Anthropic {
+	queues := t.queuesOf(r)
+	if len(queues) == 0 || call.Format != dialect.OpenAI && call.Format != dialect.Anthropic {
 		return t.base().RoundTrip(r)
 	}
 	if t.jobs.Add(1) > maxJobs {
 		t.jobs.Add(-1)
+		t.observeJob(r, Report{Rejected: RejectedOverloaded})
 		full := dialect.Denial{Message: "too many batch jobs are open", Final: true}
 		return refuse(r, call.Format, full), nil
 	}
@@ -70,17 +71,18 @@ func (t *Transport) handIn(r *http.Request, call dialect.Call) (*http.Response, 
 	}()
 	r = plain(r)
 	file, size := t.sizeOfJob(r)
-	taken, err := q.take(r.Context(), max(t.maxWait(r.Context()), decisionTime), file, size)
+	taken, by, err := takeAll(r.Context(), queues, t.maxWait(r.Context()), file, size)
 	if err != nil {
-		denial := denialOf(err, t.maxWait(r.Context()))
+		rejected := rejectionOf(err, by, t.maxWait(r.Context()))
 		if r.Body != nil {
 			_ = r.Body.Close()
 		}
-		if denial == nil || r.Context().Err() != nil {
+		if rejected == nil || r.Context().Err() != nil {
 			return nil, err
 		}
-		denial.RetryAfter = min(denial.RetryAfter, watchEvery) // any job may end until then
-		return refuse(r, call.Format, *denial), nil
+		rejected.RetryAfter = min(rejected.RetryAfter, watchEvery) // any job may end until then
+		t.observeJob(r, rejected.report())
+		return refuse(r, call.Format, rejected.Denial), nil
 	}
 	resp, err := t.base().RoundTrip(r)
 	if err != nil || resp.StatusCode >= http.StatusMultipleChoices {
@@ -99,6 +101,12 @@ func (t *Transport) handIn(r *http.Request, call dialect.Call) (*http.Response, 
 	watched = true
 	go t.watch(ask(r, r.URL.JoinPath(url.PathEscape(is.ID))), is.ID, taken) // until the job ends
 	return resp, nil
+}
+
+func (t *Transport) observeJob(r *http.Request, report Report) {
+	if t.Observe != nil {
+		t.Observe(r.Context(), report)
+	}
 }
 
 // letGo frees the room of a job that the provider has not taken. It has done so when it returns,

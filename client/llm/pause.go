@@ -10,7 +10,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/client/llm/dialect"
 )
 
@@ -62,58 +61,78 @@ func (p *pauses) left(limit string) time.Duration {
 	return time.Until(p.until[limit])
 }
 
-// accountOf tells the provider's accounts apart, as far as a request does: their limits are their
-// own.
-func accountOf(r *http.Request) string {
+// upstreamOf identifies the provider's account that a request uses: its host and credentials.
+func upstreamOf(r *http.Request) string {
 	return r.URL.Host + " " + dialect.Account(r.Header, r.URL)
 }
 
-// limitOf names the provider's limit that a call counts against: that of a family, for one account.
-// The name does not tell the account's key. Who shares a budget says that they share limits, so
-// that nobody pauses for calls on another one.
-func limitOf(family, budget, account string) string {
-	sum := sha256.Sum256([]byte(budget + "\x00" + account))
+// pauseKey names the provider's limit that a request counts against: that of a model family at an
+// upstream (see upstreamOf). It does not reveal the credentials. It includes the upstream's budget,
+// because processes can reach different servers under the same host name.
+func (t *Transport) pauseKey(family string, accounts []*account, upstream string) string {
+	budget := t.UpstreamBudget
+	if t.LimitersFor == nil && len(accounts) > 0 {
+		budget = accounts[0].status.Budget
+	}
+	sum := sha256.Sum256([]byte(budget + "\x00" + upstream))
 	return cmp.Or(family, "unknown") + " " + hex.EncodeToString(sum[:8])
 }
 
-// pausedError says that a call has not waited until a pause was over.
-type pausedError struct {
-	left time.Duration
-	why  error
+// Paused returns the remaining time of the backoff that the provider has requested for a model
+// family, or 0. r must have the URL and the credentials with which it would be sent. Paused does
+// not wait for the cluster, so it can miss a pause of another process if this Transport was idle.
+func (t *Transport) Paused(r *http.Request, family string) time.Duration {
+	var accounts []*account
+	if t.LimitersFor == nil {
+		accounts = t.accounts(r.Context(), family)
+	}
+	if t.Admin != nil {
+		t.fleet.refresh(t.Admin)
+	}
+	return max(t.pauseLeft(t.pauseKey(family, accounts, upstreamOf(r))), 0)
 }
+
+// pausedError means that a pause outlasts a request's wait.
+type pausedError struct{ left time.Duration }
 
 // Error implements error.
 func (e pausedError) Error() string {
 	return fmt.Sprintf("the provider requested a backoff: retry after %s",
-		e.left.Round(time.Second))
+		max(e.left.Round(time.Second), time.Second))
 }
 
-// Unwrap returns client.ErrDenied if nobody has waited, and otherwise why that has ended.
-func (e pausedError) Unwrap() error { return e.why }
-
-// waitPause blocks while the call's limit pauses, but no longer than the context waiting lives.
-func (c *metered) waitPause(ctx, waiting context.Context) error {
-	t := c.transport
-	why := error(client.ErrDenied)
+// waitPause blocks while the request's upstream is paused. It returns a pausedError as soon as the
+// pause is known to outlast the deadline.
+func (c *metered) waitPause(ctx context.Context, deadline time.Time) error {
 	for {
-		if t.Admin != nil {
-			t.fleet.follow(ctx, t.Admin)
-		}
-		left := t.pauseLeft(c.limit)
+		left := c.pauseLeft(ctx)
 		if left <= 0 {
 			return nil
 		}
-		if waiting.Err() != nil {
-			return pausedError{left, why}
+		if left > time.Until(deadline) {
+			return pausedError{left}
 		}
 		timer := time.NewTimer(min(left, followEvery))
 		select {
 		case <-timer.C:
-		case <-waiting.Done():
+		case <-ctx.Done():
 			timer.Stop()
-			why = waiting.Err()
+			return ctx.Err()
 		}
 	}
+}
+
+// pauseLeft returns the remaining pause of the request's upstream, after it has updated the pauses
+// of the fleet if they are old. Token counting has its own limits, and is never paused.
+func (c *metered) pauseLeft(ctx context.Context) time.Duration {
+	t := c.transport
+	if c.estimate.Counts > 0 {
+		return 0
+	}
+	if t.Admin != nil {
+		t.fleet.follow(ctx, t.Admin)
+	}
+	return t.pauseLeft(c.pauseKey)
 }
 
 // pauseLeft returns for how long a limit pauses, here or in the fleet, as far as that is known.
@@ -124,16 +143,16 @@ func (t *Transport) pauseLeft(limit string) time.Duration {
 // pause has the call's limit pause here, and in the whole fleet if there is an Admin.
 func (c *metered) pause(ctx context.Context, d time.Duration) {
 	t := c.transport
-	if !t.pauses.add(c.limit, d) {
+	if !t.pauses.add(c.pauseKey, d) {
 		return
 	}
-	t.log().Info("provider requested a backoff", "limit", c.limit, "for", d)
+	t.log().Info("provider requested a backoff", "limit", c.pauseKey, "for", d)
 	if t.Admin == nil {
 		return
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), pauseTimeout)
 	defer cancel()
-	if err := tellFleet(ctx, t.Admin, c.limit, d); err != nil {
-		t.log().Warn("failed to pause the fleet", "limit", c.limit, "error", err)
+	if err := tellFleet(ctx, t.Admin, c.pauseKey, d); err != nil {
+		t.log().Warn("failed to pause the fleet", "limit", c.pauseKey, "error", err)
 	}
 }

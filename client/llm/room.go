@@ -49,29 +49,83 @@ var (
 	_ reserver = client.Key{}
 )
 
-// has reports whether a budget limits a metric, as far as that is known.
-func has(l Limiter, metric string) bool {
-	return l != nil && slices.Contains(l.Status().Names, metric)
+// jobQueue is the queue of one account.
+type jobQueue struct {
+	queue
+	account *account
 }
 
-// queueOf returns where the jobs of whoever sends r take room; nil: they are not limited.
-func (t *Transport) queueOf(r *http.Request) queue {
-	if t.Families != nil && t.LimiterFor == nil { // a job has no model family
+// queuesOf returns the queues that limit the jobs of a request's sender, in acquisition order.
+func (t *Transport) queuesOf(r *http.Request) (queues []jobQueue) {
+	if t.needsFamily() {
 		return nil
 	}
-	of := t.limiter(r.Context(), "")
-	if !has(of, dialect.QueuedKilotokens) {
+	for _, a := range t.accounts(r.Context(), "") {
+		if q := t.queueOf(r, a); q != nil {
+			queues = append(queues, jobQueue{q, a})
+		}
+	}
+	return queues
+}
+
+// queueOf returns an account's queue, or nil if its budget does not limit jobs.
+func (t *Transport) queueOf(r *http.Request, a *account) queue {
+	if !a.has(dialect.QueuedKilotokens) {
 		return nil
 	}
-	account := of.Status()
-	if slices.ContainsFunc(account.Limits, func(l client.LimitStatus) bool {
+	if slices.ContainsFunc(a.status.Limits, func(l client.LimitStatus) bool {
 		return l.Metric == dialect.QueuedKilotokens && l.Kind == budget.KindSlots
 	}) {
-		if l, is := of.(slotter); is {
+		if l, is := a.limiter.(slotter); is {
 			return slots{l}
 		}
-	} else if l, is := of.(reserver); is {
-		return &ledger{transport: t, request: r, log: l.Reservations(), account: account}
+	} else if l, is := a.limiter.(reserver); is {
+		return &ledger{transport: t, request: r, log: l.Reservations(), account: a.status}
+	}
+	return nil
+}
+
+// takeAll takes room in every queue or in none. With an error it returns the account that caused
+// it. A job holds the earlier queues while it waits for a later one: it is queued work either way.
+func takeAll(
+	ctx context.Context, queues []jobQueue, maxWait time.Duration, file string, size int64,
+) (rooms, *account, error) {
+	var taken rooms
+	deadline := time.Now().Add(maxWait)
+	for _, q := range queues {
+		r, err := q.take(ctx, max(time.Until(deadline), decisionTime), file, size)
+		if err != nil {
+			letGo(taken)
+			return nil, q.account, err
+		}
+		taken = append(taken, r)
+	}
+	return taken, nil, nil
+}
+
+// rooms is the room of one job in several queues.
+type rooms []room
+
+func (rs rooms) keep(ctx context.Context, job string) (kept bool) {
+	for _, r := range rs {
+		kept = r.keep(ctx, job) || kept
+	}
+	return kept
+}
+
+func (rs rooms) free(ctx context.Context) bool {
+	freed := true
+	for _, r := range rs {
+		freed = r.free(ctx) && freed
+	}
+	return freed
+}
+
+// Lost implements room. If there are several, the others must still be freed when one is lost, and
+// keep reports when all are.
+func (rs rooms) Lost() <-chan struct{} {
+	if len(rs) == 1 {
+		return rs[0].Lost()
 	}
 	return nil
 }

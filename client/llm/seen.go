@@ -5,6 +5,8 @@ import (
 	"net/http"
 	"path"
 	"sync"
+
+	"github.com/leased-io/leased/client"
 )
 
 // maxSeen bounds the jobs of which it is remembered what was learnt last.
@@ -13,23 +15,23 @@ const maxSeen = 4096
 // seen has the jobs that were seen, and whether they had ended.
 type seen struct {
 	mu    sync.Mutex
-	ended map[string]bool
+	ended map[client.ReservationID]bool
 }
 
-func (s *seen) has(j job) bool {
+func (s *seen) has(id client.ReservationID, j job) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	ended, known := s.ended[j.ID]
+	ended, known := s.ended[id]
 	return known && ended == j.ended()
 }
 
-func (s *seen) add(j job) {
+func (s *seen) add(id client.ReservationID, j job) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.ended == nil || len(s.ended) >= maxSeen {
-		s.ended = make(map[string]bool)
+		s.ended = make(map[client.ReservationID]bool)
 	}
-	s.ended[j.ID] = j.ended()
+	s.ended[id] = j.ended()
 }
 
 // tellsOfJobs reports whether the answer to a request is a batch job or a list of them: it reads
@@ -44,8 +46,13 @@ func tellsOfJobs(r *http.Request) bool {
 
 // readJobs passes on a request about batch jobs, and learns from the answer.
 func (t *Transport) readJobs(r *http.Request) (*http.Response, error) {
-	l, is := t.queueOf(r).(*ledger)
-	if !is {
+	var ledgers []*ledger
+	for _, q := range t.queuesOf(r) {
+		if l, is := q.queue.(*ledger); is {
+			ledgers = append(ledgers, l)
+		}
+	}
+	if len(ledgers) == 0 {
 		return t.base().RoundTrip(r)
 	}
 	r = plain(r)
@@ -55,7 +62,9 @@ func (t *Transport) readJobs(r *http.Request) (*http.Response, error) {
 	}
 	var told job
 	resp.Body = peek(resp.Body, &told)
-	l.learn(r.Context(), append(told.Data, told))
+	for _, l := range ledgers {
+		l.learn(r.Context(), append(told.Data, told))
+	}
 	return resp, nil
 }
 
@@ -80,13 +89,13 @@ func (l *ledger) learn(ctx context.Context, jobs []job) {
 		if ctx.Err() != nil {
 			return
 		}
-		if j.ID == "" || l.transport.seen.has(j) {
-			continue
-		}
 		e := l.entryOf(j.File)
 		e.job = l.id("job", j.ID)
+		if j.ID == "" || l.transport.seen.has(e.job, j) {
+			continue
+		}
 		if j.ended() && e.free(ctx) || !j.ended() && j.File != "" && e.count(ctx, j.ID) == nil {
-			l.transport.seen.add(j)
+			l.transport.seen.add(e.job, j)
 		}
 	}
 }

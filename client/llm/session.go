@@ -73,9 +73,9 @@ func (t *Transport) openSession(r *http.Request, call dialect.Call) (*http.Respo
 	}
 	s := &session{transport: t, call: call, conn: conn, answer: call.NewMessages()}
 	s.id = fmt.Sprint("session ", t.sessions.add(s))
-	account := accountOf(r)
+	upstream := upstreamOf(r)
 	s.metered = func(request dialect.Request) *metered {
-		return t.metered(r.Context(), request, account)
+		return t.metered(r.Context(), request, upstream)
 	}
 	s.reserve = func(c *metered) (*dialect.Denial, error) {
 		return c.reserve(r.Context(), min(t.maxWait(r.Context()), maxSessionWait))
@@ -123,10 +123,6 @@ func (s *session) pass(raw []byte, part websocket.Part) error {
 // ask asks for an answer once the budget admits it.
 func (s *session) ask(frames []byte) error {
 	c := s.metered(s.request(bytes.NewReader(websocket.Text(frames))))
-	if c.limiter == nil {
-		_, err := s.conn.Write(frames)
-		return err
-	}
 	denial, err := s.reserve(c)
 	switch {
 	case errors.Is(err, context.Canceled):
@@ -136,7 +132,7 @@ func (s *session) ask(frames []byte) error {
 	}
 	s.mu.Lock()
 	if denial == nil && (s.ended || len(s.open) == maxAnswers) {
-		c.reservation.Cancel()
+		c.cancel()
 		denial = &dialect.Denial{Message: fmt.Sprintf("%d responses are in progress", len(s.open))}
 	}
 	if denial != nil {
@@ -240,16 +236,7 @@ func (s *session) heardLocked() {
 // charge charges an answer that no event has asked for: some providers answer speech by themselves.
 // What it has used is owed.
 func (s *session) charge(result dialect.Result) {
-	c := s.metered(s.request(http.NoBody))
-	if c.limiter == nil {
-		return
-	}
-	c.estimate = dialect.Estimate{}
-	if denial, err := s.reserve(c); denial != nil || err != nil {
-		s.transport.log().Warn("failed to charge response", "family", c.family, "error", err)
-		return
-	}
-	c.settle(result)
+	s.metered(s.request(http.NoBody)).chargeUnreserved(context.Background(), result)
 }
 
 // Read returns what the provider has said.

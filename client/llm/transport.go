@@ -1,14 +1,11 @@
 package llm
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"log/slog"
-	"math/rand/v2"
 	"net/http"
 	"sync"
 	"sync/atomic"
@@ -36,10 +33,10 @@ const DefaultMaxWait = 10 * time.Minute
 //
 // Requests that use no tokens are forwarded immediately: reads, files, and paths that are not in
 // the provider's route table. So are token counting requests and batch jobs, unless the budget
-// limits them.
+// limits them. A blocked account is rejected on all paths.
 type Transport struct {
-	// Limiter is the limiter for all requests. Its budget may use any metric that
-	// dialect.Provider.Cost supports.
+	// Limiter is the limiter for all requests. Its budget may use any of dialect.Metrics. A request
+	// also takes one slot of any other metric that has slots, until its response ends.
 	Limiter Limiter
 	// Families, if set, is used instead of Limiter and returns the limiter for a model family, or nil
 	// if the family is not limited. To give each family its own account in a keyed budget:
@@ -48,8 +45,24 @@ type Transport struct {
 	Families func(family string) Limiter
 	// LimiterFor, if set, is used instead of Limiter and Families. It returns the limiter for a
 	// request, or nil if the request is not limited. ctx is the request's context, and family is empty
-	// for a batch job. Use it to give each tenant of a program its own account.
+	// for a request without a model, such as a file or a batch job. Use it to give each tenant of a
+	// program its own account.
 	LimiterFor func(ctx context.Context, family string) Limiter
+	// LimitersFor, if set, is used instead of LimiterFor. A request is charged to all of the limiters
+	// that it returns, or to none. If it returns none, pauses and Observe still apply.
+	LimitersFor func(ctx context.Context, family string) []Limiter
+	// UpstreamBudget names the budget, among those of LimitersFor, that models the provider's own rate
+	// limits. It is reserved last, and only it is charged for failed-over attempts and for estimates
+	// that the provider does not refund. Pauses are shared only by transports with the same name.
+	UpstreamBudget string
+	// Overshoot selects how much of a request's possible output is reserved.
+	Overshoot Overshoot
+	// Prices converts usage to the metric dialect.Microdollars. If a budget has that metric, a request
+	// for a model without a price is rejected with status 400.
+	Prices Prices
+	// Observe, if set, is called once for each request that is settled or rejected, with the request's
+	// context, which may have ended. It is called concurrently and must not block.
+	Observe func(ctx context.Context, r Report)
 
 	// Provider is the API provider; nil means OpenAI. See dialect.Named.
 	Provider *dialect.Provider
@@ -66,16 +79,18 @@ type Transport struct {
 	// Logger logs pauses and requests to unknown paths; nil disables logging.
 	Logger *slog.Logger
 
-	estimator dialect.Estimator
-	pauses    pauses
-	fleet     fleet
-	abandoned atomic.Int64 // answers that are read on without a caller
-	jobs      atomic.Int64 // that are watched
-	seen      seen         // of what the provider told of jobs
-	unasked   unasked      // addresses that refuse to be asked for a usage
-	sessions  sessions
-	openai    sync.Once
-	provider  *dialect.Provider
+	estimator   dialect.Estimator
+	pauses      pauses
+	fleet       fleet
+	abandoned   atomic.Int64 // answers that are read on without a caller
+	jobs        atomic.Int64 // that are watched
+	seen        seen         // of what the provider told of jobs
+	unasked     unasked      // addresses that refuse to be asked for a usage
+	sessions    sessions
+	batchQueues batchQueues
+	warnings    warnings
+	openai      sync.Once
+	provider    *dialect.Provider
 }
 
 func (t *Transport) dialect() *dialect.Provider {
@@ -125,25 +140,31 @@ func (t *Transport) CloseIdleConnections() {
 	}
 }
 
-// RoundTrip sends a request once the budget admits it. It returns the context's error, Base's
+// RoundTrip sends a request once its budgets admit it. It returns the context's error, Base's
 // error, or a budget error that waiting cannot resolve, such as client.ErrUnknownBudget.
 func (t *Transport) RoundTrip(r *http.Request) (*http.Response, error) {
 	call := t.dialect().Call(r)
-	switch call.Class {
-	case dialect.Metered, dialect.Counting:
-	case dialect.Session:
-		return t.openSession(r, call)
-	case dialect.Queued:
-		return t.handIn(r, call)
-	case dialect.Unknown:
-		t.log().Warn("request is not rate limited: unknown path", "method", r.Method, "path", r.URL.Path)
-		return t.base().RoundTrip(r)
-	default:
-		if tellsOfJobs(r) {
-			return t.readJobs(r)
-		}
-		return t.base().RoundTrip(r)
+	if call.Class == dialect.Metered || call.Class == dialect.Counting {
+		return t.roundTripMetered(r, call)
 	}
+	if rejected := t.rejectBlocked(r, call); rejected != nil {
+		return rejected, nil
+	}
+	switch {
+	case call.Class == dialect.Session:
+		return t.openSession(r, call)
+	case call.Class == dialect.Queued:
+		return t.handIn(r, call)
+	case call.Class == dialect.Unknown:
+		t.log().Warn("request is not rate limited: unknown path", "method", r.Method, "path", r.URL.Path)
+	case tellsOfJobs(r):
+		return t.readJobs(r)
+	}
+	return t.base().RoundTrip(r)
+}
+
+// roundTripMetered estimates, admits and sends a request whose cost depends on its body.
+func (t *Transport) roundTripMetered(r *http.Request, call dialect.Call) (*http.Response, error) {
 	body, err := readBody(r)
 	if err != nil {
 		return nil, err
@@ -153,18 +174,23 @@ func (t *Transport) RoundTrip(r *http.Request) (*http.Response, error) {
 		body.close()
 		return nil, fmt.Errorf("read request: %w", err)
 	}
-	c := t.metered(r.Context(), request, accountOf(r))
-	if c.body = body; c.limiter == nil {
-		if !t.hasLimiter() {
-			body.close()
-			return nil, errNoLimiter
-		}
+	if !t.hasLimiter() {
+		body.close()
+		return nil, errNoLimiter
+	}
+	c := t.metered(r.Context(), request, upstreamOf(r))
+	c.body = body
+	var denial *dialect.Denial
+	if call.Class == dialect.Counting {
+		denial = c.checkBlocked(r.Context(), call.Class)
+		c.keepAccountsWith(dialect.CountingRequests)
+	}
+	if denial == nil && len(c.accounts) == 0 && (t.LimitersFor == nil || c.estimate.Counts > 0) {
 		return t.base().RoundTrip(body.request(r, dialect.Edit{}))
 	}
-	if call.Class == dialect.Counting && !has(c.limiter, dialect.CountingRequests) {
-		return t.base().RoundTrip(body.request(r, dialect.Edit{}))
+	if denial == nil {
+		denial, err = c.reserve(r.Context(), t.maxWait(r.Context()))
 	}
-	denial, err := c.reserve(r.Context(), t.maxWait(r.Context()))
 	if err != nil {
 		body.close()
 		return nil, err
@@ -179,38 +205,10 @@ func (t *Transport) RoundTrip(r *http.Request) (*http.Response, error) {
 var errNoLimiter = errors.New("leased: the transport has neither a Limiter nor Families")
 
 func (t *Transport) hasLimiter() bool {
-	return t.Limiter != nil || t.Families != nil || t.LimiterFor != nil
+	return t.Limiter != nil || t.Families != nil || t.LimiterFor != nil || t.LimitersFor != nil
 }
 
-func (t *Transport) limiter(ctx context.Context, family string) Limiter {
-	switch {
-	case t.LimiterFor != nil:
-		return t.LimiterFor(ctx, family)
-	case t.Families != nil:
-		return t.Families(family)
-	}
-	return t.Limiter
-}
-
-// RefusedHeader is set on responses generated by the Transport instead of the provider.
-const RefusedHeader = "X-Leased-Refused"
-
-// refuse returns the answer that says a denial as the provider would.
-func refuse(r *http.Request, f dialect.Format, d dialect.Denial) *http.Response {
-	d.RetryAfter = spread(max(d.RetryAfter, time.Second))
-	status, header, body := f.Refuse(d)
-	header.Set(RefusedHeader, "true")
-	return &http.Response{
-		Status: fmt.Sprintf("%d %s", status, http.StatusText(status)), StatusCode: status,
-		Proto: "HTTP/1.1", ProtoMajor: 1, ProtoMinor: 1, Header: header,
-		Body: io.NopCloser(bytes.NewReader(body)), ContentLength: int64(len(body)), Request: r,
-	}
-}
-
-// maxSpread is by how much callers that are refused together are told apart.
-const maxSpread = 5 * time.Second
-
-// spread returns a little more than d, or all who were refused would come back at one instant.
-func spread(d time.Duration) time.Duration {
-	return d + rand.N(min(d/10, maxSpread))
+// needsFamily reports whether only requests with a model have a limiter.
+func (t *Transport) needsFamily() bool {
+	return t.Families != nil && t.LimiterFor == nil && t.LimitersFor == nil
 }

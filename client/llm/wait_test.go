@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"net/http"
-	"strconv"
 	"strings"
 	"sync"
 	"testing"
@@ -48,20 +47,17 @@ func TestBurstsWait(t *testing.T) {
 	})
 }
 
-// TestWhatNeverFitsIsSaidAtOnce, with both numbers, while an assumption is cut down to the budget.
-func TestWhatNeverFitsIsSaidAtOnce(t *testing.T) {
+// TestAnEstimateAboveTheLimitIsSent: it used to get a permanent 400.
+func TestAnEstimateAboveTheLimitIsSent(t *testing.T) {
 	inWorld(t, provider.Config{}, func(t *testing.T, w *world) {
 		p := w.process(func(tr *llm.Transport) {
 			of(t, "openai")(tr)
 			tr.Provider.Charge.Output = 2 * tokensPerMinute
 		})
-		resp, text := p.call(chat, `{"model":"m","max_tokens":30001}`)
-		if resp.StatusCode != 400 || resp.Header.Get("X-Should-Retry") != "false" ||
-			!strings.Contains(text, "30001") || !strings.Contains(text, "30000") {
-			t.Errorf("got %s %v %s, want 400 with both numbers", resp.Status, resp.Header, text)
-		}
-		if resp, text := p.call(chat, `{"model":"m"}`); resp.StatusCode != 200 {
-			t.Errorf("a call without a cap: got %s %s", resp.Status, text)
+		for _, body := range []string{`{"model":"m","max_tokens":30001}`, `{"model":"m"}`} {
+			if resp, text := p.call(chat, body); resp.StatusCode != 200 {
+				t.Errorf("%s: got %s %s", body, resp.Status, text)
+			}
 		}
 	})
 }
@@ -91,21 +87,8 @@ func TestWaitingHasAnEnd(t *testing.T) {
 }
 
 // TestSDKsWaitForTheNextWindow: they were told to give up after 50 seconds, although the next one
-// began 10 seconds later. Who has waited for a minute or more has waited enough.
+// began 10 seconds later.
 func TestSDKsWaitForTheNextWindow(t *testing.T) {
-	for most, final := range map[time.Duration]string{50 * time.Second: "", time.Minute: "false"} {
-		config := provider.Config{Answer: always(provider.Answer{
-			Status: 429, Header: http.Header{"Retry-After": {"100"}}, Body: "{}"})}
-		inWorld(t, config, func(t *testing.T, w *world) {
-			p := w.process(func(tr *llm.Transport) { tr.MaxWait = most })
-			p.call(chat, `{"model":"m"}`) // pauses the others
-			resp, text := p.call(chat, `{"model":"m"}`)
-			seconds, _ := strconv.Atoi(resp.Header.Get("Retry-After"))
-			if resp.Header.Get("X-Should-Retry") != final || seconds < 30 || seconds > 60 {
-				t.Errorf("after %s got %v %s", most, resp.Header, text)
-			}
-		})
-	}
 	inWorld(t, provider.Config{}, func(t *testing.T, w *world) {
 		p := w.process(func(tr *llm.Transport) { tr.MaxWait = 50 * time.Second })
 		p.exhaust()

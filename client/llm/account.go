@@ -1,0 +1,146 @@
+package llm
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"maps"
+	"math/bits"
+	"slices"
+	"strings"
+
+	"github.com/leased-io/leased/client"
+	"github.com/leased-io/leased/client/llm/dialect"
+	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/internal/admission"
+)
+
+// account is one of the limiters that a request is charged to.
+type account struct {
+	limiter Limiter
+	status  client.Status // as of the request's arrival, or of the latest budget change that it saw
+	// upstream is true if the budget models the provider's own limits. See Transport.UpstreamBudget.
+	upstream bool
+
+	cost        client.Cost         // to reserve
+	reservation *client.Reservation // nil while nothing is reserved
+}
+
+// accounts returns the accounts of a request in acquisition order, which is the same in every
+// process: by budget and key, with the upstream's last. It returns nil if nothing limits it.
+func (t *Transport) accounts(ctx context.Context, family string) []*account {
+	var limiters []Limiter
+	switch {
+	case t.LimitersFor != nil:
+		limiters = t.LimitersFor(ctx, family)
+	case t.LimiterFor != nil:
+		limiters = []Limiter{t.LimiterFor(ctx, family)}
+	case t.Families != nil:
+		limiters = []Limiter{t.Families(family)}
+	default:
+		limiters = []Limiter{t.Limiter}
+	}
+	var accounts []*account
+	for _, l := range limiters {
+		if l != nil {
+			status := l.Status()
+			accounts = append(accounts, &account{limiter: l, status: status,
+				upstream: t.LimitersFor == nil || status.Budget == t.UpstreamBudget})
+		}
+	}
+	slices.SortFunc(accounts, compareAccounts)
+	return slices.CompactFunc(accounts, func(a, b *account) bool { return compareAccounts(a, b) == 0 })
+}
+
+func compareAccounts(a, b *account) int {
+	switch {
+	case a.upstream && !b.upstream:
+		return 1
+	case b.upstream && !a.upstream:
+		return -1
+	case a.status.Budget != b.status.Budget:
+		return cmp.Compare(a.status.Budget, b.status.Budget)
+	}
+	return cmp.Compare(a.name(), b.name())
+}
+
+// name returns the account's key or labels; it is empty if the budget has only one account.
+func (a *account) name() string {
+	labels := a.status.Labels
+	if key, plain := labels[admission.KeyLabel]; len(labels) == 0 || plain && len(labels) == 1 {
+		return cmp.Or(a.status.Key, key)
+	}
+	var pairs []string
+	for _, label := range slices.Sorted(maps.Keys(labels)) {
+		pairs = append(pairs, label+"="+labels[label])
+	}
+	return strings.Join(pairs, ",")
+}
+
+// has reports whether the budget declares a metric, as far as that is known.
+func (a *account) has(metric string) bool { return slices.Contains(a.status.Names, metric) }
+
+// blocked reports whether a limit was blocked when the status was taken.
+func (a *account) blocked() bool {
+	return slices.ContainsFunc(a.status.Limits, func(l client.LimitStatus) bool { return l.Blocked })
+}
+
+// limitsConcurrency reports whether a request takes one slot of a metric: the metric has slots, and
+// is not one that measures usage.
+func limitsConcurrency(status *client.Status, metric string) bool {
+	return slices.ContainsFunc(status.Limits, func(l client.LimitStatus) bool {
+		return l.Metric == metric && l.Kind == budget.KindSlots
+	}) && !slices.Contains(dialect.Metrics(), metric)
+}
+
+// release cancels the reservations of accounts. It does not modify them.
+func release(accounts []*account) {
+	for _, a := range accounts {
+		if a.reservation != nil {
+			a.reservation.Cancel()
+		}
+	}
+}
+
+// decider is a Limiter that can also decide without waiting for credits.
+type decider interface {
+	TryReserve(ctx context.Context, cost client.Cost) (*client.Reservation, error)
+}
+
+var (
+	_ decider = (*client.Limiter)(nil)
+	_ decider = client.Key{}
+	_ decider = (*admission.Account)(nil)
+)
+
+// tryReserve reserves a cost if that is possible within about one round trip.
+func (a *account) tryReserve(ctx context.Context, cost client.Cost) (*client.Reservation, error) {
+	if l, ok := a.limiter.(decider); ok {
+		return l.TryReserve(ctx, cost)
+	}
+	ctx, cancel := context.WithTimeout(ctx, decisionTime)
+	defer cancel()
+	r, err := a.limiter.Reserve(ctx, cost)
+	if errors.Is(err, context.DeadlineExceeded) {
+		err = errors.Join(err, client.ErrPending)
+	}
+	return r, err
+}
+
+// clamp reduces the cost to the limit that it exceeds, and reports whether anything was reduced.
+// The request is then sent when the whole limit is available, and its excess usage becomes debt.
+func (a *account) clamp(excess *client.TooLargeError) bool {
+	if a.cost[excess.Metric] == int64(excess.Cost) { // the metric has no weights
+		a.cost[excess.Metric] = int64(excess.Amount)
+		return true
+	}
+	reduced := false
+	for name, n := range a.cost {
+		if n > 1 && excess.Amount < excess.Cost {
+			hi, lo := bits.Mul64(uint64(n), uint64(excess.Amount))
+			scaled, _ := bits.Div64(hi, lo, uint64(excess.Cost))
+			a.cost[name], reduced = max(int64(scaled), 1), true
+		}
+	}
+	return reduced
+}

@@ -1,0 +1,186 @@
+package llm
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/leased-io/leased/client"
+	"github.com/leased-io/leased/client/llm/dialect"
+)
+
+// A request with several accounts is admitted the way a thread takes several locks. It tries all of
+// them. If one denies it, it releases the others, waits in that account's queue, and then tries the
+// others again. A request whose accounts are all congested could lose its turn for ever, so after
+// maxLostTurns it keeps the accounts that precede the one that it waits for. All requests use the
+// same order, so those that hold and wait cannot form a cycle.
+
+const (
+	// maxLostTurns is how often a request returns everything before it holds accounts while it waits.
+	maxLostTurns = 2
+	// maxHold bounds how long a request holds accounts while it waits for another one. It is two
+	// periods of a per-minute limit.
+	maxHold = 2 * time.Minute
+	// maxAdjustments bounds how often one reservation is repeated with another cost: once for each
+	// limit that the cost exceeds, and for each change of the budget.
+	maxAdjustments = 16
+)
+
+// reserve waits for at most maxWait until all accounts admit the request. It returns a denial if
+// they do not, and an error if ctx ends or waiting cannot help. In both cases nothing is charged.
+func (c *metered) reserve(ctx context.Context, maxWait time.Duration) (*dialect.Denial, error) {
+	began := time.Now()
+	deadline := began.Add(maxWait)
+	end, ends := ctx.Deadline()
+	if ends && end.Before(deadline) {
+		deadline = end
+	}
+	by, err := c.admit(ctx, deadline)
+	c.waited = time.Since(began)
+	if err == nil {
+		return nil, nil
+	}
+	c.releaseFrom(0)
+	rejected := rejectionOf(err, by, maxWait)
+	if rejected == nil || ctx.Err() != nil || ends && !time.Now().Before(end) {
+		return nil, err
+	}
+	if rejected.RetryAfter == 0 {
+		rejected.RetryAfter = max(c.transport.pauseLeft(c.pauseKey), 0)
+	}
+	c.observe(rejected.report())
+	return &rejected.Denial, nil
+}
+
+// admit reserves all accounts at a moment when the upstream is not paused. With an error it returns
+// the account that caused it, if any, and may leave other accounts reserved.
+func (c *metered) admit(ctx context.Context, deadline time.Time) (*account, error) {
+	for _, a := range c.accounts {
+		c.transport.warnUnknownMetrics(&a.status)
+		if err := c.estimateCost(a); err != nil {
+			return a, err
+		}
+	}
+	for {
+		if err := c.waitPause(ctx, deadline); err != nil {
+			return nil, err
+		}
+		if by, err := c.reserveAll(ctx, deadline); err != nil {
+			return by, err
+		}
+		if c.pauseLeft(ctx) <= 0 {
+			return nil, nil
+		}
+		c.releaseFrom(0) // a pause began while the request was queued
+	}
+}
+
+// reserveAll is admit without regard to pauses.
+func (c *metered) reserveAll(ctx context.Context, deadline time.Time) (*account, error) {
+	if len(c.accounts) == 1 && priorityOf(ctx) == PriorityInteractive && !c.accounts[0].blocked() &&
+		time.Now().Before(deadline) {
+		return c.accounts[0], c.wait(ctx, deadline, c.accounts[0]) // there is nothing to release
+	}
+	for lostTurns := 0; ; lostTurns++ {
+		i, err := c.tryAll(ctx)
+		if err == nil {
+			return nil, nil
+		}
+		a := c.accounts[i]
+		if !isTransient(err) || !time.Now().Before(deadline) {
+			return a, err
+		}
+		held := 0
+		if lostTurns >= maxLostTurns {
+			held = i
+		}
+		c.releaseFrom(held)
+		if err := c.waitHolding(ctx, deadline, a, c.accounts[:held]); err != nil {
+			return a, err
+		}
+	}
+}
+
+// tryAll reserves the accounts that are not reserved yet, without waiting for credits. It stops at
+// the first error, and returns the index of that account.
+func (c *metered) tryAll(ctx context.Context) (int, error) {
+	// A blocked account goes first, so that its caller does not wait at another one in vain.
+	for _, blockedOnly := range [...]bool{true, false} {
+		for i, a := range c.accounts {
+			if a.reservation != nil || blockedOnly && !a.blocked() {
+				continue
+			}
+			if err := c.reserveOne(ctx, a, a.tryReserve); err != nil {
+				return i, err
+			}
+		}
+	}
+	return 0, nil
+}
+
+// isTransient reports whether waiting can resolve an error of tryReserve.
+func isTransient(err error) bool {
+	return errors.Is(err, client.ErrDenied) && !errors.Is(err, client.ErrBlocked) ||
+		errors.Is(err, client.ErrUnavailable) || errors.Is(err, client.ErrPending)
+}
+
+// waitHolding waits for an account, and releases the held ones if that takes longer than maxHold.
+func (c *metered) waitHolding(
+	ctx context.Context, deadline time.Time, a *account, held []*account,
+) error {
+	if len(held) == 0 {
+		return c.wait(ctx, deadline, a)
+	}
+	released := make(chan struct{})
+	timer := time.AfterFunc(maxHold, func() {
+		defer close(released)
+		release(held)
+	})
+	err := c.wait(ctx, deadline, a)
+	if !timer.Stop() {
+		<-released
+		for _, h := range held {
+			h.reservation = nil
+		}
+	}
+	return err
+}
+
+// releaseFrom cancels the reservations of the accounts from index i on.
+func (c *metered) releaseFrom(i int) {
+	release(c.accounts[i:])
+	for _, a := range c.accounts[i:] {
+		a.reservation = nil
+	}
+}
+
+// reserveOne reserves an account's cost with a function that waits or one that does not. It adjusts
+// the cost to the limits, and to changes of the budget.
+func (c *metered) reserveOne(ctx context.Context, a *account,
+	reserve func(context.Context, client.Cost) (*client.Reservation, error),
+) (err error) {
+	for range maxAdjustments {
+		began := time.Now()
+		a.reservation, err = reserve(ctx, a.cost)
+		if excess, ok := errors.AsType[*client.TooLargeError](err); ok && a.clamp(excess) {
+			continue
+		}
+		// The budget was not known yet, or may have changed while the request was queued.
+		stale := len(a.status.Names) == 0 || time.Since(began) >= time.Millisecond
+		if !errors.Is(err, client.ErrCost) && (err != nil || !stale) {
+			return err
+		}
+		names := a.status.Names
+		if a.status = a.limiter.Status(); slices.Equal(a.status.Names, names) {
+			return err
+		}
+		release([]*account{a})
+		a.reservation = nil
+		if err := c.estimateCost(a); err != nil {
+			return err
+		}
+		err = client.ErrPending
+	}
+	return err
+}

@@ -1,0 +1,85 @@
+package llm
+
+import (
+	"context"
+	"fmt"
+	"sync"
+)
+
+// Priority orders the requests that wait for capacity.
+type Priority uint8
+
+// The priorities.
+const (
+	// PriorityInteractive is the default.
+	PriorityInteractive Priority = iota
+	// PriorityBatch yields to interactive requests in the whole fleet. A Transport puts one batch
+	// request at a time into an account's queue, so an interactive request waits for at most one batch
+	// request of each Transport, and batch requests do not starve.
+	PriorityBatch
+)
+
+type priorityKey struct{}
+
+// WithPriority returns a context whose requests wait for capacity with a priority.
+func WithPriority(ctx context.Context, p Priority) context.Context {
+	return context.WithValue(ctx, priorityKey{}, p)
+}
+
+func priorityOf(ctx context.Context) Priority {
+	p, _ := ctx.Value(priorityKey{}).(Priority)
+	return p
+}
+
+// waitAsBatch waits for the earlier batch requests of an account, and then in the account's queue.
+func (c *metered) waitAsBatch(ctx context.Context, a *account) error {
+	key := accountKey{a.status.Budget, a.name()}
+	q := c.transport.batchQueues.join(key)
+	defer c.transport.batchQueues.leave(key, q)
+	select {
+	case q.turn <- struct{}{}:
+		defer func() { <-q.turn }()
+		return c.reserveOne(ctx, a, a.limiter.Reserve)
+	case <-ctx.Done():
+		if reason := a.limiter.Status().Reason; reason != nil {
+			return fmt.Errorf("%w: %w", reason, ctx.Err())
+		}
+		return ctx.Err()
+	}
+}
+
+type accountKey struct{ budget, name string }
+
+// batchQueues has a queue for each account for which batch requests are waiting.
+type batchQueues struct {
+	mu     sync.Mutex
+	queues map[accountKey]*batchQueue
+}
+
+type batchQueue struct {
+	turn    chan struct{} // size 1; full while a request is in the account's queue; senders block
+	members int
+}
+
+func (b *batchQueues) join(key accountKey) *batchQueue {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	q := b.queues[key]
+	if q == nil {
+		if b.queues == nil {
+			b.queues = make(map[accountKey]*batchQueue)
+		}
+		q = &batchQueue{turn: make(chan struct{}, 1)}
+		b.queues[key] = q
+	}
+	q.members++
+	return q
+}
+
+func (b *batchQueues) leave(key accountKey, q *batchQueue) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if q.members--; q.members == 0 {
+		delete(b.queues, key)
+	}
+}

@@ -1,0 +1,76 @@
+package llm
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/leased-io/leased/client"
+)
+
+const (
+	// recheckEvery is how often a queued request checks whether it can still be admitted in time.
+	recheckEvery = time.Second
+	// exhaustedChecks is how many consecutive checks must find a limit exhausted beyond the request's
+	// deadline. Other processes return their unused credits meanwhile.
+	exhaustedChecks = 2
+	// outageChecks is how many consecutive checks must find the cluster unavailable. It is enough for
+	// a leader election.
+	outageChecks = 6
+	// minFutileWait is the shortest retry time for which a request is rejected before its deadline.
+	// With a shorter one, refunds of requests in flight are likely to admit it earlier.
+	minFutileWait = 2 * time.Minute
+)
+
+// wait waits in an account's queue until it admits the request. It gives up before the deadline if
+// waiting is futile, because a request that hangs tells its caller nothing.
+func (c *metered) wait(ctx context.Context, deadline time.Time, a *account) error {
+	watched, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	waiting, stop := context.WithDeadline(watched, deadline)
+	defer stop()
+	watch := time.AfterFunc(recheckEvery, func() { // until waiting ends
+		cancel(c.watchQueue(waiting, deadline, a.limiter))
+	})
+	defer watch.Stop()
+
+	var err error
+	if priorityOf(ctx) == PriorityBatch {
+		err = c.waitAsBatch(waiting, a)
+	} else {
+		err = c.reserveOne(waiting, a, a.limiter.Reserve)
+	}
+	if errors.Is(err, context.Canceled) && ctx.Err() == nil {
+		return context.Cause(watched)
+	}
+	return err
+}
+
+// watchQueue returns an error once waiting for a limiter is futile, or when ctx ends.
+func (c *metered) watchQueue(ctx context.Context, deadline time.Time, l Limiter) error {
+	ticker := time.NewTicker(recheckEvery)
+	defer ticker.Stop()
+	for exhausted, unavailable := 0, 0; ctx.Err() == nil; {
+		if left := c.pauseLeft(ctx); left > max(time.Until(deadline), 0) {
+			return pausedError{left}
+		}
+		reason := l.Status().Reason
+		denied, isDenied := errors.AsType[*client.DeniedError](reason)
+		exhausted++
+		if !isDenied || denied.RetryAfter <= max(time.Until(deadline), minFutileWait) {
+			exhausted = 0
+		}
+		unavailable++
+		if !errors.Is(reason, client.ErrUnavailable) {
+			unavailable = 0
+		}
+		if isDenied && denied.Blocked || exhausted >= exhaustedChecks || unavailable >= outageChecks {
+			return reason
+		}
+		select {
+		case <-ticker.C:
+		case <-ctx.Done():
+		}
+	}
+	return ctx.Err()
+}
