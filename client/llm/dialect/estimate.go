@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 	"sync"
+	"time"
 )
 
 // Estimate is the expected usage of a request.
@@ -12,6 +13,10 @@ type Estimate struct {
 	// Assumed is the part of Output that the request does not specify. It can be reduced to fit the
 	// budget (see Shrink).
 	Assumed int64
+	// Typical is the output that the request probably generates, at most its cap.
+	Typical int64
+	// Samples is the number of recent responses that Typical is based on.
+	Samples int
 
 	makes    Product
 	streams  bool
@@ -20,8 +25,7 @@ type Estimate struct {
 }
 
 // Shrink reduces the assumed output by up to the given number of credits, for a limit that could
-// never admit them. It reports whether anything was reduced: a request with an explicit cap is
-// rejected instead.
+// never admit them. It reports whether anything was reduced. An explicit cap is not.
 func (e *Estimate) Shrink(excess int64) bool {
 	cut := min(max(excess, 0), e.Assumed)
 	e.Assumed -= cut
@@ -51,7 +55,8 @@ const (
 
 	// audioBytesPerToken and audioBytesPerSecond are those of compressed speech.
 	audioBytesPerToken, audioBytesPerSecond = 1600, 16_000
-	// toolMargin is how many times the input may grow by what the provider's own tools find.
+	// toolMargin is how many times the input is assumed to grow by what the provider's own tools find,
+	// until that has been observed.
 	toolMargin = 2
 )
 
@@ -62,30 +67,57 @@ func tokensOf(bytes, bytesPer int64) int64 {
 	return (bytes*1000 + bytesPer - 1) / bytesPer
 }
 
-// length returns how long a request's text is. One that was counted is as long as if its tokens had
-// bytesPerThousand, so that what is learned corrects the count.
-func (r *Request) length() int64 {
-	if r.BytesPer == 0 {
-		return r.TextBytes
+// promptSize is the size of a prompt, or of a part of one.
+type promptSize struct {
+	textBytes, tokenIDs, pictures, pages, audioBytes int64
+}
+
+func (r *Request) size() promptSize {
+	return promptSize{r.TextBytes, r.tokenIDs, r.Pictures, r.Pages, r.AudioBytes}
+}
+
+// plus returns s with o added n times.
+func (s promptSize) plus(o promptSize, n int64) promptSize {
+	return promptSize{
+		s.textBytes + n*o.textBytes, s.tokenIDs + n*o.tokenIDs, s.pictures + n*o.pictures,
+		s.pages + n*o.pages, s.audioBytes + n*o.audioBytes,
 	}
-	return r.TextBytes * bytesPerThousand / r.BytesPer
+}
+
+// length returns the length of some of a request's text. Text that was counted is as long as if its
+// tokens had bytesPerThousand, so that what is learned corrects the count.
+func (r *Request) length(textBytes int64) int64 {
+	if r.BytesPer == 0 {
+		return textBytes
+	}
+	return textBytes * bytesPerThousand / r.BytesPer
+}
+
+// tokens estimates the tokens in a part of the request.
+func (r *Request) tokens(s promptSize, bytesPer int64) int64 {
+	charge := &r.call.provider.Charge
+	return tokensOf(r.length(s.textBytes), bytesPer) + s.tokenIDs + s.pictures*charge.picture() +
+		s.pages*charge.page() + s.audioBytes/audioBytesPerToken
 }
 
 // Estimator estimates the usage of requests and learns from settled ones: bytes per token, the
-// response lengths of a family, and the size of the context stored at the provider. The budget's
-// guarantee does not depend on it. The zero value is ready for use, and safe for concurrent use.
+// response lengths of a family, the size of the context stored at the provider, and which prompt
+// prefixes the provider has cached. The budget's guarantee does not depend on it. The zero value is
+// ready for use, and safe for concurrent use.
 type Estimator struct {
 	mu        sync.Mutex
 	families  recent[*learned]
 	continued recent[int64] // tokens before the next input, by the id of an answer
+	cache     promptCache
 }
 
 // learned is what was settled of a family.
 type learned struct {
-	bytesPer int64   // 0: nothing was learned
-	outputs  []int64 // of the latest calls, in a circle
-	inputs   int64   // a moving mean
-	next     int
+	bytesPer  int64   // 0: nothing was learned
+	outputs   []int64 // of the latest calls, in a circle
+	inputs    int64   // a moving mean
+	toolInput int64   // a moving mean of the input that the provider's tools add; 0: unknown
+	next      int
 }
 
 // Estimate returns the expected usage of a request to a model of family.
@@ -100,40 +132,61 @@ func (e *Estimator) Estimate(family string, r Request) Estimate {
 		known = &learned{}
 	}
 	est := Estimate{
-		makes: r.call.Makes, streams: r.Stream, goesOn: r.Background, bytesPer: known.bytesPer,
+		makes: r.makes(), streams: r.Stream, goesOn: r.Background, bytesPer: known.bytesPer,
 	}
 	if r.BytesPer > 0 { // the answer is in the same language
 		est.bytesPer = cmp.Or(known.bytesPer, bytesPerThousand) * r.BytesPer / bytesPerThousand
 	}
 	est.Requests = 1
-	if charge.Items && r.call.Makes == Vectors {
+	if charge.Items && est.makes == Vectors {
 		est.Requests = max(r.Items, 1)
 	}
-	est.Input = tokensOf(r.length(), known.bytesPer) + r.Pictures*charge.picture() +
-		r.Pages*charge.page() + r.AudioBytes/audioBytesPerToken
+	e.estimateInputLocked(&est, &r, known)
 	est.Seconds = r.AudioBytes / audioBytesPerSecond
-	if r.Continues != "" {
-		before := e.continued.get(r.Continues)
-		if before == 0 {
-			before = known.inputs
-		}
-		est.Input += before
-	}
-	if r.SearchesWeb {
-		est.Input *= toolMargin
-	}
-	if r.call.Makes != Text {
+	est.Samples = len(known.outputs)
+	switch est.makes {
+	case Vectors:
 		return est
+	case Media: // only some image and speech models report output tokens
+		est.Typical = known.output(0)
+	case Text:
+		est.Typical = known.output(charge.output())
 	}
-	est.Output = r.MaxOutput
-	if r.MaxOutput == 0 || !charge.CapAhead {
-		est.Output = known.output(charge.output())
-		if r.MaxOutput > 0 {
-			est.Output = min(est.Output, r.MaxOutput)
-		}
-		est.Assumed = est.Output
+	if r.MaxOutput > 0 {
+		est.Typical = min(est.Typical, r.MaxOutput)
+	}
+	if est.makes == Text && r.MaxOutput > 0 && charge.CapAhead {
+		est.Output = r.MaxOutput
+	} else {
+		est.Output, est.Assumed = est.Typical, est.Typical
 	}
 	return est
+}
+
+// estimateInputLocked sets the input of an estimate, split by how the prompt cache will serve it.
+func (e *Estimator) estimateInputLocked(est *Estimate, r *Request, known *learned) {
+	fresh := r.tokens(r.size(), known.bytesPer)
+	if r.Continues != "" {
+		est.Input = cmp.Or(e.continued.get(r.Continues), known.inputs)
+	}
+	if r.SearchesWeb {
+		est.Input += cmp.Or(known.toolInput, (est.Input+fresh)*(toolMargin-1))
+	}
+	// A provider that keeps its own estimate charged makes it before it looks at the cache.
+	if r.prompt == nil || r.call.provider.Charge.Keeps {
+		est.Input += fresh
+		return
+	}
+	if p, entry := e.cache.longest(r.prompt.prefixes(r.Model), time.Now()); entry.tokens > 0 {
+		// The reported tokens are exact, while the size of media is a guess that may be far off.
+		est.CacheRead = entry.tokens
+		fresh = r.tokens(r.size().plus(p.size, -1), known.bytesPer) + entry.uncached
+	}
+	if r.prompt.marked {
+		est.CacheWrite = fresh
+	} else {
+		est.Input += fresh
+	}
 }
 
 // output returns the typical output, or the given one if none is known.
@@ -167,12 +220,34 @@ func (e *Estimator) Learn(family string, r Request, result Result) {
 		e.families.put(family, known, maxFamilies)
 	}
 	known.inputs += (used.InputTokens() - known.inputs) / learningRate
-	if r.call.Makes == Text {
+	if r.makes() != Vectors {
 		known.add(used.Output)
 	}
-	onlyText := r.Pictures+r.Pages+r.AudioBytes == 0 && r.Continues == "" && !r.SearchesWeb
+	e.learnInputLocked(&r, used, known)
+}
+
+// learnInputLocked learns the cached prefixes, the input that tools add, and the bytes per token.
+func (e *Estimator) learnInputLocked(r *Request, used Usage, known *learned) {
+	if r.Continues != "" {
+		return // the usage covers input that is not in the request
+	}
+	expected, actual := max(r.tokens(r.size(), known.bytesPer), 1), used.InputTokens()
+	cached := used.CacheRead + used.CacheWrite
+	if r.SearchesWeb {
+		added := max(actual-expected, 1)
+		known.toolInput = cmp.Or(known.toolInput, added)
+		known.toolInput += (added - known.toolInput) / learningRate
+		actual = min(actual, expected)
+	}
+	if r.prompt != nil {
+		scale := float64(actual) / float64(expected)
+		tokens := func(s promptSize) int64 { return int64(float64(r.tokens(s, known.bytesPer)) * scale) }
+		expires := time.Now().Add(cmp.Or(r.prompt.ttl, cacheTTL))
+		e.cache.learn(r.prompt.prefixes(r.Model), tokens, cached, expires)
+	}
+	onlyText := r.size() == promptSize{textBytes: r.TextBytes} && !r.SearchesWeb
 	if onlyText && r.TextBytes >= learnsFrom && used.InputTokens() > 0 {
-		seen := min(max(r.length()*1000/used.InputTokens(), leastBytes), mostBytes)
+		seen := min(max(r.length(r.TextBytes)*1000/used.InputTokens(), leastBytes), mostBytes)
 		if known.bytesPer == 0 {
 			known.bytesPer = bytesPerThousand
 		}

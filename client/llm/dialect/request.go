@@ -34,7 +34,10 @@ type Request struct {
 	// Continues is the ID of the context, stored at the provider, that precedes the input.
 	Continues string
 
-	call Call
+	call     Call
+	tokenIDs int64     // input that is tokenized already
+	prompt   *prompt   // nil unless the body is JSON
+	caps     *capSites // likewise
 }
 
 // maxID bounds ids and names of models that are remembered.
@@ -51,10 +54,13 @@ func (c Call) ReadRequest(body io.Reader) (Request, error) {
 		return r.Request, err
 	}
 	r.sample.count = c.provider.Count
+	r.prompt, r.caps = &prompt{}, &capSites{sites: make(map[string]capSite)}
 	scanner := &jsonscan.Scanner{Handler: &r, Measure: r.sample.count == nil}
 	// A string's reader would have all of it copied at once.
 	_, err := io.Copy(scanner, struct{ io.Reader }{body})
-	r.MaxOutput = clamp(r.MaxOutput * min(r.choices, maxChoices))
+	r.caps.complete = scanner.Idle()
+	r.caps.choices = min(r.choices, maxChoices) * min(max(r.prompts, 1), maxPrompts)
+	r.MaxOutput = clamp(r.MaxOutput * r.caps.choices)
 	r.BytesPer = r.sample.bytesPer()
 	asks := r.call.AsksUsage && r.call.provider.AsksUsage && r.Stream && !r.call.signed
 	if !asks || r.TellsUsage || !scanner.Idle() {
@@ -72,12 +78,13 @@ func (r *requestReader) form(parts *multipart.Reader) {
 			return
 		}
 		if part.FileName() != "" {
+			header, _ := io.ReadAll(io.LimitReader(part, wavHeader))
 			size, _ := io.Copy(io.Discard, part)
 			kind := part.Header.Get("Content-Type")
 			if !strings.HasPrefix(kind, "image/") {
 				kind = "audio/" // most do not say what it is
 			}
-			r.blob(size, kind)
+			r.count(blob{size: size + int64(len(header)), kind: kind, byteRate: wavByteRate(header)})
 			continue
 		}
 		value, _ := io.ReadAll(io.LimitReader(part, maxID))
@@ -96,18 +103,45 @@ func (r *requestReader) form(parts *multipart.Reader) {
 type Edit struct {
 	At, Drop int64
 	Insert   string
+
+	then *Edit // at a later offset of the same body; see With
+}
+
+// With returns an edit that makes both changes. Each must be a single change, and they must not
+// overlap.
+func (e Edit) With(other Edit) Edit {
+	switch {
+	case other.IsZero():
+		return e
+	case e.IsZero():
+		return other
+	case other.At < e.At:
+		e, other = other, e
+	}
+	later := other // a copy, so that only this path allocates
+	e.then = &later
+	return e
 }
 
 // IsZero reports whether the edit changes nothing.
 func (e Edit) IsZero() bool { return e == Edit{} }
 
 // Grows returns by how many bytes the body becomes longer.
-func (e Edit) Grows() int64 { return int64(len(e.Insert)) - e.Drop }
+func (e Edit) Grows() int64 {
+	n := int64(len(e.Insert)) - e.Drop
+	if e.then != nil {
+		n += e.then.Grows()
+	}
+	return n
+}
 
 // Apply returns the edited body.
 func (e Edit) Apply(body io.Reader) io.Reader {
 	if e.IsZero() {
 		return body
+	}
+	if e.then != nil {
+		body = e.then.Apply(body) // the later change first, which leaves this one's offset valid
 	}
 	return io.MultiReader(io.LimitReader(body, e.At), strings.NewReader(e.Insert),
 		&behind{body: body, drop: e.Drop})

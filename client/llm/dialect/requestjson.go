@@ -11,14 +11,17 @@ import (
 type requestReader struct {
 	Request
 	choices int64
+	prompts int64
 
-	sample   sample
-	blobSize int64  // of the data in the object that is being read; 0: there is none
-	blobType string // as it says
+	sample  sample
+	pending blob // of the object that is being read
 }
 
 // maxChoices is the most that a request may ask for at once, of those that are known.
 const maxChoices = 128
+
+// maxPrompts bounds the prompts of one request that count, so that the total cap cannot overflow.
+const maxPrompts = 4096
 
 const usageOption = `"include_usage":true`
 
@@ -36,6 +39,7 @@ func (r *requestReader) Open(path []byte, kind byte, at int64) {
 		r.streamOption(string(path), jsonscan.Value{})
 	}
 	r.entry(path, kind)
+	r.caps.note(path, jsonscan.Value{Kind: kind, Start: at + 1, End: at + 1})
 	if under(path, "tools/*/") && providerTool(string(path[len("tools/*/"):])) {
 		r.SearchesWeb = true
 	}
@@ -46,7 +50,16 @@ func (r *requestReader) Part(_, part []byte) { r.sample.part(part) }
 
 // Value takes one value of the body.
 func (r *requestReader) Value(path []byte, v jsonscan.Value) {
-	defer r.sample.drop()
+	r.value(path, v)
+	r.sample.drop()
+	r.caps.note(path, v)
+	r.prompt.value(path, v, r.size())
+}
+
+func (r *requestReader) value(path []byte, v jsonscan.Value) {
+	if capFields[string(path)] {
+		r.MaxOutput = max(r.MaxOutput, number(v))
+	}
 	if !bytes.Contains(path, []byte("/")) {
 		r.top(string(path), v)
 		return
@@ -63,8 +76,13 @@ func (r *requestReader) Value(path []byte, v jsonscan.Value) {
 		r.Continues = keep(v)
 	case "tools/*/type":
 		r.SearchesWeb = r.SearchesWeb || providerTool(string(v.Text))
-	default:
-		r.generation(string(path), v)
+	case "generationConfig/candidateCount", "generation_config/candidate_count":
+		r.choices = max(r.choices, number(v))
+	case "input/*", "input/*/*", "prompt/*", "prompt/*/*":
+		if '0' <= v.Kind && v.Kind <= '9' {
+			r.tokenIDs++
+			return
+		}
 	}
 	r.entry(path, v.Kind)
 	if v.Kind != '"' || !r.medium(path, v) {
@@ -92,26 +110,13 @@ func (r *requestReader) top(name string, v jsonscan.Value) {
 	case "previous_response_id", "conversation", "cachedContent", "cached_content",
 		"previous_interaction_id":
 		r.Continues = keep(v)
-	case "max_tokens", "max_completion_tokens", "max_output_tokens", "max_tokens_to_sample",
-		"max_gen_len":
-		r.MaxOutput = max(r.MaxOutput, number(v))
 	case "n", "best_of":
 		r.choices = max(r.choices, number(v))
-	case "input", "prompt", "system", "instructions", "query":
+	case "input", "prompt", "system", "instructions", "query", "inputText", "suffix":
 		r.Items = max(r.Items, 1)
 		r.text(v)
-	}
-}
-
-// generation takes the settings that Gemini and Bedrock keep in an object of their own.
-func (r *requestReader) generation(path string, v jsonscan.Value) {
-	switch path {
-	case "generationConfig/maxOutputTokens", "generation_config/max_output_tokens",
-		"inferenceConfig/maxTokens", "textGenerationConfig/maxTokenCount",
-		"response/max_output_tokens": // on websockets
-		r.MaxOutput = max(r.MaxOutput, number(v))
-	case "generationConfig/candidateCount":
-		r.choices = max(r.choices, number(v))
+	case "inputImage", "image":
+		r.medium([]byte(name), v)
 	}
 }
 
@@ -133,6 +138,11 @@ func (r *requestReader) entry(path []byte, kind byte) {
 		r.TextBytes = clamp(r.TextBytes + int64(len(name)))
 	}
 	switch string(path) {
+	case "prompt/*":
+		// The legacy completions API generates a completion for each prompt.
+		if kind == '"' || kind == '[' {
+			r.prompts++
+		}
 	case "input/*", "requests/*", "instances/*", "content/parts", "documents/*":
 		// Numbers are the tokens of a single text.
 		if kind == '"' || kind == '{' || kind == '[' {
@@ -147,77 +157,11 @@ func (r *requestReader) setModel(name string) {
 	}
 }
 
-// pageBytes is the size of a page in a document, as base64, where only the document's is known.
-const pageBytes = 64 << 10
-
-// medium reports whether a string is a picture, a document or sound, or a link to one. Those are
-// charged by what they show, whatever their size.
-func (r *requestReader) medium(path []byte, v jsonscan.Value) bool {
-	parent, name := "", string(path)
-	if i := strings.LastIndexByte(name, '/'); i >= 0 {
-		parent, name = name[:i], name[i+1:]
-		parent = parent[strings.LastIndexByte(parent, '/')+1:]
-	}
-	switch {
-	case name == "signature" || name == "thoughtSignature" || name == "thought_signature":
-		// Seals of earlier thoughts count for nothing.
-	case parent == "image_url" && name == "url", name == "image_url",
-		name == "result" && encoded(v):
-		r.Pictures++
-	case name == "media_type" || name == "mimeType" || name == "mime_type":
-		r.blobType = string(v.Text)
-	case name == "file_data" || name == "file_url" || name == "file_id":
-		r.blob(v.Size, "application/")
-	case parent == "input_audio" && name == "data":
-		r.blob(v.Size, "audio/")
-	case parent == "source" && name == "url", name == "fileUri" || name == "file_uri",
-		(name == "data" || name == "bytes") && encoded(v):
-		r.blobSize = max(v.Size, 1)
-	default:
-		return false
-	}
-	return true
-}
-
-// Close ends the object that had data and perhaps its type, in any order.
+// Close ends an object or array.
 func (r *requestReader) Close(path []byte) {
-	if r.blobSize == 0 {
-		return
-	}
-	if r.blobType == "" && bytes.HasSuffix(path, []byte("document/source")) {
-		r.blobType = "application/"
-	}
-	r.blob(r.blobSize, r.blobType)
-	r.blobSize, r.blobType = 0, ""
+	r.closeBlob(path)
+	r.prompt.close(path, r.size())
 }
-
-// blob counts data of a type, as base64. What has none is taken for a picture.
-func (r *requestReader) blob(size int64, kind string) {
-	switch {
-	case strings.HasPrefix(kind, "audio/") || strings.HasPrefix(kind, "video/"):
-		r.AudioBytes = clamp(r.AudioBytes + size)
-	case strings.HasPrefix(kind, "application/"):
-		r.Pages += 1 + size/pageBytes
-	default:
-		r.Pictures++
-	}
-}
-
-// encoded reports whether a string looks like base64 or a data URL, and not like text.
-func encoded(v jsonscan.Value) bool {
-	for i, c := range v.Text {
-		switch {
-		case '0' <= c && c <= '9', 'a' <= c && c <= 'z', 'A' <= c && c <= 'Z',
-			c == '+', c == '/', c == '-', c == '_', c == '=':
-		case i < 64 && (c == ':' || c == ';' || c == ',' || c == '.') && bytes.HasPrefix(v.Text, dataURL):
-		default:
-			return false
-		}
-	}
-	return len(v.Text) > 0
-}
-
-var dataURL = []byte("data:")
 
 // providerTool reports whether a tool, by its type or the name of its settings, is run by the
 // provider and puts what it finds into the input.

@@ -1,0 +1,52 @@
+package dialect
+
+import (
+	"encoding/base64"
+	"encoding/binary"
+	"strings"
+	"testing"
+)
+
+// Encoded media under a name that the reader did not know was estimated as text: 500 KB were
+// 166,677 tokens.
+func TestNonTextInput(t *testing.T) {
+	data := strings.Repeat("iVBORw0KGgo/", 5000)
+	wav := binary.LittleEndian.AppendUint32([]byte("RIFF....WAVEfmt ............"), 48_000)
+	tenSeconds := base64.StdEncoding.EncodeToString(append(wav, make([]byte, 480_000)...))
+	const predict, embed = "/v1/models/imagen:predict", "/model/amazon.titan-embed-image-v1/invoke"
+	for name, tt := range map[string]struct {
+		path, body string
+		want       int64
+	}{
+		"Vertex image": {predict, `{"instances":[{"image":{"bytesBase64Encoded":"` + data + `"}}]}`, 1100},
+		"Veo image":    {predict, `{"instances":[{"image":{"imageBytes":"` + data + `"}}]}`, 1100},
+		"wrapped base64": {messages, `{"messages":[{"content":[{"source":{"data":"` +
+			strings.Repeat(data[:76]+`\n`, 1000) + `"}}]}]}`, 1100},
+		"Titan image": {embed, `{"inputImage":"` + data + `"}`, 1100},
+		"image list":  {chat, `{"messages":[{"images":["` + data + `","` + data + `"]}]}`, 2200},
+		"video URL": {chat, `{"messages":[{"content":[{"video_url":{"url":"data:video/mp4;base64,` +
+			data + `"}}]}]}`, 40},
+		"linked video": {generate, `{"contents":[{"parts":[{"fileData":{"fileUri":"gs://b/v",
+			"mimeType":"video/mp4"}}]}]}`, 8800},
+		"encoded text file": {generate, `{"contents":[{"parts":[{"inlineData":{"mimeType":"text/csv",
+			"data":"` + data + `"}}]}]}`, 11_250},
+		"WAV by its length": {chat, `{"messages":[{"content":[{"input_audio":{"data":"` + tenSeconds +
+			`"}}]}]}`, 100},
+		"token IDs":      {"/v1/embeddings", `{"input":[[` + strings.Repeat("7,", 999) + `7]]}`, 1000},
+		"base64 as text": {chat, `{"messages":[{"content":"` + data + `"}]}`, 15_000},
+	} {
+		var e Estimator
+		got := e.Estimate("m", read(t, provider(t, "openai"), tt.path, tt.body))
+		wantAbout(t, name, got.Input, tt.want)
+		if tt.path == embed && got.Output != 0 {
+			t.Errorf("%s: an embedding has %d output tokens", name, got.Output)
+		}
+	}
+}
+
+func TestImageOutputIsLearned(t *testing.T) {
+	var e Estimator
+	r := read(t, provider(t, "openai"), "/v1/images/generations", `{"prompt":"a cat"}`)
+	e.Learn("m", r, completed(Usage{Input: 5, Output: 4160}))
+	wantAbout(t, "the second image", e.Estimate("m", r).Output, 4160)
+}
