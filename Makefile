@@ -153,18 +153,38 @@ page: ## look at a node's page in Chromium, on a phone and wide; pictures are in
 traefik: ## run the example configuration for Traefik, which must be on the PATH
 	go test -tags $(TAGS) ./test/frontends -count=1 -timeout 5m -run '^TestTraefik$$'
 
-.PHONY: node-sdks
-node-sdks: ## call the gateway with Node's LLM SDKs, which npm installs
+# Each installation ends by writing a stamp file, so an interrupted one is repeated.
+NODE_SDKS := test/callers/node_modules/.installed
+PYTHON_SDKS := bin/python/.installed
+
+.PHONY: install-sdks
+install-sdks: $(NODE_SDKS) $(PYTHON_SDKS) ## install the pinned OpenAI and Anthropic SDKs for Node and Python
+
+$(NODE_SDKS): test/callers/package-lock.json
 	npm --prefix test/callers ci --ignore-scripts --no-audit --no-fund
+	touch $@
+
+$(PYTHON_SDKS): test/callers/requirements.txt
+	@rm -rf bin/python
+	if command -v micromamba >/dev/null; then
+		micromamba create --yes --quiet --prefix "$(CURDIR)/bin/python" \
+			--override-channels --channel conda-forge python=3.11 pip $$(cat $<)
+	else
+		python3 -m venv bin/python
+		bin/python/bin/python3 -m pip install --quiet --requirement $<
+	fi
+	touch $@
+
+.PHONY: node-sdks
+node-sdks: $(NODE_SDKS) ## call the gateway with Node's LLM SDKs, which npm installs
 	go test -tags callers -count=1 -v -run '^TestNode$$' ./test/callers
 
 .PHONY: python-sdks
-python-sdks: ## call it with Python's, and frameworks; PYTHON= has them installed, or pip installs them
+python-sdks: $(if $(PYTHON),,$(PYTHON_SDKS)) ## call it with Python's, and frameworks; PYTHON= has them installed, or pip installs them
 	@export PYTHON="$(PYTHON)"
 	if [[ -z $$PYTHON ]]; then
-		python3 -m venv bin/python
-		bin/python/bin/pip install --quiet --requirement test/callers/requirements.txt
 		PYTHON=$(CURDIR)/bin/python/bin/python3
+		$$PYTHON -m pip install --quiet --requirement test/callers/requirements-nightly.txt
 	fi
 	go test -tags callers -count=1 -v -run '^TestPython$$' ./test/callers
 
@@ -218,7 +238,7 @@ docs: ## regenerate docs/cli.md, docs/api.md and docs/budget.schema.json
 
 # Needs curl, and the ports that the pages name.
 .PHONY: tutorials
-tutorials: ## run the commands of the tutorials and compare their output; WRITE=1 updates the output
+tutorials: install-sdks ## run the commands of the tutorials and compare their output; WRITE=1 updates the output
 	go test -tags integration ./test/tutorial -count=1 -timeout 25m -v -run '^TestTutorials$$' \
 		$(if $(WRITE),-tutorial.write)
 
@@ -548,7 +568,7 @@ CI_STAGES := \
 	compile \
 	'test EXCEPT=$$(COVER_PACKAGES)' \
 	race \
-	tools,sdks-compile,cover \
+	tools,sdks-compile,cover,install-sdks \
 	lint,install-check,platforms,bench-check,api,generate-check,fmt-check,alerts \
 	rocq,upgrade,tutorials \
 	integration \

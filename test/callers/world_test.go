@@ -49,7 +49,7 @@ func answer(r provider.Request) provider.Answer {
 
 func TestNode(t *testing.T) { call(t, "node", "--test", "sdks.test.mjs") }
 
-// TestPython needs the packages of requirements.txt, or some of them: PYTHON names who has them.
+// TestPython needs some or all packages of requirements-nightly.txt. PYTHON names the interpreter.
 func TestPython(t *testing.T) {
 	call(t, cmp.Or(os.Getenv("PYTHON"), "python3"), "sdks_test.py", "-v")
 }

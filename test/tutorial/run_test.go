@@ -28,7 +28,8 @@ const (
 )
 
 // ports are those that the pages listen on. Other tests use ports from 10000 up.
-var ports = []int{7101, 7102, 7103, 7201, 7202, 7203, 7301, 7302, 7303, 8080, 8081, 8082, 8090}
+var ports = []int{7101, 7102, 7103, 7104, 7201, 7202, 7203, 7204, 7301, 7302, 7303, 7304,
+	8080, 8081, 8082, 8083, 8090, 8091, 8092}
 
 // prelude makes the scratch directory stand in for a clone: go runs in the repository, where its
 // build cache is valid, but writes bin/ to the scratch directory.
@@ -47,6 +48,7 @@ func TestTutorials(t *testing.T) {
 	if out, err := build.CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
+	linkSDKs(t, clone)
 	for _, path := range pages {
 		t.Run(filepath.Base(path), func(t *testing.T) { checkTutorial(t, clone, path, "") })
 	}
@@ -54,6 +56,20 @@ func TestTutorials(t *testing.T) {
 	t.Run("README.md agent", func(t *testing.T) {
 		checkTutorial(t, clone, root+"/README.md", "\n## Rate limit from any language\n")
 	})
+}
+
+// linkSDKs makes what "make install-sdks" has installed available in the stand-in for a clone.
+func linkSDKs(t *testing.T, clone string) {
+	t.Helper()
+	for _, dir := range []string{"bin/python", "test"} {
+		target, err := filepath.Abs(filepath.Join(root, dir))
+		if err == nil {
+			err = os.Symlink(target, filepath.Join(clone, dir))
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
 }
 
 // checkTutorial runs the section of a page that starts with heading, or the whole page if heading
@@ -154,7 +170,7 @@ func environment(t *testing.T, scratch string) []string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	ignored := regexp.MustCompile(`^(LEASED_|OTEL_|OPENAI_|BASH_ENV=|CDPATH=)`)
+	ignored := regexp.MustCompile(`^(LEASED_|OTEL_|OPENAI_|ANTHROPIC_|BASH_ENV=|CDPATH=)`)
 	return append(slices.DeleteFunc(os.Environ(), ignored.MatchString),
 		"REPOSITORY="+repository, "TMPDIR="+scratch, "LC_ALL=C", "no_proxy=127.0.0.1")
 }
