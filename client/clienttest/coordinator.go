@@ -70,19 +70,18 @@ func (c *Coordinator) Put(b budget.Budget) {
 // and are renewed, and heartbeats renew slots. It returns once all limiters have the credits that
 // they request.
 func (c *Coordinator) Advance(d time.Duration) {
+	next, due := c.settleAndNotify(0)
 	for d > 0 {
-		step, dispatch := min(d, c.settle()), c.machine.NextDispatch()
-		if dispatch > 0 {
-			step = min(step, dispatch)
-		}
-		step = min(max(step, minStep), d)
-		c.step(step, dispatch > 0 && dispatch <= step)
+		step := min(max(next, minStep), d)
+		c.step(step)
 		d -= step
+		next, due = c.settleAndNotify(due)
 	}
 	// Outside a synctest bubble, real time passes too. A limiter may then have sent its request just
 	// before a limit reset, and be about to retry.
-	for retry := 0; c.settle() <= minStep && retry < maxRetrySteps; retry++ {
-		c.step(minStep, false)
+	for retry := 0; next <= minStep && retry < maxRetrySteps; retry++ {
+		c.step(minStep)
+		next, due = c.settleAndNotify(due)
 	}
 }
 
@@ -93,16 +92,30 @@ const (
 	maxRetrySteps = 2
 )
 
-// step advances the clock and wakes all limiters. If dispatched, the leader notifies its waiters in
-// this step.
-func (c *Coordinator) step(d time.Duration, dispatched bool) {
+// step advances the clock and wakes all limiters.
+func (c *Coordinator) step(d time.Duration) {
 	c.machine.Advance(d)
 	for _, each := range c.all() {
-		if dispatched {
-			inside.Retry(each) // settle cannot see the notices that are in transit
-		}
 		inside.Wake(each)
 	}
+}
+
+// settleAndNotify is settle, but also waits for the notices that the leader sends to its waiters at
+// the instant due, if that has passed. It returns the time until the next event of a limiter or the
+// leader, and the instant of the next notices, or 0.
+func (c *Coordinator) settleAndNotify(due budget.Instant) (time.Duration, budget.Instant) {
+	next, dispatch := c.settle(), c.machine.NextDispatch()
+	// Real time may have reached the instant too, so the clock is read after the dispatch.
+	if due > 0 && due <= c.machine.Now() {
+		for _, each := range c.all() {
+			inside.Retry(each) // settle cannot see the notices that are in transit
+		}
+		next, dispatch = c.settle(), c.machine.NextDispatch()
+	}
+	if dispatch == 0 {
+		return next, 0
+	}
+	return min(next, dispatch), c.machine.Now().Add(dispatch)
 }
 
 // Commands returns the number of commands that a cluster would have written to its log so far.
