@@ -6,9 +6,9 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"io/fs"
 	"regexp"
 
-	"github.com/leased-io/leased/client/internal/rpc"
 	"github.com/leased-io/leased/core/budget"
 )
 
@@ -144,9 +144,12 @@ func writeList[T any](w io.Writer, name string, list []T) {
 var largeHeader = regexp.MustCompile(
 	`^(\x{feff})?\s*\{\s*"form":\s*"leased backup",\s*"version":\s*3,`)
 
+// headerSize is how many bytes of a file largeHeader must match in.
+const headerSize = 256
+
 // maxSizeOf returns the maximum size of a file that begins with data.
 func maxSizeOf(data []byte) int {
-	if largeHeader.Match(data[:min(len(data), 256)]) {
+	if largeHeader.Match(data[:min(len(data), headerSize)]) {
 		return MaxLargeBackupSize
 	}
 	return MaxBackupSize
@@ -155,17 +158,37 @@ func maxSizeOf(data []byte) int {
 // ReadBackup reads a backup file and parses it like ParseBackup. It stops reading at the maximum
 // size for the file's version. Errors of r are returned as they are.
 func ReadBackup(r io.Reader) (Backup, error) {
-	var data bytes.Buffer
-	for limit := 0; data.Len() >= limit; {
-		limit = maxSizeOf(data.Bytes()) + 1
-		if data.Len() >= limit {
-			return Backup{}, rpc.Invalidf("%w", tooLarge(data.Bytes()))
-		}
-		if _, err := data.ReadFrom(io.LimitReader(r, int64(limit-data.Len()))); err != nil {
-			return Backup{}, err
+	head, err := io.ReadAll(io.LimitReader(r, headerSize))
+	if err != nil {
+		return Backup{}, err
+	}
+	limit := int64(maxSizeOf(head)) + 1
+	data, err := readAll(io.LimitReader(io.MultiReader(bytes.NewReader(head), r), limit),
+		min(fileSize(r), limit))
+	if err != nil {
+		return Backup{}, err
+	}
+	return ParseBackup(data)
+}
+
+// fileSize returns the size of r if it is a regular file, and otherwise 0.
+func fileSize(r io.Reader) int64 {
+	if f, ok := r.(fs.File); ok {
+		if info, err := f.Stat(); err == nil && info.Mode().IsRegular() {
+			return info.Size()
 		}
 	}
-	return ParseBackup(data.Bytes())
+	return 0
+}
+
+// readAll is io.ReadAll, but allocates only once if the expected size is right.
+func readAll(r io.Reader, expected int64) ([]byte, error) {
+	if expected == 0 {
+		return io.ReadAll(r)
+	}
+	data := bytes.NewBuffer(make([]byte, 0, expected+bytes.MinRead))
+	_, err := data.ReadFrom(r)
+	return data.Bytes(), err
 }
 
 func tooLarge(data []byte) error {
