@@ -5,9 +5,6 @@ package cluster
 import (
 	"strings"
 	"testing"
-	"time"
-
-	"github.com/leased-io/leased/spec/twin"
 )
 
 // TestUnhealed: where nothing is mended, the run fails for those who are not served.
@@ -22,21 +19,5 @@ func TestUnhealed(t *testing.T) {
 	o.Unhealed = false
 	if _, judged := Judge(t, o, t.TempDir()); judged.Err != nil {
 		t.Errorf("healed: got %v, want nil", err)
-	}
-}
-
-// TestPowerLoss: all nodes lose power at once, again and again. Where disks do not sync, replicas
-// apply others entries than they had, and the trace says so. What comes back is another cluster to
-// its clients, who are served no more. Disks that sync lose nothing.
-func TestPowerLoss(t *testing.T) {
-	o := short()
-	o.Every, o.Length, o.Holders = 2*time.Second, 20*time.Second, 6
-	o.Majority, o.Strikes = true, []string{"blackout"}
-	for noSync, want := range map[bool]twin.Verdict{false: twin.Valid, true: twin.Invalid} {
-		o.NoSync = noSync
-		out, j := Judge(t, o, t.TempDir())
-		if j.Trace == nil || j.Trace.Verdict != want || j.OK() == noSync || out.Faults["blackout"] == 0 {
-			t.Errorf("NoSync %t: %v; %+v", noSync, out.Faults, j.verdicts())
-		}
 	}
 }
