@@ -70,8 +70,9 @@ build: ## build bin/leased
 	go build -trimpath -ldflags "-X main.version=$(VERSION)" -o bin/leased ./cmd/leased
 
 .PHONY: platforms
-platforms: ## check that all packages compile on every platform of a release
-	go run ./test/compat/platforms $(PLATFORMS)
+platforms: ## check that all packages compile on every platform of a release; SAMPLE=1 takes each OS and CPU once
+	$(LESS_GC) go run ./test/compat/platforms \
+		$(if $(SAMPLE),linux/386 linux/arm darwin/arm64 windows/amd64,$(PLATFORMS))
 
 .PHONY: release
 release: ## archives for PLATFORMS=, Debian packages and checksums, in release/
@@ -569,7 +570,7 @@ CI_STAGES := \
 	'test EXCEPT=$$(COVER_PACKAGES)' \
 	race \
 	tools,sdks-compile,cover,install-sdks \
-	lint,install-check,platforms,bench-check,api,generate-check,fmt-check,alerts \
+	'lint,bench-check,install-check,platforms SAMPLE=1,api,generate-check,fmt-check,alerts' \
 	rocq,upgrade,tutorials \
 	integration \
 	sdks \
@@ -590,6 +591,7 @@ NIGHTLY_STAGES := \
 	'race SEQUENTIAL=' \
 	race-integration \
 	vet \
+	platforms \
 	'fuzz DURATION=20m' \
 	'mutants FIRST=1' \
 	'jepsen DURATION=5m' \

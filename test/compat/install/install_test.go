@@ -68,40 +68,42 @@ func TestEmbedding(t *testing.T) {
 // the client in a module of his own. All other modules come from this machine's module cache, and
 // nothing from the network: one that is not there fails the test.
 func TestInstall(t *testing.T) {
-	proxy, modules := t.TempDir(), t.TempDir()
-	serve(t, proxy, "v0.0.1")
+	// Both sources have the same version, so that the second one finds its packages compiled.
+	const version = "v0.0.1"
+	proxy, modules, repository := t.TempDir(), t.TempDir(), t.TempDir()
+	serve(t, proxy, version)
 	cached := "file://" + command(t, nil, ".", "go", "env", "GOMODCACHE") + "/cache/download"
 	commit := command(t, nil, checkout, "git", "rev-parse", "HEAD")
-	root, err := filepath.Abs(checkout)
-	if err != nil {
-		t.Fatal(err)
-	}
-	for name, source := range map[string]struct {
-		version string
-		env     []string
-	}{
-		"module proxy": {"v0.0.1", []string{"GOPROXY=file://" + proxy + "," + cached + ",off"}},
-		"git URL": {commit, []string{
+	command(t, nil, checkout, "git", "clone", "--quiet", "--bare", "--shared", ".", repository)
+	command(t, nil, repository, "git", "update-ref", "refs/tags/"+version, commit)
+	for name, source := range map[string][]string{
+		"module proxy": {"GOPROXY=file://" + proxy + "," + cached + ",off"},
+		"git URL": {
 			"GOPROXY=" + cached + ",off", "GONOPROXY=" + path,
 			"GIT_ALLOW_PROTOCOL=file", "GIT_CONFIG_COUNT=1", "GIT_CONFIG_VALUE_0=https://" + path,
-			"GIT_CONFIG_KEY_0=url.file://" + root + ".insteadOf",
-		}},
+			"GIT_CONFIG_KEY_0=url.file://" + repository + ".insteadOf",
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
+			for _, dir := range []string{path + "@" + version, "cache/download/" + path} {
+				if err := os.RemoveAll(filepath.Join(modules, dir)); err != nil { // from the other source
+					t.Fatal(err)
+				}
+			}
 			work := t.TempDir()
-			env := append(source.env, "GOSUMDB=off", "GOWORK=off", "GOTOOLCHAIN=local",
+			env := append(source, "GOSUMDB=off", "GOWORK=off", "GOTOOLCHAIN=local",
 				"GOFLAGS="+os.Getenv("GOFLAGS")+" -trimpath -modcacherw", // keeps the build cache's keys
 				"GOBIN="+work, "GOMODCACHE="+modules)
-			command(t, env, work, "go", "install", path+"/cmd/leased@"+source.version)
-			version := command(t, env, work, "./leased", "version")
-			if !strings.HasPrefix(version, "leased v0.0.") {
-				t.Errorf("the command says %q", version)
+			command(t, env, work, "go", "install", path+"/cmd/leased@"+version)
+			got := command(t, env, work, "./leased", "version")
+			if !strings.HasPrefix(got, "leased "+version) {
+				t.Errorf("the command says %q", got)
 			}
 			if err := os.WriteFile(filepath.Join(work, "main.go"), program(t), 0o666); err != nil {
 				t.Fatal(err)
 			}
 			command(t, env, work, "go", "mod", "init", "example.com/program")
-			command(t, env, work, "go", "get", path+"/client@"+source.version)
+			command(t, env, work, "go", "get", path+"/client@"+version)
 			command(t, env, work, "go", "build", "-o", "program")
 			command(t, env, work, "./program")
 		})
