@@ -56,6 +56,9 @@ func (c *metered) reserve(ctx context.Context, maxWait time.Duration) (*dialect.
 // admit reserves all accounts at a moment when the upstream is not paused. With an error it returns
 // the account that caused it, if any, and may leave other accounts reserved.
 func (c *metered) admit(ctx context.Context, deadline time.Time) (*account, error) {
+	if err := c.setPlan(); err != nil {
+		return nil, err
+	}
 	for _, a := range c.accounts {
 		c.transport.warnUnknownMetrics(&a.status)
 		if err := c.estimateCost(a); err != nil {
@@ -163,7 +166,7 @@ func (c *metered) reserveOne(ctx context.Context, a *account,
 	for range maxAdjustments {
 		began := time.Now()
 		a.reservation, err = reserve(ctx, a.cost)
-		if excess, ok := errors.AsType[*client.TooLargeError](err); ok && a.clamp(excess) {
+		if excess, ok := errors.AsType[*client.TooLargeError](err); ok && c.fit(a, excess) {
 			continue
 		}
 		// The budget was not known yet, or may have changed while the request was queued.

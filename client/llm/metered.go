@@ -22,6 +22,7 @@ type metered struct {
 	request   dialect.Request
 	body      *requestBody
 	estimate  dialect.Estimate
+	plan      plan
 
 	report     func(Report) // nil without Transport.Observe
 	waited     time.Duration
@@ -87,7 +88,7 @@ func (c *metered) estimateCost(a *account) error {
 	var price int64
 	if a.has(dialect.Microdollars) && c.estimate.Requests > 0 {
 		var err error
-		if price, err = c.price(c.estimate.Usage); errors.Is(err, priceError{errNoPrices}) {
+		if price, err = c.price(c.plan.usage); errors.Is(err, priceError{errNoPrices}) {
 			return fmt.Errorf("model %.200q has no price: %w", c.request.Model, err)
 		} else if err != nil {
 			return err
@@ -97,7 +98,7 @@ func (c *metered) estimateCost(a *account) error {
 			price = min(price, 1)
 		}
 	}
-	a.cost = c.cost(a, c.estimate.Usage, price)
+	a.cost = c.cost(a, c.plan.usage, price)
 	return nil
 }
 

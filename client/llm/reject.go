@@ -45,12 +45,15 @@ func rejectionOf(err error, by *account, maxWait time.Duration) *rejection {
 	denied, isDenied := errors.AsType[*client.DeniedError](err)
 	paused, isPaused := errors.AsType[pausedError](err)
 	_, noPrice := errors.AsType[priceError](err)
+	_, uncappable := errors.AsType[uncappableError](err)
 	switch {
 	case isPaused:
 		return &rejection{reason: RejectedPaused,
 			Denial: dialect.Denial{Message: paused.Error(), RetryAfter: paused.left}}
 	case noPrice:
 		r.reason, r.Reason, r.Message = RejectedNoPrice, dialect.Malformed, err.Error()
+	case uncappable:
+		r.reason, r.Reason, r.Message = RejectedTooLarge, dialect.Malformed, "leased: "+err.Error()
 	case errors.Is(err, client.ErrTooLarge):
 		r.reason, r.Reason, r.Message = RejectedTooLarge, dialect.NeverFits, detailOf(err, by)
 	case isDenied:

@@ -142,7 +142,7 @@ func (s *session) ask(frames []byte) error {
 	}
 	s.open = append(s.open, c)
 	s.mu.Unlock()
-	_, err = s.conn.Write(frames)
+	_, err = s.conn.Write(c.capFrames(frames))
 	return err
 }
 

@@ -55,8 +55,8 @@ const (
 
 	// audioBytesPerToken and audioBytesPerSecond are those of compressed speech.
 	audioBytesPerToken, audioBytesPerSecond = 1600, 16_000
-	// toolMargin is how many times the input is assumed to grow by what the provider's own tools find,
-	// until that has been observed.
+	// toolMargin is how many times the input is assumed to grow by what the provider's own tools
+	// find, until that has been observed.
 	toolMargin = 2
 )
 
@@ -241,7 +241,9 @@ func (e *Estimator) learnInputLocked(r *Request, used Usage, known *learned) {
 	}
 	if r.prompt != nil {
 		scale := float64(actual) / float64(expected)
-		tokens := func(s promptSize) int64 { return int64(float64(r.tokens(s, known.bytesPer)) * scale) }
+		tokens := func(s promptSize) int64 {
+			return int64(float64(r.tokens(s, known.bytesPer)) * scale)
+		}
 		expires := time.Now().Add(cmp.Or(r.prompt.ttl, cacheTTL))
 		e.cache.learn(r.prompt.prefixes(r.Model), tokens, cached, expires)
 	}

@@ -71,7 +71,7 @@ func (p *prompt) value(path []byte, v jsonscan.Value, total promptSize) {
 	}
 	part := p.attribute(path, total)
 	if part != nil && !marker && string(name) != "type" && v.Kind != 'n' {
-		// The scanner keeps only the start of a long value. With the length, that is enough to estimate.
+		// The scanner keeps only the start of a long value. With its length, that identifies it.
 		part.hash = combine(combine(part.hash, maphash.Bytes(promptSeed, v.Text)), uint64(v.Size))
 	}
 }

@@ -12,7 +12,8 @@ const cacheMarker = `,"cache_control":{"type":"ephemeral"}`
 
 // textBlock returns a content block of about so many tokens, which differs by its label.
 func textBlock(label any, tokens int, marker string) string {
-	return fmt.Sprintf(`{"type":"text","text":"%v %s"%s}`, label, strings.Repeat("the ", tokens), marker)
+	return fmt.Sprintf(`{"type":"text","text":"%v %s"%s}`, label,
+		strings.Repeat("the ", tokens), marker)
 }
 
 // conversation returns an Anthropic request with turns of 1,000 tokens. Only the last has a marker.
@@ -26,7 +27,9 @@ func conversation(system string, turns int, marker string) string {
 		textBlock(turns-1, 1000, marker) + `]}],"system":"` + system + `"}`
 }
 
-func completed(u Usage) Result { return Result{Status: 200, Reported: true, Complete: true, Usage: u} }
+func completed(u Usage) Result {
+	return Result{Status: 200, Reported: true, Complete: true, Usage: u}
+}
 
 func wantAbout(t *testing.T, what string, got, want int64) {
 	t.Helper()
@@ -71,7 +74,8 @@ func TestSharedPrefixIsCachedForOtherQuestions(t *testing.T) {
 	} {
 		p := provider(t, "anthropic")
 		var e Estimator
-		e.Learn("m", read(t, p, messages, body("who")), completed(Usage{Input: 2000, CacheWrite: 50_000}))
+		first := read(t, p, messages, body("who"))
+		e.Learn("m", first, completed(Usage{Input: 2000, CacheWrite: 50_000}))
 		got := e.Estimate("m", read(t, p, messages, body("why")))
 		wantAbout(t, name+", cached", got.CacheRead, 50_000)
 		wantAbout(t, name+", fresh", got.Input+got.CacheWrite, 2000)

@@ -30,16 +30,19 @@ func TestCapOutputInEveryFormat(t *testing.T) {
 		{"anthropic", "/v1/complete", `{}`, `{"max_tokens_to_sample":100}`},
 		{"vertex", "/v1/models/claude:rawPredict", `{}`, `{"max_tokens":100}`},
 		{"gemini", generate, `{"a":1}`, `{"generationConfig":{"maxOutputTokens":100},"a":1}`},
-		{"gemini", generate, `{"generationConfig":null}`, `{"generationConfig":{"maxOutputTokens":100}}`},
+		{"gemini", generate, `{"generationConfig":null}`,
+			`{"generationConfig":{"maxOutputTokens":100}}`},
 		{"gemini", generate, `{"generationConfig":{"a":[]}}`,
 			`{"generationConfig":{"maxOutputTokens":100,"a":[]}}`},
-		{"gemini", generate, `{"generation_config":{}}`, `{"generation_config":{"max_output_tokens":100}}`},
+		{"gemini", generate, `{"generation_config":{}}`,
+			`{"generation_config":{"max_output_tokens":100}}`},
 		{"gemini", "/v1beta/interactions", `{}`, `{"generation_config":{"max_output_tokens":100}}`},
 		{"bedrock", converse, `{"inferenceConfig":{}}`, `{"inferenceConfig":{"maxTokens":100}}`},
 		{"bedrock", invoke("us.anthropic.claude-sonnet-4"), `{}`, `{"max_tokens":100}`},
 		{"bedrock", invoke("meta.llama3-8b"), `{}`, `{"max_gen_len":100}`},
 		{"bedrock", invoke("amazon.nova-pro"), `{}`, `{"inferenceConfig":{"maxTokens":100}}`},
-		{"bedrock", invoke("amazon.titan-text"), `{}`, `{"textGenerationConfig":{"maxTokenCount":100}}`},
+		{"bedrock", invoke("amazon.titan-text"), `{}`,
+			`{"textGenerationConfig":{"maxTokenCount":100}}`},
 	} {
 		p := provider(t, tt.provider)
 		r := read(t, p, tt.path, tt.body)

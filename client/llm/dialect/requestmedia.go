@@ -12,8 +12,8 @@ import (
 const (
 	// pageBytes is the assumed size of a document page, as base64.
 	pageBytes = 64 << 10
-	// A link does not reveal the length of a recording. Linked audio counts as linkedAudioSeconds, and
-	// a linked video as linkedVideoPictures images.
+	// A link does not reveal the length of a recording. Linked audio counts as linkedAudioSeconds,
+	// and a linked video as linkedVideoPictures images.
 	linkedAudioSeconds, linkedVideoPictures = 60, 8
 	// wavHeader is the length of a WAV header, up to and including its byte rate.
 	wavHeader = 32

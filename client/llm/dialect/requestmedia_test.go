@@ -18,8 +18,9 @@ func TestNonTextInput(t *testing.T) {
 		path, body string
 		want       int64
 	}{
-		"Vertex image": {predict, `{"instances":[{"image":{"bytesBase64Encoded":"` + data + `"}}]}`, 1100},
-		"Veo image":    {predict, `{"instances":[{"image":{"imageBytes":"` + data + `"}}]}`, 1100},
+		"Vertex image": {predict, `{"instances":[{"image":{"bytesBase64Encoded":"` + data +
+			`"}}]}`, 1100},
+		"Veo image": {predict, `{"instances":[{"image":{"imageBytes":"` + data + `"}}]}`, 1100},
 		"wrapped base64": {messages, `{"messages":[{"content":[{"source":{"data":"` +
 			strings.Repeat(data[:76]+`\n`, 1000) + `"}}]}]}`, 1100},
 		"Titan image": {embed, `{"inputImage":"` + data + `"}`, 1100},
