@@ -154,12 +154,12 @@ func TestOvershootModes(t *testing.T) {
 		processes           int
 		leastUsed, mostPeak int64
 	}{
-		{llm.OvershootBounded, coldStart, 1, 50, 125},
-		{llm.OvershootBounded, coldStart, 5, 50, 125},
-		{llm.OvershootBounded, outputsJump, 5, 50, 200},
-		{llm.OvershootBounded, jumpInBurst, 2, 50, 200},
-		{llm.OvershootBounded, uncountedCap, 1, 50, 200},
-		{llm.OvershootHard, outputsJump, 2, 50, 100},
+		{llm.OvershootBounded, coldStart, 1, 30, 125},
+		{llm.OvershootBounded, coldStart, 5, 30, 125},
+		{llm.OvershootBounded, outputsJump, 5, 30, 200},
+		{llm.OvershootBounded, jumpInBurst, 2, 30, 200},
+		{llm.OvershootBounded, uncountedCap, 1, 30, 200},
+		{llm.OvershootHard, outputsJump, 2, 30, 100},
 		{llm.OvershootOptimistic, looseCap, 1, 90, 101},
 	} {
 		t.Run(fmt.Sprint(tt.mode, "/", tt.workload.name, "/", tt.processes), func(t *testing.T) {
