@@ -421,6 +421,16 @@ linters:
           allow:
             - github.com/leased-io/leased/client/admin$
             - github.com/leased-io/leased/core/access$
+        gatewayconfig:
+          list-mode: lax
+          files: ["${base-path}/internal/gatewayconfig/**", "!$test"]
+          deny:
+            - pkg: github.com/leased-io/leased
+              desc: internal/gatewayconfig imports gateway, client/llm/dialect and budget/yamlfile only
+          allow:
+            - github.com/leased-io/leased/budget/yamlfile$
+            - github.com/leased-io/leased/client/llm/dialect$
+            - github.com/leased-io/leased/gateway$
         keycsv:
           list-mode: lax
           files: ["${base-path}/internal/keycsv/**"]
@@ -536,6 +546,7 @@ linters:
             - "!${base-path}/internal/certs/**"
             - "!${base-path}/internal/cputime/**"
             - "!${base-path}/internal/daemon/**"
+            - "!${base-path}/internal/gatewayconfig/**"
             - "!${base-path}/internal/keycsv/**"
             - "!${base-path}/internal/look/**"
             - "!${base-path}/internal/nodeproc/**"

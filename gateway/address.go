@@ -6,26 +6,36 @@ import (
 	"io"
 	"net/http"
 	"net/http/httputil"
+	"net/url"
 	"path"
 	"strings"
 )
 
-// Callers know the provider by the gateway's address, and the provider knows its own alone. Here
-// one takes the place of the other, both ways.
+// Callers know only the gateway's address, and providers only their own. This file translates
+// between the two.
 
-// aim has a call go to the provider. The base URLs of callers and of the gateway may both end with
-// the API's version, and those of callers with a slash.
-func (g *Gateway) aim(r *httputil.ProxyRequest) {
-	call, base := r.Out.URL, *g.config.Upstream
-	call.Path, call.RawPath = oneSlash(call.Path), oneSlash(call.RawPath)
+// aim directs a request to an upstream. The base URLs of callers and of the upstream may both end
+// with the API version, and those of callers with a slash.
+func aim(r *http.Request, upstream *url.URL) {
+	r.URL.Path, r.URL.RawPath = oneSlash(r.URL.Path), oneSlash(r.URL.RawPath)
+	(&httputil.ProxyRequest{Out: r}).SetURL(baseFor(upstream, r.URL.Path))
+}
+
+// baseFor returns an upstream's URL without the last segments of its path that a request path
+// repeats. Google puts /upload or /download before the API version.
+func baseFor(upstream *url.URL, path string) *url.URL {
+	base := *upstream
 	base.Path = strings.TrimRight(base.Path, "/")
+	path += "/"
 	for i, c := range base.Path {
-		if c == '/' && strings.HasPrefix(call.Path+"/", base.Path[i:]+"/") {
+		end := base.Path[i:] + "/"
+		if c == '/' && (strings.HasPrefix(path, end) || strings.HasPrefix(path, "/upload"+end) ||
+			strings.HasPrefix(path, "/download"+end)) {
 			base.Path, base.RawPath = base.Path[:i], ""
 			break
 		}
 	}
-	r.SetURL(&base)
+	return &base
 }
 
 // oneSlash returns a path that does not begin with several slashes.
@@ -38,7 +48,11 @@ func oneSlash(path string) string {
 
 // addressFor returns where a caller reaches the gateway, by its own word or that of a proxy.
 func addressFor(r *http.Request) string {
-	scheme, _, _ := strings.Cut(cmp.Or(r.Header.Get("X-Forwarded-Proto"), "http"), ",")
+	scheme := "http"
+	if r.TLS != nil {
+		scheme = "https"
+	}
+	scheme, _, _ = strings.Cut(cmp.Or(r.Header.Get("X-Forwarded-Proto"), scheme), ",")
 	return scheme + "://" + cmp.Or(r.Header.Get("X-Forwarded-Host"), r.Host)
 }
 
@@ -51,11 +65,15 @@ const maxJobs = 1 << 20
 
 // leadBack has an answer name the gateway where it names the provider, to which a caller may have
 // neither a way nor a key.
-func (g *Gateway) leadBack(resp *http.Response, own string) {
-	provider := strings.TrimRight(g.config.Upstream.String(), "/")
+func leadBack(resp *http.Response, upstream *url.URL, own string) {
+	provider := strings.TrimRight(upstream.String(), "/")
 	for _, name := range onward {
-		if rest, is := strings.CutPrefix(resp.Header.Get(name), provider+"/"); is {
+		value := resp.Header.Get(name)
+		if rest, is := strings.CutPrefix(value, provider+"/"); is {
 			resp.Header.Set(name, own+"/"+rest)
+		} else if at := strings.Index(value, "/upload/"); at >= 0 &&
+			value[:at] == baseFor(upstream, value[at:]).String() {
+			resp.Header.Set(name, own+value[at:])
 		}
 	}
 	if !namesResults(resp.Request) || resp.StatusCode != http.StatusOK {
@@ -63,10 +81,7 @@ func (g *Gateway) leadBack(resp *http.Response, own string) {
 	}
 	text, _ := io.ReadAll(io.LimitReader(resp.Body, maxJobs)) // the body fails again if it has failed
 	text = bytes.ReplaceAll(text, []byte(`"`+provider+"/"), []byte(`"`+own+"/"))
-	resp.Body = struct {
-		io.Reader
-		io.Closer
-	}{io.MultiReader(bytes.NewReader(text), resp.Body), resp.Body}
+	resp.Body = readCloser{io.MultiReader(bytes.NewReader(text), resp.Body), resp.Body}
 	resp.ContentLength = -1
 	resp.Header.Del("Content-Length")
 }

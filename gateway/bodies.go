@@ -84,16 +84,6 @@ type body struct {
 	reading int    // readers that are not at its end
 }
 
-// request returns r with the body, which can be read several times.
-func (b *body) request(r *http.Request) *http.Request {
-	r = r.Clone(r.Context())
-	r.Body = b.reader()
-	r.GetBody = func() (io.ReadCloser, error) { return b.reader(), nil }
-	r.ContentLength = int64(len(b.data))
-	r.TransferEncoding = nil
-	return r
-}
-
 // answered drops the body if all of it was sent, which it may not be: the answer may go on for
 // minutes.
 func (b *body) answered() {

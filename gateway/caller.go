@@ -1,16 +1,18 @@
 package gateway
 
 import (
+	"bytes"
+	"cmp"
 	"context"
-	"maps"
+	"fmt"
 	"net/http"
 	"strconv"
+	"strings"
 	"time"
 
-	"github.com/leased-io/leased/client/llm"
 	"github.com/leased-io/leased/client/llm/dialect"
-	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/internal/admission"
+	"github.com/leased-io/leased/internal/virtualkey"
 )
 
 // ours is how the headers between callers and the gateway begin. They pass neither way.
@@ -22,14 +24,26 @@ const WaitHeader = ours + "Max-Wait"
 
 // caller is the gateway's state for one request.
 type caller struct {
-	class   dialect.Class
-	labels  map[string]string // select the account; a model's label is still "unknown"
-	address string            // at which it has reached the gateway
-	wait    time.Duration     // for capacity, at most
-	body    *body             // nil: it passes through
-	key     string            // of the gateway's own, with which it was sent
-	// account is the account that a request with a buffered body was charged to.
-	account *admission.Account
+	routing *routing
+	call    dialect.Call
+	api     dialect.Format // selects the deployments
+	address string         // at which the caller has reached the gateway
+	wait    time.Duration  // for capacity, at most
+
+	key    *virtualkey.Key   // nil without virtual keys
+	labels map[string]string // of Config.Each
+	// credentials are the caller's credential headers, and token is its API key. Only a deployment
+	// with ForwardKey gets them.
+	credentials http.Header
+	token       string
+
+	body    *body           // nil if the body is not buffered
+	request dialect.Request // parsed from body
+	model   string          // as the caller names it; empty if there is none
+
+	candidates []*deployment
+	attempt    *attempt      // the one whose response or error the caller gets
+	onEnd      []func() bool // called when the request has ended
 }
 
 type callerKey struct{}
@@ -41,43 +55,92 @@ func callerOf(ctx context.Context) *caller {
 	return &caller{}
 }
 
-// identify returns the caller of a request, or a denial if its labels make no valid key.
-func (g *Gateway) identify(r *http.Request, call dialect.Call) (*caller, *dialect.Denial) {
-	labels, complete := g.config.Each.labelsOf(r)
-	if !complete {
-		g.counts.nameless.Add(1)
-	}
-	if len(labels) > 1 { // a single valid value is a valid key
-		if _, err := g.template.Key(budget.LabelsOf(labels)); err != nil {
-			return nil, &dialect.Denial{Reason: dialect.Malformed, Message: err.Error()}
+func (rt *routing) newCaller(r *http.Request) *caller {
+	c := &caller{routing: rt, address: addressFor(r), wait: waitOf(r.Header, rt.MaxWait)}
+	if c.call, c.api = rt.classify(r); c.call.Class == dialect.Free {
+		if c.api != dialect.OpenAI {
+			c.call.Format = c.api
 		}
+		return c // a * in its route is the ID of an object
 	}
-	return &caller{class: call.Class, labels: labels, address: addressFor(r),
-		wait: waitOf(r.Header, g.config.MaxWait)}, nil
+	c.model = c.call.Model
+	return c
 }
 
-// limiterFor implements llm.Transport.LimiterFor. The gateway does not authenticate its callers, so
-// it uses every account with its own permissions.
-func (g *Gateway) limiterFor(ctx context.Context, family string) llm.Limiter {
-	c := callerOf(ctx)
-	labels := c.labels
-	for _, source := range g.config.Each.list() {
-		if source.kind != fromModel {
-			continue
-		}
-		if c.body == nil && c.class != dialect.Session {
-			return nil // a batch job has no model, and so no account
-		}
-		if family != "" {
-			labels = maps.Clone(labels) // a WebSocket uses them from two goroutines
-			labels[source.name()] = family
-		}
-	}
-	account := g.admission.Account(admission.Self(), g.budget, labels)
+func (c *caller) end() {
 	if c.body != nil {
-		c.account = account
+		c.body.drop()
 	}
-	return account
+	for _, f := range c.onEnd {
+		f()
+	}
+}
+
+// checkRequest validates the path and the gateway's own headers.
+func (c *caller) checkRequest(r *http.Request) *dialect.Denial {
+	wait := r.Header.Get(WaitHeader)
+	_, isWait := askedWait(wait)
+	switch {
+	case wait != "" && !isWait:
+		return &dialect.Denial{Reason: dialect.Malformed, Message: fmt.Sprintf("%s is %.100q: must be "+
+			"a duration such as 10s, or a number of seconds", WaitHeader, wait)}
+	case c.call.Class == dialect.Unknown && !c.routing.PassUnknown:
+		return &dialect.Denial{Reason: dialect.NotFound, Message: fmt.Sprintf("%s %.200q: the cost of "+
+			"this API path is unknown, so the gateway forwards it only with --pass-unknown",
+			r.Method, r.URL.Path)}
+	}
+	return nil
+}
+
+// identify reads the labels of Config.Each, and reports whether the request has all of them.
+func (c *caller) identify(r *http.Request) (complete bool) {
+	c.labels, complete = c.routing.Each.labelsOf(r)
+	return complete
+}
+
+// label returns the value of a label, or "" if the request has none. A header never overrides a
+// label of the virtual key.
+func (c *caller) label(name, deployment, family string) string {
+	source, configured := c.routing.Each.sourceOf(name)
+	switch {
+	case source.kind == fromModel, !configured && name == labelModel:
+		return admission.EscapeKey(cmp.Or(family, unknownValue))
+	case !configured && name == labelDeployment:
+		return deployment
+	case c.key != nil && (name == labelKey || source.kind == fromKey):
+		return c.key.Name
+	case c.key != nil && c.key.Labels[name] != "":
+		return c.key.Labels[name]
+	case !configured && name == labelKey:
+		return hashKey(c.token)
+	}
+	return c.labels[name]
+}
+
+// parseBody finds the model of a buffered request.
+func (c *caller) parseBody(*http.Request) *dialect.Denial {
+	var err error
+	if c.request, err = c.call.ReadRequest(bytes.NewReader(c.body.data)); err != nil {
+		return &dialect.Denial{Reason: dialect.Malformed, Message: err.Error()}
+	}
+	c.model = c.request.Model
+	if _, name, found := strings.Cut(c.model, "models/"); found && c.api == dialect.Gemini {
+		c.model = name // bodies have the resource name
+	}
+	return nil
+}
+
+// checkSessionModel returns a denial unless a WebSocket to a deployment may use a model.
+func (c *caller) checkSessionModel(d *deployment, model string) *dialect.Denial {
+	switch {
+	case c.key != nil && !c.key.AllowsModel(model):
+		return &dialect.Denial{Reason: dialect.Forbidden,
+			Message: fmt.Sprintf("virtual key %q may not use model %.200q", c.key.Name, model)}
+	case !c.routing.routeFor(model).includes(d):
+		return &dialect.Denial{Reason: dialect.NotFound, Message: fmt.Sprintf("model %.200q has no "+
+			"route to deployment %q: name the model in the URL, as ?model=", model, d.Name)}
+	}
+	return nil
 }
 
 // timeouts are the headers in which SDKs say for how long they wait for an answer, in seconds.

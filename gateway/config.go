@@ -4,12 +4,15 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/leased-io/leased/client"
+	"github.com/leased-io/leased/client/llm"
 	"github.com/leased-io/leased/client/llm/dialect"
 )
 
@@ -26,7 +29,25 @@ const (
 )
 
 // Config configures a gateway. Start from DefaultConfig.
+//
+// Upstream, Provider, Key, CurrentKey and AWS are the short form of one Deployment, and Limiter and
+// Keyed are that of one Limit.
 type Config struct {
+	// Deployments are the upstreams, instead of Upstream.
+	Deployments []Deployment
+	// Routes select the deployments for a model; the first route that matches applies. Without routes,
+	// all deployments serve all models.
+	Routes []Route
+	// Limits apply to a request together with its deployment's budget, all or nothing. They require
+	// Client, as a deployment's budget does.
+	Limits []Limit
+	// VirtualKeys requires a virtual key of the cluster in each request. It requires Client.
+	VirtualKeys bool
+	// Overshoot controls how much is reserved for output, and Prices are needed by budgets with the
+	// metric microdollars. See llm.Transport.
+	Overshoot llm.Overshoot
+	Prices    llm.Prices
+
 	// Upstream is the provider's base URL. The request path is appended to its path.
 	Upstream *url.URL
 	// Provider describes the upstream's API. See ProviderOf.
@@ -77,62 +98,120 @@ func DefaultConfig() Config {
 
 // Validate reports every invalid field of c.
 func (c Config) Validate() error {
-	var problems []error
-	refuse := func(format string, args ...any) {
-		problems = append(problems, fmt.Errorf(format, args...))
+	var p problems
+	if len(c.Deployments) == 0 {
+		c.validateShortForm(&p)
+	} else {
+		p.check(c.Upstream == nil && c.Provider == nil && c.Key == "" && c.CurrentKey == nil &&
+			c.AWS == nil, "Deployments: cannot be combined with Upstream, Provider, Key or AWS")
+		p.check(c.Limiter == nil || c.Keyed == nil, "Limiter, Keyed: are mutually exclusive")
+		p.check(c.Keyed == nil || c.Each != Each{}, "Keyed: requires Each")
 	}
-	if u := c.Upstream; u == nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" {
-		refuse("Upstream: is %q, must be a URL such as https://api.openai.com", u)
-	} else if u.User != nil || u.RawQuery != "" || u.Fragment != "" {
-		refuse("Upstream: must have only a scheme, a host and a path")
-	}
-	if c.Provider == nil {
-		refuse("Provider: missing")
-	}
-	if (c.Limiter == nil) == (c.Keyed == nil) {
-		refuse("Limiter, Keyed: one of them must be set")
-	}
-	if (c.Keyed == nil) != (c.Each == Each{}) {
-		refuse("Each, Keyed: must be set together")
-	}
-	if c.Key != "" && c.CurrentKey != nil {
-		refuse("Key, CurrentKey: are mutually exclusive")
-	}
-	ownKey := c.Key != "" || c.CurrentKey != nil
-	if c.AWS != nil && (ownKey || c.Provider != nil && c.Provider.Name != "bedrock") {
-		refuse("AWS: requires the provider bedrock, and cannot be combined with Key")
-	}
-	if c.MaxWait < 0 {
-		refuse("MaxWait: is %s, must be 0 or more", c.MaxWait)
-	}
-	if c.MaxBody < 1 || c.MaxBodies < c.MaxBody {
-		refuse("MaxBody, MaxBodies: are %d and %d, must be 1 or more, and MaxBodies at least MaxBody",
-			c.MaxBody, c.MaxBodies)
-	}
-	if c.MaxOpen < 1 {
-		refuse("MaxOpen: is %d, must be 1 or more", c.MaxOpen)
-	}
-	return errors.Join(problems...)
+	p.add("", c.ValidateRouting())
+	p.check(c.Client != nil || !c.VirtualKeys && len(c.Limits) == 0 &&
+		!slices.ContainsFunc(c.Deployments, func(d Deployment) bool { return d.Budget != "" }),
+		"Client: is required by VirtualKeys, Limits and the budgets of Deployments")
+	p.check(c.MaxWait >= 0, "MaxWait: is %s, must be 0 or more", c.MaxWait)
+	p.check(c.MaxBody >= 1 && c.MaxBodies >= c.MaxBody,
+		"MaxBody, MaxBodies: are %d and %d, must be 1 or more, and MaxBodies at least MaxBody",
+		c.MaxBody, c.MaxBodies)
+	p.check(c.MaxOpen >= 1, "MaxOpen: is %d, must be 1 or more", c.MaxOpen)
+	return errors.Join(p...)
 }
 
-// hosts are the providers by the ends of their hosts' names.
-var hosts = []struct{ end, name string }{
-	{"api.openai.com", "openai"},
-	{".openai.azure.com", "azure"},
-	{".cognitiveservices.azure.com", "azure"},
-	{"api.anthropic.com", "anthropic"},
-	{"generativelanguage.googleapis.com", "gemini"},
-	{"aiplatform.googleapis.com", "vertex"},
-	{".amazonaws.com", "bedrock"},
-	{"api.groq.com", "groq"},
-	{"api.mistral.ai", "mistral"},
+func (c Config) validateShortForm(p *problems) {
+	p.checkUpstream("Upstream", c.Upstream)
+	p.check(c.Provider != nil, "Provider: missing")
+	p.check((c.Limiter == nil) != (c.Keyed == nil), "Limiter, Keyed: one of them must be set")
+	p.check((c.Keyed == nil) == (c.Each == Each{}), "Each, Keyed: must be set together")
+	p.check(c.Key == "" || c.CurrentKey == nil, "Key, CurrentKey: are mutually exclusive")
+	ownKey := c.Key != "" || c.CurrentKey != nil
+	p.check(c.AWS == nil || !ownKey && (c.Provider == nil || c.Provider.Name == "bedrock"),
+		"AWS: requires the provider bedrock, and cannot be combined with Key")
+}
+
+// ValidateRouting is the part of Validate that needs no client: it reports the invalid Deployments,
+// Routes and Limits.
+func (c Config) ValidateRouting() error {
+	var p problems
+	names, limited := map[string]bool{}, map[string]bool{}
+	for i, l := range c.Limits {
+		p.check(l.Budget != "", "limits[%d].budget: missing", i)
+		p.check(!limited[l.Budget], "limits[%d].budget: %q is used twice, which would charge it twice",
+			i, l.Budget)
+		p.check(!slices.Contains(l.Models, ""), "limits[%d].models: a pattern is empty", i)
+		p.check(l.MissingLabel <= MissingLabelSkip, "limits[%d]: unknown policy for missing labels", i)
+		limited[l.Budget] = l.Budget != ""
+	}
+	for i, d := range c.Deployments {
+		p.add(fmt.Sprintf("deployments[%d].", i), d.validate(c.VirtualKeys))
+		p.check(!names[d.Name], "deployments[%d].name: %q is used twice", i, d.Name)
+		p.check(!limited[d.Budget], "deployments[%d].budget: %q is also in limits, which would "+
+			"charge it twice", i, d.Budget)
+		names[d.Name] = true
+	}
+	var earlier []string
+	for i, r := range c.Routes {
+		p.check(len(r.Models) > 0 && !slices.Contains(r.Models, ""),
+			"routes[%d].models: must have 1 or more model names or patterns", i)
+		for _, model := range r.Models {
+			p.check(!matchesAny(earlier, model), "routes[%d].models: %q never applies, because an "+
+				"earlier route matches it", i, model)
+		}
+		earlier = append(earlier, r.Models...)
+		p.check(len(r.Deployments) > 0, "routes[%d].deployments: must have 1 or more names", i)
+		for j, name := range r.Deployments {
+			p.check(names[name], "routes[%d].deployments: %q is unknown, must be one of: %s",
+				i, name, strings.Join(slices.Sorted(maps.Keys(names)), ", "))
+			p.check(!slices.Contains(r.Deployments[:j], name),
+				"routes[%d].deployments: %q is listed twice", i, name)
+		}
+	}
+	return errors.Join(p...)
+}
+
+// allDeployments returns Deployments, or the one that the short form describes.
+func (c Config) allDeployments() []Deployment {
+	if len(c.Deployments) > 0 {
+		return c.Deployments
+	}
+	d := Deployment{Name: "default", Upstream: c.Upstream, Provider: c.Provider, Key: c.CurrentKey,
+		AWS: c.AWS}
+	if c.Key != "" {
+		d.Key = func() string { return c.Key }
+	}
+	d.ForwardKey = d.Key == nil && d.AWS == nil && !c.VirtualKeys
+	return []Deployment{d}
+}
+
+// hosts are the providers by patterns of their host names.
+var hosts = []struct{ pattern, name string }{
+	{"*api.openai.com", "openai"},
+	{"*.openai.azure.com", "azure"},
+	{"*.openai.azure.us", "azure"},
+	{"*.cognitiveservices.azure.com", "azure"},
+	{"*.api.cognitive.microsoft.com", "azure"},
+	{"*.services.ai.azure.com", "azure"},
+	{"*api.anthropic.com", "anthropic"},
+	{"*generativelanguage.googleapis.com", "gemini"},
+	{"*aiplatform.googleapis.com", "vertex"},
+	{"aiplatform.*.rep.googleapis.com", "vertex"},
+	{"*.amazonaws.com", "bedrock"},
+	{"bedrock*.amazonaws.com.cn", "bedrock"},
+	{"bedrock*.api.aws", "bedrock"},
+	{"*api.groq.com", "groq"},
+	{"*api.mistral.ai", "mistral"},
 }
 
 // ProviderOf infers the provider from an upstream's host. For an unknown host it returns the
 // generic OpenAI-compatible provider.
 func ProviderOf(upstream *url.URL) string {
+	host := strings.TrimSuffix(strings.ToLower(upstream.Hostname()), ".")
+	if strings.HasSuffix(host, ".azure.com") && strings.HasPrefix(upstream.Path, "/anthropic") {
+		return "anthropic" // Microsoft Foundry
+	}
 	for _, h := range hosts {
-		if strings.HasSuffix(upstream.Hostname(), h.end) {
+		if matches(h.pattern, host) {
 			return h.name
 		}
 	}

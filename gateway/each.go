@@ -127,17 +127,26 @@ func (e Each) list() []labelSource { return e.sources[:e.count] }
 // name returns the name of the label.
 func (s labelSource) name() string { return cmp.Or(s.label, "key") }
 
-// labelsOf returns the labels of a request, and whether the request has a value for each. A model's
-// label is unknownValue, because the model is known only when the body has been read.
+// sourceOf returns the source of a label, and false if e has none.
+func (e *Each) sourceOf(label string) (labelSource, bool) {
+	for _, s := range e.sources[:e.count] {
+		if s.name() == label {
+			return s, true
+		}
+	}
+	return labelSource{}, false
+}
+
+// labelsOf returns the labels of a request, except for those of the model, and whether the request
+// has a value for each.
 func (e Each) labelsOf(r *http.Request) (labels map[string]string, complete bool) {
 	if e.count == 0 {
 		return nil, true
 	}
 	labels, complete = make(map[string]string, e.count), true
 	for _, s := range e.list() {
-		value := s.valueOf(r)
-		labels[s.name()] = value
-		complete = complete && (value != unknownValue || s.kind == fromModel)
+		labels[s.name()] = s.valueOf(r)
+		complete = complete && (labels[s.name()] != "" || s.kind == fromModel)
 	}
 	return labels, complete
 }
@@ -146,14 +155,20 @@ func (s labelSource) valueOf(r *http.Request) string {
 	switch s.kind {
 	case fromKey:
 		u := *r.URL
-		if key := dialect.TakeKey(r.Header.Clone(), &u); key != "" {
-			sum := sha256.Sum256([]byte(key)) // the account's name must not reveal the key
-			return "key-" + hex.EncodeToString(sum[:12])
-		}
+		return hashKey(dialect.TakeKey(r.Header.Clone(), &u))
 	case fromHeader:
 		if value := r.Header.Get(s.header); budget.ValidateKey(true, value) == nil {
 			return value
 		}
 	}
-	return unknownValue
+	return ""
+}
+
+// hashKey returns an account name that does not reveal an API key, or "" if there is no key.
+func hashKey(key string) string {
+	if key == "" {
+		return ""
+	}
+	sum := sha256.Sum256([]byte(key))
+	return "key-" + hex.EncodeToString(sum[:12])
 }

@@ -2,79 +2,112 @@ package gateway
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"net/http"
 	"net/http/httputil"
+	"net/url"
 	"strings"
+	"sync"
 	"sync/atomic"
 
+	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/client/llm"
 	"github.com/leased-io/leased/client/llm/dialect"
-	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/internal/admission"
+	"github.com/leased-io/leased/internal/virtualkey"
 )
 
-// Gateway is an http.Handler that forwards each LLM API request once the budget admits it. It is
-// safe for concurrent use.
+// Gateway is an http.Handler that forwards each LLM API request to a deployment once all of its
+// budgets admit it. It is safe for concurrent use.
 type Gateway struct {
-	config    Config
+	routing   atomic.Pointer[routing]
+	reloading sync.Mutex // serializes Reload
+
 	log       *slog.Logger
-	proxy     *httputil.ReverseProxy
-	transport *llm.Transport
+	client    *client.Client // may be nil
 	admission *admission.Service
-	budget    string
-	template  budget.Template // of Each
+	keys      *virtualkey.Store // nil without virtual keys
+	proxy     *httputil.ReverseProxy
+	bases     map[string]*http.Transport // by URL scheme
+	workers   workers
 	bodies    bodies
 	counts    counts
-	stopping  atomic.Bool
-	keyless   atomic.Bool // a call had no key, and the operator knows
+	keyless   atomic.Bool // a request had no key, and that was logged
+
+	stopping   atomic.Bool
+	signalStop func()
+	afterStop  func(f func()) (cancel func() bool) // calls f after signalStop
 }
 
 var _ http.Handler = (*Gateway)(nil)
 
-// New returns a gateway. The caller must close the limiter after the last request has finished.
-func New(c Config) (*Gateway, error) {
+// New is Open without a context. A gateway with only a Limiter or Keyed needs no Close. The caller
+// must close that limiter after the last request has finished.
+func New(c Config) (*Gateway, error) { return Open(context.Background(), c) }
+
+// Open returns a gateway, which the caller must close. It reads the budgets that Limits and
+// Deployments name from the cluster; ctx bounds only that. A budget that is missing gives
+// client.ErrUnknownBudget, and one that no request could be charged to gives ErrBudgetMismatch.
+func Open(ctx context.Context, c Config) (*Gateway, error) {
 	if err := c.Validate(); err != nil {
 		return nil, fmt.Errorf("gateway: %w", err)
 	}
-	if c.Key != "" {
-		c.CurrentKey = func() string { return c.Key }
+	stopped, signalStop := context.WithCancel(context.Background())
+	g := &Gateway{
+		log: c.Logger, client: c.Client, workers: newWorkers(), signalStop: signalStop,
+		afterStop: func(f func()) func() bool { return context.AfterFunc(stopped, f) },
+		bodies:    bodies{one: c.MaxBody, all: c.MaxBodies},
+		bases: map[string]*http.Transport{
+			"http": newBase(&url.URL{Scheme: "http"}), "https": newBase(&url.URL{Scheme: "https"}),
+		},
 	}
-	g := &Gateway{config: c, log: c.Logger, template: c.Each.Template(),
-		bodies: bodies{one: c.MaxBody, all: c.MaxBodies}}
 	if g.log == nil {
 		g.log = slog.New(slog.DiscardHandler)
-	}
-	if c.Base == nil {
-		c.Base = newBase(c.Upstream)
-	}
-	if c.AWS != nil {
-		c.Base = signing{c.Base, c.AWS, c.MaxBody}
 	}
 	var err error
 	if g.admission, err = admission.New(admission.DefaultConfig(c.Client)); err != nil {
 		return nil, fmt.Errorf("gateway: %w", err)
 	}
-	if c.Keyed != nil {
-		g.budget = c.Keyed.Status().Budget
-		g.admission.AttachKeyed(c.Keyed)
-	} else {
-		g.budget = c.Limiter.Status().Budget
-		g.admission.Attach(c.Limiter)
-	}
-	g.transport = &llm.Transport{
-		LimiterFor: g.limiterFor, Provider: c.Provider, Base: c.Base, Logger: g.log, MaxWait: c.MaxWait,
-	}
-	if c.Client != nil {
-		g.transport.Admin = c.Client.Admin()
-	}
 	g.proxy = &httputil.ReverseProxy{
-		Rewrite: g.rewrite, ModifyResponse: g.answered, ErrorHandler: g.failed,
-		Transport: g.transport, BufferPool: newBuffers(),
-		ErrorLog: slog.NewLogLogger(g.log.Handler(), slog.LevelDebug), // callers that left
+		Rewrite: rewrite, ModifyResponse: g.modifyResponse, ErrorHandler: g.handleError,
+		Transport: router{g}, BufferPool: newBuffers(),
+		ErrorLog: slog.NewLogLogger(g.log.Handler(), slog.LevelDebug), // callers that disconnected
 	}
+	rt, err := g.newRouting(ctx, c, nil)
+	if err == nil && c.VirtualKeys {
+		g.keys = virtualkey.NewStore(c.Client.Admin(), g.log)
+		g.workers.start(func(ctx context.Context) { _ = g.keys.Run(ctx) }) // it logs its errors
+	}
+	if err != nil {
+		return nil, errors.Join(fmt.Errorf("gateway: %w", err), g.Close(ctx))
+	}
+	g.routing.Store(rt)
 	return g, nil
+}
+
+// Reload replaces the configuration for new requests; requests in flight keep the old one. It has
+// the errors of Open, and changes nothing if it fails. Client, Limiter, Keyed, VirtualKeys, MaxBody
+// and MaxBodies must not change, and Logger is ignored.
+func (g *Gateway) Reload(ctx context.Context, c Config) error {
+	if err := c.Validate(); err != nil {
+		return fmt.Errorf("gateway: %w", err)
+	}
+	g.reloading.Lock()
+	defer g.reloading.Unlock()
+	old := g.routing.Load()
+	if c.Client != old.Client || c.Limiter != old.Limiter || c.Keyed != old.Keyed ||
+		c.VirtualKeys != old.VirtualKeys || c.MaxBody != old.MaxBody || c.MaxBodies != old.MaxBodies {
+		return errors.New("gateway: Client, Limiter, Keyed, VirtualKeys, MaxBody and MaxBodies " +
+			"cannot be reloaded")
+	}
+	rt, err := g.newRouting(ctx, c, old)
+	if err != nil {
+		return fmt.Errorf("gateway: %w", err)
+	}
+	g.routing.Store(rt)
+	return nil
 }
 
 // Stop makes the gateway report that it is not ready, so that load balancers route requests
@@ -82,7 +115,20 @@ func New(c Config) (*Gateway, error) {
 // current response.
 func (g *Gateway) Stop() {
 	g.stopping.Store(true)
-	g.transport.EndSessions()
+	g.signalStop()
+	for _, d := range g.routing.Load().deployments {
+		d.transport.EndSessions()
+	}
+}
+
+// Close stops the gateway's goroutines and closes the limiters that it has opened, which returns
+// their unused credits. Call it after the last request has finished.
+func (g *Gateway) Close(ctx context.Context) error {
+	g.workers.stop()
+	for _, base := range g.bases {
+		base.CloseIdleConnections()
+	}
+	return g.admission.Close(ctx)
 }
 
 // ServeHTTP serves one request.
@@ -92,69 +138,83 @@ func (g *Gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	if !strings.EqualFold(r.Header.Get("Upgrade"), "websocket") {
-		r.Header.Del("Upgrade") // Java offers HTTP/2 so, and takes no for an answer
+		r.Header.Del("Upgrade") // Java offers HTTP/2 this way, and accepts HTTP/1.1
 	}
-	call := g.config.Provider.Call(r)
-	if g.stopping.Load() && call.Class != dialect.Session {
-		w.Header().Set("Connection", "close") // the caller's next call goes elsewhere
-	}
-	if n := g.counts.open.Add(1); n > int64(g.config.MaxOpen) {
-		g.counts.open.Add(-1)
-		g.refuse(w, r, call.Format, dialect.Denial{Reason: dialect.Unavailable,
-			Message: fmt.Sprintf("the gateway has reached its maximum of %d "+
-				"concurrent requests", g.config.MaxOpen)})
-		return
+	c := g.routing.Load().newCaller(r)
+	defer c.end()
+	if g.stopping.Load() && c.call.Class != dialect.Session {
+		w.Header().Set("Connection", "close") // the caller's next request goes elsewhere
 	}
 	defer g.counts.open.Add(-1)
-	g.counts.calls[call.Class].Add(1)
-	if denial := g.notAllowed(r, call); denial != nil {
-		g.refuse(w, r, call.Format, *denial)
+	if n := g.counts.open.Add(1); n > int64(c.routing.MaxOpen) {
+		g.refuse(w, r, c.call.Format, dialect.Denial{Reason: dialect.Unavailable,
+			Message: fmt.Sprintf("the gateway has reached its maximum of %d "+
+				"concurrent requests", c.routing.MaxOpen)})
 		return
 	}
-	c, denial := g.identify(r, call)
-	if denial != nil {
-		g.refuse(w, r, call.Format, *denial)
+	g.counts.calls[c.call.Class].Add(1)
+	if denial := g.prepare(r, c); denial != nil {
+		g.refuse(w, r, c.call.Format, *denial)
 		return
 	}
-	if tries := r.Header.Get("X-Stainless-Retry-Count"); tries != "" && tries != "0" {
-		g.counts.repeated.Add(1)
-	}
-	if call.Class == dialect.Metered || call.Class == dialect.Counting {
-		body, denial := g.bodies.read(r)
-		if denial != nil {
-			g.refuse(w, r, call.Format, *denial)
-			return
-		}
-		defer body.drop()
-		c.body, r = body, body.request(r)
+	if c.body != nil {
+		r = r.WithContext(r.Context()) // a copy; each attempt sets its own body
+		r.Body, r.ContentLength, r.TransferEncoding = http.NoBody, 0, nil
 	} else if r.Body != nil {
-		// Otherwise Go's server closes the body once the answer begins. To its client, which looks
-		// once more whether there is nothing behind the end, that is an error, for which it cuts the
-		// answer off.
-		_ = http.NewResponseController(w).EnableFullDuplex() // HTTP/2 has it always
+		// Otherwise Go's server closes the body when the response begins. Go's client reads the body
+		// once more after its end, and aborts the response if that fails.
+		_ = http.NewResponseController(w).EnableFullDuplex() // HTTP/2 always has it
 		defer r.Body.Close()
 	}
 	if !r.ProtoAtLeast(1, 1) {
 		defer breakOff(w)
 	}
-	ctx := llm.WithMaxWait(context.WithValue(r.Context(), callerKey{}, c), c.wait)
-	g.proxy.ServeHTTP(w, r.WithContext(ctx))
+	ctx := r.Context()
+	if c.key != nil && c.call.Class == dialect.Session {
+		var stop func()
+		ctx, stop = untilRevoked(r, g.keys)
+		defer stop()
+	}
+	if c.key != nil && c.key.Batch {
+		ctx = llm.WithPriority(ctx, llm.PriorityBatch)
+	}
+	g.proxy.ServeHTTP(w, r.WithContext(context.WithValue(ctx, callerKey{}, c)))
 }
 
-// notAllowed returns why a call may not pass, whatever the budget says.
-func (g *Gateway) notAllowed(r *http.Request, call dialect.Call) *dialect.Denial {
-	wait := r.Header.Get(WaitHeader)
-	_, isWait := askedWait(wait)
-	switch {
-	case wait != "" && !isWait:
-		return &dialect.Denial{Reason: dialect.Malformed, Message: fmt.Sprintf("%s is %.100q: must be "+
-			"a duration such as 10s, or a number of seconds", WaitHeader, wait)}
-	case call.Class == dialect.Unknown && !g.config.PassUnknown:
-		return &dialect.Denial{Reason: dialect.NotFound, Message: fmt.Sprintf("%s %.200q: the cost of "+
-			"this API path is unknown, so the gateway forwards it only with --pass-unknown",
-			r.Method, r.URL.Path)}
-	case g.config.CurrentKey == nil && g.config.AWS == nil &&
-		strings.HasPrefix(r.Header.Get("Authorization"), "AWS4-"):
+// prepare authenticates a request, reads its body and selects its deployments. It returns a denial
+// if the request may not pass, whatever capacity the budgets have.
+func (g *Gateway) prepare(r *http.Request, c *caller) (denial *dialect.Denial) {
+	if g.keys != nil {
+		if c.key, denial = authenticate(r, g.keys); denial != nil {
+			return denial
+		}
+	}
+	if denial = c.checkRequest(r); denial != nil {
+		return denial
+	}
+	if !c.identify(r) {
+		g.counts.nameless.Add(1)
+	}
+	if tries := r.Header.Get("X-Stainless-Retry-Count"); tries != "" && tries != "0" {
+		g.counts.repeated.Add(1)
+	}
+	if c.call.Class == dialect.Metered || c.call.Class == dialect.Counting {
+		if c.body, denial = g.bodies.read(r); denial != nil {
+			return denial
+		}
+		if denial = c.parseBody(r); denial != nil {
+			return denial
+		}
+	}
+	if c.key != nil {
+		if denial = authorize(c.key, r, c.call, c.model); denial != nil {
+			return denial
+		}
+	}
+	if c.candidates, denial = c.routing.candidates(r, c); denial != nil {
+		return denial
+	}
+	if c.candidates[0].ForwardKey && strings.HasPrefix(r.Header.Get("Authorization"), "AWS4-") {
 		return &dialect.Denial{Reason: dialect.Unauthorized, Message: "the request is signed for the " +
 			"gateway's address, which Bedrock rejects: use a Bedrock API key, or configure the gateway to " +
 			"sign requests"}
@@ -162,7 +222,7 @@ func (g *Gateway) notAllowed(r *http.Request, call dialect.Call) *dialect.Denial
 	return nil
 }
 
-// refuse says a denial of the gateway's own.
+// refuse writes a rejection by the gateway.
 func (g *Gateway) refuse(
 	w http.ResponseWriter, r *http.Request, f dialect.Format, d dialect.Denial,
 ) {

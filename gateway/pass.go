@@ -3,53 +3,85 @@ package gateway
 import (
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"net/http"
 	"net/http/httputil"
 	"strings"
 
+	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/client/llm"
 	"github.com/leased-io/leased/client/llm/dialect"
 	"github.com/leased-io/leased/internal/admission"
 )
 
-// rewrite makes of a caller's request the one that the provider gets: with the one credential that
-// it needs, and with nothing of ours.
-func (g *Gateway) rewrite(r *httputil.ProxyRequest) {
-	g.aim(r)
-	header, expected := r.Out.Header, g.config.Provider.Key
-	own := http.Header{} // what the caller sends for the provider, as it is
-	for _, name := range []string{expected.Header, "Authorization"} {
-		if values := header.Values(name); len(own) == 0 && len(values) > 0 {
-			own[http.CanonicalHeaderKey(name)] = values
-		}
-	}
-	key := dialect.TakeKey(header, r.Out.URL)
-	switch {
-	case g.config.AWS != nil: // which signs what is sent
-	case g.config.CurrentKey != nil:
-		c := callerOf(r.Out.Context())
-		c.key = g.config.CurrentKey()
-		g.config.Provider.GiveKey(header, c.key)
-	case len(own) > 0:
-		for name, values := range own {
-			header[name] = values
-		}
-	default:
-		g.config.Provider.GiveKey(header, key)
-	}
+// rewrite removes from a request what no deployment gets: the caller's credentials, and headers
+// that are meant for the gateway.
+func rewrite(r *httputil.ProxyRequest) {
+	c, header := callerOf(r.In.Context()), r.Out.Header
+	c.credentials = r.In.Header
+	c.token = dialect.TakeKey(header, r.Out.URL)
 	dropOurs(header)
 	dropTracks(header)
-	for _, source := range g.config.Each.list() {
+	for _, source := range c.routing.Each.list() {
 		if source.header != "" {
 			header.Del(source.header)
 		}
 	}
-	header.Del("Expect") // the body is here, or comes: nobody has to wait for leave to send it
+	if c.key != nil { // these select the provider account that is billed
+		for _, name := range []string{"Openai-Organization", "Openai-Project", "X-Goog-User-Project"} {
+			header.Del(name)
+		}
+	}
+	header.Del("Expect") // the body is buffered or on its way
 	if namesResults(r.Out) {
-		header.Del("Accept-Encoding") // the answer is to be read
+		header.Del("Accept-Encoding") // the gateway reads the response
 	}
 }
+
+// request completes a copy of the rewritten request for the attempt's deployment.
+func (a *attempt) request(r *http.Request) *http.Request {
+	c, d := a.caller, a.deployment
+	var rename dialect.Edit
+	if model := d.upstreamModel(c.model); model != c.model {
+		renameInURL(r.URL, c.model, model)
+		if c.body != nil {
+			rename = renameInBody(c.body.data, c.model, model)
+		}
+	}
+	aim(r, d.Upstream)
+	a.method, a.path = r.Method, r.URL.Path
+	if c.body != nil && len(c.body.data) > 0 {
+		r.GetBody = func() (io.ReadCloser, error) {
+			body := c.body.reader()
+			return readCloser{rename.Apply(body), body}, nil
+		}
+		r.Body, _ = r.GetBody()
+		r.ContentLength = int64(len(c.body.data)) + rename.Grows()
+		r.Header.Del("Content-Length")
+	}
+	if !d.ForwardKey {
+		r.Header.Del("Accept-Encoding") // a compressed response could not be redacted
+	}
+	switch {
+	case d.Key != nil:
+		a.key = d.Key()
+		d.Provider.GiveKey(r.Header, a.key)
+	case d.ForwardKey:
+		for _, name := range []string{d.Provider.Key.Header, "Authorization"} {
+			if values := c.credentials.Values(name); len(values) > 0 {
+				r.Header[http.CanonicalHeaderKey(name)] = values
+				return r
+			}
+		}
+		d.Provider.GiveKey(r.Header, c.token)
+	}
+	return r
+}
+
+// isFor reports whether r is the caller's request. The transport also sends requests of its own
+// with the caller's context, for example to read the size of a file.
+func (a *attempt) isFor(r *http.Request) bool { return r.Method == a.method && r.URL.Path == a.path }
 
 func dropOurs(h http.Header) {
 	for name := range h {
@@ -73,34 +105,38 @@ func dropTracks(h http.Header) {
 	}
 }
 
-// answered looks at the header of an answer before the caller gets it. Servers have sent back the
-// key that they were called with.
-func (g *Gateway) answered(resp *http.Response) error {
+// modifyResponse prepares the response that the caller gets.
+func (g *Gateway) modifyResponse(resp *http.Response) error {
 	c := callerOf(resp.Request.Context())
+	a := c.attempt
+	if resp.StatusCode == http.StatusUnauthorized {
+		if c.key != nil { // the body may quote a part of the provider's key
+			g.log.Error("the provider rejects the deployment's credentials",
+				"deployment", a.deployment.Name)
+			return deniedError{dialect.Denial{Reason: dialect.Unavailable, Message: fmt.Sprintf(
+				"the provider rejects the credentials of deployment %q", a.deployment.Name)}}
+		}
+		g.explainKeys(resp.Request)
+	}
 	if resp.Header.Get(llm.RefusedHeader) != "" {
 		g.counts.refused.Add(1)
 		letRead(resp.Header, resp.Request)
 	}
 	dropOurs(resp.Header)
-	g.leadBack(resp, c.address)
+	if len(c.routing.Deployments) > 0 && a.outcome != rejected {
+		resp.Header.Set(DeploymentHeader, a.deployment.Name)
+	}
+	leadBack(resp, a.deployment.Upstream, c.address)
 	if c.body != nil {
 		c.body.answered()
-		if c.account != nil {
-			writeQuotas(resp.Header, g.config.Provider.Call(resp.Request).Format, c.account.Quotas())
+		var quotas []client.Quota
+		for _, account := range a.accounts {
+			quotas = append(quotas, account.Quotas()...)
 		}
-	}
-	if resp.StatusCode == http.StatusUnauthorized {
-		g.explainKeys(resp.Request)
+		writeQuotas(resp.Header, c.call.Format, quotas)
 	}
 	for _, name := range []string{"Authorization", "X-Api-Key", "Api-Key", "X-Goog-Api-Key"} {
 		resp.Header.Del(name)
-	}
-	if c.key != "" {
-		for name, values := range resp.Header {
-			if strings.Contains(strings.Join(values, "\n"), c.key) {
-				delete(resp.Header, name)
-			}
-		}
 	}
 	if strings.HasPrefix(resp.Header.Get("Content-Type"), "text/event-stream") {
 		resp.Header.Set("X-Accel-Buffering", "no") // of a proxy between the caller and us
@@ -120,12 +156,16 @@ func (g *Gateway) explainKeys(r *http.Request) {
 	}
 }
 
-// failed answers a call that has no answer of the provider's.
-func (g *Gateway) failed(w http.ResponseWriter, r *http.Request, err error) {
-	format := g.config.Provider.Call(r).Format
+// handleError responds to a request that has no response from a provider.
+func (g *Gateway) handleError(w http.ResponseWriter, r *http.Request, err error) {
+	format := callerOf(r.Context()).call.Format
 	if r.Context().Err() != nil {
 		g.counts.left.Add(1)
-		panic(http.ErrAbortHandler) // or the server would call it a success
+		panic(http.ErrAbortHandler) // otherwise the server reports a success
+	}
+	if denied, is := errors.AsType[deniedError](err); is {
+		g.refuse(w, r, format, denied.Denial)
+		return
 	}
 	if _, fromLimiter := admission.Classify(err); fromLimiter {
 		g.log.Warn("budget unavailable", "error", err)

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -8,18 +9,21 @@ import (
 	"log/slog"
 	"net"
 	"net/url"
+	"os"
+	"os/signal"
 	"strings"
+	"sync"
 	"syscall"
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
-	"github.com/leased-io/leased/budget/spelling"
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/client/llm/dialect"
-	"github.com/leased-io/leased/client/llm/tokens"
 	"github.com/leased-io/leased/gateway"
 	"github.com/leased-io/leased/internal/daemon"
+	"github.com/leased-io/leased/internal/gatewayconfig"
 )
 
 // gatewayFlags are the flags of gateway that gateway.Config does not hold as they are.
@@ -35,12 +39,18 @@ type gatewayFlags struct {
 	stopDelay time.Duration
 	stopAfter time.Duration
 	count     bool
+
+	configFile, overshoot, prices, profiles string
+	checkOnly                               bool
+
+	file    *gatewayFile     // the configuration at the start; nil without --config
+	gateway *gateway.Gateway // set by newServer
 }
 
 func newGateway(endpoints string) *cobra.Command {
 	f := gatewayFlags{cfg: gateway.DefaultConfig()}
 	cmd := &cobra.Command{
-		Use:   "gateway --upstream URL",
+		Use:   "gateway (--upstream URL | --config FILE)",
 		Short: "Run a reverse proxy that enforces rate limits for an LLM API",
 		Long: `Run a rate-limiting reverse proxy in front of an LLM provider's API. Programs in any
 language use it as their base URL and share one budget. Each request waits for capacity and is
@@ -48,22 +58,44 @@ charged for its actual usage. A request that cannot be admitted in time is rejec
 provider's own rate limit response.
 
 By default, the gateway runs standalone and stores the budget in its data directory. With
---endpoints, it connects to a cluster, and any number of gateways share the budget.`,
+--endpoints, it connects to a cluster, and any number of gateways share the budget.
+
+With --config, the gateway routes requests to several deployments by model, authenticates virtual
+keys, and applies several budgets at once. SIGHUP reloads the file.`,
 		Example: `  leased gateway --upstream https://api.openai.com --rpm 500 --tpm 30000
   OPENAI_BASE_URL=http://127.0.0.1:8080/v1 python app.py
 
-  leased gateway --upstream https://api.anthropic.com --endpoints 10.0.0.1:7101,10.0.0.2:7101`,
+  leased gateway --upstream https://api.anthropic.com --endpoints 10.0.0.1:7101,10.0.0.2:7101
+
+  leased gateway --config gateway.yaml --check`,
 		Args:              noArguments,
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, _ []string) error {
+			f.cfg.Logger = daemon.NewLogger(cmd.ErrOrStderr(), slog.LevelWarn, false)
 			if err := f.read(); err != nil {
 				return err
 			}
-			f.cfg.Logger = daemon.NewLogger(cmd.ErrOrStderr(), slog.LevelWarn, false)
+			if f.checkOnly {
+				f.printCheck(cmd.OutOrStdout())
+				return nil
+			}
 			return f.run(cmd.Context(), f.config(cmd.Context()), cmd.OutOrStdout())
 		},
 	}
-	flags := cmd.Flags()
+	f.addFlags(cmd.Flags(), endpoints)
+	rejectRepeats(cmd.Flags())
+	return cmd
+}
+
+func (f *gatewayFlags) addFlags(flags *pflag.FlagSet, endpoints string) {
+	flags.StringVar(&f.configFile, "config", "",
+		"configuration `file` with deployments, routes and limits, reloaded on SIGHUP")
+	flags.BoolVar(&f.checkOnly, "check", false,
+		"validate the configuration and exit, without contacting a cluster or a provider")
+	flags.StringVar(&f.overshoot, "overshoot", "",
+		"`mode` of reserving output tokens: bounded, hard or optimistic (default: bounded)")
+	flags.StringVar(&f.prices, "prices", "", "`file` with the models' prices, for budgets in money")
+	flags.StringVar(&f.profiles, "profiles", "", "`file` that changes or adds provider profiles")
 	flags.StringVar(&f.upstream, "upstream", "", "base `URL` of the provider's API")
 	flags.StringVar(&f.provider, "provider", "",
 		"provider `name`: "+strings.Join(dialect.Names(), ", ")+" (default: detected from "+
@@ -91,18 +123,16 @@ By default, the gateway runs standalone and stores the budget in its data direct
 	f.stopAfter = 10 * time.Minute
 	durationFlag(flags, &f.stopAfter, "stop-timeout",
 		"time for in-flight requests to finish after a stop signal")
-	return cmd
 }
 
 // read turns the flags into a configuration that lacks its limiter.
-func (f *gatewayFlags) read() (err error) {
-	if f.upstream == "" {
-		return failf(exitUsage,
-			"--upstream is required: the provider's base URL, such as https://api.openai.com")
+func (f *gatewayFlags) read() error {
+	read := f.readShortForm
+	if f.configFile != "" {
+		read = f.readFile
 	}
-	if f.cfg.Upstream, err = url.Parse(f.upstream); err != nil || f.cfg.Upstream.Host == "" {
-		return failf(exitUsage, "--upstream is %q: want a URL such as https://api.openai.com",
-			f.upstream)
+	if err := read(); err != nil {
+		return err
 	}
 	if _, _, err := net.SplitHostPort(f.listen); err != nil {
 		return failf(exitUsage, "--listen is %q: want host:port, such as 127.0.0.1:8080", f.listen)
@@ -114,18 +144,26 @@ func (f *gatewayFlags) read() (err error) {
 			return failf(exitUsage, "--%s is %s: it must not be negative", name, d)
 		}
 	}
-	if f.provider == "" {
-		f.provider = gateway.ProviderOf(f.cfg.Upstream)
+	return f.budget.check()
+}
+
+// readShortForm reads the flags that describe one deployment.
+func (f *gatewayFlags) readShortForm() (err error) {
+	if f.upstream == "" {
+		return failf(exitUsage, "--upstream is required without --config: the provider's base URL, "+
+			"such as https://api.openai.com")
 	}
-	if f.cfg.Provider, err = dialect.Named(f.provider); err != nil {
-		if meant := spelling.Nearest(f.provider, dialect.Names()); meant != "" {
-			err = fmt.Errorf("did you mean %s? %w", meant, err)
-		}
+	if f.cfg.Upstream, err = url.Parse(f.upstream); err != nil || f.cfg.Upstream.Host == "" {
+		return failf(exitUsage, "--upstream is %q: want a URL such as https://api.openai.com",
+			f.upstream)
+	}
+	providers, err := f.loadMetering(&f.cfg, &gatewayconfig.File{})
+	if err != nil {
+		return failf(exitUsage, "%w", err)
+	}
+	f.cfg.Provider, err = providers(cmp.Or(f.provider, gateway.ProviderOf(f.cfg.Upstream)))
+	if err != nil {
 		return failf(exitUsage, "--provider: %w", err)
-	}
-	if f.count {
-		f.cfg.Provider.Count = tokens.Count
-		tokens.Count("") // so that no caller waits for the vocabulary
 	}
 	if f.each != "" {
 		if f.cfg.Each, err = gateway.ParseEach(f.each); err != nil {
@@ -139,10 +177,8 @@ func (f *gatewayFlags) read() (err error) {
 		}
 		f.cfg.CurrentKey = key.now
 	}
-	if f.cfg.AWS, err = f.aws.signer(f.cfg.Upstream); err != nil {
-		return err
-	}
-	return f.budget.check()
+	f.cfg.AWS, err = f.aws.signer(f.cfg.Upstream)
+	return err
 }
 
 // config returns the preset of gateway: one HTTP front end, and an embedded node unless there are
@@ -150,12 +186,23 @@ func (f *gatewayFlags) read() (err error) {
 func (f *gatewayFlags) config(ctx context.Context) daemon.Config {
 	cfg := f.budget.daemonConfig(ctx, f.cfg.Logger)
 	cfg.Frontends = []daemon.Frontend{{Name: "--listen", Address: f.listen, NewServer: f.newServer}}
+	// The gateway's limiters return their credits after the last request, before the client closes.
+	cfg.Open = func(
+		context.Context, *daemon.Daemon, *client.Client,
+	) (func(context.Context) error, error) {
+		return f.closeGateway, nil
+	}
 	cfg.DrainDelay, cfg.DrainTimeout = f.stopDelay, f.stopAfter
 	return cfg
 }
 
 // run serves until ctx is cancelled, and then lets in-flight requests finish.
 func (f *gatewayFlags) run(ctx context.Context, cfg daemon.Config, out io.Writer) error {
+	hangups := make(chan os.Signal, 1) // size 1: one reload serves all earlier signals
+	if f.file != nil {
+		signal.Notify(hangups, syscall.SIGHUP)
+		defer signal.Stop(hangups)
+	}
 	d, err := daemon.Start(ctx, cfg)
 	if e, ok := errors.AsType[*daemon.Error](err); ok && e.Op == "--listen" &&
 		errors.Is(e, syscall.EADDRINUSE) {
@@ -165,19 +212,50 @@ func (f *gatewayFlags) run(ctx context.Context, cfg daemon.Config, out io.Writer
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(out, "leased: gateway is ready: http://%s passes on to %s, budget %s is at %s\n",
-		d.Addr(0), f.cfg.Upstream.Redacted(), f.budget.name, strings.Join(d.Endpoints(), ","))
+	endpoints := strings.Join(d.Endpoints(), ",")
+	if f.file == nil {
+		fmt.Fprintf(out, "leased: gateway is ready: http://%s passes on to %s, budget %s is at %s\n",
+			d.Addr(0), f.cfg.Upstream.Redacted(), f.budget.name, endpoints)
+		return d.Wait(ctx)
+	}
+	fmt.Fprintf(out, "leased: gateway is ready: http://%s serves %s, the cluster is at %s\n",
+		d.Addr(0), f.configFile, endpoints)
+	var reloads sync.WaitGroup
+	defer reloads.Wait()
+	reloading, stop := context.WithCancel(ctx)
+	defer stop()
+	reloads.Go(func() { f.reloadOn(reloading, hangups, out) })
 	return d.Wait(ctx)
 }
 
-// newServer applies the budget flags, opens the budget's limiter, and creates the gateway.
+// newServer creates the gateway and its server.
 func (f *gatewayFlags) newServer(ctx context.Context, c *client.Client) (daemon.Server, error) {
+	open := f.openShortForm
+	if f.cfg.Client = c; f.file != nil {
+		open = f.openFromFile
+	}
+	var err error
+	if f.gateway, err = open(ctx); err != nil {
+		return nil, err
+	}
+	return daemon.NewHTTPServer(gatewayHandler{f.gateway}, f.cfg.Logger), nil
+}
+
+func (f *gatewayFlags) closeGateway(ctx context.Context) error {
+	if f.gateway == nil {
+		return nil
+	}
+	return f.gateway.Close(ctx)
+}
+
+// openShortForm applies the budget flags, opens the budget's limiter, and creates the gateway.
+func (f *gatewayFlags) openShortForm(ctx context.Context) (*gateway.Gateway, error) {
+	c := f.cfg.Client
 	keyed := f.cfg.Each != gateway.Each{}
 	err := f.budget.put(ctx, c.Admin(), f.cfg.Each.Template())
 	if err != nil {
 		return nil, err
 	}
-	f.cfg.Client = c
 	if keyed {
 		f.cfg.Keyed, err = c.Keyed(ctx, f.budget.name)
 	} else {
@@ -193,11 +271,11 @@ func (f *gatewayFlags) newServer(ctx context.Context, c *client.Client) (daemon.
 	if err != nil {
 		return nil, err
 	}
-	g, err := gateway.New(f.cfg)
+	g, err := gateway.Open(ctx, f.cfg)
 	if err != nil {
 		return nil, failf(exitUsage, "%w", err)
 	}
-	return daemon.NewHTTPServer(gatewayHandler{g}, f.cfg.Logger), nil
+	return g, nil
 }
 
 // gatewayHandler adapts a gateway to daemon.HTTPHandler.

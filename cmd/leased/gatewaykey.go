@@ -47,10 +47,15 @@ func (k *gatewayKey) now() string {
 
 func readKey(file string) (string, error) {
 	text, err := readText(file, os.Stdin)
+	if err != nil {
+		return "", err
+	}
+	return parseKey(text)
+}
+
+func parseKey(text string) (string, error) {
 	key := strings.TrimSpace(text)
 	switch {
-	case err != nil:
-		return "", err
 	case key == "":
 		return "", errors.New("the file is empty")
 	case strings.ContainsFunc(key, func(r rune) bool { return r <= ' ' || r > '~' }):

@@ -1,0 +1,281 @@
+package main
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/spf13/pflag"
+
+	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/budget/spelling"
+	"github.com/leased-io/leased/client/llm"
+	"github.com/leased-io/leased/client/llm/dialect"
+	"github.com/leased-io/leased/client/llm/tokens"
+	"github.com/leased-io/leased/gateway"
+	"github.com/leased-io/leased/internal/gatewayconfig"
+	"github.com/leased-io/leased/internal/keycsv"
+	"github.com/leased-io/leased/internal/plan"
+	"github.com/leased-io/leased/internal/prices"
+)
+
+// shortFormFlags describe one deployment and its budget, which a configuration file replaces.
+var shortFormFlags = []string{"upstream", "provider", "key-file", "aws-credentials", "aws-region",
+	"budget", "rpm", "tpm", "each"}
+
+// gatewayFile is one version of the configuration file, with everything that it refers to.
+type gatewayFile struct {
+	server  gatewayconfig.Server
+	cfg     gateway.Config // without a client
+	budgets *budget.Parsed // empty if the file names no budget file
+}
+
+// readFile loads the configuration file for the first time.
+func (f *gatewayFlags) readFile() (err error) {
+	for _, name := range shortFormFlags {
+		if f.changed(name) {
+			return failf(exitUsage, "--%s cannot be combined with --config: set it in the file", name)
+		}
+	}
+	if f.file, err = f.load(); err != nil {
+		return failf(exitUsage, "%w", err)
+	}
+	if !f.changed("listen") {
+		f.listen = cmp.Or(f.file.server.Listen, f.listen)
+	}
+	return nil
+}
+
+func (f *gatewayFlags) changed(flag string) bool { return f.budget.flags.Changed(flag) }
+
+// load reads and validates the configuration file without a cluster. Flags override its settings.
+func (f *gatewayFlags) load() (*gatewayFile, error) {
+	data, err := readUpTo(f.configFile, os.Stdin, gatewayconfig.MaxBytes+1)
+	if err != nil {
+		return nil, fmt.Errorf("--config: %w", err)
+	}
+	file, err := gatewayconfig.Parse(f.configFile, data)
+	if err != nil {
+		return nil, err
+	}
+	loaded := &gatewayFile{server: file.Server, cfg: f.cfg}
+	cfg := &loaded.cfg
+	cfg.VirtualKeys, cfg.Each, cfg.Routes, cfg.Limits = file.VirtualKeys, file.Each, file.Routes,
+		file.Limits
+	cfg.PassUnknown = cfg.PassUnknown || file.PassUnknown && !f.changed("pass-unknown")
+	if file.MaxWait != nil && !f.changed("max-wait") {
+		cfg.MaxWait = *file.MaxWait
+	}
+	providers, err := f.loadMetering(cfg, file)
+	if err != nil {
+		return nil, err
+	}
+	var problems []error
+	for i, d := range file.Deployments {
+		deployment, err := openDeployment(d, providers)
+		if cfg.Deployments = append(cfg.Deployments, deployment); err != nil {
+			problems = append(problems, fmt.Errorf("deployments[%d].%w", i, err))
+		}
+	}
+	if err := cmp.Or(errors.Join(problems...), cfg.ValidateRouting()); err != nil {
+		return nil, file.Locate(err)
+	}
+	if loaded.budgets, err = loadBudgetFile(file.Budgets); err != nil {
+		return nil, err
+	}
+	return loaded, loaded.checkBudgets()
+}
+
+// providerSource returns a provider by name.
+type providerSource func(name string) (*dialect.Provider, error)
+
+// loadMetering sets the overshoot mode and the prices, and returns the providers. Deployments share
+// a provider, so that a request body that was parsed for one is valid for all of them.
+func (f *gatewayFlags) loadMetering(
+	cfg *gateway.Config, file *gatewayconfig.File,
+) (_ providerSource, err error) {
+	cfg.Overshoot, err = llm.ParseOvershoot(cmp.Or(f.overshoot, file.Overshoot, "bounded"))
+	if err != nil {
+		return nil, fmt.Errorf("--overshoot: %w", err)
+	}
+	if path := cmp.Or(f.prices, file.Prices); path != "" {
+		if cfg.Prices, err = prices.Load(path); err != nil {
+			return nil, fmt.Errorf("prices: %w", err)
+		}
+	}
+	var profiles dialect.Profiles
+	if path := cmp.Or(f.profiles, file.Profiles); path != "" {
+		data, err := readUpTo(path, os.Stdin, budget.MaxFileBytes+1)
+		if err == nil {
+			profiles, err = dialect.LoadProfiles(bytes.NewReader(data))
+		}
+		if err != nil {
+			return nil, fmt.Errorf("profiles: %s: %w", path, err)
+		}
+	}
+	loaded := map[string]*dialect.Provider{}
+	return func(name string) (*dialect.Provider, error) {
+		if loaded[name] != nil {
+			return loaded[name], nil
+		}
+		p, err := profiles.Named(name)
+		if meant := spelling.Nearest(name, profiles.Names()); err != nil && meant != "" {
+			err = fmt.Errorf("did you mean %s? %w", meant, err)
+		}
+		if loaded[name] = p; err == nil && f.count {
+			p.Count = tokens.Count
+			tokens.Count("") // so that no request waits for the vocabulary
+		}
+		return p, err
+	}, nil
+}
+
+// openDeployment finds a deployment's provider and credentials. An error begins with a field name.
+func openDeployment(
+	d gatewayconfig.Deployment, providers providerSource,
+) (_ gateway.Deployment, err error) {
+	if d.Provider, err = providers(d.ProviderName); err != nil {
+		return d.Deployment, fmt.Errorf("provider: %w", err)
+	}
+	if d.KeyFile != "" {
+		key, err := openKey(d.KeyFile)
+		if err != nil {
+			return d.Deployment, fmt.Errorf("key_file: %w", err)
+		}
+		d.Key = key.now
+	}
+	if d.KeyEnv != "" {
+		key, err := parseKey(os.Getenv(d.KeyEnv))
+		if err != nil { // the name is not shown, because users put the key itself there
+			return d.Deployment, errors.New("key_env: must name an environment variable that is set " +
+				"to a key of ASCII characters without whitespace")
+		}
+		d.Key = func() string { return key }
+	}
+	aws := gatewayAWS{credentials: d.AWSCredentials, region: d.AWSRegion}
+	if d.AWS, err = aws.signer(d.Upstream); err != nil {
+		return d.Deployment, fmt.Errorf("aws: %s", strings.ReplaceAll(err.Error(), "--aws-", ""))
+	}
+	return d.Deployment, nil
+}
+
+func loadBudgetFile(path string) (*budget.Parsed, error) {
+	if path == "" {
+		return &budget.Parsed{}, nil
+	}
+	data, err := readUpTo(path, os.Stdin, budget.MaxFileBytes+1)
+	if err != nil {
+		return nil, fmt.Errorf("budgets: %w", err)
+	}
+	parsed, err := budget.ParseFiles(budget.File{Name: path, Data: data})
+	if err == nil {
+		err = keycsv.LoadKeysFiles(parsed)
+	}
+	if err == nil {
+		_, err = plan.Validate(parsed)
+	}
+	return parsed, err
+}
+
+// usedBudgets returns the sorted names of the budgets that limits and deployments refer to.
+func (g *gatewayFile) usedBudgets() (names []string) {
+	for _, l := range g.cfg.Limits {
+		names = append(names, l.Budget)
+	}
+	for _, d := range g.cfg.Deployments {
+		if d.Budget != "" {
+			names = append(names, d.Budget)
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
+// definition returns a budget of the budget file.
+func (g *gatewayFile) definition(name string) (budget.Budget, bool) {
+	i := slices.IndexFunc(g.budgets.Budgets, func(b budget.Budget) bool { return b.Name == name })
+	if i < 0 {
+		return budget.Budget{}, false
+	}
+	return g.budgets.Budgets[i], true
+}
+
+// checkBudgets reports the used budgets of the budget file that requests cannot be charged to.
+func (g *gatewayFile) checkBudgets() error {
+	var problems []error
+	for _, name := range g.usedBudgets() {
+		b, defined := g.definition(name)
+		if !defined {
+			continue
+		}
+		problems = append(problems, g.cfg.CheckLabels(name, b.KeyTemplate()))
+		levels, _, _ := budget.Hierarchy(b, g.definition) // plan.Validate has checked it
+		for _, level := range levels {
+			for _, l := range level.Limits {
+				problems = append(problems, g.checkMetric(level, l))
+			}
+		}
+	}
+	return errors.Join(problems...)
+}
+
+func (g *gatewayFile) checkMetric(b budget.Budget, l budget.Limit) error {
+	weighted := slices.ContainsFunc(b.Weights,
+		func(w budget.Weight) bool { return w.Metric == l.Metric })
+	switch {
+	case l.Metric == dialect.Microdollars && g.cfg.Prices == nil:
+		return fmt.Errorf("budget %q limits %s, which requires a price file", b.Name, l.Metric)
+	case l.Kind != budget.KindSlots && !weighted && !slices.Contains(dialect.Metrics(), l.Metric):
+		return fmt.Errorf("budget %q: no request uses the metric %q: use a limit of kind slots, or one "+
+			"of %s", b.Name, l.Metric, strings.Join(dialect.Metrics(), ", "))
+	}
+	return nil
+}
+
+// printCheck prints the result of --check.
+func (f *gatewayFlags) printCheck(out io.Writer) {
+	if f.file == nil {
+		fmt.Fprintln(out, "the flags are valid")
+		return
+	}
+	cfg := f.file.cfg
+	fmt.Fprintf(out, "%s is valid (deployments: %d, routes: %d, limits: %d)\n", f.configFile,
+		len(cfg.Deployments), len(cfg.Routes), len(cfg.Limits))
+	for _, name := range f.file.usedBudgets() {
+		if _, defined := f.file.definition(name); !defined {
+			fmt.Fprintf(out, "budget %q is not checked: it must exist in the cluster\n", name)
+		}
+	}
+}
+
+// singleValue is a flag that rejects a second, different value, which would silently replace the
+// first.
+type singleValue struct {
+	pflag.Value
+	first *string
+}
+
+// Set implements pflag.Value.
+func (v *singleValue) Set(text string) error {
+	if v.first != nil && *v.first != text {
+		return errors.New("the flag takes one value: use --config for several upstreams, and a list " +
+			"such as --each key=key,model=model for several labels")
+	}
+	v.first = &text
+	return v.Value.Set(text)
+}
+
+// rejectRepeats makes a singleValue of each flag that is not a list.
+func rejectRepeats(flags *pflag.FlagSet) {
+	flags.VisitAll(func(f *pflag.Flag) {
+		if _, list := f.Value.(pflag.SliceValue); !list && f.Name != "endpoints" &&
+			f.Value.Type() != "bool" {
+			f.Value = &singleValue{Value: f.Value}
+		}
+	})
+}

@@ -1,0 +1,268 @@
+package gateway
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/leased-io/leased/client"
+	"github.com/leased-io/leased/client/llm"
+	"github.com/leased-io/leased/client/llm/dialect"
+	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/internal/admission"
+)
+
+// Limit applies a budget to requests. The budget's key template selects the account from the labels
+// of the virtual key and of Config.Each, and from the labels key, model and deployment.
+type Limit struct {
+	Budget string
+	// Models restricts the limit to the models or model families that match one of these patterns, in
+	// which * is any text. Empty means all requests.
+	Models []string
+	// MissingLabel is the policy for a request that lacks a label of the key template.
+	MissingLabel MissingLabel
+}
+
+// MissingLabel is the policy for a request that lacks a label that a limit needs.
+type MissingLabel uint8
+
+// The policies.
+const (
+	MissingLabelReject MissingLabel = iota // respond with status 403
+	MissingLabelShare                      // use the value "unknown", which such requests share
+	MissingLabelSkip                       // do not apply the limit
+)
+
+// The labels that the gateway sets itself.
+const (
+	labelKey        = admission.KeyLabel // the name of the virtual key, or a hash of the API key
+	labelModel      = "model"            // the model family
+	labelDeployment = "deployment"
+)
+
+const (
+	// readTimeout bounds the reading of a budget. It covers a leader election.
+	readTimeout = 10 * time.Second
+	// labelsTTL is how long requests use a budget's labels before they are read again.
+	labelsTTL = 5 * time.Second
+)
+
+// limit is a Limit in use.
+type limit struct {
+	Limit
+	attached bool // it is Config.Limiter or Config.Keyed, whose labels are those of Each
+	labels   atomic.Pointer[budgetLabels]
+}
+
+// budgetLabels are the labels that select an account of a budget.
+type budgetLabels struct {
+	template budget.Template
+	required []string // those of the template
+	optional []string // those by which the budget or an ancestor is shared
+	readAt   time.Time
+	reading  atomic.Bool // a newer version is being read
+}
+
+// attachedBudget returns the budget of Keyed or Limiter, or "" if neither is set.
+func (c Config) attachedBudget() string {
+	switch {
+	case c.Keyed != nil:
+		return c.Keyed.Status().Budget
+	case c.Limiter != nil:
+		return c.Limiter.Status().Budget
+	}
+	return ""
+}
+
+// attachedLimit returns the limit of Config.Limiter or Config.Keyed, or nil if neither is set.
+func (g *Gateway) attachedLimit(c Config) *limit {
+	l := &limit{Limit: Limit{Budget: c.attachedBudget(), MissingLabel: MissingLabelShare},
+		attached: true}
+	switch {
+	case c.Keyed != nil:
+		g.admission.AttachKeyed(c.Keyed)
+	case c.Limiter != nil:
+		g.admission.Attach(c.Limiter)
+	default:
+		return nil
+	}
+	template := c.Each.Template()
+	l.labels.Store(&budgetLabels{template: template, required: template.Labels()})
+	return l
+}
+
+// openLimit reads the labels of a limit's budget, and checks that requests can be charged to it.
+func (g *Gateway) openLimit(ctx context.Context, rt *routing, l *limit) error {
+	if !l.attached {
+		labels, err := g.readLabels(ctx, l.Budget)
+		if err != nil {
+			return err
+		}
+		l.labels.Store(labels)
+		if err := rt.CheckLabels(l.Budget, labels.template); err != nil {
+			return err
+		}
+	}
+	values := map[string]string{}
+	for _, name := range l.labels.Load().required {
+		values[name] = unknownValue
+	}
+	account := g.admission.Account(admission.Self(), l.Budget, values)
+	if status := account.Status(); len(status.Names) == 0 && status.Reason != nil && !l.attached {
+		return status.Reason
+	}
+	if err := rt.deployments[0].transport.Check(account); err != nil {
+		g.log.Warn("budget has a limit that cannot be applied", "error", err)
+	}
+	return nil
+}
+
+// ErrBudgetMismatch is returned when a budget needs a label that no request has.
+var ErrBudgetMismatch = errors.New("the budget does not fit the gateway")
+
+// CheckLabels returns an error that matches ErrBudgetMismatch if no request can have one of the
+// labels of a budget's key template. Virtual keys can have any label.
+func (c Config) CheckLabels(name string, template budget.Template) error {
+	known := append(c.Each.Template().Labels(), labelKey, labelModel, labelDeployment)
+	for _, label := range template.Labels() {
+		if !c.VirtualKeys && !slices.Contains(known, label) {
+			return fmt.Errorf("%w: budget %q needs the label %q: use virtual keys, or take the label "+
+				"from a header", ErrBudgetMismatch, name, label)
+		}
+	}
+	return nil
+}
+
+func (g *Gateway) readLabels(ctx context.Context, name string) (*budgetLabels, error) {
+	ctx, cancel := context.WithTimeout(ctx, readTimeout)
+	defer cancel()
+	labels := &budgetLabels{readAt: time.Now()}
+	for level := 0; name != "" && level < budget.MaxLevels; level++ {
+		status, err := g.client.Admin().GetBudget(ctx, name, "")
+		if err != nil {
+			return nil, err
+		}
+		if level == 0 {
+			labels.template = status.Budget.KeyTemplate()
+			labels.required = labels.template.Labels()
+		}
+		if s := status.Budget.Sharing; s != nil && !slices.Contains(labels.required, s.By) {
+			labels.optional = append(labels.optional, s.By)
+		}
+		name = status.Budget.Parent
+	}
+	return labels, nil
+}
+
+// labelsOf returns the labels of a limit. It refreshes them in the background, because a budget's
+// key template can change while the gateway runs.
+func (g *Gateway) labelsOf(l *limit) *budgetLabels {
+	old := l.labels.Load()
+	if !l.attached && time.Since(old.readAt) > labelsTTL && !old.reading.Swap(true) {
+		g.workers.start(func(ctx context.Context) {
+			labels, err := g.readLabels(ctx, l.Budget)
+			if err != nil { // the limiter reports the outage
+				labels = &budgetLabels{template: old.template, required: old.required,
+					optional: old.optional, readAt: time.Now()}
+			}
+			l.labels.Store(labels)
+		})
+	}
+	return old
+}
+
+// accounts returns the accounts that a request to a deployment is charged to: the caller's, and
+// then the deployment's. The model is the caller's name for it, and empty if there is none.
+func (g *Gateway) accounts(
+	c *caller, d *deployment, model string,
+) (accounts []*admission.Account, _ *dialect.Denial) {
+	family := d.Provider.Family(model)
+	for _, l := range c.routing.limits {
+		if len(l.Models) > 0 && !matchesAny(l.Models, model) && !matchesAny(l.Models, family) {
+			continue
+		}
+		account, denial := g.account(c, l, d.Name, family)
+		if denial != nil {
+			return nil, denial
+		}
+		if account != nil {
+			accounts = append(accounts, account)
+		}
+	}
+	if d.limit == nil {
+		return accounts, nil
+	}
+	own, denial := g.account(c, d.limit, d.Name, d.Provider.Family(d.upstreamModel(model)))
+	return append(accounts, own), denial
+}
+
+// account returns a request's account in one limit, or nil if the limit is skipped. Callers have no
+// identity in the cluster, so the gateway uses every account with its own permissions.
+func (g *Gateway) account(
+	c *caller, l *limit, deployment, family string,
+) (*admission.Account, *dialect.Denial) {
+	labels := g.labelsOf(l)
+	values := make(map[string]string, len(labels.required))
+	for _, name := range labels.required {
+		value := c.label(name, deployment, family)
+		switch {
+		case value == "" && l.MissingLabel == MissingLabelSkip:
+			return nil, nil
+		case value == "" && l.MissingLabel == MissingLabelReject:
+			return nil, &dialect.Denial{Reason: dialect.Forbidden, Message: fmt.Sprintf(
+				"budget %q needs the label %q, which the request's key or headers do not have",
+				l.Budget, name)}
+		}
+		values[name] = cmp.Or(value, unknownValue)
+	}
+	if len(values) > 1 { // a single valid value is a valid key
+		if _, err := labels.template.Key(budget.LabelsOf(values)); err != nil {
+			return nil, &dialect.Denial{Reason: dialect.Malformed, Message: err.Error()}
+		}
+	}
+	for _, name := range labels.optional {
+		if value := c.label(name, deployment, family); value != "" {
+			values[name] = value
+		}
+	}
+	return g.admission.Account(admission.Self(), l.Budget, values), nil
+}
+
+// limitersFor implements llm.Transport.LimitersFor.
+func (g *Gateway) limitersFor(ctx context.Context, family string) []llm.Limiter {
+	a := attemptOf(ctx)
+	if a == nil {
+		return nil
+	}
+	accounts := a.accounts
+	if c := a.caller; c.call.Class == dialect.Session && family != "" && family != a.family() {
+		// An event of a WebSocket has named its own model.
+		var denial *dialect.Denial
+		if accounts, denial = g.accounts(c, a.deployment, family); denial == nil {
+			denial = c.checkSessionModel(a.deployment, family)
+		}
+		if denial != nil {
+			return []llm.Limiter{rejecting(denial.Message)}
+		}
+	}
+	limiters := make([]llm.Limiter, len(accounts))
+	for i, account := range accounts {
+		limiters[i] = account
+	}
+	return limiters
+}
+
+// rejecting is a limiter that rejects every request with a message.
+type rejecting string
+
+// Reserve implements llm.Limiter.
+func (r rejecting) Reserve(context.Context, client.Cost) (*client.Reservation, error) {
+	return nil, fmt.Errorf("%w: %s", client.ErrDenied, string(r))
+}
+
+// Status implements llm.Limiter.
+func (rejecting) Status() client.Status { return client.Status{Names: []string{dialect.Requests}} }

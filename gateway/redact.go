@@ -1,0 +1,81 @@
+package gateway
+
+import (
+	"bytes"
+	"io"
+	"net/http"
+	"slices"
+	"strings"
+)
+
+// minRandomSecret is the length from which a secret is also removed from successful responses,
+// whose streams can contain errors. A shorter one, such as "ollama", may be a word of the output.
+const minRandomSecret = 20
+
+// redact removes a secret from a response, because servers echo the key that they have received.
+func redact(resp *http.Response, secret string) {
+	if secret == "" {
+		return
+	}
+	for name, values := range resp.Header {
+		if slices.ContainsFunc(values, func(v string) bool { return strings.Contains(v, secret) }) {
+			delete(resp.Header, name)
+		}
+	}
+	if resp.StatusCode >= http.StatusMultipleChoices ||
+		len(secret) >= minRandomSecret && resp.StatusCode != http.StatusSwitchingProtocols {
+		resp.Body = &redactor{ReadCloser: resp.Body, secret: []byte(secret)}
+	}
+}
+
+// redactor overwrites a secret with asterisks, which preserves the body's length. It delays only
+// bytes that may be the start of the secret, and so never the end of an event.
+type redactor struct {
+	io.ReadCloser
+	secret []byte
+	held   []byte // read, but not returned yet
+	clean  int    // the length of the prefix of held that can be returned
+	err    error  // follows held
+}
+
+// Read implements io.Reader.
+func (r *redactor) Read(p []byte) (int, error) {
+	for r.clean == 0 && r.err == nil && len(p) > 0 {
+		var n int
+		n, r.err = r.ReadCloser.Read(p)
+		if len(r.held) > 0 {
+			r.held = append(r.held, p[:n]...)
+			r.clean = r.mask(r.held)
+			continue
+		}
+		clean := r.mask(p[:n])
+		if r.held = append(r.held, p[clean:n]...); clean > 0 {
+			return clean, r.err
+		}
+	}
+	n := copy(p, r.held[:r.clean])
+	if r.held, r.clean = r.held[n:], r.clean-n; r.clean > 0 {
+		return n, nil
+	}
+	return n, r.err
+}
+
+// mask overwrites the secret in data, and returns how many bytes later input cannot affect.
+func (r *redactor) mask(data []byte) int {
+	for rest := data; ; {
+		i := bytes.Index(rest, r.secret)
+		if i < 0 {
+			break
+		}
+		copy(rest[i:], bytes.Repeat([]byte("*"), len(r.secret)))
+		rest = rest[i+len(r.secret):]
+	}
+	if r.err == nil {
+		for i := max(0, len(data)-len(r.secret)+1); i < len(data); i++ {
+			if data[i] == r.secret[0] && bytes.HasPrefix(r.secret, data[i:]) {
+				return i
+			}
+		}
+	}
+	return len(data)
+}
