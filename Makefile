@@ -100,6 +100,8 @@ RACE := CGO_ENABLED=1 GORACE=atexit_sleep_ms=10
 SEQUENTIAL := bench/% budget budget/% core/% docs fsm lease sizing spec/% \
 	$(addprefix test/,compat/% efficiency model reference reference/% verdicts) \
 	$(addprefix test/jepsen-lite/,cluster kinds linear lockstep mutants report sim)
+# These tests collect statistics over many simulated requests, and are left to make nightly too.
+SWEEPS := TestRetryAfterIsRight|TestFewArePending|TestWithSizing|TestDriftIsNoticed
 
 # -cpu 1 prevents a crash of the race detector (golang/go issue 78156). All timers of a synctest
 # bubble share one detector context, and a goroutine that receives from an expired timer runs that
@@ -109,7 +111,7 @@ SEQUENTIAL := bench/% budget budget/% core/% docs fsm lease sizing spec/% \
 race: ## run the concurrent tests of make test under the race detector; SEQUENTIAL= runs all
 	@export $(RACE)
 	$(COMPILE) -race $(call except,$(SEQUENTIAL))
-	go test -race -count=1 -cpu 1 $(call except,$(SEQUENTIAL))
+	go test -race -count=1 -cpu 1 $(if $(SEQUENTIAL),-skip '^($(SWEEPS))$$') $(call except,$(SEQUENTIAL))
 	adapter=$$(sed -nE 's/^func (Test\w+).*/\1/p' fsm/raft*_test.go | paste -sd '|')
 	go test -race -count=1 -cpu 1 -run "^($$adapter|TestCluster)$$" ./fsm ./test/jepsen-lite/cluster
 
