@@ -133,6 +133,10 @@ func (s *State) do(c Command) Result {
 		return s.setKeys(c.SetKeys)
 	case c.Credit != nil:
 		return s.credit(c.Credit)
+	case c.CreateVirtualKeys != nil:
+		return s.createVirtualKeys(c.CreateVirtualKeys)
+	case c.RevokeVirtualKeys != nil:
+		return s.revokeVirtualKeys(c.RevokeVirtualKeys)
 	case c.Calendar != nil:
 		return s.setCalendar(c.Calendar)
 	case c.Upgrade != nil:

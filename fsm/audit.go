@@ -72,21 +72,22 @@ type AuditCategory uint8
 
 // The categories.
 const (
-	AuditCluster  AuditCategory = iota // membership, upgrades and restores
-	AuditAccess                        // clients, permissions and tokens
-	AuditBudget                        // budget definitions and plans
-	AuditOverride                      // overrides for all keys
-	AuditKey                           // the settings of single keys
-	AuditImport                        // batches of key settings
-	AuditCredit                        // resets and credits
-	AuditDerived                       // budgets that agents derive
+	AuditCluster    AuditCategory = iota // membership, upgrades and restores
+	AuditAccess                          // clients, permissions and tokens
+	AuditBudget                          // budget definitions and plans
+	AuditOverride                        // overrides for all keys
+	AuditKey                             // the settings of single keys
+	AuditImport                          // batches of key settings
+	AuditCredit                          // resets and credits
+	AuditDerived                         // budgets that agents derive
+	AuditVirtualKey                      // virtual keys of the LLM gateway
 	auditCategories
 )
 
 // String returns the category's name in lower case.
 func (c AuditCategory) String() string {
 	names := [auditCategories]string{
-		"cluster", "access", "budget", "override", "key", "import", "credit", "derived"}
+		"cluster", "access", "budget", "override", "key", "import", "credit", "derived", "virtualkey"}
 	if c >= auditCategories {
 		return fmt.Sprintf("category %d", uint8(c))
 	}

@@ -112,6 +112,8 @@ func AuditViewOf(g access.Grants) func(AuditRecord) (AuditRecord, bool) {
 		switch {
 		case r.Category == AuditAccess, r.Category == AuditCluster:
 			return r, g.Operates()
+		case r.Category == AuditVirtualKey:
+			return r, g.MayRead(access.VirtualKeys, nil)
 		case r.Key != "":
 			return r, g.MayRead(r.Budget, budget.Labels{{Name: "key", Value: r.Key}})
 		}

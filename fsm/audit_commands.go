@@ -37,6 +37,10 @@ func (s *State) describeCommand(c *Command) describer {
 		return s.describeCredit(c.Credit)
 	case c.PutAccess != nil:
 		return s.describeAccess()
+	case c.CreateVirtualKeys != nil:
+		return s.describeCreatedVirtualKeys()
+	case c.RevokeVirtualKeys != nil:
+		return s.describeRevokedVirtualKeys(c.RevokeVirtualKeys)
 	case c.TakeOver != nil:
 		return s.describeRestore(c.TakeOver)
 	case c.Load != nil: // pages of usage are not recorded

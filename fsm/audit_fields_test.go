@@ -24,6 +24,9 @@ var auditedFields = map[string]string{
 	"Load":          "Backup (Budget) (Usage) Finish",
 	"Resume":        "",
 	"RecordCluster": "Members Upgraded",
+
+	"CreateVirtualKeys": "Keys",
+	"RevokeVirtualKeys": "Hashes",
 }
 
 // exemptCommands are limiters' traffic and housekeeping. A RecordCluster follows each Upgrade.
@@ -62,7 +65,7 @@ func TestEveryNestedFieldIsAudited(t *testing.T) {
 	checkLeaves(t, clientFields, ".Tokens") // TestAuditRecords covers tokens
 }
 
-func checkLeaves[T budget.Budget | budget.KeySettings | access.Client](
+func checkLeaves[T budget.Budget | budget.KeySettings | access.Client | access.VirtualKey](
 	t *testing.T, fields func(T) auditFields, exempt ...string,
 ) {
 	t.Helper()

@@ -12,7 +12,7 @@ func AuditActions() []string {
 		budget.create budget.delete budget.update client.create client.delete client.update
 		cluster.members cluster.restore cluster.resume cluster.upgrade key.batch key.update
 		member.join member.promote member.remove member.update override.clear override.set
-		token.create token.revoke`)
+		token.create token.revoke virtualkey.create virtualkey.revoke`)
 }
 
 // AuditQuery selects records. A zero field selects all.

@@ -28,6 +28,9 @@ type Command struct {
 	Resume       *Resume        `cbor:"18,keyasint,omitempty"`
 	Load         *Load          `cbor:"19,keyasint,omitempty"`
 
+	CreateVirtualKeys *CreateVirtualKeys `cbor:"20,keyasint,omitempty"`
+	RevokeVirtualKeys *RevokeVirtualKeys `cbor:"21,keyasint,omitempty"`
+
 	// Actor is who sent an administrative command, for the audit history.
 	Actor         *Actor         `cbor:"16,keyasint,omitempty"`
 	RecordCluster *RecordCluster `cbor:"17,keyasint,omitempty"`
@@ -89,7 +92,7 @@ func (c Command) problem() string {
 		c.PutBudget != nil, c.DeleteBudget != nil, c.TakeOver != nil, c.SetLimit != nil,
 		c.Credit != nil,
 		c.SetKeys != nil,
-		c.Resume != nil, c.Load != nil,
+		c.Resume != nil, c.Load != nil, c.CreateVirtualKeys != nil, c.RevokeVirtualKeys != nil,
 		c.Calendar != nil, c.Upgrade != nil, c.Reserve != nil, c.Settle != nil, c.PutAccess != nil} {
 		if is {
 			set++
@@ -120,6 +123,10 @@ func (c Command) problem() string {
 		return oneLine(c.SetKeys.Validate())
 	case c.Credit != nil:
 		return oneLine(c.Credit.Validate())
+	case c.CreateVirtualKeys != nil:
+		return oneLine(c.CreateVirtualKeys.Validate())
+	case c.RevokeVirtualKeys != nil:
+		return oneLine(c.RevokeVirtualKeys.Validate())
 	case c.Calendar != nil:
 		return c.Calendar.problem()
 	case c.Upgrade != nil:

@@ -57,6 +57,7 @@ const (
 	featureUsageHistory      = feature(version7) // usage is recorded by hour: usage.go
 	featureFairQueue         = feature(version7) // waiters reserve credits: lease.Ask.Reserved
 	featureSessionSources    = feature(version7) // sessions name their process: session_source.go
+	featureVirtualKeys       = feature(version7) // API keys of the LLM gateway: virtualkeys.go
 )
 
 // The cluster versions that introduced optional command fields. FSM.Gate checks all of them.
@@ -199,6 +200,11 @@ var gates = []gate{
 		isSet: func(c Command) bool { return c.Load != nil }},
 	{field: "Resume", feature: featureStagedRestore, subject: "resuming usage",
 		isSet: func(c Command) bool { return c.Resume != nil }},
+
+	{field: "CreateVirtualKeys", feature: featureVirtualKeys, subject: "virtual keys",
+		isSet: func(c Command) bool { return c.CreateVirtualKeys != nil }},
+	{field: "RevokeVirtualKeys", feature: featureVirtualKeys, subject: "virtual keys",
+		isSet: func(c Command) bool { return c.RevokeVirtualKeys != nil }},
 }
 
 // askGate returns the gate that strips a numeric field of asks.

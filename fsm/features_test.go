@@ -87,6 +87,8 @@ func gatedCommands() map[string]Command {
 			Limits: []budget.Limit{hourly(10)}, History: &budget.History{}}}},
 
 		"Credit":                   {Credit: &Credit{ID: "a", Budget: "b", Reset: true}},
+		"CreateVirtualKeys":        createKeys("a"),
+		"RevokeVirtualKeys":        revokeKeys("a"),
 		"PutAccess.Clients.Credit": {PutAccess: &PutAccess{Clients: creditors}},
 		"TakeOver.Access.Credit":   takeOver(TakeOver{Access: creditors}),
 

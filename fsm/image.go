@@ -26,6 +26,7 @@ type Image struct {
 
 	reservations cowList[*reservation]
 	usage        []historyImage
+	virtualKeys  []*StoredVirtualKey
 }
 
 type budgetImage struct {
@@ -108,6 +109,11 @@ func (m *Image) writeItems(out *itemWriter) error {
 	}
 	if err := m.credits.write(out); err != nil {
 		return err
+	}
+	for _, k := range m.virtualKeys {
+		if err := out.enc.Encode(k); err != nil {
+			return err
+		}
 	}
 	sessions := slices.SortedFunc(m.sessions.all(), func(a, b *session) int {
 		return cmp.Compare(a.touchedSeq, b.touchedSeq)

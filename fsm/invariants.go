@@ -47,6 +47,7 @@ var Invariants = []Invariant{
 	{"Owing", owingOK},
 	{"DebtsExpire", debtsExpire},
 	{"Access", accessOK},
+	{"VirtualKeys", virtualKeysOK},
 	{"AuditHistory", auditOK},
 	{"Makers", makersOK},
 	{"ChildSessions", childSessionsOK},

@@ -172,6 +172,7 @@ func TestInvariantsCanBreak(t *testing.T) {
 		{"Usage", func(s *State) { s.usage.bytes++ }},
 		{"Usage", func(s *State) { s.usage.hour = 1 }}, // before its version
 		{"AuditHistory", func(s *State) { s.audit.bytes[AuditKey]++ }},
+		{"VirtualKeys", func(s *State) { s.createVirtualKeys(createKeys("a").CreateVirtualKeys) }},
 		{"Access", func(s *State) { s.access = newAccessItem(1, nil) }}, // before its version
 		{"Access", func(s *State) { s.sessions[1].Owner = "a" }},        // likewise
 		{"Access", func(s *State) { s.access = newAccessItem(0, make([]access.Client, 1)) }},

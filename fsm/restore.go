@@ -89,6 +89,9 @@ func (s *State) readItems(in *itemReader) error {
 	if err := s.readCredits(in, &h); err != nil {
 		return err
 	}
+	if err := s.readVirtualKeys(in, h.VirtualKeys); err != nil {
+		return err
+	}
 	for i := range h.Sessions {
 		ss := &session{}
 		if err := in.decode(ss); err != nil {

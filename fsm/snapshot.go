@@ -15,6 +15,7 @@ import (
 //   - one tombstoneItem for each tombstone, by name;
 //   - for each retired limit, by serial number, one retiredItem, and then its accounts;
 //   - the offsets and receipts of credits: see creditImage;
+//   - the virtual keys, by serial number;
 //   - the sessions, from the least to the most recently touched;
 //   - the reservations, by serial number.
 //
@@ -54,6 +55,8 @@ type header struct {
 	Receipts   int              `cbor:"36,keyasint,omitempty"`
 	Audit      *auditState      `cbor:"41,keyasint,omitempty"`
 	Usage      *usageItem       `cbor:"38,keyasint,omitempty"`
+
+	VirtualKeys *virtualKeysItem `cbor:"47,keyasint,omitempty"`
 }
 
 type budgetItem struct {
@@ -139,6 +142,7 @@ func (s *State) image(frozen bool) *Image {
 		m.retired = append(m.retired, r.image(frozen))
 	}
 	m.credits = s.creditImage(&m.head, frozen)
+	m.head.VirtualKeys, m.virtualKeys = s.virtualKeys.image()
 	m.head.Usage, m.usage = s.usage.image(frozen)
 	m.sessions = s.lru.list.image(frozen)
 	m.reservations = s.reservations.list.image(frozen)

@@ -71,6 +71,7 @@ type State struct {
 
 	reservations reservations
 	access       accessItem // who may do what
+	virtualKeys  virtualKeyTable
 	// owing counts the accounts that owe something: see owed.go.
 	owing      int
 	debtTimers debtTimers

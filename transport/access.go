@@ -90,6 +90,11 @@ var needs = map[string]need{
 	leasedv1.Usage_ListAccounts_FullMethodName: {what: "see this budget", may: mayReadSomeKeys},
 	leasedv1.Usage_GetUsage_FullMethodName:     {what: "see this budget", may: mayReadSomeKeys},
 
+	leasedv1.VirtualKeys_CreateVirtualKeys_FullMethodName: byCommand,
+	leasedv1.VirtualKeys_RevokeVirtualKeys_FullMethodName: byCommand,
+	leasedv1.VirtualKeys_FindVirtualKeys_FullMethodName:   readsVirtualKeys,
+	leasedv1.VirtualKeys_SyncVirtualKeys_FullMethodName:   readsVirtualKeys,
+
 	healthv1.Health_Check_FullMethodName: anybody,
 	healthv1.Health_List_FullMethodName:  anybody,
 	healthv1.Health_Watch_FullMethodName: anybody,

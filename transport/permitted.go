@@ -170,6 +170,8 @@ func findingOf(g access.Grants, by Caller, st *fsm.State, cmd *fsm.Command) find
 		c := cmd.SetKeys
 		forbidden := func(k budget.KeySettings) bool { return !g.MayChange(c.Budget, k.Key) }
 		return mayNot(!slices.ContainsFunc(c.Keys, forbidden), "change", c.Budget)
+	case cmd.CreateVirtualKeys != nil, cmd.RevokeVirtualKeys != nil:
+		return virtualKeysFinding(g, st, cmd)
 	case cmd.SetLimit != nil:
 		return mayNot(g.MayChange(cmd.SetLimit.Budget, cmd.SetLimit.Key), "change", cmd.SetLimit.Budget)
 	}

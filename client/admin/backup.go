@@ -33,6 +33,8 @@ type Backup struct {
 	Keys      []BackupKey
 	Usage     []BackupUsage
 	Taken     time.Time
+	// VirtualKeys has the keys of the LLM gateway, with hashes in place of tokens, sorted by name.
+	VirtualKeys []access.VirtualKey
 
 	// guessed is set if ParseBackup had to guess which limits were blocked: see AssumedBlocked.
 	guessed bool
@@ -71,6 +73,9 @@ func (c *Client) BackupWithProgress(
 		r := collector{client: c, backup: &b, progress: progress}
 		if b, r.version, err = c.backupBudgets(ctx); err == nil {
 			err = r.collect(ctx)
+		}
+		if err == nil {
+			err = r.collectVirtualKeys(ctx)
 		}
 		if !errors.Is(err, ErrConflict) {
 			break

@@ -158,6 +158,7 @@ func (b *Backup) AddOverrides(of budget.Budget, overrides []Override) {
 // Seal completes a backup whose records were added in any order, and were all read by now. It sorts
 // them, keeps the last usage record of each account, and sets Taken.
 func (b *Backup) Seal(now time.Time) {
+	slices.SortFunc(b.VirtualKeys, compareVirtualKeys)
 	if !b.hasRecords() {
 		return
 	}

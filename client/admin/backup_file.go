@@ -32,7 +32,7 @@ const (
 	BackupVersion = 1
 	// blocksVersion is the version of the form that marks blocked limits.
 	blocksVersion = 2
-	// recordsVersion is the version with plans, overrides, key settings and usage.
+	// recordsVersion is the version with plans, overrides, key settings, usage and virtual keys.
 	recordsVersion = 3
 	// MaxBackupSize is the maximum size of a backup file before version 3, in bytes. It fits 10,000
 	// budgets of 16 limits.
@@ -74,7 +74,8 @@ func (b Backup) file() backupFile {
 			}
 		}
 	}
-	if b.hasRecords() || slices.ContainsFunc(b.Budgets, needsRecordsVersion) {
+	if b.hasRecords() || len(b.VirtualKeys) > 0 ||
+		slices.ContainsFunc(b.Budgets, needsRecordsVersion) {
 		f.Version, f.Taken = recordsVersion, b.Taken
 	}
 	return f
@@ -145,7 +146,7 @@ func parseBackup(data []byte) (Backup, error) {
 	b = Backup{ClusterTime: time.Duration(f.ClusterTimeNS), AppliedIndex: f.AppliedIndex,
 		Digest: f.Digest, DriftPPM: f.DriftPPM, Cluster: f.Cluster, Last: f.Last,
 		Budgets: f.Budgets, Removed: f.Removed, Access: f.Access,
-		Overrides: b.Overrides, Keys: b.Keys, Usage: b.Usage, Taken: f.Taken}
+		Overrides: b.Overrides, Keys: b.Keys, Usage: b.Usage, Taken: f.Taken, VirtualKeys: b.VirtualKeys}
 	if f.Version == BackupVersion {
 		b.guessBlocks()
 	}
@@ -260,7 +261,8 @@ func (b Backup) problems() error {
 	for i := range b.Removed {
 		problems = append(problems, removedProblem(b.Removed[:i+1]))
 	}
-	problems = append(problems, access.Validate(b.Access))
+	problems = append(problems, access.Validate(b.Access),
+		access.ValidateVirtualKeys(b.VirtualKeys))
 	if err := errors.Join(problems...); err != nil {
 		return err
 	}

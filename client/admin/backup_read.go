@@ -74,6 +74,8 @@ func readBackup(data []byte, b *Backup) (f backupFile, err error) {
 			b.Keys, err = readList(r, orderProblem[BackupKey](name))
 		case name == "usage":
 			b.Usage, err = readList(r, orderProblem[BackupUsage](name))
+		case name == "virtual_keys":
+			b.VirtualKeys, err = readList(r, virtualKeyProblem)
 		case known:
 			err = r.value(value)
 		default:

@@ -12,7 +12,7 @@ import (
 	"github.com/leased-io/leased/core/budget"
 )
 
-// Version 3 of the file format adds plans, and three lists of records that may have millions of
+// Version 3 of the file format adds plans, and four lists of records that may have millions of
 // elements. They follow the other fields, one record per line.
 
 // MaxLargeBackupSize is the maximum size of a backup file with key settings or usage, in bytes. It
@@ -121,6 +121,7 @@ func (b Backup) writeRecords(w io.Writer) {
 	writeList(w, "overrides", b.Overrides)
 	writeList(w, "keys", b.Keys)
 	writeList(w, "usage", b.Usage)
+	writeList(w, "virtual_keys", b.VirtualKeys)
 }
 
 func writeList[T any](w io.Writer, name string, list []T) {

@@ -139,6 +139,9 @@ func (r *restorer) run(ctx context.Context) error {
 		}
 	}
 	if r.staged {
+		if err := r.restoreVirtualKeys(ctx); err != nil {
+			return err
+		}
 		err = r.client.callUpgraded(ctx, func(ctx context.Context, node *rpc.Node) error {
 			_, err := leasedv1.NewRecoveryClient(node).FinishRestore(ctx,
 				&leasedv1.FinishRestoreRequest{Backup: r.result.ID})
@@ -192,6 +195,8 @@ func (r *restorer) beginLegacy(ctx context.Context) error {
 	switch {
 	case r.options.ResumeUsage:
 		needs = "resuming usage"
+	case len(r.backup.VirtualKeys) > 0:
+		needs = "a backup with virtual keys"
 	case slices.ContainsFunc(r.backup.Budgets, needsRecordsVersion),
 		slices.ContainsFunc(r.backup.Keys, func(k BackupKey) bool { return k.Plan != "" || k.Blocked }):
 		needs = "a backup with plans, blocked keys or history settings"

@@ -102,5 +102,8 @@ func contentOf(b admin.Backup) string {
 	if n := len(b.Usage); n > 0 {
 		text += ", usage of " + display.Count(n, "account")
 	}
+	if n := len(b.VirtualKeys); n > 0 {
+		text += ", " + display.Count(n, "virtual key")
+	}
 	return text
 }

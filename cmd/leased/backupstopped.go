@@ -34,6 +34,9 @@ func backupOfStopped(dir string, drift int64) (admin.Backup, error) {
 		b.Last = admin.Serials{Session: uint64(last.Session), Lease: uint64(last.Lease),
 			Limit: last.Limit, Revision: last.Revision}
 		b.Access, _ = s.Access()
+		for _, k := range s.VirtualKeys().Keys {
+			b.VirtualKeys = append(b.VirtualKeys, k.Key)
+		}
 		for _, one := range s.Budgets(s.T()) {
 			b.Budgets = append(b.Budgets, one.Budget)
 			addRecords(&b, s, one)

@@ -44,12 +44,13 @@ var exitTable = []struct {
 	{exitUnknown, "a trace check is inconclusive because events are missing"},
 	{exitUnavailable,
 		"unavailable (no reachable node, leader or capacity): the outcome is unknown, retry"},
-	{exitNotFound, "budget or reservation not found"},
+	{exitNotFound, "budget, reservation or virtual key not found"},
 	{exitFailed, "a node, demo or bench failed, a file could not be written, " +
 		"or an apply is incomplete"},
 	{exitRefused, "rejected by a capacity limit, an older cluster, or because a node's removal " +
 		"would lose quorum"},
-	{exitConflict, "a budget's revision is not the expected one: nothing was changed"},
+	{exitConflict,
+		"a budget's revision is not the expected one, or a name is in use: nothing was changed"},
 	{exitDenied, "rate limited: the budget has too few credits left, and nothing was reserved"},
 	{exitSettled,
 		"a reservation was already settled differently, or has expired: nothing was changed"},

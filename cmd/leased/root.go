@@ -103,10 +103,12 @@ locally, and together they never admit more than the budget.
 	}
 	root.SetVersionTemplate(versionLine())
 	root.SetFlagErrorFunc(likelyFlag)
+	gateway := newGateway(endpoints)
+	gateway.AddCommand(newVirtualKey(endpoints))
 	root.AddCommand(
 		newServe(), newCert(), newDemo(), newBench(), newBudget(endpoints), newStatus(endpoints),
 		newTop(endpoints), newDoctor(endpoints), newAudit(endpoints), newUsage(endpoints),
-		newClusterCommand(endpoints), newTrace(), newGateway(endpoints), newVersion(),
+		newClusterCommand(endpoints), newTrace(), gateway, newVersion(),
 		newReserve(endpoints), newSettle(endpoints), newAccess(endpoints),
 		newAgent(endpoints), newThrottleKit(endpoints), newKey(endpoints),
 		&cobra.Command{Use: "exit-codes", Short: "Exit codes", Long: exitHelp()},

@@ -1,0 +1,138 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strconv"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/leased-io/leased/client"
+	"github.com/leased-io/leased/client/admin"
+	"github.com/leased-io/leased/core/access"
+	"github.com/leased-io/leased/fsm"
+)
+
+// virtualKeyCreate holds the flags of `leased gateway key create`.
+type virtualKeyCreate struct {
+	labels         labelFlag
+	models         []string
+	expiresIn      time.Duration
+	priority       string
+	files, batches bool
+	count          int
+	output         reportFormat
+}
+
+func newVirtualKeyCreate(to *target) *cobra.Command {
+	f := virtualKeyCreate{labels: labelFlag{}}
+	cmd := &cobra.Command{
+		Use:   "create NAME...",
+		Short: "Create virtual keys and print their tokens",
+		Long: `Create a virtual key for each NAME. For one key the command prints only the token, and for
+several a table of names and tokens. The cluster stores only hashes, so a token cannot be shown
+again. The command needs the permission change on "virtual-keys".`,
+		Example: "  leased gateway key create alice --label team=search --model 'gpt-*' " +
+			"--expires-in 90d\n" +
+			"  leased gateway key create student --count 10000 -o csv > keys.csv",
+		Args:              cobra.MinimumNArgs(1),
+		ValidArgsFunction: cobra.NoFileCompletions,
+		RunE: func(cmd *cobra.Command, names []string) error {
+			if err := f.check(cmd, names); err != nil {
+				return err
+			}
+			keys, tokens := f.newKeys(names)
+			if err := access.ValidateVirtualKeys(keys); err != nil {
+				return failf(exitUsage, "%w", err)
+			}
+			return f.create(cmd, to, keys, tokens)
+		},
+	}
+	flags := cmd.Flags()
+	flags.Var(f.labels, "label", "a label that selects the accounts of limits (repeatable)")
+	flags.StringSliceVar(&f.models, "model", nil,
+		"allow only models that match this `pattern`, in which * is any text (repeatable)")
+	durationFlag(flags, &f.expiresIn, "expires-in", "lifetime of the key, such as 90d (default: never)")
+	flags.Lookup("expires-in").DefValue = "0"
+	flags.StringVar(&f.priority, "priority", priorityInteractive,
+		"`priority` of the key's requests: interactive or batch")
+	flags.BoolVar(&f.files, "allow-files", false,
+		"allow access to files and other data that any caller stored at the provider")
+	flags.BoolVar(&f.batches, "allow-batches", false, "allow the provider's batch API")
+	flags.IntVar(&f.count, "count", 0, "create `n` keys, named NAME-1 to NAME-n")
+	f.output.addFlag(cmd)
+	return cmd
+}
+
+func (f *virtualKeyCreate) check(cmd *cobra.Command, names []string) error {
+	switch given := cmd.Flags().Changed; {
+	case f.priority != priorityInteractive && f.priority != priorityBatch:
+		return failf(exitUsage, "--priority is %q: it must be interactive or batch", f.priority)
+	case given("expires-in") && f.expiresIn < time.Second:
+		return failf(exitUsage, "--expires-in is %s: it must be at least 1s", f.expiresIn)
+	case given("model") && len(f.models) == 0:
+		return failf(exitUsage, "--model is empty: omit it to allow all models")
+	case given("count") && (f.count < 1 || f.count > fsm.MaxVirtualKeys):
+		return failf(exitUsage, "--count is %d: it must be in 1..%d", f.count, fsm.MaxVirtualKeys)
+	case given("count") && (len(names) > 1 || names[0] == ""):
+		return failf(exitUsage, "--count needs exactly one NAME")
+	}
+	return nil
+}
+
+func (f *virtualKeyCreate) newKeys(names []string) (keys []access.VirtualKey, tokens []string) {
+	if prefix := names[0]; f.count > 0 {
+		names = make([]string, f.count)
+		for i := range names {
+			names[i] = prefix + "-" + strconv.Itoa(i+1)
+		}
+	}
+	for _, name := range names {
+		k, token := admin.NewVirtualKey(name)
+		k.Labels, k.Models, k.LowPriority = f.labels, f.models, f.priority == priorityBatch
+		k.AllowFiles, k.AllowBatches = f.files, f.batches
+		if f.expiresIn > 0 {
+			k.ExpiresUnix = time.Now().Add(f.expiresIn).Unix()
+		}
+		keys, tokens = append(keys, k), append(tokens, token)
+	}
+	return keys, tokens
+}
+
+// create prints the tokens of the keys that were created, also if a later batch fails.
+func (f *virtualKeyCreate) create(
+	cmd *cobra.Command, to *target, keys []access.VirtualKey, tokens []string,
+) error {
+	created := 0
+	err := to.work(cmd.Context(), func(ctx context.Context, c *client.Client, done func()) error {
+		return c.Admin().CreateVirtualKeys(ctx, keys, func(n int) { created = n; done() })
+	})
+	if err != nil && created > 0 {
+		fmt.Fprintf(cmd.ErrOrStderr(), "only %d of %d keys were created\n", created, len(keys))
+	}
+	if errors.Is(err, admin.ErrUnavailable) {
+		fmt.Fprintln(cmd.ErrOrStderr(), "a key may exist although its token was not printed: if a "+
+			"retry reports that a name is in use, revoke that key")
+	}
+	if created == 0 {
+		return err
+	}
+	if f.batches && len(f.models) > 0 {
+		fmt.Fprintln(cmd.ErrOrStderr(), "warning: --model does not apply to requests inside a batch")
+	}
+	if len(keys) == 1 && f.count == 0 && f.output == reportFormat(formatText) {
+		_, err := fmt.Fprintln(cmd.OutOrStdout(), tokens[0])
+		return err
+	}
+	out := newRowWriter(cmd.OutOrStdout(), f.output, "name", "token")
+	for i, k := range keys[:created] {
+		row := virtualKeyJSONOf(k)
+		row.Token = tokens[i]
+		if err := out.add(row, userText(k.Name), row.Token); err != nil {
+			return err
+		}
+	}
+	return errors.Join(err, out.close())
+}

@@ -1,0 +1,146 @@
+package fsm
+
+import (
+	"bytes"
+	"fmt"
+	"reflect"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/leased-io/leased/core/access"
+)
+
+// createKeys creates virtual keys whose tokens are their names.
+func createKeys(names ...string) Command {
+	c := &CreateVirtualKeys{}
+	for _, name := range names {
+		c.Keys = append(c.Keys, access.VirtualKey{Name: name, Hash: access.HashToken(name),
+			Labels: map[string]string{"team": "a", "org": "o"}, Models: []string{"gpt-*"}})
+	}
+	return Command{CreateVirtualKeys: c}
+}
+
+func revokeKeys(names ...string) Command {
+	c := &RevokeVirtualKeys{}
+	for _, name := range names {
+		c.Hashes = append(c.Hashes, access.HashToken(name))
+	}
+	return Command{RevokeVirtualKeys: c}
+}
+
+func virtualKeyNames(from, n int) (names []string) {
+	for i := range n {
+		names = append(names, fmt.Sprint("k", from+i))
+	}
+	return names
+}
+
+func TestVirtualKeyCommands(t *testing.T) {
+	edited := func(name string, edit func(*access.VirtualKey)) Command {
+		c := createKeys("new", name)
+		edit(&c.CreateVirtualKeys.Keys[1])
+		return c
+	}
+	r := openReplicas(t)
+	r.at(t, 0, upgradeTo(LatestVersion))
+	for i, tt := range []struct {
+		command Command
+		want    string // code, changed, keys
+	}{
+		{createKeys("a", "b", "c"), "done true [a b c]"},
+		{createKeys("a", "b"), "done false [a b c]"},
+		{edited("a", func(k *access.VirtualKey) { k.Hash[0]++ }), "conflict false [a b c]"},
+		{edited("a", func(k *access.VirtualKey) { k.Name = "d" }), "conflict false [a b c]"},
+		{edited("a", func(k *access.VirtualKey) { k.AllowFiles = true }), "conflict false [a b c]"},
+		{edited("d", func(k *access.VirtualKey) { k.Labels["key"] = "x" }), "invalid false [a b c]"},
+		{createKeys("d", "d"), "invalid false [a b c]"},
+		{createKeys(), "invalid false [a b c]"},
+		{revokeKeys(), "invalid false [a b c]"},
+		{revokeKeys("c", "x", "a", "c"), "done true [b]"},
+		{revokeKeys("a"), "done false [b]"},
+		{createKeys("a"), "done true [b a]"},
+	} {
+		res := r.at(t, 0, tt.command)[0]
+		var names []string
+		for _, k := range r.a.VirtualKeys().Keys {
+			names = append(names, k.Key.Name)
+		}
+		if got := fmt.Sprint(res.Code, res.Changed, names); got != tt.want {
+			t.Errorf("command %d: got %s (%s), want %s", i, got, res.Detail, tt.want)
+		}
+	}
+}
+
+func TestVirtualKeysAreBounded(t *testing.T) {
+	s := newState(upgradeTo(LatestVersion), createKeys("a"))
+	s.virtualKeys.bytes = MaxVirtualKeyBytes - s.virtualKeys.bytes // room for one more
+	if res := s.applyAt(0, createKeys("b", "c"))[0]; res.Code != CodeFull {
+		t.Errorf("got %+v, want the table to be full", res)
+	}
+	if res := s.applyAt(0, createKeys("a", "c"))[0]; res.Code != CodeDone || res.Revision != 2 {
+		t.Errorf("got %+v, want a second key", res)
+	}
+}
+
+func TestOldRevocationsAreForgotten(t *testing.T) {
+	const n = access.MaxVirtualKeyBatch
+	s := newState(upgradeTo(LatestVersion))
+	for from := 0; from <= maxRevocations; from += n {
+		s.applyAt(0, createKeys(virtualKeyNames(from, n)...), revokeKeys(virtualKeyNames(from, n)...))
+	}
+	log := restored(t, s, nil).VirtualKeys()
+	for after, want := range map[uint64]bool{n - 1: false, n: true, log.Revoked + 1: false} {
+		if got, complete := log.RevocationsAfter(after); complete != want || want && got[0] != n+1 {
+			t.Errorf("after %d: got %d revocations, %t, want %t", after, len(got), complete, want)
+		}
+	}
+}
+
+func TestFrozenVirtualKeysDoNotChange(t *testing.T) {
+	s := newState(upgradeTo(LatestVersion), createKeys("a", "b", "c"), revokeKeys("b"))
+	want, image := snapshotOf(t, s), s.Freeze()
+	s.applyAt(0, createKeys("d"), revokeKeys("a"), createKeys("e"))
+	var got bytes.Buffer
+	if err := image.Write(&got); err != nil || !bytes.Equal(got.Bytes(), want) {
+		t.Errorf("the image changed with the state: %v", err)
+	}
+}
+
+func TestVirtualKeyFaultsBreakTheInvariant(t *testing.T) {
+	for i, fault := range []func(*virtualKeyTable){
+		func(k *virtualKeyTable) { k.Revocations[0] = 1 },
+		func(k *virtualKeyTable) { k.Revocations = nil },
+		func(k *virtualKeyTable) { k.byHash[access.HashToken("b")] = k.Keys[0] },
+		func(k *virtualKeyTable) { k.byName["a"] = k.Keys[1] },
+		func(k *virtualKeyTable) { slices.Reverse(k.Keys) },
+		func(k *virtualKeyTable) { k.Keys[0].Key.ExpiresUnix = -1 },
+		func(k *virtualKeyTable) { k.Created++ },
+		func(k *virtualKeyTable) { k.bytes++ },
+	} {
+		s := newState(upgradeTo(LatestVersion), createKeys("a", "b", "c"), revokeKeys("b"))
+		if fault(&s.virtualKeys); virtualKeysOK(s) == nil {
+			t.Errorf("fault %d is not detected", i)
+		}
+	}
+}
+
+func TestVirtualKeysAreAudited(t *testing.T) {
+	s := newState(upgradeTo(LatestVersion), createKeys("a"), createKeys("a"), revokeKeys("a", "a"),
+		createKeys(virtualKeyNames(0, 100)...))
+	var got []string
+	for _, r := range s.Audit(AuditQuery{Action: "virtualkey"}) {
+		got = append(got, fmt.Sprint(r.Action, " ", r.Target, ": ", r.Changes[0], ", ", r.Omitted))
+	}
+	want := `virtualkey.create : count: (none) -> 100, 84
+virtualkey.revoke a: labels: org="o",team="a" -> (none), 0
+virtualkey.create a: labels: (none) -> org="o",team="a", 0`
+	if strings.Join(got, "\n") != want {
+		t.Errorf("got\n%s\nwant\n%s", strings.Join(got, "\n"), want)
+	}
+	checkLeaves(t, virtualKeyFields, ".Hash", ".CreatedUnix")
+	if !reflect.DeepEqual(virtualKeyFields(access.VirtualKey{Hash: access.HashToken("a")}),
+		virtualKeyFields(access.VirtualKey{})) {
+		t.Error("a record depends on the hash")
+	}
+}
