@@ -21,9 +21,10 @@ import (
 const maxFileBytes = 1 << 20
 
 var (
-	tokenFields = []string{"input", "output", "cache_read", "cache_write"}
+	tokenFields = []string{"input", "output", "cache_read", "cache_write", "cache_write_1h",
+		"audio_input", "audio_output"}
 	entryFields = slices.Concat([]string{"model"}, tokenFields,
-		[]string{"audio_minute", "long_context"})
+		[]string{"audio_minute", "web_search", "long_context"})
 	tierFields = slices.Concat([]string{"above"}, tokenFields)
 
 	form = yamlfile.NewForm("prices", maxFileBytes, slices.Concat(entryFields, tierFields)...)
@@ -86,7 +87,8 @@ func (r *reader) entry(n *yaml.Node, path string) {
 	if !ok {
 		return
 	}
-	m := &model{audioMinute: r.price(f, "audio_minute", "minute", 0)}
+	m := &model{audioMinute: r.price(f, "audio_minute", "minute", 0),
+		webSearch: r.price(f, "web_search", "search", 0)}
 	// Only a model that is billed by duration alone may omit its token prices.
 	if f.Values["audio_minute"] == nil ||
 		slices.ContainsFunc(tokenFields, func(name string) bool { return f.Values[name] != nil }) {
@@ -127,19 +129,19 @@ func (r *reader) longContext(m *model, n *yaml.Node, path string) {
 	m.longAbove = int64(tokens)
 }
 
-// tokenPrices reads the token prices of a mapping. Cached tokens cost as much as other input unless
-// they have a price of their own, so they are never free by omission.
+// tokenPrices reads the token prices of a mapping. Cached and audio tokens cost as much as other
+// tokens unless they have a price of their own, so they are never free by omission.
 func (r *reader) tokenPrices(f yamlfile.Fields) tokenPrices {
 	const unit = "million tokens"
 	r.Require(f, "input", allowedPrice(unit))
 	r.Require(f, "output", allowedPrice(unit))
-	input := r.price(f, "input", unit, 0)
-	return tokenPrices{
-		input:      input,
-		output:     r.price(f, "output", unit, 0),
-		cacheRead:  r.price(f, "cache_read", unit, input),
-		cacheWrite: r.price(f, "cache_write", unit, input),
-	}
+	p := tokenPrices{input: r.price(f, "input", unit, 0), output: r.price(f, "output", unit, 0)}
+	p.cacheRead = r.price(f, "cache_read", unit, p.input)
+	p.cacheWrite = r.price(f, "cache_write", unit, p.input)
+	p.cacheWriteHour = r.price(f, "cache_write_1h", unit, p.cacheWrite)
+	p.audioInput = r.price(f, "audio_input", unit, p.input)
+	p.audioOutput = r.price(f, "audio_output", unit, p.output)
+	return p
 }
 
 // price reads a field in dollars and returns microdollars, or fallback if the field is missing.

@@ -31,32 +31,57 @@ type model struct {
 	// longAbove is 0 if the model has no such tier.
 	long      tokenPrices
 	longAbove int64
-	// audioMinute is in microdollars per minute.
-	audioMinute uint64
+	// audioMinute and webSearch are in microdollars per minute and per search.
+	audioMinute, webSearch uint64
 }
 
 // tokenPrices are in microdollars per million tokens.
-type tokenPrices struct{ input, output, cacheRead, cacheWrite uint64 }
+type tokenPrices struct {
+	input, output                         uint64
+	cacheRead, cacheWrite, cacheWriteHour uint64
+	audioInput, audioOutput               uint64
+}
 
 // Microdollars returns the price of a request, rounded up once. The result saturates at the largest
 // amount of a limit, and negative counts cost nothing. The only error is a model without a price.
+// Tokens that were delegated to a model without a price cost as much as those of the named model.
 func (t *Table) Microdollars(name string, u dialect.Usage) (int64, error) {
 	m := t.find(name)
 	if m == nil {
 		return 0, fmt.Errorf("model %.128q has no price: add it to the price file", name)
 	}
+	var cost fraction
+	if d := u.Delegated; d.Model != "" {
+		if other := t.find(d.Model); other != nil {
+			other.addCost(&cost, dialect.Usage{Input: d.Input, CacheRead: d.CacheRead,
+				CacheWrite: d.CacheWrite, CacheWriteHour: d.CacheWriteHour, Output: d.Output})
+			u.Input, u.Output = minus(u.Input, d.Input), minus(u.Output, d.Output)
+			u.CacheRead, u.CacheWrite = minus(u.CacheRead, d.CacheRead), minus(u.CacheWrite, d.CacheWrite)
+			u.CacheWriteHour = minus(u.CacheWriteHour, d.CacheWriteHour)
+		}
+	}
+	m.addCost(&cost, u)
+	return cost.ceil(), nil
+}
+
+func (m *model) addCost(cost *fraction, u dialect.Usage) {
 	p := m.standard
 	if m.isLong(u) {
 		p = m.long
 	}
-	var cost fraction
-	cost.add(u.Input, p.input, million)
-	cost.add(u.Output, p.output, million)
+	cost.add(minus(u.Input, u.AudioInput), p.input, million)
+	cost.add(u.AudioInput, p.audioInput, million)
+	cost.add(minus(u.Output, u.AudioOutput), p.output, million)
+	cost.add(u.AudioOutput, p.audioOutput, million)
+	cost.add(minus(u.CacheWrite, u.CacheWriteHour), p.cacheWrite, million)
+	cost.add(u.CacheWriteHour, p.cacheWriteHour, million)
 	cost.add(u.CacheRead, p.cacheRead, million)
-	cost.add(u.CacheWrite, p.cacheWrite, million)
 	cost.add(u.Seconds, m.audioMinute, 60)
-	return cost.ceil(), nil
+	cost.add(u.WebSearches, m.webSearch, 1)
 }
+
+// minus returns a count without a subset of it, and at least 0.
+func minus(count, subset int64) int64 { return max(max(count, 0)-max(subset, 0), 0) }
 
 func (t *Table) find(name string) *model {
 	if m, ok := t.exact[name]; ok {
@@ -83,7 +108,8 @@ const (
 )
 
 // fraction is an exact number of microdollars: a 128-bit numerator over denominator. A count has 63
-// bits and a scaled price at most 56, so hundreds of terms fit.
+// bits and a scaled price below 2^62. Only searches come near that, and the other
+// prices are below 2^56, so the terms of a request fit.
 type fraction struct{ hi, lo uint64 }
 
 // add adds the cost of count units, of which per units cost price.

@@ -22,6 +22,7 @@ prices:
   - {model: small, input: 0.15, output: 0.60, cache_read: 0.075}
   - {model: "small-*", input: 1, output: 1}
   - {model: "small-2*", input: 2, output: 2}
+  - {model: voice, input: 4, output: 16, audio_input: 32, audio_output: 64}
   - {model: free, input: 0, output: 0}
   - {model: speech, audio_minute: 0.006}
   - model: large
@@ -29,6 +30,8 @@ prices:
     output: 15
     cache_read: 0.30
     cache_write: 3.75
+    cache_write_1h: 6
+    web_search: 0.01
     long_context: {above: 200_000, input: 6, output: 22.50, cache_read: 0.60}
 `
 
@@ -51,6 +54,12 @@ func TestMicrodollars(t *testing.T) {
 		{"small-1", dialect.Usage{Input: 5}, 5},
 		{"small-2026", dialect.Usage{Input: 5}, 10},
 		{"free", dialect.Usage{Input: most, Output: most}, 0},
+		{"small-1", dialect.Usage{Input: 5, AudioInput: 2, CacheWrite: 4, CacheWriteHour: 3}, 9},
+		{"voice", dialect.Usage{Input: 11, AudioInput: 10, Output: 3, AudioOutput: 2}, 468},
+		{"large", dialect.Usage{CacheWrite: 104, CacheWriteHour: 100, WebSearches: 2}, 20_615},
+		{"small-1", dialect.Usage{Input: 5, Output: 3,
+			Delegated: dialect.Delegated{Model: "large", Input: 2, Output: 1}}, 26},
+		{"small-1", dialect.Usage{Input: 5, Delegated: dialect.Delegated{Model: "new", Input: 2}}, 5},
 		{"speech", dialect.Usage{Seconds: 61}, 6100},
 		{"large", dialect.Usage{Input: 1e5, CacheRead: 1e5, Output: 10}, 330_150},
 		{"large", dialect.Usage{Input: 1e5, CacheRead: 1e5, CacheWrite: 1, Output: 10}, 660_231},
