@@ -37,7 +37,8 @@ func TestSpendReport(t *testing.T) {
 		all := grantsOf(t, access.Client{Name: "ops", Operate: true})
 		blue := grantsOf(t, access.Client{Name: "blue",
 			Read: []access.Scope{{Budget: "llm", Labels: map[string]string{"team": "blue"}}}})
-		outsider := grantsOf(t, access.Client{Name: "outsider", Read: []access.Scope{{Budget: "other"}}})
+		outsider := grantsOf(t, access.Client{Name: "outsider",
+			Read: []access.Scope{{Budget: "other"}}})
 		for _, c := range []struct {
 			by         access.Grants
 			find, want string

@@ -52,7 +52,7 @@ type Document struct {
 	Keys []Key `json:"keys,omitempty"`
 	// Spend has the budgets that count money, the largest spend first.
 	Spend []Spend `json:"spend,omitempty"`
-	// ListsAgeMS is the age of Limits, Holders, Keys and Spend. A node with many accounts caches them.
+	// ListsAgeMS is the age of Limits, Holders, Keys and Spend, which a node may cache.
 	ListsAgeMS int64 `json:"lists_age_ms,omitempty"`
 	// Find is what was searched for; empty: the document is of everything.
 	Find  string `json:"find,omitempty"`

@@ -108,8 +108,7 @@ const (
 )
 
 // fraction is an exact number of microdollars: a 128-bit numerator over denominator. A count has 63
-// bits and a scaled price below 2^62. Only searches come near that, and the other
-// prices are below 2^56, so the terms of a request fit.
+// bits. The scaled price of a search has at most 62 and the others 56, so a request's terms fit.
 type fraction struct{ hi, lo uint64 }
 
 // add adds the cost of count units, of which per units cost price.

@@ -20,7 +20,8 @@ var nanodollars = map[string]struct{ input, cacheRead, cacheWrite, output int64 
 func writeLedger(w io.Writer, entries []provider.LedgerEntry) {
 	for _, e := range entries {
 		p := nanodollars[e.Model]
-		nano := e.Input*p.input + e.CacheRead*p.cacheRead + e.CacheWrite*p.cacheWrite + e.Output*p.output
+		nano := e.Input*p.input + e.CacheRead*p.cacheRead + e.CacheWrite*p.cacheWrite +
+			e.Output*p.output
 		fmt.Fprintf(w, "%s,%d,%d,%d,%d,%d\n",
 			e.Model, e.Input, e.CacheRead, e.CacheWrite, e.Output, (nano+999)/1000)
 	}
