@@ -13,8 +13,8 @@ import (
 // providerPrefix begins the new names of the provider's headers that the gateway has replaced.
 const providerPrefix = "X-Provider-"
 
-// writeQuotas sets the rate limit headers of a response. For each metric they report the account's
-// quota, unless the provider's own headers report less.
+// writeQuotas sets the rate limit headers of a response. For each metric they report the tightest
+// of the quotas, unless the provider's own headers report less.
 func writeQuotas(header http.Header, f dialect.Format, quotas []client.Quota) {
 	now := time.Now()
 	provider := dialect.ReadLimits(now, header)
@@ -34,10 +34,12 @@ func writeQuotas(header http.Header, f dialect.Format, quotas []client.Quota) {
 	}
 }
 
-// tightestLimits returns, for requests and each token metric, the quota with the least remaining.
+// tightestLimits returns, for requests, money and each token metric, the quota with the least
+// remaining. Among equal ones it returns the one that resets last.
 func tightestLimits(quotas []client.Quota) (limits []dialect.Limit) {
 	for _, q := range quotas {
-		if q.Metric != dialect.Requests && !strings.HasSuffix(q.Metric, dialect.Tokens) {
+		if q.Metric != dialect.Requests && q.Metric != dialect.Microdollars &&
+			!strings.HasSuffix(q.Metric, dialect.Tokens) {
 			continue
 		}
 		l := dialect.Limit{Name: strings.ReplaceAll(q.Metric, "_", "-"), Amount: int64(q.Limit),
@@ -45,7 +47,8 @@ func tightestLimits(quotas []client.Quota) (limits []dialect.Limit) {
 		switch i := slices.IndexFunc(limits, func(o dialect.Limit) bool { return o.Name == l.Name }); {
 		case i < 0:
 			limits = append(limits, l)
-		case l.Remaining < limits[i].Remaining:
+		case l.Remaining < limits[i].Remaining,
+			l.Remaining == limits[i].Remaining && l.Reset > limits[i].Reset:
 			limits[i] = l
 		}
 	}

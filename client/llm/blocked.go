@@ -19,7 +19,7 @@ func (t *Transport) rejectBlocked(r *http.Request, call dialect.Call) *http.Resp
 	}
 	c := &metered{transport: t, report: t.reporter(r.Context()), family: family,
 		request: dialect.Request{Model: call.Model}, accounts: t.accounts(r.Context(), family)}
-	denial := c.checkBlocked(r.Context(), call.Class)
+	denial := c.checkBlocked(r.Context())
 	if denial == nil {
 		return nil
 	}
@@ -29,14 +29,11 @@ func (t *Transport) rejectBlocked(r *http.Request, call dialect.Call) *http.Resp
 	return refuse(r, call.Format, *denial)
 }
 
-// checkBlocked returns a denial if an account admits no generation request at all. A batch job,
-// which the provider bills later, is also denied if the account has no money left.
-func (c *metered) checkBlocked(ctx context.Context, class dialect.Class) *dialect.Denial {
+// checkBlocked returns a denial if an account admits no generation request at all, or if that
+// cannot be determined.
+func (c *metered) checkBlocked(ctx context.Context) *dialect.Denial {
 	for _, a := range c.accounts {
-		err := c.probe(ctx, a)
-		denied, isDenied := errors.AsType[*client.DeniedError](err)
-		if isDenied && (denied.Blocked || class == dialect.Queued && denied.Left == 0 &&
-			denied.Metric == dialect.Microdollars) {
+		if err := c.probe(ctx, a); err != nil {
 			rejected := rejectionOf(err, a, 0)
 			c.observe(rejected.report())
 			return &rejected.Denial
@@ -45,29 +42,26 @@ func (c *metered) checkBlocked(ctx context.Context, class dialect.Class) *dialec
 	return nil
 }
 
-// probe returns the error that the smallest generation request would get, and charges nothing. It
-// asks the limiter, because the status of a key that is not open does not show its overrides.
+// quotaReader is a Limiter that reports its account's quotas, or nil while they are unknown.
+type quotaReader interface{ Quotas() []client.Quota }
+
+// probe returns a rejection if an account is blocked, or may be. It reserves the smallest request
+// and cancels it, because only the cluster knows the overrides of a key that is not open.
 func (c *metered) probe(ctx context.Context, a *account) error {
-	smallest := dialect.Usage{Requests: 1, Input: 1, Output: 1}
-	cost := c.cost(a, smallest, 1)
-	for name := range cost {
-		if limitsConcurrency(&a.status, name) && !a.blocked() && a.status.Session != 0 {
-			cost[name] = 0 // a slot costs a round trip, and would delay another request
-		}
-	}
-	ctx, cancel := context.WithTimeout(ctx, decisionTime)
-	defer cancel()
-	var err error
-	if !a.status.Unavailable || a.blocked() {
-		var r *client.Reservation
-		if r, err = a.tryReserve(ctx, cost); err == nil {
-			r.Cancel()
-		}
-	}
-	if err == nil || errors.Is(err, client.ErrBlocked) {
+	cost := c.cost(a, dialect.Usage{Requests: 1, Input: 1, Output: 1}, 1)
+	r, err := a.tryReserve(ctx, cost)
+	switch {
+	case err == nil:
+		r.Cancel()
+		return nil
+	case errors.Is(err, client.ErrBlocked), errors.Is(err, client.ErrTooManyKeys):
 		return err
+	case errors.Is(err, client.ErrUnavailable):
+		if l, ok := a.limiter.(quotaReader); ok && l.Quotas() == nil {
+			return err
+		}
 	}
-	// Another limit, or an outage, may have hidden a blocked one.
+	// An exhausted limit may have hidden a blocked one.
 	status := a.limiter.Status()
 	for _, l := range status.Limits {
 		if l.Blocked && cost[l.Metric] > 0 && status.Rules.Mode != budget.ModeShadow {
@@ -75,5 +69,5 @@ func (c *metered) probe(ctx context.Context, a *account) error {
 				Per: l.Per, Blocked: true}
 		}
 	}
-	return err
+	return nil
 }

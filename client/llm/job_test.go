@@ -29,7 +29,7 @@ func TestBatchJobsTakeRoomUntilTheyEnd(t *testing.T) {
 			bytes  string
 			status int
 			used   budget.Credits
-		}{{"2400000", 200, 600}, {"2400000", 429, 600}, {"800000", 200, 800}, {"8000000", 400, 800}} {
+		}{{"2400000", 200, 600}, {"2400000", 429, 600}, {"800000", 200, 800}, {"8000000", 429, 800}} {
 			resp, text := submit(try.bytes)
 			synctest.Wait()
 			if used := w.fleet.Used("jobs", "", 0); resp.StatusCode != try.status || used != try.used {

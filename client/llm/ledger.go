@@ -141,6 +141,10 @@ func (e *entry) count(ctx context.Context, job string) error {
 		e.size = e.transport.sizeOfFile(e.request, e.file)
 	}
 	_, err := e.log.Replace(ctx, e.draft, e.job, e.account.Budget, e.cost(), e.options()...)
+	if excess, tooLarge := errors.AsType[*client.TooLargeError](err); tooLarge {
+		e.size = int64(excess.Amount)
+		_, err = e.log.Replace(ctx, e.draft, e.job, e.account.Budget, e.cost(), e.options()...)
+	}
 	e.taken = e.taken && err != nil
 	return err
 }

@@ -64,6 +64,9 @@ func rejectionOf(err error, by *account, maxWait time.Duration) *rejection {
 	case errors.Is(err, client.ErrUnavailable):
 		r.reason, r.Reason, r.Final = RejectedUnavailable, dialect.Unavailable, false
 		r.Message = detailOf(err, by)
+	case errors.Is(err, client.ErrTooManyKeys):
+		r.reason, r.Reason, r.Final = RejectedOverloaded, dialect.Unavailable, false
+		r.Message = detailOf(err, by)
 	case errors.Is(err, client.ErrOverloaded):
 		r.reason, r.Final, r.Message = RejectedOverloaded, true, detailOf(err, by)
 	case errors.Is(err, client.ErrDenied), errors.Is(err, client.ErrPending),

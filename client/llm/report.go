@@ -34,6 +34,6 @@ const (
 	RejectedTooLarge    Rejection = "too_large"   // a limit is less than the smallest possible cost
 	RejectedPaused      Rejection = "paused"      // the provider's backoff outlasts the request's wait
 	RejectedUnavailable Rejection = "unavailable" // the cluster did not respond
-	RejectedOverloaded  Rejection = "overloaded"  // a queue of this process is full
+	RejectedOverloaded  Rejection = "overloaded"  // a queue or table of this process is full
 	RejectedNoPrice     Rejection = "no_price"    // a budget limits money, and the model has no price
 )

@@ -2,6 +2,7 @@ package llm
 
 import (
 	"context"
+	"errors"
 	"net/http"
 	"slices"
 	"time"
@@ -94,6 +95,13 @@ func takeAll(
 	deadline := time.Now().Add(maxWait)
 	for _, q := range queues {
 		r, err := q.take(ctx, max(time.Until(deadline), decisionTime), file, size)
+		for range maxAdjustments { // the size is an estimate, and the provider has the last word
+			excess, tooLarge := errors.AsType[*client.TooLargeError](err)
+			if !tooLarge {
+				break
+			}
+			r, err = q.take(ctx, max(time.Until(deadline), decisionTime), file, int64(excess.Amount))
+		}
 		if err != nil {
 			letGo(taken)
 			return nil, q.account, err

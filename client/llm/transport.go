@@ -182,7 +182,7 @@ func (t *Transport) roundTripMetered(r *http.Request, call dialect.Call) (*http.
 	c.body = body
 	var denial *dialect.Denial
 	if call.Class == dialect.Counting {
-		denial = c.checkBlocked(r.Context(), call.Class)
+		denial = c.checkBlocked(r.Context())
 		c.keepAccountsWith(dialect.CountingRequests)
 	}
 	if denial == nil && len(c.accounts) == 0 && (t.LimitersFor == nil || c.estimate.Counts > 0) {
