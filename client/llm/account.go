@@ -80,9 +80,15 @@ func (a *account) name() string {
 // has reports whether the budget declares a metric, as far as that is known.
 func (a *account) has(metric string) bool { return slices.Contains(a.status.Names, metric) }
 
-// blocked reports whether a limit was blocked when the status was taken.
+// blocked reports whether the status shows a blocked limit.
 func (a *account) blocked() bool {
 	return slices.ContainsFunc(a.status.Limits, func(l client.LimitStatus) bool { return l.Blocked })
+}
+
+// exhausted reports whether the status shows a limit that is blocked, or used up for a long time.
+func (a *account) exhausted() bool {
+	denied, isDenied := errors.AsType[*client.DeniedError](a.status.Reason)
+	return isDenied && denied.RetryAfter > minFutileWait || a.blocked()
 }
 
 // limitsConcurrency reports whether a request takes one slot of a metric: the metric has slots, and

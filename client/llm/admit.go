@@ -81,8 +81,8 @@ func (c *metered) admit(ctx context.Context, deadline time.Time) (*account, erro
 
 // reserveAll is admit without regard to pauses.
 func (c *metered) reserveAll(ctx context.Context, deadline time.Time) (*account, error) {
-	if len(c.accounts) == 1 && priorityOf(ctx) == PriorityInteractive && !c.accounts[0].blocked() &&
-		time.Now().Before(deadline) {
+	if len(c.accounts) == 1 && priorityOf(ctx) == PriorityInteractive &&
+		!c.accounts[0].exhausted() && time.Now().Before(deadline) {
 		return c.accounts[0], c.wait(ctx, deadline, c.accounts[0]) // there is nothing to release
 	}
 	for lostTurns := 0; ; lostTurns++ {
@@ -108,10 +108,13 @@ func (c *metered) reserveAll(ctx context.Context, deadline time.Time) (*account,
 // tryAll reserves the accounts that are not reserved yet, without waiting for credits. It stops at
 // the first error, and returns the index of that account.
 func (c *metered) tryAll(ctx context.Context) (int, error) {
-	// A blocked account goes first, so that its caller does not wait at another one in vain.
-	for _, blockedOnly := range [...]bool{true, false} {
+	// Blocked and exhausted accounts go first, so that the request does not queue at another one
+	// only to be rejected afterwards.
+	every := func(*account) bool { return true }
+	passes := [...]func(*account) bool{(*account).blocked, (*account).exhausted, every}
+	for _, selects := range passes {
 		for i, a := range c.accounts {
-			if a.reservation != nil || blockedOnly && !a.blocked() {
+			if a.reservation != nil || !selects(a) {
 				continue
 			}
 			if err := c.reserveOne(ctx, a, a.tryReserve); err != nil {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net/http"
 	"slices"
 	"sync"
@@ -44,6 +45,78 @@ func TestARejectionChargesNothing(t *testing.T) {
 	})
 }
 
+// TestAnExhaustedLimitIsReportedFirst, instead of after the wait at another account. A request that
+// fits the remainder is not rejected with the larger ones that are queued before it.
+func TestAnExhaustedLimitIsReportedFirst(t *testing.T) {
+	budgets := []budget.Budget{budgetOf("a-rate", limitOf(budget.KindWindow, "requests", 1, time.Minute)),
+		budgetOf("quota", perDay("tokens", 1000))}
+	inCluster(t, budgets, func(t *testing.T, c *cluster) {
+		g := c.gateway("a-rate", "quota")
+		g.chat(c.as("a-rate", "quota"), 900).want(t, 200)
+		var requests sync.WaitGroup
+		for tokens, status := range map[int]int{500: 429, 501: 429, 10: 200, 11: 200} {
+			requests.Go(func() { g.chat(c.as("quota"), tokens).want(t, status) })
+		}
+		requests.Wait()
+		g.chat(c.as("quota"), 500).want(t, 429)
+		o := g.chat(c.as("a-rate", "quota"), 500)
+		if o.want(t, 429, `budget "quota"`); o.took > 3*time.Second {
+			t.Errorf("it was rejected after %s", o.took)
+		}
+	})
+}
+
+// TestAnEstimateIsClampedToEachLimit, also to one with weights, and the actual usage is charged.
+func TestAnEstimateIsClampedToEachLimit(t *testing.T) {
+	weighted := budgetOf("weighted", perDay("units", 1000))
+	weighted.Weights = []budget.Weight{{Metric: "units", Cost: "output_tokens", Times: 7},
+		{Metric: "units", Cost: "requests", Times: 10}}
+	budgets := []budget.Budget{weighted, budgetOf("small", perDay("tokens", 100))}
+	inCluster(t, budgets, func(t *testing.T, c *cluster) {
+		g := c.gateway("weighted", "small")
+		c.respond = func(*http.Request) (*http.Response, error) {
+			return respondWith(200, http.Header{},
+				`{"choices":[],"usage":{"prompt_tokens":0,"completion_tokens":5}}`), nil
+		}
+		g.chat(c.as("weighted", "small"), 64_000).want(t, 200)
+		if units, tokens := c.used(g, "weighted", ""), c.used(g, "small", ""); units != 45 || tokens != 5 {
+			t.Errorf("got %d units and %d tokens, want 45 and 5", units, tokens)
+		}
+	})
+}
+
+// TestHeldAccountsAreReleased: a request that has lost its turn twice holds its first account while
+// it waits for the second, but only for two minutes.
+func TestHeldAccountsAreReleased(t *testing.T) {
+	slot := limitOf(budget.KindSlots, "parallel", 1, time.Minute)
+	inCluster(t, []budget.Budget{budgetOf("a", slot), budgetOf("b", slot)}, func(t *testing.T, c *cluster) {
+		g := c.gateway("a", "b")
+		occupy := func(name string) io.Closer {
+			resp, err := g.RoundTrip(g.chatRequest(c.as(name), "m", 1))
+			if err != nil {
+				t.Fatal(err)
+			}
+			return resp.Body
+		}
+		running := occupy("b")
+		var both sync.WaitGroup
+		both.Go(func() { g.chat(c.as("a", "b"), 1).want(t, 200) })
+		for _, name := range []string{"a", "b"} {
+			sleep(time.Second)
+			next := occupy(name)
+			_ = running.Close()
+			running = next
+		}
+		sleep(time.Second)
+		o := g.chat(c.as("a"), 1)
+		if o.want(t, 200); o.took < time.Minute || o.took > 2*time.Minute {
+			t.Errorf("the first account was held for %s", o.took)
+		}
+		_ = running.Close()
+		both.Wait()
+	})
+}
+
 // TestAWaitingRequestHoldsNothing: a team's backlog must not use up its organisation's slots.
 func TestAWaitingRequestHoldsNothing(t *testing.T) {
 	budgets := []budget.Budget{budgetOf("org", limitOf(budget.KindSlots, "parallel", 1, time.Minute)),
@@ -79,7 +152,7 @@ func TestALargeRequestDoesNotStarve(t *testing.T) {
 			sleep(period)
 			for _, accounts := range [][]string{{"upstream"}, {"team", "upstream"}} {
 				o := g.chat(c.as(accounts...), 2000)
-				t.Log(kind, accounts, o.took)
+				t.Logf("%s %v: waited %s", kind, accounts, o.took)
 				if o.want(t, 200); o.took > time.Duration(4*len(accounts))*period {
 					t.Errorf("%s %v: it waited %s", kind, accounts, o.took)
 				}
@@ -124,7 +197,6 @@ func TestConcurrencyLimits(t *testing.T) {
 			}
 		}
 		requests.Wait()
-		t.Log(time.Since(began))
 		if took := time.Since(began); took > time.Minute {
 			t.Errorf("18 requests of one second took %s", took)
 		}

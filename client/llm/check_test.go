@@ -170,7 +170,8 @@ func TestABlockedCallerIsRejectedOnEveryRoute(t *testing.T) {
 		c.Stop()
 		sideRoutes(200, "", "team/allowed")
 		sideRoutes(429, "blocked", "team/stranger")
-		sideRoutes(503, "unavailable", "team/another-stranger")
+		sideRoutes(429, "blocked", "team/another-stranger")
+		sideRoutes(503, "unavailable", "user/never-seen")
 		c.Start()
 		if got := c.used(g, "team", "allowed"); got != 0 {
 			t.Errorf("side routes were charged %d requests", got)

@@ -7,6 +7,8 @@ import (
 	"encoding/hex"
 	"fmt"
 	"net/http"
+	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -61,9 +63,18 @@ func (p *pauses) left(limit string) time.Duration {
 	return time.Until(p.until[limit])
 }
 
-// upstreamOf identifies the provider's account that a request uses: its host and credentials.
-func upstreamOf(r *http.Request) string {
-	return r.URL.Host + " " + dialect.Account(r.Header, r.URL)
+// upstreamOf identifies the provider's account that a request uses: its host, its credentials and
+// its base path, which is what precedes the route. API versions do not count as different paths.
+func upstreamOf(r *http.Request, call dialect.Call) string {
+	segments := strings.Split(strings.Trim(r.URL.EscapedPath(), "/"), "/")
+	base := segments[:max(len(segments)-strings.Count(call.Path, "/")-1, 0)]
+	host := append([]string{r.URL.Host}, slices.DeleteFunc(base, isAPIVersion)...)
+	return strings.Join(host, "/") + " " + dialect.Account(r.Header, r.URL)
+}
+
+// isAPIVersion reports whether a path segment looks like v1 or v1beta.
+func isAPIVersion(segment string) bool {
+	return len(segment) > 1 && segment[0] == 'v' && '0' <= segment[1] && segment[1] <= '9'
 }
 
 // pauseKey names the provider's limit that a request counts against: that of a model family at an
@@ -79,8 +90,8 @@ func (t *Transport) pauseKey(family string, accounts []*account, upstream string
 }
 
 // Paused returns the remaining time of the backoff that the provider has requested for a model
-// family, or 0. r must have the URL and the credentials with which it would be sent. Paused does
-// not wait for the cluster, so it can miss a pause of another process if this Transport was idle.
+// family, or 0. r must have the method, URL and credentials with which it would be sent. Paused
+// does not wait for the cluster, so it can miss another process's pause if this Transport was idle.
 func (t *Transport) Paused(r *http.Request, family string) time.Duration {
 	var accounts []*account
 	if t.LimitersFor == nil {
@@ -89,7 +100,8 @@ func (t *Transport) Paused(r *http.Request, family string) time.Duration {
 	if t.Admin != nil {
 		t.fleet.refresh(t.Admin)
 	}
-	return max(t.pauseLeft(t.pauseKey(family, accounts, upstreamOf(r))), 0)
+	key := t.pauseKey(family, accounts, upstreamOf(r, t.dialect().Call(r)))
+	return max(t.pauseLeft(key), 0)
 }
 
 // pausedError means that a pause outlasts a request's wait.

@@ -104,7 +104,8 @@ func describeDenial(denied *client.DeniedError, status client.Status) string {
 		parent = fmt.Sprintf(" of budget %q", owner)
 	}
 	if denied.RetryAfter > 0 {
-		retry = ", retry after " + budget.FormatPer(max(denied.RetryAfter.Round(time.Second), time.Second))
+		after := max(denied.RetryAfter.Round(time.Second), time.Second)
+		retry = ", retry after " + budget.FormatPer(after)
 	}
 	if denied.Blocked {
 		return fmt.Sprintf("the limit on %s%s is blocked%s", denied.Metric, parent,
@@ -115,7 +116,8 @@ func describeDenial(denied *client.DeniedError, status client.Status) string {
 		switch {
 		case l.Budget != owner || l.Metric != denied.Metric || l.Per != denied.Per:
 		case l.Kind == budget.KindSlots:
-			return fmt.Sprintf("the concurrency limit of %d (%s)%s is reached", l.Amount, l.Metric, parent)
+			return fmt.Sprintf("the concurrency limit of %d (%s)%s is reached",
+				l.Amount, l.Metric, parent)
 		default:
 			limit = fmt.Sprintf("limit of %d %s per %s", l.Amount, l.Metric, budget.FormatPer(l.Per))
 		}

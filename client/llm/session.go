@@ -73,7 +73,7 @@ func (t *Transport) openSession(r *http.Request, call dialect.Call) (*http.Respo
 	}
 	s := &session{transport: t, call: call, conn: conn, answer: call.NewMessages()}
 	s.id = fmt.Sprint("session ", t.sessions.add(s))
-	upstream := upstreamOf(r)
+	upstream := upstreamOf(r, call)
 	s.metered = func(request dialect.Request) *metered {
 		return t.metered(r.Context(), request, upstream)
 	}

@@ -178,7 +178,7 @@ func (t *Transport) roundTripMetered(r *http.Request, call dialect.Call) (*http.
 		body.close()
 		return nil, errNoLimiter
 	}
-	c := t.metered(r.Context(), request, upstreamOf(r))
+	c := t.metered(r.Context(), request, upstreamOf(r, call))
 	c.body = body
 	var denial *dialect.Denial
 	if call.Class == dialect.Counting {

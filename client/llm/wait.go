@@ -40,8 +40,12 @@ func (c *metered) wait(ctx context.Context, deadline time.Time, a *account) erro
 	} else {
 		err = c.reserveOne(waiting, a, a.limiter.Reserve)
 	}
-	if errors.Is(err, context.Canceled) && ctx.Err() == nil {
-		return context.Cause(watched)
+	if !errors.Is(err, context.Canceled) || ctx.Err() != nil {
+		return err
+	}
+	if err = context.Cause(watched); errors.Is(err, client.ErrDenied) {
+		// That denial may be of a larger request at the head of the queue.
+		return c.reserveOne(ctx, a, a.tryReserve)
 	}
 	return err
 }
