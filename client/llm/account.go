@@ -49,7 +49,8 @@ func (t *Transport) accounts(ctx context.Context, family string) []*account {
 		}
 	}
 	slices.SortFunc(accounts, compareAccounts)
-	return slices.CompactFunc(accounts, func(a, b *account) bool { return compareAccounts(a, b) == 0 })
+	same := func(a, b *account) bool { return compareAccounts(a, b) == 0 }
+	return slices.CompactFunc(accounts, same)
 }
 
 func compareAccounts(a, b *account) int {

@@ -23,7 +23,8 @@ func TestARejectionChargesNothing(t *testing.T) {
 		keyed(budgetOf("team", perDay("tokens", 1000))), budgetOf("upstream", perDay("tokens", 1500))}
 	inCluster(t, budgets, func(t *testing.T, c *cluster) {
 		g := c.gateway("org", "team/", "upstream")
-		search, ads := c.as("upstream", "team/search", "org"), c.as("org", "team/ads", "upstream", "org")
+		search := c.as("upstream", "team/search", "org")
+		ads := c.as("org", "team/ads", "upstream", "org")
 		g.chat(search, 900).want(t, 200)
 		o := g.chat(search, 200)
 		o.want(t, 429, `budget "team", account "search"`, "limit of 1000 tokens per 1d")
@@ -39,7 +40,8 @@ func TestARejectionChargesNothing(t *testing.T) {
 			t.Errorf("got usage %v, want %v", got, want)
 		}
 		if r := c.reports; len(r) != 5 || r[1].Rejected != llm.RejectedLimit || r[1].Budget != "team" ||
-			r[1].Waited != o.took || r[4].Rejected != "" || r[4].Usage.Output != 500 || r[4].Model != "m" {
+			r[1].Waited != o.took || r[4].Rejected != "" || r[4].Usage.Output != 500 ||
+			r[4].Model != "m" {
 			t.Errorf("got reports %+v", r)
 		}
 	})
@@ -48,7 +50,8 @@ func TestARejectionChargesNothing(t *testing.T) {
 // TestAnExhaustedLimitIsReportedFirst, instead of after the wait at another account. A request that
 // fits the remainder is not rejected with the larger ones that are queued before it.
 func TestAnExhaustedLimitIsReportedFirst(t *testing.T) {
-	budgets := []budget.Budget{budgetOf("a-rate", limitOf(budget.KindWindow, "requests", 1, time.Minute)),
+	budgets := []budget.Budget{
+		budgetOf("a-rate", limitOf(budget.KindWindow, "requests", 1, time.Minute)),
 		budgetOf("quota", perDay("tokens", 1000))}
 	inCluster(t, budgets, func(t *testing.T, c *cluster) {
 		g := c.gateway("a-rate", "quota")
@@ -79,7 +82,8 @@ func TestAnEstimateIsClampedToEachLimit(t *testing.T) {
 				`{"choices":[],"usage":{"prompt_tokens":0,"completion_tokens":5}}`), nil
 		}
 		g.chat(c.as("weighted", "small"), 64_000).want(t, 200)
-		if units, tokens := c.used(g, "weighted", ""), c.used(g, "small", ""); units != 45 || tokens != 5 {
+		units, tokens := c.used(g, "weighted", ""), c.used(g, "small", "")
+		if units != 45 || tokens != 5 {
 			t.Errorf("got %d units and %d tokens, want 45 and 5", units, tokens)
 		}
 	})
@@ -89,7 +93,8 @@ func TestAnEstimateIsClampedToEachLimit(t *testing.T) {
 // it waits for the second, but only for two minutes.
 func TestHeldAccountsAreReleased(t *testing.T) {
 	slot := limitOf(budget.KindSlots, "parallel", 1, time.Minute)
-	inCluster(t, []budget.Budget{budgetOf("a", slot), budgetOf("b", slot)}, func(t *testing.T, c *cluster) {
+	budgets := []budget.Budget{budgetOf("a", slot), budgetOf("b", slot)}
+	inCluster(t, budgets, func(t *testing.T, c *cluster) {
 		g := c.gateway("a", "b")
 		occupy := func(name string) io.Closer {
 			resp, err := g.RoundTrip(g.chatRequest(c.as(name), "m", 1))
@@ -171,7 +176,8 @@ func TestConcurrencyLimits(t *testing.T) {
 	inCluster(t, budgets, func(t *testing.T, c *cluster) {
 		open := map[string]*atomic.Int64{"upstream": {}}
 		for i := range 3 {
-			open[fmt.Sprint("user/", i)], open[fmt.Sprint("model/", i)] = new(atomic.Int64), new(atomic.Int64)
+			open[fmt.Sprint("user/", i)] = new(atomic.Int64)
+			open[fmt.Sprint("model/", i)] = new(atomic.Int64)
 		}
 		c.respond = func(r *http.Request) (*http.Response, error) {
 			accounts, _ := r.Context().Value(accountsKey{}).([]string)
@@ -248,7 +254,8 @@ func TestInteractiveRequestsOvertakeBatchTraffic(t *testing.T) {
 			sleep(20 * time.Second)
 			o := g.chat(c.as("upstream"), 1)
 			sent, allowed := len(c.sentTimes()), int(time.Since(began).Seconds())
-			t.Logf("backlog of priority %d: waited %s; %d requests in %d s", priority, o.took, sent, allowed)
+			t.Logf("backlog of priority %d: waited %s; %d requests in %d s",
+				priority, o.took, sent, allowed)
 			if o.want(t, 200); o.took < wantWait[0] || o.took > wantWait[1] || sent < allowed*9/10 {
 				t.Errorf("want a wait in %v, and a request per second", wantWait)
 			}

@@ -95,7 +95,8 @@ func TestMoneyIsChargedForActualUsage(t *testing.T) {
 		g.do(g.chatRequest(c.as("requests"), "new", 1)).want(t, 200)
 		g.chat(ctx, 93).want(t, 200)
 		// The estimate of an image is 0, which an exhausted limit would admit.
-		image := g.request(ctx, http.MethodPost, "http://provider/v1/images/generations", `{"model":"m"}`)
+		image := g.request(ctx, http.MethodPost, "http://provider/v1/images/generations",
+			`{"model":"m"}`)
 		g.do(image).want(t, 429, "1000000 microdollars")
 		g.do(g.chatRequest(ctx, "free", 1)).want(t, 200)
 		if r := c.reports; r[0].Microdollars != 70_000 || r[1].Rejected != llm.RejectedNoPrice {
@@ -159,7 +160,8 @@ func TestABlockedCallerIsRejectedOnEveryRoute(t *testing.T) {
 		if sent := c.sentTimes(); len(sent) > 0 {
 			t.Errorf("%d requests were forwarded", len(sent))
 		}
-		if o := g.chat(c.as("org", "team/stranger"), 1); o.took > 0 || !strings.Contains(o.text, "blocked") {
+		o := g.chat(c.as("org", "team/stranger"), 1)
+		if o.took > 0 || !strings.Contains(o.text, "blocked") {
 			t.Errorf("got %s after %s, want the block at once", o.text, o.took)
 		}
 		sideRoutes(200, "", "org", "team/allowed", "user/alice")

@@ -67,7 +67,8 @@ func TestAPauseIsScopedToItsUpstream(t *testing.T) {
 		for _, accounts := range [][]string{{"b"}, nil} {
 			o := g.chat(llm.WithMaxWait(c.as(accounts...), 20*time.Second), 1)
 			seconds, _ := strconv.Atoi(o.header.Get("Retry-After"))
-			if o.want(t, 429, "backoff"); o.took > 0 || seconds < 30 || o.header.Get("X-Should-Retry") != "" {
+			o.want(t, 429, "backoff")
+			if o.took > 0 || seconds < 30 || o.header.Get("X-Should-Retry") != "" {
 				t.Errorf("got %v after %s", o.header, o.took)
 			}
 		}

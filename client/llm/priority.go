@@ -14,8 +14,8 @@ const (
 	// PriorityInteractive is the default.
 	PriorityInteractive Priority = iota
 	// PriorityBatch yields to interactive requests in the whole fleet. A Transport puts one batch
-	// request at a time into an account's queue, so an interactive request waits for at most one batch
-	// request of each Transport, and batch requests do not starve.
+	// request at a time into an account's queue, so an interactive request waits for at most one
+	// batch request of each Transport, and batch requests do not starve.
 	PriorityBatch
 )
 

@@ -32,7 +32,7 @@ const (
 	RejectedLimit       Rejection = "limit"       // a limit had no capacity within the request's wait
 	RejectedBlocked     Rejection = "blocked"     // a limit or the account is blocked
 	RejectedTooLarge    Rejection = "too_large"   // a limit is less than the smallest possible cost
-	RejectedPaused      Rejection = "paused"      // the provider's backoff outlasts the request's wait
+	RejectedPaused      Rejection = "paused"      // the provider's backoff outlasts the wait
 	RejectedUnavailable Rejection = "unavailable" // the cluster did not respond
 	RejectedOverloaded  Rejection = "overloaded"  // a queue or table of this process is full
 	RejectedNoPrice     Rejection = "no_price"    // a budget limits money, and the model has no price

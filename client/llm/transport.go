@@ -44,24 +44,24 @@ type Transport struct {
 	//	Families: func(family string) llm.Limiter { return keyed.For(family) }
 	Families func(family string) Limiter
 	// LimiterFor, if set, is used instead of Limiter and Families. It returns the limiter for a
-	// request, or nil if the request is not limited. ctx is the request's context, and family is empty
-	// for a request without a model, such as a file or a batch job. Use it to give each tenant of a
-	// program its own account.
+	// request, or nil if the request is not limited. ctx is the request's context, and family is
+	// empty for a request without a model, such as a file or a batch job. Use it to give each tenant
+	// of a program its own account.
 	LimiterFor func(ctx context.Context, family string) Limiter
 	// LimitersFor, if set, is used instead of LimiterFor. A request is charged to all of the limiters
 	// that it returns, or to none. If it returns none, pauses and Observe still apply.
 	LimitersFor func(ctx context.Context, family string) []Limiter
-	// UpstreamBudget names the budget, among those of LimitersFor, that models the provider's own rate
-	// limits. It is reserved last, and only it is charged for failed-over attempts and for estimates
-	// that the provider does not refund. Pauses are shared only by transports with the same name.
+	// UpstreamBudget names the budget, among those of LimitersFor, that models the provider's own
+	// rate limits. It is reserved last, and only it is charged for failed-over attempts and for
+	// estimates that the provider does not refund. Only transports with the same one share pauses.
 	UpstreamBudget string
 	// Overshoot selects how much of a request's possible output is reserved.
 	Overshoot Overshoot
-	// Prices converts usage to the metric dialect.Microdollars. If a budget has that metric, a request
-	// for a model without a price is rejected with status 400.
+	// Prices converts usage to the metric dialect.Microdollars. If a budget has that metric, a
+	// request for a model without a price is rejected with status 400.
 	Prices Prices
-	// Observe, if set, is called once for each request that is settled or rejected, with the request's
-	// context, which may have ended. It is called concurrently and must not block.
+	// Observe, if set, is called once for each request that is settled or rejected, with the
+	// request's context, which may have ended. It is called concurrently and must not block.
 	Observe func(ctx context.Context, r Report)
 
 	// Provider is the API provider; nil means OpenAI. See dialect.Named.
@@ -156,7 +156,8 @@ func (t *Transport) RoundTrip(r *http.Request) (*http.Response, error) {
 	case call.Class == dialect.Queued:
 		return t.handIn(r, call)
 	case call.Class == dialect.Unknown:
-		t.log().Warn("request is not rate limited: unknown path", "method", r.Method, "path", r.URL.Path)
+		t.log().Warn("request is not rate limited: unknown path",
+			"method", r.Method, "path", r.URL.Path)
 	case tellsOfJobs(r):
 		return t.readJobs(r)
 	}
