@@ -56,7 +56,7 @@ func (c *metered) reserve(ctx context.Context, maxWait time.Duration) (*dialect.
 // admit reserves all accounts at a moment when the upstream is not paused. With an error it returns
 // the account that caused it, if any, and may leave other accounts reserved.
 func (c *metered) admit(ctx context.Context, deadline time.Time) (*account, error) {
-	if err := c.setPlan(); err != nil {
+	if err := c.addCap(); err != nil {
 		return nil, err
 	}
 	for _, a := range c.accounts {

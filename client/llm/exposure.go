@@ -2,9 +2,9 @@ package llm
 
 import (
 	"cmp"
-	"fmt"
 	"math"
 
+	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/client/llm/dialect"
 	"github.com/leased-io/leased/core/budget"
 )
@@ -14,54 +14,58 @@ import (
 // reserves. The margin is part of an ordinary reservation, so it holds for any number of processes,
 // and it is refunded at settlement.
 const (
-	// longOutput is the response length, in tokens, that the margins are sized for. It is also the cap
-	// that OvershootHard adds, which every current model accepts.
+	// longOutput is the response length, in tokens, that the margins are sized for. It is also the
+	// cap that OvershootHard adds, which is small enough for current models to accept.
 	longOutput = 4096
 	// warmSamples is how many responses end a cold start. The first to finish are the shortest.
 	warmSamples = 8
-	// During a cold start the margin is longOutput. Under a large limit it grows, up to maxColdMargin,
+	// During a cold start the margin is longOutput. Under a large limit it grows up to maxColdMargin,
 	// as long as coldConcurrency requests still fit.
 	maxColdMargin, coldConcurrency = 4 * longOutput, 16
-	// minAddedCap is the smallest cap that all APIs accept.
-	minAddedCap = 16
 	// probeOutput is the output whose cost gives the cost of one token, despite rounding.
 	probeOutput = 1_000_000
 )
 
-// choosePlan returns the request's plan. Its only error is an uncappableError.
-func (c *metered) choosePlan() (plan, error) {
-	u, limit, charge := c.estimate.Usage, c.request.MaxOutput, &c.transport.dialect().Charge
-	switch {
-	case !c.request.Cappable(), len(c.accounts) == 0:
-	case c.transport.Overshoot == OvershootHard && limit == 0:
-		return c.addCap()
-	case c.transport.Overshoot == OvershootHard:
-		u.Output = limit
-	case charge.Keeps && charge.CapAhead && limit > 0: // the estimate is the cap
-	case c.transport.Overshoot == OvershootOptimistic:
+// reservedUsage returns the usage that the request reserves of an account. Unlike the estimate, it
+// can include a margin, which is never charged. Each account has its own margin, so that a small
+// limit does not reduce the protection of a large one.
+func (c *metered) reservedUsage(a *account) dialect.Usage {
+	u, charge := c.estimate.Usage, &c.transport.dialect().Charge
+	switch mode := c.transport.Overshoot; {
+	case u.Requests == 0, !c.request.Cappable():
+	case mode == OvershootHard:
+		u.Output = cmp.Or(c.request.MaxOutput, c.addedCap.tokens)
+	case a.upstream && charge.Keeps && charge.CapAhead && c.request.MaxOutput > 0:
+		u.Output = c.request.MaxOutput
+	case mode == OvershootOptimistic:
 		u.Output = c.estimate.Typical
 	default:
-		u.Output = c.boundedOutput()
+		u.Output = c.boundedOutput(a)
 	}
-	return plan{usage: u}, nil
+	return u
 }
 
 // boundedOutput returns the output that OvershootBounded reserves.
-func (c *metered) boundedOutput() int64 {
-	capacity, _ := c.outputCapacity()
-	output := c.estimate.Typical
-	if padded := max(output, c.margin(capacity)); !c.onlyTypicalFits(padded) {
-		output = padded
+func (c *metered) boundedOutput(a *account) int64 {
+	capacity := c.outputWithin(a, dialect.Usage{}, sizeOf)
+	output := max(c.estimate.Typical, c.margin(capacity))
+	// The only request of an account takes a smaller margin if that is all that remains. Otherwise
+	// the end of a limit could not be used.
+	if a.status.Reservations+a.status.Waiting == 0 {
+		fits := c.outputWithin(a, c.estimate.Usage, remainingOf)
+		if fits >= max(c.estimate.Typical, 1) {
+			output = min(output, fits)
+		}
 	}
 	limit := c.request.MaxOutput
 	if limit == 0 {
 		return output
 	}
+	// Providers that weight output count the unweighted cap at admission. A cap above the limit says
+	// nothing about the response, and reserving the whole limit for it would admit one request per
+	// period.
 	provider := c.transport.dialect()
 	weight := max(provider.OutputWeight(c.family), 1)
-	// Providers that weight output count the unweighted cap at admission. A cap that no limit could
-	// hold says nothing about the response, and reserving the whole limit for it would admit one
-	// request per period.
 	if counted := (limit + weight - 1) / weight; provider.Charge.CapAhead && counted <= capacity {
 		output = max(output, counted)
 	}
@@ -78,63 +82,52 @@ func (c *metered) margin(capacity int64) int64 {
 	return min(cmp.Or(c.transport.dialect().Charge.Output, assumed), capacity/5*2)
 }
 
-// onlyTypicalFits reports whether the margin alone would delay a request at a limiter that has no
-// other requests. Such a request is sent without it, so that the end of a limit can be used.
-func (c *metered) onlyTypicalFits(padded int64) bool {
-	typical, withMargin := c.estimate.Usage, c.estimate.Usage
-	typical.Output, withMargin.Output = c.estimate.Typical, padded
-	delayed := false
-	for _, a := range c.accounts {
-		cost := c.costOf(a, withMargin)
-		for _, l := range a.status.Limits {
-			if l.Kind == budget.KindSlots || cost[l.Metric] <= int64(l.Remaining) {
-				continue
-			}
-			busy := a.status.Reservations+a.status.Waiting > 0
-			if busy || c.costOf(a, typical)[l.Metric] > int64(l.Remaining) {
-				return false
-			}
-			delayed = true
+// outputWithin returns the most output tokens that fit, with the input of u, into the given credits
+// of each known limit of an account.
+func (c *metered) outputWithin(
+	a *account, u dialect.Usage, credits func(client.LimitStatus) budget.Credits,
+) int64 {
+	u.Output = 0
+	input, probe := c.costOf(a, u), c.costOf(a, dialect.Usage{Output: probeOutput})
+	fits := float64(math.MaxInt32)
+	for _, l := range a.status.Limits {
+		if cost := probe[l.Metric]; cost > 0 && sizeOf(l) > 0 {
+			fits = min(fits, float64(int64(credits(l))-input[l.Metric])*probeOutput/float64(cost))
 		}
 	}
-	return delayed
+	return int64(max(fits, 0))
 }
 
-// addCap plans an uncapped request in OvershootHard.
-func (c *metered) addCap() (plan, error) {
-	capacity, afterInput := c.outputCapacity()
-	// Half of what the input leaves, so that the request does not need an unused limit. The input is
-	// only an estimate, so it cannot reduce the cap to nothing.
-	total := min(max(afterInput/2, capacity/8, minAddedCap), capacity)
-	perChoice := cmp.Or(c.transport.dialect().Charge.Output, longOutput)
-	edit, added, err := c.request.CapOutput(perChoice, total)
-	if err != nil {
-		return plan{}, uncappableError{fmt.Errorf("overshoot mode hard requires an output cap, such "+
-			"as max_tokens, and cannot add one to this request: %w", err)}
+// sizeOf returns the most that a limit admits at once.
+func sizeOf(l client.LimitStatus) budget.Credits { return cmp.Or(l.Burst, l.Amount) }
+
+func remainingOf(l client.LimitStatus) budget.Credits { return l.Remaining }
+
+// costOf returns what a usage would draw on an account. A missing price is reported by
+// estimateCost.
+func (c *metered) costOf(a *account, u dialect.Usage) client.Cost {
+	var price int64
+	if a.has(dialect.Microdollars) {
+		price, _ = c.price(u)
 	}
-	u := c.estimate.Usage
-	u.Output = added
-	return plan{usage: u, capEdit: edit}, nil
+	return c.cost(a, u, price)
 }
 
-// outputCapacity returns the most output tokens that every known limit admits at once: on their own, and
-// after the request's input.
-func (c *metered) outputCapacity() (alone, afterInput int64) {
-	input := c.estimate.Usage
-	input.Output = 0
-	least, leastAfter := float64(math.MaxInt32), float64(math.MaxInt32)
-	for _, a := range c.accounts {
-		probe, inputCost := c.costOf(a, dialect.Usage{Output: probeOutput}), c.costOf(a, input)
-		for _, l := range a.status.Limits {
-			cost, most := float64(probe[l.Metric]), float64(l.Amount)
-			if l.Kind == budget.KindBucket {
-				most = float64(l.Burst)
-			}
-			if cost > 0 && most > 0 && l.Kind != budget.KindSlots {
-				least = min(least, most*probeOutput/cost)
-				leastAfter = min(leastAfter, (most-float64(inputCost[l.Metric]))*probeOutput/cost)
-			}
-		}
+// fit reduces an account's cost after it exceeded a limit, and reports whether it did. It does not
+// if the excess is certain: an estimate is never a reason to reject a request.
+func (c *metered) fit(a *account, excess *client.TooLargeError) bool {
+	if excess.Metric == dialect.Requests && c.estimate.Requests > int64(excess.Amount) {
+		return false // a batch has more items than the provider accepts
 	}
-	return int64(least), int64(max(leastAfter, 0))
+	if c.transport.Overshoot == OvershootHard && c.request.Cappable() &&
+		c.costOf(a, dialect.Usage{Output: c.request.MaxOutput})[excess.Metric] > int64(excess.Amount) {
+		return false
+	}
+	// The limit may have been unknown or larger when the output was chosen.
+	before := c.reservedUsage(a).Output
+	a.status.Limits = a.limiter.Status().Limits
+	if c.addCap() == nil && c.reservedUsage(a).Output < before {
+		return c.estimateCost(a) == nil
+	}
+	return a.clamp(excess)
 }

@@ -102,7 +102,8 @@ func TestCachedConversationDoesNotWait(t *testing.T) {
 		p := w.process(of(t, "anthropic"))
 		turns := ""
 		for i := range 12 {
-			text := `{"role":"user","content":[{"type":"text","text":"` + strings.Repeat("the ", 1000) + `"`
+			text := `{"role":"user","content":[{"type":"text","text":"` +
+				strings.Repeat("the ", 1000) + `"`
 			began := time.Now()
 			resp, said := p.call("/v1/messages", `{"model":"m","max_tokens":200,"messages":[`+turns+text+
 				`,"cache_control":{"type":"ephemeral"}}]}]}`)
@@ -168,4 +169,26 @@ func TestHardModeCapsWebSocketResponses(t *testing.T) {
 			}
 		})
 	}
+}
+
+// A user's small limit must not reduce the margin that protects a shared one.
+func TestEachAccountHasItsOwnMargin(t *testing.T) {
+	inWorld(t, shortResponses, func(t *testing.T, w *world) {
+		w.fleet.Put("user",
+			budget.Limit{Metric: "tokens", Kind: budget.KindSliding, Amount: 5000, Per: time.Minute})
+		l, err := w.client().Limiter(t.Context(), "user")
+		if err != nil {
+			t.Fatal(err)
+		}
+		p := w.process()
+		user, shared := &reservations{Limiter: l}, &reservations{Limiter: p.limiter}
+		p.transport.LimitersFor = func(context.Context, string) []llm.Limiter {
+			return []llm.Limiter{user, shared}
+		}
+		p.call(chat, `{}`)
+		if user.last != 2000 || shared.last != 4096 {
+			t.Errorf("reserved %d of the user's limit and %d of the shared one, want 2000 and 4096",
+				user.last, shared.last)
+		}
+	})
 }

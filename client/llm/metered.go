@@ -22,7 +22,7 @@ type metered struct {
 	request   dialect.Request
 	body      *requestBody
 	estimate  dialect.Estimate
-	plan      plan
+	addedCap  addedCap
 
 	report     func(Report) // nil without Transport.Observe
 	waited     time.Duration
@@ -86,9 +86,10 @@ var largeUsage = dialect.Usage{Requests: 1, Input: 1e6, Output: 1e6, Seconds: 1e
 // estimateCost sets the cost that the request reserves of an account.
 func (c *metered) estimateCost(a *account) error {
 	var price int64
+	usage := c.reservedUsage(a)
 	if a.has(dialect.Microdollars) && c.estimate.Requests > 0 {
 		var err error
-		if price, err = c.price(c.plan.usage); errors.Is(err, priceError{errNoPrices}) {
+		if price, err = c.price(usage); errors.Is(err, priceError{errNoPrices}) {
 			return fmt.Errorf("model %.200q has no price: %w", c.request.Model, err)
 		} else if err != nil {
 			return err
@@ -98,7 +99,7 @@ func (c *metered) estimateCost(a *account) error {
 			price = min(price, 1)
 		}
 	}
-	a.cost = c.cost(a, c.plan.usage, price)
+	a.cost = c.cost(a, usage, price)
 	return nil
 }
 

@@ -84,7 +84,9 @@ func (p *recordingProvider) RoundTrip(r *http.Request) (*http.Response, error) {
 		return nil, r.Context().Err()
 	}
 	usage := fmt.Sprintf(`{"usage":{"input_tokens":%d,"output_tokens":%d}}`, workloadInput, output)
-	return &http.Response{StatusCode: http.StatusOK, Body: io.NopCloser(strings.NewReader(usage))}, nil
+	return &http.Response{
+		StatusCode: http.StatusOK, Body: io.NopCloser(strings.NewReader(usage)),
+	}, nil
 }
 
 // percentages returns the usage after the first minute, and that of the busiest 60 seconds, as

@@ -16,7 +16,7 @@ func (c *metered) send(r *http.Request, call dialect.Call) (*http.Response, erro
 	if !c.request.AskUsage.IsZero() && c.transport.unasked.has(r.URL.String()) {
 		c.request.AskUsage = dialect.Edit{}
 	}
-	sent := c.body.request(r, c.request.AskUsage.With(c.plan.capEdit))
+	sent := c.body.request(r, c.request.AskUsage.With(c.addedCap.edit))
 	callersSide := func(answer io.ReadCloser) io.ReadCloser { return answer }
 	if c.request.Stream && c.transport.dialect().BillsAbandoned {
 		var ctx context.Context
