@@ -28,7 +28,7 @@ type Backup struct {
 	// Access is the access control policy. The restored cluster enforces it from the start.
 	Access []access.Client
 	// Overrides, Keys and Usage are each sorted by budget. Their durations count from Taken, which is
-	// zero if all three are empty.
+	// zero if all three and VirtualKeys are empty.
 	Overrides []BackupOverride
 	Keys      []BackupKey
 	Usage     []BackupUsage

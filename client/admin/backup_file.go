@@ -74,8 +74,7 @@ func (b Backup) file() backupFile {
 			}
 		}
 	}
-	if b.hasRecords() || len(b.VirtualKeys) > 0 ||
-		slices.ContainsFunc(b.Budgets, needsRecordsVersion) {
+	if b.hasRecords() || slices.ContainsFunc(b.Budgets, needsRecordsVersion) {
 		f.Version, f.Taken = recordsVersion, b.Taken
 	}
 	return f

@@ -114,7 +114,9 @@ func (b Backup) recordProblem() error {
 		listProblem("keys", b.Keys, budgets), listProblem("usage", b.Usage, budgets))
 }
 
-func (b Backup) hasRecords() bool { return len(b.Overrides)+len(b.Keys)+len(b.Usage) > 0 }
+func (b Backup) hasRecords() bool {
+	return len(b.Overrides)+len(b.Keys)+len(b.Usage)+len(b.VirtualKeys) > 0
+}
 
 // writeRecords writes the lists as further fields of a JSON object. The writer must not fail.
 func (b Backup) writeRecords(w io.Writer) {

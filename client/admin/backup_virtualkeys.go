@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/leased-io/leased/core/access"
 )
@@ -23,6 +24,9 @@ func (r collector) collectVirtualKeys(ctx context.Context) (err error) {
 		return nil
 	}
 	r.backup.VirtualKeys, err = r.client.VirtualKeys(ctx, func() { r.progress(r.records()) })
+	if r.backup.Taken.IsZero() {
+		r.backup.Seal(time.Now())
+	}
 	return err
 }
 

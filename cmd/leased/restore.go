@@ -172,6 +172,10 @@ func printRestored(out io.Writer, b admin.Backup, r admin.RestoreResult, created
 		fmt.Fprintln(out, "warning: tokens and permissions that were revoked since the backup are "+
 			"valid again: revoke them again")
 	}
+	if len(b.VirtualKeys) > 0 {
+		fmt.Fprintln(out, "warning: virtual keys that were revoked since the backup are valid again: "+
+			"revoke them again")
+	}
 	fmt.Fprintln(out, "Reservations held by the old cluster are lost: settling one fails as unknown.")
 }
 

@@ -7,6 +7,7 @@ import (
 
 	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client/admin"
+	"github.com/leased-io/leased/core/access"
 )
 
 const (
@@ -116,6 +117,8 @@ type backup struct {
 	taken     instant
 	revoked   map[string]string
 	edits     int
+
+	virtualKeys map[string]access.VirtualKey
 }
 
 // edits counts the definitions that were put.
@@ -132,7 +135,7 @@ func (w *world) backup(step) {
 	w.check(err)
 	w.saved = &backup{file: taken.Encode(), budgets: map[string]budget.Budget{},
 		revoked: map[string]string{}, edits: w.edits(), taken: w.now(),
-		keys: map[string]map[string]keySettings{}}
+		keys: map[string]map[string]keySettings{}, virtualKeys: maps.Clone(w.virtualKeys)}
 	for name, p := range w.policies {
 		w.saved.budgets[name], w.saved.keys[name] = p.Budget, maps.Clone(p.keys)
 		w.saved.usage = append(w.saved.usage, w.savedUsage(p)...)
@@ -196,6 +199,8 @@ func (w *world) restore(s step) {
 		p.revoked = saved.revoked[name]
 	}
 	w.restoreKeys(saved)
+	w.virtualKeys = saved.virtualKeys
+	w.verifyVirtualKeys()
 	w.carryOver(saved.overrides, "", saved.taken.cluster+time.Since(saved.taken.Time))
 	if w.resumed {
 		w.verifyResumed(saved)

@@ -14,6 +14,7 @@ import (
 
 	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client"
+	"github.com/leased-io/leased/core/access"
 	"github.com/leased-io/leased/internal/admission"
 	"github.com/leased-io/leased/internal/testcluster"
 	"github.com/leased-io/leased/node"
@@ -67,6 +68,9 @@ type world struct {
 	saved    *backup
 	resumed  bool // the long limits were opened after the last restore
 
+	virtualKeys map[string]access.VirtualKey // by name
+	keyCopy     keyCopy
+
 	usage        map[series][]charge // what the usage history must have
 	usageInexact bool                // the history may also have stranded leases
 	closes       int                 // how often a limiter or client was closed
@@ -105,7 +109,7 @@ func play(t *testing.T, s script) result {
 		w = &world{t: t, result: result{Known: map[string]bool{}}, processes: map[string]*process{},
 			policies: map[string]*policy{}, removed: map[string][]*limit{},
 			history: map[string][]budget.Budget{}, inline: map[string]*policy{},
-			usage: map[series][]charge{}}
+			usage: map[series][]charge{}, virtualKeys: map[string]access.VirtualKey{}}
 		w.newCluster()
 		w.nodeStarted()
 		for _, name := range parameters["client"] {
