@@ -11,6 +11,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
+
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/client/llm"
 	"github.com/leased-io/leased/client/llm/dialect"
@@ -85,6 +87,11 @@ type Config struct {
 	Base http.RoundTripper
 	// Logger logs failures; nil disables logging. API keys are never logged.
 	Logger *slog.Logger
+	// AccessLog gets one entry for each request, without bodies or credentials; nil disables it.
+	AccessLog *slog.Logger
+	// Registerer gets the gateway's metrics; nil disables them. Gateways that share a registry need
+	// distinct labels: see prometheus.WrapRegistererWith.
+	Registerer prometheus.Registerer
 }
 
 // DefaultConfig returns the default configuration. The caller must set Upstream, Provider and a

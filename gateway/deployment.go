@@ -118,6 +118,7 @@ func (g *Gateway) newDeployment(c Config, d Deployment, previous *routing) *depl
 	if c.Client != nil {
 		t.Admin = c.Client.Admin()
 	}
+	g.telemetry.instrument(d.Name, t)
 	return &deployment{Deployment: d, upstream: &upstream{transport: t}}
 }
 

@@ -34,6 +34,8 @@ type Gateway struct {
 	workers   workers
 	bodies    bodies
 	counts    counts
+	telemetry telemetry
+	health    clusterHealth
 	keyless   atomic.Bool // a request had no key, and that was logged
 
 	stopping   atomic.Bool
@@ -66,6 +68,7 @@ func Open(ctx context.Context, c Config) (*Gateway, error) {
 	if g.log == nil {
 		g.log = slog.New(slog.DiscardHandler)
 	}
+	g.telemetry = newTelemetry(g, c)
 	var err error
 	if g.admission, err = admission.New(admission.DefaultConfig(c.Client)); err != nil {
 		return nil, fmt.Errorf("gateway: %w", err)
@@ -80,16 +83,19 @@ func Open(ctx context.Context, c Config) (*Gateway, error) {
 		g.keys = virtualkey.NewStore(c.Client.Admin(), g.log)
 		g.workers.start(func(ctx context.Context) { _ = g.keys.Run(ctx) }) // it logs its errors
 	}
+	if err == nil {
+		g.routing.Store(rt)
+		err = g.telemetry.register(c.Registerer)
+	}
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("gateway: %w", err), g.Close(ctx))
 	}
-	g.routing.Store(rt)
 	return g, nil
 }
 
 // Reload replaces the configuration for new requests; requests in flight keep the old one. It has
 // the errors of Open, and changes nothing if it fails. Client, Limiter, Keyed, VirtualKeys, MaxBody
-// and MaxBodies must not change, and Logger is ignored.
+// and MaxBodies must not change, and Logger, AccessLog and Registerer are ignored.
 func (g *Gateway) Reload(ctx context.Context, c Config) error {
 	if err := c.Validate(); err != nil {
 		return fmt.Errorf("gateway: %w", err)
@@ -137,11 +143,16 @@ func (g *Gateway) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		g.own(w, r)
 		return
 	}
+	g.telemetry.serve(w, r, g.serve)
+}
+
+func (g *Gateway) serve(w http.ResponseWriter, r *http.Request) {
 	if !strings.EqualFold(r.Header.Get("Upgrade"), "websocket") {
 		r.Header.Del("Upgrade") // Java offers HTTP/2 this way, and accepts HTTP/1.1
 	}
 	c := g.routing.Load().newCaller(r)
 	defer c.end()
+	defer recordOf(r.Context()).describe(c)
 	if g.stopping.Load() && c.call.Class != dialect.Session {
 		w.Header().Set("Connection", "close") // the caller's next request goes elsewhere
 	}
@@ -227,6 +238,7 @@ func (g *Gateway) refuse(
 	w http.ResponseWriter, r *http.Request, f dialect.Format, d dialect.Denial,
 ) {
 	g.counts.refused.Add(1)
+	recordOf(r.Context()).reject(d.Reason)
 	status, header, body := f.Refuse(d)
 	for name, values := range header {
 		w.Header()[name] = values

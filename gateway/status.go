@@ -49,16 +49,14 @@ func (g *Gateway) Status() Status {
 func (g *Gateway) own(w http.ResponseWriter, r *http.Request) {
 	switch r.URL.Path {
 	case ownPaths + "ready":
-		if g.stopping.Load() {
-			http.Error(w, "stopping", http.StatusServiceUnavailable)
-			return
-		}
-		_, _ = w.Write([]byte("ready\n"))
+		g.serveReady(w, r)
+	case ownPaths + "live":
+		_, _ = w.Write([]byte("live\n"))
 	case ownPaths + "status":
 		w.Header().Set("Content-Type", "application/json")
 		_ = json.NewEncoder(w).Encode(g.Status())
 	default:
-		http.Error(w, "not found: the "+
-			"gateway serves "+ownPaths+"ready and "+ownPaths+"status", http.StatusNotFound)
+		http.Error(w, "not found: the gateway serves "+ownPaths+"ready, "+ownPaths+"live and "+
+			ownPaths+"status", http.StatusNotFound)
 	}
 }

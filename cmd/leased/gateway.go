@@ -36,6 +36,7 @@ type gatewayFlags struct {
 	listen    string
 	keyFile   string
 	aws       gatewayAWS
+	ops       gatewayOps
 	stopDelay time.Duration
 	stopAfter time.Duration
 	count     bool
@@ -79,6 +80,11 @@ keys, and applies several budgets at once. SIGHUP reloads the file.`,
 				f.printCheck(cmd.OutOrStdout())
 				return nil
 			}
+			closeLog, err := f.ops.open(&f.cfg, cmd.OutOrStdout())
+			if err != nil {
+				return err
+			}
+			defer closeLog()
 			return f.run(cmd.Context(), f.config(cmd.Context()), cmd.OutOrStdout())
 		},
 	}
@@ -108,6 +114,7 @@ func (f *gatewayFlags) addFlags(flags *pflag.FlagSet, endpoints string) {
 	flags.StringVar(&f.keyFile, "key-file", "",
 		"`file` with the provider's API key, reloaded on change (default: clients send their own)")
 	f.aws.addFlags(flags)
+	f.ops.addFlags(flags)
 	durationFlag(flags, &f.cfg.MaxWait, "max-wait",
 		"reject a request that is not admitted within this time")
 	flags.Int64Var(&f.cfg.MaxBody, "max-body", f.cfg.MaxBody, "reject requests larger than `n` bytes")
@@ -143,6 +150,9 @@ func (f *gatewayFlags) read() error {
 		if d < 0 {
 			return failf(exitUsage, "--%s is %s: it must not be negative", name, d)
 		}
+	}
+	if err := f.ops.check(f.cfg.Logger); err != nil {
+		return err
 	}
 	return f.budget.check()
 }
@@ -186,6 +196,7 @@ func (f *gatewayFlags) readShortForm() (err error) {
 func (f *gatewayFlags) config(ctx context.Context) daemon.Config {
 	cfg := f.budget.daemonConfig(ctx, f.cfg.Logger)
 	cfg.Frontends = []daemon.Frontend{{Name: "--listen", Address: f.listen, NewServer: f.newServer}}
+	cfg.Frontends = append(cfg.Frontends, f.ops.frontends(f.cfg.Logger)...)
 	// The gateway's limiters return their credits after the last request, before the client closes.
 	cfg.Open = func(
 		context.Context, *daemon.Daemon, *client.Client,
@@ -214,12 +225,12 @@ func (f *gatewayFlags) run(ctx context.Context, cfg daemon.Config, out io.Writer
 	}
 	endpoints := strings.Join(d.Endpoints(), ",")
 	if f.file == nil {
-		fmt.Fprintf(out, "leased: gateway is ready: http://%s passes on to %s, budget %s is at %s\n",
-			d.Addr(0), f.cfg.Upstream.Redacted(), f.budget.name, endpoints)
+		fmt.Fprintf(out, "leased: gateway is ready: %s://%s passes on to %s, budget %s is at %s\n",
+			f.ops.scheme(), d.Addr(0), f.cfg.Upstream.Redacted(), f.budget.name, endpoints)
 		return d.Wait(ctx)
 	}
-	fmt.Fprintf(out, "leased: gateway is ready: http://%s serves %s, the cluster is at %s\n",
-		d.Addr(0), f.configFile, endpoints)
+	fmt.Fprintf(out, "leased: gateway is ready: %s://%s serves %s, the cluster is at %s\n",
+		f.ops.scheme(), d.Addr(0), f.configFile, endpoints)
 	var reloads sync.WaitGroup
 	defer reloads.Wait()
 	reloading, stop := context.WithCancel(ctx)
@@ -238,7 +249,7 @@ func (f *gatewayFlags) newServer(ctx context.Context, c *client.Client) (daemon.
 	if f.gateway, err = open(ctx); err != nil {
 		return nil, err
 	}
-	return daemon.NewHTTPServer(gatewayHandler{f.gateway}, f.cfg.Logger), nil
+	return f.ops.newServer(f.gateway, f.cfg.Logger), nil
 }
 
 func (f *gatewayFlags) closeGateway(ctx context.Context) error {

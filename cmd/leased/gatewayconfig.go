@@ -45,6 +45,7 @@ func (f *gatewayFlags) readFile() (err error) {
 	if f.file, err = f.load(); err != nil {
 		return failf(exitUsage, "%w", err)
 	}
+	f.ops.useFile(f.file.server)
 	if !f.changed("listen") {
 		f.listen = cmp.Or(f.file.server.Listen, f.listen)
 	}

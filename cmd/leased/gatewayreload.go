@@ -76,6 +76,7 @@ func (f *gatewayFlags) reload(ctx context.Context) error {
 func (f *gatewayFlags) prepareFile(ctx context.Context, file *gatewayFile) (gateway.Config, error) {
 	cfg := file.cfg
 	cfg.Client, cfg.Logger = f.cfg.Client, f.cfg.Logger
+	cfg.Registerer, cfg.AccessLog = f.cfg.Registerer, f.cfg.AccessLog
 	// A budget that is missing or does not fit must fail before anything is written.
 	for _, name := range file.usedBudgets() {
 		if _, defined := file.definition(name); defined {

@@ -1,0 +1,120 @@
+package gateway_test
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"log/slog"
+	"net/http"
+	"os"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/leased-io/leased/gateway"
+	"github.com/leased-io/leased/test/provider"
+)
+
+// accessLog receives the lines of an access log. It has room for all lines of a test.
+type accessLog chan string
+
+func (l accessLog) Write(line []byte) (int, error) {
+	l <- string(line)
+	return len(line), nil
+}
+
+func (l accessLog) enable(c *gateway.Config) {
+	c.AccessLog, c.Prices = slog.New(slog.NewJSONHandler(l, nil)), flatPrices{}
+}
+
+// next checks the next line for fields given as name=value, and for undocumented fields and
+// secrets.
+func (l accessLog) next(t *testing.T, fields ...string) map[string]any {
+	t.Helper()
+	var entry map[string]any
+	line := <-l
+	page, err := os.ReadFile("../docs/gateway-operations.md")
+	if err == nil {
+		err = json.Unmarshal([]byte(line), &entry)
+	}
+	if err != nil || strings.Contains(line, "SECRET") || len(line) > 2000 {
+		t.Fatalf("got %s, %v", line, err)
+	}
+	for name := range entry {
+		if !strings.Contains(string(page), "`"+name+"`") {
+			t.Errorf("docs/gateway-operations.md lacks the field %s", name)
+		}
+	}
+	for _, field := range fields {
+		if name, want, _ := strings.Cut(field, "="); fmt.Sprint(entry[name]) != want {
+			t.Errorf("want %s in %s", field, line)
+		}
+	}
+	return entry
+}
+
+func TestAccessLog(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		log := make(accessLog, 10)
+		w := newPipedWorld(t, always(provider.Answer{Text: []string{"SECRET answer"}, Input: 100,
+			CacheRead: 20, Output: 50, Header: http.Header{"X-Request-Id": {"req_1"}},
+			Before: func(ctx context.Context, event int) {
+				if event < 0 {
+					select {
+					case <-time.After(2 * time.Second):
+					case <-ctx.Done():
+					}
+				}
+			}}))
+		d := w.door(log.enable, withKey("SECRET-of-the-provider"), maxWait(0))
+		const body = `{"model":"m","stream":true,"messages":[{"content":"SECRET prompt"}]}`
+		resp, _ := d.call(chat+"?key=SECRET&q=SECRET", body, "Authorization: Bearer SECRET")
+		log.next(t, "msg=request", "id="+resp.Header.Get(gateway.RequestIDHeader), "status=200",
+			"path="+chat, "model=m", "input_tokens=100", "cache_read_tokens=20", "output_tokens=50",
+			"microdollars=340", "first_byte_ms=2000", "attempts=1", "upstream_request_id=req_1",
+			"rejected=<nil>", "aborted=<nil>")
+
+		d.call("/%0A%22"+strings.Repeat("x", 5000), "{}")
+		log.next(t, "status=404", "rejected=not_found", "attempts=<nil>")
+
+		cancel := d.sendInBackground(chat, body)
+		synctest.Wait()
+		_ = cancel()
+		log.next(t, "status=499", "aborted=true", "attempts=1")
+
+		w.fleet.Exhaust(w.budget)
+		resp, _ = w.door(log.enable, maxWait(0)).call(chat, body)
+		log.next(t, "status=429", "id="+resp.Header.Get(gateway.RequestIDHeader), "rejected=limit",
+			"budget=llm", "model=m", "microdollars=<nil>")
+	})
+}
+
+// TestAccessLogHasLateUsage: Bedrock bills a stream to its end, even if the caller has left.
+func TestAccessLogHasLateUsage(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		log := make(accessLog, 10)
+		d := newPipedWorld(t, always(provider.Answer{Input: 100, Output: 50,
+			Before: func(_ context.Context, event int) {
+				if event == 1 {
+					time.Sleep(time.Second) //nolint:forbidigo // in a bubble
+				}
+			}})).door(log.enable, of("bedrock"))
+		resp, err := d.send(t.Context(), "/model/m/converse-stream", `{"messages":[]}`)
+		if err != nil {
+			t.Fatal(err)
+		}
+		_ = resp.Body.Close()
+		first := log.next(t, "msg=request", "status=200", "aborted=true", "output_tokens=<nil>")
+		log.next(t, "msg=usage", fmt.Sprint("id=", first["id"]), "model=m", "output_tokens=50")
+	})
+}
+
+func TestAccessLogHasUpstreamErrors(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		log := make(accessLog, 10)
+		d := newPipedWorld(t, provider.Config{}).door(log.enable, signWith(os.ErrNotExist))
+		d.call(converse, `{"messages":[]}`)
+		log.next(t, "status=503", "rejected=upstream_error", "attempts=1")
+	})
+}
