@@ -114,6 +114,16 @@ func (e Each) Template() budget.Template {
 	return t
 }
 
+// ForTemplate gives a single unnamed attribute the label of a key template that has only one, so
+// that header:X-Team fits the template {team}. In all other cases it returns e.
+func (e Each) ForTemplate(t budget.Template) Each {
+	if labels := t.Labels(); e.count == 1 && e.sources[0].label == "" && len(labels) == 1 &&
+		labels[0] != labelKey {
+		e.sources[0].label = labels[0]
+	}
+	return e
+}
+
 func (e Each) parseTemplate() (budget.Template, error) {
 	var parts []string
 	for _, s := range e.list() {

@@ -243,6 +243,7 @@ func (g *Gateway) refuse(
 	for name, values := range header {
 		w.Header()[name] = values
 	}
+	w.Header().Set(llm.RefusedHeader, "true")
 	letRead(w.Header(), r)
 	w.WriteHeader(status)
 	_, _ = w.Write(body) // the caller may be gone

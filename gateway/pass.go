@@ -118,11 +118,12 @@ func (g *Gateway) modifyResponse(resp *http.Response) error {
 		}
 		g.explainKeys(resp.Request)
 	}
-	if resp.Header.Get(llm.RefusedHeader) != "" {
+	dropOurs(resp.Header)
+	if a.outcome == rejected {
 		g.counts.refused.Add(1)
+		resp.Header.Set(llm.RefusedHeader, "true")
 		letRead(resp.Header, resp.Request)
 	}
-	dropOurs(resp.Header)
 	if len(c.routing.Deployments) > 0 && a.outcome != rejected {
 		resp.Header.Set(DeploymentHeader, a.deployment.Name)
 	}

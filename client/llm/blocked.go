@@ -20,6 +20,9 @@ func (t *Transport) rejectBlocked(r *http.Request, call dialect.Call) *http.Resp
 	c := &metered{transport: t, report: t.reporter(r.Context()), family: family,
 		request: dialect.Request{Model: call.Model}, accounts: t.accounts(r.Context(), family)}
 	denial := c.checkBlocked(r.Context())
+	if denial == nil && call.Class == dialect.Queued {
+		denial = c.checkUnpricedJob(r.Context())
+	}
 	if denial == nil {
 		return nil
 	}
@@ -34,12 +37,37 @@ func (t *Transport) rejectBlocked(r *http.Request, call dialect.Call) *http.Resp
 func (c *metered) checkBlocked(ctx context.Context) *dialect.Denial {
 	for _, a := range c.accounts {
 		if err := c.probe(ctx, a); err != nil {
-			rejected := rejectionOf(err, a, 0)
-			c.observe(rejected.report())
-			return &rejected.Denial
+			return c.reject(err, a)
 		}
 	}
 	return nil
+}
+
+// checkUnpricedJob returns a denial if an account has no money left. Batch jobs are not priced, so
+// it logs a warning for each job that bypasses a limit on money.
+func (c *metered) checkUnpricedJob(ctx context.Context) *dialect.Denial {
+	c.keepAccountsWith(dialect.Microdollars)
+	for _, a := range c.accounts {
+		r, err := a.tryReserve(ctx, client.Cost{dialect.Microdollars: 1})
+		if err == nil {
+			r.Cancel()
+		} else if denied, ok := errors.AsType[*client.DeniedError](err); ok &&
+			denied.Metric == dialect.Microdollars {
+			return c.reject(err, a)
+		}
+	}
+	for _, a := range c.accounts {
+		c.transport.log().Warn("batch job is not charged to the limit on money",
+			"budget", a.status.Budget, "account", a.name())
+	}
+	return nil
+}
+
+// reject reports and returns an account's rejection of a request that does not wait.
+func (c *metered) reject(err error, a *account) *dialect.Denial {
+	rejected := rejectionOf(err, a, 0)
+	c.observe(rejected.report())
+	return &rejected.Denial
 }
 
 // quotaReader is a Limiter that reports its account's quotas, or nil while they are unknown.

@@ -91,6 +91,14 @@ func TestMoneyIsChargedForActualUsage(t *testing.T) {
 		}
 		g.chat(ctx, 50).want(t, 200)
 		c.respond = nil
+		var log bytes.Buffer
+		g.Logger = slog.New(slog.NewTextHandler(&log, nil))
+		submitJob := func() outcome {
+			return g.do(g.request(ctx, http.MethodPost, "http://provider/v1/batches", "{}"))
+		}
+		if submitJob().want(t, 200); !strings.Contains(log.String(), "batch job is not charged") {
+			t.Errorf("got the log %q, want a warning", &log)
+		}
 		g.do(g.chatRequest(ctx, "new", 1)).want(t, 400, `"new" has no price`)
 		g.do(g.chatRequest(c.as("requests"), "new", 1)).want(t, 200)
 		g.chat(ctx, 93).want(t, 200)
@@ -98,6 +106,7 @@ func TestMoneyIsChargedForActualUsage(t *testing.T) {
 		image := g.request(ctx, http.MethodPost, "http://provider/v1/images/generations",
 			`{"model":"m"}`)
 		g.do(image).want(t, 429, "1000000 microdollars")
+		submitJob().want(t, 429, "1000000 microdollars")
 		g.do(g.chatRequest(ctx, "free", 1)).want(t, 200)
 		if r := c.reports; r[0].Microdollars != 70_000 || r[1].Rejected != llm.RejectedNoPrice {
 			t.Errorf("got reports %+v", r)

@@ -69,13 +69,14 @@ func rejectionOf(err error, by *account, maxWait time.Duration) *rejection {
 		r.Message = detailOf(err, by)
 	case errors.Is(err, client.ErrOverloaded):
 		r.reason, r.Final, r.Message = RejectedOverloaded, true, detailOf(err, by)
-	case errors.Is(err, client.ErrDenied), errors.Is(err, client.ErrPending),
-		errors.Is(err, context.DeadlineExceeded):
+	case errors.Is(err, client.ErrDenied): // by a Limiter of another package
+		r.Message = detailOf(err, by)
+	case errors.Is(err, client.ErrPending), errors.Is(err, context.DeadlineExceeded):
 		r.Message = "timed out waiting for rate limit capacity"
 	default:
 		return nil
 	}
-	if by != nil {
+	if by != nil && by.status.Budget != "" {
 		r.budget, r.Message = by.status.Budget, "leased: "+by.describe()+": "+r.Message
 	}
 	return r

@@ -277,6 +277,10 @@ func (f *gatewayFlags) openShortForm(ctx context.Context) (*gateway.Gateway, err
 			"budget %q does not exist: create it with --rpm and --tpm", f.budget.name)
 	}
 	if err == nil && keyed {
+		// Without permission to read the budget, --each has to name the label.
+		if status, err := c.Admin().GetBudget(ctx, f.budget.name, ""); err == nil {
+			f.cfg.Each = f.cfg.Each.ForTemplate(status.Budget.KeyTemplate())
+		}
 		err = f.budget.checkLabels(ctx, c, f.cfg.Each)
 	}
 	if err != nil {

@@ -1,0 +1,37 @@
+package llm_test
+
+import (
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/test/provider"
+)
+
+// TestAWebSocketTakesASlotForEachResponse. A response that voice detection starts is charged
+// without admission, and must not keep a slot.
+func TestAWebSocketTakesASlotForEachResponse(t *testing.T) {
+	config := provider.Config{Answer: always(provider.Answer{Input: 10, Output: 30})}
+	inWorld(t, config, func(t *testing.T, w *world) {
+		w.fleet.Put("llm", limitOf(budget.KindWindow, "microdollars", 1e9, time.Hour),
+			limitOf(budget.KindSlots, "parallel", 1, time.Minute))
+		p := w.process()
+		p.transport.Prices = centPerToken{}
+		c := p.talk("/v1/realtime?model=m")
+		defer c.Close()
+		for _, event := range []string{speech, `{"type":"response.create"}`, speech} {
+			if last := p.say(c, event); strings.Contains(last, `"type":"error"`) {
+				t.Fatalf("%s: got %s", event, last)
+			}
+		}
+		synctest.Wait()
+		if resp, text := p.call(chat, `{"model":"m"}`); resp.StatusCode != 200 {
+			t.Errorf("got %s %s", resp.Status, text)
+		}
+		if got := w.spent(0, p); got != 4*300_000 {
+			t.Errorf("got %d microdollars, want four responses of 300000", got)
+		}
+	})
+}
