@@ -123,6 +123,10 @@ func (c *caller) parseBody(*http.Request) *dialect.Denial {
 	if c.request, err = c.call.ReadRequest(bytes.NewReader(c.body.data)); err != nil {
 		return &dialect.Denial{Reason: dialect.Malformed, Message: err.Error()}
 	}
+	if c.request.AmbiguousModel {
+		return &dialect.Denial{Reason: dialect.Malformed,
+			Message: `the body has several different "model" fields: it must have one`}
+	}
 	c.model = c.request.Model
 	if _, name, found := strings.Cut(c.model, "models/"); found && c.api == dialect.Gemini {
 		c.model = name // bodies have the resource name

@@ -53,13 +53,13 @@ again. The command needs the permission change on "virtual-keys".`,
 	flags := cmd.Flags()
 	flags.Var(f.labels, "label", "a label that selects the accounts of limits (repeatable)")
 	flags.StringSliceVar(&f.models, "model", nil,
-		"allow only models that match this `pattern`, in which * is any text (repeatable)")
+		"allow only models that match this `pattern`, such as gpt-* (repeatable)")
 	durationFlag(flags, &f.expiresIn, "expires-in", "lifetime of the key, such as 90d (default: never)")
 	flags.Lookup("expires-in").DefValue = "0"
 	flags.StringVar(&f.priority, "priority", priorityInteractive,
-		"`priority` of the key's requests: interactive or batch")
+		"request `priority`: interactive or batch")
 	flags.BoolVar(&f.files, "allow-files", false,
-		"allow access to files and other data that any caller stored at the provider")
+		"allow access to all files and data stored at the provider")
 	flags.BoolVar(&f.batches, "allow-batches", false, "allow the provider's batch API")
 	flags.IntVar(&f.count, "count", 0, "create `n` keys, named NAME-1 to NAME-n")
 	f.output.addFlag(cmd)
@@ -72,11 +72,9 @@ func (f *virtualKeyCreate) check(cmd *cobra.Command, names []string) error {
 		return failf(exitUsage, "--priority is %q: it must be interactive or batch", f.priority)
 	case given("expires-in") && f.expiresIn < time.Second:
 		return failf(exitUsage, "--expires-in is %s: it must be at least 1s", f.expiresIn)
-	case given("model") && len(f.models) == 0:
-		return failf(exitUsage, "--model is empty: omit it to allow all models")
 	case given("count") && (f.count < 1 || f.count > fsm.MaxVirtualKeys):
 		return failf(exitUsage, "--count is %d: it must be in 1..%d", f.count, fsm.MaxVirtualKeys)
-	case given("count") && (len(names) > 1 || names[0] == ""):
+	case given("count") && len(names) > 1:
 		return failf(exitUsage, "--count needs exactly one NAME")
 	}
 	return nil

@@ -66,8 +66,6 @@ func (f *virtualKeyRevoke) parse(cmd *cobra.Command, names []string) error {
 	case len(selectors) != 1:
 		return failf(exitUsage, "select keys in exactly one way: by NAME, with --token-stdin, or with "+
 			"--prefix, --label and --expired")
-	case cmd.Flags().Changed("prefix") && f.filter.prefix == "":
-		return failf(exitUsage, "--prefix is empty, which would match every key")
 	case slices.ContainsFunc(names, isToken):
 		return failf(exitUsage, "NAME is a token: pass it on standard input, with --token-stdin")
 	case !f.tokenStdin:

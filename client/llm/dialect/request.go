@@ -33,6 +33,9 @@ type Request struct {
 	SearchesWeb bool
 	// Continues is the ID of the context, stored at the provider, that precedes the input.
 	Continues string
+	// AmbiguousModel means that the body names several models, so Model may not be the one that the
+	// provider uses.
+	AmbiguousModel bool
 
 	call     Call
 	tokenIDs int64     // input that is tokenized already

@@ -98,9 +98,10 @@ func (r *requestReader) text(v jsonscan.Value) {
 
 // top takes a member of the body itself.
 func (r *requestReader) top(name string, v jsonscan.Value) {
-	switch name {
-	case "model":
+	if strings.EqualFold(name, "model") { // servers written in Go ignore the case
 		r.setModel(keep(v))
+	}
+	switch name {
 	case "stream":
 		r.Stream = r.Stream || v.Kind == 't'
 	case "background":
@@ -154,6 +155,8 @@ func (r *requestReader) entry(path []byte, kind byte) {
 func (r *requestReader) setModel(name string) {
 	if r.Model == "" {
 		r.Model = name
+	} else if r.call.Model == "" && name != r.Model {
+		r.AmbiguousModel = true
 	}
 }
 

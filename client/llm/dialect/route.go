@@ -162,7 +162,7 @@ func (p *Provider) Call(r *http.Request) Call {
 			if model, fits := route.fits(path); fits {
 				call.Route, call.Model = route, model
 				if call.Model == "" {
-					call.Model = deployment(r.URL, path)
+					call.Model = deployment(r.URL, path, route.Class)
 				}
 				return call
 			}
@@ -241,11 +241,14 @@ func (r *Route) namesModel(i int, before []string) bool {
 
 // deployment returns the model that a URL names elsewhere than at its end: Azure's do, and
 // websockets have no body to name it in.
-func deployment(u *url.URL, path []string) string {
+func deployment(u *url.URL, path []string, class Class) string {
 	for i, s := range path[:len(path)-1] {
 		if s == "deployments" || s == "engines" {
 			return path[i+1]
 		}
+	}
+	if class == Metered || class == Counting {
+		return "" // providers use the model in the body, and ignore the query
 	}
 	query := u.Query()
 	return cmp.Or(query.Get("model"), query.Get("deployment"))
