@@ -49,6 +49,7 @@ type LimitStatus struct {
 	Metric string
 	Kind   budget.Kind
 	Per    time.Duration
+	Align  budget.Align   // the calendar unit of an aligned window, whose Per is only nominal
 	Amount budget.Credits // the limit for the whole fleet
 	Burst  budget.Credits // the size of a token bucket; otherwise 0
 	// Blocked reports that the limit admits nothing for this account, whatever its Amount.
@@ -223,6 +224,7 @@ func (l *Limiter) Status() Status {
 			Metric: limit.Metric,
 			Kind:   limit.Kind,
 			Per:    limit.Per,
+			Align:  limit.Align,
 			Amount: limit.Amount,
 			Burst:  limit.Burst,
 			Live:   held.Limits[i].Live,

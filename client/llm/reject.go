@@ -120,7 +120,8 @@ func describeDenial(denied *client.DeniedError, status client.Status) string {
 			return fmt.Sprintf("the concurrency limit of %d (%s)%s is reached",
 				l.Amount, l.Metric, parent)
 		default:
-			limit = fmt.Sprintf("limit of %d %s per %s", l.Amount, l.Metric, budget.FormatPer(l.Per))
+			limit = fmt.Sprintf("limit of %d %s per %s", l.Amount, l.Metric,
+				cmp.Or(string(l.Align), budget.FormatPer(l.Per)))
 		}
 	}
 	return fmt.Sprintf("the %s%s has %d left%s", limit, parent, denied.Left, retry)
