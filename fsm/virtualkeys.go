@@ -161,7 +161,9 @@ func (s *State) revokeVirtualKeys(c *RevokeVirtualKeys) Result {
 func (s *State) VirtualKeys() VirtualKeyLog { return s.virtualKeys.VirtualKeyLog }
 
 // VirtualKeyByName returns a key, which is read-only, or nil.
-func (s *State) VirtualKeyByName(name string) *StoredVirtualKey { return s.virtualKeys.byName[name] }
+func (s *State) VirtualKeyByName(name string) *StoredVirtualKey {
+	return s.virtualKeys.byName[name]
+}
 
 // VirtualKeyByHash returns a key, which is read-only, or nil.
 func (s *State) VirtualKeyByHash(hash access.TokenHash) *StoredVirtualKey {

@@ -51,7 +51,8 @@ func TestAuthenticateFindsTheKeyOfEachSDK(t *testing.T) {
 		name, value, _ := strings.Cut(header, ": ")
 		r.Header.Set(name, value)
 		_, denial := authenticate(r, keys)
-		if statusOfDenial(denial) != want || denial != nil && strings.Contains(denial.Message, "secret") {
+		if statusOfDenial(denial) != want ||
+			denial != nil && strings.Contains(denial.Message, "secret") {
 			t.Errorf("%s: got %+v, want status %d", header, denial, want)
 		}
 	}

@@ -2,6 +2,7 @@ package transport
 
 import (
 	"context"
+	"errors"
 	"fmt"
 
 	"github.com/leased-io/leased/core/access"
@@ -183,12 +184,13 @@ func (s *virtualKeysServer) SyncVirtualKeys(
 ) (*leasedv1.SyncVirtualKeysResponse, error) {
 	decide := func(ctx context.Context) (*leasedv1.SyncVirtualKeysResponse, error) {
 		var (
-			log    fsm.VirtualKeyLog
-			grants access.Grants
-			view   string
+			log       fsm.VirtualKeyLog
+			grants    access.Grants
+			view      string
+			restoring bool
 		)
 		err := s.read(ctx, func(st *fsm.State, g access.Grants) {
-			log, grants, view = st.VirtualKeys(), g, st.ClusterID()
+			log, grants, view, restoring = st.VirtualKeys(), g, st.ClusterID(), st.Restoring()
 			if !g.MayRead(access.VirtualKeys, nil) { // which keys it sees depends on the access policy
 				_, revision := st.Access()
 				view = fmt.Sprintf("%s/%d/%s", view, revision, g.Name)
@@ -196,6 +198,10 @@ func (s *virtualKeysServer) SyncVirtualKeys(
 		})
 		if err != nil {
 			return nil, err
+		}
+		if old := req.GetCursor().GetView(); restoring && old != "" && old != view {
+			// A gateway keeps its copy, rather than reject the keys that are not restored yet.
+			return nil, invalid(errors.New("the cluster's restore is incomplete"))
 		}
 		return virtualKeyPage(log, grants, view, req.GetCursor()), nil
 	}

@@ -31,8 +31,8 @@ func newVirtualKeyCreate(to *target) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "create NAME...",
 		Short: "Create virtual keys and print their tokens",
-		Long: `Create a virtual key for each NAME. For one key the command prints only the token, and for
-several a table of names and tokens. The cluster stores only hashes, so a token cannot be shown
+		Long: `Create a virtual key for each NAME. The command prints one key's token by itself,
+and a table for several keys. The cluster stores only hashes, so a token cannot be shown
 again. The command needs the permission change on "virtual-keys".`,
 		Example: "  leased gateway key create alice --label team=search --model 'gpt-*' " +
 			"--expires-in 90d\n" +
@@ -54,7 +54,8 @@ again. The command needs the permission change on "virtual-keys".`,
 	flags.Var(f.labels, "label", "a label that selects the accounts of limits (repeatable)")
 	flags.StringSliceVar(&f.models, "model", nil,
 		"allow only models that match this `pattern`, such as gpt-* (repeatable)")
-	durationFlag(flags, &f.expiresIn, "expires-in", "lifetime of the key, such as 90d (default: never)")
+	durationFlag(flags, &f.expiresIn, "expires-in",
+		"the key's lifetime, such as 90d (default: never)")
 	flags.Lookup("expires-in").DefValue = "0"
 	flags.StringVar(&f.priority, "priority", priorityInteractive,
 		"request `priority`: interactive or batch")

@@ -30,8 +30,8 @@ func newVirtualKeyRevoke(to *target) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "revoke [NAME...]",
 		Short: "Revoke virtual keys",
-		Long: `Revoke virtual keys by name, by filter or by token, and print their names. Gateways reject
-the keys within two seconds. If a NAME is unknown, nothing is revoked. The command needs the
+		Long: `Revoke virtual keys by name, by filter or by token, and print their names. Gateways
+reject the keys within a second. If a NAME is unknown, nothing is revoked. The command needs the
 permission change on "virtual-keys".`,
 		Example: "  leased gateway key revoke alice\n" +
 			"  leased gateway key revoke --label team=search --dry-run\n" +

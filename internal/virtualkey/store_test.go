@@ -13,6 +13,7 @@ import (
 
 	"google.golang.org/grpc"
 
+	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/client/admin"
 	"github.com/leased-io/leased/core/access"
@@ -170,6 +171,32 @@ func TestMissedRevocations(t *testing.T) {
 		if got := len(s.keys.byHash); got != 15_100-10_002 {
 			t.Errorf("got %d keys, want %d", got, 15_100-10_002)
 		}
+	})
+}
+
+// TestRestore: a gateway of the lost cluster keeps its keys until the restore is complete.
+func TestRestore(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		old := testcluster.New(t, testcluster.Config{})
+		old.Put(budget.Budget{Name: "llm",
+			Limits: []budget.Limit{{Metric: "requests", Amount: 1, Per: time.Second}}})
+		s := NewStore(old.Admin(), nil)
+		must(t, create(t, s.admin, newKey("a", "x")))
+		backup, err := s.admin.Backup(t.Context())
+		must(t, err)
+		must(t, create(t, s.admin, newKey("later", "x")))
+		s.refresh(t.Context())
+		old.Close()
+
+		s.admin = testcluster.New(t, testcluster.Config{}).Admin()
+		_, err = s.admin.Restore(t.Context(), backup, func(admin.RestoredBudget) {
+			s.refresh(t.Context())
+			want(t, s, "a", nil, 0)
+		})
+		must(t, err)
+		s.refresh(t.Context())
+		want(t, s, "a", nil, 0)
+		want(t, s, "later", ErrUnknown, maxWait)
 	})
 }
 
