@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/leased-io/leased/client"
+	"github.com/leased-io/leased/core/budget"
 )
 
 const (
@@ -58,10 +59,11 @@ func (c *metered) watchQueue(ctx context.Context, deadline time.Time, l Limiter)
 		if left := c.pauseLeft(ctx); left > max(time.Until(deadline), 0) {
 			return pausedError{left}
 		}
-		reason := l.Status().Reason
+		status := l.Status()
+		reason := status.Reason
 		denied, isDenied := errors.AsType[*client.DeniedError](reason)
 		exhausted++
-		if !isDenied || denied.RetryAfter <= max(time.Until(deadline), minFutileWait) {
+		if !isDenied || deniedFor(denied, &status) <= max(time.Until(deadline), minFutileWait) {
 			exhausted = 0
 		}
 		unavailable++
@@ -77,4 +79,20 @@ func (c *metered) watchQueue(ctx context.Context, deadline time.Time, l Limiter)
 		}
 	}
 	return ctx.Err()
+}
+
+// deniedFor returns how long a denial lasts, or 0 if that is unknown. A limiter with several limits
+// may not know when all of them have capacity, but an exhausted fixed window has none until it
+// resets. A window is not exhausted if its remaining credits are only set aside for others.
+func deniedFor(denied *client.DeniedError, status *client.Status) time.Duration {
+	if denied.RetryAfter > 0 {
+		return denied.RetryAfter
+	}
+	for _, l := range status.Limits {
+		if l.Budget == denied.LimitOf && l.Metric == denied.Metric && l.Per == denied.Per &&
+			l.Kind == budget.KindWindow && l.Remaining <= denied.Left+l.Live {
+			return l.Reset
+		}
+	}
+	return 0
 }
