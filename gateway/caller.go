@@ -118,7 +118,7 @@ func (c *caller) label(name, deployment, family string) string {
 }
 
 // parseBody finds the model of a buffered request.
-func (c *caller) parseBody(*http.Request) *dialect.Denial {
+func (c *caller) parseBody() *dialect.Denial {
 	var err error
 	if c.request, err = c.call.ReadRequest(bytes.NewReader(c.body.data)); err != nil {
 		return &dialect.Denial{Reason: dialect.Malformed, Message: err.Error()}
@@ -126,6 +126,10 @@ func (c *caller) parseBody(*http.Request) *dialect.Denial {
 	if c.request.AmbiguousModel {
 		return &dialect.Denial{Reason: dialect.Malformed,
 			Message: `the body has several different "model" fields: it must have one`}
+	}
+	if field := c.request.Duplicate; field != "" {
+		return &dialect.Denial{Reason: dialect.Malformed,
+			Message: fmt.Sprintf("the request has the field %q twice: it must have it once", field)}
 	}
 	c.model = c.request.Model
 	if _, name, found := strings.Cut(c.model, "models/"); found && c.api == dialect.Gemini {

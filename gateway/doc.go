@@ -1,10 +1,10 @@
-// Package gateway is a rate limiting reverse proxy for the API of an LLM provider. A program in any
-// language can share a fleet's budget by changing its base URL.
+// Package gateway is a rate limiting reverse proxy for the APIs of LLM providers. A program in any
+// language can share a fleet's budgets by changing its base URL.
 //
-// The package is a thin layer: llm.Transport reserves and settles with the admission service,
-// package dialect handles provider formats, and httputil.ReverseProxy forwards the bytes. This
-// package adds the server's concerns: caller identification, wait limits, request limits, and error
-// responses.
+// The gateway authenticates a request, selects the deployments for its model (routing.go) and the
+// accounts for its labels (limit.go), and tries the deployments in turn (failover.go). Each
+// deployment has an llm.Transport, which estimates, admits, sends and settles the request. Package
+// dialect handles provider formats, and httputil.ReverseProxy forwards the bytes.
 //
 // It relies on two behaviors of httputil.ReverseProxy: a response of unknown length is flushed
 // after each write, and the caller's connection is aborted if the provider's connection breaks,

@@ -1,11 +1,14 @@
 package gateway
 
 import (
+	"bytes"
 	"cmp"
 	"context"
+	"io"
 	"net/http"
 	"slices"
 	"strconv"
+	"sync/atomic"
 	"time"
 
 	"github.com/leased-io/leased/client/llm"
@@ -25,6 +28,7 @@ type attempt struct {
 	last       bool   // no other deployment remains
 	admitted   func() // called before the request is sent
 	outcome    outcome
+	done       atomic.Bool // the transport has returned
 }
 
 // outcome is the result of an attempt. If all attempts of a request fail, the caller gets the
@@ -65,10 +69,27 @@ type result struct {
 	err  error
 }
 
-func (r result) close() {
-	if r.resp != nil {
-		_ = r.resp.Body.Close()
+// maxErrorBody bounds the response that is kept while other deployments are tried.
+const maxErrorBody = 1 << 20
+
+// buffer replaces the response body with a copy of at most limit bytes, and returns the copy.
+func (r *result) buffer(limit int64) []byte {
+	if r.resp == nil {
+		return nil
 	}
+	body, err := io.ReadAll(io.LimitReader(r.resp.Body, limit))
+	_ = r.resp.Body.Close()
+	if err != nil {
+		r.resp, r.err = nil, err
+		return nil
+	}
+	r.setBody(body)
+	return body
+}
+
+func (r *result) setBody(body []byte) {
+	r.resp.Body, r.resp.ContentLength = io.NopCloser(bytes.NewReader(body)), int64(len(body))
+	r.resp.Header.Set("Content-Length", strconv.Itoa(len(body)))
 }
 
 // router is the transport of the reverse proxy.
@@ -93,17 +114,17 @@ func (g router) RoundTrip(r *http.Request) (*http.Response, error) {
 			wait = time.Until(deadline)
 		}
 		got := g.try(r, a, wait)
-		if a.probe && a.outcome == rejected && r.Context().Err() == nil {
+		if a.outcome == served || len(c.candidates) == 1 || r.Context().Err() != nil {
+			best = got
+			break
+		}
+		got.buffer(maxErrorBody) // which settles the attempt and frees its slots
+		if a.probe && a.outcome == rejected {
 			pending[i].probed, pending[i].retryAfter = true, retryAfterOf(got.resp)
-			got.close()
 			continue
 		}
 		if best.attempt == nil || a.outcome > best.outcome {
-			best, got = got, best
-		}
-		got.close()
-		if a.outcome == served || r.Context().Err() != nil {
-			break
+			best = got
 		}
 		pending = slices.Delete(pending, i, i+1)
 		if a.outcome == failed && len(pending) > 0 {
@@ -137,7 +158,7 @@ func (g *Gateway) try(r *http.Request, a *attempt, wait time.Duration) result {
 		return !a.last && a.outcome != served && r.Context().Err() == nil
 	})
 	resp, err := d.transport.RoundTrip(a.request(r.Clone(ctx)))
-	if a.admitted != nil {
+	if a.done.Store(true); a.admitted != nil {
 		a.admitted()
 	}
 	if a.outcome == notSent {

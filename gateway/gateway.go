@@ -213,7 +213,7 @@ func (g *Gateway) prepare(r *http.Request, c *caller) (denial *dialect.Denial) {
 		if c.body, denial = g.bodies.read(r); denial != nil {
 			return denial
 		}
-		if denial = c.parseBody(r); denial != nil {
+		if denial = c.parseBody(); denial != nil {
 			return denial
 		}
 	}

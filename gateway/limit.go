@@ -180,9 +180,13 @@ func (g *Gateway) labelsOf(l *limit) *budgetLabels {
 func (g *Gateway) accounts(
 	c *caller, d *deployment, model string,
 ) (accounts []*admission.Account, _ *dialect.Denial) {
-	family := d.Provider.Family(model)
+	family, renamed := d.Provider.Family(model), d.upstreamModel(model)
+	upstreamFamily := family
+	if renamed != model {
+		upstreamFamily = d.Provider.Family(renamed)
+	}
 	for _, l := range c.routing.limits {
-		if len(l.Models) > 0 && !matchesAny(l.Models, model) && !matchesAny(l.Models, family) {
+		if !l.appliesTo(model, family, renamed, upstreamFamily) {
 			continue
 		}
 		account, denial := g.account(c, l, d.Name, family)
@@ -196,8 +200,14 @@ func (g *Gateway) accounts(
 	if d.limit == nil {
 		return accounts, nil
 	}
-	own, denial := g.account(c, d.limit, d.Name, d.Provider.Family(d.upstreamModel(model)))
+	own, denial := g.account(c, d.limit, d.Name, upstreamFamily)
 	return append(accounts, own), denial
+}
+
+// appliesTo reports whether a limit applies to a model, given all of its names.
+func (l *limit) appliesTo(names ...string) bool {
+	return len(l.Models) == 0 ||
+		slices.ContainsFunc(names, func(name string) bool { return matchesAny(l.Models, name) })
 }
 
 // account returns a request's account in one limit, or nil if the limit is skipped. Callers have no

@@ -1,10 +1,8 @@
 package gateway
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
-	"io"
 	"maps"
 	"net/http"
 	"path"
@@ -63,9 +61,7 @@ func (g *Gateway) listModels(r *http.Request, c *caller) (*http.Response, error)
 	for i, d := range c.candidates {
 		requests.Go(func() {
 			results[i] = g.try(r, &attempt{caller: c, deployment: d, last: true}, c.wait)
-			if resp := results[i].resp; resp != nil {
-				lists[i] = format.read(resp)
-			}
+			lists[i] = format.parse(results[i].buffer(maxModelList))
 		})
 	}
 	requests.Wait()
@@ -83,21 +79,15 @@ func (g *Gateway) listModels(r *http.Request, c *caller) (*http.Response, error)
 	}
 	body, err := json.Marshal(map[string]any{format.list: entries, "object": "list",
 		"has_more": false})
-	resp := results[first].resp
-	resp.Body, resp.ContentLength = io.NopCloser(bytes.NewReader(body)), int64(len(body))
-	resp.Header.Del("Content-Length")
-	resp.Header.Del("Etag")
-	return resp, err
+	results[first].setBody(body)
+	results[first].resp.Header.Del("Etag")
+	return results[first].resp, err
 }
 
-// read buffers a response, and returns its models, or nil if it is not a list.
-func (f listFormat) read(resp *http.Response) (entries []modelEntry) {
-	body, err := io.ReadAll(io.LimitReader(resp.Body, maxModelList))
-	_ = resp.Body.Close()
-	resp.Body = io.NopCloser(bytes.NewReader(body))
+// parse returns the models of a response body, or nil if it is not a list.
+func (f listFormat) parse(body []byte) (entries []modelEntry) {
 	var fields map[string]json.RawMessage
-	if err != nil || resp.StatusCode != http.StatusOK || json.Unmarshal(body, &fields) != nil ||
-		json.Unmarshal(fields[f.list], &entries) != nil {
+	if json.Unmarshal(body, &fields) != nil || json.Unmarshal(fields[f.list], &entries) != nil {
 		return nil
 	}
 	return entries

@@ -49,6 +49,9 @@ func (a *attempt) request(r *http.Request) *http.Request {
 			rename = renameInBody(c.body.data, c.model, model)
 		}
 	}
+	if c.body != nil && rename.IsZero() {
+		r = r.WithContext(llm.WithParsedRequest(r.Context(), &c.request))
+	}
 	aim(r, d.Upstream)
 	a.method, a.path = r.Method, r.URL.Path
 	if c.body != nil && len(c.body.data) > 0 {
@@ -80,8 +83,10 @@ func (a *attempt) request(r *http.Request) *http.Request {
 }
 
 // isFor reports whether r is the caller's request. The transport also sends requests of its own
-// with the caller's context, for example to read the size of a file.
-func (a *attempt) isFor(r *http.Request) bool { return r.Method == a.method && r.URL.Path == a.path }
+// with the caller's context, for example to read the size of a file or to poll a response.
+func (a *attempt) isFor(r *http.Request) bool {
+	return !a.done.Load() && r.Method == a.method && r.URL.Path == a.path
+}
 
 func dropOurs(h http.Header) {
 	for name := range h {

@@ -137,7 +137,8 @@ func (r *route) includes(d *deployment) bool {
 // candidates returns the deployments that may serve a request, in order of preference.
 func (rt *routing) candidates(r *http.Request, c *caller) ([]*deployment, *dialect.Denial) {
 	all, turn := rt.deployments, 0
-	if c.model != "" {
+	hasModel := c.model != "" || c.body != nil // the provider's default model needs a route too
+	if hasModel {
 		route := rt.routeFor(c.model)
 		if route == nil {
 			return nil, &dialect.Denial{Reason: dialect.NotFound,
@@ -156,10 +157,10 @@ func (rt *routing) candidates(r *http.Request, c *caller) ([]*deployment, *diale
 	}
 	found := serving(all, c.api)
 	switch {
-	case c.model != "" && (c.body != nil || r.ContentLength == 0): // it can be sent again
+	case hasModel && (c.body != nil || r.ContentLength == 0): // it can be sent again
 		turn %= len(found)
 		return slices.Concat(found[turn:], found[:turn]), nil
-	case c.model == "" && !found[0].serves(c.api) && len(found) < len(all):
+	case !hasModel && !found[0].serves(c.api) && len(found) < len(all):
 		return nil, &dialect.Denial{Reason: dialect.NotFound,
 			Message: fmt.Sprintf("the gateway has no deployment for the %s API", c.api)}
 	case r.ContentLength == 0 && (namesObject(r.URL.Path) || listsModels(r)):

@@ -57,7 +57,9 @@ func (s sender) send(r *http.Request, timeout time.Duration) (*http.Response, er
 	timer := time.AfterFunc(timeout, func() { cancel(errResponseTimeout) })
 	resp, err := s.base.RoundTrip(r.WithContext(ctx))
 	if !timer.Stop() {
-		result{resp: resp}.close()
+		if err == nil {
+			_ = resp.Body.Close()
+		}
 		return nil, errResponseTimeout
 	}
 	return resp, err

@@ -170,7 +170,7 @@ func (t *Transport) roundTripMetered(r *http.Request, call dialect.Call) (*http.
 	if err != nil {
 		return nil, err
 	}
-	request, err := call.ReadRequest(body.scanned)
+	request, err := parseRequest(r.Context(), call, body.scanned)
 	if err != nil {
 		body.close()
 		return nil, fmt.Errorf("read request: %w", err)

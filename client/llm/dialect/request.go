@@ -12,8 +12,10 @@ import (
 
 // Request holds the fields of a request body that determine its cost. Missing numbers are 0.
 type Request struct {
-	Model  string // from the path, if the path names one
-	Stream bool
+	Model string // from the path, if the path names one
+	// Duplicate names a field that determines the cost and that the body has more than once.
+	Duplicate string
+	Stream    bool
 	// Background means that the response only identifies a task that the provider continues to run.
 	Background bool
 	// TellsUsage means that the caller requested usage in the stream. Otherwise AskUsage is the edit

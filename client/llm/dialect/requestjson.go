@@ -10,8 +10,9 @@ import (
 // requestReader learns a Request from its body's JSON.
 type requestReader struct {
 	Request
-	choices int64
-	prompts int64
+	seenFields uint16 // see noteField
+	choices    int64
+	prompts    int64
 
 	sample  sample
 	pending blob // of the object that is being read
@@ -98,6 +99,7 @@ func (r *requestReader) text(v jsonscan.Value) {
 
 // top takes a member of the body itself.
 func (r *requestReader) top(name string, v jsonscan.Value) {
+	r.noteField(name)
 	if strings.EqualFold(name, "model") { // servers written in Go ignore the case
 		r.setModel(keep(v))
 	}

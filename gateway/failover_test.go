@@ -1,0 +1,170 @@
+package gateway_test
+
+import (
+	"context"
+	"io"
+	"net/http"
+	"slices"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/gateway"
+	"github.com/leased-io/leased/test/provider"
+)
+
+func pass(d time.Duration) {
+	time.Sleep(d) //nolint:forbidigo // in a synctest bubble
+}
+
+func TestFailoverChargesTheCallerOnce(t *testing.T) {
+	for name, failure := range map[string]http.HandlerFunc{
+		"500": respond(500, "{}"), "529": respond(529, "{}"), "429": respond(429, "{}"),
+		"401": respond(401, "{}"), "404": respond(404, "{}"),
+		"reset":   func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) },
+		"timeout": func(_ http.ResponseWriter, r *http.Request) { pass(time.Minute) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			inSite(t, func(t *testing.T, s *site) {
+				limits := []budget.Limit{hourly("requests", 100), hourly("tokens", 10_000)}
+				s.deploy("a", "openai").Budget = s.put("a", "", limits...)
+				s.cfg.Deployments[0].ResponseTimeout = time.Second
+				s.deploy("b", "openai").Budget = s.put("b", "", limits...)
+				s.cfg.Limits = []gateway.Limit{{Budget: s.put("caller", "", limits...)}}
+				s.handle("a", failure)
+				s.start()
+				s.expect(200, "a b", chat, ask("m"))
+				if r := s.received[1]; r.body != ask("m") ||
+					r.header.Get("Authorization") != "Bearer "+secretOf("b") {
+					t.Errorf("the second deployment got %+v", r)
+				}
+				pass(time.Minute)
+				for _, name := range []string{"caller", "b"} {
+					if got := s.used(name, ""); !slices.Equal(got, []budget.Credits{1, 15}) {
+						t.Errorf("%s is charged %v, want 1 request and 15 tokens", name, got)
+					}
+				}
+			})
+		})
+	}
+}
+
+func TestFailingDeploymentIsTriedLast(t *testing.T) {
+	inSite(t, func(t *testing.T, s *site) {
+		s.deploy("a", "openai")
+		s.deploy("b", "openai")
+		s.deploy("other-api", "anthropic")
+		s.start()
+		s.handle("a", respond(400, "{}"))
+		s.expect(400, "a", chat, ask("m")) // the caller's mistake
+		s.handle("a", respond(500, "{}"))
+		s.expect(200, "a b", chat, ask("m"))
+		s.expect(200, "b", chat, ask("m"))
+		s.handle("b", respond(503, "{}"))
+		s.expect(503, "b a", chat, ask("m"))
+		s.handle("b", nil)
+		s.expect(200, "a b", chat, ask("m")) // a cooldown never rejects a request
+		s.handle("a", nil)
+		pass(6 * time.Second)
+		s.expect(200, "a", chat, ask("m"))
+	})
+}
+
+func TestNoFailoverAfterTheFirstByte(t *testing.T) {
+	inSite(t, func(t *testing.T, s *site) {
+		s.deploy("a", "openai")
+		s.deploy("b", "openai")
+		s.handle("a", func(w http.ResponseWriter, _ *http.Request) {
+			w.Header().Set("Content-Type", "text/event-stream")
+			_, _ = io.WriteString(w, "data: {}\n\n")
+			_ = http.NewResponseController(w).Flush()
+			panic(http.ErrAbortHandler)
+		})
+		s.start()
+		resp, err := s.send(t.Context(), chat, `{"model":"m","stream":true}`)
+		if err == nil {
+			_, err = io.ReadAll(resp.Body)
+		}
+		if synctest.Wait(); err == nil || len(s.received) != 1 {
+			t.Errorf("got %v after %d requests, want a broken stream after 1", err, len(s.received))
+		}
+	})
+}
+
+func TestDeploymentWithCapacityIsChosen(t *testing.T) {
+	inSite(t, func(t *testing.T, s *site) {
+		s.deploy("hourly", "openai").Budget = s.put("hourly", "", hourly("requests", 1))
+		s.deploy("fast", "openai").Budget = s.put("fast", "",
+			budget.Limit{Metric: "requests", Amount: 1, Per: 10 * time.Second})
+		s.cfg.Limits = []gateway.Limit{{Budget: s.put("caller", "", hourly("requests", 100))}}
+		s.start()
+		began := time.Now()
+		s.expect(200, "hourly", chat, ask("m"))
+		s.expect(200, "fast", chat, ask("m"))
+		s.expect(429, "", chat, ask("m"), gateway.WaitHeader+": 0")
+		if took := time.Since(began); took > time.Second {
+			t.Errorf("requests waited %s although a deployment had capacity", took)
+		}
+		s.expect(200, "fast", chat, ask("m"))
+		if took := time.Since(began); took > 11*time.Second {
+			t.Errorf("the request waited %s, want at most one window of the faster deployment", took)
+		}
+		if got := s.used("caller", ""); got[0] != 3 {
+			t.Errorf("the caller is charged %v requests, want 3", got)
+		}
+	})
+}
+
+// TestPauseSurvivesReload also shows that requests avoid a deployment that asks for a backoff.
+func TestPauseSurvivesReload(t *testing.T) {
+	inSite(t, func(t *testing.T, s *site) {
+		s.deploy("a", "openai")
+		s.deploy("b", "openai")
+		s.handle("a", func(w http.ResponseWriter, r *http.Request) {
+			w.Header().Set("Retry-After", "30")
+			respond(429, `{"error":{"code":"rate_limit_exceeded"}}`)(w, r)
+		})
+		s.start()
+		s.expect(200, "a b", chat, ask("m"))
+		s.handle("a", nil)
+		if err := s.Reload(t.Context(), s.cfg); err != nil {
+			t.Fatal(err)
+		}
+		s.expect(200, "b", chat, ask("m"))
+		s.expect(200, "a", chat, ask("other"))
+		pass(40 * time.Second)
+		s.expect(200, "a", chat, ask("m"))
+	})
+}
+
+func TestQueuedRequestsUseAllDeployments(t *testing.T) {
+	inSite(t, func(t *testing.T, s *site) {
+		slow := provider.New(always(provider.Answer{Before: func(_ context.Context, event int) {
+			if event < 0 {
+				pass(2 * time.Second)
+			}
+		}}))
+		for _, name := range []string{"a", "b"} {
+			s.deploy(name, "openai").Budget = s.put(name, "",
+				budget.Limit{Metric: "concurrency", Kind: budget.KindSlots, Amount: 1, Per: 10 * time.Second})
+			s.handle(name, slow.ServeHTTP)
+		}
+		s.start()
+		began := time.Now()
+		var requests sync.WaitGroup
+		for range 12 {
+			requests.Go(func() {
+				if resp, text := s.call(chat, ask("m")); resp.StatusCode != 200 {
+					t.Errorf("got %s", text)
+				}
+			})
+		}
+		requests.Wait()
+		t.Log(time.Since(began))
+		if took := time.Since(began); took > 18*time.Second {
+			t.Errorf("12 requests of 2 s took %s in two slots", took)
+		}
+	})
+}
