@@ -8,7 +8,6 @@ import (
 
 	"github.com/leased-io/leased/client/admin"
 	"github.com/leased-io/leased/core/access"
-	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/gateway"
 )
 
@@ -91,7 +90,7 @@ func TestLabelsOfVirtualKeys(t *testing.T) {
 		s.cfg.Limits = []gateway.Limit{
 			{Budget: s.put("teams", "{team}/{key}", hourly("requests", 100))}}
 		red, token := admin.NewVirtualKey("ann")
-		red.Labels, red.Models = budget.Labels{{Name: "team", Value: "red"}}, []string{"gpt-*"}
+		red.Labels, red.Models = map[string]string{"team": "red"}, []string{"gpt-*"}
 		bare, bareToken := admin.NewVirtualKey("bob")
 		err := s.client.Admin().CreateVirtualKeys(t.Context(), []access.VirtualKey{red, bare}, nil)
 		if err != nil {

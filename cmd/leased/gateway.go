@@ -89,7 +89,7 @@ keys, and applies several budgets at once. SIGHUP reloads the file.`,
 		},
 	}
 	f.addFlags(cmd.Flags(), endpoints)
-	rejectRepeats(cmd.Flags())
+	rejectRepeats(cmd)
 	return cmd
 }
 

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
 	"github.com/leased-io/leased/budget"
@@ -254,29 +255,40 @@ func (f *gatewayFlags) printCheck(out io.Writer) {
 	}
 }
 
-// singleValue is a flag that rejects a second, different value, which would silently replace the
-// first.
+// singleValue is a flag that notes when a second, different value replaces the first.
 type singleValue struct {
 	pflag.Value
-	first *string
+	first    *string
+	repeated func()
 }
 
 // Set implements pflag.Value.
 func (v *singleValue) Set(text string) error {
 	if v.first != nil && *v.first != text {
-		return errors.New("the flag takes one value: use --config for several upstreams, and a list " +
-			"such as --each key=key,model=model for several labels")
+		v.repeated()
 	}
 	v.first = &text
 	return v.Value.Set(text)
 }
 
-// rejectRepeats makes a singleValue of each flag that is not a list.
-func rejectRepeats(flags *pflag.FlagSet) {
-	flags.VisitAll(func(f *pflag.Flag) {
-		if _, list := f.Value.(pflag.SliceValue); !list && f.Name != "endpoints" &&
-			f.Value.Type() != "bool" {
-			f.Value = &singleValue{Value: f.Value}
+// rejectRepeats makes a command fail if a flag that is not a list gets two different values.
+func rejectRepeats(cmd *cobra.Command) {
+	var repeated string
+	cmd.Flags().VisitAll(func(f *pflag.Flag) {
+		if _, list := f.Value.(pflag.SliceValue); !list && f.Value.Type() != "bool" {
+			f.Value = &singleValue{Value: f.Value, repeated: func() { repeated = f.Name }}
 		}
 	})
+	run := cmd.RunE
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if repeated == "" {
+			return run(cmd, args)
+		}
+		hint := map[string]string{
+			"each":     ": combine sources in a list, such as --each key=key,model=model",
+			"upstream": ": use --config for several upstreams",
+			"budget":   ": use --config for several budgets",
+		}
+		return failf(exitUsage, "--%s is repeated, but takes one value%s", repeated, hint[repeated])
+	}
 }

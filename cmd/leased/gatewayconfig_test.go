@@ -55,13 +55,13 @@ func TestGatewayCheck(t *testing.T) {
 	} {
 		got := leased(t, "", "gateway", "--check", "--config", writeGatewayFiles(t, dir, tt[0], tt[1]))
 		wantError(t, got, exitUsage, "(?s).*"+regexp.QuoteMeta(tt[2])+".*")
-		if strings.Contains(got.stderr, "sk-secret") {
-			t.Errorf("the error shows a key: %s", got.stderr)
+		if strings.Contains(got.err, "sk-secret") {
+			t.Errorf("the error shows a key: %s", got.err)
 		}
 	}
 	file := writeGatewayFiles(t, dir, one+"limits: [{budget: elsewhere}]", plain)
 	if got := leased(t, "", "gateway", "--check", "--config", file); got.code != 0 ||
-		!strings.Contains(got.stdout, `budget "elsewhere" is not checked`) {
+		!strings.Contains(got.out, `budget "elsewhere" is not checked`) {
 		t.Errorf("got %+v", got)
 	}
 	wantError(t, leased(t, "", "gateway", "--config", file, "--rpm=1"), exitUsage,
@@ -75,7 +75,7 @@ func TestGatewayRepeatedFlags(t *testing.T) {
 		{"--each=key", "--each=model"}, {"--upstream=http://b"}, {"--rpm=1", "--rpm=2"},
 	} {
 		args := append([]string{"gateway", "--check", "--upstream=http://a"}, flags...)
-		wantError(t, leased(t, "", args...), exitUsage, ".*the flag takes one value.*")
+		wantError(t, leased(t, "", args...), exitUsage, "--[a-z]+ is repeated, but takes one value.*")
 	}
 }
 
@@ -92,7 +92,7 @@ func TestGatewayConfigOfTheManual(t *testing.T) {
 		t.Setenv(name, "sk-test")
 	}
 	got := leased(t, "", "gateway", "--check", "--config", filepath.Join(dir, "gateway.yaml"))
-	if got.code != 0 || strings.Contains(got.stdout, "not checked") {
+	if got.code != 0 || strings.Contains(got.out, "not checked") {
 		t.Errorf("got %+v", got)
 	}
 }
