@@ -123,10 +123,6 @@ func (c *caller) parseBody() *dialect.Denial {
 	if c.request, err = c.call.ReadRequest(bytes.NewReader(c.body.data)); err != nil {
 		return &dialect.Denial{Reason: dialect.Malformed, Message: err.Error()}
 	}
-	if c.request.AmbiguousModel {
-		return &dialect.Denial{Reason: dialect.Malformed,
-			Message: `the body has several different "model" fields: it must have one`}
-	}
 	if field := c.request.Duplicate; field != "" {
 		return &dialect.Denial{Reason: dialect.Malformed,
 			Message: fmt.Sprintf("the request has the field %q twice: it must have it once", field)}

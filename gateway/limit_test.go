@@ -2,9 +2,12 @@ package gateway_test
 
 import (
 	"errors"
+	"net/http"
 	"strings"
 	"testing"
 	"time"
+
+	"golang.org/x/net/websocket"
 
 	"github.com/leased-io/leased/client/admin"
 	"github.com/leased-io/leased/core/access"
@@ -113,6 +116,51 @@ func TestLabelsOfVirtualKeys(t *testing.T) {
 		}
 		if got := s.used("teams", "red/ann"); got[0] != 2 {
 			t.Errorf("the key's account is charged %v requests, want 2", got)
+		}
+	})
+}
+
+// TestModelsOfWebSocketEvents: an event can name another model than the one that was routed.
+func TestModelsOfWebSocketEvents(t *testing.T) {
+	inSite(t, func(t *testing.T, s *site) {
+		s.deploy("a", "openai")
+		s.deploy("b", "openai")
+		s.route("o3", "a")
+		s.route("*", "b", "a")
+		s.cfg.MaxWait = 0
+		s.cfg.Limits = []gateway.Limit{
+			{Budget: s.put("mini", "", hourly("requests", 1)), Models: []string{"*-mini"}}}
+		s.start()
+		conn, err := s.via.(*http.Transport).DialContext(t.Context(), "tcp", "gateway:80")
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer conn.Close()
+		config, _ := websocket.NewConfig("ws://gateway/v1/responses?model=m", s.url)
+		ws, err := websocket.NewClient(config, conn)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, step := range [][2]string{{"x-mini", "response.completed"}, {"x-mini", `budget \"mini\"`},
+			{"o3", "no route to deployment"}, {"m", "response.completed"}} {
+			err := websocket.Message.Send(ws, `{"type":"response.create","model":"`+step[0]+`"}`)
+			text := ""
+			for err == nil && !strings.Contains(text, "response.completed") &&
+				!strings.Contains(text, `"type":"error"`) {
+				err = websocket.Message.Receive(ws, &text)
+			}
+			if !strings.Contains(text, step[1]) {
+				t.Fatalf("%s: got %s, %v; want %s", step[0], text, err, step[1])
+			}
+		}
+		s.cfg.Deployments[1].Budget = "mini" // which replaces the WebSocket's transport
+		s.cfg.Limits = nil
+		if err := s.Reload(t.Context(), s.cfg); err != nil {
+			t.Fatal(err)
+		}
+		s.Stop()
+		if err := websocket.Message.Receive(ws, new(string)); err == nil {
+			t.Error("the WebSocket stays open after Stop")
 		}
 	})
 }

@@ -73,7 +73,7 @@ func TestVirtualKeysEndToEnd(t *testing.T) {
 		post(chat, `{"model":"gpt-4o","model":"o3"}`, 400)
 		post(chat, `{"model":"gpt-4o","mod\u0065l":"o3"}`, 400)
 		post(chat, `{"model":"gpt-4o","Model":"o3"}`, 400) // Go servers ignore the case
-		post(chat, `{"model":"gpt-4o","model":"gpt-4o"}`, 200)
+		post(chat, `{"model":"gpt-4o","model":"gpt-4o"}`, 400)
 		post("/openai/deployments/gpt-4o/chat/completions", `{"model":"ignored"}`, 200)
 
 		if err := cfg.Client.Admin().RevokeVirtualKeys(t.Context(), key.Hash); err != nil {

@@ -231,6 +231,10 @@ func (f *gatewayFlags) run(ctx context.Context, cfg daemon.Config, out io.Writer
 	}
 	fmt.Fprintf(out, "leased: gateway is ready: %s://%s serves %s, the cluster is at %s\n",
 		f.ops.scheme(), d.Addr(0), f.configFile, endpoints)
+	if f.file.cfg.VirtualKeys && len(f.budget.endpoints) == 0 { // the node's port may be random
+		fmt.Fprintf(out, "leased: callers need a virtual key: leased gateway key create NAME "+
+			"--endpoints %s\n", endpoints)
+	}
 	var reloads sync.WaitGroup
 	defer reloads.Wait()
 	reloading, stop := context.WithCancel(ctx)

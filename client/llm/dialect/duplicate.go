@@ -1,18 +1,23 @@
 package dialect
 
-import "slices"
+import (
+	"slices"
+	"strings"
+)
 
-// costFields are the top-level fields that determine how output is reserved and settled.
+// costFields are the top-level fields that select a model, or determine how output is charged.
 var costFields = []string{
-	"stream", "background", "n", "best_of", "max_tokens", "max_completion_tokens",
+	"model", "stream", "background", "n", "best_of", "max_tokens", "max_completion_tokens",
 	"max_output_tokens", "max_tokens_to_sample", "max_gen_len",
 }
 
 // noteField detects duplicate fields, of which JSON parsers use either the first or the last.
+// Servers written in Go also ignore the case of names.
 func (r *requestReader) noteField(name string) {
-	if i := slices.Index(costFields, name); i >= 0 {
+	same := func(field string) bool { return strings.EqualFold(field, name) }
+	if i := slices.IndexFunc(costFields, same); i >= 0 {
 		if r.seenFields&(1<<i) != 0 {
-			r.Duplicate = name
+			r.Duplicate = costFields[i]
 		}
 		r.seenFields |= 1 << i
 	}

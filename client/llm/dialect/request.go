@@ -35,9 +35,6 @@ type Request struct {
 	SearchesWeb bool
 	// Continues is the ID of the context, stored at the provider, that precedes the input.
 	Continues string
-	// AmbiguousModel means that the body names several models, so Model may not be the one that the
-	// provider uses.
-	AmbiguousModel bool
 
 	call     Call
 	tokenIDs int64     // input that is tokenized already
@@ -93,6 +90,7 @@ func (r *requestReader) form(parts *multipart.Reader) {
 			continue
 		}
 		value, _ := io.ReadAll(io.LimitReader(part, maxID))
+		r.noteField(part.FormName())
 		switch part.FormName() {
 		case "model":
 			r.setModel(string(value))

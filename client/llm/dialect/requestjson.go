@@ -157,8 +157,6 @@ func (r *requestReader) entry(path []byte, kind byte) {
 func (r *requestReader) setModel(name string) {
 	if r.Model == "" {
 		r.Model = name
-	} else if r.call.Model == "" && name != r.Model {
-		r.AmbiguousModel = true
 	}
 }
 
