@@ -123,9 +123,8 @@ func (c *caller) parseBody() *dialect.Denial {
 	if c.request, err = c.call.ReadRequest(bytes.NewReader(c.body.data)); err != nil {
 		return &dialect.Denial{Reason: dialect.Malformed, Message: err.Error()}
 	}
-	if field := c.request.Duplicate; field != "" {
-		return &dialect.Denial{Reason: dialect.Malformed,
-			Message: fmt.Sprintf("the request has the field %q twice: it must have it once", field)}
+	if denial := c.request.RejectDuplicate(); denial != nil {
+		return denial
 	}
 	c.model = c.request.Model
 	if _, name, found := strings.Cut(c.model, "models/"); found && c.api == dialect.Gemini {

@@ -60,11 +60,12 @@ type limit struct {
 
 // budgetLabels are the labels that select an account of a budget.
 type budgetLabels struct {
-	template budget.Template
-	required []string // those of the template
-	optional []string // those by which the budget or an ancestor is shared
-	readAt   time.Time
-	reading  atomic.Bool // a newer version is being read
+	template  budget.Template
+	required  []string // those of the template
+	optional  []string // those by which the budget or an ancestor is shared
+	hierarchy []string // the names of the budget and its ancestors
+	readAt    time.Time
+	reading   atomic.Bool // a newer version is being read
 }
 
 // attachedBudget returns the budget of Keyed or Limiter, or "" if neither is set.
@@ -121,7 +122,8 @@ func (g *Gateway) openLimit(ctx context.Context, rt *routing, l *limit) error {
 	return nil
 }
 
-// ErrBudgetMismatch is returned when a budget needs a label that no request has.
+// ErrBudgetMismatch is returned when a budget needs a label that no request has, or would be
+// charged twice.
 var ErrBudgetMismatch = errors.New("the budget does not fit the gateway")
 
 // CheckLabels returns an error that matches ErrBudgetMismatch if no request can have one of the
@@ -153,6 +155,7 @@ func (g *Gateway) readLabels(ctx context.Context, name string) (*budgetLabels, e
 		if s := status.Budget.Sharing; s != nil && !slices.Contains(labels.required, s.By) {
 			labels.optional = append(labels.optional, s.By)
 		}
+		labels.hierarchy = append(labels.hierarchy, name)
 		name = status.Budget.Parent
 	}
 	return labels, nil

@@ -11,6 +11,7 @@ import (
 
 	"github.com/leased-io/leased/client/admin"
 	"github.com/leased-io/leased/core/access"
+	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/gateway"
 )
 
@@ -142,7 +143,8 @@ func TestModelsOfWebSocketEvents(t *testing.T) {
 			t.Fatal(err)
 		}
 		for _, step := range [][2]string{{"x-mini", "response.completed"}, {"x-mini", `budget \"mini\"`},
-			{"o3", "no route to deployment"}, {"m", "response.completed"}} {
+			{"o3", "no route to deployment"}, {`m","model":"o3`, "twice"},
+			{"m", "response.completed"}} {
 			err := websocket.Message.Send(ws, `{"type":"response.create","model":"`+step[0]+`"}`)
 			text := ""
 			for err == nil && !strings.Contains(text, "response.completed") &&
@@ -161,6 +163,40 @@ func TestModelsOfWebSocketEvents(t *testing.T) {
 		s.Stop()
 		if err := websocket.Message.Receive(ws, new(string)); err == nil {
 			t.Error("the WebSocket stays open after Stop")
+		}
+	})
+}
+
+// TestSharedAncestorIsRejected: each of two limits would charge their parent for one request.
+func TestSharedAncestorIsRejected(t *testing.T) {
+	inSite(t, func(t *testing.T, s *site) {
+		s.put("org", "", hourly("requests", 100))
+		for _, name := range []string{"x", "y"} {
+			s.fleet.Put(budget.Budget{Name: name, Parent: "org",
+				Limits: []budget.Limit{hourly("requests", 10)}})
+		}
+		s.deploy("a", "openai").Budget = "x"
+		s.deploy("b", "openai").Budget = "y" // a request is charged to only one deployment
+		s.start()
+		for _, tt := range []struct {
+			deployment, second, x, other string
+			rejected                     bool
+		}{
+			{"", "y", "*", "gpt-*", true}, {"", "org", "gpt-*", "*-mini", true},
+			{"", "y", "o3", "o*", true}, {"y", "", "*", "", true},
+			{"", "y", "gpt-*", "claude-*", false}, {"", "y", "o3", "o3-mini", false},
+		} {
+			cfg := s.cfg
+			cfg.Deployments = []gateway.Deployment{s.cfg.Deployments[0]}
+			cfg.Deployments[0].Budget = tt.deployment
+			cfg.Limits = []gateway.Limit{{Budget: "x", Models: []string{tt.x}}}
+			if tt.second != "" {
+				cfg.Limits = append(cfg.Limits, gateway.Limit{Budget: tt.second, Models: []string{tt.other}})
+			}
+			err := s.Reload(t.Context(), cfg)
+			if errors.Is(err, gateway.ErrBudgetMismatch) != tt.rejected || !tt.rejected && err != nil {
+				t.Errorf("%+v: got %v", tt, err)
+			}
 		}
 	})
 }

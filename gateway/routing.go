@@ -76,7 +76,7 @@ func (g *Gateway) newRouting(ctx context.Context, c Config, previous *routing) (
 			return nil, err
 		}
 	}
-	return rt, nil
+	return rt, c.CheckOverlap(rt.hierarchy)
 }
 
 // named returns a deployment, or nil. The routing may be nil.

@@ -123,7 +123,10 @@ func (s *session) pass(raw []byte, part websocket.Part) error {
 // ask asks for an answer once the budget admits it.
 func (s *session) ask(frames []byte) error {
 	c := s.metered(s.request(bytes.NewReader(websocket.Text(frames))))
-	denial, err := s.reserve(c)
+	denial, err := c.request.RejectDuplicate(), error(nil)
+	if denial == nil {
+		denial, err = s.reserve(c)
+	}
 	switch {
 	case errors.Is(err, context.Canceled):
 		return err

@@ -223,7 +223,17 @@ func (g *gatewayFile) checkBudgets() error {
 			}
 		}
 	}
-	return errors.Join(problems...)
+	return errors.Join(append(problems, g.cfg.CheckOverlap(g.hierarchy))...)
+}
+
+// hierarchy returns the names of a budget and of the ancestors that the budget file names.
+func (g *gatewayFile) hierarchy(name string) (names []string) {
+	for name != "" && !slices.Contains(names, name) {
+		names = append(names, name)
+		b, _ := g.definition(name)
+		name = b.Parent
+	}
+	return names
 }
 
 func (g *gatewayFile) checkMetric(b budget.Budget, l budget.Limit) error {

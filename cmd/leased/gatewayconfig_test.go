@@ -42,6 +42,8 @@ func TestGatewayCheck(t *testing.T) {
 		{one + `routes: [{models: ["g*"], deployments: [a]}, {models: [gpt], deployments: [a]}]`, plain,
 			`"gpt" never applies`},
 		{one + "limits: [{budget: b}]", plain, "charge it twice"},
+		{one + "limits: [{budget: c}]",
+			plain + "\n- " + strings.Replace(plain, "b,", "c, parent: b,", 1), `both charge "b"`},
 		{with("provider: openia"), plain, "deployments[0].provider: did you mean openai?"},
 		{with("key_file: absent"), plain, "deployments[0].key_file: open " + dir},
 		{with("key_env: sk-secret"), plain, "deployments[0].key_env: must name an environment variable"},

@@ -1,6 +1,7 @@
 package dialect
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 )
@@ -21,4 +22,13 @@ func (r *requestReader) noteField(name string) {
 		}
 		r.seenFields |= 1 << i
 	}
+}
+
+// RejectDuplicate returns a denial if the request has a Duplicate field, and otherwise nil.
+func (r *Request) RejectDuplicate() *Denial {
+	if r.Duplicate == "" {
+		return nil
+	}
+	return &Denial{Reason: Malformed,
+		Message: fmt.Sprintf("the request has the field %q twice: it must have it once", r.Duplicate)}
 }

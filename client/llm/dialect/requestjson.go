@@ -155,7 +155,8 @@ func (r *requestReader) entry(path []byte, kind byte) {
 }
 
 func (r *requestReader) setModel(name string) {
-	if r.Model == "" {
+	// The events of a Responses WebSocket select their model, whatever its URL names.
+	if r.Model == "" || r.call.Class == Session && !r.call.Converses() && name != "" {
 		r.Model = name
 	}
 }
