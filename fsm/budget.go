@@ -69,7 +69,7 @@ func (s *State) putBudget(c *PutBudget) Result {
 			}
 		}
 	}
-	if s.graves()+len(gone) > s.bounds.tombstones {
+	if !s.canRemove(gone) {
 		return full("graves", s.bounds.tombstones)
 	}
 	if why := cmp.Or(s.incompatibility(b), old.removedPlan(b)); why != "" {
@@ -118,7 +118,7 @@ func (s *State) deleteBudget(c *DeleteBudget) Result {
 		return Result{Code: CodeUnknownBudget}
 	case !p.matches(c.Expect):
 		return p.conflict()
-	case s.graves()+len(p.states) > s.bounds.tombstones:
+	case !s.canRemove(p.states):
 		return full("graves", s.bounds.tombstones)
 	}
 	if children := s.children[c.Name]; len(children) > 0 {

@@ -47,6 +47,19 @@ type retirement struct {
 // end returns when the last lease of the retired limit is over.
 func (r *retirement) end() budget.Instant { return max(r.until, r.limit.timedUntil) }
 
+// canRemove reports whether there is room to remember some limits once they are removed. One that
+// is still closed may leave a tombstone as well, which versions before 7 do not count.
+func (s *State) canRemove(limits []*limit) bool {
+	n := s.graves() + len(limits)
+	for _, l := range limits {
+		_, exists := s.tombstones[tombstone{l.budget, l.Metric}]
+		if s.version.has(featureStagedRestore) && l.emptyUntil > s.t && !exists {
+			n++
+		}
+	}
+	return n <= s.bounds.tombstones
+}
+
 // removeLimits takes limits of one budget out of force.
 func (s *State) removeLimits(gone []*limit) {
 	switch {

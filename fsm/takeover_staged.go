@@ -21,7 +21,7 @@ func (s *State) beginRestore(c *TakeOver) Result {
 	switch {
 	case !c.Adopt || own || s.origin != nil || s.last == Counters{}:
 		return s.takeOver(c)
-	case s.graves()+len(s.limits)-len(s.retired) > s.bounds.tombstones:
+	case !s.canRemove(slices.DeleteFunc(slices.Collect(maps.Values(s.limits)), isRetired)):
 		return full("graves", s.bounds.tombstones)
 	}
 	for _, id := range slices.Sorted(maps.Keys(s.sessions)) {
@@ -47,6 +47,8 @@ func (s *State) beginRestore(c *TakeOver) Result {
 	}
 	return res
 }
+
+func isRetired(l *limit) bool { return l.gone != nil }
 
 // mustDo panics unless a step that cannot be refused has succeeded.
 func (s *State) mustDo(res Result) {

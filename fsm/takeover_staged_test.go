@@ -176,6 +176,34 @@ func TestRestoreAdoptsEarlyBudgets(t *testing.T) {
 	}
 }
 
+// TestRestoreCountsTombstonesOfClosedLimits: removing a closed limit leaves a retired limit and a
+// tombstone. Only the first was counted, so a later step of the restore was refused, and panicked.
+func TestRestoreCountsTombstonesOfClosedLimits(t *testing.T) {
+	l := budget.Limit{Metric: "m", Amount: 1, Per: time.Minute, Kind: budget.KindSliding}
+	for room, want := range map[int]Code{1: CodeFull, 2: CodeDone} {
+		r := &recoveryRun{TB: t, s: newState()}
+		r.must(put("b", hourly(1)), Command{DeleteBudget: &DeleteBudget{Name: "b"}},
+			upgradeTo(LatestVersion), put("b", l))
+		r.wait(time.Hour + time.Second) // the first tombstone is gone, and the limit is still closed
+		r.s.bounds.tombstones = room
+		if got := r.do(beginStaged).Code; got != want {
+			t.Errorf("with room for %d: got %s, want %s", room, got, want)
+		}
+	}
+}
+
+// TestRemovingAClosedLimitNeedsRoomForItsTombstone: without it the state broke its own bound.
+func TestRemovingAClosedLimitNeedsRoomForItsTombstone(t *testing.T) {
+	r := newRecoveryRun(t, recoveryDate, nil)
+	r.must(beginStaged, putKeyedB(budget.Limit{Per: time.Hour}), finishStaged)
+	r.s.bounds.tombstones = 1
+	for _, c := range []Command{{DeleteBudget: &DeleteBudget{Name: "b"}}, put("b", hourly(1))} {
+		if got := r.do(c).Code; got != CodeFull {
+			t.Errorf("got %s, want %s", got, CodeFull)
+		}
+	}
+}
+
 // TestResumeOpensLaterLimits: a closed limit that is replaced leaves a tombstone of up to two
 // periods, which would close its successors.
 func TestResumeOpensLaterLimits(t *testing.T) {
