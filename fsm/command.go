@@ -134,7 +134,7 @@ func (c Command) problem() string {
 	case c.Reserve != nil:
 		return c.Reserve.problem()
 	case c.Settle != nil:
-		return costProblem("used", c.Settle.Used, 0)
+		return c.Settle.Problem()
 	case c.PutAccess != nil:
 		return oneLine(access.Validate(c.PutAccess.Clients))
 	}

@@ -58,6 +58,7 @@ const (
 	featureFairQueue         = feature(version7) // waiters reserve credits: lease.Ask.Reserved
 	featureSessionSources    = feature(version7) // sessions name their process: session_source.go
 	featureVirtualKeys       = feature(version7) // API keys of the LLM gateway: virtualkeys.go
+	featureZeroCosts         = feature(version7) // a reservation may cost 0: reserve_zero.go
 )
 
 // The cluster versions that introduced optional command fields. FSM.Gate checks all of them.
@@ -161,6 +162,8 @@ var gates = []gate{
 	{field: "Reserve.TTL", feature: featureTimedLeases, subject: "reserve.ttl",
 		isSet: func(c Command) bool { return c.Reserve != nil && c.Reserve.TTL != 0 },
 		strip: func(c Command) { c.Reserve.TTL = 0 }},
+	{field: "Reserve.Cost.N=0", feature: featureZeroCosts, inHandler: true, subject: "a cost of 0",
+		isSet: func(c Command) bool { return c.Reserve != nil && firstZero(c.Reserve.Cost) >= 0 }},
 	{field: "Acquire.Corrections", feature: featureUsageHistory, subject: "acquire.corrections",
 		isSet: func(c Command) bool { return c.Acquire != nil && len(c.Acquire.Corrections) > 0 },
 		strip: func(c Command) { c.Acquire.Corrections = nil }},

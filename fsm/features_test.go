@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"fmt"
 	"go/ast"
 	"go/constant"
 	"go/parser"
@@ -75,7 +76,8 @@ func gatedCommands() map[string]Command {
 		"Acquire.Asks.Reserved": acquire(lease.Request{Asks: []lease.Ask{{Want: 1, Reserved: 1}}}),
 		"Acquire.Spent.Early": acquire(lease.Request{
 			Spent: []lease.Spent{{Lease: 1, Amount: 1, Early: time.Second}}}),
-		"Reserve.TTL": timed,
+		"Reserve.TTL":      timed,
+		"Reserve.Cost.N=0": reserveOf(2, "b", 0),
 
 		"Acquire.Corrections": acquire(lease.Request{Corrections: []lease.Correction{{Life: 1}}}),
 		"Return.Corrections":  {Return: &Return{Session: 1, Corrections: []lease.Correction{{Life: 1}}}},
@@ -138,6 +140,9 @@ func TestGates(t *testing.T) {
 				}
 				continue
 			}
+			if g.inHandler && res.Code == CodeInvalid { // as an older release rejects the value
+				res = rejection
+			}
 			if res.Code == CodeVersion {
 				proposed = Command{} // which is invalid and changes nothing
 			}
@@ -165,7 +170,10 @@ func isSetAt(v reflect.Value, field string) bool {
 	name, rest, _ := strings.Cut(field, ".")
 	name, value, isEnum := strings.Cut(name, "=")
 	v = reflect.Indirect(v).FieldByName(name)
-	return isSetAt(v, rest) && (!isEnum || v.String() == value)
+	if isEnum {
+		return fmt.Sprint(v) == value
+	}
+	return isSetAt(v, rest)
 }
 
 // TestCommandFieldsAreListed fails for a command, a field at any depth or a value of an enumeration

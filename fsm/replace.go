@@ -70,7 +70,7 @@ func (s *State) refuseReplacement(
 // refundTentatively changes the accounts as cancelling a reservation would, and nothing else.
 func (s *State) refundTentatively(r *reservation, undo *undoLog) {
 	ss := r.session()
-	for _, h := range r.Leases {
+	for _, h := range ss.Leases {
 		if !s.returnable(h) {
 			continue
 		}

@@ -68,7 +68,8 @@ type reservation struct {
 	// Begin is until when what it is for may begin: when the first of its leases ends.
 	Begin budget.Instant `cbor:"6,keyasint,omitempty"`
 	// Leases are what it is charged, and Draws the weights by which each of them was. Draws is nil if
-	// nothing is weighed. Both are empty once it is closed, and Used is set.
+	// nothing is weighed. Both are empty once it is closed, and Used is set. A limit of which it
+	// reserved 0 has a placeholder: see reserve_zero.go.
 	Leases []heldLease       `cbor:"7,keyasint,omitempty"`
 	Draws  [][]budget.Weight `cbor:"8,keyasint,omitempty"`
 	Used   []Cost            `cbor:"9,keyasint,omitempty"`
@@ -97,11 +98,12 @@ func (c *Reserve) same(d *Reserve) bool {
 func (r *reservation) session() *session {
 	whom := r.Asked.Whom
 	ss := &session{ID: r.Session, Budget: whom.Budget, Key: whom.Key, Labels: whom.Labels,
-		Priority: whom.Priority, Client: whom.Client, Leases: slices.Clone(r.Leases), reserves: true}
+		Priority: whom.Priority, Client: whom.Client, reserves: true,
+		Leases: slices.DeleteFunc(slices.Clone(r.Leases), heldLease.isPlaceholder)}
 	if key, only := whom.Labels.Key(); only {
 		ss.Key, ss.Labels = key, nil
 	}
-	for _, h := range r.Leases {
+	for _, h := range ss.Leases {
 		m := askedLimit{Limit: h.Limit, Window: h.Window}
 		if !h.timed() {
 			m.Charged = h.Amount

@@ -24,7 +24,7 @@ import (
 type Reserve struct {
 	ID   ReservationID `cbor:"1,keyasint"`
 	Whom OpenSession   `cbor:"2,keyasint"` // whose accounts are charged
-	Cost []Cost        `cbor:"3,keyasint"` // in order of the names, each at least 1
+	Cost []Cost        `cbor:"3,keyasint"` // in order of the names; 0 from version 7 on
 	// Lifetime is how long the reservation may stay open: MinReservationLifetime to
 	// MaxReservationLifetime, in cluster time. Then all of it counts as used.
 	Lifetime time.Duration `cbor:"4,keyasint"`
@@ -82,16 +82,16 @@ func (c Reserve) problem() string {
 	if p := c.Whom.problem(); p != "" {
 		return p
 	}
-	return costProblem("cost", c.Cost, 1)
+	return costProblem("cost", c.Cost)
 }
 
 // Problem says how c is malformed, whatever the state is, or returns "".
 func (c Reserve) Problem() string { return c.problem() }
 
 // Problem says how c is malformed, whatever the state is, or returns "".
-func (c Settle) Problem() string { return costProblem("used", c.Used, 0) }
+func (c Settle) Problem() string { return costProblem("used", c.Used) }
 
-func costProblem(field string, cost []Cost, least budget.Credits) string {
+func costProblem(field string, cost []Cost) string {
 	if len(cost) > maxCosts {
 		return fmt.Sprintf("%s: names %d metrics, at most %d", field, len(cost), maxCosts)
 	}
@@ -102,9 +102,8 @@ func costProblem(field string, cost []Cost, least budget.Credits) string {
 				field, len(c.Name), budget.MaxNameLen)
 		case i > 0 && cmp.Compare(cost[i-1].Name, c.Name) >= 0:
 			return fmt.Sprintf("%s: %.40q must come in order of name, and once", field, c.Name)
-		case c.N < least || c.N > budget.MaxAmount:
-			return fmt.Sprintf("%s: %.40s is %d, must be in %d..%d",
-				field, c.Name, c.N, least, budget.MaxAmount)
+		case c.N < 0 || c.N > budget.MaxAmount:
+			return fmt.Sprintf("%s: %.40s is %d, must be in 0..%d", field, c.Name, c.N, budget.MaxAmount)
 		}
 	}
 	return ""
@@ -135,6 +134,9 @@ func drawn(cost []Cost, by []budget.Weight) (sum budget.Credits) {
 
 // reserve makes a reservation.
 func (s *State) reserve(c *Reserve) Result {
+	if refused, is := s.refuseZero(c.Cost); is {
+		return refused
+	}
 	old := s.replaced(c)
 	if r := s.reservation(c.ID); r != nil {
 		if !r.Asked.same(c) {
@@ -155,12 +157,13 @@ func (s *State) reserve(c *Reserve) Result {
 	if p := at.costProblem(c); p != "" {
 		return Result{Code: CodeInvalid, Detail: p}
 	}
-	asks, draws := at.asks(c.Cost)
+	named, draws := at.asks(c.Cost)
+	if refused, is := s.refuseDebtors(&at, named); is {
+		return refused
+	}
+	asks := withNeed(named)
 	for i := range asks {
 		asks[i].TTL = c.leaseTTL(at.limits[asks[i].Limit])
-	}
-	if refused, is := s.refuseDebtors(&at, asks); is {
-		return refused
 	}
 	if refused, is := s.refuseReplacement(old, ss, &at, asks); is {
 		return refused
@@ -185,7 +188,7 @@ func (s *State) reserve(c *Reserve) Result {
 	for _, g := range s.grant(ss, &at, &lease.Request{Seq: 1, Asks: asks}) {
 		r.Begin = min(r.Begin, s.t.Add(g.TTL))
 	}
-	r.Leases, r.Metered = ss.Leases, s.meterReservation(&at, asks)
+	r.Leases, r.Metered = at.withPlaceholders(ss.Leases, named), s.meterReservation(&at, named)
 	s.reservations.add(r)
 	return Result{Code: CodeDone, Reservation: r.status(s.t)}
 }
@@ -256,14 +259,14 @@ func (c *Reserve) leaseTTL(l budget.Limit) time.Duration {
 	return max(c.TTL, l.Span())
 }
 
-// asks returns what a cost needs of each limit, and by which weights. The weights are nil if they
-// are those of budgets that have none.
+// asks returns what a cost needs of each limit that it names, perhaps 0, and by which weights. The
+// weights are nil if they are those of budgets that have none.
 func (at *scope) asks(cost []Cost) (asks []lease.Ask, draws [][]budget.Weight) {
 	weighed := false
 	for i, l := range at.limits {
 		by := at.levels.Draws(i, l.Metric)
 		n := drawn(cost, by)
-		if n == 0 {
+		if n == 0 && !namesZero(cost, by) {
 			continue
 		}
 		asks = append(asks, lease.Ask{Limit: i, Need: n, Want: n})
@@ -317,7 +320,7 @@ func (s *State) settleReservation(c *Settle) Result {
 	}
 	s.returned = s.takeReturns(s.returned[:0], ss, returns)
 	for i, h := range r.Leases {
-		if l := s.limits[h.Limit]; l != nil {
+		if l := s.limits[h.Limit]; l != nil && (!h.isPlaceholder() || drew[i] > 0) {
 			s.settle(ss, l, true, drew[i])
 		}
 	}

@@ -16,6 +16,9 @@ const tellsUse = 5
 // expiresDebts is the version of the rules from which on the debt of an idle account expires.
 const expiresDebts = 7
 
+// reservesZero is the version of the rules from which on a reservation may have a cost of 0.
+const reservesZero = 7
+
 // mostOwing is how many accounts owe something before that, at most. What others would is forgiven.
 const mostOwing = 100_000
 
@@ -49,6 +52,21 @@ type pledge struct {
 	n int64
 }
 
+// pledgeOf returns what a reservation was charged of a limit. A cost of 0 leaves no grant in the
+// trace, so from reservesZero on that may be nothing, of any limit for which the session has a key.
+func (m *model) pledgeOf(s *session, serial uint64) (p pledge, ok bool) {
+	if i := slices.IndexFunc(s.pledges, func(p pledge) bool { return p.limit == serial }); i >= 0 {
+		return s.pledges[i], true
+	}
+	p.limit, ok = serial, true
+	if l := m.limits[serial]; l != nil {
+		former := s.owner // its budget may have another parent by now, or be deleted
+		former.budget = l.budget
+		p.key, ok = m.families.key(former, l.budget)
+	}
+	return p, ok && m.version >= reservesZero
+}
+
 // useOf is a reservation that is settled: how much it has used of a limit.
 func (m *model) useOf(s *session, at *Located) *Violation {
 	if m.version < tellsUse || m.entry.at.Event.Version != 0 { // or before that, in the same entry
@@ -56,12 +74,11 @@ func (m *model) useOf(s *session, at *Located) *Violation {
 		return nil
 	}
 	e, l := &at.Event, m.limits[at.Event.Limit]
-	i := slices.IndexFunc(s.pledges, func(p pledge) bool { return p.limit == e.Limit })
-	if i < 0 {
+	p, ok := m.pledgeOf(s, e.Limit)
+	if !ok {
 		return refuse("Settle", "Pledged", "reservation %d used %d credits of limit %d, and was charged "+
 			"none", s.id, e.N, e.Limit)
 	}
-	p := s.pledges[i]
 	for _, g := range s.leases {
 		if g.forgotten || g.limit.serial != e.Limit {
 			continue

@@ -3183,7 +3183,7 @@ type ReserveRequest struct {
 	Labels map[string]string `protobuf:"bytes,4,rep,name=labels,proto3" json:"labels,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	// The priority, as in OpenSessionRequest.
 	Priority string `protobuf:"bytes,5,opt,name=priority,proto3" json:"priority,omitempty"`
-	// The amount of each metric or weighted cost, 1 to 2^53.
+	// The amount of each metric or weighted cost, 0 to 2^53.
 	Cost map[string]int64 `protobuf:"bytes,6,rep,name=cost,proto3" json:"cost,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
 	// How long the reservation can stay open, 1 second to 24 hours of cluster time. 0 means 15 minutes.
 	LifetimeNanos int64 `protobuf:"varint,7,opt,name=lifetime_nanos,json=lifetimeNanos,proto3" json:"lifetime_nanos,omitempty"`

@@ -34,7 +34,7 @@ func (l *log) errand() {
 	settle := &fsm.Settle{ID: job.ID, Cancel: l.r.IntN(8) == 0}
 	for _, c := range job.Cost {
 		if l.r.IntN(8) > 0 {
-			c.N = budget.Credits(l.r.Int64N(2*int64(c.N) + 1))
+			c.N = budget.Credits(l.r.Int64N(2*max(1, int64(c.N)) + 1))
 			settle.Used = append(settle.Used, c)
 		}
 	}
@@ -58,6 +58,9 @@ func (l *log) job() fsm.Reserve {
 			r.Cost = append(r.Cost, fsm.Cost{Name: m.Metric, N: 1 + budget.Credits(l.r.Int64N(
 				int64(m.Bound())/2+1))})
 		}
+	}
+	if l.s.Version() == fsm.LatestVersion && l.number%8 == 0 {
+		r.Cost[0].N = 0
 	}
 	return r
 }
