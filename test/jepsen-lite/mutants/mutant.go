@@ -71,7 +71,7 @@ func All() []Mutant {
 		slotMutants, familyMutants,
 		overrideMutants, calendarMutants, sharedMutants,
 		nodeMutants, streamMutants, logMutants, identityMutants, reservationMutants,
-		creditMutants, replicaMutants, failoverMutants, harmlessMutants,
+		creditMutants, historyMutants, replicaMutants, failoverMutants, harmlessMutants,
 	)
 }
 

@@ -1,0 +1,24 @@
+package mutants
+
+// historyMutants break the invariants RestoreHolds, Usage and AuditHistory. Their tests check
+// fsm.Invariants after every entry.
+var historyMutants = []Mutant{
+	{
+		Name: "restore-opens-limits-early", Rule: "Books", By: Tested,
+		Means: "a short limit opens before a staged restore is finished",
+		Test:  Test{"fsm", "TestStagedRestoreKeepsLimitsClosed"},
+		Edits: []Edit{{"fsm.State.holdClosed", "if > condition", never}},
+	},
+	{
+		Name: "usage-memory-uncounted", Rule: "Books", By: Tested,
+		Means: "the usage history grows without counting the memory against its bound",
+		Test:  Test{"fsm", "TestUsageIsNetAndCountedOnce"},
+		Edits: []Edit{{"fsm.usage.record", "if 2 of 2 > condition", "grown < 0"}},
+	},
+	{
+		Name: "audit-id-ahead", Rule: "Books", By: Tested,
+		Means: "an audit record gets an id that the history has not given out yet",
+		Test:  Test{"fsm", "TestAuditRecords"},
+		Edits: []Edit{{"fsm.auditState.add", "assign 2 of 5", "$1 = $2 + 1"}},
+	},
+}
