@@ -258,7 +258,11 @@ func (h *Holder) trust(now Reading, l *limitState, d *denial, ask Ask) time.Dura
 	case notified: // others may take what comes back, which makes the retry time too early
 		return min(l.demand.horizon, max(time.Second/2, l.span/8))
 	}
-	return min(max(elapsed(d.since, now.Mono), min(l.tick(), time.Second)), l.demand.horizon)
+	most := l.demand.horizon
+	if l.reserves { // other processes probably reserve too, and may refund at any time
+		most = min(most, refundPoll)
+	}
+	return min(max(elapsed(d.since, now.Mono), min(l.tick(), time.Second)), most)
 }
 
 // pauseRefill lets an empty bucket that refills quickly gather credits for a tick, so that it is

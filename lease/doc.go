@@ -24,6 +24,7 @@
 //   - session.go: keys that have no session
 //   - slots.go: leases of slots, which are kept by heartbeats
 //   - reserve.go, debt.go, pledge.go: reservations, which are settled when their cost is known
+//   - refund_bucket.go: how reservations on a token bucket stay refundable
 //   - pool.go, checkout.go: the local token pool, from which many goroutines spend without a lock
 //   - record.go, status.go: what a holder reports
 package lease

@@ -362,6 +362,9 @@ func (h *Holder) Close(now Reading) []Return {
 		l := &h.states[i]
 		l.expire(now, &h.rec)
 		h.rec.corrections.add(l, l.debt)
+		if u := l.unsent; u != nil { // first, since they keep what is returned below
+			returns = append(returns, u.late[:min(len(u.late), MaxReturns-len(returns))]...)
+		}
 		for j := range l.leases {
 			l.leases[j].reserved = 0 // what is not settled by now counts as used
 			if !l.leases[j].returned && l.leases[j].left > 0 && len(returns) < MaxReturns {
@@ -371,11 +374,6 @@ func (h *Holder) Close(now Reading) []Return {
 	}
 	for _, r := range h.reports {
 		returns = append(returns, r.returns[:min(len(r.returns), MaxReturns-len(returns))]...)
-	}
-	for i := range h.states {
-		if u := h.states[i].unsent; u != nil {
-			returns = append(returns, u.late[:min(len(u.late), MaxReturns-len(returns))]...)
-		}
 	}
 	h.endAll()
 	h.state, h.request.outstanding, h.reports = Closed, false, nil

@@ -45,6 +45,7 @@ func (l *limitState) notePledgedEnd(d *heldLease) {
 	}
 	l.pledgedEnd.Mono = min(l.pledgedEnd.Mono, end.Mono)
 	l.pledgedEnd.Wall = min(l.pledgedEnd.Wall, end.Wall)
+	l.scheduleWriteOff(d)
 }
 
 func (l *limitState) unpledge(id ID) {
@@ -65,6 +66,7 @@ func (l *limitState) refundableUntil(d *heldLease) Reading {
 // expirePledged ends the pledged leases that cannot be refunded any more.
 func (l *limitState) expirePledged(now Reading, rec *recorder) {
 	if len(l.pledged) > 0 && !now.before(l.pledgedEnd) {
+		l.writeOff(now)
 		l.endPledged(rec, func(d *heldLease) bool { return !now.before(l.refundableUntil(d)) })
 	}
 }

@@ -40,7 +40,7 @@ func (h *Holder) leaseTTL(l *limitState, need budget.Credits, held bool) time.Du
 		ttl = max(ttl, l.maxTTL/16)
 	case l.reserves && l.limit.Refills():
 		// A refund needs a live lease. Meanwhile the rest of the bucket must have room to refill.
-		ttl = max(2*ttl, l.maxTTL/16, l.limit.RefillTime(max(0, l.bound()-need))/2)
+		ttl = max(2*ttl, l.maxTTL/16, l.limit.RefillTime(max(0, l.bound()-need)))
 	case l.graceEnds == math.MaxInt64 && l.tick() >= openingGrace:
 		// The first lease is short, since the process may exit without reporting when it spent it.
 		ttl += min(l.tick(), time.Second)

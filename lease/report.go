@@ -11,7 +11,7 @@ import "github.com/leased-io/leased/core/budget"
 // left of them.
 type report struct {
 	life    uint64
-	returns []Return
+	returns []Return // at most MaxReturns, so that they fit into one request
 }
 
 // maxReports bounds the reports that wait for a request. Of more changes than that in a row, the
@@ -42,8 +42,11 @@ func (h *Holder) endLife(l *limitState) {
 		return
 	}
 	r := report{life: l.life}
+	if l.unsent != nil {
+		r.returns = l.unsent.late
+	}
 	for i := range l.leases {
-		if d := &l.leases[i]; !d.returned && d.left > 0 {
+		if d := &l.leases[i]; !d.returned && d.left > 0 && len(r.returns) < MaxReturns {
 			d.reserved = 0 // what reservations give back of it later counts as spent
 			r.returns = append(r.returns, l.giveUp(d, d.left, &h.rec))
 		}

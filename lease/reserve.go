@@ -23,6 +23,10 @@ const RefundWithin = 750 * time.Millisecond
 // gives credits back: one for each settlement would have the coordinator do more than the callers.
 const refundEvery = 50 * time.Millisecond
 
+// refundPoll is for how long at most a limit that reservations are made on caches a denial. The
+// leader does not notify a key without a session of refunds.
+const refundPoll = 500 * time.Millisecond
+
 // Reservation is what one offer has taken and may give back. The zero value has taken nothing. It
 // must not be copied.
 type Reservation struct {
@@ -52,7 +56,7 @@ type settling struct {
 	used budget.Credits
 	// reserves says that reservations are made on the limit.
 	reserves bool
-	// pledgedEnd is where the first of the pledged leases ends.
+	// pledgedEnd is where the first of the pledged leases ends, or writeOff is due.
 	pledgedEnd Reading
 	tally      Tally // without Held
 }
@@ -80,7 +84,11 @@ func (h *Holder) reserve(now Reading, cost Cost, r *Reservation, c caller) Verdi
 		return Admitted
 	}
 	for i := range h.states {
-		h.states[i].reserves = true
+		l := &h.states[i]
+		l.reserves = true
+		if l.timed && i < len(cost) && cost[i] > 0 {
+			l.returnAged(h.observe(now), &h.rec)
+		}
 	}
 	h.reserving = r
 	v := h.admit(now, cost, c)
@@ -160,11 +168,10 @@ func (h *Holder) refund(now Reading, r *Reservation, i int, n budget.Credits) {
 		if d == nil {
 			continue
 		}
-		part := min(n, t.n)
+		part, unreported := d.release(t.n, min(n, t.n))
 		n -= part
-		d.reserved -= t.n
-		l.tell(d, t.early, t.n-part)
-		l.notePending(d, t.n-part, now.Mono)
+		l.tell(d, t.early, unreported)
+		l.notePending(d, unreported, now.Mono)
 		h.rec.refunded(d, part, r.serial)
 		l.refund(now, d, part, &h.rec)
 	}
@@ -235,7 +242,7 @@ func (l *limitState) keepFor(d *heldLease) budget.Credits {
 	if l.concurrent || !l.reserves && !d.timed && !d.refundsLate {
 		return 0
 	}
-	return d.left + d.reserved
+	return d.left + d.reserved + l.unsent.deferredOf(d.id)
 }
 
 // leaseOf returns a live lease and its limit, or nil.

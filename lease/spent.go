@@ -1,6 +1,7 @@
 package lease
 
 import (
+	"slices"
 	"time"
 
 	"github.com/leased-io/leased/core/budget"
@@ -20,7 +21,10 @@ const firstTickParts = 16
 // unsent is what the next request reports of one limit.
 type unsent struct {
 	spent []Spent
-	late  []Return // of leases that are over
+	late  []Return // of leases that are over or aged
+	// deferred has the reports of credits that a return in late keeps. The coordinator takes reports
+	// before returns, so these must wait for the request after that return.
+	deferred []Spent
 	// pending counts the credits whose report is worth a request, the first of them from since on, a
 	// Reading.Mono.
 	pending budget.Credits
@@ -36,13 +40,18 @@ type ticking struct {
 	early time.Duration
 	spent budget.Credits // before end, and not in unsent yet
 	long  bool           // the lease is much longer than a round trip
+	// writtenOff is what open reservations took of a bucket's lease and cannot refund any more, as of
+	// the Reading.Mono writtenOffAt: see refund_bucket.go. It is not in heldLease.reserved.
+	writtenOff   budget.Credits
+	writtenOffAt int64
 }
 
 // startTicking has a new timed lease note when it is spent, unless it is too short to gain by that.
 func (l *limitState) startTicking(d *heldLease, start Reading, driftPPM int64, rtt RTT) {
 	long := d.ttl > max(l.maxTTL/16, 2*rtt.Timeout())
 	if d.timed && (long || d.refundsLate && d.ttl > 2*l.tick()) {
-		d.ticking = &ticking{start: start, driftPPM: driftPPM, end: start, long: long}
+		d.ticking = &ticking{start: start, driftPPM: driftPPM, end: start, long: long,
+			writtenOffAt: start.Mono}
 	}
 }
 
@@ -136,17 +145,36 @@ func (l *limitState) tell(d *heldLease, early time.Duration, n budget.Credits) {
 		return
 	}
 	u := l.toSend()
-	merge := l.limit.Refills() || len(u.spent) == MaxSpent
-	for i := len(u.spent) - 1; i >= 0; i-- {
-		if s := &u.spent[i]; s.Lease == d.id && (merge || s.Early == early) {
-			s.Early, s.Amount = min(s.Early, early), s.Amount+n
-			return
+	list := &u.spent
+	if len(u.late) > 0 && slices.ContainsFunc(u.late, func(r Return) bool { return r.Lease == d.id }) {
+		list = &u.deferred
+	}
+	*list = l.mergeSpent(*list, Spent{Lease: d.id, Window: d.window, Early: early, Amount: n})
+}
+
+// mergeSpent adds a report to a list of at most MaxSpent.
+func (l *limitState) mergeSpent(list []Spent, next Spent) []Spent {
+	merge := l.limit.Refills() || len(list) == MaxSpent
+	for i := len(list) - 1; i >= 0; i-- {
+		if s := &list[i]; s.Lease == next.Lease && (merge || s.Early == next.Early) {
+			s.Early, s.Amount = min(s.Early, next.Early), s.Amount+next.Amount
+			return list
 		}
 	}
-	if len(u.spent) == MaxSpent {
-		u.spent = u.spent[1:]
+	if len(list) == MaxSpent {
+		list = list[1:]
 	}
-	u.spent = append(u.spent, Spent{Lease: d.id, Window: d.window, Early: early, Amount: n})
+	return append(list, next)
+}
+
+// deferredOf returns how many credits of a lease the deferred reports name.
+func (u *unsent) deferredOf(id ID) (n budget.Credits) {
+	for i := 0; u != nil && i < len(u.deferred); i++ {
+		if u.deferred[i].Lease == id {
+			n += u.deferred[i].Amount
+		}
+	}
+	return n
 }
 
 // addSpent adds the reports and the late returns to a request, as far as it has room.
@@ -164,8 +192,13 @@ func (h *Holder) addSpent(r *Request) {
 		r.Spent = append(r.Spent, u.spent[:n]...)
 		u.spent = append(u.spent[:0], u.spent[n:]...)
 		n = min(len(u.late), MaxReturns-len(r.Returns))
-		r.Returns = append(r.Returns, u.late[:n]...)
-		u.late = append(u.late[:0], u.late[n:]...)
+		r.Returns = slices.Insert(r.Returns, 0, u.late[:n]...) // they were given up first
+		if u.late = append(u.late[:0], u.late[n:]...); len(u.late) == 0 {
+			for _, s := range u.deferred {
+				u.spent = l.mergeSpent(u.spent, s)
+			}
+			u.deferred = nil
+		}
 		if len(u.spent) == 0 {
 			u.pending = 0
 		}
@@ -234,8 +267,8 @@ func (l *limitState) isLate(d *heldLease, now Reading) bool {
 	return d.refundsLate && (!now.before(d.end) || !d.timed && d.window < l.window)
 }
 
-// returnLate gives up what a lease of a sliding limit has left when it is over. Its charge counts
-// for another period.
+// returnLate gives up what a lease has left, for the next request to return. The lease of a sliding
+// limit may be over, since its charge counts for another period.
 func (l *limitState) returnLate(d *heldLease, rec *recorder) {
 	if d.left == 0 || d.returned {
 		return
