@@ -122,7 +122,8 @@ func (r *HeldReservation) BeginWithin() time.Duration {
 // Reserve waits until all of cost is charged to the budget and its ancestors, as a single
 // admission. If there are too few credits, it retries when more are expected; callers are not
 // queued in order. The reserved work must start within BeginWithin, which has not elapsed when
-// Reserve returns. An ID therefore covers one start of the work.
+// Reserve returns. An ID therefore covers one start of the work. A metric may cost 0, and can still
+// be settled with usage.
 //
 // The options that apply are WithKey, WithLabels, WithPriority and ReservationLifetime (1 second to
 // 24 hours). Errors match ErrDenied or ErrUnavailable together with ctx's error, ErrTooLarge,
@@ -144,10 +145,10 @@ func (r Reservations) TryReserve(
 }
 
 const (
-	// leastAskAgain and mostAskAgain bound the pause after a refusal. Credits that others give back
-	// are found after the longer one.
+	// leastAskAgain and mostAskAgain bound the pause after a refusal. The cluster does not notify
+	// these callers of refunds, so they find them after the longer one.
 	leastAskAgain = 10 * time.Millisecond
-	mostAskAgain  = 5 * time.Second
+	mostAskAgain  = 500 * time.Millisecond
 	// minBeginWithin is the time beyond the round trip that a reservation requests for starting its
 	// work.
 	minBeginWithin = 10 * time.Millisecond
@@ -169,6 +170,7 @@ func (r Reservations) reserve(
 			if p != untilAdmitted || refused.tooLarge {
 				return nil, err
 			}
+			wait = r.skipLateRetry(ctx, wait)
 		case err != nil || got.BeginWithin() > 0:
 			return got, err
 		default: // the answer came too late: once the coordinator agrees, it is charged anew
@@ -179,6 +181,16 @@ func (r Reservations) reserve(
 			return nil, rpc.Errorf("%w: %w", ended, err)
 		}
 	}
+}
+
+// skipLateRetry extends a pause beyond ctx's deadline if the retry would not be answered in time.
+// The caller then gets the denial, and not an unknown outcome.
+func (r Reservations) skipLateRetry(ctx context.Context, wait time.Duration) time.Duration {
+	margin := 2*r.client.roundTrip().Smoothed + time.Millisecond
+	if deadline, ok := ctx.Deadline(); ok && time.Until(deadline) <= wait+margin {
+		return wait + 2*margin
+	}
+	return wait
 }
 
 // Replace reserves credits for work that has already started and atomically cancels another

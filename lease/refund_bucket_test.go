@@ -65,8 +65,8 @@ func agedReturn(t *testing.T) (*rig, *Reservation) {
 	return r, second
 }
 
-// TestReportsFollowTheReturnThatKeepsThem: the coordinator takes a request's reports first, and then
-// refused a return that kept the reported credits.
+// TestReportsFollowTheReturnThatKeepsThem: the coordinator takes a request's reports first, and
+// then refused a return that kept the reported credits.
 func TestReportsFollowTheReturnThatKeepsThem(t *testing.T) {
 	r, open := agedReturn(t)
 	r.h.Settle(r.now, open, Cost{400})

@@ -146,7 +146,7 @@ func (l *limitState) tell(d *heldLease, early time.Duration, n budget.Credits) {
 	}
 	u := l.toSend()
 	list := &u.spent
-	if len(u.late) > 0 && slices.ContainsFunc(u.late, func(r Return) bool { return r.Lease == d.id }) {
+	if slices.ContainsFunc(u.late, func(r Return) bool { return r.Lease == d.id }) {
 		list = &u.deferred
 	}
 	*list = l.mergeSpent(*list, Spent{Lease: d.id, Window: d.window, Early: early, Amount: n})

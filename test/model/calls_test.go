@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -152,6 +153,11 @@ func (r *request) settle(used int64) client.Cost {
 	return cost
 }
 
+// isOverrun reports whether a usage exceeds the request's cost in some metric.
+func (r *request) isOverrun(used int64) bool {
+	return used > slices.Min(slices.Collect(maps.Values(r.cost)))
+}
+
 func (r *request) holdsSlots() bool {
 	switch {
 	case r.settled:
@@ -198,7 +204,9 @@ func (w *world) newRequest(s step, t traits) *request {
 	r.cost, r.spent = client.Cost{"req": r.n}, r.n
 	h := w.hierarchy(r.budget)
 	if h.hasMetric("tok") && !r.is(metered|byNumber) {
-		r.cost["tok"] = r.n
+		if r.cost["tok"] = r.n; s.get("tok") == "0" {
+			r.cost["tok"] = 0
+		}
 	}
 	if len(h) > 0 {
 		r.definition = h[0].Budget
@@ -372,7 +380,7 @@ func (w *world) withHeld(s step, use func(context.Context, *request) error) {
 
 func (w *world) settle(s step) {
 	w.withHeld(s, func(ctx context.Context, r *request) (err error) {
-		w.indebted = w.indebted || s.number("used") > r.n
+		w.indebted = w.indebted || r.isOverrun(s.number("used"))
 		switch {
 		case r.slot != nil:
 			r.settled = true

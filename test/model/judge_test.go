@@ -38,6 +38,9 @@ func (w *world) judge(r *request) {
 		w.note("%s at %s: %s", r.step.op.name, r.end.cluster, r.verdict)
 	}
 	r.judged, r.judgedAfter = true, w.begun
+	if r.step.get("want") == "admitted" && r.err != nil {
+		w.violate("accuracy", r, "the script expects an admission, but got: %v", r.err)
+	}
 	if r.is(records) || r.n == 0 {
 		return
 	}

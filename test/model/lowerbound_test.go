@@ -60,7 +60,7 @@ func (r *request) isPlain() bool {
 
 // noteRequest records a request that begins.
 func (w *world) noteRequest(r *request) {
-	if r.is(records) || r.step.op.name == "Do" && r.step.number("used") > r.n {
+	if r.is(records) || r.step.op.name == "Do" && r.isOverrun(r.step.number("used")) {
 		w.indebted = true
 	}
 	w.hierarchy(r.budget).each(r, func(l *limit, key string, _ int64) {

@@ -48,6 +48,8 @@ var parameters = map[string][]string{
 	"option":   {"none", "background", "expiring", "sizing", "priority"},
 	"n":        {"1", "2", "2", "3", "3", "5"},
 	"used":     {"0", "1", "4", "50"},
+	"tok":      {"n", "n", "0"}, // the cost in the metric tok
+	"want":     {"any"},         // a regression script may require "admitted"
 	"deadline": {"2s", "250ms", "12s"},
 	"async":    {"no", "yes"},
 	"repeat":   {"1", "3", "3", "8", "8"},
@@ -66,7 +68,7 @@ const (
 		"weight sharing plans planned as"
 	ofOverride = "budget limit scope key"
 	ofLimiter  = "client budget key via policy option"
-	ofCall     = ofLimiter + " n used deadline async repeat"
+	ofCall     = ofLimiter + " n tok used want deadline async repeat"
 	ofService  = "client budget key n deadline async repeat"
 	ofInline   = "client kind amount per burst key n deadline async repeat"
 )
