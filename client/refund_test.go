@@ -259,3 +259,36 @@ func TestNewPeriodChargesNoUnspentLease(t *testing.T) {
 		}
 	}
 }
+
+// TestLateRefundKeepsTheBucketsBound: while a reservation is open, the bucket refills what it has
+// written off. Two processes together still get no more than the burst when it is cancelled.
+func TestLateRefundKeepsTheBucketsBound(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := clienttest.NewCoordinator(budget.Budget{Name: "llm", Limits: []budget.Limit{
+			{Metric: "tokens", Kind: budget.KindBucket, Amount: 1000, Per: time.Minute}}})
+		defer c.Close()
+		ctx, admitted := t.Context(), 0
+		open := func() *client.Limiter {
+			l, err := c.Client().Limiter(ctx, "llm")
+			if err != nil {
+				t.Fatal(err)
+			}
+			return l
+		}
+		first := open()
+		r, err := first.Reserve(ctx, client.Cost{"tokens": 400})
+		if err != nil {
+			t.Fatal(err)
+		}
+		sleep(30 * time.Second)
+		for _, l := range []*client.Limiter{open(), first} {
+			for d, _ := l.Decide(ctx, 10); d.Allowed(); d, _ = l.Decide(ctx, 10) {
+				admitted += 10
+			}
+			r.Cancel()
+		}
+		if admitted < 950 || admitted > 1000 {
+			t.Errorf("%d tokens were admitted at once, want 950 to 1000", admitted)
+		}
+	})
+}

@@ -43,6 +43,12 @@ var reservationMutants = []Mutant{
 		Edits: []Edit{{"client.Meter.Debit", "if 4 of 4 > condition", never}},
 	},
 	{
+		Name: "written-off-and-refunded", Rule: "R8", By: Tested,
+		Means: "a reservation refunds credits that were reported as spent, and that the bucket refills",
+		Test:  Test{"lease", "TestWrittenOffCreditsAreNotRefunded"},
+		Edits: []Edit{{"lease.heldLease.release", "assign 1 of 6", "$1 = unused"}},
+	},
+	{
 		Name: "reserved-again", Rule: "Books", By: Tested,
 		Means: "a reservation whose answer was lost is charged a second time",
 		Test:  Test{"fsm", "TestRandomReservations"},

@@ -2,7 +2,7 @@ package mutants
 
 // without returns the edit that writes a copy of each session that lacks something.
 func without(what string) []Edit {
-	return []Edit{{"fsm.Image.writeItems", "if 6 of 7", `
+	return []Edit{{"fsm.Image.writeItems", "if 7 of 8", `
 		part := *ss
 		` + what + `
 		if err := out.session(&part); $2 $3`}}
@@ -26,12 +26,12 @@ var snapshotMutants = []Mutant{
 	{
 		Name: "snapshot-without-time", Rule: "Books", By: Pure,
 		Means: "a restored replica does not know the cluster time",
-		Edits: []Edit{{"fsm.State.image", "assign 1 of 13 > element 4 of 19", "$1: 0 * $2"}},
+		Edits: []Edit{{"fsm.State.image", "assign 1 of 14 > element 4 of 19", "$1: 0 * $2"}},
 	},
 	{
 		Name: "snapshot-without-epoch", Rule: "R3", By: Pure,
 		Means: "a restored replica has no epoch",
-		Edits: []Edit{{"fsm.State.image", "assign 1 of 13 > element 5 of 19", "$1: 0 * $2"}},
+		Edits: []Edit{{"fsm.State.image", "assign 1 of 14 > element 5 of 19", "$1: 0 * $2"}},
 	},
 	{
 		Name: "snapshot-without-leases", Rule: "Books", By: Pure,
@@ -48,8 +48,8 @@ var snapshotMutants = []Mutant{
 		Name: "snapshot-without-tombstones", Rule: "Books", By: Pure,
 		Means: "a restored replica has no tombstones of removed limits",
 		Edits: []Edit{
-			{"fsm.State.image", "assign 1 of 13 > call 2 of 6", "0"},
-			{"fsm.State.image", "assign 8 of 13",
+			{"fsm.State.image", "assign 1 of 14 > call 2 of 6", "0"},
+			{"fsm.State.image", "assign 8 of 14",
 				"_ = tombstoneItem{name.budget, name.metric, until}"},
 		},
 	},
@@ -62,8 +62,8 @@ var snapshotMutants = []Mutant{
 		Name: "snapshot-without-counters", Rule: "Books", By: Pure,
 		Means: "a restored replica numbers new leases after the largest number that is still held",
 		Edits: []Edit{
-			{"fsm.State.image", "assign 1 of 13 > element 10 of 19", "$1: last"},
-			{"fsm.State.image", "assign 1 of 13", before(`
+			{"fsm.State.image", "assign 1 of 14 > element 10 of 19", "$1: last"},
+			{"fsm.State.image", "assign 1 of 14", before(`
 				last := s.last
 				last.Lease = 0
 				for _, ss := range s.sessions {
@@ -84,7 +84,7 @@ var snapshotMutants = []Mutant{
 	{
 		Name: "restore-without-purge", Rule: "Books", By: Pure,
 		Means: "a restored replica never purges its tombstones",
-		Edits: []Edit{{"fsm.State.readItems", "assign 11 of 21", drop}},
+		Edits: []Edit{{"fsm.State.readItems", "assign 11 of 22", drop}},
 	},
 	{
 		Name: "restore-without-accounts", Rule: "Books", By: Pure,
