@@ -55,51 +55,64 @@ func AWSOf(host string) (region, service string) {
 type signing struct {
 	http.RoundTripper
 	*AWS
-	most int64 // bytes of a body that is not held
+	maxBuffered int64 // bytes of a body that can be read only once
 }
 
 // RoundTrip signs a request and sends it.
 func (s signing) RoundTrip(r *http.Request) (*http.Response, error) {
 	r = r.Clone(r.Context())
-	hash, err := s.hash(r)
-	if err != nil {
-		return nil, err
-	}
-	key, err := s.Credentials()
-	if err != nil {
-		return nil, fmt.Errorf("AWS credentials: %w", err)
-	}
-	if err := s.sign(r, key, hash); err != nil {
+	if err := s.sign(r); err != nil {
+		if r.Body != nil {
+			_ = r.Body.Close()
+		}
 		return nil, fmt.Errorf("sign request: %w", err)
 	}
 	return s.RoundTripper.RoundTrip(r)
 }
 
-// hash returns the hash of a body.
+// hash returns the hash of the body as it is sent, which may differ from the caller's.
 func (s signing) hash(r *http.Request) (string, error) {
 	sum := sha256.New()
-	if held := callerOf(r.Context()).body; held != nil {
-		held.mu.Lock()
-		_, _ = sum.Write(held.data)
-		held.mu.Unlock()
-	} else if r.Body != nil && r.Body != http.NoBody {
-		text, err := io.ReadAll(io.LimitReader(r.Body, s.most+1))
-		_ = r.Body.Close()
-		if err == nil && int64(len(text)) > s.most {
-			err = errors.New("the request body is too large to sign")
-		}
+	switch {
+	case r.Body == nil || r.Body == http.NoBody:
+	case r.GetBody != nil:
+		body, err := r.GetBody()
 		if err != nil {
-			return "", fmt.Errorf("read request: %w", err)
+			return "", err
+		}
+		defer body.Close()
+		var content io.Reader = body
+		if b, ok := body.(interface{ Unwrap() io.Reader }); ok {
+			content = b.Unwrap() // otherwise llm.Transport charges a request that cannot connect
+		}
+		if _, err := io.Copy(sum, content); err != nil {
+			return "", err
+		}
+	default:
+		text, err := io.ReadAll(io.LimitReader(r.Body, s.maxBuffered+1))
+		if err != nil {
+			return "", err
+		}
+		if int64(len(text)) > s.maxBuffered {
+			return "", errors.New("the request body is too large")
 		}
 		_, _ = sum.Write(text)
-		r.Body, r.ContentLength = io.NopCloser(bytes.NewReader(text)), int64(len(text))
+		r.Body, r.ContentLength = readCloser{bytes.NewReader(text), r.Body}, int64(len(text))
 	}
 	return hex.EncodeToString(sum.Sum(nil)), nil
 }
 
 // sign adds the signature headers. Only the host and the X-Amz- headers are signed, because a proxy
 // on the way to AWS may change the others.
-func (s signing) sign(r *http.Request, key AWSCredentials, hash string) error {
+func (s signing) sign(r *http.Request) error {
+	key, err := s.Credentials()
+	if err != nil {
+		return fmt.Errorf("AWS credentials: %w", err)
+	}
+	hash, err := s.hash(r)
+	if err != nil {
+		return err
+	}
 	r.URL.RawPath = awsPath(r.URL)
 	signed := &http.Request{Method: r.Method, URL: r.URL, Host: cmp.Or(r.Host, r.URL.Host),
 		Header: http.Header{}}
@@ -109,7 +122,7 @@ func (s signing) sign(r *http.Request, key AWSCredentials, hash string) error {
 		}
 	}
 	// A shared signer would cache the derived key by key ID, and miss a corrected secret.
-	err := v4.NewSigner().SignHTTP(r.Context(), aws.Credentials{
+	err = v4.NewSigner().SignHTTP(r.Context(), aws.Credentials{
 		AccessKeyID: key.AccessKeyID, SecretAccessKey: key.SecretAccessKey,
 		SessionToken: key.SessionToken,
 	}, signed, hash, s.Service, s.Region, time.Now())

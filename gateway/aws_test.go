@@ -1,11 +1,21 @@
 package gateway_test
 
 import (
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
 	"errors"
 	"fmt"
+	"net"
+	"net/http"
 	"testing"
 	"testing/synctest"
+	"time"
 
+	"github.com/aws/aws-sdk-go-v2/aws"
+	v4 "github.com/aws/aws-sdk-go-v2/aws/signer/v4"
+
+	"github.com/leased-io/leased/client/llm"
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/gateway"
 	"github.com/leased-io/leased/test/provider"
@@ -42,14 +52,46 @@ func TestSignedCallersAreLimitedByKeyID(t *testing.T) {
 	})
 }
 
-func TestMissingAWSCredentialsChargeNothing(t *testing.T) {
+func TestUnsentSignedRequestsChargeNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newPipedWorld(t, provider.Config{})
-		resp, text := w.door(signWith(errors.New("expired"))).call(converse, `{"messages":[]}`)
-		if resp.StatusCode != 503 || len(w.provider.Requests()) > 0 {
-			t.Errorf("got %s %s, and %d upstream requests", resp.Status, text, len(w.provider.Requests()))
+		unreachable := func(c *gateway.Config) {
+			c.Base = &http.Transport{DialContext: func(context.Context, string, string) (net.Conn, error) {
+				return nil, net.ErrClosed
+			}}
+		}
+		for _, d := range []*door{
+			w.door(signWith(errors.New("expired"))), w.door(signWith(nil), unreachable),
+		} {
+			if resp, text := d.call(converse, `{"messages":[]}`); resp.StatusCode != 503 {
+				t.Errorf("got %s %s", resp.Status, text)
+			}
 		}
 		w.wantSpent(0, 0)
+	})
+}
+
+// TestSignatureCoversTheEditedBody: the gateway signed the caller's body, and sent another one.
+func TestSignatureCoversTheEditedBody(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const body = `{"messages":[]}`
+		w := newPipedWorld(t, provider.Config{})
+		d := w.door(signWith(nil), func(c *gateway.Config) { c.Overshoot = llm.OvershootHard })
+		for i, header := range []string{"X-Other: 1", "Idempotency-Key: 1"} { // which removes GetBody
+			d.call(converse, body, header)
+			got := w.provider.Requests()[i]
+			want, _ := http.NewRequest(http.MethodPost, "http://"+got.Host+got.Path, nil)
+			hash := sha256.Sum256([]byte(got.Body))
+			at, _ := time.Parse("20060102T150405Z", got.Header.Get("X-Amz-Date"))
+			err := v4.NewSigner().SignHTTP(t.Context(),
+				aws.Credentials{AccessKeyID: "GATEWAY", SecretAccessKey: "secret"}, want,
+				hex.EncodeToString(hash[:]), "bedrock", "eu-west-1", at)
+			if err != nil || string(got.Body) == body ||
+				got.Header.Get("Authorization") != want.Header.Get("Authorization") {
+				t.Errorf("%s: got %s with %v, want an output cap and %v; %v", header, got.Body, got.Header,
+					want.Header, err)
+			}
+		}
 	})
 }
 

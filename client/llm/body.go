@@ -67,6 +67,9 @@ func (s sending) Read(p []byte) (int, error) {
 	return s.joined.Read(p)
 }
 
+// Unwrap lets a Base that signs requests read a copy from GetBody without it counting as sent.
+func (s sending) Unwrap() io.Reader { return s.joined }
+
 func (b *requestBody) close() {
 	_ = b.first.Close()
 	_ = b.scanned.Close()
