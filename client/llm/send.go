@@ -104,9 +104,11 @@ func (b *answerBody) Read(p []byte) (int, error) {
 		}
 	}
 	n := copy(p, b.ready)
-	if b.ready = b.ready[n:]; len(b.ready) > 0 {
+	if n < len(b.ready) {
+		b.ready = b.ready[n:]
 		return n, nil
 	}
+	b.ready = b.ready[:0] // the next event reuses the buffer
 	return n, b.err
 }
 

@@ -6,6 +6,7 @@ import (
 	"mime"
 	"mime/multipart"
 	"strings"
+	"sync"
 
 	"github.com/leased-io/leased/client/llm/internal/jsonscan"
 )
@@ -45,6 +46,11 @@ type Request struct {
 // maxID bounds ids and names of models that are remembered.
 const maxID = 256
 
+const readBufferSize = 32 << 10
+
+// readBuffers are reused, because one is larger than all other allocations of a typical request.
+var readBuffers = sync.Pool{New: func() any { return new([readBufferSize]byte) }}
+
 // ReadRequest reads a body to EOF without retaining it. A body that is neither JSON nor a form is
 // not an error; it has no text to count. Errors come only from reading body.
 func (c Call) ReadRequest(body io.Reader) (Request, error) {
@@ -58,8 +64,10 @@ func (c Call) ReadRequest(body io.Reader) (Request, error) {
 	r.sample.count = c.provider.Count
 	r.prompt, r.caps = &prompt{}, &capSites{sites: make(map[string]capSite)}
 	scanner := &jsonscan.Scanner{Handler: &r, Measure: r.sample.count == nil}
+	buffer := readBuffers.Get().(*[readBufferSize]byte)
+	defer readBuffers.Put(buffer)
 	// A string's reader would have all of it copied at once.
-	_, err := io.Copy(scanner, struct{ io.Reader }{body})
+	_, err := io.CopyBuffer(scanner, struct{ io.Reader }{body}, buffer[:])
 	r.caps.complete = scanner.Idle()
 	r.caps.choices = min(r.choices, maxChoices) * min(max(r.prompts, 1), maxPrompts)
 	r.MaxOutput = clamp(r.MaxOutput * r.caps.choices)
