@@ -6,13 +6,21 @@ import (
 	"fmt"
 	"log/slog"
 	"net/http"
+	"net/url"
 	"os"
 	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/leased-io/leased/client/admin"
+	"github.com/leased-io/leased/client/llm/dialect"
+	"github.com/leased-io/leased/core/access"
+	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/gateway"
+	"github.com/leased-io/leased/internal/testcluster"
 	"github.com/leased-io/leased/test/provider"
 )
 
@@ -116,5 +124,60 @@ func TestAccessLogHasUpstreamErrors(t *testing.T) {
 		d := newPipedWorld(t, provider.Config{}).door(log.enable, signWith(os.ErrNotExist))
 		d.call(converse, `{"messages":[]}`)
 		log.next(t, "status=503", "rejected=upstream_error", "attempts=1")
+	})
+}
+
+// TestAccessLogOfAFailover: the first deployment has no capacity, the second one fails, and the
+// third one responds. The request is not a rejection, and has its virtual key's name and labels.
+func TestAccessLogOfAFailover(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		must := func(err error) {
+			if err != nil {
+				t.Fatal(err)
+			}
+		}
+		log, registry := make(accessLog, 10), prometheus.NewRegistry()
+		cfg := gateway.DefaultConfig()
+		log.enable(&cfg)
+		cfg.Client = testcluster.New(t, testcluster.Config{}).Client()
+		cfg.Registerer, cfg.VirtualKeys = registry, true
+		_, err := cfg.Client.Admin().PutBudget(t.Context(), budget.Budget{Name: "none",
+			Limits: []budget.Limit{{Metric: "requests", Per: time.Hour}}})
+		must(err)
+		key, token := admin.NewVirtualKey("alice")
+		key.Labels = map[string]string{"team": "search"}
+		must(cfg.Client.Admin().CreateVirtualKeys(t.Context(), []access.VirtualKey{key}, nil))
+		cfg.Base = provider.Pipe(t, provider.New(provider.Config{
+			Answer: func(r provider.Request) provider.Answer {
+				if r.Host == "broken" {
+					return provider.Answer{Status: 500}
+				}
+				return provider.Answer{Input: 100, Output: 50}
+			}}))
+		openai, _ := dialect.Named("openai")
+		for _, name := range []string{"full", "broken", "healthy"} {
+			cfg.Deployments = append(cfg.Deployments, gateway.Deployment{Name: name, Provider: openai,
+				Upstream: &url.URL{Scheme: "http", Host: name}})
+		}
+		cfg.Deployments[0].Budget = "none"
+		g, err := gateway.Open(t.Context(), cfg)
+		must(err)
+		defer func() { must(g.Close(t.Context())) }()
+		d := &door{world: &world{t: t}, url: "http://gateway", via: provider.Pipe(t, g)}
+
+		d.call(chat, `{"model":"m"}`, "Authorization: Bearer "+token)
+		entry := log.next(t, "status=200", "deployment=healthy", "attempts=2", "rejected=<nil>",
+			"key=alice", "labels=map[team:search]", "microdollars=300")
+		if strings.Contains(fmt.Sprint(entry), token) {
+			t.Errorf("the token is in %v", entry)
+		}
+		must(g.Reload(t.Context(), cfg))
+		d.call(chat, `{"model":"m"}`, "Authorization: Bearer SECRET")
+		log.next(t, "status=401", "rejected=unauthorized", "key=<nil>", "deployment=<nil>")
+		got := scrape(t, registry)
+		if got["upstream_requests_total 500"] != 1 || got["rejections_total unauthorized"] != 1 ||
+			got["rejections_total blocked"] != 0 || got["ready"] != 1 {
+			t.Errorf("got the metrics %v", got)
+		}
 	})
 }

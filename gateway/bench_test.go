@@ -22,28 +22,52 @@ var question = `{"model":"m","stream":true,"max_tokens":500,"messages":[{"conten
 	strings.Repeat("a question of 4 KB. ", 200) + `"}]}`
 
 // way is something between callers and a provider.
-type way struct{ name, url string }
+type way struct {
+	url  string
+	keys []string // that callers use in turn
+}
 
-// ways are a plain reverse proxy and the gateway, before the same upstream.
-func ways(b *testing.B, upstream string) []way {
+// key returns the API key of a request or a caller.
+func (w way) key(i int) string {
+	if len(w.keys) == 0 {
+		return "sk-caller"
+	}
+	return w.keys[i%len(w.keys)]
+}
+
+// forEachWay runs a benchmark with a plain reverse proxy, with the gateway's short form, and with
+// virtual keys. Only one exists at a time, so that none pays for another's background work.
+func forEachWay(b *testing.B, upstream string, run func(*testing.B, way)) {
 	b.Helper()
+	target, _ := url.Parse(upstream)
+	b.Run("proxy", func(b *testing.B) { run(b, plainProxy(b, target)) })
+	b.Run("gateway", func(b *testing.B) { run(b, shortFormGateway(b, target)) })
+	b.Run("virtual-keys", func(b *testing.B) { run(b, virtualKeyGateway(b, target)) })
+}
+
+func plainProxy(b *testing.B, upstream *url.URL) way {
+	transport := &http.Transport{MaxIdleConnsPerHost: 1024, DisableCompression: true}
+	b.Cleanup(transport.CloseIdleConnections)
+	proxy := &httputil.ReverseProxy{
+		Transport: transport, Rewrite: func(r *httputil.ProxyRequest) { r.SetURL(upstream) },
+	}
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		// Without this one stream in 150 is cut off: see Gateway.serve.
+		_ = http.NewResponseController(w).EnableFullDuplex()
+		proxy.ServeHTTP(w, r)
+	}))
+	b.Cleanup(server.Close)
+	return way{url: server.URL}
+}
+
+func shortFormGateway(b *testing.B, upstream *url.URL) way {
 	w := newWorld(b, provider.Config{}, func(b *budget.Budget) {
 		for i := range b.Limits {
 			b.Limits[i].Amount = 1e12
 		}
 	})
-	w.upstream, _ = url.Parse(upstream) // w's own remembers every call
-	proxy := &httputil.ReverseProxy{
-		Transport: &http.Transport{MaxIdleConnsPerHost: 1024, DisableCompression: true},
-		Rewrite:   func(r *httputil.ProxyRequest) { r.SetURL(w.upstream) },
-	}
-	plain := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		// Without this one stream in 150 is cut off: see Gateway.ServeHTTP.
-		_ = http.NewResponseController(w).EnableFullDuplex()
-		proxy.ServeHTTP(w, r)
-	}))
-	b.Cleanup(plain.Close)
-	return []way{{"proxy", plain.URL}, {"gateway", w.door().url}}
+	w.upstream = upstream // w's own remembers every call
+	return way{url: w.door().url}
 }
 
 // BenchmarkFirstByte has one caller read streams, in turn from the provider itself and through a
@@ -52,32 +76,31 @@ func ways(b *testing.B, upstream string) []way {
 func BenchmarkFirstByte(b *testing.B) {
 	upstream := httptest.NewServer(http.HandlerFunc(answerAtOnce))
 	defer upstream.Close()
-	for _, way := range ways(b, upstream.URL) {
-		b.Run(way.name, func(b *testing.B) {
-			var straight, there []time.Duration
-			for b.Loop() {
-				for url, took := range map[string]*[]time.Duration{upstream.URL: &straight, way.url: &there} {
-					first, err := readStream(b.Context(), url)
-					if err != nil {
-						b.Fatal(err)
-					}
-					*took = append(*took, first)
+	forEachWay(b, upstream.URL, func(b *testing.B, way way) {
+		var straight, there []time.Duration
+		for b.Loop() {
+			for url, took := range map[string]*[]time.Duration{upstream.URL: &straight, way.url: &there} {
+				first, err := readStream(b.Context(), url, way.key(len(*took)))
+				if err != nil {
+					b.Fatal(err)
 				}
+				*took = append(*took, first)
 			}
-			slices.Sort(straight)
-			slices.Sort(there)
-			b.ReportMetric(float64(there[len(there)/4]-straight[len(straight)/4]), "later-ns")
-		})
-	}
+		}
+		slices.Sort(straight)
+		slices.Sort(there)
+		b.ReportMetric(float64(there[len(there)/4]-straight[len(straight)/4]), "later-ns")
+	})
 }
 
 // readStream asks the question, and returns when the answer's first byte came.
-func readStream(ctx context.Context, url string) (first time.Duration, err error) {
+func readStream(ctx context.Context, url, key string) (first time.Duration, err error) {
 	r, err := http.NewRequestWithContext(ctx, http.MethodPost, url+chat,
 		strings.NewReader(question))
 	if err != nil {
 		return 0, err
 	}
+	r.Header.Set("Authorization", "Bearer "+key)
 	began := time.Now()
 	resp, err := direct.RoundTrip(r)
 	if err != nil {

@@ -12,16 +12,14 @@ import (
 // proxy or the gateway. It reports how many such streams one core carries.
 func BenchmarkOpenStreams(b *testing.B) {
 	load := startLoader(b)
-	for _, way := range ways(b, load.upstream) {
-		b.Run(way.name, func(b *testing.B) {
-			load.round(b, way.url) // opens the connections
-			rounds, before := 0, cputime.Used()
-			for b.Loop() {
-				load.round(b, way.url)
-				rounds++
-			}
-			streams := float64(rounds) * openStreams * streamEvents * streamPause.Seconds()
-			b.ReportMetric(streams/(cputime.Used()-before).Seconds(), "streams/core")
-		})
-	}
+	forEachWay(b, load.upstream, func(b *testing.B, way way) {
+		load.round(b, way) // opens the connections
+		rounds, before := 0, cputime.Used()
+		for b.Loop() {
+			load.round(b, way)
+			rounds++
+		}
+		streams := float64(rounds) * openStreams * streamEvents * streamPause.Seconds()
+		b.ReportMetric(streams/(cputime.Used()-before).Seconds(), "streams/core")
+	})
 }

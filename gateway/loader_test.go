@@ -66,10 +66,14 @@ func (l *loader) answer(b *testing.B) string {
 	return l.hear.Text()
 }
 
-// round has all callers read a stream at url.
-func (l *loader) round(b *testing.B, url string) {
+// round has all callers read a stream.
+func (l *loader) round(b *testing.B, w way) {
 	b.Helper()
-	if _, err := fmt.Fprintln(l.say, url); err != nil {
+	line := []string{w.url}
+	for i := range openStreams {
+		line = append(line, w.key(i))
+	}
+	if _, err := fmt.Fprintln(l.say, strings.Join(line, " ")); err != nil {
 		b.Fatal(err)
 	}
 	if problem := l.answer(b); problem != "" {
@@ -77,8 +81,8 @@ func (l *loader) round(b *testing.B, url string) {
 	}
 }
 
-// runLoader is the process of a loader. It reads where to call, a line for each round, and answers
-// each with a line, which is empty if all went well.
+// runLoader is the process of a loader. For each round it reads a line with a URL and the callers'
+// keys, and writes a line that is empty if all went well.
 func runLoader() {
 	upstream := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		answerEach(w, r, streamEvents, streamPause)
@@ -89,8 +93,9 @@ func runLoader() {
 	for lines := bufio.NewScanner(os.Stdin); lines.Scan(); {
 		var callers sync.WaitGroup
 		errs := make([]error, openStreams)
+		line := strings.Fields(lines.Text())
 		for i := range errs {
-			callers.Go(func() { _, errs[i] = readStream(context.Background(), lines.Text()) })
+			callers.Go(func() { _, errs[i] = readStream(context.Background(), line[0], line[1+i]) })
 		}
 		callers.Wait()
 		problem := ""
