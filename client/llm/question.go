@@ -50,7 +50,6 @@ func (c *metered) asksInVain(r *http.Request, resp *http.Response) bool {
 		return false
 	}
 	c.body.first, c.request.AskUsage = again, dialect.Edit{}
-	c.transport.unasked.add(r.URL.String())
 	return true
 }
 

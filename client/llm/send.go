@@ -35,7 +35,13 @@ func (c *metered) send(r *http.Request, call dialect.Call) (*http.Response, erro
 	}
 	if c.asksInVain(r, resp) {
 		_ = resp.Body.Close()
-		return c.send(r, call)
+		resp, err := c.send(r, call)
+		// If the request fails again, the caller's own stream_options are at fault, and other callers'
+		// streams must still report their usage.
+		if err == nil && resp.StatusCode < http.StatusMultipleChoices {
+			c.transport.unasked.add(r.URL.String())
+		}
+		return resp, err
 	}
 	c.answer = call.NewAnswer(resp.StatusCode, resp.Header)
 	if resp.StatusCode == http.StatusTooManyRequests && c.estimate.Counts == 0 {

@@ -124,6 +124,30 @@ func TestWhoRefusesTheQuestionIsNotAsked(t *testing.T) {
 	})
 }
 
+// TestInvalidStreamOptionsAffectNoOtherCaller: one caller's invalid field made the transport stop
+// requesting usage from that URL, so all streams were charged by estimate.
+func TestInvalidStreamOptionsAffectNoOtherCaller(t *testing.T) {
+	config := provider.Config{Answer: func(r provider.Request) provider.Answer {
+		if strings.Contains(string(r.Body), "misspelled") {
+			return provider.Answer{Status: 400,
+				Body: `{"error":{"message":"Unknown parameter: stream_options.misspelled"}}`}
+		}
+		return provider.Answer{}
+	}}
+	inWorld(t, config, func(t *testing.T, w *world) {
+		p := w.process()
+		const invalid = `{"model":"m","stream":true,"stream_options":{"misspelled":true}}`
+		if resp, _ := p.call(chat, invalid); resp.StatusCode != 400 {
+			t.Errorf("the invalid request got %s, want 400", resp.Status)
+		}
+		p.call(chat, `{"model":"m","stream":true}`)
+		requests := w.provider.Requests()
+		if last := string(requests[len(requests)-1].Body); !strings.Contains(last, "include_usage") {
+			t.Errorf("the next request was %s, want one that requests the usage", last)
+		}
+	})
+}
+
 // TestWhoLeavesEarlyPays: the usage comes in the last event, and each way out before it was once a
 // way to pay nothing.
 func TestWhoLeavesEarlyPays(t *testing.T) {
