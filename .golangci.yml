@@ -417,8 +417,9 @@ linters:
           files: ["${base-path}/internal/virtualkey/**", "!$test"]
           deny:
             - pkg: github.com/leased-io/leased
-              desc: internal/virtualkey imports client/admin and core/access only
+              desc: internal/virtualkey imports client/admin, core/access and internal/wildcard only
           allow:
+            - github.com/leased-io/leased/internal/wildcard$
             - github.com/leased-io/leased/client/admin$
             - github.com/leased-io/leased/core/access$
         gatewayconfig:
@@ -484,10 +485,11 @@ linters:
           files: ["${base-path}/gateway/**", "!$test"]
           deny:
             - pkg: github.com/leased-io/leased
-              desc: gateway imports client, client/llm, internal/admission and budget only
+              desc: gateway imports client, client/llm, core/budget and three internal packages only
           allow:
             - github.com/leased-io/leased/internal/admission$
             - github.com/leased-io/leased/internal/virtualkey$
+            - github.com/leased-io/leased/internal/wildcard$
             - github.com/leased-io/leased/client$
             - github.com/leased-io/leased/client/llm
             - github.com/leased-io/leased/core/budget$

@@ -16,6 +16,7 @@ import (
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/client/llm"
 	"github.com/leased-io/leased/client/llm/dialect"
+	"github.com/leased-io/leased/internal/wildcard"
 )
 
 // Defaults of a Config.
@@ -162,7 +163,7 @@ func (c Config) ValidateRouting() error {
 		p.check(len(r.Models) > 0 && !slices.Contains(r.Models, ""),
 			"routes[%d].models: must have 1 or more model names or patterns", i)
 		for _, model := range r.Models {
-			p.check(!matchesAny(earlier, model), "routes[%d].models: %q never applies, because an "+
+			p.check(!wildcard.MatchAny(earlier, model), "routes[%d].models: %q never applies, because an "+
 				"earlier route matches it", i, model)
 		}
 		earlier = append(earlier, r.Models...)
@@ -218,7 +219,7 @@ func ProviderOf(upstream *url.URL) string {
 		return "anthropic" // Microsoft Foundry
 	}
 	for _, h := range hosts {
-		if matches(h.pattern, host) {
+		if wildcard.Match(h.pattern, host) {
 			return h.name
 		}
 	}

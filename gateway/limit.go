@@ -14,6 +14,7 @@ import (
 	"github.com/leased-io/leased/client/llm/dialect"
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/internal/admission"
+	"github.com/leased-io/leased/internal/wildcard"
 )
 
 // Limit applies a budget to requests. The budget's key template selects the account from the labels
@@ -210,7 +211,7 @@ func (g *Gateway) accounts(
 // appliesTo reports whether a limit applies to a model, given all of its names.
 func (l *limit) appliesTo(names ...string) bool {
 	return len(l.Models) == 0 ||
-		slices.ContainsFunc(names, func(name string) bool { return matchesAny(l.Models, name) })
+		slices.ContainsFunc(names, func(name string) bool { return wildcard.MatchAny(l.Models, name) })
 }
 
 // account returns a request's account in one limit, or nil if the limit is skipped. Callers have no

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/leased-io/leased/internal/wildcard"
 )
 
 // CheckOverlap returns an error that matches ErrBudgetMismatch if one request could be charged to a
@@ -44,7 +46,7 @@ func patternsOverlap(a, b string) bool {
 	startA, _, wildA := strings.Cut(a, "*")
 	startB, _, wildB := strings.Cut(b, "*")
 	if !wildA || !wildB {
-		return matches(a, b) || matches(b, a)
+		return wildcard.Match(a, b) || wildcard.Match(b, a)
 	}
 	endA, endB := a[strings.LastIndex(a, "*")+1:], b[strings.LastIndex(b, "*")+1:]
 	return (strings.HasPrefix(startA, startB) || strings.HasPrefix(startB, startA)) &&

@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 
 	"github.com/leased-io/leased/client/llm/dialect"
+	"github.com/leased-io/leased/internal/wildcard"
 )
 
 // DeploymentHeader is the request header that selects a deployment by name. Responses of a gateway
@@ -122,7 +123,7 @@ func serving(all []*deployment, api dialect.Format) []*deployment {
 // routeFor returns the first route that matches a model, or nil.
 func (rt *routing) routeFor(model string) *route {
 	for _, r := range rt.routes {
-		if matchesAny(r.Models, model) {
+		if wildcard.MatchAny(r.Models, model) {
 			return r
 		}
 	}
@@ -186,27 +187,3 @@ func namesObject(path string) bool {
 
 // upstreamModel returns the deployment's name for a caller's model.
 func (d *deployment) upstreamModel(model string) string { return cmp.Or(d.Rename[model], model) }
-
-func matchesAny(patterns []string, name string) bool {
-	return slices.ContainsFunc(patterns, func(pattern string) bool { return matches(pattern, name) })
-}
-
-// matches reports whether a name matches a pattern in which * is any text. Unlike in path.Match,
-// that includes slashes, which model names have.
-func matches(pattern, name string) bool {
-	prefix, pattern, wildcard := strings.Cut(pattern, "*")
-	name, ok := strings.CutPrefix(name, prefix)
-	if !ok || !wildcard {
-		return ok && name == ""
-	}
-	for {
-		part, rest, more := strings.Cut(pattern, "*")
-		if !more {
-			return strings.HasSuffix(name, part)
-		}
-		if _, name, ok = strings.Cut(name, part); !ok {
-			return false
-		}
-		pattern = rest
-	}
-}

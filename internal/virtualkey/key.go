@@ -4,9 +4,9 @@ package virtualkey
 
 import (
 	"errors"
-	"slices"
-	"strings"
 	"time"
+
+	"github.com/leased-io/leased/internal/wildcard"
 )
 
 // The errors of Store.Authenticate.
@@ -33,23 +33,5 @@ type Key struct {
 
 // AllowsModel reports whether the key may use a model. In a pattern, * matches any text.
 func (k *Key) AllowsModel(model string) bool {
-	return len(k.Models) == 0 ||
-		slices.ContainsFunc(k.Models, func(pattern string) bool { return match(pattern, model) })
-}
-
-func match(pattern, text string) bool {
-	prefix, pattern, wildcard := strings.Cut(pattern, "*")
-	text, found := strings.CutPrefix(text, prefix)
-	if !wildcard {
-		return found && text == ""
-	}
-	for found {
-		part, rest, more := strings.Cut(pattern, "*")
-		if !more {
-			return strings.HasSuffix(text, part)
-		}
-		_, text, found = strings.Cut(text, part)
-		pattern = rest
-	}
-	return false
+	return len(k.Models) == 0 || wildcard.MatchAny(k.Models, model)
 }
