@@ -559,6 +559,7 @@ linters:
             - "!${base-path}/internal/unreplicated/**"
             - "!${base-path}/internal/overview/**"
             - "!${base-path}/internal/virtualkey/**"
+            - "!${base-path}/internal/wildcard/**"
             - "!${base-path}/examples/**"
             - "!${base-path}/bench/**"
             - "!${base-path}/gateway/**"
