@@ -7,7 +7,8 @@ replace github.com/leased-io/leased => ../..
 require (
 	github.com/anthropics/anthropic-sdk-go v1.84.0
 	github.com/aws/aws-sdk-go-v2 v1.51.1
-	github.com/aws/aws-sdk-go-v2/aws/protocol/eventstream v1.7.30
+	github.com/aws/aws-sdk-go-v2/aws/protocol/eventstream v1.8.1
+	github.com/aws/aws-sdk-go-v2/service/bedrockruntime v1.66.2
 	github.com/coder/websocket v1.8.16
 	github.com/leased-io/leased v0.0.0
 	github.com/openai/openai-go/v3 v3.111.0

@@ -8,6 +8,7 @@ import (
 
 	"github.com/aws/aws-sdk-go-v2/aws/protocol/eventstream"
 
+	"github.com/leased-io/leased/client/llm"
 	"github.com/leased-io/leased/client/llm/dialect"
 	"github.com/leased-io/leased/test/provider"
 )
@@ -58,7 +59,8 @@ func TestHalfAnAnswerIsAnError(t *testing.T) {
 func TestRefusalsAreUnderstood(t *testing.T) {
 	answer := func(provider.Request) provider.Answer { return provider.Answer{} }
 	each(t, answer, func(w *world, s sdk) {
-		if s.provider == "openai" { // for others the cap is no reservation
+		w.transport.Overshoot = llm.OvershootHard // only this mode rejects a cap above the limit
+		if s.provider == "openai" {
 			if _, err := s.ask(w, tokensPerHour+1); s.status(err) != http.StatusBadRequest {
 				w.t.Errorf("a call that never fits: got %v, want status 400", err)
 			}

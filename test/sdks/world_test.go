@@ -92,7 +92,9 @@ func (w *world) wantSpent(requests, tokens int64) {
 // exhaust takes what is left of the budget.
 func (w *world) exhaust() {
 	w.t.Helper()
-	if err := w.limiter.WaitCost(w.t.Context(), client.Cost{"tokens": tokensPerHour}); err != nil {
+	ctx, cancel := context.WithTimeout(w.t.Context(), time.Minute)
+	defer cancel()
+	if err := w.limiter.WaitCost(ctx, client.Cost{"tokens": tokensPerHour}); err != nil {
 		w.t.Fatal(err)
 	}
 }
