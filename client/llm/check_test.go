@@ -152,10 +152,10 @@ func TestABlockedCallerIsRejectedOnEveryRoute(t *testing.T) {
 		sideRoutes := func(status int, mentions string, accounts ...string) {
 			t.Helper()
 			for _, route := range []string{"POST batches", "POST files", "GET files", "DELETE files/f",
-				"GET batches/b", "POST unknown", "POST messages/count_tokens", "GET realtime"} {
+				"GET batches/b", "POST unknown", "POST messages/count_tokens", "GET responses"} {
 				method, path, _ := strings.Cut(route, " ")
 				r := g.request(c.as(accounts...), method, "http://provider/v1/"+path, "{}")
-				if path == "realtime" {
+				if path == "responses" {
 					r.Header.Set("Upgrade", "websocket")
 				}
 				g.do(r).want(t, status, mentions)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/http"
 	"slices"
 	"sync"
 	"time"
@@ -21,6 +22,7 @@ type metered struct {
 	pauseKey  string // see Transport.pauseKey
 	request   dialect.Request
 	body      *requestBody
+	poll      *http.Request // see preparePoll
 	estimate  dialect.Estimate
 	addedCap  addedCap
 
@@ -111,6 +113,12 @@ func (c *metered) keepAccountsWith(metric string) {
 // settle charges the result of an admitted request to its accounts, and frees its slots. Only the
 // upstream's account is charged what the provider counts beyond the usage that it bills.
 func (c *metered) settle(result dialect.Result) {
+	c.settleWith(result,
+		func(a *account, cost client.Cost) error { return a.reservation.Settle(cost) })
+}
+
+// settleWith is settle with a function that charges each account its final cost.
+func (c *metered) settleWith(result dialect.Result, charge func(*account, client.Cost) error) {
 	t := c.transport
 	billed := t.dialect().Billed(c.estimate, result)
 	price, err := c.price(billed)
@@ -123,7 +131,7 @@ func (c *metered) settle(result dialect.Result) {
 		if err != nil {
 			delete(cost, dialect.Microdollars) // the price was removed: charge what was reserved
 		}
-		if err := a.reservation.Settle(cost); err != nil {
+		if err := charge(a, cost); err != nil {
 			t.log().Warn("failed to settle request", "budget", a.status.Budget, "error", err)
 		}
 	}

@@ -43,6 +43,7 @@ func (c *metered) send(r *http.Request, call dialect.Call) (*http.Response, erro
 		}
 		return resp, err
 	}
+	c.preparePoll(r)
 	c.answer = call.NewAnswer(resp.StatusCode, resp.Header)
 	if resp.StatusCode == http.StatusTooManyRequests && c.estimate.Counts == 0 {
 		c.refused(r.Context(), resp)
@@ -80,7 +81,9 @@ func (c *metered) end() {
 	defer c.mu.Unlock()
 	if !c.settled {
 		c.settled = true
-		c.settle(c.answer.Result())
+		if result := c.answer.Result(); !c.deferSettlement(result) {
+			c.settle(result)
+		}
 	}
 }
 

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"slices"
 	"sync"
 	"time"
 
@@ -41,6 +40,8 @@ type session struct {
 	sent  websocket.Reader
 	wants dialect.IntentReader
 	held  []byte // frames of a message that may ask for an answer
+	// backpressure is a semaphore, held while the caller's events must wait. See enforceLimits.
+	backpressure chan struct{}
 
 	// What the provider says goes through a pipe, so that something can be put in.
 	out *io.PipeReader
@@ -49,11 +50,13 @@ type session struct {
 	in       *io.PipeWriter
 	told     websocket.Reader
 	answer   *dialect.Answer
-	refusals []byte     // for the caller, as soon as the provider is between two messages
-	open     []*metered // answers that are asked for, oldest first
+	refusals []byte            // for the caller, as soon as the provider is between two messages
+	open     []sessionResponse // oldest first
 	ended    bool
 
-	unasked []dialect.Result // of answers that are to be charged. Only listen uses it.
+	// Only listen uses these.
+	unrequested               []unrequested // not charged yet
+	model, transcriptionModel string        // as far as they are known
 }
 
 // openSession opens a websocket.
@@ -61,8 +64,26 @@ func (t *Transport) openSession(r *http.Request, call dialect.Call) (*http.Respo
 	if !t.hasLimiter() {
 		return nil, errNoLimiter
 	}
+	s := &session{transport: t, call: call, answer: call.NewMessages(), model: call.Model,
+		backpressure: make(chan struct{}, 1)}
+	upstream := upstreamOf(r, call)
+	s.metered = func(request dialect.Request) *metered {
+		return t.metered(r.Context(), request, upstream)
+	}
+	s.reserve = func(c *metered) (*dialect.Denial, error) {
+		return c.reserve(r.Context(), min(t.maxWait(r.Context()), maxSessionWait))
+	}
+	if call.Converses() { // or each new connection would get one response beyond the limit
+		denial, err := s.checkCapacity(call.Model)
+		if err != nil {
+			return nil, err
+		}
+		if denial != nil {
+			return refuse(r, call.Format, *denial), nil
+		}
+	}
 	sent := r.Clone(r.Context())
-	sent.Header.Del("Sec-Websocket-Extensions") // packed messages could not be read
+	sent.Header.Del("Sec-Websocket-Extensions") // compressed messages could not be read
 	resp, err := t.base().RoundTrip(sent)
 	if err != nil || resp.StatusCode != http.StatusSwitchingProtocols {
 		return resp, err
@@ -71,15 +92,7 @@ func (t *Transport) openSession(r *http.Request, call dialect.Call) (*http.Respo
 	if !ok {
 		return resp, nil // Base has said so, and nobody can write to it
 	}
-	s := &session{transport: t, call: call, conn: conn, answer: call.NewMessages()}
-	s.id = fmt.Sprint("session ", t.sessions.add(s))
-	upstream := upstreamOf(r, call)
-	s.metered = func(request dialect.Request) *metered {
-		return t.metered(r.Context(), request, upstream)
-	}
-	s.reserve = func(c *metered) (*dialect.Denial, error) {
-		return c.reserve(r.Context(), min(t.maxWait(r.Context()), maxSessionWait))
-	}
+	s.conn, s.id = conn, fmt.Sprint("session ", t.sessions.add(s))
 	s.out, s.in = io.Pipe()
 	go s.listen() // until conn is closed, which the caller has to do
 	resp.Body = s
@@ -88,6 +101,8 @@ func (t *Transport) openSession(r *http.Request, call dialect.Call) (*http.Respo
 
 // Write takes what the caller sends. It blocks while an answer waits for its turn.
 func (s *session) Write(p []byte) (int, error) {
+	s.backpressure <- struct{}{}
+	<-s.backpressure
 	for rest := p; len(rest) > 0; {
 		part := s.sent.Next(rest, &s.wants)
 		if err := s.pass(rest[:part.Size], part); err != nil {
@@ -122,31 +137,41 @@ func (s *session) pass(raw []byte, part websocket.Part) error {
 
 // ask asks for an answer once the budget admits it.
 func (s *session) ask(frames []byte) error {
-	c := s.metered(s.request(bytes.NewReader(websocket.Text(frames))))
+	c, err := s.admit(websocket.Text(frames))
+	if c != nil {
+		_, err = s.conn.Write(c.capFrames(frames))
+	}
+	return err
+}
+
+// admit opens a response for an event. If the event is rejected, it tells the caller and returns
+// nil.
+func (s *session) admit(event []byte) (*metered, error) {
+	s.backpressure <- struct{}{}
+	defer func() { <-s.backpressure }()
+	c, ids := s.metered(s.request(bytes.NewReader(event))), dialect.ReadEventIDs(event)
 	denial, err := c.request.RejectDuplicate(), error(nil)
 	if denial == nil {
 		denial, err = s.reserve(c)
 	}
 	switch {
 	case errors.Is(err, context.Canceled):
-		return err
+		return nil, err
 	case err != nil:
 		denial = &dialect.Denial{Reason: dialect.Unavailable, Message: err.Error()}
 	}
 	s.mu.Lock()
-	if denial == nil && (s.ended || len(s.open) == maxAnswers) {
+	defer s.mu.Unlock()
+	if denial == nil && (s.ended || len(s.open) >= maxAnswers) {
 		c.cancel()
 		denial = &dialect.Denial{Message: fmt.Sprintf("%d responses are in progress", len(s.open))}
 	}
 	if denial != nil {
-		defer s.mu.Unlock()
-		s.refusals = append(s.refusals, websocket.Message(dialect.RefuseEvent(*denial))...)
-		return s.refuseLocked()
+		s.refusals = append(s.refusals, websocket.Message(ids.Refuse(*denial))...)
+		return nil, s.refuseLocked()
 	}
-	s.open = append(s.open, c)
-	s.mu.Unlock()
-	_, err = s.conn.Write(c.capFrames(frames))
-	return err
+	s.open = append(s.open, sessionResponse{request: c, streamID: ids.StreamID})
+	return c, nil
 }
 
 // request reads an event that asks for an answer.
@@ -175,18 +200,29 @@ func (s *session) listen() {
 	buffer := make([]byte, 32<<10)
 	for {
 		n, err := s.conn.Read(buffer)
-		errOfCaller := s.hear(buffer[:n])
-		for _, result := range s.unasked { // which nobody else uses
-			s.charge(result)
-		}
-		if s.unasked = nil; errOfCaller != nil {
+		if s.hear(buffer[:n]) != nil {
 			return
 		}
 		if err != nil {
 			_ = s.in.CloseWithError(err)
 			return
 		}
+		if denial := s.enforceLimits(); denial != nil {
+			s.terminate(*denial)
+			return
+		}
 	}
+}
+
+// terminate closes the WebSocket, and tells the caller why unless a message is incomplete.
+func (s *session) terminate(d dialect.Denial) {
+	_ = s.conn.Close()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.told.Between() { // the caller may be gone
+		_, _ = s.in.Write(append(websocket.Message(dialect.RefuseEvent(d)), websocket.TryAgainLater...))
+	}
+	_ = s.in.Close()
 }
 
 // hear reads what the provider says, and passes it on.
@@ -199,7 +235,7 @@ func (s *session) hear(p []byte) error {
 			part := s.told.Next(p[at:], s.answer)
 			at += part.Size
 			if part.End && !part.Control {
-				s.heardLocked()
+				s.handleMessageLocked()
 			}
 			if len(s.refusals) > 0 && s.told.Between() {
 				break
@@ -217,31 +253,6 @@ func (s *session) hear(p []byte) error {
 	return nil
 }
 
-// heardLocked settles an answer if the message that has ended is its last event.
-func (s *session) heardLocked() {
-	if pause := s.answer.EndMessage(); pause > 0 && len(s.open) > 0 {
-		go s.open[0].pause(context.Background(), pause) // for pauseTimeout at most
-	}
-	result := s.answer.Result()
-	if !result.Complete {
-		return
-	}
-	s.answer = s.call.NewMessages()
-	switch {
-	case len(s.open) > 0:
-		s.open[0].settle(result)
-		s.open = slices.Delete(s.open, 0, 1)
-	case result.Reported:
-		s.unasked = append(s.unasked, result)
-	}
-}
-
-// charge charges an answer that no event has asked for: some providers answer speech by themselves.
-// What it has used is owed.
-func (s *session) charge(result dialect.Result) {
-	s.metered(s.request(http.NoBody)).chargeUnreserved(context.Background(), result)
-}
-
 // Read returns what the provider has said.
 func (s *session) Read(p []byte) (int, error) { return s.out.Read(p) }
 
@@ -256,12 +267,11 @@ func (s *session) end() {
 	_ = s.conn.Close()
 	s.transport.sessions.remove(s)
 	s.mu.Lock()
-	defer s.mu.Unlock()
 	s.ended = true
-	result := s.answer.Result()
-	for _, c := range s.open {
-		c.settle(result)
-		result = dialect.Result{}
+	for _, r := range s.open {
+		s.settleLocked(r, dialect.Result{})
 	}
 	s.open = nil
+	s.mu.Unlock()
+	s.chargeUnrequested()
 }

@@ -87,6 +87,7 @@ type Transport struct {
 	seen        seen         // of what the provider told of jobs
 	unasked     unasked      // addresses that refuse to be asked for a usage
 	sessions    sessions
+	background  backgroundResponses
 	batchQueues batchQueues
 	warnings    warnings
 	openai      sync.Once
@@ -158,6 +159,8 @@ func (t *Transport) RoundTrip(r *http.Request) (*http.Response, error) {
 	case call.Class == dialect.Unknown:
 		t.log().Warn("request is not rate limited: unknown path",
 			"method", r.Method, "path", r.URL.Path)
+	case dialect.Retrieves(r) != "":
+		return t.retrieve(r, call)
 	case tellsOfJobs(r):
 		return t.readJobs(r)
 	}

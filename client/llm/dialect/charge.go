@@ -44,7 +44,7 @@ type Charge struct {
 	// name may end with *, as in Provider.Families.
 	OutputWeights map[string]int64
 	// Output is the assumed output of a request without a cap, until responses have been observed. 0
-	// means 1,024.
+	// means 1,024. If set, it is also the cold-start margin and the cap that hard mode adds.
 	Output int64
 	// Picture and Page are the assumed tokens of an image and of a document page. 0 means 1,100 and
 	// 1,500.

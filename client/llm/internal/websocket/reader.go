@@ -134,6 +134,9 @@ func Text(frames []byte) []byte {
 // GoingAway is the frame by which a server that stops closes a websocket.
 var GoingAway = []byte{final | 0x08, 2, 1001 >> 8, 1001 & 0xff}
 
+// TryAgainLater is the frame by which a server closes a WebSocket that has exceeded a rate limit.
+var TryAgainLater = []byte{final | 0x08, 2, 1013 >> 8, 1013 & 0xff}
+
 // Message returns the frame of a server's message, which has no mask.
 func Message(text []byte) []byte {
 	head := []byte{final | textType, byte(len(text))}

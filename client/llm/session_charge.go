@@ -1,0 +1,159 @@
+package llm
+
+import (
+	"cmp"
+	"context"
+	"net/http"
+	"slices"
+
+	"github.com/leased-io/leased/client/llm/dialect"
+)
+
+// sessionResponse is a response in progress on a WebSocket.
+type sessionResponse struct {
+	request   *metered // nil if the provider started the response by itself
+	streamID  string
+	started   bool
+	id        string // known once it has started
+	textBytes int64
+}
+
+// unrequested is usage that no admitted event has requested, such as a response that voice
+// detection has started, or a transcription.
+type unrequested struct {
+	model  string
+	result dialect.Result
+}
+
+// handleMessageLocked accounts for the provider's message that has just ended.
+func (s *session) handleMessageLocked() {
+	pause, m := s.answer.EndMessage(), s.answer.TakeMessage()
+	s.model = cmp.Or(s.call.Model, m.Model, s.model)
+	s.transcriptionModel = cmp.Or(m.TranscriptionModel, s.transcriptionModel)
+	if pause > 0 {
+		c := s.metered(s.emptyRequest(s.model))
+		if len(s.open) > 0 && s.open[0].request != nil {
+			c = s.open[0].request
+		}
+		go c.pause(context.Background(), pause) // for pauseTimeout at most
+	}
+	i := s.responseOfLocked(m)
+	switch {
+	case m.Kind == dialect.Transcribed:
+		m.Complete = true
+		s.unrequested = append(s.unrequested,
+			unrequested{cmp.Or(s.transcriptionModel, s.model), m.Result})
+	case m.Kind == dialect.ResponseStarted && i >= 0:
+		s.open[i].started, s.open[i].id = true, m.ID
+	case m.Kind == dialect.ResponseStarted && len(s.open) < maxAnswers:
+		s.open = append(s.open, sessionResponse{streamID: m.StreamID, started: true, id: m.ID})
+	case m.Complete && i >= 0:
+		s.settleLocked(s.open[i], m.Result)
+		s.open = slices.Delete(s.open, i, i+1)
+	case m.Complete && m.Reported:
+		s.settleLocked(sessionResponse{}, m.Result)
+	case i >= 0:
+		s.open[i].textBytes += m.TextBytes
+	}
+}
+
+// responseOfLocked returns the index of the open response that a message belongs to, or -1.
+// Responses with the same stream ID start in the order of their requests.
+func (s *session) responseOfLocked(m dialect.Message) int {
+	// In a conversation, an error that has no response ID rejects an event of the caller. It does
+	// not end a response that has started.
+	waitingOnly := m.Kind == dialect.ResponseStarted || m.Failed && m.ID == "" && s.call.Converses()
+	if m.ID != "" && !waitingOnly {
+		if i := slices.IndexFunc(s.open, func(r sessionResponse) bool { return r.id == m.ID }); i >= 0 {
+			return i
+		}
+	}
+	return slices.IndexFunc(s.open, func(r sessionResponse) bool {
+		return r.streamID == m.StreamID && (!waitingOnly || !r.started)
+	})
+}
+
+// settleLocked charges a response that has ended with result.
+func (s *session) settleLocked(r sessionResponse, result dialect.Result) {
+	result.TextBytes += r.textBytes
+	if r.request != nil {
+		r.request.settle(result)
+	} else {
+		s.unrequested = append(s.unrequested, unrequested{s.model, result})
+	}
+}
+
+// chargeUnrequested charges the pending unrequested usage, as debt if necessary, and returns the
+// models that it has charged.
+func (s *session) chargeUnrequested() (models []string) {
+	for _, u := range s.unrequested {
+		c := s.metered(s.emptyRequest(u.model))
+		if !u.result.Reported && !u.result.Complete {
+			// The response was interrupted, but it has read the conversation.
+			u.result.Usage.Input = c.estimate.InputTokens()
+		}
+		c.chargeUnreserved(context.Background(), u.result)
+		if !slices.Contains(models, u.model) {
+			models = append(models, u.model)
+		}
+	}
+	s.unrequested = nil
+	return models
+}
+
+// checkCapacity waits until the budgets would admit the smallest request to a model, and returns a
+// denial if they do not. It charges nothing.
+func (s *session) checkCapacity(model string) (*dialect.Denial, error) {
+	c := s.metered(s.emptyRequest(model))
+	c.estimate = dialect.Estimate{Usage: dialect.Usage{Requests: 1, Input: 1, Output: 1, Seconds: 1}}
+	c.request.MaxOutput = 1
+	// The caller's other requests may fill a concurrency limit, which is no reason to end a session.
+	c.accounts = slices.DeleteFunc(c.accounts, func(a *account) bool {
+		return hasSlots(&a.status) && !slices.ContainsFunc(dialect.Metrics(), a.has)
+	})
+	denial, err := s.reserve(c)
+	if denial == nil && err == nil {
+		release(c.accounts)
+	}
+	return denial, err
+}
+
+// enforceLimits charges unrequested usage. Because the provider starts such work from the caller's
+// audio, it then holds back the caller's events until the budgets have capacity again. It returns a
+// denial if they do not in time.
+func (s *session) enforceLimits() *dialect.Denial {
+	models := s.chargeUnrequested()
+	if len(models) == 0 {
+		return nil
+	}
+	select {
+	case s.backpressure <- struct{}{}:
+		defer func() { <-s.backpressure }()
+	default:
+		return nil // an event is waiting for admission, which holds back the later ones
+	}
+	s.mu.Lock()
+	// An admitted response may itself hold the capacity, and cannot end while this goroutine waits.
+	admitted := slices.ContainsFunc(s.open, func(r sessionResponse) bool { return r.request != nil })
+	s.mu.Unlock()
+	if admitted {
+		return nil
+	}
+	for _, model := range models {
+		denial, err := s.checkCapacity(model)
+		if err != nil {
+			return &dialect.Denial{Reason: dialect.Unavailable, Message: err.Error()}
+		}
+		if denial != nil {
+			return denial
+		}
+	}
+	return nil
+}
+
+// emptyRequest returns the request of a response that no event describes.
+func (s *session) emptyRequest(model string) dialect.Request {
+	r := s.request(http.NoBody)
+	r.Model = model
+	return r
+}
