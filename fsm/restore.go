@@ -92,19 +92,8 @@ func (s *State) readItems(in *itemReader) error {
 	if err := s.readVirtualKeys(in, h.VirtualKeys); err != nil {
 		return err
 	}
-	for i := range h.Sessions {
-		ss := &session{}
-		if err := in.decode(ss); err != nil {
-			return fmt.Errorf("session %d of %d: %w", i, h.Sessions, err)
-		}
-		s.addSession(ss)
-	}
-	for i := range h.Reserved {
-		r := &reservation{}
-		if err := in.decode(r); err != nil {
-			return fmt.Errorf("reservation %d of %d: %w", i, h.Reserved, err)
-		}
-		s.reservations.add(r)
+	if err := s.readLeaseHolders(in, &h); err != nil {
+		return err
 	}
 	for l, out := range s.timedOut() { // in any order
 		l.tally.timedOut = out
@@ -118,6 +107,25 @@ func (s *State) readItems(in *itemReader) error {
 		return errors.New("there is more after the last item")
 	case !errors.Is(err, io.EOF):
 		return fmt.Errorf("there is more after the last item: %w", err)
+	}
+	return nil
+}
+
+// readLeaseHolders reads the sessions and the reservations.
+func (s *State) readLeaseHolders(in *itemReader, h *header) error {
+	for i := range h.Sessions {
+		ss := &session{}
+		if err := in.decode(ss); err != nil {
+			return fmt.Errorf("session %d of %d: %w", i, h.Sessions, err)
+		}
+		s.addSession(ss)
+	}
+	for i := range h.Reserved {
+		r := &reservation{}
+		if err := in.decode(r); err != nil {
+			return fmt.Errorf("reservation %d of %d: %w", i, h.Reserved, err)
+		}
+		s.reservations.add(r)
 	}
 	return nil
 }

@@ -29,9 +29,10 @@ func statusOfDenial(d *dialect.Denial) int {
 
 func TestAuthenticateFindsTheKeyOfEachSDK(t *testing.T) {
 	keys := keyFunc(func(token string) error {
-		if token == "secret" {
+		switch token {
+		case "secret":
 			return nil
-		} else if token == "secret-outage" {
+		case "secret-outage":
 			return virtualkey.ErrUnavailable
 		}
 		return virtualkey.ErrUnknown

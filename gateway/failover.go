@@ -157,7 +157,7 @@ func (g *Gateway) try(r *http.Request, a *attempt, wait time.Duration) result {
 	ctx = llm.WithFailover(ctx, func(*http.Response, error) bool {
 		return !a.last && a.outcome != served && r.Context().Err() == nil
 	})
-	resp, err := d.transport.RoundTrip(a.request(r.Clone(ctx)))
+	resp, err := d.transport.RoundTrip(a.request(r.Clone(ctx))) //nolint:bodyclose // it is returned
 	if a.done.Store(true); a.admitted != nil {
 		a.admitted()
 	}

@@ -15,7 +15,7 @@ func TestForEachBoundsConcurrency(t *testing.T) {
 		start := time.Now()
 		err := forEach(t.Context(), len(calls), 4, func(_ context.Context, i int) error {
 			calls[i].Add(1)
-			time.Sleep(time.Second)
+			time.Sleep(time.Second) //nolint:forbidigo // in a bubble
 			return nil
 		})
 		if took := time.Since(start); err != nil || took != 3*time.Second {

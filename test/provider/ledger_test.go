@@ -1,4 +1,4 @@
-package provider_test
+package provider
 
 import (
 	"net/http"
@@ -6,22 +6,20 @@ import (
 	"slices"
 	"strings"
 	"testing"
-
-	"github.com/leased-io/leased/test/provider"
 )
 
 func TestLedgerHasOnlyBilledRequests(t *testing.T) {
-	p := provider.New(provider.Config{Answer: func(r provider.Request) provider.Answer {
+	p := New(Config{Answer: func(r Request) Answer {
 		if r.Model == "failing" {
-			return provider.Answer{Status: http.StatusServiceUnavailable}
+			return Answer{Status: http.StatusServiceUnavailable}
 		}
-		return provider.Answer{Input: 1, CacheRead: 2, CacheWrite: 3, Output: 4}
+		return Answer{Input: 1, CacheRead: 2, CacheWrite: 3, Output: 4}
 	}})
 	for _, model := range []string{"failing", "m"} {
 		p.ServeHTTP(httptest.NewRecorder(), httptest.NewRequest(http.MethodPost, "/v1/messages",
 			strings.NewReader(`{"model":"`+model+`"}`)))
 	}
-	want := []provider.LedgerEntry{{Model: "m", Input: 1, CacheRead: 2, CacheWrite: 3, Output: 4}}
+	want := []LedgerEntry{{Model: "m", Input: 1, CacheRead: 2, CacheWrite: 3, Output: 4}}
 	if got := p.Ledger(); !slices.Equal(got, want) {
 		t.Errorf("got %+v, want %+v", got, want)
 	}
