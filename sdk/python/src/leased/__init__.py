@@ -1,0 +1,47 @@
+"""Client for leased, a distributed rate limiter. It calls the HTTP API of `leased agent`."""
+
+from ._budget import AsyncBudget
+from ._client import AsyncClient, Budget, Client, Reservation, Slot
+from ._errors import (
+    Blocked,
+    Denied,
+    Invalid,
+    LeasedError,
+    SlotLost,
+    TooLarge,
+    Unauthorized,
+    Unavailable,
+    UnknownBudget,
+)
+from ._holds import AsyncReservation, AsyncSlot
+from ._limits import Limit
+from ._llm import model_family, usage_of
+from ._results import Cost, Decision, Event, LimitStatus, Status
+
+__all__ = [
+    "AsyncBudget",
+    "AsyncClient",
+    "AsyncReservation",
+    "AsyncSlot",
+    "Blocked",
+    "Budget",
+    "Client",
+    "Cost",
+    "Decision",
+    "Denied",
+    "Event",
+    "Invalid",
+    "LeasedError",
+    "Limit",
+    "LimitStatus",
+    "Reservation",
+    "Slot",
+    "SlotLost",
+    "Status",
+    "TooLarge",
+    "Unauthorized",
+    "Unavailable",
+    "UnknownBudget",
+    "model_family",
+    "usage_of",
+]

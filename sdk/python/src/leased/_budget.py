@@ -1,0 +1,147 @@
+"""The calls of a budget."""
+
+import math
+import os
+from collections.abc import Iterable, Mapping
+
+from ._errors import Invalid, denial
+from ._holds import AsyncReservation, AsyncSlot
+from ._limits import Limit, expand, parse_cost
+from ._results import Cost, Decision, Status, parse_decision, parse_status
+from ._session import MAX_WAIT, Session, queue_key
+from ._transport import Retry
+
+
+class AsyncBudget:
+    """A named set of limits. `key` or `labels` select an account of a keyed budget.
+
+    A `timeout` is how long a call may wait for credits, in 0..600 seconds.
+    """
+
+    def __init__(self, session: Session) -> None:
+        self._session = session
+        self.name = session.name
+
+    async def decide(
+        self,
+        cost: Cost | None = None,
+        *,
+        key: str | None = None,
+        labels: Mapping[str, str] | None = None,
+    ) -> Decision:
+        """Charge a cost if it is within the limits. A denial is a result, not an exception."""
+        s = self._session
+        request = s.request("/v1/check", s.charge(cost, key, labels), Retry.NOWHERE)
+        return (await s.admit(request))[0]
+
+    async def wait(
+        self,
+        cost: Cost | None = None,
+        *,
+        key: str | None = None,
+        labels: Mapping[str, str] | None = None,
+        timeout: float = MAX_WAIT,
+    ) -> Decision:
+        """Wait in FIFO order until a cost is charged. It raises Denied after the timeout."""
+        s, path = self._session, "/v1/wait" if timeout else "/v1/check"
+        request = s.request(path, s.charge(cost, key, labels), Retry.NOWHERE, timeout)
+        decision, _ = await s.admit(request)
+        if not decision.allowed:
+            raise denial(decision)
+        return decision
+
+    def reserve(
+        self,
+        cost: Cost | None = None,
+        *,
+        key: str | None = None,
+        labels: Mapping[str, str] | None = None,
+        timeout: float = MAX_WAIT,
+        ttl: float | None = None,
+        durable: bool = False,
+    ) -> AsyncReservation:
+        """Return a context manager that waits until an estimate is charged.
+
+        The estimate counts as used if it is not settled within `ttl` seconds, 900 by default. The
+        cluster stores a `durable` reservation, which survives its agent but does not wait in FIFO
+        order and cannot hold slots.
+        """
+        body = self._session.charge(cost, key, labels)
+        body["id"] = os.urandom(16).hex()
+        if ttl is not None:
+            if not (isinstance(ttl, int | float) and 0 < ttl <= 86400):
+                raise Invalid(f"ttl: is {ttl!r}, must be above 0 and at most 86400 seconds")
+            body["ttl_ms"] = math.ceil(ttl * 1000)
+        if not durable:
+            body["local"] = body["hold"] = True
+        retry = Retry.ANYWHERE if durable else Retry.SAME_AGENT
+        reservation = AsyncReservation(self._session, "/v1/reserve", body, retry, timeout)
+        if isinstance(cost, Mapping):
+            reservation._estimate = parse_cost("cost", cost)
+        return reservation
+
+    def slot(
+        self,
+        cost: Cost | None = None,
+        *,
+        key: str | None = None,
+        labels: Mapping[str, str] | None = None,
+        timeout: float = MAX_WAIT,
+    ) -> AsyncSlot:
+        """Return a context manager that waits for slots of a concurrency limit, and holds them."""
+        body = self._session.charge(cost, key, labels, slot=True)
+        body["hold"] = True
+        return AsyncSlot(self._session, "/v1/acquire", body, Retry.NOWHERE, timeout)
+
+    async def peek(
+        self,
+        cost: Cost | None = None,
+        *,
+        key: str | None = None,
+        labels: Mapping[str, str] | None = None,
+    ) -> Decision:
+        """Return what `decide` would, without charging. It never fails open."""
+        s = self._session
+        request = s.request("/v1/peek", s.charge(cost, key, labels), Retry.ANYWHERE)
+        head, body = await s.call(request)
+        return parse_decision(body, head)
+
+    async def status(
+        self, *, key: str | None = None, labels: Mapping[str, str] | None = None
+    ) -> Status:
+        """Return the remaining credits of each limit, and the queue depth."""
+        s = self._session
+        account = s.account(key, labels)
+        _, body = await s.call(s.request("/v1/status", account, Retry.ANYWHERE))
+        return parse_status(body, s.transport.io.queued(queue_key(account)))
+
+    async def reset(
+        self, *, key: str | None = None, labels: Mapping[str, str] | None = None
+    ) -> None:
+        """Cancel the usage of an account."""
+        s = self._session
+        body = {**s.account(key, labels), "id": os.urandom(16).hex()}
+        await s.call(s.request("/v1/reset", body, Retry.ANYWHERE))
+
+    async def update(
+        self,
+        *,
+        rpm: int | None = None,
+        tpm: int | None = None,
+        itpm: int | None = None,
+        otpm: int | None = None,
+        concurrency: int | None = None,
+        limits: Iterable[Limit] = (),
+    ) -> None:
+        """Change amounts of a declared budget for all processes. Its usage is kept.
+
+        Each argument changes the declared limit with its metric and period, or adds a limit. The
+        other limits are set to what this object has declared.
+        """
+        s = self._session
+        if s.declaration is None:
+            raise Invalid(f"budget {s.name!r}: must be declared in code to be updated")
+        changes = expand(limits, rpm=rpm, tpm=tpm, itpm=itpm, otpm=otpm, concurrency=concurrency)
+        declaration = s.declaration.merge(changes)
+        await s.declare(declaration, True, math.inf)
+        s.declaration = declaration

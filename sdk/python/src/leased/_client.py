@@ -1,0 +1,230 @@
+"""The clients, and the blocking forms of the asyncio classes."""
+
+import functools
+import inspect
+import os
+from collections.abc import Callable, Coroutine, Iterable, Mapping, Sequence
+from dataclasses import replace
+from ssl import SSLContext
+from typing import Any, Concatenate, Generic, ParamSpec, TypeVar
+
+from ._budget import AsyncBudget
+from ._errors import Invalid
+from ._holds import AsyncReservation, AsyncSlot, Hold
+from ._io import AsyncIO, BlockingIO, run
+from ._limits import Declaration, Limit, expand, inline_fields
+from ._results import Decision, Event
+from ._session import Session
+from ._transport import Transport
+
+P = ParamSpec("P")
+R = TypeVar("R")
+W = TypeVar("W")
+B = TypeVar("B")
+H = TypeVar("H", bound="_BlockingHold")
+
+
+def _wrap(
+    method: Callable[Concatenate[Any, P], R], convert: Callable[[R], W]
+) -> Callable[Concatenate[Any, P], W]:
+    @functools.wraps(method)
+    def call(self: Any, /, *args: P.args, **kwargs: P.kwargs) -> W:
+        return convert(method(self._inner, *args, **kwargs))
+
+    return call
+
+
+def _blocking(
+    method: Callable[Concatenate[Any, P], Coroutine[Any, Any, R]],
+) -> Callable[Concatenate[Any, P], R]:
+    return _wrap(method, run)
+
+
+class _BlockingHold:
+    def __init__(self, inner: Hold) -> None:
+        self._inner = inner
+
+    def acquire(self: H) -> H:
+        """Wait for admission without a `with` block. It raises Denied after the timeout."""
+        run(self._inner.acquire())
+        return self
+
+    def __enter__(self: H) -> H:
+        return self.acquire()
+
+    def check(self) -> None:
+        """Raise SlotLost if the caller no longer holds its slot. It does not block."""
+        self._inner.check()
+
+    @property
+    def decision(self) -> Decision:
+        """The decision that admitted the caller."""
+        return self._inner.decision
+
+    @property
+    def waited(self) -> float:
+        """The seconds that admission took."""
+        return self._inner.waited
+
+    @property
+    def id(self) -> str | None:
+        """The id in the HTTP API. It is None after failing open."""
+        return self._inner.id
+
+
+class Slot(_BlockingHold):
+    """The blocking form of AsyncSlot."""
+
+    __exit__ = _blocking(AsyncSlot.__aexit__)
+    release = _blocking(AsyncSlot.release)
+
+
+class Reservation(_BlockingHold):
+    """The blocking form of AsyncReservation."""
+
+    __exit__ = _blocking(AsyncReservation.__aexit__)
+    settle = _blocking(AsyncReservation.settle)
+    cancel = _blocking(AsyncReservation.cancel)
+
+
+class Budget:
+    """The blocking form of AsyncBudget."""
+
+    def __init__(self, session: Session) -> None:
+        self._inner = AsyncBudget(session)
+        self.name = session.name
+
+    decide = _blocking(AsyncBudget.decide)
+    wait = _blocking(AsyncBudget.wait)
+    reserve = _wrap(AsyncBudget.reserve, Reservation)
+    slot = _wrap(AsyncBudget.slot, Slot)
+    peek = _blocking(AsyncBudget.peek)
+    status = _blocking(AsyncBudget.status)
+    reset = _blocking(AsyncBudget.reset)
+    update = _blocking(AsyncBudget.update)
+
+
+class _Client(Generic[B]):
+    _io: type[BlockingIO]
+    _budget: Callable[[Session], B]
+
+    def __init__(
+        self,
+        endpoints: str | Sequence[str] | None = None,
+        *,
+        token: str | None = None,
+        token_file: str | os.PathLike[str] | None = None,
+        ssl: SSLContext | None = None,
+        timeout: float = 5.0,
+        retries: int = 2,
+        fail_open: bool = False,
+        on_event: Callable[[Event], object] | None = None,
+    ) -> None:
+        """Configure a client. It connects on first use.
+
+        `endpoints` and `token` default to LEASED_URL and LEASED_TOKEN. A call ends `timeout`
+        seconds after the time for which it may wait for credits, and tries each endpoint up to
+        1 + `retries` times. With `fail_open`, it allows a request instead of raising Unavailable.
+        """
+        if inspect.iscoroutinefunction(on_event):
+            raise Invalid("on_event: is a coroutine function, must be a plain function")
+        self._transport = Transport(self._io(), endpoints, token, token_file, ssl, timeout, retries)
+        self._fail_open, self._on_event = fail_open, on_event
+        self._declared: set[str] = set()
+
+    def budget(
+        self,
+        name: str,
+        *,
+        rpm: int | None = None,
+        tpm: int | None = None,
+        itpm: int | None = None,
+        otpm: int | None = None,
+        concurrency: int | None = None,
+        burst: int | None = None,
+        limits: Iterable[Limit] = (),
+        keyed: bool | str = False,
+        parent: str | None = None,
+        weights: Mapping[str, Mapping[str, int]] | None = None,
+        unlimited: Sequence[str] = (),
+        overwrite: bool = False,
+        output_weight: float = 1,
+        inline: Limit | None = None,
+        fail_open: bool | None = None,
+    ) -> B:
+        """Return a budget, without contacting the agent.
+
+        With limits, the first call creates the budget if it does not exist. An existing budget
+        keeps its definition, unless `overwrite` is set. `rpm`, `tpm`, `itpm` and `otpm` are
+        sliding windows of a minute; `burst` is the most requests of `rpm` that start at once.
+        `keyed` is True or a key template. An output token counts as `output_weight` tokens.
+        `inline` sends one limit with each request instead of declaring a budget.
+        """
+        if not (isinstance(output_weight, int | float) and 0 <= output_weight <= 1000):
+            raise Invalid(f"output_weight: is {output_weight!r}, must be a number in 0..1000")
+        all_limits = expand(limits, rpm=rpm, tpm=tpm, itpm=itpm, otpm=otpm, concurrency=concurrency)
+        if burst is not None:
+            if rpm is None:
+                raise Invalid("burst: must be omitted without rpm")
+            all_limits[0] = replace(all_limits[0], burst=burst)
+        options = {
+            "key" if isinstance(keyed, str) else "keyed": keyed,
+            "parent": parent,
+            "weights": {metric: dict(costs) for metric, costs in (weights or {}).items()},
+            "unlimited": list(unlimited),
+        }
+        fields = {field: value for field, value in options.items() if value}
+        declaration = None
+        if all_limits or unlimited:
+            if inline is not None:
+                raise Invalid("inline: must be omitted if limits are declared")
+            declaration = Declaration(all_limits, {"name": name, **fields})
+        elif fields or overwrite:
+            raise Invalid(f"{next(iter(fields), 'overwrite')}: must be omitted without limits")
+        session = Session(
+            self._transport,
+            name,
+            declaration,
+            self._declared,
+            overwrite,
+            None if inline is None else inline_fields(inline),
+            output_weight,
+            self._fail_open if fail_open is None else fail_open,
+            self._on_event,
+        )
+        return self._budget(session)
+
+
+class Client(_Client[Budget]):
+    """A blocking client. Threads can share it, and it can be created before a fork."""
+
+    _io = BlockingIO
+    _budget = Budget
+
+    def close(self) -> None:
+        """Close the idle connections. A later call connects again."""
+        self._transport.close()
+
+    def __enter__(self) -> "Client":
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.close()
+
+
+class AsyncClient(_Client[AsyncBudget]):
+    """An asyncio client. Event loops can share it, and it can be created before a fork."""
+
+    _io = AsyncIO
+    _budget = AsyncBudget
+
+    async def close(self) -> None:
+        """Finish the refunds of cancelled calls, and close the idle connections."""
+        await self._transport.io.join()
+        self._transport.close()
+
+    async def __aenter__(self) -> "AsyncClient":
+        return self
+
+    async def __aexit__(self, *_: object) -> None:
+        await self.close()

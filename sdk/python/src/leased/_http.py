@@ -1,0 +1,308 @@
+"""A small HTTP/1.1 client on non-blocking sockets, which threads and event loops can share."""
+
+import contextlib
+import errno
+import json
+import os
+import re
+import socket
+import ssl
+import threading
+import weakref
+from collections import deque
+from concurrent.futures import Future
+from time import monotonic
+from typing import Any
+from urllib.parse import urlsplit
+
+from ._errors import Invalid
+from ._io import BlockingIO, is_ready
+
+MAX_RESPONSE = 1 << 20
+"""The bytes that are read for one response. The agent's largest has a few thousand."""
+MAX_IDLE = 256
+"""The idle connections that are kept for one endpoint."""
+IDLE_TIMEOUT = 30.0
+"""Shorter than that of the agent and of common proxies, so that none closes during a request."""
+
+_STATUS = re.compile(rb"HTTP/1\.[01] ([2-5]\d\d)")
+_LENGTH = re.compile(rb"\r\ncontent-length:[ \t]*(\d{1,9})[ \t]*\r\n")
+_CHUNKED = re.compile(rb"\r\ntransfer-encoding:[ \t]*chunked")
+_CLOSE = re.compile(rb"\r\nconnection:[ \t]*close")
+_CHUNK_SIZE = re.compile(rb"([0-9a-fA-F]{1,8})(;.*)?\r\n")
+_WOULD_BLOCK = (BlockingIOError, ssl.SSLWantReadError, ssl.SSLWantWriteError)
+_decode = json.JSONDecoder().decode
+
+
+class TransportError(OSError):
+    """A timeout, or a response that is not the agent's."""
+
+
+def _remaining(deadline: float) -> float:
+    left = deadline - monotonic()
+    if left <= 0:
+        raise TransportError("timed out")
+    return left
+
+
+class Connection:
+    """A connection with one request at a time."""
+
+    def __init__(self, sock: socket.socket, io: BlockingIO) -> None:
+        self.sock, self.io, self.pid = sock, io, os.getpid()
+        self.used_at = 0.0
+        self.reusable = False
+        self.streaming = False
+        """The response is still open, and holds a slot."""
+        self._buffer = b""
+        self._allowance = 0
+        _connections.add(self)
+
+    def __del__(self) -> None:
+        self.sock.close()
+
+    def close(self) -> None:
+        """Close the connection. In a forked child, the parent's copy stays open."""
+        if self.pid == os.getpid():
+            with contextlib.suppress(OSError):
+                self.sock.shutdown(socket.SHUT_RDWR)  # another process may have the descriptor
+        self.sock.close()
+
+    async def connect(self, address: Any, deadline: float) -> None:
+        """Connect the socket."""
+        self.sock.setblocking(False)
+        try:
+            self.sock.connect(address)
+        except BlockingIOError as error:
+            if error.errno == errno.EAGAIN and isinstance(address, str):
+                raise  # the backlog of a Unix socket is full
+            while not is_ready(self.sock, True, 0):
+                await self.io.ready(self.sock, True, _remaining(deadline))
+            if code := self.sock.getsockopt(socket.SOL_SOCKET, socket.SO_ERROR):
+                raise OSError(code, os.strerror(code)) from None
+        if not isinstance(address, str):
+            self.sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+
+    async def start_tls(self, context: ssl.SSLContext, host: str, deadline: float) -> None:
+        """Perform the TLS handshake."""
+        self.sock = sock = context.wrap_socket(
+            self.sock, server_hostname=host, do_handshake_on_connect=False
+        )
+        while True:
+            try:
+                return sock.do_handshake()
+            except (ssl.SSLWantReadError, ssl.SSLWantWriteError) as error:
+                write = isinstance(error, ssl.SSLWantWriteError)
+            await self.io.ready(sock, write, _remaining(deadline))
+
+    async def send(self, data: bytes, deadline: float) -> None:
+        """Send a request. After an OSError, the peer has not received all of it."""
+        self.reusable = False
+        while True:
+            try:
+                data = data[self.sock.send(data) :]
+                if not data:
+                    return
+            except _WOULD_BLOCK:
+                pass
+            await self.io.ready(self.sock, True, _remaining(deadline))
+
+    async def receive(self, deadline: float) -> tuple[bytes, dict[str, Any]]:
+        """Return the head and the JSON body of a response, or the first line of a stream."""
+        self._allowance = MAX_RESPONSE
+        head = await self._read_until(b"\r\n\r\n", deadline)
+        lower = head.lower()
+        if not (status := _STATUS.match(head)):
+            raise TransportError(f"malformed response {head[:40]!r}")
+        if length := _LENGTH.search(lower):
+            body = await self._read(int(length[1]), deadline)
+        elif _CHUNKED.search(lower):
+            self.streaming = status[1] == b"200" and b"application/x-ndjson" in lower
+            body = await self._read_chunks(deadline)
+        else:
+            raise TransportError(f"status {int(status[1])} without a content length")
+        try:
+            fields = _decode(body.decode())
+            valid = fields["allowed"] is (status[1] == b"200")
+        except (ValueError, TypeError, KeyError, RecursionError):
+            valid = False
+        if not valid:
+            raise TransportError(f"status {int(status[1])} is not from leased: {body[:80]!r}")
+        if self.streaming:
+            self._buffer = body.partition(b"\n")[2] + self._buffer
+        self.reusable = not (self.streaming or self._buffer or _CLOSE.search(lower))
+        self.used_at = monotonic()
+        return head, fields
+
+    def read_available(self) -> bytes:
+        """Return what has arrived on a stream, without blocking or decoding it."""
+        data, self._buffer = self._buffer, b""
+        with contextlib.suppress(*_WOULD_BLOCK):
+            while len(data) < MAX_RESPONSE and b"{" not in data:
+                data += self._recv()
+        return data
+
+    def _recv(self) -> bytes:
+        if data := self.sock.recv(16384):
+            return data
+        raise TransportError("the connection was closed")
+
+    async def _fill(self, deadline: float) -> None:
+        # TLS may have buffered data for which the socket is not readable.
+        wait = not isinstance(self.sock, ssl.SSLSocket)
+        while True:
+            if wait:
+                await self.io.ready(self.sock, False, max(0, deadline - monotonic()))
+            try:
+                data = self._recv()
+                break
+            except _WOULD_BLOCK:
+                _remaining(deadline)
+                wait = True
+        self._buffer += data
+        self._allowance -= len(data)
+        if self._allowance < 0:
+            raise TransportError(f"the response exceeds {MAX_RESPONSE} bytes")
+
+    async def _read(self, n: int, deadline: float) -> bytes:
+        while len(self._buffer) < n:
+            await self._fill(deadline)
+        data, self._buffer = self._buffer[:n], self._buffer[n:]
+        return data
+
+    async def _read_until(self, end: bytes, deadline: float) -> bytes:
+        while (at := self._buffer.find(end)) < 0:
+            await self._fill(deadline)
+        at += len(end)
+        data, self._buffer = self._buffer[:at], self._buffer[at:]
+        return data
+
+    async def _read_chunks(self, deadline: float) -> bytes:
+        body = b""
+        while not (self.streaming and b"\n" in body):
+            line = await self._read_until(b"\r\n", deadline)
+            if not (match := _CHUNK_SIZE.fullmatch(line)):
+                raise TransportError(f"malformed chunk size {line[:40]!r}")
+            size = int(match[1], 16)
+            body += (await self._read(size + 2, deadline))[:size]
+            if not size:
+                self.streaming = False
+                break
+        return body
+
+
+_connections: "weakref.WeakSet[Connection]" = weakref.WeakSet()
+
+
+def _close_inherited() -> None:
+    """Keep a child from holding its parent's slots and queue positions after the parent dies."""
+    for connection in list(_connections):
+        connection.sock.close()
+
+
+if hasattr(os, "register_at_fork"):
+    os.register_at_fork(after_in_child=_close_inherited)
+
+
+class Endpoint:
+    """The address of an agent, and its idle connections. It needs no lock, so a fork is safe."""
+
+    def __init__(self, url: str, context: ssl.SSLContext | None, io: BlockingIO) -> None:
+        self.url, self._io = url, io
+        try:
+            parts = urlsplit(url)
+            self._port = parts.port or (443 if parts.scheme == "https" else 80)
+        except ValueError as error:
+            raise Invalid(f"endpoint: is {url!r}: {error}") from None
+        if parts.username is not None:
+            raise Invalid("endpoint: has credentials, which must be passed as token")
+        self._path = parts.netloc + parts.path if parts.scheme == "unix" else ""
+        self._host = parts.hostname or ""
+        is_tcp = parts.scheme in ("http", "https") and self._host and re.fullmatch("[!-~]+", url)
+        if not (self._path or is_tcp) or parts.query:
+            raise Invalid(
+                f"endpoint: is {url!r}, must be http://HOST, https://HOST or unix:///PATH"
+            )
+        self._tls = (context or ssl.create_default_context()) if parts.scheme == "https" else None
+        self.authority = "localhost" if self._path else parts.netloc
+        self.prefix = "" if self._path else parts.path.rstrip("/")
+        self._idle: deque[Connection] = deque()
+        self._lookup: tuple[int, Future[Any]] | None = None
+
+    def take_idle(self) -> Connection | None:
+        """Return a connection of this process that the peer has not closed."""
+        while True:
+            try:
+                connection = self._idle.pop()
+            except IndexError:
+                return None
+            if (
+                connection.pid == os.getpid()
+                and monotonic() - connection.used_at < IDLE_TIMEOUT
+                and not is_ready(connection.sock, False, 0)
+            ):
+                return connection
+            connection.close()
+
+    def put(self, connection: Connection) -> None:
+        """Keep a connection for another request, or close it."""
+        if connection.reusable and len(self._idle) < MAX_IDLE:
+            self._idle.append(connection)
+        else:
+            connection.close()
+
+    def close(self) -> None:
+        """Close the idle connections."""
+        while connection := self.take_idle():
+            connection.close()
+
+    async def connect(self, deadline: float) -> Connection:
+        """Open a connection. The addresses of a host share the time."""
+        addresses = await self._resolve(deadline)
+        while True:
+            limit = monotonic() + _remaining(deadline) / len(addresses)
+            family, address = addresses.pop(0)
+            connection = None
+            try:
+                connection = Connection(socket.socket(family), self._io)
+                await connection.connect(address, limit)
+                if self._tls:
+                    await connection.start_tls(self._tls, self._host, deadline)
+                return connection
+            except BaseException as error:
+                if connection:
+                    connection.close()
+                if not (addresses and is_network_error(error)):
+                    raise
+
+    async def _resolve(self, deadline: float) -> list[tuple[int, Any]]:
+        if self._path:
+            return [(socket.AF_UNIX, self._path)]
+        found = self._getaddrinfo(socket.AI_NUMERICHOST)
+        if isinstance(found, OSError):
+            # getaddrinfo has no timeout, so it runs in a thread, which concurrent callers share.
+            lookup = self._lookup
+            if not lookup or lookup[0] != os.getpid() or lookup[1].done():
+                future: Future[Any] = Future()
+                future.set_running_or_notify_cancel()
+                threading.Thread(
+                    target=lambda: future.set_result(self._getaddrinfo(0)), daemon=True
+                ).start()
+                lookup = self._lookup = os.getpid(), future
+            while not lookup[1].done():
+                await self._io.done(lookup[1], _remaining(deadline))
+            found = lookup[1].result()
+        if isinstance(found, OSError):
+            raise found
+        return [(family, address) for family, *_, address in found]
+
+    def _getaddrinfo(self, flags: int) -> list[Any] | OSError:
+        try:
+            return socket.getaddrinfo(self._host, self._port, type=socket.SOCK_STREAM, flags=flags)
+        except (OSError, UnicodeError) as error:
+            return TransportError(f"cannot resolve the host: {error}")
+
+
+def is_network_error(error: BaseException) -> bool:
+    """Tell a socket's error from the TimeoutError that an application's signal handler raises."""
+    return isinstance(error, OSError) and not (type(error) is TimeoutError and not error.errno)

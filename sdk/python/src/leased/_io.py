@@ -1,0 +1,165 @@
+"""The two ways to wait: by blocking a thread, and in asyncio.
+
+All other logic is written once, as coroutines that suspend only through an IO. BlockingIO never
+suspends, so `run` completes such a coroutine without an event loop.
+"""
+
+import asyncio
+import concurrent.futures
+import select
+import socket
+import time
+from collections import deque
+from collections.abc import Coroutine, Hashable
+from typing import Any, TypeVar
+
+T = TypeVar("T")
+
+MAX_WAITERS = 128
+"""The tasks that wait at the agent for one account. Each of them needs a connection."""
+
+_POLL_INTERVAL = 0.002
+
+
+def run(coroutine: Coroutine[Any, Any, T]) -> T:
+    """Return the result of a coroutine that uses BlockingIO."""
+    try:
+        coroutine.send(None)
+    except StopIteration as stop:
+        result: T = stop.value
+        return result
+    raise RuntimeError("a blocking call has suspended")
+
+
+def is_ready(sock: socket.socket, write: bool, timeout: float) -> bool:
+    """Block until a socket is readable or writable, or has failed."""
+    if hasattr(select, "poll"):  # select() fails for descriptors above 1023
+        poll = select.poll()
+        poll.register(sock, select.POLLOUT if write else select.POLLIN)
+        return bool(poll.poll(timeout * 1000))
+    return any(select.select([] if write else [sock], [sock] if write else [], [sock], timeout))
+
+
+class BlockingIO:
+    """Waits by blocking the calling thread."""
+
+    async def ready(self, sock: socket.socket, write: bool, timeout: float) -> None:
+        """Wait until a socket is ready. It may return early."""
+        is_ready(sock, write, timeout)
+
+    async def done(self, future: "concurrent.futures.Future[Any]", timeout: float) -> None:
+        """Wait until a future is done."""
+        concurrent.futures.wait([future], timeout)
+
+    async def sleep(self, seconds: float) -> None:
+        """Wait for a time."""
+        time.sleep(seconds)
+
+    async def shield(self, cleanup: Coroutine[Any, Any, None]) -> None:
+        """Run a cleanup to its end, even if the caller is cancelled."""
+        await cleanup
+
+    async def join(self) -> None:
+        """Wait for the cleanups that have outlived their callers."""
+
+    async def enter_queue(self, account: Hashable, timeout: float) -> bool:
+        """Wait for permission to wait at the agent. If it is true, `leave_queue` must follow."""
+        return True
+
+    def leave_queue(self, account: Hashable) -> None:
+        """Pass the permission on."""
+
+    def queued(self, account: Hashable) -> int:
+        """Return the number of callers in `enter_queue`."""
+        return 0
+
+
+class _Queue:
+    def __init__(self) -> None:
+        self.active = 0
+        self.waiters: deque[asyncio.Future[bool]] = deque()
+
+
+def _resolve(future: "asyncio.Future[bool]", value: bool) -> None:
+    if not future.done():
+        future.set_result(value)
+
+
+class AsyncIO(BlockingIO):
+    """Waits in the running event loop. Several loops may share it."""
+
+    def __init__(self) -> None:
+        self._cleanups: set[asyncio.Task[None]] = set()
+        self._queues: dict[Hashable, _Queue] = {}
+
+    async def ready(self, sock: socket.socket, write: bool, timeout: float) -> None:
+        loop, fd = asyncio.get_running_loop(), sock.fileno()
+        future: asyncio.Future[bool] = loop.create_future()
+        timer = loop.call_later(timeout, _resolve, future, False)
+        try:
+            (loop.add_writer if write else loop.add_reader)(fd, _resolve, future, True)
+            await future
+        except NotImplementedError:  # the default loop on Windows cannot watch a socket
+            await asyncio.sleep(min(timeout, _POLL_INTERVAL))
+        finally:
+            timer.cancel()
+            # The socket is closed in a forked child, which must not edit the parent's selector.
+            if sock.fileno() == fd:
+                try:  # noqa: SIM105 - suppress() is slow for every request
+                    (loop.remove_writer if write else loop.remove_reader)(fd)
+                except NotImplementedError:
+                    pass
+
+    async def done(self, future: "concurrent.futures.Future[Any]", timeout: float) -> None:
+        await asyncio.wait([asyncio.wrap_future(future)], timeout=timeout)
+
+    async def sleep(self, seconds: float) -> None:
+        await asyncio.sleep(seconds)
+
+    async def shield(self, cleanup: Coroutine[Any, Any, None]) -> None:
+        task = asyncio.create_task(cleanup)
+        self._cleanups.add(task)  # the loop has only a weak reference
+        task.add_done_callback(self._cleanups.discard)
+        await asyncio.shield(task)
+
+    async def join(self) -> None:
+        loop = asyncio.get_running_loop()
+        if tasks := [task for task in self._cleanups.copy() if task.get_loop() is loop]:
+            await asyncio.wait(tasks)
+
+    async def enter_queue(self, account: Hashable, timeout: float) -> bool:
+        loop = asyncio.get_running_loop()
+        queue = self._queues.get((loop, account))
+        if queue is None:
+            queue = self._queues[loop, account] = _Queue()
+        if queue.active < MAX_WAITERS:
+            queue.active += 1
+            return True
+        turn: asyncio.Future[bool] = loop.create_future()
+        queue.waiters.append(turn)
+        timer = loop.call_later(timeout, _resolve, turn, False)
+        try:
+            return await turn
+        except asyncio.CancelledError:
+            if turn.done() and not turn.cancelled() and turn.result():
+                self.leave_queue(account)
+            raise
+        finally:
+            timer.cancel()
+            while queue.waiters and queue.waiters[0].done():
+                queue.waiters.popleft()
+
+    def leave_queue(self, account: Hashable) -> None:
+        key = asyncio.get_running_loop(), account
+        queue = self._queues[key]
+        while queue.waiters:
+            if not (turn := queue.waiters.popleft()).done():
+                turn.set_result(True)
+                return
+        queue.active -= 1
+        if not queue.active:
+            del self._queues[key]
+
+    def queued(self, account: Hashable) -> int:
+        queue = self._queues.get((asyncio.get_running_loop(), account))
+        return sum(not turn.done() for turn in queue.waiters) if queue else 0

@@ -1,0 +1,162 @@
+"""Limits that code declares, and the costs that they are charged."""
+
+import math
+import operator
+from collections.abc import Iterable, Mapping
+from dataclasses import dataclass, replace
+from datetime import timedelta
+from typing import Any, Literal
+
+from ._errors import Invalid
+from ._results import Cost
+
+SLOT_PERIOD = 30
+"""The seconds after which the cluster frees the `concurrency` slots of an agent that has died."""
+
+SPLIT_TOKENS = ("input_tokens", "output_tokens")
+TOKENS = ("tokens", *SPLIT_TOKENS)
+
+
+def credits(field: str, value: Any) -> int:
+    """Return an amount as an int. It accepts NumPy's integers, and floats such as 1e6."""
+    try:
+        n = int(value) if isinstance(value, float) and value.is_integer() else operator.index(value)
+    except TypeError:
+        n = -1
+    if isinstance(value, bool) or not 0 <= n <= 2**53:
+        raise Invalid(f"{field}: is {value!r:.40}, must be an integer in 0..2^53")
+    return n
+
+
+@dataclass(frozen=True)
+class Limit:
+    """`amount` credits of `metric` in each period `per`, which is in seconds.
+
+    `kind` and `burst` are those of a budget file. An amount of 0 blocks the limit.
+    """
+
+    metric: str = "requests"
+    amount: int | None = None
+    per: float | timedelta = 60
+    kind: Literal["window", "sliding", "bucket", "slots"] = "window"
+    burst: int | None = None
+
+    def __post_init__(self) -> None:
+        _fields(self)
+
+
+def _fields(limit: Limit) -> dict[str, Any]:
+    if not isinstance(limit.metric, str):
+        raise Invalid(f"metric: is {limit.metric!r}, must be a name such as 'requests'")
+    per = limit.per.total_seconds() if isinstance(limit.per, timedelta) else limit.per
+    if not (isinstance(per, int | float) and 0.01 <= per <= 400 * 86400):
+        raise Invalid(f"per: is {limit.per!r}, must be 0.01 seconds to 400 days")
+    amount = credits("amount", limit.amount)
+    fields = {"amount": amount, "per": f"{round(per * 1000)}ms", "kind": limit.kind}
+    if limit.burst is not None:
+        fields["burst"] = credits("burst", limit.burst)
+    return fields
+
+
+def inline_fields(limit: Limit) -> dict[str, Any]:
+    """Return a limit in the form that a request carries."""
+    if not isinstance(limit, Limit) or limit.metric != "requests":
+        raise Invalid(f"inline: is {limit!r}, must be a Limit of the metric 'requests'")
+    return _fields(limit)
+
+
+def expand(limits: Iterable[Limit], **shorthands: int | None) -> list[Limit]:
+    """Return the limits that arguments such as `rpm` stand for, followed by `limits`."""
+    result = []
+    for name, template in _SHORTHANDS.items():
+        if (amount := shorthands[name]) is not None:
+            result.append(replace(template, amount=credits(name, amount)))
+    for limit in limits:
+        if not isinstance(limit, Limit):
+            raise Invalid(f"limits: has {limit!r}, must have only Limit objects")
+        result.append(limit)
+    return result
+
+
+_SHORTHANDS = {
+    "rpm": Limit("requests", 1, 60, "sliding"),
+    "tpm": Limit("tokens", 1, 60, "sliding"),
+    "itpm": Limit("input_tokens", 1, 60, "sliding"),
+    "otpm": Limit("output_tokens", 1, 60, "sliding"),
+    "concurrency": Limit("concurrency", 1, SLOT_PERIOD, "slots"),
+}
+
+
+class Declaration:
+    """The definition of a budget. It is immutable."""
+
+    def __init__(self, limits: list[Limit], fields: Mapping[str, Any]) -> None:
+        self._limits, self._fields = limits, fields
+        self.body = {**fields, "limits": [{"metric": x.metric, **_fields(x)} for x in limits]}
+        self.fingerprint = repr(self.body)
+        self._slots = sorted({x.metric for x in limits if x.kind == "slots"})
+        # A call costs one request and one slot. The zeros let it settle every metric later.
+        self._defaults = {x.metric: int(x.metric == "requests") for x in limits}
+        self._defaults.update(dict.fromkeys(self._slots, 1))
+        self._defaults.update(dict.fromkeys(fields.get("unlimited", ()), 0))
+        for metric, costs in fields.get("weights", {}).items():
+            self._defaults.pop(metric, None)
+            self._defaults.update({name: self._defaults.get(name, 0) for name in costs})
+
+    def merge(self, changes: list[Limit]) -> "Declaration":
+        """Return a copy in which each change replaces the limit of its metric and period."""
+        limits = list(self._limits)
+        for change in changes:
+            same = [i for i, old in enumerate(limits) if _identity(old) == _identity(change)]
+            if not same:
+                limits.append(change)
+                continue
+            old = limits[same[0]]
+            burst = old.burst if change.burst is None else change.burst
+            limits[same[0]] = replace(old, amount=change.amount, burst=burst)
+        return Declaration(limits, self._fields)
+
+    def main_metric(self, n: int, slot: bool = False) -> str:
+        """Return the metric that a plain number refers to."""
+        others = [name for name, default in self._defaults.items() if not default]
+        names = self._slots if slot and self._slots else others or list(self._defaults)
+        for preferred in ("tokens", "requests"):
+            if preferred in names:
+                return preferred
+        if len(names) != 1:
+            raise Invalid(f"cost: is {n}, must name metrics: {', '.join(self._defaults)}")
+        return names[0]
+
+    def complete(self, cost: Cost | None, output_weight: float, slot: bool) -> dict[str, int]:
+        """Return a cost with every metric of the budget."""
+        if cost is None:
+            return self._defaults
+        if isinstance(cost, int):
+            return {**self._defaults, self.main_metric(cost, slot): cost}
+        if (
+            "tokens" in cost
+            and any(name in self._defaults and name not in cost for name in SPLIT_TOKENS)
+            and "tokens" not in self._defaults
+        ):
+            raise Invalid("cost: has 'tokens', must name input_tokens and output_tokens")
+        named = with_total(cost, output_weight).items()
+        return self._defaults | {k: n for k, n in named if k in self._defaults or k not in TOKENS}
+
+
+def _identity(limit: Limit) -> tuple[str, str]:
+    return limit.metric, "slots" if limit.kind == "slots" else _fields(limit)["per"]
+
+
+def parse_cost(field: str, cost: Any) -> Cost:
+    """Return a validated copy of a cost."""
+    if isinstance(cost, Mapping):
+        return {name: credits(f"{field}[{name!r}]", n) for name, n in cost.items()}
+    return credits(field, cost)
+
+
+def with_total(cost: Mapping[str, int], output_weight: float) -> Mapping[str, int]:
+    """Add `tokens` to a cost that has only input and output tokens."""
+    if "tokens" in cost or not ("input_tokens" in cost or "output_tokens" in cost):
+        return cost
+    output = math.ceil(round(output_weight * cost.get("output_tokens", 0), 6))
+    return {**cost, "tokens": cost.get("input_tokens", 0) + output}
