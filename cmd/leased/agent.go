@@ -89,6 +89,8 @@ previous configuration if they are invalid.`,
 		"allow `n` different limits in requests; 0 allows none")
 	flags.Int64Var(&admission.MaxInlineAmount, "max-inline-amount", admission.MaxInlineAmount,
 		"largest `amount` of a limit in a request")
+	flags.IntVar(&admission.MaxDeclaredBudgets, "max-declared-budgets", admission.MaxDeclaredBudgets,
+		"let callers declare budgets until the cluster has `n`; 0 allows no changes")
 	f.addFlags(flags, endpoints, "leased-agent")
 	return cmd
 }
@@ -120,7 +122,8 @@ func (f *agentFlags) addFlags(flags *pflag.FlagSet, endpoints, dataDir string) {
 
 // agentFlagNames turns the names of the configuration's fields in its problems into those of flags.
 var agentFlagNames = strings.NewReplacer("MaxKeys", "--max-keys",
-	"MaxInlineLimits", "--max-inline-limits", "MaxInlineAmount", "--max-inline-amount")
+	"MaxInlineLimits", "--max-inline-limits", "MaxInlineAmount", "--max-inline-amount",
+	"MaxDeclaredBudgets", "--max-declared-budgets")
 
 func (f *agentFlags) check() error {
 	for _, l := range f.cfg.Listeners {

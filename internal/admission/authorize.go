@@ -69,13 +69,13 @@ func (a *authorizer) authorize(
 	return "", forbidden(grants, "lease from budget %.128q with these labels", name)
 }
 
-// authorizeChange checks that a caller may create a budget.
+// authorizeChange checks that a caller may create or edit a budget.
 func (a *authorizer) authorizeChange(ctx context.Context, c Caller, name string) error {
 	grants, err := a.authenticate(ctx, c)
 	if err != nil || grants.Operates() || grants.MayChange(name, "") {
 		return err
 	}
-	return forbidden(grants, "change budget %.128q, which an inline limit needs", name)
+	return forbidden(grants, "change budget %.128q", name)
 }
 
 // AuthorizeRead checks that a caller may see how all keys use a budget. If not, Classify gives the

@@ -24,8 +24,8 @@ const (
 	inlineSuffix = ":inline"
 	// defaultInlineKey is the key of a request that has an inline limit and no labels.
 	defaultInlineKey = "default"
-	// inlineRecountAfter is how long the number of inline limits in the cluster is cached.
-	inlineRecountAfter = time.Second
+	// recountAfter is how long the number of budgets in the cluster is cached.
+	recountAfter = time.Second
 
 	// A request for a budget that was just created is retried, because a limiter that has seen the
 	// budget's deletion learns of its return only with a notification.
@@ -148,7 +148,7 @@ func (c *budgetCreator) claimInline(ctx context.Context, name string) error {
 	case <-ctx.Done():
 		return ctx.Err()
 	}
-	if time.Since(c.countedAt) >= inlineRecountAfter {
+	if time.Since(c.countedAt) >= recountAfter {
 		if err := c.recount(ctx); err != nil {
 			return err
 		}

@@ -65,6 +65,9 @@ func (s *Service) prepareDurable(
 	if r.TTL < time.Second || r.TTL > MaxDurableTTL {
 		return r, "", invalidf("ttl: is %s, must be in 1s..%s", r.TTL, MaxDurableTTL)
 	}
+	if r.Hold {
+		return r, "", invalidf("hold: is true, must be false unless the reservation is local")
+	}
 	owner, _, err := s.checkAccount(ctx, r)
 	if err != nil {
 		return r, "", err

@@ -1,7 +1,6 @@
 package admission
 
 import (
-	"crypto/rand"
 	"log/slog"
 	"strings"
 	"sync"
@@ -10,8 +9,9 @@ import (
 	"github.com/leased-io/leased/client"
 )
 
-// Handle identifies a reservation or a slot. It is the ID of a durable reservation, or else a
-// random secret that only the service that issued it knows.
+// Handle identifies a reservation or a slot. It is the ID of a durable reservation, or else starts
+// with "local:" and is known only to the service that issued it. The rest of a local handle is a
+// random secret, or the ID that the caller chose.
 type Handle string
 
 // localPrefix starts every handle that is not the ID of a durable reservation.
@@ -21,6 +21,14 @@ func (h Handle) isLocal() bool { return strings.HasPrefix(string(h), localPrefix
 
 // LogValue redacts the handle in logs.
 func (Handle) LogValue() slog.Value { return slog.StringValue("secret") }
+
+// handleKey is a handle's key in the table. An ID that a caller chose can be guessed, so it is
+// valid only for that caller's client.
+type handleKey struct {
+	handle Handle
+	named  bool   // the caller chose the ID
+	owner  string // set only if named
+}
 
 // resource is what an admission holds: a reservation, a slot or nothing.
 type resource struct {
@@ -46,18 +54,35 @@ func (r resource) expire() {
 	r.release()
 }
 
+// lost returns a channel that is closed when the resource's slots are lost, or nil if it has none.
+func (r resource) lost() <-chan struct{} {
+	if r.reservation != nil {
+		return r.reservation.Lost()
+	}
+	return r.slot.Lost()
+}
+
 // holding is the state of one handle.
 type holding struct {
 	resource
-	owner  string // the caller's name; empty if it is not authenticated
-	budget string
-	labels map[string]string
-	entry  *cacheEntry // referenced while the handle is open, which prevents its eviction
-	ttl    time.Duration
+	key     handleKey
+	owner   string // the caller's name; empty if it is not authenticated
+	budget  string
+	labels  map[string]string
+	entry   *cacheEntry // referenced while the handle is open, which prevents its eviction
+	ttl     time.Duration
+	request uint64        // of a named reservation: see hashRequest
+	closed  chan struct{} // closed with the handle; nil without Request.Hold
+
+	shadowed, failedOpen bool
+
+	// closing serializes the calls that close the handle. It is locked before the table's mu.
+	closing sync.Mutex
 
 	// Guarded by the table's mu.
-	expiresAt time.Time
-	timer     *time.Timer
+	expiresAt   time.Time
+	timer       *time.Timer
+	connections int // that hold the handle; more than one only after a retry
 }
 
 func (h *holding) quota() client.Quota { return h.entry.limiter(h.labels).Quota() }
@@ -67,14 +92,18 @@ type handleTable struct {
 	capacity, callerCapacity int
 
 	mu      sync.Mutex
-	open    map[Handle]*holding // nil once the table is closed
-	claimed int                 // places of open handles and of requests in progress
-	byOwner map[string]int      // claimed, by authenticated caller
+	open    map[handleKey]*holding // nil once the table is closed
+	claimed int                    // places of open handles and of requests in progress
+	byOwner map[string]int         // claimed, by authenticated caller
+	// pending has the named reservations whose request is in progress. Each has a request's goroutine.
+	pending    map[handleKey]*pendingReservation
+	tombstones tombstones
 }
 
 func newHandleTable(c Config) *handleTable {
 	return &handleTable{capacity: c.MaxHandles, callerCapacity: c.MaxCallerHandles,
-		open: map[Handle]*holding{}, byOwner: map[string]int{}}
+		open: map[handleKey]*holding{}, byOwner: map[string]int{},
+		pending: map[handleKey]*pendingReservation{}, tombstones: newTombstones(maxTombstones)}
 }
 
 // claim takes a place in the table, which must be filled by add or returned by unclaim.
@@ -108,35 +137,35 @@ func (t *handleTable) unclaimLocked(owner string) {
 	}
 }
 
-// add registers held in a claimed place. If the table is closed, it releases held and fails.
-func (t *handleTable) add(held *holding) (Handle, error) {
-	h := Handle(localPrefix + rand.Text())
+// add registers held in a claimed place. It fails if the table is closed, or if the caller has
+// released the ID while the request was in progress.
+func (t *handleTable) add(held *holding) error {
 	t.mu.Lock()
-	if t.open == nil {
-		t.mu.Unlock()
-		held.release()
-		return "", errClosed
-	}
 	defer t.mu.Unlock()
-	t.open[h] = held
-	held.expiresAt = time.Now().Add(held.ttl)
-	held.timer = time.AfterFunc(held.ttl, func() { t.expire(h) })
-	return h, nil
+	if t.open == nil {
+		return errClosed
+	}
+	if p := t.pending[held.key]; p != nil && p.released {
+		return errCanceled
+	}
+	t.open[held.key] = held
+	held.expiresAt, held.connections = time.Now().Add(held.ttl), 1
+	held.timer = time.AfterFunc(held.ttl, func() { t.expire(held) })
+	return nil
 }
 
 // get returns the holding of an open handle, or nil.
-func (t *handleTable) get(h Handle) *holding {
+func (t *handleTable) get(key handleKey) *holding {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return t.open[h]
+	return t.open[key]
 }
 
 // renew restarts a handle's TTL, and reports whether the handle is open.
-func (t *handleTable) renew(h Handle) bool {
+func (t *handleTable) renew(held *holding) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	held := t.open[h]
-	if held == nil {
+	if t.open[held.key] != held {
 		return false
 	}
 	held.expiresAt = time.Now().Add(held.ttl)
@@ -144,37 +173,56 @@ func (t *handleTable) renew(h Handle) bool {
 	return true
 }
 
-// remove closes a handle whose resource was settled or released. It is idempotent.
-func (t *handleTable) remove(h Handle) {
+// remove closes a handle, and reports whether it was open. The caller holds held.closing.
+func (t *handleTable) remove(held *holding, end ending) bool {
 	t.mu.Lock()
-	held := t.open[h]
-	if held != nil {
-		t.removeLocked(h, held)
-	}
-	t.mu.Unlock()
-	if held != nil {
-		held.entry.release()
-	}
+	defer t.mu.Unlock()
+	return t.removeLocked(held, end)
 }
 
-func (t *handleTable) removeLocked(h Handle, held *holding) {
-	delete(t.open, h)
+func (t *handleTable) removeLocked(held *holding, end ending) bool {
+	if t.open[held.key] != held {
+		return false
+	}
+	delete(t.open, held.key)
 	held.timer.Stop()
 	t.unclaimLocked(held.owner)
+	if held.key.named {
+		t.tombstones.add(held.key, end, time.Now())
+	}
+	if held.closed != nil {
+		close(held.closed)
+	}
+	return true
 }
 
 // expire closes a handle, unless it was renewed just as its timer fired.
-func (t *handleTable) expire(h Handle) {
+func (t *handleTable) expire(held *holding) {
+	t.expireIf(held, func() bool { return !time.Now().Before(held.expiresAt) })
+}
+
+// expireNow closes a handle whose slot is lost.
+func (t *handleTable) expireNow(held *holding) { t.expireIf(held, func() bool { return true }) }
+
+// disconnect closes a handle once no connection holds it.
+func (t *handleTable) disconnect(held *holding) {
+	t.expireIf(held, func() bool {
+		held.connections--
+		return held.connections == 0
+	})
+}
+
+// expireIf closes a handle and expires its resource if due, which runs under mu, returns true.
+func (t *handleTable) expireIf(held *holding, due func() bool) {
+	held.closing.Lock()
+	defer held.closing.Unlock()
 	t.mu.Lock()
-	held := t.open[h]
-	if held == nil || time.Now().Before(held.expiresAt) {
-		t.mu.Unlock()
-		return
-	}
-	t.removeLocked(h, held)
+	removed := due() && t.removeLocked(held, ending{state: expired})
 	t.mu.Unlock()
-	held.expire()
-	held.entry.release()
+	if removed {
+		held.expire()
+		held.entry.release()
+	}
 }
 
 // close expires all handles.
@@ -186,5 +234,8 @@ func (t *handleTable) close() {
 	for _, held := range open {
 		held.timer.Stop()
 		held.expire()
+		if held.closed != nil {
+			close(held.closed)
+		}
 	}
 }

@@ -3,6 +3,7 @@ package admission
 import (
 	"cmp"
 	"context"
+	"crypto/rand"
 	"errors"
 	"maps"
 	"slices"
@@ -17,13 +18,13 @@ import (
 //
 // The cluster stores the reservation, so it is idempotent by r.ID and any service can settle it. A
 // local one is faster, waits in the fleet's queue and can hold slots, but only this service knows
-// it.
+// it. With r.ID, its handle is "local:" and the ID, and it is idempotent at this service.
 func (s *Service) Reserve(ctx context.Context, r Request) Decision {
 	r.TTL = cmp.Or(r.TTL, MaxTTL)
 	if !r.Local {
 		return s.run(ctx, OpReserve, r, s.reserveDurably)
 	}
-	return s.run(ctx, OpReserve, r, s.holder(reserve))
+	return s.run(ctx, OpReserve, r, s.reserveLocally)
 }
 
 // Acquire takes slots of a concurrency limit, and waits up to r.MaxWait for them. The caller passes
@@ -33,82 +34,185 @@ func (s *Service) Reserve(ctx context.Context, r Request) Decision {
 // If this process crashes or loses the cluster, the slots become free within the limit's period.
 // Their holder learns of that only from Renew.
 func (s *Service) Acquire(ctx context.Context, r Request) Decision {
-	r.TTL = cmp.Or(r.TTL, DefaultSlotTTL)
-	return s.run(ctx, OpAcquire, r, s.holder(acquire))
+	return s.run(ctx, OpAcquire, r, s.acquire)
 }
 
-func (s *Service) holder(op operation) handler {
-	return func(ctx context.Context, r Request) Decision { return s.hold(ctx, r, op) }
-}
-
-// hold performs op and registers a handle for its resource. It claims the handle's place first, so
-// that a full table charges nothing.
-func (s *Service) hold(ctx context.Context, r Request, op operation) Decision {
-	if r.TTL < 0 || r.TTL > MaxTTL {
-		return rejection(invalidf("ttl: is %s, must be in 0..%s", r.TTL, MaxTTL))
+func (s *Service) acquire(ctx context.Context, r Request) Decision {
+	switch {
+	case r.ID != "":
+		return rejection(invalidf("id: must be omitted, except for a reservation"))
+	case r.Hold && r.TTL != 0:
+		return rejection(invalidf("ttl: is %s, must be omitted for a held slot", r.TTL))
 	}
-	if r.ID != "" {
-		return rejection(invalidf("id: must be omitted, except for a durable reservation"))
+	r.TTL = cmp.Or(r.TTL, DefaultSlotTTL)
+	held, err := s.newHolding(ctx, r)
+	if err != nil {
+		return rejection(err)
+	}
+	defer held.entry.release()
+	d := s.open(ctx, r, acquire, held)
+	if r.Hold {
+		d.TTL = 0 // Hold renews the handle
+	}
+	return d
+}
+
+func (s *Service) reserveLocally(ctx context.Context, r Request) Decision {
+	if len(r.ID) > MaxIDLen || localPrefix+Handle(r.ID) == shadowHandle {
+		return rejection(invalidf(`id: has %d bytes, must have 1..%d and must not be "shadow"`,
+			len(r.ID), MaxIDLen))
+	}
+	held, err := s.newHolding(ctx, r)
+	if err != nil {
+		return rejection(err)
+	}
+	defer held.entry.release()
+	if held.key.named {
+		return s.reserveNamed(ctx, r, held)
+	}
+	return s.open(ctx, r, reserve, held)
+}
+
+// newHolding validates and authorizes a request for a handle. The caller must release the entry.
+func (s *Service) newHolding(ctx context.Context, r Request) (*holding, error) {
+	if r.TTL < 0 || r.TTL > MaxTTL {
+		return nil, invalidf("ttl: is %s, must be in 0..%s", r.TTL, MaxTTL)
 	}
 	owner, entry, err := s.prepare(ctx, r)
 	if err != nil {
+		return nil, err
+	}
+	held := &holding{owner: owner, budget: r.Budget, labels: maps.Clone(r.Labels), entry: entry,
+		ttl: r.TTL}
+	if r.ID == "" {
+		held.key = handleKey{handle: Handle(localPrefix + rand.Text())}
+	} else {
+		held.key = handleKey{handle: Handle(localPrefix + r.ID), named: true, owner: owner}
+		held.request = hashRequest(r)
+	}
+	if r.Hold {
+		held.closed = make(chan struct{})
+	}
+	return held, nil
+}
+
+// open performs op and registers held with its resource. It claims the handle's place first, so
+// that a full table charges nothing.
+func (s *Service) open(ctx context.Context, r Request, op operation, held *holding) Decision {
+	if err := s.handles.claim(held.owner); err != nil {
 		return rejection(err)
 	}
-	if err := s.handles.claim(owner); err != nil {
-		entry.release()
-		return rejection(err)
-	}
-	held, d := s.admit(ctx, entry.limiter(r.Labels), r, op)
-	if d.Outcome != Allowed {
-		s.handles.unclaim(owner)
-		entry.release()
+	var d Decision
+	if held.resource, d = s.admit(ctx, held.entry.limiter(r.Labels), r, op); d.Outcome != Allowed {
+		s.handles.unclaim(held.owner)
 		return d
 	}
-	d.TTL = r.TTL
-	d.Handle, err = s.handles.add(&holding{resource: held, owner: owner, budget: r.Budget,
-		labels: maps.Clone(r.Labels), entry: entry, ttl: r.TTL})
+	held.shadowed, held.failedOpen = d.Shadowed, d.FailedOpen
+	held.entry.retain()
+	var err error
+	if r.Hold {
+		err = ctx.Err() // a caller that has disconnected cannot have started its work
+	}
+	if err == nil {
+		err = s.handles.add(held)
+	}
 	if err != nil {
+		held.release()
+		held.entry.release()
+		s.handles.unclaim(held.owner)
 		return rejection(err)
 	}
+	d.Handle, d.TTL, d.held = held.key.handle, r.TTL, held
 	return d
 }
 
 // Settle reports the actual usage of a reservation, as client.Reservation.Settle does, and closes
 // its handle. If used is invalid, the handle stays open.
 //
-// Settle and Release need no permission. A local handle is a secret, and works after a revocation
-// and during an outage. The ID of a durable reservation is valid for the client that chose it.
+// Settle and Release need no permission. A generated local handle is a secret, and works after a
+// revocation and during an outage. An ID is valid only for the client that chose it, and a repeated
+// call with it succeeds.
 func (s *Service) Settle(ctx context.Context, caller Caller, h Handle, used client.Cost) Decision {
 	began := s.now()
 	if h.isLocal() {
-		return s.observe(OpSettle, began, s.settleLocally(h, used))
+		return s.observe(OpSettle, began, s.settleLocally(ctx, caller, h, used))
 	}
 	return s.observe(OpSettle, began, s.settleDurably(ctx, caller, h, used))
 }
 
-func (s *Service) settleLocally(h Handle, used client.Cost) Decision {
+func (s *Service) settleLocally(
+	ctx context.Context, caller Caller, h Handle, used client.Cost,
+) Decision {
+	end := ending{state: settled, usage: hashMap(used)}
+	return s.closeLocally(ctx, caller, h, end, func(held *holding) error {
+		if held.reservation == nil {
+			return invalidf("id: belongs to a slot, must belong to a reservation")
+		}
+		used, err := namedUsage(used, held.reservation.Cost())
+		if err != nil {
+			return err
+		}
+		return held.reservation.Settle(used)
+	})
+}
+
+// closeLocally calls apply with the holding of a local handle, and closes the handle unless apply
+// rejects the request as invalid.
+func (s *Service) closeLocally(
+	ctx context.Context, caller Caller, h Handle, end ending, apply func(*holding) error,
+) Decision {
 	if h == shadowHandle {
 		return Decision{Outcome: Allowed}
 	}
-	held := s.handles.get(h)
-	if held == nil {
-		return rejection(ErrUnknownHandle)
+	for {
+		held, err := s.find(ctx, caller, h, end)
+		if err != nil {
+			return rejection(err)
+		}
+		if held == nil {
+			return Decision{Outcome: Allowed}
+		}
+		if d, wasOpen := s.closeHolding(held, end, apply); wasOpen {
+			return d
+		}
+		// A concurrent request has closed the handle, so find now returns how it ended.
 	}
-	if held.reservation == nil {
-		return rejection(invalidf("id: belongs to a slot, must belong to a reservation"))
+}
+
+// find returns the holding of a local handle that a request wants to close: see findNamed.
+func (s *Service) find(ctx context.Context, caller Caller, h Handle, end ending) (*holding, error) {
+	if held := s.handles.get(handleKey{handle: h}); held != nil {
+		return held, nil
 	}
-	used, err := namedUsage(used, held.reservation.Cost())
+	if len(h) > len(localPrefix)+MaxIDLen {
+		return nil, ErrUnknownHandle
+	}
+	grants, err := s.authorizer.authenticate(ctx, caller)
 	if err != nil {
-		return rejection(err)
+		return nil, err
 	}
-	err = held.reservation.Settle(used)
-	if !errors.Is(err, client.ErrCost) {
-		s.handles.remove(h)
+	return s.handles.findNamed(handleKey{handle: h, named: true, owner: grants.Name}, end)
+}
+
+func (s *Service) closeHolding(
+	held *holding, end ending, apply func(*holding) error,
+) (d Decision, wasOpen bool) {
+	held.closing.Lock()
+	defer held.closing.Unlock()
+	if s.handles.get(held.key) != held {
+		return d, false
 	}
-	if err != nil {
-		return rejection(err)
+	err := apply(held)
+	if errors.Is(err, client.ErrCost) || errors.Is(err, client.ErrInvalid) {
+		return rejection(err), true
 	}
-	return Decision{Outcome: Allowed, Quota: held.quota()}
+	if d = (Decision{Outcome: Allowed, Quota: held.quota()}); err != nil {
+		d, end = rejection(err), ending{state: expired}
+	}
+	if s.handles.remove(held, end) {
+		held.entry.release()
+	}
+	return d, true
 }
 
 // namedUsage replaces OnlyMetric in used by the only name in reserved.
@@ -124,26 +228,21 @@ func namedUsage(used, reserved client.Cost) (client.Cost, error) {
 	return client.Cost{names[0]: n}, nil
 }
 
-// Release returns the slots of a handle, or cancels its reservation, and closes the handle.
+// Release returns the slots of a handle, or cancels its reservation, and closes the handle. For
+// a local reservation with an ID, it also cancels a request that is waiting or arrives later.
 func (s *Service) Release(ctx context.Context, caller Caller, h Handle) Decision {
 	began := s.now()
 	if h.isLocal() {
-		return s.observe(OpRelease, began, s.releaseLocally(h))
+		return s.observe(OpRelease, began, s.releaseLocally(ctx, caller, h))
 	}
 	return s.observe(OpRelease, began, s.cancelDurably(ctx, caller, h))
 }
 
-func (s *Service) releaseLocally(h Handle) Decision {
-	if h == shadowHandle {
-		return Decision{Outcome: Allowed}
-	}
-	held := s.handles.get(h)
-	if held == nil {
-		return rejection(ErrUnknownHandle)
-	}
-	held.release()
-	s.handles.remove(h)
-	return Decision{Outcome: Allowed, Quota: held.quota()}
+func (s *Service) releaseLocally(ctx context.Context, caller Caller, h Handle) Decision {
+	return s.closeLocally(ctx, caller, h, ending{state: canceled}, func(held *holding) error {
+		held.release()
+		return nil
+	})
 }
 
 // Renew restarts the TTL of a slot's handle. The caller must still have permission for the slot's
@@ -154,7 +253,7 @@ func (s *Service) Renew(ctx context.Context, caller Caller, h Handle) Decision {
 }
 
 func (s *Service) renew(ctx context.Context, caller Caller, h Handle) Decision {
-	held := s.handles.get(h)
+	held := s.handles.get(handleKey{handle: h})
 	if held == nil {
 		return rejection(ErrUnknownHandle)
 	}
@@ -165,10 +264,10 @@ func (s *Service) renew(ctx context.Context, caller Caller, h Handle) Decision {
 		return rejection(err)
 	}
 	if err := held.slot.Err(); err != nil {
-		s.handles.remove(h)
+		s.handles.expireNow(held)
 		return rejection(err)
 	}
-	if !s.handles.renew(h) {
+	if !s.handles.renew(held) {
 		return rejection(ErrUnknownHandle)
 	}
 	return Decision{Outcome: Allowed, Quota: held.quota(), Handle: h, TTL: held.ttl}

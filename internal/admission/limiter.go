@@ -83,6 +83,9 @@ func (e *cacheEntry) limiter(labels map[string]string) limiter {
 	return e.keyed.ForLabels(labels)
 }
 
+// retain adds a reference to an entry that the caller already references.
+func (e *cacheEntry) retain() { e.refs.Add(1) }
+
 func (e *cacheEntry) release() { e.refs.Add(-1) }
 
 func (e *cacheEntry) close(ctx context.Context) error {

@@ -26,12 +26,15 @@ const (
 	OpRenew
 	OpRelease
 	OpReset
+	OpStatus
+	OpDeclare
 	// Operations is the number of operations.
 	Operations
 )
 
 var operationNames = [Operations]string{
 	"check", "peek", "wait", "take", "reserve", "settle", "acquire", "renew", "release", "reset",
+	"status", "declare",
 }
 
 // String returns the name of the operation.

@@ -1,6 +1,7 @@
 package admission
 
 import (
+	"context"
 	"errors"
 	"fmt"
 
@@ -53,6 +54,9 @@ var (
 	// ErrUnknownHandle is returned when a handle has expired, was settled or released, or was not
 	// issued by this service.
 	ErrUnknownHandle = errors.New("leased: unknown or expired id")
+	// ErrShutdown is the cause with which a server cancels its requests when it shuts down. It tells
+	// Service.Hold that the caller has not disconnected.
+	ErrShutdown = fmt.Errorf("leased: the server is shutting down: %w", context.Canceled)
 )
 
 // classes has the outcome of each error. The first match counts.
@@ -74,6 +78,7 @@ var classes = []struct {
 	{client.ErrPending, Unavailable},
 	{client.ErrClosed, Unavailable},
 	{client.ErrInvalid, Invalid},
+	{admin.ErrMisfit, Invalid},
 	{client.ErrCost, Invalid},
 	{client.ErrSettled, Invalid},
 	{client.ErrExpired, Invalid},

@@ -35,6 +35,32 @@ func (s *Service) peek(ctx context.Context, r Request) Decision {
 	return u.decide(r)
 }
 
+// AccountStatus is the state of an account.
+type AccountStatus struct {
+	Budget string
+	// Limits has every limit of the account, followed by those of its ancestors.
+	Limits []client.Quota
+	// Waiting is the number of requests that are queued for the account at this service.
+	Waiting int
+}
+
+// Status reads a request's account as Peek does, and ignores its cost. The status is valid if the
+// outcome is Allowed, which it is even if the account has no credits left.
+func (s *Service) Status(ctx context.Context, r Request) (status AccountStatus, d Decision) {
+	d = s.run(ctx, OpStatus, r, func(ctx context.Context, r Request) Decision {
+		u, err := s.readUsage(ctx, r)
+		if err != nil {
+			return rejection(err)
+		}
+		status = AccountStatus{Budget: u.budget, Waiting: u.waiting}
+		for _, l := range u.limits {
+			status.Limits = append(status.Limits, l.quota)
+		}
+		return Decision{Outcome: Allowed}
+	})
+	return status, d
+}
+
 // checkAccount validates and authorizes a request that needs no limiter. It returns the caller's
 // name and the sorted labels.
 func (s *Service) checkAccount(ctx context.Context, r Request) (string, budget.Labels, error) {
@@ -67,9 +93,9 @@ func (s *Service) readUsage(ctx context.Context, r Request) (usage, error) {
 	if err != nil {
 		return usage{}, err
 	}
-	var local []client.LimitStatus
+	var local client.Status
 	if entry := s.limiters.cached(r.Budget, r.Labels); entry != nil {
-		local = entry.limiter(r.Labels).Status().Limits
+		local = entry.limiter(r.Labels).Status()
 		entry.release()
 	}
 	return newUsage(levels, local), nil

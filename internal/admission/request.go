@@ -44,11 +44,14 @@ type Request struct {
 	// TTL is the lifetime of the handle that Reserve or Acquire returns, in 0..MaxTTL; 0 selects the
 	// default. A durable reservation may have up to MaxDurableTTL.
 	TTL time.Duration
-	// ID makes Reserve idempotent: a repeat is charged again only after Decision.BeginWithin. It does
-	// the same for Reset. If it is empty, the service generates one.
+	// ID makes Reserve and Reset idempotent. A repeated durable reservation is charged again only
+	// after Decision.BeginWithin. If it is empty, the service generates one.
 	ID string
 	// Local keeps a reservation in this process instead of the cluster.
 	Local bool
+	// Hold ties a slot or a local reservation to the caller's connection. If the request is allowed,
+	// the front end must call Service.Hold.
+	Hold bool
 
 	// Declared is the definition of Budget, which the service creates if it does not exist. It must
 	// come from the front end's configuration.
@@ -113,6 +116,8 @@ type Decision struct {
 	BeginWithin time.Duration
 	// Granted is the number of credits that Take has charged.
 	Granted int64
+
+	held *holding // of a local handle
 }
 
 // rejection returns the decision for an error that is not nil.

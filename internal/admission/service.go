@@ -27,6 +27,9 @@ type Config struct {
 	// MaxInlineAmount bounds their amounts and bursts.
 	MaxInlineLimits int
 	MaxInlineAmount int64
+	// MaxDeclaredBudgets is the number of budgets in the cluster, without inline limits, at which
+	// DeclareFor creates no more. 0 also rejects updates.
+	MaxDeclaredBudgets int
 	// RequireToken rejects callers without a known token, even if access control is disabled.
 	RequireToken bool
 	// Observe is called after each operation, and must not block. It may be nil.
@@ -46,7 +49,8 @@ func DefaultConfig(c *client.Client) Config {
 		MaxLimiters: 1024, // a client watches at most this many budgets for changes
 		MaxKeys:     client.DefaultMaxKeys, ForgetKeysAfter: client.DefaultForgetAfter,
 		MaxInlineLimits: 256, MaxInlineAmount: int64(budget.MaxAmount),
-		MaxHandles: 100_000, MaxCallerHandles: 50_000,
+		MaxDeclaredBudgets: 1024,
+		MaxHandles:         100_000, MaxCallerHandles: 50_000,
 		// Without the cluster, a revoked caller can only spend existing leases or fail open.
 		MaxPolicyAge: time.Hour,
 	}
@@ -67,6 +71,8 @@ func (c Config) Validate() error {
 		"ForgetKeysAfter: is %s, must be at least 1s", c.ForgetKeysAfter)
 	check(c.MaxInlineLimits >= 0, "MaxInlineLimits: is %d, must be 0 or more", c.MaxInlineLimits)
 	check(c.MaxInlineAmount >= 1, "MaxInlineAmount: is %d, must be 1 or more", c.MaxInlineAmount)
+	check(c.MaxDeclaredBudgets >= 0,
+		"MaxDeclaredBudgets: is %d, must be 0 or more", c.MaxDeclaredBudgets)
 	check(c.MaxHandles >= 1, "MaxHandles: is %d, must be 1 or more", c.MaxHandles)
 	check(c.MaxCallerHandles >= 1, "MaxCallerHandles: is %d, must be 1 or more", c.MaxCallerHandles)
 	check(c.MaxPolicyAge >= PolicyInterval,
@@ -81,6 +87,7 @@ type Service struct {
 	limiters   *limiterCache
 	handles    *handleTable
 	budgets    *budgetCreator
+	declared   *declaredBudgets
 	observer   func(Operation, Outcome, time.Duration) // may be nil
 	waiting    atomic.Int64
 }
@@ -93,7 +100,8 @@ func New(c Config) (*Service, error) {
 	}
 	return &Service{
 		client: c.Client, authorizer: newAuthorizer(c), limiters: newLimiterCache(c),
-		handles: newHandleTable(c), budgets: newBudgetCreator(c), observer: c.Observe,
+		handles: newHandleTable(c), budgets: newBudgetCreator(c), declared: newDeclaredBudgets(c),
+		observer: c.Observe,
 	}, nil
 }
 

@@ -128,7 +128,8 @@ func TestRequestsAreValidated(t *testing.T) {
 		}
 		for _, r := range []admission.Request{
 			{Budget: "api", TTL: -1}, {Budget: "api", TTL: admission.MaxDurableTTL + 1},
-			{Budget: "api", Local: true, TTL: admission.MaxTTL + 1}, {Budget: "api", Local: true, ID: "a"},
+			{Budget: "api", Local: true, TTL: admission.MaxTTL + 1},
+			{Budget: "api", Local: true, ID: "shadow"}, {Budget: "api", Hold: true},
 			{Budget: "api", ID: "local:a"}, {Budget: "api", ID: strings.Repeat("x", 129)}, {Budget: "db"},
 		} {
 			want(t, s.Reserve(ctx, r), admission.Invalid)

@@ -16,6 +16,8 @@ type usage struct {
 	shadow bool
 	limits []limitUsage
 	names  []string // valid in a cost
+	// waiting is the number of requests that wait for the account in this process.
+	waiting int
 }
 
 type limitUsage struct {
@@ -25,10 +27,10 @@ type limitUsage struct {
 }
 
 // newUsage combines the cluster's accounts with the credits and debts of the local limiter.
-func newUsage(statuses []admin.BudgetStatus, local []client.LimitStatus) usage {
+func newUsage(statuses []admin.BudgetStatus, local client.Status) usage {
 	own := statuses[0].Budget
 	u := usage{budget: own.Name, shadow: own.Mode == budget.ModeShadow,
-		names: slices.Clone(own.Unlimited)}
+		names: slices.Clone(own.Unlimited), waiting: local.Waiting}
 	var levels budget.Levels
 	for _, s := range statuses {
 		levels = append(levels,
@@ -40,8 +42,8 @@ func newUsage(statuses []admin.BudgetStatus, local []client.LimitStatus) usage {
 			for _, w := range weights {
 				u.names = append(u.names, w.Cost)
 			}
-			u.limits = append(u.limits, limitUsage{quota: quotaOf(s.Budget.Name, account, local),
-				limit: account.Limit, weights: weights})
+			u.limits = append(u.limits, limitUsage{limit: account.Limit, weights: weights,
+				quota: quotaOf(s.Budget.Name, account, local.Limits)})
 		}
 	}
 	slices.Sort(u.names)

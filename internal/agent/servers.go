@@ -17,6 +17,7 @@ import (
 	healthv1 "google.golang.org/grpc/health/grpc_health_v1"
 	"google.golang.org/grpc/keepalive"
 
+	"github.com/leased-io/leased/internal/admission"
 	"github.com/leased-io/leased/internal/daemon"
 	"github.com/leased-io/leased/internal/frontend/envoy"
 	"github.com/leased-io/leased/internal/frontend/forwardauth"
@@ -98,14 +99,33 @@ func (a *Agent) newMux(kind ListenerKind) *http.ServeMux {
 
 func (a *Agent) newHTTPServer(kind ListenerKind, tlsConfig *tls.Config) daemon.Server {
 	h := &handler{agent: a, mux: a.newMux(kind)}
-	return daemon.NewHTTPServer(h, a.config.Logger, func(s *http.Server) {
-		requests, cancel := context.WithCancel(context.Background())
+	requests, cancel := context.WithCancelCause(context.Background())
+	abort := func() { cancel(admission.ErrShutdown) }
+	return httpServer{daemon.NewHTTPServer(h, a.config.Logger, func(s *http.Server) {
 		s.BaseContext = func(net.Listener) context.Context { return requests }
-		s.RegisterOnShutdown(func() { time.AfterFunc(a.finishTimeout(), cancel) })
+		s.RegisterOnShutdown(func() { time.AfterFunc(a.finishTimeout(), abort) })
 		s.ReadHeaderTimeout, s.ReadTimeout = readTimeout, readTimeout
 		s.WriteTimeout = httpapi.WriteTimeout
 		s.MaxHeaderBytes, s.TLSConfig = maxHeaderBytes, tlsConfig
-	})
+	}), abort}
+}
+
+// httpServer cancels its requests before it closes their connections. Otherwise a held slot would
+// be released as if its holder had finished.
+type httpServer struct {
+	daemon.Server
+	abort func()
+}
+
+// Shutdown implements daemon.Server.
+func (s httpServer) Shutdown(ctx context.Context) error {
+	closing, closeConnections := context.WithCancelCause(context.WithoutCancel(ctx))
+	defer closeConnections(nil)
+	defer context.AfterFunc(ctx, func() {
+		s.abort()
+		closeConnections(ctx.Err())
+	})()
+	return s.Server.Shutdown(closing)
 }
 
 // GRPCOptions returns the options of an agent's gRPC server, except for TLS.

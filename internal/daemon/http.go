@@ -86,7 +86,7 @@ func (s *httpServer) Shutdown(ctx context.Context) error {
 		}
 	}
 	switch {
-	case errors.Is(err, context.DeadlineExceeded):
+	case err != nil && errors.Is(context.Cause(ctx), context.DeadlineExceeded):
 		s.log.Warn("aborting in-flight requests: --stop-timeout expired", "open", s.InFlight())
 	case !errors.Is(err, context.Canceled):
 		return err

@@ -37,12 +37,14 @@ type handler struct {
 func Register(mux *http.ServeMux, s *admission.Service) {
 	h := &handler{service: s}
 	for path, serve := range map[string]http.HandlerFunc{
-		"/v1/check":   serveAdmission[checkRequest](s.Check),
-		"/v1/peek":    serveAdmission[checkRequest](s.Peek),
-		"/v1/wait":    serveAdmission[waitRequest](s.Wait),
-		"/v1/reserve": serveAdmission[reserveRequest](s.Reserve),
-		"/v1/acquire": serveAdmission[acquireRequest](s.Acquire),
-		"/v1/reset":   serveAdmission[resetRequest](s.Reset),
+		"/v1/check":   serveAdmission[checkRequest](s, s.Check),
+		"/v1/peek":    serveAdmission[checkRequest](s, s.Peek),
+		"/v1/wait":    serveAdmission[waitRequest](s, s.Wait),
+		"/v1/reserve": serveAdmission[reserveRequest](s, s.Reserve),
+		"/v1/acquire": serveAdmission[acquireRequest](s, s.Acquire),
+		"/v1/reset":   serveAdmission[resetRequest](s, s.Reset),
+		"/v1/status":  h.status,
+		"/v1/declare": h.declare,
 		"/v1/batch":   h.batch,
 		"/v1/settle":  h.settle,
 		"/v1/renew":   serveHandle(s.Renew),
@@ -83,26 +85,79 @@ func callerOf(r *http.Request) admission.Caller {
 	return admission.TokenCaller(strings.TrimSpace(token))
 }
 
-// serveAdmission returns the handler of an operation whose request body is a B.
-func serveAdmission[B interface {
+// accountBody is the body of a request that names an account.
+type accountBody interface {
 	request() (admission.Request, error)
-}](op func(context.Context, admission.Request) admission.Decision) http.HandlerFunc {
+}
+
+// readRequest decodes a request whose body is a B, or rejects it and returns false.
+func readRequest[B accountBody](w http.ResponseWriter, r *http.Request) (admission.Request, bool) {
+	var body B
+	if !readBody(w, r, &body) {
+		return admission.Request{}, false
+	}
+	request, err := body.request()
+	if err != nil {
+		reject(w, http.StatusBadRequest, "invalid", err.Error())
+	}
+	request.Caller = callerOf(r)
+	return request, err == nil
+}
+
+// serveAdmission returns the handler of an operation whose request body is a B.
+func serveAdmission[B accountBody](
+	s *admission.Service, op func(context.Context, admission.Request) admission.Decision,
+) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
-		var body B
-		if !readBody(w, r, &body) {
+		request, ok := readRequest[B](w, r)
+		if !ok {
 			return
 		}
-		request, err := body.request()
-		if err != nil {
-			reject(w, http.StatusBadRequest, "invalid", err.Error())
-			return
-		}
-		if request.Caller = callerOf(r); request.MaxWait > 0 {
-			// It fails only for a writer without deadlines.
-			_ = http.NewResponseController(w).SetWriteDeadline(
-				time.Now().Add(request.MaxWait + WriteTimeout))
+		if request.MaxWait > 0 {
+			extendWriteDeadline(w, request.MaxWait)
 		}
 		d := op(r.Context(), request)
+		if request.Hold && d.Outcome == admission.Allowed {
+			serveHeld(w, r, s, d)
+			return
+		}
+		writeDecision(w, &d)
+	}
+}
+
+// extendWriteDeadline allows the next write to start after a delay.
+func extendWriteDeadline(w http.ResponseWriter, delay time.Duration) {
+	// It fails only for a writer without deadlines.
+	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(delay + WriteTimeout))
+}
+
+// serveHeld writes an allowed decision as the first line of a response that stays open for as long
+// as the handle does. Empty lines are heartbeats, and the last line says why the handle has ended.
+func serveHeld(w http.ResponseWriter, r *http.Request, s *admission.Service, d admission.Decision) {
+	ratelimithttp.SetHeaders(w.Header(), &d)
+	w.Header().Set("Content-Type", "application/x-ndjson")
+	w.Header().Set("Cache-Control", "no-store")
+	w.Header().Set("X-Accel-Buffering", "no") // nginx would buffer the response
+	line, _ := json.Marshal(resultOf(&d))     // a result always encodes
+	end := s.Hold(r.Context(), callerOf(r), d, func() error {
+		extendWriteDeadline(w, 0)
+		_, err := w.Write(append(line, '\n'))
+		if line = nil; err != nil {
+			return err
+		}
+		return http.NewResponseController(w).Flush()
+	})
+	_ = json.NewEncoder(w).Encode(resultOf(&end)) // the client may have gone
+}
+
+func (h *handler) status(w http.ResponseWriter, r *http.Request) {
+	request, ok := readRequest[statusRequest](w, r)
+	if !ok {
+		return
+	}
+	if status, d := h.service.Status(r.Context(), request); d.Outcome == admission.Allowed {
+		writeJSON(w, statusResponseOf(status))
+	} else {
 		writeDecision(w, &d)
 	}
 }

@@ -44,6 +44,7 @@ type acquireRequest struct {
 	checkRequest
 	Timeout int64 `json:"timeout_ms"`
 	TTL     int64 `json:"ttl_ms"`
+	Hold    bool  `json:"hold"`
 }
 
 type reserveRequest struct {
@@ -56,6 +57,8 @@ type resetRequest struct {
 	checkRequest
 	ID string `json:"id"`
 }
+
+type statusRequest struct{ checkRequest }
 
 type batchRequest struct {
 	Checks []checkRequest `json:"checks"`
@@ -109,6 +112,7 @@ func (b acquireRequest) request() (admission.Request, error) {
 	if err == nil {
 		r.TTL, err = parseMillis("ttl_ms", b.TTL, 0, admission.MaxDurableTTL)
 	}
+	r.Hold = b.Hold
 	return r, err
 }
 
@@ -125,6 +129,13 @@ func (b resetRequest) request() (admission.Request, error) {
 	r, err := b.checkRequest.request()
 	r.ID = b.ID
 	return r, err
+}
+
+func (b statusRequest) request() (admission.Request, error) {
+	if b.Cost != nil {
+		return admission.Request{}, errors.New("cost: must be omitted, since a status has no cost")
+	}
+	return b.checkRequest.request()
 }
 
 func parseMillis(field string, n, least int64, most time.Duration) (time.Duration, error) {

@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/internal/admission"
 	"github.com/leased-io/leased/internal/ratelimithttp"
@@ -33,6 +34,30 @@ type batchResponse struct {
 	Results []result `json:"results"`
 }
 
+type statusResponse struct {
+	Budget  string        `json:"budget"`
+	Waiting int           `json:"waiting"`
+	Limits  []limitStatus `json:"limits"`
+}
+
+type limitStatus struct {
+	quota
+	Kind budget.Kind `json:"kind"`
+	Per  int64       `json:"per_ms"`
+}
+
+func quotaOf(q client.Quota) quota {
+	return quota{q.Limit, q.Remaining, ratelimithttp.Millis(q.Reset), q.Budget, q.Metric}
+}
+
+func statusResponseOf(s admission.AccountStatus) statusResponse {
+	r := statusResponse{Budget: s.Budget, Waiting: s.Waiting, Limits: []limitStatus{}}
+	for _, q := range s.Limits {
+		r.Limits = append(r.Limits, limitStatus{quotaOf(q), q.Kind, q.Per.Milliseconds()})
+	}
+	return r
+}
+
 // resultOf converts a decision. Times to wait are rounded up, and deadlines down.
 func resultOf(d *admission.Decision) result {
 	r := result{Allowed: d.Outcome == admission.Allowed,
@@ -42,7 +67,7 @@ func resultOf(d *admission.Decision) result {
 		r.Problem = new(ratelimithttp.ProblemOf(d))
 	}
 	if d.Known() {
-		r.quota = &quota{d.Limit, d.Remaining, ratelimithttp.Millis(d.Reset), d.Budget, d.Metric}
+		r.quota = new(quotaOf(d.Quota))
 	}
 	return r
 }

@@ -1,0 +1,131 @@
+package admission
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"time"
+
+	"github.com/leased-io/leased/client"
+	"github.com/leased-io/leased/client/admin"
+	"github.com/leased-io/leased/core/budget"
+)
+
+// maxDeclareAttempts bounds how often DeclareFor starts over because of a concurrent change.
+const maxDeclareAttempts = 4
+
+// Declaration is the result of DeclareFor.
+type Declaration struct {
+	Created bool
+	// Matches reports that the cluster's budget now has the declared definition.
+	Matches bool
+}
+
+// DeclareFor creates a budget that a caller defines, unless it exists. If it exists with another
+// definition and update is set, DeclareFor edits it, which keeps its usage. The declaration is valid
+// if the outcome is Allowed.
+//
+// The caller needs a permission on the budget to compare it. To write it, the caller needs the
+// permission to change the budget and its parent.
+func (s *Service) DeclareFor(
+	ctx context.Context, caller Caller, b budget.Budget, update bool,
+) (Declaration, Decision) {
+	began := s.now()
+	ctx, cancel := context.WithTimeout(ctx, 2*callTimeout)
+	defer cancel()
+	result, err := s.declare(ctx, caller, b.Canonical(), update)
+	for i := 1; i < maxDeclareAttempts && errors.Is(err, client.ErrConflict); i++ {
+		result, err = s.declare(ctx, caller, b.Canonical(), update)
+	}
+	if err != nil {
+		return Declaration{}, s.observe(OpDeclare, began, rejection(err))
+	}
+	s.limiters.forgetFailures(b.Name)
+	return result, s.observe(OpDeclare, began, Decision{Outcome: Allowed})
+}
+
+func (s *Service) declare(
+	ctx context.Context, caller Caller, b budget.Budget, update bool,
+) (Declaration, error) {
+	if strings.HasSuffix(b.Name, inlineSuffix) {
+		return Declaration{}, invalidf("budget.name: is %q, must not end with %q", b.Name, inlineSuffix)
+	}
+	if err := s.AuthorizeRead(ctx, caller, b.Name); err != nil {
+		return Declaration{}, err
+	}
+	if s.client == nil {
+		return Declaration{}, errNoClient
+	}
+	old, err := s.client.Admin().GetBudget(ctx, b.Name, "")
+	missing := errors.Is(err, client.ErrUnknownBudget)
+	if err != nil && !missing {
+		return Declaration{}, err
+	}
+	if matches := old.Budget.Equal(b.Adopt(old.Budget)); !missing && (matches || !update) {
+		return Declaration{Matches: matches}, nil
+	}
+	if s.declared.capacity == 0 {
+		return Declaration{}, errorf(client.ErrNotAllowed, "declaring budgets is disabled")
+	}
+	for _, name := range []string{b.Name, b.Parent, old.Budget.Parent} {
+		if name == "" {
+			continue
+		}
+		if err := s.authorizer.authorizeChange(ctx, caller, name); err != nil {
+			return Declaration{}, err
+		}
+	}
+	condition := admin.IfRevision(old.Revision)
+	if missing {
+		if err := s.declared.claim(ctx, s.client.Admin(), b.Name); err != nil {
+			return Declaration{}, err
+		}
+		condition = admin.IfAbsent()
+	}
+	put, err := s.client.Admin().PutBudget(ctx, b, condition)
+	return Declaration{Created: put.Created, Matches: true}, err
+}
+
+// declaredBudgets bounds the budgets that callers create. The cluster does not record who created a
+// budget, so all count, except those of inline limits.
+type declaredBudgets struct {
+	capacity int
+
+	// counting is held, by sending to it, while the fields below are used. Size 1.
+	counting  chan struct{}
+	names     map[string]bool
+	countedAt time.Time
+}
+
+func newDeclaredBudgets(c Config) *declaredBudgets {
+	return &declaredBudgets{capacity: c.MaxDeclaredBudgets, counting: make(chan struct{}, 1)}
+}
+
+// claim counts a new budget, and fails if there are too many.
+func (d *declaredBudgets) claim(ctx context.Context, c *admin.Client, name string) error {
+	select {
+	case d.counting <- struct{}{}:
+		defer func() { <-d.counting }()
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	if time.Since(d.countedAt) >= recountAfter {
+		all, err := c.Budgets(ctx)
+		if err != nil {
+			return err
+		}
+		d.names, d.countedAt = map[string]bool{}, time.Now()
+		for _, b := range all {
+			if !isInline(b.Budget) {
+				d.names[b.Budget.Name] = true
+			}
+		}
+	}
+	if !d.names[name] && len(d.names) >= d.capacity {
+		return errorf(client.ErrOverloaded,
+			"budget: the cluster has %d budgets, and callers may declare only up to %d",
+			len(d.names), d.capacity)
+	}
+	d.names[name] = true
+	return nil
+}
