@@ -26,7 +26,7 @@ type Declaration struct {
 // if the outcome is Allowed.
 //
 // The caller needs a permission on the budget to compare it. To write it, the caller needs the
-// permission to change the budget and its parent.
+// permission to change the budget, and to lease from a new parent.
 func (s *Service) DeclareFor(
 	ctx context.Context, caller Caller, b budget.Budget, update bool,
 ) (Declaration, Decision) {
@@ -67,11 +67,11 @@ func (s *Service) declare(
 	if s.declared.capacity == 0 {
 		return Declaration{}, errorf(client.ErrNotAllowed, "declaring budgets is disabled")
 	}
-	for _, name := range []string{b.Name, b.Parent, old.Budget.Parent} {
-		if name == "" {
-			continue
-		}
-		if err := s.authorizer.authorizeChange(ctx, caller, name); err != nil {
+	if err := s.authorizer.authorizeChange(ctx, caller, b.Name); err != nil {
+		return Declaration{}, err
+	}
+	if b.Parent != "" && b.Parent != old.Budget.Parent { // the budget's usage is charged to it
+		if _, err := s.authorizer.authorize(ctx, caller, b.Parent, nil); err != nil {
 			return Declaration{}, err
 		}
 	}

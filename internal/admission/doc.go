@@ -9,7 +9,7 @@
 //	Enter    is Wait, and holds a slot while the caller works if the budget has slots
 //	Reserve  charges an estimate and returns a handle, for Settle or Release
 //	Acquire  takes slots of a concurrency limit and returns a handle, for Renew and Release
-//	Hold     keeps a slot or a local reservation open while its caller is connected
+//	Hold     keeps the slots of a handle while its caller is connected
 //	Status   reports every limit of an account, and its queue depth
 //
 // A front end that keeps its reservations in its own process, as the LLM gateway does, needs no

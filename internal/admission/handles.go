@@ -72,7 +72,7 @@ type holding struct {
 	entry   *cacheEntry // referenced while the handle is open, which prevents its eviction
 	ttl     time.Duration
 	request uint64        // of a named reservation: see hashRequest
-	closed  chan struct{} // closed with the handle; nil without Request.Hold
+	closed  chan struct{} // closed with the handle; nil unless a connection holds it
 
 	shadowed, failedOpen bool
 
@@ -86,6 +86,16 @@ type holding struct {
 }
 
 func (h *holding) quota() client.Quota { return h.entry.limiter(h.labels).Quota() }
+
+// decision returns the decision that gives the handle to its caller.
+func (h *holding) decision(quota client.Quota, ttl time.Duration) Decision {
+	d := Decision{Outcome: Allowed, Quota: quota, Handle: h.key.handle, TTL: ttl,
+		Shadowed: h.shadowed, FailedOpen: h.failedOpen}
+	if h.closed != nil {
+		d.Held, d.holding = true, h
+	}
+	return d
+}
 
 // handleTable has the open handles, and expires them.
 type handleTable struct {

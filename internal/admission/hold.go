@@ -90,9 +90,6 @@ func (s *Service) newHolding(ctx context.Context, r Request) (*holding, error) {
 		held.key = handleKey{handle: Handle(localPrefix + r.ID), named: true, owner: owner}
 		held.request = hashRequest(r)
 	}
-	if r.Hold {
-		held.closed = make(chan struct{})
-	}
 	return held, nil
 }
 
@@ -108,6 +105,9 @@ func (s *Service) open(ctx context.Context, r Request, op operation, held *holdi
 		return d
 	}
 	held.shadowed, held.failedOpen = d.Shadowed, d.FailedOpen
+	if r.Hold && held.lost() != nil {
+		held.closed = make(chan struct{})
+	}
 	held.entry.retain()
 	var err error
 	if r.Hold {
@@ -122,8 +122,7 @@ func (s *Service) open(ctx context.Context, r Request, op operation, held *holdi
 		s.handles.unclaim(held.owner)
 		return rejection(err)
 	}
-	d.Handle, d.TTL, d.held = held.key.handle, r.TTL, held
-	return d
+	return held.decision(d.Quota, r.TTL)
 }
 
 // Settle reports the actual usage of a reservation, as client.Reservation.Settle does, and closes

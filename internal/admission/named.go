@@ -94,9 +94,7 @@ func (t *handleTable) begin(
 		return nil, rejection(errOtherArguments)
 	case held != nil:
 		held.connections++
-		return nil, Decision{Outcome: Allowed, Quota: held.reservation.Quota(), Handle: key.handle,
-			TTL: max(0, held.expiresAt.Sub(now)), Shadowed: held.shadowed, FailedOpen: held.failedOpen,
-			held: held}
+		return nil, held.decision(held.reservation.Quota(), max(0, held.expiresAt.Sub(now)))
 	case first != nil:
 		return first, Decision{}
 	}

@@ -49,8 +49,8 @@ type Request struct {
 	ID string
 	// Local keeps a reservation in this process instead of the cluster.
 	Local bool
-	// Hold ties a slot or a local reservation to the caller's connection. If the request is allowed,
-	// the front end must call Service.Hold.
+	// Hold ties a slot, or a local reservation that has slots, to the caller's connection: see
+	// Decision.Held.
 	Hold bool
 
 	// Declared is the definition of Budget, which the service creates if it does not exist. It must
@@ -116,8 +116,10 @@ type Decision struct {
 	BeginWithin time.Duration
 	// Granted is the number of credits that Take has charged.
 	Granted int64
-
-	held *holding // of a local handle
+	// Held reports that the request was allowed with Request.Hold and has slots. The front end must
+	// then call Service.Hold.
+	Held    bool
+	holding *holding // set if Held
 }
 
 // rejection returns the decision for an error that is not nil.

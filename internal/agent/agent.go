@@ -120,7 +120,7 @@ func New(c Config) (*Agent, error) {
 			return nil, err
 		}
 		a.frontends = append(a.frontends, daemon.Frontend{Name: l.Flag, Address: l.Address,
-			MaxConnections: c.MaxConnections,
+			MaxConnections: c.MaxConnections, PeerTimeout: peerTimeout,
 			NewServer: func(context.Context, *client.Client) (daemon.Server, error) {
 				if l.Kind == GRPC {
 					return a.newGRPCServer(tlsConfig), nil

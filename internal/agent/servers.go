@@ -30,6 +30,9 @@ const (
 	// readTimeout is how long a client may take to send a request, or to complete a handshake.
 	readTimeout    = 10 * time.Second
 	maxHeaderBytes = 64 << 10
+	// peerTimeout frees the held slots of a host that has vanished. A holder that is cut off gives up
+	// earlier, after three missed heartbeats.
+	peerTimeout = 6 * httpapi.HeartbeatInterval
 	// maxMessageBytes bounds a gRPC request, and maxStreams the requests of one connection.
 	maxMessageBytes = 256 << 10
 	maxStreams      = 1024

@@ -23,6 +23,9 @@ type Frontend struct {
 	Address string
 	// MaxConnections bounds the open connections; further ones wait. 0 means no bound.
 	MaxConnections int
+	// PeerTimeout closes a TCP connection whose peer has not acknowledged data for this long, on
+	// Linux. 0 selects the system's default.
+	PeerTimeout time.Duration
 	// StopLast keeps the server running until the others have finished their requests, as metrics and
 	// liveness probes need.
 	StopLast bool
@@ -55,6 +58,9 @@ func (d *Daemon) listen(ctx context.Context) error {
 		l, err := listen(ctx, network, address)
 		if err != nil {
 			return &Error{f.Name, err}
+		}
+		if tcp, ok := l.(*net.TCPListener); ok && f.PeerTimeout > 0 {
+			_ = setPeerTimeout(tcp, f.PeerTimeout) // some sandboxes lack the option
 		}
 		if f.MaxConnections > 0 {
 			l = netutil.LimitListener(l, f.MaxConnections)

@@ -117,7 +117,7 @@ func serveAdmission[B accountBody](
 			extendWriteDeadline(w, request.MaxWait)
 		}
 		d := op(r.Context(), request)
-		if request.Hold && d.Outcome == admission.Allowed {
+		if d.Held {
 			serveHeld(w, r, s, d)
 			return
 		}
@@ -129,25 +129,6 @@ func serveAdmission[B accountBody](
 func extendWriteDeadline(w http.ResponseWriter, delay time.Duration) {
 	// It fails only for a writer without deadlines.
 	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(delay + WriteTimeout))
-}
-
-// serveHeld writes an allowed decision as the first line of a response that stays open for as long
-// as the handle does. Empty lines are heartbeats, and the last line says why the handle has ended.
-func serveHeld(w http.ResponseWriter, r *http.Request, s *admission.Service, d admission.Decision) {
-	ratelimithttp.SetHeaders(w.Header(), &d)
-	w.Header().Set("Content-Type", "application/x-ndjson")
-	w.Header().Set("Cache-Control", "no-store")
-	w.Header().Set("X-Accel-Buffering", "no") // nginx would buffer the response
-	line, _ := json.Marshal(resultOf(&d))     // a result always encodes
-	end := s.Hold(r.Context(), callerOf(r), d, func() error {
-		extendWriteDeadline(w, 0)
-		_, err := w.Write(append(line, '\n'))
-		if line = nil; err != nil {
-			return err
-		}
-		return http.NewResponseController(w).Flush()
-	})
-	_ = json.NewEncoder(w).Encode(resultOf(&end)) // the client may have gone
 }
 
 func (h *handler) status(w http.ResponseWriter, r *http.Request) {
