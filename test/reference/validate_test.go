@@ -71,8 +71,8 @@ func jsonValue(n *yaml.Node) any {
 // TestSchemaAcceptsExamples validates every budget file in the manual and in deploy.
 func TestSchemaAcceptsExamples(t *testing.T) {
 	schema := compileSchema(t)
-	// A file ends with its code block or here-document.
-	example := regexp.MustCompile("(?ms)^(budgets:.*?)(?:^```|^EOF$|\\z)")
+	// A file ends with its code block or here-document. A gateway's "budgets: PATH" is not one.
+	example := regexp.MustCompile("(?ms)^(budgets: *[\\[\\n#].*?)(?:^```|^EOF$|\\z)")
 	paths := slices.Concat(glob(t, "*.md"), glob(t, "docs/*.md"), glob(t, "deploy/*.yaml"))
 	checked := 0
 	for _, path := range paths {

@@ -31,10 +31,11 @@ func (u *upstream) RoundTrip(r *http.Request) (*http.Response, error) {
 	return result, errors.Join(err, r.Body.Close())
 }
 
-// chat returns a request whose prompt has at least as many tokens as the world's cost.
+// chat returns a request whose output cap is the world's cost. The tests use llm.OvershootHard,
+// because the other modes reduce an estimate to the limit and never reach the verdict TooLarge.
 func (w *world) chat() *http.Request {
-	body := fmt.Sprintf(`{"model":%q,"max_tokens":1,"messages":[{"role":"user","content":%q}]}`,
-		key, strings.Repeat("word ", int(w.cost)))
+	body := fmt.Sprintf(`{"model":%q,"max_tokens":%d,"messages":[{"role":"user","content":"word"}]}`,
+		key, w.cost)
 	r, err := http.NewRequestWithContext(w.t.Context(), http.MethodPost,
 		"http://provider.test/v1/chat/completions", strings.NewReader(body))
 	w.must(err)
@@ -47,7 +48,7 @@ func (w *world) gateway(base http.RoundTripper) *gateway.Gateway {
 	w.t.Helper()
 	config := gateway.DefaultConfig()
 	config.Upstream = &url.URL{Scheme: "http", Host: "provider.test"}
-	config.Base, config.MaxWait = base, time.Second
+	config.Base, config.MaxWait, config.Overshoot = base, time.Second, llm.OvershootHard
 	config.Limiter, config.Keyed = w.limiter, w.keys
 	var err error
 	config.Provider, err = dialect.Named("openai")
@@ -93,7 +94,8 @@ func TestEveryVerdictThroughTheLLMTransport(t *testing.T) {
 	for _, m := range httpMethods {
 		eachVerdict(t, m, func(w *world, _ client.Verdict, s scenario) {
 			provider := &upstream{}
-			transport := &llm.Transport{Limiter: w.limiter, Base: provider, MaxWait: time.Second}
+			transport := &llm.Transport{Limiter: w.limiter, Base: provider, MaxWait: time.Second,
+				Overshoot: llm.OvershootHard}
 			if w.shape == keyed {
 				transport.Limiter = w.keys.For(key)
 			}

@@ -84,7 +84,7 @@ var snapshotMutants = []Mutant{
 	{
 		Name: "restore-without-purge", Rule: "Books", By: Pure,
 		Means: "a restored replica never purges its tombstones",
-		Edits: []Edit{{"fsm.State.readItems", "assign 11 of 22", drop}},
+		Edits: []Edit{{"fsm.State.readItems", "assign 11 of 19", drop}},
 	},
 	{
 		Name: "restore-without-accounts", Rule: "Books", By: Pure,
