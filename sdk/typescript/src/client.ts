@@ -1,0 +1,74 @@
+import type { ConnectionOptions } from "node:tls";
+
+import { Budget, type BudgetOptions, type Context } from "./budget.js";
+import { Endpoint } from "./endpoint.js";
+import { checkInteger, checkOptions, invalid } from "./errors.js";
+import type { ClientEvent } from "./events.js";
+import { Transport } from "./transport.js";
+
+/** Options of a `Client`. */
+export interface ClientOptions {
+  /**
+   * The agents' URLs, in order of preference, as an array or separated by commas. The default is
+   * `LEASED_URL`, or else `http://127.0.0.1:8080`.
+   */
+  endpoints?: string | readonly string[];
+  /** The access token. The default is `LEASED_TOKEN`. */
+  token?: string;
+  /** Instead of `token`, a file that is read for each request. */
+  tokenFile?: string;
+  /** Options for `https://` endpoints, such as `ca`, `cert` and `key`. */
+  tls?: ConnectionOptions;
+  /** The deadline of a call, with its retries, beyond its time in the queue. 5,000 by default. */
+  timeoutMs?: number;
+  /** Allows requests when no decision is available, and marks them `failedOpen`. */
+  failOpen?: boolean;
+  /** Receives events, for logs and metrics. */
+  onEvent?: (event: ClientEvent) => unknown;
+}
+
+const OPTIONS = ["endpoints", "token", "tokenFile", "tls", "timeoutMs", "failOpen", "onEvent"];
+const DEFAULT_URL = "http://127.0.0.1:8080";
+const DEFAULT_TIMEOUT_MS = 5_000;
+const MAX_TIMEOUT_MS = 3_600_000;
+
+/** A client of `leased agent`. It connects on first use, and does not keep the process alive. */
+export class Client implements AsyncDisposable {
+  readonly #context: Context;
+
+  constructor(options: ClientOptions = {}) {
+    checkOptions(options, OPTIONS);
+    const { tokenFile, tls, timeoutMs = DEFAULT_TIMEOUT_MS, failOpen = false, onEvent } = options;
+    const given =
+      options.endpoints ?? (process.env.LEASED_URL?.trim() ? process.env.LEASED_URL : DEFAULT_URL);
+    const urls = (typeof given === "string" ? given.split(",") : given).map((url) => url.trim());
+    const endpoints = urls.filter(Boolean).map((url) => new Endpoint(url, tls));
+    if (endpoints.length === 0) throw invalid("endpoints", "", "one or more URLs");
+    if (tls && !endpoints.some((endpoint) => endpoint.secure)) {
+      throw invalid("endpoints", urls.join(","), "https:// URLs if tls is given");
+    }
+    if (options.token !== undefined && tokenFile !== undefined) {
+      throw invalid("tokenFile", tokenFile, "omitted if token is given");
+    }
+    // The string "false" from an environment variable must not turn it on.
+    if (typeof failOpen !== "boolean") throw invalid("failOpen", failOpen, "true or false");
+    checkInteger("timeoutMs", timeoutMs, 1, MAX_TIMEOUT_MS);
+    const token = options.token ?? process.env.LEASED_TOKEN;
+    const transport = new Transport(endpoints, timeoutMs, { token, tokenFile });
+    this.#context = { transport, failOpen, onEvent };
+  }
+
+  /** Returns a budget. One with limits in `options` is created on first use, if it is missing. */
+  budget(name: string, options: BudgetOptions = {}): Budget {
+    return new Budget(this.#context, name, options);
+  }
+
+  /** Rejects pending calls, waits for settlements and refunds in flight, and frees held slots. */
+  close(): Promise<void> {
+    return this.#context.transport.close();
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close();
+  }
+}

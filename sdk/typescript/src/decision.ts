@@ -1,0 +1,120 @@
+import {
+  BlockedError,
+  DeniedError,
+  InvalidError,
+  type LeasedError,
+  TooLargeError,
+  UnauthorizedError,
+} from "./errors.js";
+
+/** The result of a rate limit decision. The quota fields are undefined if they are unknown. */
+export interface Decision {
+  /** Whether the caller may proceed. */
+  readonly allowed: boolean;
+  /** Only failing open, by the client or by the budget, allowed the request. */
+  readonly failedOpen: boolean;
+  /** Only shadow mode allowed the request. */
+  readonly shadowed: boolean;
+  /** The budget of the limit that denied the request, or else of the tightest limit. */
+  readonly budget?: string;
+  readonly metric?: string;
+  readonly limit?: number;
+  readonly remaining?: number;
+  /** The time until the whole limit is available again. */
+  readonly resetMs?: number;
+  /** After a denial, when to retry. */
+  readonly retryAfterMs?: number;
+  /** After a denial: `denied`, `too_large` or `blocked`. */
+  readonly code?: string;
+  /** The reason for a denial or for failing open. */
+  readonly detail?: string;
+  /** The agent's `ratelimit`, `ratelimit-policy` and `retry-after` headers. */
+  readonly headers: Readonly<Record<string, string>>;
+}
+
+/** The usage of an account. */
+export interface Status {
+  readonly budget: string;
+  /** The queue depth. */
+  readonly waiting: number;
+  readonly limits: readonly LimitStatus[];
+}
+
+/** The usage of one limit of an account or of a parent budget. */
+export interface LimitStatus {
+  readonly budget: string;
+  readonly metric: string;
+  readonly kind: string;
+  readonly perMs: number;
+  readonly limit: number;
+  readonly remaining: number;
+  readonly resetMs: number;
+}
+
+/** A response body of the HTTP API. */
+export interface Body {
+  allowed?: boolean;
+  code?: string;
+  detail?: string;
+  budget?: string;
+  metric?: string;
+  limit?: number;
+  remaining?: number;
+  reset_ms?: number;
+  retry_after_ms?: number;
+  shadowed?: boolean;
+  failed_open?: boolean;
+  id?: string;
+  matches?: boolean;
+  waiting?: number;
+  limits?: (Omit<LimitStatus, "perMs" | "resetMs"> & { per_ms: number; reset_ms: number })[];
+}
+
+/** A response of the HTTP API. */
+export interface ApiResponse {
+  status: number;
+  headers: Record<string, string>;
+  body: Body;
+}
+
+/** Converts a response with status 200 or 429. */
+export function decisionOf({ body, headers }: ApiResponse): Decision {
+  return {
+    allowed: body.allowed === true,
+    failedOpen: body.failed_open === true,
+    shadowed: body.shadowed === true,
+    budget: body.budget,
+    metric: body.metric,
+    limit: body.limit,
+    remaining: body.remaining,
+    resetMs: body.reset_ms,
+    retryAfterMs: body.retry_after_ms,
+    code: body.code,
+    detail: body.detail,
+    headers,
+  };
+}
+
+/** Converts a response of `/v1/status`. */
+export function statusOf({ budget = "", waiting = 0, limits }: Body): Status {
+  return {
+    budget,
+    waiting,
+    limits: (limits ?? []).map(({ per_ms, reset_ms, ...rest }) => ({
+      ...rest,
+      perMs: per_ms,
+      resetMs: reset_ms,
+    })),
+  };
+}
+
+/** Returns the error for a response with a 4xx status. */
+export function errorOf(response: ApiResponse): LeasedError {
+  const { status, body } = response;
+  const { code = "invalid", detail = code } = body;
+  if (code === "too_large") return new TooLargeError(decisionOf(response));
+  if (code === "blocked") return new BlockedError(decisionOf(response));
+  if (status === 429) return new DeniedError(decisionOf(response));
+  if (status === 401 || status === 403) return new UnauthorizedError(code, detail);
+  return new InvalidError(code, detail);
+}

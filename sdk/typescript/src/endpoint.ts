@@ -1,0 +1,64 @@
+import http from "node:http";
+import https from "node:https";
+import type { ConnectionOptions } from "node:tls";
+import { urlToHttpOptions } from "node:url";
+
+import { invalid } from "./errors.js";
+
+/** Far below the idle timeouts of agents, load balancers and NAT gateways. */
+const MAX_IDLE_MS = 4_000;
+const MAX_IDLE_CONNECTIONS = 64;
+
+/** The address of an agent, and its connection pool. Idle connections do not block an exit. */
+export class Endpoint {
+  readonly url: string;
+  readonly secure: boolean;
+  readonly #pool: http.Agent;
+  readonly #address: http.RequestOptions;
+  readonly #basePath: string;
+
+  constructor(text: string, tls: ConnectionOptions | undefined) {
+    const url = parseUrl(text);
+    const pooling = { keepAlive: true, timeout: MAX_IDLE_MS, maxFreeSockets: MAX_IDLE_CONNECTIONS };
+    this.url = text;
+    this.secure = url.protocol === "https:";
+    this.#pool = this.secure ? new https.Agent({ ...tls, ...pooling }) : new http.Agent(pooling);
+    if (url.protocol === "unix:") {
+      this.#address = { socketPath: decodeURIComponent(url.pathname) };
+      this.#basePath = "";
+    } else {
+      const { protocol, hostname, port } = urlToHttpOptions(url);
+      this.#address = { protocol, hostname, port };
+      this.#basePath = url.pathname.replace(/\/+$/, "");
+    }
+  }
+
+  /** Returns a request that has a connection assigned soon, but has not been written. */
+  post(path: string, headers: http.OutgoingHttpHeaders): http.ClientRequest {
+    return (this.secure ? https : http).request({
+      ...this.#address,
+      agent: this.#pool,
+      method: "POST",
+      path: this.#basePath + path,
+      headers,
+    });
+  }
+
+  /** Closes all connections. */
+  close(): void {
+    this.#pool.destroy();
+  }
+}
+
+function parseUrl(text: string): URL {
+  const url = URL.canParse(text) ? new URL(text) : undefined;
+  const supported =
+    url?.protocol === "unix:"
+      ? url.host === "" && /^\/./.test(url.pathname)
+      : url?.protocol === "http:" || url?.protocol === "https:";
+  if (!url || !supported || url.username || url.password || url.search || url.hash) {
+    const redacted = text.replace(/[^/]*@/, "***@").replace(/\?.*/, "?***");
+    throw invalid("endpoints", redacted, "http://HOST:PORT, https://HOST:PORT or unix:///PATH");
+  }
+  return url;
+}

@@ -1,0 +1,161 @@
+import type { ClientRequest, IncomingMessage } from "node:http";
+import type { Socket } from "node:net";
+
+import type { ApiResponse, Body } from "./decision.js";
+import type { Endpoint } from "./endpoint.js";
+
+/** Far above the API's largest response. */
+const MAX_BODY_LENGTH = 1 << 20;
+/** Three of the agent's heartbeat intervals. */
+const HEARTBEAT_TIMEOUT_MS = 15_000;
+const RATE_LIMIT_HEADERS = ["ratelimit", "ratelimit-policy", "retry-after"];
+
+/**
+ * One HTTP request and its response. A response that holds slots stays open after its first line.
+ */
+export class Exchange {
+  /** Whether the request was written. Until then, it certainly has not reached the agent. */
+  sent = false;
+  /** Whether the connection came from the pool, so that its failure says nothing of the agent. */
+  reused = false;
+  /** Resolves with the API's response, and rejects if there is none. */
+  readonly response: Promise<ApiResponse>;
+  /** For an open response, resolves with the reason when it ends. */
+  ended: Promise<string> | undefined;
+
+  readonly #request: ClientRequest;
+  #connectTimer: NodeJS.Timeout | undefined;
+  #cancelled = false;
+
+  constructor(
+    readonly endpoint: Endpoint,
+    path: string,
+    headers: Record<string, string>,
+    body: string,
+    connectTimeoutMs: number,
+  ) {
+    const request = endpoint.post(path, { ...headers, "content-length": Buffer.byteLength(body) });
+    this.#request = request;
+    this.response = new Promise((resolve, reject) => {
+      request.on("error", (error) => {
+        this.#cancel();
+        reject(error);
+      });
+      request.on("response", (message) => this.#read(message, resolve, reject));
+    });
+    request.on("socket", (socket) => this.#sendWhenReady(socket, body, connectTimeoutMs));
+  }
+
+  /** Closes the connection, unless the response is complete and the pool has it again. */
+  close(reason?: Error): void {
+    this.#cancel();
+    this.#request.destroy(reason);
+  }
+
+  #cancel(): void {
+    this.#cancelled = true;
+    clearTimeout(this.#connectTimer);
+  }
+
+  #sendWhenReady(socket: Socket, body: string, connectTimeoutMs: number): void {
+    if (this.#cancelled) return;
+    const send = (): void => {
+      clearTimeout(this.#connectTimer);
+      if (this.#cancelled) return;
+      this.sent = socket.writable && !socket.readableEnded;
+      if (this.sent) this.#request.end(body);
+      else this.close(new Error("the connection was closed"));
+    };
+    this.reused = this.#request.reusedSocket;
+    if (this.reused) {
+      // The agent may have closed the connection while the event loop was busy. The loop polls for
+      // I/O between two immediates, so that is noticed while a retry is still safe.
+      setImmediate(() => setImmediate(send));
+      return;
+    }
+    socket.once(this.endpoint.secure ? "secureConnect" : "connect", send);
+    this.#connectTimer = setTimeout(
+      () => this.close(new Error("the connection timed out")),
+      connectTimeoutMs,
+    );
+  }
+
+  #read(
+    message: IncomingMessage,
+    resolve: (response: ApiResponse) => void,
+    reject: (error: Error) => void,
+  ): void {
+    const streams = message.headers["content-type"]?.startsWith("application/x-ndjson") === true;
+    let text = "";
+    const finish = (json: string): void => {
+      const response = parseResponse(message, json);
+      if (response) resolve(response);
+      else reject(new Error(`HTTP ${message.statusCode ?? 0} is not a response of the leased API`));
+    };
+    const onData = (chunk: string): void => {
+      text += chunk;
+      const newline = streams ? text.indexOf("\n") : -1;
+      if (newline >= 0) {
+        message.off("data", onData).off("end", onEnd);
+        this.ended = this.#watch(message, text.slice(newline).trim());
+        finish(text.slice(0, newline));
+      } else if (text.length > MAX_BODY_LENGTH) {
+        this.close(new Error(`the response exceeds ${MAX_BODY_LENGTH} bytes`));
+      }
+    };
+    const onEnd = (): void => finish(text);
+    message.setEncoding("utf8").on("data", onData).on("end", onEnd).on("error", reject);
+  }
+
+  /** Reads an open response, which has empty lines as heartbeats and may have a last line. */
+  #watch(message: IncomingMessage, last: string): Promise<string> {
+    message.socket.unref(); // only the work keeps the process alive, and an exit frees the slot
+    return new Promise((resolve) => {
+      let heard = false;
+      const timer = setTimeout(() => {
+        // After a blocked event loop, the heartbeats are read before the immediate runs.
+        heard = false;
+        setImmediate(() => {
+          if (heard) return;
+          resolve(`no heartbeat from the agent for ${HEARTBEAT_TIMEOUT_MS} ms`);
+          this.close();
+        });
+      }, HEARTBEAT_TIMEOUT_MS).unref();
+      message.on("data", (chunk: string) => {
+        heard = true;
+        timer.refresh();
+        last = (last + chunk).trimStart().slice(0, MAX_BODY_LENGTH);
+      });
+      message.on("close", () => {
+        clearTimeout(timer);
+        resolve(parseBody(last)?.detail ?? "the connection to the agent was closed");
+      });
+    });
+  }
+}
+
+function parseBody(json: string): Body | undefined {
+  try {
+    const body: unknown = JSON.parse(json);
+    return typeof body === "object" && body !== null ? body : undefined;
+  } catch {
+    return undefined;
+  }
+}
+
+/** Returns undefined for a response from something other than the API, such as a proxy. */
+function parseResponse(message: IncomingMessage, json: string): ApiResponse | undefined {
+  const body = parseBody(json);
+  const status = message.statusCode ?? 0;
+  const recognized =
+    status === 200
+      ? body?.allowed !== undefined || body?.waiting !== undefined
+      : body?.allowed === false && typeof body.code === "string";
+  if (!body || !recognized) return undefined;
+  const headers: Record<string, string> = {};
+  for (const name of RATE_LIMIT_HEADERS) {
+    const value = message.headers[name];
+    if (typeof value === "string") headers[name] = value;
+  }
+  return { status, headers, body };
+}
