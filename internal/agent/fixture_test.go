@@ -51,6 +51,7 @@ type fixture struct {
 	options []client.Option // of the agent's client
 	log     logBuffer
 
+	agent     *Agent
 	listeners map[string]*bufconn.Listener
 	transport *http.Transport
 	stop      func() // shuts the agent down, and waits for that
@@ -113,6 +114,7 @@ func (f *fixture) tryStart() error {
 		return err
 	}
 	a.Configure(&f.daemon)
+	f.agent = a
 	d, err := daemon.Start(f.t.Context(), f.daemon)
 	if err != nil {
 		return err

@@ -45,22 +45,19 @@ type Server interface {
 }
 
 func (d *Daemon) listen(ctx context.Context) error {
-	listen := d.cfg.Listen
-	if listen == nil {
-		listen = (&net.ListenConfig{}).Listen
-	}
 	for _, f := range d.cfg.Frontends {
 		network, address := "tcp", f.Address
 		if path, ok := SocketPath(f.Address); ok {
 			network, address = "unix", path
 			removeStaleSocket(ctx, path)
 		}
+		listen := d.cfg.Listen
+		if listen == nil {
+			listen = f.listen
+		}
 		l, err := listen(ctx, network, address)
 		if err != nil {
 			return &Error{f.Name, err}
-		}
-		if tcp, ok := l.(*net.TCPListener); ok && f.PeerTimeout > 0 {
-			_ = setPeerTimeout(tcp, f.PeerTimeout) // some sandboxes lack the option
 		}
 		if f.MaxConnections > 0 {
 			l = netutil.LimitListener(l, f.MaxConnections)
@@ -72,6 +69,18 @@ func (d *Daemon) listen(ctx context.Context) error {
 		})
 	}
 	return nil
+}
+
+func (f Frontend) listen(ctx context.Context, network, address string) (net.Listener, error) {
+	var config net.ListenConfig
+	if f.PeerTimeout > 0 {
+		config.SetMultipathTCP(false) // such sockets lack the option
+	}
+	l, err := config.Listen(ctx, network, address)
+	if tcp, ok := l.(*net.TCPListener); ok && f.PeerTimeout > 0 {
+		_ = setPeerTimeout(tcp, f.PeerTimeout) // without it, the system's default applies
+	}
+	return l, err
 }
 
 // SocketPath returns the path in an address of the form unix:PATH or unix://PATH.

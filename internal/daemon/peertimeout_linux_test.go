@@ -11,25 +11,22 @@ import (
 )
 
 func TestConnectionsInheritThePeerTimeout(t *testing.T) {
-	l, err := net.ListenTCP("tcp", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)})
+	l, err := Frontend{PeerTimeout: 30 * time.Second}.listen(t.Context(), "tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer l.Close()
-	if err := setPeerTimeout(l, 30*time.Second); err != nil {
-		t.Fatal(err)
-	}
 	peer, err := net.Dial("tcp", l.Addr().String())
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer peer.Close()
-	conn, err := l.AcceptTCP()
+	conn, err := l.Accept()
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer conn.Close()
-	file, err := conn.File()
+	file, err := conn.(*net.TCPConn).File()
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -163,6 +163,34 @@ var exchanges = []struct {
 	{"check", ann + `}`, 429, `"violated-policies":["users"]`},
 	{"check", ann + `, "limit": {"amount": 7, "per": "1h"}}`, 200, `"limit":7,"remaining":6`},
 	{"renew", `{"id": "local:x"}`, 404, `expired id","code":"unknown_id"`},
+	{"reserve", `{"budget": "users", "key": "bob", "local": true, "id": "x", "hold": true}`, 200,
+		`"id":"local:x"`},
+	{"reserve", ann + `, "hold": true}`, 400, "hold: is true"},
+	{"acquire", ann + `, "hold": true, "ttl_ms": 5}`, 400, "must be omitted for a held slot"},
+	{"status", ann + `, "cost": 1}`, 400, "cost: must be omitted"},
+	{"status", `{"budget": "none"}`, 404, `"code":"unknown_budget"`},
+	{"status", ann + `}`, 200, `{"budget":"users","waiting":0,"limits":[{"limit":2,"remaining":0,`},
+	{"status", ann + `, "limit": {"amount": 7, "per": "1h"}}`, 200,
+		`"metric":"requests","kind":"window","per_ms":3600000}]}`},
+	{"declare", `{}`, 400, "budget: must be an object"},
+	{"declare", `{"budget": {"name": "a", "limit": 1}}`, 400, `"budget`},
+	{"declare", daily + `-1}]}}`, 400, `"budget.limits[0].amount: -1 is not allowed`},
+	{"declare", daily + `5}], "keys_file": "k.csv"}}`, 400, "budget.keys_file: is allowed only"},
+	{"declare", daily + `5}], "parent": "none"}}`, 400, `none`},
+	{"declare", daily + `5}]}}`, 200, `"created":true,"matches":true`},
+	{"declare", daily + `5}]}}`, 200, `"created":false,"matches":true`},
+	{"declare", daily + `6}]}}`, 200, `"created":false,"matches":false`},
+	{"declare", daily + `9007199254740992}]}, "update": true}`, 200, `"matches":true`},
+	{"check", `{"budget": "a/b"}`, 200, `"limit":9007199254740992`},
+}
+
+// daily starts a declaration, up to its amount.
+const daily = `{"budget": {"name": "a\/b",
+	"limits": [{"metric": "m", "align": "day", "zone": "Europe/Berlin", "amount": `
+
+// resultSchemas has the schema of a successful response, if that is not Result.
+var resultSchemas = map[string]string{
+	"batch": "BatchResult", "status": "StatusResult", "declare": "DeclareResult",
 }
 
 func TestExchanges(t *testing.T) {
@@ -176,8 +204,8 @@ func TestExchanges(t *testing.T) {
 					e.want)
 			}
 			schema := "Result"
-			if e.path == "batch" && e.status == http.StatusOK {
-				schema = "BatchResult"
+			if other, found := resultSchemas[e.path]; found && e.status == http.StatusOK {
+				schema = other
 			}
 			isProblem := w.Header().Get("Content-Type") == "application/problem+json"
 			if err := api.validate(schema, w.Body.Bytes()); err != nil || isProblem != (e.status != 200) {
@@ -227,7 +255,12 @@ func FuzzRequests(f *testing.F) {
 			path = "reserve"
 		}
 		synctest.Test(t, func(t *testing.T) {
-			w := admissiontest.Serve(usersMux(t), post(t.Context(), path, body))
+			ctx, disconnect := context.WithTimeout(t.Context(), 2*admission.MaxWait)
+			defer disconnect()
+			w := admissiontest.Serve(usersMux(t), post(ctx, path, body))
+			if first, _, held := bytes.Cut(w.Body.Bytes(), []byte("\n\n")); held {
+				w.Body.Truncate(len(first))
+			}
 			if err := api.validate("Result", w.Body.Bytes()); err != nil || w.Code >= 500 {
 				t.Errorf("got %d %s: %v", w.Code, w.Body, err)
 			}

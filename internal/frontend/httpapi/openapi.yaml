@@ -81,16 +81,16 @@ paths:
       operationId: reserve
       summary: Charge an estimate
       description: >-
-        The cluster stores the reservation, so any agent can settle it. A retry with the same id
-        and arguments returns the same reservation. It is charged again only after
-        `begin_within_ms`.
+        Unless the reservation is local, the cluster stores it, and any agent can settle it. A retry
+        with the same id and arguments returns the same reservation. A stored one is charged again
+        only after `begin_within_ms`.
       requestBody:
         required: true
         content:
           application/json:
             schema: {$ref: "#/components/schemas/Reserve"}
       responses:
-        "200": {$ref: "#/components/responses/Allowed"}
+        "200": {$ref: "#/components/responses/Held"}
         "429": {$ref: "#/components/responses/Denied"}
         "503": {$ref: "#/components/responses/Unavailable"}
         default: {$ref: "#/components/responses/Error"}
@@ -100,7 +100,7 @@ paths:
       summary: Report the actual usage of a reservation
       description: >-
         Refunds unused credits, and charges an overrun. For a reservation that the cluster
-        stores, a retry with the same usage succeeds.
+        stores or whose id the caller chose, a retry with the same usage succeeds.
       requestBody:
         required: true
         content:
@@ -116,14 +116,14 @@ paths:
       summary: Take a slot of a concurrency limit
       description: >-
         Renew and release the slot at the same agent. It is released after `ttl_ms` without a
-        renewal.
+        renewal, or with `hold` when the connection closes.
       requestBody:
         required: true
         content:
           application/json:
             schema: {$ref: "#/components/schemas/Acquire"}
       responses:
-        "200": {$ref: "#/components/responses/Allowed"}
+        "200": {$ref: "#/components/responses/Held"}
         "429": {$ref: "#/components/responses/Denied"}
         "503": {$ref: "#/components/responses/Unavailable"}
         default: {$ref: "#/components/responses/Error"}
@@ -147,7 +147,9 @@ paths:
       operationId: release
       summary: Release a slot, or cancel a reservation
       description: >-
-        A cancelled reservation is refunded in full.
+        A cancelled reservation is refunded in full. For a local reservation whose id the caller
+        chose, this also cancels a request that is waiting. If that request has not arrived yet, the
+        status is 404, and the request will be rejected.
       requestBody:
         required: true
         content:
@@ -172,6 +174,37 @@ paths:
             schema: {$ref: "#/components/schemas/Reset"}
       responses:
         "200": {$ref: "#/components/responses/Allowed"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+        default: {$ref: "#/components/responses/Error"}
+  /v1/status:
+    post:
+      operationId: status
+      summary: Report the limits and the queue depth of an account
+      description: >-
+        Reads the account from the leader, and charges nothing.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/Status"}
+      responses:
+        "200": {$ref: "#/components/responses/Status"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+        default: {$ref: "#/components/responses/Error"}
+  /v1/declare:
+    post:
+      operationId: declare
+      summary: Create or update a budget
+      description: >-
+        Creates the budget unless it exists. It is idempotent. To write the budget, the caller and
+        the agent both need the permission `change`.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/Declare"}
+      responses:
+        "200": {$ref: "#/components/responses/Declare"}
         "503": {$ref: "#/components/responses/Unavailable"}
         default: {$ref: "#/components/responses/Error"}
 components:
@@ -199,6 +232,29 @@ components:
       content:
         application/json:
           schema: {$ref: "#/components/schemas/Result"}
+    Held:
+      description: >-
+        The caller may proceed. If the request has `hold` and takes slots, the response stays open.
+        Its first line is the result, an empty line follows every 5 seconds, and the last line is a
+        result with the code `expired`.
+      headers:
+        RateLimit: {$ref: "#/components/headers/RateLimit"}
+        RateLimit-Policy: {$ref: "#/components/headers/RateLimit-Policy"}
+      content:
+        application/json:
+          schema: {$ref: "#/components/schemas/Result"}
+        application/x-ndjson:
+          schema: {$ref: "#/components/schemas/Result"}
+    Status:
+      description: The state of the account.
+      content:
+        application/json:
+          schema: {$ref: "#/components/schemas/StatusResult"}
+    Declare:
+      description: The budget exists.
+      content:
+        application/json:
+          schema: {$ref: "#/components/schemas/DeclareResult"}
     Batch:
       description: The result of each check, in order.
       content:
@@ -310,14 +366,42 @@ components:
           default: false
           description: >-
             Keep the reservation in this agent. It then needs no log entry of its own, waits in order
-            of arrival and can hold slots. It takes no `id`, lasts for at most 15 minutes, and must be
-            settled at this agent.
+            of arrival and can hold slots. It lasts for at most 15 minutes, and must be settled at
+            this agent. The `id` of the response is `local:` followed by that of the request.
+        hold:
+          type: boolean
+          default: false
+          description: >-
+            If the local reservation has slots, keep the response open. When the connection closes,
+            the slots are freed and the reservation counts as fully used.
     Acquire:
       $ref: "#/components/schemas/Account"
       unevaluatedProperties: false
       properties:
         timeout_ms: {$ref: "#/components/schemas/Timeout"}
         ttl_ms: {type: integer, maximum: 900000, default: 30000}
+        hold:
+          type: boolean
+          default: false
+          description: Hold the slot until the connection closes, instead of `ttl_ms`.
+    Status:
+      $ref: "#/components/schemas/Account"
+      description: An account, without `cost`.
+      unevaluatedProperties: false
+    Declare:
+      type: object
+      required: [budget]
+      additionalProperties: false
+      properties:
+        budget:
+          type: object
+          required: [name]
+          description: One budget of a budget file, without `keys` and `keys_file`.
+          examples: [{name: api, limits: [{metric: requests, amount: 600, per: 1m}]}]
+        update:
+          type: boolean
+          default: false
+          description: Replace another definition of the budget. Its usage is kept.
     Reset:
       $ref: "#/components/schemas/Account"
       description: An account, without `cost`.
@@ -376,3 +460,30 @@ components:
       properties:
         allowed: {type: boolean, description: All checks were allowed.}
         results: {type: array, items: {$ref: "#/components/schemas/Result"}}
+    StatusResult:
+      type: object
+      required: [budget, waiting, limits]
+      properties:
+        budget: {type: string}
+        waiting: {type: integer, description: The requests that wait for the account at this agent.}
+        limits:
+          type: array
+          description: The limits of the budget, followed by those of its ancestors.
+          items:
+            type: object
+            required: [budget, metric, kind, per_ms, limit, remaining, reset_ms]
+            properties:
+              budget: {type: string}
+              metric: {type: string}
+              kind: {enum: [window, sliding, bucket, slots]}
+              per_ms: {type: integer}
+              limit: {$ref: "#/components/schemas/Credits"}
+              remaining: {$ref: "#/components/schemas/Credits"}
+              reset_ms: {type: integer}
+    DeclareResult:
+      type: object
+      required: [allowed, created, matches]
+      properties:
+        allowed: {type: boolean}
+        created: {type: boolean}
+        matches: {type: boolean, description: The budget now has the declared definition.}
