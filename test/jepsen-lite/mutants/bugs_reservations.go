@@ -70,7 +70,7 @@ var reservationMutants = []Mutant{
 		Name: "reservations-not-restored", Rule: "Books", By: Tested,
 		Means: "a snapshot that is read has no reservations",
 		Test:  Test{"fsm", "TestSettlingTwiceCreditsOnce"},
-		Edits: []Edit{{"fsm.State.readItems", "call 4 of 4", drop}},
+		Edits: []Edit{{"fsm.State.readLeaseHolders", "call 2 of 2", drop}},
 	},
 	{
 		Name: "settled-into-another-window", Rule: "R10", By: Pure,
