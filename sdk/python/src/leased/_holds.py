@@ -224,13 +224,14 @@ class AsyncReservation(Hold):
             assert isinstance(n, int)
             return {session.declaration.main_metric(n): n} if session.declaration else n
         names = reserved.keys() if isinstance(reserved, dict) else {self.decision.metric}
-        optional: tuple[str, ...] = TOKENS
+        # The counts that are dropped if they were not reserved. The agent validates the others.
+        optional = set(TOKENS if session.declaration or "tokens" in names else ["tokens"])
         if isinstance(used, Mapping) and not (used.keys() - names) & _PROVIDER_FIELDS:
             counts = parse_cost("used", used)
             assert not isinstance(counts, int)
         else:
             counts = usage_of(used)
-            optional += tuple(counts)
+            optional.update(counts)
         if "tokens" not in counts and any(name in counts for name in SPLIT_TOKENS):
             # The estimate supplies a missing half. Without one, the total stays as reserved.
             estimate = self._estimate if isinstance(self._estimate, Mapping) else {}

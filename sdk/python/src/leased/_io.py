@@ -15,8 +15,12 @@ from typing import Any, TypeVar
 
 T = TypeVar("T")
 
-MAX_WAITERS = 128
-"""The tasks that wait at the agent for one account. Each of them needs a connection."""
+MAX_IN_FLIGHT = 128
+"""The tasks of one queue that have a request in flight, each of which needs a connection.
+
+Calls that wait for credits have a queue for each account, and all other calls share one. Otherwise,
+a gather() of thousands of calls would exhaust the process's file descriptors.
+"""
 
 _POLL_INTERVAL = 0.002
 
@@ -62,14 +66,14 @@ class BlockingIO:
     async def join(self) -> None:
         """Wait for the cleanups that have outlived their callers."""
 
-    async def enter_queue(self, account: Hashable, timeout: float) -> bool:
-        """Wait for permission to wait at the agent. If it is true, `leave_queue` must follow."""
+    async def enter_queue(self, name: Hashable, timeout: float) -> bool:
+        """Wait for a turn to send a request. If the result is true, `leave_queue` must follow."""
         return True
 
-    def leave_queue(self, account: Hashable) -> None:
-        """Pass the permission on."""
+    def leave_queue(self, name: Hashable) -> None:
+        """Pass the turn on."""
 
-    def queued(self, account: Hashable) -> int:
+    def queued(self, name: Hashable) -> int:
         """Return the number of callers in `enter_queue`."""
         return 0
 
@@ -127,12 +131,12 @@ class AsyncIO(BlockingIO):
         if tasks := [task for task in self._cleanups.copy() if task.get_loop() is loop]:
             await asyncio.wait(tasks)
 
-    async def enter_queue(self, account: Hashable, timeout: float) -> bool:
+    async def enter_queue(self, name: Hashable, timeout: float) -> bool:
         loop = asyncio.get_running_loop()
-        queue = self._queues.get((loop, account))
+        queue = self._queues.get((loop, name))
         if queue is None:
-            queue = self._queues[loop, account] = _Queue()
-        if queue.active < MAX_WAITERS:
+            queue = self._queues[loop, name] = _Queue()
+        if queue.active < MAX_IN_FLIGHT:
             queue.active += 1
             return True
         turn: asyncio.Future[bool] = loop.create_future()
@@ -142,16 +146,19 @@ class AsyncIO(BlockingIO):
             return await turn
         except asyncio.CancelledError:
             if turn.done() and not turn.cancelled() and turn.result():
-                self.leave_queue(account)
+                self.leave_queue(name)
             raise
         finally:
             timer.cancel()
             while queue.waiters and queue.waiters[0].done():
                 queue.waiters.popleft()
 
-    def leave_queue(self, account: Hashable) -> None:
-        key = asyncio.get_running_loop(), account
-        queue = self._queues[key]
+    def leave_queue(self, name: Hashable) -> None:
+        try:
+            key = asyncio.get_running_loop(), name
+            queue = self._queues[key]
+        except (RuntimeError, KeyError):  # the garbage collector is closing a task of another loop
+            return
         while queue.waiters:
             if not (turn := queue.waiters.popleft()).done():
                 turn.set_result(True)
@@ -160,6 +167,6 @@ class AsyncIO(BlockingIO):
         if not queue.active:
             del self._queues[key]
 
-    def queued(self, account: Hashable) -> int:
-        queue = self._queues.get((asyncio.get_running_loop(), account))
+    def queued(self, name: Hashable) -> int:
+        queue = self._queues.get((asyncio.get_running_loop(), name))
         return sum(not turn.done() for turn in queue.waiters) if queue else 0

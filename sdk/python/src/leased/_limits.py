@@ -133,14 +133,14 @@ class Declaration:
             return self._defaults
         if isinstance(cost, int):
             return {**self._defaults, self.main_metric(cost, slot): cost}
-        if (
-            "tokens" in cost
-            and any(name in self._defaults and name not in cost for name in SPLIT_TOKENS)
-            and "tokens" not in self._defaults
-        ):
+        known = self._defaults
+        if "tokens" in known:
+            cost = with_total(cost, output_weight)
+        elif "tokens" in cost and any(k in known and k not in cost for k in SPLIT_TOKENS):
             raise Invalid("cost: has 'tokens', must name input_tokens and output_tokens")
-        named = with_total(cost, output_weight).items()
-        return self._defaults | {k: n for k, n in named if k in self._defaults or k not in TOKENS}
+        if "parent" in self._fields:  # which may limit any of the token counts
+            return {**known, **cost}
+        return known | {k: n for k, n in cost.items() if k in known or k not in TOKENS}
 
 
 def _identity(limit: Limit) -> tuple[str, str]:

@@ -132,9 +132,6 @@ class Session:
                 log.warning("budget %r is failing open: %s", self.name, error)
             self.failing_open = True
             decision = Decision(True, detail=str(error), failed_open=True)
-        except GeneratorExit:  # the event loop is gone
-            queue = None
-            raise
         finally:
             if queue is not None:
                 io.leave_queue(queue)

@@ -100,6 +100,16 @@ class Transport:
 
     async def call(self, request: Request) -> tuple[bytes, dict[str, Any]]:
         """Return the head and body of a response that allows or denies, or else raise."""
+        if request.wait_until:  # it has been through the queue of its account
+            return await self._retry(request)
+        if not await self.io.enter_queue(None, request.deadline - monotonic()):
+            raise Unavailable("timed out behind other requests of this process")
+        try:
+            return await self._retry(request)
+        finally:
+            self.io.leave_queue(None)
+
+    async def _retry(self, request: Request) -> tuple[bytes, dict[str, Any]]:
         attempt, count = 0, len(self._endpoints)
         index = self._current
         while True:
@@ -126,6 +136,8 @@ class Transport:
                     return head, body
                 if code == "unauthenticated" and self._reload_token():
                     continue
+                if earlier and request.path == "/v1/reserve" and code in ("expired", "settled"):
+                    raise Unavailable(f"{endpoint.url}: the reservation ended with its connection")
                 failure = error_for(code, str(body.get("detail", code)))
                 if not isinstance(failure, Unavailable):
                     raise failure
