@@ -45,8 +45,9 @@ class Session:
                 raise Invalid(f"key: is {key!r:.40}, must be a string")
             body["key"] = key
         if labels is not None:
-            if not all(isinstance(text, str) for pair in labels.items() for text in pair):
-                raise Invalid(f"labels: is {labels!r:.80}, must have only strings")
+            texts = (*labels, *labels.values()) if isinstance(labels, Mapping) else [None]
+            if not all(isinstance(text, str) for text in texts):
+                raise Invalid(f"labels: is {labels!r:.80}, must be a mapping of strings")
             body["labels"] = dict(labels)
         if self.inline:
             body["limit"] = self.inline

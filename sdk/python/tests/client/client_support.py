@@ -1,0 +1,133 @@
+"""Fake servers and conditions for the client's tests."""
+
+import contextlib
+import json
+import socket
+import threading
+import time
+
+from leased import Limit
+
+HOUR = 3600
+
+
+def hourly(**amounts):
+    """Limits whose windows do not end during a test."""
+    return [Limit(metric, amount, per=HOUR) for metric, amount in amounts.items()]
+
+
+def remaining(budget, **account):
+    return {limit.metric: limit.remaining for limit in budget.status(**account).limits}
+
+
+def eventually(get, want):
+    deadline = time.monotonic() + 60
+    while (got := get()) != want:
+        assert time.monotonic() < deadline, f"got {got}, want {want}"
+        time.sleep(0.001)
+
+
+def response(status=200, headers="", **fields):
+    body = json.dumps({"allowed": status == 200, **fields})
+    return f"HTTP/1.1 {status} X\r\n{headers}Content-Length: {len(body)}\r\n\r\n{body}".encode()
+
+
+def chunk(data):
+    return b"%x\r\n%s\r\n" % (len(data), data)
+
+
+def shut(sock):
+    with contextlib.suppress(OSError):
+        sock.shutdown(socket.SHUT_RDWR)
+
+
+class Server:
+    """Sends its responses in order, and repeats the last. None is silence, and b"" closes."""
+
+    def __init__(self, *responses):
+        self.responses = list(responses)
+        self.requests = []  # (path, body, head)
+        self.connections = []
+        self._listener = socket.create_server(("127.0.0.1", 0), backlog=512)
+        self.url = f"http://127.0.0.1:{self._listener.getsockname()[1]}"
+        threading.Thread(target=self._accept, daemon=True).start()
+
+    def paths(self):
+        return [path for path, *_ in self.requests]
+
+    def drop_connections(self):
+        for sock in self.connections:
+            shut(sock)
+
+    def close(self):
+        shut(self._listener)
+        self._listener.close()
+        self.drop_connections()
+
+    def _accept(self):
+        with contextlib.suppress(OSError):
+            while True:
+                sock, _ = self._listener.accept()
+                self.connections.append(sock)
+                threading.Thread(target=self._run, args=[sock], daemon=True).start()
+
+    def _run(self, sock):
+        with sock, contextlib.suppress(OSError):
+            self._serve(sock)
+
+    def _read_requests(self, sock):
+        with sock.makefile("rb") as file:
+            while head := file.readline():
+                while (line := file.readline()).strip():
+                    head += line
+                body = file.read(int(head.rpartition(b"Content-Length:")[2]))
+                path = head.split()[1].decode()
+                self.requests.append((path, json.loads(body), head.decode()))
+                yield path, head + b"\r\n" + body
+
+    def _serve(self, sock):
+        for _ in self._read_requests(sock):
+            data = self.responses.pop(0) if len(self.responses) > 1 else self.responses[0]
+            if data == b"":
+                return
+            if data:
+                sock.sendall(data)
+
+
+class Proxy(Server):
+    """Forwards to an agent. For each path in `lose`, it closes instead of relaying one response."""
+
+    def __init__(self, url):
+        host, port = url.removeprefix("http://").split(":")
+        self._upstream, self.lose = (host, int(port)), []
+        super().__init__()
+
+    def _serve(self, sock):
+        losing = threading.Event()
+
+        def relay():
+            with contextlib.suppress(OSError):
+                while (data := upstream.recv(65536)) and not losing.is_set():
+                    sock.sendall(data)
+            shut(sock)
+
+        with socket.create_connection(self._upstream) as upstream:
+            thread = threading.Thread(target=relay, daemon=True)
+            thread.start()
+            try:
+                for path, data in self._read_requests(sock):
+                    if path in self.lose:
+                        self.lose.remove(path)
+                        losing.set()
+                    upstream.sendall(data)
+            finally:
+                shut(upstream)
+                thread.join()
+
+
+@contextlib.contextmanager
+def refusing_url():
+    """Yield the URL of a port that is bound, so that nobody else gets it, but not listening."""
+    with socket.socket() as sock:
+        sock.bind(("127.0.0.1", 0))
+        yield f"http://127.0.0.1:{sock.getsockname()[1]}"

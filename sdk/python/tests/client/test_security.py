@@ -1,0 +1,114 @@
+"""TLS, tokens and Unix sockets, against real agents."""
+
+import os
+import re
+import socket
+import ssl
+import subprocess
+import tempfile
+
+import pytest
+from client_support import eventually, hourly, refusing_url, remaining
+
+import leased
+
+
+def cli(*args):
+    command = [os.environ.get("LEASED_BIN") or "leased", *map(str, args)]
+    env = {k: v for k, v in os.environ.items() if not k.startswith("LEASED_")}
+    return subprocess.run(command, env=env, check=True, stdout=subprocess.PIPE, text=True).stdout
+
+
+@pytest.fixture(scope="module")
+def certs(tmp_path_factory):
+    directory = tmp_path_factory.mktemp("tls") / "certs"
+    cli("cert", "localhost", "--out", directory)
+    return directory
+
+
+@pytest.fixture(scope="module")
+def tls_url(agent, start_leased_agent, certs):
+    flags = ["--tls-cert", f"{certs}/localhost/tls.crt", "--tls-key", f"{certs}/localhost/tls.key"]
+    flags += ["--tls-ca", f"{certs}/ca/ca.crt", "--endpoints", cluster_of(agent)]
+    return start_leased_agent(None, *flags).url.replace("127.0.0.1", "localhost")
+
+
+def cluster_of(agent):
+    return re.search(r"cluster (\S+:\d+)", agent.output)[1]
+
+
+def context(certs, with_certificate=True):
+    context = ssl.create_default_context(cafile=certs / "ca/ca.crt")
+    if with_certificate:
+        context.load_cert_chain(certs / "client/tls.crt", certs / "client/tls.key")
+    return context
+
+
+def test_mutual_tls(connect, tls_url, certs, name):
+    client = connect(tls_url, ssl=context(certs))
+    llm = client.budget(name, limits=hourly(tokens=100), concurrency=1)
+    for _ in range(2):
+        with llm.reserve(40) as r:
+            r.check()
+            assert r.settle(10)
+    assert remaining(llm) == {"tokens": 80, "concurrency": 1}
+
+
+def test_tls_verifies_both_sides(connect, tls_url, certs):
+    for client, message in [
+        (connect(tls_url, retries=0), "CERTIFICATE_VERIFY_FAILED"),
+        (connect(tls_url.replace("localhost", "127.0.0.1"), ssl=context(certs)), "mismatch"),
+        (connect(tls_url, ssl=context(certs, with_certificate=False)), None),
+    ]:
+        with pytest.raises(leased.Unavailable, match=message):
+            client.budget("b").decide()
+    with refusing_url() as url, pytest.raises(leased.Invalid, match="https://"):
+        connect(url, ssl=context(certs))
+
+
+def test_each_address_of_a_host_is_tried(connect, agent, name, monkeypatch):
+    def getaddrinfo(*_, **__):
+        ports = [int(url.rpartition(":")[2]) for url in (refusing, agent.url)]
+        return [(socket.AF_INET, socket.SOCK_STREAM, 0, "", ("127.0.0.1", p)) for p in ports]
+
+    monkeypatch.setattr(socket, "getaddrinfo", getaddrinfo)
+    with refusing_url() as refusing:
+        assert connect("http://agent.invalid", retries=0).budget(name, rpm=5).decide()
+
+
+@pytest.fixture(scope="module")
+def secured(start_leased_agent):
+    """The URL of an agent on a Unix socket that requires a token, and the token."""
+    with tempfile.TemporaryDirectory() as directory:  # pytest's paths are too long for a socket
+        agent = start_leased_agent(None, "--http-listen", f"unix:{directory}/s", "--require-token")
+        token = cli("access", "token", "web", "--endpoints", cluster_of(agent)).strip()
+        client = leased.Client(agent.url, token=token, timeout=60)
+
+        def code():
+            with pytest.raises(leased.LeasedError) as error:
+                client.budget("missing").decide()
+            return error.value.code
+
+        eventually(code, "unknown_budget")
+        yield agent.url, token
+
+
+def test_tokens_over_a_unix_socket(connect, secured, name, monkeypatch, tmp_path):
+    url, token = secured
+    assert url.startswith("unix:///")
+    with pytest.raises(leased.Unauthorized):
+        connect(url, fail_open=True).budget(name).decide()
+
+    monkeypatch.setenv("LEASED_TOKEN", token)
+    jobs = connect(url).budget(name, concurrency=1)
+    for _ in range(2):
+        with jobs.slot(timeout=0) as slot:
+            slot.check()
+
+    file = tmp_path / "token"
+    file.write_text("revoked\n")
+    jobs = connect(url, token_file=file).budget(name)
+    with pytest.raises(leased.Unauthorized):
+        jobs.status()
+    file.write_text(token + "\n")
+    assert remaining(jobs) == {"concurrency": 1}
