@@ -170,9 +170,8 @@ client = leased.Client(url, timeout=60)
 api = client.budget(name, limits=[leased.Limit("requests", 150, per=3600)], keyed=True)
 tasks = leased.AsyncClient(url, timeout=60).budget(name)
 jobs = client.budget(name + "-jobs", limits=[leased.Limit("tokens", 9, per=3600)], concurrency=2)
-assert asyncio.run(tasks.decide(key="parent"))
 with jobs.slot() as slot, jobs.reserve(5) as reservation:
-    assert api.decide(key="parent")
+    assert api.decide(key="parent") and asyncio.run(tasks.decide(key="parent"))
     for _ in range(4):
         if os.fork() == 0:
             try:

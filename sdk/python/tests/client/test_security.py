@@ -54,10 +54,12 @@ def test_mutual_tls(connect, tls_url, certs, name):
     assert remaining(llm) == {"tokens": 80, "concurrency": 1}
 
 
-def test_tls_verifies_both_sides(connect, tls_url, certs):
+def test_tls_verifies_both_sides(connect, tls_url, certs, monkeypatch):
+    resolve = socket.getaddrinfo
+    monkeypatch.setattr(socket, "getaddrinfo", lambda _, *a, **k: resolve("127.0.0.1", *a, **k))
     for client, message in [
         (connect(tls_url, retries=0), "CERTIFICATE_VERIFY_FAILED"),
-        (connect(tls_url.replace("localhost", "127.0.0.1"), ssl=context(certs)), "mismatch"),
+        (connect(tls_url.replace("localhost", "other.invalid"), ssl=context(certs)), "mismatch"),
         (connect(tls_url, ssl=context(certs, with_certificate=False)), None),
     ]:
         with pytest.raises(leased.Unavailable, match=message):
