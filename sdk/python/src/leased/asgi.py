@@ -1,0 +1,49 @@
+"""Rate limiting middleware for ASGI applications on asyncio, such as FastAPI and Django."""
+
+from collections.abc import Awaitable, Callable, MutableMapping
+from typing import Any
+
+from ._budget import AsyncBudget
+from ._middleware import Middleware, new_request
+
+_Message = MutableMapping[str, Any]
+_Receive = Callable[[], Awaitable[Any]]
+_Send = Callable[[Any], Awaitable[None]]
+
+_WITH_HEADERS = ("http.response.start", "websocket.accept", "websocket.http.response.start")
+
+
+class RateLimitMiddleware(Middleware[Callable[[Any, Any, Any], Awaitable[None]], AsyncBudget]):
+    """Passes requests within a budget to `app`. A WebSocket connection counts as one request."""
+
+    _client, _budget_type = "AsyncClient", AsyncBudget
+
+    async def __call__(self, scope: Any, receive: _Receive, send: _Send) -> None:
+        """Serve one ASGI connection."""
+        if scope["type"] not in ("http", "websocket"):
+            return await self.app(scope, receive, send)
+        fields = ((name.decode("latin-1"), value) for name, value in scope["headers"])
+        address, _ = scope.get("client") or ("", 0)
+        request = new_request(scope.get("method", "GET"), scope["path"], fields, address, scope)
+        admission = await self._admit(request)
+        headers = [(k.lower().encode(), v.encode("latin-1")) for k, v in admission.headers.items()]
+
+        async def send_with_headers(message: _Message) -> None:
+            if message["type"] in _WITH_HEADERS:
+                message = {**message, "headers": [*(message.get("headers") or ()), *headers]}
+            await send(message)
+
+        if admission.rejection is None:
+            try:
+                return await self.app(scope, receive, send_with_headers)
+            finally:
+                if admission.slot:
+                    await admission.slot.release()
+        kind = "http.response"
+        if scope["type"] == "websocket":
+            kind = "websocket.http.response"
+            await receive()  # websocket.connect
+            if kind not in (scope.get("extensions") or ()):
+                return await send({"type": "websocket.close"})  # the server responds with 403
+        await send_with_headers({"type": f"{kind}.start", "status": admission.rejection.value})
+        await send({"type": f"{kind}.body", "body": admission.body})

@@ -1,0 +1,31 @@
+import pytest
+
+import leased
+from leased.pytest_plugin import Agent
+
+
+@pytest.fixture
+def leased_budgets(monkeypatch, dead_url):
+    # An agent that saw this variable would have no embedded node.
+    monkeypatch.setenv("LEASED_ENDPOINTS", dead_url.removeprefix("http://"))
+    return "budgets: [{name: api, limits: [{metric: requests, amount: 1, per: 1h}]}]"
+
+
+def test_the_default_client_uses_the_agent_until_it_stops(leased_agent):
+    with leased.Client(retries=0, timeout=60) as client:
+        api = client.budget("api")
+        assert api.decide()
+        assert not api.decide()
+        leased_agent.stop()
+        with pytest.raises(leased.Unavailable):
+            api.decide()
+
+
+def test_a_failure_to_start_has_the_reason(tmp_path, monkeypatch):
+    file = tmp_path / "budgets.yaml"
+    file.write_text("budgets: 3")
+    with pytest.raises(RuntimeError, match=r"budgets\.yaml:1:10"):
+        Agent(file)
+    monkeypatch.setenv("LEASED_BIN", str(tmp_path / "absent"))
+    with pytest.raises(RuntimeError, match="set LEASED_BIN"):
+        Agent()
