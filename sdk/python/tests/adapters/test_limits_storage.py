@@ -1,0 +1,142 @@
+import asyncio
+import inspect
+import time
+
+import limits
+import pytest
+from flask import Flask
+from flask_limiter import Limiter
+from limits.errors import ConfigurationError, StorageError
+from limits.storage import storage_from_string
+
+import leased
+import leased.limits_storage
+
+STRATEGIES = list(limits.strategies.STRATEGIES)
+
+
+def storage_url(url):
+    return url.replace("http://", "leased://")
+
+
+async def result(value):
+    return await value if inspect.isawaitable(value) else value
+
+
+@pytest.mark.parametrize("strategy", STRATEGIES)
+@pytest.mark.parametrize("prefix", ["", "async+"])
+def test_strategies(prefix, strategy, url, unique):
+    storage = storage_from_string(prefix + storage_url(url), timeout=60)
+    limiter = (limits.aio if prefix else limits).strategies.STRATEGIES[strategy](storage)
+    item, key = limits.parse("3 per 2 hours"), unique + "/\n/9/1/second" * 40
+
+    async def scenario():
+        assert await result(storage.check())
+        assert (await result(limiter.get_window_stats(item, key))).remaining == 3
+        assert await result(limiter.hit(item, key, cost=2))
+        stats = await result(limiter.get_window_stats(item, key))
+        assert stats.remaining == 1
+        assert 3600 < stats.reset_time - time.time() < 3 * 3600
+        assert not await result(limiter.test(item, key, cost=2))
+        assert await result(limiter.test(item, key))
+        hits = [await result(limiter.hit(item, key, cost=n)) for n in (4, 2, 0, 1, 1)]
+        assert hits == [False, False, True, True, False]
+        assert (await result(limiter.get_window_stats(item, key))).remaining == 0
+        assert await result(limiter.hit(item, unique))
+        await result(limiter.clear(item, key))
+        deadline = time.monotonic() + 60  # the agent learns of a reset asynchronously
+        while not await result(limiter.hit(item, key, cost=3)):
+            assert time.monotonic() < deadline
+        nothing = limits.parse("0/hour")
+        assert not await result(limiter.hit(nothing, key))
+        assert not await result(limiter.test(nothing, key))
+        await result(storage._counters.client.close())
+
+    asyncio.run(scenario())
+
+
+def flask_client(uri, **options):
+    app = Flask(__name__)
+    limiter = Limiter(lambda: "ann", app=app, storage_uri=uri, headers_enabled=True, **options)
+    app.get("/")(limiter.limit("2/hour")(lambda: "ok"))
+    app.limiter = limiter
+    return app.test_client()
+
+
+@pytest.mark.parametrize("strategy", STRATEGIES)
+def test_flask_limiter(strategy, url, unique):
+    first, second = (
+        flask_client(storage_url(url), strategy=strategy, key_prefix=unique) for _ in range(2)
+    )
+    responses = [first.get("/"), second.get("/"), first.get("/")]
+    assert [r.status_code for r in responses] == [200, 200, 429]
+    assert [r.headers["X-RateLimit-Remaining"] for r in responses] == ["1", "0", "0"]
+    assert 1800 < int(responses[2].headers["Retry-After"]) < 7200
+
+
+@pytest.mark.parametrize(
+    ("options", "storage_options", "want"),
+    [
+        ({}, {}, [500, 500, 500]),
+        ({"swallow_errors": True}, {}, [200, 200, 200]),
+        ({"in_memory_fallback_enabled": True}, {}, [200, 200, 429]),
+        ({}, {"fail_open": True}, [200, 200, 200]),
+    ],
+)
+def test_flask_limiter_in_an_outage(options, storage_options, want, dead_url):
+    storage_options = {"retries": 0, **storage_options}
+    client = flask_client(storage_url(dead_url), storage_options=storage_options, **options)
+    assert [client.get("/").status_code for _ in want] == want
+
+
+def test_errors(dead_url):
+    storage = storage_from_string(storage_url(dead_url), wrap_exceptions=True, retries=0)
+    assert not storage.check()
+    for strategy in limits.strategies.STRATEGIES.values():
+        with pytest.raises(StorageError) as raised:
+            strategy(storage).hit(limits.parse("1/hour"))
+        assert isinstance(raised.value.storage_error, leased.Unavailable)
+    with pytest.raises(NotImplementedError):
+        storage.reset()
+
+
+def test_urls(url, dead_url, unique, monkeypatch):
+    def hit(uri):
+        limiter = limits.strategies.FixedWindowRateLimiter(storage_from_string(uri, name=unique))
+        return limiter.hit(limits.parse("2/hour"))
+
+    monkeypatch.setenv("LEASED_URL", url)
+    assert hit("leased://")
+    monkeypatch.setenv("LEASED_URL", dead_url)
+    assert hit(f"{storage_url(dead_url)},{url.removeprefix('http://')}")
+    assert not hit(storage_url(url) + "/")
+
+
+@pytest.mark.parametrize(
+    ("uri", "want"),
+    [
+        (
+            "leased+https://:a%2Fb@h:1,i:2",
+            {"token": "a/b", "endpoints": ["https://h:1", "https://i:2"]},
+        ),
+        ("leased://secret@h:1", {"token": "secret", "endpoints": ["http://h:1"]}),
+        ("leased+unix:///run/a@b.sock", {"endpoints": ["unix:///run/a@b.sock"]}),
+    ],
+)
+def test_url_becomes_client_options(uri, want, monkeypatch):
+    monkeypatch.setattr(leased.limits_storage, "Client", dict)
+    assert storage_from_string(uri)._counters.client == want
+
+
+@pytest.mark.parametrize(
+    ("uri", "options"),
+    [
+        ("leased://:secret@127.0.0.1:1?db=0", {}),
+        ("leased://:secret@127.0.0.1:1/0", {}),
+        ("leased://:secret@127.0.0.1:1", {"socket_timeout": 1}),
+    ],
+)
+def test_settings_of_redis_are_errors(uri, options):
+    with pytest.raises(ConfigurationError) as raised:
+        storage_from_string(uri, **options)
+    assert "secret" not in str(raised.value)
