@@ -1,0 +1,66 @@
+"""Runs the examples of docs/python-migration.md and docs/python-frameworks.md."""
+
+import ast
+import asyncio
+import inspect
+import re
+from pathlib import Path
+
+import httpx
+from flask import Flask
+from gunicorn_apps import configure_django
+from werkzeug.test import Client
+
+DOCS = Path(__file__).parents[4] / "docs"
+OTHER_LIBRARIES = ("# token-throttle\n", "# LLMRateLimiter\n")
+
+
+def examples(page):
+    """Compile the examples that use leased, with the line numbers of the page."""
+    text = (DOCS / page).read_text(encoding="utf-8")
+    for block in re.finditer(r"^```python\n(.*?)^```", text, re.MULTILINE | re.DOTALL):
+        source = "\n" * text.count("\n", 0, block.start(1)) + block[1]
+        code = compile(source, str(DOCS / page), "exec", ast.PyCF_ALLOW_TOP_LEVEL_AWAIT)
+        if not block[1].startswith(OTHER_LIBRARIES):
+            yield code
+
+
+async def call_model(fail=False, **_):
+    if fail:
+        raise ConnectionError
+    return {"usage": {"prompt_tokens": 850, "completion_tokens": 120, "total_tokens": 970}}
+
+
+def test_migration_guide(url, dead_url, monkeypatch):
+    monkeypatch.setenv("LEASED_URL", url)
+    names = {"call_model": call_model, "unreachable_url": dead_url}
+
+    async def run():
+        for code in examples("python-migration.md"):
+            if inspect.isawaitable(result := eval(code, names)):
+                await result
+
+    asyncio.run(asyncio.wait_for(run(), 120))
+    assert names["decision"].failed_open, "the last example did not run"
+
+
+def test_frameworks_guide(url, monkeypatch):
+    monkeypatch.setenv("LEASED_URL", url)
+    configure_django()
+    results = []
+    for code in examples("python-frameworks.md"):
+        results.append({"__name__": __name__})
+        exec(code, results[-1])
+    fastapi, flask, django, flask_limiter, _ = results
+
+    headers = {"Api-Key": "ann", "X-Forwarded-For": "192.0.2.1"}
+    transport = httpx.ASGITransport(fastapi["app"])
+    request = httpx.Request("GET", "http://app/", headers=headers)
+    for response in (
+        asyncio.run(transport.handle_async_request(request)),
+        Client(flask["app"]).get("/", headers=headers),
+        Client(django["application"]).get("/", headers=headers),
+    ):
+        assert response.headers["RateLimit-Policy"] == '"users";q=100;w=60'
+    flask_limiter["limiter"].init_app(Flask(__name__))
+    assert flask_limiter["limiter"].storage.check()
