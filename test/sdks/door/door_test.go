@@ -18,13 +18,14 @@ import (
 
 	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client/clienttest"
+	"github.com/leased-io/leased/client/llm"
 	"github.com/leased-io/leased/client/llm/dialect"
 	"github.com/leased-io/leased/gateway"
 	"github.com/leased-io/leased/test/provider"
 )
 
 // open opens a gateway before a fake provider, and returns its URL.
-func open(t *testing.T, name string, p *provider.Server, aws *gateway.AWS) string {
+func open(t *testing.T, name string, p *provider.Server, configure func(*gateway.Config)) string {
 	t.Helper()
 	upstream := httptest.NewServer(p)
 	t.Cleanup(upstream.Close)
@@ -33,7 +34,7 @@ func open(t *testing.T, name string, p *provider.Server, aws *gateway.AWS) strin
 	}})
 	t.Cleanup(fleet.Close)
 	config := gateway.DefaultConfig()
-	config.AWS = aws
+	configure(&config)
 	config.Upstream, _ = url.Parse(upstream.URL)
 	var err error
 	if config.Provider, err = dialect.Named(name); err != nil {
@@ -54,11 +55,12 @@ func open(t *testing.T, name string, p *provider.Server, aws *gateway.AWS) strin
 // TestSignaturesAreAWSsOwn: AWS's signer makes the same one of what the provider has got.
 func TestSignaturesAreAWSsOwn(t *testing.T) {
 	p := provider.New(provider.Config{})
-	address := open(t, "bedrock", p, &gateway.AWS{Region: "eu-west-1", Service: "bedrock",
+	signer := &gateway.AWS{Region: "eu-west-1", Service: "bedrock",
 		Credentials: func() (gateway.AWSCredentials, error) {
 			return gateway.AWSCredentials{AccessKeyID: "AKID", SecretAccessKey: "secret",
 				SessionToken: "token/+=="}, nil
-		}})
+		}}
+	address := open(t, "bedrock", p, func(c *gateway.Config) { c.AWS = signer })
 	for _, path := range []string{
 		"/model/us.anthropic.claude-v1%3A0/converse", "/model/us.anthropic.claude-v1:0/converse",
 		"/model/arn%3Aaws%3Abedrock%3Aeu%3A1%3Ax%2Feu.y/invoke?b=a%20b&a=%2F",
@@ -95,7 +97,9 @@ func TestSignaturesAreAWSsOwn(t *testing.T) {
 
 // TestWebsocketsOfOthers: a library that would have its messages packed, and checks each frame.
 func TestWebsocketsOfOthers(t *testing.T) {
-	address := open(t, "openai", provider.New(provider.Config{}), nil)
+	address := open(t, "openai", provider.New(provider.Config{}), func(c *gateway.Config) {
+		c.Overshoot = llm.OvershootHard // the only mode that rejects a cap above the limit
+	})
 	c, _, err := websocket.Dial(t.Context(), address+"/v1/responses", &websocket.DialOptions{
 		CompressionMode: websocket.CompressionContextTakeover,
 	})
@@ -116,7 +120,9 @@ func TestWebsocketsOfOthers(t *testing.T) {
 				if err != nil {
 					t.Fatalf("%v behind %s", err, text)
 				}
-				text = string(said)
+				if text = string(said); want == "400" && strings.Contains(text, "response.completed") {
+					t.Fatalf("a cap above the limit was served: %s", text)
+				}
 			}
 		}
 	}
