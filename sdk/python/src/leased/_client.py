@@ -130,7 +130,7 @@ class _Client(Generic[B]):
             raise Invalid("on_event: is a coroutine function, must be a plain function")
         self._transport = Transport(self._io(), endpoints, token, token_file, ssl, timeout, retries)
         self._fail_open, self._on_event = fail_open, on_event
-        self._declared: set[str] = set()
+        self._declared: set[tuple[str, bool]] = set()
 
     def budget(
         self,

@@ -28,8 +28,8 @@ class Session:
     transport: Transport
     name: str
     declaration: Declaration | None
-    declared: set[str]
-    """The fingerprints of the client's declarations that the cluster has seen."""
+    declared: set[tuple[str, bool]]
+    """The client's declarations that the cluster has seen: a fingerprint, and `overwrite`."""
     overwrite: bool
     inline: dict[str, Any] | None
     output_weight: float
@@ -82,11 +82,11 @@ class Session:
         _, response = await self.transport.call(
             Request("/v1/declare", body, Retry.ANYWHERE, deadline)
         )
-        if declaration.fingerprint in self.declared:
+        if (declaration.fingerprint, self.overwrite) in self.declared:
             return
         if len(self.declared) >= MAX_DECLARATIONS:
             self.declared.clear()
-        self.declared.add(declaration.fingerprint)
+        self.declared.add((declaration.fingerprint, self.overwrite))
         if not update and not response.get("matches"):
             log.warning(
                 "budget %r exists with other limits, which stay in effect; to replace them, pass"
@@ -98,7 +98,7 @@ class Session:
     async def call(self, request: Request) -> tuple[bytes, dict[str, Any]]:
         """Send a request for an account, and declare the budget if necessary."""
         declaration = self.declaration
-        if declaration and declaration.fingerprint not in self.declared:
+        if declaration and (declaration.fingerprint, self.overwrite) not in self.declared:
             await self.declare(declaration, self.overwrite, request.deadline)
         try:
             return await self.transport.call(request)

@@ -16,8 +16,9 @@ def hourly(**amounts):
     return [Limit(metric, amount, per=HOUR) for metric, amount in amounts.items()]
 
 
-def remaining(budget, **account):
-    return {limit.metric: limit.remaining for limit in budget.status(**account).limits}
+def assert_remaining(budget, want, **account):
+    """A status lags while a lease or a release is on its way between the agent and the cluster."""
+    eventually(lambda: {x.metric: x.remaining for x in budget.status(**account).limits}, want)
 
 
 def eventually(get, want):

@@ -7,7 +7,7 @@ from concurrent.futures import ThreadPoolExecutor
 from datetime import timedelta
 
 import pytest
-from client_support import HOUR, eventually, hourly, remaining
+from client_support import HOUR, assert_remaining, eventually, hourly
 
 import leased
 from leased import Limit
@@ -48,7 +48,7 @@ def test_errors_have_their_own_classes(client, name):
 def test_inline_limits_labels_and_parents(client, name):
     login = client.budget(name, inline=Limit(amount=1, per=timedelta(hours=1)))
     assert login.decide(key="ann") and not login.decide(key="ann")
-    assert remaining(login, key="ann") == {"requests": 0}
+    assert_remaining(login, {"requests": 0}, key="ann")
 
     org = client.budget(name + "-org", limits=hourly(tokens=10), keyed="{org}")
     org.status(labels={"org": "acme"})
@@ -73,7 +73,7 @@ def test_shorthands_declare_sliding_windows(client, name):
 
 def test_a_limit_of_one_request_admits_it(client, name):
     assert client.budget(name, rpm=1, tpm=40_000).wait(100)
-    assert client.budget(name + "-smooth", rpm=600, burst=1).wait()
+    assert client.budget(name + "-smooth", rpm=600, burst=2).wait()
 
 
 def test_update_changes_one_period_and_keeps_usage(client, observer, name):

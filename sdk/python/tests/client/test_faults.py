@@ -5,7 +5,7 @@ import socket
 import threading
 
 import pytest
-from client_support import chunk, eventually, hourly, refusing_url, remaining, response
+from client_support import assert_remaining, chunk, eventually, hourly, refusing_url, response
 
 import leased
 from leased._http import MAX_RESPONSE
@@ -22,7 +22,7 @@ def test_a_lost_decision_is_not_repeated(connect, proxy, agent, name, method, pa
     proxy.lose = [path]
     with pytest.raises(leased.Unavailable):
         getattr(api, method)()
-    assert remaining(api) == {"requests": 9}
+    assert_remaining(api, {"requests": 9})
 
 
 @pytest.mark.parametrize("durable", [False, True])
@@ -30,11 +30,12 @@ def test_lost_responses_of_a_reservation_charge_once(connect, proxy, name, durab
     llm = connect(proxy.url).budget(name, limits=hourly(tokens=100))
     proxy.lose = ["/v1/declare", "/v1/reserve", "/v1/settle", "/v1/release"]
     with llm.reserve(40, durable=durable) as r:
-        assert remaining(llm) == {"tokens": 60}
+        assert_remaining(llm, {"tokens": 60})
         assert r.settle(10)
     with llm.reserve(40, durable=durable) as r:
         assert r.cancel()
-    assert remaining(llm) == {"tokens": 90} and not proxy.lose
+    assert_remaining(llm, {"tokens": 90})
+    assert not proxy.lose
 
 
 def test_a_reservation_that_gives_up_is_refunded(connect, proxy, name):
@@ -42,7 +43,7 @@ def test_a_reservation_that_gives_up_is_refunded(connect, proxy, name):
     proxy.lose = ["/v1/reserve"]
     with pytest.raises(leased.Unavailable):
         llm.reserve(40).acquire()
-    eventually(lambda: remaining(llm), {"tokens": 100})
+    assert_remaining(llm, {"tokens": 100})
 
 
 @pytest.mark.parametrize(("method", "path"), [("slot", "/v1/acquire"), ("reserve", "/v1/reserve")])
@@ -51,7 +52,7 @@ def test_a_lost_response_leaks_no_slot(connect, proxy, name, method, path):
     proxy.lose = [path]
     with pytest.raises(leased.Unavailable):
         getattr(jobs, method)().acquire()
-    eventually(lambda: remaining(jobs), {"concurrency": 1})
+    assert_remaining(jobs, {"concurrency": 1})
 
 
 def test_only_a_durable_reservation_moves_to_another_agent(connect, serve):
@@ -108,6 +109,13 @@ def test_a_failed_settle_does_not_discard_the_work(connect, serve, failure):
     with connect(server.url).budget("b").reserve() as r:
         assert r.settle(3) is False
     assert all(body["used"] == 3 for _, body, _ in server.requests[1:])
+
+
+def test_a_denial_needs_no_release(connect, serve):
+    server = serve(response(429, code="denied"))
+    with pytest.raises(leased.Denied):
+        connect(server.url).budget("b").reserve().acquire()
+    assert server.paths() == ["/v1/reserve"]
 
 
 def test_a_deleted_budget_is_declared_again(connect, serve):

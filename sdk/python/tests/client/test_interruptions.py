@@ -9,7 +9,7 @@ import subprocess
 import sys
 
 import pytest
-from client_support import eventually, hourly, remaining
+from client_support import assert_remaining, eventually, hourly
 
 import leased
 from leased._io import AsyncIO, BlockingIO
@@ -65,7 +65,8 @@ def assert_nothing_leaked(budget, kind, entered):
     want = {"concurrency": 1} if kind in ("slot", "held") else {}
     if kind != "slot":
         want["tokens"] = 100 - entered * (ESTIMATE if kind == "unsettled" else USED)
-    eventually(lambda: (remaining(budget), budget.status().waiting), (want, 0))
+    assert_remaining(budget, want)
+    eventually(lambda: budget.status().waiting, 0)
 
 
 KINDS = ["slot", "settled", "unsettled", "held"]
@@ -199,6 +200,6 @@ with leased.Client(url, timeout=60).budget(name, concurrency=1).slot():
 """
     with run_script(source, agent, name) as process:
         assert process.stdout.readline() == "forked\n"
-        assert remaining(observer.budget(name)) == {"concurrency": 0}
+        assert_remaining(observer.budget(name), {"concurrency": 0})
         process.send_signal(signal.SIGKILL)
-        eventually(lambda: remaining(observer.budget(name)), {"concurrency": 1})
+        assert_remaining(observer.budget(name), {"concurrency": 1})

@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 from anthropic.types import Message, RawMessageDeltaEvent
-from client_support import hourly, remaining
+from client_support import assert_remaining, hourly
 from openai.types import CreateEmbeddingResponse
 from openai.types.chat import ChatCompletion, ChatCompletionChunk
 from openai.types.responses import Response, ResponseCompletedEvent
@@ -88,9 +88,8 @@ def test_settle_charges_the_usage(observer, name, cost, used, want, durable):
     llm = observer.budget(name, limits=limits, output_weight=2.5)
     with llm.reserve(cost, durable=durable) as r:
         assert r.settle(used) is True
-    left = remaining(llm)
-    assert left["requests"] == 999
-    assert tuple(1000 - left[m] for m in ("input_tokens", "output_tokens", "tokens")) == want
+    left = {limit.metric: 1000 - n for limit, n in zip(limits, (1, *want), strict=True)}
+    assert_remaining(llm, left)
 
 
 @pytest.mark.parametrize("cost", [500, {"tokens": 500}])
@@ -99,14 +98,14 @@ def test_an_existing_budget_settles_from_a_response(client, name, cost):
     llm = client.budget(name)
     with llm.reserve(cost) as r:
         r.settle({"usage": CHAT})
-    assert remaining(llm) == {"tokens": 963}
+    assert_remaining(llm, {"tokens": 963})
 
 
 def test_token_counts_without_a_limit_are_ignored(client, name):
     llm = client.budget(name, limits=hourly(requests=5))
     with llm.reserve(ESTIMATE) as r:
         assert r.settle({"usage": CHAT})
-    assert remaining(llm) == {"requests": 4}
+    assert_remaining(llm, {"requests": 4})
 
 
 def test_weights_of_the_budget_apply_once(client, name):
@@ -114,7 +113,7 @@ def test_weights_of_the_budget_apply_once(client, name):
     llm = client.budget(name, limits=hourly(tokens=1000), weights=weights, unlimited=["images"])
     with llm.reserve({**ESTIMATE, "images": 1}) as r:
         r.settle({"usage": CHAT})
-    assert remaining(llm) == {"tokens": 935}
+    assert_remaining(llm, {"tokens": 935})
 
 
 def test_an_overrun_is_a_debt(client, name):
@@ -133,7 +132,7 @@ def test_leaving_counts_as_used_and_cancel_refunds(client, name, durable):
     assert r.id and r.decision.allowed and r.cancel()
     with pytest.raises(leased.Invalid, match="already ended"):
         r.settle(5)
-    assert remaining(llm) == {"tokens": 90}
+    assert_remaining(llm, {"tokens": 90})
 
 
 def test_invalid_usage_leaves_the_reservation_open(client, name):
@@ -143,6 +142,6 @@ def test_invalid_usage_leaves_the_reservation_open(client, name):
             with pytest.raises(leased.Invalid):
                 r.settle(used)
         r.check()
-        assert remaining(llm) == {"tokens": 50, "concurrency": 0}
+        assert_remaining(llm, {"tokens": 50, "concurrency": 0})
         r.settle(5)
-    assert remaining(llm) == {"tokens": 95, "concurrency": 1}
+    assert_remaining(llm, {"tokens": 95, "concurrency": 1})

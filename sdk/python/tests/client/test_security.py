@@ -6,11 +6,18 @@ import socket
 import ssl
 import subprocess
 import tempfile
+from pathlib import Path
 
 import pytest
-from client_support import eventually, hourly, refusing_url, remaining
+from client_support import assert_remaining, eventually, hourly, refusing_url
 
 import leased
+
+ACCESS = """
+clients:
+  - {name: ops, operate: true}
+  - {name: "*", lease: ["*"], change: ["*"]}
+"""
 
 
 def cli(*args):
@@ -51,7 +58,7 @@ def test_mutual_tls(connect, tls_url, certs, name):
         with llm.reserve(40) as r:
             r.check()
             assert r.settle(10)
-    assert remaining(llm) == {"tokens": 80, "concurrency": 1}
+    assert_remaining(llm, {"tokens": 80, "concurrency": 1})
 
 
 def test_tls_verifies_both_sides(connect, tls_url, certs, monkeypatch):
@@ -83,7 +90,12 @@ def secured(start_leased_agent):
     """The URL of an agent on a Unix socket that requires a token, and the token."""
     with tempfile.TemporaryDirectory() as directory:  # pytest's paths are too long for a socket
         agent = start_leased_agent(None, "--http-listen", f"unix:{directory}/s", "--require-token")
-        token = cli("access", "token", "web", "--endpoints", cluster_of(agent)).strip()
+        endpoints = "--endpoints", cluster_of(agent)
+        file, token_file = Path(directory, "access.yaml"), Path(directory, "token")
+        file.write_text(ACCESS)
+        token = cli("access", "token", "ops", *endpoints).strip()
+        token_file.write_text(token)
+        cli("access", "apply", "-f", file, "--token-file", token_file, *endpoints)
         client = leased.Client(agent.url, token=token, timeout=60)
 
         def code():
@@ -113,4 +125,4 @@ def test_tokens_over_a_unix_socket(connect, secured, name, monkeypatch, tmp_path
     with pytest.raises(leased.Unauthorized):
         jobs.status()
     file.write_text(token + "\n")
-    assert remaining(jobs) == {"concurrency": 1}
+    assert_remaining(jobs, {"concurrency": 1})
