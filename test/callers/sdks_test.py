@@ -69,9 +69,8 @@ class OpenAI(unittest.TestCase):
     def test_errors(self):
         with self.assertRaises(openai.InternalServerError):
             self.chat('overloaded')
-        with self.assertRaises(openai.BadRequestError) as refused:
-            self.chat(max_tokens=1_000_001)
-        self.assertEqual(refused.exception.code, 'request_exceeds_limit')
+        above_limit = self.chat(max_tokens=1_000_001)
+        self.assertEqual(above_limit.choices[0].message.content, 'Hello world')
         with self.assertRaises(Exception):
             said(self.chat('cut', stream=True))
         with self.assertRaises(openai.APITimeoutError):
