@@ -1,9 +1,10 @@
 import type { ConnectionOptions } from "node:tls";
 
-import { Budget, type BudgetOptions, type Context } from "./budget.js";
+import { Budget } from "./budget.js";
 import { Endpoint } from "./endpoint.js";
-import { checkInteger, checkOptions, invalid } from "./errors.js";
+import { checkBoolean, checkInteger, checkOptions, invalid } from "./errors.js";
 import type { ClientEvent } from "./events.js";
+import { type BudgetOptions, type Context, Session } from "./session.js";
 import { Transport } from "./transport.js";
 
 /** Options of a `Client`. */
@@ -21,13 +22,24 @@ export interface ClientOptions {
   tls?: ConnectionOptions;
   /** The deadline of a call, with its retries, beyond its time in the queue. 5,000 by default. */
   timeoutMs?: number;
+  /** How often a failed call tries each endpoint again, if that is safe. 2 by default. */
+  retries?: number;
   /** Allows requests when no decision is available, and marks them `failedOpen`. */
   failOpen?: boolean;
   /** Receives events, for logs and metrics. */
   onEvent?: (event: ClientEvent) => unknown;
 }
 
-const OPTIONS = ["endpoints", "token", "tokenFile", "tls", "timeoutMs", "failOpen", "onEvent"];
+const OPTIONS = [
+  "endpoints",
+  "token",
+  "tokenFile",
+  "tls",
+  "timeoutMs",
+  "retries",
+  "failOpen",
+  "onEvent",
+];
 const DEFAULT_URL = "http://127.0.0.1:8080";
 const DEFAULT_TIMEOUT_MS = 5_000;
 const MAX_TIMEOUT_MS = 3_600_000;
@@ -44,23 +56,23 @@ export class Client implements AsyncDisposable {
     const urls = (typeof given === "string" ? given.split(",") : given).map((url) => url.trim());
     const endpoints = urls.filter(Boolean).map((url) => new Endpoint(url, tls));
     if (endpoints.length === 0) throw invalid("endpoints", "", "one or more URLs");
-    if (tls && !endpoints.some((endpoint) => endpoint.secure)) {
+    if (tls && endpoints.some((endpoint) => /^http:/i.test(endpoint.url))) {
       throw invalid("endpoints", urls.join(","), "https:// URLs if tls is given");
     }
     if (options.token !== undefined && tokenFile !== undefined) {
       throw invalid("tokenFile", tokenFile, "omitted if token is given");
     }
-    // The string "false" from an environment variable must not turn it on.
-    if (typeof failOpen !== "boolean") throw invalid("failOpen", failOpen, "true or false");
+    checkBoolean("failOpen", failOpen);
     checkInteger("timeoutMs", timeoutMs, 1, MAX_TIMEOUT_MS);
+    const retries = checkInteger("retries", options.retries ?? 2, 0, 100);
     const token = options.token ?? process.env.LEASED_TOKEN;
-    const transport = new Transport(endpoints, timeoutMs, { token, tokenFile });
-    this.#context = { transport, failOpen, onEvent };
+    const transport = new Transport(endpoints, timeoutMs, retries, { token, tokenFile });
+    this.#context = { transport, failOpen, onEvent, declared: new Map() };
   }
 
   /** Returns a budget. One with limits in `options` is created on first use, if it is missing. */
   budget(name: string, options: BudgetOptions = {}): Budget {
-    return new Budget(this.#context, name, options);
+    return new Budget(new Session(this.#context, name, options));
   }
 
   /** Rejects pending calls, waits for settlements and refunds in flight, and frees held slots. */

@@ -4,10 +4,12 @@ import type { ConnectionOptions } from "node:tls";
 import { urlToHttpOptions } from "node:url";
 
 import { invalid } from "./errors.js";
+import { MAX_IN_FLIGHT } from "./queue.js";
 
 /** Far below the idle timeouts of agents, load balancers and NAT gateways. */
 const MAX_IDLE_MS = 4_000;
-const MAX_IDLE_CONNECTIONS = 64;
+/** One queue of reservations and one of settlements reuse all their connections. */
+const MAX_IDLE_CONNECTIONS = 2 * MAX_IN_FLIGHT;
 
 /** The address of an agent, and its connection pool. Idle connections do not block an exit. */
 export class Endpoint {

@@ -62,6 +62,12 @@ export function checkInteger(
   return value;
 }
 
+/** Returns a value if it is a boolean. The string "false" must not turn an option on. */
+export function checkBoolean(field: string, value: unknown): boolean {
+  if (typeof value !== "boolean") throw invalid(field, value, "true or false");
+  return value;
+}
+
 /** Rejects unknown options, so that JavaScript callers learn of a misspelled `key` or `rpm`. */
 export function checkOptions(options: unknown, known: readonly string[]): void {
   if (typeof options !== "object" || options === null) {

@@ -1,16 +1,8 @@
-export type {
-  AccountOptions,
-  Budget,
-  BudgetOptions,
-  ReserveOptions,
-  SlotOptions,
-  WaitOptions,
-  Work,
-} from "./budget.js";
+export type { Budget, ReserveOptions, SlotOptions, WaitOptions, Work } from "./budget.js";
 export { Client, type ClientOptions } from "./client.js";
-export type { Cost, LLMResponse, Metrics } from "./cost.js";
+export type { Cost, Metrics } from "./cost.js";
 export type { Decision, LimitStatus, Status } from "./decision.js";
-export type { Definition, Limit } from "./definition.js";
+export type { Definition, Limit, Limits } from "./declaration.js";
 export {
   BlockedError,
   DeniedError,
@@ -23,4 +15,6 @@ export {
 } from "./errors.js";
 export type { ClientEvent } from "./events.js";
 export type { Reservation, Slot } from "./handles.js";
+export { type LLMResponse, modelFamily, usageOf } from "./llm.js";
+export type { AccountOptions, BudgetOptions } from "./session.js";
 export { LeasedStore, type StoreOptions } from "./store.js";

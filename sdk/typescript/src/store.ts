@@ -4,7 +4,7 @@ import { createHash } from "node:crypto";
 import type { Budget } from "./budget.js";
 import { Client } from "./client.js";
 import type { Decision } from "./decision.js";
-import type { Limit } from "./definition.js";
+import type { Limit } from "./declaration.js";
 import { checkOptions, DeniedError, invalid } from "./errors.js";
 import type { Reservation } from "./handles.js";
 
@@ -39,6 +39,8 @@ export interface Hits {
  * reservation beyond this number, so that it does not fill the agent's table.
  */
 const MAX_REFUNDABLE = 1_000;
+/** The longest TTL of a local reservation. */
+const MAX_TTL_MS = 900_000;
 const MAX_KEY_BYTES = 256;
 
 /** A store for express-rate-limit. Each middleware needs its own. */
@@ -51,8 +53,8 @@ export class LeasedStore {
   readonly #options: StoreOptions;
   #middleware: MiddlewareOptions | undefined;
   #budget: Budget | undefined;
-  /** In order of age. */
-  readonly #refundable = new Set<Reservation>();
+  /** The open reservations in order of age, and when each expires. */
+  readonly #refundable = new Map<Reservation, number>();
   /**
    * `decrement` gets only a key, also for a denied request. The async context identifies the
    * request, so that it cannot refund the charge of another one.
@@ -85,18 +87,14 @@ export class LeasedStore {
     }
     const request: { key: string; reservation?: Reservation } = { key };
     this.#request.enterWith(request); // before any await, so that it applies to the middleware
+    const ttlMs = Math.min(this.#middleware.windowMs, MAX_TTL_MS);
     try {
-      request.reservation = await budget.reserve(undefined, { ...account, timeoutMs: 0 });
+      request.reservation = await budget.reserve(undefined, { ...account, timeoutMs: 0, ttlMs });
     } catch (error) {
       if (error instanceof DeniedError) return this.#hits(error.decision);
       throw error;
     }
-    this.#refundable.add(request.reservation);
-    for (const oldest of this.#refundable) {
-      if (this.#refundable.size <= MAX_REFUNDABLE) break;
-      this.#refundable.delete(oldest);
-      void oldest[Symbol.asyncDispose]();
-    }
+    this.#track(request.reservation, ttlMs);
     return this.#hits(request.reservation.decision);
   }
 
@@ -116,6 +114,16 @@ export class LeasedStore {
   /** Cancels a key's usage. */
   async resetKey(key: string): Promise<void> {
     await this.#open().reset({ key: escapeKey(key) });
+  }
+
+  #track(reservation: Reservation, ttlMs: number): void {
+    const now = performance.now();
+    this.#refundable.set(reservation, now + ttlMs);
+    for (const [oldest, expiresAt] of this.#refundable) {
+      if (expiresAt > now && this.#refundable.size <= MAX_REFUNDABLE) break;
+      this.#refundable.delete(oldest);
+      if (expiresAt > now) void oldest[Symbol.asyncDispose]();
+    }
   }
 
   /** Returns the budget. The middleware only logs an error of `init`, so each call repeats it. */

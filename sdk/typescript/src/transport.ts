@@ -6,9 +6,10 @@ import type { ApiResponse } from "./decision.js";
 import type { Endpoint } from "./endpoint.js";
 import { InvalidError, UnauthorizedError, UnavailableError } from "./errors.js";
 import { Exchange } from "./exchange.js";
+import { Queues } from "./queue.js";
 
-const FIRST_BACKOFF_MS = 25;
-const MAX_BACKOFF_MS = 500;
+const FIRST_BACKOFF_MS = 50;
+const MAX_BACKOFF_MS = 1_000;
 
 /** One call of the HTTP API, and its retry policy. */
 export interface Call {
@@ -22,12 +23,14 @@ export interface Call {
   startedAt?: number;
   /** How long the agent may queue the request. */
   waitMs?: number;
-  /** Gives up after one attempt at each endpoint. */
-  failFast?: boolean;
+  /** The queue in which the call waits for a connection. Calls that respond at once share one. */
+  queue?: string;
   signal?: AbortSignal;
   /** The id to release in the background, if the call fails and its request may have arrived. */
   refundId?: string;
 }
+
+type StartedCall = Call & { startedAt: number };
 
 /** A response, and the exchange that received it. */
 export interface Result extends ApiResponse {
@@ -45,6 +48,7 @@ interface Progress {
 
 /** Sends calls to the agents, with deadlines, retries and failover. */
 export class Transport {
+  readonly queues = new Queues();
   /** The endpoint that is tried first. It changes when that endpoint fails. */
   #preferred = 0;
   #closed = false;
@@ -54,6 +58,7 @@ export class Transport {
   constructor(
     private readonly endpoints: readonly Endpoint[],
     private readonly timeoutMs: number,
+    private readonly retries: number,
     private readonly credentials: { token?: string; tokenFile?: string },
   ) {}
 
@@ -71,7 +76,7 @@ export class Transport {
 
   /** Is like `call`, for a settlement or a release: `close` waits for it instead of aborting it. */
   finish(call: Call): Promise<Result> {
-    const result = this.#run(call, new AbortController());
+    const result = this.#run({ ...call, queue: "finish" }, new AbortController());
     const done = (): boolean => this.#cleanups.delete(cleanup);
     const cleanup = result.then(done, done);
     this.#cleanups.add(cleanup);
@@ -101,7 +106,7 @@ export class Transport {
     };
     // The immediate lets a response that arrived while the event loop was blocked win.
     const timer = setTimeout(() => setImmediate(expire), startedAt + limitMs - performance.now());
-    const attempts = this.#attempts({ ...call, startedAt }, progress, controller.signal);
+    const attempts = this.#inTurn({ ...call, startedAt }, progress, controller.signal);
     try {
       return await abortable(abortable(attempts, controller.signal), call.signal);
     } catch (error) {
@@ -114,15 +119,22 @@ export class Transport {
     }
   }
 
-  async #attempts(
-    call: Call & { startedAt: number },
-    progress: Progress,
-    signal: AbortSignal,
-  ): Promise<Result> {
-    let giveUpAt = Infinity;
-    for (let backoffMs = FIRST_BACKOFF_MS; ; backoffMs = Math.min(2 * backoffMs, MAX_BACKOFF_MS)) {
+  async #inTurn(call: StartedCall, progress: Progress, signal: AbortSignal): Promise<Result> {
+    const waitMs = call.waitMs ? remainingWait(call) : undefined;
+    // A call whose wait ends in this process still gets its decision from the agent.
+    const leave =
+      (await this.queues.enter(call.queue ?? "", signal, waitMs)) ??
+      (await this.queues.enter("", signal));
+    try {
+      return await this.#attempts(call, progress, signal);
+    } finally {
+      leave?.();
+    }
+  }
+
+  async #attempts(call: StartedCall, progress: Progress, signal: AbortSignal): Promise<Result> {
+    for (let round = 0; ; round++) {
       for (const endpoint of this.#candidates(call, progress)) {
-        const sentAt = performance.now();
         const result = await this.#attempt(call, endpoint, progress, signal);
         if (!(result instanceof UnavailableError)) return result;
         signal.throwIfAborted();
@@ -130,14 +142,10 @@ export class Transport {
         progress.failure = result;
         this.#demote(endpoint);
         if (progress.uncertain && call.retry === "never") throw result;
-        // A call that may queue for minutes still reports an outage after the client's timeout.
-        const now = performance.now();
-        if (giveUpAt === Infinity || now - sentAt > this.timeoutMs) giveUpAt = now + this.timeoutMs;
         if (progress.uncertain && call.retry === "same-agent") break;
       }
-      if (progress.failure && (call.failFast || performance.now() > giveUpAt)) {
-        throw progress.failure;
-      }
+      if (progress.failure && round >= this.retries) throw progress.failure;
+      const backoffMs = Math.min(FIRST_BACKOFF_MS * 2 ** round, MAX_BACKOFF_MS);
       await sleep(backoffMs * (0.5 + Math.random() / 2), undefined, { signal });
     }
   }
@@ -155,7 +163,7 @@ export class Transport {
 
   /** Sends one request. It replaces stale pooled connections, of which there are finitely many. */
   async #attempt(
-    call: Call & { startedAt: number },
+    call: StartedCall,
     endpoint: Endpoint,
     progress: Progress,
     signal: AbortSignal,
@@ -163,9 +171,7 @@ export class Transport {
     for (;;) {
       signal.throwIfAborted();
       const body = { ...call.body };
-      if (call.waitMs) {
-        body.timeout_ms = Math.max(1, Math.ceil(call.startedAt + call.waitMs - performance.now()));
-      }
+      if (call.waitMs) body.timeout_ms = remainingWait(call);
       // An endpoint that drops packets leaves time for the others.
       const connectTimeoutMs = this.timeoutMs / this.endpoints.length;
       const json = JSON.stringify(body);
@@ -173,6 +179,9 @@ export class Transport {
       progress.current = exchange;
       try {
         const response = await exchange.response;
+        if (progress.uncertain && call.refundId && [409, 410].includes(response.status)) {
+          throw new Error("the reservation ended with its first connection");
+        }
         if (response.status < 500) return { ...response, exchange };
         // The cluster may have stored a durable reservation before the agent gave up.
         if (call.retry === "any-agent") progress.uncertain = exchange;
@@ -222,6 +231,10 @@ export class Transport {
     }
     return { ...headers, authorization: `Bearer ${token}` };
   }
+}
+
+function remainingWait({ startedAt, waitMs = 0 }: StartedCall): number {
+  return Math.max(1, Math.floor(startedAt + waitMs - performance.now()));
 }
 
 function closedError(): InvalidError {

@@ -1,0 +1,161 @@
+import { type Cost, type Metrics, TOKEN_METRICS, withTotal } from "./cost.js";
+import { checkInteger, checkOptions, invalid } from "./errors.js";
+
+/** One limit of a budget, as in a budget file. */
+export interface Limit {
+  /** `requests` by default. */
+  metric?: string;
+  /** 0 blocks the limit. */
+  amount: number;
+  perMs: number;
+  /** `window` by default. */
+  kind?: "window" | "sliding" | "bucket" | "slots";
+  /** The most credits that can be used at once, which smooths the traffic. */
+  burst?: number;
+}
+
+/** The limits of a budget that is declared in code. */
+export interface Limits {
+  /** Requests per minute. This and the three token limits are sliding windows. */
+  rpm?: number;
+  /** Input and output tokens per minute. */
+  tpm?: number;
+  /** Input tokens per minute. */
+  itpm?: number;
+  /** Output tokens per minute. */
+  otpm?: number;
+  /** The most slots and reservations that can be open at once. */
+  concurrency?: number;
+  /** The most requests of `rpm` that start at once. */
+  burst?: number;
+  /** Limits with any metric, period and algorithm. */
+  limits?: readonly Limit[];
+}
+
+/** A budget that is declared in code. The fields are those of a budget file. */
+export interface Definition extends Limits {
+  /** `true`, or a key template such as `{org}/{team}`, gives each key its own account. */
+  keyed?: boolean | string;
+  parent?: string;
+  weights?: Readonly<Record<string, Metrics>>;
+  unlimited?: readonly string[];
+}
+
+/** The fields of `Limits`. */
+export const LIMIT_FIELDS = ["rpm", "tpm", "itpm", "otpm", "concurrency", "burst", "limits"];
+/** The fields of `Definition`. */
+export const DEFINITION_FIELDS = [...LIMIT_FIELDS, "keyed", "parent", "weights", "unlimited"];
+
+/** The period of `concurrency` is how soon the slots of a crashed agent become free. */
+const SHORTHANDS = [
+  ["rpm", { metric: "requests", perMs: 60_000, kind: "sliding" }],
+  ["tpm", { metric: "tokens", perMs: 60_000, kind: "sliding" }],
+  ["itpm", { metric: "input_tokens", perMs: 60_000, kind: "sliding" }],
+  ["otpm", { metric: "output_tokens", perMs: 60_000, kind: "sliding" }],
+  ["concurrency", { metric: "concurrency", perMs: 30_000, kind: "slots" }],
+] as const;
+
+/** A limit in the HTTP API. */
+export interface WireLimit {
+  metric: string;
+  amount: number;
+  per: string;
+  kind?: string;
+  burst?: number;
+}
+
+/** Validates a limit, and converts it for the HTTP API. */
+export function wireLimit(field: string, limit: Limit): WireLimit {
+  checkOptions(limit, ["metric", "amount", "perMs", "kind", "burst"]);
+  return {
+    metric: limit.metric ?? "requests",
+    amount: checkInteger(`${field}.amount`, limit.amount, 0),
+    per: `${checkInteger(`${field}.perMs`, limit.perMs, 10)}ms`,
+    kind: limit.kind,
+    burst: limit.burst === undefined ? undefined : checkInteger(`${field}.burst`, limit.burst, 1),
+  };
+}
+
+/** Expands the shorthands. The Python client declares the same limits, in the same order. */
+export function expandLimits(given: Limits): WireLimit[] {
+  if (given.burst !== undefined && given.rpm === undefined) {
+    throw invalid("burst", given.burst, "omitted without rpm");
+  }
+  const shorthands = SHORTHANDS.filter(([field]) => given[field] !== undefined);
+  return [
+    ...shorthands.map(([field, limit]) => {
+      const amount = checkInteger(field, given[field], 0);
+      const burst = field === "rpm" ? given.burst : undefined;
+      return wireLimit(field, { ...limit, amount, burst });
+    }),
+    ...(given.limits ?? []).map((limit, i) => wireLimit(`limits[${i}]`, limit)),
+  ];
+}
+
+/** The definition of a budget, and the costs that follow from it. It is immutable. */
+export class Declaration {
+  /** The budget in `/v1/declare`. */
+  readonly body: object;
+  readonly fingerprint: string;
+  /** A request costs one request and one slot. The zeros let it settle every metric later. */
+  readonly #defaults: Record<string, number>;
+  readonly #slots: string[];
+
+  constructor(
+    private readonly name: string,
+    private readonly definition: Definition,
+    private readonly limits = expandLimits(definition),
+  ) {
+    const { keyed, parent, weights = {}, unlimited = [] } = definition;
+    if (limits.length + unlimited.length === 0) {
+      throw invalid("limits", "", "given, or else one of rpm, tpm, itpm, otpm and concurrency");
+    }
+    const keys = typeof keyed === "string" ? { key: keyed } : { keyed };
+    this.body = { name, ...keys, parent, weights, unlimited, limits };
+    this.fingerprint = JSON.stringify(this.body);
+    this.#slots = limits.filter((limit) => limit.kind === "slots").map((limit) => limit.metric);
+    const names = [...limits.map((limit) => limit.metric), ...unlimited].flatMap((metric) =>
+      weights[metric] ? Object.keys(weights[metric]) : [metric],
+    );
+    const implied = ["requests", ...this.#slots];
+    this.#defaults = Object.fromEntries(names.map((n) => [n, implied.includes(n) ? 1 : 0]));
+  }
+
+  /** Returns a copy in which each change replaces the limit of its metric and period. */
+  merge(changes: readonly WireLimit[]): Declaration {
+    const identity = (l: WireLimit): string => `${l.metric}/${l.kind === "slots" ? "" : l.per}`;
+    const limits = [...this.limits];
+    for (const change of changes) {
+      const i = limits.findIndex((limit) => identity(limit) === identity(change));
+      const old = limits[i];
+      if (old) limits[i] = { ...old, amount: change.amount, burst: change.burst ?? old.burst };
+      else limits.push(change);
+    }
+    return new Declaration(this.name, this.definition, limits);
+  }
+
+  /** Names the metric that a plain number refers to. */
+  named(n: number, slot = false): Metrics {
+    const all = Object.keys(this.#defaults);
+    const others = all.filter((name) => this.#defaults[name] === 0);
+    const names = [slot ? this.#slots : [], others].find((list) => list.length > 0) ?? all;
+    const name =
+      ["tokens", "requests"].find((preferred) => names.includes(preferred)) ??
+      (names.length === 1 ? names[0] : undefined);
+    if (name === undefined) throw invalid("cost", n, `an object with ${all.join(", ")}`);
+    return { [name]: n };
+  }
+
+  /** Returns a cost with every metric of the budget, and without token metrics that it lacks. */
+  complete(cost: Cost | undefined, outputWeight: number, slot: boolean): Metrics {
+    const defaults = this.#defaults;
+    if (typeof cost === "number") return { ...defaults, ...this.named(cost, slot) };
+    const given = cost ?? {};
+    const missing = TOKEN_METRICS.some((name) => name in defaults && !(name in given));
+    if ("tokens" in given && !("tokens" in defaults) && missing) {
+      throw invalid("cost", JSON.stringify(cost), "split into input_tokens and output_tokens");
+    }
+    const entries = Object.entries({ ...defaults, ...withTotal(given, outputWeight) });
+    return Object.fromEntries(entries.filter(([n]) => n in defaults || !TOKEN_METRICS.includes(n)));
+  }
+}

@@ -1,0 +1,162 @@
+// The store, with Express, express-rate-limit and a real agent.
+import assert from "node:assert/strict";
+import http from "node:http";
+import { test } from "node:test";
+
+import express from "express";
+import { rateLimit } from "express-rate-limit";
+import { LeasedStore } from "leased";
+
+import {
+  connect,
+  deadEndpoint,
+  deferred,
+  eventually,
+  fakeAgent,
+  HOUR_MS,
+  hourly,
+  listen,
+  reply,
+  startAgent,
+  uniqueName,
+} from "./support.mjs";
+
+const agent = await startAgent();
+
+function newStore(t, options) {
+  const client = connect(t, agent.url);
+  return new LeasedStore({ client, name: uniqueName(), kind: "sliding", ...options });
+}
+
+/** Serves `/STATUS?key=KEY` behind rate limiters, whose logged errors are collected. */
+async function serve(t, configurations, handler = () => undefined) {
+  const errors = [];
+  const logger = { error: (error) => errors.push(error), warn: (error) => errors.push(error) };
+  const keyGenerator = (request) => request.query.key ?? "ann";
+  const limiters = [configurations]
+    .flat()
+    .map((options) => rateLimit({ windowMs: HOUR_MS, limit: 2, keyGenerator, logger, ...options }));
+  const app = express().set("env", "test").use(limiters);
+  app.get("/:status", async (request, response) => {
+    await handler(request);
+    response.sendStatus(Number(request.params.status));
+  });
+  const url = await listen(t, http.createServer(app));
+  const get = async (path = "200") => {
+    const response = await fetch(`${url}/${path}`);
+    await response.text();
+    return response;
+  };
+  const statuses = async (...paths) => {
+    const result = [];
+    for (const path of paths) result.push((await get(path)).status);
+    return result;
+  };
+  const hits = (n) => eventually(async () => (await limiters[0].getKey("ann")).totalHits, n);
+  return { get, statuses, hits, errors, limiter: limiters[0] };
+}
+
+test("two servers share a limit, with headers, getKey and resetKey", async (t) => {
+  const name = uniqueName();
+  const a = await serve(t, { store: newStore(t, { name }), standardHeaders: "draft-8" });
+  const b = await serve(t, { store: newStore(t, { name }), standardHeaders: "draft-7" });
+  const responses = [await a.get(), await b.get(), await a.get()];
+  const seen = responses.map((r) => [r.status, r.headers.get("x-ratelimit-remaining")]);
+  assert.deepEqual(seen, [
+    [200, "1"],
+    [200, "0"],
+    [429, "0"],
+  ]);
+  assert.ok(responses[2].headers.get("retry-after") > 0);
+  assert.deepEqual(await b.statuses("200?key=bob"), [200]);
+  await a.hits(2);
+  await b.limiter.resetKey("ann");
+  await eventually(() => a.statuses(200), [200]);
+  assert.deepEqual([...a.errors, ...b.errors], []);
+});
+
+test("any key is limited by itself", async (t) => {
+  const { statuses } = await serve(t, { store: newStore(t), limit: 1 });
+  const keys = ["", "x".repeat(300), "x".repeat(301), "a\nb", "%a", "2001:db8::/56"];
+  const paths = keys.map((key) => `200?key=${encodeURIComponent(key)}`);
+  assert.deepEqual(
+    await statuses(...paths),
+    keys.map(() => 200),
+  );
+  assert.deepEqual(
+    await statuses(...paths),
+    keys.map(() => 429),
+  );
+});
+
+test("a limit of 0 denies every request", async (t) => {
+  assert.deepEqual(await (await serve(t, { store: newStore(t), limit: 0 })).statuses(200), [429]);
+});
+
+test("skipSuccessfulRequests counts only failures, in each of two limiters", async (t) => {
+  const name = uniqueName();
+  const options = (limit) => ({
+    store: newStore(t, { name }),
+    limit,
+    skipSuccessfulRequests: true,
+  });
+  const { statuses, hits, errors } = await serve(t, [options(2), options(3)]);
+  for (let i = 0; i < 4; i++) {
+    await eventually(() => statuses(200), [200]);
+    await hits(0);
+  }
+  await eventually(() => statuses(401), [401]);
+  await eventually(() => statuses(401), [401]);
+  assert.deepEqual(await statuses(200), [429]);
+  assert.deepEqual(errors, []);
+});
+
+test("under skipFailedRequests, a denied request refunds no other request", async (t) => {
+  const [entered, proceed] = [deferred(), deferred()];
+  const handler = ({ query }) => query.slow && (entered.resolve(), proceed.promise);
+  const store = newStore(t);
+  const { get, statuses, hits } = await serve(t, { store, skipFailedRequests: true }, handler);
+  const slow = get("500?slow=1");
+  await entered.promise;
+  assert.deepEqual(await statuses(200, 200, 200, 200), [200, 429, 429, 429]);
+  await store.decrement("ann"); // outside a request
+  await hits(2);
+  proceed.resolve();
+  await slow;
+  await hits(1);
+});
+
+test("the store bounds its open reservations", async (t) => {
+  const { url, requests } = await fakeAgent(t, ({ body }, r) => reply(r, 200, { id: body.id }));
+  const store = newStore(t, { client: connect(t, url) });
+  store.init({ windowMs: HOUR_MS, limit: 5000, skipFailedRequests: true });
+  await Promise.all(Array.from({ length: 1003 }, () => store.increment("ann")));
+  await eventually(() => requests.filter(({ path }) => path === "/v1/settle").length, 3);
+});
+
+test("a budget's limit applies, whatever the middleware's is", async (t) => {
+  for (const limit of [100, () => 100]) {
+    const budget = connect(t, agent.url).budget(uniqueName(), { keyed: true, limits: [hourly(2)] });
+    const { statuses } = await serve(t, { store: new LeasedStore({ budget }), limit });
+    assert.deepEqual(await statuses(200, 200, 200), [200, 200, 429]);
+  }
+});
+
+test("a computed limit without a budget is an error", async (t) => {
+  const { statuses, errors } = await serve(t, { store: newStore(t), limit: () => 5 });
+  assert.deepEqual(await statuses(200), [500]);
+  assert.match(errors[0].message, /^limit: is "function"/);
+});
+
+test("an outage fails closed, unless the client or the middleware fails open", async (t) => {
+  const cases = [
+    [false, false, 500],
+    [true, false, 200],
+    [false, true, 200],
+  ];
+  for (const [failOpen, passOnStoreError, status] of cases) {
+    const client = connect(t, deadEndpoint(), { failOpen, retries: 0 });
+    const { statuses } = await serve(t, { store: newStore(t, { client }), passOnStoreError });
+    assert.deepEqual(await statuses(200), [status]);
+  }
+});
