@@ -574,6 +574,7 @@ linters:
             - "!${base-path}/test/frontends/**"
             - "!${base-path}/test/llm/**"
             - "!${base-path}/test/model/**"
+            - "!${base-path}/test/sdkclients/**"
             - "!${base-path}/test/verdicts/**"
           deny:
             - pkg: github.com/leased-io/leased

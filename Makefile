@@ -131,7 +131,7 @@ random: ## run the tests of all tiers in random order from SEED=, including long
 
 .PHONY: lint
 lint: ## run the linters, including go vet and the import rules
-	$(GOLANGCI) run --build-tags '$(TAGS)' ./...
+	$(GOLANGCI) run --build-tags '$(TAGS),sdkclients' ./...
 	$(BUF) lint
 
 .PHONY: api
@@ -158,23 +158,25 @@ traefik: ## run the example configuration for Traefik, which must be on the PATH
 
 # Each installation ends by writing a stamp file, so an interrupted one is repeated.
 NODE_SDKS := test/callers/node_modules/.installed
+TYPESCRIPT_TOOLS := sdk/typescript/node_modules/.installed
 PYTHON_SDKS := bin/python/.installed
+PYTHON_BIN := $(CURDIR)/bin/python/bin
 
 .PHONY: install-sdks
-install-sdks: $(NODE_SDKS) $(PYTHON_SDKS) ## install the pinned OpenAI and Anthropic SDKs for Node and Python
+install-sdks: $(NODE_SDKS) $(TYPESCRIPT_TOOLS) $(PYTHON_SDKS) ## install the pinned LLM SDKs, frameworks and linters for Node and Python
 
-$(NODE_SDKS): test/callers/package-lock.json
-	npm --prefix test/callers ci --ignore-scripts --no-audit --no-fund
+$(NODE_SDKS) $(TYPESCRIPT_TOOLS): %/node_modules/.installed: %/package-lock.json
+	npm --prefix $* ci --ignore-scripts --no-audit --no-fund
 	touch $@
 
-$(PYTHON_SDKS): test/callers/requirements.txt
+$(PYTHON_SDKS): test/callers/requirements.txt sdk/python/requirements-dev.txt
 	@rm -rf bin/python
 	if command -v micromamba >/dev/null; then
 		micromamba create --yes --quiet --prefix "$(CURDIR)/bin/python" \
-			--override-channels --channel conda-forge python=3.11 pip $$(cat $<)
+			--override-channels --channel conda-forge python=3.11 pip $$(cat $^)
 	else
 		python3 -m venv bin/python
-		bin/python/bin/python3 -m pip install --quiet --requirement $<
+		bin/python/bin/python3 -m pip install --quiet $(addprefix --requirement=,$^)
 	fi
 	touch $@
 
@@ -190,6 +192,46 @@ python-sdks: $(if $(PYTHON),,$(PYTHON_SDKS)) ## call it with Python's, and frame
 		$$PYTHON -m pip install --quiet --requirement test/callers/requirements-nightly.txt
 	fi
 	go test -tags callers -count=1 -v -run '^TestPython$$' ./test/callers
+
+# The clients' linters can share the CPUs with a compiler and their tests cannot, so CI runs the
+# parts of these two targets in different stages.
+.PHONY: sdk-python
+sdk-python: sdk-python-lint sdk-python-test ## check the Python client: ruff, mypy and pytest
+
+.PHONY: sdk-typescript
+sdk-typescript: sdk-typescript-lint sdk-typescript-test ## check the TypeScript client: tsc, ESLint and its tests
+
+# The environment of the clients' tests, which start agents.
+SDK_ENV := LEASED_BIN="$(CURDIR)/bin/leased" PATH="$(PYTHON_BIN):$$PATH"
+TYPESCRIPT_CLIENT := sdk/typescript/dist/index.js
+
+$(TYPESCRIPT_CLIENT): $(TYPESCRIPT_TOOLS) $(wildcard sdk/typescript/src/* sdk/typescript/tsconfig.json)
+	npm --prefix sdk/typescript run --silent build || { rm -f $@; exit 1; }
+
+.PHONY: sdk-python-lint
+sdk-python-lint: $(PYTHON_SDKS)
+	@export $(SDK_ENV)
+	files=$$(git ls-files --cached --others --exclude-standard 'sdk/*.py' 'test/sdkclients/*.py')
+	ruff check --config sdk/python/pyproject.toml --no-cache $$files
+	ruff format --config sdk/python/pyproject.toml --no-cache --check $$files
+	cd sdk/python && mypy --strict
+
+.PHONY: sdk-python-test
+sdk-python-test: $(PYTHON_SDKS) build
+	cd sdk/python && $(SDK_ENV) python3 -m pytest -q
+
+.PHONY: sdk-typescript-lint
+sdk-typescript-lint: $(TYPESCRIPT_CLIENT)
+	npm --prefix sdk/typescript run --silent lint
+	sdk/typescript/node_modules/.bin/eslint --config sdk/typescript/eslint.config.mjs test/sdkclients
+
+.PHONY: sdk-typescript-test
+sdk-typescript-test: $(TYPESCRIPT_CLIENT) build
+	$(SDK_ENV) npm --prefix sdk/typescript test
+
+.PHONY: sdk-scenarios
+sdk-scenarios: $(PYTHON_SDKS) $(TYPESCRIPT_CLIENT) build ## run sdk/scenarios.json through both clients, against agents and three nodes
+	$(SDK_ENV) go test -tags sdkclients -count=1 ./test/sdkclients
 
 # The other modules come from this machine's module cache: nothing is asked of the network.
 .PHONY: install-check
@@ -571,12 +613,14 @@ CI_STAGES := \
 	compile \
 	'test EXCEPT=$$(COVER_PACKAGES)' \
 	race \
-	tools,sdks-compile,cover,install-sdks \
-	'lint,bench-check,install-check,platforms SAMPLE=1,api,generate-check,fmt-check,alerts' \
+	tools,sdks-compile,cover,install-sdks,build \
+	'lint,bench-check,install-check,platforms SAMPLE=1,api,sdk-python-lint,sdk-typescript-lint,generate-check,fmt-check,alerts' \
 	rocq,upgrade,tutorials \
 	integration \
 	sdks \
 	node-sdks \
+	sdk-python-test,sdk-typescript-test \
+	sdk-scenarios \
 	demo-check
 
 # -trimpath makes the build cache independent of directories, so that install-check and the earlier

@@ -2,6 +2,12 @@ module github.com/leased-io/leased
 
 go 1.26.0
 
+// Some npm and Python packages contain Go files.
+ignore (
+	./bin
+	node_modules
+)
+
 require (
 	github.com/HdrHistogram/hdrhistogram-go v1.4.0
 	github.com/anishathalye/porcupine v1.3.1

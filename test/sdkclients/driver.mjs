@@ -75,7 +75,8 @@ async function load(budget, count) {
 
 async function execute(c, signal) {
   const budget = budgetFor(c);
-  const given = { key: c.key, labels: c.labels, durable: c.durable, timeoutMs: c.timeout_ms, signal };
+  const { key, labels, durable, timeout_ms: timeoutMs } = c;
+  const given = { key, labels, durable, timeoutMs, signal };
   const options = Object.fromEntries(Object.entries(given).filter(([, v]) => v !== undefined));
   switch (c.op) {
     case "decide":
@@ -122,5 +123,5 @@ for await (const line of createInterface({ input: process.stdin })) {
   if (c.start) calls.set(`${c.budget} ${c.start}`, controller);
   execute(c, controller.signal)
     .catch(describeError)
-    .then((result) => console.log(JSON.stringify({ seq: c.seq, result })));
+    .then((result) => process.stdout.write(`${JSON.stringify({ seq: c.seq, result })}\n`));
 }

@@ -3,7 +3,6 @@
 package sdkclients
 
 import (
-	"cmp"
 	"encoding/json"
 	"maps"
 	"os"
@@ -29,9 +28,8 @@ type library struct {
 }
 
 var (
-	python     = cmp.Or(os.Getenv("PYTHON"), "python3")
-	threads    = library{"python-threads", []string{python, "-B", "driver.py", "--threads"}, false}
-	asyncio    = library{"python-asyncio", []string{python, "-B", "driver.py"}, true}
+	threads    = library{"python-threads", []string{"python3", "driver.py", "--threads"}, false}
+	asyncio    = library{"python-asyncio", []string{"python3", "driver.py"}, true}
 	typescript = library{"typescript", []string{"node", "driver.mjs"}, true}
 )
 

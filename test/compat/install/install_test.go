@@ -153,7 +153,7 @@ func serve(t *testing.T, proxy, version string) {
 		t.Fatal(err)
 	}
 	var packed bytes.Buffer
-	err := zip.CreateFromDir(&packed, module.Version{Path: path, Version: version}, checkout)
+	err := zip.Create(&packed, module.Version{Path: path, Version: version}, sourceFiles(t))
 	if err != nil {
 		t.Fatal(err)
 	}
