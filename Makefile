@@ -211,10 +211,10 @@ $(TYPESCRIPT_CLIENT): $(TYPESCRIPT_TOOLS) $(wildcard sdk/typescript/src/* sdk/ty
 .PHONY: sdk-python-lint
 sdk-python-lint: $(PYTHON_SDKS)
 	@export $(SDK_ENV)
-	files=$$(git ls-files --cached --others --exclude-standard 'sdk/*.py' 'test/sdkclients/*.py')
-	ruff check --config sdk/python/pyproject.toml --no-cache $$files
-	ruff format --config sdk/python/pyproject.toml --no-cache --check $$files
-	cd sdk/python && mypy --strict
+	cd sdk/python
+	ruff check --config pyproject.toml . ../../test/sdkclients
+	ruff format --config pyproject.toml --check . ../../test/sdkclients
+	mypy --strict
 
 .PHONY: sdk-python-test
 sdk-python-test: $(PYTHON_SDKS) build

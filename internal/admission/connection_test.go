@@ -103,3 +103,17 @@ func TestHeldSlotAfterARevocation(t *testing.T) {
 		want(t, s.Acquire(t.Context(), own("db")), admission.Allowed)
 	})
 }
+
+// TestDisconnectDuringAdmission: a request that is admitted as its caller leaves takes nothing.
+func TestDisconnectDuringAdmission(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newService(t, admission.DefaultConfig(newCluster(t, slots("db", 1)).Client()))
+		r := own("db")
+		s.Release(t.Context(), r.Caller, want(t, s.Acquire(t.Context(), r), admission.Allowed).Handle)
+		gone, disconnect := context.WithCancel(t.Context())
+		disconnect()
+		r.Hold = true
+		want(t, s.Acquire(gone, r), admission.Unavailable)
+		want(t, s.Acquire(t.Context(), own("db")), admission.Allowed)
+	})
+}
