@@ -9,8 +9,10 @@ import (
 )
 
 const (
-	// workersPerLanguage processes share each limit.
+	// workersPerLanguage share each limit. Each Python worker is a process. The TypeScript workers
+	// share nodeProcesses, because each of those spends over a second of CPU time on JIT compilation.
 	workersPerLanguage = 16
+	nodeProcesses      = 2
 	// batchSize is the number of decisions between two reports of a worker.
 	batchSize = 100
 	// maxIdleBatches bounds a worker's consecutive batches that end without a decision.
@@ -29,7 +31,11 @@ func (w *world) runLoads(t *testing.T, loads []load) {
 	fleets := map[string][]*driver{}
 	for i := range workersPerLanguage {
 		fleets["python"] = append(fleets["python"], w.startDriver(t, []library{threads, asyncio}[i%2]))
-		fleets["typescript"] = append(fleets["typescript"], w.startDriver(t, typescript))
+		if i < nodeProcesses {
+			fleets["typescript"] = append(fleets["typescript"], w.startDriver(t, typescript))
+		} else {
+			fleets["typescript"] = append(fleets["typescript"], fleets["typescript"][i%nodeProcesses])
+		}
 	}
 	for _, l := range loads {
 		t.Run(l.Name, func(t *testing.T) { w.runLoad(t, l, fleets) })
