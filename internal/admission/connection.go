@@ -43,6 +43,7 @@ func (s *Service) hold(ctx context.Context, caller Caller, held *holding) string
 		case <-check.C:
 			_, err := s.authorizer.authorize(ctx, caller, held.budget, held.labels)
 			if outcome, _ := Classify(err); outcome == Forbidden {
+				s.handles.expireWithin(held, DefaultSlotTTL)
 				return "the caller's permission was revoked"
 			}
 			if held.slot != nil {

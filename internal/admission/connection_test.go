@@ -86,9 +86,12 @@ func TestHeldSlotIsLostInAnOutage(t *testing.T) {
 // TestHeldSlotAfterARevocation: the holder is told at once, and has time to stop its work.
 func TestHeldSlotAfterARevocation(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		ops := enableAccess(t, newCluster(t, slots("db", 1)), "ann")
+		ops := enableAccess(t, newCluster(t, slots("db", 2)), "ann")
 		s := newService(t, admission.DefaultConfig(ops))
-		_, end := hold(t, s, admission.Request{Caller: admission.TokenCaller("ann"), Budget: "db"})
+		r := admission.Request{Caller: admission.TokenCaller("ann"), Budget: "db", Local: true}
+		_, end := hold(t, s, r)
+		r.ID = "a"
+		_, endOfReservation := hold(t, s, r)
 		policy, err := ops.Admin().GetAccess(t.Context())
 		if err != nil {
 			t.Fatal(err)
@@ -98,9 +101,10 @@ func TestHeldSlotAfterARevocation(t *testing.T) {
 			t.Fatal(err)
 		}
 		end("revoked")
+		endOfReservation("revoked")
 		want(t, s.Acquire(t.Context(), own("db")), admission.Denied)
 		sleep(admission.DefaultSlotTTL)
-		want(t, s.Acquire(t.Context(), own("db")), admission.Allowed)
+		wantStatus(t, s, "db", 2, 0)
 	})
 }
 

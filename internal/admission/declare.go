@@ -22,8 +22,8 @@ type Declaration struct {
 }
 
 // DeclareFor creates a budget that a caller defines, unless it exists. If it exists with another
-// definition and update is set, DeclareFor edits it, which keeps its usage. The declaration is valid
-// if the outcome is Allowed.
+// definition and update is set, DeclareFor edits it, which keeps its usage. The declaration is
+// valid if the outcome is Allowed.
 //
 // The caller needs a permission on the budget to compare it. To write it, the caller needs the
 // permission to change the budget, and to lease from a new parent.

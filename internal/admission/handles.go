@@ -105,7 +105,8 @@ type handleTable struct {
 	open    map[handleKey]*holding // nil once the table is closed
 	claimed int                    // places of open handles and of requests in progress
 	byOwner map[string]int         // claimed, by authenticated caller
-	// pending has the named reservations whose request is in progress. Each has a request's goroutine.
+	// pending has the named reservations whose request is in progress, and so at most one for
+	// each request.
 	pending    map[handleKey]*pendingReservation
 	tombstones tombstones
 }
@@ -181,6 +182,16 @@ func (t *handleTable) renew(held *holding) bool {
 	held.expiresAt = time.Now().Add(held.ttl)
 	held.timer.Reset(held.ttl)
 	return true
+}
+
+// expireWithin shortens the lifetime of an open handle.
+func (t *handleTable) expireWithin(held *holding, d time.Duration) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.open[held.key] == held && time.Until(held.expiresAt) > d {
+		held.expiresAt = time.Now().Add(d)
+		held.timer.Reset(d)
+	}
 }
 
 // remove closes a handle, and reports whether it was open. The caller holds held.closing.
