@@ -17,7 +17,7 @@ from ._transport import Request, Retry
 CLEANUP_TIMEOUT = 1.0
 """The seconds by which a cleanup may delay a cancellation."""
 SILENCE_TIMEOUT = 15.0
-"""The seconds without a heartbeat after which a slot counts as lost. The agent sends three."""
+"""The seconds without a heartbeat after which a slot is lost. The agent sends one every 5 s."""
 
 _GONE = ("unknown_id", "expired", "settled")
 _PROVIDER_FIELDS = {

@@ -59,7 +59,8 @@ class Connection:
         _connections.add(self)
 
     def __del__(self) -> None:
-        self.sock.close()
+        if hasattr(self, "sock"):  # a signal may have interrupted __init__
+            self.sock.close()
 
     def close(self) -> None:
         """Close the connection. In a forked child, the parent's copy stays open."""

@@ -104,6 +104,7 @@ def secured(start_leased_agent):
             return error.value.code
 
         eventually(code, "unknown_budget")
+        client.close()
         yield agent.url, token
 
 
