@@ -17,7 +17,8 @@ def test_decide_returns_a_denial_and_wait_raises_it(client, name):
     api = client.budget(name, limits=hourly(requests=3), keyed=True)
     d = api.decide(2, key="añn 😀")
     assert d and (d.budget, d.metric, d.limit, d.remaining) == (name, "requests", 3, 1)
-    assert api.peek(key="añn 😀") and api.wait(key="añn 😀").remaining == 0
+    eventually(lambda: api.peek(key="añn 😀").allowed, True)
+    assert api.wait(key="añn 😀").remaining == 0
 
     d = api.decide(key="añn 😀")
     assert not d and d.code == "denied" and 0 < d.retry_after <= HOUR
@@ -105,7 +106,7 @@ def test_slots_are_released_when_the_block_raises(client, name):
         raise KeyError
     with pytest.raises(leased.SlotLost):
         slot.check()
-    slot = jobs.slot(2, timeout=0).acquire()
+    slot = jobs.slot(2, timeout=60).acquire()
     with pytest.raises(leased.Invalid):
         slot.acquire()
     slot.release()

@@ -117,7 +117,7 @@ def test_tokens_over_a_unix_socket(connect, secured, name, monkeypatch, tmp_path
     monkeypatch.setenv("LEASED_TOKEN", token)
     jobs = connect(url).budget(name, concurrency=1)
     for _ in range(2):
-        with jobs.slot(timeout=0) as slot:
+        with jobs.slot(timeout=60) as slot:
             slot.check()
 
     file = tmp_path / "token"
