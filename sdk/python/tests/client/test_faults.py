@@ -1,5 +1,6 @@
 """Lost responses, failover, deadlines and peers that are not an agent."""
 
+import contextlib
 import signal
 import socket
 import threading
@@ -50,8 +51,11 @@ def test_a_reservation_that_gives_up_is_refunded(connect, proxy, name):
 def test_a_lost_response_leaks_no_slot(connect, proxy, name, method, path):
     jobs = connect(proxy.url).budget(name, concurrency=1)
     proxy.lose = [path]
-    with pytest.raises(leased.Unavailable):
-        getattr(jobs, method)().acquire()
+    # A reservation survives only if its retry reaches the agent before the disconnect does.
+    with contextlib.suppress(leased.Unavailable), getattr(jobs, method)() as held:
+        assert method == "reserve"
+        held.check()
+    assert not proxy.lose
     assert_remaining(jobs, {"concurrency": 1})
 
 
