@@ -30,6 +30,10 @@ func TestSchedules(t *testing.T) {
 // of the key template, and charged one key's old leases to another key.
 func TestBudgetDeletedTwiceInOneWindow(t *testing.T) { checkSchedule(t, DrawFamily, 83) }
 
+// TestQueuedCostsAcrossAnEdit: the simulated callers kept their queued costs when an edit replaced
+// one metric by another, and so charged the wrong limits.
+func TestQueuedCostsAcrossAnEdit(t *testing.T) { checkSchedule(t, DrawFamily, 1373) }
+
 // checkSchedule runs a schedule, and fails the test if the oracle, the invariants or the trace
 // checker report a violation.
 func checkSchedule(

@@ -110,7 +110,17 @@ func (p *process) answered(l *letter, r *fsm.Result) {
 	if p.w.o.Broken == TimeFromReceipt && p.pending != nil && p.pending.Seq == seq {
 		l.attempt = p.sending(now)
 	}
+	var before []budget.Limit
+	if len(a.Limits) > 0 {
+		before = slices.Clone(h.Limits())
+	}
 	h.Accept(now, l.attempt, a)
+	// A queued cost names its limits by position. The holder rejects one of another length, but cannot
+	// see that a position has another metric now. The real client computes such costs again.
+	if len(before) == len(h.Limits()) && !slices.EqualFunc(before, h.Limits(),
+		func(a, b budget.Limit) bool { return a.Metric == b.Metric }) {
+		p.queue = nil
+	}
 	// An answer to an attempt that the holder has forgotten closes nothing.
 	if p.pending != nil && p.pending.Seq == seq && l.attempt+lease.MaxAttempts > p.latest {
 		p.pending = nil
