@@ -560,6 +560,16 @@ peers: ## measure Redis, gubernator and etcd beside leased: a minute
 cold-keys: ## measure first requests of new keys per second on three nodes, beside one Redis
 	go -C bench/peers test -run '^$$' -bench '^BenchmarkColdKeys$$' -benchtime 1x -timeout 10m
 
+.PHONY: bench-python
+bench-python: $(PYTHON_SDKS) build ## measure the Python client beside limits and a script on Redis
+	@if command -v micromamba >/dev/null; then
+		micromamba install --yes --quiet --prefix "$(CURDIR)/bin/python" \
+			--override-channels --channel conda-forge redis-py==7.4.0 redis-server
+	else
+		$(PYTHON_BIN)/python3 -m pip install --quiet redis==7.4.0
+	fi
+	$(SDK_ENV) PYTHONPATH=sdk/python/src python3 sdk/python/bench/compare.py
+
 .PHONY: bench-agent
 bench-agent: ## measure the agent's throughput, latency and memory beside an empty handler
 	go test -tags integration ./test/frontends -run '^$$' -bench '$(BENCH)' -benchtime 1x -timeout 10m
