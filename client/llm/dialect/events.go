@@ -1,6 +1,10 @@
 package dialect
 
-import "github.com/leased-io/leased/client/llm/internal/jsonscan"
+import (
+	"bytes"
+
+	"github.com/leased-io/leased/client/llm/internal/jsonscan"
+)
 
 // events reads server-sent events, of which only the data count. Lines end with CR, LF or both.
 type events struct {
@@ -61,10 +65,11 @@ func (e *events) Write(p []byte) (int, error) {
 
 // endOfLine returns how many bytes are before the end of the line.
 func endOfLine(p []byte) int {
-	for i, c := range p {
-		if c == '\r' || c == '\n' {
-			return i
-		}
+	if i := bytes.IndexByte(p, '\n'); i >= 0 {
+		p = p[:i]
+	}
+	if i := bytes.IndexByte(p, '\r'); i >= 0 {
+		return i
 	}
 	return len(p)
 }
