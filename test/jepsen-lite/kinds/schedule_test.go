@@ -34,6 +34,10 @@ func TestBudgetDeletedTwiceInOneWindow(t *testing.T) { checkSchedule(t, DrawFami
 // one metric by another, and so charged the wrong limits.
 func TestQueuedCostsAcrossAnEdit(t *testing.T) { checkSchedule(t, DrawFamily, 1373) }
 
+// TestClosureBeyondTheRun: replacements kept a token bucket closed until after the run, and the
+// simulation reported its callers as starved.
+func TestClosureBeyondTheRun(t *testing.T) { checkSchedule(t, Draw, 1493) }
+
 // checkSchedule runs a schedule, and fails the test if the oracle, the invariants or the trace
 // checker report a violation.
 func checkSchedule(
