@@ -60,8 +60,10 @@ func (m *model) takeOver(at *Located) *Violation {
 	case e.Hash == "":
 		return refuse("TakeOver", "Backup", "another one's place is taken without its backup")
 	}
+	// An entry that raises the version may restore under the old one, unless the restore is staged.
+	timed := m.version >= timedLeases && (m.entry.at.Event.Version == 0 || e.Blocked)
 	m.successor = successor{is: true, t: e.T, removed: map[grave]int64{}, session: e.Session, at: *at,
-		timed: m.version >= timedLeases, restoring: e.Blocked, limit: e.Limit}
+		timed: timed, restoring: e.Blocked, limit: e.Limit}
 	m.lastSession, m.lastLimit, m.lastLease = e.Session, e.Limit, e.Lease
 	m.counts.step(takesOver)
 	return nil

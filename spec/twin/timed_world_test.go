@@ -277,6 +277,7 @@ func TestReplacedLimitCountsTimedLeases(t *testing.T) {
 func TestRestoreWaitsForTimedLeases(t *testing.T) {
 	for wait, want := range map[int64]string{1340 * ms: TakeOver, 2010 * ms: string(Unknown)} {
 		w := timedWorld()
+		w.entry(func() {}) // the upgrade
 		w.lastSession, w.lastLimit, w.lastLease = numberJump, numberJump, numberJump
 		w.entry(func() {
 			w.emit(trace.Event{Kind: trace.KindTakeOver, T: w.t, Hash: "backup", Session: numberJump,

@@ -38,6 +38,10 @@ func TestQueuedCostsAcrossAnEdit(t *testing.T) { checkSchedule(t, DrawFamily, 13
 // simulation reported its callers as starved.
 func TestClosureBeyondTheRun(t *testing.T) { checkSchedule(t, Draw, 1493) }
 
+// TestRestoreAndUpgradeInOneEntry: the trace checker judged a restore by the version that a later
+// command of its entry introduced.
+func TestRestoreAndUpgradeInOneEntry(t *testing.T) { checkSchedule(t, Draw, 1618) }
+
 // checkSchedule runs a schedule, and fails the test if the oracle, the invariants or the trace
 // checker report a violation.
 func checkSchedule(
