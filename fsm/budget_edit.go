@@ -10,7 +10,7 @@ import (
 // inheritance is what a limit passes on to its successor in an edit of the budget.
 type inheritance struct {
 	serial, lineage uint64    // 0 if the limit has no predecessor
-	common          *override // the override for everybody, if it stays
+	common          *override // the override for all keys, if it stays
 }
 
 // inheritances returns what each limit of b inherits from the budget in force, which may be nil.

@@ -10,7 +10,7 @@ import (
 )
 
 // From version 7 on, one keyItem for each key with settings follows a budget's accounts, by key.
-// Before that, the overrides of keys are in limitItem.Overrides, beside the one for everybody.
+// Before that, the overrides of keys are in limitItem.Overrides, beside the one for all keys.
 
 // keysItem describes a budget's keyTable.
 type keysItem struct {
@@ -74,7 +74,7 @@ func (l *limit) keysItem() *limitKeysItem {
 	return &item
 }
 
-// commonItems returns the override for everybody, if the limit has one.
+// commonItems returns the override for all keys, if the limit has one.
 func (l *limit) commonItems() []overrideItem {
 	if o := l.common; o != nil {
 		return []overrideItem{{Amount: o.amount, Burst: o.burst, Until: o.until}}

@@ -9,7 +9,7 @@ import (
 )
 
 // overridesInOrder: every override, block and plan assignment is valid and counted, those that
-// expire have timers, and a limit differs from its budget only by an override for everybody.
+// expire have timers, and a limit differs from its budget only by an override for all keys.
 func overridesInOrder(s *State) error {
 	var sum keyTotals
 	timed := 0
@@ -41,7 +41,7 @@ func overridesInOrder(s *State) error {
 	return nil
 }
 
-// checkLimitOverrides checks the override for everybody and the plans of limit i.
+// checkLimitOverrides checks the override for all keys and the plans of limit i.
 func (s *State) checkLimitOverrides(p *policy, i int) error {
 	l := p.states[i]
 	if l.settings != p.settings || l.lineage < 1 || l.lineage > l.serial || l.asOf != 0 ||

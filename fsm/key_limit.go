@@ -43,7 +43,7 @@ func (l *limit) resolve(o *override) budget.LimitAmount {
 	return budget.LimitAmount{Per: o.per, Amount: o.amount, Burst: o.burst}.Resolve(l.asPut())
 }
 
-// asPut returns the limit as the budget says, without an override for everybody.
+// asPut returns the limit as the budget says, without an override for all keys.
 func (l *limit) asPut() budget.Limit {
 	if l.common != nil {
 		return l.put

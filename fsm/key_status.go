@@ -92,7 +92,7 @@ func (p *policy) describeKey(key string, k *keySettings, now budget.Instant) bud
 	return out
 }
 
-// countOverrides returns the number of overrides of all limits, for everybody and for keys.
+// countOverrides returns the number of overrides of all limits, for all keys and for single keys.
 func (p *policy) countOverrides() (n int) {
 	for _, l := range p.states {
 		if n += p.settings.overrides[l.lineage]; l.common != nil {
@@ -102,7 +102,7 @@ func (p *policy) countOverrides() (n int) {
 	return n
 }
 
-// listOverrides returns overrides in force at now, by limit and key: those for everybody, those of
+// listOverrides returns overrides in force at now, by limit and key: those for all keys, those of
 // key, and at most others of other keys.
 func (p *policy) listOverrides(key string, others int, now budget.Instant) (list []OverrideStatus) {
 	add := func(o *override) {

@@ -44,7 +44,7 @@ type limit struct {
 	past     []*table
 	// paces has the rates that a bucket had before its latest changes, oldest first: at most maxPaces.
 	paces []budget.Pace
-	// common is the override for everybody, or nil. Its amount is in Limit, and put is then the limit
+	// common is the override for all keys, or nil. Its amount is in Limit, and put is then the limit
 	// as the budget defines it.
 	common *override
 	put    budget.Limit

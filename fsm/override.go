@@ -11,7 +11,7 @@ import (
 // SetLimit overrides the amount of a limit, for everybody or for one key, until it is cleared or
 // for a time. From version 7 on, a PutBudget keeps overrides as budget.CarryOver and
 // budget.KeepsCommonOverride say. Before that, an override ends with its limit, and one for
-// everybody with any change of the limit. ADR 0014 and ADR 0037 have the reasons.
+// all keys with any change of the limit. ADR 0014 and ADR 0037 have the reasons.
 type SetLimit struct {
 	Budget string `cbor:"1,keyasint"`
 	// Metric, Per and Kind name the limit. A Per of 0 and an empty Kind stand for any. Exactly one

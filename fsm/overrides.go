@@ -8,11 +8,11 @@ import (
 	"github.com/leased-io/leased/core/budget"
 )
 
-// override is an amount that is in force instead of the budget's: for everybody in limit.common, or
+// override is an amount that is in force instead of the budget's: for all keys in limit.common, or
 // for one key in its keySettings. Only heapIndex ever changes, so snapshots share overrides.
 type override struct {
 	budget string
-	key    string // empty for everybody
+	key    string // empty for all keys
 	// lineage is that of the limit, or 0 if the override blocks the whole key.
 	lineage uint64
 	// amount and burst were set for the period per, which is 0 for a concurrency limit. An amount of 0
@@ -58,7 +58,7 @@ func (s *State) expiryAfter(d time.Duration) budget.Instant {
 	return s.t.Add(d)
 }
 
-// setCommon overrides a limit for everybody.
+// setCommon overrides a limit for all keys.
 func (s *State) setCommon(l *limit, want budget.Limit, until budget.Instant) {
 	put, expired := l.asPut(), l.common.expiresAt()
 	s.removeCommon(l)
@@ -66,14 +66,14 @@ func (s *State) setCommon(l *limit, want budget.Limit, until budget.Instant) {
 	s.changeLimit(l, want, expired, until)
 }
 
-// addCommon records the override for everybody of a limit that the budget defines as put.
+// addCommon records the override for all keys of a limit that the budget defines as put.
 func (s *State) addCommon(l *limit, put budget.Limit, o *override) {
 	if l.common, l.put = o, put; o.until != 0 {
 		heap.Push(&s.expiring, o)
 	}
 }
 
-// removeCommon reverses addCommon, if the limit has an override for everybody.
+// removeCommon reverses addCommon, if the limit has an override for all keys.
 func (s *State) removeCommon(l *limit) {
 	if l.common.expiresAt() != 0 {
 		heap.Remove(&s.expiring, l.common.heapIndex)
@@ -81,7 +81,7 @@ func (s *State) removeCommon(l *limit) {
 	l.common = nil
 }
 
-// endCommon ends the override for everybody of limit i, which is in force again as it was put.
+// endCommon ends the override for all keys of limit i, which is in force again as it was put.
 func (s *State) endCommon(p *policy, i int) {
 	l := p.states[i]
 	expired := l.common.until

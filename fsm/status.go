@@ -12,7 +12,7 @@ type BudgetStatus struct {
 	Budget   budget.Budget // as it was put, without overrides
 	Revision uint64
 	Limits   []LimitStatus // of Budget.Limits, in the same order
-	// Overrides are in force, by limit and key: those for everybody, those of the requested key, and
+	// Overrides are in force, by limit and key: those for all keys, those of the requested key, and
 	// at most MaxOverrides others. OverrideCount includes those that are not listed.
 	Overrides     []OverrideStatus
 	OverrideCount int

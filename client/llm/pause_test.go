@@ -54,7 +54,7 @@ func TestQueuedRequestsObeyAPause(t *testing.T) {
 	})
 }
 
-// TestAPauseIsScopedToItsUpstream, whoever the caller is. One that outlasts the wait is reported at
+// TestAPauseIsScopedToItsUpstream, for every caller. One that outlasts the wait is reported at
 // once, and the SDK may retry after it.
 func TestAPauseIsScopedToItsUpstream(t *testing.T) {
 	budgets := []budget.Budget{budgetOf("a", perDay("requests", 100)),

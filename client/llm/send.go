@@ -55,7 +55,7 @@ func (c *metered) send(r *http.Request, call dialect.Call) (*http.Response, erro
 		resp.ContentLength = -1
 		resp.Header.Del("Content-Length")
 	}
-	// A body that nobody reads or closes is settled when its context ends, or else by the end of the
+	// A body that is never read or closed is settled when its context ends, or else by the end of the
 	// reservation's life.
 	body.stop = context.AfterFunc(sent.Context(), c.end)
 	resp.Body = callersSide(body)

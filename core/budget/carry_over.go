@@ -43,7 +43,7 @@ func CarryOver(old, next Budget) []int {
 	return successors
 }
 
-// KeepsCommonOverride reports whether an override for everybody with an amount stays in force when
+// KeepsCommonOverride reports whether an override for all keys with an amount stays in force when
 // an edit turns the limit old into its successor next. A block always stays. Another override ends
 // if the edit changes the amount or the burst, because the newer amount takes precedence. It also
 // ends if next is a token bucket that the override does not fit.
@@ -56,7 +56,7 @@ func KeepsCommonOverride(old, next Limit, amount Credits) bool {
 		(!next.Refills() || next.fits(LimitAmount{Per: old.Per, Kind: old.Kind, Amount: amount}))
 }
 
-// fits reports whether the token bucket l can keep its accounts under an override for everybody:
+// fits reports whether the token bucket l can keep its accounts under an override for all keys:
 // the override needs the same span, and a rate within MaxFillRatio of the bucket's.
 func (l Limit) fits(a LimitAmount) bool {
 	want := l.With(a.Resolve(l))

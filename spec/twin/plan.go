@@ -68,7 +68,7 @@ func (l *limit) burstOf(key string) int64 {
 	return l.burst
 }
 
-// blocks reports whether l surely grants nothing to key. An override that blocks everybody also
+// blocks reports whether l surely grants nothing to key. An override that blocks all keys also
 // blocks keys on a plan, and a budget's amount of 0 does not. The trace tells the two apart only if
 // the override expires.
 func (l *limit) blocks(key string) bool {

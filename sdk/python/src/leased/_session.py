@@ -105,7 +105,7 @@ class Session:
         except UnknownBudget:
             if not declaration:
                 raise
-        await self.declare(declaration, False, request.deadline)  # somebody has deleted it
+        await self.declare(declaration, False, request.deadline)  # the budget was deleted
         return await self.transport.call(request)
 
     async def admit(self, request: Request) -> tuple[Decision, str | None]:

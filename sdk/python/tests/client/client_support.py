@@ -128,7 +128,7 @@ class Proxy(Server):
 
 @contextlib.contextmanager
 def refusing_url():
-    """Yield the URL of a port that is bound, so that nobody else gets it, but not listening."""
+    """Yield the URL of a port that is bound, so that it stays reserved, but not listening."""
     with socket.socket() as sock:
         sock.bind(("127.0.0.1", 0))
         yield f"http://127.0.0.1:{sock.getsockname()[1]}"
