@@ -59,6 +59,8 @@ const (
 	featureSessionSources    = feature(version7) // sessions name their process: session_source.go
 	featureVirtualKeys       = feature(version7) // API keys of the LLM gateway: virtualkeys.go
 	featureZeroCosts         = feature(version7) // a reservation may cost 0: reserve_zero.go
+
+	// Version 8.
 )
 
 // The cluster versions that introduced optional command fields. FSM.Gate checks all of them.

@@ -20,9 +20,10 @@ const (
 	version5
 	version6
 	version7
+	version8
 
 	// LatestVersion is the newest version that this binary knows.
-	LatestVersion = version7
+	LatestVersion = version8
 )
 
 // Version returns the version of the rules in force.
