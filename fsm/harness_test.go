@@ -138,6 +138,9 @@ func restored(t fataler, s *State, sink trace.Sink) *State {
 		t.Fatalf("restore: %v", err)
 	}
 	back.bounds = s.bounds
+	if err := Check(back); err != nil {
+		t.Fatalf("restore: %v", err)
+	}
 	if again := snapshotOf(t, back); !bytes.Equal(data, again) {
 		t.Fatalf("a restored state has another snapshot:\n%x\n%x", data, again)
 	}

@@ -146,8 +146,8 @@ func (s *State) readOverrides(p *policy, i int, l *limit, item limitItem) error 
 		default:
 			s.addCommon(l, l.Limit, o)
 			l.Limit = l.With(budget.LimitAmount{Amount: o.amount, Burst: o.burst})
-			if err := l.Validate(); err != nil {
-				return err // before anything is divided by the burst
+			if err := checkLoadable("", l.Limit); err != nil {
+				return err
 			}
 		}
 	}

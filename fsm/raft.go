@@ -24,6 +24,8 @@ type FSM struct {
 	mu      sync.RWMutex
 	state   *State // Restore replaces it
 	digests unreplicated.DigestHistory
+	// violation is the invariant that the most recently restored snapshot breaks, or nil.
+	violation error
 
 	// rights and version are copies from state, for readers that must not wait for an entry.
 	rights  atomic.Pointer[access.Rights]
@@ -112,6 +114,15 @@ func (f *FSM) Err() error {
 	f.mu.RLock()
 	defer f.mu.RUnlock()
 	return f.state.err
+}
+
+// Violation returns the first invariant that the most recently restored snapshot breaks. It returns
+// nil if that snapshot holds all invariants, or if none was restored. Later entries do not change
+// the result.
+func (f *FSM) Violation() error {
+	f.mu.RLock()
+	defer f.mu.RUnlock()
+	return f.violation
 }
 
 // stopLocked makes the state take no more entries. It returns the error that first did so.
@@ -219,7 +230,8 @@ func (f *FSM) Snapshot() (raft.FSMSnapshot, error) {
 
 // Restore replaces the state by that of a snapshot, which raft closes. If that fails, the state
 // stays as it was, and the error matches ErrSnapshot or ErrNewer. ErrNewer also stops the state
-// machine, so that raft does not go on from an older snapshot.
+// machine, so that raft does not go on from an older snapshot. A broken invariant is no error: see
+// Violation.
 func (f *FSM) Restore(snapshot io.ReadCloser) error {
 	if err := f.Err(); err != nil {
 		return err
@@ -233,8 +245,9 @@ func (f *FSM) Restore(snapshot io.ReadCloser) error {
 	if err != nil {
 		return err
 	}
+	violation := checkRestored(state)
 	f.mu.Lock()
-	f.state = state
+	f.state, f.violation = state, violation
 	f.digests = unreplicated.DigestHistory{}
 	f.digests.Add(state.index, state.digest)
 	f.publishLocked()

@@ -17,9 +17,12 @@ import (
 var ErrSnapshot = errors.New("fsm: not a snapshot")
 
 // Restore reads a snapshot to its end, and returns its state, which reports to sink from then on.
-// The state holds every invariant, and its own Snapshot writes exactly the bytes that were read.
-// Otherwise the error matches ErrSnapshot, and errors of r are among its causes. It matches
-// ErrNewer instead if the snapshot needs a later version of the rules than LatestVersion.
+// The state's own Snapshot writes exactly the bytes that were read. Otherwise the error matches
+// ErrSnapshot, and errors of r are among its causes. It matches ErrNewer instead if the snapshot
+// needs a later version of the rules than LatestVersion.
+//
+// Restore does not check the invariants. Every replica holds the state that Apply has produced, so
+// refusing it would leave no node able to start. VerifySnapshot and FSM.Violation report them.
 func Restore(r io.Reader, sink trace.Sink) (*State, error) {
 	s, _, err := restore(r, sink)
 	return s, err
@@ -32,9 +35,6 @@ func restore(r io.Reader, sink trace.Sink) (s *State, hash string, err error) {
 	if err := s.readItems(&itemReader{r: io.TeeReader(r, read)}); errors.Is(err, ErrNewer) {
 		return nil, "", err
 	} else if err != nil {
-		return nil, "", fmt.Errorf("%w: %w", ErrSnapshot, err)
-	}
-	if err := Check(s); err != nil {
 		return nil, "", fmt.Errorf("%w: %w", ErrSnapshot, err)
 	}
 	hash = s.Hash()
@@ -53,6 +53,9 @@ func (s *State) readItems(in *itemReader) error {
 	if h.Form != snapshotForm || h.Version != SnapshotVersion {
 		return fmt.Errorf("header: form %.40q version %d, must be %q version %d",
 			h.Form, h.Version, snapshotForm, SnapshotVersion)
+	}
+	if h.T < 0 || h.T > MaxStamp {
+		return fmt.Errorf("header: T is %d, must be in 0..%d", h.T, MaxStamp)
 	}
 	s.t, s.epoch, s.index, s.term = h.T, h.Epoch, h.Index, h.Term
 	s.entries, s.digest, s.last, s.origin = h.Entries, h.Digest, h.Last, h.Origin
@@ -135,8 +138,8 @@ func (s *State) readBudget(in *itemReader) error {
 	if err := in.decode(&item); err != nil {
 		return err
 	}
-	if err := item.Budget.Validate(); err != nil {
-		return err // before anything is divided by its periods
+	if err := checkLoadable(item.Budget.Template, item.Budget.Limits...); err != nil {
+		return err
 	}
 	if len(item.States) != len(item.Budget.Limits) {
 		return fmt.Errorf("%d lives of %d limits", len(item.States), len(item.Budget.Limits))

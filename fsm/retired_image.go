@@ -58,15 +58,10 @@ func (s *State) readRetired(in *itemReader) error {
 	if err := in.decode(&item); err != nil {
 		return err
 	}
-	if err := item.Limit.Validate(); err != nil {
-		return err // before anything is divided by its periods
+	if err := checkLoadable(item.Template, item.Limit); err != nil {
+		return err
 	}
 	keys := budget.Budget{Name: item.Budget, Keyed: item.Keyed, Template: item.Template}
-	if item.Template != "" {
-		if _, err := budget.ParseTemplate(item.Template); err != nil {
-			return err
-		}
-	}
 	l := item.State.limit(item.Limit, item.Budget)
 	l.gone = &retirement{limit: l, at: item.At, until: item.Until, after: item.After, keep: item.Keep,
 		keys: &policy{Budget: keys, template: keys.KeyTemplate()}, spare: item.Spare,

@@ -68,7 +68,7 @@ func refusesOtherBytes(t *testing.T, good []byte) {
 			bad[i] ^= flip
 			s, err := Restore(bytes.NewReader(bad), nil)
 			if err == nil {
-				// The flip made another number, which no invariant restricts.
+				// The flip made another number, which the format allows.
 				if again := snapshotOf(t, s); !bytes.Equal(again, bad) {
 					t.Fatalf("byte %d ^ %#x: restored, but not to what was read", i, flip)
 				}
@@ -107,6 +107,10 @@ func TestRestoreNamesTheProblem(t *testing.T) {
 	chat := budget.Budget{Name: "b", Limits: []budget.Limit{
 		{Metric: "m", Kind: budget.KindWindow, Amount: 1, Per: time.Minute}}}
 	one := with(func(h *header) { h.Budgets, h.Last.Revision, h.Last.Limit = 1, 1, 1 })
+	withLimit := func(l budget.Limit) []byte {
+		return items(one, budgetItem{Budget: budget.Budget{Name: "b", Limits: []budget.Limit{l}},
+			States: []limitItem{{Serial: 1}}})
+	}
 	tests := map[string]struct {
 		data []byte
 		want string
@@ -125,17 +129,20 @@ func TestRestoreNamesTheProblem(t *testing.T) {
 			"account 0 of 1: EOF"},
 		"no grave":   {items(with(func(h *header) { h.Tombstones = 1 })), "grave 0 of 1: EOF"},
 		"no session": {items(with(func(h *header) { h.Sessions = 1 })), "session 0 of 1: EOF"},
-		"a bad budget": {items(one, budgetItem{Budget: budget.Budget{Name: "b"}}),
-			"limits: 0 limits is not allowed"},
+		"a period of 0": {withLimit(budget.Limit{Kind: budget.KindWindow, Amount: 1}),
+			"per: 0s is not allowed"},
+		"a sliding window without slots": {withLimit(budget.Limit{Kind: budget.KindSliding, Amount: 1,
+			Per: time.Minute}), "is incomplete"},
+		"a bucket without a burst": {withLimit(budget.Limit{Kind: budget.KindBucket, Amount: 1,
+			Per: time.Minute, Lease: time.Second}), "is incomplete"},
+		"a bucket without a span": {withLimit(budget.Limit{Kind: budget.KindBucket, Amount: 1,
+			Per: time.Minute, Burst: 1}), "is incomplete"},
 		"a limit without life": {items(one, budgetItem{Budget: chat}),
 			"budget 0 of 1: 0 lives of 1 limits"},
 		"T is negative": {items(with(func(h *header) { h.T = -1 })),
-			"invariant TypeOK is broken: T is -1"},
-		"a serial from nowhere": {items(with(func(h *header) { h.Budgets = 1 }),
-			budgetItem{Budget: chat, Revision: 1,
-				States: []limitItem{{Serial: 1}}}), "invariant FencingMonotonic is broken"},
+			"header: T is -1"},
 		"a session twice": {items(with(func(h *header) { h.Sessions, h.Last.Session = 2, 1 }),
-			session{ID: 1}, session{ID: 1}), "invariant SessionsBounded is broken"},
+			session{ID: 1}, session{ID: 1}), "it hashes to"},
 		"a grave twice": {items(with(func(h *header) { h.Tombstones = 2 }),
 			tombstoneItem{"b", "m", 1}, tombstoneItem{"b", "m", 1}), "it hashes to"},
 		"a number in a long form": {append([]byte{0xac, 0x18, 0x01}, items(head)[2:]...), "it hashes to"},
@@ -187,6 +194,7 @@ func TestHashIsOfTheSnapshot(t *testing.T) {
 func FuzzRestore(f *testing.F) {
 	f.Add(snapshotOf(f, New(nil)))
 	f.Add(snapshotOf(f, busy(f)))
+	f.Add(snapshotOf(f, withInvalidBudget(f)))
 	f.Fuzz(func(t *testing.T, data []byte) {
 		s, err := Restore(bytes.NewReader(data), nil)
 		if err != nil {
@@ -198,7 +206,9 @@ func FuzzRestore(f *testing.F) {
 		if again := snapshotOf(t, s); !bytes.Equal(again, data) {
 			t.Fatalf("restored from\n%x\nto\n%x", data, again)
 		}
-		// Whatever can be restored can go on.
+		if Check(s) != nil {
+			return // Apply may panic on it, as on the replica that wrote it: see TestBrokenBooksStop
+		}
 		s.Apply(s.index+1, s.term+1, Entry{Open: true})
 		for id := range s.sessions {
 			s.Apply(s.index+1, s.term, Entry{Epoch: s.epoch, Stamp: s.t, Commands: []Command{
