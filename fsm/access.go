@@ -3,6 +3,7 @@ package fsm
 import (
 	"fmt"
 	"reflect"
+	"slices"
 
 	"github.com/leased-io/leased/core/access"
 	"github.com/leased-io/leased/core/budget"
@@ -83,10 +84,17 @@ func (s *State) ParentOf(name string) string {
 	return ""
 }
 
+func hasBackupPermission(clients []access.Client) bool {
+	return slices.ContainsFunc(clients, func(c access.Client) bool { return c.Backup })
+}
+
 // accessOK: rights are valid and came with their version, and so did the owners of sessions.
 func accessOK(s *State) error {
 	if !s.version.has(featureAccessControl) && s.access.Revision > 0 {
 		return fmt.Errorf("there are rights at version %d", s.version)
+	}
+	if !s.version.has(featureBackupPermission) && hasBackupPermission(s.access.Clients) {
+		return fmt.Errorf("a client has the backup permission at version %d", s.version)
 	}
 	if err := access.Validate(s.access.Clients); err != nil {
 		return err

@@ -68,6 +68,9 @@ func clientFields(c access.Client) auditFields {
 	if c.Operate {
 		f["operate"] = "true"
 	}
+	if c.Backup {
+		f["backup"] = "true"
+	}
 	add := func(permission string, scopes []access.Scope) {
 		for _, scope := range scopes {
 			text := permission

@@ -61,6 +61,7 @@ const (
 	featureZeroCosts         = feature(version7) // a reservation may cost 0: reserve_zero.go
 
 	// Version 8.
+	featureBackupPermission = feature(version8) // access.Client.Backup
 )
 
 // The cluster versions that introduced optional command fields. FSM.Gate checks all of them.
@@ -210,6 +211,17 @@ var gates = []gate{
 		isSet: func(c Command) bool { return c.CreateVirtualKeys != nil }},
 	{field: "RevokeVirtualKeys", feature: featureVirtualKeys, subject: "virtual keys",
 		isSet: func(c Command) bool { return c.RevokeVirtualKeys != nil }},
+
+	{field: "PutAccess.Clients.Backup", feature: featureBackupPermission,
+		subject: "the backup permission",
+		isSet: func(c Command) bool {
+			return c.PutAccess != nil && hasBackupPermission(c.PutAccess.Clients)
+		}},
+	{field: "TakeOver.Access.Backup", feature: featureBackupPermission,
+		subject: "the backup permission",
+		isSet: func(c Command) bool {
+			return c.TakeOver != nil && hasBackupPermission(c.TakeOver.Access)
+		}},
 }
 
 // askGate returns the gate that strips a numeric field of asks.

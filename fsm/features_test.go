@@ -27,6 +27,7 @@ import (
 func gatedCommands() map[string]Command {
 	operators := []access.Client{{Name: "ops", Operate: true}}
 	creditors := []access.Client{{Name: "ops", Operate: true, Credit: []access.Scope{{Budget: "b"}}}}
+	backers := []access.Client{{Name: "ops", Operate: true, Backup: true}}
 	partial := func() []lease.Return { return []lease.Return{{Lease: 1, Amount: 1, Keep: 2}} }
 	owned, counted := reserveOf(2, "b", 1), reserveOf(2, "unused", 1)
 	owned.Reserve.Whom.Owner, counted.Reserve.Whom.Client = "ops", 7
@@ -93,6 +94,8 @@ func gatedCommands() map[string]Command {
 		"RevokeVirtualKeys":        revokeKeys("a"),
 		"PutAccess.Clients.Credit": {PutAccess: &PutAccess{Clients: creditors}},
 		"TakeOver.Access.Credit":   takeOver(TakeOver{Access: creditors}),
+		"PutAccess.Clients.Backup": {PutAccess: &PutAccess{Clients: backers}},
+		"TakeOver.Access.Backup":   takeOver(TakeOver{Access: backers}),
 
 		"TakeOver.Staged": takeOver(TakeOver{Staged: true}),
 		"TakeOver.Adopt":  takeOver(TakeOver{Staged: true, Adopt: true}),

@@ -29,6 +29,15 @@ func operates(g access.Grants, _ *fsm.State, _ any) bool { return g.Operates() }
 
 func seesSome(g access.Grants, _ *fsm.State, _ any) bool { return g.MaySeeAny() }
 
+// orBackup returns the need of a method that backups use, and that n allows to other callers.
+func (n need) orBackup() need {
+	may := n.may
+	n.may = func(g access.Grants, st *fsm.State, request any) bool {
+		return g.MayBackUp() || may(g, st, request)
+	}
+	return n
+}
+
 // seeAny is what somebody may not do to whom nothing is shown.
 const seeAny = "see any budget"
 
@@ -37,6 +46,8 @@ var (
 	byCommand = need{}
 	operator  = need{what: "operate the cluster", may: operates}
 	anybody   = need{here: true}
+	// takesBackups is for methods that only backups use. They must change nothing.
+	takesBackups = need{what: "take backups", may: operates}.orBackup()
 )
 
 // needs has a row for each method. One without a row is for operators.
@@ -56,7 +67,7 @@ var needs = map[string]need{
 	leasedv1.Budgets_DeleteBudget_FullMethodName: byCommand,
 	leasedv1.Budgets_SetLimit_FullMethodName:     byCommand,
 	leasedv1.Budgets_GetBudget_FullMethodName:    {what: "see this budget", may: mayGet},
-	leasedv1.Budgets_ListBudgets_FullMethodName:  {what: seeAny, may: seesSome},
+	leasedv1.Budgets_ListBudgets_FullMethodName:  need{what: seeAny, may: seesSome}.orBackup(),
 
 	leasedv1.DryRun_CheckChanges_FullMethodName: {what: seeAny, may: seesSome}, // and by command
 
@@ -64,7 +75,7 @@ var needs = map[string]need{
 
 	leasedv1.Keys_SetKeys_FullMethodName:         changesKeys,
 	leasedv1.Keys_GetKey_FullMethodName:          readsKey,
-	leasedv1.Keys_ListKeySettings_FullMethodName: readsAllKeys,
+	leasedv1.Keys_ListKeySettings_FullMethodName: readsAllKeys.orBackup(),
 	leasedv1.Keys_CountKeys_FullMethodName:       readsAllKeys,
 
 	leasedv1.Reservations_Reserve_FullMethodName:        byCommand,
@@ -75,12 +86,12 @@ var needs = map[string]need{
 	leasedv1.Cluster_ReadClock_FullMethodName:    anybody,
 	leasedv1.Cluster_Overview_FullMethodName:     {what: seeAny, may: seesSome, here: true},
 	leasedv1.Cluster_RemoveMember_FullMethodName: operator,
-	leasedv1.Cluster_Backup_FullMethodName:       operator,
+	leasedv1.Cluster_Backup_FullMethodName:       takesBackups,
 	leasedv1.Cluster_Restore_FullMethodName:      byCommand,
 	leasedv1.Cluster_GetAccess_FullMethodName:    {what: operator.what, may: mayGetAccess},
 	leasedv1.Cluster_PutAccess_FullMethodName:    byCommand,
 
-	leasedv1.Recovery_BackupUsage_FullMethodName:   operator,
+	leasedv1.Recovery_BackupUsage_FullMethodName:   takesBackups,
 	leasedv1.Recovery_BeginRestore_FullMethodName:  byCommand,
 	leasedv1.Recovery_LoadUsage_FullMethodName:     byCommand,
 	leasedv1.Recovery_FinishRestore_FullMethodName: byCommand,
@@ -93,7 +104,7 @@ var needs = map[string]need{
 	leasedv1.VirtualKeys_CreateVirtualKeys_FullMethodName: byCommand,
 	leasedv1.VirtualKeys_RevokeVirtualKeys_FullMethodName: byCommand,
 	leasedv1.VirtualKeys_FindVirtualKeys_FullMethodName:   readsVirtualKeys,
-	leasedv1.VirtualKeys_SyncVirtualKeys_FullMethodName:   readsVirtualKeys,
+	leasedv1.VirtualKeys_SyncVirtualKeys_FullMethodName:   readsVirtualKeys.orBackup(),
 
 	healthv1.Health_Check_FullMethodName: anybody,
 	healthv1.Health_List_FullMethodName:  anybody,

@@ -190,6 +190,7 @@ func (s *virtualKeysServer) SyncVirtualKeys(
 			restoring bool
 		)
 		err := s.read(ctx, func(st *fsm.State, g access.Grants) {
+			g = g.ForBackup()
 			log, grants, view, restoring = st.VirtualKeys(), g, st.ClusterID(), st.Restoring()
 			if !g.MayRead(access.VirtualKeys, nil) { // which keys it sees depends on the access policy
 				_, revision := st.Access()

@@ -32,6 +32,8 @@ clients:
   - name: billing
     change: ["team-a/*"]   # put, delete, set-limit
     read: ["*"]
+  - name: cron
+    backup: true           # take backups, and nothing else
   - name: "*"              # every client, authenticated or not
     read: ["public/*"]
 
@@ -107,6 +109,9 @@ func rightsText(c *access.Client) string {
 		if len(r.scopes) > 0 {
 			all = append(all, r.what+scopeText(r.scopes))
 		}
+	}
+	if c.Backup {
+		all = append(all, "takes backups")
 	}
 	if len(all) == 0 {
 		return "no permissions"

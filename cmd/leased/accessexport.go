@@ -43,6 +43,9 @@ func accessFileLines(clients []access.Client) []string {
 		if c.Operate {
 			lines = append(lines, "    operate: true")
 		}
+		if c.Backup {
+			lines = append(lines, "    backup: true")
+		}
 		for _, p := range []struct {
 			name   string
 			scopes []access.Scope

@@ -45,6 +45,8 @@ type Client struct {
 	Read   []Scope `cbor:"6,keyasint,omitempty" json:"read,omitempty"`
 	// Credit says which accounts it may reset and credit. Change includes it, and it includes Read.
 	Credit []Scope `cbor:"7,keyasint,omitempty" json:"credit,omitempty"`
+	// Backup lets it take backups, and so read all that a backup contains. Operate includes it.
+	Backup bool `cbor:"8,keyasint,omitempty" json:"backup,omitempty"`
 }
 
 // Scope names budgets, and perhaps for whom they are used.
@@ -113,6 +115,9 @@ func Problems(clients []Client) (found []*budget.FieldError) {
 		case c.Name == Everybody && (c.Operate || len(c.Tokens) > 0):
 			refuse(at+".name", budget.Quote(c.Name),
 				"a client by name, if it operates the cluster or has tokens: this one is everybody")
+		case c.Name == Everybody && c.Backup:
+			refuse(at+".name", budget.Quote(c.Name),
+				"a client by name, if it takes backups: they contain the access policy")
 		}
 		named[c.Name] = true
 		if n := len(c.Tokens); n > MaxTokens {

@@ -97,6 +97,7 @@ func TestProblems(t *testing.T) {
 		"no name":           {[]Client{{}}, "clients[0].name"},
 		"a name twice":      {[]Client{{Name: "a"}, {Name: "a"}}, "clients[1].name"},
 		"everybody as boss": {[]Client{{Name: "*", Operate: true}}, "clients[0].name"},
+		"backups for all":   {[]Client{{Name: "*", Backup: true}}, "clients[0].name"},
 		"a token twice": {[]Client{{Name: "a", Tokens: []TokenHash{hash}},
 			{Name: "b", Tokens: []TokenHash{hash}}}, "clients[1].tokens"},
 		"too many tokens": {[]Client{{Name: "a", Tokens: []TokenHash{{1}, {2}, {3}}}},

@@ -5942,7 +5942,9 @@ type AccessClient struct {
 	// The budgets that the client can read.
 	Read []*AccessScope `protobuf:"bytes,6,rep,name=read,proto3" json:"read,omitempty"`
 	// The accounts that the client can reset and credit. Needs cluster version 7.
-	Credit        []*AccessScope `protobuf:"bytes,7,rep,name=credit,proto3" json:"credit,omitempty"`
+	Credit []*AccessScope `protobuf:"bytes,7,rep,name=credit,proto3" json:"credit,omitempty"`
+	// The client can take backups. Needs cluster version 8.
+	Backup        bool `protobuf:"varint,8,opt,name=backup,proto3" json:"backup,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -6024,6 +6026,13 @@ func (x *AccessClient) GetCredit() []*AccessScope {
 		return x.Credit
 	}
 	return nil
+}
+
+func (x *AccessClient) GetBackup() bool {
+	if x != nil {
+		return x.Backup
+	}
+	return false
 }
 
 // GetAccessRequest selects what GetAccess returns.
@@ -6789,7 +6798,7 @@ const file_transport_leasedv1_leased_proto_rawDesc = "" +
 	"\x06labels\x18\x02 \x03(\v2\".leased.v1.AccessScope.LabelsEntryR\x06labels\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x8e\x02\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xa6\x02\n" +
 	"\fAccessClient\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
 	"\x06tokens\x18\x02 \x03(\fR\x06tokens\x12\x18\n" +
@@ -6797,7 +6806,8 @@ const file_transport_leasedv1_leased_proto_rawDesc = "" +
 	"\x05lease\x18\x04 \x03(\v2\x16.leased.v1.AccessScopeR\x05lease\x12.\n" +
 	"\x06change\x18\x05 \x03(\v2\x16.leased.v1.AccessScopeR\x06change\x12*\n" +
 	"\x04read\x18\x06 \x03(\v2\x16.leased.v1.AccessScopeR\x04read\x12.\n" +
-	"\x06credit\x18\a \x03(\v2\x16.leased.v1.AccessScopeR\x06credit\"P\n" +
+	"\x06credit\x18\a \x03(\v2\x16.leased.v1.AccessScopeR\x06credit\x12\x16\n" +
+	"\x06backup\x18\b \x01(\bR\x06backup\"P\n" +
 	"\x10GetAccessRequest\x12\x19\n" +
 	"\bby_token\x18\x01 \x01(\bR\abyToken\x12!\n" +
 	"\ftoken_hashes\x18\x02 \x03(\fR\vtokenHashes\"|\n" +

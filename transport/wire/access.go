@@ -12,7 +12,8 @@ func EncodeAccess(clients []access.Client) []*leasedv1.AccessClient {
 	var out []*leasedv1.AccessClient
 	for _, c := range clients {
 		one := &leasedv1.AccessClient{Name: c.Name, Operate: c.Operate, Lease: encodeScopes(c.Lease),
-			Change: encodeScopes(c.Change), Read: encodeScopes(c.Read), Credit: encodeScopes(c.Credit)}
+			Change: encodeScopes(c.Change), Read: encodeScopes(c.Read), Credit: encodeScopes(c.Credit),
+			Backup: c.Backup}
 		for _, t := range c.Tokens {
 			one.Tokens = append(one.Tokens, t[:])
 		}
@@ -28,7 +29,7 @@ func DecodeAccess(in []*leasedv1.AccessClient) ([]access.Client, error) {
 	}
 	var clients []access.Client
 	for i, c := range in {
-		one := access.Client{Name: c.GetName(), Operate: c.GetOperate(),
+		one := access.Client{Name: c.GetName(), Operate: c.GetOperate(), Backup: c.GetBackup(),
 			Lease: decodeScopes(c.GetLease()), Change: decodeScopes(c.GetChange()),
 			Read: decodeScopes(c.GetRead()), Credit: decodeScopes(c.GetCredit())}
 		for _, t := range c.GetTokens() {

@@ -15,7 +15,7 @@ import (
 const MaxBytes = 1 << 20
 
 var form = yamlfile.NewForm("clients", MaxBytes, "name", "operate", "lease", "change",
-	"read", "credit", "budget", "key", "labels")
+	"read", "credit", "backup", "budget", "key", "labels")
 
 // Reader reads the clients of some files, which count as one.
 type Reader struct {
@@ -73,12 +73,12 @@ func (s source) placeOf(field string) yamlfile.Place {
 
 // client reads one client.
 func (r *Reader) client(n *yaml.Node, path string) {
-	f, ok := r.Mapping(n, path, "name", "operate", "lease", "change", "read", "credit")
+	f, ok := r.Mapping(n, path, "name", "operate", "lease", "change", "read", "credit", "backup")
 	if !ok {
 		return
 	}
 	from := source{path, map[string]yamlfile.Place{"": f.Pos, ".name": f.PosOf("name")}}
-	c := access.Client{Operate: r.Boolean(f, "operate")}
+	c := access.Client{Operate: r.Boolean(f, "operate"), Backup: r.Boolean(f, "backup")}
 	if name, ok := r.Require(f, "name", "the name in a certificate, or any name for a token"); ok {
 		c.Name = r.filled(name, f.At("name"))
 	}

@@ -81,7 +81,8 @@ func TestProblems(t *testing.T) {
 			"names: clients\na:1:1: clients: missing; want a list",
 		"clients: web": `a:1:10: clients: "web" is not allowed: a list`,
 		"clients: [{name: web, leases: [a]}]": "a:1:23: clients[0].\"leases\": this field is not " +
-			"allowed: did you mean lease? Valid names: name, operate, lease, change, read, credit",
+			"allowed: did you mean lease? Valid names: name, operate, lease, change, read, credit, " +
+			"backup",
 		"clients: [{lease: [a]}]": `a:1:11: clients[0].name: missing; want the name in a ` +
 			`certificate, or any name for a token`,
 		"clients: [{name: ''}]": `a:1:18: clients[0].name: "" is not allowed: a string, or omit the ` +

@@ -1,0 +1,64 @@
+package main
+
+import (
+	"os"
+	"path/filepath"
+	"reflect"
+	"testing"
+
+	"github.com/leased-io/leased/client/admin"
+	"github.com/leased-io/leased/core/access"
+	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/internal/testcluster"
+)
+
+// TestBackupPermission: a client with only the backup permission gets the same backup as an
+// operator, and cannot restore it.
+func TestBackupPermission(t *testing.T) { inCluster(t, testBackupPermission) }
+
+func testBackupPermission(t *testing.T, c *testcluster.Cluster) {
+	wantRun(t, exitOK, simpleBudgets("tenants, keyed: true"), "budget apply -f -", "")
+	setTenantKeys(t, c, budget.KeySettings{Key: "mallory", Blocked: true})
+	wantRun(t, exitOK, "", "key credit tenants ann 2", "")
+	err := c.Admin().CreateVirtualKeys(t.Context(),
+		[]access.VirtualKey{{Name: "ci", Hash: access.HashToken("ci")}}, func(int) {})
+	if err != nil {
+		t.Fatal(err)
+	}
+	dir := t.TempDir()
+	cron, ops := " --token-file "+tokenOf(t, dir, "cron"), " --token-file "+tokenOf(t, dir, "ops")
+	wantRun(t, exitOK, "clients: [{name: ops, operate: true}, {name: cron, backup: true}]",
+		"access apply -f -"+ops, "client cron: changed: takes backups\n")
+	exported := wantRun(t, exitOK, "", "access export"+ops, "name: cron\n    backup: true\n")
+	wantRun(t, exitOK, exported.out, "access diff --prune -f -"+ops, "")
+	wantRun(t, exitDrift, "clients: [{name: cron}]", "access diff -f -"+ops, "- takes backups\n")
+	wantRun(t, exitOK, "", "audit"+ops, "backup")
+
+	file := filepath.Join(dir, "backup.json")
+	backUp := func(token string) admin.Backup {
+		wantRun(t, exitOK, "", "cluster backup --force "+file+token, "")
+		data, err := os.ReadFile(file)
+		if err != nil {
+			t.Fatal(err)
+		}
+		b, err := admin.ParseBackup(data)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return b
+	}
+	want, got := backUp(ops), backUp(cron)
+	if len(got.Keys) != 1 || len(got.VirtualKeys) != 1 || !got.Access[0].Backup {
+		t.Errorf("the backup lacks the key, the virtual key or the permission: %+v", got)
+	}
+	// Durations differ between two backups, so the records are counted.
+	for field, value := range reflect.ValueOf(got).Fields() {
+		if value.Kind() != reflect.Slice {
+			continue
+		}
+		if n := reflect.ValueOf(want).FieldByIndex(field.Index).Len(); value.Len() != n {
+			t.Errorf("%s: got %d records, an operator gets %d", field.Name, value.Len(), n)
+		}
+	}
+	wantRun(t, exitNotAllowed, "", "cluster restore "+file+cron, `client "cron" may not`)
+}
