@@ -34,6 +34,7 @@ type healthState struct {
 // and does not wait for Raft, so that probes and metrics respond while the disk is blocked.
 func (n *Node) conditions() []overview.Condition {
 	all := append([]overview.Condition{}, n.replicas.conditions()...)
+	all = append(all, n.stateCheck.conditions()...)
 	all = append(all, diskConditions(n.diskStall(), n.health.freeBytes.Load())...)
 	if n.certs != nil {
 		all = append(all, certificateConditions(n.certs.Status(), time.Now())...)
@@ -143,6 +144,10 @@ func (n *Node) startHealth(ctx context.Context) {
 	if n.data.path != "" {
 		n.looking.Go(func() { every(ctx, healthInterval, n.measureFreeSpace) })
 	}
+	if violation := n.fsm.Violation(); violation != nil { // of the snapshot that it started from
+		n.stateCheck.record(0, violation)
+	}
+	n.looking.Go(func() { n.stateCheck.run(ctx, n.fsm, n.cfg.SnapshotInterval) })
 	n.looking.Go(func() { n.watchHealth(ctx) })
 	n.looking.Go(func() { n.replicas.run(ctx) })
 	n.looking.Go(func() { n.replicas.avoidLeadership(ctx) })

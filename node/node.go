@@ -51,6 +51,7 @@ type Node struct {
 	upgrader    *upgrader
 	drift       *driftWatch
 	replicas    *replicaCheck
+	stateCheck  stateCheck
 	health      healthState
 	server      *transport.Server
 	probes      *http.Server // nil: none are served

@@ -99,12 +99,14 @@ func (n *Node) openStores(context.Context) (err error) {
 	n.metrics = metrics.New(n.look)
 	n.data.Stable = n.durable
 	n.data.Snapshots = raftio.TrackSnapshots(n.data.Snapshots, &n.snapshotWrites)
+	n.data.Snapshots = raftio.VerifySnapshots(n.data.Snapshots, &n.stateCheck)
 	n.data.Logs, n.data.Snapshots, err = raftio.BridgeSnapshotGap(n.durable, n.data.Snapshots)
 	if err != nil {
 		return err
 	}
 	n.id = n.data.id
 	n.log = n.log.With("node", n.id)
+	n.stateCheck.log = n.log
 	n.identity = newIdentity(n.id, n.data, rand.Text()[:lifeLen], n.log)
 	if err := n.openGate(); err != nil {
 		return fmt.Errorf("certificates: %w", err)

@@ -26,6 +26,8 @@ type ConditionType string
 const (
 	ReplicaDiverged         ConditionType = "replica_diverged"
 	DigestMismatch          ConditionType = "digest_mismatch"
+	SnapshotRejected        ConditionType = "snapshot_rejected"
+	InvariantViolated       ConditionType = "invariant_violated"
 	DiskStalled             ConditionType = "disk_stalled"
 	DiskSpaceLow            ConditionType = "disk_space_low"
 	CertificateExpired      ConditionType = "certificate_expired"
@@ -41,6 +43,8 @@ var conditionTypes = []struct {
 }{
 	{ReplicaDiverged, "replicas", "this node's state has diverged from the majority's"},
 	{DigestMismatch, "replicas", "another node's state differs from this node's"},
+	{SnapshotRejected, "state", "this node cannot load its own new snapshot"},
+	{InvariantViolated, "state", "this node's state violates an invariant"},
 	{DiskStalled, "disk", "this node's disk is stalled"},
 	{DiskSpaceLow, "space", ""},
 	{CertificateExpired, "tls", "this node's certificate has expired"},

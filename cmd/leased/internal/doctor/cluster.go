@@ -79,8 +79,8 @@ func CheckCluster(
 
 func checkReports(reports []report, tlsDir string) []Check {
 	return slices.Concat(checkNodes(reports), checkQuorum(reports), checkLogs(reports),
-		checkReplicas(reports), checkVersions(reports), checkClocks(reports), checkDisks(reports),
-		checkFreeSpace(reports), checkAccounting(reports), checkTLS(reports, tlsDir))
+		checkReplicas(reports), checkState(reports), checkVersions(reports), checkClocks(reports),
+		checkDisks(reports), checkFreeSpace(reports), checkAccounting(reports), checkTLS(reports, tlsDir))
 }
 
 func checkNodes(reports []report) (checks []Check) {

@@ -64,6 +64,10 @@ func checkReplicas(reports []report) []Check {
 	return []Check{passed("replicas", "no digests differ")}
 }
 
+func checkState(reports []report) []Check {
+	return orPassed(reported(reports, "state"), "state", "no snapshot has failed verification")
+}
+
 func checkFreeSpace(reports []report) []Check {
 	return orPassed(reported(reports, "space"), "space", "no node reports a nearly full disk")
 }
