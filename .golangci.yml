@@ -389,6 +389,12 @@ linters:
           allow:
             - github.com/leased-io/leased/core/budget$
             - github.com/leased-io/leased/lease$
+        backupschedule:
+          list-mode: lax
+          files: ["${base-path}/internal/backupschedule/**"]
+          deny:
+            - pkg: github.com/leased-io/leased
+              desc: internal/backupschedule imports no other package of ours
         daemon:
           list-mode: lax
           files: ["${base-path}/internal/daemon/**"]
@@ -545,6 +551,7 @@ linters:
             - "!${base-path}/internal/agent/**"
             - "!${base-path}/internal/frontend/**"
             - "!${base-path}/internal/ratelimithttp/**"
+            - "!${base-path}/internal/backupschedule/**"
             - "!${base-path}/internal/certs/**"
             - "!${base-path}/internal/cputime/**"
             - "!${base-path}/internal/daemon/**"

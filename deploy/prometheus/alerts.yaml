@@ -98,6 +98,22 @@ groups:
         annotations:
           summary: Replicas have different states at the same log index
           action: A limit may be exceeded. Run leased doctor, and see "Diverged replicas" in docs/failures.md.
+      - alert: LeasedStateInvalid
+        expr: leased_health_condition{condition=~"invariant_violated|snapshot_rejected"} == 1
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} reports {{ $labels.condition }}"
+          action: Take a backup, and see "Invalid state" in docs/failures.md.
+      - alert: LeasedBackupTooOld
+        # The job "leased-backup" is 'leased cluster schedule-backups --metrics-listen'.
+        expr: |
+          time() - leased_backup_last_success_timestamp_seconds > 2 * leased_backup_interval_seconds
+            or up{job="leased-backup"} == 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "The newest backup of {{ $labels.instance }} is older than two intervals, or the scheduler is down"
+          action: The scheduler's log gives the reason. A restore loses all changes since the last backup.
       - alert: LeasedCertificateExpiring
         # 30 days ahead, or a fifth of the certificate's lifetime if that is shorter.
         expr: leased_health_condition{condition="certificate_expiring"} == 1

@@ -64,6 +64,26 @@ tests:
         exp_samples:
           - {labels: '{alertname="LeasedCertificateExpired", instance="n3"}', value: 1}
 
+  - name: a state is invalid, backups fail, and a scheduler is down
+    interval: 30s
+    input_series:
+      - {series: 'leased_health_condition{instance="n1", condition="invariant_violated"}', values: 0x10 1x50}
+      - {series: 'leased_health_condition{instance="n2", condition="snapshot_rejected"}', values: 0x10 1x50}
+      - {series: 'leased_backup_interval_seconds{instance="healthy"}', values: 300x60}
+      - {series: 'leased_backup_last_success_timestamp_seconds{instance="healthy"}', values: 0+30x60}
+      - {series: 'leased_backup_interval_seconds{instance="failing"}', values: 300x60}
+      - {series: 'leased_backup_last_success_timestamp_seconds{instance="failing"}', values: 60x60}
+      - {series: 'up{job="leased-backup", instance="down"}', values: 0x60}
+      - {series: 'up{job="leased-backup", instance="restarted"}', values: 1x45 0x4 1x10}
+    promql_expr_test:
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        eval_time: 25m
+        exp_samples:
+          - {labels: '{alertname="LeasedStateInvalid", instance="n1"}', value: 1}
+          - {labels: '{alertname="LeasedStateInvalid", instance="n2"}', value: 1}
+          - {labels: '{alertname="LeasedBackupTooOld", instance="failing"}', value: 1}
+          - {labels: '{alertname="LeasedBackupTooOld", instance="down"}', value: 1}
+
   - name: writes take seconds, one hangs briefly, and a certificate is renewed at the second attempt
     interval: 30s
     input_series:

@@ -1,0 +1,144 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"log/slog"
+	"net/http"
+	"sync"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/promhttp"
+	"github.com/spf13/cobra"
+
+	"github.com/leased-io/leased/client"
+	"github.com/leased-io/leased/internal/backupschedule"
+	"github.com/leased-io/leased/internal/daemon"
+)
+
+// scheduleFlags are the flags of 'leased cluster schedule-backups'.
+type scheduleFlags struct {
+	logFlags
+	interval      time.Duration
+	keep          int
+	once          bool
+	metricsListen string
+}
+
+func newScheduleBackups(to *target) *cobra.Command {
+	f := scheduleFlags{interval: time.Hour}
+	cmd := &cobra.Command{
+		Use:   "schedule-backups DIRECTORY",
+		Short: "Back up the cluster at an interval, and delete old backups",
+		Long: `Write a backup to DIRECTORY at each --interval, until a stop signal arrives. Each file is
+verified before the oldest backups beyond --keep are deleted. Backups of other clusters, and files
+with other names, are never deleted. A failed backup is retried every 30 seconds.
+
+With --once, the command takes one backup, deletes old ones and exits, for cron or a CronJob.`,
+		Example: "  leased cluster schedule-backups /backups --metrics-listen :7105\n" +
+			"  leased cluster schedule-backups /backups --once --keep 30",
+		Args: oneArgument,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if err := f.validate(cmd); err != nil {
+				return err
+			}
+			log, err := f.logger(cmd.ErrOrStderr())
+			if err != nil {
+				return err
+			}
+			// Flags that can never work end the command, instead of failing at each attempt.
+			if err := to.call(cmd.Context(),
+				func(context.Context, *client.Client) error { return nil }); err != nil {
+				return err
+			}
+			s, err := backupschedule.New(backupschedule.Config{Dir: args[0], Interval: f.interval,
+				Keep: f.keep, Logger: log, Fetch: to.fetchBackup, Store: storeVerifiedBackup})
+			if err != nil {
+				return failf(exitUsage, "backup directory: %w", err)
+			}
+			if !f.once {
+				return f.run(cmd.Context(), s, log, cmd.OutOrStdout())
+			}
+			path, err := s.BackUp(cmd.Context())
+			if path != "" {
+				fmt.Fprintf(cmd.OutOrStdout(), "backup %s is written and verified\n", path)
+			}
+			return err
+		},
+	}
+	flags := cmd.Flags()
+	durationFlag(flags, &f.interval, "interval", "time between two backups")
+	flags.IntVar(&f.keep, "keep", 48, "keep the newest `n` backups")
+	flags.BoolVar(&f.once, "once", false, "take one backup and exit")
+	flags.StringVar(&f.metricsListen, "metrics-listen", "",
+		"listen `address` for /metrics (default: none)")
+	f.addLogFlags(flags, "info")
+	return cmd
+}
+
+func (f *scheduleFlags) validate(cmd *cobra.Command) error {
+	switch {
+	case f.interval < backupschedule.MinInterval:
+		return failf(exitUsage, "--interval is %s: it must be at least %s",
+			f.interval, backupschedule.MinInterval)
+	case f.keep < 1:
+		return failf(exitUsage, "--keep is %d: it must be at least 1", f.keep)
+	case f.once && (f.metricsListen != "" || cmd.Flags().Changed("interval")):
+		return failf(exitUsage, "--once exits after one backup: omit --interval and --metrics-listen")
+	case f.metricsListen != "":
+		return checkListenAddress("--metrics-listen", f.metricsListen)
+	}
+	return nil
+}
+
+// run runs the schedule and its metrics listener until ctx is cancelled.
+func (f *scheduleFlags) run(
+	ctx context.Context, s *backupschedule.Schedule, log *slog.Logger, out io.Writer,
+) error {
+	cfg := daemon.Config{Logger: log}
+	if f.metricsListen != "" {
+		newServer := func(context.Context, *client.Client) (daemon.Server, error) {
+			registry, mux := prometheus.NewRegistry(), http.NewServeMux()
+			mux.Handle("GET /metrics", promhttp.HandlerFor(registry, promhttp.HandlerOpts{}))
+			return daemon.NewHTTPServer(metricsHandler{mux}, log), registry.Register(s)
+		}
+		cfg.DrainTimeout = time.Second
+		cfg.Frontends = []daemon.Frontend{
+			{Name: "--metrics-listen", Address: f.metricsListen, NewServer: newServer}}
+	}
+	d, err := daemon.Start(ctx, cfg)
+	if err != nil {
+		return err
+	}
+	fmt.Fprintf(out, "leased: backing up every %s, keeping %d\n", f.interval, f.keep)
+	ctx, cancel := context.WithCancel(ctx)
+	var running sync.WaitGroup
+	running.Go(func() { s.Run(ctx) })
+	err = d.Wait(ctx)
+	cancel()
+	running.Wait()
+	return err
+}
+
+// fetchBackup reads a backup with a new client, which follows a cluster that has been replaced.
+func (t *target) fetchBackup(ctx context.Context) (cluster string, data []byte, err error) {
+	err = t.work(ctx, func(ctx context.Context, c *client.Client, answered func()) error {
+		b, err := c.Admin().BackupWithProgress(ctx, func(int) { answered() })
+		if err == nil {
+			cluster, data = b.Cluster, b.Encode()
+		}
+		return err
+	})
+	return cluster, data, err
+}
+
+// storeVerifiedBackup writes a backup, and verifies the file.
+func storeVerifiedBackup(path string, data []byte) error {
+	if err := writeWhole(path, data, true); err != nil {
+		return err
+	}
+	_, err := readBackup(path, nil)
+	return err
+}

@@ -1,0 +1,93 @@
+package backupschedule
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"time"
+)
+
+const (
+	// timeLayout sorts by time, and has no character that a file system forbids.
+	timeLayout = "20060102T150405Z"
+	// abandonedAfter is the age at which a temporary file is certain to be left over from a crash.
+	abandonedAfter = time.Hour
+)
+
+// fileName matches a backup, and the temporary file of one. Other files are never touched.
+var fileName = regexp.MustCompile(
+	`^(\.?)leased-(\d{8}T\d{6}Z)-([0-9a-f]{8})\.json(\.\w+)?$`)
+
+// file is a backup in the directory.
+type file struct {
+	name      string
+	cluster   string // the first 8 digits of the cluster's id; zeros if it had none
+	taken     time.Time
+	temporary bool
+}
+
+func newFile(cluster string, taken time.Time) file {
+	f := file{cluster: fmt.Sprintf("%.8s", cmp.Or(cluster, "00000000")), taken: taken}
+	f.name = fmt.Sprintf("leased-%s-%s.json", taken.UTC().Format(timeLayout), f.cluster)
+	return f
+}
+
+// list returns the backups and temporary files in dir, newest first.
+func list(dir string) ([]file, error) {
+	entries, err := os.ReadDir(dir)
+	if err != nil {
+		return nil, err
+	}
+	var files []file
+	for _, e := range entries {
+		match := fileName.FindStringSubmatch(e.Name())
+		if match == nil || !e.Type().IsRegular() || (match[1] == "") != (match[4] == "") {
+			continue
+		}
+		if taken, err := time.Parse(timeLayout, match[2]); err == nil {
+			files = append(files,
+				file{name: e.Name(), cluster: match[3], taken: taken, temporary: match[1] != ""})
+		}
+	}
+	slices.SortFunc(files, func(a, b file) int { return b.taken.Compare(a.taken) })
+	return files, nil
+}
+
+// prune keeps the file just written and the keep-1 newest earlier backups of its cluster. It also
+// deletes abandoned temporary files. It leaves files with a later time alone: if the clock has gone
+// back, they may be the most valuable ones, and they must not take the place of new backups.
+func prune(dir string, written file, keep int) error {
+	files, err := list(dir)
+	if err != nil {
+		return err
+	}
+	var failures []error
+	kept := 1
+	for _, f := range files {
+		switch {
+		case f.temporary:
+			if written.taken.Sub(f.taken) < abandonedAfter {
+				continue
+			}
+		case f.cluster != written.cluster || f.name == written.name || f.taken.After(written.taken):
+			continue
+		case kept < keep:
+			kept++
+			continue
+		}
+		failures = append(failures, removeIfExists(filepath.Join(dir, f.name)))
+	}
+	return errors.Join(failures...)
+}
+
+func removeIfExists(path string) error {
+	if err := os.Remove(path); !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	return nil
+}

@@ -1,0 +1,118 @@
+// Package backupschedule takes backups at an interval, keeps the newest ones in a directory, and
+// exports their age as metrics. 'leased cluster schedule-backups' is its only caller.
+//
+// The directory is the schedule's only state, so a restart neither repeats nor delays a backup.
+// Old backups are deleted only after a new one is stored, and only those of the same cluster: an
+// empty cluster that replaces a lost one cannot displace the backups that must restore it.
+package backupschedule
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"sync/atomic"
+	"time"
+)
+
+const (
+	// MinInterval is the shortest interval: file names have a resolution of one second.
+	MinInterval = time.Second
+	// retryDelay is the longest pause after a failed backup.
+	retryDelay = 30 * time.Second
+)
+
+// Config configures a Schedule. All fields are required.
+type Config struct {
+	Dir      string        // created if it is missing
+	Interval time.Duration // between the starts of two backups; at least MinInterval
+	Keep     int           // backups to keep of each cluster; at least 1
+	Logger   *slog.Logger
+
+	// Fetch reads a backup. cluster is the cluster's id in hex, or empty if it has none.
+	Fetch func(ctx context.Context) (cluster string, data []byte, err error)
+	// Store writes a file atomically, and fails unless the file can be restored. Its temporary file
+	// must be named "." + the file's name + any suffix.
+	Store func(path string, data []byte) error
+}
+
+// Schedule owns the backups in one directory. It is a prometheus.Collector.
+type Schedule struct {
+	cfg      Config
+	newest   atomic.Int64 // when the newest backup was started, in Unix seconds; 0: there is none
+	failures atomic.Uint64
+}
+
+// New creates the directory if necessary, and finds the newest backup in it.
+func New(cfg Config) (*Schedule, error) {
+	if err := os.MkdirAll(cfg.Dir, 0o700); err != nil {
+		return nil, err
+	}
+	files, err := list(cfg.Dir)
+	if err != nil {
+		return nil, err
+	}
+	s, now := &Schedule{cfg: cfg}, time.Now()
+	for _, f := range files {
+		// A file from the future, written under a wrong clock, must not suspend backups and the alert.
+		if !f.temporary && !f.taken.After(now) {
+			s.newest.Store(f.taken.Unix())
+			break
+		}
+	}
+	return s, nil
+}
+
+// Run takes each backup when it is due, and retries after a failure, until ctx ends.
+func (s *Schedule) Run(ctx context.Context) {
+	wait := time.Until(time.Unix(s.newest.Load(), 0).Add(s.cfg.Interval))
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(wait):
+		}
+		start := time.Now()
+		path, err := s.BackUp(ctx)
+		wait = s.cfg.Interval - time.Since(start)
+		switch {
+		case ctx.Err() != nil:
+			return
+		case err == nil:
+			s.cfg.Logger.Info("backup written", "file", path)
+		case path != "":
+			s.cfg.Logger.Warn("backup written, but retention failed", "file", path, "error", err)
+		default:
+			wait = min(retryDelay, s.cfg.Interval)
+			s.cfg.Logger.Error("backup failed", "error", err, "retry_in", wait)
+		}
+	}
+}
+
+// BackUp takes one backup, and then deletes the cluster's oldest backups beyond Config.Keep. It
+// returns both a path and an error if only the deletion failed.
+func (s *Schedule) BackUp(ctx context.Context) (path string, err error) {
+	defer func() {
+		if err != nil {
+			s.failures.Add(1)
+		}
+	}()
+	start := time.Now()
+	cluster, data, err := s.cfg.Fetch(ctx)
+	if err != nil {
+		return "", err
+	}
+	written := newFile(cluster, start)
+	path = filepath.Join(s.cfg.Dir, written.name)
+	if err := s.cfg.Store(path, data); err != nil {
+		// A file that failed verification would count as a backup after a restart.
+		return "", errors.Join(err, removeIfExists(path))
+	}
+	s.newest.Store(start.Unix())
+	if err := prune(s.cfg.Dir, written, s.cfg.Keep); err != nil {
+		return path, fmt.Errorf("delete old backups: %w", err)
+	}
+	return path, nil
+}
