@@ -42,7 +42,7 @@ func TestTrace(t *testing.T) {
 // TestBackup restores the backup of an earlier release into a new cluster, and finds every budget
 // there.
 func TestBackup(t *testing.T) {
-	each(t, "backup.json", func(t *testing.T, name string) {
+	each(t, "backup*.json", func(t *testing.T, name string) {
 		data, err := os.ReadFile(name)
 		if err != nil {
 			t.Fatal(err)

@@ -70,6 +70,7 @@ type expected struct {
 		Labels map[string]string `json:"labels"`
 		Status any               `json:"status"`
 	} `json:"accounts"`
+	Version7 *version7State `json:"version7"` // nil in earlier releases
 }
 
 func readJSON(t *testing.T, file string, into any) {

@@ -41,22 +41,29 @@ func TestRestartElsewhere(t *testing.T) {
 		for _, account := range want.Accounts {
 			dropTimes(account.Status)
 		}
+		if want.Version7 != nil {
+			dropTimes(want.Version7.Keys)
+		}
 		check(t, start(t, testcluster.Loopback, dir, want.Wall), want)
 	})
 }
 
 // dropTimes removes what had passed on since the last entry when it was read.
-func dropTimes(value any) {
+func dropTimes(value any) { dropFields(value, "EndsIn", "OpensIn", "for", "blocked_for") }
+
+// dropFields removes the named fields from a JSON value, at any depth.
+func dropFields(value any, names ...string) {
 	switch value := value.(type) {
 	case map[string]any:
-		delete(value, "EndsIn")
-		delete(value, "OpensIn")
+		for _, name := range names {
+			delete(value, name)
+		}
 		for _, field := range value {
-			dropTimes(field)
+			dropFields(field, names...)
 		}
 	case []any:
 		for _, item := range value {
-			dropTimes(item)
+			dropFields(item, names...)
 		}
 	}
 }
@@ -89,6 +96,10 @@ func check(t *testing.T, cluster *testcluster.Cluster, want expected) {
 	b, err := c.Backup(t.Context())
 	if err != nil || b.Last != want.Last {
 		t.Errorf("the last numbers are %+v, want %+v: %v", b.Last, want.Last, err)
+	}
+	if want.Version7 != nil {
+		checkVersion7(t, c, want.Version7)
+		checkCredits(t, c, want.Version7)
 	}
 	giveBack(t, leasedv1.NewLeasesClient(cluster.Conn(leader)), want)
 }

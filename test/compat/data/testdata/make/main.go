@@ -44,6 +44,7 @@ func main() {
 		"serve":        serve(filepath.Join(out, "serve")),
 		"trace":        record(filepath.Join(out, "trace")),
 		"budget files": parse(out),
+		"backup":       writeFormat2Backup(out),
 	} {
 		if err != nil {
 			fmt.Fprintf(os.Stderr, "make: %s: %v\n", name, err)
@@ -79,6 +80,7 @@ type expected struct {
 	Leases   []outstanding         `json:"leases"`
 	Budgets  []client.BudgetStatus `json:"budgets"`
 	Accounts []account             `json:"accounts"`
+	Version7 *version7State        `json:"version7,omitempty"`
 }
 
 // outstanding is a lease that a session holds.
@@ -230,6 +232,9 @@ func (e *expected) read(ctx context.Context, admin *client.Client, address strin
 	}
 	var err error
 	if e.Budgets, err = admin.Budgets(ctx); err != nil {
+		return err
+	}
+	if e.Version7, err = readVersion7(ctx, admin); err != nil {
 		return err
 	}
 	b, err := admin.Backup(ctx)

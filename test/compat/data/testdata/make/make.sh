@@ -12,6 +12,8 @@ out=$here/../$commit
 rm -rf "$out"
 mkdir "$out"
 cd "$checkout"
+cp go.mod "$out/release.mod"
 tags=""
 [[ -e fsm/version.go ]] || tags=first
+[[ ! -e fsm/virtualkeys.go ]] || tags=version7
 go run -tags "$tags" ./fixtures "$out"

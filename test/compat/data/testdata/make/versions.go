@@ -96,10 +96,14 @@ func useLaterVersions(
 		return nil, err
 	}
 	h.out[0].Token = webToken
+	if err := useVersion7(ctx, c, h, "early"); err != nil {
+		return nil, err
+	}
 	if err := randomCommands(ctx, c, address); err != nil {
 		return nil, err
 	}
-	return h.out, script(ctx, c, "late")
+	err = errors.Join(script(ctx, c, "late"), useVersion7(ctx, c, h, "late"))
+	return h.out, err
 }
 
 // traceLaterVersions adds reservations, debts and edited limits to a trace.
@@ -107,7 +111,7 @@ func traceLaterVersions(ctx context.Context, c *client.Client) error {
 	if err := putAll(ctx, c, laterPolicy); err != nil {
 		return err
 	}
-	return script(ctx, c, "early")
+	return errors.Join(script(ctx, c, "early"), useVersion7(ctx, c, nil, "early"))
 }
 
 func putAll(ctx context.Context, c *client.Client, file string) error {
