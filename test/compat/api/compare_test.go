@@ -52,6 +52,12 @@ func TestBreaks(t *testing.T) {
 			`type T struct{ A int; b []int }`,
 			"type client.T comparable",
 		},
+		{
+			"values without exported fields no longer compare", // as trace.Reader, unnoticed
+			`type T struct{ a int }`,
+			`type T struct{ a int; b []int }`,
+			"type client.T comparable",
+		},
 		{"method removed", `type T int; func (T) M() {}`, `type T int`, "method (client.T) M()"},
 		{
 			"method taken from values",
@@ -118,6 +124,19 @@ func TestBreaks(t *testing.T) {
 				t.Errorf("got %q, want %q", broken, tt.want)
 			}
 		})
+	}
+}
+
+// TestGeneratedClientMustNotGrow: leasedv1.ClusterClient gained methods unnoticed, because the
+// check exempted generated interfaces. That broke the programs that implement it.
+func TestGeneratedClientMustNotGrow(t *testing.T) {
+	before, after := imports{}, imports{}
+	before.check(t, "transport/leasedv1", `type ClusterClient interface{ Status() }`)
+	after.check(t, "transport/leasedv1", `type ClusterClient interface{ Status(); Overview() }`)
+	broken, _ := describe(after).Compare(describe(before).Lines())
+	want := []string{"type transport/leasedv1.ClusterClient interface { Status }"}
+	if !slices.Equal(broken, want) {
+		t.Errorf("got %q, want %q", broken, want)
 	}
 }
 

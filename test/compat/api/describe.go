@@ -154,12 +154,12 @@ func (s *Surface) typeName(o *types.TypeName) {
 	switch u := t.Underlying().(type) {
 	case *types.Struct:
 		s.add(nil, "type %s struct", name)
-		if types.Comparable(t) && !opaque(u) {
+		if types.Comparable(t) {
 			s.add(nil, "type %s comparable", name)
 		}
 		s.fields(name, t, u)
 	case *types.Interface:
-		s.add(nil, "type %s interface%s", name, closed(o, u))
+		s.add(nil, "type %s interface%s", name, closed(u))
 	default:
 		s.add(u, "type %s %s", name, text(u))
 	}
@@ -204,23 +204,13 @@ func (s *Surface) methods(name string, t types.Type) {
 	}
 }
 
-// opaque reports whether a struct has no exported field. Nobody compares values of such a type.
-func opaque(u *types.Struct) bool {
-	for f := range u.Fields() {
-		if f.Exported() {
-			return false
-		}
-	}
-	return true
-}
-
 // closed lists the methods of an interface that programs can implement: one more method would
-// break them. An interface with an unexported method may grow, and so may the generated
-// interfaces of gRPC, which get a method with each new call.
-func closed(o *types.TypeName, u *types.Interface) string {
+// break them. That includes the generated gRPC clients, which programs wrap and fake. Only an
+// interface with an unexported method may grow.
+func closed(u *types.Interface) string {
 	var names []string
 	for m := range u.Methods() {
-		if !m.Exported() || strings.HasSuffix(o.Pkg().Path(), "/leasedv1") {
+		if !m.Exported() {
 			return ""
 		}
 		names = append(names, m.Name())
