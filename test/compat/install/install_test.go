@@ -72,7 +72,7 @@ func TestInstall(t *testing.T) {
 	const version = "v0.0.1"
 	proxy, modules, repository := t.TempDir(), t.TempDir(), t.TempDir()
 	serve(t, proxy, version)
-	cached := "file://" + command(t, nil, ".", "go", "env", "GOMODCACHE") + "/cache/download"
+	cached := moduleCache(t)
 	commit := command(t, nil, checkout, "git", "rev-parse", "HEAD")
 	command(t, nil, checkout, "git", "clone", "--quiet", "--bare", "--shared", ".", repository)
 	command(t, nil, repository, "git", "update-ref", "refs/tags/"+version, commit)
@@ -91,9 +91,7 @@ func TestInstall(t *testing.T) {
 				}
 			}
 			work := t.TempDir()
-			env := append(source, "GOSUMDB=off", "GOWORK=off", "GOTOOLCHAIN=local",
-				"GOFLAGS="+os.Getenv("GOFLAGS")+" -trimpath -modcacherw", // keeps the build cache's keys
-				"GOBIN="+work, "GOMODCACHE="+modules)
+			env := append(isolated(t, modules, source...), "GOBIN="+work)
 			command(t, env, work, "go", "install", path+"/cmd/leased@"+version)
 			got := command(t, env, work, "./leased", "version")
 			if !strings.HasPrefix(got, "leased "+version) {
@@ -108,6 +106,20 @@ func TestInstall(t *testing.T) {
 			command(t, env, work, "./program")
 		})
 	}
+}
+
+// moduleCache returns this machine's module cache as an entry of GOPROXY.
+func moduleCache(t *testing.T) string {
+	t.Helper()
+	return "file://" + command(t, nil, ".", "go", "env", "GOMODCACHE") + "/cache/download"
+}
+
+// isolated returns the environment of a go command that has its own module cache.
+func isolated(t *testing.T, modules string, env ...string) []string {
+	t.Helper()
+	flags := command(t, nil, ".", "go", "env", "GOFLAGS")
+	return append(env, "GOSUMDB=off", "GOWORK=off", "GOTOOLCHAIN=local", "GOMODCACHE="+modules,
+		"GOFLAGS="+flags+" -trimpath -modcacherw") // keeps the build cache's keys
 }
 
 // program is the README's example as a whole program. It finds nobody to talk to.
