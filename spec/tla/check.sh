@@ -142,6 +142,8 @@ if [[ $# -eq 0 ]]; then
 	skipped=$(awk -F '\t' 'NR > 1 && $3 == "open"' "$table" | wc -l)
 fi
 
+[[ ${#names[@]} -gt 0 ]] || die "$table has no configuration to run"
+
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 different=()

@@ -19,7 +19,7 @@ type Count struct {
 	// release or a text of the module that it meets them otherwise in has another count. The
 	// number of workers made no difference.
 	Varies bool
-	// Own is whether the counts are the twin's, since TLC was not run: so a change shows.
+	// Own is whether the counts are the twin's, since only TLC's verdict is recorded.
 	Own bool
 }
 
@@ -118,8 +118,8 @@ var recorded = []Count{
 	{Config: "S_p3_nodrift_x1", Generated: 377_214, Distinct: 89_021, Symmetry: true},
 	{Config: "S_p4_x1", Generated: 298_982, Distinct: 50_081, Symmetry: true},
 	{Config: "S_p5_fixed", Generated: 136_647, Distinct: 21_241, Symmetry: true},
-	{Config: "S_p6_tells", Generated: 1_076_384, Distinct: 186_961, Symmetry: true, Own: true},
-	{Config: "S_p7_timed", Generated: 1_233_249, Distinct: 211_644, Symmetry: true, Own: true},
+	{Config: "S_p6_tells", Generated: 1_076_384, Distinct: 186_961, Symmetry: true},
+	{Config: "S_p7_timed", Generated: 1_233_249, Distinct: 211_644, Symmetry: true},
 	{Config: "S_reach", Violates: "NeverFull", Generated: 682, Distinct: 256, Symmetry: true},
 	{Config: "S_abl_horizon", Violates: "AnyInterval",
 		Generated: 50_747, Distinct: 15_150, Symmetry: true},
@@ -141,7 +141,7 @@ var recorded = []Count{
 	{Config: "B_p2_nodrift", Generated: 577_818, Distinct: 104_970, Symmetry: true},
 	{Config: "B_p3_three", Generated: 6_245_723, Distinct: 948_958, Symmetry: true},
 	{Config: "B_p4_tau6", Generated: 1_014_855, Distinct: 141_923, Symmetry: true},
-	{Config: "B_p5_timed", Generated: 5_139_164, Distinct: 773_248, Symmetry: true, Own: true},
+	{Config: "B_p5_timed", Generated: 5_139_164, Distinct: 773_248, Symmetry: true},
 	{Config: "B_s1_droplast", Generated: 527_414, Distinct: 80_739, Symmetry: true},
 	{Config: "B_s2_static_noreturn", Generated: 6_024, Distinct: 906, Symmetry: true},
 	{Config: "B_s2n_static_noreturn", Generated: 938_324, Distinct: 137_000, Symmetry: true},
