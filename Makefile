@@ -233,13 +233,14 @@ sdk-typescript-test: $(TYPESCRIPT_CLIENT) build
 sdk-scenarios: $(PYTHON_SDKS) $(TYPESCRIPT_CLIENT) build ## run sdk/scenarios.json through both clients, against agents and three nodes
 	$(SDK_ENV) go test -tags sdkclients -count=1 ./test/sdkclients
 
-# The other modules come from this machine's module cache: nothing is asked of the network.
+# The other modules come from this machine's module cache. Only those of earlier releases may be
+# downloaded.
 .PHONY: install-check
-install-check: ## install the command, and build a program with the client, where there is no checkout
+install-check: ## without a checkout, install the command, build a program, and upgrade programs of each release
 	go test -tags integration ./test/compat/install -count=1 -timeout 20m -v
 
 # It builds the earlier releases, which needs the repository's history.
-RELEASES ?= 5ca54ca ad3b822
+RELEASES ?= 5ca54ca ad3b822 88e7013e
 .PHONY: upgrade
 upgrade: ## upgrade a cluster of each of RELEASES= node by node, roll it back, and upgrade it again, all under load
 	@found=""
@@ -369,10 +370,6 @@ sim: ## simulate faults for DURATION= from SEED=, check every run
 # TLA2TOOLS_JAR names tla2tools.jar. On two cores all configurations take well over an hour.
 .PHONY: tla
 tla: ## run TLC on every configuration of spec/tla, or on CONFIG=
-	@if [[ -z "$${TLA2TOOLS_JAR:-}" ]]; then
-		echo "tla: TLA2TOOLS_JAR is not set: TLC was not run"
-		exit 0
-	fi
 	spec/tla/check.sh $(CONFIG)
 
 # Needs coqc; `go test` does not.
@@ -534,7 +531,7 @@ bench: ## measure what bench/rows names, or what of it matches ONLY=, and make o
 	go run ./bench/table $(if $(ONLY),-only '$(ONLY)',-write)
 
 .PHONY: charts
-charts: ## regenerate the charts in docs/images and the benchmark pages, without running benchmarks
+charts: ## regenerate the charts, the benchmark pages and the README's table, without running benchmarks
 	go run ./bench/table -render
 	go test ./test/reference/algorithms -count=1 -rewrite
 

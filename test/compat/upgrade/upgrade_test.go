@@ -25,7 +25,7 @@ import (
 )
 
 // from names the earlier releases. Building them needs their commits.
-var from = flag.String("upgrade.from", "5ca54ca ad3b822", "commits, separated by spaces")
+var from = flag.String("upgrade.from", "5ca54ca ad3b822 88e7013e", "commits, separated by spaces")
 
 const (
 	// patience bounds a request, on a busy machine.
@@ -62,7 +62,11 @@ func limit(kind budget.Kind, amount budget.Credits) []budget.Limit {
 func TestUpgrade(t *testing.T) {
 	now := build(t, "../../..")
 	for release := range strings.FieldsSeq(*from) {
-		t.Run(release, func(t *testing.T) { upgrade(t, buildRelease(t, release), now) })
+		old := buildRelease(t, release) // before any cluster runs, because a compiler would starve it
+		t.Run(release, func(t *testing.T) {
+			t.Parallel() // an upgrade mostly waits
+			upgrade(t, old, now)
+		})
 	}
 }
 
