@@ -8,6 +8,9 @@
 // onto the twin's variables, and must be the one that the edge leads to. A step of the code that
 // is none of the twin's is a Failure: it shows both sides of a short walk, and how to replay it.
 //
+// Each scope has one fixed window without keys. It runs at the latest cluster version, and at
+// version 1 under a name that ends in -v1.
+//
 // # What is what
 //
 //   - A request (key) is a holder with a session of its own. Its attempts are sends of its one

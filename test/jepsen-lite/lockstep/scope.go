@@ -3,6 +3,7 @@ package lockstep
 import (
 	"slices"
 
+	"github.com/leased-io/leased/fsm"
 	"github.com/leased-io/leased/spec/twin/explore"
 )
 
@@ -23,6 +24,8 @@ type Scope struct {
 	// Window is the length of a window, in units: two ticks of 3 or, with the fastest leader
 	// alone, of 4.
 	Window int
+	// Version is the cluster version that the state machine runs at.
+	Version fsm.Version
 }
 
 // The rates of a scope: both ends of the drift, or the worst case alone.
@@ -35,11 +38,24 @@ var (
 // Small returns the scope of make lockstep-small.
 func Small() Scope {
 	return Scope{Name: "small", KeyOf: []int{0, 1}, Limit: 3, LRate: fastLeader,
-		CRate: slowHolder, MaxLog: 1, MaxAhead: 4, Window: 8}
+		CRate: slowHolder, MaxLog: 1, MaxAhead: 4, Window: 8, Version: fsm.LatestVersion}
 }
 
-// Scopes returns all scopes.
+// firstVersion ends the name of a scope that runs at cluster version 1.
+const firstVersion = "-v1"
+
+// Scopes returns all scopes: each graph at the latest cluster version, and then at version 1.
 func Scopes() []Scope {
+	latest, first := graphs(), graphs()
+	for i := range latest {
+		latest[i].Version = fsm.LatestVersion
+		first[i].Name, first[i].Version = first[i].Name+firstVersion, 1
+	}
+	return append(latest, first...)
+}
+
+// graphs returns the sizes of the state graphs. Scopes sets their cluster version.
+func graphs() []Scope {
 	return []Scope{
 		Small(),
 		{Name: "pair", KeyOf: []int{0, 1}, Limit: 1, LRate: fastLeader, CRate: slowHolder,

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"math/rand/v2"
+	"strings"
 	"time"
 
 	"github.com/leased-io/leased/core/budget"
@@ -78,6 +79,14 @@ func newSystem(scope Scope, seed uint64, broken Break) *system {
 	}
 	y.state = fsm.New(y.see)
 	y.apply(fsm.Entry{Open: true})
+	if scope.Version > y.state.Version() {
+		y.command(fsm.Command{Upgrade: &fsm.Upgrade{
+			Version: scope.Version, Cluster: strings.Repeat("c", fsm.ClusterIDLen),
+		}})
+	}
+	if got := y.state.Version(); got != scope.Version {
+		y.failf("the cluster version is %d, want %d", got, scope.Version)
+	}
 	y.command(fsm.Command{PutBudget: &fsm.PutBudget{Budget: budget.Budget{
 		Name: budgetName, Limits: []budget.Limit{y.limit()},
 	}}})

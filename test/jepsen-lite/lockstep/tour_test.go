@@ -15,11 +15,11 @@ var (
 	flagBreak = flag.String("lockstep.break", "", "what TestReplay breaks, such as R7-from-receipt")
 )
 
-// TestTour walks every edge of the scopes pair and retry, or of those that the flags select. Every
-// expected kind of edge must occur, and only the expected kinds may be left out.
+// TestTour walks every edge of the scopes pair, retry and retry-v1, or of those that the flags
+// select. Every expected kind of edge must occur, and only the expected kinds may be left out.
 func TestTour(t *testing.T) {
 	for _, scope := range Scopes() {
-		quick := scope.Name == "pair" || scope.Name == "retry"
+		quick := scope.Name == "pair" || scope.Name == "retry" || scope.Name == "retry"+firstVersion
 		if *flagScope != "" && scope.Name != *flagScope || *flagScope == "" && !quick && !*flagFull {
 			continue
 		}
@@ -39,7 +39,8 @@ func TestTour(t *testing.T) {
 // complete checks that a tour has covered all that was expected, and nothing else.
 func complete(t *testing.T, scope Scope, r Report) {
 	t.Helper()
-	if want, ok := sizes[scope.Name]; ok && want != [2]int{r.States, r.Edges} {
+	want, ok := sizes[strings.TrimSuffix(scope.Name, firstVersion)]
+	if ok && want != [2]int{r.States, r.Edges} {
 		t.Errorf("%d states and %d edges, want %v", r.States, r.Edges, want)
 	}
 	got := map[string]bool{}

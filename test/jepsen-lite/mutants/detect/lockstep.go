@@ -16,7 +16,7 @@ const tourEdges = 30_000
 func lockstepped(_ string, seed uint64, _ int) ([]mutants.Catch, error) {
 	begin := time.Now()
 	c := mutants.Catch{Judge: mutants.Lockstep}
-	for _, name := range []string{"small", "retry"} {
+	for _, name := range []string{"small-v1", "retry-v1"} {
 		scope, ok := lockstep.FindScope(name)
 		if !ok {
 			return nil, fmt.Errorf("lockstep: there is no scope %s", name)
