@@ -42,7 +42,12 @@ func (r results) table() []byte {
 
 // summary returns the page for users.
 func (r results) summary() ([]byte, error) {
-	t, err := template.New(summaryFile).Funcs(template.FuncMap{
+	return r.execute(summaryTemplate, nil)
+}
+
+// execute fills in a template, which may call more functions than those for the results.
+func (r results) execute(text string, more template.FuncMap) ([]byte, error) {
+	t, err := template.New("page").Funcs(more).Funcs(template.FuncMap{
 		"figure": func(benchmark, metric string) (string, error) {
 			v, err := r.value(benchmark, metric)
 			return human(v, metric), err
@@ -51,7 +56,7 @@ func (r results) summary() ([]byte, error) {
 			v, err := r.value(benchmark, metric)
 			return grouped(v), err
 		},
-	}).Parse(summaryTemplate)
+	}).Parse(text)
 	if err != nil {
 		return nil, err
 	}
@@ -89,7 +94,12 @@ func storedPages(root string, rows []*Row) (map[string][]byte, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", resultsFile, err)
 	}
-	return r.pages()
+	pages, err := r.pages()
+	if err != nil {
+		return nil, err
+	}
+	pages[readmeFile], err = r.readme(root)
+	return pages, err
 }
 
 // render writes the pages for the stored results.
