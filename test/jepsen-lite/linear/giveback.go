@@ -72,7 +72,7 @@ func (s *state) take(ss *session, returns []Return, told []int64) bool {
 		taken, before := int64(0), int64(0)
 		at := slices.IndexFunc(ss.held, func(h held) bool { return h.lease == r.Lease })
 		if at >= 0 && ss.held[at].until > 0 {
-			if told != nil && told[i] != 0 && told[i] != r.Amount {
+			if told != nil && told[i] != 0 && !s.takeOfRemoved(ss, at, r, told[i]) {
 				return false
 			}
 			continue
@@ -110,6 +110,18 @@ func (s *state) take(ss *session, returns []Return, told []int64) bool {
 			ss.held = slices.Delete(ss.held, at, at+1)
 		}
 	}
+	return true
+}
+
+// takeOfRemoved takes a return that was acknowledged with told credits, of the lease ss.held[at]
+// whose limit was removed. It reports whether the lease had as many left.
+func (s *state) takeOfRemoved(ss *session, at int, r Return, told int64) bool {
+	h := ss.held[at]
+	if told != r.Amount || told > h.amount-s.keeps(r) {
+		return false
+	}
+	ss.held = slices.Clone(ss.held)
+	ss.held[at].amount = s.keeps(r)
 	return true
 }
 

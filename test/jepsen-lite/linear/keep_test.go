@@ -1,7 +1,9 @@
 package linear
 
 import (
+	"compress/gzip"
 	"encoding/json"
+	"io"
 	"os"
 	"path/filepath"
 	"strings"
@@ -20,7 +22,7 @@ func checkFile(t *testing.T, file string) {
 	}
 }
 
-// readKept reads a file that Keep has written.
+// readKept reads a file that Keep has written, or a compressed one.
 func readKept(t *testing.T, file string) (h History) {
 	t.Helper()
 	text, err := os.Open(file)
@@ -28,7 +30,13 @@ func readKept(t *testing.T, file string) (h History) {
 		t.Fatal(err)
 	}
 	defer text.Close()
-	for lines := json.NewDecoder(text); lines.More(); {
+	var in io.Reader = text
+	if filepath.Ext(file) == ".gz" {
+		if in, err = gzip.NewReader(text); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for lines := json.NewDecoder(in); lines.More(); {
 		var op Op
 		if err := lines.Decode(&op); err != nil {
 			t.Fatalf("%s: operation %d: %v", file, len(h)+1, err)

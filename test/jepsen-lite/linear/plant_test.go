@@ -1,7 +1,14 @@
 package linear
 
 import (
+	"bytes"
+	"compress/gzip"
+	"encoding/json"
+	"errors"
+	"fmt"
 	"math/rand/v2"
+	"os"
+	"path/filepath"
 	"slices"
 	"testing"
 )
@@ -98,15 +105,19 @@ var plants = []struct {
 	}},
 }
 
-// TestPlanted plants violations in recorded histories, with all the calls that were not answered.
+// TestPlanted plants violations in a recorded history, with all the calls that were not answered.
 // Each must be found, wherever it is.
 func TestPlanted(t *testing.T) {
 	places := 2
 	if raceEnabled {
 		places = 1
 	}
-	o := Draw(*seed)
-	h := recorded(t, o)
+	wantPlantsFound(t, stored(t), places)
+}
+
+// wantPlantsFound plants each violation at so many random places of a valid history.
+func wantPlantsFound(t *testing.T, h History, places int) {
+	t.Helper()
 	if v := judged(t, h); v.Result != Valid || v.Unanswered == 0 {
 		t.Fatalf("without a plant: %s", v)
 	}
@@ -120,6 +131,8 @@ func TestPlanted(t *testing.T) {
 			}
 			if v := judged(t, planted); v.Result != Invalid {
 				t.Errorf("%s, after %v: got %s (-linear.seed=%d)", p.name, h[i].Input, v, *seed)
+				writeHistory(t, filepath.Join(t.ArtifactDir(), fmt.Sprint("planted-", i, ".jsonl.gz")),
+					planted)
 			}
 			if found++; found == places {
 				break
@@ -144,11 +157,58 @@ func recorded(t *testing.T, o Options) History {
 	return h
 }
 
+// storedSeed is the seed of the options with which the stored history was recorded.
+const storedSeed = 1
+
+// stored returns a history that was recorded once. A seed does not fix the order in which
+// goroutines run, so each new recording differs. -rewrite replaces the file.
+func stored(t *testing.T) History {
+	t.Helper()
+	file := filepath.Join("testdata", "recorded.jsonl.gz")
+	if *rewrite {
+		writeHistory(t, file, recorded(t, Draw(storedSeed)))
+	}
+	return readKept(t, file)
+}
+
+func writeHistory(t *testing.T, file string, h History) {
+	t.Helper()
+	var data bytes.Buffer
+	compressed := gzip.NewWriter(&data)
+	lines := json.NewEncoder(compressed)
+	for _, op := range h {
+		if err := lines.Encode(op); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := errors.Join(compressed.Close(), os.WriteFile(file, data.Bytes(), 0o600)); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// TestAReturnOfARemovedLimitIsTakenOnce: the model accepted any number of acknowledgements once the
+// lease's limit was removed, so TestPlanted failed whenever it chose such a return.
+func TestAReturnOfARemovedLimitIsTakenOnce(t *testing.T) {
+	for _, tt := range []struct {
+		first, second int64
+		want          Result
+	}{{4, 0, Valid}, {0, 4, Valid}, {4, 4, Invalid}} {
+		s := begun()
+		for i := range s.ops {
+			s.ops[i].Output.Lives = true
+		}
+		s.did(ask(1, 1, 1, 6), granted(1, 6, 100)).did(remove, removed).
+			did(give(1, 1, 0, 4), taken(tt.first)).did(give(1, 1, 0, 4), taken(tt.second))
+		if v := judged(t, s.ops); v.Result != tt.want {
+			t.Errorf("%d and then %d are taken: got %s, want %s", tt.first, tt.second, v, tt.want)
+		}
+	}
+}
+
 // TestPlantedShare ends a recorded history with two grants side by side. What fits into the
 // limit is valid in spite of all that was not answered before, and one credit more is found.
 func TestPlantedShare(t *testing.T) {
-	o := Draw(*seed)
-	h := recorded(t, o)
+	o, h := Draw(storedSeed), stored(t)
 	const amount, session, lease, revision = 100, 1 << 40, 1 << 40, 1 << 40
 	per := int64(o.Per)
 	window := int64(0) // one that nobody has seen yet: all other limits' windows are longer
