@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 
 	"github.com/leased-io/leased/client/admin"
+	"github.com/leased-io/leased/client/internal/debts"
 	"github.com/leased-io/leased/client/internal/rpc"
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/lease"
@@ -25,7 +26,8 @@ import (
 //
 // A key is opened on first use. Its first Decide or Wait takes one round trip; its first Allow is
 // Pending. An idle key returns its credits and is evicted. The cluster stores the key's account, so
-// eviction does not reset its usage. The zero KeyedLimiter is closed.
+// eviction does not reset its usage, and the KeyedLimiter keeps and repays an evicted key's debt.
+// The zero KeyedLimiter is closed.
 type KeyedLimiter struct {
 	*setup  // shared by all keys
 	options limiterOptions
@@ -33,6 +35,7 @@ type KeyedLimiter struct {
 	table      keyTable
 	parent     parent
 	allowances allowances
+	debts      *debts.Table[evictedDebt]
 	opened     atomic.Uint64 // keys, ever
 	watched    atomic.Uint64 // the latest revision that all keys were notified of
 
@@ -109,6 +112,7 @@ func newKeyedLimiter(c *Client, name string, o limiterOptions, s wire.Session) *
 	k.keys = k
 	k.table.init()
 	k.allowances.capacity = max(o.maxKeys, DefaultMaxKeys)
+	k.debts = k.newDebtTable(maxEvictedDebts)
 	k.watched.Store(s.Revision)
 	p := &k.parent
 	p.keys, p.id, p.refused, p.revision = k, s.ID, s.ID == 0, s.Revision
@@ -235,6 +239,8 @@ type KeyedStatus struct {
 	Evicted, Forgotten, Refused uint64
 	// Unreturned counts evicted keys that may not have returned their credits.
 	Unreturned uint64
+	// EvictedInDebt is the number of evicted keys whose debt is not repaid yet.
+	EvictedInDebt int
 }
 
 // Status visits every key, which takes milliseconds if there are very many. It does not block on
@@ -258,6 +264,7 @@ func (k *KeyedLimiter) Status() KeyedStatus {
 		Unreturned:  k.unreturned.Load(),
 	}
 	k.mu.Unlock()
+	s.EvictedInDebt = k.debts.Len()
 	for l := range k.table.all() {
 		l.mu.Lock()
 		s.Keys++

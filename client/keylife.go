@@ -47,15 +47,25 @@ func (k *KeyedLimiter) find(key Key) (*Limiter, Decision) {
 		return nil, Decision{Verdict: Invalid,
 			Decider: &Decider{Budget: k.budget, cause: rpc.Invalidf("%w", err)}}
 	}
-	if !k.reserve(id) {
+	l, hasRoom := k.add(id, of, 0)
+	if !hasRoom {
 		k.countRefusal(TooManyKeys)
 		return nil, Decision{Verdict: TooManyKeys, Decider: k.by}
 	}
-	l, opened := k.table.add(id, func() *Limiter { return k.open(id, of) })
+	return l, Decision{Verdict: Closed, Decider: k.by}
+}
+
+// add opens a key that counts as idle for the given time, unless it is open already. The limiter is
+// nil if there is no room, or once all is closed.
+func (k *KeyedLimiter) add(id string, of account, idle time.Duration) (l *Limiter, hasRoom bool) {
+	if !k.reserve(id) {
+		return nil, false
+	}
+	l, opened := k.table.add(id, func() *Limiter { return k.open(id, of, idle) })
 	if !opened {
 		k.table.count.Add(-1)
 	}
-	return l, Decision{Verdict: Closed, Decider: k.by}
+	return l, true
 }
 
 // countRefusal counts a decision on a key that was not opened.
@@ -69,7 +79,7 @@ func (k *KeyedLimiter) countRefusal(v Verdict) {
 }
 
 // open returns the limiter of a new key, which has no session, or nil once all is closed.
-func (k *KeyedLimiter) open(id string, of account) *Limiter {
+func (k *KeyedLimiter) open(id string, of account, idle time.Duration) *Limiter {
 	if k.closed.Load() {
 		return nil
 	}
@@ -78,13 +88,14 @@ func (k *KeyedLimiter) open(id string, of account) *Limiter {
 	l := newLimiter(k.setup, of, terms.Session, k.options.sizer(k.opened.Add(1)))
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.key.id, l.key.terms, l.usage.last = id, terms, l.clock.now().Mono
+	l.key.id, l.key.terms, l.usage.last = id, terms, l.clock.now().Mono-int64(idle)
 	k.allowances.restoreLocked(l)
 	if l.blind = !knows(terms.Session); l.blind {
 		l.wakeLocked()
 	} else {
 		k.client.scheduler.lookIn(min(idleMost, k.options.forgetAfter), l)
 	}
+	k.restoreDebtLocked(l)
 	return l
 }
 
@@ -147,10 +158,11 @@ func (s *keyShard) oldestEvictable(minIdle time.Duration) (l *Limiter, used int6
 	return nil, 0, false
 }
 
-// isUnusedLocked reports whether a key has been idle for d, and has no slot in use that it got by
-// failing open.
+// isUnusedLocked reports whether a key has been idle for d, has no slot in use that it got by
+// failing open, and has no debt that its eviction would lose.
 func (l *Limiter) isUnusedLocked(now lease.Reading, d time.Duration) bool {
-	return l.idleLocked(now, d) && !l.usesOutsideSlotsLocked()
+	return l.idleLocked(now, d) && !l.usesOutsideSlotsLocked() &&
+		(l.holder.Owed() == nil || !l.keys.debts.Full())
 }
 
 // isEmptyLocked reports whether a key has no callers, credits or request, so that evicting it costs
@@ -182,6 +194,7 @@ func (k *KeyedLimiter) giveUp(
 		if l.closed || !evictable(l, now) || !k.allowances.saveLocked(l, now) {
 			return false
 		}
+		k.saveDebtLocked(l, now)
 		l.shutLocked()
 		return true
 	})
@@ -246,6 +259,7 @@ func (k *KeyedLimiter) Close(ctx context.Context) error {
 		})
 		keys = append(keys, l)
 	}
+	k.dropDebts()
 	closing, cancel := closingContext(ctx, closeTime+batchesTime(k.leaving.Load()))
 	defer cancel()
 	for k.leaving.Load() > 0 && closing.Err() == nil {

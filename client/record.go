@@ -28,6 +28,7 @@ type record struct {
 
 type limitRecord struct {
 	usedUp, blocked, tooLarge atomic.Uint64 // denials
+	evictedDebt               atomic.Int64  // owed by evicted keys
 	gone                      lease.Tally   // of limiters that are closed
 }
 
@@ -140,7 +141,8 @@ func (r *record) total() *inside.Total {
 	t.Counters = r.gone
 	for name, of := range r.limits {
 		t.Limits[name] = &inside.LimitTotal{Tally: of.gone, UsedUp: of.usedUp.Load(),
-			Blocked: of.blocked.Load(), TooLarge: of.tooLarge.Load()}
+			Blocked: of.blocked.Load(), TooLarge: of.tooLarge.Load(),
+			Owed: budget.Credits(of.evictedDebt.Load())}
 	}
 	return t
 }

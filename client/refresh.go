@@ -119,7 +119,8 @@ func (l *Limiter) look() {
 		return
 	}
 	wait := l.waitLocked(uptime, now)
-	forget := l.keys != nil && !l.closed && l.idleLocked(now, l.keys.options.forgetAfter)
+	forget := l.keys != nil && !l.closed && l.idleLocked(now, l.keys.options.forgetAfter) &&
+		l.holder.Owed() == nil
 	slow := l.checkLatencyLocked()
 	l.mu.Unlock()
 	l.warnOverdue(overdue)

@@ -180,11 +180,11 @@ func (l *Limiter) idleTimeLocked(now lease.Reading) time.Duration {
 	return time.Duration(now.Mono - l.usage.last)
 }
 
-// idleLocked reports whether the limiter has no waiters, reservations, debts or slots in use, and
-// has made no decision for the given time.
+// idleLocked reports whether the limiter has no waiters, reservations or slots in use, and has made
+// no decision for the given time.
 func (l *Limiter) idleLocked(now lease.Reading, since time.Duration) bool {
 	return l.queue.length == 0 && l.reservations.open == 0 && len(l.slots.inUse) == 0 &&
-		l.holder.Owed() == nil && l.idleTimeLocked(now) >= since
+		l.idleTimeLocked(now) >= since
 }
 
 // Status returns a consistent copy. It does not block on the network.

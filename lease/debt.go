@@ -47,13 +47,14 @@ func (h *Holder) inheritDebts(old []limitState) {
 		if l.concurrent || slices.ContainsFunc(old, func(o limitState) bool { return o.same(l) }) {
 			continue
 		}
-		owed := budget.Credits(0)
+		var owed, reported budget.Credits
 		for i := range old {
 			if o := &old[i]; o.parent == l.parent && o.limit.Metric == l.limit.Metric {
-				owed = max(owed, o.debt)
+				owed, reported = max(owed, o.debt), max(reported, o.reported)
 			}
 		}
 		l.owe(owed, &h.rec)
+		l.reported = min(l.debt, l.reported+reported)
 	}
 }
 
@@ -71,8 +72,8 @@ func (l *limitState) owe(n budget.Credits, rec *recorder) {
 
 // capDebt forgives what is more than the whole limit after that was lowered.
 func (l *limitState) capDebt(rec *recorder) {
-	if l.debt > l.ceiling {
-		rec.corrections.add(l, l.debt-l.ceiling)
+	if excess := l.debt - l.ceiling; excess > 0 {
+		rec.corrections.add(l, excess-l.takeReported(excess))
 		l.debt = l.ceiling
 		rec.owes(l)
 	}
@@ -89,6 +90,7 @@ func (l *limitState) repay(rec *recorder) {
 		l.noteSpent(d, part, rec.now)
 		rec.repaid(d, part)
 	})
+	rec.corrections.add(l, -l.takeReported(n)) // the history counts the grant too
 }
 
 // planDebts plans to ask for what is owed, and reports whether some of it may be had. An ask

@@ -361,7 +361,7 @@ func (h *Holder) Close(now Reading) []Return {
 	for i := range h.states {
 		l := &h.states[i]
 		l.expire(now, &h.rec)
-		h.rec.corrections.add(l, l.debt)
+		h.rec.corrections.add(l, l.debt-l.reported)
 		if u := l.unsent; u != nil { // first, since they keep what is returned below
 			returns = append(returns, u.late[:min(len(u.late), MaxReturns-len(returns))]...)
 		}

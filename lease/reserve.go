@@ -50,6 +50,8 @@ type taken struct {
 type settling struct {
 	// debt was used and never leased: at most the limit's bound. No credit is live while there is any.
 	debt budget.Credits
+	// reported is the part of debt that an earlier holder has reported to the usage history.
+	reported budget.Credits
 	// refunded is how many of the live credits reservations gave back, as far as they are still there.
 	refunded budget.Credits
 	// used is what was used since TakeUsed was called.

@@ -57,6 +57,16 @@ func (c *Cluster) Used(name, key string, limit int) budget.Credits {
 	return limits[limit].Used
 }
 
+// Recorded returns the total of a budget's usage history.
+func (c *Cluster) Recorded(name string) (used budget.Credits) {
+	var rows []fsm.UsageRow
+	c.machine.View(func(s *fsm.State) { rows, _ = s.Usage(fsm.UsageQuery{Budget: name, Sum: true}) })
+	for _, row := range rows {
+		used += row.Used
+	}
+	return used
+}
+
 // ExpireSessions ends every session. Its leases stay charged.
 func (c *Cluster) ExpireSessions() {
 	for id := range c.sessionKeys() {

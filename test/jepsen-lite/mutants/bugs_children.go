@@ -23,6 +23,12 @@ var childMutants = []Mutant{
 		Means: "a holder closes its child session, which settles its leases, and still spends them",
 		Edits: []Edit{{"lease.Holder.Detach", "if 2 of 4 > condition", "l.debt > 0"}},
 	},
+	{
+		Name: "eviction-forgives-debt", Rule: "Books", By: Tested,
+		Means: "an evicted key is opened again without its debt",
+		Test:  Test{"client", "TestKeysInDebtAreEvictedAndStillRepay"},
+		Edits: []Edit{{"lease.Holder.RestoreDebts", Body, "return"}},
+	},
 }
 
 // waiterMutants break how callers wait for credits, in the leader's queue and in a limiter's.

@@ -33,7 +33,7 @@ var reservationMutants = []Mutant{
 	{
 		Name: "debt-forgotten", Rule: "Books", By: Pure,
 		Means: "what was used beyond a reservation is forgotten with the next lease",
-		Edits: []Edit{{"lease.limitState.repay", "call 1 of 3", drop}},
+		Edits: []Edit{{"lease.limitState.repay", "call 1 of 4", drop}},
 	},
 	{
 		Name: "nothing-ahead-of-debits", Rule: "Books", By: Tested,

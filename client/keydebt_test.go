@@ -1,0 +1,174 @@
+package client
+
+import (
+	"fmt"
+	"runtime"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/leased-io/leased/client/internal/fake"
+	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/lease"
+)
+
+func perHour(amount budget.Credits) budget.Limit {
+	return budget.Limit{Metric: "requests", Amount: amount, Per: time.Hour}
+}
+
+// openHourly opens a limiter whose keys have 100 requests an hour.
+func openHourly(t *testing.T, f *fake.Cluster, c *Client, opts ...LimiterOption) *KeyedLimiter {
+	t.Helper()
+	f.PutKeyed("llm", perHour(100))
+	k, err := c.Keyed(t.Context(), "llm", opts...)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return k
+}
+
+// overrun has a key use 120 credits on a reservation of 50, and then stay idle until it can be
+// evicted.
+func overrun(t *testing.T, key Key) {
+	t.Helper()
+	r, err := key.TryReserve(t.Context(), Cost{"requests": 50})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := r.Settle(Cost{"requests": 120}); err != nil {
+		t.Fatal(err)
+	}
+	pass(evictAfter)
+}
+
+func wantOwed(t *testing.T, c *Client, want budget.Credits) {
+	t.Helper()
+	synctest.Wait()
+	owed := budget.Credits(0)
+	for _, limit := range c.totals()["llm"].Limits {
+		owed += limit.Owed
+	}
+	if owed != want {
+		t.Errorf("the keys owe %d, want %d", owed, want)
+	}
+}
+
+// A key in debt was never evicted, so MaxKeys of them made every other key fail with TooManyKeys
+// until their window ended.
+func TestKeysInDebtAreEvictedAndStillRepay(t *testing.T) {
+	bubble(t, 1, func(t *testing.T, f *fake.Cluster, c *Client) {
+		const debtors = 12
+		k := openHourly(t, f, c, MaxKeys(2))
+		for i := range debtors {
+			overrun(t, k.For(fmt.Sprint("heavy", i)))
+		}
+		decides(t, k.For("new"), 1, Allowed)
+		if s := k.Status(); s.EvictedInDebt != debtors-1 || s.Refused != 0 {
+			t.Errorf("got %+v, want %d evicted keys in debt and no refusal", s, debtors-1)
+		}
+		wantOwed(t, c, debtors*20)
+
+		pass(time.Hour) // no caller asks, and the debts are repaid in the next window
+		wantOwed(t, c, 0)
+		for i := range debtors {
+			if used := f.Used("llm", fmt.Sprint("heavy", i), 0); used != 20 {
+				t.Errorf("key %d is charged %d in the next window, want its debt of 20", i, used)
+			}
+		}
+		if used := f.Recorded("llm"); used != debtors*120+1 {
+			t.Errorf("the usage history has %d, want %d", used, debtors*120+1)
+		}
+	})
+}
+
+func TestAKeyThatIsOpenedAgainOwesItsDebt(t *testing.T) {
+	sliding := perHour(100)
+	sliding.Kind, sliding.Per = budget.KindSliding, 2*time.Hour
+	for name, edited := range map[string]budget.Limit{
+		"same limit": perHour(100), "lowered": perHour(50), "replaced": sliding,
+	} {
+		t.Run(name, func(t *testing.T) {
+			bubble(t, 1, func(t *testing.T, f *fake.Cluster, c *Client) {
+				k := openHourly(t, f, c, MaxKeys(1))
+				overrun(t, k.For("heavy"))
+				decides(t, k.For("other"), 1, Allowed)
+				f.PutKeyed("llm", edited)
+				pass(evictAfter)
+				decides(t, k.For("other"), 1, Allowed) // so that the limiter knows of the edit
+				pass(evictAfter)
+				decides(t, k.For("heavy"), 1, Denied)
+				if s, _ := k.Key("heavy"); s.Limits[0].Owed == 0 || k.Status().EvictedInDebt != 0 {
+					t.Errorf("got %+v, want the debt back at the key", s.Limits)
+				}
+				wantOwed(t, c, 20)
+			})
+		})
+	}
+}
+
+func TestAnEvictedKeyWithLabelsRepays(t *testing.T) {
+	bubble(t, 1, func(t *testing.T, f *fake.Cluster, c *Client) {
+		f.PutBudget(budget.Budget{Name: "llm", Keyed: true, Template: "{org}/{team}",
+			Limits: []budget.Limit{perHour(100)}})
+		k, err := c.Keyed(t.Context(), "llm", MaxKeys(1))
+		if err != nil {
+			t.Fatal(err)
+		}
+		overrun(t, k.ForLabels(map[string]string{"org": "a", "team": "b"}))
+		decides(t, k.ForLabels(map[string]string{"org": "a", "team": "c"}), 1, Allowed)
+		pass(time.Hour + time.Minute)
+		if used := f.Used("llm", "a/b", 0); used != 20 {
+			t.Errorf("charged %d in the next window, want the debt of 20", used)
+		}
+	})
+}
+
+func TestAKeyStaysIfItsDebtCannotBeKept(t *testing.T) {
+	bubble(t, 1, func(t *testing.T, f *fake.Cluster, c *Client) {
+		k := openHourly(t, f, c, MaxKeys(1))
+		k.debts = k.newDebtTable(1)
+		overrun(t, k.For("a"))
+		overrun(t, k.For("b"))
+		decides(t, k.For("c"), 1, TooManyKeys)
+		wantOwed(t, c, 40)
+		pass(time.Hour + time.Minute)
+		decides(t, k.For("c"), 1, Allowed)
+		if a, b := f.Used("llm", "a", 0), f.Used("llm", "b", 0); a != 20 || b != 20 {
+			t.Errorf("charged %d and %d in the next window, want both debts of 20", a, b)
+		}
+	})
+}
+
+func TestCloseLeavesEvictedDebtsInTheUsageHistory(t *testing.T) {
+	bubble(t, 1, func(t *testing.T, f *fake.Cluster, c *Client) {
+		k := openHourly(t, f, c, MaxKeys(1))
+		overrun(t, k.For("a"))
+		overrun(t, k.For("b"))
+		decides(t, k.For("a"), 1, Denied) // the debt of a is back, and was reported before
+		if err := k.Close(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		wantOwed(t, c, 0)
+		if used := f.Recorded("llm"); used != 240 {
+			t.Errorf("the usage history has %d, want 240", used)
+		}
+	})
+}
+
+// BenchmarkEvictedDebt reports the memory of one entry in the table of debts.
+func BenchmarkEvictedDebt(b *testing.B) {
+	const entries = 100_000
+	for b.Loop() {
+		var before, after runtime.MemStats
+		runtime.GC()
+		runtime.ReadMemStats(&before)
+		table := new(KeyedLimiter).newDebtTable(entries)
+		for i := range entries {
+			table.Put(fmt.Sprintf("%032d", i), evictedDebt{debts: make([]lease.Debt, 1)}, time.Hour)
+		}
+		runtime.GC()
+		runtime.ReadMemStats(&after)
+		b.ReportMetric(float64(after.HeapAlloc-before.HeapAlloc)/entries, "B/debt")
+		table.Close()
+	}
+}
