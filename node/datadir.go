@@ -21,20 +21,26 @@ import (
 const (
 	// cachedEntries is how many entries stay in memory for followers that are nearly up to date.
 	cachedEntries = 512
+
+	// standaloneRemedy says what to do about damage if no other node has the data.
+	standaloneRemedy = "This node has no replicas. Move its whole data directory aside, start it " +
+		"again, and restore a backup if there is one. Without a backup, the recorded usage and all " +
+		"that is not in its configuration files are lost, so limits admit their full amounts again"
 )
 
 // Files of a data directory that say whose it is. Package raftio has the others.
 const (
-	idFile      = "node-id"
-	diskFile    = "disk-id"
+	idFile      = raftio.IDFile
+	diskFile    = raftio.DiskFile
 	startsFile  = "starts"
-	clusterFile = "cluster-id"
+	clusterFile = raftio.ClusterFile
 )
 
 // dataDir is what a node keeps: its id, log, votes and snapshots.
 type dataDir struct {
 	Stores
-	path    string // empty: the node has only Stores
+	files   *raftio.Stores // what Stores wraps; nil if path is empty
+	path    string         // empty: the node has only Stores
 	id      string
 	disk    string // the directory's own name: see raftio.Address
 	starts  uint64 // how often it was started: see identity
@@ -48,7 +54,10 @@ type dataDir struct {
 func openDataDir(cfg Config, log hclog.Logger) (*dataDir, error) {
 	d := &dataDir{close: func() error { return nil }}
 	err := d.open(cfg, log)
+	_, isDamage := errors.AsType[*raftio.DamageError](err)
 	switch {
+	case isDamage:
+		return nil, withRemedy(cfg, err) // OpenStores has left nothing open
 	case errors.Is(err, raftio.ErrInUse):
 		return nil, fmt.Errorf("data directory %s is %w: stop it, or choose another with %s",
 			cfg.DataDir, err, flagDataDir)
@@ -82,11 +91,11 @@ func (d *dataDir) open(cfg Config, log hclog.Logger) error {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return err
 	}
-	bolt, err := raftio.OpenBolt(dir)
+	stores, err := raftio.OpenStores(dir, cmp.Or(cfg.LogStore, LogStoreBolt), log)
 	if err != nil {
 		return err
 	}
-	d.close = bolt.Close
+	d.files, d.close = stores, stores.Close
 	if d.id, err = keepID(filepath.Join(dir, idFile), cfg.ID); err != nil {
 		return err
 	}
@@ -103,18 +112,33 @@ func (d *dataDir) open(cfg Config, log hclog.Logger) error {
 		log.Warn("the members' last addresses are not known", "error", err)
 	}
 	d.path = dir
-	snapshots, err := raftio.OpenSnapshots(dir, log)
-	if err != nil {
-		return fmt.Errorf("snapshots: %w", err)
+	cache, err := raftio.NewLogCache(cachedEntries, stores.Logs)
+	d.Stores = Stores{Logs: cache, Stable: stores.Stable, Snapshots: stores.Snapshots}
+	return err
+}
+
+// reportDamage has fail called if the running node finds damage in its data directory.
+func (d *dataDir) reportDamage(cfg Config, fail func(error)) {
+	if d.files != nil {
+		d.files.OnDamage(func(damage raftio.DamageError) { fail(withRemedy(cfg, &damage)) })
 	}
-	entries, closer, err := raftio.OpenLog(dir, cfg.LogStore, bolt, snapshots, log)
-	if err != nil {
+}
+
+// withRemedy returns err. If that reports damage and the node has no replicas, as an embedded node,
+// it replaces the remedy, which assumes a cluster.
+func withRemedy(cfg Config, err error) error {
+	damage, is := errors.AsType[*raftio.DamageError](err)
+	if !is || cfg.BootstrapExpect != 1 {
 		return err
 	}
-	d.close = func() error { return errors.Join(closer.Close(), bolt.Close()) }
-	cache, err := raftio.NewLogCache(cachedEntries, entries)
-	d.Stores = Stores{Logs: cache, Stable: bolt, Snapshots: snapshots}
-	return err
+	standalone := *damage
+	standalone.Remedy = standaloneRemedy
+	if _, err := os.Stat(filepath.Join(cfg.DataDir, knownFile)); err == nil {
+		// With the same flags and an empty directory, the node would bootstrap a second cluster.
+		standalone.Remedy = raftio.ClusterRemedy + ". To rejoin, start the node with --join instead " +
+			"of --bootstrap-expect 1"
+	}
+	return &standalone
 }
 
 // keepID returns the node's id, which the file at path keeps. A new file gets id, or an id that is

@@ -63,6 +63,9 @@ func TestALogThatEndsBeforeItsSnapshot(t *testing.T) {
 		return s
 	}
 	s := open()
+	if err := s.Stable.SetUint64([]byte("CurrentTerm"), 1); err != nil {
+		t.Fatal(err)
+	}
 	for i := range uint64(5) {
 		if err := s.Logs.StoreLog(&raft.Log{Index: i + 1, Term: 1}); err != nil {
 			t.Fatal(err)

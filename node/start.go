@@ -96,6 +96,7 @@ func (n *Node) openStores(context.Context) (err error) {
 		return err
 	}
 	n.durable = raftio.NewDurable(n.data.Logs, n.data.Stable)
+	n.data.reportDamage(n.cfg, n.durable.Fail)
 	n.metrics = metrics.New(n.look)
 	n.data.Stable = n.durable
 	n.data.Snapshots = raftio.TrackSnapshots(n.data.Snapshots, &n.snapshotWrites)
@@ -198,7 +199,7 @@ func (n *Node) startRaft(context.Context) (err error) {
 		err = stopped
 	}
 	if err != nil {
-		return fmt.Errorf("raft: %w", err)
+		return fmt.Errorf("raft: %w", withRemedy(n.cfg, err))
 	}
 	started.Store(n.raft)
 	audit.raft.Store(n.raft)

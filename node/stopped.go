@@ -20,7 +20,11 @@ func CopyState(dir string, to io.Writer) error {
 	if err == nil {
 		err = state.Err()
 	}
+	damage, isDamage := errors.AsType[*raftio.DamageError](err)
 	switch {
+	case isDamage:
+		damage.Remedy = "Use the data directory of another node, or an earlier backup"
+		return damage
 	case errors.Is(err, raftio.ErrInUse):
 		return fmt.Errorf("data directory %s is %w: stop the node first", dir, err)
 	case err != nil:

@@ -1,6 +1,11 @@
 // Package raftio stands between hashicorp/raft and the disk, the network and the log of messages.
 // It adapts them, and it works around what the library does wrong or leaves out:
 //
+//   - stores.go opens a data directory after dircheck.go has read all of it, with boltcheck.go,
+//     walcheck.go and walsegment.go for the stores' file formats.
+//   - checked.go and checksum.go add checksums to entries and terms, and verify them at each read.
+//   - watermark.go records how much the stores hold, so that lost writes are detected.
+//   - damage.go reports damage without a panic.
 //   - logstore.go opens the log, in bolt or in a write-ahead log, and the votes.
 //   - walrepair.go repairs segments of a write-ahead log that were not sealed completely.
 //   - votes.go orders the two writes of a vote so that a crash between them is harmless.

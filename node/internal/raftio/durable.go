@@ -33,7 +33,7 @@ type Durable struct {
 	// writing is held, by sending to it, during a write, so that no write begins after one that
 	// failed. A goroutine that waited for a mutex instead would stop virtual time in tests.
 	writing chan struct{}
-	err     error
+	err     atomic.Pointer[error] // the first failure
 }
 
 var (
@@ -50,15 +50,38 @@ func NewDurable(log raft.LogStore, votes raft.StableStore) *Durable {
 	}
 }
 
-// OnFailure has stop called at the first failure, from within the write. It must not wait for raft.
-func (d *Durable) OnFailure(stop func()) { d.stop.Store(&stop) }
+// OnFailure has stop called at the first failure, from within the call that failed, or now if that
+// is past. stop may be called twice, and must not wait for raft.
+func (d *Durable) OnFailure(stop func()) {
+	if d.stop.Store(&stop); d.failure() != nil {
+		stop()
+	}
+}
+
+// Fail ends all writing and stops raft, unless there was an earlier failure. It does not block.
+func (d *Durable) Fail(err error) {
+	if !d.err.CompareAndSwap(nil, &err) {
+		return
+	}
+	d.Failed <- err
+	if stop := d.stop.Load(); stop != nil {
+		(*stop)()
+	}
+}
+
+func (d *Durable) failure() error {
+	if err := d.err.Load(); err != nil {
+		return *err
+	}
+	return nil
+}
 
 // write does one write, unless an earlier one failed.
 func (d *Durable) write(what string, do func() error) error {
 	d.writing <- struct{}{}
 	defer func() { <-d.writing }()
-	if d.err != nil {
-		return d.err
+	if err := d.failure(); err != nil {
+		return err
 	}
 	began := time.Now()
 	err := d.Pending.Track(do)
@@ -66,13 +89,9 @@ func (d *Durable) write(what string, do func() error) error {
 		d.Wrote(time.Since(began))
 	}
 	if err != nil {
-		d.err = fmt.Errorf("%w: %s: %w", ErrStorage, what, err)
-		d.Failed <- d.err
-		if stop := d.stop.Load(); stop != nil {
-			(*stop)()
-		}
+		d.Fail(fmt.Errorf("%w: %s: %w", ErrStorage, what, err))
 	}
-	return d.err
+	return d.failure()
 }
 
 // StoreLog appends an entry.

@@ -119,7 +119,9 @@ func startsElection(rpc raft.RPC) bool {
 
 func (in *inbox) receive(rpc raft.RPC) {
 	request, _ := rpc.Command.(*raft.AppendEntriesRequest)
-	switch {
+	switch corrupt := verifyReceived(request); {
+	case corrupt != nil:
+		in.reject(rpc, corrupt)
 	case isDiskProbe(request):
 		in.answerProbe(rpc, request.Term)
 	case isHeartbeat(request):

@@ -7,7 +7,6 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"syscall"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -40,7 +39,8 @@ const (
 var ErrInUse = errors.New("in use by another process")
 
 // OpenBolt opens the votes in a data directory, and perhaps the log. The lock on the file is the
-// lock of the whole directory: only one process can have it open.
+// lock of the whole directory: only one process can have it open. OpenBolt and OpenLog verify
+// nothing: see OpenStores.
 func OpenBolt(dir string) (*raftboltdb.BoltStore, error) {
 	bolt, err := raftboltdb.New(raftboltdb.Options{
 		Path: filepath.Join(dir, boltFile),
@@ -56,7 +56,7 @@ func OpenBolt(dir string) (*raftboltdb.BoltStore, error) {
 	case errors.Is(err, bolterrors.ErrTimeout):
 		return nil, ErrInUse
 	case err != nil:
-		return nil, openError(err)
+		return nil, damaged(filepath.Join(dir, boltFile), err)
 	}
 	return bolt, nil
 }
@@ -105,26 +105,16 @@ func openWAL(
 ) (raft.LogStore, io.Closer, error) {
 	meta := &metadb.BoltMetaDB{}
 	if err := repairWAL(path, meta, log); err != nil {
-		return nil, nil, errors.Join(openError(err), meta.Close())
+		return nil, nil, errors.Join(damaged(path, err), meta.Close())
 	}
 	wal, err := raftwal.Open(path, raftwal.WithLogger(log), raftwal.WithMetaStore(meta))
 	if err != nil {
-		return nil, nil, errors.Join(openError(err), meta.Close())
+		return nil, nil, errors.Join(damaged(path, err), meta.Close())
 	}
 	if err := dropCovered(wal, snapshots); err != nil {
 		return nil, nil, errors.Join(err, wal.Close())
 	}
 	return wal, wal, nil
-}
-
-// openError adds how to recover to the error of a log that does not open, unless the cause is the
-// file system: those errors name the file and say what is wrong.
-func openError(err error) error {
-	if errors.Is(err, fs.ErrPermission) || errors.Is(err, syscall.ENOSPC) ||
-		errors.Is(err, syscall.EROFS) {
-		return err
-	}
-	return fmt.Errorf("log: %w: %s", err, wayOut)
 }
 
 func otherStore(has, wanted string) error {

@@ -37,8 +37,7 @@ func NewRaft(config *raft.Config, fsm raft.FSM, logs raft.LogStore, stable raft.
 		return nil, err
 	}
 	if first > last+1 {
-		return nil, fmt.Errorf("the log begins with entry %d, and the snapshot before it is missing: %s",
-			first, wayOut)
+		return nil, missing("a snapshot", fmt.Sprintf("the log begins with entry %d", first))
 	}
 	restored := *config
 	restored.NoSnapshotRestoreOnStart = true
@@ -48,7 +47,7 @@ func NewRaft(config *raft.Config, fsm raft.FSM, logs raft.LogStore, stable raft.
 		Transport: network, inbox: in, election: &electionTimeout{base: config.ElectionTimeout},
 		started: make(chan struct{}),
 	}
-	r, err := raft.NewRaft(&restored, fsm, logs, stable, snapshots, guarded)
+	r, err := raft.NewRaft(&restored, fsm, haltingLog{logs}, stable, snapshots, guarded)
 	if err != nil {
 		return nil, err
 	}
@@ -68,7 +67,7 @@ func readable(r *Raft, err error, panicked any) (*Raft, error) {
 	case runtime.Error:
 		panic(problem)
 	case error:
-		return nil, fmt.Errorf("the log is damaged: %w: %s", problem, wayOut)
+		return nil, damaged("the log", problem)
 	}
 	panic(panicked)
 }
@@ -86,7 +85,7 @@ func restoreNewest(fsm raft.FSM, snapshots raft.SnapshotStore) (last uint64, err
 		err = errors.Join(fsm.Restore(source), source.Close())
 	}
 	if err != nil {
-		return 0, fmt.Errorf("snapshot %s is damaged: %w: %s", newest, err, wayOut)
+		return 0, damaged("snapshot "+newest, err)
 	}
 	return list[0].Index, nil
 }

@@ -1,6 +1,7 @@
 package raftio
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -23,11 +24,11 @@ const (
 	unfinished   = ".tmp"
 	// snapshotMeta is the file of a snapshot that describes it.
 	snapshotMeta = "meta.json"
+	// snapshotState is the file with the state machine's data.
+	snapshotState = "state.bin"
 )
 
-// wayOut says what to do about a data directory that has lost a part.
-const wayOut = "restore the missing files, or remove this node from the cluster and rejoin it " +
-	"with an empty data directory"
+var errSnapshotMeta = errors.New(snapshotMeta + " does not describe this snapshot")
 
 // OpenSnapshots opens the snapshots in a data directory, which must be locked. It removes what is
 // left of snapshots that a crash has cut off. It fails if the newest one cannot be read:
@@ -53,7 +54,7 @@ func OpenSnapshots(dir string, log hclog.Logger) (raft.SnapshotStore, error) {
 		case !e.IsDir() || !strings.HasSuffix(path, unfinished) && broken == nil:
 			continue
 		case !strings.HasSuffix(path, unfinished) && (len(list) == 0 || isAfter(e.Name(), list[0])):
-			return nil, fmt.Errorf("snapshot %s is damaged: %w: %s", path, broken, wayOut)
+			return nil, damaged(path, broken)
 		}
 		if err := os.RemoveAll(path); err != nil {
 			return nil, err
@@ -64,6 +65,41 @@ func OpenSnapshots(dir string, log hclog.Logger) (raft.SnapshotStore, error) {
 		return &tidySink{sink, filepath.Join(dir, sink.ID()+unfinished)}
 	}
 	return &wrappedSnapshots{store, wrap}, nil
+}
+
+// checkNewestSnapshot verifies the newest snapshot in dir, and returns it; nil: there is none.
+func checkNewestSnapshot(dir string, store raft.SnapshotStore) (*raft.SnapshotMeta, error) {
+	list, err := store.List()
+	if err != nil {
+		return nil, err
+	}
+	entries, err := os.ReadDir(dir)
+	if err != nil {
+		return nil, err
+	}
+	for _, e := range entries {
+		path := filepath.Join(dir, e.Name())
+		if e.IsDir() && !strings.HasSuffix(path, unfinished) &&
+			(len(list) == 0 || isAfter(e.Name(), list[0])) {
+			return nil, damaged(path, cmp.Or(checkMeta(path), errSnapshotMeta))
+		}
+	}
+	if len(list) == 0 {
+		return nil, nil
+	}
+	newest := list[0]
+	path := filepath.Join(dir, newest.ID)
+	_, state, err := store.Open(newest.ID) // which verifies the state's checksum
+	if err != nil {
+		return nil, damaged(path, err)
+	}
+	defer state.Close()
+	info, err := os.Stat(filepath.Join(path, snapshotState))
+	if err == nil && (info.Size() != newest.Size ||
+		!strings.HasPrefix(newest.ID, fmt.Sprintf("%d-%d-", newest.Term, newest.Index))) {
+		err = errSnapshotMeta
+	}
+	return newest, damaged(path, err)
 }
 
 // checkMeta returns what is wrong with the description of a snapshot.

@@ -66,10 +66,11 @@ func startOn(t *testing.T, dir string, first uint64, lost ...uint64) error {
 	return r.Shutdown().Error()
 }
 
-func wantWayOut(t *testing.T, what string, err error, want string) {
+func wantDamage(t *testing.T, what string, err error, want string) {
 	t.Helper()
-	if err == nil || !strings.Contains(err.Error(), want) || !strings.Contains(err.Error(), wayOut) {
-		t.Errorf("%s: got %v, want %q and the way out", what, err, want)
+	if err == nil || !strings.Contains(err.Error(), want) ||
+		!strings.Contains(err.Error(), ClusterRemedy) {
+		t.Errorf("%s: got %v, want %q and the remedy", what, err, want)
 	}
 }
 
@@ -86,8 +87,8 @@ func TestADamagedSnapshotIsNamed(t *testing.T) {
 	if err := startOn(t, dir, 15); err != nil {
 		t.Fatal(err)
 	}
-	wantWayOut(t, "a log that begins too late", startOn(t, dir, 22), "entry 22")
-	wantWayOut(t, "an entry that cannot be read", startOn(t, dir, 15, 25), "the log is damaged")
+	wantDamage(t, "a log that begins too late", startOn(t, dir, 22), "entry 22")
+	wantDamage(t, "an entry that cannot be read", startOn(t, dir, 15, 25), "the log is damaged")
 	for _, file := range []string{"state.bin", snapshotMeta} {
 		path := filepath.Join(newest, file)
 		whole, err := os.ReadFile(path)
@@ -97,7 +98,7 @@ func TestADamagedSnapshotIsNamed(t *testing.T) {
 		if err := os.WriteFile(path, whole[:len(whole)/2], 0o600); err != nil {
 			t.Fatal(err)
 		}
-		wantWayOut(t, "half of "+file, startOn(t, dir, 15), filepath.Base(newest)+" is damaged")
+		wantDamage(t, "half of "+file, startOn(t, dir, 15), filepath.Base(newest)+" is damaged")
 		if err := os.WriteFile(path, whole, 0o600); err != nil {
 			t.Fatal(err)
 		}
@@ -108,7 +109,7 @@ func TestADamagedSnapshotIsNamed(t *testing.T) {
 	if err := os.RemoveAll(filepath.Join(dir, snapshotsDir)); err != nil {
 		t.Fatal(err)
 	}
-	wantWayOut(t, "no snapshots", startOn(t, dir, 15), "entry 15")
+	wantDamage(t, "no snapshots", startOn(t, dir, 15), "entry 15")
 }
 
 // TestWhatACrashLeavesIsRemoved: snapshots that were cut off, or half removed, once took their

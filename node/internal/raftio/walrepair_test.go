@@ -110,7 +110,7 @@ func TestWALThatLostEntries(t *testing.T) {
 	before, _ := filepath.Glob(files)
 	err := l.open()
 	if err == nil || !strings.Contains(err.Error(), "entry 21") ||
-		!strings.Contains(err.Error(), wayOut) {
+		!strings.Contains(err.Error(), ClusterRemedy) {
 		t.Errorf("got %v, want an error that names entry 21 and how to recover", err)
 	}
 	if after, _ := filepath.Glob(files); !slices.Equal(after, before) {

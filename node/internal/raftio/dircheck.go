@@ -1,0 +1,294 @@
+package raftio
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"github.com/hashicorp/go-hclog"
+	"github.com/hashicorp/raft"
+	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
+	"github.com/hashicorp/raft-wal/metadb"
+	"go.etcd.io/bbolt"
+	bolterrors "go.etcd.io/bbolt/errors"
+)
+
+// Files of a data directory that package node writes. Every release creates them after boltFile,
+// and ClusterFile after it has applied an entry, so they show that data is missing.
+const (
+	IDFile      = "node-id"
+	DiskFile    = "disk-id"
+	ClusterFile = "cluster-id"
+)
+
+// The buckets of raft-boltdb, and the key under which hashicorp/raft stores its term.
+const (
+	logsBucket     = "logs"
+	votesBucket    = "conf"
+	currentTermKey = "CurrentTerm"
+)
+
+// boltInitialPages is the size with which bbolt creates a file.
+const boltInitialPages = 4
+
+var errLostMeta = errors.New("a meta page is corrupt, so the last write may be lost")
+
+// verifier reads a whole data directory, and changes nothing in it.
+type verifier struct {
+	dir string
+	// kind is the log store that the caller expects; empty: any.
+	kind string
+	// fsm, unless it is nil, is given the snapshot and the entries after it.
+	fsm raft.FSM
+
+	want *watermark // the stored one; nil: there is none
+	// exact: this release wrote to the stores last, so all of want holds. Earlier releases ignore the
+	// watermark, may truncate the log, and append entries without checksums. They reveal themselves:
+	// Raft stores its term at every start, and they store it without a checksum.
+	exact bool
+
+	found       watermark
+	incomplete  bool   // the first start crashed while it created boltFile
+	logPath     string // the file that entries are being read from
+	runStart    uint64 // the entries from here to found.LastIndex are all there
+	maxTerm     uint64 // of any entry or the snapshot
+	hasMarked   bool   // the log has the last entry of want.Snapshot
+	tail        walTail
+	tailMissing bool
+	lostWALMeta bool
+}
+
+func (v *verifier) path(names ...string) string {
+	return filepath.Join(v.dir, filepath.Join(names...))
+}
+
+func (v *verifier) has(name string) bool {
+	_, err := os.Stat(v.path(name))
+	return err == nil
+}
+
+// wasUsed reports whether the directory has a file that is created after boltFile. An empty
+// subdirectory does not count, since it may be a mount point.
+func (v *verifier) wasUsed() bool {
+	return slices.ContainsFunc([]string{IDFile, DiskFile, ClusterFile, watermarkFile,
+		walDir + "/" + metadb.FileName, snapshotsDir + "/*/" + snapshotMeta,
+	}, func(pattern string) bool {
+		found, _ := fs.Glob(os.DirFS(v.dir), pattern) // fails only for a malformed pattern
+		return len(found) > 0
+	})
+}
+
+// distrustsTail reports whether a store that may have lost its newest writes must be refused,
+// because the node may have acknowledged them and no watermark says whether it did.
+func (v *verifier) distrustsTail() bool { return !v.exact && v.found.Term > 0 }
+
+// run verifies the directory. It fails with a *DamageError, with ErrInUse, or with an error of the
+// file system.
+func (v *verifier) run(log hclog.Logger) error {
+	path := v.path(boltFile)
+	v.logPath, v.found.ChecksumsFrom = path, 1
+	used := v.wasUsed()
+	info, err := os.Stat(path)
+	switch {
+	case errors.Is(err, fs.ErrNotExist) && used:
+		return missing(path, "the directory's other files show that a node has run on it")
+	case errors.Is(err, fs.ErrNotExist) && v.kind != "":
+		return nil
+	case err != nil:
+		return err
+	case info.Size() == 0 && used:
+		return damaged(path, errors.New("it is empty"))
+	case info.Size() == 0:
+		return nil
+	}
+	err = v.lockAndCheck(used, log)
+	if _, is := errors.AsType[*DamageError](err); is && !used &&
+		info.Size() <= int64(boltInitialPages*os.Getpagesize()) {
+		v.incomplete = true
+		return nil
+	}
+	return err
+}
+
+func (v *verifier) lockAndCheck(used bool, log hclog.Logger) error {
+	path := v.path(boltFile)
+	// A read-only open takes a shared lock, and reads only the meta pages.
+	bolt, err := raftboltdb.New(raftboltdb.Options{
+		Path: path, BoltOptions: &bbolt.Options{ReadOnly: true, Timeout: lockTimeout},
+	})
+	if errors.Is(err, bolterrors.ErrTimeout) {
+		return ErrInUse
+	}
+	if err != nil {
+		return damaged(path, err)
+	}
+	defer bolt.Close()
+	if v.want, err = readWatermark(v.dir); err != nil {
+		return err
+	}
+	indexes, err := v.checkVotes(used)
+	if err != nil {
+		return damaged(path, err)
+	}
+	if err := v.checkSnapshots(log); err != nil {
+		return err
+	}
+	for _, index := range indexes {
+		err := v.visit(index, func(entry *raft.Log) error { return bolt.GetLog(index, entry) })
+		if err != nil {
+			return damaged(path, err)
+		}
+	}
+	if len(indexes) == 0 {
+		if err := v.checkOtherLog(); err != nil {
+			return err
+		}
+	}
+	return v.checkComplete()
+}
+
+// checkVotes verifies the structure of boltFile and the terms in it. It returns the indexes of the
+// entries that the file holds.
+func (v *verifier) checkVotes(used bool) (indexes []uint64, err error) {
+	var buckets int
+	lostMeta, err := checkBolt(v.path(boltFile), func(bucket string, key, value []byte) (err error) {
+		switch {
+		case bucket != logsBucket && bucket != votesBucket:
+			return fmt.Errorf("it has the unknown bucket %.32q", bucket)
+		case key == nil:
+			buckets++
+		case bucket == logsBucket && len(key) != 8:
+			return errors.New("an entry has an invalid key")
+		case bucket == logsBucket:
+			indexes = append(indexes, binary.BigEndian.Uint64(key))
+		case string(key) == currentTermKey:
+			v.found.Term, err = decodeTerm(key, value)
+			v.exact = v.want != nil && len(value) > termLen
+		case string(key) == voteTermKey:
+			v.found.VoteTerm, err = decodeTerm(key, value)
+		}
+		return err
+	})
+	switch {
+	case err != nil:
+		return nil, err
+	case used && buckets != 2:
+		return nil, errors.New("it holds neither a log nor votes")
+	case lostMeta && v.distrustsTail():
+		return nil, errLostMeta
+	case v.want != nil && (v.found.Term < v.want.Term || v.found.VoteTerm < v.want.VoteTerm):
+		return nil, fmt.Errorf("it has term %d and a vote in term %d, but the node had stored term %d "+
+			"and a vote in term %d", v.found.Term, v.found.VoteTerm, v.want.Term, v.want.VoteTerm)
+	}
+	return indexes, nil
+}
+
+// checkSnapshots verifies the newest snapshot.
+func (v *verifier) checkSnapshots(log hclog.Logger) error {
+	if !v.has(snapshotsDir) {
+		return nil // the store would create it
+	}
+	store, err := raft.NewFileSnapshotStoreWithLogger(v.dir, keptSnapshots, log)
+	if err != nil {
+		return fmt.Errorf("snapshots: %w", err)
+	}
+	newest, err := checkNewestSnapshot(v.path(snapshotsDir), store)
+	if err != nil || newest == nil {
+		return err
+	}
+	v.found.Snapshot = newSnapshotMark(newest.ID, newest.Index, newest.Term, newest.Configuration)
+	v.maxTerm = newest.Term
+	if v.want != nil && v.want.Snapshot.Index == newest.Index &&
+		v.want.Snapshot.ID == v.found.Snapshot.ID && v.want.Snapshot != v.found.Snapshot {
+		return damaged(v.path(snapshotsDir, newest.ID, snapshotMeta),
+			errors.New("its list of members does not match its checksum"))
+	}
+	if v.fsm != nil {
+		_, err = restoreNewest(v.fsm, store)
+	}
+	return err
+}
+
+// checkOtherLog verifies the write-ahead log of a directory whose boltFile holds no entries, if it
+// has or had one.
+func (v *verifier) checkOtherLog() error {
+	switch {
+	case v.has(walDir):
+		return v.checkWAL()
+	case v.found.Term == 0:
+		return nil
+	case v.want != nil && v.want.WAL:
+		return missing(v.path(walDir), "the node has kept its log there")
+	case v.want == nil && v.kind == WAL:
+		return missing(v.path(walDir), "the node has been in a cluster, and "+boltFile+
+			" holds no entries")
+	}
+	return nil
+}
+
+// visit verifies the next entry of the log.
+func (v *verifier) visit(index uint64, read func(*raft.Log) error) error {
+	var entry raft.Log
+	if err := catchPanic(func() error { return read(&entry) }); err != nil {
+		return fmt.Errorf("entry %d: %w", index, err)
+	}
+	if err := verifyEntry(&entry, index, v.exact && index >= v.want.ChecksumsFrom); err != nil {
+		return err
+	}
+	previous, snapshot := v.found.LastIndex, v.found.Snapshot.Index
+	// A follower that has installed a snapshot may have a gap before the snapshot's end.
+	if next := max(previous, snapshot) + 1; index > next && previous == 0 {
+		return missing("a snapshot in "+v.path(snapshotsDir), fmt.Sprintf(
+			"the log in %s begins with entry %d, and no snapshot has entry %d", v.logPath, index, next))
+	} else if index > next {
+		return fmt.Errorf("entries %d to %d are neither in the log nor in a snapshot in %s",
+			next, index-1, v.path(snapshotsDir))
+	}
+	if previous == 0 || index != previous+1 {
+		v.runStart = index
+	}
+	if len(entry.Extensions) == 0 {
+		v.found.ChecksumsFrom = index + 1
+	}
+	if v.want != nil && index == v.want.Snapshot.Index {
+		v.hasMarked = entry.Term == v.want.Snapshot.Term
+	}
+	v.found.LastIndex, v.maxTerm = index, max(v.maxTerm, entry.Term)
+	if v.fsm != nil && index > snapshot && entry.Type == raft.LogCommand {
+		v.fsm.Apply(&entry)
+	}
+	return nil
+}
+
+// checkComplete verifies that the stores hold all that the node is known to have stored.
+func (v *verifier) checkComplete() error {
+	var want watermark
+	if v.want != nil {
+		want = *v.want
+	}
+	last := max(v.found.LastIndex, v.found.Snapshot.Index)
+	var lost error
+	switch {
+	case v.found.Term < v.maxTerm || v.found.Term < v.found.VoteTerm:
+		return damaged(v.path(boltFile), fmt.Errorf("it has term %d, but the node has seen term %d",
+			v.found.Term, max(v.maxTerm, v.found.VoteTerm)))
+	case v.found.Snapshot.Index < want.Snapshot.Index && !v.hasMarked:
+		return missing("a snapshot in "+v.path(snapshotsDir),
+			fmt.Sprintf("the node had stored one up to entry %d", want.Snapshot.Index))
+	case v.exact && last < want.LastIndex:
+		lost = fmt.Errorf("the log ends at entry %d, but the node had stored entry %d",
+			last, want.LastIndex)
+	case last == 0 && (want.LastIndex > 0 || v.has(ClusterFile)):
+		lost = errors.New("there are no entries and no snapshot, but the node has been in a cluster")
+	default:
+		return nil
+	}
+	if v.lostWALMeta {
+		return damaged(v.path(walDir, metadb.FileName), lost)
+	}
+	return &DamageError{Path: v.logPath, Missing: v.tailMissing, Err: lost}
+}

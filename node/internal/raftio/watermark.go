@@ -1,0 +1,161 @@
+package raftio
+
+import (
+	"bytes"
+	"encoding/binary"
+	"errors"
+	"hash/crc32"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"sync"
+
+	"github.com/hashicorp/raft"
+)
+
+// watermarkFile holds a data directory's watermark.
+const watermarkFile = "log-state"
+
+// watermark is a lower bound on what the stores of a data directory hold. A store cannot tell on
+// its own that it has lost its newest writes: it takes them for a torn write and drops them.
+//
+// The watermark is raised after a write is durable and before it is acknowledged, without a sync.
+// It is lowered, with a sync, before entries are deleted. So it is never ahead of intact stores,
+// and it is behind them only by what the kernel had not written back when the power failed.
+//
+// The record fits one sector, and is followed by its checksum.
+type watermark struct {
+	WAL            bool // the log is in walDir
+	Term, VoteTerm uint64
+	LastIndex      uint64
+	// ChecksumsFrom is the index from which on every entry has a checksum.
+	ChecksumsFrom uint64
+	Snapshot      snapshotMark // the newest one
+}
+
+// snapshotMark identifies a snapshot. The zero value stands for none.
+type snapshotMark struct {
+	Index, Term uint64
+	// ID and Members are checksums of the snapshot's id and of its configuration, which the
+	// snapshot's own checksum does not cover.
+	ID, Members uint32
+}
+
+func newSnapshotMark(id string, index, term uint64, servers raft.Configuration) snapshotMark {
+	var members []byte
+	for _, s := range servers.Servers {
+		members = append(members, byte(s.Suffrage))
+		members = append(members, string(s.ID)+"\x00"+string(s.Address)+"\x00"...)
+	}
+	return snapshotMark{
+		index, term, crc32.Checksum([]byte(id), castagnoli), crc32.Checksum(members, castagnoli),
+	}
+}
+
+func (w *watermark) encode() []byte {
+	record, _ := binary.Append(nil, binary.BigEndian, w) // fails only for fields of variable size
+	return appendChecksum(record, record, nil)
+}
+
+// readWatermark returns the watermark of a directory, or nil if it is missing or corrupt. Neither
+// is a reason to refuse the directory: the watermark holds no data of its own.
+func readWatermark(dir string) (*watermark, error) {
+	file, err := os.Open(filepath.Join(dir, watermarkFile))
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	defer file.Close()
+	w := &watermark{}
+	record, err := io.ReadAll(io.LimitReader(file, int64(len(w.encode()))))
+	if err != nil {
+		return nil, err
+	}
+	if _, err := binary.Decode(record, binary.BigEndian, w); err != nil ||
+		!bytes.Equal(record, w.encode()) {
+		return nil, nil
+	}
+	return w, nil
+}
+
+// watermarkWriter keeps the watermark of open stores.
+type watermarkWriter struct {
+	file *os.File
+
+	mu      sync.Mutex // orders the writes of the log and of snapshots
+	current watermark
+}
+
+// createWatermark durably replaces the watermark of a directory.
+func createWatermark(dir string, initial watermark) (*watermarkWriter, error) {
+	file, err := os.OpenFile(filepath.Join(dir, watermarkFile), os.O_WRONLY|os.O_CREATE, 0o600)
+	if err != nil {
+		return nil, err
+	}
+	w := &watermarkWriter{file: file}
+	err = w.update(func(m *watermark) { *m = initial })
+	if err = errors.Join(err, file.Sync(), SyncDir(dir)); err != nil {
+		return nil, errors.Join(err, file.Close())
+	}
+	return w, nil
+}
+
+// update changes the watermark, and does not sync it.
+func (w *watermarkWriter) update(change func(*watermark)) error {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	before := w.current
+	if change(&w.current); w.current == before {
+		return nil
+	}
+	_, err := w.file.WriteAt(w.current.encode(), 0)
+	return err
+}
+
+// markedSnapshots is a store that records its newest snapshot in the watermark.
+type markedSnapshots struct {
+	raft.SnapshotStore
+	watermark *watermarkWriter
+}
+
+// Create begins a snapshot.
+func (s markedSnapshots) Create(version raft.SnapshotVersion, index, term uint64,
+	servers raft.Configuration, serversIndex uint64, network raft.Transport,
+) (raft.SnapshotSink, error) {
+	sink, err := s.SnapshotStore.Create(version, index, term, servers, serversIndex, network)
+	if err != nil {
+		return nil, err
+	}
+	mark := newSnapshotMark(sink.ID(), index, term, servers)
+	return &markedSink{SnapshotSink: sink, watermark: s.watermark, mark: mark}, nil
+}
+
+type markedSink struct {
+	raft.SnapshotSink
+	watermark *watermarkWriter
+	mark      snapshotMark
+	ended     bool // a further Close succeeds without storing anything
+}
+
+// Close completes the snapshot.
+func (s *markedSink) Close() error {
+	ended := s.ended
+	s.ended = true
+	if err := s.SnapshotSink.Close(); err != nil || ended {
+		return err
+	}
+	return s.watermark.update(func(m *watermark) {
+		if s.mark.Index >= m.Snapshot.Index {
+			m.Snapshot = s.mark
+		}
+	})
+}
+
+// Cancel abandons the snapshot.
+func (s *markedSink) Cancel() error {
+	s.ended = true
+	return s.SnapshotSink.Cancel()
+}
