@@ -309,6 +309,7 @@ func (n *Node) serve() {
 	n.serving.Go(func() {
 		select {
 		case err := <-n.durable.Failed:
+			n.stopRaft() // if the failure came before OnFailure was set
 			n.fail(err)
 		case err := <-n.leadership.transfers.stuck:
 			n.fail(err)

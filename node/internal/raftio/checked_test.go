@@ -5,6 +5,7 @@ import (
 	"os"
 	"runtime"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 
@@ -61,16 +62,17 @@ func TestDamageWhileOpen(t *testing.T) {
 	})
 }
 
-// damagedLog has an entry that turns out to be damaged once found is set.
+// damagedLog has an entry that turns out to be damaged once armed is set.
 type damagedLog struct {
 	*raft.InmemStore
 	index uint64
-	found func()
+	armed atomic.Bool
+	found chan struct{} // closed by the first failed read
 }
 
 func (l *damagedLog) GetLog(index uint64, into *raft.Log) error {
-	if index == l.index && l.found != nil {
-		l.found()
+	if index == l.index && l.armed.Swap(false) {
+		close(l.found)
 		return damaged("raft.db", errDisk)
 	}
 	return l.InmemStore.GetLog(index, into)
@@ -82,7 +84,7 @@ func TestDamagedEntryIsNotApplied(t *testing.T) {
 		config := raft.DefaultConfig()
 		config.LocalID, config.Logger = "a", hclog.NewNullLogger()
 		address, network := raft.NewInmemTransport("")
-		log := &damagedLog{InmemStore: raft.NewInmemStore(), index: 2}
+		log := &damagedLog{InmemStore: raft.NewInmemStore(), index: 2, found: make(chan struct{})}
 		snapshots, fsm := raft.NewInmemSnapshotStore(), &recordingFSM{}
 		err := errors.Join(
 			raft.BootstrapCluster(config, log, log, snapshots, network,
@@ -91,18 +93,14 @@ func TestDamagedEntryIsNotApplied(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		durable, armed := NewDurable(log, log), make(chan struct{})
-		r, err := NewRaft(config, fsm, durable, durable, snapshots, network)
+		r, err := NewRaft(config, fsm, log, log, snapshots, network)
 		if err != nil {
 			t.Fatal(err)
 		}
 		synctest.Wait() // the election is yet to come
-		log.found = func() { close(armed) }
-		<-armed
-		durable.Fail(errDisk)
-		var stopped raft.Future
-		durable.OnFailure(func() { stopped = r.Shutdown() }) // after the failure
-		if err := stopped.Error(); err != nil || len(fsm.applied) > 0 {
+		log.armed.Store(true)
+		<-log.found
+		if err := r.Shutdown().Error(); err != nil || len(fsm.applied) > 0 {
 			t.Errorf("got %v, and %d entries were applied", err, len(fsm.applied))
 		}
 	})

@@ -50,13 +50,9 @@ func NewDurable(log raft.LogStore, votes raft.StableStore) *Durable {
 	}
 }
 
-// OnFailure has stop called at the first failure, from within the call that failed, or now if that
-// is past. stop may be called twice, and must not wait for raft.
-func (d *Durable) OnFailure(stop func()) {
-	if d.stop.Store(&stop); d.failure() != nil {
-		stop()
-	}
-}
+// OnFailure has stop called at the first failure, from within the call that failed. It must not
+// wait for raft.
+func (d *Durable) OnFailure(stop func()) { d.stop.Store(&stop) }
 
 // Fail ends all writing and stops raft, unless there was an earlier failure. It does not block.
 func (d *Durable) Fail(err error) {
