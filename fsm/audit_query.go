@@ -10,9 +10,9 @@ import (
 func AuditActions() []string {
 	return strings.Fields(`access.disable access.enable account.credit account.reset
 		budget.create budget.delete budget.update client.create client.delete client.update
-		cluster.members cluster.restore cluster.resume cluster.upgrade key.batch key.update
-		member.join member.promote member.remove member.update override.clear override.set
-		token.create token.revoke virtualkey.create virtualkey.revoke`)
+		cluster.members cluster.recover cluster.restore cluster.resume cluster.upgrade
+		key.batch key.update member.join member.promote member.remove member.update
+		override.clear override.set token.create token.revoke virtualkey.create virtualkey.revoke`)
 }
 
 // AuditQuery selects records. A zero field selects all.

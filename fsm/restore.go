@@ -59,7 +59,7 @@ func (s *State) readItems(in *itemReader) error {
 	}
 	s.t, s.epoch, s.index, s.term = h.T, h.Epoch, h.Index, h.Term
 	s.entries, s.digest, s.last, s.origin = h.Entries, h.Digest, h.Last, h.Origin
-	s.version, s.cluster = max(h.Rules, version1), h.Cluster
+	s.version, s.cluster, s.recovered = max(h.Rules, version1), h.Cluster, h.Recovered
 	s.readAudit(h.Audit)
 	if h.Access != nil {
 		s.access = newAccessItem(h.Access.Revision, h.Access.Clients)

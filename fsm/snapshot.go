@@ -57,6 +57,7 @@ type header struct {
 	Usage      *usageItem       `cbor:"38,keyasint,omitempty"`
 
 	VirtualKeys *virtualKeysItem `cbor:"47,keyasint,omitempty"`
+	Recovered   *RecoveryPoint   `cbor:"60,keyasint,omitempty"`
 }
 
 type budgetItem struct {
@@ -121,7 +122,7 @@ func (s *State) image(frozen bool) *Image {
 		Term: s.term, Entries: s.entries, Digest: s.digest, Last: s.last,
 		Budgets: len(s.budgets), Tombstones: len(s.tombstones), Sessions: len(s.sessions),
 		Origin: s.origin, Calendar: s.calendar.item(), Cluster: s.cluster, Retired: len(s.retired),
-		Reserved: s.reservations.list.n, Audit: s.audit.item(),
+		Reserved: s.reservations.list.n, Audit: s.audit.item(), Recovered: s.recovered,
 	}}
 	if s.version.has(featureVersioning) {
 		m.head.Rules = s.version

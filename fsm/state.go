@@ -10,8 +10,8 @@ import (
 	"github.com/leased-io/leased/trace"
 )
 
-// State is the whole replicated state. Only Apply changes it. It is not safe for concurrent use:
-// FSM guards it with a lock.
+// State is the whole replicated state. Only Apply and FSM.Recover change it. It is not safe for
+// concurrent use: FSM guards it with a lock.
 type State struct {
 	// t is cluster time, 0..MaxStamp. It never goes back (R4).
 	t budget.Instant
@@ -34,6 +34,8 @@ type State struct {
 	cluster string
 	// origin is set if this cluster took the place of another one.
 	origin *origin
+	// recovered is set if this cluster was rebuilt from one member of another one. It is read-only.
+	recovered *RecoveryPoint
 	// err says why the state takes no more entries. It is nil while the state takes them.
 	err error
 

@@ -24,10 +24,7 @@ func (s *State) beginRestore(c *TakeOver) Result {
 	case !s.canRemove(slices.DeleteFunc(slices.Collect(maps.Values(s.limits)), isRetired)):
 		return full("graves", s.bounds.tombstones)
 	}
-	for _, id := range slices.Sorted(maps.Keys(s.sessions)) {
-		s.endSession(s.sessions[id], false)
-	}
-	s.overdue = false
+	s.endAllSessions()
 	var early []budget.Budget
 	for _, name := range s.BudgetNames() {
 		early = append(early, s.budgets[name].asPut())

@@ -32,9 +32,12 @@ func (s *State) Version() Version { return s.version }
 // ClusterID returns the cluster's id, ClusterIDLen hex digits, or "" before version 2.
 func (s *State) ClusterID() string { return s.cluster }
 
-// ClusterBefore returns the id of the cluster that this one was restored from, or "" if there was
-// none or it had no id.
+// ClusterBefore returns the id of the cluster that this one was restored or recovered from last, or
+// "" if there was none or it had no id.
 func (s *State) ClusterBefore() string {
+	if r := s.recovered; r != nil && (s.origin == nil || r.Restored) {
+		return r.From
+	}
 	if s.origin == nil {
 		return ""
 	}

@@ -1,0 +1,116 @@
+package fsm
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+)
+
+// Recover turns the state of one surviving member into that of a new cluster. It is no Command,
+// because a cluster without a quorum commits nothing: the survivor applies it offline and stores
+// the result as a snapshot, which all later members receive.
+//
+// The lost majority may have committed entries that the survivor lacks. So the new cluster skips
+// the serial numbers that those may have assigned, as after a TakeOver, and ends all sessions,
+// whose holders may know later leases and revisions. Their leases count as spent. Unlike a
+// TakeOver, it closes no limit.
+type Recover struct {
+	Cluster string        // the new cluster's id
+	Member  ClusterMember // its only member
+	Actor   Actor
+	// LastIndex and LastTerm are those of the survivor's last Raft log entry, of any type.
+	LastIndex, LastTerm uint64
+}
+
+// RecoveryPoint is what a state remembers of its latest Recover.
+type RecoveryPoint struct {
+	// From is the old cluster's id, or "" if it had none.
+	From string `cbor:"1,keyasint,omitempty"`
+	// LastIndex is that of the Recover, and Index is the state's index right after it.
+	LastIndex uint64 `cbor:"2,keyasint"`
+	Index     uint64 `cbor:"3,keyasint"`
+	// Restored is set if the cluster had been restored from a backup before.
+	Restored bool `cbor:"4,keyasint,omitempty"`
+}
+
+// RecoveryPoint returns the latest recovery, or false if there was none.
+func (s *State) RecoveryPoint() (RecoveryPoint, bool) {
+	if s.recovered == nil {
+		return RecoveryPoint{}, false
+	}
+	return *s.recovered, true
+}
+
+// Recover applies r, and raises the cluster version to LatestVersion, because earlier releases
+// cannot read the result. It changes nothing if it returns an error. Raft must not be running.
+func (f *FSM) Recover(r Recover) error {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if err := f.state.checkRecover(r); err != nil {
+		return err
+	}
+	f.state.recoverCluster(r)
+	f.publishLocked()
+	return nil
+}
+
+func (s *State) checkRecover(r Recover) error {
+	switch problem := (RecordCluster{Members: []ClusterMember{r.Member}}).problem(); {
+	case s.err != nil:
+		return s.err
+	case problem != "":
+		return fmt.Errorf("fsm: recover: %s", problem)
+	case !ValidClusterID(r.Cluster) || r.Cluster == s.cluster:
+		return fmt.Errorf("fsm: recover: cluster: is %.40q, must be %d hex digits and a new id",
+			r.Cluster, ClusterIDLen)
+	case r.LastIndex < s.index || r.LastTerm < max(1, s.term):
+		return fmt.Errorf("fsm: recover: the log ends with entry %d of term %d, and the state has "+
+			"entry %d of term %d", r.LastIndex, r.LastTerm, s.index, s.term)
+	}
+	for i, n := range s.last.list() {
+		if n > MaxSerial-SerialJump {
+			return fmt.Errorf("fsm: recover: the last %s is %d, must be at most %d",
+				counterNames[i], n, int64(MaxSerial-SerialJump))
+		}
+	}
+	return nil
+}
+
+func (s *State) recoverCluster(r Recover) {
+	point := RecoveryPoint{From: s.cluster, LastIndex: r.LastIndex, Restored: s.origin != nil}
+	version := s.version
+	apply := func(c Command) {
+		s.Apply(s.index+1, s.term, Entry{Epoch: s.epoch, Stamp: s.t, Commands: []Command{c}})
+	}
+	s.Apply(r.LastIndex+1, r.LastTerm, Entry{Open: true})
+	apply(Command{Upgrade: &Upgrade{Version: LatestVersion, Cluster: r.Cluster}})
+
+	s.cluster = r.Cluster
+	s.endAllSessions()
+	s.last = s.last.plus(SerialJump)
+	for _, name := range s.BudgetNames() { // watchers wait for a revision above the one they know
+		s.revise(s.budgets[name])
+	}
+	if s.access.Revision > 0 {
+		s.access.Revision += SerialJump
+	}
+	record := AuditRecord{Category: AuditCluster, Action: "cluster.recover", Target: r.Member.ID,
+		Actor: r.Actor.Bounded()}
+	record.addChange("cluster", point.From, r.Cluster)
+	record.addChange("last_index", "", strconv.FormatUint(r.LastIndex, 10))
+	s.audit.add(&record)
+
+	apply(Command{Actor: &r.Actor,
+		RecordCluster: &RecordCluster{Members: []ClusterMember{r.Member}, Upgraded: version}})
+	point.Index = s.index
+	s.recovered = &point
+}
+
+// endAllSessions ends every session. Its leases count as spent.
+func (s *State) endAllSessions() {
+	for _, id := range slices.Sorted(maps.Keys(s.sessions)) {
+		s.endSession(s.sessions[id], false)
+	}
+	s.overdue = false
+}
