@@ -26,6 +26,9 @@ type newcomer struct {
 	ends   time.Time // of the round
 	rounds int
 	steady int // rounds in a row in which it kept up
+
+	since  time.Time     // when its first round began
+	awaits raft.ServerID // the voter for which it was last logged to wait: see promoteOrReplace
 }
 
 // round is how long a round lasts: an election timeout, as in the thesis. What a newcomer lacks
@@ -33,16 +36,18 @@ type newcomer struct {
 func (m *membership) round() time.Duration { return m.heartbeat }
 
 // lead has a leader add the servers that are seen, as non-voters, promote those that have caught
-// up, and correct the addresses of those that moved. A change that fails, or meets another one
-// under way, is tried again at the next look.
+// up, remove the voters that they replace, and correct the addresses of those that moved. A change
+// that fails, or meets another one under way, is tried again at the next look.
 func (m *membership) lead(ctx context.Context) {
 	if m.leadership.current.Load() == nil {
 		clear(m.newcomers)
+		m.leftoverSince = time.Time{}
 		return
 	}
 	select {
 	case m.changing <- struct{}{}:
 		m.record(ctx, clusterChange{}) // what an earlier leader may have left unrecorded
+		m.removeLeftover(ctx)
 		<-m.changing
 	default:
 	}
@@ -80,7 +85,7 @@ func (m *membership) consider(ctx context.Context, a member) {
 	case !in || was != is:
 		m.admit(ctx, a)
 	case server.Suffrage == raft.Nonvoter && m.keptUp(a.id):
-		m.promote(ctx, server)
+		m.promoteOrReplace(ctx, server)
 	}
 }
 
@@ -98,15 +103,13 @@ func (m *membership) admit(ctx context.Context, a member) {
 }
 
 // promote makes a non-voter a voter.
-func (m *membership) promote(ctx context.Context, s raft.Server) {
-	before := m.configuration()
+func (m *membership) promote(s raft.Server) {
 	if err := m.raft.AddVoter(s.ID, s.Address, 0, changeTimeout).Error(); err != nil {
 		m.log.Warn("failed to promote node to voter", "server", s.ID, "error", err)
 		return
 	}
 	delete(m.newcomers, string(s.ID))
 	m.log.Info("node caught up and was promoted to voter", "server", s.ID)
-	m.record(ctx, clusterChange{servers: before})
 }
 
 // keptUp ends a newcomer's round, if its time is over, and reports whether the newcomer may vote
@@ -115,7 +118,7 @@ func (m *membership) keptUp(id string) bool {
 	n, now := m.newcomers[id], time.Now()
 	switch {
 	case n == nil:
-		m.newcomers[id] = &newcomer{goal: m.raft.LastIndex(), ends: now.Add(m.round())}
+		m.newcomers[id] = &newcomer{goal: m.raft.LastIndex(), ends: now.Add(m.round()), since: now}
 		return false
 	case now.Before(n.ends):
 		return false

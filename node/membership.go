@@ -28,7 +28,8 @@ const (
 )
 
 // membership knows the servers of the cluster and where they are. It founds the cluster
-// (founding.go), and while this node leads it adds servers (join.go) and removes them (remove.go).
+// (founding.go), and while this node leads it adds servers (join.go), replaces dead ones
+// (replacement.go) and removes them on request (remove.go).
 type membership struct {
 	raft       *raftio.Raft
 	leadership *leadership
@@ -59,6 +60,7 @@ type membership struct {
 	loggedAlone   bool            // it was logged that no other server is reached
 	company       time.Time       // when another server was seen last, or the node started
 	saved         []knownServer   // as they were written down last
+	leftoverSince time.Time       // since when this leader has seen a roster.leftover, or zero
 	newcomers     map[string]*newcomer
 
 	changes sync.WaitGroup // goroutines that wait for a change that a caller asked for

@@ -39,6 +39,8 @@ type nodes struct {
 	mu      sync.Mutex
 	servers []*server
 	byID    map[string]*node.Node // those that are up
+	// replaced counts the voters that the cluster removed by itself: see welcome.
+	replaced int
 }
 
 // life is one cluster's.

@@ -185,7 +185,8 @@ func (c *nodes) assembled(ctx context.Context) error {
 
 // welcome empties the disk of a newcomer that the cluster takes for one that was removed, as it
 // says that one should: the leader that was adding it has sent it entries, and was deposed before
-// others had them. Nobody was removed who has voted and was not asked to leave.
+// others had them. It does the same for a voter that a newcomer replaced during a long fault. Each
+// newcomer explains one such removal, and nobody else is removed without being asked to leave.
 func (c *nodes) welcome(ctx context.Context, n *node.Node) error {
 	if n.Status().State != "removed" {
 		return nil
@@ -194,6 +195,10 @@ func (c *nodes) welcome(ctx context.Context, n *node.Node) error {
 	c.mu.Lock()
 	refused := s.role == member
 	voted := s.voted || s.founder
+	if refused && voted && c.replaced < len(c.servers)-c.o.Nodes {
+		c.replaced++
+		voted = false
+	}
 	c.mu.Unlock()
 	switch {
 	case !refused:
