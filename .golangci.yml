@@ -55,7 +55,7 @@ linters:
           files: ["${base-path}/core/**", "!$test"]
           deny:
             - pkg: github.com/leased-io/leased
-              desc: core/budget imports no other package of ours, and core/access that one only
+              desc: core/budget imports no other package of ours, and the others that one only
           allow:
             - github.com/leased-io/leased/core/access$
             - github.com/leased-io/leased/core/budget$
@@ -123,6 +123,7 @@ linters:
             - github.com/leased-io/leased/fsm$
             - github.com/leased-io/leased/fsm/
             - github.com/leased-io/leased/core/access$
+            - github.com/leased-io/leased/core/backup$
             - github.com/leased-io/leased/core/budget$
             - github.com/leased-io/leased/lease$
             - github.com/leased-io/leased/trace$
@@ -138,6 +139,7 @@ linters:
             - github.com/leased-io/leased/fsm$
             - github.com/leased-io/leased/fsm/
             - github.com/leased-io/leased/core/access$
+            - github.com/leased-io/leased/core/backup$
             - github.com/leased-io/leased/core/budget$
             - github.com/leased-io/leased/lease$
             - github.com/leased-io/leased/trace$
@@ -192,6 +194,7 @@ linters:
             - github.com/leased-io/leased/fsm$
             - github.com/leased-io/leased/lease$
             - github.com/leased-io/leased/core/access$
+            - github.com/leased-io/leased/core/backup$
             - github.com/leased-io/leased/core/budget$
             - github.com/leased-io/leased/budget/zones$
             # A door is a client of its own node.
@@ -242,6 +245,7 @@ linters:
             - github.com/leased-io/leased/lease$
             - github.com/leased-io/leased/sizing$
             - github.com/leased-io/leased/core/access$
+            - github.com/leased-io/leased/core/backup$
             - github.com/leased-io/leased/core/budget$
             - github.com/leased-io/leased/trace$
             - github.com/leased-io/leased/transport/leasedv1$
@@ -269,6 +273,7 @@ linters:
             - github.com/leased-io/leased/budget$
             - github.com/leased-io/leased/budget/zones$
             - github.com/leased-io/leased/core/access$
+            - github.com/leased-io/leased/core/backup$
             - github.com/leased-io/leased/core/budget$
             - github.com/leased-io/leased/trace$
             - github.com/leased-io/leased/fsm$
@@ -693,21 +698,21 @@ linters:
       - path: _test\.go$
         linters: [funlen]
       # The pure rules hold in the pure packages, outside tests.
-      - path-except: ^(core/access|core/budget|lease|sizing|fsm|internal/unreplicated|spec/twin)/
+      - path-except: ^(core/access|core/backup|core/budget|lease|sizing|fsm|internal/unreplicated|spec/twin)/
         linters: [forbidigo]
         text: '"pure: '
       - path: _test\.go$
         linters: [forbidigo]
         text: '"pure: '
       # Floats are banned where state is replicated.
-      - path-except: ^(core/access|core/budget|fsm)/
+      - path-except: ^(core/access|core/backup|core/budget|fsm)/
         linters: [forbidigo]
         text: '"integers: '
       - path: _test\.go$
         linters: [forbidigo]
         text: '"integers: '
       # Sleeping is banned in the pure packages and in every test.
-      - path-except: (^(core/access|core/budget|lease|sizing|fsm|internal/unreplicated|spec/twin)/.*|_test)\.go$
+      - path-except: (^(core/access|core/backup|core/budget|lease|sizing|fsm|internal/unreplicated|spec/twin)/.*|_test)\.go$
         linters: [forbidigo]
         text: '"sleep: '
       - path: ^internal/testseed/

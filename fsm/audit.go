@@ -96,7 +96,8 @@ func (c AuditCategory) String() string {
 
 // AuditRecord describes one change. It shares its Changes with the state, so they are read-only.
 type AuditRecord struct {
-	// ID numbers a cluster's records from 1. It is 0 before version 7, which keeps no history.
+	// ID numbers a cluster's records from 1. It is 0 before version 7, which keeps no history, and
+	// for a record that is not stored: see evictsRestored.
 	ID       uint64        `cbor:"1,keyasint"`
 	Actor    Actor         `cbor:"2,keyasint"`
 	Category AuditCategory `cbor:"3,keyasint"`
@@ -163,7 +164,12 @@ type auditState struct {
 func (h *auditState) add(r *AuditRecord) {
 	h.Last++
 	r.ID = h.Last
-	queue, size := append(h.Queues[r.Category], r), h.bytes[r.Category]+r.size()
+	h.store(r, append(h.Queues[r.Category], r))
+}
+
+// store replaces the queue of a record's category by one that has the record too.
+func (h *auditState) store(r *AuditRecord, queue []*AuditRecord) {
+	size := h.bytes[r.Category] + r.size()
 	for len(queue) > MaxAuditRecords || size > MaxAuditBytes {
 		queue, size = queue[1:], size-queue[0].size()
 	}

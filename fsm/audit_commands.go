@@ -43,7 +43,7 @@ func (s *State) describeCommand(c *Command) describer {
 		return s.describeRevokedVirtualKeys(c.RevokeVirtualKeys)
 	case c.TakeOver != nil:
 		return s.describeRestore(c.TakeOver)
-	case c.Load != nil: // pages of usage are not recorded
+	case c.Load != nil: // pages of usage and of the ledger are not recorded
 		return describeSwitch(c.Load.Finish, "cluster.restore", "finished")
 	case c.Resume != nil:
 		return describeSwitch(true, "cluster.resume", "resumed")
@@ -68,7 +68,7 @@ func (s *State) doAudited(i int, c *Command) Result {
 		if c.Actor != nil {
 			r.Actor = c.Actor.Bounded()
 		}
-		if s.HasAudit() {
+		if s.HasAudit() && !s.evictsRestored(&r) {
 			s.audit.add(&r)
 		}
 		s.audited = append(s.audited, Audited{i, r})

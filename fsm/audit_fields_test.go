@@ -21,7 +21,7 @@ var auditedFields = map[string]string{
 	"Credit":        "ID Budget Key Labels Metric Per Kind Amount Reset",
 	"PutAccess":     "Clients (Expect) (Open)",
 	"TakeOver":      "Backup (Last) Cluster (Removed) Access (Staged) Adopt",
-	"Load":          "Backup (Budget) (Usage) Finish",
+	"Load":          "Backup (Budget) (Usage) Finish (Batch)",
 	"Resume":        "",
 	"RecordCluster": "Members Upgraded",
 

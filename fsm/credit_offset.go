@@ -80,9 +80,10 @@ func (s *State) storeOffset(l *limit, o *offset) {
 	if o.Expires = o.Cancelled.Last(); l.Independent() {
 		o.Window, o.Expires = l.window, l.end()
 	}
-	s.offsets.remove(accountOf{o.Limit, o.Key})
 	if o.Extra+o.Cancelled.Sum > 0 {
-		s.offsets.add(l, o)
+		s.offsets.put(l, o)
+	} else {
+		s.offsets.remove(accountOf{o.Limit, o.Key})
 	}
 }
 

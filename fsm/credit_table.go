@@ -61,6 +61,19 @@ func (t *offsetTable) add(l *limit, o *offset) {
 	heap.Push(&t.byExpiry, e)
 }
 
+// put adds or replaces the offset of an account. A replacement keeps its place in the list, which a
+// backup reads in pages.
+func (t *offsetTable) put(l *limit, o *offset) {
+	e := t.byAccount[accountOf{o.Limit, o.Key}]
+	if e == nil {
+		t.add(l, o)
+		return
+	}
+	stored, _ := t.list.writable(e.listIndex)
+	e.offset, *stored = o, o
+	heap.Fix(&t.byExpiry, e.heapIndex)
+}
+
 // remove removes the offset of an account, if it has one.
 func (t *offsetTable) remove(of accountOf) {
 	e := t.byAccount[of]

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"container/heap"
 	"fmt"
+	"slices"
 
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/lease"
@@ -80,6 +81,8 @@ func (s *State) expireDebts() {
 type debtTimers struct {
 	byExpiry  indexHeap[*debtTimer]
 	bySession map[lease.SessionID]*debtTimer
+	// list is for backups, which read it in pages. Only a removal moves a timer, the last one.
+	list []*debtTimer
 }
 
 type debtTimer struct {
@@ -88,6 +91,7 @@ type debtTimer struct {
 	session   lease.SessionID
 	expires   budget.Instant
 	heapIndex int
+	listIndex int
 }
 
 func (t *debtTimer) before(u *debtTimer) bool {
@@ -98,15 +102,20 @@ func (t *debtTimer) setHeapIndex(i int) { t.heapIndex = i }
 
 // set starts or moves the timer of a debt. A debt from before version 7 gets none.
 func (d *debtTimers) set(l *limit, key string, o owed) {
-	d.stop(o.Session)
 	if o.Expires == 0 {
+		d.stop(o.Session)
+		return
+	}
+	if t := d.bySession[o.Session]; t != nil {
+		t.limit, t.key, t.expires = l, key, o.Expires
+		heap.Fix(&d.byExpiry, t.heapIndex)
 		return
 	}
 	if d.bySession == nil {
 		d.bySession = map[lease.SessionID]*debtTimer{}
 	}
-	t := &debtTimer{limit: l, key: key, session: o.Session, expires: o.Expires}
-	d.bySession[o.Session] = t
+	t := &debtTimer{limit: l, key: key, session: o.Session, expires: o.Expires, listIndex: len(d.list)}
+	d.bySession[o.Session], d.list = t, append(d.list, t)
 	heap.Push(&d.byExpiry, t)
 }
 
@@ -115,6 +124,9 @@ func (d *debtTimers) stop(session lease.SessionID) {
 	if t := d.bySession[session]; t != nil {
 		heap.Remove(&d.byExpiry, t.heapIndex)
 		delete(d.bySession, session)
+		last := d.list[len(d.list)-1]
+		d.list[t.listIndex], last.listIndex = last, t.listIndex
+		d.list = slices.Delete(d.list, len(d.list)-1, len(d.list))
 	}
 }
 
@@ -134,7 +146,8 @@ func debtsExpire(s *State) error {
 			timed++
 		}
 	}
-	if n := len(s.debtTimers.byExpiry); n != timed || len(s.debtTimers.bySession) != timed {
+	if n := len(s.debtTimers.byExpiry); n != timed || len(s.debtTimers.bySession) != timed ||
+		len(s.debtTimers.list) != timed {
 		return fmt.Errorf("%d debts expire, and there are %d timers", timed, n)
 	}
 	return nil

@@ -61,6 +61,7 @@ const (
 	featureZeroCosts         = feature(version7) // a reservation may cost 0: reserve_zero.go
 
 	// Version 8.
+	featureBackupLedger     = feature(version8) // backups have a ledger: takeover_import.go
 	featureBackupPermission = feature(version8) // access.Client.Backup
 )
 
@@ -222,6 +223,8 @@ var gates = []gate{
 		isSet: func(c Command) bool {
 			return c.TakeOver != nil && hasBackupPermission(c.TakeOver.Access)
 		}},
+	{field: "Load.Batch", feature: featureBackupLedger, subject: "the ledger of a backup",
+		isSet: func(c Command) bool { return c.Load != nil && c.Load.Batch != nil }},
 }
 
 // askGate returns the gate that strips a numeric field of asks.

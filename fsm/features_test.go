@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"github.com/leased-io/leased/core/access"
+	"github.com/leased-io/leased/core/backup"
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/lease"
 )
@@ -101,6 +102,7 @@ func gatedCommands() map[string]Command {
 		"TakeOver.Adopt":  takeOver(TakeOver{Staged: true, Adopt: true}),
 		"Load":            finishStaged,
 		"Resume":          resumeUsage,
+		"Load.Batch":      importOf(backup.Batch{Ledger: backup.Ledger{Until: 1}}),
 	}
 }
 
@@ -110,7 +112,7 @@ func gateTestState(v Version, field string, c Command) (Result, string) {
 	s := newState(upgradeTo(v))
 	s.bounds.sampled = 1
 	switch {
-	case field == "Load":
+	case strings.HasPrefix(field, "Load"):
 		s.applyAt(0, gatedCommands()["TakeOver.Staged"])
 	case field == "Resume":
 		s.applyAt(0, gatedCommands()["TakeOver.Staged"], finishStaged)

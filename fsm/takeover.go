@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/leased-io/leased/core/access"
+	"github.com/leased-io/leased/core/backup"
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/lease"
 )
@@ -68,6 +69,14 @@ type origin struct {
 	Staged    bool `cbor:"44,keyasint,omitempty"`
 	Restoring bool `cbor:"45,keyasint,omitempty"`
 	Resumed   bool `cbor:"46,keyasint,omitempty"`
+	// Wall is the wall time at At, and HistoryUntil that up to which the backup's usage history is
+	// imported. These and the following fields are 0 before version 8.
+	Wall         backup.UnixMillis `cbor:"50,keyasint,omitempty"`
+	HistoryUntil backup.UnixMillis `cbor:"51,keyasint,omitempty"`
+	// HistoryRecords counts the imported records of that history.
+	HistoryRecords int `cbor:"52,keyasint,omitempty"`
+	// LastAuditID is that of the backup. This cluster's own audit records have larger IDs.
+	LastAuditID uint64 `cbor:"53,keyasint,omitempty"`
 }
 
 // Validate returns the first field that is out of its range, as what it is and must be.
@@ -115,6 +124,9 @@ func (s *State) takeOver(c *TakeOver) Result {
 	s.origin = &origin{Backup: c.Backup, At: s.t, Floor: s.last, Cluster: c.Cluster,
 		Removed: c.Removed, Timed: s.version.has(featureTimedLeases),
 		Staged: c.Staged, Restoring: c.Staged}
+	if s.HasLedger() {
+		s.origin.Wall = s.usage.wallAt(s.t)
+	}
 	if len(c.Access) > 0 {
 		s.access = newAccessItem(s.access.Revision+1, c.Access)
 	}

@@ -1,8 +1,10 @@
 package fsm
 
 import (
+	"errors"
 	"fmt"
 
+	"github.com/leased-io/leased/core/backup"
 	"github.com/leased-io/leased/core/budget"
 )
 
@@ -16,6 +18,9 @@ type Load struct {
 	Usage []budget.CarriedUsage `cbor:"3,keyasint,omitempty"`
 	// Finish ends the restore. Budget and Usage must be empty then.
 	Finish bool `cbor:"4,keyasint,omitempty"`
+	// Batch has records of the backup's ledger, and is set alone: see takeover_import.go. Version 8
+	// knows it.
+	Batch *backup.Batch `cbor:"5,keyasint,omitempty"`
 }
 
 // MaxUsagePage bounds the accounts of a Load and of a page of BackupUsage, and so the time for
@@ -27,6 +32,10 @@ func (c Load) Validate() error {
 	switch {
 	case !ValidBackupID(c.Backup):
 		return fmt.Errorf("backup: is %.70q, must be %d hex digits", c.Backup, BackupIDLen)
+	case c.Batch != nil && (c.Finish || c.Budget != "" || len(c.Usage) > 0):
+		return errors.New("batch: is set with usage or finish, must be set alone")
+	case c.Batch != nil:
+		return validateBatch(c.Batch)
 	case c.Finish && (c.Budget != "" || len(c.Usage) > 0):
 		return fmt.Errorf("finish: is set with usage of budget %.40q, must be set alone", c.Budget)
 	case len(c.Usage) > MaxUsagePage:
@@ -47,6 +56,8 @@ func (s *State) load(c *Load) Result {
 		return Result{Code: CodeInvalid, Detail: "backup: this cluster was not restored from it"}
 	case !s.origin.Restoring:
 		return Result{Code: CodeDone}
+	case c.Batch != nil:
+		return s.importLedger(c.Batch)
 	case c.Finish:
 		s.finishRestore()
 		return Result{Code: CodeDone, Changed: true}

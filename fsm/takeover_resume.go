@@ -83,8 +83,9 @@ type ClosedLimit struct {
 	Keyed   bool
 	Limit   budget.Limit // in force for keys without settings
 	OpensIn time.Duration
-	// Used is what the backup's usage takes of a limit without keys.
-	Used budget.Credits
+	// Used is what the backup's usage takes of a limit without keys, and Credit what its unspent
+	// credit adds.
+	Used, Credit budget.Credits
 }
 
 // Recovery returns the progress of the restore at now. It takes time in proportion to the number of
@@ -113,7 +114,7 @@ func (s *State) Recovery(now budget.Instant) Recovery {
 			closed := ClosedLimit{Budget: name, Keyed: p.Keyed, Limit: l.Limit,
 				OpensIn: l.opensAt(&a, "", 1, now).Sub(now)}
 			if !p.Keyed {
-				closed.Used = l.status("", now).Used
+				closed.Used, closed.Credit = l.status("", now).Used, l.unspentCredit("", now).N
 			}
 			r.Closed = append(r.Closed, closed)
 		}

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/leased-io/leased/core/backup"
 	"github.com/leased-io/leased/core/budget"
 )
 
@@ -44,6 +45,8 @@ type usage struct {
 
 	histories map[string]*history
 	bytes     int // the sum of history.bytes
+	// gaps is in order of their starts: see usage_gaps.go. A change replaces the slice.
+	gaps []backup.Gap
 	// generation invalidates every cached meter when it grows.
 	generation uint64
 	// freezes counts snapshots. Days, series and pages with a lower count are copied before a write.
@@ -75,6 +78,7 @@ func (s *State) advanceUsage(wall budget.Calendar) {
 	switch {
 	case wall != 0 && s.version.has(featureUsageHistory):
 		u.offset = millis(min(max(wall, budget.Calendar(time.Hour)), budget.MaxCalendar)) - millis(s.t)
+		u.endGaps(s.t)
 	case u.hour == 0 || s.t.Sub(u.began) < time.Hour:
 		return
 	}
@@ -136,6 +140,17 @@ func (u *usage) writableDay(h *history, i int) *usageDay {
 		h.days[i] = &d
 	}
 	return h.days[i]
+}
+
+// openDay returns a day of a history for writing, and adds it if necessary.
+func (u *usage) openDay(h *history, day int32) *usageDay {
+	i, found := h.findDay(day)
+	if !found {
+		d := &usageDay{day: day, freezes: u.freezes}
+		h.days = slices.Concat(h.days[:i], []*usageDay{d}, h.days[i:])
+		u.grow(h, d, dayBytes)
+	}
+	return u.writableDay(h, i)
 }
 
 // grow accounts for n more bytes in a writable day.

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/leased-io/leased/core/backup"
 	"github.com/leased-io/leased/core/budget"
 )
 
@@ -18,6 +19,8 @@ const usageChunk = 1024
 type usageItem struct {
 	Offset    int64 `cbor:"1,keyasint"`
 	Histories int   `cbor:"2,keyasint,omitempty"`
+
+	Gaps []backup.Gap `cbor:"3,keyasint,omitempty"`
 }
 
 type historyItem struct {
@@ -62,7 +65,7 @@ func (u *usage) image(frozen bool) (item *usageItem, histories []historyImage) {
 		u.freezes++
 		u.generation++
 	}
-	return &usageItem{u.offset, len(histories)}, histories
+	return &usageItem{u.offset, len(histories), u.gaps}, histories
 }
 
 func (out *itemWriter) usage(histories []historyImage) error {
@@ -145,7 +148,7 @@ func (s *State) readUsage(in *itemReader, item *usageItem) error {
 		return nil
 	}
 	u := &s.usage
-	u.offset, u.histories = item.Offset, map[string]*history{}
+	u.offset, u.gaps, u.histories = item.Offset, item.Gaps, map[string]*history{}
 	u.setHour(s.t)
 	for i := range item.Histories {
 		var item historyItem

@@ -2,7 +2,6 @@ package fsm
 
 import (
 	"cmp"
-	"slices"
 	"time"
 
 	"github.com/leased-io/leased/core/budget"
@@ -47,13 +46,7 @@ func (s *State) openMeter(p *policy, l *limit) {
 		h = s.addHistory(p.Name)
 	}
 	h.retention, h.template = keep, p.template.String()
-	i, found := h.findDay(u.hour.day())
-	if !found {
-		d := &usageDay{day: u.hour.day(), freezes: u.freezes}
-		h.days = slices.Concat(h.days[:i], []*usageDay{d}, h.days[i:])
-		u.grow(h, d, dayBytes)
-	}
-	d := u.writableDay(h, i)
+	d := u.openDay(h, u.hour.day())
 	open := func(kept int, hour int8, began budget.Instant) int {
 		i := d.findSeries(l.Metric, hour)
 		if i < 0 && kept > 0 {

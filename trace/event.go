@@ -137,7 +137,8 @@ const (
 	// KindResume: an operator opened Limit, which started empty after a restore, at once or from
 	// Until on. Without a Limit: long limits that are created later do not start empty; or, with OK,
 	// a staged restore is complete. Such a restore begins with a KindTakeOver that has Blocked, and
-	// keeps every limit empty in the windows that it enters meanwhile.
+	// keeps every limit empty in the windows that it enters meanwhile. With N, during such a restore:
+	// Key owes N credits of Limit from the backup.
 	KindResume Kind = "resume"
 )
 

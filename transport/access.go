@@ -98,6 +98,9 @@ var needs = map[string]need{
 	leasedv1.Recovery_Resume_FullMethodName:        byCommand,
 	leasedv1.Recovery_GetRecovery_FullMethodName:   readsAllBudgets,
 
+	leasedv1.Ledger_ExportLedger_FullMethodName: takesBackups,
+	leasedv1.Ledger_ImportLedger_FullMethodName: byCommand,
+
 	leasedv1.Usage_ListAccounts_FullMethodName: {what: "see this budget", may: mayReadSomeKeys},
 	leasedv1.Usage_GetUsage_FullMethodName:     {what: "see this budget", may: mayReadSomeKeys},
 

@@ -22,7 +22,7 @@ import (
 
 // backupMethods are the methods that the backup permission allows.
 var backupMethods = []string{"Backup", "BackupUsage", "ListBudgets", "ListKeySettings",
-	"SyncVirtualKeys"}
+	"SyncVirtualKeys", "ExportLedger"}
 
 // unrestrictedMethods do not fail for a client without permissions. They show nothing of budgets,
 // need a secret id or a session, or report a refusal inside the response.
@@ -60,6 +60,7 @@ func validRequests() map[string]string {
 		"Restore":       `{` + backup + `, "last": {}}`,
 		"BeginRestore":  `{"restore": {` + backup + `, "last": {}}}`,
 		"FinishRestore": `{` + backup + `}`,
+		"ImportLedger":  `{` + backup + `, "batch": "e30="}`, // {}
 		"LoadUsage": `{` + backup + `, "budget": "a",
 			"usage": [{"credits": [1], "for_nanos": [1]}]}`,
 		"CreateVirtualKeys": `{"keys": [{"name": "k", "hash": ` + hash + `}]}`,

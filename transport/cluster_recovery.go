@@ -161,7 +161,8 @@ func (s *recoveryServer) GetRecovery(
 		resp.Backup, resp.Restoring, resp.Resumed = r.Backup, r.Restoring, r.Resumed
 		for _, c := range r.Closed {
 			resp.Closed = append(resp.Closed, &leasedv1.ClosedLimit{Budget: c.Budget, Keyed: c.Keyed,
-				Limit: wire.EncodeLimit(c.Limit), OpensInNanos: int64(c.OpensIn), Used: int64(c.Used)})
+				Limit: wire.EncodeLimit(c.Limit), OpensInNanos: int64(c.OpensIn), Used: int64(c.Used),
+				Credit: int64(c.Credit)})
 		}
 		return resp, checkSize(resp)
 	}

@@ -192,6 +192,7 @@ func New(cfg Config) (*Server, error) {
 	leasedv1.RegisterReservationsServer(s.grpc, &reservationsServer{Server: s})
 	leasedv1.RegisterClusterServer(s.grpc, &clusterServer{Server: s, overview: cfg.overviewFunc()})
 	leasedv1.RegisterRecoveryServer(s.grpc, &recoveryServer{Server: s})
+	leasedv1.RegisterLedgerServer(s.grpc, &ledgerServer{Server: s})
 	leasedv1.RegisterUsageServer(s.grpc, &usageServer{Server: s})
 	leasedv1.RegisterVirtualKeysServer(s.grpc, &virtualKeysServer{Server: s})
 	healthv1.RegisterHealthServer(s.grpc, healthServer{s.health, s.stopping})

@@ -7,6 +7,7 @@ import (
 	"runtime"
 	"time"
 
+	"github.com/leased-io/leased/core/backup"
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/fsm"
 	"github.com/leased-io/leased/transport/leasedv1"
@@ -109,10 +110,12 @@ func (s *usageServer) GetUsage(
 		}
 		defer done()
 		var info fsm.UsageInfo
+		var gaps []backup.Gap
 		q := query
 		q.Match, err = s.selectKeys(ctx, q.Budget, req.GetKeys(),
 			func(st *fsm.State, now budget.Instant) (template string, ok bool) {
 				info, ok = st.UsageInfo(query, now)
+				gaps = st.UsageGaps(query, now)
 				return info.Template, ok
 			})
 		switch {
@@ -125,6 +128,9 @@ func (s *usageServer) GetUsage(
 		}
 		resp := &leasedv1.GetUsageResponse{KeyTemplate: info.Template, Incomplete: info.Incomplete,
 			KeptHours: uint32(info.Retention.Hours), KeptDays: uint32(info.Retention.Days)}
+		for _, g := range gaps {
+			resp.Gaps = append(resp.Gaps, encodeGap(g))
+		}
 		s.readUsage(q, resp)
 		return resp, nil
 	}

@@ -7,13 +7,14 @@ import (
 
 	"github.com/leased-io/leased/client/internal/rpc"
 	"github.com/leased-io/leased/core/access"
+	"github.com/leased-io/leased/core/backup"
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/transport/leasedv1"
 	"github.com/leased-io/leased/transport/wire"
 )
 
-// Backup is what a new cluster needs to replace a lost one: its policy, its latest serial numbers
-// and the usage of its long limits. It does not include leases.
+// Backup is what a new cluster needs to replace a lost one: its policy, its latest serial numbers,
+// the usage of its long limits and its ledger. It does not include leases.
 type Backup struct {
 	ClusterTime  time.Duration // since the cluster's first epoch began
 	AppliedIndex uint64
@@ -28,13 +29,16 @@ type Backup struct {
 	// Access is the access control policy. The restored cluster enforces it from the start.
 	Access []access.Client
 	// Overrides, Keys and Usage are each sorted by budget. Their durations count from Taken, which is
-	// zero if all three and VirtualKeys are empty.
+	// zero if all three, VirtualKeys and Ledger are empty.
 	Overrides []BackupOverride
 	Keys      []BackupKey
 	Usage     []BackupUsage
 	Taken     time.Time
 	// VirtualKeys has the keys of the LLM gateway, with hashes in place of tokens, sorted by name.
 	VirtualKeys []access.VirtualKey
+	// Ledger has the credits, debts, usage history and audit log. It is zero before cluster version 8.
+	// Its durations count from Taken.
+	Ledger backup.Ledger
 
 	// guessed is set if ParseBackup had to guess which limits were blocked: see AssumedBlocked.
 	guessed bool
@@ -59,13 +63,13 @@ type Serials struct {
 // Backup reads a backup of the cluster, confirmed by the leader, so it includes every change that
 // was acknowledged earlier. It blocks until the backup is read or ctx is done. Errors match
 // ErrClosed, ErrNotAllowed, ErrInvalid if the budgets exceed 64 MiB or a restore is incomplete,
-// ErrConflict if budgets keep changing, or ErrUnavailable together with ctx's error.
+// ErrConflict if budgets or the leader keep changing, or ErrUnavailable together with ctx's error.
 func (c *Client) Backup(ctx context.Context) (Backup, error) {
 	return c.BackupWithProgress(ctx, func(int) {})
 }
 
 // BackupWithProgress is like Backup, and calls progress after responses with the number of
-// overrides, keys and accounts that it has read.
+// overrides, keys, accounts and ledger records that it has read.
 func (c *Client) BackupWithProgress(
 	ctx context.Context, progress func(records int),
 ) (b Backup, err error) {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/leased-io/leased/client/internal/rpc"
+	"github.com/leased-io/leased/core/backup"
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/transport/leasedv1"
 	"github.com/leased-io/leased/transport/wire"
@@ -36,6 +37,10 @@ type collector struct {
 // collect adds the records of all budgets to the backup. They are read page by page, so they are
 // not a snapshot, but they fit the budgets: otherwise the error is errEdited.
 func (r collector) collect(ctx context.Context) error {
+	cursor, err := r.startLedger(ctx)
+	if err != nil {
+		return err
+	}
 	listed, err := r.client.Budgets(ctx)
 	if err != nil {
 		return err
@@ -60,10 +65,27 @@ func (r collector) collect(ctx context.Context) error {
 		}
 		r.progress(r.records())
 	}
-	if len(read) == 0 {
-		return nil
+	for len(cursor) > 0 {
+		if cursor, err = r.collectLedgerPage(ctx, cursor); err != nil {
+			return err
+		}
 	}
-	if listed, err = r.client.Budgets(ctx); err != nil {
+	for _, c := range slices.Concat(r.backup.Ledger.Credits, r.backup.Ledger.Debts) {
+		read[c.Budget] = true
+	}
+	if len(read) > 0 {
+		err = r.checkUnedited(ctx, read, backedUp)
+	}
+	r.backup.Seal(time.Now())
+	return err
+}
+
+// checkUnedited returns errEdited unless the budgets whose records were read are as in the backup.
+func (r collector) checkUnedited(
+	ctx context.Context, read map[string]bool, backedUp map[string]budget.Budget,
+) error {
+	listed, err := r.client.Budgets(ctx)
+	if err != nil {
 		return err
 	}
 	for _, st := range listed {
@@ -74,12 +96,12 @@ func (r collector) collect(ctx context.Context) error {
 	if len(read) > 0 {
 		return errEdited
 	}
-	r.backup.Seal(time.Now())
 	return nil
 }
 
 func (r collector) records() int {
-	return len(r.backup.Overrides) + len(r.backup.Keys) + len(r.backup.Usage)
+	return len(r.backup.Overrides) + len(r.backup.Keys) + len(r.backup.Usage) +
+		r.backup.Ledger.Len()
 }
 
 func (r collector) collectBudget(ctx context.Context, st BudgetStatus) (err error) {
@@ -156,7 +178,7 @@ func (b *Backup) AddOverrides(of budget.Budget, overrides []Override) {
 }
 
 // Seal completes a backup whose records were added in any order, and were all read by now. It sorts
-// them, keeps the last usage record of each account, and sets Taken.
+// them, keeps the last usage and balances of each account, and sets Taken.
 func (b *Backup) Seal(now time.Time) {
 	slices.SortFunc(b.VirtualKeys, compareVirtualKeys)
 	if !b.hasRecords() {
@@ -165,21 +187,7 @@ func (b *Backup) Seal(now time.Time) {
 	b.Taken = now.UTC()
 	slices.SortFunc(b.Overrides, BackupOverride.compare)
 	slices.SortFunc(b.Keys, BackupKey.compare)
-	order := make([]int, len(b.Usage)) // faster than a stable sort of large elements
-	for i := range order {
-		order[i] = i
-	}
-	slices.SortFunc(order, func(i, j int) int {
-		if c := b.Usage[i].compare(b.Usage[j]); c != 0 {
-			return c
-		}
-		return j - i
-	})
-	usage := slices.Grow([]BackupUsage(nil), len(order))
-	for _, i := range order {
-		if len(usage) == 0 || usage[len(usage)-1].compare(b.Usage[i]) != 0 {
-			usage = append(usage, b.Usage[i])
-		}
-	}
-	b.Usage = usage
+	b.Usage = slices.DeleteFunc(backup.SortLatest(b.Usage, BackupUsage.compare),
+		func(u BackupUsage) bool { return len(u.Charges) == 0 })
+	b.Ledger.Normalize()
 }

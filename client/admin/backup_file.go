@@ -19,6 +19,7 @@ import (
 
 	"github.com/leased-io/leased/client/internal/rpc"
 	"github.com/leased-io/leased/core/access"
+	"github.com/leased-io/leased/core/backup"
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/lease"
 )
@@ -27,13 +28,16 @@ import (
 // that does not have exactly the fields that Encode writes is rejected.
 const (
 	backupForm = "leased backup"
-	// BackupVersion is the file format version that all releases can read. A backup uses version 2
-	// or 3 only if its content needs that. ParseBackup rejects any other version.
+	// BackupVersion is the file format version that all releases can read. A backup uses version 2,
+	// 3 or 4 only if its content needs that. ParseBackup rejects any other version.
 	BackupVersion = 1
 	// blocksVersion is the version of the form that marks blocked limits.
 	blocksVersion = 2
 	// recordsVersion is the version with plans, overrides, key settings, usage and virtual keys.
 	recordsVersion = 3
+	// ledgerVersion is the version with credits, debts, usage history and audit log, and with the
+	// permission to take backups.
+	ledgerVersion = 4
 	// MaxBackupSize is the maximum size of a backup file before version 3, in bytes. It fits 10,000
 	// budgets of 16 limits.
 	MaxBackupSize = 64 << 20
@@ -42,19 +46,20 @@ const (
 )
 
 type backupFile struct {
-	Form          string          `json:"form"`
-	Version       int             `json:"version"`
-	ClusterTimeNS int64           `json:"cluster_time_ns"`
-	AppliedIndex  uint64          `json:"applied_index"`
-	Digest        string          `json:"digest"`
-	DriftPPM      int64           `json:"max_clock_drift_ppm"`
-	Cluster       string          `json:"cluster_id,omitempty"`
-	Last          Serials         `json:"last"`
-	Budgets       []budget.Budget `json:"budgets"`
-	Removed       []RemovedLimit  `json:"removed,omitempty"`
-	Access        []access.Client `json:"access,omitempty"`
-	Taken         time.Time       `json:"taken,omitzero"`
-	Checksum      string          `json:"checksum,omitempty"` // SHA-256 of all the rest, compact
+	Form          string            `json:"form"`
+	Version       int               `json:"version"`
+	ClusterTimeNS int64             `json:"cluster_time_ns"`
+	AppliedIndex  uint64            `json:"applied_index"`
+	Digest        string            `json:"digest"`
+	DriftPPM      int64             `json:"max_clock_drift_ppm"`
+	Cluster       string            `json:"cluster_id,omitempty"`
+	Last          Serials           `json:"last"`
+	Budgets       []budget.Budget   `json:"budgets"`
+	Removed       []RemovedLimit    `json:"removed,omitempty"`
+	Access        []access.Client   `json:"access,omitempty"`
+	Taken         time.Time         `json:"taken,omitzero"`
+	HistoryUntil  backup.UnixMillis `json:"history_until_unix_ms,omitempty"`
+	Checksum      string            `json:"checksum,omitempty"` // SHA-256 of all the rest, compact
 }
 
 func (b Backup) file() backupFile {
@@ -76,6 +81,11 @@ func (b Backup) file() backupFile {
 	}
 	if b.hasRecords() || slices.ContainsFunc(b.Budgets, needsRecordsVersion) {
 		f.Version, f.Taken = recordsVersion, b.Taken
+	}
+	if !b.Ledger.IsZero() || slices.ContainsFunc(b.Access, func(c access.Client) bool {
+		return c.Backup
+	}) {
+		f.Version, f.Taken, f.HistoryUntil = ledgerVersion, b.Taken, b.Ledger.Until
 	}
 	return f
 }
@@ -145,7 +155,9 @@ func parseBackup(data []byte) (Backup, error) {
 	b = Backup{ClusterTime: time.Duration(f.ClusterTimeNS), AppliedIndex: f.AppliedIndex,
 		Digest: f.Digest, DriftPPM: f.DriftPPM, Cluster: f.Cluster, Last: f.Last,
 		Budgets: f.Budgets, Removed: f.Removed, Access: f.Access,
-		Overrides: b.Overrides, Keys: b.Keys, Usage: b.Usage, Taken: f.Taken, VirtualKeys: b.VirtualKeys}
+		Overrides: b.Overrides, Keys: b.Keys, Usage: b.Usage, Taken: f.Taken, VirtualKeys: b.VirtualKeys,
+		Ledger: b.Ledger}
+	b.Ledger.Until = f.HistoryUntil
 	if f.Version == BackupVersion {
 		b.guessBlocks()
 	}
@@ -154,7 +166,7 @@ func parseBackup(data []byte) (Backup, error) {
 			"modified or corrupted", f.Checksum, id)
 	}
 	again := b.file()
-	if f.Version == recordsVersion && again.Version == recordsVersion {
+	if f.Version >= recordsVersion && again.Version == f.Version {
 		return b, b.problems() // too large to compare; the checksum covers all that was read
 	}
 	var compact bytes.Buffer
@@ -217,9 +229,9 @@ func checkKind(data []byte) error {
 		return fmt.Errorf("not a backup: form is %.40q, must be %q", strings.Trim(form, `"`), backupForm)
 	}
 	version := string(kind.Version)
-	if n, _ := strconv.Atoi(version); n < BackupVersion || n > recordsVersion {
+	if n, _ := strconv.Atoi(version); n < BackupVersion || n > ledgerVersion {
 		return fmt.Errorf("version: is %.40q, supported versions are %d to %d",
-			version, BackupVersion, recordsVersion)
+			version, BackupVersion, ledgerVersion)
 	}
 	return nil
 }

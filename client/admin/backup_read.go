@@ -6,6 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
+
+	"github.com/leased-io/leased/core/backup"
 )
 
 // maxBackupValue bounds one value of a backup's file, such as a budget, with the white space before
@@ -49,7 +51,7 @@ func readBackup(data []byte, b *Backup) (f backupFile, err error) {
 	values := map[string]any{"form": &f.Form, "version": &f.Version, "digest": &f.Digest,
 		"cluster_time_ns": &f.ClusterTimeNS, "applied_index": &f.AppliedIndex,
 		"max_clock_drift_ppm": &f.DriftPPM, "cluster_id": &f.Cluster, "last": &f.Last,
-		"checksum": &f.Checksum, "taken": &f.Taken}
+		"checksum": &f.Checksum, "taken": &f.Taken, "history_until_unix_ms": &f.HistoryUntil}
 	seen := map[string]bool{}
 	for r.dec.More() {
 		token, err := r.dec.Token()
@@ -79,7 +81,7 @@ func readBackup(data []byte, b *Backup) (f backupFile, err error) {
 		case known:
 			err = r.value(value)
 		default:
-			err = fmt.Errorf("unknown field %.60q", name)
+			err = r.ledgerList(name, &b.Ledger)
 		}
 		if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
 			if wrong.Field != "" {
@@ -92,6 +94,27 @@ func readBackup(data []byte, b *Backup) (f backupFile, err error) {
 		}
 	}
 	return f, nil
+}
+
+// ledgerList reads the list of a ledger that a field has.
+func (r backupReader) ledgerList(name string, l *backup.Ledger) (err error) {
+	switch name {
+	case "credits":
+		l.Credits, err = readList(r, recordValidator[backup.Balance](name))
+	case "debts":
+		l.Debts, err = readList(r, recordValidator[backup.Balance](name))
+	case "credit_ids":
+		l.CreditIDs, err = readList(r, recordValidator[backup.CreditID](name))
+	case "history":
+		l.History, err = readList(r, recordValidator[backup.History](name))
+	case "gaps":
+		l.Gaps, err = readList(r, recordValidator[backup.Gap](name))
+	case "audit":
+		l.Audit, err = readList(r, recordValidator[backup.AuditRecord](name))
+	default:
+		err = fmt.Errorf("unknown field %.60q", name)
+	}
+	return err
 }
 
 // value reads one value.

@@ -13,7 +13,8 @@ import (
 )
 
 // Version 3 of the file format adds plans, and four lists of records that may have millions of
-// elements. They follow the other fields, one record per line.
+// elements. They follow the other fields, one record per line. Version 4 adds the lists of the
+// ledger in the same way.
 
 // MaxLargeBackupSize is the maximum size of a backup file with key settings or usage, in bytes. It
 // fits about ten million records.
@@ -111,11 +112,12 @@ func (b Backup) recordProblem() error {
 		budgets[one.Name] = one.Canonical()
 	}
 	return cmp.Or(listProblem("overrides", b.Overrides, budgets),
-		listProblem("keys", b.Keys, budgets), listProblem("usage", b.Usage, budgets))
+		listProblem("keys", b.Keys, budgets), listProblem("usage", b.Usage, budgets),
+		b.ledgerProblem(budgets))
 }
 
 func (b Backup) hasRecords() bool {
-	return len(b.Overrides)+len(b.Keys)+len(b.Usage)+len(b.VirtualKeys) > 0
+	return len(b.Overrides)+len(b.Keys)+len(b.Usage)+len(b.VirtualKeys) > 0 || !b.Ledger.IsZero()
 }
 
 // writeRecords writes the lists as further fields of a JSON object. The writer must not fail.
@@ -124,6 +126,12 @@ func (b Backup) writeRecords(w io.Writer) {
 	writeList(w, "keys", b.Keys)
 	writeList(w, "usage", b.Usage)
 	writeList(w, "virtual_keys", b.VirtualKeys)
+	writeList(w, "credits", b.Ledger.Credits)
+	writeList(w, "debts", b.Ledger.Debts)
+	writeList(w, "credit_ids", b.Ledger.CreditIDs)
+	writeList(w, "history", b.Ledger.History)
+	writeList(w, "gaps", b.Ledger.Gaps)
+	writeList(w, "audit", b.Ledger.Audit)
 }
 
 func writeList[T any](w io.Writer, name string, list []T) {
@@ -145,7 +153,7 @@ func writeList[T any](w io.Writer, name string, list []T) {
 
 // largeHeader matches the beginning of a file that may exceed MaxBackupSize.
 var largeHeader = regexp.MustCompile(
-	`^(\x{feff})?\s*\{\s*"form":\s*"leased backup",\s*"version":\s*3,`)
+	`^(\x{feff})?\s*\{\s*"form":\s*"leased backup",\s*"version":\s*[34],`)
 
 // headerSize is how many bytes of a file largeHeader must match in.
 const headerSize = 256

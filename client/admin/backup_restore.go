@@ -5,10 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/leased-io/leased/client/internal/rpc"
+	"github.com/leased-io/leased/core/backup"
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/transport/leasedv1"
 	"github.com/leased-io/leased/transport/wire"
@@ -44,6 +44,9 @@ type RestoreResult struct {
 	Opened []ClosedLimit
 	// Skipped describes what the cluster did not accept, and was left out.
 	Skipped []string
+	// Gap is the time of which the restored usage history lacks usage. It ends when this call began,
+	// by this machine's clock. UsagePage.Gaps has the cluster's own record.
+	Gap UsageGap
 }
 
 // RestoredBudget reports what Restore did with one budget of a backup.
@@ -90,6 +93,8 @@ func (c *Client) RestoreWith(
 	c.cluster.ForgetCluster()
 	r := &restorer{client: c, backup: b, options: o, result: RestoreResult{ID: b.ID()}}
 	r.result.Age = r.age()
+	r.result.Gap = UsageGap{From: b.Ledger.Until.Time(), To: time.Now().UTC(),
+		Cause: string(backup.CauseRestore)}
 	if err := r.run(ctx); err != nil {
 		return r.result, rpc.Errorf("restore: %w", err)
 	}
@@ -106,10 +111,16 @@ type restorer struct {
 	// in progress.
 	legacy, staged bool
 	done           int // records
+	// ledgerStarted is set once the cluster has taken a batch of the ledger, and ledgerSkipped if its
+	// version has no ledger.
+	ledgerStarted, ledgerSkipped bool
 }
 
 func (r *restorer) run(ctx context.Context) error {
 	if err := r.begin(ctx); err != nil {
+		return err
+	}
+	if err := r.importLedger(ctx, r.backup.Ledger.HistoryBatches()); err != nil {
 		return err
 	}
 	listed, err := r.client.Budgets(ctx)
@@ -139,6 +150,9 @@ func (r *restorer) run(ctx context.Context) error {
 		}
 	}
 	if r.staged {
+		if err := r.importLedger(ctx, r.backup.Ledger.BalanceBatches()); err != nil {
+			return err
+		}
 		if err := r.restoreVirtualKeys(ctx); err != nil {
 			return err
 		}
@@ -228,9 +242,7 @@ func (r *restorer) refuseInUse(ctx context.Context, age time.Duration) error {
 	}
 	for _, st := range listed {
 		b := st.Budget
-		_, backedUp := slices.BinarySearchFunc(r.backup.Budgets, b.Name,
-			func(b budget.Budget, name string) int { return strings.Compare(b.Name, name) })
-		if !backedUp && (r.options.Automatic == nil || !r.options.Automatic(b)) {
+		if !r.backup.hasBudget(b.Name) && (r.options.Automatic == nil || !r.options.Automatic(b)) {
 			return refuse("its budget %q is not in the backup", b.Name)
 		}
 		if !b.Keyed {

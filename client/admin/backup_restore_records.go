@@ -44,7 +44,8 @@ func recordsOf[T record[T]](list []T, name string) []T {
 
 func (r *restorer) report(done int) {
 	if b := r.backup; r.options.Progress != nil {
-		r.options.Progress(done, len(b.Overrides)+len(b.Keys)+len(b.Usage)+len(b.VirtualKeys))
+		r.options.Progress(done,
+			len(b.Overrides)+len(b.Keys)+len(b.Usage)+len(b.VirtualKeys)+b.Ledger.Len())
 	}
 }
 

@@ -29,18 +29,19 @@ type ClosedLimit struct {
 	Keyed   bool
 	Limit   budget.Limit  // in force for keys without settings
 	OpensIn time.Duration // without Resume, in cluster time
-	// Used is the backup's usage that still counts. It is 0 if the budget has keys.
-	Used budget.Credits
+	// Used is the backup's usage that still counts, and Credit its unspent credit. Both are 0 if the
+	// budget has keys.
+	Used, Credit budget.Credits
 }
 
 // AdmittedTwice returns how much the limit may admit after Resume although the old cluster has
 // already admitted it, after the backup. For a budget with keys, this is the bound for a key that
-// has no settings and no usage in the backup.
+// has no settings, usage or credit in the backup.
 func (c ClosedLimit) AdmittedTwice() budget.Credits {
 	if c.Limit.Blocked {
 		return 0
 	}
-	return max(0, c.Limit.Bound()-c.Used)
+	return max(0, c.Limit.Bound()+c.Credit-c.Used)
 }
 
 // Recovery reads the progress of the cluster's restore, confirmed by the leader. It requires the
@@ -61,7 +62,8 @@ func (c *Client) Recovery(ctx context.Context) (Recovery, error) {
 				return err
 			}
 			r.Closed = append(r.Closed, ClosedLimit{Budget: w.GetBudget(), Keyed: w.GetKeyed(),
-				Limit: l, OpensIn: time.Duration(w.GetOpensInNanos()), Used: budget.Credits(w.GetUsed())})
+				Limit: l, OpensIn: time.Duration(w.GetOpensInNanos()), Used: budget.Credits(w.GetUsed()),
+				Credit: budget.Credits(w.GetCredit())})
 		}
 		return nil
 	})

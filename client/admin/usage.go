@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/leased-io/leased/client/internal/rpc"
+	"github.com/leased-io/leased/core/backup"
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/transport/leasedv1"
 )
@@ -39,6 +40,16 @@ type UsagePage struct {
 	KeptHours, KeptDays int
 	// Incomplete reports that usage which the query selects may be in rows marked Other.
 	Incomplete bool
+	// Gaps has the gaps of the history that overlap a period which the query selects.
+	Gaps []UsageGap
+}
+
+// UsageGap is a time of which the usage history may lack usage.
+type UsageGap struct {
+	// From is zero if all usage before To is missing.
+	From, To time.Time
+	// Cause is "restore" for the time between a backup and its restore, or "recovery".
+	Cause string
 }
 
 // UsageRow is the net usage of one key and metric in one period: grants minus returns, and
@@ -74,6 +85,10 @@ func (c *Client) Usage(ctx context.Context, name string, q UsageQuery) (UsagePag
 	page := UsagePage{Next: resp.GetNextCursor(), Template: resp.GetKeyTemplate(),
 		KeptHours: int(resp.GetKeptHours()), KeptDays: int(resp.GetKeptDays()),
 		Incomplete: resp.GetIncomplete()}
+	for _, g := range resp.GetGaps() {
+		page.Gaps = append(page.Gaps, UsageGap{From: backup.UnixMillis(g.GetFromUnixMillis()).Time(),
+			To: backup.UnixMillis(g.GetToUnixMillis()).Time(), Cause: g.GetCause()})
+	}
 	for _, r := range resp.GetRows() {
 		page.Rows = append(page.Rows, UsageRow{Start: time.Unix(r.GetStartUnix(), 0).UTC(),
 			Key: r.GetKey(), Metric: r.GetMetric(), Used: budget.Credits(r.GetUsed()),

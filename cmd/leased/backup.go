@@ -11,6 +11,7 @@ import (
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/client/admin"
 	"github.com/leased-io/leased/cmd/leased/internal/display"
+	"github.com/leased-io/leased/core/backup"
 	"github.com/leased-io/leased/node"
 )
 
@@ -27,8 +28,9 @@ func newBackup(to *target) *cobra.Command {
 		Use:   "backup FILE",
 		Short: "Back up the cluster to a file",
 		Long: `Write a backup of the cluster, confirmed by the leader. It contains the budgets, plans,
-key settings, overrides and blocks, the access policy, and the usage of limits of two minutes or
-longer. It does not contain leases, reservations, usage history or the audit history.
+key settings, overrides and blocks, the access policy, the usage history and the audit log, the
+ids of resets and credits, and the usage, credits and debts of limits of two minutes or longer. It
+does not contain leases or reservations. 'leased cluster verify' checks the file.
 
 Back up after every change, and on a schedule: 'restore' cannot recover later changes or usage. If
 FILE is -, the backup goes to standard output. An existing file is overwritten only with --force,
@@ -85,6 +87,9 @@ func writeBackup(out io.Writer, file string, b admin.Backup, force bool, more st
 	if err := writeWhole(file, data, force); err != nil {
 		return err
 	}
+	if b.Ledger.IsZero() {
+		more += noLedgerWarning + "\n"
+	}
 	_, err := fmt.Fprintf(out, "backup %s: %s as of cluster time %s, id %.*s\n%s", file,
 		contentOf(b), b.ClusterTime.Round(time.Millisecond), shownID, b.ID(), more)
 	return err
@@ -104,6 +109,31 @@ func contentOf(b admin.Backup) string {
 	}
 	if n := len(b.VirtualKeys); n > 0 {
 		text += ", " + display.Count(n, "virtual key")
+	}
+	return text + ledgerContent(b.Ledger)
+}
+
+// noLedgerWarning is about a backup that an earlier release has written, or that it can restore.
+const noLedgerWarning = "warning: the backup has no unspent credits, ids of credits, debts, usage " +
+	"history or audit log: they need cluster version 8"
+
+// ledgerContent continues contentOf.
+func ledgerContent(l backup.Ledger) (text string) {
+	days := map[int32]bool{}
+	for _, h := range l.History {
+		days[h.Day] = true
+	}
+	for _, part := range []struct {
+		n            int
+		before, noun string
+	}{
+		{len(l.Credits), "", "unspent credit"}, {len(l.CreditIDs), "", "credit id"},
+		{len(l.Debts), "", "debt"}, {len(days), "usage history of ", "day"},
+		{len(l.Audit), "", "audit record"},
+	} {
+		if part.n > 0 {
+			text += ", " + part.before + display.Count(part.n, part.noun)
+		}
 	}
 	return text
 }

@@ -19,7 +19,8 @@ func testBackupAndRestoreByHand(t *testing.T, c *testcluster.Cluster) {
 	wantOut(t, leased(t, "", "budget", "apply", "-f", "testdata/budgets.yaml"), ".*")
 	id := `[0-9a-f]{12}`
 	wantOut(t, leased(t, "", "cluster", "backup", file),
-		`backup `+regexp.QuoteMeta(file)+`: 2 budgets as of cluster time \S+, id `+id+`\n`)
+		`backup `+regexp.QuoteMeta(file)+`: 2 budgets, \d+ audit records as of cluster time \S+, `+
+			`id `+id+`\n`)
 	wantError(t, leased(t, "", "cluster", "backup", file), exitUsage,
 		regexp.QuoteMeta(file)+` already exists: use --force to overwrite it`)
 	wantOut(t, leased(t, "", "cluster", "backup", "--force", file), `backup .*\n`)
@@ -37,8 +38,8 @@ func testBackupAndRestoreByHand(t *testing.T, c *testcluster.Cluster) {
 
 	startCluster(t, testcluster.Config{})
 	wantOut(t, leased(t, "", "cluster", "restore", file), `budget llm: restored\n`+
-		`budget tenants: restored\nbackup `+id+` is restored: 2 budgets\nThe backup has no overrides, `+
-		`key settings or usage.*\n\nLeases from the old cluster.*\n\nKIND +PER +LIMITS +GRANT `+
+		`budget tenants: restored\nbackup `+id+` is restored: 2 budgets, \d+ audit records\n`+
+		`The backup is \S+ old.*\n\nLeases from the old cluster.*\n\nKIND +PER +LIMITS +GRANT `+
 		`WITHIN\nwindow +1m +3 +(1m\S+s|2m0s)\n`) // 2m0s in a cluster that is under 0.5 ms old
 	wantOut(t, leased(t, "", "budget", "delete", "tenants"), ".*")
 	wantOut(t, leased(t, "budgets:\n- name: llm\n  limits:\n  - {metric: x, amount: 5, per: 1h}\n",
@@ -46,7 +47,7 @@ func testBackupAndRestoreByHand(t *testing.T, c *testcluster.Cluster) {
 	wantOut(t, leased(t, "", "cluster", "restore", file),
 		`budget llm: changed since the first restore, left unchanged\nbudget tenants: `+
 			`restored\nbackup `+id+` was restored here before: 2 budgets, 1 of them restored now\n.*`)
-	wantOut(t, leased(t, piped.out, "cluster", "restore", "-"), `budget llm: changed .*`+
+	wantOut(t, leased(t, string(readAll(t, file)), "cluster", "restore", "-"), `budget llm: changed .*`+
 		`backup `+id+` was restored here before: 2 budgets, 0 of them restored now\n`)
 	next := leased(t, "", "cluster", "backup", "-")
 	wantOut(t, next, `.*"lease": 17592186044416,.*`)
@@ -62,7 +63,7 @@ func TestBadBackups(t *testing.T) {
 	for want, file := range map[string]string{
 		refused + `not a backup: missing form "leased backup"`: "budgets: []\n",
 		refused + "not a backup, or corrupted: .*":             `{"form":"leased backup"`,
-		refused + `version: is "7", supported versions are 1 to 3`: `{"version":7,` +
+		refused + `version: is "7", supported versions are 1 to 4`: `{"version":7,` +
 			`"form":"leased backup"}`,
 		refused + `unknown field "x"`: `{"form":"leased backup","version":1,"x":1}`,
 		refused + `checksum: is "", but the content has checksum \S+: the file was modified or ` +

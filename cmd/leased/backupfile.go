@@ -54,8 +54,8 @@ func writeWhole(file string, data []byte, force bool) (err error) {
 	return errors.Join(parent.Sync(), parent.Close()) // the name is on the disk too
 }
 
-// readBackup reads and checks a backup's file.
-func readBackup(file string, stdin io.Reader) (admin.Backup, error) {
+// readBackup reads and checks a backup's file. Outcome begins the message about an invalid one.
+func readBackup(file string, stdin io.Reader, outcome string) (admin.Backup, error) {
 	if file != "-" {
 		f, err := os.Open(file)
 		if err != nil {
@@ -67,7 +67,7 @@ func readBackup(file string, stdin io.Reader) (admin.Backup, error) {
 	b, err := admin.ReadBackup(stdin)
 	switch {
 	case errors.Is(err, client.ErrInvalid):
-		return admin.Backup{}, failf(exitUsage, "%s: nothing was restored: %s", file,
+		return admin.Backup{}, failf(exitUsage, "%s: %s: %s", file, outcome,
 			reason(err, client.ErrInvalid))
 	case err != nil:
 		return admin.Backup{}, failf(exitUsage, "read backup: %w", err)

@@ -139,6 +139,6 @@ func storeVerifiedBackup(path string, data []byte) error {
 	if err := writeWhole(path, data, true); err != nil {
 		return err
 	}
-	_, err := readBackup(path, nil)
+	_, _, err := verifyBackup(context.Background(), path, nil)
 	return err
 }

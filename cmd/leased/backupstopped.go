@@ -41,6 +41,11 @@ func backupOfStopped(dir string, drift int64) (admin.Backup, error) {
 			b.Budgets = append(b.Budgets, one.Budget)
 			addRecords(&b, s, one)
 		}
+		for at, more := (fsm.LedgerCursor{}), s.HasLedger(); more; {
+			page, status := s.ExportLedger(&at, s.T()) // nothing changes the state, so no cursor is stale
+			b.AddLedger(page)
+			more = status == fsm.LedgerMore
+		}
 		for _, r := range s.Removed() {
 			b.Removed = append(b.Removed,
 				admin.RemovedLimit{Budget: r.Budget, Metric: r.Metric, Out: r.Out})

@@ -6,7 +6,7 @@ import "github.com/spf13/cobra"
 func newClusterCommand(endpoints string) *cobra.Command {
 	to := &target{}
 	cmd := group("cluster", "Manage cluster members, backups and restores",
-		newMembers(to), newRemove(to), newBackup(to), newRestore(to), newResume(to),
+		newMembers(to), newRemove(to), newBackup(to), newVerifyBackup(), newRestore(to), newResume(to),
 		newScheduleBackups(to))
 	to.addFlags(cmd, endpoints)
 	return cmd

@@ -26,7 +26,7 @@ const (
 	restoreShown = 20
 	// restoreEvery is how many budgets lie between two such lines.
 	restoreEvery = 500
-	// recordsEvery is how many keys and accounts lie between two lines of progress.
+	// recordsEvery is how many records lie between two lines of progress.
 	recordsEvery = 100_000
 )
 
@@ -55,7 +55,7 @@ from it.`,
 			"  leased cluster restore cluster.json --resume-usage",
 		Args: oneArgument,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			b, err := readBackup(args[0], cmd.InOrStdin())
+			b, err := readBackup(args[0], cmd.InOrStdin(), "nothing was restored")
 			if err != nil {
 				return err
 			}
@@ -106,7 +106,7 @@ func restore(
 	options.Progress = func(records, total int) {
 		if answered(); records >= shown+recordsEvery {
 			shown = records
-			fmt.Fprintf(out, "%d of %d keys and accounts\n", records, total)
+			fmt.Fprintf(out, "%d of %d records\n", records, total)
 		}
 	}
 	result, err := c.RestoreWith(ctx, b, options)
@@ -167,6 +167,14 @@ func printRestored(out io.Writer, b admin.Backup, r admin.RestoreResult, created
 	} else {
 		fmt.Fprintf(out, "The backup is %s old. Repeat the changes that were made since.\n",
 			r.Age.Round(time.Second))
+	}
+	if b.Ledger.IsZero() {
+		fmt.Fprintln(out, noLedgerWarning)
+	}
+	fmt.Fprintln(out, gapWarning(r.Gap))
+	if len(b.Ledger.Credits) > 0 && len(r.Opened) == 0 && !r.Gap.From.IsZero() {
+		fmt.Fprintln(out, "warning: unspent credits end with their windows, so they can be spent only "+
+			"after 'leased cluster resume'")
 	}
 	if len(b.Access) > 0 {
 		fmt.Fprintln(out, "warning: tokens and permissions that were revoked since the backup are "+

@@ -84,5 +84,6 @@ func printResumed(out io.Writer, verb string, limits []admin.ClosedLimit) error 
 		return err
 	}
 	return printLines(out, "",
-		"For each key, the bound is its own amount (plan or override) less its usage in the backup.")
+		"For each key, the bound is its own amount (plan or override) less its usage in the backup,",
+		"plus its unspent credit.")
 }

@@ -164,12 +164,12 @@ func TestRestoreRefusesClusterInUse(t *testing.T) {
 	})
 }
 
-// TestDamagedRecords: the checksum covers the records of a version 3 file.
+// TestDamagedRecords: the checksum covers the records of a file.
 func TestDamagedRecords(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		backup, _ := lostQuotaCluster(t, 1)
 		for before, after := range map[string]string{
-			`"n":700`: `"n":70`, `"blocked":true`: `"blocked":false`, `"version": 3`: `"version": 1`,
+			`"n":700`: `"n":70`, `"blocked":true`: `"blocked":false`, `"version": 4`: `"version": 1`,
 			`"plan":"pro"`: `"plan":"pro","x":1`, `"usage": [`: `"usage": [{},`, "\n  ]\n}": "",
 		} {
 			if !strings.Contains(backup, before) {

@@ -35,7 +35,10 @@ const usageHelp = `Report a budget's net usage: grants minus returns, and settle
 Periods are in UTC. Credits in live leases count as used until they are returned.
 
 --from and --to take a month (2026-03), a day (2026-03-14), an RFC 3339 time, or an age (24h, 7d).
-The report has every period that overlaps that range. --to is exclusive.`
+The report has every period that overlaps that range. --to is exclusive.
+
+A restore or a recovery leaves a gap in the history. The command then warns on standard error, and
+marks the rows of the affected periods in the table and in JSON.`
 
 func newUsage(endpoints string) *cobra.Command {
 	to := &target{}
@@ -118,7 +121,8 @@ func (u *usageFlags) run(
 		}
 		answered()
 		if table == nil {
-			if table, err = newUsageTable(cmd.OutOrStdout(), u, page.Template); err != nil {
+			table, err = newUsageTable(cmd.OutOrStdout(), u, page.Template, page.Gaps...)
+			if err != nil {
 				return err
 			}
 		}
@@ -134,6 +138,9 @@ func (u *usageFlags) run(
 	if from, to := u.query.From, u.query.To; !u.query.Hourly &&
 		(!from.Truncate(24*time.Hour).Equal(from) || !to.Truncate(24*time.Hour).Equal(to)) {
 		notes = append(notes, "warning: the range was widened to whole UTC days: see --by hour")
+	}
+	for _, g := range table.gaps {
+		notes = append(notes, gapWarning(g))
 	}
 	if incomplete {
 		notes = append(notes, "warning: the history had no room for some keys: their usage is in the "+

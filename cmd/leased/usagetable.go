@@ -23,7 +23,9 @@ type usageTable struct {
 	*usageFlags
 	out      *rowWriter
 	template budget.Template
+	gaps     []admin.UsageGap
 	period   string
+	gap      bool                          // period overlaps a gap
 	sums     map[usageGroup]budget.Credits // of period
 }
 
@@ -38,8 +40,10 @@ type usageGroup struct {
 // labelSeparator is a control character, which no label value contains.
 const labelSeparator = "\x00"
 
-func newUsageTable(out io.Writer, u *usageFlags, template string) (*usageTable, error) {
-	t := &usageTable{usageFlags: u, sums: map[usageGroup]budget.Credits{}}
+func newUsageTable(
+	out io.Writer, u *usageFlags, template string, gaps ...admin.UsageGap,
+) (*usageTable, error) {
+	t := &usageTable{usageFlags: u, gaps: gaps, sums: map[usageGroup]budget.Credits{}}
 	t.template, _ = budget.ParseTemplate(template) // the zero Template if the budget has no keys
 	for _, label := range u.groupBy {
 		if !slices.Contains(t.template.Labels(), label) {
@@ -55,6 +59,9 @@ func newUsageTable(out io.Writer, u *usageFlags, template string) (*usageTable, 
 	if u.output == formatCSV && !u.query.Sum {
 		columns = append(columns, "other")
 	}
+	if t.hasNotes() {
+		columns = append(columns, "note")
+	}
 	t.out = newRowWriter(out, u.output, columns...)
 	return t, nil
 }
@@ -66,7 +73,7 @@ func (t *usageTable) add(rows []admin.UsageRow) error {
 			if err := t.flush(); err != nil {
 				return err
 			}
-			t.period = period
+			t.period, t.gap = period, t.inGap(row.Start)
 		}
 		g := t.groupOf(row)
 		if t.sums[g] += min(row.Used, math.MaxInt64-t.sums[g]); len(t.sums) > maxUsageGroups {
@@ -133,10 +140,13 @@ type usageRowJSON struct {
 	Metric string            `json:"metric"`
 	Used   budget.Credits    `json:"used"`
 	Other  bool              `json:"other,omitempty"`
+	// Gap says that the period overlaps a gap of the history, so that Used may be too low.
+	Gap bool `json:"gap,omitempty"`
 }
 
 func (t *usageTable) write(g usageGroup) error {
-	row := usageRowJSON{Period: t.period, Metric: g.metric, Used: t.sums[g], Other: g.other}
+	row := usageRowJSON{Period: t.period, Metric: g.metric, Used: t.sums[g], Other: g.other,
+		Gap: t.gap}
 	names := make([]string, max(1, len(t.groupBy)))
 	copy(names, strings.Split(g.name, labelSeparator))
 	if len(t.groupBy) == 0 {
@@ -164,6 +174,13 @@ func (t *usageTable) write(g usageGroup) error {
 	}
 	if t.output == formatCSV && !t.query.Sum {
 		cells = append(cells, g.other)
+	}
+	if t.hasNotes() {
+		note := "-"
+		if t.gap {
+			note = "gap"
+		}
+		cells = append(cells, note)
 	}
 	return t.out.add(row, cells...)
 }

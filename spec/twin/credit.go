@@ -58,7 +58,9 @@ func (l *limit) forgetCredits() {
 // credit is the event of a reset or a credit, or of a correction of one.
 func (m *model) credit(e *trace.Event) *Violation {
 	l := m.limits[e.Limit]
-	if l == nil || l.name == KindSlots || l.empty() {
+	// A staged restore brings back what is unspent of the credits of fixed windows.
+	restored := l != nil && m.successor.restoring && l.name == KindWindow && e.N == 0 && e.Lease == 0
+	if l == nil || l.name == KindSlots || l.empty() && !restored {
 		return refuse("Credit", "Limit", "limit %d is not in force, is closed, or has slots", e.Limit)
 	}
 	if v := m.rolled(l); v != nil {

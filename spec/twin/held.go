@@ -106,6 +106,9 @@ func (m *model) useOf(s *session, at *Located) *Violation {
 func (m *model) opensDebtor(s *session, limit uint64, key string) *Violation {
 	of := accountOf{limit, key}
 	o, l := &owing{session: s, since: m.T}, m.limits[limit]
+	if m.successor.restoring && l != nil { // the old cluster has incurred it, so it may expire soon
+		o.since -= l.leastDebtLife()
+	}
 	m.entry.unowed = slices.DeleteFunc(m.entry.unowed, func(u unowed) bool {
 		if u.accountOf == of && l != nil {
 			o.add(u.n, l.whole(key))

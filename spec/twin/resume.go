@@ -11,6 +11,9 @@ func (m *model) resume(e *trace.Event) *Violation {
 		return nil
 	}
 	l := m.limits[e.Limit]
+	if e.N != 0 {
+		return m.restoreDebt(l, e)
+	}
 	if l == nil || !m.successor.is || e.Until < 0 || e.Until > l.until {
 		return refuse("Resume", "Restored", "limit %d opens at %d, and no restore has closed it until "+
 			"later", e.Limit, e.Until)
@@ -22,6 +25,17 @@ func (m *model) resume(e *trace.Event) *Violation {
 		b.startedLate = true
 	}
 	m.resumed++
+	return nil
+}
+
+// restoreDebt is a debt of the backup. The account owes it before the entry ends.
+func (m *model) restoreDebt(l *limit, e *trace.Event) *Violation {
+	of := accountOf{e.Limit, e.Key}
+	if l == nil || !m.successor.restoring || e.N < 0 || e.N > mostCredits || m.owing[of] != nil {
+		return refuse("Resume", "Restored", "key %q owes %d credits of limit %d from a backup, outside "+
+			"a restore or a second time", e.Key, e.N, e.Limit)
+	}
+	m.entry.unowed = append(m.entry.unowed, unowed{of, e.N, m.entry.at})
 	return nil
 }
 

@@ -779,7 +779,9 @@ type ClosedLimit struct {
 	// The time until the limit opens without Resume.
 	OpensInNanos int64 `protobuf:"varint,4,opt,name=opens_in_nanos,json=opensInNanos,proto3" json:"opens_in_nanos,omitempty"`
 	// The backup's usage, in a budget without keys.
-	Used          int64 `protobuf:"varint,5,opt,name=used,proto3" json:"used,omitempty"`
+	Used int64 `protobuf:"varint,5,opt,name=used,proto3" json:"used,omitempty"`
+	// The backup's unspent credit, in a budget without keys.
+	Credit        int64 `protobuf:"varint,6,opt,name=credit,proto3" json:"credit,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -849,6 +851,13 @@ func (x *ClosedLimit) GetUsed() int64 {
 	return 0
 }
 
+func (x *ClosedLimit) GetCredit() int64 {
+	if x != nil {
+		return x.Credit
+	}
+	return 0
+}
+
 var File_transport_leasedv1_recovery_proto protoreflect.FileDescriptor
 
 const file_transport_leasedv1_recovery_proto_rawDesc = "" +
@@ -892,13 +901,14 @@ const file_transport_leasedv1_recovery_proto_rawDesc = "" +
 	"\trestoring\x18\x02 \x01(\bR\trestoring\x12\x18\n" +
 	"\aresumed\x18\x03 \x01(\bR\aresumed\x12.\n" +
 	"\x06closed\x18\x04 \x03(\v2\x16.leased.v1.ClosedLimitR\x06closed\x12$\n" +
-	"\x0eused_for_nanos\x18\x05 \x01(\x03R\fusedForNanos\"\x9d\x01\n" +
+	"\x0eused_for_nanos\x18\x05 \x01(\x03R\fusedForNanos\"\xb5\x01\n" +
 	"\vClosedLimit\x12\x16\n" +
 	"\x06budget\x18\x01 \x01(\tR\x06budget\x12\x14\n" +
 	"\x05keyed\x18\x02 \x01(\bR\x05keyed\x12&\n" +
 	"\x05limit\x18\x03 \x01(\v2\x10.leased.v1.LimitR\x05limit\x12$\n" +
 	"\x0eopens_in_nanos\x18\x04 \x01(\x03R\fopensInNanos\x12\x12\n" +
-	"\x04used\x18\x05 \x01(\x03R\x04used2\xd2\x03\n" +
+	"\x04used\x18\x05 \x01(\x03R\x04used\x12\x16\n" +
+	"\x06credit\x18\x06 \x01(\x03R\x06credit2\xd2\x03\n" +
 	"\bRecovery\x12L\n" +
 	"\vBackupUsage\x12\x1d.leased.v1.BackupUsageRequest\x1a\x1e.leased.v1.BackupUsageResponse\x12O\n" +
 	"\fBeginRestore\x12\x1e.leased.v1.BeginRestoreRequest\x1a\x1f.leased.v1.BeginRestoreResponse\x12F\n" +

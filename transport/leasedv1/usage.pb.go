@@ -556,7 +556,9 @@ type GetUsageResponse struct {
 	// For how many days the budget keeps daily usage.
 	KeptDays uint32 `protobuf:"varint,5,opt,name=kept_days,json=keptDays,proto3" json:"kept_days,omitempty"`
 	// Whether usage that the request selects may be in rows marked `other`.
-	Incomplete    bool `protobuf:"varint,6,opt,name=incomplete,proto3" json:"incomplete,omitempty"`
+	Incomplete bool `protobuf:"varint,6,opt,name=incomplete,proto3" json:"incomplete,omitempty"`
+	// The gaps of the history that overlap a selected period.
+	Gaps          []*UsageGap `protobuf:"bytes,7,rep,name=gaps,proto3" json:"gaps,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -633,6 +635,77 @@ func (x *GetUsageResponse) GetIncomplete() bool {
 	return false
 }
 
+func (x *GetUsageResponse) GetGaps() []*UsageGap {
+	if x != nil {
+		return x.Gaps
+	}
+	return nil
+}
+
+// UsageGap is a time of which the history may lack usage.
+type UsageGap struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The start, in milliseconds since the Unix epoch. 0 means that all earlier usage is missing.
+	FromUnixMillis int64 `protobuf:"varint,1,opt,name=from_unix_millis,json=fromUnixMillis,proto3" json:"from_unix_millis,omitempty"`
+	// The end, in milliseconds since the Unix epoch.
+	ToUnixMillis int64 `protobuf:"varint,2,opt,name=to_unix_millis,json=toUnixMillis,proto3" json:"to_unix_millis,omitempty"`
+	// The cause: restore or recovery.
+	Cause         string `protobuf:"bytes,3,opt,name=cause,proto3" json:"cause,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *UsageGap) Reset() {
+	*x = UsageGap{}
+	mi := &file_transport_leasedv1_usage_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *UsageGap) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*UsageGap) ProtoMessage() {}
+
+func (x *UsageGap) ProtoReflect() protoreflect.Message {
+	mi := &file_transport_leasedv1_usage_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use UsageGap.ProtoReflect.Descriptor instead.
+func (*UsageGap) Descriptor() ([]byte, []int) {
+	return file_transport_leasedv1_usage_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *UsageGap) GetFromUnixMillis() int64 {
+	if x != nil {
+		return x.FromUnixMillis
+	}
+	return 0
+}
+
+func (x *UsageGap) GetToUnixMillis() int64 {
+	if x != nil {
+		return x.ToUnixMillis
+	}
+	return 0
+}
+
+func (x *UsageGap) GetCause() string {
+	if x != nil {
+		return x.Cause
+	}
+	return ""
+}
+
 // UsageRow is the net usage of one key and metric in one period.
 type UsageRow struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -652,7 +725,7 @@ type UsageRow struct {
 
 func (x *UsageRow) Reset() {
 	*x = UsageRow{}
-	mi := &file_transport_leasedv1_usage_proto_msgTypes[7]
+	mi := &file_transport_leasedv1_usage_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -664,7 +737,7 @@ func (x *UsageRow) String() string {
 func (*UsageRow) ProtoMessage() {}
 
 func (x *UsageRow) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_usage_proto_msgTypes[7]
+	mi := &file_transport_leasedv1_usage_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -677,7 +750,7 @@ func (x *UsageRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UsageRow.ProtoReflect.Descriptor instead.
 func (*UsageRow) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_usage_proto_rawDescGZIP(), []int{7}
+	return file_transport_leasedv1_usage_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *UsageRow) GetStartUnix() int64 {
@@ -763,7 +836,7 @@ const file_transport_leasedv1_usage_proto_rawDesc = "" +
 	"\tfrom_unix\x18\x06 \x01(\x03R\bfromUnix\x12\x17\n" +
 	"\ato_unix\x18\a \x01(\x03R\x06toUnix\x12\x1b\n" +
 	"\tpage_size\x18\b \x01(\rR\bpageSize\x12\x16\n" +
-	"\x06cursor\x18\t \x01(\tR\x06cursor\"\xdb\x01\n" +
+	"\x06cursor\x18\t \x01(\tR\x06cursor\"\x84\x02\n" +
 	"\x10GetUsageResponse\x12'\n" +
 	"\x04rows\x18\x01 \x03(\v2\x13.leased.v1.UsageRowR\x04rows\x12\x1f\n" +
 	"\vnext_cursor\x18\x02 \x01(\tR\n" +
@@ -774,7 +847,12 @@ const file_transport_leasedv1_usage_proto_rawDesc = "" +
 	"\tkept_days\x18\x05 \x01(\rR\bkeptDays\x12\x1e\n" +
 	"\n" +
 	"incomplete\x18\x06 \x01(\bR\n" +
-	"incomplete\"}\n" +
+	"incomplete\x12'\n" +
+	"\x04gaps\x18\a \x03(\v2\x13.leased.v1.UsageGapR\x04gaps\"p\n" +
+	"\bUsageGap\x12(\n" +
+	"\x10from_unix_millis\x18\x01 \x01(\x03R\x0efromUnixMillis\x12$\n" +
+	"\x0eto_unix_millis\x18\x02 \x01(\x03R\ftoUnixMillis\x12\x14\n" +
+	"\x05cause\x18\x03 \x01(\tR\x05cause\"}\n" +
 	"\bUsageRow\x12\x1d\n" +
 	"\n" +
 	"start_unix\x18\x01 \x01(\x03R\tstartUnix\x12\x10\n" +
@@ -798,7 +876,7 @@ func file_transport_leasedv1_usage_proto_rawDescGZIP() []byte {
 	return file_transport_leasedv1_usage_proto_rawDescData
 }
 
-var file_transport_leasedv1_usage_proto_msgTypes = make([]protoimpl.MessageInfo, 9)
+var file_transport_leasedv1_usage_proto_msgTypes = make([]protoimpl.MessageInfo, 10)
 var file_transport_leasedv1_usage_proto_goTypes = []any{
 	(*KeyFilter)(nil),            // 0: leased.v1.KeyFilter
 	(*ListAccountsRequest)(nil),  // 1: leased.v1.ListAccountsRequest
@@ -807,25 +885,27 @@ var file_transport_leasedv1_usage_proto_goTypes = []any{
 	(*KeyAccountLimit)(nil),      // 4: leased.v1.KeyAccountLimit
 	(*GetUsageRequest)(nil),      // 5: leased.v1.GetUsageRequest
 	(*GetUsageResponse)(nil),     // 6: leased.v1.GetUsageResponse
-	(*UsageRow)(nil),             // 7: leased.v1.UsageRow
-	nil,                          // 8: leased.v1.KeyFilter.LabelsEntry
+	(*UsageGap)(nil),             // 7: leased.v1.UsageGap
+	(*UsageRow)(nil),             // 8: leased.v1.UsageRow
+	nil,                          // 9: leased.v1.KeyFilter.LabelsEntry
 }
 var file_transport_leasedv1_usage_proto_depIdxs = []int32{
-	8, // 0: leased.v1.KeyFilter.labels:type_name -> leased.v1.KeyFilter.LabelsEntry
+	9, // 0: leased.v1.KeyFilter.labels:type_name -> leased.v1.KeyFilter.LabelsEntry
 	0, // 1: leased.v1.ListAccountsRequest.keys:type_name -> leased.v1.KeyFilter
 	3, // 2: leased.v1.ListAccountsResponse.accounts:type_name -> leased.v1.KeyAccount
 	4, // 3: leased.v1.KeyAccount.limits:type_name -> leased.v1.KeyAccountLimit
 	0, // 4: leased.v1.GetUsageRequest.keys:type_name -> leased.v1.KeyFilter
-	7, // 5: leased.v1.GetUsageResponse.rows:type_name -> leased.v1.UsageRow
-	1, // 6: leased.v1.Usage.ListAccounts:input_type -> leased.v1.ListAccountsRequest
-	5, // 7: leased.v1.Usage.GetUsage:input_type -> leased.v1.GetUsageRequest
-	2, // 8: leased.v1.Usage.ListAccounts:output_type -> leased.v1.ListAccountsResponse
-	6, // 9: leased.v1.Usage.GetUsage:output_type -> leased.v1.GetUsageResponse
-	8, // [8:10] is the sub-list for method output_type
-	6, // [6:8] is the sub-list for method input_type
-	6, // [6:6] is the sub-list for extension type_name
-	6, // [6:6] is the sub-list for extension extendee
-	0, // [0:6] is the sub-list for field type_name
+	8, // 5: leased.v1.GetUsageResponse.rows:type_name -> leased.v1.UsageRow
+	7, // 6: leased.v1.GetUsageResponse.gaps:type_name -> leased.v1.UsageGap
+	1, // 7: leased.v1.Usage.ListAccounts:input_type -> leased.v1.ListAccountsRequest
+	5, // 8: leased.v1.Usage.GetUsage:input_type -> leased.v1.GetUsageRequest
+	2, // 9: leased.v1.Usage.ListAccounts:output_type -> leased.v1.ListAccountsResponse
+	6, // 10: leased.v1.Usage.GetUsage:output_type -> leased.v1.GetUsageResponse
+	9, // [9:11] is the sub-list for method output_type
+	7, // [7:9] is the sub-list for method input_type
+	7, // [7:7] is the sub-list for extension type_name
+	7, // [7:7] is the sub-list for extension extendee
+	0, // [0:7] is the sub-list for field type_name
 }
 
 func init() { file_transport_leasedv1_usage_proto_init() }
@@ -839,7 +919,7 @@ func file_transport_leasedv1_usage_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_transport_leasedv1_usage_proto_rawDesc), len(file_transport_leasedv1_usage_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   9,
+			NumMessages:   10,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

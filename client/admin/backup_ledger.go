@@ -1,0 +1,151 @@
+package admin
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"iter"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/leased-io/leased/client/internal/rpc"
+	"github.com/leased-io/leased/core/backup"
+	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/transport/leasedv1"
+)
+
+// ledgerClusterVersion is the first cluster version that exports and imports a ledger.
+const ledgerClusterVersion = 8
+
+// errStale is returned when the pages that a backup has read do not fit the remaining ones.
+var errStale = &rpc.Refusal{Err: ErrConflict,
+	Message: "the leader changed, or evicted usage history, during the last attempt: try again"}
+
+// AddLedger adds the next page of a ledger. It leaves out the accounts of budgets that are not in
+// the backup. Call Seal afterwards.
+func (b *Backup) AddLedger(page backup.Page) {
+	isNew := func(c backup.Balance) bool { return !b.hasBudget(c.Budget) }
+	page.Ledger.Credits = slices.DeleteFunc(page.Ledger.Credits, isNew)
+	page.Ledger.Debts = slices.DeleteFunc(page.Ledger.Debts, isNew)
+	b.Ledger.Append(page.Ledger)
+	for _, u := range page.Usage {
+		if b.hasBudget(u.Budget) {
+			b.Usage = append(b.Usage, BackupUsage(u))
+		}
+	}
+}
+
+func (b *Backup) hasBudget(name string) bool {
+	_, found := slices.BinarySearchFunc(b.Budgets, name,
+		func(b budget.Budget, name string) int { return strings.Compare(b.Name, name) })
+	return found
+}
+
+// startLedger reads the first page of the ledger, and returns the cursor of the second one. There
+// is none if the cluster has no ledger. The node that has reported the cluster version may lag
+// behind an upgrade, so the leader is asked at the version before as well.
+func (r collector) startLedger(ctx context.Context) (cursor []byte, err error) {
+	if r.version < recoveryVersion {
+		return nil, nil
+	}
+	cursor, err = r.collectLedgerPage(ctx, nil)
+	if errors.Is(err, ErrUnsupported) && r.version < ledgerClusterVersion {
+		return nil, nil
+	}
+	return cursor, err
+}
+
+// collectLedgerPage reads one page, and returns the cursor of the next one, or none.
+func (r collector) collectLedgerPage(ctx context.Context, cursor []byte) ([]byte, error) {
+	var resp *leasedv1.ExportLedgerResponse
+	err := r.client.callUpgraded(ctx, func(ctx context.Context, node *rpc.Node) (err error) {
+		resp, err = leasedv1.NewLedgerClient(node).ExportLedger(ctx,
+			&leasedv1.ExportLedgerRequest{Cursor: cursor})
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	if resp.GetStale() {
+		return nil, errStale
+	}
+	var page backup.Page
+	if err := backup.Decode(resp.GetPage(), &page); err != nil {
+		return nil, rpc.Invalidf("the cluster has records that this release cannot read, so the "+
+			"backup would be incomplete: use the cluster's release: %v", err)
+	}
+	r.backup.AddLedger(page)
+	r.progress(r.records())
+	return resp.GetNextCursor(), nil
+}
+
+// importLedger imports batches of the ledger. If the cluster version has no ledger, it leaves all
+// of it out and reports that.
+func (r *restorer) importLedger(ctx context.Context, batches iter.Seq[backup.Batch]) error {
+	if r.legacy && !r.result.Already {
+		r.skipLedger()
+	}
+	if !r.staged || r.ledgerSkipped {
+		return nil
+	}
+	for batch := range batches {
+		records, age := batch.Ledger.Len(), r.age()
+		batch.Ledger.Credits = backup.Aged(batch.Ledger.Credits, age)
+		batch.Ledger.Debts = backup.Aged(batch.Ledger.Debts, age)
+		req := &leasedv1.ImportLedgerRequest{Backup: r.result.ID, Batch: backup.Encode(batch)}
+		err := r.client.callUpgraded(ctx, func(ctx context.Context, node *rpc.Node) error {
+			_, err := leasedv1.NewLedgerClient(node).ImportLedger(ctx, req)
+			return err
+		})
+		if errors.Is(err, ErrUnsupported) && !r.ledgerStarted {
+			r.skipLedger()
+			return nil
+		} else if err != nil {
+			return fmt.Errorf("credits, debts and history: %w", err)
+		}
+		r.ledgerStarted = true
+		r.done += records
+		r.report(r.done)
+	}
+	return nil
+}
+
+// skipLedger reports what a cluster of an earlier version cannot take.
+func (r *restorer) skipLedger() {
+	l := r.backup.Ledger
+	if r.ledgerSkipped || l.IsZero() {
+		return
+	}
+	r.ledgerSkipped, r.result.Gap.From = true, time.Time{}
+	r.result.Skipped = append(r.result.Skipped, fmt.Sprintf("the usage history, audit records (%d), "+
+		"unspent credits (%d), ids of credits (%d) and debts (%d): they need cluster version %d",
+		len(l.Audit), len(l.Credits), len(l.CreditIDs), len(l.Debts), ledgerClusterVersion))
+}
+
+// ledgerProblem returns the first problem of the backup's ledger, or nil.
+func (b Backup) ledgerProblem(budgets map[string]budget.Budget) error {
+	if err := b.Ledger.Validate(); err != nil {
+		return err
+	}
+	for _, c := range slices.Concat(b.Ledger.Credits, b.Ledger.Debts) {
+		of, found := budgets[c.Budget]
+		if !found {
+			return fmt.Errorf("credits or debts: budget: is %.40q, must be in the backup", c.Budget)
+		}
+		if err := c.Fits(of); err != nil {
+			return fmt.Errorf("credits or debts of budget %q: %w", c.Budget, err)
+		}
+	}
+	return nil
+}
+
+// recordValidator returns a function that validates the last record of a list.
+func recordValidator[T interface{ Validate() error }](name string) func([]T) error {
+	return func(list []T) error {
+		if err := list[len(list)-1].Validate(); err != nil {
+			return fmt.Errorf("%s[%d]: %w", name, len(list)-1, err)
+		}
+		return nil
+	}
+}

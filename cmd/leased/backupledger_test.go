@@ -1,0 +1,123 @@
+package main
+
+import (
+	"context"
+	"regexp"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/leased-io/leased/client/admin"
+	"github.com/leased-io/leased/core/backup"
+	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/internal/testcluster"
+)
+
+// creditedBackup returns the backup of a cluster in which acme has used 100 and has a credit of 500.
+func creditedBackup(t *testing.T) string {
+	t.Helper()
+	c := startCluster(t, testcluster.Config{})
+	defer c.Close()
+	c.Put(budget.Budget{Name: "api", Keyed: true,
+		Limits: []budget.Limit{{Metric: "calls", Amount: 100, Per: 30 * 24 * time.Hour}}})
+	if reserveCalls(t, "api", "acme", 100) != 0 {
+		t.Fatal("the old cluster denies")
+	}
+	wantOut(t, leased(t, "", "key", "credit", "api", "acme", "500", "--id", "order-1"), ".*")
+	return leased(t, "", "cluster", "backup", "-").out
+}
+
+func wantUsageReport(t *testing.T, out, warning string, args ...string) {
+	t.Helper()
+	r := leased(t, "", append([]string{"usage", "api"}, args...)...)
+	if !regexp.MustCompile(`^(?s)`+out+`$`).MatchString(r.out) ||
+		!regexp.MustCompile(`^`+warning+`$`).MatchString(r.err) {
+		t.Errorf("usage %q: got %+v, want %s and %s", args, r, out, warning)
+	}
+}
+
+// TestRestoreKeepsCreditsAndHistory: a restore left 100 credits instead of 500, and the usage report
+// began at 0, both without a warning. The first attempt here is interrupted.
+func TestRestoreKeepsCreditsAndHistory(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		file := creditedBackup(t)
+		sleep(time.Hour)
+		c := startCluster(t, testcluster.Config{})
+		b, err := admin.ParseBackup([]byte(file))
+		if err != nil {
+			t.Fatal(err)
+		}
+		ctx, interrupt := context.WithCancel(t.Context())
+		defer interrupt()
+		if _, err := c.Admin().Restore(ctx, b, func(admin.RestoredBudget) { interrupt() }); err == nil {
+			t.Fatal("the restore was not interrupted")
+		}
+		const gap = `warning: the usage history has a gap: usage from 2000-01-01T00:\S+ to ` +
+			`2000-01-01T01:\S+ may be missing because of a restore\n`
+		wantOut(t, leased(t, file, "cluster", "restore", "-", "--resume-usage"), ".*"+gap+".*")
+		wantOut(t, leased(t, "", "key", "credit", "api", "acme", "500", "--id", "order-1"), ".*")
+		if reserveCalls(t, "api", "acme", 5) != 0 {
+			t.Error("the credit is lost")
+		}
+		wantOut(t, leased(t, "", "budget", "get", "api", "--key", "acme", "-o", "json"),
+			`.*"left": 495,.*`)
+		wantOut(t, leased(t, "", "audit", "--action", "account"), `.*order-1.*`)
+
+		sleep(24 * time.Hour)
+		reserveCalls(t, "api", "acme", 7)
+		wantUsageReport(t, `PERIOD .* NOTE\n2000-01-01 .* 105 +gap\n2000-01-02 .* 7 +-\n`, gap)
+		wantUsageReport(t, `.*"used":105,"gap":true},.*"used":7}.*`, gap, "-o", "json")
+		wantUsageReport(t, "period,key,metric,used,other\n2000-01,acme,calls,112,false\n", gap,
+			"--by", "month", "-o", "csv")
+		wantUsageReport(t, `PERIOD .* USED\n2000-01-02 .* 7\n`, "", "--from", "2000-01-02")
+		wantOut(t, leased(t, leased(t, "", "cluster", "backup", "-").out, "cluster", "verify", "-"),
+			".*"+gap)
+	})
+}
+
+// TestRestoreWithoutHistory: all usage before the restore of an older backup is a gap.
+func TestRestoreWithoutHistory(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b, err := admin.ParseBackup([]byte(creditedBackup(t)))
+		if err != nil {
+			t.Fatal(err)
+		}
+		b.Ledger = backup.Ledger{}
+		startCluster(t, testcluster.Config{})
+		const gap = `warning: the usage history has a gap: usage before 2000\S+ may be missing .*\n`
+		wantOut(t, leased(t, string(b.Encode()), "cluster", "restore", "-"),
+			".*"+noLedgerWarning+"\n"+gap+".*")
+		wantUsageReport(t, `\[\]\n`, "no matching usage.*\n"+gap, "-o", "json")
+	})
+}
+
+func TestVerifyBackup(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		file := creditedBackup(t)
+		sleep(time.Hour)
+		wantOut(t, leased(t, file, "cluster", "verify", "-"), `backup - is valid and restores: 1 budget, `+
+			`1 unspent credit, 1 credit id, usage history of 1 day, \d+ audit records, id \S+\n`+
+			`The backup was taken at 2000-01-01T00:\S+ and is 1h0m\d+s old.\n`)
+		for before, after := range map[string]string{
+			`"n":400`: `"n":4000`, `"used":[100]`: `"used":[10]`, `order-1`: `order-2`,
+			`"version": 4`: `"version": 3`, `"request":"`: `"request":"0`, "\n  ]\n}": "",
+			`"history_until_unix_ms": `: `"history_until_unix_ms": 1`,
+		} {
+			if !strings.Contains(file, before) {
+				t.Fatalf("%s is not in %s", before, file)
+			}
+			wantError(t, leased(t, strings.Replace(file, before, after, 1), "cluster", "verify", "-"),
+				exitUsage, "-: the backup is invalid: .*")
+		}
+
+		// The checksum and every record are right, but the state machine rejects the budget.
+		b, err := admin.ParseBackup([]byte(file))
+		if err != nil {
+			t.Fatal(err)
+		}
+		b.Budgets[0].Parent = "missing"
+		wantError(t, leased(t, string(b.Encode()), "cluster", "verify", "-"), exitFailed,
+			"-: the backup would not restore: .*missing.*")
+	})
+}

@@ -1,0 +1,121 @@
+package backup
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"iter"
+	"math"
+)
+
+const (
+	// MaxBatchRecords bounds the records of a Batch, and so the time for which it holds up grants.
+	MaxBatchRecords = 2048
+	// batchBytes is the size of the JSON at which a batch ends, and maxRecordBytes that of its largest
+	// record. Both fit a request of 256 KiB.
+	batchBytes     = 128 << 10
+	maxRecordBytes = 240 << 10
+)
+
+// Batch is the part of a ledger that one request imports. Importing it again changes nothing.
+type Batch struct {
+	// Ledger.Until is set only after all of the history.
+	Ledger Ledger `json:"ledger" cbor:"1,keyasint"`
+	// HistoryOffset is the number of history records in the batches before this one. A cluster counts
+	// them, so that it adds each record once.
+	HistoryOffset int `json:"history_offset,omitempty" cbor:"2,keyasint,omitempty"`
+	// LastAuditID is the ID of the last audit record of all batches, if this one has any.
+	LastAuditID uint64 `json:"last_audit_id,omitempty" cbor:"3,keyasint,omitempty"`
+}
+
+// Validate returns the first field that is out of its range, whatever the budgets are.
+func (b Batch) Validate() error {
+	least := uint64(0)
+	if audit := b.Ledger.Audit; len(audit) > 0 {
+		least = audit[len(audit)-1].ID
+	}
+	return cmp.Or(inRange("the number of records", b.Ledger.Len(), 0, MaxBatchRecords),
+		inRange("history_offset", b.HistoryOffset, 0, math.MaxInt32-MaxBatchRecords),
+		inRange("last_audit_id", b.LastAuditID, least, MaxAuditID), b.Ledger.Validate())
+}
+
+// HistoryBatches returns the records that do not depend on budgets, in the order of their import. A
+// restore imports them first, so that its own audit records follow the backup's.
+func (l Ledger) HistoryBatches() iter.Seq[Batch] {
+	return func(yield func(Batch) bool) {
+		audit := make([]AuditRecord, len(l.Audit))
+		for i, r := range l.Audit {
+			// JSON escapes may make a record with the most and the longest changes too large.
+			for len(r.Changes) > 0 && len(Encode(r)) > maxRecordBytes {
+				r.Changes, r.Omitted = r.Changes[:len(r.Changes)-1], r.Omitted+1
+			}
+			audit[i] = r
+		}
+		_ = split(audit, func(_ int, part []AuditRecord) bool {
+			return yield(Batch{Ledger: Ledger{Audit: part}, LastAuditID: audit[len(audit)-1].ID})
+		}) && split(l.CreditIDs, func(_ int, part []CreditID) bool {
+			return yield(Batch{Ledger: Ledger{CreditIDs: part}})
+		}) && split(l.Gaps, func(_ int, part []Gap) bool {
+			return yield(Batch{Ledger: Ledger{Gaps: part}})
+		}) && split(l.History, func(offset int, part []History) bool {
+			return yield(Batch{Ledger: Ledger{History: part}, HistoryOffset: offset})
+		}) && l.Until != 0 &&
+			yield(Batch{Ledger: Ledger{Until: l.Until}, HistoryOffset: len(l.History)})
+	}
+}
+
+// BalanceBatches returns the credits and debts. A restore imports them after the budgets and key
+// settings, and applies Aged to each batch.
+func (l Ledger) BalanceBatches() iter.Seq[Batch] {
+	return func(yield func(Batch) bool) {
+		_ = split(l.Credits, func(_ int, part []Balance) bool {
+			return yield(Batch{Ledger: Ledger{Credits: part}})
+		}) && split(l.Debts, func(_ int, part []Balance) bool {
+			return yield(Batch{Ledger: Ledger{Debts: part}})
+		})
+	}
+}
+
+// split passes the parts of a list that each fit a batch to yield, with their offsets. It stops,
+// and returns false, when yield does.
+func split[T any](list []T, yield func(offset int, part []T) bool) bool {
+	first, size := 0, 0
+	for i := range list {
+		n := len(Encode(&list[i]))
+		if i > first && (size+n > batchBytes || i-first == MaxBatchRecords) {
+			if !yield(first, list[first:i]) {
+				return false
+			}
+			first, size = i, 0
+		}
+		size += n
+	}
+	return first == len(list) || yield(first, list[first:])
+}
+
+// Encode returns the JSON form of a value of this package, for the wire protocol.
+func Encode(v any) []byte {
+	var out bytes.Buffer
+	enc := json.NewEncoder(&out)
+	enc.SetEscapeHTML(false)
+	if err := enc.Encode(v); err != nil {
+		panic(fmt.Sprintf("backup: cannot encode %T: %v", v, err)) // it has no such types
+	}
+	return out.Bytes()
+}
+
+// Decode reverses Encode. It rejects an unknown field, so that a program never drops the records of
+// a newer release.
+func Decode(data []byte, into any) error {
+	dec := json.NewDecoder(bytes.NewReader(data))
+	dec.DisallowUnknownFields()
+	if err := dec.Decode(into); err != nil {
+		return err
+	}
+	if len(bytes.TrimSpace(data[dec.InputOffset():])) > 0 {
+		return errors.New("json: there is more after the value")
+	}
+	return nil
+}
