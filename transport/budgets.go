@@ -31,16 +31,10 @@ func (s *budgetsServer) PutBudget(
 		return nil, invalid(err)
 	}
 	put := fsm.PutBudget{Budget: b, Expect: req.GetExpect()}
-	ctx, complete := knowsPlans(ctx, b)
-	decide := func(ctx context.Context) (_ *leasedv1.PutBudgetResponse, err error) {
-		var res fsm.Result
-		if complete {
-			res, err = s.coordinator.Propose(ctx, fsm.Command{PutBudget: &put})
-		} else {
-			res, err = s.putKeepingPlans(ctx, put)
-		}
+	decide := func(ctx context.Context) (*leasedv1.PutBudgetResponse, error) {
+		res, err := s.replace(ctx, req, fsm.Command{PutBudget: &put})
 		if err != nil {
-			return nil, toStatus(err)
+			return nil, err
 		}
 		if res.Code != fsm.CodeDone {
 			return nil, refusal(res, fmt.Sprintf("put budget %q", b.Name))

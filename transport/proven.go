@@ -67,6 +67,7 @@ func passOn(ctx context.Context) context.Context {
 	ctx = metadata.AppendToOutgoingContext(ctx, ForwardedHeader, CallerOf(ctx).String())
 	ctx = forwardSource(ctx)
 	ctx = forwardAddress(ctx)
+	ctx = forwardRevision(ctx)
 	by := provenOf(ctx)
 	if by.Name != "" {
 		name := url.QueryEscape(by.Name)

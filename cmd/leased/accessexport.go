@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/leased-io/leased/core/access"
+	"github.com/leased-io/leased/transport/wire"
 )
 
 func newAccessExport(to *target) *cobra.Command {
@@ -23,7 +24,7 @@ The output contains neither tokens nor their hashes, and applying it keeps the c
 		Args:              noArguments,
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			clients, err := getClients(cmd.Context(), to)
+			clients, err := getClients(wire.ForExport(cmd.Context()), to)
 			if err != nil {
 				return err
 			}

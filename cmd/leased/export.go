@@ -18,6 +18,7 @@ import (
 	"github.com/leased-io/leased/cmd/leased/internal/display"
 	"github.com/leased-io/leased/internal/keycsv"
 	"github.com/leased-io/leased/internal/plan"
+	"github.com/leased-io/leased/transport/wire"
 )
 
 const exportHelp = `Write budgets, with their plans, history and key settings, in the format
@@ -53,7 +54,7 @@ func newExport(to *target) *cobra.Command {
 				return failf(exitUsage, "--match: %w", err)
 			}
 			var e *plan.Export
-			err := to.work(cmd.Context(), func(
+			err := to.work(wire.ForExport(cmd.Context()), func(
 				ctx context.Context, c *client.Client, answered func(),
 			) (err error) {
 				e, err = plan.ReadExport(ctx, c.Admin(), scope, !noKeys, answered)

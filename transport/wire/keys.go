@@ -7,9 +7,8 @@ import (
 	"github.com/leased-io/leased/transport/leasedv1"
 )
 
-// PlansHeader in a PutBudget call says that the client knows plans and history. Without it, a
-// budget that has neither keeps those in force, so that an older client's edit does not erase them.
-// It is a header because older nodes reject a request with an unknown field.
+// PlansHeader in a PutBudget call says that the client knows plans and history. It is for nodes of
+// release 88e7013e, which do not read RevisionHeader. Later nodes take it for API revision 3.
 const PlansHeader = "leased-plans"
 
 // EncodeKeySettings converts the settings of a key.

@@ -59,6 +59,9 @@ const (
 	// ReasonVersion: the request needs a later version of the cluster's rules. It had no effect;
 	// upgrade every member first.
 	ReasonVersion = "VERSION"
+	// ReasonOutdatedClient: the client would lose stored fields that it does not know. The request
+	// had no effect; upgrade the client. See RevisionHeader.
+	ReasonOutdatedClient = "OUTDATED_CLIENT"
 	// ReasonQuorum: a server is not removed, because those left could not decide anything.
 	ReasonQuorum = "QUORUM"
 	// ReasonOtherCluster: the call names another cluster than the server's. It had no effect.

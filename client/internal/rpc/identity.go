@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strconv"
 	"sync"
 	"time"
 
@@ -35,7 +36,8 @@ type identity struct {
 func (i *identity) GetRequestMetadata(context.Context, ...string) (map[string]string, error) {
 	i.mu.Lock()
 	defer i.mu.Unlock()
-	added := map[string]string{wire.ProcessHeader: process(), wire.SourceHeader: source()}
+	added := map[string]string{wire.ProcessHeader: process(), wire.SourceHeader: source(),
+		wire.RevisionHeader: strconv.Itoa(wire.APIRevision())}
 	if i.cluster != "" {
 		added[wire.ClusterHeader] = i.cluster
 	}
