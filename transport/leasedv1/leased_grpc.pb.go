@@ -453,9 +453,9 @@ const (
 //
 // Budgets is the service that operators use to manage budgets.
 type BudgetsClient interface {
-	// PutBudget creates a budget or replaces its definition. For compatibility with older clients, a
-	// budget with neither `plans` nor `history` keeps the current ones, unless the call has the
-	// metadata `leased-plans: 1`.
+	// PutBudget creates a budget or replaces its definition. Fields that are later than the
+	// API revision in the call's metadata `leased-api-revision` keep their values. Without that
+	// metadata or `leased-plans: 1`, a budget with neither `plans` nor `history` keeps both.
 	PutBudget(ctx context.Context, in *PutBudgetRequest, opts ...grpc.CallOption) (*PutBudgetResponse, error)
 	// DeleteBudget deletes a budget. Its limiters admit nothing after their leases expire.
 	DeleteBudget(ctx context.Context, in *DeleteBudgetRequest, opts ...grpc.CallOption) (*DeleteBudgetResponse, error)
@@ -534,9 +534,9 @@ func (c *budgetsClient) ListBudgets(ctx context.Context, in *ListBudgetsRequest,
 //
 // Budgets is the service that operators use to manage budgets.
 type BudgetsServer interface {
-	// PutBudget creates a budget or replaces its definition. For compatibility with older clients, a
-	// budget with neither `plans` nor `history` keeps the current ones, unless the call has the
-	// metadata `leased-plans: 1`.
+	// PutBudget creates a budget or replaces its definition. Fields that are later than the
+	// API revision in the call's metadata `leased-api-revision` keep their values. Without that
+	// metadata or `leased-plans: 1`, a budget with neither `plans` nor `history` keeps both.
 	PutBudget(context.Context, *PutBudgetRequest) (*PutBudgetResponse, error)
 	// DeleteBudget deletes a budget. Its limiters admit nothing after their leases expire.
 	DeleteBudget(context.Context, *DeleteBudgetRequest) (*DeleteBudgetResponse, error)
