@@ -131,7 +131,7 @@ func (w *world) edits() (n int) {
 
 func (w *world) backup(step) {
 	w.startNode()
-	taken, err := w.operator().Backup(w.t.Context())
+	taken, err := w.operators["backup"].Admin().Backup(w.t.Context())
 	w.check(err)
 	w.saved = &backup{file: taken.Encode(), budgets: map[string]budget.Budget{},
 		revoked: map[string]string{}, edits: w.edits(), taken: w.now(),

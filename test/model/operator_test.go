@@ -261,7 +261,7 @@ func (w *world) expireOverrides(now instant) {
 func (w *world) accessPolicy() []access.Client {
 	all := []access.Scope{{Budget: "*"}}
 	token := func(name string) []access.TokenHash { return []access.TokenHash{access.HashToken(name)} }
-	var clients []access.Client
+	clients := []access.Client{{Name: "backup", Tokens: token("backup"), Backup: true}}
 	for _, name := range slices.Sorted(maps.Keys(w.processes)) {
 		c := access.Client{Name: "client" + name, Tokens: token("client" + name), Lease: all,
 			Change: []access.Scope{{Budget: inlineNamespace + "/*"}}}

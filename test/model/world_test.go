@@ -222,7 +222,7 @@ func (w *world) newCluster() {
 // nodeStarted connects the operators, and reads the cluster's clock before any client is served.
 func (w *world) nodeStarted() {
 	w.operators = map[string]*client.Client{}
-	for _, name := range []string{"operator", "developer"} {
+	for _, name := range []string{"operator", "developer", "backup"} {
 		w.operators[name] = w.cluster.Client(client.WithToken(name), client.TokenInPlainText())
 	}
 	// A backup has the time of the latest log entry, and even a rejected command is an entry.
