@@ -19,6 +19,7 @@
 // direction, delays, reorders, loses and copies them. Calls of fsync and fdatasync of a node come
 // to the stage as well, by a seccomp listener: it lets them pass, holds them up, or fails them.
 // The data of one node is on a tmpfs, which is filled. Nodes alternate between both log stores.
+// The files of a crashed node's log are deleted, truncated and corrupted, and it must not start.
 //
 // Names resolve by a file of the stage's own, so that a node's may come late, and nobody is asked.
 //

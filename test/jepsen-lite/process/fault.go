@@ -6,6 +6,8 @@ import (
 	"cmp"
 	"slices"
 	"time"
+
+	"github.com/leased-io/leased/node"
 )
 
 // active is a fault that has not been healed.
@@ -91,6 +93,8 @@ func kinds() []kind {
 		{"remove-leader", 2, true, always, (*stage).removeLeader},
 		{"remove-crashed", 2, true, always, (*stage).removeCrashed},
 		{"damage-snapshot", 2, true, snapshots, (*stage).damageSnapshot},
+		{damageBolt, 1, true, always, damageLog(node.LogStoreBolt)},
+		{damageWAL, 1, true, always, damageLog(node.LogStoreWAL)},
 		{"lose-cluster", 1, true, always, (*stage).loseCluster},
 		{"stranger", 3, false, always, (*stage).stranger},
 		{"copied-configuration", 2, false, always, (*stage).copyConfiguration},

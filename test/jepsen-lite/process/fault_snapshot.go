@@ -27,7 +27,7 @@ func (s *stage) damageSnapshot(time.Duration) (string, *active) {
 		return "", nil
 	}
 	m.proc.excused.Store(true)
-	s.wantEnd(m, "is damaged")
+	s.wantEnd(m, "a damaged snapshot", "is damaged")
 	return s.replaceLost(m)
 }
 
@@ -53,19 +53,20 @@ func spoil(path string) error {
 	return os.WriteFile(path, data, 0o600)
 }
 
-// wantEnd has a server end by itself, in time, with certain words and without a panic.
-func (s *stage) wantEnd(m *member, words string) {
+// wantEnd requires that a server with some damage ends by itself, in time, with certain words and
+// without a stack trace.
+func (s *stage) wantEnd(m *member, damage, words string) {
 	err := s.await(s.ctx, s.o.elect(), m.id+" to end", func() (bool, string) {
 		return m.proc.ended(), "it goes on"
 	})
 	said := s.said(m)
 	switch {
 	case err != nil:
-		s.fail(judgeProcesses, "with a snapshot that is damaged: %v", err)
-	case bytes.Contains(said, []byte("panic:")):
-		s.fail(judgeProcesses, "%s panics over a snapshot that is damaged", m.proc.name)
+		s.fail(judgeProcesses, "with %s: %v", damage, err)
+	case bytes.Contains(said, []byte("panic:")) || bytes.Contains(said, []byte("fatal error:")):
+		s.fail(judgeProcesses, "with %s: %s crashed", damage, m.proc.name)
 	case m.proc.err == nil || !bytes.Contains(said, []byte(words)):
-		s.fail(judgeProcesses, "%s ended with %v, and did not say that something %s",
-			m.proc.name, m.proc.err, words)
+		s.fail(judgeProcesses, "with %s: %s ended with %v, and did not say %q",
+			damage, m.proc.name, m.proc.err, words)
 	}
 }
