@@ -23,9 +23,10 @@ const (
 	cachedEntries = 512
 
 	// standaloneRemedy says what to do about damage if no other node has the data.
-	standaloneRemedy = "This node has no replicas. Move its whole data directory aside, start it " +
-		"again, and restore a backup if there is one. Without a backup, the recorded usage and all " +
-		"that is not in its configuration files are lost, so limits admit their full amounts again"
+	standaloneRemedy = "This node has no replicas. Move its whole data directory aside and start " +
+		"it again: the recorded usage and all that is not in its configuration files are then lost, " +
+		"so limits admit their full amounts again. If there is a backup, first restore it into " +
+		"`leased serve --bootstrap-expect 1` on the empty directory"
 )
 
 // Files of a data directory that say whose it is. Package raftio has the others.

@@ -217,6 +217,6 @@ var logMutants = []Mutant{
 		Name: "log-goes-on-after-a-failure", Rule: "R8", By: Tested,
 		Means: "a node goes on writing after a failed write",
 		Test:  Test{"node/internal/raftio", "TestNothingIsWrittenAfterAFailure"},
-		Edits: []Edit{{"node/internal/raftio.Durable.write", "if 1 of 4", drop}},
+		Edits: []Edit{{"node/internal/raftio.Durable.write", "if 1 of 3", drop}},
 	},
 }

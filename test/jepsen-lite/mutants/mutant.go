@@ -71,6 +71,7 @@ func All() []Mutant {
 		slotMutants, familyMutants,
 		overrideMutants, calendarMutants, sharedMutants,
 		nodeMutants, streamMutants, logMutants, identityMutants, reservationMutants,
+		damageMutants,
 		creditMutants, historyMutants, replicaMutants, failoverMutants, harmlessMutants,
 	)
 }
