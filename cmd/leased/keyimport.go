@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -49,7 +50,8 @@ The header row names the column key and any of these:
   LIMIT     a METRIC[/PER][/KIND] of the budget: the key's own amount; empty: none
 
 Keys that are not in the file, and settings without a column, stay as they are. The limit columns
-together replace all overrides of a key.
+together replace all overrides of a key. A summary row, such as Total, is an error: write 'Total
+for a key of that name.
 
 The whole file, the permission and the capacity are checked before anything changes. If the import
 is interrupted, run it again.`,
@@ -72,19 +74,25 @@ is interrupted, run it again.`,
 }
 
 func (im *keyImport) run(cmd *cobra.Command, to *target, name, path string) error {
-	data, err := readUpTo(path, cmd.InOrStdin(), keycsv.MaxFileBytes+1)
-	if err != nil {
-		return failf(exitUsage, "read keys: %w", err)
+	in := cmd.InOrStdin()
+	if path != "-" {
+		f, err := os.Open(path)
+		if err != nil {
+			return failf(exitUsage, "read keys: %w", err)
+		}
+		defer f.Close()
+		in = f
 	}
 	var status admin.BudgetStatus
-	err = to.call(cmd.Context(), func(ctx context.Context, c *client.Client) error {
+	err := to.call(cmd.Context(), func(ctx context.Context, c *client.Client) (err error) {
 		status, err = c.Admin().GetBudget(ctx, name, "")
 		return noBudget(ctx, c, name, err)
 	})
 	if err != nil {
 		return err
 	}
-	file, err := keycsv.Read(data, status.Budget, keycsv.Options{Name: path, KeyColumn: im.keyColumn})
+	file, err := keycsv.ReadFrom(in, status.Budget,
+		keycsv.Options{Name: path, KeyColumn: im.keyColumn})
 	if err != nil {
 		return failf(exitUsage, "nothing was imported: %w", err)
 	}

@@ -1,14 +1,16 @@
 package keycsv
 
 import (
+	"bufio"
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
+	"io"
+	"io/fs"
 	"regexp"
-	"strings"
 	"unicode/utf8"
 
-	"golang.org/x/text/encoding"
 	"golang.org/x/text/encoding/charmap"
 	"golang.org/x/text/encoding/unicode"
 )
@@ -16,52 +18,163 @@ import (
 const utf8BOM = "\xef\xbb\xbf"
 
 var (
-	newlines = strings.NewReplacer("\r\n", "\n", "\r", "\n")
 	// bareFormula matches the cell ="007" without the outer quotes that CSV requires.
-	bareFormula = regexp.MustCompile(`(?m)(^|[,;\t])="(\w[\w.+-]*)"`)
+	bareFormula = regexp.MustCompile(`(^|[,;\t])="(\w[\w.+-]*)"`)
+
+	errTooLarge = fmt.Errorf("the file is larger than %d MiB: split it", MaxFileBytes>>20)
+	errNotText  = errors.New("the file is not UTF-8, UTF-16 or Windows-1252 text: save it as UTF-8")
+	errMixed    = errors.New("the file mixes UTF-8 with another encoding: save it as UTF-8")
+	errLongLine = fmt.Errorf("the line is longer than %d MiB: want a CSV file with one row for "+
+		"each key", maxRowBytes>>20)
+	errLongRow = errors.New("keycsv: row too long")
 )
 
-// decode returns a file as UTF-8 with \n line endings. With an error, line is its line or 0.
-func decode(data []byte) (text string, line int, err error) {
-	starts := func(prefix string) bool { return bytes.HasPrefix(data, []byte(prefix)) }
-	var from encoding.Encoding
-	switch {
-	case len(data) > MaxFileBytes:
-		return "", 0, fmt.Errorf("the file is larger than %d MiB: split it", MaxFileBytes>>20)
-	case starts("PK\x03\x04"), starts("\xd0\xcf\x11\xe0"):
-		return "", 0, errors.New("the file is a workbook or a ZIP archive: save the sheet as CSV")
-	case starts("\x1f\x8b"), starts("\x28\xb5\x2f\xfd"):
-		return "", 0, errors.New("the file is compressed: decompress it first")
-	case starts("\xff\xfe"), len(data) > 1 && data[0] != 0 && data[1] == 0:
-		from = unicode.UTF16(unicode.LittleEndian, unicode.UseBOM)
-	case starts("\xfe\xff"), len(data) > 1 && data[0] == 0 && data[1] != 0:
-		from = unicode.UTF16(unicode.BigEndian, unicode.UseBOM)
-	case utf8.Valid(data):
-	case hasMultibyteUTF8(data):
-		text = newlines.Replace(string(data))
-		return "", lineAt(text, strings.IndexRune(text, utf8.RuneError)),
-			errors.New("the file mixes UTF-8 with another encoding: save it as UTF-8")
-	default:
-		from = charmap.Windows1252
+// decoder reads a file line by line, as UTF-8 with \n line endings. It holds one line in memory.
+type decoder struct {
+	file  io.LimitedReader
+	lines *bufio.Scanner
+	utf16 bool
+
+	line       int  // the number of lines so far
+	multibyte  bool // some line has a UTF-8 sequence for a non-ASCII character
+	legacyLine int  // the first line in Windows-1252; 0: none
+
+	buffer   []byte // the latest line
+	unread   []byte // the part of buffer that Read has not returned
+	rowBytes int    // returned by Read since startRow
+	rowLine  int    // the line in which the row starts
+
+	err     error // ended the reading
+	errLine int   // 0: err concerns the file as a whole
+}
+
+// newDecoder detects the file's type and encoding from its first bytes.
+func newDecoder(file io.Reader) *decoder {
+	d := &decoder{file: io.LimitedReader{R: file, N: MaxFileBytes + 1}}
+	buffered := bufio.NewReaderSize(&d.file, 64<<10)
+	head, err := buffered.Peek(4)
+	starts := func(prefix string) bool { return bytes.HasPrefix(head, []byte(prefix)) }
+	var text io.Reader = buffered
+	fromUTF16 := func(order unicode.Endianness) {
+		text, d.utf16 = unicode.UTF16(order, unicode.UseBOM).NewDecoder().Reader(buffered), true
 	}
-	if from != nil {
-		if data, err = from.NewDecoder().Bytes(data); err != nil {
-			return "", 0, err
+	switch {
+	case err != nil && !errors.Is(err, io.EOF):
+		d.err = err
+	case sizeOf(file) > MaxFileBytes:
+		d.err = errTooLarge
+	case starts("PK\x03\x04"), starts("\xd0\xcf\x11\xe0"):
+		d.err = errors.New("the file is a workbook or a ZIP archive: save the sheet as CSV")
+	case starts("\x1f\x8b"), starts("\x28\xb5\x2f\xfd"):
+		d.err = errors.New("the file is compressed: decompress it first")
+	case starts("\xff\xfe"), len(head) > 1 && head[0] != 0 && head[1] == 0:
+		fromUTF16(unicode.LittleEndian)
+	case starts("\xfe\xff"), len(head) > 1 && head[0] == 0 && head[1] != 0:
+		fromUTF16(unicode.BigEndian)
+	}
+	d.lines = bufio.NewScanner(text)
+	d.lines.Buffer(nil, maxRowBytes)
+	d.lines.Split(scanLines)
+	return d
+}
+
+// sizeOf returns the size of a regular file, and 0 for any other reader.
+func sizeOf(file io.Reader) int64 {
+	if f, ok := file.(fs.File); ok {
+		if info, err := f.Stat(); err == nil && info.Mode().IsRegular() {
+			return info.Size()
 		}
 	}
-	text = newlines.Replace(strings.TrimPrefix(string(data), utf8BOM))
-	bad := strings.IndexByte(text, 0)
-	if bad < 0 && from != nil {
-		bad = strings.IndexRune(text, utf8.RuneError)
+	return 0
+}
+
+// scanLines is a bufio.SplitFunc for lines that end with \n, \r\n or \r.
+func scanLines(data []byte, atEOF bool) (advance int, line []byte, err error) {
+	end := bytes.IndexAny(data, "\r\n")
+	switch {
+	case end < 0 && atEOF && len(data) > 0:
+		return len(data), data, nil
+	case end < 0, data[end] == '\r' && end+1 == len(data) && !atEOF:
+		return 0, nil, nil
+	case bytes.HasPrefix(data[end:], []byte("\r\n")):
+		return end + 2, data[:end], nil
 	}
-	if bad >= 0 {
-		return "", lineAt(text, bad),
-			errors.New("the file is not UTF-8, UTF-16 or Windows-1252 text: save it as UTF-8")
+	return end + 1, data[:end], nil
+}
+
+// next returns the next line without its ending, valid until the next call. It reports false at the
+// end of the file, and after an error.
+func (d *decoder) next() (line []byte, ok bool) {
+	if d.err != nil {
+		return nil, false
 	}
-	if strings.Contains(text, `="`) {
-		text = bareFormula.ReplaceAllString(text, `$1"=""$2"""`)
+	ok = d.lines.Scan()
+	switch err := d.lines.Err(); {
+	case d.file.N == 0:
+		d.err = errTooLarge
+	case errors.Is(err, bufio.ErrTooLong):
+		d.err, d.errLine = errLongLine, d.line+1
+	case err != nil:
+		d.err = err
+	case ok:
+		d.line++
+		line = d.toUTF8(d.lines.Bytes())
 	}
-	return text, 0, nil
+	if d.line == 1 {
+		line = bytes.TrimPrefix(line, []byte(utf8BOM))
+	}
+	if bytes.Contains(line, []byte(`="`)) {
+		line = bareFormula.ReplaceAll(line, []byte(`$1"=""$2"""`))
+	}
+	return line, ok && d.err == nil
+}
+
+// toUTF8 converts a line, or sets d.err. A line that is not valid UTF-8 is in Windows-1252, unless
+// the file also has UTF-8.
+func (d *decoder) toUTF8(line []byte) []byte {
+	converted := d.utf16
+	if !d.utf16 {
+		d.multibyte = d.multibyte || hasMultibyteUTF8(line)
+		if converted = !utf8.Valid(line); converted {
+			d.legacyLine = cmp.Or(d.legacyLine, d.line)
+			line, d.err = charmap.Windows1252.NewDecoder().Bytes(line)
+		}
+	}
+	switch {
+	case d.multibyte && d.legacyLine > 0:
+		d.err, d.errLine = errMixed, d.legacyLine
+	case bytes.IndexByte(line, 0) >= 0, converted && bytes.ContainsRune(line, utf8.RuneError):
+		d.err, d.errLine = errNotText, d.line
+	}
+	return line
+}
+
+// startRow starts the count of a row's bytes.
+func (d *decoder) startRow() { d.rowBytes = 0 }
+
+// Read returns the remaining lines, at most one for each call. It fails with errLongRow once a row
+// of several lines is too long, as it is after an unclosed quote.
+func (d *decoder) Read(p []byte) (int, error) {
+	if len(d.unread) == 0 {
+		if d.rowBytes > maxRowBytes {
+			return 0, errLongRow
+		}
+		line, ok := d.next()
+		if !ok {
+			return 0, cmp.Or(d.err, io.EOF)
+		}
+		d.buffer = append(append(d.buffer[:0], line...), '\n')
+		d.unread = d.buffer
+		if d.rowBytes == 0 {
+			d.rowLine = d.line
+		}
+		if len(line) > 0 || d.rowBytes > 0 { // empty lines before a row are not part of it
+			d.rowBytes += len(d.buffer)
+		}
+	}
+	n := copy(p, d.unread)
+	d.unread = d.unread[n:]
+	return n, nil
 }
 
 // hasMultibyteUTF8 reports whether data has a valid UTF-8 sequence for a non-ASCII character. Text
@@ -76,6 +189,3 @@ func hasMultibyteUTF8(data []byte) bool {
 	}
 	return false
 }
-
-// lineAt returns the number of the line that contains a byte offset.
-func lineAt(text string, offset int) int { return 1 + strings.Count(text[:offset], "\n") }

@@ -4,6 +4,7 @@ import (
 	"encoding/csv"
 	"errors"
 	"fmt"
+	"io"
 	"regexp"
 	"slices"
 	"strings"
@@ -19,11 +20,14 @@ const (
 	columnBlocked = "blocked"
 )
 
-// maxTitleLines bounds the search for the header row.
-const maxTitleLines = 100
+// maxTitleLines and maxTitleBytes bound the search for the header row.
+const (
+	maxTitleLines = 100
+	maxTitleBytes = 2 * maxRowBytes
+)
 
 // separatorLine is the first line by which a file tells Excel its separator.
-var separatorLine = regexp.MustCompile(`(?i)^"?sep=([,;\t|])"?[,;\t ]*(?:\n|$)`)
+var separatorLine = regexp.MustCompile(`(?i)^"?sep=([,;\t|])"?[,;\t ]*$`)
 
 // column is a column that holds a setting.
 type column struct {
@@ -44,17 +48,21 @@ type header struct {
 	problems  map[int]error // by column index
 }
 
-// findHeader returns the first row that names the key column and a setting, the lines before it,
-// and the text after it. If there is none, it returns the first row that names the key column.
-func (r *reader) findHeader(text string) (h *header, above []string, rest string) {
+// findHeader returns the first row that names the key column and a setting, and the lines before
+// it. If there is none, it returns the first row that names the key column.
+func (r *reader) findHeader(in *decoder) (h *header, above []string) {
 	separators := ",;\t"
-	if m := separatorLine.FindStringSubmatch(text); m != nil {
-		separators = m[1]
-	}
 	var first *header
-	for rest = text; rest != "" && len(above) < maxTitleLines; {
-		var line string
-		line, rest, _ = strings.Cut(rest, "\n")
+	for size := 0; size < maxTitleBytes && len(above) < maxTitleLines; {
+		text, ok := in.next()
+		if !ok {
+			break
+		}
+		line := string(text)
+		if m := separatorLine.FindStringSubmatch(line); m != nil && size == 0 {
+			separators = m[1]
+		}
+		size += len(line) + 1
 		for _, separator := range separators {
 			h = r.parseHeader(split(line, separator))
 			if h == nil {
@@ -62,7 +70,7 @@ func (r *reader) findHeader(text string) (h *header, above []string, rest string
 			}
 			h.line, h.separator = len(above)+1, separator
 			if len(h.columns) > 0 {
-				return h, above, rest
+				return h, above
 			}
 			if first == nil {
 				first = h
@@ -70,17 +78,17 @@ func (r *reader) findHeader(text string) (h *header, above []string, rest string
 		}
 		above = append(above, line)
 	}
-	return first, nil, ""
+	return first, nil
 }
 
 // split returns the cells of one line, or nil if it is not a complete row.
 func split(line string, separator rune) []string {
-	cells, _ := newCSVReader(line, separator).Read() // a title may contain anything
+	cells, _ := newCSVReader(strings.NewReader(line), separator).Read() // a title may contain anything
 	return cells
 }
 
-func newCSVReader(text string, separator rune) *csv.Reader {
-	in := csv.NewReader(strings.NewReader(text))
+func newCSVReader(text io.Reader, separator rune) *csv.Reader {
+	in := csv.NewReader(text)
 	in.Comma, in.FieldsPerRecord, in.TrimLeadingSpace = separator, -1, separator != '\t'
 	return in
 }

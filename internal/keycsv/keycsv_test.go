@@ -2,10 +2,14 @@ package keycsv_test
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
+	"io"
+	"io/fs"
 	"slices"
 	"strings"
 	"testing"
+	"testing/iotest"
 	"time"
 
 	"golang.org/x/text/encoding"
@@ -219,4 +223,103 @@ func FuzzKeyRoundTrip(f *testing.F) {
 			checkRoundTrip(t, []budget.KeySettings{{Key: key, Blocked: true}})
 		}
 	})
+}
+
+// A row with the sums of a sheet used to become a key named Total.
+func TestSummaryRowsAreRejected(t *testing.T) {
+	const head = "company,key,plan,blocked,calls\nAcme,acme,pro,,5\n"
+	rows := []string{",Total,,,", ",Total,,1,", ",Total,2,,5", ",Subtotal,pro,,5", "Total,2,,,5"}
+	for _, label := range summaryLabels {
+		rows = append(rows, ","+label+",,,5")
+	}
+	for _, row := range rows {
+		_, err := read(head + row)
+		if got := fmt.Sprint(err); !strings.HasPrefix(got, "k.csv:3:2: ") ||
+			!strings.Contains(got, "summary row") || strings.Contains(got, "\n") {
+			t.Errorf("%s: got %v, want one error that names the summary row", row, err)
+		}
+	}
+	for row, want := range map[string]string{
+		",'Total,,,5": "Total", `,="Total",,,5`: "Total", ",total,pro,,": "total", ",sum,,yes,": "sum",
+		"Total,17,pro,,5": "17", "Total,'17,,,5": "17", ",total-wine,,,5": "total-wine",
+		",total:eu,,,5": "total:eu", ",dim sum,,,5": "dim sum", ",summer,,,5": "summer",
+	} {
+		if got, err := read(head + row); err != nil || len(got.Keys) != 2 || got.Keys[1].Key != want {
+			t.Errorf("%s: got %+v, %v, want the key %s", row, got.Keys, err, want)
+		}
+	}
+}
+
+var summaryLabels = []string{"Total", "TOTALS", "Total:", "Grand Total", "Sum", "Sum (3)",
+	"Sum of calls", "Subtotal", "Sub-Total", "pro Total", "Average", "Summe", "Gesamtergebnis",
+	"Total général", "Totale complessivo", "Итого", "合計", "**Total**"}
+
+func TestKeysThatReadLikeSummariesRoundTrip(t *testing.T) {
+	var keys []budget.KeySettings
+	for _, key := range append([]string{"'Total", "''sum"}, summaryLabels...) {
+		keys = append(keys, budget.KeySettings{Key: key, Blocked: true, BlockedFor: time.Hour})
+	}
+	checkRoundTrip(t, keys)
+}
+
+// endless repeats a text, and counts the bytes that were read.
+type endless struct {
+	text string
+	read int
+}
+
+func (e *endless) Read(p []byte) (int, error) {
+	for i := range p {
+		p[i] = e.text[(e.read+i)%len(e.text)]
+	}
+	e.read += len(p)
+	return len(p), nil
+}
+
+// The whole file used to be read, and copied several times, before its first line was checked.
+func TestAWrongFileIsRejectedEarly(t *testing.T) {
+	const head, most = "key,plan\n", 4 << 20
+	for _, tt := range []struct{ start, repeated, want string }{
+		{"", "2026-01-02 GET /index.html 200\n", "1:1: no header row"},
+		{"", strings.Repeat("x", 500_000) + "\n", "1:1: no header row"},
+		{"", "\x00", "1:1: the line is longer than 1 MiB"},
+		{head, "a", "2:1: the line is longer than 1 MiB"},
+		{head + "a,pro\n\n\"b,pro\n", "c,pro\n", "4:1: unclosed or misplaced quote"},
+		{head + "\"", "\n", "2:1: unclosed or misplaced quote"},
+		{head, "not a row\n", "stopped reading after 100 errors"},
+	} {
+		rest := &endless{text: tt.repeated}
+		_, err := keycsv.ReadFrom(io.MultiReader(strings.NewReader(tt.start), rest), tenants,
+			keycsv.Options{})
+		if !strings.Contains(fmt.Sprint(err), tt.want) || rest.read > most {
+			t.Errorf("%.40q: got %.200v after %d bytes, want %s", tt.repeated, err, rest.read, tt.want)
+		}
+	}
+}
+
+// hugeFile is a regular file above the size limit.
+type hugeFile struct {
+	fs.File
+	fs.FileInfo
+}
+
+func (hugeFile) Read(p []byte) (int, error)   { return copy(p, "key,plan\n"), nil }
+func (f hugeFile) Stat() (fs.FileInfo, error) { return f, nil }
+func (hugeFile) Mode() fs.FileMode            { return 0 }
+func (hugeFile) Size() int64                  { return keycsv.MaxFileBytes + 1 }
+
+func TestALargeFileIsRejectedByItsSize(t *testing.T) {
+	_, err := keycsv.ReadFrom(hugeFile{}, tenants, keycsv.Options{})
+	if !strings.Contains(fmt.Sprint(err), "larger than 512 MiB") {
+		t.Errorf("got %v", err)
+	}
+}
+
+func TestAReadErrorImportsNothing(t *testing.T) {
+	file := io.MultiReader(iotest.OneByteReader(strings.NewReader("key,calls\r\na,5\r\nb,25")),
+		iotest.ErrReader(io.ErrUnexpectedEOF))
+	got, err := keycsv.ReadFrom(file, tenants, keycsv.Options{})
+	if !errors.Is(err, io.ErrUnexpectedEOF) || got.Keys != nil {
+		t.Errorf("got %+v, %v", got.Keys, err)
+	}
 }

@@ -7,8 +7,8 @@
 package keycsv
 
 import (
+	"bytes"
 	"cmp"
-	"encoding/csv"
 	"errors"
 	"fmt"
 	"io"
@@ -25,6 +25,8 @@ const (
 	MaxFileBytes = 512 << 20
 	// MaxKeys bounds the keys of a file, and with them the reader's memory.
 	MaxKeys = 4_000_000
+	// maxRowBytes bounds a row. It fits 32 cells of the largest size that Excel allows.
+	maxRowBytes = 1 << 20
 	// maxProblems is the number of errors after which reading stops.
 	maxProblems = 100
 	// minRounded is how many long numeric keys must all end in zeros for a file to count as rounded.
@@ -61,12 +63,18 @@ type reader struct {
 // position locates a key in reader.keys and in the file.
 type position struct{ index, line int }
 
-// Read parses the settings of keys of budget b. The error joins the problems of the file, each a
-// *yamlfile.ParseError whose Column is the number of the cell.
+// Read is ReadFrom for a file in memory.
 func Read(data []byte, b budget.Budget, o Options) (File, error) {
+	return ReadFrom(bytes.NewReader(data), b, o)
+}
+
+// ReadFrom parses the settings of keys of budget b. It holds the keys and one row in memory, and
+// stops early in a file of another kind. The error joins the problems of the file, each a
+// *yamlfile.ParseError whose Column is the number of the cell.
+func ReadFrom(file io.Reader, b budget.Budget, o Options) (File, error) {
 	r := &reader{name: o.Name, budget: b, seen: map[string]position{},
 		keyColumn: strings.ToLower(cmp.Or(trim(o.KeyColumn), columnKey))}
-	r.read(data)
+	r.read(file)
 	if len(r.problems) > 0 {
 		return File{}, yamlfile.Join(r.problems)
 	}
@@ -77,17 +85,17 @@ func Read(data []byte, b budget.Budget, o Options) (File, error) {
 	return f, nil
 }
 
-func (r *reader) read(data []byte) {
+func (r *reader) read(file io.Reader) {
 	if !r.budget.Keyed {
 		r.fail(0, 0, fmt.Errorf("budget %s has no keys: set keyed: true", r.budget.Name))
 		return
 	}
-	text, line, err := decode(data)
-	if err != nil {
-		r.fail(line, 0, err)
+	text := newDecoder(file)
+	h, above := r.findHeader(text)
+	if text.err != nil {
+		r.fail(text.errLine, 0, text.err)
 		return
 	}
-	h, above, rest := r.findHeader(text)
 	if h == nil {
 		r.fail(1, 0, fmt.Errorf("no header row: want a column named %s and one of %s, separated by "+
 			"commas, semicolons or tabs", budget.Quote(r.keyColumn), r.settingColumns()))
@@ -107,7 +115,7 @@ func (r *reader) read(data []byte) {
 		}
 	}
 	if len(r.problems) == 0 {
-		r.readRows(rest)
+		r.readRows(text)
 	}
 	if r.long >= minRounded && r.rounded == r.long {
 		r.fail(r.firstRoundedLine, h.key, fmt.Errorf("all %d keys with more than %d digits end in "+
@@ -125,25 +133,24 @@ func (r *reader) isData(cells []string) bool {
 }
 
 // readRows reads the text after the header.
-func (r *reader) readRows(text string) {
+func (r *reader) readRows(text *decoder) {
 	in := newCSVReader(text, r.header.separator)
 	in.ReuseRecord = true
 	for {
+		text.startRow()
 		cells, err := in.Read()
-		if errors.Is(err, io.EOF) {
+		switch {
+		case text.err != nil:
+			r.fail(text.errLine, 0, text.err)
 			return
-		}
-		if err != nil {
-			line := 1
-			if syntax, ok := errors.AsType[*csv.ParseError](err); ok {
-				line = syntax.StartLine
-			}
-			r.fail(r.header.line+line, 0, errors.New(`unclosed or misplaced quote: enclose the whole `+
+		case errors.Is(err, io.EOF):
+			return
+		case err != nil: // a syntax error, or errLongRow
+			r.fail(text.rowLine, 0, errors.New(`unclosed or misplaced quote: enclose the whole `+
 				`cell in quotes, and write "" for a quote inside it`))
 			return
 		}
-		line, _ := in.FieldPos(0)
-		line += r.header.line
+		line := text.rowLine
 		r.readRow(line, cells)
 		switch {
 		case len(r.problems) >= maxProblems:
@@ -178,12 +185,18 @@ func (r *reader) readRow(line int, cells []string) {
 			"with %q, and quote a cell that contains it", len(h.cells), used, h.separator))
 		return
 	}
-	k := budget.KeySettings{Key: r.readKey(line, cell(h.key))}
+	key, marked := r.readKey(line, cell(h.key))
+	k := budget.KeySettings{Key: strings.Clone(key)} // so that the key does not retain its row
 	for _, c := range h.columns {
 		if err := r.set(&k, c, cell(c.index)); err != nil {
 			r.fail(line, c.index, &budget.FieldError{Field: c.name,
 				Value: budget.Quote(trim(cell(c.index))), Allowed: err.Error()})
 		}
+	}
+	if label := summaryLabel(cells, k); label != "" && !marked {
+		r.problems = r.problems[:before] // its sums and counts need not be valid settings
+		r.fail(line, h.key, fmt.Errorf("%s looks like a spreadsheet's summary row: delete the row, or "+
+			"put an apostrophe before a key that is correct: '%.64s", budget.Quote(label), key))
 	}
 	if len(r.problems) > before {
 		return
@@ -207,8 +220,8 @@ const keepAsText = "format the column as text and fill it again from the source,
 	"apostrophe before a key that is correct"
 
 // readKey returns the key in a cell, and reports one that a spreadsheet has damaged.
-func (r *reader) readKey(line int, cell string) string {
-	key, marked := fromText(cell)
+func (r *reader) readKey(line int, cell string) (key string, marked bool) {
+	key, marked = fromText(cell)
 	switch {
 	case key == "":
 		r.fail(line, r.header.key, &budget.FieldError{Field: r.keyColumn, Allowed: "a key in each row"})
@@ -226,7 +239,7 @@ func (r *reader) readKey(line int, cell string) string {
 			r.firstRoundedLine = cmp.Or(r.firstRoundedLine, line)
 		}
 	}
-	return key
+	return key, marked
 }
 
 // fail records an error in the cell with an index. Line 0 means the file as a whole.

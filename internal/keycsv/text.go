@@ -40,10 +40,22 @@ func needsApostrophe(s string) bool {
 		trim(s) != s || converted.MatchString(s)
 }
 
-// fromText is the inverse of Text. It also reads ="007", which other programs write for the same
-// purpose. marked reports that the cell was marked as text in one of these ways.
+// keyText is Text for a key, which also gets an apostrophe if it reads like a summary row's label.
+func keyText(key string) string {
+	if keyNeedsApostrophe(key) {
+		return "'" + key
+	}
+	return key
+}
+
+func keyNeedsApostrophe(key string) bool {
+	return needsApostrophe(key) || isSummaryLabel(strings.TrimLeft(key, "'"))
+}
+
+// fromText is the inverse of Text and keyText. It also reads ="007", which other programs write for
+// the same purpose. marked reports that the cell was marked as text in one of these ways.
 func fromText(cell string) (s string, marked bool) {
-	if rest, ok := strings.CutPrefix(cell, "'"); ok && needsApostrophe(rest) {
+	if rest, ok := strings.CutPrefix(cell, "'"); ok && keyNeedsApostrophe(rest) {
 		return rest, true
 	}
 	s = trim(cell)

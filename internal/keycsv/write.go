@@ -57,7 +57,7 @@ func Write(w io.Writer, b budget.Budget, keys []budget.KeySettings) error {
 	}
 	for _, k := range keys {
 		clear(row)
-		row[0], row[1] = Text(k.Key), Text(k.Plan)
+		row[0], row[1] = keyText(k.Key), Text(k.Plan)
 		switch {
 		case k.BlockedFor > 0:
 			row[2] = formatDuration(k.BlockedFor)
