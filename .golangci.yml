@@ -328,6 +328,7 @@ linters:
           allow:
             - github.com/leased-io/leased/budget$
             - github.com/leased-io/leased/budget/spelling$
+            - github.com/leased-io/leased/budget/yamlfile$
             - github.com/leased-io/leased/client$
             - github.com/leased-io/leased/client/admin$
             - github.com/leased-io/leased/client/clienttest$
@@ -438,8 +439,9 @@ linters:
           files: ["${base-path}/internal/gatewayconfig/**", "!$test"]
           deny:
             - pkg: github.com/leased-io/leased
-              desc: internal/gatewayconfig imports gateway, client/llm/dialect and budget/yamlfile only
+              desc: internal/gatewayconfig imports gateway, client/llm/dialect, budget and budget/yamlfile only
           allow:
+            - github.com/leased-io/leased/budget$
             - github.com/leased-io/leased/budget/yamlfile$
             - github.com/leased-io/leased/client/llm/dialect$
             - github.com/leased-io/leased/gateway$

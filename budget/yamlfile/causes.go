@@ -56,6 +56,17 @@ func (r *Reader) explain(data []byte, found []*ParseError) []*ParseError {
 	return explained
 }
 
+// HasLookalike reports whether text has a character that pasting often brings along: an invisible
+// one, a non-standard space, or a typographic quote. A Reader names that character in place of any
+// problem in its line.
+func HasLookalike(text string) bool {
+	return strings.ContainsFunc(text, isInvisible) || strings.ContainsFunc(text, isTypographicQuote)
+}
+
+func isInvisible(c rune) bool { return c != ' ' && unicode.In(c, unicode.Zs, unicode.Cf) }
+
+func isTypographicQuote(c rune) bool { return unicode.In(c, unicode.Pi, unicode.Pf) }
+
 // maxExplained is how much of a line is looked at for the cause of a problem, in bytes.
 const maxExplained = 4096
 
@@ -79,10 +90,10 @@ func (f *Form) cause(text string) (column int, why string) {
 		switch {
 		case c == '\t' && indented:
 			return column, "found a tab: indent YAML with spaces only"
-		case c != ' ' && (unicode.Is(unicode.Zs, c) || unicode.Is(unicode.Cf, c)):
+		case isInvisible(c):
 			return column, fmt.Sprintf("%U is an invisible or non-standard space character: use "+
 				"a plain space", c)
-		case unicode.Is(unicode.Pi, c) || unicode.Is(unicode.Pf, c):
+		case isTypographicQuote(c):
 			return column, fmt.Sprintf(`%c is a typographic quote: use " or '`, c)
 		}
 		indented = indented && (c == ' ' || c == '-')

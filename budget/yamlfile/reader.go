@@ -1,6 +1,6 @@
-// Package yamlfile reads the YAML files that people write: each is a mapping of one field that has
-// a list, such as the budgets. However an editor, a shell or a program has saved a file, it is read
-// as it was meant, or refused with the place and the cause.
+// Package yamlfile reads the YAML files that people write: a mapping of one field that has a list,
+// such as the budgets, or one document with any fields (document.go). However an editor, a shell or
+// a program has saved a file, it is read as it was meant, or refused with the place and the cause.
 //
 // reader.go takes a file apart, scan.go bounds it before the YAML library sees it, text.go knows
 // encodings, fields.go reads single fields, and causes.go finds what is behind a problem.
@@ -71,7 +71,11 @@ func (r *Reader) Read(name string, data []byte) {
 	slices.SortStableFunc(r.Problems[before:], func(a, b *ParseError) int {
 		return slices.Compare([]int{a.Line, a.Column}, []int{b.Line, b.Column})
 	})
-	if r.seen == 0 && len(r.Problems) == before {
+	switch {
+	case r.seen > 0 || len(r.Problems) > before:
+	case r.isDocument():
+		r.Problems = append(r.Problems, r.at(0, 0).Problem(errors.New("is empty")))
+	default:
 		r.Refuse(r.at(0, 0), r.list, "", "1 or more "+r.list)
 	}
 }
@@ -141,6 +145,10 @@ func checkDepth(depth int, _ *loaderlimits.DepthContext) error {
 
 // document reads one YAML document: {budgets: [...]}.
 func (r *Reader) document(body *yaml.Node) {
+	if r.isDocument() {
+		r.onlyDocument(body)
+		return
+	}
 	top, ok := r.Mapping(body, "", r.list)
 	if !ok {
 		return

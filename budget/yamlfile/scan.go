@@ -91,6 +91,9 @@ func (s *scan) run() error {
 			return &FieldError{Field: "file", Value: strconv.Itoa(s.values) + " values or more",
 				Allowed: "0.." + strconv.Itoa(maxValues)}
 		}
+		if s.form.isDocument() { // it has no items
+			continue
+		}
 		if s.tokens-s.item > maxTableTokens {
 			return errors.New("YAML: the entry that starts here is too long: move its keys to a " +
 				"keys_file, or check for an unclosed bracket")
@@ -214,7 +217,7 @@ func (s *scan) dash() {
 func (s *scan) begin(at int, before string) {
 	s.item, s.from, s.tables = s.tokens, at, false
 	last := s.cuts[len(s.cuts)-1]
-	if s.tokens-last.token < s.atLeast {
+	if s.tokens-last.token < s.atLeast || s.form.isDocument() {
 		return
 	}
 	line, column := s.place(at)

@@ -3,23 +3,32 @@
 package gatewayconfig
 
 import (
-	"bytes"
-	"errors"
 	"fmt"
-	"io"
 	"net"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
 	"go.yaml.in/yaml/v4"
 
+	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/budget/yamlfile"
 	"github.com/leased-io/leased/gateway"
 )
 
 // MaxBytes bounds the size of a file.
 const MaxBytes = 1 << 20
+
+var (
+	topFields = []string{"listen", "tls", "metrics_listen", "access_log", "authentication", "labels",
+		"overshoot", "max_wait", "pass_unknown", "prices", "profiles", "budgets", "deployments",
+		"routes", "limits"}
+	// form omits upstream and key_env, because its hints show values, and theirs may be secrets.
+	form = yamlfile.NewDocumentForm(MaxBytes, slices.Concat(topFields, []string{"cert_file",
+		"key_file", "name", "provider", "apis", "aws", "credentials", "region", "forward_key", "budget",
+		"rename", "response_timeout", "models", "strategy", "missing_label"})...)
+)
 
 // File is a parsed configuration file. Paths are joined to the file's directory, and omitted fields
 // are zero.
@@ -56,49 +65,29 @@ type reader struct {
 // Parse parses a file. The error reports every unknown field and invalid value with its position.
 // References between deployments, routes and limits are checked by gateway.Config.ValidateRouting.
 func Parse(name string, data []byte) (*File, error) {
-	root, err := load(data)
-	if err != nil {
-		return nil, fmt.Errorf("%s: %w", name, err)
-	}
-	r := reader{yamlfile.NewForm("deployments", MaxBytes).NewReader(nil, nil),
-		&File{name: name, places: map[string]yamlfile.Place{}}}
-	if f, ok := r.mapping(root, "", "listen", "tls", "metrics_listen", "access_log", "authentication",
-		"labels", "overshoot", "max_wait", "pass_unknown", "prices", "profiles", "budgets",
-		"deployments", "routes", "limits"); ok {
-		r.server(f)
-		r.settings(f)
-		r.each(f, "deployments", true, r.deployment)
-		r.each(f, "routes", false, r.route)
-		r.each(f, "limits", false, r.limit)
-	}
-	for _, problem := range r.Problems {
-		problem.File = name
-	}
+	r := newReader(name)
+	r.Read(name, data)
 	if err := yamlfile.Join(r.Problems); err != nil {
 		return nil, err
 	}
 	return r.file, nil
 }
 
-// load returns the only YAML document of a file.
-func load(data []byte) (*yaml.Node, error) {
-	if len(data) > MaxBytes {
-		return nil, fmt.Errorf("is larger than %d bytes", MaxBytes)
+func newReader(name string) *reader {
+	r := &reader{file: &File{name: name, places: map[string]yamlfile.Place{}}}
+	r.Reader = form.NewReader(func(n *yaml.Node, _ string) { r.document(n) },
+		func() *yamlfile.Reader { return newReader(name).Reader })
+	return r
+}
+
+func (r reader) document(body *yaml.Node) {
+	if f, ok := r.mapping(body, "", topFields...); ok {
+		r.server(f)
+		r.settings(f)
+		r.each(f, "deployments", true, r.deployment)
+		r.each(f, "routes", false, r.route)
+		r.each(f, "limits", false, r.limit)
 	}
-	loader, err := yaml.NewLoader(bytes.NewReader(data))
-	if err != nil {
-		return nil, err
-	}
-	var document, next yaml.Node
-	switch err := loader.Load(&document); {
-	case errors.Is(err, io.EOF), err == nil && len(document.Content) == 0:
-		return nil, errors.New("is empty: it needs at least the field deployments")
-	case err != nil:
-		return nil, err
-	case !errors.Is(loader.Load(&next), io.EOF):
-		return nil, errors.New("has more than one YAML document")
-	}
-	return document.Content[0], nil
 }
 
 // Locate adds the file's name and position to each error that err joins. Their messages must begin
@@ -157,7 +146,8 @@ func (r reader) settings(f yamlfile.Fields) {
 func (r reader) labels(n *yaml.Node) {
 	var items []string
 	r.Names(n, "labels", "labels to header:NAME", func(name string, value *yaml.Node) {
-		switch source := r.TextOf(value, "labels."+name); {
+		r.checkExact(value, "labels", name)
+		switch source := r.exactOf(value, "labels."+name); {
 		case name == "key" || name == "model" || name == "deployment":
 			r.Refuse(r.Position(value), "labels", name, "a label that the gateway does not set itself")
 		case !strings.HasPrefix(source, "header:") || strings.ContainsAny(name+source, ",="):
@@ -198,11 +188,36 @@ func (r reader) each(f yamlfile.Fields, name string, required bool, read func(*y
 	}
 }
 
-func (r reader) texts(f yamlfile.Fields, name string, required bool) (texts []string) {
+// texts reads each item of a list with read.
+func (r reader) texts(
+	f yamlfile.Fields, name string, required bool, read func(*yaml.Node, string) string,
+) (texts []string) {
 	r.each(f, name, required, func(n *yaml.Node, path string) {
-		texts = append(texts, r.TextOf(n, path))
+		texts = append(texts, read(n, path))
 	})
 	return texts
+}
+
+// exactOf reads text that must equal a name outside the file, such as that of a model. With a
+// pasted no-break space, it would silently match nothing.
+func (r reader) exactOf(n *yaml.Node, path string) string {
+	r.checkExact(n, path, n.Value)
+	return r.TextOf(n, path)
+}
+
+// exact is exactOf for a field.
+func (r reader) exact(f yamlfile.Fields, name string, required bool) string {
+	text := r.Text(f, name, required)
+	r.checkExact(f.Values[name], f.At(name), text)
+	return text
+}
+
+// checkExact does not show the text, because a URL may contain a password.
+func (r reader) checkExact(n *yaml.Node, path, text string) {
+	if yamlfile.HasLookalike(text) {
+		r.Refuse(r.Position(n), path, "this value",
+			"text without invisible characters, non-standard spaces or typographic quotes")
+	}
 }
 
 func (r reader) address(f yamlfile.Fields, name string) string {
@@ -215,11 +230,17 @@ func (r reader) address(f yamlfile.Fields, name string) string {
 
 func (r reader) duration(f yamlfile.Fields, name string) time.Duration {
 	text := r.Text(f, name, false)
-	d, err := time.ParseDuration(text)
-	if text != "" && (err != nil || d < 0) {
-		r.refuse(f, name, "a duration of 0 or more, such as 30s")
+	d, err := budget.ParsePer(text)
+	if err == nil || text == "" {
+		return d
 	}
-	return d
+	if d, err := time.ParseDuration(text); err == nil && d >= 0 { // 0 needs no unit
+		return d
+	}
+	// What follows ErrPer names the readings of an ambiguous value.
+	r.refuse(f, name, "a duration of 0 or more, such as 30s"+
+		strings.TrimPrefix(err.Error(), budget.ErrPer.Error()))
+	return 0
 }
 
 func (r reader) refuse(f yamlfile.Fields, name, allowed string) {

@@ -32,11 +32,11 @@ func (r reader) deployment(n *yaml.Node, path string) {
 		return
 	}
 	var d Deployment
-	d.Name, d.Budget = r.Text(f, "name", true), r.Text(f, "budget", false)
+	d.Name, d.Budget = r.Text(f, "name", true), r.exact(f, "budget", false)
 	d.ProviderName = r.Text(f, "provider", false)
 	d.ResponseTimeout = r.duration(f, "response_timeout")
 	var err error
-	if d.Upstream, err = url.Parse(r.Text(f, "upstream", true)); err != nil {
+	if d.Upstream, err = url.Parse(r.exact(f, "upstream", true)); err != nil {
 		// The value is not shown, because it may contain a password.
 		r.Refuse(f.PosOf("upstream"), f.At("upstream"), "this value",
 			"a URL such as https://api.openai.com")
@@ -52,7 +52,8 @@ func (r reader) deployment(n *yaml.Node, path string) {
 	if n, given := f.Values["rename"]; given {
 		d.Rename = map[string]string{}
 		r.Names(n, f.At("rename"), "model names", func(from string, to *yaml.Node) {
-			d.Rename[from] = r.TextOf(to, f.At("rename"))
+			r.checkExact(to, f.At("rename"), from)
+			d.Rename[from] = r.exactOf(to, f.At("rename"))
 		})
 	}
 	r.credentials(f, &d)
@@ -77,7 +78,7 @@ func (r reader) credentials(f yamlfile.Fields, d *Deployment) {
 		default:
 			d.AWSCredentials = r.resolve(d.AWSCredentials)
 		}
-		d.AWSRegion = r.Text(aws, "region", false)
+		d.AWSRegion = r.exact(aws, "region", false)
 	}
 }
 
@@ -85,8 +86,9 @@ func (r reader) route(n *yaml.Node, path string) {
 	if f, ok := r.mapping(n, path, "models", "deployments", "strategy"); ok {
 		strategy := yamlfile.Choice(r.Reader, f, "strategy", "ordered", "round-robin")
 		r.file.Routes = append(r.file.Routes, gateway.Route{
-			Models: r.texts(f, "models", true), Deployments: r.texts(f, "deployments", true),
-			RoundRobin: strategy == "round-robin",
+			Models:      r.texts(f, "models", true, r.exactOf),
+			Deployments: r.texts(f, "deployments", true, r.TextOf),
+			RoundRobin:  strategy == "round-robin",
 		})
 	}
 }
@@ -96,7 +98,8 @@ func (r reader) limit(n *yaml.Node, path string) {
 	if !ok {
 		return
 	}
-	l := gateway.Limit{Budget: r.Text(f, "budget", true), Models: r.texts(f, "models", false)}
+	l := gateway.Limit{Budget: r.exact(f, "budget", true),
+		Models: r.texts(f, "models", false, r.exactOf)}
 	switch yamlfile.Choice(r.Reader, f, "missing_label", "reject", "share", "skip") {
 	case "share":
 		l.MissingLabel = gateway.MissingLabelShare

@@ -5,13 +5,13 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 
 	"go.yaml.in/yaml/v4"
 	"google.golang.org/protobuf/types/known/structpb"
 
 	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/budget/spelling"
+	"github.com/leased-io/leased/budget/yamlfile"
 )
 
 const (
@@ -19,6 +19,8 @@ const (
 	maxRules = 5000
 	// maxProblems bounds the problems of one error.
 	maxProblems = 20
+	// maxFileBytes is the agent's bound on the files of one kind.
+	maxFileBytes = 16 << 20
 )
 
 // The fields that are yaml.Nodes keep their line and their text as written.
@@ -60,6 +62,8 @@ var fieldNames = []string{
 	"share_threshold", "detailed_metric", "value_to_metric", "metadata", "unit", "unit_multiplier",
 	"requests_per_unit", "unlimited", "name", "replaces",
 }
+
+var form = yamlfile.NewDocumentForm(maxFileBytes, fieldNames...)
 
 // Config is a set of configuration files.
 type Config struct {
@@ -108,23 +112,46 @@ type parser struct {
 func (p *parser) place(line int) string { return fmt.Sprintf("%s:%d", p.file, max(1, line)) }
 
 func (p *parser) failf(place, format string, args ...any) {
-	if len(p.problems) < maxProblems {
-		p.problems = append(p.problems, fmt.Errorf("%s: %s", place, fmt.Sprintf(format, args...)))
+	p.fail(fmt.Errorf("%s: %s", place, fmt.Sprintf(format, args...)))
+}
+
+// fail records a problem, unless it is nil.
+func (p *parser) fail(err error) {
+	if err != nil && len(p.problems) < maxProblems {
+		p.problems = append(p.problems, err)
+	}
+}
+
+// checkExact warns of a name that is unlikely to match a request. It is valid in
+// envoyproxy/ratelimit, so it is no error.
+func (p *parser) checkExact(place, name string) {
+	if yamlfile.HasLookalike(name) {
+		p.config.Warnings = append(p.config.Warnings, fmt.Sprintf("%s: %+.128q has an invisible "+
+			"character or a typographic quote, and matches only requests that have it too", place, name))
 	}
 }
 
 func (p *parser) parseFile(data []byte) {
 	var f domainFile
-	if err := yaml.Unmarshal(data, &f); err != nil {
-		p.failf(p.file, "%.1000s", strings.TrimPrefix(err.Error(), "yaml: "))
+	if err := form.Unmarshal(p.file, data, &f); err != nil {
+		p.fail(err)
 		return
 	}
+	before := len(p.problems)
+	p.addDomain(&f)
+	if len(p.problems) > before {
+		p.fail(form.FirstCause(p.file, data))
+	}
+}
+
+func (p *parser) addDomain(f *domainFile) {
 	p.checkOther(f.Other)
 	domain := scalar(&f.Domain)
 	if domain == "" {
 		p.failf(p.place(f.Domain.Line), "domain: is missing, must be a name")
 		return
 	}
+	p.checkExact(p.place(f.Domain.Line), domain)
 	if p.config.domains[domain] == nil {
 		p.config.domains[domain] = &node{}
 	}
@@ -165,6 +192,8 @@ func (p *parser) addChildren(
 		n := &node{entry: entry{scalar(&d.Key), d.Value}, shared: d.ShareThreshold,
 			place: p.place(max(line, d.Key.Line))}
 		p.checkOther(d.Other)
+		p.checkExact(n.place, n.key)
+		p.checkExact(n.place, n.value)
 		switch earlier := parent.children[n.entry]; {
 		case len(p.config.rules) > maxRules:
 			return

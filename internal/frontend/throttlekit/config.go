@@ -15,6 +15,7 @@ import (
 	"go.yaml.in/yaml/v4"
 
 	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/budget/yamlfile"
 	"github.com/leased-io/leased/internal/admission"
 )
 
@@ -26,7 +27,12 @@ const (
 	// slotLease is how long the slots of an agent that has crashed stay taken.
 	slotLease   = 10 * time.Second
 	maxPolicies = 2500
+	// maxFileBytes is the agent's bound on the files of one kind.
+	maxFileBytes = 16 << 20
 )
+
+var form = yamlfile.NewDocumentForm(maxFileBytes, "limiters", "strategy", "limit", "burst",
+	"capacity", "period", "windowMs", "refillPerSec")
 
 // The policy file. Like ThrottleKit's server, the parser ignores other fields.
 type (
@@ -114,11 +120,19 @@ func (c *Config) sorted() []*policy {
 // Parse reads a policy file in YAML or JSON. The error names the line of each problem.
 func Parse(f budget.File) (*Config, error) {
 	var file policyFile
-	if err := yaml.Unmarshal(f.Data, &file); err != nil {
-		return nil, fmt.Errorf("%s: %.1000s", f.Name, strings.TrimPrefix(err.Error(), "yaml: "))
+	if err := form.Unmarshal(f.Name, f.Data, &file); err != nil {
+		return nil, err
 	}
+	c, err := file.config(f.Name)
+	if err != nil {
+		return nil, errors.Join(form.FirstCause(f.Name, f.Data), err)
+	}
+	return c, nil
+}
+
+func (file *policyFile) config(path string) (*Config, error) {
 	if n := len(file.Limiters); n == 0 || n > maxPolicies {
-		return nil, fmt.Errorf("%s: limiters: has %d policies, must have 1..%d", f.Name, n, maxPolicies)
+		return nil, fmt.Errorf("%s: limiters: has %d policies, must have 1..%d", path, n, maxPolicies)
 	}
 	c := &Config{policies: map[string]*policy{}}
 	var problems []error
@@ -129,7 +143,7 @@ func Parse(f budget.File) (*Config, error) {
 			c.policies[name], err = entry.policy(name)
 		}
 		if err != nil {
-			problems = append(problems, fmt.Errorf("%s:%d: policy %.64q: %w", f.Name, node.Line, name, err))
+			problems = append(problems, fmt.Errorf("%s:%d: policy %.64q: %w", path, node.Line, name, err))
 		}
 	}
 	if len(problems) > 0 {
