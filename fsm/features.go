@@ -62,6 +62,10 @@ const (
 
 	// Version 8.
 	featureBackupLedger     = feature(version8) // backups have a ledger: takeover_import.go
+	featureAtomicRetry      = feature(version8) // a rejected late retry leaves its reservation open
+	featureBoundedClosure   = feature(version8) // replacements do not add up closures: closure.go
+	featureBucketBaselines  = feature(version8) // accounts record their baseline: used.go
+	featureCarriedCredits   = feature(version8) // credits survive edits: credit_carry.go
 	featureBackupPermission = feature(version8) // access.Client.Backup
 )
 

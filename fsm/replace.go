@@ -36,14 +36,15 @@ func (s *State) cancel(r *reservation) {
 }
 
 // refuseReplacement refuses asks that could not be granted even with old's credits. It leaves old
-// and its charges as they are. It refuses nothing if old is nil.
+// and its charges as they are. It refuses nothing if old is nil. Late is the open reservation with
+// the same id as the new one, or nil.
 func (s *State) refuseReplacement(
-	old *reservation, ss *session, at *scope, asks []lease.Ask,
+	old, late *reservation, ss *session, at *scope, asks []lease.Ask,
 ) (refused Result, is bool) {
 	if old == nil {
 		return Result{}, false
 	}
-	if refused, is := s.reservations.refuse(ss.Budget, s.bounds.reservations, old); is {
+	if refused, is := s.reservations.refuse(ss.Budget, s.bounds.reservations, old, late); is {
 		return refused, true
 	}
 	if refused, is := s.prepareReservation(ss, at, asks); is {

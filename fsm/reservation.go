@@ -171,11 +171,16 @@ func (t *reservations) remove(r *reservation) {
 	}
 }
 
-// refuse refuses another reservation of a budget if there are too many open ones. The reservation
-// that it replaces, which may be nil, does not count.
-func (t *reservations) refuse(name string, most int, old *reservation) (refused Result, is bool) {
+// refuse refuses another reservation of a budget if there are too many open ones. Those that it
+// replaces, which may be nil, do not count.
+func (t *reservations) refuse(
+	name string, most int, replaced ...*reservation,
+) (refused Result, is bool) {
 	own, open := t.ofBudget[name], len(t.open)
-	if old != nil {
+	for _, old := range replaced {
+		if old == nil {
+			continue
+		}
 		if open--; old.Asked.Whom.Budget == name {
 			own--
 		}

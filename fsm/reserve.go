@@ -29,7 +29,8 @@ type Reserve struct {
 	// MaxReservationLifetime, in cluster time. Then all of it counts as used.
 	Lifetime time.Duration `cbor:"4,keyasint"`
 	// Seq numbers what is asked under one id. If what the reservation is for may not begin any more, a
-	// larger one than before charges it anew. What it was charged before counts as used.
+	// larger one than before charges it anew. What it was charged before counts as used. From version 8
+	// on, the reservation stays as it is unless the result is CodeDone.
 	Seq uint64 `cbor:"5,keyasint,omitempty"`
 	// Instead names another reservation, which this one replaces: it is cancelled, and its credits are
 	// there for this one before anybody else can get them. It may be closed, or unknown. Version 6 of
@@ -138,7 +139,8 @@ func (s *State) reserve(c *Reserve) Result {
 		return refused
 	}
 	old := s.replaced(c)
-	if r := s.reservation(c.ID); r != nil {
+	late := s.reservation(c.ID) // beyond this check, a reservation that is charged anew
+	if r := late; r != nil {
 		if !r.Asked.same(c) {
 			return Result{Code: CodeInvalid, Detail: "id: is that of another reservation, with another " +
 				"budget, key, cost or lifetime; draw a new one for each"}
@@ -147,7 +149,10 @@ func (s *State) reserve(c *Reserve) Result {
 			s.cancel(old)
 			return Result{Code: CodeDone, Reservation: r.status(s.t)}
 		}
-		s.reservations.remove(s.closeReservation(r, r.session(), ReservationCancelled, nil))
+		if !s.version.has(featureAtomicRetry) {
+			s.supersede(r)
+			late = nil
+		}
 	}
 	ss, at, refused := s.newSession(&c.Whom)
 	if refused.Code != 0 {
@@ -165,20 +170,23 @@ func (s *State) reserve(c *Reserve) Result {
 	for i := range asks {
 		asks[i].TTL = c.leaseTTL(at.limits[asks[i].Limit])
 	}
-	if refused, is := s.refuseReplacement(old, ss, &at, asks); is {
+	if refused, is := s.refuseReplacement(old, late, ss, &at, asks); is {
 		return refused
 	}
 	s.cancel(old)
-	if refused, is := s.reservations.refuse(c.Whom.Budget, s.bounds.reservations, nil); is {
+	if refused, is := s.reservations.refuse(c.Whom.Budget, s.bounds.reservations, late); is {
 		return refused
 	}
-	s.reservations.makeRoom(s.bounds.reservations)
+	if late == nil {
+		s.reservations.makeRoom(s.bounds.reservations)
+	}
 	if refused, is := s.prepareReservation(ss, &at, asks); is {
 		return refused
 	}
 	if refused, is := s.denyReservation(ss, &at, asks); is {
 		return refused
 	}
+	s.supersede(late)
 	s.last.Session++
 	ss.ID = s.last.Session
 	r := &reservation{ID: c.ID, Session: ss.ID, Asked: *c, Due: s.t.Add(c.Lifetime), Draws: draws}
@@ -191,6 +199,14 @@ func (s *State) reserve(c *Reserve) Result {
 	r.Leases, r.Metered = at.withPlaceholders(ss.Leases, named), s.meterReservation(&at, named)
 	s.reservations.add(r)
 	return Result{Code: CodeDone, Reservation: r.status(s.t)}
+}
+
+// supersede removes an open reservation whose id is charged anew. What it was charged stays
+// charged. It does nothing with nil.
+func (s *State) supersede(r *reservation) {
+	if r != nil {
+		s.reservations.remove(s.closeReservation(r, r.session(), ReservationCancelled, nil))
+	}
 }
 
 // prepareReservation is prepare for a reservation, whose caller knows limits by name, not by index.

@@ -412,8 +412,7 @@ func (w *world) cancel(s step) {
 	})
 }
 
-// retry repeats a durable reservation, which must not free its credits. But a retry after the time
-// to begin says that the work has not started. If it is rejected, the reservation is cancelled.
+// retry repeats a durable reservation, which must not free its credits.
 func (w *world) retry(s step) {
 	w.withHeld(s, func(ctx context.Context, r *request) error {
 		if !r.is(durable) {
@@ -423,13 +422,8 @@ func (w *world) retry(s step) {
 			return w.serviceRetry(ctx, r)
 		}
 		reservations := r.process.client.Reservations()
-		before, getErr := reservations.Get(ctx, r.id)
+		_, getErr := reservations.Get(ctx, r.id)
 		_, err := reservations.TryReserve(ctx, r.id, r.budget, r.cost, r.account...)
-		if getErr == nil && err != nil && before.State == client.ReservationOpen {
-			if _, err := reservations.Get(ctx, r.id); errors.Is(err, client.ErrUnknownReservation) {
-				r.settle(0)
-			}
-		}
 		return errors.Join(getErr, err)
 	})
 }
