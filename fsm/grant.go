@@ -129,7 +129,7 @@ func (s *State) unmet(ss *session, at *scope, asks []lease.Ask) (refused, spared
 	if refused != nil {
 		refused.Guess = guess
 		if !guess {
-			refused.Refilled = s.refilledIn(at, asks)
+			refused.Refilled = s.refilledIn(at, asks, s.t)
 		}
 	}
 	return refused, spared

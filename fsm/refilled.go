@@ -7,23 +7,23 @@ import (
 	"github.com/leased-io/leased/lease"
 )
 
-// refilledIn returns the value of lease.Denial.Refilled for denied asks.
-func (s *State) refilledIn(at *scope, asks []lease.Ask) time.Duration {
+// refilledIn returns the value of lease.Denial.Refilled for asks that are denied at t.
+func (s *State) refilledIn(at *scope, asks []lease.Ask, t budget.Instant) time.Duration {
 	if !s.version.has(featureRefillTime) {
 		return 0
 	}
-	refilled := s.t + 1 // not 0, which says that it is not known
+	refilled := t + 1 // not 0, which says that it is not known
 	for _, a := range asks {
 		l, key := at.limit(a.Limit)
 		if !l.Refills() {
 			continue
 		}
-		if l.empty() || len(l.replaced) > 0 { // what was granted before it counts as well
+		if l = s.limitAt(l, t); l.empty() || len(l.replaced) > 0 { // earlier grants count as well
 			return 0
 		}
-		refilled = max(refilled, l.refilledAt(*l.accounts.get(key), key, l.needOf(key, a)))
+		refilled = max(refilled, l.refilledAt(l.present(key, t), key, l.needOf(key, a)))
 	}
-	return min(refilled.Sub(s.t), budget.MaxWait)
+	return min(refilled.Sub(t), budget.MaxWait)
 }
 
 // refilledAt returns when a bucket has need credits for key, whose account a was advanced to the

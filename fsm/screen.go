@@ -2,7 +2,6 @@ package fsm
 
 import (
 	"slices"
-	"time"
 
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/internal/unreplicated"
@@ -32,8 +31,9 @@ func (w *Waitlist) Screen(cmds []Command) (results []Result) {
 	}
 	w.queues.Screen(func(tx *unreplicated.Tx, view unreplicated.View, now budget.Instant) {
 		s := view.(stateView).s
-		// An override that is due ends with the next entry.
-		current := s.version.has(featureTimedLeases) && (s.NextExpiry() == 0 || now < s.NextExpiry())
+		// An override that is due ends with the next entry, which may also forget a retired limit.
+		current := s.version.has(featureTimedLeases) && (s.NextExpiry() == 0 || now < s.NextExpiry()) &&
+			(len(s.retired) == 0 || now < s.retired[0].review)
 		for i := range cmds {
 			var res Result
 			switch c := &cmds[i]; {
@@ -120,8 +120,8 @@ func (s *State) screenReserve(tx *unreplicated.Tx, c *Reserve, now budget.Instan
 	if refused.Code != 0 || at.costProblem(c) != "" {
 		return Result{}
 	}
-	asks, _ := at.asks(c.Cost)
-	accounts := at.accounts(ss)
+	named, _ := at.asks(c.Cost)
+	asks, accounts := withNeed(named), at.accounts(ss)
 	for i := range asks {
 		a := &asks[i]
 		a.TTL = c.leaseTTL(at.limits[a.Limit])
@@ -154,20 +154,20 @@ func (s *State) foresee(at *scope, asks []lease.Ask, t budget.Instant) Result {
 	if len(asks) == 0 || some && !short {
 		return Result{}
 	}
-	res, guess, refilled := Result{Code: CodeDenied}, false, time.Duration(1)
+	res, guess := Result{Code: CodeDenied}, false
 	for _, a := range asks {
 		if short && lefts[a.Limit] >= a.Need {
 			continue
 		}
 		l, key := at.limit(a.Limit)
 		d, reason := s.limitAt(l, t).denialAt(key, a, t)
-		d.Left, guess, refilled = lefts[a.Limit], guess || d.Guess, max(refilled, d.Refilled)
+		d.Left, guess = lefts[a.Limit], guess || d.Guess
 		if res.Denial == nil || d.RetryAfter > res.Denial.RetryAfter {
 			res.Denial, res.Refusal = &d, Refusal{l.serial, reason}
 		}
 	}
-	if res.Denial.Guess, res.Denial.Refilled = guess, refilled; guess {
-		res.Denial.Refilled = 0
+	if res.Denial.Guess = guess; !guess {
+		res.Denial.Refilled = s.refilledIn(at, asks, t)
 	}
 	return res
 }
@@ -182,9 +182,6 @@ func (l *limit) denialAt(key string, a lease.Ask, t budget.Instant) (d lease.Den
 	account := l.present(key, t)
 	d.RetryAfter = min(l.retryAt(&account, key, a, t).Sub(t), budget.MaxWait)
 	d.Guess = l.sharing != nil
-	if l.Refills() {
-		d.Refilled = min(l.coversAt(&account, key, l.needOf(key, a), t).Sub(t), budget.MaxWait)
-	}
 	if l.empty() {
 		return d, ReasonOpening
 	}
