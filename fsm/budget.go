@@ -76,7 +76,7 @@ func (s *State) putBudget(c *PutBudget) Result {
 		return Result{Code: CodeIncompatible, Detail: why}
 	}
 	complies := s.outstanding(s.asked(gone)...)
-	inherited := s.inheritances(old, b)
+	inherited, credits := s.inheritances(old, b), s.creditsToCarry(old, b, kept)
 	s.removeLimits(gone)
 	p := &policy{Budget: b, states: kept, template: b.KeyTemplate(), settings: &keyTable{}}
 	p.Limits = slices.Clone(b.Limits)
@@ -105,6 +105,7 @@ func (s *State) putBudget(c *PutBudget) Result {
 	if exists && old.needsBudgetEvent() || p.needsBudgetEvent() || len(s.children[b.Name]) > 0 {
 		s.emitHierarchy(p.hierarchy)
 	}
+	s.carryCredits(p, credits)
 	return Result{Code: CodeDone, Revision: p.revision, Created: !exists, Changed: true,
 		Complies: complies}
 }

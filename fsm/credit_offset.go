@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"iter"
 	"slices"
 
 	"github.com/leased-io/leased/core/budget"
@@ -138,7 +139,14 @@ func (s *State) openBucket(l *limit, key string) *budget.Account {
 }
 
 // cancelCharges cancels up to most of key's charges, the latest first, and returns how many.
-func (s *State) cancelCharges(l *limit, key string, most budget.Credits) (sum budget.Credits) {
+func (s *State) cancelCharges(l *limit, key string, most budget.Credits) budget.Credits {
+	return s.cancelInOrder(l, key, most, slices.Backward)
+}
+
+// cancelInOrder is cancelCharges in another order of the charges, which are listed oldest first.
+func (s *State) cancelInOrder(
+	l *limit, key string, most budget.Credits, order func([]budget.Out) iter.Seq2[int, budget.Out],
+) (sum budget.Credits) {
 	charges := l.countingAt(key, s.t)
 	if most == 0 || charges.Sum == 0 {
 		return 0
@@ -149,7 +157,7 @@ func (s *State) cancelCharges(l *limit, key string, most budget.Credits) (sum bu
 	o := s.editOffset(l, key)
 	o.Counted, o.Lease = budget.Charges{}, s.last.Lease
 	most = min(most, max(0, charges.Sum-o.Cancelled.Sum-o.Extra))
-	for _, c := range slices.Backward(charges.List) {
+	for _, c := range order(charges.List) {
 		counted := max(0, c.N-o.Cancelled.At(c.Until))
 		n := min(counted, most-sum)
 		if n > 0 {

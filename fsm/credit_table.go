@@ -25,6 +25,7 @@ const (
 // offsetTable has the offsets of all limits.
 type offsetTable struct {
 	byAccount map[accountOf]*offsetEntry
+	perLimit  map[uint64]int // counts the offsets by serial number
 	byExpiry  indexHeap[*offsetEntry]
 	list      cowList[*offset] // for snapshots
 	most      int              // 0 stands for MaxCreditedAccounts
@@ -50,13 +51,14 @@ func (t *offsetTable) bound() int { return cmp.Or(t.most, MaxCreditedAccounts) }
 // add adds the offset of an account that has none. Its limit is nil if that has been forgotten.
 func (t *offsetTable) add(l *limit, o *offset) {
 	if t.byAccount == nil {
-		t.byAccount = map[accountOf]*offsetEntry{}
+		t.byAccount, t.perLimit = map[accountOf]*offsetEntry{}, map[uint64]int{}
 	}
 	if l != nil {
 		l.offsets = t
 	}
 	e := &offsetEntry{offset: o, listIndex: t.list.n}
 	t.byAccount[accountOf{o.Limit, o.Key}] = e
+	t.perLimit[o.Limit]++
 	t.list.push(o)
 	heap.Push(&t.byExpiry, e)
 }
@@ -81,6 +83,9 @@ func (t *offsetTable) remove(of accountOf) {
 		return
 	}
 	delete(t.byAccount, of)
+	if t.perLimit[of.limit]--; t.perLimit[of.limit] == 0 {
+		delete(t.perLimit, of.limit)
+	}
 	heap.Remove(&t.byExpiry, e.heapIndex)
 	if moved := t.list.remove(e.listIndex); moved != nil {
 		t.byAccount[accountOf{(*moved).Limit, (*moved).Key}].listIndex = e.listIndex

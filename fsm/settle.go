@@ -70,11 +70,13 @@ func (s *State) settle(ss *session, l *limit, closed bool, used budget.Credits) 
 	if l.gone == nil {
 		l.writable(key, s.t).Settle(m.Charged, s.t+1, 0)
 	} else {
+		credited := s.creditedAccounts(l, key)
 		s.advanceSuccessors(l, key)
 		l.newest(key).Settle(m.Charged, s.t+1, l.gone.at)
 		if l.gone.all != nil {
 			l.gone.all.Settle(m.Charged, s.t+1, l.gone.at)
 		}
+		s.followSettlement(credited, key)
 	}
 	m.Charged = 0
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client/admin"
+	core "github.com/leased-io/leased/core/budget"
 )
 
 // This file has resets and credits. Their rules come from docs/credit.md.
@@ -31,6 +32,25 @@ func (l *limit) credited(key string, since time.Time, now instant) (sum int64) {
 		}
 	}
 	return sum
+}
+
+// carryCredits credits the new limits of p with the credits of their predecessors in old, which may
+// be nil. An edit may pass on less.
+func (p *policy) carryCredits(old *policy, now instant) {
+	if old == nil {
+		return
+	}
+	for i, j := range core.CarryOver(old.Budget, p.Budget) {
+		from := old.limits[i]
+		if j < 0 || slices.Contains(old.limits, p.limits[j]) || from.Refills() && p.limits[j].Refills() {
+			continue // limit.inherit has the credits of a token bucket
+		}
+		for key, a := range p.limits[j].accounts {
+			if n := from.credited(key, now.Add(-from.horizon()), now); n > 0 {
+				a.credits = append(a.credits, credit{n, now})
+			}
+		}
+	}
 }
 
 func (w *world) reset(s step) { w.creditAccount(s, 0) }

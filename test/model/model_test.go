@@ -114,6 +114,7 @@ func edit(old *policy, b budget.Budget, removed []*limit, now instant) (*policy,
 		}
 		next.limits[i], replaced[def.Metric] = l, true
 	}
+	next.carryCredits(old, now)
 	return next, slices.DeleteFunc(removed, func(l *limit) bool { return replaced[l.Metric] })
 }
 
