@@ -25,6 +25,8 @@ type limit struct {
 	// name granted, here or in the cluster whose place this one took. A window that begins before it
 	// grants nothing. It is 0 once a window began later.
 	emptyUntil budget.Instant
+	// lostLeasesEnd is when the leases end that the limit is closed for, or 0: see closure.go.
+	lostLeasesEnd budget.Instant
 	// created is when the limit came into force, or 0 if that was before version 3. replaced has the
 	// retired limits whose charges it counts. gone is nil unless it has retired itself.
 	created  budget.Instant
@@ -96,6 +98,7 @@ func (s *State) createLimit(b budget.Budget, want budget.Limit) *limit {
 	if l.Align != "" {
 		s.align(l)
 	}
+	s.noteLostLeases(l, true)
 	s.limits[l.serial] = l
 	heap.Push(s.heapOf(l), l)
 	s.emitLimit(l)
@@ -107,7 +110,8 @@ func (s *State) createLimit(b budget.Budget, want budget.Limit) *limit {
 func (s *State) startsEmptyUntil(name string, want budget.Limit) budget.Instant {
 	until := s.tombstones[tombstone{name, want.Metric}]
 	if until > 0 && s.version.has(featureRetiredLimits) {
-		until = until.Add(want.Memory()) // in which the new limit counts what was spent before
+		// The new limit counts what was spent before for as long as its memory.
+		until = max(until, s.lostLeasesEnd(tombstone{name, want.Metric}).Add(want.Memory()))
 	}
 	until = s.afterRestore(name, want, until)
 	if want.Align != "" {
@@ -130,6 +134,7 @@ func (s *State) changeLimit(l *limit, want budget.Limit, expired, expires budget
 	}
 	if l.empty() { // a bucket that fills more slowly may have had longer leases in the old cluster
 		l.emptyUntil = max(l.emptyUntil, s.origin.countsUntil(l.budget, want))
+		s.noteLostLeases(l, false)
 	}
 	s.emitChange(l, "", l.Amount, expires)
 }

@@ -104,16 +104,12 @@ func (l *limit) oldestLease(t budget.Instant) budget.Instant {
 func (s *State) retire(l *limit, keepPast bool) {
 	s.detachOverrides(l)
 	s.forgive(l)
-	if l.emptyUntil > s.t { // since there may be leases without accounts
-		name := tombstone{l.budget, l.Metric}
-		s.tombstones[name] = max(s.tombstones[name], l.emptyUntil)
-		s.purgeAt = min(s.purgeAt, s.tombstones[name])
-	}
 	heap.Remove(s.heapOf(l), l.heapIndex)
 	s.emitRemoved(l)
 	l.gone = &retirement{limit: l, at: s.t, until: l.Until(s.t), after: s.last.Limit,
 		keep: l.countsUntil(), keys: s.budgets[l.budget]}
 	l.gone.review = l.gone.until
+	s.leaveTombstone(l)
 	s.endings++ // nothing comes back any more to the windows before
 	before := l.counted()
 	l.beginForgetting()

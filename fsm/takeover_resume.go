@@ -32,10 +32,7 @@ func (s *State) resume() Result {
 		o.Removed[i].Out = min(o.Removed[i].Out, budget.LongPeriod)
 	}
 	s.origin = &o
-	for name, until := range s.tombstones { // in any order
-		s.tombstones[name] = min(until, s.t.Add(budget.LongPeriod))
-		s.purgeAt = min(s.purgeAt, s.tombstones[name])
-	}
+	s.shortenClosures(s.t.Add(budget.LongPeriod))
 	s.emitResume(0, 0)
 	for _, name := range s.BudgetNames() {
 		p, changed := s.budgets[name], false

@@ -34,8 +34,8 @@ func TestBudgetDeletedTwiceInOneWindow(t *testing.T) { checkSchedule(t, DrawFami
 // one metric by another, and so charged the wrong limits.
 func TestQueuedCostsAcrossAnEdit(t *testing.T) { checkSchedule(t, DrawFamily, 1373) }
 
-// TestClosureBeyondTheRun: replacements kept a token bucket closed until after the run, and the
-// simulation reported its callers as starved.
+// TestClosureBeyondTheRun: replacements kept a token bucket closed until after the run, because
+// each of them extended the closure, and its callers starved.
 func TestClosureBeyondTheRun(t *testing.T) { checkSchedule(t, Draw, 1493) }
 
 // TestRestoreAndUpgradeInOneEntry: the trace checker judged a restore by the version that a later

@@ -23,8 +23,6 @@ type oracle struct {
 	leases     []claim
 	firstLease uint64
 	strays     map[uint64]*claim
-	// closedUntil is the latest cluster time until which a new limit grants nothing.
-	closedUntil int64
 
 	grants, rolls int64
 	books         Books
@@ -111,7 +109,6 @@ func (o *oracle) step(e *trace.Event) {
 	switch e.Kind {
 	case trace.KindLimit:
 		o.limit(e.Limit).learn(e, o.t, o.drift)
-		o.closedUntil = max(o.closedUntil, e.Until)
 	case trace.KindRoll:
 		o.rolls++
 		if want := o.limit(e.Limit).window(o.t); e.Window != want {

@@ -84,11 +84,9 @@ func outcome(w *world, c *cluster, fleet []*process) Outcome {
 		Struck: w.struck, Books: judge.books,
 		Fullest: judge.fullest,
 	}
-	// Each replacement of a limit that is still closed extends the closure, perhaps beyond the run.
-	stillClosed := o.Reshape > 0 && judge.closedUntil+int64(o.Limits[0].Per) > judge.t
 	for _, p := range fleet {
 		switch {
-		case !o.heals(), stillClosed:
+		case !o.heals():
 		case p.healedAt == 0:
 			out.Starved = append(out.Starved, p.name)
 		default:
