@@ -86,6 +86,7 @@ func (l *limit) writable(key string, t budget.Instant) *budget.Account {
 	now.Tenants = l.carryTenants(key)
 	if moves {
 		l.current().takeMaker(key, l.past[ago-1])
+		l.moveBaseline(key, l.past[ago-1], t)
 		l.past[ago-1].remove(key)
 	}
 	return l.current().put(key, now)

@@ -76,7 +76,7 @@ func (l *limit) visitRow(
 		}
 	}
 	a, own := l.advanced(r.key, newest, ago, now), l.forKey(r.key)
-	if used := own.Used(a, l.chargedBefore(&a, r.key, now)); used > 0 {
+	if used := l.used(&a, r.key, now); used > 0 {
 		visit(r.key, used, max(1, own.Bound()))
 	}
 }

@@ -45,17 +45,18 @@ type limitImage struct {
 }
 
 type tableImage struct {
-	rows   cowList[row]
-	makers map[string]uint64
+	rows      cowList[row]
+	makers    map[string]uint64
+	baselines map[string]*baseline
 }
 
 func (l *limitImage) add(t *table, frozen bool) {
 	if t.len() == 0 {
 		return
 	}
-	m := tableImage{t.rows.image(frozen), t.makers}
+	m := tableImage{t.rows.image(frozen), t.makers, t.baselines}
 	if frozen {
-		m.makers = maps.Clone(t.makers)
+		m.makers, m.baselines = maps.Clone(t.makers), maps.Clone(t.baselines)
 	}
 	l.tables = append(l.tables, m)
 }
@@ -188,7 +189,12 @@ func (out *itemWriter) accounts(t *tableImage) error {
 	slices.SortFunc(sorted, func(a, b *row) int { return cmp.Compare(a.key, b.key) })
 	for _, r := range sorted {
 		var err error
-		if out.item, err = appendAccount(out.item[:0], r, t.makers[r.key]); err != nil {
+		if b := t.baselines[r.key]; b != nil {
+			out.item, err = appendOther(out.item[:0], accountItem{r.key, r.Account, t.makers[r.key], b})
+		} else {
+			out.item, err = appendAccount(out.item[:0], r, t.makers[r.key])
+		}
+		if err != nil {
 			return err
 		}
 		if _, err = out.w.Write(out.item); err != nil {
@@ -209,7 +215,7 @@ func (out *itemWriter) session(ss *session) (err error) {
 // appendAccount appends an account as an accountItem.
 func appendAccount(b []byte, r *row, maker uint64) ([]byte, error) {
 	if len(r.Out) > 0 || r.Tenants != nil || r.Ticked != nil || maker != 0 {
-		return appendOther(b, accountItem{r.key, r.Account, maker})
+		return appendOther(b, accountItem{Key: r.key, Account: r.Account, Maker: maker})
 	}
 	if r.key == "" {
 		b = append(b, mapItem+1, 2)

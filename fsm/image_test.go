@@ -46,7 +46,8 @@ func plainSnapshot(t fataler, s *State) []byte {
 		for _, l := range p.states {
 			life := limitItem{Serial: l.serial, Window: l.window, EmptyUntil: l.emptyUntil,
 				WrittenOff: l.writtenOff, Accounts: l.accounts.len(), Paces: l.paces,
-				Overrides: l.overrideItems(), Created: l.created, TimedUntil: l.timedUntil}
+				Overrides: l.overrideItems(), Created: l.created, TimedUntil: l.timedUntil,
+				LostLeasesEnd: l.lostLeasesEnd}
 			if s.version.has(featureKeySettings) {
 				life.Overrides, life.Keys = l.commonItems(), l.keysItem()
 			}
@@ -58,7 +59,8 @@ func plainSnapshot(t fataler, s *State) []byte {
 					life.Past = append(life.Past, gen.len())
 				}
 				for _, key := range keysOf(gen) {
-					accounts = append(accounts, accountItem{key, *gen.get(key), gen.makers[key]})
+					accounts = append(accounts,
+						accountItem{key, *gen.get(key), gen.makers[key], gen.baselines[key]})
 				}
 			}
 			item.States = append(item.States, life)
@@ -316,20 +318,21 @@ func TestAppendItems(t *testing.T) {
 		case 7:
 			ss.Family = &family{Floor: u()}
 		}
-		data := encoded(t, accountItem{a.key, a.Account, maker})
+		item := accountItem{Key: a.key, Account: a.Account, Maker: maker}
+		data := encoded(t, item)
 		if got, err := appendAccount(nil, &a, maker); err != nil || !bytes.Equal(got, data) {
 			t.Fatalf("%+v: got % x, %v", a, got, err)
 		}
 		in := &itemReader{r: iotest.OneByteReader(bytes.NewReader(data))}
-		if got, by, err := in.account(); err != nil || by != maker || !reflect.DeepEqual(got, a) {
-			t.Fatalf("got %+v, %d, %v, want %+v, %d", got, by, err, a, maker)
+		if got, err := in.account(); err != nil || !reflect.DeepEqual(got, item) {
+			t.Fatalf("got %+v, %v, want %+v", got, err, item)
 		}
 		in = &itemReader{r: bytes.NewReader(data)}
 		if err := in.fill(); err != nil {
 			t.Fatal(err)
 		}
-		if got, by, err := in.account(); err != nil || by != maker || !reflect.DeepEqual(got, a) {
-			t.Fatalf("got %+v, %d, %v, want %+v, %d", got, by, err, a, maker)
+		if got, err := in.account(); err != nil || !reflect.DeepEqual(got, item) {
+			t.Fatalf("got %+v, %v, want %+v", got, err, item)
 		}
 		if got, err := appendSession(nil, &ss); err != nil || !bytes.Equal(got, encoded(t, &ss)) {
 			t.Fatalf("%+v: got % x, %v, want % x", ss, got, err, encoded(t, &ss))

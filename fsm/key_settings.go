@@ -107,13 +107,17 @@ func (k *keySettings) onlyBlocks() bool {
 func (s *State) changeKey(p *policy, key string, next *keySettings) {
 	old := p.settings.get(key)
 	var buckets [budget.MaxLimits]*budget.Account
+	var baselines [budget.MaxLimits]baseline
 	for i, l := range p.states {
-		buckets[i] = l.beginRateChange(key, old, next, s.t)
+		if buckets[i] = l.beginRateChange(key, old, next, s.t); buckets[i] != nil {
+			baselines[i] = l.baselineAt(key, s.t)
+		}
 	}
 	s.storeKey(p, key, next)
 	for i, a := range buckets {
 		if a != nil {
 			a.Tokens = min(a.Tokens, max(0, p.states[i].forKey(key).Burst-a.Charged()))
+			s.keepBaseline(p.states[i], key, baselines[i])
 		}
 	}
 	s.emitKey(p, key, old, next)

@@ -47,7 +47,8 @@ type AccountLimit struct {
 	// Amount is the most that the key can have: the burst of a bucket, and 0 if it is blocked.
 	Amount budget.Credits
 	// Spent and Leased together count against the limit. Leased is in live leases and open
-	// reservations, whose holders may spend or return it. All slots in use are leased.
+	// reservations, whose holders may spend or return it. All slots in use are leased. None is
+	// negative: resets and credits reduce Spent down to 0, and do not change Leased.
 	Spent, Leased, Left budget.Credits
 }
 
@@ -169,10 +170,11 @@ func (s *State) accountRows(
 		l = l.at(now)
 		for i, key := range keys {
 			in, account := l.forKey(key), l.present(key, now)
-			used := in.Used(account, l.chargedBefore(&account, key, now))
-			use := AccountLimit{Limit: in, Leased: min(used, leased[limitKey{l.serial, key}]),
+			// The leases were added up in earlier steps, and may have been returned since.
+			charged := account.Charged() + l.chargedBefore(&account, key, now) + l.credited(key, now)
+			use := AccountLimit{Limit: in, Leased: min(charged, leased[limitKey{l.serial, key}]),
 				Left: max(0, l.left(&account, key, now)-l.debtAt(key, now))}
-			if use.Spent = used - use.Leased; !in.Blocked {
+			if use.Spent = max(0, l.used(&account, key, now)-use.Leased); !in.Blocked {
 				use.Amount = in.Bound()
 			}
 			rows[i].Limits = append(rows[i].Limits, use)

@@ -165,7 +165,7 @@ func (a *accountScan) scanRows(l *limit, t *table, from, to int, now budget.Inst
 func (a *accountScan) offerAccount(
 	l *limit, key string, account budget.Account, now budget.Instant,
 ) {
-	a.offer(rankedKey{key, l.forKey(key).Used(account, l.chargedBefore(&account, key, now))})
+	a.offer(rankedKey{key, l.used(&account, key, now)})
 }
 
 // mostUsed returns an upper bound of an account's use at now, without advancing the account.

@@ -175,7 +175,7 @@ func (item limitItem) limit(l budget.Limit, of string) *limit {
 	return &limit{Limit: l, budget: of, serial: item.Serial, window: item.Window,
 		emptyUntil: item.EmptyUntil, writtenOff: item.WrittenOff, paces: item.Paces,
 		lineage: cmp.Or(keys.Lineage, item.Serial), rates: keys.Rates,
-		created: item.Created, timedUntil: item.TimedUntil}
+		created: item.Created, timedUntil: item.TimedUntil, lostLeasesEnd: item.LostLeasesEnd}
 }
 
 // accountsOf reads the accounts of a limit, by window.
@@ -237,13 +237,16 @@ func (in *itemReader) accounts(n int) (*table, error) {
 	}
 	accounts := &table{}
 	for i := range n {
-		r, maker, err := in.account()
+		item, err := in.account()
 		if err != nil {
 			return nil, fmt.Errorf("account %d of %d: %w", i, n, err)
 		}
-		accounts.rows.push(r)
-		if maker != 0 {
-			accounts.setMaker(r.key, maker)
+		accounts.rows.push(row{item.Key, item.Account})
+		if item.Maker != 0 {
+			accounts.setMaker(item.Key, item.Maker)
+		}
+		if item.Baseline != nil {
+			accounts.setBaseline(item.Key, item.Baseline)
 		}
 	}
 	if key, twice := accounts.buildIndex(); twice {
@@ -252,16 +255,16 @@ func (in *itemReader) accounts(n int) (*table, error) {
 	return accounts, nil
 }
 
-// account reads an accountItem, by hand if it is like most of them, and its maker.
-func (in *itemReader) account() (r row, maker uint64, err error) {
+// account reads an accountItem, by hand if it is like most of them.
+func (in *itemReader) account() (accountItem, error) {
 	known := reader{b: in.data}
-	if r = known.account(); !known.other {
+	if r := known.account(); !known.other {
 		in.data = known.b
-		return r, 0, nil
+		return accountItem{Key: r.key, Account: r.Account}, nil
 	}
 	var item accountItem
-	err = in.decode(&item)
-	return row{item.Key, item.Account}, item.Maker, err
+	err := in.decode(&item)
+	return item, err
 }
 
 func (r *reader) account() (a row) {

@@ -87,12 +87,16 @@ type limitItem struct {
 	TimedUntil  budget.Instant   `cbor:"13,keyasint,omitempty"`
 	TablesUntil []budget.Instant `cbor:"14,keyasint,omitempty"`
 	Keys        *limitKeysItem   `cbor:"30,keyasint,omitempty"`
+
+	LostLeasesEnd budget.Instant `cbor:"31,keyasint,omitempty"`
 }
 
 type accountItem struct {
 	Key     string         `cbor:"1,keyasint,omitempty"`
 	Account budget.Account `cbor:"2,keyasint"`
 	Maker   uint64         `cbor:"3,keyasint,omitempty"` // the client, for a sample of the keys
+
+	Baseline *baseline `cbor:"4,keyasint,omitempty"`
 }
 
 type tombstoneItem struct {
@@ -163,7 +167,8 @@ func (p *policy) image(frozen bool) budgetImage {
 func (l *limit) image(frozen bool) limitImage {
 	m := limitImage{limit: l.asPut(), owed: l.owed,
 		item: limitItem{Serial: l.serial, Window: l.window, EmptyUntil: l.emptyUntil, Created: l.created,
-			WrittenOff: l.writtenOff, Accounts: l.accounts.len(), Paces: slices.Clone(l.paces)}}
+			WrittenOff: l.writtenOff, Accounts: l.accounts.len(), Paces: slices.Clone(l.paces),
+			LostLeasesEnd: l.lostLeasesEnd}}
 	m.item.Overrides, m.item.Keys = l.commonItems(), l.keysItem()
 	m.add(l.accounts, frozen)
 	for _, window := range l.past {

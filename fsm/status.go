@@ -38,13 +38,19 @@ type LimitStatus struct {
 	Window budget.Window // the current one
 	// Ends is when the window ends, in cluster time, for all that is known of the calendar.
 	Ends budget.Instant
-	// Used is what counts against the limit: see budget.Limit.Used.
+	// Used is what counts against the limit: see budget.Limit.Used. It is never negative, and does not
+	// include what a token bucket lacks only because its burst was raised.
 	Used budget.Credits
 	// Left is what may be granted. It is 0 while the limit starts empty.
 	Left budget.Credits
 	// Opens is when all of the limit may be granted again, in cluster time, if nothing is granted
 	// until then. For a bucket it is at most the end of its window.
 	Opens budget.Instant
+	// CreditedAccounts counts the limit's accounts, of all keys, with a reset or credit in effect.
+	// KeepsCredits says whether an edit that replaces the limit passes these on to its successor. Only
+	// a BudgetStatus has the two.
+	CreditedAccounts int
+	KeepsCredits     bool
 }
 
 // Budget returns the budget of a name, with the use of key's accounts as of T: see BudgetAt.
@@ -75,7 +81,9 @@ func (s *State) budgetStatus(
 	for _, l := range p.states {
 		l = l.at(now)
 		st.Idle = st.Idle && l.countedAccounts() == 0 && l.common == nil
-		st.Limits = append(st.Limits, l.status(key, now))
+		use := l.status(key, now)
+		use.CreditedAccounts, use.KeepsCredits = s.offsets.perLimit[l.serial], s.keepsCredits(l)
+		st.Limits = append(st.Limits, use)
 	}
 	return st, true
 }
@@ -103,8 +111,7 @@ func (l *limit) status(key string, now budget.Instant) LimitStatus {
 		opens = max(opens, min(until, now.Add(budget.MaxPer)))
 	}
 	return LimitStatus{Limit: in, Serial: l.serial, Window: l.window, Ends: l.expectedEnd(),
-		Used: max(0, in.Used(a, l.chargedBefore(&a, key, now))), Left: l.left(&a, key, now),
-		Opens: opens}
+		Used: l.used(&a, key, now), Left: l.left(&a, key, now), Opens: opens}
 }
 
 // BudgetNames returns the names of all budgets, in order.

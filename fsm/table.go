@@ -14,6 +14,9 @@ type table struct {
 	rows  cowList[row]
 	// makers has the clients that made the accounts, for a sample of the keys: see makers.go.
 	makers map[string]uint64
+	// baselines has those of the token buckets whose keys have had other settings lately: see used.go.
+	// The values are never modified.
+	baselines map[string]*baseline
 	// guess is the row that is probably asked for next: the one that was written to last, or the one
 	// that hint named. A key has at most one row, so a row with the right key is the right one, and
 	// otherwise the index is asked. Readers leave guess as it is, since there may be several at a
@@ -142,6 +145,7 @@ func (t *table) remove(key string) {
 	}
 	t.index.remove(key)
 	delete(t.makers, key)
+	delete(t.baselines, key)
 	t.exclude(i)
 	t.open = 0
 	if moved := t.rows.remove(int(i)); moved != nil {

@@ -230,13 +230,7 @@ func (w *world) listAccounts(s step) {
 			w.violate("report", nil, "got the key %+v (%v), but listed %+v", got, err, want)
 		}
 		a, found := accounts[key]
-		// A token bucket that an override has enlarged is not full, also for a key without an account.
-		called := w.held(0, func(r *request) bool {
-			return r.budget == p.Name && r.step.get("key") == caller
-		}) != nil
-		used := slices.ContainsFunc(status.Limits, func(u admin.LimitUsage) bool {
-			return u.Used > 0 && (called || !u.Limit.Refills())
-		})
+		used := slices.ContainsFunc(status.Limits, func(u admin.LimitUsage) bool { return u.Used > 0 })
 		used = used && len(w.history[p.Name]) == 1 // otherwise it may be inherited from other keys
 		if !found && (!want.Empty() || used) || a.Plan != want.Plan || a.Blocked != want.Blocked {
 			w.violate("report", nil, "got the account %+v for %+v with %+v", a, want, status.Limits)

@@ -1,0 +1,99 @@
+package fsm
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/leased-io/leased/core/budget"
+)
+
+// eachEdit runs a test for each edit of a daily limit of 100 into a limit with another period.
+func eachEdit(t *testing.T, test func(f *creditFixture, ttl time.Duration, edit Command)) {
+	for _, to := range creditedKinds {
+		t.Run("to "+string(to), func(t *testing.T) {
+			eachCreditedKind(t, func(f *creditFixture, ttl time.Duration) {
+				test(f, ttl, put("b", limitOfKind(to, 100, 48*time.Hour)))
+			})
+		})
+	}
+}
+
+// TestResetSurvivesAnEdit: a limit's successor counted the usage that a reset had cancelled.
+func TestResetSurvivesAnEdit(t *testing.T) {
+	eachEdit(t, func(f *creditFixture, ttl time.Duration, edit Command) {
+		f.acquire(100, ttl)
+		f.credit(0)
+		f.acquire(30, ttl)
+		f.do(edit)
+		f.wantLeft("after the edit", 70)
+		f.do(put("b", limitOfKind(budget.KindWindow, 100, 72*time.Hour)))
+		f.wantLeft("after a second edit", 70)
+	})
+}
+
+// TestCarriedResetEndsWithItsCharges: a successor never has more than its amount, whether the
+// holder of a cancelled lease returns it or settles it.
+func TestCarriedResetEndsWithItsCharges(t *testing.T) {
+	eachEdit(t, func(f *creditFixture, ttl time.Duration, edit Command) {
+		g := f.acquire(100, ttl)
+		f.credit(0)
+		f.do(edit)
+		f.giveBack(g, 40)
+		f.wantLeft("after the return", 100)
+		f.do(Command{Return: &Return{Session: 1, Close: true}})
+		for range 16 {
+			f.now = f.now.Add(5 * time.Hour)
+			f.do(Command{DeleteBudget: &DeleteBudget{Name: "other"}})
+			f.wantLeft("after the settlement", 100)
+		}
+	})
+}
+
+// TestCreditSurvivesAnEdit: an edit ended what a fixed window had been credited.
+func TestCreditSurvivesAnEdit(t *testing.T) {
+	for _, tt := range []struct {
+		to   budget.Limit
+		want budget.Credits
+	}{
+		{limitOfKind(budget.KindWindow, 100, 48*time.Hour), 450},
+		{limitOfKind(budget.KindWindow, 100, time.Minute), 550}, // 50 of the credit are spent
+		{limitOfKind(budget.KindSliding, 100, 48*time.Hour), 100},
+		{limitOfKind(budget.KindBucket, 100, 48*time.Hour), 100},
+	} {
+		f := newCreditFixture(t, limitOfKind(budget.KindWindow, 100, 24*time.Hour))
+		f.credit(500)
+		f.acquire(100, 0)
+		f.acquire(50, 0)
+		f.do(Command{Return: &Return{Session: 1, Close: true}})
+		f.now = f.now.Add(time.Hour)
+		f.do(put("b", tt.to))
+		f.wantLeft(fmt.Sprint(tt.to), tt.want)
+	}
+}
+
+// TestStatusPredictsCarriedCredits also checks that the logs of version 7 replay as before.
+func TestStatusPredictsCarriedCredits(t *testing.T) {
+	for v, want := range map[Version]budget.Credits{version7: 100, version8: 600} {
+		r := replicasAt(t, v)
+		r.at(t, 0, put("b", hourly(100)), Command{Credit: &Credit{ID: "a", Budget: "b", Amount: 500}})
+		before, _ := r.a.Budget("b", "")
+		r.at(t, 0, put("b", limitOfKind(budget.KindWindow, 100, 2*time.Hour)))
+		after, _ := r.a.Budget("b", "")
+		if l := before.Limits[0]; l.CreditedAccounts != 1 || l.KeepsCredits != (v == version8) ||
+			after.Limits[0].Left != want {
+			t.Errorf("version %d: got %+v, and then %+v, want %d left", v, l, after.Limits[0], want)
+		}
+	}
+}
+
+// BenchmarkCarryCredits measures the longest time for which an edit of one limit holds up grants.
+func BenchmarkCarryCredits(b *testing.B) {
+	s := newState(upgradeTo(LatestVersion), keyed(put("b", hourly(100))))
+	for i := range maxCarriedCredits {
+		s.addExtra(s.budgets["b"].states[0], fmt.Sprint("key", i), 1)
+	}
+	for per := 2 * time.Hour; b.Loop(); per += time.Hour {
+		s.applyAt(0, keyed(put("b", limitOfKind(budget.KindWindow, 100, per))))
+	}
+}

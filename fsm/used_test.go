@@ -1,0 +1,68 @@
+package fsm
+
+import (
+	"testing"
+	"time"
+
+	"github.com/leased-io/leased/core/budget"
+)
+
+// TestRaisedBurstIsNotUsage: after a bucket of 100 was raised to 1,000, every key was reported to
+// have used 900 more than it had.
+func TestRaisedBurstIsNotUsage(t *testing.T) {
+	withPlan := func(amount, planAmount budget.Credits) Command {
+		c := keyed(put("b", limitOfKind(budget.KindBucket, amount, time.Hour)))
+		c.PutBudget.Budget.Plans = []budget.Plan{{Name: "pro",
+			Limits: []budget.LimitAmount{{Metric: "m", Amount: planAmount}}}}
+		return c
+	}
+	override := func(key string) Command {
+		return Command{SetLimit: &SetLimit{Budget: "b", Metric: "m", Key: key, Amount: 1000}}
+	}
+	assign := Command{SetKeys: &SetKeys{Budget: "b", Fields: budget.KeyAll,
+		Keys: []budget.KeySettings{{Key: "busy", Plan: "pro"}, {Key: "idle", Plan: "pro"}}}}
+	for name, raise := range map[string][]Command{
+		"override for all keys": {override("")},
+		"override for one key":  {override("busy"), override("idle")},
+		"edit":                  {withPlan(1000, 100)},
+		"edit of a plan":        {assign, withPlan(100, 1000)},
+		"another plan":          {withPlan(100, 1000), assign},
+	} {
+		r := replicasAt(t, LatestVersion)
+		r.at(t, sec(1), withPlan(100, 100), withKey("busy", reserveOf(1, "b", 30)), settleOf(1, 30))
+		r.at(t, sec(2), raise...)
+		for _, now := range []budget.Instant{sec(2), sec(300), sec(7200)} {
+			// A denied request moves the account to the current window.
+			r.at(t, min(now, sec(300)), withKey("busy", reserveOf(3, "b", 1000)))
+			for key, want := range map[string]budget.Credits{"busy": 30, "idle": 0} {
+				if now == sec(7200) {
+					want = 0
+				}
+				st, _ := r.a.BudgetAt("b", key, now)
+				rows, _ := r.a.Accounts(AccountQuery{Budget: "b", Key: key}, now)
+				if got, row := st.Limits[0], rows[0].Limits[0]; got.Limit.Burst != 1000 ||
+					got.Used != want || row.Spent+row.Leased != want {
+					t.Errorf("%s: key %s at %d: got %+v and %+v, want %d used", name, key, now, got, row, want)
+				}
+			}
+		}
+	}
+}
+
+// TestCreditIsNotALease: a credit beyond a key's usage was listed as a negative number of leased
+// credits, and a reset hid the leases that were still outstanding.
+func TestCreditIsNotALease(t *testing.T) {
+	eachCreditedKind(t, func(f *creditFixture, ttl time.Duration) {
+		check := func(leased budget.Credits) {
+			rows, _ := f.r.a.Accounts(AccountQuery{Budget: "b"}, f.now)
+			if got := rows[0].Limits[0]; got.Spent != 0 || got.Leased != leased {
+				f.t.Errorf("got %+v, want 0 spent and %d leased", got, leased)
+			}
+		}
+		f.acquire(50, ttl)
+		f.credit(500)
+		check(50)
+		f.do(Command{Return: &Return{Session: 1, Close: true}})
+		check(0)
+	})
+}
