@@ -182,6 +182,9 @@ func statusOf(b fsm.BudgetStatus, now budget.Instant) *leasedv1.GetBudgetRespons
 			Left:         int64(l.Left),
 			EndsInNanos:  int64(l.Ends.Sub(now)),
 			OpensInNanos: int64(l.Opens.Sub(now)),
+
+			CreditedAccounts: uint64(l.CreditedAccounts),
+			KeepsCredits:     l.KeepsCredits,
 		})
 	}
 	for _, o := range b.Overrides {

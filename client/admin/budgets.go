@@ -46,12 +46,18 @@ type LimitUsage struct {
 	Limit  budget.Limit // the effective limit for the key
 	Window budget.Window
 	// Used is the number of credits granted and not returned, in all windows that still count; for a
-	// token bucket, the credits missing from a full bucket. Left is what can be granted now.
+	// token bucket, the credits that were taken and not refilled yet.
+	// Left is what can be granted now.
 	Used, Left budget.Credits
 	EndsIn     time.Duration // cluster time until the window ends
 	// OpensIn is the cluster time until the full limit can be granted again, assuming that outstanding
 	// leases are held until they expire.
 	OpensIn time.Duration
+	// CreditedAccounts counts the limit's accounts, of all keys, with a reset or credit in effect.
+	// KeepsCredits reports whether an edit that replaces the limit passes these on to its successor.
+	// Both are zero if the leader runs an older release.
+	CreditedAccounts int
+	KeepsCredits     bool
 }
 
 // Condition makes a change conditional on the state of the budget (compare-and-set).
@@ -201,6 +207,9 @@ func toBudgetStatus(in *leasedv1.GetBudgetResponse) (BudgetStatus, error) {
 			Left:    budget.Credits(w.GetLeft()),
 			EndsIn:  time.Duration(w.GetEndsInNanos()),
 			OpensIn: time.Duration(w.GetOpensInNanos()),
+
+			CreditedAccounts: int(w.GetCreditedAccounts()),
+			KeepsCredits:     w.GetKeepsCredits(),
 		})
 	}
 	b.Overrides, err = toOverrides(in.GetOverrides(), len(put.Limits))

@@ -64,3 +64,26 @@ func testApplyManyBudgets(t *testing.T, _ *testcluster.Cluster) {
 	wantOut(t, leased(t, "budgets:\n"+file.String(), "budget", "apply", "-f", "-"),
 		"1000 of 1001 budgets\n1001 budgets: 1001 created, 0 changed, 0 unchanged\n")
 }
+
+// TestApplyKeepsOrNamesCredits: a corrected time zone ended all resets and credits without a word.
+func TestApplyKeepsOrNamesCredits(t *testing.T) { inCluster(t, testApplyKeepsOrNamesCredits) }
+
+func testApplyKeepsOrNamesCredits(t *testing.T, _ *testcluster.Cluster) {
+	file := func(limit string) string {
+		return "budgets: [{name: api, keyed: true, limits: [{amount: 100, " + limit + "}]}]"
+	}
+	wantOut(t, leased(t, file("metric: calls, align: month"), "budget", "apply", "-f", "-"), ".*")
+	wantRun(t, exitOK, "", "key credit api paid 500", "")
+	wantOut(t, leased(t, file("metric: calls, align: month, zone: Europe/Berlin"),
+		"budget", "apply", "-f", "-"), "budget api: changed.*")
+	wantRun(t, exitOK, "", "key get api paid", " 600 ")
+	const credited = "has 1 account with a reset or credit: "
+	for limit, want := range map[string]string{
+		"metric: calls, per: 1h":                "its credits end with the current window of calls/1h",
+		"metric: calls, per: 1h, kind: sliding": "credits beyond an account's usage end",
+		"metric: other, align: month":           "its resets and credits end",
+	} {
+		wantRun(t, exitOK, file(limit), "budget apply -f - --dry-run", credited+want)
+	}
+	wantRun(t, exitOK, file("metric: other, per: 1h"), "budget apply -f -", credited)
+}

@@ -41,7 +41,8 @@ func (s *sample) String() string {
 	return text
 }
 
-// describeOverrides adds the warnings and notes about what a step does to existing overrides.
+// describeOverrides adds the warnings and notes about what a step does to existing overrides,
+// resets and credits.
 func (p *Plan) describeOverrides(ctx context.Context, r *reader, s *Step) error {
 	if s.current.Name == "" {
 		return nil
@@ -73,6 +74,7 @@ func (p *Plan) describeOverrides(ctx context.Context, r *reader, s *Step) error 
 		add(&p.OverrideWarnings, counts.Keys, "the settings of %s end",
 			fmt.Sprintf("%s (%d blocked)", countKeys(counts.Keys), counts.Blocked))
 	}
+	p.OverrideWarnings = append(p.OverrideWarnings, creditWarnings(st, next)...)
 	add(&p.Notes, e.scaled.total, "overrides are converted to the new limits: %s", &e.scaled)
 	add(&p.Notes, e.common.total, "overrides for all keys take precedence over the files: %s; "+
 		"'leased budget set-limit --clear' ends one", &e.common)

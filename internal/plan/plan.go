@@ -15,7 +15,7 @@ type Plan struct {
 	Steps []Step // parents are put first, and deleted last
 	// DenialWarnings name the limits that may deny all requests for a long time after the change.
 	DenialWarnings []string
-	// OverrideWarnings name the overrides and blocks that end with the change.
+	// OverrideWarnings name the overrides, blocks, resets and credits that end with the change.
 	OverrideWarnings []string
 	// Notes name the overrides that are scaled, and the settings that stay although the files do not
 	// have them.

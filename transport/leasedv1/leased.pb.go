@@ -4514,14 +4514,19 @@ type LimitStatus struct {
 	// The current window.
 	Window int64 `protobuf:"varint,2,opt,name=window,proto3" json:"window,omitempty"`
 	// The credits charged to the key in all windows that still count. For a token bucket, the credits
-	// that are missing from it.
+	// that were taken and not refilled yet.
 	Used int64 `protobuf:"varint,3,opt,name=used,proto3" json:"used,omitempty"`
 	// The cluster time until the next window starts.
 	EndsInNanos int64 `protobuf:"varint,4,opt,name=ends_in_nanos,json=endsInNanos,proto3" json:"ends_in_nanos,omitempty"`
 	// The credits that can be granted now.
 	Left int64 `protobuf:"varint,5,opt,name=left,proto3" json:"left,omitempty"`
 	// The cluster time until the full amount can be granted again.
-	OpensInNanos  int64 `protobuf:"varint,6,opt,name=opens_in_nanos,json=opensInNanos,proto3" json:"opens_in_nanos,omitempty"`
+	OpensInNanos int64 `protobuf:"varint,6,opt,name=opens_in_nanos,json=opensInNanos,proto3" json:"opens_in_nanos,omitempty"`
+	// The number of accounts, of all keys, with a reset or credit in effect.
+	// Older nodes do not set it.
+	CreditedAccounts uint64 `protobuf:"varint,7,opt,name=credited_accounts,json=creditedAccounts,proto3" json:"credited_accounts,omitempty"`
+	// An edit that replaces the limit passes its resets and credits on to the new limit.
+	KeepsCredits  bool `protobuf:"varint,8,opt,name=keeps_credits,json=keepsCredits,proto3" json:"keeps_credits,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4596,6 +4601,20 @@ func (x *LimitStatus) GetOpensInNanos() int64 {
 		return x.OpensInNanos
 	}
 	return 0
+}
+
+func (x *LimitStatus) GetCreditedAccounts() uint64 {
+	if x != nil {
+		return x.CreditedAccounts
+	}
+	return 0
+}
+
+func (x *LimitStatus) GetKeepsCredits() bool {
+	if x != nil {
+		return x.KeepsCredits
+	}
+	return false
 }
 
 // GetBudgetResponse describes a budget and its usage.
@@ -6692,14 +6711,16 @@ const file_transport_leasedv1_leased_proto_rawDesc = "" +
 	"\x06labels\x18\x03 \x03(\v2'.leased.v1.GetBudgetRequest.LabelsEntryR\x06labels\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xbf\x01\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x91\x02\n" +
 	"\vLimitStatus\x12&\n" +
 	"\x05limit\x18\x01 \x01(\v2\x10.leased.v1.LimitR\x05limit\x12\x16\n" +
 	"\x06window\x18\x02 \x01(\x03R\x06window\x12\x12\n" +
 	"\x04used\x18\x03 \x01(\x03R\x04used\x12\"\n" +
 	"\rends_in_nanos\x18\x04 \x01(\x03R\vendsInNanos\x12\x12\n" +
 	"\x04left\x18\x05 \x01(\x03R\x04left\x12$\n" +
-	"\x0eopens_in_nanos\x18\x06 \x01(\x03R\fopensInNanos\"\xfa\x01\n" +
+	"\x0eopens_in_nanos\x18\x06 \x01(\x03R\fopensInNanos\x12+\n" +
+	"\x11credited_accounts\x18\a \x01(\x04R\x10creditedAccounts\x12#\n" +
+	"\rkeeps_credits\x18\b \x01(\bR\fkeepsCredits\"\xfa\x01\n" +
 	"\x11GetBudgetResponse\x12)\n" +
 	"\x06budget\x18\x01 \x01(\v2\x11.leased.v1.BudgetR\x06budget\x12\x1a\n" +
 	"\brevision\x18\x02 \x01(\x04R\brevision\x12.\n" +
