@@ -61,7 +61,7 @@ var budgetMutants = []Mutant{
 		Name: "report-forgets-what-was-spent", Rule: "Books", By: Tested,
 		Means: "when a holder reports what it has not spent of an old limit, the rest counts no more",
 		Test:  Test{"fsm", "TestCorrectedLimits"},
-		Edits: []Edit{{"fsm.State.settle", "call 5 of 6", "l.newest(key).Used -= m.Charged"}},
+		Edits: []Edit{{"fsm.State.settle", "call 5 of 7", "l.newest(key).Used -= m.Charged"}},
 	},
 	{
 		Name: "edit-forgets-the-longer-limit", Rule: "Books", By: Tested,

@@ -1,0 +1,54 @@
+package mutants
+
+// accountingMutants lose or misreport usage, credits or reservations.
+var accountingMutants = []Mutant{
+	{
+		Name: "late-retry-removes-first", Rule: "Books", By: Tested,
+		Means: "a late retry removes its reservation, also if it is then rejected",
+		Test:  Test{"test/model", "TestRegressions"},
+		Edits: []Edit{{"fsm.State.reserve", "if 5 of 13 > condition", always}},
+	},
+	{
+		Name: "screen-denies-zero", Rule: "Books", By: Tested,
+		Means: "the leader denies a cost of 0 that the log would grant",
+		Test:  Test{"fsm", "TestScreenAgreesWithTheLog"},
+		Edits: []Edit{{"fsm.State.screenReserve", "assign 3 of 9", after("asks = named")}},
+	},
+	{
+		Name: "raised-burst-is-usage", Rule: "Books", By: Tested,
+		Means: "what a bucket lacks after its burst was raised is reported as usage",
+		Test:  Test{"test/model", "TestRegressions"},
+		Edits: []Edit{{"fsm.limit.used", "if > condition", never}},
+	},
+	{
+		Name: "closure-adds-up", Rule: "Books", By: Tested,
+		Means: "each replacement of a closed limit extends its closure",
+		Test:  Test{"fsm", "TestClosureDoesNotAddUp"},
+		Edits: []Edit{{"fsm.State.lostLeasesEnd", "return", "return max(end, until)"}},
+	},
+	{
+		Name: "closure-forgets-leases", Rule: "Books", By: Tested,
+		Means: "the successor of a closed limit does not count the leases that closed that limit",
+		Test:  Test{"fsm", "TestClosureCoversTheLongestLease"},
+		Edits: []Edit{{"fsm.State.lostLeasesEnd", "return", "return min(0, end, until)"}},
+	},
+	{
+		Name: "edit-ends-credits", Rule: "Books", By: Tested,
+		Means: "a limit that replaces another one loses its resets and credits",
+		Test:  Test{"fsm", "TestResetSurvivesAnEdit"},
+		Edits: []Edit{{"fsm.State.carryCredit", Body, ""}},
+	},
+	{
+		Name: "credit-outlasts-settlement", Rule: "Books", By: Tested,
+		Means: "a reset lasts longer than the charge of a retired limit that it has cancelled",
+		Test:  Test{"fsm", "TestCarriedResetEndsWithItsCharges"},
+		Edits: []Edit{{"fsm.State.followSettlement", Body, ""}},
+	},
+	{
+		Name: "credit-reduces-leased", Rule: "Books", By: Tested,
+		Means: "a credit is subtracted from the leased credits of a key",
+		Test:  Test{"fsm", "TestCreditIsNotALease"},
+		Edits: []Edit{{"fsm.State.accountRows", "assign 6 of 10",
+			after("charged -= l.credited(key, now)")}},
+	},
+}
