@@ -36,19 +36,19 @@ var accountingMutants = []Mutant{
 		Name: "edit-ends-credits", Rule: "Books", By: Tested,
 		Means: "a limit that replaces another one loses its resets and credits",
 		Test:  Test{"fsm", "TestResetSurvivesAnEdit"},
-		Edits: []Edit{{"fsm.State.carryCredit", Body, ""}},
+		Edits: []Edit{{"fsm.State.carryCredit", Body, "return"}},
 	},
 	{
 		Name: "credit-outlasts-settlement", Rule: "Books", By: Tested,
 		Means: "a reset lasts longer than the charge of a retired limit that it has cancelled",
 		Test:  Test{"fsm", "TestCarriedResetEndsWithItsCharges"},
-		Edits: []Edit{{"fsm.State.followSettlement", Body, ""}},
+		Edits: []Edit{{"fsm.State.followSettlement", Body, "return"}},
 	},
 	{
 		Name: "credit-reduces-leased", Rule: "Books", By: Tested,
 		Means: "a credit is subtracted from the leased credits of a key",
 		Test:  Test{"fsm", "TestCreditIsNotALease"},
-		Edits: []Edit{{"fsm.State.accountRows", "assign 6 of 10",
+		Edits: []Edit{{"fsm.State.accountRows", "assign 7 of 11",
 			after("charged -= l.credited(key, now)")}},
 	},
 }

@@ -199,7 +199,7 @@ var bucketMutants = []Mutant{
 	{
 		Name: "bucket-account-stays-behind", Rule: "Books", By: Pure,
 		Means: "an account that moves to the new window stays in the old one as well",
-		Edits: []Edit{{"fsm.limit.writable", "call 2 of 2", "_ = key"}},
+		Edits: []Edit{{"fsm.limit.writable", "call 3 of 3", "_ = key"}},
 	},
 	{
 		Name: "bucket-cuts-other-windows", Rule: "Books", By: Pure,

@@ -56,7 +56,7 @@ var snapshotMutants = []Mutant{
 	{
 		Name: "snapshot-without-emptiness", Rule: "Books", By: Pure,
 		Means: "a restored limit does not know that it has to stay empty for now",
-		Edits: []Edit{{"fsm.limit.image", "assign 1 of 6 > element 6 of 10", "$1: 0 * $2"}},
+		Edits: []Edit{{"fsm.limit.image", "assign 1 of 6 > element 6 of 11", "$1: 0 * $2"}},
 	},
 	{
 		Name: "snapshot-without-counters", Rule: "Books", By: Pure,
@@ -79,7 +79,7 @@ var snapshotMutants = []Mutant{
 	{
 		Name: "snapshot-without-forgotten", Rule: "Books", By: Pure,
 		Means: "a restored limit does not count the credits of forgotten leases",
-		Edits: []Edit{{"fsm.limit.image", "assign 1 of 6 > element 8 of 10", drop}},
+		Edits: []Edit{{"fsm.limit.image", "assign 1 of 6 > element 8 of 11", drop}},
 	},
 	{
 		Name: "restore-without-purge", Rule: "Books", By: Pure,
