@@ -72,7 +72,8 @@ func All() []Mutant {
 		overrideMutants, calendarMutants, sharedMutants,
 		nodeMutants, streamMutants, logMutants, identityMutants, reservationMutants,
 		damageMutants,
-		creditMutants, historyMutants, replicaMutants, failoverMutants, harmlessMutants,
+		creditMutants, accountingMutants,
+		historyMutants, replicaMutants, failoverMutants, harmlessMutants,
 	)
 }
 
