@@ -26,8 +26,9 @@ func TestUpgradeModule(t *testing.T) {
 	}
 	proxy := t.TempDir()
 	serve(t, proxy, "v0.0.1")
-	env := isolated(t, t.TempDir(), "GOPROXY=file://"+proxy+","+moduleCache(t)+","+
-		command(t, nil, ".", "go", "env", "GOPROXY"))
+	// Without "direct", the search for the removed package ends at the proxy.
+	upstream := strings.TrimSuffix(command(t, nil, ".", "go", "env", "GOPROXY"), ",direct")
+	env := isolated(t, t.TempDir(), "GOPROXY=file://"+proxy+","+moduleCache(t)+","+upstream)
 	documented := documentedCommand(t)
 	for _, release := range releases {
 		name := filepath.Base(filepath.Dir(release))
