@@ -24,6 +24,7 @@ var exportMethods = map[string]exportMethod{
 	leasedv1.Cluster_Backup_FullMethodName:              {revision.Release5ca54ca, true},
 	leasedv1.Recovery_BackupUsage_FullMethodName:        {revision.Release88e7013e, true},
 	leasedv1.Keys_ListKeySettings_FullMethodName:        {revision.Release88e7013e, true},
+	leasedv1.Ledger_ExportLedger_FullMethodName:         {4, true},
 	leasedv1.Budgets_GetBudget_FullMethodName:           {revision.Release5ca54ca, false},
 	leasedv1.Budgets_ListBudgets_FullMethodName:         {revision.Release5ca54ca, false},
 	leasedv1.Cluster_GetAccess_FullMethodName:           {revision.ReleaseAd3b822, false},

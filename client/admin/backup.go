@@ -73,6 +73,7 @@ func (c *Client) Backup(ctx context.Context) (Backup, error) {
 func (c *Client) BackupWithProgress(
 	ctx context.Context, progress func(records int),
 ) (b Backup, err error) {
+	ctx = wire.ForExport(ctx)
 	for range backupAttempts {
 		r := collector{client: c, backup: &b, progress: progress}
 		if b, r.version, err = c.backupBudgets(ctx); err == nil {

@@ -51,7 +51,17 @@ func testBackupPermission(t *testing.T, c *testcluster.Cluster) {
 	if len(got.Keys) != 1 || len(got.VirtualKeys) != 1 || !got.Access[0].Backup {
 		t.Errorf("the backup lacks the key, the virtual key or the permission: %+v", got)
 	}
-	// Durations differ between two backups, so the records are counted.
+	if got.Ledger.IsZero() {
+		t.Error("the backup lacks the credit and the audit log")
+	}
+	wantSameCounts(t, got, want)
+	wantSameCounts(t, got.Ledger, want.Ledger)
+	wantRun(t, exitNotAllowed, "", "cluster restore "+file+cron, `client "cron" may not`)
+}
+
+// wantSameCounts compares the lengths of two structs' slices. Their durations may differ.
+func wantSameCounts(t *testing.T, got, want any) {
+	t.Helper()
 	for field, value := range reflect.ValueOf(got).Fields() {
 		if value.Kind() != reflect.Slice {
 			continue
@@ -60,5 +70,4 @@ func testBackupPermission(t *testing.T, c *testcluster.Cluster) {
 			t.Errorf("%s: got %d records, an operator gets %d", field.Name, value.Len(), n)
 		}
 	}
-	wantRun(t, exitNotAllowed, "", "cluster restore "+file+cron, `client "cron" may not`)
 }
