@@ -23,6 +23,9 @@ type meta struct {
 	Rules fsm.Version `json:"v,omitempty"`
 	// Cluster is the id of the cluster that the server belongs to, or joins; empty until it is known.
 	Cluster string `json:"c,omitempty"`
+	// Replaces is set in a recovered cluster. It is the shortID of the cluster that was lost, or
+	// noClusterID: see fencing.go.
+	Replaces string `json:"o,omitempty"`
 	// Starts counts how often its disk was started: see identity. The first release does not count.
 	Starts uint64 `json:"n,omitempty"`
 }
@@ -76,6 +79,8 @@ func (n *Node) startFinder(ctx context.Context) (err error) {
 		Starts:   n.identity.starts,
 	}
 	self.Cluster, _ = n.identity.clusterIDs()
+	self.Replaces = n.replacedCluster()
+	n.identity.learnReplaced(self.Replaces)
 	switch {
 	case n.cfg.ListenGossip != "":
 		err = n.whenNamed(ctx, func() error {

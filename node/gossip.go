@@ -297,8 +297,12 @@ func (g *gossip) NotifyMerge(nodes []*memberlist.Node) error {
 		case own:
 			return nil
 		default:
+			// Judge logs a refusal, and remembers it for the list of members. It accepts another cluster
+			// id only if one of the two nodes joins a recovered cluster.
+			if n.State == memberlist.StateAlive && g.identity.judge(m) == nil {
+				return nil
+			}
 			other = m.Cluster
-			_ = g.identity.judge(m) // which logs it, and remembers it for the list of members
 		}
 	}
 	if other == "" {

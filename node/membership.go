@@ -50,6 +50,7 @@ type membership struct {
 	record  func(context.Context, clusterChange) // Node.recordCluster
 	// clusterIDs returns the ids that the state machine has: see identity.cluster.
 	clusterIDs func() (cluster, before string)
+	replaced   func() string // Node.replacedCluster
 	data       *dataDir
 
 	// The fields down to newcomers belong to run.
@@ -203,7 +204,9 @@ func (m *membership) lookCluster(servers []raft.Server) {
 		m.data.cluster = cluster
 	}
 	own, _ := m.identity.clusterIDs()
-	m.tell(func(self *meta) { self.Cluster = own })
+	replaces := m.replaced()
+	m.identity.learnReplaced(replaces)
+	m.tell(func(self *meta) { self.Cluster, self.Replaces = own, replaces })
 }
 
 // lookAlone logs once that no other server is reached, and what to do.

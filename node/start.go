@@ -92,6 +92,8 @@ func Start(ctx context.Context, cfg Config) (*Node, error) {
 func (n *Node) openStores(context.Context) (err error) {
 	if n.cfg.Stores != nil {
 		n.data = &dataDir{Stores: *n.cfg.Stores, id: n.cfg.ID, close: func() error { return nil }}
+	} else if err = checkRecovered(n.cfg.DataDir); err != nil {
+		return err
 	} else if n.data, err = openDataDir(n.cfg, raftio.NewLogger(n.log)); err != nil {
 		return err
 	}
@@ -270,7 +272,7 @@ func (n *Node) foundStatic(context.Context) error {
 
 // startMembership starts the loops that look after the members and the calendar.
 func (n *Node) startMembership(context.Context) error {
-	n.members.finder = n.finder
+	n.members.finder, n.members.replaced = n.finder, n.replacedCluster
 	ctx, cancel := context.WithCancel(context.Background())
 	n.stopLook = cancel
 	n.looking.Go(func() { n.members.run(ctx) })
@@ -313,6 +315,8 @@ func (n *Node) serve() {
 			n.fail(err)
 		case err := <-n.leadership.transfers.stuck:
 			n.fail(err)
+		case reason := <-n.identity.superseded:
+			n.fail(n.data.fence(reason))
 		case <-n.fsm.Stopped():
 			n.fail(n.fsm.Err())
 		case <-n.stopFollow: // the node ends anyway

@@ -2,8 +2,6 @@ package node
 
 import (
 	"context"
-	"crypto/rand"
-	"encoding/hex"
 	"fmt"
 	"log/slog"
 	"slices"
@@ -90,9 +88,7 @@ func (u *upgrader) upgrade(ctx context.Context) error {
 		return nil
 	}
 	before := u.n.rules()
-	id := make([]byte, fsm.ClusterIDLen/2)
-	_, _ = rand.Read(id) // it never fails
-	cmd := &fsm.Upgrade{Version: version, Cluster: hex.EncodeToString(id)}
+	cmd := &fsm.Upgrade{Version: version, Cluster: newClusterID()}
 	res, err := u.n.committer.propose(ctx, fsm.Command{Upgrade: cmd})
 	if err != nil {
 		return err

@@ -16,9 +16,9 @@ func newRemove(to *target) *cobra.Command {
 	return &cobra.Command{
 		Use:   "remove ID",
 		Short: "Permanently remove a running or failed node from the cluster",
-		Long: `Permanently remove a running or failed node from the cluster. To replace a node, first
-start the new one with an empty data directory and --join, and wait until 'members' shows it as
-a voter.
+		Long: `Permanently remove a running or failed node from the cluster. To replace a running node,
+first start the new one with an empty data directory and --join, and wait until 'members' shows
+it as a voter. The leader itself removes a dead voter that a new node has replaced.
 
 The command fails without changing anything if the reachable remaining nodes would not form a
 quorum. A leader transfers leadership before it is removed. Removing a node that is not a member

@@ -1,6 +1,7 @@
 package rpc
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"fmt"
@@ -28,6 +29,7 @@ const splitFor = 10 * time.Second
 type identity struct {
 	mu      sync.Mutex
 	cluster string
+	before  string // the cluster that it was restored or recovered from, if any
 	by      string // the endpoint that named it
 	split   string // what is wrong with the endpoints; empty: nothing
 }
@@ -68,14 +70,19 @@ func (i *identity) heard(endpoint string, header metadata.MD) (first, other bool
 	}
 	i.mu.Lock()
 	defer i.mu.Unlock()
-	before := header.Get(wire.ClusterBeforeHeader)
+	before := ""
+	if values := header.Get(wire.ClusterBeforeHeader); len(values) > 0 {
+		before = values[0]
+	}
 	switch {
 	case i.cluster == "":
-		i.cluster, i.by = named[0], endpoint
+		i.cluster, i.before, i.by = named[0], before, endpoint
 		return true, false
 	case named[0] == i.cluster:
-	case len(before) > 0 && before[0] == i.cluster: // it was restored from the client's cluster
-		i.cluster, i.by = named[0], endpoint
+		i.before = cmp.Or(before, i.before)
+	case named[0] == i.before: // a member of the lost cluster, which refuses the client's calls
+	case before == i.cluster: // it was restored or recovered from the client's cluster
+		i.cluster, i.before, i.by = named[0], before, endpoint
 	default:
 		return false, true
 	}
@@ -97,7 +104,7 @@ func (i *identity) refusal() error {
 func (c *Cluster) ForgetCluster() {
 	c.identity.mu.Lock()
 	defer c.identity.mu.Unlock()
-	c.identity.cluster, c.identity.by = "", ""
+	c.identity.cluster, c.identity.before, c.identity.by = "", "", ""
 }
 
 // heard notes how an endpoint names its cluster. The first time, the others are asked too.

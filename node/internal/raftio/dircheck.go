@@ -51,6 +51,7 @@ type verifier struct {
 	// Raft stores its term at every start, and they store it without a checksum.
 	exact bool
 
+	end         LogEnd // of what fsm has been given so far
 	found       watermark
 	incomplete  bool   // the first start crashed while it created boltFile
 	logPath     string // the file that entries are being read from
@@ -202,6 +203,7 @@ func (v *verifier) checkSnapshots(log hclog.Logger) error {
 	}
 	v.found.Snapshot = newSnapshotMark(newest.ID, newest.Index, newest.Term, newest.Configuration)
 	v.maxTerm = newest.Term
+	v.end = LogEnd{Index: newest.Index, Term: newest.Term, Servers: newest.Configuration.Servers}
 	if v.want != nil && v.want.Snapshot.Index == newest.Index &&
 		v.want.Snapshot.ID == v.found.Snapshot.ID && v.want.Snapshot != v.found.Snapshot {
 		return damaged(v.path(snapshotsDir, newest.ID, snapshotMeta),
@@ -258,6 +260,9 @@ func (v *verifier) visit(index uint64, read func(*raft.Log) error) error {
 		v.hasMarked = entry.Term == v.want.Snapshot.Term
 	}
 	v.found.LastIndex, v.maxTerm = index, max(v.maxTerm, entry.Term)
+	if v.fsm != nil && index > snapshot {
+		v.end.add(&entry)
+	}
 	if v.fsm != nil && index > snapshot && entry.Type == raft.LogCommand {
 		v.fsm.Apply(&entry)
 	}

@@ -1,0 +1,157 @@
+package node
+
+import (
+	"errors"
+	"io/fs"
+	"maps"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+// startOnDisks starts three voters with data directories, in virtual time, and leases 30 credits.
+func startOnDisks(t *testing.T, store string) (c *virtualCluster, dir func(id string) string) {
+	t.Helper()
+	root := t.TempDir()
+	dir = func(id string) string { return filepath.Join(root, id) }
+	c = startFounders(t, 3, NewDirectory(), func(cfg *Config) {
+		cfg.Stores, cfg.DataDir, cfg.LogStore = nil, dir(cfg.ID), store
+	})
+	c.voters("n1", "n2", "n3")
+	propose(t, c.leader(""), openHolder(t, c.leader(""), 100).ask(30))
+	pass(2 * lookEvery) // the nodes store the cluster's id
+	c.converged()
+	return c, dir
+}
+
+// readTree returns the contents of the files in a directory, by path.
+func readTree(t *testing.T, dir string) map[string]string {
+	t.Helper()
+	files := map[string]string{}
+	err := filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
+		if err != nil || d.IsDir() {
+			return err
+		}
+		data, err := os.ReadFile(path)
+		files[path] = string(data)
+		return err
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return files
+}
+
+func mustRecover(t *testing.T, dir string) RecoverResult {
+	t.Helper()
+	result, err := Recover(dir, RecoverOptions{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return result
+}
+
+// TestRecoverAfterCrashes interrupts a recovery after each of its steps in turn. The node must not
+// start meanwhile, and the repetitions must not make another cluster, which clients would reject.
+func TestRecoverAfterCrashes(t *testing.T) {
+	for _, store := range []string{LogStoreBolt, LogStoreWAL} {
+		synctest.Test(t, func(t *testing.T) {
+			c, dir := startOnDisks(t, store)
+			old, cfg := c.nodes["n1"].Status().ClusterID, c.nodes["n1"].cfg
+			for _, id := range []string{"n1", "n2", "n3"} {
+				c.kill(id)
+			}
+			for done := 1; ; done++ {
+				r, err := prepareRecovery(dir("n1"), RecoverOptions{})
+				if err != nil {
+					t.Fatalf("%s, before step %d: %v", store, done, err)
+				}
+				if done == len(r.steps(nil)) {
+					break
+				}
+				if err := r.write(done); err != nil {
+					t.Fatal(err)
+				}
+				if _, err := Start(t.Context(), cfg); !errors.Is(err, ErrRecoveryIncomplete) {
+					t.Fatalf("%s: a start after step %d: got %v", store, done, err)
+				}
+			}
+			result := mustRecover(t, dir("n1"))
+			st := c.start("n1").Status()
+			if result.OldCluster != old || st.ClusterBefore != old || st.ClusterID != result.Cluster {
+				t.Errorf("%s: got %+v and %+v, want a successor of %s", store, result, st, old)
+			}
+			c.voters("n1")
+			c.join("n4")
+			c.voters("n1", "n4")
+			c.converged()
+			if got := used(t, c.leader("")); got != 30 {
+				t.Errorf("%s: used: got %d, want 30", store, got)
+			}
+		})
+	}
+}
+
+// TestRecoverChangesNothing covers a dry run, and the directories that Recover refuses.
+func TestRecoverChangesNothing(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, dir := startOnDisks(t, LogStoreBolt)
+		check := func(dir string, opts RecoverOptions, want string) {
+			t.Helper()
+			before := readTree(t, dir)
+			_, err := Recover(dir, opts)
+			if (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
+				t.Errorf("got %v, want %q", err, want)
+			}
+			if !maps.Equal(before, readTree(t, dir)) {
+				t.Errorf("%q: the directory has changed", want)
+			}
+		}
+		check(dir("n1"), RecoverOptions{}, "stop the node first")
+		for _, id := range []string{"n1", "n2", "n3"} {
+			c.kill(id)
+		}
+		c.join("n4")
+		c.kill("n4")
+		if err := os.Truncate(filepath.Join(dir("n2"), "raft.db"), 0); err != nil {
+			t.Fatal(err)
+		}
+		check(dir("n1"), RecoverOptions{DryRun: true}, "")
+		check(dir("n2"), RecoverOptions{}, "raft.db")
+		check(dir("n4"), RecoverOptions{}, "has no data of a cluster")
+		check(t.TempDir(), RecoverOptions{}, "holds no node's data")
+	})
+}
+
+// TestOldMajorityStops: the two other members were only partitioned, and still have a leader. They
+// stop once they hear of the recovery, and do not start again.
+func TestOldMajorityStops(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, dir := startOnDisks(t, LogStoreBolt)
+		c.kill("n1")
+		c.leader("")
+		mustRecover(t, dir("n1"))
+		c.dir.Cut("n1")
+		recovered := c.start("n1")
+		c.cut("n1")
+		pass(5 * time.Second)
+		c.dir.Heal("n1")
+		for _, id := range []string{"n2", "n3"} {
+			old := c.nodes[id]
+			<-old.Done()
+			_, restart := Start(t.Context(), old.cfg)
+			_, again := Recover(dir(id), RecoverOptions{})
+			for _, err := range []error{old.Err(), restart, again} {
+				if err == nil || !strings.Contains(err.Error(), "a recovery has replaced") {
+					t.Errorf("%s: got %v, want an error that names the recovery", id, err)
+				}
+			}
+		}
+		if servers := recovered.members.configuration(); !recovered.IsLeader() || len(servers) != 1 {
+			t.Errorf("the recovered cluster has the members %v", servers)
+		}
+	})
+}
