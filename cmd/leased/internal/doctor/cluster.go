@@ -84,12 +84,15 @@ func checkReports(reports []report, tlsDir string) []Check {
 }
 
 func checkNodes(reports []report) (checks []Check) {
+	fix := "start the node, or open its port to this machine"
+	if hasLeader(reports) {
+		fix += "; replace or remove it if it is permanently lost"
+	}
 	for _, r := range reports {
 		switch {
 		case r.Error != "":
 			checks = append(checks, finding("nodes", r.Node, "does not respond at "+
-				cmp.Or(r.Endpoint, "any address")+" ("+r.Cause()+")",
-				"start the node, or open its port to this machine; remove it if it is permanently lost"))
+				cmp.Or(r.Endpoint, "any address")+" ("+r.Cause()+")", fix))
 		case r.removed():
 			checks = append(checks, finding("nodes", r.Node, "was removed but is still running",
 				"stop the node; it can rejoin with an empty data directory"))
@@ -98,16 +101,12 @@ func checkNodes(reports []report) (checks []Check) {
 	return orPassed(checks, "nodes", display.Count(len(reports), "node")+" responded")
 }
 
-// checkQuorum uses the leader's view of the members, or else that of any node.
+// checkQuorum judges the members as bestView has them.
 func checkQuorum(reports []report) (checks []Check) {
-	var d *overview.Document
-	impaired := 0
+	d, impaired := bestView(reports), 0
 	for _, r := range reports {
 		if r.Error != "" || slices.ContainsFunc(r.conditions(), isCritical) {
 			impaired++
-		}
-		if r.doc != nil && (d == nil || r.doc.Node == r.doc.Leader) {
-			d = r.doc
 		}
 	}
 	if d == nil {
@@ -126,13 +125,11 @@ func checkQuorum(reports []report) (checks []Check) {
 		checks = append(checks, finding("quorum", "", strings.TrimSuffix(d.Summary, "."),
 			"start the nodes that are down, or add one with 'leased serve --join'"))
 	default:
-		checks = append(checks, finding("quorum", "", strings.TrimSuffix(d.Summary, "."),
-			"start nodes until a majority is up, and check their logs"))
+		checks = append(checks, checkNoQuorum(d, reports))
 	}
 	for _, m := range d.Members {
 		if m.Refused != "" {
-			checks = append(checks, finding("quorum", m.ID, "was refused by the cluster: "+m.Refused,
-				"fix the node's configuration, or stop it"))
+			checks = append(checks, checkRefused(m, d.Leader != ""))
 		}
 	}
 	changes := 0
@@ -150,12 +147,12 @@ func checkQuorum(reports []report) (checks []Check) {
 
 // checkLogs finds nodes that lag behind the others, as a node does for a while after its start.
 func checkLogs(reports []report) (checks []Check) {
-	latest := uint64(0)
+	latest, leader := uint64(0), hasLeader(reports) // an empty node cannot catch up without one
 	for _, r := range reports {
 		latest = max(latest, r.Applied)
 	}
 	for _, r := range reports {
-		if r.Error == "" && !r.removed() && r.Applied+maxLag < latest {
+		if r.Error == "" && !r.removed() && r.Applied+maxLag < latest && (r.Term > 0 || leader) {
 			checks = append(checks, finding("log", r.Node,
 				fmt.Sprintf("is %d log entries behind the other nodes", latest-r.Applied),
 				"do not stop another node until it has caught up; if it does not, check its disk and CPU"))

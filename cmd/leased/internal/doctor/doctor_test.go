@@ -108,7 +108,7 @@ func TestCheckCluster(t *testing.T) {
 			for _, m := range []string{"n1", "n2", "n3"} {
 				d.Members = append(d.Members, overview.Member{ID: m, Role: "voter", Alive: true})
 			}
-			all = append(all, report{doc: d, status: status{Node: id, Version: "v2",
+			all = append(all, report{doc: d, status: status{Node: id, Version: "v2", Leader: "n1",
 				DriftPPM: 5000, Versions: nodestatus.Versions{Rules: 4, MaxRules: 4}}})
 		}
 		change(all)

@@ -21,7 +21,7 @@ const (
 // checkRestore reports an incomplete restore, and long limits that a restore has closed. It says
 // nothing of a cluster that was not restored, or has no leader: other checks report that.
 func checkRestore(ctx context.Context, c *admin.Client, reports []report) []Check {
-	if !slices.ContainsFunc(reports, func(r report) bool { return r.Leader != "" }) {
+	if !hasLeader(reports) {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, restoreTimeout)

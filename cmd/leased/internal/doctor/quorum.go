@@ -1,0 +1,89 @@
+package doctor
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/leased-io/leased/internal/overview"
+)
+
+const (
+	// recoverFix is the way out if the quorum cannot return.
+	recoverFix = "stop the surviving node with the latest log and run 'leased cluster recover " +
+		"--data-dir DIR' on it, or restore a backup (docs/recovery.md)"
+	// noDataFix is the advice if no node that responds belongs to a cluster.
+	noDataFix = "start the other nodes, and check their logs; if a majority has lost its data, " +
+		recoverFix
+)
+
+// hasLeader reports whether any node knows a leader. Without one, members cannot be removed.
+func hasLeader(reports []report) bool {
+	return slices.ContainsFunc(reports, func(r report) bool { return r.Leader != "" })
+}
+
+// bestView returns the overview of the leader, or else of the member with the longest log. A node
+// that has lost its data knows no members. It returns nil if no node has an overview.
+func bestView(reports []report) *overview.Document {
+	var best report
+	for _, r := range reports {
+		switch {
+		case r.doc == nil:
+		case r.doc.Node == r.doc.Leader:
+			return r.doc
+		case best.doc == nil || !r.removed() && (best.removed() || r.Applied > best.Applied):
+			best = r
+		}
+	}
+	return best.doc
+}
+
+func isVoter(m overview.Member) bool { return m.Role == "leader" || m.Role == "voter" }
+
+// emptiedVoters returns the voters in whose place, by id or address, a node without data runs.
+func emptiedVoters(d *overview.Document, reports []report) (ids []string) {
+	for _, m := range d.Members {
+		emptied := func(r report) bool {
+			return r.Error == "" && r.Term == 0 && r.doc != nil && r.Node != d.Node &&
+				(r.Node == m.ID || m.API != "" && r.Endpoint == m.API)
+		}
+		if isVoter(m) && slices.ContainsFunc(reports, emptied) {
+			ids = append(ids, m.ID)
+		}
+	}
+	return ids
+}
+
+// checkNoQuorum returns the finding for a cluster that is down. None of its advice needs a quorum.
+func checkNoQuorum(d *overview.Document, reports []report) Check {
+	voters := 0
+	for _, m := range d.Members {
+		if isVoter(m) {
+			voters++
+		}
+	}
+	summary := strings.TrimSuffix(d.Summary, ".")
+	switch emptied := emptiedVoters(d, reports); {
+	case hasLeader(reports):
+		return finding("quorum", "", summary, "start nodes until a majority is up, and check their logs")
+	case voters == 0:
+		return finding("quorum", "", "no node that responds belongs to a cluster", noDataFix)
+	case voters-len(emptied) <= voters/2:
+		return finding("quorum", "", fmt.Sprintf("the quorum is lost: %d of %d voters (%s) run with "+
+			"empty data directories", len(emptied), voters, strings.Join(emptied, ", ")),
+			"unless their data can be put back, "+recoverFix)
+	}
+	return finding("quorum", "", summary, "start nodes until a majority is up, and check their "+
+		"logs; if a majority is permanently lost, "+recoverFix)
+}
+
+// checkRefused returns the finding for a node that the cluster refuses.
+func checkRefused(m overview.Member, leader bool) Check {
+	if !leader { // the reason may advise a removal
+		reason, _, _ := strings.Cut(m.Refused, ": ")
+		return finding("quorum", m.ID, "was refused by the cluster: "+reason,
+			"it cannot join before the cluster has a quorum")
+	}
+	return finding("quorum", m.ID, "was refused by the cluster: "+m.Refused,
+		"fix the node's configuration, or stop it")
+}

@@ -1,0 +1,38 @@
+package doctor
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/leased-io/leased/internal/overview"
+)
+
+// TestAdviceWithoutQuorum: doctor advised starting nodes that were running, and removing members,
+// which needs a quorum. It never named a recovery.
+func TestAdviceWithoutQuorum(t *testing.T) {
+	running := func(id, endpoint string, term uint64, members ...overview.Member) report {
+		d := &overview.Document{Node: id, Members: members}
+		d.Judge()
+		return report{doc: d, status: status{Node: id, Endpoint: endpoint, Term: term, Applied: term}}
+	}
+	survivor := running("n3", "c:1", 2,
+		overview.Member{ID: "n1", Role: "voter", API: "a:1"},
+		overview.Member{ID: "n2", Role: "voter", API: "b:1"},
+		overview.Member{ID: "n3", Role: "voter", API: "c:1", Alive: true},
+		overview.Member{ID: "n1", Role: "refused", Refused: "another directory: remove the member"})
+	down := report{status: status{Node: "n2", Error: "refused"}}
+	for want, reports := range map[string][]report{
+		"the quorum is lost: 2 of 3":   {running("n1", "x:1", 0), running("m2", "b:1", 0), survivor},
+		"if a majority is permanently": {running("n1", "a:1", 0), down, survivor},
+		"belongs to a cluster":         {running("n1", "a:1", 0)},
+	} {
+		text := ""
+		for _, c := range checkReports(reports, "") {
+			text += c.Text + ": " + c.Fix + "\n"
+		}
+		if !strings.Contains(text, want) || !strings.Contains(text, "leased cluster recover") ||
+			!strings.Contains(text, "backup") || strings.Contains(text, "remove") {
+			t.Errorf("want %q and a way out, got:\n%s", want, text)
+		}
+	}
+}
