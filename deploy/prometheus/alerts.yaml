@@ -19,7 +19,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: The cluster has no leader, so limiters get no new credits
-          action: Restore a majority of the nodes, and check that they can reach each other's Raft ports.
+          action: Restore a majority of the nodes, and check that they can reach each other's Raft ports. If their data is lost, see docs/recovery.md.
       - alert: LeasedQuorumAtRisk
         expr: max by (cluster) (leased_voters_alive) - 1 <= max by (cluster) (leased_voters > 1) / 2
         for: 15m
