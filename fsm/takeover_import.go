@@ -128,8 +128,7 @@ func (s *State) importDebt(l *limit, d backup.Balance) {
 	if !ok && d.Key != "" {
 		return // no request can have this key
 	}
-	o := owed{N: min(d.N, l.forKey(d.Key).Bound()),
-		Expires: s.t.Add(min(d.For, l.debtExpiry().Sub(s.t)))}
+	o := owed{N: d.N, Expires: s.t.Add(min(d.For, l.debtExpiry().Sub(s.t)))}
 	if s.sink != nil {
 		s.emit(trace.Event{Kind: trace.KindResume, Limit: l.serial, Key: d.Key, N: int64(o.N)})
 	}

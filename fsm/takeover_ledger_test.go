@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"path/filepath"
 	"reflect"
@@ -98,7 +99,27 @@ func (r *recoveryRun) available(key string) [2]budget.Credits {
 	return [2]budget.Credits{r.s.availableAt(l, key, r.now), l.debtAt(key, r.now)}
 }
 
-func usageRows(s *State, name string) (all []string) {
+// The following methods are also for the tests of package fsm_test.
+
+func (s *State) Debt(name string, limit int, key string) budget.Credits {
+	return s.budgets[name].states[limit].debtAt(key, s.t)
+}
+
+func (s *State) HasLongLimit(name string, limit int) bool {
+	return s.budgets[name].states[limit].Long()
+}
+
+func (s *State) CreditResults() (all []string) {
+	for _, r := range s.receipts.queue {
+		all = append(all, fmt.Sprintf("%x %x %#v", r.ID, r.Request, r.Credited))
+	}
+	return all
+}
+
+func (s *State) HistoryNames() []string { return slices.Sorted(maps.Keys(s.usage.histories)) }
+
+// UsageRows returns all rows of a usage history, in an order that does not depend on its storage.
+func (s *State) UsageRows(name string) (all []string) {
 	for _, by := range []UsagePeriod{ByDay, ByHour} {
 		for q := (UsageQuery{Budget: name, By: by}); ; {
 			var rows []UsageRow
@@ -185,7 +206,7 @@ func TestRandomLedgersRestore(t *testing.T) {
 		}
 		r := newLedgerRun(t, recoveryDate.Add(time.Duration(old.now)), w.Record)
 		r.restoreFrom(old, 0)
-		if got, want := usageRows(r.s, "b"), usageRows(old.s, "b"); !slices.Equal(got, want) {
+		if got, want := r.s.UsageRows("b"), old.s.UsageRows("b"); !slices.Equal(got, want) {
 			t.Errorf("seed %d: the history is %q, want %q", seed, got, want)
 		}
 		r.must(resumeUsage)
@@ -240,10 +261,10 @@ func TestRestoreAddsHistoryOnce(t *testing.T) {
 			t.Errorf("%+v: got %+v, want %d", tt.query, rows, tt.want)
 		}
 	}
-	if r.wait(35 * time.Hour); len(usageRows(r.s, "b")) != keys-10+1 {
-		t.Errorf("got %d rows after the hours have expired", len(usageRows(r.s, "b")))
+	if r.wait(35 * time.Hour); len(r.s.UsageRows("b")) != keys-10+1 {
+		t.Errorf("got %d rows after the hours have expired", len(r.s.UsageRows("b")))
 	}
-	if r.wait(2 * time.Hour); len(usageRows(r.s, "b")) != 0 {
+	if r.wait(2 * time.Hour); len(r.s.UsageRows("b")) != 0 {
 		t.Error("the restored history outlasts its retention")
 	}
 }

@@ -1,0 +1,91 @@
+package fsm
+
+import (
+	"maps"
+	"reflect"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// A snapshot has all replicated state, so its items say what a backup has to account for. Each
+// field is in one of these tables, as "type.Field".
+
+// backedUp has the state that a restore brings back. The comparisons of TestRandomLogs check that.
+const backedUp = `
+	header.Last header.Budgets header.Tombstones header.Cluster header.Retired header.Access
+	header.Offsets header.Receipts header.Audit header.Usage header.VirtualKeys
+	Image.head Image.budgets Image.tombstones Image.retired Image.credits Image.usage
+	Image.virtualKeys
+	budgetItem.Budget budgetItem.States budgetItem.Keys keysItem.Count
+	keyItem.Key keyItem.Plan keyItem.Overrides
+	overrideItem.Key overrideItem.Amount overrideItem.Burst overrideItem.Until overrideItem.Per
+	limitItem.Window limitItem.Accounts limitItem.Past limitItem.Overrides limitItem.Owed
+	accountItem.Key accountItem.Account
+	Account.Used Account.Tokens Account.Out Account.Timed
+	owed.N owed.Expires
+	offset.Limit offset.Key offset.Window offset.Extra offset.Cancelled offset.Expires
+	receipt.ID receipt.Request receipt.Credited
+	LimitCredit.Limit LimitCredit.Credited LimitCredit.Debt LimitCredit.Before LimitCredit.Left
+	accessItem.Clients virtualKeysItem.Keys StoredVirtualKey.Key
+	auditState.Last auditState.Queues
+	AuditRecord.ID AuditRecord.Actor AuditRecord.Category AuditRecord.Action AuditRecord.Budget
+	AuditRecord.Key AuditRecord.Target AuditRecord.Changes AuditRecord.Omitted
+	Actor.Client Actor.Address Actor.Program Actor.Node Actor.Wall
+	usageItem.Histories usageItem.Gaps
+	historyItem.Budget historyItem.Retention historyItem.Template historyItem.Days
+	dayItem.Day dayItem.Keys dayItem.Full dayItem.Series
+	seriesItem.Metric seriesItem.Hour seriesItem.Total seriesItem.Other seriesItem.Pages
+	origin.Removed origin.Wall origin.HistoryUntil`
+
+// leftOut has the state that a backup omits on purpose, by reason.
+var leftOut = map[string]string{
+	"the new cluster has its own log, version and members": `header.Form header.Version header.Epoch
+		header.Index header.Term header.Entries header.Digest header.Rules header.Recovered
+		auditState.Cluster`,
+	"the new cluster has its own clocks, and a backup has durations": `header.T header.Calendar
+		usageItem.Offset seriesItem.Began receipt.At limitItem.Created Account.At Account.Parts`,
+	"leases and reservations end with the old cluster, and count as used": `header.Sessions
+		header.Reserved Image.sessions Image.reservations limitItem.WrittenOff limitItem.TimedUntil
+		limitItem.TablesUntil Account.Ticked offset.Counted offset.Lease accountItem.Maker`,
+	"the new cluster assigns new numbers": `budgetItem.Revision budgetItem.Changes limitItem.Serial
+		overrideItem.Lineage owed.Session owed.Seq accessItem.Revision virtualKeysItem.Created
+		virtualKeysItem.Revocations StoredVirtualKey.Serial`,
+	"a backup has each account as it is now, without its earlier rates and bounds": `limitItem.Paces
+		limitItem.Keys Account.Peak keysItem.SweepCursor`,
+	"demand only sizes and shares leases": `Account.Askers Account.PrevAskers Account.Tenants`,
+	"a restore closes every limit anew, and has its own progress": `header.Origin origin.Backup
+		origin.At origin.Floor origin.Cluster origin.Timed origin.Staged origin.Restoring
+		origin.Resumed origin.HistoryRecords origin.LastAuditID limitItem.EmptyUntil`,
+}
+
+// TestEveryStateFieldIsBackedUpOrLeftOut fails for new replicated state until somebody decides what
+// a backup does with it. Credits, debts and both histories were once lost without a decision.
+func TestEveryStateFieldIsBackedUpOrLeftOut(t *testing.T) {
+	listed := map[string]int{}
+	for _, list := range append(slices.Collect(maps.Values(leftOut)), backedUp) {
+		for _, field := range strings.Fields(list) {
+			listed[field]++
+		}
+	}
+	for _, item := range []any{header{}, Image{}, budgetItem{}, keysItem{}, keyItem{}, overrideItem{},
+		limitItem{}, accountItem{}, accountItem{}.Account, owed{}, offset{}, receipt{}, LimitCredit{},
+		accessItem{}, virtualKeysItem{}, StoredVirtualKey{}, auditState{}, AuditRecord{}, Actor{},
+		usageItem{}, historyItem{}, dayItem{}, seriesItem{}, origin{}} {
+		typ := reflect.TypeOf(item)
+		for f := range typ.Fields() {
+			if !f.IsExported() && typ != reflect.TypeFor[Image]() {
+				continue // it is derived, and in no snapshot
+			}
+			name := typ.Name() + "." + f.Name
+			if listed[name] != 1 {
+				t.Errorf("%s is listed %d times: back it up and add it to backedUp, or add it to "+
+					"leftOut and to docs/backup.md", name, listed[name])
+			}
+			delete(listed, name)
+		}
+	}
+	if len(listed) > 0 {
+		t.Errorf("these fields no longer exist: %q", slices.Sorted(maps.Keys(listed)))
+	}
+}
