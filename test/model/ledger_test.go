@@ -1,0 +1,108 @@
+package model
+
+import (
+	"reflect"
+	"slices"
+	"time"
+
+	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/client/admin"
+)
+
+// This file has what a restore does to credits, the usage history and the audit log. See
+// docs/backup.md.
+
+// creditRequest is a reset or credit that the cluster has accepted.
+type creditRequest struct {
+	of     budget.Budget
+	target admin.CreditTarget
+	amount budget.Credits // 0 for a reset
+	result admin.CreditResult
+}
+
+// savedCredit is what was credited to a long fixed window before a backup.
+type savedCredit struct {
+	policy string
+	limit  int
+	caller string
+	amount int64
+}
+
+// savedLedger is what the ledger of a backup must contain at least.
+type savedLedger struct {
+	requests []creditRequest
+	credits  []savedCredit
+	usage    map[series][]charge
+	audit    []admin.AuditRecord
+}
+
+// saveLedger precedes a backup.
+func (w *world) saveLedger() savedLedger {
+	saved := savedLedger{requests: slices.Clone(w.creditRequests), usage: map[series][]charge{}}
+	var err error
+	saved.audit, err = w.operator().Audit(w.t.Context(), admin.AuditQuery{})
+	w.check(err)
+	for s, charges := range w.usage {
+		for _, c := range charges {
+			// A limiter may not have reported its overrun yet, and the new cluster takes no settlement.
+			c.request = &request{n: c.request.n, spent: min(c.request.spent, c.request.n)}
+			saved.usage[s] = append(saved.usage[s], c)
+		}
+	}
+	for _, p := range w.policies {
+		for i, l := range p.limits {
+			for _, caller := range parameters["key"] {
+				key := accountKey(p.Budget, caller)
+				n := l.credited(key, time.Now().Add(-l.Per), w.now())
+				if n > 0 && l.Kind == budget.KindWindow && l.isLong() && (key != "" || caller == "k1") {
+					saved.credits = append(saved.credits, savedCredit{p.Name, i, caller, n})
+				}
+			}
+		}
+	}
+	return saved
+}
+
+// restoreLedger puts the ledger of a backup into the model, and checks the restored cluster.
+func (w *world) restoreLedger(b *backup) {
+	w.usage, w.creditRequests = b.ledger.usage, b.ledger.requests
+	for _, c := range b.ledger.credits {
+		p := w.policies[c.policy]
+		a := p.limits[c.limit].accounts[accountKey(p.Budget, c.caller)]
+		a.credits = append(a.credits, credit{c.amount, w.now()})
+	}
+	audit, err := w.operator().Audit(w.t.Context(), admin.AuditQuery{})
+	w.check(err)
+	if want := b.ledger.audit; len(audit) <= len(want) ||
+		!reflect.DeepEqual(audit[len(audit)-len(want):], want) {
+		w.violate("audit", nil, "the restored log %+v does not end with %+v", audit, want)
+	}
+	for _, r := range w.creditRequests {
+		if p := w.policies[r.of.Name]; p != nil && p.SameKeys(r.of) {
+			w.repeatCredit(r)
+		}
+	}
+	for name, p := range w.policies {
+		page, err := w.operator().Usage(w.t.Context(), name, admin.UsageQuery{})
+		w.check(err)
+		if n := len(page.Gaps); p.Retention().Days > 0 &&
+			(n == 0 || page.Gaps[n-1].From.Sub(b.taken.Time).Abs() > 2*time.Second) {
+			w.violate("usage", nil, "budget %s has the gaps %v, want one from %s", name, page.Gaps,
+				b.taken.Time)
+		}
+	}
+}
+
+// repeatCredit checks that a restored cluster knows the id of a reset or credit.
+func (w *world) repeatCredit(r creditRequest) {
+	var again admin.CreditResult
+	var err error
+	if r.amount == 0 {
+		again, err = w.operator().ResetAccount(w.t.Context(), r.of.Name, r.target)
+	} else {
+		again, err = w.operator().CreditAccount(w.t.Context(), r.of.Name, r.target, r.amount)
+	}
+	if !again.Repeated || !slices.Equal(again.Limits, r.result.Limits) {
+		w.violate("idempotency", nil, "got %+v, and after a restore %+v: %v", r.result, again, err)
+	}
+}
