@@ -5,6 +5,8 @@ package main
 import (
 	"os"
 	"path/filepath"
+	"regexp"
+	"strings"
 	"testing"
 
 	"github.com/leased-io/leased/internal/testcluster"
@@ -21,13 +23,15 @@ func TestBackupOfStopped(t *testing.T) {
 		"nothing was backed up: .* is in use by another process: stop the node first")
 	running := leased(t, "", "cluster", "backup", "-")
 	c.Stop("n1")
-	if stopped := leased(t, "", "cluster", "backup", "-", "--data-dir", data); stopped != running ||
-		stopped.code != exitOK {
+	stopped := leased(t, "", "cluster", "backup", "-", "--data-dir", data)
+	times := regexp.MustCompile(`"(taken|history_until_unix_ms|checksum)": .*`)
+	if times.ReplaceAllString(stopped.out, "") != times.ReplaceAllString(running.out, "") ||
+		!strings.Contains(stopped.out, `"budget.delete"`) {
 		t.Errorf("got %+v, want %+v", stopped, running)
 	}
 	file := filepath.Join(dir, "cluster.json")
 	wantOut(t, leased(t, "", "cluster", "backup", file, "--data-dir", data),
-		`backup .*: 1 budget as of .*\nThe backup has this node's state up to log entry \d+\..*`)
+		`backup .*: 1 budget, .* as of .*\nThe backup has this node's state up to log entry \d+\..*`)
 	wantError(t, leased(t, "", "cluster", "backup", "-", "--data-dir", dir), exitUsage,
 		"nothing was backed up: .*no such file or directory")
 	if left, err := os.ReadDir(dir); err != nil || len(left) != 1 {

@@ -88,6 +88,7 @@ func (w *world) creditAccount(s step, amount budget.Credits) {
 		i := slices.IndexFunc(p.Limits, func(l budget.Limit) bool { return sameLimit(l, done.Limit) })
 		w.addCredit(p.limits[i], key, amount, done)
 	}
+	w.creditRequests = append(w.creditRequests, creditRequest{p.Budget, target, amount, result})
 	again, err := send(w.t.Context())
 	if !again.Repeated || !slices.Equal(again.Limits, result.Limits) {
 		w.violate("idempotency", nil, "got %+v, and then %+v: %v", result, again, err)

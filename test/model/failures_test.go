@@ -114,6 +114,7 @@ type backup struct {
 	overrides []savedOverride
 	keys      map[string]map[string]keySettings
 	usage     []savedUsage
+	ledger    savedLedger
 	taken     instant
 	revoked   map[string]string
 	edits     int
@@ -134,7 +135,7 @@ func (w *world) backup(step) {
 	taken, err := w.operators["backup"].Admin().Backup(w.t.Context())
 	w.check(err)
 	w.saved = &backup{file: taken.Encode(), budgets: map[string]budget.Budget{},
-		revoked: map[string]string{}, edits: w.edits(), taken: w.now(),
+		revoked: map[string]string{}, edits: w.edits(), taken: w.now(), ledger: ledger,
 		keys: map[string]map[string]keySettings{}, virtualKeys: maps.Clone(w.virtualKeys)}
 	for name, p := range w.policies {
 		w.saved.budgets[name], w.saved.keys[name] = p.Budget, maps.Clone(p.keys)
@@ -178,7 +179,6 @@ func (w *world) restore(s step) {
 	w.check(err)
 
 	clear(w.removed)
-	clear(w.usage)
 	w.forgetInline()
 	for name, p := range w.policies {
 		w.retire(name, time.Now().Add(longestPeriod))
@@ -199,6 +199,7 @@ func (w *world) restore(s step) {
 		p.revoked = saved.revoked[name]
 	}
 	w.restoreKeys(saved)
+	w.restoreLedger(saved)
 	w.virtualKeys = saved.virtualKeys
 	w.verifyVirtualKeys()
 	w.carryOver(saved.overrides, "", saved.taken.cluster+time.Since(saved.taken.Time))

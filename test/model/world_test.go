@@ -73,7 +73,9 @@ type world struct {
 
 	usage        map[series][]charge // what the usage history must have
 	usageInexact bool                // the history may also have stranded leases
-	closes       int                 // how often a limiter or client was closed
+
+	creditRequests []creditRequest
+	closes         int // how often a limiter or client was closed
 
 	inline               map[string]*policy // the limits that requests have passed
 	inlineUncountedUntil time.Time

@@ -187,7 +187,7 @@ var takeOverMutants = []Mutant{
 		Name: "takeover-reuses-numbers", Rule: "R8", By: Tested,
 		Means: "a restored cluster uses numbers that the lost one has used since the backup",
 		Test:  Test{"fsm", "TestTakeOverCoversRemovedLimits"},
-		Edits: []Edit{{"fsm.State.takeOver", "assign 1 of 3 > call", "$1(0 * $2)"}},
+		Edits: []Edit{{"fsm.State.takeOver", "assign 1 of 4 > call", "$1(0 * $2)"}},
 	},
 	{
 		Name: "takeover-does-not-wait", Rule: "Books", By: Pure,
@@ -231,7 +231,7 @@ var takeOverMutants = []Mutant{
 		Name: "takeover-waits-from-the-start", Rule: "Books", By: Tested,
 		Means: "a restored cluster counts its wait from its own first instant, not from the restore",
 		Test:  Test{"fsm", "TestTakeOverCoversTheOldLeases"},
-		Edits: []Edit{{"fsm.State.takeOver", "assign 2 of 3 > element 2 of 8", "$1: 0 * $2"}},
+		Edits: []Edit{{"fsm.State.takeOver", "assign 2 of 4 > element 2 of 8", "$1: 0 * $2"}},
 	},
 	{
 		Name: "takeover-again", Rule: "R8", By: Pure,
