@@ -132,6 +132,7 @@ func (w *world) edits() (n int) {
 
 func (w *world) backup(step) {
 	w.startNode()
+	ledger := w.saveLedger()
 	taken, err := w.operators["backup"].Admin().Backup(w.t.Context())
 	w.check(err)
 	w.saved = &backup{file: taken.Encode(), budgets: map[string]budget.Budget{},
