@@ -3,6 +3,7 @@ package raftio
 import (
 	"net"
 	"testing"
+	"time"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
@@ -48,9 +49,23 @@ func newTestTransport(t *testing.T, disk string) (*timedTransport, string) {
 		t.Fatal(err)
 	}
 	at := lis.Addr().String()
-	network := NewTransport(NewConns(lis, Address{disk, at}, anyone{}), hclog.NewNullLogger())
-	t.Cleanup(func() { _ = network.(raft.WithClose).Close() })
-	return network.(*timedTransport), at
+	network := serveTestTransport(lis, Address{disk, at})
+	t.Cleanup(func() { _ = network.Close() })
+	return network, at
+}
+
+// socketTimeout replaces exchangeTimeout in tests on sockets, which run in real time, perhaps on a
+// busy machine. It only keeps a broken test from hanging.
+const socketTimeout = time.Minute
+
+func newTestConns(lis net.Listener, self Address, others Others) *Conns {
+	conns := NewConns(lis, self, others)
+	conns.timeout = socketTimeout
+	return conns
+}
+
+func serveTestTransport(lis net.Listener, self Address) *timedTransport {
+	return newTimedTransport(newTestConns(lis, self, anyone{}), hclog.NewNullLogger(), socketTimeout)
 }
 
 // TestVotesAreForOneDisk: a server answers requests that are meant for its own disk, or for none,

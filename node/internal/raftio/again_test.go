@@ -4,7 +4,6 @@ import (
 	"net"
 	"testing"
 
-	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 
 	"github.com/leased-io/leased/internal/nodeproc"
@@ -25,7 +24,7 @@ func TestVotesAfterARestart(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		voter := NewTransport(NewConns(lis, Address{"theirs", at}, anyone{}), hclog.NewNullLogger())
+		voter := serveTestTransport(lis, Address{"theirs", at})
 		done := make(chan struct{})
 		go grant(voter.Consumer(), done)
 		for range idleConns {
@@ -42,7 +41,7 @@ func TestVotesAfterARestart(t *testing.T) {
 			}
 		}
 		close(done)
-		if err := voter.(raft.WithClose).Close(); err != nil {
+		if err := voter.Close(); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -190,7 +190,7 @@ func (c *greetedConn) Close() error {
 
 // receive reads the greeting, and answers it.
 func (c *greetedConn) receive() error {
-	if err := c.SetDeadline(time.Now().Add(exchangeTimeout)); err != nil {
+	if err := c.SetDeadline(time.Now().Add(c.of.timeout)); err != nil {
 		return err
 	}
 	if conn, ok := c.Conn.(*certs.Conn); ok && conn.Begin() != nil {

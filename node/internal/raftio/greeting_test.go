@@ -6,14 +6,16 @@ import (
 	"net"
 	"strings"
 	"testing"
-	"time"
+	"testing/synctest"
 
 	"github.com/hashicorp/raft"
 )
 
 // TestGreetings: a connection that does not begin as it must is closed, and not waited for. The
 // greeting of the first release is understood.
-func TestGreetings(t *testing.T) {
+func TestGreetings(t *testing.T) { synctest.Test(t, testGreetings) }
+
+func testGreetings(t *testing.T) {
 	for said, want := range map[string]error{
 		string(plainGreeting("mine")) + "x":           nil,
 		string(plainGreeting("")) + "x":               nil,
@@ -58,7 +60,7 @@ func TestCallersAreToldWhy(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	strict := NewConns(lis, Address{"theirs", lis.Addr().String()}, choosy{})
+	strict := newTestConns(lis, Address{"theirs", lis.Addr().String()}, choosy{})
 	t.Cleanup(func() { _ = strict.Close() })
 	go func() {
 		for conn, err := strict.Accept(); err == nil; conn, err = strict.Accept() {
@@ -72,7 +74,7 @@ func TestCallersAreToldWhy(t *testing.T) {
 	if err == nil || !strings.Contains(err.Error(), want) {
 		t.Errorf("got %v", err)
 	}
-	life, err := AskLife(nil, ParseAddress(strict.Addr().String()), time.Second)
+	life, err := AskLife(nil, ParseAddress(strict.Addr().String()), socketTimeout)
 	if life != "one" || err != nil {
 		t.Errorf("its life: got %q, %v", life, err)
 	}
@@ -107,7 +109,7 @@ func TestServersOfTheFirstReleaseAreReached(t *testing.T) {
 		}
 	}()
 	mine := NewConns(lis, Address{"mine", ""}, anyone{})
-	conn, err := mine.Dial(raft.ServerAddress("theirs@"+lis.Addr().String()), 5*time.Second)
+	conn, err := mine.Dial(raft.ServerAddress("theirs@"+lis.Addr().String()), socketTimeout)
 	if err != nil {
 		t.Fatal(err)
 	}

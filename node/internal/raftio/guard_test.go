@@ -51,7 +51,6 @@ func TestTermNeverDecreases(t *testing.T) {
 	header := raft.RPCHeader{
 		ProtocolVersion: raft.ProtocolVersionMax, ID: []byte("peer"), Addr: []byte(peer.LocalAddr()),
 	}
-	// A timeout on a busy machine does no harm: the request is processed all the same.
 	vote := func() {
 		_ = peer.RequestVote("voter", network.LocalAddr(),
 			&raft.RequestVoteRequest{RPCHeader: header, Term: 2}, &raft.RequestVoteResponse{})

@@ -44,6 +44,7 @@ type Conns struct {
 	self     Address
 	others   Others
 	calls    chan net.Conn // size 0
+	timeout  time.Duration // for a greeting to arrive
 	// Ended gets something when a connection ends that another server had opened: perhaps that server
 	// has ended. Size 1: more is dropped.
 	Ended chan struct{}
@@ -68,7 +69,7 @@ var _ raft.StreamLayer = (*Conns)(nil)
 func NewConns(lis net.Listener, self Address, others Others) *Conns {
 	return &Conns{
 		listener: lis, self: self, others: others, open: map[net.Conn]raft.ServerAddress{},
-		calls: make(chan net.Conn), Ended: make(chan struct{}, 1),
+		calls: make(chan net.Conn), Ended: make(chan struct{}, 1), timeout: exchangeTimeout,
 	}
 }
 

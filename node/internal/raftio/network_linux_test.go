@@ -5,7 +5,6 @@ import (
 	"net"
 	"syscall"
 	"testing"
-	"time"
 
 	"github.com/hashicorp/raft"
 )
@@ -17,7 +16,7 @@ func TestPeersOutOfReachAreNoticed(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := NewConns(lis, Address{"disk", lis.Addr().String()}, anyone{})
+	s := newTestConns(lis, Address{"disk", lis.Addr().String()}, anyone{})
 	defer s.Close()
 	var accepted net.Conn
 	accepting := make(chan error, 1)
@@ -28,7 +27,7 @@ func TestPeersOutOfReachAreNoticed(t *testing.T) {
 		}
 		accepting <- err
 	}()
-	dialed, err := s.Dial(raft.ServerAddress(s.Addr().String()), time.Second)
+	dialed, err := s.Dial(raft.ServerAddress(s.Addr().String()), socketTimeout)
 	if err = errors.Join(err, <-accepting); err != nil {
 		t.Fatal(err)
 	}

@@ -39,7 +39,7 @@ func TestPipelineThatNobodyReads(t *testing.T) {
 	}()
 	select {
 	case <-ended:
-	case <-time.After(10 * time.Second):
+	case <-time.After(socketTimeout):
 		t.Fatal("the sender waits for room in a pipeline that nobody reads")
 	}
 }

@@ -18,17 +18,24 @@ const slowTimeout = 30 * time.Second
 
 // NewTransport serves raft on conns, which it closes when it is closed.
 func NewTransport(conns raft.StreamLayer, log hclog.Logger) Transport {
+	return newTimedTransport(conns, log, exchangeTimeout)
+}
+
+// newTimedTransport is NewTransport with a timeout for one exchange.
+func newTimedTransport(
+	conns raft.StreamLayer, log hclog.Logger, exchange time.Duration,
+) *timedTransport {
 	open := func(stream raft.StreamLayer, pool int, timeout time.Duration) *raft.NetworkTransport {
 		return raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
 			Stream: stream, MaxPool: pool, Timeout: timeout, Logger: log,
 		})
 	}
 	t := &timedTransport{
-		NetworkTransport: open(conns, idleConns, exchangeTimeout),
-		heartbeats:       open(newDialOnly(conns), idleConns, exchangeTimeout),
+		NetworkTransport: open(conns, idleConns, exchange),
+		heartbeats:       open(newDialOnly(conns), idleConns, exchange),
 		slow:             open(newDialOnly(conns), 0, slowTimeout),
 		conns:            conns,
-		timeout:          exchangeTimeout,
+		timeout:          exchange,
 	}
 	// Raft allows one timeout for each whole TimeoutScale of bytes: here at least 8 s for each MiB.
 	t.slow.TimeoutScale *= int(slowTimeout / exchangeTimeout / 2)

@@ -3,7 +3,6 @@ package raftio
 import (
 	"bytes"
 	"testing"
-	"time"
 
 	"github.com/hashicorp/raft"
 )
@@ -43,7 +42,6 @@ func TestEntriesSurviveEncoding(t *testing.T) {
 func TestBrokenPipelineAcknowledgesNothing(t *testing.T) {
 	follower, _ := newTestTransport(t, "theirs")
 	leader, _ := newTestTransport(t, "ours")
-	leader.timeout = time.Minute
 	pipeline, err := leader.AppendEntriesPipeline("n1", follower.LocalAddr())
 	if err != nil {
 		t.Fatal(err)
