@@ -169,7 +169,10 @@ func (c *checker) explain(from cut, end int, all bool) (*states, porcupine.Check
 	var after []*state
 	ops = append(ops, porcupine.Operation{Input: &command{end: &after, more: all},
 		Output: &Output{}, Call: over + 1, Return: over + 1})
-	left := max(1, time.Until(c.until))
+	left := time.Until(c.until)
+	if left <= 0 { // a search would race with its timer
+		return nil, porcupine.Unknown
+	}
 	if all {
 		left = min(left, thorough)
 	}

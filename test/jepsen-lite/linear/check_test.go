@@ -351,7 +351,7 @@ func TestPartsOfALease(t *testing.T) {
 			did(part(3, 5), taken(3)).did(part(3, 0), taken(3)).
 			did(Input{Kind: GetBudget, Budget: "b"}, Output{Answer: Done, Revision: 1,
 				Limits: limited(10), Usage: []Usage{{0, used, 100}}})
-		if got := Check(s.ops, time.Minute); got.Result != want {
+		if got := Check(s.ops, patience); got.Result != want {
 			t.Errorf("%d used: got %s, want %s", used, got, want)
 		}
 	}

@@ -2,7 +2,6 @@ package linear
 
 import (
 	"testing"
-	"time"
 )
 
 // TestReservations: what clients are told of one reservation has an order, or has none.
@@ -48,7 +47,7 @@ func TestReservations(t *testing.T) {
 		{"it is refused, and was charged", (&script{}).did(reserve, open).
 			did(reserve, Output{Answer: Denied}), Invalid},
 	} {
-		if got := Check(test.h.ops, time.Minute); got.Result != test.want {
+		if got := Check(test.h.ops, patience); got.Result != test.want {
 			t.Errorf("%s: got %s, want %s", test.name, got, test.want)
 		}
 	}

@@ -2,7 +2,6 @@ package linear
 
 import (
 	"testing"
-	"time"
 )
 
 // change is one of the budget "b" to n requests and tokens a window, of one of three lengths each.
@@ -52,7 +51,7 @@ func TestLostChangesOfLong(t *testing.T) {
 		{"a lost change has its effect late", late(next), Valid},
 		{"a lost change is read under the revision of another", late(next - 1), Invalid},
 	} {
-		if v := Check(c.h.ops, 10*time.Second); v.Result != c.want {
+		if v := Check(c.h.ops, patience); v.Result != c.want {
 			t.Errorf("%s: got %s, want %s", c.name, v, c.want)
 		}
 	}
