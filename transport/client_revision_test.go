@@ -111,8 +111,9 @@ func TestOlderClientKeepsPermissions(t *testing.T) {
 			}).PutAccess
 			req := &leasedv1.PutAccessRequest{Expect: put.Expect, Clients: wire.EncodeAccess(put.Clients)}
 			_, err := c.cluster.PutAccess(as(t.Context(), "ops"), req)
-			wantOutdated(t, err, `clients["a"].credit`)                          // a third party may have meant to revoke
-			if _, err = c.cluster.PutAccess(ofRevision(t, r), req); err == nil { // a retry finds its own work
+			wantOutdated(t, err, `clients["a"].credit`) // a third party may have meant to revoke
+			_, err = c.cluster.PutAccess(ofRevision(t, r), req)
+			if err == nil { // a retry finds its own work
 				_, err = c.cluster.PutAccess(ofRevision(t, r), req)
 			}
 			got, _ := leader.state.Access()
