@@ -14,9 +14,13 @@ import (
 
 var backupKeys = flag.Int("backup.keys", 20_000, "keys of BenchmarkBackupAndRestore")
 
-// BenchmarkBackupAndRestore restores keys that each have a plan, usage and ledger records,
-// and backs them up again.
-func BenchmarkBackupAndRestore(b *testing.B) {
+// BenchmarkBackupAndRestore restores keys that each have a plan and usage, and backs them up again.
+func BenchmarkBackupAndRestore(b *testing.B) { benchmarkBackupAndRestore(b, false) }
+
+// BenchmarkBackupAndRestoreLedger adds the records of addLedgerRecords.
+func BenchmarkBackupAndRestoreLedger(b *testing.B) { benchmarkBackupAndRestore(b, true) }
+
+func benchmarkBackupAndRestore(b *testing.B, ledger bool) {
 	const month = 30 * 24 * time.Hour
 	source := admin.Backup{DriftPPM: 5000, Budgets: []budget.Budget{{Name: "quota", Keyed: true,
 		Limits: []budget.Limit{{Metric: "calls", Amount: 100, Per: month}},
@@ -29,7 +33,9 @@ func BenchmarkBackupAndRestore(b *testing.B) {
 		source.Usage = append(source.Usage, admin.BackupUsage{Budget: "quota",
 			CarriedUsage: budget.CarriedUsage{Key: key,
 				Charges: []budget.CarriedCharge{{N: 7, For: month}}}})
-		addLedgerRecords(&source.Ledger, i, key)
+		if ledger {
+			addLedgerRecords(&source.Ledger, i, key)
+		}
 	}
 	source.Seal(time.Now())
 	file := source.Encode()
@@ -47,7 +53,8 @@ func BenchmarkBackupAndRestore(b *testing.B) {
 		began = time.Now()
 		again, err := c.Admin().Backup(b.Context())
 		if err != nil || len(again.Keys) != *backupKeys || len(again.Usage) != *backupKeys ||
-			again.Ledger.Len() < *backupKeys/2 {
+			len(again.Ledger.Debts) != len(source.Ledger.Debts) ||
+			len(again.Ledger.CreditIDs) != len(source.Ledger.CreditIDs) {
 			b.Fatalf("got %d keys and %d accounts, %v", len(again.Keys), len(again.Usage), err)
 		}
 		b.ReportMetric(float64(len(again.Encode()))/float64(*backupKeys), "file-B/key")
