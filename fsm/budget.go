@@ -39,12 +39,11 @@ const ExpectAbsent = math.MaxUint64
 // with another amount or burst, keeps its accounts. It does not if the budget makes other keys than
 // before, since its accounts would mean something else. For overrides, see budget_edit.go.
 func (s *State) putBudget(c *PutBudget) Result {
-	b := c.Budget.Canonical()
-	old, exists := s.budgets[b.Name]
-	if exists {
-		b = b.Adopt(old.asPut())
-	}
+	old, exists := s.budgets[c.Budget.Name]
+	b, err := s.replacement(old, c.Budget.Canonical())
 	switch {
+	case err != nil:
+		return Result{Code: CodeInvalid, Detail: oneLine(err)}
 	case exists && old.asPut().Equal(b): // whatever is expected, since a retry finds its own work
 		return Result{Code: CodeDone, Revision: old.revision}
 	case !old.matches(c.Expect):
@@ -108,6 +107,23 @@ func (s *State) putBudget(c *PutBudget) Result {
 	s.carryCredits(p, credits)
 	return Result{Code: CodeDone, Revision: p.revision, Created: !exists, Changed: true,
 		Complies: complies}
+}
+
+// replacement returns the valid, canonical budget b as it is stored in place of old, which may be
+// nil. It returns an error if what b adopts from old makes it invalid.
+func (s *State) replacement(old *policy, b budget.Budget) (budget.Budget, error) {
+	if old == nil {
+		return b, nil
+	}
+	b = b.Adopt(old.asPut())
+	if !s.version.has(featureBucketRepairs) {
+		return b, nil
+	}
+	b = b.FitBlocked()
+	if err := b.Validate(); err != nil {
+		return b, fmt.Errorf("a limit with an amount of 0 keeps its previous rate: %w", err)
+	}
+	return b, nil
 }
 
 // deleteBudget removes a budget. Its sessions stay until they expire, and belong to the next budget

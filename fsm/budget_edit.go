@@ -43,7 +43,7 @@ func (s *State) putLimit(
 		s.setPlans(l, planAmounts(b, i))
 		return 0
 	}
-	plans := l.nextPlans(b, i, s.t)
+	plans := l.nextPlans(b, i, s.t, s.version)
 	switch {
 	case l.asPut() != want:
 		complies = s.outstanding(l)

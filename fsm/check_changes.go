@@ -43,15 +43,15 @@ func (s *State) CheckChange(c Command, dependent bool) Result {
 
 func (s *State) checkPut(b budget.Budget, expect uint64, dependent bool) Result {
 	old := s.budgets[b.Name]
-	if old != nil {
-		if b = b.Adopt(old.asPut()); old.asPut().Equal(b) {
-			return Result{Code: CodeDone}
-		}
-	}
-	if !old.matches(expect) {
+	b, err := s.replacement(old, b)
+	switch {
+	case err != nil:
+		return Result{Code: CodeInvalid, Detail: oneLine(err)}
+	case old != nil && old.asPut().Equal(b):
+		return Result{Code: CodeDone}
+	case !old.matches(expect):
 		return old.conflict()
-	}
-	if dependent {
+	case dependent:
 		return Result{Code: CodeDone}
 	}
 	if why := s.incompatibility(b); why != "" {

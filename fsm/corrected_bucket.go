@@ -41,6 +41,9 @@ func (l *limit) pacesOf(key string) []budget.Pace {
 			charged, charges = min(charged+charges[last].N, budget.MaxAmount), charges[:last]
 		}
 		pace.Burst = max(0, pace.Burst-charged)
+		if l.offsets != nil && l.offsets.capsRefill {
+			pace.Burst = min(pace.Burst, budget.MaxAmount)
+		}
 		paces[at] = pace
 	}
 	return paces

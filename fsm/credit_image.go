@@ -37,6 +37,7 @@ func (m *creditImage) write(out *itemWriter) error {
 }
 
 func (s *State) readCredits(in *itemReader, h *header) error {
+	s.offsets.capsRefill = s.version.has(featureBucketRepairs)
 	for i := range h.Offsets {
 		o := &offset{}
 		if err := in.decode(o); err != nil {

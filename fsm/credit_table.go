@@ -29,6 +29,9 @@ type offsetTable struct {
 	byExpiry  indexHeap[*offsetEntry]
 	list      cowList[*offset] // for snapshots
 	most      int              // 0 stands for MaxCreditedAccounts
+	// capsRefill says that no offset makes a token bucket larger than budget.MaxAmount, as none does
+	// in limit.credited. It follows from the cluster version.
+	capsRefill bool
 }
 
 type offsetEntry struct {

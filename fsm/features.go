@@ -67,6 +67,7 @@ const (
 	featureBucketBaselines  = feature(version8) // accounts record their baseline: used.go
 	featureCarriedCredits   = feature(version8) // credits survive edits: credit_carry.go
 	featureBackupPermission = feature(version8) // access.Client.Backup
+	featureBucketRepairs    = feature(version8) // plans and credits fit their buckets: repair.go
 )
 
 // The cluster versions that introduced optional command fields. FSM.Gate checks all of them.

@@ -68,7 +68,10 @@ func Check(s *State) error {
 func typeOK(s *State) error {
 	limits, accounts := 0, 0
 	for name, p := range s.budgets {
-		if err := p.Validate(); err != nil {
+		// Plans are relative to the limits as they were put, so overridesInOrder validates them.
+		inForce := p.Budget
+		inForce.Plans = nil
+		if err := inForce.Validate(); err != nil {
 			return err
 		}
 		if p.Name != name || !p.Canonical().Equal(p.Budget) || len(p.states) != len(p.Limits) {

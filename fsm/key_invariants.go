@@ -48,8 +48,12 @@ func (s *State) checkLimitOverrides(p *policy, i int) error {
 		p.limitOf(l.lineage) != i || l.rates.Fill < 0 || l.rates.Fill > budget.MaxPer {
 		return fmt.Errorf("lineage %d, rates %+v, or the wrong key table", l.lineage, l.rates)
 	}
+	mostPaces := maxPaces
+	if !s.version.has(featureBucketRepairs) {
+		mostPaces *= 2
+	}
 	for name, plan := range l.plans {
-		if _, ok := p.Plan(name); !ok || len(plan.paces) > 2*maxPaces ||
+		if _, ok := p.Plan(name); !ok || len(plan.paces) > mostPaces ||
 			l.Refills() && plan.amount.Amount > 0 && l.With(plan.amount).Memory() > l.rates.Fill {
 			return fmt.Errorf("plan %q is %+v, and buckets fill in %s", name, plan, l.rates.Fill)
 		}

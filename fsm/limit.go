@@ -45,6 +45,7 @@ type limit struct {
 	accounts *table
 	past     []*table
 	// paces has the rates that a bucket had before its latest changes, oldest first: at most maxPaces.
+	// The slice is never modified, because plans and copies of the limit share it.
 	paces []budget.Pace
 	// common is the override for all keys, or nil. Its amount is in Limit, and put is then the limit
 	// as the budget defines it.
@@ -239,7 +240,7 @@ func (l *limit) roll(t budget.Instant) (over []*table) {
 	// Every account that is kept was asked after this instant, and a bucket without account is full.
 	// So nothing needs the paces before it.
 	kept := l.End(w - budget.Window(keep) - 1)
-	l.paces = slices.DeleteFunc(l.paces, func(p budget.Pace) bool { return p.Until <= kept })
+	l.paces = pacesAfter(l.paces, kept)
 	return l.noLonger(before)
 }
 
@@ -257,19 +258,34 @@ func (l *limit) change(want budget.Limit, t budget.Instant) {
 	l.Limit = want
 }
 
-// withPace returns the paces and that of l, which ends at t. If these are too many, the oldest two
-// become one that is as slow as the slower and as small as the smaller of them.
+// withPace returns the paces and that of l, which ends at t. If these are too many, it merges the
+// oldest two.
 func withPace(l budget.Limit, paces []budget.Pace, t budget.Instant) []budget.Pace {
 	if n := len(paces); n > 0 && paces[n-1].Until == t { // l was in force for no time at all
 		return paces
 	}
 	paces = append(slices.Clone(paces), budget.Pace{Until: t, Amount: l.Amount, Burst: l.Burst})
 	if len(paces) > maxPaces {
-		paces[1].Amount = min(paces[0].Amount, paces[1].Amount)
-		paces[1].Burst = min(paces[0].Burst, paces[1].Burst)
-		paces = paces[1:]
+		return mergeOldest(paces)
 	}
 	return paces
+}
+
+// boundPaces merges the oldest paces until at most maxPaces are left.
+func boundPaces(paces []budget.Pace) []budget.Pace {
+	for len(paces) > maxPaces {
+		paces = mergeOldest(paces)
+	}
+	return paces
+}
+
+// mergeOldest returns a copy of the paces in which the oldest two are one that is as slow as the
+// slower and as small as the smaller of them.
+func mergeOldest(paces []budget.Pace) []budget.Pace {
+	merged := slices.Clone(paces[1:])
+	merged[0].Amount = min(paces[0].Amount, paces[1].Amount)
+	merged[0].Burst = min(paces[0].Burst, paces[1].Burst)
+	return merged
 }
 
 // canBecome reports whether a change to want at t is so small that the limit keeps its accounts.

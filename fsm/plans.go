@@ -36,7 +36,9 @@ func planAmounts(b budget.Budget, i int) (plans map[string]planLimit) {
 
 // nextPlans returns the limit's plans for the time after an edit at t, in which it is limit i of b.
 // The limit has not changed yet.
-func (l *limit) nextPlans(b budget.Budget, i int, t budget.Instant) map[string]planLimit {
+func (l *limit) nextPlans(
+	b budget.Budget, i int, t budget.Instant, v Version,
+) map[string]planLimit {
 	plans := planAmounts(b, i)
 	for _, plan := range b.Plans {
 		old, next := l.plans[plan.Name], plans[plan.Name]
@@ -48,6 +50,9 @@ func (l *limit) nextPlans(b budget.Budget, i int, t budget.Instant) map[string]p
 				was = was.With(old.amount)
 			}
 			next.paces = withPace(was, l.planPaces(plan.Name), t)
+		}
+		if v.has(featureBucketRepairs) { // planPaces may have added all paces of the limit
+			next.paces = boundPaces(next.paces)
 		}
 		if len(next.paces) > 0 {
 			if plans == nil {

@@ -152,7 +152,6 @@ func (l *limit) at(t budget.Instant) *limit {
 		l = l.withoutExpired(t)
 	}
 	rolled := *l
-	rolled.paces = slices.Clone(l.paces)
 	if t >= l.end() {
 		rolled.roll(t)
 	}

@@ -27,7 +27,7 @@ func TestBrokenInvariantIsReportedAndLoads(t *testing.T) {
 		state *State
 		want  string // the broken invariant
 	}{
-		{withInvalidBudget(t), "TypeOK"},
+		{withInvalidBudget(t), "Overrides"},
 		{badSerial, "FencingMonotonic"},
 		{busy(t), ""},
 	} {

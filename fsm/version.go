@@ -86,6 +86,9 @@ func (s *State) upgrade(c *Upgrade) Result {
 	if !s.version.has(featureDebtExpiry) && c.Version.has(featureDebtExpiry) {
 		s.startDebtExpiry()
 	}
+	if !s.version.has(featureBucketRepairs) && c.Version.has(featureBucketRepairs) {
+		s.repairBuckets()
+	}
 	s.version, s.upgraded = c.Version, true
 	if s.cluster == "" {
 		s.cluster = c.Cluster

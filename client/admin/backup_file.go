@@ -287,7 +287,7 @@ func budgetProblem(list []budget.Budget) error {
 		return fmt.Errorf("budgets[%d].name: is %.40q after %.40q, must be sorted and unique",
 			last, list[last].Name, list[last-1].Name)
 	}
-	if err := list[last].Canonical().Validate(); err != nil {
+	if err := list[last].Canonical().ClampPlans().Validate(); err != nil {
 		return fmt.Errorf("budgets[%d]: %w", last, err)
 	}
 	return nil

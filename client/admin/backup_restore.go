@@ -134,7 +134,8 @@ func (r *restorer) run(ctx context.Context) error {
 	for i, want := range budget.ParentsFirst(r.backup.Budgets) {
 		is, found := have[want.Name]
 		restored := RestoredBudget{Budget: want, Created: !found || r.staged}
-		restored.Differs = !restored.Created && !is.Equal(want.Canonical().Adopt(is))
+		want = want.Canonical().ClampPlans()
+		restored.Differs = !restored.Created && !is.Equal(want.Adopt(is))
 		if restored.Created {
 			_, err = r.client.PutBudget(ctx, want)
 		}

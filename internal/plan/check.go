@@ -71,7 +71,7 @@ func (p *Plan) checkCapacity(free admin.FreeCapacity) error {
 			budgets++
 		}
 		peakBudgets = max(peakBudgets, budgets)
-		next := s.Desired.Adopt(s.current)
+		next := s.stored()
 		keys += max(0, s.keys.growth)
 		limits += len(slices.DeleteFunc(slices.Clone(s.current.Limits), func(l budget.Limit) bool {
 			return s.current.SameKeys(next) && slices.ContainsFunc(next.Limits, l.Same)

@@ -49,7 +49,7 @@ func (p *Plan) planKeys(ctx context.Context, r *reader, s *Step, files *budget.P
 			admin.ErrUnsupported)
 	}
 	o := p.options
-	k := keyPlanner{next: s.Desired.Adopt(s.current), assigned: map[string]int{},
+	k := keyPlanner{next: s.stored(), assigned: map[string]int{},
 		reconciler: reconciler{fields: files.KeyFields[s.Desired.Name], unblock: o.Unblock,
 			prune: o.Prune && (len(o.Scope) == 0 || o.Scope.Includes(s.Desired.Name))}}
 	pending := make(map[string]int, len(want)) // indexes of the keys that the cluster has not listed

@@ -47,7 +47,7 @@ func (p *Plan) describeOverrides(ctx context.Context, r *reader, s *Step) error 
 	if s.current.Name == "" {
 		return nil
 	}
-	next, st := s.Desired.Adopt(s.current), r.statuses[s.current.Name]
+	next, st := s.stored(), r.statuses[s.current.Name]
 	var counts admin.KeyCounts
 	if s.Delete || !s.current.SameKeys(next) || s.replacesLimit(next) {
 		var err error

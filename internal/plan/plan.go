@@ -44,6 +44,9 @@ type Step struct {
 	wave int
 }
 
+// stored returns Desired as the cluster stores it in place of the current budget.
+func (s *Step) stored() budget.Budget { return s.Desired.Adopt(s.current).FitBlocked() }
+
 func (s *Step) isNoOp() bool { return s.unchanged && s.keys.changed == 0 }
 
 // FileError reports that budget files cannot be applied to the existing budgets.

@@ -18,7 +18,7 @@ const maxSilentDenial = time.Minute
 
 // replacements returns the limits that take the place of existing ones.
 func (s Step) replacements() (limits []budget.Limit) {
-	want := s.Desired.Adopt(s.current)
+	want := s.stored()
 	for _, l := range want.Limits {
 		old := func(m budget.Limit) bool { return m.Metric == l.Metric }
 		if slices.ContainsFunc(s.current.Limits, old) &&
@@ -40,7 +40,7 @@ func (s Step) denialWarnings(usage []admin.LimitUsage) (lines []string) {
 		var first *admin.LimitUsage // the old limit whose leases expire first
 		for i := range usage {
 			u := &usage[i]
-			kept := slices.ContainsFunc(s.Desired.Adopt(s.current).Limits, u.Limit.Same)
+			kept := slices.ContainsFunc(s.stored().Limits, u.Limit.Same)
 			if u.Limit.Metric == l.Metric && !kept && (first == nil || u.EndsIn < first.EndsIn) {
 				first = u
 			}
@@ -57,7 +57,7 @@ func (s Step) denialWarnings(usage []admin.LimitUsage) (lines []string) {
 
 // blockWarnings names the limits that the step newly blocks.
 func (s Step) blockWarnings() (lines []string) {
-	for _, l := range s.Desired.Adopt(s.current).Limits {
+	for _, l := range s.stored().Limits {
 		was := slices.IndexFunc(s.current.Limits, l.Same)
 		if l.Blocked && (was < 0 || !s.current.Limits[was].Blocked) {
 			lines = append(lines, fmt.Sprintf("budget %s: %s is blocked by its amount of 0: it denies "+
