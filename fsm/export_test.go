@@ -1,0 +1,30 @@
+package fsm
+
+import "slices"
+
+// This file gives the tests of package fsm_test access to internals.
+
+var (
+	// Sample returns how many of a full run's n cases to run.
+	Sample = sample
+	// FSMOf returns an FSM that continues from a state.
+	FSMOf = fsmOf
+)
+
+// ShrinkTables lowers the capacities of the state, so that a short log fills its tables. Snapshots
+// do not record capacities.
+func (s *State) ShrinkTables() {
+	b := &s.bounds
+	b.sessions, b.accounts, b.tombstones, b.reservations = 6, 8, 6, 8
+	b.expired, b.sampled, b.debts = 1, 1, 4
+	s.usage.maxBytes = 2000
+}
+
+// HasPlainUsage reports whether limit i of a budget is long with its override for all keys, and
+// counts no charges of a limit with another key template.
+func (s *State) HasPlainUsage(name string, i int) bool {
+	l := s.budgets[name].states[i]
+	return l.Long() && !slices.ContainsFunc(l.replaced, func(b predecessor) bool {
+		return b.otherKeys
+	})
+}

@@ -1,0 +1,150 @@
+package fsm_test
+
+import (
+	"context"
+	"fmt"
+	"reflect"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/leased-io/leased/client/admin"
+	"github.com/leased-io/leased/core/access"
+	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/fsm"
+)
+
+// comparisons fail if a restored cluster differs from the source of its backup. Both have the same
+// cluster time and calendar. A file appends its own in init.
+var comparisons = []func(source, restored *fsm.State){compareAccess, compareBudgets}
+
+// checkBackup backs up a state through the API, restores the file into a new cluster, and compares
+// the two. Time stands still meanwhile.
+func checkBackup(t *testing.T, source *fsm.State) {
+	restored := newClusterLike(source)
+	var err error
+	synctest.Test(t, func(t *testing.T) { err = backUpAndRestore(t.Context(), source, restored) })
+	if err != nil {
+		failf("%v", err)
+	}
+	checkInvariants(restored)
+	for _, compare := range comparisons {
+		compare(source, restored)
+	}
+}
+
+// newClusterLike returns an empty cluster of the latest version with the clocks of s.
+func newClusterLike(s *fsm.State) *fsm.State {
+	commands := []fsm.Command{upgradeCommand(fsm.LatestVersion, "d"),
+		{Calendar: &fsm.SetCalendar{Zone: testZoneRules()}}}
+	if c := s.CalendarAt(s.T()); c.Set {
+		commands = append(commands,
+			fsm.Command{Calendar: &fsm.SetCalendar{Leap: c.Time.Sub(budget.Calendar(s.T()))}})
+	}
+	fresh := fsm.New(nil)
+	fresh.Apply(1, 1, fsm.Entry{Open: true})
+	fresh.Apply(2, 1, fsm.Entry{Epoch: 1, Stamp: s.T(), Commands: commands})
+	fresh.Apply(3, 1, fsm.Entry{Epoch: 1, Stamp: s.T(),
+		Wall: budget.CalendarOf(startOfTest).Add(time.Duration(s.T()))})
+	return fresh
+}
+
+func backUpAndRestore(ctx context.Context, source, target *fsm.State) error {
+	var b admin.Backup
+	err := withClient(source, func(c *admin.Client) (err error) {
+		b, err = c.Backup(ctx)
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	if b, err = admin.ParseBackup(b.Encode()); err != nil {
+		return fmt.Errorf("parse backup: %w", err)
+	}
+	return withClient(target, func(c *admin.Client) error {
+		result, err := c.RestoreWith(ctx, b, admin.RestoreOptions{ResumeUsage: true})
+		if err == nil && len(result.Skipped) > 0 {
+			err = fmt.Errorf("the restore skipped %q", result.Skipped)
+		}
+		return err
+	})
+}
+
+// mustEqual fails unless the source and the restored cluster agree in something.
+func mustEqual(what string, source, restored any) {
+	if !reflect.DeepEqual(source, restored) {
+		failf("after a restore: %s:\nwas %+v\nis  %+v", what, source, restored)
+	}
+}
+
+func compareAccess(source, restored *fsm.State) {
+	clients := func(s *fsm.State) []access.Client {
+		list, _ := s.Access()
+		return list
+	}
+	virtualKeys := func(s *fsm.State) map[string]access.VirtualKey {
+		keys := map[string]access.VirtualKey{}
+		for _, k := range s.VirtualKeys().Keys {
+			keys[k.Key.Name] = k.Key
+		}
+		return keys
+	}
+	mustEqual("clients", clients(source), clients(restored))
+	mustEqual("virtual keys", virtualKeys(source), virtualKeys(restored))
+}
+
+// compareBudgets compares the definitions, and the settings, limits and usage of each key.
+func compareBudgets(source, restored *fsm.State) {
+	mustEqual("budgets", source.BudgetNames(), restored.BudgetNames())
+	for _, b := range source.Budgets(source.T()) {
+		for _, key := range accountKeys(b.Budget) {
+			was, _ := source.Budget(b.Budget.Name, key)
+			is, _ := restored.Budget(b.Budget.Name, key)
+			what := fmt.Sprintf("budget %q key %q", b.Budget.Name, key)
+			mustEqual("definition of "+what, definition(was.Budget), definition(is.Budget))
+			mustEqual("settings of "+what, was.Key, is.Key)
+			mustEqual("overrides of "+what, was.Overrides, is.Overrides)
+			for i, l := range was.Limits {
+				restored := is.Limits[i]
+				l.Limit.Lease, restored.Limit.Lease = 0, 0
+				mustEqual("limit of "+what, l.Limit, restored.Limit)
+				if hasUsage(source, was.Budget, i) {
+					compareUsage(what, was.Budget.Limits[i], l, restored)
+				}
+			}
+		}
+	}
+}
+
+// definition returns a budget without the spans of its buckets, which each cluster chooses.
+func definition(b budget.Budget) budget.Budget {
+	b = b.Canonical().ClampPlans()
+	for i := range b.Limits {
+		b.Limits[i].Lease = 0
+	}
+	return b
+}
+
+// hasUsage reports whether a backup has the whole usage of limit i of a budget. It has that of long
+// limits only. It lacks the charges under an earlier key template, which belong to no key.
+func hasUsage(s *fsm.State, b budget.Budget, i int) bool {
+	return s.Version() >= fsm.RecoverySince && b.Limits[i].Long() && s.HasPlainUsage(b.Name, i)
+}
+
+// compareUsage compares an account of a limit that the budget defines as put.
+func compareUsage(what string, put budget.Limit, was, is fsm.LimitStatus) {
+	l := was.Limit
+	switch {
+	case l.Refills():
+		// A backup has the missing tokens, which include those that a raised burst still lacks. It
+		// drops the fraction of a token. A restore raises the burst of an override anew.
+		forgotten := is.Used < min(was.Used, l.Burst)-1 && is.Left > was.Left+1
+		if forgotten || is.Left < min(was.Left, put.Burst)-1 {
+			failf("after a restore: bucket of %s:\nwas %+v\nis  %+v", what, was, is)
+		}
+	case l.Concurrent(): // a restore takes no more slots than the limit has now
+		mustEqual("slots of "+what, min(was.Used, l.Amount), is.Used)
+	default:
+		mustEqual("usage of "+what, min(was.Used, budget.MaxAmount), is.Used)
+	}
+}

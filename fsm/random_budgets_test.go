@@ -1,0 +1,296 @@
+package fsm_test
+
+import (
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/fsm"
+)
+
+func init() {
+	register(
+		generator{"put budget", 5, func(w *world) { w.putBudget(w.budgetName()) }},
+		generator{"edit budget", 8, (*world).editBudget},
+		generator{"edit bucket often", 1, (*world).editBucketOften},
+		generator{"delete budget", 2, (*world).deleteBudget},
+		generator{"set limit", 8, (*world).setLimit},
+		generator{"set keys", 10, (*world).setKeys},
+		generator{"credit", 10, (*world).credit},
+	)
+}
+
+// The names that logs use. They are few, so that commands meet.
+const (
+	childBudget  = "api"
+	parentBudget = "org"
+	testZone     = "Asia/Kolkata"
+)
+
+var (
+	keyNames  = []string{"k", "l"}
+	planNames = []string{"free", "pro"}
+)
+
+func (w *world) budgetName() string {
+	return pick(w, childBudget, childBudget, childBudget, parentBudget)
+}
+
+// budget returns one of the budgets as it was put, and creates it if necessary. If that fails, the
+// result is a definition that is not in force.
+func (w *world) budget() (b budget.Budget, revision uint64) {
+	name := w.budgetName()
+	if _, ok := w.state.Budget(name, ""); !ok {
+		b = w.putBudget(name).Canonical()
+	}
+	if st, ok := w.state.Budget(name, ""); ok {
+		b, revision = st.Budget.Canonical(), st.Revision // a copy
+	}
+	return b, revision
+}
+
+// expect returns the Expect field of a command on a budget with a revision.
+func (w *world) expect(revision uint64) uint64 {
+	return pick(w, 0, 0, 0, 0, 0, 0, 0, 0, revision, revision, revision, revision+1)
+}
+
+// accountKeys returns the keys that sessions can have in a budget.
+func accountKeys(b budget.Budget) (keys []string) {
+	if !b.Keyed {
+		return []string{""}
+	}
+	for _, name := range keyNames {
+		key, err := b.KeyTemplate().Key(budget.Labels{{Name: "key", Value: name},
+			{Name: "team", Value: "a"}})
+		if err != nil {
+			failf("key: %v", err)
+		}
+		keys = append(keys, key)
+	}
+	return keys
+}
+
+// amount returns one of some amounts, or sometimes a huge one.
+func (w *world) amount(usual ...budget.Credits) budget.Credits {
+	if w.huge && w.oneIn(3) {
+		return pick(w, 1<<40, budget.MaxAmount-5, budget.MaxAmount)
+	}
+	return pick(w, usual...)
+}
+
+func (w *world) limit(metric string) budget.Limit {
+	l := budget.Limit{Metric: metric, Amount: w.amount(60, 100, 100, 150, 600),
+		Per: pick(w, 10*time.Second, time.Minute, time.Minute, 5*time.Minute),
+		Kind: pick(w, budget.KindBucket, budget.KindBucket, budget.KindBucket, budget.KindSliding,
+			budget.KindSliding, budget.KindWindow, budget.KindWindow, budget.KindSlots)}
+	if w.wide && w.oneIn(2) {
+		l.Per = pick(w, time.Second, 7*time.Second, time.Hour, 24*time.Hour, 30*24*time.Hour)
+		l.Amount = w.amount(1, 3, 100, 1000, 1_000_000)
+	}
+	if w.huge && w.oneIn(8) {
+		l.Per = pick(w, budget.MinPer, budget.MaxPer)
+	}
+	switch l.Kind {
+	case budget.KindBucket:
+		l.Burst = min(pick(w, 0, 0, l.Amount/12, l.Amount/2, 4*l.Amount), budget.MaxAmount)
+	case budget.KindSliding:
+		l.Slots = pick(w, 0, 0, 1, 3, 60)
+	case budget.KindSlots:
+		l.Per = pick(w, time.Second, 10*time.Second, 5*time.Minute)
+		l.Amount = pick[budget.Credits](w, 3, 100)
+	case budget.KindWindow:
+		if w.oneIn(2) {
+			l.Per, l.Zone = 0, pick(w, "", "", testZone)
+			l.Align = pick(w, budget.AlignMinute, budget.AlignHour, budget.AlignDay, budget.AlignWeek,
+				budget.AlignMonth)
+		}
+	}
+	if w.oneIn(25) {
+		l.Amount, l.Burst, l.Blocked = 0, 0, true
+	}
+	return l
+}
+
+// limitAmount returns an amount of one of the limits of a canonical budget, for a plan or a key.
+func (w *world) limitAmount(b budget.Budget) budget.LimitAmount {
+	l := pick(w, b.Limits...)
+	scaled := func(n budget.Credits) budget.Credits {
+		if n > 1<<30 && !w.huge {
+			n = 100 // it stands in for the amount of a blocked limit
+		}
+		return min(max(1, n*pick[budget.Credits](w, 1, 5, 10, 20, 40, 80)/20), budget.MaxAmount)
+	}
+	a := budget.LimitAmount{Metric: l.Metric, Per: l.Per, Kind: l.Kind, Amount: scaled(l.Amount)}
+	switch {
+	case w.oneIn(10):
+		a.Amount = 0
+	case l.Refills() && w.oneIn(2):
+		a.Burst = scaled(pick(w, l.Burst, a.Amount))
+	}
+	return a
+}
+
+// plans returns plans for a budget, if the cluster version has them.
+func (w *world) plans(b budget.Budget) (plans []budget.Plan) {
+	if !b.Keyed || !w.isVersion7() {
+		return nil
+	}
+	for _, name := range planNames {
+		p := budget.Plan{Name: name}
+		if a := w.limitAmount(b.Canonical()); !w.oneIn(4) {
+			p.Limits = []budget.LimitAmount{a}
+		}
+		b.Plans = []budget.Plan{p}
+		if b.Validate() != nil && !w.oneIn(10) {
+			p.Limits = nil
+		}
+		plans = append(plans, p)
+	}
+	return plans
+}
+
+// putBudget puts a new definition, and returns it.
+func (w *world) putBudget(name string) budget.Budget {
+	b := budget.Budget{Name: name, Keyed: (name == childBudget) != w.oneIn(8),
+		Limits: []budget.Limit{w.limit("tokens")}}
+	if w.oneIn(2) {
+		b.Limits = append(b.Limits, w.limit(pick(w, "tokens", "requests")))
+	}
+	if name == childBudget && w.oneIn(2) {
+		b.Parent = parentBudget
+	}
+	if b.Keyed && w.oneIn(6) {
+		b.Template = pick(w, "x{key}", "{team}/{key}")
+	}
+	if w.oneIn(8) {
+		b.Weights = []budget.Weight{{Metric: "tokens", Cost: "input", Times: pick[int64](w, 2, 1000)}}
+	}
+	if w.oneIn(6) && !slices.ContainsFunc(b.Limits, budget.Limit.Concurrent) {
+		b.Sharing = &budget.Sharing{By: "tenant", Reserved: pick[int64](w, 0, 20),
+			Weights:    pick(w, nil, []budget.Portion{{Tenant: "a", N: 3}}),
+			Guaranteed: pick(w, nil, []budget.Portion{{Tenant: "b", N: 30}})}
+	}
+	if w.oneIn(6) {
+		b.Rules = pick(w, budget.Rules{Mode: budget.ModeStrict, Degraded: budget.DegradedOpen},
+			budget.Rules{Mode: budget.ModeShadow, Degraded: budget.DegradedShare, Share: 4,
+				Unlimited: []string{"images"}})
+	}
+	if w.oneIn(4) && w.isVersion7() {
+		b.History = &budget.History{Hours: w.IntN(3), Days: w.IntN(3), Keys: w.IntN(3)}
+	}
+	b.Plans = w.plans(b)
+	w.commit(fsm.Command{PutBudget: &fsm.PutBudget{Budget: b,
+		Expect: pick[uint64](w, 0, 0, 0, 0, 0, 0, 0, 0, 0, fsm.ExpectAbsent)}})
+	return b
+}
+
+// editBudget changes one limit of a budget, or its plans, or both.
+func (w *world) editBudget() {
+	b, revision := w.budget()
+	l := &b.Limits[w.IntN(len(b.Limits))]
+	switch w.IntN(5) {
+	case 0:
+		*l = w.limit(l.Metric)
+	case 1:
+		l.Amount, l.Burst, l.Lease, l.Blocked = 0, 0, 0, true
+	case 2, 3:
+		l.Amount = min(max(1, l.Amount*pick[budget.Credits](w, 2, 3, 5, 8)/4), budget.MaxAmount)
+		l.Lease, l.Blocked = 0, false
+	}
+	if w.oneIn(2) || b.Validate() != nil {
+		b.Plans = w.plans(b)
+	}
+	w.batch(fsm.Command{PutBudget: &fsm.PutBudget{Budget: b, Expect: w.expect(revision)}})
+}
+
+// editBucketOften adjusts the rate of a token bucket many times while it fills, and sometimes gives
+// a plan its own rate or takes that away. So the lists of earlier rates fill up.
+func (w *world) editBucketOften() {
+	l := budget.Limit{Metric: "tokens", Kind: budget.KindBucket, Per: time.Hour}
+	b := budget.Budget{Name: childBudget, Keyed: true}
+	if w.isVersion7() {
+		b.Plans = []budget.Plan{{Name: planNames[0]}, {Name: planNames[1]}}
+	}
+	for i := range pick[budget.Credits](w, 6, 6, 30, 70) {
+		w.now = w.now.Add(pick(w, 0, time.Second, time.Second, time.Second, time.Second))
+		l.Amount = 1000 + i
+		if b.Limits = []budget.Limit{l}; len(b.Plans) > 0 {
+			p := &b.Plans[1]
+			if p.Limits = nil; w.oneIn(8) {
+				p.Limits = []budget.LimitAmount{{Metric: l.Metric, Amount: 5000}}
+			}
+		}
+		w.commit(fsm.Command{PutBudget: &fsm.PutBudget{Budget: b}})
+	}
+	w.now = w.now.Add(pick(w, 0, 2*time.Hour))
+}
+
+func (w *world) deleteBudget() {
+	b, revision := w.budget()
+	w.batch(fsm.Command{DeleteBudget: &fsm.DeleteBudget{Name: b.Name, Expect: w.expect(revision)}})
+	if w.oneIn(2) {
+		w.batch(fsm.Command{PutBudget: &fsm.PutBudget{Budget: b}})
+	}
+}
+
+// lifetime returns for how long an override or a block lasts.
+func (w *world) lifetime() time.Duration {
+	return pick(w, 0, 0, 2*time.Second, 30*time.Second, time.Hour)
+}
+
+func (w *world) setLimit() {
+	b, revision := w.budget()
+	a := w.limitAmount(b)
+	c := &fsm.SetLimit{Budget: b.Name, Metric: a.Metric, Per: a.Per, Kind: a.Kind,
+		Expect: w.expect(revision), Clear: w.oneIn(4)}
+	if !c.Clear {
+		c.Amount, c.Burst, c.Block, c.For = a.Amount, a.Burst, a.Amount == 0, w.lifetime()
+	}
+	if w.oneIn(3) {
+		c.Key = pick(w, accountKeys(b)...)
+	}
+	w.batch(fsm.Command{SetLimit: c})
+}
+
+func (w *world) setKeys() {
+	b, revision := w.budget()
+	c := &fsm.SetKeys{Budget: b.Name, Expect: w.expect(revision),
+		Fields: budget.KeyFields(1 + w.IntN(int(budget.KeyAll)))}
+	keys := accountKeys(b)
+	for _, key := range pick(w, keys, keys[:1], keys[len(keys)-1:]) {
+		k := budget.KeySettings{Key: key, Plan: pick(w, "", planNames[0], planNames[1])}
+		if w.oneIn(6) {
+			k.Blocked, k.BlockedFor = true, w.lifetime()
+		}
+		if w.oneIn(2) {
+			k.Overrides = []budget.KeyOverride{{LimitAmount: w.limitAmount(b), For: w.lifetime()}}
+		}
+		c.Keys = append(c.Keys, k)
+	}
+	w.batch(fsm.Command{SetKeys: c})
+}
+
+func (w *world) credit() {
+	b, _ := w.budget()
+	count := memory[struct{ credits int }](w)
+	if !w.oneIn(10) { // otherwise the id is repeated
+		count.credits++
+	}
+	c := &fsm.Credit{ID: strconv.Itoa(count.credits), Budget: b.Name,
+		Key: pick(w, accountKeys(b)...), Reset: w.oneIn(3)}
+	if !c.Reset {
+		c.Amount, c.Metric = w.amount(5, 30, 200), "tokens"
+	}
+	if l := pick(w, b.Limits...); w.oneIn(3) {
+		c.Metric, c.Per, c.Kind = l.Metric, l.Per, l.Kind
+	}
+	if b.Keyed && w.oneIn(4) {
+		c.Key, c.Labels = "", w.labels(b.KeyTemplate().Labels())
+	}
+	for _, done := range w.commit(fsm.Command{Credit: c}).Credited {
+		if !c.Reset && done.Credited > c.Amount {
+			failf("credited %d, more than %d", done.Credited, c.Amount)
+		}
+	}
+}

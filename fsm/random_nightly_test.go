@@ -1,0 +1,29 @@
+//go:build nightly
+
+package fsm_test
+
+import (
+	"flag"
+	"fmt"
+	"runtime"
+	"testing"
+
+	"github.com/leased-io/leased/internal/testseed"
+)
+
+var seedCount = flag.Uint64("fsm.seeds", 10_000, "how many seeds TestManyRandomLogs runs")
+
+// TestManyRandomLogs is TestRandomLogs with -fsm.seeds seeds, on all processors.
+func TestManyRandomLogs(t *testing.T) {
+	collectLessOften(t)
+	shards := uint64(runtime.GOMAXPROCS(0))
+	for shard := range shards {
+		t.Run(fmt.Sprint("shard", shard), func(t *testing.T) {
+			t.Parallel()
+			covered, first := newCoverage(), testseed.Get(t)
+			for i := shard; i < *seedCount; i += shards {
+				runSeed(t, first+i, covered)
+			}
+		})
+	}
+}
