@@ -88,6 +88,7 @@ func (s *State) recoverCluster(r Recover) {
 
 	s.cluster = r.Cluster
 	s.endAllSessions()
+	s.MarkRecoveryGap()
 	s.last = s.last.plus(SerialJump)
 	for _, name := range s.BudgetNames() { // watchers wait for a revision above the one they know
 		s.revise(s.budgets[name])

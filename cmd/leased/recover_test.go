@@ -58,6 +58,9 @@ func TestRecover(t *testing.T) {
 	wantOut(t, leased(t, "", "settle", reservation, "--used", "requests=10"), ".*")
 	wantOut(t, leased(t, "", "budget", "get", "jobs", "-o", "json"), `.*"left": 90.*`)
 	wantOut(t, leased(t, "", "audit"), `.*cluster\.recover.*`)
+	if r := leased(t, "", "usage", "jobs"); !strings.Contains(r.out+r.err, "recovery") {
+		t.Errorf("the usage report shows no gap: %+v", r)
+	}
 }
 
 // recoverSurvivor stops and recovers n1, and checks the output.
