@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 	"slices"
 	"strings"
 	"sync"
@@ -39,8 +38,9 @@ type nodes struct {
 	mu      sync.Mutex
 	servers []*server
 	byID    map[string]*node.Node // those that are up
-	// replaced counts the voters that the cluster removed by itself: see welcome.
-	replaced int
+
+	// replaceable has the ids of the unreachable voters that a leader announced it would replace.
+	replaceable sync.Map
 }
 
 // life is one cluster's.
@@ -91,7 +91,7 @@ func (c *nodes) start(ctx context.Context, id string) error {
 	}
 	cfg := node.DefaultConfig()
 	cfg.ID, cfg.DriftPPM = id, c.o.DriftPPM
-	cfg.Logger = slog.New(slog.DiscardHandler)
+	cfg.Logger = c.logger()
 	pause(ctx, time.Microsecond) // its trace is named by the instant, and no two lives share one
 	now := c.life()
 	cfg.TraceDir, cfg.Run = now.dir, now.name

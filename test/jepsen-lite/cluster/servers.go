@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
+	"log/slog"
 	"slices"
 
 	"github.com/leased-io/leased/node"
@@ -183,10 +185,21 @@ func (c *nodes) assembled(ctx context.Context) error {
 	return fmt.Errorf("cluster: the voters are %v, want %v", got, want)
 }
 
+// logger returns a node's logger, which only fills c.replaceable.
+func (c *nodes) logger() *slog.Logger {
+	note := func(_ []string, a slog.Attr) slog.Attr {
+		if a.Key == "unreachable" {
+			c.replaceable.Store(a.Value.String(), true)
+		}
+		return slog.Attr{}
+	}
+	return slog.New(slog.NewTextHandler(io.Discard, &slog.HandlerOptions{ReplaceAttr: note}))
+}
+
 // welcome empties the disk of a newcomer that the cluster takes for one that was removed, as it
 // says that one should: the leader that was adding it has sent it entries, and was deposed before
-// others had them. It does the same for a voter that a newcomer replaced during a long fault. Each
-// newcomer explains one such removal, and nobody else is removed without being asked to leave.
+// others had them. It does the same for a voter that a newcomer replaced during a long fault.
+// Nobody else is removed who has voted and was not asked to leave.
 func (c *nodes) welcome(ctx context.Context, n *node.Node) error {
 	if n.Status().State != "removed" {
 		return nil
@@ -195,15 +208,12 @@ func (c *nodes) welcome(ctx context.Context, n *node.Node) error {
 	c.mu.Lock()
 	refused := s.role == member
 	voted := s.voted || s.founder
-	if refused && voted && c.replaced < len(c.servers)-c.o.Nodes {
-		c.replaced++
-		voted = false
-	}
 	c.mu.Unlock()
+	_, replaced := c.replaceable.Load(s.id)
 	switch {
 	case !refused:
 		return nil
-	case voted:
+	case voted && !replaced:
 		return fmt.Errorf("cluster: %s has voted, was not asked to leave, and was removed", s.id)
 	}
 	c.tally.note("newcomer refused")

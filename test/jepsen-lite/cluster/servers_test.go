@@ -78,6 +78,28 @@ func TestRefusedNewcomer(t *testing.T) {
 	})
 }
 
+// TestReplacedVoter: a voter that a newcomer replaced during a partition joins again on another
+// disk.
+func TestReplacedVoter(t *testing.T) {
+	inCluster(t, func(ctx context.Context, c *nodes, _ *admin) {
+		c.cut("n1")
+		id := c.recruit(false)
+		if err := c.start(ctx, id); err != nil {
+			t.Fatal(err)
+		}
+		for waited := look * 0; waited < promotion && !c.votes(id); waited += look {
+			pause(ctx, look)
+		}
+		if got := c.voters(); !slices.Equal(got, []string{"n2", "n3", id}) {
+			t.Errorf("the voters are %v", got)
+		}
+		c.heal("n1")
+		if err := c.assembled(ctx); err != nil {
+			t.Error(err)
+		}
+	})
+}
+
 // TestOneLife: a server that is up is not started again, one that has ended never is; what is asked
 // after the loss of all finds the addresses of those who were there last.
 func TestOneLife(t *testing.T) {
