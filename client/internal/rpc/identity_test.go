@@ -1,6 +1,7 @@
 package rpc
 
 import (
+	"errors"
 	"strings"
 	"testing"
 	"time"
@@ -82,4 +83,21 @@ func TestClientsFollowARestore(t *testing.T) {
 			}
 		}
 	})
+}
+
+// TestEndpointOfTheLostCluster: a member of the lost cluster that was running again made new
+// clients of its successor refuse all calls, as if their endpoints were of unrelated clusters.
+func TestEndpointOfTheLostCluster(t *testing.T) {
+	for lost := range 2 {
+		bubbleOf(t, Config{Unary: true}, 2, func(t *testing.T, f *fake.Cluster, _ *Cluster, b *Batcher) {
+			f.Node(f.Addrs()[lost]).SetClusterID("lost", "")
+			f.Node(f.Addrs()[1-lost]).SetClusterID("aaaa", "lost")
+			for range 3 {
+				if err := open(b); errors.Is(err, ErrInvalid) {
+					t.Errorf("endpoint %d is of the lost cluster: %v", lost, err)
+				}
+				pass(time.Second)
+			}
+		})
+	}
 }
