@@ -12,7 +12,7 @@ const (
 	// recoverFix is the way out if the quorum cannot return.
 	recoverFix = "stop the surviving node with the latest log and run 'leased cluster recover " +
 		"--data-dir DIR' on it, or restore a backup (docs/recovery.md)"
-	// noDataFix is the advice if no node that responds belongs to a cluster.
+	// noDataFix is the advice if no overview lists any voter.
 	noDataFix = "start the other nodes, and check their logs; if a majority has lost its data, " +
 		recoverFix
 )
@@ -67,7 +67,7 @@ func checkNoQuorum(d *overview.Document, reports []report) Check {
 	case hasLeader(reports):
 		return finding("quorum", "", summary, "start nodes until a majority is up, and check their logs")
 	case voters == 0:
-		return finding("quorum", "", "no node that responds belongs to a cluster", noDataFix)
+		return finding("quorum", "", "no node reports the cluster's members", noDataFix)
 	case voters-len(emptied) <= voters/2:
 		return finding("quorum", "", fmt.Sprintf("the quorum is lost: %d of %d voters (%s) run with "+
 			"empty data directories", len(emptied), voters, strings.Join(emptied, ", ")),

@@ -24,7 +24,7 @@ func TestAdviceWithoutQuorum(t *testing.T) {
 	for want, reports := range map[string][]report{
 		"the quorum is lost: 2 of 3":   {running("n1", "x:1", 0), running("m2", "b:1", 0), survivor},
 		"if a majority is permanently": {running("n1", "a:1", 0), down, survivor},
-		"belongs to a cluster":         {running("n1", "a:1", 0)},
+		"no node reports":              {running("n1", "a:1", 0)},
 	} {
 		text := ""
 		for _, c := range checkReports(reports, "") {
