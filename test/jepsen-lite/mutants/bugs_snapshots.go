@@ -26,12 +26,12 @@ var snapshotMutants = []Mutant{
 	{
 		Name: "snapshot-without-time", Rule: "Books", By: Pure,
 		Means: "a restored replica does not know the cluster time",
-		Edits: []Edit{{"fsm.State.image", "assign 1 of 14 > element 4 of 19", "$1: 0 * $2"}},
+		Edits: []Edit{{"fsm.State.image", "assign 1 of 14 > element 4 of 20", "$1: 0 * $2"}},
 	},
 	{
 		Name: "snapshot-without-epoch", Rule: "R3", By: Pure,
 		Means: "a restored replica has no epoch",
-		Edits: []Edit{{"fsm.State.image", "assign 1 of 14 > element 5 of 19", "$1: 0 * $2"}},
+		Edits: []Edit{{"fsm.State.image", "assign 1 of 14 > element 5 of 20", "$1: 0 * $2"}},
 	},
 	{
 		Name: "snapshot-without-leases", Rule: "Books", By: Pure,
@@ -62,7 +62,7 @@ var snapshotMutants = []Mutant{
 		Name: "snapshot-without-counters", Rule: "Books", By: Pure,
 		Means: "a restored replica numbers new leases after the largest number that is still held",
 		Edits: []Edit{
-			{"fsm.State.image", "assign 1 of 14 > element 10 of 19", "$1: last"},
+			{"fsm.State.image", "assign 1 of 14 > element 10 of 20", "$1: last"},
 			{"fsm.State.image", "assign 1 of 14", before(`
 				last := s.last
 				last.Lease = 0
