@@ -90,6 +90,21 @@ func TestVoterWithEmptyDisk(t *testing.T) {
 	})
 }
 
+// TestSuccessorAtTheSameAddress: a pod that had lost its volume joined under a new id beside its
+// dead predecessor, so the next restart of any of the three pods cost the quorum.
+func TestSuccessorAtTheSameAddress(t *testing.T) {
+	c := startLoopback(t)
+	c.waitIdentified(t)
+	c.killAndDelete(t, "n3", ".")
+	successor := c.startWith("n3", func(cfg *Config) { cfg.ID = "successor" })
+	eventually(t, realPatience, "the successor to be ready", func() bool {
+		return successor.ready() == nil
+	})
+	if servers := successor.members.configuration(); len(servers) != 3 || isIn(servers, "n3") {
+		t.Errorf("the successor is ready, and the members are %v", servers)
+	}
+}
+
 // TestEmptiedDiskTakesNoPart: a member that comes back on an empty data directory under its id is
 // no member: it would vote without knowing what it has acknowledged. Removed, it may join anew.
 func TestEmptiedDiskTakesNoPart(t *testing.T) {
