@@ -13,6 +13,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/leased-io/leased/client/internal/machine"
+	"github.com/leased-io/leased/core/access"
 	"github.com/leased-io/leased/core/backup"
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/transport/leasedv1"
@@ -20,7 +21,7 @@ import (
 
 // alteredCluster returns the client of an empty cluster. Alter may change each successful response,
 // or replace it by an error.
-func alteredCluster(t *testing.T, alter func(response any) error) *Client {
+func alteredCluster(t *testing.T, alter func(response any) error, opts ...Option) *Client {
 	t.Helper()
 	m := machine.New("n1", "n1:1")
 	server := m.Serve(m)
@@ -33,8 +34,8 @@ func alteredCluster(t *testing.T, alter func(response any) error) *Client {
 		}
 		return alter(resp)
 	}
-	c, err := New([]string{"n1:1"}, WithDialOptions(grpc.WithContextDialer(server.Dial),
-		grpc.WithChainUnaryInterceptor(intercept)))
+	c, err := New([]string{"n1:1"}, append(opts, WithDialOptions(
+		grpc.WithContextDialer(server.Dial), grpc.WithChainUnaryInterceptor(intercept)))...)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -70,6 +71,29 @@ func TestLedgerAndVersion7(t *testing.T) {
 		again, err := c.Backup(t.Context())
 		if file := string(again.Encode()); err != nil || !strings.Contains(file, `"version": 3,`) {
 			t.Errorf("got %v and %s", err, file)
+		}
+	})
+}
+
+// TestBackupPermissionAndVersion7: an earlier release rejected the whole restore with "a field that
+// this version does not know", so a backup with that permission allowed no rollback.
+func TestBackupPermissionAndVersion7(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := alteredCluster(t, func(response any) error {
+			if r, is := response.(*leasedv1.StatusResponse); is {
+				r.MaxRulesVersion = recoveryVersion
+			}
+			return nil
+		}, WithToken("secret"))
+		b := Backup{DriftPPM: 5000, Access: []access.Client{{Name: "cron", Backup: true},
+			{Name: "ops", Operate: true, Tokens: []access.TokenHash{access.HashToken("secret")}}}}
+		result, err := c.RestoreWith(t.Context(), b, RestoreOptions{})
+		if err != nil || len(result.Skipped) != 1 || !strings.Contains(result.Skipped[0], `"cron"`) {
+			t.Fatalf("got %+v, %v", result, err)
+		}
+		again, err := c.Backup(t.Context())
+		if err != nil || len(again.Access) != 2 || again.Access[0].Backup || !b.Access[0].Backup {
+			t.Errorf("got %+v from %+v, %v", again.Access, b.Access, err)
 		}
 	})
 }

@@ -176,6 +176,9 @@ func (r *restorer) begin(ctx context.Context) error {
 		status, err = node.Cluster().Status(ctx, &leasedv1.StatusRequest{})
 		return err
 	})
+	if err == nil && status.GetMaxRulesVersion() < ledgerClusterVersion {
+		r.skipBackupPermissions()
+	}
 	switch drift := status.GetDriftPpm(); {
 	case err != nil:
 		return err
@@ -190,18 +193,40 @@ func (r *restorer) begin(ctx context.Context) error {
 		err = r.refuseInUse(ctx, before.usedFor)
 	}
 	if err == nil {
-		req := &leasedv1.BeginRestoreRequest{Restore: r.request(), Adopt: true}
-		err = r.client.callUpgraded(ctx, func(ctx context.Context, node *rpc.Node) error {
-			resp, err := leasedv1.NewRecoveryClient(node).BeginRestore(ctx, req)
-			r.result.Already = resp.GetAlready()
-			return err
-		})
+		err = r.beginStaged(ctx)
 	}
-	if errors.Is(err, ErrUnsupported) { // another member holds the cluster at an earlier version
+	// Another member may hold the cluster at an earlier version.
+	if errors.Is(err, ErrUnsupported) && r.skipBackupPermissions() {
+		return r.begin(ctx)
+	} else if errors.Is(err, ErrUnsupported) {
 		return r.beginLegacy(ctx)
 	}
 	r.staged = before.Backup == "" || before.Restoring
 	return err
+}
+
+func (r *restorer) beginStaged(ctx context.Context) error {
+	req := &leasedv1.BeginRestoreRequest{Restore: r.request(), Adopt: true}
+	return r.client.callUpgraded(ctx, func(ctx context.Context, node *rpc.Node) error {
+		resp, err := leasedv1.NewRecoveryClient(node).BeginRestore(ctx, req)
+		r.result.Already = resp.GetAlready()
+		return err
+	})
+}
+
+// skipBackupPermissions removes the backup permission from all clients, for a cluster version that
+// lacks it, and reports whether any client had it.
+func (r *restorer) skipBackupPermissions() (found bool) {
+	r.backup.Access = slices.Clone(r.backup.Access)
+	for i := range r.backup.Access {
+		if c := &r.backup.Access[i]; c.Backup {
+			c.Backup, found = false, true
+			r.result.Skipped = append(r.result.Skipped, fmt.Sprintf(
+				"the backup permission of client %q: it needs cluster version %d", c.Name,
+				ledgerClusterVersion))
+		}
+	}
+	return found
 }
 
 // beginLegacy is begin for a cluster without staged restores.

@@ -17,6 +17,7 @@ import (
 	"github.com/leased-io/leased/client/admin"
 	"github.com/leased-io/leased/client/llm/dialect"
 	"github.com/leased-io/leased/cmd/leased/internal/display"
+	"github.com/leased-io/leased/core/backup"
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/internal/plan"
 )
@@ -140,11 +141,15 @@ func restore(
 
 // printRestored prints the summary of a restore, and its warnings.
 func printRestored(out io.Writer, b admin.Backup, r admin.RestoreResult, created map[string]bool) {
+	restored := b
+	if r.Gap.From.IsZero() { // the cluster has not taken the ledger, if there is one
+		restored.Ledger = backup.Ledger{}
+	}
 	if r.Already {
 		fmt.Fprintf(out, "backup %.*s was restored here before: %s, %d of them restored now\n",
 			shownID, r.ID, display.Count(len(b.Budgets), "budget"), len(created))
 	} else {
-		fmt.Fprintf(out, "backup %.*s is restored: %s\n", shownID, r.ID, contentOf(b))
+		fmt.Fprintf(out, "backup %.*s is restored: %s\n", shownID, r.ID, contentOf(restored))
 	}
 	for _, assumed := range b.AssumedBlocked() {
 		for _, l := range assumed.Limits {
@@ -172,7 +177,7 @@ func printRestored(out io.Writer, b admin.Backup, r admin.RestoreResult, created
 		fmt.Fprintln(out, noLedgerWarning)
 	}
 	fmt.Fprintln(out, gapWarning(r.Gap))
-	if len(b.Ledger.Credits) > 0 && len(r.Opened) == 0 && !r.Gap.From.IsZero() {
+	if len(restored.Ledger.Credits) > 0 && len(r.Opened) == 0 {
 		fmt.Fprintln(out, "warning: unspent credits end with their windows, so they can be spent only "+
 			"after 'leased cluster resume'")
 	}
