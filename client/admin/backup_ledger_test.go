@@ -23,7 +23,7 @@ import (
 // or replace it by an error.
 func alteredCluster(t *testing.T, alter func(response any) error, opts ...Option) *Client {
 	t.Helper()
-	m := machine.New("n1", "n1:1")
+	m := machine.New("n1", "127.0.0.1:1")
 	server := m.Serve(m)
 	t.Cleanup(server.Stop)
 	intercept := func(ctx context.Context, method string, req, resp any, conn *grpc.ClientConn,
@@ -34,7 +34,7 @@ func alteredCluster(t *testing.T, alter func(response any) error, opts ...Option
 		}
 		return alter(resp)
 	}
-	c, err := New([]string{"n1:1"}, append(opts, WithDialOptions(
+	c, err := New([]string{"127.0.0.1:1"}, append(opts, WithDialOptions(
 		grpc.WithContextDialer(server.Dial), grpc.WithChainUnaryInterceptor(intercept)))...)
 	if err != nil {
 		t.Fatal(err)
