@@ -87,7 +87,7 @@ func (l *Limiter) acceptLocked(attempt uint64, a lease.Answer) {
 		l.lost = true
 	}
 	l.serveLocked()
-	l.denyUnservedLocked(a.Balances)
+	l.denyUnservedLocked(a.Balances, a.Denial)
 	if a.Session != 0 {
 		l.subscribeLocked(now)
 	}

@@ -108,16 +108,21 @@ func (l *Limiter) judgeBehindLocked(now lease.Reading, cost lease.Cost, p patien
 // responses. An overloaded token bucket or sliding window can free enough for the head of the queue
 // during each round trip. The cluster then never denies a request, and the queue would grow without
 // bound. One response is not enough, because the next is usually a denial with an exact retry time.
-func (l *Limiter) denyUnservedLocked(balances []lease.Balance) {
+// denied is the response's denial or nil. The holder ignores one that a notice has overtaken.
+func (l *Limiter) denyUnservedLocked(balances []lease.Balance, denied *lease.Denial) {
 	if l.queue.deciding == 0 || len(balances) != len(l.layout.limits) {
 		return
 	}
-	now, before := l.clock.now(), l.queue.length
+	now, before, head := l.clock.now(), l.queue.length, l.queue.next()
 	for w := l.queue.deciders.first(); w != nil && w.since <= l.sentAt; {
 		next := w.deciderPlace.after()
 		if i := lackingLimit(l.layout.limits, balances, w.cost); i >= 0 {
 			if w.passedOver {
-				l.resolveLocked(now, w, l.unservedLocked(now, i, balances[i].Left, w.cost[i]))
+				d := l.unservedLocked(now, i, balances[i].Left, w.cost[i])
+				if d.RetryAfter > 0 && denied != nil && denied.Limit == i && w == head {
+					d.RetryAfter = max(d.RetryAfter, denied.RetryAfter, denied.Refilled)
+				}
+				l.resolveLocked(now, w, d)
 			}
 			w.passedOver = true
 		}

@@ -258,3 +258,25 @@ func TestOneSlowResponseIsNotTooSlow(t *testing.T) {
 		}
 	}
 }
+
+// A decider whose denial was overtaken by a notice got an estimated retry time that was shorter
+// than the cluster's, so it was denied again after waiting for it.
+func TestAnUnservedDeciderGetsTheRetryTimeOfTheDenial(t *testing.T) {
+	bubble(t, 1, func(t *testing.T, _ *fake.Cluster, c *Client) {
+		const exact = 4100 * time.Millisecond
+		l := unattended(c, "b", []budget.Limit{
+			{Metric: "requests", Kind: budget.KindBucket, Amount: 1, Burst: 1, Per: 4 * time.Second}})
+		_, w, err := l.decideOrQueue(admission{n: 1}, nil, untilDecided, nil, time.Time{})
+		if w == nil {
+			t.Fatal(err)
+		}
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		l.sentAt = w.since
+		l.denyUnservedLocked([]lease.Balance{{}}, nil)
+		l.denyUnservedLocked([]lease.Balance{{}}, &lease.Denial{RetryAfter: exact})
+		if d := w.decision; d.Verdict != Denied || d.RetryAfter != exact {
+			t.Errorf("got %v, retry after %v, want a denial for %v", d.Verdict, d.RetryAfter, exact)
+		}
+	})
+}
