@@ -31,11 +31,15 @@ func TestShadowAdmitsAllAndSaysWhatItWouldNot(t *testing.T) {
 				t.Errorf("got %+v, want it let pass though %v", d, v)
 			}
 		}
-		want(t, l.Allow(), Allowed)
-		would(l.AllowN(2), Pending)
+		beforeAnyAnswer(f, func() { // an admission may start a prefetch
+			want(t, l.Allow(), Allowed)
+			would(l.AllowN(2), Pending)
+		})
 		pass(10 * time.Millisecond)
-		want(t, l.AllowN(2), Allowed)
-		would(l.Allow(), Pending)
+		beforeAnyAnswer(f, func() {
+			want(t, l.AllowN(2), Allowed)
+			would(l.Allow(), Pending)
+		})
 		pass(10 * time.Millisecond)
 		would(l.Allow(), Denied)
 		if d := l.Allow(); d.Metric != "requests" || d.RetryAfter <= 0 || d.Amount != 3 {

@@ -120,7 +120,7 @@ func TestAnExpiredParentIsReopenedOnItsNextUse(t *testing.T) {
 			}
 		}
 		pass(time.Hour)
-		want(t, k.For("b").Allow(), Pending)
+		beforeAnyAnswer(f, func() { want(t, k.For("b").Allow(), Pending) })
 		synctest.Wait()
 		want(t, k.For("b").Allow(), Allowed)
 	})

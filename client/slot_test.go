@@ -165,10 +165,12 @@ func TestTrySlot(t *testing.T) {
 			t.Fatal("a slot without credits")
 		}
 		pass(100 * time.Millisecond)
-		s, d = l.TrySlot()
-		want(t, d, Allowed)
-		_, d = l.TrySlot()
-		want(t, d, Pending)
+		beforeAnyAnswer(f, func() {
+			s, d = l.TrySlot()
+			want(t, d, Allowed)
+			_, d = l.TrySlot()
+			want(t, d, Pending)
+		})
 		pass(100 * time.Millisecond)
 		_, d = l.TrySlot()
 		want(t, d, Denied)
