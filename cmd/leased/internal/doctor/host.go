@@ -221,12 +221,14 @@ func checkJoin(ctx context.Context, cfg node.Config) []Check {
 func checkDataDir(cfg node.Config) (checks []Check) {
 	dir := cfg.DataDir
 	id, err := os.ReadFile(filepath.Join(dir, "node-id"))
+	bolt := filepath.Join(dir, "raft.db")
 	if stored := strings.TrimSpace(string(id)); err == nil && cfg.ID != "" && stored != cfg.ID {
 		checks = append(checks, finding("data", "", fmt.Sprintf("%s belongs to node %q, not to %q",
 			dir, stored, cfg.ID), "correct --id or --data-dir"))
-	}
-	bolt := filepath.Join(dir, "raft.db")
-	if _, err := os.Stat(bolt); err == nil {
+	} else if damage := node.VerifyDataDir(cfg); damage != nil {
+		text, fix, _ := strings.Cut(display.OneLine(damage), ". ")
+		checks = append(checks, finding("data", "", text, fix))
+	} else if _, err := os.Stat(bolt); err == nil {
 		db, err := bbolt.Open(bolt, 0o600, &bbolt.Options{ReadOnly: true, Timeout: time.Millisecond})
 		switch {
 		case errors.Is(err, bolterrors.ErrTimeout):
