@@ -35,14 +35,17 @@ func (h *auditState) renumber(n uint64) {
 	}
 }
 
-// insert stores a record under its own ID, unless that is in use in its category.
+// insert stores a record under its own ID, unless that is in use.
 func (h *auditState) insert(r *AuditRecord) {
-	queue := h.Queues[r.Category]
-	i, found := slices.BinarySearchFunc(queue, r.ID,
-		func(r *AuditRecord, id uint64) int { return cmp.Compare(r.ID, id) })
-	if !found {
-		h.store(r, slices.Concat(queue[:i], []*AuditRecord{r}, queue[i:]))
+	byID := func(a, b *AuditRecord) int { return cmp.Compare(a.ID, b.ID) }
+	for _, queue := range h.Queues {
+		if _, found := slices.BinarySearchFunc(queue, r, byID); found {
+			return
+		}
 	}
+	queue := h.Queues[r.Category]
+	i, _ := slices.BinarySearchFunc(queue, r, byID)
+	h.store(r, slices.Concat(queue[:i], []*AuditRecord{r}, queue[i:]))
 }
 
 // evictsRestored reports whether storing a record would evict one of the backup's during its

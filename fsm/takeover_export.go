@@ -183,7 +183,11 @@ func (r *AuditRecord) exported() backup.AuditRecord {
 // expired.
 func (e *ledgerExport) creditIDs() LedgerStatus {
 	t := &e.s.receipts
-	rest := t.queue[slices.Index(t.queue, t.byID[e.Position.CreditID])+1:]
+	rest := t.queue
+	if e.Position.Row > 0 { // it is not the first page
+		rest = rest[slices.Index(rest, t.byID[e.Position.CreditID])+1:]
+	}
+	e.Position.Row++
 	for _, r := range rest[:min(len(rest), maxLedgerRecords)] {
 		id := backup.CreditID{ID: r.ID, Request: r.Request}
 		for _, c := range r.Credited {

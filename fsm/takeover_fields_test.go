@@ -52,11 +52,12 @@ var leftOut = map[string]string{
 		overrideItem.Lineage owed.Session owed.Seq accessItem.Revision virtualKeysItem.Created
 		virtualKeysItem.Revocations StoredVirtualKey.Serial`,
 	"a backup has each account as it is now, without its earlier rates and bounds": `limitItem.Paces
-		limitItem.Keys Account.Peak keysItem.SweepCursor`,
+		limitItem.Keys Account.Peak keysItem.SweepCursor accountItem.Baseline`,
 	"demand only sizes and shares leases": `Account.Askers Account.PrevAskers Account.Tenants`,
 	"a restore closes every limit anew, and has its own progress": `header.Origin origin.Backup
 		origin.At origin.Floor origin.Cluster origin.Timed origin.Staged origin.Restoring
-		origin.Resumed origin.HistoryRecords origin.LastAuditID limitItem.EmptyUntil`,
+		origin.Resumed origin.HistoryRecords origin.LastAuditID limitItem.EmptyUntil
+		limitItem.LostLeasesEnd`,
 }
 
 // TestEveryStateFieldIsBackedUpOrLeftOut fails for new replicated state until somebody decides what

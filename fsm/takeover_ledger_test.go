@@ -105,10 +105,6 @@ func (s *State) Debt(name string, limit int, key string) budget.Credits {
 	return s.budgets[name].states[limit].debtAt(key, s.t)
 }
 
-func (s *State) HasLongLimit(name string, limit int) bool {
-	return s.budgets[name].states[limit].Long()
-}
-
 func (s *State) CreditResults() (all []string) {
 	for _, r := range s.receipts.queue {
 		all = append(all, fmt.Sprintf("%x %x %#v", r.ID, r.Request, r.Credited))
@@ -291,8 +287,8 @@ func TestRestoreKeepsTheAuditLog(t *testing.T) {
 	}
 }
 
-// TestExportMissesNoBalance: between the pages, credits and debts are replaced and removed. A credit
-// whose id the backup has must have its effect there too.
+// TestExportMissesNoBalance: between the pages, credits and debts are replaced and removed. A
+// credit whose id the backup has must have its effect there too.
 func TestExportMissesNoBalance(t *testing.T) {
 	const keys = maxLedgerRecords + 500
 	r := newLedgerRun(t, recoveryDate, nil)

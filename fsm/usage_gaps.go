@@ -33,7 +33,9 @@ func (s *State) MarkRecoveryGap() {
 // addUsageGap stores a gap, unless a stored one covers it.
 func (s *State) addUsageGap(g backup.Gap) {
 	u := &s.usage
-	covers := func(h backup.Gap) bool { return h == g || g.To != 0 && h.From <= g.From && g.To <= h.To }
+	covers := func(h backup.Gap) bool {
+		return h == g || g.To != 0 && h.From <= g.From && g.To <= h.To
+	}
 	if !s.version.has(featureBackupLedger) || u.hour == 0 || slices.ContainsFunc(u.gaps, covers) {
 		return
 	}

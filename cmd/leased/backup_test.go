@@ -47,8 +47,9 @@ func testBackupAndRestoreByHand(t *testing.T, c *testcluster.Cluster) {
 	wantOut(t, leased(t, "", "cluster", "restore", file),
 		`budget llm: changed since the first restore, left unchanged\nbudget tenants: `+
 			`restored\nbackup `+id+` was restored here before: 2 budgets, 1 of them restored now\n.*`)
-	wantOut(t, leased(t, string(readAll(t, file)), "cluster", "restore", "-"), `budget llm: changed .*`+
-		`backup `+id+` was restored here before: 2 budgets, 0 of them restored now\n`)
+	wantOut(t, leased(t, string(readAll(t, file)), "cluster", "restore", "-"),
+		`budget llm: changed .*backup `+id+` was restored here before: 2 budgets, 0 of them `+
+			`restored now\n`)
 	next := leased(t, "", "cluster", "backup", "-")
 	wantOut(t, next, `.*"lease": 17592186044416,.*`)
 	wantError(t, leased(t, next.out, "cluster", "restore", "-"), exitUsage,

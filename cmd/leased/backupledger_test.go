@@ -14,7 +14,7 @@ import (
 	"github.com/leased-io/leased/internal/testcluster"
 )
 
-// creditedBackup returns the backup of a cluster in which acme has used 100 and has a credit of 500.
+// creditedBackup returns the backup of a cluster where acme has used 100 and is credited 500.
 func creditedBackup(t *testing.T) string {
 	t.Helper()
 	c := startCluster(t, testcluster.Config{})
@@ -37,8 +37,8 @@ func wantUsageReport(t *testing.T, out, warning string, args ...string) {
 	}
 }
 
-// TestRestoreKeepsCreditsAndHistory: a restore left 100 credits instead of 500, and the usage report
-// began at 0, both without a warning. The first attempt here is interrupted.
+// TestRestoreKeepsCreditsAndHistory: a restore left 100 credits instead of 500, and the usage
+// report began at 0, both without a warning. The first attempt here is interrupted.
 func TestRestoreKeepsCreditsAndHistory(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		file := creditedBackup(t)
@@ -96,8 +96,8 @@ func TestVerifyBackup(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		file := creditedBackup(t)
 		sleep(time.Hour)
-		wantOut(t, leased(t, file, "cluster", "verify", "-"), `backup - is valid and restores: 1 budget, `+
-			`1 unspent credit, 1 credit id, usage history of 1 day, \d+ audit records, id \S+\n`+
+		wantOut(t, leased(t, file, "cluster", "verify", "-"), `backup - is valid and restores: `+
+			`1 budget, 1 unspent credit, 1 credit id, usage history of 1 day, \d+ audit records, id \S+\n`+
 			`The backup was taken at 2000-01-01T00:\S+ and is 1h0m\d+s old.\n`)
 		for before, after := range map[string]string{
 			`"n":400`: `"n":4000`, `"used":[100]`: `"used":[10]`, `order-1`: `order-2`,
