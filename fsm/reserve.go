@@ -29,8 +29,8 @@ type Reserve struct {
 	// MaxReservationLifetime, in cluster time. Then all of it counts as used.
 	Lifetime time.Duration `cbor:"4,keyasint"`
 	// Seq numbers what is asked under one id. If what the reservation is for may not begin any more, a
-	// larger one than before charges it anew. What it was charged before counts as used. From version 8
-	// on, the reservation stays as it is unless the result is CodeDone.
+	// larger one than before charges it anew. What it was charged before counts as used. From
+	// version 8 on, the reservation stays as it is unless the result is CodeDone.
 	Seq uint64 `cbor:"5,keyasint,omitempty"`
 	// Instead names another reservation, which this one replaces: it is cancelled, and its credits are
 	// there for this one before anybody else can get them. It may be closed, or unknown. Version 6 of

@@ -44,6 +44,7 @@ func eachCluster(
 			dir := unpack(t, file)
 			var want expected
 			readJSON(t, filepath.Join(dir, "expected.json"), &want)
+			want.correctRaisedBuckets()
 			test(t, dir, want)
 		})
 	}
