@@ -103,10 +103,15 @@ func (k *calendarKeeper) read() (wall time.Time, now fsm.CalendarStatus, ok bool
 // correct proposes a correction, if one is due. The command names the revision of the calendar
 // that it was decided on, so that no correction is made twice.
 func (k *calendarKeeper) correct(ctx context.Context) error {
+	started, before := k.n.cfg.Clock(), k.wall().Round(0) // Round drops the monotonic reading
 	clocks := k.readClocks(ctx)
 	wall, now, ok := k.read()
 	if !ok || now.LeapIn > 0 {
 		return nil
+	}
+	// The other clocks were read relative to this one, so its step would count as one of all clocks.
+	if step := wall.Sub(before) - (k.n.cfg.Clock() - started); step.Abs() > calendarTolerance {
+		return fmt.Errorf("this node's wall clock stepped by %s while the others were read", step)
 	}
 	if !now.Set && !clocks.knowsLow {
 		return errors.New("too few voters reported their wall clocks")

@@ -49,6 +49,8 @@ type wallClocks struct {
 	mu   sync.Mutex
 	off  map[string]time.Duration
 	read int
+	// onRead, if set, is called with mu held before the clock of a node is read.
+	onRead func(id string)
 }
 
 func (w *wallClocks) set(id string, off time.Duration) {
@@ -62,7 +64,9 @@ func (w *wallClocks) tune(cfg *Config) {
 	cfg.Wall = func() time.Time {
 		w.mu.Lock()
 		defer w.mu.Unlock()
-		w.read++
+		if w.read++; w.onRead != nil {
+			w.onRead(id)
+		}
 		return time.Now().Add(w.off[id])
 	}
 }
@@ -107,6 +111,27 @@ func TestCalendarFollowsTheMedian(t *testing.T) {
 		next := c.leader(leader.ID())
 		time.Sleep(2 * time.Minute) //nolint:forbidigo // virtual time: a synctest bubble
 		right(next)
+	})
+}
+
+// TestCalendarIgnoresAStepDuringARound: the leader's wall clock stepped while it read the others,
+// which had agreed with it, and the calendar followed that one clock by hours.
+func TestCalendarIgnoresAStepDuringARound(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := &wallClocks{off: map[string]time.Duration{}}
+		leader := startVirtual(t, 3, w.tune).leader("")
+		propose(t, leader, daily())
+		w.mu.Lock()
+		w.onRead = func(id string) {
+			if id != leader.ID() {
+				w.off[leader.ID()] = 5 * time.Hour
+			}
+		}
+		w.mu.Unlock()
+		time.Sleep(2 * time.Minute) //nolint:forbidigo // virtual time: a synctest bubble
+		if off := shows(leader, 0); off.Abs() > 2*calendarTolerance {
+			t.Errorf("the calendar is off by %s", off)
+		}
 	})
 }
 

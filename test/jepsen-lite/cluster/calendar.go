@@ -14,7 +14,7 @@ import (
 	"github.com/leased-io/leased/core/budget"
 )
 
-// walls are the nodes' wall clocks. At any time one node's is hours off, and it is another one's
+// walls are the nodes' wall clocks. Most of the time one node's is hours off, and another one's
 // now and then, so that clocks step, also of those that lead; and the true time that all others
 // show steps as well: as after a stop of the whole cluster, or when its time server was wrong.
 type walls struct {
@@ -26,6 +26,10 @@ type walls struct {
 	mu  sync.Mutex
 	ids []string // in the order in which they were met
 }
+
+// handover is how long no clock is wrong before the next one is. It is longer than a leader takes
+// to read all clocks, which could otherwise find two wrong ones: more than a median tolerates.
+const handover = time.Second
 
 // step is by how much true time is another one from an instant on.
 type step struct{ at, by time.Duration }
@@ -56,7 +60,7 @@ func (w *walls) read(id string, now time.Duration) time.Time {
 	n := len(w.ids)
 	w.mu.Unlock()
 	shown := w.right(now)
-	if int(now/w.every)%n == i {
+	if int(now/w.every)%n == i && now%w.every >= handover {
 		shown = shown.Add(w.wrong)
 	}
 	return shown
