@@ -93,16 +93,19 @@ func (r roster) predecessor(newcomer raft.Server) (raft.Server, bool) {
 	return longest, true
 }
 
-// leftover returns an unreachable voter whose address another voter has taken, if the cluster has
-// more voters than expected. Leaders of earlier releases leave such voters behind.
+// leftover returns an unreachable voter whose address another voter has taken. Leaders of earlier
+// releases leave such voters behind. But a restart may also reassign the addresses of intact
+// voters. So the number of voters that would remain must be the expected one, or a larger odd one.
 func (r roster) leftover() (dead, successor raft.Server, ok bool) {
 	up := r.filter(raft.Voter, true)
-	for _, s := range r.filter(raft.Voter, false) {
-		if i := slices.IndexFunc(up, sameEndpoint(s)); i >= 0 && r.voters() > r.expected {
-			return s, up[i], true
-		}
+	displaced := slices.DeleteFunc(r.filter(raft.Voter, false), func(s raft.Server) bool {
+		return !slices.ContainsFunc(up, sameEndpoint(s))
+	})
+	left := r.voters() - len(displaced)
+	if len(displaced) == 0 || left < r.expected || left > r.expected && left%2 == 0 {
+		return raft.Server{}, raft.Server{}, false
 	}
-	return raft.Server{}, raft.Server{}, false
+	return displaced[0], up[slices.IndexFunc(up, sameEndpoint(displaced[0]))], true
 }
 
 // promoteOrReplace gives a newcomer that has caught up its vote. A predecessor is removed first: an
@@ -142,8 +145,7 @@ func (m *membership) removeLeftover(ctx context.Context) {
 	if m.leftoverSince.IsZero() { // a new leader has not heard from anyone yet
 		m.leftoverSince = time.Now()
 	}
-	if time.Since(m.leftoverSince) >= steadyRounds*m.round() &&
-		m.removeReplaced(r.servers, dead, successor) {
+	if time.Since(m.leftoverSince) >= replaceAfter && m.removeReplaced(r.servers, dead, successor) {
 		m.leftoverSince = time.Time{}
 		m.record(ctx, clusterChange{servers: r.servers})
 	}

@@ -59,15 +59,28 @@ func TestPredecessor(t *testing.T) {
 	}
 }
 
+// TestLeftover: after a restart that reassigned the addresses, a voter that was slow to start was
+// removed because another voter had its address. That shrank a cluster of three to two voters.
 func TestLeftover(t *testing.T) {
-	for servers, want := range map[string]raft.ServerID{
-		"a@1 b@2 -c@3 d@3":  "c",
-		"a@1 b@2 -c@3 d@4":  "",
-		"a@1 b@2 -c@3 +d@3": "",
-		"a@1 -c@3 d@3":      "", // it would leave fewer than expected
+	for _, c := range []struct {
+		expected int
+		servers  string
+		want     raft.ServerID
+	}{
+		{3, "a@1 b@2 -c@3 d@3", "c"},
+		{1, "a@1 b@2 -c@3 d@3", "c"},
+		{3, "a@1 -b@2 -c@3 d@2 e@3", "b"},
+		{4, "a@1 b@2 -c@3 e@4 d@3", "c"},
+		{3, "a@1 b@2 -c@3 d@4", ""},
+		{3, "a@1 b@2 -c@3 +d@3", ""},
+		{5, "a@1 b@2 -c@3 d@3", ""},
+		{3, "a@1 -c@3 d@3", ""},
+		{1, "a@1 -c@3 d@3", ""},
+		{0, "a@1 -c@3 d@3", ""},
+		{3, "a@1 b@2 -c@3 e@4 d@3", ""},
 	} {
-		if got, _, _ := rosterOf(3, servers).leftover(); got.ID != want {
-			t.Errorf("%s: got %q, want %q", servers, got.ID, want)
+		if got, _, _ := rosterOf(c.expected, c.servers).leftover(); got.ID != c.want {
+			t.Errorf("%s, %d expected: got %q, want %q", c.servers, c.expected, got.ID, c.want)
 		}
 	}
 }
