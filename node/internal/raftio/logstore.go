@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"runtime"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -149,6 +150,9 @@ func isMonotonic(l raft.LogStore) bool {
 
 // SyncDir makes durable which files a directory has.
 func SyncDir(path string) error {
+	if runtime.GOOS == "windows" { // which denies the sync of a directory
+		return nil
+	}
 	dir, err := os.Open(path)
 	if err != nil {
 		return err
