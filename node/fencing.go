@@ -2,11 +2,18 @@ package node
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/raft"
 
 	"github.com/leased-io/leased/fsm"
 	"github.com/leased-io/leased/node/internal/raftio"
@@ -15,6 +22,9 @@ import (
 // The members of a recovered cluster gossip which cluster it replaces. An empty node that was
 // waiting to join that cluster joins the new one. An old member that hears of it stops and does not
 // start again, because a majority of old members would grant the whole budget a second time.
+//
+// So that a needless recovery, such as that of a copy, cannot stop a healthy cluster in this way,
+// the recovered node does not start for the first time while the old cluster has a quorum.
 
 const (
 	// supersededFile marks the data directory of a member of a cluster that a recovery has replaced.
@@ -22,7 +32,65 @@ const (
 	supersededFile = "superseded"
 	// noClusterID stands for a cluster without an id in meta.Replaces.
 	noClusterID = "none"
+	// oldVotersFile has the Raft addresses of the old cluster's voters, from a recovery until the node
+	// first starts.
+	oldVotersFile = "old-voters"
+	// oldVoterTimeout bounds the connection to an old voter, and then its answer.
+	oldVoterTimeout = 3 * time.Second
 )
+
+// writeOldVoters writes oldVotersFile.
+func writeOldVoters(dir string, servers []raft.Server) error {
+	var voters []string
+	for _, s := range servers {
+		if s.Suffrage == raft.Voter {
+			voters = append(voters, string(s.Address))
+		}
+	}
+	return writeDurably(filepath.Join(dir, oldVotersFile), strings.Join(voters, "\n"))
+}
+
+// checkQuorumLost fails the first start after a recovery if a majority of the old voters runs with
+// its data. Later starts do not ask: the recovered cluster has served by then, and prevails.
+func (n *Node) checkQuorumLost(context.Context) error {
+	if n.data.path == "" || n.cfg.RaftTransport != nil {
+		return nil
+	}
+	path := filepath.Join(n.data.path, oldVotersFile)
+	data, err := os.ReadFile(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	voters := strings.Fields(string(data))
+	if running := n.runningVoters(voters); len(running) > len(voters)/2 {
+		return fmt.Errorf("data directory %s was recovered, but the old cluster has not lost its "+
+			"quorum: %d of its %d voters run, at %s. To keep that cluster, discard this directory. To "+
+			"replace it, stop those nodes first", n.data.path, len(running), len(voters),
+			strings.Join(running, ", "))
+	}
+	return removeDurably(path)
+}
+
+// runningVoters returns the host and port of each Raft address at which that address's disk is in
+// use. An address of the first release names no disk, so an empty node would answer for it.
+func (n *Node) runningVoters(addresses []string) []string {
+	running := make([]string, len(addresses))
+	var asking sync.WaitGroup
+	for i, text := range addresses {
+		if address := raftio.ParseAddress(text); address.Disk != "" {
+			asking.Go(func() {
+				if _, err := raftio.AskLife(n.gate, address, oldVoterTimeout); err == nil {
+					running[i] = address.HostPort
+				}
+			})
+		}
+	}
+	asking.Wait()
+	return slices.DeleteFunc(running, func(at string) bool { return at == "" })
+}
 
 // replacesValue returns meta.Replaces for the successor of a cluster.
 func replacesValue(cluster string) string { return cmp.Or(shortID(cluster), noClusterID) }

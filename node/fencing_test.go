@@ -3,12 +3,15 @@ package node
 import (
 	"errors"
 	"log/slog"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
 	"github.com/hashicorp/raft"
 
 	"github.com/leased-io/leased/fsm"
+	"github.com/leased-io/leased/node/internal/raftio"
 )
 
 // TestJudgeAcrossRecovery has the nodes of a lost cluster and of its successor judge each other,
@@ -52,4 +55,36 @@ func TestJudgeAcrossRecovery(t *testing.T) {
 			t.Errorf("lost %q: a member of another cluster stops or merges: %v", lost, err)
 		}
 	}
+}
+
+// TestRecoveredCopyDoesNotStart: a rehearsal on a copy of a data directory stopped the healthy
+// cluster that it was copied from.
+func TestRecoveredCopyDoesNotStart(t *testing.T) {
+	cfg := localConfig(t, "n1")
+	cfg.ListenGossip = "127.0.0.1:0"
+	original := startLocal(t, cfg)
+	clientOf(t, original).put("b", 100)
+	original.Kill()
+	copied := cfg
+	copied.DataDir = filepath.Join(t.TempDir(), "copy")
+	if err := os.CopyFS(copied.DataDir, os.DirFS(cfg.DataDir)); err != nil {
+		t.Fatal(err)
+	}
+	mustRecover(t, copied.DataDir)
+
+	cfg.ListenRaft = raftio.ParseAddress(original.RaftAddr()).HostPort
+	original = startLocal(t, cfg)
+	copied.BootstrapExpect, copied.Join = 0, []string{original.GossipAddr()}
+	for range 2 {
+		wantError(t, "copy", startError(t, copied), "has not lost its quorum", cfg.ListenRaft)
+		mustRecover(t, copied.DataDir)
+	}
+	clientOf(t, original).put("b", 200)
+
+	// A node with an empty directory at the same address is no old voter.
+	original.Kill()
+	cfg.DataDir = filepath.Join(t.TempDir(), "empty")
+	startLocal(t, cfg)
+	copied.BootstrapExpect, copied.Join = 1, nil
+	clientOf(t, startLocal(t, copied)).used("b")
 }

@@ -94,10 +94,10 @@ func readNodeID(dir string) (string, error) {
 type recovery struct {
 	dir   string
 	state *fsm.FSM
-	// found is the last index in the directory, and end describes the new snapshot.
-	found  uint64
-	end    raftio.LogEnd
-	result RecoverResult
+	// end describes the new snapshot.
+	end        raftio.LogEnd
+	oldServers []raft.Server // nil if result.Repeated
+	result     RecoverResult
 }
 
 // prepareRecovery verifies a directory, and computes the recovered state in memory.
@@ -113,11 +113,12 @@ func prepareRecovery(dir string, opts RecoverOptions) (r *recovery, err error) {
 	if err := cmp.Or(r.state.Err(), err); err != nil {
 		return nil, err
 	}
-	r.found = r.end.Index
 	var applied uint64
 	r.state.View(func(s *fsm.State) {
 		point, recovered := s.RecoveryPoint()
-		applied, r.result.Repeated = s.Index(), recovered && point.Index == r.end.Index
+		applied = s.Index()
+		r.result.Repeated = recovered && point.Index == r.end.Index &&
+			isIn(r.end.Servers, raft.ServerID(r.result.Node))
 	})
 	if applied == 0 {
 		return nil, fmt.Errorf("node %s has no data of a cluster: use the directory of another node, "+
@@ -148,7 +149,7 @@ func (r *recovery) apply(actor fsm.Actor) error {
 		}
 	}
 	slices.Sort(r.result.Removed)
-	r.result.LastWritten = r.end.AppendedAt
+	r.oldServers, r.result.LastWritten = r.end.Servers, r.end.AppendedAt
 	r.state.View(func(s *fsm.State) { r.result.OldVersion = s.Version() })
 
 	old, _ := serverOf(r.end.Servers, self) // a leader corrects its own address
@@ -166,7 +167,7 @@ func (r *recovery) write(n int) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, stores.Close()) }()
-	if last, err := stores.LastIndex(); err != nil || last != r.found {
+	if last, err := stores.LastIndex(); err != nil || last != r.end.Stored {
 		return cmp.Or(err, raftio.ErrInUse) // a node has run since the directory was read
 	}
 	steps := r.steps(stores)
@@ -188,6 +189,9 @@ func (r *recovery) steps(stores *raftio.Stores) []func() error {
 		func() error {
 			if r.result.Repeated {
 				return nil
+			}
+			if err := writeOldVoters(r.dir, r.oldServers); err != nil {
+				return err
 			}
 			return stores.WriteSnapshot(r.state, r.end)
 		},

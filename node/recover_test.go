@@ -10,6 +10,11 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/hashicorp/go-hclog"
+	"github.com/hashicorp/raft"
+
+	"github.com/leased-io/leased/node/internal/raftio"
 )
 
 // startOnDisks starts three voters with data directories, in virtual time, and leases 30 credits.
@@ -152,6 +157,83 @@ func TestOldMajorityStops(t *testing.T) {
 		}
 		if servers := recovered.members.configuration(); !recovered.IsLeader() || len(servers) != 1 {
 			t.Errorf("the recovered cluster has the members %v", servers)
+		}
+	})
+}
+
+// TestRecoverIgnoresStaleEntries: a deposed leader had installed a snapshot, and crashed before it
+// discarded its own uncommitted entries. Recover took them for the end of the log, and refused the
+// directory.
+func TestRecoverIgnoresStaleEntries(t *testing.T) {
+	for _, store := range []string{LogStoreBolt, LogStoreWAL} {
+		synctest.Test(t, func(t *testing.T) {
+			c, dir := startOnDisks(t, store)
+			if err := c.nodes["n1"].raft.Snapshot().Error(); err != nil {
+				t.Fatal(err)
+			}
+			for _, id := range []string{"n1", "n2", "n3"} {
+				c.kill(id)
+			}
+			snapshot := appendStaleEntries(t, dir("n1"))
+			result := mustRecover(t, dir("n1"))
+			if result.LastIndex != snapshot.Index || result.LastTerm != snapshot.Term {
+				t.Errorf("%s: got %+v, want the end of snapshot %s", store, result, snapshot.ID)
+			}
+			if got := c.start("n1").Status().ClusterID; got != result.Cluster {
+				t.Errorf("%s: got cluster %s, want %s", store, got, result.Cluster)
+			}
+			if got := used(t, c.leader("")); got != 30 {
+				t.Errorf("%s: used: got %d, want 30", store, got)
+			}
+		})
+	}
+}
+
+// appendStaleEntries replaces the log after the newest snapshot by entries of an earlier term.
+func appendStaleEntries(t *testing.T, dir string) *raft.SnapshotMeta {
+	t.Helper()
+	stores, err := raftio.OpenStores(dir, "", hclog.NewNullLogger())
+	if err != nil {
+		t.Fatal(err)
+	}
+	list, err := stores.Snapshots.List()
+	if err != nil {
+		t.Fatal(err)
+	}
+	entries := make([]*raft.Log, 10)
+	for i := range entries {
+		entries[i] = &raft.Log{
+			Index: list[0].Index + 1 + uint64(i), Term: list[0].Term - 1, Type: raft.LogNoop,
+		}
+	}
+	err = errors.Join(stores.DeleteLog(), stores.Logs.StoreLogs(entries), stores.Close())
+	if err != nil {
+		t.Fatal(err)
+	}
+	return list[0]
+}
+
+// TestRecoverFromNewcomer: a node that had received only the snapshot of an earlier recovery was
+// reported as recovered, though it was not in that snapshot's configuration and could never lead.
+func TestRecoverFromNewcomer(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, dir := startOnDisks(t, LogStoreBolt)
+		for _, id := range []string{"n1", "n2", "n3"} {
+			c.kill(id)
+		}
+		first := mustRecover(t, dir("n1"))
+		err := errors.Join(os.CopyFS(dir("n4"), os.DirFS(dir("n1"))),
+			writeDurably(filepath.Join(dir("n4"), idFile), "n4"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := mustRecover(t, dir("n4")); got.Repeated || got.OldCluster != first.Cluster {
+			t.Fatalf("got %+v, want a successor of %s", got, first.Cluster)
+		}
+		c.join("n4")
+		c.voters("n4")
+		if got := used(t, c.leader("")); got != 30 {
+			t.Errorf("used: got %d, want 30", got)
 		}
 	})
 }

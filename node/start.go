@@ -68,8 +68,8 @@ func Start(ctx context.Context, cfg Config) (*Node, error) {
 	n.log = cmp.Or(cfg.Logger, slog.Default())
 	// Each step needs what the steps before it have made.
 	for _, step := range []func(context.Context) error{
-		n.openStores, n.listen, n.startRaft, n.startFinder, n.foundStatic, n.startMembership,
-		n.startProbes,
+		n.openStores, n.checkQuorumLost, n.listen, n.startRaft, n.startFinder, n.foundStatic,
+		n.startMembership, n.startProbes,
 	} {
 		err := ctx.Err()
 		if err == nil {

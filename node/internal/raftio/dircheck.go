@@ -260,10 +260,7 @@ func (v *verifier) visit(index uint64, read func(*raft.Log) error) error {
 		v.hasMarked = entry.Term == v.want.Snapshot.Term
 	}
 	v.found.LastIndex, v.maxTerm = index, max(v.maxTerm, entry.Term)
-	if v.fsm != nil && index > snapshot {
-		v.end.add(&entry)
-	}
-	if v.fsm != nil && index > snapshot && entry.Type == raft.LogCommand {
+	if v.fsm != nil && index > snapshot && v.end.add(&entry) && entry.Type == raft.LogCommand {
 		v.fsm.Apply(&entry)
 	}
 	return nil

@@ -14,20 +14,29 @@ type LogEnd struct {
 	// AppendedAt is the leader's wall time for the entry, or zero if it is not known.
 	AppendedAt time.Time
 	Servers    []raft.Server // the configuration as of the entry
+	// Stored is the last index in the stores. It exceeds Index if the log ends with stale entries.
+	Stored uint64
 }
 
-// add moves the end to the next entry of the log.
-func (e *LogEnd) add(entry *raft.Log) {
+// add moves the end to the next entry of the log, and reports whether it did. Terms never decrease
+// along a log, so an entry of an earlier term is stale: a deposed leader appended it, and the
+// server has installed a snapshot since.
+func (e *LogEnd) add(entry *raft.Log) bool {
+	if entry.Term < e.Term {
+		return false
+	}
 	e.Index, e.Term, e.AppendedAt = entry.Index, entry.Term, entry.AppendedAt
 	if entry.Type == raft.LogConfiguration {
 		e.Servers = raft.DecodeConfiguration(entry.Data).Servers
 	}
+	return true
 }
 
 // ReplayToEnd is ReplayStopped, and also returns the end of the log: the zero value if it is empty.
 func ReplayToEnd(dir string, fsm raft.FSM, log hclog.Logger) (LogEnd, error) {
 	v := &verifier{dir: dir, fsm: fsm}
 	err := v.run(log)
+	v.end.Stored = max(v.found.LastIndex, v.found.Snapshot.Index)
 	return v.end, err
 }
 
