@@ -17,3 +17,5 @@ func useVersion7(context.Context, *client.Client, *holders, string) error { retu
 func readVersion7(context.Context, *client.Client) (*version7State, error) { return nil, nil }
 
 func writeFormat2Backup(string) error { return nil }
+
+func writeViolations(string) error { return nil }

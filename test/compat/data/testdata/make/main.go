@@ -45,6 +45,7 @@ func main() {
 		"trace":        record(filepath.Join(out, "trace")),
 		"budget files": parse(out),
 		"backup":       writeFormat2Backup(out),
+		"violations":   writeViolations(out),
 	} {
 		if err != nil {
 			fmt.Fprintf(os.Stderr, "make: %s: %v\n", name, err)
