@@ -2,6 +2,7 @@ package fsm_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"reflect"
 	"testing"
@@ -24,13 +25,34 @@ func checkBackup(t *testing.T, source *fsm.State) {
 	restored := newClusterLike(source)
 	var err error
 	synctest.Test(t, func(t *testing.T) { err = backUpAndRestore(t.Context(), source, restored) })
+	checkInvariants(restored)
+	if errors.Is(err, errSkipped) && overridesAdoptedSpan(source) {
+		return
+	}
 	if err != nil {
 		failf("%v", err)
 	}
-	checkInvariants(restored)
 	for _, compare := range comparisons {
 		compare(source, restored)
 	}
+}
+
+var errSkipped = errors.New("the restore skipped something")
+
+// overridesAdoptedSpan reports whether an override for all keys fits a token bucket only because
+// that has kept the span of an earlier definition. A restore skips such an override, and says so.
+func overridesAdoptedSpan(s *fsm.State) bool {
+	for _, b := range s.Budgets(s.T()) {
+		fresh := definition(b.Budget).Canonical()
+		for _, o := range b.Overrides {
+			if l := b.Limits[o.Limit].Limit; o.Amount > 0 && l.Lease != fresh.Limits[o.Limit].Lease {
+				if l.Lease = fresh.Limits[o.Limit].Lease; l.Validate() != nil {
+					return true
+				}
+			}
+		}
+	}
+	return false
 }
 
 // newClusterLike returns an empty cluster of the latest version with the clocks of s.
@@ -64,7 +86,7 @@ func backUpAndRestore(ctx context.Context, source, target *fsm.State) error {
 	return withClient(target, func(c *admin.Client) error {
 		result, err := c.RestoreWith(ctx, b, admin.RestoreOptions{ResumeUsage: true})
 		if err == nil && len(result.Skipped) > 0 {
-			err = fmt.Errorf("the restore skipped %q", result.Skipped)
+			err = fmt.Errorf("%w: %q", errSkipped, result.Skipped)
 		}
 		return err
 	})
@@ -139,7 +161,9 @@ func compareUsage(what string, put budget.Limit, was, is fsm.LimitStatus) {
 		// A backup has the missing tokens, which include those that a raised burst still lacks. It
 		// drops the fraction of a token. A restore raises the burst of an override anew.
 		forgotten := is.Used < min(was.Used, l.Burst)-1 && is.Left > was.Left+1
-		if forgotten || is.Left < min(was.Left, put.Burst)-1 {
+		// A key's bucket that fills more slowly than the budget's counts as drained.
+		withheld := is.Left < min(was.Left, put.Burst)-1 && l.Memory() <= put.Memory()
+		if forgotten || withheld {
 			failf("after a restore: bucket of %s:\nwas %+v\nis  %+v", what, was, is)
 		}
 	case l.Concurrent(): // a restore takes no more slots than the limit has now

@@ -12,12 +12,14 @@ import (
 func init() {
 	register(
 		generator{"put budget", 5, func(w *world) { w.putBudget(w.budgetName()) }},
-		generator{"edit budget", 8, (*world).editBudget},
-		generator{"edit bucket often", 1, (*world).editBucketOften},
+		generator{"edit budget", 8, func(w *world) { w.editBudget(w.budget()) }},
+		generator{"edit bucket often", 3, (*world).editBucketOften},
+		generator{"edit bucket with plans", 4, (*world).editBucketWithPlans},
 		generator{"delete budget", 2, (*world).deleteBudget},
-		generator{"set limit", 8, (*world).setLimit},
+		generator{"set limit", 8, func(w *world) { w.setLimit(w.budget()) }},
 		generator{"set keys", 10, (*world).setKeys},
 		generator{"credit", 10, (*world).credit},
+		generator{"credit largest limit", 1, (*world).creditLargestLimit},
 	)
 }
 
@@ -25,6 +27,7 @@ func init() {
 const (
 	childBudget  = "api"
 	parentBudget = "org"
+	otherBudget  = "other"
 	testZone     = "Asia/Kolkata"
 )
 
@@ -125,6 +128,9 @@ func (w *world) limitAmount(b budget.Budget) budget.LimitAmount {
 	switch {
 	case w.oneIn(10):
 		a.Amount = 0
+	case l.Refills() && l.Validate() == nil && w.oneIn(2): // the largest burst that is allowed
+		a.Burst = budget.MaxAmount
+		a = a.Resolve(l)
 	case l.Refills() && w.oneIn(2):
 		a.Burst = scaled(pick(w, l.Burst, a.Amount))
 	}
@@ -186,14 +192,14 @@ func (w *world) putBudget(name string) budget.Budget {
 }
 
 // editBudget changes one limit of a budget, or its plans, or both.
-func (w *world) editBudget() {
-	b, revision := w.budget()
+func (w *world) editBudget(b budget.Budget, revision uint64) {
 	l := &b.Limits[w.IntN(len(b.Limits))]
 	switch w.IntN(5) {
 	case 0:
 		*l = w.limit(l.Metric)
 	case 1:
 		l.Amount, l.Burst, l.Lease, l.Blocked = 0, 0, 0, true
+		b.Plans = w.plans(b)
 	case 2, 3:
 		l.Amount = min(max(1, l.Amount*pick[budget.Credits](w, 2, 3, 5, 8)/4), budget.MaxAmount)
 		l.Lease, l.Blocked = 0, false
@@ -204,26 +210,45 @@ func (w *world) editBudget() {
 	w.batch(fsm.Command{PutBudget: &fsm.PutBudget{Budget: b, Expect: w.expect(revision)}})
 }
 
+// editBucketWithPlans changes the time in which a token bucket fills, which bounds its plans.
+func (w *world) editBucketWithPlans() {
+	l := budget.Limit{Metric: "tokens", Kind: budget.KindBucket, Amount: 600, Per: 5 * time.Minute,
+		Burst: pick[budget.Credits](w, 50, 300)}
+	b := budget.Budget{Name: otherBudget, Keyed: true, Limits: []budget.Limit{l}}
+	b.Plans = w.plans(b)
+	w.commit(fsm.Command{PutBudget: &fsm.PutBudget{Budget: b}})
+	w.batch(fsm.Command{SetLimit: &fsm.SetLimit{Budget: b.Name, Metric: l.Metric, Burst: l.Burst,
+		Amount: pick[budget.Credits](w, 300, 1200), For: w.lifetime()}})
+	w.advance()
+	w.editBudget(b.Canonical(), 0)
+}
+
 // editBucketOften adjusts the rate of a token bucket many times while it fills, and sometimes gives
 // a plan its own rate or takes that away. So the lists of earlier rates fill up.
 func (w *world) editBucketOften() {
 	l := budget.Limit{Metric: "tokens", Kind: budget.KindBucket, Per: time.Hour}
-	b := budget.Budget{Name: childBudget, Keyed: true}
+	b := budget.Budget{Name: pick(w, childBudget, otherBudget), Keyed: true}
 	if w.isVersion7() {
 		b.Plans = []budget.Plan{{Name: planNames[0]}, {Name: planNames[1]}}
 	}
-	for i := range pick[budget.Credits](w, 6, 6, 30, 70) {
-		w.now = w.now.Add(pick(w, 0, time.Second, time.Second, time.Second, time.Second))
+	edits := pick[budget.Credits](w, 3, 3, 3, 3, 3, 3, 3, 3, 3, 6, 30, 70)
+	for i := range edits {
+		last := i == edits-1 && w.oneIn(2) // it changes the plan at the instant of another edit
+		if !last && !w.oneIn(5) {
+			w.now = w.now.Add(time.Second)
+		}
 		l.Amount = 1000 + i
 		if b.Limits = []budget.Limit{l}; len(b.Plans) > 0 {
 			p := &b.Plans[1]
-			if p.Limits = nil; w.oneIn(8) {
+			if p.Limits = nil; last || w.oneIn(8) {
 				p.Limits = []budget.LimitAmount{{Metric: l.Metric, Amount: 5000}}
 			}
 		}
 		w.commit(fsm.Command{PutBudget: &fsm.PutBudget{Budget: b}})
 	}
-	w.now = w.now.Add(pick(w, 0, 2*time.Hour))
+	if w.oneIn(2) {
+		w.now = w.now.Add(2 * time.Hour) // the earlier rates are forgotten
+	}
 }
 
 func (w *world) deleteBudget() {
@@ -239,8 +264,7 @@ func (w *world) lifetime() time.Duration {
 	return pick(w, 0, 0, 2*time.Second, 30*time.Second, time.Hour)
 }
 
-func (w *world) setLimit() {
-	b, revision := w.budget()
+func (w *world) setLimit(b budget.Budget, revision uint64) {
 	a := w.limitAmount(b)
 	c := &fsm.SetLimit{Budget: b.Name, Metric: a.Metric, Per: a.Per, Kind: a.Kind,
 		Expect: w.expect(revision), Clear: w.oneIn(4)}
@@ -293,4 +317,19 @@ func (w *world) credit() {
 			failf("credited %d, more than %d", done.Credited, c.Amount)
 		}
 	}
+}
+
+// creditLargestLimit credits an account that has no room for a credit below budget.MaxAmount.
+func (w *world) creditLargestLimit() {
+	l := budget.Limit{Metric: "tokens", Per: time.Hour,
+		Kind:   pick(w, budget.KindBucket, budget.KindBucket, budget.KindSliding, budget.KindWindow),
+		Amount: budget.MaxAmount - pick[budget.Credits](w, 0, 5)}
+	id := len(w.log)
+	w.commit(fsm.Command{PutBudget: &fsm.PutBudget{Budget: budget.Budget{Name: otherBudget,
+		Limits: []budget.Limit{l}}}})
+	w.commit(fsm.Command{Reserve: &fsm.Reserve{ID: fsm.ReservationID{0, byte(id)},
+		Whom: fsm.OpenSession{Budget: otherBudget}, Cost: []fsm.Cost{{Name: l.Metric, N: w.amount(10)}},
+		Lifetime: time.Minute}})
+	w.commit(fsm.Command{Credit: &fsm.Credit{ID: strconv.Itoa(id), Budget: otherBudget,
+		Amount: w.amount(7, 200)}})
 }

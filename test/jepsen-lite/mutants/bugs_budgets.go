@@ -18,7 +18,7 @@ var budgetMutants = []Mutant{
 	{
 		Name: "keys-change-in-place", Rule: "Books", By: Pure,
 		Means: "a budget that gets or loses its keys keeps its accounts",
-		Edits: []Edit{{"fsm.State.putBudget", "if 4 of 11 > condition", left}},
+		Edits: []Edit{{"fsm.State.putBudget", "if 3 of 10 > condition", left}},
 	},
 	{
 		Name: "no-tombstone", Rule: "Books", By: Pure,

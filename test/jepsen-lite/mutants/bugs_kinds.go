@@ -169,17 +169,17 @@ var bucketMutants = []Mutant{
 	{
 		Name: "bucket-of-many-changes-is-fast", Rule: "Books", By: Pure,
 		Means: "of more changes than are remembered, the oldest two merge into one with the higher rate",
-		Edits: []Edit{{"fsm.withPace", "assign 3 of 5 > call", toMore}},
+		Edits: []Edit{{"fsm.mergeOldest", "assign 2 of 3 > call", toMore}},
 	},
 	{
 		Name: "bucket-of-many-changes-is-large", Rule: "Books", By: Pure,
 		Means: "of more changes than are remembered, the oldest two merge into one with the larger burst",
-		Edits: []Edit{{"fsm.withPace", "assign 4 of 5 > call", toMore}},
+		Edits: []Edit{{"fsm.mergeOldest", "assign 3 of 3 > call", toMore}},
 	},
 	{
 		Name: "bucket-changes-forgotten", Rule: "Books", By: Pure,
 		Means: "with each roll a bucket forgets the rates that it had before it was changed",
-		Edits: []Edit{{"fsm.limit.roll", "return 1 of 2 > compare", "$1 <= max($2, t)"}},
+		Edits: []Edit{{"fsm.limit.roll", "assign 12 of 12", "$1 = pacesAfter(l.paces, max(kept, t))"}},
 	},
 	{
 		Name: "bucket-fresh-is-full", Rule: "Books", By: Pure,

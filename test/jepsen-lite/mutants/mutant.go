@@ -71,7 +71,7 @@ func All() []Mutant {
 		slotMutants, familyMutants,
 		overrideMutants, calendarMutants, sharedMutants,
 		nodeMutants, streamMutants, logMutants, identityMutants, reservationMutants,
-		damageMutants,
+		damageMutants, loadMutants,
 		creditMutants, accountingMutants,
 		historyMutants, replicaMutants, failoverMutants, harmlessMutants,
 	)
