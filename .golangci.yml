@@ -128,10 +128,11 @@ linters:
             - github.com/leased-io/leased/lease$
             - github.com/leased-io/leased/trace$
             - github.com/leased-io/leased/internal/unreplicated$
-        # The differential tests run fsm and the twin side by side.
+        # The differential tests run fsm and the twin side by side. The random log test may import
+        # everything, because it backs up through the API.
         fsm-test:
           list-mode: lax
-          files: ["${base-path}/fsm/**_test.go"]
+          files: ["${base-path}/fsm/**_test.go", "!${base-path}/fsm/random_*_test.go"]
           deny:
             - pkg: github.com/leased-io/leased
               desc: the tests of fsm import budget, lease, trace and spec/twin only
