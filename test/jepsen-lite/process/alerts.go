@@ -41,8 +41,13 @@ func (s *stage) fireAlerts(ctx context.Context) {
 	s.single, singleErr = s.startAlone(singleCluster, 1)
 	early, earlyErr := s.startAlone(earlyCluster, s.o.Nodes)
 	err := errors.Join(singleErr, earlyErr)
+	var scheduler *proc
+	var backupMetrics string
 	if err == nil {
-		s.prometheus, err = s.observe(scraped{"", s.nodes},
+		scheduler, backupMetrics, err = s.scheduleBackups()
+	}
+	if err == nil {
+		s.prometheus, err = s.observe(backupMetrics, scraped{"", s.nodes},
 			scraped{singleCluster, []*member{s.single}}, scraped{earlyCluster, []*member{early}})
 	}
 	if err != nil {
@@ -59,7 +64,7 @@ func (s *stage) fireAlerts(ctx context.Context) {
 	s.drawPanels(ctx)
 	s.breakAll(ctx, leaderCauses)
 	s.wantCauses()
-	for _, p := range []*proc{s.prometheus.proc, s.single.proc, early.proc} {
+	for _, p := range []*proc{s.prometheus.proc, s.single.proc, early.proc, scheduler} {
 		p.kill()
 	}
 }
@@ -79,7 +84,7 @@ func (s *stage) startAlone(name string, expect int) (*member, error) {
 
 // stayQuiet has the cluster live through what is part of an ordinary life: nothing may fire.
 func (s *stage) stayQuiet(ctx context.Context) {
-	all := fmt.Sprintf(`count(up == 1) == %d`, len(s.nodes)+2)
+	all := fmt.Sprintf(`count(up{job="leased"} == 1) == %d`, len(s.nodes)+2)
 	if err := s.await(ctx, firesWithin, "Prometheus to see all nodes",
 		s.prometheus.has(ctx, all, true)); err != nil {
 		s.fail(judgeHarness, "%v", err)

@@ -44,9 +44,11 @@ var steadyCauses = []cause{
 
 // singleCauses are of the cluster with a single node, where they take little.
 var singleCauses = []cause{
+	{"backups-fail", []string{"LeasedBackupTooOld"}, always, false, (*stage).blockBackups},
 	{"many-budgets", []string{"LeasedTableFull"}, always, false, (*stage).fillTable},
 	{"bad-renewal", []string{"LeasedCertificateExpiring", "LeasedCertificateReloadFailed",
 		"LeasedCertificateExpired"}, always, false, (*stage).spoilRenewal},
+	{"invalid-state", []string{"LeasedStateInvalid"}, always, false, (*stage).loadInvalidState},
 }
 
 // leaderCauses take leaders away, and in the end the cluster.
@@ -86,6 +88,33 @@ func (s *stage) restartWith(m *member, change func()) func() {
 			s.fail(judgeHarness, "%v", err)
 		}
 	}
+}
+
+// backupDir is where the single node's scheduled backups go.
+func (s *stage) backupDir() string { return filepath.Join(s.o.Scratch, "backups") }
+
+// scheduleBackups starts a backup scheduler for the single node, and returns its metrics address.
+func (s *stage) scheduleBackups() (scheduler *proc, metrics string, err error) {
+	port, err := s.reservePort()
+	if err != nil {
+		return nil, "", err
+	}
+	metrics = hostPort(s.single.host.address, port)
+	scheduler, err = startProc(s.single.host, s.logs(), "backups", []string{s.o.Leased, "cluster",
+		"schedule-backups", s.backupDir(), "--endpoints", s.single.api(), "--interval", "5s",
+		"--metrics-listen", metrics})
+	return scheduler, metrics, err
+}
+
+// blockBackups takes the scheduler's directory away, as a lost mount does.
+func (s *stage) blockBackups(*member) (func(), error) {
+	return nil, os.Rename(s.backupDir(), s.backupDir()+"-lost")
+}
+
+// loadInvalidState restarts the single node from a snapshot that violates an invariant.
+func (s *stage) loadInvalidState(*member) (func(), error) {
+	m := s.single
+	return nil, s.startAnew(m, func() { m.script.ID, m.script.DataDir = "n1", s.o.InvalidDir })
 }
 
 // shortLived is the lifetime of a certificate that expires while its alerts are awaited.

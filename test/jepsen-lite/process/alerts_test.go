@@ -3,11 +3,14 @@
 package process
 
 import (
+	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/klauspost/compress/zstd"
 
 	"github.com/leased-io/leased/test/jepsen-lite/mutants"
 )
@@ -26,11 +29,34 @@ func TestAlerts(t *testing.T) {
 		Pause: time.Second, Workload: "alerts", Elect: *patience, Command: "make alerts-live",
 		Alerts: filepath.Join(root, "deploy/prometheus"),
 		Other:  otherRelease(t, root, "grants-more-than-charged")}
+	o.InvalidDir = invalidDataDir(t, root)
 	c, r := play(t, o, out(t))
 	t.Logf("\n%s", summary(t, c))
 	if bad := failing(r); len(bad) > 0 || len(r.Verdicts) == 0 {
 		t.Errorf("failed: %q\n%s", bad, o.Command)
 	}
+}
+
+// invalidDataDir unpacks the data directory that a release left with a violated invariant.
+func invalidDataDir(t *testing.T, root string) string {
+	t.Helper()
+	const fixture = "test/compat/data/testdata/88e7013e/violations.tar.zst"
+	packed, err := os.Open(filepath.Join(root, fixture))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer packed.Close()
+	archive, err := zstd.NewReader(packed)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer archive.Close()
+	untar := exec.Command("tar", "-xf", "-")
+	untar.Dir, untar.Stdin = t.TempDir(), archive
+	if out, err := untar.CombinedOutput(); err != nil {
+		t.Fatalf("%v: %s", err, out)
+	}
+	return filepath.Join(untar.Dir, "n1")
 }
 
 // otherRelease builds the product with another version and a planted bug.

@@ -42,6 +42,8 @@ type Options struct {
 	// nothing else. Other is then a binary of another release, whose books have a bug.
 	Alerts string `json:"alerts,omitempty"`
 	Other  string `json:"other,omitempty"`
+	// InvalidDir is, with Alerts, the data directory of a node n1 whose state violates an invariant.
+	InvalidDir string `json:"invalid_dir,omitempty"`
 	// Elect is how long a healed cluster may take to have a leader that all follow, the start of
 	// its processes included; zero: electBound.
 	Elect time.Duration `json:"elect,omitempty"`

@@ -40,8 +40,9 @@ type scraped struct {
 	nodes   []*member
 }
 
-// observe starts a Prometheus that has the campaign's rules.
-func (s *stage) observe(clusters ...scraped) (*prometheus, error) {
+// observe starts a Prometheus that has the campaign's rules. It scrapes the clusters, and the
+// backup scheduler at an address.
+func (s *stage) observe(scheduler string, clusters ...scraped) (*prometheus, error) {
 	rules := filepath.Join(s.o.Alerts, rulesFile)
 	text, err := os.ReadFile(rules)
 	if err != nil {
@@ -63,6 +64,8 @@ scrape_configs:
 			config += fmt.Sprintf("    - {targets: [%q], labels: {cluster: %q}}\n", m.http(), c.cluster)
 		}
 	}
+	config += fmt.Sprintf("  - {job_name: leased-backup, static_configs: [{targets: [%q]}]}\n",
+		scheduler)
 	port, portErr := s.reservePort()
 	h, hostErr := s.newHost(observer, false)
 	err = errors.Join(portErr, hostErr, os.MkdirAll(dir, 0o755),
