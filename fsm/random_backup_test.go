@@ -26,7 +26,7 @@ func checkBackup(t *testing.T, source *fsm.State) {
 	var err error
 	synctest.Test(t, func(t *testing.T) { err = backUpAndRestore(t.Context(), source, restored) })
 	checkInvariants(restored)
-	if errors.Is(err, errSkipped) && overridesAdoptedSpan(source) {
+	if errors.Is(err, errSkipped) && hasUnfitOverride(source) {
 		return
 	}
 	if err != nil {
@@ -39,16 +39,21 @@ func checkBackup(t *testing.T, source *fsm.State) {
 
 var errSkipped = errors.New("the restore skipped something")
 
-// overridesAdoptedSpan reports whether an override for all keys fits a token bucket only because
-// that has kept the span of an earlier definition. A restore skips such an override, and says so.
-func overridesAdoptedSpan(s *fsm.State) bool {
+// hasUnfitOverride reports whether a token bucket has an override for all keys that a new bucket
+// would reject. The old one has kept the span of an earlier definition, or accepted the override
+// before version 7. A restore skips such an override, and says so.
+func hasUnfitOverride(s *fsm.State) bool {
 	for _, b := range s.Budgets(s.T()) {
-		fresh := definition(b.Budget).Canonical()
 		for _, o := range b.Overrides {
-			if l := b.Limits[o.Limit].Limit; o.Amount > 0 && l.Lease != fresh.Limits[o.Limit].Lease {
-				if l.Lease = fresh.Limits[o.Limit].Lease; l.Validate() != nil {
-					return true
-				}
+			put := definition(b.Budget).Canonical().Limits[o.Limit]
+			if o.Amount == 0 || !put.Refills() {
+				continue
+			}
+			in := put.With(budget.LimitAmount{Amount: o.Amount, Burst: o.Burst})
+			slowest := put.With(budget.LimitAmount{Amount: min(o.Amount, put.Amount),
+				Burst: max(o.Burst, put.Burst)})
+			if past := slowest.Past(); in.Validate() != nil || past < 0 || past > fsm.MaxPast {
+				return true
 			}
 		}
 	}
