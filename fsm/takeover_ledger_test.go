@@ -265,6 +265,29 @@ func TestRestoreAddsHistoryOnce(t *testing.T) {
 	}
 }
 
+// TestRestoreKeepsHistoryOfAnEarlyBudget: a gateway has created the budget with a shorter retention
+// than the backup's. If an hour began before the restore had put the budget, that retention deleted
+// the imported history, and repeating the restore did not bring it back.
+func TestRestoreKeepsHistoryOfAnEarlyBudget(t *testing.T) {
+	const age = 100 * 24 * time.Hour
+	early, put := putKeyedB(budget.Limit{Per: time.Hour}), putKeyedB(budget.Limit{Per: time.Hour})
+	put.PutBudget.Budget.History = &budget.History{Days: 365, Keys: 10}
+	old := newLedgerRun(t, recoveryDate, nil)
+	old.must(put)
+	old.take("acme", 7, 0)
+	ledger, _ := exportLedger(t, old.s, nil)
+	imports, _ := ledgerImports(ledger, age)
+
+	r := newLedgerRun(t, recoveryDate.Add(age), nil)
+	r.must(slices.Concat([]Command{early, beginStaged}, imports)...)
+	r.wait(time.Hour)
+	r.restoreFrom(old, age)
+	r.wait(time.Hour)
+	if got, want := r.s.UsageRows("b"), old.s.UsageRows("b"); !slices.Equal(got, want) {
+		t.Errorf("the history is %q, want %q", got, want)
+	}
+}
+
 // TestRestoreKeepsTheAuditLog: the records keep their IDs, and the budgets that the restore puts do
 // not evict them.
 func TestRestoreKeepsTheAuditLog(t *testing.T) {

@@ -98,6 +98,9 @@ func (u *usage) setHour(t budget.Instant) {
 
 // expireUsage drops the hours and days whose retention has ended.
 func (s *State) expireUsage() {
+	if s.Restoring() && s.HasLedger() {
+		return // a budget that was created before the restore may not have the backup's retention yet
+	}
 	u := &s.usage
 	for name, h := range u.histories { // in any order, since histories are independent
 		if p := s.budgets[name]; p != nil {
