@@ -74,8 +74,15 @@ func (k *KeyedLimiter) repay(ids []string) {
 		if k.table.get(id) != nil {
 			continue
 		}
-		key := Key{id: id, labeled: id[0] == 0} // see encodeLabels
-		if _, hasRoom := k.add(id, key.account(), k.options.evictAfter); !hasRoom {
+		of := Key{id: id, labeled: id[0] == 0}.account() // see encodeLabels
+		if of.validate(k.parent.terms.Load().template) != nil {
+			// The key template has changed, so the account no longer exists and cannot be charged.
+			if d, found := k.debts.Take(id); found {
+				k.countEvictedDebt(d, -1)
+			}
+			continue
+		}
+		if _, hasRoom := k.add(id, of, k.options.evictAfter); !hasRoom {
 			return
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/leased-io/leased/client/admin"
 	"github.com/leased-io/leased/client/internal/fake"
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/lease"
@@ -106,6 +107,27 @@ func TestAKeyThatIsOpenedAgainOwesItsDebt(t *testing.T) {
 	}
 }
 
+// A key that is opened again first has the budget's amount, which must not cap its debt.
+func TestAnEvictedKeyWithItsOwnAmountRepays(t *testing.T) {
+	for _, amount := range []budget.Credits{10, 0} {
+		bubble(t, 1, func(t *testing.T, f *fake.Cluster, c *Client) {
+			k := openHourly(t, f, c, MaxKeys(1))
+			for key, n := range map[string]budget.Credits{"": amount, "heavy": 100, "other": 100} {
+				set := admin.LimitSetting{Metric: "requests", Key: key, Amount: n}
+				if _, err := c.Admin().SetLimit(t.Context(), "llm", set); err != nil {
+					t.Fatal(err)
+				}
+			}
+			overrun(t, k.For("heavy"))
+			decides(t, k.For("other"), 1, Allowed)
+			pass(time.Hour + time.Minute)
+			if used := f.Used("llm", "heavy", 0); used != 20 {
+				t.Errorf("default %d: charged %d in the next window, want the debt of 20", amount, used)
+			}
+		})
+	}
+}
+
 func TestAnEvictedKeyWithLabelsRepays(t *testing.T) {
 	bubble(t, 1, func(t *testing.T, f *fake.Cluster, c *Client) {
 		f.PutBudget(budget.Budget{Name: "llm", Keyed: true, Template: "{org}/{team}",
@@ -120,6 +142,25 @@ func TestAnEvictedKeyWithLabelsRepays(t *testing.T) {
 		if used := f.Used("llm", "a/b", 0); used != 20 {
 			t.Errorf("charged %d in the next window, want the debt of 20", used)
 		}
+	})
+}
+
+// After a change of the key template, the limiter opened the evicted keys of the old template again
+// and again, for debts that no account could take. Each time it evicted a caller's key.
+func TestEvictedDebtsOfAnEarlierTemplateEnd(t *testing.T) {
+	bubble(t, 1, func(t *testing.T, f *fake.Cluster, c *Client) {
+		k := openHourly(t, f, c, MaxKeys(1))
+		overrun(t, k.For("a"))
+		overrun(t, k.For("b"))
+		f.PutBudget(budget.Budget{Name: "llm", Keyed: true, Template: "{org}/{team}",
+			Limits: []budget.Limit{perHour(1000)}})
+		pass(time.Minute)
+		decides(t, k.ForLabels(map[string]string{"org": "a", "team": "c"}), 1, Allowed)
+		pass(time.Hour + time.Minute)
+		if s := k.Status(); s.EvictedInDebt != 0 {
+			t.Errorf("got %+v, want no evicted debts", s)
+		}
+		wantOwed(t, c, 0)
 	})
 }
 
