@@ -115,7 +115,7 @@ func contentOf(b admin.Backup) string {
 
 // noLedgerWarning is about a backup that an earlier release has written, or that it can restore.
 const noLedgerWarning = "warning: the backup has no unspent credits, ids of credits, debts, " +
-	"usage history or audit log: they need cluster version 8"
+	"usage history or audit log: they need cluster version 8 and a current CLI"
 
 // ledgerContent continues contentOf.
 func ledgerContent(l backup.Ledger) (text string) {

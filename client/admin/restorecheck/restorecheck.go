@@ -20,7 +20,7 @@ const stepTimeout = 2 * time.Minute
 
 // Run restores a backup into a state machine in memory, by the same calls as a real restore, and
 // checks that the resulting state is valid and survives a snapshot. It opens no socket or file, and
-// needs about as much memory as a node. The result lists what a restore would skip.
+// needs more memory than a node. The result lists what a restore would skip.
 func Run(ctx context.Context, b admin.Backup) (admin.RestoreResult, error) {
 	if err := b.Validate(); err != nil {
 		return admin.RestoreResult{}, err
