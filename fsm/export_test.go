@@ -1,6 +1,9 @@
 package fsm
 
-import "slices"
+import (
+	"slices"
+	"time"
+)
 
 // This file gives the tests of package fsm_test access to internals.
 
@@ -30,4 +33,9 @@ func (s *State) HasPlainUsage(name string, i int) bool {
 	return l.Long() && !slices.ContainsFunc(l.replaced, func(b predecessor) bool {
 		return b.otherKeys
 	})
+}
+
+// UsageClock returns the time of the usage history's clock, and whether that is set.
+func (s *State) UsageClock() (at time.Time, set bool) {
+	return s.usage.wallAt(s.t).Time(), s.usage.hour != 0
 }

@@ -71,8 +71,11 @@ func newClusterLike(s *fsm.State) *fsm.State {
 	fresh := fsm.New(nil)
 	fresh.Apply(1, 1, fsm.Entry{Open: true})
 	fresh.Apply(2, 1, fsm.Entry{Epoch: 1, Stamp: s.T(), Commands: commands})
-	fresh.Apply(3, 1, fsm.Entry{Epoch: 1, Stamp: s.T(),
-		Wall: budget.CalendarOf(startOfTest).Add(time.Duration(s.T()))})
+	wall := startOfTest.Add(time.Duration(s.T()))
+	if at, set := s.UsageClock(); set { // it may be wrong, and decides what the history keeps
+		wall = at
+	}
+	fresh.Apply(3, 1, fsm.Entry{Epoch: 1, Stamp: s.T(), Wall: budget.CalendarOf(wall)})
 	return fresh
 }
 
