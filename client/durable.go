@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/rand"
 	"encoding/hex"
+	"errors"
 	"log/slog"
 	"time"
 
@@ -130,7 +131,7 @@ func (r *HeldReservation) BeginWithin() time.Duration {
 // ErrUnknownBudget, ErrClosed, or ErrInvalid (the cost is not valid for the budget, the budget has
 // slots, or the ID belongs to another reservation). If the ID's reservation is no longer open, the
 // error is ErrSettled or ErrExpired. After ErrUnavailable the reservation may exist: call Cancel,
-// or it counts as fully used when it expires.
+// or it counts as fully used when it expires. For a denial, see DeniedError.StillReserved.
 func (r Reservations) Reserve(
 	ctx context.Context, id ReservationID, budget string, cost Cost, opts ...LimiterOption,
 ) (*HeldReservation, error) {
@@ -290,7 +291,11 @@ func (r Reservations) ask(
 	switch {
 	case err != nil:
 	case refused != nil:
-		return nil, refused, refused.error(req.GetBudget())
+		err = refused.error(req.GetBudget())
+		if denied, ok := errors.AsType[*DeniedError](err); ok {
+			denied.StillReserved = req.GetSeq() > 0
+		}
+		return nil, refused, err
 	case got.State == ReservationExpired:
 		err = ErrExpired
 	case got.State != ReservationOpen:

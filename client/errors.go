@@ -88,6 +88,10 @@ type DeniedError struct {
 	// Blocked reports that the limit's amount is 0. RetryAfter is then the remaining duration of the
 	// block, or 0 if an operator must clear it.
 	Blocked bool
+	// StillReserved reports that the ID of a durable reservation was granted earlier, too long ago to
+	// start the work now. That reservation is still open, and counts as fully used when it expires.
+	// Cancel it, unless another attempt with the same ID has started the work.
+	StillReserved bool
 }
 
 // Error names the budget, the limit, the remaining credits and when to retry.

@@ -50,10 +50,26 @@ func (l *ledger) take(
 		err = e.reserve(ctx, l.log.Reserve, most)
 	}
 	if err != nil && !l.admits(err) {
+		e.cancelLateGrant(ctx, err)
 		return nil, err
 	}
 	e.taken = true
 	return e, nil
+}
+
+// lateGrantTimeout bounds the cancellation of a grant that arrived too late.
+const lateGrantTimeout = 2 * time.Second
+
+// cancelLateGrant cancels the reservation that a denial has left open, unless other processes can
+// derive its id from the file and may be using it.
+func (e *entry) cancelLateGrant(ctx context.Context, err error) {
+	denied, ok := errors.AsType[*client.DeniedError](err)
+	if !ok || !denied.StillReserved || e.draft == e.id("file", e.file) {
+		return
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), lateGrantTimeout)
+	defer cancel()
+	_ = e.log.Cancel(ctx, e.draft) // otherwise it expires
 }
 
 // isDecision reports whether an error is a decision that nobody has waited for.

@@ -55,6 +55,9 @@ reservation that expires before it is settled counts as fully used.`,
 				if errors.Is(err, client.ErrDenied) && maxWait > 0 {
 					err = waitToReserve(ctx, c, maxWait, err, id, args[0], client.Cost(cost), options)
 				}
+				if denied, ok := errors.AsType[*client.DeniedError](err); ok && denied.StillReserved {
+					_ = c.Reservations().Cancel(ctx, id) // otherwise it expires
+				}
 				return noBudget(ctx, c, args[0], err)
 			})
 			if err != nil {

@@ -38,6 +38,10 @@ func (s *Service) reserveDurably(ctx context.Context, r Request) Decision {
 			held, err = s.awaitReservation(ctx, id, r)
 		}
 	}
+	if denied, ok := errors.AsType[*client.DeniedError](err); ok && denied.StillReserved &&
+		r.ID == "" { // with the caller's own ID, an earlier request may have started the work
+		s.abandon(ctx, id)
+	}
 	if outcome, _ := Classify(err); outcome != Allowed && outcome != Denied && outcome != Invalid {
 		if ctx.Err() != nil && r.ID == "" {
 			s.abandon(ctx, id)
