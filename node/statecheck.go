@@ -75,16 +75,34 @@ func (c *stateCheck) run(ctx context.Context, machine *fsm.FSM, interval time.Du
 			return
 		}
 		var index uint64
-		var violation error
-		machine.View(func(s *fsm.State) {
-			if index = s.Index(); index > checkedAt {
-				violation = recovered(func() error { return fsm.Check(s) })
-			}
-		})
-		if index > checkedAt {
+		machine.View(func(s *fsm.State) { index = s.Index() })
+		if index <= checkedAt {
+			return
+		}
+		if violation, err := checkCopy(machine); err == nil { // otherwise the violation stands
 			c.record(index, violation)
 		}
 	})
+}
+
+// checkCopy checks the invariants of a copy of the state. Checking the state itself would block all
+// grants for a time that grows with the number of accounts.
+func checkCopy(machine *fsm.FSM) (violation, err error) {
+	image, err := machine.Snapshot()
+	if err != nil {
+		return nil, err
+	}
+	defer image.Release()
+	r, w := io.Pipe()
+	var writing sync.WaitGroup
+	writing.Go(func() { _ = w.CloseWithError(image.Persist(plainSink{w})) }) // always nil
+	defer writing.Wait()
+	defer r.Close() // ends the writer if the reader stops early
+	err = recovered(func() (err error) {
+		_, violation, err = fsm.VerifySnapshot(r)
+		return err
+	})
+	return violation, err
 }
 
 func (c *stateCheck) conditions() (all []overview.Condition) {

@@ -41,11 +41,12 @@ func startSnapshotting(t *testing.T) (*virtualCluster, *Node) {
 // start from its snapshot.
 func TestViolationRaisesAnAlert(t *testing.T) {
 	var broken atomic.Bool
+	var checked atomic.Pointer[fsm.State]
 	original := fsm.Invariants
 	t.Cleanup(func() { fsm.Invariants = original })
 	fsm.Invariants = append(slices.Clone(original), fsm.Invariant{Name: "Planted",
-		Check: func(*fsm.State) error {
-			if broken.Load() {
+		Check: func(s *fsm.State) error {
+			if checked.Store(s); broken.Load() {
 				return errors.New("planted")
 			}
 			return nil
@@ -68,6 +69,11 @@ func TestViolationRaisesAnAlert(t *testing.T) {
 		openHolder(t, n, 2000)
 		passTime(n.cfg.SnapshotInterval + time.Second)
 		wantHealth(t, n, true)
+		n.fsm.View(func(s *fsm.State) {
+			if checked.Load() == s {
+				t.Error("the live state was checked, which blocks all grants meanwhile")
+			}
+		})
 	})
 }
 
