@@ -165,7 +165,7 @@ var failoverMutants = []Mutant{
 		Name: "node-forwarded-answers-mixed", Rule: "R9", By: Faults,
 		Means: "a follower that forwards two requests at once gives one the other's answer",
 		Edits: []Edit{
-			{"transport.call", "if 5 of 5", before(`
+			{"transport.call", "if 6 of 6", before(`
 				forwards.Add(1)
 				defer forwards.Add(-1)`)},
 			{"transport.call", "return 5 of 5", before(`
