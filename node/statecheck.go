@@ -18,8 +18,8 @@ import (
 const maxCauseLen = 2000
 
 // stateCheck verifies each snapshot before it replaces the log, and reports what it finds as health
-// conditions. No finding stops the node: all replicas have the same state, so all would stop. Causes
-// go only to the log, because they quote keys that a reader of the status may not see.
+// conditions. No finding stops the node: all replicas have the same state, so all would stop.
+// Causes go only to the log, because they quote keys that a reader of the status may not see.
 type stateCheck struct {
 	log *slog.Logger
 

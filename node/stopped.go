@@ -39,8 +39,8 @@ func CopyState(dir string, to io.Writer) error {
 }
 
 // VerifyDataDir reads all of cfg.DataDir, and changes nothing. If a file is missing or corrupt, so
-// that Start would refuse the directory, it returns that error, which names the file and the remedy.
-// It returns nil for a directory that is intact, new, in use or not accessible.
+// that Start would refuse the directory, it returns that error, which names the file and the
+// remedy. It returns nil for a directory that is intact, new, in use or not accessible.
 func VerifyDataDir(cfg Config) error {
 	err := raftio.ReplayStopped(cfg.DataDir, nil, raftio.NewLogger(slog.New(slog.DiscardHandler)))
 	if _, isDamage := errors.AsType[*raftio.DamageError](err); isDamage {
