@@ -33,4 +33,11 @@ var damageMutants = []Mutant{
 		Edits: []Edit{{"node/internal/raftio.verifier.checkVotes", "case 5 of 10",
 			"$; v.exact = v.want != nil"}},
 	},
+	{
+		Name: "unloadable-snapshot-is-kept", Rule: "R8", By: Tested,
+		Means: "a snapshot that cannot be loaded replaces the previous one and the log",
+		Test:  Test{"node", "TestUnloadableSnapshotReplacesNothing"},
+		Edits: []Edit{{"node/internal/raftio.verifiedSink.Close", "if 2 of 2",
+			"s.err = s.SnapshotSink.Close()"}},
+	},
 }
