@@ -54,7 +54,8 @@ With --once, the command takes one backup, deletes old ones and exits, for cron 
 				return err
 			}
 			s, err := backupschedule.New(backupschedule.Config{Dir: args[0], Interval: f.interval,
-				Keep: f.keep, Logger: log, Fetch: to.fetchBackup, Store: storeVerifiedBackup})
+				Keep: f.keep, Logger: log, Fetch: to.fetchBackup, Store: storeVerifiedBackup,
+				Check: checkBackupFile})
 			if err != nil {
 				return failf(exitUsage, "backup directory: %w", err)
 			}
@@ -140,5 +141,11 @@ func storeVerifiedBackup(path string, data []byte) error {
 		return err
 	}
 	_, _, err := verifyBackup(context.Background(), path, nil)
+	return err
+}
+
+// checkBackupFile checks a file's format and checksum.
+func checkBackupFile(path string) error {
+	_, err := readBackup(path, nil, "the backup is invalid")
 	return err
 }

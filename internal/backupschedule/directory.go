@@ -31,8 +31,10 @@ type file struct {
 	temporary bool
 }
 
+func shortID(cluster string) string { return fmt.Sprintf("%.8s", cmp.Or(cluster, "00000000")) }
+
 func newFile(cluster string, taken time.Time) file {
-	f := file{cluster: fmt.Sprintf("%.8s", cmp.Or(cluster, "00000000")), taken: taken}
+	f := file{cluster: shortID(cluster), taken: taken}
 	f.name = fmt.Sprintf("leased-%s-%s.json", taken.UTC().Format(timeLayout), f.cluster)
 	return f
 }

@@ -36,16 +36,19 @@ type Config struct {
 	// Store writes a file atomically, and fails unless the file can be restored. Its temporary file
 	// must be named "." + the file's name + any suffix.
 	Store func(path string, data []byte) error
+	// Check fails unless a file is an intact backup.
+	Check func(path string) error
 }
 
 // Schedule owns the backups in one directory. It is a prometheus.Collector.
 type Schedule struct {
 	cfg      Config
+	found    file         // the newest intact backup at the start; zero if there was none
 	newest   atomic.Int64 // when the newest backup was started, in Unix seconds; 0: there is none
 	failures atomic.Uint64
 }
 
-// New creates the directory if necessary, and finds the newest backup in it.
+// New creates the directory if necessary, and finds the newest intact backup in it.
 func New(cfg Config) (*Schedule, error) {
 	if err := os.MkdirAll(cfg.Dir, 0o700); err != nil {
 		return nil, err
@@ -57,7 +60,8 @@ func New(cfg Config) (*Schedule, error) {
 	s, now := &Schedule{cfg: cfg}, time.Now()
 	for _, f := range files {
 		// A file from the future, written under a wrong clock, must not suspend backups and the alert.
-		if !f.temporary && !f.taken.After(now) {
+		if !f.temporary && !f.taken.After(now) && cfg.Check(filepath.Join(cfg.Dir, f.name)) == nil {
+			s.found = f
 			s.newest.Store(f.taken.Unix())
 			break
 		}
@@ -67,7 +71,7 @@ func New(cfg Config) (*Schedule, error) {
 
 // Run takes each backup when it is due, and retries after a failure, until ctx ends.
 func (s *Schedule) Run(ctx context.Context) {
-	wait := time.Until(time.Unix(s.newest.Load(), 0).Add(s.cfg.Interval))
+	wait := s.firstWait(ctx)
 	for {
 		select {
 		case <-ctx.Done():
@@ -89,6 +93,20 @@ func (s *Schedule) Run(ctx context.Context) {
 			s.cfg.Logger.Error("backup failed", "error", err, "retry_in", wait)
 		}
 	}
+}
+
+// firstWait returns the time until the first backup is due. The backup that New found defers it,
+// unless the cluster turns out to be another one.
+func (s *Schedule) firstWait(ctx context.Context) time.Duration {
+	due := s.found.taken.Add(s.cfg.Interval)
+	if !due.After(time.Now()) {
+		return 0
+	}
+	if cluster, _, err := s.cfg.Fetch(ctx); err == nil && shortID(cluster) != s.found.cluster {
+		s.newest.Store(0)
+		return 0
+	}
+	return time.Until(due)
 }
 
 // BackUp takes one backup, and then deletes the cluster's oldest backups beyond Config.Keep. It

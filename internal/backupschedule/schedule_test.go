@@ -48,6 +48,12 @@ func (f *fixture) run(d time.Duration) *Schedule {
 			defer f.mu.Unlock()
 			return f.cluster, []byte("backup"), f.fetchErr
 		},
+		Check: func(path string) error {
+			if data, err := os.ReadFile(path); string(data) != "backup" {
+				return errors.Join(errors.New("not a backup"), err)
+			}
+			return nil
+		},
 		Store: func(path string, data []byte) error {
 			f.mu.Lock()
 			defer f.mu.Unlock()
@@ -145,10 +151,20 @@ func TestAnotherClusterDisplacesNothing(t *testing.T) {
 	inBubble(t, func(f *fixture) {
 		f.run(90 * time.Minute)
 		f.set("bbbbbbbb1234", nil, nil)
-		f.run(5 * time.Hour)
+		f.run(5*time.Hour + time.Minute)
 		other := func(clock string) string { return strings.ReplaceAll(backupAt(clock), "aaaa", "bbbb") }
 		f.wantFiles(backupAt("000000"), backupAt("010000"),
-			other("040000"), other("050000"), other("060000"))
+			other("043000"), other("053000"), other("063000"))
+	})
+}
+
+// An empty file with a recent name deferred the next backup, and silenced the alert.
+func TestDamagedFileIsNoBackup(t *testing.T) {
+	inBubble(t, func(f *fixture) {
+		f.run(time.Minute)
+		f.create(backupAt("000000"))
+		f.wantMetrics(f.run(time.Minute), time.Minute, 0)
+		f.wantFiles(backupAt("000000"), backupAt("000100"))
 	})
 }
 
