@@ -51,6 +51,12 @@ func (s *State) putBudget(c *PutBudget) Result {
 	case !exists && len(s.budgets) >= s.bounds.budgets:
 		return full("budgets", s.bounds.budgets)
 	}
+	return s.storeBudget(old, b)
+}
+
+// storeBudget puts the valid, canonical budget b in place of old, which may be nil.
+func (s *State) storeBudget(old *policy, b budget.Budget) Result {
+	exists := old != nil
 	if refused, is := s.calendarRefusal(b); is {
 		return refused
 	}

@@ -99,7 +99,11 @@ func (r *retirement) deficitOf(a *budget.Account) budget.Out {
 	if a == nil || r.generation == 0 || !r.limit.Refills() {
 		return budget.Out{}
 	}
-	return budget.Out{Until: a.At, N: max(0, r.limit.forAccount("", a).Burst-a.Tokens-a.Charged())}
+	burst := r.limit.forAccount("", a).Burst
+	if r.limit.missedDrain(a) {
+		return budget.Out{Until: r.limit.rates.DrainedAt, N: burst}
+	}
+	return budget.Out{Until: a.At, N: max(0, burst-a.Tokens-a.Charged())}
 }
 
 // sumDeficits returns the deficits of all keys as one charge.

@@ -68,6 +68,8 @@ const (
 	featureCarriedCredits   = feature(version8) // credits survive edits: credit_carry.go
 	featureBackupPermission = feature(version8) // access.Client.Backup
 	featureBucketRepairs    = feature(version8) // plans and credits fit their buckets: repair.go
+	featureRestoredSpans    = feature(version8) // restored overrides always fit: takeover_span.go
+	featureDeferredDrain    = feature(version8) // slow buckets resume with their usage: key_drain.go
 )
 
 // The cluster versions that introduced optional command fields. FSM.Gate checks all of them.

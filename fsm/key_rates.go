@@ -15,7 +15,7 @@ import (
 // fills in at most 64 windows. The rest allows for rounding.
 const maxKeyPast = 65*budget.MaxFillRatio + 2
 
-// keyRates is the state that a token bucket has only if plans or keys have had their own rates.
+// keyRates is the state that a token bucket needs for plans and keys with their own rates.
 type keyRates struct {
 	// Fill is at least the time in which the bucket of any plan or key has ever filled. An idle
 	// account is kept for that long, because a key without an account has a full bucket.
@@ -23,6 +23,10 @@ type keyRates struct {
 	// DrainedAt is when the last leases of a lost cluster or limit ended, or 0. The limit opened when
 	// its own bucket had refilled from then on. Slower buckets were not full yet.
 	DrainedAt budget.Instant `cbor:"2,keyasint,omitempty"`
+	// DeferDrain is set while the accounts of a closed limit ignore DrainedAt, and OpenedAt is when
+	// such a limit opened, if it has a DrainedAt: see key_drain.go. Both are zero before version 8.
+	DeferDrain bool           `cbor:"3,keyasint,omitempty"`
+	OpenedAt   budget.Instant `cbor:"4,keyasint,omitempty"`
 }
 
 // noteRate records that a plan or key has the amount a.
@@ -62,7 +66,7 @@ func (l *limit) ratePaces(key string) (paces []budget.Pace) {
 	if o := l.ownOverride(k); o == nil || o.amount == 0 {
 		paces = l.planPaces(k.plan)
 	}
-	if at := l.drainedAt(); at > 0 {
+	if at := l.drainedAt(); at > 0 && !l.rates.DeferDrain {
 		if in := l.forKey(key); in.Memory() > l.Memory() {
 			paces = append([]budget.Pace{{Until: at, Amount: in.Amount}}, pacesAfter(paces, at)...)
 		}
@@ -124,6 +128,9 @@ func (l *limit) advancedAtKeyRate(
 		now = in.NewAccount(l.pacesOf(key), t)
 	} else {
 		now = in.Advance(*a, l.pacesOf(key), l.End(l.window-budget.Window(ago)), t)
+		if l.missedDrain(a) {
+			l.drain(key, &now)
+		}
 	}
 	now.Peak = max(now.Peak, in.Burst, now.Tokens)
 	return now

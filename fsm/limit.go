@@ -100,6 +100,7 @@ func (s *State) createLimit(b budget.Budget, want budget.Limit) *limit {
 		s.align(l)
 	}
 	s.noteLostLeases(l, true)
+	s.deferDrain(l)
 	s.limits[l.serial] = l
 	heap.Push(s.heapOf(l), l)
 	s.emitLimit(l)
@@ -235,7 +236,7 @@ func (l *limit) roll(t budget.Instant) (over []*table) {
 	l.tally.expired += l.tally.timedOut.Expire(l.End(w - 1))
 	l.endForgetting()
 	if !l.empty() {
-		l.rates.DrainedAt, l.emptyUntil = l.drainedAt(), 0
+		l.rates, l.emptyUntil = l.ratesOnceOpen(), 0
 	}
 	// Every account that is kept was asked after this instant, and a bucket without account is full.
 	// So nothing needs the paces before it.

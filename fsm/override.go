@@ -91,6 +91,13 @@ func (s *State) setLimit(c *SetLimit) Result {
 	if problem != "" {
 		return Result{Code: CodeInvalid, Detail: problem}
 	}
+	rules := s.version
+	if s.restoresBucketOverride(p.states[i], c) {
+		if res := s.fitSpan(p, i, c); res.Code != CodeDone {
+			return res
+		}
+		p, rules = s.budgets[c.Budget], restoredOverrideRules
+	}
 	l := p.states[i]
 	old := l.common
 	if c.Key != "" {
@@ -100,7 +107,7 @@ func (s *State) setLimit(c *SetLimit) Result {
 	var o *override
 	if !c.Clear {
 		var err error
-		if want, err = l.overridden(c, s.t, s.version); err != nil {
+		if want, err = l.overridden(c, s.t, rules); err != nil {
 			return Result{Code: CodeInvalid, Detail: oneLine(err)}
 		}
 		o = l.newOverride(c.Key, want.InForce(), want.Burst, s.expiryAfter(c.For))

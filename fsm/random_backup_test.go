@@ -2,7 +2,6 @@ package fsm_test
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"reflect"
 	"testing"
@@ -26,38 +25,12 @@ func checkBackup(t *testing.T, source *fsm.State) {
 	var err error
 	synctest.Test(t, func(t *testing.T) { err = backUpAndRestore(t.Context(), source, restored) })
 	checkInvariants(restored)
-	if errors.Is(err, errSkipped) && hasUnfitOverride(source) {
-		return
-	}
 	if err != nil {
 		failf("%v", err)
 	}
 	for _, compare := range comparisons {
 		compare(source, restored)
 	}
-}
-
-var errSkipped = errors.New("the restore skipped something")
-
-// hasUnfitOverride reports whether a token bucket has an override for all keys that a new bucket
-// would reject. The old one has kept the span of an earlier definition, or accepted the override
-// before version 7. A restore skips such an override, and says so.
-func hasUnfitOverride(s *fsm.State) bool {
-	for _, b := range s.Budgets(s.T()) {
-		for _, o := range b.Overrides {
-			put := definition(b.Budget).Canonical().Limits[o.Limit]
-			if o.Amount == 0 || !put.Refills() {
-				continue
-			}
-			in := put.With(budget.LimitAmount{Amount: o.Amount, Burst: o.Burst})
-			slowest := put.With(budget.LimitAmount{Amount: min(o.Amount, put.Amount),
-				Burst: max(o.Burst, put.Burst)})
-			if past := slowest.Past(); in.Validate() != nil || past < 0 || past > fsm.MaxPast {
-				return true
-			}
-		}
-	}
-	return false
 }
 
 // newClusterLike returns an empty cluster of the latest version with the clocks of s.
@@ -94,7 +67,7 @@ func backUpAndRestore(ctx context.Context, source, target *fsm.State) error {
 	return withClient(target, func(c *admin.Client) error {
 		result, err := c.RestoreWith(ctx, b, admin.RestoreOptions{ResumeUsage: true})
 		if err == nil && len(result.Skipped) > 0 {
-			err = fmt.Errorf("%w: %q", errSkipped, result.Skipped)
+			err = fmt.Errorf("the restore skipped %q", result.Skipped)
 		}
 		return err
 	})
@@ -169,8 +142,7 @@ func compareUsage(what string, put budget.Limit, was, is fsm.LimitStatus) {
 		// A backup has the missing tokens, which include those that a raised burst still lacks. It
 		// drops the fraction of a token. A restore raises the burst of an override anew.
 		forgotten := is.Used < min(was.Used, l.Burst)-1 && is.Left > was.Left+1
-		// A key's bucket that fills more slowly than the budget's counts as drained.
-		withheld := is.Left < min(was.Left, put.Burst)-1 && l.Memory() <= put.Memory()
+		withheld := is.Left < min(was.Left, put.Burst)-1
 		if forgotten || withheld {
 			failf("after a restore: bucket of %s:\nwas %+v\nis  %+v", what, was, is)
 		}

@@ -18,7 +18,7 @@ var budgetMutants = []Mutant{
 	{
 		Name: "keys-change-in-place", Rule: "Books", By: Pure,
 		Means: "a budget that gets or loses its keys keeps its accounts",
-		Edits: []Edit{{"fsm.State.putBudget", "if 3 of 10 > condition", left}},
+		Edits: []Edit{{"fsm.State.storeBudget", "if 3 of 10 > condition", left}},
 	},
 	{
 		Name: "no-tombstone", Rule: "Books", By: Pure,
@@ -79,7 +79,7 @@ var budgetMutants = []Mutant{
 		Name: "edit-refills-the-bucket", Rule: "Books", By: Tested,
 		Means: "a bucket that is deleted and created again is full",
 		Test:  Test{"fsm", "TestEditsAgainstLedger"},
-		Edits: []Edit{{"fsm.retirement.deficitOf", "if > condition", always}},
+		Edits: []Edit{{"fsm.retirement.deficitOf", "if 1 of 2 > condition", always}},
 	},
 	{
 		Name: "empty-limit-grants", Rule: "Books", By: Pure,
