@@ -156,10 +156,16 @@ func (p *policy) creditedLimits(c *Credit) (limits []*limit, problem string) {
 	return limits, ""
 }
 
-// refuseCredit refuses a Credit for which a table has no room.
+// refuseCredit refuses a Credit for which a table has no room, or that a closed limit would lose.
+// Its id then stays unused, so the caller can repeat it later.
 func (s *State) refuseCredit(limits []*limit, key string) (refused Result, is bool) {
 	offsets, accounts := len(s.offsets.byAccount), s.accounts
 	for _, l := range limits {
+		if l.empty() && s.version.has(featureClosedCredits) {
+			return Result{Code: CodeInvalid, Detail: fmt.Sprintf("limit: %s/%s/%s is closed until "+
+				"earlier leases have expired, and takes no reset or credit; repeat the request when it "+
+				"is open", l.Metric, budget.FormatPer(l.Per), l.Kind)}, true
+		}
 		if s.offsets.byAccount[accountOf{l.serial, key}] == nil {
 			offsets++
 		}
@@ -180,8 +186,8 @@ func (s *State) refuseCredit(limits []*limit, key string) (refused Result, is bo
 	return Result{}, false
 }
 
-// creditLimit credits key's account of one limit. A limit that is closed after a restore has no
-// usage, and takes no credit.
+// creditLimit credits key's account of one limit. A closed limit, which gets here only before
+// version 8, has no usage and takes no credit.
 func (s *State) creditLimit(l *limit, key string, c *Credit) LimitCredit {
 	done := LimitCredit{Limit: l.forKey(key), Before: s.availableAt(l, key, s.t)}
 	if l.empty() {

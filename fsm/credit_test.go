@@ -246,3 +246,19 @@ func TestReplacementAfterAnExpiry(t *testing.T) {
 		t.Errorf("got %s, and %d credits are unaccounted for", show(got), f.r.a.Unaccounted())
 	}
 }
+
+// TestCreditOnAClosedLimitKeepsItsID: after a restore, a credit had no effect but used up its id,
+// so repeating it once the limit was open had no effect either.
+func TestCreditOnAClosedLimitKeepsItsID(t *testing.T) {
+	f := &creditFixture{t: t, r: openReplicas(t)}
+	f.r.at(t, 0, upgradeTo(LatestVersion), Command{TakeOver: &TakeOver{Backup: backupID('a')}},
+		put("b", hourly(100)))
+	credit := Command{Credit: &Credit{ID: "refund", Budget: "b", Amount: 7}}
+	if got := f.do(credit); got.Code != CodeInvalid {
+		t.Fatalf("closed: got %s, want a rejection", show(got))
+	}
+	f.now = f.now.Add(3 * time.Hour)
+	if got := f.do(credit); got.Code != CodeDone || got.Credited[0].Left != 107 {
+		t.Errorf("open: got %+v, want 107 left", got)
+	}
+}

@@ -67,6 +67,7 @@ const (
 	featureBucketBaselines  = feature(version8) // accounts record their baseline: used.go
 	featureCarriedCredits   = feature(version8) // credits survive edits: credit_carry.go
 	featureBackupPermission = feature(version8) // access.Client.Backup
+	featureClosedCredits    = feature(version8) // a credit on a closed limit is rejected
 	featureBucketRepairs    = feature(version8) // plans and credits fit their buckets: repair.go
 	featureRestoredSpans    = feature(version8) // restored overrides always fit: takeover_span.go
 	featureDeferredDrain    = feature(version8) // slow buckets resume with their usage: key_drain.go
