@@ -111,3 +111,22 @@ func TestNodeWithoutItsLog(t *testing.T) {
 		t.Errorf("refused starts were counted: got %q, want %q", after, starts)
 	}
 }
+
+// TestYoungNodeWithoutItsWAL: a node that had not saved its cluster id yet, and had lost its WAL
+// and log-state, started with the default log store and never served.
+func TestYoungNodeWithoutItsWAL(t *testing.T) {
+	cfg := localConfig(t, "n1")
+	cfg.LogStore = LogStoreWAL
+	n := startLocal(t, cfg)
+	clientOf(t, n).put("b", 100)
+	n.Kill()
+	for _, name := range []string{"wal", "log-state", clusterFile} {
+		if err := os.RemoveAll(filepath.Join(cfg.DataDir, name)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for _, cfg.LogStore = range []string{LogStoreWAL, LogStoreBolt} {
+		wantError(t, "log store "+cfg.LogStore, startError(t, cfg),
+			filepath.Join(cfg.DataDir, "wal")+" is missing", standaloneRemedy, "--resume-usage")
+	}
+}

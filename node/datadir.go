@@ -26,7 +26,9 @@ const (
 	standaloneRemedy = "This node has no replicas. Move its whole data directory aside and start " +
 		"it again: the recorded usage and all that is not in its configuration files are then lost, " +
 		"so limits admit their full amounts again. If there is a backup, first restore it into " +
-		"`leased serve --bootstrap-expect 1` on the empty directory"
+		"`leased serve --bootstrap-expect 1` on the empty directory. Limits of two minutes or longer " +
+		"then stay closed for up to two periods, unless you restore with --resume-usage or run " +
+		"`leased cluster resume`"
 )
 
 // Files of a data directory that say whose it is. Package raftio has the others.

@@ -148,18 +148,28 @@ func (m *membership) found() {
 	}
 	f := decideFounding(m.id, m.expect, m.finder.self().Pledge, m.seen())
 	m.tell(func(own *meta) { own.Pledge = f.pledge })
-	if f.waits != m.loggedWait && !f.found {
-		m.loggedWait = f.waits
-		m.log.Info("waiting to bootstrap the cluster", "reason", f.waits)
-	}
 	if !f.found {
+		m.logWait(f.waits)
 		return
 	}
 	if err := m.bootstrap(f.servers.Servers); err != nil {
 		m.log.Error("failed to bootstrap the cluster", "error", err)
 		return
 	}
+	if m.raft.LastIndex() == 0 { // Raft does not bootstrap a node that has a term
+		m.logWait("this node has a term but no log, and waits for a leader to send it one: if no " +
+			"other node has the log, move the data directory aside and start the node again")
+		return
+	}
 	m.log.Info("bootstrapped the cluster", "servers", f.servers.Servers)
+}
+
+// logWait logs why the cluster is not bootstrapped yet, unless that reason was logged last.
+func (m *membership) logWait(reason string) {
+	if reason != m.loggedWait {
+		m.loggedWait = reason
+		m.log.Info("waiting to bootstrap the cluster", "reason", reason)
+	}
 }
 
 // bootstrap founds a cluster of servers. It has no effect on a node that has state.

@@ -15,8 +15,9 @@ import (
 
 // ClusterRemedy says what to do about a damaged data directory of a member of a cluster.
 const ClusterRemedy = "If a majority of the nodes is healthy, remove this member with `leased " +
-	"cluster remove`, empty its whole data directory, and start it again to rejoin. Otherwise run " +
-	"`leased cluster recover --data-dir DIR` on another node's intact directory, or restore a backup"
+	"cluster remove`, move its whole data directory aside, and start it again on an empty one to " +
+	"rejoin. Otherwise run `leased cluster recover --data-dir DIR` on another node's intact " +
+	"directory, or restore a backup"
 
 // DamageError reports that a file of a data directory is missing or corrupt.
 type DamageError struct {

@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
@@ -50,6 +51,9 @@ type verifier struct {
 	// watermark, may truncate the log, and append entries without checksums. They reveal themselves:
 	// Raft stores its term at every start, and they store it without a checksum.
 	exact bool
+	// lostWatermark: this release wrote to the stores last, but its watermark is missing or corrupt.
+	lostWatermark bool
+	votedFor      Address // the candidate of the last vote
 
 	end         LogEnd // of what fsm has been given so far
 	found       watermark
@@ -169,6 +173,9 @@ func (v *verifier) checkVotes(used bool) (indexes []uint64, err error) {
 		case string(key) == currentTermKey:
 			v.found.Term, err = decodeTerm(key, value)
 			v.exact = v.want != nil && len(value) > termLen
+			v.lostWatermark = v.want == nil && len(value) > termLen
+		case string(key) == voteCandidateKey:
+			v.votedFor = ParseAddress(string(value))
 		case string(key) == voteTermKey:
 			v.found.VoteTerm, err = decodeTerm(key, value)
 		}
@@ -228,8 +235,19 @@ func (v *verifier) checkOtherLog() error {
 	case v.want == nil && v.kind == WAL:
 		return missing(v.path(walDir), "the node has been in a cluster, and "+boltFile+
 			" holds no entries")
+	case v.want == nil && v.found.Snapshot.Index == 0 && v.votedForItself():
+		return missing(v.path(walDir), "the node has been a candidate in an election, and "+boltFile+
+			" holds no entries")
 	}
 	return nil
+}
+
+// votedForItself reports whether the node's last vote was its own. Only a node with a log or a
+// snapshot becomes a candidate. A term or a vote for another node proves nothing: a new node stores
+// both before it receives its first entry.
+func (v *verifier) votedForItself() bool {
+	disk, err := os.ReadFile(v.path(DiskFile))
+	return err == nil && v.votedFor.Disk != "" && v.votedFor.Disk == strings.TrimSpace(string(disk))
 }
 
 // visit verifies the next entry of the log.

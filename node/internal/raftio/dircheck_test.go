@@ -3,6 +3,7 @@ package raftio
 import (
 	"bytes"
 	"errors"
+	"log/slog"
 	"maps"
 	"os"
 	"path/filepath"
@@ -267,4 +268,42 @@ func TestEnvironmentIsNotDamage(t *testing.T) {
 	if err == nil || strings.Contains(damaged("file", err).Error(), ClusterRemedy) {
 		t.Errorf("got %v, want an error of the file system", err)
 	}
+}
+
+// TestJoinerWithoutEntries: a term and a vote for another node do not show that a log is missing,
+// with or without a watermark.
+func TestJoinerWithoutEntries(t *testing.T) {
+	eachFormat(t, func(_ *testing.T, d *testDir) {
+		d.start(3)
+		d.must(d.Stable.Set([]byte(voteCandidateKey), []byte("other@host:1")))
+		d.must(d.Stable.SetUint64([]byte(voteTermKey), 3))
+		d.stop()
+		d.must(os.RemoveAll(d.path(watermarkFile)))
+		d.wantLog(1, 0)
+		d.wantLog(1, 0) // the first start has written a watermark
+	})
+}
+
+// TestLostWatermarkIsLogged: a node whose log-state was deleted or corrupt started without a
+// warning. An earlier release has none to lose.
+func TestLostWatermarkIsLogged(t *testing.T) {
+	eachFormat(t, func(t *testing.T, intact *testDir) {
+		intact.fill()
+		for name, damage := range map[string]func(*testDir){
+			"intact":  func(*testDir) {},
+			"deleted": func(d *testDir) { removes(watermarkFile)(d) },
+			"corrupt": func(d *testDir) { d.write(watermarkFile, []byte("torn")) },
+		} {
+			d := intact.clone(t)
+			damage(d)
+			var out bytes.Buffer
+			s, err := OpenStores(d.dir, d.kind, NewLogger(slog.New(slog.NewTextHandler(&out, nil))))
+			d.must(err)
+			d.must(s.Close())
+			want := name != "intact" && !d.oldRelease
+			if strings.Contains(out.String(), watermarkFile) != want {
+				t.Errorf("%s: logged %q, want a warning: %t", name, &out, want)
+			}
+		}
+	})
 }

@@ -37,6 +37,11 @@ func OpenStores(dir, kind string, log hclog.Logger) (*Stores, error) {
 	if err := v.run(log); err != nil {
 		return nil, err
 	}
+	if v.lostWatermark { // NewLogger passes only errors on as warnings
+		log.Error("the record of how far the log reached is missing or corrupt, and is rebuilt: if the "+
+			"log was damaged too, the loss of its newest entries cannot be detected",
+			"file", v.path(watermarkFile))
+	}
 	if kind == "" && v.has(walDir) {
 		kind = WAL
 	}

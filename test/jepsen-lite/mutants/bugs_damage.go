@@ -30,7 +30,7 @@ var damageMutants = []Mutant{
 		Name: "watermark-survives-a-rollback", Rule: "R8", By: Tested,
 		Means: "a log that an earlier release has written since is reported as damaged",
 		Test:  Test{"node/internal/raftio", "TestRollback"},
-		Edits: []Edit{{"node/internal/raftio.verifier.checkVotes", "case 5 of 10",
+		Edits: []Edit{{"node/internal/raftio.verifier.checkVotes", "case 5 of 11",
 			"$; v.exact = v.want != nil"}},
 	},
 	{
