@@ -113,7 +113,10 @@ func checkQuorum(reports []report) (checks []Check) {
 		return []Check{finding("quorum", "", "no node reports the cluster's health",
 			"upgrade the nodes to this release")}
 	}
-	if len(d.Conditions) > 0 { // they are findings of other checks
+	confirmed, outdated := withoutUnresponsive(d, reports)
+	if outdated && d.Leader == "" { // only gossip, which takes seconds to notice, says they are up
+		d = confirmed
+	} else if len(d.Conditions) > 0 { // they are findings of other checks
 		d = new(*d)
 		d.JudgeQuorum()
 	}
@@ -121,6 +124,9 @@ func checkQuorum(reports []report) (checks []Check) {
 	case d.Health == overview.HealthOK && impaired == 0:
 		checks = append(checks, passed("quorum", d.Summary))
 	case d.Health == overview.HealthOK: // another check names the impaired node
+	case d.Health == overview.HealthAtRisk && outdated:
+		checks = append(checks, finding("quorum", "", "too few voters respond: the quorum is at risk "+
+			"or already lost", "start the nodes that are down, or open their ports to this machine"))
 	case d.Health == overview.HealthAtRisk:
 		checks = append(checks, finding("quorum", "", strings.TrimSuffix(d.Summary, "."),
 			"start the nodes that are down, or add one with 'leased serve --join'"))

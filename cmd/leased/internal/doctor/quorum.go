@@ -40,6 +40,23 @@ func bestView(reports []report) *overview.Document {
 
 func isVoter(m overview.Member) bool { return m.Role == "leader" || m.Role == "voter" }
 
+// withoutUnresponsive returns a copy of an overview in which the voters that did not respond to
+// doctor are down, and whether the overview had any of them up.
+func withoutUnresponsive(d *overview.Document, reports []report) (*overview.Document, bool) {
+	confirmed, changed := *d, false
+	confirmed.Members = slices.Clone(d.Members)
+	for i, m := range d.Members {
+		failed := func(r report) bool {
+			return r.Error != "" && (r.Node == m.ID || m.API != "" && r.Endpoint == m.API)
+		}
+		if isVoter(m) && m.Alive && m.ID != d.Node && slices.ContainsFunc(reports, failed) {
+			confirmed.Members[i].Alive, changed = false, true
+		}
+	}
+	confirmed.JudgeQuorum()
+	return &confirmed, changed
+}
+
 // emptiedVoters returns the voters in whose place, by id or address, a node without data runs.
 func emptiedVoters(d *overview.Document, reports []report) (ids []string) {
 	for _, m := range d.Members {

@@ -36,3 +36,27 @@ func TestAdviceWithoutQuorum(t *testing.T) {
 		}
 	}
 }
+
+// TestUnresponsiveNodesAreNotUp: until gossip had noticed both failures, doctor said that two of
+// three nodes did not respond, and also that two were up.
+func TestUnresponsiveNodesAreNotUp(t *testing.T) {
+	for leader, want := range map[string]string{
+		"":   "no leader, and 1 of 3 nodes are up",
+		"n1": "at risk or already lost",
+	} {
+		d := &overview.Document{Node: "n1", Leader: leader, Members: []overview.Member{
+			{ID: "n1", Role: "voter", Alive: true},
+			{ID: "n2", Role: "voter", Alive: true},
+			{ID: "n3", Role: "voter"},
+		}}
+		d.Judge()
+		checks := checkQuorum([]report{
+			{doc: d, status: status{Node: "n1", Leader: leader, Term: 2}},
+			{status: status{Node: "n2", Error: "refused"}},
+			{status: status{Node: "n3", Error: "refused"}},
+		})
+		if len(checks) != 1 || checks[0].OK || !strings.Contains(checks[0].Text, want) {
+			t.Errorf("leader %q: got %+v, want the finding %q", leader, checks, want)
+		}
+	}
+}
