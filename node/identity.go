@@ -130,7 +130,8 @@ func (i *identity) learn(cluster, before string, hasState bool, servers []raft.S
 		maps.DeleteFunc(i.known, func(disk string, _ start) bool { return !disks[disk] })
 	}
 	maps.DeleteFunc(i.refused, func(_ string, r refused) bool {
-		return time.Since(r.seen) > refusedFor
+		// A new configuration may admit a server before gossip reports it again.
+		return time.Since(r.seen) > refusedFor || hasState && i.judgeLocked(r.member) == nil
 	})
 	if cluster == "" || cluster == i.cluster && before == i.before {
 		return false
@@ -157,10 +158,13 @@ func (i *identity) judge(m member) error {
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	why := i.judgeLocked(m)
+	key := m.id + " " + m.Raft
+	if why == nil {
+		delete(i.refused, key)
+	}
 	if why == nil || errors.Is(why, errStale) {
 		return why
 	}
-	key := m.id + " " + m.Raft
 	if _, ok := i.refused[key]; !ok {
 		if len(i.refused) >= maxRefused {
 			return why

@@ -209,3 +209,24 @@ func TestGreetingSupersedes(t *testing.T) {
 		}
 	}
 }
+
+// TestAdmissionEndsRefusal: a member that had rejoined with an empty data directory was listed as
+// both a voter and refused for ten seconds, with the advice to remove it.
+func TestAdmissionEndsRefusal(t *testing.T) {
+	i := newTestIdentity(t)
+	emptied := member{id: "n2", meta: meta{Raft: "d9@h2:1"}}
+	foreign := member{id: "n3", meta: meta{Raft: "d3@h3:1", Cluster: "bbbb"}}
+	if i.judge(emptied) == nil || i.judge(foreign) == nil {
+		t.Fatal("a server was not refused")
+	}
+	i.learn("aaaa", "", true, []raft.Server{
+		{ID: "n1", Address: "d1@h1:1"}, {ID: "n2", Address: "d9@h2:1"},
+	})
+	if got := i.refusals(); len(got) != 1 || got[0].id != "n3" {
+		t.Errorf("after n2 was added: got the refusals %+v, want only n3", got)
+	}
+	foreign.Cluster = ""
+	if err := i.judge(foreign); err != nil || len(i.refusals()) > 0 {
+		t.Errorf("after n3 was accepted: got %v and the refusals %+v", err, i.refusals())
+	}
+}
