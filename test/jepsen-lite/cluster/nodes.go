@@ -39,7 +39,8 @@ type nodes struct {
 	servers []*server
 	byID    map[string]*node.Node // those that are up
 
-	// replaceable has the ids of the unreachable voters that a leader announced it would replace.
+	// replaceable has the ids of the unreachable voters that a leader announced it would replace. An
+	// announcement excuses one removal.
 	replaceable sync.Map
 }
 

@@ -23,7 +23,7 @@ type server struct {
 	// The rest is guarded by the lock of nodes.
 	disk     *disk
 	role     role
-	voted    bool // it was seen to have a vote
+	voted    bool // it is a founder or was seen to have a vote, and has not been replaced since
 	starting bool // a life is about to begin: no two share a disk
 }
 
@@ -47,7 +47,7 @@ func (c *nodes) recruit(founder bool) string {
 	defer c.mu.Unlock()
 	id := fmt.Sprintf("n%d", len(c.servers)+1)
 	c.servers = append(c.servers, &server{
-		id: id, founder: founder, disk: newDisk(c.o.NoSync),
+		id: id, founder: founder, voted: founder, disk: newDisk(c.o.NoSync),
 		nap: newSleeper(c, id, c.o.clockSeed(len(c.servers))),
 	})
 	c.net.admit(id)
@@ -207,18 +207,20 @@ func (c *nodes) welcome(ctx context.Context, n *node.Node) error {
 	s := c.server(n.ID())
 	c.mu.Lock()
 	refused := s.role == member
-	voted := s.voted || s.founder
+	voted := s.voted
 	c.mu.Unlock()
-	_, replaced := c.replaceable.Load(s.id)
-	switch {
-	case !refused:
+	if !refused {
 		return nil
-	case voted && !replaced:
+	}
+	if _, replaced := c.replaceable.LoadAndDelete(s.id); voted && !replaced {
 		return fmt.Errorf("cluster: %s has voted, was not asked to leave, and was removed", s.id)
 	}
 	c.tally.note("newcomer refused")
 	c.kill(s.id)
 	c.heal(s.id)
 	c.wipe(s.id)
+	c.mu.Lock()
+	s.voted = false // it is a newcomer again
+	c.mu.Unlock()
 	return c.start(ctx, s.id)
 }

@@ -79,10 +79,14 @@ func TestRefusedNewcomer(t *testing.T) {
 }
 
 // TestReplacedVoter: a voter that a newcomer replaced during a partition joins again on another
-// disk.
+// disk. The announcement of that replacement used to excuse every later removal of the voter too.
 func TestReplacedVoter(t *testing.T) {
-	inCluster(t, func(ctx context.Context, c *nodes, _ *admin) {
+	inCluster(t, func(ctx context.Context, c *nodes, a *admin) {
 		c.cut("n1")
+		// If n1 still led, it would add the newcomer without a quorum, and the others would refuse it.
+		for waited := look * 0; waited < patience && c.leader() != c.leaderBut("n1"); waited += look {
+			pause(ctx, look)
+		}
 		id := c.recruit(false)
 		if err := c.start(ctx, id); err != nil {
 			t.Fatal(err)
@@ -95,8 +99,16 @@ func TestReplacedVoter(t *testing.T) {
 		}
 		c.heal("n1")
 		if err := c.assembled(ctx); err != nil {
-			t.Error(err)
+			t.Fatal(err)
 		}
+		if _, err := a.client.Admin().RemoveMember(ctx, "n1"); err != nil {
+			t.Fatal(err)
+		}
+		err := c.assembled(ctx)
+		if err == nil || !strings.Contains(err.Error(), "was not asked to leave") {
+			t.Errorf("removed a second time: got %v", err)
+		}
+		c.become("n1", removed)
 	})
 }
 
