@@ -69,7 +69,7 @@ func (s *State) inheritOverrides(l *limit, from inheritance) {
 		}
 	}
 	if l.lineage != l.serial && l.Refills() { // inherited rates are unknown, so assume the slowest
-		l.rates.Fill = max(l.rates.Fill, min(l.Memory()*budget.MaxFillRatio, budget.MaxPer))
+		l.rates.Fill = max(l.rates.Fill, l.slowestKeyFill())
 	}
 	o := from.common
 	if o == nil {

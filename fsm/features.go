@@ -70,7 +70,7 @@ const (
 	featureClosedCredits    = feature(version8) // a credit on a closed limit is rejected
 	featureBucketRepairs    = feature(version8) // plans and credits fit their buckets: repair.go
 	featureRestoredSpans    = feature(version8) // restored overrides always fit: takeover_span.go
-	featureDeferredDrain    = feature(version8) // slow buckets resume with their usage: key_drain.go
+	featureDeferredDrain    = feature(version8) // slow buckets after a restore: key_drain.go
 )
 
 // The cluster versions that introduced optional command fields. FSM.Gate checks all of them.

@@ -24,7 +24,7 @@ type keyRates struct {
 	// its own bucket had refilled from then on. Slower buckets were not full yet.
 	DrainedAt budget.Instant `cbor:"2,keyasint,omitempty"`
 	// DeferDrain is set while the accounts of a closed limit ignore DrainedAt, and OpenedAt is when
-	// such a limit opened, if it has a DrainedAt: see key_drain.go. Both are zero before version 8.
+	// a limit with a DrainedAt opened: see key_drain.go. Both are zero before version 8.
 	DeferDrain bool           `cbor:"3,keyasint,omitempty"`
 	OpenedAt   budget.Instant `cbor:"4,keyasint,omitempty"`
 }
@@ -34,6 +34,11 @@ func (l *limit) noteRate(a budget.LimitAmount) {
 	if l.Refills() && a.Amount > 0 {
 		l.rates.Fill = max(l.rates.Fill, min(l.With(a).Memory(), budget.MaxPer))
 	}
+}
+
+// slowestKeyFill bounds the time in which the bucket of a plan or key may fill.
+func (l *limit) slowestKeyFill() time.Duration {
+	return min(l.Memory()*budget.MaxFillRatio, budget.MaxPer)
 }
 
 // memory returns for how long after the end of a window its charges count, for any key.
@@ -67,7 +72,8 @@ func (l *limit) ratePaces(key string) (paces []budget.Pace) {
 		paces = l.planPaces(k.plan)
 	}
 	if at := l.drainedAt(); at > 0 && !l.rates.DeferDrain {
-		if in := l.forKey(key); in.Memory() > l.Memory() {
+		// Before version 8, a key loses its drain once the limit fills as slowly as the key does.
+		if in := l.forKey(key); l.rates.OpenedAt > 0 || in.Memory() > l.Memory() {
 			paces = append([]budget.Pace{{Until: at, Amount: in.Amount}}, pacesAfter(paces, at)...)
 		}
 	}

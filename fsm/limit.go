@@ -100,7 +100,7 @@ func (s *State) createLimit(b budget.Budget, want budget.Limit) *limit {
 		s.align(l)
 	}
 	s.noteLostLeases(l, true)
-	s.deferDrain(l)
+	s.initDrain(l)
 	s.limits[l.serial] = l
 	heap.Push(s.heapOf(l), l)
 	s.emitLimit(l)

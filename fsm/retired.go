@@ -110,6 +110,7 @@ func (s *State) retire(l *limit, keepPast bool) {
 		keep: l.countsUntil(), keys: s.budgets[l.budget]}
 	l.gone.review = l.gone.until
 	s.leaveTombstone(l)
+	s.recordDrain(l)
 	s.endings++ // nothing comes back any more to the windows before
 	before := l.counted()
 	l.beginForgetting()

@@ -89,6 +89,9 @@ func (s *State) upgrade(c *Upgrade) Result {
 	if !s.version.has(featureBucketRepairs) && c.Version.has(featureBucketRepairs) {
 		s.repairBuckets()
 	}
+	if !s.version.has(featureDeferredDrain) && c.Version.has(featureDeferredDrain) {
+		s.upgradeDrains()
+	}
 	s.version, s.upgraded = c.Version, true
 	if s.cluster == "" {
 		s.cluster = c.Cluster

@@ -1,0 +1,71 @@
+package fsm
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/leased-io/leased/core/budget"
+)
+
+// putSlowPlan defines a token bucket. That of the plan "slow" holds 30 and refills 10 an hour.
+func putSlowPlan(per time.Duration, amount, burst budget.Credits) Command {
+	return Command{PutBudget: &PutBudget{Budget: budget.Budget{Name: "b", Keyed: true,
+		Limits: []budget.Limit{
+			{Metric: "m", Kind: budget.KindBucket, Per: per, Amount: amount, Burst: burst}},
+		Plans: []budget.Plan{{Name: "slow", Limits: []budget.LimitAmount{{Metric: "m",
+			Kind: budget.KindBucket, Per: per, Amount: budget.Credits(10 * per / time.Hour),
+			Burst: 30}}}}}.Canonical()}}
+}
+
+// TestEditKeepsTheDrainOfSlowBuckets: the lost cluster may have emptied a key's bucket until an
+// hour after the restore. A slow key without an account got a full bucket anyway if the limit was
+// slowed down, replaced or created once the limit's own bucket had refilled.
+func TestEditKeepsTheDrainOfSlowBuckets(t *testing.T) {
+	const opened = 130 * time.Minute
+	put, remove := putSlowPlan(time.Hour, 100, 100), Command{DeleteBudget: &DeleteBudget{Name: "b"}}
+	faster := putSlowPlan(2*time.Hour, 400, 100)
+	keys := []Command{overrideBucket("own", 10, 30), {SetKeys: &SetKeys{Budget: "b",
+		Fields: budget.KeyPlan, Keys: []budget.KeySettings{{Key: "planned", Plan: "slow"}}}}}
+	for _, tt := range []struct {
+		name          string
+		before, after []Command // right after the restore, and at the time at
+		at            time.Duration
+	}{
+		{"slower", nil, []Command{putSlowPlan(time.Hour, 100, 390)}, opened},
+		{"replaced", nil, []Command{faster}, opened},
+		{"replaced twice", nil, []Command{faster, put}, opened},
+		{"replaced before its first open window", nil, []Command{faster}, 123 * time.Minute},
+		{"deleted", nil, append([]Command{remove, put}, keys...), opened},
+		{"created late", []Command{remove}, append([]Command{put}, keys...), 185 * time.Minute},
+	} {
+		for _, versions := range [][2]Version{{version7, version7}, {version7, version8},
+			{version8, version8}} {
+			t.Run(fmt.Sprint(tt.name, versions), func(t *testing.T) {
+				r := recoveryRunAt(t, versions[0])
+				r.must(beginStaged, put, keys[0], keys[1], finishStaged)
+				r.must(tt.before...)
+				r.wait(tt.at)
+				if versions[0] != versions[1] {
+					r.must(upgradeTo(versions[1]))
+				}
+				r.must(tt.after...)
+				refilled := budget.Credits(10 * (tt.at - time.Hour) / time.Hour)
+				for _, key := range []string{"own", "planned"} {
+					if versions[1] == version7 {
+						if got := r.left(key); got != 30 {
+							t.Errorf("key %q: %d are left, so old logs replay differently", key, got)
+						}
+						continue
+					}
+					if more := r.take(key, refilled+1, 0); more.Code != CodeDenied {
+						t.Errorf("key %q: got %s for more than the %d refilled", key, more.Code, refilled)
+					}
+					if all := r.take(key, refilled, 0); all.Code != CodeDone {
+						t.Errorf("key %q: got %s for the %d refilled", key, all.Code, refilled)
+					}
+				}
+			})
+		}
+	}
+}
