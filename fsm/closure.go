@@ -38,6 +38,14 @@ func (s *State) noteLostLeases(l *limit, created bool) {
 	}
 }
 
+// extendClosure keeps a closed token bucket that was just changed closed until it has refilled, at
+// its new rate, from the end of the lost leases. That end is unknown before version 8.
+func (s *State) extendClosure(l *limit) {
+	if l.Refills() && l.lostLeasesEnd > 0 && !s.origin.resumes(l.Limit) {
+		l.emptyUntil = max(l.emptyUntil, l.lostLeasesEnd.Add(l.Memory()))
+	}
+}
+
 // leaveTombstone passes the closure of a limit that has just retired on to its successors.
 func (s *State) leaveTombstone(l *limit) {
 	if l.emptyUntil <= s.t {

@@ -69,3 +69,19 @@ func TestEditKeepsTheDrainOfSlowBuckets(t *testing.T) {
 		}
 	}
 }
+
+// TestSlowingAClosedBucketExtendsItsClosure: a bucket that waited for the ten-hour leases of the
+// window that it had replaced kept its opening time when it was slowed down, and opened too early.
+func TestSlowingAClosedBucketExtendsItsClosure(t *testing.T) {
+	r := tracedRecoveryRun(t)
+	r.must(beginStaged, putKeyedB(budget.Limit{Per: 10 * time.Hour}), finishStaged,
+		putHourlyBucket(100, 100), overrideBucket("slow", 10, 100), putHourlyBucket(30, 100))
+	r.wait(12 * time.Hour)
+	if plain, slow := r.left("plain"), r.left("slow"); plain > 60 || slow > 20 {
+		t.Errorf("%d and %d are left, but two hours refill only 60 and 20", plain, slow)
+	}
+	r.wait(2 * time.Hour)
+	if plain, slow := r.left("plain"), r.left("slow"); plain != 100 || slow < 30 || slow > 40 {
+		t.Errorf("%d and %d are left after four hours, want 100 and 30 to 40", plain, slow)
+	}
+}

@@ -137,6 +137,7 @@ func (s *State) changeLimit(l *limit, want budget.Limit, expired, expires budget
 	if l.empty() { // a bucket that fills more slowly may have had longer leases in the old cluster
 		l.emptyUntil = max(l.emptyUntil, s.origin.countsUntil(l.budget, want))
 		s.noteLostLeases(l, false)
+		s.extendClosure(l)
 	}
 	s.emitChange(l, "", l.Amount, expires)
 }

@@ -234,6 +234,10 @@ func (m *model) mayChange(action string, l *limit, e *trace.Event) *Violation {
 	return nil
 }
 
+// extendsClosures is the cluster version from which a closed token bucket that is slowed down waits
+// until it has refilled at its new rate, also for the leases of a limit that it replaced.
+const extendsClosures = 8
+
 // changeLimit gives a limit another amount, or a bucket another burst, which leaves its accounts
 // as they are. A limit that waits for older leases waits on, or longer.
 func (m *model) changeLimit(l *limit, e *trace.Event) *Violation {
@@ -244,6 +248,11 @@ func (m *model) changeLimit(l *limit, e *trace.Event) *Violation {
 		changed.kind = kindOf(&changed)
 		l.heirs = max(l.heirs, m.successor.over(&changed, e.Amount))
 		until = max(l.until, l.heirs)
+		// A trace does not say when the leases end that a bucket waits for, only that it is by l.until.
+		if m.version >= extendsClosures && l.kind.rules().alike && e.Until > until &&
+			e.Until <= l.until+changed.kind.memory(e.Amount) {
+			until = e.Until
+		}
 	}
 	switch {
 	case l.empty() && e.Until < l.until:
