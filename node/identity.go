@@ -158,13 +158,10 @@ func (i *identity) judge(m member) error {
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	why := i.judgeLocked(m)
-	key := m.id + " " + m.Raft
-	if why == nil {
-		delete(i.refused, key)
-	}
 	if why == nil || errors.Is(why, errStale) {
 		return why
 	}
+	key := m.id + " " + m.Raft
 	if _, ok := i.refused[key]; !ok {
 		if len(i.refused) >= maxRefused {
 			return why
