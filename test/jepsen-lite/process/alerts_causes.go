@@ -114,7 +114,10 @@ func (s *stage) blockBackups(*member) (func(), error) {
 // loadInvalidState restarts the single node from a snapshot that violates an invariant.
 func (s *stage) loadInvalidState(*member) (func(), error) {
 	m := s.single
-	return nil, s.startAnew(m, func() { m.script.ID, m.script.DataDir = "n1", s.o.InvalidDir })
+	m.proc.kill() // it may have started too recently to handle a stop signal
+	m.forget()
+	m.script.ID, m.script.DataDir = "n1", s.o.InvalidDir
+	return nil, m.start(s.o, s.logs())
 }
 
 // shortLived is the lifetime of a certificate that expires while its alerts are awaited.
