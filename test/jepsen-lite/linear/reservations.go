@@ -78,24 +78,30 @@ const (
 	isExpired   = "RESERVATION_STATE_EXPIRED"
 )
 
-// after returns what a reservation of that cost can have become by a call, and what its client is
-// told then; nil: that there is no such reservation, or too little for it.
-func (h holding) after(in *Input, cost map[string]int64) map[holding]*Holding {
+// transition is a possible effect of a call on a reservation.
+type transition struct {
+	next holding
+	told *Holding // the response; nil: there is no such reservation, or the call was rejected
+}
+
+// after returns the possible effects of a call on a reservation of that cost.
+func (h holding) after(in *Input, cost map[string]int64) (all []transition) {
 	closed := func(state string, used map[string]int64) holding {
 		return holding{true, Holding{state, h.Seq, fmt.Sprint(used)}}
 	}
-	next := map[holding]*Holding{}
 	tell := func(n holding) {
-		if next[n] = nil; n.is {
-			next[n] = &n.Holding
+		t := transition{next: n}
+		if n.is {
+			t.told = &n.Holding
 		}
+		all = append(all, t)
 	}
 	switch {
 	case in.Kind == Reserve && (!h.is || h.State == "" && in.Seq > h.Seq):
 		// What it is for may not begin any more, or it may: the call knows, and the model does not.
 		tell(h)
 		tell(holding{true, Holding{Seq: in.Seq}})
-		next[holding{}] = nil // or there was too little to charge it anew
+		all = append(all, transition{next: h}) // a rejected retry leaves the reservation open
 	case in.Kind == SettleReservation && h.is && h.State == "" && in.Close:
 		none := maps.Clone(cost)
 		for name := range none {
@@ -109,7 +115,7 @@ func (h holding) after(in *Input, cost map[string]int64) map[holding]*Holding {
 	default:
 		tell(h)
 	}
-	return next
+	return all
 }
 
 // fits reports whether a client can have been told out, where told is what is to tell.
@@ -130,9 +136,9 @@ func modelOf(cost map[string]int64) porcupine.Model {
 				all = append(all, holding{true, Holding{isExpired, h.Seq, fmt.Sprint(cost)}})
 			}
 			for _, h := range all {
-				for n, told := range h.after(in.(*Input), cost) {
-					if o := out.(*Output); o == nil || o.fits(told) {
-						next = append(next, n)
+				for _, t := range h.after(in.(*Input), cost) {
+					if o := out.(*Output); o == nil || o.fits(t.told) {
+						next = append(next, t.next)
 					}
 				}
 				if out.(*Output) == nil { // it may never have had an effect

@@ -42,8 +42,10 @@ func TestReservations(t *testing.T) {
 			did(used(3), is(isExpired, "map[tokens:5]")), Valid},
 		{"it comes back to life", (&script{}).did(reserve, open).
 			did(get, is(isExpired, "map[tokens:5]")).did(used(3), three), Invalid},
-		{"it is charged anew, and there is too little", (&script{}).did(reserve, open).
-			did(anew, Output{Answer: Denied}).did(used(3), none), Valid},
+		{"a denied retry leaves it open", (&script{}).did(reserve, open).
+			did(anew, Output{Answer: Denied}).did(used(3), three), Valid},
+		{"a denied retry deletes it", (&script{}).did(reserve, open).
+			did(anew, Output{Answer: Denied}).did(used(3), none), Invalid},
 		{"it is refused, and was charged", (&script{}).did(reserve, open).
 			did(reserve, Output{Answer: Denied}), Invalid},
 	} {
