@@ -45,7 +45,7 @@ func withClient(s *fsm.State, use func(*admin.Client) error) error {
 const soleAddress = "127.0.0.1:7101"
 
 // soleNode is a cluster of one node without Raft, whose cluster time stands still. It lets
-// everybody do everything. The methods of Cluster that it lacks are not called.
+// any client call any method. The methods of Cluster that it lacks are not called.
 type soleNode struct {
 	transport.Cluster
 

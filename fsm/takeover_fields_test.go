@@ -60,8 +60,8 @@ var leftOut = map[string]string{
 		limitItem.LostLeasesEnd`,
 }
 
-// TestEveryStateFieldIsBackedUpOrLeftOut fails for new replicated state until somebody decides what
-// a backup does with it. Credits, debts and both histories were once lost without a decision.
+// TestEveryStateFieldIsBackedUpOrLeftOut fails for new replicated state until its author decides
+// how it is backed up. Credits, debts and both histories were once lost without a decision.
 func TestEveryStateFieldIsBackedUpOrLeftOut(t *testing.T) {
 	listed := map[string]int{}
 	for _, list := range append(slices.Collect(maps.Values(leftOut)), backedUp) {

@@ -3,7 +3,7 @@ package fsm
 import "github.com/leased-io/leased/core/budget"
 
 // Raising a burst adds no tokens: otherwise lowering and raising it again would refill a bucket.
-// The added capacity is missing until it has been refilled, but nobody has used it. So the usage of
+// The added capacity is missing until it has been refilled, but it is not usage. So the usage of
 // a bucket is measured against its baseline: the bucket that the key would have without any usage.
 // Only reports depend on it.
 
