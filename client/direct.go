@@ -201,7 +201,7 @@ func (p *directPath) decide(
 	}
 	shadow := p.terms.Rules.Mode == budget.ModeShadow
 	switch {
-	case step > stepPromote, d.Verdict == Denied && r.Wait == WaitForCredits && !shadow:
+	case step > stepPromote, d.Verdict == Denied && r.Wait.waitsForCredits() && !shadow:
 		return Decision{}, max(step, stepUseLimiter), nil
 	case err != nil && !shadow:
 		return Decision{Decider: p.by}, step, rpc.Named("budget", p.budget, err)
@@ -220,7 +220,7 @@ func (p *directPath) ask(
 	}
 	waited := c.waited
 	p.beginDirectWait(ctx, c, now)
-	if wait == WaitForCredits && c.ticket == 0 {
+	if wait.waitsForCredits() && c.ticket == 0 {
 		c.ticket = p.direct.tickets.Add(1)
 	}
 	waiting := pipeline.Caller{Span: c.span, Deadline: p.decisionDeadline(ctx, c), Waited: waited}

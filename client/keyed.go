@@ -122,6 +122,7 @@ func newKeyedLimiter(c *Client, name string, o limiterOptions, s wire.Session) *
 	p := &k.parent
 	p.keys, p.id, p.refused, p.revision = k, s.ID, s.ID == 0, s.Revision
 	p.terms.Store(newTerms(s))
+	k.policy.Store(newOutagePolicy(s.Rules, s.Limits))
 	p.loop.signal, p.answeredAt = make(chan struct{}, 1), k.clock.now().Mono
 	p.usedAt, p.loop.retryAt = p.answeredAt, p.answeredAt+int64(retryParentAfter)
 	return k

@@ -99,6 +99,8 @@ type setup struct {
 	// standalone is the account of a standalone limiter.
 	standalone account
 	log        *slog.Logger
+	// policy follows the budget's definition. It is the only field that changes.
+	policy atomic.Pointer[OutagePolicy]
 
 	failOpen            bool
 	own                 []budget.Limit // the limits of FailOpenWithin

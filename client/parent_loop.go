@@ -182,6 +182,7 @@ func (p *parent) reporter() func(error) {
 // learnLocked replaces the terms. The loop then passes them on to the keys without session.
 func (p *parent) learnLocked(s wire.Session) {
 	p.terms.Store(newTerms(s))
+	p.keys.policy.Store(newOutagePolicy(s.Rules, s.Limits))
 	p.parked = true
 	p.keys.client.learn(p.keys.budget, s)
 }

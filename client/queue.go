@@ -183,7 +183,7 @@ func (l *Limiter) leave(w *waiter, cause error) (Decision, error) {
 		return w.decision, nil
 	}
 	l.queue.remove(w)
-	if w.request.Wait == WaitForCredits {
+	if w.request.Wait.waitsForCredits() {
 		why := l.whyLocked(now)
 		if d, denied := l.directDenialLocked(now, w.cost); denied && why == nil {
 			why = d.Err()

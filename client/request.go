@@ -36,6 +36,9 @@ const (
 	// with HoldReservation: if a token bucket is low, a reservation needs a recent lease, so a caller
 	// that does not wait for one could be rejected indefinitely.
 	NoWait
+	// WaitWhileAvailable is like WaitForCredits, but ends with Unavailable during an outage, unless a
+	// known denial is the reason to wait. Use it in a server that queues the requests of others.
+	WaitWhileAvailable
 )
 
 // String returns the name of the constant, such as "NoWait".
@@ -47,6 +50,8 @@ func (p WaitPolicy) String() string {
 		return "WaitForCredits"
 	case NoWait:
 		return "NoWait"
+	case WaitWhileAvailable:
+		return "WaitWhileAvailable"
 	}
 	return "WaitPolicy(" + strconv.Itoa(int(p)) + ")"
 }
@@ -56,11 +61,16 @@ func (p WaitPolicy) shouldWait(v Verdict) bool {
 	switch v {
 	case Pending:
 		return p != NoWait
-	case Denied, Unavailable:
+	case Denied:
+		return p.waitsForCredits()
+	case Unavailable:
 		return p == WaitForCredits
 	}
 	return false
 }
+
+// waitsForCredits reports whether a caller keeps waiting after a denial.
+func (p WaitPolicy) waitsForCredits() bool { return p == WaitForCredits || p == WaitWhileAvailable }
 
 // Hold is what an admitted caller holds, and must return when its work is done.
 type Hold uint8
@@ -161,8 +171,9 @@ func (k Key) Admit(ctx context.Context, r Request) (res Result, err error) {
 // validate checks the rules that do not depend on the budget.
 func (r Request) validate() *budget.FieldError {
 	switch {
-	case r.Wait > NoWait:
-		return invalidField("Wait", int64(r.Wait), "WaitForDecision, WaitForCredits or NoWait")
+	case r.Wait > WaitWhileAvailable:
+		return invalidField("Wait", int64(r.Wait),
+			"WaitForDecision, WaitForCredits, WaitWhileAvailable or NoWait")
 	case r.Hold > HoldSlot:
 		return invalidField("Hold", int64(r.Hold), "HoldNothing, HoldReservation or HoldSlot")
 	case r.Wait == NoWait && r.Hold == HoldReservation:

@@ -140,7 +140,7 @@ func TestAdmitRejectsMalformedRequests(t *testing.T) {
 				"Request.N: 2 is not allowed: only 0 if Cost is set":         {N: 2, Cost: Cost{"jobs": 1}},
 
 				"Request.Cost: missing; want a cost by name":      {N: 1, Hold: HoldReservation},
-				"Request.Wait: 3 is not allowed: WaitForDecision": {N: 1, Wait: 3},
+				"Request.Wait: 4 is not allowed: WaitForDecision": {N: 1, Wait: 4},
 				"Request.Hold: 3 is not allowed: HoldNothing":     {N: 1, Hold: 3},
 
 				"Request.Wait: NoWait is not allowed": {Cost: Cost{"jobs": 1}, Wait: NoWait,
@@ -229,9 +229,9 @@ func TestNilReservationAndSlot(t *testing.T) {
 }
 
 func TestWaitPolicyAndHoldPrintTheirNames(t *testing.T) {
-	got := fmt.Sprint(WaitForDecision, WaitForCredits, NoWait, WaitPolicy(3),
+	got := fmt.Sprint(WaitForDecision, WaitForCredits, NoWait, WaitWhileAvailable, WaitPolicy(4),
 		HoldNothing, HoldReservation, HoldSlot, Hold(3))
-	want := "WaitForDecision WaitForCredits NoWait WaitPolicy(3) " +
+	want := "WaitForDecision WaitForCredits NoWait WaitWhileAvailable WaitPolicy(4) " +
 		"HoldNothing HoldReservation HoldSlot Hold(3)"
 	if got != want {
 		t.Errorf("got %q, want %q", got, want)

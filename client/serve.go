@@ -24,7 +24,7 @@ func (l *Limiter) serveLocked() {
 			w.denied = false
 			return
 		}
-		if !w.deciding && WaitForCredits.shouldWait(d.Verdict) {
+		if !w.deciding && w.request.Wait.shouldWait(d.Verdict) {
 			w.denied = d.Verdict == Denied
 			if l.answerDecidersLocked(now, d); l.queue.next() == w {
 				l.tellBacklogLocked(now)

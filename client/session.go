@@ -116,6 +116,9 @@ func (l *Limiter) layOutLocked() {
 	old := l.layout.Limits()
 	l.layout = l.layoutOf(l.holder.Limits(), l.holder.Levels(), l.holder.Rules().Unlimited)
 	l.declared.Store(l.layout)
+	if l.keys == nil {
+		l.policy.Store(newOutagePolicy(l.holder.Rules(), l.layout.Limits()))
+	}
 	l.scratch = make(lease.Cost, len(l.layout.Limits()))
 	l.outside = l.outside.withLimits(old, l.layout.Limits())
 	l.denial, l.tooLarge = denial{}, 0

@@ -90,7 +90,7 @@ func (s *Service) admit(
 	defer s.waiting.Add(-1)
 	waiting, cancel := context.WithTimeout(ctx, r.MaxWait)
 	defer cancel()
-	held, d := decide(waiting, l, r, client.WaitForCredits, hold)
+	held, d := decide(waiting, l, r, r.waitPolicy(), hold)
 	if errors.Is(d.Err, context.DeadlineExceeded) && ctx.Err() == nil {
 		// The wait may have ended while a request to the cluster was in flight. Only a decision can
 		// tell a denial from an outage, and it has the quota.
@@ -132,14 +132,9 @@ func decide(
 		request.N = n
 	}
 	res, err := l.Admit(ctx, request)
-	held := resource{reservation: res.Reservation, slot: res.Slot}
-	switch {
-	case wait == client.WaitForDecision || err != nil:
-		return held, decisionOf(res.Decision, err)
-	case !res.Allowed():
-		return held, rejection(res.Err())
-	}
-	return held, Decision{Outcome: Allowed, Quota: res.Quota()}
+	d := decisionOf(res.Decision, err)
+	d.OnOutage = l.OutagePolicy()
+	return resource{reservation: res.Reservation, slot: res.Slot}, d
 }
 
 // decideZero decides on zero credits of the only metric, which a client.Request cannot express. The

@@ -28,7 +28,8 @@ const (
 type limiterCache struct {
 	client     *client.Client
 	capacity   int
-	keyOptions []client.LimiterOption
+	options    []client.LimiterOption // of every limiter
+	keyOptions []client.LimiterOption // of a KeyedLimiter, which include options
 	workers    sync.WaitGroup
 
 	mu      sync.RWMutex
@@ -49,9 +50,13 @@ type openAttempt struct {
 }
 
 func newLimiterCache(c Config) *limiterCache {
-	return &limiterCache{client: c.Client, capacity: c.MaxLimiters,
-		keyOptions: []client.LimiterOption{client.MaxKeys(c.MaxKeys),
-			client.ForgetAfter(c.ForgetKeysAfter), client.EvictAfter(evictKeysAfter)},
+	var options []client.LimiterOption
+	if c.FailOpen {
+		options = append(options, client.FailOpen())
+	}
+	return &limiterCache{client: c.Client, capacity: c.MaxLimiters, options: options,
+		keyOptions: append([]client.LimiterOption{client.MaxKeys(c.MaxKeys),
+			client.ForgetAfter(c.ForgetKeysAfter), client.EvictAfter(evictKeysAfter)}, options...),
 		entries: map[limiterID]*cacheEntry{}, attempts: map[limiterID]*openAttempt{}}
 }
 
@@ -185,7 +190,7 @@ func (c *limiterCache) run(
 	ctx context.Context, a *openAttempt, id limiterID, labels map[string]string,
 ) {
 	defer a.cancel()
-	e, err := openEntry(ctx, c.client, id, labels, c.keyOptions)
+	e, err := c.openEntry(ctx, id, labels)
 	var surplus *cacheEntry
 	c.mu.Lock()
 	if err == nil {

@@ -75,6 +75,7 @@ type holding struct {
 	closed  chan struct{} // closed with the handle; nil unless a connection holds it
 
 	shadowed, failedOpen bool
+	onOutage             *client.OutagePolicy
 
 	// closing serializes the calls that close the handle. It is locked before the table's mu.
 	closing sync.Mutex
@@ -90,7 +91,7 @@ func (h *holding) quota() client.Quota { return h.entry.limiter(h.labels).Quota(
 // decision returns the decision that gives the handle to its caller.
 func (h *holding) decision(quota client.Quota, ttl time.Duration) Decision {
 	d := Decision{Outcome: Allowed, Quota: quota, Handle: h.key.handle, TTL: ttl,
-		Shadowed: h.shadowed, FailedOpen: h.failedOpen}
+		Shadowed: h.shadowed, FailedOpen: h.failedOpen, OnOutage: h.onOutage}
 	if h.closed != nil {
 		d.Held, d.holding = true, h
 	}

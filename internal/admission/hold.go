@@ -105,7 +105,7 @@ func (s *Service) open(ctx context.Context, r Request, hold client.Hold, held *h
 		s.handles.unclaim(held.owner)
 		return d
 	}
-	held.shadowed, held.failedOpen = d.Shadowed, d.FailedOpen
+	held.shadowed, held.failedOpen, held.onOutage = d.Shadowed, d.FailedOpen, d.OnOutage
 	if r.Hold && held.lost() != nil {
 		held.closed = make(chan struct{})
 	}

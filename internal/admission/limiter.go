@@ -18,6 +18,7 @@ type limiter interface {
 	Quota() client.Quota
 	Quotas() []client.Quota
 	Status() client.Status
+	OutagePolicy() *client.OutagePolicy
 }
 
 var (
@@ -56,15 +57,15 @@ type cacheEntry struct {
 }
 
 // openEntry opens the limiter for id. It retries until ctx ends.
-func openEntry(
-	ctx context.Context, c *client.Client, id limiterID, labels map[string]string,
-	keyOptions []client.LimiterOption,
+func (c *limiterCache) openEntry(
+	ctx context.Context, id limiterID, labels map[string]string,
 ) (e *cacheEntry, err error) {
 	e = &cacheEntry{}
 	if id.keyed {
-		e.keyed, err = c.Keyed(ctx, id.budget, keyOptions...)
+		e.keyed, err = c.client.Keyed(ctx, id.budget, c.keyOptions...)
 	} else {
-		e.single, err = c.Limiter(ctx, id.budget, client.WithLabels(labels))
+		options := append([]client.LimiterOption{client.WithLabels(labels)}, c.options...)
+		e.single, err = c.client.Limiter(ctx, id.budget, options...)
 	}
 	return e, err
 }

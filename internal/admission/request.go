@@ -41,6 +41,9 @@ type Request struct {
 	// MaxWait is how long Wait, Reserve and Acquire wait for credits, in 0..MaxWait. After that,
 	// they decide within one round trip.
 	MaxWait time.Duration
+	// EndOnOutage ends a wait with Unavailable during an outage, unless the budget admits the request
+	// or a known denial is the reason to wait.
+	EndOnOutage bool
 	// TTL is the lifetime of the handle that Reserve or Acquire returns, in 0..MaxTTL; 0 selects the
 	// default. A durable reservation may have up to MaxDurableTTL.
 	TTL time.Duration
@@ -69,6 +72,14 @@ func (r Request) validate() error {
 		return invalidf("count: is %d, must be 0 if a cost is given", r.Count)
 	}
 	return nil
+}
+
+// waitPolicy returns how a request with a MaxWait waits.
+func (r Request) waitPolicy() client.WaitPolicy {
+	if r.EndOnOutage {
+		return client.WaitWhileAvailable
+	}
+	return client.WaitForCredits
 }
 
 // count returns the credits of a request that names no metric, and false if it names some.
@@ -106,9 +117,10 @@ type Decision struct {
 	// RetryAfter is set with Denied if the time is known: see client.DeniedError.
 	RetryAfter time.Duration
 	// Shadowed reports that the request was allowed only because the budget is in shadow mode, and
-	// FailedOpen that it was allowed without credits during an outage. Neither is reported for a
-	// request that is admitted while it waits.
+	// FailedOpen that it was allowed without credits during an outage.
 	Shadowed, FailedOpen bool
+	// OnOutage is the budget's policy for outages. It is nil if the budget fails closed or is unknown.
+	OnOutage *client.OutagePolicy
 	// Handle identifies an allowed reservation or slot. It expires after TTL.
 	Handle Handle
 	TTL    time.Duration

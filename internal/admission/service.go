@@ -32,6 +32,9 @@ type Config struct {
 	MaxDeclaredBudgets int
 	// RequireToken rejects callers without a known token, even if access control is disabled.
 	RequireToken bool
+	// FailOpen opens limiters with client.FailOpen, so that an outage admits requests whatever the
+	// budget's policy is.
+	FailOpen bool
 	// Observe is called after each operation, and must not block. It may be nil.
 	Observe func(Operation, Outcome, time.Duration)
 	// MaxHandles bounds the open handles, and MaxCallerHandles those of one authenticated caller.
@@ -90,6 +93,7 @@ type Service struct {
 	declared   *declaredBudgets
 	observer   func(Operation, Outcome, time.Duration) // may be nil
 	waiting    atomic.Int64
+	configured configuration
 }
 
 // New returns a service. It does not contact the cluster. A service that has served only Accounts

@@ -97,6 +97,9 @@ func readRequest[B accountBody](w http.ResponseWriter, r *http.Request) (admissi
 		return admission.Request{}, false
 	}
 	request, err := body.request()
+	if err == nil {
+		request.EndOnOutage, err = endsOnOutage(r)
+	}
 	if err != nil {
 		reject(w, http.StatusBadRequest, "invalid", err.Error())
 	}

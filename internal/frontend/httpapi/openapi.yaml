@@ -62,6 +62,7 @@ paths:
   /v1/wait:
     post:
       operationId: wait
+      parameters: [{$ref: "#/components/parameters/OnOutage"}]
       summary: Wait until a cost is within the limit
       description: >-
         Requests wait in order of arrival across the fleet. A request leaves the queue when its
@@ -79,6 +80,7 @@ paths:
   /v1/reserve:
     post:
       operationId: reserve
+      parameters: [{$ref: "#/components/parameters/OnOutage"}]
       summary: Charge an estimate
       description: >-
         Unless the reservation is local, the cluster stores it, and any agent can settle it. A retry
@@ -113,6 +115,7 @@ paths:
   /v1/acquire:
     post:
       operationId: acquire
+      parameters: [{$ref: "#/components/parameters/OnOutage"}]
       summary: Take a slot of a concurrency limit
       description: >-
         Renew and release the slot at the same agent. It is released after `ttl_ms` without a
@@ -208,6 +211,14 @@ paths:
         "503": {$ref: "#/components/responses/Unavailable"}
         default: {$ref: "#/components/responses/Error"}
 components:
+  parameters:
+    OnOutage:
+      name: X-Leased-On-Outage
+      in: header
+      description: >-
+        With fail, an outage of the cluster ends the wait with 503, unless the budget admits the
+        request or a known denial is the reason to wait.
+      schema: {enum: [wait, fail], default: wait}
   securitySchemes:
     token:
       type: http
@@ -441,6 +452,25 @@ components:
         retry_after_ms: {type: integer}
         shadowed: {type: boolean, description: Only shadow mode has allowed the request.}
         failed_open: {type: boolean, description: The request was allowed during an outage.}
+        on_outage:
+          type: object
+          description: >-
+            How to decide on this budget while the agent is unreachable. It is absent if the budget
+            fails closed.
+          required: [policy]
+          properties:
+            policy: {enum: [open, shadow, share]}
+            limits:
+              type: array
+              description: With the policy share, what one process may admit for each key.
+              items:
+                type: object
+                required: [metric, amount, per_ms]
+                properties:
+                  metric: {type: string}
+                  amount: {$ref: "#/components/schemas/Credits"}
+                  per_ms: {type: integer}
+                  slots: {type: boolean, description: The amount bounds the slots in use at a time.}
         id: {type: string, description: The reservation or the slot.}
         ttl_ms: {type: integer}
         begin_within_ms:

@@ -92,11 +92,12 @@ func isUnescaped(c byte) bool {
 	return c >= ' ' && c <= '~' && c != '"' && c != '\\' && c != '<' && c != '>' && c != '&'
 }
 
-// plainResult returns the body for a result that has only an admission and its quota, and otherwise
-// nil.
+// plainResult returns the body for a result that has only an admission, its quota and a policy
+// without limits, and otherwise nil.
 func plainResult(r *result) []byte {
-	q := r.quota
-	onlyQuota := q != nil && *r == result{Allowed: true, quota: q}
+	q, policy := r.quota, r.OnOutage
+	onlyQuota := q != nil && *r == result{Allowed: true, quota: q, OnOutage: policy} &&
+		(policy == nil || len(policy.Limits) == 0)
 	if !onlyQuota || !isPlain(q.Budget) || !isPlain(q.Metric) {
 		return nil
 	}
@@ -105,7 +106,10 @@ func plainResult(r *result) []byte {
 	b = append(strconv.AppendInt(b, int64(q.Remaining), 10), `,"reset_ms":`...)
 	b = append(strconv.AppendInt(b, q.Reset, 10), `,"budget":"`...)
 	b = append(append(b, q.Budget...), `","metric":"`...)
-	return append(append(b, q.Metric...), "\"}\n"...)
+	if b = append(b, q.Metric...); policy != nil {
+		return append(append(append(b, `","on_outage":{"policy":"`...), policy.Policy...), "\"}}\n"...)
+	}
+	return append(b, "\"}\n"...)
 }
 
 func isPlain(text string) bool {

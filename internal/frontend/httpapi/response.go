@@ -19,6 +19,7 @@ type result struct {
 	ID          admission.Handle `json:"id,omitempty"`
 	TTL         int64            `json:"ttl_ms,omitempty"`
 	BeginWithin int64            `json:"begin_within_ms,omitempty"`
+	OnOutage    *outagePolicy    `json:"on_outage,omitempty"`
 }
 
 type quota struct {
@@ -62,7 +63,8 @@ func statusResponseOf(s admission.AccountStatus) statusResponse {
 func resultOf(d *admission.Decision) result {
 	r := result{Allowed: d.Outcome == admission.Allowed,
 		RetryAfter: ratelimithttp.Millis(d.RetryAfter), Shadowed: d.Shadowed, FailedOpen: d.FailedOpen,
-		ID: d.Handle, TTL: d.TTL.Milliseconds(), BeginWithin: d.BeginWithin.Milliseconds()}
+		ID: d.Handle, TTL: d.TTL.Milliseconds(), BeginWithin: d.BeginWithin.Milliseconds(),
+		OnOutage: outagePolicyOf(d.OnOutage)}
 	if !r.Allowed {
 		r.Problem = new(ratelimithttp.ProblemOf(d))
 	}

@@ -1,0 +1,33 @@
+package admission
+
+import (
+	"sync"
+
+	"github.com/leased-io/leased/core/budget"
+)
+
+// Configured are the definitions of one source of configuration, such as an agent's budget files.
+type Configured struct {
+	Budgets []budget.Budget
+	// Keys has the settings of single keys, such as blocks and plans, by the name of their budget.
+	Keys map[string][]budget.KeySettings
+}
+
+// configuration has the definitions of all sources.
+type configuration struct {
+	mu      sync.Mutex
+	sources map[string]Configured
+}
+
+// SetConfigured replaces the definitions of a source. While the cluster cannot be reached, requests
+// for these budgets are decided from them. It writes nothing to the cluster, does not block, and
+// retains c, which must be valid.
+func (s *Service) SetConfigured(source string, c Configured) {
+	t := &s.configured
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.sources == nil {
+		t.sources = map[string]Configured{}
+	}
+	t.sources[source] = c
+}

@@ -1,0 +1,61 @@
+package httpapi
+
+import (
+	"fmt"
+	"net/http"
+
+	"github.com/leased-io/leased/client"
+	"github.com/leased-io/leased/core/budget"
+)
+
+// onOutageHeader is the request header that sets admission.Request.EndOnOutage. It is not a member
+// of the body, so that earlier releases ignore it.
+const onOutageHeader = "X-Leased-On-Outage"
+
+// endsOnOutage parses the onOutageHeader of a request.
+func endsOnOutage(r *http.Request) (bool, error) {
+	switch v := r.Header[onOutageHeader]; {
+	case len(v) == 0, v[0] == "wait":
+		return false, nil
+	case v[0] == "fail":
+		return true, nil
+	default:
+		return false, fmt.Errorf(`%s: is %.40q, must be "wait" or "fail"`, onOutageHeader, v[0])
+	}
+}
+
+// outagePolicy tells a caller how to decide on a budget while it cannot reach the agent.
+type outagePolicy struct {
+	Policy string       `json:"policy"`
+	Limits []shareLimit `json:"limits,omitempty"`
+}
+
+type shareLimit struct {
+	Metric string         `json:"metric"`
+	Amount budget.Credits `json:"amount"`
+	Per    int64          `json:"per_ms"`
+	// Slots says that the amount bounds what is in use at a time, and not per period.
+	Slots bool `json:"slots,omitempty"`
+}
+
+var (
+	policyOpen   = &outagePolicy{Policy: "open"}
+	policyShadow = &outagePolicy{Policy: "shadow"}
+)
+
+// outagePolicyOf converts a policy. It returns nil for a budget that fails closed.
+func outagePolicyOf(p *client.OutagePolicy) *outagePolicy {
+	switch {
+	case p == nil:
+		return nil
+	case p.Shadow:
+		return policyShadow
+	case p.Degraded == budget.DegradedOpen:
+		return policyOpen
+	}
+	share := &outagePolicy{Policy: "share", Limits: make([]shareLimit, len(p.Share))}
+	for i, l := range p.Share {
+		share.Limits[i] = shareLimit{l.Metric, l.Amount, l.Per.Milliseconds(), l.Kind == budget.KindSlots}
+	}
+	return share
+}
