@@ -1,26 +1,22 @@
 package middleware
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"net/http"
-	"net/netip"
 	"path"
 	"slices"
-	"strconv"
-	"strings"
 
-	"github.com/leased-io/leased/core/budget"
-	"github.com/leased-io/leased/internal/admission"
+	"golang.org/x/net/http/httpguts"
+
+	"github.com/leased-io/leased/internal/accountkey"
 )
 
 // ErrNoKey is returned when a request lacks what its key is made of. A server then responds with
 // 401 or UNAUTHENTICATED. After any other error of a key, it responds with 400 or INVALID_ARGUMENT.
 var ErrNoKey = errors.New("the request has no rate limit key")
-
-// ipv6Prefix is the size of the smallest network that a subscriber gets, in bits.
-const ipv6Prefix = 64
 
 // Request describes an HTTP or gRPC request. It must not be modified.
 type Request struct {
@@ -37,26 +33,51 @@ type Request struct {
 	RemoteAddr string
 }
 
-// Key derives an account's key from a request. Text that is not a valid key is hashed.
+// Key derives an account's key from a request. Text that is not a valid key is hashed. Spellings
+// that HTTP treats as equal, such as "Bearer x" and "bearer x", have one key.
 type Key struct {
 	of func(*Request) (string, error)
+	// invalid is the error for a bad argument of the key's constructor. New reports it.
+	invalid error
+}
+
+func invalidKey(format string, args ...any) Key {
+	err := fmt.Errorf(format, args...)
+	return Key{of: func(*Request) (string, error) { return "", err }, invalid: err}
+}
+
+// combine returns the key that f derives from other keys.
+func combine(keys []Key, f func(*Request) (string, error)) Key {
+	for _, key := range keys {
+		if key.of == nil || key.invalid != nil {
+			return invalidKey("%w", cmp.Or(key.invalid, errors.New("a part is the zero Key")))
+		}
+	}
+	return Key{of: f}
 }
 
 // KeyFunc returns the key that f derives. f returns ErrNoKey if the request has none.
 func KeyFunc(f func(*Request) (string, error)) Key {
-	return Key{func(r *Request) (string, error) {
+	return Key{of: func(r *Request) (string, error) {
 		text, err := f(r)
-		return admission.EscapeKey(text), err
+		return accountkey.Escape(text), err
 	}}
 }
 
-// Labels derives a label from each key.
+// Labels derives a label from each key. If one key is missing and another is invalid, the error is
+// that of the invalid one.
 func Labels(keys map[string]Key, r *Request) (labels map[string]string, err error) {
 	labels = make(map[string]string, len(keys))
+	var missing error
 	for name, key := range keys {
-		if labels[name], err = key.of(r); err != nil {
+		if labels[name], err = key.of(r); errors.Is(err, ErrNoKey) {
+			missing = err
+		} else if err != nil {
 			return nil, err
 		}
+	}
+	if missing != nil {
+		return nil, missing
 	}
 	return labels, nil
 }
@@ -66,28 +87,72 @@ func Labels(keys map[string]Key, r *Request) (labels map[string]string, err erro
 // error, because the application might use another value than the limiter.
 func Header(name string) Key {
 	name = http.CanonicalHeaderKey(name)
-	key := KeyFunc(func(r *Request) (string, error) {
-		switch values := r.Header[name]; {
-		case len(values) > 1:
-			return "", fmt.Errorf("header %s occurs %d times, must occur once", name, len(values))
-		case len(values) == 0 || values[0] == "":
-			return "", fmt.Errorf("%w: header %s is missing", ErrNoKey, name)
-		default:
-			return values[0], nil
+	missing := fmt.Errorf("%w: header %s is missing", ErrNoKey, name)
+	return Key{of: func(r *Request) (string, error) {
+		value, err := onlyValue(r.Header, name)
+		if err != nil {
+			return "", err
 		}
-	})
-	if name == "Authorization" || name == "Cookie" {
-		return Hashed(key)
+		if key := accountkey.Header(name, value); key != "" {
+			return key, nil
+		}
+		return "", missing
+	}}
+}
+
+// onlyValue returns the value of a header that must not be repeated, or "" if it is missing.
+func onlyValue(h http.Header, name string) (string, error) {
+	switch values := h[name]; len(values) {
+	case 0:
+		return "", nil
+	case 1:
+		return values[0], nil
+	default:
+		return "", fmt.Errorf("header %s occurs %d times, must occur once", name, len(values))
 	}
-	return key
+}
+
+var errNoBearer = fmt.Errorf("%w: header Authorization has no bearer token", ErrNoKey)
+
+// Bearer returns the key that is a hash of the bearer token. It names the same account as
+// Header("Authorization"), but a request with another scheme has no key.
+func Bearer() Key {
+	return Key{of: func(r *Request) (string, error) {
+		value, err := onlyValue(r.Header, "Authorization")
+		if err != nil {
+			return "", err
+		}
+		token, err := accountkey.BearerToken(value)
+		if token == "" {
+			return "", cmp.Or(err, errNoBearer)
+		}
+		return accountkey.Bearer(token), nil
+	}}
+}
+
+// Cookie returns the key that is a hash of one cookie's value, without quotes and percent-encoding.
+// A cookie with several values is an error, because the application might use another value than
+// the limiter.
+func Cookie(name string) Key {
+	if !httpguts.ValidHeaderFieldName(name) { // both are tokens
+		return invalidKey("the cookie name is %.64q, must be an HTTP token", name)
+	}
+	missing := fmt.Errorf("%w: cookie %s is missing", ErrNoKey, name)
+	return Key{of: func(r *Request) (string, error) {
+		key, err := accountkey.FindCookie(r.Header["Cookie"], name)
+		if key == "" {
+			return "", cmp.Or(err, missing)
+		}
+		return key, nil
+	}}
 }
 
 // Hashed returns a hash of a key that is a secret.
 func Hashed(key Key) Key {
-	return Key{func(r *Request) (string, error) {
+	return combine([]Key{key}, func(r *Request) (string, error) {
 		text, err := key.of(r)
-		return admission.HashKey(text), err
-	}}
+		return accountkey.Hash(text), err
+	})
 }
 
 // Route returns the key that is Request.Route.
@@ -96,9 +161,10 @@ func Route() Key { return KeyFunc(func(r *Request) (string, error) { return r.Ro
 // Method returns the key that is Request.Method.
 func Method() Key { return KeyFunc(func(r *Request) (string, error) { return r.Method, nil }) }
 
-// Host returns the key that is Request.Host, in lower case.
+// Host returns the key that is Request.Host in lower case, without a trailing dot and without the
+// ports 80 and 443.
 func Host() Key {
-	return KeyFunc(func(r *Request) (string, error) { return strings.ToLower(r.Host), nil })
+	return Key{of: func(r *Request) (string, error) { return accountkey.Host(r.Host), nil }}
 }
 
 // Constant returns the same key for all requests.
@@ -110,42 +176,40 @@ func Constant(text string) Key {
 // the number of proxies in front of the server that append to X-Forwarded-For. The entries before
 // theirs come from the client, and are ignored. With 0, the key is the address of the connection.
 func ClientIP(trustedHops int) Key {
-	return KeyFunc(func(r *Request) (string, error) {
-		text, source := r.RemoteAddr, "the peer's address"
-		if trustedHops > 0 {
-			hops := strings.Split(strings.Join(r.Header["X-Forwarded-For"], ","), ",")
-			text = strings.TrimSpace(hops[max(0, len(hops)-trustedHops)])
-			source = "the client address in X-Forwarded-For"
-		}
-		address, err := netip.ParseAddr(strings.Trim(text, "[]"))
-		if withPort, portErr := netip.ParseAddrPort(text); portErr == nil {
-			address, err = withPort.Addr(), nil
-		}
-		if err != nil {
-			return "", fmt.Errorf("%s is %.64q, must be an IP address", source, text)
-		}
-		if address = address.Unmap().WithZone(""); address.Is4() {
-			return address.String(), nil
-		}
-		return netip.PrefixFrom(address, ipv6Prefix).Masked().String(), nil
-	})
+	return ClientNetwork(trustedHops, accountkey.DefaultIPv6Prefix)
 }
 
-var joinEscaper = strings.NewReplacer(`\`, `\\`, `|`, `\|`)
+// ClientNetwork is like ClientIP, with another prefix length for IPv6, in 1..128. Many providers
+// give each subscriber a /56 or a /48.
+func ClientNetwork(trustedHops, ipv6Prefix int) Key {
+	if ipv6Prefix < 1 || ipv6Prefix > 128 {
+		return invalidKey("the IPv6 prefix length is %d, must be in 1..128", ipv6Prefix)
+	}
+	return Key{of: func(r *Request) (string, error) {
+		text, source := r.RemoteAddr, "the peer's address"
+		if trustedHops > 0 {
+			text, _ = accountkey.ForwardedFor(r.Header["X-Forwarded-For"], trustedHops)
+			source = "the client address in X-Forwarded-For"
+		}
+		address, ok := accountkey.ParseAddress(text)
+		if !ok {
+			return "", fmt.Errorf("%s is %.64q, must be an IP address", source, text)
+		}
+		return accountkey.Address(address, ipv6Prefix), nil
+	}}
+}
 
 // Join returns the key that consists of several, separated by "|".
 func Join(keys ...Key) Key {
 	keys = slices.Clone(keys)
-	return KeyFunc(func(r *Request) (string, error) {
+	return combine(keys, func(r *Request) (_ string, err error) {
 		parts := make([]string, len(keys))
 		for i, key := range keys {
-			part, err := key.of(r)
-			if err != nil {
+			if parts[i], err = key.of(r); err != nil {
 				return "", err
 			}
-			parts[i] = joinEscaper.Replace(part)
 		}
-		return strings.Join(parts, "|"), nil
+		return accountkey.Join(parts...), nil
 	})
 }
 
@@ -154,23 +218,15 @@ func Join(keys ...Key) Key {
 // account.
 func FirstOf(keys ...Key) Key {
 	keys = slices.Clone(keys)
-	return Key{func(r *Request) (text string, err error) {
+	return combine(keys, func(r *Request) (text string, err error) {
 		err = ErrNoKey
 		for i, key := range keys {
-			if text, err = key.of(r); errors.Is(err, ErrNoKey) {
-				continue
+			if text, err = key.of(r); !errors.Is(err, ErrNoKey) {
+				return accountkey.Alternative(i+1, text), err
 			}
-			if i == 0 {
-				return text, err
-			}
-			prefix := "%" + strconv.Itoa(i+1) + ":"
-			if len(prefix)+len(text) > budget.MaxKeyLen {
-				text = admission.HashKey(text)
-			}
-			return prefix + text, err
 		}
 		return "", err
-	}}
+	})
 }
 
 // cleanPath removes what lets a client write one path in several ways.
