@@ -1,31 +1,19 @@
 package admission
 
 import (
-	"crypto/sha256"
-	"encoding/hex"
 	"strings"
 
-	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/internal/accountkey"
 )
 
 // KeyLabel is the label that a plain key stands for.
 const KeyLabel = "key"
 
-// EscapeKey returns a valid key for any text, and different keys for different texts. The key is
-// the text itself unless that is empty, too long, has control characters or starts with "%". Then
-// it is HashKey(text).
-func EscapeKey(text string) string {
-	if !strings.HasPrefix(text, "%") && budget.ValidateKey(true, text) == nil {
-		return text
-	}
-	return HashKey(text)
-}
+// EscapeKey returns a valid key for any text: see accountkey.Escape.
+func EscapeKey(text string) string { return accountkey.Escape(text) }
 
-// HashKey returns a key that does not reveal a text: "%" and 128 bits of its SHA-256 hash, in hex.
-func HashKey(text string) string {
-	sum := sha256.Sum256([]byte(text))
-	return "%" + hex.EncodeToString(sum[:16])
-}
+// HashKey returns a key that does not reveal a text: see accountkey.Hash.
+func HashKey(text string) string { return accountkey.Hash(text) }
 
 // BudgetName returns prefix followed by a text, as a valid budget name. If the text has to be
 // changed or shortened for that, the name ends with a hash of it.

@@ -206,9 +206,13 @@ var Layers = []Layer{
 			Tests:   "client/admin client/internal/fake internal/testcluster node spec/twin trace"},
 	}},
 	{"Front ends", []Row{
+		{Package: "internal/accountkey",
+			Purpose: "derives an account's key from a header, token, cookie, host or address",
+			Imports: "core/budget"},
 		{Package: "internal/admission",
 			Purpose: "the [admission service](#admission-service)",
-			Imports: "client client/admin core/access core/budget internal/cost internal/hierarchy",
+			Imports: "internal/accountkey " +
+				"client client/admin core/access core/budget internal/cost internal/hierarchy",
 			Tests:   "client/clienttest internal/admission/admissiontest"},
 		{Package: "internal/admission/admissiontest",
 			Purpose: "the conformance suite for front ends",
@@ -243,7 +247,7 @@ var Layers = []Layer{
 			Purpose: "ThrottleKit's protobuf definitions and generated code"},
 		{Package: "client/middleware",
 			Purpose: "[HTTP and gRPC middleware](middleware.md) for Go servers and clients",
-			Imports: "client core/budget internal/admission internal/frontend/grpcapi " +
+			Imports: "client internal/accountkey internal/admission internal/frontend/grpcapi " +
 				"internal/ratelimithttp",
 			Tests: "budget client/clienttest internal/admission/admissiontest"},
 		{Package: "internal/agent",
