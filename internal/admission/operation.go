@@ -46,10 +46,15 @@ type handler func(context.Context, Request) Decision
 // run resolves the request's budget, calls h, and reports the outcome to the observer.
 func (s *Service) run(ctx context.Context, op Operation, r Request, h handler) Decision {
 	began := s.now()
+	return s.observe(op, began, s.resolveAndCall(ctx, r, h))
+}
+
+// resolveAndCall is run without the report.
+func (s *Service) resolveAndCall(ctx context.Context, r Request, h handler) Decision {
 	if r.Limit != nil {
 		var err error
 		if r, err = s.resolveInline(ctx, r); err != nil {
-			return s.observe(op, began, rejection(err))
+			return rejection(err)
 		}
 	}
 	d := h(ctx, r)
@@ -61,7 +66,7 @@ func (s *Service) run(ctx context.Context, op Operation, r Request, h handler) D
 		d = rejection(
 			fmt.Errorf("%w: the wait ended early: %w", client.ErrUnavailable, context.Canceled))
 	}
-	return s.observe(op, began, d)
+	return d
 }
 
 // now reads the clock if there is an observer.

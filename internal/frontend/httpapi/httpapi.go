@@ -5,7 +5,6 @@ import (
 	"context"
 	_ "embed" // for the OpenAPI document
 	"encoding/json"
-	"fmt"
 	"net/http"
 	"strings"
 	"time"
@@ -37,18 +36,19 @@ type handler struct {
 func Register(mux *http.ServeMux, s *admission.Service) {
 	h := &handler{service: s}
 	for path, serve := range map[string]http.HandlerFunc{
-		"/v1/check":   serveAdmission[checkRequest](s, s.Check),
-		"/v1/peek":    serveAdmission[checkRequest](s, s.Peek),
-		"/v1/wait":    serveAdmission[waitRequest](s, s.Wait),
-		"/v1/reserve": serveAdmission[reserveRequest](s, s.Reserve),
-		"/v1/acquire": serveAdmission[acquireRequest](s, s.Acquire),
-		"/v1/reset":   serveAdmission[resetRequest](s, s.Reset),
-		"/v1/status":  h.status,
-		"/v1/declare": h.declare,
-		"/v1/batch":   h.batch,
-		"/v1/settle":  h.settle,
-		"/v1/renew":   serveHandle(s.Renew),
-		"/v1/release": serveHandle(s.Release),
+		"/v1/check":     serveAdmission[checkRequest](s, s.Check),
+		"/v1/peek":      serveAdmission[checkRequest](s, s.Peek),
+		"/v1/wait":      serveAdmission[waitRequest](s, s.Wait),
+		"/v1/reserve":   serveAdmission[reserveRequest](s, s.Reserve),
+		"/v1/acquire":   serveAdmission[acquireRequest](s, s.Acquire),
+		"/v1/reset":     serveAdmission[resetRequest](s, s.Reset),
+		"/v1/status":    h.status,
+		"/v1/declare":   h.declare,
+		"/v1/batch":     h.batch,
+		"/v1/check-all": h.checkAll,
+		"/v1/settle":    h.settle,
+		"/v1/renew":     serveHandle(s.Renew),
+		"/v1/release":   serveHandle(s.Release),
 	} {
 		mux.HandleFunc(path, h.post(serve))
 	}
@@ -175,23 +175,9 @@ func (h *handler) settle(w http.ResponseWriter, r *http.Request) {
 
 // batch decides each check by itself. It charges nothing if one of them is malformed.
 func (h *handler) batch(w http.ResponseWriter, r *http.Request) {
-	var body batchRequest
-	if !readBody(w, r, &body) {
+	requests := readChecks(w, r, MaxBatch)
+	if requests == nil {
 		return
-	}
-	if n := len(body.Checks); n == 0 || n > MaxBatch {
-		reject(w, http.StatusBadRequest, "invalid",
-			fmt.Sprintf("checks: has %d entries, must have 1..%d", n, MaxBatch))
-		return
-	}
-	caller, requests := callerOf(r), make([]admission.Request, len(body.Checks))
-	for i, check := range body.Checks {
-		var err error
-		if requests[i], err = check.request(); err != nil {
-			reject(w, http.StatusBadRequest, "invalid", fmt.Sprintf("checks[%d].%v", i, err))
-			return
-		}
-		requests[i].Caller = caller
 	}
 	response := batchResponse{Allowed: true, Results: make([]result, len(requests))}
 	admission.Batch(requests, func(i int) {
@@ -219,12 +205,17 @@ func writeDecision(w http.ResponseWriter, d *admission.Decision) {
 		_, _ = w.Write(body) // the client may have gone
 		return
 	}
-	if r.Allowed {
-		writeJSON(w, r)
+	writeResult(w, r.Problem, r)
+}
+
+// writeResult writes the body of a decision. problem is nil if the request was allowed.
+func writeResult(w http.ResponseWriter, problem *ratelimithttp.Problem, body any) {
+	if problem == nil {
+		writeJSON(w, body)
 		return
 	}
-	if r.Status == http.StatusUnauthorized {
+	if problem.Status == http.StatusUnauthorized {
 		w.Header().Set("WWW-Authenticate", "Bearer")
 	}
-	ratelimithttp.WriteProblem(w, r.Status, r)
+	ratelimithttp.WriteProblem(w, problem.Status, body)
 }

@@ -28,6 +28,24 @@ paths:
         "429": {$ref: "#/components/responses/Denied"}
         "503": {$ref: "#/components/responses/Unavailable"}
         default: {$ref: "#/components/responses/Error"}
+  /v1/check-all:
+    post:
+      operationId: checkAll
+      summary: Charge several checks, all or nothing
+      description: >-
+        Charges every check if all are within their limits, and otherwise none. The status, headers
+        and body are those of the deciding check: the denial with the longest wait, or else the limit
+        with the fewest further requests of its cost. `results` has the result of each check.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/CheckAll"}
+      responses:
+        "200": {$ref: "#/components/responses/Allowed"}
+        "429": {$ref: "#/components/responses/Denied"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+        default: {$ref: "#/components/responses/Error"}
   /v1/batch:
     post:
       operationId: batch
@@ -340,6 +358,16 @@ components:
     Check:
       $ref: "#/components/schemas/Account"
       unevaluatedProperties: false
+    CheckAll:
+      type: object
+      required: [checks]
+      additionalProperties: false
+      properties:
+        checks:
+          type: array
+          minItems: 1
+          maxItems: 16
+          items: {$ref: "#/components/schemas/Check"}
     Batch:
       type: object
       required: [checks]
@@ -476,6 +504,12 @@ components:
         begin_within_ms:
           type: integer
           description: The time in which the reserved work must start, for the bound to cover it.
+        results:
+          type: array
+          description: >-
+            Only from `/v1/check-all`: one result for each check, whose `allowed` says whether that
+            check alone would have passed.
+          items: {$ref: "#/components/schemas/Result"}
         type: {type: string}
         title: {type: string}
         status: {type: integer}
