@@ -103,6 +103,7 @@ type Decider struct {
 	Blocked bool
 
 	limit   *budget.Limit // the deciding limit; nil: there is none
+	next    time.Duration // Quota.Next, if the cluster has reported it
 	cause   error         // with Invalid and NotAllowed
 	refused *limitRecord  // with Denied and TooLarge: where that is counted
 }

@@ -2,7 +2,6 @@ package client
 
 import (
 	"cmp"
-	"math/bits"
 
 	"github.com/leased-io/leased/client/internal/recent"
 	"github.com/leased-io/leased/client/internal/rpc"
@@ -30,30 +29,27 @@ func (p *directPath) answered(a *direct.Answer, cost lease.Cost) Decision {
 	return p.denied(denial)
 }
 
-// allowed returns the decision for an admitted cost, with the limit that has the smallest fraction
-// left among those that it draws on. A nil cost draws on all.
+// allowed returns the decision for an admitted cost, with the limit that allows the fewest further
+// requests of that cost. For a nil cost, it is the limit with the smallest fraction left.
 func (p *directPath) allowed(balances []direct.Balance, cost lease.Cost) Decision {
-	tightest := -1
+	tightest, least := -1, budget.Headroom{}
 	for i := range balances {
-		if (cost == nil || cost[i] > 0) && (tightest < 0 || p.isTighter(balances, i, tightest)) {
-			tightest = i
+		b := &balances[i]
+		room := budget.Headroom{Remaining: b.Left, Per: p.exhausted[i].Per,
+			Cost: cmp.Or(b.Burst, b.Amount, p.exhausted[i].Amount)}
+		if cost != nil {
+			room.Cost = cost[i]
+		}
+		if (cost == nil || cost[i] > 0) && (tightest < 0 || room.Less(least)) {
+			tightest, least = i, room
 		}
 	}
 	if tightest < 0 {
 		return Decision{Verdict: Allowed, Decider: p.by}
 	}
-	by := p.deciderOf(tightest, &balances[tightest])
-	return Decision{Verdict: Allowed, Decider: by, balance: directBalance(by, &balances[tightest])}
-}
-
-// isTighter reports whether limit i has a smaller fraction left than limit j.
-func (p *directPath) isTighter(balances []direct.Balance, i, j int) bool {
-	bound := func(i int) uint64 {
-		return uint64(cmp.Or(balances[i].Burst, balances[i].Amount, p.exhausted[i].Amount))
-	}
-	hiI, loI := bits.Mul64(uint64(balances[i].Left), bound(j))
-	hiJ, loJ := bits.Mul64(uint64(balances[j].Left), bound(i))
-	return hiI < hiJ || hiI == hiJ && loI < loJ
+	b := &balances[tightest]
+	by := p.deciderOf(tightest, b).withNext(b.Next)
+	return Decision{Verdict: Allowed, Decider: by, balance: directBalance(by, b)}
 }
 
 // allowedFree returns the decision for a cost that draws on no limit.
@@ -130,7 +126,7 @@ func (p *directPath) recentBalances(key string, now lease.Reading) []direct.Bala
 		case b.Reset > 0 && age >= b.Reset:
 			b.Left = limit.Bound()
 		}
-		b.Reset = max(0, b.Reset-age)
+		b.Reset, b.Next = max(0, b.Reset-age), max(0, b.Next-age)
 	}
 	return balances
 }

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/leased-io/leased/core/budget"
@@ -22,6 +23,10 @@ type Quota struct {
 	// Reset is the time until the whole limit is available again if nothing more is admitted. It is 0
 	// if that time has passed or is unknown, as for slots.
 	Reset time.Duration
+	// Next is the time until there is at least one more credit, if that is earlier than Reset, and
+	// otherwise 0. It is known for a token bucket, and for a sliding window in the decision that has
+	// admitted its last credit.
+	Next time.Duration
 
 	Budget string // the budget that defines the limit, possibly an ancestor
 	Metric string
@@ -33,9 +38,10 @@ type Quota struct {
 func (q Quota) Known() bool { return q.Metric != "" }
 
 // Quota returns the state of the deciding limit just after the decision. With Denied and TooLarge,
-// that is the limit that rejected the cost. With Allowed, it is the limit with the smallest
-// fraction remaining; limits that the cost does not draw on may be left out. With Shadowed, the
-// quota is that of Would. With all other verdicts, and for a budget without limits, it is unknown.
+// that is the limit that rejected the cost. With Allowed, it is the limit that allows the fewest
+// further requests of this cost or, on the lock-free path, of the limiter's average cost. With
+// Shadowed, the quota is that of Would. With all other verdicts, and for a budget without limits,
+// it is unknown.
 //
 // A zero cost is admitted without asking the cluster, so its quota is unknown until the cluster has
 // responded to another request for the key. The admin client's GetBudget reads any key's account.
@@ -102,8 +108,14 @@ func (b balance) quota(by *Decider) Quota {
 		return q
 	}
 	q.Limit, q.Remaining = by.Amount, min(max(0, b.remaining), by.Amount)
+	next := by.next
 	if by.limit.Refills() { // each admission on the fast path moves a bucket's reset time
 		q.Reset = max(q.Reset, by.limit.RefillTime(q.Limit-q.Remaining))
+		q.Reset = max(q.Reset, next)
+		next = cmp.Or(next, by.limit.RefillTime(1))
+	}
+	if next < q.Reset {
+		q.Next = next
 	}
 	return q
 }
@@ -124,7 +136,21 @@ func (l *Limiter) allowedLocked(now lease.Reading, cost lease.Cost) Decision {
 		return Decision{Verdict: Allowed, Decider: l.by}
 	}
 	q := l.holder.Quota(now, cost)
-	return Decision{Verdict: Allowed, Decider: l.sharedDecider(q.Limit), balance: balanceOf(now, q)}
+	by := l.sharedDecider(q.Limit)
+	if q.Remaining == 0 {
+		by = by.withNext(time.Duration(l.holder.NextAt(q.Limit) - now.Mono))
+	}
+	return Decision{Verdict: Allowed, Decider: by, balance: balanceOf(now, q)}
+}
+
+// withNext returns a Decider whose Quota has a Next. It allocates only if next is positive.
+func (by *Decider) withNext(next time.Duration) *Decider {
+	if next <= 0 {
+		return by
+	}
+	own := *by
+	own.next = next
+	return &own
 }
 
 // allowedFreeLocked returns the decision for a cost that draws on no limit. If the account has a

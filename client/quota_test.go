@@ -19,7 +19,7 @@ func TestQuotaIsExactThroughOneProcess(t *testing.T) {
 					d := decide(t, l, 1)
 					got := d.Quota()
 					want := Quota{Limit: amount, Remaining: max(0, amount-i-1), Reset: got.Reset,
-						Budget: "api", Metric: "requests", Kind: kind, Per: time.Hour}
+						Next: got.Next, Budget: "api", Metric: "requests", Kind: kind, Per: time.Hour}
 					if got != want || d.Allowed() != (i < amount) {
 						t.Fatalf("request %d: got %v, %+v, want %+v", i, d.Verdict, got, want)
 					}
@@ -135,6 +135,66 @@ func TestQuotaOfZeroCostIsUnknownForNewKey(t *testing.T) {
 					t.Errorf("keyed %t, request %d: got %v, %+v, %v; want Allowed and Known() == %t",
 						keyed, i, res.Verdict, res.Quota(), err, step.known)
 				}
+			}
+		})
+	}
+}
+
+// quotaPaths runs a test for leased decisions and for direct ones.
+func quotaPaths(t *testing.T, limits []budget.Limit, test func(*testing.T, func() Decision)) {
+	for name, keyed := range map[string]bool{"leased": false, "direct": true} {
+		t.Run(name, func(t *testing.T) {
+			bubble(t, 1, func(t *testing.T, f *fake.Cluster, c *Client) {
+				f.PutBudget(budget.Budget{Name: "api", Keyed: keyed, Limits: limits})
+				if !keyed {
+					l := open(t, c, "api")
+					test(t, func() Decision { return decide(t, l, 1) })
+					return
+				}
+				k, err := c.Keyed(t.Context(), "api")
+				if err != nil {
+					t.Fatal(err)
+				}
+				test(t, func() Decision {
+					d, _ := k.For("ann").Decide(t.Context(), 1)
+					return d
+				})
+			})
+		})
+	}
+}
+
+// The daily limit has the smaller fraction left, but the other one denies first.
+func TestQuotaNamesTheLimitThatDeniesNext(t *testing.T) {
+	limits := []budget.Limit{perMinute("requests", 4),
+		{Metric: "requests", Amount: 30, Per: 24 * time.Hour}}
+	quotaPaths(t, limits, func(t *testing.T, decide func() Decision) {
+		for i := range budget.Credits(30) {
+			want := min(3-i%4, 29-i)
+			if d := decide(); !d.Allowed() || d.Quota().Remaining != want {
+				t.Fatalf("request %d: got %v, %+v, want %d remaining", i, d.Verdict, d.Quota(), want)
+			}
+			if i%4 == 3 {
+				pass(time.Minute + time.Second)
+			}
+		}
+	})
+}
+
+func TestQuotaSaysWhenThereIsMore(t *testing.T) {
+	for _, kind := range []budget.Kind{budget.KindSliding, budget.KindBucket} {
+		limit := budget.Limit{Metric: "requests", Kind: kind, Amount: 3, Per: time.Hour}
+		quotaPaths(t, []budget.Limit{limit}, func(t *testing.T, decide func() Decision) {
+			last := decide().Quota()
+			for pass(40 * time.Minute); last.Remaining > 0; {
+				last = decide().Quota()
+			}
+			if last.Next < 19*time.Minute || last.Next > 25*time.Minute || last.Reset < time.Hour {
+				t.Fatalf("%s: got %+v, want one more in 20 minutes, and all in an hour", kind, last)
+			}
+			pass(last.Next)
+			if d := decide(); !d.Allowed() {
+				t.Errorf("%s: got %v after %s", kind, d.Err(), last.Next)
 			}
 		})
 	}

@@ -335,9 +335,9 @@ func (d *decider) finishAnswer() {
 	d.answer.Balances = slices.Grow(d.answer.Balances, len(d.draws))[:len(d.draws)]
 	for i := range d.draws {
 		w := &d.draws[i]
-		left, bound := w.limit.Balance(&w.Draw, &d.answer.Balances[i])
-		if d.answer.Verdict == direct.Granted && w.Cost > 0 &&
-			unreplicated.IsLow(budget.Limit{Amount: bound}, left) {
+		granted := d.answer.Verdict == direct.Granted && w.Cost > 0
+		left, bound := w.limit.Balance(&w.Draw, granted, &d.answer.Balances[i])
+		if granted && unreplicated.IsLow(budget.Limit{Amount: bound}, left) {
 			d.s.low = append(d.s.low, unreplicated.AccountID{Limit: w.limit.Serial(), Key: w.Key})
 		}
 	}

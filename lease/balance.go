@@ -16,8 +16,8 @@ type lastBalance struct {
 	holders  int32          // at least 1 if known
 	left     budget.Credits // with what the holder has returned since
 	// at is when the response arrived, and resetAt when the whole limit is available again, or 0.
-	// Both are a Reading.Mono.
-	at, resetAt int64
+	// nextAt is when Balance.Next ends, or 0. Each is a Reading.Mono.
+	at, resetAt, nextAt int64
 }
 
 // acceptBalances records the balances of a response to the attempt that was sent at sent.
@@ -32,6 +32,9 @@ func (h *Holder) acceptBalances(now, sent Reading, answer Answer) {
 			left: min(max(0, b.Left), budget.MaxAmount), at: now.Mono}
 		if b.Reset > 0 {
 			l.balance.resetAt = after(sent.Mono, b.Reset)
+		}
+		if b.Next > 0 {
+			l.balance.nextAt = after(now.Mono, b.Next)
 		}
 	}
 }
@@ -83,8 +86,9 @@ type Quota struct {
 	ResetAt int64
 }
 
-// Quota returns the quota of the limit that has the smallest fraction left, among those that cost
-// draws on, or among all if cost is nil. It allocates nothing.
+// Quota returns the quota of the limit that allows the fewest further requests of a cost, among
+// those that it draws on. If cost is nil, it is that with the smallest fraction left. Quota
+// allocates nothing.
 func (h *Holder) Quota(now Reading, cost Cost) Quota {
 	now = h.observe(now)
 	return h.tightest(now, cost)
@@ -99,22 +103,42 @@ func (h *Holder) QuotaOf(now Reading, limit int) Quota {
 	return h.quotaOf(now, limit)
 }
 
+// NextAt returns the Reading.Mono at which a limit has a credit again, if the last response had a
+// Balance.Next, and otherwise 0.
+func (h *Holder) NextAt(limit int) int64 { return h.states[limit].balance.nextAt }
+
 func (h *Holder) tightest(now Reading, cost Cost) Quota {
 	if len(h.states) == 1 {
 		return h.quotaOf(now, 0)
 	}
-	tightest, least := Quota{Limit: -1}, uint64(math.MaxUint64)
+	tightest, least := Quota{Limit: -1}, budget.Headroom{}
 	for i := range h.states {
-		if cost != nil && (i >= len(cost) || cost[i] <= 0) {
-			continue
+		l := &h.states[i]
+		room := budget.Headroom{Cost: l.bound(), Per: l.limit.Per}
+		if cost != nil {
+			if i >= len(cost) || cost[i] <= 0 {
+				continue
+			}
+			room.Cost = cost[i]
 		}
 		q := h.quotaOf(now, i)
-		fraction := mulDiv(uint64(q.Remaining), 1<<60, uint64(max(1, h.states[i].bound())))
-		if fraction < least {
-			tightest, least = q, fraction
+		if room.Remaining = q.Remaining; tightest.Limit < 0 || room.Less(least) {
+			tightest, least = q, room
 		}
 	}
 	return tightest
+}
+
+// tightestSoFar is tightest for the average of the costs that the holder has admitted.
+func (h *Holder) tightestSoFar(now Reading) Quota {
+	var spent amounts
+	for i := range h.states {
+		spent[i] = h.states[i].tally.Spent
+	}
+	if q := h.tightest(now, spent[:len(h.states)]); q.Limit >= 0 {
+		return q
+	}
+	return h.tightest(now, nil)
 }
 
 func (h *Holder) quotaOf(now Reading, i int) Quota {

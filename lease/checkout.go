@@ -80,7 +80,7 @@ func (h *Holder) CheckOut(now Reading, span time.Duration, maxShards int) *Token
 	if empty {
 		return h.checkOutRefusals(now, p)
 	}
-	p.quota = h.tightest(now, nil)
+	p.quota = h.tightestSoFar(now)
 	h.fill(p, total, maxShards)
 	return p
 }

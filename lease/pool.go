@@ -110,7 +110,8 @@ func (p *TokenPool) TakeCost(
 	return max(0, s.elsewhere+of.credits()), ok
 }
 
-// Quota returns the holder's quota when the pool was checked out, as Holder.Quota does for nil.
+// Quota returns the holder's quota when the pool was checked out, as Holder.Quota does for the
+// average cost so far.
 func (p *TokenPool) Quota() Quota { return p.quota }
 
 // Refuses reports whether the pool has refusals in place of credits: the coordinator has said that

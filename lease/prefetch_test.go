@@ -206,9 +206,10 @@ func TestQuota(t *testing.T) {
 	if got := r.h.Quota(r.now, Cost{1, 0}); got != (Quota{0, 79, reset}) {
 		t.Errorf("got %+v, want 79 of the limit that the cost draws on", got)
 	}
+	r.waiting(Admitted, 1, 20)
 	p := r.h.CheckOut(r.now, time.Second, 1)
-	if left, ok := p.TakeCost(r.now, 0, Cost{1, 20}); !ok || left != 179 || p.Quota().Limit != 1 {
-		t.Errorf("got %d, %t of %+v, want 179 of the tighter limit", left, ok, p.Quota())
+	if left, ok := p.TakeCost(r.now, 0, Cost{1, 20}); !ok || left != 159 || p.Quota().Limit != 1 {
+		t.Errorf("got %d, %t of %+v, want 159 of the tighter limit", left, ok, p.Quota())
 	}
 	r.tick(time.Minute)
 	if got := r.h.QuotaOf(r.now, 0); got != (Quota{0, 100, 0}) {

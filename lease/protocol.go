@@ -149,6 +149,9 @@ type Balance struct {
 	// Holders is the number of sessions that share the account: the larger of those that asked in
 	// this window and in the one before.
 	Holders int
+	// Next is the cluster time until an exhausted sliding window or token bucket has a credit again.
+	// It is 0 for any other account.
+	Next time.Duration
 }
 
 // Denial says which limit denied a request, and for how long it will.

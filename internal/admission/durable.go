@@ -55,7 +55,8 @@ func (s *Service) reserveDurably(ctx context.Context, r Request) Decision {
 		s.abandon(ctx, id)
 		return rejection(readErr)
 	}
-	return Decision{Outcome: Allowed, Quota: u.tightest(), Handle: h, TTL: held.EndsIn,
+	needs, _ := u.needs(r) // without them, as after a failed read, the quota is unknown
+	return Decision{Outcome: Allowed, Quota: u.tightest(needs), Handle: h, TTL: held.EndsIn,
 		BeginWithin: held.BeginWithin()}
 }
 
@@ -166,16 +167,6 @@ func (s *Service) closeDurably(
 		return rejection(err)
 	}
 	return Decision{Outcome: Allowed}
-}
-
-// tightest returns the quota with the smallest part left.
-func (u usage) tightest() (tightest client.Quota) {
-	for _, q := range u.quotas {
-		if !tightest.Known() || isTighter(q, tightest) {
-			tightest = q
-		}
-	}
-	return tightest
 }
 
 // refuseReservation returns the decision for a reservation that the cluster has not made.

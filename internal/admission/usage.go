@@ -64,6 +64,9 @@ func quotaOf(name string, account admin.LimitUsage, local []client.LimitStatus) 
 	q.Remaining = min(max(q.Remaining, 0), q.Limit)
 	if limit.Refills() && !limit.Blocked { // the cluster looks no further than the present window
 		q.Reset = max(q.Reset, limit.RefillTime(q.Limit-q.Remaining))
+		if q.Limit-q.Remaining > 1 {
+			q.Next = limit.RefillTime(1)
+		}
 	}
 	if limit.Timed() && !limit.Blocked && q.Remaining == q.Limit {
 		q.Reset = 0
@@ -77,7 +80,7 @@ func (u usage) decide(r Request) Decision {
 	if err != nil {
 		return rejection(err)
 	}
-	var tightest, denying client.Quota
+	var denying client.Quota
 	var retry time.Duration
 	for i, limit := range u.layout.Limits() {
 		q := u.quotas[i]
@@ -92,15 +95,13 @@ func (u usage) decide(r Request) Decision {
 			if after := u.retryAfter(i, needs[i]); !denying.Known() || after > retry {
 				denying, retry = q, after
 			}
-		case needs[i] > 0 && (!tightest.Known() || isTighter(q, tightest)):
-			tightest = q
 		}
 	}
 	if q := denying; q.Known() {
 		return u.deny(q, &client.DeniedError{Budget: u.budget, LimitOf: q.Budget, Metric: q.Metric,
 			Per: q.Per, Left: q.Remaining, RetryAfter: retry})
 	}
-	return Decision{Outcome: Allowed, Quota: tightest}
+	return Decision{Outcome: Allowed, Quota: u.tightest(needs)}
 }
 
 // retryAfter estimates the time until limit i has need credits, which is more than it has left.
@@ -125,9 +126,17 @@ func (u usage) deny(q client.Quota, err error) Decision {
 	return d
 }
 
-// isTighter reports whether a has a smaller part of its limit left than b.
-func isTighter(a, b client.Quota) bool {
-	return float64(a.Remaining)*float64(b.Limit) < float64(b.Remaining)*float64(a.Limit)
+// tightest returns the quota that allows the fewest further requests with these needs.
+func (u usage) tightest(needs []budget.Credits) (tightest client.Quota) {
+	var least budget.Headroom
+	for i, need := range needs {
+		q := u.quotas[i]
+		room := budget.Headroom{Remaining: q.Remaining, Cost: need, Per: q.Per}
+		if need > 0 && (!tightest.Known() || room.Less(least)) {
+			tightest, least = q, room
+		}
+	}
+	return tightest
 }
 
 // needs returns the credits that a request draws from each limit.

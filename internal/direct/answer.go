@@ -78,9 +78,10 @@ type Answer struct {
 
 // Balance describes an account just after a decision. It is a hint: no admission relies on it.
 type Balance struct {
-	// Left and Reset are as in lease.Balance. Left excludes credits that are reserved for waiters.
-	Left  budget.Credits
-	Reset time.Duration
+	// Left, Reset and Next are as in lease.Balance. Left excludes credits that are reserved for
+	// waiters. Next is set only with Granted.
+	Left        budget.Credits
+	Reset, Next time.Duration
 	// Amount and Burst are those of the limit for this key and decision, if they differ from the limit
 	// for all keys. Otherwise both are 0.
 	Amount, Burst budget.Credits
@@ -92,6 +93,7 @@ type Balance struct {
 const (
 	hasAmount = 1 << iota
 	isBlocked
+	hasNext
 	flagBits = iota
 )
 
@@ -123,10 +125,16 @@ func appendBalance(b []byte, balance *Balance) []byte {
 	if balance.Blocked {
 		left |= isBlocked
 	}
+	if balance.Next > 0 {
+		left |= hasNext
+	}
 	b = binary.AppendUvarint(binary.AppendUvarint(b, left), uint64(max(0, balance.Reset)))
 	if balance.Amount != 0 {
 		b = binary.AppendUvarint(b, uint64(balance.Amount))
 		b = binary.AppendUvarint(b, uint64(balance.Burst))
+	}
+	if balance.Next > 0 {
+		b = binary.AppendUvarint(b, uint64(balance.Next))
 	}
 	return b
 }
@@ -159,6 +167,9 @@ func (r *AnswerReader) Next(a *Answer) bool {
 			Blocked: left&isBlocked != 0}
 		if left&hasAmount != 0 {
 			b.Amount, b.Burst = in.credits(), in.credits()
+		}
+		if left&hasNext != 0 {
+			b.Next = in.duration()
 		}
 		a.Balances = append(a.Balances, b)
 	}

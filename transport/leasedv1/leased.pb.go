@@ -1859,7 +1859,9 @@ type Balance struct {
 	// The time until the whole limit is available again if nothing more is granted. 0 means unknown.
 	ResetNanos int64 `protobuf:"varint,2,opt,name=reset_nanos,json=resetNanos,proto3" json:"reset_nanos,omitempty"`
 	// The number of sessions that share the account.
-	Holders       uint32 `protobuf:"varint,3,opt,name=holders,proto3" json:"holders,omitempty"`
+	Holders uint32 `protobuf:"varint,3,opt,name=holders,proto3" json:"holders,omitempty"`
+	// The time until an exhausted sliding window has a credit again. 0 for any other account.
+	NextNanos     int64 `protobuf:"varint,4,opt,name=next_nanos,json=nextNanos,proto3" json:"next_nanos,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1911,6 +1913,13 @@ func (x *Balance) GetResetNanos() int64 {
 func (x *Balance) GetHolders() uint32 {
 	if x != nil {
 		return x.Holders
+	}
+	return 0
+}
+
+func (x *Balance) GetNextNanos() int64 {
+	if x != nil {
+		return x.NextNanos
 	}
 	return 0
 }
@@ -7046,12 +7055,14 @@ const file_transport_leasedv1_leased_proto_rawDesc = "" +
 	"\x04left\x18\x02 \x01(\x03R\x04left\x12*\n" +
 	"\x11retry_after_nanos\x18\x03 \x01(\x03R\x0fretryAfterNanos\x12\x14\n" +
 	"\x05guess\x18\x04 \x01(\bR\x05guess\x12%\n" +
-	"\x0erefilled_nanos\x18\x05 \x01(\x03R\rrefilledNanos\"X\n" +
+	"\x0erefilled_nanos\x18\x05 \x01(\x03R\rrefilledNanos\"w\n" +
 	"\aBalance\x12\x12\n" +
 	"\x04left\x18\x01 \x01(\x03R\x04left\x12\x1f\n" +
 	"\vreset_nanos\x18\x02 \x01(\x03R\n" +
 	"resetNanos\x12\x18\n" +
-	"\aholders\x18\x03 \x01(\rR\aholders\"\xde\x03\n" +
+	"\aholders\x18\x03 \x01(\rR\aholders\x12\x1d\n" +
+	"\n" +
+	"next_nanos\x18\x04 \x01(\x03R\tnextNanos\"\xde\x03\n" +
 	"\x0fAcquireResponse\x12,\n" +
 	"\aoutcome\x18\x01 \x01(\x0e2\x12.leased.v1.OutcomeR\aoutcome\x12(\n" +
 	"\x06grants\x18\x02 \x03(\v2\x10.leased.v1.GrantR\x06grants\x12)\n" +

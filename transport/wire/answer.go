@@ -107,7 +107,7 @@ func encodeBalances(balances []lease.Balance) []*leasedv1.Balance {
 	out := make([]*leasedv1.Balance, len(balances))
 	for i, b := range balances {
 		out[i] = &leasedv1.Balance{Left: int64(b.Left), ResetNanos: int64(b.Reset),
-			Holders: uint32(b.Holders)}
+			Holders: uint32(b.Holders), NextNanos: int64(b.Next)}
 	}
 	return out
 }
@@ -124,6 +124,7 @@ func decodeBalances(in []*leasedv1.Balance) []lease.Balance {
 			Left:    min(max(0, budget.Credits(w.GetLeft())), budget.MaxAmount),
 			Reset:   min(max(0, time.Duration(w.GetResetNanos())), budget.MaxWait),
 			Holders: int(min(w.GetHolders(), math.MaxInt32)),
+			Next:    min(max(0, time.Duration(w.GetNextNanos())), budget.MaxWait),
 		}
 	}
 	return out

@@ -127,6 +127,9 @@ func (b *batch) decode(r *direct.Response) ([]direct.Answer, error) {
 		a.Duration -= r.Elapsed // R5
 		for j := range a.Balances {
 			a.Balances[j].Reset = max(0, a.Balances[j].Reset-r.Elapsed)
+			if next := &a.Balances[j].Next; *next > 0 {
+				*next = max(1, *next-r.Elapsed)
+			}
 		}
 	}
 	if reader.Next(&direct.Answer{}) || reader.Err() != nil {

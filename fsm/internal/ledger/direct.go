@@ -197,7 +197,7 @@ func (d *Direct) afterConfirmation(a *budget.Account, from budget.Instant) *budg
 
 // Balance sets b to the balance of a draw's account. Its Reset assumes that all batches are
 // confirmed at once. Balance returns what the account has left for any holder, and its bound.
-func (d *Direct) Balance(w *Draw, b *direct.Balance) (left, bound budget.Credits) {
+func (d *Direct) Balance(w *Draw, granted bool, b *direct.Balance) (left, bound budget.Credits) {
 	c := d.load(w.Key)
 	now, spec, left := d.at, &c.spec, c.left
 	withheld := w.withheld(spec)
@@ -212,6 +212,10 @@ func (d *Direct) Balance(w *Draw, b *direct.Balance) (left, bound budget.Credits
 	if blocked != never {
 		a := d.afterConfirmation(&c.account, 0)
 		b.Reset = min(max(1, max(blocked, d.resetAt(a, w.Key, now)).Sub(now)), budget.MaxWait)
+	}
+	if granted && left <= withheld && d.spec.Timed() {
+		next := d.availableAtUncapped(&c.account, w.Key, withheld+1, now)
+		b.Next = min(max(1, next.Sub(now)), budget.MaxWait)
 	}
 	return left, spec.Bound()
 }

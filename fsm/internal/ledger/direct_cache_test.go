@@ -89,10 +89,10 @@ func decideBothWays(t *rapid.T, d *Direct, leased *Limit, w Draw) {
 		}
 	}
 	var got, uncached direct.Balance
-	d.Balance(&w, &got)
+	d.Balance(&w, true, &got)
 	fresh := Direct{}
 	leased.StartDirect(&fresh, 3*time.Second, d.at)
-	if fresh.Balance(&w, &uncached); got != uncached || got.Left != leased.Available(w.Key, d.at) {
+	if fresh.Balance(&w, true, &uncached); got != uncached || got.Left != leased.Available(w.Key, d.at) {
 		t.Fatalf("key %s has the balance %+v, want %+v", w.Key, got, uncached)
 	}
 }

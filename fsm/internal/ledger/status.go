@@ -77,6 +77,10 @@ func (l *Limit) Balance(key string, t budget.Instant) lease.Balance {
 	if blocked := l.blockedUntil(key); !l.spec.Concurrent() && blocked != never {
 		b.Reset = min(max(1, max(blocked, l.resetAt(&a, key, t)).Sub(t)), budget.MaxWait)
 	}
+	if b.Left == 0 && l.spec.Timed() && b.Reset > 0 && l.blockedUntil(key) == 0 {
+		next := l.availableAtUncapped(&a, key, l.debtAt(key, t)+1, t)
+		b.Next = min(max(1, next.Sub(t)), budget.MaxWait)
+	}
 	return b
 }
 
