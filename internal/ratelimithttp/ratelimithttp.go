@@ -6,91 +6,21 @@ import (
 	"encoding/json"
 	"errors"
 	"net/http"
-	"strconv"
 	"strings"
 	"time"
 
 	"github.com/leased-io/leased/client"
-	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/internal/admission"
 )
 
-// The header names, in the canonical form of net/http.
-const (
-	HeaderLimit      = "Ratelimit"
-	HeaderPolicy     = "Ratelimit-Policy"
-	HeaderRetryAfter = "Retry-After"
-)
-
-const (
-	// quotaExceeded is the problem type of a denial.
-	quotaExceeded = "https://iana.org/assignments/http-problem-types#quota-exceeded"
-	// maxInteger is the largest integer of a structured field (RFC 9651).
-	maxInteger = 999_999_999_999_999
-)
+// quotaExceeded is the problem type of a denial.
+const quotaExceeded = "https://iana.org/assignments/http-problem-types#quota-exceeded"
 
 // Seconds returns d in whole seconds, rounded up.
 func Seconds(d time.Duration) int64 { return int64((d + time.Second - 1) / time.Second) }
 
 // Millis returns d in whole milliseconds, rounded up.
 func Millis(d time.Duration) int64 { return int64((d + time.Millisecond - 1) / time.Millisecond) }
-
-// PolicyName returns the name of a quota in headers and problems: its budget, and its metric unless
-// that is "requests". Neither can contain a character that needs escaping.
-func PolicyName(q client.Quota) string {
-	if q.Metric == "requests" {
-		return q.Budget
-	}
-	return q.Budget + ":" + q.Metric
-}
-
-// RetryAfter returns the value of Retry-After in seconds, or 0 if a retry is of no use.
-func RetryAfter(d *admission.Decision) int64 {
-	switch {
-	case d.RetryAfter > 0:
-		return Seconds(d.RetryAfter)
-	case d.Outcome == admission.Denied && codeOf(d).code == "denied",
-		d.Outcome == admission.Unavailable, d.Outcome == admission.Overloaded:
-		return 1 // the time is unknown
-	}
-	return 0
-}
-
-// SetHeaders sets RateLimit, RateLimit-Policy and Retry-After, as far as a decision has them.
-func SetHeaders(h http.Header, d *admission.Decision) {
-	retryAfter := RetryAfter(d)
-	if retryAfter > 0 {
-		h[HeaderRetryAfter] = []string{strconv.FormatInt(retryAfter, 10)}
-	}
-	if !d.Known() {
-		return
-	}
-	name := PolicyName(d.Quota)
-	b := append(append(append(make([]byte, 0, 128), '"'), name...), '"')
-	b = appendParameter(b, ";q=", int64(d.Limit))
-	if d.Kind == budget.KindSlots {
-		b = append(b, `;qu="concurrent-requests"`...)
-	} else if d.Kind != budget.KindBucket && d.Per >= time.Second && d.Per%time.Second == 0 {
-		b = appendParameter(b, ";w=", Seconds(d.Per)) // the burst of a bucket has no window
-	}
-	policyLen := len(b)
-	b = append(append(append(b, '"'), name...), '"')
-	b = appendParameter(b, ";r=", int64(d.Remaining))
-	reset := Seconds(d.Reset)
-	if retryAfter > 0 {
-		reset = min(reset, retryAfter) // Retry-After must not be earlier
-	}
-	if reset > 0 {
-		b = appendParameter(b, ";t=", reset)
-	}
-	text := string(b)
-	values := []string{text[:policyLen], text[policyLen:]}
-	h[HeaderPolicy], h[HeaderLimit] = values[:1:1], values[1:]
-}
-
-func appendParameter(b []byte, name string, n int64) []byte {
-	return strconv.AppendInt(append(b, name...), min(n, maxInteger), 10)
-}
 
 // Problem is the body of every response but an admission.
 type Problem struct {
