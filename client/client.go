@@ -32,7 +32,7 @@ const (
 type Client struct {
 	cluster   *rpc.Cluster
 	batcher   *rpc.Batcher
-	watcher   *rpc.Watcher
+	watcher   *rpc.Watchers
 	scheduler *scheduler
 	sessions  sessions
 	clock     *clock
@@ -51,6 +51,7 @@ type Client struct {
 
 	mu       sync.Mutex
 	limiters map[openLimiter]struct{} // nil once the client is closed
+	byBudget map[string][]openLimiter
 }
 
 // New returns a client for the cluster whose nodes listen at endpoints. Each endpoint is host:port
@@ -84,9 +85,12 @@ func New(endpoints []string, opts ...Option) (*Client, error) {
 		tracer:    o.tracer,
 		log:       o.logger,
 		limiters:  make(map[openLimiter]struct{}),
+		byBudget:  make(map[string][]openLimiter),
 	}
 	c.batcher.Tracer = o.tracer
-	c.watcher = rpc.NewWatcher(cluster, c.budgetChanged, c.keysChanged, c.resumed)
+	c.watcher = rpc.NewWatchers(func() *rpc.Watcher {
+		return rpc.NewWatcher(cluster, c.budgetChanged, c.keysChanged, c.resumed)
+	})
 	return c, nil
 }
 
@@ -225,6 +229,7 @@ func (c *Client) add(l openLimiter) bool {
 		return false
 	}
 	c.limiters[l] = struct{}{}
+	c.byBudget[l.on()] = append(c.byBudget[l.on()], l)
 	c.scheduler.start()
 	c.watcher.Add(l.on())
 	return true
@@ -235,19 +240,18 @@ func (c *Client) forget(l openLimiter) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	delete(c.limiters, l)
+	others := slices.DeleteFunc(c.byBudget[l.on()], func(o openLimiter) bool { return o == l })
+	if c.byBudget[l.on()] = others; len(others) == 0 {
+		delete(c.byBudget, l.on())
+	}
 	c.watcher.Remove(l.on())
 }
 
 // limitersOn returns the limiters that are open on a budget.
-func (c *Client) limitersOn(budget string) (of []openLimiter) {
+func (c *Client) limitersOn(budget string) []openLimiter {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for l := range c.limiters {
-		if l.on() == budget {
-			of = append(of, l)
-		}
-	}
-	return of
+	return slices.Clone(c.byBudget[budget])
 }
 
 // budgetChanged tells the limiters of a budget which revision it has now.

@@ -86,7 +86,7 @@ func (s *setup) directPathLocked(
 	}
 	limits := t.layout.Limits()
 	p := &directPath{setup: s, session: id, terms: t, pipeline: d.pipeline,
-		recent: recent.New(limits, keys), exhausted: make([]Decider, len(limits)),
+		recent: s.newRecentTable(limits, keys), exhausted: make([]Decider, len(limits)),
 		batchTerms: pipeline.NewTerms(pipeline.Budget{
 			Session: direct.Session{ID: id, Revision: t.Revision}, Limits: limits})}
 	for i, limit := range limits {
@@ -95,6 +95,14 @@ func (s *setup) directPathLocked(
 	}
 	d.path.Store(p)
 	return p
+}
+
+// newRecentTable returns a table that keeps an answer for as long as an idle key stays open.
+func (s *setup) newRecentTable(limits []budget.Limit, keys int) *recent.Table {
+	if s.keys == nil {
+		return recent.New(limits, keys)
+	}
+	return recent.New(limits, keys).Retaining(s.keys.options.forgetAfter)
 }
 
 func (s *setup) newPipeline(o directOwner, id lease.SessionID) *pipeline.Pipeline {

@@ -13,8 +13,8 @@ const (
 	// keyShards is how many parts the table of keys has, each with a lock of its own: several times
 	// the processors of a large machine, so that two callers seldom meet.
 	keyShards = 64
-	// cachedKeys is how many keys can be found without the locks of the table.
-	cachedKeys = 4096
+	// cachedKeys is how many keys of a shard can be found without its lock.
+	cachedKeys = 64
 )
 
 // keyTable has the limiters of keys, by key and in the order of their use.
@@ -25,7 +25,16 @@ type keyTable struct {
 	// cache has some of the keys that were used lately, each in the one place that its hash says. A
 	// key is put in and taken out under the lock of its shard. A key that is found here does not
 	// move up in the order of use: whoever looks for the oldest key moves it up then.
-	cache [cachedKeys]atomic.Pointer[Limiter]
+	//
+	// A shard without keys has no cache and no map, because a client may have thousands of tables.
+	cache [keyShards]atomic.Pointer[keyCache]
+}
+
+type keyCache [cachedKeys]atomic.Pointer[Limiter]
+
+// place uses other bits of the hash than keyTable.shard does.
+func (c *keyCache) place(hash uint64) *atomic.Pointer[Limiter] {
+	return &c[hash/keyShards%cachedKeys]
 }
 
 // keyShard is a part of the table.
@@ -35,26 +44,23 @@ type keyShard struct {
 	order list[Limiter] // from the least to the most recently used
 }
 
-func (t *keyTable) init() {
-	t.seed = maphash.MakeSeed()
-	for i := range t.shards {
-		t.shards[i].byKey = make(map[string]*Limiter)
-	}
-}
+func (t *keyTable) init() { t.seed = maphash.MakeSeed() }
 
 func (t *keyTable) hash(key string) uint64 { return maphash.String(t.seed, key) }
 
 func (t *keyTable) shard(hash uint64) *keyShard { return &t.shards[hash%keyShards] }
 
-// cachePlace uses other bits of the hash than shard does.
-func (t *keyTable) cachePlace(hash uint64) *atomic.Pointer[Limiter] {
-	return &t.cache[hash/keyShards%cachedKeys]
+func (t *keyTable) cacheOf(hash uint64) *atomic.Pointer[keyCache] {
+	return &t.cache[hash%keyShards]
 }
 
 // cached returns a key's limiter if it is in the cache, or nil.
 func (t *keyTable) cached(key string) *Limiter {
-	if l := t.cachePlace(t.hash(key)).Load(); l != nil && l.key.id == key {
-		return l
+	hash := t.hash(key)
+	if cache := t.cacheOf(hash).Load(); cache != nil {
+		if l := cache.place(hash).Load(); l != nil && l.key.id == key {
+			return l
+		}
 	}
 	return nil
 }
@@ -67,7 +73,10 @@ func (t *keyTable) use(key string) *Limiter {
 	defer s.mu.Unlock()
 	l := s.byKey[key]
 	if l != nil {
-		t.cachePlace(hash).Store(l)
+		if t.cacheOf(hash).Load() == nil {
+			t.cacheOf(hash).Store(new(keyCache))
+		}
+		t.cacheOf(hash).Load().place(hash).Store(l)
 		s.moveUp(l)
 	}
 	return l
@@ -93,6 +102,9 @@ func (t *keyTable) add(key string, open func() *Limiter) (l *Limiter, added bool
 	if l = open(); l == nil {
 		return nil, false
 	}
+	if s.byKey == nil {
+		s.byKey = make(map[string]*Limiter)
+	}
 	s.byKey[key] = l
 	s.order.push(l, &l.key.byUse)
 	return l, true
@@ -111,7 +123,12 @@ func (t *keyTable) remove(l *Limiter, shut func() bool) (removed, gone bool) {
 		return false, false
 	}
 	delete(s.byKey, l.key.id)
-	t.cachePlace(hash).CompareAndSwap(l, nil)
+	if len(s.byKey) == 0 {
+		s.byKey = nil
+		t.cacheOf(hash).Store(nil)
+	} else if cache := t.cacheOf(hash).Load(); cache != nil {
+		cache.place(hash).CompareAndSwap(l, nil)
+	}
 	s.order.remove(&l.key.byUse)
 	t.count.Add(-1)
 	return true, true

@@ -163,6 +163,11 @@ type Caller struct {
 func (p *Pipeline) Decide(
 	ctx context.Context, t *Terms, c Caller, parts ...direct.Part,
 ) (Result, error) {
+	select {
+	case <-ctx.Done(): // a request that nobody waits for would be charged, and then refunded
+		return Result{}, ctx.Err()
+	default:
+	}
 	for late := range maxLate {
 		var timeout <-chan time.Time
 		if c.Deadline != 0 && (c.Waited || late > 0) {

@@ -1,5 +1,5 @@
-// Package recent remembers the latest direct decision of recently used keys, in a table of fixed
-// size without pointers.
+// Package recent remembers the latest direct decision of recently used keys, in a table of
+// bounded size without pointers.
 //
 // The table serves three purposes: it repeats a denial without asking the cluster, it has the
 // balances of a key's accounts, and it detects keys for which a lease would pay. Any entry may be
@@ -11,6 +11,7 @@ package recent
 
 import (
 	"hash/maphash"
+	"math"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -22,8 +23,8 @@ import (
 const (
 	// ways is the number of entries in a set. A key can be stored in any entry of one set.
 	ways = 4
-	// maxShardSets bounds the sets of a shard, which has its own lock and is allocated on first use.
-	maxShardSets = 16
+	// maxShards bounds the parts of a table, each of which has its own lock and grows by itself.
+	maxShards = 8
 
 	// A lease pays for a key that was granted busyCount requests within busyPeriod, if each limit has
 	// credits left for plentiful more. With fewer, leases would be as small as requests, or would
@@ -39,7 +40,8 @@ type Table struct {
 	limits    []budget.Limit
 	seed      maphash.Seed
 	shards    []shard
-	shardSets int
+	shardSets int           // the most that a shard may have
+	retention time.Duration // see Retaining
 	epoch     atomic.Uint64 // see Epoch
 	changes   changeLog
 }
@@ -77,16 +79,15 @@ type account struct {
 // New returns an empty table with room for about the given number of keys. It retains limits.
 func New(limits []budget.Limit, keys int) *Table {
 	sets := max(1, keys/ways)
-	shardSets := min(sets, maxShardSets)
-	return &Table{limits: limits, seed: maphash.MakeSeed(), shards: make([]shard, sets/shardSets),
-		shardSets: shardSets}
+	shards := min(sets, maxShards)
+	return &Table{limits: limits, seed: maphash.MakeSeed(), shards: make([]shard, shards),
+		shardSets: sets / shards, retention: math.MaxInt64}
 }
 
 // place is where a key can be stored.
 type place struct {
 	*shard
-	hash  uint64
-	first int // the index of the set's first entry
+	hash uint64
 }
 
 // lock returns the place of a key, whose shard the caller must unlock.
@@ -94,37 +95,21 @@ func (t *Table) lock(key string) place {
 	hash := maphash.String(t.seed, key) | 1
 	s := &t.shards[uint32(hash>>32)%uint32(len(t.shards))]
 	s.mu.Lock()
-	return place{shard: s, hash: hash, first: int(uint32(hash)>>1%uint32(t.shardSets)) * ways}
+	return place{shard: s, hash: hash}
 }
 
 // find returns the index of the key's entry, or -1.
 func (p place) find() int {
-	for i := p.first; i < p.first+ways && p.tags != nil; i++ {
+	if p.tags == nil {
+		return -1
+	}
+	first := p.first()
+	for i := first; i < first+ways; i++ {
 		if p.tags[i].hash == p.hash {
 			return i
 		}
 	}
 	return -1
-}
-
-// claim returns the index of the key's entry. If there is none, it takes another key's.
-func (t *Table) claim(p place) int {
-	if i := p.find(); i >= 0 {
-		return i
-	}
-	if p.tags == nil {
-		n := t.shardSets * ways
-		p.tags, p.entries = make([]tag, n), make([]entry, n)
-		p.accounts = make([]account, n*len(t.limits))
-	}
-	victim := p.first
-	for i := p.first + 1; i < p.first+ways && p.tags[victim].hash != 0; i++ {
-		if p.tags[i].hash == 0 || p.tags[i].rank < p.tags[victim].rank {
-			victim = i
-		}
-	}
-	p.tags[victim], p.entries[victim] = tag{hash: p.hash}, entry{}
-	return victim
 }
 
 func (t *Table) accountsOf(p place, i int) []account {
@@ -149,7 +134,7 @@ type Observation struct {
 func (t *Table) Record(key string, cost []budget.Credits, o Observation) (leasePays bool) {
 	p := t.lock(key)
 	defer p.mu.Unlock()
-	i := t.claim(p)
+	i := t.claim(p, o.At)
 	e, accounts := &p.entries[i], t.accountsOf(p, i)
 	if o.At > e.at || o.At == e.at && o.Order >= e.order {
 		for j := range accounts {

@@ -14,8 +14,7 @@ import (
 )
 
 const (
-	// maxWatched bounds the budgets that a client hears of, as the coordinator does. Limiters of
-	// others learn of changes when they next ask.
+	// maxWatched bounds the budgets of one stream, as the coordinator does.
 	maxWatched = 1024
 	// maxSilence is how long a stream may say nothing before it counts as broken. The coordinator
 	// says something every half minute.
@@ -25,7 +24,7 @@ const (
 	rewatchMax = 10 * time.Second
 )
 
-// Watcher hears of changed budgets, on one stream for all limiters of a client. A stream that
+// Watcher hears of changed budgets, on one stream for up to maxWatched of them. A stream that
 // breaks is opened again and begins with the revisions in force, so that nothing is missed. Without
 // any stream a limiter learns the same when it next asks.
 type Watcher struct {
@@ -135,8 +134,7 @@ func (w *Watcher) budgets() []string {
 	case <-w.grown:
 	default:
 	}
-	names := slices.Sorted(maps.Keys(w.limiters))
-	return names[:min(len(names), maxWatched)]
+	return slices.Sorted(maps.Keys(w.limiters))
 }
 
 // follow opens a stream and passes on what it says, until it breaks or there are more budgets to
