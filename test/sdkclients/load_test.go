@@ -28,9 +28,9 @@ type load struct {
 }
 
 func (w *world) runLoads(t *testing.T, loads []load) {
-	fleets := map[string][]*driver{}
+	fleets := map[string][]*Driver{}
 	for i := range workersPerLanguage {
-		fleets["python"] = append(fleets["python"], w.startDriver(t, []library{threads, asyncio}[i%2]))
+		fleets["python"] = append(fleets["python"], w.startDriver(t, []Library{threads, asyncio}[i%2]))
 		if i < nodeProcesses {
 			fleets["typescript"] = append(fleets["typescript"], w.startDriver(t, typescript))
 		} else {
@@ -44,7 +44,7 @@ func (w *world) runLoads(t *testing.T, loads []load) {
 
 // runLoad runs all languages at once, on a budget each. The leader is killed when they have all
 // used a quarter of their limits. None passes the half before that, however fast it is.
-func (w *world) runLoad(t *testing.T, l load, fleets map[string][]*driver) {
+func (w *world) runLoad(t *testing.T, l load, fleets map[string][]*Driver) {
 	leader, killed := w.cluster.Leader(), make(chan struct{})
 	var workers, underway sync.WaitGroup
 	admitted := map[string]*atomic.Int64{}
@@ -91,9 +91,9 @@ func (w *world) runLoad(t *testing.T, l load, fleets map[string][]*driver) {
 }
 
 // work sends batches of decisions until one is denied, and reports the admissions of each.
-func work(t *testing.T, d *driver, command object, report func(admitted int64) (proceed bool)) {
+func work(t *testing.T, d *Driver, command object, report func(admitted int64) (proceed bool)) {
 	for idle := 0; idle < maxIdleBatches; idle++ {
-		result := d.send(command)()
+		result := d.Send(command)()
 		n, ok := result["admitted"].(float64)
 		if !ok {
 			t.Errorf("a worker has failed: %v", result)

@@ -41,13 +41,13 @@ func TestScenarios(t *testing.T) {
 
 	w := newWorld(t)
 	var running sync.WaitGroup
-	for _, l := range []library{threads, asyncio, typescript} {
+	for _, l := range Libraries {
 		shared := w.startDriver(t, l)
 		for _, s := range table.Scenarios {
 			if l.abortable || !s.Abortable {
 				// Scenarios mostly wait, so they all run at once, whatever -parallel is.
 				running.Go(func() {
-					t.Run(l.name+"/"+s.Name, func(t *testing.T) { w.run(t, l, shared, s) })
+					t.Run(l.Name+"/"+s.Name, func(t *testing.T) { w.run(t, l, shared, s) })
 				})
 			}
 		}
@@ -63,14 +63,14 @@ type run struct {
 	budget  string
 	urls    map[string]string
 	own     agent
-	worker  func() *driver
+	worker  func() *Driver
 	started map[string]func() object
 }
 
-func (w *world) run(t *testing.T, l library, shared *driver, s scenario) {
-	r := &run{world: w, t: t, budget: l.name + "/" + s.Name, urls: maps.Clone(w.endpoints),
+func (w *world) run(t *testing.T, l Library, shared *Driver, s scenario) {
+	r := &run{world: w, t: t, budget: l.Name + "/" + s.Name, urls: maps.Clone(w.endpoints),
 		started: map[string]func() object{},
-		worker:  sync.OnceValue(func() *driver { return w.startDriver(t, l) })}
+		worker:  sync.OnceValue(func() *Driver { return w.startDriver(t, l) })}
 	if s.Budget != nil {
 		w.put(t, r.budget, s.Budget)
 	}
@@ -83,7 +83,7 @@ func (w *world) run(t *testing.T, l library, shared *driver, s scenario) {
 			d = r.worker()
 		}
 		if name, ok := step["start"].(string); ok {
-			r.started[name] = d.send(command)
+			r.started[name] = d.Send(command)
 			continue
 		}
 		want, _ := step["want"].(object)
@@ -135,7 +135,7 @@ func (r *run) clientOptions(given object) object {
 	return options
 }
 
-func (r *run) execute(d *driver, command object) object {
+func (r *run) execute(d *Driver, command object) object {
 	switch command["op"] {
 	case "await":
 		return r.started[fmt.Sprint(command["call"])]()
@@ -154,7 +154,7 @@ func (r *run) execute(d *driver, command object) object {
 		_, err := r.own.process.Wait()
 		must(r.t, err)
 	default:
-		return d.send(command)()
+		return d.Send(command)()
 	}
 	return nil
 }

@@ -4,7 +4,6 @@ package sdkclients
 
 import (
 	"bufio"
-	"io"
 	"net/http"
 	"net/http/httptest"
 	"net/http/httputil"
@@ -67,6 +66,10 @@ func newWorld(t *testing.T) *world {
 	return w
 }
 
+func (w *world) startDriver(t *testing.T, l Library) *Driver {
+	return StartDriver(t, l, "CA_FILE="+filepath.Join(w.cluster.CertDir("client"), certs.CAFile))
+}
+
 type agent struct {
 	address string
 	process *os.Process
@@ -83,31 +86,12 @@ func (w *world) startAgent(t *testing.T, listen string, flags ...string) agent {
 	}
 	cmd := exec.Command(w.binary, append(args, flags...)...)
 	cmd.Env = []string{"LEASED_TOKEN=agent"}
-	line, _ := bufio.NewReader(start(t, cmd)).ReadString('\n')
+	line, _ := bufio.NewReader(Start(t, cmd)).ReadString('\n')
 	ready := readyLine.FindStringSubmatch(line)
 	if ready == nil {
 		t.Fatalf("the agent did not start: %q", line)
 	}
 	return agent{ready[1], cmd.Process}
-}
-
-// start starts a process that is killed when the test ends, and returns its standard output.
-func start(t *testing.T, cmd *exec.Cmd) io.Reader {
-	t.Helper()
-	log, err := os.Create(filepath.Join(t.TempDir(), "stderr"))
-	must(t, err)
-	defer log.Close()
-	cmd.Stderr = log
-	stdout, err := cmd.StdoutPipe()
-	must(t, err)
-	must(t, cmd.Start())
-	t.Cleanup(func() {
-		_, _ = cmd.Process.Kill(), cmd.Wait() // it may have exited already
-		if text, _ := os.ReadFile(log.Name()); t.Failed() && len(text) > 0 {
-			t.Logf("the log of %s ends with:\n%s", cmd.Path, text[max(0, len(text)-1500):])
-		}
-	})
-	return stdout
 }
 
 // startLossyProxy returns the URL of a proxy that loses the first response for each path, after the
@@ -127,11 +111,4 @@ func startLossyProxy(t *testing.T, agentURL string) string {
 	}))
 	t.Cleanup(server.Close)
 	return server.URL
-}
-
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
 }
