@@ -230,8 +230,8 @@ sdk-typescript-test: $(TYPESCRIPT_CLIENT) build ## test the TypeScript client
 	$(SDK_ENV) npm --prefix sdk/typescript test
 
 .PHONY: sdk-scenarios
-sdk-scenarios: $(PYTHON_SDKS) $(TYPESCRIPT_CLIENT) build ## run sdk/scenarios.json through both clients, against agents and three nodes
-	$(SDK_ENV) go test -tags sdkclients -count=1 ./test/sdkclients
+sdk-scenarios: $(PYTHON_SDKS) $(TYPESCRIPT_CLIENT) build ## run sdk/scenarios.json through both clients, and the outage table through all front ends
+	$(SDK_ENV) go test -tags sdkclients -count=1 -p 1 ./test/sdkclients ./test/outages
 
 # The other modules come from this machine's module cache. Only those of earlier releases may be
 # downloaded.
@@ -279,8 +279,8 @@ generate: ## regenerate the wire types from their .proto
 # make test fails if one of these files is stale.
 .PHONY: docs
 docs: ## regenerate the reference pages, the budget file schema and the package table
-	go test ./cmd/leased ./test/reference ./test/architecture -count=1 \
-		-run '^(TestCLIReference|TestAPIReference|TestSchemaFile|TestPackageTable)$$' -rewrite
+	go test ./cmd/leased ./test/reference ./test/architecture ./test/outages -count=1 \
+		-run '^(TestCLIReference|TestAPIReference|TestSchemaFile|TestPackageTable|TestManualShowsTheTable)$$' -rewrite
 
 # Needs curl, and the ports that the pages name.
 .PHONY: tutorials

@@ -481,6 +481,9 @@ var Layers = []Layer{
 		{Package: "test/callers",
 			Purpose: "real LLM SDKs for Node and Python",
 			Imports: Any},
+		{Package: "test/outages",
+			Purpose: "the table of [outage scenarios](outages.md), through every front end and library",
+			Imports: Any},
 		{Package: "test/sdkclients",
 			Purpose: "one table of scenarios for the [Python](python.md) and [TypeScript](typescript.md) " +
 				"clients",
