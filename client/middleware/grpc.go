@@ -13,20 +13,18 @@ import (
 
 	"github.com/leased-io/leased/internal/admission"
 	"github.com/leased-io/leased/internal/frontend/grpcapi"
-	"github.com/leased-io/leased/internal/ratelimithttp"
 )
 
 // UnaryServerInterceptor returns the equivalent of Handler for gRPC. The headers are metadata.
 func (l *Limiter) UnaryServerInterceptor() grpc.UnaryServerInterceptor {
 	return func(
 		ctx context.Context, request any, info *grpc.UnaryServerInfo, next grpc.UnaryHandler,
-	) (any, error) {
-		exit, err := l.serveCall(ctx, info.FullMethod)
-		if err != nil {
-			return nil, err
-		}
-		defer exit()
-		return next(ctx, request)
+	) (response any, err error) {
+		err = l.serveCall(ctx, info.FullMethod, func(ctx context.Context, _ *responseMetadata) error {
+			response, err = next(ctx, request)
+			return err
+		})
+		return response, err
 	}
 }
 
@@ -35,43 +33,44 @@ func (l *Limiter) StreamServerInterceptor() grpc.StreamServerInterceptor {
 	return func(
 		server any, stream grpc.ServerStream, info *grpc.StreamServerInfo, next grpc.StreamHandler,
 	) error {
-		exit, err := l.serveCall(stream.Context(), info.FullMethod)
-		if err != nil {
-			return err
+		handle := func(ctx context.Context, outgoing *responseMetadata) error {
+			return next(server, &serverStream{stream, ctx, outgoing})
 		}
-		defer exit()
-		return next(server, stream)
+		return l.serveCall(stream.Context(), info.FullMethod, handle)
 	}
 }
 
-func (l *Limiter) serveCall(ctx context.Context, method string) (exit func(), err error) {
+// serveCall decides on a call. If it is allowed, serveCall calls handle with the context for the
+// handler, and returns its error.
+func (l *Limiter) serveCall(
+	ctx context.Context, method string, handle func(context.Context, *responseMetadata) error,
+) error {
 	incoming, _ := metadata.FromIncomingContext(ctx)
 	request := grpcRequest(ctx, method, incoming)
 	if p, ok := peer.FromContext(ctx); ok && p.Addr != nil {
 		request.RemoteAddr = p.Addr.String()
 	}
-	d, exit, err := l.serve(ctx, request)
+	d, exit, err := l.serve(request, method)
 	switch {
 	case errors.Is(err, ErrNoKey):
-		return nil, status.Error(codes.Unauthenticated, err.Error())
+		return status.Error(codes.Unauthenticated, err.Error())
 	case err != nil:
-		return nil, status.Error(codes.InvalidArgument, err.Error())
+		return status.Error(codes.InvalidArgument, err.Error())
 	}
-	header, outgoing := http.Header{}, metadata.MD{}
-	ratelimithttp.SetHeaders(header, &d)
-	for name, values := range header {
-		outgoing.Set(name, values...)
-	}
-	_ = grpc.SetHeader(ctx, outgoing) // it fails if the client has gone
+	defer exit()
+	ctx, outgoing := addMetadata(ctx, &d)
+	defer outgoing.flush()
 	switch d.Outcome {
 	case admission.Allowed:
-		return exit, nil
+		return handle(ctx, outgoing)
 	case admission.Denied:
-		return nil, status.Error(codes.ResourceExhausted, "rate limit exceeded")
-	case admission.Unavailable, admission.Overloaded:
-		return nil, status.Error(codes.Unavailable, "the rate limiter is unavailable")
+		return status.Error(codes.ResourceExhausted, "rate limit exceeded")
+	case admission.Unavailable:
+		return status.Error(codes.Unavailable, "the rate limiter is unavailable")
+	case admission.Overloaded:
+		return status.Error(codes.Unavailable, "the rate limiter is overloaded")
 	}
-	return nil, status.Error(codes.Internal, "the rate limiter is misconfigured")
+	return status.Error(codes.Internal, "the rate limiter is misconfigured")
 }
 
 func grpcRequest(ctx context.Context, method string, md metadata.MD) *Request {
@@ -127,7 +126,7 @@ func (l *Limiter) sendCall(
 	outgoing, _ := metadata.FromOutgoingContext(ctx)
 	request := grpcRequest(ctx, method, outgoing)
 	request.Host = conn.Target()
-	exit, err := l.send(ctx, request)
+	exit, err := l.send(request, method)
 	if err != nil {
 		return nil, callError{err}
 	}

@@ -19,7 +19,7 @@ func (l *Limiter) Handler(next http.Handler) http.Handler {
 		if mux != nil {
 			_, request.Route = mux.Handler(r)
 		}
-		d, exit, err := l.serve(r.Context(), request)
+		d, exit, err := l.serve(request, r.URL.EscapedPath())
 		switch {
 		case errors.Is(err, ErrNoKey):
 			ratelimithttp.Reject(w, ratelimithttp.NewProblem(http.StatusUnauthorized, "no_key", err.Error()))
@@ -60,7 +60,7 @@ type transport struct {
 
 // RoundTrip implements http.RoundTripper.
 func (t transport) RoundTrip(r *http.Request) (*http.Response, error) {
-	exit, err := t.limiter.send(r.Context(), httpRequest(r))
+	exit, err := t.limiter.send(httpRequest(r), r.URL.EscapedPath())
 	if err != nil {
 		if r.Body != nil {
 			_ = r.Body.Close() // as every RoundTripper must

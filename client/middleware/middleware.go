@@ -1,4 +1,4 @@
-// Package middleware applies a budget to HTTP and gRPC requests, in servers and in clients.
+// Package middleware applies budgets to HTTP and gRPC requests, in servers and in clients.
 //
 //	limit, err := middleware.New(c, middleware.Config{
 //		Budget: "users", Key: middleware.Header("Api-Key"),
@@ -12,8 +12,8 @@
 // in RateLimit headers. A client waits until its request is within the limit. If the budget has a
 // concurrency limit, each request holds a slot until it ends.
 //
-// The budget's degraded setting decides what happens while the cluster is unavailable. By default,
-// a server responds with 503 or UNAVAILABLE.
+// Config.FailOpen, or else the budget's degraded setting, decides what happens during an outage of
+// the cluster. By default, a server responds with 503 or UNAVAILABLE.
 package middleware
 
 import (
@@ -22,37 +22,25 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"maps"
+	"slices"
+	"strings"
 	"sync/atomic"
 	"time"
 
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/internal/admission"
+	"github.com/leased-io/leased/internal/exemption"
 )
 
 // logEvery bounds how often a Limiter logs a request that it could not decide.
 const logEvery = 10 * time.Second
 
-// Config configures a Limiter. Only Budget is required.
-type Config struct {
-	Budget string
-	// Key selects the account of a keyed budget. Labels does so for a budget with a key template, by
-	// label name. Without either, all requests share one account.
-	Key    Key
-	Labels map[string]Key
-	// Cost returns the cost of a request. If it is nil, the cost is one credit of the only metric.
-	Cost func(*Request) client.Cost
-	// MaxWait is how long a request waits for credits, at most 10 minutes. By default, a server does
-	// not wait, and a client waits for 10 minutes or until its context ends.
-	MaxWait time.Duration
-	// Logger gets the reason why a server could not decide a request, which its caller is not told.
-	// The default is slog.Default().
-	Logger *slog.Logger
-}
-
-// Limiter applies one budget. It is safe for concurrent use.
+// Limiter applies the limits of a Config. It is safe for concurrent use.
 type Limiter struct {
-	config   Config
+	rules    []Rule
+	exempt   exemption.Set
+	maxWait  time.Duration
+	logger   *slog.Logger
 	service  *admission.Service
 	loggedAt atomic.Int64 // Unix nanoseconds
 }
@@ -60,69 +48,94 @@ type Limiter struct {
 // New returns a limiter. It does not contact the cluster, so a server can start during an outage.
 // Closing c closes the limiter too. Errors match client.ErrInvalid.
 func New(c *client.Client, config Config) (*Limiter, error) {
-	var problem string
+	rules, err := config.rules()
+	exempt, exemptErr := exemption.New(exemption.Config(config.Exempt))
 	switch {
 	case c == nil:
-		problem = "the client is nil"
-	case config.Budget == "":
-		problem = "Budget is empty"
-	case config.Key.of != nil && len(config.Labels) > 0:
-		problem = "both Key and Labels are set, at most one may be"
+		err = errors.New("the client is nil")
 	case config.MaxWait < 0 || config.MaxWait > admission.MaxWait:
-		problem = fmt.Sprintf("MaxWait is %s, must be in 0..%s", config.MaxWait, admission.MaxWait)
+		err = fmt.Errorf("MaxWait is %s, must be in 0..%s", config.MaxWait, admission.MaxWait)
+	case exemptErr != nil:
+		err = fmt.Errorf("in Exempt, %w", exemptErr)
 	}
-	for name, key := range config.Labels {
-		if key.of == nil {
-			problem = fmt.Sprintf("Labels[%q] is the zero Key", name)
-		}
+	if err != nil {
+		return nil, fmt.Errorf("%w: middleware: %w", client.ErrInvalid, err)
 	}
-	if problem != "" {
-		return nil, fmt.Errorf("%w: middleware: %s", client.ErrInvalid, problem)
-	}
-	if config.Labels = maps.Clone(config.Labels); config.Key.of != nil {
-		config.Labels = map[string]Key{admission.KeyLabel: config.Key}
-	}
-	config.Logger = cmp.Or(config.Logger, slog.Default())
-	service, err := admission.New(admission.DefaultConfig(c))
-	return &Limiter{config: config, service: service}, err
+	serviceConfig := admission.DefaultConfig(c)
+	serviceConfig.FailOpen = config.FailOpen
+	service, err := admission.New(serviceConfig)
+	return &Limiter{rules: rules, exempt: exempt, maxWait: config.MaxWait, service: service,
+		logger: cmp.Or(config.Logger, slog.Default())}, err
 }
 
-// Close returns the limiter's unused credits. Later requests are rejected as during an outage.
+// Close returns the limiter's unused credits. Later requests are rejected as unavailable.
 func (l *Limiter) Close(ctx context.Context) error { return l.service.Close(ctx) }
 
-// enter decides on a request. Unless it returns an error, the caller must call exit when the
-// request has ended. The error is that of a key.
+// isExempt reports whether no limit applies to a request. escapedPath is its path as it was sent.
+func (l *Limiter) isExempt(r *Request, escapedPath string) bool {
+	return l.exempt.Matches(exemption.Request{Method: r.Method, EscapedPath: escapedPath,
+		RemoteAddr: r.RemoteAddr, ForwardedFor: r.Header["X-Forwarded-For"]})
+}
+
+// enter decides on a request. each has the fields that the limits' requests have in common. Unless
+// enter returns an error, the caller must call exit when the request has ended. The error is that
+// of a key.
 func (l *Limiter) enter(
-	ctx context.Context, r *Request, maxWait time.Duration,
+	r *Request, escapedPath string, each admission.Request,
 ) (d admission.Decision, exit func(), err error) {
-	labels, err := Labels(l.config.Labels, r)
-	if err != nil {
-		return d, nil, err
+	if l.isExempt(r, escapedPath) {
+		return admission.Decision{Outcome: admission.Allowed}, func() {}, nil
 	}
-	request := admission.Request{Caller: admission.Self(), Budget: l.config.Budget, Labels: labels,
-		MaxWait: maxWait}
-	if l.config.Cost != nil {
-		request.Cost = l.config.Cost(r)
+	requests := make([]admission.Request, 0, 2) // on the stack
+	for _, rule := range l.rules {
+		each.Caller, each.Budget, each.Cost = admission.Self(), rule.Budget, nil
+		each.Labels, err = Labels(rule.Labels, r)
+		if rule.Optional && errors.Is(err, ErrNoKey) {
+			continue
+		} else if err != nil {
+			return d, nil, err
+		}
+		if rule.Cost != nil {
+			each.Cost = rule.Cost(r)
+		}
+		requests = append(requests, each)
 	}
-	d, exit = l.service.Enter(ctx, request)
+	switch len(requests) {
+	case 0:
+		d, exit = admission.Decision{Outcome: admission.Allowed}, func() {}
+	case 1:
+		d, exit = l.service.Enter(r.Context, requests[0])
+	default:
+		d, _, exit = l.service.EnterAll(r.Context, slices.Clone(requests))
+	}
 	return d, exit, nil
 }
 
-// serve is enter for a server.
-func (l *Limiter) serve(ctx context.Context, r *Request) (admission.Decision, func(), error) {
-	d, exit, err := l.enter(ctx, r, l.config.MaxWait)
+// serve is enter for a server, which does not queue its callers during an outage.
+func (l *Limiter) serve(r *Request, escapedPath string) (admission.Decision, func(), error) {
+	d, exit, err := l.enter(r, escapedPath, admission.Request{MaxWait: l.maxWait, EndOnOutage: true})
 	if d.Err != nil && d.Outcome != admission.Denied && !errors.Is(d.Err, context.Canceled) {
-		last, now := l.loggedAt.Load(), time.Now().UnixNano()
-		if now-last >= int64(logEvery) && l.loggedAt.CompareAndSwap(last, now) {
-			l.config.Logger.Error("cannot apply the rate limit", "budget", l.config.Budget, "error", d.Err)
-		}
+		l.logUndecided(d.Err)
 	}
 	return d, exit, err
 }
 
+func (l *Limiter) logUndecided(err error) {
+	last, now := l.loggedAt.Load(), time.Now().UnixNano()
+	if now-last < int64(logEvery) || !l.loggedAt.CompareAndSwap(last, now) {
+		return
+	}
+	budgets := make([]string, len(l.rules))
+	for i, rule := range l.rules {
+		budgets[i] = rule.Budget
+	}
+	l.logger.Error("cannot apply the rate limit", "budget", strings.Join(budgets, ","), "error", err)
+}
+
 // send is enter for a client. exit is nil after an error.
-func (l *Limiter) send(ctx context.Context, r *Request) (exit func(), err error) {
-	d, exit, err := l.enter(ctx, r, cmp.Or(l.config.MaxWait, admission.MaxWait))
+func (l *Limiter) send(r *Request, escapedPath string) (exit func(), err error) {
+	each := admission.Request{MaxWait: cmp.Or(l.maxWait, admission.MaxWait)}
+	d, exit, err := l.enter(r, escapedPath, each)
 	if err := cmp.Or(err, d.Err); err != nil {
 		return nil, err
 	}

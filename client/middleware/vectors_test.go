@@ -10,6 +10,8 @@ import (
 	"testing"
 
 	"google.golang.org/grpc/metadata"
+
+	"github.com/leased-io/leased/client/clienttest"
 )
 
 // vectors is sdk/keys.json, which the Python library checks too.
@@ -18,6 +20,15 @@ type vectors struct {
 		Name, Account, Error string
 		Key                  []any
 		Requests             []vectorRequest
+	}
+	Exemptions []struct {
+		Name string
+		Rule struct {
+			Networks       []string
+			TrustedHops    int `json:"trusted_hops"`
+			Paths, Methods []string
+		}
+		Exempt, Limited []vectorRequest
 	}
 }
 
@@ -30,7 +41,7 @@ type vectorRequest struct {
 func readVectors(t *testing.T) (v vectors) {
 	t.Helper()
 	data, err := os.ReadFile("../../sdk/keys.json")
-	if err = cmp.Or(err, json.Unmarshal(data, &v)); err != nil || len(v.Keys) == 0 {
+	if err = cmp.Or(err, json.Unmarshal(data, &v)); err != nil || len(v.Keys)*len(v.Exemptions) == 0 {
 		t.Fatalf("got %d vectors, %v", len(v.Keys), err)
 	}
 	return v
@@ -84,6 +95,26 @@ func TestKeyVectors(t *testing.T) {
 				}
 				if want := cmp.Or(c.Error, c.Account); got != want {
 					t.Errorf("%s, over %s: %q: got %q (%v), want %q", c.Name, protocol, v, got, err, want)
+				}
+			}
+		}
+	}
+}
+
+func TestExemptionVectors(t *testing.T) {
+	cluster := clienttest.NewCoordinator()
+	defer cluster.Close()
+	for _, c := range readVectors(t).Exemptions {
+		// No request has this key, so one that is not exempt gets 401.
+		l, err := New(cluster.Client(), Config{Budget: "api", Key: Bearer(), Exempt: Exempt(c.Rule)})
+		if err != nil {
+			t.Fatal(err)
+		}
+		for want, requests := range map[int][]vectorRequest{404: c.Exempt, 401: c.Limited} {
+			for _, v := range requests {
+				w := httptest.NewRecorder()
+				if l.Handler(http.NotFoundHandler()).ServeHTTP(w, v.http()); w.Code != want {
+					t.Errorf("%s: %q: got %d, want %d", c.Name, v, w.Code, want)
 				}
 			}
 		}

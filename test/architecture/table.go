@@ -209,11 +209,14 @@ var Layers = []Layer{
 		{Package: "internal/accountkey",
 			Purpose: "derives an account's key from a header, token, cookie, host or address",
 			Imports: "core/budget"},
+		{Package: "internal/exemption",
+			Purpose: "matches the networks, paths and methods to which no limit applies",
+			Imports: "internal/accountkey"},
 		{Package: "internal/admission",
 			Purpose: "the [admission service](#admission-service)",
 			Imports: "internal/accountkey " +
 				"client client/admin core/access core/budget internal/cost internal/hierarchy",
-			Tests:   "client/clienttest internal/admission/admissiontest"},
+			Tests: "client/clienttest internal/admission/admissiontest"},
 		{Package: "internal/admission/admissiontest",
 			Purpose: "the conformance suite for front ends",
 			Imports: "client client/clienttest core/access core/budget internal/admission"},
@@ -226,8 +229,9 @@ var Layers = []Layer{
 			Tests:   "client/admin client/clienttest core/access internal/admission/admissiontest"},
 		{Package: "internal/frontend/forwardauth",
 			Purpose: "[forward authentication](forward-auth.md) for reverse proxies",
-			Imports: "client client/middleware core/budget internal/admission internal/ratelimithttp",
-			Tests:   "budget client/clienttest internal/admission/admissiontest"},
+			Imports: "client client/middleware core/budget internal/admission internal/exemption " +
+				"internal/ratelimithttp",
+			Tests: "budget client/clienttest internal/admission/admissiontest"},
 		{Package: "internal/frontend/grpcapi",
 			Purpose: "the caller's token and the status codes of the gRPC front ends",
 			Imports: "internal/admission"},
@@ -247,8 +251,8 @@ var Layers = []Layer{
 			Purpose: "ThrottleKit's protobuf definitions and generated code"},
 		{Package: "client/middleware",
 			Purpose: "[HTTP and gRPC middleware](middleware.md) for Go servers and clients",
-			Imports: "client internal/accountkey internal/admission internal/frontend/grpcapi " +
-				"internal/ratelimithttp",
+			Imports: "client internal/accountkey internal/admission internal/exemption " +
+				"internal/frontend/grpcapi internal/ratelimithttp",
 			Tests: "budget client/clienttest internal/admission/admissiontest"},
 		{Package: "internal/agent",
 			Purpose: "the [agent](agent.md): serves the front ends, with TLS, health checks and metrics",

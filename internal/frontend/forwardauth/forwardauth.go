@@ -5,14 +5,17 @@
 // and the cost are in its path, which only the proxy's configuration sets:
 //
 //	/v1/auth/BUDGET/key=header:X-Api-Key,ip/cost=2
+//
+// The segment "+" starts a further limit of the same decision:
+//
+//	/v1/auth/addresses/key=ip/+/users/key=bearer/optional=true/exempt.method=OPTIONS
 package forwardauth
 
 import (
 	"errors"
 	"fmt"
 	"net/http"
-	"net/url"
-	"path"
+	"slices"
 	"sync"
 
 	"github.com/leased-io/leased/client/middleware"
@@ -48,7 +51,10 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		ratelimithttp.Reject(w, ratelimithttp.NewProblem(http.StatusBadRequest, "invalid", err.Error()))
 		return
 	}
-	labels, err := middleware.Labels(rule.keys, originalRequest(r))
+	if rule.exempt.Matches(exemptionRequest(r)) {
+		return
+	}
+	requests, err := rule.requests(r, make([]admission.Request, 0, 2)) // on the stack
 	if errors.Is(err, middleware.ErrNoKey) {
 		rule.reject(w, ratelimithttp.NewProblem(http.StatusUnauthorized, "no_key", err.Error()))
 		return
@@ -56,8 +62,15 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		rule.reject(w, ratelimithttp.NewProblem(http.StatusBadRequest, "invalid", err.Error()))
 		return
 	}
-	d := h.service.Check(r.Context(), admission.Request{Budget: rule.budget, Labels: labels,
-		Cost: rule.cost, Caller: admission.TokenCaller(r.Header.Get(tokenHeader))})
+	var d admission.Decision
+	switch len(requests) {
+	case 0:
+		return
+	case 1:
+		d = h.service.Check(r.Context(), requests[0])
+	default:
+		d, _ = h.service.CheckAll(r.Context(), slices.Clone(requests))
+	}
 	if ratelimithttp.SetHeaders(w.Header(), &d); d.Outcome != admission.Allowed {
 		rule.reject(w, ratelimithttp.PublicProblemOf(&d))
 	}
@@ -90,15 +103,4 @@ func (h *Handler) rule(path string) (*rule, error) {
 	}
 	h.rules[path] = r
 	return r, nil
-}
-
-// originalRequest describes the end user's request from the headers that the proxy has set.
-func originalRequest(r *http.Request) *middleware.Request {
-	route := "/" // all requests with a malformed target share it
-	if target, err := url.ParseRequestURI(r.Header.Get("X-Forwarded-Uri")); err == nil {
-		route = path.Clean("/" + target.Path)
-	}
-	return &middleware.Request{Context: r.Context(), Method: r.Header.Get("X-Forwarded-Method"),
-		Host: r.Header.Get("X-Forwarded-Host"), Path: route, Route: route, Header: r.Header,
-		RemoteAddr: r.RemoteAddr}
 }

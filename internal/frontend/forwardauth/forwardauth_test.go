@@ -69,6 +69,20 @@ var keyCases = []struct {
 	{"a/key=method+route", "GET|/login", []string{"X-Forwarded-Method", "GET",
 		"X-Forwarded-Uri", "//x/../%6cogin/?next=1"}},
 	{"a/key=host+value:v%7C", `a.example|v\|`, []string{"X-Forwarded-Host", "A.example"}},
+	{"a/key=route", "/login", []string{"X-Forwarded-Uri", "/login#1"}},
+	{"a/key=bearer", admission.HashKey("Bearer x"), []string{"Authorization", "bearer  x"}},
+	{"a/key=cookie:sid", admission.HashKey("x"), []string{"Cookie", `a=1; sid="x"`}},
+	{"a/key=ip:48/+/b/hops=2", "2001:db8:1::/48", []string{"X-Forwarded-For", "2001:db8:1:2::3, ::1"}},
+	{"a/optional=value:v/exempt=value:v/key=value:labels", "labels", nil},
+	{"a/key=ip:129", "prefix length: is", nil},
+	{"a/key=ip/optional=yes", "must be true or false", nil},
+	{"a/optional=true", "has no key", nil},
+	{"a/key=ip/+", "names no budget", nil},
+	{"a/hops=1/+/b/hops=2", "with a new name", nil},
+	{"a" + strings.Repeat("/+/a", 16), "has 17 limits", nil},
+	{"a/exempt.network=10.0.0.0/8", "as %2F", nil},
+	{"a/exempt.path=health", "exempt: the path is", nil},
+	{"a/exempt.host=x", "must be exempt.network", nil},
 	{"", "names no budget", nil},
 	{"a/key=cookie", "key: the source is", nil},
 	{"a/key=ip/key=ip", "with a new name", nil},
@@ -84,7 +98,7 @@ func TestKeys(t *testing.T) {
 		var labels map[string]string
 		rule, err := parseRule(r.URL.EscapedPath())
 		if err == nil {
-			labels, err = middleware.Labels(rule.keys, originalRequest(r))
+			labels, err = middleware.Labels(rule.limits[0].keys, originalRequest(r))
 		}
 		if err == nil && labels["key"] != c.want || err != nil && !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s %q: got %q, %v; want %q", c.path, c.headers, labels, err, c.want)
@@ -108,6 +122,54 @@ func TestEndUserChoosesNeitherBudgetNorCost(t *testing.T) {
 	})
 }
 
+func TestSeveralLimitsAndExemptions(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		perHour := func(name string, amount budget.Credits) budget.Budget {
+			return budget.Budget{Name: name, Keyed: true,
+				Limits: []budget.Limit{{Metric: "requests", Amount: amount, Per: time.Hour}}}
+		}
+		cluster := clienttest.NewCoordinator(perHour("web/ip", 3), perHour("user", 2))
+		t.Cleanup(cluster.Close)
+		h := New(admissiontest.NewService(t, admission.DefaultConfig(cluster.Client())))
+		const rule = "web/ip/key=ip/exempt.method=OPTIONS/+/user/key=header:K/optional=true/cost=2/" +
+			"exempt.path=%2Fhealth,%2Fstatic%2F*/exempt.network=10.0.0.0%2F8"
+		for i, c := range []struct {
+			status  int
+			limit   string
+			headers []string
+		}{
+			{200, `"user";r=0`, []string{"K", "ann"}},
+			{429, `"user";r=0`, []string{"K", "ann"}}, // the address is not charged
+			{400, "", []string{"K", "ann", "K", "bob"}},
+			{200, `"web/ip";r=1`, nil},
+			{200, `"web/ip";r=0`, nil},
+			{429, `"web/ip";r=0`, []string{"K", "bob"}},
+			{200, `"user";r=0`, []string{"K", "bob", "X-Forwarded-For", "192.0.2.2"}},
+			{200, "", []string{"X-Forwarded-For", "10.0.0.1"}},
+			{429, `"web/ip";r=0`, []string{"X-Forwarded-For", "10.0.0.1, 192.0.2.1"}},
+			{200, "", []string{methodHeader, "OPTIONS"}},
+			{429, `"web/ip";r=0`, []string{methodHeader, "OPTIONS", methodHeader, "GET"}},
+			{200, "", []string{targetHeader, "/health?full=1"}},
+			{200, "", []string{targetHeader, "/static/a.css"}},
+			{429, `"web/ip";r=0`, []string{targetHeader, "/api/../health"}},
+			{429, `"web/ip";r=0`, []string{targetHeader, "/health#/../api"}},
+			{429, `"web/ip";r=0`, []string{targetHeader, `/static/..\api`}},
+			{429, `"web/ip";r=0`, []string{targetHeader, "/health", targetHeader, "/api"}},
+		} {
+			w := admissiontest.Serve(h, subrequest(t.Context(), rule,
+				append([]string{"X-Forwarded-For", "192.0.2.1"}, c.headers...)...))
+			limit, _, _ := strings.Cut(w.Header().Get("RateLimit"), ";t=")
+			if w.Code != c.status || limit != c.limit {
+				t.Errorf("request %d, %q: got %d %s, want %d %s", i, c.headers, w.Code, limit, c.status, c.limit)
+			}
+		}
+		w := admissiontest.Serve(h, subrequest(t.Context(), "user/key=bearer/optional=true"))
+		if w.Code != http.StatusOK {
+			t.Errorf("no limit applies: got %d", w.Code)
+		}
+	})
+}
+
 func FuzzRule(f *testing.F) {
 	for _, c := range keyCases {
 		f.Add(c.path, strings.Join(c.headers, ","))
@@ -117,7 +179,7 @@ func FuzzRule(f *testing.F) {
 		if err != nil {
 			return
 		}
-		labels, _ := middleware.Labels(rule.keys, originalRequest(
+		labels, _ := middleware.Labels(rule.limits[0].keys, originalRequest(
 			subrequest(t.Context(), "a", "K", value, "X-Forwarded-For", value, "X-Forwarded-Uri", value)))
 		for _, key := range labels {
 			if err := budget.ValidateKey(true, key); err != nil {

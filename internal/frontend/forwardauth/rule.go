@@ -1,100 +1,174 @@
 package forwardauth
 
 import (
+	"errors"
 	"fmt"
 	"net/url"
 	"strconv"
 	"strings"
 
-	"golang.org/x/net/http/httpguts"
-
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/client/middleware"
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/internal/admission"
+	"github.com/leased-io/leased/internal/exemption"
 )
 
 const (
-	maxPathLen = 1024
+	// maxPathLen has room for admission.MaxParts limits and a list of exemptions.
+	maxPathLen = 4096
 	maxHops    = 16
+	// nextLimit is the segment between two limits. It is neither an option nor part of a budget name.
+	nextLimit = "+"
 )
 
 // rule is a parsed path.
 type rule struct {
-	budget string
-	keys   map[string]middleware.Key // by label
-	cost   client.Cost               // nil: one credit
-	nginx  bool                      // every rejection has the status 403
+	limits []limit
+	exempt exemption.Set
+	nginx  bool // every rejection has the status 403
 }
 
-// parseRule parses an escaped path: Prefix, the budget, and segments of the form name=value.
+// limit is a budget with its options.
+type limit struct {
+	budget   string
+	keys     map[string]middleware.Key // by label
+	cost     client.Cost               // nil: one credit
+	optional bool                      // a request without the key skips the limit
+}
+
+// section is the text of a limit.
+type section struct {
+	budget  string
+	options map[string]string
+}
+
+// isRuleOption reports whether an option applies to the whole rule, wherever it stands.
+func isRuleOption(name string) bool {
+	return name == "hops" || name == "proxy" || strings.HasPrefix(name, "exempt.")
+}
+
+// parseRule parses an escaped path: Prefix, and limits that are separated by nextLimit. A limit is
+// a budget, and segments of the form name=value.
 func parseRule(escaped string) (*rule, error) {
 	if len(escaped) > maxPathLen {
 		return nil, fmt.Errorf("path: has %d bytes, must have at most %d", len(escaped), maxPathLen)
 	}
-	name, options, err := splitPath(strings.TrimPrefix(escaped, Prefix))
+	sections, options, err := splitPath(strings.TrimPrefix(escaped, Prefix))
 	if err != nil {
 		return nil, err
 	}
-	r, hops := &rule{budget: name, keys: map[string]middleware.Key{}}, int64(1)
+	if len(sections) > admission.MaxParts {
+		return nil, fmt.Errorf("path: has %d limits, must have at most %d", len(sections),
+			admission.MaxParts)
+	}
+	hops := int64(1)
 	if text, found := options["hops"]; found {
 		if hops, err = parseInt("hops", text, 1, maxHops); err != nil {
 			return nil, err
 		}
 	}
-	for name, value := range options {
-		switch metric, isCost := strings.CutPrefix(name, "cost."); {
-		case name == "hops":
-		case name == "proxy":
-			if r.nginx = value == "nginx"; !r.nginx {
-				err = fmt.Errorf("proxy: is %.40q, must be nginx or be omitted", value)
-			}
-		case name == "cost":
-			err = r.addCost(name, admission.OnlyMetric, value)
-		case isCost:
-			err = r.addCost(name, metric, value)
-		default:
-			if r.keys[name], err = parseKey(value, int(hops)); err != nil {
-				err = fmt.Errorf("%.64s: %w", name, err)
-			}
+	r := &rule{limits: make([]limit, len(sections))}
+	for i, s := range sections {
+		if s.budget == "" {
+			return nil, fmt.Errorf("path: names no budget, must be like %sBUDGET/key=ip", Prefix)
 		}
-		if err != nil {
+		if r.limits[i], err = parseLimit(s, int(hops)); err != nil {
 			return nil, err
 		}
 	}
-	return r, nil
+	return r, r.setOptions(options, int(hops))
 }
 
-// splitPath returns the budget, whose name may have slashes but no "=", and the options after it.
-func splitPath(escaped string) (name string, options map[string]string, err error) {
-	var parts []string
-	options = map[string]string{}
+// splitPath returns the limits of a path, and the options of the whole rule. A budget's name may
+// have slashes but no "=".
+func splitPath(escaped string) (sections []section, ruleOptions map[string]string, err error) {
+	current, inName := section{options: map[string]string{}}, true
+	ruleOptions = map[string]string{}
 	for segment := range strings.SplitSeq(strings.TrimSuffix(escaped, "/"), "/") {
 		if segment, err = url.PathUnescape(segment); err != nil {
-			return "", nil, fmt.Errorf("path: %w", err)
+			return nil, nil, fmt.Errorf("path: %w", err)
 		}
-		option, value, isOption := strings.Cut(segment, "=")
-		_, repeated := options[option]
-		switch {
-		case !isOption && len(options) == 0:
-			parts = append(parts, segment)
+		name, value, isOption := strings.Cut(segment, "=")
+		options := current.options
+		if isRuleOption(name) {
+			options = ruleOptions
+		}
+		switch _, repeated := options[name]; {
+		case segment == nextLimit:
+			sections = append(sections, current)
+			current, inName = section{options: map[string]string{}}, true
+		case !isOption && inName:
+			current.budget = strings.TrimPrefix(current.budget+"/"+segment, "/")
 		case !isOption || repeated:
-			return "", nil, fmt.Errorf("path: segment %.64q must be name=value, with a new name", segment)
+			return nil, nil, fmt.Errorf("path: segment %.64q must be name=value, with a new name; "+
+				"write a slash in a value as %%2F", segment)
 		default:
-			options[option] = value
+			options[name], inName = value, false
 		}
 	}
-	if name = strings.Join(parts, "/"); name == "" {
-		return "", nil, fmt.Errorf("path: names no budget, must be like %sBUDGET/key=ip", Prefix)
-	}
-	return name, options, nil
+	return append(sections, current), ruleOptions, nil
 }
 
-func (r *rule) addCost(option, metric, text string) (err error) {
-	if r.cost == nil {
-		r.cost = client.Cost{}
+func (r *rule) setOptions(options map[string]string, hops int) (err error) {
+	exempt := exemption.Config{TrustedHops: hops}
+	for name, value := range options {
+		switch name {
+		case "hops":
+		case "proxy":
+			if r.nginx = value == "nginx"; !r.nginx {
+				return fmt.Errorf("proxy: is %.40q, must be nginx or be omitted", value)
+			}
+		case "exempt.network":
+			exempt.Networks = strings.Split(value, ",")
+		case "exempt.path":
+			exempt.Paths = strings.Split(value, ",")
+		case "exempt.method":
+			exempt.Methods = strings.Split(value, ",")
+		default:
+			return fmt.Errorf("path: option %.64q must be exempt.network, exempt.path or exempt.method",
+				name)
+		}
 	}
-	r.cost[metric], err = parseInt(option, text, 0, int64(budget.MaxAmount))
+	if r.exempt, err = exemption.New(exempt); err != nil {
+		return fmt.Errorf("exempt: %w", err)
+	}
+	return nil
+}
+
+func parseLimit(s section, hops int) (l limit, err error) {
+	l = limit{budget: s.budget, keys: map[string]middleware.Key{}}
+	for name, value := range s.options {
+		switch metric, isCost := strings.CutPrefix(name, "cost."); {
+		case name == "optional" && (value == "true" || value == "false"): // else it is a label
+			l.optional = value == "true"
+		case name == "cost":
+			err = l.addCost(name, admission.OnlyMetric, value)
+		case isCost:
+			err = l.addCost(name, metric, value)
+		default:
+			if l.keys[name], err = parseKey(value, hops); err != nil {
+				err = fmt.Errorf("%.64s: %w", name, err)
+			}
+			if err != nil && name == "optional" {
+				err = fmt.Errorf("optional: is %.40q, must be true or false", value)
+			}
+		}
+		if err != nil {
+			return l, err
+		}
+	}
+	if l.optional && len(l.keys) == 0 {
+		return l, errors.New("optional: the limit has no key, must have one")
+	}
+	return l, nil
+}
+
+func (l *limit) addCost(option, metric, text string) (err error) {
+	if l.cost == nil {
+		l.cost = client.Cost{}
+	}
+	l.cost[metric], err = parseInt(option, text, 0, int64(budget.MaxAmount))
 	return err
 }
 
@@ -104,45 +178,4 @@ func parseInt(option, text string, least, most int64) (int64, error) {
 		return 0, fmt.Errorf("%.64s: is %.40q, must be in %d..%d", option, text, least, most)
 	}
 	return n, nil
-}
-
-// parseKey parses sources that are joined by "+", and alternatives that are separated by ",".
-func parseKey(text string, hops int) (middleware.Key, error) {
-	var alternatives []middleware.Key
-	for alternative := range strings.SplitSeq(text, ",") {
-		var parts []middleware.Key
-		for source := range strings.SplitSeq(alternative, "+") {
-			key, err := parseSource(source, hops)
-			if err != nil {
-				return key, err
-			}
-			parts = append(parts, key)
-		}
-		if len(parts) > 1 {
-			parts[0] = middleware.Join(parts...)
-		}
-		alternatives = append(alternatives, parts[0])
-	}
-	return middleware.FirstOf(alternatives...), nil
-}
-
-func parseSource(text string, hops int) (middleware.Key, error) {
-	switch kind, argument, _ := strings.Cut(text, ":"); {
-	case text == "ip":
-		return middleware.ClientIP(hops), nil
-	case text == "route":
-		return middleware.Route(), nil
-	case text == "method":
-		return middleware.Method(), nil
-	case text == "host":
-		return middleware.Host(), nil
-	case kind == "header" && httpguts.ValidHeaderFieldName(argument):
-		return middleware.Header(argument), nil
-	case kind == "secret" && httpguts.ValidHeaderFieldName(argument):
-		return middleware.Hashed(middleware.Header(argument)), nil
-	case kind == "value" && argument != "":
-		return middleware.Constant(argument), nil
-	}
-	return middleware.Key{}, fmt.Errorf("the source is %.64q, must be ip, route, method, host, "+
-		"header:NAME, secret:NAME or value:TEXT", text)
 }

@@ -1,0 +1,108 @@
+package middleware
+
+import (
+	"errors"
+	"fmt"
+	"log/slog"
+	"maps"
+	"time"
+
+	"github.com/leased-io/leased/client"
+	"github.com/leased-io/leased/internal/admission"
+)
+
+// Config configures a Limiter. It needs Budget, Rules or both.
+type Config struct {
+	Budget string
+	// Key selects the account of a keyed budget. Labels does so for a budget with a key template, by
+	// label name. Without either, all requests share one account.
+	Key    Key
+	Labels map[string]Key
+	// Cost returns the cost of a request. If it is nil, the cost is one credit of the only metric.
+	Cost func(*Request) client.Cost
+	// MaxWait is how long a request waits for credits, at most 10 minutes. By default, a server does
+	// not wait, and a client waits for 10 minutes or until its context ends.
+	MaxWait time.Duration
+	// Logger gets the reason why a server could not decide a request, which its caller is not told.
+	// The default is slog.Default().
+	Logger *slog.Logger
+	// Rules are further limits. A request is charged to all limits or to none. There are at most 16,
+	// including that of Budget.
+	Rules []Rule
+	// Exempt lists the requests to which no limit applies.
+	Exempt Exempt
+	// FailOpen admits requests during an outage of the cluster, whatever the degraded setting of the
+	// budgets is. Known blocks and denials still hold, and overload never fails open.
+	FailOpen bool
+}
+
+// Rule is one of several limits. Budget, Key, Labels and Cost are as in Config.
+type Rule struct {
+	Budget string
+	Key    Key
+	Labels map[string]Key
+	Cost   func(*Request) client.Cost
+	// Optional skips the rule for a request that lacks its key (ErrNoKey), instead of rejecting the
+	// request. An invalid key is still an error.
+	Optional bool
+}
+
+// Exempt lists requests that need no key and are not charged. One matching entry is enough.
+type Exempt struct {
+	// Networks are client networks such as "10.0.0.0/8", or single addresses.
+	Networks []string
+	// TrustedHops selects the client's address for Networks, as in ClientIP. With 0, a request that
+	// has X-Forwarded-For matches no network, because its peer is a proxy.
+	TrustedHops int
+	// Paths are exact paths such as "/health", or subtrees such as "/static/*". For gRPC, the path is
+	// the full method. Another spelling, such as "/x/../health", is not exempt.
+	Paths []string
+	// Methods are HTTP methods, such as "OPTIONS" for CORS preflight requests.
+	Methods []string
+}
+
+// rules validates the limits of a configuration, and returns them with Labels in place of Key.
+func (c Config) rules() ([]Rule, error) {
+	var rules []Rule
+	if len(c.Rules) == 0 || c.Budget != "" || c.Key.of != nil || len(c.Labels) > 0 || c.Cost != nil {
+		first, err := Rule{Budget: c.Budget, Key: c.Key, Labels: c.Labels, Cost: c.Cost}.withLabels()
+		if err != nil {
+			return nil, err
+		}
+		rules = append(rules, first)
+	}
+	for i, rule := range c.Rules {
+		rule, err := rule.withLabels()
+		if err != nil {
+			return nil, fmt.Errorf("rule %d of Rules: %w", i, err)
+		}
+		rules = append(rules, rule)
+	}
+	if len(rules) > admission.MaxParts {
+		return nil, fmt.Errorf("there are %d limits, must be at most %d", len(rules), admission.MaxParts)
+	}
+	return rules, nil
+}
+
+func (r Rule) withLabels() (Rule, error) {
+	switch {
+	case r.Budget == "":
+		return r, errors.New("the field Budget is empty")
+	case r.Key.of != nil && len(r.Labels) > 0:
+		return r, errors.New("both Key and Labels are set, at most one may be")
+	case r.Optional && r.Key.of == nil && len(r.Labels) == 0:
+		return r, errors.New("the rule is optional, so it must have Key or Labels")
+	}
+	if r.Labels = maps.Clone(r.Labels); r.Key.of != nil {
+		r.Labels = map[string]Key{admission.KeyLabel: r.Key}
+	}
+	for name, key := range r.Labels {
+		if key.of == nil {
+			return r, fmt.Errorf("label %q is the zero Key", name)
+		}
+		if key.invalid != nil {
+			return r, fmt.Errorf("label %q: %w", name, key.invalid)
+		}
+	}
+	return r, nil
+}
