@@ -15,6 +15,7 @@ import (
 	oteltrace "go.opentelemetry.io/otel/trace"
 
 	"github.com/leased-io/leased/fsm"
+	"github.com/leased-io/leased/internal/browserguard"
 	"github.com/leased-io/leased/lease"
 	"github.com/leased-io/leased/node/internal/raftio"
 	"github.com/leased-io/leased/trace"
@@ -81,6 +82,9 @@ type Config struct {
 	TLSTokenAuth bool
 	// ListenHTTP is where /livez and /readyz are served, for probes; empty: nowhere.
 	ListenHTTP string
+	// AllowedHosts are the host names that ListenHTTP serves on a loopback address, besides localhost.
+	// "*" stands for all. Other names are rejected, which defeats DNS rebinding.
+	AllowedHosts []string
 	// MaxConnections bounds the connections of clients: 0 or more. More are refused, so that raft
 	// always has file descriptors left. 0: as many as the process may have, less some for the node.
 	MaxConnections int
@@ -222,6 +226,9 @@ func (c Config) validateIdentity() (problems []error) {
 }
 
 func (c Config) validateAddresses() (problems []error) {
+	if err := browserguard.ValidateHosts(c.AllowedHosts); err != nil {
+		problems = append(problems, fmt.Errorf("config: AllowedHosts %w", err))
+	}
 	if len(c.AdvertiseHost) > maxHostLen {
 		problems = append(problems, bad("AdvertiseHost", c.AdvertiseHost,
 			fmt.Sprintf("must have at most %d bytes", maxHostLen)))

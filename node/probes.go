@@ -12,6 +12,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/leased-io/leased/fsm"
+	"github.com/leased-io/leased/internal/browserguard"
 )
 
 // httpTimeout bounds how long a probe may take to be sent, and to be answered.
@@ -39,7 +40,8 @@ func (n *Node) startProbes(ctx context.Context) error {
 	mux.Handle("GET /metrics", n.metrics.Handler())
 	n.addPage(mux)
 	n.probes = &http.Server{
-		Handler: encrypted(mux), ConnContext: withConn,
+		Handler:     encrypted(guarded(mux, browserguard.New(lis.Addr(), n.cfg.AllowedHosts))),
+		ConnContext: withConn,
 		ReadTimeout: httpTimeout, WriteTimeout: httpTimeout, IdleTimeout: httpTimeout,
 	}
 	n.httpAddress = lis.Addr().String()
@@ -49,6 +51,18 @@ func (n *Node) startProbes(ctx context.Context) error {
 		}
 	})
 	return nil
+}
+
+// guarded keeps a web page from reading the cluster's state through DNS rebinding. Probers choose
+// any Host, and learn little.
+func guarded(next http.Handler, guard *browserguard.Guard) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if err := guard.CheckRead(r); err != nil && r.URL.Path != "/livez" && r.URL.Path != "/readyz" {
+			http.Error(w, err.Error(), http.StatusForbidden)
+			return
+		}
+		next.ServeHTTP(w, r)
+	})
 }
 
 // probe responds with the problem and status 503, or with "ok". Critical conditions that do not

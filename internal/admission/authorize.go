@@ -2,6 +2,7 @@ package admission
 
 import (
 	"context"
+	"errors"
 
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/core/access"
@@ -86,6 +87,16 @@ func (s *Service) AuthorizeRead(ctx context.Context, c Caller, name string) erro
 		return err
 	}
 	return forbidden(grants, "read budget %.128q", name)
+}
+
+// IsOpen reports whether a caller without a token may do everything. It fails until the cluster has
+// responded.
+func (s *Service) IsOpen(ctx context.Context) (bool, error) {
+	grants, err := s.authorizer.authenticate(ctx, Caller{})
+	if errors.Is(err, ErrUnauthenticated) {
+		return false, nil
+	}
+	return grants.Operates(), err
 }
 
 // forbidden returns the error for an action on a budget. The action has one verb for the name.

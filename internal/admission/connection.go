@@ -18,6 +18,8 @@ const holdCheckInterval = 5 * time.Second
 // or ctx ends with the cause ErrShutdown. The caller may still be working in the last two cases, so
 // the slots stay taken until the handle expires. The result tells the caller to stop its work.
 func (s *Service) Hold(ctx context.Context, caller Caller, d Decision) Decision {
+	s.long.count.Add(1)
+	defer s.long.count.Add(-1)
 	return rejection(errorf(client.ErrSlotLost, "%s", s.hold(ctx, caller, d.holding)))
 }
 

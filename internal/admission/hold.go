@@ -107,6 +107,9 @@ func (s *Service) open(ctx context.Context, r Request, hold client.Hold, held *h
 	}
 	held.shadowed, held.failedOpen, held.onOutage = d.Shadowed, d.FailedOpen, d.OnOutage
 	if r.Hold && held.lost() != nil {
+		if r.mayNotHold {
+			return s.shedHold(r, held, d)
+		}
 		held.closed = make(chan struct{})
 	}
 	held.entry.retain()
@@ -253,6 +256,9 @@ func (s *Service) Renew(ctx context.Context, caller Caller, h Handle) Decision {
 }
 
 func (s *Service) renew(ctx context.Context, caller Caller, h Handle) Decision {
+	if h == shadowHandle {
+		return Decision{Outcome: Allowed, Shadowed: true, Handle: h, TTL: DefaultSlotTTL}
+	}
 	held := s.handles.get(handleKey{handle: h})
 	if held == nil {
 		return rejection(ErrUnknownHandle)

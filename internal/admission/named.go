@@ -50,7 +50,7 @@ func hashRequest(r Request) uint64 {
 // reserveNamed opens the reservation held, unless an earlier request with its ID has opened it. If
 // such a request is in progress, reserveNamed waits for its result.
 func (s *Service) reserveNamed(ctx context.Context, r Request, held *holding) Decision {
-	ctx, cancel := context.WithCancel(ctx)
+	ctx, cancel := withCancelIfBlocking(ctx)
 	defer cancel()
 	own := &pendingReservation{request: held.request, cancel: cancel, done: make(chan struct{})}
 	deadline := time.Now().Add(r.MaxWait)

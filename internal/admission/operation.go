@@ -46,6 +46,9 @@ type handler func(context.Context, Request) Decision
 // run resolves the request's budget, calls h, and reports the outcome to the observer.
 func (s *Service) run(ctx context.Context, op Operation, r Request, h handler) Decision {
 	began := s.now()
+	if r.MaxWait > 0 || r.Hold {
+		return s.observe(op, began, s.runLong(ctx, r, h))
+	}
 	return s.observe(op, began, s.resolveAndCall(ctx, r, h))
 }
 
@@ -54,7 +57,7 @@ func (s *Service) resolveAndCall(ctx context.Context, r Request, h handler) Deci
 	if r.Limit != nil {
 		var err error
 		if r, err = s.resolveInline(ctx, r); err != nil {
-			return rejection(err)
+			return classifyShed(ctx, rejection(err))
 		}
 	}
 	d := h(ctx, r)
@@ -66,7 +69,7 @@ func (s *Service) resolveAndCall(ctx context.Context, r Request, h handler) Deci
 		d = rejection(
 			fmt.Errorf("%w: the wait ended early: %w", client.ErrUnavailable, context.Canceled))
 	}
-	return d
+	return classifyShed(ctx, d)
 }
 
 // now reads the clock if there is an observer.
@@ -99,11 +102,17 @@ func Batch(requests []Request, decide func(i int)) {
 	}
 	var calls sync.WaitGroup
 	for _, group := range groups {
-		calls.Go(func() {
+		decideGroup := func() {
+			defer batchGoroutines.Add(-1)
 			for _, i := range group {
 				decide(i)
 			}
-		})
+		}
+		if batchGoroutines.Add(1) <= maxBatchGoroutines {
+			calls.Go(decideGroup)
+		} else {
+			decideGroup()
+		}
 	}
 	calls.Wait()
 }

@@ -55,6 +55,8 @@ type Request struct {
 	// Hold ties a slot, or a local reservation that has slots, to the caller's connection: see
 	// Decision.Held.
 	Hold bool
+	// mayNotHold says that the service has no room for another held request.
+	mayNotHold bool
 
 	// Declared is the definition of Budget, which the service creates if it does not exist. It must
 	// come from the front end's configuration.

@@ -40,6 +40,9 @@ type Config struct {
 	// MaxHandles bounds the open handles, and MaxCallerHandles those of one authenticated caller.
 	// A request that waits for a handle counts as one.
 	MaxHandles, MaxCallerHandles int
+	// MaxWaiting bounds the requests that wait for credits or are held, except those of Enter and of
+	// an Account. 0 means no bound.
+	MaxWaiting int
 	// MaxPolicyAge is how long the last access control policy stays in use while the cluster is
 	// unavailable. It must be at least PolicyInterval.
 	MaxPolicyAge time.Duration
@@ -49,7 +52,7 @@ type Config struct {
 func DefaultConfig(c *client.Client) Config {
 	return Config{
 		Client:      c,
-		MaxLimiters: 1024, // a client watches at most this many budgets for changes
+		MaxLimiters: 1024,
 		MaxKeys:     client.DefaultMaxKeys, ForgetKeysAfter: client.DefaultForgetAfter,
 		MaxInlineLimits: 256, MaxInlineAmount: int64(budget.MaxAmount),
 		MaxDeclaredBudgets: 1024,
@@ -93,6 +96,7 @@ type Service struct {
 	declared   *declaredBudgets
 	observer   func(Operation, Outcome, time.Duration) // may be nil
 	waiting    atomic.Int64
+	long       longRequests
 	configured configuration
 }
 
@@ -105,7 +109,7 @@ func New(c Config) (*Service, error) {
 	return &Service{
 		client: c.Client, authorizer: newAuthorizer(c), limiters: newLimiterCache(c),
 		handles: newHandleTable(c), budgets: newBudgetCreator(c), declared: newDeclaredBudgets(c),
-		observer: c.Observe,
+		observer: c.Observe, long: longRequests{limit: int64(c.MaxWaiting)},
 	}, nil
 }
 

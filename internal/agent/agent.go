@@ -17,6 +17,7 @@ import (
 	"github.com/leased-io/leased/internal/daemon"
 	"github.com/leased-io/leased/internal/frontend/envoy"
 	"github.com/leased-io/leased/internal/frontend/throttlekit"
+	"github.com/leased-io/leased/internal/overload"
 )
 
 const (
@@ -24,8 +25,8 @@ const (
 	// cluster has the counts, so a key that is not in memory only costs a round trip.
 	DefaultMaxKeys  = 16_384
 	forgetKeysAfter = time.Second
-	// DefaultMaxConnections bounds the connections of each listener.
-	DefaultMaxConnections = 16_384
+	// maxLimiters is as many as a cluster has budgets, so that no configured rule is evicted.
+	maxLimiters = 10_000
 
 	// The start waits this long for an embedded node, or for a remote cluster. An agent starts
 	// without the remote one, and is not ready until that responds.
@@ -54,9 +55,15 @@ const (
 
 // Config configures an agent. Start from DefaultConfig.
 type Config struct {
-	Logger         *slog.Logger
-	Listeners      []Listener
+	Logger    *slog.Logger
+	Listeners []Listener
+	// MaxConnections bounds the connections of each listener.
 	MaxConnections int
+	// MaxPending is how many requests may block besides Admission.MaxWaiting. They can wait only for
+	// the cluster's response, so long waits do not keep new keys from being decided.
+	MaxPending int
+	// AllowedHosts are the names of a loopback listener besides localhost and IP addresses.
+	AllowedHosts []string
 	// MaxConnectionAge makes gRPC clients reconnect, so that they find new agents. 0 means never.
 	MaxConnectionAge time.Duration
 	// Admission configures the service, except for its Client and Observe.
@@ -73,12 +80,14 @@ type Config struct {
 
 // DefaultConfig returns a configuration without listeners and files.
 func DefaultConfig() Config {
-	c := Config{Logger: slog.Default(), MaxConnections: DefaultMaxConnections,
+	c := Config{Logger: slog.Default(), MaxPending: defaultMaxPending,
 		Admission:   admission.DefaultConfig(nil),
 		ThrottleKit: throttlekit.Settings{LeaseMargin: 100 * time.Millisecond},
 		Envoy: envoy.Settings{LimitHeader: "RateLimit-Limit", RemainingHeader: "RateLimit-Remaining",
 			ResetHeader: "RateLimit-Reset", NearLimitRatio: 0.8}}
 	c.Admission.MaxKeys, c.Admission.ForgetKeysAfter = DefaultMaxKeys, forgetKeysAfter
+	c.Admission.MaxLimiters, c.Admission.MaxWaiting = maxLimiters, defaultMaxWaiting
+	c.MaxConnections = c.SufficientConnections()
 	return c
 }
 
@@ -88,7 +97,10 @@ type Agent struct {
 	frontends []daemon.Frontend
 	sources   []*source
 	metrics   *metrics
+	gate      *overload.Gate
 	draining  atomic.Bool
+
+	overloadWarning, forbiddenWarning, fullWarning warning
 	// stopTimeout is the daemon's DrainTimeout.
 	stopTimeout time.Duration
 
@@ -104,7 +116,8 @@ func New(c Config) (*Agent, error) {
 	if err := c.Admission.Validate(); err != nil {
 		return nil, err
 	}
-	a := &Agent{config: c, metrics: newMetrics()}
+	a := &Agent{config: c, metrics: newMetrics(),
+		gate: overload.NewGate(c.Admission.MaxWaiting + c.MaxPending)}
 	a.addSources()
 	for _, s := range a.sources {
 		if err := s.load(); err != nil {
@@ -138,7 +151,7 @@ func (a *Agent) open(
 	ctx context.Context, d *daemon.Daemon, c *client.Client,
 ) (stop func(context.Context) error, err error) {
 	config := a.config.Admission
-	config.Client, config.Observe = c, a.metrics.observe
+	config.Client, config.Observe = c, a.observe
 	if a.service, err = admission.New(config); err != nil {
 		return nil, err
 	}
@@ -158,6 +171,7 @@ func (a *Agent) open(
 	}
 	background, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	var tasks sync.WaitGroup
+	tasks.Go(func() { a.warnIfOpen(background, d) })
 	if len(a.sources) > 0 {
 		tasks.Go(func() {
 			reloader.Run(background.Done(), pollInterval, func(forced bool) { a.reload(background, forced) })

@@ -3,11 +3,14 @@ package agent
 import (
 	"net"
 	"sync"
+	"sync/atomic"
 )
 
 // connSet is the open connections of a listener, whose MaxConnections bounds it.
 type connSet struct {
-	open sync.Map // of *trackedConn
+	open   sync.Map // of *trackedConn
+	count  atomic.Int64
+	opened func(count int64) // called for each new connection
 }
 
 // track returns a listener that adds its connections to the set.
@@ -19,6 +22,17 @@ func (s *connSet) close() {
 		if conn, ok := key.(*trackedConn); ok {
 			_ = conn.Close() // its server may have closed it meanwhile
 		}
+	}
+}
+
+// warnIfFull logs that a gRPC listener has no room. Its clients keep their connections, so further
+// ones may wait for long.
+func (a *Agent) warnIfFull(connections int64) {
+	if connections >= int64(a.config.MaxConnections) {
+		a.fullWarning.do(func() {
+			a.config.Logger.Warn("further gRPC connections must wait: see --max-connections",
+				"connections", connections)
+		})
 	}
 }
 
@@ -35,6 +49,7 @@ func (l trackedListener) Accept() (net.Conn, error) {
 	}
 	tracked := &trackedConn{conn, l.set}
 	l.set.open.Store(tracked, nil)
+	l.set.opened(l.set.count.Add(1))
 	return tracked, nil
 }
 
@@ -45,6 +60,8 @@ type trackedConn struct {
 
 // Close implements net.Conn.
 func (c *trackedConn) Close() error {
-	c.set.open.Delete(c)
+	if _, wasOpen := c.set.open.LoadAndDelete(c); wasOpen {
+		c.set.count.Add(-1)
+	}
 	return c.Conn.Close()
 }

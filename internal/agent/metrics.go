@@ -17,6 +17,7 @@ type metrics struct {
 	requests    [admission.Operations][admission.Overloaded + 1]prometheus.Counter
 	durations   [admission.Operations]prometheus.Observer
 	configValid *prometheus.GaugeVec
+	forbidden   prometheus.Counter
 }
 
 func newMetrics() *metrics {
@@ -29,6 +30,10 @@ func newMetrics() *metrics {
 		prometheus.GaugeOpts{Name: "leased_agent_config_current",
 			Help: "1 if the present files of a source are in use, and 0 if they are not."},
 		[]string{"source"})}
+	m.forbidden = prometheus.NewCounter(prometheus.CounterOpts{
+		Name: "leased_agent_browser_rejections_total",
+		Help: "HTTP requests rejected because a web page may have made them."})
+	m.registry.MustRegister(m.forbidden)
 	for op := range admission.Operations {
 		m.durations[op] = durations.WithLabelValues(op.String())
 		for outcome := admission.Allowed; outcome <= admission.Overloaded; outcome++ {
@@ -41,9 +46,15 @@ func newMetrics() *metrics {
 	return m
 }
 
-func (m *metrics) observe(op admission.Operation, outcome admission.Outcome, took time.Duration) {
-	m.requests[op][outcome].Inc()
-	m.durations[op].Observe(took.Seconds())
+func (a *Agent) observe(op admission.Operation, outcome admission.Outcome, took time.Duration) {
+	a.metrics.requests[op][outcome].Inc()
+	a.metrics.durations[op].Observe(took.Seconds())
+	if outcome == admission.Overloaded {
+		a.overloadWarning.do(func() {
+			a.config.Logger.Warn("shedding requests: see --max-waiting and --max-pending",
+				"in_flight", a.gate.InFlight(), "waiting", a.service.Waiting())
+		})
+	}
 }
 
 // registerMetrics adds the metrics of the client, the service and the front ends.
@@ -52,6 +63,10 @@ func (a *Agent) registerMetrics() {
 		prometheus.GaugeOpts{Name: "leased_agent_waiting_requests",
 			Help: "Requests that wait for credits."},
 		func() float64 { return float64(a.service.Waiting()) }))
+	a.metrics.registry.MustRegister(prometheus.NewGaugeFunc(
+		prometheus.GaugeOpts{Name: "leased_agent_requests_in_flight",
+			Help: "Requests that the front ends are serving, including waits and held slots."},
+		func() float64 { return float64(a.gate.InFlight()) }))
 	if a.envoy != nil {
 		a.metrics.registry.MustRegister(a.envoy.Collectors()...)
 	}

@@ -18,6 +18,7 @@ import (
 	"google.golang.org/grpc/keepalive"
 
 	"github.com/leased-io/leased/internal/admission"
+	"github.com/leased-io/leased/internal/browserguard"
 	"github.com/leased-io/leased/internal/daemon"
 	"github.com/leased-io/leased/internal/frontend/envoy"
 	"github.com/leased-io/leased/internal/frontend/forwardauth"
@@ -50,15 +51,22 @@ func (a *Agent) finishTimeout() time.Duration {
 
 // handler is the HTTP handler of one listener.
 type handler struct {
-	agent    *Agent
-	mux      *http.ServeMux
-	inFlight atomic.Int64
+	agent      *Agent
+	mux        *http.ServeMux
+	guard      *browserguard.Guard // set before the first request
+	keepAlives *keepAlives
+	inFlight   atomic.Int64
 }
 
 func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	h.inFlight.Add(1)
 	defer h.inFlight.Add(-1)
-	h.mux.ServeHTTP(w, r)
+	if r.ProtoMajor == 1 && h.keepAlives.crowded() {
+		w.Header().Set("Connection", "close")
+	}
+	if h.checkSender(w, r) {
+		h.serveGated(w, r)
+	}
 }
 
 func (h *handler) Drain()          { h.agent.draining.Store(true) }
@@ -101,23 +109,30 @@ func (a *Agent) newMux(kind ListenerKind) *http.ServeMux {
 }
 
 func (a *Agent) newHTTPServer(kind ListenerKind, tlsConfig *tls.Config) daemon.Server {
-	h := &handler{agent: a, mux: a.newMux(kind)}
+	h := &handler{agent: a, mux: a.newMux(kind), keepAlives: newKeepAlives(a.config.MaxConnections)}
 	requests, cancel := context.WithCancelCause(context.Background())
 	abort := func() { cancel(admission.ErrShutdown) }
 	return httpServer{daemon.NewHTTPServer(h, a.config.Logger, func(s *http.Server) {
 		s.BaseContext = func(net.Listener) context.Context { return requests }
 		s.RegisterOnShutdown(func() { time.AfterFunc(a.finishTimeout(), abort) })
 		s.ReadHeaderTimeout, s.ReadTimeout = readTimeout, readTimeout
-		s.WriteTimeout = httpapi.WriteTimeout
+		s.WriteTimeout, s.ConnState = httpapi.WriteTimeout, h.keepAlives.observe
 		s.MaxHeaderBytes, s.TLSConfig = maxHeaderBytes, tlsConfig
-	}), abort}
+	}), h, abort}
 }
 
 // httpServer cancels its requests before it closes their connections. Otherwise a held slot would
 // be released as if its holder had finished.
 type httpServer struct {
 	daemon.Server
-	abort func()
+	handler *handler
+	abort   func()
+}
+
+// Serve implements daemon.Server.
+func (s httpServer) Serve(l net.Listener) error {
+	s.handler.guard = browserguard.New(l.Addr(), s.handler.agent.config.AllowedHosts)
+	return s.Server.Serve(l)
 }
 
 // Shutdown implements daemon.Server.
@@ -160,12 +175,14 @@ func (a *Agent) newGRPCServer(tlsConfig *tls.Config) daemon.Server {
 	}
 	s := &grpcServer{agent: a, server: grpc.NewServer(options...), health: health.NewServer()}
 	healthv1.RegisterHealthServer(s.server, s.health)
+	gated := gatedRegistrar{s.server, a.gate}
+	s.conns.opened = a.warnIfFull
 	if a.envoy != nil {
-		a.envoy.RegisterGRPC(s.server)
+		a.envoy.RegisterGRPC(gated)
 		s.health.SetServingStatus(envoy.HealthService, healthv1.HealthCheckResponse_SERVING)
 	}
 	if a.throttleKit != nil {
-		a.throttleKit.RegisterGRPC(s.server)
+		a.throttleKit.RegisterGRPC(gated)
 		for _, name := range throttlekit.HealthServices {
 			s.health.SetServingStatus(name, healthv1.HealthCheckResponse_SERVING)
 		}

@@ -113,9 +113,12 @@ var Layers = []Layer{
 			Imports: "budget/zones core/access core/backup core/budget fsm internal/certs " +
 				"internal/direct lease transport/internal/revision transport/leasedv1 " +
 				"transport/wire"},
+		{Package: "internal/browserguard",
+			Purpose: "rejects the HTTP requests of web pages: cross-origin ones and DNS rebinding"},
 		{Package: "node",
 			Purpose: "one cluster member: Raft, gossip, cluster clock and group commit",
-			Imports: "budget/zones core/access core/budget fsm internal/certs internal/direct " +
+			Imports: "internal/browserguard " +
+				"budget/zones core/access core/budget fsm internal/certs internal/direct " +
 				"internal/overview lease node/internal/gossipio node/internal/metrics " +
 				"node/internal/page node/internal/raftio trace transport",
 			Tests: "internal/certs/certstest internal/cputime internal/testcluster transport/leasedv1 " +
@@ -212,9 +215,12 @@ var Layers = []Layer{
 		{Package: "internal/exemption",
 			Purpose: "matches the networks, paths and methods to which no limit applies",
 			Imports: "internal/accountkey"},
+		{Package: "internal/overload",
+			Purpose: "bounds the requests that block in the agent", Imports: "client"},
 		{Package: "internal/admission",
 			Purpose: "the [admission service](#admission-service)",
-			Imports: "internal/accountkey " +
+			Imports: "internal/overload " +
+				"internal/accountkey " +
 				"client client/admin core/access core/budget internal/cost internal/hierarchy",
 			Tests: "client/clienttest internal/admission/admissiontest"},
 		{Package: "internal/admission/admissiontest",
@@ -256,7 +262,8 @@ var Layers = []Layer{
 			Tests: "budget client/clienttest internal/admission/admissiontest"},
 		{Package: "internal/agent",
 			Purpose: "the [agent](agent.md): serves the front ends, with TLS, health checks and metrics",
-			Imports: "budget client client/admin client/metrics internal/admission internal/daemon " +
+			Imports: "internal/browserguard internal/frontend/throttlekit/throttlekitv1 internal/overload " +
+				"budget client client/admin client/metrics internal/admission internal/daemon " +
 				"internal/frontend/envoy internal/frontend/forwardauth internal/frontend/httpapi " +
 				"internal/frontend/throttlekit internal/keycsv internal/plan internal/ratelimithttp",
 			Tests: "client/clienttest core/access internal/certs"},
@@ -348,7 +355,8 @@ var Layers = []Layer{
 		{Package: "cmd/leased/internal/servecmd",
 			Purpose: "`leased serve`, `agent`, `throttlekit` and `gateway`: turns flags and files into a " +
 				"daemon configuration",
-			Imports: "budget budget/spelling client client/admin client/llm client/llm/dialect " +
+			Imports: "internal/browserguard " +
+				"budget budget/spelling client client/admin client/llm client/llm/dialect " +
 				"client/llm/tokens client/metrics cmd/leased/internal/cli " +
 				"cmd/leased/internal/doctor gateway internal/admission internal/agent " +
 				"internal/certs internal/daemon internal/frontend/throttlekit " +

@@ -2,6 +2,7 @@ package servecmd
 
 import (
 	"cmp"
+	"context"
 	"crypto/rand"
 	"errors"
 	"fmt"
@@ -9,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -17,6 +19,7 @@ import (
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
 	"github.com/leased-io/leased/internal/agent"
+	"github.com/leased-io/leased/internal/browserguard"
 	"github.com/leased-io/leased/internal/daemon"
 	"github.com/leased-io/leased/internal/plan"
 	"github.com/leased-io/leased/lease"
@@ -28,6 +31,8 @@ const (
 	defaultAgentGRPC = "127.0.0.1:8081"
 	// defaultStopTimeout covers a decision, and the response to a request that is cancelled.
 	defaultStopTimeout = 3 * time.Second
+	// maxRequestsFlag bounds --max-waiting and --max-pending, at hundreds of gigabytes.
+	maxRequestsFlag = 10_000_000
 )
 
 // agentFlags are the flags that agent and throttlekit share.
@@ -39,6 +44,7 @@ type agentFlags struct {
 	tls                daemon.TLSFiles
 	metricsListen      string
 	traceDir, traceRun string
+	checkOnly          bool
 }
 
 // NewAgent returns the "agent" command. endpoints is the default of --endpoints.
@@ -110,11 +116,23 @@ func (f *agentFlags) addFlags(flags *pflag.FlagSet, endpoints, dataDir string) {
 	flags.IntVar(&f.cfg.Admission.MaxKeys, "max-keys", f.cfg.Admission.MaxKeys,
 		"keep at most `n` keys of each budget in memory")
 	flags.IntVar(&f.cfg.MaxConnections, "max-connections", f.cfg.MaxConnections,
-		"at most `n` connections to each address")
+		"at most `n` connections to each address; raised for --max-waiting")
+	flags.IntVar(&f.cfg.Admission.MaxWaiting, "max-waiting", f.cfg.Admission.MaxWaiting,
+		"at most `n` requests wait for credits or hold a slot")
+	flags.IntVar(&f.cfg.MaxPending, "max-pending", f.cfg.MaxPending,
+		"at most `n` further requests wait for the cluster")
+	addAllowHostFlag(flags, &f.cfg.AllowedHosts)
+	flags.BoolVar(&f.checkOnly, "check", false,
+		"validate the files, report ignored settings, and exit")
 	flags.StringVar(&f.traceDir, "trace-dir", "",
 		"`directory` to record a trace in, for 'leased trace check'")
 	flags.StringVar(&f.traceRun, "trace-run", "default", "`name` of the cluster run in traces")
 	f.addStopFlags(flags, defaultStopTimeout)
+}
+
+func addAllowHostFlag(flags *pflag.FlagSet, hosts *[]string) {
+	flags.StringSliceVar(hosts, "allow-host", nil,
+		"further host `names` of loopback HTTP addresses; * for any")
 }
 
 // agentFlagNames replaces the field names in the errors of admission.Config with flag names.
@@ -135,6 +153,15 @@ func (f *agentFlags) check() error {
 		return cli.UsageErrorf("TLS for callers needs both --tls-cert and --tls-key")
 	case f.cfg.MaxConnections < 1:
 		return cli.UsageErrorf("--max-connections is %d: it must be at least 1", f.cfg.MaxConnections)
+	case f.cfg.Admission.MaxWaiting < 1 || f.cfg.Admission.MaxWaiting > maxRequestsFlag:
+		return cli.UsageErrorf("--max-waiting is %d: it must be in 1..%d", f.cfg.Admission.MaxWaiting,
+			maxRequestsFlag)
+	case f.cfg.MaxPending < 0 || f.cfg.MaxPending > maxRequestsFlag:
+		return cli.UsageErrorf("--max-pending is %d: it must be in 0..%d", f.cfg.MaxPending,
+			maxRequestsFlag)
+	}
+	if err := browserguard.ValidateHosts(f.cfg.AllowedHosts); err != nil {
+		return cli.UsageErrorf("--allow-host %w", err)
 	}
 	if err := f.cfg.Admission.Validate(); err != nil {
 		return cli.UsageErrorf("%s", agentFlagNames.Replace(err.Error()))
@@ -154,11 +181,27 @@ func (f *agentFlags) run(cmd *cobra.Command) (err error) {
 	if err := f.check(); err != nil {
 		return err
 	}
+	if !cmd.Flags().Changed("max-connections") {
+		f.cfg.MaxConnections = f.cfg.SufficientConnections()
+	}
+	f.warnOfIgnoredVariables()
 	a, err := agent.New(f.cfg)
 	if err != nil {
 		return cli.UsageErrorf("%w", err)
 	}
-	ctx := cmd.Context()
+	if f.checkOnly {
+		fmt.Fprintln(cmd.OutOrStdout(), "leased: the configuration is valid")
+		return nil
+	}
+	return f.serve(cmd, a)
+}
+
+func (f *agentFlags) serve(cmd *cobra.Command, a *agent.Agent) (err error) {
+	ctx, cancel := context.WithCancel(cmd.Context())
+	var tasks sync.WaitGroup
+	defer tasks.Wait()
+	defer cancel()
+	tasks.Go(func() { limitMemory(ctx) })
 	recorder, err := f.createTrace()
 	if err != nil {
 		return cli.Errorf(cli.ExitFailed, "--trace-dir: %w", err)

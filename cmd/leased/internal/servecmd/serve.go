@@ -88,6 +88,7 @@ func (f *serveFlags) addFlags(flags *pflag.FlagSet) {
 		"`address` for the web UI, metrics and probes (default: none)")
 	flags.StringVar(&f.httpAPIListen, "http-api-listen", "",
 		"`address` for the HTTP API of 'leased agent' (default: none)")
+	addAllowHostFlag(flags, &cfg.AllowedHosts)
 	flags.IntVar(&cfg.MaxConnections, "max-connections", 0,
 		"at most `n` client connections; 0: based on the open file limit")
 	flags.IntVar(&cfg.MaxCalls, "max-calls", cfg.MaxCalls,
@@ -116,6 +117,7 @@ var serveFlagNames = strings.NewReplacer(
 	"AdvertiseGossip", "--gossip-advertise", "ListenHTTP", "--http-listen",
 	"TLSOptional", "--tls-optional", "TLSDir", "--tls-dir", "TLSTokenAuth", "--tls-token-auth",
 	"MaxConnections", "--max-connections", "MaxCalls", "--max-calls",
+	"AllowedHosts", "--allow-host",
 	"BootstrapExpect", "--bootstrap-expect", "DataDir", "--data-dir",
 	"DriftPPM", "--max-clock-drift", "LogStore", "--log-store", "Join", "--join", "ID:", "--id:",
 )

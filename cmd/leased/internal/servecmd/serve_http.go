@@ -11,6 +11,10 @@ import (
 	"github.com/leased-io/leased/internal/daemon"
 )
 
+// nodeMaxWaiting bounds the waiting requests of a node's HTTP API. A node has more memory than a
+// sidecar.
+const nodeMaxWaiting = 16_384
+
 // addHTTPAPI makes a node serve the agent's HTTP front ends. With TLS, the node's own client has
 // every permission, so the API requires a token from each caller. Without TLS, that client needs a
 // token from the environment once access control is enabled.
@@ -26,7 +30,9 @@ func addHTTPAPI(ctx context.Context, cfg *daemon.Config, address string) error {
 		listener.TLS.Key = filepath.Join(dir, certs.KeyFile)
 		c.Admission.RequireToken = true
 	}
-	c.Logger, c.Listeners = log, []agent.Listener{listener}
+	c.Logger, c.Listeners, c.AllowedHosts = log, []agent.Listener{listener}, cfg.Node.AllowedHosts
+	c.Admission.MaxWaiting = nodeMaxWaiting
+	c.MaxConnections = c.SufficientConnections()
 	a, err := agent.New(c)
 	if err != nil {
 		return cli.UsageErrorf("%s: %w", listener.Flag, err)

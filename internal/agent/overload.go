@@ -1,0 +1,70 @@
+package agent
+
+import (
+	"context"
+	"net/http"
+	"slices"
+
+	"google.golang.org/grpc"
+
+	pb "github.com/leased-io/leased/internal/frontend/throttlekit/throttlekitv1"
+	"github.com/leased-io/leased/internal/overload"
+)
+
+// With the default bounds, an agent stays within the memory limit of deploy/sidecar.yaml.
+const (
+	defaultMaxWaiting = 4096
+	defaultMaxPending = 1024
+)
+
+// SufficientConnections returns a MaxConnections that leaves connections for probes and for local
+// decisions while as many requests block as may. It is at least the default.
+func (c *Config) SufficientConnections() int {
+	blocked := max(c.Admission.MaxWaiting+c.MaxPending, defaultMaxWaiting+defaultMaxPending)
+	return blocked + blocked/5
+}
+
+// neverShed has the HTTP paths and gRPC methods that may always block. Probes must tell the truth,
+// and the others end or extend work that was admitted.
+var neverShed = []string{
+	"/v1/settle", "/v1/release", "/v1/renew", "/readyz",
+	pb.RateLimiter_Release_FullMethodName, pb.RateLimiter_Heartbeat_FullMethodName,
+}
+
+// serveGated serves an HTTP request, which must not block if too many are in flight.
+func (h *handler) serveGated(w http.ResponseWriter, r *http.Request) {
+	defer h.agent.gate.Leave()
+	if !h.agent.gate.Enter() && !slices.Contains(neverShed, r.URL.Path) {
+		r = r.WithContext(overload.NonBlocking(r.Context()))
+	}
+	h.mux.ServeHTTP(w, r)
+}
+
+// gatedRegistrar registers gRPC services whose unary calls pass a gate. An interceptor would cost
+// two allocations for each call.
+type gatedRegistrar struct {
+	server *grpc.Server
+	gate   *overload.Gate
+}
+
+// RegisterService implements grpc.ServiceRegistrar.
+func (g gatedRegistrar) RegisterService(service *grpc.ServiceDesc, implementation any) {
+	gated := *service
+	gated.Methods = slices.Clone(service.Methods)
+	for i, m := range service.Methods {
+		if slices.Contains(neverShed, "/"+service.ServiceName+"/"+m.MethodName) {
+			continue
+		}
+		gated.Methods[i].Handler = func(
+			//nolint:revive // the signature is gRPC's
+			server any, ctx context.Context, decode func(any) error, next grpc.UnaryServerInterceptor,
+		) (any, error) {
+			defer g.gate.Leave()
+			if !g.gate.Enter() {
+				ctx = overload.NonBlocking(ctx)
+			}
+			return m.Handler(server, ctx, decode, next)
+		}
+	}
+	g.server.RegisterService(&gated, implementation)
+}
