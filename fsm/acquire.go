@@ -109,7 +109,7 @@ func (s *State) addBalances(res *Result, sc *scope) {
 func (sc *scope) balancesAt(t budget.Instant) []lease.Balance {
 	balances := make([]lease.Balance, len(sc.states))
 	for i := range balances {
-		l, key := sc.limit(i)
+		l, key := sc.view(i)
 		balances[i] = l.Balance(key, t)
 	}
 	return balances
@@ -118,6 +118,8 @@ func (sc *scope) balancesAt(t budget.Instant) []lease.Balance {
 // decide grants the request in all budgets of the hierarchy, or in none. For a request with Open
 // set, it also starts the child session if the key needs one.
 func (s *State) decide(ss *session, sc *scope, r *lease.Request) Result {
+	sc.lowerLimits()
+	defer sc.restoreLimits()
 	if res, rejected := s.prepareAccounts(ss, sc, r.Asks); rejected {
 		return res
 	}

@@ -59,6 +59,9 @@ type OpenSession struct {
 	Parent bool `cbor:"7,keyasint,omitempty"`
 	// Source identifies the process, for display. Nil: it is not known. Reserve.Whom ignores it.
 	Source *Source `cbor:"8,keyasint,omitempty"`
+	// Amount lowers the fixed and sliding windows of the budget itself for this session, unless it is
+	// 0: see request_amount.go. Version 8 knows it.
+	Amount budget.Credits `cbor:"9,keyasint,omitempty"`
 }
 
 // Return gives back credits without asking for others, and closes the session if Close is set.
@@ -152,6 +155,8 @@ func (c OpenSession) invalidReason() string {
 		return oneLine(err)
 	case c.Source.invalidReason() != "":
 		return c.Source.invalidReason()
+	case c.amountProblem() != "":
+		return c.amountProblem()
 	case c.Parent && (c.Key != "" || len(c.Labels) > 0):
 		return "parent: is set beside a key or labels, must be instead"
 	case c.Key == "":

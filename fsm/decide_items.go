@@ -201,9 +201,7 @@ func (d *decider) collectDraws() (verdict direct.Verdict, detail string) {
 			d.draws = append(d.draws, draw{limit: &limits[j], part: i})
 			w := &d.draws[len(d.draws)-1]
 			w.Key, w.Cost, w.Need = bs.scope.keys[bs.scope.policyIndex[j]], cost, cost
-			if len(p.Amounts) > 0 {
-				w.Amount = p.Amounts[j]
-			}
+			w.Amount = bs.amountOf(p, j)
 		}
 	}
 	d.applyReserved()

@@ -44,6 +44,16 @@ func (bs *batchSession) resolve(p *direct.Part) string {
 	return bs.resolveKey(p.Key)
 }
 
+// amountOf returns the amount of a part for limit i: the smaller of its own and its session's. It
+// is 0 if neither has one.
+func (bs *batchSession) amountOf(p *direct.Part, i int) budget.Credits {
+	amount := bs.scope.amountOf(i)
+	if len(p.Amounts) > 0 && p.Amounts[i] != 0 && (amount == 0 || p.Amounts[i] < amount) {
+		return p.Amounts[i]
+	}
+	return amount
+}
+
 // resolveKey is resolve for a direct.Part.Key alone.
 func (bs *batchSession) resolveKey(key string) string {
 	switch {

@@ -78,6 +78,7 @@ const (
 	featureInheritedRates   = feature(version8) // a new plan does not refill inherited usage
 	featureClosedHolders    = feature(version8) // a key's closed session is no holder
 	featureDirectDecisions  = feature(version8) // decisions without a lease: decide.go
+	featureRequestAmounts   = feature(version8) // a session has its own amount: request_amount.go
 )
 
 // The cluster versions that introduced optional command fields. FSM.Gate checks all of them.
@@ -242,6 +243,10 @@ var gates = []gate{
 		isSet: func(c Command) bool { return c.Load != nil && c.Load.Batch != nil }},
 	{field: "Decide", feature: featureDirectDecisions, subject: "a direct decision",
 		isSet: func(c Command) bool { return c.Decide != nil }},
+	{field: "OpenSession.Amount", feature: featureRequestAmounts, subject: "amount",
+		isSet: func(c Command) bool { return c.OpenSession != nil && c.OpenSession.Amount != 0 }},
+	{field: "Reserve.Whom.Amount", feature: featureRequestAmounts, subject: "amount",
+		isSet: func(c Command) bool { return c.Reserve != nil && c.Reserve.Whom.Amount != 0 }},
 }
 
 // askGate returns the gate that strips a numeric field of asks.

@@ -37,6 +37,8 @@ func gatedCommands() map[string]Command {
 	timed.Reserve.TTL, ofParent.Reserve.Whom.Parent = time.Second, true
 	sourced := reserveOf(2, "b", 1)
 	sourced.Reserve.Whom.Source = &Source{Host: "h"}
+	lowered := reserveOf(2, "b", 1)
+	lowered.Reserve.Whom.Amount = 1000
 	acquire := func(r lease.Request) Command {
 		r.Session, r.Seq, r.Revision = 1, 2, 1
 		return Command{Acquire: &r}
@@ -67,6 +69,8 @@ func gatedCommands() map[string]Command {
 
 		"OpenSession.Source":  {OpenSession: &OpenSession{Budget: "b", Source: &Source{Host: "h"}}},
 		"Reserve.Whom.Source": sourced,
+		"OpenSession.Amount":  {OpenSession: &OpenSession{Budget: "b", Amount: 5}},
+		"Reserve.Whom.Amount": lowered,
 
 		"Actor":         {DeleteBudget: &DeleteBudget{Name: "unused"}, Actor: &Actor{Client: "ops"}},
 		"RecordCluster": {RecordCluster: &RecordCluster{Members: []ClusterMember{{ID: "n1"}}}},

@@ -81,6 +81,8 @@ func (s *State) reportedSerials(sc *scope) []uint64 {
 type scope struct {
 	*hierarchy
 	keys [budget.MaxLevels]string
+	// amount is the session's own, or 0: see request_amount.go.
+	amount budget.Credits
 	// shares holds the tenant's share of each shared limit in the current request.
 	shares [budget.MaxLimits]*budget.Division
 }
@@ -91,7 +93,7 @@ func (ss *session) scope(p *policy) (sc scope, err error) {
 	if p == nil {
 		return scope{}, nil
 	}
-	sc.hierarchy = p.hierarchy
+	sc.hierarchy, sc.amount = p.hierarchy, ss.Amount
 	for i, ancestor := range p.hierarchy.policies {
 		if sc.keys[i], err = ss.keyIn(ancestor); err != nil {
 			return scope{}, err
@@ -114,11 +116,12 @@ func (sc *scope) limitsForKeys() []budget.Limit {
 	return sc.limits
 }
 
-// overriddenLimits is like limitsForKeys, but returns nil if none of the keys has settings.
+// overriddenLimits is like limitsForKeys, but returns nil if none of the keys has settings, and
+// the session has no amount.
 func (sc *scope) overriddenLimits() (limits []budget.Limit) {
 	for i := range sc.states {
-		l, key := sc.limit(i)
-		if sc.policies[sc.policyIndex[i]].settings.Get(key) == nil {
+		l, key := sc.view(i)
+		if sc.amount == 0 && sc.policies[sc.policyIndex[i]].settings.Get(key) == nil {
 			continue
 		}
 		if limits == nil {

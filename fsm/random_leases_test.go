@@ -70,6 +70,9 @@ func (w *world) caller(name string) fsm.OpenSession {
 		c.Client, c.Owner = pick[uint64](w, 0, 7, 9), pick(w, "", "app")
 		c.Source = pick(w, nil, &fsm.Source{Certificate: "app", Program: "worker", Host: "host"})
 	}
+	if w.oneIn(6) {
+		c.Amount = w.amount(2, 20, 2000)
+	}
 	return c
 }
 

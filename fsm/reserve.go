@@ -160,6 +160,8 @@ func (s *State) reserve(c *Reserve) Result {
 		return refused
 	}
 	ss.reserves = true
+	at.lowerLimits()
+	defer at.restoreLimits()
 	if p := at.costProblem(c); p != "" {
 		return Result{Code: CodeInvalid, Detail: p}
 	}
@@ -305,7 +307,7 @@ func unweighed(metric string) []budget.Weight {
 
 // only returns one limit as it is for the session's key, and the name of its budget.
 func (sc *scope) only(i int) (limit []budget.Limit, of string) {
-	l, key := sc.limit(i)
+	l, key := sc.view(i)
 	return []budget.Limit{l.ForKey(key)}, l.Budget()
 }
 
@@ -324,6 +326,10 @@ func (s *State) settleReservation(c *Settle) Result {
 		return Result{Code: CodeInvalid, Detail: problem}
 	}
 	ss := r.session()
+	if !c.Cancel { // a cancellation has no overrun, and may be part of another reservation
+		s.lowerReserved(r, r.Asked.Whom.Amount)
+		defer s.lowerReserved(r, 0)
+	}
 	drew := s.settlementCharges(r, ss, used) // on each limit, all in all
 	var returns []lease.Return
 	var beyond []ledger.Lease // with what was used beyond the lease as its amount

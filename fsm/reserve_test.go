@@ -19,7 +19,7 @@ func scanReserve(t *testing.T, words []string) Command {
 	t.Helper()
 	id := ReservationID{words[1][0]}
 	var cost []Cost
-	seq := uint64(0)
+	seq, amount := uint64(0), budget.Credits(0)
 	var instead *ReservationID
 	lifetime, ttl, cancel := time.Minute, time.Duration(0), false
 	rest := words[2:]
@@ -34,6 +34,8 @@ func scanReserve(t *testing.T, words []string) Command {
 			ttl = scan(t, n, budget.ParsePer)
 		case "seq":
 			seq = uint64(scan(t, n, strconv.Atoi))
+		case "amount":
+			amount = budget.Credits(scan(t, n, strconv.Atoi))
 		case "instead":
 			instead = &ReservationID{n[0]}
 		case "cancel":
@@ -45,7 +47,7 @@ func scanReserve(t *testing.T, words []string) Command {
 	if words[0] == "settle" {
 		return Command{Settle: &Settle{ID: id, Used: cost, Cancel: cancel}}
 	}
-	whom := OpenSession{}
+	whom := OpenSession{Amount: amount}
 	whom.Budget, whom.Key, _ = strings.Cut(words[2], "/")
 	if strings.Contains(whom.Key, "=") {
 		for _, label := range strings.Split(whom.Key, ",") {

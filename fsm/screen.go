@@ -146,7 +146,7 @@ func (s *State) predictDenial(at *scope, asks []lease.Ask, t budget.Instant) Res
 	var lefts [budget.MaxLimits]budget.Credits
 	short, some := false, false
 	for _, a := range asks {
-		l, key := at.limit(a.Limit)
+		l, key := at.view(a.Limit)
 		in := l.ForKey(key)
 		if _, owes := l.Debts(key); owes || a.Need > in.Bound() && !in.Blocked {
 			return Result{}
@@ -162,7 +162,7 @@ func (s *State) predictDenial(at *scope, asks []lease.Ask, t budget.Instant) Res
 		if short && lefts[a.Limit] >= a.Need {
 			continue
 		}
-		l, key := at.limit(a.Limit)
+		l, key := at.view(a.Limit)
 		d, reason := l.DenialAt(key, a, t)
 		d.Left, guess = lefts[a.Limit], guess || d.Guess
 		if res.Denial == nil || d.RetryAfter > res.Denial.RetryAfter {

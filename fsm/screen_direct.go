@@ -69,6 +69,7 @@ func reservedForWaiters(
 	type use struct {
 		account unreplicated.AccountID
 		session lease.SessionID
+		class   unreplicated.Class
 	}
 	known := map[use]budget.Credits{} // of accounts with a queue, which may be long
 	var items direct.ItemReader
@@ -81,13 +82,14 @@ func reservedForWaiters(
 				break // the item is not charged
 			}
 			for j, cost := range p.Cost {
-				u := use{bs.accountID(j), bs.ID}
+				u := use{account: bs.accountID(j), session: bs.ID}
 				if cost == 0 || !tx.HasQueue(u.account) {
 					continue
 				}
+				u.class.Withheld = bs.scope.withheld(j, bs.amountOf(p, j))
 				amount, found := known[u]
 				if !found {
-					amount = tx.ReservedForWaiters(u.account, u.session)
+					amount = tx.ReservedForWaiters(u.account, u.class, u.session)
 					known[u] = amount
 				}
 				if amount > 0 {

@@ -45,7 +45,7 @@ import (
 //	set NAME METRIC[/PER][/KIND]=AMOUNT [burst=N] [key=KEY] [for=10m] [expect=REVISION]
 //	block NAME METRIC[/PER][/KIND] [key=KEY] [for=10m] [expect=REVISION]
 //	clear NAME METRIC[/PER][/KIND] [key=KEY] [expect=REVISION]
-//	session NAME [KEY | LABEL=VALUE ...] [by=OWNER] [client=N]
+//	session NAME [KEY | LABEL=VALUE ...] [by=OWNER] [client=N] [amount=N]
 //	parent NAME [by=OWNER] [client=N]
 //	child pPARENT [nSERIAL] [floor=N] [key=KEY | label=NAME:VALUE ...] [close=SESSION ...] [waits]
 //	    and the words of acquire  an opening request
@@ -62,6 +62,7 @@ import (
 //	takeover DIGIT last=SESSION,LEASE,LIMIT,REVISION [cluster=DIGIT] [operator=CLIENT]
 //	                              of the backup whose name is all DIGIT
 //	reserve ID NAME[/KEY | /LABEL=VALUE,...] COST=N ... [for=10m] [seq=N] [instead=ID] [ttl=1s]
+//	    [amount=N]
 //	settle ID [COST=N ... | cancel]
 //	upgrade VERSION DIGIT         which the id of the cluster is made of
 //	nothing | both                malformed: no field is set, or two
@@ -251,6 +252,8 @@ func scanCommand(t *testing.T, words []string) Command {
 				c.Owner = value
 			} else if is && name == "client" {
 				c.Client = uint64(scan(t, value, strconv.Atoi))
+			} else if is && name == "amount" {
+				c.Amount = budget.Credits(scan(t, value, strconv.Atoi))
 			} else if is {
 				c.Labels = append(c.Labels, budget.Label{Name: name, Value: value})
 			} else {

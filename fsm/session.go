@@ -44,6 +44,8 @@ type session struct {
 	Family *family `cbor:"16,keyasint,omitempty"`
 	// Source is that of OpenSession, shared through sessionLRU.sources. A child session has none.
 	Source *Source `cbor:"17,keyasint,omitempty"`
+	// Amount is that of OpenSession.
+	Amount budget.Credits `cbor:"18,keyasint,omitempty"`
 
 	// pruned is the ledger's Endings at the time when every lease in Leases could be returned. It is 0
 	// if some lease may have ended since then.
@@ -54,8 +56,8 @@ type session struct {
 	// The fields below belong to sessionLRU. Of these, a snapshot that is being written reads
 	// touchedSeq alone.
 
+	listIndex    int32 // in sessionLRU.list; it shares a word with reserves
 	older, newer *session
-	listIndex    int    // in sessionLRU.list
 	touchedSeq   uint64 // is larger the later the session was touched
 }
 
@@ -106,7 +108,7 @@ func (ss *session) expires() budget.Instant { return ss.Touched.Add(SessionTTL) 
 // of refused is 0 unless the budget does not take it.
 func (s *State) newSession(c *OpenSession) (ss *session, at scope, refused Result) {
 	ss = &session{Budget: c.Budget, Priority: c.Priority, Client: c.Client, Owner: c.Owner,
-		Source: c.Source, Touched: s.t}
+		Source: c.Source, Amount: c.Amount, Touched: s.t}
 	ss.setKey(c.Key, c.Labels)
 	// The gates of OpenSession also apply to Reserve.Whom, but not to a retry of a Reserve.
 	if g := s.version.checkGates(Command{OpenSession: c}, onApply); g != nil {
@@ -136,6 +138,9 @@ func (s *State) resolve(ss *session) (at scope, refused Result) {
 		refused = Result{Code: CodeKeyNotAllowed, Detail: ss.keyProblem(p)}
 	case err != nil:
 		refused = Result{Code: CodeKeyNotAllowed, Detail: err.Error()}
+	case ss.Amount != 0 && !p.takesAmounts():
+		refused = Result{Code: CodeInvalid, Detail: fmt.Sprintf(
+			"amount: is %d, must be 0 for a budget without a fixed or sliding window", ss.Amount)}
 	}
 	return at, refused
 }

@@ -18,7 +18,7 @@ type sessionLRU struct {
 
 // add adds a session as the most recently touched one.
 func (r *sessionLRU) add(ss *session) {
-	ss.listIndex, ss.Source = r.list.Len(), r.sources.retain(ss.Source)
+	ss.listIndex, ss.Source = int32(r.list.Len()), r.sources.retain(ss.Source)
 	r.list.Push(ss)
 	r.link(ss)
 }
@@ -27,7 +27,7 @@ func (r *sessionLRU) add(ss *session) {
 func (r *sessionLRU) remove(ss *session) {
 	r.unlink(ss)
 	r.sources.release(ss.Source)
-	if moved := r.list.Remove(ss.listIndex); moved != nil {
+	if moved := r.list.Remove(int(ss.listIndex)); moved != nil {
 		(*moved).listIndex = ss.listIndex
 	}
 }
@@ -41,7 +41,7 @@ func (r *sessionLRU) touch(ss *session) {
 // writable returns a session that may be written to. If a snapshot may still be reading ss, that is
 // a copy, which has taken the place of ss in the list.
 func (r *sessionLRU) writable(ss *session) *session {
-	at, first := r.list.Writable(ss.listIndex)
+	at, first := r.list.Writable(int(ss.listIndex))
 	if !first {
 		return ss
 	}

@@ -183,7 +183,8 @@ func appendSession(b []byte, ss *session) ([]byte, error) {
 		b = codec.AppendText(append(b, 13), ss.Owner)
 	}
 	b = codec.AppendUintField(b, start, 14, uint64(ss.Parent))
-	return appendSource(codec.AppendUintField(b, start, 15, ss.Serial), start, ss.Source), nil
+	b = appendSource(codec.AppendUintField(b, start, 15, ss.Serial), start, ss.Source)
+	return codec.AppendIntField(b, start, 18, int64(ss.Amount)), nil
 }
 
 func appendLease(b []byte, held *ledger.Lease) []byte {

@@ -312,6 +312,7 @@ func TestAppendItems(t *testing.T) {
 			ss.Labels = budget.Labels{{Name: "n", Value: "v"}}
 		case 6:
 			ss.Owner, ss.Parent, ss.Serial = "web", lease.SessionID(u()), u()
+			ss.Amount = budget.Credits(u())
 		case 7:
 			ss.Family = &family{Floor: u()}
 		}

@@ -156,12 +156,13 @@ func (s *State) scopeByID(id lease.SessionID) (*session, scope) {
 func (sc *scope) accounts(ss *session) []unreplicated.Account {
 	accounts := make([]unreplicated.Account, len(sc.states))
 	for i := range accounts {
-		l, key := sc.limit(i)
+		l, key := sc.view(i)
 		accounts[i] = unreplicated.Account{ID: unreplicated.AccountID{Limit: l.Serial(), Key: key},
 			Limit: l.ForKey(key), Level: sc.policyIndex[i], Shared: l.Sharing() != nil}
 		if l.Sharing() != nil {
 			accounts[i].Class = unreplicated.Class{Tenant: ss.Tenant(l.Sharing().By), Priority: ss.Priority}
 		}
+		accounts[i].Class.Withheld = sc.withheld(i, sc.amountOf(i))
 	}
 	return accounts
 }
@@ -181,7 +182,7 @@ func (s *State) lowAccounts(commands []Command, results []Result) (low []unrepli
 			if g.Limit >= len(at.states) {
 				continue
 			}
-			l, key := at.limit(g.Limit)
+			l, key := at.view(g.Limit)
 			if unreplicated.IsLow(l.ForKey(key), res.Balances[g.Limit].Left) {
 				low = append(low, unreplicated.AccountID{Limit: l.Serial(), Key: key})
 			}

@@ -61,8 +61,7 @@ func (s *State) directDenials(b *direct.Batch, answers []byte) (all []unreplicat
 		for len(parts) > 0 && limit >= len(parts[0].Cost) {
 			limit, parts = limit-len(parts[0].Cost), parts[1:]
 		}
-		// The account's balance does not tell when a decision with its own amounts would be granted.
-		if len(parts) == 0 || len(parts[0].Amounts) > 0 {
+		if len(parts) == 0 {
 			continue
 		}
 		if a.Guess && !a.Balances[a.Limit].Blocked {
@@ -72,7 +71,7 @@ func (s *State) directDenials(b *direct.Batch, answers []byte) (all []unreplicat
 			account := bs.accountID(limit)
 			account.Key = strings.Clone(account.Key)
 			all = append(all, unreplicated.DirectDenial{Session: bs.ID, Account: account,
-				Need: p.Cost[limit], RetryAfter: a.Duration})
+				Need: p.Cost[limit] + bs.scope.withheld(limit, bs.amountOf(p, limit)), RetryAfter: a.Duration})
 		}
 	}
 	return all

@@ -25,7 +25,8 @@ func checkName(field, name string) error {
 
 func parseOpenSession(req *leasedv1.OpenSessionRequest) (fsm.OpenSession, error) {
 	open := fsm.OpenSession{Budget: req.GetBudget(), Key: req.GetKey(),
-		Priority: budget.Priority(req.GetPriority()), Parent: req.GetParent()}
+		Priority: budget.Priority(req.GetPriority()), Parent: req.GetParent(),
+		Amount: budget.Credits(req.GetAmount())}
 	if err := checkName("budget", open.Budget); err != nil {
 		return open, err
 	}

@@ -130,7 +130,8 @@ func parseReserve(req *leasedv1.ReserveRequest) (fsm.Reserve, error) {
 		return fsm.Reserve{}, err
 	}
 	whom, err := parseOpenSession(&leasedv1.OpenSessionRequest{Budget: req.GetBudget(),
-		Key: req.GetKey(), Labels: req.GetLabels(), Priority: req.GetPriority()})
+		Key: req.GetKey(), Labels: req.GetLabels(), Priority: req.GetPriority(),
+		Amount: req.GetAmount()})
 	if err != nil {
 		return fsm.Reserve{}, err
 	}

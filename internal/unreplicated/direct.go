@@ -21,7 +21,7 @@ const (
 type DirectDenial struct {
 	Session    lease.SessionID
 	Account    AccountID
-	Need       budget.Credits // positive
+	Need       budget.Credits // positive; includes what Class.Withheld describes
 	RetryAfter time.Duration
 }
 
@@ -30,7 +30,9 @@ func (tx *Tx) HasQueue(account AccountID) bool { return tx.list.queues[account] 
 
 // ReservedForWaiters returns what a direct decision of a session must leave in an account that is
 // not shared among tenants.
-func (tx *Tx) ReservedForWaiters(account AccountID, id lease.SessionID) budget.Credits {
+func (tx *Tx) ReservedForWaiters(
+	account AccountID, class Class, id lease.SessionID,
+) budget.Credits {
 	q := tx.list.queues[account]
 	if q == nil {
 		return 0
@@ -39,8 +41,8 @@ func (tx *Tx) ReservedForWaiters(account AccountID, id lease.SessionID) budget.C
 	if !exists {
 		return 0
 	}
-	return q.reserved(&Account{ID: account, Limit: limit}, tx.nextPosition(id, 0),
-		tx.view.Left(account, tx.now))
+	a := Account{ID: account, Limit: limit, Class: class}
+	return q.reserved(&a, tx.nextPosition(id, 0), tx.left(&a, tx.now))
 }
 
 // RecordDeniedBatch records that every item of a session's batch was denied. It takes no lock.
@@ -75,7 +77,7 @@ func (l *Listener) DeniedDirectly(find func(View) []DirectDenial) {
 }
 
 func (tx *Tx) canGrant(account AccountID, id lease.SessionID, need budget.Credits) bool {
-	return tx.view.Left(account, tx.now)-tx.ReservedForWaiters(account, id) >= need
+	return tx.view.Left(account, tx.now)-tx.ReservedForWaiters(account, Class{}, id) >= need
 }
 
 // cachesDirectDenial reports whether the retry delay of a direct denial is still running.

@@ -76,7 +76,7 @@ type round struct {
 	wake  budget.Instant
 	// taken is what was offered to waiters, or is kept for those that another limit holds up.
 	taken budget.Credits
-	// tooLarge is the least need that did not fit.
+	// tooLarge is the least need that did not fit, plus what is withheld from its waiter.
 	tooLarge budget.Credits
 	// blocked has the classes in which a waiter holds back the later ones.
 	blocked []Class
@@ -139,19 +139,19 @@ func (p *round) consider(e *entry) bool {
 		p.holdBack(e)
 		return false
 	}
-	if e.need >= p.tooLarge {
+	if e.need+e.Class.Withheld >= p.tooLarge {
 		p.holdBack(e)
 		return false
 	}
 	lead := r.lead(p.limit)
-	left := min(p.view.Left(q.account, p.now.Add(lead)), maxLeft)
+	left := min(p.left(&e.Account, p.now.Add(lead)), maxLeft)
 	if e.need > left || p.taken+e.need > left<<(2*max(0, q.misses-1)) {
-		ready := p.view.ReadyAt(q.account, p.taken+e.need, p.now.Add(lead))
+		ready := p.readyAt(&e.Account, p.taken+e.need, p.now.Add(lead))
 		if ready <= p.now.Add(lead) { // an estimate, or earlier waiters have to claim first
 			ready = p.now.Add(lead + claimTimeout)
 		}
 		p.wakeAt(ready.Add(-lead))
-		p.tooLarge = e.need
+		p.tooLarge = e.need + e.Class.Withheld
 		p.holdBack(e)
 		return false
 	}
@@ -190,7 +190,7 @@ func (p *round) offer(e *entry, left budget.Credits) {
 	p.taken += e.offered
 	for i := range r.demands {
 		if d := &r.demands[i]; d != e.demand {
-			other, has := p.join(r, d), p.view.Left(d.ID, p.now)
+			other, has := p.join(r, d), p.left(&d.Account, p.now)
 			other.offered = other.share(has, other.queue.reserved(&d.Account, r.position, has))
 			p.list.touchLocked(other.queue)
 		}

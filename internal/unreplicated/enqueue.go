@@ -181,7 +181,7 @@ func (tx *Tx) turnOf(r *waiter) (turn time.Duration) {
 		// Each whole bound that the waiters ahead need takes one more horizon.
 		bound, horizon := max(1, e.Limit.Bound()), e.Limit.MaxTTL()
 		rounds := (amount - 1) / bound
-		wait := min(tx.view.ReadyAt(e.ID, amount-rounds*bound, tx.now).Sub(tx.now), maxTurn)
+		wait := min(tx.readyAt(&e.Account, amount-rounds*bound, tx.now).Sub(tx.now), maxTurn)
 		if time.Duration(rounds) > maxTurn/horizon {
 			return maxTurn
 		}
@@ -229,10 +229,10 @@ func (tx *Tx) place(r *waiter) {
 // It is 0 if the need is there when the waiter can claim it.
 func (tx *Tx) waitFor(r *waiter, d *demand) time.Duration {
 	at := tx.now.Add(r.lead(d.Limit))
-	left := tx.view.Left(d.ID, at)
+	left := tx.left(&d.Account, at)
 	amount := d.need + tx.list.queues[d.ID].reserved(&d.Account, r.position, left)
 	if amount <= left {
 		return 0
 	}
-	return max(1, tx.view.ReadyAt(d.ID, amount, at).Sub(at))
+	return max(1, tx.readyAt(&d.Account, amount, at).Sub(at))
 }

@@ -63,7 +63,7 @@ func (tx *Tx) registerHolder(l *Listener, reply *Reply) {
 		for i, a := range tx.view.Accounts(id, reply.Revision) {
 			switch {
 			case reply.Spare&(1<<i) == 0:
-			case IsLow(a.Limit, tx.view.Left(a.ID, tx.now)):
+			case IsLow(a.Limit, tx.left(&a, tx.now)):
 				wanted = true
 			default:
 				w.spareHolders.add(tx.view, a.ID, registration{session: id, listener: l, at: tx.now})
@@ -80,7 +80,7 @@ func (tx *Tx) registerDenial(l *Listener, reply *Reply, a *Account) {
 	w, id := tx.list, reply.Session
 	if w.leading && !a.Shared && w.waiters[id] == nil {
 		// Credits may have been returned since the denial.
-		left := tx.view.Left(a.ID, tx.now)
+		left := tx.left(a, tx.now)
 		if left-w.queues[a.ID].reserved(a, tx.nextPosition(id, 0), left) >= max(1, reply.Need) {
 			tx.again(l, id)
 			return

@@ -48,7 +48,7 @@ func (tx *Tx) Adjust(req *lease.Request, accounts []Account) *lease.Request {
 			}
 			ask.Due = min(ask.Want, max(ask.Due, min(e.offered, e.Limit.Bound()/batches)))
 		} else {
-			ask.Reserved = q.reserved(&accounts[ask.Limit], at, tx.view.Left(q.account, tx.now))
+			ask.Reserved = q.reserved(&accounts[ask.Limit], at, tx.left(&accounts[ask.Limit], tx.now))
 		}
 		if ask != req.Asks[i] {
 			if adjusted == req {
@@ -84,7 +84,7 @@ func (tx *Tx) ReservedForLarger(a *Account, need budget.Credits) budget.Credits 
 	}
 	for _, e := range q.front() {
 		if e.waiter.reserves && e.need > need && e.Class == a.Class &&
-			(!isFixedWindow(a.Limit) || e.need <= tx.view.Left(a.ID, tx.now)) {
+			(!isFixedWindow(a.Limit) || e.need <= tx.left(a, tx.now)) {
 			return e.need
 		}
 	}

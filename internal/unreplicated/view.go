@@ -55,15 +55,29 @@ type Account struct {
 	// Level is 0 for a limit of the session's own budget, 1 for one of its parent, and so on.
 	Level int
 	// Shared says that the state machine divides the credits among tenants and priorities. Only
-	// sessions of the same Class compete in FIFO order then. Class is zero for other accounts.
+	// sessions of the same Class compete in FIFO order.
 	Shared bool
 	Class  Class
 }
 
-// Class is the tenant and the priority of a session in a shared account.
+// Class is what a session may take of an account. A waiter does not hold up those of other classes,
+// which may be entitled to credits that it is not.
 type Class struct {
+	// Tenant and Priority are set only in a shared account.
 	Tenant   string
 	Priority budget.Priority
+	// Withheld is by how much the session's own amount is below that of the account.
+	Withheld budget.Credits
+}
+
+// left is View.Left for the session of an account.
+func (tx *Tx) left(a *Account, t budget.Instant) budget.Credits {
+	return max(0, tx.view.Left(a.ID, t)-a.Class.Withheld)
+}
+
+// readyAt is View.ReadyAt for the session of an account.
+func (tx *Tx) readyAt(a *Account, need budget.Credits, t budget.Instant) budget.Instant {
+	return tx.view.ReadyAt(a.ID, need+a.Class.Withheld, t)
 }
 
 // signal sends on a channel of size 1, unless a signal is already pending.

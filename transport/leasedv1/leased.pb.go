@@ -967,7 +967,10 @@ type OpenSessionRequest struct {
 	Priority string `protobuf:"bytes,11,opt,name=priority,proto3" json:"priority,omitempty"`
 	// Opens a parent session for all keys of a keyed budget. `key` and `labels` must be empty. A
 	// parent session holds no credits: see Open. Requires cluster version 7.
-	Parent        bool `protobuf:"varint,12,opt,name=parent,proto3" json:"parent,omitempty"`
+	Parent bool `protobuf:"varint,12,opt,name=parent,proto3" json:"parent,omitempty"`
+	// Lowers the amount of the budget's fixed and sliding windows for this session, unless it is 0.
+	// Sessions with different amounts share the key's accounts. Requires cluster version 8.
+	Amount        int64 `protobuf:"varint,13,opt,name=amount,proto3" json:"amount,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1035,6 +1038,13 @@ func (x *OpenSessionRequest) GetParent() bool {
 		return x.Parent
 	}
 	return false
+}
+
+func (x *OpenSessionRequest) GetAmount() int64 {
+	if x != nil {
+		return x.Amount
+	}
+	return 0
 }
 
 // OpenSessionResponse describes a new session and the budget that it uses.
@@ -1860,7 +1870,7 @@ type Balance struct {
 	ResetNanos int64 `protobuf:"varint,2,opt,name=reset_nanos,json=resetNanos,proto3" json:"reset_nanos,omitempty"`
 	// The number of sessions that share the account.
 	Holders uint32 `protobuf:"varint,3,opt,name=holders,proto3" json:"holders,omitempty"`
-	// The time until an exhausted sliding window has a credit again. 0 for any other account.
+	// The time until an exhausted sliding window or token bucket has a credit again, and otherwise 0.
 	NextNanos     int64 `protobuf:"varint,4,opt,name=next_nanos,json=nextNanos,proto3" json:"next_nanos,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3740,7 +3750,9 @@ type ReserveRequest struct {
 	Instead []byte `protobuf:"bytes,9,opt,name=instead,proto3" json:"instead,omitempty"`
 	// The minimum time in which to start the operation, on a sliding window or a token bucket. It
 	// should exceed the round trip. Ignored before cluster version 7.
-	TtlNanos      int64 `protobuf:"varint,10,opt,name=ttl_nanos,json=ttlNanos,proto3" json:"ttl_nanos,omitempty"`
+	TtlNanos int64 `protobuf:"varint,10,opt,name=ttl_nanos,json=ttlNanos,proto3" json:"ttl_nanos,omitempty"`
+	// The amount, as in OpenSessionRequest. It also applies when the reservation is settled.
+	Amount        int64 `protobuf:"varint,11,opt,name=amount,proto3" json:"amount,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3841,6 +3853,13 @@ func (x *ReserveRequest) GetInstead() []byte {
 func (x *ReserveRequest) GetTtlNanos() int64 {
 	if x != nil {
 		return x.TtlNanos
+	}
+	return 0
+}
+
+func (x *ReserveRequest) GetAmount() int64 {
+	if x != nil {
+		return x.Amount
 	}
 	return 0
 }
@@ -6976,13 +6995,14 @@ const file_transport_leasedv1_leased_proto_rawDesc = "" +
 	"\x04mode\x18\x01 \x01(\tR\x04mode\x12\x1a\n" +
 	"\bdegraded\x18\x02 \x01(\tR\bdegraded\x12\x14\n" +
 	"\x05share\x18\x03 \x01(\x03R\x05share\x12\x1c\n" +
-	"\tunlimited\x18\x04 \x03(\tR\tunlimited\"\xf0\x01\n" +
+	"\tunlimited\x18\x04 \x03(\tR\tunlimited\"\x88\x02\n" +
 	"\x12OpenSessionRequest\x12\x16\n" +
 	"\x06budget\x18\x01 \x01(\tR\x06budget\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\tR\x03key\x12A\n" +
 	"\x06labels\x18\x03 \x03(\v2).leased.v1.OpenSessionRequest.LabelsEntryR\x06labels\x12\x1a\n" +
 	"\bpriority\x18\v \x01(\tR\bpriority\x12\x16\n" +
-	"\x06parent\x18\f \x01(\bR\x06parent\x1a9\n" +
+	"\x06parent\x18\f \x01(\bR\x06parent\x12\x16\n" +
+	"\x06amount\x18\r \x01(\x03R\x06amount\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xc6\x02\n" +
@@ -7172,7 +7192,7 @@ const file_transport_leasedv1_leased_proto_rawDesc = "" +
 	"\x06answer\"6\n" +
 	"\x06Notice\x12\x14\n" +
 	"\x05again\x18\x01 \x03(\x04R\x05again\x12\x16\n" +
-	"\x06wanted\x18\x02 \x03(\x04R\x06wanted\"\xc2\x03\n" +
+	"\x06wanted\x18\x02 \x03(\x04R\x06wanted\"\xda\x03\n" +
 	"\x0eReserveRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12\x16\n" +
 	"\x06budget\x18\x02 \x01(\tR\x06budget\x12\x10\n" +
@@ -7184,7 +7204,8 @@ const file_transport_leasedv1_leased_proto_rawDesc = "" +
 	"\x03seq\x18\b \x01(\x04R\x03seq\x12\x18\n" +
 	"\ainstead\x18\t \x01(\fR\ainstead\x12\x1b\n" +
 	"\tttl_nanos\x18\n" +
-	" \x01(\x03R\bttlNanos\x1a9\n" +
+	" \x01(\x03R\bttlNanos\x12\x16\n" +
+	"\x06amount\x18\v \x01(\x03R\x06amount\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a7\n" +

@@ -80,7 +80,9 @@ func (l *Limit) StartDirect(d *Direct, ttl time.Duration, now budget.Instant) {
 // Repay repays the debt of a draw's account, if it has one, as far as credits are available.
 func (d *Direct) Repay(w *Draw) {
 	if _, hasDebt := d.debts[w.Key]; hasDebt {
+		d.SetRequestAmount(w.Amount)
 		d.RepayDebt(strings.Clone(w.Key))
+		d.SetRequestAmount(0)
 		d.directWrites++
 	}
 }
@@ -196,7 +198,8 @@ func (d *Direct) afterConfirmation(a *budget.Account, from budget.Instant) *budg
 }
 
 // Balance sets b to the balance of a draw's account. Its Reset assumes that all batches are
-// confirmed at once. Balance returns what the account has left for any holder, and its bound.
+// confirmed at once. Balance returns what the account has left for any holder with the draw's
+// amount, and its bound.
 func (d *Direct) Balance(w *Draw, granted bool, b *direct.Balance) (left, bound budget.Credits) {
 	c := d.load(w.Key)
 	now, spec, left := d.at, &c.spec, c.left
@@ -217,7 +220,7 @@ func (d *Direct) Balance(w *Draw, granted bool, b *direct.Balance) (left, bound 
 		next := d.availableAtUncapped(&c.account, w.Key, withheld+1, now)
 		b.Next = min(max(1, next.Sub(now)), budget.MaxWait)
 	}
-	return left, spec.Bound()
+	return max(0, left-withheld), spec.Bound() - withheld
 }
 
 // RefundDirect refunds an unused direct charge, which must be Returnable (R8).

@@ -28,6 +28,7 @@
 //   - Time: Roll, Expire, SetZone, SetRules.
 //   - Leases: Returnable, Spendable, Obsolete, WriteOff, ApplySpent, Settle, SettleTimed, DryRun.
 //   - Budgets and overrides: Put, Delete, ChangeKey, WithOverride, SetOverride, ClearOverride.
+//   - A request's own amount: SetRequestAmount, WithRequestAmount.
 //   - Debts and credits: AddDebt, Headroom, Credit.
 //   - Queries: ForKey, Available, ReadyAt, DenialAt, Balance, Status, Usage, Scanner, Tally.
 //   - Snapshots: Snapshot, ReadLimits, ReadSnapshot, RestoreCounters.

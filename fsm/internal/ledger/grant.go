@@ -118,7 +118,7 @@ func (l *Limit) grantSize(
 func (l *Limit) tickShare(a *budget.Account) budget.Credits {
 	holders := budget.Credits(max(1, a.Askers, a.PrevAskers))
 	parts := budget.Credits(l.spec.TrailingWindows()) * budget.Ticks * holders
-	return (l.spec.Amount + parts - 1) / parts
+	return (l.lower(l.spec).Amount + parts - 1) / parts
 }
 
 // charge charges n available credits to key's account: until expires, or if that is 0, to the

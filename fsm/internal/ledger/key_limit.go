@@ -13,7 +13,7 @@ import (
 func (l *Limit) ForKey(key string) budget.Limit {
 	settings := l.settings.Get(key)
 	if settings == nil {
-		return l.spec
+		return l.lower(l.spec)
 	}
 	spec := l.spec
 	if plan := l.plans[settings.Plan()]; plan.hasAmount {
@@ -30,7 +30,7 @@ func (l *Limit) ForKey(key string) budget.Limit {
 		spec.Blocked = blocked
 	}
 	spec.Blocked = spec.Blocked || settings.Block().InForce(l.asOf)
-	return spec
+	return l.lower(spec)
 }
 
 // Definition returns the limit as the budget defines it, without an override for all keys.

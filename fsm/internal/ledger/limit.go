@@ -62,6 +62,8 @@ type Limit struct {
 	plans map[string]planLimit
 	// asOf is 0, except in a read-only copy, which ignores the overrides that have expired by then.
 	asOf budget.Instant
+	// requestAmount is 0, except while a request with its own amount is decided: request_amount.go.
+	requestAmount budget.Credits
 
 	// debts is by key. If debtsShared is set, a snapshot may be reading the map.
 	debts       map[string]debt
