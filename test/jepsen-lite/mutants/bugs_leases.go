@@ -124,6 +124,6 @@ var leaseMutants = []Mutant{
 		Name: "opened-with-any-key", Rule: "Books", By: Tested,
 		Means: "a session that names a key for a budget without keys is opened without one",
 		Test:  Test{"fsm", "TestScripts"},
-		Edits: []Edit{{"fsm.State.resolve", "case 2 of 3 > unary", "$ && p.Keyed"}},
+		Edits: []Edit{{"fsm.State.resolve", "case 2 of 4 > unary", "$ && p.Keyed"}},
 	},
 }
