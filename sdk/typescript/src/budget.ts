@@ -1,7 +1,7 @@
 import { randomUUID } from "node:crypto";
 
 import type { Cost } from "./cost.js";
-import { type Decision, decisionOf, errorOf, type Status, statusOf } from "./decision.js";
+import { type Decision, decisionOf, denialError, type Status, statusOf } from "./decision.js";
 import { expandLimits, LIMIT_FIELDS, type Limits } from "./declaration.js";
 import { checkInteger, checkOptions } from "./errors.js";
 import { type Grant, type Handle, Reservation, Slot } from "./handles.js";
@@ -41,6 +41,11 @@ export class Budget {
   constructor(session: Session) {
     this.name = session.name;
     this.#session = session;
+  }
+
+  /** @internal */
+  get session(): Session {
+    return this.#session;
   }
 
   /** Charges a cost if it is within the limits. A denial is a result: check `allowed`. */
@@ -136,6 +141,7 @@ export class Budget {
   /** Cancels an account's usage. */
   async reset(options: AccountOptions = {}): Promise<void> {
     await this.#query("/v1/reset", { id: randomUUID() }, options);
+    this.#session.forgetDenial(options);
   }
 
   /**
@@ -170,6 +176,6 @@ function waitTime({ timeoutMs = MAX_WAIT_MS }: WaitOptions): number {
 }
 
 function requireAllowed(grant: Grant): Grant {
-  if (grant.result && !grant.decision.allowed) throw errorOf(grant.result);
+  if (!grant.decision.allowed) throw denialError(grant.decision);
   return grant;
 }

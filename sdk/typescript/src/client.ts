@@ -1,9 +1,12 @@
 import type { ConnectionOptions } from "node:tls";
 
+import { Agents } from "./agents.js";
 import { Budget } from "./budget.js";
+import { type Check, type CombinedDecision, decideAll } from "./checks.js";
 import { Endpoint } from "./endpoint.js";
 import { checkBoolean, checkInteger, checkOptions, invalid } from "./errors.js";
 import type { ClientEvent } from "./events.js";
+import { Fallback } from "./fallback.js";
 import { type BudgetOptions, type Context, Session } from "./session.js";
 import { Transport } from "./transport.js";
 
@@ -24,7 +27,9 @@ export interface ClientOptions {
   timeoutMs?: number;
   /** How often a failed call tries each endpoint again, if that is safe. 2 by default. */
   retries?: number;
-  /** Allows requests when no decision is available, and marks them `failedOpen`. */
+  /** After how long without a response waiting calls are in an outage. 10,000 by default. */
+  outageAfterMs?: number;
+  /** Allows requests during an outage, and marks them `failedOpen`. */
   failOpen?: boolean;
   /** Receives events, for logs and metrics. */
   onEvent?: (event: ClientEvent) => unknown;
@@ -37,11 +42,13 @@ const OPTIONS = [
   "tls",
   "timeoutMs",
   "retries",
+  "outageAfterMs",
   "failOpen",
   "onEvent",
 ];
 const DEFAULT_URL = "http://127.0.0.1:8080";
 const DEFAULT_TIMEOUT_MS = 5_000;
+const DEFAULT_OUTAGE_AFTER_MS = 10_000;
 const MAX_TIMEOUT_MS = 3_600_000;
 
 /** A client of `leased agent`. It connects on first use, and does not keep the process alive. */
@@ -65,14 +72,26 @@ export class Client implements AsyncDisposable {
     checkBoolean("failOpen", failOpen);
     checkInteger("timeoutMs", timeoutMs, 1, MAX_TIMEOUT_MS);
     const retries = checkInteger("retries", options.retries ?? 2, 0, 100);
+    const { outageAfterMs = DEFAULT_OUTAGE_AFTER_MS } = options;
+    checkInteger("outageAfterMs", outageAfterMs, 0, MAX_TIMEOUT_MS);
     const token = options.token ?? process.env.LEASED_TOKEN;
-    const transport = new Transport(endpoints, timeoutMs, retries, { token, tokenFile });
-    this.#context = { transport, failOpen, onEvent, declared: new Map() };
+    const agents = new Agents(endpoints, timeoutMs, { token, tokenFile });
+    const transport = new Transport(agents, { timeoutMs, retries, outageAfterMs });
+    this.#context = { transport, fallback: new Fallback(), failOpen, onEvent, declared: new Map() };
   }
 
   /** Returns a budget. One with limits in `options` is created on first use, if it is missing. */
   budget(name: string, options: BudgetOptions = {}): Budget {
     return new Budget(new Session(this.#context, name, options));
+  }
+
+  /** Charges 1 to 16 costs if all are within their limits, and otherwise none. */
+  async decideAll(
+    checks: readonly Check[],
+    options: { signal?: AbortSignal } = {},
+  ): Promise<CombinedDecision> {
+    checkOptions(options, ["signal"]);
+    return decideAll(this.#context, checks, options.signal);
   }
 
   /** Rejects pending calls, waits for settlements and refunds in flight, and frees held slots. */

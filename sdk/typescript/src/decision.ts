@@ -6,6 +6,7 @@ import {
   TooLargeError,
   UnauthorizedError,
 } from "./errors.js";
+import type { Policy } from "./fallback.js";
 
 /** The result of a rate limit decision. The quota fields are undefined if they are unknown. */
 export interface Decision {
@@ -64,6 +65,8 @@ export interface Body {
   retry_after_ms?: number;
   shadowed?: boolean;
   failed_open?: boolean;
+  on_outage?: Policy;
+  results?: Body[];
   id?: string;
   matches?: boolean;
   waiting?: number;
@@ -78,7 +81,7 @@ export interface ApiResponse {
 }
 
 /** Converts a response with status 200 or 429. */
-export function decisionOf({ body, headers }: ApiResponse): Decision {
+export function decisionOf({ body, headers }: Omit<ApiResponse, "status">): Decision {
   return {
     allowed: body.allowed === true,
     failedOpen: body.failed_open === true,
@@ -108,13 +111,17 @@ export function statusOf({ budget = "", waiting = 0, limits }: Body): Status {
   };
 }
 
+/** Returns the error for a denial. */
+export function denialError(decision: Decision): DeniedError {
+  if (decision.code === "too_large") return new TooLargeError(decision);
+  return decision.code === "blocked" ? new BlockedError(decision) : new DeniedError(decision);
+}
+
 /** Returns the error for a response with a 4xx status. */
 export function errorOf(response: ApiResponse): LeasedError {
   const { status, body } = response;
   const { code = "invalid", detail = code } = body;
-  if (code === "too_large") return new TooLargeError(decisionOf(response));
-  if (code === "blocked") return new BlockedError(decisionOf(response));
-  if (status === 429) return new DeniedError(decisionOf(response));
+  if (status === 429) return denialError(decisionOf(response));
   if (status === 401 || status === 403) return new UnauthorizedError(code, detail);
   return new InvalidError(code, detail);
 }

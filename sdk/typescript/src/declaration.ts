@@ -1,5 +1,6 @@
 import { type Cost, type Metrics, TOKEN_METRICS, withTotal } from "./cost.js";
 import { checkInteger, checkOptions, invalid } from "./errors.js";
+import type { DeclaredPolicy } from "./fallback.js";
 
 /** One limit of a budget, as in a budget file. */
 export interface Limit {
@@ -39,12 +40,24 @@ export interface Definition extends Limits {
   parent?: string;
   weights?: Readonly<Record<string, Metrics>>;
   unlimited?: readonly string[];
+  /** `shadow` admits every request, and `strict` leases no credits ahead. */
+  mode?: "shadow" | "strict";
+  /** What an outage does: fail closed, fail open, or enforce one of `share` parts of each limit. */
+  degraded?: "closed" | "open" | { share: number };
 }
 
 /** The fields of `Limits`. */
 export const LIMIT_FIELDS = ["rpm", "tpm", "itpm", "otpm", "concurrency", "burst", "limits"];
 /** The fields of `Definition`. */
-export const DEFINITION_FIELDS = [...LIMIT_FIELDS, "keyed", "parent", "weights", "unlimited"];
+export const DEFINITION_FIELDS = [
+  ...LIMIT_FIELDS,
+  "keyed",
+  "parent",
+  "weights",
+  "unlimited",
+  "mode",
+  "degraded",
+];
 
 /** The period of `concurrency` is how soon the slots of a crashed agent become free. */
 const SHORTHANDS = [
@@ -92,11 +105,37 @@ export function expandLimits(given: Limits): WireLimit[] {
   ];
 }
 
+/** Returns the outage policy that applies until an agent reports the stored one. */
+function declaredPolicy(definition: Definition, limits: readonly WireLimit[]): DeclaredPolicy {
+  const { mode, degraded = "closed", weights = {} } = definition;
+  if (![undefined, "shadow", "strict"].includes(mode)) {
+    throw invalid("mode", mode, "shadow or strict");
+  }
+  const blocked = limits.filter(({ amount }) => amount === 0).map(({ metric }) => metric);
+  const shadow = mode === "shadow" ? mode : undefined;
+  if (typeof degraded !== "object") {
+    if (!["closed", "open"].includes(degraded)) {
+      throw invalid("degraded", degraded, "closed, open or { share }");
+    }
+    return { policy: shadow ?? degraded, blocked, weights };
+  }
+  checkOptions(degraded, ["share"]);
+  const parts = checkInteger("degraded.share", degraded.share, 1);
+  const shares = limits.map(({ metric, amount, per, kind }) => ({
+    metric,
+    amount: Math.floor(amount / parts),
+    per_ms: Number.parseInt(per),
+    slots: kind === "slots",
+  }));
+  return { policy: shadow ?? "share", limits: shares, blocked, weights };
+}
+
 /** The definition of a budget, and the costs that follow from it. It is immutable. */
 export class Declaration {
   /** The budget in `/v1/declare`. */
   readonly body: object;
   readonly fingerprint: string;
+  readonly policy: DeclaredPolicy;
   /** A request costs one request and one slot. The zeros let it settle every metric later. */
   readonly #defaults: Record<string, number>;
   readonly #slots: string[];
@@ -106,12 +145,13 @@ export class Declaration {
     private readonly definition: Definition,
     private readonly limits = expandLimits(definition),
   ) {
-    const { keyed, parent, weights = {}, unlimited = [] } = definition;
+    const { keyed, parent, weights = {}, unlimited = [], mode, degraded } = definition;
     if (limits.length + unlimited.length === 0) {
       throw invalid("limits", "", "given, or else one of rpm, tpm, itpm, otpm and concurrency");
     }
     const keys = typeof keyed === "string" ? { key: keyed } : { keyed };
-    this.body = { name, ...keys, parent, weights, unlimited, limits };
+    this.body = { name, ...keys, parent, weights, unlimited, limits, mode, degraded };
+    this.policy = declaredPolicy(definition, limits);
     this.fingerprint = JSON.stringify(this.body);
     this.#slots = limits.filter((limit) => limit.kind === "slots").map((limit) => limit.metric);
     const names = [...limits.map((limit) => limit.metric), ...unlimited].flatMap((metric) =>

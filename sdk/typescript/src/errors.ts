@@ -32,7 +32,26 @@ export class TooLargeError extends DeniedError {}
 export class BlockedError extends DeniedError {}
 
 /** No decision was received: the agents or the cluster are unreachable or overloaded. */
-export class UnavailableError extends LeasedError {}
+export class UnavailableError extends LeasedError {
+  /** Who is down. Without it, the failure is no outage, and never fails open. @internal */
+  declare outage?: "agent" | "cluster";
+}
+
+/**
+ * This process or the agent is congested. It never fails open. Its `name` is that of its base
+ * class, for callers that compare names.
+ */
+export class OverloadedError extends UnavailableError {
+  /** The status with which Express and Koa respond to this error. */
+  readonly status = 503;
+  /** The headers of that response. */
+  readonly headers = { "retry-after": "1" };
+
+  constructor(message: string, options?: ErrorOptions) {
+    super("overloaded", message, options);
+    this.name = UnavailableError.name;
+  }
+}
 
 /** An argument is malformed, or does not fit the budget or the state of the reservation. */
 export class InvalidError extends LeasedError {}

@@ -3,6 +3,8 @@ import type { Socket } from "node:net";
 
 import type { ApiResponse, Body } from "./decision.js";
 import type { Endpoint } from "./endpoint.js";
+import { OverloadedError } from "./errors.js";
+import { setDeadline } from "./timer.js";
 
 /** Far above the API's largest response. */
 const MAX_BODY_LENGTH = 1 << 20;
@@ -16,6 +18,8 @@ const RATE_LIMIT_HEADERS = ["ratelimit", "ratelimit-policy", "retry-after"];
 export class Exchange {
   /** Whether the request was written. Until then, it certainly has not reached the agent. */
   sent = false;
+  /** When the request was written, or else when the exchange began. */
+  startedAt = performance.now();
   /** Whether the connection came from the pool, so that its failure says nothing of the agent. */
   reused = false;
   /** Resolves with the API's response, and rejects if there is none. */
@@ -26,6 +30,7 @@ export class Exchange {
   readonly #request: ClientRequest;
   #connectTimer: NodeJS.Timeout | undefined;
   #cancelled = false;
+  #background = false;
 
   constructor(
     readonly endpoint: Endpoint,
@@ -52,6 +57,11 @@ export class Exchange {
     this.#request.destroy(reason);
   }
 
+  /** Lets the process exit during the exchange. Call it right after the constructor. */
+  unref(): void {
+    this.#background = true;
+  }
+
   #cancel(): void {
     this.#cancelled = true;
     clearTimeout(this.#connectTimer);
@@ -59,10 +69,12 @@ export class Exchange {
 
   #sendWhenReady(socket: Socket, body: string, connectTimeoutMs: number): void {
     if (this.#cancelled) return;
+    if (this.#background) socket.unref();
     const send = (): void => {
       clearTimeout(this.#connectTimer);
       if (this.#cancelled) return;
       this.sent = socket.writable && !socket.readableEnded;
+      this.startedAt = performance.now();
       if (this.sent) this.#request.end(body);
       else this.close(new Error("the connection was closed"));
     };
@@ -74,10 +86,12 @@ export class Exchange {
       return;
     }
     socket.once(this.endpoint.secure ? "secureConnect" : "connect", send);
-    this.#connectTimer = setTimeout(
-      () => this.close(new Error("the connection timed out")),
-      connectTimeoutMs,
-    );
+    this.#connectTimer = setDeadline(connectTimeoutMs, (busy) => {
+      if (this.sent || this.#cancelled) return;
+      const code = "ETIMEDOUT";
+      if (busy) this.close(new OverloadedError("the event loop was too busy to connect"));
+      else this.close(Object.assign(new Error("the connection timed out"), { code }));
+    }).unref();
   }
 
   #read(

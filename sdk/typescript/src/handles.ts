@@ -1,18 +1,15 @@
+import type { Outcome } from "./admission.js";
 import { checkCost, type Cost, TOKEN_METRICS, totalUsed } from "./cost.js";
 import { type Decision, errorOf } from "./decision.js";
 import { InvalidError, SlotLostError } from "./errors.js";
 import type { Emit } from "./events.js";
 import { isResponse, type LLMResponse, usageOf } from "./llm.js";
 import type { Session } from "./session.js";
-import type { Result } from "./transport.js";
 
 /** The result of a request for credits. @internal */
-export interface Grant {
+export interface Grant extends Outcome {
   session: Session;
   emit: Emit;
-  decision: Decision;
-  /** Undefined if the client failed open. */
-  result: Result | undefined;
 }
 
 /** What slots and reservations have in common. */
@@ -56,7 +53,8 @@ export abstract class Handle implements AsyncDisposable {
   }
 
   async #request(path: string, used?: Cost): Promise<boolean> {
-    const { session, result, emit } = this.#grant;
+    const { session, result, emit, release } = this.#grant;
+    release?.();
     if (this.id === undefined || !result) return false;
     const { exchange } = result;
     const endpoint = this.id.startsWith("local:") ? exchange.endpoint : undefined;

@@ -1,4 +1,5 @@
 export type { Budget, ReserveOptions, SlotOptions, WaitOptions, Work } from "./budget.js";
+export type { Check, CombinedDecision } from "./checks.js";
 export { Client, type ClientOptions } from "./client.js";
 export type { Cost, Metrics } from "./cost.js";
 export type { Decision, LimitStatus, Status } from "./decision.js";
@@ -8,6 +9,7 @@ export {
   DeniedError,
   InvalidError,
   LeasedError,
+  OverloadedError,
   SlotLostError,
   TooLargeError,
   UnauthorizedError,

@@ -1,7 +1,10 @@
 import { abortable } from "./abort.js";
+import { OverloadedError } from "./errors.js";
 
 /** Each request in flight needs a connection, and `Promise.all` may start thousands of calls. */
 export const MAX_IN_FLIGHT = 128;
+/** The calls that one queue holds. Each takes a few kilobytes. */
+const MAX_QUEUED = 100_000;
 
 /** FIFO queues by name, each of which admits `MAX_IN_FLIGHT` calls at a time. */
 export class Queues {
@@ -25,6 +28,9 @@ export class Queues {
     if (queue.active < MAX_IN_FLIGHT) {
       queue.active++;
       return leave;
+    }
+    if (queue.waiting.size >= MAX_QUEUED) {
+      throw new OverloadedError(`${MAX_QUEUED} calls wait for a connection already`);
     }
     let wake = (): void => undefined;
     const woken = new Promise<void>((resolve) => (wake = resolve));

@@ -1,6 +1,7 @@
 import { abortable } from "./abort.js";
+import { admit, type Part } from "./admission.js";
 import { checkCost, type Cost } from "./cost.js";
-import { type Decision, decisionOf, errorOf } from "./decision.js";
+import { errorOf } from "./decision.js";
 import {
   Declaration,
   type Definition,
@@ -9,10 +10,11 @@ import {
   wireLimit,
   type WireLimit,
 } from "./declaration.js";
-import { checkBoolean, checkOptions, invalid, UnavailableError } from "./errors.js";
+import { checkBoolean, checkOptions, invalid, InvalidError, UnavailableError } from "./errors.js";
 import { type ClientEvent, dispatch, type Emit } from "./events.js";
+import type { Fallback } from "./fallback.js";
 import type { Grant } from "./handles.js";
-import type { Call, Result, Transport } from "./transport.js";
+import type { Call, Result, StartedCall, Transport } from "./transport.js";
 
 /** Options of `Client.budget`. With any field of `Definition`, the client declares the budget. */
 export interface BudgetOptions extends Definition {
@@ -37,6 +39,7 @@ export interface AccountOptions {
 /** What a client shares with its budgets. @internal */
 export interface Context {
   transport: Transport;
+  fallback: Fallback;
   failOpen: boolean;
   onEvent: ((event: ClientEvent) => unknown) | undefined;
   /** The declarations that are in flight or done, by fingerprint. */
@@ -57,6 +60,9 @@ export class Session {
   readonly #overwrite: boolean;
   readonly #failOpen: boolean;
   readonly #inline: Partial<WireLimit> | undefined;
+  readonly #id: string;
+  /** Whether the cluster was down at the latest declaration, so that calls do not wait for it. */
+  #declaresInBackground = false;
   /** The latest update. Updates run in sequence, since each sends the whole definition. */
   #updated: Promise<unknown> = Promise.resolve();
 
@@ -86,6 +92,7 @@ export class Session {
     this.#overwrite = checkBoolean("overwrite", options.overwrite ?? false);
     this.#failOpen = checkBoolean("failOpen", failOpen ?? context.failOpen);
     this.#inline = inline && { ...wireLimit("inline", inline), metric: undefined };
+    this.#id = JSON.stringify([name, this.#inline]);
   }
 
   /** Validates a cost, and returns the one to send. */
@@ -94,55 +101,72 @@ export class Session {
     return this.declaration?.complete(checked, this.outputWeight, slot) ?? checked;
   }
 
-  /** Asks for a decision. It fails open if the budget is configured to. */
-  async admit(call: Call, options: AccountOptions): Promise<Grant> {
-    const emit = this.#emitter(options);
-    const cost = call.body.cost as Cost | undefined;
-    const queue = call.waitMs ? this.#queueName(options) : undefined;
-    const startedAt = performance.now();
-    let result: Result | undefined;
-    let decision: Decision;
-    if (call.waitMs) emit({ type: "wait", cost });
-    try {
-      result = await this.send({ ...call, queue }, options);
-      decision = decisionOf(result);
-    } catch (error) {
-      // The signal's reason may be the error of another call.
-      if (!(error instanceof UnavailableError) || options.signal?.aborted) throw error;
-      emit({ type: "unavailable", error });
-      if (!this.#failOpen) throw error;
-      const detail = error.message;
-      decision = { allowed: true, failedOpen: true, shadowed: false, detail, headers: {} };
-    }
-    const waitedMs = performance.now() - startedAt;
-    emit({ type: decision.allowed ? "allowed" : "denied", cost, decision, waitedMs });
-    return { session: this, emit, decision, result };
+  /** Returns the charge of a cost that `cost` has returned. */
+  part(cost: Cost | undefined, account: AccountOptions): Part {
+    return {
+      session: this,
+      emit: this.#emitter(account),
+      body: { ...this.#account(account), cost },
+      budget: this.name,
+      budgetId: this.#id,
+      accountId: this.#accountId(account),
+      cost,
+      failOpen: this.#failOpen,
+      declared: this.declaration?.policy,
+    };
   }
 
-  /** Returns a response with status 200 or 429. It declares the budget first, if necessary. */
-  async send(call: Call, { key, labels, signal }: AccountOptions): Promise<Result> {
-    const body = { budget: this.name, key, labels, limit: this.#inline, ...call.body };
-    const startedAt = performance.now();
+  /** Asks for a decision. During an outage, the outage policy makes it. */
+  async admit(call: Call, options: AccountOptions): Promise<Grant> {
+    const part = this.part(call.body.cost as Cost | undefined, options);
+    const outcome = await admit(this.#context, [part], {
+      ...call,
+      body: { ...part.body, ...call.body },
+      queue: call.waitMs ? part.accountId : undefined,
+      signal: options.signal,
+    });
+    return { session: this, emit: part.emit, ...outcome };
+  }
+
+  /** Returns a response with status 200 or 429, and never fails open. */
+  send(call: Call, options: AccountOptions): Promise<Result> {
+    const body = { ...this.#account(options), ...call.body };
+    const { signal } = options;
+    return send(this.transport, [this], { ...call, body, signal, startedAt: performance.now() });
+  }
+
+  /**
+   * Declares the budget unless that is done, and returns a function that undoes the "done". An
+   * agent can decide without the cluster, so only a `required` declaration fails if that is down.
+   */
+  async declare(call: StartedCall, required: boolean): Promise<() => void> {
     const { declaration } = this;
-    for (let attempt = 1; ; attempt++) {
-      signal?.throwIfAborted();
-      const declared = declaration && this.#declareOnce(declaration);
-      if (declared) await abortable(declared, signal);
-      const result = await this.transport.call({ ...call, body, signal, startedAt });
-      if (result.status === 200 || result.status === 429) return result;
-      if (!declaration || result.body.code !== "unknown_budget" || attempt > 1) {
-        throw errorOf(result);
+    const { declared } = this.#context;
+    while (declaration) {
+      const request = this.#declareOnce(declaration);
+      try {
+        if (this.#declaresInBackground && !required) request.catch(() => undefined);
+        else await abortable(request, call.signal);
+      } catch (error) {
+        if (!(error instanceof UnavailableError) || call.signal?.aborted) throw error;
+        if (error.outage === "cluster" && !required) break;
+        if (await abortable(this.transport.keepWaiting(call, error), call.signal)) continue;
+        throw error;
       }
-      // The budget was deleted, or the agent has restarted without its data.
-      if (this.#context.declared.get(declaration.fingerprint) === declared) {
-        this.#context.declared.delete(declaration.fingerprint);
-      }
+      const { fingerprint } = declaration;
+      return () => declared.get(fingerprint) === request && declared.delete(fingerprint);
     }
+    return () => undefined;
+  }
+
+  /** Keeps an outage from repeating the denial of an account that was reset. */
+  forgetDenial(account: AccountOptions): void {
+    this.#context.fallback.reset(this.#accountId(account));
   }
 
   /** Returns the number of calls that wait for an account in this process. */
   queued(account: AccountOptions): number {
-    return this.transport.queues.depth(this.#queueName(account));
+    return this.transport.queues.depth(this.#accountId(account));
   }
 
   /** Edits the declared budget. */
@@ -158,8 +182,12 @@ export class Session {
     return abortable(updated, signal);
   }
 
-  #queueName({ key, labels = {} }: AccountOptions): string {
-    return JSON.stringify([this.name, this.#inline, key, Object.entries(labels).sort()]);
+  #account({ key, labels }: AccountOptions): Record<string, unknown> {
+    return { budget: this.name, key, labels, limit: this.#inline };
+  }
+
+  #accountId({ key, labels = {} }: AccountOptions): string {
+    return this.#id + JSON.stringify([key, Object.entries(labels).sort()]);
   }
 
   #emitter({ key, labels }: AccountOptions): Emit {
@@ -175,6 +203,7 @@ export class Session {
     if (known) return known;
     const request = this.#declare(declaration, this.#overwrite).catch((error: unknown) => {
       declared.delete(declaration.fingerprint);
+      this.#declaresInBackground = error instanceof UnavailableError && error.outage === "cluster";
       throw error;
     });
     return this.#remember(declaration, request);
@@ -194,11 +223,36 @@ export class Session {
       body,
       retry: "any-agent",
       signal,
+      policy: { failOpen: false, mayFailOpen: true },
     });
     if (result.status !== 200) throw errorOf(result);
     if (update || result.body.matches !== false) return;
     this.#emitter({})({ type: "mismatch" });
     const warning = `budget "${this.name}" exists with other limits, which stay in effect`;
     process.emitWarning(`${warning}; overwrite or update() replaces them`, "LeasedWarning");
+  }
+}
+
+/** Returns a response with status 200 or 429. It declares the budgets first. @internal */
+export async function send(
+  transport: Transport,
+  sessions: readonly Session[],
+  call: StartedCall,
+): Promise<Result> {
+  const declaring = sessions.filter((session) => session.declaration);
+  for (let repeated = false; ; repeated = true) {
+    call.signal?.throwIfAborted();
+    const undo: (() => void)[] = [];
+    for (const session of declaring) undo.push(await session.declare(call, repeated));
+    const result = await transport.call(call);
+    const { status, body } = result;
+    if (status === 200 || status === 429) return result;
+    if (status === 404 && body.code === "invalid") {
+      const { url } = result.exchange.endpoint;
+      throw new InvalidError("invalid", `${call.path} needs a newer agent than the one at ${url}`);
+    }
+    if (repeated || declaring.length === 0 || body.code !== "unknown_budget") throw errorOf(result);
+    // The budget was deleted, or the agent has restarted without its data.
+    for (const forget of undo) forget();
   }
 }

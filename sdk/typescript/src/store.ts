@@ -3,9 +3,10 @@ import { createHash } from "node:crypto";
 
 import type { Budget } from "./budget.js";
 import { Client } from "./client.js";
+import { Counter } from "./counter.js";
 import type { Decision } from "./decision.js";
 import type { Limit } from "./declaration.js";
-import { checkOptions, DeniedError, invalid } from "./errors.js";
+import { checkOptions, DeniedError, invalid, OverloadedError } from "./errors.js";
 import type { Reservation } from "./handles.js";
 
 /** Options of a `LeasedStore`, which needs either `name` or `budget`. */
@@ -26,6 +27,7 @@ export interface MiddlewareOptions {
   limit: unknown;
   skipFailedRequests?: boolean;
   skipSuccessfulRequests?: boolean;
+  passOnStoreError?: boolean;
 }
 
 /** A client's usage, as express-rate-limit expects it. */
@@ -41,7 +43,16 @@ export interface Hits {
 const MAX_REFUNDABLE = 1_000;
 /** The longest TTL of a local reservation. */
 const MAX_TTL_MS = 900_000;
+const MAX_LIMIT = Number.MAX_SAFE_INTEGER - 1;
 const MAX_KEY_BYTES = 256;
+/** When a request that was rejected for overload should be retried. */
+const OVERLOAD_RETRY_MS = 1_000;
+
+/** The request that the middleware is serving. */
+interface Request {
+  key: string;
+  reservation?: Reservation;
+}
 
 /** A store for express-rate-limit. Each middleware needs its own. */
 export class LeasedStore {
@@ -52,14 +63,15 @@ export class LeasedStore {
 
   readonly #options: StoreOptions;
   #middleware: MiddlewareOptions | undefined;
-  #budget: Budget | undefined;
+  /** The budget that decides, or the counter if only the middleware knows the limit. */
+  #backend: Budget | Counter | undefined;
   /** The open reservations in order of age, and when each expires. */
   readonly #refundable = new Map<Reservation, number>();
   /**
    * `decrement` gets only a key, also for a denied request. The async context identifies the
    * request, so that it cannot refund the charge of another one.
    */
-  readonly #request = new AsyncLocalStorage<{ key: string; reservation?: Reservation }>();
+  readonly #request = new AsyncLocalStorage<Request>();
 
   constructor(options: StoreOptions) {
     checkOptions(options, ["name", "client", "kind", "budget"]);
@@ -73,47 +85,70 @@ export class LeasedStore {
   /** Receives the middleware's options. */
   init(options: MiddlewareOptions): void {
     this.#middleware = options;
-    const { name } = this.#open();
-    const { budget, kind = "window" } = this.#options;
-    this.prefix = `${budget ? name : [name, kind, this.#limit, options.windowMs].join("/")}:`;
+    this.#open();
+    const { budget, name, kind = "window" } = this.#options;
+    this.prefix = `${budget?.name ?? [name, kind, options.windowMs].join("/")}:`;
   }
 
-  /** Charges one request. A denied request is not charged, and gets hits above the limit. */
+  /** Charges one request. A denied request gets hits above the limit. */
   async increment(key: string): Promise<Hits> {
-    const budget = this.#open();
-    const account = { key: escapeKey(key) };
-    if (!this.#middleware?.skipFailedRequests && !this.#middleware?.skipSuccessfulRequests) {
-      return this.#hits(await budget.decide(undefined, account));
-    }
-    const request: { key: string; reservation?: Reservation } = { key };
-    this.#request.enterWith(request); // before any await, so that it applies to the middleware
-    const ttlMs = Math.min(this.#middleware.windowMs, MAX_TTL_MS);
+    const backend = this.#open();
+    const { skipFailedRequests, skipSuccessfulRequests, passOnStoreError } = this.#middleware ?? {};
+    const request = skipFailedRequests || skipSuccessfulRequests ? { key } : undefined;
+    // This precedes any await, so that it applies to the middleware.
+    if (request) this.#request.enterWith(request);
+    const escaped = escapeKey(key);
+    const charge = (budget: Budget): Promise<Decision> =>
+      request ? this.#reserve(budget, escaped, request) : budget.decide(undefined, { key: escaped });
     try {
-      request.reservation = await budget.reserve(undefined, { ...account, timeoutMs: 0, ttlMs });
+      if (!(backend instanceof Counter)) return this.#hits(await charge(backend));
+      const { count, resetMs } = await backend.increment(escaped, charge);
+      return { totalHits: count, resetTime: timeAfter(resetMs) };
     } catch (error) {
-      if (error instanceof DeniedError) return this.#hits(error.decision);
-      throw error;
+      // With passOnStoreError, the middleware would admit the request after any error.
+      if (!(error instanceof OverloadedError) || !passOnStoreError) throw error;
+      return { totalHits: this.#aboveLimit, resetTime: timeAfter(OVERLOAD_RETRY_MS) };
     }
-    this.#track(request.reservation, ttlMs);
-    return this.#hits(request.reservation.decision);
   }
 
   /** Refunds the current request, under `skipFailedRequests` or `skipSuccessfulRequests`. */
   async decrement(key: string): Promise<void> {
     const request = this.#request.getStore();
     if (request?.key !== key || !request.reservation) return;
-    if (this.#refundable.delete(request.reservation)) await request.reservation.cancel();
+    if (!this.#refundable.delete(request.reservation)) return;
+    if (this.#backend instanceof Counter) this.#backend.decrement(escapeKey(key));
+    await request.reservation.cancel();
   }
 
   /** Returns a key's usage. */
   async get(key: string): Promise<Hits> {
-    const decision = await this.#open().peek(undefined, { key: escapeKey(key) });
+    const backend = this.#open();
+    if (backend instanceof Counter) {
+      const { count, resetMs } = await backend.get(escapeKey(key));
+      return { totalHits: count, resetTime: timeAfter(resetMs) };
+    }
+    const decision = await backend.peek(undefined, { key: escapeKey(key) });
     return { totalHits: this.#used(decision), resetTime: timeAfter(decision.resetMs) };
   }
 
   /** Cancels a key's usage. */
   async resetKey(key: string): Promise<void> {
     await this.#open().reset({ key: escapeKey(key) });
+  }
+
+  async #reserve(budget: Budget, key: string, request: Request): Promise<Decision> {
+    const ttlMs = Math.min(this.#middleware?.windowMs ?? MAX_TTL_MS, MAX_TTL_MS);
+    // A local reservation may use leased credits, whose count is only an estimate.
+    const durable = this.#backend instanceof Counter;
+    const options = { key, timeoutMs: 0, ttlMs: Math.max(ttlMs, durable ? 1_000 : 1), durable };
+    try {
+      request.reservation = await budget.reserve(undefined, options);
+    } catch (error) {
+      if (error instanceof DeniedError) return error.decision;
+      throw error;
+    }
+    this.#track(request.reservation, ttlMs);
+    return request.reservation.decision;
   }
 
   #track(reservation: Reservation, ttlMs: number): void {
@@ -126,21 +161,34 @@ export class LeasedStore {
     }
   }
 
-  /** Returns the budget. The middleware only logs an error of `init`, so each call repeats it. */
-  #open(): Budget {
+  /** Returns the backend. The middleware only logs an error of `init`, so each call repeats it. */
+  #open(): Budget | Counter {
     const { name = "", client, kind, budget } = this.#options;
-    if ((this.#budget ??= budget)) return this.#budget;
-    const { limit, windowMs = 0 } = this.#middleware ?? {};
-    if (typeof limit !== "number") {
-      throw invalid("limit", typeof limit, "a number, unless the store is given a budget");
+    if ((this.#backend ??= budget)) return this.#backend;
+    const { limit, windowMs: perMs = 0 } = this.#middleware ?? {};
+    const amount = this.#limit;
+    if (amount === undefined && typeof limit !== "function") {
+      throw invalid("limit", limit, "a number or a function");
     }
-    const inline = { amount: limit, perMs: windowMs, kind };
-    return (this.#budget = (client ?? new Client()).budget(name, { inline }));
+    if (amount === undefined && kind === "bucket") {
+      throw invalid("kind", kind, "window or sliding, if limit is a function");
+    }
+    const agent = client ?? new Client();
+    const withAmount = (n: number): Budget =>
+      agent.budget(name, { inline: { amount: n, perMs, kind } });
+    return (this.#backend =
+      amount === undefined ? new Counter(withAmount, perMs) : withAmount(amount));
   }
 
-  /** The middleware's limit, unless a function computes that for each request. */
+  /** The middleware's limit, unless a function computes that. It compares hits with any value. */
   get #limit(): number | undefined {
-    return typeof this.#middleware?.limit === "number" ? this.#middleware.limit : undefined;
+    const { limit } = this.#middleware ?? {};
+    const n = typeof limit === "number" || typeof limit === "string" ? Number(limit) : NaN;
+    return Number.isNaN(n) ? undefined : Math.min(Math.max(0, Math.floor(n)), MAX_LIMIT);
+  }
+
+  get #aboveLimit(): number {
+    return (this.#limit ?? MAX_LIMIT) + 1;
   }
 
   /** Returns the hits for which the middleware reports the decision's remaining credits. */
@@ -150,9 +198,8 @@ export class LeasedStore {
 
   #hits(decision: Decision): Hits {
     const { allowed, retryAfterMs, resetMs } = decision;
-    const denied = this.#limit === undefined ? Number.MAX_SAFE_INTEGER : this.#limit + 1;
     return {
-      totalHits: allowed ? Math.max(1, this.#used(decision)) : denied,
+      totalHits: allowed ? Math.max(1, this.#used(decision)) : this.#aboveLimit,
       resetTime: timeAfter(retryAfterMs ?? resetMs ?? this.#middleware?.windowMs),
     };
   }

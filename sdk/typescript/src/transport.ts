@@ -1,15 +1,21 @@
-import { readFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 
 import { abortable } from "./abort.js";
+import type { Agents } from "./agents.js";
 import type { ApiResponse } from "./decision.js";
 import type { Endpoint } from "./endpoint.js";
-import { InvalidError, UnauthorizedError, UnavailableError } from "./errors.js";
-import { Exchange } from "./exchange.js";
+import { InvalidError, OverloadedError, UnavailableError } from "./errors.js";
+import type { Exchange } from "./exchange.js";
+import { connectionError, isTransient, mildest, outageError, responseError } from "./failure.js";
+import { OutageDetector } from "./outage.js";
 import { Queues } from "./queue.js";
+import { setDeadline } from "./timer.js";
 
 const FIRST_BACKOFF_MS = 50;
 const MAX_BACKOFF_MS = 1_000;
+/** How often a call past its deadline looks again for the cause, and for at least how long. */
+const RECHECK_MS = 20;
+const MIN_EXTENSION_MS = 1_000;
 
 /** One call of the HTTP API, and its retry policy. */
 export interface Call {
@@ -28,9 +34,20 @@ export interface Call {
   signal?: AbortSignal;
   /** The id to release in the background, if the call fails and its request may have arrived. */
   refundId?: string;
+  policy?: {
+    /** The caller fails open, so the agent should end a wait during an outage of the cluster. */
+    failOpen: boolean;
+    /** The caller or the budget may admit the call, so an ambiguous failure is worth a probe. */
+    mayFailOpen: boolean;
+    /** Is asked repeatedly during an established outage whether a waiting call ends. */
+    endsWait?: (error: UnavailableError) => boolean;
+  };
+  /** A settlement or a release, which is sent during an outage too. */
+  cleanup?: boolean;
 }
 
-type StartedCall = Call & { startedAt: number };
+/** A call whose clock runs. */
+export type StartedCall = Call & { startedAt: number };
 
 /** A response, and the exchange that received it. */
 export interface Result extends ApiResponse {
@@ -43,24 +60,30 @@ interface Progress {
   uncertain?: Exchange;
   /** The exchange that is in flight or has succeeded. */
   current?: Exchange;
+  /** Why the latest round failed. */
   failure?: UnavailableError;
+  /** Whether any request was written. */
+  sent?: boolean;
+  /** Whether another attempt could charge twice. */
+  final?: boolean;
 }
 
 /** Sends calls to the agents, with deadlines, retries and failover. */
 export class Transport {
   readonly queues = new Queues();
-  /** The endpoint that is tried first. It changes when that endpoint fails. */
-  #preferred = 0;
+  readonly outage: OutageDetector;
   #closed = false;
   readonly #inFlight = new Set<AbortController>();
   readonly #cleanups = new Set<Promise<unknown>>();
+  /** Until when a 503 for an unavailable cluster is not worth a backoff. */
+  #clusterDownUntil = 0;
 
   constructor(
-    private readonly endpoints: readonly Endpoint[],
-    private readonly timeoutMs: number,
-    private readonly retries: number,
-    private readonly credentials: { token?: string; tokenFile?: string },
-  ) {}
+    private readonly agents: Agents,
+    private readonly options: { timeoutMs: number; retries: number; outageAfterMs: number },
+  ) {
+    this.outage = new OutageDetector(() => agents.probeAll(), options.outageAfterMs);
+  }
 
   /** Returns a response whose status is below 500, or throws. */
   async call(call: Call): Promise<Result> {
@@ -76,7 +99,7 @@ export class Transport {
 
   /** Is like `call`, for a settlement or a release: `close` waits for it instead of aborting it. */
   finish(call: Call): Promise<Result> {
-    const result = this.#run({ ...call, queue: "finish" }, new AbortController());
+    const result = this.#run({ ...call, queue: "finish", cleanup: true }, new AbortController());
     const done = (): boolean => this.#cleanups.delete(cleanup);
     const cleanup = result.then(done, done);
     this.#cleanups.add(cleanup);
@@ -89,24 +112,30 @@ export class Transport {
     for (const controller of this.#inFlight) controller.abort(closedError());
     await new Promise(setImmediate); // the rejected calls start their cleanups
     await Promise.all(this.#cleanups);
-    for (const endpoint of this.endpoints) endpoint.close();
+    this.agents.close();
   }
 
-  async #run(call: Call, controller: AbortController): Promise<Result> {
-    call.signal?.throwIfAborted();
-    const startedAt = call.startedAt ?? performance.now();
-    const limitMs = (call.waitMs ?? 0) + this.timeoutMs;
+  /** Reports, after a pause, whether a waiting call should try again after an error. */
+  async keepWaiting(call: StartedCall, error: UnavailableError): Promise<boolean> {
+    if (!call.waitMs || !isTransient(error)) return false;
+    const established = error.outage === "agent" ? this.outage.established : error.outage;
+    if (established && call.policy?.endsWait?.(error)) return false;
+    if (performance.now() >= call.startedAt + call.waitMs) return false;
+    await this.outage.pause();
+    return true;
+  }
+
+  async #run(given: Call, controller: AbortController): Promise<Result> {
+    given.signal?.throwIfAborted();
+    const call = { ...given, startedAt: given.startedAt ?? performance.now() };
     const progress: Progress = {};
-    let finished = false;
-    const expire = (): void => {
-      if (finished) return;
-      if (progress.current) this.#demote(progress.current.endpoint);
-      const detail = `no response to ${call.path} within ${limitMs} ms`;
-      controller.abort(progress.failure ?? new UnavailableError("unavailable", detail));
-    };
-    // The immediate lets a response that arrived while the event loop was blocked win.
-    const timer = setTimeout(() => setImmediate(expire), startedAt + limitMs - performance.now());
-    const attempts = this.#inTurn({ ...call, startedAt }, progress, controller.signal);
+    const stopDeadline = this.#startDeadline(call, progress, controller);
+    const { mayFailOpen, endsWait } = call.policy ?? {};
+    const unwatch =
+      call.waitMs && endsWait && (mayFailOpen === true || !this.outage.reached)
+        ? this.outage.watch((error) => endsWait(error) && controller.abort(error))
+        : undefined;
+    const attempts = this.#inTurn(call, progress, controller.signal);
     try {
       return await abortable(abortable(attempts, controller.signal), call.signal);
     } catch (error) {
@@ -114,12 +143,53 @@ export class Transport {
       this.#abandon(call, progress);
       throw error;
     } finally {
-      finished = true;
-      clearTimeout(timer);
+      stopDeadline();
+      unwatch?.();
     }
   }
 
+  /**
+   * Aborts a call at its deadline. Only a whole timeout on the wire, without a response to any
+   * call, is an outage. A call that has lost time in this process is extended until that is known.
+   */
+  #startDeadline(call: StartedCall, progress: Progress, controller: AbortController): () => void {
+    const { timeoutMs } = this.options;
+    const { path, startedAt, waitMs = 0 } = call;
+    const deadline = startedAt + waitMs + timeoutMs;
+    let stopped = false;
+    const expire = (busy: boolean): void => {
+      if (stopped) return;
+      const { current, failure } = progress;
+      const now = performance.now();
+      const since = Math.max(startedAt + waitMs, current?.startedAt ?? 0);
+      const detail = `no response to ${path} within ${waitMs + timeoutMs} ms`;
+      const silent = current && !busy && now >= since + timeoutMs;
+      const exhausted = !silent && now >= deadline + Math.max(timeoutMs, MIN_EXTENSION_MS);
+      const congested = this.outage.respondedAt >= since || exhausted;
+      if (!failure && !congested && !silent) {
+        timer = setDeadline(RECHECK_MS, expire);
+        return;
+      }
+      if (current) this.agents.demote(current.endpoint);
+      if (congested) {
+        controller.abort(new OverloadedError(`${detail}: this process or the agent is busy`));
+        return;
+      }
+      const error = failure ?? outageError("agent", detail);
+      void this.#conclude(call, progress, error, since).then((reason) => controller.abort(reason));
+    };
+    let timer = setDeadline(deadline - performance.now(), expire);
+    return () => {
+      stopped = true;
+      clearTimeout(timer);
+    };
+  }
+
   async #inTurn(call: StartedCall, progress: Progress, signal: AbortSignal): Promise<Result> {
+    if (this.outage.down && !call.waitMs && !call.cleanup) {
+      const error = await this.outage.check(); // the calls in flight may hang
+      if (error) throw error;
+    }
     const waitMs = call.waitMs ? remainingWait(call) : undefined;
     // A call whose wait ends in this process still gets its decision from the agent.
     const leave =
@@ -133,32 +203,79 @@ export class Transport {
   }
 
   async #attempts(call: StartedCall, progress: Progress, signal: AbortSignal): Promise<Result> {
-    for (let round = 0; ; round++) {
-      for (const endpoint of this.#candidates(call, progress)) {
-        const result = await this.#attempt(call, endpoint, progress, signal);
-        if (!(result instanceof UnavailableError)) return result;
-        signal.throwIfAborted();
-        progress.current = undefined;
-        progress.failure = result;
-        this.#demote(endpoint);
-        if (progress.uncertain && call.retry === "never") throw result;
-        if (progress.uncertain && call.retry === "same-agent") break;
+    for (let retries = 0, clusterFailures = 0; ; ) {
+      const known = this.outage.down && !call.cleanup ? await this.outage.check() : undefined;
+      const result = known ?? (await this.#round(call, progress, signal));
+      if (!(result instanceof UnavailableError)) return result;
+      signal.throwIfAborted();
+      clusterFailures = result.outage === "cluster" ? clusterFailures + 1 : 0;
+      if (call.waitMs && !progress.final && isTransient(result)) {
+        if (!known) this.outage.failed(result);
+        // One 503 may come from an agent that is stopping, or that ignores X-Leased-On-Outage.
+        if (clusterFailures === 1 && remainingWait(call) > 1) continue;
+        if (await this.keepWaiting(call, result)) continue;
+        // The wait has timed out. If it had reached the agent, an interruption does not admit it.
+        if (result.outage !== "agent" || !progress.sent || this.outage.established) throw result;
+        throw outageError(undefined, result.message, result.cause);
       }
-      if (progress.failure && round >= this.retries) throw progress.failure;
-      const backoffMs = Math.min(FIRST_BACKOFF_MS * 2 ** round, MAX_BACKOFF_MS);
+      if (known) throw known;
+      const futile = clusterFailures > 0 && performance.now() < this.#clusterDownUntil;
+      if (progress.final || retries >= this.options.retries || (futile && !call.cleanup)) {
+        throw await this.#conclude(call, progress, result);
+      }
+      progress.failure = result;
+      const backoffMs = Math.min(FIRST_BACKOFF_MS * 2 ** retries++, MAX_BACKOFF_MS);
       await sleep(backoffMs * (0.5 + Math.random() / 2), undefined, { signal });
+      if (call.waitMs) progress.failure = undefined;
     }
   }
 
-  #candidates(call: Call, { uncertain }: Progress): readonly Endpoint[] {
-    const only = call.endpoint ?? (call.retry === "same-agent" ? uncertain?.endpoint : undefined);
-    if (only) return [only];
-    return [...this.endpoints.slice(this.#preferred), ...this.endpoints.slice(0, this.#preferred)];
+  /** Reports a call's last failure to the detector, and returns the error for the caller. */
+  async #conclude(
+    call: Call,
+    { uncertain }: Progress,
+    error: UnavailableError,
+    silentSince?: number,
+  ): Promise<UnavailableError> {
+    if (error.outage === "cluster") {
+      this.#clusterDownUntil = performance.now() + this.options.outageAfterMs;
+    }
+    if (error.outage !== "agent" || call.cleanup) return error;
+    // A lost response says nothing of the agent, and one silent agent nothing of the others.
+    const ambiguous = silentSince === undefined ? uncertain : this.agents.count > 1;
+    if (!ambiguous) this.outage.failed(error, silentSince);
+    else if (call.policy?.mayFailOpen || silentSince !== undefined) await this.outage.confirm(error);
+    return this.outage.down ? error : outageError(undefined, error.message, error.cause);
   }
 
-  #demote(endpoint: Endpoint): void {
-    if (this.endpoints[this.#preferred] !== endpoint) return;
-    this.#preferred = (this.#preferred + 1) % this.endpoints.length;
+  /** Tries each endpoint that may serve the call once. */
+  async #round(
+    call: StartedCall,
+    progress: Progress,
+    signal: AbortSignal,
+  ): Promise<Result | UnavailableError> {
+    const pinned = call.retry === "same-agent" ? progress.uncertain?.endpoint : undefined;
+    const only = call.endpoint ?? pinned;
+    let failure: UnavailableError | undefined;
+    for (const endpoint of only ? [only] : this.agents.inOrder()) {
+      let result = await this.#attempt(call, endpoint, progress, signal);
+      if (!(result instanceof UnavailableError)) return result;
+      signal.throwIfAborted();
+      progress.current = undefined;
+      this.agents.demote(endpoint);
+      if (call.waitMs && progress.uncertain?.endpoint === endpoint && result.outage === "agent") {
+        // An agent that has crashed has lost its queue, so the call can start again anywhere.
+        const crashed = (await this.agents.probe(endpoint))?.outage === "agent";
+        if (!crashed) result = outageError(undefined, result.message, result.cause);
+        else if (call.retry !== "any-agent") progress.uncertain = undefined;
+      }
+      failure = mildest(failure, result);
+      if (progress.uncertain && call.retry === "never") progress.final = true;
+      if (progress.uncertain && call.retry !== "any-agent") return result;
+    }
+    // If the agent that had the call is gone, the others are still to be tried.
+    if (only && !call.endpoint && this.agents.count > 1) return this.#round(call, progress, signal);
+    return failure ?? outageError("agent", "no endpoint");
   }
 
   /** Sends one request. It replaces stale pooled connections, of which there are finitely many. */
@@ -170,30 +287,32 @@ export class Transport {
   ): Promise<Result | UnavailableError> {
     for (;;) {
       signal.throwIfAborted();
-      const body = { ...call.body };
-      if (call.waitMs) body.timeout_ms = remainingWait(call);
-      // An endpoint that drops packets leaves time for the others.
-      const connectTimeoutMs = this.timeoutMs / this.endpoints.length;
-      const json = JSON.stringify(body);
-      const exchange = new Exchange(endpoint, call.path, this.#headers(), json, connectTimeoutMs);
+      const body = call.waitMs ? { ...call.body, timeout_ms: remainingWait(call) } : call.body;
+      const endOnOutage = Boolean(call.waitMs && call.policy?.failOpen);
+      const exchange = this.agents.post(endpoint, call.path, body, endOnOutage);
+      const repeated = progress.sent;
       progress.current = exchange;
       try {
         const response = await exchange.response;
-        if (progress.uncertain && call.refundId && [409, 410].includes(response.status)) {
-          throw new Error("the reservation ended with its first connection");
+        progress.sent = true;
+        const error = response.status < 500 ? undefined : responseError(response);
+        if (error?.outage !== "agent") this.outage.responded();
+        if (repeated && call.refundId && [409, 410].includes(response.status)) {
+          progress.final = true;
+          return outageError(undefined, "the reservation ended with its first connection");
         }
-        if (response.status < 500) return { ...response, exchange };
         // The cluster may have stored a durable reservation before the agent gave up.
-        if (call.retry === "any-agent") progress.uncertain = exchange;
-        const { code = "unavailable", detail = code } = response.body;
-        return new UnavailableError(code, detail);
+        if (error && call.retry === "any-agent") progress.uncertain = exchange;
+        return error ?? { ...response, exchange };
       } catch (cause) {
         exchange.close();
-        if (exchange.sent) progress.uncertain = exchange;
+        if (exchange.sent) [progress.uncertain, progress.sent] = [exchange, true];
         else if (exchange.reused) continue;
-        const { message, code } = cause as NodeJS.ErrnoException;
-        const detail = `${endpoint.url}: ${message || (code ?? "the request failed")}`;
-        return new UnavailableError("unavailable", detail, { cause });
+        const error = connectionError(endpoint.url, cause);
+        // An agent that responds to other calls, but accepts no connection, has a full backlog.
+        const timedOut = (cause as NodeJS.ErrnoException).code === "ETIMEDOUT";
+        const alive = this.agents.count === 1 && this.outage.respondedAt >= exchange.startedAt;
+        return timedOut && alive && !exchange.sent ? new OverloadedError(error.message) : error;
       }
     }
   }
@@ -213,23 +332,6 @@ export class Transport {
     const endpoint = local ? arrived.endpoint : undefined;
     const body = { id: call.refundId };
     this.finish({ path: "/v1/release", body, retry: "any-agent", endpoint }).then(close, close);
-  }
-
-  /** Reads the token file for each request, so that a rotated token takes effect at once. */
-  #headers(): Record<string, string> {
-    const headers = { "content-type": "application/json" };
-    const { tokenFile } = this.credentials;
-    let { token } = this.credentials;
-    try {
-      if (tokenFile !== undefined) token = readFileSync(tokenFile, "utf8");
-    } catch (cause) {
-      throw new UnauthorizedError("unauthenticated", `tokenFile: ${String(cause)}`, { cause });
-    }
-    if (!(token = token?.trim())) return headers;
-    if (/[^!-~]/.test(token)) {
-      throw new InvalidError("invalid", "token: must have only printable ASCII and no spaces");
-    }
-    return { ...headers, authorization: `Bearer ${token}` };
   }
 }
 

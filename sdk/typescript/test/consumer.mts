@@ -17,6 +17,7 @@ export const settled: boolean = await reservation.settle(message);
 export const fromUsage: boolean = await llm.reserve(1, (r) => r.settle(message.usage));
 export const aborted: boolean = await llm.slot({ timeoutMs: 1 }, (slot) => slot.signal.aborted);
 export const denial = (e: unknown): Decision | false => e instanceof DeniedError && e.decision;
+export const all: readonly Decision[] = (await client.decideAll([{ budget: llm }])).results;
 rateLimit({ store: new LeasedStore({ client, name: "web" }) });
 
 // @ts-expect-error A cost is a number or credits by metric.

@@ -13,6 +13,7 @@ import {
   deferred,
   eventually,
   fakeAgent,
+  faultProxy,
   HOUR_MS,
   hourly,
   listen,
@@ -94,12 +95,7 @@ test("a limit of 0 denies every request", async (t) => {
 });
 
 test("skipSuccessfulRequests counts only failures, in each of two limiters", async (t) => {
-  const name = uniqueName();
-  const options = (limit) => ({
-    store: newStore(t, { name }),
-    limit,
-    skipSuccessfulRequests: true,
-  });
+  const options = (limit) => ({ store: newStore(t), limit, skipSuccessfulRequests: true });
   const { statuses, hits, errors } = await serve(t, [options(2), options(3)]);
   for (let i = 0; i < 4; i++) {
     await eventually(() => statuses(200), [200]);
@@ -142,10 +138,95 @@ test("a budget's limit applies, whatever the middleware's is", async (t) => {
   }
 });
 
-test("a computed limit without a budget is an error", async (t) => {
-  const { statuses, errors } = await serve(t, { store: newStore(t), limit: () => 5 });
-  assert.deepEqual(await statuses(200), [500]);
-  assert.match(errors[0].message, /^limit: is "function"/);
+test("a limit may be a function or a string, with the headers of MemoryStore", async (t) => {
+  const byPlan = ({ query }) => (query.key === "paying" ? 3 : 1);
+  const paths = ["paying", "free", "paying", "free", "paying", "paying"].map((k) => `200?key=${k}`);
+  for (const limit of [byPlan, async (request) => String(byPlan(request)), "2"]) {
+    const seen = [];
+    for (const store of [undefined, newStore(t)]) {
+      const { get, errors } = await serve(t, { store, limit });
+      const responses = [];
+      for (const path of paths) responses.push(await get(path));
+      const header = (r, name) => r.headers.get(`x-ratelimit-${name}`);
+      seen.push(responses.map((r) => [r.status, header(r, "limit"), header(r, "remaining")]));
+      assert.deepEqual(errors, []);
+    }
+    assert.deepEqual(seen[1], seen[0]);
+  }
+});
+
+test("a limit function keeps the count when its value changes", async (t) => {
+  const limit = ({ query }) => query.limit;
+  const options = { store: newStore(t), limit, skipSuccessfulRequests: true };
+  const { statuses, hits, limiter } = await serve(t, options);
+  assert.deepEqual(await statuses("401?limit=5", "401?limit=2", "200?limit=3"), [401, 401, 200]);
+  await hits(2);
+  assert.deepEqual(await statuses("200?limit=2"), [429]);
+  await limiter.resetKey("ann");
+  await hits(0);
+});
+
+/** Starts an agent that counts requests, either for all amounts together or for each. */
+function countingAgent(t, counts, counterOf) {
+  return fakeAgent(t, ({ path, body: { limit: { amount } = {} } }, response) => {
+    const used = counts[counterOf(amount)] ?? 0;
+    if (used >= amount) return reply(response, 429, { code: "denied", limit: amount });
+    const count = (counts[counterOf(amount)] = used + Number(path === "/v1/check"));
+    reply(response, 200, { limit: amount, remaining: amount - count });
+  });
+}
+
+test("a limit function counts exactly beyond the store's ceilings", async (t) => {
+  const counts = { all: 70_140 };
+  const { url, requests } = await countingAgent(t, counts, () => "all");
+  const store = newStore(t, { client: connect(t, url) });
+  store.init({ windowMs: HOUR_MS, limit: () => 1 });
+  for (let n = 70_141; n < 70_150; n++) assert.equal((await store.increment("a")).totalHits, n);
+  assert.equal(requests.length, 9 + 2 * 2);
+});
+
+test("an agent with a count for each amount denies beyond the first ceiling", async (t) => {
+  const warnings = t.mock.method(process, "emitWarning", () => undefined);
+  const { url } = await countingAgent(t, { 256: 255 }, (amount) => amount);
+  const store = newStore(t, { client: connect(t, url) });
+  store.init({ windowMs: HOUR_MS, limit: () => 300 });
+  assert.equal((await store.increment("a")).totalHits, 256);
+  for (let i = 0; i < 2; i++) assert.ok((await store.increment("a")).totalHits > 300);
+  assert.equal(warnings.mock.callCount(), 1);
+});
+
+test("a limit that cannot be enforced is an error", async (t) => {
+  for (const [limit, kind, message] of [
+    ["many", "window", /^limit: is "many"/],
+    [() => 5, "bucket", /^kind: is "bucket"/],
+  ]) {
+    const { statuses, errors } = await serve(t, { store: newStore(t, { kind }), limit });
+    assert.deepEqual(await statuses(200), [500]);
+    assert.match(errors[0].message, message);
+  }
+});
+
+test("overload admits nothing, whatever fails open", async (t) => {
+  const { url } = await fakeAgent(t, (_, r) => reply(r, 503, { code: "overloaded" }));
+  const client = connect(t, url, { failOpen: true, retries: 0 });
+  for (const limit of [2, () => 2]) {
+    for (const passOnStoreError of [false, true]) {
+      const { get } = await serve(t, { store: newStore(t, { client }), limit, passOnStoreError });
+      const { status, headers } = await get();
+      assert.deepEqual([status, headers.has("retry-after")], [passOnStoreError ? 429 : 503, true]);
+    }
+  }
+});
+
+test("a key that is over its limit stays denied during an outage", async (t) => {
+  for (const limit of [1, () => 1]) {
+    const { url, server } = await faultProxy(t, agent.url, {});
+    const client = connect(t, url, { failOpen: true, retries: 0 });
+    const { statuses } = await serve(t, { store: newStore(t, { client }), limit });
+    assert.deepEqual(await statuses(200, 200), [200, 429]);
+    server.close().closeAllConnections();
+    assert.deepEqual(await statuses(200, "200?key=bob", "200?key=bob"), [429, 200, 200]);
+  }
 });
 
 test("an outage fails closed, unless the client or the middleware fails open", async (t) => {

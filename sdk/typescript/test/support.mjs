@@ -93,18 +93,18 @@ export async function eventually(read, expected) {
 
 export const queueDepth = (budget, n) => eventually(async () => (await budget.status()).waiting, n);
 
-/** Serves on a free port until the test ends, and returns the URL. */
-export async function listen(t, server) {
-  await once(server.listen(0, "127.0.0.1"), "listening");
+/** Serves on a Unix socket or a free port until the test ends, and returns the URL. */
+export async function listen(t, server, socket) {
+  await once(socket ? server.listen(socket) : server.listen(0, "127.0.0.1"), "listening");
   t.after(() => server.close().closeAllConnections());
-  return `http://127.0.0.1:${server.address().port}`;
+  return socket ? `unix://${socket}` : `http://127.0.0.1:${server.address().port}`;
 }
 
 /** Returns an endpoint that refuses connections. No other test can come to own it. */
 export const deadEndpoint = () => `unix://${join(tempDir(), "none.sock")}`;
 
 /** Starts a server that records requests, and passes each to `handle(request, response, n)`. */
-export async function fakeAgent(t, handle = (_, response) => reply(response)) {
+export async function fakeAgent(t, handle = (_, response) => reply(response), socket) {
   const requests = [];
   const server = http.createServer({ keepAliveTimeout: 0 }, async (message, response) => {
     const chunks = await message.toArray().catch(() => undefined);
@@ -113,7 +113,7 @@ export async function fakeAgent(t, handle = (_, response) => reply(response)) {
     const request = { path, headers, socket, body: JSON.parse(chunks.join("")) };
     await handle(request, response, requests.push(request));
   });
-  return { server, requests, url: await listen(t, server) };
+  return { server, requests, url: await listen(t, server, socket) };
 }
 
 export function reply(response, status = 200, body = {}) {

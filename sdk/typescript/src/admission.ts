@@ -1,0 +1,81 @@
+import type { Cost } from "./cost.js";
+import { type Decision, decisionOf } from "./decision.js";
+import { UnavailableError } from "./errors.js";
+import type { Emit } from "./events.js";
+import type { Charge, LocalDecisions } from "./fallback.js";
+import { type Context, send, type Session } from "./session.js";
+import type { Call, Result } from "./transport.js";
+
+/** One of the charges of a call. @internal */
+export interface Part extends Charge {
+  readonly session: Session;
+  readonly emit: Emit;
+  /** The account and the cost in the HTTP API. */
+  readonly body: Record<string, unknown> & { cost: Cost | undefined };
+}
+
+/** The decision on a call, and on each of its parts. @internal */
+export interface Outcome {
+  decision: Decision;
+  results: Decision[];
+  /** Undefined if no agent made the decision. */
+  result: Result | undefined;
+  /** Frees the slots that the outage policy has granted. */
+  release?: () => void;
+}
+
+/** Asks the agent for a decision, applies the outage policy, and reports the events. @internal */
+export async function admit(context: Context, parts: Part[], call: Call): Promise<Outcome> {
+  const { fallback, transport } = context;
+  const startedAt = performance.now();
+  let local: LocalDecisions | undefined;
+  const endsWait = (error: UnavailableError): boolean => {
+    if (local) return true;
+    const decisions = fallback.decide(parts, error);
+    // A wrong address must not hang for minutes.
+    if (!decisions) return !transport.outage.reached;
+    const { code, retryAfterMs } = deciding(decisions.results);
+    if (code !== "denied" && retryAfterMs === undefined) local = decisions;
+    return local !== undefined;
+  };
+  const mayFailOpen = parts.every((part) => fallback.mayAdmit(part));
+  const failOpen = parts.every((part) => part.failOpen);
+  const sessions = parts.map((part) => part.session);
+  if (call.waitMs) for (const { emit, cost } of parts) emit({ type: "wait", cost });
+  let outcome: Outcome;
+  try {
+    const policy = { failOpen, mayFailOpen, endsWait };
+    const result = await send(transport, sessions, { ...call, startedAt, policy });
+    const bodies = result.body.results ?? [result.body];
+    parts.forEach((part, i) => fallback.record(part, bodies[i] ?? {}, startedAt));
+    const results = bodies.map((body) => decisionOf({ body, headers: {} }));
+    local?.release();
+    outcome = { decision: decisionOf(result), results, result };
+  } catch (error) {
+    // The signal's reason may be the error of another call.
+    if (!(error instanceof UnavailableError) || call.signal?.aborted) {
+      local?.release();
+      throw error;
+    }
+    for (const { emit } of parts) emit({ type: "unavailable", error });
+    local ??= fallback.decide(parts, error);
+    if (!local) throw error;
+    // Only a slot or a reservation has a holder that releases it.
+    if (!call.body.hold) local.release();
+    outcome = { ...local, decision: deciding(local.results), result: undefined };
+  }
+  const { decision } = outcome;
+  const type = decision.allowed ? "allowed" : "denied";
+  const waitedMs = performance.now() - startedAt;
+  for (const { emit, cost } of parts) emit({ type, cost, decision, waitedMs });
+  return outcome;
+}
+
+/** Returns the denial with the longest wait, or else a decision that failed open. */
+function deciding(decisions: Decision[]): Decision {
+  const rank = ({ allowed, failedOpen, code, retryAfterMs }: Decision): number => {
+    if (allowed) return failedOpen ? -2 : -3;
+    return retryAfterMs ?? (code === "blocked" || code === "too_large" ? Infinity : -1);
+  };
+  return decisions.reduce((a, b) => (rank(b) > rank(a) ? b : a));
+}

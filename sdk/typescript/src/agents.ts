@@ -1,0 +1,119 @@
+import { readFileSync } from "node:fs";
+
+import type { Endpoint } from "./endpoint.js";
+import {
+  InvalidError,
+  OverloadedError,
+  UnauthorizedError,
+  type UnavailableError,
+} from "./errors.js";
+import { Exchange } from "./exchange.js";
+import { connectionError, isExhausted, mildest, responseError } from "./failure.js";
+import { setDeadline } from "./timer.js";
+
+/** A longer `timeoutMs` does not delay the detection of an agent that hangs. */
+const MAX_PROBE_TIMEOUT_MS = 10_000;
+const JSON_HEADERS = { "content-type": "application/json" };
+
+/** The endpoints of a client in order of preference, and the credentials for them. */
+export class Agents {
+  /** The endpoint that is tried first. It changes when that endpoint fails. */
+  #preferred = 0;
+  /** The token that was read last. Probes use it, because they must not fail for a local reason. */
+  #authorization: Record<string, string> = {};
+
+  constructor(
+    private readonly endpoints: readonly Endpoint[],
+    private readonly timeoutMs: number,
+    private readonly credentials: { token?: string; tokenFile?: string },
+  ) {}
+
+  get count(): number {
+    return this.endpoints.length;
+  }
+
+  /** Returns the endpoints, starting with the preferred one. */
+  inOrder(): Endpoint[] {
+    return [...this.endpoints.slice(this.#preferred), ...this.endpoints.slice(0, this.#preferred)];
+  }
+
+  /** Prefers the next endpoint to one that has failed. */
+  demote(endpoint: Endpoint): void {
+    if (this.endpoints[this.#preferred] !== endpoint) return;
+    this.#preferred = (this.#preferred + 1) % this.count;
+  }
+
+  /** Starts a request. With `endOnOutage`, the agent ends a wait if the cluster is down. */
+  post(endpoint: Endpoint, path: string, body: object, endOnOutage: boolean): Exchange {
+    this.#authorization = this.#readToken();
+    const headers: Record<string, string> = { ...JSON_HEADERS, ...this.#authorization };
+    if (endOnOutage) headers["x-leased-on-outage"] = "fail";
+    // An endpoint that drops packets leaves time for the others.
+    return new Exchange(endpoint, path, headers, JSON.stringify(body), this.timeoutMs / this.count);
+  }
+
+  /** Probes every endpoint at once, and resolves with undefined as soon as one responds. */
+  probeAll(): Promise<UnavailableError | undefined> {
+    return new Promise((resolve) => {
+      let failure: UnavailableError | undefined;
+      const probes = this.endpoints.map(async (endpoint) => {
+        const error = await this.probe(endpoint);
+        if (error) {
+          failure = mildest(failure, error);
+          this.demote(endpoint);
+        } else resolve(undefined);
+      });
+      void Promise.all(probes).then(() => resolve(failure));
+    });
+  }
+
+  /**
+   * Returns why an agent does not respond, or undefined if it does. The request is invalid, so the
+   * agent rejects it without the cluster. A probe does not keep the process alive.
+   */
+  async probe(endpoint: Endpoint): Promise<UnavailableError | undefined> {
+    const timeoutMs = Math.min(this.timeoutMs, MAX_PROBE_TIMEOUT_MS);
+    const headers = { ...JSON_HEADERS, ...this.#authorization };
+    for (;;) {
+      const exchange = new Exchange(endpoint, "/v1/peek", headers, "{}", timeoutMs);
+      exchange.unref();
+      const timer = setDeadline(timeoutMs, (busy) => {
+        const detail = `no response within ${timeoutMs} ms`;
+        exchange.close(busy ? new OverloadedError(detail) : new Error(detail));
+      }).unref();
+      try {
+        const response = await exchange.response;
+        const error = response.status < 500 ? undefined : responseError(response);
+        return error?.outage === "agent" ? error : undefined;
+      } catch (cause) {
+        exchange.close();
+        if (exchange.sent || !exchange.reused) return connectionError(endpoint.url, cause);
+      } finally {
+        clearTimeout(timer);
+      }
+    }
+  }
+
+  /** Closes all connections. */
+  close(): void {
+    for (const endpoint of this.endpoints) endpoint.close();
+  }
+
+  /** Reads the token file for each request, so that a rotated token takes effect at once. */
+  #readToken(): Record<string, string> {
+    const { tokenFile } = this.credentials;
+    let { token } = this.credentials;
+    try {
+      if (tokenFile !== undefined) token = readFileSync(tokenFile, "utf8");
+    } catch (cause) {
+      const detail = `tokenFile: ${String(cause)}`;
+      if (isExhausted(cause)) throw new OverloadedError(detail, { cause });
+      throw new UnauthorizedError("unauthenticated", detail, { cause });
+    }
+    if (!(token = token?.trim())) return {};
+    if (/[^!-~]/.test(token)) {
+      throw new InvalidError("invalid", "token: must have only printable ASCII and no spaces");
+    }
+    return { authorization: `Bearer ${token}` };
+  }
+}

@@ -1,0 +1,119 @@
+import type { Budget } from "./budget.js";
+import type { Decision } from "./decision.js";
+import { OverloadedError, UnavailableError } from "./errors.js";
+import { Table } from "./table.js";
+
+/** An agent leases credits ahead only if 512 are left, so a count this near a limit is exact. */
+const HEADROOM = 256;
+/** A key whose count outruns this many ceilings within one call is rejected as overload. */
+const MAX_RAISES = 16;
+/** How far above a ceiling a peek looks for the count. */
+const PEEK_FACTOR = 1_024;
+
+/** The requests of a key in its window. */
+export interface Count {
+  count: number;
+  resetMs: number | undefined;
+}
+
+/**
+ * Counts requests for a caller that compares the count with a limit itself. Inline limits of one
+ * name and period share their count, so the counter charges each request against a ceiling a little
+ * above the count, and raises the ceiling when the key reaches it.
+ */
+export class Counter {
+  /** The latest count of each key. A key that is missing here costs at most a denial and a peek. */
+  readonly #latest = new Table<{ count: number; ceiling: number; endsAt: number }>();
+  #warned = false;
+
+  constructor(
+    private readonly withAmount: (amount: number) => Budget,
+    private readonly perMs: number,
+  ) {}
+
+  /** Counts a request by calling `charge`, which must charge nothing if it is denied. */
+  async increment(key: string, charge: (budget: Budget) => Promise<Decision>): Promise<Count> {
+    let ceiling = this.#recall(key)?.ceiling ?? HEADROOM;
+    for (let raises = 0, contradictions = 0; raises < MAX_RAISES; raises++) {
+      const decision = await charge(this.withAmount(ceiling));
+      if (decision.allowed) return this.#remember(key, ceiling, decision);
+      const resetMs = decision.retryAfterMs ?? decision.resetMs ?? this.perMs;
+      if (decision.code !== "denied" || (decision.limit ?? ceiling) !== ceiling) {
+        // An operator has blocked the key, or overridden its limit.
+        return { count: Number.MAX_SAFE_INTEGER, resetMs };
+      }
+      const count = await this.#countAfterDenial(key, ceiling);
+      if (count >= ceiling) ceiling = ceilingFor(count);
+      else if (++contradictions > 1) {
+        // The window cannot have ended twice, so this agent has a separate count for each amount.
+        this.#warnOfSeparateCounts();
+        return { count: Number.MAX_SAFE_INTEGER, resetMs };
+      }
+    }
+    throw new OverloadedError(`the count of a key passed ${MAX_RAISES} ceilings during one request`);
+  }
+
+  /** Notes a refund, which the caller makes. */
+  decrement(key: string): void {
+    const latest = this.#recall(key);
+    if (latest && latest.count > 0) latest.count--;
+  }
+
+  /** Returns a key's count. */
+  async get(key: string): Promise<Count> {
+    return this.#peek(key, this.#recall(key)?.ceiling ?? HEADROOM);
+  }
+
+  /** Cancels a key's usage. */
+  async reset({ key }: { key: string }): Promise<void> {
+    await this.withAmount(this.#recall(key)?.ceiling ?? HEADROOM).reset({ key });
+    this.#latest.delete(key);
+  }
+
+  async #peek(key: string, ceiling: number): Promise<Count> {
+    const decision = await this.withAmount(ceiling * PEEK_FACTOR).peek(undefined, { key });
+    const { limit = 0, remaining = 0, resetMs } = decision;
+    return { count: Math.max(0, limit - remaining), resetMs };
+  }
+
+  async #countAfterDenial(key: string, ceiling: number): Promise<number> {
+    try {
+      return (await this.#peek(key, ceiling)).count;
+    } catch (error) {
+      if (!(error instanceof UnavailableError) || !error.outage) throw error;
+      return ceiling; // the next charge follows the outage policy
+    }
+  }
+
+  #warnOfSeparateCounts(): void {
+    if (this.#warned) return;
+    this.#warned = true;
+    const warning = `a limit function needs a newer agent to allow more than ${HEADROOM} requests`;
+    process.emitWarning(warning, "LeasedWarning");
+  }
+
+  #recall(key: string): { count: number; ceiling: number; endsAt: number } | undefined {
+    const latest = this.#latest.get(key);
+    return latest && latest.endsAt > performance.now() ? latest : undefined;
+  }
+
+  #remember(key: string, ceiling: number, decision: Decision): Count {
+    const { limit = ceiling, remaining, resetMs = this.perMs, failedOpen, shadowed } = decision;
+    if (shadowed) return { count: 1, resetMs };
+    const now = performance.now();
+    if (failedOpen || remaining === undefined) {
+      // The count stands still during an outage, so a key that was over its limit stays denied.
+      const { count = 1, endsAt = now + this.perMs } = this.#recall(key) ?? {};
+      return { count: Math.max(1, count), resetMs: endsAt - now };
+    }
+    const count = Math.max(1, limit - remaining);
+    // Only a denial raises the ceiling. The count of a sliding window also falls.
+    const next = Math.min(ceiling, ceilingFor(count));
+    this.#latest.set(key, { count, ceiling: next, endsAt: now + resetMs });
+    return { count, resetMs };
+  }
+}
+
+function ceilingFor(count: number): number {
+  return (Math.floor(count / HEADROOM) + 1) * HEADROOM;
+}

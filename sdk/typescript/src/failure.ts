@@ -1,0 +1,62 @@
+import { closeSync, openSync } from "node:fs";
+import { devNull } from "node:os";
+
+import type { ApiResponse } from "./decision.js";
+import { OverloadedError, UnavailableError } from "./errors.js";
+
+/** The errors of a host that is out of descriptors, memory or ports, or has a full backlog. */
+const EXHAUSTED = ["EMFILE", "ENFILE", "ENOBUFS", "ENOMEM", "EAGAIN", "EADDRNOTAVAIL"];
+
+/** Returns an error that says who is down. */
+export function outageError(
+  outage: UnavailableError["outage"],
+  detail: string,
+  cause?: unknown,
+): UnavailableError {
+  const options = cause === undefined ? undefined : { cause };
+  return Object.assign(new UnavailableError("unavailable", detail, options), { outage });
+}
+
+/** Returns the error for a response with a 5xx status. */
+export function responseError({ body }: ApiResponse): UnavailableError {
+  const { code = "unavailable", detail = code } = body;
+  if (code === "overloaded") return new OverloadedError(detail);
+  const stopping = /shutting down|context canceled|service is closed/.test(detail);
+  const outage: UnavailableError["outage"] = stopping ? "agent" : "cluster";
+  return Object.assign(new UnavailableError(code, detail), { outage });
+}
+
+/** Returns the error for a request that got no response of the API. */
+export function connectionError(url: string, cause: unknown): UnavailableError {
+  if (cause instanceof OverloadedError) return cause;
+  const { message, code } = cause as NodeJS.ErrnoException;
+  const detail = `${url}: ${message || (code ?? "the request failed")}`;
+  if (isExhausted(cause)) return new OverloadedError(detail, { cause });
+  return outageError("agent", detail, cause);
+}
+
+/** Reports whether a system call failed for lack of a resource. */
+export function isExhausted(error: unknown): boolean {
+  if (error instanceof AggregateError) return error.errors.some(isExhausted);
+  const { code = "", syscall, address } = error as NodeJS.ErrnoException & { address?: string };
+  if (code === "EADDRNOTAVAIL" && address?.includes(":")) return false; // a host without IPv6
+  if (syscall !== "getaddrinfo") return EXHAUSTED.includes(code);
+  // Without a descriptor, a resolver reports that the name does not exist.
+  try {
+    closeSync(openSync(devNull, "r"));
+    return EXHAUSTED.includes(code);
+  } catch (cause) {
+    return isExhausted(cause);
+  }
+}
+
+/** Reports whether a waiting call outlasts an error: an interruption, or a lack of descriptors. */
+export function isTransient(error: UnavailableError): boolean {
+  return error.outage !== undefined || (error.cause !== undefined && isExhausted(error.cause));
+}
+
+/** Of the errors of two endpoints, returns the one that rules out more of an outage. */
+export function mildest(a: UnavailableError | undefined, b: UnavailableError): UnavailableError {
+  const order = [undefined, "cluster", "agent"];
+  return a && order.indexOf(a.outage) < order.indexOf(b.outage) ? a : b;
+}

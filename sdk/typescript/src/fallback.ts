@@ -1,0 +1,201 @@
+import type { Cost, Metrics } from "./cost.js";
+import { type Body, type Decision, decisionOf } from "./decision.js";
+import { OverloadedError, type UnavailableError } from "./errors.js";
+import { Table } from "./table.js";
+
+/** How long a denial without a retry time holds. It equals the agent's `Retry-After`. */
+const DEFAULT_RETRY_MS = 1_000;
+const CLOSED: Policy = { policy: "closed" };
+const SHADOW: Policy = { policy: "shadow" };
+
+/** What a budget does in an outage, as in a response's `on_outage`. */
+export interface Policy {
+  policy: "closed" | "open" | "shadow" | "share";
+  /** One client's share of each limit, for each key. */
+  limits?: readonly { metric: string; amount: number; per_ms: number; slots?: boolean }[];
+}
+
+/** The decisions on the charges of one call. */
+export interface LocalDecisions {
+  results: Decision[];
+  /** Frees the slots of a share. It is idempotent. */
+  release: () => void;
+}
+
+/** What a charge has taken from a share. */
+interface Debit {
+  usage: { used: number };
+  credits: number;
+  slots: boolean;
+}
+
+/** What a budget that is declared in code says about an outage. */
+export interface DeclaredPolicy extends Policy {
+  /** The metrics whose amount is 0. */
+  blocked: readonly string[];
+  weights: Readonly<Record<string, Metrics>>;
+}
+
+/** One cost for one account. */
+export interface Charge {
+  readonly budget: string;
+  /** Identifies the budget, which `budget` does not for an inline limit. */
+  readonly budgetId: string;
+  /** Identifies the budget and the key. */
+  readonly accountId: string;
+  readonly cost: Cost | undefined;
+  readonly failOpen: boolean;
+  readonly declared: DeclaredPolicy | undefined;
+}
+
+interface Denial {
+  body: Body;
+  cost: Cost | undefined;
+  receivedAt: number;
+  endsAt: number;
+}
+
+/**
+ * Decides requests that no agent can, from what the agents said before: see docs/outages.md. Its
+ * tables are bounded, and blocks have their own, so that a flood of denials cannot evict them.
+ */
+export class Fallback {
+  readonly #policies = new Table<Policy>();
+  readonly #denials = new Map(
+    ["blocked", "too_large", "denied"].map((code) => [code, new Table<Denial>()]),
+  );
+  /** The slots in use of each share, or its usage in a fixed window. */
+  readonly #shares = new Table<{ used: number; endsAt: number }>();
+
+  /** Remembers an agent's decision on a request that began at `startedAt`. */
+  record(charge: Charge, body: Body, startedAt: number): void {
+    const { budgetId, accountId, cost } = charge;
+    if (body.allowed || body.on_outage || body.code === "denied") {
+      this.#policies.set(budgetId, body.on_outage ?? (body.shadowed ? SHADOW : CLOSED));
+    }
+    if (body.failed_open) return;
+    for (const [code, table] of this.#denials) {
+      const known = table.get(accountId);
+      if (code === body.code) {
+        const receivedAt = performance.now();
+        const holdsMs = body.retry_after_ms ?? (code === "denied" ? DEFAULT_RETRY_MS : Infinity);
+        table.set(accountId, { body, cost, receivedAt, endsAt: receivedAt + holdsMs });
+      } else if (known && known.receivedAt <= startedAt && covers(known, cost)) {
+        // The response to an earlier request may have been decided before the denial.
+        if (body.allowed || body.code === "denied") table.delete(accountId);
+      }
+    }
+  }
+
+  /** Forgets the denial of an account that was reset. */
+  reset(accountId: string): void {
+    this.#denials.get("denied")?.delete(accountId);
+  }
+
+  /** Reports whether an outage could admit a charge. */
+  mayAdmit(charge: Charge): boolean {
+    return charge.failOpen || this.#policy(charge).policy !== "closed";
+  }
+
+  /**
+   * Returns a decision for each charge, or undefined if the error stands. Shares are charged only
+   * if every decision allows.
+   */
+  decide(charges: readonly Charge[], error: UnavailableError): LocalDecisions | undefined {
+    const debits: Debit[] = [];
+    const bodies = charges.map((charge) => this.#decide(charge, error, debits));
+    if (!bodies.every((body) => body?.allowed)) {
+      for (const { usage, credits } of debits.splice(0)) usage.used -= credits;
+      if (!bodies.some((body) => body?.allowed === false)) return undefined;
+    }
+    const results = bodies.map((known) => {
+      const body = known ?? { allowed: false, code: error.code, detail: error.message };
+      const seconds = body.retry_after_ms && String(Math.ceil(body.retry_after_ms / 1_000));
+      return decisionOf({ body, headers: seconds ? { "retry-after": seconds } : {} });
+    });
+    const release = (): void => {
+      for (const { usage, credits, slots } of debits.splice(0)) if (slots) usage.used -= credits;
+    };
+    return { results, release };
+  }
+
+  #policy({ budgetId, declared }: Charge): Policy {
+    return this.#policies.get(budgetId) ?? declared ?? CLOSED;
+  }
+
+  #decide(charge: Charge, error: UnavailableError, debits: Debit[]): Body | undefined {
+    const { policy, limits = [] } = this.#policy(charge);
+    const detail = error.message;
+    const denial = error instanceof OverloadedError ? undefined : this.#knownDenial(charge);
+    if (denial) return denial;
+    if (policy === "shadow") return { allowed: true, shadowed: true, detail };
+    const open = { allowed: true, failed_open: true, detail };
+    if (error.outage && charge.failOpen) return open;
+    // An agent that responds has applied the budget's policy itself.
+    if (error.outage !== "agent") return undefined;
+    if (policy === "open") return open;
+    // The weights of a budget that is not declared here are unknown, and so is such a cost.
+    const measurable = limits.some(({ metric }) => creditsOf(charge, metric) !== undefined);
+    if (policy !== "share" || !measurable) return undefined;
+    return this.#chargeShare(charge, limits, debits) ?? open;
+  }
+
+  #knownDenial(charge: Charge): Body | undefined {
+    const now = performance.now();
+    for (const table of this.#denials.values()) {
+      const known = table.get(charge.accountId);
+      if (!known || known.endsAt <= now || !covers(known, charge.cost)) continue;
+      const { body, receivedAt } = known;
+      const left = (ms?: number): number | undefined =>
+        ms === undefined ? undefined : Math.max(0, Math.ceil(receivedAt + ms - now));
+      return { ...body, retry_after_ms: left(body.retry_after_ms), reset_ms: left(body.reset_ms) };
+    }
+    const { budget, declared } = charge;
+    if (this.#policy(charge) !== declared || declared.policy === "shadow") return undefined;
+    const metric = declared.blocked.find((name) => creditsOf(charge, name));
+    if (metric === undefined) return undefined;
+    const detail = `budget "${budget}": the declared limit on ${metric} is 0`;
+    return { allowed: false, code: "blocked", detail, budget, metric, limit: 0, remaining: 0 };
+  }
+
+  /** Charges each share, and returns the denial if one has too few credits. */
+  #chargeShare(charge: Charge, limits: Policy["limits"] = [], debits: Debit[]): Body | undefined {
+    const now = performance.now();
+    for (const [i, { metric, amount, per_ms, slots = false }] of limits.entries()) {
+      const id = `${i}${charge.accountId}`;
+      let usage = this.#shares.get(id);
+      if (!usage || (!slots && usage.endsAt <= now)) usage = { used: 0, endsAt: now + per_ms };
+      this.#shares.set(id, usage);
+      const credits = creditsOf(charge, metric) ?? 0;
+      const remaining = Math.max(0, amount - usage.used);
+      if (credits > remaining) {
+        const { budget } = charge;
+        const detail = `budget "${budget}": the outage share of ${metric} has ${remaining} left`;
+        const reset_ms = slots ? undefined : Math.ceil(usage.endsAt - now);
+        const quota = { budget, metric, limit: amount, remaining, reset_ms };
+        return { allowed: false, code: "denied", detail, ...quota, retry_after_ms: reset_ms };
+      }
+      usage.used += credits;
+      debits.push({ usage, credits, slots });
+    }
+    return undefined;
+  }
+}
+
+/** Returns what a charge draws on a metric, or undefined if its cost does not say. */
+function creditsOf({ cost = 1, declared }: Charge, metric: string): number | undefined {
+  if (typeof cost === "number") return cost;
+  const weights = declared?.weights[metric];
+  if (!weights) return cost[metric];
+  return Object.entries(weights).reduce((sum, [name, w]) => sum + w * (cost[name] ?? 0), 0);
+}
+
+/** Reports whether a denial applies to a cost too. A smaller cost may be within the limit. */
+function covers({ body, cost: denied = 1 }: Denial, cost: Cost = 1): boolean {
+  const of = (c: Cost, name: string): number => (typeof c === "number" ? c : (c[name] ?? 0));
+  const all = [denied, cost].flatMap((c) => (typeof c === "number" ? [] : Object.keys(c)));
+  const names = all.length === 0 ? [""] : all.filter((name) => name === body.metric);
+  const compared = names.length > 0 ? names : all;
+  if (body.code === "blocked") return compared.some((name) => of(cost, name) > 0);
+  return compared.every((name) => of(cost, name) >= of(denied, name));
+}

@@ -1,0 +1,123 @@
+import { setTimeout as sleep } from "node:timers/promises";
+
+import type { UnavailableError } from "./errors.js";
+import { within } from "./timer.js";
+
+/** The least time between the starts of two probes, and between two attempts of a waiting call. */
+const PROBE_INTERVAL_MS = 100;
+/** How long calls wait for a new probe, so that the first call after a recovery succeeds. */
+const PROBE_WAIT_MS = 500;
+/** The same after a timeout, when the probe will probably time out too. */
+const PROBE_WAIT_AFTER_TIMEOUT_MS = 100;
+/** A waiting call gets no response from a healthy agent either, so this much silence is probed. */
+const MAX_SILENCE_MS = 1_000;
+
+/** Resolves with undefined if an agent responds, and otherwise with the reason. */
+export type Probe = () => Promise<UnavailableError | undefined>;
+
+/**
+ * The circuit breaker of a client: it remembers whether any agent responds. Only an error whose
+ * `outage` is `agent` opens it, and any response closes it. Probes are started by calls, one at a
+ * time, so an idle client has no timer. `Transport` reports to it, and `Fallback` decides the calls
+ * that it rejects.
+ */
+export class OutageDetector {
+  /** When an agent last responded, on the clock of `performance.now`. */
+  respondedAt = -Infinity;
+  #outage: { since: number; error: UnavailableError; timedOut: boolean } | undefined;
+  #probing: Promise<void> | undefined;
+  #probedAt = -Infinity;
+  #pause: Promise<void> | undefined;
+  /** One entry for each pending call, in order of arrival. */
+  readonly #watchers = new Set<(error: UnavailableError) => void>();
+  #watchTimer: NodeJS.Timeout | undefined;
+
+  constructor(
+    private readonly probe: Probe,
+    private readonly outageAfterMs: number,
+  ) {}
+
+  /** Whether an agent has ever responded. */
+  get reached(): boolean {
+    return this.respondedAt > -Infinity;
+  }
+
+  /** Whether calls that do not wait are in an outage. */
+  get down(): boolean {
+    return this.#outage !== undefined;
+  }
+
+  /** Whether the interruption has lasted long enough to be an outage for waiting calls too. */
+  get established(): boolean {
+    return performance.now() - (this.#outage?.since ?? Infinity) >= this.outageAfterMs;
+  }
+
+  /** Records a response of the API. */
+  responded(): void {
+    this.respondedAt = performance.now();
+    this.#outage = undefined;
+  }
+
+  /** Records that the agents have failed since an instant, unless one has responded since then. */
+  failed(error: UnavailableError, since = performance.now()): void {
+    if (error.outage !== "agent" || this.respondedAt >= since) return;
+    const timedOut = performance.now() - since > PROBE_WAIT_MS;
+    this.#outage = { since: Math.min(since, this.#outage?.since ?? since), error, timedOut };
+  }
+
+  /** Is `failed` for an error that does not show whether every agent is down. It probes first. */
+  async confirm(error: UnavailableError): Promise<void> {
+    const since = performance.now();
+    await within(PROBE_WAIT_MS, this.#startProbe());
+    this.failed(error, since);
+  }
+
+  /** Returns the error of the current outage, if there is one, and probes for its end. */
+  async check(): Promise<UnavailableError | undefined> {
+    if (this.#outage && performance.now() - this.#probedAt >= PROBE_INTERVAL_MS) {
+      void this.#startProbe();
+    }
+    if (this.#outage && this.#probing) {
+      const waitMs = this.#outage.timedOut ? PROBE_WAIT_AFTER_TIMEOUT_MS : PROBE_WAIT_MS;
+      await within(this.#probedAt + waitMs - performance.now(), this.#probing);
+    }
+    return this.#outage?.error;
+  }
+
+  /** Delays a waiting call's next attempt. Calls share the timer, so they keep their order. */
+  pause(): Promise<void> {
+    return (this.#pause ??= sleep(PROBE_INTERVAL_MS).then(() => (this.#pause = undefined)));
+  }
+
+  /** Calls a function repeatedly during an established outage, until the result is called. */
+  watch(onOutage: (error: UnavailableError) => void): () => void {
+    this.#watchers.add(onOutage);
+    if (!this.#watchTimer) {
+      const startedAt = performance.now();
+      this.#watchTimer = setInterval(() => void this.#poll(startedAt), PROBE_INTERVAL_MS).unref();
+    }
+    return () => {
+      this.#watchers.delete(onOutage);
+      if (this.#watchers.size > 0) return;
+      clearInterval(this.#watchTimer);
+      this.#watchTimer = undefined;
+    };
+  }
+
+  async #poll(startedAt: number): Promise<void> {
+    const silentMs = performance.now() - Math.max(startedAt, this.respondedAt);
+    if (!this.down && silentMs >= MAX_SILENCE_MS) void this.#startProbe();
+    const error = await this.check();
+    if (error && this.established) for (const onOutage of this.#watchers) onOutage(error);
+  }
+
+  #startProbe(): Promise<void> {
+    if (this.#probing) return this.#probing;
+    const startedAt = (this.#probedAt = performance.now());
+    return (this.#probing = this.probe().then((error) => {
+      this.#probing = undefined;
+      if (error) this.failed(error, startedAt);
+      else this.responded();
+    }));
+  }
+}

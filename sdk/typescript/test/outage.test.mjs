@@ -1,0 +1,257 @@
+// The outage policy, against scripted agents.
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import { join } from "node:path";
+import { describe, test } from "node:test";
+
+import { BlockedError, OverloadedError, UnavailableError } from "leased";
+
+import {
+  connect,
+  deadEndpoint,
+  eventually,
+  fakeAgent,
+  HOUR_MS,
+  hourly,
+  LONG_MS,
+  reply,
+  run,
+  tempDir,
+} from "./support.mjs";
+
+const isProbe = ({ path, body }) => path === "/v1/peek" && body.budget === undefined;
+const isOutage = (error) => error instanceof UnavailableError && error.code === "unavailable";
+const denial = { code: "denied", retry_after_ms: HOUR_MS };
+const share = (amount, more) => ({
+  on_outage: { policy: "share", limits: [{ metric: "requests", amount, per_ms: HOUR_MS, ...more }] },
+});
+
+/** Starts an agent that can be stopped and restarted, and a client of it. */
+async function setUp(t, handle, options) {
+  const socket = join(tempDir(), "agent.sock");
+  const agent = { handle, hung: false };
+  const serve = (request, response) => {
+    if (agent.hung) return undefined;
+    if (isProbe(request)) return reply(response, 400, { code: "invalid" });
+    return agent.handle ? agent.handle(request, response) : reply(response);
+  };
+  const { server, requests, url } = await fakeAgent(t, serve, socket);
+  const client = connect(t, url, { retries: 0, ...options });
+  return Object.assign(agent, {
+    url,
+    client,
+    api: client.budget("api"),
+    calls: () => requests.filter((request) => !isProbe(request)),
+    stop: () => server.close().closeAllConnections(),
+    start: () => once(server.listen(socket), "listening"),
+  });
+}
+
+/** Returns how each of a series of decisions ends. */
+async function outcomes(budget, ...keys) {
+  const result = [];
+  for (const key of keys) {
+    const d = await budget.decide(1, { key }).catch((error) => error);
+    result.push(d.code ?? (d.failedOpen ? "open" : d.shadowed ? "shadow" : "allowed"));
+  }
+  return result;
+}
+
+// These block the event loop or depend on it, so they do not run beside the others.
+describe("overload", () => {
+  test("calls that time out in the client's queue do not fail open", async (t) => {
+    const slow = (_, response) => setImmediate(() => reply(response, 429, denial));
+    const { api } = await setUp(t, slow, { failOpen: true, timeoutMs: 200 });
+    const calls = Array.from({ length: 400 }, () => api.decide().catch((error) => error));
+    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 320);
+    const results = await Promise.all(calls);
+    assert.ok(results.every((r) => r instanceof OverloadedError || r.allowed === false));
+    assert.ok(results.some((r) => r instanceof OverloadedError));
+  });
+
+  test("a lack of descriptors does not fail open", async (t) => {
+    const { url } = await setUp(t);
+    const code = `const api = new (require("leased").Client)({ endpoints: "${url}", retries: 0 })
+        .budget("api", { failOpen: true });
+      const { log } = console, files = (process.stdout, []);
+      try { for (;;) files.push(fs.openSync("/dev/null")); } catch {}
+      api.decide().catch(async (error) => {
+        const waiter = api.wait();
+        setTimeout(() => files.forEach((file) => fs.closeSync(file)), 10);
+        log(error.code, (await waiter).failedOpen);
+      });`;
+    const script = 'ulimit -n 64; exec "$0" -e "$1"';
+    const env = { ...process.env, FORCE_COLOR: "0" };
+    const { stdout } = await run("sh", ["-c", script, process.execPath, code], { env });
+    assert.equal(stdout, "overloaded false\n");
+  });
+
+  test("a timeout while the agent responds to other calls does not fail open", async (t) => {
+    const handle = ({ body }, response) => body.key !== "stuck" && reply(response);
+    const { api } = await setUp(t, handle, { failOpen: true, timeoutMs: 200 });
+    let error;
+    api.decide(1, { key: "stuck" }).then(assert.fail, (reason) => (error = reason));
+    while (!error) await api.peek().catch(() => undefined);
+    assert.ok(error instanceof OverloadedError);
+  });
+});
+
+describe("an agent that responds", { concurrency: true }, () => {
+  test("its overload is admitted only in shadow mode", async (t) => {
+    const agent = await setUp(t, (_, r) => reply(r, 200, { on_outage: { policy: "shadow" } }));
+    await agent.api.decide();
+    agent.handle = (_, response) => reply(response, 503, { code: "overloaded" });
+    assert.deepEqual(await outcomes(agent.api, "a"), ["shadow"]);
+    const open = agent.client.budget("open", { failOpen: true });
+    await assert.rejects(open.decide(), OverloadedError);
+    await assert.rejects(open.wait(), UnavailableError);
+  });
+
+  test("its 503 for one key makes no other skip it", async (t) => {
+    const handle = ({ body }, r) =>
+      body.key === "hot" ? reply(r, 429, denial) : reply(r, 503, { code: "unavailable" });
+    const { client } = await setUp(t, handle, { failOpen: true });
+    const api = client.budget("api", { rpm: 5 }); // the declaration gets 503 too
+    assert.deepEqual(await outcomes(api, "new", "hot", "new"), ["open", "denied", "open"]);
+  });
+
+  test("a lost response neither fails open nor is repeated", async (t) => {
+    const agent = await setUp(t, (_, response) => response.destroy(), { failOpen: true });
+    await assert.rejects(agent.api.wait(), isOutage);
+    assert.equal(agent.calls().length, 1);
+  });
+
+  test("only a waiting call that fails open ends with the cluster", async (t) => {
+    const agent = await setUp(t, (_, r) => reply(r, 503, { code: "unavailable" }));
+    const open = agent.client.budget("open", { failOpen: true });
+    const closed = agent.api.wait();
+    assert.equal((await open.reserve()).decision.failedOpen, true);
+    agent.handle = undefined;
+    assert.equal((await closed).failedOpen, false);
+    for (const { body, headers } of agent.calls()) {
+      assert.equal(headers["x-leased-on-outage"], body.budget === "open" ? "fail" : undefined);
+    }
+  });
+});
+
+describe("a restart", { concurrency: true }, () => {
+  const stopping = { code: "unavailable", detail: "leased: the server is shutting down" };
+  for (const graceful of [true, false]) {
+    test(`ends no waiting call (graceful: ${graceful})`, async (t) => {
+      const parked = [];
+      const options = { failOpen: true, outageAfterMs: LONG_MS };
+      const agent = await setUp(t, (_, response) => parked.push(response), options);
+      const { api, client } = agent;
+      const calls = [api.wait(), api.reserve(), api.reserve(1, { durable: true }), api.slot()];
+      await eventually(() => parked.length, 4);
+      if (graceful) for (const response of parked) reply(response, 503, stopping);
+      agent.stop();
+      calls.push(client.budget("new", { rpm: 1 }).wait());
+      await eventually(() => outcomes(api, "a"), ["open"]);
+      await assert.rejects(client.budget("brief", { failOpen: false }).wait(1, { timeoutMs: 150 }));
+      agent.handle = undefined;
+      await agent.start();
+      for (const r of await Promise.all(calls)) assert.equal((r.decision ?? r).failedOpen, false);
+      const ids = agent.calls().flatMap(({ body }) => body.id ?? []);
+      assert.equal(new Set(ids).size, 2);
+      assert.equal(agent.calls().length, 4 + 4 + 2);
+    });
+  }
+});
+
+describe("an unreachable agent", { concurrency: true }, () => {
+  test("one that hangs is remembered, and probed", async (t) => {
+    const agent = await setUp(t, undefined, { failOpen: true, timeoutMs: 200 });
+    agent.hung = true;
+    await eventually(() => outcomes(agent.api, "a"), ["open"]);
+    const sent = agent.calls().length;
+    assert.deepEqual(await outcomes(agent.api, ..."abc"), ["open", "open", "open"]);
+    await assert.rejects(agent.client.budget("b", { failOpen: false }).decide(), isOutage);
+    assert.ok(agent.calls().length <= Math.max(1, sent));
+    agent.hung = false;
+    await eventually(() => outcomes(agent.api, "a"), ["allowed"]);
+  });
+
+  test("a call that waits at an agent that hangs follows the policy", async (t) => {
+    const options = { failOpen: true, timeoutMs: 100, outageAfterMs: 1 };
+    const agent = await setUp(t, undefined, options);
+    agent.hung = true;
+    const waiter = agent.api.wait();
+    await outcomes(agent.api, "a");
+    assert.equal((await waiter).failedOpen, true);
+  });
+
+  test("a wrong address ends a waiting call", async (t) => {
+    const client = connect(t, deadEndpoint(), { outageAfterMs: 1, retries: 0 });
+    await assert.rejects(client.budget("a").wait(), isOutage);
+    await assert.rejects(client.budget("a", { rpm: 1 }).slot(), isOutage);
+  });
+
+  test("known blocks and denials hold", async (t) => {
+    const bodies = { bad: { code: "blocked" }, brief: { ...denial, retry_after_ms: 1 } };
+    const handle = ({ body }, r) => reply(r, 429, bodies[body.key] ?? denial);
+    const agent = await setUp(t, handle, { failOpen: true, outageAfterMs: 1 });
+    const { api } = agent;
+    await outcomes(api, "bad", "brief", "over", "freed");
+    await api.decide(10, { key: "large" });
+    agent.handle = undefined;
+    await outcomes(api, "freed");
+    agent.stop();
+    const keys = ["bad", "over", "freed", "large"];
+    assert.deepEqual(await outcomes(api, ...keys), ["blocked", "denied", "open", "open"]);
+    await assert.rejects(api.slot({ key: "bad" }), BlockedError);
+    await assert.rejects(api.wait(1, { key: "over", timeoutMs: 1 }), { code: "denied" });
+    assert.equal((await api.wait(1, { key: "brief" })).failedOpen, true);
+  });
+
+  test("the budget's policy applies", async (t) => {
+    const policies = {
+      closed: [{}, ["unavailable", "unavailable", "unavailable"]],
+      open: [{ on_outage: { policy: "open" } }, ["open", "open", "open"]],
+      shadow: [{ on_outage: { policy: "shadow" } }, ["shadow", "shadow", "shadow"]],
+      share: [share(1), ["open", "denied", "open"]],
+    };
+    const agent = await setUp(t, ({ body }, r) => reply(r, 200, policies[body.budget][0]));
+    for (const name of Object.keys(policies)) await agent.client.budget(name).decide();
+    agent.stop();
+    for (const [name, [, expected]] of Object.entries(policies)) {
+      assert.deepEqual(await outcomes(agent.client.budget(name), ..."aab"), expected, name);
+    }
+  });
+});
+
+describe("a declared policy", { concurrency: true }, () => {
+  const offline = (t) => connect(t, deadEndpoint(), { retries: 0, outageAfterMs: 1 });
+
+  test("applies from a cold start", async (t) => {
+    const client = offline(t);
+    for (const [definition, expected] of [
+      [{ rpm: 1, degraded: "open" }, ["open", "open"]],
+      [{ rpm: 0, mode: "shadow" }, ["shadow", "shadow"]],
+      [{ rpm: 0, failOpen: true }, ["blocked", "blocked"]],
+      [{ limits: [hourly(3)], degraded: { share: 3 } }, ["open", "denied"]],
+    ]) {
+      assert.deepEqual(await outcomes(client.budget("a", definition), ..."aa"), expected);
+    }
+  });
+
+  test("a share of slots is freed by its holder", async (t) => {
+    const jobs = offline(t).budget("jobs", { concurrency: 2, degraded: { share: 2 } });
+    const slot = await jobs.slot();
+    await assert.rejects(jobs.slot({ timeoutMs: 0 }), { code: "denied" });
+    const next = jobs.slot();
+    await slot.release();
+    assert.equal((await next).decision.failedOpen, true);
+  });
+
+  test("decideAll charges all shares or none", async (t) => {
+    const client = offline(t);
+    const budget = client.budget("a", { limits: [hourly(1)], degraded: { share: 1 } });
+    const decide = (...keys) => client.decideAll(keys.map((key) => ({ budget, key })));
+    await assert.rejects(client.decideAll([{ budget, key: "a" }, { budget: client.budget("b") }]));
+    assert.equal((await decide("a", "b")).failedOpen, true);
+    const { code, results } = await decide("c", "a");
+    assert.deepEqual([code, ...results.map((r) => r.allowed)], ["denied", true, false]);
+    assert.equal((await decide("c")).allowed, true);
+  });
+});
