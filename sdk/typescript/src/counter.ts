@@ -50,7 +50,7 @@ export class Counter {
         return { count: Number.MAX_SAFE_INTEGER, resetMs };
       }
     }
-    throw new OverloadedError(`the count of a key passed ${MAX_RAISES} ceilings during one request`);
+    throw new OverloadedError(`a key's count passed ${MAX_RAISES} ceilings during one request`);
   }
 
   /** Notes a refund, which the caller makes. */
@@ -61,7 +61,11 @@ export class Counter {
 
   /** Returns a key's count. */
   async get(key: string): Promise<Count> {
-    return this.#peek(key, this.#recall(key)?.ceiling ?? HEADROOM);
+    const ceiling = this.#recall(key)?.ceiling ?? HEADROOM;
+    const near = await this.#peek(key, ceiling);
+    if (near.count < ceiling) return near;
+    const far = await this.#peek(key, ceiling * PEEK_FACTOR);
+    return far.count > near.count ? far : near;
   }
 
   /** Cancels a key's usage. */
@@ -70,15 +74,15 @@ export class Counter {
     this.#latest.delete(key);
   }
 
-  async #peek(key: string, ceiling: number): Promise<Count> {
-    const decision = await this.withAmount(ceiling * PEEK_FACTOR).peek(undefined, { key });
+  async #peek(key: string, amount: number): Promise<Count> {
+    const decision = await this.withAmount(amount).peek(undefined, { key });
     const { limit = 0, remaining = 0, resetMs } = decision;
     return { count: Math.max(0, limit - remaining), resetMs };
   }
 
   async #countAfterDenial(key: string, ceiling: number): Promise<number> {
     try {
-      return (await this.#peek(key, ceiling)).count;
+      return (await this.#peek(key, ceiling * PEEK_FACTOR)).count;
     } catch (error) {
       if (!(error instanceof UnavailableError) || !error.outage) throw error;
       return ceiling; // the next charge follows the outage policy

@@ -99,7 +99,9 @@ export class LeasedStore {
     if (request) this.#request.enterWith(request);
     const escaped = escapeKey(key);
     const charge = (budget: Budget): Promise<Decision> =>
-      request ? this.#reserve(budget, escaped, request) : budget.decide(undefined, { key: escaped });
+      request
+        ? this.#reserve(budget, escaped, request)
+        : budget.decide(undefined, { key: escaped });
     try {
       if (!(backend instanceof Counter)) return this.#hits(await charge(backend));
       const { count, resetMs } = await backend.increment(escaped, charge);

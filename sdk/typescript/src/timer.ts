@@ -1,5 +1,5 @@
 /** A timer that is this late shows that the event loop was too busy to send or read in time. */
-const MAX_LAG_MS = 100;
+export const MAX_LAG_MS = 100;
 
 /**
  * Is `setTimeout` for deadlines. The callback runs after pending I/O, so that a response that

@@ -9,13 +9,15 @@ import type { Exchange } from "./exchange.js";
 import { connectionError, isTransient, mildest, outageError, responseError } from "./failure.js";
 import { OutageDetector } from "./outage.js";
 import { Queues } from "./queue.js";
-import { setDeadline } from "./timer.js";
+import { MAX_LAG_MS, setDeadline } from "./timer.js";
 
 const FIRST_BACKOFF_MS = 50;
 const MAX_BACKOFF_MS = 1_000;
 /** How often a call past its deadline looks again for the cause, and for at least how long. */
 const RECHECK_MS = 20;
 const MIN_EXTENSION_MS = 1_000;
+/** An agent that takes this long to report an unavailable cluster has already retried. */
+const SLOW_MS = 1_000;
 
 /** One call of the HTTP API, and its retry policy. */
 export interface Call {
@@ -155,16 +157,16 @@ export class Transport {
   #startDeadline(call: StartedCall, progress: Progress, controller: AbortController): () => void {
     const { timeoutMs } = this.options;
     const { path, startedAt, waitMs = 0 } = call;
-    const deadline = startedAt + waitMs + timeoutMs;
+    let extensionMs = Math.max(timeoutMs, MIN_EXTENSION_MS);
     let stopped = false;
     const expire = (busy: boolean): void => {
       if (stopped) return;
       const { current, failure } = progress;
-      const now = performance.now();
       const since = Math.max(startedAt + waitMs, current?.startedAt ?? 0);
       const detail = `no response to ${path} within ${waitMs + timeoutMs} ms`;
-      const silent = current && !busy && now >= since + timeoutMs;
-      const exhausted = !silent && now >= deadline + Math.max(timeoutMs, MIN_EXTENSION_MS);
+      const silent = current && !busy && performance.now() >= since + timeoutMs;
+      extensionMs -= busy ? MAX_LAG_MS : RECHECK_MS;
+      const exhausted = !silent && (extensionMs < 0 || (busy && !current));
       const congested = this.outage.respondedAt >= since || exhausted;
       if (!failure && !congested && !silent) {
         timer = setDeadline(RECHECK_MS, expire);
@@ -178,7 +180,7 @@ export class Transport {
       const error = failure ?? outageError("agent", detail);
       void this.#conclude(call, progress, error, since).then((reason) => controller.abort(reason));
     };
-    let timer = setDeadline(deadline - performance.now(), expire);
+    let timer = setDeadline(startedAt + waitMs + timeoutMs - performance.now(), expire);
     return () => {
       stopped = true;
       clearTimeout(timer);
@@ -219,7 +221,9 @@ export class Transport {
         throw outageError(undefined, result.message, result.cause);
       }
       if (known) throw known;
-      const futile = clusterFailures > 0 && performance.now() < this.#clusterDownUntil;
+      const now = performance.now();
+      const futile =
+        clusterFailures > 0 && (now < this.#clusterDownUntil || now - call.startedAt > SLOW_MS);
       if (progress.final || retries >= this.options.retries || (futile && !call.cleanup)) {
         throw await this.#conclude(call, progress, result);
       }
@@ -232,7 +236,7 @@ export class Transport {
 
   /** Reports a call's last failure to the detector, and returns the error for the caller. */
   async #conclude(
-    call: Call,
+    { policy, cleanup }: Call,
     { uncertain }: Progress,
     error: UnavailableError,
     silentSince?: number,
@@ -240,11 +244,11 @@ export class Transport {
     if (error.outage === "cluster") {
       this.#clusterDownUntil = performance.now() + this.options.outageAfterMs;
     }
-    if (error.outage !== "agent" || call.cleanup) return error;
+    if (error.outage !== "agent" || cleanup) return error;
     // A lost response says nothing of the agent, and one silent agent nothing of the others.
     const ambiguous = silentSince === undefined ? uncertain : this.agents.count > 1;
     if (!ambiguous) this.outage.failed(error, silentSince);
-    else if (call.policy?.mayFailOpen || silentSince !== undefined) await this.outage.confirm(error);
+    else if (silentSince !== undefined || policy?.mayFailOpen) await this.outage.confirm(error);
     return this.outage.down ? error : outageError(undefined, error.message, error.cause);
   }
 

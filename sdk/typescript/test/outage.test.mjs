@@ -22,9 +22,7 @@ import {
 const isProbe = ({ path, body }) => path === "/v1/peek" && body.budget === undefined;
 const isOutage = (error) => error instanceof UnavailableError && error.code === "unavailable";
 const denial = { code: "denied", retry_after_ms: HOUR_MS };
-const share = (amount, more) => ({
-  on_outage: { policy: "share", limits: [{ metric: "requests", amount, per_ms: HOUR_MS, ...more }] },
-});
+const limits = [{ metric: "requests", amount: 1, per_ms: HOUR_MS }];
 
 /** Starts an agent that can be stopped and restarted, and a client of it. */
 async function setUp(t, handle, options) {
@@ -209,7 +207,7 @@ describe("an unreachable agent", { concurrency: true }, () => {
       closed: [{}, ["unavailable", "unavailable", "unavailable"]],
       open: [{ on_outage: { policy: "open" } }, ["open", "open", "open"]],
       shadow: [{ on_outage: { policy: "shadow" } }, ["shadow", "shadow", "shadow"]],
-      share: [share(1), ["open", "denied", "open"]],
+      share: [{ on_outage: { policy: "share", limits } }, ["open", "denied", "open"]],
     };
     const agent = await setUp(t, ({ body }, r) => reply(r, 200, policies[body.budget][0]));
     for (const name of Object.keys(policies)) await agent.client.budget(name).decide();
