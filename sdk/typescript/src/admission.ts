@@ -28,17 +28,18 @@ export interface Outcome {
 export async function admit(context: Context, parts: Part[], call: Call): Promise<Outcome> {
   const { fallback, transport } = context;
   const startedAt = performance.now();
+  const mayFailOpen = parts.every((part) => fallback.mayAdmit(part));
   let local: LocalDecisions | undefined;
   const endsWait = (error: UnavailableError): boolean => {
     if (local) return true;
     const decisions = fallback.decide(parts, error);
     // A wrong address must not hang for minutes.
-    if (!decisions) return !transport.outage.reached;
-    const { code, retryAfterMs } = deciding(decisions.results);
-    if (code !== "denied" && retryAfterMs === undefined) local = decisions;
+    if (!decisions) return error.outage !== undefined && !mayFailOpen && !transport.outage.reached;
+    const { allowed, code, retryAfterMs } = deciding(decisions.results);
+    const permanent = code !== "denied" && retryAfterMs === undefined;
+    if (allowed || (permanent && error.outage)) local = decisions;
     return local !== undefined;
   };
-  const mayFailOpen = parts.every((part) => fallback.mayAdmit(part));
   const failOpen = parts.every((part) => part.failOpen);
   const sessions = parts.map((part) => part.session);
   if (call.waitMs) for (const { emit, cost } of parts) emit({ type: "wait", cost });

@@ -41,7 +41,7 @@ export interface Definition extends Limits {
   weights?: Readonly<Record<string, Metrics>>;
   unlimited?: readonly string[];
   /** `shadow` admits every request, and `strict` leases no credits ahead. */
-  mode?: "shadow" | "strict";
+  mode?: "leased" | "shadow" | "strict";
   /** What an outage does: fail closed, fail open, or enforce one of `share` parts of each limit. */
   degraded?: "closed" | "open" | { share: number };
 }
@@ -108,8 +108,8 @@ export function expandLimits(given: Limits): WireLimit[] {
 /** Returns the outage policy that applies until an agent reports the stored one. */
 function declaredPolicy(definition: Definition, limits: readonly WireLimit[]): DeclaredPolicy {
   const { mode, degraded = "closed", weights = {} } = definition;
-  if (![undefined, "shadow", "strict"].includes(mode)) {
-    throw invalid("mode", mode, "shadow or strict");
+  if (![undefined, "leased", "shadow", "strict"].includes(mode)) {
+    throw invalid("mode", mode, "leased, shadow or strict");
   }
   const blocked = limits.filter(({ amount }) => amount === 0).map(({ metric }) => metric);
   const shadow = mode === "shadow" ? mode : undefined;

@@ -7,14 +7,16 @@ import { OverloadedError, UnavailableError } from "./errors.js";
 /** The errors of a host that is out of descriptors, memory or ports, or has a full backlog. */
 const EXHAUSTED = ["EMFILE", "ENFILE", "ENOBUFS", "ENOMEM", "EAGAIN", "EADDRNOTAVAIL"];
 
-/** Returns an error that says who is down. */
-export function outageError(
-  outage: UnavailableError["outage"],
-  detail: string,
-  cause?: unknown,
-): UnavailableError {
-  const options = cause === undefined ? undefined : { cause };
-  return Object.assign(new UnavailableError("unavailable", detail, options), { outage });
+/** Returns the error for an agent that does not respond. */
+export function outageError(detail: string, options?: ErrorOptions): UnavailableError {
+  const error = new UnavailableError("unavailable", detail, options);
+  error.outage = "agent";
+  return error;
+}
+
+/** Returns a copy of an error that has turned out to be no outage. */
+export function withoutOutage({ code, message, cause }: UnavailableError): UnavailableError {
+  return new UnavailableError(code, message, { cause });
 }
 
 /** Returns the error for a response with a 5xx status. */
@@ -32,7 +34,7 @@ export function connectionError(url: string, cause: unknown): UnavailableError {
   const { message, code } = cause as NodeJS.ErrnoException;
   const detail = `${url}: ${message || (code ?? "the request failed")}`;
   if (isExhausted(cause)) return new OverloadedError(detail, { cause });
-  return outageError("agent", detail, cause);
+  return outageError(detail, { cause });
 }
 
 /** Reports whether a system call failed for lack of a resource. */

@@ -1,10 +1,13 @@
 import type { Cost, Metrics } from "./cost.js";
 import { type Body, type Decision, decisionOf } from "./decision.js";
-import { OverloadedError, type UnavailableError } from "./errors.js";
+import type { UnavailableError } from "./errors.js";
 import { Table } from "./table.js";
 
 /** How long a denial without a retry time holds. It equals the agent's `Retry-After`. */
 const DEFAULT_RETRY_MS = 1_000;
+/** Further accounts get no share, because dropping a count would renew one. */
+const MAX_SHARES = 16_384;
+const SWEEP_INTERVAL_MS = 1_000;
 const CLOSED: Policy = { policy: "closed" };
 const SHADOW: Policy = { policy: "shadow" };
 
@@ -22,11 +25,16 @@ export interface LocalDecisions {
   release: () => void;
 }
 
+/** The usage of a share. That of slots does not expire. */
+interface Usage {
+  used: number;
+  endsAt: number;
+}
+
 /** What a charge has taken from a share. */
 interface Debit {
-  usage: { used: number };
+  usage: Usage;
   credits: number;
-  slots: boolean;
 }
 
 /** What a budget that is declared in code says about an outage. */
@@ -65,7 +73,8 @@ export class Fallback {
     ["blocked", "too_large", "denied"].map((code) => [code, new Table<Denial>()]),
   );
   /** The slots in use of each share, or its usage in a fixed window. */
-  readonly #shares = new Table<{ used: number; endsAt: number }>();
+  readonly #shares = new Map<string, Usage>();
+  #sweptAt = -Infinity;
 
   /** Remembers an agent's decision on a request that began at `startedAt`. */
   record(charge: Charge, body: Body, startedAt: number): void {
@@ -78,6 +87,9 @@ export class Fallback {
       const known = table.get(accountId);
       if (code === body.code) {
         const receivedAt = performance.now();
+        // The denial of a smaller cost covers more requests.
+        const current = known && known.endsAt > receivedAt ? known : undefined;
+        if (current && covers(current, cost) && !covers({ body, cost }, current.cost)) continue;
         const holdsMs = body.retry_after_ms ?? (code === "denied" ? DEFAULT_RETRY_MS : Infinity);
         table.set(accountId, { body, cost, receivedAt, endsAt: receivedAt + holdsMs });
       } else if (known && known.receivedAt <= startedAt && covers(known, cost)) {
@@ -114,7 +126,9 @@ export class Fallback {
       return decisionOf({ body, headers: seconds ? { "retry-after": seconds } : {} });
     });
     const release = (): void => {
-      for (const { usage, credits, slots } of debits.splice(0)) if (slots) usage.used -= credits;
+      for (const { usage, credits } of debits.splice(0)) {
+        if (usage.endsAt === Infinity) usage.used -= credits;
+      }
     };
     return { results, release };
   }
@@ -126,8 +140,9 @@ export class Fallback {
   #decide(charge: Charge, error: UnavailableError, debits: Debit[]): Body | undefined {
     const { policy, limits = [] } = this.#policy(charge);
     const detail = error.message;
-    const denial = error instanceof OverloadedError ? undefined : this.#knownDenial(charge);
-    if (denial) return denial;
+    const denial = this.#knownDenial(charge);
+    // Shadow mode denies nothing, so a denial is from before that mode.
+    if (denial && (policy !== "shadow" || denial.code === "blocked")) return denial;
     if (policy === "shadow") return { allowed: true, shadowed: true, detail };
     const open = { allowed: true, failed_open: true, detail };
     if (error.outage && charge.failOpen) return open;
@@ -137,7 +152,7 @@ export class Fallback {
     // The weights of a budget that is not declared here are unknown, and so is such a cost.
     const measurable = limits.some(({ metric }) => creditsOf(charge, metric) !== undefined);
     if (policy !== "share" || !measurable) return undefined;
-    return this.#chargeShare(charge, limits, debits) ?? open;
+    return this.#chargeShare(charge, limits, debits) ? open : undefined;
   }
 
   #knownDenial(charge: Charge): Body | undefined {
@@ -158,27 +173,34 @@ export class Fallback {
     return { allowed: false, code: "blocked", detail, budget, metric, limit: 0, remaining: 0 };
   }
 
-  /** Charges each share, and returns the denial if one has too few credits. */
-  #chargeShare(charge: Charge, limits: Policy["limits"] = [], debits: Debit[]): Body | undefined {
+  /** Charges the share of each limit, and reports whether all had enough credits. */
+  #chargeShare(charge: Charge, limits: Policy["limits"] = [], debits: Debit[]): boolean {
     const now = performance.now();
-    for (const [i, { metric, amount, per_ms, slots = false }] of limits.entries()) {
+    return limits.every(({ metric, amount, per_ms, slots }, i) => {
       const id = `${i}${charge.accountId}`;
       let usage = this.#shares.get(id);
-      if (!usage || (!slots && usage.endsAt <= now)) usage = { used: 0, endsAt: now + per_ms };
-      this.#shares.set(id, usage);
-      const credits = creditsOf(charge, metric) ?? 0;
-      const remaining = Math.max(0, amount - usage.used);
-      if (credits > remaining) {
-        const { budget } = charge;
-        const detail = `budget "${budget}": the outage share of ${metric} has ${remaining} left`;
-        const reset_ms = slots ? undefined : Math.ceil(usage.endsAt - now);
-        const quota = { budget, metric, limit: amount, remaining, reset_ms };
-        return { allowed: false, code: "denied", detail, ...quota, retry_after_ms: reset_ms };
+      if (!usage && !this.#makeRoom(now)) return false;
+      if (!usage || usage.endsAt <= now) {
+        usage = { used: 0, endsAt: slots ? Infinity : now + per_ms };
+        this.#shares.set(id, usage);
       }
+      const credits = creditsOf(charge, metric) ?? 0;
+      if (usage.used + credits > amount) return false;
       usage.used += credits;
-      debits.push({ usage, credits, slots });
+      debits.push({ usage, credits });
+      return true;
+    });
+  }
+
+  /** Reports whether there is room for another share, after dropping the unused ones. */
+  #makeRoom(now: number): boolean {
+    if (this.#shares.size >= MAX_SHARES && now >= this.#sweptAt + SWEEP_INTERVAL_MS) {
+      this.#sweptAt = now;
+      for (const [id, { used, endsAt }] of this.#shares) {
+        if (used === 0 || endsAt <= now) this.#shares.delete(id);
+      }
     }
-    return undefined;
+    return this.#shares.size < MAX_SHARES;
   }
 }
 
@@ -191,7 +213,8 @@ function creditsOf({ cost = 1, declared }: Charge, metric: string): number | und
 }
 
 /** Reports whether a denial applies to a cost too. A smaller cost may be within the limit. */
-function covers({ body, cost: denied = 1 }: Denial, cost: Cost = 1): boolean {
+function covers(denial: Pick<Denial, "body" | "cost">, cost: Cost = 1): boolean {
+  const { body, cost: denied = 1 } = denial;
   const of = (c: Cost, name: string): number => (typeof c === "number" ? c : (c[name] ?? 0));
   const all = [denied, cost].flatMap((c) => (typeof c === "number" ? [] : Object.keys(c)));
   const names = all.length === 0 ? [""] : all.filter((name) => name === body.metric);

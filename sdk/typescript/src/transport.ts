@@ -6,7 +6,14 @@ import type { ApiResponse } from "./decision.js";
 import type { Endpoint } from "./endpoint.js";
 import { InvalidError, OverloadedError, UnavailableError } from "./errors.js";
 import type { Exchange } from "./exchange.js";
-import { connectionError, isTransient, mildest, outageError, responseError } from "./failure.js";
+import {
+  connectionError,
+  isTransient,
+  mildest,
+  outageError,
+  responseError,
+  withoutOutage,
+} from "./failure.js";
 import { OutageDetector } from "./outage.js";
 import { Queues } from "./queue.js";
 import { MAX_LAG_MS, setDeadline } from "./timer.js";
@@ -41,7 +48,7 @@ export interface Call {
     failOpen: boolean;
     /** The caller or the budget may admit the call, so an ambiguous failure is worth a probe. */
     mayFailOpen: boolean;
-    /** Is asked repeatedly during an established outage whether a waiting call ends. */
+    /** Is asked after each failure, and repeatedly during an outage, whether a wait ends. */
     endsWait?: (error: UnavailableError) => boolean;
   };
   /** A settlement or a release, which is sent during an outage too. */
@@ -120,8 +127,8 @@ export class Transport {
   /** Reports, after a pause, whether a waiting call should try again after an error. */
   async keepWaiting(call: StartedCall, error: UnavailableError): Promise<boolean> {
     if (!call.waitMs || !isTransient(error)) return false;
-    const established = error.outage === "agent" ? this.outage.established : error.outage;
-    if (established && call.policy?.endsWait?.(error)) return false;
+    const interrupted = error.outage === "agent" && !this.outage.established;
+    if (call.policy?.endsWait?.(interrupted ? withoutOutage(error) : error)) return false;
     if (performance.now() >= call.startedAt + call.waitMs) return false;
     await this.outage.pause();
     return true;
@@ -177,7 +184,7 @@ export class Transport {
         controller.abort(new OverloadedError(`${detail}: this process or the agent is busy`));
         return;
       }
-      const error = failure ?? outageError("agent", detail);
+      const error = failure ?? outageError(detail);
       void this.#conclude(call, progress, error, since).then((reason) => controller.abort(reason));
     };
     let timer = setDeadline(startedAt + waitMs + timeoutMs - performance.now(), expire);
@@ -218,7 +225,7 @@ export class Transport {
         if (await this.keepWaiting(call, result)) continue;
         // The wait has timed out. If it had reached the agent, an interruption does not admit it.
         if (result.outage !== "agent" || !progress.sent || this.outage.established) throw result;
-        throw outageError(undefined, result.message, result.cause);
+        throw withoutOutage(result);
       }
       if (known) throw known;
       const now = performance.now();
@@ -249,7 +256,7 @@ export class Transport {
     const ambiguous = silentSince === undefined ? uncertain : this.agents.count > 1;
     if (!ambiguous) this.outage.failed(error, silentSince);
     else if (silentSince !== undefined || policy?.mayFailOpen) await this.outage.confirm(error);
-    return this.outage.down ? error : outageError(undefined, error.message, error.cause);
+    return this.outage.down ? error : withoutOutage(error);
   }
 
   /** Tries each endpoint that may serve the call once. */
@@ -270,7 +277,7 @@ export class Transport {
       if (call.waitMs && progress.uncertain?.endpoint === endpoint && result.outage === "agent") {
         // An agent that has crashed has lost its queue, so the call can start again anywhere.
         const crashed = (await this.agents.probe(endpoint))?.outage === "agent";
-        if (!crashed) result = outageError(undefined, result.message, result.cause);
+        if (!crashed) result = withoutOutage(result);
         else if (call.retry !== "any-agent") progress.uncertain = undefined;
       }
       failure = mildest(failure, result);
@@ -279,7 +286,7 @@ export class Transport {
     }
     // If the agent that had the call is gone, the others are still to be tried.
     if (only && !call.endpoint && this.agents.count > 1) return this.#round(call, progress, signal);
-    return failure ?? outageError("agent", "no endpoint");
+    return failure ?? outageError("no endpoint");
   }
 
   /** Sends one request. It replaces stale pooled connections, of which there are finitely many. */
@@ -303,7 +310,7 @@ export class Transport {
         if (error?.outage !== "agent") this.outage.responded();
         if (repeated && call.refundId && [409, 410].includes(response.status)) {
           progress.final = true;
-          return outageError(undefined, "the reservation ended with its first connection");
+          return new UnavailableError("unavailable", "the reservation ended with its connection");
         }
         // The cluster may have stored a durable reservation before the agent gave up.
         if (error && call.retry === "any-agent") progress.uncertain = exchange;

@@ -179,6 +179,11 @@ describe("an unreachable agent", { concurrency: true }, () => {
     assert.equal((await waiter).failedOpen, true);
   });
 
+  test("shadow mode does not wait for a restart", async (t) => {
+    const client = connect(t, deadEndpoint(), { outageAfterMs: LONG_MS, retries: 0 });
+    assert.equal((await client.budget("a", { rpm: 1, mode: "shadow" }).wait()).shadowed, true);
+  });
+
   test("a wrong address ends a waiting call", async (t) => {
     const client = connect(t, deadEndpoint(), { outageAfterMs: 1, retries: 0 });
     await assert.rejects(client.budget("a").wait(), isOutage);
@@ -207,7 +212,7 @@ describe("an unreachable agent", { concurrency: true }, () => {
       closed: [{}, ["unavailable", "unavailable", "unavailable"]],
       open: [{ on_outage: { policy: "open" } }, ["open", "open", "open"]],
       shadow: [{ on_outage: { policy: "shadow" } }, ["shadow", "shadow", "shadow"]],
-      share: [{ on_outage: { policy: "share", limits } }, ["open", "denied", "open"]],
+      share: [{ on_outage: { policy: "share", limits } }, ["open", "unavailable", "open"]],
     };
     const agent = await setUp(t, ({ body }, r) => reply(r, 200, policies[body.budget][0]));
     for (const name of Object.keys(policies)) await agent.client.budget(name).decide();
@@ -227,7 +232,7 @@ describe("a declared policy", { concurrency: true }, () => {
       [{ rpm: 1, degraded: "open" }, ["open", "open"]],
       [{ rpm: 0, mode: "shadow" }, ["shadow", "shadow"]],
       [{ rpm: 0, failOpen: true }, ["blocked", "blocked"]],
-      [{ limits: [hourly(3)], degraded: { share: 3 } }, ["open", "denied"]],
+      [{ limits: [hourly(3)], degraded: { share: 3 } }, ["open", "unavailable"]],
     ]) {
       assert.deepEqual(await outcomes(client.budget("a", definition), ..."aa"), expected);
     }
@@ -236,7 +241,7 @@ describe("a declared policy", { concurrency: true }, () => {
   test("a share of slots is freed by its holder", async (t) => {
     const jobs = offline(t).budget("jobs", { concurrency: 2, degraded: { share: 2 } });
     const slot = await jobs.slot();
-    await assert.rejects(jobs.slot({ timeoutMs: 0 }), { code: "denied" });
+    await assert.rejects(jobs.slot({ timeoutMs: 0 }), isOutage);
     const next = jobs.slot();
     await slot.release();
     assert.equal((await next).decision.failedOpen, true);
@@ -248,8 +253,7 @@ describe("a declared policy", { concurrency: true }, () => {
     const decide = (...keys) => client.decideAll(keys.map((key) => ({ budget, key })));
     await assert.rejects(client.decideAll([{ budget, key: "a" }, { budget: client.budget("b") }]));
     assert.equal((await decide("a", "b")).failedOpen, true);
-    const { code, results } = await decide("c", "a");
-    assert.deepEqual([code, ...results.map((r) => r.allowed)], ["denied", true, false]);
+    await assert.rejects(decide("c", "a"), isOutage);
     assert.equal((await decide("c")).allowed, true);
   });
 });
