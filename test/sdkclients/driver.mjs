@@ -114,6 +114,7 @@ async function execute(c, signal) {
 }
 
 function describeError({ name, code, message }) {
+  if (code === "overloaded") return { error: "Overloaded", code, message };
   return { error: name === "AbortError" ? "Aborted" : name.replace(/Error$/, ""), code, message };
 }
 
