@@ -135,6 +135,10 @@ func (k *Key) explainAdmitted() string {
 	}
 	text := fmt.Sprintf("%s has %s left; a request that costs more is denied.", k.subject(l),
 		formatNumber(l.Left))
+	if IsByRequest(l.Amount) {
+		text = fmt.Sprintf("Each request carries its own limit of %s; the key has used %s.", l.Text,
+			formatNumber(l.Spent+l.Leased))
+	}
 	if i := slices.IndexFunc(k.Limits, func(l KeyLimit) bool { return l.Shared }); i >= 0 {
 		text += fmt.Sprintf(" Budget %s may reserve its remaining credits for other tenants.",
 			k.Limits[i].Budget)
@@ -144,6 +148,9 @@ func (k *Key) explainAdmitted() string {
 	}
 	return text
 }
+
+// IsByRequest reports whether a limit's amount is only the ceiling of those that requests carry.
+func IsByRequest(amount int64) bool { return amount == int64(budget.RequestAmountCeiling) }
 
 func (k *Key) subject(l KeyLimit) string {
 	return fmt.Sprintf("The limit of %s %s %s", formatNumber(l.Amount), l.Text, k.location(l))

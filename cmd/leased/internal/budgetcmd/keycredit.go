@@ -138,8 +138,8 @@ func printCredit(out io.Writer, r admin.CreditResult, amount budget.Credits) err
 		case c.Debt > 0:
 			note = fmt.Sprintf("includes %d of debt", c.Debt)
 		}
-		rows = append(rows, []string{limitName(c.Limit), fmt.Sprint(c.Credited), fmt.Sprint(c.Before),
-			fmt.Sprint(c.Left), note})
+		rows = append(rows, []string{limitName(c.Limit), fmt.Sprint(c.Credited),
+			formatLeft(c.Limit.Amount, c.Before), formatLeft(c.Limit.Amount, c.Left), note})
 	}
 	return display.Table(out, rows)
 }

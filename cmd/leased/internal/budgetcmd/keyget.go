@@ -76,7 +76,7 @@ func printKey(out io.Writer, f cli.Format, status admin.BudgetStatus, k budget.K
 	for i, u := range status.Limits {
 		rows = append(rows, []string{u.Limit.Metric, formatKind(u.Limit), formatAmount(u.Limit),
 			budget.FormatPer(u.Limit.Per), amountSource(status, k, i),
-			strconv.FormatInt(int64(u.Used), 10), strconv.FormatInt(int64(u.Left), 10),
+			strconv.FormatInt(int64(u.Used), 10), formatLeft(u.Limit.Amount, u.Left),
 			formatFullIn(u, true)})
 	}
 	return display.Table(out, rows)

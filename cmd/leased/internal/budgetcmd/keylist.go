@@ -136,8 +136,8 @@ func addAccountRows(out *cli.RowWriter, a admin.Account) error {
 			row.Per = string(l.Align)
 		}
 		limit := fmt.Sprintf("%s/%s/%s", row.Metric, row.Per, row.Kind)
-		err := out.Add(row, cli.UserText(a.Key), cli.UserText(a.Plan), limit, l.Amount, l.Spent, l.Leased,
-			l.Left, row.Blocked)
+		err := out.Add(row, cli.UserText(a.Key), cli.UserText(a.Plan), limit,
+			formatLeft(l.Amount, l.Amount), l.Spent, l.Leased, formatLeft(l.Amount, l.Left), row.Blocked)
 		if err != nil {
 			return err
 		}

@@ -90,7 +90,7 @@ func budgetRows(b admin.BudgetStatus, hasAccount bool) [][]string {
 	for i, u := range b.Limits {
 		used, left := "(by key)", "(by key)"
 		if hasAccount {
-			used, left = strconv.FormatInt(int64(u.Used), 10), strconv.FormatInt(int64(u.Left), 10)
+			used, left = strconv.FormatInt(int64(u.Used), 10), formatLeft(u.Limit.Amount, u.Left)
 		}
 		rows[i] = []string{
 			b.Budget.Name, u.Limit.Metric, formatKind(u.Limit),
@@ -109,7 +109,15 @@ func formatAmount(l budget.Limit) string {
 	if l.Blocked {
 		return "0, blocked"
 	}
-	return strconv.FormatInt(int64(l.Amount), 10)
+	return formatLeft(l.Amount, l.Amount)
+}
+
+// formatLeft returns what is left of an amount, which is unknown if each request carries its own.
+func formatLeft(amount, left budget.Credits) string {
+	if amount == budget.RequestAmountCeiling && left > 0 {
+		return "(by request)"
+	}
+	return strconv.FormatInt(int64(left), 10)
 }
 
 // formatFullIn returns the time until the whole limit is available again. The cluster reports

@@ -116,3 +116,12 @@ func TestCalendarLimitView(t *testing.T) {
 		t.Errorf("got %+v, %s", view, formatKind(daily))
 	}
 }
+
+func TestTheCeilingOfRequestAmountsIsNotShown(t *testing.T) {
+	l := budget.Limit{Kind: budget.KindWindow, Amount: budget.RequestAmountCeiling, Per: time.Minute}
+	b := admin.BudgetStatus{Limits: []admin.LimitUsage{{Limit: l, Used: 3, Left: l.Amount - 3}}}
+	row := strings.Join(budgetRows(b, true)[0], " ")
+	if want := "(by request) 1m 3 (by request)"; !strings.Contains(row, want) {
+		t.Errorf("got %q, want %q", row, want)
+	}
+}

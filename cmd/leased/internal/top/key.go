@@ -47,6 +47,10 @@ func keyLimitLines(k overview.Key, width int) []line {
 	lines := []line{{row("LIMIT", "SPENT", "LEASED", "LEFT"), styleDim}}
 	for _, l := range k.Limits {
 		name, style := formatCount(l.Amount)+" "+l.Text, styleNone
+		left := formatCount(l.Left)
+		if overview.IsByRequest(l.Amount) {
+			name, left = l.Text+", by request", "-"
+		}
 		if l.Budget != k.Budget {
 			name = strings.TrimSpace(l.Budget+" "+l.Key) + ": " + name
 		}
@@ -57,7 +61,7 @@ func keyLimitLines(k overview.Key, width int) []line {
 			style = styleYellow
 		}
 		lines = append(lines,
-			line{row(name, formatCount(l.Spent), formatCount(l.Leased), formatCount(l.Left)), style})
+			line{row(name, formatCount(l.Spent), formatCount(l.Leased), left), style})
 	}
 	return lines
 }

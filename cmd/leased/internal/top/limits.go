@@ -107,6 +107,9 @@ func limitLine(l overview.Limit, columns limitColumns) line {
 	if l.Keyed && l.Key == "" {
 		bar, share, amount = "", "", formatCount(l.Amount)+" per key"
 	}
+	if overview.IsByRequest(l.Amount) {
+		bar, share, amount = "", "", "by request"
+	}
 	if l.Blocked {
 		bar, share, amount, ends = "", "", "blocked", ""
 	}

@@ -87,8 +87,8 @@ function keyLimit(k, l) {
     bar.append(fill);
   }
   li.append(name, make("span", "right bad", l.status), bar, make("span", "small counts",
-    amountOf(l.spent, l.metric) + " spent, " + amountOf(l.leased, l.metric) + " leased, " +
-    amountOf(l.left, l.metric) + " remaining"));
+    amountOf(l.spent, l.metric) + " spent, " + amountOf(l.leased, l.metric) + " leased" +
+    (l.amount === BY_REQUEST ? "" : ", " + amountOf(l.left, l.metric) + " remaining")));
   return li;
 }
 

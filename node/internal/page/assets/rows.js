@@ -103,7 +103,7 @@ function drawLimits() {
     use.children[1].hidden = l.ends_in_ms === undefined;
     use.children[1].style.left = (l.passed || 0) + "%";
     say(percent, idle || l.blocked ? "" : part(l.used, l.amount));
-    const limit = amountOf(l.amount, l.metric);
+    const limit = l.amount === BY_REQUEST ? "the request's amount" : amountOf(l.amount, l.metric);
     say(amount, l.blocked ? "blocked" : idle ? limit + " for each key" :
       amountOf(l.used, l.metric) + " of " + limit);
     say(ends, idle ? "none in use" : l.blocked || l.ends_in_ms === undefined ? "" :

@@ -5,6 +5,8 @@ const num = (n) => n.toLocaleString("en-US");
 const count = (n, thing) => num(n) + " " + thing + (n === 1 ? "" : "s");
 
 const MONEY = "microdollars";
+// BY_REQUEST is the amount of a limit whose requests carry their own amounts.
+const BY_REQUEST = 2 ** 52;
 
 // dollars formats microdollars in cents, or exactly if they are less than a dollar.
 const dollars = (n) => "$" + (n / 1e6).toLocaleString("en-US",
@@ -16,6 +18,7 @@ const withUnit = (n, metric) => metric === MONEY ? dollars(n) : num(n) + " " + m
 
 // limitText describes a limit, such as "tokens per minute". With an amount, that comes first.
 function limitText(l, amount) {
+  if (amount === BY_REQUEST) return l.text + ", as each request sets";
   const rest = l.text.slice(l.metric.length);
   if (l.metric !== MONEY) return amount === undefined ? l.text : num(amount) + " " + l.text;
   return (amount === undefined ? "dollars" : dollars(amount)) +
