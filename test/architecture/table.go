@@ -241,18 +241,25 @@ var Layers = []Layer{
 		{Package: "internal/frontend/grpcapi",
 			Purpose: "the caller's token and the status codes of the gRPC front ends",
 			Imports: "internal/admission"},
+		{Package: "internal/frontend/ignored",
+			Purpose: "reports the fields of files and requests that have no effect"},
+		{Package: "internal/frontend/envoy/latecost",
+			Purpose: "retries the costs that Envoy has reported after a response",
+			Imports: "core/budget internal/admission"},
 		{Package: "internal/frontend/envoy",
 			Purpose: "[Envoy's rate limit service](envoy.md): configuration files, " +
 				"descriptor matching and " +
 				"responses",
-			Imports: "budget budget/spelling budget/yamlfile core/budget internal/admission " +
+			Imports: "internal/frontend/envoy/latecost internal/frontend/ignored internal/overload " +
+				"budget budget/spelling budget/yamlfile core/budget internal/admission " +
 				"internal/frontend/grpcapi",
 			Tests: "client/clienttest internal/admission/admissiontest"},
 		{Package: "internal/frontend/throttlekit",
 			Purpose: "[ThrottleKit's protocol](throttlekit.md) and policy files",
-			Imports: "budget budget/yamlfile internal/admission internal/frontend/grpcapi " +
+			Imports: "internal/frontend/ignored " +
+				"budget budget/yamlfile internal/admission internal/frontend/grpcapi " +
 				"internal/frontend/throttlekit/throttlekitv1 internal/ratelimithttp",
-			Tests: "client/clienttest internal/admission/admissiontest"},
+			Tests: "internal/overload client/clienttest internal/admission/admissiontest"},
 		{Package: "internal/frontend/throttlekit/throttlekitv1",
 			Purpose: "ThrottleKit's protobuf definitions and generated code"},
 		{Package: "client/middleware",

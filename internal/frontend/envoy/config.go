@@ -12,6 +12,7 @@ import (
 	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/budget/spelling"
 	"github.com/leased-io/leased/budget/yamlfile"
+	"github.com/leased-io/leased/internal/frontend/ignored"
 )
 
 const (
@@ -38,8 +39,8 @@ type (
 		ShadowMode     bool                 `yaml:"shadow_mode"`
 		QuotaMode      bool                 `yaml:"quota_mode"`
 		ShareThreshold bool                 `yaml:"share_threshold"`
-		DetailedMetric bool                 `yaml:"detailed_metric"` // ignored: metrics are by rule
-		ValueToMetric  bool                 `yaml:"value_to_metric"` // likewise
+		DetailedMetric bool                 `yaml:"detailed_metric"`
+		ValueToMetric  bool                 `yaml:"value_to_metric"`
 		Metadata       map[string]any       `yaml:"metadata"`
 		Other          map[string]yaml.Node `yaml:",inline"`
 	}
@@ -50,7 +51,8 @@ type (
 		Unlimited       bool   `yaml:"unlimited"`
 		Name            string `yaml:"name"`
 		Replaces        []struct {
-			Name string `yaml:"name"`
+			Name  string               `yaml:"name"`
+			Other map[string]yaml.Node `yaml:",inline"`
 		} `yaml:"replaces"`
 		Other map[string]yaml.Node `yaml:",inline"`
 	}
@@ -70,7 +72,8 @@ type Config struct {
 	domains map[string]*node
 	rules   []*rule
 	// Warnings name the settings that have no effect.
-	Warnings []string
+	Warnings   []string
+	metadataAt string // the place of the first rule with metadata
 }
 
 // Budgets returns a budget for each rule that has a limit.
@@ -100,6 +103,7 @@ func Parse(files []budget.File) (*Config, error) {
 	if len(p.problems) > 0 {
 		return nil, errors.Join(p.problems...)
 	}
+	p.config.Warnings = p.ignored.Warnings()
 	return p.config, nil
 }
 
@@ -107,6 +111,7 @@ type parser struct {
 	config   *Config
 	file     string
 	problems []error
+	ignored  ignored.Settings
 }
 
 func (p *parser) place(line int) string { return fmt.Sprintf("%s:%d", p.file, max(1, line)) }
@@ -126,8 +131,8 @@ func (p *parser) fail(err error) {
 // envoyproxy/ratelimit, so it is no error.
 func (p *parser) checkExact(place, name string) {
 	if yamlfile.HasLookalike(name) {
-		p.config.Warnings = append(p.config.Warnings, fmt.Sprintf("%s: %+.128q has an invisible "+
-			"character or a typographic quote, and matches only requests that have it too", place, name))
+		p.ignored.Addf(place, "%+.128q has an invisible character or a typographic quote, and matches "+
+			"only requests that have it too", name)
 	}
 }
 
@@ -139,6 +144,7 @@ func (p *parser) parseFile(data []byte) {
 	}
 	before := len(p.problems)
 	p.addDomain(&f)
+	p.warnOfFurtherDocuments(data)
 	if len(p.problems) > before {
 		p.fail(form.FirstCause(p.file, data))
 	}
@@ -173,8 +179,7 @@ func (p *parser) checkOther(fields map[string]yaml.Node) {
 	for _, name := range slices.Sorted(maps.Keys(fields)) {
 		place := p.place(fields[name].Line)
 		if slices.Contains(fieldNames, name) {
-			p.config.Warnings = append(p.config.Warnings,
-				fmt.Sprintf("%s: %s has no effect at this level", place, name))
+			p.ignored.Addf(place, "%s has no effect at this level", name)
 		} else if meant := spelling.Nearest(name, fieldNames); meant != "" {
 			p.failf(place, "unknown field %.64q: did you mean %s?", name, meant)
 		} else {
@@ -192,6 +197,7 @@ func (p *parser) addChildren(
 		n := &node{entry: entry{scalar(&d.Key), d.Value}, shared: d.ShareThreshold,
 			place: p.place(max(line, d.Key.Line))}
 		p.checkOther(d.Other)
+		p.warnOfIgnored(d, n.place)
 		p.checkExact(n.place, n.key)
 		p.checkExact(n.place, n.value)
 		switch earlier := parent.children[n.entry]; {

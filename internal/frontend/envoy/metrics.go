@@ -11,6 +11,7 @@ import (
 type metrics struct {
 	total, within, near, over, shadow           *prometheus.CounterVec
 	globalShadow, unknownDomain, negative, late prometheus.Counter
+	lateCharged, lateDropped                    prometheus.Counter
 }
 
 type ruleCounters struct{ total, within, near, over, shadow prometheus.Counter }
@@ -36,6 +37,8 @@ func newMetrics() *metrics {
 		unknownDomain: counter("unknown_domain_total", "Requests for a domain without configuration."),
 		negative:      counter("negative_hits_total", "Descriptors whose negative hits were ignored."),
 		late:          counter("late_total", "Responses after the caller's deadline."),
+		lateCharged:   counter("late_hits_charged_total", "Hits charged after their call had ended."),
+		lateDropped:   counter("late_hits_dropped_total", "Hits given up after their call had ended."),
 	}
 }
 
@@ -43,7 +46,7 @@ func newMetrics() *metrics {
 func (s *Server) Collectors() []prometheus.Collector {
 	m := s.metrics
 	return []prometheus.Collector{m.total, m.within, m.near, m.over, m.shadow,
-		m.globalShadow, m.unknownDomain, m.negative, m.late}
+		m.globalShadow, m.unknownDomain, m.negative, m.late, m.lateCharged, m.lateDropped}
 }
 
 func (m *metrics) of(r *rule) *ruleCounters {

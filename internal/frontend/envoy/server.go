@@ -16,7 +16,10 @@ import (
 
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/internal/admission"
+	"github.com/leased-io/leased/internal/frontend/envoy/latecost"
 	"github.com/leased-io/leased/internal/frontend/grpcapi"
+	"github.com/leased-io/leased/internal/frontend/ignored"
+	"github.com/leased-io/leased/internal/overload"
 )
 
 const (
@@ -38,6 +41,8 @@ type Settings struct {
 	DynamicMetadata                           bool
 	// NearLimitRatio is the share of a limit beyond which hits count as near the limit.
 	NearLimitRatio float64
+	// Ignored takes the fields of requests that have no effect. It may be nil.
+	Ignored *ignored.Fields
 }
 
 // Server is the rate limit service.
@@ -47,12 +52,19 @@ type Server struct {
 	settings Settings
 	config   atomic.Pointer[Config]
 	metrics  *metrics
+	late     *latecost.Queue
 }
 
 // New returns a server. SetConfig must be called before the first request.
 func New(s *admission.Service, settings Settings) *Server {
-	return &Server{service: s, settings: settings, metrics: newMetrics()}
+	m := newMetrics()
+	return &Server{service: s, settings: settings, metrics: m, late: latecost.New(s.Take,
+		func(hits int64) { m.lateCharged.Add(float64(hits)) },
+		func(hits int64) { m.lateDropped.Add(float64(hits)) })}
 }
+
+// Close charges the costs whose calls have ended, until ctx ends. It follows the last request.
+func (s *Server) Close(ctx context.Context) { s.late.Close(ctx) }
 
 // SetConfig replaces the configuration.
 func (s *Server) SetConfig(c *Config) { s.config.Store(c) }
@@ -79,6 +91,8 @@ type check struct {
 	key      string
 	hits     int64 // 0 charges nothing
 	negative bool
+	// ownCost says that the request names the hits, as a report after the response does.
+	ownCost bool
 
 	decision admission.Decision
 	over     bool  // also for a rule in shadow mode
@@ -90,9 +104,27 @@ func (c *check) limited() bool { return c.rule != nil && !c.rule.unlimited }
 // rejects reports whether the descriptor's code is OVER_LIMIT.
 func (c *check) rejects() bool { return c.over && !c.rule.shadow }
 
+// isDenied reports whether the descriptor is rejected for its limit, and not for overload.
+func (c *check) isDenied() bool { return c.rejects() && c.decision.Outcome != admission.Overloaded }
+
+// outlivesCall reports whether the hits count even if the call ends without a decision. A report
+// after the response looks like any other call, but it names its cost, or Envoy has stopped waiting
+// for it.
+func (c *check) outlivesCall(ctx context.Context) bool {
+	return c.hits > 0 && (c.ownCost || ctx.Err() != nil && !overload.IsNonBlocking(ctx))
+}
+
+// isUncharged reports whether the cluster has not counted the hits, and a later attempt may.
+func (c *check) isUncharged() bool {
+	d := &c.decision
+	return d.Outcome == admission.Unavailable || d.Outcome == admission.Overloaded ||
+		d.FailedOpen && d.Handle == ""
+}
+
 func (s *Server) decide(
 	ctx context.Context, caller admission.Caller, request *rlsv3.RateLimitRequest,
 ) (*rlsv3.RateLimitResponse, error) {
+	s.noteIgnored(request)
 	checks, err := s.match(request)
 	if err != nil {
 		return nil, err
@@ -113,8 +145,13 @@ func (s *Server) decide(
 			err = cmp.Or(err, c.err)
 		}
 	}
-	for _, c := range limited {
-		s.finish(ctx, c, rejected || err != nil)
+	refund := refundable && rejected && slices.ContainsFunc(limited, (*check).isDenied)
+	for i, c := range limited {
+		mustCharge := !refund && c.outlivesCall(ctx)
+		if mustCharge && c.isUncharged() {
+			s.late.Add(requests[i])
+		}
+		s.finish(ctx, c, !mustCharge && (rejected || err != nil))
 		s.metrics.count(c, s.settings.NearLimitRatio)
 	}
 	if err != nil {
@@ -144,6 +181,7 @@ func (s *Server) match(request *rlsv3.RateLimitRequest) ([]check, error) {
 		if c.hits, c.negative = hitsOf(request, d), d.GetIsNegativeHits(); c.negative {
 			c.hits = 0
 		}
+		c.ownCost = d.GetHitsAddend() != nil || request.GetHitsAddend() > 0
 		if limit := d.GetLimit(); limit != nil {
 			r, err := newRate(limit.GetRequestsPerUnit(), unit(limit.GetUnit()),
 				limit.GetUnitMultiplier().GetValue())

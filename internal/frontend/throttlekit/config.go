@@ -34,11 +34,15 @@ const (
 var form = yamlfile.NewDocumentForm(maxFileBytes, "limiters", "strategy", "limit", "burst",
 	"capacity", "period", "windowMs", "refillPerSec")
 
-// The policy file. Like ThrottleKit's server, the parser ignores other fields.
+// The policy file. Like ThrottleKit's server, the parser accepts other fields.
 type (
 	policyFile struct {
-		Defaults struct{ Prefix string }
+		Defaults struct {
+			Prefix string
+			Other  map[string]yaml.Node `yaml:",inline"`
+		}
 		Limiters map[string]yaml.Node
+		Other    map[string]yaml.Node `yaml:",inline"`
 	}
 	policyEntry struct {
 		Strategy      string
@@ -67,6 +71,7 @@ type (
 	}
 	meterEntry struct {
 		Budget   int64
+		Prefix   string // only of a fleetBudget
 		WindowMs string `yaml:"windowMs"`
 	}
 	escrowEntry struct {
@@ -96,12 +101,18 @@ type policy struct {
 }
 
 // Config is a policy file.
-type Config struct{ policies map[string]*policy }
+type Config struct {
+	policies map[string]*policy
+	// Warnings name the settings that have no effect.
+	Warnings []string
+}
 
 // Budgets returns the budgets that enforce the policies.
 func (c *Config) Budgets() (all []budget.Budget) {
+	listed := map[string]bool{} // policies may share a budget
 	for _, p := range c.sorted() {
-		if p.rate != nil {
+		if p.rate != nil && !listed[p.rate.Name] {
+			listed[p.rate.Name] = true
 			all = append(all, *p.rate)
 		}
 		if p.guard != nil {
@@ -136,11 +147,18 @@ func (file *policyFile) config(path string) (*Config, error) {
 	}
 	c := &Config{policies: map[string]*policy{}}
 	var problems []error
+	checker := fieldChecker{path: path, prefixes: map[string]string{}}
+	checker.checkFile(file)
+	owners := map[string]*policy{}
 	for _, name := range slices.Sorted(maps.Keys(file.Limiters)) {
 		node, entry := file.Limiters[name], policyEntry{Prefix: file.Defaults.Prefix}
 		err := node.Decode(&entry)
 		if err == nil {
-			c.policies[name], err = entry.policy(name)
+			c.policies[name], err = entry.policy(name, entry.budgetName(name, file.Defaults.Prefix))
+		}
+		if err == nil {
+			checker.checkPolicy(c.policies[name], &entry, node)
+			err = checkSharing(c.policies[name], owners)
 		}
 		if err != nil {
 			problems = append(problems, fmt.Errorf("%s:%d: policy %.64q: %w", path, node.Line, name, err))
@@ -149,10 +167,40 @@ func (file *policyFile) config(path string) (*Config, error) {
 	if len(problems) > 0 {
 		return nil, errors.Join(problems...)
 	}
+	c.Warnings = checker.Warnings()
 	return c, nil
 }
 
-func (e *policyEntry) policy(name string) (p *policy, err error) {
+// budgetName returns the name of a policy's budget. The prefix of a fleetBudget stands for the
+// policy's name, so that policies can share their counts.
+func (e *policyEntry) budgetName(name, defaultPrefix string) string {
+	prefix := e.Prefix
+	if e.FleetBudget != nil && e.FleetBudget.Prefix != "" {
+		prefix, name = defaultPrefix, e.FleetBudget.Prefix
+	}
+	if prefix == "" {
+		return admission.BudgetName(budgetPrefix, name)
+	}
+	return admission.BudgetName(budgetPrefix, prefix) + admission.BudgetName("/", name)
+}
+
+// checkSharing checks that p agrees with an earlier policy that has the same budget. owners has the
+// first policy of each budget.
+func checkSharing(p *policy, owners map[string]*policy) error {
+	if p.rate == nil {
+		return nil
+	}
+	first := owners[p.rate.Name]
+	if first == nil {
+		owners[p.rate.Name] = p
+	} else if !first.rate.Equal(*p.rate) {
+		return fmt.Errorf("prefix: shares the counts of policy %.64q, so both must have the same "+
+			"budget and windowMs", first.name)
+	}
+	return nil
+}
+
+func (e *policyEntry) policy(name, budgetName string) (p *policy, err error) {
 	blocks := []bool{e.TwoTier != nil, e.Federated != nil, e.TokenBudget != nil, e.FleetBudget != nil,
 		e.Concurrency != nil, e.DistributedConcurrency != nil, e.FairEscrow != nil,
 		e.FederatedFairEscrow != nil}
@@ -160,11 +208,7 @@ func (e *policyEntry) policy(name string) (p *policy, err error) {
 		return nil, fmt.Errorf("has %d blocks such as twoTier and concurrency, may have one", n)
 	}
 	p = &policy{name: name, strategy: e.Strategy}
-	b := budget.Budget{Name: admission.BudgetName(budgetPrefix, name), Keyed: true}
-	if e.Prefix != "" {
-		prefix := admission.BudgetName(budgetPrefix, e.Prefix)
-		b.Name = prefix + admission.BudgetName("/", name)
-	}
+	b := budget.Budget{Name: budgetName, Keyed: true}
 	if g := cmp.Or(e.Concurrency, e.DistributedConcurrency); g != nil {
 		p.kind = admitter
 		if p.guard, err = g.guard(b.Name + "/concurrency"); err != nil || e.Strategy == "" {

@@ -68,10 +68,11 @@ func (s *Server) Reserve(ctx context.Context, r *pb.ReserveRequest) (*pb.Reserve
 	if p == nil || p.kind != federated {
 		return nil, status.Errorf(codes.NotFound, "no federated policy is named %.128q", r.GetPolicy())
 	}
+	s.noteIgnoredOfReserve(r)
 	began, key := time.Now(), cmp.Or(r.GetCaller().GetDomain(), p.name)
 	d := s.service.Take(ctx, p.request(grpcapi.Caller(ctx), key, max(1, r.GetWants())))
 	if d.Outcome != admission.Allowed && d.Outcome != admission.Denied {
-		return nil, grpcapi.Error(d.Err)
+		return nil, undecided(&d)
 	}
 	now := time.Now()
 	expiry := began.Add(d.Reset - d.Reset/driftFraction - s.settings.LeaseMargin)

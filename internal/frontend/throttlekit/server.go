@@ -17,12 +17,16 @@ import (
 	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/internal/admission"
 	"github.com/leased-io/leased/internal/frontend/grpcapi"
+	"github.com/leased-io/leased/internal/frontend/ignored"
 	pb "github.com/leased-io/leased/internal/frontend/throttlekit/throttlekitv1"
 	"github.com/leased-io/leased/internal/ratelimithttp"
 )
 
 // maxKeys bounds the keys of one CheckMany, and the leases of one Heartbeat.
 const maxKeys = 4096
+
+// overloadRetry is the retry time of a request that is denied because the agent is overloaded.
+const overloadRetry = time.Second
 
 // HealthServices are the service names in gRPC health checks.
 var HealthServices = []string{
@@ -45,6 +49,8 @@ type Settings struct {
 	// LeaseMargin is how long before its window's end a Fleet lease expires. The bound holds if it
 	// exceeds the lag of a client's wall clock behind the agent's, plus the agent's round trip.
 	LeaseMargin time.Duration
+	// Ignored takes the fields of requests that have no effect. It may be nil.
+	Ignored *ignored.Fields
 }
 
 // Server serves RateLimiter, Fleet and Monitor.
@@ -114,6 +120,10 @@ func (s *Server) decision(b *budget.Budget, d *admission.Decision) (*pb.Decision
 	case admission.Allowed:
 	case admission.Denied:
 		out.RetryAfterMs = ratelimithttp.Millis(cmp.Or(d.RetryAfter, d.Reset, limit.Per))
+	case admission.Overloaded: // clients fail open on the status UNAVAILABLE
+		out.RetryAfterMs = overloadRetry.Milliseconds()
+		out.ResetAt = now.UnixMilli() + out.RetryAfterMs
+		return out, nil
 	case admission.Unavailable:
 		if s.settings.Fail == "" {
 			return nil, grpcapi.Error(d.Err)
@@ -129,6 +139,14 @@ func (s *Server) decision(b *budget.Budget, d *admission.Decision) (*pb.Decision
 		out.Limit, out.Remaining = int64(d.Limit), int64(d.Remaining)
 	}
 	return out, nil
+}
+
+// undecided returns the status for a call whose response cannot be a denial.
+func undecided(d *admission.Decision) error {
+	if d.Outcome == admission.Overloaded {
+		return status.Error(codes.ResourceExhausted, d.Err.Error())
+	}
+	return grpcapi.Error(d.Err)
 }
 
 // charge performs op on a key, and counts the decision.
@@ -147,6 +165,7 @@ func (s *Server) charge(
 
 // Check implements RateLimiter.
 func (s *Server) Check(ctx context.Context, r *pb.CheckRequest) (*pb.CheckResponse, error) {
+	s.settings.Ignored.NoteUnknown(r)
 	p, err := s.policy(r.GetPolicy(), "Check", plain, twoTier, federated, escrow)
 	if err != nil {
 		return nil, err
@@ -160,6 +179,7 @@ func (s *Server) Check(ctx context.Context, r *pb.CheckRequest) (*pb.CheckRespon
 func (s *Server) CheckMany(
 	ctx context.Context, r *pb.CheckManyRequest,
 ) (*pb.CheckManyResponse, error) {
+	s.settings.Ignored.NoteUnknown(r)
 	p, err := s.policy(r.GetPolicy(), "CheckMany", plain, twoTier, federated, escrow)
 	if err != nil {
 		return nil, err
@@ -183,6 +203,7 @@ func (s *Server) CheckMany(
 // Debit implements RateLimiter. The tokens were used already, so the debit that crosses the limit
 // is allowed, and uses up what is left.
 func (s *Server) Debit(ctx context.Context, r *pb.DebitRequest) (*pb.DebitResponse, error) {
+	s.settings.Ignored.NoteUnknown(r)
 	p, err := s.policy(r.GetPolicy(), "Debit", meter)
 	if err != nil {
 		return nil, err
@@ -194,6 +215,7 @@ func (s *Server) Debit(ctx context.Context, r *pb.DebitRequest) (*pb.DebitRespon
 
 // Peek implements RateLimiter.
 func (s *Server) Peek(ctx context.Context, r *pb.PeekRequest) (*pb.PeekResponse, error) {
+	s.settings.Ignored.NoteUnknown(r)
 	p, err := s.policy(r.GetPolicy(), "Peek", plain)
 	if err != nil {
 		return nil, err
@@ -207,13 +229,14 @@ func (s *Server) Peek(ctx context.Context, r *pb.PeekRequest) (*pb.PeekResponse,
 func (s *Server) Forecast(
 	ctx context.Context, r *pb.ForecastRequest,
 ) (*pb.ForecastResponse, error) {
+	s.settings.Ignored.NoteUnknown(r)
 	p, err := s.policy(r.GetPolicy(), "Forecast", plain)
 	if err != nil {
 		return nil, err
 	}
 	d := s.service.Peek(ctx, p.request(grpcapi.Caller(ctx), r.GetKey(), 1))
 	if d.Outcome != admission.Allowed && d.Outcome != admission.Denied {
-		return nil, grpcapi.Error(d.Err)
+		return nil, undecided(&d)
 	}
 	now, next := time.Now(), d.Reset
 	if limit := p.rate.Limits[0]; limit.Refills() {

@@ -185,6 +185,7 @@ func (f *agentFlags) run(cmd *cobra.Command) (err error) {
 		f.cfg.MaxConnections = f.cfg.SufficientConnections()
 	}
 	f.warnOfIgnoredVariables()
+	f.warnOfIgnoredFlags(cmd.Flags())
 	a, err := agent.New(f.cfg)
 	if err != nil {
 		return cli.UsageErrorf("%w", err)

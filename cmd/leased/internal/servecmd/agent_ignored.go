@@ -4,6 +4,8 @@ import (
 	"os"
 	"slices"
 	"strings"
+
+	"github.com/spf13/pflag"
 )
 
 // envoyVariables match the environment variables of envoyproxy/ratelimit. An entry that ends with
@@ -55,6 +57,15 @@ func (f *agentFlags) warnOfIgnoredVariables() {
 	for _, name := range names {
 		if os.Getenv(name) != "" {
 			f.cfg.Logger.Warn("an environment variable is ignored", "variable", name)
+		}
+	}
+}
+
+// warnOfIgnoredFlags logs the flags for ThrottleKit that are set although it is not served.
+func (f *agentFlags) warnOfIgnoredFlags(flags *pflag.FlagSet) {
+	for _, name := range []string{"fail", "fleet-secret", "monitor-secret", "lease-margin"} {
+		if f.cfg.ThrottleKitFile == "" && flags.Changed(name) {
+			f.cfg.Logger.Warn("a flag is ignored without --throttlekit-config", "flag", "--"+name)
 		}
 	}
 }
