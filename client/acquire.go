@@ -22,6 +22,7 @@ const slotTries = 4
 func (l *Limiter) acquireCallLocked(request lease.Request) *call {
 	var attempt uint64
 	var answer lease.Answer
+	epoch := l.client.denials.Epoch()
 	return l.newCall(rpc.Request{
 		Method: rpc.Acquire, Message: wire.EncodeRequest(request), Timeout: l.callTimeoutLocked(),
 		Sending: func() { attempt = l.sending() },
@@ -35,6 +36,7 @@ func (l *Limiter) acquireCallLocked(request lease.Request) *call {
 			return false
 		}
 		l.acceptLocked(attempt, answer)
+		l.rememberAnswerLocked(request, answer, epoch)
 		l.resetBackoffLocked(request, answer)
 		return isUseful(answer)
 	})
@@ -63,9 +65,8 @@ func (l *Limiter) callTimeoutLocked() time.Duration {
 
 // acceptLocked hands the coordinator's answer to the holder, and what it brought to the queue.
 func (l *Limiter) acceptLocked(attempt uint64, a lease.Answer) {
-	l.outage = outage{}
+	l.failure = failure{}
 	now := l.clock.now()
-	l.strict.answeredAt = now.Mono
 	if l.keys != nil && a.Outcome == lease.Changed {
 		l.keyChangedLocked(a.Revision)
 	}
@@ -76,6 +77,10 @@ func (l *Limiter) acceptLocked(attempt uint64, a lease.Answer) {
 	l.noteLostSlotsLocked()
 	if a.Outcome == lease.Changed {
 		l.layOutLocked()
+		if l.keys == nil {
+			l.client.learn(l.budget, wire.Session{Revision: a.Revision, Limits: l.holder.Limits(),
+				Levels: l.holder.Levels(), Rules: l.holder.Rules(), DriftPPM: a.DriftPPM})
+		}
 	}
 	switch a.Outcome {
 	case lease.Granted:
@@ -124,6 +129,6 @@ func (l *Limiter) refusedLocked(err error) {
 	if errors.Is(err, ErrClosed) {
 		return
 	}
-	l.outage = outage{last: err}
+	l.failure = failure{err: err}
 	l.lost = true
 }

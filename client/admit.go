@@ -83,14 +83,11 @@ func (l *Limiter) admitSlow(
 		timeout -= time.Duration(l.clock.now().Mono - c.since)
 	}
 	d, w, err := l.decideOrQueue(r, h, tried, c)
-	switch {
-	case w == nil:
+	if w == nil {
 		return d, err
-	case r.Wait == WaitForDecision && c.timedOut:
-		return l.leaveUndecided(w), nil
 	}
 	var expired <-chan time.Time
-	if r.Wait == WaitForDecision && c.deadline.IsZero() {
+	if r.Wait == WaitForDecision && (c.deadline.IsZero() || c.timedOut) {
 		timer := time.NewTimer(timeout)
 		defer timer.Stop()
 		expired = timer.C
@@ -99,7 +96,7 @@ func (l *Limiter) admitSlow(
 	case <-w.done:
 		return w.decision, nil
 	case <-expired:
-		return l.leaveUndecided(w), nil
+		return l.expire(ctx, w), nil
 	case <-ctx.Done():
 		return l.leave(w, ctx.Err())
 	}
@@ -153,9 +150,9 @@ func (l *Limiter) decideOrQueue(
 		}
 		return l.undecided(), w, err
 	}
-	if d.Verdict == Pending && l.lost && l.outage.refused {
+	if d.Verdict == Pending && l.lost && l.failure.refused {
 		// A caller that does not wait for the next attempt to open a session gets the last refusal.
-		d, _ = l.sessionRefusal(l.outage.last)
+		d, _ = l.sessionRefusal(l.failure.err)
 	}
 	l.countLocked(d)
 	l.wakeAfterLocked(now, cmp.Or(d.Would, d.Verdict))
@@ -199,7 +196,10 @@ func (l *Limiter) enforceLocked(now lease.Reading, r Request, h held) Decision {
 	if l.queue.length > 0 {
 		return l.decideBehindQueueLocked(now, l.scratch, r.Wait)
 	}
-	return l.explainLocked(now, l.spendLocked(now, r), l.scratch)
+	if v := l.spendLocked(now, r); v != lease.Admitted {
+		return l.explainForLocked(now, v, l.scratch, r.Wait)
+	}
+	return l.allowedLocked(now, l.scratch)
 }
 
 // spendLocked asks the holder to admit the cost in scratch, for a caller that is not queued.

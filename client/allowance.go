@@ -76,7 +76,7 @@ func (l *Limiter) allowanceLocked(now lease.Reading) allowance {
 	case l.outside == nil:
 	case l.failOpen:
 		a.limits, a.used = l.own, l.outside.own
-	case l.holder.Rules().Degraded == budget.DegradedShare:
+	case l.rulesLocked().Degraded == budget.DegradedShare:
 		a.limits, a.used = l.layout.Limits(), l.outside.shares
 	}
 	for i, s := range a.used {

@@ -6,10 +6,14 @@ import (
 	"log/slog"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/leased-io/leased/client/admin"
+	"github.com/leased-io/leased/client/internal/assumed"
+	"github.com/leased-io/leased/client/internal/denials"
 	"github.com/leased-io/leased/client/internal/inside"
+	"github.com/leased-io/leased/client/internal/outage"
 	"github.com/leased-io/leased/client/internal/rpc"
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/trace"
@@ -35,6 +39,8 @@ type Client struct {
 	watcher   *rpc.Watchers
 	scheduler *scheduler
 	sessions  sessions
+	detector  *outage.Detector
+	denials   *denials.Table[*Decider]
 	clock     *clock
 	driftPPM  int64
 	maxShards int           // of a local token pool
@@ -48,6 +54,9 @@ type Client struct {
 	known sync.Map
 	// records has a *record by the name of each budget that a limiter was opened on.
 	records sync.Map
+	// assumed has the definitions of Assume. lastOpened names the budget of the latest limiter.
+	assumed    atomic.Pointer[assumed.Set]
+	lastOpened atomic.Pointer[string]
 
 	mu       sync.Mutex
 	limiters map[openLimiter]struct{} // nil once the client is closed
@@ -62,22 +71,24 @@ func New(endpoints []string, opts ...Option) (*Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	c := &Client{}
+	c, clock := &Client{}, newClock(o)
+	detector := c.newDetector(clock)
 	cluster, err := rpc.NewCluster(rpc.Config{
 		Endpoints: endpoints, CallTimeout: o.callTimeout, TLSDir: o.tlsDir, Logger: o.logger,
 		TLSSystemCA: o.tlsSystemCA, TLSCluster: o.tlsCluster, Token: o.token,
 		DialOptions: o.dialOptions, Unary: o.unaryCalls, Notified: c.notified,
-		Interrupted: c.interrupted,
+		Interrupted: c.interrupted, Detector: detector,
 	})
 	if err != nil {
 		return nil, err
 	}
-	clock := newClock(o)
 	*c = Client{
 		cluster:   cluster,
 		batcher:   rpc.NewBatcher(cluster),
 		scheduler: newScheduler(),
 		clock:     clock,
+		detector:  detector,
+		denials:   denials.New[*Decider](maxKnownDenials),
 		driftPPM:  o.driftPPM,
 		maxShards: maxShards(),
 		sink:      newSink(o, clock),
@@ -124,9 +135,9 @@ var (
 // process are correct but share nothing, so a process should open one and share it.
 //
 // Errors match ErrUnknownBudget, ErrInvalid (the key is not valid for the budget, or a name is
-// malformed), ErrClosed, or ErrUnavailable together with ctx's error. With FailOpen, Limiter also
-// returns a limiter if the cluster is unavailable (see UnavailableAfter); that limiter admits
-// requests until the cluster responds.
+// malformed), ErrClosed, or ErrUnavailable together with ctx's error. During an outage, Limiter
+// returns a limiter at once if it has FailOpen, if Assume has defined the budget, or if the client
+// knows that the budget does not fail closed. That limiter opens its session in the background.
 func (c *Client) Limiter(
 	ctx context.Context, budget string, opts ...LimiterOption,
 ) (*Limiter, error) {
@@ -141,35 +152,25 @@ func (c *Client) Limiter(
 	if err != nil {
 		return nil, rpc.Named("open limiter on", budget, err)
 	}
-	var opened wire.Session
-	if o.background {
-		err = errNotYet
-	} else {
-		opening, cancel := o.opening(ctx)
-		defer cancel()
-		opened, err = c.openSession(opening, budget, of)
-	}
-	if err != nil && !o.startsWithout(ctx, err) {
-		return nil, rpc.Named("open limiter on", budget, err)
-	}
+	opened, err := c.open(ctx, budget, &o, &of)
 	if err != nil {
-		opened = c.recall(budget)
+		return nil, err
 	}
 	with := c.setup(budget, o)
-	with.log, with.standalone = with.log.With(keyKey, of.String()), of
-	l := newLimiter(with, of, opened, o.sizer(uint64(opened.ID)))
+	with.log, with.standalone, with.standaloneID = with.log.With(keyKey, of.String()), of, of.id()
+	with.starting.Store(o.startsOpen(opened))
+	l := newLimiter(with, of, opened.Session, o.sizer(uint64(opened.ID)))
 	l.ended = make(chan struct{})
 	if !c.add(l) {
 		return nil, rpc.Named("open limiter on", budget, ErrClosed)
 	}
-	if err != nil {
+	if opened.offline {
 		l.mu.Lock()
-		l.startWithoutLocked(err)
-		l.mu.Unlock()
-		logOutage(l.log, false, true, err)
+		defer l.mu.Unlock()
+		l.lost, l.budgetUnknown, l.failure.err = true, l.layout.Empty(), errNotYet
+		l.wakeLocked()
 		return l, nil
 	}
-	c.learn(budget, opened)
 	l.start(ctx)
 	return l, nil
 }
@@ -181,6 +182,7 @@ func (c *Client) setup(budget string, o limiterOptions) *setup {
 		record: c.recordOf(budget), direct: &directState{},
 		log: c.log.With(keyBudget, budget), failOpen: o.failOpen, own: slices.Clone(o.own),
 		unavailableAfter:    o.unavailableAfter,
+		maxInterruption:     max(o.unavailableAfter, o.maxInterruption),
 		reservationLifetime: o.reservationLifetime,
 	}
 }
@@ -256,6 +258,10 @@ func (c *Client) limitersOn(budget string) []openLimiter {
 
 // budgetChanged tells the limiters of a budget which revision it has now.
 func (c *Client) budgetChanged(budget string, revision uint64) {
+	if revision == 0 {
+		c.denials.Deleted(budget)
+		c.known.Delete(budget)
+	}
 	for _, l := range c.limitersOn(budget) {
 		l.changed(revision)
 	}
@@ -263,8 +269,12 @@ func (c *Client) budgetChanged(budget string, revision uint64) {
 
 // keysChanged tells the limiters of a budget which keys have other overrides now.
 func (c *Client) keysChanged(name string, keys []budget.Labels) {
+	blocked := c.denials.Changed(name, keys)
 	for _, l := range c.limitersOn(name) {
 		l.keysChanged(keys)
+		if k, keyed := l.(*KeyedLimiter); keyed {
+			k.recheckBlocks(blocked)
+		}
 	}
 }
 
@@ -296,6 +306,7 @@ func (c *Client) Close(ctx context.Context) error {
 	c.watcher.Close()
 	c.cluster.Close()
 	c.batcher.Close()
+	c.detector.Close()
 	c.scheduler.close()
 	c.observer.close()
 	return errors.Join(errs...)

@@ -24,7 +24,8 @@ const (
 	// that its credits are needed for callers that are already waiting.
 	Pending
 	// Unavailable means that the limiter has too few credits and the cluster has not responded for
-	// some time. Whether the budget has credits left is unknown.
+	// some time. Whether the budget has credits left is unknown. If the cause is overload and not an
+	// outage, Decision.Err also matches ErrOverloaded.
 	Unavailable
 	// TooLarge means that the cost exceeds what a limit allows at once. Retrying does not help.
 	TooLarge
@@ -104,7 +105,7 @@ type Decider struct {
 
 	limit   *budget.Limit // the deciding limit; nil: there is none
 	next    time.Duration // Quota.Next, if the cluster has reported it
-	cause   error         // with Invalid and NotAllowed
+	cause   error         // with Invalid, NotAllowed, and Unavailable without an outage
 	refused *limitRecord  // with Denied and TooLarge: where that is counted
 }
 
@@ -141,7 +142,7 @@ func (d Decision) Err() error {
 	case Pending:
 		return rpc.Named("budget", d.Budget, ErrPending)
 	case Unavailable:
-		return rpc.Named("budget", d.Budget, ErrUnavailable)
+		return rpc.Named("budget", d.Budget, cmp.Or(d.cause, ErrUnavailable))
 	case UnknownBudget:
 		return rpc.Named("budget", d.Budget, ErrUnknownBudget)
 	case NotAllowed:

@@ -57,8 +57,6 @@ type directPath struct {
 
 // directOwner is the limiter whose session carries the batches.
 type directOwner interface {
-	// directAttempted takes the end of an attempt, or a timeout.
-	directAttempted(session lease.SessionID, a pipeline.Attempt)
 	// directResponded takes the outcome of a batch. t is nil if the batch's terms were replaced.
 	directResponded(session lease.SessionID, t *terms, outcome lease.Outcome)
 }
@@ -113,7 +111,6 @@ func (s *setup) newPipeline(o directOwner, id lease.SessionID) *pipeline.Pipelin
 		Attempted: func(a pipeline.Attempt) {
 			s.direct.counts.attempted(a)
 			s.record.direct.attempted(a)
-			o.directAttempted(id, a)
 		},
 		Responded: func(batchTerms *pipeline.Terms, _ int, outcome lease.Outcome) {
 			var t *terms
@@ -139,18 +136,6 @@ func (d *directState) status() pipeline.Status {
 // dropDenials has the next request of every key sent to the cluster.
 func (d *directState) dropDenials() {
 	if p := d.path.Load(); p != nil {
-		p.recent.Invalidate()
-	}
-}
-
-// budgetChanged takes the notice of a revision that may concern all keys, or 0 for a deleted
-// budget. If the revision is new, earlier denials do not apply in an outage either.
-func (d *directState) budgetChanged(revision uint64) {
-	switch p := d.path.Load(); {
-	case p == nil:
-	case revision == 0 || revision > p.terms.Revision:
-		p.recent.Changed(budget.Labels{})
-	default:
 		p.recent.Invalidate()
 	}
 }
@@ -232,7 +217,7 @@ func (p *directPath) ask(
 		c.ticket = p.direct.tickets.Add(1)
 	}
 	waiting := pipeline.Caller{Span: c.span, Deadline: p.decisionDeadline(ctx, c), Waited: waited}
-	epoch := p.recent.Epoch()
+	epoch, denialsEpoch := p.recent.Epoch(), p.client.denials.Epoch()
 	res, err := p.pipeline.Decide(ctx, p.batchTerms, waiting, direct.Part{Key: key, Cost: cost})
 	if err != nil {
 		return p.failed(ctx, c, err)
@@ -241,7 +226,7 @@ func (p *directPath) ask(
 	case direct.NeedsLease:
 		p.needsLease.Store(true)
 		fallthrough
-	case direct.Full: // a Limiter retries, and reports the cluster as unavailable meanwhile
+	case direct.Full: // a Limiter retries, and reports overload meanwhile
 		return Decision{}, stepUseLimiter, nil
 	case direct.Invalid, direct.Forbidden:
 		return p.refusal(res.Answer), stepDone, nil
@@ -251,7 +236,9 @@ func (p *directPath) ask(
 		At: res.At.Mono, Order: res.Order, Epoch: epoch, Refunding: res.Refunding}) {
 		step = stepPromote
 	}
-	return p.answered(res.Answer, cost), step, nil
+	d := p.answered(res.Answer, cost)
+	p.rememberAnswer(key, cost, res.Answer, d, res.At.Mono, denialsEpoch)
+	return d, step, nil
 }
 
 // failed returns the results of ask after an error of the pipeline.

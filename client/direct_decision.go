@@ -177,20 +177,6 @@ func (l *Limiter) addDirectStatusLocked(s *Status, now lease.Reading) {
 		to.Amount, to.Burst, to.Blocked = by.limit.Amount, by.limit.Burst, by.Blocked
 		to.Remaining, to.Reset = quota.Remaining, quota.Reset
 	}
-	if d, denied := l.directDenialLocked(now, nil); denied && s.Reason == nil {
-		s.Reason = d.Err()
-	}
-}
-
-// directDenialLocked returns the denial of the account's latest direct decision, if that is not
-// over and covers a cost. A nil cost stands for the one that was denied.
-func (l *Limiter) directDenialLocked(now lease.Reading, cost lease.Cost) (Decision, bool) {
-	if p := l.currentPath(); p != nil && (cost == nil || len(cost) == len(p.exhausted)) {
-		if denial, found := p.recent.Standing(l.key.id, cost, now.Mono); found {
-			return p.denied(denial), true
-		}
-	}
-	return Decision{}, false
 }
 
 // forgetDirectLocked drops the account's latest direct decision, which newer information replaces.

@@ -5,7 +5,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/leased-io/leased/client/internal/pipeline"
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/internal/direct"
 	"github.com/leased-io/leased/lease"
@@ -56,14 +55,34 @@ func (k Key) admit(ctx context.Context, r Request) (Decision, error) {
 }
 
 func (k Key) decideByLimiter(ctx context.Context, r Request, c *caller) (Decision, error) {
-	// In shadow mode, the Limiter admits a caller whose context ends while it waits.
-	if err := ctx.Err(); err != nil && k.isValid() && !k.of.closed.Load() &&
-		(!c.waited || k.of.parent.terms.Load().Rules.Mode != budget.ModeShadow) {
+	// In shadow mode, the Limiter admits a caller that gives up or times out while it waits.
+	shadow := k.of.parent.terms.Load().Rules.Mode == budget.ModeShadow
+	shed := !shadow && k.of.sheds(ctx, r, c)
+	if err := ctx.Err(); err != nil && k.isValid() && !k.of.closed.Load() && (!c.waited || !shadow) {
 		return k.of.canceled(err)
 	}
-	return k.decide(func(l *Limiter) (Decision, error) {
+	if shed {
+		k.of.countRefusal(Unavailable)
+		return k.of.overloaded(k.of.client.detector.LastError()), nil
+	}
+	d, err := k.decide(func(l *Limiter) (Decision, error) {
 		return l.admitSlow(ctx, r, held{}, nil, c)
 	})
+	if d.Verdict == TooManyKeys && shadow {
+		d.Verdict, d.Would = Shadowed, TooManyKeys
+	}
+	return d, err
+}
+
+// sheds reports whether a caller has spent its time on a direct decision, although the cluster
+// responds. A Limiter and a session for its key would only add to the load.
+func (k *KeyedLimiter) sheds(ctx context.Context, r Request, c *caller) bool {
+	if !c.timedOut || r.Wait != WaitForDecision ||
+		time.Duration(k.clock.now().Mono-c.since) < k.decisionTimeout()/2 {
+		return false
+	}
+	k.awaitOutage(ctx, nil)
+	return !k.isDown(k.clock.now())
 }
 
 // needsNoLimiter reports whether the key can be decided directly. l is its Limiter, or nil.
@@ -111,7 +130,6 @@ func (k Key) decideDirect(ctx context.Context, r Request, c *caller) (Decision, 
 // refreshes its terms. It returns nil if ctx is done, or the cluster makes no direct decisions now.
 func (k *KeyedLimiter) awaitDirectPath(ctx context.Context, c *caller) *directPath {
 	var timeout <-chan time.Time
-	var since int64
 	for {
 		p, pending := k.directPath()
 		if pending == nil {
@@ -124,13 +142,12 @@ func (k *KeyedLimiter) awaitDirectPath(ctx context.Context, c *caller) *directPa
 			if deadline := k.decisionDeadline(ctx, c); deadline != 0 {
 				wait = min(wait, time.Duration(deadline-now.Mono))
 			}
-			since, timeout = now.Mono, time.After(wait)
+			timeout = time.After(wait)
 		}
 		select {
 		case <-pending:
 		case <-timeout:
 			c.timedOut = true
-			k.parent.called(since, pipeline.ErrTimeout)
 			return nil
 		case <-ctx.Done():
 			return nil
@@ -158,9 +175,13 @@ func (k *KeyedLimiter) directPath() (*directPath, <-chan struct{}) {
 // with direct decisions. It does not call Holder.Prefetch, whose spare credits the leader does not
 // recall: other clients would be denied the last credits of a burst.
 func (k Key) promote(p *directPath) {
-	if p.terms.Rules.Mode == budget.ModeStrict {
-		return
+	if p.terms.Rules.Mode != budget.ModeStrict {
+		k.openSession()
 	}
+}
+
+// openSession opens a Limiter and a session for the key, if there is room.
+func (k Key) openSession() {
 	l := k.lookup()
 	if l == nil {
 		if l, _ = k.of.add(strings.Clone(k.id), k.account(), 0); l == nil {
@@ -175,15 +196,6 @@ func (k Key) promote(p *directPath) {
 	}
 }
 
-func (k *KeyedLimiter) directAttempted(_ lease.SessionID, a pipeline.Attempt) {
-	k.parent.mu.Lock()
-	obsolete := a.IsObsolete(k.parent.answeredAt)
-	k.parent.mu.Unlock()
-	if !obsolete {
-		k.parent.called(a.Since, a.Err)
-	}
-}
-
 func (k *KeyedLimiter) directResponded(id lease.SessionID, t *terms, outcome lease.Outcome) {
 	k.parent.responded(id, t, outcome)
 }
@@ -195,7 +207,7 @@ func (k *KeyedLimiter) forgetDirect(keys []budget.Labels) {
 	if p == nil {
 		return
 	}
-	p.recent.Changed(keys...)
+	p.recent.Invalidate()
 	for _, labels := range keys {
 		if len(labels) == 1 && labels[0].Name == keyLabel {
 			p.recent.Forget(labels[0].Value)

@@ -53,8 +53,9 @@ func TestADenialThatAResetOvertakesDoesNotApplyInAnOutage(t *testing.T) {
 	})
 }
 
-// The outage begins after the notice, and before the limiter has the new terms.
-func TestANewRevisionEndsDenialsInALaterOutage(t *testing.T) {
+// The outage begins after the notice, and before the limiter has the new terms. The edit may be of
+// anything, so it must not open all exhausted keys.
+func TestANewRevisionKeepsDenialsInALaterOutage(t *testing.T) {
 	for _, strict := range []bool{false, true} {
 		bubble(t, 1, func(t *testing.T, f *fake.Cluster, c *Client) {
 			f.PutKeyed("llm", perHour(1))
@@ -74,7 +75,7 @@ func TestANewRevisionEndsDenialsInALaterOutage(t *testing.T) {
 				Limits: []budget.Limit{perHour(2)}})
 			f.Blackhole(true)
 			c.budgetChanged("llm", revision)
-			wantVerdict(FailedOpen)
+			wantVerdict(Denied)
 		})
 	}
 }

@@ -21,9 +21,6 @@ type directCounts struct {
 }
 
 func (c *directCounts) attempted(a pipeline.Attempt) {
-	if !a.Sent {
-		return
-	}
 	c.calls.Add(1)
 	if a.Retry {
 		c.retries.Add(1)

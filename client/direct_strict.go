@@ -2,9 +2,7 @@ package client
 
 import (
 	"context"
-	"errors"
 
-	"github.com/leased-io/leased/client/internal/pipeline"
 	"github.com/leased-io/leased/client/internal/rpc"
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/lease"
@@ -19,10 +17,9 @@ var _ directOwner = (*Limiter)(nil)
 // strictState is the part of a Limiter that only direct decisions in strict mode use. It is guarded
 // by the limiter's mu.
 type strictState struct {
-	supported  bool   // the cluster decides directly under the limiter's session
-	terms      *terms // of the holder's current limits; nil until they are needed
-	flushing   bool   // Close waits for refunds, which need the session
-	answeredAt int64  // Mono of the latest response, also to the holder
+	supported bool   // the cluster decides directly under the limiter's session
+	terms     *terms // of the holder's current limits; nil until they are needed
+	flushing  bool   // Close waits for refunds, which need the session
 }
 
 // updateStrictLocked follows a change of the limiter's limits, rules or session.
@@ -51,7 +48,7 @@ func (l *Limiter) strictPath() *directPath {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if !l.goesDirect.Load() || !l.hasSessionLocked() || !l.canBeBypassedLocked() ||
-		l.outage.owed && l.unavailableLocked(l.clock.now()) {
+		l.knowsOutage() {
 		return nil
 	}
 	if l.strict.terms == nil {
@@ -61,28 +58,6 @@ func (l *Limiter) strictPath() *directPath {
 	l.direct.mu.Lock()
 	defer l.direct.mu.Unlock()
 	return l.directPathLocked(l, l.session, l.strict.terms, 1)
-}
-
-func (l *Limiter) directAttempted(session lease.SessionID, a pipeline.Attempt) {
-	l.mu.Lock()
-	if l.closed || l.lost || session != l.session || a.IsObsolete(l.strict.answeredAt) {
-		l.mu.Unlock()
-		return
-	}
-	before := l.healthLocked()
-	if _, undecided := errors.AsType[*rpc.Undecided](a.Err); undecided {
-		now := l.clock.now()
-		l.outage.begin(lease.Reading{Mono: max(a.Since, l.strict.answeredAt)})
-		l.outage.failed(now, a.Err, l.unavailableAfter)
-		if l.outage.warned && !before.unavailable {
-			l.probeLocked(now) // the holder's request is retried until the outage is over
-		}
-	} else if l.strict.answeredAt = l.clock.now().Mono; l.call == nil {
-		l.outage = outage{}
-	}
-	after := l.healthLocked()
-	l.mu.Unlock()
-	l.logChange(before, after, a.Err)
 }
 
 func (l *Limiter) directResponded(session lease.SessionID, t *terms, outcome lease.Outcome) {

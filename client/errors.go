@@ -42,7 +42,8 @@ var (
 	// ErrInvalid is returned when the cluster, New or Admit rejects an argument as malformed.
 	ErrInvalid = rpc.ErrInvalid
 	// ErrOverloaded is returned when a limiter already has MaxWaiters waiting callers or
-	// MaxReservations open reservations.
+	// MaxReservations open reservations, or when a request is not decided in time although the cluster
+	// responds. Overload never fails open.
 	ErrOverloaded = errors.New("leased: too many waiters")
 	// ErrTooManyKeys is returned when a KeyedLimiter has its maximum number of keys, all in use.
 	ErrTooManyKeys = errors.New("leased: too many keys in use")

@@ -26,45 +26,9 @@ func (d denial) remaining(now lease.Reading) time.Duration {
 	return time.Duration(d.until - now.Mono)
 }
 
-// outage is how long the coordinator has owed an answer. The zero value says that it owes none.
-type outage struct {
-	owed   bool
-	since  int64 // Mono of the first call that is not answered
-	warned bool  // it was long enough to be logged
-	last   error // of the latest call that failed; nil once a call was decided after it
-	// refused says that last is why the coordinator has refused a session.
-	refused bool
-}
-
-// begin notes that a call is made.
-func (o *outage) begin(now lease.Reading) {
-	if !o.owed {
-		o.owed, o.since = true, now.Mono
-	}
-}
-
-// failed notes that a call was not answered.
-func (o *outage) failed(now lease.Reading, err error, unavailableAfter time.Duration) {
-	o.last, o.refused = err, false
-	o.warned = o.warned || o.remaining(now, unavailableAfter) <= 0
-}
-
-// remaining returns how long it takes until the coordinator counts as unavailable. Zero or less: it
-// is.
-func (o *outage) remaining(now lease.Reading, unavailableAfter time.Duration) time.Duration {
-	if !o.owed {
-		return maxTickInterval
-	}
-	return unavailableAfter - time.Duration(now.Mono-o.since)
-}
-
-func (l *Limiter) unavailableLocked(now lease.Reading) bool {
-	return l.untilUnavailableLocked(now) <= 0
-}
-
 // notAllowedLocked reports whether the coordinator has refused this client a session.
 func (l *Limiter) notAllowedLocked() bool {
-	return l.lost && errors.Is(l.outage.last, ErrNotAllowed)
+	return l.lost && errors.Is(l.failure.err, ErrNotAllowed)
 }
 
 // explainLocked turns the holder's verdict on a cost into a decision. If the cluster is
@@ -91,28 +55,13 @@ func (l *Limiter) explainLocked(now lease.Reading, v lease.Verdict, cost lease.C
 	}
 	switch { // Pending, or Lost: another session is being opened
 	case l.notAllowedLocked():
-		return l.notAllowed(l.outage.last)
-	case l.unavailableLocked(now):
+		return l.notAllowed(l.failure.err)
+	case l.isDown(now):
 		return l.outageDecisionLocked(now, cost)
+	case l.isRejectedLocked(now):
+		return l.overloaded(l.failure.err)
 	}
 	return Decision{Verdict: Pending, Decider: l.by}
-}
-
-// outageDecisionLocked decides on a cost that the cluster has not responded to. A block or a denial
-// that is not over still applies, so that an outage does not open an exhausted limit.
-func (l *Limiter) outageDecisionLocked(now lease.Reading, cost lease.Cost) Decision {
-	if d, denied := l.directDenialLocked(now, cost); denied && !l.budgetUnknown {
-		return d
-	}
-	switch blocked := l.blockedLocked(cost); {
-	case !l.budgetUnknown && l.holder.Denies(now, cost):
-		return l.explainLocked(now, lease.Refused, cost)
-	case blocked >= 0: // for an unknown time
-		return Decision{Verdict: Denied, Decider: l.decider(blocked)}
-	case l.failOpenLocked(now, cost):
-		return Decision{Verdict: FailedOpen, Decider: l.by}
-	}
-	return Decision{Verdict: Unavailable, Decider: l.by}
 }
 
 // deniedLocked returns the decision for the latest denial.
@@ -173,25 +122,24 @@ func (l *Limiter) exceededLocked(cost lease.Cost) int {
 	return -1
 }
 
-// blockedLocked returns the first limit that cost draws on and that is blocked, or -1.
-func (l *Limiter) blockedLocked(cost lease.Cost) int {
-	for i, n := range cost {
-		if n > 0 && l.layout.Limits()[i].Blocked {
-			return i
-		}
-	}
-	return -1
-}
-
 // whyLocked returns why credits are missing, or nil if the coordinator was only just asked.
 func (l *Limiter) whyLocked(now lease.Reading) error {
 	switch {
 	case l.notAllowedLocked():
-		return l.notAllowed(l.outage.last).Err()
+		return l.notAllowed(l.failure.err).Err()
 	case l.denial.remaining(now) > 0:
 		return l.deniedLocked(now).Err()
-	case l.unavailableLocked(now):
+	case l.isDown(now):
+		if d, denied := l.outageDenialLocked(now); denied {
+			return d.Err()
+		}
 		return Decision{Verdict: Unavailable, Decider: l.by}.Err()
+	case l.isRejectedLocked(now):
+		return l.overloaded(l.failure.err).Err()
+	case !l.hasSessionLocked() || l.goesDirect.Load(): // the holder has not seen the denial
+		if d, denied := l.knownDenialLocked(now, nil); denied {
+			return d.Err()
+		}
 	}
 	return nil
 }

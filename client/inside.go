@@ -28,6 +28,9 @@ func init() {
 		}
 	}
 	inside.Rest = func(c any, outage bool) (next time.Duration, atRest bool) {
+		if !outage && c.(*Client).detector.Suspected() {
+			return 0, false
+		}
 		for _, p := range c.(*Client).parents() {
 			if !p.rests(outage) {
 				return 0, false

@@ -47,10 +47,10 @@ func (l *Limiter) nextKeyCallLocked(now lease.Reading) *call {
 		return nil
 	}
 	if l.keys.parent.parksKeys() {
-		l.parkLocked(now)
+		l.parkLocked()
 		return nil
 	}
-	l.unparkLocked()
+	l.key.parked = false
 	// A key that was refused, or does not know the budget, cannot tell whether it needs credits.
 	if t := l.keys.parent.terms.Load(); knows(t.Session) && !l.wasRefusedLocked() {
 		l.useTermsLocked(t)
@@ -66,7 +66,7 @@ func (l *Limiter) nextKeyCallLocked(now lease.Reading) *call {
 func (l *Limiter) hasSessionLocked() bool { return l.session != 0 && !l.lost }
 
 func (l *Limiter) wasRefusedLocked() bool {
-	_, refused := errors.AsType[*rpc.Refusal](l.outage.last)
+	_, refused := errors.AsType[*rpc.Refusal](l.failure.err)
 	return refused
 }
 
@@ -82,17 +82,10 @@ func (l *Limiter) useTermsLocked(t *terms) {
 	}
 }
 
-// parkLocked pauses a key until the parent resumes it. The time counts as an outage.
-func (l *Limiter) parkLocked(now lease.Reading) {
+// parkLocked pauses a key until the parent resumes it.
+func (l *Limiter) parkLocked() {
 	l.key.parked = true
 	l.phase, l.resume = pausing, l.client.scheduler.uptime()+maxTickInterval
-	l.outage.begin(now)
-}
-
-func (l *Limiter) unparkLocked() {
-	if l.key.parked {
-		l.key.parked, l.outage.owed = false, false
-	}
 }
 
 // resumeLocked wakes a parked key, and gives a key without session the latest terms.
@@ -104,7 +97,7 @@ func (l *Limiter) resumeLocked() {
 	if l.key.parked && l.phase == pausing {
 		l.phase = resting
 	}
-	l.unparkLocked()
+	l.key.parked = false
 	if t := l.keys.parent.terms.Load(); !l.lost && knows(t.Session) {
 		l.useTermsLocked(t)
 	}
@@ -147,8 +140,8 @@ func closeRequest(session lease.SessionID) *rpc.Request {
 // changed.
 func (l *Limiter) keysChanged(keys []budget.Labels) {
 	if l.account.matches(keys) {
-		if p := l.direct.path.Load(); p != nil && l.keys == nil {
-			p.recent.Changed(budget.Labels{}) // the table has only this account
+		if l.keys == nil {
+			l.direct.dropDenials()
 		}
 		l.notify(func(now lease.Reading) bool {
 			l.forgetDirectLocked()

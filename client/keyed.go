@@ -64,8 +64,8 @@ type KeyedLimiter struct {
 // should open one KeyedLimiter per budget and share it.
 //
 // Errors match ErrUnknownBudget, ErrInvalid (the budget is not keyed, or an option does not apply),
-// ErrClosed, or ErrUnavailable together with ctx's error. With FailOpen, Keyed also returns a
-// limiter if the cluster is unavailable, as Client.Limiter does.
+// ErrClosed, or ErrUnavailable together with ctx's error. During an outage, Keyed can return a
+// limiter at once, as Client.Limiter does.
 func (c *Client) Keyed(
 	ctx context.Context, name string, opts ...LimiterOption,
 ) (*KeyedLimiter, error) {
@@ -76,27 +76,13 @@ func (c *Client) Keyed(
 	if err != nil {
 		return nil, err
 	}
-	var opened wire.Session
-	if o.background {
-		err = errNotYet
-	} else {
-		opening, cancel := o.opening(ctx)
-		defer cancel()
-		opened, err = c.openParent(opening, name, o.priority, nil)
-	}
-	switch {
-	case err == nil:
-		c.learn(name, opened)
-	case o.startsWithout(ctx, err):
-		opened = withoutBlocks(c.recall(name))
-	default:
+	opened, err := c.open(ctx, name, &o, nil)
+	if err != nil {
 		return nil, err
 	}
-	k := newKeyedLimiter(c, name, o, opened)
-	if err != nil {
-		k.parent.refused, k.parent.outage = false, k.initialOutage(err, opened.Rules)
-		logOutage(k.log, false, true, err)
-	}
+	k := newKeyedLimiter(c, name, o, opened.Session)
+	k.parent.refused = k.parent.refused && !opened.offline
+	k.starting.Store(o.startsOpen(opened))
 	k.parent.start()
 	if !c.add(k) {
 		k.parent.stop()
@@ -123,8 +109,8 @@ func newKeyedLimiter(c *Client, name string, o limiterOptions, s wire.Session) *
 	p.keys, p.id, p.refused, p.revision = k, s.ID, s.ID == 0, s.Revision
 	p.terms.Store(newTerms(s))
 	k.policy.Store(newOutagePolicy(s.Rules, s.Limits))
-	p.loop.signal, p.answeredAt = make(chan struct{}, 1), k.clock.now().Mono
-	p.usedAt, p.loop.retryAt = p.answeredAt, p.answeredAt+int64(retryParentAfter)
+	p.loop.signal, p.usedAt = make(chan struct{}, 1), k.clock.now().Mono
+	p.loop.retryAt = p.usedAt + int64(retryParentAfter)
 	return k
 }
 
@@ -199,7 +185,7 @@ func (k *KeyedLimiter) changed(revision uint64) {
 	if k.watched.Swap(revision) == revision {
 		return
 	}
-	k.direct.budgetChanged(revision)
+	k.direct.dropDenials()
 	k.parent.noteRevision(revision)
 	for l := range k.table.all() {
 		l.notify(func(now lease.Reading) bool {
@@ -237,9 +223,9 @@ type KeyedStatus struct {
 	Waiting int // waiting callers
 	// Endpoint is the node that gets the client's next request: the leader, once it is known.
 	Endpoint string
-	// Unavailable reports that the requests of all keys have had no response for too long.
+	// Unavailable reports an outage: the client has had no response for too long.
 	Unavailable bool
-	// LastError is the error of the latest failed request; nil once a later request has completed.
+	// LastError is the error of the client's latest request, or nil if that has completed.
 	LastError error
 	Counters  Counters // totals, including evicted keys and direct decisions
 	// Evicted counts keys evicted to make space for others, Forgotten counts keys evicted for being
@@ -257,13 +243,14 @@ func (k *KeyedLimiter) Status() KeyedStatus {
 	if !k.opens() {
 		return KeyedStatus{}
 	}
-	untilUnavailable, lastError := k.parent.untilUnavailable(k.clock.now())
+	now := k.clock.now()
+	down, lastError := k.isDown(now), k.lastError(now)
 	k.mu.Lock()
 	s := KeyedStatus{
 		Budget:      k.budget,
 		Leaving:     int(k.leaving.Load()),
 		Endpoint:    k.client.cluster.Leader(),
-		Unavailable: untilUnavailable <= 0,
+		Unavailable: down,
 		LastError:   lastError,
 		Counters:    k.gone,
 		Evicted:     k.evicted.Load(),

@@ -75,7 +75,7 @@ type Limiter struct {
 	// The coordinator's latest responses, which explain why credits are missing.
 	denial   denial
 	tooLarge int // the index of the limit in the latest TooLarge response
-	outage   outage
+	failure  failure
 
 	outside *outside // what was admitted without credits; nil: nothing was
 	usage   usage
@@ -86,7 +86,8 @@ type Limiter struct {
 	strict strictState
 }
 
-// setup is the immutable configuration of a limiter. All keys of a KeyedLimiter share one.
+// setup is the configuration of a limiter, of which only the atomic fields change. All keys of a
+// KeyedLimiter share one.
 type setup struct {
 	client *Client
 	budget string
@@ -96,15 +97,19 @@ type setup struct {
 	sink   trace.Sink // nil: nothing is recorded
 	record *record
 	direct *directState
-	// standalone is the account of a standalone limiter.
-	standalone account
-	log        *slog.Logger
-	// policy follows the budget's definition. It is the only field that changes.
+	// standalone is the account of a standalone limiter, and standaloneID its id.
+	standalone   account
+	standaloneID string
+	log          *slog.Logger
+	// policy follows the budget's definition.
 	policy atomic.Pointer[OutagePolicy]
+	// starting says that the limiter acts as in an outage until its first response: see startsOpen.
+	starting atomic.Bool
 
 	failOpen            bool
 	own                 []budget.Limit // the limits of FailOpenWithin
 	unavailableAfter    time.Duration
+	maxInterruption     time.Duration // unavailableAfter for callers that wait for credits
 	reservationLifetime time.Duration
 }
 
@@ -170,9 +175,10 @@ func (l *Limiter) AllowCost(cost Cost) Decision {
 // fixed window: callers of Decide may use the rest of the current one. In strict mode a caller
 // joins the queue only when it is denied, so a smaller cost can overtake it until then.
 //
-// If ctx has no deadline, the verdict is Unavailable after DefaultPatience. The error is nil if a
-// decision was made. Otherwise it matches ctx's error or ErrOverloaded, and whether the budget has
-// credits left is unknown.
+// If ctx has no deadline, the verdict is Unavailable after DefaultPatience. Unless there is an
+// outage, Decision.Err then also matches ErrOverloaded. The error is nil if a decision was made.
+// Otherwise it matches ctx's error or ErrOverloaded, and whether the budget has credits left is
+// unknown.
 func (l *Limiter) Decide(ctx context.Context, n int64) (Decision, error) {
 	return l.admit(ctx, Request{N: n}, held{})
 }
@@ -188,7 +194,8 @@ func (l *Limiter) DecideCost(ctx context.Context, cost Cost) (Decision, error) {
 // If ctx is done first, the error matches ctx's error and, if the cause is known, ErrDenied (a
 // *DeniedError) or ErrUnavailable. Wait does not fail early if the deadline is before the end of
 // the window, because another holder may return credits sooner. If the cluster is unavailable, Wait
-// keeps waiting until ctx is done. In shadow mode, Wait blocks no longer than Decide does.
+// keeps waiting until ctx is done, or fails open after DefaultMaxInterruption if that is the
+// policy. In shadow mode, Wait blocks no longer than Decide does.
 //
 // Errors that occur immediately, or because the budget changed during the wait, match ErrTooLarge
 // (a *TooLargeError), ErrCost, ErrUnknownBudget, ErrClosed or ErrOverloaded.

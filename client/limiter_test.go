@@ -248,8 +248,8 @@ func TestWaiterOfFailOpenIsServedOnceUnavailable(t *testing.T) {
 			t.Fatal(err)
 		}
 		took := time.Since(start)
-		if took < DefaultUnavailableAfter || took > DefaultUnavailableAfter+100*time.Millisecond {
-			t.Errorf("waited %s, want about %s", took, DefaultUnavailableAfter)
+		if took < DefaultMaxInterruption || took > DefaultMaxInterruption+100*time.Millisecond {
+			t.Errorf("waited %s, want about %s", took, DefaultMaxInterruption)
 		}
 	})
 }

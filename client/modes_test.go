@@ -234,7 +234,9 @@ func TestDegradedShare(t *testing.T) {
 		f.Node("a:1").Kill()
 		pass(2 * time.Minute) // what was held is over
 		l.AllowCost(Cost{"requests": 1})
-		work.TrySlot()
+		if slot, _ := work.TrySlot(); slot != nil {
+			slot.Release()
+		}
 		pass(2 * time.Minute) // and what that was admitted is of another period
 		offer := func(cost Cost, v Verdict) {
 			t.Helper()
@@ -289,7 +291,7 @@ func TestDegradedOpen(t *testing.T) {
 		if err := l.Wait(within(t, time.Minute), 7); err != nil {
 			t.Fatal(err)
 		}
-		if took := time.Since(start); took > DefaultUnavailableAfter+100*time.Millisecond {
+		if took := time.Since(start); took > DefaultMaxInterruption {
 			t.Errorf("it waited %v", took)
 		}
 		if l.Status().Counters.FailedOpen != 1 {

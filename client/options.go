@@ -25,6 +25,9 @@ const (
 	// DefaultUnavailableAfter is how long the cluster may be unresponsive before a limiter without
 	// credits reports Unavailable.
 	DefaultUnavailableAfter = time.Second
+	// DefaultMaxInterruption is DefaultUnavailableAfter for callers that wait for credits. It
+	// outlasts a leader election or a quick restart.
+	DefaultMaxInterruption = 4 * time.Second
 	// DefaultPatience is the timeout of Decide and related methods if their context has no deadline,
 	// which is common for request contexts. UnavailableAfter can extend it.
 	DefaultPatience = time.Second
@@ -182,6 +185,7 @@ type limiterOptions struct {
 	own              []budget.Limit // within which it fails open; none: within none
 	background       bool
 	unavailableAfter time.Duration
+	maxInterruption  time.Duration
 	sizing           *sizing.Config // nil: the holder goes by the demand it has seen
 
 	reservationLifetime time.Duration
@@ -220,10 +224,10 @@ func WithSizing(c sizing.Config) LimiterOption {
 	return func(o *limiterOptions) { o.sizing = &c }
 }
 
-// FailOpen makes the limiter admit requests whose verdict would be Unavailable, but never those
-// that would be Denied. These admissions are outside the budget's guarantee. They are counted in
-// Status and, if the budget is known, marked in the trace. A limiter that is opened while the
-// cluster is unavailable does not know the budget, and admits any cost until the cluster responds.
+// FailOpen makes the limiter admit requests during an outage, but never those that would be Denied,
+// and never because of overload. These admissions are outside the budget's guarantee. They are
+// counted in Status and, if the budget is known, marked in the trace. A limiter that is opened
+// during an outage may not know the budget, and then admits any cost until the cluster responds.
 func FailOpen() LimiterOption { return func(o *limiterOptions) { o.failOpen = true } }
 
 // FailOpenWithin is like FailOpen, but applies local fallback limits, such as the process's share
@@ -239,15 +243,15 @@ func FailOpenWithin(limits ...budget.Limit) LimiterOption {
 // so that a program can start while the cluster is unavailable or does not exist yet. Until the
 // limiter is open, it behaves as in an outage: it follows FailOpen or FailOpenWithin, or the
 // budget's policy (budget.Degraded) if the client knows it from another limiter. Otherwise the
-// verdict is Pending, and later Unavailable. The condition is logged once, and Status.Opening
-// reports it while it lasts.
+// verdict is Pending, and later Unavailable. Status.Opening reports the condition while it lasts.
 func InBackground() LimiterOption { return func(o *limiterOptions) { o.background = true } }
 
-// UnavailableAfter sets how long a request may go without a response before a limiter without
-// credits reports Unavailable instead of Pending. It must not be negative. The default is
-// DefaultUnavailableAfter.
+// UnavailableAfter sets how long the cluster may respond to no request of the client before the
+// limiter acts as in an outage: without credits, it fails open or reports Unavailable instead of
+// Pending. It must not be negative. The default is DefaultUnavailableAfter, and
+// DefaultMaxInterruption for callers that wait for credits.
 func UnavailableAfter(d time.Duration) LimiterOption {
-	return func(o *limiterOptions) { o.unavailableAfter = d }
+	return func(o *limiterOptions) { o.unavailableAfter, o.maxInterruption = d, d }
 }
 
 // ReservationLifetime sets how long a reservation may stay open. A reservation that is not settled
@@ -283,6 +287,7 @@ func EvictAfter(d time.Duration) LimiterOption {
 func newLimiterOptions(opts []LimiterOption) (limiterOptions, []error) {
 	o := limiterOptions{
 		unavailableAfter: DefaultUnavailableAfter,
+		maxInterruption:  DefaultMaxInterruption,
 		maxKeys:          DefaultMaxKeys,
 		forgetAfter:      DefaultForgetAfter,
 		evictAfter:       evictAfter,

@@ -35,12 +35,12 @@ func newOutagePolicy(rules budget.Rules, limits []budget.Limit) *OutagePolicy {
 }
 
 // OutagePolicy returns the budget's policy for outages, or nil if the budget fails closed or is not
-// known yet. It ignores FailOpen, and takes no lock.
+// known yet. It ignores FailOpen, and does not block.
 func (l *Limiter) OutagePolicy() *OutagePolicy {
 	if l.setup == nil {
 		return nil
 	}
-	return l.policy.Load()
+	return l.currentPolicy()
 }
 
 // OutagePolicy returns the budget's policy as Limiter.OutagePolicy does, without the plans and
@@ -49,5 +49,12 @@ func (k Key) OutagePolicy() *OutagePolicy {
 	if !k.of.opens() {
 		return nil
 	}
-	return k.of.policy.Load()
+	return k.of.currentPolicy()
+}
+
+func (s *setup) currentPolicy() *OutagePolicy {
+	if b := s.reloaded(); b != nil {
+		return newOutagePolicy(b.Rules(), b.Session().Limits)
+	}
+	return s.policy.Load()
 }

@@ -2,7 +2,6 @@ package client
 
 import (
 	"slices"
-	"time"
 
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/lease"
@@ -69,23 +68,20 @@ func (s *share) spend(now lease.Reading, n budget.Credits) {
 }
 
 // failOpenLocked admits a cost without credits if the limiter or the budget says to do so while the
-// coordinator is unavailable. It reports whether it did.
-func (l *Limiter) failOpenLocked(now lease.Reading, cost lease.Cost) bool {
-	rules, out := l.holder.Rules(), l.outsideLocked()
+// coordinator is unavailable. It reports whether it did. limits are from outageLimitsLocked.
+func (l *Limiter) failOpenLocked(now lease.Reading, cost lease.Cost, limits []budget.Limit) bool {
+	rules, out := l.rulesLocked(), l.outsideLocked()
 	switch {
-	case l.blockedLocked(cost) >= 0: // whoever blocked it wants nobody served
-		return false
 	case !l.failOpen && rules.Degraded == budget.DegradedClosed:
 		return false
 	case l.failOpen:
-		// What who waits has asked for cannot be told before the budget is known.
-		if l.budgetUnknown && len(l.own) > 0 || !l.withinOwnLocked(now, l.metrics(cost)) {
+		if !l.withinOwnLocked(now, l.metrics(cost)) {
 			return false
 		}
 	default:
 		for i, n := range cost {
-			most, bounded := rules.Extra(l.layout.Limits()[i])
-			if n > 0 && bounded && out.shares[i].left(now, l.layout.Limits()[i], most) < n {
+			most, bounded := rules.Extra(limits[i])
+			if n > 0 && bounded && out.shares[i].left(now, limits[i], most) < n {
 				return false
 			}
 		}
@@ -126,52 +122,6 @@ func (l *Limiter) withinOwnLocked(now lease.Reading, of func(metric string) budg
 	return true
 }
 
-// untilUnavailableLocked returns how long it takes until the cluster counts as unavailable; zero or
-// less if it does. A key does not wait for its own timeout if the other keys have had theirs.
-func (l *Limiter) untilUnavailableLocked(now lease.Reading) time.Duration {
-	wait := l.outage.remaining(now, l.unavailableAfter)
-	if l.keys != nil {
-		shared, _ := l.keys.parent.untilUnavailable(now)
-		wait = min(wait, shared)
-	}
-	return wait
-}
-
-// lastErrorLocked returns the error of the latest request if that has failed. For a key that waits
-// for the parent, that is the latest request of the parent or of any key.
-func (l *Limiter) lastErrorLocked(now lease.Reading) error {
-	if l.outage.last == nil && l.key.parked {
-		_, err := l.keys.parent.untilUnavailable(now)
-		return err
-	}
-	return l.outage.last
-}
-
-// outageWaitLocked returns how long until an outage may change the decisions on waiters: until the
-// coordinator counts as unavailable, and from then on until a denial ends or the share of a limit
-// is there again.
-func (l *Limiter) outageWaitLocked(now lease.Reading) time.Duration {
-	if wait := l.untilUnavailableLocked(now); wait > 0 {
-		return wait
-	}
-	wait := maxTickInterval
-	if left := l.denial.remaining(now); left > 0 {
-		wait = min(wait, left)
-	}
-	if d, _ := l.directDenialLocked(now, nil); d.RetryAfter > 0 {
-		wait = min(wait, d.RetryAfter)
-	}
-	if l.outside == nil {
-		return wait
-	}
-	for i, s := range l.outside.shares {
-		if left := l.layout.Limits()[i].Per - time.Duration(now.Mono-s.since); s.used > 0 && left > 0 {
-			wait = min(wait, left)
-		}
-	}
-	return wait
-}
-
 // usesOutsideSlotsLocked reports whether slots that were admitted without credits are in use.
 func (l *Limiter) usesOutsideSlotsLocked() bool {
 	for i := 0; l.outside != nil && i < len(l.outside.shares); i++ {
@@ -196,8 +146,7 @@ func (l *Limiter) releaseOutsideLocked(uses []lease.Use) {
 // applyShadowModeLocked turns a rejection into Shadowed if the budget is in shadow mode, unless the
 // cost is invalid or the limiter is closed. Otherwise it returns d.
 func (l *Limiter) applyShadowModeLocked(now lease.Reading, d Decision, cost lease.Cost) Decision {
-	if l.holder.Rules().Mode != budget.ModeShadow || d.Allowed() || d.Verdict == Invalid ||
-		d.Verdict == Closed {
+	if d.Allowed() || d.Verdict == Invalid || d.Verdict == Closed || !l.shadowModeLocked() {
 		return d
 	}
 	for i, n := range cost {

@@ -1,12 +1,10 @@
 package client
 
 import (
-	"errors"
 	"sync"
 	"sync/atomic"
 	"time"
 
-	"github.com/leased-io/leased/client/internal/rpc"
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/lease"
 	"github.com/leased-io/leased/transport/wire"
@@ -17,15 +15,15 @@ import (
 const parentTTL = 10 * time.Minute
 
 // parent is the one session that a KeyedLimiter has for all of its keys (ADR 0017). It has the
-// budget's terms, carries the batches of direct decisions, and tracks whether the cluster responds
-// to any key. Its own requests are in parent_loop.go.
+// budget's terms, and carries the batches of direct decisions. Its own requests are in
+// parent_loop.go.
 //
 // A key's mu may be held while the parent's is taken.
 type parent struct {
 	keys *KeyedLimiter
 	// terms is never nil. It is replaced under mu, and only when the budget may have changed.
 	terms atomic.Pointer[terms]
-	// direct is the result of takesBatches. It is written under mu, by publishLocked.
+	// direct is takesBatches without regard to outages. It is written under mu, by publishLocked.
 	direct atomic.Bool
 	loop   parentLoop
 
@@ -43,9 +41,6 @@ type parent struct {
 	parked                       bool // some key waits for the end of an outage, or for new terms
 	// pending is closed when session may have another result. It is nil if no caller waits.
 	pending chan struct{}
-
-	outage     outage // how long no key has had a response
-	answeredAt int64  // Mono of the latest response
 }
 
 // terms describe the budget without the overrides of any key. They are never modified.
@@ -66,11 +61,11 @@ func newTerms(s wire.Session) *terms {
 
 // takesBatches reports whether the cluster makes direct decisions, and is not known to be
 // unavailable. It takes no lock.
-func (p *parent) takesBatches() bool { return p.direct.Load() }
+func (p *parent) takesBatches() bool { return p.direct.Load() && !p.keys.knowsOutage() }
 
 // session returns the session for the next batch, with its terms. While that is being opened or
 // refreshed, id is 0, and pending is closed when it is worth calling again. All results are zero
-// if takesBatches is false.
+// if the cluster makes no direct decisions.
 func (p *parent) session() (id lease.SessionID, t *terms, pending <-chan struct{}) {
 	now := p.keys.clock.now()
 	p.mu.Lock()
@@ -110,7 +105,7 @@ func (p *parent) responded(id lease.SessionID, t *terms, outcome lease.Outcome) 
 
 // publishLocked follows each change of the state that takesBatches and session report.
 func (p *parent) publishLocked() {
-	p.direct.Store(p.terms.Load().Direct && !p.refused && !p.closed && !p.outage.warned)
+	p.direct.Store(p.terms.Load().Direct && !p.refused && !p.closed)
 	if p.pending != nil {
 		close(p.pending)
 		p.pending = nil
@@ -122,13 +117,20 @@ func (p *parent) dropLocked() {
 	p.loop.wake()
 }
 
-// parksKeys reports whether keys without session must wait until the parent resumes them. During an
-// outage only the parent retries, so that new keys cause no requests and can be evicted.
+// parksKeys reports whether keys without session must wait until the parent resumes them. They do
+// during an outage, so that new keys cause no requests and can be evicted.
 func (p *parent) parksKeys() bool {
+	if !p.keys.knowsOutage() {
+		return false
+	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.parked = p.parked || p.outage.warned
-	return p.outage.warned
+	p.parked = true
+	if !p.resumesLocked() {
+		return true
+	}
+	p.loop.wake()
+	return false
 }
 
 // noteRevision takes a revision that may concern all keys, or 0 for a deleted budget. If it is new,
@@ -158,38 +160,4 @@ func (p *parent) checkRevisionLocked(revision uint64) {
 func (p *parent) refreshLocked() {
 	p.changes++
 	p.loop.wake()
-}
-
-// called takes the outcome of an attempt of any key or of the parent, which has waited for a
-// response from since on. An outage is logged once, not for each key.
-func (p *parent) called(since int64, err error) {
-	now := p.keys.clock.now()
-	_, undecided := errors.AsType[*rpc.Undecided](err)
-	p.mu.Lock()
-	before := p.outage
-	if undecided {
-		if !before.owed {
-			p.outage.owed, p.outage.since = true, max(since, p.answeredAt)
-		}
-		p.outage.failed(now, err, p.keys.unavailableAfter)
-	} else {
-		p.outage, p.answeredAt = outage{}, now.Mono
-	}
-	after := p.outage
-	if before.warned != after.warned {
-		p.publishLocked()
-	}
-	p.mu.Unlock()
-	if before.owed != after.owed {
-		p.loop.wake()
-	}
-	logOutage(p.keys.log, before.warned, after.warned, err)
-}
-
-// untilUnavailable returns how long it takes until the cluster counts as unavailable for all keys,
-// and the error of the latest attempt if that has failed.
-func (p *parent) untilUnavailable(now lease.Reading) (time.Duration, error) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.outage.remaining(now, p.keys.unavailableAfter), p.outage.last
 }

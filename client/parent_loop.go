@@ -18,8 +18,8 @@ import (
 // refuses one or makes no direct decisions. The cluster may have been upgraded since.
 const retryParentAfter = 4 * time.Minute
 
-// parentLoop is the goroutine that opens the parent session, refreshes its terms, and probes the
-// cluster during an outage.
+// parentLoop is the goroutine that opens the parent session, refreshes its terms, and resumes the
+// keys after an outage.
 type parentLoop struct {
 	task   sync.WaitGroup
 	cancel context.CancelFunc // nil until the loop is started
@@ -57,6 +57,7 @@ func (p *parent) stop() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.closed = true
+	p.keys.client.detector.StopNotify(p.loop.signal)
 	p.publishLocked()
 }
 
@@ -97,7 +98,7 @@ func (p *parent) waitLocked(now lease.Reading) time.Duration {
 	if p.changes != p.confirmed || p.id == 0 && !p.refused {
 		return 0
 	}
-	return min(p.outage.remaining(now, p.keys.unavailableAfter), p.untilRetryLocked(now))
+	return p.untilRetryLocked(now)
 }
 
 // untilRetryLocked returns how long it takes until the parent checks for an upgrade of the cluster.
@@ -108,21 +109,28 @@ func (p *parent) untilRetryLocked(now lease.Reading) time.Duration {
 	return time.Duration(p.loop.retryAt - now.Mono)
 }
 
-// resumesLocked reports whether keys wait for a parent that is ready now.
-func (p *parent) resumesLocked() bool { return p.parked && !p.outage.warned }
+// resumesLocked reports whether keys wait for a parent that is ready now. If they wait for the end
+// of an outage, that will wake the loop.
+func (p *parent) resumesLocked() bool {
+	if !p.parked || p.closed {
+		return false
+	}
+	p.keys.client.detector.Notify(p.loop.signal) // first, so that the end is not missed
+	return !p.keys.knowsOutage()
+}
 
 // rests reports whether the parent has nothing to do now or, in an outage, knows of it.
 func (p *parent) rests(outage bool) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return outage && p.outage.last != nil ||
+	return outage && p.keys.client.detector.LastError() != nil ||
 		!p.loop.busy && !p.resumesLocked() && p.waitLocked(p.keys.clock.now()) > 0
 }
 
 // open opens a parent session in place of the current one, or learns that the cluster refuses it.
 func (p *parent) open(ctx context.Context, changes uint64) {
 	k := p.keys
-	s, err := k.client.openParent(ctx, k.budget, k.options.priority, p.reporter())
+	s, err := k.client.openParent(ctx, k.budget, k.options.priority, k.noteAttempt)
 	if ctx.Err() != nil && err != nil {
 		return
 	}
@@ -147,7 +155,7 @@ func (p *parent) refresh(ctx context.Context, id lease.SessionID, changes uint64
 	request := lease.Request{Seq: 1, Revision: known.Revision, Open: &lease.Open{Parent: id}}
 	var a lease.Answer
 	err := p.keys.client.batcher.Call(ctx, &rpc.Request{
-		Method: rpc.Acquire, Message: wire.EncodeRequest(request), Done: p.reporter(),
+		Method: rpc.Acquire, Message: wire.EncodeRequest(request),
 		Read: func(m proto.Message) (err error) {
 			a, err = wire.DecodeAnswer(m.(*leasedv1.AcquireResponse), request)
 			return err
@@ -172,13 +180,6 @@ func (p *parent) refresh(ctx context.Context, id lease.SessionID, changes uint64
 	return true
 }
 
-// reporter returns the function that takes the outcome of each attempt of a request that is made
-// now.
-func (p *parent) reporter() func(error) {
-	since := p.keys.clock.now().Mono
-	return func(err error) { p.called(since, err) }
-}
-
 // learnLocked replaces the terms. The loop then passes them on to the keys without session.
 func (p *parent) learnLocked(s wire.Session) {
 	p.terms.Store(newTerms(s))
@@ -196,7 +197,7 @@ func (p *parent) confirmLocked(changes uint64) {
 // attempt: the session holds no credits, and otherwise expires by itself.
 func (p *parent) close(ctx context.Context) {
 	p.mu.Lock()
-	id, unavailable := p.id, p.outage.warned
+	id, unavailable := p.id, p.keys.knowsOutage()
 	p.id = 0
 	p.mu.Unlock()
 	if id == 0 || unavailable || ctx.Err() != nil {

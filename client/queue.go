@@ -1,6 +1,8 @@
 package client
 
 import (
+	"context"
+	"errors"
 	"math"
 	"time"
 
@@ -62,6 +64,8 @@ type queue struct {
 	deciding int          // the length of deciders
 	due      lease.Cost   // the sum of the deciders' costs
 
+	whileAvailable int // the waiters with WaitWhileAvailable
+
 	// deadline is an upper bound on the deadlines of the waiters that are not deciding.
 	deadline time.Duration
 }
@@ -81,6 +85,9 @@ func (q *queue) push(w *waiter) {
 	}
 	q.insert(w, &w.place, after)
 	q.length++
+	if w.request.Wait == WaitWhileAvailable {
+		q.whileAvailable++
+	}
 	addCost(q.total, w.cost, 1)
 	if !w.deciding {
 		q.deadline = max(q.deadline, w.deadline)
@@ -95,6 +102,9 @@ func (q *queue) push(w *waiter) {
 func (q *queue) remove(w *waiter) {
 	q.list.remove(&w.place)
 	q.length--
+	if w.request.Wait == WaitWhileAvailable {
+		q.whileAvailable--
+	}
 	addCost(q.total, w.cost, -1)
 	if w.deciding {
 		q.deciders.remove(&w.deciderPlace)
@@ -154,7 +164,7 @@ func (l *Limiter) decidesOnlyLocked(p WaitPolicy) bool {
 	return p == WaitForDecision || l.shadowModeLocked()
 }
 
-func (l *Limiter) shadowModeLocked() bool { return l.holder.Rules().Mode == budget.ModeShadow }
+func (l *Limiter) shadowModeLocked() bool { return l.rulesLocked().Mode == budget.ModeShadow }
 
 // resolveLocked removes w from the queue and gives its caller the decision.
 func (l *Limiter) resolveLocked(now lease.Reading, w *waiter, d Decision) {
@@ -169,7 +179,8 @@ func (l *Limiter) resolveLocked(now lease.Reading, w *waiter, d Decision) {
 }
 
 // leave removes w from the queue because its caller's context has ended. If w was served meanwhile,
-// that decision stands. In shadow mode the caller is admitted.
+// that decision stands. In shadow mode the caller is admitted, and so is one whose deadline has
+// passed in an outage that fails open.
 func (l *Limiter) leave(w *waiter, cause error) (Decision, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -182,10 +193,16 @@ func (l *Limiter) leave(w *waiter, cause error) (Decision, error) {
 		l.resolveLocked(now, w, Decision{Verdict: Pending, Decider: l.by})
 		return w.decision, nil
 	}
+	if errors.Is(cause, context.DeadlineExceeded) && l.isDown(now) {
+		if d := l.waiterInOutageLocked(now, w); d.Allowed() {
+			l.resolveLocked(now, w, d)
+			return d, nil
+		}
+	}
 	l.queue.remove(w)
 	if w.request.Wait.waitsForCredits() {
 		why := l.whyLocked(now)
-		if d, denied := l.directDenialLocked(now, w.cost); denied && why == nil {
+		if d, denied := l.knownDenialLocked(now, w.cost); denied && why == nil {
 			why = d.Err()
 		}
 		if why != nil {
@@ -193,19 +210,6 @@ func (l *Limiter) leave(w *waiter, cause error) (Decision, error) {
 		}
 	}
 	return l.undecided(), rpc.Named("budget", l.budget, cause)
-}
-
-// leaveUndecided removes w from the queue because it has timed out, and decides on it as in an
-// outage.
-func (l *Limiter) leaveUndecided(w *waiter) Decision {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if w.place.of != nil {
-		now := l.clock.now()
-		l.resolveLocked(now, w, l.outageDecisionLocked(now, w.cost))
-		l.leftLocked(now)
-	}
-	return w.decision
 }
 
 // leftLocked follows a caller's departure from the queue. The next caller may need fewer credits.

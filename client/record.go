@@ -167,7 +167,7 @@ func (r *record) total() *inside.Total {
 func (l *Limiter) addToLocked(t *inside.Total) {
 	t.Limiters++
 	t.Waiting += l.queue.length
-	if l.unavailableLocked(l.clock.now()) {
+	if l.isDown(l.clock.now()) {
 		t.Unavailable++
 	}
 	counters := t.Counters.(Counters)

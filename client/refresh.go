@@ -240,7 +240,6 @@ func (l *Limiter) nextCallLocked(now lease.Reading) *call {
 	}
 	l.phase = calling
 	if c.Method != rpc.Return {
-		l.outage.begin(now)
 		l.usage.counts.Calls++
 		if c.sent {
 			l.usage.counts.Retries++
@@ -259,9 +258,7 @@ func (l *Limiter) nextCallLocked(now lease.Reading) *call {
 // progress, and otherwise after a pause. The batcher calls it.
 func (l *Limiter) called(c *call, err error) {
 	undecided, failed := errors.AsType[*rpc.Undecided](err)
-	if l.keys != nil { // first, so that the key's waiters are not served as in an outage that is over
-		l.keys.parent.called(c.since, err)
-	}
+	l.noteAttempt(err)
 	l.mu.Lock()
 	if l.phase == over {
 		l.mu.Unlock()
@@ -302,7 +299,7 @@ func (l *Limiter) undecidedLocked(c *call, err *rpc.Undecided) {
 	if !err.Harmless {
 		l.usage.counts.Unknown++
 	}
-	l.outage.failed(l.clock.now(), err, l.unavailableAfter)
+	l.failure = failure{err: err}
 	l.serveLocked() // a limiter that fails open may do so from now on
 }
 
@@ -310,7 +307,7 @@ func (l *Limiter) on() string { return l.budget }
 
 // changed triggers a request to the coordinator if a revision of the budget is new to the limiter.
 func (l *Limiter) changed(revision uint64) {
-	l.direct.budgetChanged(revision)
+	l.direct.dropDenials()
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if !l.closed && l.holder.NotifyRevision(l.clock.now(), revision) {

@@ -12,6 +12,12 @@ import (
 
 // serveLocked decides on queued callers until one has to keep waiting.
 func (l *Limiter) serveLocked() {
+	if l.serveInOrderLocked(); l.queue.length > 1 && l.knowsOutage() {
+		l.serveBehindHeadLocked()
+	}
+}
+
+func (l *Limiter) serveInOrderLocked() {
 	var last deniedCost
 	for w := l.queue.next(); w != nil; w = l.queue.next() {
 		now := l.clock.now() // R10: again for each waiter, since the queue may be long
@@ -64,7 +70,7 @@ func (l *Limiter) offerLocked(now lease.Reading, w *waiter) Decision {
 	} else {
 		v = l.holder.AdmitWaiting(now, w.cost)
 	}
-	return l.explainLocked(now, v, w.cost)
+	return l.explainForLocked(now, v, w.cost, w.request.Wait)
 }
 
 // answerDecidersLocked gives d, the decision on a head that keeps waiting, to the deciders behind
@@ -103,7 +109,7 @@ func (l *Limiter) decideBehindQueueLocked(
 	if p == NoWait && l.holder.Denies(now, cost) || p != NoWait && l.holder.Refuses(now, cost) {
 		return l.explainLocked(now, lease.Refused, cost)
 	}
-	return l.explainLocked(now, lease.Pending, cost)
+	return l.explainForLocked(now, lease.Pending, cost, p)
 }
 
 // denyUnservedLocked denies the deciders for which the account had too few credits in two

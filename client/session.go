@@ -61,7 +61,7 @@ func (l *Limiter) openCall() *call {
 // restartLocked continues with another session, or without one if s has no ID. What the limiter
 // held in the lost one is forgotten: it stays charged until its window ends.
 func (l *Limiter) restartLocked(s wire.Session) {
-	l.outage = outage{}
+	l.failure = failure{}
 	l.holder.Reset(l.clock.now(), s.ID, s.Revision, s.Limits,
 		max(s.DriftPPM, l.client.driftPPM), s.Levels...)
 	l.holder.SetLives(s.Lives)
@@ -85,13 +85,13 @@ func (l *Limiter) restartLocked(s wire.Session) {
 // notOpenedLocked tells the callers that wait that the coordinator refused a session.
 func (l *Limiter) notOpenedLocked(err error) {
 	if d, refused := l.sessionRefusal(err); refused {
-		if l.keys != nil && !l.outage.refused && d.Verdict != NotAllowed {
+		if l.keys != nil && !l.failure.refused && d.Verdict != NotAllowed {
 			l.keys.parent.checkRevision(0) // the budget is deleted, or has another key template
 		}
 		if l.keys != nil && d.Verdict == Invalid {
 			l.holder.TakeDebts(l.clock.now()) // the account no longer exists and cannot be charged
 		}
-		l.outage = outage{last: err, refused: true}
+		l.failure = failure{err: err, refused: true}
 		l.failAllLocked(d)
 	}
 }
@@ -122,6 +122,9 @@ func (l *Limiter) layOutLocked() {
 	l.scratch = make(lease.Cost, len(l.layout.Limits()))
 	l.outside = l.outside.withLimits(old, l.layout.Limits())
 	l.denial, l.tooLarge = denial{}, 0
+	if l.holder.Session() != 0 {
+		l.forgetLiftedBlockLocked()
+	}
 	l.updateStrictLocked()
 	l.requeueLocked()
 }

@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"errors"
+	"time"
 
 	"github.com/leased-io/leased/client/internal/rpc"
 	"github.com/leased-io/leased/core/budget"
@@ -10,26 +11,105 @@ import (
 	"github.com/leased-io/leased/transport/wire"
 )
 
-// A limiter that fails open, or is opened in the background, can start while the cluster is
-// unavailable. It then has no session, and may not know the budget. It decides as in an outage, and
-// retries until it has a session.
+// A limiter can start while the cluster is unavailable. It then has no session, and may not know
+// the budget. It decides as in an outage, and retries until it has a session.
 
-// errNotYet is why a limiter that is opened in the background has no session.
+// errNotYet is why a limiter that has started without the cluster has no session.
 var errNotYet = rpc.Errorf("%w: the limiter is not open yet", ErrUnavailable)
 
-// opening returns the context for opening a limiter. One that fails open waits no longer than until
-// the coordinator counts as unavailable, but long enough for a new connection.
-func (o *limiterOptions) opening(ctx context.Context) (context.Context, context.CancelFunc) {
-	if !o.failOpen {
-		return context.WithCancel(ctx)
-	}
-	return context.WithTimeout(ctx, max(o.unavailableAfter, DefaultUnavailableAfter))
+// opening is the result of open.
+type opening struct {
+	wire.Session
+	// offline says that the cluster has not responded. The session has no ID, and no revision if the
+	// budget is unknown.
+	offline bool
 }
 
-// startsWithout reports whether the limiter is to be had although opening it failed with err.
-func (o *limiterOptions) startsWithout(ctx context.Context, err error) bool {
-	return o.background ||
-		o.failOpen && errors.Is(err, ErrUnavailable) && !errors.Is(ctx.Err(), context.Canceled)
+// open opens the session of an account or, if that is nil, the parent session of a KeyedLimiter.
+func (c *Client) open(
+	ctx context.Context, name string, o *limiterOptions, of *account,
+) (opening, error) {
+	c.lastOpened.Store(&name)
+	terms, usable, misfit := c.offlineTerms(name, of)
+	if !o.background {
+		s, err := c.openOnline(ctx, name, o, of, usable)
+		if err == nil {
+			c.learn(name, s)
+			return opening{Session: s}, nil
+		}
+		down := c.detector.Until(c.clock.now().Mono, o.openingThreshold()) <= 0
+		if !errors.Is(err, ErrUnavailable) || errors.Is(context.Cause(ctx), context.Canceled) ||
+			!o.failOpen && (!usable || !down) {
+			return opening{}, err
+		}
+	}
+	return opening{Session: terms, offline: true}, rpc.Named("open limiter on", name, misfit)
+}
+
+// openOnline asks the cluster for a session. If the limiter can start without one, it waits no
+// longer than until there is an outage.
+func (c *Client) openOnline(
+	ctx context.Context, name string, o *limiterOptions, of *account, hasTerms bool,
+) (s wire.Session, err error) {
+	var cancel context.CancelFunc
+	if o.failOpen || hasTerms {
+		ctx, cancel = c.untilSilence(ctx, o.openingThreshold())
+		defer cancel()
+	}
+	if cause := context.Cause(ctx); errors.Is(cause, ErrUnavailable) {
+		return s, rpc.Named("open limiter on", name, rpc.Errorf("%w: %w", ctx.Err(), cause))
+	}
+	if o.failOpen { // a cluster that responds may have no room for a session
+		ctx, cancel = context.WithTimeout(ctx, 2*o.openingThreshold())
+		defer cancel()
+	}
+	if of == nil {
+		return c.openParent(ctx, name, o.priority, nil)
+	}
+	s, err = c.openSession(ctx, name, *of)
+	return s, rpc.Named("open limiter on", name, err)
+}
+
+// openingThreshold is the silence after which a limiter starts without a session. It is long enough
+// for a new connection.
+func (o *limiterOptions) openingThreshold() time.Duration {
+	return max(o.unavailableAfter, DefaultUnavailableAfter)
+}
+
+// offlineTerms returns what a limiter starts with during an outage, and whether that is worth it
+// without FailOpen. misfit is set if the assumed budget does not have such an account.
+func (c *Client) offlineTerms(
+	name string, of *account,
+) (terms wire.Session, usable bool, misfit error) {
+	if b := c.assumed.Load().Get(name); b != nil {
+		if of == nil && !b.Keyed() {
+			misfit = rpc.Invalidf("budget %q is not keyed: use Limiter", name)
+		} else if of != nil {
+			if err := b.Fits(of.sortedLabels()); err != nil {
+				misfit = rpc.Invalidf("%w", err)
+			}
+		}
+		return b.Session(), true, misfit
+	}
+	if terms = c.recall(name); of == nil || of.id() != "" {
+		terms = withoutBlocks(terms)
+	}
+	hasPolicy := newOutagePolicy(terms.Rules, nil) != nil
+	return terms, hasPolicy && terms.Parent == (of == nil), nil
+}
+
+// startsOpen reports whether a limiter acts as in an outage until the cluster responds. One in the
+// background that can only reject requests first gives the cluster time to respond.
+func (o *limiterOptions) startsOpen(s opening) bool {
+	return o.background && (o.failOpen || s.Rules.Degraded != budget.DegradedClosed)
+}
+
+// noteAttempt takes the outcome of an attempt to open a session, whose response ends starting.
+func (s *setup) noteAttempt(err error) {
+	if undecided, failed := errors.AsType[*rpc.Undecided](err); s.starting.Load() &&
+		(!failed || undecided.Busy) {
+		s.starting.Store(false)
+	}
 }
 
 // learn remembers what a budget is, for limiters that are opened while no coordinator answers.
@@ -47,23 +127,6 @@ func (c *Client) recall(budget string) wire.Session {
 	return wire.Session{}
 }
 
-// initialOutage returns the outage of a limiter that starts without a session because of cause. A
-// limiter in the background that can only reject requests first gives the cluster time to respond.
-func (s *setup) initialOutage(cause error, rules budget.Rules) outage {
-	o := outage{owed: true, since: s.clock.now().Mono, warned: true, last: cause}
-	if s.failOpen || rules.Degraded != budget.DegradedClosed || !errors.Is(cause, errNotYet) {
-		o.since -= int64(s.unavailableAfter)
-	}
-	return o
-}
-
-// startWithoutLocked has a new limiter begin without a session, and ask for one.
-func (l *Limiter) startWithoutLocked(cause error) {
-	l.lost, l.budgetUnknown = true, l.layout.Empty()
-	l.outage = l.initialOutage(cause, l.holder.Rules())
-	l.wakeLocked()
-}
-
 // decideWithoutBudgetLocked decides on a request while the budget is unknown.
 func (l *Limiter) decideWithoutBudgetLocked(now lease.Reading, r Request, h held) Decision {
 	if h.reservation != nil {
@@ -75,13 +138,13 @@ func (l *Limiter) decideWithoutBudgetLocked(now lease.Reading, r Request, h held
 		largest = max(largest, uint64(n))
 		total += budget.Credits(n)
 	}
-	switch refusal, refused := l.sessionRefusal(l.outage.last); {
+	switch refusal, refused := l.sessionRefusal(l.failure.err); {
 	case largest > uint64(budget.MaxAmount):
 		return l.invalid(rpc.Errorf("%w: is %d, must be in 0..%d",
 			ErrCost, int64(largest), budget.MaxAmount))
 	case refused:
 		return refusal
-	case !l.unavailableLocked(now):
+	case !l.isDown(now) || l.outlastsLocked(now, r.Wait):
 		return Decision{Verdict: Pending, Decider: l.by}
 	case l.failOpen && l.withinOwnLocked(now, r.amount):
 		l.outsideLocked().withoutBudget.add(now, total)

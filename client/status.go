@@ -1,7 +1,6 @@
 package client
 
 import (
-	"log/slog"
 	"maps"
 	"time"
 
@@ -34,7 +33,7 @@ type Status struct {
 	Endpoint string
 	// RoundTrip is the smoothed response time of the cluster; 0 until it has been measured.
 	RoundTrip time.Duration
-	// Unavailable reports that a request to the cluster has had no response for too long.
+	// Unavailable reports an outage, or that the cluster has had no capacity for too long.
 	Unavailable bool
 	// Opening reports that the limiter's session is not open yet, or must be reopened.
 	Opening bool
@@ -207,7 +206,7 @@ func (l *Limiter) Status() Status {
 		Names:       l.layout.Names(),
 		Waiting:     l.queue.length,
 		Endpoint:    endpoint,
-		Unavailable: l.unavailableLocked(now),
+		Unavailable: l.isDown(now) || l.isRejectedLocked(now),
 		Opening:     l.isOpeningLocked(),
 		LastError:   l.lastErrorLocked(now),
 		Counters:    l.countersLocked(),
@@ -259,17 +258,16 @@ func sizingStatus(s lease.Sizer, now lease.Reading) *sizing.Status {
 
 // health is what of a limiter's state is logged when it changes.
 type health struct {
-	unavailable, lost bool
-	session           lease.SessionID
+	lost    bool
+	session lease.SessionID
 }
 
 func (l *Limiter) healthLocked() health {
-	return health{unavailable: l.outage.warned, lost: l.lost, session: l.session}
+	return health{lost: l.lost, session: l.session}
 }
 
 // logChange logs what the outcome of a call has changed. err is the outcome.
 func (l *Limiter) logChange(before, after health, err error) {
-	logOutage(l.log, before.unavailable, after.unavailable, err)
 	switch {
 	case after.lost && !before.lost && err != nil:
 		l.log.Error("request refused", keyError, err)
@@ -277,15 +275,5 @@ func (l *Limiter) logChange(before, after health, err error) {
 		l.log.Warn("session lost", keySession, uint64(before.session))
 	case after.session != before.session:
 		l.log.Info("session opened", keySession, uint64(after.session))
-	}
-}
-
-// logOutage logs that the coordinator has become unavailable, or available again.
-func logOutage(log *slog.Logger, before, after bool, err error) {
-	switch {
-	case after && !before:
-		log.Warn("cluster unavailable", keyError, err)
-	case before && !after:
-		log.Info("cluster available again")
 	}
 }

@@ -124,7 +124,7 @@ func TestFailOpenIsRecordedUnderItsOwnLimits(t *testing.T) {
 		l := open(t, c, "llm", FailOpen())
 		session := uint64(l.Status().Session)
 		l.mu.Lock()
-		if !l.failOpenLocked(l.clock.now(), lease.Cost{7}) {
+		if !l.failOpenLocked(l.clock.now(), lease.Cost{7}, l.layout.Limits()) {
 			t.Error("a limiter that fails open did not")
 		}
 		l.restartLocked(wire.Session{

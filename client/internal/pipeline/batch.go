@@ -21,7 +21,6 @@ const (
 // by the pipeline's mu, and do not change once it is finished.
 type batch struct {
 	terms     *Terms
-	since     int64       // the Mono at which its first caller arrived
 	responses uint64      // Pipeline.responses at that time
 	timeout   *time.Timer // calls expire
 	done      chan struct{}
@@ -62,9 +61,9 @@ type item struct {
 // notSent is the index of an item whose caller left before the send.
 const notSent = -1
 
-func newBatch(t *Terms, since int64, expected int) *batch {
+func newBatch(t *Terms, expected int) *batch {
 	capacity := min(max(1, expected+expected/4), direct.MaxItems)
-	return &batch{terms: t, since: since, done: make(chan struct{}),
+	return &batch{terms: t, done: make(chan struct{}),
 		items: make([]item, 0, capacity), encoded: make([]byte, 0, capacity*typicalItemBytes)}
 }
 

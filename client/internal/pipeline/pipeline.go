@@ -1,7 +1,6 @@
 package pipeline
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"sync"
@@ -51,29 +50,19 @@ type Config struct {
 	MaxWaiters int
 	// Sink takes trace events, whose At is a Reading.Mono. It may be nil.
 	Sink trace.Sink
-	// Attempted takes the end of each attempt, and each timeout.
+	// Attempted takes the end of each attempt.
 	Attempted func(Attempt)
 	// Responded takes the outcome of each batch that the cluster has responded to or refused, before
 	// its callers return. A refusal counts as lease.UnknownSession. session is an index into t.
 	Responded func(t *Terms, session int, outcome lease.Outcome)
 }
 
-// Attempt describes an attempt that has ended, or a batch that has timed out.
+// Attempt describes an attempt that has ended.
 type Attempt struct {
-	// Since is the Mono from which the batch has waited for a response.
-	Since int64
-	// Sent is false for a timeout. Retry says that the batch was sent before.
-	Sent, Retry bool
-	// Err is as rpc.Cluster.Attempt returns it. A timeout is an *rpc.Undecided.
+	// Retry says that the batch was sent before.
+	Retry bool
+	// Err is as rpc.Cluster.Attempt returns it.
 	Err error
-
-	unattended bool // no caller was waiting for it
-}
-
-// IsObsolete reports whether the attempt has failed without being a sign of an outage: no caller
-// was waiting for it, and the cluster has responded to another request since, at answeredAt.
-func (a Attempt) IsObsolete(answeredAt int64) bool {
-	return a.Err != nil && a.unattended && answeredAt > a.Since
 }
 
 // Budget is a session, with the limits of its budget at the session's revision.
@@ -236,7 +225,7 @@ func (p *Pipeline) join(t *Terms, span inside.Span, parts []direct.Part) (*batch
 
 // openLocked appends an empty batch to the unsent ones.
 func (p *Pipeline) openLocked(t *Terms) *batch {
-	b := newBatch(t, p.cfg.Now().Mono, p.policy.expected)
+	b := newBatch(t, p.policy.expected)
 	b.responses = p.responses
 	b.timeout = time.AfterFunc(p.cfg.Timeout, func() { p.expire(b) })
 	p.unsent = append(p.unsent, b)
@@ -281,9 +270,7 @@ func (p *Pipeline) expire(b *batch) {
 	for _, b := range expired {
 		p.abandonLocked(b, ErrTimeout)
 	}
-	cause := cmp.Or(b.lastErr, ErrTimeout)
 	p.mu.Unlock()
-	p.cfg.Attempted(Attempt{Since: b.since, Err: cause, unattended: len(expired) == 0})
 	for _, b := range expired {
 		close(b.done)
 	}

@@ -237,9 +237,6 @@ func TestATimeoutEndsAllBatches(t *testing.T) {
 		}
 		pass(1)
 		r.wantErr(bob, ErrTimeout)
-		if r.timeouts != 1 {
-			t.Errorf("got %d timeouts, want 1", r.timeouts)
-		}
 		sent := r.take()
 		sent[1].grant(time.Hour) // R9
 		if slices.ContainsFunc(r.events, func(e trace.Event) bool {

@@ -36,7 +36,6 @@ type rig struct {
 	suspended time.Duration
 	events    []trace.Event
 	outcomes  []lease.Outcome
-	timeouts  int
 }
 
 // sent is an attempt.
@@ -61,12 +60,8 @@ func inBubble(t *testing.T, test func(t *testing.T, r *rig)) {
 				return lease.Reading{Mono: int64(time.Since(born)),
 					Wall: time.Now().Add(r.suspended).UnixNano()}
 			},
-			Sink: func(e trace.Event) { r.locked(func() { r.events = append(r.events, e) }) },
-			Attempted: func(a Attempt) {
-				if !a.Sent {
-					r.locked(func() { r.timeouts++ })
-				}
-			},
+			Sink:      func(e trace.Event) { r.locked(func() { r.events = append(r.events, e) }) },
+			Attempted: func(Attempt) {},
 			Responded: func(_ *Terms, _ int, o lease.Outcome) {
 				r.locked(func() { r.outcomes = append(r.outcomes, o) })
 			},

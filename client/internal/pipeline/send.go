@@ -20,7 +20,6 @@ type attempt struct {
 	batch  *batch // nil for a confirmation
 	terms  *Terms
 	number uint64 // among the attempts of its batch, from 1
-	since  int64  // as in Attempt
 	floor  uint64
 
 	// Set by the sender's goroutine.
@@ -29,7 +28,6 @@ type attempt struct {
 	answers  []direct.Answer
 	// staleIsExpected says that lease.Stale would not be a sign of another client in the session.
 	staleIsExpected bool
-	unattended      bool // as in Attempt
 }
 
 // sessions returns the sessions that the attempt names. A confirmation names only its own, so that
@@ -118,7 +116,7 @@ func (p *Pipeline) floorLocked() uint64 {
 func (p *Pipeline) attemptLocked(b *batch) *rpc.Request {
 	b.attempts, b.undecided, b.retryAt = b.attempts+1, b.undecided+1, 0
 	p.confirmations.terms = b.terms
-	r := p.requestLocked(&attempt{batch: b, terms: b.terms, number: b.attempts, since: b.since},
+	r := p.requestLocked(&attempt{batch: b, terms: b.terms, number: b.attempts},
 		direct.Batch{Serial: b.serial, TTL: b.ttl, Items: b.encoded})
 	r.Waiting = b.spans
 	return r
@@ -127,7 +125,7 @@ func (p *Pipeline) attemptLocked(b *batch) *rpc.Request {
 // confirmationLocked returns a batch without items.
 func (p *Pipeline) confirmationLocked() *rpc.Request {
 	p.confirmations.inFlight++
-	a := &attempt{terms: p.confirmations.terms, number: 1, since: p.cfg.Now().Mono}
+	a := &attempt{terms: p.confirmations.terms, number: 1}
 	r := p.requestLocked(a, direct.Batch{})
 	if p.closed {
 		r.Timeout = closingTimeout
@@ -173,7 +171,6 @@ func (p *Pipeline) attempted(a *attempt, err error) {
 	} else if b.finished { // R9
 		b = nil
 	}
-	a.unattended = b == nil
 	if p.failing = failed; !failed {
 		p.responses++
 	}
@@ -198,8 +195,7 @@ func (p *Pipeline) attempted(a *attempt, err error) {
 
 // report calls the functions of the Config.
 func (p *Pipeline) report(a *attempt, err error, failed bool) {
-	p.cfg.Attempted(Attempt{Since: a.since, Sent: true, Retry: a.number > 1, Err: err,
-		unattended: a.unattended})
+	p.cfg.Attempted(Attempt{Retry: a.number > 1, Err: err})
 	switch outcome := a.response.Outcome; {
 	case failed:
 	case err != nil:

@@ -80,36 +80,13 @@ func (t *Table) Fresh(key string, cost []budget.Credits, now int64) (Denial, boo
 	return t.deny(e, accounts, cost, now)
 }
 
-// Standing returns the key's denial if it covers a cost and is not over, however old it is. It is
-// the best knowledge while the cluster is unavailable. A nil cost stands for the denied one.
-//
-// Changed ends a denial, but Invalidate does not: a notice of returned credits names no key, and an
-// outage after it must not open all exhausted keys.
-func (t *Table) Standing(key string, cost []budget.Credits, now int64) (Denial, bool) {
-	p := t.lock(key)
-	defer p.mu.Unlock()
-	i := p.find()
-	if i < 0 || !p.entries[i].denial.set {
-		return Denial{}, false
-	}
-	e, accounts := &p.entries[i], t.accountsOf(p, i)
-	if d := &e.denial; now >= d.until && (!d.guess || !accounts[d.limit].Blocked) ||
-		t.changes.concerns(key, d.epoch) {
-		return Denial{}, false
-	}
-	return t.deny(e, accounts, cost, now)
-}
-
 // deny returns an entry's denial, and reports whether it covers a cost. Where credits come back
 // gradually, a smaller cost than the denied one may fit at any time.
 func (t *Table) deny(
 	e *entry, accounts []account, cost []budget.Credits, now int64,
 ) (Denial, bool) {
 	i := int(e.denial.limit)
-	a, n := &accounts[i], accounts[i].cost
-	if cost != nil {
-		n = cost[i]
-	}
+	a, n := &accounts[i], cost[i]
 	d := Denial{Limit: i, Balance: a.Balance}
 	d.Balance.Reset = max(0, a.Reset-time.Duration(max(0, now-e.at)))
 	if !e.denial.guess {

@@ -50,7 +50,7 @@ func TestAQuietTableStaysSmallAndKeepsItsDenial(t *testing.T) {
 	if got := table.size(); got > maxShards*ways {
 		t.Errorf("got %d entries, want at most %d", got, maxShards*ways)
 	}
-	if _, found := table.Standing("denied", nil, keys*second); !found {
+	if balances, _ := table.Balances(nil, "denied", keys*second); balances == nil {
 		t.Error("the denial was replaced")
 	}
 }

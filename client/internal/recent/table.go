@@ -43,7 +43,6 @@ type Table struct {
 	shardSets int           // the most that a shard may have
 	retention time.Duration // see Retaining
 	epoch     atomic.Uint64 // see Epoch
-	changes   changeLog
 }
 
 // shard is a part of the table. Its slices have one element for each entry; accounts has one for

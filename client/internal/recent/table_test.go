@@ -33,43 +33,40 @@ func grant(t *Table, key string, at int64, cost, left budget.Credits) bool {
 // A cost of 5 was denied for 30 s with 2 left.
 func TestWhichCostsADenialCovers(t *testing.T) {
 	for name, test := range map[string]struct {
-		limit           budget.Limit
-		guess, blocked  bool
-		cost            budget.Credits
-		age             time.Duration
-		fresh, standing bool
+		limit          budget.Limit
+		guess, blocked bool
+		cost           budget.Credits
+		age            time.Duration
+		fresh          bool
 	}{
-		"the same cost":           {limit: window, cost: 5, fresh: true, standing: true},
-		"more than is left":       {limit: window, cost: 3, fresh: true, standing: true},
+		"the same cost":           {limit: window, cost: 5, fresh: true},
+		"more than is left":       {limit: window, cost: 3, fresh: true},
 		"what is left":            {limit: window, cost: 2},
-		"too large":               {limit: window, cost: 11, standing: true},
-		"after a second":          {limit: window, cost: 5, age: time.Second, standing: true},
+		"too large":               {limit: window, cost: 11},
+		"after a second":          {limit: window, cost: 5, age: time.Second},
 		"after the retry time":    {limit: window, cost: 5, age: 30 * time.Second},
-		"a guess":                 {limit: window, cost: 5, guess: true, standing: true},
-		"sliding, the same":       {limit: sliding, cost: 5, fresh: true, standing: true},
+		"a guess":                 {limit: window, cost: 5, guess: true},
+		"sliding, the same":       {limit: sliding, cost: 5, fresh: true},
 		"sliding, smaller":        {limit: sliding, cost: 3},
-		"sliding, larger":         {limit: sliding, cost: 6, standing: true},
-		"bucket, before a refill": {limit: bucket, cost: 5, age: 299e6, fresh: true, standing: true},
-		"bucket, after a refill":  {limit: bucket, cost: 5, age: 310e6, standing: true},
-		"blocked":                 {limit: window, cost: 1, blocked: true, fresh: true, standing: true},
-		"blocked until cleared": {limit: window, cost: 1, blocked: true, guess: true, age: time.Hour,
-			standing: true},
+		"sliding, larger":         {limit: sliding, cost: 6},
+		"bucket, before a refill": {limit: bucket, cost: 5, age: 299e6, fresh: true},
+		"bucket, after a refill":  {limit: bucket, cost: 5, age: 310e6},
+		"blocked":                 {limit: window, cost: 1, blocked: true, fresh: true},
+		"blocked until cleared":   {limit: window, cost: 1, blocked: true, guess: true, age: time.Hour},
 	} {
 		table := New([]budget.Limit{test.limit}, 1)
 		table.Record("ann", one(5), observe(table, second,
 			direct.Answer{Verdict: direct.Denied, Duration: 30 * time.Second, Guess: test.guess},
 			direct.Balance{Left: 2, Blocked: test.blocked}))
 		now := second + int64(test.age)
-		_, fresh := table.Fresh("ann", one(test.cost), now)
-		d, standing := table.Standing("ann", one(test.cost), now)
-		if fresh != test.fresh || standing != test.standing {
-			t.Errorf("%s: got fresh %t and standing %t, want %t and %t",
-				name, fresh, standing, test.fresh, test.standing)
+		d, fresh := table.Fresh("ann", one(test.cost), now)
+		if fresh != test.fresh {
+			t.Errorf("%s: got fresh %t, want %t", name, fresh, test.fresh)
 		}
-		if want := 30*time.Second - test.age; standing && !test.guess && d.RetryAfter != want {
+		if want := 30*time.Second - test.age; fresh && d.RetryAfter != want {
 			t.Errorf("%s: got a retry time of %s, want %s", name, d.RetryAfter, want)
 		}
-		if _, found := table.Standing("bob", one(test.cost), now); found {
+		if _, found := table.Fresh("bob", one(test.cost), now); found {
 			t.Errorf("%s: another key is denied", name)
 		}
 	}

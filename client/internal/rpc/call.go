@@ -70,9 +70,8 @@ func unsendable(request any, err error) error {
 		proto.Size(message), wire.MaxRequest)}
 }
 
-// Attempt makes a call at the node that is most likely to decide it, once, within the call timeout.
-// It returns nil, a *Refusal, an *Undecided or ErrClosed.
-func (c *Cluster) Attempt(ctx context.Context, call func(context.Context, *Node) error) error {
+// attempt is Attempt without the Detector.
+func (c *Cluster) attempt(ctx context.Context, call func(context.Context, *Node) error) error {
 	addr, cc, err := c.choose()
 	if err != nil {
 		return err

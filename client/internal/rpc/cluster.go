@@ -23,6 +23,7 @@ import (
 	grpcbackoff "google.golang.org/grpc/backoff"
 	"google.golang.org/grpc/metadata"
 
+	"github.com/leased-io/leased/client/internal/outage"
 	"github.com/leased-io/leased/internal/certs"
 	"github.com/leased-io/leased/transport/leasedv1"
 	"github.com/leased-io/leased/transport/wire"
@@ -51,6 +52,8 @@ type Config struct {
 	// Interrupted is called when a stream that has carried responses ends, which ends its notices. It
 	// must not block, and may be nil.
 	Interrupted func()
+	// Detector takes the outcome of each attempt. It may be nil.
+	Detector *outage.Detector
 }
 
 // Cluster has a client's connections: one for each endpoint, and one to a leader that is not among
@@ -64,6 +67,7 @@ type Cluster struct {
 	unary       bool
 	notified    func(*leasedv1.Notice)
 	interrupted func()
+	detector    *outage.Detector // may be nil
 	closed      chan struct{}
 	// tasks are the streams, and the connections that are being closed. grpc takes up to five
 	// seconds to close a connection whose other end reads nothing any more.
@@ -87,6 +91,7 @@ func NewCluster(config Config) (*Cluster, error) {
 		unary:       config.Unary,
 		notified:    config.Notified,
 		interrupted: config.Interrupted,
+		detector:    config.Detector,
 		closed:      make(chan struct{}),
 		byAddr:      make(map[string]*grpc.ClientConn),
 	}

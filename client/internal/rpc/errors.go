@@ -160,7 +160,9 @@ type Undecided struct {
 	NoRoom bool
 	// TooFast says that this program makes more calls a second than it may.
 	TooFast bool
-	Cause   error
+	// Busy says that the cluster has responded, but has no capacity or support for the call now.
+	Busy  bool
+	Cause error
 }
 
 // Error names the endpoint and the cause.
@@ -206,5 +208,7 @@ func outcome(endpoint string, err error) error {
 	case wire.ReasonNotLeader, wire.ReasonOverloaded, wire.ReasonOtherCluster:
 		undecided.Harmless = true
 	}
+	undecided.Busy = undecided.NoRoom || undecided.TooFast ||
+		info.GetReason() == wire.ReasonOverloaded || info.GetReason() == wire.ReasonVersion
 	return undecided
 }

@@ -1,0 +1,105 @@
+package client
+
+import (
+	"slices"
+	"time"
+
+	"github.com/leased-io/leased/client/internal/assumed"
+	"github.com/leased-io/leased/client/internal/rpc"
+	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/lease"
+)
+
+// Assume gives the client definitions to decide by during an outage, such as those of a program's
+// budget files. keys has the settings of single keys by budget, and may be nil. Each call replaces
+// the definitions of the one before. Assume writes nothing to the cluster, does not block, and
+// retains keys. If a budget is invalid, the error matches ErrInvalid and nothing changes.
+//
+// During an outage, Limiter and Keyed open these budgets at once, and the limiters follow their
+// mode, their policy (budget.Degraded), and the blocks, plans and overrides of their keys. A limiter
+// that is open already follows the rules and amounts that the cluster has reported, unless Assume
+// has changed them since the cluster's latest response.
+func (c *Client) Assume(budgets []budget.Budget, keys map[string][]budget.KeySettings) error {
+	if c.cluster == nil {
+		return ErrClosed
+	}
+	for _, b := range budgets {
+		if err := b.Canonical().Validate(); err != nil {
+			return rpc.Named("assume budget", b.Name, rpc.Invalidf("%w", err))
+		}
+	}
+	now := assumed.Stamp{Mono: c.clock.now().Mono, Responses: c.detector.Responses()}
+	c.assumed.Store(assumed.New(budgets, keys, c.assumed.Load(), now))
+	if !c.detector.Suspected() {
+		return nil
+	}
+	for l := range c.each() { // the policy of waiting callers may have changed
+		l.mu.Lock()
+		if l.queue.length > 0 && !l.budgetUnknown {
+			l.requeueLocked()
+			l.serveLocked()
+		}
+		l.mu.Unlock()
+	}
+	return nil
+}
+
+// reloaded returns the budget's assumed definition if that takes precedence: it has changed since
+// the cluster's latest response, and there is an outage. Otherwise it returns nil.
+func (s *setup) reloaded() assumed.Budget {
+	if !s.client.detector.Suspected() {
+		return nil
+	}
+	b := s.client.assumed.Load().Get(s.budget)
+	if b == nil || !b.IsNewerThan(s.client.detector.Responses()) || !s.knowsOutage() {
+		return nil
+	}
+	return b
+}
+
+// rulesLocked returns the rules in force.
+func (l *Limiter) rulesLocked() budget.Rules {
+	if b := l.reloaded(); b != nil {
+		return b.Rules()
+	}
+	return l.holder.Rules()
+}
+
+// outageLimitsLocked returns the account's limits during an outage, in the order of the layout. If
+// a cost draws on a blocked one, it returns the denial. A nil cost draws on all.
+func (l *Limiter) outageLimitsLocked(
+	now lease.Reading, cost lease.Cost,
+) (limits []budget.Limit, denial Decision, blocked bool) {
+	limits = l.layout.Limits()
+	b, reloaded := l.client.assumed.Load().Get(l.budget), l.reloaded() != nil
+	assumes := b != nil && (reloaded || l.session == 0) // a session has the key's own limits
+	var labels budget.Labels
+	if assumes {
+		limits, labels = slices.Clone(limits), l.account.sortedLabels()
+	}
+	for i := range limits {
+		var blockedFor time.Duration
+		if owner := l.layout.Owner(i, l.budget); assumes {
+			if reloaded {
+				wasBlocked := limits[i].Blocked && l.session != 0 // only the cluster lifts its block
+				limits[i] = b.Defined(owner, limits[i])
+				limits[i].Blocked = limits[i].Blocked || wasBlocked
+			}
+			limits[i], blockedFor = b.ForKey(owner, limits[i], labels, now.Mono)
+		}
+		if limits[i].Blocked && (cost == nil || cost[i] > 0) {
+			by := l.decider(i)
+			by.limit, by.Amount, by.Blocked = &limits[i], limits[i].Bound(), true
+			return nil, Decision{Verdict: Denied, Decider: by, RetryAfter: blockedFor}, true
+		}
+	}
+	return limits, Decision{}, false
+}
+
+// sortedLabels returns the account's labels. A plain key is the label "key".
+func (a account) sortedLabels() budget.Labels {
+	if a.key != "" {
+		return budget.Labels{{Name: keyLabel, Value: a.key}}
+	}
+	return budget.LabelsOf(a.labels)
+}

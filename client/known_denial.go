@@ -1,0 +1,151 @@
+package client
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/leased-io/leased/client/internal/denials"
+	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/internal/direct"
+	"github.com/leased-io/leased/lease"
+)
+
+// This file writes the cluster's denials to the client's table, and reads them in an outage.
+
+const (
+	// maxKnownDenials bounds the accounts whose denials a client remembers. They take about 5 MB.
+	maxKnownDenials = 32_768
+	// maxRechecks bounds the blocked keys that one notice makes a KeyedLimiter ask about. The others
+	// stay blocked in an outage unless they are used before it.
+	maxRechecks = 64
+)
+
+// knownDenial is a denial in the client's table, with the Decider of its limit.
+type knownDenial = denials.Denial[*Decider]
+
+// id returns the account as a key of a KeyedLimiter would have it.
+func (a account) id() string {
+	labels := budget.LabelsOf(a.labels)
+	if key, plain := labels.Key(); plain {
+		return key
+	}
+	if len(labels) > 0 {
+		return direct.EncodeLabels(labels)
+	}
+	return a.key
+}
+
+// accountOf returns the account of a key. A standalone limiter has only its own.
+func (s *setup) accountOf(key string) denials.Account {
+	if s.keys == nil {
+		key = s.standaloneID
+	}
+	return denials.Account{Budget: s.budget, Key: key}
+}
+
+// rememberDenial stores a denial whose request was sent in an epoch of the table.
+func (s *setup) rememberDenial(key string, d knownDenial, epoch uint64) {
+	d.Amount, d.Blocked = d.Limit.limit.Amount, d.Limit.Blocked
+	if s.keys != nil {
+		layout := s.keys.parent.terms.Load().layout
+		if i := layout.indexOf(d.Limit, s.budget); i >= 0 {
+			if layout.Limits()[i].Blocked { // for all keys, so the terms have it for as long as it lasts
+				return
+			}
+			d.Amount = max(d.Amount, layout.Limits()[i].Amount)
+		}
+	}
+	s.client.denials.Put(s.accountOf(key), d, epoch)
+}
+
+// indexOf returns the index of a Decider's limit in the layout of a budget, or -1.
+func (y *layout) indexOf(by *Decider, name string) int {
+	for i, limit := range y.Limits() {
+		if limit.Same(*by.limit) && y.Owner(i, name) == by.LimitOf {
+			return i
+		}
+	}
+	return -1
+}
+
+// rememberAnswer takes a direct decision d on a cost, whose response arrived at a Mono.
+func (p *directPath) rememberAnswer(
+	key string, cost lease.Cost, a *direct.Answer, d Decision, at int64, epoch uint64,
+) {
+	switch a.Verdict {
+	case direct.Granted:
+		// The callers of one batch return in any order.
+		p.client.denials.EndIf(p.accountOf(key), func(old knownDenial) bool {
+			i := p.terms.layout.indexOf(old.Limit, p.budget)
+			return at > old.At && (i < 0 || cost[i] > 0)
+		})
+	case direct.Denied:
+		p.rememberDenial(key, knownDenial{Limit: d.Decider, Need: cost[a.Limit], Left: d.Left,
+			At: at, Until: at + int64(min(a.Duration, budget.MaxPer)), Guess: a.Guess}, epoch)
+	}
+}
+
+// rememberAnswerLocked takes the response to a request of the holder.
+func (l *Limiter) rememberAnswerLocked(r lease.Request, a lease.Answer, epoch uint64) {
+	if len(a.Grants) > 0 {
+		l.client.denials.EndIf(l.accountOf(l.key.id), func(old knownDenial) bool {
+			i := l.layout.indexOf(old.Limit, l.budget)
+			return i < 0 || slices.ContainsFunc(a.Grants, func(g lease.Grant) bool { return g.Limit == i })
+		})
+	}
+	for _, ask := range r.Asks {
+		if d := a.Denial; d != nil && d.Limit == ask.Limit && d.Limit < len(l.layout.Limits()) {
+			now, wait := l.clock.now().Mono, min(max(d.RetryAfter, d.Refilled), budget.MaxPer)
+			l.rememberDenial(l.key.id, knownDenial{Limit: l.decider(d.Limit), Need: max(1, ask.Need),
+				Left: max(0, d.Left), At: now, Until: now + int64(wait), Guess: d.Guess}, epoch)
+		}
+	}
+}
+
+// forgetLiftedBlockLocked ends a remembered block that the limits of a session do not have.
+func (l *Limiter) forgetLiftedBlockLocked() {
+	l.client.denials.EndIf(l.accountOf(l.key.id), func(old knownDenial) bool {
+		i := l.layout.indexOf(old.Limit, l.budget)
+		return old.Blocked && (i < 0 || !l.layout.Limits()[i].Blocked)
+	})
+}
+
+// recheckBlocks opens sessions for blocked keys whose settings have changed. Their limits say
+// whether the blocks were lifted.
+func (k *KeyedLimiter) recheckBlocks(ids []string) {
+	for _, id := range ids[:min(len(ids), maxRechecks)] {
+		Key{of: k, id: strings.Clone(id), labeled: direct.HasLabels(id)}.openSession()
+	}
+}
+
+// knownDenialLocked returns the account's latest denial, if that is not over and covers a cost. A
+// nil cost stands for the one that was denied.
+func (l *Limiter) knownDenialLocked(now lease.Reading, cost lease.Cost) (Decision, bool) {
+	known, found := l.client.denials.Get(l.accountOf(l.key.id), now.Mono)
+	if !found || !l.isCoveredLocked(known, cost) {
+		return Decision{}, false
+	}
+	by := *known.Limit
+	by.Left = known.Left
+	d := Decision{Verdict: Denied, Decider: &by, balance: balance{remaining: known.Left}}
+	if !known.Guess {
+		d.RetryAfter = time.Duration(known.Until - now.Mono)
+		d.balance.reset = d.RetryAfter
+	}
+	return d, true
+}
+
+// isCoveredLocked reports whether a denial applies to a cost. An edit of the budget ends it only if
+// it removes or raises the limit. Where credits come back gradually, a smaller cost than the denied
+// one may fit at any time.
+func (l *Limiter) isCoveredLocked(d knownDenial, cost lease.Cost) bool {
+	if d.Blocked { // the block of a key is on all of its limits
+		return true
+	}
+	i := l.layout.indexOf(d.Limit, l.budget)
+	if i < 0 || l.layout.Limits()[i].Amount > d.Amount {
+		return false
+	}
+	return cost == nil || cost[i] >= d.Need || !d.Limit.limit.Timed() && cost[i] > d.Left
+}

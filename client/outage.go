@@ -1,0 +1,163 @@
+package client
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"github.com/leased-io/leased/client/internal/outage"
+	"github.com/leased-io/leased/client/internal/rpc"
+	"github.com/leased-io/leased/lease"
+)
+
+// This file says when the cluster is down. outage_decision.go says what a limiter then decides.
+
+const (
+	// probeBudget is what a client reads as its probe until it has opened a limiter.
+	probeBudget = "probe"
+	// maxOutageWaits bounds how often a caller that has timed out waits for an imminent outage.
+	maxOutageWaits = 3
+)
+
+func (c *Client) newDetector(clock *clock) *outage.Detector {
+	return outage.New(outage.Config{
+		Now: func() int64 { return clock.now().Mono }, After: DefaultUnavailableAfter,
+		Probe: func() {
+			name := probeBudget
+			if opened := c.lastOpened.Load(); opened != nil { // the client has permission to read it
+				name = *opened
+			}
+			c.cluster.Probe(name)
+		},
+		Changed: func(down bool) {
+			if down {
+				c.log.Warn("cluster unavailable", keyError, c.outageError())
+			} else {
+				c.log.Info("cluster available again")
+			}
+		},
+	})
+}
+
+// Outage returns how long the cluster has responded to no request of this client, if that is at
+// least DefaultUnavailableAfter, and otherwise 0. The first response ends an outage, and the client
+// probes for it. A cluster that is slow or out of capacity is not down. Outage does not block.
+func (c *Client) Outage() time.Duration {
+	if c.detector == nil || !c.detector.Suspected() {
+		return 0
+	}
+	if wait := c.detector.Until(c.clock.now().Mono, DefaultUnavailableAfter); wait <= 0 {
+		return DefaultUnavailableAfter - wait
+	}
+	return 0
+}
+
+// UntilOutage returns a copy of ctx that is canceled as soon as Outage is positive, with a cause
+// that matches ErrUnavailable. Use it for calls that would retry until their context ends, such as
+// those of Admin and Reservations. The caller must call the function when it is done.
+func (c *Client) UntilOutage(ctx context.Context) (context.Context, context.CancelFunc) {
+	if c.detector == nil {
+		return context.WithCancel(ctx)
+	}
+	return c.untilSilence(ctx, DefaultUnavailableAfter)
+}
+
+// untilSilence is UntilOutage with another threshold.
+func (c *Client) untilSilence(
+	ctx context.Context, threshold time.Duration,
+) (context.Context, context.CancelFunc) {
+	remaining := func() time.Duration { return c.detector.Until(c.clock.now().Mono, threshold) }
+	wait := remaining()
+	if wait <= 0 && ctx.Err() == nil { // a caller that does not wait does not ask for ctx.Done
+		ended, cancel := context.WithCancelCause(context.WithoutCancel(ctx))
+		cancel(c.outageError())
+		return ended, func() {}
+	}
+	ctx, cancel := context.WithCancelCause(ctx)
+	var mu sync.Mutex // guards timer
+	var timer *time.Timer
+	mu.Lock()
+	defer mu.Unlock()
+	timer = time.AfterFunc(wait, func() {
+		mu.Lock()
+		defer mu.Unlock()
+		if wait := remaining(); wait <= 0 {
+			cancel(c.outageError())
+		} else if ctx.Err() == nil {
+			timer.Reset(wait)
+		}
+	})
+	return ctx, func() {
+		cancel(nil)
+		timer.Stop()
+	}
+}
+
+// outageError returns an error that matches ErrUnavailable, and names the cause of the outage.
+func (c *Client) outageError() error {
+	if err := c.detector.LastError(); err != nil {
+		return err
+	}
+	return rpc.Errorf("%w: no response in time", ErrUnavailable)
+}
+
+// untilOutage returns the least time until the cluster has been silent for threshold, and zero or
+// less if it has.
+func (s *setup) untilOutage(now lease.Reading, threshold time.Duration) time.Duration {
+	if s.starting.Load() {
+		return 0
+	}
+	return s.client.detector.Until(now.Mono, threshold)
+}
+
+// isDown reports whether there is an outage for callers that do not wait for credits.
+func (s *setup) isDown(now lease.Reading) bool {
+	return s.untilOutage(now, s.unavailableAfter) <= 0
+}
+
+// knowsOutage is isDown for the paths of normal operation, where it reads no clock.
+func (s *setup) knowsOutage() bool {
+	return s.starting.Load() || s.client.detector.Suspected() && s.isDown(s.clock.now())
+}
+
+// awaitOutage is for a caller that has timed out. Its time counts from its arrival, and the silence
+// from a little later, so it waits for an outage that is imminent, or until done is closed.
+func (s *setup) awaitOutage(ctx context.Context, done <-chan struct{}) {
+	for range maxOutageWaits {
+		wait := s.untilOutage(s.clock.now(), s.unavailableAfter)
+		if wait <= 0 || wait > s.decisionTimeout()/2 || !s.client.detector.Owed() {
+			return
+		}
+		select {
+		case <-time.After(wait):
+		case <-done:
+			return
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// overloadError is the error of a request that was not decided in time, although the cluster
+// responds. It matches ErrOverloaded, and ErrUnavailable like its verdict.
+type overloadError struct{ cause error }
+
+func (e overloadError) Error() string {
+	if e.cause != nil {
+		return rpc.Errorf("overloaded: %w", e.cause).Error()
+	}
+	return rpc.Prefix + "overloaded: the cluster responds, but has not decided in time"
+}
+
+func (e overloadError) Unwrap() error { return e.cause }
+
+func (overloadError) Is(target error) bool {
+	return target == ErrOverloaded || target == ErrUnavailable
+}
+
+// overloaded returns the decision for an overloadError. cause may be nil.
+func (s *setup) overloaded(cause error) Decision {
+	d := s.invalid(overloadError{cause})
+	d.Verdict = Unavailable
+	return d
+}
