@@ -23,9 +23,10 @@ func (s *Service) Account(caller Caller, budget string, labels map[string]string
 	return &Account{s, Request{Caller: caller, Budget: budget, Labels: labels}}
 }
 
-// Reserve waits until cost is admitted or ctx ends, as client.Limiter.Reserve does.
+// Reserve waits until cost is admitted or ctx ends, as client.Limiter.Reserve does. An outage ends
+// the wait too: see client.WaitWhileAvailable.
 func (a *Account) Reserve(ctx context.Context, cost client.Cost) (*client.Reservation, error) {
-	held, err := a.admit(ctx, cost, client.WaitForCredits, client.HoldReservation)
+	held, err := a.admit(ctx, cost, client.WaitWhileAvailable, client.HoldReservation)
 	return held.reservation, err
 }
 
@@ -35,9 +36,9 @@ func (a *Account) TryReserve(ctx context.Context, cost client.Cost) (*client.Res
 	return held.reservation, err
 }
 
-// AcquireSlotCost waits for slots until ctx ends, as client.Limiter.AcquireSlotCost does.
+// AcquireSlotCost waits for slots as Reserve waits for credits.
 func (a *Account) AcquireSlotCost(ctx context.Context, cost client.Cost) (*client.Slot, error) {
-	held, err := a.admit(ctx, cost, client.WaitForCredits, client.HoldSlot)
+	held, err := a.admit(ctx, cost, client.WaitWhileAvailable, client.HoldSlot)
 	return held.slot, err
 }
 

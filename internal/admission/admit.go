@@ -40,6 +40,7 @@ func (s *Service) charge(ctx context.Context, r Request) Decision {
 // Enter is Wait for work that runs in this process. If the budget has a concurrency limit, the work
 // also holds a slot until the caller calls exit. exit is never nil.
 func (s *Service) Enter(ctx context.Context, r Request) (d Decision, exit func()) {
+	r = r.startWait()
 	_, entry, err := s.prepare(ctx, r)
 	if err != nil {
 		return rejection(err), func() {}
@@ -66,8 +67,18 @@ func needsSlot(l limiter, d Decision) bool {
 }
 
 // prepare validates and authorizes a request. It returns the caller's name and the cache entry of
-// the limiter, which must be released.
+// the limiter, which must be released. A waiting request retries while the cluster does not
+// respond.
 func (s *Service) prepare(ctx context.Context, r Request) (string, *cacheEntry, error) {
+	for r = r.startWait(); ; {
+		name, entry, err := s.prepareOnce(ctx, r)
+		if err == nil || !isTransient(err) || !s.pause(ctx, r) {
+			return name, entry, err
+		}
+	}
+}
+
+func (s *Service) prepareOnce(ctx context.Context, r Request) (string, *cacheEntry, error) {
 	if err := r.validate(); err != nil {
 		return "", nil, err
 	}
@@ -88,7 +99,7 @@ func (s *Service) admit(
 	}
 	s.waiting.Add(1)
 	defer s.waiting.Add(-1)
-	waiting, cancel := context.WithTimeout(ctx, r.MaxWait)
+	waiting, cancel := context.WithTimeout(ctx, r.waitLeft())
 	defer cancel()
 	held, d := decide(waiting, l, r, r.waitPolicy(), hold)
 	if errors.Is(d.Err, context.DeadlineExceeded) && ctx.Err() == nil {
@@ -127,7 +138,9 @@ func decide(
 			return resource{}, rejection(err)
 		}
 	case n == 0:
-		return resource{}, decideZero(ctx, l, wait)
+		d := decideZero(ctx, l, wait)
+		d.OnOutage = l.OutagePolicy()
+		return resource{}, d
 	default:
 		request.N = n
 	}

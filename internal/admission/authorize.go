@@ -43,7 +43,7 @@ func (a *authorizer) authenticate(ctx context.Context, c Caller) (access.Grants,
 	var rights *access.Rights // nil rights allow everything
 	if !c.self {
 		var err error
-		if rights, err = a.rights(ctx, c.Caller); err != nil {
+		if rights, err = a.rights(ctx, c.Caller); err != nil && !a.admitsUnverified(err) {
 			return access.Grants{}, err
 		}
 		c.TokenOnly = a.requireToken
@@ -53,6 +53,14 @@ func (a *authorizer) authenticate(ctx context.Context, c Caller) (access.Grants,
 		return grants, ErrUnauthenticated
 	}
 	return grants, nil
+}
+
+// admitsUnverified reports whether a service that has started during an outage acts as if access
+// control were disabled. It does if nothing suggests otherwise. Its client then has no credentials,
+// so a caller can do no more through it than an anonymous client could do by itself.
+func (a *authorizer) admitsUnverified(err error) bool {
+	return errors.Is(err, errUnverified) && !a.answered.Load() && !a.requireToken &&
+		!a.client.HasCredentials()
 }
 
 // authorize checks that a caller may lease from an account. It returns the caller's name, which is
@@ -92,6 +100,9 @@ func (s *Service) AuthorizeRead(ctx context.Context, c Caller, name string) erro
 // IsOpen reports whether a caller without a token may do everything. It fails until the cluster has
 // responded.
 func (s *Service) IsOpen(ctx context.Context) (bool, error) {
+	if _, err := s.authorizer.rights(ctx, access.Caller{}); err != nil {
+		return false, err
+	}
 	grants, err := s.authorizer.authenticate(ctx, Caller{})
 	if errors.Is(err, ErrUnauthenticated) {
 		return false, nil

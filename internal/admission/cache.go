@@ -13,7 +13,7 @@ import (
 )
 
 const (
-	// openTimeout bounds an attempt to open a limiter. It covers a leader election.
+	// openTimeout bounds an attempt to open a limiter while the cluster responds.
 	openTimeout = 2 * time.Second
 	// failureTTL is how long a failed attempt is cached, so that a flood of requests for an unknown
 	// budget does not reach the cluster.
@@ -28,6 +28,7 @@ const (
 type limiterCache struct {
 	client     *client.Client
 	capacity   int
+	failOpen   bool
 	options    []client.LimiterOption // of every limiter
 	keyOptions []client.LimiterOption // of a KeyedLimiter, which include options
 	workers    sync.WaitGroup
@@ -49,12 +50,28 @@ type openAttempt struct {
 	failedAt time.Time // guarded by the cache's mu; zero while the attempt is in progress
 }
 
+// wait returns the attempt's error. If the attempt is over, it does not ask for ctx.Done.
+func (a *openAttempt) wait(ctx context.Context, name string) error {
+	select {
+	case <-a.done:
+		return a.err
+	default:
+	}
+	select {
+	case <-a.done:
+		return a.err
+	case <-ctx.Done():
+		return fmt.Errorf("%w: open budget %q: %w", client.ErrUnavailable, name, ctx.Err())
+	}
+}
+
 func newLimiterCache(c Config) *limiterCache {
 	var options []client.LimiterOption
 	if c.FailOpen {
 		options = append(options, client.FailOpen())
 	}
 	return &limiterCache{client: c.Client, capacity: c.MaxLimiters, options: options,
+		failOpen: c.FailOpen,
 		keyOptions: append([]client.LimiterOption{client.MaxKeys(c.MaxKeys),
 			client.ForgetAfter(c.ForgetKeysAfter), client.EvictAfter(evictKeysAfter)}, options...),
 		entries: map[limiterID]*cacheEntry{}, attempts: map[limiterID]*openAttempt{}}
@@ -139,13 +156,8 @@ func (c *limiterCache) open(
 			return nil, err
 		}
 		if attempt != nil {
-			select {
-			case <-attempt.done:
-			case <-ctx.Done():
-				return nil, fmt.Errorf("%w: open budget %q: %w", client.ErrUnavailable, id.budget, ctx.Err())
-			}
-			if attempt.err != nil {
-				return nil, attempt.err
+			if err := attempt.wait(ctx, id.budget); err != nil {
+				return nil, err
 			}
 		}
 		if e := c.find(id); e != nil {
@@ -167,7 +179,7 @@ func (c *limiterCache) attempt(id limiterID, labels map[string]string) (*openAtt
 		return nil, nil
 	case c.client == nil:
 		return nil, errNoClient
-	case a != nil && (a.failedAt.IsZero() || time.Since(a.failedAt) < failureTTL):
+	case a != nil && (a.failedAt.IsZero() || c.stillFails(a)):
 		return a, nil
 	case c.running >= 2*c.capacity: // a worker may still be closing the limiter that it evicted
 		return nil, c.errFull()
@@ -185,12 +197,20 @@ func (c *limiterCache) attempt(id limiterID, labels map[string]string) (*openAtt
 	return a, nil
 }
 
+// stillFails reports whether the error of a failed attempt is recent enough to be repeated.
+func (c *limiterCache) stillFails(a *openAttempt) bool {
+	return time.Since(a.failedAt) < failureTTL && (isDown(c.client) || !errors.Is(a.err, errOutage))
+}
+
 // run performs an attempt, and then closes the limiter for which the cache has no room.
 func (c *limiterCache) run(
 	ctx context.Context, a *openAttempt, id limiterID, labels map[string]string,
 ) {
 	defer a.cancel()
+	ctx, stop := c.client.UntilOutage(ctx) // the client then opens the budgets that it assumes
+	defer stop()
 	e, err := c.openEntry(ctx, id, labels)
+	err = explainNoDecision(c.client, err)
 	var surplus *cacheEntry
 	c.mu.Lock()
 	if err == nil {
@@ -233,6 +253,15 @@ func (c *limiterCache) insertLocked(id limiterID, e *cacheEntry) (surplus *cache
 	e.lastUsed.Store(c.generation)
 	c.entries[id] = e
 	return surplus, nil
+}
+
+// forgetOutage drops the cached failures that an outage has caused.
+func (c *limiterCache) forgetOutage() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	maps.DeleteFunc(c.attempts, func(_ limiterID, a *openAttempt) bool {
+		return errors.Is(a.err, errOutage)
+	})
 }
 
 // forgetFailures drops the cached failures to open a budget, which has just been created.

@@ -1,6 +1,8 @@
 package admission
 
 import (
+	"maps"
+	"slices"
 	"sync"
 
 	"github.com/leased-io/leased/core/budget"
@@ -30,4 +32,15 @@ func (s *Service) SetConfigured(source string, c Configured) {
 		t.sources = map[string]Configured{}
 	}
 	t.sources[source] = c
+	if s.client == nil {
+		return
+	}
+	var budgets []budget.Budget
+	keys := map[string][]budget.KeySettings{}
+	for _, name := range slices.Sorted(maps.Keys(t.sources)) {
+		budgets = append(budgets, t.sources[name].Budgets...)
+		maps.Copy(keys, t.sources[name].Keys)
+	}
+	_ = s.client.Assume(budgets, keys) // it fails only if a budget is invalid
+	s.limiters.forgetOutage()
 }

@@ -10,8 +10,8 @@ import (
 	"github.com/leased-io/leased/client"
 )
 
-// shadowHandle is the handle of a durable reservation that only shadow mode has allowed. Nothing is
-// stored for it, so settling it has no effect.
+// shadowHandle is the handle of a durable reservation that only shadow mode or an outage has
+// allowed. Nothing is stored for it, so settling it has no effect.
 const shadowHandle Handle = localPrefix + "shadow"
 
 // durableID returns the cluster's ID for a caller's ID, which is unique per client.
@@ -26,12 +26,31 @@ func durableID(owner string, h Handle) (client.ReservationID, error) {
 // reserveDurably is Reserve for a reservation that the cluster stores.
 func (s *Service) reserveDurably(ctx context.Context, r Request) Decision {
 	h := Handle(cmp.Or(r.ID, rand.Text()))
+	for r = r.startWait(); ; {
+		d := s.reserveOnce(ctx, r, h)
+		if !isTransient(d.Err) {
+			return d
+		}
+		retry := r
+		if errors.Is(d.Err, errOutage) {
+			d = s.reserveInOutage(ctx, r)
+			retry.EndOnOutage = r.EndOnOutage && d.Outcome != Denied
+		}
+		waits := d.Outcome == Unavailable || d.Outcome == Overloaded || errors.Is(d.Err, client.ErrDenied)
+		if !waits || !s.pause(ctx, retry) {
+			return d
+		}
+	}
+}
+
+// reserveOnce is reserveDurably until the cluster does not respond.
+func (s *Service) reserveOnce(ctx context.Context, r Request, h Handle) Decision {
 	r, id, err := s.prepareDurable(ctx, r, h)
 	if err != nil {
 		return rejection(err)
 	}
 	held, err := s.storeReservation(ctx, id, r, 0)
-	if errors.Is(err, client.ErrDenied) && r.MaxWait > 0 {
+	if errors.Is(err, client.ErrDenied) && r.waitLeft() > 0 {
 		if u, _ := s.readUsage(ctx, r); !u.shadow {
 			held, err = s.awaitReservation(ctx, id, r)
 		}
@@ -91,15 +110,20 @@ func (s *Service) prepareDurable(
 // storeReservation asks the cluster for a reservation, and retries a denial for up to wait.
 func (s *Service) storeReservation(
 	ctx context.Context, id client.ReservationID, r Request, wait time.Duration,
-) (*client.HeldReservation, error) {
-	reserve := s.client.Reservations().TryReserve
-	if wait > 0 {
-		reserve = s.client.Reservations().Reserve
-	}
-	ctx, cancel := context.WithTimeout(ctx, cmp.Or(wait, callTimeout))
-	defer cancel()
-	return reserve(ctx, id, r.Budget, r.Cost, client.WithLabels(r.Labels),
-		client.ReservationLifetime(r.TTL))
+) (held *client.HeldReservation, err error) {
+	err = callCluster(ctx, s.client, cmp.Or(wait, callTimeout), func(ctx context.Context) error {
+		reserve := s.client.Reservations().TryReserve
+		if wait > 0 {
+			var stop context.CancelFunc
+			ctx, stop = s.client.UntilOutage(ctx)
+			defer stop()
+			reserve = s.client.Reservations().Reserve
+		}
+		held, err = reserve(ctx, id, r.Budget, r.Cost, client.WithLabels(r.Labels),
+			client.ReservationLifetime(r.TTL))
+		return err
+	})
+	return held, err
 }
 
 func (s *Service) awaitReservation(
@@ -107,8 +131,9 @@ func (s *Service) awaitReservation(
 ) (*client.HeldReservation, error) {
 	s.waiting.Add(1)
 	defer s.waiting.Add(-1)
-	held, err := s.storeReservation(ctx, id, r, r.MaxWait)
-	if errors.Is(err, context.DeadlineExceeded) && ctx.Err() == nil {
+	held, err := s.storeReservation(ctx, id, r, max(0, r.waitLeft()))
+	if ctx.Err() == nil && (errors.Is(err, context.DeadlineExceeded) ||
+		errors.Is(err, context.Canceled) || errors.Is(err, errSlow)) {
 		return s.storeReservation(ctx, id, r, 0) // the last attempt may have succeeded
 	}
 	return held, err
@@ -116,9 +141,8 @@ func (s *Service) awaitReservation(
 
 // abandon cancels a reservation that its caller will never learn of.
 func (s *Service) abandon(ctx context.Context, id client.ReservationID) {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), callTimeout)
-	defer cancel()
-	_ = s.client.Reservations().Cancel(ctx, id) // otherwise it expires
+	cancel := func(ctx context.Context) error { return s.client.Reservations().Cancel(ctx, id) }
+	_ = callCluster(context.WithoutCancel(ctx), s.client, callTimeout, cancel) // otherwise it expires
 }
 
 func (s *Service) settleDurably(
@@ -161,9 +185,9 @@ func (s *Service) closeDurably(
 	if err != nil {
 		return rejection(err)
 	}
-	ctx, cancel := context.WithTimeout(ctx, callTimeout)
-	defer cancel()
-	if err := end(ctx, id); err != nil {
+	err = callCluster(ctx, s.client, callTimeout,
+		func(ctx context.Context) error { return end(ctx, id) })
+	if err != nil {
 		return rejection(err)
 	}
 	return Decision{Outcome: Allowed}

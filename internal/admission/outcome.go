@@ -30,7 +30,8 @@ const (
 	Invalid
 	// UnknownBudget means that the budget does not exist.
 	UnknownBudget
-	// Overloaded means that a queue or table of this process is full. Nothing was charged.
+	// Overloaded means that a queue or table of this process or of the cluster is full, or that the
+	// cluster responds too slowly. Callers must not fail open on it.
 	Overloaded
 )
 
@@ -71,10 +72,9 @@ var classes = []struct {
 	{client.ErrUnknownBudget, UnknownBudget},
 	{client.ErrOverloaded, Overloaded},
 	{client.ErrTooManyKeys, Overloaded},
-	{admin.ErrFull, Unavailable},
+	{client.ErrNoRoom, Overloaded}, // which admin.ErrFull matches too
 	{admin.ErrUnsupported, Unavailable},
 	{client.ErrUnavailable, Unavailable},
-	{client.ErrNoRoom, Unavailable},
 	{client.ErrPending, Unavailable},
 	{client.ErrClosed, Unavailable},
 	{client.ErrInvalid, Invalid},

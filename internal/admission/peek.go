@@ -22,16 +22,20 @@ const callTimeout = 2 * time.Second
 // caller needs the permission to lease.
 //
 // Peek reads the account and its ancestors from the leader, so it is correct for a key that this
-// process has never seen, and Unavailable during an outage. Credits that other processes have
-// leased count as used, and sharing and waiting requests are ignored. RetryAfter is an estimate:
-// for a sliding window it is the time until the whole limit is available.
+// process has never seen. Credits that other processes have leased count as used, and sharing and
+// waiting requests are ignored. RetryAfter is an estimate: for a sliding window it is the time
+// until the whole limit is available. During an outage, Peek reports a known denial or else the
+// budget's policy, without regard to what is left of a share.
 func (s *Service) Peek(ctx context.Context, r Request) Decision {
 	return s.run(ctx, OpPeek, r, s.peek)
 }
 
 func (s *Service) peek(ctx context.Context, r Request) Decision {
 	u, err := s.readUsage(ctx, r)
-	if err != nil {
+	switch {
+	case errors.Is(err, errOutage):
+		return s.peekInOutage(ctx, r)
+	case err != nil:
 		return rejection(err)
 	}
 	return u.decide(r)
@@ -83,17 +87,18 @@ func (s *Service) readUsage(ctx context.Context, r Request) (usage, error) {
 	if err != nil {
 		return usage{}, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, callTimeout)
-	defer cancel()
-	levels, err := readHierarchy(ctx, s.client.Admin(), r.Budget, r.Labels)
-	if err == nil {
-		err = checkLabels(levels, labels)
-	}
+	var levels []admin.BudgetStatus
+	err = callCluster(ctx, s.client, callTimeout, func(ctx context.Context) (err error) {
+		if levels, err = readHierarchy(ctx, s.client.Admin(), r.Budget, r.Labels); err == nil {
+			err = checkLabels(levels, labels)
+		}
+		for i := 0; err == nil && i < len(levels); i++ {
+			resolveBlocks(ctx, s.client.Admin(), levels[i], labels)
+		}
+		return err
+	})
 	if err != nil {
 		return usage{}, err
-	}
-	for _, level := range levels {
-		resolveBlocks(ctx, s.client.Admin(), level, labels)
 	}
 	var local client.Status
 	if entry := s.limiters.cached(r.Budget, r.Labels); entry != nil {

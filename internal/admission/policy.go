@@ -26,6 +26,9 @@ const (
 	maxSilence = 2*PolicyInterval + callTimeout
 )
 
+// errUnverified is returned for a caller whose permissions are unknown during an outage.
+var errUnverified = errorf(errOutage, "cannot authorize callers: %v", errOutage)
+
 // policy is the part of the access control policy that concerns the callers so far, or the reason
 // why there is none.
 type policy struct {
@@ -63,6 +66,8 @@ type policyCache struct {
 	polling sync.WaitGroup
 	wake    chan struct{} // size 1: one read serves all earlier signals
 	current atomic.Pointer[policy]
+	// answered says that the cluster has responded to a read.
+	answered atomic.Bool
 
 	mu     sync.Mutex
 	cancel context.CancelFunc // nil until the polling starts
@@ -74,11 +79,14 @@ func newPolicyCache(c Config) *policyCache {
 		next: newLookup()}
 }
 
-// rights returns the rights by which to judge a caller. It blocks only for the first read, and for
-// a token that it has not seen.
+// rights returns the rights by which to judge a caller. It blocks only while it has no policy, and
+// for a token that it has not seen, but never during an outage.
 func (c *policyCache) rights(ctx context.Context, caller access.Caller) (*access.Rights, error) {
 	p := c.current.Load()
-	if p == nil || !p.covers(caller) {
+	if p == nil || isTransient(p.err) || !p.covers(caller) {
+		if p != nil && isDown(c.client) {
+			return nil, errUnverified
+		}
 		next, err := c.join(caller)
 		if err != nil {
 			return nil, err
@@ -165,19 +173,29 @@ func (c *policyCache) refresh(ctx context.Context, keepInvalid bool) {
 	}
 	var err error
 	if now.result, err = c.read(ctx, now.tokens); err == nil || errors.Is(err, client.ErrNotAllowed) ||
-		last == nil || last.err != nil || time.Since(last.readAt) > c.maxAge {
+		last == nil || last.err != nil || last.rights != nil && time.Since(last.readAt) > c.maxAge {
 		c.current.Store(now.result)
 	}
 }
 
 // read looks up tokens, and records in the map which are valid. After an error, the policy reports
-// the cluster as unavailable: the callers are not at fault.
+// the cluster as unavailable or overloaded: the callers are not at fault.
 func (c *policyCache) read(ctx context.Context, tokens map[access.TokenHash]bool) (*policy, error) {
+	ctx, stop := c.client.UntilOutage(ctx)
+	defer stop()
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	began := time.Now()
 	rights, err := c.client.Admin().LookupTokens(ctx, slices.Collect(maps.Keys(tokens)))
-	if err != nil {
+	if err == nil || errors.Is(err, client.ErrNotAllowed) {
+		c.answered.Store(true)
+	}
+	switch cause := explainNoDecision(c.client, err); {
+	case errors.Is(cause, errOutage):
+		return &policy{err: errUnverified}, err
+	case errors.Is(cause, errSlow), errors.Is(cause, client.ErrNoRoom):
+		return &policy{err: errorf(errSlow, "cannot authorize callers: %v", cause)}, err
+	case err != nil:
 		return &policy{err: errorf(client.ErrUnavailable, "cannot authorize callers: %v", err)}, err
 	}
 	for token := range tokens {

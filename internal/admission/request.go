@@ -57,6 +57,8 @@ type Request struct {
 	Hold bool
 	// mayNotHold says that the service has no room for another held request.
 	mayNotHold bool
+	// waitUntil is the end of MaxWait, once startWait has set it.
+	waitUntil time.Time
 
 	// Declared is the definition of Budget, which the service creates if it does not exist. It must
 	// come from the front end's configuration.

@@ -26,11 +26,12 @@ func (s *Service) reset(ctx context.Context, r Request) Decision {
 	case s.client == nil:
 		return rejection(errNoClient)
 	}
-	ctx, cancel := context.WithTimeout(ctx, callTimeout)
-	defer cancel()
-	// The cluster checks that these are exactly the labels of the key.
-	_, err = s.client.Admin().ResetAccount(ctx, r.Budget,
-		admin.CreditTarget{Labels: r.Labels, ID: r.ID})
+	err = callCluster(ctx, s.client, callTimeout, func(ctx context.Context) error {
+		// The cluster checks that these are exactly the labels of the key.
+		_, err := s.client.Admin().ResetAccount(ctx, r.Budget,
+			admin.CreditTarget{Labels: r.Labels, ID: r.ID})
+		return err
+	})
 	if err != nil {
 		return rejection(err)
 	}

@@ -63,7 +63,8 @@ type Cluster struct {
 	credentials *certs.Client
 	dialOptions []grpc.DialOption
 	token       *token // nil: it has none
-	secured     bool   // the connections may well be encrypted
+	tlsDir      string
+	secured     bool // the connections may well be encrypted
 	unary       bool
 	notified    func(*leasedv1.Notice)
 	interrupted func()
@@ -88,6 +89,7 @@ type Cluster struct {
 func NewCluster(config Config) (*Cluster, error) {
 	c := &Cluster{
 		callTimeout: config.CallTimeout,
+		tlsDir:      config.TLSDir,
 		unary:       config.Unary,
 		notified:    config.Notified,
 		interrupted: config.Interrupted,
@@ -161,6 +163,9 @@ func (c Config) credentials() (*certs.Client, error) {
 	}
 	return credentials, nil
 }
+
+// HasCredentials reports whether the client has a token or a TLS directory.
+func (c *Cluster) HasCredentials() bool { return c.token != nil || c.tlsDir != "" }
 
 // CallTimeout returns how long one attempt of one call may take.
 func (c *Cluster) CallTimeout() time.Duration { return c.callTimeout }

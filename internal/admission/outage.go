@@ -1,0 +1,145 @@
+package admission
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/leased-io/leased/client"
+)
+
+// This file applies docs/outages.md to what the service asks of the cluster besides decisions:
+// permissions, new limiters, reads and durable reservations. The client detects the outage.
+
+// retryPause is how often a waiting request retries one of those.
+const retryPause = 250 * time.Millisecond
+
+var (
+	// errOutage is matched by the error of a call that an outage has ended.
+	errOutage = fmt.Errorf("%w: it does not respond", client.ErrUnavailable)
+	// errSlow is the error of a call that has timed out although the cluster responds.
+	errSlow = errorf(client.ErrOverloaded, "the cluster responds, but has not decided in time")
+)
+
+// isDown reports whether a client, which may be nil, knows of an outage.
+func isDown(c *client.Client) bool { return c != nil && c.Outage() > 0 }
+
+// callCluster calls f with a timeout. During an outage it fails at once instead.
+func callCluster(
+	ctx context.Context, c *client.Client, timeout time.Duration, f func(context.Context) error,
+) error {
+	if isDown(c) {
+		return errOutage
+	}
+	timed, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	err := f(timed)
+	if ctx.Err() != nil {
+		return err
+	}
+	return explainNoDecision(c, err)
+}
+
+// explainNoDecision tells an outage from overload in the error of a call that has given up. Callers
+// fail open on Unavailable, so only an outage may have that outcome.
+func explainNoDecision(c *client.Client, err error) error {
+	switch {
+	case !errors.Is(err, client.ErrUnavailable), errors.Is(err, client.ErrNoRoom):
+		return err
+	case isDown(c):
+		return errOutage
+	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, context.Canceled):
+		return errSlow
+	}
+	return err
+}
+
+// isTransient reports whether a waiting request retries after an error.
+func isTransient(err error) bool { return errors.Is(err, errOutage) || errors.Is(err, errSlow) }
+
+// startWait returns r with the end of its wait, which all of its steps then share.
+func (r Request) startWait() Request {
+	if r.MaxWait > 0 && r.waitUntil.IsZero() {
+		r.waitUntil = time.Now().Add(r.MaxWait)
+	}
+	return r
+}
+
+// waitLeft returns how much longer a request may wait.
+func (r Request) waitLeft() time.Duration {
+	if r.waitUntil.IsZero() {
+		return r.MaxWait
+	}
+	return min(r.MaxWait, time.Until(r.waitUntil))
+}
+
+// outlasts reports whether the cluster's silence may still be an election or a restart, and the
+// request has time to wait for its end.
+func (s *Service) outlasts(r Request) bool {
+	return r.waitLeft() > 0 && s.client.Outage() < client.DefaultMaxInterruption
+}
+
+// pause waits before a request retries after a transient error, and reports whether it should.
+func (s *Service) pause(ctx context.Context, r Request) bool {
+	if r.waitLeft() <= 0 || r.EndOnOutage && !s.outlasts(r) {
+		return false
+	}
+	s.waiting.Add(1)
+	defer s.waiting.Add(-1)
+	select {
+	case <-time.After(min(retryPause, r.waitLeft())):
+		return true
+	case <-ctx.Done():
+		return false
+	}
+}
+
+// foreseeOutage returns what the account's limiter would decide during an outage, as far as that is
+// known without charging anything. The outcome is Unavailable if the request fails closed.
+func (s *Service) foreseeOutage(l limiter) Decision {
+	d, policy := rejection(errOutage), l.OutagePolicy()
+	if reason := l.Status().Reason; errors.Is(reason, client.ErrDenied) {
+		d = rejection(reason)
+	}
+	switch {
+	case d.Outcome == Unavailable && (s.limiters.failOpen || policy != nil && !policy.Shadow):
+		d = Decision{Outcome: Allowed, FailedOpen: true}
+	case policy != nil && policy.Shadow:
+		d = Decision{Outcome: Allowed, Shadowed: true}
+	}
+	d.OnOutage = policy
+	return d
+}
+
+// peekInOutage is Peek during an outage.
+func (s *Service) peekInOutage(ctx context.Context, r Request) Decision {
+	_, entry, err := s.prepareOnce(ctx, r)
+	if err != nil {
+		return rejection(err)
+	}
+	defer entry.release()
+	return s.foreseeOutage(entry.limiter(r.Labels))
+}
+
+// reserveInOutage decides on a durable reservation that the cluster cannot store. If the budget's
+// policy admits it, the whole estimate counts as used, and its handle has no effect.
+func (s *Service) reserveInOutage(ctx context.Context, r Request) Decision {
+	_, entry, err := s.prepareOnce(ctx, r)
+	if err != nil {
+		return rejection(err)
+	}
+	defer entry.release()
+	l := entry.limiter(r.Labels)
+	d := s.foreseeOutage(l)
+	switch {
+	case d.Outcome != Allowed:
+		return d
+	case !d.Shadowed && s.outlasts(r):
+		return rejection(errOutage)
+	}
+	if _, d = decide(ctx, l, r, client.WaitForDecision, client.HoldNothing); d.Outcome == Allowed {
+		d.Handle, d.TTL = shadowHandle, r.TTL
+	}
+	return d
+}
