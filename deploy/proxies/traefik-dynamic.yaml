@@ -8,7 +8,7 @@ http:
   middlewares:
     ratelimit:
       forwardAuth:
-        address: http://127.0.0.1:8080/v1/auth/api/key=header:X-Api-Key,ip
+        address: http://127.0.0.1:8080/v1/auth/api/key=header:X-Api-Key,ip/exempt.method=OPTIONS
   routers:
     app:
       rule: PathPrefix(`/`)

@@ -22,24 +22,45 @@ import (
 // example file, with the addresses of the test.
 type proxyCommand func(t *testing.T, dir, config, address string) []string
 
-func TestNginx(t *testing.T) {
-	testProxy(t, "nginx.conf", func(t *testing.T, dir, config, _ string) []string {
-		temporary := ""
-		for _, kind := range []string{"client_body", "proxy", "fastcgi", "uwsgi", "scgi"} {
-			temporary += fmt.Sprintf("%s_temp_path %s/%[1]s;", kind, dir)
-		}
-		main := fmt.Sprintf("daemon off; master_process off; pid %s/pid; events {} "+
-			"http { access_log off; %s include %s; }", dir, temporary, config)
-		program, _ := exec.LookPath("nginx")
-		return []string{cmp.Or(program, "/usr/sbin/nginx"), "-e", "stderr", "-c",
-			writeFile(t, dir, "main.conf", main)}
-	})
+func nginx(t *testing.T, dir, config, _ string) []string {
+	temporary := ""
+	for _, kind := range []string{"client_body", "proxy", "fastcgi", "uwsgi", "scgi"} {
+		temporary += fmt.Sprintf("%s_temp_path %s/%[1]s;", kind, dir)
+	}
+	main := fmt.Sprintf("daemon off; master_process off; pid %s/pid; events {} "+
+		"http { access_log off; %s include %s; }", dir, temporary, config)
+	program, _ := exec.LookPath("nginx")
+	return []string{cmp.Or(program, "/usr/sbin/nginx"), "-e", "stderr", "-c",
+		writeFile(t, dir, "main.conf", main)}
 }
 
-func TestCaddy(t *testing.T) {
-	testProxy(t, "Caddyfile", func(_ *testing.T, _, config, _ string) []string {
-		return []string{"caddy", "run", "--config", config}
+func caddy(_ *testing.T, _, config, _ string) []string {
+	return []string{"caddy", "run", "--config", config}
+}
+
+func TestNginx(t *testing.T) { testProxy(t, "nginx.conf", nginx) }
+func TestCaddy(t *testing.T) { testProxy(t, "Caddyfile", caddy) }
+
+// startProxy runs an example of deploy/proxies, and returns its URL. edits are pairs of old and new
+// text.
+func startProxy(
+	t *testing.T, example string, command proxyCommand, agent, app string, edits ...string,
+) string {
+	t.Helper()
+	text, err := os.ReadFile("../../deploy/proxies/" + example)
+	if err != nil {
+		t.Fatal(err)
+	}
+	dir, address := t.TempDir(), testcluster.ReserveAddress(t)
+	edits = append(edits, "127.0.0.1:8000", address, "127.0.0.1:8080", agent, "127.0.0.1:9000", app)
+	config := writeFile(t, dir, example, strings.NewReplacer(edits...).Replace(string(text)))
+	args := command(t, dir, config, address)
+	start(t, []string{"XDG_CONFIG_HOME=" + dir, "XDG_DATA_HOME=" + dir}, args[0], args[1:]...)
+	testcluster.Eventually(t, "the proxy listens", func() bool {
+		conn, err := net.Dial("tcp", address)
+		return err == nil && conn.Close() == nil
 	})
+	return "http://" + address
 }
 
 // testProxy runs an example of deploy/proxies in front of an application.
@@ -49,28 +70,19 @@ func testProxy(t *testing.T, example string, command proxyCommand) {
 		reached.Add(1)
 	}))
 	defer app.Close()
-	dir, address := t.TempDir(), testcluster.ReserveAddress(t)
 	cluster := testcluster.New(t, testcluster.Config{Mode: testcluster.Loopback})
-	agent := startAgent(t, nil, endpoints(cluster), "-f", writeFile(t, dir, "budgets.yaml",
+	agent := startAgent(t, nil, endpoints(cluster), "-f", writeFile(t, t.TempDir(), "budgets.yaml",
 		"budgets: [{name: api, keyed: true, limits: [{metric: requests, amount: 2, per: 30d}]}]"))
-	text, err := os.ReadFile("../../deploy/proxies/" + example)
-	if err != nil {
-		t.Fatal(err)
-	}
-	addresses := strings.NewReplacer("127.0.0.1:8000", address, "127.0.0.1:8080", agent.http,
-		"127.0.0.1:9000", app.Listener.Addr().String())
-	config := writeFile(t, dir, example, addresses.Replace(string(text)))
-	args := command(t, dir, config, address)
-	start(t, []string{"XDG_CONFIG_HOME=" + dir, "XDG_DATA_HOME=" + dir}, args[0], args[1:]...)
+	url := startProxy(t, example, command, agent.http, app.Listener.Addr().String(),
+		"/exempt.method=OPTIONS", "/exempt.method=OPTIONS/exempt.path=%2Fhealth,%2Fstatic%2F*"+
+			"/exempt.network=192.0.2.0%2F24/+/api/key=cookie:sid/optional=true")
 	testcluster.Eventually(t, "the proxy serves", func() bool {
-		conn, err := net.Dial("tcp", address)
-		return err == nil && conn.Close() == nil &&
-			get("http://"+address, "X-Api-Key", "probe").StatusCode == http.StatusOK
+		return get(url, "X-Api-Key", "probe").StatusCode == http.StatusOK
 	})
 
 	want := func(what string, status int, method, target string, headers ...string) http.Header {
 		t.Helper()
-		r := send(method, "http://"+address+target, strings.Repeat("body", len(method)-3), headers...)
+		r := send(method, url+target, strings.Repeat("body", len(method)-3), headers...)
 		if r.StatusCode != status {
 			t.Errorf("%s: got status %d, want %d", what, r.StatusCode, status)
 		}
@@ -88,12 +100,22 @@ func testProxy(t *testing.T, example string, command proxyCommand) {
 		want("a forged address", status, "GET", "/", "X-Forwarded-For", fmt.Sprint("192.0.2.", i))
 	}
 	want("a key that names the address", 200, "GET", "/", "X-Api-Key", "%2:127.0.0.1")
+	want("a preflight", 200, "OPTIONS", "/", "Origin", "https://app.example",
+		"Access-Control-Request-Method", "GET", "Sec-Fetch-Site", "cross-site")
+	want("an exempt path", 200, "GET", "/static/a.css?v=1")
+	for _, target := range []string{"/healthx", "/api/../health", "/static/..%2fapi", "/static/../a"} {
+		want(target, 429, "GET", target, "X-Forwarded-Uri", "/health", "X-Forwarded-Method", "OPTIONS")
+	}
+	for i, status := range []int{200, 200, 429} {
+		want("a second limit", status, "GET", "/", "X-Api-Key", fmt.Sprint(i), "Cookie", "sid=s",
+			"Origin", "https://app.example", "Sec-Fetch-Site", "cross-site", "Sec-Fetch-Mode", "cors")
+	}
 	cluster.Close()
 	want("an outage of the cluster", 503, "GET", "/", "X-Api-Key", "bob")
 	_ = agent.stop(syscall.SIGKILL) // the error is the signal
-	status := get("http://"+address, "X-Api-Key", "bob").StatusCode
-	if status < 500 || reached.Load() != 6 {
-		t.Errorf("without the agent: got %d; the application got %d requests, want 6", status,
+	status := get(url, "X-Api-Key", "bob").StatusCode
+	if status < 500 || reached.Load() != 10 {
+		t.Errorf("without the agent: got %d; the application got %d requests, want 10", status,
 			reached.Load())
 	}
 }
