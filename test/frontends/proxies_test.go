@@ -74,8 +74,8 @@ func testProxy(t *testing.T, example string, command proxyCommand) {
 	agent := startAgent(t, nil, endpoints(cluster), "-f", writeFile(t, t.TempDir(), "budgets.yaml",
 		"budgets: [{name: api, keyed: true, limits: [{metric: requests, amount: 2, per: 30d}]}]"))
 	url := startProxy(t, example, command, agent.http, app.Listener.Addr().String(),
-		"/exempt.method=OPTIONS", "/exempt.method=OPTIONS/exempt.path=%2Fhealth,%2Fstatic%2F*"+
-			"/exempt.network=192.0.2.0%2F24/+/api/key=cookie:sid/optional=true")
+		"/exempt.method=OPTIONS", "/exempt.method=OPTIONS/exempt.path=/health,/static/*"+
+			"/exempt.network=192.0.2.0/24/+/api/key=cookie:sid/optional=true")
 	testcluster.Eventually(t, "the proxy serves", func() bool {
 		return get(url, "X-Api-Key", "probe").StatusCode == http.StatusOK
 	})

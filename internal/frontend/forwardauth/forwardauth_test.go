@@ -74,13 +74,16 @@ var keyCases = []struct {
 	{"a/key=cookie:sid", admission.HashKey("x"), []string{"Cookie", `a=1; sid="x"`}},
 	{"a/key=ip:48/+/b/hops=2", "2001:db8:1::/48", []string{"X-Forwarded-For", "2001:db8:1:2::3, ::1"}},
 	{"a/optional=value:v/exempt=value:v/key=value:labels", "labels", nil},
+	{"a/key=secret:api-key", "must be spelled Api-Key", []string{"Api-Key", "a", "api_key", "b"}},
+	{"a/key=header:api_key", "b", []string{"API_KEY", "b", "Other_Key", "c"}},
 	{"a/key=ip:129", "prefix length: is", nil},
 	{"a/key=ip/optional=yes", "must be true or false", nil},
 	{"a/optional=true", "has no key", nil},
 	{"a/key=ip/+", "names no budget", nil},
 	{"a/hops=1/+/b/hops=2", "with a new name", nil},
 	{"a" + strings.Repeat("/+/a", 16), "has 17 limits", nil},
-	{"a/exempt.network=10.0.0.0/8", "as %2F", nil},
+	{"a/exempt.network=10.0.0.0/8/b", `the network is "10.0.0.0/8/b"`, nil},
+	{"a/key=value:v/exempt.network=10.0.0.0%2F8,::1/128/", "v", nil},
 	{"a/exempt.path=health", "exempt: the path is", nil},
 	{"a/exempt.host=x", "must be exempt.network", nil},
 	{"", "names no budget", nil},
@@ -96,9 +99,13 @@ func TestKeys(t *testing.T) {
 	for _, c := range keyCases {
 		r := subrequest(t.Context(), c.path, c.headers...)
 		var labels map[string]string
+		var requests []admission.Request
 		rule, err := parseRule(r.URL.EscapedPath())
 		if err == nil {
-			labels, err = middleware.Labels(rule.limits[0].keys, originalRequest(r))
+			requests, err = rule.requests(r, nil)
+		}
+		if err == nil {
+			labels = requests[0].Labels
 		}
 		if err == nil && labels["key"] != c.want || err != nil && !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s %q: got %q, %v; want %q", c.path, c.headers, labels, err, c.want)
@@ -132,7 +139,7 @@ func TestSeveralLimitsAndExemptions(t *testing.T) {
 		t.Cleanup(cluster.Close)
 		h := New(admissiontest.NewService(t, admission.DefaultConfig(cluster.Client())))
 		const rule = "web/ip/key=ip/exempt.method=OPTIONS/+/user/key=header:K/optional=true/cost=2/" +
-			"exempt.path=%2Fhealth,%2Fstatic%2F*/exempt.network=10.0.0.0%2F8"
+			"exempt.network=10.0.0.0/8/exempt.path=/health,/static/*,/"
 		for i, c := range []struct {
 			status  int
 			limit   string
@@ -151,6 +158,7 @@ func TestSeveralLimitsAndExemptions(t *testing.T) {
 			{429, `"web/ip";r=0`, []string{methodHeader, "OPTIONS", methodHeader, "GET"}},
 			{200, "", []string{targetHeader, "/health?full=1"}},
 			{200, "", []string{targetHeader, "/static/a.css"}},
+			{200, "", []string{targetHeader, "/"}},
 			{429, `"web/ip";r=0`, []string{targetHeader, "/api/../health"}},
 			{429, `"web/ip";r=0`, []string{targetHeader, "/health#/../api"}},
 			{429, `"web/ip";r=0`, []string{targetHeader, `/static/..\api`}},
@@ -160,7 +168,7 @@ func TestSeveralLimitsAndExemptions(t *testing.T) {
 				append([]string{"X-Forwarded-For", "192.0.2.1"}, c.headers...)...))
 			limit, _, _ := strings.Cut(w.Header().Get("RateLimit"), ";t=")
 			if w.Code != c.status || limit != c.limit {
-				t.Errorf("request %d, %q: got %d %s, want %d %s", i, c.headers, w.Code, limit, c.status, c.limit)
+				t.Errorf("request %d: got %d %s, want %+v", i, w.Code, limit, c)
 			}
 		}
 		w := admissiontest.Serve(h, subrequest(t.Context(), "user/key=bearer/optional=true"))

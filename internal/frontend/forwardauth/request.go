@@ -21,6 +21,9 @@ const (
 // requests appends a request for each limit that applies to a subrequest. The error is that of a
 // key.
 func (r *rule) requests(sub *http.Request, to []admission.Request) ([]admission.Request, error) {
+	if err := rejectAliases(sub.Header, r.headers); err != nil {
+		return nil, err
+	}
 	original, caller := originalRequest(sub), admission.TokenCaller(sub.Header.Get(tokenHeader))
 	for _, l := range r.limits {
 		labels, err := middleware.Labels(l.keys, original)

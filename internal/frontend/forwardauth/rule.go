@@ -24,9 +24,10 @@ const (
 
 // rule is a parsed path.
 type rule struct {
-	limits []limit
-	exempt exemption.Set
-	nginx  bool // every rejection has the status 403
+	limits  []limit
+	headers []string // that the keys read
+	exempt  exemption.Set
+	nginx   bool // every rejection has the status 403
 }
 
 // limit is a budget with its options.
@@ -69,23 +70,26 @@ func parseRule(escaped string) (*rule, error) {
 		}
 	}
 	r := &rule{limits: make([]limit, len(sections))}
+	keys := sources{hops: int(hops)}
 	for i, s := range sections {
 		if s.budget == "" {
 			return nil, fmt.Errorf("path: names no budget, must be like %sBUDGET/key=ip", Prefix)
 		}
-		if r.limits[i], err = parseLimit(s, int(hops)); err != nil {
+		if r.limits[i], err = parseLimit(s, &keys); err != nil {
 			return nil, err
 		}
 	}
+	r.headers = keys.headers
 	return r, r.setOptions(options, int(hops))
 }
 
-// splitPath returns the limits of a path, and the options of the whole rule. A budget's name may
-// have slashes but no "=".
+// splitPath returns the limits of a path, and the options of the whole rule. A budget's name and
+// the value of an exemption may have slashes but no "=". Some proxies cannot send %2F.
 func splitPath(escaped string) (sections []section, ruleOptions map[string]string, err error) {
-	current, inName := section{options: map[string]string{}}, true
+	current, last := section{options: map[string]string{}}, "" // last is the latest option
 	ruleOptions = map[string]string{}
-	for segment := range strings.SplitSeq(strings.TrimSuffix(escaped, "/"), "/") {
+	segments := strings.Split(escaped, "/")
+	for i, segment := range segments {
 		if segment, err = url.PathUnescape(segment); err != nil {
 			return nil, nil, fmt.Errorf("path: %w", err)
 		}
@@ -95,16 +99,18 @@ func splitPath(escaped string) (sections []section, ruleOptions map[string]strin
 			options = ruleOptions
 		}
 		switch _, repeated := options[name]; {
+		case segment == "" && i == len(segments)-1 && last != "exempt.path": // a trailing slash
 		case segment == nextLimit:
 			sections = append(sections, current)
-			current, inName = section{options: map[string]string{}}, true
-		case !isOption && inName:
+			current, last = section{options: map[string]string{}}, ""
+		case !isOption && last == "":
 			current.budget = strings.TrimPrefix(current.budget+"/"+segment, "/")
-		case !isOption || repeated:
-			return nil, nil, fmt.Errorf("path: segment %.64q must be name=value, with a new name; "+
-				"write a slash in a value as %%2F", segment)
+		case !isOption && strings.HasPrefix(last, "exempt."):
+			ruleOptions[last] += "/" + segment
+		case !isOption || repeated || name == "":
+			return nil, nil, fmt.Errorf("path: segment %.64q must be name=value, with a new name", segment)
 		default:
-			options[name], inName = value, false
+			options[name], last = value, name
 		}
 	}
 	return append(sections, current), ruleOptions, nil
@@ -136,7 +142,7 @@ func (r *rule) setOptions(options map[string]string, hops int) (err error) {
 	return nil
 }
 
-func parseLimit(s section, hops int) (l limit, err error) {
+func parseLimit(s section, keys *sources) (l limit, err error) {
 	l = limit{budget: s.budget, keys: map[string]middleware.Key{}}
 	for name, value := range s.options {
 		switch metric, isCost := strings.CutPrefix(name, "cost."); {
@@ -147,7 +153,7 @@ func parseLimit(s section, hops int) (l limit, err error) {
 		case isCost:
 			err = l.addCost(name, metric, value)
 		default:
-			if l.keys[name], err = parseKey(value, hops); err != nil {
+			if l.keys[name], err = keys.parseKey(value); err != nil {
 				err = fmt.Errorf("%.64s: %w", name, err)
 			}
 			if err != nil && name == "optional" {

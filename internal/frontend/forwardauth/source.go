@@ -2,6 +2,7 @@ package forwardauth
 
 import (
 	"fmt"
+	"net/http"
 	"strings"
 
 	"golang.org/x/net/http/httpguts"
@@ -9,13 +10,19 @@ import (
 	"github.com/leased-io/leased/client/middleware"
 )
 
+// sources parses the key sources of a rule.
+type sources struct {
+	hops    int
+	headers []string // the canonical names of the headers that the keys read
+}
+
 // parseKey parses sources that are joined by "+", and alternatives that are separated by ",".
-func parseKey(text string, hops int) (middleware.Key, error) {
+func (s *sources) parseKey(text string) (middleware.Key, error) {
 	var alternatives []middleware.Key
 	for alternative := range strings.SplitSeq(text, ",") {
 		var parts []middleware.Key
 		for source := range strings.SplitSeq(alternative, "+") {
-			key, err := parseSource(source, hops)
+			key, err := s.parseSource(source)
 			if err != nil {
 				return key, err
 			}
@@ -29,13 +36,13 @@ func parseKey(text string, hops int) (middleware.Key, error) {
 	return middleware.FirstOf(alternatives...), nil
 }
 
-func parseSource(text string, hops int) (middleware.Key, error) {
+func (s *sources) parseSource(text string) (middleware.Key, error) {
 	switch kind, argument, _ := strings.Cut(text, ":"); {
 	case text == "ip":
-		return middleware.ClientIP(hops), nil
+		return middleware.ClientIP(s.hops), nil
 	case kind == "ip":
 		bits, err := parseInt("the IPv6 prefix length", argument, 1, 128)
-		return middleware.ClientNetwork(hops, int(bits)), err
+		return middleware.ClientNetwork(s.hops, int(bits)), err
 	case text == "bearer":
 		return middleware.Bearer(), nil
 	case kind == "cookie" && httpguts.ValidHeaderFieldName(argument):
@@ -47,12 +54,31 @@ func parseSource(text string, hops int) (middleware.Key, error) {
 	case text == "host":
 		return middleware.Host(), nil
 	case kind == "header" && httpguts.ValidHeaderFieldName(argument):
-		return middleware.Header(argument), nil
+		return s.header(argument), nil
 	case kind == "secret" && httpguts.ValidHeaderFieldName(argument):
-		return middleware.Hashed(middleware.Header(argument)), nil
+		return middleware.Hashed(s.header(argument)), nil
 	case kind == "value" && argument != "":
 		return middleware.Constant(argument), nil
 	}
 	return middleware.Key{}, fmt.Errorf("the source is %.64q, must be ip, ip:BITS, bearer, "+
 		"cookie:NAME, route, method, host, header:NAME, secret:NAME or value:TEXT", text)
+}
+
+func (s *sources) header(name string) middleware.Key {
+	s.headers = append(s.headers, http.CanonicalHeaderKey(name))
+	return middleware.Header(name)
+}
+
+// rejectAliases returns an error if a header differs from one of names only by "_" and "-". CGI,
+// PHP and WSGI give both one name, so the application might use another value than the limiter.
+func rejectAliases(h http.Header, names []string) error {
+	for _, name := range names {
+		for sent := range h {
+			if len(sent) == len(name) && sent != name && strings.EqualFold(
+				strings.ReplaceAll(sent, "_", "-"), strings.ReplaceAll(name, "_", "-")) {
+				return fmt.Errorf("header %s must be spelled %s", sent, name)
+			}
+		}
+	}
+	return nil
 }
