@@ -12,10 +12,11 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
+from . import _normalize
+from ._exempt import Exempt as Exempt
+
 _MAX_KEY_BYTES = 256
-_IPV6_PREFIX = 64  # the smallest network that a subscriber gets
 _CONTROL_OR_SURROGATE = re.compile("[\x00-\x1f\x7f-\x9f\ud800-\udfff]")
-_WITH_PORT = re.compile(r"\[(.*)\]:\d+|([^:]*):\d+")
 
 
 class NoKey(Exception):
@@ -38,6 +39,8 @@ class Request:
     remote_addr: str
     raw: Mapping[str, Any]
     """The ASGI scope or WSGI environ, with what earlier middleware has added."""
+    sent_path: str | None = None
+    """The decoded path as the application gets it, which is the one to base an exemption on."""
 
 
 KeyFunc = Callable[[Request], str | None]
@@ -72,54 +75,96 @@ def escape(text: str) -> str:
 
 
 def _hash(text: str) -> str:
-    try:
-        data = text.encode(errors="surrogateescape")  # the original bytes of a header or path
-    except UnicodeEncodeError:
-        data = text.encode(errors="surrogatepass")
-    return "%" + hashlib.sha256(data).hexdigest()[:32]
+    return "%" + hashlib.sha256(_normalize.to_bytes(text)).hexdigest()[:32]
+
+
+def _only_value(request: Request, name: str) -> str:
+    values = request.headers.get(name.lower(), ())
+    if len(values) > 1:  # the application might use another value than the limiter
+        raise InvalidKey(f"header {name} occurs {len(values)} times, must occur once")
+    return values[0].strip(_normalize.WHITESPACE) if values else ""
+
+
+_NORMALIZERS: dict[str, Callable[[str], str]] = {
+    "authorization": _normalize.credentials,
+    "proxy-authorization": _normalize.credentials,
+    "cookie": _normalize.cookies,
+    "host": _normalize.host,
+    "x-forwarded-host": _normalize.host,
+}
 
 
 def header(name: str) -> KeyFunc:
-    """A header's value. Authorization and Cookie are hashed, because operators can see keys."""
-    lower = name.lower()
+    """A header's value. Authorization and Cookie are hashed, because operators can see keys.
+
+    Spellings of credentials, cookies and hosts that HTTP treats as equal have one key.
+    """
+    normalize = _NORMALIZERS.get(name.lower(), str)
 
     def key(request: Request) -> str:
-        values = request.headers.get(lower, ())
-        if len(values) > 1:  # the application might use another value than the limiter
-            raise InvalidKey(f"header {name} occurs {len(values)} times, must occur once")
-        if not values or not values[0]:
+        if not (value := _only_value(request, name)):
             raise NoKey(f"the request has no rate limit key: header {name} is missing")
-        return values[0]
+        return normalize(value)
 
-    return hashed(key) if lower in ("authorization", "cookie") else key
+    return hashed(key) if name.lower() in ("authorization", "cookie") else key
 
 
-def client_ip(trusted_hops: int = 0) -> KeyFunc:
-    """The client's IPv4 address or IPv6 /64 network.
+def bearer() -> KeyFunc:
+    """A hash of the bearer token, which equals the key of its Authorization header."""
+
+    def key(request: Request) -> str:
+        scheme, token = _normalize.cut_scheme(_only_value(request, "Authorization"))
+        if scheme.lower() != "bearer":
+            raise NoKey(
+                "the request has no rate limit key: header Authorization has no bearer token"
+            )
+        if " " in token or "\t" in token:  # an application might ignore the second word
+            raise InvalidKey("the bearer token has several words, must have one")
+        return f"Bearer {token}"
+
+    return hashed(key)
+
+
+def cookie(name: str) -> KeyFunc:
+    """A hash of one cookie's value, without its quotes and percent-encoding."""
+    if not _normalize.TOKEN.fullmatch(name):
+        raise ValueError(f"the cookie name is {name!r:.64}, must be an HTTP token")
+
+    def key(request: Request) -> str:
+        try:
+            value = _normalize.find_cookie(request.headers.get("cookie", ()), name)
+        except ValueError as error:
+            raise InvalidKey(str(error)) from None
+        if not value:
+            raise NoKey(f"the request has no rate limit key: cookie {name} is missing")
+        return value
+
+    return hashed(key)
+
+
+def client_ip(trusted_hops: int = 0, ipv6_prefix: int = 64) -> KeyFunc:
+    """The client's IPv4 address or IPv6 network. A subscriber gets a /64 at least.
 
     `trusted_hops` is the number of proxies that append to X-Forwarded-For. The entries before
     theirs come from the client, and are ignored. With 0, the key is the connection's address.
     """
     if trusted_hops < 0:
         raise ValueError(f"trusted_hops is {trusted_hops}, must be 0 or more")
+    if not (isinstance(ipv6_prefix, int) and 1 <= ipv6_prefix <= 128):
+        raise ValueError(f"ipv6_prefix is {ipv6_prefix!r}, must be in 1..128")
 
     def key(request: Request) -> str:
         text, source = request.remote_addr, "the peer's address"
         if trusted_hops:
-            hops = ",".join(request.headers.get("x-forwarded-for", ())).split(",")
-            text = hops[max(0, len(hops) - trusted_hops)].strip()
+            forwarded = request.headers.get("x-forwarded-for", ())
+            text, _ = _normalize.forwarded_for(forwarded, trusted_hops)
             source = "the client address in X-Forwarded-For"
-        with_port = _WITH_PORT.fullmatch(text)
-        try:
-            address = ipaddress.ip_address(
-                with_port[1] or with_port[2] or "" if with_port else text.strip("[]")
-            )
-        except ValueError:
-            raise InvalidKey(f"{source} is {text[:64]!r}, must be an IP address") from None
-        if isinstance(address, ipaddress.IPv4Address):
+        address = _normalize.parse_address(text)
+        if address is None:
+            raise InvalidKey(f"{source} is {text[:64]!r}, must be an IP address")
+        if address.version == 4:
             return str(address)
-        network = ipaddress.IPv6Network((int(address), _IPV6_PREFIX), strict=False)
-        return str(address.ipv4_mapped or network)
+        return str(ipaddress.IPv6Network((int(address), ipv6_prefix), strict=False))
 
     return key
 
@@ -135,8 +180,8 @@ def method() -> KeyFunc:
 
 
 def host() -> KeyFunc:
-    """The Host header, in lower case."""
-    return lambda request: ",".join(request.headers.get("host", ())).lower()
+    """The Host header, in lower case, without a trailing dot and the ports 80 and 443."""
+    return lambda request: _normalize.host(",".join(request.headers.get("host", ())))
 
 
 def constant(text: str) -> KeyFunc:
