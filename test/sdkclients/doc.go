@@ -10,7 +10,7 @@
 //	name       the name of its subtest
 //	budget     a budget as in a budget file, which the operator creates; or
 //	declare    the arguments with which the library declares the budget
-//	client     endpoints (names of newWorld), token, fail_open and timeout_ms
+//	client     endpoints (names of newWorld), token, fail_open, timeout_ms and outage_after_ms
 //	abortable  the scenario cancels calls, which the blocking client cannot do
 //	steps      the commands; each may replace declare and client
 //

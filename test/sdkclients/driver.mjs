@@ -27,13 +27,16 @@ function camelCase(value) {
   return Object.fromEntries(Object.entries(value).map(([k, v]) => [rename(k), camelCase(v)]));
 }
 
-function budgetFor(c) {
+function clientFor(c) {
   const secure = c.client.endpoints.some((url) => url.startsWith("https:"));
-  const client = cached(c.client, () => {
+  return cached(c.client, () => {
     const tls = secure ? { ca: readFileSync(process.env.CA_FILE) } : undefined;
     return new leased.Client({ ...camelCase(c.client), tls });
   });
-  const create = () => client.budget(c.budget, camelCase(c.declare ?? {}));
+}
+
+function budgetFor(c) {
+  const create = () => clientFor(c).budget(c.budget, camelCase(c.declare ?? {}));
   return cached([c.client, c.budget, c.declare], create);
 }
 
@@ -83,6 +86,8 @@ async function execute(c, signal) {
     case "wait":
     case "peek":
       return describe(await budget[c.op](c.cost, options));
+    case "decide_all":
+      return describe(await clientFor(c).decideAll(c.checks.map((each) => ({ ...each, budget }))));
     case "reserve":
     case "slot":
       return describe(await hold(budget, c, options));

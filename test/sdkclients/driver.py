@@ -12,7 +12,8 @@ from concurrent.futures import ThreadPoolExecutor
 import leased
 
 THREADS = "--threads" in sys.argv
-ERRORS = ["TooLarge", "Blocked", "Denied", "Unavailable", "Invalid", "Unauthorized", "SlotLost"]
+ERRORS = ["TooLarge", "Blocked", "Denied", "Overloaded", "Unavailable"]  # subclasses first
+ERRORS += ["Invalid", "Unauthorized", "SlotLost"]
 
 handles = {}
 calls = {}
@@ -31,6 +32,7 @@ def client_for(options):
         token=o["token"],
         fail_open=o["fail_open"],
         timeout=o["timeout_ms"] / 1000,
+        outage_after=o.get("outage_after_ms", 10_000) / 1000,
         ssl=ssl.create_default_context(cafile=os.environ["CA_FILE"]) if secure else None,
     )
 
@@ -106,6 +108,9 @@ async def execute(c):
     match op:
         case "decide" | "wait" | "peek":
             return describe(await call(getattr(budget, op), c.get("cost"), **options))
+        case "decide_all":
+            checks = [leased.Check(budget, x.get("cost"), key=x.get("key")) for x in c["checks"]]
+            return describe(await call(client_for(json.dumps(c["client"])).decide_all, checks))
         case "reserve" | "slot":
             hold = getattr(budget, op)(c.get("cost"), **options)
             if "handle" in c:

@@ -1,12 +1,13 @@
 """Client for leased, a distributed rate limiter. It calls the HTTP API of `leased agent`."""
 
 from ._budget import AsyncBudget
-from ._client import AsyncClient, Budget, Client, Reservation, Slot
+from ._client import AsyncClient, Budget, Check, Client, Reservation, Slot
 from ._errors import (
     Blocked,
     Denied,
     Invalid,
     LeasedError,
+    Overloaded,
     SlotLost,
     TooLarge,
     Unauthorized,
@@ -25,6 +26,7 @@ __all__ = [
     "AsyncSlot",
     "Blocked",
     "Budget",
+    "Check",
     "Client",
     "Cost",
     "Decision",
@@ -34,6 +36,7 @@ __all__ = [
     "LeasedError",
     "Limit",
     "LimitStatus",
+    "Overloaded",
     "Reservation",
     "Slot",
     "SlotLost",

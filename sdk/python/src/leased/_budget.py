@@ -5,10 +5,11 @@ import os
 from collections.abc import Iterable, Mapping
 
 from ._errors import Invalid, denial
+from ._fallback import account_of
 from ._holds import AsyncReservation, AsyncSlot
 from ._limits import Limit, expand, parse_cost
 from ._results import Cost, Decision, Status, parse_decision, parse_status
-from ._session import MAX_WAIT, Session, queue_key
+from ._session import MAX_WAIT, Session
 from ._transport import Retry
 
 
@@ -113,7 +114,7 @@ class AsyncBudget:
         s = self._session
         account = s.account(key, labels)
         _, body = await s.call(s.request("/v1/status", account, Retry.ANYWHERE))
-        return parse_status(body, s.transport.io.queued(queue_key(account)))
+        return parse_status(body, s.transport.io.queued(account_of(account)))
 
     async def reset(
         self, *, key: str | None = None, labels: Mapping[str, str] | None = None
@@ -122,6 +123,7 @@ class AsyncBudget:
         s = self._session
         body = {**s.account(key, labels), "id": os.urandom(16).hex()}
         await s.call(s.request("/v1/reset", body, Retry.ANYWHERE))
+        s.fallback.forget_denial(body)
 
     async def update(
         self,

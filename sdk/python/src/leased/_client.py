@@ -4,17 +4,19 @@ import functools
 import inspect
 import os
 from collections.abc import Callable, Coroutine, Iterable, Mapping, Sequence
-from dataclasses import replace
+from dataclasses import KW_ONLY, dataclass, replace
 from ssl import SSLContext
-from typing import Any, Concatenate, Generic, ParamSpec, TypeVar
+from typing import Any, Concatenate, Generic, Literal, ParamSpec, TypeVar
 
 from ._budget import AsyncBudget
+from ._check_all import MAX_CHECKS, check_all
 from ._errors import Invalid
+from ._fallback import Fallback
 from ._holds import AsyncReservation, AsyncSlot, Hold
 from ._io import AsyncIO, BlockingIO, run
-from ._limits import Declaration, Limit, expand, inline_fields
-from ._results import Decision, Event
-from ._session import Session
+from ._limits import Declaration, Limit, expand, inline_fields, outage_fields
+from ._results import Cost, Decision, Event
+from ._session import Declared, Session
 from ._transport import Transport
 
 P = ParamSpec("P")
@@ -104,6 +106,28 @@ class Budget:
     update = _blocking(AsyncBudget.update)
 
 
+@dataclass(frozen=True)
+class Check:
+    """One of the checks of `decide_all`: a budget, and the arguments of its `decide`."""
+
+    budget: Budget | AsyncBudget
+    cost: Cost | None = None
+    _: KW_ONLY
+    key: str | None = None
+    labels: Mapping[str, str] | None = None
+
+
+def session_of(budget: Budget | AsyncBudget) -> Session:
+    """Return the state behind either form of a budget."""
+    return (budget._inner if isinstance(budget, Budget) else budget)._session
+
+
+def charge_of(check: Check) -> tuple[Session, dict[str, Any]]:
+    """Return the budget of a check, and the fields of its request."""
+    session = session_of(check.budget)
+    return session, session.charge(check.cost, check.key, check.labels)
+
+
 class _Client(Generic[B]):
     _io: type[BlockingIO]
     _budget: Callable[[Session], B]
@@ -118,19 +142,24 @@ class _Client(Generic[B]):
         timeout: float = 5.0,
         retries: int = 2,
         fail_open: bool = False,
+        outage_after: float = 10.0,
         on_event: Callable[[Event], object] | None = None,
     ) -> None:
         """Configure a client. It connects on first use.
 
         `endpoints` and `token` default to LEASED_URL and LEASED_TOKEN. A call ends `timeout`
         seconds after the time for which it may wait for credits, and tries each endpoint up to
-        1 + `retries` times. With `fail_open`, it allows a request instead of raising Unavailable.
+        1 + `retries` times. With `fail_open`, it allows a request during an outage. Calls that wait
+        treat `outage_after` seconds without any response as an outage.
         """
         if inspect.iscoroutinefunction(on_event):
             raise Invalid("on_event: is a coroutine function, must be a plain function")
-        self._transport = Transport(self._io(), endpoints, token, token_file, ssl, timeout, retries)
+        self._transport = Transport(
+            self._io(), endpoints, token, token_file, ssl, timeout, retries, outage_after
+        )
+        self._fallback = Fallback()
         self._fail_open, self._on_event = fail_open, on_event
-        self._declared: set[tuple[str, bool]] = set()
+        self._declared = Declared()
 
     def budget(
         self,
@@ -147,6 +176,8 @@ class _Client(Generic[B]):
         parent: str | None = None,
         weights: Mapping[str, Mapping[str, int]] | None = None,
         unlimited: Sequence[str] = (),
+        mode: Literal["leased", "strict", "shadow"] | None = None,
+        degraded: Literal["closed", "open"] | Mapping[str, int] | None = None,
         overwrite: bool = False,
         output_weight: float = 1,
         inline: Limit | None = None,
@@ -158,7 +189,8 @@ class _Client(Generic[B]):
         keeps its definition, unless `overwrite` is set. `rpm`, `tpm`, `itpm` and `otpm` are
         sliding windows of a minute; `burst` is the most requests of `rpm` that start at once.
         `keyed` is True or a key template. An output token counts as `output_weight` tokens.
-        `inline` sends one limit with each request instead of declaring a budget.
+        `inline` sends one limit with each request instead of declaring a budget. `mode` and
+        `degraded` are those of a budget file, and also apply before any agent has responded.
         """
         if not (isinstance(output_weight, int | float) and 0 <= output_weight <= 1000):
             raise Invalid(f"output_weight: is {output_weight!r}, must be a number in 0..1000")
@@ -172,6 +204,7 @@ class _Client(Generic[B]):
             "parent": parent,
             "weights": {metric: dict(costs) for metric, costs in (weights or {}).items()},
             "unlimited": list(unlimited),
+            **outage_fields(mode, degraded),
         }
         fields = {field: value for field, value in options.items() if value}
         declaration = None
@@ -183,6 +216,7 @@ class _Client(Generic[B]):
             raise Invalid(f"{next(iter(fields), 'overwrite')}: must be omitted without limits")
         session = Session(
             self._transport,
+            self._fallback,
             name,
             declaration,
             self._declared,
@@ -194,12 +228,28 @@ class _Client(Generic[B]):
         )
         return self._budget(session)
 
+    async def _decide_all(self, checks: Iterable[Check]) -> Decision:
+        charges = []
+        for i, check in enumerate(checks):
+            if not (isinstance(check, Check) and isinstance(check.budget, Budget | AsyncBudget)):
+                raise Invalid(f"checks[{i}]: is {check!r:.80}, must be Check(client.budget(...))")
+            if session_of(check.budget).transport is not self._transport:
+                raise Invalid(f"checks[{i}]: budget {check.budget.name!r} must be of this client")
+            charges.append(charge_of(check))
+        if not 1 <= len(charges) <= MAX_CHECKS:
+            raise Invalid(f"checks: has {len(charges)} elements, must have 1..{MAX_CHECKS}")
+        return await check_all(charges)
+
 
 class Client(_Client[Budget]):
     """A blocking client. Threads can share it, and it can be created before a fork."""
 
     _io = BlockingIO
     _budget = Budget
+
+    def decide_all(self, checks: Iterable[Check]) -> Decision:
+        """The blocking form of AsyncClient.decide_all."""
+        return run(self._decide_all(checks))
 
     def close(self) -> None:
         """Close the idle connections. A later call connects again."""
@@ -217,6 +267,14 @@ class AsyncClient(_Client[AsyncBudget]):
 
     _io = AsyncIO
     _budget = AsyncBudget
+
+    async def decide_all(self, checks: Iterable[Check]) -> Decision:
+        """Charge 1..16 checks if all are within their limits, and otherwise none.
+
+        The result is the denial with the longest wait, or else the tightest limit. Its `results`
+        has one decision for each check.
+        """
+        return await self._decide_all(checks)
 
     async def close(self) -> None:
         """Finish the refunds of cancelled calls, and close the idle connections."""

@@ -1,6 +1,10 @@
 """The exceptions of this package."""
 
+from typing import Literal
+
 from ._results import Decision
+
+Reason = Literal["unreachable", "cluster", "lost", "overloaded"]
 
 
 class LeasedError(Exception):
@@ -45,6 +49,16 @@ class Unavailable(LeasedError):
     """No decision was possible, or its response was lost."""
 
     code = "unavailable"
+    reason: Reason = "cluster"
+    """No agent responds ("unreachable"), the agent has no decision from the cluster ("cluster"),
+    a connection ended before its response ("lost"), or the error is Overloaded ("overloaded")."""
+
+
+class Overloaded(Unavailable):
+    """This process or the agent is congested. It is no outage, so it never fails open."""
+
+    code = "overloaded"
+    reason: Reason = "overloaded"
 
 
 class Invalid(LeasedError, ValueError):
@@ -73,7 +87,7 @@ class SlotLost(LeasedError):
 
 _BY_CODE: dict[str | None, type[LeasedError]] = {
     "unavailable": Unavailable,
-    "overloaded": Unavailable,
+    "overloaded": Overloaded,
     "unknown_budget": UnknownBudget,
     "unauthenticated": Unauthorized,
     "forbidden": Unauthorized,
@@ -83,6 +97,13 @@ _BY_CODE: dict[str | None, type[LeasedError]] = {
 def error_for(code: str | None, detail: str) -> LeasedError:
     """Return the exception for an error response that is not a denial."""
     return _BY_CODE.get(code, Invalid)(detail, code)
+
+
+def unavailable(reason: Reason, detail: str, cause: BaseException | None = None) -> Unavailable:
+    """Return the exception for a call that got no response."""
+    error = Overloaded(detail) if reason == "overloaded" else Unavailable(detail)
+    error.reason, error.__cause__ = reason, cause
+    return error
 
 
 def denial(decision: Decision) -> Denied:

@@ -58,7 +58,7 @@ class Hold:
             raise Invalid("a reservation or slot can be acquired only once")
         self._pid, started, unsent = os.getpid(), monotonic(), self._request
         request = self._session.request(unsent.path, unsent.body, unsent.retry, self._timeout)
-        self._request = request
+        self._request, request.serves_others = request, unsent.serves_others
         try:
             self.decision, self.id = await self._session.admit(request)
             if not self.decision.allowed:
@@ -106,6 +106,7 @@ class Hold:
         """Settle or release, and report whether the agent has confirmed it."""
         self._open = False
         if self.id is None:
+            self._session.fallback.release(self.decision)
             return False
         body["id"] = self.id
         try:
@@ -139,9 +140,11 @@ class Hold:
             self._open = False
             self._request.close()
 
-    async def _send(self, path: str, body: dict[str, Any], timeout: float) -> None:
+    async def _send(
+        self, path: str, body: dict[str, Any], timeout: float, urgent: bool = False
+    ) -> None:
         durable = self._request.retry is Retry.ANYWHERE
-        request = Request(path, body, Retry.ANYWHERE, monotonic() + timeout)
+        request = Request(path, body, Retry.ANYWHERE, monotonic() + timeout, urgent=urgent)
         if not durable:
             request.retry, request.endpoint = Retry.SAME_AGENT, self._request.endpoint
         await self._session.transport.call(request)
@@ -155,7 +158,7 @@ class Hold:
         async def clean_up() -> None:
             try:
                 with contextlib.suppress(LeasedError):
-                    await self._send(path, body, min(CLEANUP_TIMEOUT, transport.timeout))
+                    await self._send(path, body, min(CLEANUP_TIMEOUT, transport.timeout), True)
             finally:
                 if connection:
                     connection.close()

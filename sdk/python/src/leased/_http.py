@@ -10,6 +10,7 @@ import ssl
 import threading
 import weakref
 from collections import deque
+from collections.abc import Callable
 from concurrent.futures import Future
 from time import monotonic
 from typing import Any
@@ -31,6 +32,7 @@ _CHUNKED = re.compile(rb"\r\ntransfer-encoding:[ \t]*chunked")
 _CLOSE = re.compile(rb"\r\nconnection:[ \t]*close")
 _CHUNK_SIZE = re.compile(rb"([0-9a-fA-F]{1,8})(;.*)?\r\n")
 _WOULD_BLOCK = (BlockingIOError, ssl.SSLWantReadError, ssl.SSLWantWriteError)
+_NO_RESOURCES = (errno.EMFILE, errno.ENFILE, errno.ENOBUFS, errno.ENOMEM)
 _decode = json.JSONDecoder().decode
 
 
@@ -38,10 +40,22 @@ class TransportError(OSError):
     """A timeout, or a response that is not the agent's."""
 
 
-def _remaining(deadline: float) -> float:
+class TimedOut(TransportError):
+    """The peer was silent until the deadline."""
+
+
+class OutOfTime(TransportError):
+    """The deadline passed before the peer had its turn, as it does in a busy event loop."""
+
+
+class Closed(TransportError):
+    """The peer has closed the connection."""
+
+
+def _remaining(deadline: float, error: type[TransportError] = TimedOut) -> float:
     left = deadline - monotonic()
     if left <= 0:
-        raise TransportError("timed out")
+        raise error("timed out")
     return left
 
 
@@ -56,6 +70,7 @@ class Connection:
         """The response is still open, and holds a slot."""
         self._buffer = b""
         self._allowance = 0
+        self._watch: Callable[[], float] | None = None
         _connections.add(self)
 
     def __del__(self) -> None:
@@ -77,8 +92,7 @@ class Connection:
         except BlockingIOError as error:
             if error.errno == errno.EAGAIN and isinstance(address, str):
                 raise  # the backlog of a Unix socket is full
-            while not is_ready(self.sock, True, 0):
-                await self.io.ready(self.sock, True, _remaining(deadline))
+            await self._wait(True, deadline)
             if code := self.sock.getsockopt(socket.SOL_SOCKET, socket.SO_ERROR):
                 raise OSError(code, os.strerror(code)) from None
         if not isinstance(address, str):
@@ -94,7 +108,13 @@ class Connection:
                 return sock.do_handshake()
             except (ssl.SSLWantReadError, ssl.SSLWantWriteError) as error:
                 write = isinstance(error, ssl.SSLWantWriteError)
-            await self.io.ready(sock, write, _remaining(deadline))
+            await self._wait(write, deadline)
+
+    async def _wait(self, write: bool, deadline: float) -> None:
+        error: type[TransportError] = OutOfTime
+        while not is_ready(self.sock, write, 0):
+            await self.io.ready(self.sock, write, _remaining(deadline, error))
+            error = TimedOut
 
     async def send(self, data: bytes, deadline: float) -> None:
         """Send a request. After an OSError, the peer has not received all of it."""
@@ -108,9 +128,14 @@ class Connection:
                 pass
             await self.io.ready(self.sock, True, _remaining(deadline))
 
-    async def receive(self, deadline: float) -> tuple[bytes, dict[str, Any]]:
-        """Return the head and the JSON body of a response, or the first line of a stream."""
-        self._allowance = MAX_RESPONSE
+    async def receive(
+        self, deadline: float, watch: Callable[[], float] | None = None
+    ) -> tuple[bytes, dict[str, Any]]:
+        """Return the head and the JSON body of a response, or the first line of a stream.
+
+        While the peer is silent, `watch` returns the seconds until its next call, or raises.
+        """
+        self._allowance, self._watch = MAX_RESPONSE, watch
         head = await self._read_until(b"\r\n\r\n", deadline)
         lower = head.lower()
         if not (status := _STATUS.match(head)):
@@ -148,14 +173,17 @@ class Connection:
     def _recv(self) -> bytes:
         if data := self.sock.recv(16384):
             return data
-        raise TransportError("the connection was closed")
+        raise Closed("the connection was closed")
 
     async def _fill(self, deadline: float) -> None:
         # TLS may have buffered data for which the socket is not readable.
         wait = not isinstance(self.sock, ssl.SSLSocket)
         while True:
             if wait:
-                await self.io.ready(self.sock, False, max(0, deadline - monotonic()))
+                left = max(0, deadline - monotonic())
+                await self.io.ready(
+                    self.sock, False, min(left, self._watch()) if self._watch else left
+                )
             try:
                 data = self._recv()
                 break
@@ -210,8 +238,8 @@ if hasattr(os, "register_at_fork"):
 class Endpoint:
     """The address of an agent, and its idle connections. It needs no lock, so a fork is safe."""
 
-    def __init__(self, url: str, context: ssl.SSLContext | None, io: BlockingIO) -> None:
-        self.url, self._io = url, io
+    def __init__(self, url: str, context: ssl.SSLContext | None) -> None:
+        self.url = url
         try:
             parts = urlsplit(url)
             self._port = parts.port or (443 if parts.scheme == "https" else 80)
@@ -259,15 +287,15 @@ class Endpoint:
         while connection := self.take_idle():
             connection.close()
 
-    async def connect(self, deadline: float) -> Connection:
+    async def connect(self, io: BlockingIO, deadline: float) -> Connection:
         """Open a connection. The addresses of a host share the time."""
-        addresses = await self._resolve(deadline)
-        while True:
-            limit = monotonic() + _remaining(deadline) / len(addresses)
-            family, address = addresses.pop(0)
+        addresses = await self._resolve(io, deadline)
+        failure: OSError | None = None
+        for i, (family, address) in enumerate(addresses):
+            limit = monotonic() + (deadline - monotonic()) / (len(addresses) - i)
             connection = None
             try:
-                connection = Connection(socket.socket(family), self._io)
+                connection = Connection(socket.socket(family), io)
                 await connection.connect(address, limit)
                 if self._tls:
                     await connection.start_tls(self._tls, self._host, deadline)
@@ -275,10 +303,18 @@ class Endpoint:
             except BaseException as error:
                 if connection:
                     connection.close()
-                if not (addresses and is_network_error(error)):
+                if not (isinstance(error, OSError) and is_network_error(error)):
                     raise
+                if error.errno in _NO_RESOURCES:
+                    raise
+                # For IPv4 this error means that all ports are in use, but here that IPv6 is off.
+                if family == socket.AF_INET6 and error.errno == errno.EADDRNOTAVAIL:
+                    failure = failure or TransportError(str(error))
+                elif not (failure and is_congestion(failure)):
+                    failure = error
+        raise failure or TransportError("the host has no address")
 
-    async def _resolve(self, deadline: float) -> list[tuple[int, Any]]:
+    async def _resolve(self, io: BlockingIO, deadline: float) -> list[tuple[int, Any]]:
         if self._path:
             return [(socket.AF_UNIX, self._path)]
         found = self._getaddrinfo(socket.AI_NUMERICHOST)
@@ -288,12 +324,15 @@ class Endpoint:
             if not lookup or lookup[0] != os.getpid() or lookup[1].done():
                 future: Future[Any] = Future()
                 future.set_running_or_notify_cancel()
-                threading.Thread(
-                    target=lambda: future.set_result(self._getaddrinfo(0)), daemon=True
-                ).start()
+                try:
+                    threading.Thread(
+                        target=lambda: future.set_result(self._getaddrinfo(0)), daemon=True
+                    ).start()
+                except RuntimeError as error:
+                    raise OSError(errno.EAGAIN, f"cannot resolve the host: {error}") from None
                 lookup = self._lookup = os.getpid(), future
             while not lookup[1].done():
-                await self._io.done(lookup[1], _remaining(deadline))
+                await io.done(lookup[1], _remaining(deadline))
             found = lookup[1].result()
         if isinstance(found, OSError):
             raise found
@@ -303,7 +342,24 @@ class Endpoint:
         try:
             return socket.getaddrinfo(self._host, self._port, type=socket.SOCK_STREAM, flags=flags)
         except (OSError, UnicodeError) as error:
+            if isinstance(error, OSError) and error.errno in _NO_RESOURCES:
+                return error
+            try:  # a resolver without file descriptors may report an unknown name
+                socket.socket().close()
+            except OSError as cause:
+                return cause
             return TransportError(f"cannot resolve the host: {error}")
+
+
+def is_congestion(error: OSError) -> bool:
+    """Report whether time, descriptors, ports or the agent's listen backlog have run out."""
+    if isinstance(error, ssl.SSLError):  # whose errno is OpenSSL's
+        return False
+    return isinstance(error, OutOfTime) or error.errno in (
+        *_NO_RESOURCES,
+        errno.EAGAIN,
+        errno.EADDRNOTAVAIL,
+    )
 
 
 def is_network_error(error: BaseException) -> bool:

@@ -6,9 +6,12 @@ suspends, so `run` completes such a coroutine without an event loop.
 
 import asyncio
 import concurrent.futures
+import os
 import select
 import socket
+import threading
 import time
+import weakref
 from collections import deque
 from collections.abc import Coroutine, Hashable
 from typing import Any, TypeVar
@@ -42,6 +45,27 @@ def is_ready(sock: socket.socket, write: bool, timeout: float) -> bool:
         poll.register(sock, select.POLLOUT if write else select.POLLIN)
         return bool(poll.poll(timeout * 1000))
     return any(select.select([] if write else [sock], [sock] if write else [], [sock], timeout))
+
+
+class ForkSafeLock:
+    """A lock that is free in a forked child. It is reentrant, for signal handlers."""
+
+    def __init__(self) -> None:
+        self.held = threading.RLock()
+        """For a `with` statement. A wrapper in Python could be interrupted while it holds it."""
+        _locks.add(self)
+
+
+_locks: "weakref.WeakSet[ForkSafeLock]" = weakref.WeakSet()
+
+
+def _renew_locks() -> None:
+    for lock in list(_locks):
+        lock.held = threading.RLock()
+
+
+if hasattr(os, "register_at_fork"):
+    os.register_at_fork(after_in_child=_renew_locks)
 
 
 class BlockingIO:

@@ -94,10 +94,11 @@ class Declaration:
         self._limits, self._fields = limits, fields
         self.body = {**fields, "limits": [{"metric": x.metric, **_fields(x)} for x in limits]}
         self.fingerprint = repr(self.body)
-        self._slots = sorted({x.metric for x in limits if x.kind == "slots"})
+        self.policy = _outage_policy(limits, fields)
+        self.slots = sorted({x.metric for x in limits if x.kind == "slots"})
         # A call costs one request and one slot. The zeros let it settle every metric later.
         self._defaults = {x.metric: int(x.metric == "requests") for x in limits}
-        self._defaults.update(dict.fromkeys(self._slots, 1))
+        self._defaults.update(dict.fromkeys(self.slots, 1))
         self._defaults.update(dict.fromkeys(fields.get("unlimited", ()), 0))
         for metric, costs in fields.get("weights", {}).items():
             self._defaults.pop(metric, None)
@@ -119,7 +120,7 @@ class Declaration:
     def main_metric(self, n: int, slot: bool = False) -> str:
         """Return the metric that a plain number refers to."""
         others = [name for name, default in self._defaults.items() if not default]
-        names = self._slots if slot and self._slots else others or list(self._defaults)
+        names = self.slots if slot and self.slots else others or list(self._defaults)
         for preferred in ("tokens", "requests"):
             if preferred in names:
                 return preferred
@@ -141,6 +142,40 @@ class Declaration:
         if "parent" in self._fields:  # which may limit any of the token counts
             return {**known, **cost}
         return known | {k: n for k, n in cost.items() if k in known or k not in TOKENS}
+
+
+def outage_fields(mode: object, degraded: object) -> dict[str, Any]:
+    """Return the validated fields `mode` and `degraded` of a declaration."""
+    if mode not in (None, "leased", "strict", "shadow"):
+        raise Invalid(f"mode: is {mode!r:.40}, must be 'leased', 'strict' or 'shadow'")
+    if isinstance(degraded, Mapping) and degraded.keys() == {"share"}:
+        if not (share := credits("degraded['share']", degraded["share"])):
+            raise Invalid("degraded['share']: is 0, must be at least 1")
+        degraded = {"share": share}
+    elif degraded not in (None, "closed", "open"):
+        raise Invalid(f"degraded: is {degraded!r:.40}, must be 'closed', 'open' or {{'share': N}}")
+    return {"mode": mode, "degraded": degraded}
+
+
+def _outage_policy(limits: list[Limit], fields: Mapping[str, Any]) -> dict[str, Any]:
+    """Return what the agent would send as `on_outage`, or the policy "blocked"."""
+    degraded = fields.get("degraded")
+    if fields.get("mode") == "shadow":
+        return {"policy": "shadow"}
+    if blocked := [x.metric for x in limits if not x.amount]:
+        return {"policy": "blocked", "detail": f"the declared limit of {blocked[0]} is 0"}
+    if not isinstance(degraded, Mapping):
+        return {"policy": "open"} if degraded == "open" else {}
+    shares = [
+        {
+            "metric": x.metric,
+            "amount": _fields(x)["amount"] // degraded["share"],
+            "per_ms": int(_fields(x)["per"].removesuffix("ms")),
+            "slots": x.kind == "slots",
+        }
+        for x in limits
+    ]
+    return {"policy": "share", "limits": shares}
 
 
 def _identity(limit: Limit) -> tuple[str, str]:

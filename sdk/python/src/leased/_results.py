@@ -1,6 +1,6 @@
 """The values that calls return and that callbacks receive."""
 
-from collections.abc import Mapping
+from collections.abc import Hashable, Mapping
 from dataclasses import dataclass, field
 from typing import Any, Literal
 
@@ -37,6 +37,9 @@ class Decision:
     failed_open: bool = False
     """The request was allowed without credits, because no decision was possible."""
     _head: bytes = field(default=b"", repr=False, compare=False)
+    results: "tuple[Decision, ...]" = field(default=(), repr=False)
+    """For `decide_all`, whether each check alone would have passed."""
+    _slots: tuple[tuple[Hashable, int], ...] = field(default=(), repr=False, compare=False)
 
     def __bool__(self) -> bool:
         return self.allowed

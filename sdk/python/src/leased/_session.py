@@ -1,15 +1,17 @@
 """What the calls of one budget share: its declaration, admission, failing open and events."""
 
 import logging
-from collections.abc import Callable, Hashable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from time import monotonic
 from typing import Any
 
 from ._errors import Invalid, Unavailable, UnknownBudget
+from ._fallback import Ask, Fallback
 from ._limits import Declaration, parse_cost
 from ._results import Cost, Decision, Event, EventKind, parse_decision
 from ._transport import Request, Retry, Transport
+from ._waiter import Waiter
 
 MAX_WAIT = 600.0
 """The longest time for which the agent queues a request, in seconds."""
@@ -21,15 +23,22 @@ log = logging.getLogger("leased")
 Labels = Mapping[str, str]
 
 
+class Declared(set[tuple[str, bool]]):
+    """A client's declarations that the cluster has seen: a fingerprint, and `overwrite`."""
+
+    postponed_until = 0.0
+    """Until then the cluster counts as down, and only a missing budget is declared."""
+
+
 @dataclass(slots=True)
 class Session:
     """The state of one budget in one client."""
 
     transport: Transport
+    fallback: Fallback
     name: str
     declaration: Declaration | None
-    declared: set[tuple[str, bool]]
-    """The client's declarations that the cluster has seen: a fingerprint, and `overwrite`."""
+    declared: Declared
     overwrite: bool
     inline: dict[str, Any] | None
     output_weight: float
@@ -95,51 +104,79 @@ class Session:
             )
             self.emit("mismatch", {})
 
+    async def ensure_declared(self, deadline: float) -> None:
+        """Declare the budget if this client has not, unless the cluster is down.
+
+        An agent without its cluster may still be able to decide, so that is no error here.
+        """
+        declaration = self.declaration
+        if not declaration or (declaration.fingerprint, self.overwrite) in self.declared:
+            return
+        if monotonic() < self.declared.postponed_until:
+            return
+        try:
+            await self.declare(declaration, self.overwrite, deadline)
+        except Unavailable as error:
+            if error.reason != "cluster":
+                raise
+            self.declared.postponed_until = monotonic() + self.transport.outage.outage_after
+
     async def call(self, request: Request) -> tuple[bytes, dict[str, Any]]:
         """Send a request for an account, and declare the budget if necessary."""
-        declaration = self.declaration
-        if declaration and (declaration.fingerprint, self.overwrite) not in self.declared:
-            await self.declare(declaration, self.overwrite, request.deadline)
+        if self.declaration:
+            await self.ensure_declared(request.deadline)
         try:
             return await self.transport.call(request)
         except UnknownBudget:
-            if not declaration:
+            if not self.declaration:
                 raise
-        await self.declare(declaration, False, request.deadline)  # the budget was deleted
+        await self.declare(self.declaration, False, request.deadline)  # the budget was deleted
         return await self.transport.call(request)
+
+    def ask(self, body: dict[str, Any]) -> Ask:
+        """Return a request in the form that the fallback decides."""
+        return Ask(body, self.fail_open, self.declaration.policy if self.declaration else {})
 
     async def admit(self, request: Request) -> tuple[Decision, str | None]:
         """Return the decision on a request for credits, and the id of what it holds."""
-        started, body, io = monotonic(), request.body, self.transport.io
-        queue = held = None
+        started, body, held = monotonic(), request.body, None
         try:
             if request.wait_until:
                 self.emit("wait", body)
-                account = queue_key(body)
-                if await io.enter_queue(account, request.wait_until - started):
-                    queue = account
-            if request.wait_until and queue is None:
-                detail = f"budget {self.name!r}: timed out behind other tasks of this process"
-                decision = Decision(False, self.name, code="denied", detail=detail)
+                decision, held = await Waiter(self, request).wait()
             else:
-                head, response = await self.call(request)
-                decision, held = parse_decision(response, head), response.get("id")
-                self.failing_open = False
+                try:
+                    decision, held = await self.attempt(request)
+                except Unavailable as error:
+                    (decision,) = await fall_back([(self, body)], request, error, started)
         except Unavailable as error:
             self.emit("unavailable", body, waited=monotonic() - started, error=error)
-            if not self.fail_open:
-                raise
-            if not self.failing_open:
-                log.warning("budget %r is failing open: %s", self.name, error)
-            self.failing_open = True
-            decision = Decision(True, detail=str(error), failed_open=True)
-        finally:
-            if queue is not None:
-                io.leave_queue(queue)
+            raise
         if self.on_event:
-            kind: EventKind = "allowed" if decision.allowed else "denied"
-            self.emit(kind, body, waited=monotonic() - started, decision=decision)
+            self.report(body, decision, started)
         return decision, held
+
+    async def attempt(self, request: Request) -> tuple[Decision, str | None]:
+        """Return the agent's decision, and the id of what it holds."""
+        head, response = await self.call(request)
+        decision = parse_decision(response, head)
+        self.fallback.record(request.body, response.get("on_outage"), decision)
+        self.failing_open = False
+        return decision, response.get("id")
+
+    def report(self, body: dict[str, Any], decision: Decision, started: float) -> None:
+        """Emit the event of a decision."""
+        kind: EventKind = "allowed" if decision.allowed else "denied"
+        self.emit(kind, body, waited=monotonic() - started, decision=decision)
+
+    def report_fallback(
+        self, body: dict[str, Any], decision: Decision, error: Unavailable, started: float
+    ) -> None:
+        """Emit the error behind a decision of the fallback, and log the first admission."""
+        self.emit("unavailable", body, waited=monotonic() - started, error=error)
+        if decision.failed_open and not self.failing_open:
+            self.failing_open = True
+            log.warning("budget %r is failing open: %s", self.name, error)
 
     def emit(self, kind: EventKind, body: dict[str, Any], **fields: Any) -> None:
         """Call the callback, whose exceptions must not change the result of a call."""
@@ -153,7 +190,20 @@ class Session:
                 log.exception("on_event failed")
 
 
-def queue_key(body: dict[str, Any]) -> Hashable:
-    """Identify the account of a request."""
-    labels, limit = body.get("labels", {}), body.get("limit", {})
-    return body["budget"], body.get("key"), *sorted(labels.items()), *limit.values()
+async def fall_back(
+    checks: Sequence[tuple[Session, dict[str, Any]]],
+    request: Request,
+    error: Unavailable,
+    started: float,
+) -> list[Decision]:
+    """Decide the checks of a request that does not wait and got no decision, or raise `error`."""
+    transport, fallback = checks[0][0].transport, checks[0][0].fallback
+    asks = [session.ask(body) for session, body in checks]
+    if error.reason == "lost" and any(map(fallback.admits, asks)):
+        await transport.explain_loss(request, error)
+    decisions = fallback.decide(asks, error)
+    if decisions is None:
+        raise error
+    for (session, body), decision in zip(checks, decisions, strict=True):
+        session.report_fallback(body, decision, error, started)
+    return decisions

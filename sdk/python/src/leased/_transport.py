@@ -1,25 +1,33 @@
 """Deadlines, retries and failover."""
 
+import contextlib
 import enum
+import errno
 import json
 import math
 import os
 import random
 import re
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from pathlib import Path
-from ssl import SSLContext
+from ssl import SSLContext, SSLEOFError
 from time import monotonic
 from typing import Any
 
-from ._errors import Invalid, Unavailable, error_for
-from ._http import Connection, Endpoint, is_network_error
-from ._io import BlockingIO
+from ._errors import Invalid, Overloaded, Reason, Unavailable, error_for, unavailable
+from ._http import Closed, Connection, Endpoint, TimedOut, is_congestion, is_network_error
+from ._io import BlockingIO, run
+from ._outage import Outage
 
 DEFAULT_URL = "http://127.0.0.1:8080"
 FIRST_BACKOFF, MAX_BACKOFF = 0.05, 1.0
+SILENCE = 0.9
+"""The part of a timeout without any response that makes it an outage. The rest allows for calls
+that were in flight when the agent hung."""
 
+_PRECEDENCE: tuple[Reason, ...] = ("overloaded", "cluster", "lost", "unreachable")
+"""Which of the endpoints' errors a call reports: any response tells more than none."""
 _DENIALS = ("denied", "too_large", "blocked")
 _encode = json.JSONEncoder(separators=(",", ":"), check_circular=False).encode
 
@@ -46,6 +54,16 @@ class Request:
     """The agent that has, or may have, applied the request."""
     connection: Connection | None = None
     """The open connection of a request with "hold", which the caller must close."""
+    headers: str = ""
+    """Further header lines."""
+    ends_on_outage: bool = False
+    """It stops waiting at an agent that has hung."""
+    serves_others: bool = False
+    """It waits for somebody else's request, and so does not wait through an outage."""
+    interrupted: bool = False
+    """An agent had it and did not admit it, so its limit may be used up."""
+    urgent: bool = False
+    """Its deadline is never extended, so its timeout says nothing about the agent."""
 
     def close(self) -> None:
         """Close the connection, which frees what it holds."""
@@ -66,6 +84,7 @@ class Transport:
         ssl: SSLContext | None,
         timeout: float,
         retries: int,
+        outage_after: float,
     ) -> None:
         if urls is None:
             urls = os.environ.get("LEASED_URL") or DEFAULT_URL
@@ -77,6 +96,10 @@ class Transport:
             raise Invalid(f"timeout: is {timeout!r}, must be above 0 and at most 3600 seconds")
         if not (isinstance(retries, int) and 0 <= retries <= 100):
             raise Invalid(f"retries: is {retries!r}, must be an integer in 0..100")
+        if not (isinstance(outage_after, int | float) and 0 < outage_after <= 3600):
+            raise Invalid(
+                f"outage_after: is {outage_after!r}, must be above 0 and at most 3600 seconds"
+            )
         if token is not None and token_file is not None:
             raise Invalid("token: must be omitted if token_file is given")
         if not isinstance(ssl, SSLContext | None):
@@ -84,7 +107,9 @@ class Transport:
         if ssl and any(url.strip().lower().startswith("http:") for url in urls):
             raise Invalid("ssl: is given, so endpoints must use https:// instead of http://")
         self.io, self.timeout = io, timeout
-        self._endpoints = [Endpoint(url.strip(), ssl, io) for url in urls]
+        self._endpoints = [Endpoint(url.strip(), ssl) for url in urls]
+        self.outage = Outage(len(urls), outage_after, self._probe)
+        self._cluster_failed_at = -math.inf
         self._current = 0
         self._attempts = (retries + 1) * len(urls)
         self._token_file = token_file
@@ -103,27 +128,49 @@ class Transport:
         if request.wait_until:  # it has been through the queue of its account
             return await self._retry(request)
         if not await self.io.enter_queue(None, request.deadline - monotonic()):
-            raise Unavailable("timed out behind other requests of this process")
+            if self.outage.error:
+                raise unavailable("unreachable", self.outage.error)
+            raise Overloaded("timed out behind other requests of this process")
         try:
             return await self._retry(request)
         finally:
             self.io.leave_queue(None)
 
+    async def explain_loss(self, request: Request, error: Unavailable) -> None:
+        """Find out whether a response was lost because its agent has stopped.
+
+        If so, the error's reason becomes "unreachable", and the request can be sent again: what
+        the agent held for it has ended with the agent.
+        """
+        endpoint, started = request.endpoint or self._endpoints[self._current], monotonic()
+        cause = await self._ping(endpoint, self.io, self.timeout)
+        if cause is None:
+            self.outage.responded(monotonic(), probe=True)
+            error.reason = "lost"
+        elif not is_congestion(cause):
+            timed_out = isinstance(cause, TimedOut)
+            self.outage.failed(endpoint, started, f"{endpoint.url}: {cause}", timed_out)
+            error.reason = "unreachable"
+            if not (timed_out or request.retry is Retry.ANYWHERE):
+                request.endpoint = None
+
     async def _retry(self, request: Request) -> tuple[bytes, dict[str, Any]]:
-        attempt, count = 0, len(self._endpoints)
-        index = self._current
+        if self.outage.error and (detail := await self.outage.recheck(self.io)):
+            raise unavailable("unreachable", detail)
+        attempt, count, index = 0, len(self._endpoints), self._current
+        errors: dict[Endpoint, Unavailable] = {}
+        first_started = 0.0
         while True:
-            earlier = request.endpoint
+            earlier, started = request.endpoint, monotonic()
             pinned = earlier if request.retry is Retry.SAME_AGENT else None
             endpoint = pinned or self._endpoints[index]
             try:
-                head, body = await self._exchange(endpoint, request)
+                head, body = await self._exchange(endpoint, request, endpoint not in errors)
             except OSError as cause:
                 if not is_network_error(cause):
                     raise
                 request.close()
-                error = Unavailable(f"{endpoint.url}: {cause}")
-                error.__cause__ = cause
+                error = self._classify(request, endpoint, cause, started, errors.get(endpoint))
             else:
                 if body["allowed"]:
                     return head, body
@@ -136,12 +183,9 @@ class Transport:
                     return head, body
                 if code == "unauthenticated" and self._reload_token():
                     continue
-                if earlier and request.path == "/v1/reserve" and code in ("expired", "settled"):
-                    raise Unavailable(f"{endpoint.url}: the reservation ended with its connection")
-                failure = error_for(code, str(body.get("detail", code)))
-                if not isinstance(failure, Unavailable):
-                    raise failure
-                error = failure
+                error = _retriable_error(request, endpoint, body)
+            errors[endpoint], first_started = error, first_started or started
+            request.interrupted |= error.reason in ("cluster", "lost")
             if endpoint is self._endpoints[index]:
                 index = self._current = (index + 1) % count
             attempt += 1
@@ -149,22 +193,74 @@ class Transport:
             if attempt % count == 0:
                 backoff = min(MAX_BACKOFF, FIRST_BACKOFF * 2 ** (attempt // count - 1))
                 backoff *= random.uniform(0.5, 1)
+            if request.endpoint and request.retry is Retry.NOWHERE:
+                raise self._give_up({endpoint: error}, first_started)
             if (
-                (request.endpoint and request.retry is Retry.NOWHERE)
-                or attempt >= self._attempts
+                attempt >= self._attempts
                 or monotonic() + backoff >= request.deadline
+                or (backoff and self._is_known(error))
             ):
-                raise error
+                raise self._give_up(errors, first_started)
             await self.io.sleep(backoff)
 
-    async def _exchange(self, endpoint: Endpoint, request: Request) -> tuple[bytes, dict[str, Any]]:
+    def _classify(
+        self,
+        request: Request,
+        endpoint: Endpoint,
+        cause: OSError,
+        started: float,
+        previous: Unavailable | None,
+    ) -> Unavailable:
+        """Return the error of an attempt without a response."""
+        reason: Reason = "unreachable"
+        if isinstance(cause, TimedOut):
+            now, outage = monotonic(), self.outage
+            if previous and now - started < SILENCE * self.timeout:
+                return previous  # this retry had too little time to tell anything
+            busy = now - outage.responded_at < SILENCE * min(self.timeout, now - started)
+            if request.urgent or busy:
+                reason = "overloaded"
+        elif is_congestion(cause):
+            reason = "overloaded"
+        elif request.endpoint is endpoint and isinstance(
+            cause, Closed | ConnectionResetError | ConnectionAbortedError | SSLEOFError
+        ):
+            reason = "lost"
+        return unavailable(reason, f"{endpoint.url}: {cause}", cause)
+
+    def _is_known(self, error: Unavailable) -> bool:
+        """Report whether an earlier call has already done the retries for such an error."""
+        if error.reason == "cluster":
+            return monotonic() - self._cluster_failed_at < self.outage.outage_after
+        return error.reason == "unreachable" and self.outage.error is not None
+
+    def _give_up(self, errors: dict[Endpoint, Unavailable], started: float) -> Unavailable:
+        for endpoint, error in errors.items():
+            if error.reason == "unreachable":
+                timed_out = isinstance(error.__cause__, TimedOut)
+                self.outage.failed(endpoint, started, str(error), timed_out)
+        error = min(errors.values(), key=lambda e: _PRECEDENCE.index(e.reason))
+        if error.reason == "cluster":
+            self._cluster_failed_at = monotonic()
+        return error
+
+    async def _exchange(
+        self, endpoint: Endpoint, request: Request, first: bool
+    ) -> tuple[bytes, dict[str, Any]]:
+        # The first attempt at an agent has a whole timeout, whatever has delayed it in this
+        # process. Only then does a timeout say something about the agent.
+        extend = first and not request.urgent
         connection = endpoint.take_idle()
         if connection is None:
             # An endpoint that drops packets must leave time for the others.
             limit = monotonic() + self.timeout / len(self._endpoints)
-            connection = await endpoint.connect(min(limit, request.deadline))
+            connection = await endpoint.connect(
+                self.io, limit if extend else min(limit, request.deadline)
+            )
         earlier, holds = request.endpoint, "hold" in request.body
         try:
+            if extend:
+                request.deadline = max(request.deadline, monotonic() + self.timeout)
             data = self._format(endpoint, request)
             request.endpoint = endpoint
             if holds:
@@ -175,16 +271,63 @@ class Transport:
                 if is_network_error(error):
                     request.endpoint = earlier
                 raise
-            response = await connection.receive(request.deadline)
+            watch = self._watcher() if request.ends_on_outage else None
+            response = await connection.receive(request.deadline, watch)
         except BaseException:
             # Closing would count a held reservation as used, so its owner first cancels it.
             if request.connection is not connection:
                 connection.close()
             raise
+        self.outage.responded(connection.used_at)
         if not (holds and connection.streaming):
             request.connection = None
             endpoint.put(connection)
         return response
+
+    def _watcher(self) -> Callable[[], float]:
+        """Return the function that ends a wait once an outage is established."""
+        outage = self.outage
+        interval = outage.outage_after / 10
+        due = monotonic() + interval
+
+        def watch() -> float:
+            if monotonic() >= due:
+                outage.watch()
+                if outage.established:
+                    raise TimedOut(f"timed out: no response for {outage.outage_after:g} seconds")
+            return interval
+
+        return watch
+
+    def _probe(self) -> None:
+        """Try each agent until one responds. It runs in a thread of its own."""
+        io, count, first = BlockingIO(), len(self._endpoints), self._current
+        for index in ((first + i) % count for i in range(count)):
+            endpoint, started = self._endpoints[index], monotonic()
+            timeout = min(self.timeout, self.outage.outage_after)
+            error = run(self._ping(endpoint, io, timeout))
+            if error is None:
+                self._current = index
+                return self.outage.responded(monotonic(), probe=True)
+            if not is_congestion(error):
+                if self.outage.heard_at < started:
+                    detail = f"{endpoint.url}: {error}"
+                    self.outage.failed(endpoint, started, detail, isinstance(error, TimedOut))
+            elif error.errno != errno.EAGAIN:  # probes themselves fill a hung agent's backlog
+                return self.outage.forget()  # this process cannot tell, so it must not fail open
+
+    async def _ping(self, endpoint: Endpoint, io: BlockingIO, timeout: float) -> OSError | None:
+        """Send a request that an agent rejects by itself, and return why it did not."""
+        request = Request("/v1/peek", {}, Retry.ANYWHERE, monotonic() + timeout)
+        try:
+            with contextlib.closing(await endpoint.connect(io, request.deadline)) as connection:
+                await connection.send(self._format(endpoint, request), request.deadline)
+                await connection.receive(request.deadline)
+        except OSError as error:
+            if not is_network_error(error):
+                raise
+            return error
+        return None
 
     def _format(self, endpoint: Endpoint, request: Request) -> bytes:
         if request.wait_until:
@@ -196,7 +339,7 @@ class Transport:
             raise Invalid(f"an argument is not a string or an integer: {error}") from None
         return (
             f"POST {endpoint.prefix}{request.path} HTTP/1.1\r\nHost: {endpoint.authority}\r\n"
-            f"{self._authorization}Content-Type: application/json\r\n"
+            f"{self._authorization}{request.headers}Content-Type: application/json\r\n"
             f"Content-Length: {len(body)}\r\n\r\n{body}"
         ).encode()
 
@@ -208,9 +351,25 @@ class Transport:
             with Path(self._token_file).open(encoding="latin-1") as file:
                 authorization = _authorization(file.read(4096))
         except OSError as error:
+            if is_congestion(error):
+                raise Overloaded(f"token_file: {error}") from error
             raise Invalid(f"token_file: {error}") from error
         changed, self._authorization = authorization != self._authorization, authorization
         return changed
+
+
+def _retriable_error(request: Request, endpoint: Endpoint, body: dict[str, Any]) -> Unavailable:
+    """Return the error of a response if another attempt can succeed, and else raise it."""
+    code, detail = body.get("code"), str(body.get("detail", body.get("code")))
+    if request.endpoint and request.path == "/v1/reserve" and code in ("expired", "settled"):
+        request.retry = Retry.NOWHERE
+        return unavailable("lost", f"{endpoint.url}: the reservation ended with its connection")
+    if body.get("status") == 404 and code == "invalid":
+        detail = f"{endpoint.url}: the agent has no {request.path}: upgrade it, or check the URL"
+    error = error_for(code, detail)
+    if not isinstance(error, Unavailable):
+        raise error
+    return error
 
 
 def _authorization(token: str) -> str:

@@ -5,6 +5,7 @@ from typing import Any
 
 from ._budget import AsyncBudget
 from ._middleware import Middleware, new_request
+from ._middleware import Rule as Rule
 
 _Message = MutableMapping[str, Any]
 _Receive = Callable[[], Awaitable[Any]]
@@ -26,11 +27,15 @@ class RateLimitMiddleware(Middleware[Callable[[Any, Any, Any], Awaitable[None]],
         address, _ = scope.get("client") or ("", 0)
         request = new_request(scope.get("method", "GET"), scope["path"], fields, address, scope)
         admission = await self._admit(request)
-        headers = [(k.lower().encode(), v.encode("latin-1")) for k, v in admission.headers.items()]
+        admission.stack(scope)
 
         async def send_with_headers(message: _Message) -> None:
-            if message["type"] in _WITH_HEADERS:
-                message = {**message, "headers": [*(message.get("headers") or ()), *headers]}
+            if admission.headers and message["type"] in _WITH_HEADERS:
+                given = message.get("headers") or ()
+                texts = ((k.decode("latin-1"), v.decode("latin-1")) for k, v in given)
+                merged = admission.merge(message.get("status", 101), texts)
+                headers = [(k.encode("latin-1").lower(), v.encode("latin-1")) for k, v in merged]
+                message = {**message, "headers": headers}
             await send(message)
 
         if admission.rejection is None:

@@ -4,6 +4,7 @@ Importing this module registers the URL schemes `leased`, `leased+https` and `le
 the same with the prefix `async+`.
 """
 
+import math
 import re
 import time
 from typing import Any, Literal
@@ -15,11 +16,13 @@ from limits.errors import ConfigurationError
 from limits.limits import TIME_TYPES
 
 from ._budget import AsyncBudget
-from ._client import AsyncClient, Budget, Client
-from ._errors import Invalid, LeasedError, Unavailable
+from ._client import AsyncClient, Budget, Client, session_of
+from ._errors import Invalid, LeasedError, Overloaded, Unavailable
 from ._io import run
 from ._limits import Limit
+from ._middleware import LOG_INTERVAL
 from ._results import Decision
+from ._session import log
 from .keys import escape
 
 _Kind = Literal["window", "sliding"]
@@ -33,7 +36,12 @@ class _Counters:
     """The operations of both storages. Each is a call with a limit in the request."""
 
     def __init__(
-        self, client: type[Client | AsyncClient], uri: str, name: str = "limits", **options: Any
+        self,
+        client: type[Client | AsyncClient],
+        uri: str,
+        name: str = "limits",
+        keep_count: bool = False,
+        **options: Any,
     ) -> None:
         url = _URL.fullmatch(uri)
         if url is None:  # the message omits the URL, which may contain a token
@@ -51,7 +59,15 @@ class _Counters:
             self.client = client(**options)
         except (Invalid, TypeError) as error:
             raise ConfigurationError(f"leased storage: {error}") from error
-        self._name, self._fail_open = name, bool(options.get("fail_open"))
+        self._name, self._keep_count = name, keep_count
+        self._logged_at = -math.inf
+
+    def _account(self, key: str) -> str:
+        """Return the account of a key, which `limits` ends with the amount and the period.
+
+        Only the amount tells two limits of one period on one route apart, so it stays by default.
+        """
+        return escape(key.rsplit("/", 3)[0] if self._keep_count else key)
 
     def _budget(self, limit: int, per: int, kind: _Kind) -> AsyncBudget:
         budget = self.client.budget(self._name, inline=Limit("requests", limit, per, kind))
@@ -62,7 +78,14 @@ class _Counters:
         limit, per = _limit_of(key)
         if amount == 0 or amount > limit:  # the API has no cost of 0 and no limit of 0
             return Decision(amount == 0)
-        return await self._budget(limit, per, kind).decide(amount, key=escape(key))
+        try:
+            return await self._budget(limit, per, kind).decide(amount, key=self._account(key))
+        except Overloaded as error:
+            # With swallow_errors or an in-memory fallback, an exception would admit the request.
+            if time.monotonic() - self._logged_at >= LOG_INTERVAL:
+                self._logged_at = time.monotonic()
+                log.error("denying requests because of overload: %s", error)
+            return Decision(False)
 
     async def incr(self, key: str, amount: int) -> int:
         """Return the count after a hit. `limits` takes a count above the limit as a denial."""
@@ -76,12 +99,19 @@ class _Counters:
         limit, per = _limit_of(key)
         if limit == 0:
             return 0, per
+        budget = self._budget(limit, per, kind)
         try:
-            d = await self._budget(limit, per, kind).peek(key=escape(key))
-        except Unavailable:
-            if not self._fail_open:
+            d = await budget.peek(key=self._account(key))
+        except Unavailable as error:
+            # `test` decides from the count, so the count follows the outage policy.
+            session = session_of(budget)
+            ask = session.ask(session.charge(None, self._account(key), None))
+            decisions = session.fallback.decide([ask], error, charge=False)
+            if decisions is None:
+                if isinstance(error, Overloaded):
+                    return limit, 1.0
                 raise
-            return 0, 0.0
+            return (0, 0.0) if decisions[0] else (limit, decisions[0].retry_after or 0.0)
         remaining = min(limit, d.remaining or 0) if d else 0
         return limit - remaining, d.retry_after or d.reset or 0.0
 
@@ -99,7 +129,7 @@ class _Counters:
         """Cancel the usage of a key."""
         limit, per = _limit_of(key)
         for kind in kinds if limit else ():
-            await self._budget(limit, per, kind).reset(key=escape(key))
+            await self._budget(limit, per, kind).reset(key=self._account(key))
 
     async def check(self) -> bool:
         """Report whether the cluster responds."""
@@ -124,7 +154,10 @@ _NO_RESET = "leased cannot reset all keys at once: clear each key, or delete the
 class LeasedStorage(
     storage.Storage, storage.MovingWindowSupport, storage.SlidingWindowCounterSupport
 ):
-    """The blocking storage. Its options are `name`, the budgets' prefix, and those of Client."""
+    """The blocking storage. Its options are those of Client, and two more.
+
+    `name` is the budgets' prefix. With `keep_count`, a key keeps its count when its amount changes.
+    """
 
     STORAGE_SCHEME = _SCHEMES
 

@@ -7,6 +7,7 @@ from ._client import Budget
 from ._holds import AsyncSlot
 from ._io import run
 from ._middleware import Middleware, new_request
+from ._middleware import Rule as Rule
 
 
 class RateLimitMiddleware(Middleware[Callable[[Any, Any], Iterable[bytes]], Budget]):
@@ -29,13 +30,15 @@ class RateLimitMiddleware(Middleware[Callable[[Any, Any], Iterable[bytes]], Budg
             method, path.decode(errors="surrogateescape"), fields, address, environ
         )
         admission = run(self._admit(request))
-        added = list(admission.headers.items())
+        admission.stack(environ)
         if status := admission.rejection:
-            start_response(f"{status.value} {status.phrase}", added)
+            start_response(f"{status.value} {status.phrase}", list(admission.headers.items()))
             return [] if method == "HEAD" else [admission.body]
 
         def start_with_headers(status: str, headers: Any, *args: Any, **kwargs: Any) -> Any:
-            return start_response(status, [*headers, *added], *args, **kwargs)
+            return start_response(
+                status, admission.merge(int(status[:3]), headers), *args, **kwargs
+            )
 
         if admission.slot is None:
             return self.app(environ, start_with_headers)

@@ -51,7 +51,7 @@ def test_frameworks_guide(url, monkeypatch):
     for code in examples("python-frameworks.md"):
         results.append({"__name__": __name__})
         exec(code, results[-1])
-    fastapi, flask, django, flask_limiter, _ = results
+    fastapi, flask, django, several, flask_limiter, _ = results
 
     headers = {"Api-Key": "ann", "X-Forwarded-For": "192.0.2.1"}
     transport = httpx.ASGITransport(fastapi["app"])
@@ -64,3 +64,5 @@ def test_frameworks_guide(url, monkeypatch):
         assert response.headers["RateLimit-Policy"] == '"users";q=100;w=60'
     flask_limiter["limiter"].init_app(Flask(__name__))
     assert flask_limiter["limiter"].storage.check()
+    response = several["app"].test_client().get("/", headers={"X-Forwarded-For": "192.0.2.1"})
+    assert response.headers["RateLimit"].startswith('"addresses";r=599')

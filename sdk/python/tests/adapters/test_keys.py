@@ -1,9 +1,14 @@
 import hashlib
+import json
+from pathlib import Path
+from urllib.parse import unquote
 
 import pytest
 
-from leased import keys
+from leased import Invalid, keys
 from leased._middleware import new_request
+
+VECTORS = json.loads((Path(__file__).parents[3] / "keys.json").read_text(encoding="utf-8"))
 
 
 def derive(key, *headers, address="192.0.2.1", path="/"):
@@ -76,3 +81,52 @@ def test_a_header_cannot_name_the_account_of_an_address():
 def test_a_key_function_must_return_text():
     with pytest.raises(TypeError, match="returned int"):
         derive(lambda _: 7)
+
+
+def request_of(vector):
+    headers = [(name, value.encode()) for name, value in vector.get("headers", ())]
+    headers += [("Host", vector["host"].encode())] if "host" in vector else []
+    path = unquote(vector.get("path", "/"), errors="surrogateescape")
+    address = vector.get("remote_addr", "")
+    return new_request(vector.get("method", "GET"), path, headers, address, {})
+
+
+def key_of(source, *arguments):
+    arguments = [key_of(*a) if isinstance(a, list) else a for a in arguments]
+    return getattr(keys, "client_ip" if source == "ip" else source)(*arguments)
+
+
+@pytest.mark.parametrize("case", VECTORS["keys"], ids=lambda case: case["name"])
+def test_keys_equal_those_of_go(case):
+    for vector in case["requests"]:
+        try:
+            got = keys.derive(key_of(*case["key"]), request_of(vector))
+        except keys.NoKey:
+            got = "no_key"
+        except keys.InvalidKey:
+            got = "invalid"
+        assert got == case.get("account", case.get("error")), vector
+
+
+@pytest.mark.parametrize("case", VECTORS["exemptions"], ids=lambda case: case["name"])
+def test_exemptions_equal_those_of_go(case):
+    exempt = keys.Exempt(**case["rule"])
+    for vector in case["exempt"] + case["limited"]:
+        assert exempt(request_of(vector)) == (vector in case["exempt"]), vector
+
+
+@pytest.mark.parametrize(
+    "options",
+    [
+        {"networks": ["10.0.0.0/33"]},
+        {"paths": "/health"},
+        {"paths": ["health"]},
+        {"paths": ["/a*"]},
+        {"paths": ["/a/../b"]},
+        {"methods": ["options"]},
+        {"trusted_hops": -1},
+    ],
+)
+def test_invalid_exemptions(options):
+    with pytest.raises(Invalid, match=next(iter(options))):
+        keys.Exempt(**options)

@@ -89,6 +89,25 @@ def test_flask_limiter_in_an_outage(options, storage_options, want, dead_url):
     assert [client.get("/").status_code for _ in want] == want
 
 
+@pytest.mark.parametrize(
+    "options", [{"swallow_errors": True}, {"in_memory_fallback_enabled": True}]
+)
+def test_overload_is_a_denial(options, url, monkeypatch, caplog):
+    async def overloaded(*_):
+        raise leased.Overloaded("the queue is full")
+
+    monkeypatch.setattr("leased._transport.Transport.call", overloaded)
+    client = flask_client(storage_url(url), storage_options={"fail_open": True}, **options)
+    assert [client.get("/").status_code for _ in range(2)] == [429, 429]
+    assert caplog.text.count("the queue is full") == 1
+
+
+def test_two_limits_of_one_period_count_separately(url, unique):
+    limiter = limits.strategies.FixedWindowRateLimiter(storage_from_string(storage_url(url)))
+    items = limits.parse_many("3/day;4/day")
+    assert [all(limiter.hit(x, unique) for x in items) for _ in range(4)] == [True] * 3 + [False]
+
+
 def test_errors(dead_url):
     storage = storage_from_string(storage_url(dead_url), wrap_exceptions=True, retries=0)
     assert not storage.check()

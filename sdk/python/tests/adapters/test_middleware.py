@@ -27,8 +27,8 @@ class WSGI:
         self.handler()
         yield b"ok"
 
-    def get(self, path="/", **headers):
-        environ = {"REQUEST_METHOD": "GET", "PATH_INFO": path, "REMOTE_ADDR": "192.0.2.1"}
+    def get(self, path="/", method="GET", **headers):
+        environ = {"REQUEST_METHOD": method, "PATH_INFO": path, "REMOTE_ADDR": "192.0.2.1"}
         environ |= {f"HTTP_{name.upper()}": value for name, value in headers.items()}
         started = []
         body = self.limited(environ, lambda *args: started.extend(args))
@@ -66,10 +66,10 @@ class ASGI(WSGI):
         asyncio.run(serve())
         return sent
 
-    def get(self, path="/", **headers):
+    def get(self, path="/", method="GET", **headers):
         fields = [(k.replace("_", "-").encode(), v.encode("latin-1")) for k, v in headers.items()]
         start, body = self.call(
-            type="http", method="GET", path=path, headers=fields, client=("192.0.2.1", 1)
+            type="http", method=method, path=path, headers=fields, client=("192.0.2.1", 1)
         )
         fields = {k.decode(): v.decode() for k, v in start["headers"]}
         return Response(start["status"], fields, body["body"])
@@ -126,6 +126,66 @@ def test_labels_cost_and_exemption(server, url, unique):
     too_large = s.get("/large", team="b")
     assert json.loads(too_large.body)["code"] == "too_large"
     assert "retry-after" not in too_large.headers
+
+
+def hourly(s, name, amount, **options):
+    limits = [leased.Limit("requests", amount, 3600)]
+    return s.connections.budget(name, limits=limits, keyed=True, **options)
+
+
+def test_several_limits_are_all_or_nothing(server, url, unique):
+    s = server(url, "two")
+    limits = [
+        wsgi.Rule(hourly(s, f"{unique}-address", 3), key=keys.client_ip()),
+        wsgi.Rule(hourly(s, f"{unique}-user", 1), key=keys.bearer(), optional=True),
+    ]
+    exempt = keys.Exempt(methods=["OPTIONS"], paths=["/health"])
+    s.limited = s.middleware(s.app, limits=limits, exempt=exempt)
+    first, *denied = (s.get(authorization=f"{b} t") for b in ("Bearer", "bearer", "BEARER"))
+    assert first.headers["ratelimit"].startswith(f'"{unique}-user";r=0')
+    assert [json.loads(r.body)["violated-policies"] for r in denied] == [[f"{unique}-user"]] * 2
+    assert s.get(authorization="Bearer a b").status == 400
+    assert [s.get().status for _ in range(3)] == [200, 200, 429]
+    for exempted in (s.get(method="OPTIONS"), s.get("/health")):
+        assert exempted.status == 200 and "ratelimit" not in exempted.headers
+    assert s.get("/api/../health").status == 429
+
+
+@pytest.mark.parametrize(("outer", "inner"), [(2, 100), (100, 2)])
+def test_stacked_middleware_shows_the_tightest_limit(server, url, unique, outer, inner):
+    s = server(url, "two")
+    s.limited = s.app
+    for amount in (inner, outer):
+        s.limited = s.middleware(s.limited, hourly(s, f"{unique}-{amount}", amount), key=API_KEY)
+    for status, left in ((200, 1), (200, 0), (429, 0)):
+        response = s.get(api_key="ann")
+        assert response.status == status
+        assert response.headers["ratelimit"].startswith(f'"{unique}-2";r={left}')
+        assert response.headers["ratelimit-policy"] == f'"{unique}-2";q=2;w=3600'
+
+
+def test_a_waiting_request_is_rejected_during_an_outage(server, url, unique):
+    s = server(url, "two", key=API_KEY, max_wait=600)
+    assert s.get(api_key=unique).status == 200
+    transport = s.connections._transport
+    transport.outage.failed(transport._endpoints[0], 0, "down", timed_out=False)
+    transport.outage.outage_after, transport.outage._next_probe = 1e-9, float("inf")
+    assert s.get(api_key=unique).status == 503
+
+
+def test_invalid_rules(server, dead_url):
+    s = server(dead_url, "two")
+    rule, slots = wsgi.Rule(hourly(s, "a", 1)), wsgi.Rule(hourly(s, "b", 1, concurrency=1))
+    for options, message in [
+        ({}, "budget: is None"),
+        ({"limits": [rule], "key": API_KEY}, "must be in its rules"),
+        ({"limits": [rule] * 17}, "at most 16"),
+        ({"limits": [rule, rule], "max_wait": 1}, "neither wait nor hold slots"),
+        ({"limits": [rule, slots]}, "neither wait nor hold slots"),
+        ({"limits": [rule, wsgi.Rule(s.client().budget("c"))]}, "several clients"),
+    ]:
+        with pytest.raises(leased.Invalid, match=message):
+            s.middleware(s.app, **options)
 
 
 def test_an_outage_is_503_and_is_logged_once(server, dead_url, caplog):

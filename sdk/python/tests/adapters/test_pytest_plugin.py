@@ -18,7 +18,7 @@ def test_the_default_client_uses_the_agent_until_it_stops(leased_agent):
         assert not api.decide()
         leased_agent.stop()
         with pytest.raises(leased.Unavailable):
-            api.decide()
+            api.peek()
 
 
 def test_a_failure_to_start_has_the_reason(tmp_path, monkeypatch):

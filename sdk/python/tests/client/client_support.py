@@ -29,7 +29,8 @@ def eventually(get, want):
 
 
 def response(status=200, headers="", **fields):
-    body = json.dumps({"allowed": status == 200, **fields})
+    problem = {} if status == 200 else {"status": status}
+    body = json.dumps({"allowed": status == 200, **problem, **fields})
     return f"HTTP/1.1 {status} X\r\n{headers}Content-Length: {len(body)}\r\n\r\n{body}".encode()
 
 

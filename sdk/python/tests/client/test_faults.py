@@ -62,7 +62,7 @@ def test_a_lost_response_leaks_no_slot(connect, proxy, name, method, path):
 def test_only_a_durable_reservation_moves_to_another_agent(connect, serve):
     first, second = serve(b""), serve(response(id="x"))
     with pytest.raises(leased.Unavailable):
-        connect([first.url, second.url]).budget("b").reserve().acquire()
+        connect([first.url, second.url]).budget("b").reserve(timeout=0).acquire()
     assert not second.requests
     assert len({body["id"].removeprefix("local:") for _, body, _ in first.requests}) == 1
     with connect([first.url, second.url]).budget("b").reserve(durable=True):

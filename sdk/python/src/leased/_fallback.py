@@ -1,0 +1,232 @@
+"""What a client decides by itself when it gets no decision. See docs/outages.md."""
+
+import math
+from collections import OrderedDict
+from collections.abc import Hashable, Mapping, Sequence
+from dataclasses import dataclass, replace
+from time import monotonic
+from typing import Any
+
+from ._errors import Unavailable
+from ._io import ForkSafeLock
+from ._results import Decision
+
+MAX_ENTRIES = 4096
+"""The size of each table. Those of policies, blocks and denials drop their oldest entry."""
+MAX_SHARES = 16384
+"""The accounts whose use of a share is counted. Further ones fail closed."""
+UNKNOWN_RETRY = 1.0
+"""The seconds for which a denial without a retry time holds, as its Retry-After header says."""
+
+Policy = Mapping[str, Any]
+"""The member `on_outage` of a decision. It is empty for a budget that fails closed."""
+Body = Mapping[str, Any]
+"""The fields of a request for credits."""
+
+_CLOSED: Policy = {}
+
+
+@dataclass(frozen=True, slots=True)
+class Ask:
+    """A request for credits, with what its caller has configured."""
+
+    body: Body
+    fail_open: bool
+    declared: Policy
+    """The policy until the agent tells one."""
+
+
+@dataclass(frozen=True, slots=True)
+class _Denial:
+    decision: Decision
+    cost: int
+    until: float
+
+
+@dataclass(slots=True)
+class _Window:
+    end: float
+    used: int = 0
+
+
+def account_of(body: Body) -> Hashable:
+    """Identify the account of a request."""
+    labels, limit = body.get("labels", {}), body.get("limit", {})
+    return body["budget"], body.get("key"), *sorted(labels.items()), *limit.values()
+
+
+class Fallback:
+    """The policies, blocks and denials that a client has seen, and its use of shares.
+
+    Threads and event loops can share it. Blocks have their own table, so that a flood of denied
+    keys cannot displace them. A forked child continues with a copy.
+    """
+
+    def __init__(self) -> None:
+        self._lock = ForkSafeLock()
+        self._policies: OrderedDict[Hashable, Policy] = OrderedDict()
+        self._blocks: OrderedDict[Hashable, _Denial] = OrderedDict()
+        self._denials: OrderedDict[Hashable, _Denial] = OrderedDict()
+        self._shares: dict[Hashable, _Window] = {}
+        self._sweep_at = 0.0
+
+    def record(self, body: Body, policy: Policy | None, decision: Decision) -> None:
+        """Learn from a decision of the agent. An ordinary admission takes no lock."""
+        name = _budget_of(body)
+        if self._policies.get(name) != (policy or _CLOSED):
+            self._put(self._policies, name, policy or _CLOSED)
+        if not decision.allowed:
+            retry = decision.retry_after or (
+                UNKNOWN_RETRY if decision.code == "denied" else math.inf
+            )
+            account, cost = account_of(body), _cost(body, decision.metric)
+            if decision.code == "blocked":
+                self._put(self._blocks, account, _Denial(decision, 1, monotonic() + retry))
+            elif decision.code == "denied":
+                self._blocks.pop(account, None)
+                old, new = self._denials.get(account), _Denial(decision, cost, monotonic() + retry)
+                # Keep the denial of a smaller cost, which covers more requests.
+                if not (old and old.cost < cost and old.until > monotonic()):
+                    self._put(self._denials, account, new)
+        elif (self._denials or self._blocks) and not decision.failed_open:
+            account = account_of(body)
+            for table in (self._blocks, self._denials):
+                if (known := table.get(account)) and _covers(known, body):
+                    table.pop(account, None)
+
+    def forget_denial(self, body: Body) -> None:
+        """Drop the denial of an account whose usage was reset."""
+        self._denials.pop(account_of(body), None)
+
+    def release(self, decision: Decision) -> None:
+        """Free the slots that a decision has taken from a share."""
+        with self._lock.held:
+            slots, decision._slots = decision._slots, ()
+            for key, n in slots:
+                if window := self._shares.get(key):
+                    window.used -= n
+                    if window.used <= 0:
+                        del self._shares[key]
+
+    def admits(self, ask: Ask) -> bool:
+        """Report whether the policy is anything but failing closed."""
+        return ask.fail_open or self._policy(ask).get("policy") in ("open", "share", "shadow")
+
+    def decide(
+        self, asks: Sequence[Ask], error: Unavailable, charge: bool = True
+    ) -> list[Decision] | None:
+        """Decide requests together, and charge their shares only if all are allowed.
+
+        The result is None if one of them fails closed, unless another is known to be denied.
+        """
+        now, charges = monotonic(), dict[Hashable, _Window]()
+        with self._lock.held:
+            results = [self._decide(ask, error, now, charges) for ask in asks]
+            decisions = [Decision(False, code=error.code) if d is None else d for d in results]
+            if any(d is not None and not d.allowed for d in results):
+                return decisions
+            if all(decisions) and (not charge or self._charge(charges, now)):
+                return decisions
+        return None
+
+    def _policy(self, ask: Ask) -> Policy:
+        return self._policies.get(_budget_of(ask.body), ask.declared)
+
+    def _decide(
+        self, ask: Ask, error: Unavailable, now: float, charges: dict[Hashable, _Window]
+    ) -> Decision | None:
+        policy = self._policy(ask)
+        kind = policy.get("policy")
+        if kind == "shadow":
+            return Decision(True, detail=str(error), shadowed=True)
+        account = account_of(ask.body)
+        for table in (self._blocks, self._denials):
+            known = table.get(account)
+            if known and now < known.until and _covers(known, ask.body):
+                return _repeat(known, now)
+        if kind == "blocked":
+            return Decision(False, ask.body["budget"], code="blocked", detail=policy["detail"])
+        # An agent that responds has applied the budget's policy itself.
+        unreachable = error.reason == "unreachable"
+        outage = unreachable or error.reason == "cluster"
+        if (outage and ask.fail_open) or (unreachable and kind == "open"):
+            return Decision(True, detail=str(error), failed_open=True)
+        if unreachable and kind == "share":
+            return self._share(ask.body, policy.get("limits") or (), now, charges)
+        return None
+
+    def _share(
+        self, body: Body, limits: Sequence[Policy], now: float, charges: dict[Hashable, _Window]
+    ) -> Decision | None:
+        """Admit a request that fits, in windows that start with their first use."""
+        account, cost, decisions = account_of(body), body.get("cost", 1), []
+        slots: list[tuple[Hashable, int]] = []
+        for limit in limits:
+            metric, amount = limit["metric"], limit["amount"]
+            per = math.inf if limit.get("slots") else limit["per_ms"] / 1000
+            n = cost if isinstance(cost, int) else cost.get(metric)
+            if n is None:
+                continue
+            if per == math.inf and n and "hold" not in body:  # nothing would release the slots
+                return None
+            key = account, metric, per
+            window = charges.get(key) or self._shares.get(key)
+            if window is None or window.end <= now:
+                window = _Window(now + per)
+            left = amount - window.used - n
+            if n and left < 0:
+                return None
+            charges[key] = _Window(window.end, window.used + n)
+            if per == math.inf:
+                slots.append((key, n))
+            decisions.append(Decision(True, body["budget"], metric, amount, max(0, left)))
+        if not decisions:  # the cost reaches the limits through weights, which only the agent knows
+            return None
+        return replace(deciding(decisions), failed_open=True, _slots=tuple(slots))
+
+    def _charge(self, charges: dict[Hashable, _Window], now: float) -> bool:
+        """Store the windows unless the table is full. Dropping a count would renew its share."""
+        if len(self._shares) + len(charges) > MAX_SHARES and now >= self._sweep_at:
+            self._shares = {key: w for key, w in self._shares.items() if w.end > now}
+            self._sweep_at = now + 1
+        if len(self._shares) + sum(key not in self._shares for key in charges) > MAX_SHARES:
+            return False
+        self._shares.update(charges)
+        return True
+
+    def _put(self, table: "OrderedDict[Hashable, Any]", key: Hashable, value: object) -> None:
+        with self._lock.held:
+            table.pop(key, None)
+            table[key] = value
+            if len(table) > MAX_ENTRIES:
+                table.popitem(last=False)
+
+
+def deciding(decisions: Sequence[Decision]) -> Decision:
+    """Return the denial with the longest wait, or else the decision with the fewest credits."""
+    if denials := [d for d in decisions if d.code in ("denied", "blocked")]:
+        return max(denials, key=lambda d: d.retry_after or math.inf)
+    return min(decisions, key=lambda d: math.inf if d.remaining is None else d.remaining)
+
+
+def _budget_of(body: Body) -> Hashable:
+    """Identify the budget of a request. Inline limits of one kind and period have one."""
+    limit, name = body.get("limit"), str(body["budget"])
+    return (name, limit["kind"], limit["per"]) if limit else name
+
+
+def _cost(body: Body, metric: str | None) -> int:
+    """Return the credits of a metric. A cost that lacks it may reach it through weights."""
+    cost = body.get("cost", 1)
+    n: int = cost if isinstance(cost, int) else cost.get(metric, sum(cost.values()))
+    return n
+
+
+def _covers(known: _Denial, body: Body) -> bool:
+    return _cost(body, known.decision.metric) >= max(1, known.cost)
+
+
+def _repeat(known: _Denial, now: float) -> Decision:
+    left = None if known.until == math.inf else known.until - now
+    head = b"" if left is None else b"Retry-After: %d" % math.ceil(left)
+    return replace(known.decision, retry_after=left, reset=None, results=(), _head=head)

@@ -1,0 +1,358 @@
+"""Overload, interruptions and outages, against fake agents. docs/outages.md has the policy."""
+
+import asyncio
+import errno
+import os
+import socket
+import threading
+import time
+
+import pytest
+from client_support import eventually, hourly, response
+
+import leased
+from leased import Check
+from leased._io import AsyncIO
+
+OK, PROBED = response(), response(400, code="invalid")
+NO_CLUSTER, OVERLOADED = response(503, code="unavailable"), response(503, code="overloaded")
+BAD_GATEWAY = b"HTTP/1.1 502 Bad Gateway\r\nContent-Length: 0\r\n\r\n"
+OPEN, SHADOW = {"policy": "open"}, {"policy": "shadow"}
+
+
+def share(amount, **fields):
+    limit = {"metric": "requests", "amount": amount, "per_ms": 3_600_000, **fields}
+    return {"policy": "share", "limits": [limit]}
+
+
+def denied(retry_after_ms=3_600_000, **fields):
+    return response(429, code="denied", metric="requests", retry_after_ms=retry_after_ms, **fields)
+
+
+@pytest.fixture(autouse=True)
+def _short_intervals(monkeypatch):
+    monkeypatch.setattr("leased._waiter.RETRY_INTERVAL", 0.002)
+    monkeypatch.setattr("leased._outage.PROBE_INTERVAL", 0)
+    monkeypatch.setattr("leased._outage.PROBE_WAIT", 60)
+
+
+def test_an_overloaded_agent_never_fails_open(connect, serve):
+    server = serve(response(on_outage=OPEN), OVERLOADED)
+    client = connect(server.url, fail_open=True)
+    api = client.budget("b")
+    assert api.decide()
+    for call in (api.decide, api.wait, api.reserve().acquire, api.slot().acquire):
+        with pytest.raises(leased.Overloaded) as raised:
+            call()
+        assert isinstance(raised.value, leased.Unavailable) and raised.value.code == "overloaded"
+    server.responses = [OK]
+    assert not api.decide().failed_open and "/v1/peek" not in server.paths()
+
+
+@pytest.mark.parametrize("host", ["127.0.0.1", "localhost"])
+def test_a_lack_of_descriptors_is_overload(connect, serve, monkeypatch, host):
+    def fail(*_):
+        raise OSError(errno.EMFILE, os.strerror(errno.EMFILE))
+
+    api = connect(serve(OK).url.replace("127.0.0.1", host), fail_open=True).budget("b")
+    with monkeypatch.context() as patch, pytest.raises(leased.Overloaded):
+        patch.setattr("leased._http.socket.socket", fail)
+        api.decide()
+    assert not api.decide().failed_open
+
+
+def test_a_timeout_in_the_local_queue_is_overload(serve, monkeypatch):
+    monkeypatch.setattr("leased._io.MAX_IN_FLIGHT", 0)
+    api = leased.AsyncClient(serve(OK).url, fail_open=True, timeout=0.01).budget("b")
+    with pytest.raises(leased.Overloaded):
+        asyncio.run(api.decide())
+
+
+def test_a_response_that_a_busy_loop_reads_late_counts(serve, monkeypatch):
+    async def busy(_, sock, write, timeout):
+        leased._io.is_ready(sock, write, 60)
+        time.sleep(timeout)
+
+    monkeypatch.setattr(AsyncIO, "ready", busy)
+    api = leased.AsyncClient(serve(denied()).url, fail_open=True, timeout=0.01).budget("b")
+    assert not asyncio.run(api.decide())
+
+
+def test_a_timeout_while_other_calls_get_responses_is_overload(connect, serve):
+    client = connect(serve(None).url, fail_open=True, timeout=0.01)
+    client._transport.outage.responded(time.monotonic() + 3600)  # at any time during the call
+    with pytest.raises(leased.Overloaded):
+        client.budget("b").decide()
+    assert client._transport.outage.error is None
+
+
+def test_a_hung_agent_delays_only_the_first_call(connect, serve):
+    server = serve(None)
+    client = connect(server.url, timeout=0.01)
+    assert client.budget("a", fail_open=True).decide().failed_open
+    client._transport.timeout = 60  # so that the probe outlasts the test
+    client._transport.outage._timed_out_at = float("inf")
+    for name in "abc":
+        assert client.budget(name, fail_open=True).decide().failed_open
+        with pytest.raises(leased.Unavailable):
+            client.budget(name).decide()
+    eventually(lambda: sorted(server.paths()), ["/v1/check", "/v1/peek"])
+    server.responses = [OK]
+    server.connections[-1].sendall(PROBED)
+    eventually(lambda: client.budget("a", fail_open=True).decide().failed_open, False)
+
+
+def test_the_first_call_after_a_recovery_reaches_the_agent(connect, serve):
+    server = serve(BAD_GATEWAY)
+    api = connect(server.url, fail_open=True).budget("b")
+    assert api.decide().failed_open and api.decide().failed_open
+    server.responses = [PROBED, denied()]
+    assert not api.decide()
+    assert server.paths() == ["/v1/check", "/v1/peek", "/v1/peek", "/v1/check"]
+
+
+def test_an_outage_needs_every_endpoint_to_fail(connect, serve):
+    good = serve(OK)
+    api = connect([serve(BAD_GATEWAY).url, good.url], fail_open=True).budget("b")
+    api.decide()
+    assert not api.decide().failed_open and good.paths() == ["/v1/check"]
+
+
+def test_an_agent_without_its_cluster_is_asked_for_every_decision(connect, serve):
+    server = serve(NO_CLUSTER, NO_CLUSTER, NO_CLUSTER, denied(), NO_CLUSTER)
+    client = connect(server.url, fail_open=True)
+    assert client.budget("a").decide().failed_open
+    assert not client.budget("b").decide()
+    assert client.budget("a").decide().failed_open
+    assert server.paths() == ["/v1/check"] * 5  # the last has no retries
+
+
+def test_a_declaration_that_needs_the_cluster_does_not_prevent_a_decision(connect, serve):
+    server = serve(NO_CLUSTER, denied())
+    api = connect(server.url, fail_open=True, retries=0).budget("b", rpm=1)
+    assert not api.decide() and not api.decide()
+    assert server.paths() == ["/v1/declare", "/v1/check", "/v1/check"]
+
+
+@pytest.mark.parametrize("method", ["wait", "reserve", "slot"])
+@pytest.mark.parametrize("stop", [NO_CLUSTER, b""], ids=["shutdown", "crash"])
+def test_a_waiting_call_survives_a_restart(connect, serve, method, stop):
+    server = serve(stop, *[BAD_GATEWAY] * 8, response(remaining=7))
+    api = connect(server.url, fail_open=True, retries=0, outage_after=3600).budget("b")
+    call = getattr(api, method)()
+    decision = call if method == "wait" else call.acquire().decision
+    assert (decision.remaining, decision.failed_open) == (7, False)
+    assert "X-Leased-On-Outage: fail" in server.requests[0][2]
+
+
+def test_a_lost_response_of_a_live_agent_is_no_outage(connect, serve):
+    server = serve(b"", PROBED, b"", PROBED)
+    api = connect(server.url, fail_open=True).budget("b")
+    for call in (api.decide, api.wait):
+        with pytest.raises(leased.Unavailable) as raised:
+            call()
+        assert raised.value.reason == "lost"
+    assert server.paths() == ["/v1/check", "/v1/peek", "/v1/wait", "/v1/peek"]
+
+
+@pytest.mark.parametrize("fault", [None, BAD_GATEWAY, NO_CLUSTER], ids=["hung", "down", "cluster"])
+def test_a_waiting_call_fails_open_once_the_outage_is_established(connect, serve, fault):
+    server = serve(OK, fault)
+    api = connect(server.url, fail_open=True, outage_after=0.02).budget("b")
+    assert not api.decide().failed_open
+    assert api.wait().failed_open
+    with api.reserve() as r:
+        assert r.decision.failed_open
+
+
+def test_a_waiting_call_that_fails_closed_outlasts_an_outage(connect, serve):
+    server = serve(OK, BAD_GATEWAY)
+    api = connect(server.url, outage_after=0.005).budget("b")
+    assert api.decide()
+    started = time.monotonic()
+    with pytest.raises(leased.Unavailable):
+        api.wait(timeout=0.05)
+    assert time.monotonic() - started >= 0.05
+    assert "X-Leased-On-Outage" not in server.requests[1][2]
+    server.responses = [OK]
+    assert api.wait()
+
+
+def test_a_wrong_address_does_not_block_a_waiting_call(connect, serve):
+    with pytest.raises(leased.Unavailable):
+        connect(serve(BAD_GATEWAY).url, outage_after=0.01).budget("b").wait()
+
+
+def test_a_timeout_during_a_restart_does_not_fail_open(connect, serve):
+    server = serve(NO_CLUSTER, BAD_GATEWAY)
+    api = connect(server.url, fail_open=True, outage_after=3600).budget("b")
+    with pytest.raises(leased.Unavailable):
+        api.wait(timeout=0.02)
+
+
+def test_known_blocks_and_denials_hold(connect, serve, monkeypatch):
+    blocked = response(429, code="blocked", metric="requests")
+    server = serve(blocked, blocked, OK, denied(), denied(), BAD_GATEWAY)
+    api = connect(server.url, fail_open=True).budget("b")
+    for key, cost in [("eve", 1), ("pardoned", 1), ("pardoned", 1), ("ann", 1), ("bob", 5)]:
+        api.decide(cost, key=key)
+    codes = [api.decide(key=key).code for key in ("eve", "pardoned", "ann", "bob", "new")]
+    assert codes == ["blocked", None, "denied", None, None]
+    assert 3000 < int(api.decide(5, key="bob").headers["Retry-After"]) <= 3600
+    with pytest.raises(leased.Blocked):
+        api.wait(key="eve", timeout=0.001)
+    with pytest.raises(leased.Denied):
+        api.wait(key="ann", timeout=0.001)
+    monkeypatch.setattr("leased._fallback.monotonic", lambda: time.monotonic() + 3600)
+    assert api.decide(key="ann").failed_open and not api.decide(key="eve")
+
+
+def test_denials_are_bounded_and_do_not_displace_blocks(connect, serve, monkeypatch):
+    monkeypatch.setattr("leased._fallback.MAX_ENTRIES", 2)
+    server = serve(response(429, code="blocked"), denied(), denied(), denied(), BAD_GATEWAY)
+    api = connect(server.url, fail_open=True).budget("b")
+    assert not any(api.decide(key=key) for key in "eabc")
+    assert [api.decide(key=key).allowed for key in "eabc"] == [False, True, False, False]
+
+
+def outcomes(api, n, **account):
+    def outcome():
+        try:
+            d = api.decide(**account)
+        except leased.Unavailable as error:
+            return error.code
+        return "shadowed" if d.shadowed else "failed open" if d.failed_open else d.code
+
+    return [outcome() for _ in range(n)]
+
+
+@pytest.mark.parametrize(
+    ("policy", "declared", "want"),
+    [
+        (None, {}, ["unavailable"] * 3),
+        (OPEN, {"degraded": "open"}, ["failed open"] * 3),
+        (SHADOW, {"mode": "shadow"}, ["shadowed"] * 3),
+        (share(2), {"degraded": {"share": 5}}, ["failed open", "failed open", "unavailable"]),
+    ],
+)
+def test_the_policy_of_the_budget_applies(connect, serve, policy, declared, want):
+    server = serve(response(on_outage=policy), BAD_GATEWAY)
+    client = connect(server.url)
+    assert client.budget("told").decide(key="other")
+    for api in (client.budget("told"), client.budget("b", limits=hourly(requests=10), **declared)):
+        assert outcomes(api, 3, key="ann") == outcomes(api, 3, key="bob") == want
+
+
+def test_the_latest_policy_of_the_agent_replaces_the_declared_one(connect, serve):
+    server = serve(OK, response(on_outage=OPEN), OK, BAD_GATEWAY)
+    api = connect(server.url).budget("b", rpm=1, degraded="open")
+    assert api.decide() and api.decide()
+    assert outcomes(api, 1) == ["unavailable"]
+
+
+def test_a_declared_block_holds_on_a_cold_start(connect, serve):
+    api = connect(serve(BAD_GATEWAY).url, fail_open=True).budget("b", rpm=0)
+    assert outcomes(api, 1) == ["blocked"]
+
+
+def test_only_shadow_mode_admits_during_overload(connect, serve):
+    api = connect(serve(response(on_outage=SHADOW), OVERLOADED).url).budget("b")
+    assert api.decide() and api.decide().shadowed and api.wait().shadowed
+
+
+def test_a_known_denial_holds_during_overload(connect, serve):
+    api = connect(serve(denied(), OVERLOADED).url).budget("b")
+    assert outcomes(api, 2) == ["denied", "denied"]
+
+
+def test_shadow_mode_does_not_wait_for_a_restart(connect, serve):
+    server = serve(response(on_outage=SHADOW), BAD_GATEWAY)
+    api = connect(server.url, outage_after=3600).budget("b")
+    assert api.decide() and api.wait().shadowed
+
+
+def test_a_share_of_slots_is_released(connect, serve):
+    api = connect(serve(response(on_outage=share(1, slots=True)), BAD_GATEWAY).url).budget("b")
+    assert api.decide()
+    for _ in range(2):
+        with api.slot(timeout=0) as slot, pytest.raises(leased.Unavailable):
+            assert slot.decision.failed_open
+            api.slot(timeout=0).acquire()
+
+
+def test_a_waiting_call_waits_for_its_share(connect, serve):
+    server = serve(response(on_outage=share(1, per_ms=20)), BAD_GATEWAY)
+    api = connect(server.url, outage_after=0.005).budget("b")
+    assert api.decide()
+    started = time.monotonic()
+    assert all(api.wait().failed_open for _ in range(3))
+    assert time.monotonic() - started >= 0.04
+
+
+def test_a_full_table_of_shares_fails_closed(connect, serve, monkeypatch):
+    monkeypatch.setattr("leased._fallback.MAX_SHARES", 1)
+    api = connect(serve(response(on_outage=share(1)), BAD_GATEWAY).url).budget("b")
+    assert api.decide()
+    got = [outcomes(api, 1, key=key)[0] for key in "aba"]
+    assert got == ["failed open", "unavailable", "unavailable"]
+
+
+def test_threads_do_not_exceed_a_share(serve):
+    api = leased.Client(serve(response(on_outage=share(20)), BAD_GATEWAY).url, timeout=60).budget(
+        "b"
+    )
+    got = []
+    assert api.decide()
+    threads = [threading.Thread(target=lambda: got.extend(outcomes(api, 10))) for _ in range(4)]
+    for thread in threads:
+        thread.start()
+    for thread in threads:
+        thread.join()
+    assert (got.count("failed open"), got.count("unavailable")) == (20, 20)
+
+
+def test_several_limits_take_their_shares_together(connect, serve):
+    server = serve(response(on_outage=share(1)), response(on_outage=share(2)), BAD_GATEWAY)
+    client = connect(server.url)
+    one, two, closed = (client.budget(name) for name in ("one", "two", "closed"))
+    assert one.decide() and two.decide()
+    checks = [Check(getattr(b, "_inner", b)) for b in (one, two, closed)]
+    with pytest.raises(leased.Unavailable):
+        client.decide_all(checks)
+    assert client.decide_all(checks[:2]).failed_open
+    with pytest.raises(leased.Unavailable):
+        client.decide_all(checks[:2])
+    assert outcomes(two, 2) == ["failed open", "unavailable"]
+
+
+@pytest.mark.filterwarnings("ignore::DeprecationWarning")  # the test is about a fork with threads
+def test_a_forked_child_inherits_neither_a_lock_nor_a_probe(serve):
+    server = serve(BAD_GATEWAY, None, OK)
+    client = leased.Client(server.url, fail_open=True, timeout=60, outage_after=60)
+    api, outage = client.budget("b"), client._transport.outage
+    assert api.decide().failed_open
+    outage._start_probe()
+    eventually(lambda: len(server.requests), 2)
+    holder = threading.Thread(target=outage._lock.held.acquire)
+    holder.start()
+    holder.join()
+    parent, child = socket.socketpair()
+    with parent, child:
+        if (pid := os.fork()) == 0:
+            try:
+                child.send(b"open" if api.decide().failed_open else b"decided")
+            finally:
+                os._exit(0)
+        os.waitpid(pid, 0)
+        outage._lock.held = threading.RLock()
+        assert parent.recv(16, socket.MSG_DONTWAIT) == b"decided"
+
+
+@pytest.mark.parametrize(
+    "options", [{"mode": "dry"}, {"degraded": "share"}, {"degraded": {"share": 0}}]
+)
+def test_invalid_policies(options):
+    with pytest.raises(leased.Invalid, match=next(iter(options))):
+        leased.Client().budget("b", rpm=1, **options)
+    with pytest.raises(leased.Invalid, match="outage_after: is 0"):
+        leased.Client(outage_after=0)
