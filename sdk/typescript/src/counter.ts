@@ -9,6 +9,10 @@ const HEADROOM = 256;
 const MAX_RAISES = 16;
 /** How far above a ceiling a peek looks for the count. */
 const PEEK_FACTOR = 1_024;
+/** The calls of one key that take turns. Further ones overlap, and may get too high a count. */
+const MAX_IN_TURN = 64;
+
+type Charge = (budget: Budget) => Promise<Decision>;
 
 /** The requests of a key in its window. */
 export interface Count {
@@ -24,6 +28,8 @@ export interface Count {
 export class Counter {
   /** The latest count of each key. A key that is missing here costs at most a denial and a peek. */
   readonly #latest = new Table<{ count: number; ceiling: number; endsAt: number }>();
+  /** The calls that take turns, for each key that has any. */
+  readonly #turns = new Map<string, { last: Promise<unknown>; calls: number }>();
   #warned = false;
 
   constructor(
@@ -32,11 +38,13 @@ export class Counter {
   ) {}
 
   /** Counts a request by calling `charge`, which must charge nothing if it is denied. */
-  async increment(key: string, charge: (budget: Budget) => Promise<Decision>): Promise<Count> {
+  async increment(key: string, charge: Charge): Promise<Count> {
     let ceiling = this.#recall(key)?.ceiling ?? HEADROOM;
     for (let raises = 0, contradictions = 0; raises < MAX_RAISES; raises++) {
       const decision = await charge(this.withAmount(ceiling));
-      if (decision.allowed) return this.#remember(key, ceiling, decision);
+      const { allowed, failedOpen, shadowed, remaining } = decision;
+      if (allowed && !failedOpen && !shadowed && remaining === undefined) return this.get(key);
+      if (allowed) return this.#remember(key, ceiling, decision);
       const resetMs = decision.retryAfterMs ?? decision.resetMs ?? this.perMs;
       if (decision.code !== "denied" || (decision.limit ?? ceiling) !== ceiling) {
         // An operator has blocked the key, or overridden its limit.
@@ -51,6 +59,24 @@ export class Counter {
       }
     }
     throw new OverloadedError(`a key's count passed ${MAX_RAISES} ceilings during one request`);
+  }
+
+  /**
+   * Is `increment` for a durable reservation. The agent reads the count after it has reserved, so
+   * concurrent calls would count each other, and all of a burst could be denied.
+   */
+  async incrementInTurn(key: string, charge: Charge): Promise<Count> {
+    const turns = this.#turns.get(key) ?? { last: Promise.resolve(), calls: 0 };
+    if (turns.calls >= MAX_IN_TURN) return this.increment(key, charge);
+    const result = turns.last.then(() => this.increment(key, charge));
+    turns.last = result.catch(() => undefined);
+    turns.calls++;
+    this.#turns.set(key, turns);
+    try {
+      return await result;
+    } finally {
+      if (--turns.calls === 0) this.#turns.delete(key);
+    }
   }
 
   /** Notes a refund, which the caller makes. */

@@ -104,8 +104,10 @@ export class LeasedStore {
         : budget.decide(undefined, { key: escaped });
     try {
       if (!(backend instanceof Counter)) return this.#hits(await charge(backend));
-      const { count, resetMs } = await backend.increment(escaped, charge);
-      return { totalHits: count, resetTime: timeAfter(resetMs) };
+      const { count, resetMs } = await (request
+        ? backend.incrementInTurn(escaped, charge)
+        : backend.increment(escaped, charge));
+      return { totalHits: Math.max(1, count), resetTime: timeAfter(resetMs) };
     } catch (error) {
       // With passOnStoreError, the middleware would admit the request after any error.
       if (!(error instanceof OverloadedError) || !passOnStoreError) throw error;

@@ -166,6 +166,15 @@ test("a limit function keeps the count when its value changes", async (t) => {
   await hits(0);
 });
 
+test("with a limit function, each request of a burst gets its own count", async (t) => {
+  for (const skipFailedRequests of [false, true]) {
+    const store = newStore(t);
+    store.init({ windowMs: HOUR_MS, limit: () => 3, skipFailedRequests });
+    const hits = await Promise.all(Array.from({ length: 6 }, () => store.increment("ann")));
+    assert.deepEqual(hits.map(({ totalHits }) => totalHits).sort(), [1, 2, 3, 4, 5, 6]);
+  }
+});
+
 /** Starts an agent that counts requests, either for all amounts together or for each. */
 function countingAgent(t, counts, counterOf) {
   return fakeAgent(t, ({ path, body: { limit: { amount } = {} } }, response) => {
