@@ -137,7 +137,7 @@ func TestChangedKeepsLeasesOfLimitsThatStay(t *testing.T) {
 	r.h.SetBacklog(Cost{30, 0})
 	r.h.AdmitWaiting(r.now, Cost{30, 0})
 	r.asks()
-	b := perMinute(100, 50)[1]
+	b := perMinute(100, 150)[1]
 	c := perMinute(1, 1, 70)[2]
 	r.took("")
 	r.answers(0, Answer{Outcome: Changed, Revision: 4, Limits: []budget.Limit{b, c}})

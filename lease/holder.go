@@ -447,6 +447,7 @@ func (h *Holder) setLimits(limits []budget.Limit, levels budget.Levels) {
 		for j := range old {
 			if old[j].same(l) {
 				l.inherit(&old[j])
+				l.resize(&old[j], &h.rec)
 				l.capDebt(&h.rec)
 				break
 			}

@@ -146,8 +146,7 @@ func sameExceptSpan(l, m budget.Limit) bool {
 }
 
 // inherit takes over the leases and the demand of the same limit with another amount, and leaves
-// old without leases. A lowered amount binds new grants, not leases. A sizer was made for one
-// bound, and is kept if that stays.
+// old without leases. A sizer was made for one bound, and is kept if that stays.
 func (l *limitState) inherit(old *limitState) {
 	l.leases, old.leases = old.leases, nil
 	l.live, old.live = old.live, 0
@@ -156,8 +155,8 @@ func (l *limitState) inherit(old *limitState) {
 	l.pledged, old.pledged = old.pledged, nil
 	l.unsent, l.prefetch = old.unsent, old.prefetch
 	l.settling, old.settling = old.settling, settling{}
-	if l.limit.Bound() == old.limit.Bound() {
-		l.sizer, l.balance = old.sizer, old.balance
+	if l.balance = old.balance; l.limit.Bound() == old.limit.Bound() {
+		l.sizer = old.sizer
 	}
 }
 

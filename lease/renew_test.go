@@ -147,12 +147,12 @@ func TestRenewalsGoTogether(t *testing.T) {
 	}
 }
 
-// A limit that was lowered caps what a renewal asks for, or nothing would be granted at all.
-func TestRenewalUnderALoweredLimit(t *testing.T) {
+// A lower ceiling caps what a renewal asks for, or nothing would be granted at all.
+func TestRenewalUnderALoweredCeiling(t *testing.T) {
 	r := newRig(t, perMinute(100)...)
 	r.holds(time.Minute, 100)
 	r.admits(Admitted, 1)
-	r.h.setLimits(perMinute(50), nil)
+	r.h.states[0].ceiling = 50 // as after a response with TooLarge
 	r.tick(54 * time.Second)
 	r.admits(Admitted, 1)
 	r.h.states[0].demand.gap = time.Second // callers will come in the lease's margin

@@ -64,6 +64,8 @@ func (n *Node) Start() {
 	leasedv1.RegisterDecisionsServer(proxy, leasedv1.UnimplementedDecisionsServer{})
 	leasedv1.RegisterBudgetsServer(proxy, leasedv1.UnimplementedBudgetsServer{})
 	leasedv1.RegisterClusterServer(proxy, leasedv1.UnimplementedClusterServer{})
+	leasedv1.RegisterCreditsServer(proxy, leasedv1.UnimplementedCreditsServer{})
+	leasedv1.RegisterKeysServer(proxy, leasedv1.UnimplementedKeysServer{})
 	listener := bufconn.Listen(1 << 16)
 	n.mu.Lock()
 	n.proxy, n.listener = proxy, listener

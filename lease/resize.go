@@ -1,0 +1,22 @@
+package lease
+
+import "github.com/leased-io/leased/core/budget"
+
+// resize follows a change of the limit's bound, after inherit. old is the limit before.
+//
+// The balance keeps the usage so far. Credits that were leased under a higher bound are given back,
+// since the account may have used up the new one. Slots stay until they are released.
+func (l *limitState) resize(old *limitState, rec *recorder) {
+	growth := l.bound() - old.bound()
+	if l.limit.Refills() {
+		growth = min(growth, 0) // a larger bucket fills only with time
+	}
+	if growth < 0 && !l.concurrent {
+		for i := range l.leases {
+			l.returnLate(&l.leases[i], rec)
+		}
+		l.endSpent(rec)
+		l.refunded = min(l.refunded, l.live)
+	}
+	l.balance.left = min(max(0, l.balance.left+growth), budget.MaxAmount)
+}
