@@ -155,7 +155,7 @@ func (l *limitState) inherit(old *limitState) {
 	l.pledged, old.pledged = old.pledged, nil
 	l.unsent, l.prefetch = old.unsent, old.prefetch
 	l.settling, old.settling = old.settling, settling{}
-	if l.balance = old.balance; l.limit.Bound() == old.limit.Bound() {
+	if l.limit.Bound() == old.limit.Bound() {
 		l.sizer = old.sizer
 	}
 }

@@ -7,6 +7,7 @@ import "github.com/leased-io/leased/core/budget"
 // The balance keeps the usage so far. Credits that were leased under a higher bound are given back,
 // since the account may have used up the new one. Slots stay until they are released.
 func (l *limitState) resize(old *limitState, rec *recorder) {
+	l.balance = old.balance
 	growth := l.bound() - old.bound()
 	if l.limit.Refills() {
 		growth = min(growth, 0) // a larger bucket fills only with time
