@@ -16,6 +16,7 @@ import (
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/client/llm"
 	"github.com/leased-io/leased/client/llm/dialect"
+	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/internal/wildcard"
 )
 
@@ -44,6 +45,9 @@ type Config struct {
 	// Limits apply to a request together with its deployment's budget, all or nothing. They require
 	// Client, as a deployment's budget does.
 	Limits []Limit
+	// Budgets are definitions of the budgets in use, with which Open and Reload succeed during an
+	// outage. Give them to client.Client.Assume too. It may be nil.
+	Budgets []budget.Budget
 	// VirtualKeys requires a virtual key of the cluster in each request. It requires Client.
 	VirtualKeys bool
 	// Overshoot controls how much is reserved for output, and Prices are needed by budgets with the

@@ -101,7 +101,7 @@ func (g *Gateway) attachedLimit(c Config) *limit {
 // openLimit reads the labels of a limit's budget, and checks that requests can be charged to it.
 func (g *Gateway) openLimit(ctx context.Context, rt *routing, l *limit) error {
 	if !l.attached {
-		labels, err := g.readLabels(ctx, l.Budget)
+		labels, err := g.initialLabels(ctx, rt.Budgets, l.Budget)
 		if err != nil {
 			return err
 		}
@@ -141,27 +141,59 @@ func (c Config) CheckLabels(name string, template budget.Template) error {
 	return nil
 }
 
+// initialLabels is readLabels, but takes a budget from its definition during an outage.
+func (g *Gateway) initialLabels(
+	ctx context.Context, defined []budget.Budget, name string,
+) (*budgetLabels, error) {
+	var levels []budget.Budget
+	for next := name; len(levels) < budget.MaxLevels; next = levels[len(levels)-1].Parent {
+		i := slices.IndexFunc(defined, func(b budget.Budget) bool { return b.Name == next })
+		if i < 0 {
+			break
+		}
+		levels = append(levels, defined[i])
+	}
+	if len(levels) == 0 {
+		return g.readLabels(ctx, name)
+	}
+	ctx, cancel := g.client.UntilOutage(ctx)
+	defer cancel()
+	labels, err := g.readLabels(ctx, name)
+	if errors.Is(err, client.ErrUnavailable) && g.client.Outage() > 0 {
+		return newBudgetLabels(levels), nil
+	}
+	return labels, err
+}
+
 func (g *Gateway) readLabels(ctx context.Context, name string) (*budgetLabels, error) {
 	ctx, cancel := context.WithTimeout(ctx, readTimeout)
 	defer cancel()
-	labels := &budgetLabels{readAt: time.Now()}
 	b, err := g.client.Admin().GetBudget(ctx, name, "")
 	if err != nil {
 		return nil, err
 	}
-	levels, err := hierarchy.Read(ctx, g.client.Admin(), b, nil)
+	statuses, err := hierarchy.Read(ctx, g.client.Admin(), b, nil)
 	if err != nil {
 		return nil, err
 	}
-	labels.template = b.Budget.KeyTemplate()
-	labels.required = labels.template.Labels()
-	for _, level := range levels {
-		if s := level.Budget.Sharing; s != nil && !slices.Contains(labels.required, s.By) {
-			labels.optional = append(labels.optional, s.By)
-		}
-		labels.hierarchy = append(labels.hierarchy, level.Budget.Name)
+	levels := make([]budget.Budget, len(statuses))
+	for i, status := range statuses {
+		levels[i] = status.Budget
 	}
-	return labels, nil
+	return newBudgetLabels(levels), nil
+}
+
+// newBudgetLabels returns the labels of a budget, which its ancestors follow.
+func newBudgetLabels(levels []budget.Budget) *budgetLabels {
+	labels := &budgetLabels{template: levels[0].KeyTemplate(), readAt: time.Now()}
+	labels.required = labels.template.Labels()
+	for _, b := range levels {
+		if b.Sharing != nil && !slices.Contains(labels.required, b.Sharing.By) {
+			labels.optional = append(labels.optional, b.Sharing.By)
+		}
+		labels.hierarchy = append(labels.hierarchy, b.Name)
+	}
+	return labels
 }
 
 // labelsOf returns the labels of a limit. It refreshes them in the background, because a budget's

@@ -61,14 +61,13 @@ func rejectionOf(err error, by *account, maxWait time.Duration) *rejection {
 		if denied.Blocked {
 			r.reason, r.Final = RejectedBlocked, true
 		}
+	case errors.Is(err, client.ErrOverloaded), errors.Is(err, client.ErrTooManyKeys),
+		errors.Is(err, client.ErrNoRoom):
+		r.reason, r.Reason, r.Final = RejectedOverloaded, dialect.Unavailable, false
+		r.Message = detailOf(err, by)
 	case errors.Is(err, client.ErrUnavailable):
 		r.reason, r.Reason, r.Final = RejectedUnavailable, dialect.Unavailable, false
 		r.Message = detailOf(err, by)
-	case errors.Is(err, client.ErrTooManyKeys):
-		r.reason, r.Reason, r.Final = RejectedOverloaded, dialect.Unavailable, false
-		r.Message = detailOf(err, by)
-	case errors.Is(err, client.ErrOverloaded):
-		r.reason, r.Final, r.Message = RejectedOverloaded, true, detailOf(err, by)
 	case errors.Is(err, client.ErrDenied): // by a Limiter of another package
 		r.Message = detailOf(err, by)
 	case errors.Is(err, client.ErrPending), errors.Is(err, context.DeadlineExceeded):

@@ -16,7 +16,7 @@ const (
 	// deadline. Other processes return their unused credits meanwhile.
 	exhaustedChecks = 2
 	// outageChecks is how many consecutive checks must find the cluster unavailable. It is enough for
-	// a leader election.
+	// a leader election. The gateway's accounts end their wait earlier, by themselves.
 	outageChecks = 6
 	// minFutileWait is the shortest retry time for which a request is rejected before its deadline.
 	// With a shorter one, refunds of requests in flight are likely to admit it earlier.

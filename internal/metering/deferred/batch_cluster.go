@@ -43,6 +43,9 @@ func (q *clusterQueue) reserve(
 	if r.size = size; file == "" {
 		r.provisional = client.NewReservationID()
 	}
+	if q.account.Unavailable { // the job waits for an election, but not for the end of an outage
+		maxWait = min(maxWait, client.DefaultMaxInterruption)
+	}
 	attempt := func(reserve reserveFunc) error {
 		ctx, cancel := context.WithTimeout(ctx, maxWait)
 		defer cancel()
@@ -73,13 +76,16 @@ func (q *clusterQueue) reserve(
 type reserveFunc func(context.Context, client.ReservationID, string, client.Cost,
 	...client.LimiterOption) (*client.HeldReservation, error)
 
-// failsOpen reports whether the budget admits a job despite an error: a denial in shadow mode, or
-// an outage with the degraded policy "open".
+// failsOpen reports whether the budget admits a job despite an error: a denial, overload or an
+// outage in shadow mode, or an outage with the degraded policy "open".
 func (q *clusterQueue) failsOpen(err error) bool {
 	rules := q.account.Rules
 	outcome, _ := admission.Classify(err)
-	return outcome == admission.Denied && rules.Mode == budget.ModeShadow ||
-		errors.Is(err, client.ErrUnavailable) && rules.Degraded == budget.DegradedOpen
+	down := outcome == admission.Unavailable && errors.Is(err, client.ErrUnavailable)
+	if rules.Mode == budget.ModeShadow {
+		return down || outcome == admission.Denied || outcome == admission.Overloaded
+	}
+	return down && rules.Degraded == budget.DegradedOpen
 }
 
 // clusterReservation is a job's reservation in a clusterQueue.

@@ -39,6 +39,8 @@ type gatewayFlags struct {
 
 	file    *gatewayFile     // the configuration at the start; nil without --config
 	gateway *gateway.Gateway // set by newServer
+	// deferred is the configuration in use if its budgets are not in the cluster yet, or nil.
+	deferred *gatewayFile
 }
 
 // NewGateway returns the "gateway" command. endpoints is the default of --endpoints.
@@ -231,7 +233,13 @@ func (f *gatewayFlags) run(ctx context.Context, cfg daemon.Config, out io.Writer
 	reloadCtx, stop := context.WithCancel(ctx)
 	defer stop()
 	reloads.Go(func() {
-		reloader.Run(reloadCtx.Done(), 0, func(bool) { f.reloadAndReport(reloadCtx, out) })
+		reloader.Run(reloadCtx.Done(), rewriteInterval, func(signaled bool) {
+			if signaled {
+				f.reloadAndReport(reloadCtx, out)
+			} else {
+				f.writeDeferred(reloadCtx)
+			}
+		})
 	})
 	return d.Wait(ctx)
 }

@@ -20,7 +20,7 @@ const activateTimeout = 30 * time.Second
 func (f *gatewayFlags) openFromFile(ctx context.Context) (*gateway.Gateway, error) {
 	ctx, cancel := context.WithTimeout(ctx, activateTimeout)
 	defer cancel()
-	cfg, err := f.prepareFile(ctx, f.file)
+	cfg, err := f.activateFile(ctx, f.file)
 	if err != nil {
 		return nil, err
 	}
@@ -49,9 +49,14 @@ func (f *gatewayFlags) reload(ctx context.Context) error {
 		return errors.New("a change of listen, tls, metrics_listen, access_log or authentication " +
 			"requires a restart")
 	}
+	return f.applyFile(ctx, next)
+}
+
+// applyFile makes the running gateway use a version of the configuration file.
+func (f *gatewayFlags) applyFile(ctx context.Context, file *gatewayFile) error {
 	ctx, cancel := context.WithTimeout(ctx, activateTimeout)
 	defer cancel()
-	cfg, err := f.prepareFile(ctx, next)
+	cfg, err := f.activateFile(ctx, file)
 	if err != nil {
 		return err
 	}
