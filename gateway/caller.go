@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/leased-io/leased/client/llm/dialect"
-	"github.com/leased-io/leased/internal/admission"
+	"github.com/leased-io/leased/internal/accountkey"
 	"github.com/leased-io/leased/internal/virtualkey"
 )
 
@@ -98,7 +98,7 @@ func (c *caller) label(name, deployment, family string) string {
 	source, configured := c.routing.Each.sourceOf(name)
 	switch {
 	case source.kind == fromModel, !configured && name == labelModel:
-		return admission.EscapeKey(cmp.Or(family, unknownValue))
+		return accountkey.Escape(cmp.Or(family, unknownValue))
 	case !configured && name == labelDeployment:
 		return deployment
 	case c.key != nil && (name == labelKey || source.kind == fromKey):
@@ -106,7 +106,7 @@ func (c *caller) label(name, deployment, family string) string {
 	case c.key != nil && c.key.Labels[name] != "":
 		return c.key.Labels[name]
 	case !configured && name == labelKey:
-		return hashKey(c.token)
+		return accountkey.APIKey(c.token)
 	}
 	return c.labels[name]
 }

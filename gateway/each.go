@@ -2,8 +2,6 @@ package gateway
 
 import (
 	"cmp"
-	"crypto/sha256"
-	"encoding/hex"
 	"fmt"
 	"net/http"
 	"strings"
@@ -11,6 +9,7 @@ import (
 
 	"github.com/leased-io/leased/client/llm/dialect"
 	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/internal/accountkey"
 )
 
 // Each selects the request attributes that identify an account in a keyed budget. The zero Each
@@ -165,20 +164,12 @@ func (s labelSource) valueOf(r *http.Request) string {
 	switch s.kind {
 	case fromKey:
 		u := *r.URL
-		return hashKey(dialect.TakeKey(r.Header.Clone(), &u))
+		return accountkey.APIKey(dialect.TakeKey(r.Header.Clone(), &u))
 	case fromHeader:
-		if value := r.Header.Get(s.header); budget.ValidateKey(true, value) == nil {
+		value := accountkey.PlainHeader(s.header, r.Header.Get(s.header))
+		if budget.ValidateKey(true, value) == nil {
 			return value
 		}
 	}
 	return ""
-}
-
-// hashKey returns an account name that does not reveal an API key, or "" if there is no key.
-func hashKey(key string) string {
-	if key == "" {
-		return ""
-	}
-	sum := sha256.Sum256([]byte(key))
-	return "key-" + hex.EncodeToString(sum[:12])
 }

@@ -13,6 +13,27 @@ import (
 	"github.com/leased-io/leased/test/provider"
 )
 
+// Each further space after the scheme gave a caller a new account.
+func TestOneTokenHasOneAccount(t *testing.T) {
+	for _, source := range []string{"key", "header:Authorization"} {
+		synctest.Test(t, func(t *testing.T) {
+			w := newPipedWorld(t, provider.Config{}, keyed, func(b *budget.Budget) {
+				b.Limits = []budget.Limit{{Metric: "requests", Amount: 1, Per: time.Hour}}
+			})
+			d := w.door(each(source), maxWait(0))
+			for _, call := range []struct {
+				value string
+				want  int
+			}{{"Bearer a", 200}, {"bearer a", 429}, {"Bearer   a", 429}, {"Bearer A", 200}} {
+				resp, text := d.call(chat, `{"model":"o3"}`, "Authorization: "+call.value)
+				if resp.StatusCode != call.want {
+					t.Errorf("%s, %+v: got %s %s", source, call, resp.Status, text)
+				}
+			}
+		})
+	}
+}
+
 func TestEachFillsATemplate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newPipedWorld(t, provider.Config{}, keyed, func(b *budget.Budget) {

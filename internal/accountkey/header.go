@@ -27,6 +27,15 @@ func Header(name, value string) string {
 	return Escape(value)
 }
 
+// PlainHeader returns the value of a header in its usual spelling, for a front end that uses the
+// value itself as a key.
+func PlainHeader(name, value string) string {
+	if textproto.CanonicalMIMEHeaderKey(name) == "Authorization" {
+		return normalizeCredentials(trimSpace(value))
+	}
+	return trimSpace(value)
+}
+
 // Bearer returns the key for a bearer token, which is that of its Authorization header.
 func Bearer(token string) string { return Secret("Bearer " + trimSpace(token)) }
 
