@@ -51,12 +51,8 @@ export class Budget {
   /** Charges a cost if it is within the limits. A denial is a result: check `allowed`. */
   async decide(cost?: Cost, options: AccountOptions = {}): Promise<Decision> {
     checkOptions(options, ACCOUNT_OPTIONS);
-    const call = {
-      path: "/v1/check",
-      body: { cost: this.#session.cost(cost) },
-      retry: "never",
-    } as const;
-    return (await this.#session.admit(call, options)).decision;
+    const call = { path: "/v1/check", body: {}, retry: "never" } as const;
+    return (await this.#admit(call, { cost }, options)).decision;
   }
 
   /** Queues until a cost is within the limits, and charges it. It rejects with `DeniedError`. */
@@ -64,8 +60,8 @@ export class Budget {
     checkOptions(options, WAIT_OPTIONS);
     const waitMs = waitTime(options);
     const path = waitMs > 0 ? "/v1/wait" : "/v1/check";
-    const call: Call = { path, body: { cost: this.#session.cost(cost) }, retry: "never", waitMs };
-    return requireAllowed(await this.#session.admit(call, options)).decision;
+    const call: Call = { path, body: {}, retry: "never", waitMs };
+    return requireAllowed(await this.#admit(call, { cost }, options)).decision;
   }
 
   /** Queues for an estimated cost, and charges it. The caller must settle, cancel or dispose it. */
@@ -84,11 +80,10 @@ export class Budget {
   ): Promise<Reservation | T> {
     const [options, work] = typeof second === "function" ? [{}, second] : [second, third];
     checkOptions(options, [...WAIT_OPTIONS, "durable", "ttlMs"]);
-    const sent = this.#session.cost(given);
     const id = randomUUID();
     const ttl_ms =
       options.ttlMs === undefined ? undefined : checkInteger("ttlMs", options.ttlMs, 1);
-    const body = { cost: sent, id, ttl_ms };
+    const body = { id, ttl_ms };
     const placement: Omit<Call, "path"> = options.durable
       ? { body, retry: "any-agent", refundId: id }
       : {
@@ -97,8 +92,8 @@ export class Budget {
           refundId: `local:${id}`,
         };
     const call = { ...placement, path: "/v1/reserve", waitMs: waitTime(options) };
-    const grant = requireAllowed(await this.#session.admit(call, options));
-    const reservation = new Reservation(grant, given, sent);
+    const grant = requireAllowed(await this.#admit(call, { cost: given }, options));
+    const reservation = new Reservation(grant, given);
     if (options.signal?.aborted) {
       reservation.cancel().catch(() => undefined); // it then counts as used
       options.signal.throwIfAborted();
@@ -117,9 +112,10 @@ export class Budget {
   ): Promise<Slot | T> {
     const [options, work] = typeof first === "function" ? [{}, first] : [first, second];
     checkOptions(options, [...WAIT_OPTIONS, "cost"]);
-    const body = { cost: this.#session.cost(options.cost, true), hold: true };
+    const body = { hold: true };
     const call: Call = { path: "/v1/acquire", body, retry: "never", waitMs: waitTime(options) };
-    const slot = new Slot(requireAllowed(await this.#session.admit(call, options)));
+    const grant = await this.#admit(call, { cost: options.cost, slot: true }, options);
+    const slot = new Slot(requireAllowed(grant));
     if (options.signal?.aborted) {
       void slot.release();
       options.signal.throwIfAborted();
@@ -129,7 +125,9 @@ export class Budget {
 
   /** Returns what `decide` would, and charges nothing. It never fails open. */
   async peek(cost?: Cost, options: AccountOptions = {}): Promise<Decision> {
-    return decisionOf(await this.#query("/v1/peek", { cost: this.#session.cost(cost) }, options));
+    checkOptions(options, ACCOUNT_OPTIONS);
+    const peek = (sent?: Cost): Promise<Result> => this.#query("/v1/peek", { cost: sent }, options);
+    return decisionOf(await this.#session.withCost({ cost }, options, peek));
   }
 
   /** Returns an account's remaining credits and queue depth. */
@@ -152,6 +150,16 @@ export class Budget {
     checkOptions(changes, LIMIT_FIELDS);
     checkOptions(options, ["signal"]);
     await this.#session.update(expandLimits(changes), options.signal);
+  }
+
+  #admit(
+    call: Call,
+    given: { cost: Cost | undefined; slot?: boolean },
+    options: AccountOptions,
+  ): Promise<Grant> {
+    return this.#session.withCost(given, options, (cost) =>
+      this.#session.admit({ ...call, body: { cost, ...call.body } }, options),
+    );
   }
 
   #query(path: string, body: Call["body"], options: AccountOptions): Promise<Result> {

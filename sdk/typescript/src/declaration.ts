@@ -1,4 +1,5 @@
 import { type Cost, type Metrics, TOKEN_METRICS, withTotal } from "./cost.js";
+import type { LimitStatus } from "./decision.js";
 import { checkInteger, checkOptions, invalid } from "./errors.js";
 import type { DeclaredPolicy } from "./fallback.js";
 
@@ -161,6 +162,11 @@ export class Declaration {
     this.#defaults = Object.fromEntries(names.map((n) => [n, implied.includes(n) ? 1 : 0]));
   }
 
+  /** The names that a cost may have. */
+  get costNames(): string[] {
+    return Object.keys(this.#defaults);
+  }
+
   /** Returns a copy in which each change replaces the limit of its metric and period. */
   merge(changes: readonly WireLimit[]): Declaration {
     const identity = (l: WireLimit): string => `${l.metric}/${l.kind === "slots" ? "" : l.per}`;
@@ -172,6 +178,22 @@ export class Declaration {
       else limits.push(change);
     }
     return new Declaration(this.name, this.definition, limits);
+  }
+
+  /** Returns a declaration for computing the costs of a budget that has other limits. */
+  withStored(stored: readonly LimitStatus[]): Declaration {
+    const limits = stored.map((l) => ({ ...l, amount: l.limit, per: `${l.perMs}ms` }));
+    return new Declaration(this.name, { weights: this.definition.weights }, limits);
+  }
+
+  /** Drops the metrics from a cost that this declaration has, and the stored budget lacks. */
+  restrict(cost: Cost | undefined, stored: Declaration, slot: boolean): Cost | undefined {
+    const named = typeof cost === "number" ? this.named(cost, slot) : (cost ?? {});
+    const lacks = (name: string): boolean => name in this.#defaults && !(name in stored.#defaults);
+    // Token counts stay, because `complete` derives the stored metrics from them.
+    const kept = ([name]: [string, number]): boolean =>
+      TOKEN_METRICS.includes(name) || !lacks(name);
+    return Object.fromEntries(Object.entries(named).filter(kept));
   }
 
   /** Names the metric that a plain number refers to. */

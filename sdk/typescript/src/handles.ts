@@ -10,6 +10,8 @@ import type { Session } from "./session.js";
 export interface Grant extends Outcome {
   session: Session;
   emit: Emit;
+  /** The cost as it was sent. */
+  cost: Cost | undefined;
 }
 
 /** What slots and reservations have in common. */
@@ -95,11 +97,11 @@ export class Reservation extends Handle {
   readonly #sent: Cost | undefined;
 
   /** @internal */
-  constructor(grant: Grant, given: Cost | undefined, sent: Cost | undefined) {
+  constructor(grant: Grant, given: Cost | undefined) {
     super(grant);
     this.#grant = grant;
     this.#given = given;
-    this.#sent = sent;
+    this.#sent = grant.cost;
   }
 
   /**
@@ -134,10 +136,14 @@ export class Reservation extends Handle {
     const reserved = typeof sent === "object" ? Object.keys(sent) : [this.decision.metric ?? ""];
     const fromResponse = isResponse(actual, reserved);
     let used = fromResponse ? usageOf(actual) : checkCost("used", actual);
-    if (typeof used === "number") return declaration?.named(used) ?? used;
+    if (typeof used === "number") {
+      if (!declaration) return used;
+      used = declaration.named(used);
+    }
     // These counts are dropped unless they were reserved. The agent validates the others.
     const optional = [
       ...(declaration || reserved.includes("tokens") ? TOKEN_METRICS : []),
+      ...(declaration?.costNames ?? []),
       ...(fromResponse ? Object.keys(used) : []),
     ];
     if (reserved.includes("tokens")) {

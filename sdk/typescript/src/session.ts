@@ -1,7 +1,7 @@
 import { abortable } from "./abort.js";
 import { admit, type Part } from "./admission.js";
 import { checkCost, type Cost } from "./cost.js";
-import { errorOf } from "./decision.js";
+import { errorOf, statusOf } from "./decision.js";
 import {
   Declaration,
   type Definition,
@@ -48,6 +48,8 @@ export interface Context {
 
 /** The declarations that a client remembers. It repeats one that it has forgotten. */
 const MAX_DECLARATIONS = 1_024;
+/** How long costs follow a stored definition, which a deployment may replace with this one. */
+const STORED_TTL_MS = 5_000;
 const MAX_OUTPUT_WEIGHT = 1_000;
 
 /** What the calls of one budget share: its declaration, failing open, and events. @internal */
@@ -63,6 +65,8 @@ export class Session {
   readonly #id: string;
   /** Whether the cluster was down at the latest declaration, so that calls do not wait for it. */
   #declaresInBackground = false;
+  /** The stored definition, if that has rejected a cost of the declared one. */
+  #stored: { declaration: Declaration; expiresAt: number } | undefined;
   /** The latest update. Updates run in sequence, since each sends the whole definition. */
   #updated: Promise<unknown> = Promise.resolve();
 
@@ -98,7 +102,42 @@ export class Session {
   /** Validates a cost, and returns the one to send. */
   cost(cost: Cost | undefined, slot = false): Cost | undefined {
     const checked = cost === undefined ? undefined : checkCost("cost", cost);
-    return this.declaration?.complete(checked, this.outputWeight, slot) ?? checked;
+    const { declaration, outputWeight } = this;
+    if (!declaration) return checked;
+    if (!this.#stored || this.#stored.expiresAt <= performance.now()) {
+      return declaration.complete(checked, outputWeight, slot);
+    }
+    const stored = this.#stored.declaration;
+    return stored.complete(declaration.restrict(checked, stored, slot), outputWeight, slot);
+  }
+
+  /**
+   * Makes a request for a cost. If another release of the program has declared other metrics, the
+   * request is repeated with a cost for those. An invalid request has charged nothing.
+   */
+  async withCost<T>(
+    given: { cost: Cost | undefined; slot?: boolean },
+    { key, labels, signal }: AccountOptions,
+    request: (cost: Cost | undefined) => Promise<T>,
+  ): Promise<T> {
+    const cost = this.cost(given.cost, given.slot);
+    try {
+      return await request(cost);
+    } catch (error) {
+      const { declaration } = this;
+      const misfit = error instanceof InvalidError && error.message.includes("invalid cost");
+      if (!declaration || !misfit) throw error;
+      const call = { path: "/v1/status", body: {}, retry: "any-agent" } as const;
+      const status = await this.send(call, { key, labels, signal }).catch(() => undefined);
+      signal?.throwIfAborted();
+      const { limits } = statusOf(status?.body ?? {});
+      if (limits.length === 0) throw error;
+      const expiresAt = performance.now() + STORED_TTL_MS;
+      this.#stored = { declaration: declaration.withStored(limits), expiresAt };
+      const fitted = this.cost(given.cost, given.slot);
+      if (JSON.stringify(fitted) === JSON.stringify(cost)) throw error;
+      return request(fitted);
+    }
   }
 
   /** Returns the charge of a cost that `cost` has returned. */
@@ -125,7 +164,7 @@ export class Session {
       queue: call.waitMs ? part.accountId : undefined,
       signal: options.signal,
     });
-    return { session: this, emit: part.emit, ...outcome };
+    return { session: this, emit: part.emit, cost: part.cost, ...outcome };
   }
 
   /** Returns a response with status 200 or 429, and never fails open. */
@@ -177,6 +216,7 @@ export class Session {
       await this.#declare(declaration, true, signal);
       void this.#remember(declaration, Promise.resolve());
       this.declaration = declaration;
+      this.#stored = undefined;
     });
     this.#updated = updated.catch(() => undefined);
     return abortable(updated, signal);

@@ -189,3 +189,22 @@ test("a failing event listener leaks nothing", async (t) => {
   assert.deepEqual(events, ["wait", "allowed", "settled", "wait", "allowed", "cancelled"]);
   await eventually(() => warn.mock.callCount(), 6);
 });
+
+test("a release whose declaration is not the stored one gets decisions", async (t) => {
+  t.mock.method(process, "emitWarning", () => undefined);
+  const usage = { input_tokens: 90, output_tokens: 50 };
+  const split = [hourly(1000, "input_tokens"), hourly(1000, "output_tokens")];
+  const tokens = [hourly(1000, "tokens")];
+  for (const [stored, declared, expected] of [
+    [{ limits: [hourly(10)] }, { limits: [hourly(10), ...tokens] }, { requests: 9 }],
+    [{ limits: tokens }, { limits: tokens, concurrency: 8 }, { tokens: 860 }],
+    [{ limits: split }, { limits: tokens }, { input_tokens: 910, output_tokens: 950 }],
+  ]) {
+    const name = uniqueName();
+    const first = connect(t, agent.url).budget(name, stored);
+    await first.status();
+    const second = connect(t, agent.url).budget(name, declared);
+    assert.equal(await second.reserve(usage, (r) => r.settle({ usage })), true);
+    await eventually(() => remaining(first), expected);
+  }
+});
