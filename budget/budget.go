@@ -53,6 +53,7 @@ type (
 	KeyOverride = budget.KeyOverride
 	KeyFields   = budget.KeyFields
 	History     = budget.History
+	Owner       = budget.Owner
 )
 
 // The kinds of limits: fixed window, sliding window, token bucket, and concurrency limit.

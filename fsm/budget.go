@@ -93,11 +93,13 @@ func (s *State) mergeDefinition(old *policy, b budget.Budget) (budget.Budget, er
 	if old == nil {
 		return b, nil
 	}
-	b = b.Adopt(old.definition())
+	stored, put := old.definition(), b.Owner
+	b = b.Adopt(stored)
 	if !s.version.has(featureBucketRepairs) {
 		return b, nil
 	}
 	b = b.FitBlocked()
+	b.Owner = ownerAfter(stored, b, put)
 	if err := b.Validate(); err != nil {
 		return b, fmt.Errorf("a limit with an amount of 0 keeps its previous rate: %w", err)
 	}

@@ -77,6 +77,7 @@ const (
 	featureRekeyedCredits   = feature(version8) // credits follow the leases of another key template
 	featureInheritedRates   = feature(version8) // a new plan does not refill inherited usage
 	featureClosedHolders    = feature(version8) // a key's closed session is no holder
+	featureOwners           = feature(version8) // budgets name the agents that define them: owner.go
 	featureDirectDecisions  = feature(version8) // decisions without a lease: decide.go
 	featureRequestAmounts   = feature(version8) // a session has its own amount: request_amount.go
 )
@@ -247,6 +248,9 @@ var gates = []gate{
 		isSet: func(c Command) bool { return c.OpenSession != nil && c.OpenSession.Amount != 0 }},
 	{field: "Reserve.Whom.Amount", feature: featureRequestAmounts, subject: "amount",
 		isSet: func(c Command) bool { return c.Reserve != nil && c.Reserve.Whom.Amount != 0 }},
+	{field: "PutBudget.Budget.Owner", feature: featureOwners, subject: "the owner of a budget",
+		isSet: func(c Command) bool { return c.PutBudget != nil && !c.PutBudget.Budget.Owner.IsZero() },
+		strip: func(c Command) { c.PutBudget.Budget.Owner = budget.Owner{} }},
 }
 
 // askGate returns the gate that strips a numeric field of asks.

@@ -94,6 +94,8 @@ func gatedCommands() map[string]Command {
 		"PutBudget.Budget.Plans": putWithPro(20, hourly(10)),
 		"PutBudget.Budget.History": {PutBudget: &PutBudget{Budget: budget.Budget{Name: "b",
 			Limits: []budget.Limit{hourly(10)}, History: &budget.History{}}}},
+		"PutBudget.Budget.Owner": {PutBudget: &PutBudget{Budget: budget.Budget{Name: "b",
+			Limits: []budget.Limit{hourly(10)}, Owner: budget.Owner{Fleet: "f"}}}},
 
 		"Credit":                   {Credit: &Credit{ID: "a", Budget: "b", Reset: true}},
 		"CreateVirtualKeys":        createKeys("a"),

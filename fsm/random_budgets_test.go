@@ -185,6 +185,10 @@ func (w *world) putBudget(name string) budget.Budget {
 	if w.oneIn(4) && w.isVersion7() {
 		b.History = &budget.History{Hours: w.IntN(3), Days: w.IntN(3), Keys: w.IntN(3)}
 	}
+	// This draws no number, so that known seeds keep their logs.
+	if len(b.Limits) == 2 && w.state.HasOwners() {
+		b.Owner = budget.Owner{Source: "b.yaml", Fleet: "f", Digest: b.Limits[0].Metric, Created: true}
+	}
 	b.Plans = w.plans(b)
 	w.commit(fsm.Command{PutBudget: &fsm.PutBudget{Budget: b,
 		Expect: pick[uint64](w, 0, 0, 0, 0, 0, 0, 0, 0, 0, fsm.ExpectAbsent)}})

@@ -72,6 +72,7 @@ var needs = map[string]need{
 	leasedv1.Budgets_ListBudgets_FullMethodName:  need{what: seeAny, may: seesSome}.orBackup(),
 
 	leasedv1.DryRun_CheckChanges_FullMethodName: {what: seeAny, may: seesSome}, // and by command
+	leasedv1.Claims_ReportClaims_FullMethodName: {what: seeAny, may: seesSome},
 
 	leasedv1.Credits_CreditAccount_FullMethodName: byCommand,
 

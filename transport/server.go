@@ -187,6 +187,7 @@ func New(cfg Config) (*Server, error) {
 	leasedv1.RegisterLeasesServer(s.grpc, &leasesServer{Server: s})
 	leasedv1.RegisterDecisionsServer(s.grpc, decisionsServer{Server: s})
 	leasedv1.RegisterBudgetsServer(s.grpc, &budgetsServer{Server: s})
+	leasedv1.RegisterClaimsServer(s.grpc, &claimsServer{Server: s})
 	leasedv1.RegisterCreditsServer(s.grpc, &creditsServer{Server: s})
 	leasedv1.RegisterDryRunServer(s.grpc, &dryRunServer{Server: s})
 	leasedv1.RegisterKeysServer(s.grpc, &keysServer{Server: s})

@@ -84,7 +84,7 @@ func (b Backup) file() backupFile {
 	}
 	if !b.Ledger.IsZero() || slices.ContainsFunc(b.Access, func(c access.Client) bool {
 		return c.Backup
-	}) {
+	}) || slices.ContainsFunc(b.Budgets, func(b budget.Budget) bool { return !b.Owner.IsZero() }) {
 		f.Version, f.Taken, f.HistoryUntil = ledgerVersion, b.Taken, b.Ledger.Until
 	}
 	return f

@@ -135,6 +135,7 @@ func (r *restorer) run(ctx context.Context) error {
 		is, found := have[want.Name]
 		restored := RestoredBudget{Budget: want, Created: !found || r.staged}
 		want = want.Canonical().ClampPlans()
+		is.Owner = want.Owner // agents may have recorded another one
 		restored.Differs = !restored.Created && !is.Equal(want.Adopt(is))
 		if restored.Created {
 			_, err = r.client.PutBudget(ctx, want)

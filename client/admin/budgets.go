@@ -315,6 +315,7 @@ func (c *Client) PatchBudget(
 			return PutResult{}, err
 		}
 		b := status.Budget
+		b.Owner = budget.Owner{} // the cluster keeps it, and notes that no agent has made this edit
 		if err := change(&b); err != nil {
 			return PutResult{}, rpc.Named("patch budget", name, err)
 		}

@@ -71,6 +71,8 @@ type Budget struct {
 	Plans []Plan `json:"plans,omitempty" cbor:"12,keyasint,omitempty"`
 	// History is the retention of the usage history. If it is nil, the default applies.
 	History *History `json:"history,omitempty" cbor:"13,keyasint,omitempty"`
+	// Owner is set if agents have the budget in their files.
+	Owner Owner `json:"owner,omitzero" cbor:"14,keyasint,omitzero"`
 }
 
 // Canonical returns a copy of b with its limits in canonical order, an empty kind read as
@@ -103,8 +105,10 @@ func (b Budget) Canonical() Budget {
 }
 
 // Adopt returns b as it is when it replaces old: limits that stay keep the windows that they have,
-// as Limit.Adopt says. Both budgets are in canonical form, and so is the result.
+// as Limit.Adopt says, and the owner stays unless b has one. Both budgets are in canonical form,
+// and so is the result.
 func (b Budget) Adopt(old Budget) Budget {
+	b.Owner = cmp.Or(b.Owner, old.Owner)
 	b.Limits = slices.Clone(b.Limits)
 	for i, l := range b.Limits {
 		at := slices.IndexFunc(old.Limits, func(m Limit) bool {
@@ -122,7 +126,8 @@ func (b Budget) Equal(c Budget) bool {
 	return b.Name == c.Name && b.SameKeys(c) && b.Parent == c.Parent &&
 		slices.Equal(b.Limits, c.Limits) && slices.Equal(b.Weights, c.Weights) &&
 		b.Rules.Equal(c.Rules) && b.Sharing.Equal(c.Sharing) &&
-		slices.EqualFunc(b.Plans, c.Plans, Plan.Equal) && b.History.Equal(c.History)
+		slices.EqualFunc(b.Plans, c.Plans, Plan.Equal) && b.History.Equal(c.History) &&
+		b.Owner == c.Owner
 }
 
 // SameKeys reports whether b and c, in canonical form, build the same keys from the same labels.

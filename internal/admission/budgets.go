@@ -31,7 +31,7 @@ const (
 	// budget's deletion learns of its return only with a notification.
 	createAttempts = 30
 	createPause    = 50 * time.Millisecond
-	// maxConcurrentPuts bounds the requests of Declare that are in flight.
+	// maxConcurrentPuts bounds the deletions that are in flight.
 	maxConcurrentPuts = 32
 )
 
@@ -82,10 +82,20 @@ func (s *Service) resolveInline(ctx context.Context, r Request) (Request, error)
 	return r, s.authorizer.authorizeChange(ctx, r.Caller, b.Name)
 }
 
-// createAndRetry creates a request's declared budget, and calls h again.
-func (s *Service) createAndRetry(ctx context.Context, r Request, h handler) (d Decision) {
+// createAndRetry creates a request's configured or declared budget, and calls h again. It returns d
+// if the budget is neither.
+func (s *Service) createAndRetry(ctx context.Context, r Request, h handler, d Decision) Decision {
 	for range createAttempts {
-		if err := s.budgets.create(ctx, *r.Declared); err != nil {
+		var err error
+		switch k := s.keeperOf(r.Budget); {
+		case k != nil:
+			err = createConfigured(ctx, k, r.Budget)
+		case r.Declared != nil:
+			err = s.budgets.create(ctx, *r.Declared)
+		default:
+			return d
+		}
+		if err != nil {
 			return rejection(err)
 		}
 		s.limiters.forgetFailures(r.Budget)
@@ -197,32 +207,6 @@ func (c *budgetCreator) recount(ctx context.Context) error {
 		}
 	}
 	return err
-}
-
-// Declare creates or updates budgets that have no parents. It writes only those that differ from
-// the cluster's, so that it keeps overrides and needs no permission to change the others.
-func (s *Service) Declare(ctx context.Context, budgets []budget.Budget) error {
-	all, err := s.client.Admin().Budgets(ctx)
-	if err != nil {
-		return err
-	}
-	existing := make(map[string]budget.Budget, len(all))
-	for _, b := range all {
-		existing[b.Budget.Name] = b.Budget
-	}
-	puts, ctx := errgroup.WithContext(ctx)
-	puts.SetLimit(maxConcurrentPuts)
-	for _, b := range budgets {
-		if old, found := existing[b.Name]; found && old.Equal(b.Canonical().Adopt(old)) {
-			continue
-		}
-		puts.Go(func() error {
-			_, err := s.client.Admin().PutBudget(ctx, b)
-			s.limiters.forgetFailures(b.Name)
-			return err
-		})
-	}
-	return puts.Wait()
 }
 
 // Override sets the amount of a budget's only limit for all keys, for a time.

@@ -65,14 +65,13 @@ func TestInlineLimitsNeedThePermissionToChange(t *testing.T) {
 	})
 }
 
-func TestDeclareKeepsCountsAndOverrides(t *testing.T) {
+func TestDeclaredBudgetIsCreatedOnUse(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cluster, ctx, b := newCluster(t), t.Context(), perMinute("api", 2)
 		s, r := newService(t, admission.DefaultConfig(cluster.Client())), own("api")
 		r.Declared = &b
 		want(t, s.Check(ctx, r), admission.Allowed) // which creates the budget
-		err := errors.Join(s.Override(ctx, b, 3, time.Hour), s.Declare(ctx, []budget.Budget{b}))
-		if err != nil {
+		if err := s.Override(ctx, b, 3, time.Hour); err != nil {
 			t.Fatal(err)
 		}
 		if d := want(t, s.Peek(ctx, r), admission.Allowed); d.Limit != 3 || d.Remaining != 2 {

@@ -13,6 +13,8 @@ type Configured struct {
 	Budgets []budget.Budget
 	// Keys has the settings of single keys, such as blocks and plans, by the name of their budget.
 	Keys map[string][]budget.KeySettings
+	// Keeper, unless it is nil, creates missing budgets, and keeps callers from declaring them.
+	Keeper Keeper
 }
 
 // configuration has the definitions of all sources.

@@ -26,7 +26,8 @@ type Declaration struct {
 // valid if the outcome is Allowed.
 //
 // The caller needs a permission on the budget to compare it. To write it, the caller needs the
-// permission to change the budget, and to lease from a new parent.
+// permission to change the budget, and to lease from a new parent. No caller may write a budget
+// that an agent has in its files.
 func (s *Service) DeclareFor(
 	ctx context.Context, caller Caller, b budget.Budget, update bool,
 ) (Declaration, Decision) {
@@ -56,7 +57,7 @@ func (s *Service) declare(
 	if s.client == nil {
 		return Declaration{}, errNoClient
 	}
-	old, err := s.client.Admin().GetBudget(ctx, b.Name, "")
+	old, err := s.getForDeclaration(ctx, b.Name)
 	missing := errors.Is(err, client.ErrUnknownBudget)
 	if err != nil && !missing {
 		return Declaration{}, err
@@ -68,6 +69,9 @@ func (s *Service) declare(
 		return Declaration{}, errorf(client.ErrNotAllowed, "declaring budgets is disabled")
 	}
 	if err := s.authorizer.authorizeChange(ctx, caller, b.Name); err != nil {
+		return Declaration{}, err
+	}
+	if err := s.checkNotConfigured(ctx, b.Name, old); err != nil {
 		return Declaration{}, err
 	}
 	if b.Parent != "" && b.Parent != old.Budget.Parent { // the budget's usage is charged to it

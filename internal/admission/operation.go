@@ -61,8 +61,8 @@ func (s *Service) resolveAndCall(ctx context.Context, r Request, h handler) Deci
 		}
 	}
 	d := h(ctx, r)
-	if d.Outcome == UnknownBudget && r.Declared != nil {
-		d = s.createAndRetry(ctx, r, h)
+	if d.Outcome == UnknownBudget {
+		d = s.createAndRetry(ctx, r, h, d)
 	}
 	if d.Outcome == Denied && errors.Is(d.Err, context.Canceled) {
 		// A shutdown has cut the wait short, so the caller should retry at another service.

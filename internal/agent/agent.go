@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"github.com/leased-io/leased/client"
-	"github.com/leased-io/leased/client/admin"
 	"github.com/leased-io/leased/internal/admission"
+	"github.com/leased-io/leased/internal/configsync"
 	"github.com/leased-io/leased/internal/daemon"
 	"github.com/leased-io/leased/internal/frontend/envoy"
 	"github.com/leased-io/leased/internal/frontend/throttlekit"
@@ -163,19 +163,22 @@ func (a *Agent) open(
 		a.throttleKit = throttlekit.New(a.service, a.config.ThrottleKit, a.config.Logger)
 	}
 	a.registerMetrics()
+	a.openSources()
 	// SIGHUP must not terminate an agent that waits for its cluster, or that has no files.
 	reloader := daemon.NewReloader()
 	if err := a.storeAtStart(ctx, d); err != nil {
 		reloader.Close()
+		a.closeSources()
 		return nil, errors.Join(err, a.service.Close(ctx))
 	}
 	background, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	var tasks sync.WaitGroup
 	tasks.Go(func() { a.warnIfOpen(background, d) })
 	if len(a.sources) > 0 {
-		tasks.Go(func() {
-			reloader.Run(background.Done(), pollInterval, func(forced bool) { a.reload(background, forced) })
-		})
+		tasks.Go(func() { reloader.Run(background.Done(), pollInterval, a.reload) })
+	}
+	for _, s := range a.sources {
+		tasks.Go(func() { s.syncer.Run(background) })
 	}
 	if a.throttleKit != nil {
 		tasks.Go(func() { a.throttleKit.Run(background) })
@@ -184,6 +187,7 @@ func (a *Agent) open(
 		defer reloader.Close()
 		cancel()
 		tasks.Wait()
+		a.closeSources()
 		if err := a.service.Close(ctx); err != nil { // the credits expire with their leases
 			a.config.Logger.Warn("cannot return unused credits", "error", err)
 		}
@@ -191,7 +195,7 @@ func (a *Agent) open(
 	}, nil
 }
 
-// storeAtStart activates the configuration, and writes its budgets to the cluster.
+// storeAtStart writes the configuration's budgets to the cluster.
 func (a *Agent) storeAtStart(ctx context.Context, d *daemon.Daemon) error {
 	embedded, timeout := d.IsStandalone(), remoteStartTimeout
 	if embedded {
@@ -203,19 +207,13 @@ func (a *Agent) storeAtStart(ctx context.Context, d *daemon.Daemon) error {
 		d.WaitForUpgrade(ctx)
 	}
 	for _, s := range a.sources {
-		s.pending.activate()
-		err := a.store(ctx, s)
-		// A new or upgraded cluster raises its version on its own, so the agent waits for that, too.
-		if err != nil && (embedded || !isOutage(err) && !errors.Is(err, admin.ErrUnsupported)) {
+		err := s.syncer.Store(ctx)
+		if err != nil && !errors.Is(err, configsync.ErrNoRoom) &&
+			(embedded || !configsync.IsTemporary(err)) {
 			return err
 		}
 	}
 	return nil
-}
-
-func isOutage(err error) bool {
-	return errors.Is(err, client.ErrUnavailable) || errors.Is(err, context.DeadlineExceeded) ||
-		errors.Is(err, context.Canceled)
 }
 
 // ready returns nil if the agent should get traffic, and otherwise the reason.
@@ -224,8 +222,8 @@ func (a *Agent) ready(ctx context.Context) error {
 		return errors.New("the agent is shutting down")
 	}
 	for _, s := range a.sources {
-		if !s.stored.Load() {
-			return errors.New("the budgets of " + s.name + " are not in the cluster yet")
+		if err := s.syncer.Ready(); err != nil {
+			return err
 		}
 	}
 	return a.service.Ready(ctx)

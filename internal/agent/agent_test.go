@@ -73,7 +73,7 @@ func TestLivenessDoesNotDependOnTheCluster(t *testing.T) {
 		wantOnlyAlive("not in the cluster yet")
 		f.want(503, "", "/v1/check", checkAPI)
 		f.want(503, "", "/json", checkEnvoy)
-		sleep(2 * storeTimeout)
+		sleep(time.Minute)
 
 		f.cluster.Start()
 		sleep(10 * time.Second)

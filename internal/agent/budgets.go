@@ -2,15 +2,14 @@ package agent
 
 import (
 	"bytes"
-	"context"
 	"fmt"
 	"maps"
 	"os"
 	"slices"
 
 	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/internal/configsync"
 	"github.com/leased-io/leased/internal/keycsv"
-	"github.com/leased-io/leased/internal/plan"
 )
 
 // budgetFiles reads the agent's budget files, and watches the keys files that they name.
@@ -41,14 +40,10 @@ func (b *budgetFiles) read(r *fileReader) error {
 	return nil
 }
 
-// parseBudgets returns a version that applies the files as 'leased budget apply' does without
-// flags: it deletes no budget, clears no key and lifts no block.
-func (a *Agent) parseBudgets(files []budget.File) (*version, error) {
+func parseBudgets(files []budget.File) (configsync.Version, error) {
 	parsed, err := budget.ParseFiles(files...)
 	if err == nil {
 		err = keycsv.LoadKeysFiles(parsed)
 	}
-	return &version{activate: func() {}, store: func(ctx context.Context) error {
-		return plan.Overwrite.Apply(ctx, a.client.Admin(), parsed, a.config.Logger)
-	}}, err
+	return configsync.Version{Files: parsed}, err
 }

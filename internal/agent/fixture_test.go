@@ -77,29 +77,35 @@ func (b *logBuffer) String() string {
 func inBubble(t *testing.T, test func(*testing.T, *fixture)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
-		f := &fixture{t: t, cluster: clienttest.NewCoordinator(), config: DefaultConfig(),
-			listeners: map[string]*bufconn.Listener{}}
-		t.Cleanup(f.cluster.Close)
-		f.config.Logger = slog.New(slog.NewTextHandler(&f.log, nil))
-		f.config.BudgetFiles = []string{write(t, filepath.Join(t.TempDir(), "b.yaml"), budgets)}
-		f.config.Listeners = []Listener{{Address: "http", Kind: HTTP}, {Address: "grpc", Kind: GRPC},
-			{Address: "metrics", Kind: Metrics}}
-		f.daemon = daemon.Config{Logger: f.config.Logger, DrainTimeout: 3 * time.Second,
-			NewClient: func([]string) (*client.Client, error) {
-				return f.cluster.Client(f.options...), nil
-			},
-			Listen: func(_ context.Context, _, address string) (net.Listener, error) {
-				f.listeners[address] = bufconn.Listen(1 << 20)
-				return f.listeners[address], nil
-			}}
-		// bufconn applies a past deadline asynchronously, which can cancel a connection's next request.
-		f.transport = &http.Transport{DisableKeepAlives: true,
-			DialContext: func(ctx context.Context, _, address string) (net.Conn, error) {
-				name, _, _ := strings.Cut(address, ":")
-				return f.listeners[name].DialContext(ctx)
-			}}
-		test(t, f)
+		cluster := clienttest.NewCoordinator()
+		t.Cleanup(cluster.Close)
+		test(t, newFixture(t, cluster))
 	})
+}
+
+func newFixture(t *testing.T, cluster *clienttest.Coordinator) *fixture {
+	t.Helper()
+	f := &fixture{t: t, cluster: cluster, config: DefaultConfig(),
+		listeners: map[string]*bufconn.Listener{}}
+	f.config.Logger = slog.New(slog.NewTextHandler(&f.log, nil))
+	f.config.BudgetFiles = []string{write(t, filepath.Join(t.TempDir(), "b.yaml"), budgets)}
+	f.config.Listeners = []Listener{{Address: "http", Kind: HTTP}, {Address: "grpc", Kind: GRPC},
+		{Address: "metrics", Kind: Metrics}}
+	f.daemon = daemon.Config{Logger: f.config.Logger, DrainTimeout: 3 * time.Second,
+		NewClient: func([]string) (*client.Client, error) {
+			return f.cluster.Client(f.options...), nil
+		},
+		Listen: func(_ context.Context, _, address string) (net.Listener, error) {
+			f.listeners[address] = bufconn.Listen(1 << 20)
+			return f.listeners[address], nil
+		}}
+	// bufconn applies a past deadline asynchronously, which can cancel a connection's next request.
+	f.transport = &http.Transport{DisableKeepAlives: true,
+		DialContext: func(ctx context.Context, _, address string) (net.Conn, error) {
+			name, _, _ := strings.Cut(address, ":")
+			return f.listeners[name].DialContext(ctx)
+		}}
+	return f
 }
 
 func (f *fixture) start() {

@@ -13,11 +13,10 @@ import (
 
 // metrics are an agent's own. docs/metrics.md lists them.
 type metrics struct {
-	registry    *prometheus.Registry
-	requests    [admission.Operations][admission.Overloaded + 1]prometheus.Counter
-	durations   [admission.Operations]prometheus.Observer
-	configValid *prometheus.GaugeVec
-	forbidden   prometheus.Counter
+	registry  *prometheus.Registry
+	requests  [admission.Operations][admission.Overloaded + 1]prometheus.Counter
+	durations [admission.Operations]prometheus.Observer
+	forbidden prometheus.Counter
 }
 
 func newMetrics() *metrics {
@@ -26,10 +25,7 @@ func newMetrics() *metrics {
 	durations := prometheus.NewHistogramVec(prometheus.HistogramOpts{
 		Name: "leased_agent_request_duration_seconds", Help: "The time until a decision.",
 		Buckets: []float64{.0001, .001, .005, .01, .02, .05, .25, 1, 10}}, []string{"operation"})
-	m := &metrics{registry: prometheus.NewRegistry(), configValid: prometheus.NewGaugeVec(
-		prometheus.GaugeOpts{Name: "leased_agent_config_current",
-			Help: "1 if the present files of a source are in use, and 0 if they are not."},
-		[]string{"source"})}
+	m := &metrics{registry: prometheus.NewRegistry()}
 	m.forbidden = prometheus.NewCounter(prometheus.CounterOpts{
 		Name: "leased_agent_browser_rejections_total",
 		Help: "HTTP requests rejected because a web page may have made them."})
@@ -41,7 +37,7 @@ func newMetrics() *metrics {
 				strings.ReplaceAll(outcome.String(), " ", "_"))
 		}
 	}
-	m.registry.MustRegister(requests, durations, m.configValid, collectors.NewGoCollector(),
+	m.registry.MustRegister(requests, durations, collectors.NewGoCollector(),
 		collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	return m
 }

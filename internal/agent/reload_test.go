@@ -10,6 +10,7 @@ import (
 	rlsv3 "github.com/envoyproxy/go-control-plane/envoy/service/ratelimit/v3"
 
 	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/internal/configsync"
 )
 
 // reloadTime covers two reads of the files, and the notification of the limiters.
@@ -66,7 +67,7 @@ func TestUnchangedFileDoesNotOverwriteTheCluster(t *testing.T) {
 		f.start()
 		f.cluster.Put(budget.Budget{Name: "api",
 			Limits: []budget.Limit{{Metric: "requests", Amount: 7, Per: time.Minute}}})
-		sleep(2 * storeRetry)
+		sleep(2 * configsync.RetryPause)
 		f.want(200, `"limit":7,`, "/v1/check", checkAPI)
 	})
 }
@@ -77,7 +78,7 @@ func TestFileBreaksDuringAnOutage(t *testing.T) {
 		f.cluster.Stop()
 		f.start()
 		write(t, f.config.BudgetFiles[0], withAmount("many"))
-		sleep(3 * storeTimeout)
+		sleep(3 * configsync.StoreTimeout)
 		f.cluster.Start()
 		sleep(10 * time.Second)
 		f.want(200, `"limit":2,`, "/v1/check", checkAPI)

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/internal/configsync"
 	"github.com/leased-io/leased/internal/frontend/envoy"
 	"github.com/leased-io/leased/internal/frontend/throttlekit"
 )
@@ -19,6 +20,8 @@ const (
 	maxConfigFiles = 10_000
 	// maxDirDepth also ends a cycle of symbolic links.
 	maxDirDepth = 8
+
+	envoySource = "envoy"
 )
 
 // addSources adds a source for each kind of configuration that the agent has.
@@ -26,10 +29,10 @@ func (a *Agent) addSources() {
 	c := &a.config
 	if len(c.BudgetFiles) > 0 {
 		files := &budgetFiles{names: c.BudgetFiles}
-		a.sources = append(a.sources, &source{name: "budgets", parse: a.parseBudgets, read: files.read})
+		a.sources = append(a.sources, &source{name: "budgets", parse: parseBudgets, read: files.read})
 	}
 	if c.EnvoyDir != "" {
-		a.sources = append(a.sources, &source{name: "envoy", parse: a.parseEnvoy,
+		a.sources = append(a.sources, &source{name: envoySource, parse: a.parseEnvoy,
 			read: func(r *fileReader) error { return r.addTree(c.EnvoyDir, 0) }})
 	}
 	if c.ThrottleKitFile != "" {
@@ -38,25 +41,29 @@ func (a *Agent) addSources() {
 	}
 }
 
-func (a *Agent) parseEnvoy(files []budget.File) (*version, error) {
+func (a *Agent) parseEnvoy(files []budget.File) (configsync.Version, error) {
 	c, err := envoy.Parse(files)
 	if err != nil {
 		if len(files) == 0 { // any other error names a file
 			err = fmt.Errorf("%s: %w", a.config.EnvoyDir, err)
 		}
-		return nil, err
+		return configsync.Version{}, err
 	}
 	for _, warning := range c.Warnings {
 		a.config.Logger.Warn("an Envoy setting is ignored", "setting", warning)
 	}
-	return &version{activate: func() { a.envoy.SetConfig(c) },
-		store: func(ctx context.Context) error { return a.service.Declare(ctx, c.Budgets()) }}, nil
+	return configsync.Version{Files: &budget.Parsed{Budgets: c.Budgets()}, Path: a.config.EnvoyDir,
+		Prefixes: c.Prefixes(), Activate: func() { a.envoy.SetConfig(c) }}, nil
 }
 
-func (a *Agent) parseThrottleKit(files []budget.File) (*version, error) {
+func (a *Agent) parseThrottleKit(files []budget.File) (configsync.Version, error) {
 	c, err := throttlekit.Parse(files[0])
-	return &version{activate: func() { a.throttleKit.SetConfig(c) },
-		store: func(ctx context.Context) error { return a.throttleKit.Store(ctx, c) }}, err
+	if err != nil {
+		return configsync.Version{}, err
+	}
+	return configsync.Version{Files: &budget.Parsed{Budgets: c.Budgets()}, Path: files[0].Name,
+		Activate:   func() { a.throttleKit.SetConfig(c) },
+		AfterStore: func(ctx context.Context) error { return a.throttleKit.ClampLimits(ctx, c) }}, nil
 }
 
 // fileReader collects the files of a source.

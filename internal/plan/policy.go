@@ -55,7 +55,7 @@ func (p Policy) Put(ctx context.Context, c *admin.Client, b budget.Budget) error
 		return err
 	}
 	status, err := c.GetBudget(ctx, b.Name, "")
-	if err == nil && !status.Budget.Canonical().Equal(b) {
+	if b.Owner = status.Budget.Owner; err == nil && !status.Budget.Canonical().Equal(b) {
 		err = ErrDiffers
 	}
 	return err
@@ -91,11 +91,16 @@ func (o Options) apply(
 	if err != nil {
 		return err
 	}
+	p.Log(log)
+	return p.Apply(ctx, c, ApplyOptions{})
+}
+
+// Log logs the warnings and notes of the plan.
+func (p *Plan) Log(log *slog.Logger) {
 	for _, warning := range slices.Concat(p.OverrideWarnings, p.DenialWarnings) {
 		log.Warn("a budget change has a side effect", "effect", warning)
 	}
 	for _, note := range p.Notes {
 		log.Info("the cluster has settings beyond the budget files", "note", note)
 	}
-	return p.Apply(ctx, c, ApplyOptions{})
 }

@@ -230,6 +230,7 @@ var withoutOperation = map[string]string{
 	"test/jepsen-lite covers membership and node status": `admin.Members admin.RemoveMember
 		admin.Status admin.Overview admin.Close`,
 	"internal/admission covers the tokens of callers": `admin.LookupTokens`,
+	"internal/agent covers the claims of agents":      `admin.ReportClaims`,
 	"deprecated forwarders": `KeyedLimiter.AllowKey KeyedLimiter.AllowCostKey KeyedLimiter.DecideKey
 		KeyedLimiter.DecideCostKey KeyedLimiter.WaitKey KeyedLimiter.WaitCostKey Client.PutBudget
 		Client.PatchBudget Client.DeleteBudget Client.SetLimit Client.GetBudget Client.GetBudgetOf

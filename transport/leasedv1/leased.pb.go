@@ -313,7 +313,9 @@ type Budget struct {
 	// Up to 256 plans, for a keyed budget. The canonical order is by name.
 	Plans []*Plan `protobuf:"bytes,12,rep,name=plans,proto3" json:"plans,omitempty"`
 	// The retention of the usage history. If unset, the defaults apply.
-	History       *History `protobuf:"bytes,13,opt,name=history,proto3" json:"history,omitempty"`
+	History *History `protobuf:"bytes,13,opt,name=history,proto3" json:"history,omitempty"`
+	// The agents that have the budget in their files. If unset in a request, the stored one stays.
+	Owner         *Owner `protobuf:"bytes,14,opt,name=owner,proto3" json:"owner,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -418,6 +420,86 @@ func (x *Budget) GetHistory() *History {
 	return nil
 }
 
+func (x *Budget) GetOwner() *Owner {
+	if x != nil {
+		return x.Owner
+	}
+	return nil
+}
+
+// Owner records that agents have a budget in their configuration files. It needs cluster version 8.
+type Owner struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The file or directory that defines the budget. Empty once that has dropped it.
+	Source string `protobuf:"bytes,1,opt,name=source,proto3" json:"source,omitempty"`
+	// Identifies the agents, across all versions of their files.
+	Fleet string `protobuf:"bytes,2,opt,name=fleet,proto3" json:"fleet,omitempty"`
+	// Identifies the definition that an agent has written last. An edit without an owner clears it.
+	Digest string `protobuf:"bytes,3,opt,name=digest,proto3" json:"digest,omitempty"`
+	// The agents have created the budget, and so may delete it.
+	Created       bool `protobuf:"varint,4,opt,name=created,proto3" json:"created,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Owner) Reset() {
+	*x = Owner{}
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Owner) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Owner) ProtoMessage() {}
+
+func (x *Owner) ProtoReflect() protoreflect.Message {
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Owner.ProtoReflect.Descriptor instead.
+func (*Owner) Descriptor() ([]byte, []int) {
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *Owner) GetSource() string {
+	if x != nil {
+		return x.Source
+	}
+	return ""
+}
+
+func (x *Owner) GetFleet() string {
+	if x != nil {
+		return x.Fleet
+	}
+	return ""
+}
+
+func (x *Owner) GetDigest() string {
+	if x != nil {
+		return x.Digest
+	}
+	return ""
+}
+
+func (x *Owner) GetCreated() bool {
+	if x != nil {
+		return x.Created
+	}
+	return false
+}
+
 // Plan is a named set of amounts to which keys are assigned, such as "free" or "pro".
 type Plan struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -431,7 +513,7 @@ type Plan struct {
 
 func (x *Plan) Reset() {
 	*x = Plan{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[2]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -443,7 +525,7 @@ func (x *Plan) String() string {
 func (*Plan) ProtoMessage() {}
 
 func (x *Plan) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[2]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -456,7 +538,7 @@ func (x *Plan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Plan.ProtoReflect.Descriptor instead.
 func (*Plan) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{2}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *Plan) GetName() string {
@@ -492,7 +574,7 @@ type LimitAmount struct {
 
 func (x *LimitAmount) Reset() {
 	*x = LimitAmount{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[3]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -504,7 +586,7 @@ func (x *LimitAmount) String() string {
 func (*LimitAmount) ProtoMessage() {}
 
 func (x *LimitAmount) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[3]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -517,7 +599,7 @@ func (x *LimitAmount) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LimitAmount.ProtoReflect.Descriptor instead.
 func (*LimitAmount) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{3}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *LimitAmount) GetMetric() string {
@@ -570,7 +652,7 @@ type History struct {
 
 func (x *History) Reset() {
 	*x = History{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[4]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -582,7 +664,7 @@ func (x *History) String() string {
 func (*History) ProtoMessage() {}
 
 func (x *History) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[4]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -595,7 +677,7 @@ func (x *History) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use History.ProtoReflect.Descriptor instead.
 func (*History) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{4}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *History) GetHours() int64 {
@@ -637,7 +719,7 @@ type Sharing struct {
 
 func (x *Sharing) Reset() {
 	*x = Sharing{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[5]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -649,7 +731,7 @@ func (x *Sharing) String() string {
 func (*Sharing) ProtoMessage() {}
 
 func (x *Sharing) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[5]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -662,7 +744,7 @@ func (x *Sharing) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Sharing.ProtoReflect.Descriptor instead.
 func (*Sharing) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{5}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *Sharing) GetBy() string {
@@ -706,7 +788,7 @@ type Portion struct {
 
 func (x *Portion) Reset() {
 	*x = Portion{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[6]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -718,7 +800,7 @@ func (x *Portion) String() string {
 func (*Portion) ProtoMessage() {}
 
 func (x *Portion) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[6]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -731,7 +813,7 @@ func (x *Portion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Portion.ProtoReflect.Descriptor instead.
 func (*Portion) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{6}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Portion) GetTenant() string {
@@ -766,7 +848,7 @@ type Weight struct {
 
 func (x *Weight) Reset() {
 	*x = Weight{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[7]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -778,7 +860,7 @@ func (x *Weight) String() string {
 func (*Weight) ProtoMessage() {}
 
 func (x *Weight) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[7]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -791,7 +873,7 @@ func (x *Weight) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Weight.ProtoReflect.Descriptor instead.
 func (*Weight) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{7}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Weight) GetMetric() string {
@@ -830,7 +912,7 @@ type Level struct {
 
 func (x *Level) Reset() {
 	*x = Level{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[8]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -842,7 +924,7 @@ func (x *Level) String() string {
 func (*Level) ProtoMessage() {}
 
 func (x *Level) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[8]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -855,7 +937,7 @@ func (x *Level) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Level.ProtoReflect.Descriptor instead.
 func (*Level) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{8}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Level) GetBudget() string {
@@ -898,7 +980,7 @@ type Rules struct {
 
 func (x *Rules) Reset() {
 	*x = Rules{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[9]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -910,7 +992,7 @@ func (x *Rules) String() string {
 func (*Rules) ProtoMessage() {}
 
 func (x *Rules) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[9]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -923,7 +1005,7 @@ func (x *Rules) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Rules.ProtoReflect.Descriptor instead.
 func (*Rules) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{9}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Rules) GetMode() string {
@@ -977,7 +1059,7 @@ type OpenSessionRequest struct {
 
 func (x *OpenSessionRequest) Reset() {
 	*x = OpenSessionRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[10]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -989,7 +1071,7 @@ func (x *OpenSessionRequest) String() string {
 func (*OpenSessionRequest) ProtoMessage() {}
 
 func (x *OpenSessionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[10]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1002,7 +1084,7 @@ func (x *OpenSessionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenSessionRequest.ProtoReflect.Descriptor instead.
 func (*OpenSessionRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{10}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *OpenSessionRequest) GetBudget() string {
@@ -1078,7 +1160,7 @@ type OpenSessionResponse struct {
 
 func (x *OpenSessionResponse) Reset() {
 	*x = OpenSessionResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[11]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1090,7 +1172,7 @@ func (x *OpenSessionResponse) String() string {
 func (*OpenSessionResponse) ProtoMessage() {}
 
 func (x *OpenSessionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[11]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1103,7 +1185,7 @@ func (x *OpenSessionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenSessionResponse.ProtoReflect.Descriptor instead.
 func (*OpenSessionResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{11}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *OpenSessionResponse) GetSession() uint64 {
@@ -1211,7 +1293,7 @@ type Ask struct {
 
 func (x *Ask) Reset() {
 	*x = Ask{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[12]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1223,7 +1305,7 @@ func (x *Ask) String() string {
 func (*Ask) ProtoMessage() {}
 
 func (x *Ask) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[12]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1236,7 +1318,7 @@ func (x *Ask) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Ask.ProtoReflect.Descriptor instead.
 func (*Ask) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{12}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Ask) GetLimit() uint32 {
@@ -1313,7 +1395,7 @@ type Return struct {
 
 func (x *Return) Reset() {
 	*x = Return{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[13]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1325,7 +1407,7 @@ func (x *Return) String() string {
 func (*Return) ProtoMessage() {}
 
 func (x *Return) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[13]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1338,7 +1420,7 @@ func (x *Return) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Return.ProtoReflect.Descriptor instead.
 func (*Return) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{13}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Return) GetLease() uint64 {
@@ -1402,7 +1484,7 @@ type AcquireRequest struct {
 
 func (x *AcquireRequest) Reset() {
 	*x = AcquireRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[14]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1414,7 +1496,7 @@ func (x *AcquireRequest) String() string {
 func (*AcquireRequest) ProtoMessage() {}
 
 func (x *AcquireRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[14]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1427,7 +1509,7 @@ func (x *AcquireRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcquireRequest.ProtoReflect.Descriptor instead.
 func (*AcquireRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{14}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *AcquireRequest) GetSession() uint64 {
@@ -1530,7 +1612,7 @@ type Open struct {
 
 func (x *Open) Reset() {
 	*x = Open{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[15]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1542,7 +1624,7 @@ func (x *Open) String() string {
 func (*Open) ProtoMessage() {}
 
 func (x *Open) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[15]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1555,7 +1637,7 @@ func (x *Open) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Open.ProtoReflect.Descriptor instead.
 func (*Open) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{15}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *Open) GetParent() uint64 {
@@ -1621,7 +1703,7 @@ type Spent struct {
 
 func (x *Spent) Reset() {
 	*x = Spent{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[16]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1633,7 +1715,7 @@ func (x *Spent) String() string {
 func (*Spent) ProtoMessage() {}
 
 func (x *Spent) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[16]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1646,7 +1728,7 @@ func (x *Spent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Spent.ProtoReflect.Descriptor instead.
 func (*Spent) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{16}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Spent) GetLease() uint64 {
@@ -1708,7 +1790,7 @@ type Grant struct {
 
 func (x *Grant) Reset() {
 	*x = Grant{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[17]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1720,7 +1802,7 @@ func (x *Grant) String() string {
 func (*Grant) ProtoMessage() {}
 
 func (x *Grant) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[17]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1733,7 +1815,7 @@ func (x *Grant) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Grant.ProtoReflect.Descriptor instead.
 func (*Grant) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{17}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *Grant) GetLease() uint64 {
@@ -1798,7 +1880,7 @@ type Denial struct {
 
 func (x *Denial) Reset() {
 	*x = Denial{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[18]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1810,7 +1892,7 @@ func (x *Denial) String() string {
 func (*Denial) ProtoMessage() {}
 
 func (x *Denial) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[18]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1823,7 +1905,7 @@ func (x *Denial) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Denial.ProtoReflect.Descriptor instead.
 func (*Denial) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{18}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *Denial) GetLimit() uint32 {
@@ -1878,7 +1960,7 @@ type Balance struct {
 
 func (x *Balance) Reset() {
 	*x = Balance{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[19]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1890,7 +1972,7 @@ func (x *Balance) String() string {
 func (*Balance) ProtoMessage() {}
 
 func (x *Balance) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[19]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1903,7 +1985,7 @@ func (x *Balance) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Balance.ProtoReflect.Descriptor instead.
 func (*Balance) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{19}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Balance) GetLeft() int64 {
@@ -1970,7 +2052,7 @@ type AcquireResponse struct {
 
 func (x *AcquireResponse) Reset() {
 	*x = AcquireResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[20]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1982,7 +2064,7 @@ func (x *AcquireResponse) String() string {
 func (*AcquireResponse) ProtoMessage() {}
 
 func (x *AcquireResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[20]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1995,7 +2077,7 @@ func (x *AcquireResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcquireResponse.ProtoReflect.Descriptor instead.
 func (*AcquireResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{20}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *AcquireResponse) GetOutcome() Outcome {
@@ -2106,7 +2188,7 @@ type ReturnRequest struct {
 
 func (x *ReturnRequest) Reset() {
 	*x = ReturnRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[21]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2118,7 +2200,7 @@ func (x *ReturnRequest) String() string {
 func (*ReturnRequest) ProtoMessage() {}
 
 func (x *ReturnRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[21]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2131,7 +2213,7 @@ func (x *ReturnRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReturnRequest.ProtoReflect.Descriptor instead.
 func (*ReturnRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{21}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *ReturnRequest) GetSession() uint64 {
@@ -2176,7 +2258,7 @@ type Correction struct {
 
 func (x *Correction) Reset() {
 	*x = Correction{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[22]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2188,7 +2270,7 @@ func (x *Correction) String() string {
 func (*Correction) ProtoMessage() {}
 
 func (x *Correction) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[22]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2201,7 +2283,7 @@ func (x *Correction) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Correction.ProtoReflect.Descriptor instead.
 func (*Correction) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{22}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *Correction) GetLife() uint64 {
@@ -2231,7 +2313,7 @@ type ReturnResponse struct {
 
 func (x *ReturnResponse) Reset() {
 	*x = ReturnResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[23]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2243,7 +2325,7 @@ func (x *ReturnResponse) String() string {
 func (*ReturnResponse) ProtoMessage() {}
 
 func (x *ReturnResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[23]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2256,7 +2338,7 @@ func (x *ReturnResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReturnResponse.ProtoReflect.Descriptor instead.
 func (*ReturnResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{23}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *ReturnResponse) GetTaken() []int64 {
@@ -2288,7 +2370,7 @@ type Failure struct {
 
 func (x *Failure) Reset() {
 	*x = Failure{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[24]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2300,7 +2382,7 @@ func (x *Failure) String() string {
 func (*Failure) ProtoMessage() {}
 
 func (x *Failure) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[24]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2313,7 +2395,7 @@ func (x *Failure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Failure.ProtoReflect.Descriptor instead.
 func (*Failure) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{24}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *Failure) GetCode() uint32 {
@@ -2348,7 +2430,7 @@ type AcquireBatchRequest struct {
 
 func (x *AcquireBatchRequest) Reset() {
 	*x = AcquireBatchRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[25]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2360,7 +2442,7 @@ func (x *AcquireBatchRequest) String() string {
 func (*AcquireBatchRequest) ProtoMessage() {}
 
 func (x *AcquireBatchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[25]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2373,7 +2455,7 @@ func (x *AcquireBatchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcquireBatchRequest.ProtoReflect.Descriptor instead.
 func (*AcquireBatchRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{25}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *AcquireBatchRequest) GetRequests() []*AcquireRequest {
@@ -2397,7 +2479,7 @@ type AcquireResult struct {
 
 func (x *AcquireResult) Reset() {
 	*x = AcquireResult{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[26]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2409,7 +2491,7 @@ func (x *AcquireResult) String() string {
 func (*AcquireResult) ProtoMessage() {}
 
 func (x *AcquireResult) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[26]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2422,7 +2504,7 @@ func (x *AcquireResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcquireResult.ProtoReflect.Descriptor instead.
 func (*AcquireResult) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{26}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *AcquireResult) GetDecision() isAcquireResult_Decision {
@@ -2479,7 +2561,7 @@ type AcquireBatchResponse struct {
 
 func (x *AcquireBatchResponse) Reset() {
 	*x = AcquireBatchResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[27]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2491,7 +2573,7 @@ func (x *AcquireBatchResponse) String() string {
 func (*AcquireBatchResponse) ProtoMessage() {}
 
 func (x *AcquireBatchResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[27]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2504,7 +2586,7 @@ func (x *AcquireBatchResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcquireBatchResponse.ProtoReflect.Descriptor instead.
 func (*AcquireBatchResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{27}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *AcquireBatchResponse) GetResults() []*AcquireResult {
@@ -2525,7 +2607,7 @@ type OpenSessionsRequest struct {
 
 func (x *OpenSessionsRequest) Reset() {
 	*x = OpenSessionsRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[28]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2537,7 +2619,7 @@ func (x *OpenSessionsRequest) String() string {
 func (*OpenSessionsRequest) ProtoMessage() {}
 
 func (x *OpenSessionsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[28]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2550,7 +2632,7 @@ func (x *OpenSessionsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenSessionsRequest.ProtoReflect.Descriptor instead.
 func (*OpenSessionsRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{28}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *OpenSessionsRequest) GetRequests() []*OpenSessionRequest {
@@ -2574,7 +2656,7 @@ type OpenSessionResult struct {
 
 func (x *OpenSessionResult) Reset() {
 	*x = OpenSessionResult{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[29]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2586,7 +2668,7 @@ func (x *OpenSessionResult) String() string {
 func (*OpenSessionResult) ProtoMessage() {}
 
 func (x *OpenSessionResult) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[29]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2599,7 +2681,7 @@ func (x *OpenSessionResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenSessionResult.ProtoReflect.Descriptor instead.
 func (*OpenSessionResult) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{29}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *OpenSessionResult) GetDecision() isOpenSessionResult_Decision {
@@ -2656,7 +2738,7 @@ type OpenSessionsResponse struct {
 
 func (x *OpenSessionsResponse) Reset() {
 	*x = OpenSessionsResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[30]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2668,7 +2750,7 @@ func (x *OpenSessionsResponse) String() string {
 func (*OpenSessionsResponse) ProtoMessage() {}
 
 func (x *OpenSessionsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[30]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2681,7 +2763,7 @@ func (x *OpenSessionsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenSessionsResponse.ProtoReflect.Descriptor instead.
 func (*OpenSessionsResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{30}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *OpenSessionsResponse) GetResults() []*OpenSessionResult {
@@ -2702,7 +2784,7 @@ type ReturnBatchRequest struct {
 
 func (x *ReturnBatchRequest) Reset() {
 	*x = ReturnBatchRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[31]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2714,7 +2796,7 @@ func (x *ReturnBatchRequest) String() string {
 func (*ReturnBatchRequest) ProtoMessage() {}
 
 func (x *ReturnBatchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[31]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2727,7 +2809,7 @@ func (x *ReturnBatchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReturnBatchRequest.ProtoReflect.Descriptor instead.
 func (*ReturnBatchRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{31}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *ReturnBatchRequest) GetRequests() []*ReturnRequest {
@@ -2751,7 +2833,7 @@ type ReturnResult struct {
 
 func (x *ReturnResult) Reset() {
 	*x = ReturnResult{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[32]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2763,7 +2845,7 @@ func (x *ReturnResult) String() string {
 func (*ReturnResult) ProtoMessage() {}
 
 func (x *ReturnResult) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[32]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2776,7 +2858,7 @@ func (x *ReturnResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReturnResult.ProtoReflect.Descriptor instead.
 func (*ReturnResult) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{32}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *ReturnResult) GetDecision() isReturnResult_Decision {
@@ -2833,7 +2915,7 @@ type ReturnBatchResponse struct {
 
 func (x *ReturnBatchResponse) Reset() {
 	*x = ReturnBatchResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[33]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2845,7 +2927,7 @@ func (x *ReturnBatchResponse) String() string {
 func (*ReturnBatchResponse) ProtoMessage() {}
 
 func (x *ReturnBatchResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[33]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2858,7 +2940,7 @@ func (x *ReturnBatchResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReturnBatchResponse.ProtoReflect.Descriptor instead.
 func (*ReturnBatchResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{33}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *ReturnBatchResponse) GetResults() []*ReturnResult {
@@ -2895,7 +2977,7 @@ type DecideRequest struct {
 
 func (x *DecideRequest) Reset() {
 	*x = DecideRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[34]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2907,7 +2989,7 @@ func (x *DecideRequest) String() string {
 func (*DecideRequest) ProtoMessage() {}
 
 func (x *DecideRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[34]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2920,7 +3002,7 @@ func (x *DecideRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DecideRequest.ProtoReflect.Descriptor instead.
 func (*DecideRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{34}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *DecideRequest) GetSessions() []*DecideSession {
@@ -2978,7 +3060,7 @@ type DecideSession struct {
 
 func (x *DecideSession) Reset() {
 	*x = DecideSession{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[35]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2990,7 +3072,7 @@ func (x *DecideSession) String() string {
 func (*DecideSession) ProtoMessage() {}
 
 func (x *DecideSession) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[35]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3003,7 +3085,7 @@ func (x *DecideSession) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DecideSession.ProtoReflect.Descriptor instead.
 func (*DecideSession) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{35}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *DecideSession) GetSession() uint64 {
@@ -3033,7 +3115,7 @@ type UnusedGrant struct {
 
 func (x *UnusedGrant) Reset() {
 	*x = UnusedGrant{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[36]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3045,7 +3127,7 @@ func (x *UnusedGrant) String() string {
 func (*UnusedGrant) ProtoMessage() {}
 
 func (x *UnusedGrant) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[36]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3058,7 +3140,7 @@ func (x *UnusedGrant) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnusedGrant.ProtoReflect.Descriptor instead.
 func (*UnusedGrant) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{36}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *UnusedGrant) GetSerial() uint64 {
@@ -3106,7 +3188,7 @@ type DecideResponse struct {
 
 func (x *DecideResponse) Reset() {
 	*x = DecideResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[37]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3118,7 +3200,7 @@ func (x *DecideResponse) String() string {
 func (*DecideResponse) ProtoMessage() {}
 
 func (x *DecideResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[37]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3131,7 +3213,7 @@ func (x *DecideResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DecideResponse.ProtoReflect.Descriptor instead.
 func (*DecideResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{37}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *DecideResponse) GetOutcome() Outcome {
@@ -3194,7 +3276,7 @@ type DecideBatchRequest struct {
 
 func (x *DecideBatchRequest) Reset() {
 	*x = DecideBatchRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[38]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3206,7 +3288,7 @@ func (x *DecideBatchRequest) String() string {
 func (*DecideBatchRequest) ProtoMessage() {}
 
 func (x *DecideBatchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[38]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3219,7 +3301,7 @@ func (x *DecideBatchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DecideBatchRequest.ProtoReflect.Descriptor instead.
 func (*DecideBatchRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{38}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *DecideBatchRequest) GetRequests() []*DecideRequest {
@@ -3243,7 +3325,7 @@ type DecideResult struct {
 
 func (x *DecideResult) Reset() {
 	*x = DecideResult{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[39]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3255,7 +3337,7 @@ func (x *DecideResult) String() string {
 func (*DecideResult) ProtoMessage() {}
 
 func (x *DecideResult) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[39]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3268,7 +3350,7 @@ func (x *DecideResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DecideResult.ProtoReflect.Descriptor instead.
 func (*DecideResult) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{39}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *DecideResult) GetDecision() isDecideResult_Decision {
@@ -3325,7 +3407,7 @@ type DecideBatchResponse struct {
 
 func (x *DecideBatchResponse) Reset() {
 	*x = DecideBatchResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[40]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3337,7 +3419,7 @@ func (x *DecideBatchResponse) String() string {
 func (*DecideBatchResponse) ProtoMessage() {}
 
 func (x *DecideBatchResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[40]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3350,7 +3432,7 @@ func (x *DecideBatchResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DecideBatchResponse.ProtoReflect.Descriptor instead.
 func (*DecideBatchResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{40}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *DecideBatchResponse) GetResults() []*DecideResult {
@@ -3380,7 +3462,7 @@ type ExchangeRequest struct {
 
 func (x *ExchangeRequest) Reset() {
 	*x = ExchangeRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[41]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3392,7 +3474,7 @@ func (x *ExchangeRequest) String() string {
 func (*ExchangeRequest) ProtoMessage() {}
 
 func (x *ExchangeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[41]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3405,7 +3487,7 @@ func (x *ExchangeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExchangeRequest.ProtoReflect.Descriptor instead.
 func (*ExchangeRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{41}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *ExchangeRequest) GetId() uint64 {
@@ -3519,7 +3601,7 @@ type ExchangeResponse struct {
 
 func (x *ExchangeResponse) Reset() {
 	*x = ExchangeResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[42]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3531,7 +3613,7 @@ func (x *ExchangeResponse) String() string {
 func (*ExchangeResponse) ProtoMessage() {}
 
 func (x *ExchangeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[42]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3544,7 +3626,7 @@ func (x *ExchangeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExchangeResponse.ProtoReflect.Descriptor instead.
 func (*ExchangeResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{42}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *ExchangeResponse) GetId() uint64 {
@@ -3683,7 +3765,7 @@ type Notice struct {
 
 func (x *Notice) Reset() {
 	*x = Notice{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[43]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3695,7 +3777,7 @@ func (x *Notice) String() string {
 func (*Notice) ProtoMessage() {}
 
 func (x *Notice) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[43]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3708,7 +3790,7 @@ func (x *Notice) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Notice.ProtoReflect.Descriptor instead.
 func (*Notice) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{43}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *Notice) GetAgain() []uint64 {
@@ -3759,7 +3841,7 @@ type ReserveRequest struct {
 
 func (x *ReserveRequest) Reset() {
 	*x = ReserveRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[44]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3771,7 +3853,7 @@ func (x *ReserveRequest) String() string {
 func (*ReserveRequest) ProtoMessage() {}
 
 func (x *ReserveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[44]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3784,7 +3866,7 @@ func (x *ReserveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReserveRequest.ProtoReflect.Descriptor instead.
 func (*ReserveRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{44}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *ReserveRequest) GetId() []byte {
@@ -3891,7 +3973,7 @@ type Reservation struct {
 
 func (x *Reservation) Reset() {
 	*x = Reservation{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[45]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3903,7 +3985,7 @@ func (x *Reservation) String() string {
 func (*Reservation) ProtoMessage() {}
 
 func (x *Reservation) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[45]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3916,7 +3998,7 @@ func (x *Reservation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Reservation.ProtoReflect.Descriptor instead.
 func (*Reservation) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{45}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *Reservation) GetState() ReservationState {
@@ -3990,7 +4072,7 @@ type ReserveResponse struct {
 
 func (x *ReserveResponse) Reset() {
 	*x = ReserveResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[46]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4002,7 +4084,7 @@ func (x *ReserveResponse) String() string {
 func (*ReserveResponse) ProtoMessage() {}
 
 func (x *ReserveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[46]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4015,7 +4097,7 @@ func (x *ReserveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReserveResponse.ProtoReflect.Descriptor instead.
 func (*ReserveResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{46}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *ReserveResponse) GetReservation() *Reservation {
@@ -4060,7 +4142,7 @@ type Refusal struct {
 
 func (x *Refusal) Reset() {
 	*x = Refusal{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[47]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4072,7 +4154,7 @@ func (x *Refusal) String() string {
 func (*Refusal) ProtoMessage() {}
 
 func (x *Refusal) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[47]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4085,7 +4167,7 @@ func (x *Refusal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Refusal.ProtoReflect.Descriptor instead.
 func (*Refusal) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{47}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *Refusal) GetBudget() string {
@@ -4145,7 +4227,7 @@ type SettleRequest struct {
 
 func (x *SettleRequest) Reset() {
 	*x = SettleRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[48]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4157,7 +4239,7 @@ func (x *SettleRequest) String() string {
 func (*SettleRequest) ProtoMessage() {}
 
 func (x *SettleRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[48]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4170,7 +4252,7 @@ func (x *SettleRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SettleRequest.ProtoReflect.Descriptor instead.
 func (*SettleRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{48}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *SettleRequest) GetId() []byte {
@@ -4205,7 +4287,7 @@ type SettleResponse struct {
 
 func (x *SettleResponse) Reset() {
 	*x = SettleResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[49]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4217,7 +4299,7 @@ func (x *SettleResponse) String() string {
 func (*SettleResponse) ProtoMessage() {}
 
 func (x *SettleResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[49]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4230,7 +4312,7 @@ func (x *SettleResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SettleResponse.ProtoReflect.Descriptor instead.
 func (*SettleResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{49}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *SettleResponse) GetReservation() *Reservation {
@@ -4251,7 +4333,7 @@ type GetReservationRequest struct {
 
 func (x *GetReservationRequest) Reset() {
 	*x = GetReservationRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[50]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4263,7 +4345,7 @@ func (x *GetReservationRequest) String() string {
 func (*GetReservationRequest) ProtoMessage() {}
 
 func (x *GetReservationRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[50]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4276,7 +4358,7 @@ func (x *GetReservationRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetReservationRequest.ProtoReflect.Descriptor instead.
 func (*GetReservationRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{50}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *GetReservationRequest) GetId() []byte {
@@ -4297,7 +4379,7 @@ type GetReservationResponse struct {
 
 func (x *GetReservationResponse) Reset() {
 	*x = GetReservationResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[51]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4309,7 +4391,7 @@ func (x *GetReservationResponse) String() string {
 func (*GetReservationResponse) ProtoMessage() {}
 
 func (x *GetReservationResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[51]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4322,7 +4404,7 @@ func (x *GetReservationResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetReservationResponse.ProtoReflect.Descriptor instead.
 func (*GetReservationResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{51}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *GetReservationResponse) GetReservation() *Reservation {
@@ -4349,7 +4431,7 @@ type PutBudgetRequest struct {
 
 func (x *PutBudgetRequest) Reset() {
 	*x = PutBudgetRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[52]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4361,7 +4443,7 @@ func (x *PutBudgetRequest) String() string {
 func (*PutBudgetRequest) ProtoMessage() {}
 
 func (x *PutBudgetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[52]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4374,7 +4456,7 @@ func (x *PutBudgetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutBudgetRequest.ProtoReflect.Descriptor instead.
 func (*PutBudgetRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{52}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *PutBudgetRequest) GetBudget() *Budget {
@@ -4409,7 +4491,7 @@ type PutBudgetResponse struct {
 
 func (x *PutBudgetResponse) Reset() {
 	*x = PutBudgetResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[53]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4421,7 +4503,7 @@ func (x *PutBudgetResponse) String() string {
 func (*PutBudgetResponse) ProtoMessage() {}
 
 func (x *PutBudgetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[53]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4434,7 +4516,7 @@ func (x *PutBudgetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutBudgetResponse.ProtoReflect.Descriptor instead.
 func (*PutBudgetResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{53}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *PutBudgetResponse) GetRevision() uint64 {
@@ -4478,7 +4560,7 @@ type DeleteBudgetRequest struct {
 
 func (x *DeleteBudgetRequest) Reset() {
 	*x = DeleteBudgetRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[54]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4490,7 +4572,7 @@ func (x *DeleteBudgetRequest) String() string {
 func (*DeleteBudgetRequest) ProtoMessage() {}
 
 func (x *DeleteBudgetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[54]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4503,7 +4585,7 @@ func (x *DeleteBudgetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteBudgetRequest.ProtoReflect.Descriptor instead.
 func (*DeleteBudgetRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{54}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *DeleteBudgetRequest) GetName() string {
@@ -4531,7 +4613,7 @@ type DeleteBudgetResponse struct {
 
 func (x *DeleteBudgetResponse) Reset() {
 	*x = DeleteBudgetResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[55]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4543,7 +4625,7 @@ func (x *DeleteBudgetResponse) String() string {
 func (*DeleteBudgetResponse) ProtoMessage() {}
 
 func (x *DeleteBudgetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[55]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4556,7 +4638,7 @@ func (x *DeleteBudgetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteBudgetResponse.ProtoReflect.Descriptor instead.
 func (*DeleteBudgetResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{55}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *DeleteBudgetResponse) GetCompliesNanos() int64 {
@@ -4596,7 +4678,7 @@ type SetLimitRequest struct {
 
 func (x *SetLimitRequest) Reset() {
 	*x = SetLimitRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[56]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4608,7 +4690,7 @@ func (x *SetLimitRequest) String() string {
 func (*SetLimitRequest) ProtoMessage() {}
 
 func (x *SetLimitRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[56]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4621,7 +4703,7 @@ func (x *SetLimitRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetLimitRequest.ProtoReflect.Descriptor instead.
 func (*SetLimitRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{56}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *SetLimitRequest) GetBudget() string {
@@ -4709,7 +4791,7 @@ type SetLimitResponse struct {
 
 func (x *SetLimitResponse) Reset() {
 	*x = SetLimitResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[57]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4721,7 +4803,7 @@ func (x *SetLimitResponse) String() string {
 func (*SetLimitResponse) ProtoMessage() {}
 
 func (x *SetLimitResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[57]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4734,7 +4816,7 @@ func (x *SetLimitResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetLimitResponse.ProtoReflect.Descriptor instead.
 func (*SetLimitResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{57}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *SetLimitResponse) GetRevision() uint64 {
@@ -4779,7 +4861,7 @@ type Override struct {
 
 func (x *Override) Reset() {
 	*x = Override{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[58]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4791,7 +4873,7 @@ func (x *Override) String() string {
 func (*Override) ProtoMessage() {}
 
 func (x *Override) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[58]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4804,7 +4886,7 @@ func (x *Override) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Override.ProtoReflect.Descriptor instead.
 func (*Override) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{58}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *Override) GetLimit() uint32 {
@@ -4862,7 +4944,7 @@ type WatchRequest struct {
 
 func (x *WatchRequest) Reset() {
 	*x = WatchRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[59]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4874,7 +4956,7 @@ func (x *WatchRequest) String() string {
 func (*WatchRequest) ProtoMessage() {}
 
 func (x *WatchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[59]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4887,7 +4969,7 @@ func (x *WatchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchRequest.ProtoReflect.Descriptor instead.
 func (*WatchRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{59}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *WatchRequest) GetBudgets() []string {
@@ -4918,7 +5000,7 @@ type ChangedKey struct {
 
 func (x *ChangedKey) Reset() {
 	*x = ChangedKey{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[60]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4930,7 +5012,7 @@ func (x *ChangedKey) String() string {
 func (*ChangedKey) ProtoMessage() {}
 
 func (x *ChangedKey) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[60]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4943,7 +5025,7 @@ func (x *ChangedKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangedKey.ProtoReflect.Descriptor instead.
 func (*ChangedKey) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{60}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *ChangedKey) GetLabels() map[string]string {
@@ -4971,7 +5053,7 @@ type WatchResponse struct {
 
 func (x *WatchResponse) Reset() {
 	*x = WatchResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[61]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4983,7 +5065,7 @@ func (x *WatchResponse) String() string {
 func (*WatchResponse) ProtoMessage() {}
 
 func (x *WatchResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[61]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4996,7 +5078,7 @@ func (x *WatchResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchResponse.ProtoReflect.Descriptor instead.
 func (*WatchResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{61}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *WatchResponse) GetRevisions() []*WatchResponse_Revision {
@@ -5021,7 +5103,7 @@ type GetBudgetRequest struct {
 
 func (x *GetBudgetRequest) Reset() {
 	*x = GetBudgetRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[62]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5033,7 +5115,7 @@ func (x *GetBudgetRequest) String() string {
 func (*GetBudgetRequest) ProtoMessage() {}
 
 func (x *GetBudgetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[62]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5046,7 +5128,7 @@ func (x *GetBudgetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetBudgetRequest.ProtoReflect.Descriptor instead.
 func (*GetBudgetRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{62}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *GetBudgetRequest) GetName() string {
@@ -5097,7 +5179,7 @@ type LimitStatus struct {
 
 func (x *LimitStatus) Reset() {
 	*x = LimitStatus{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[63]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5109,7 +5191,7 @@ func (x *LimitStatus) String() string {
 func (*LimitStatus) ProtoMessage() {}
 
 func (x *LimitStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[63]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5122,7 +5204,7 @@ func (x *LimitStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LimitStatus.ProtoReflect.Descriptor instead.
 func (*LimitStatus) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{63}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *LimitStatus) GetLimit() *Limit {
@@ -5203,7 +5285,7 @@ type GetBudgetResponse struct {
 
 func (x *GetBudgetResponse) Reset() {
 	*x = GetBudgetResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[64]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5215,7 +5297,7 @@ func (x *GetBudgetResponse) String() string {
 func (*GetBudgetResponse) ProtoMessage() {}
 
 func (x *GetBudgetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[64]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5228,7 +5310,7 @@ func (x *GetBudgetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetBudgetResponse.ProtoReflect.Descriptor instead.
 func (*GetBudgetResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{64}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *GetBudgetResponse) GetBudget() *Budget {
@@ -5282,7 +5364,7 @@ type ListBudgetsRequest struct {
 
 func (x *ListBudgetsRequest) Reset() {
 	*x = ListBudgetsRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[65]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5294,7 +5376,7 @@ func (x *ListBudgetsRequest) String() string {
 func (*ListBudgetsRequest) ProtoMessage() {}
 
 func (x *ListBudgetsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[65]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5307,7 +5389,7 @@ func (x *ListBudgetsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListBudgetsRequest.ProtoReflect.Descriptor instead.
 func (*ListBudgetsRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{65}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{66}
 }
 
 // ListBudgetsResponse is the result of ListBudgets.
@@ -5321,7 +5403,7 @@ type ListBudgetsResponse struct {
 
 func (x *ListBudgetsResponse) Reset() {
 	*x = ListBudgetsResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[66]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5333,7 +5415,7 @@ func (x *ListBudgetsResponse) String() string {
 func (*ListBudgetsResponse) ProtoMessage() {}
 
 func (x *ListBudgetsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[66]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5346,7 +5428,7 @@ func (x *ListBudgetsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListBudgetsResponse.ProtoReflect.Descriptor instead.
 func (*ListBudgetsResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{66}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *ListBudgetsResponse) GetBudgets() []*GetBudgetResponse {
@@ -5365,7 +5447,7 @@ type StatusRequest struct {
 
 func (x *StatusRequest) Reset() {
 	*x = StatusRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[67]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5377,7 +5459,7 @@ func (x *StatusRequest) String() string {
 func (*StatusRequest) ProtoMessage() {}
 
 func (x *StatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[67]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5390,7 +5472,7 @@ func (x *StatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusRequest.ProtoReflect.Descriptor instead.
 func (*StatusRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{67}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{68}
 }
 
 // Member is one node, as the called node sees it.
@@ -5416,7 +5498,7 @@ type Member struct {
 
 func (x *Member) Reset() {
 	*x = Member{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[68]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5428,7 +5510,7 @@ func (x *Member) String() string {
 func (*Member) ProtoMessage() {}
 
 func (x *Member) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[68]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5441,7 +5523,7 @@ func (x *Member) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Member.ProtoReflect.Descriptor instead.
 func (*Member) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{68}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *Member) GetId() string {
@@ -5554,7 +5636,7 @@ type StatusResponse struct {
 
 func (x *StatusResponse) Reset() {
 	*x = StatusResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[69]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5566,7 +5648,7 @@ func (x *StatusResponse) String() string {
 func (*StatusResponse) ProtoMessage() {}
 
 func (x *StatusResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[69]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5579,7 +5661,7 @@ func (x *StatusResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusResponse.ProtoReflect.Descriptor instead.
 func (*StatusResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{69}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *StatusResponse) GetNode() string {
@@ -5768,7 +5850,7 @@ type ReadClockRequest struct {
 
 func (x *ReadClockRequest) Reset() {
 	*x = ReadClockRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[70]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5780,7 +5862,7 @@ func (x *ReadClockRequest) String() string {
 func (*ReadClockRequest) ProtoMessage() {}
 
 func (x *ReadClockRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[70]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5793,7 +5875,7 @@ func (x *ReadClockRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadClockRequest.ProtoReflect.Descriptor instead.
 func (*ReadClockRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{70}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *ReadClockRequest) GetOnlyMono() bool {
@@ -5816,7 +5898,7 @@ type ReadClockResponse struct {
 
 func (x *ReadClockResponse) Reset() {
 	*x = ReadClockResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[71]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5828,7 +5910,7 @@ func (x *ReadClockResponse) String() string {
 func (*ReadClockResponse) ProtoMessage() {}
 
 func (x *ReadClockResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[71]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5841,7 +5923,7 @@ func (x *ReadClockResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadClockResponse.ProtoReflect.Descriptor instead.
 func (*ReadClockResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{71}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *ReadClockResponse) GetWallNanos() int64 {
@@ -5869,7 +5951,7 @@ type OverviewRequest struct {
 
 func (x *OverviewRequest) Reset() {
 	*x = OverviewRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[72]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5881,7 +5963,7 @@ func (x *OverviewRequest) String() string {
 func (*OverviewRequest) ProtoMessage() {}
 
 func (x *OverviewRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[72]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5894,7 +5976,7 @@ func (x *OverviewRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OverviewRequest.ProtoReflect.Descriptor instead.
 func (*OverviewRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{72}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *OverviewRequest) GetFind() string {
@@ -5915,7 +5997,7 @@ type OverviewResponse struct {
 
 func (x *OverviewResponse) Reset() {
 	*x = OverviewResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[73]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5927,7 +6009,7 @@ func (x *OverviewResponse) String() string {
 func (*OverviewResponse) ProtoMessage() {}
 
 func (x *OverviewResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[73]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5940,7 +6022,7 @@ func (x *OverviewResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OverviewResponse.ProtoReflect.Descriptor instead.
 func (*OverviewResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{73}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *OverviewResponse) GetJson() []byte {
@@ -5961,7 +6043,7 @@ type RemoveMemberRequest struct {
 
 func (x *RemoveMemberRequest) Reset() {
 	*x = RemoveMemberRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[74]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5973,7 +6055,7 @@ func (x *RemoveMemberRequest) String() string {
 func (*RemoveMemberRequest) ProtoMessage() {}
 
 func (x *RemoveMemberRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[74]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5986,7 +6068,7 @@ func (x *RemoveMemberRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveMemberRequest.ProtoReflect.Descriptor instead.
 func (*RemoveMemberRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{74}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *RemoveMemberRequest) GetId() string {
@@ -6007,7 +6089,7 @@ type RemoveMemberResponse struct {
 
 func (x *RemoveMemberResponse) Reset() {
 	*x = RemoveMemberResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[75]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6019,7 +6101,7 @@ func (x *RemoveMemberResponse) String() string {
 func (*RemoveMemberResponse) ProtoMessage() {}
 
 func (x *RemoveMemberResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[75]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6032,7 +6114,7 @@ func (x *RemoveMemberResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveMemberResponse.ProtoReflect.Descriptor instead.
 func (*RemoveMemberResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{75}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *RemoveMemberResponse) GetRemoved() bool {
@@ -6059,7 +6141,7 @@ type Counters struct {
 
 func (x *Counters) Reset() {
 	*x = Counters{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[76]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6071,7 +6153,7 @@ func (x *Counters) String() string {
 func (*Counters) ProtoMessage() {}
 
 func (x *Counters) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[76]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6084,7 +6166,7 @@ func (x *Counters) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Counters.ProtoReflect.Descriptor instead.
 func (*Counters) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{76}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *Counters) GetSession() uint64 {
@@ -6124,7 +6206,7 @@ type BackupRequest struct {
 
 func (x *BackupRequest) Reset() {
 	*x = BackupRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[77]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6136,7 +6218,7 @@ func (x *BackupRequest) String() string {
 func (*BackupRequest) ProtoMessage() {}
 
 func (x *BackupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[77]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6149,7 +6231,7 @@ func (x *BackupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupRequest.ProtoReflect.Descriptor instead.
 func (*BackupRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{77}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{78}
 }
 
 // BackupResponse is a backup of the cluster.
@@ -6177,7 +6259,7 @@ type BackupResponse struct {
 
 func (x *BackupResponse) Reset() {
 	*x = BackupResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[78]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6189,7 +6271,7 @@ func (x *BackupResponse) String() string {
 func (*BackupResponse) ProtoMessage() {}
 
 func (x *BackupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[78]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6202,7 +6284,7 @@ func (x *BackupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupResponse.ProtoReflect.Descriptor instead.
 func (*BackupResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{78}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *BackupResponse) GetLast() *Counters {
@@ -6276,7 +6358,7 @@ type RemovedLimit struct {
 
 func (x *RemovedLimit) Reset() {
 	*x = RemovedLimit{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[79]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6288,7 +6370,7 @@ func (x *RemovedLimit) String() string {
 func (*RemovedLimit) ProtoMessage() {}
 
 func (x *RemovedLimit) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[79]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6301,7 +6383,7 @@ func (x *RemovedLimit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemovedLimit.ProtoReflect.Descriptor instead.
 func (*RemovedLimit) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{79}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *RemovedLimit) GetBudget() string {
@@ -6344,7 +6426,7 @@ type RestoreRequest struct {
 
 func (x *RestoreRequest) Reset() {
 	*x = RestoreRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[80]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6356,7 +6438,7 @@ func (x *RestoreRequest) String() string {
 func (*RestoreRequest) ProtoMessage() {}
 
 func (x *RestoreRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[80]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6369,7 +6451,7 @@ func (x *RestoreRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreRequest.ProtoReflect.Descriptor instead.
 func (*RestoreRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{80}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *RestoreRequest) GetBackup() string {
@@ -6418,7 +6500,7 @@ type RestoreResponse struct {
 
 func (x *RestoreResponse) Reset() {
 	*x = RestoreResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[81]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6430,7 +6512,7 @@ func (x *RestoreResponse) String() string {
 func (*RestoreResponse) ProtoMessage() {}
 
 func (x *RestoreResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[81]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6443,7 +6525,7 @@ func (x *RestoreResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreResponse.ProtoReflect.Descriptor instead.
 func (*RestoreResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{81}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *RestoreResponse) GetAlready() bool {
@@ -6466,7 +6548,7 @@ type AccessScope struct {
 
 func (x *AccessScope) Reset() {
 	*x = AccessScope{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[82]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6478,7 +6560,7 @@ func (x *AccessScope) String() string {
 func (*AccessScope) ProtoMessage() {}
 
 func (x *AccessScope) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[82]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6491,7 +6573,7 @@ func (x *AccessScope) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AccessScope.ProtoReflect.Descriptor instead.
 func (*AccessScope) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{82}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *AccessScope) GetBudget() string {
@@ -6534,7 +6616,7 @@ type AccessClient struct {
 
 func (x *AccessClient) Reset() {
 	*x = AccessClient{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[83]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6546,7 +6628,7 @@ func (x *AccessClient) String() string {
 func (*AccessClient) ProtoMessage() {}
 
 func (x *AccessClient) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[83]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6559,7 +6641,7 @@ func (x *AccessClient) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AccessClient.ProtoReflect.Descriptor instead.
 func (*AccessClient) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{83}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *AccessClient) GetName() string {
@@ -6632,7 +6714,7 @@ type GetAccessRequest struct {
 
 func (x *GetAccessRequest) Reset() {
 	*x = GetAccessRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[84]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6644,7 +6726,7 @@ func (x *GetAccessRequest) String() string {
 func (*GetAccessRequest) ProtoMessage() {}
 
 func (x *GetAccessRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[84]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6657,7 +6739,7 @@ func (x *GetAccessRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetAccessRequest.ProtoReflect.Descriptor instead.
 func (*GetAccessRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{84}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *GetAccessRequest) GetByToken() bool {
@@ -6689,7 +6771,7 @@ type GetAccessResponse struct {
 
 func (x *GetAccessResponse) Reset() {
 	*x = GetAccessResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[85]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6701,7 +6783,7 @@ func (x *GetAccessResponse) String() string {
 func (*GetAccessResponse) ProtoMessage() {}
 
 func (x *GetAccessResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[85]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6714,7 +6796,7 @@ func (x *GetAccessResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetAccessResponse.ProtoReflect.Descriptor instead.
 func (*GetAccessResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{85}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *GetAccessResponse) GetRevision() uint64 {
@@ -6753,7 +6835,7 @@ type PutAccessRequest struct {
 
 func (x *PutAccessRequest) Reset() {
 	*x = PutAccessRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[86]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6765,7 +6847,7 @@ func (x *PutAccessRequest) String() string {
 func (*PutAccessRequest) ProtoMessage() {}
 
 func (x *PutAccessRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[86]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6778,7 +6860,7 @@ func (x *PutAccessRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutAccessRequest.ProtoReflect.Descriptor instead.
 func (*PutAccessRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{86}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *PutAccessRequest) GetExpect() uint64 {
@@ -6815,7 +6897,7 @@ type PutAccessResponse struct {
 
 func (x *PutAccessResponse) Reset() {
 	*x = PutAccessResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[87]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6827,7 +6909,7 @@ func (x *PutAccessResponse) String() string {
 func (*PutAccessResponse) ProtoMessage() {}
 
 func (x *PutAccessResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[87]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6840,7 +6922,7 @@ func (x *PutAccessResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutAccessResponse.ProtoReflect.Descriptor instead.
 func (*PutAccessResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{87}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *PutAccessResponse) GetRevision() uint64 {
@@ -6875,7 +6957,7 @@ type WatchResponse_Revision struct {
 
 func (x *WatchResponse_Revision) Reset() {
 	*x = WatchResponse_Revision{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[96]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6887,7 +6969,7 @@ func (x *WatchResponse_Revision) String() string {
 func (*WatchResponse_Revision) ProtoMessage() {}
 
 func (x *WatchResponse_Revision) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[96]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6900,7 +6982,7 @@ func (x *WatchResponse_Revision) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchResponse_Revision.ProtoReflect.Descriptor instead.
 func (*WatchResponse_Revision) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{61, 0}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{62, 0}
 }
 
 func (x *WatchResponse_Revision) GetBudget() string {
@@ -6948,7 +7030,7 @@ const file_transport_leasedv1_leased_proto_rawDesc = "" +
 	"\x05align\x18\b \x01(\tR\x05align\x12\x12\n" +
 	"\x04zone\x18\t \x01(\tR\x04zone\x12\x18\n" +
 	"\ablocked\x18\n" +
-	" \x01(\bR\ablocked\"\xef\x02\n" +
+	" \x01(\bR\ablocked\"\x97\x03\n" +
 	"\x06Budget\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05keyed\x18\x02 \x01(\bR\x05keyed\x12(\n" +
@@ -6959,7 +7041,13 @@ const file_transport_leasedv1_leased_proto_rawDesc = "" +
 	"\x05rules\x18\a \x01(\v2\x10.leased.v1.RulesR\x05rules\x12,\n" +
 	"\asharing\x18\v \x01(\v2\x12.leased.v1.SharingR\asharing\x12%\n" +
 	"\x05plans\x18\f \x03(\v2\x0f.leased.v1.PlanR\x05plans\x12,\n" +
-	"\ahistory\x18\r \x01(\v2\x12.leased.v1.HistoryR\ahistory\"J\n" +
+	"\ahistory\x18\r \x01(\v2\x12.leased.v1.HistoryR\ahistory\x12&\n" +
+	"\x05owner\x18\x0e \x01(\v2\x10.leased.v1.OwnerR\x05owner\"g\n" +
+	"\x05Owner\x12\x16\n" +
+	"\x06source\x18\x01 \x01(\tR\x06source\x12\x14\n" +
+	"\x05fleet\x18\x02 \x01(\tR\x05fleet\x12\x16\n" +
+	"\x06digest\x18\x03 \x01(\tR\x06digest\x12\x18\n" +
+	"\acreated\x18\x04 \x01(\bR\acreated\"J\n" +
 	"\x04Plan\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12.\n" +
 	"\x06limits\x18\x02 \x03(\v2\x16.leased.v1.LimitAmountR\x06limits\"\x84\x01\n" +
@@ -7503,261 +7591,263 @@ func file_transport_leasedv1_leased_proto_rawDescGZIP() []byte {
 }
 
 var file_transport_leasedv1_leased_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_transport_leasedv1_leased_proto_msgTypes = make([]protoimpl.MessageInfo, 99)
+var file_transport_leasedv1_leased_proto_msgTypes = make([]protoimpl.MessageInfo, 100)
 var file_transport_leasedv1_leased_proto_goTypes = []any{
 	(Outcome)(0),                   // 0: leased.v1.Outcome
 	(ReservationState)(0),          // 1: leased.v1.ReservationState
 	(*Limit)(nil),                  // 2: leased.v1.Limit
 	(*Budget)(nil),                 // 3: leased.v1.Budget
-	(*Plan)(nil),                   // 4: leased.v1.Plan
-	(*LimitAmount)(nil),            // 5: leased.v1.LimitAmount
-	(*History)(nil),                // 6: leased.v1.History
-	(*Sharing)(nil),                // 7: leased.v1.Sharing
-	(*Portion)(nil),                // 8: leased.v1.Portion
-	(*Weight)(nil),                 // 9: leased.v1.Weight
-	(*Level)(nil),                  // 10: leased.v1.Level
-	(*Rules)(nil),                  // 11: leased.v1.Rules
-	(*OpenSessionRequest)(nil),     // 12: leased.v1.OpenSessionRequest
-	(*OpenSessionResponse)(nil),    // 13: leased.v1.OpenSessionResponse
-	(*Ask)(nil),                    // 14: leased.v1.Ask
-	(*Return)(nil),                 // 15: leased.v1.Return
-	(*AcquireRequest)(nil),         // 16: leased.v1.AcquireRequest
-	(*Open)(nil),                   // 17: leased.v1.Open
-	(*Spent)(nil),                  // 18: leased.v1.Spent
-	(*Grant)(nil),                  // 19: leased.v1.Grant
-	(*Denial)(nil),                 // 20: leased.v1.Denial
-	(*Balance)(nil),                // 21: leased.v1.Balance
-	(*AcquireResponse)(nil),        // 22: leased.v1.AcquireResponse
-	(*ReturnRequest)(nil),          // 23: leased.v1.ReturnRequest
-	(*Correction)(nil),             // 24: leased.v1.Correction
-	(*ReturnResponse)(nil),         // 25: leased.v1.ReturnResponse
-	(*Failure)(nil),                // 26: leased.v1.Failure
-	(*AcquireBatchRequest)(nil),    // 27: leased.v1.AcquireBatchRequest
-	(*AcquireResult)(nil),          // 28: leased.v1.AcquireResult
-	(*AcquireBatchResponse)(nil),   // 29: leased.v1.AcquireBatchResponse
-	(*OpenSessionsRequest)(nil),    // 30: leased.v1.OpenSessionsRequest
-	(*OpenSessionResult)(nil),      // 31: leased.v1.OpenSessionResult
-	(*OpenSessionsResponse)(nil),   // 32: leased.v1.OpenSessionsResponse
-	(*ReturnBatchRequest)(nil),     // 33: leased.v1.ReturnBatchRequest
-	(*ReturnResult)(nil),           // 34: leased.v1.ReturnResult
-	(*ReturnBatchResponse)(nil),    // 35: leased.v1.ReturnBatchResponse
-	(*DecideRequest)(nil),          // 36: leased.v1.DecideRequest
-	(*DecideSession)(nil),          // 37: leased.v1.DecideSession
-	(*UnusedGrant)(nil),            // 38: leased.v1.UnusedGrant
-	(*DecideResponse)(nil),         // 39: leased.v1.DecideResponse
-	(*DecideBatchRequest)(nil),     // 40: leased.v1.DecideBatchRequest
-	(*DecideResult)(nil),           // 41: leased.v1.DecideResult
-	(*DecideBatchResponse)(nil),    // 42: leased.v1.DecideBatchResponse
-	(*ExchangeRequest)(nil),        // 43: leased.v1.ExchangeRequest
-	(*ExchangeResponse)(nil),       // 44: leased.v1.ExchangeResponse
-	(*Notice)(nil),                 // 45: leased.v1.Notice
-	(*ReserveRequest)(nil),         // 46: leased.v1.ReserveRequest
-	(*Reservation)(nil),            // 47: leased.v1.Reservation
-	(*ReserveResponse)(nil),        // 48: leased.v1.ReserveResponse
-	(*Refusal)(nil),                // 49: leased.v1.Refusal
-	(*SettleRequest)(nil),          // 50: leased.v1.SettleRequest
-	(*SettleResponse)(nil),         // 51: leased.v1.SettleResponse
-	(*GetReservationRequest)(nil),  // 52: leased.v1.GetReservationRequest
-	(*GetReservationResponse)(nil), // 53: leased.v1.GetReservationResponse
-	(*PutBudgetRequest)(nil),       // 54: leased.v1.PutBudgetRequest
-	(*PutBudgetResponse)(nil),      // 55: leased.v1.PutBudgetResponse
-	(*DeleteBudgetRequest)(nil),    // 56: leased.v1.DeleteBudgetRequest
-	(*DeleteBudgetResponse)(nil),   // 57: leased.v1.DeleteBudgetResponse
-	(*SetLimitRequest)(nil),        // 58: leased.v1.SetLimitRequest
-	(*SetLimitResponse)(nil),       // 59: leased.v1.SetLimitResponse
-	(*Override)(nil),               // 60: leased.v1.Override
-	(*WatchRequest)(nil),           // 61: leased.v1.WatchRequest
-	(*ChangedKey)(nil),             // 62: leased.v1.ChangedKey
-	(*WatchResponse)(nil),          // 63: leased.v1.WatchResponse
-	(*GetBudgetRequest)(nil),       // 64: leased.v1.GetBudgetRequest
-	(*LimitStatus)(nil),            // 65: leased.v1.LimitStatus
-	(*GetBudgetResponse)(nil),      // 66: leased.v1.GetBudgetResponse
-	(*ListBudgetsRequest)(nil),     // 67: leased.v1.ListBudgetsRequest
-	(*ListBudgetsResponse)(nil),    // 68: leased.v1.ListBudgetsResponse
-	(*StatusRequest)(nil),          // 69: leased.v1.StatusRequest
-	(*Member)(nil),                 // 70: leased.v1.Member
-	(*StatusResponse)(nil),         // 71: leased.v1.StatusResponse
-	(*ReadClockRequest)(nil),       // 72: leased.v1.ReadClockRequest
-	(*ReadClockResponse)(nil),      // 73: leased.v1.ReadClockResponse
-	(*OverviewRequest)(nil),        // 74: leased.v1.OverviewRequest
-	(*OverviewResponse)(nil),       // 75: leased.v1.OverviewResponse
-	(*RemoveMemberRequest)(nil),    // 76: leased.v1.RemoveMemberRequest
-	(*RemoveMemberResponse)(nil),   // 77: leased.v1.RemoveMemberResponse
-	(*Counters)(nil),               // 78: leased.v1.Counters
-	(*BackupRequest)(nil),          // 79: leased.v1.BackupRequest
-	(*BackupResponse)(nil),         // 80: leased.v1.BackupResponse
-	(*RemovedLimit)(nil),           // 81: leased.v1.RemovedLimit
-	(*RestoreRequest)(nil),         // 82: leased.v1.RestoreRequest
-	(*RestoreResponse)(nil),        // 83: leased.v1.RestoreResponse
-	(*AccessScope)(nil),            // 84: leased.v1.AccessScope
-	(*AccessClient)(nil),           // 85: leased.v1.AccessClient
-	(*GetAccessRequest)(nil),       // 86: leased.v1.GetAccessRequest
-	(*GetAccessResponse)(nil),      // 87: leased.v1.GetAccessResponse
-	(*PutAccessRequest)(nil),       // 88: leased.v1.PutAccessRequest
-	(*PutAccessResponse)(nil),      // 89: leased.v1.PutAccessResponse
-	nil,                            // 90: leased.v1.OpenSessionRequest.LabelsEntry
-	nil,                            // 91: leased.v1.Open.LabelsEntry
-	nil,                            // 92: leased.v1.ReserveRequest.LabelsEntry
-	nil,                            // 93: leased.v1.ReserveRequest.CostEntry
-	nil,                            // 94: leased.v1.Reservation.CostEntry
-	nil,                            // 95: leased.v1.Reservation.UsedEntry
-	nil,                            // 96: leased.v1.SettleRequest.UsedEntry
-	nil,                            // 97: leased.v1.ChangedKey.LabelsEntry
-	(*WatchResponse_Revision)(nil), // 98: leased.v1.WatchResponse.Revision
-	nil,                            // 99: leased.v1.GetBudgetRequest.LabelsEntry
-	nil,                            // 100: leased.v1.AccessScope.LabelsEntry
+	(*Owner)(nil),                  // 4: leased.v1.Owner
+	(*Plan)(nil),                   // 5: leased.v1.Plan
+	(*LimitAmount)(nil),            // 6: leased.v1.LimitAmount
+	(*History)(nil),                // 7: leased.v1.History
+	(*Sharing)(nil),                // 8: leased.v1.Sharing
+	(*Portion)(nil),                // 9: leased.v1.Portion
+	(*Weight)(nil),                 // 10: leased.v1.Weight
+	(*Level)(nil),                  // 11: leased.v1.Level
+	(*Rules)(nil),                  // 12: leased.v1.Rules
+	(*OpenSessionRequest)(nil),     // 13: leased.v1.OpenSessionRequest
+	(*OpenSessionResponse)(nil),    // 14: leased.v1.OpenSessionResponse
+	(*Ask)(nil),                    // 15: leased.v1.Ask
+	(*Return)(nil),                 // 16: leased.v1.Return
+	(*AcquireRequest)(nil),         // 17: leased.v1.AcquireRequest
+	(*Open)(nil),                   // 18: leased.v1.Open
+	(*Spent)(nil),                  // 19: leased.v1.Spent
+	(*Grant)(nil),                  // 20: leased.v1.Grant
+	(*Denial)(nil),                 // 21: leased.v1.Denial
+	(*Balance)(nil),                // 22: leased.v1.Balance
+	(*AcquireResponse)(nil),        // 23: leased.v1.AcquireResponse
+	(*ReturnRequest)(nil),          // 24: leased.v1.ReturnRequest
+	(*Correction)(nil),             // 25: leased.v1.Correction
+	(*ReturnResponse)(nil),         // 26: leased.v1.ReturnResponse
+	(*Failure)(nil),                // 27: leased.v1.Failure
+	(*AcquireBatchRequest)(nil),    // 28: leased.v1.AcquireBatchRequest
+	(*AcquireResult)(nil),          // 29: leased.v1.AcquireResult
+	(*AcquireBatchResponse)(nil),   // 30: leased.v1.AcquireBatchResponse
+	(*OpenSessionsRequest)(nil),    // 31: leased.v1.OpenSessionsRequest
+	(*OpenSessionResult)(nil),      // 32: leased.v1.OpenSessionResult
+	(*OpenSessionsResponse)(nil),   // 33: leased.v1.OpenSessionsResponse
+	(*ReturnBatchRequest)(nil),     // 34: leased.v1.ReturnBatchRequest
+	(*ReturnResult)(nil),           // 35: leased.v1.ReturnResult
+	(*ReturnBatchResponse)(nil),    // 36: leased.v1.ReturnBatchResponse
+	(*DecideRequest)(nil),          // 37: leased.v1.DecideRequest
+	(*DecideSession)(nil),          // 38: leased.v1.DecideSession
+	(*UnusedGrant)(nil),            // 39: leased.v1.UnusedGrant
+	(*DecideResponse)(nil),         // 40: leased.v1.DecideResponse
+	(*DecideBatchRequest)(nil),     // 41: leased.v1.DecideBatchRequest
+	(*DecideResult)(nil),           // 42: leased.v1.DecideResult
+	(*DecideBatchResponse)(nil),    // 43: leased.v1.DecideBatchResponse
+	(*ExchangeRequest)(nil),        // 44: leased.v1.ExchangeRequest
+	(*ExchangeResponse)(nil),       // 45: leased.v1.ExchangeResponse
+	(*Notice)(nil),                 // 46: leased.v1.Notice
+	(*ReserveRequest)(nil),         // 47: leased.v1.ReserveRequest
+	(*Reservation)(nil),            // 48: leased.v1.Reservation
+	(*ReserveResponse)(nil),        // 49: leased.v1.ReserveResponse
+	(*Refusal)(nil),                // 50: leased.v1.Refusal
+	(*SettleRequest)(nil),          // 51: leased.v1.SettleRequest
+	(*SettleResponse)(nil),         // 52: leased.v1.SettleResponse
+	(*GetReservationRequest)(nil),  // 53: leased.v1.GetReservationRequest
+	(*GetReservationResponse)(nil), // 54: leased.v1.GetReservationResponse
+	(*PutBudgetRequest)(nil),       // 55: leased.v1.PutBudgetRequest
+	(*PutBudgetResponse)(nil),      // 56: leased.v1.PutBudgetResponse
+	(*DeleteBudgetRequest)(nil),    // 57: leased.v1.DeleteBudgetRequest
+	(*DeleteBudgetResponse)(nil),   // 58: leased.v1.DeleteBudgetResponse
+	(*SetLimitRequest)(nil),        // 59: leased.v1.SetLimitRequest
+	(*SetLimitResponse)(nil),       // 60: leased.v1.SetLimitResponse
+	(*Override)(nil),               // 61: leased.v1.Override
+	(*WatchRequest)(nil),           // 62: leased.v1.WatchRequest
+	(*ChangedKey)(nil),             // 63: leased.v1.ChangedKey
+	(*WatchResponse)(nil),          // 64: leased.v1.WatchResponse
+	(*GetBudgetRequest)(nil),       // 65: leased.v1.GetBudgetRequest
+	(*LimitStatus)(nil),            // 66: leased.v1.LimitStatus
+	(*GetBudgetResponse)(nil),      // 67: leased.v1.GetBudgetResponse
+	(*ListBudgetsRequest)(nil),     // 68: leased.v1.ListBudgetsRequest
+	(*ListBudgetsResponse)(nil),    // 69: leased.v1.ListBudgetsResponse
+	(*StatusRequest)(nil),          // 70: leased.v1.StatusRequest
+	(*Member)(nil),                 // 71: leased.v1.Member
+	(*StatusResponse)(nil),         // 72: leased.v1.StatusResponse
+	(*ReadClockRequest)(nil),       // 73: leased.v1.ReadClockRequest
+	(*ReadClockResponse)(nil),      // 74: leased.v1.ReadClockResponse
+	(*OverviewRequest)(nil),        // 75: leased.v1.OverviewRequest
+	(*OverviewResponse)(nil),       // 76: leased.v1.OverviewResponse
+	(*RemoveMemberRequest)(nil),    // 77: leased.v1.RemoveMemberRequest
+	(*RemoveMemberResponse)(nil),   // 78: leased.v1.RemoveMemberResponse
+	(*Counters)(nil),               // 79: leased.v1.Counters
+	(*BackupRequest)(nil),          // 80: leased.v1.BackupRequest
+	(*BackupResponse)(nil),         // 81: leased.v1.BackupResponse
+	(*RemovedLimit)(nil),           // 82: leased.v1.RemovedLimit
+	(*RestoreRequest)(nil),         // 83: leased.v1.RestoreRequest
+	(*RestoreResponse)(nil),        // 84: leased.v1.RestoreResponse
+	(*AccessScope)(nil),            // 85: leased.v1.AccessScope
+	(*AccessClient)(nil),           // 86: leased.v1.AccessClient
+	(*GetAccessRequest)(nil),       // 87: leased.v1.GetAccessRequest
+	(*GetAccessResponse)(nil),      // 88: leased.v1.GetAccessResponse
+	(*PutAccessRequest)(nil),       // 89: leased.v1.PutAccessRequest
+	(*PutAccessResponse)(nil),      // 90: leased.v1.PutAccessResponse
+	nil,                            // 91: leased.v1.OpenSessionRequest.LabelsEntry
+	nil,                            // 92: leased.v1.Open.LabelsEntry
+	nil,                            // 93: leased.v1.ReserveRequest.LabelsEntry
+	nil,                            // 94: leased.v1.ReserveRequest.CostEntry
+	nil,                            // 95: leased.v1.Reservation.CostEntry
+	nil,                            // 96: leased.v1.Reservation.UsedEntry
+	nil,                            // 97: leased.v1.SettleRequest.UsedEntry
+	nil,                            // 98: leased.v1.ChangedKey.LabelsEntry
+	(*WatchResponse_Revision)(nil), // 99: leased.v1.WatchResponse.Revision
+	nil,                            // 100: leased.v1.GetBudgetRequest.LabelsEntry
+	nil,                            // 101: leased.v1.AccessScope.LabelsEntry
 }
 var file_transport_leasedv1_leased_proto_depIdxs = []int32{
 	2,   // 0: leased.v1.Budget.limits:type_name -> leased.v1.Limit
-	9,   // 1: leased.v1.Budget.weights:type_name -> leased.v1.Weight
-	11,  // 2: leased.v1.Budget.rules:type_name -> leased.v1.Rules
-	7,   // 3: leased.v1.Budget.sharing:type_name -> leased.v1.Sharing
-	4,   // 4: leased.v1.Budget.plans:type_name -> leased.v1.Plan
-	6,   // 5: leased.v1.Budget.history:type_name -> leased.v1.History
-	5,   // 6: leased.v1.Plan.limits:type_name -> leased.v1.LimitAmount
-	8,   // 7: leased.v1.Sharing.weights:type_name -> leased.v1.Portion
-	8,   // 8: leased.v1.Sharing.guaranteed:type_name -> leased.v1.Portion
-	9,   // 9: leased.v1.Level.weights:type_name -> leased.v1.Weight
-	90,  // 10: leased.v1.OpenSessionRequest.labels:type_name -> leased.v1.OpenSessionRequest.LabelsEntry
-	2,   // 11: leased.v1.OpenSessionResponse.limits:type_name -> leased.v1.Limit
-	10,  // 12: leased.v1.OpenSessionResponse.levels:type_name -> leased.v1.Level
-	11,  // 13: leased.v1.OpenSessionResponse.rules:type_name -> leased.v1.Rules
-	14,  // 14: leased.v1.AcquireRequest.asks:type_name -> leased.v1.Ask
-	15,  // 15: leased.v1.AcquireRequest.returns:type_name -> leased.v1.Return
-	18,  // 16: leased.v1.AcquireRequest.spent:type_name -> leased.v1.Spent
-	17,  // 17: leased.v1.AcquireRequest.open:type_name -> leased.v1.Open
-	24,  // 18: leased.v1.AcquireRequest.corrections:type_name -> leased.v1.Correction
-	91,  // 19: leased.v1.Open.labels:type_name -> leased.v1.Open.LabelsEntry
-	0,   // 20: leased.v1.AcquireResponse.outcome:type_name -> leased.v1.Outcome
-	19,  // 21: leased.v1.AcquireResponse.grants:type_name -> leased.v1.Grant
-	20,  // 22: leased.v1.AcquireResponse.denial:type_name -> leased.v1.Denial
-	2,   // 23: leased.v1.AcquireResponse.limits:type_name -> leased.v1.Limit
-	10,  // 24: leased.v1.AcquireResponse.levels:type_name -> leased.v1.Level
-	11,  // 25: leased.v1.AcquireResponse.rules:type_name -> leased.v1.Rules
-	21,  // 26: leased.v1.AcquireResponse.balances:type_name -> leased.v1.Balance
-	15,  // 27: leased.v1.ReturnRequest.returns:type_name -> leased.v1.Return
-	24,  // 28: leased.v1.ReturnRequest.corrections:type_name -> leased.v1.Correction
-	16,  // 29: leased.v1.AcquireBatchRequest.requests:type_name -> leased.v1.AcquireRequest
-	22,  // 30: leased.v1.AcquireResult.response:type_name -> leased.v1.AcquireResponse
-	26,  // 31: leased.v1.AcquireResult.failure:type_name -> leased.v1.Failure
-	28,  // 32: leased.v1.AcquireBatchResponse.results:type_name -> leased.v1.AcquireResult
-	12,  // 33: leased.v1.OpenSessionsRequest.requests:type_name -> leased.v1.OpenSessionRequest
-	13,  // 34: leased.v1.OpenSessionResult.response:type_name -> leased.v1.OpenSessionResponse
-	26,  // 35: leased.v1.OpenSessionResult.failure:type_name -> leased.v1.Failure
-	31,  // 36: leased.v1.OpenSessionsResponse.results:type_name -> leased.v1.OpenSessionResult
-	23,  // 37: leased.v1.ReturnBatchRequest.requests:type_name -> leased.v1.ReturnRequest
-	25,  // 38: leased.v1.ReturnResult.response:type_name -> leased.v1.ReturnResponse
-	26,  // 39: leased.v1.ReturnResult.failure:type_name -> leased.v1.Failure
-	34,  // 40: leased.v1.ReturnBatchResponse.results:type_name -> leased.v1.ReturnResult
-	37,  // 41: leased.v1.DecideRequest.sessions:type_name -> leased.v1.DecideSession
-	38,  // 42: leased.v1.DecideRequest.unused:type_name -> leased.v1.UnusedGrant
-	0,   // 43: leased.v1.DecideResponse.outcome:type_name -> leased.v1.Outcome
-	36,  // 44: leased.v1.DecideBatchRequest.requests:type_name -> leased.v1.DecideRequest
-	39,  // 45: leased.v1.DecideResult.response:type_name -> leased.v1.DecideResponse
-	26,  // 46: leased.v1.DecideResult.failure:type_name -> leased.v1.Failure
-	41,  // 47: leased.v1.DecideBatchResponse.results:type_name -> leased.v1.DecideResult
-	30,  // 48: leased.v1.ExchangeRequest.open_sessions:type_name -> leased.v1.OpenSessionsRequest
-	27,  // 49: leased.v1.ExchangeRequest.acquire:type_name -> leased.v1.AcquireBatchRequest
-	33,  // 50: leased.v1.ExchangeRequest.give_back:type_name -> leased.v1.ReturnBatchRequest
-	40,  // 51: leased.v1.ExchangeRequest.decide:type_name -> leased.v1.DecideBatchRequest
-	32,  // 52: leased.v1.ExchangeResponse.open_sessions:type_name -> leased.v1.OpenSessionsResponse
-	29,  // 53: leased.v1.ExchangeResponse.acquire:type_name -> leased.v1.AcquireBatchResponse
-	35,  // 54: leased.v1.ExchangeResponse.give_back:type_name -> leased.v1.ReturnBatchResponse
-	26,  // 55: leased.v1.ExchangeResponse.failure:type_name -> leased.v1.Failure
-	45,  // 56: leased.v1.ExchangeResponse.notice:type_name -> leased.v1.Notice
-	42,  // 57: leased.v1.ExchangeResponse.decide:type_name -> leased.v1.DecideBatchResponse
-	92,  // 58: leased.v1.ReserveRequest.labels:type_name -> leased.v1.ReserveRequest.LabelsEntry
-	93,  // 59: leased.v1.ReserveRequest.cost:type_name -> leased.v1.ReserveRequest.CostEntry
-	1,   // 60: leased.v1.Reservation.state:type_name -> leased.v1.ReservationState
-	94,  // 61: leased.v1.Reservation.cost:type_name -> leased.v1.Reservation.CostEntry
-	95,  // 62: leased.v1.Reservation.used:type_name -> leased.v1.Reservation.UsedEntry
-	47,  // 63: leased.v1.ReserveResponse.reservation:type_name -> leased.v1.Reservation
-	49,  // 64: leased.v1.ReserveResponse.denied:type_name -> leased.v1.Refusal
-	49,  // 65: leased.v1.ReserveResponse.too_large:type_name -> leased.v1.Refusal
-	2,   // 66: leased.v1.Refusal.limit:type_name -> leased.v1.Limit
-	96,  // 67: leased.v1.SettleRequest.used:type_name -> leased.v1.SettleRequest.UsedEntry
-	47,  // 68: leased.v1.SettleResponse.reservation:type_name -> leased.v1.Reservation
-	47,  // 69: leased.v1.GetReservationResponse.reservation:type_name -> leased.v1.Reservation
-	3,   // 70: leased.v1.PutBudgetRequest.budget:type_name -> leased.v1.Budget
-	97,  // 71: leased.v1.ChangedKey.labels:type_name -> leased.v1.ChangedKey.LabelsEntry
-	98,  // 72: leased.v1.WatchResponse.revisions:type_name -> leased.v1.WatchResponse.Revision
-	99,  // 73: leased.v1.GetBudgetRequest.labels:type_name -> leased.v1.GetBudgetRequest.LabelsEntry
-	2,   // 74: leased.v1.LimitStatus.limit:type_name -> leased.v1.Limit
-	3,   // 75: leased.v1.GetBudgetResponse.budget:type_name -> leased.v1.Budget
-	65,  // 76: leased.v1.GetBudgetResponse.limits:type_name -> leased.v1.LimitStatus
-	60,  // 77: leased.v1.GetBudgetResponse.overrides:type_name -> leased.v1.Override
-	66,  // 78: leased.v1.ListBudgetsResponse.budgets:type_name -> leased.v1.GetBudgetResponse
-	70,  // 79: leased.v1.StatusResponse.members:type_name -> leased.v1.Member
-	78,  // 80: leased.v1.BackupResponse.last:type_name -> leased.v1.Counters
-	3,   // 81: leased.v1.BackupResponse.budgets:type_name -> leased.v1.Budget
-	81,  // 82: leased.v1.BackupResponse.removed:type_name -> leased.v1.RemovedLimit
-	85,  // 83: leased.v1.BackupResponse.access:type_name -> leased.v1.AccessClient
-	78,  // 84: leased.v1.RestoreRequest.last:type_name -> leased.v1.Counters
-	81,  // 85: leased.v1.RestoreRequest.removed:type_name -> leased.v1.RemovedLimit
-	85,  // 86: leased.v1.RestoreRequest.access:type_name -> leased.v1.AccessClient
-	100, // 87: leased.v1.AccessScope.labels:type_name -> leased.v1.AccessScope.LabelsEntry
-	84,  // 88: leased.v1.AccessClient.lease:type_name -> leased.v1.AccessScope
-	84,  // 89: leased.v1.AccessClient.change:type_name -> leased.v1.AccessScope
-	84,  // 90: leased.v1.AccessClient.read:type_name -> leased.v1.AccessScope
-	84,  // 91: leased.v1.AccessClient.credit:type_name -> leased.v1.AccessScope
-	85,  // 92: leased.v1.GetAccessResponse.clients:type_name -> leased.v1.AccessClient
-	85,  // 93: leased.v1.PutAccessRequest.clients:type_name -> leased.v1.AccessClient
-	62,  // 94: leased.v1.WatchResponse.Revision.keys:type_name -> leased.v1.ChangedKey
-	12,  // 95: leased.v1.Leases.OpenSession:input_type -> leased.v1.OpenSessionRequest
-	16,  // 96: leased.v1.Leases.Acquire:input_type -> leased.v1.AcquireRequest
-	23,  // 97: leased.v1.Leases.Return:input_type -> leased.v1.ReturnRequest
-	30,  // 98: leased.v1.Leases.OpenSessions:input_type -> leased.v1.OpenSessionsRequest
-	27,  // 99: leased.v1.Leases.AcquireBatch:input_type -> leased.v1.AcquireBatchRequest
-	33,  // 100: leased.v1.Leases.ReturnBatch:input_type -> leased.v1.ReturnBatchRequest
-	43,  // 101: leased.v1.Leases.Exchange:input_type -> leased.v1.ExchangeRequest
-	61,  // 102: leased.v1.Leases.Watch:input_type -> leased.v1.WatchRequest
-	40,  // 103: leased.v1.Decisions.DecideBatch:input_type -> leased.v1.DecideBatchRequest
-	54,  // 104: leased.v1.Budgets.PutBudget:input_type -> leased.v1.PutBudgetRequest
-	56,  // 105: leased.v1.Budgets.DeleteBudget:input_type -> leased.v1.DeleteBudgetRequest
-	58,  // 106: leased.v1.Budgets.SetLimit:input_type -> leased.v1.SetLimitRequest
-	64,  // 107: leased.v1.Budgets.GetBudget:input_type -> leased.v1.GetBudgetRequest
-	67,  // 108: leased.v1.Budgets.ListBudgets:input_type -> leased.v1.ListBudgetsRequest
-	46,  // 109: leased.v1.Reservations.Reserve:input_type -> leased.v1.ReserveRequest
-	50,  // 110: leased.v1.Reservations.Settle:input_type -> leased.v1.SettleRequest
-	52,  // 111: leased.v1.Reservations.GetReservation:input_type -> leased.v1.GetReservationRequest
-	69,  // 112: leased.v1.Cluster.Status:input_type -> leased.v1.StatusRequest
-	76,  // 113: leased.v1.Cluster.RemoveMember:input_type -> leased.v1.RemoveMemberRequest
-	79,  // 114: leased.v1.Cluster.Backup:input_type -> leased.v1.BackupRequest
-	82,  // 115: leased.v1.Cluster.Restore:input_type -> leased.v1.RestoreRequest
-	72,  // 116: leased.v1.Cluster.ReadClock:input_type -> leased.v1.ReadClockRequest
-	74,  // 117: leased.v1.Cluster.Overview:input_type -> leased.v1.OverviewRequest
-	86,  // 118: leased.v1.Cluster.GetAccess:input_type -> leased.v1.GetAccessRequest
-	88,  // 119: leased.v1.Cluster.PutAccess:input_type -> leased.v1.PutAccessRequest
-	13,  // 120: leased.v1.Leases.OpenSession:output_type -> leased.v1.OpenSessionResponse
-	22,  // 121: leased.v1.Leases.Acquire:output_type -> leased.v1.AcquireResponse
-	25,  // 122: leased.v1.Leases.Return:output_type -> leased.v1.ReturnResponse
-	32,  // 123: leased.v1.Leases.OpenSessions:output_type -> leased.v1.OpenSessionsResponse
-	29,  // 124: leased.v1.Leases.AcquireBatch:output_type -> leased.v1.AcquireBatchResponse
-	35,  // 125: leased.v1.Leases.ReturnBatch:output_type -> leased.v1.ReturnBatchResponse
-	44,  // 126: leased.v1.Leases.Exchange:output_type -> leased.v1.ExchangeResponse
-	63,  // 127: leased.v1.Leases.Watch:output_type -> leased.v1.WatchResponse
-	42,  // 128: leased.v1.Decisions.DecideBatch:output_type -> leased.v1.DecideBatchResponse
-	55,  // 129: leased.v1.Budgets.PutBudget:output_type -> leased.v1.PutBudgetResponse
-	57,  // 130: leased.v1.Budgets.DeleteBudget:output_type -> leased.v1.DeleteBudgetResponse
-	59,  // 131: leased.v1.Budgets.SetLimit:output_type -> leased.v1.SetLimitResponse
-	66,  // 132: leased.v1.Budgets.GetBudget:output_type -> leased.v1.GetBudgetResponse
-	68,  // 133: leased.v1.Budgets.ListBudgets:output_type -> leased.v1.ListBudgetsResponse
-	48,  // 134: leased.v1.Reservations.Reserve:output_type -> leased.v1.ReserveResponse
-	51,  // 135: leased.v1.Reservations.Settle:output_type -> leased.v1.SettleResponse
-	53,  // 136: leased.v1.Reservations.GetReservation:output_type -> leased.v1.GetReservationResponse
-	71,  // 137: leased.v1.Cluster.Status:output_type -> leased.v1.StatusResponse
-	77,  // 138: leased.v1.Cluster.RemoveMember:output_type -> leased.v1.RemoveMemberResponse
-	80,  // 139: leased.v1.Cluster.Backup:output_type -> leased.v1.BackupResponse
-	83,  // 140: leased.v1.Cluster.Restore:output_type -> leased.v1.RestoreResponse
-	73,  // 141: leased.v1.Cluster.ReadClock:output_type -> leased.v1.ReadClockResponse
-	75,  // 142: leased.v1.Cluster.Overview:output_type -> leased.v1.OverviewResponse
-	87,  // 143: leased.v1.Cluster.GetAccess:output_type -> leased.v1.GetAccessResponse
-	89,  // 144: leased.v1.Cluster.PutAccess:output_type -> leased.v1.PutAccessResponse
-	120, // [120:145] is the sub-list for method output_type
-	95,  // [95:120] is the sub-list for method input_type
-	95,  // [95:95] is the sub-list for extension type_name
-	95,  // [95:95] is the sub-list for extension extendee
-	0,   // [0:95] is the sub-list for field type_name
+	10,  // 1: leased.v1.Budget.weights:type_name -> leased.v1.Weight
+	12,  // 2: leased.v1.Budget.rules:type_name -> leased.v1.Rules
+	8,   // 3: leased.v1.Budget.sharing:type_name -> leased.v1.Sharing
+	5,   // 4: leased.v1.Budget.plans:type_name -> leased.v1.Plan
+	7,   // 5: leased.v1.Budget.history:type_name -> leased.v1.History
+	4,   // 6: leased.v1.Budget.owner:type_name -> leased.v1.Owner
+	6,   // 7: leased.v1.Plan.limits:type_name -> leased.v1.LimitAmount
+	9,   // 8: leased.v1.Sharing.weights:type_name -> leased.v1.Portion
+	9,   // 9: leased.v1.Sharing.guaranteed:type_name -> leased.v1.Portion
+	10,  // 10: leased.v1.Level.weights:type_name -> leased.v1.Weight
+	91,  // 11: leased.v1.OpenSessionRequest.labels:type_name -> leased.v1.OpenSessionRequest.LabelsEntry
+	2,   // 12: leased.v1.OpenSessionResponse.limits:type_name -> leased.v1.Limit
+	11,  // 13: leased.v1.OpenSessionResponse.levels:type_name -> leased.v1.Level
+	12,  // 14: leased.v1.OpenSessionResponse.rules:type_name -> leased.v1.Rules
+	15,  // 15: leased.v1.AcquireRequest.asks:type_name -> leased.v1.Ask
+	16,  // 16: leased.v1.AcquireRequest.returns:type_name -> leased.v1.Return
+	19,  // 17: leased.v1.AcquireRequest.spent:type_name -> leased.v1.Spent
+	18,  // 18: leased.v1.AcquireRequest.open:type_name -> leased.v1.Open
+	25,  // 19: leased.v1.AcquireRequest.corrections:type_name -> leased.v1.Correction
+	92,  // 20: leased.v1.Open.labels:type_name -> leased.v1.Open.LabelsEntry
+	0,   // 21: leased.v1.AcquireResponse.outcome:type_name -> leased.v1.Outcome
+	20,  // 22: leased.v1.AcquireResponse.grants:type_name -> leased.v1.Grant
+	21,  // 23: leased.v1.AcquireResponse.denial:type_name -> leased.v1.Denial
+	2,   // 24: leased.v1.AcquireResponse.limits:type_name -> leased.v1.Limit
+	11,  // 25: leased.v1.AcquireResponse.levels:type_name -> leased.v1.Level
+	12,  // 26: leased.v1.AcquireResponse.rules:type_name -> leased.v1.Rules
+	22,  // 27: leased.v1.AcquireResponse.balances:type_name -> leased.v1.Balance
+	16,  // 28: leased.v1.ReturnRequest.returns:type_name -> leased.v1.Return
+	25,  // 29: leased.v1.ReturnRequest.corrections:type_name -> leased.v1.Correction
+	17,  // 30: leased.v1.AcquireBatchRequest.requests:type_name -> leased.v1.AcquireRequest
+	23,  // 31: leased.v1.AcquireResult.response:type_name -> leased.v1.AcquireResponse
+	27,  // 32: leased.v1.AcquireResult.failure:type_name -> leased.v1.Failure
+	29,  // 33: leased.v1.AcquireBatchResponse.results:type_name -> leased.v1.AcquireResult
+	13,  // 34: leased.v1.OpenSessionsRequest.requests:type_name -> leased.v1.OpenSessionRequest
+	14,  // 35: leased.v1.OpenSessionResult.response:type_name -> leased.v1.OpenSessionResponse
+	27,  // 36: leased.v1.OpenSessionResult.failure:type_name -> leased.v1.Failure
+	32,  // 37: leased.v1.OpenSessionsResponse.results:type_name -> leased.v1.OpenSessionResult
+	24,  // 38: leased.v1.ReturnBatchRequest.requests:type_name -> leased.v1.ReturnRequest
+	26,  // 39: leased.v1.ReturnResult.response:type_name -> leased.v1.ReturnResponse
+	27,  // 40: leased.v1.ReturnResult.failure:type_name -> leased.v1.Failure
+	35,  // 41: leased.v1.ReturnBatchResponse.results:type_name -> leased.v1.ReturnResult
+	38,  // 42: leased.v1.DecideRequest.sessions:type_name -> leased.v1.DecideSession
+	39,  // 43: leased.v1.DecideRequest.unused:type_name -> leased.v1.UnusedGrant
+	0,   // 44: leased.v1.DecideResponse.outcome:type_name -> leased.v1.Outcome
+	37,  // 45: leased.v1.DecideBatchRequest.requests:type_name -> leased.v1.DecideRequest
+	40,  // 46: leased.v1.DecideResult.response:type_name -> leased.v1.DecideResponse
+	27,  // 47: leased.v1.DecideResult.failure:type_name -> leased.v1.Failure
+	42,  // 48: leased.v1.DecideBatchResponse.results:type_name -> leased.v1.DecideResult
+	31,  // 49: leased.v1.ExchangeRequest.open_sessions:type_name -> leased.v1.OpenSessionsRequest
+	28,  // 50: leased.v1.ExchangeRequest.acquire:type_name -> leased.v1.AcquireBatchRequest
+	34,  // 51: leased.v1.ExchangeRequest.give_back:type_name -> leased.v1.ReturnBatchRequest
+	41,  // 52: leased.v1.ExchangeRequest.decide:type_name -> leased.v1.DecideBatchRequest
+	33,  // 53: leased.v1.ExchangeResponse.open_sessions:type_name -> leased.v1.OpenSessionsResponse
+	30,  // 54: leased.v1.ExchangeResponse.acquire:type_name -> leased.v1.AcquireBatchResponse
+	36,  // 55: leased.v1.ExchangeResponse.give_back:type_name -> leased.v1.ReturnBatchResponse
+	27,  // 56: leased.v1.ExchangeResponse.failure:type_name -> leased.v1.Failure
+	46,  // 57: leased.v1.ExchangeResponse.notice:type_name -> leased.v1.Notice
+	43,  // 58: leased.v1.ExchangeResponse.decide:type_name -> leased.v1.DecideBatchResponse
+	93,  // 59: leased.v1.ReserveRequest.labels:type_name -> leased.v1.ReserveRequest.LabelsEntry
+	94,  // 60: leased.v1.ReserveRequest.cost:type_name -> leased.v1.ReserveRequest.CostEntry
+	1,   // 61: leased.v1.Reservation.state:type_name -> leased.v1.ReservationState
+	95,  // 62: leased.v1.Reservation.cost:type_name -> leased.v1.Reservation.CostEntry
+	96,  // 63: leased.v1.Reservation.used:type_name -> leased.v1.Reservation.UsedEntry
+	48,  // 64: leased.v1.ReserveResponse.reservation:type_name -> leased.v1.Reservation
+	50,  // 65: leased.v1.ReserveResponse.denied:type_name -> leased.v1.Refusal
+	50,  // 66: leased.v1.ReserveResponse.too_large:type_name -> leased.v1.Refusal
+	2,   // 67: leased.v1.Refusal.limit:type_name -> leased.v1.Limit
+	97,  // 68: leased.v1.SettleRequest.used:type_name -> leased.v1.SettleRequest.UsedEntry
+	48,  // 69: leased.v1.SettleResponse.reservation:type_name -> leased.v1.Reservation
+	48,  // 70: leased.v1.GetReservationResponse.reservation:type_name -> leased.v1.Reservation
+	3,   // 71: leased.v1.PutBudgetRequest.budget:type_name -> leased.v1.Budget
+	98,  // 72: leased.v1.ChangedKey.labels:type_name -> leased.v1.ChangedKey.LabelsEntry
+	99,  // 73: leased.v1.WatchResponse.revisions:type_name -> leased.v1.WatchResponse.Revision
+	100, // 74: leased.v1.GetBudgetRequest.labels:type_name -> leased.v1.GetBudgetRequest.LabelsEntry
+	2,   // 75: leased.v1.LimitStatus.limit:type_name -> leased.v1.Limit
+	3,   // 76: leased.v1.GetBudgetResponse.budget:type_name -> leased.v1.Budget
+	66,  // 77: leased.v1.GetBudgetResponse.limits:type_name -> leased.v1.LimitStatus
+	61,  // 78: leased.v1.GetBudgetResponse.overrides:type_name -> leased.v1.Override
+	67,  // 79: leased.v1.ListBudgetsResponse.budgets:type_name -> leased.v1.GetBudgetResponse
+	71,  // 80: leased.v1.StatusResponse.members:type_name -> leased.v1.Member
+	79,  // 81: leased.v1.BackupResponse.last:type_name -> leased.v1.Counters
+	3,   // 82: leased.v1.BackupResponse.budgets:type_name -> leased.v1.Budget
+	82,  // 83: leased.v1.BackupResponse.removed:type_name -> leased.v1.RemovedLimit
+	86,  // 84: leased.v1.BackupResponse.access:type_name -> leased.v1.AccessClient
+	79,  // 85: leased.v1.RestoreRequest.last:type_name -> leased.v1.Counters
+	82,  // 86: leased.v1.RestoreRequest.removed:type_name -> leased.v1.RemovedLimit
+	86,  // 87: leased.v1.RestoreRequest.access:type_name -> leased.v1.AccessClient
+	101, // 88: leased.v1.AccessScope.labels:type_name -> leased.v1.AccessScope.LabelsEntry
+	85,  // 89: leased.v1.AccessClient.lease:type_name -> leased.v1.AccessScope
+	85,  // 90: leased.v1.AccessClient.change:type_name -> leased.v1.AccessScope
+	85,  // 91: leased.v1.AccessClient.read:type_name -> leased.v1.AccessScope
+	85,  // 92: leased.v1.AccessClient.credit:type_name -> leased.v1.AccessScope
+	86,  // 93: leased.v1.GetAccessResponse.clients:type_name -> leased.v1.AccessClient
+	86,  // 94: leased.v1.PutAccessRequest.clients:type_name -> leased.v1.AccessClient
+	63,  // 95: leased.v1.WatchResponse.Revision.keys:type_name -> leased.v1.ChangedKey
+	13,  // 96: leased.v1.Leases.OpenSession:input_type -> leased.v1.OpenSessionRequest
+	17,  // 97: leased.v1.Leases.Acquire:input_type -> leased.v1.AcquireRequest
+	24,  // 98: leased.v1.Leases.Return:input_type -> leased.v1.ReturnRequest
+	31,  // 99: leased.v1.Leases.OpenSessions:input_type -> leased.v1.OpenSessionsRequest
+	28,  // 100: leased.v1.Leases.AcquireBatch:input_type -> leased.v1.AcquireBatchRequest
+	34,  // 101: leased.v1.Leases.ReturnBatch:input_type -> leased.v1.ReturnBatchRequest
+	44,  // 102: leased.v1.Leases.Exchange:input_type -> leased.v1.ExchangeRequest
+	62,  // 103: leased.v1.Leases.Watch:input_type -> leased.v1.WatchRequest
+	41,  // 104: leased.v1.Decisions.DecideBatch:input_type -> leased.v1.DecideBatchRequest
+	55,  // 105: leased.v1.Budgets.PutBudget:input_type -> leased.v1.PutBudgetRequest
+	57,  // 106: leased.v1.Budgets.DeleteBudget:input_type -> leased.v1.DeleteBudgetRequest
+	59,  // 107: leased.v1.Budgets.SetLimit:input_type -> leased.v1.SetLimitRequest
+	65,  // 108: leased.v1.Budgets.GetBudget:input_type -> leased.v1.GetBudgetRequest
+	68,  // 109: leased.v1.Budgets.ListBudgets:input_type -> leased.v1.ListBudgetsRequest
+	47,  // 110: leased.v1.Reservations.Reserve:input_type -> leased.v1.ReserveRequest
+	51,  // 111: leased.v1.Reservations.Settle:input_type -> leased.v1.SettleRequest
+	53,  // 112: leased.v1.Reservations.GetReservation:input_type -> leased.v1.GetReservationRequest
+	70,  // 113: leased.v1.Cluster.Status:input_type -> leased.v1.StatusRequest
+	77,  // 114: leased.v1.Cluster.RemoveMember:input_type -> leased.v1.RemoveMemberRequest
+	80,  // 115: leased.v1.Cluster.Backup:input_type -> leased.v1.BackupRequest
+	83,  // 116: leased.v1.Cluster.Restore:input_type -> leased.v1.RestoreRequest
+	73,  // 117: leased.v1.Cluster.ReadClock:input_type -> leased.v1.ReadClockRequest
+	75,  // 118: leased.v1.Cluster.Overview:input_type -> leased.v1.OverviewRequest
+	87,  // 119: leased.v1.Cluster.GetAccess:input_type -> leased.v1.GetAccessRequest
+	89,  // 120: leased.v1.Cluster.PutAccess:input_type -> leased.v1.PutAccessRequest
+	14,  // 121: leased.v1.Leases.OpenSession:output_type -> leased.v1.OpenSessionResponse
+	23,  // 122: leased.v1.Leases.Acquire:output_type -> leased.v1.AcquireResponse
+	26,  // 123: leased.v1.Leases.Return:output_type -> leased.v1.ReturnResponse
+	33,  // 124: leased.v1.Leases.OpenSessions:output_type -> leased.v1.OpenSessionsResponse
+	30,  // 125: leased.v1.Leases.AcquireBatch:output_type -> leased.v1.AcquireBatchResponse
+	36,  // 126: leased.v1.Leases.ReturnBatch:output_type -> leased.v1.ReturnBatchResponse
+	45,  // 127: leased.v1.Leases.Exchange:output_type -> leased.v1.ExchangeResponse
+	64,  // 128: leased.v1.Leases.Watch:output_type -> leased.v1.WatchResponse
+	43,  // 129: leased.v1.Decisions.DecideBatch:output_type -> leased.v1.DecideBatchResponse
+	56,  // 130: leased.v1.Budgets.PutBudget:output_type -> leased.v1.PutBudgetResponse
+	58,  // 131: leased.v1.Budgets.DeleteBudget:output_type -> leased.v1.DeleteBudgetResponse
+	60,  // 132: leased.v1.Budgets.SetLimit:output_type -> leased.v1.SetLimitResponse
+	67,  // 133: leased.v1.Budgets.GetBudget:output_type -> leased.v1.GetBudgetResponse
+	69,  // 134: leased.v1.Budgets.ListBudgets:output_type -> leased.v1.ListBudgetsResponse
+	49,  // 135: leased.v1.Reservations.Reserve:output_type -> leased.v1.ReserveResponse
+	52,  // 136: leased.v1.Reservations.Settle:output_type -> leased.v1.SettleResponse
+	54,  // 137: leased.v1.Reservations.GetReservation:output_type -> leased.v1.GetReservationResponse
+	72,  // 138: leased.v1.Cluster.Status:output_type -> leased.v1.StatusResponse
+	78,  // 139: leased.v1.Cluster.RemoveMember:output_type -> leased.v1.RemoveMemberResponse
+	81,  // 140: leased.v1.Cluster.Backup:output_type -> leased.v1.BackupResponse
+	84,  // 141: leased.v1.Cluster.Restore:output_type -> leased.v1.RestoreResponse
+	74,  // 142: leased.v1.Cluster.ReadClock:output_type -> leased.v1.ReadClockResponse
+	76,  // 143: leased.v1.Cluster.Overview:output_type -> leased.v1.OverviewResponse
+	88,  // 144: leased.v1.Cluster.GetAccess:output_type -> leased.v1.GetAccessResponse
+	90,  // 145: leased.v1.Cluster.PutAccess:output_type -> leased.v1.PutAccessResponse
+	121, // [121:146] is the sub-list for method output_type
+	96,  // [96:121] is the sub-list for method input_type
+	96,  // [96:96] is the sub-list for extension type_name
+	96,  // [96:96] is the sub-list for extension extendee
+	0,   // [0:96] is the sub-list for field type_name
 }
 
 func init() { file_transport_leasedv1_leased_proto_init() }
@@ -7765,29 +7855,29 @@ func file_transport_leasedv1_leased_proto_init() {
 	if File_transport_leasedv1_leased_proto != nil {
 		return
 	}
-	file_transport_leasedv1_leased_proto_msgTypes[26].OneofWrappers = []any{
+	file_transport_leasedv1_leased_proto_msgTypes[27].OneofWrappers = []any{
 		(*AcquireResult_Response)(nil),
 		(*AcquireResult_Failure)(nil),
 	}
-	file_transport_leasedv1_leased_proto_msgTypes[29].OneofWrappers = []any{
+	file_transport_leasedv1_leased_proto_msgTypes[30].OneofWrappers = []any{
 		(*OpenSessionResult_Response)(nil),
 		(*OpenSessionResult_Failure)(nil),
 	}
-	file_transport_leasedv1_leased_proto_msgTypes[32].OneofWrappers = []any{
+	file_transport_leasedv1_leased_proto_msgTypes[33].OneofWrappers = []any{
 		(*ReturnResult_Response)(nil),
 		(*ReturnResult_Failure)(nil),
 	}
-	file_transport_leasedv1_leased_proto_msgTypes[39].OneofWrappers = []any{
+	file_transport_leasedv1_leased_proto_msgTypes[40].OneofWrappers = []any{
 		(*DecideResult_Response)(nil),
 		(*DecideResult_Failure)(nil),
 	}
-	file_transport_leasedv1_leased_proto_msgTypes[41].OneofWrappers = []any{
+	file_transport_leasedv1_leased_proto_msgTypes[42].OneofWrappers = []any{
 		(*ExchangeRequest_OpenSessions)(nil),
 		(*ExchangeRequest_Acquire)(nil),
 		(*ExchangeRequest_GiveBack)(nil),
 		(*ExchangeRequest_Decide)(nil),
 	}
-	file_transport_leasedv1_leased_proto_msgTypes[42].OneofWrappers = []any{
+	file_transport_leasedv1_leased_proto_msgTypes[43].OneofWrappers = []any{
 		(*ExchangeResponse_OpenSessions)(nil),
 		(*ExchangeResponse_Acquire)(nil),
 		(*ExchangeResponse_GiveBack)(nil),
@@ -7801,7 +7891,7 @@ func file_transport_leasedv1_leased_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_transport_leasedv1_leased_proto_rawDesc), len(file_transport_leasedv1_leased_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   99,
+			NumMessages:   100,
 			NumExtensions: 0,
 			NumServices:   5,
 		},

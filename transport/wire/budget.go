@@ -14,7 +14,7 @@ func EncodeBudget(b budget.Budget) *leasedv1.Budget {
 	return &leasedv1.Budget{Name: b.Name, Keyed: b.Keyed, Limits: EncodeLimits(b.Limits),
 		Weights: encodeWeights(b.Weights), KeyTemplate: b.Template, Parent: b.Parent,
 		Rules: EncodeRules(b.Rules), Sharing: encodeSharing(b.Sharing), Plans: encodePlans(b.Plans),
-		History: encodeHistory(b.History)}
+		History: encodeHistory(b.History), Owner: encodeOwner(b.Owner)}
 }
 
 // DecodePut converts the budget that an operator puts. It is valid, but for what only the
@@ -58,7 +58,8 @@ func DecodeBudget(in *leasedv1.Budget) (budget.Budget, error) {
 // decodeBudget copies a budget. It checks the length of each list, and no value.
 func decodeBudget(in *leasedv1.Budget) (b budget.Budget, err error) {
 	b = budget.Budget{Name: in.GetName(), Keyed: in.GetKeyed(), Rules: decodeRules(in.GetRules()),
-		Template: in.GetKeyTemplate(), Parent: in.GetParent(), History: decodeHistory(in.GetHistory())}
+		Template: in.GetKeyTemplate(), Parent: in.GetParent(), History: decodeHistory(in.GetHistory()),
+		Owner: decodeOwner(in.GetOwner())}
 	if b.Limits, err = decodeLimits("budget.limits", in.GetLimits()); err != nil {
 		return b, err
 	}
@@ -70,6 +71,18 @@ func decodeBudget(in *leasedv1.Budget) (b budget.Budget, err error) {
 	}
 	b.Sharing, err = decodeSharing("budget.sharing", in.GetSharing())
 	return b, err
+}
+
+func encodeOwner(o budget.Owner) *leasedv1.Owner {
+	if o.IsZero() {
+		return nil
+	}
+	return &leasedv1.Owner{Source: o.Source, Fleet: o.Fleet, Digest: o.Digest, Created: o.Created}
+}
+
+func decodeOwner(in *leasedv1.Owner) budget.Owner {
+	return budget.Owner{Source: in.GetSource(), Fleet: in.GetFleet(), Digest: in.GetDigest(),
+		Created: in.GetCreated()}
 }
 
 // EncodeLimits converts limits in their order, by which asks and grants name them.

@@ -89,7 +89,7 @@ func (f fields) addOverrides(overrides []Override) {
 func definitionFields(b budget.Budget) fields {
 	f := fields{"template": b.Template, "parent": b.Parent, "mode": string(b.Mode),
 		"degraded": string(b.Degraded), "share": formatNonZero(b.Share),
-		"unlimited": strings.Join(b.Unlimited, ", ")}
+		"unlimited": strings.Join(b.Unlimited, ", "), "owner": b.Owner.Source}
 	if b.Keyed {
 		f["keyed"] = "true"
 	}

@@ -67,11 +67,11 @@ func newWorld(t *testing.T, settings Settings, change ...func(*admission.Config)
 func (w *world) load(text string) {
 	w.t.Helper()
 	c, err := parse(text)
-	if err == nil {
-		err = w.service.Declare(w.t.Context(), c.Budgets())
-	}
 	if err != nil {
 		w.t.Fatal(err)
+	}
+	for _, b := range c.Budgets() {
+		w.cluster.Put(b)
 	}
 	w.SetConfig(c)
 }

@@ -79,7 +79,7 @@ func (s *Server) serveRules(w http.ResponseWriter, r *http.Request) {
 			name = namespace(rule.domain) + "/"
 		}
 		if s.service.AuthorizeRead(r.Context(), caller, name) == nil {
-			fmt.Fprintln(w, rule)
+			fmt.Fprintln(w, s.describe(rule))
 		}
 	}
 }

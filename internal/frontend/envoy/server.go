@@ -48,6 +48,10 @@ type Settings struct {
 // Server is the rate limit service.
 type Server struct {
 	rlsv3.UnimplementedRateLimitServiceServer
+	// InForce returns the cluster's budget if that is not as in the files. It may be nil, and must be
+	// set before the first request.
+	InForce func(name string) (budget.Budget, bool)
+
 	service  *admission.Service
 	settings Settings
 	config   atomic.Pointer[Config]

@@ -170,12 +170,9 @@ func (s *Server) dropExpired() {
 	})
 }
 
-// Store writes a configuration's budgets to the cluster. It also lowers a concurrency limit that
-// had adapted to more than the new maxLimit.
-func (s *Server) Store(ctx context.Context, c *Config) error {
-	if err := s.service.Declare(ctx, c.Budgets()); err != nil {
-		return err
-	}
+// ClampLimits lowers each concurrency limit that had adapted to more than the new maxLimit. Call it
+// once the configuration's budgets are in the cluster.
+func (s *Server) ClampLimits(ctx context.Context, c *Config) error {
 	for _, p := range c.policies {
 		if p.guard == nil {
 			continue

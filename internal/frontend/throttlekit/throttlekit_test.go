@@ -67,10 +67,14 @@ func fromPeer(ctx context.Context, ip string) context.Context {
 
 func (f *fleet) load(i int, text string) {
 	c, err := parse(text)
-	if err == nil {
-		err = f.agents[i].Store(f.ctx, c)
-	}
 	if err != nil {
+		f.t.Fatal(err)
+	}
+	for _, b := range c.Budgets() {
+		f.cluster.Put(b)
+	}
+	synctest.Wait()
+	if err := f.agents[i].ClampLimits(f.ctx, c); err != nil {
 		f.t.Fatal(err)
 	}
 	f.agents[i].SetConfig(c)

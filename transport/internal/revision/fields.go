@@ -54,6 +54,8 @@ var added = map[Revision]map[protoreflect.Name]string{
 	},
 	4: {
 		"AccessClient": "backup",
+		"Budget":       "owner",
+		"Owner":        "source fleet digest created",
 	},
 }
 
@@ -66,6 +68,8 @@ var exportedSince = map[protoreflect.FullName]Revision{
 	// These describe the cluster rather than its configuration, and a restore works without them.
 	"leased.v1.BackupResponse.cluster_id": optional,
 	"leased.v1.BackupResponse.removed":    optional,
+	// Budget files have no owners, and agents record them again after a restore.
+	"leased.v1.Budget.owner": optional,
 	// Release ad3b822 knows this field, but leaves it out of its backup files.
 	"leased.v1.Limit.blocked": Release88e7013e,
 }

@@ -30,6 +30,7 @@ type budgetView struct {
 	// Sharing configures how tenants divide an account.
 	Sharing *budget.Sharing `json:"sharing,omitempty"`
 	History *budget.History `json:"history,omitempty"`
+	Owner   budget.Owner    `json:"owner,omitzero"`
 	Plans   []planView      `json:"plans,omitempty"`
 	// OmittedOverrides counts the overrides of keys that Overrides does not list.
 	OmittedOverrides int `json:"omitted_overrides,omitempty"`
@@ -78,7 +79,7 @@ func newBudgetView(b admin.BudgetStatus, account string) budgetView {
 		Key: b.Budget.Template, Parent: b.Budget.Parent, Weights: weightViews(b.Budget.Weights),
 		Limits: []limitView{}, Mode: rules.Mode.String(), Degraded: rules.Degraded.String(),
 		Share: rules.Share, Unlimited: rules.Unlimited, Overrides: overrideViews(b),
-		Sharing: b.Budget.Sharing, Account: account, History: b.Budget.History,
+		Sharing: b.Budget.Sharing, Account: account, History: b.Budget.History, Owner: b.Budget.Owner,
 		Plans: planViews(b.Budget), OmittedOverrides: max(0, b.OverridesTotal-len(b.Overrides))}
 	for _, u := range b.Limits {
 		limit := limitView{

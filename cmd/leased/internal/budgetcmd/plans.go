@@ -94,6 +94,9 @@ func (d keyDetails) print(out io.Writer, status admin.BudgetStatus) error {
 		lines = append(lines, fmt.Sprintf("and %d more overrides: 'leased key export %s' lists all",
 			more, b.Name))
 	}
+	if b.Owner.Source != "" {
+		lines = append(lines, "owner: the agents with "+b.Owner.Source)
+	}
 	if h := b.History; h != nil {
 		lines = append(lines, fmt.Sprintf("usage history: %d hours, %d days, %d keys",
 			h.Hours, h.Days, h.Keys))

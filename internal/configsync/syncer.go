@@ -1,0 +1,242 @@
+package configsync
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"log/slog"
+	"math/rand/v2"
+	"sync"
+	"time"
+
+	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/client/admin"
+	"github.com/leased-io/leased/internal/admission"
+	"github.com/leased-io/leased/internal/claims"
+)
+
+const (
+	// StoreTimeout bounds an attempt to store a version or to repair the cluster. RetryPause is the
+	// pause after one that the cluster has rejected.
+	StoreTimeout = 30 * time.Second
+	RetryPause   = 10 * time.Second
+	// maxConcurrent bounds the writes in flight.
+	maxConcurrent = 32
+)
+
+// Syncer synchronizes one source with the cluster. It is safe for concurrent use.
+type Syncer struct {
+	name    string
+	client  *admin.Client
+	service *admission.Service
+	log     *slog.Logger
+	// agent identifies the claims of the latest version, and agent+1 those of the accepted one while it
+	// stays in use because the cluster has rejected a later one.
+	agent uint64
+	wake  chan struct{} // size 1: one pass serves all earlier signals
+	// creators are the goroutines that create budgets. newAttempt returns a context for one, which
+	// cancelAttempts ends.
+	creators       sync.WaitGroup
+	newAttempt     func() (context.Context, context.CancelFunc)
+	cancelAttempts context.CancelFunc
+
+	mu sync.Mutex
+	// accepted is the latest version that was stored, and pending a later one. active is the one of
+	// them that is in use. Each may be nil.
+	accepted, pending, active *version
+	cluster                   admin.ClaimsStatus   // of the latest report
+	reachable                 bool                 // that report has had a response
+	found                     findings             // about accepted
+	missing                   error                // why a budget cannot be created again
+	created                   map[string]bool      // budgets that this process has created unmarked
+	creating                  map[string]*creation // in progress or failed, of the active version
+	stopped                   bool                 // no further creation starts
+
+	// Only the goroutine that stores and repairs uses these.
+	fleets         map[string]bool // that this agent has been part of
+	tried          *version        // whose rejection retryAt is about
+	retryAt        time.Time
+	listAt         time.Time // the earliest time of the next inspection
+	unclaimedSince map[string]time.Time
+	lastError      string // which was logged
+}
+
+// New returns the Syncer of the named source. It starts nothing, and must be closed.
+func New(name string, c *admin.Client, s *admission.Service, log *slog.Logger) *Syncer {
+	attempts, cancel := context.WithCancel(context.Background())
+	return &Syncer{name: name, client: c, service: s, log: log.With("source", name),
+		agent: rand.Uint64()>>1 + 1, wake: make(chan struct{}, 1), created: map[string]bool{},
+		creating: map[string]*creation{}, fleets: map[string]bool{}, cancelAttempts: cancel,
+		newAttempt: func() (context.Context, context.CancelFunc) {
+			return context.WithTimeout(attempts, StoreTimeout)
+		}}
+}
+
+// Close ends the creations that are in progress.
+func (s *Syncer) Close() {
+	s.mu.Lock()
+	s.stopped = true
+	s.mu.Unlock()
+	s.cancelAttempts()
+	s.creators.Wait()
+}
+
+// Offer makes v the version to store. It does not block. The first version is in use at once, and a
+// later one when the cluster accepts it or cannot be reached.
+func (s *Syncer) Offer(v Version) {
+	next := newVersion(v)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if before := s.accepted; before != nil {
+		for name, keys := range before.Files.Keys {
+			if next.definitions[name] == nil {
+				next.droppedKeys[name] = keys
+			}
+		}
+	}
+	if s.pending = next; !s.reachable || s.accepted == nil {
+		s.activateLocked(next)
+	}
+	s.signal()
+}
+
+func (s *Syncer) signal() {
+	select {
+	case s.wake <- struct{}{}:
+	default:
+	}
+}
+
+func (s *Syncer) activateLocked(v *version) {
+	if s.active == v {
+		return
+	}
+	s.active = v
+	clear(s.creating)
+	s.service.SetConfigured(s.name,
+		admission.Configured{Budgets: v.Files.Budgets, Keys: v.Files.Keys, Keeper: keeper{s, v}})
+	if v.Activate != nil {
+		v.Activate()
+	}
+}
+
+// Run stores the offered versions, and repairs the cluster, until ctx is done.
+func (s *Syncer) Run(ctx context.Context) {
+	var reporting sync.WaitGroup
+	defer reporting.Wait()
+	reporting.Go(func() { s.reportAlways(ctx) }) // a long write must not let the claims expire
+	for {
+		select {
+		case <-s.wake:
+		case <-ctx.Done():
+			return
+		}
+		s.mu.Lock()
+		pending, reachable := s.pending, s.reachable
+		s.mu.Unlock()
+		if pending != nil && (pending != s.tried || !time.Now().Before(s.retryAt)) {
+			_ = s.Store(ctx) // it logs the error, and a later pass retries
+		} else if reachable {
+			s.check(ctx)
+		}
+	}
+}
+
+func (s *Syncer) reportAlways(ctx context.Context) {
+	tick := time.NewTicker(claims.Interval)
+	defer tick.Stop()
+	for {
+		select {
+		case <-tick.C:
+			_ = s.report(ctx) // the pass reports a lasting error
+			s.signal()
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// report renews the agent's claims. If the cluster does not respond, it activates the pending
+// version.
+func (s *Syncer) report(ctx context.Context) (err error) {
+	ctx, cancel := context.WithTimeout(ctx, claims.Interval)
+	defer cancel()
+	s.mu.Lock()
+	versions := []*version{cmp.Or(s.pending, s.accepted), nil}
+	if s.pending != nil && s.pending.rejected {
+		versions[1] = s.accepted
+	}
+	s.mu.Unlock()
+	var status admin.ClaimsStatus
+	for i, v := range versions {
+		if v != nil && err == nil {
+			status, err = s.client.ReportClaims(ctx, s.agent+uint64(i), v.claims, nil)
+		}
+	}
+	if errors.Is(err, admin.ErrUnsupported) {
+		err = nil
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.reachable = !isOutage(err); err == nil {
+		s.cluster = status
+	} else if v := s.pending; !s.reachable && v != nil && !v.rejected {
+		s.activateLocked(v)
+	}
+	return err
+}
+
+// held looks up claims. On a cluster without claims, the result is empty and incomplete.
+func (s *Syncer) held(ctx context.Context, query []uint64) (admin.ClaimsStatus, error) {
+	status, err := s.client.ReportClaims(ctx, 0, nil, query)
+	if errors.Is(err, admin.ErrUnsupported) {
+		err = nil
+	}
+	return status, err
+}
+
+func isOutage(err error) bool {
+	return errors.Is(err, admin.ErrUnavailable) || errors.Is(err, context.DeadlineExceeded) ||
+		errors.Is(err, context.Canceled)
+}
+
+// warn logs an error, unless it is the same as before or the agent is shutting down.
+func (s *Syncer) warn(ctx context.Context, message string, err error) {
+	if text := err.Error(); text != s.lastError && !errors.Is(ctx.Err(), context.Canceled) {
+		s.lastError = text
+		s.log.Warn(message, "error", err)
+	}
+}
+
+// Ready returns nil if the budgets of some version are in the cluster, and otherwise the reason.
+func (s *Syncer) Ready() error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.accepted == nil {
+		return errors.New("the budgets of " + s.name + " are not in the cluster yet")
+	}
+	return s.missing
+}
+
+// IsStored reports whether the cluster has accepted the latest version.
+func (s *Syncer) IsStored() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.pending == nil
+}
+
+// Drift returns how many budgets the cluster lacks, or has with another definition.
+func (s *Syncer) Drift() int {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return len(s.found.drift) + len(s.found.missing)
+}
+
+// InForce returns the cluster's budget, with its overrides applied, if that was not as in the files
+// when it was last read.
+func (s *Syncer) InForce(name string) (budget.Budget, bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	b, differs := s.found.inForce[name]
+	return b, differs
+}
