@@ -3,7 +3,11 @@
 package agent
 
 import (
+	"fmt"
+	"path/filepath"
+	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 )
 
@@ -16,5 +20,35 @@ func TestDroppedBudgetWithABlockIsRemovedAfterAnHour(t *testing.T) {
 		f.wantBudgets("api=1 blocks=1")
 		sleep(settleTime)
 		f.wantBudgets("api=1")
+	})
+}
+
+// Three versions of 4,000 rules once filled the cluster, and the agent could not start again.
+func TestDroppedRulesMakeRoom(t *testing.T) {
+	inBubble(t, func(t *testing.T, f *fixture) {
+		dir := t.TempDir()
+		run := func(version string) *fixture {
+			var rules strings.Builder
+			for i := range 4000 {
+				fmt.Fprintf(&rules, "- {key: %s, value: v%d, rate_limit: {unit: day}}\n", version, i)
+			}
+			g := newFixture(t, f.cluster)
+			g.config.BudgetFiles, g.config.EnvoyDir = nil, dir
+			write(t, filepath.Join(dir, "d.yaml"), "domain: d\ndescriptors:\n"+rules.String())
+			g.start()
+			synctest.Wait()
+			g.agent.sources[0].static = true
+			return g
+		}
+		a, _ := run("a"), run("b")
+		c := run("c")
+		f.wantCommands(0) // the other agents still have their rules
+		c.want(503, "not in the cluster yet", "/readyz", "")
+		a.stop()
+		sleep(3 * settleTime)
+		c.want(200, "ok", "/readyz", "")
+		if all, err := f.ops().Budgets(t.Context()); err != nil || len(all) != 8000 {
+			t.Errorf("got %d budgets and %v, want 8000", len(all), err)
+		}
 	})
 }
