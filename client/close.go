@@ -49,7 +49,7 @@ type closing struct {
 	// closed, or is not a key; then Close says when.
 	closeBy   time.Duration
 	returning budget.Credits // given up, and perhaps not taken back yet
-	ended     chan struct{}  // closed when the limiter is over; nil: it is a key
+	ended     chan struct{}  // closed when the limiter is over; nil: it is a key without amount
 	closeErr  error          // set before
 }
 
@@ -172,6 +172,7 @@ func (l *Limiter) endLocked(cause error) {
 			fmt.Errorf("%d credits may not have been returned: %w", l.returning, cause))
 	}
 	if l.keys != nil {
+		l.keys.unindexLocked(l)
 		l.keys.left(l.countersLocked(), l.closeErr)
 		return
 	}

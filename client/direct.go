@@ -218,7 +218,8 @@ func (p *directPath) ask(
 	}
 	waiting := pipeline.Caller{Span: c.span, Deadline: p.decisionDeadline(ctx, c), Waited: waited}
 	epoch, denialsEpoch := p.recent.Epoch(), p.client.denials.Epoch()
-	res, err := p.pipeline.Decide(ctx, p.batchTerms, waiting, direct.Part{Key: key, Cost: cost})
+	var lowered [budget.MaxLimits]budget.Credits
+	res, err := p.pipeline.Decide(ctx, p.batchTerms, waiting, p.part(key, cost, &lowered))
 	if err != nil {
 		return p.failed(ctx, c, err)
 	}

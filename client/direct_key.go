@@ -40,6 +40,9 @@ func (k Key) admit(ctx context.Context, r Request) (Decision, error) {
 			return d, nil
 		}
 	}
+	if k.hasAmount && l == nil {
+		k.releaseOtherAmounts(ctx)
+	}
 	var c caller
 	d, step, err := Decision{}, stepUseLimiter, error(nil)
 	if alive && k.of.parent.takesBatches() && k.needsNoLimiter(l) {
@@ -99,10 +102,14 @@ func (k Key) needsNoLimiter(l *Limiter) bool {
 // isValid reports whether the key passes account.validate.
 func (k Key) isValid() bool {
 	template := k.of.parent.terms.Load().template
-	if !k.labeled {
-		return account{key: k.id}.validate(template) == nil
+	key, _ := k.split()
+	if k.hasAmount && k.validateAmount() != nil {
+		return false
 	}
-	labels, _ := direct.AppendLabels(make(budget.Labels, 0, budget.MaxLabels), k.id)
+	if !k.labeled {
+		return account{key: key}.validate(template) == nil
+	}
+	labels, _ := direct.AppendLabels(make(budget.Labels, 0, budget.MaxLabels), key)
 	return len(labels) > 0 && labels.Validate() == nil && fitsTemplate(labels, template) == nil
 }
 

@@ -116,7 +116,7 @@ func (p *directPath) flushUsed() {
 	for key, cost := range byKey {
 		of := p.standalone
 		if p.keys != nil {
-			of = Key{id: key, labeled: direct.HasLabels(key)}.account()
+			of = keyOf(key).account()
 		}
 		p.client.observer.tell(Event{Kind: EventUsed, Budget: p.budget, Key: of.String(),
 			Limits: p.terms.layout.uses(cost, p.budget)})

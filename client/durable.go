@@ -29,11 +29,14 @@ import (
 //
 // All calls are idempotent and can be retried from any process through any node: a reservation is
 // charged once and settled once. It survives process and node failures.
-type Reservations struct{ client *Client }
+type Reservations struct {
+	client *Client
+	amount budget.Credits // see WithAmount
+}
 
 // Reservations returns a client for reservations that are stored in the cluster. It does not need
 // to be closed.
-func (c *Client) Reservations() Reservations { return Reservations{c} }
+func (c *Client) Reservations() Reservations { return Reservations{client: c} }
 
 // Reservations returns Client.Reservations of the limiter's client. Status identifies the account.
 func (l *Limiter) Reservations() Reservations {
@@ -43,12 +46,14 @@ func (l *Limiter) Reservations() Reservations {
 	return l.client.Reservations()
 }
 
-// Reservations returns Client.Reservations of the key's client. Status identifies the account.
+// Reservations returns Client.Reservations of the key's client, with the key's amount. Status
+// identifies the account.
 func (k Key) Reservations() Reservations {
 	if k.of == nil || k.of.setup == nil {
 		return Reservations{}
 	}
-	return k.of.client.Reservations()
+	_, amount := k.split()
+	return k.of.client.Reservations().WithAmount(int64(amount))
 }
 
 // Closed returns a channel that is closed when the client is closed. Its reservations stay open.
@@ -269,6 +274,10 @@ func (r *refusal) error(name string) error {
 func (r Reservations) ask(
 	ctx context.Context, req *leasedv1.ReserveRequest,
 ) (got *HeldReservation, refused *refusal, err error) {
+	if err := r.checkAmountsSupported(ctx); err != nil {
+		return nil, nil, rpc.Named("reserve of budget", req.GetBudget(), err)
+	}
+	req.Amount = int64(r.amount)
 	err = r.call(ctx, func(ctx context.Context, node *rpc.Node) error {
 		req.TtlNanos = max(req.GetTtlNanos(),
 			int64(r.client.batcher.RoundTrip().Timeout()+minBeginWithin))

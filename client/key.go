@@ -3,8 +3,6 @@ package client
 import (
 	"context"
 	"errors"
-
-	"github.com/leased-io/leased/internal/direct"
 )
 
 // Key is the limiter for one key of a KeyedLimiter. Its methods behave like those of Limiter. A Key
@@ -14,9 +12,11 @@ import (
 // If MaxKeys keys are in use, a call that has to open another one is rejected with TooManyKeys, and
 // no credits are spent.
 type Key struct {
-	of      *KeyedLimiter
-	id      string // the key, or the result of direct.EncodeLabels
-	labeled bool   // id is the result of direct.EncodeLabels
+	of *KeyedLimiter
+	// id is the key or, if labeled is set, the result of direct.EncodeLabels. If hasAmount is set,
+	// that is wrapped by amounts.Join.
+	id                 string
+	labeled, hasAmount bool
 }
 
 // For returns the limiter for a key. It is cheap and does not open the key.
@@ -125,8 +125,11 @@ func (k Key) Status() Status {
 	return l.Status()
 }
 
-// isAmbiguous reports whether k is an invalid key that looks like the encoding of some labels.
-func (k Key) isAmbiguous() bool { return k.labeled != direct.HasLabels(k.id) }
+// isAmbiguous reports whether k is an invalid key that looks like the id of another one.
+func (k Key) isAmbiguous() bool {
+	valid := keyOf(k.id)
+	return k.labeled != valid.labeled || k.hasAmount != valid.hasAmount
+}
 
 // lookup returns the key's limiter, or nil if the key is not open. It does not count as a use.
 func (k Key) lookup() *Limiter {
@@ -139,8 +142,10 @@ func (k Key) lookup() *Limiter {
 }
 
 // is reports whether l, which the table has under k.id, is the key's limiter. An invalid key can
-// equal the encoding of some labels.
-func (k Key) is(l *Limiter) bool { return l != nil && k.labeled == (l.account.labels != nil) }
+// equal the id of another one.
+func (k Key) is(l *Limiter) bool {
+	return l != nil && k.labeled == (l.account.labels != nil) && k.hasAmount == (l.account.amount != 0)
+}
 
 // decide returns the result of call on the key's limiter, or the decision that explains why the key
 // cannot be opened. If the key is evicted before call gets to it, decide opens it again.

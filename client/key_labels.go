@@ -29,15 +29,16 @@ func (k *KeyedLimiter) ForLabels(labels map[string]string) Key {
 
 // account returns the key or the labels, which are not validated.
 func (k Key) account() account {
-	if !k.labeled {
-		return account{key: strings.Clone(k.id)} // the caller's string may be part of a large one
+	key, amount := k.split()
+	if !k.labeled { // the caller's string may be part of a large one
+		return account{key: strings.Clone(key), amount: amount}
 	}
-	decoded, _ := direct.AppendLabels(make(budget.Labels, 0, budget.MaxLabels), k.id)
+	decoded, _ := direct.AppendLabels(make(budget.Labels, 0, budget.MaxLabels), key)
 	labels := make(map[string]string, len(decoded))
 	for _, l := range decoded {
 		labels[l.Name] = l.Value
 	}
-	return account{labels: labels}
+	return account{labels: labels, amount: amount}
 }
 
 // validate checks the account of a key against the budget's template, as far as the client can:

@@ -77,7 +77,7 @@ func (l *Limiter) isOpeningLocked() bool { return !l.closed && (l.lost || l.key.
 func (l *Limiter) useTermsLocked(t *terms) {
 	if l.lost || l.key.terms != t {
 		l.key.terms = t
-		l.restartLocked(t.Session)
+		l.restartLocked(l.account.lower(t.Session))
 		l.serveLocked() // which tells the holder what the first waiter needs
 	}
 }

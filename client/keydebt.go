@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/leased-io/leased/client/internal/debts"
-	"github.com/leased-io/leased/internal/direct"
 	"github.com/leased-io/leased/lease"
 )
 
@@ -75,7 +74,7 @@ func (k *KeyedLimiter) repay(ids []string) {
 		if k.table.get(id) != nil {
 			continue
 		}
-		of := Key{id: id, labeled: direct.HasLabels(id)}.account()
+		of := keyOf(id).account()
 		if of.validate(k.parent.terms.Load().template) != nil {
 			// The key template has changed, so the account no longer exists and cannot be charged.
 			if d, found := k.debts.Take(id); found {

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 
 	"github.com/leased-io/leased/client/admin"
+	"github.com/leased-io/leased/client/internal/amounts"
 	"github.com/leased-io/leased/client/internal/debts"
 	"github.com/leased-io/leased/client/internal/rpc"
 	"github.com/leased-io/leased/core/budget"
@@ -40,6 +41,7 @@ type KeyedLimiter struct {
 	table      keyTable
 	parent     parent
 	allowances allowances
+	byAmount   amounts.Index[*Limiter]
 	debts      *debts.Table[evictedDebt]
 	opened     atomic.Uint64 // keys, ever
 	watched    atomic.Uint64 // the latest revision that all keys were notified of

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"sync/atomic"
 	"time"
@@ -39,10 +40,10 @@ func (k *KeyedLimiter) find(key Key) (*Limiter, Decision) {
 		return l, Decision{}
 	}
 	of, id := key.account(), key.id
-	if !key.labeled {
+	if !key.labeled && !key.hasAmount {
 		id = of.key
 	}
-	if err := of.validate(k.parent.terms.Load().template); err != nil {
+	if err := cmp.Or(key.validateAmount(), of.validate(k.parent.terms.Load().template)); err != nil {
 		k.countRefusal(Invalid)
 		return nil, Decision{Verdict: Invalid,
 			Decider: &Decider{Budget: k.budget, cause: rpc.Invalidf("%w", err)}}
@@ -89,6 +90,7 @@ func (k *KeyedLimiter) open(id string, of account, idle time.Duration) *Limiter 
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.key.id, l.key.terms, l.usage.last = id, terms, l.clock.now().Mono-int64(idle)
+	k.indexLocked(l)
 	k.allowances.restoreLocked(l)
 	if l.budgetUnknown = !knows(terms.Session); l.budgetUnknown {
 		l.wakeLocked()

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/leased-io/leased/client/internal/amounts"
 	"github.com/leased-io/leased/client/internal/denials"
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/internal/direct"
@@ -36,10 +37,13 @@ func (a account) id() string {
 	return a.key
 }
 
-// accountOf returns the account of a key. A standalone limiter has only its own.
+// accountOf returns the account of a key. A standalone limiter has only its own, and all amounts of
+// a key have the same one.
 func (s *setup) accountOf(key string) denials.Account {
 	if s.keys == nil {
 		key = s.standaloneID
+	} else {
+		key, _, _ = amounts.Split(key)
 	}
 	return denials.Account{Budget: s.budget, Key: key}
 }
@@ -48,12 +52,17 @@ func (s *setup) accountOf(key string) denials.Account {
 func (s *setup) rememberDenial(key string, d knownDenial, epoch uint64) {
 	d.Amount, d.Blocked = d.Limit.limit.Amount, d.Limit.Blocked
 	if s.keys != nil {
-		layout := s.keys.parent.terms.Load().layout
+		terms := s.keys.parent.terms.Load()
+		layout := terms.layout
 		if i := layout.indexOf(d.Limit, s.budget); i >= 0 {
 			if layout.Limits()[i].Blocked { // for all keys, so the terms have it for as long as it lasts
 				return
 			}
-			d.Amount = max(d.Amount, layout.Limits()[i].Amount)
+			amount := layout.Limits()[i].Amount
+			if _, own, found := amounts.Split(key); found && takesAmount(terms.Session, i) {
+				amount = min(amount, own) // so the denial does not cover a larger amount
+			}
+			d.Amount = max(d.Amount, amount)
 		}
 	}
 	s.client.denials.Put(s.accountOf(key), d, epoch)

@@ -117,6 +117,7 @@ type setup struct {
 func newLimiter(with *setup, of account, s wire.Session, sizing lease.Sizing) *Limiter {
 	l := &Limiter{setup: with, account: of, session: s.ID, layout: &layout{}}
 	l.faults, l.strict.supported = rpc.Backoff{Max: faultMax}, s.Direct
+	s = of.lower(s)
 	readyFor := budget.MaxPer
 	if with.keys != nil { // there may be many rarely used keys
 		readyFor = readyKey

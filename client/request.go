@@ -161,6 +161,9 @@ func (k Key) Admit(ctx context.Context, r Request) (res Result, err error) {
 		res.Decision, err = k.admit(ctx, r)
 		return res, err
 	}
+	if k.hasAmount && r.Wait != NoWait && k.of.opens() && k.lookup() == nil {
+		k.releaseOtherAmounts(ctx)
+	}
 	res.Decision, err = k.decide(func(l *Limiter) (_ Decision, err error) {
 		res, err = l.Admit(ctx, r)
 		return res.Decision, err

@@ -17,6 +17,7 @@ type account struct {
 	key      string
 	labels   map[string]string
 	priority budget.Priority
+	amount   budget.Credits // see Key.WithAmount; 0: there is none
 }
 
 // String returns the key, or all labels in order.
@@ -37,7 +38,7 @@ func openRequest(budget string, of account, s *wire.Session) rpc.Request {
 	return rpc.Request{
 		Method: rpc.OpenSession,
 		Message: &leasedv1.OpenSessionRequest{Budget: budget, Key: of.key, Labels: of.labels,
-			Priority: string(of.priority)},
+			Priority: string(of.priority), Amount: int64(of.amount)},
 		Read: func(answer proto.Message) (err error) {
 			*s, err = wire.DecodeSession(answer.(*leasedv1.OpenSessionResponse))
 			return err
@@ -49,6 +50,9 @@ func openRequest(budget string, of account, s *wire.Session) rpc.Request {
 func (l *Limiter) openCall() *call {
 	var opened wire.Session
 	return l.newCall(openRequest(l.budget, l.account, &opened), func(err error) bool {
+		if err == nil && l.account.amount != 0 && !opened.Direct {
+			err = errAmountsUnsupported
+		}
 		if err != nil {
 			l.notOpenedLocked(err)
 			return false

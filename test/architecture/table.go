@@ -147,7 +147,8 @@ var Layers = []Layer{
 	{"Client", []Row{
 		{Package: "client",
 			Purpose: "limiters",
-			Imports: "client/admin client/internal/debts client/internal/inside " +
+			Imports: "client/admin client/internal/amounts client/internal/debts " +
+				"client/internal/inside " +
 				"client/internal/pipeline client/internal/recent client/internal/rpc core/budget " +
 				"internal/cost internal/direct internal/hierarchy lease sizing trace " +
 				"transport/leasedv1 transport/wire",
@@ -191,6 +192,9 @@ var Layers = []Layer{
 		{Package: "client/internal/recent",
 			Purpose: "the latest direct decision of recent keys: cached denials, quotas and busy keys",
 			Imports: "core/budget internal/direct"},
+		{Package: "client/internal/amounts",
+			Purpose: "the ids and the open limiters of the different amounts of a key",
+			Imports: "core/budget"},
 		{Package: "client/internal/debts",
 			Purpose: "the debts of a keyed limiter's evicted keys, and their repayment timer"},
 		{Package: "client/internal/inside",
@@ -223,6 +227,9 @@ var Layers = []Layer{
 				"internal/accountkey " +
 				"client client/admin core/access core/budget internal/cost internal/hierarchy",
 			Tests: "client/clienttest internal/admission/admissiontest"},
+		{Package: "internal/admission/inline",
+			Purpose: "the budgets of limits in requests, and their counts from before an upgrade",
+			Imports: "client client/admin core/budget"},
 		{Package: "internal/admission/admissiontest",
 			Purpose: "the conformance suite for front ends",
 			Imports: "client client/clienttest core/access core/budget internal/admission"},
