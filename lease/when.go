@@ -82,14 +82,11 @@ func (l *limitState) noteReturning() {
 	}
 }
 
-// forgetAnsweredAfter is forgetAnswered, except that a response without grants, which acknowledges
-// returns, has taken nothing from a fixed window.
+// forgetAnsweredAfter is forgetAnswered, except after a response without grants, which has taken
+// nothing. It acknowledges returns, or that the holder has left the leader's queue.
 func (h *Holder) forgetAnsweredAfter(grants []Grant) {
-	h.refilled = 0
-	for i := range h.states {
-		if l := &h.states[i]; len(grants) > 0 || !l.isFixedWindow() {
-			l.answered = 0
-		}
+	if len(grants) > 0 {
+		h.forgetAnswered()
 	}
 }
 
