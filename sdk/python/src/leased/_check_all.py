@@ -5,10 +5,10 @@ from dataclasses import replace
 from time import monotonic
 from typing import Any
 
-from ._errors import Unavailable, UnknownBudget
+from ._errors import Unavailable
 from ._fallback import deciding
 from ._results import Decision, parse_decision
-from ._session import Session, fall_back
+from ._session import Session, call_declared, fall_back
 from ._transport import Request, Retry
 
 MAX_CHECKS = 16
@@ -42,18 +42,7 @@ async def check_all(charges: Charges) -> Decision:
 
 
 async def _attempt(charges: Charges, request: Request) -> Decision:
-    transport = charges[0][0].transport
-    for session, _ in charges:
-        await session.ensure_declared(request.deadline)
-    try:
-        head, response = await transport.call(request)
-    except UnknownBudget:
-        declarations = [(s, s.declaration) for s, _ in charges if s.declaration]
-        if not declarations:
-            raise
-        for session, declaration in declarations:  # one of them may have been deleted
-            await session.declare(declaration, False, request.deadline)
-        head, response = await transport.call(request)
+    head, response = await call_declared(charges, request)
     decision, results = parse_decision(response, head), response.get("results") or ()
     decision.results = tuple(parse_decision(result, b"") for result in results)
     for (session, body), result, parsed in zip(charges, results, decision.results, strict=False):

@@ -72,7 +72,7 @@ class Fallback:
 
     def record(self, body: Body, policy: Policy | None, decision: Decision) -> None:
         """Learn from a decision of the agent. An ordinary admission takes no lock."""
-        name = _budget_of(body)
+        name = _budget_of(body) if "limit" in body else body["budget"]
         if self._policies.get(name) != (policy or _CLOSED):
             self._put(self._policies, name, policy or _CLOSED)
         if not decision.allowed:

@@ -225,7 +225,9 @@ class AsyncReservation(Hold):
         if hasattr(used, "__index__") or isinstance(used, float):
             n = parse_cost("used", used)
             assert isinstance(n, int)
-            return {session.declaration.main_metric(n): n} if session.declaration else n
+            if not session.declaration:
+                return n
+            used = {session.declaration.main_metric(n): n}
         names = reserved.keys() if isinstance(reserved, dict) else {self.decision.metric}
         # The counts that are dropped if they were not reserved. The agent validates the others.
         optional = set(TOKENS if session.declaration or "tokens" in names else ["tokens"])
@@ -241,4 +243,6 @@ class AsyncReservation(Hold):
             halves = {k: n for k, n in {**estimate, **counts}.items() if k in SPLIT_TOKENS}
             if len(halves) == 2 or (estimate and "tokens" not in estimate):
                 counts = {**counts, "tokens": with_total(halves, session.output_weight)["tokens"]}
+        if session.declaration:  # the stored definition may lack a declared metric
+            optional.update(filter(session.declaration.has, counts))
         return {k: n for k, n in counts.items() if k in names or k not in optional} or None

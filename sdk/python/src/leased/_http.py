@@ -32,6 +32,8 @@ _CHUNKED = re.compile(rb"\r\ntransfer-encoding:[ \t]*chunked")
 _CLOSE = re.compile(rb"\r\nconnection:[ \t]*close")
 _CHUNK_SIZE = re.compile(rb"([0-9a-fA-F]{1,8})(;.*)?\r\n")
 _WOULD_BLOCK = (BlockingIOError, ssl.SSLWantReadError, ssl.SSLWantWriteError)
+# The codes with which the agent rejects a request before it reaches an operation.
+_REJECTIONS = ("invalid", "unauthenticated", "forbidden", "overloaded", "unavailable")
 _NO_RESOURCES = (errno.EMFILE, errno.ENFILE, errno.ENOBUFS, errno.ENOMEM)
 _decode = json.JSONDecoder().decode
 
@@ -151,6 +153,8 @@ class Connection:
             fields = _decode(body.decode())
             if "waiting" in fields:  # a status is not a decision
                 fields["allowed"] = True
+            elif "allowed" not in fields and fields["code"] in _REJECTIONS:
+                fields["allowed"] = False
             valid = fields["allowed"] is (status[1] == b"200")
         except (ValueError, TypeError, KeyError, RecursionError):
             valid = False

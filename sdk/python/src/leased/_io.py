@@ -71,6 +71,8 @@ if hasattr(os, "register_at_fork"):
 class BlockingIO:
     """Waits by blocking the calling thread."""
 
+    has_queues = False
+
     async def ready(self, sock: socket.socket, write: bool, timeout: float) -> None:
         """Wait until a socket is ready. It may return early."""
         is_ready(sock, write, timeout)
@@ -115,6 +117,8 @@ def _resolve(future: "asyncio.Future[bool]", value: bool) -> None:
 
 class AsyncIO(BlockingIO):
     """Waits in the running event loop. Several loops may share it."""
+
+    has_queues = True
 
     def __init__(self) -> None:
         self._cleanups: set[asyncio.Task[None]] = set()

@@ -87,6 +87,14 @@ _SHORTHANDS = {
 }
 
 
+class Charge(dict[str, Any]):
+    """The fields of a request for credits, and the arguments from which its cost was completed."""
+
+    __slots__ = ("given", "slot")
+    given: Cost
+    slot: bool
+
+
 class Declaration:
     """The definition of a budget. It is immutable."""
 
@@ -116,6 +124,30 @@ class Declaration:
             burst = old.burst if change.burst is None else change.burst
             limits[same[0]] = replace(old, amount=change.amount, burst=burst)
         return Declaration(limits, self._fields)
+
+    def fit(
+        self, stored: Mapping[str, str], charge: Mapping[str, Any], output_weight: float
+    ) -> dict[str, int] | None:
+        """Return a cost for a stored definition that differs, given its kinds by metric.
+
+        The result is None with weights, which may be all that makes a metric valid.
+        """
+        if "weights" in self._fields:
+            return None
+        cost, slot = (charge.given, charge.slot) if isinstance(charge, Charge) else ({}, False)
+        if isinstance(cost, int):
+            cost = {self.main_metric(cost, slot): cost}
+        limits = [
+            Limit(metric, 1, kind="slots" if kind == "slots" else "window")
+            for metric, kind in stored.items()
+            if kind != "slots" or "hold" in charge
+        ]
+        fitted = Declaration(limits, {}).complete(cost, output_weight, slot)
+        return {k: n for k, n in fitted.items() if k in stored or k not in self._defaults}
+
+    def has(self, metric: str) -> bool:
+        """Report whether a cost may name a metric."""
+        return metric in self._defaults
 
     def main_metric(self, n: int, slot: bool = False) -> str:
         """Return the metric that a plain number refers to."""

@@ -1,14 +1,14 @@
 """What the calls of one budget share: its declaration, admission, failing open and events."""
 
 import logging
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Awaitable, Callable, Mapping, Sequence
 from dataclasses import dataclass
 from time import monotonic
 from typing import Any
 
-from ._errors import Invalid, Unavailable, UnknownBudget
+from ._errors import Invalid, LeasedError, Unavailable, UnknownBudget
 from ._fallback import Ask, Fallback
-from ._limits import Declaration, parse_cost
+from ._limits import Charge, Declaration, parse_cost
 from ._results import Cost, Decision, Event, EventKind, parse_decision
 from ._transport import Request, Retry, Transport
 from ._waiter import Waiter
@@ -17,6 +17,8 @@ MAX_WAIT = 600.0
 """The longest time for which the agent queues a request, in seconds."""
 MAX_DECLARATIONS = 1024
 """The declarations that a client remembers. It repeats one that it has forgotten."""
+STORED_TTL = 10.0
+"""The seconds for which costs follow a stored definition that differs from the declared one."""
 
 log = logging.getLogger("leased")
 
@@ -28,6 +30,11 @@ class Declared(set[tuple[str, bool]]):
 
     postponed_until = 0.0
     """Until then the cluster counts as down, and only a missing budget is declared."""
+
+    def __init__(self) -> None:
+        super().__init__()
+        self.stored: dict[str, tuple[Mapping[str, str], float]] = {}
+        """By budget, the kinds of the metrics of a definition that differs, and their expiry."""
 
 
 @dataclass(slots=True)
@@ -70,6 +77,9 @@ class Session:
         if cost is not None:
             cost = parse_cost("cost", cost)
         if self.declaration:
+            if cost is not None:
+                body = Charge(body)
+                body.given, body.slot = cost, slot
             cost = self.declaration.complete(cost, self.output_weight, slot)
         if cost is not None:
             body["cost"] = cost
@@ -79,7 +89,7 @@ class Session:
         self, path: str, body: dict[str, Any], retry: Retry, timeout: float = 0.0
     ) -> Request:
         """Return a request that starts now, and that the agent may queue for `timeout` seconds."""
-        if not (isinstance(timeout, int | float) and 0 <= timeout <= MAX_WAIT):
+        if not (isinstance(timeout, (int, float)) and 0 <= timeout <= MAX_WAIT):
             raise Invalid(f"timeout: is {timeout!r}, must be in 0..{MAX_WAIT:g} seconds")
         until = monotonic() + timeout
         return Request(path, body, retry, until + self.transport.timeout, until if timeout else 0)
@@ -87,10 +97,11 @@ class Session:
     async def declare(self, declaration: Declaration, update: bool, deadline: float) -> None:
         """Create the budget, or with `update` also edit it."""
         body = {"budget": declaration.body, "update": update}
-        deadline = min(deadline, monotonic() + self.transport.timeout)
+        deadline = min(deadline, self._deadline())
         _, response = await self.transport.call(
             Request("/v1/declare", body, Retry.ANYWHERE, deadline)
         )
+        self.declared.stored.pop(self.name, None)
         if (declaration.fingerprint, self.overwrite) in self.declared:
             return
         if len(self.declared) >= MAX_DECLARATIONS:
@@ -104,14 +115,11 @@ class Session:
             )
             self.emit("mismatch", {})
 
-    async def ensure_declared(self, deadline: float) -> None:
-        """Declare the budget if this client has not, unless the cluster is down.
+    async def declare_first(self, declaration: Declaration, deadline: float) -> None:
+        """Declare the budget before its first use, unless the cluster is down.
 
         An agent without its cluster may still be able to decide, so that is no error here.
         """
-        declaration = self.declaration
-        if not declaration or (declaration.fingerprint, self.overwrite) in self.declared:
-            return
         if monotonic() < self.declared.postponed_until:
             return
         try:
@@ -121,17 +129,44 @@ class Session:
                 raise
             self.declared.postponed_until = monotonic() + self.transport.outage.outage_after
 
-    async def call(self, request: Request) -> tuple[bytes, dict[str, Any]]:
+    def call(self, request: Request) -> Awaitable[tuple[bytes, dict[str, Any]]]:
         """Send a request for an account, and declare the budget if necessary."""
-        if self.declaration:
-            await self.ensure_declared(request.deadline)
-        try:
-            return await self.transport.call(request)
-        except UnknownBudget:
-            if not self.declaration:
-                raise
-        await self.declare(self.declaration, False, request.deadline)  # the budget was deleted
-        return await self.transport.call(request)
+        if not self.declaration:
+            return self.transport.call(request)
+        return call_declared(((self, request.body),), request)
+
+    def fit(self, body: dict[str, Any]) -> bool:
+        """Fit a cost to the stored definition, if that is known to differ. Report a change."""
+        kinds, expiry = self.declared.stored.get(self.name, ({}, 0.0))
+        if not (self.declaration and "cost" in body):
+            return False
+        if monotonic() >= expiry:
+            self.declared.stored.pop(self.name, None)
+            return False
+        before = body["cost"]
+        body["cost"] = self.declaration.fit(kinds, body, self.output_weight) or before
+        return bool(body["cost"] != before)
+
+    async def refit(self, body: dict[str, Any], deadline: float) -> bool:
+        """Read the stored definition after the agent has rejected a cost, and call `fit`."""
+        if not (self.declaration and "cost" in body):
+            return False
+        account = self.account(body.get("key"), body.get("labels"))
+        _, status = await self.transport.call(
+            Request("/v1/status", account, Retry.ANYWHERE, min(deadline, self._deadline()))
+        )
+        if len(self.declared.stored) >= MAX_DECLARATIONS:
+            self.declared.stored.clear()
+        kinds = {limit["metric"]: limit["kind"] for limit in status.get("limits") or ()}
+        self.declared.stored[self.name] = kinds, monotonic() + STORED_TTL
+        if changed := self.fit(body):
+            log.warning("budget %r has other metrics than declared: %s", self.name, list(kinds))
+        else:
+            self.declared.stored.pop(self.name, None)
+        return changed
+
+    def _deadline(self) -> float:
+        return monotonic() + self.transport.timeout
 
     def ask(self, body: dict[str, Any]) -> Ask:
         """Return a request in the form that the fallback decides."""
@@ -188,6 +223,35 @@ class Session:
                 self.on_event(Event(kind, self.name, *account, cost, **fields))
             except Exception:
                 log.exception("on_event failed")
+
+
+async def call_declared(
+    charges: Sequence[tuple[Session, dict[str, Any]]], request: Request
+) -> tuple[bytes, dict[str, Any]]:
+    """Send a request for budgets that another process may have deleted, or declared otherwise."""
+    transport = charges[0][0].transport
+    for session, body in charges:
+        declaration = session.declaration
+        if declaration and (declaration.fingerprint, session.overwrite) not in session.declared:
+            await session.declare_first(declaration, request.deadline)
+        if session.declared.stored:
+            session.fit(body)
+    try:
+        return await transport.call(request)
+    except UnknownBudget:
+        declarations = [(s, s.declaration) for s, _ in charges if s.declaration]
+        if not declarations:
+            raise
+        for session, declaration in declarations:
+            await session.declare(declaration, False, request.deadline)
+    except Invalid as error:
+        try:
+            changed = [await s.refit(body, request.deadline) for s, body in charges]
+        except LeasedError:
+            changed = []
+        if not any(changed):
+            raise error from None
+    return await transport.call(request)
 
 
 async def fall_back(

@@ -8,7 +8,7 @@ import math
 import os
 import random
 import re
-from collections.abc import Callable, Sequence
+from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 from ssl import SSLContext, SSLEOFError
@@ -123,10 +123,14 @@ class Transport:
         for endpoint in self._endpoints:
             endpoint.close()
 
-    async def call(self, request: Request) -> tuple[bytes, dict[str, Any]]:
+    def call(self, request: Request) -> Awaitable[tuple[bytes, dict[str, Any]]]:
         """Return the head and body of a response that allows or denies, or else raise."""
-        if request.wait_until:  # it has been through the queue of its account
-            return await self._retry(request)
+        # A waiting request has been through the queue of its account.
+        if request.wait_until or not self.io.has_queues:
+            return self._retry(request)
+        return self._queue(request)
+
+    async def _queue(self, request: Request) -> tuple[bytes, dict[str, Any]]:
         if not await self.io.enter_queue(None, request.deadline - monotonic()):
             if self.outage.error:
                 raise unavailable("unreachable", self.outage.error)

@@ -49,6 +49,14 @@ def test_an_overloaded_agent_never_fails_open(connect, serve):
     assert not api.decide().failed_open and "/v1/peek" not in server.paths()
 
 
+@pytest.mark.parametrize(("status", "code"), [(403, "forbidden"), (503, "overloaded")])
+def test_a_rejection_before_the_operation_is_no_outage(connect, serve, status, code):
+    problem = response(status, code=code).replace(b'"allowed"', b'"ignored"')
+    with pytest.raises(leased.LeasedError) as raised:
+        connect(serve(problem).url, fail_open=True).budget("b").decide()
+    assert raised.value.code == code
+
+
 @pytest.mark.parametrize("host", ["127.0.0.1", "localhost"])
 def test_a_lack_of_descriptors_is_overload(connect, serve, monkeypatch, host):
     def fail(*_):

@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 from anthropic.types import Message, RawMessageDeltaEvent
-from client_support import assert_remaining, hourly
+from client_support import assert_remaining, eventually, hourly
 from openai.types import CreateEmbeddingResponse
 from openai.types.chat import ChatCompletion, ChatCompletionChunk
 from openai.types.responses import Response, ResponseCompletedEvent
@@ -145,3 +145,35 @@ def test_invalid_usage_leaves_the_reservation_open(client, name):
         assert_remaining(llm, {"tokens": 50, "concurrency": 0})
         r.settle(5)
     assert_remaining(llm, {"tokens": 95, "concurrency": 1})
+
+
+@pytest.mark.parametrize(
+    ("stored", "declared", "want"),
+    [
+        ({"requests": 9}, {"requests": 9, "tokens": 900}, {"requests": 7}),
+        ({"tokens": 900}, {"input_tokens": 900, "images": 9}, {"tokens": 840}),
+        ({"output_tokens": 900}, {"tokens": 900}, {"output_tokens": 880}),
+    ],
+)
+def test_costs_follow_a_stored_definition_that_differs(client, name, stored, declared, want):
+    client.budget(name, limits=hourly(**stored)).status()
+    llm = client.budget(name, limits=hourly(**declared), concurrency=1)
+    for _ in range(2):
+        with llm.reserve({"input_tokens": 90, "output_tokens": 50}) as r:
+            assert r.settle({"usage": {"input_tokens": 20, "output_tokens": 10}})
+    assert_remaining(llm, want)
+    with pytest.raises(leased.Invalid, match="typo"):
+        llm.decide({"typo": 1})
+
+
+def test_a_metric_is_charged_once_it_is_stored(client, observer, name, monkeypatch):
+    monkeypatch.setattr("leased._session.STORED_TTL", 3600)
+    observer.budget(name, limits=hourly(requests=9)).status()
+    limits = hourly(requests=9, tokens=100)
+    llm = client.budget(name, limits=limits)
+    with llm.reserve(40) as r:
+        assert r.settle(30)
+    observer.budget(name, limits=limits, overwrite=True).status()
+    ((kinds, _),) = client._declared.stored.values()
+    client._declared.stored[name] = kinds, 0.0  # it has expired
+    eventually(lambda: llm.peek(101).code, "too_large")

@@ -82,7 +82,7 @@ def test_each_address_of_a_host_is_tried(connect, agent, name, monkeypatch):
 
     monkeypatch.setattr(socket, "getaddrinfo", getaddrinfo)
     with refusing_url() as refusing:
-        assert connect("http://agent.invalid", retries=0).budget(name, rpm=5).decide()
+        assert connect("http://localhost", retries=0).budget(name, rpm=5).decide()
 
 
 @pytest.fixture(scope="module")
