@@ -1,6 +1,6 @@
 # Each alert fires, and none where all is well: promtool test rules deploy/prometheus/alerts_test.yaml
 # make alerts-live does the same to real clusters.
-rule_files: [alerts.yaml]
+rule_files: [alerts.yaml, agent-alerts.yaml]
 evaluation_interval: 30s
 tests:
   - name: everything goes wrong
@@ -185,3 +185,17 @@ tests:
         eval_time: 26h
         exp_samples:
           - {labels: '{alertname="LeasedReleasesDiffer"}', value: 1}
+
+  - name: an operator's edit stays, a rollout ends, and an agent's file is invalid
+    interval: 1m
+    input_series:
+      - {series: 'leased_agent_config_drift_budgets{job="edited", source="envoy"}', values: 1x40}
+      - {series: 'leased_agent_config_drift_budgets{job="rollout", source="envoy"}', values: 0x15 3x15 0x10}
+      - {series: 'leased_agent_config_current{job="invalid", source="budgets"}', values: 0x40}
+      - {series: 'leased_agent_config_current{job="rollout", source="envoy"}', values: 1x28 0x2 1x10}
+    promql_expr_test:
+      - expr: count by (alertname, job) (ALERTS{alertstate="firing"})
+        eval_time: 31m
+        exp_samples:
+          - {labels: '{alertname="LeasedAgentConfigDrift", job="edited"}', value: 1}
+          - {labels: '{alertname="LeasedAgentConfigNotApplied", job="invalid"}', value: 1}

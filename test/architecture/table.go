@@ -107,10 +107,13 @@ var Layers = []Layer{
 			Purpose: "[keeps older clients from losing newer fields](upgrading.md#older-clients)",
 			Imports: "transport/wire",
 			Tests:   "transport/leasedv1"},
+		{Package: "internal/claims",
+			Purpose: "the leader's table of the budgets and definitions that running agents use"},
 		{Package: "transport",
 			Purpose: "the gRPC server: identifies callers, validates and forwards requests, and makes no " +
 				"grant decisions",
-			Imports: "budget/zones core/access core/backup core/budget fsm internal/certs " +
+			Imports: "internal/claims " +
+				"budget/zones core/access core/backup core/budget fsm internal/certs " +
 				"internal/direct lease transport/internal/revision transport/leasedv1 " +
 				"transport/wire"},
 		{Package: "internal/browserguard",
@@ -155,7 +158,8 @@ var Layers = []Layer{
 			Tests: "budget client/clienttest client/internal/fake"},
 		{Package: "client/admin",
 			Purpose: "administration of budgets, members and backups",
-			Imports: "client/internal/rpc core/access core/backup core/budget lease transport/leasedv1 " +
+			Imports: "internal/claims " +
+				"client/internal/rpc core/access core/backup core/budget lease transport/leasedv1 " +
 				"transport/wire",
 			Tests: "budget client/clienttest client/internal/machine"},
 		{Package: "client/admin/restorecheck",
@@ -223,7 +227,8 @@ var Layers = []Layer{
 			Purpose: "bounds the requests that block in the agent", Imports: "client"},
 		{Package: "internal/admission",
 			Purpose: "the [admission service](#admission-service)",
-			Imports: "internal/overload " +
+			Imports: "internal/claims " +
+				"internal/overload " +
 				"internal/accountkey " +
 				"client client/admin core/access core/budget internal/cost internal/hierarchy",
 			Tests: "client/clienttest internal/admission/admissiontest"},
@@ -274,13 +279,18 @@ var Layers = []Layer{
 			Imports: "client internal/accountkey internal/admission internal/exemption " +
 				"internal/frontend/grpcapi internal/ratelimithttp",
 			Tests: "budget client/clienttest internal/admission/admissiontest"},
+		{Package: "internal/configsync",
+			Purpose: "keeps the cluster's budgets in line with an [agent's files](agent-configuration.md)",
+			Imports: "budget client/admin core/budget fsm internal/admission internal/claims internal/plan"},
 		{Package: "internal/agent",
 			Purpose: "the [agent](agent.md): serves the front ends, with TLS, health checks and metrics",
-			Imports: "internal/browserguard internal/frontend/throttlekit/throttlekitv1 internal/overload " +
-				"budget client client/admin client/metrics internal/admission internal/daemon " +
+			Imports: "internal/configsync " +
+				"internal/browserguard internal/frontend/throttlekit/throttlekitv1 internal/overload " +
+				"budget client client/metrics internal/admission internal/daemon " +
 				"internal/frontend/envoy internal/frontend/forwardauth internal/frontend/httpapi " +
-				"internal/frontend/throttlekit internal/keycsv internal/plan internal/ratelimithttp",
-			Tests: "client/clienttest core/access internal/certs"},
+				"internal/frontend/throttlekit internal/keycsv internal/ratelimithttp",
+			Tests: "client/admin internal/claims internal/plan " +
+				"client/clienttest core/access internal/certs"},
 	}},
 	{"LLM traffic", []Row{
 		{Package: "client/llm",
