@@ -13,8 +13,8 @@ import (
 
 // With the default bounds, an agent stays within the memory limit of deploy/sidecar.yaml.
 const (
-	defaultMaxWaiting = 4096
-	defaultMaxPending = 1024
+	defaultMaxWaiting = 3072
+	defaultMaxPending = 512
 )
 
 // SufficientConnections returns a MaxConnections that leaves connections for probes and for local

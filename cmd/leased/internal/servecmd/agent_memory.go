@@ -15,7 +15,7 @@ const (
 	agentMemoryTarget = 160 << 20
 	// An agent that needs more gets that plus one garbageFraction-th, so that it does not spend its
 	// time collecting garbage.
-	garbageFraction = 5
+	garbageFraction = 8
 	memoryTuneEvery = time.Second / 4
 )
 
