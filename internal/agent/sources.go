@@ -49,7 +49,7 @@ func (a *Agent) parseEnvoy(files []budget.File) (configsync.Version, error) {
 		}
 		return configsync.Version{}, err
 	}
-	for _, warning := range c.Warnings {
+	for _, warning := range c.Ignored(a.config.Envoy) {
 		a.config.Logger.Warn("an Envoy setting is ignored", "setting", warning)
 	}
 	return configsync.Version{Files: &budget.Parsed{Budgets: c.Budgets()}, Path: a.config.EnvoyDir,
@@ -60,6 +60,9 @@ func (a *Agent) parseThrottleKit(files []budget.File) (configsync.Version, error
 	c, err := throttlekit.Parse(files[0])
 	if err != nil {
 		return configsync.Version{}, err
+	}
+	for _, warning := range c.Warnings {
+		a.config.Logger.Warn("a ThrottleKit setting is ignored", "setting", warning)
 	}
 	return configsync.Version{Files: &budget.Parsed{Budgets: c.Budgets()}, Path: files[0].Name,
 		Activate:   func() { a.throttleKit.SetConfig(c) },

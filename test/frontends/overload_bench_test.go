@@ -27,8 +27,8 @@ import (
 const (
 	// sidecarMB is the memory limit of deploy/sidecar.yaml, rounded down.
 	sidecarMB = 256
-	// floodCallers each keep one request in flight, for floodTime.
-	floodCallers, floodTime = 20_000, 15 * time.Second
+	// floodCallers each keep one request in flight, during floodProbes probes a second apart.
+	floodCallers, floodProbes = 20_000, 10
 	// floodSockets bounds the connections of the callers, for the usual limit of 20,000 open files.
 	floodSockets = 19_500
 )
@@ -140,14 +140,14 @@ func BenchmarkOverload(b *testing.B) {
 
 // flood runs the callers, and returns how long the slowest probe or local decision took.
 func flood(b *testing.B, a *agentProcess, each flooder) (slowest time.Duration) {
-	ctx, cancel := context.WithTimeout(b.Context(), floodTime)
+	ctx, cancel := context.WithCancel(b.Context())
 	var all sync.WaitGroup
 	defer all.Wait()
 	defer cancel()
 	for caller := range floodCallers {
 		all.Go(func() { each(ctx, caller) })
 	}
-	for ctx.Err() == nil {
+	for range floodProbes {
 		<-time.After(time.Second)
 		httpClient.CloseIdleConnections()
 		began := time.Now()

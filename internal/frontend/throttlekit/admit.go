@@ -40,6 +40,7 @@ func (s *Server) Admit(ctx context.Context, r *pb.AdmitRequest) (*pb.AdmitRespon
 	if err != nil {
 		return nil, err
 	}
+	s.noteIgnoredOfAdmit(r, p)
 	began, caller := time.Now(), grpcapi.Caller(ctx)
 	held := s.service.Acquire(ctx, p.guard.request(caller))
 	expiresAt := time.Now().Add(slotTTL)
@@ -52,7 +53,9 @@ func (s *Server) Admit(ctx context.Context, r *pb.AdmitRequest) (*pb.AdmitRespon
 	}
 	if !response.Decision.Allowed {
 		response.BindingAxis = axisConcurrency
-		response.Decision.RetryAfterMs = max(1, p.guard.lastLatency().Milliseconds())
+		if held.Outcome != admission.Overloaded {
+			response.Decision.RetryAfterMs = max(1, p.guard.lastLatency().Milliseconds())
+		}
 	} else if p.rate != nil {
 		err = s.chargeRate(ctx, p, p.request(caller, r.GetKey(), r.GetCost()), response)
 	}
@@ -93,6 +96,7 @@ func (s *Server) chargeRate(
 
 // Release implements RateLimiter. It ignores an unknown lease.
 func (s *Server) Release(ctx context.Context, r *pb.ReleaseRequest) (*pb.ReleaseResponse, error) {
+	s.settings.Ignored.NoteUnknown(r)
 	h := admission.Handle(r.GetLeaseId())
 	s.mu.Lock()
 	held := s.slots[h]
@@ -109,6 +113,7 @@ func (s *Server) Release(ctx context.Context, r *pb.ReleaseRequest) (*pb.Release
 func (s *Server) Heartbeat(
 	ctx context.Context, r *pb.HeartbeatRequest,
 ) (*pb.HeartbeatResponse, error) {
+	s.settings.Ignored.NoteUnknown(r)
 	if n := len(r.GetLeaseIds()); n > maxKeys {
 		return nil, status.Errorf(codes.InvalidArgument,
 			"lease_ids: has %d entries, must have at most %d", n, maxKeys)
