@@ -278,6 +278,7 @@ func (r Reservations) ask(
 		return nil, nil, rpc.Named("reserve of budget", req.GetBudget(), err)
 	}
 	req.Amount = int64(r.amount)
+	epoch := r.client.denialsEpoch()
 	err = r.call(ctx, func(ctx context.Context, node *rpc.Node) error {
 		req.TtlNanos = max(req.GetTtlNanos(),
 			int64(r.client.batcher.RoundTrip().Timeout()+minBeginWithin))
@@ -299,6 +300,9 @@ func (r Reservations) ask(
 		}
 		return nil
 	})
+	if err == nil {
+		r.rememberAnswer(req, refused, epoch)
+	}
 	switch {
 	case err != nil:
 	case refused != nil:

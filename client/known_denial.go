@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 	"time"
@@ -10,6 +11,8 @@ import (
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/internal/direct"
 	"github.com/leased-io/leased/lease"
+	"github.com/leased-io/leased/transport/leasedv1"
+	"github.com/leased-io/leased/transport/wire"
 )
 
 // This file writes the cluster's denials to the client's table, and reads them in an outage.
@@ -112,6 +115,39 @@ func (l *Limiter) rememberAnswerLocked(r lease.Request, a lease.Answer, epoch ui
 	}
 }
 
+// denialsEpoch returns the epoch of the table, also for a client that is nil or zero.
+func (c *Client) denialsEpoch() uint64 {
+	if c == nil || c.denials == nil {
+		return 0
+	}
+	return c.denials.Epoch()
+}
+
+// rememberAnswer takes the response to a durable reservation. refused is nil if it was granted.
+func (r Reservations) rememberAnswer(req *leasedv1.ReserveRequest, refused *refusal, epoch uint64) {
+	of := denials.Account{Budget: req.GetBudget(),
+		Key: account{key: req.GetKey(), labels: req.GetLabels()}.id()}
+	if refused == nil {
+		r.client.denials.EndIf(of, func(old knownDenial) bool {
+			return req.GetCost()[old.Limit.Metric] > 0
+		})
+		return
+	}
+	limit, err := wire.DecodeLimit(refused.GetLimit())
+	if err != nil || refused.tooLarge {
+		return
+	}
+	by := &Decider{Budget: of.Budget, LimitOf: cmp.Or(refused.GetBudget(), of.Budget),
+		Metric: limit.Metric, Kind: limit.Kind, Per: limit.Per, Amount: limit.Bound(),
+		Blocked: limit.Blocked, limit: &limit}
+	now := r.client.clock.now().Mono
+	// The budget's own amount is not known here, so raising it does not end the denial.
+	r.client.denials.Put(of, knownDenial{Limit: by, Need: budget.Credits(refused.GetNeed()),
+		Left: budget.Credits(refused.GetLeft()), Amount: cmp.Or(r.amount, budget.MaxAmount), At: now,
+		Until: now + int64(min(refused.wait, budget.MaxPer)), Guess: refused.GetGuess(),
+		Blocked: limit.Blocked}, epoch)
+}
+
 // forgetLiftedBlockLocked ends a remembered block that the limits of a session do not have.
 func (l *Limiter) forgetLiftedBlockLocked() {
 	l.client.denials.EndIf(l.accountOf(l.key.id), func(old knownDenial) bool {
@@ -156,5 +192,5 @@ func (l *Limiter) isCoveredLocked(d knownDenial, cost lease.Cost) bool {
 	if i < 0 || l.layout.Limits()[i].Amount > d.Amount {
 		return false
 	}
-	return cost == nil || cost[i] >= d.Need || !d.Limit.limit.Timed() && cost[i] > d.Left
+	return cost == nil || cost[i] >= max(1, d.Need) || !d.Limit.limit.Timed() && cost[i] > d.Left
 }

@@ -132,14 +132,16 @@ func newBudgetCreator(c Config) *budgetCreator {
 // create creates a budget unless it exists. Concurrent calls for one budget share a request.
 func (c *budgetCreator) create(ctx context.Context, b budget.Budget) error {
 	_, err, _ := c.creating.Do(b.Name, func() (any, error) {
-		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), callTimeout)
-		defer cancel()
-		if isInline(b) {
-			if err := c.claimInline(ctx, b.Name); err != nil {
-				return nil, err
+		put := func(ctx context.Context) (err error) {
+			if isInline(b) {
+				err = c.claimInline(ctx, b.Name)
 			}
+			if err == nil {
+				_, err = c.client.Admin().PutBudget(ctx, b, admin.IfAbsent())
+			}
+			return err
 		}
-		return c.client.Admin().PutBudget(ctx, b, admin.IfAbsent())
+		return nil, callCluster(context.WithoutCancel(ctx), c.client, callTimeout, put)
 	})
 	switch {
 	case errors.Is(err, client.ErrConflict):

@@ -32,12 +32,14 @@ func (s *Service) DeclareFor(
 	ctx context.Context, caller Caller, b budget.Budget, update bool,
 ) (Declaration, Decision) {
 	began := s.now()
-	ctx, cancel := context.WithTimeout(ctx, 2*callTimeout)
-	defer cancel()
-	result, err := s.declare(ctx, caller, b.Canonical(), update)
-	for i := 1; i < maxDeclareAttempts && errors.Is(err, client.ErrConflict); i++ {
+	var result Declaration
+	err := callCluster(ctx, s.client, 2*callTimeout, func(ctx context.Context) (err error) {
 		result, err = s.declare(ctx, caller, b.Canonical(), update)
-	}
+		for i := 1; i < maxDeclareAttempts && errors.Is(err, client.ErrConflict); i++ {
+			result, err = s.declare(ctx, caller, b.Canonical(), update)
+		}
+		return err
+	})
 	if err != nil {
 		return Declaration{}, s.observe(OpDeclare, began, rejection(err))
 	}

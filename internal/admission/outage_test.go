@@ -146,3 +146,21 @@ func TestWaitingRequestsInAnOutage(t *testing.T) {
 		}
 	}
 }
+
+func TestTheDenialOfADurableReservationHoldsInAnOutage(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := withRules("api", failsOpen)
+		cluster, r := newCluster(t, b), ofKey("api", "ann")
+		s := serviceOf(t, admission.DefaultConfig(cluster.Client()))
+		s.SetConfigured("files", admission.Configured{Budgets: []budget.Budget{b}})
+		r.Count = 10
+		want(t, s.Reserve(t.Context(), r), admission.Allowed)
+		want(t, s.Reserve(t.Context(), r), admission.Denied)
+		cluster.Stop()
+		want(t, s.Reserve(t.Context(), r), admission.Denied)
+		want(t, s.Check(t.Context(), r), admission.Denied)
+		r.MaxWait, r.EndOnOutage = 20*time.Second, true
+		want(t, s.Reserve(t.Context(), r), admission.Denied)
+		want(t, s.Reserve(t.Context(), ofKey("api", "bob")), admission.Allowed)
+	})
+}

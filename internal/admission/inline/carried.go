@@ -118,7 +118,9 @@ func (d *Directory) count(ctx context.Context, a account, amount budget.Credits)
 func (d *Directory) readCount(
 	ctx context.Context, a account, amount budget.Credits,
 ) (Carried, error) {
-	reading, cancel := context.WithTimeout(ctx, callTimeout)
+	reading, stop := d.client.UntilOutage(ctx)
+	defer stop()
+	reading, cancel := context.WithTimeout(reading, callTimeout)
 	defer cancel()
 	b, err := d.client.Admin().GetBudget(reading, a.budget, a.key)
 	switch {

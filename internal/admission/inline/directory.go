@@ -89,6 +89,8 @@ func (d *Directory) startRead() {
 	d.cancel = cancel
 	d.reading.Go(func() {
 		defer cancel()
+		ctx, stop := d.client.UntilOutage(ctx)
+		defer stop()
 		began, wasPerAmount := time.Now(), d.current.Load().perAmount
 		next, idle := d.read(ctx)
 		d.publish(next)
