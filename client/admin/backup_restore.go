@@ -114,6 +114,7 @@ type restorer struct {
 	// ledgerStarted is set once the cluster has taken a batch of the ledger, and ledgerSkipped if its
 	// version has no ledger.
 	ledgerStarted, ledgerSkipped bool
+	skipOwners                   bool // the nodes would reject them; agents record them again
 }
 
 func (r *restorer) run(ctx context.Context) error {
@@ -134,7 +135,9 @@ func (r *restorer) run(ctx context.Context) error {
 	for i, want := range budget.ParentsFirst(r.backup.Budgets) {
 		is, found := have[want.Name]
 		restored := RestoredBudget{Budget: want, Created: !found || r.staged}
-		want = want.Canonical().ClampPlans()
+		if want = want.Canonical().ClampPlans(); r.skipOwners {
+			want.Owner = budget.Owner{}
+		}
 		is.Owner = want.Owner // agents may have recorded another one
 		restored.Differs = !restored.Created && !is.Equal(want.Adopt(is))
 		if restored.Created {
@@ -179,6 +182,7 @@ func (r *restorer) begin(ctx context.Context) error {
 	})
 	if err == nil && status.GetMaxRulesVersion() < ledgerClusterVersion {
 		r.skipBackupPermissions()
+		r.skipOwners = true
 	}
 	switch drift := status.GetDriftPpm(); {
 	case err != nil:

@@ -9,7 +9,9 @@ import (
 	"testing/synctest"
 
 	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/client/admin"
+	"github.com/leased-io/leased/core/access"
 	"github.com/leased-io/leased/internal/claims"
 )
 
@@ -318,6 +320,9 @@ func TestRejectedVersionIsNotInUse(t *testing.T) {
 		write(t, f.path(), budgetsOf("team=1 parent: nowhere"))
 		f.wantCommands(0)
 		f.wantMetric(`leased_agent_config_current{source="budgets"} 0`)
+		if n := strings.Count(f.log.String(), "cannot write"); n != 1 {
+			t.Errorf("got %d warnings, want 1:\n%s", n, &f.log)
+		}
 		f.want(404, "", "/v1/check", checkOf("team", "ann"))
 		f.delete("api")
 		f.want(200, "", "/v1/check", checkOf("api", "ann"))
@@ -372,5 +377,21 @@ func TestCallersCannotDeclareConfiguredBudgets(t *testing.T) {
 		owner.stop()
 		sleep(settleTime)
 		other.want(403, "b.yaml", "/v1/declare", declaration("api", 9, true))
+	})
+}
+
+// An agent that may only lease from existing budgets runs without owners, and stops asking.
+func TestAgentWithoutThePermissionToChange(t *testing.T) {
+	inBubble(t, func(t *testing.T, f *fixture) {
+		f.put("api=2")
+		f.putAccess(access.Client{Name: "agent", Lease: []access.Scope{{Budget: "*"}}})
+		f.options = []client.Option{client.WithToken("agent"), client.TokenInPlainText()}
+		write(t, f.path(), budgetsOf("api=2"))
+		f.start()
+		f.wantCommands(0)
+		f.want(200, "ok", "/readyz", "")
+		if n := strings.Count(f.log.String(), "cannot record the owner"); n != 1 {
+			t.Errorf("got %d attempts, want 1:\n%s", n, &f.log)
+		}
 	})
 }

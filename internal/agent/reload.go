@@ -27,7 +27,7 @@ type source struct {
 	// Only one goroutine at a time uses these.
 	first         *configsync.Version // until the syncer has it
 	static        bool                // the files cannot be read again
-	seen, handled [32]byte            // hashes of the latest read, and of the latest one that was parsed
+	seen, handled [32]byte            // hashes of the latest read, and of the latest parsed one
 }
 
 // snapshot reads the files, and notes a hash of them or of the error.

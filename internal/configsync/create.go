@@ -100,7 +100,8 @@ func (k keeper) create(ctx context.Context, d *definition, needsKeys bool) (bool
 		}
 	}
 	if keys := files.Keys[b.Name]; err == nil && needsKeys && len(keys) > 0 {
-		_, err = k.client.SetKeys(ctx, b.Name, keys, admin.SetKeysOptions{Fields: files.KeyFields[b.Name]})
+		options := admin.SetKeysOptions{Fields: files.KeyFields[b.Name]}
+		_, err = k.client.SetKeys(ctx, b.Name, keys, options)
 	}
 	return needsKeys && err != nil, err
 }

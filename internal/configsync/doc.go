@@ -8,11 +8,11 @@
 //
 // # Invariants
 //
-//   - A version that the cluster rejects does not replace one that it has accepted. During an outage
-//     the latest version is in use.
-//   - After storing, a Syncer replaces only a definition that no running agent claims. So the writes
-//     of a rollout are bounded by its starts, reloads and stops.
+//   - A version that the cluster rejects does not replace one that it has accepted. During an
+//     outage the latest version is in use.
+//   - After storing, a Syncer replaces only a definition that no running agent claims. So the
+//     writes of a rollout are bounded by its starts, reloads and stops.
 //   - A repair never replaces an operator's edit, or a definition while it has an override.
-//   - A Syncer deletes only budgets that no running agent claims and that have no children. Its fleet
-//     has created them, or they are unused rules of its Envoy domains in a full cluster.
+//   - A Syncer deletes only budgets that no running agent claims and that have no children. Its
+//     fleet has created them, or they are unused rules of its Envoy domains in a full cluster.
 package configsync

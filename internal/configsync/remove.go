@@ -110,10 +110,11 @@ func (s *Syncer) makeRoom(ctx context.Context, v *version, all []admin.BudgetSta
 	if need == 0 {
 		return nil
 	}
-	// The dry run checks the permission before anything is deleted. Its count includes the budgets that
+	// The dry run checks the permission before anything is deleted. Its count includes budgets that
 	// the agent cannot see.
 	first := missing[slices.Min(slices.Collect(maps.Keys(missing)))].budget
-	free, err := s.client.CheckChanges(ctx, []admin.BudgetChange{{Budget: first, Dependent: true}}, nil)
+	put := []admin.BudgetChange{{Budget: first, Dependent: true}}
+	free, err := s.client.CheckChanges(ctx, put, nil)
 	if need -= min(free.Budgets, fsm.MaxBudgets-len(all)); err != nil || need <= 0 {
 		return err
 	}

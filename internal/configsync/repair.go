@@ -37,7 +37,7 @@ func (s *Syncer) check(ctx context.Context) {
 	defer cancel()
 	var err error
 	due := now.BudgetsVersion == 0 || now.BudgetsVersion != last.at.BudgetsVersion ||
-		now.HasOwners != last.at.HasOwners || len(last.missing) > 0 || s.lastError != "" ||
+		now.HasOwners != last.at.HasOwners || len(last.missing) > 0 || s.repairError != "" ||
 		len(s.unfinished()) > 0
 	if !due { // only claims may have expired
 		var r repairs
@@ -48,13 +48,13 @@ func (s *Syncer) check(ctx context.Context) {
 		err = s.repair(ctx, v, now)
 	}
 	if err == nil {
-		s.lastError = ""
+		s.repairError = ""
 		return
 	}
 	if !isOutage(err) {
 		s.listAt = time.Now().Add(RetryPause)
 	}
-	s.warn(ctx, "cannot repair the configuration's budgets", err)
+	s.warn(ctx, &s.repairError, "cannot repair the configuration's budgets", err)
 }
 
 func (s *Syncer) repair(ctx context.Context, v *version, now admin.ClaimsStatus) error {

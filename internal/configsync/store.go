@@ -15,8 +15,8 @@ import (
 	"github.com/leased-io/leased/internal/plan"
 )
 
-// IsTemporary reports whether an error of Store is due to an outage or to the cluster version, which
-// a new or upgraded cluster raises on its own.
+// IsTemporary reports whether an error of Store is due to an outage or to the cluster version,
+// which a new or upgraded cluster raises on its own.
 func IsTemporary(err error) bool {
 	return isOutage(err) || errors.Is(err, admin.ErrUnsupported)
 }
@@ -30,7 +30,7 @@ func (s *Syncer) Store(ctx context.Context) error {
 	v := s.pending
 	s.mu.Unlock()
 	if v != s.tried {
-		s.tried, s.lastError = v, ""
+		s.tried, s.storeError = v, ""
 	}
 	err := s.store(ctx, v)
 	s.finishStore(v, err)
@@ -40,10 +40,10 @@ func (s *Syncer) Store(ctx context.Context) error {
 		} else if !isOutage(err) {
 			s.retryAt = time.Now().Add(RetryPause)
 		}
-		s.warn(ctx, "cannot write the configuration's budgets to the cluster", err)
+		s.warn(ctx, &s.storeError, "cannot write the configuration's budgets to the cluster", err)
 		return err
 	}
-	s.lastError, s.listAt, s.unclaimedSince = "", time.Time{}, map[string]time.Time{}
+	s.storeError, s.listAt, s.unclaimedSince = "", time.Time{}, map[string]time.Time{}
 	s.log.Info("the configuration is in use")
 	return nil
 }
@@ -60,7 +60,7 @@ func (s *Syncer) finishStore(v *version, err error) {
 		maps.DeleteFunc(s.created, func(name string, _ bool) bool { return v.definitions[name] == nil })
 	case !isOutage(err):
 		// Waiting for room is no rejection: the previous version's claims may be in the way.
-		if v.rejected = !errors.Is(err, ErrNoRoom); s.accepted != nil && s.active == v {
+		if v.rejected = !errors.Is(err, ErrNoRoom); s.accepted != nil && s.pending == v {
 			s.activateLocked(s.accepted)
 		}
 	}

@@ -30,8 +30,8 @@ type Syncer struct {
 	client  *admin.Client
 	service *admission.Service
 	log     *slog.Logger
-	// agent identifies the claims of the latest version, and agent+1 those of the accepted one while it
-	// stays in use because the cluster has rejected a later one.
+	// agent identifies the claims of the latest version, and agent+1 those of the accepted one while
+	// it stays in use because the cluster has rejected a later one.
 	agent uint64
 	wake  chan struct{} // size 1: one pass serves all earlier signals
 	// creators are the goroutines that create budgets. newAttempt returns a context for one, which
@@ -50,6 +50,7 @@ type Syncer struct {
 	missing                   error                // why a budget cannot be created again
 	created                   map[string]bool      // budgets that this process has created unmarked
 	creating                  map[string]*creation // in progress or failed, of the active version
+	interrupt                 func()               // cancels the current pass; may be nil
 	stopped                   bool                 // no further creation starts
 
 	// Only the goroutine that stores and repairs uses these.
@@ -58,7 +59,8 @@ type Syncer struct {
 	retryAt        time.Time
 	listAt         time.Time // the earliest time of the next inspection
 	unclaimedSince map[string]time.Time
-	lastError      string // which was logged
+	// storeError and repairError are the latest errors, which were logged.
+	storeError, repairError string
 }
 
 // New returns the Syncer of the named source. It starts nothing, and must be closed.
@@ -97,6 +99,9 @@ func (s *Syncer) Offer(v Version) {
 	if s.pending = next; !s.reachable || s.accepted == nil {
 		s.activateLocked(next)
 	}
+	if s.interrupt != nil {
+		s.interrupt()
+	}
 	s.signal()
 }
 
@@ -125,21 +130,34 @@ func (s *Syncer) Run(ctx context.Context) {
 	var reporting sync.WaitGroup
 	defer reporting.Wait()
 	reporting.Go(func() { s.reportAlways(ctx) }) // a long write must not let the claims expire
-	for {
+	for interrupted := false; ; {
 		select {
 		case <-s.wake:
 		case <-ctx.Done():
 			return
 		}
-		s.mu.Lock()
-		pending, reachable := s.pending, s.reachable
-		s.mu.Unlock()
-		if pending != nil && (pending != s.tried || !time.Now().Before(s.retryAt)) {
-			_ = s.Store(ctx) // it logs the error, and a later pass retries
-		} else if reachable {
-			s.check(ctx)
-		}
+		// Every other pass may finish, so that files which keep changing are still stored.
+		interrupted = s.pass(ctx, !interrupted)
 	}
+}
+
+// pass stores the pending version, or else checks the cluster. It reports whether a newer version
+// has interrupted it.
+func (s *Syncer) pass(ctx context.Context, mayInterrupt bool) bool {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	s.mu.Lock()
+	pending, reachable := s.pending, s.reachable
+	if s.interrupt = nil; mayInterrupt {
+		s.interrupt = cancel
+	}
+	s.mu.Unlock()
+	if pending != nil && (pending != s.tried || !time.Now().Before(s.retryAt)) {
+		_ = s.Store(ctx) // it logs the error, and a later pass retries
+	} else if reachable {
+		s.check(ctx)
+	}
+	return ctx.Err() != nil
 }
 
 func (s *Syncer) reportAlways(ctx context.Context) {
@@ -176,6 +194,9 @@ func (s *Syncer) report(ctx context.Context) (err error) {
 	if errors.Is(err, admin.ErrUnsupported) {
 		err = nil
 	}
+	if errors.Is(ctx.Err(), context.Canceled) { // which says nothing about the cluster
+		return ctx.Err()
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.reachable = !isOutage(err); err == nil {
@@ -200,10 +221,10 @@ func isOutage(err error) bool {
 		errors.Is(err, context.Canceled)
 }
 
-// warn logs an error, unless it is the same as before or the agent is shutting down.
-func (s *Syncer) warn(ctx context.Context, message string, err error) {
-	if text := err.Error(); text != s.lastError && !errors.Is(ctx.Err(), context.Canceled) {
-		s.lastError = text
+// warn logs an error, unless it is the same as the last one or the work was cancelled.
+func (s *Syncer) warn(ctx context.Context, last *string, message string, err error) {
+	if text := err.Error(); text != *last && !errors.Is(ctx.Err(), context.Canceled) {
+		*last = text
 		s.log.Warn(message, "error", err)
 	}
 }

@@ -48,7 +48,7 @@ type version struct {
 
 	// Only the goroutine that stores and repairs uses these.
 	replaced   map[string]budget.Budget // the definitions that storing has overwritten
-	dropped    map[string]bool          // the fleet's budgets that the version lacked when it was stored
+	dropped    map[string]bool          // the fleet's other budgets when it was stored
 	cannotMark bool                     // the agent has no permission to record owners
 }
 

@@ -1,0 +1,35 @@
+package transport
+
+import (
+	"testing"
+
+	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/transport/internal/revision"
+	"github.com/leased-io/leased/transport/leasedv1"
+	"github.com/leased-io/leased/transport/wire"
+)
+
+// Agents tell an edit by an earlier release from an operator's by the digest.
+func TestEveryClientKeepsTheOwner(t *testing.T) {
+	eachRoute(t, func(t *testing.T, leader *fakeNode, c api) {
+		for r := revision.ReleaseAd3b822; r <= revision.Latest; r++ {
+			want := budget.Owner{Source: "/b.yaml", Fleet: "f", Digest: "1", Created: true}
+			commit(t, leader, tenants(func(b *budget.Budget) { b.Owner = want }))
+			if r == revision.Latest {
+				want.Digest = ""
+			}
+			ctx := ofRevision(t, r)
+			if err := putTenants(ctx, c); err != nil {
+				t.Fatal(err)
+			}
+			resp, err := c.budgets.GetBudget(wire.ForExport(ctx),
+				&leasedv1.GetBudgetRequest{Name: "tenants"})
+			if err != nil {
+				t.Fatalf("revision %d cannot export the budget: %v", r, err)
+			}
+			if got, err := wire.DecodeBudget(resp.GetBudget()); err != nil || got.Owner != want {
+				t.Errorf("revision %d: got %+v and %v, want %+v", r, got.Owner, err, want)
+			}
+		}
+	})
+}
