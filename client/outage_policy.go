@@ -49,7 +49,12 @@ func (k Key) OutagePolicy() *OutagePolicy {
 	if !k.of.opens() {
 		return nil
 	}
-	return k.of.currentPolicy()
+	p := k.of.currentPolicy()
+	if _, amount := k.split(); amount > 0 && p != nil && p.Share != nil {
+		s := account{amount: amount}.lower(k.of.parent.terms.Load().Session)
+		return newOutagePolicy(s.Rules, s.Limits)
+	}
+	return p
 }
 
 func (s *setup) currentPolicy() *OutagePolicy {

@@ -36,7 +36,7 @@ func (a account) String() string {
 // lost, a session stays behind that holds nothing and expires by itself.
 func openRequest(budget string, of account, s *wire.Session) rpc.Request {
 	return rpc.Request{
-		Method: rpc.OpenSession,
+		Method: rpc.OpenSession, Optional: of.amount != 0,
 		Message: &leasedv1.OpenSessionRequest{Budget: budget, Key: of.key, Labels: of.labels,
 			Priority: string(of.priority), Amount: int64(of.amount)},
 		Read: func(answer proto.Message) (err error) {
@@ -50,7 +50,8 @@ func openRequest(budget string, of account, s *wire.Session) rpc.Request {
 func (l *Limiter) openCall() *call {
 	var opened wire.Session
 	return l.newCall(openRequest(l.budget, l.account, &opened), func(err error) bool {
-		if err == nil && l.account.amount != 0 && !opened.Direct {
+		isOld := err == nil && !opened.Direct || errors.Is(err, rpc.ErrUnsupported)
+		if isOld && l.account.amount != 0 {
 			err = errAmountsUnsupported
 		}
 		if err != nil {

@@ -105,5 +105,5 @@ func (a *Account) limiter(ctx context.Context) (limiter, error) {
 	if !entry.pinned.Load() {
 		entry.pinned.Store(true)
 	}
-	return entry.limiter(a.request.Labels), nil
+	return entry.limiterFor(a.request), nil
 }

@@ -28,7 +28,7 @@ func (s *Service) charge(ctx context.Context, r Request) Decision {
 		return rejection(err)
 	}
 	defer entry.release()
-	l := entry.limiter(r.Labels)
+	l := entry.limiterFor(r)
 	_, d := s.admit(ctx, l, r, client.HoldNothing)
 	if needsSlot(l, d) {
 		return rejection(errorf(client.ErrCost,
@@ -45,7 +45,7 @@ func (s *Service) Enter(ctx context.Context, r Request) (d Decision, exit func()
 	if err != nil {
 		return rejection(err), func() {}
 	}
-	l := entry.limiter(r.Labels)
+	l := entry.limiterFor(r)
 	held, d := s.admit(ctx, l, r, client.HoldNothing)
 	if needsSlot(l, d) {
 		held, d = s.admit(ctx, l, r, client.HoldSlot)
@@ -83,6 +83,9 @@ func (s *Service) prepareOnce(ctx context.Context, r Request) (string, *cacheEnt
 		return "", nil, err
 	}
 	name, err := s.authorizer.authorize(ctx, r.Caller, r.Budget, r.Labels)
+	if err == nil {
+		err = r.carriedDenial()
+	}
 	if err != nil {
 		return "", nil, err
 	}

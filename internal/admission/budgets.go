@@ -1,10 +1,10 @@
 package admission
 
 import (
+	"cmp"
 	"context"
 	"errors"
-	"fmt"
-	"strings"
+	"log/slog"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -13,19 +13,16 @@ import (
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/client/admin"
 	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/internal/admission/inline"
 )
 
 // This file creates the budgets that front ends derive from their configuration or from requests.
 
 const (
-	// InlineMetric is the metric of an inline limit.
-	InlineMetric = "requests"
-	// inlineSuffix ends the name of every budget of an inline limit.
-	inlineSuffix = ":inline"
-	// defaultInlineKey is the key of a request that has an inline limit and no labels.
-	defaultInlineKey = "default"
 	// recountAfter is how long the number of budgets in the cluster is cached.
 	recountAfter = time.Second
+	// warnEvery is how often at most the maximum of inline limits is logged.
+	warnEvery = time.Minute
 
 	// A request for a budget that was just created is retried, because a limiter that has seen the
 	// budget's deletion learns of its return only with a notification.
@@ -34,53 +31,6 @@ const (
 	// maxConcurrentPuts bounds the deletions that are in flight.
 	maxConcurrentPuts = 32
 )
-
-// InlineBudget returns the keyed budget that enforces an inline limit. Its name consists of the
-// namespace and the limit, so all services derive the same one, and another limit has other counts.
-func InlineBudget(namespace string, l budget.Limit) budget.Budget {
-	l.Metric = InlineMetric
-	b := budget.Budget{Keyed: true, Limits: []budget.Limit{l.ZeroBlocks()}}.Canonical()
-	l = b.Limits[0]
-	period := budget.FormatPer(l.Per)
-	if l.Align != "" {
-		period = string(l.Align)
-	}
-	b.Name = fmt.Sprintf("%s/%s-%d-per-%s", namespace, l.Kind, l.InForce(), period)
-	if l.Refills() && l.Burst != l.Amount {
-		b.Name += fmt.Sprintf("-burst-%d", l.Burst)
-	}
-	b.Name += inlineSuffix
-	return b
-}
-
-// isInline reports whether InlineBudget has made a budget.
-func isInline(b budget.Budget) bool {
-	end := strings.LastIndexByte(b.Name, '/')
-	return strings.HasSuffix(b.Name, inlineSuffix) && end > 0 && len(b.Limits) == 1 &&
-		InlineBudget(b.Name[:end], b.Limits[0]).Name == b.Name
-}
-
-// resolveInline returns a request with an inline limit as one for that limit's budget.
-func (s *Service) resolveInline(ctx context.Context, r Request) (Request, error) {
-	c, l := s.budgets, r.Limit
-	switch {
-	case c.maxInline == 0:
-		return r, errorf(client.ErrNotAllowed, "limit: inline limits are disabled")
-	case r.Budget == "":
-		return r, invalidf("budget: is empty, must name the inline limit")
-	case l.Amount < 0 || int64(max(l.Amount, l.Burst)) > c.maxAmount:
-		return r, invalidf("limit: amount is %d and burst is %d, both must be in 0..%d",
-			l.Amount, l.Burst, c.maxAmount)
-	}
-	b := InlineBudget(r.Budget, *l)
-	if err := b.Validate(); err != nil {
-		return r, invalidf("limit: %v", err)
-	}
-	if r.Budget, r.Declared = b.Name, &b; len(r.Labels) == 0 {
-		r.Labels = map[string]string{KeyLabel: defaultInlineKey}
-	}
-	return r, s.authorizer.authorizeChange(ctx, r.Caller, b.Name)
-}
 
 // createAndRetry creates a request's configured or declared budget, and calls h again. It returns d
 // if the budget is neither.
@@ -117,23 +67,26 @@ type budgetCreator struct {
 	maxInline int
 	maxAmount int64
 	creating  singleflight.Group
+	log       *slog.Logger
 
 	// counting is held, by sending to it, while the fields below are used. Size 1.
 	counting  chan struct{}
 	inline    map[string]bool // the names of the cluster's inline limits
 	countedAt time.Time
+	warnedAt  time.Time
 }
 
 func newBudgetCreator(c Config) *budgetCreator {
 	return &budgetCreator{client: c.Client, maxInline: c.MaxInlineLimits,
-		maxAmount: c.MaxInlineAmount, counting: make(chan struct{}, 1)}
+		maxAmount: c.MaxInlineAmount, log: cmp.Or(c.Logger, slog.New(slog.DiscardHandler)),
+		counting: make(chan struct{}, 1)}
 }
 
 // create creates a budget unless it exists. Concurrent calls for one budget share a request.
 func (c *budgetCreator) create(ctx context.Context, b budget.Budget) error {
 	_, err, _ := c.creating.Do(b.Name, func() (any, error) {
 		put := func(ctx context.Context) (err error) {
-			if isInline(b) {
+			if inline.Is(b) {
 				err = c.claimInline(ctx, b.Name)
 			}
 			if err == nil {
@@ -166,6 +119,11 @@ func (c *budgetCreator) claimInline(ctx context.Context, name string) error {
 		}
 	}
 	if !c.inline[name] && len(c.inline) >= c.maxInline {
+		if time.Since(c.warnedAt) >= warnEvery {
+			c.warnedAt = time.Now()
+			c.log.Warn("rejecting requests with a new inline limit: raise --max-inline-limits",
+				"budget", name, "max", c.maxInline)
+		}
 		return errorf(client.ErrOverloaded, "limit: the maximum of %d different inline limits is in use",
 			c.maxInline)
 	}
@@ -183,7 +141,7 @@ func (c *budgetCreator) recount(ctx context.Context) error {
 	c.inline, c.countedAt = map[string]bool{}, time.Now()
 	var idle []admin.BudgetStatus
 	for _, b := range all {
-		if isInline(b.Budget) {
+		if inline.Is(b.Budget) {
 			if c.inline[b.Budget.Name] = true; b.Idle {
 				idle = append(idle, b)
 			}

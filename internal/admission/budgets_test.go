@@ -39,13 +39,13 @@ func TestInlineLimitsAreSharedAndCapped(t *testing.T) {
 		s := services[0]
 		want(t, s.Check(ctx, inline(101, "")), admission.Invalid)
 		want(t, s.Check(ctx, inline(1, "leaky")), admission.Invalid)
-		want(t, s.Check(ctx, inline(4, "")), admission.Allowed)
+		want(t, s.Check(ctx, inline(4, budget.KindBucket)), admission.Allowed)
 		sleep(2 * time.Second)
-		want(t, s.Check(ctx, inline(5, "")), admission.Overloaded)
+		want(t, s.Check(ctx, inline(5, budget.KindBucket)), admission.Overloaded)
 		want(t, s.Check(ctx, inline(3, "")), admission.Denied) // a limit in use is not deleted
 
 		sleep(5 * time.Minute)
-		want(t, s.Check(ctx, inline(5, "")), admission.Allowed)
+		want(t, s.Check(ctx, inline(5, budget.KindBucket)), admission.Allowed)
 		if all, err := cluster.Client().Admin().Budgets(ctx); err != nil || len(all) != 2 {
 			t.Errorf("got %d budgets, %v; want the new limit and the operator's budget", len(all), err)
 		}

@@ -9,6 +9,7 @@ import (
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/client/admin"
 	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/internal/admission/inline"
 )
 
 // maxDeclareAttempts bounds how often DeclareFor starts over because of a concurrent change.
@@ -50,8 +51,8 @@ func (s *Service) DeclareFor(
 func (s *Service) declare(
 	ctx context.Context, caller Caller, b budget.Budget, update bool,
 ) (Declaration, error) {
-	if strings.HasSuffix(b.Name, inlineSuffix) {
-		return Declaration{}, invalidf("budget.name: is %q, must not end with %q", b.Name, inlineSuffix)
+	if strings.HasSuffix(b.Name, inline.Suffix) {
+		return Declaration{}, invalidf("budget.name: is %q, must not end with %q", b.Name, inline.Suffix)
 	}
 	if err := s.AuthorizeRead(ctx, caller, b.Name); err != nil {
 		return Declaration{}, err
@@ -122,7 +123,7 @@ func (d *declaredBudgets) claim(ctx context.Context, c *admin.Client, name strin
 		}
 		d.names, d.countedAt = map[string]bool{}, time.Now()
 		for _, b := range all {
-			if !isInline(b.Budget) {
+			if !inline.Is(b.Budget) {
 				d.names[b.Budget.Name] = true
 			}
 		}

@@ -91,6 +91,9 @@ func (s *Service) prepareDurable(
 		return r, "", invalidf("hold: is true, must be false unless the reservation is local")
 	}
 	owner, _, err := s.checkAccount(ctx, r)
+	if err == nil {
+		err = r.carriedDenial()
+	}
 	if err != nil {
 		return r, "", err
 	}
@@ -112,12 +115,13 @@ func (s *Service) storeReservation(
 	ctx context.Context, id client.ReservationID, r Request, wait time.Duration,
 ) (held *client.HeldReservation, err error) {
 	err = callCluster(ctx, s.client, cmp.Or(wait, callTimeout), func(ctx context.Context) error {
-		reserve := s.client.Reservations().TryReserve
+		reservations := s.client.Reservations().WithAmount(r.amount.lowered())
+		reserve := reservations.TryReserve
 		if wait > 0 {
 			var stop context.CancelFunc
 			ctx, stop = s.client.UntilOutage(ctx)
 			defer stop()
-			reserve = s.client.Reservations().Reserve
+			reserve = reservations.Reserve
 		}
 		held, err = reserve(ctx, id, r.Budget, r.Cost, client.WithLabels(r.Labels),
 			client.ReservationLifetime(r.TTL))

@@ -69,6 +69,7 @@ type holding struct {
 	owner   string // the caller's name; empty if it is not authenticated
 	budget  string
 	labels  map[string]string
+	amount  requestAmount
 	entry   *cacheEntry // referenced while the handle is open, which prevents its eviction
 	ttl     time.Duration
 	request uint64        // of a named reservation: see hashRequest
@@ -86,7 +87,9 @@ type holding struct {
 	connections int // that hold the handle; more than one only after a retry
 }
 
-func (h *holding) quota() client.Quota { return h.entry.limiter(h.labels).Quota() }
+func (h *holding) quota() client.Quota {
+	return h.entry.limiterFor(Request{Labels: h.labels, amount: h.amount}).Quota()
+}
 
 // decision returns the decision that gives the handle to its caller.
 func (h *holding) decision(quota client.Quota, ttl time.Duration) Decision {

@@ -83,7 +83,7 @@ func (s *Service) newHolding(ctx context.Context, r Request) (*holding, error) {
 		return nil, err
 	}
 	held := &holding{owner: owner, budget: r.Budget, labels: maps.Clone(r.Labels), entry: entry,
-		ttl: r.TTL}
+		amount: r.amount, ttl: r.TTL}
 	if r.ID == "" {
 		held.key = handleKey{handle: Handle(localPrefix + rand.Text())}
 	} else {
@@ -100,7 +100,7 @@ func (s *Service) open(ctx context.Context, r Request, hold client.Hold, held *h
 		return rejection(err)
 	}
 	var d Decision
-	held.resource, d = s.admit(ctx, held.entry.limiter(r.Labels), r, hold)
+	held.resource, d = s.admit(ctx, held.entry.limiterFor(r), r, hold)
 	if d.Outcome != Allowed {
 		s.handles.unclaim(held.owner)
 		return d

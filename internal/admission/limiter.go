@@ -70,12 +70,16 @@ func (c *limiterCache) openEntry(
 	return e, err
 }
 
-// limiter returns the limiter for the labels with which the entry was looked up.
-func (e *cacheEntry) limiter(labels map[string]string) limiter {
+// limiterFor returns the limiter for the request with which the entry was looked up.
+func (e *cacheEntry) limiterFor(r Request) limiter {
 	if e.keyed == nil {
 		return e.single
 	}
-	return e.keyed.ForLabels(labels)
+	key := e.keyed.ForLabels(r.Labels)
+	if amount := r.amount.lowered(); amount != 0 {
+		return key.WithAmount(amount)
+	}
+	return key
 }
 
 // retain adds a reference to an entry that the caller already references.
@@ -91,4 +95,9 @@ func (e *cacheEntry) close(ctx context.Context) error {
 		return e.keyed.Close(ctx)
 	}
 	return e.single.Close(ctx)
+}
+
+// limiter returns the limiter for labels, without a request's amount.
+func (e *cacheEntry) limiter(labels map[string]string) limiter {
+	return e.limiterFor(Request{Labels: labels})
 }

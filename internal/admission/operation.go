@@ -69,7 +69,7 @@ func (s *Service) resolveAndCall(ctx context.Context, r Request, h handler) Deci
 		d = rejection(
 			fmt.Errorf("%w: the wait ended early: %w", client.ErrUnavailable, context.Canceled))
 	}
-	return classifyShed(ctx, d)
+	return classifyShed(ctx, r.restate(d))
 }
 
 // now reads the clock if there is an observer.

@@ -119,7 +119,7 @@ func (s *Service) peekInOutage(ctx context.Context, r Request) Decision {
 		return rejection(err)
 	}
 	defer entry.release()
-	return s.foreseeOutage(entry.limiter(r.Labels))
+	return s.foreseeOutage(entry.limiterFor(r))
 }
 
 // reserveInOutage decides on a durable reservation that the cluster cannot store. If the budget's
@@ -130,7 +130,7 @@ func (s *Service) reserveInOutage(ctx context.Context, r Request) Decision {
 		return rejection(err)
 	}
 	defer entry.release()
-	l := entry.limiter(r.Labels)
+	l := entry.limiterFor(r)
 	d := s.foreseeOutage(l)
 	switch {
 	case d.Outcome != Allowed:

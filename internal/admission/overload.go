@@ -54,7 +54,7 @@ func (s *Service) runLong(ctx context.Context, r Request, h handler) Decision {
 func (s *Service) shedHold(r Request, held *holding, d Decision) Decision {
 	held.release()
 	s.handles.unclaim(held.owner)
-	if held.entry.limiter(r.Labels).Status().Rules.Mode != budget.ModeShadow {
+	if held.entry.limiterFor(r).Status().Rules.Mode != budget.ModeShadow {
 		return rejection(errTooManyWaiting)
 	}
 	d.Shadowed, d.Handle, d.TTL = true, shadowHandle, r.TTL

@@ -100,9 +100,10 @@ func (s *Service) readUsage(ctx context.Context, r Request) (usage, error) {
 	if err != nil {
 		return usage{}, err
 	}
+	r.amount.lower(levels[0].Limits)
 	var local client.Status
 	if entry := s.limiters.cached(r.Budget, r.Labels); entry != nil {
-		local = entry.limiter(r.Labels).Status()
+		local = entry.limiterFor(r).Status()
 		entry.release()
 	}
 	return newUsage(levels, local), nil

@@ -64,8 +64,10 @@ type Request struct {
 	// come from the front end's configuration.
 	Declared *budget.Budget
 	// Limit is an inline limit, which comes from the caller. Budget is then only a namespace: see
-	// InlineBudget.
+	// package inline.
 	Limit *budget.Limit
+
+	amount requestAmount // set by resolveInline
 }
 
 func (r Request) validate() error {

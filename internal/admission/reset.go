@@ -30,6 +30,9 @@ func (s *Service) reset(ctx context.Context, r Request) Decision {
 		// The cluster checks that these are exactly the labels of the key.
 		_, err := s.client.Admin().ResetAccount(ctx, r.Budget,
 			admin.CreditTarget{Labels: r.Labels, ID: r.ID})
+		if err == nil {
+			err = s.resetCarried(ctx, r)
+		}
 		return err
 	})
 	if err != nil {

@@ -4,11 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"sync/atomic"
 	"time"
 
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/internal/admission/inline"
 )
 
 // Config configures a Service. Start from DefaultConfig.
@@ -35,6 +37,8 @@ type Config struct {
 	// FailOpen opens limiters with client.FailOpen, so that an outage admits requests whatever the
 	// budget's policy is.
 	FailOpen bool
+	// Logger may be nil.
+	Logger *slog.Logger
 	// Observe is called after each operation, and must not block. It may be nil.
 	Observe func(Operation, Outcome, time.Duration)
 	// MaxHandles bounds the open handles, and MaxCallerHandles those of one authenticated caller.
@@ -93,6 +97,7 @@ type Service struct {
 	limiters   *limiterCache
 	handles    *handleTable
 	budgets    *budgetCreator
+	inline     *inline.Directory
 	declared   *declaredBudgets
 	observer   func(Operation, Outcome, time.Duration) // may be nil
 	waiting    atomic.Int64
@@ -109,7 +114,8 @@ func New(c Config) (*Service, error) {
 	return &Service{
 		client: c.Client, authorizer: newAuthorizer(c), limiters: newLimiterCache(c),
 		handles: newHandleTable(c), budgets: newBudgetCreator(c), declared: newDeclaredBudgets(c),
-		observer: c.Observe, long: longRequests{limit: int64(c.MaxWaiting)},
+		observer: c.Observe, inline: inline.NewDirectory(c.Client),
+		long: longRequests{limit: int64(c.MaxWaiting)},
 	}, nil
 }
 
@@ -135,6 +141,7 @@ func (s *Service) Ready(ctx context.Context) error { return s.authorizer.reachab
 // taken until their leases expire, because their holders may still be working.
 func (s *Service) Close(ctx context.Context) error {
 	s.authorizer.close()
+	s.inline.Close()
 	err := s.limiters.close(ctx)
 	s.handles.close()
 	return err

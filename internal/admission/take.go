@@ -22,7 +22,7 @@ func (s *Service) take(ctx context.Context, r Request) (d Decision) {
 	n, _ := r.count()
 	r.Cost, r.Count = nil, min(n, int64(budget.MaxAmount))
 	for range maxTakeAttempts {
-		if d = s.charge(ctx, r); d.Outcome == Allowed {
+		if d = r.restate(s.charge(ctx, r)); d.Outcome == Allowed {
 			d.Granted = max(1, r.Count)
 		}
 		left := int64(d.Remaining)

@@ -151,6 +151,7 @@ func (a *Agent) open(
 	ctx context.Context, d *daemon.Daemon, c *client.Client,
 ) (stop func(context.Context) error, err error) {
 	config := a.config.Admission
+	config.Logger = a.config.Logger
 	config.Client, config.Observe = c, a.observe
 	if a.service, err = admission.New(config); err != nil {
 		return nil, err

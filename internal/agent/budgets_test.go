@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/leased-io/leased/budget"
-	"github.com/leased-io/leased/internal/admission"
+	"github.com/leased-io/leased/internal/admission/inline"
 	"github.com/leased-io/leased/internal/frontend/envoy"
 	"github.com/leased-io/leased/internal/plan"
 )
@@ -15,8 +15,8 @@ import (
 func TestDerivedBudgetsAreNotPruned(t *testing.T) {
 	rules, err := envoy.Parse([]budget.File{{Name: "rules.yaml", Data: []byte(envoyRules)}})
 	must(t, err)
-	inline := admission.InlineBudget("login", budget.Limit{Amount: 5, Per: time.Minute})
-	for _, b := range append(rules.Budgets(), inline) {
+	shared, _ := inline.Shared("login", budget.Limit{Amount: 5, Per: time.Minute})
+	for _, b := range append(rules.Budgets(), shared) {
 		if (plan.Scope{}).Includes(b.Name) || (plan.Scope{"*"}).Includes(b.Name) {
 			t.Errorf("%s would be pruned", b.Name)
 		}

@@ -65,6 +65,7 @@ func (n *Node) Start() {
 	leasedv1.RegisterBudgetsServer(proxy, leasedv1.UnimplementedBudgetsServer{})
 	leasedv1.RegisterClusterServer(proxy, leasedv1.UnimplementedClusterServer{})
 	leasedv1.RegisterCreditsServer(proxy, leasedv1.UnimplementedCreditsServer{})
+	leasedv1.RegisterReservationsServer(proxy, leasedv1.UnimplementedReservationsServer{})
 	leasedv1.RegisterKeysServer(proxy, leasedv1.UnimplementedKeysServer{})
 	listener := bufconn.Listen(1 << 16)
 	n.mu.Lock()
