@@ -16,6 +16,7 @@ import (
 	"github.com/leased-io/leased/client/internal/outage"
 	"github.com/leased-io/leased/client/internal/rpc"
 	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/internal/confirmed"
 	"github.com/leased-io/leased/trace"
 	"github.com/leased-io/leased/transport/wire"
 )
@@ -101,6 +102,7 @@ func New(endpoints []string, opts ...Option) (*Client, error) {
 		byBudget:  make(map[string][]openLimiter),
 	}
 	c.batcher.Tracer = o.tracer
+	cluster.Changes = confirmed.NewTracker(c.catchUp)
 	c.watcher = rpc.NewWatchers(func() *rpc.Watcher {
 		return rpc.NewWatcher(cluster, c.budgetChanged, c.keysChanged, c.resumed)
 	})
@@ -109,6 +111,9 @@ func New(endpoints []string, opts ...Option) (*Client, error) {
 
 // Admin returns a client for managing budgets, members and backups that shares the connections of
 // c. It does not need to be closed.
+//
+// The next call of c's limiters sees a change of a budget, a key or an account that was made
+// through it: the change returns once they have caught up, or after one more call timeout.
 func (c *Client) Admin() *admin.Client { return admin.On(c.cluster) }
 
 // openLimiter is a limiter that is open at a client: a Limiter or a KeyedLimiter.
@@ -119,6 +124,10 @@ type openLimiter interface {
 	changed(revision uint64)
 	// keysChanged says that the overrides of some keys have changed.
 	keysChanged(keys []budget.Labels)
+	// drawsOn reports whether a budget is its own or an ancestor.
+	drawsOn(budget string) bool
+	// catchUp blocks until it knows a change, or ctx is done.
+	catchUp(ctx context.Context, change confirmed.Change)
 	Close(ctx context.Context) error
 }
 
@@ -154,6 +163,7 @@ func (c *Client) Limiter(
 	if err != nil {
 		return nil, rpc.Named("open limiter on", budget, err)
 	}
+	version := c.cluster.Changes.Version()
 	opened, err := c.open(ctx, budget, &o, &of)
 	if err != nil {
 		return nil, err
@@ -174,6 +184,7 @@ func (c *Client) Limiter(
 		return l, nil
 	}
 	l.start(ctx)
+	c.catchUpOpened(ctx, l, version)
 	return l, nil
 }
 
@@ -181,7 +192,7 @@ func (c *Client) Limiter(
 func (c *Client) setup(budget string, o limiterOptions) *setup {
 	return &setup{
 		client: c, budget: budget, by: &Decider{Budget: budget}, clock: c.clock, sink: c.sink,
-		record: c.recordOf(budget), direct: &directState{},
+		record: c.recordOf(budget), direct: &directState{}, joint: &jointState{},
 		log: c.log.With(keyBudget, budget), failOpen: o.failOpen, own: slices.Clone(o.own),
 		unavailableAfter:    o.unavailableAfter,
 		maxInterruption:     max(o.unavailableAfter, o.maxInterruption),

@@ -78,6 +78,7 @@ func (c *Client) Keyed(
 	if err != nil {
 		return nil, err
 	}
+	version := c.cluster.Changes.Version()
 	opened, err := c.open(ctx, name, &o, nil)
 	if err != nil {
 		return nil, err
@@ -89,6 +90,9 @@ func (c *Client) Keyed(
 	if !c.add(k) {
 		k.parent.stop()
 		return nil, rpc.Named("open limiter on", name, ErrClosed)
+	}
+	if !opened.offline {
+		c.catchUpOpened(ctx, k, version)
 	}
 	return k, nil
 }

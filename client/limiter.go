@@ -97,6 +97,7 @@ type setup struct {
 	sink   trace.Sink // nil: nothing is recorded
 	record *record
 	direct *directState
+	joint  *jointState
 	// standalone is the account of a standalone limiter, and standaloneID its id.
 	standalone   account
 	standaloneID string

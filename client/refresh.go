@@ -44,6 +44,7 @@ type refresh struct {
 	reported      int64         // Mono of the latest report to the trace
 	sentAt        int64         // Mono of the latest attempt of a request for credits
 	first         chan struct{} // closed with the first decision; nil if no caller waits
+	catchingUp    *catchingUp   // the changes that wait for the limiter; nil if none does
 
 	// Guarded by the scheduler's mu.
 	due   time.Duration // the uptime of the next tick
@@ -273,6 +274,7 @@ func (l *Limiter) called(c *call, err error) {
 		useful := c.decided(err)
 		l.call, l.tries = nil, rpc.Backoff{}
 		switch {
+		case l.catchingUp != nil && l.continuesCatchUpLocked(c, useful):
 		case !useful:
 			pause = l.faults.Next()
 		case c.Method == rpc.Acquire: // and not for a session that is opened again each time it is lost

@@ -11,6 +11,7 @@ import (
 
 	"github.com/leased-io/leased/client/internal/rpc"
 	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/internal/confirmed"
 	"github.com/leased-io/leased/transport/leasedv1"
 	"github.com/leased-io/leased/transport/wire"
 )
@@ -105,10 +106,15 @@ func (c *Client) PutBudget(
 			err = &rpc.Refusal{Err: ErrUnsupported, Message: "a node does not support plans and history"}
 		}
 	}
-	return PutResult{
+	result := PutResult{
 		Revision: resp.GetRevision(), Created: resp.GetCreated(), Changed: resp.GetChanged(),
 		Complies: time.Duration(resp.GetCompliesNanos()),
-	}, rpc.Named("put budget", b.Name, asConflict(err))
+	}
+	err = asConflict(err)
+	if err == nil || req.GetExpect() == absent && errors.Is(err, ErrConflict) { // the budget exists
+		c.confirm(ctx, result.change(b.Name, ""))
+	}
+	return result, rpc.Named("put budget", b.Name, err)
 }
 
 // DeleteBudget deletes a budget. Its limiters admit nothing more once their leases expire. It
@@ -123,7 +129,10 @@ func (c *Client) DeleteBudget(ctx context.Context, name string, conditions ...Co
 	})
 	if r, refused := errors.AsType[*rpc.Refusal](err); refused && r.Repeated &&
 		errors.Is(err, ErrUnknownBudget) {
-		return nil
+		err = nil
+	}
+	if err == nil {
+		c.confirm(ctx, confirmed.Change{Budget: name})
 	}
 	return rpc.Named("delete budget", name, asConflict(err))
 }
@@ -267,10 +276,14 @@ func (c *Client) SetLimit(
 		resp, err = node.Budgets().SetLimit(ctx, req)
 		return err
 	})
-	return PutResult{
+	result := PutResult{
 		Revision: resp.GetRevision(), Changed: resp.GetChanged(),
 		Complies: time.Duration(resp.GetCompliesNanos()),
-	}, rpc.Named("set limit "+s.Metric+" of budget", name, asConflict(err))
+	}
+	if err == nil {
+		c.confirm(ctx, result.change(name, s.Key))
+	}
+	return result, rpc.Named("set limit "+s.Metric+" of budget", name, asConflict(err))
 }
 
 func toOverrides(in []*leasedv1.Override, limits int) ([]Override, error) {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/leased-io/leased/client/internal/rpc"
 	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/internal/confirmed"
 	"github.com/leased-io/leased/transport/leasedv1"
 	"github.com/leased-io/leased/transport/wire"
 )
@@ -102,5 +103,7 @@ func (c *Client) credit(
 	if err != nil {
 		return CreditResult{}, err
 	}
+	c.confirm(ctx, confirmed.Change{Budget: req.GetBudget(), Keys: keysOf(req.GetKey()),
+		Labels: budget.LabelsOf(req.GetLabels())})
 	return result, nil
 }

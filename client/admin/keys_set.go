@@ -58,7 +58,9 @@ func (c *Client) SetKeys(
 		changed, err = w.check(ctx)
 	}
 	if err == nil && !o.DryRun {
-		changed, err = w.write(ctx)
+		if changed, err = w.write(ctx); changed > 0 {
+			c.confirm(ctx, changeOfKeys(budgetName, keys))
+		}
 	}
 	return changed, rpc.Named("set keys of budget", budgetName, err)
 }

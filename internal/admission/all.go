@@ -1,137 +1,235 @@
 package admission
 
 import (
+	"cmp"
 	"context"
-	"math"
-	"slices"
 	"sync"
 	"time"
 
 	"github.com/leased-io/leased/client"
-	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/internal/confirmed"
 )
 
 // MaxParts bounds the requests of CheckAll and EnterAll.
-const MaxParts = 16
+const MaxParts = client.MaxParts
 
-// CheckAll is Check for 1..MaxParts requests, which are all charged or none of them.
+// CheckAll is Check for 1..MaxParts requests, which are all charged or none of them. All are
+// authorized first.
 //
-// The first result is the deciding one. The second has one decision for each request, whose
-// outcome is Allowed if that request alone would have passed. It is nil if the number of requests
-// is out of range.
+// The first result stands for all: see deciding. The second has one decision for each request,
+// whose outcome is Allowed if that request alone would have passed. It is nil if the number of
+// requests is out of range.
 func (s *Service) CheckAll(ctx context.Context, requests []Request) (Decision, []Decision) {
 	if len(requests) == 1 {
 		d := s.Check(ctx, requests[0])
 		return d, []Decision{d}
 	}
 	began := s.now()
-	d, each, _ := s.admitAll(ctx, requests, false)
-	return s.observe(OpCheck, began, d), each
+	j := joint{service: s}
+	defer j.release()
+	return s.observe(OpCheck, began, j.decide(ctx, requests)), j.each
 }
 
-// EnterAll is like CheckAll, but waits and holds slots as Enter does. exit is never nil.
+// EnterAll is like CheckAll, but waits and holds slots as Enter does. Each request bounds with its
+// MaxWait how long the call waits for its credits. exit is never nil.
 func (s *Service) EnterAll(
 	ctx context.Context, requests []Request,
 ) (d Decision, each []Decision, exit func()) {
-	return s.admitAll(ctx, requests, true)
+	exit = func() {}
+	if len(requests) == 1 {
+		d = s.resolveAndCall(ctx, requests[0], func(ctx context.Context, r Request) (d Decision) {
+			d, exit = s.Enter(ctx, r)
+			return d
+		})
+		if d.Outcome != Allowed {
+			exit()
+		}
+		return d, []Decision{d}, exit
+	}
+	j := &joint{service: s, enters: true}
+	if d = j.decide(ctx, requests); d.Outcome != Allowed || len(j.slots) == 0 {
+		j.release()
+		return d, j.each, exit
+	}
+	return d, j.each, sync.OnceFunc(j.release)
 }
 
-func (s *Service) admitAll(
-	ctx context.Context, requests []Request, enter bool,
-) (Decision, []Decision, func()) {
-	if n := len(requests); n < 1 || n > MaxParts {
-		return rejection(invalidf("checks: has %d entries, must have 1..%d", n, MaxParts)), nil, func() {}
+// joint is the state of one call of CheckAll or EnterAll. Its slices, except for slots, have one
+// element for each request.
+type joint struct {
+	service *Service
+	enters  bool // it waits and holds slots
+
+	members []member
+	// parts has a zero limiter for a request that could not be prepared. That rejects the whole, and
+	// the other parts are then decided from what their limiters know.
+	parts []client.Part
+	each  []Decision
+	slots []*client.Slot
+}
+
+// member is a request whose budget is resolved. Its limiter is nil if it could not be prepared.
+type member struct {
+	Request
+	entry   *cacheEntry
+	limiter limiter
+}
+
+// decide returns the deciding result, and sets each. The caller must call release.
+func (j *joint) decide(ctx context.Context, requests []Request) Decision {
+	n := len(requests)
+	if n < 1 || n > MaxParts {
+		return rejection(invalidf("checks: has %d entries, must have 1..%d", n, MaxParts))
 	}
-	each, held := make([]Decision, len(requests)), make([]resource, len(requests))
-	requests = slices.Clone(requests)
-	entries := make([]*cacheEntry, len(requests))
-	prepared := true
-	for i := range requests {
-		each[i] = s.resolveAndCall(ctx, requests[i], func(ctx context.Context, r Request) Decision {
-			_, entry, err := s.prepare(ctx, r)
-			if err != nil {
-				return rejection(err)
-			}
-			requests[i], entries[i] = r, entry
-			return Decision{Outcome: Allowed}
-		})
-		prepared = prepared && (each[i].Outcome == Allowed || each[i].Outcome == Unavailable)
-	}
-	isSlots := func(s client.LimitStatus) bool { return s.Kind == budget.KindSlots }
+	j.members, j.parts, j.each = make([]member, n), make([]client.Part, n), make([]Decision, n)
 	for i, r := range requests {
-		if !prepared || entries[i] == nil {
+		if !j.enters {
+			r.MaxWait = 0
+		}
+		j.members[i].Request, j.parts[i].Request.N = r.startWait(), 1
+	}
+	for i := range j.members {
+		prepare := func(ctx context.Context, r Request) Decision { return j.prepare(ctx, i, r) }
+		j.each[i] = j.service.resolveAndCall(ctx, j.members[i].Request, prepare)
+	}
+	if j.admit(ctx); j.correct(ctx, requests) {
+		j.admit(ctx)
+	}
+	for i, m := range j.members {
+		j.each[i] = classifyShed(ctx, j.each[i])
+		if !j.enters && m.limiter != nil && needsSlot(m.limiter, j.each[i]) {
+			j.each[i] = rejection(errorf(client.ErrCost,
+				"budget %q has a concurrency limit: use acquire and release", m.Budget))
+		}
+	}
+	return j.deciding()
+}
+
+// prepare authorizes request i, and finds its limiter.
+func (j *joint) prepare(ctx context.Context, i int, r Request) Decision {
+	_, entry, err := j.service.prepare(ctx, r)
+	if err != nil {
+		return rejection(err)
+	}
+	l := entry.limiter(r.Labels)
+	var p client.Part
+	if n, unnamed := r.count(); unnamed && n != 0 {
+		p.Request.N = n
+	} else if p.Request.Cost, err = r.namedCost(func() []string { return namesOf(l) }); err != nil {
+		entry.release()
+		return rejection(err)
+	}
+	switch l := l.(type) {
+	case *client.Limiter:
+		p.Limiter = l
+	case client.Key:
+		p.Key = l
+	}
+	j.members[i], j.parts[i] = member{r, entry, l}, p
+	return Decision{Outcome: Allowed}
+}
+
+// namesOf returns the names that are valid in a cost. Any name is while the budget is not known.
+func namesOf(l limiter) []string {
+	if names := l.Status().Names; len(names) > 0 {
+		return names
+	}
+	return []string{OnlyMetric}
+}
+
+// correct follows a first attempt. It asks for the slots of the budgets that have some, and creates
+// the declared budgets that were deleted. It reports whether another attempt may succeed.
+func (j *joint) correct(ctx context.Context, requests []Request) (corrected bool) {
+	for i, m := range j.members {
+		switch d := j.each[i]; {
+		case m.limiter == nil:
+		case j.enters && needsSlot(m.limiter, d):
+			j.parts[i].Request.Hold, corrected = client.HoldSlot, true
+		case d.Outcome == UnknownBudget:
+			// The handler is called again only if the budget was created.
+			j.each[i] = j.service.resolveAndCall(ctx, requests[i], func(context.Context, Request) Decision {
+				first := d
+				d = Decision{Outcome: Allowed}
+				return first
+			})
+			if j.each[i].Outcome == Allowed {
+				j.service.limiters.changes.Report(ctx, confirmed.Change{Budget: m.Budget})
+				corrected = true
+			}
+		}
+	}
+	return corrected
+}
+
+// admit decides on the parts. Whenever the MaxWait of some requests ends, it starts over with only
+// the others waiting.
+func (j *joint) admit(ctx context.Context) {
+	for wait := j.setWaits(); wait > 0; wait = j.setWaits() {
+		j.service.waiting.Add(1)
+		waiting, cancel := context.WithTimeout(ctx, wait)
+		results, err := client.AdmitAll(waiting, j.parts...)
+		expired := err != nil && waiting.Err() != nil && ctx.Err() == nil
+		cancel()
+		j.service.waiting.Add(-1)
+		if !expired {
+			if j.record(results, err); err == nil {
+				j.reauthorize(ctx)
+			}
+			return
+		}
+	}
+	j.record(client.AdmitAll(ctx, j.parts...))
+}
+
+// setWaits sets the wait policies. It returns the time until the next MaxWait ends, or 0.
+func (j *joint) setWaits() (next time.Duration) {
+	for i := range j.members {
+		m, wait := &j.members[i], &j.parts[i].Request.Wait
+		if *wait = client.WaitForDecision; m.MaxWait == 0 {
 			continue
 		}
-		l := entries[i].limiter(r.Labels)
-		if !enter {
-			if r.MaxWait = 0; slices.ContainsFunc(l.Status().Limits, isSlots) {
-				each[i] = rejection(errorf(client.ErrCost,
-					"budget %q has a concurrency limit: use acquire and release", r.Budget))
-				continue
-			}
+		if left := m.waitLeft(); left > 0 {
+			*wait, next = m.waitPolicy(), min(left, cmp.Or(next, left))
 		}
-		held[i], each[i] = s.admit(ctx, l, r, client.HoldReservation)
 	}
-	d := each[deciding(requests, each)]
-	exit := sync.OnceFunc(func() {
-		for i, entry := range entries {
-			if d.Outcome == Allowed {
-				_ = held[i].reservation.Settle(nil) // an expired one counts as used too
-			} else {
-				held[i].release()
-			}
-			if entry != nil {
-				entry.release()
-			}
-		}
-	})
-	if !enter || d.Outcome != Allowed {
-		exit()
-	}
-	return d, each, exit
+	return next
 }
 
-// precedence orders the outcomes of the parts of a request: the highest one decides. A denial
-// precedes the absence of a decision, after which a caller might fail open.
-var precedence = [...]int{
-	Allowed: 0, Unavailable: 1, Overloaded: 2, Denied: 3, UnknownBudget: 4, Invalid: 5, Forbidden: 6,
-}
-
-// deciding returns the index of the decision that stands for all. Among denials it is the one with
-// the longest wait, and among admissions the one with the fewest further requests of its cost.
-func deciding(requests []Request, each []Decision) int {
-	first := 0
-	for i := range each {
-		d, old := &each[i], &each[first]
+// record takes the results of client.AdmitAll.
+func (j *joint) record(results []client.Result, err error) {
+	for i, res := range results {
+		l := j.members[i].limiter
 		switch {
-		case d.Outcome != old.Outcome:
-			if precedence[d.Outcome] > precedence[old.Outcome] {
-				first = i
-			}
-		case d.Outcome == Denied && waitOf(d) > waitOf(old),
-			d.Outcome == Allowed && further(requests[i], d) < further(requests[first], old):
-			first = i
+		case l == nil:
+			continue
+		case res.Verdict == 0:
+			j.each[i] = rejection(err)
+		default:
+			j.each[i] = decisionOf(res.Decision, nil)
+		}
+		if j.each[i].OnOutage = l.OutagePolicy(); res.Slot != nil {
+			j.slots = append(j.slots, res.Slot)
 		}
 	}
-	return first
 }
 
-// waitOf returns how long a denial lasts.
-func waitOf(d *Decision) time.Duration {
-	if d.RetryAfter == 0 && d.Limit == 0 {
-		return math.MaxInt64
+// reauthorize rejects the requests whose caller has lost its permission while it waited.
+func (j *joint) reauthorize(ctx context.Context) {
+	for i, m := range j.members {
+		if _, err := j.service.reauthorize(ctx, m.Request, resource{}); err != nil {
+			j.each[i] = rejection(err)
+		}
 	}
-	return d.RetryAfter
 }
 
-// further returns how many more requests like r the limit of a decision has credits for.
-func further(r Request, d *Decision) int64 {
-	n, unnamed := r.count()
-	if !unnamed {
-		n = r.Cost[d.Metric]
+// release releases the slots and the limiters.
+func (j *joint) release() {
+	for _, slot := range j.slots {
+		slot.Release()
 	}
-	if !d.Known() {
-		return math.MaxInt64
+	for i := range j.members {
+		if entry := j.members[i].entry; entry != nil {
+			entry.release()
+		}
 	}
-	return int64(d.Remaining) / max(1, n)
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/internal/confirmed"
 )
 
 const (
@@ -27,6 +28,7 @@ const (
 // limiterCache opens limiters on demand. When it is full, it evicts the least recently used one.
 type limiterCache struct {
 	client     *client.Client
+	changes    *confirmed.Tracker // of the client
 	capacity   int
 	failOpen   bool
 	options    []client.LimiterOption // of every limiter
@@ -44,6 +46,8 @@ type limiterCache struct {
 
 // openAttempt is one attempt to open a limiter, which concurrent requests share.
 type openAttempt struct {
+	budget   string
+	version  uint64 // of the client's changes when it began
 	cancel   context.CancelFunc
 	done     chan struct{}
 	err      error     // set before done is closed
@@ -71,7 +75,7 @@ func newLimiterCache(c Config) *limiterCache {
 		options = append(options, client.FailOpen())
 	}
 	return &limiterCache{client: c.Client, capacity: c.MaxLimiters, options: options,
-		failOpen: c.FailOpen,
+		failOpen: c.FailOpen, changes: confirmed.Of(c.Client),
 		keyOptions: append([]client.LimiterOption{client.MaxKeys(c.MaxKeys),
 			client.ForgetAfter(c.ForgetKeysAfter), client.EvictAfter(evictKeysAfter)}, options...),
 		entries: map[limiterID]*cacheEntry{}, attempts: map[limiterID]*openAttempt{}}
@@ -150,13 +154,14 @@ func (c *limiterCache) find(id limiterID) *cacheEntry {
 func (c *limiterCache) open(
 	ctx context.Context, id limiterID, labels map[string]string,
 ) (*cacheEntry, error) {
-	for range maxLookups {
+	for i := range maxLookups {
 		attempt, err := c.attempt(id, labels)
 		if err != nil {
 			return nil, err
 		}
 		if attempt != nil {
-			if err := attempt.wait(ctx, id.budget); err != nil {
+			err := attempt.wait(ctx, id.budget)
+			if err != nil && (i == maxLookups-1 || !c.isOvertaken(attempt, err)) {
 				return nil, err
 			}
 		}
@@ -190,7 +195,8 @@ func (c *limiterCache) attempt(id limiterID, labels map[string]string) (*openAtt
 		})
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), openTimeout)
-	a := &openAttempt{cancel: cancel, done: make(chan struct{})}
+	a := &openAttempt{budget: id.budget, version: c.changes.Version(),
+		cancel: cancel, done: make(chan struct{})}
 	c.attempts[id] = a
 	c.running++
 	c.workers.Go(func() { c.run(ctx, a, id, labels) })
@@ -199,7 +205,15 @@ func (c *limiterCache) attempt(id limiterID, labels map[string]string) (*openAtt
 
 // stillFails reports whether the error of a failed attempt is recent enough to be repeated.
 func (c *limiterCache) stillFails(a *openAttempt) bool {
-	return time.Since(a.failedAt) < failureTTL && (isDown(c.client) || !errors.Is(a.err, errOutage))
+	return time.Since(a.failedAt) < failureTTL && !c.isOvertaken(a, a.err) &&
+		(isDown(c.client) || !errors.Is(a.err, errOutage))
+}
+
+// isOvertaken reports whether the cluster has refused an attempt because of the budget, which the
+// client may have changed since.
+func (c *limiterCache) isOvertaken(a *openAttempt, err error) bool {
+	return (errors.Is(err, client.ErrUnknownBudget) || errors.Is(err, client.ErrInvalid)) &&
+		c.changes.ChangedSince(a.version, func(name string) bool { return name == a.budget })
 }
 
 // run performs an attempt, and then closes the limiter for which the cache has no room.

@@ -7,6 +7,7 @@
 //	Wait     is Check, but waits for credits
 //	Take     charges as much of a cost as is left
 //	Enter    is Wait, and holds a slot while the caller works if the budget has slots
+//	CheckAll and EnterAll are Check and Enter for several limits, all or nothing
 //	Reserve  charges an estimate and returns a handle, for Settle or Release
 //	Acquire  takes slots of a concurrency limit and returns a handle, for Renew and Release
 //	Hold     keeps the slots of a handle while its caller is connected

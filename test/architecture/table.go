@@ -150,7 +150,9 @@ var Layers = []Layer{
 	{"Client", []Row{
 		{Package: "client",
 			Purpose: "limiters",
-			Imports: "client/admin client/internal/amounts client/internal/debts " +
+			Imports: "client/internal/assumed client/internal/denials client/internal/outage " +
+				"client/internal/tentative internal/confirmed " +
+				"client/admin client/internal/amounts client/internal/debts " +
 				"client/internal/inside " +
 				"client/internal/pipeline client/internal/recent client/internal/rpc core/budget " +
 				"internal/cost internal/direct internal/hierarchy lease sizing trace " +
@@ -158,7 +160,8 @@ var Layers = []Layer{
 			Tests: "budget client/clienttest client/internal/fake"},
 		{Package: "client/admin",
 			Purpose: "administration of budgets, members and backups",
-			Imports: "internal/claims " +
+			Imports: "internal/confirmed " +
+				"internal/claims " +
 				"client/internal/rpc core/access core/backup core/budget lease transport/leasedv1 " +
 				"transport/wire",
 			Tests: "budget client/clienttest client/internal/machine"},
@@ -186,7 +189,9 @@ var Layers = []Layer{
 			Tests:   "budget client/admin client/internal/scenarios"},
 		{Package: "client/internal/rpc",
 			Purpose: "connections to the cluster: leader discovery, retries and streams",
-			Imports: "client/internal/inside core/budget internal/certs internal/direct lease " +
+			Imports: "client/internal/outage " +
+				"internal/confirmed " +
+				"client/internal/inside core/budget internal/certs internal/direct lease " +
 				"transport/leasedv1 transport/wire",
 			Tests: "client/internal/fake"},
 		{Package: "client/internal/pipeline",
@@ -199,6 +204,19 @@ var Layers = []Layer{
 		{Package: "client/internal/amounts",
 			Purpose: "the ids and the open limiters of the different amounts of a key",
 			Imports: "core/budget"},
+		{Package: "client/internal/tentative",
+			Purpose: "the reservations of requests with several limits, which may yet be refunded"},
+		{Package: "internal/confirmed",
+			Purpose: "the changes that a client has made, which its next decision must see",
+			Imports: "core/budget"},
+		{Package: "client/internal/outage",
+			Purpose: "detects an outage of the cluster once for each client, and probes for its end"},
+		{Package: "client/internal/denials",
+			Purpose: "the latest denial of each account, which holds during an outage",
+			Imports: "core/budget internal/direct"},
+		{Package: "client/internal/assumed",
+			Purpose: "the configured budgets from which a client decides without the cluster",
+			Imports: "core/budget transport/wire"},
 		{Package: "client/internal/debts",
 			Purpose: "the debts of a keyed limiter's evicted keys, and their repayment timer"},
 		{Package: "client/internal/inside",
@@ -227,7 +245,8 @@ var Layers = []Layer{
 			Purpose: "bounds the requests that block in the agent", Imports: "client"},
 		{Package: "internal/admission",
 			Purpose: "the [admission service](#admission-service)",
-			Imports: "internal/claims " +
+			Imports: "internal/confirmed " +
+				"internal/claims " +
 				"internal/overload " +
 				"internal/accountkey " +
 				"client client/admin core/access core/budget internal/cost internal/hierarchy",
@@ -319,7 +338,8 @@ var Layers = []Layer{
 			Purpose: "finds message boundaries in a WebSocket stream without modifying it"},
 		{Package: "gateway",
 			Purpose: "the [LLM gateway](gateway.md), a rate-limiting reverse proxy",
-			Imports: "client client/llm client/llm/dialect core/budget internal/admission " +
+			Imports: "internal/accountkey " +
+				"client client/llm client/llm/dialect core/budget internal/admission " +
 				"internal/hierarchy internal/httpbody internal/metering internal/virtualkey " +
 				"internal/wildcard",
 			Tests: Any},

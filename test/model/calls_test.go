@@ -30,6 +30,7 @@ const (
 	replaces                     // cancels an earlier durable reservation if it succeeds
 	served                       // calls the admission service
 	inline                       // passes its limit in the request
+	joined                       // is a part of AdmitAll
 
 	single = byNumber | costsOne
 )
@@ -96,6 +97,7 @@ type request struct {
 	cost      client.Cost // n of every metric
 	id, oldID client.ReservationID
 	old       *request // the reservation that it replaces
+	partner   *request // the other part of its call of AdmitAll
 
 	definition budget.Budget // when the call began
 	epochBase  time.Duration // when the call began
@@ -422,6 +424,9 @@ func (w *world) withHeld(s step, use func(context.Context, *request) error) {
 		if !settled && (err != nil || r.reservation != nil &&
 			(r.closes != w.closes || r.step.get("option") == "expiring")) {
 			r.refundLost = true
+		}
+		if errors.Is(err, client.ErrNotAllowed) { // it had no effect, so a later call can refund more
+			r.settled = settled
 		}
 	}
 }

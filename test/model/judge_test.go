@@ -44,6 +44,10 @@ func (w *world) judge(r *request) {
 	if r.is(records) || r.n == 0 {
 		return
 	}
+	if r.is(joined) && r.err != nil {
+		w.judgeRejectedParts(r)
+		return
+	}
 	w.checkQuota(r, r.quota)
 	if r.err == nil {
 		w.admitted = append(w.admitted, r)

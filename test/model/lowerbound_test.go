@@ -55,6 +55,7 @@ func (w *world) disturbAll() {
 // isPlain reports whether a request blocks for exactly its cost, and never returns any of it.
 func (r *request) isPlain() bool {
 	return r.is(decides|waits) && !r.is(reserves|durable|takesSlot) &&
+		(!r.is(joined) || r.keyed != nil) && // a Limiter reserves its part
 		r.step.get("option") != "sizing" // a sizing policy leases ahead from the first call
 }
 
@@ -150,13 +151,18 @@ func (w *world) judgeLowerBound(r *request) {
 		w.judgeQuota(r)
 		return
 	}
+	if w.fits(r) {
+		w.violate("accuracy", r, "an exact counter admits the request, but got %s: %v", r.verdict, r.err)
+	}
+}
+
+// fits reports whether the exact counters have credits for a request, within the tolerances.
+func (w *world) fits(r *request) bool {
 	fits := true
 	w.hierarchy(r.budget).each(r, func(l *limit, key string, weight int64) {
 		fits = fits && l.left(key, r.end, l.lag())-w.spares(l, key, r) >= r.n*weight
 	})
-	if fits {
-		w.violate("accuracy", r, "an exact counter admits the request, but got %s: %v", r.verdict, r.err)
-	}
+	return fits
 }
 
 // judgeQuota compares the quota of an admission with the counter, if one limiter has made all

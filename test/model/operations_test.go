@@ -57,6 +57,9 @@ var parameters = map[string][]string{
 	"cost":     {"named", "number"},
 	"repeat":   {"1", "3", "3", "8", "8"},
 	"ref":      {"0", "1", "2"}, // a reservation or slot, counted from the latest
+	// The second part of AdmitAll.
+	"other-budget": {"api", "team", "org"},
+	"other-key":    {"k1", "k2", "k3"},
 }
 
 // unusual lists further values. Any step may have one, but no script is made of them.
@@ -162,6 +165,7 @@ var operations = []operation{
 	call("DecideSlotCost", "Limiter.DecideSlotCost Key.DecideSlotCost", takesSlot|decides,
 		func(r *request) error { return r.decidedSlot(r.limiter.DecideSlotCost(r.ctx, r.cost)) }),
 	{"Admit", 4, ofCall + " wait hold cost", (*world).callAdmit, "Limiter.Admit Key.Admit"},
+	{"AdmitAll", 4, ofCall + " wait other-budget other-key", (*world).callAdmitAll, ""},
 	call("DurableReserve", "Client.Reservations Reservations.Reserve", durable|waits,
 		func(r *request) error {
 			_, err := r.client.Reservations().Reserve(r.ctx, r.id, r.budget, r.cost, r.account...)
@@ -231,6 +235,8 @@ var withoutOperation = map[string]string{
 		admin.Status admin.Overview admin.Close`,
 	"internal/admission covers the tokens of callers": `admin.LookupTokens`,
 	"internal/agent covers the claims of agents":      `admin.ReportClaims`,
+	"the tests of package client cover outage detection": `Client.Assume Client.Outage
+		Client.UntilOutage Client.HasCredentials Limiter.OutagePolicy Key.OutagePolicy`,
 	"deprecated forwarders": `KeyedLimiter.AllowKey KeyedLimiter.AllowCostKey KeyedLimiter.DecideKey
 		KeyedLimiter.DecideCostKey KeyedLimiter.WaitKey KeyedLimiter.WaitCostKey Client.PutBudget
 		Client.PatchBudget Client.DeleteBudget Client.SetLimit Client.GetBudget Client.GetBudgetOf

@@ -30,6 +30,7 @@ type batch struct {
 	costs   int    // of all items
 	waiters int    // the items whose callers have not left
 	spans   []inside.Span
+	due     bool // it waits for no more callers
 
 	// Set when the batch is first sent.
 	serial uint64

@@ -74,9 +74,10 @@ type Budget struct {
 // Terms are the budgets that the parts of a decision refer to by index. Decisions share a batch if
 // they have the same *Terms. Terms are immutable.
 type Terms struct {
-	budgets  []Budget
-	sessions []direct.Session
-	minTTL   time.Duration
+	budgets   []Budget
+	sessions  []direct.Session
+	minTTL    time.Duration
+	responded func(session int, outcome lease.Outcome) // nil unless JoinTerms has made them
 }
 
 // NewTerms returns the terms of 1..direct.MaxSessions budgets. It retains their limits.
@@ -109,7 +110,7 @@ type Pipeline struct {
 	mu        sync.Mutex
 	closed    bool
 	waiters   int
-	unsent    []*batch // in order; the last one is open
+	unsent    []*batch // in order; the last one of each Terms is open
 	sent      []*batch // not finished, by serial; at most maxInFlight
 	serial    uint64   // of the latest batch that was sent
 	responses uint64   // so far
@@ -201,18 +202,18 @@ func (p *Pipeline) join(t *Terms, span inside.Span, parts []direct.Part) (*batch
 		return nil, 0, ErrOverloaded
 	}
 	p.waiters++
-	var b *batch
-	if n := len(p.unsent); n > 0 {
-		b = p.unsent[n-1]
-	}
-	opens := b == nil || b.terms != t || !b.add(span, parts)
+	b := p.openBatchLocked(t)
+	opens := b == nil || !b.add(span, parts)
 	if opens {
+		if b != nil || len(p.unsent) >= maxOpen {
+			p.flushLocked()
+		}
 		b = p.openLocked(t)
 		b.add(span, parts)
 	}
 	i := len(b.items) - 1
 	var next *rpc.Request
-	if opens || p.policy.endsLinger(b.waiters) {
+	if opens || p.policy.endsLinger(p.waiters) {
 		next = p.nextLocked()
 	}
 	p.mu.Unlock()

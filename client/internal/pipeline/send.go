@@ -66,8 +66,11 @@ func (p *Pipeline) nextLocked() *rpc.Request {
 	}
 	if len(p.unsent) > 0 {
 		b := p.unsent[0]
-		at := p.policy.sendAt(b.waiters, len(p.unsent) > 1, len(p.sent))
+		at := p.policy.sendAt(p.waiters, b.due, len(p.sent))
 		if at <= now {
+			if !b.due {
+				p.flushLocked()
+			}
 			p.unsent, p.sent = slices.Delete(p.unsent, 0, 1), append(p.sent, b)
 			p.serial++
 			b.seal(p.serial, p.policy.ttl(b.terms, p.driftPPM))
@@ -199,9 +202,9 @@ func (p *Pipeline) report(a *attempt, err error, failed bool) {
 	switch outcome := a.response.Outcome; {
 	case failed:
 	case err != nil:
-		p.cfg.Responded(a.terms, 0, lease.UnknownSession)
+		p.reportOutcome(a.terms, 0, lease.UnknownSession)
 	case outcome != lease.Stale || !a.staleIsExpected:
-		p.cfg.Responded(a.terms, a.response.Session, outcome)
+		p.reportOutcome(a.terms, a.response.Session, outcome)
 	}
 }
 

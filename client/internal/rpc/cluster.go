@@ -25,6 +25,7 @@ import (
 
 	"github.com/leased-io/leased/client/internal/outage"
 	"github.com/leased-io/leased/internal/certs"
+	"github.com/leased-io/leased/internal/confirmed"
 	"github.com/leased-io/leased/transport/leasedv1"
 	"github.com/leased-io/leased/transport/wire"
 )
@@ -59,6 +60,10 @@ type Config struct {
 // Cluster has a client's connections: one for each endpoint, and one to a leader that is not among
 // them. It is safe for concurrent use.
 type Cluster struct {
+	// Changes takes the changes that admin clients make. It is nil unless the connections have
+	// limiters, and is set before their first use.
+	Changes *confirmed.Tracker
+
 	callTimeout time.Duration
 	credentials *certs.Client
 	dialOptions []grpc.DialOption

@@ -35,6 +35,8 @@ type Request struct {
 // The cases of any other operation run only if it is set.
 type Frontend struct {
 	Check, Peek, Wait, Reserve, Acquire func(context.Context, Request) admission.Decision
+	// CheckAll also returns the outcome of each request.
+	CheckAll func(context.Context, []Request) (admission.Decision, []admission.Decision)
 	// Settle and Release are required with Reserve; Renew and Release are required with Acquire.
 	Settle  func(ctx context.Context, h admission.Handle, used client.Cost) admission.Decision
 	Renew   func(ctx context.Context, token string, h admission.Handle) admission.Decision
@@ -73,6 +75,10 @@ func (s Suite) Run(t *testing.T) {
 		{"outage", true, outage},
 		{"invalid requests", s.SelectsBudget, invalidRequests},
 		{"peek", has.Peek != nil, peek},
+		{"all or nothing", has.CheckAll != nil, allOrNothing(true)},
+		{"all or nothing, without keys", has.CheckAll != nil, allOrNothing(false)},
+		{"all in one command", has.CheckAll != nil, allInOneCommand},
+		{"all are authorized", s.Authorizes && has.CheckAll != nil, allAreAuthorized},
 		{"wait", has.Wait != nil, wait},
 		{"reservations", has.Reserve != nil, withLocal(reservations, false)},
 		{"local reservations", has.Reserve != nil, withLocal(reservations, true)},

@@ -107,6 +107,7 @@ func TestConformance(t *testing.T) {
 		}
 		return admissiontest.Frontend{Check: op("check", "Check"), Peek: op("peek", "Check"),
 			Wait: op("wait", "Wait"), Reserve: op("reserve", "Reserve"), Acquire: op("acquire", "Acquire"),
+			CheckAll: checkAllThrough(t, api, mux),
 			Settle: func(ctx context.Context, h admission.Handle, used client.Cost) admission.Decision {
 				return call(ctx, "settle", "Settle", "", object{"id": string(h), "used": used})
 			},

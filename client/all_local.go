@@ -1,0 +1,227 @@
+package client
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/lease"
+)
+
+// This file reserves the parts of AdmitAll that a Limiter decides, and spends or refunds them.
+
+// reserve reserves the parts that need a Limiter, until one is rejected. An outage does not stop
+// it: the remaining parts are then decided at once, and a known denial takes precedence.
+func (j *joint) reserve(ctx context.Context) error {
+	local := j.localParts(make([]*part, 0, MaxParts))
+	if len(local) > 0 {
+		j.extendDenials()
+	}
+	for _, p := range local {
+		j.beginTicket(p)
+		if err := p.reserve(ctx, WaitForDecision); err != nil {
+			return err
+		}
+		if p.outlastsSilence() {
+			if p.reservation != nil {
+				p.reservation.refund(&p.result.Decision)
+			}
+			p.result.Decision, p.reservation = Decision{Verdict: Pending, Decider: p.owner.by}, nil
+		}
+		if p.rejects() && p.result.Verdict != Unavailable {
+			break
+		}
+	}
+	return nil
+}
+
+// outlastsSilence reports whether the part was decided as in an outage, although it waits for
+// credits and the cluster's silence may still be an election or a restart.
+func (p *part) outlastsSilence() bool {
+	v, s := p.result.Verdict, p.owner
+	return (v == FailedOpen || v == Unavailable) && p.Request.Wait.waitsForCredits() &&
+		s.untilOutage(s.clock.now(), s.maxInterruption) > 0 && !p.isInShadowMode()
+}
+
+// localParts appends the undecided parts that need a Limiter to dst. Those that are likely to
+// reject the request come first, so that it leases and reserves nothing of the others. Those in
+// shadow mode come last.
+func (j *joint) localParts(dst []*part) []*part {
+	for i := range j.parts {
+		if p := &j.parts[i]; !p.isDecided() && p.path == nil {
+			dst = append(dst, p)
+		}
+	}
+	if len(dst) < 2 {
+		return dst
+	}
+	for _, p := range dst {
+		switch {
+		case p.isInShadowMode():
+			p.rank = 2
+		case p.estimate().Allowed():
+			p.rank = 1
+		default:
+			p.rank = 0
+		}
+	}
+	slices.SortStableFunc(dst, func(a, b *part) int { return cmp.Compare(a.rank, b.rank) })
+	return dst
+}
+
+// beginTicket gives p the ticket of its account.
+func (j *joint) beginTicket(p *part) {
+	for i := range j.parts {
+		if q := &j.parts[i]; q.ticket != nil && q.owner == p.owner && q.key() == p.key() {
+			p.ticket = q.ticket
+			return
+		}
+	}
+	p.ticket = p.owner.joint.reserved.Begin(p.key())
+}
+
+// await waits until p is reserved or finally rejected.
+func (p *part) await(ctx context.Context) error {
+	err := p.reserve(ctx, p.Request.Wait)
+	if p.reservation != nil {
+		p.ticket = p.owner.joint.reserved.Begin(p.key())
+	}
+	return err
+}
+
+// reserve asks the part's Limiter for a reservation.
+func (p *part) reserve(ctx context.Context, wait WaitPolicy) error {
+	admit := p.Key.Admit
+	if p.Limiter != nil {
+		admit = p.Limiter.Admit
+	}
+	for {
+		lay, r := p.layout(), p.Request
+		var buf [budget.MaxLimits]budget.Credits
+		if _, invalid := p.resolve(buf[:], lay); invalid != nil {
+			p.result.Decision = p.owner.invalid(invalid)
+			return nil
+		}
+		if r.Wait, r.Hold = wait, HoldReservation; r.Cost == nil {
+			r.Cost, r.N = Cost{p.onlyName(lay): r.N}, 0
+		}
+		res, err := admit(ctx, r)
+		if res.Verdict == Invalid && p.layout() != lay {
+			continue // the budget's metrics have become known, or have changed
+		}
+		p.result.Decision, p.reservation = res.Decision, res.Reservation
+		return err
+	}
+}
+
+// layout returns the layout of the part's budget, which is empty if the budget is not known.
+func (p *part) layout() *layout {
+	if p.Limiter != nil {
+		return p.Limiter.declared.Load()
+	}
+	return p.Key.of.parent.terms.Load().layout
+}
+
+// resolve returns the part's cost in buf, or the error that Admit would find in it.
+func (p *part) resolve(buf lease.Cost, lay *layout) (lease.Cost, error) {
+	cost := buf[:len(lay.Limits())]
+	switch r := p.Request; {
+	case lay.Empty():
+		return cost, nil
+	case r.Hold == HoldReservation:
+		return cost, lay.Resolve(cost, r.Cost)
+	case r.Hold == HoldSlot:
+		return cost, lay.resolve(cost, r, held{slot: &Slot{}})
+	}
+	return cost, lay.resolve(cost, p.Request, held{})
+}
+
+// onlyName returns the name that Request.N stands for. While the budget is not known, only the
+// limits of FailOpenWithin look at it.
+func (p *part) onlyName(lay *layout) string {
+	switch {
+	case !lay.Empty():
+		return lay.Names()[0]
+	case len(p.owner.own) > 0:
+		return p.owner.own[0].Metric
+	}
+	return ""
+}
+
+// spend turns the reservations of an admitted request into what its parts hold.
+func (j *joint) spend() {
+	for i := range j.parts {
+		p := &j.parts[i]
+		switch {
+		case p.reservation == nil:
+		case p.Request.Hold == HoldReservation:
+			p.result.Reservation = p.reservation
+		default:
+			if slot := p.reservation.spend(p.Request.Hold); slot != nil {
+				slot.by, slot.balance = p.result.Decider, p.result.balance
+				p.result.Slot = slot
+			}
+		}
+	}
+	j.endTickets(false)
+}
+
+// spend settles a reservation as fully used. With HoldSlot it returns the slots, which stay in use.
+func (r *Reservation) spend(hold Hold) (slot *Slot) {
+	l := r.limiter
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if hold == HoldSlot {
+		if slot, r.slot = r.slot, nil; slot == nil { // the budget is not known
+			slot = l.newSlot()
+		}
+	}
+	_ = l.settleLocked(r, r.holds.reserved()) // after Close or the lifetime, all counts as used too
+	return slot
+}
+
+// refund cancels all reservations.
+func (j *joint) refund() {
+	for i := range j.parts {
+		if p := &j.parts[i]; p.reservation != nil {
+			p.reservation.refund(&p.result.Decision)
+		}
+	}
+	j.endTickets(true)
+	for i := range j.parts {
+		j.parts[i].reservation = nil
+	}
+}
+
+// refund cancels a reservation whose decision is d, and updates the quota of d.
+func (r *Reservation) refund(d *Decision) {
+	l := r.limiter
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	cost, current := r.holds.reserved(), r.holds.layout == l.layout
+	if d.Verdict == FailedOpen && current {
+		l.refundOutsideLocked(cost, r.Cost())
+	}
+	if l.settleLocked(r, make(lease.Cost, len(cost))) == nil && d.Verdict == Allowed && current &&
+		!isFree(cost) {
+		*d = l.allowedLocked(l.clock.now(), cost)
+	}
+}
+
+// refundOutsideLocked gives a cost that has failed open back to the limiter's share and to its own
+// limits. named is the cost before it was resolved. Slots are released separately.
+func (l *Limiter) refundOutsideLocked(cost lease.Cost, named Cost) {
+	out, amount := l.outsideLocked(), l.metrics(cost)
+	for i, n := range cost {
+		if l.layout.Limits()[i].Kind != budget.KindSlots {
+			out.shares[i].used = max(0, out.shares[i].used-n)
+		}
+	}
+	if l.budgetUnknown {
+		amount = Request{Cost: named}.amount
+	}
+	for i, limit := range l.own {
+		out.own[i].used = max(0, out.own[i].used-amount(limit.Metric))
+	}
+}
