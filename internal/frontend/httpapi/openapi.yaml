@@ -339,9 +339,9 @@ components:
         limit: {$ref: "#/components/schemas/InlineLimit"}
     InlineLimit:
       description: >-
-        A limit per key that needs no budget file. The agent creates a budget for each name and
-        limit, so another limit starts other counts. The caller needs the permissions `lease` and
-        `change` for `NAME/*`.
+        A limit per key that needs no budget file. Windows of one name, kind and period share one
+        count per key, whatever their amounts. A token bucket has a count for each amount and burst.
+        The caller needs the permissions `lease` and `change` for `NAME/*`.
       type: object
       required: [amount, per]
       additionalProperties: false
