@@ -197,6 +197,9 @@ func (p *directPath) decide(
 	case step > stepPromote, d.Verdict == Denied && r.Wait.waitsForCredits() && !shadow:
 		return Decision{}, max(step, stepUseLimiter), nil
 	case err != nil && !shadow:
+		if d, denied := p.denialIfShed(key, cost, err); denied && !r.Wait.waitsForCredits() {
+			return p.report(key, cost, d, false), step, nil
+		}
 		return Decision{Decider: p.by}, step, rpc.Named("budget", p.budget, err)
 	case err != nil:
 		d = Decision{Verdict: Pending, Decider: p.by}

@@ -2,6 +2,7 @@ package client
 
 import (
 	"cmp"
+	"errors"
 	"slices"
 	"strings"
 	"time"
@@ -15,7 +16,8 @@ import (
 	"github.com/leased-io/leased/transport/wire"
 )
 
-// This file writes the cluster's denials to the client's table, and reads them in an outage.
+// This file writes the cluster's denials to the client's table, and reads them in an outage or
+// under overload.
 
 const (
 	// maxKnownDenials bounds the accounts whose denials a client remembers. They take about 5 MB.
@@ -168,9 +170,34 @@ func (k *KeyedLimiter) recheckBlocks(ids []string) {
 // nil cost stands for the one that was denied.
 func (l *Limiter) knownDenialLocked(now lease.Reading, cost lease.Cost) (Decision, bool) {
 	known, found := l.client.denials.Get(l.accountOf(l.key.id), now.Mono)
-	if !found || !l.isCoveredLocked(known, cost) {
+	if !found || !l.covers(known, l.layout, budget.MaxAmount, cost) {
 		return Decision{}, false
 	}
+	return decisionOfKnown(known, now), true
+}
+
+// denialIfShed is knownDenialLocked for a direct decision that has failed with err. It reports
+// false unless the reason is overload.
+func (p *directPath) denialIfShed(key string, cost lease.Cost, err error) (Decision, bool) {
+	if !errors.Is(err, ErrOverloaded) {
+		return Decision{}, false
+	}
+	now := p.clock.now()
+	known, found := p.client.denials.Get(p.accountOf(key), now.Mono)
+	if !found {
+		return Decision{}, false
+	}
+	ceiling, i := budget.MaxAmount, p.terms.layout.indexOf(known.Limit, p.budget)
+	if _, own, found := amounts.Split(key); found && i >= 0 && takesAmount(p.terms.Session, i) {
+		ceiling = own
+	}
+	if !p.covers(known, p.terms.layout, ceiling, cost) {
+		return Decision{}, false
+	}
+	return decisionOfKnown(known, now), true
+}
+
+func decisionOfKnown(known knownDenial, now lease.Reading) Decision {
 	by := *known.Limit
 	by.Left = known.Left
 	d := Decision{Verdict: Denied, Decider: &by, balance: balance{remaining: known.Left}}
@@ -178,18 +205,18 @@ func (l *Limiter) knownDenialLocked(now lease.Reading, cost lease.Cost) (Decisio
 		d.RetryAfter = time.Duration(known.Until - now.Mono)
 		d.balance.reset = d.RetryAfter
 	}
-	return d, true
+	return d
 }
 
-// isCoveredLocked reports whether a denial applies to a cost. An edit of the budget ends it only if
-// it removes or raises the limit. Where credits come back gradually, a smaller cost than the denied
-// one may fit at any time.
-func (l *Limiter) isCoveredLocked(d knownDenial, cost lease.Cost) bool {
+// covers reports whether a denial applies to a cost, under the limits of y lowered to a ceiling. An
+// edit of the budget ends it only if it removes or raises the limit. Where credits come back
+// gradually, a smaller cost than the denied one may fit at any time.
+func (s *setup) covers(d knownDenial, y *layout, ceiling budget.Credits, cost lease.Cost) bool {
 	if d.Blocked { // the block of a key is on all of its limits
 		return true
 	}
-	i := l.layout.indexOf(d.Limit, l.budget)
-	if i < 0 || l.layout.Limits()[i].Amount > d.Amount {
+	i := y.indexOf(d.Limit, s.budget)
+	if i < 0 || min(y.Limits()[i].Amount, ceiling) > d.Amount {
 		return false
 	}
 	return cost == nil || cost[i] >= max(1, d.Need) || !d.Limit.limit.Timed() && cost[i] > d.Left

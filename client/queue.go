@@ -193,6 +193,12 @@ func (l *Limiter) leave(w *waiter, cause error) (Decision, error) {
 		l.resolveLocked(now, w, Decision{Verdict: Pending, Decider: l.by})
 		return w.decision, nil
 	}
+	if errors.Is(cause, ErrOverloaded) && !w.request.Wait.waitsForCredits() { // a server has shed it
+		if d, denied := l.knownDenialLocked(now, w.cost); denied {
+			l.resolveLocked(now, w, d)
+			return d, nil
+		}
+	}
 	if errors.Is(cause, context.DeadlineExceeded) && l.isDown(now) {
 		if d := l.waiterInOutageLocked(now, w); d.Allowed() {
 			l.resolveLocked(now, w, d)

@@ -32,6 +32,8 @@ func (f *fixture) startCrowded(maxPending int) {
 	f.want(200, "", "/v1/check", `{"budget": "api", "cost": 2}`)
 	f.want(200, "", "/v1/check", `{"budget": "trial", "key": "warm"}`)
 	f.want(200, "", "/json", checkEnvoy)
+	f.want(200, "", "/v1/check", `{"budget": "users", "key": "cy"}`)
+	f.want(429, "", "/v1/check", `{"budget": "users", "key": "cy"}`)
 	f.want(200, "", "/v1/check", `{"budget": "plenty", "cost": 100}`)
 	for range 20 { // the agent then leases ahead
 		f.want(200, "", "/v1/check", `{"budget": "plenty"}`)
@@ -74,6 +76,9 @@ func TestOnlyRequestsThatWouldBlockAreShed(t *testing.T) {
 		f.want(200, "", "/v1/settle", `{"id": "durable", "used": 1}`)
 		f.want(200, "", "/v1/release", `{"id": "local:mine"}`)
 		f.want(200, "ok", "/readyz", "")
+
+		sleep(time.Minute) // the denial is known, but too old to be repeated without overload
+		f.want(429, "", "/v1/check", `{"budget": "users", "key": "cy"}`)
 	})
 }
 
@@ -81,8 +86,8 @@ func TestWaitersLeaveRoomForNewKeys(t *testing.T) {
 	inBubble(t, func(_ *testing.T, f *fixture) {
 		f.startCrowded(1)
 		f.want(200, "", "/v1/check", `{"budget": "users", "key": "bob"}`)
-		f.want(200, "", "/v1/wait", `{"budget": "users", "key": "cy", "timeout_ms": 1000}`)
-		f.want(503, overloaded, "/v1/wait", `{"budget": "users", "key": "cy", "timeout_ms": 1000}`)
+		f.want(200, "", "/v1/wait", `{"budget": "users", "key": "dee", "timeout_ms": 1000}`)
+		f.want(503, overloaded, "/v1/wait", `{"budget": "users", "key": "dee", "timeout_ms": 1000}`)
 		f.want(429, "too_large", "/v1/wait", `{"budget": "api", "cost": 3, "timeout_ms": 1000}`)
 		f.want(503, overloaded, "/v1/acquire", `{"budget": "jobs", "hold": true}`)
 		f.want(200, `"shadowed":true`, "/v1/acquire", `{"budget": "trial-jobs", "hold": true}`)
