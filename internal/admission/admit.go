@@ -31,10 +31,13 @@ func (s *Service) charge(ctx context.Context, r Request) Decision {
 	l := entry.limiterFor(r)
 	_, d := s.admit(ctx, l, r, client.HoldNothing)
 	if needsSlot(l, d) {
-		return rejection(errorf(client.ErrCost,
-			"budget %q has a concurrency limit: use acquire and release", r.Budget))
+		return rejection(errSlots(r.Budget))
 	}
 	return d
+}
+
+func errSlots(name string) error {
+	return errorf(client.ErrCost, "budget %q has a concurrency limit: use acquire and release", name)
 }
 
 // Enter is Wait for work that runs in this process. If the budget has a concurrency limit, the work

@@ -98,8 +98,7 @@ func (j *joint) decide(ctx context.Context, requests []Request) Decision {
 	for i, m := range j.members {
 		j.each[i] = classifyShed(ctx, j.each[i])
 		if !j.enters && m.limiter != nil && needsSlot(m.limiter, j.each[i]) {
-			j.each[i] = rejection(errorf(client.ErrCost,
-				"budget %q has a concurrency limit: use acquire and release", m.Budget))
+			j.each[i] = rejection(errSlots(m.Budget))
 		}
 	}
 	return j.deciding()
@@ -111,7 +110,7 @@ func (j *joint) prepare(ctx context.Context, i int, r Request) Decision {
 	if err != nil {
 		return rejection(err)
 	}
-	l := entry.limiter(r.Labels)
+	l := entry.limiterFor(r)
 	var p client.Part
 	if n, unnamed := r.count(); unnamed && n != 0 {
 		p.Request.N = n
@@ -205,7 +204,7 @@ func (j *joint) record(results []client.Result, err error) {
 		case res.Verdict == 0:
 			j.each[i] = rejection(err)
 		default:
-			j.each[i] = decisionOf(res.Decision, nil)
+			j.each[i] = j.members[i].restate(decisionOf(res.Decision, nil))
 		}
 		if j.each[i].OnOutage = l.OutagePolicy(); res.Slot != nil {
 			j.slots = append(j.slots, res.Slot)

@@ -66,8 +66,8 @@ func TestPartsWithInlineLimits(t *testing.T) {
 		}
 		sleep(time.Second)
 		_, each := checkAll(t, s, admission.Allowed, inline("address", 3), inline("user", 5))
-		if each[0].Remaining != 1 || each[1].Limit != 5 {
-			t.Errorf("got %+v and %+v, want 1 of 3 remaining and a limit of 5", each[0].Quota, each[1].Quota)
+		if each[0].Remaining != 1 || each[1].Limit != 5 || each[1].Remaining != 3 {
+			t.Errorf("got %+v and %+v, want 1 of 3 and 3 of 5 remaining", each[0].Quota, each[1].Quota)
 		}
 	})
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/leased-io/leased/client/admin"
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/internal/admission/inline"
+	"github.com/leased-io/leased/internal/confirmed"
 )
 
 // This file creates the budgets that front ends derive from their configuration or from requests.
@@ -24,10 +25,8 @@ const (
 	// warnEvery is how often at most the maximum of inline limits is logged.
 	warnEvery = time.Minute
 
-	// A request for a budget that was just created is retried, because a limiter that has seen the
-	// budget's deletion learns of its return only with a notification.
-	createAttempts = 30
-	createPause    = 50 * time.Millisecond
+	// createAttempts bounds how often one request creates a budget that others delete.
+	createAttempts = 3
 	// maxConcurrentPuts bounds the deletions that are in flight.
 	maxConcurrentPuts = 32
 )
@@ -35,7 +34,7 @@ const (
 // createAndRetry creates a request's configured or declared budget, and calls h again. It returns d
 // if the budget is neither.
 func (s *Service) createAndRetry(ctx context.Context, r Request, h handler, d Decision) Decision {
-	for range createAttempts {
+	for attempt := range createAttempts {
 		var err error
 		switch k := s.keeperOf(r.Budget); {
 		case k != nil:
@@ -48,14 +47,11 @@ func (s *Service) createAndRetry(ctx context.Context, r Request, h handler, d De
 		if err != nil {
 			return rejection(err)
 		}
-		s.limiters.forgetFailures(r.Budget)
+		if attempt > 0 { // another process has created it, and the limiter may not know yet
+			s.limiters.changes.Report(ctx, confirmed.Change{Budget: r.Budget})
+		}
 		if d = h(ctx, r); d.Outcome != UnknownBudget {
 			return d
-		}
-		select {
-		case <-time.After(createPause):
-		case <-ctx.Done():
-			return rejection(ctx.Err())
 		}
 	}
 	return rejection(errorf(client.ErrUnavailable, "budget %q is being created", r.Budget))

@@ -278,15 +278,6 @@ func (c *limiterCache) forgetOutage() {
 	})
 }
 
-// forgetFailures drops the cached failures to open a budget, which has just been created.
-func (c *limiterCache) forgetFailures(name string) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	maps.DeleteFunc(c.attempts, func(id limiterID, a *openAttempt) bool {
-		return id.budget == name && !a.failedAt.IsZero()
-	})
-}
-
 func (c *limiterCache) errFull() error {
 	return errorf(client.ErrOverloaded, "the maximum of %d limiters is in use", c.capacity)
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/leased-io/leased/client/admin"
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/internal/admission/inline"
+	"github.com/leased-io/leased/internal/confirmed"
 )
 
 // maxDeclareAttempts bounds how often DeclareFor starts over because of a concurrent change.
@@ -44,7 +45,6 @@ func (s *Service) DeclareFor(
 	if err != nil {
 		return Declaration{}, s.observe(OpDeclare, began, rejection(err))
 	}
-	s.limiters.forgetFailures(b.Name)
 	return result, s.observe(OpDeclare, began, Decision{Outcome: Allowed})
 }
 
@@ -66,6 +66,8 @@ func (s *Service) declare(
 		return Declaration{}, err
 	}
 	if matches := old.Budget.Equal(b.Adopt(old.Budget)); !missing && (matches || !update) {
+		// Another process may have written the budget a moment ago.
+		s.limiters.changes.Report(ctx, confirmed.Change{Budget: b.Name, Revision: old.Revision})
 		return Declaration{Matches: matches}, nil
 	}
 	if s.declared.capacity == 0 {

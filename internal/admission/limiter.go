@@ -96,8 +96,3 @@ func (e *cacheEntry) close(ctx context.Context) error {
 	}
 	return e.single.Close(ctx)
 }
-
-// limiter returns the limiter for labels, without a request's amount.
-func (e *cacheEntry) limiter(labels map[string]string) limiter {
-	return e.limiterFor(Request{Labels: labels})
-}

@@ -8,7 +8,7 @@ import (
 
 // Reset cancels the usage and debt of a request's account, as admin.Client.ResetAccount does.
 // Request.ID makes it idempotent. Both the caller and the service's client need the permission to
-// credit the account. Limiters, including the service's own, are notified asynchronously.
+// credit the account. The service's next decision sees the reset.
 func (s *Service) Reset(ctx context.Context, r Request) Decision {
 	return s.run(ctx, OpReset, r, s.reset)
 }
