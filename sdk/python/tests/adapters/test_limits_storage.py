@@ -11,6 +11,7 @@ from limits.storage import storage_from_string
 
 import leased
 import leased.limits_storage
+from leased.pytest_plugin import Agent
 
 STRATEGIES = list(limits.strategies.STRATEGIES)
 
@@ -103,9 +104,27 @@ def test_overload_is_a_denial(options, url, monkeypatch, caplog):
 
 
 def test_two_limits_of_one_period_count_separately(url, unique):
-    limiter = limits.strategies.FixedWindowRateLimiter(storage_from_string(storage_url(url)))
+    storage = storage_from_string(storage_url(url), timeout=60)
+    limiter = limits.strategies.MovingWindowRateLimiter(storage)
     items = limits.parse_many("3/day;4/day")
     assert [all(limiter.hit(x, unique) for x in items) for _ in range(4)] == [True] * 3 + [False]
+
+
+@pytest.mark.parametrize(("keep_count", "want"), [(False, 5), (True, 2)])
+def test_a_changed_amount(keep_count, want, url, unique):
+    storage = storage_from_string(storage_url(url), keep_count=keep_count, timeout=60)
+    limiter = limits.strategies.MovingWindowRateLimiter(storage)
+    assert sum(limiter.hit(limits.parse("3/day"), unique) for _ in range(4)) == 3
+    assert sum(limiter.hit(limits.parse("5/day"), unique) for _ in range(6)) == want
+
+
+def test_amounts_do_not_count_as_different_limits():
+    with Agent(None, "--max-inline-limits", "1") as agent:
+        storage = storage_from_string(storage_url(agent.url), timeout=60)
+        limiter = limits.strategies.MovingWindowRateLimiter(storage)
+        for n in range(1, 4):
+            hits = [limiter.hit(limits.parse(f"{n}/day"), f"customer-{n}") for _ in range(4)]
+            assert hits.count(True) == n
 
 
 def test_errors(dead_url):
