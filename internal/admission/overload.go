@@ -43,7 +43,8 @@ func (s *Service) runLong(ctx context.Context, r Request, h handler) Decision {
 	waits := r.MaxWait > 0
 	r.MaxWait, r.mayNotHold = 0, true
 	d := s.resolveAndCall(ctx, r, h)
-	if waits && (errors.Is(d.Err, client.ErrDenied) || d.Outcome == Unavailable && !r.EndOnOutage) {
+	exhausted := errors.Is(d.Err, client.ErrDenied) && !errors.Is(d.Err, client.ErrBlocked)
+	if waits && (exhausted || d.Outcome == Unavailable && !r.EndOnOutage) {
 		return rejection(errTooManyWaiting)
 	}
 	return d

@@ -16,6 +16,7 @@ import (
 	"github.com/leased-io/leased/internal/configsync"
 	"github.com/leased-io/leased/internal/daemon"
 	"github.com/leased-io/leased/internal/frontend/envoy"
+	"github.com/leased-io/leased/internal/frontend/ignored"
 	"github.com/leased-io/leased/internal/frontend/throttlekit"
 	"github.com/leased-io/leased/internal/overload"
 )
@@ -118,6 +119,9 @@ func New(c Config) (*Agent, error) {
 	}
 	a := &Agent{config: c, metrics: newMetrics(),
 		gate: overload.NewGate(c.Admission.MaxWaiting + c.MaxPending)}
+	fields := ignored.NewFields(c.Logger)
+	a.config.Envoy.Ignored, a.config.ThrottleKit.Ignored = fields, fields
+	a.metrics.registry.MustRegister(fields.Collector())
 	a.addSources()
 	for _, s := range a.sources {
 		if err := s.load(); err != nil {
@@ -188,6 +192,7 @@ func (a *Agent) open(
 		defer reloader.Close()
 		cancel()
 		tasks.Wait()
+		a.chargeLateCosts(ctx)
 		a.closeSources()
 		if err := a.service.Close(ctx); err != nil { // the credits expire with their leases
 			a.config.Logger.Warn("cannot return unused credits", "error", err)
@@ -215,6 +220,15 @@ func (a *Agent) storeAtStart(ctx context.Context, d *daemon.Daemon) error {
 		}
 	}
 	return nil
+}
+
+// chargeLateCosts gives the costs that Envoy has reported a last chance, if there are any.
+func (a *Agent) chargeLateCosts(ctx context.Context) {
+	if a.envoy != nil {
+		ctx, cancel := context.WithTimeout(ctx, maxAbortTime)
+		defer cancel()
+		a.envoy.Close(ctx)
+	}
 }
 
 // ready returns nil if the agent should get traffic, and otherwise the reason.

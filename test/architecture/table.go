@@ -303,7 +303,8 @@ var Layers = []Layer{
 			Imports: "budget client/admin core/budget fsm internal/admission internal/claims internal/plan"},
 		{Package: "internal/agent",
 			Purpose: "the [agent](agent.md): serves the front ends, with TLS, health checks and metrics",
-			Imports: "internal/configsync " +
+			Imports: "internal/frontend/ignored " +
+				"internal/configsync " +
 				"internal/browserguard internal/frontend/throttlekit/throttlekitv1 internal/overload " +
 				"budget client client/metrics internal/admission internal/daemon " +
 				"internal/frontend/envoy internal/frontend/forwardauth internal/frontend/httpapi " +

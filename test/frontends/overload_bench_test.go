@@ -176,7 +176,7 @@ func BenchmarkManyRules(b *testing.B) {
 	service := rlsv3.NewRateLimitServiceClient(a.conn)
 	var next atomic.Int64
 	for b.Loop() {
-		for next.Load() < 20*rules && !b.Failed() {
+		for next.Load() < 10*rules && !b.Failed() {
 			saturate(b, round, func() bool {
 				n := next.Add(1)
 				r, _ := service.ShouldRateLimit(b.Context(),

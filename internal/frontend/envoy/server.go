@@ -141,7 +141,7 @@ func (s *Server) decide(
 		}
 	}
 	refundable := s.settings.RefundOthers && len(limited) > 1
-	admission.Batch(requests, func(i int) { s.charge(ctx, limited[i], requests[i], refundable) })
+	s.chargeAll(ctx, limited, requests, refundable)
 
 	rejected := s.isRejected(checks)
 	for _, c := range limited {

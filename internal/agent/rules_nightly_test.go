@@ -1,0 +1,7 @@
+//go:build nightly
+
+package agent
+
+import "testing"
+
+func TestARequestCostsOneCommandWithMostRules(t *testing.T) { useRules(t, 5000) }
