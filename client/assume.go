@@ -16,9 +16,9 @@ import (
 // retains keys. If a budget is invalid, the error matches ErrInvalid and nothing changes.
 //
 // During an outage, Limiter and Keyed open these budgets at once, and the limiters follow their
-// mode, their policy (budget.Degraded), and the blocks, plans and overrides of their keys. A limiter
-// that is open already follows the rules and amounts that the cluster has reported, unless Assume
-// has changed them since the cluster's latest response.
+// mode, their policy (budget.Degraded), and the blocks, plans and overrides of their keys. A
+// limiter that is open already follows the rules and amounts that the cluster has reported, unless
+// Assume has changed them since the cluster's latest response.
 func (c *Client) Assume(budgets []budget.Budget, keys map[string][]budget.KeySettings) error {
 	if c.cluster == nil {
 		return ErrClosed

@@ -57,7 +57,8 @@
 //     that is unknown.
 //   - Pending: the limiter is still requesting credits. Retry shortly, or use Decide.
 //   - Unavailable: the cluster is not responding, so the remaining credits are unknown. A limiter
-//     opened with FailOpen admits the request instead, outside the budget's guarantee.
+//     opened with FailOpen admits the request instead, outside the budget's guarantee, unless the
+//     cause is overload (ErrOverloaded).
 //   - TooLarge, Invalid, UnknownBudget, NotAllowed, Closed: retrying does not help.
 //
 // Decision.Err returns the same information as an error, for use with errors.Is. A request to the
