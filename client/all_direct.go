@@ -153,6 +153,13 @@ func (j *joint) failed(ctx context.Context, parts []*part, cause error) (again b
 	enforced := slices.ContainsFunc(parts, func(p *part) bool { return !p.isShadowed() })
 	switch {
 	case err != nil && enforced:
+		for _, p := range parts {
+			if d, denied := p.path.denialIfShed(p.key(), p.cost, err); denied && !p.isShadowed() &&
+				!p.Request.Wait.waitsForCredits() {
+				p.result.Decision = d
+				return false, nil
+			}
+		}
 		_, err = parts[0].owner.canceled(err)
 		return false, err
 	case step == stepRetry:

@@ -335,6 +335,30 @@ func TestACanceledCallerIsChargedNothing(t *testing.T) {
 	})
 }
 
+// shedContext ends as that of a request which a server sheds.
+type shedContext struct{ context.Context }
+
+func (c shedContext) Err() error {
+	if c.Context.Err() != nil {
+		return ErrOverloaded
+	}
+	return nil
+}
+
+func TestShedPartsGetTheirKnownDenial(t *testing.T) {
+	bubble(t, 1, func(t *testing.T, f *fake.Cluster, c *Client) {
+		a, b := openLimited(t, f, c, daily("a", true, 9)), openLimited(t, f, c, daily("b", true, 1))
+		wantAll(t, []Part{a.part("ann"), b.part("ann")}, Allowed, Allowed)
+		wantAll(t, []Part{a.part("ann"), b.part("ann")}, Allowed, Denied)
+		pass(time.Minute)
+		slowResponses(f)
+		for key, want := range map[string]error{"ann": ErrDenied, "bob": ErrOverloaded} {
+			_, err := AdmitAll(shedContext{within(t, time.Millisecond)}, a.part(key), b.part(key))
+			wantErr(t, err, want)
+		}
+	})
+}
+
 func TestAWaitingCallerHoldsNothing(t *testing.T) {
 	bubble(t, 1, func(t *testing.T, f *fake.Cluster, c *Client) {
 		slots, rate := daily("jobs", false, 1), daily("rate", true, 1)
