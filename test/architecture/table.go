@@ -245,7 +245,7 @@ var Layers = []Layer{
 			Purpose: "bounds the requests that block in the agent", Imports: "client"},
 		{Package: "internal/admission",
 			Purpose: "the [admission service](#admission-service)",
-			Imports: "internal/confirmed " +
+			Imports: "internal/admission/inline internal/confirmed " +
 				"internal/claims " +
 				"internal/overload " +
 				"internal/accountkey " +

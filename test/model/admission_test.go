@@ -1,6 +1,7 @@
 package model
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -89,6 +90,33 @@ func (w *world) defineInline(s step) string {
 		w.inline[b.Name], _ = edit(nil, b, nil, w.now())
 	}
 	return b.Name
+}
+
+// judgeInlineAmounts checks the count that the inline windows of one kind and period share, after
+// an admission under one of them. For every amount A, the admissions under amounts of at most A are
+// within A, because the last of their grants has counted all the others.
+func (w *world) judgeInlineAmounts(r *request, own *limit, key string) {
+	if own.Refills() || r.end.Before(own.restoredUntil) {
+		return
+	}
+	var shared []*limit
+	for _, p := range w.inline {
+		if l := p.limits[0]; sameLimit(l.Limit, own.Limit) && !l.Blocked {
+			shared = append(shared, l)
+		}
+	}
+	slices.SortFunc(shared, func(l, m *limit) int { return cmp.Compare(l.Amount, m.Amount) })
+	var sum int64
+	for _, l := range shared {
+		for _, c := range l.accounts[key].charges {
+			if l.counts(c, r.end) {
+				sum += c.credits()
+			}
+		}
+		if sum > int64(l.Amount) {
+			w.violate("limit", r, "inline amounts of at most %d have admitted %d", l.Amount, sum)
+		}
+	}
 }
 
 // judgeAvailability checks that a service whose client knew the configuration made a decision.

@@ -94,6 +94,9 @@ func (w *world) judgeAllowed(r *request) {
 		if err := l.admit(key, r, weight); err != nil {
 			w.violate("limit", r, "%v", err)
 		}
+		if r.is(inline) {
+			w.judgeInlineAmounts(r, l, key)
+		}
 	})
 }
 

@@ -77,7 +77,7 @@ func (w *world) load(text string) {
 }
 
 // requestOf parses descriptors that are separated by spaces. Their entries are separated by commas.
-// The entries hits=N and limit=N set those fields.
+// The entries hits=N and limit=N set those fields, and daily=N is a limit with another unit.
 func requestOf(text string) *rlsv3.RateLimitRequest {
 	r := &rlsv3.RateLimitRequest{Domain: "d"}
 	for descriptor := range strings.FieldsSeq(text) {
@@ -90,6 +90,9 @@ func requestOf(text string) *rlsv3.RateLimitRequest {
 			case "limit":
 				d.Limit = &ratelimitv3.RateLimitDescriptor_RateLimitOverride{RequestsPerUnit: uint32(n),
 					Unit: typev3.RateLimitUnit(min(n, 1) * int64(typev3.RateLimitUnit_HOUR))}
+			case "daily":
+				d.Limit = &ratelimitv3.RateLimitDescriptor_RateLimitOverride{RequestsPerUnit: uint32(n),
+					Unit: typev3.RateLimitUnit_DAY}
 			default:
 				d.Entries = append(d.Entries, &ratelimitv3.RateLimitDescriptor_Entry{Key: key, Value: value})
 			}
@@ -169,7 +172,8 @@ func TestRefundOthers(t *testing.T) {
 func TestOverloadRejectsAndOutageFails(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, Settings{}, func(c *admission.Config) { c.MaxInlineLimits = 1 })
-		w.play("a=b,limit=5 > OK 4\n a=b,limit=6 > !OK !0\n user=a,hits=2 user=a > !OK 0 !0")
+		w.play("a=b,limit=5 > OK 4\n a=b,limit=9 > OK 7\n a=b,limit=2 > !OK !0")
+		w.play("a=b,daily=6 > !OK !0\n user=a,hits=2 user=a > !OK 0 !0")
 		w.cluster.Stop()
 		w.play("user=new > Unavailable\n trial=new > OK 0\n user=new user=a > !OK 0 !0")
 		ctx, cancel := context.WithTimeout(t.Context(), 0)
