@@ -157,7 +157,8 @@ var Layers = []Layer{
 				"client/internal/pipeline client/internal/recent client/internal/rpc core/budget " +
 				"internal/cost internal/direct internal/hierarchy lease sizing trace " +
 				"transport/leasedv1 transport/wire",
-			Tests: "budget client/clienttest client/internal/fake"},
+			Tests: "internal/admission " +
+				"budget client/clienttest client/internal/fake"},
 		{Package: "client/admin",
 			Purpose: "administration of budgets, members and backups",
 			Imports: "internal/confirmed " +
@@ -309,7 +310,8 @@ var Layers = []Layer{
 				"budget client client/metrics internal/admission internal/daemon " +
 				"internal/frontend/envoy internal/frontend/forwardauth internal/frontend/httpapi " +
 				"internal/frontend/throttlekit internal/keycsv internal/ratelimithttp",
-			Tests: "client/admin internal/claims internal/plan " +
+			Tests: "internal/admission/inline " +
+				"client/admin internal/claims internal/plan " +
 				"client/clienttest core/access internal/certs"},
 	}},
 	{"LLM traffic", []Row{
