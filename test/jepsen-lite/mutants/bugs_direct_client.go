@@ -9,7 +9,7 @@ var directClientMutants = []Mutant{
 	{
 		Name: "direct-elapsed-ignored", Rule: "R5", By: Tested, Test: onlyTimelyGrants,
 		Means: "a client uses the whole duration of an answer that the cluster repeats to a retry",
-		Edits: []Edit{{pipeline + ".batch.decode", "assign 6 of 7", drop}},
+		Edits: []Edit{{pipeline + ".batch.decode", "assign 6 of 9", drop}},
 	},
 	{
 		Name: "direct-drift-ignored", Rule: "R6", By: Tested, Test: onlyTimelyGrants,
@@ -49,7 +49,7 @@ var directClientMutants = []Mutant{
 		Name: "direct-abandoned-batch-admitted", Rule: "R9", By: Tested,
 		Means: "a client admits on a batch whose grants it has listed as unused",
 		Test:  Test{pipeline, "TestATimeoutEndsAllBatches"},
-		Edits: []Edit{{pipeline + ".Pipeline.attempted", "assign 4 of 8",
+		Edits: []Edit{{pipeline + ".Pipeline.attempted", "assign 4 of 7",
 			"b.done = make(chan struct{})"}},
 	},
 	{

@@ -79,7 +79,7 @@ func All() []Mutant {
 		overrideMutants, calendarMutants, sharedMutants,
 		nodeMutants, streamMutants, logMutants, identityMutants, reservationMutants,
 		damageMutants, logStoreMutants, loadMutants,
-		webMutants, amountMutants,
+		webMutants, outageMutants, amountMutants,
 		creditMutants, accountingMutants, configMutants,
 		historyMutants, replicaMutants, readMutants, failoverMutants, harmlessMutants,
 	)
