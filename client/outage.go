@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"errors"
 	"sync"
 	"time"
 
@@ -155,8 +156,12 @@ func (overloadError) Is(target error) bool {
 	return target == ErrOverloaded || target == ErrUnavailable
 }
 
-// overloaded returns the decision for an overloadError. cause may be nil.
+// overloaded returns the decision for a request that was not decided in time without an outage.
+// cause is the latest error, or nil. If it says that there was no leader, that is no overload.
 func (s *setup) overloaded(cause error) Decision {
+	if u, failed := errors.AsType[*rpc.Undecided](cause); failed && u.Harmless && !u.Busy {
+		return Decision{Verdict: Unavailable, Decider: s.by}
+	}
 	d := s.invalid(overloadError{cause})
 	d.Verdict = Unavailable
 	return d

@@ -92,6 +92,26 @@ func TestACongestedClusterIsNoOutage(t *testing.T) {
 	}
 }
 
+// The cluster responds to another request just before the caller times out.
+func TestAnElectionIsNoOverload(t *testing.T) {
+	bubble(t, 1, func(t *testing.T, f *fake.Cluster, c *Client) {
+		k := openKeyed(t, f, c, 10, FailOpen())
+		f.Intercept(func(ctx context.Context, req any, decide func() (any, error)) (any, error) {
+			if _, reads := req.(*leasedv1.GetBudgetRequest); reads {
+				return decide()
+			}
+			return nil, refusing(codes.Unavailable, wire.ReasonNotLeader)(ctx)
+		})
+		time.AfterFunc(DefaultPatience*9/10, func() { c.cluster.Probe("llm") })
+		res, err := k.For("ann").Admit(t.Context(),
+			Request{Cost: Cost{"requests": 1}, Hold: HoldReservation})
+		if res.Verdict != Unavailable || errors.Is(res.Err(), ErrOverloaded) {
+			t.Errorf("got %s (%v), %v, want unavailable", res.Verdict, res.Err(), err)
+		}
+		f.Intercept(nil)
+	})
+}
+
 func refusing(code codes.Code, reason string) func(context.Context) error {
 	return func(context.Context) error { return fake.Refuse(code, reason, "busy") }
 }
