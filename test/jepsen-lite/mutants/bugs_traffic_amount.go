@@ -12,6 +12,6 @@ var amountMutants = []Mutant{
 		Name: "carried-count-ignored", Rule: "Books", By: Tested,
 		Test:  Test{"internal/admission", "TestCountsOfReleasedInlineBudgetsAreCarried"},
 		Means: "a key gets a second allowance when its inline limit moves to the shared budget",
-		Edits: []Edit{{"internal/admission.requestAmount.effective", Body, "return a.asked"}},
+		Edits: []Edit{{"internal/admission.requestAmount.effective", "return > sum", left}},
 	},
 }
