@@ -214,3 +214,28 @@ func responseMetadata(
 	_, err = stream.Recv()
 	return md, err
 }
+
+// A client that fails closed waits for the cluster, even if it has never reached it.
+func TestColdStartDuringAnOutage(t *testing.T) {
+	const downFor = time.Minute
+	for side, admits := range sides {
+		for _, rules := range [][]middleware.Rule{nil, {{Budget: "user", Key: middleware.Host()}}} {
+			for _, failOpen := range []bool{false, true} {
+				synctest.Test(t, func(t *testing.T) {
+					cluster := twoBudgets(t)
+					cluster.Stop()
+					defer time.AfterFunc(downFor, cluster.Start).Stop()
+					l := newLimiter(t, cluster.Client(), middleware.Config{Budget: "site", Rules: rules,
+						Key: middleware.Host(), FailOpen: failOpen, MaxWait: 5 * time.Minute})
+					began := time.Now()
+					got := admits(t, l, nil)
+					waits := !failOpen && (side == "transport" || side == "gRPC client")
+					if took := time.Since(began); got != (failOpen || waits) || waits != (took >= downFor) {
+						t.Errorf("%s, %d further rules, FailOpen %t: admitted is %t after %s",
+							side, len(rules), failOpen, got, took)
+					}
+				})
+			}
+		}
+	}
+}
