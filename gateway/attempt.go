@@ -126,13 +126,11 @@ func (a *attempt) request(r *http.Request) (_ *http.Request, parsed *dialect.Req
 		a.key = d.Key()
 		d.Provider.GiveKey(r.Header, a.key)
 	case d.ForwardKey:
-		for _, name := range []string{d.Provider.Key.Header, "Authorization"} {
-			if values := c.credentials.Values(name); len(values) > 0 {
-				r.Header[http.CanonicalHeaderKey(name)] = values
-				return r, parsed
-			}
+		if name, value := c.forwardedHeader(d); name != "" {
+			r.Header.Set(name, value)
+		} else {
+			d.Provider.GiveKey(r.Header, c.token)
 		}
-		d.Provider.GiveKey(r.Header, c.token)
 	}
 	return r, parsed
 }

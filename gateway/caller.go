@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"fmt"
 	"net/http"
+	"net/url"
 	"strconv"
 	"strings"
 	"time"
@@ -94,21 +95,44 @@ func (c *caller) identify(r *http.Request) (complete bool) {
 
 // label returns the value of a label, or "" if the request has none. A header never overrides a
 // label of the virtual key.
-func (c *caller) label(name, deployment, family string) string {
+func (c *caller) label(name string, d *deployment, family string) string {
 	source, configured := c.routing.Each.sourceOf(name)
 	switch {
 	case source.kind == fromModel, !configured && name == labelModel:
 		return accountkey.Escape(cmp.Or(family, unknownValue))
 	case !configured && name == labelDeployment:
-		return deployment
+		return d.Name
 	case c.key != nil && (name == labelKey || source.kind == fromKey):
 		return c.key.Name
 	case c.key != nil && c.key.Labels[name] != "":
 		return c.key.Labels[name]
-	case !configured && name == labelKey:
-		return accountkey.APIKey(c.token)
+	case source.kind == fromKey && d.ForwardKey, !configured && name == labelKey:
+		return cmp.Or(accountkey.APIKey(c.tokenFor(d)), c.labels[name])
 	}
 	return c.labels[name]
+}
+
+// tokenFor returns the API key that identifies the caller. Of several keys, it is the one that the
+// deployment gets, because the provider verifies no other.
+func (c *caller) tokenFor(d *deployment) string {
+	if name, value := c.forwardedHeader(d); name != "" {
+		return dialect.TakeKey(http.Header{"Authorization": {value}}, &url.URL{})
+	}
+	return c.token
+}
+
+// forwardedHeader returns the one credential header of the caller that a deployment gets. The name
+// is empty if there is none.
+func (c *caller) forwardedHeader(d *deployment) (name, value string) {
+	if !d.ForwardKey {
+		return "", ""
+	}
+	for _, name := range [...]string{d.Provider.Key.Header, "Authorization"} {
+		if value := c.credentials.Get(name); value != "" {
+			return name, value
+		}
+	}
+	return "", ""
 }
 
 // parseBody finds the model of a buffered request.

@@ -3,6 +3,8 @@ package gateway_test
 import (
 	"context"
 	"net/http"
+	"net/http/httptest"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -24,11 +26,44 @@ func TestOneTokenHasOneAccount(t *testing.T) {
 			for _, call := range []struct {
 				value string
 				want  int
-			}{{"Bearer a", 200}, {"bearer a", 429}, {"Bearer   a", 429}, {"Bearer A", 200}} {
+			}{{"Bearer a", 200}, {"bearer a", 429}, {"Bearer   a", 429}, {"Bearer A", 200},
+				{"Bearer\t a", 429}, {"Basic YTpiYw==", 200}, {"basic  YTpiYw", 429}} {
 				resp, text := d.call(chat, `{"model":"o3"}`, "Authorization: "+call.value)
 				if resp.StatusCode != call.want {
 					t.Errorf("%s, %+v: got %s %s", source, call, resp.Status, text)
 				}
+			}
+		})
+	}
+}
+
+// The gateway counted the first credential of a request, but forwarded the provider's header.
+func TestTheForwardedKeyIsCounted(t *testing.T) {
+	for _, source := range []string{"key", ""} { // the label key needs no source
+		inSite(t, func(t *testing.T, s *site) {
+			a := s.deploy("a", "anthropic")
+			a.Key, a.ForwardKey = nil, true
+			if source != "" {
+				each(source)(&s.cfg)
+			}
+			s.cfg.MaxWait = 0
+			s.cfg.Limits = []gateway.Limit{{Budget: s.put("keys", "{key}", hourly("requests", 1))}}
+			s.start()
+			const path, own = "/v1/messages", "X-Api-Key: own"
+			s.expect(200, "a", path, ask("m"), own)
+			s.expect(429, "", path, ask("m"), "Authorization: Bearer other", own)
+			s.expect(429, "", path, ask("m"), "Proxy-Authorization: other", own)
+			s.expect(429, "", path+"?key=own", ask("m"), "Proxy-Authorization: other")
+			if source != "" { // it identifies a caller that has no key for the provider
+				s.expect(429, "", path, ask("m"), "Proxy-Authorization: own")
+			}
+			s.expect(429, "", path, ask("m"), "Authorization: Bearer own", "X-Api-Key: ")
+
+			r := httptest.NewRequest(http.MethodPost, path, strings.NewReader(ask("m")))
+			r.Header["X-Api-Key"] = []string{"other", "own"}
+			s.ServeHTTP(httptest.NewRecorder(), r)
+			if len(s.received) != 1 || !slices.Equal(s.received[0].header["X-Api-Key"], []string{"other"}) {
+				t.Errorf("the provider got %v, want only the key that was counted", s.received)
 			}
 		})
 	}

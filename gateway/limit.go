@@ -227,7 +227,7 @@ func (g *Gateway) accounts(
 		if !l.appliesTo(model, family, renamed, upstreamFamily) {
 			continue
 		}
-		account, denial := g.account(c, l, d.Name, family)
+		account, denial := g.account(c, l, d, family)
 		if denial != nil {
 			return nil, denial
 		}
@@ -238,7 +238,7 @@ func (g *Gateway) accounts(
 	if d.limit == nil {
 		return accounts, nil
 	}
-	own, denial := g.account(c, d.limit, d.Name, upstreamFamily)
+	own, denial := g.account(c, d.limit, d, upstreamFamily)
 	return append(accounts, own), denial
 }
 
@@ -251,12 +251,12 @@ func (l *limit) appliesTo(names ...string) bool {
 // account returns a request's account in one limit, or nil if the limit is skipped. Callers have no
 // identity in the cluster, so the gateway uses every account with its own permissions.
 func (g *Gateway) account(
-	c *caller, l *limit, deployment, family string,
+	c *caller, l *limit, d *deployment, family string,
 ) (*admission.Account, *dialect.Denial) {
 	labels := g.labelsOf(l)
 	values := make(map[string]string, len(labels.required))
 	for _, name := range labels.required {
-		value := c.label(name, deployment, family)
+		value := c.label(name, d, family)
 		switch {
 		case value == "" && l.MissingLabel == MissingLabelSkip:
 			return nil, nil
@@ -273,7 +273,7 @@ func (g *Gateway) account(
 		}
 	}
 	for _, name := range labels.optional {
-		if value := c.label(name, deployment, family); value != "" {
+		if value := c.label(name, d, family); value != "" {
 			values[name] = value
 		}
 	}

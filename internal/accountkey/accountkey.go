@@ -39,9 +39,10 @@ func Hash(text string) string {
 // Secret returns the key of a text that operators must not see: the hash of its plain key.
 func Secret(text string) string { return Hash(Escape(text)) }
 
-// APIKey returns the gateway's key for an LLM provider's API key, or "" if that is empty.
+// APIKey returns the gateway's key for an LLM provider's API key, or "" if that is empty. The API
+// key may have a scheme, as in Authorization.
 func APIKey(token string) string {
-	if token = trimSpace(token); token == "" {
+	if token = strings.TrimPrefix(normalizeCredentials(trimSpace(token)), "Bearer "); token == "" {
 		return ""
 	}
 	sum := sha256.Sum256([]byte(token))
