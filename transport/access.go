@@ -121,12 +121,8 @@ var needs = map[string]need{
 // budget sees those above it, since their limits are its own, too.
 func mayGet(g access.Grants, st *fsm.State, request any) bool {
 	req := request.(*leasedv1.GetBudgetRequest)
-	labels := budget.LabelsOf(req.GetLabels())
-	if req.GetKey() != "" {
-		labels = budget.Labels{{Name: "key", Value: req.GetKey()}}
-	}
-	if len(labels) > 0 {
-		return g.MayRead(req.GetName(), labels)
+	if req.GetKey() != "" || len(req.GetLabels()) > 0 {
+		return mayReadAccount(g, st, req.GetName(), req.GetKey(), budget.LabelsOf(req.GetLabels()))
 	}
 	return seesAny(g, st.Below(req.GetName()))
 }

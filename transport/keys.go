@@ -32,9 +32,9 @@ var (
 				return !g.MayChange(req.GetBudget(), k.GetKey())
 			})
 		}}
-	readsKey = need{what: "read this key", may: func(g access.Grants, _ *fsm.State, r any) bool {
+	readsKey = need{what: "read this key", may: func(g access.Grants, st *fsm.State, r any) bool {
 		req := r.(*leasedv1.GetKeyRequest)
-		return g.MayRead(req.GetBudget(), labelsOf(req.GetKey(), nil))
+		return mayReadAccount(g, st, req.GetBudget(), req.GetKey(), nil)
 	}}
 	readsAllKeys = need{what: "read all keys of this budget",
 		may: func(g access.Grants, _ *fsm.State, r any) bool {
