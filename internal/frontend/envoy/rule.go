@@ -9,11 +9,9 @@ import (
 	"google.golang.org/protobuf/types/known/structpb"
 
 	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/internal/accountkey"
 	"github.com/leased-io/leased/internal/admission"
 )
-
-// budgetPrefix starts the name of every budget of this package.
-const budgetPrefix = "envoy/"
 
 // entry is one level of a descriptor. In a configuration, an empty value matches every value.
 type entry struct{ key, value string }
@@ -91,7 +89,7 @@ func (n *node) match(entries []*ratelimitv3.RateLimitDescriptor_Entry) (*rule, s
 		if n.shared {
 			e = n.entry
 		}
-		key = appendEntry(key, e)
+		key = accountkey.AppendEntry(key, e.key, e.value)
 	}
 	return n.rule, admission.EscapeKey(string(key))
 }
@@ -100,27 +98,9 @@ func (n *node) match(entries []*ratelimitv3.RateLimitDescriptor_Entry) (*rule, s
 func keyOf(entries []*ratelimitv3.RateLimitDescriptor_Entry) string {
 	var key []byte
 	for _, e := range entries {
-		key = appendEntry(key, entry{e.GetKey(), e.GetValue()})
+		key = accountkey.AppendEntry(key, e.GetKey(), e.GetValue())
 	}
 	return admission.EscapeKey(string(key))
-}
-
-// appendEntry extends a text such as "site=a,user=b", which no other entries have.
-func appendEntry(b []byte, e entry) []byte {
-	if len(b) > 0 {
-		b = append(b, ',')
-	}
-	return appendEscaped(append(appendEscaped(b, e.key), '='), e.value)
-}
-
-func appendEscaped(b []byte, text string) []byte {
-	for i := range len(text) {
-		if c := text[i]; c == ',' || c == '=' || c == '\\' {
-			b = append(b, '\\')
-		}
-		b = append(b, text[i])
-	}
-	return b
 }
 
 // rule is a rate_limit of the configuration, or the limit in a descriptor.
@@ -142,10 +122,10 @@ type rule struct {
 // namespace returns what the names of a domain's budgets start with.
 func namespace(domain string) string {
 	const maxLen = 48 // leaves room for the rule's path
-	if name := admission.BudgetName(budgetPrefix, domain); len(name) <= maxLen {
+	if name := admission.BudgetName(accountkey.EnvoyPrefix, domain); len(name) <= maxLen {
 		return name
 	}
-	return budgetPrefix + admission.HashKey(domain)[1:]
+	return accountkey.EnvoyPrefix + admission.HashKey(domain)[1:]
 }
 
 // newBudget returns the rule's budget. Its name depends on the rule's path and period, so counts
@@ -155,12 +135,12 @@ func (r *rule) newBudget() budget.Budget {
 	var exact []byte
 	for _, e := range r.path {
 		readable = append(readable, strings.Replace(e.String(), "=", "-", 1))
-		exact = appendEntry(exact, e)
+		exact = accountkey.AppendEntry(exact, e.key, e.value)
 	}
 	name := admission.BudgetName(namespace(r.domain)+"/", strings.Join(readable, "."))
 	name, _, _ = strings.Cut(name[len(namespace(r.domain)):], ":")
-	name = fmt.Sprintf("%s%s/%s:%s", namespace(r.domain), name, r.period(),
-		admission.HashKey(string(exact))[1:13])
+	name = fmt.Sprintf("%s%s/%s%s", namespace(r.domain), name, r.period(),
+		accountkey.RuleSuffix(exact))
 	return budget.Budget{Name: name, Keyed: true, Limits: []budget.Limit{r.limit}}.Canonical()
 }
 

@@ -13,6 +13,7 @@ import (
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/client/admin"
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
+	"github.com/leased-io/leased/cmd/leased/internal/keylookup"
 	"github.com/leased-io/leased/internal/keycsv"
 	"github.com/leased-io/leased/internal/plan"
 )
@@ -91,8 +92,14 @@ func makePlan(
 ) (p *plan.Plan, err error) {
 	err = target.CallBatch(cmd.Context(),
 		func(ctx context.Context, c *client.Client, resetTimeout func()) error {
-			p, err = prepare(ctx, c.Admin(), parsed, resetTimeout)
-			return err
+			if p, err = prepare(ctx, c.Admin(), parsed, resetTimeout); err != nil {
+				return err
+			}
+			lookup := newLookup(cmd, c, resetTimeout)
+			for _, b := range parsed.Budgets {
+				p.Notes = append(p.Notes, lookup.LintAddresses(ctx, b.Name, parsed.Keys[b.Name])...)
+			}
+			return nil
 		})
 	if _, ok := errors.AsType[plan.FileError](err); ok {
 		return nil, cli.InvalidFilesError(cmd, err)
@@ -198,5 +205,9 @@ func readBudgets(cmd *cobra.Command, names []string) (*budget.Parsed, error) {
 	if err != nil {
 		return nil, cli.InvalidFilesError(cmd, err)
 	}
-	return parsed, nil
+	var warnings []string
+	for _, b := range parsed.Budgets {
+		warnings = append(warnings, keylookup.Lint(b, parsed.Keys[b.Name])...)
+	}
+	return parsed, cli.PrintLines(cmd.ErrOrStderr(), warnings...)
 }

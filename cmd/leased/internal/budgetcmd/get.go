@@ -2,6 +2,8 @@ package budgetcmd
 
 import (
 	"context"
+	"errors"
+	"fmt"
 
 	"github.com/spf13/cobra"
 
@@ -16,6 +18,7 @@ func newGet(target *cli.Target) *cobra.Command {
 	var (
 		output cli.Format
 		key    string
+		names  nameFlags
 		labels = cli.LabelFlag{}
 	)
 	cmd := &cobra.Command{
@@ -28,8 +31,15 @@ key of a keyed budget, the output also shows its ancestors, each with the accoun
 		Args:              cli.OneArg,
 		ValidArgsFunction: target.Complete(cli.BudgetNames),
 		RunE: func(cmd *cobra.Command, args []string) error {
+			if err := names.resolve(cmd, target, &args[0], &key, len(labels) > 0); err != nil {
+				return err
+			}
 			return target.Call(cmd.Context(), func(ctx context.Context, c *client.Client) error {
 				budgets, err := getWithAncestors(ctx, c, args[0], key, labels)
+				if len(budgets) > 0 && err != nil {
+					fmt.Fprintln(cmd.ErrOrStderr(), "warning: the parent budgets are not shown:", err)
+					err = nil
+				}
 				if err != nil {
 					return err
 				}
@@ -45,12 +55,14 @@ key of a keyed budget, the output also shows its ancestors, each with the accoun
 	cmd.Flags().StringVar(&key, "key", "", "account `key` in a keyed budget")
 	cmd.Flags().Var(labels, "label", "a label of the account's key (repeatable)")
 	output.AddFlag(cmd)
+	names.addFlags(cmd)
 	return cmd
 }
 
 // getWithAncestors reads a budget with the account that key or labels select. If they supply every
 // label of its key template, the result continues with its ancestors, parent first, each with the
-// account that an admission charges.
+// account that an admission charges. If the caller may not read these, the budget comes with the
+// error.
 func getWithAncestors(
 	ctx context.Context, c *client.Client, name, key string, labels map[string]string,
 ) (_ []admin.BudgetStatus, err error) {
@@ -72,7 +84,11 @@ func getWithAncestors(
 	if b.Budget.KeyTemplate().Fits(budget.LabelsOf(labels)) != nil {
 		return []admin.BudgetStatus{b}, nil // the ancestors' accounts are unknown
 	}
-	return hierarchy.Read(ctx, c.Admin(), b, labels)
+	levels, err := hierarchy.Read(ctx, c.Admin(), b, labels)
+	if errors.Is(err, admin.ErrNotAllowed) {
+		return []admin.BudgetStatus{b}, err
+	}
+	return levels, err
 }
 
 // accountKeys returns the key of the selected account in each budget. A key is empty if the budget

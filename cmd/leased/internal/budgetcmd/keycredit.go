@@ -22,6 +22,7 @@ type creditFlags struct {
 	limit, id string
 	labels    cli.LabelFlag
 	output    cli.Format
+	names     nameFlags
 }
 
 func (f *creditFlags) addFlags(cmd *cobra.Command) {
@@ -31,6 +32,7 @@ func (f *creditFlags) addFlags(cmd *cobra.Command) {
 		"idempotency `key`, such as a ticket number: a repeat with it has no effect")
 	cmd.Flags().Var(f.labels, "label", "a label of the account's key, instead of KEY (repeatable)")
 	f.output.AddFlag(cmd)
+	f.names.addFlags(cmd)
 }
 
 func newKeyReset(target *cli.Target) *cobra.Command {
@@ -96,6 +98,9 @@ func (f *creditFlags) run(
 		if account.Key = args[1]; account.Key == "" || len(f.labels) > 0 {
 			return cli.UsageErrorf("KEY must not be empty, and must be omitted with --label")
 		}
+	}
+	if err := f.names.resolve(cmd, target, &args[0], &account.Key, len(f.labels) > 0); err != nil {
+		return err
 	}
 	return target.Call(cmd.Context(), func(ctx context.Context, c *client.Client) (err error) {
 		var result admin.CreditResult

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -13,6 +14,7 @@ import (
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/client/admin"
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
+	"github.com/leased-io/leased/cmd/leased/internal/keylookup"
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/internal/keycsv"
 )
@@ -23,6 +25,7 @@ const maxKeyEdits = 16
 // keyEdit is a command that changes the settings of the keys in its arguments.
 type keyEdit struct {
 	dryRun bool
+	names  nameFlags
 	// fields are the settings that change replaces.
 	fields budget.KeyFields
 	// merges is set if change keeps some of the existing overrides. The write then fails if the budget
@@ -34,53 +37,107 @@ type keyEdit struct {
 // command completes cmd with the arguments and flags that all edits share.
 func (e *keyEdit) command(target *cli.Target, cmd *cobra.Command) *cobra.Command {
 	cmd.Args = func(_ *cobra.Command, args []string) error {
-		if len(args) < 2 {
+		if len(args) == 0 || len(args) == 1 && e.names.secretFile == "" {
 			return fmt.Errorf("%s is missing", []string{"BUDGET", "KEY"}[len(args)])
 		}
 		return nil
 	}
 	cmd.ValidArgsFunction = target.Complete(cli.BudgetNames)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if err := e.names.read(cmd, len(args) > 1); err != nil {
+			return err
+		}
 		return target.CallBatch(cmd.Context(),
 			func(ctx context.Context, c *client.Client, resetTimeout func()) error {
-				keys := slices.Compact(slices.Sorted(slices.Values(args[1:])))
-				for attempt := 1; ; attempt++ {
-					lines, err := e.apply(ctx, c.Admin(), args[0], keys, resetTimeout)
-					if err == nil {
-						return cli.PrintLines(cmd.OutOrStdout(), lines...)
-					}
-					if !errors.Is(err, admin.ErrConflict) || attempt == maxKeyEdits {
-						return explainUnknownBudget(ctx, c, args[0], err)
-					}
-				}
+				return explainUnknownBudget(ctx, c, args[0], e.run(ctx, cmd, c, args, resetTimeout))
 			})
 	}
 	cmd.Flags().BoolVar(&e.dryRun, "dry-run", false, "show the change without making it")
+	e.names.addFlags(cmd)
 	return cmd
 }
 
-// apply reads, changes and writes the keys once, and returns a line of output for each.
+// run changes the accounts of the callers that args name. Only the descriptors of an Envoy domain
+// can be in several budgets.
+func (e *keyEdit) run(
+	ctx context.Context, cmd *cobra.Command, c *client.Client, args []string, resetTimeout func(),
+) error {
+	keys := slices.Compact(slices.Sorted(slices.Values(args[1:])))
+	if len(keys) == 0 {
+		keys = []string{""} // the secret
+	}
+	lookup, callers := newLookup(cmd, c, resetTimeout), map[string][]keylookup.Caller{}
+	for _, key := range keys {
+		caller, err := e.names.find(ctx, lookup, args[0], key)
+		if err != nil {
+			return err
+		}
+		callers[caller.Budget] = append(callers[caller.Budget], caller)
+	}
+	for _, name := range slices.Sorted(maps.Keys(callers)) {
+		lines, err := e.apply(ctx, c.Admin(), name, callers[name], resetTimeout)
+		for attempt := 1; errors.Is(err, admin.ErrConflict) && attempt < maxKeyEdits; attempt++ {
+			lines, err = e.apply(ctx, c.Admin(), name, callers[name], resetTimeout)
+		}
+		if errors.Is(err, admin.ErrNotAllowed) && keepLiterals(callers[name]) {
+			fmt.Fprintln(cmd.ErrOrStderr(), "warning: no permission for the callers' other possible "+
+				"accounts, so the keys are used as they are written")
+			lines, err = e.apply(ctx, c.Admin(), name, callers[name], resetTimeout)
+		}
+		if err == nil {
+			err = cli.PrintLines(cmd.OutOrStdout(), lines...)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// keepLiterals reduces callers to the keys that were given. It reports whether each has such a key,
+// and any had another.
+func keepLiterals(callers []keylookup.Caller) (reduced bool) {
+	for i, c := range callers {
+		if c.Literal == "" {
+			return false
+		}
+		reduced, callers[i].Keys = reduced || len(c.Keys) > 1, []string{c.Literal}
+	}
+	return reduced
+}
+
+// apply reads, changes and writes the callers' keys once. It returns a line of output for the first
+// key of each caller, and for every other key that changes.
 func (e *keyEdit) apply(
-	ctx context.Context, c *admin.Client, name string, keys []string, resetTimeout func(),
+	ctx context.Context, c *admin.Client, name string, callers []keylookup.Caller,
+	resetTimeout func(),
 ) (lines []string, err error) {
 	status, err := c.GetBudget(ctx, name, "")
 	if err != nil {
 		return nil, err
 	}
-	b := status.Budget
-	changed := make([]budget.KeySettings, len(keys))
-	for i, key := range keys {
-		before, err := c.GetKey(ctx, name, key)
-		if err != nil {
-			return nil, err
+	b, seen := status.Budget, map[string]bool{}
+	var changed []budget.KeySettings
+	for _, caller := range callers {
+		for i, key := range caller.Keys {
+			if seen[key] {
+				continue
+			}
+			seen[key] = true
+			before, err := c.GetKey(ctx, name, key)
+			if err != nil {
+				return nil, err
+			}
+			resetTimeout()
+			after := before.Canonical(b) // a copy
+			if err := e.change(b, &after); err != nil {
+				return nil, err
+			}
+			if i == 0 || !before.Equal(after.Canonical(b)) {
+				changed = append(changed, after)
+				lines = append(lines, keyChangeLine(b, before, after.Canonical(b)))
+			}
 		}
-		resetTimeout()
-		after := before.Canonical(b) // a copy
-		if err := e.change(b, &after); err != nil {
-			return nil, err
-		}
-		changed[i] = after
-		lines = append(lines, keyChangeLine(b, before, after.Canonical(b)))
 	}
 	options := admin.SetKeysOptions{Fields: e.fields, DryRun: e.dryRun}
 	if e.merges {

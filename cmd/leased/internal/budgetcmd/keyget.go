@@ -34,14 +34,24 @@ type keyLimitView struct {
 
 func newKeyGet(target *cli.Target) *cobra.Command {
 	var output cli.Format
+	var names nameFlags
 	cmd := &cobra.Command{
 		Use:   "get BUDGET KEY",
 		Short: "Show a key's settings and its effective limits",
 		Long: `Show a key's plan, overrides and block. For each limit, the output has the effective
 amount, the setting that it comes from, and the key's usage.`,
-		Args:              cobra.ExactArgs(2),
+		Args: func(cmd *cobra.Command, args []string) error {
+			if len(args) == 1 && names.secretFile != "" {
+				return nil
+			}
+			return cobra.ExactArgs(2)(cmd, args)
+		},
 		ValidArgsFunction: target.Complete(cli.BudgetNames),
 		RunE: func(cmd *cobra.Command, args []string) error {
+			args = append(args, "") // the key of a secret
+			if err := names.resolve(cmd, target, &args[0], &args[1], false); err != nil {
+				return err
+			}
 			return target.Call(cmd.Context(), func(ctx context.Context, c *client.Client) error {
 				status, err := c.Admin().GetBudget(ctx, args[0], args[1])
 				if err != nil {
@@ -59,6 +69,7 @@ amount, the setting that it comes from, and the key's usage.`,
 		},
 	}
 	output.AddFlag(cmd)
+	names.addFlags(cmd)
 	return cmd
 }
 

@@ -14,6 +14,7 @@ import (
 	"github.com/leased-io/leased/client/admin"
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
 	"github.com/leased-io/leased/cmd/leased/internal/display"
+	"github.com/leased-io/leased/cmd/leased/internal/keylookup"
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/internal/keycsv"
 )
@@ -101,6 +102,11 @@ func (im *keyImport) run(cmd *cobra.Command, target *cli.Target, name, path stri
 	var samples []string
 	err = target.CallBatch(cmd.Context(),
 		func(ctx context.Context, c *client.Client, resetTimeout func()) error {
+			warnings := append(keylookup.Lint(status.Budget, file.Keys),
+				newLookup(cmd, c, resetTimeout).LintAddresses(ctx, name, file.Keys)...)
+			if err := cli.PrintLines(cmd.ErrOrStderr(), warnings...); err != nil {
+				return err
+			}
 			view.Changed, err = c.Admin().SetKeys(ctx, name, file.Keys, admin.SetKeysOptions{
 				Fields: file.Fields, DryRun: im.dryRun, Progress: im.progress(cmd.ErrOrStderr(), resetTimeout),
 				Sample: func(before, after budget.KeySettings) {

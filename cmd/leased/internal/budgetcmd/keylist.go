@@ -24,6 +24,7 @@ type keyList struct {
 
 func newKeyList(target *cli.Target) *cobra.Command {
 	var k keyList
+	var names nameFlags
 	cmd := &cobra.Command{
 		Use:   "list BUDGET",
 		Short: "List a budget's keys and their use",
@@ -38,12 +39,16 @@ open reservations: their holders may have spent it already, or may return it.`,
 			if err := k.parse(cmd); err != nil {
 				return err
 			}
+			if err := names.resolveFilter(cmd, target, &args[0], &k.query.KeyFilter); err != nil {
+				return err
+			}
 			return target.CallBatch(cmd.Context(),
 				func(ctx context.Context, c *client.Client, resetTimeout func()) error {
 					return explainUnknownBudget(ctx, c, args[0], k.run(ctx, cmd, c.Admin(), args[0], resetTimeout))
 				})
 		},
 	}
+	names.addFlags(cmd)
 	addKeyFilterFlags(cmd, &k.query.KeyFilter)
 	flags := cmd.Flags()
 	flags.IntVar(&k.top, "top", 0, "list the `n` keys with the highest use, instead of in key order")

@@ -126,7 +126,10 @@ func newKeyBlock(target *cli.Target) *cobra.Command {
 		Short: "Deny all requests of keys",
 		Long: `Deny all requests of keys, on every limit of the budget. The block survives edits of the
 budget. Each key keeps its plan and overrides for when the block ends.`,
-		Example: "  leased key block tenants spammer --for 1h",
+		Example: "  leased key block tenants spammer --for 1h\n" +
+			"  leased key block api 203.0.113.9\n" +
+			"  leased key block api --secret-file leaked.token\n" +
+			"  leased key block envoy/edge remote_address=203.0.113.9",
 	})
 	cli.DurationFlag(cmd.Flags(), &duration, "for", "duration of the block; 0s: until unblocked")
 	return cmd

@@ -20,6 +20,7 @@ func newSetLimit(target *cli.Target) *cobra.Command {
 		set      admin.LimitSetting
 		revision revisionFlag
 		burst    int64
+		names    nameFlags
 	)
 	cmd := &cobra.Command{
 		Use:   "set-limit NAME METRIC[/PER][/KIND] AMOUNT",
@@ -55,6 +56,9 @@ PER and KIND are required only if the budget has several limits for the metric.`
 				set.Amount = amount
 			}
 			set.Burst = budget.Credits(burst)
+			if err := names.resolve(cmd, target, &args[0], &set.Key, false); err != nil {
+				return err
+			}
 			return target.Call(cmd.Context(), func(ctx context.Context, c *client.Client) error {
 				result, err := c.Admin().SetLimit(ctx, args[0], set, revision.conditions()...)
 				if err != nil {
@@ -75,6 +79,7 @@ PER and KIND are required only if the budget has several limits for the metric.`
 		"0s: until --clear")
 	cmd.Flags().BoolVar(&set.Clear, "clear", false, "remove the override")
 	revision.addFlag(cmd, false)
+	names.addFlags(cmd)
 	return cmd
 }
 

@@ -45,6 +45,7 @@ marks the rows of the affected periods in the table and in JSON.`
 func NewUsage(endpoints string) *cobra.Command {
 	target := &cli.Target{}
 	var u usageFlags
+	var names nameFlags
 	cmd := &cobra.Command{
 		Use:   "usage BUDGET",
 		Short: "Report usage by key and hour or day",
@@ -57,6 +58,9 @@ func NewUsage(endpoints string) *cobra.Command {
 			if err := u.parse(time.Now()); err != nil {
 				return err
 			}
+			if err := names.resolveFilter(cmd, target, &args[0], &u.query.KeyFilter); err != nil {
+				return err
+			}
 			return target.CallBatch(cmd.Context(),
 				func(ctx context.Context, c *client.Client, resetTimeout func()) error {
 					return explainUnknownBudget(ctx, c, args[0], u.run(ctx, cmd, c.Admin(), args[0], resetTimeout))
@@ -64,6 +68,7 @@ func NewUsage(endpoints string) *cobra.Command {
 		},
 	}
 	target.AddFlags(cmd, endpoints)
+	names.addFlags(cmd)
 	addKeyFilterFlags(cmd, &u.query.KeyFilter)
 	flags := cmd.Flags()
 	flags.StringVar(&u.by, "by", byDay, "the `period` of a row: hour, day, month or total")
