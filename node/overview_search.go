@@ -8,6 +8,7 @@ import (
 
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/fsm"
+	"github.com/leased-io/leased/internal/keyname"
 	"github.com/leased-io/leased/internal/overview"
 )
 
@@ -18,17 +19,21 @@ type search struct {
 	now  budget.Instant
 	text overview.Search
 	// budget and key are the two parts of the text, if it begins with a keyed budget and a space.
-	budget, key string
+	// domain takes the place of budget if the text begins with envoy/DOMAIN.
+	budget, domain, key string
 	// templates has the keyed budgets that the viewer may see, and keyed their sorted names.
 	templates map[string]budget.Template
 	keyed     []string
+	// callers has what the text names in each keyed budget. It is empty without a text.
+	callers map[string]keyname.Name
 	// inUse has the budgets in which findKeys has found an account.
 	inUse map[string]bool
 }
 
 func (n *Node) newSearch(v *viewer, text string, now budget.Instant) *search {
 	s := &search{viewer: v, node: n, now: now, text: overview.Search(text),
-		templates: map[string]budget.Template{}, inUse: map[string]bool{}}
+		templates: map[string]budget.Template{}, inUse: map[string]bool{},
+		callers: map[string]keyname.Name{}}
 	for chunk := range slices.Chunk(slices.Collect(maps.Keys(v.names)), seenAtOnce) {
 		n.fsm.View(func(st *fsm.State) {
 			for _, name := range chunk {
@@ -41,13 +46,20 @@ func (n *Node) newSearch(v *viewer, text string, now budget.Instant) *search {
 	s.keyed = slices.Sorted(maps.Keys(s.templates))
 	if name, key, _ := strings.Cut(text, " "); key != "" && slices.Contains(s.keyed, name) {
 		s.budget, s.key = name, key
+	} else if key != "" && keyname.IsDomain(name) {
+		s.domain, s.key = name, key
+	}
+	for _, name := range s.keyed {
+		if text != "" {
+			s.callers[name] = keyname.Parse(name, s.keyText(name))
+		}
 	}
 	return s
 }
 
 // keyText returns the text that keys of a budget are compared with.
 func (s *search) keyText(name string) string {
-	if name == s.budget {
+	if name == s.budget || s.domain != "" && strings.HasPrefix(name, s.domain+"/") {
 		return s.key
 	}
 	return string(s.text)
@@ -55,19 +67,13 @@ func (s *search) keyText(name string) string {
 
 // matches reports whether the search finds an account.
 func (s *search) matches(k fsm.AccountKey) bool {
-	return s.text.In(k.Budget) || overview.Search(s.keyText(k.Budget)).In(k.Key)
+	return s.text.In(k.Budget) || overview.Search(s.keyText(k.Budget)).In(k.Key) ||
+		s.callers[k.Budget].Owns(k.Key)
 }
 
 // mayRead reports whether the viewer may read the accounts of a key.
 func (s *search) mayRead(name, key string) bool {
-	if s.all || s.MayRead(name, budget.Labels{{Name: "key", Value: key}}) {
-		return true
-	}
-	if s.templates[name].String() == "{key}" {
-		return false
-	}
-	labels, ok := s.templates[name].Match(key)
-	return ok && s.MayRead(name, labels)
+	return s.all || s.MayReadKey(name, s.templates[name], key)
 }
 
 // rankedAccount is an account and the fraction of it that is used.
@@ -90,8 +96,9 @@ func (s *search) findKeys() (keys map[fsm.AccountKey]bool, inUse int) {
 	for _, name := range s.keyed {
 		wholeBudget, readsAll := s.text.In(name), s.MayRead(name, nil)
 		text := overview.Search(strings.ToLower(s.keyText(name)))
+		caller := s.callers[name]
 		match := func(key string) bool {
-			return (wholeBudget || text.In(key)) && (readsAll || s.mayRead(name, key))
+			return (wholeBudget || text.In(key) || caller.Owns(key)) && (readsAll || s.mayRead(name, key))
 		}
 		used := false
 		fsm.ScanUse(s.node.fsm.View, name, s.now, match, func(key string, n, bound budget.Credits) {
@@ -120,24 +127,39 @@ func (s *search) findKeys() (keys map[fsm.AccountKey]bool, inUse int) {
 	return keys, inUse
 }
 
-// namedKeys returns the keys that the text names exactly and the viewer may read, one for each
-// budget that could have such a key. Known keys have an account, settings or usage history.
+// namedKeys returns the keys of the caller that the text names, if the viewer may read them. Known
+// keys have an account, settings or usage history. Each other budget that could have the caller has
+// one unknown key.
 func (s *search) namedKeys(found map[fsm.AccountKey]bool) (known, unknown []fsm.AccountKey) {
-	for _, name := range s.keyed {
-		k := fsm.AccountKey{Budget: name, Key: s.keyText(name)}
-		if k.Key == "" || !s.mayRead(name, k.Key) {
-			continue
+	for k := range found {
+		if s.callers[k.Budget].Owns(k.Key) {
+			known = append(known, k)
 		}
-		s.node.fsm.View(func(st *fsm.State) {
-			switch {
-			case st.AccountsOf(name, k.Key) == nil:
-			case found[k] || isKnownKey(st, k, s.now):
-				known = append(known, k)
-			case s.budget == "" || s.budget == name:
-				unknown = append(unknown, k)
-			}
-		})
 	}
+	slices.SortFunc(known, func(a, b fsm.AccountKey) int { return cmp.Compare(a.Key, b.Key) })
+	for _, name := range s.keyed {
+		keys := s.callers[name].Keys
+		if len(keys) > 0 && !slices.Contains(keys, s.keyText(name)) {
+			keys = append(slices.Clone(keys), s.keyText(name)) // it may have settings all the same
+		}
+		for i, key := range keys {
+			k := fsm.AccountKey{Budget: name, Key: key}
+			if !s.mayRead(name, key) || slices.Contains(known, k) {
+				continue
+			}
+			s.node.fsm.View(func(st *fsm.State) {
+				switch {
+				case st.AccountsOf(name, key) == nil:
+				case found[k] || isKnownKey(st, k, s.now):
+					known = append(known, k)
+				case i == 0 && (s.budget == "" || s.budget == name):
+					unknown = append(unknown, k)
+				}
+			})
+		}
+	}
+	slices.SortStableFunc(known,
+		func(a, b fsm.AccountKey) int { return cmp.Compare(a.Budget, b.Budget) })
 	return known, unknown
 }
 
@@ -187,6 +209,10 @@ func (s *search) lists(sessions int) *overview.Document {
 		if report, ok := s.report(k); ok {
 			report.Known = len(known) > 0
 			report.Explain()
+			if c := s.callers[k.Budget]; c.Warning != "" && (!report.Known || !c.Owns(k.Key)) &&
+				(k.Key == s.keyText(k.Budget) || c.Owns(k.Key)) {
+				report.Explanation += " Warning: " + c.Warning + "."
+			}
 			d.Keys = append(d.Keys, report)
 		}
 	}

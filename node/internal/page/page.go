@@ -4,13 +4,16 @@
 package page
 
 import (
+	"bytes"
 	"embed"
 	"errors"
 	"fmt"
 	"html/template"
+	"io"
 	"net/http"
 	"strings"
 
+	"github.com/leased-io/leased/internal/keyname"
 	"github.com/leased-io/leased/internal/look"
 	"github.com/leased-io/leased/internal/overview"
 )
@@ -49,7 +52,7 @@ type Site struct {
 	TLS bool
 }
 
-// Add serves the page at /, its data at /overview.json, and /sign-in.
+// Add serves the page at /, its data at /overview.json, /sign-in and /conceal.
 func (s Site) Add(mux *http.ServeMux) {
 	mux.HandleFunc("GET /{$}", func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Content-Security-Policy", policy)
@@ -57,6 +60,19 @@ func (s Site) Add(mux *http.ServeMux) {
 	})
 	mux.HandleFunc("GET /overview.json", s.serveData)
 	mux.HandleFunc("GET /sign-in", s.signIn)
+	mux.HandleFunc("POST /conceal", conceal)
+}
+
+// conceal responds with a search text for the secret in the body, so that no URL has the secret. A
+// browser can compute the hashes itself only over HTTPS.
+func conceal(w http.ResponseWriter, r *http.Request) {
+	secret, err := io.ReadAll(http.MaxBytesReader(w, r.Body, keyname.MaxSecret))
+	if err != nil || len(bytes.TrimSpace(secret)) == 0 {
+		http.Error(w, fmt.Sprintf("body: must be a secret of 1..%d bytes", keyname.MaxSecret),
+			http.StatusBadRequest)
+		return
+	}
+	send(w, "text/plain; charset=utf-8", []byte(keyname.Conceal(string(secret))))
 }
 
 func (s Site) serveData(w http.ResponseWriter, r *http.Request) {

@@ -43,12 +43,36 @@ async function refusal(answer) {
   }
 }
 
+// CREDENTIAL finds an Authorization header or its value, which may follow the name of a budget.
+const CREDENTIAL = /^(\S+\s+)??((?:authorization:\s*\S|bearer\s+\S|basic\s+\S{8}).*)$/i;
+
+// searchText returns the text to search for. The node replaces a secret by its hashes first, because
+// the text becomes part of URLs.
+async function searchText() {
+  const text = $("find").value.trim();
+  const [, budget = "", secret] =
+    $("find").type === "password" ? [text, "", text] : CREDENTIAL.exec(text) || [];
+  if (!secret) return text.slice(0, 256);
+  const answer = await fetch(location.origin + HERE + "conceal",
+    { method: "POST", body: secret, signal: AbortSignal.timeout(5000), redirect: "manual" });
+  if (!answer.ok || !answer.headers.get("Content-Type").startsWith("text/plain")) return searched();
+  return budget + await answer.text();
+}
+
+// hideInput turns the search field into one for a secret, or back. It clears a secret.
+function hideInput(hide) {
+  if ($("find").type === "password") $("find").value = "";
+  $("find").type = hide ? "password" : "search";
+  $("secret").setAttribute("aria-pressed", String(hide));
+}
+
 async function ask() {
   clearTimeout(timer);
   const mine = ++asked;
-  const text = $("find").value.trim();
-  if (text !== searched()) history.replaceState(null, "", address(text));
   try {
+    const text = await searchText();
+    if (mine !== asked) return;
+    if (text !== searched()) history.replaceState(null, "", address(text));
     const answer = await fetch(location.origin + HERE + "overview.json?find=" +
       encodeURIComponent(text), { signal: AbortSignal.timeout(5000), redirect: "manual" });
     const refused = await refusal(answer);
@@ -78,12 +102,14 @@ async function ask() {
 // search finds what has a text in its name. "Back" leads to what was shown before.
 function search(text) {
   if (text !== searched()) history.pushState(null, "", address(text));
+  hideInput(false);
   $("find").value = text;
   ask();
 }
 
 // follow shows what the page's address says.
 function follow() {
+  hideInput(false);
   $("find").value = searched();
   ask();
 }
@@ -93,6 +119,11 @@ $("find").addEventListener("input", () => {
   timer = setTimeout(ask, 150);
 });
 addEventListener("popstate", follow);
+$("secret").onclick = () => {
+  hideInput($("find").type !== "password");
+  $("find").focus();
+  ask();
+};
 $("pause").onclick = () => {
   paused = !paused;
   $("pause").setAttribute("aria-pressed", String(paused));
