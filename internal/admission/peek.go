@@ -19,7 +19,7 @@ const callTimeout = 2 * time.Second
 
 // Peek reports whether the account has credits for a request, and charges nothing. A request
 // without Cost and Count asks for one credit of every limit if the budget has several metrics. The
-// caller needs the permission to lease.
+// caller needs the permission to read the account, which the permission to lease includes.
 //
 // Peek reads the account and its ancestors from the leader, so it is correct for a key that this
 // process has never seen. Credits that other processes have leased count as used, and sharing and
@@ -31,10 +31,13 @@ func (s *Service) Peek(ctx context.Context, r Request) Decision {
 }
 
 func (s *Service) peek(ctx context.Context, r Request) Decision {
-	u, err := s.readUsage(ctx, r)
+	u, err := s.readAsReader(ctx, r)
 	switch {
 	case errors.Is(err, errOutage):
-		return s.peekInOutage(ctx, r)
+		if d := s.peekInOutage(ctx, r); d.Outcome != Forbidden {
+			return d
+		}
+		return rejection(err) // a caller that may only read does not open a limiter
 	case err != nil:
 		return rejection(err)
 	}
@@ -54,7 +57,7 @@ type AccountStatus struct {
 // outcome is Allowed, which it is even if the account has no credits left.
 func (s *Service) Status(ctx context.Context, r Request) (status AccountStatus, d Decision) {
 	d = s.run(ctx, OpStatus, r, func(ctx context.Context, r Request) Decision {
-		u, err := s.readUsage(ctx, r)
+		u, err := s.readAsReader(ctx, r)
 		if err != nil {
 			return rejection(err)
 		}
@@ -81,14 +84,22 @@ func (s *Service) checkAccount(ctx context.Context, r Request) (string, budget.L
 	return name, labels, err
 }
 
-// readUsage checks a request, and reads its account.
+// readUsage checks a request of a caller that may lease, and reads its account.
 func (s *Service) readUsage(ctx context.Context, r Request) (usage, error) {
 	_, labels, err := s.checkAccount(ctx, r)
 	if err != nil {
 		return usage{}, err
 	}
+	u, _, err := s.readAccount(ctx, r, labels)
+	return u, err
+}
+
+// readAccount returns the usage of a valid request's account, and its budget.
+func (s *Service) readAccount(
+	ctx context.Context, r Request, labels budget.Labels,
+) (usage, budget.Budget, error) {
 	var levels []admin.BudgetStatus
-	err = callCluster(ctx, s.client, callTimeout, func(ctx context.Context) (err error) {
+	err := callCluster(ctx, s.client, callTimeout, func(ctx context.Context) (err error) {
 		if levels, err = readHierarchy(ctx, s.client.Admin(), r.Budget, r.Labels); err == nil {
 			err = checkLabels(levels, labels)
 		}
@@ -98,7 +109,7 @@ func (s *Service) readUsage(ctx context.Context, r Request) (usage, error) {
 		return err
 	})
 	if err != nil {
-		return usage{}, err
+		return usage{}, budget.Budget{}, err
 	}
 	r.amount.lower(levels[0].Limits)
 	var local client.Status
@@ -106,7 +117,7 @@ func (s *Service) readUsage(ctx context.Context, r Request) (usage, error) {
 		local = entry.limiterFor(r).Status()
 		entry.release()
 	}
-	return newUsage(levels, local), nil
+	return newUsage(levels, local), levels[0].Budget, nil
 }
 
 // readHierarchy reads the accounts that labels select in a budget and in each of its ancestors.

@@ -1,0 +1,158 @@
+package budgetcmd
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/leased-io/leased/client"
+	"github.com/leased-io/leased/client/admin"
+	"github.com/leased-io/leased/cmd/leased/internal/cli"
+	"github.com/leased-io/leased/cmd/leased/internal/clitest"
+	"github.com/leased-io/leased/core/access"
+	"github.com/leased-io/leased/internal/accountkey"
+	"github.com/leased-io/leased/internal/testcluster"
+)
+
+const addressRule = "envoy/edge/remote_address/minute:f51a579a164c"
+
+// inCallerCluster runs a test against some keyed budgets, in which keys of "api" have usage.
+func inCallerCluster(t *testing.T, used []string, test func(*testing.T, *testcluster.Cluster)) {
+	clitest.InCluster(t, func(t *testing.T, c *testcluster.Cluster) {
+		const limits = "limits: [{metric: calls, amount: 10, per: 1d}]"
+		mustRun(t, fmt.Sprintf(`budgets:
+- {name: api, keyed: true, %[1]s}
+- {name: "%[2]s", keyed: true, %[1]s}
+- {name: org, key: "{org}", %[1]s}
+- {name: team, key: "{org}/{team}", parent: org, %[1]s}
+`, limits, addressRule), ".*", "budget", "apply", "-f", "-")
+		for _, key := range used {
+			expect(t, cli.ExitOK, "", "reserve api calls=3 --key "+key, "")
+		}
+		test(t, c)
+	})
+}
+
+// wantBlocked checks the keys that are blocked in a budget, and that no other has settings.
+func wantBlocked(t *testing.T, c *testcluster.Cluster, name string, want ...string) {
+	t.Helper()
+	var got []string
+	for k, err := range c.Admin().Keys(t.Context(), name) {
+		if err != nil || !k.Blocked {
+			t.Fatalf("got %+v, %v", k, err)
+		}
+		got = append(got, k.Key)
+	}
+	if fmt.Sprint(got) != fmt.Sprint(want) {
+		t.Errorf("blocked in %s: got %v, want %v", name, got, want)
+	}
+}
+
+func TestAddressesAsKeys(t *testing.T) {
+	used := []string{"%2:192.0.2.1", "%2:2001:db8:7::/48", "%2:ann"}
+	inCallerCluster(t, used, func(t *testing.T, c *testcluster.Cluster) {
+		wantLine(t, "key block api 203.0.113.9", `(key "[^"]*": no settings -> blocked\n){3}`)
+		wantBlocked(t, c, "api", "%2:203.0.113.9", "%3:203.0.113.9", "203.0.113.9")
+		wantLine(t, "key unblock api 203.0.113.9", `.*`)
+		expect(t, cli.ExitOK, "", "key block api 2001:DB8::1 --dry-run",
+			`warning: .*"2001:db8::/64": no.*"%2:2001:db8::/48": no`)
+		expect(t, cli.ExitOK, "", "key block api ann", `warning: .*did you mean "%2:ann"`)
+		wantLine(t, "key block api 192.0.2.1 --exact", `key "192.0.2.1": no settings -> blocked\n`)
+		wantBlocked(t, c, "api", "192.0.2.1", "ann")
+		for _, line := range []string{"key get api", "budget get api --key", "usage api --key",
+			"key list api --key", "budget set-limit api calls 5 --key", "key credit api 192.0.2.1",
+			"key reset api"} {
+			last := " 192.0.2.1"
+			if strings.HasSuffix(line, last) {
+				last = " 1"
+			}
+			expect(t, cli.ExitOK, "", line+last, `account is "%2:192.0.2.1"`)
+		}
+		expect(t, cli.ExitOK, "key,blocked\n192.0.2.7,yes\n", "key import api -",
+			`did you mean "%2:192.0.2.7"`)
+	})
+}
+
+func TestSecretsAreNeverSent(t *testing.T) {
+	const secret = "sk-0123456789"
+	account := "%2:" + accountkey.Secret(secret)
+	inCallerCluster(t, []string{account}, func(t *testing.T, c *testcluster.Cluster) {
+		// Without a scheme, only the usage of its hash shows that a key is a secret.
+		expect(t, cli.ExitOK, "", "key block api "+secret, "--secret-file.*"+account)
+		if k, err := c.Admin().GetKey(t.Context(), "api", secret); err != nil || !k.Empty() {
+			t.Errorf("the secret is a key: %+v, %v", k, err)
+		}
+		interceptCalls(t, c, func(req, _ any, invoke func() error) error {
+			if strings.Contains(fmt.Sprint(req), secret) {
+				t.Errorf("a request has the secret: %v", req)
+			}
+			return invoke()
+		})
+		expect(t, cli.ExitOK, secret+"\r\n", "key get api --secret-file -", account+`": blocked`)
+		expect(t, cli.ExitOK, secret, "key unblock api --secret-file -", "blocked -> no settings")
+		wantBlocked(t, c, "api")
+		r := leased(t, "", "key", "block", "api", "bearer "+secret)
+		if !strings.Contains(r.Out, accountkey.Bearer(secret)) || strings.Contains(r.Out+r.Err, secret) {
+			t.Errorf("got %+v, want only hashes", r)
+		}
+		expect(t, cli.ExitUsage, "", "key block api --secret-file -", "one line")
+		expect(t, cli.ExitUsage, secret, "key block api ann --secret-file -", "excludes")
+		expect(t, cli.ExitUsage, secret, "key block team --secret-file -", "single label")
+	})
+}
+
+func TestDescriptorsAsKeys(t *testing.T) {
+	inCallerCluster(t, nil, func(t *testing.T, c *testcluster.Cluster) {
+		expect(t, cli.ExitOK, "", "key block envoy/edge remote_address=192.0.2.1", addressRule)
+		expect(t, cli.ExitOK, "", "key block "+addressRule+" 192.0.2.2", "warning")
+		wantBlocked(t, c, addressRule, "remote_address=192.0.2.1", "remote_address=192.0.2.2")
+		expect(t, cli.ExitOK, "", "key get "+addressRule+" ip=192.0.2.2", "does not fit the rule")
+		expect(t, cli.ExitUsage, "", "key block envoy/edge user=ann", "no rule of envoy/edge")
+		expect(t, cli.ExitNotFound, "", "key block envoy/other user=ann", "no budget")
+	})
+}
+
+func TestKeysOfFilesAreLinted(t *testing.T) {
+	clitest.Offline(t)
+	r := expect(t, cli.ExitOK, `budgets:
+- name: api
+  keyed: true
+  limits: [{metric: calls, amount: 10, per: 1d}]
+  keys: {ann: {blocked: true}, "2001:DB8::1": {blocked: true}, Bearer t0ken: {blocked: true}}
+`, "budget validate -f -", `"2001:db8::/64".*credential in clear text`)
+	if strings.Count(r.Err, "warning") != 2 || strings.Contains(r.Err, "t0ken") {
+		t.Errorf("got %s, want two warnings without the token", r.Err)
+	}
+}
+
+func TestTenantReadsItsAccountsOnly(t *testing.T) {
+	inCallerCluster(t, nil, func(t *testing.T, c *testcluster.Cluster) {
+		wantLine(t, "key set org globex --limit calls=7", ".*")
+		operator, tenant := admin.NewToken(), admin.NewToken()
+		_, err := c.Admin(client.WithToken(operator), client.TokenInPlainText()).PutAccess(t.Context(),
+			admin.Access{Clients: []access.Client{
+				{Name: "operator", Tokens: []access.TokenHash{access.HashToken(operator)}, Operate: true},
+				{Name: "tenant", Tokens: []access.TokenHash{access.HashToken(tenant)},
+					Lease:  []access.Scope{{Budget: "team", Labels: map[string]string{"org": "acme"}}},
+					Change: []access.Scope{{Budget: "api", Labels: map[string]string{"key": "10.*"}}}},
+			}}, false)
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Setenv(cli.TokenEnv, tenant)
+		r := expect(t, cli.ExitOK, "", "budget get team --label org=acme --label team=red", `\norg `)
+		if r.Err != "" || strings.Contains(r.Out, "globex") {
+			t.Errorf("got %+v, want no warning and no other tenant", r)
+		}
+		for _, line := range []string{"key get team acme/red", "key get org acme",
+			"usage team --key acme/red"} {
+			expect(t, cli.ExitOK, "", line, "")
+		}
+		for _, line := range []string{"budget get team --label org=globex --label team=red",
+			"budget get org --label org=globex", "key get org globex", "key get team globex/red",
+			"usage org", "key list org", "usage team --key globex/red"} {
+			expect(t, cli.ExitNotAllowed, "", line, "may not")
+		}
+		expect(t, cli.ExitOK, "", "key block api 10.0.0.1", `no permission.*"10.0.0.1": no settings`)
+	})
+}

@@ -1,0 +1,38 @@
+package admission
+
+import "context"
+
+// readAsReader is readUsage for a caller that needs only the permission to read the account.
+// Whether a scope covers the account depends on the key template, so the last check follows the
+// read.
+func (s *Service) readAsReader(ctx context.Context, r Request) (usage, error) {
+	if err := r.validate(); err != nil {
+		return usage{}, err
+	}
+	grants, err := s.authorizer.authenticate(ctx, r.Caller)
+	if err != nil {
+		return usage{}, err
+	}
+	const action = "read this account of budget %.128q"
+	if !grants.MaySee(r.Budget) {
+		return usage{}, forbidden(grants, action, r.Budget)
+	}
+	if s.client == nil {
+		return usage{}, errNoClient
+	}
+	labels, err := validateAccount(r.Budget, r.Labels)
+	if err != nil {
+		return usage{}, err
+	}
+	u, b, err := s.readAccount(ctx, r, labels)
+	allowed := grants.MayRead(r.Budget, labels)
+	if b.Keyed && !grants.MayLease(r.Budget, labels) {
+		// Only the key counts: the caller could add a sharing label to the key of another tenant.
+		key, _ := b.KeyTemplate().Key(labels) // the cluster has built it too
+		allowed = grants.MayReadKey(r.Budget, b.KeyTemplate(), key)
+	}
+	if !allowed {
+		return usage{}, forbidden(grants, action, r.Budget)
+	}
+	return u, err
+}

@@ -1,0 +1,55 @@
+package admission_test
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/leased-io/leased/client"
+	"github.com/leased-io/leased/client/admin"
+	"github.com/leased-io/leased/core/access"
+	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/internal/admission"
+)
+
+// TestReadersSeeOnlyTheirAccounts: neither the agent nor its callers have a permission on the
+// parent budget.
+func TestReadersSeeOnlyTheirAccounts(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		limits := []budget.Limit{{Metric: "calls", Amount: 10, Per: time.Minute}}
+		cluster := newCluster(t, budget.Budget{Name: "org", Template: "{org}", Limits: limits},
+			budget.Budget{Name: "team", Template: "{org}/{team}", Parent: "org", Limits: limits})
+		scope := func(label, value string) []access.Scope {
+			return []access.Scope{{Budget: "team", Labels: map[string]string{label: value}}}
+		}
+		clients := []access.Client{{Name: "ops", Operate: true},
+			{Name: "agent", Lease: []access.Scope{{Budget: "team"}}},
+			{Name: "by-label", Read: scope("org", "acme")},
+			{Name: "by-key", Read: scope("key", "acme/red")}}
+		for i, c := range clients {
+			clients[i].Tokens = []access.TokenHash{access.HashToken(c.Name)}
+		}
+		ops := cluster.Client(client.WithToken("ops"), client.TokenInPlainText())
+		_, err := ops.Admin().PutAccess(t.Context(), admin.Access{Clients: clients}, false)
+		if err != nil {
+			t.Fatal(err)
+		}
+		s := newService(t, admission.DefaultConfig(
+			cluster.Client(client.WithToken("agent"), client.TokenInPlainText())))
+		for _, name := range []string{"by-label", "by-key"} {
+			r := admission.Request{Caller: admission.TokenCaller(name), Budget: "team",
+				Labels: map[string]string{"org": "acme", "team": "red"}}
+			want(t, s.Peek(t.Context(), r), admission.Allowed)
+			want(t, s.Check(t.Context(), r), admission.Forbidden)
+			if status, d := s.Status(t.Context(), r); len(status.Limits) != 2 {
+				t.Errorf("%s: got %+v and %+v, want the limits of both budgets", name, status, d)
+			}
+			r.Labels = map[string]string{"org": "globex", "team": "red"}
+			want(t, s.Peek(t.Context(), r), admission.Forbidden)
+			if status, d := s.Status(t.Context(), r); d.Outcome != admission.Forbidden ||
+				status.Limits != nil {
+				t.Errorf("%s: got %+v and %+v for another tenant", name, status, d)
+			}
+		}
+	})
+}
