@@ -91,7 +91,7 @@ func IsDomain(name string) bool {
 // wildcards. Every descriptor fits the budget of overrides, and a hashed one may fit any.
 func FitsRule(budget, descriptor string) bool {
 	return strings.Count(budget, "/") < 3 || strings.Contains(budget, "/override") ||
-		isHash(descriptor) || slices.ContainsFunc(RuleSuffixes(budget, descriptor),
+		IsHash(descriptor) || slices.ContainsFunc(RuleSuffixes(budget, descriptor),
 		func(suffix string) bool { return strings.HasSuffix(budget, suffix) })
 }
 

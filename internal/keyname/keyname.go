@@ -48,7 +48,7 @@ type Name struct {
 
 // Parse interprets a name in a budget.
 func Parse(budget, text string) Name {
-	if strings.HasPrefix(budget, accountkey.EnvoyPrefix) && !isHash(text) {
+	if strings.HasPrefix(budget, accountkey.EnvoyPrefix) && !IsHash(text) {
 		return parseDescriptor(budget, text)
 	}
 	if IsCredential(text) {

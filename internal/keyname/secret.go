@@ -15,7 +15,8 @@ const MaxSecret = 16 << 10
 // hashPattern matches the results of accountkey.Hash and accountkey.APIKey.
 var hashPattern = regexp.MustCompile(`^(%[0-9a-f]{32}|key-[0-9a-f]{24})$`)
 
-func isHash(key string) bool { return hashPattern.MatchString(key) }
+// IsHash reports whether a key is the hash of a secret.
+func IsHash(key string) bool { return hashPattern.MatchString(key) }
 
 // withoutHeaderName returns the value of a pasted Authorization header, or else the text.
 func withoutHeaderName(text string) string {
@@ -64,7 +65,7 @@ func Conceal(secret string) string { return strings.Join(hashes(secret), " ") }
 
 func parseConcealed(text string) (Name, bool) {
 	words := strings.Fields(text)
-	if len(words) < 2 || slices.ContainsFunc(words, func(w string) bool { return !isHash(w) }) {
+	if len(words) < 2 || slices.ContainsFunc(words, func(w string) bool { return !IsHash(w) }) {
 		return Name{}, false
 	}
 	return ofHashes(words), true

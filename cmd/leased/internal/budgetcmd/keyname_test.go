@@ -27,7 +27,7 @@ func inCallerCluster(t *testing.T, used []string, test func(*testing.T, *testclu
 - {name: team, key: "{org}/{team}", parent: org, %[1]s}
 `, limits, addressRule), ".*", "budget", "apply", "-f", "-")
 		for _, key := range used {
-			expect(t, cli.ExitOK, "", "reserve api calls=3 --key "+key, "")
+			expect(t, cli.ExitOK, "", "reserve api --cost calls=3 --key "+key, "")
 		}
 		test(t, c)
 	})
@@ -98,6 +98,15 @@ func TestSecretsAreNeverSent(t *testing.T) {
 		expect(t, cli.ExitUsage, "", "key block api --secret-file -", "one line")
 		expect(t, cli.ExitUsage, secret, "key block api ann --secret-file -", "excludes")
 		expect(t, cli.ExitUsage, secret, "key block team --secret-file -", "single label")
+	})
+}
+
+func TestNewKeyOfABudgetOfHashesIsASecret(t *testing.T) {
+	inCallerCluster(t, []string{accountkey.Bearer("a")}, func(t *testing.T, _ *testcluster.Cluster) {
+		const line = "key block api sk-0123456789 --dry-run"
+		expect(t, cli.ExitOK, "", line, `history\nkey "`+accountkey.Bearer("sk-0123456789"))
+		expect(t, cli.ExitOK, "", "reserve api --cost calls=1 --key ann", "")
+		wantLine(t, line, `key "sk-0123456789": no settings -> blocked\ndry run.*`)
 	})
 }
 

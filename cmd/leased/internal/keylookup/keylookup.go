@@ -3,7 +3,8 @@
 //
 // A Lookup lives for one command, and only reads. Its invariants:
 //
-//   - An ordinary key stands for itself, unless it has no usage and the budget knows its hash.
+//   - An ordinary key stands for itself, unless it has no usage and the budget knows its hash or
+//     has only hashes.
 //   - A secret becomes a key only if it was given as a key, and the budget has that key already.
 //   - Evidence is optional: a read that fails counts as an unknown key, and ends further reads.
 //
@@ -23,6 +24,9 @@ import (
 )
 
 const secretAdvice = "pass secrets with --secret-file, which keeps them out of the shell's history"
+
+// minSecret is the length from which a new key may be a secret. Shorter ones save a scan.
+const minSecret = 12
 
 // Lookup resolves the names of one command.
 type Lookup struct {
@@ -129,8 +133,9 @@ func (l *Lookup) findPlain(
 		return c
 	}
 	hashed := keyname.ParseSecret(text).Keys
-	if len(l.used(ctx, b, hashed)) > 0 || l.hasSettings(ctx, b.Name, hashed[0]) {
-		l.warn("the budget knows the key only by its hash, so its hashes are used: " + secretAdvice)
+	if len(l.used(ctx, b, hashed)) > 0 || l.hasSettings(ctx, b.Name, hashed[0]) ||
+		l.mustBeSecret(ctx, b.Name, text) {
+		l.warn("the budget counts this caller by a hash, so its hashes are used: " + secretAdvice)
 		if !l.hasSettings(ctx, b.Name, text) {
 			c.Keys, c.Literal = nil, ""
 		}
@@ -141,6 +146,18 @@ func (l *Lookup) findPlain(
 		l.warn(n.Warning)
 	}
 	return c
+}
+
+// mustBeSecret reports whether a name can only be a secret, because the budget's first alternative
+// hashes its keys.
+func (l *Lookup) mustBeSecret(ctx context.Context, name, text string) bool {
+	if len(text) < minSecret || text[0] == '%' || keyname.IsHash(text) {
+		return false
+	}
+	keys := l.list(ctx, name, "")
+	isPlain := func(key string) bool { return !strings.HasPrefix(key, "%") && !keyname.IsHash(key) }
+	return !slices.ContainsFunc(keys, isPlain) && slices.ContainsFunc(keys,
+		func(key string) bool { return keyname.IsHash(key) && l.isUsed(ctx, name, key) })
 }
 
 func templateWarning(b budget.Budget, key string) string {
