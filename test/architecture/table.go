@@ -120,12 +120,13 @@ var Layers = []Layer{
 			Purpose: "rejects the HTTP requests of web pages: cross-origin ones and DNS rebinding"},
 		{Package: "node",
 			Purpose: "one cluster member: Raft, gossip, cluster clock and group commit",
-			Imports: "internal/browserguard " +
+			Imports: "internal/keyname " +
+				"internal/browserguard " +
 				"budget/zones core/access core/budget fsm internal/certs internal/direct " +
 				"internal/overview lease node/internal/gossipio node/internal/metrics " +
 				"node/internal/page node/internal/raftio trace transport",
 			Tests: "internal/certs/certstest internal/cputime internal/testcluster transport/leasedv1 " +
-				"transport/wire"},
+				"internal/accountkey transport/wire"},
 		{Package: "node/internal/raftio",
 			Purpose: "the transport, log store and snapshot store for hashicorp/raft, and workarounds for " +
 				"that library",
@@ -139,8 +140,9 @@ var Layers = []Layer{
 			Imports: "core/budget fsm internal/direct internal/overview transport"},
 		{Package: "node/internal/page",
 			Purpose: "the [web UI](status.md)",
-			Imports: "internal/look internal/overview",
-			Tests:   "core/budget"},
+			Imports: "internal/keyname " +
+				"internal/look internal/overview",
+			Tests: "core/budget"},
 		{Package: "internal/overview",
 			Purpose: "a node's view of its cluster, as one JSON document",
 			Imports: "core/budget"},
@@ -239,6 +241,9 @@ var Layers = []Layer{
 		{Package: "internal/accountkey",
 			Purpose: "derives an account's key from a header, token, cookie, host or address",
 			Imports: "core/budget"},
+		{Package: "internal/keyname",
+			Purpose: "lists the keys of a caller whom a person names by address, secret or descriptor",
+			Imports: "internal/accountkey"},
 		{Package: "internal/exemption",
 			Purpose: "matches the networks, paths and methods to which no limit applies",
 			Imports: "internal/accountkey"},
@@ -282,7 +287,8 @@ var Layers = []Layer{
 			Purpose: "[Envoy's rate limit service](envoy.md): configuration files, " +
 				"descriptor matching and " +
 				"responses",
-			Imports: "internal/frontend/envoy/latecost internal/frontend/ignored internal/overload " +
+			Imports: "internal/accountkey " +
+				"internal/frontend/envoy/latecost internal/frontend/ignored internal/overload " +
 				"budget budget/spelling budget/yamlfile core/budget internal/admission " +
 				"internal/frontend/grpcapi",
 			Tests: "client/clienttest internal/admission/admissiontest"},
@@ -415,11 +421,12 @@ var Layers = []Layer{
 				"transport/leasedv1"},
 		{Package: "cmd/leased/internal/budgetcmd",
 			Purpose: "the commands `budget`, `key`, `usage`, `reserve` and `settle`",
-			Imports: "budget budget/spelling client client/admin client/llm/dialect " +
+			Imports: "cmd/leased/internal/keylookup internal/keyname " +
+				"budget budget/spelling client client/admin client/llm/dialect " +
 				"cmd/leased/internal/cli cmd/leased/internal/display core/budget fsm " +
 				"internal/hierarchy internal/keycsv internal/plan transport/wire",
 			Tests: "cmd/leased/internal/clitest core/access internal/overview internal/testcluster " +
-				"transport/leasedv1"},
+				"internal/accountkey transport/leasedv1"},
 		{Package: "cmd/leased/internal/accesscmd",
 			Purpose: "the commands `access`, `audit`, `cert` and `gateway key`",
 			Imports: "budget budget/spelling client client/admin cmd/leased/accessfile " +
@@ -441,6 +448,9 @@ var Layers = []Layer{
 				"cmd/leased/internal/display spec/twin spec/twin/timeline trace",
 			Tests: "cmd/leased/internal/budgetcmd cmd/leased/internal/clitest " +
 				"cmd/leased/internal/clustercmd fsm internal/testcluster node"},
+		{Package: "cmd/leased/internal/keylookup",
+			Purpose: "finds the accounts of a [named caller](plans.md#name-a-caller) in the cluster",
+			Imports: "client/admin core/budget internal/keyname"},
 		{Package: "cmd/leased/internal/display",
 			Purpose: "escapes text for terminals, and prints tables"},
 		{Package: "cmd/leased/internal/nodestatus",

@@ -28,10 +28,9 @@ type nameFlags struct {
 
 func (f *nameFlags) addFlags(cmd *cobra.Command) {
 	cmd.Long += keyNamesHelp
-	cmd.Flags().BoolVar(&f.exact, "exact", false,
-		"use keys as they are written, and not as addresses, credentials or descriptors")
+	cmd.Flags().BoolVar(&f.exact, "exact", false, "use keys exactly as they are written")
 	cmd.Flags().StringVar(&f.secretFile, "secret-file", "",
-		"name the caller by the token, API key or cookie value in `file`, or - for stdin")
+		"`file` with the caller's secret, or - for stdin")
 }
 
 // read validates the flags and reads the secret. It may wait for a person, so it must precede the
