@@ -2,8 +2,11 @@ package agent
 
 import (
 	"net"
+	"runtime"
 	"sync"
 	"sync/atomic"
+
+	"github.com/leased-io/leased/internal/overload"
 )
 
 // connSet is the open connections of a listener, whose MaxConnections bounds it.
@@ -11,6 +14,7 @@ type connSet struct {
 	open   sync.Map // of *trackedConn
 	count  atomic.Int64
 	opened func(count int64) // called for each new connection
+	gate   *overload.Gate
 }
 
 // track returns a listener that adds its connections to the set.
@@ -56,6 +60,15 @@ func (l trackedListener) Accept() (net.Conn, error) {
 type trackedConn struct {
 	net.Conn
 	set *connSet
+}
+
+// Read implements net.Conn. Under overload it first lets the calls run that it has read before,
+// because gRPC starts a goroutine for each call as fast as it can read.
+func (c *trackedConn) Read(p []byte) (int, error) {
+	if c.set.gate.IsFull() {
+		runtime.Gosched()
+	}
+	return c.Conn.Read(p)
 }
 
 // Close implements net.Conn.

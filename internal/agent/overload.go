@@ -13,7 +13,7 @@ import (
 
 // With the default bounds, an agent stays within the memory limit of deploy/sidecar.yaml.
 const (
-	defaultMaxWaiting = 3072
+	defaultMaxWaiting = 2560
 	defaultMaxPending = 512
 )
 
@@ -23,6 +23,10 @@ func (c *Config) SufficientConnections() int {
 	blocked := max(c.Admission.MaxWaiting+c.MaxPending, defaultMaxWaiting+defaultMaxPending)
 	return blocked + blocked/5
 }
+
+// maxNonBlockingCalls bounds the gRPC calls beyond the gate's limit that are being decided. The
+// others wait for their turn before their stacks have grown to 32 KB. No call blocks in its turn.
+const maxNonBlockingCalls = 64
 
 // neverShed has the HTTP paths and gRPC methods that may always block. Probes must tell the truth,
 // and the others end or extend work that was admitted.
@@ -45,6 +49,7 @@ func (h *handler) serveGated(w http.ResponseWriter, r *http.Request) {
 type gatedRegistrar struct {
 	server *grpc.Server
 	gate   *overload.Gate
+	turns  chan struct{} // size maxNonBlockingCalls; a sender blocks
 }
 
 // RegisterService implements grpc.ServiceRegistrar.
@@ -60,11 +65,36 @@ func (g gatedRegistrar) RegisterService(service *grpc.ServiceDesc, implementatio
 			server any, ctx context.Context, decode func(any) error, next grpc.UnaryServerInterceptor,
 		) (any, error) {
 			defer g.gate.Leave()
-			if !g.gate.Enter() {
-				ctx = overload.NonBlocking(ctx)
+			if g.gate.Enter() {
+				return m.Handler(server, ctx, decode, next)
 			}
-			return m.Handler(server, ctx, decode, next)
+			turn := &turn{turns: g.turns, decode: decode}
+			defer turn.end()
+			return m.Handler(server, overload.NonBlocking(ctx), turn.decodeAndWait, next)
 		}
 	}
 	g.server.RegisterService(&gated, implementation)
+}
+
+// turn is the place of one call among the maxNonBlockingCalls.
+type turn struct {
+	turns  chan struct{}
+	decode func(any) error
+	taken  bool
+}
+
+// decodeAndWait takes the turn only once the request has arrived, so a slow client delays no other.
+func (t *turn) decodeAndWait(request any) error {
+	if err := t.decode(request); err != nil {
+		return err
+	}
+	t.turns <- struct{}{}
+	t.taken = true
+	return nil
+}
+
+func (t *turn) end() {
+	if t.taken {
+		<-t.turns
+	}
 }

@@ -36,7 +36,7 @@ const (
 	peerTimeout = 6 * httpapi.HeartbeatInterval
 	// maxMessageBytes bounds a gRPC request, and maxStreams the requests of one connection.
 	maxMessageBytes = 256 << 10
-	maxStreams      = 1024
+	maxStreams      = 256
 	// streamWorkers is the number of goroutines that are kept for gRPC requests, with their stacks.
 	streamWorkers = 128
 	// maxAbortTime is the part of the stop timeout in which cancelled requests send their responses.
@@ -175,8 +175,8 @@ func (a *Agent) newGRPCServer(tlsConfig *tls.Config) daemon.Server {
 	}
 	s := &grpcServer{agent: a, server: grpc.NewServer(options...), health: health.NewServer()}
 	healthv1.RegisterHealthServer(s.server, s.health)
-	gated := gatedRegistrar{s.server, a.gate}
-	s.conns.opened = a.warnIfFull
+	gated := gatedRegistrar{s.server, a.gate, make(chan struct{}, maxNonBlockingCalls)}
+	s.conns.opened, s.conns.gate = a.warnIfFull, a.gate
 	if a.envoy != nil {
 		a.envoy.RegisterGRPC(gated)
 		s.health.SetServingStatus(envoy.HealthService, healthv1.HealthCheckResponse_SERVING)

@@ -32,6 +32,9 @@ func (g *Gate) Enter() (mayBlock bool) { return g.inFlight.Add(1) <= g.limit }
 // Leave ends a request.
 func (g *Gate) Leave() { g.inFlight.Add(-1) }
 
+// IsFull reports whether another request could not block.
+func (g *Gate) IsFull() bool { return g.inFlight.Load() >= g.limit }
+
 // InFlight returns the number of requests between Enter and Leave.
 func (g *Gate) InFlight() int64 { return g.inFlight.Load() }
 

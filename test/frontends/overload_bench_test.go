@@ -75,7 +75,7 @@ func httpFlooder(a *agentProcess, path, body string) flooder {
 // grpcFlooder sends new keys, over as few connections as have enough streams.
 func grpcFlooder(b *testing.B, a *agentProcess) flooder {
 	var services []rlsv3.RateLimitServiceClient
-	for range floodCallers / 1000 {
+	for range floodCallers / 250 {
 		conn, err := grpc.NewClient(a.grpc, grpc.WithTransportCredentials(insecure.NewCredentials()))
 		if err != nil {
 			b.Fatal(err)
