@@ -6,7 +6,7 @@ var configMutants = []Mutant{
 		Name: "agents-fight-during-a-rollout", Rule: "Books", By: Tested,
 		Means: "an agent replaces a definition that a running agent claims",
 		Test:  Test{"internal/agent", "TestRolloutAndRollback"},
-		Edits: []Edit{{"internal/configsync.Syncer.unclaimed", "if 3 of 5 > condition", always}},
+		Edits: []Edit{{"internal/configsync.Syncer.unclaimed", "if 3 of 5 > condition", "$ || true"}},
 	},
 	{
 		Name: "claimed-budget-is-deleted", Rule: "Books", By: Tested,
@@ -18,7 +18,7 @@ var configMutants = []Mutant{
 		Name: "other-fleets-budget-is-deleted", Rule: "Books", By: Tested,
 		Means: "an agent takes a fleet with the same path or a common budget for its own",
 		Test:  Test{"internal/agent", "TestOnlyOwnBudgetsAreRemoved"},
-		Edits: []Edit{{"internal/configsync.version.fleetsOf", "if > condition", always}},
+		Edits: []Edit{{"internal/configsync.version.fleetsOf", "if > condition", "$ || true"}},
 	},
 	{
 		Name: "paused-leader-trusts-its-claims", Rule: "Books", By: Tested,
