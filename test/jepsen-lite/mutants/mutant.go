@@ -81,6 +81,7 @@ func All() []Mutant {
 		damageMutants, logStoreMutants, loadMutants,
 		webMutants, outageMutants, amountMutants,
 		creditMutants, accountingMutants, configMutants,
+		jointMutants, confirmedMutants,
 		historyMutants, replicaMutants, readMutants, failoverMutants, harmlessMutants,
 	)
 }
