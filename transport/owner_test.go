@@ -9,15 +9,13 @@ import (
 	"github.com/leased-io/leased/transport/wire"
 )
 
-// Agents tell an edit by an earlier release from an operator's by the digest.
+// Agents recognize an operator's edit by the empty digest, whichever release has made it.
 func TestEveryClientKeepsTheOwner(t *testing.T) {
 	eachRoute(t, func(t *testing.T, leader *fakeNode, c api) {
 		for r := revision.ReleaseAd3b822; r <= revision.Latest; r++ {
 			want := budget.Owner{Source: "/b.yaml", Fleet: "f", Digest: "1", Created: true}
 			commit(t, leader, tenants(func(b *budget.Budget) { b.Owner = want }))
-			if r == revision.Latest {
-				want.Digest = ""
-			}
+			want.Digest = ""
 			ctx := ofRevision(t, r)
 			if err := putTenants(ctx, c); err != nil {
 				t.Fatal(err)

@@ -90,7 +90,9 @@ func preserveBudget(
 	next := wire.EncodeBudget(put.Budget)
 	changed, err := r.Preserve(next, wire.EncodeBudget(stored))
 	if changed && err == nil {
+		owner := put.Budget.Owner // the state machine keeps the stored one, and notes the edit in it
 		put.Budget, err = wire.DecodePut(next)
+		put.Budget.Owner = owner
 		put.Budget = put.Budget.Canonical()
 	}
 	return &put, err

@@ -155,24 +155,18 @@ func TestKeySettingsConverge(t *testing.T) {
 	})
 }
 
-// An earlier release keeps the stored owner when it writes a budget, and claims nothing.
-func TestEarlierReleaseRestartsDuringARollout(t *testing.T) {
+// A program that reads a budget and writes it back also sends its owner.
+func TestRevertedDefinitionStays(t *testing.T) {
 	inBubble(t, func(t *testing.T, f *fixture) {
-		putAsEarlierRelease := func(amount budget.Credits) {
-			st, err := f.ops().GetBudget(t.Context(), "api", "")
-			must(t, err)
-			st.Budget.Limits[0].Amount = amount
-			f.cluster.Put(st.Budget)
-		}
-		f.put("api=1", "old=1")
-		f.launch(f.path(), budgetsOf("api=2"))
-		putAsEarlierRelease(1)
-		f.wantCommands(1)
-		f.wantBudgets("api=2 old=1")
-		putAsEarlierRelease(9) // no agent has had this amount
+		f.put("api=1")
+		g := f.launch(f.path(), budgetsOf("api=2"))
+		st, err := f.ops().GetBudget(t.Context(), "api", "")
+		must(t, err)
+		st.Budget.Limits[0].Amount = 1
+		f.cluster.Put(st.Budget)
 		f.wantCommands(0)
-		f.put("api=1") // an operator's rollback
-		f.wantCommands(0)
+		f.wantBudgets("api=1")
+		g.wantDrift("budgets", 1)
 	})
 }
 

@@ -20,10 +20,8 @@ type findings struct {
 	unmarked []string // have the version's definition, and no owner
 	drift    map[string]bool
 	inForce  map[string]budget.Budget // with drift or an override
-	// outdated has the digests of the definitions that other versions have written. reverted are the
-	// budgets to which an earlier release has written the definition that the version had replaced.
+	// outdated has the digests of the definitions that other versions have written.
 	outdated map[string]string
-	reverted []string
 	dropped  []admin.BudgetStatus // without children
 }
 
@@ -64,17 +62,12 @@ func (f *findings) compare(v *version, d *definition, st admin.BudgetStatus) {
 		}
 		f.inForce[b.Name] = inForce
 	}
-	replaced := v.replaced[b.Name]
-	replaced.Owner = b.Owner
 	switch {
 	case matches && b.Owner.Source == "":
 		f.unmarked = append(f.unmarked, b.Name)
 	case !matches && len(st.Overrides) > 0: // writing the definition could end the override
 	case otherVersion:
 		f.outdated[b.Name] = b.Owner.Digest
-	case !matches && b.Owner.Digest == d.digest && replaced.Equal(b):
-		// Clients of earlier releases keep the digest, where an edit by a current one clears it.
-		f.reverted = append(f.reverted, b.Name)
 	}
 }
 

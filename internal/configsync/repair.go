@@ -87,7 +87,6 @@ func (s *Syncer) repair(ctx context.Context, v *version, now admin.ClaimsStatus)
 
 // unclaimed returns the repairs that are due.
 func (s *Syncer) unclaimed(ctx context.Context, v *version, f findings) (r repairs, err error) {
-	r.rewrite = slices.Clone(f.reverted)
 	var query []uint64
 	for _, digest := range f.outdated {
 		query = append(query, claimOf(digest))

@@ -121,10 +121,8 @@ func (s *Syncer) write(
 		old, exists := existing[b.Name]
 		owner := s.ownerOf(v, d, old.Budget.Owner, !exists)
 		switch {
-		case !exists:
+		case !exists || !d.matches(old.Budget):
 			files.Budgets[i].Owner = owner
-		case !d.matches(old.Budget):
-			files.Budgets[i].Owner, v.replaced[b.Name] = owner, old.Budget
 		case !owner.IsZero() && owner != old.Budget.Owner:
 			unchanged = append(unchanged, b.Name)
 		}

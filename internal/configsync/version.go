@@ -47,9 +47,8 @@ type version struct {
 	rejected bool
 
 	// Only the goroutine that stores and repairs uses these.
-	replaced   map[string]budget.Budget // the definitions that storing has overwritten
-	dropped    map[string]bool          // the fleet's other budgets when it was stored
-	cannotMark bool                     // the agent has no permission to record owners
+	dropped    map[string]bool // the fleet's other budgets when it was stored
+	cannotMark bool            // the agent has no permission to record owners
 }
 
 // definition is one budget of a version.
@@ -61,7 +60,7 @@ type definition struct {
 
 func newVersion(in Version) *version {
 	v := &version{Version: in, definitions: map[string]*definition{}, sources: map[string]bool{},
-		replaced: map[string]budget.Budget{}, droppedKeys: map[string][]budget.KeySettings{}}
+		droppedKeys: map[string][]budget.KeySettings{}}
 	sources := map[string]string{}
 	for _, b := range in.Files.Budgets {
 		path := in.Path
