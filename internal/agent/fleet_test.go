@@ -187,6 +187,19 @@ func TestOnlyOwnBudgetsAreRemoved(t *testing.T) {
 	})
 }
 
+func TestCopyOfAnOwnedBudgetStays(t *testing.T) {
+	inBubble(t, func(t *testing.T, f *fixture) {
+		f.launch(f.path(), budgetsOf("api=1")).stop()
+		st, err := f.ops().GetBudget(t.Context(), "api", "")
+		must(t, err)
+		st.Budget.Name = "copy"
+		f.cluster.Put(st.Budget)
+		f.launch(f.path(), budgetsOf("api=1"))
+		f.wantCommands(0)
+		f.wantBudgets("api=1 copy=1")
+	})
+}
+
 func TestRemovalKeepsCountsAndBlocksForARollback(t *testing.T) {
 	inBubble(t, func(t *testing.T, f *fixture) {
 		all := budgetsOf("api=1", "used=5", "blocks=1", "listed=1 keys: {spam: {blocked: true}}")

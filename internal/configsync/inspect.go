@@ -42,7 +42,7 @@ func (s *Syncer) inspect(v *version, all []admin.BudgetStatus) findings {
 		}
 	}
 	f.dropped = leaves(all, func(b budget.Budget) bool {
-		return v.dropped[b.Name] && s.isOwn(b.Owner)
+		return v.dropped[b.Name] && s.isOwn(b)
 	})
 	return f
 }

@@ -93,7 +93,7 @@ func (s *Syncer) joinFleet(v *version, all []admin.BudgetStatus) {
 	}
 	v.dropped = map[string]bool{}
 	for _, st := range all {
-		if b := st.Budget; s.isOwn(b.Owner) && v.definitions[b.Name] == nil {
+		if b := st.Budget; s.isOwn(b) && v.definitions[b.Name] == nil {
 			v.dropped[b.Name] = true
 		}
 	}
@@ -102,7 +102,7 @@ func (s *Syncer) joinFleet(v *version, all []admin.BudgetStatus) {
 	v.fleet = slices.Min(slices.Collect(maps.Keys(s.fleets)))
 }
 
-func (s *Syncer) isOwn(o budget.Owner) bool { return o.Source != "" && s.fleets[o.Fleet] }
+func (s *Syncer) isOwn(b budget.Budget) bool { return s.fleets[fleetOf(b)] }
 
 // write applies some of v's budgets as 'leased budget apply' does without flags, and activates v
 // once the cluster has checked them. all are the cluster's budgets.
@@ -163,14 +163,14 @@ func (s *Syncer) noteCreated(b budget.Budget) {
 func (s *Syncer) ownerOf(v *version, d *definition, old budget.Owner, isNew bool) budget.Owner {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	switch {
+	switch fleet := fleetOf(budget.Budget{Name: d.budget.Name, Owner: old}); {
 	case !s.cluster.HasOwners || v.fleet == "":
 		return budget.Owner{}
-	case old.Source == "":
+	case fleet == "":
 		// Only agents give a budget a derived name, so one of an earlier release has created it.
-		old = budget.Owner{Source: d.source, Fleet: v.fleet,
+		old = budget.Owner{Source: d.source, Fleet: v.fleet + fleetSuffix(d.budget.Name),
 			Created: isNew || s.created[d.budget.Name] || v.Path != ""}
-	case old.Fleet == v.fleet:
+	case fleet == v.fleet:
 		old.Source = d.source
 	}
 	old.Digest = d.digest

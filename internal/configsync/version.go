@@ -128,13 +128,28 @@ func (v *version) hasPrefix(name string) bool {
 func (v *version) fleetsOf(all []admin.BudgetStatus) map[string]bool {
 	fleets := map[string]bool{}
 	for _, st := range all {
-		name, owner := st.Budget.Name, st.Budget.Owner
-		if v.sources[owner.Source] && !fleets[owner.Fleet] &&
-			(v.definitions[name] != nil || v.hasPrefix(name)) {
-			fleets[owner.Fleet] = true
+		b, fleet := st.Budget, fleetOf(st.Budget)
+		if fleet != "" && v.sources[b.Owner.Source] && !fleets[fleet] &&
+			(v.definitions[b.Name] != nil || v.hasPrefix(b.Name)) {
+			fleets[fleet] = true
 		}
 	}
 	return fleets
+}
+
+// fleetSuffix ends the Owner.Fleet of the named budget. A program that copies a budget to another
+// name also copies its owner, and the suffix keeps the fleet from deleting the copy.
+func fleetSuffix(name string) string { return "/" + strconv.FormatUint(claims.OfBudget(name), 16) }
+
+// fleetOf returns the fleet that owns a budget, or "" if there is none.
+func fleetOf(b budget.Budget) string {
+	if b.Owner.Source == "" {
+		return ""
+	}
+	if fleet, ok := strings.CutSuffix(b.Owner.Fleet, fleetSuffix(b.Name)); ok {
+		return fleet
+	}
+	return ""
 }
 
 // newFleet returns the name of a new fleet. Agents that start together choose the same one.
