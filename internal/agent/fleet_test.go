@@ -218,6 +218,24 @@ func TestRemovalKeepsCountsAndBlocksForARollback(t *testing.T) {
 	})
 }
 
+func TestRemovalKeepsCreditsForARollback(t *testing.T) {
+	inBubble(t, func(t *testing.T, f *fixture) {
+		write(t, f.path(), budgetsOf("api=1", "paid=5"))
+		f.start()
+		_, err := f.ops().CreditAccount(t.Context(), "paid",
+			admin.CreditTarget{Key: "ann", Metric: "requests"}, 100)
+		must(t, err)
+		write(t, f.path(), budgetsOf("api=1"))
+		sleep(settleTime)
+		write(t, f.path(), budgetsOf("api=1", "paid=5"))
+		sleep(reloadTime)
+		st, err := f.ops().GetBudget(t.Context(), "paid", "ann")
+		if must(t, err); st.Limits[0].Left != 105 {
+			t.Errorf("%d credits are left, want 105", st.Limits[0].Left)
+		}
+	})
+}
+
 // After an outage, the first agent to report must not take the others for gone.
 func TestNothingIsRemovedRightAfterAnOutage(t *testing.T) {
 	inBubble(t, func(_ *testing.T, f *fixture) {

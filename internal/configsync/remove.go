@@ -74,12 +74,19 @@ func (s *Syncer) logRemoved(names []string) {
 	}
 }
 
-// hasSettings reports whether a dropped budget has an edit, an override or key settings that are
-// not known to be from the files.
+// hasCredits reports whether some account has a reset or credit, which a deletion would end.
+func hasCredits(st admin.BudgetStatus) bool {
+	return slices.ContainsFunc(st.Limits, func(l admin.LimitUsage) bool {
+		return l.CreditedAccounts > 0
+	})
+}
+
+// hasSettings reports whether a dropped budget has an edit, an override, credits, or key settings
+// that are not known to be from the files.
 func (s *Syncer) hasSettings(ctx context.Context, v *version, st admin.BudgetStatus) (bool, error) {
 	b := st.Budget
 	switch {
-	case b.Owner.Digest == "" || len(st.Overrides) > 0:
+	case b.Owner.Digest == "" || len(st.Overrides) > 0 || hasCredits(st):
 		return true, nil
 	case st.Idle || !b.Keyed:
 		return false, nil
