@@ -52,3 +52,30 @@ func TestDroppedRulesMakeRoom(t *testing.T) {
 		}
 	})
 }
+
+func TestReloadReplacesMoreThanHalfOfTheCluster(t *testing.T) {
+	version := func(prefix string, more ...string) string {
+		for i := range 5001 {
+			more = append(more, fmt.Sprintf("%s%d=1", prefix, i))
+		}
+		return budgetsOf(more...)
+	}
+	inBubble(t, func(t *testing.T, f *fixture) {
+		write(t, f.path(), version("a"))
+		f.start()
+		write(t, f.path(), version("b", "team=1 parent: nowhere"))
+		f.wantCommands(0) // nothing makes room for a version that is rejected
+		write(t, f.path(), version("b"))
+		for deadline := time.Now().Add(settleTime); time.Now().Before(deadline); {
+			f.send("/v1/check", checkOf("a0", "ann"))
+			sleep(100 * time.Millisecond)
+		}
+		f.wantMetric(`leased_agent_config_current{source="budgets"} 1`)
+		if sleep(settleTime); strings.Count(f.log.String(), "deleted budgets") != 1 {
+			t.Errorf("want one round of deletions:\n%s", &f.log)
+		}
+		if all, err := f.ops().Budgets(t.Context()); err != nil || len(all) != 5001 {
+			t.Errorf("got %d budgets and %v, want 5001", len(all), err)
+		}
+	})
+}

@@ -13,6 +13,7 @@ import (
 	"github.com/leased-io/leased/client/admin"
 	"github.com/leased-io/leased/fsm"
 	"github.com/leased-io/leased/internal/claims"
+	"github.com/leased-io/leased/internal/plan"
 )
 
 // keepSettingsFor is how long a dropped budget stays if it has settings that no file can restore,
@@ -125,12 +126,9 @@ func (s *Syncer) makeRoom(ctx context.Context, v *version, all []admin.BudgetSta
 	if need -= min(free.Budgets, fsm.MaxBudgets-len(all)); err != nil || need <= 0 {
 		return err
 	}
-	candidates := leaves(all, func(b budget.Budget) bool {
-		return v.dropped[b.Name] && b.Owner.Created ||
-			b.Owner.IsZero() && v.definitions[b.Name] == nil && v.hasPrefix(b.Name)
-	})
-	if len(candidates) < need {
-		return nil // the plan reports that the files do not fit
+	candidates, err := v.roomCandidates(all)
+	if err != nil || len(candidates) < need {
+		return err // or else the plan reports that the files do not fit
 	}
 	victims, err := s.removable(ctx, v, candidates, need)
 	if err != nil {
@@ -140,10 +138,7 @@ func (s *Syncer) makeRoom(ctx context.Context, v *version, all []admin.BudgetSta
 		return fmt.Errorf("%w: %d budgets that the files no longer have are still in use", ErrNoRoom,
 			len(candidates)-len(victims))
 	}
-	var names []string
-	for _, st := range victims {
-		names = append(names, st.Budget.Name)
-	}
+	s.activatePending(v) // or else requests would create the deleted budgets again
 	err = forEach(ctx, victims, func(ctx context.Context, st admin.BudgetStatus) error {
 		err := s.client.DeleteBudget(ctx, st.Budget.Name, admin.IfRevision(st.Revision))
 		if errors.Is(err, admin.ErrConflict) {
@@ -152,12 +147,34 @@ func (s *Syncer) makeRoom(ctx context.Context, v *version, all []admin.BudgetSta
 		return ignoreRace(err)
 	})
 	if err == nil {
-		s.logRemoved(names)
+		s.logRemoved(namesOf(victims))
 	}
 	return err
 }
 
-// removable returns up to n candidates that no other agent claims, and that have no settings.
+// roomCandidates returns the budgets that may make room for v. It fails if the cluster would reject
+// v even without them, so that nothing is deleted in vain.
+func (v *version) roomCandidates(all []admin.BudgetStatus) ([]admin.BudgetStatus, error) {
+	parents := map[string]bool{}
+	for _, b := range v.Files.Budgets {
+		parents[b.Parent] = true
+	}
+	candidates := leaves(all, func(b budget.Budget) bool {
+		return !parents[b.Name] && (v.dropped[b.Name] && b.Owner.Created ||
+			b.Owner.IsZero() && v.definitions[b.Name] == nil && v.hasPrefix(b.Name))
+	})
+	return candidates, plan.CheckResult(v.Files, all, namesOf(candidates))
+}
+
+func namesOf(budgets []admin.BudgetStatus) (names []string) {
+	for _, st := range budgets {
+		names = append(names, st.Budget.Name)
+	}
+	return names
+}
+
+// removable returns the candidates whose deletion is due. If those are fewer than n, it adds idle
+// ones that an agent may use without a known claim: first the fleet's, then those without an owner.
 func (s *Syncer) removable(
 	ctx context.Context, v *version, candidates []admin.BudgetStatus, n int,
 ) (found []admin.BudgetStatus, err error) {
@@ -166,18 +183,25 @@ func (s *Syncer) removable(
 		query[i] = claims.OfBudget(st.Budget.Name)
 	}
 	status, err := s.held(ctx, query)
-	for i := 0; i < len(candidates) && len(found) < n && err == nil; i++ {
+	var unconfirmed, unowned []admin.BudgetStatus
+	for i := 0; i < len(candidates) && err == nil; i++ {
 		st := candidates[i]
-		if status.Held[query[i]] {
-			continue
-		}
-		keep := !st.Idle
-		if keep && status.Complete && st.Budget.Owner.Created {
+		isOwn := st.Budget.Owner.Created
+		isDue := isOwn && status.Complete
+		keep := status.Held[query[i]] || hasCredits(st) || !isDue && !st.Idle
+		if !keep && isOwn {
 			keep, err = s.hasSettings(ctx, v, st)
 		}
-		if !keep {
+		switch {
+		case keep:
+		case isDue:
 			found = append(found, st)
+		case isOwn:
+			unconfirmed = append(unconfirmed, st)
+		default:
+			unowned = append(unowned, st)
 		}
 	}
-	return found, err
+	others := slices.Concat(unconfirmed, unowned)
+	return append(found, others[:min(len(others), max(0, n-len(found)))]...), err
 }

@@ -132,11 +132,7 @@ func (s *Syncer) write(
 		return err
 	}
 	p.Log(s.log)
-	s.mu.Lock()
-	if v.rejected = false; s.pending == v {
-		s.activateLocked(v)
-	}
-	s.mu.Unlock()
+	s.activatePending(v)
 	err = p.Apply(ctx, s.client, plan.ApplyOptions{})
 	for i := range p.Steps {
 		if step := &p.Steps[i]; step.Result != nil && step.Result.Created {
@@ -147,6 +143,15 @@ func (s *Syncer) write(
 		return err
 	}
 	return s.mark(ctx, v, unchanged)
+}
+
+// activatePending uses v, which the cluster has checked, unless it is not the pending version.
+func (s *Syncer) activatePending(v *version) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if v.rejected = false; s.pending == v {
+		s.activateLocked(v)
+	}
 }
 
 // noteCreated remembers a budget that was created without an owner, to record that later.

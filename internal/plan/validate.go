@@ -42,6 +42,15 @@ func Validate(files *budget.Parsed) (warnings []string, err error) {
 	return warnings, checkBudgetCount(len(files.Budgets))
 }
 
+// CheckResult returns a FileError if the files do not fit the existing budgets without the pruned
+// ones.
+func CheckResult(files *budget.Parsed, existing []admin.BudgetStatus, pruned []string) error {
+	if err := validateResult(files, existing, pruned); err != nil {
+		return FileError{err}
+	}
+	return nil
+}
+
 // validateResult checks the budgets that the cluster would have in the end. The error lists every
 // problem with its position in the files.
 func validateResult(files *budget.Parsed, existing []admin.BudgetStatus, pruned []string) error {
