@@ -86,6 +86,9 @@ func (l *Limiter) outageLimitsLocked(
 				limits[i].Blocked = limits[i].Blocked || wasBlocked
 			}
 			limits[i], blockedFor = b.ForKey(owner, limits[i], labels, now.Mono)
+			if owner == l.budget {
+				limits[i] = l.account.lowerLimit(limits[i])
+			}
 		}
 		if limits[i].Blocked && (cost == nil || cost[i] > 0) {
 			by := l.decider(i)

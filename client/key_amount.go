@@ -97,10 +97,18 @@ func (a account) lower(s wire.Session) wire.Session {
 	s.Limits = slices.Clone(s.Limits)
 	for i := range s.Limits {
 		if takesAmount(s, i) {
-			s.Limits[i].Amount = min(s.Limits[i].Amount, a.amount)
+			s.Limits[i] = a.lowerLimit(s.Limits[i])
 		}
 	}
 	return s
+}
+
+// lowerLimit returns a limit of the account's own budget with the account's amount.
+func (a account) lowerLimit(l budget.Limit) budget.Limit {
+	if a.amount != 0 && !l.Lasts() {
+		l.Amount = min(l.Amount, a.amount)
+	}
+	return l
 }
 
 // errAmountsUnsupported guards against released nodes, which ignore the amount of a request.

@@ -204,3 +204,41 @@ func TestTheShareOfAnOutageFollowsTheAmount(t *testing.T) {
 		}
 	})
 }
+
+func TestAnAssumedDefinitionDoesNotRaiseTheAmount(t *testing.T) {
+	ofEachWindow(t, func(t *testing.T, f *fake.Cluster, k *KeyedLimiter) {
+		f.Blackhole(true)
+		key := k.For("ann").WithAmount(4)
+		decides(t, key, 1, Unavailable)
+		b := budget.Budget{Name: "llm", Keyed: true, Limits: k.parent.terms.Load().Limits}
+		b.Degraded, b.Share = budget.DegradedShare, 2
+		if err := k.client.Assume([]budget.Budget{b}, nil); err != nil {
+			t.Fatal(err)
+		}
+		if p := key.OutagePolicy(); p == nil || p.Share[0].Amount != 2 {
+			t.Errorf("got the policy %+v, want a share of 2", p)
+		}
+		decides(t, key, 2, FailedOpen)
+		decides(t, key, 1, Unavailable)
+	})
+}
+
+func TestADenialOutlivesGrantsUnderALargerAmount(t *testing.T) {
+	for way := range 4 {
+		ofEachWindow(t, func(t *testing.T, f *fake.Cluster, k *KeyedLimiter) {
+			f.SetRules("llm", budget.Rules{Degraded: budget.DegradedOpen})
+			pass(time.Second)
+			small, large := k.For("ann").WithAmount(2), k.For("ann").WithAmount(100)
+			leaves(t, small, 2, 0, 2)
+			decides(t, small, 1, Denied)
+			admitsOne(t.Context(), large, way)
+			synctest.Wait()
+			if used := f.Used("llm", "ann", 0); used <= 2 {
+				t.Fatalf("way %d was granted nothing", way)
+			}
+			f.Blackhole(true)
+			decides(t, k.For("bob"), 1, FailedOpen)
+			decides(t, small, 1, Denied)
+		})
+	}
+}

@@ -83,6 +83,12 @@ func (y *layout) indexOf(by *Decider, name string) int {
 	return -1
 }
 
+// outlivesGrant reports whether a denial still holds after a grant in the named budget, because the
+// granted request has carried a larger amount. The amount is 0 if it has carried none.
+func outlivesGrant(d knownDenial, name string, amount budget.Credits) bool {
+	return amount > d.Amount && !d.Blocked && d.Limit.LimitOf == name && !d.Limit.limit.Lasts()
+}
+
 // rememberAnswer takes a direct decision d on a cost, whose response arrived at a Mono.
 func (p *directPath) rememberAnswer(
 	key string, cost lease.Cost, a *direct.Answer, d Decision, at int64, epoch uint64,
@@ -92,7 +98,8 @@ func (p *directPath) rememberAnswer(
 		// The callers of one batch return in any order.
 		p.client.denials.EndIf(p.accountOf(key), func(old knownDenial) bool {
 			i := p.terms.layout.indexOf(old.Limit, p.budget)
-			return at > old.At && (i < 0 || cost[i] > 0)
+			_, amount, _ := amounts.Split(key)
+			return at > old.At && (i < 0 || cost[i] > 0) && !outlivesGrant(old, p.budget, amount)
 		})
 	case direct.Denied:
 		p.rememberDenial(key, knownDenial{Limit: d.Decider, Need: cost[a.Limit], Left: d.Left,
@@ -105,7 +112,8 @@ func (l *Limiter) rememberAnswerLocked(r lease.Request, a lease.Answer, epoch ui
 	if len(a.Grants) > 0 {
 		l.client.denials.EndIf(l.accountOf(l.key.id), func(old knownDenial) bool {
 			i := l.layout.indexOf(old.Limit, l.budget)
-			return i < 0 || slices.ContainsFunc(a.Grants, func(g lease.Grant) bool { return g.Limit == i })
+			granted := slices.ContainsFunc(a.Grants, func(g lease.Grant) bool { return g.Limit == i })
+			return (i < 0 || granted) && !outlivesGrant(old, l.budget, l.account.amount)
 		})
 	}
 	for _, ask := range r.Asks {
@@ -131,7 +139,7 @@ func (r Reservations) rememberAnswer(req *leasedv1.ReserveRequest, refused *refu
 		Key: account{key: req.GetKey(), labels: req.GetLabels()}.id()}
 	if refused == nil {
 		r.client.denials.EndIf(of, func(old knownDenial) bool {
-			return req.GetCost()[old.Limit.Metric] > 0
+			return req.GetCost()[old.Limit.Metric] > 0 && !outlivesGrant(old, of.Budget, r.amount)
 		})
 		return
 	}

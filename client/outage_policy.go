@@ -51,7 +51,11 @@ func (k Key) OutagePolicy() *OutagePolicy {
 	}
 	p := k.of.currentPolicy()
 	if _, amount := k.split(); amount > 0 && p != nil && p.Share != nil {
-		s := account{amount: amount}.lower(k.of.parent.terms.Load().Session)
+		s := k.of.parent.terms.Load().Session
+		if b := k.of.reloaded(); b != nil {
+			s = b.Session()
+		}
+		s = account{amount: amount}.lower(s)
 		return newOutagePolicy(s.Rules, s.Limits)
 	}
 	return p
