@@ -120,8 +120,8 @@ func (c *budgetCreator) claimInline(ctx context.Context, name string) error {
 			c.log.Warn("rejecting requests with a new inline limit: raise --max-inline-limits",
 				"budget", name, "max", c.maxInline)
 		}
-		return errorf(client.ErrOverloaded, "limit: the maximum of %d different inline limits is in use",
-			c.maxInline)
+		return errorf(client.ErrOverloaded, "limit: the maximum of %d different inline limits is in "+
+			"use; each amount and burst of a token bucket counts as one", c.maxInline)
 	}
 	c.inline[name] = true
 	return nil
