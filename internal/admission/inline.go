@@ -53,7 +53,8 @@ func (s *Service) resolveInline(ctx context.Context, r Request) (Request, error)
 	b, shared := inline.Shared(r.Budget, l)
 	if shared {
 		var err error
-		if shared, err = s.inline.Shares(ctx); err != nil {
+		r = r.startWait()
+		if shared, err = s.awaitShares(ctx, r); err != nil {
 			return r, errorf(client.ErrUnavailable, "the cluster version is not known yet: %v", err)
 		}
 	}
@@ -68,6 +69,17 @@ func (s *Service) resolveInline(ctx context.Context, r Request) (Request, error)
 		return s.useInline(ctx, r, inline.PerAmount(r.Budget, l))
 	}
 	return resolved, err
+}
+
+// awaitShares is Directory.Shares. A waiting request outlasts an outage that hides the result.
+func (s *Service) awaitShares(ctx context.Context, r Request) (bool, error) {
+	r.EndOnOutage = r.EndOnOutage || s.limiters.failOpen
+	for {
+		shares, err := s.inline.Shares(ctx)
+		if err != nil || s.inline.IsKnown() || !s.pause(ctx, r) {
+			return shares, err
+		}
+	}
 }
 
 // useInline returns a request for an inline budget, which its caller must be allowed to create.
@@ -87,9 +99,12 @@ func (s *Service) awaitCarried(ctx context.Context, r Request) (Request, error) 
 		budget.ValidateKey(true, key) != nil || r.validate() != nil {
 		return r, nil
 	}
-	for r = r.startWait(); ; {
+	for {
 		var err error
 		r.amount.carried, err = s.inline.Carried(ctx, r.Budget, r.amount.asked, key)
+		if ctx.Err() == nil {
+			err = explainNoDecision(s.client, err)
+		}
 		if err != nil && isTransient(err) && s.pause(ctx, r) {
 			continue
 		}

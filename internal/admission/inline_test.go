@@ -183,3 +183,63 @@ func TestResetsAndBlocksReachReleasedInlineBudgets(t *testing.T) {
 		wantQuota(t, s.Check(ctx, r), admission.Denied, 0, 0)
 	})
 }
+
+// A service that starts during an outage must not take the lack of a listing for an empty one.
+func TestCountsAreCarriedAfterAColdStartInAnOutage(t *testing.T) {
+	for _, maxWait := range []time.Duration{0, 20 * time.Second} {
+		synctest.Test(t, func(t *testing.T) {
+			cluster, r := newCluster(t), inline(5, "")
+			r.Limit.Per, r.MaxWait = time.Hour, maxWait
+			released(t, cluster, r, 5)
+			cluster.Stop()
+			s := newService(t, admission.DefaultConfig(cluster.Client()))
+			want(t, s.Check(t.Context(), r), admission.Unavailable)
+			sleep(2 * time.Second)
+			wantUnavailableAtOnce(t, s, r)
+			if maxWait > 0 {
+				wantQuota(t, waitThroughRestart(t, cluster, s, r), admission.Denied, 0, 5)
+				return
+			}
+			cluster.Start()
+			sleep(10 * time.Second)
+			wantQuota(t, s.Check(t.Context(), r), admission.Denied, 0, 5)
+		})
+	}
+}
+
+// waitThroughRestart starts a stopped cluster while a request waits.
+func waitThroughRestart(
+	t *testing.T, cluster *clienttest.Coordinator, s *admission.Service, r admission.Request,
+) admission.Decision {
+	t.Helper()
+	done := make(chan admission.Decision, 1)
+	go func() { done <- s.Wait(t.Context(), r) }()
+	sleep(4 * time.Second)
+	cluster.Start()
+	return <-done
+}
+
+func wantUnavailableAtOnce(t *testing.T, s *admission.Service, r admission.Request) {
+	t.Helper()
+	began := time.Now()
+	if want(t, s.Check(t.Context(), r), admission.Unavailable); time.Since(began) > 0 {
+		t.Errorf("a check has waited %s during an outage", time.Since(began))
+	}
+}
+
+func TestReadsOfCarriedCountsFollowTheOutagePolicy(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		cluster, r := newCluster(t), inline(5, "")
+		released(t, cluster, r, 5)
+		s := newService(t, admission.DefaultConfig(cluster.Client()))
+		want(t, s.Check(t.Context(), r), admission.Denied)
+		cluster.Stop()
+		want(t, s.Check(t.Context(), r), admission.Denied)
+		sleep(2 * time.Minute)
+		want(t, s.Check(t.Context(), r), admission.Unavailable) // the carried count has expired
+		r.Labels = map[string]string{"key": "bob"}
+		wantUnavailableAtOnce(t, s, r)
+		r.MaxWait = 20 * time.Second
+		wantQuota(t, waitThroughRestart(t, cluster, s, r), admission.Allowed, 4, 5)
+	})
+}

@@ -36,7 +36,7 @@ type Carried struct {
 type countCache struct {
 	mu        sync.Mutex
 	byAccount map[account]count
-	// err is that of the latest failed read, and stands for all reads until retryAt.
+	// err is that of the latest read that timed out, and stands for all reads until retryAt.
 	err     error
 	retryAt time.Time
 }
@@ -111,7 +111,9 @@ func (d *Directory) count(ctx context.Context, a account, amount budget.Credits)
 	if !found {
 		return Carried{}, err
 	}
-	old.Reset = max(0, old.Reset-age)
+	if old.Reset -= age; old.Reset <= 0 {
+		old.Used, old.Reset = 0, 0
+	}
 	return old.Carried, nil
 }
 
@@ -128,7 +130,7 @@ func (d *Directory) readCount(
 		return carriedFrom(b, amount), nil
 	case errors.Is(err, client.ErrUnknownBudget):
 		return Carried{}, nil
-	case errors.Is(err, client.ErrUnavailable) && ctx.Err() == nil:
+	case errors.Is(err, client.ErrUnavailable) && ctx.Err() == nil && d.client.Outage() == 0:
 		d.counts.mu.Lock()
 		defer d.counts.mu.Unlock()
 		d.counts.err, d.counts.retryAt = err, time.Now().Add(retryAfter)

@@ -61,10 +61,13 @@ func NewDirectory(c *client.Client) *Directory {
 }
 
 // Shares reports whether requests use the shared budgets. It waits for the cluster if that is not
-// known, or until ctx is done. If no read has succeeded, it assumes that they do, which an older
-// cluster rejects.
+// known, or until ctx is done, but not during an outage. If no read has succeeded, it assumes that
+// they do, which an older cluster rejects.
 func (d *Directory) Shares(ctx context.Context) (bool, error) {
 	current := d.current.Load() // before stale, so that a read is sure to close its channel
+	if d.client.Outage() > 0 {
+		return !current.perAmount, nil
+	}
 	if d.stale.Load() && d.stale.Swap(false) {
 		d.startRead()
 	}
@@ -77,6 +80,9 @@ func (d *Directory) Shares(ctx context.Context) (bool, error) {
 	}
 	return !d.current.Load().perAmount, nil
 }
+
+// IsKnown reports whether Shares needs no read. If it is false after Shares, there is an outage.
+func (d *Directory) IsKnown() bool { return d.current.Load().pending == nil }
 
 func (d *Directory) startRead() {
 	d.mu.Lock()
@@ -93,6 +99,10 @@ func (d *Directory) startRead() {
 		defer stop()
 		began, wasPerAmount := time.Now(), d.current.Load().perAmount
 		next, idle := d.read(ctx)
+		if next == nil && d.client.Outage() > 0 {
+			d.deferRead()
+			return
+		}
 		d.publish(next)
 		// A budget that is deleted just as it is used loses no count: creating it revives the accounts.
 		for _, b := range idle { // one that stays is deleted after the next read
@@ -145,6 +155,17 @@ func (d *Directory) publish(next *listing) {
 	}
 	if d.current.Store(next); old.pending != nil {
 		close(old.pending)
+	}
+}
+
+// deferRead follows a read that an outage has ended. The first request after the outage repeats it,
+// and requests wait for that unless the shared budgets are known to be in use.
+func (d *Directory) deferRead() {
+	d.mu.Lock() // so that the next read starts after publish
+	defer d.mu.Unlock()
+	d.stale.Store(true)
+	if old := d.current.Load(); old.pending != nil || old.perAmount {
+		d.publish(&listing{pending: make(chan struct{}), perAmount: old.perAmount})
 	}
 }
 
