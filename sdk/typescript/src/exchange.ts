@@ -11,6 +11,8 @@ const MAX_BODY_LENGTH = 1 << 20;
 /** Three of the agent's heartbeat intervals. */
 const HEARTBEAT_TIMEOUT_MS = 15_000;
 const RATE_LIMIT_HEADERS = ["ratelimit", "ratelimit-policy", "retry-after"];
+/** The codes with which the agent rejects a request before it reaches an operation. */
+const REJECTIONS = ["invalid", "unauthenticated", "forbidden", "overloaded", "unavailable"];
 
 /**
  * One HTTP request and its response. A response that holds slots stays open after its first line.
@@ -164,7 +166,9 @@ function parseResponse(message: IncomingMessage, json: string): ApiResponse | un
   const recognized =
     status === 200
       ? body?.allowed !== undefined || body?.waiting !== undefined
-      : body?.allowed === false && typeof body.code === "string";
+      : body?.allowed === false
+        ? typeof body.code === "string"
+        : body?.allowed === undefined && REJECTIONS.includes(body?.code ?? "");
   if (!body || !recognized) return undefined;
   const headers: Record<string, string> = {};
   for (const name of RATE_LIMIT_HEADERS) {

@@ -105,6 +105,18 @@ describe("an agent that responds", { concurrency: true }, () => {
     await assert.rejects(open.wait(), UnavailableError);
   });
 
+  test("its rejection before the operation is no outage", async (t) => {
+    for (const [status, code] of [
+      [403, "forbidden"],
+      [404, "invalid"],
+      [503, "overloaded"],
+    ]) {
+      const handle = (_, response) => reply(response, status, { allowed: undefined, code });
+      const { api } = await setUp(t, handle, { failOpen: true });
+      assert.deepEqual(await outcomes(api, "a"), [code]);
+    }
+  });
+
   test("its 503 for one key makes no other skip it", async (t) => {
     const handle = ({ body }, r) =>
       body.key === "hot" ? reply(r, 429, denial) : reply(r, 503, { code: "unavailable" });
