@@ -9,7 +9,7 @@ import {
 } from "./errors.js";
 import { Exchange } from "./exchange.js";
 import { connectionError, isExhausted, mildest, responseError } from "./failure.js";
-import { setDeadline } from "./timer.js";
+import { setPeerTimeout } from "./timer.js";
 
 /** A longer `timeoutMs` does not delay the detection of an agent that hangs. */
 const MAX_PROBE_TIMEOUT_MS = 10_000;
@@ -77,9 +77,8 @@ export class Agents {
     for (;;) {
       const exchange = new Exchange(endpoint, "/v1/peek", headers, "{}", timeoutMs);
       exchange.unref();
-      const timer = setDeadline(timeoutMs, (busy) => {
-        const detail = `no response within ${timeoutMs} ms`;
-        exchange.close(busy ? new OverloadedError(detail) : new Error(detail));
+      const timer = setPeerTimeout(timeoutMs, () => {
+        exchange.close(new Error(`no response within ${timeoutMs} ms`));
       }).unref();
       try {
         const response = await exchange.response;

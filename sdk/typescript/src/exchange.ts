@@ -3,8 +3,7 @@ import type { Socket } from "node:net";
 
 import type { ApiResponse, Body } from "./decision.js";
 import type { Endpoint } from "./endpoint.js";
-import { OverloadedError } from "./errors.js";
-import { setDeadline } from "./timer.js";
+import { setPeerTimeout } from "./timer.js";
 
 /** Far above the API's largest response. */
 const MAX_BODY_LENGTH = 1 << 20;
@@ -88,11 +87,9 @@ export class Exchange {
       return;
     }
     socket.once(this.endpoint.secure ? "secureConnect" : "connect", send);
-    this.#connectTimer = setDeadline(connectTimeoutMs, (busy) => {
+    this.#connectTimer = setPeerTimeout(connectTimeoutMs, () => {
       if (this.sent || this.#cancelled) return;
-      const code = "ETIMEDOUT";
-      if (busy) this.close(new OverloadedError("the event loop was too busy to connect"));
-      else this.close(Object.assign(new Error("the connection timed out"), { code }));
+      this.close(Object.assign(new Error("the connection timed out"), { code: "ETIMEDOUT" }));
     }).unref();
   }
 

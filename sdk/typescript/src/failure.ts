@@ -30,7 +30,6 @@ export function responseError({ body }: ApiResponse): UnavailableError {
 
 /** Returns the error for a request that got no response of the API. */
 export function connectionError(url: string, cause: unknown): UnavailableError {
-  if (cause instanceof OverloadedError) return cause;
   const { message, code } = cause as NodeJS.ErrnoException;
   const detail = `${url}: ${message || (code ?? "the request failed")}`;
   if (isExhausted(cause)) return new OverloadedError(detail, { cause });

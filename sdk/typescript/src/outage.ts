@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 
 import type { UnavailableError } from "./errors.js";
-import { within } from "./timer.js";
+import { setPeerTimeout, within } from "./timer.js";
 
 /** The least time between the starts of two probes, and between two attempts of a waiting call. */
 const PROBE_INTERVAL_MS = 100;
@@ -47,6 +47,11 @@ export class OutageDetector {
     return this.#outage !== undefined;
   }
 
+  /** The error of the current outage. */
+  get error(): UnavailableError | undefined {
+    return this.#outage?.error;
+  }
+
   /** Whether the interruption has lasted long enough to be an outage for waiting calls too. */
   get established(): boolean {
     return performance.now() - (this.#outage?.since ?? Infinity) >= this.outageAfterMs;
@@ -68,7 +73,7 @@ export class OutageDetector {
   /** Is `failed` for an error that does not show whether every agent is down. It probes first. */
   async confirm(error: UnavailableError): Promise<void> {
     const since = performance.now();
-    await within(PROBE_WAIT_MS, this.#startProbe());
+    await within(PROBE_WAIT_MS, this.#startProbe(), setPeerTimeout);
     this.failed(error, since);
   }
 
@@ -81,7 +86,12 @@ export class OutageDetector {
       const waitMs = this.#outage.timedOut ? PROBE_WAIT_AFTER_TIMEOUT_MS : PROBE_WAIT_MS;
       await within(this.#probedAt + waitMs - performance.now(), this.#probing);
     }
-    return this.#outage?.error;
+    return this.error;
+  }
+
+  /** Probes after a call that has had too little time on the wire to show an outage. */
+  suspect(): void {
+    void this.#startProbe();
   }
 
   /** Delays a waiting call's next attempt. Calls share the timer, so they keep their order. */

@@ -1,5 +1,7 @@
 /** A timer that is this late shows that the event loop was too busy to send or read in time. */
 export const MAX_LAG_MS = 100;
+/** Enough turns of the event loop to resolve a name, connect, shake hands and read a response. */
+export const PEER_TURNS = 10;
 
 /**
  * Is `setTimeout` for deadlines. The callback runs after pending I/O, so that a response that
@@ -11,10 +13,32 @@ export function setDeadline(delayMs: number, callback: (busy: boolean) => void):
   return setTimeout(() => setImmediate(expire), Math.max(1, delayMs));
 }
 
+/**
+ * Is `setTimeout` for the time that a peer has. It counts `PEER_TURNS` ticks, and a late tick
+ * counts only once, so the silence of a peer is certain however busy the event loop is.
+ */
+export function setPeerTimeout(delayMs: number, callback: () => void): NodeJS.Timeout {
+  let ticks = 0;
+  const timer = setInterval(
+    () => {
+      if (++ticks < PEER_TURNS) return;
+      clearInterval(timer);
+      setImmediate(callback);
+    },
+    Math.ceil(delayMs / PEER_TURNS),
+  );
+  return timer;
+}
+
 /** Waits for a promise that never rejects, but for at most `delayMs`. */
-export async function within(delayMs: number, promise: Promise<unknown>): Promise<void> {
+export async function within(
+  delayMs: number,
+  promise: Promise<unknown>,
+  setTimer: typeof setPeerTimeout = setDeadline,
+): Promise<void> {
   if (delayMs <= 0) return;
   let timer: NodeJS.Timeout | undefined;
-  await Promise.race([promise, new Promise((resolve) => (timer = setDeadline(delayMs, resolve)))]);
+  const timeout = new Promise<void>((resolve) => (timer = setTimer(delayMs, resolve)));
+  await Promise.race([promise, timeout]);
   clearTimeout(timer);
 }

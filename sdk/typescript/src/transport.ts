@@ -16,13 +16,15 @@ import {
 } from "./failure.js";
 import { OutageDetector } from "./outage.js";
 import { Queues } from "./queue.js";
-import { MAX_LAG_MS, setDeadline } from "./timer.js";
+import { MAX_LAG_MS, PEER_TURNS, setDeadline } from "./timer.js";
 
 const FIRST_BACKOFF_MS = 50;
 const MAX_BACKOFF_MS = 1_000;
 /** How often a call past its deadline looks again for the cause, and for at least how long. */
 const RECHECK_MS = 20;
 const MIN_EXTENSION_MS = 1_000;
+/** The pause between the turns of the event loop in which an overdue response can still be read. */
+const SILENT_TURN_MS = 2;
 /** An agent that takes this long to report an unavailable cluster has already retried. */
 const SLOW_MS = 1_000;
 
@@ -166,21 +168,26 @@ export class Transport {
     const { path, startedAt, waitMs = 0 } = call;
     let extensionMs = Math.max(timeoutMs, MIN_EXTENSION_MS);
     let stopped = false;
+    let silentTurns = 0;
     const expire = (busy: boolean): void => {
       if (stopped) return;
-      const { current, failure } = progress;
+      const { current } = progress;
+      const failure = progress.failure ?? (current || waitMs ? undefined : this.outage.error);
       const since = Math.max(startedAt + waitMs, current?.startedAt ?? 0);
       const detail = `no response to ${path} within ${waitMs + timeoutMs} ms`;
-      const silent = current && !busy && performance.now() >= since + timeoutMs;
+      const overdue = current?.sent === true && performance.now() >= since + timeoutMs;
+      silentTurns = overdue ? silentTurns + 1 : 0;
       extensionMs -= busy ? MAX_LAG_MS : RECHECK_MS;
-      const exhausted = !silent && (extensionMs < 0 || (busy && !current));
-      const congested = this.outage.respondedAt >= since || exhausted;
-      if (!failure && !congested && !silent) {
-        timer = setDeadline(RECHECK_MS, expire);
+      const exhausted = !overdue && (extensionMs < 0 || (busy && !current));
+      const responsive = this.outage.respondedAt >= since;
+      if (!failure && !responsive && !exhausted && silentTurns <= PEER_TURNS) {
+        timer = setDeadline(overdue ? SILENT_TURN_MS : RECHECK_MS, expire);
         return;
       }
       if (current) this.agents.demote(current.endpoint);
-      if (congested) {
+      // A failed round, such as a refused connection, is evidence however late this timer is.
+      if (!failure && (responsive || exhausted)) {
+        if (!responsive) this.outage.suspect();
         controller.abort(new OverloadedError(`${detail}: this process or the agent is busy`));
         return;
       }

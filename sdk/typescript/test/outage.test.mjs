@@ -24,6 +24,16 @@ const isOutage = (error) => error instanceof UnavailableError && error.code === 
 const denial = { code: "denied", retry_after_ms: HOUR_MS };
 const limits = [{ metric: "requests", amount: 1, per_ms: HOUR_MS }];
 
+const block = (ms) => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ms);
+
+/** Makes every timer seem late until the test ends, as in a process that is starved of CPU. */
+function starve(t) {
+  let now = performance.now();
+  t.mock.method(performance, "now", () => now);
+  const timer = setInterval(() => (now += 1_000), 1);
+  t.after(() => clearInterval(timer));
+}
+
 /** Starts an agent that can be stopped and restarted, and a client of it. */
 async function setUp(t, handle, options) {
   const socket = join(tempDir(), "agent.sock");
@@ -59,12 +69,25 @@ async function outcomes(budget, ...keys) {
 describe("overload", () => {
   test("calls that time out in the client's queue do not fail open", async (t) => {
     const slow = (_, response) => setImmediate(() => reply(response, 429, denial));
-    const { api } = await setUp(t, slow, { failOpen: true, timeoutMs: 200 });
-    const calls = Array.from({ length: 400 }, () => api.decide().catch((error) => error));
-    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 320);
+    const { api } = await setUp(t, slow, { failOpen: true, timeoutMs: 20 });
+    const calls = Array.from({ length: 130 }, () => api.decide().catch((error) => error));
+    block(130);
     const results = await Promise.all(calls);
     assert.ok(results.every((r) => r instanceof OverloadedError || r.allowed === false));
     assert.ok(results.some((r) => r instanceof OverloadedError));
+  });
+
+  test("a starved process detects a refused connection", async (t) => {
+    const client = connect(t, deadEndpoint(), { failOpen: true, timeoutMs: 10 });
+    starve(t);
+    assert.deepEqual(await outcomes(client.budget("api"), "a"), ["open"]);
+  });
+
+  test("a starved process detects an agent that hangs", async (t) => {
+    const agent = await setUp(t, undefined, { failOpen: true, timeoutMs: 10 });
+    agent.hung = true;
+    starve(t);
+    assert.deepEqual(await outcomes(agent.api, "a"), ["open"]);
   });
 
   test("a lack of descriptors does not fail open", async (t) => {
@@ -86,7 +109,7 @@ describe("overload", () => {
 
   test("a timeout while the agent responds to other calls does not fail open", async (t) => {
     const handle = ({ body }, response) => body.key !== "stuck" && reply(response);
-    const { api } = await setUp(t, handle, { failOpen: true, timeoutMs: 200 });
+    const { api } = await setUp(t, handle, { failOpen: true, timeoutMs: 20 });
     let error;
     api.decide(1, { key: "stuck" }).then(assert.fail, (reason) => (error = reason));
     while (!error) await api.peek().catch(() => undefined);
@@ -123,6 +146,12 @@ describe("an agent that responds", { concurrency: true }, () => {
     const { client } = await setUp(t, handle, { failOpen: true });
     const api = client.budget("api", { rpm: 5 }); // the declaration gets 503 too
     assert.deepEqual(await outcomes(api, "new", "hot", "new"), ["open", "denied", "open"]);
+  });
+
+  test("its 503 is an outage, although the deadline ends the retries", async (t) => {
+    const handle = (_, response) => reply(response, 503, { code: "unavailable" });
+    const { api } = await setUp(t, handle, { failOpen: true, timeoutMs: 20, retries: 100 });
+    await eventually(() => outcomes(api, "a"), ["open"]);
   });
 
   test("a lost response neither fails open nor is repeated", async (t) => {
@@ -171,7 +200,7 @@ describe("a restart", { concurrency: true }, () => {
 
 describe("an unreachable agent", { concurrency: true }, () => {
   test("one that hangs is remembered, and probed", async (t) => {
-    const agent = await setUp(t, undefined, { failOpen: true, timeoutMs: 200 });
+    const agent = await setUp(t, undefined, { failOpen: true, timeoutMs: 20 });
     agent.hung = true;
     await eventually(() => outcomes(agent.api, "a"), ["open"]);
     const sent = agent.calls().length;
@@ -183,7 +212,7 @@ describe("an unreachable agent", { concurrency: true }, () => {
   });
 
   test("a call that waits at an agent that hangs follows the policy", async (t) => {
-    const options = { failOpen: true, timeoutMs: 100, outageAfterMs: 1 };
+    const options = { failOpen: true, timeoutMs: 20, outageAfterMs: 1 };
     const agent = await setUp(t, undefined, options);
     agent.hung = true;
     const waiter = agent.api.wait();
