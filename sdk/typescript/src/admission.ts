@@ -78,5 +78,6 @@ function deciding(decisions: Decision[]): Decision {
     if (allowed) return failedOpen ? -2 : -3;
     return retryAfterMs ?? (code === "blocked" || code === "too_large" ? Infinity : -1);
   };
-  return decisions.reduce((a, b) => (rank(b) > rank(a) ? b : a));
+  const decision = decisions.reduce((a, b) => (rank(b) > rank(a) ? b : a));
+  return { ...decision, shadowed: decision.allowed && decisions.some((d) => d.shadowed) };
 }

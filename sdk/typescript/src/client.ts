@@ -73,7 +73,7 @@ export class Client implements AsyncDisposable {
     checkInteger("timeoutMs", timeoutMs, 1, MAX_TIMEOUT_MS);
     const retries = checkInteger("retries", options.retries ?? 2, 0, 100);
     const { outageAfterMs = DEFAULT_OUTAGE_AFTER_MS } = options;
-    checkInteger("outageAfterMs", outageAfterMs, 0, MAX_TIMEOUT_MS);
+    checkInteger("outageAfterMs", outageAfterMs, 1, MAX_TIMEOUT_MS);
     const token = options.token ?? process.env.LEASED_TOKEN;
     const agents = new Agents(endpoints, timeoutMs, { token, tokenFile });
     const transport = new Transport(agents, { timeoutMs, retries, outageAfterMs });

@@ -140,10 +140,10 @@ export class Fallback {
   #decide(charge: Charge, error: UnavailableError, debits: Debit[]): Body | undefined {
     const { policy, limits = [] } = this.#policy(charge);
     const detail = error.message;
-    const denial = this.#knownDenial(charge);
-    // Shadow mode denies nothing, so a denial is from before that mode.
-    if (denial && (policy !== "shadow" || denial.code === "blocked")) return denial;
+    // Shadow mode denies nothing, so a denial or a block is from before that mode.
     if (policy === "shadow") return { allowed: true, shadowed: true, detail };
+    const denial = this.#knownDenial(charge);
+    if (denial) return denial;
     const open = { allowed: true, failed_open: true, detail };
     if (error.outage && charge.failOpen) return open;
     // An agent that responds has applied the budget's policy itself.
@@ -166,7 +166,7 @@ export class Fallback {
       return { ...body, retry_after_ms: left(body.retry_after_ms), reset_ms: left(body.reset_ms) };
     }
     const { budget, declared } = charge;
-    if (this.#policy(charge) !== declared || declared.policy === "shadow") return undefined;
+    if (this.#policy(charge) !== declared) return undefined;
     const metric = declared.blocked.find((name) => creditsOf(charge, name));
     if (metric === undefined) return undefined;
     const detail = `budget "${budget}": the declared limit on ${metric} is 0`;

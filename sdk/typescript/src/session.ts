@@ -49,7 +49,7 @@ export interface Context {
 /** The declarations that a client remembers. It repeats one that it has forgotten. */
 const MAX_DECLARATIONS = 1_024;
 /** How long costs follow a stored definition, which a deployment may replace with this one. */
-const STORED_TTL_MS = 5_000;
+const STORED_TTL_MS = 10_000;
 const MAX_OUTPUT_WEIGHT = 1_000;
 
 /** What the calls of one budget share: its declaration, failing open, and events. @internal */
@@ -117,27 +117,33 @@ export class Session {
    */
   async withCost<T>(
     given: { cost: Cost | undefined; slot?: boolean },
-    { key, labels, signal }: AccountOptions,
+    options: AccountOptions,
     request: (cost: Cost | undefined) => Promise<T>,
   ): Promise<T> {
     const cost = this.cost(given.cost, given.slot);
     try {
       return await request(cost);
     } catch (error) {
-      const { declaration } = this;
-      const misfit = error instanceof InvalidError && error.message.includes("invalid cost");
-      if (!declaration || !misfit) throw error;
-      const call = { path: "/v1/status", body: {}, retry: "any-agent" } as const;
-      const status = await this.send(call, { key, labels, signal }).catch(() => undefined);
-      signal?.throwIfAborted();
-      const { limits } = statusOf(status?.body ?? {});
-      if (limits.length === 0) throw error;
-      const expiresAt = performance.now() + STORED_TTL_MS;
-      this.#stored = { declaration: declaration.withStored(limits), expiresAt };
+      if (!(await this.refit(error, options))) throw error;
       const fitted = this.cost(given.cost, given.slot);
       if (JSON.stringify(fitted) === JSON.stringify(cost)) throw error;
       return request(fitted);
     }
+  }
+
+  /** Reads the stored definition if an error rejects a cost, and reports whether it has done so. */
+  async refit(error: unknown, { key, labels, signal }: AccountOptions): Promise<boolean> {
+    const { declaration } = this;
+    const misfit = error instanceof InvalidError && error.message.includes("invalid cost");
+    if (!declaration || !misfit) return false;
+    const call = { path: "/v1/status", body: {}, retry: "any-agent" } as const;
+    const status = await this.send(call, { key, labels, signal }).catch(() => undefined);
+    signal?.throwIfAborted();
+    const { limits } = statusOf(status?.body ?? {});
+    if (limits.length === 0) return false;
+    const expiresAt = performance.now() + STORED_TTL_MS;
+    this.#stored = { declaration: declaration.withStored(limits), expiresAt };
+    return true;
   }
 
   /** Returns the charge of a cost that `cost` has returned. */
@@ -188,7 +194,9 @@ export class Session {
         else await abortable(request, call.signal);
       } catch (error) {
         if (!(error instanceof UnavailableError) || call.signal?.aborted) throw error;
-        if (error.outage === "cluster" && !required) break;
+        // During an election the declaration may time out, which must not end a waiting call.
+        const skipped = error.outage === "cluster" || (call.waitMs && error.code === "overloaded");
+        if (skipped && !required) break;
         if (await abortable(this.transport.keepWaiting(call, error), call.signal)) continue;
         throw error;
       }

@@ -206,5 +206,9 @@ test("a release whose declaration is not the stored one gets decisions", async (
     const second = connect(t, agent.url).budget(name, declared);
     assert.equal(await second.reserve(usage, (r) => r.settle({ usage })), true);
     await eventually(() => remaining(first), expected);
+    if (declared.concurrency) continue;
+    const client = connect(t, agent.url);
+    const checks = [{ budget: client.budget(name, declared), cost: usage }];
+    assert.equal((await client.decideAll(checks)).allowed, true);
   }
 });

@@ -154,6 +154,13 @@ describe("an agent that responds", { concurrency: true }, () => {
     await eventually(() => outcomes(api, "a"), ["open"]);
   });
 
+  test("a declaration that times out in an election ends no waiting call", async (t) => {
+    const handle = ({ path }, r) =>
+      path === "/v1/declare" ? reply(r, 503, { code: "overloaded" }) : reply(r);
+    const { client } = await setUp(t, handle);
+    assert.equal((await client.budget("api", { rpm: 5 }).wait()).allowed, true);
+  });
+
   test("a lost response neither fails open nor is repeated", async (t) => {
     const agent = await setUp(t, (_, response) => response.destroy(), { failOpen: true });
     await assert.rejects(agent.api.wait(), isOutage);
@@ -246,6 +253,18 @@ describe("an unreachable agent", { concurrency: true }, () => {
     await assert.rejects(api.slot({ key: "bad" }), BlockedError);
     await assert.rejects(api.wait(1, { key: "over", timeoutMs: 1 }), { code: "denied" });
     assert.equal((await api.wait(1, { key: "brief" })).failedOpen, true);
+  });
+
+  test("shadow mode admits a key that was blocked before it", async (t) => {
+    const agent = await setUp(t, (_, r) => reply(r, 429, { code: "blocked" }));
+    await outcomes(agent.api, "bad");
+    agent.handle = (_, r) => reply(r, 200, { on_outage: { policy: "shadow" } });
+    await outcomes(agent.api, "other");
+    agent.stop();
+    assert.deepEqual(await outcomes(agent.api, "bad"), ["shadow"]);
+    const open = agent.client.budget("open", { failOpen: true });
+    const all = await agent.client.decideAll([{ budget: open }, { budget: agent.api }]);
+    assert.deepEqual([all.failedOpen, all.shadowed], [true, true]);
   });
 
   test("the budget's policy applies", async (t) => {
