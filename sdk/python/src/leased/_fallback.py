@@ -33,7 +33,17 @@ class Ask:
     body: Body
     fail_open: bool
     declared: Policy
-    """The policy until the agent tells one."""
+    """The policy until the agent tells one, with the declared `weights` and `blocked` metrics."""
+
+    def credits(self, metric: str) -> int | None:
+        """Return what the request draws on a metric, or None if its cost does not say."""
+        cost: int | Mapping[str, int] = self.body.get("cost", 1)
+        if isinstance(cost, int):
+            return cost
+        weights: Mapping[str, int] = self.declared.get("weights", {}).get(metric, {})
+        if weights:
+            return sum(weight * cost.get(name, 0) for name, weight in weights.items())
+        return cost.get(metric)
 
 
 @dataclass(frozen=True, slots=True)
@@ -66,6 +76,7 @@ class Fallback:
         self._lock = ForkSafeLock()
         self._policies: OrderedDict[Hashable, Policy] = OrderedDict()
         self._blocks: OrderedDict[Hashable, _Denial] = OrderedDict()
+        self._too_large: OrderedDict[Hashable, _Denial] = OrderedDict()
         self._denials: OrderedDict[Hashable, _Denial] = OrderedDict()
         self._shares: dict[Hashable, _Window] = {}
         self._sweep_at = 0.0
@@ -82,17 +93,16 @@ class Fallback:
             account, cost = account_of(body), _cost(body, decision.metric)
             if decision.code == "blocked":
                 self._put(self._blocks, account, _Denial(decision, 1, monotonic() + retry))
-            elif decision.code == "denied":
-                self._blocks.pop(account, None)
-                old, new = self._denials.get(account), _Denial(decision, cost, monotonic() + retry)
-                # Keep the denial of a smaller cost, which covers more requests.
-                if not (old and old.cost < cost and old.until > monotonic()):
-                    self._put(self._denials, account, new)
-        elif (self._denials or self._blocks) and not decision.failed_open:
-            account = account_of(body)
-            for table in (self._blocks, self._denials):
-                if (known := table.get(account)) and _covers(known, body):
-                    table.pop(account, None)
+                return
+            table = self._denials if decision.code == "denied" else self._too_large
+            if table is self._denials:
+                _disprove(body, self._blocks, self._too_large)
+            old, new = table.get(account), _Denial(decision, cost, monotonic() + retry)
+            # Keep the denial of a smaller cost, which covers more requests.
+            if not (old and old.cost < cost and old.until > monotonic()):
+                self._put(table, account, new)
+        elif (self._denials or self._blocks or self._too_large) and not decision.failed_open:
+            _disprove(body, self._blocks, self._too_large, self._denials)
 
     def forget_denial(self, body: Body) -> None:
         """Drop the denial of an account whose usage was reset."""
@@ -140,32 +150,32 @@ class Fallback:
         if kind == "shadow":
             return Decision(True, detail=str(error), shadowed=True)
         account = account_of(ask.body)
-        for table in (self._blocks, self._denials):
+        for table in (self._blocks, self._too_large, self._denials):
             known = table.get(account)
             if known and now < known.until and _covers(known, ask.body):
                 return _repeat(known, now)
-        if kind == "blocked":
-            return Decision(False, ask.body["budget"], code="blocked", detail=policy["detail"])
+        for metric in filter(ask.credits, policy.get("blocked", ())):
+            detail = f"budget {ask.body['budget']!r}: the declared limit on {metric} is 0"
+            return Decision(False, ask.body["budget"], metric, 0, 0, code="blocked", detail=detail)
         # An agent that responds has applied the budget's policy itself.
         unreachable = error.reason == "unreachable"
         outage = unreachable or error.reason == "cluster"
         if (outage and ask.fail_open) or (unreachable and kind == "open"):
             return Decision(True, detail=str(error), failed_open=True)
         if unreachable and kind == "share":
-            return self._share(ask.body, policy.get("limits") or (), now, charges)
+            return self._share(ask, policy.get("limits") or (), now, charges)
         return None
 
     def _share(
-        self, body: Body, limits: Sequence[Policy], now: float, charges: dict[Hashable, _Window]
+        self, ask: Ask, limits: Sequence[Policy], now: float, charges: dict[Hashable, _Window]
     ) -> Decision | None:
         """Admit a request that fits, in windows that start with their first use."""
-        account, cost, decisions = account_of(body), body.get("cost", 1), []
+        body, account, decisions = ask.body, account_of(ask.body), []
         slots: list[tuple[Hashable, int]] = []
         for limit in limits:
             metric, amount = limit["metric"], limit["amount"]
             per = math.inf if limit.get("slots") else limit["per_ms"] / 1000
-            n = cost if isinstance(cost, int) else cost.get(metric)
-            if n is None:
+            if (n := ask.credits(metric)) is None:
                 continue
             if per == math.inf and n and "hold" not in body:  # nothing would release the slots
                 return None
@@ -180,7 +190,7 @@ class Fallback:
             if per == math.inf:
                 slots.append((key, n))
             decisions.append(Decision(True, body["budget"], metric, amount, max(0, left)))
-        if not decisions:  # the cost reaches the limits through weights, which only the agent knows
+        if not decisions:  # the cost reaches the limits through weights that are not declared here
             return None
         return replace(deciding(decisions), failed_open=True, _slots=tuple(slots))
 
@@ -204,7 +214,7 @@ class Fallback:
 
 def deciding(decisions: Sequence[Decision]) -> Decision:
     """Return the denial with the longest wait, or else the decision with the fewest credits."""
-    if denials := [d for d in decisions if d.code in ("denied", "blocked")]:
+    if denials := [d for d in decisions if d.code in ("denied", "blocked", "too_large")]:
         return max(denials, key=lambda d: d.retry_after or math.inf)
     return min(decisions, key=lambda d: math.inf if d.remaining is None else d.remaining)
 
@@ -224,6 +234,14 @@ def _cost(body: Body, metric: str | None) -> int:
 
 def _covers(known: _Denial, body: Body) -> bool:
     return _cost(body, known.decision.metric) >= max(1, known.cost)
+
+
+def _disprove(body: Body, *tables: "OrderedDict[Hashable, _Denial]") -> None:
+    """Drop the denials that would have applied to a request to which they did not."""
+    account = account_of(body)
+    for table in tables:
+        if (known := table.get(account)) and _covers(known, body):
+            table.pop(account, None)
 
 
 def _repeat(known: _Denial, now: float) -> Decision:

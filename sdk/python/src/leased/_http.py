@@ -355,15 +355,16 @@ class Endpoint:
             return TransportError(f"cannot resolve the host: {error}")
 
 
-def is_congestion(error: OSError) -> bool:
-    """Report whether time, descriptors, ports or the agent's listen backlog have run out."""
+def is_exhausted(error: OSError) -> bool:
+    """Report whether descriptors, ports or the agent's listen backlog have run out."""
     if isinstance(error, ssl.SSLError):  # whose errno is OpenSSL's
         return False
-    return isinstance(error, OutOfTime) or error.errno in (
-        *_NO_RESOURCES,
-        errno.EAGAIN,
-        errno.EADDRNOTAVAIL,
-    )
+    return error.errno in (*_NO_RESOURCES, errno.EAGAIN, errno.EADDRNOTAVAIL)
+
+
+def is_congestion(error: OSError) -> bool:
+    """Report whether this process has run out of time, or `is_exhausted`."""
+    return isinstance(error, OutOfTime) or is_exhausted(error)
 
 
 def is_network_error(error: BaseException) -> bool:

@@ -102,7 +102,11 @@ class Declaration:
         self._limits, self._fields = limits, fields
         self.body = {**fields, "limits": [{"metric": x.metric, **_fields(x)} for x in limits]}
         self.fingerprint = repr(self.body)
-        self.policy = _outage_policy(limits, fields)
+        self.policy = {
+            **_outage_policy(limits, fields),
+            "blocked": [x.metric for x in limits if not x.amount],
+            "weights": fields.get("weights", {}),
+        }
         self.slots = sorted({x.metric for x in limits if x.kind == "slots"})
         # A call costs one request and one slot. The zeros let it settle every metric later.
         self._defaults = {x.metric: int(x.metric == "requests") for x in limits}
@@ -190,12 +194,10 @@ def outage_fields(mode: object, degraded: object) -> dict[str, Any]:
 
 
 def _outage_policy(limits: list[Limit], fields: Mapping[str, Any]) -> dict[str, Any]:
-    """Return what the agent would send as `on_outage`, or the policy "blocked"."""
+    """Return what the agent would send as `on_outage`."""
     degraded = fields.get("degraded")
     if fields.get("mode") == "shadow":
         return {"policy": "shadow"}
-    if blocked := [x.metric for x in limits if not x.amount]:
-        return {"policy": "blocked", "detail": f"the declared limit of {blocked[0]} is 0"}
     if not isinstance(degraded, Mapping):
         return {"policy": "open"} if degraded == "open" else {}
     shares = [

@@ -115,7 +115,7 @@ class Session:
             )
             self.emit("mismatch", {})
 
-    async def declare_first(self, declaration: Declaration, deadline: float) -> None:
+    async def declare_first(self, declaration: Declaration, request: Request) -> None:
         """Declare the budget before its first use, unless the cluster is down.
 
         An agent without its cluster may still be able to decide, so that is no error here.
@@ -123,8 +123,11 @@ class Session:
         if monotonic() < self.declared.postponed_until:
             return
         try:
-            await self.declare(declaration, self.overwrite, deadline)
+            await self.declare(declaration, self.overwrite, request.deadline)
         except Unavailable as error:
+            # During an election the declaration may time out, which must not end a waiting call.
+            if error.reason == "overloaded" and request.wait_until:
+                return
             if error.reason != "cluster":
                 raise
             self.declared.postponed_until = monotonic() + self.transport.outage.outage_after
@@ -233,7 +236,7 @@ async def call_declared(
     for session, body in charges:
         declaration = session.declaration
         if declaration and (declaration.fingerprint, session.overwrite) not in session.declared:
-            await session.declare_first(declaration, request.deadline)
+            await session.declare_first(declaration, request)
         if session.declared.stored:
             session.fit(body)
     try:

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 
 from ._errors import Unavailable, unavailable
 from ._fallback import account_of
-from ._http import TimedOut
+from ._http import TimedOut, is_exhausted
 from ._results import Decision
 from ._transport import Request, Retry
 
@@ -73,7 +73,11 @@ class Waiter:
         """Report whether the request can be sent again without a second charge."""
         request = self._request
         if error.reason == "overloaded":
-            return False
+            # Other calls free descriptors as they end.
+            cause = error.__cause__
+            unsent = not request.endpoint or request.retry is not Retry.NOWHERE
+            exhausted = isinstance(cause, OSError) and is_exhausted(cause)
+            return exhausted and unsent and not request.serves_others
         if not request.endpoint or request.retry is Retry.ANYWHERE or error.reason == "cluster":
             return True
         if not isinstance(error.__cause__, TimedOut):
@@ -105,7 +109,8 @@ class Waiter:
             if last or (outage and ends):
                 raise error
             return None
-        if not (decision[0].allowed or last or (outage and decision[0].code == "blocked")):
+        permanent = decision[0].code != "denied" and decision[0].retry_after is None
+        if not (decision[0].allowed or last or (outage and permanent)):
             return None
         s.report_fallback(body, decision[0], error, self._started)
         return decision[0]

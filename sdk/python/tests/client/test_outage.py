@@ -69,6 +69,24 @@ def test_a_lack_of_descriptors_is_overload(connect, serve, monkeypatch, host):
     assert not api.decide().failed_open
 
 
+def test_a_waiting_call_outlasts_a_lack_of_descriptors(connect, serve, monkeypatch):
+    api = connect(serve(OK).url, fail_open=True, retries=0).budget("b")
+    failures, real = [OSError(errno.EMFILE, "")] * 3, leased._http.Connection
+
+    def connection(sock, io):
+        if failures:
+            sock.close()
+            raise failures.pop()
+        return real(sock, io)
+
+    monkeypatch.setattr("leased._http.Connection", connection)
+    assert not api.wait().failed_open and not failures
+
+
+def test_a_declaration_that_times_out_in_an_election_ends_no_waiting_call(connect, serve):
+    assert connect(serve(OVERLOADED, OK).url, retries=0).budget("b", rpm=1).wait()
+
+
 def test_a_timeout_in_the_local_queue_is_overload(serve, monkeypatch):
     monkeypatch.setattr("leased._io.MAX_IN_FLIGHT", 0)
     api = leased.AsyncClient(serve(OK).url, fail_open=True, timeout=0.01).budget("b")
@@ -215,6 +233,21 @@ def test_known_blocks_and_denials_hold(connect, serve, monkeypatch):
     assert api.decide(key="ann").failed_open and not api.decide(key="eve")
 
 
+def test_a_cost_that_is_too_large_stays_denied(connect, serve):
+    server = serve(response(429, code="too_large", metric="requests"), OK, BAD_GATEWAY)
+    api = connect(server.url, fail_open=True, outage_after=0.001).budget("b")
+    assert not api.decide(10) and api.decide(1)
+    assert [api.decide(cost).code for cost in (9, 10, 11)] == [None, "too_large", "too_large"]
+    with pytest.raises(leased.TooLarge):
+        api.wait(10)
+
+
+def test_a_waiting_call_outlasts_a_block_that_ends(connect, serve):
+    server = serve(response(429, code="blocked", retry_after_ms=20), BAD_GATEWAY)
+    api = connect(server.url, fail_open=True, outage_after=0.001).budget("b")
+    assert not api.decide() and api.wait().failed_open
+
+
 def test_denials_are_bounded_and_do_not_displace_blocks(connect, serve, monkeypatch):
     monkeypatch.setattr("leased._fallback.MAX_ENTRIES", 2)
     server = serve(response(429, code="blocked"), denied(), denied(), denied(), BAD_GATEWAY)
@@ -261,6 +294,18 @@ def test_the_latest_policy_of_the_agent_replaces_the_declared_one(connect, serve
 def test_a_declared_block_holds_on_a_cold_start(connect, serve):
     api = connect(serve(BAD_GATEWAY).url, fail_open=True).budget("b", rpm=0)
     assert outcomes(api, 1) == ["blocked"]
+
+
+def test_a_declared_block_applies_only_to_its_metric(connect, serve):
+    api = connect(serve(BAD_GATEWAY).url, fail_open=True).budget("b", rpm=5, tpm=0)
+    assert api.decide().failed_open and api.decide({"tokens": 1}).code == "blocked"
+
+
+def test_a_share_follows_the_declared_weights(connect, serve):
+    limits, weights = hourly(requests=100, cents=20), {"cents": {"images": 4}}
+    client = connect(serve(BAD_GATEWAY).url)
+    api = client.budget("b", limits=limits, weights=weights, degraded={"share": 2})
+    assert outcomes(api, 3, cost={"images": 1}) == ["failed open"] * 2 + ["unavailable"]
 
 
 def test_only_shadow_mode_admits_during_overload(connect, serve):
