@@ -129,7 +129,7 @@ def test_labels_cost_and_exemption(server, url, unique):
 
 
 def hourly(s, name, amount, **options):
-    limits = [leased.Limit("requests", amount, 3600)]
+    limits = [leased.Limit("requests", amount, 3600, "sliding")]  # a fixed window may end
     return s.connections.budget(name, limits=limits, keyed=True, **options)
 
 
