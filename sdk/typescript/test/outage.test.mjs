@@ -2,7 +2,9 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { join } from "node:path";
+import { performance } from "node:perf_hooks";
 import { describe, test } from "node:test";
+import { clearInterval, setInterval } from "node:timers";
 
 import { BlockedError, OverloadedError, UnavailableError } from "leased";
 
@@ -237,7 +239,9 @@ describe("an unreachable agent", { concurrency: true }, () => {
     await assert.rejects(client.budget("a").wait(), isOutage);
     await assert.rejects(client.budget("a", { rpm: 1 }).slot(), isOutage);
   });
+});
 
+describe("what an agent has said before an outage", { concurrency: true }, () => {
   test("known blocks and denials hold", async (t) => {
     const bodies = { bad: { code: "blocked" }, brief: { ...denial, retry_after_ms: 1 } };
     const handle = ({ body }, r) => reply(r, 429, bodies[body.key] ?? denial);

@@ -68,7 +68,8 @@ test("every call has a deadline", async (t) => {
 test("failing open is explicit, visible, and does not hide an abort", async (t) => {
   const events = [];
   const onEvent = ({ type }) => events.push(type);
-  const client = connect(t, deadEndpoint(), { failOpen: true, retries: 0, onEvent });
+  const options = { failOpen: true, retries: 0, outageAfterMs: 1, onEvent };
+  const client = connect(t, deadEndpoint(), options);
   const api = client.budget("api", { rpm: 1 });
   const decisions = [await api.decide(), await api.wait()];
   assert.deepEqual(events.slice(0, 2), ["unavailable", "allowed"]);

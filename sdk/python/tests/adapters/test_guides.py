@@ -39,6 +39,10 @@ def test_migration_guide(url, dead_url, monkeypatch):
         for code in examples("python-migration.md"):
             if inspect.isawaitable(result := eval(code, names)):
                 await result
+        # A status lags while a lease is on its way between the agent and the cluster.
+        while (await names["hourly"].status()).limits[0].remaining != 7_000:
+            await asyncio.sleep(0.001)
+        await names["client"].close()
 
     asyncio.run(asyncio.wait_for(run(), 120))
     assert names["decision"].failed_open, "the last example did not run"
