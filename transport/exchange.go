@@ -149,7 +149,7 @@ func (x *exchange) serve() {
 // asks again at once costs the node nothing but this.
 func (x *exchange) refuse(req *leasedv1.ExchangeRequest, err error, pause time.Duration) {
 	defer x.done()
-	x.send(&leasedv1.ExchangeResponse{Id: req.GetId(), Answer: failed(toStatus(err))})
+	x.send(&leasedv1.ExchangeResponse{Id: req.GetId(), Answer: failed(x.server.turnAway(err))})
 	select {
 	case <-time.After(pause):
 	case <-x.server.stopping:

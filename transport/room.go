@@ -103,7 +103,7 @@ func (s *Server) admit(ctx context.Context, call *tap.Info) (context.Context, er
 	}
 	if err != nil {
 		pauseClient(ctx, refusedCallPause)
-		return ctx, toStatus(err)
+		return ctx, s.turnAway(err)
 	}
 	if wait := s.rates.hurry(caller, 1); wait > 0 {
 		pauseClient(ctx, wait)
@@ -117,6 +117,15 @@ func (s *Server) admit(ctx context.Context, call *tap.Info) (context.Context, er
 	}
 	context.AfterFunc(ctx, func() { s.open.Leave(caller, 1) })
 	return ctx, nil
+}
+
+// turnAway returns the status of a call that exceeds a bound. A node without a leader reports that
+// instead: the calls that wait for one fill its bounds, and to a client, overload is no outage.
+func (s *Server) turnAway(err error) error {
+	if l := s.cluster.Leader(); !l.Self && l.API == "" {
+		err = ErrNotLeader
+	}
+	return toStatus(err)
 }
 
 // Refused returns how many calls were refused because of each bound of a client.
@@ -134,7 +143,7 @@ func (s *Server) checkRoom(
 ) (any, error) {
 	caller, places := CallerOf(ctx), placesOf(req)
 	if err := s.enter(caller, places); err != nil {
-		return nil, toStatus(err)
+		return nil, s.turnAway(err)
 	}
 	defer s.requests.Leave(caller, places)
 	return handle(ctx, req)

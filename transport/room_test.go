@@ -93,3 +93,36 @@ func TestUnreadAnswersLeaveRoom(t *testing.T) {
 		}
 	})
 }
+
+// A full node without a leader reported overload, so that its clients never detected the outage.
+func TestAFullNodeWithoutALeaderReportsNoOverload(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newFakeNode()
+		n.news = make(chan struct{})
+		s, err := New(Config{Coordinator: n, Cluster: n})
+		if err != nil {
+			t.Fatal(err)
+		}
+		c, _ := serveOn(t, s)
+		stream, err := c.leases.Exchange(t.Context())
+		if err = errors.Join(err, s.requests.Enter(Caller{}, maxRequests)); err != nil {
+			t.Fatal(err)
+		}
+		batch := &leasedv1.AcquireBatchRequest{Requests: []*leasedv1.AcquireRequest{{Session: 1}}}
+		for want, leader := range map[string]Leader{
+			wire.ReasonOverloaded: n.Leader(), wire.ReasonNotLeader: {},
+		} {
+			n.become(leader)
+			if _, err := c.leases.AcquireBatch(t.Context(), batch); reasonOf(err) != want {
+				t.Errorf("a single call: got %v, want %s", err, want)
+			}
+			if err := stream.Send(&leasedv1.ExchangeRequest{
+				Call: &leasedv1.ExchangeRequest_Acquire{Acquire: batch}}); err != nil {
+				t.Fatal(err)
+			}
+			if a, err := stream.Recv(); a.GetFailure().GetReason() != want {
+				t.Errorf("a call on a stream: got %v, %v, want %s", a, err, want)
+			}
+		}
+	})
+}
