@@ -117,6 +117,11 @@ const maxProblems = 64
 // ForClient returns a client's credentials. Without a store it speaks plain text.
 func ForClient(store *Store) *Client { return &Client{store: store, problems: map[string]error{}} }
 
+// HasCertificate reports whether the client has a certificate of its own.
+func (c *Client) HasCertificate() bool {
+	return c.store != nil && c.store.current.Load().own != nil
+}
+
 // ExpectCluster makes the client reject nodes of clusters with another domain. It must be called
 // before the client is used.
 func (c *Client) ExpectCluster(domain string) { c.cluster = ClusterName(strings.ToLower(domain)) }

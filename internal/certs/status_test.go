@@ -62,3 +62,15 @@ func TestStatusReloadError(t *testing.T) {
 		t.Errorf("after a good reload: got %v, want nil", err)
 	}
 }
+
+func TestTrustingACAIsNoCertificate(t *testing.T) {
+	root := publicCA()
+	leaf := certify(root, leafTemplate("web"), year, nil)
+	for store, want := range map[*Store]bool{nil: false, System(): false,
+		open(t, tlsDir(t, bundle(root)), false, nil):       false,
+		open(t, tlsDir(t, bundle(root), leaf), false, nil): true} {
+		if got := ForClient(store).HasCertificate(); got != want {
+			t.Errorf("got %t, want %t", got, want)
+		}
+	}
+}

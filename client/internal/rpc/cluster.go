@@ -68,8 +68,7 @@ type Cluster struct {
 	credentials *certs.Client
 	dialOptions []grpc.DialOption
 	token       *token // nil: it has none
-	tlsDir      string
-	secured     bool // the connections may well be encrypted
+	secured     bool   // the connections may well be encrypted
 	unary       bool
 	notified    func(*leasedv1.Notice)
 	interrupted func()
@@ -94,7 +93,6 @@ type Cluster struct {
 func NewCluster(config Config) (*Cluster, error) {
 	c := &Cluster{
 		callTimeout: config.CallTimeout,
-		tlsDir:      config.TLSDir,
 		unary:       config.Unary,
 		notified:    config.Notified,
 		interrupted: config.Interrupted,
@@ -169,8 +167,8 @@ func (c Config) credentials() (*certs.Client, error) {
 	return credentials, nil
 }
 
-// HasCredentials reports whether the client has a token or a TLS directory.
-func (c *Cluster) HasCredentials() bool { return c.token != nil || c.tlsDir != "" }
+// HasCredentials reports whether the client has a token or a certificate.
+func (c *Cluster) HasCredentials() bool { return c.token != nil || c.credentials.HasCertificate() }
 
 // CallTimeout returns how long one attempt of one call may take.
 func (c *Cluster) CallTimeout() time.Duration { return c.callTimeout }
