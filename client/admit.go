@@ -87,18 +87,20 @@ func (l *Limiter) admitSlow(
 		return d, err
 	}
 	var expired <-chan time.Time
-	if r.Wait == WaitForDecision && (c.deadline.IsZero() || c.timedOut) {
+	if (r.Wait == WaitForDecision || l.isShadow()) && (c.deadline.IsZero() || c.timedOut) {
 		timer := time.NewTimer(timeout)
 		defer timer.Stop()
 		expired = timer.C
 	}
-	select {
-	case <-w.done:
-		return w.decision, nil
-	case <-expired:
-		return l.expire(ctx, w), nil
-	case <-ctx.Done():
-		return l.leave(w, ctx.Err())
+	for {
+		select {
+		case <-w.done:
+			return w.decision, nil
+		case <-expired:
+			l.expire(ctx, w)
+		case <-ctx.Done():
+			return l.leave(w, ctx.Err())
+		}
 	}
 }
 

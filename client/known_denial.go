@@ -109,11 +109,17 @@ func (p *directPath) rememberAnswer(
 
 // rememberAnswerLocked takes the response to a request of the holder.
 func (l *Limiter) rememberAnswerLocked(r lease.Request, a lease.Answer, epoch uint64) {
-	if len(a.Grants) > 0 {
+	switch {
+	case a.Outcome == lease.Changed && l.keys == nil:
+		// The reset of a budget without keys is a revision like any edit. Only a balance tells which.
+		now := l.clock.now()
+		if old, found := l.client.denials.Get(l.accountOf(""), now.Mono); found && !old.Blocked {
+			l.probeLocked(now)
+		}
+	case a.Outcome == lease.Granted:
 		l.client.denials.EndIf(l.accountOf(l.key.id), func(old knownDenial) bool {
-			i := l.layout.indexOf(old.Limit, l.budget)
-			granted := slices.ContainsFunc(a.Grants, func(g lease.Grant) bool { return g.Limit == i })
-			return (i < 0 || granted) && !outlivesGrant(old, l.budget, l.account.amount)
+			return lifts(a, old, l.layout.indexOf(old.Limit, l.budget)) &&
+				!outlivesGrant(old, l.budget, l.account.amount)
 		})
 	}
 	for _, ask := range r.Asks {
@@ -123,6 +129,13 @@ func (l *Limiter) rememberAnswerLocked(r lease.Request, a lease.Answer, epoch ui
 				Left: max(0, d.Left), At: now, Until: now + int64(wait), Guess: d.Guess}, epoch)
 		}
 	}
+}
+
+// lifts reports whether a response ends a denial by limit i, which is -1 if that limit is gone: it
+// grants credits of the limit, or shows that enough have come back.
+func lifts(a lease.Answer, old knownDenial, i int) bool {
+	return i < 0 || slices.ContainsFunc(a.Grants, func(g lease.Grant) bool { return g.Limit == i }) ||
+		!old.Blocked && i < len(a.Balances) && a.Balances[i].Left >= max(old.Need, old.Left+1)
 }
 
 // denialsEpoch returns the epoch of the table, also for a client that is nil or zero.
@@ -220,10 +233,10 @@ func decisionOfKnown(known knownDenial, now lease.Reading) Decision {
 // edit of the budget ends it only if it removes or raises the limit. Where credits come back
 // gradually, a smaller cost than the denied one may fit at any time.
 func (s *setup) covers(d knownDenial, y *layout, ceiling budget.Credits, cost lease.Cost) bool {
-	if d.Blocked { // the block of a key is on all of its limits
-		return true
-	}
 	i := y.indexOf(d.Limit, s.budget)
+	if d.Blocked { // it may be on all limits of the key, unless y shows which limits are blocked
+		return i < 0 || cost == nil || cost[i] > 0 || !y.Limits()[i].Blocked
+	}
 	if i < 0 || min(y.Limits()[i].Amount, ceiling) > d.Amount {
 		return false
 	}

@@ -95,13 +95,14 @@ func (l *Limiter) serveBehindHeadLocked() {
 	}
 }
 
-// expire removes w from the queue because it has timed out. Only an outage lets it fail open.
-func (l *Limiter) expire(ctx context.Context, w *waiter) Decision {
+// expire decides on w because it has timed out, unless it waits for credits since shadow mode has
+// ended. Only an outage lets it fail open.
+func (l *Limiter) expire(ctx context.Context, w *waiter) {
 	l.awaitOutage(ctx, w.done)
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if w.place.of == nil {
-		return w.decision
+	if w.place.of == nil || !w.deciding {
+		return
 	}
 	now := l.clock.now()
 	if l.isDown(now) {
@@ -110,7 +111,6 @@ func (l *Limiter) expire(ctx context.Context, w *waiter) Decision {
 		l.resolveLocked(now, w, l.overloaded(l.failure.err))
 	}
 	l.leftLocked(now)
-	return w.decision
 }
 
 // lastErrorLocked returns the error of the latest request if that has failed. For a limiter that

@@ -67,3 +67,9 @@ func (s *setup) currentPolicy() *OutagePolicy {
 	}
 	return s.policy.Load()
 }
+
+// isShadow reports whether the budget is in shadow mode. It takes no lock.
+func (s *setup) isShadow() bool {
+	p := s.currentPolicy()
+	return p != nil && p.Shadow
+}

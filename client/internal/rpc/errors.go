@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strconv"
 	"strings"
+	"syscall"
 	"unicode"
 
 	"google.golang.org/grpc/codes"
@@ -160,7 +161,8 @@ type Undecided struct {
 	NoRoom bool
 	// TooFast says that this program makes more calls a second than it may.
 	TooFast bool
-	// Busy says that the cluster has responded, but has no capacity or support for the call now.
+	// Busy says that the cluster has responded, but has no capacity or support for the call now, or
+	// that this process has no file descriptor for a connection. Neither is an outage.
 	Busy  bool
 	Cause error
 }
@@ -209,6 +211,13 @@ func outcome(endpoint string, err error) error {
 		undecided.Harmless = true
 	}
 	undecided.Busy = undecided.NoRoom || undecided.TooFast ||
-		info.GetReason() == wire.ReasonOverloaded || info.GetReason() == wire.ReasonVersion
+		info.GetReason() == wire.ReasonOverloaded || info.GetReason() == wire.ReasonVersion ||
+		info == nil && isOutOfDescriptors(st.Message())
 	return undecided
+}
+
+// isOutOfDescriptors reports whether a dial has failed with EMFILE or ENFILE, whose text begins
+// with that of EMFILE. grpc keeps only the text of a dial's error.
+func isOutOfDescriptors(message string) bool {
+	return strings.Contains(message, syscall.EMFILE.Error())
 }
