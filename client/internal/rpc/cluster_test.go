@@ -155,6 +155,7 @@ func TestWhereTheNextAttemptGoes(t *testing.T) {
 	notLeader := fake.Refuse(codes.Unavailable, wire.ReasonNotLeader, "")
 	overloaded := fake.Refuse(codes.ResourceExhausted, wire.ReasonOverloaded, "")
 	harmless := Undecided{Harmless: true}
+	busy := Undecided{Harmless: true, Busy: true}
 	redirected := Undecided{Harmless: true, Redirected: true}
 	for name, tt := range map[string]struct {
 		leader string // as b:1 names it
@@ -167,7 +168,7 @@ func TestWhereTheNextAttemptGoes(t *testing.T) {
 		"it has just come to lead":      {"b:1", notLeader, "b:1", redirected},
 		"nobody leads":                  {"", notLeader, "c:1", harmless},
 		"the leader does not answer it": {"a:1", fake.Lost(), "c:1", Undecided{}},
-		"it has no room":                {"a:1", overloaded, "c:1", harmless},
+		"it has no room":                {"a:1", overloaded, "c:1", busy},
 		"it breaks": {"a:1", errors.New("broken"), "c:1",
 			Undecided{Redirected: true}},
 	} {
