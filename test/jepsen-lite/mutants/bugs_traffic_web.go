@@ -15,6 +15,12 @@ var webMutants = []Mutant{
 		Edits: []Edit{{"internal/accountkey.FindCookie", "if 4 of 4 > condition", "$ && false"}},
 	},
 	{
+		Name: "unforwarded-key-is-counted", Rule: "Books", By: Tested,
+		Means: "a second credential that the provider never sees selects the gateway's account",
+		Test:  Test{"gateway", "TestTheForwardedKeyIsCounted"},
+		Edits: []Edit{{"gateway.caller.tokenFor", "if > condition", "$ && false"}},
+	},
+	{
 		Name: "dot-segments-stay-exempt", Rule: "Books", By: Tested,
 		Means: "/static/../api is exempt because /static/* is",
 		Test:  Test{"client/middleware", "TestExemptionVectors"},
