@@ -177,7 +177,7 @@ func resolveBlocks(
 // optionally those by which a budget of the hierarchy is shared.
 func checkLabels(levels []admin.BudgetStatus, labels budget.Labels) error {
 	template := levels[0].Budget.KeyTemplate()
-	labels = slices.DeleteFunc(labels, func(l budget.Label) bool {
+	labels = slices.DeleteFunc(slices.Clone(labels), func(l budget.Label) bool {
 		return !slices.Contains(template.Labels(), l.Name) &&
 			slices.ContainsFunc(levels, func(level admin.BudgetStatus) bool {
 				return level.Budget.Sharing != nil && level.Budget.Sharing.By == l.Name

@@ -53,3 +53,27 @@ func TestReadersSeeOnlyTheirAccounts(t *testing.T) {
 		}
 	})
 }
+
+// TestScopeBySharingLabelPeeks: the label of the scope is not part of the budget's key.
+func TestScopeBySharingLabelPeeks(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		cluster := newCluster(t, budget.Budget{Name: "shared", Sharing: &budget.Sharing{By: "team"},
+			Limits: []budget.Limit{{Metric: "calls", Amount: 10, Per: time.Minute}}})
+		clients := []access.Client{{Name: "ops", Operate: true}, {Name: "red",
+			Lease: []access.Scope{{Budget: "shared", Labels: map[string]string{"team": "red"}}}}}
+		for i, c := range clients {
+			clients[i].Tokens = []access.TokenHash{access.HashToken(c.Name)}
+		}
+		ops := cluster.Client(client.WithToken("ops"), client.TokenInPlainText())
+		_, err := ops.Admin().PutAccess(t.Context(), admin.Access{Clients: clients}, false)
+		if err != nil {
+			t.Fatal(err)
+		}
+		s := newService(t, admission.DefaultConfig(ops))
+		r := admission.Request{Caller: admission.TokenCaller("red"), Budget: "shared",
+			Labels: map[string]string{"team": "red"}}
+		want(t, s.Peek(t.Context(), r), admission.Allowed)
+		r.Labels = map[string]string{"team": "blue"}
+		want(t, s.Peek(t.Context(), r), admission.Forbidden)
+	})
+}
