@@ -30,7 +30,10 @@ type scenario struct {
 	// prepare runs before the front ends exist. The default is world.startAll.
 	prepare func(*world)
 	// cold says that the front ends make no request before the fault.
-	cold       bool
+	cold bool
+	// alone says that the node must keep responding. Beside the other scenarios, it could be without
+	// a CPU for as long as an outage takes.
+	alone      bool
 	begin, end func(*world)
 }
 
@@ -38,7 +41,7 @@ func heal(w *world)         { w.link.heal() }
 func restartAgent(w *world) { w.startAgent() }
 
 var scenarios = map[string]scenario{
-	"cluster slow": {begin: func(w *world) { w.link.slow(slowDelay) }, end: heal},
+	"cluster slow": {alone: true, begin: func(w *world) { w.link.slow(slowDelay) }, end: heal},
 	"cluster down": {begin: func(w *world) { w.link.refuse() }, end: heal},
 	"cluster hung": {begin: func(w *world) { w.link.hang() }, end: heal},
 	"cluster restarting": {begin: func(w *world) { w.cluster.Kill("n1") }, end: func(w *world) {
@@ -51,9 +54,11 @@ var scenarios = map[string]scenario{
 		w.blind = true
 		w.startWithoutCluster()
 	}},
-	"agent overloaded": {
-		prepare: func(w *world) { w.startAll(fmt.Sprint("--max-waiting=", maxWaiting), "--max-pending=0") },
-		begin:   (*world).overload, end: func(w *world) { w.relieve() }},
+	"agent overloaded": {alone: true,
+		prepare: func(w *world) {
+			w.startAll(fmt.Sprint("--max-waiting=", maxWaiting), "--max-pending=0")
+		},
+		begin: (*world).overload, end: func(w *world) { w.relieve() }},
 	"agent restarting": {begin: func(w *world) { w.stopAgent(syscall.SIGTERM) }, end: restartAgent},
 	"agent down":       {begin: func(w *world) { w.stopAgent(syscall.SIGKILL) }, end: restartAgent},
 	"agent hung": {
@@ -109,19 +114,28 @@ func TestTable(t *testing.T) {
 	for _, l := range sdkclients.Libraries {
 		drivers[l.Name] = sdkclients.StartDriver(t, l)
 	}
+	run := func(name string, ready func()) {
+		rows := slices.DeleteFunc(slices.Clone(table), func(r row) bool { return r.fault != name })
+		t.Run(name, func(t *testing.T) { scenarios[name].run(newWorld(t, drivers), rows, ready) })
+	}
+	var together []string
+	for name, s := range scenarios {
+		if s.alone {
+			run(name, func() {})
+		} else {
+			together = append(together, name)
+		}
+	}
 	// The faults begin when all scenarios are prepared, so that none looks like an outage to another.
 	var prepared, running sync.WaitGroup
-	prepared.Add(len(scenarios))
-	for name, s := range scenarios {
-		rows := slices.DeleteFunc(slices.Clone(table), func(r row) bool { return r.fault != name })
+	prepared.Add(len(together))
+	for _, name := range together {
 		running.Go(func() {
-			ready := sync.OnceFunc(prepared.Done)
-			defer ready()
-			t.Run(name, func(t *testing.T) {
-				s.run(newWorld(t, drivers), rows, func() {
-					ready()
-					prepared.Wait()
-				})
+			done := sync.OnceFunc(prepared.Done)
+			defer done()
+			run(name, func() {
+				done()
+				prepared.Wait()
 			})
 		})
 	}
