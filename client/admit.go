@@ -31,6 +31,8 @@ type caller struct {
 	since    int64 // Mono of the first wait
 	// timedOut says that the cluster did not respond to a direct decision in time.
 	timedOut bool
+	// uncounted says that the decision may not be final, so AdmitAll counts it later.
+	uncounted bool
 	// ticket orders the callers that waited for a direct decision before they wait for credits. It is
 	// 0 for all others.
 	ticket uint64
@@ -156,7 +158,9 @@ func (l *Limiter) decideOrQueue(
 		// A caller that does not wait for the next attempt to open a session gets the last refusal.
 		d, _ = l.sessionRefusal(l.failure.err)
 	}
-	l.countLocked(d)
+	if c == nil || !c.uncounted {
+		l.countLocked(d)
+	}
 	l.wakeAfterLocked(now, cmp.Or(d.Would, d.Verdict))
 	if sinceLast <= renewWithin && h.reservation == nil {
 		l.renewFastLocked(now)

@@ -47,7 +47,8 @@ type Part struct {
 // There is one result for each part, unless their number is out of range. After a rejection, a
 // result says how that part alone would have been decided, and holds nothing. If the cluster was
 // not asked about the part, its latest responses stand in. After an error of Admit, the verdict is
-// zero for the parts that had no decision.
+// zero for the parts that had no decision. Counters has a part's decision if the request is
+// admitted or that part has rejected it. A Shadowed part may have no reservation or slot.
 //
 // The parts that can be decided directly (see KeyedLimiter) take one round trip together. The
 // others are reserved from their limiters' leases first. A part that waits for credits does so in
@@ -113,7 +114,8 @@ type part struct {
 	// epoch is that of the path's table before the request, and denialsEpoch that of the client's.
 	epoch, denialsEpoch uint64
 
-	rank        int // in the order of reservations
+	rank        int      // in the order of reservations
+	decidedBy   *Limiter // has made the decision of this attempt, and not counted it; may be nil
 	reservation *Reservation
 	ticket      *tentative.Ticket // of its account; parts of one account share it
 }
@@ -243,7 +245,7 @@ func (j *joint) mayWait() bool {
 func (j *joint) reset() {
 	for i := range j.parts {
 		p := &j.parts[i]
-		*p.result, p.path, p.ticket = Result{}, nil, nil
+		*p.result, p.path, p.decidedBy, p.ticket = Result{}, nil, nil, nil
 	}
 }
 
@@ -251,23 +253,24 @@ func (j *joint) reset() {
 // decide.
 func (j *joint) finish(err error) error {
 	admitted := err == nil && !j.isRejected()
-	if admitted {
+	if j.count(admitted); admitted {
 		j.spend()
 	}
 	var rejections []error
 	for i := range j.parts {
 		p := &j.parts[i]
-		d := &p.result.Decision
-		if p.rejects() {
+		d, rejects := &p.result.Decision, p.rejects()
+		if rejects {
 			rejections = append(rejections, d.Err())
 		}
 		switch {
-		case p.path != nil && (admitted || p.rejects()):
+		case p.path != nil && (admitted || rejects):
 			*d = p.path.report(p.key(), p.cost, *d, p.isShadowed())
 		case err == nil && !p.isDecided():
 			*d = p.estimate()
 		}
-		if p.isDecided() && !d.Allowed() && isShadowable(d.Verdict) && p.isInShadowMode() {
+		// A Limiter may know before its owner that shadow mode has ended, so its rejection stands.
+		if !rejects && p.isDecided() && !d.Allowed() && isShadowable(d.Verdict) && p.isInShadowMode() {
 			d.Verdict, d.Would = Shadowed, d.Verdict
 		}
 		if p.caller.waited {

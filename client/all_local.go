@@ -20,7 +20,10 @@ func (j *joint) reserve(ctx context.Context) error {
 	}
 	for _, p := range local {
 		j.beginTicket(p)
-		if err := p.reserve(ctx, WaitForDecision); err != nil {
+		err := p.reserve(ctx, WaitForDecision)
+		if v := p.result.Verdict; (err != nil || v == TooManyKeys) && p.isInShadowMode() {
+			p.result.Decision = Decision{Verdict: Shadowed, Would: cmp.Or(v, Pending), Decider: p.owner.by}
+		} else if err != nil {
 			return err
 		}
 		if p.outlastsSilence() {
@@ -91,27 +94,58 @@ func (p *part) await(ctx context.Context) error {
 }
 
 // reserve asks the part's Limiter for a reservation.
-func (p *part) reserve(ctx context.Context, wait WaitPolicy) error {
-	admit := p.Key.Admit
+func (p *part) reserve(ctx context.Context, wait WaitPolicy) (err error) {
+	reserve := func(l *Limiter) (Decision, error) { return p.reserveOn(ctx, l, wait) }
 	if p.Limiter != nil {
-		admit = p.Limiter.Admit
+		p.result.Decision, err = reserve(p.Limiter)
+		return err
 	}
-	for {
-		lay, r := p.layout(), p.Request
+	if p.Key.hasAmount && p.Key.lookup() == nil {
+		p.Key.releaseOtherAmounts(ctx)
+	}
+	p.result.Decision, err = p.Key.decide(reserve)
+	return err
+}
+
+// reserveOn is Limiter.Admit with HoldReservation, except that the decision is not counted.
+func (p *part) reserveOn(ctx context.Context, l *Limiter, wait WaitPolicy) (Decision, error) {
+	for p.decidedBy = l; ctx.Err() == nil; {
+		lay, cost := l.declared.Load(), p.Request.Cost
 		var buf [budget.MaxLimits]budget.Credits
 		if _, invalid := p.resolve(buf[:], lay); invalid != nil {
-			p.result.Decision = p.owner.invalid(invalid)
-			return nil
+			return l.invalid(invalid), nil
 		}
-		if r.Wait, r.Hold = wait, HoldReservation; r.Cost == nil {
-			r.Cost, r.N = Cost{p.onlyName(lay): r.N}, 0
+		if cost == nil {
+			cost = Cost{p.onlyName(lay): p.Request.N}
 		}
-		res, err := admit(ctx, r)
-		if res.Verdict == Invalid && p.layout() != lay {
-			continue // the budget's metrics have become known, or have changed
+		r, c := &Reservation{limiter: l}, caller{uncounted: true}
+		r.cost = lay.Copy(r.buf[:0], cost)
+		d, err := l.admitSlow(ctx, Request{Wait: wait, Hold: HoldReservation}, held{reservation: r},
+			nil, &c)
+		if c.waited {
+			l.endWait(&c, p.account, d.Verdict, err)
 		}
-		p.result.Decision, p.reservation = res.Decision, res.Reservation
-		return err
+		if d.Allowed() {
+			r.by, r.balance, p.reservation = d.Decider, d.balance, r
+		}
+		// Otherwise the budget's metrics have become known, or have changed.
+		if d.Verdict != Invalid || l.declared.Load() == lay {
+			return d, err
+		}
+	}
+	return l.canceled(ctx.Err())
+}
+
+// count counts the decisions of Limiters, if they have admitted or rejected the request.
+func (j *joint) count(admitted bool) {
+	for i := range j.parts {
+		if p := &j.parts[i]; p.decidedBy != nil && (admitted || p.rejects()) {
+			p.decidedBy.mu.Lock()
+			if !p.decidedBy.closed {
+				p.decidedBy.countLocked(p.result.Decision)
+			}
+			p.decidedBy.mu.Unlock()
+		}
 	}
 }
 

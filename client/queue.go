@@ -41,6 +41,7 @@ type waiter struct {
 	overtakes bool
 	// passedOver is true if the caller is deciding and a grant has already fallen short of its cost.
 	passedOver bool
+	uncounted  bool // as in caller
 
 	place        link[waiter] // in the queue
 	deciderPlace link[waiter] // in queue.deciders
@@ -142,7 +143,7 @@ func (l *Limiter) queueLocked(now lease.Reading, r Request, h held, c *caller) (
 	own := Request{N: r.N, Cost: r.Cost.clone(), Wait: r.Wait, Hold: r.Hold} // r must not escape
 	w := &waiter{request: own, held: h, since: c.since, ticket: c.ticket, deadline: noDeadline,
 		done: make(chan struct{}), cost: append(lease.Cost(nil), l.scratch...), span: c.span,
-		deciding: l.decidesOnlyLocked(r.Wait)}
+		deciding: l.decidesOnlyLocked(r.Wait), uncounted: c.uncounted}
 	if !c.deadline.IsZero() {
 		w.deadline = l.client.scheduler.uptime() + min(time.Until(c.deadline), budget.MaxPer)
 	}
@@ -173,7 +174,9 @@ func (l *Limiter) resolveLocked(now lease.Reading, w *waiter, d Decision) {
 	if d.Allowed() {
 		l.holdLocked(now, w.held, w.cost, d.Verdict)
 	}
-	l.countLocked(d)
+	if !w.uncounted {
+		l.countLocked(d)
+	}
 	w.decision = d
 	close(w.done)
 }

@@ -56,8 +56,8 @@ type policy struct {
 	lingerEnd time.Duration // when it stops
 }
 
-// sendAt returns when the oldest unsent batch is due. It has the given number of callers, and is
-// full if another one was opened behind it.
+// sendAt returns when the oldest unsent batch is due. callers counts those of all batches, and full
+// says that the batch waits for no more.
 func (p *policy) sendAt(callers int, full bool, inFlight int) time.Duration {
 	switch {
 	case inFlight >= maxInFlight:

@@ -1,0 +1,95 @@
+package client
+
+import (
+	"context"
+	"testing"
+	"time"
+
+	"github.com/leased-io/leased/client/internal/fake"
+	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/transport/leasedv1"
+)
+
+// A full table rejected the request although the part's budget is in shadow mode. Every result said
+// that it was allowed, so the agent admitted it without charging the enforced limit.
+func TestAShadowedPartWithoutRoomRejectsNothing(t *testing.T) {
+	bubble(t, 1, func(t *testing.T, f *fake.Cluster, c *Client) {
+		b := daily("shadow", true, 9)
+		b.Mode = budget.ModeShadow
+		shadow := openLimited(t, f, c, b, MaxKeys(1))
+		enforced := openLimited(t, f, c, daily("a", true, 2)).part("ann")
+		reserve := func(key string) Part {
+			return Part{Key: shadow.keyed.For(key),
+				Request: Request{Cost: Cost{"requests": 1}, Hold: HoldReservation}}
+		}
+		wantAll(t, []Part{reserve("ann"), enforced}, Allowed, Allowed)
+		res := wantAll(t, []Part{reserve("bob"), enforced}, Shadowed, Allowed)
+		if res[0].Would != TooManyKeys {
+			t.Errorf("got %v in shadow mode, want %v", res[0].Would, TooManyKeys)
+		}
+		wantLeft(t, enforced, 0)
+	})
+}
+
+// A key's Limiter can learn that shadow mode has ended before its KeyedLimiter does.
+func TestARejectingPartIsNotReportedAsShadowed(t *testing.T) {
+	bubble(t, 1, func(t *testing.T, f *fake.Cluster, c *Client) {
+		l := openLimited(t, f, c, daily("b", true, 1))
+		p := l.part("ann")
+		p.Request = Request{Cost: Cost{"requests": 1}, Hold: HoldReservation}
+		wantAll(t, []Part{p}, Allowed)
+		l.keyed.policy.Store(&OutagePolicy{Shadow: true})
+		wantAll(t, []Part{p}, Denied)
+	})
+}
+
+func TestAShedPartInShadowModeRejectsNothing(t *testing.T) {
+	bubble(t, 1, func(t *testing.T, f *fake.Cluster, c *Client) {
+		var parts []Part
+		for _, name := range []string{"a", "b"} {
+			b := daily(name, false, 100)
+			b.Mode = budget.ModeShadow
+			p := openLimited(t, f, c, b).part("")
+			p.Request.N = 100
+			parts = append(parts, p)
+		}
+		slowResponses(f)
+		if _, err := AdmitAll(shedContext{within(t, time.Millisecond)}, parts...); err != nil {
+			t.Error(err)
+		}
+	})
+}
+
+// After a cold start, a key's session can tell it the budget before its KeyedLimiter knows it.
+func TestAPartUsesTheMetricThatItsKeyHasLearned(t *testing.T) {
+	bubble(t, 1, func(t *testing.T, f *fake.Cluster, c *Client) {
+		f.Intercept(func(_ context.Context, req any, decide func() (any, error)) (any, error) {
+			if open, is := req.(*leasedv1.OpenSessionRequest); is && open.GetKey() == "" {
+				return nil, fake.Lost()
+			}
+			return decide()
+		})
+		p := openLimited(t, f, c, daily("b", true, 2), InBackground()).part("ann")
+		p.Request.Wait = WaitForCredits
+		wantAll(t, []Part{p}, Allowed)
+	})
+}
+
+func TestAPartIsCountedOnce(t *testing.T) {
+	bubble(t, 1, func(t *testing.T, f *fake.Cluster, c *Client) {
+		rate := daily("rate", false, 1)
+		rate.Limits[0].Per = time.Minute
+		global, other := openLimited(t, f, c, rate), openLimited(t, f, c, daily("key", true, 1))
+		wantLeft(t, other.part("eve"), 1)
+		pass(2 * time.Second) // the denial is no longer cached, so the other part is reserved
+		wantAll(t, []Part{global.part(""), other.part("eve")}, Allowed, Denied)
+		wantAll(t, []Part{global.part(""), other.part("ann")}, Allowed, Allowed)
+		waiting := []Part{global.part(""), other.part("bob")}
+		wantAll(t, waiting, Denied, Allowed)
+		waiting[0].Request.Wait = WaitForCredits
+		wantAll(t, waiting, Allowed, Allowed)
+		if got := global.single.Status().Counters; got.Admitted != 2 || got.Denied != 1 {
+			t.Errorf("got %+v, want 2 admitted and 1 denied", got)
+		}
+	})
+}
