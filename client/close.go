@@ -165,6 +165,7 @@ func (l *Limiter) endLocked(cause error) {
 		l.client.batcher.Drop(&l.call.Request)
 	}
 	l.phase, l.call = over, nil
+	l.endCatchUpLocked()
 	l.record.close(l)
 	l.client.sessions.put(l, 0)
 	if cause != nil && !l.lost && (l.returning > 0 || undecided) {

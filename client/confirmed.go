@@ -227,3 +227,10 @@ func (l *Limiter) continuesCatchUpLocked(c *call, useful bool) bool {
 	l.holder.NotifyKeyChanged(l.clock.now())
 	return true
 }
+
+// endCatchUpLocked releases the callers that wait for a limiter which has ended.
+func (l *Limiter) endCatchUpLocked() {
+	for ; l.catchingUp != nil; l.catchingUp = l.catchingUp.next {
+		close(l.catchingUp.done)
+	}
+}

@@ -153,3 +153,44 @@ func TestAChangeWaitsForLimitersAtMostOneCallTimeout(t *testing.T) {
 		}
 	})
 }
+
+// Otherwise every step of a bulk edit would take a call timeout.
+func TestAChangeDoesNotWaitForLimitersThatHaveNothingToLearn(t *testing.T) {
+	for _, b := range []budget.Budget{daily("b", false, 1), daily("b", true, 1)} {
+		for _, b.Mode = range []budget.Mode{budget.ModeLeased, budget.ModeStrict} {
+			bubble(t, 1, func(t *testing.T, f *fake.Cluster, c *Client) {
+				ctx, a, put := t.Context(), c.Admin(), succeeds[admin.PutResult](t)
+				p := openLimited(t, f, c, b).part("ann")
+				block := func() { put(a.SetLimit(ctx, "b", admin.LimitSetting{Metric: "requests"})) }
+				create := func() { put(a.PutBudget(ctx, b)) }
+				remove := func() { succeeds[any](t)(nil, a.DeleteBudget(ctx, "b")) }
+				for i, change := range []func(){create, block, block, remove, create, remove, create} {
+					start := time.Now()
+					if change(); time.Since(start) >= c.cluster.CallTimeout()/10 {
+						t.Errorf("%+v: change %d took %s", b, i, time.Since(start))
+					}
+					_, _ = AdmitAll(ctx, Part{Limiter: p.Limiter, Key: p.Key,
+						Request: Request{Cost: Cost{"requests": 1}, Hold: HoldReservation}})
+				}
+			})
+		}
+	}
+}
+
+func TestAChangeDoesNotWaitForAClosedLimiter(t *testing.T) {
+	bubble(t, 1, func(t *testing.T, f *fake.Cluster, c *Client) {
+		l := openLimited(t, f, c, daily("b", false, 1)).single
+		f.Intercept(func(_ context.Context, req any, decide func() (any, error)) (any, error) {
+			if _, is := req.(*leasedv1.AcquireRequest); is {
+				return nil, fake.Lost()
+			}
+			return decide()
+		})
+		start, closing := time.Now(), within(t, 20*time.Millisecond)
+		time.AfterFunc(10*time.Millisecond, func() { _ = l.Close(closing) })
+		succeeds[admin.PutResult](t)(c.Admin().PutBudget(t.Context(), daily("b", false, 2)))
+		if took := time.Since(start); took >= c.cluster.CallTimeout() {
+			t.Errorf("the change took %s", took)
+		}
+	})
+}
