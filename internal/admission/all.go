@@ -92,7 +92,9 @@ func (j *joint) decide(ctx context.Context, requests []Request) Decision {
 		prepare := func(ctx context.Context, r Request) Decision { return j.prepare(ctx, i, r) }
 		j.each[i] = j.service.resolveAndCall(ctx, j.members[i].Request, prepare)
 	}
-	if j.admit(ctx); j.correct(ctx, requests) {
+	// An attempt may stop at the first part that needs a correction, and each can need both.
+	j.admit(ctx)
+	for i := 0; i < 2*n && j.correct(ctx, requests); i++ {
 		j.admit(ctx)
 	}
 	for i, m := range j.members {
@@ -136,13 +138,13 @@ func namesOf(l limiter) []string {
 	return []string{OnlyMetric}
 }
 
-// correct follows a first attempt. It asks for the slots of the budgets that have some, and creates
+// correct follows an attempt. It asks for the slots of the budgets that have some, and creates
 // the declared budgets that were deleted. It reports whether another attempt may succeed.
 func (j *joint) correct(ctx context.Context, requests []Request) (corrected bool) {
 	for i, m := range j.members {
 		switch d := j.each[i]; {
 		case m.limiter == nil:
-		case j.enters && needsSlot(m.limiter, d):
+		case j.enters && j.parts[i].Request.Hold != client.HoldSlot && needsSlot(m.limiter, d):
 			j.parts[i].Request.Hold, corrected = client.HoldSlot, true
 		case d.Outcome == UnknownBudget:
 			// The handler is called again only if the budget was created.

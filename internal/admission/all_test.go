@@ -128,3 +128,28 @@ func TestTheNextCallSeesAChangeOfTheServicesClient(t *testing.T) {
 		want(t, s.Check(ctx, r), admission.Allowed)
 	})
 }
+
+// An attempt stops at the first limiter that rejects it, so each finds only one deleted budget.
+func TestSeveralDeletedBudgetsAreCreatedAgain(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		cluster := newCluster(t)
+		s := newService(t, admission.DefaultConfig(cluster.Client()))
+		var requests []admission.Request
+		for _, name := range []string{"a", "b", "c"} {
+			b, r := perMinute(name, 5), own(name)
+			b.Keyed, b.Mode, r.Labels, r.Declared = false, budget.ModeStrict, nil, &b
+			requests = append(requests, r)
+		}
+		for _, mode := range []budget.Mode{budget.ModeStrict, budget.ModeLeased} {
+			checkAll(t, s, admission.Allowed, requests...)
+			for _, r := range requests {
+				r.Declared.Mode = mode
+				if err := cluster.Client().Admin().DeleteBudget(t.Context(), r.Budget); err != nil {
+					t.Fatal(err)
+				}
+			}
+			sleep(time.Second)
+		}
+		checkAll(t, s, admission.Allowed, requests...)
+	})
+}
