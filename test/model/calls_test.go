@@ -31,6 +31,7 @@ const (
 	served                       // calls the admission service
 	inline                       // passes its limit in the request
 	joined                       // is a part of AdmitAll
+	lowers                       // passes an amount, if its limiter takes one
 
 	single = byNumber | costsOne
 )

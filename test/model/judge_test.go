@@ -97,6 +97,9 @@ func (w *world) judgeAllowed(r *request) {
 		if r.is(inline) {
 			w.judgeInlineAmounts(r, l, key)
 		}
+		if r.amount() > 0 && !l.Lasts() && slices.Contains(h[0].limits, l) {
+			w.judgeAmount(r, l, key)
+		}
 	})
 }
 

@@ -166,6 +166,8 @@ var operations = []operation{
 		func(r *request) error { return r.decidedSlot(r.limiter.DecideSlotCost(r.ctx, r.cost)) }),
 	{"Admit", 4, ofCall + " wait hold cost", (*world).callAdmit, "Limiter.Admit Key.Admit"},
 	{"AdmitAll", 4, ofCall + " wait other-budget other-key", (*world).callAdmitAll, ""},
+	{"WithAmount", 2, ofCall + " amount",
+		call("", "", decides|lowers, (*request).decideWithAmount).run, "Key.WithAmount"},
 	call("DurableReserve", "Client.Reservations Reservations.Reserve", durable|waits,
 		func(r *request) error {
 			_, err := r.client.Reservations().Reserve(r.ctx, r.id, r.budget, r.cost, r.account...)
@@ -237,7 +239,7 @@ var withoutOperation = map[string]string{
 	"internal/agent covers the claims of agents":      `admin.ReportClaims`,
 	"the tests of package client cover outage detection": `Client.Assume Client.Outage
 		Client.UntilOutage Client.HasCredentials Limiter.OutagePolicy Key.OutagePolicy`,
-	"ServiceInline calls them":                                      `Key.WithAmount admin.ClusterVersion`,
+	"ServiceInline calls it": `admin.ClusterVersion`,
 	"the tests of package client cover the amounts of reservations": `Reservations.WithAmount`,
 	"deprecated forwarders": `KeyedLimiter.AllowKey KeyedLimiter.AllowCostKey KeyedLimiter.DecideKey
 		KeyedLimiter.DecideCostKey KeyedLimiter.WaitKey KeyedLimiter.WaitCostKey Client.PutBudget

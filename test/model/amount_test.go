@@ -1,0 +1,42 @@
+package model
+
+import (
+	"slices"
+
+	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/client"
+)
+
+// amount returns what a request passes to Key.WithAmount, or 0. Its weighted cost always fits.
+func (r *request) amount() int64 {
+	isWindow := func(l budget.Limit) bool { return !l.Lasts() }
+	if !r.is(lowers) || r.keyed == nil || !slices.ContainsFunc(r.definition.Limits, isWindow) {
+		return 0
+	}
+	return max(r.step.number("amount"), 2*r.n, 1)
+}
+
+func (r *request) decideWithAmount() error {
+	l := r.limiter
+	if n := r.amount(); n > 0 {
+		l = l.(client.Key).WithAmount(n)
+	}
+	return r.decided(l.DecideCost(r.ctx, r.cost))
+}
+
+// judgeAmount checks a window after an admission under an amount. The admissions under amounts up
+// to that one are within it, because the last of their grants has counted all the others.
+func (w *world) judgeAmount(r *request, l *limit, key string) {
+	if r.end.Before(l.restoredUntil) {
+		return
+	}
+	var sum int64
+	for _, c := range l.accounts[key].charges {
+		if n := c.request.amount(); n > 0 && n <= r.amount() && l.counts(c, r.end) {
+			sum += c.credits()
+		}
+	}
+	if sum > r.amount()+l.credited(key, r.end.Add(-l.Per), r.end) {
+		w.violate("limit", r, "amounts of at most %d have admitted %d", r.amount(), sum)
+	}
+}
