@@ -101,10 +101,10 @@ func TestSecretsAreNeverSent(t *testing.T) {
 	})
 }
 
-func TestNewKeyOfABudgetOfHashesIsASecret(t *testing.T) {
+func TestNewKeyOfABudgetOfHashesStandsForItself(t *testing.T) {
 	inCallerCluster(t, []string{accountkey.Bearer("a")}, func(t *testing.T, _ *testcluster.Cluster) {
 		const line = "key block api sk-0123456789 --dry-run"
-		expect(t, cli.ExitOK, "", line, `history\nkey "`+accountkey.Bearer("sk-0123456789"))
+		expect(t, cli.ExitOK, "", line, `(?s)may match no request.*key "sk-0123456789": no settings`)
 		expect(t, cli.ExitOK, "", "reserve api --cost calls=1 --key ann", "")
 		wantLine(t, line, `key "sk-0123456789": no settings -> blocked\ndry run.*`)
 	})

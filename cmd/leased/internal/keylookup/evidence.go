@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"strings"
 
 	"github.com/leased-io/leased/client/admin"
 	"github.com/leased-io/leased/core/budget"
@@ -104,8 +103,8 @@ func (e *evidence) list(ctx context.Context, name, prefix string) []string {
 	return keys
 }
 
-// hasInClearText reports whether a secret is a key of a budget. It sends only the first third.
+// hasInClearText reports whether a secret is among the first keys of a budget. It sends no part of
+// the secret.
 func (e *evidence) hasInClearText(ctx context.Context, name, secret string) bool {
-	return len(secret) <= budget.MaxKeyLen &&
-		slices.Contains(e.list(ctx, name, strings.ToValidUTF8(secret[:len(secret)/3], "")), secret)
+	return len(secret) <= budget.MaxKeyLen && slices.Contains(e.list(ctx, name, ""), secret)
 }

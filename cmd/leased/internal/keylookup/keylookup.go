@@ -3,8 +3,7 @@
 //
 // A Lookup lives for one command, and only reads. Its invariants:
 //
-//   - An ordinary key stands for itself, unless it has no usage and the budget knows its hash or
-//     has only hashes.
+//   - An ordinary key stands for itself, unless it has no usage and the budget knows its hash.
 //   - A secret becomes a key only if it was given as a key, and the budget has that key already.
 //   - Evidence is optional: a read that fails counts as an unknown key, and ends further reads.
 //
@@ -133,8 +132,7 @@ func (l *Lookup) findPlain(
 		return c
 	}
 	hashed := keyname.ParseSecret(text).Keys
-	if len(l.used(ctx, b, hashed)) > 0 || l.hasSettings(ctx, b.Name, hashed[0]) ||
-		l.mustBeSecret(ctx, b.Name, text) {
+	if len(l.used(ctx, b, hashed)) > 0 || l.hasSettings(ctx, b.Name, hashed[0]) {
 		l.warn("the budget counts this caller by a hash, so its hashes are used: " + secretAdvice)
 		if !l.hasSettings(ctx, b.Name, text) {
 			c.Keys, c.Literal = nil, ""
@@ -144,13 +142,14 @@ func (l *Lookup) findPlain(
 		l.warn(fmt.Sprintf("key %q has no usage: did you mean %s?", text, quote(similar, " or ")))
 	} else if n.Warning != "" {
 		l.warn(n.Warning)
+	} else if l.mayBeSecret(ctx, b.Name, text) {
+		l.warn("the budget's keys are hashes, so this one may match no request: " + secretAdvice)
 	}
 	return c
 }
 
-// mustBeSecret reports whether a name can only be a secret, because the budget's first alternative
-// hashes its keys.
-func (l *Lookup) mustBeSecret(ctx context.Context, name, text string) bool {
+// mayBeSecret reports whether a name is probably a secret, because the budget has only hashes.
+func (l *Lookup) mayBeSecret(ctx context.Context, name, text string) bool {
 	if len(text) < minSecret || text[0] == '%' || keyname.IsHash(text) {
 		return false
 	}
