@@ -24,8 +24,9 @@ import (
 const (
 	// DefaultMaxKeys and forgetKeysAfter bound the memory for keys, which take about 3 KB each. The
 	// cluster has the counts, so a key that is not in memory only costs a round trip.
-	DefaultMaxKeys  = 16_384
-	forgetKeysAfter = time.Second
+	DefaultMaxKeys        = 16_384
+	forgetKeysAfter       = time.Second
+	defaultMaxConnections = 16_384
 	// maxLimiters is as many as a cluster has budgets, so that no configured rule is evicted.
 	maxLimiters = 10_000
 
@@ -58,8 +59,9 @@ const (
 type Config struct {
 	Logger    *slog.Logger
 	Listeners []Listener
-	// MaxConnections bounds the connections of each listener.
-	MaxConnections int
+	// MaxConnections bounds the connections of each listener. MaxHTTPConnections is a further bound
+	// for HTTP/1, which needs a connection for each request in flight, and can close idle ones.
+	MaxConnections, MaxHTTPConnections int
 	// MaxPending is how many requests may block besides Admission.MaxWaiting. They can wait only for
 	// the cluster's response, so long waits do not keep new keys from being decided.
 	MaxPending int
@@ -88,7 +90,7 @@ func DefaultConfig() Config {
 			ResetHeader: "RateLimit-Reset", NearLimitRatio: 0.8}}
 	c.Admission.MaxKeys, c.Admission.ForgetKeysAfter = DefaultMaxKeys, forgetKeysAfter
 	c.Admission.MaxLimiters, c.Admission.MaxWaiting = maxLimiters, defaultMaxWaiting
-	c.MaxConnections = c.SufficientConnections()
+	c.MaxConnections, c.MaxHTTPConnections = defaultMaxConnections, c.SufficientConnections()
 	return c
 }
 
@@ -134,7 +136,7 @@ func New(c Config) (*Agent, error) {
 			return nil, err
 		}
 		a.frontends = append(a.frontends, daemon.Frontend{Name: l.Flag, Address: l.Address,
-			MaxConnections: c.MaxConnections, PeerTimeout: peerTimeout,
+			MaxConnections: c.maxConnections(l.Kind), PeerTimeout: peerTimeout,
 			NewServer: func(context.Context, *client.Client) (daemon.Server, error) {
 				if l.Kind == GRPC {
 					return a.newGRPCServer(tlsConfig), nil

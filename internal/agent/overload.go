@@ -17,11 +17,20 @@ const (
 	defaultMaxPending = 512
 )
 
-// SufficientConnections returns a MaxConnections that leaves connections for probes and for local
-// decisions while as many requests block as may. It is at least the default.
+// SufficientConnections returns a MaxHTTPConnections that leaves connections for probes and for
+// local decisions while as many requests block as may. It is at least the default.
 func (c *Config) SufficientConnections() int {
 	blocked := max(c.Admission.MaxWaiting+c.MaxPending, defaultMaxWaiting+defaultMaxPending)
 	return blocked + blocked/5
+}
+
+// maxConnections returns the bound of a listener. A gRPC client keeps its connection, so one that
+// found no room would wait indefinitely.
+func (c *Config) maxConnections(kind ListenerKind) int {
+	if kind == GRPC {
+		return c.MaxConnections
+	}
+	return min(c.MaxConnections, c.MaxHTTPConnections)
 }
 
 // maxNonBlockingCalls bounds the gRPC calls beyond the gate's limit that are being decided. The

@@ -109,7 +109,8 @@ func (a *Agent) newMux(kind ListenerKind) *http.ServeMux {
 }
 
 func (a *Agent) newHTTPServer(kind ListenerKind, tlsConfig *tls.Config) daemon.Server {
-	h := &handler{agent: a, mux: a.newMux(kind), keepAlives: newKeepAlives(a.config.MaxConnections)}
+	h := &handler{agent: a, mux: a.newMux(kind),
+		keepAlives: newKeepAlives(a.config.maxConnections(kind))}
 	requests, cancel := context.WithCancelCause(context.Background())
 	abort := func() { cancel(admission.ErrShutdown) }
 	return httpServer{daemon.NewHTTPServer(h, a.config.Logger, func(s *http.Server) {

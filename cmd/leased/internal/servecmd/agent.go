@@ -116,7 +116,7 @@ func (f *agentFlags) addFlags(flags *pflag.FlagSet, endpoints, dataDir string) {
 	flags.IntVar(&f.cfg.Admission.MaxKeys, "max-keys", f.cfg.Admission.MaxKeys,
 		"keep at most `n` keys of each budget in memory")
 	flags.IntVar(&f.cfg.MaxConnections, "max-connections", f.cfg.MaxConnections,
-		"at most `n` connections to each address; raised for --max-waiting")
+		"at most `n` connections to each address; if unset, HTTP gets 1.2 per request that may block")
 	flags.IntVar(&f.cfg.Admission.MaxWaiting, "max-waiting", f.cfg.Admission.MaxWaiting,
 		"at most `n` requests wait for credits or hold a slot")
 	flags.IntVar(&f.cfg.MaxPending, "max-pending", f.cfg.MaxPending,
@@ -181,8 +181,9 @@ func (f *agentFlags) run(cmd *cobra.Command) (err error) {
 	if err := f.check(); err != nil {
 		return err
 	}
-	if !cmd.Flags().Changed("max-connections") {
-		f.cfg.MaxConnections = f.cfg.SufficientConnections()
+	if f.cfg.MaxHTTPConnections = f.cfg.MaxConnections; !cmd.Flags().Changed("max-connections") {
+		f.cfg.MaxHTTPConnections = f.cfg.SufficientConnections()
+		f.cfg.MaxConnections = max(f.cfg.MaxConnections, f.cfg.MaxHTTPConnections)
 	}
 	f.warnOfIgnoredVariables()
 	f.warnOfIgnoredFlags(cmd.Flags())

@@ -32,7 +32,8 @@ func addHTTPAPI(ctx context.Context, cfg *daemon.Config, address string) error {
 	}
 	c.Logger, c.Listeners, c.AllowedHosts = log, []agent.Listener{listener}, cfg.Node.AllowedHosts
 	c.Admission.MaxWaiting = nodeMaxWaiting
-	c.MaxConnections = c.SufficientConnections()
+	c.MaxHTTPConnections = c.SufficientConnections()
+	c.MaxConnections = c.MaxHTTPConnections
 	a, err := agent.New(c)
 	if err != nil {
 		return cli.UsageErrorf("%s: %w", listener.Flag, err)
