@@ -40,7 +40,7 @@ func TestAGatewayStartsAndReloadsDuringAnOutage(t *testing.T) {
 		send(200, "red")
 		send(503, "red")
 		send(429, "spam")
-		if took := time.Since(start); took != 0 {
+		if took := time.Since(start); took > 100*time.Millisecond { // one lookup of backoffs
 			t.Errorf("a known outage took %s", took)
 		}
 

@@ -79,7 +79,7 @@ func (a *account) blocked() bool {
 // exhausted reports whether the status shows a limit that is blocked, or used up for a long time.
 func (a *account) exhausted() bool {
 	denied, isDenied := errors.AsType[*client.DeniedError](a.status.Reason)
-	return isDenied && denied.RetryAfter > minFutileWait || a.blocked()
+	return isDenied && (denied.Blocked || denied.RetryAfter > minFutileWait) || a.blocked()
 }
 
 // limitsConcurrency reports whether a request takes one slot of a metric: the metric has slots, and

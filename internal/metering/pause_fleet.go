@@ -31,7 +31,7 @@ type fleetPauses struct {
 
 	mu        sync.Mutex
 	readStart time.Time     // of the latest read
-	readEnd   time.Time     // of the latest finished read, successful or not
+	readEnd   time.Time     // of the latest read that has finished, failed or been too slow
 	readDone  chan struct{} // closed when the latest read ends
 }
 
@@ -57,7 +57,10 @@ func (f *fleetPauses) refreshIfStale(ctx context.Context, cluster *admin.Client)
 	defer wait.Stop()
 	select {
 	case <-done:
-	case <-wait.C:
+	case <-wait.C: // the cluster is slow or down, so later requests do not wait for this read
+		f.mu.Lock()
+		defer f.mu.Unlock()
+		f.readEnd = time.Now()
 	case <-ctx.Done():
 	}
 }
