@@ -81,7 +81,7 @@ func TestWhoStartsWithoutACoordinator(t *testing.T) {
 		l := open(t, c, "llm", FailOpen())
 		want(t, l.Allow(), FailedOpen)
 		f.Blackhole(false)
-		pass(2 * time.Second) // a client finds the nodes again within that
+		pass(3 * time.Second) // a probe times out, and the next one finds the nodes
 		f.Put("other", perMinute("requests", 1))
 		other := open(t, c, "other", FailOpen(), UnavailableAfter(0)) // which waits for who answers
 		want(t, other.Allow(), Allowed)

@@ -29,6 +29,7 @@ var environmentTable = append([]cli.EnvVar{
 	{"OTEL_RESOURCE_ATTRIBUTES", "With --otlp-endpoint, additional resource attributes."},
 	{"NO_COLOR", "Any value turns off colors in 'leased top'."},
 	{"GOGC", "The garbage collection target. If unset, leased lowers it as the heap grows."},
+	{"GOMEMLIMIT", "The runtime's soft memory limit. If it and GOGC are unset, an agent sets one."},
 	{"TERM", "With the value dumb, commands do not treat their output as a terminal."},
 }, servecmd.EnvVars...)
 

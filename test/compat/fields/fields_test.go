@@ -63,6 +63,9 @@ const sampleFile = `budgets:
     history: {hours: 0, days: 0, keys: 0}
 `
 
+// sampleOwner is the owner of the last sample. An agent sets it, and no budget file can.
+var sampleOwner = core.Owner{Source: "/etc/budgets.yaml", Fleet: "f", Digest: "d", Created: true}
+
 // samples returns budgets that together set every field. They also have the zero values with a
 // meaning: an amount of 0, the empty tenant, a sharing without portions, no limits, and
 // a history that records nothing.
@@ -98,7 +101,7 @@ func samples() []budget.Budget {
 			Plans: []core.Plan{{Name: "blocked", Limits: []core.LimitAmount{{Metric: "a"}}},
 				{Name: "pro", Limits: []core.LimitAmount{{Metric: "a", Amount: 100, Burst: 20}}}}},
 		{Name: "g-no-history", Limits: []budget.Limit{{Metric: "a", Amount: 1, Per: time.Second}},
-			History: &core.History{}},
+			History: &core.History{}, Owner: sampleOwner},
 	}
 	for i := range all {
 		all[i] = all[i].Canonical()
@@ -187,6 +190,7 @@ func check(t *testing.T, err error) {
 func fromYAML(t *testing.T, _ []budget.Budget) []budget.Budget {
 	out, err := budget.Parse([]byte(sampleFile))
 	check(t, err)
+	out[len(out)-1].Owner = sampleOwner
 	return out
 }
 
