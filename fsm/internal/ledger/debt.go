@@ -42,9 +42,10 @@ func (l *Limit) AddDebt(key string, n budget.Credits, openSession func() lease.S
 		ld.debtCount++
 		d.Session = openSession()
 	}
+	before := d.N
 	d.N = min(d.N+n, budget.MaxAmount)
-	if ld.rules.DebtExpiry {
-		d.N, d.Expires = min(d.N, l.ForKey(key).Bound()), l.debtExpiry()
+	if ld.rules.DebtExpiry { // a request's amount caps what it adds, but forgives nothing
+		d.N, d.Expires = min(d.N, max(before, l.ForKey(key).Bound()), l.ownBound(key)), l.debtExpiry()
 		ld.debtTimers.set(l, key, d)
 	}
 	l.setDebt(key, d)
@@ -68,7 +69,7 @@ func (l *Limit) RepayDebt(key string) {
 		l.ledger.accounts++
 	}
 	account := l.writableAccount(key, l.now())
-	d.N = min(d.N, l.ForKey(key).Bound())
+	d.N = min(d.N, l.ownBound(key))
 	n := min(d.N, l.remaining(account, key, l.now()))
 	if n > 0 {
 		l.charge(key, account, n, 0)

@@ -92,7 +92,8 @@ func decideBothWays(t *rapid.T, d *Direct, leased *Limit, w Draw) {
 	d.Balance(&w, true, &got)
 	fresh := Direct{}
 	leased.StartDirect(&fresh, 3*time.Second, d.at)
-	if fresh.Balance(&w, true, &uncached); got != uncached || got.Left != leased.Available(w.Key, d.at) {
+	fresh.Balance(&w, true, &uncached)
+	if got != uncached || got.Left != leased.Available(w.Key, d.at) {
 		t.Fatalf("key %s has the balance %+v, want %+v", w.Key, got, uncached)
 	}
 }

@@ -32,3 +32,12 @@ func (l *Limit) lower(spec budget.Limit) budget.Limit {
 	}
 	return spec
 }
+
+// ownBound returns the bound of a key regardless of the request's amount. It needs the write lock.
+func (l *Limit) ownBound(key string) budget.Credits {
+	amount := l.requestAmount
+	l.requestAmount = 0
+	bound := l.ForKey(key).Bound()
+	l.requestAmount = amount
+	return bound
+}
