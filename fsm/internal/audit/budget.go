@@ -89,7 +89,11 @@ func (f fields) addOverrides(overrides []Override) {
 func definitionFields(b budget.Budget) fields {
 	f := fields{"template": b.Template, "parent": b.Parent, "mode": string(b.Mode),
 		"degraded": string(b.Degraded), "share": formatNonZero(b.Share),
-		"unlimited": strings.Join(b.Unlimited, ", "), "owner": b.Owner.Source}
+		"unlimited": strings.Join(b.Unlimited, ", "), "owner": b.Owner.Source,
+		"owner.fleet": b.Owner.Fleet}
+	if b.Owner.Created {
+		f["owner.created"] = "true"
+	}
 	if b.Keyed {
 		f["keyed"] = "true"
 	}

@@ -14,8 +14,9 @@ import (
 // TestEveryNestedFieldIsAudited changes each field of a budget, a key's settings, a client and a
 // virtual key, and fails unless a record would show the change.
 func TestEveryNestedFieldIsAudited(t *testing.T) {
-	// The names are in the record itself, and the cluster chooses Lease.
-	checkLeaves(t, definitionFields, ".Name", ".Limits.Lease")
+	// The names are in the record itself, and the cluster chooses Lease. Digest is a hash of the
+	// fields that are audited.
+	checkLeaves(t, definitionFields, ".Name", ".Limits.Lease", ".Owner.Digest")
 	checkLeaves(t, keyFields, ".Key")
 	checkLeaves(t, clientFields, ".Tokens") // TestAuditRecords in fsm covers tokens
 	checkLeaves(t, virtualKeyFields, ".Hash", ".CreatedUnix")
