@@ -91,7 +91,9 @@ func (s *Service) isClaimed(ctx context.Context, name string) (bool, error) {
 
 // checkNotConfigured returns an error if a caller may not write a budget because agents' files
 // define it. old is the cluster's budget, if there is one.
-func (s *Service) checkNotConfigured(ctx context.Context, name string, old admin.BudgetStatus) error {
+func (s *Service) checkNotConfigured(
+	ctx context.Context, name string, old admin.BudgetStatus,
+) error {
 	origin := old.Budget.Owner.Source
 	if k := s.keeperOf(name); k != nil {
 		origin = k.Origin(name)

@@ -43,6 +43,8 @@ descriptors: [{key: k, rate_limit: {unit: day, requests_per_unit: 5}}]
 
 // fixture is an agent with in-memory listeners named http, grpc and metrics, in a synctest bubble.
 type fixture struct {
+	readsOnce bool // the agent does not reload its files
+
 	t       *testing.T
 	cluster *clienttest.Coordinator
 	config  Config
@@ -117,6 +119,9 @@ func (f *fixture) tryStart() error {
 	a, err := New(f.config)
 	if err != nil {
 		return err
+	}
+	for _, s := range a.sources {
+		s.static = s.static || f.readsOnce
 	}
 	a.Configure(&f.daemon)
 	f.agent = a

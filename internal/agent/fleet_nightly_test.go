@@ -35,9 +35,9 @@ func TestDroppedRulesMakeRoom(t *testing.T) {
 			g := newFixture(t, f.cluster)
 			g.config.BudgetFiles, g.config.EnvoyDir = nil, dir
 			write(t, filepath.Join(dir, "d.yaml"), "domain: d\ndescriptors:\n"+rules.String())
+			g.readsOnce = true
 			g.start()
 			synctest.Wait()
-			g.agent.sources[0].static = true
 			return g
 		}
 		a, _ := run("a"), run("b")

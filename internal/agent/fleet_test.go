@@ -38,11 +38,9 @@ func (f *fixture) launch(path, text string) *fixture {
 	if g.config.BudgetFiles = nil; path != "" {
 		g.config.BudgetFiles = []string{write(f.t, path, text)}
 	}
+	g.readsOnce = true
 	g.start()
 	synctest.Wait()
-	for _, s := range g.agent.sources {
-		s.static = true
-	}
 	return g
 }
 

@@ -70,7 +70,6 @@ func (g gatedRegistrar) RegisterService(service *grpc.ServiceDesc, implementatio
 			continue
 		}
 		gated.Methods[i].Handler = func(
-			//nolint:revive // the signature is gRPC's
 			server any, ctx context.Context, decode func(any) error, next grpc.UnaryServerInterceptor,
 		) (any, error) {
 			defer g.gate.Leave()

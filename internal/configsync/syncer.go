@@ -16,10 +16,10 @@ import (
 )
 
 const (
-	// StoreTimeout bounds an attempt to store a version or to repair the cluster. RetryPause is the
-	// pause after one that the cluster has rejected.
+	// StoreTimeout bounds an attempt to store a version or to repair the cluster.
 	StoreTimeout = 30 * time.Second
-	RetryPause   = 10 * time.Second
+	// RetryPause is the pause after an attempt that the cluster has rejected.
+	RetryPause = 10 * time.Second
 	// maxConcurrent bounds the writes in flight.
 	maxConcurrent = 32
 )

@@ -31,7 +31,8 @@ type Library struct {
 }
 
 var (
-	threads    = Library{"python-threads", []string{"python3", driverDir + "driver.py", "--threads"}, false}
+	threads = Library{"python-threads",
+		[]string{"python3", driverDir + "driver.py", "--threads"}, false}
 	asyncio    = Library{"python-asyncio", []string{"python3", driverDir + "driver.py"}, true}
 	typescript = Library{"typescript", []string{"node", driverDir + "driver.mjs"}, true}
 
@@ -51,7 +52,7 @@ type Driver struct {
 
 // StartDriver starts a driver that runs until the test ends. env is added to its environment.
 func StartDriver(t *testing.T, l Library, env ...string) *Driver {
-	cmd := exec.Command(l.command[0], l.command[1:]...)
+	cmd := exec.CommandContext(t.Context(), l.command[0], l.command[1:]...)
 	cmd.Env = append(append(os.Environ(), "PYTHONPATH=../../sdk/python/src"), env...)
 	stdin, err := cmd.StdinPipe()
 	must(t, err)
