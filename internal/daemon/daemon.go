@@ -23,6 +23,9 @@ import (
 const (
 	// closeTimeout bounds the shutdown of the client and the node together.
 	closeTimeout = 15 * time.Second
+	// firstElectionTimeout bounds the wait for a standalone node to elect itself. It never does if
+	// other nodes have joined it since its bootstrap, and are down.
+	firstElectionTimeout = 5 * time.Second
 	// pollInterval is how often the daemon checks for a leader, or for in-flight requests.
 	pollInterval = 50 * time.Millisecond
 )
@@ -134,9 +137,14 @@ func (d *Daemon) Endpoints() []string {
 // Addr returns the listen address of Config.Frontends[i].
 func (d *Daemon) Addr(i int) net.Addr { return d.listeners[i].Addr() }
 
-func (d *Daemon) connect(context.Context) (err error) {
+func (d *Daemon) connect(ctx context.Context) (err error) {
 	if d.cfg.NewClient == nil {
 		return nil
+	}
+	if d.IsStandalone() { // the client would take the node's first election for an outage
+		ctx, cancel := context.WithTimeout(ctx, firstElectionTimeout)
+		defer cancel()
+		d.WaitForLeader(ctx)
 	}
 	if d.client, err = d.cfg.NewClient(d.Endpoints()); err != nil {
 		return err

@@ -209,6 +209,19 @@ func TestShutdownOrder(t *testing.T) {
 	f.wantClosed(t)
 }
 
+// A standalone gateway logged an outage at most starts, while its node elected itself.
+func TestFrontEndsStartAfterTheFirstElection(t *testing.T) {
+	f := newFixture().withNode(t.TempDir())
+	f.Node.HeartbeatTimeout = 200 * time.Millisecond
+	d := f.start(t)
+	if leader, _ := d.Node().Leader(); leader == "" {
+		t.Error("the front ends accept requests before the node has a leader")
+	}
+	if err := d.Wait(cancelled(t)); err != nil {
+		t.Error(err)
+	}
+}
+
 func TestExitWithNode(t *testing.T) {
 	f := newFixture().withNode(t.TempDir())
 	f.ExitWithNode = true
