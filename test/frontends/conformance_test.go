@@ -201,7 +201,8 @@ func exactLimit(t *testing.T, name string, send frontend) {
 			"at random":           func(int) int { return rng.IntN(3) },
 			"from agent to agent": func(i int) int { return 3 * i / n % 3 },
 		} {
-			key, served := name+" "+spread, 0
+			// Inline limits that differ only in their amounts would share the count of one key.
+			key, served := fmt.Sprint(name, " ", spread, " ", n), 0
 			for i := range n + 6 {
 				to := agent(i)
 				if i >= n {
