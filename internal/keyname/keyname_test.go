@@ -64,6 +64,20 @@ func TestOwnsOnlyTheCallersKeys(t *testing.T) {
 	}
 }
 
+// A block of a secret missed the accounts of secret:Authorization, and of a long header:NAME.
+func TestSecretHasTheKeyOfEverySource(t *testing.T) {
+	long := strings.Repeat("j", 300)
+	for secret, key := range map[string]string{
+		"t0ken":      accountkey.Hash(accountkey.Header("Authorization", "Bearer t0ken")),
+		"basic YTpi": accountkey.Hash(accountkey.Header("Authorization", "Basic YTpi")),
+		long:         accountkey.Header("X-Api-Key", long),
+	} {
+		if n := ParseSecret(secret); !n.Owns(key) || slices.Contains(n.Keys, secret) {
+			t.Errorf("%.20q: got %v, want %s and only hashes", secret, n.Keys, key)
+		}
+	}
+}
+
 func TestRuleSuffixesPreferExactValues(t *testing.T) {
 	var want []string
 	for _, path := range []string{"a=1,b=2", "a=1,b=", "a=,b=2", "a=,b="} {

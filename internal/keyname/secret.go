@@ -44,16 +44,22 @@ func IsCredential(text string) bool {
 }
 
 // hashes returns the keys of a secret as a bearer token, as the value of a header or a cookie, and
-// as an API key of the gateway.
+// as an API key of the gateway. The source secret:Authorization hashes the header's key again.
 func hashes(secret string) []string {
 	value := withoutHeaderName(secret)
 	if token, err := accountkey.BearerToken(value); err == nil && token != "" {
 		value = token
 	} else if strings.ContainsAny(value, " \t") { // another scheme
-		return distinct([]string{accountkey.Header("Authorization", value), accountkey.Secret(value)})
+		header := accountkey.Header("Authorization", value)
+		return distinct([]string{header, accountkey.Secret(value), accountkey.Hash(header)})
 	}
-	return distinct([]string{accountkey.Bearer(value), accountkey.Secret(value),
-		accountkey.Cookie(value), accountkey.APIKey(value)})
+	bearer := accountkey.Bearer(value)
+	keys := []string{bearer, accountkey.Secret(value), accountkey.Cookie(value),
+		accountkey.APIKey(value), accountkey.Hash(bearer)}
+	if escaped := accountkey.Escape(value); escaped != value { // header:NAME hashes a long value
+		keys = append(keys, escaped)
+	}
+	return distinct(keys)
 }
 
 // ParseSecret interprets a token, an API key, a cookie's value or an Authorization header.
