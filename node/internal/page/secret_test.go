@@ -26,6 +26,8 @@ func TestSecretStaysOutOfURLs(t *testing.T) {
 		b.until(fmt.Sprintf(`(new URLSearchParams(location.search).get("find") || "") === %q`, want))
 	}
 	search("api Authorization: bearer t0ken-1", "api "+keyname.Conceal("t0ken-1"))
+	search("Basic YTpiYw==", keyname.Conceal("Basic YTpiYw=="))
+	search("basic acme-corp", "basic acme-corp") // a budget and a key
 	search("", "")
 	b.eval(`document.getElementById("secret").click()`)
 	search("t0ken-2", keyname.Conceal("t0ken-2"))

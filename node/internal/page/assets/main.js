@@ -44,15 +44,28 @@ async function refusal(answer) {
 }
 
 // CREDENTIAL finds an Authorization header or its value, which may follow the name of a budget.
-const CREDENTIAL = /^(\S+\s+)??((?:authorization:\s*\S|bearer\s+\S|basic\s+\S{8}).*)$/i;
+const CREDENTIAL = /^(\S+\s+)??((?:authorization:\s*\S|bearer\s+\S|basic\s+(\S+)).*)$/i;
+
+// isBasic reports whether a text is base64 for user:password, which may be incomplete. Otherwise
+// "basic" before it is the name of a budget.
+function isBasic(text) {
+  try {
+    const digits = text.replace(/=+$/, "");
+    return atob(digits.length % 4 === 1 ? digits.slice(0, -1) : digits).includes(":");
+  } catch {
+    return false;
+  }
+}
 
 // searchText returns the text to search for. The node replaces a secret by its hashes first, because
 // the text becomes part of URLs.
 async function searchText() {
   const text = $("find").value.trim();
-  const [, budget = "", secret] =
+  // A link to a key of the budget "bearer" is no secret, and the URL has it already.
+  if (text === searched() && $("find").type !== "password") return text.slice(0, 256);
+  const [, budget = "", secret, basic] =
     $("find").type === "password" ? [text, "", text] : CREDENTIAL.exec(text) || [];
-  if (!secret) return text.slice(0, 256);
+  if (!secret || basic && !isBasic(basic)) return text.slice(0, 256);
   const answer = await fetch(location.origin + HERE + "conceal",
     { method: "POST", body: secret, signal: AbortSignal.timeout(5000), redirect: "manual" });
   if (!answer.ok || !answer.headers.get("Content-Type").startsWith("text/plain")) return searched();
