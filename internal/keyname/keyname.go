@@ -140,13 +140,14 @@ func (n Name) Owns(key string) bool {
 }
 
 // NeighborPrefixes returns what the keys of networks near an IPv6 address start with, or nil for
-// another name. KeyLike turns such a key into the caller's.
+// another name. KeyLike turns such a key into the caller's. The last prefix is empty, because the
+// caller may be the first from its part of the address space.
 func (n Name) NeighborPrefixes() []string {
 	if !n.address.Is6() {
 		return nil
 	}
 	group, _, _ := strings.Cut(n.address.String(), ":")
-	return inAlternatives(group + ":")
+	return append(inAlternatives(group+":"), "")
 }
 
 // KeyLike returns the key of an IPv6 address under the rule that has produced another caller's key.

@@ -56,6 +56,7 @@ func TestAddressesAsKeys(t *testing.T) {
 		wantLine(t, "key unblock api 203.0.113.9", `.*`)
 		expect(t, cli.ExitOK, "", "key block api 2001:DB8::1 --dry-run",
 			`warning: .*"2001:db8::/64": no.*"%2:2001:db8::/48": no`)
+		expect(t, cli.ExitOK, "", "key block api 3fff::1 --dry-run", `"%2:3fff::/48": no`)
 		expect(t, cli.ExitOK, "", "key block api ann", `warning: .*did you mean "%2:ann"`)
 		wantLine(t, "key block api 192.0.2.1 --exact", `key "192.0.2.1": no settings -> blocked\n`)
 		wantBlocked(t, c, "api", "192.0.2.1", "ann")
@@ -108,6 +109,34 @@ func TestNewKeyOfABudgetOfHashesStandsForItself(t *testing.T) {
 		expect(t, cli.ExitOK, "", "reserve api --cost calls=1 --key ann", "")
 		wantLine(t, line, `key "sk-0123456789": no settings -> blocked\ndry run.*`)
 	})
+}
+
+// These blocks succeeded without a warning, and had no effect.
+func TestNamesThatCannotMatchGetAWarning(t *testing.T) {
+	const mismatch = "may match no request"
+	for used, warnings := range map[string]map[string]string{
+		"2001:db8::/64": {"api 2001:db8::/48": "are IPv6 /64 networks", "api 203.0.113.999": mismatch,
+			"api 203.0.113.9:80": mismatch, "api --secret-file -": mismatch,
+			"api 2001:db8:1::/64": "", "api 203.0.113.9": ""},
+		"%2:2001:db8::/64": {"api 2001:db8::/48": mismatch, "api ann": "", "api --secret-file -": ""},
+		"192.0.2.1": {"api 2001:db8::/48": "", "team 192.0.2.1": "have the form",
+			"api " + strings.Join(strings.Split("abcdefghijklmnopqrstuvwxyz"+
+				"ABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789", ""), " "): "too many names"},
+		"192.0.2.1|/login": {"api 192.0.2.1": "combine several", "api 192.0.2.2|/login": ""},
+		accountkey.Cookie("a"): {"api sid=a": "--secret-file", "api 192.0.2.1": mismatch,
+			"api --secret-file -": ""},
+		"ann": {"api --secret-file -": mismatch, "api bob": ""},
+	} {
+		inCallerCluster(t, []string{used}, func(t *testing.T, _ *testcluster.Cluster) {
+			for args, want := range warnings {
+				r := expect(t, cli.ExitOK, "t0ken", "key block "+args, "")
+				if !strings.Contains(r.Err, want) || want == "" && r.Err != "" {
+					t.Errorf("%s with usage of %s: got %q, want %q", args, used, r.Err, want)
+				}
+			}
+			expect(t, cli.ExitUsage, "t0ken", "key block "+addressRule+" --secret-file -", "descriptor")
+		})
+	}
 }
 
 func TestDescriptorsAsKeys(t *testing.T) {

@@ -10,7 +10,7 @@ import (
 )
 
 const (
-	// maxReads bounds the optional reads of one command. A new key takes about 20.
+	// maxReads bounds the optional reads of one command. A new key takes about 30.
 	maxReads = 1000
 	// maxListed bounds the keys that are read for one prefix.
 	maxListed = 5000
@@ -19,10 +19,20 @@ const (
 // evidence reads what the cluster knows about keys.
 type evidence struct {
 	client   *admin.Client
+	warn     func(string)
 	progress func()
 	budgets  map[string]budget.Budget
-	listed   map[[2]string][]string // by budget and prefix
+	listed   map[[2]string]listing // by budget and prefix
 	reads    int
+	// failed ends all reads, and listDenied those of list: a client may read its own keys only.
+	failed, listDenied bool
+}
+
+// listing has the first keys with a prefix that have an account, settings or usage today.
+type listing struct {
+	keys []string
+	// active omits the idle keys with a plan or a block, which may never have matched a request.
+	active []string
 }
 
 func (e *evidence) budget(ctx context.Context, name string) (budget.Budget, error) {
@@ -38,7 +48,13 @@ func (e *evidence) budget(ctx context.Context, name string) (budget.Budget, erro
 
 // try makes an optional read. Each denied read is logged by the node, so the first is the last.
 func (e *evidence) try(read func() error) {
+	if e.failed {
+		return
+	}
 	if e.reads++; e.reads > maxReads {
+		e.failed = true
+		e.warn("there are too many names to look up, so some may match no request: give fewer at a " +
+			"time, or use --exact")
 		return
 	}
 	switch err := read(); {
@@ -46,7 +62,7 @@ func (e *evidence) try(read func() error) {
 		e.progress()
 	case errors.Is(err, admin.ErrInvalid), errors.Is(err, admin.ErrUnknownBudget): // only this read
 	default:
-		e.reads = maxReads
+		e.failed = true
 	}
 }
 
@@ -85,26 +101,32 @@ func (e *evidence) isKnown(ctx context.Context, name, key string) bool {
 	return e.hasSettings(ctx, name, key) || e.isUsed(ctx, name, key)
 }
 
-// list returns the first keys with a prefix that have an account, settings or usage today.
-func (e *evidence) list(ctx context.Context, name, prefix string) []string {
-	keys, ok := e.listed[[2]string{name, prefix}]
-	if ok {
-		return keys
+func (e *evidence) list(ctx context.Context, name, prefix string) listing {
+	found, ok := e.listed[[2]string{name, prefix}]
+	if ok || e.listDenied {
+		return found
 	}
+	inUse := func(l admin.AccountLimit) bool { return l.Spent+l.Leased > 0 }
 	e.try(func() error {
 		page, err := e.client.Accounts(ctx, name,
 			admin.AccountQuery{KeyFilter: admin.KeyFilter{Prefix: prefix}, PageSize: maxListed})
+		if e.listDenied = errors.Is(err, admin.ErrNotAllowed); e.listDenied {
+			return nil
+		}
 		for _, a := range page.Accounts {
-			keys = append(keys, a.Key)
+			found.keys = append(found.keys, a.Key)
+			if a.Plan == "" && !a.Blocked || slices.ContainsFunc(a.Limits, inUse) {
+				found.active = append(found.active, a.Key)
+			}
 		}
 		return err
 	})
-	e.listed[[2]string{name, prefix}] = keys
-	return keys
+	e.listed[[2]string{name, prefix}] = found
+	return found
 }
 
 // hasInClearText reports whether a secret is among the first keys of a budget. It sends no part of
 // the secret.
 func (e *evidence) hasInClearText(ctx context.Context, name, secret string) bool {
-	return len(secret) <= budget.MaxKeyLen && slices.Contains(e.list(ctx, name, ""), secret)
+	return len(secret) <= budget.MaxKeyLen && slices.Contains(e.list(ctx, name, "").keys, secret)
 }

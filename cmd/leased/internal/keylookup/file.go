@@ -45,7 +45,7 @@ func (l *Lookup) LintAddresses(
 		for _, other := range n.Keys[1:] {
 			prefix := other[:len(other)-len(key)]
 			if _, known := counted[prefix]; !known {
-				counted[prefix] = slices.ContainsFunc(l.list(ctx, name, prefix), func(k string) bool {
+				counted[prefix] = slices.ContainsFunc(l.list(ctx, name, prefix).keys, func(k string) bool {
 					return keyname.Parse(name, k[len(prefix):]).Kind == keyname.Address
 				})
 			}

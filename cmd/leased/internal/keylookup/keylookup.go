@@ -19,24 +19,21 @@ import (
 
 	"github.com/leased-io/leased/client/admin"
 	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/internal/accountkey"
 	"github.com/leased-io/leased/internal/keyname"
 )
 
 const secretAdvice = "pass secrets with --secret-file, which keeps them out of the shell's history"
 
-// minSecret is the length from which a new key may be a secret. Shorter ones save a scan.
-const minSecret = 12
-
 // Lookup resolves the names of one command.
 type Lookup struct {
 	evidence
-	warn func(string)
 }
 
 // New returns a Lookup that calls warn with each warning, and progress after each response.
 func New(c *admin.Client, warn func(string), progress func()) *Lookup {
 	return &Lookup{evidence{client: c, progress: progress, budgets: map[string]budget.Budget{},
-		listed: map[[2]string][]string{}}, warn}
+		listed: map[[2]string]listing{}, warn: warn}}
 }
 
 // Caller has the possible accounts of one caller.
@@ -82,6 +79,11 @@ func (l *Lookup) Find(ctx context.Context, name, text string) (Caller, error) {
 		l.warn(n.Warning)
 	}
 	c.Keys = slices.DeleteFunc(c.Keys, func(key string) bool { return key == text || !fits(b, key) })
+	if len(c.Keys) == 0 && n.Kind == keyname.Address && !fits(b, text) {
+		l.warn(templateWarning(b, text))
+	} else if n.Kind != keyname.Descriptor {
+		l.checkFormat(ctx, b, n)
+	}
 	if keepText || len(c.Keys) == 0 && n.Kind != keyname.Secret {
 		c.Keys, c.Literal = slices.Insert(c.Keys, 0, text), text
 	}
@@ -93,6 +95,10 @@ func (l *Lookup) Find(ctx context.Context, name, text string) (Caller, error) {
 
 // FindSecret returns the caller that presents a secret.
 func (l *Lookup) FindSecret(ctx context.Context, name, secret string) (Caller, error) {
+	if strings.HasPrefix(name, accountkey.EnvoyPrefix) {
+		return Caller{}, fmt.Errorf("%w: the Envoy front end does not hash secrets: give the "+
+			"descriptor, such as api_key=VALUE", admin.ErrInvalid)
+	}
 	b, err := l.budget(ctx, name)
 	if err != nil {
 		return Caller{}, err
@@ -105,13 +111,15 @@ func (l *Lookup) FindSecret(ctx context.Context, name, secret string) (Caller, e
 	if l.hasInClearText(ctx, name, secret) {
 		l.warn("budget " + name + " has the secret itself as a key, which this command leaves alone: " +
 			"give it as the key, or hash it in the rule with secret:NAME instead of header:NAME")
+	} else {
+		l.checkFormat(ctx, b, keyname.ParseSecret(secret))
 	}
 	return Caller{Budget: name, Keys: keys}, nil
 }
 
 func errTemplate(b budget.Budget) error {
-	return fmt.Errorf("%w: budget %s has the key template %q, must have a single label for a secret",
-		admin.ErrInvalid, b.Name, b.KeyTemplate())
+	return fmt.Errorf("%w: budget %s has the key template %q, must be a single label without "+
+		"other text for a secret", admin.ErrInvalid, b.Name, b.KeyTemplate())
 }
 
 func fits(b budget.Budget, key string) bool {
@@ -142,21 +150,25 @@ func (l *Lookup) findPlain(
 		l.warn(fmt.Sprintf("key %q has no usage: did you mean %s?", text, quote(similar, " or ")))
 	} else if n.Warning != "" {
 		l.warn(n.Warning)
-	} else if l.mayBeSecret(ctx, b.Name, text) {
-		l.warn("the budget's keys are hashes, so this one may match no request: " + secretAdvice)
+	} else {
+		l.checkFormat(ctx, b, n)
 	}
 	return c
 }
 
-// mayBeSecret reports whether a name is probably a secret, because the budget has only hashes.
-func (l *Lookup) mayBeSecret(ctx context.Context, name, text string) bool {
-	if len(text) < minSecret || text[0] == '%' || keyname.IsHash(text) {
-		return false
+// checkFormat warns if a name has no usage, and the keys with usage have another format. The
+// warning omits the name, which may be a secret.
+func (l *Lookup) checkFormat(ctx context.Context, b budget.Budget, n keyname.Name) {
+	example, description := n.Mismatch(l.list(ctx, b.Name, "").active)
+	if example == "" || !l.isUsed(ctx, b.Name, example) || len(l.used(ctx, b, n.Keys)) > 0 {
+		return
 	}
-	keys := l.list(ctx, name, "")
-	isPlain := func(key string) bool { return !strings.HasPrefix(key, "%") && !keyname.IsHash(key) }
-	return !slices.ContainsFunc(keys, isPlain) && slices.ContainsFunc(keys,
-		func(key string) bool { return keyname.IsHash(key) && l.isUsed(ctx, name, key) })
+	advice := "'leased key list " + b.Name + "' shows them"
+	if n.Kind == keyname.Plain && keyname.IsHash(example) {
+		advice = secretAdvice
+	}
+	l.warn(fmt.Sprintf("the budget's keys %s, so this one may match no request: %s", description,
+		advice))
 }
 
 func templateWarning(b budget.Budget, key string) string {
@@ -168,7 +180,7 @@ func templateWarning(b budget.Budget, key string) string {
 func (l *Lookup) withNetworks(ctx context.Context, name string, n keyname.Name) []string {
 	keys := n.Keys
 	for _, prefix := range n.NeighborPrefixes() {
-		for _, other := range l.list(ctx, name, prefix) {
+		for _, other := range l.list(ctx, name, prefix).keys {
 			if key, ok := n.KeyLike(other); ok && !slices.Contains(keys, key) {
 				keys = append(keys, key)
 			}
