@@ -122,7 +122,9 @@ func (g *Guard) checkHost(r *http.Request) error {
 // checkOrigin rejects what a page has sent, unless its origin is a name of the server.
 func (g *Guard) checkOrigin(r *http.Request) error {
 	site, origin := header(r, "Sec-Fetch-Site"), header(r, "Origin")
-	if site == "none" || site == "" && origin == "" { // a typed address, or a program
+	// A prefetch that a page has requested can have the site "none" too.
+	typed := site == "none" && header(r, "Sec-Purpose") == ""
+	if typed || site == "" && origin == "" { // a typed address, or a program
 		return nil
 	}
 	_, originHost, _ := strings.Cut(origin, "://")

@@ -70,6 +70,7 @@ func TestChecks(t *testing.T) {
 		{"image", "loopback", "127.0.0.1:8080", crossSite, "r"},
 		{"image from another port", "loopback", "localhost:8080", "Sec-Fetch-Site=same-site", "r"},
 		{"image without fetch metadata", "wildcard", "10.0.0.1:8080", browser, "ar"},
+		{"prefetch", "loopback", "127.0.0.1:8080", "Sec-Fetch-Site=none Sec-Purpose=prefetch", "r"},
 		{"form", "loopback", "127.0.0.1:8080", "Origin=https://page.example", "r"},
 		{"sandboxed form", "any", "127.0.0.1:8080", "Origin=null", "r"},
 	} {
