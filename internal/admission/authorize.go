@@ -59,8 +59,13 @@ func (a *authorizer) authenticate(ctx context.Context, c Caller) (access.Grants,
 // control were disabled. It does if nothing suggests otherwise. Its client then has no credentials,
 // so a caller can do no more through it than an anonymous client could do by itself.
 func (a *authorizer) admitsUnverified(err error) bool {
-	return errors.Is(err, errUnverified) && !a.answered.Load() && !a.requireToken &&
-		!a.client.HasCredentials()
+	return a.isColdStart(err) && !a.client.HasCredentials()
+}
+
+// isColdStart reports whether a caller is unverified only because the cluster has never responded,
+// and is not known to need a token.
+func (a *authorizer) isColdStart(err error) bool {
+	return errors.Is(err, errUnverified) && !a.answered.Load() && !a.requireToken
 }
 
 // authorize checks that a caller may lease from an account. It returns the caller's name, which is

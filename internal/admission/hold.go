@@ -191,7 +191,7 @@ func (s *Service) find(ctx context.Context, caller Caller, h Handle, end ending)
 		return nil, ErrUnknownHandle
 	}
 	grants, err := s.authorizer.authenticate(ctx, caller)
-	if err != nil {
+	if err != nil && !s.servesOffline(err) {
 		return nil, err
 	}
 	return s.handles.findNamed(handleKey{handle: h, named: true, owner: grants.Name}, end)
@@ -266,7 +266,8 @@ func (s *Service) renew(ctx context.Context, caller Caller, h Handle) Decision {
 	if held.slot == nil {
 		return rejection(invalidf("id: belongs to a reservation, must belong to a slot"))
 	}
-	if _, err := s.authorizer.authorize(ctx, caller, held.budget, held.labels); err != nil {
+	_, err := s.authorizer.authorize(ctx, caller, held.budget, held.labels)
+	if err != nil && !s.servesOffline(err) {
 		return rejection(err)
 	}
 	if err := held.slot.Err(); err != nil {

@@ -18,6 +18,10 @@ type Config struct {
 	// Client opens limiters and looks up the callers' permissions. If it is nil, the service serves
 	// only Self and only attached limiters, and cannot Peek.
 	Client *client.Client
+	// Offline is nil, or a client that can reach no cluster. After a start during an outage, it
+	// decides on the budgets of SetConfigured for callers that cannot be verified, unless RequireToken
+	// is set. The service's user must call RunOffline.
+	Offline *client.Client
 	// MaxLimiters bounds the cached limiters. A budget needs one, or one for each set of labels if
 	// it is shared and has no keys.
 	MaxLimiters int
@@ -95,6 +99,7 @@ type Service struct {
 	client     *client.Client
 	authorizer *authorizer
 	limiters   *limiterCache
+	offline    *limiterCache // of Config.Offline; may be nil
 	handles    *handleTable
 	budgets    *budgetCreator
 	inline     *inline.Directory
@@ -115,7 +120,7 @@ func New(c Config) (*Service, error) {
 		client: c.Client, authorizer: newAuthorizer(c), limiters: newLimiterCache(c),
 		handles: newHandleTable(c), budgets: newBudgetCreator(c), declared: newDeclaredBudgets(c),
 		observer: c.Observe, inline: inline.NewDirectory(c.Client),
-		long: longRequests{limit: int64(c.MaxWaiting)},
+		long: longRequests{limit: int64(c.MaxWaiting)}, offline: newOfflineLimiters(c),
 	}, nil
 }
 
