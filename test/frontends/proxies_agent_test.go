@@ -117,7 +117,9 @@ func TestProxiesDoNotWaitForAHungAgent(t *testing.T) {
 		for want, edits := range map[int][]string{503: nil, 200: e.failOpen} {
 			var asked atomic.Int64
 			agent := serve(t, http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
-				asked.Add(1)
+				if r.URL.Path != "/livez" {
+					asked.Add(1)
+				}
 				<-r.Context().Done()
 			}))
 			url := startProxy(t, e.file, e.command, agent, serve(t, &application{}),
