@@ -100,6 +100,7 @@ func parseAddress(text string) (n Name, ok bool) {
 			n.Keys[0])
 	}
 	if n.address.Is6() { // an application may use the whole address
+		n.Warning += ", unless a rule sets another prefix length"
 		n.Keys = append(n.Keys, n.address.String())
 	}
 	return n, true

@@ -450,7 +450,7 @@ var Layers = []Layer{
 				"cmd/leased/internal/clustercmd fsm internal/testcluster node"},
 		{Package: "cmd/leased/internal/keylookup",
 			Purpose: "finds the accounts of a [named caller](plans.md#name-a-caller) in the cluster",
-			Imports: "client/admin core/budget internal/keyname"},
+			Imports: "client/admin core/budget internal/admission/inline internal/keyname"},
 		{Package: "cmd/leased/internal/display",
 			Purpose: "escapes text for terminals, and prints tables"},
 		{Package: "cmd/leased/internal/nodestatus",

@@ -68,11 +68,13 @@ func (e *keyEdit) run(
 	}
 	lookup, callers := newLookup(cmd, c, resetTimeout), map[string][]keylookup.Caller{}
 	for _, key := range keys {
-		caller, err := e.names.find(ctx, lookup, args[0], key)
+		found, err := e.find(ctx, lookup, args[0], key)
 		if err != nil {
 			return err
 		}
-		callers[caller.Budget] = append(callers[caller.Budget], caller)
+		for _, caller := range found {
+			callers[caller.Budget] = append(callers[caller.Budget], caller)
+		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(callers)) {
 		lines, err := e.apply(ctx, c.Admin(), name, callers[name], resetTimeout)
@@ -92,6 +94,18 @@ func (e *keyEdit) run(
 		}
 	}
 	return nil
+}
+
+// find returns the caller with a name. A block applies to every budget that may count the caller,
+// whereas an amount or a plan belongs to one.
+func (e *keyEdit) find(
+	ctx context.Context, l *keylookup.Lookup, name, key string,
+) ([]keylookup.Caller, error) {
+	if e.fields&budget.KeyBlock != 0 && key != "" && !e.names.exact {
+		return l.FindAll(ctx, name, key)
+	}
+	caller, err := e.names.find(ctx, l, name, key)
+	return []keylookup.Caller{caller}, err
 }
 
 // keepLiterals reduces callers to the keys that were given. It reports whether each has such a key,

@@ -56,7 +56,8 @@ func TestAddressesAsKeys(t *testing.T) {
 		wantLine(t, "key unblock api 203.0.113.9", `.*`)
 		expect(t, cli.ExitOK, "", "key block api 2001:DB8::1 --dry-run",
 			`warning: .*"2001:db8::/64": no.*"%2:2001:db8::/48": no`)
-		expect(t, cli.ExitOK, "", "key block api 3fff::1 --dry-run", `"%2:3fff::/48": no`)
+		expect(t, cli.ExitOK, "", "key block api 3fff::1 --dry-run",
+			`by network, such as "%2:3fff::/48".*"%2:3fff::/48": no`)
 		expect(t, cli.ExitOK, "", "key block api ann", `warning: .*did you mean "%2:ann"`)
 		wantLine(t, "key block api 192.0.2.1 --exact", `key "192.0.2.1": no settings -> blocked\n`)
 		wantBlocked(t, c, "api", "192.0.2.1", "ann")
@@ -147,6 +148,24 @@ func TestDescriptorsAsKeys(t *testing.T) {
 		expect(t, cli.ExitOK, "", "key get "+addressRule+" ip=192.0.2.2", "does not fit the rule")
 		expect(t, cli.ExitUsage, "", "key block envoy/edge user=ann", "no rule of envoy/edge")
 		expect(t, cli.ExitNotFound, "", "key block envoy/other user=ann", "no budget")
+	})
+}
+
+// A blocked descriptor was admitted when its request carried a limit override.
+func TestABlockCoversEnvoyOverrides(t *testing.T) {
+	const overrides, key = "envoy/edge/override/window-per-1h:inline", "remote_address=192.0.2.1"
+	inCallerCluster(t, nil, func(t *testing.T, c *testcluster.Cluster) {
+		expect(t, cli.ExitOK, `budgets: [{name: "`+overrides+`", keyed: true, `+
+			`limits: [{metric: calls, amount: 10, per: 1h}]}]`, "budget apply -f -", "")
+		expect(t, cli.ExitOK, "", "reserve "+overrides+" --cost calls=1 --key "+key, "")
+		for _, undo := range []string{"unblock", "clear"} {
+			expect(t, cli.ExitOK, "", "key block envoy/edge 192.0.2.1", overrides)
+			wantBlocked(t, c, addressRule, key)
+			wantBlocked(t, c, overrides, key)
+			expect(t, cli.ExitOK, "", "key "+undo+" envoy/edge "+key, "")
+			wantBlocked(t, c, addressRule)
+			wantBlocked(t, c, overrides)
+		}
 	})
 }
 

@@ -9,6 +9,7 @@ import (
 
 	"github.com/leased-io/leased/client/admin"
 	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/internal/admission/inline"
 	"github.com/leased-io/leased/internal/keyname"
 )
 
@@ -19,24 +20,96 @@ func isUnknownDomain(name string, err error) bool {
 	return errors.Is(err, admin.ErrUnknownBudget) && keyname.IsDomain(name)
 }
 
-// findRule returns the budget that counts a descriptor of an Envoy domain. It returns unknown if
-// the domain has no budgets. A name does not reveal a wildcard, so usage takes precedence.
+// FindAll is like Find, but returns a descriptor of an Envoy domain once for each budget that may
+// count it: that of its rule, and those of the limit overrides that a request can carry.
+func (l *Lookup) FindAll(ctx context.Context, name, text string) (callers []Caller, err error) {
+	names := []string{name}
+	if keyname.IsDomain(name) {
+		_, err = l.budget(ctx, name)
+	}
+	if isUnknownDomain(name, err) {
+		all, err := l.domainBudgets(ctx, name, err)
+		if err != nil {
+			return nil, err
+		}
+		var rules, overrides []string
+		for _, b := range all {
+			if strings.HasSuffix(b, inline.Suffix) {
+				overrides = append(overrides, b)
+			} else {
+				rules = append(rules, b)
+			}
+		}
+		if names = l.matchRules(ctx, name, text, rules); len(names) == 0 {
+			if len(l.matchRules(ctx, name, text, overrides)) == 0 {
+				return nil, errNoRule(name, text)
+			}
+		}
+		names = append(names, overrides...)
+		l.warn("the change applies to " + strings.Join(names, ", "))
+		text = keyname.Parse(name, text).Keys[0]
+	}
+	for _, name := range names {
+		c, err := l.Find(ctx, name, text)
+		if err != nil {
+			return nil, err
+		}
+		callers = append(callers, c)
+	}
+	return callers, nil
+}
+
+// findRule returns the one budget that counts a descriptor of an Envoy domain.
 func (l *Lookup) findRule(
 	ctx context.Context, domain, descriptor string, unknown error,
 ) (budget.Budget, error) {
-	all, err := l.client.Budgets(ctx)
+	all, err := l.domainBudgets(ctx, domain, unknown)
 	if err != nil {
 		return budget.Budget{}, err
 	}
-	var rules, found []string
+	key := keyname.Parse(domain, descriptor).Keys[0]
+	switch found := l.matchRules(ctx, domain, descriptor, all); len(found) {
+	case 0:
+		return budget.Budget{}, errNoRule(domain, descriptor)
+	case 1:
+		l.warn(fmt.Sprintf("budget %s counts %q, and is used", found[0], key))
+		return l.budgets[found[0]], nil
+	default:
+		return budget.Budget{}, fmt.Errorf("%w: several budgets count %q: give one of %s",
+			admin.ErrInvalid, key, strings.Join(found, ", "))
+	}
+}
+
+func errNoRule(domain, descriptor string) error {
+	return fmt.Errorf("%w: no rule of %s is known to count %q: give a descriptor such as "+
+		"site=a,user=b, or a budget from 'leased budget list'", admin.ErrInvalid, domain,
+		keyname.Parse(domain, descriptor).Keys[0])
+}
+
+// domainBudgets returns the names of a domain's keyed budgets, or unknown if it has none.
+func (l *Lookup) domainBudgets(
+	ctx context.Context, domain string, unknown error,
+) (names []string, err error) {
+	all, err := l.client.Budgets(ctx)
+	if err != nil {
+		return nil, err
+	}
 	for _, b := range all {
 		if name := b.Budget.Name; strings.HasPrefix(name, domain+"/") && b.Budget.Keyed {
-			rules, l.budgets[name] = append(rules, name), b.Budget
+			names, l.budgets[name] = append(names, name), b.Budget
 		}
 	}
-	if len(rules) == 0 {
-		return budget.Budget{}, unknown
+	if len(names) == 0 {
+		return nil, unknown
 	}
+	return names, nil
+}
+
+// matchRules returns those of the rules that count a descriptor. A name does not reveal a wildcard,
+// so usage takes precedence.
+func (l *Lookup) matchRules(
+	ctx context.Context, domain, descriptor string, rules []string,
+) (found []string) {
 	for _, suffix := range keyname.RuleSuffixes(domain, descriptor) {
 		found = slices.DeleteFunc(slices.Clone(rules),
 			func(name string) bool { return !strings.HasSuffix(name, suffix) })
@@ -49,18 +122,8 @@ func (l *Lookup) findRule(
 		used := slices.DeleteFunc(slices.Clone(names),
 			func(name string) bool { return !l.isUsed(ctx, name, key) })
 		if len(used) > 0 {
-			found = used
-			break
+			return used
 		}
 	}
-	switch len(found) {
-	case 0:
-		return budget.Budget{}, fmt.Errorf("%w: no rule of %s is known to count %q: give a descriptor "+
-			"such as site=a,user=b, or a budget from 'leased budget list'", admin.ErrInvalid, domain, key)
-	case 1:
-		l.warn(fmt.Sprintf("budget %s counts %q, and is used", found[0], key))
-		return l.budgets[found[0]], nil
-	}
-	return budget.Budget{}, fmt.Errorf("%w: several budgets count %q: give one of %s",
-		admin.ErrInvalid, key, strings.Join(found, ", "))
+	return found
 }

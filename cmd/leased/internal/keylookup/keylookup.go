@@ -64,7 +64,9 @@ func (l *Lookup) Find(ctx context.Context, name, text string) (Caller, error) {
 	case keyname.Plain:
 		return l.findPlain(ctx, b, text, n), nil
 	case keyname.Address:
-		c.Keys = l.withNetworks(ctx, b.Name, n)
+		if c.Keys = l.withNetworks(ctx, b.Name, n); len(c.Keys) > len(n.Keys) {
+			n.Warning = fmt.Sprintf("the budget counts %q by network, such as %q", text, c.Keys[len(n.Keys)])
+		}
 	case keyname.Secret:
 		l.warn("the key is a credential, so its hashes are used: " + secretAdvice)
 		keepText, n.Warning = l.hasInClearText(ctx, b.Name, text), ""
