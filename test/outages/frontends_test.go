@@ -106,6 +106,9 @@ func (w *world) goClient() frontEnd {
 
 func (w *world) middleware() frontEnd {
 	c, handlers := w.newClient(), map[string]http.Handler{}
+	if !w.blind {
+		must(w.t, c.Assume(w.parse(budgetFile("middleware")), nil))
+	}
 	for _, p := range policies {
 		l, err := middleware.New(c, middleware.Config{Budget: "middleware/" + p.name,
 			Key: middleware.Header("X-Key"), Logger: slog.New(slog.DiscardHandler)})
@@ -113,7 +116,7 @@ func (w *world) middleware() frontEnd {
 		w.t.Cleanup(func() { _ = l.Close(w.t.Context()) })
 		handlers[p.name] = l.Handler(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
 	}
-	return frontEnd{name: "middleware", scopes: []scope{unconfigured},
+	return frontEnd{name: "middleware", scopes: []scope{configured, unconfigured},
 		decide: func(policy, key string) outcome {
 			response, r := httptest.NewRecorder(), httptest.NewRequest(http.MethodGet, "/", nil)
 			r.Header.Set("X-Key", key)

@@ -39,7 +39,7 @@ const (
 	agentCallers  scope = "agent, libraries"
 	libraries     scope = "libraries"
 	waiters       scope = "Go client, HTTP API, libraries"
-	configured    scope = "Go client, agent with `-f`, gateway, libraries"
+	configured    scope = "Go client, middleware, agent with `-f`, gateway, libraries"
 	unconfigured  scope = "Go client, middleware, agent, libraries"
 )
 
