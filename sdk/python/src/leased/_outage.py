@@ -7,12 +7,16 @@ from collections.abc import Callable, Hashable
 from concurrent.futures import Future
 from time import monotonic
 
+from ._errors import Unavailable
 from ._io import BlockingIO, ForkSafeLock
 
 PROBE_INTERVAL = 0.1
 """The seconds from a probe's failure to the start of the next."""
-PROBE_WAIT = 0.1
+PROBE_WAIT = 0.5
 """The seconds for which calls wait for a probe, so that the first after a recovery succeeds."""
+PROBE_WAIT_AFTER_TIMEOUT = 0.1
+"""The same within STALE_AFTER seconds of a timeout, when the probe will probably time out too."""
+STALE_AFTER = 10.0
 HUNG_FOR = 1.0
 """The seconds after a timeout in which calls do not wait for a probe, which would time out too."""
 
@@ -64,6 +68,7 @@ class Outage:
         with self._lock.held:
             self.error = None
             self._failed.clear()
+            self._next_probe = 0.0
             self._timed_out_at = -math.inf
 
     def failed(self, endpoint: Hashable, since: float, error: str, timed_out: bool) -> None:
@@ -79,12 +84,24 @@ class Outage:
 
     async def recheck(self, io: BlockingIO) -> str | None:
         """Start a probe if one is due, and return `error`. It takes at most PROBE_WAIT."""
-        running = self._start_probe()
-        if running and monotonic() - self._timed_out_at > HUNG_FOR:
-            _, started, end = running
-            if not end.done() and (left := started + PROBE_WAIT - monotonic()) > 0:
-                await io.done(end, left)
+        age = monotonic() - self._timed_out_at
+        wait = PROBE_WAIT_AFTER_TIMEOUT if age < STALE_AFTER else PROBE_WAIT
+        await self._await_probe(io, wait if age > HUNG_FOR else 0)
         return self.error
+
+    async def confirm(self, io: BlockingIO, error: Unavailable) -> None:
+        """Change the reason "unreachable" to "lost" if an agent that the call skipped responds."""
+        if error.reason == "unreachable" and self.error is None:
+            started = monotonic()
+            await self._await_probe(io, PROBE_WAIT)
+            if self.heard_at >= started or not self._failed:
+                error.reason = "lost"
+
+    async def _await_probe(self, io: BlockingIO, seconds: float) -> None:
+        if running := self._start_probe():
+            _, started, end = running
+            if not end.done() and (left := started + seconds - monotonic()) > 0:
+                await io.done(end, left)
 
     def watch(self) -> None:
         """Probe agents that are silent. A waiting call cannot tell a hung agent from a queue."""

@@ -266,8 +266,10 @@ async def fall_back(
     """Decide the checks of a request that does not wait and got no decision, or raise `error`."""
     transport, fallback = checks[0][0].transport, checks[0][0].fallback
     asks = [session.ask(body) for session, body in checks]
-    if error.reason == "lost" and any(map(fallback.admits, asks)):
-        await transport.explain_loss(request, error)
+    if any(map(fallback.admits, asks)):
+        if error.reason == "lost":
+            await transport.explain_loss(request, error)
+        await transport.outage.confirm(transport.io, error)
     decisions = fallback.decide(asks, error)
     if decisions is None:
         raise error

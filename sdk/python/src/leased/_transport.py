@@ -188,6 +188,8 @@ class Transport:
                 if code == "unauthenticated" and self._reload_token():
                     continue
                 error = _retriable_error(request, endpoint, body)
+            if not isinstance(error.__cause__, TimedOut):
+                started = monotonic()  # until now, the request may have been waiting for credits
             errors[endpoint], first_started = error, first_started or started
             request.interrupted |= error.reason in ("cluster", "lost")
             if endpoint is self._endpoints[index]:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import math
 import random
+import re
 from time import monotonic
 from typing import TYPE_CHECKING
 
@@ -20,6 +21,7 @@ RETRY_INTERVAL = 0.25
 """The most seconds between two rounds of attempts. A round is free while the agents are down."""
 
 _FAIL_ON_OUTAGE = "X-Leased-On-Outage: fail\r\n"
+_STOPPING = re.compile("shutting down|service is closed")
 
 
 class Waiter:
@@ -52,6 +54,8 @@ class Waiter:
                     return await self._session.attempt(request)
                 except Unavailable as error:
                     last = not await self._can_repeat(error) or monotonic() >= request.wait_until
+                    if last:
+                        await self._outage.confirm(self._io, error)
                     if (decision := self._conclude(error, last)) is not None:
                         return decision, None
                 pause = RETRY_INTERVAL * random.uniform(0.5, 1)
@@ -91,9 +95,11 @@ class Waiter:
     def _conclude(self, error: Unavailable, last: bool) -> Decision | None:
         """Return a decision or raise `error` to end the call, or return None to go on."""
         s, body = self._session, self._request.body
-        # An agent that shuts down responds like one without a cluster, but only once.
-        self._cluster_errors = self._cluster_errors + 1 if error.reason == "cluster" else 0
-        if error.reason == "cluster":
+        # An agent that shuts down sends the same code as one without a cluster. Behind a load
+        # balancer, a rolling restart can do so many times in a row.
+        no_cluster = error.reason == "cluster" and not _STOPPING.search(str(error))
+        self._cluster_errors = self._cluster_errors + 1 if no_cluster else 0
+        if no_cluster:
             outage = self._cluster_errors > 1 or last
         elif error.reason == "unreachable":
             # A call whose time is up is one that does not wait, unless it has lost its place.

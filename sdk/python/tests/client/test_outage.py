@@ -137,11 +137,31 @@ def test_the_first_call_after_a_recovery_reaches_the_agent(connect, serve):
     assert server.paths() == ["/v1/check", "/v1/peek", "/v1/peek", "/v1/check"]
 
 
-def test_an_outage_needs_every_endpoint_to_fail(connect, serve):
+def test_a_call_waits_for_a_slow_probe_unless_the_agent_hangs(connect, serve, monkeypatch):
+    monkeypatch.setattr("leased._outage.PROBE_WAIT_AFTER_TIMEOUT", 0)
+    client = connect(serve(PROBED, denied()).url, fail_open=True)
+    outage = client._transport.outage
+    outage.failed(client._transport._endpoints[0], 0, "hung", timed_out=True)
+    outage._timed_out_at -= 3600  # the client has been idle since
+    assert not client.budget("b").decide()
+
+
+@pytest.mark.parametrize("fault", [BAD_GATEWAY, b""], ids=["down", "crash"])
+def test_an_outage_needs_every_endpoint_to_fail(connect, serve, fault):
     good = serve(OK)
-    api = connect([serve(BAD_GATEWAY).url, good.url], fail_open=True).budget("b")
-    api.decide()
-    assert not api.decide().failed_open and good.paths() == ["/v1/check"]
+    api = connect([serve(fault).url, good.url], fail_open=True).budget("b")
+    with pytest.raises(leased.Unavailable):
+        api.decide()
+    assert not api.decide().failed_open and good.paths() == ["/v1/peek", "/v1/check"]
+
+
+@pytest.mark.parametrize("timeout", [0, 0.001])
+def test_one_hung_agent_of_two_is_no_outage(connect, serve, timeout):
+    client = connect([serve(None).url, serve(denied()).url], fail_open=True, timeout=0.01)
+    outage = client._transport.outage
+    outage._probe = lambda: outage.responded(time.monotonic(), probe=True)  # without that timeout
+    with pytest.raises((leased.Unavailable, leased.Denied)):
+        client.budget("b").wait(timeout=timeout)
 
 
 def test_an_agent_without_its_cluster_is_asked_for_every_decision(connect, serve):
@@ -169,6 +189,23 @@ def test_a_waiting_call_survives_a_restart(connect, serve, method, stop):
     decision = call if method == "wait" else call.acquire().decision
     assert (decision.remaining, decision.failed_open) == (7, False)
     assert "X-Leased-On-Outage: fail" in server.requests[0][2]
+
+
+def test_a_waiting_call_survives_a_rolling_restart_behind_one_address(connect, serve):
+    stopping = response(503, code="unavailable", detail="leased: the server is shutting down")
+    api = connect(serve(*[stopping] * 6, OK).url, fail_open=True).budget("b")
+    assert not api.wait().failed_open
+
+
+def test_the_wait_before_a_crash_does_not_count_as_an_outage(connect, serve, monkeypatch):
+    server = serve(b"", BAD_GATEWAY, BAD_GATEWAY, BAD_GATEWAY, OK)
+
+    def clock():  # the first request waits for two minutes
+        return time.monotonic() - (0 if server.requests else 120)
+
+    monkeypatch.setattr("leased._transport.monotonic", clock)
+    api = connect(server.url, fail_open=True, timeout=600, outage_after=100).budget("b")
+    assert not api.reserve().acquire().decision.failed_open
 
 
 def test_a_lost_response_of_a_live_agent_is_no_outage(connect, serve):
