@@ -1,14 +1,15 @@
 import { setTimeout as sleep } from "node:timers/promises";
 
 import type { UnavailableError } from "./errors.js";
-import { setPeerTimeout, within } from "./timer.js";
+import { within } from "./timer.js";
 
 /** The least time between the starts of two probes, and between two attempts of a waiting call. */
 const PROBE_INTERVAL_MS = 100;
 /** How long calls wait for a new probe, so that the first call after a recovery succeeds. */
 const PROBE_WAIT_MS = 500;
-/** The same after a timeout, when the probe will probably time out too. */
+/** The same within `HUNG_FOR_MS` of a timeout, when the probe will probably time out too. */
 const PROBE_WAIT_AFTER_TIMEOUT_MS = 100;
+const HUNG_FOR_MS = 10_000;
 /** A waiting call gets no response from a healthy agent either, so this much silence is probed. */
 const MAX_SILENCE_MS = 1_000;
 
@@ -24,8 +25,10 @@ export type Probe = () => Promise<UnavailableError | undefined>;
 export class OutageDetector {
   /** When an agent last responded, on the clock of `performance.now`. */
   respondedAt = -Infinity;
-  #outage: { since: number; error: UnavailableError; timedOut: boolean } | undefined;
+  #outage: { since: number; error: UnavailableError; timedOutAt: number } | undefined;
   #probing: Promise<void> | undefined;
+  /** The wait for the running probe, which calls share. */
+  #probeWait: { ended: Promise<void>; pending: boolean } | undefined;
   #probedAt = -Infinity;
   #pause: Promise<void> | undefined;
   /** One entry for each pending call, in order of arrival. */
@@ -47,9 +50,9 @@ export class OutageDetector {
     return this.#outage !== undefined;
   }
 
-  /** The error of the current outage. */
+  /** The error of the current outage, unless calls are waiting for a probe that may end it. */
   get error(): UnavailableError | undefined {
-    return this.#outage?.error;
+    return this.#probeWait?.pending ? undefined : this.#outage?.error;
   }
 
   /** Whether the interruption has lasted long enough to be an outage for waiting calls too. */
@@ -66,14 +69,15 @@ export class OutageDetector {
   /** Records that the agents have failed since an instant, unless one has responded since then. */
   failed(error: UnavailableError, since = performance.now()): void {
     if (error.outage !== "agent" || this.respondedAt >= since) return;
-    const timedOut = performance.now() - since > PROBE_WAIT_MS;
-    this.#outage = { since: Math.min(since, this.#outage?.since ?? since), error, timedOut };
+    const now = performance.now();
+    const timedOutAt = now - since > PROBE_WAIT_MS ? now : -Infinity;
+    this.#outage = { since: Math.min(since, this.#outage?.since ?? since), error, timedOutAt };
   }
 
   /** Is `failed` for an error that does not show whether every agent is down. It probes first. */
   async confirm(error: UnavailableError): Promise<void> {
     const since = performance.now();
-    await within(PROBE_WAIT_MS, this.#startProbe(), setPeerTimeout);
+    await within(PROBE_WAIT_MS, this.#startProbe());
     this.failed(error, since);
   }
 
@@ -83,10 +87,14 @@ export class OutageDetector {
       void this.#startProbe();
     }
     if (this.#outage && this.#probing) {
-      const waitMs = this.#outage.timedOut ? PROBE_WAIT_AFTER_TIMEOUT_MS : PROBE_WAIT_MS;
-      await within(this.#probedAt + waitMs - performance.now(), this.#probing);
+      const hangs = performance.now() - this.#outage.timedOutAt < HUNG_FOR_MS;
+      const waitMs = hangs ? PROBE_WAIT_AFTER_TIMEOUT_MS : PROBE_WAIT_MS;
+      // A burst of calls can keep the event loop from sending the probe for longer than waitMs.
+      const wait = (this.#probeWait ??= { ended: within(waitMs, this.#probing), pending: true });
+      await wait.ended;
+      wait.pending = false;
     }
-    return this.error;
+    return this.#outage?.error;
   }
 
   /** Probes after a call that has had too little time on the wire to show an outage. */
@@ -125,9 +133,12 @@ export class OutageDetector {
     if (this.#probing) return this.#probing;
     const startedAt = (this.#probedAt = performance.now());
     return (this.#probing = this.probe().then((error) => {
-      this.#probing = undefined;
-      if (error) this.failed(error, startedAt);
-      else this.responded();
+      this.#probing = this.#probeWait = undefined;
+      if (!error) this.responded();
+      else if (error.outage) this.failed(error, startedAt);
+      // A process without descriptors cannot tell whether the outage lasts, so it must not fail
+      // open. EAGAIN is different: the probes themselves fill the backlog of an agent that hangs.
+      else if ((error.cause as NodeJS.ErrnoException).code !== "EAGAIN") this.#outage = undefined;
     }));
   }
 }

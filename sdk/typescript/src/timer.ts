@@ -30,15 +30,10 @@ export function setPeerTimeout(delayMs: number, callback: () => void): NodeJS.Ti
   return timer;
 }
 
-/** Waits for a promise that never rejects, but for at most `delayMs`. */
-export async function within(
-  delayMs: number,
-  promise: Promise<unknown>,
-  setTimer: typeof setPeerTimeout = setDeadline,
-): Promise<void> {
-  if (delayMs <= 0) return;
+/** Waits for a promise that never rejects, but for at most a `setPeerTimeout` of `delayMs`. */
+export async function within(delayMs: number, promise: Promise<unknown>): Promise<void> {
   let timer: NodeJS.Timeout | undefined;
-  const timeout = new Promise<void>((resolve) => (timer = setTimer(delayMs, resolve)));
+  const timeout = new Promise<void>((resolve) => (timer = setPeerTimeout(delayMs, resolve)));
   await Promise.race([promise, timeout]);
   clearTimeout(timer);
 }

@@ -67,6 +67,13 @@ async function outcomes(budget, ...keys) {
   return result;
 }
 
+/** Returns the output of a program that may open 64 files. */
+async function runWithFewDescriptors(code) {
+  const script = 'ulimit -n 64; exec "$0" -e "$1"';
+  const env = { ...process.env, FORCE_COLOR: "0" };
+  return (await run("sh", ["-c", script, process.execPath, code], { env })).stdout;
+}
+
 // These block the event loop or depend on it, so they do not run beside the others.
 describe("overload", () => {
   test("calls that time out in the client's queue do not fail open", async (t) => {
@@ -103,10 +110,7 @@ describe("overload", () => {
         setTimeout(() => files.forEach((file) => fs.closeSync(file)), 10);
         log(error.code, (await waiter).failedOpen);
       });`;
-    const script = 'ulimit -n 64; exec "$0" -e "$1"';
-    const env = { ...process.env, FORCE_COLOR: "0" };
-    const { stdout } = await run("sh", ["-c", script, process.execPath, code], { env });
-    assert.equal(stdout, "overloaded false\n");
+    assert.equal(await runWithFewDescriptors(code), "overloaded false\n");
   });
 
   test("a timeout while the agent responds to other calls does not fail open", async (t) => {
@@ -116,6 +120,33 @@ describe("overload", () => {
     api.decide(1, { key: "stuck" }).then(assert.fail, (reason) => (error = reason));
     while (!error) await api.peek().catch(() => undefined);
     assert.ok(error instanceof OverloadedError);
+  });
+});
+
+describe("an agent that has recovered while the client was idle", () => {
+  for (const timeoutMs of [LONG_MS, 1_000]) {
+    test(`a burst of calls does not fail open (timeoutMs: ${timeoutMs})`, async (t) => {
+      const agent = await setUp(t, (_, r) => reply(r, 429, denial), { failOpen: true, timeoutMs });
+      agent.stop();
+      assert.deepEqual(await outcomes(agent.api, "a"), ["open"]);
+      await agent.start();
+      // Each call seems to take a second, and the event loop has no turn between the calls.
+      let now = performance.now();
+      t.mock.method(performance, "now", () => (now += 1_000));
+      const calls = [..."abc"].map((key) => outcomes(agent.api, key));
+      assert.ok(!(await Promise.all(calls)).flat().includes("open"));
+    });
+  }
+
+  test("a lack of descriptors does not prolong the outage", async () => {
+    const code = `const options = { endpoints: "${deadEndpoint()}", retries: 0 };
+      const api = new (require("leased").Client)(options).budget("api", { failOpen: true });
+      api.decide().then(async ({ failedOpen }) => {
+        console.log(failedOpen);
+        try { for (;;) fs.openSync("/dev/null"); } catch {}
+        console.log((await api.decide().catch((error) => error)).code);
+      });`;
+    assert.equal(await runWithFewDescriptors(code), "true\noverloaded\n");
   });
 });
 
