@@ -52,13 +52,16 @@ export interface Charge {
   /** Identifies the budget and the key. */
   readonly accountId: string;
   readonly cost: Cost | undefined;
+  /** The amount of an inline limit, or else 0. */
+  readonly amount: number;
   readonly failOpen: boolean;
   readonly declared: DeclaredPolicy | undefined;
 }
 
-interface Denial {
+type Demand = Pick<Charge, "cost" | "amount">;
+
+interface Denial extends Demand {
   body: Body;
-  cost: Cost | undefined;
   receivedAt: number;
   endsAt: number;
 }
@@ -78,7 +81,7 @@ export class Fallback {
 
   /** Remembers an agent's decision on a request that began at `startedAt`. */
   record(charge: Charge, body: Body, startedAt: number): void {
-    const { budgetId, accountId, cost } = charge;
+    const { budgetId, accountId, cost, amount } = charge;
     if (body.allowed || body.on_outage || body.code === "denied") {
       this.#policies.set(budgetId, body.on_outage ?? (body.shadowed ? SHADOW : CLOSED));
     }
@@ -89,10 +92,11 @@ export class Fallback {
         const receivedAt = performance.now();
         // The denial of a smaller cost covers more requests.
         const current = known && known.endsAt > receivedAt ? known : undefined;
-        if (current && covers(current, cost) && !covers({ body, cost }, current.cost)) continue;
+        const denial = { body, cost, amount };
+        if (current && covers(current, denial) && !covers(denial, current)) continue;
         const holdsMs = body.retry_after_ms ?? (code === "denied" ? DEFAULT_RETRY_MS : Infinity);
-        table.set(accountId, { body, cost, receivedAt, endsAt: receivedAt + holdsMs });
-      } else if (known && known.receivedAt <= startedAt && covers(known, cost)) {
+        table.set(accountId, { ...denial, receivedAt, endsAt: receivedAt + holdsMs });
+      } else if (known && known.receivedAt <= startedAt && covers(known, charge)) {
         // The response to an earlier request may have been decided before the denial.
         if (body.allowed || body.code === "denied") table.delete(accountId);
       }
@@ -159,7 +163,7 @@ export class Fallback {
     const now = performance.now();
     for (const table of this.#denials.values()) {
       const known = table.get(charge.accountId);
-      if (!known || known.endsAt <= now || !covers(known, charge.cost)) continue;
+      if (!known || known.endsAt <= now || !covers(known, charge)) continue;
       const { body, receivedAt } = known;
       const left = (ms?: number): number | undefined =>
         ms === undefined ? undefined : Math.max(0, Math.ceil(receivedAt + ms - now));
@@ -212,13 +216,13 @@ function creditsOf({ cost = 1, declared }: Charge, metric: string): number | und
   return Object.entries(weights).reduce((sum, [name, w]) => sum + w * (cost[name] ?? 0), 0);
 }
 
-/** Reports whether a denial applies to a cost too. A smaller cost may be within the limit. */
-function covers(denial: Pick<Denial, "body" | "cost">, cost: Cost = 1): boolean {
+/** Reports whether a denial applies to a request too. A smaller cost or larger amount may pass. */
+function covers(denial: Demand & { body: Body }, { cost = 1, amount }: Demand): boolean {
   const { body, cost: denied = 1 } = denial;
   const of = (c: Cost, name: string): number => (typeof c === "number" ? c : (c[name] ?? 0));
   const all = [denied, cost].flatMap((c) => (typeof c === "number" ? [] : Object.keys(c)));
   const names = all.length === 0 ? [""] : all.filter((name) => name === body.metric);
   const compared = names.length > 0 ? names : all;
   if (body.code === "blocked") return compared.some((name) => of(cost, name) > 0);
-  return compared.every((name) => of(cost, name) >= of(denied, name));
+  return amount <= denial.amount && compared.every((name) => of(cost, name) >= of(denied, name));
 }

@@ -63,6 +63,7 @@ export class Session {
   readonly #failOpen: boolean;
   readonly #inline: Partial<WireLimit> | undefined;
   readonly #id: string;
+  readonly #accountPrefix: string;
   /** Whether the cluster was down at the latest declaration, so that calls do not wait for it. */
   #declaresInBackground = false;
   /** The stored definition, if that has rejected a cost of the declared one. */
@@ -97,6 +98,10 @@ export class Session {
     this.#failOpen = checkBoolean("failOpen", failOpen ?? context.failOpen);
     this.#inline = inline && { ...wireLimit("inline", inline), metric: undefined };
     this.#id = JSON.stringify([name, this.#inline]);
+    // As in the agent, all amounts share an account, except for 0 and those of a token bucket.
+    const { kind = "window", per, burst, amount } = this.#inline ?? {};
+    const separate = kind === "bucket" || amount === 0;
+    this.#accountPrefix = JSON.stringify([name, kind, per, burst, separate ? amount : undefined]);
   }
 
   /** Validates a cost, and returns the one to send. */
@@ -156,6 +161,7 @@ export class Session {
       budgetId: this.#id,
       accountId: this.#accountId(account),
       cost,
+      amount: this.#inline?.amount ?? 0,
       failOpen: this.#failOpen,
       declared: this.declaration?.policy,
     };
@@ -235,7 +241,7 @@ export class Session {
   }
 
   #accountId({ key, labels = {} }: AccountOptions): string {
-    return this.#id + JSON.stringify([key, Object.entries(labels).sort()]);
+    return this.#accountPrefix + JSON.stringify([key, Object.entries(labels).sort()]);
   }
 
   #emitter({ key, labels }: AccountOptions): Emit {

@@ -318,6 +318,17 @@ describe("what an agent has said before an outage", { concurrency: true }, () =>
   });
 });
 
+test("blocks and denials outlast a change of an inline amount", async (t) => {
+  const handle = ({ body }, r) => reply(r, 429, body.key === "ann" ? denial : { code: "blocked" });
+  const { client, stop } = await setUp(t, handle, { failOpen: true });
+  const api = (amount) => client.budget("api", { inline: hourly(amount) });
+  await outcomes(api(5), "eve", "ann");
+  await outcomes(api(0), "zero");
+  stop();
+  assert.deepEqual(await outcomes(api(4), "eve", "zero", "ann"), ["blocked", "open", "denied"]);
+  assert.deepEqual(await outcomes(api(6), "eve", "zero", "ann"), ["blocked", "open", "open"]);
+});
+
 describe("a declared policy", { concurrency: true }, () => {
   const offline = (t) => connect(t, deadEndpoint(), { retries: 0, outageAfterMs: 1 });
 

@@ -42,11 +42,12 @@ async def check_all(charges: Charges) -> Decision:
 
 
 async def _attempt(charges: Charges, request: Request) -> Decision:
+    sent_at = monotonic()
     head, response = await call_declared(charges, request)
     decision, results = parse_decision(response, head), response.get("results") or ()
     decision.results = tuple(parse_decision(result, b"") for result in results)
     for (session, body), result, parsed in zip(charges, results, decision.results, strict=False):
         if parsed.allowed or parsed.code in ("denied", "too_large", "blocked"):
-            session.fallback.record(body, result.get("on_outage"), parsed)
+            session.fallback.record(body, result.get("on_outage"), parsed, sent_at)
             session.failing_open = False
     return decision

@@ -50,6 +50,9 @@ class Ask:
 class _Denial:
     decision: Decision
     cost: int
+    amount: float
+    """The largest inline amount to which it applies."""
+    received_at: float
     until: float
 
 
@@ -61,8 +64,7 @@ class _Window:
 
 def account_of(body: Body) -> Hashable:
     """Identify the account of a request."""
-    labels, limit = body.get("labels", {}), body.get("limit", {})
-    return body["budget"], body.get("key"), *sorted(labels.items()), *limit.values()
+    return _budget_of(body), body.get("key"), *sorted(body.get("labels", {}).items())
 
 
 class Fallback:
@@ -81,28 +83,32 @@ class Fallback:
         self._shares: dict[Hashable, _Window] = {}
         self._sweep_at = 0.0
 
-    def record(self, body: Body, policy: Policy | None, decision: Decision) -> None:
+    def record(self, body: Body, policy: Policy | None, decision: Decision, sent_at: float) -> None:
         """Learn from a decision of the agent. An ordinary admission takes no lock."""
         name = _budget_of(body) if "limit" in body else body["budget"]
         if self._policies.get(name) != (policy or _CLOSED):
             self._put(self._policies, name, policy or _CLOSED)
+        self.record_outcome(body, decision, sent_at)
+
+    def record_outcome(self, body: Body, decision: Decision, sent_at: float) -> None:
+        """Learn from a response that tells no policy, such as that of a peek."""
         if not decision.allowed:
             retry = decision.retry_after or (
                 UNKNOWN_RETRY if decision.code == "denied" else math.inf
             )
-            account, cost = account_of(body), _cost(body, decision.metric)
+            account, cost, now = account_of(body), _cost(body, decision.metric), monotonic()
             if decision.code == "blocked":
-                self._put(self._blocks, account, _Denial(decision, 1, monotonic() + retry))
+                self._put(self._blocks, account, _Denial(decision, 1, math.inf, now, now + retry))
                 return
             table = self._denials if decision.code == "denied" else self._too_large
             if table is self._denials:
-                _disprove(body, self._blocks, self._too_large)
-            old, new = table.get(account), _Denial(decision, cost, monotonic() + retry)
+                _disprove(body, sent_at, self._blocks, self._too_large)
+            old, new = table.get(account), _Denial(decision, cost, _amount(body), now, now + retry)
             # Keep the denial of a smaller cost, which covers more requests.
-            if not (old and old.cost < cost and old.until > monotonic()):
+            if not (old and old.cost < cost and old.amount >= new.amount and old.until > now):
                 self._put(table, account, new)
         elif (self._denials or self._blocks or self._too_large) and not decision.failed_open:
-            _disprove(body, self._blocks, self._too_large, self._denials)
+            _disprove(body, sent_at, self._blocks, self._too_large, self._denials)
 
     def forget_denial(self, body: Body) -> None:
         """Drop the denial of an account whose usage was reset."""
@@ -222,7 +228,16 @@ def deciding(decisions: Sequence[Decision]) -> Decision:
 def _budget_of(body: Body) -> Hashable:
     """Identify the budget of a request. Inline limits of one kind and period have one."""
     limit, name = body.get("limit"), str(body["budget"])
-    return (name, limit["kind"], limit["per"]) if limit else name
+    if not limit:
+        return name
+    separate = limit["kind"] == "bucket" or not limit["amount"]  # as in the agent
+    amount = limit["amount"] if separate else None
+    return name, limit["kind"], limit["per"], limit.get("burst"), amount
+
+
+def _amount(body: Body) -> int:
+    """Return the amount of an inline limit, or else 0."""
+    return int(body["limit"]["amount"]) if "limit" in body else 0
 
 
 def _cost(body: Body, metric: str | None) -> int:
@@ -233,14 +248,16 @@ def _cost(body: Body, metric: str | None) -> int:
 
 
 def _covers(known: _Denial, body: Body) -> bool:
-    return _cost(body, known.decision.metric) >= max(1, known.cost)
+    cost = _cost(body, known.decision.metric)
+    return cost >= max(1, known.cost) and _amount(body) <= known.amount
 
 
-def _disprove(body: Body, *tables: "OrderedDict[Hashable, _Denial]") -> None:
+def _disprove(body: Body, sent_at: float, *tables: "OrderedDict[Hashable, _Denial]") -> None:
     """Drop the denials that would have applied to a request to which they did not."""
     account = account_of(body)
     for table in tables:
-        if (known := table.get(account)) and _covers(known, body):
+        # The response to an earlier request may have been decided before the denial.
+        if (known := table.get(account)) and known.received_at <= sent_at and _covers(known, body):
             table.pop(account, None)
 
 

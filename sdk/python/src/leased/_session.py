@@ -196,9 +196,10 @@ class Session:
 
     async def attempt(self, request: Request) -> tuple[Decision, str | None]:
         """Return the agent's decision, and the id of what it holds."""
+        sent_at = monotonic()
         head, response = await self.call(request)
         decision = parse_decision(response, head)
-        self.fallback.record(request.body, response.get("on_outage"), decision)
+        self.fallback.record(request.body, response.get("on_outage"), decision, sent_at)
         self.failing_open = False
         return decision, response.get("id")
 

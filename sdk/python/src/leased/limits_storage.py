@@ -100,18 +100,19 @@ class _Counters:
         if limit == 0:
             return 0, per
         budget = self._budget(limit, per, kind)
+        session, sent_at = session_of(budget), time.monotonic()
+        body = session.charge(None, self._account(key), None)
         try:
             d = await budget.peek(key=self._account(key))
         except Unavailable as error:
             # `test` decides from the count, so the count follows the outage policy.
-            session = session_of(budget)
-            ask = session.ask(session.charge(None, self._account(key), None))
-            decisions = session.fallback.decide([ask], error, charge=False)
+            decisions = session.fallback.decide([session.ask(body)], error, charge=False)
             if decisions is None:
                 if isinstance(error, Overloaded):
                     return limit, 1.0
                 raise
             return (0, 0.0) if decisions[0] else (limit, decisions[0].retry_after or 0.0)
+        session.fallback.record_outcome(body, d, sent_at)
         remaining = min(limit, d.remaining or 0) if d else 0
         return limit - remaining, d.retry_after or d.reset or 0.0
 

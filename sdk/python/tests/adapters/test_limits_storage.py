@@ -103,6 +103,19 @@ def test_overload_is_a_denial(options, url, monkeypatch, caplog):
     assert caplog.text.count("the queue is full") == 1
 
 
+def test_a_denial_of_test_holds_in_an_outage(url, unique, monkeypatch):
+    """With deduct_when, Flask-Limiter never calls `hit` for a key that is over its limit."""
+
+    async def unavailable(*_):
+        raise leased.Unavailable("the cluster is down")
+
+    storage = storage_from_string(storage_url(url), fail_open=True, timeout=60)
+    limiter, item = limits.strategies.MovingWindowRateLimiter(storage), limits.parse("1/day")
+    assert limiter.hit(item, unique) and not limiter.test(item, unique)
+    monkeypatch.setattr("leased._transport.Transport.call", unavailable)
+    assert limiter.test(item, "other") and not limiter.test(item, unique)
+
+
 def test_two_limits_of_one_period_count_separately(url, unique):
     storage = storage_from_string(storage_url(url), timeout=60)
     limiter = limits.strategies.MovingWindowRateLimiter(storage)

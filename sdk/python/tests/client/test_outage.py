@@ -270,6 +270,30 @@ def test_known_blocks_and_denials_hold(connect, serve, monkeypatch):
     assert api.decide(key="ann").failed_open and not api.decide(key="eve")
 
 
+def test_blocks_and_denials_outlast_a_change_of_an_inline_amount(connect, serve):
+    blocked = response(429, code="blocked", metric="requests")
+    client = connect(serve(blocked, blocked, denied(), BAD_GATEWAY).url, fail_open=True)
+
+    def decide(key, amount):
+        return client.budget("b", inline=hourly(requests=amount)[0]).decide(key=key).code
+
+    assert decide("eve", 5) and decide("zero", 0) and decide("ann", 5)
+    got = [decide(key, amount) for key in ("eve", "zero", "ann") for amount in (4, 6)]
+    assert got == ["blocked", "blocked", None, None, "denied", None]
+
+
+def test_a_late_response_does_not_erase_a_block(serve):
+    server = serve(None, response(429, code="blocked"), BAD_GATEWAY)
+    api = leased.Client(server.url, fail_open=True, timeout=60).budget("b")
+    earlier = threading.Thread(target=api.decide)
+    earlier.start()
+    eventually(lambda: len(server.responses), 2)
+    assert api.decide().code == "blocked"
+    server.connections[0].sendall(OK)
+    earlier.join()
+    assert api.decide().code == "blocked"
+
+
 def test_a_cost_that_is_too_large_stays_denied(connect, serve):
     server = serve(response(429, code="too_large", metric="requests"), OK, BAD_GATEWAY)
     api = connect(server.url, fail_open=True, outage_after=0.001).budget("b")
