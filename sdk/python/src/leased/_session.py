@@ -31,10 +31,14 @@ class Declared(set[tuple[str, bool]]):
     postponed_until = 0.0
     """Until then the cluster counts as down, and only a missing budget is declared."""
 
-    def __init__(self) -> None:
-        super().__init__()
+    def __init__(self, seen: Sequence[tuple[str, bool]] = ()) -> None:
+        super().__init__(seen)
         self.stored: dict[str, tuple[Mapping[str, str], float]] = {}
         """By budget, the kinds of the metrics of a definition that differs, and their expiry."""
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        """Pickle it without its times, which are those of this machine's monotonic clock."""
+        return Declared, (list(self),)
 
 
 @dataclass(slots=True)

@@ -118,6 +118,9 @@ class Transport:
         )
         self._reload_token()
 
+    def __getstate__(self) -> dict[str, Any]:
+        return {**self.__dict__, "_cluster_failed_at": -math.inf}
+
     def close(self) -> None:
         """Close the idle connections."""
         for endpoint in self._endpoints:

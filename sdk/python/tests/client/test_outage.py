@@ -3,6 +3,7 @@
 import asyncio
 import errno
 import os
+import pickle
 import socket
 import threading
 import time
@@ -460,6 +461,20 @@ def test_a_forked_child_inherits_neither_a_lock_nor_a_probe(serve):
         os.waitpid(pid, 0)
         outage._lock.held = threading.RLock()
         assert parent.recv(16, socket.MSG_DONTWAIT) == b"decided"
+
+
+def test_a_pickled_budget_has_no_lock_connection_or_outage(serve):
+    server = serve(denied())
+    api = leased.Client(server.url, fail_open=True, timeout=60).budget("b")
+    copies = [pickle.dumps(api)]
+    assert not api.decide(key="ann")
+    copies.append(pickle.dumps(api))
+    server.responses = [BAD_GATEWAY]
+    assert outcomes(api, 2) == ["failed open"] * 2
+    copies.append(pickle.dumps(api))
+    for copy in map(pickle.loads, copies):
+        server.responses = [OK, BAD_GATEWAY, PROBED, OK]
+        assert outcomes(copy, 3) == [None, "failed open", None]
 
 
 @pytest.mark.parametrize(
