@@ -123,7 +123,7 @@ export class Budget {
     return work ? run(slot, work) : slot;
   }
 
-  /** Returns what `decide` would, and charges nothing. It never fails open. */
+  /** Returns what `decide` would, and charges nothing. It ignores `failOpen`. */
   async peek(cost?: Cost, options: AccountOptions = {}): Promise<Decision> {
     checkOptions(options, ACCOUNT_OPTIONS);
     const peek = (sent?: Cost): Promise<Result> => this.#query("/v1/peek", { cost: sent }, options);

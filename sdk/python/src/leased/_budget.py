@@ -101,7 +101,7 @@ class AsyncBudget:
         key: str | None = None,
         labels: Mapping[str, str] | None = None,
     ) -> Decision:
-        """Return what `decide` would, without charging. It never fails open."""
+        """Return what `decide` would, without charging. It ignores `fail_open`."""
         s = self._session
         request = s.request("/v1/peek", s.charge(cost, key, labels), Retry.ANYWHERE)
         head, body = await s.call(request)
