@@ -48,7 +48,8 @@ export async function admit(context: Context, parts: Part[], call: Call): Promis
     const policy = { failOpen, mayFailOpen, endsWait };
     const result = await send(transport, sessions, { ...call, startedAt, policy });
     const bodies = result.body.results ?? [result.body];
-    parts.forEach((part, i) => fallback.record(part, bodies[i] ?? {}, startedAt));
+    const durable = call.retry === "any-agent";
+    parts.forEach((part, i) => fallback.record(part, bodies[i] ?? {}, startedAt, durable));
     const results = bodies.map((body) => decisionOf({ body, headers: {} }));
     local?.release();
     outcome = { decision: decisionOf(result), results, result };

@@ -80,9 +80,10 @@ export class Fallback {
   #sweptAt = -Infinity;
 
   /** Remembers an agent's decision on a request that began at `startedAt`. */
-  record(charge: Charge, body: Body, startedAt: number): void {
+  record(charge: Charge, body: Body, startedAt: number, durable: boolean): void {
     const { budgetId, accountId, cost, amount } = charge;
-    if (body.allowed || body.on_outage || body.code === "denied") {
+    // The response to a durable reservation may omit the policy, whatever that is.
+    if (body.on_outage || (!durable && (body.allowed || body.code === "denied"))) {
       this.#policies.set(budgetId, body.on_outage ?? (body.shadowed ? SHADOW : CLOSED));
     }
     if (body.failed_open) return;

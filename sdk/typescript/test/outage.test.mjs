@@ -329,6 +329,15 @@ test("blocks and denials outlast a change of an inline amount", async (t) => {
   assert.deepEqual(await outcomes(api(6), "eve", "zero", "ann"), ["blocked", "open", "open"]);
 });
 
+test("a durable reservation does not erase the policy", async (t) => {
+  const agent = await setUp(t, (_, r) => reply(r, 200, { on_outage: { policy: "shadow" } }));
+  await agent.api.decide();
+  agent.handle = undefined;
+  await agent.api.reserve(1, { durable: true });
+  agent.stop();
+  assert.deepEqual(await outcomes(agent.api, "a"), ["shadow"]);
+});
+
 describe("a declared policy", { concurrency: true }, () => {
   const offline = (t) => connect(t, deadEndpoint(), { retries: 0, outageAfterMs: 1 });
 

@@ -203,7 +203,11 @@ class Session:
         sent_at = monotonic()
         head, response = await self.call(request)
         decision = parse_decision(response, head)
-        self.fallback.record(request.body, response.get("on_outage"), decision, sent_at)
+        # The response to a durable reservation may omit the policy, whatever that is.
+        if request.retry is Retry.ANYWHERE and "on_outage" not in response:
+            self.fallback.record_outcome(request.body, decision, sent_at)
+        else:
+            self.fallback.record(request.body, response.get("on_outage"), decision, sent_at)
         self.failing_open = False
         return decision, response.get("id")
 
