@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"os"
+	"strings"
 	"syscall"
 	"testing"
 	"time"
@@ -139,5 +140,67 @@ func TestShadowModeDoesNotWaitForASlowCluster(t *testing.T) {
 			t.Errorf("got %v after %s, want admission as early as from Decide", err, time.Since(start))
 		}
 		f.Intercept(nil)
+	})
+}
+
+// The silence counted from requests that their callers had canceled, and these also kept the client
+// from probing. So short timeouts made all limiters fail open while the cluster was healthy.
+func TestCallersWithShortTimeoutsCauseNoOutage(t *testing.T) {
+	for _, latency := range []time.Duration{300 * time.Millisecond, 700 * time.Millisecond} {
+		bubble(t, 1, func(t *testing.T, f *fake.Cluster, c *Client) {
+			f.Put("llm", perHour(10))
+			f.Intercept(func(ctx context.Context, _ any, decide func() (any, error)) (any, error) {
+				if err := c.cluster.Pause(ctx, latency); err != nil {
+					return nil, err
+				}
+				return decide()
+			})
+			healthy, cancel := c.UntilOutage(t.Context())
+			defer cancel()
+			for range 20 {
+				_, err := c.Admin().GetBudget(within(t, latency-100*time.Millisecond), "llm", "")
+				wantErr(t, err, context.DeadlineExceeded)
+			}
+			if healthy.Err() != nil {
+				t.Errorf("a latency of %s counted as an outage", latency)
+			}
+			f.Blackhole(true)
+			for range 20 {
+				_, _ = c.Admin().GetBudget(within(t, 200*time.Millisecond), "llm", "") // it times out
+			}
+			if c.Outage() == 0 {
+				t.Error("a cluster that hangs did not count as an outage")
+			}
+		})
+	}
+}
+
+// A node without a leader still reports its status, and rejects malformed requests.
+func TestOnlyALeaderEndsAnOutage(t *testing.T) {
+	bubble(t, 1, func(t *testing.T, f *fake.Cluster, c *Client) {
+		malformed := strings.Repeat("x", budget.MaxNameLen+1)
+		k := openKeyed(t, f, c, 10, FailOpen())
+		f.Intercept(func(_ context.Context, req any, decide func() (any, error)) (any, error) {
+			get, _ := req.(*leasedv1.GetBudgetRequest)
+			if _, is := req.(*leasedv1.StatusRequest); is || get.GetName() == malformed {
+				return decide()
+			}
+			return nil, fake.Refuse(codes.Unavailable, wire.ReasonNotLeader, "no leader")
+		})
+		for name, call := range map[string]func(context.Context){
+			"status":  func(ctx context.Context) { _, _ = c.Admin().ClusterVersion(ctx) },
+			"read":    func(ctx context.Context) { _, _ = c.Admin().GetBudget(ctx, malformed, "") },
+			"limiter": func(ctx context.Context) { _, _ = c.Keyed(ctx, malformed) },
+		} {
+			decides(t, k.For(name), 1, FailedOpen)
+			call(within(t, time.Second))
+			if pass(30 * time.Second); c.Outage() < 30*time.Second+DefaultUnavailableAfter {
+				t.Errorf("%s: the call has ended the outage", name)
+			}
+		}
+		f.Intercept(nil)
+		if pass(DefaultCallTimeout); c.Outage() != 0 {
+			t.Error("no probe has ended the outage")
+		}
 	})
 }

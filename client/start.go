@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"time"
+	"unicode/utf8"
 
 	"github.com/leased-io/leased/client/internal/rpc"
 	"github.com/leased-io/leased/core/budget"
@@ -29,7 +30,9 @@ type opening struct {
 func (c *Client) open(
 	ctx context.Context, name string, o *limiterOptions, of *account,
 ) (opening, error) {
-	c.lastOpened.Store(&name)
+	if name != "" && len(name) <= budget.MaxNameLen && utf8.ValidString(name) {
+		c.lastOpened.Store(&name) // a probe of a malformed name would never reach the leader
+	}
 	terms, usable, misfit := c.offlineTerms(name, of)
 	if !o.background {
 		s, err := c.openOnline(ctx, name, o, of, usable)

@@ -42,8 +42,8 @@ func (d *Detector) checkLocked(now time.Time) (began bool) {
 	case idle && !down && !d.reported:
 		d.resetLocked(notOwed)
 		return false
-	case idle:
-		d.probing = true
+	case idle, d.abandoned:
+		d.probing, d.abandoned = true, false
 		d.tasks.Go(d.probe)
 	}
 	if time.Duration(mono-since) >= checkEvery {

@@ -8,7 +8,7 @@
 //   - Any response ends the silence, whatever was asked, and also a refusal for lack of capacity.
 //   - Time in local queues is not silence, and neither is time in which this process did not run.
 //   - A silence does not go stale. If no caller retries, a short one is forgotten, and during an
-//     outage the Detector sends one probe at a time.
+//     outage the Detector sends one probe at a time. It also probes in place of abandoned attempts.
 //
 // Package rpc reports the attempts, and each client.Client has one Detector.
 package outage
@@ -59,6 +59,8 @@ type Detector struct {
 	mu              sync.Mutex
 	closed, probing bool
 	reported        bool // Changed knows of the outage
+	failed          bool // an attempt has failed during the silence
+	abandoned       bool // a probe is due in place of an abandoned attempt
 	inFlight        int
 	begun, answered uint64    // the numbers of the latest attempt, and of the latest answered one
 	idleSince       time.Time // the end of the latest attempt
@@ -130,17 +132,31 @@ func (d *Detector) Failed(a Attempt, err error) {
 	if d.since.Load() == notOwed {
 		d.since.Store(d.cfg.Now())
 	}
-	d.lastErr = err
+	d.lastErr, d.failed = err, true
 	d.suspected.Store(true)
 }
 
-// Abandoned ends an attempt whose caller gave up, which is no sign of an outage.
+// Abandoned ends an attempt that does not show whether a leader responds, as when its caller gave
+// up. If there is doubt, a probe takes its place, because later callers may give up as early.
 func (d *Detector) Abandoned(Attempt) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if d.endLocked(); d.inFlight == 0 && !d.suspected.Load() {
-		d.resetLocked(notOwed)
+	if d.endLocked(); !d.suspected.Load() {
+		if d.inFlight == 0 {
+			d.resetLocked(notOwed)
+		}
+		return
 	}
+	if d.abandoned || d.probing {
+		return
+	}
+	// Nobody reads the response that is owed, so the probe gets the whole time for its own, unless
+	// that time is almost over.
+	now := d.cfg.Now()
+	if d.inFlight == 0 && !d.failed && d.untilIgnoringStall(now, d.cfg.After) > checkEvery {
+		d.since.Store(now)
+	}
+	d.abandoned = true
 }
 
 func (d *Detector) endLocked() {
@@ -152,7 +168,7 @@ func (d *Detector) endLocked() {
 func (d *Detector) resetLocked(since int64) {
 	d.since.Store(since)
 	d.suspected.Store(false)
-	d.reported = false
+	d.reported, d.failed, d.abandoned = false, false, false
 	for waiter := range d.waiters {
 		select {
 		case waiter <- struct{}{}:

@@ -22,6 +22,8 @@ import (
 type Node struct {
 	grpc.ClientConnInterface
 	leader string // as the last answer named it; may be empty
+	// askedStatus says that the last call was for the node's status, which needs no leader.
+	askedStatus bool
 }
 
 // Leases returns the node's service for holders of leases.
@@ -45,7 +47,7 @@ func (n *Node) Invoke(
 	var trailer metadata.MD
 	opts = append(opts, grpc.Trailer(&trailer))
 	err := n.ClientConnInterface.Invoke(ctx, method, args, reply, opts...)
-	n.leader = ""
+	n.leader, n.askedStatus = "", method == leasedv1.Cluster_Status_FullMethodName
 	if v := trailer.Get(wire.LeaderTrailer); len(v) == 1 {
 		n.leader = v[0]
 	}

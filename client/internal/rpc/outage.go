@@ -13,10 +13,16 @@ func (c *Cluster) Attempt(ctx context.Context, call func(context.Context, *Node)
 	if c.detector == nil || ctx.Err() != nil {
 		return c.attempt(ctx, call)
 	}
-	a := c.detector.Begin()
-	err := c.attempt(ctx, call)
+	a, askedStatus := c.detector.Begin(), false
+	err := c.attempt(ctx, func(ctx context.Context, node *Node) error {
+		err := call(ctx, node)
+		askedStatus = node.askedStatus
+		return err
+	})
 	switch undecided, failed := errors.AsType[*Undecided](err); {
 	case errors.Is(err, ErrClosed):
+		c.detector.Abandoned(a)
+	case !failed && (askedStatus || errors.Is(err, ErrInvalid)): // these need no leader
 		c.detector.Abandoned(a)
 	case !failed:
 		c.detector.Responded(a, nil)
@@ -31,6 +37,7 @@ func (c *Cluster) Attempt(ctx context.Context, call func(context.Context, *Node)
 }
 
 // Probe makes one attempt to read a budget, which needs a leader with a quorum and writes nothing.
+// The name must be well-formed.
 func (c *Cluster) Probe(budget string) {
 	// The Detector takes the outcome, for which a refusal is as good as the budget.
 	_ = c.Attempt(context.Background(), func(ctx context.Context, node *Node) error {
