@@ -140,6 +140,11 @@ func (p *part) rejects() bool {
 	return p.isDecided() && !p.result.Allowed() && (!p.isShadowed() || !isShadowable(p.result.Verdict))
 }
 
+// failsClosed reports whether the part is rejected because of an outage, and not of overload.
+func (p *part) failsClosed() bool {
+	return p.result.Verdict == Unavailable && !errors.Is(p.result.cause, ErrOverloaded)
+}
+
 func isShadowable(v Verdict) bool { return v != Invalid && v != Closed }
 
 func (j *joint) isRejected() bool {
@@ -180,7 +185,26 @@ func (j *joint) decide(ctx context.Context) error {
 		if err := p.await(ctx); err != nil || p.rejects() {
 			return err
 		}
+		if p.result.Verdict == FailedOpen && errors.Is(ctx.Err(), context.DeadlineExceeded) {
+			return j.decideAtDeadline(ctx)
+		}
 	}
+}
+
+// decideAtDeadline follows a part that has failed open because the deadline has passed during an
+// outage. The other parts stop waiting too, and follow their own policies.
+func (j *joint) decideAtDeadline(ctx context.Context) error {
+	for i := range j.parts {
+		j.parts[i].Request.Wait = WaitForDecision
+	}
+	err := j.attempt(context.WithoutCancel(ctx))
+	if err == nil && j.isRejected() {
+		err = errors.Join(j.slowest().result.Err(), ctx.Err())
+	}
+	if err != nil {
+		j.refund()
+	}
+	return err
 }
 
 // attempt decides on the parts that are not decided yet, and does not wait for credits.
@@ -223,8 +247,7 @@ func (j *joint) isTransient(ctx context.Context, p *part) bool {
 	case p.path != nil && !j.delayed && p.path.isImminent(d):
 		j.delayed = true
 		return p.owner.client.cluster.Pause(ctx, d.RetryAfter) == nil
-	case p.ticket != nil && j.contended < maxContended &&
-		(d.Verdict == Denied || d.Verdict == Unavailable):
+	case p.ticket != nil && j.contended < maxContended && (d.Verdict == Denied || p.failsClosed()):
 		j.contended++
 		return p.ticket.AwaitRefund(ctx)
 	}

@@ -32,7 +32,7 @@ func (j *joint) reserve(ctx context.Context) error {
 			}
 			p.result.Decision, p.reservation = Decision{Verdict: Pending, Decider: p.owner.by}, nil
 		}
-		if p.rejects() && p.result.Verdict != Unavailable {
+		if p.rejects() && !p.failsClosed() {
 			break
 		}
 	}

@@ -5,9 +5,12 @@ import (
 	"testing"
 	"time"
 
+	"google.golang.org/grpc/codes"
+
 	"github.com/leased-io/leased/client/internal/fake"
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/transport/leasedv1"
+	"github.com/leased-io/leased/transport/wire"
 )
 
 // A full table rejected the request although the part's budget is in shadow mode. Every result said
@@ -91,5 +94,44 @@ func TestAPartIsCountedOnce(t *testing.T) {
 		if got := global.single.Status().Counters; got.Admitted != 2 || got.Denied != 1 {
 			t.Errorf("got %+v, want 2 admitted and 1 denied", got)
 		}
+	})
+}
+
+// The first part failed open at the deadline, and the second one then failed on the context.
+func TestAShortWaitForSeveralPartsFollowsTheOutagePolicy(t *testing.T) {
+	for _, opts := range [][]LimiterOption{{FailOpen()}, nil} {
+		bubble(t, 1, func(t *testing.T, f *fake.Cluster, c *Client) {
+			parts := []Part{openLimited(t, f, c, daily("a", true, 9), FailOpen()).part("ann"),
+				openLimited(t, f, c, daily("b", true, 9), opts...).part("ann")}
+			parts[0].Request.Wait, parts[1].Request.Wait = WaitForCredits, WaitForCredits
+			f.Blackhole(true)
+			start := time.Now()
+			_, err := AdmitAll(within(t, 2*time.Second), parts...)
+			if took := time.Since(start); took != 2*time.Second || (err == nil) != (opts != nil) {
+				t.Errorf("got %v after %s", err, took)
+			}
+			if opts == nil {
+				wantErr(t, err, ErrUnavailable, context.DeadlineExceeded)
+			}
+		})
+	}
+}
+
+// Each part waited for its own timeout and opened a session, although the request was rejected.
+func TestOverloadOfOnePartShedsTheRequest(t *testing.T) {
+	bubble(t, 1, func(t *testing.T, f *fake.Cluster, c *Client) {
+		l := openLimited(t, f, c, daily("b", true, 9))
+		var parts []Part
+		for _, key := range []string{"ann", "bob", "eve", "joe"} {
+			parts = append(parts, Part{Key: l.keyed.For(key),
+				Request: Request{Cost: Cost{"requests": 1}, Hold: HoldReservation}})
+		}
+		failCalls(f, fake.Refuse(codes.Unavailable, wire.ReasonOverloaded, "busy"))
+		start := time.Now()
+		_, err := AdmitAll(t.Context(), parts...)
+		if wantErr(t, err, ErrOverloaded); time.Since(start) >= 2*DefaultPatience {
+			t.Errorf("the request was shed after %s", time.Since(start))
+		}
+		f.Intercept(nil)
 	})
 }
