@@ -104,3 +104,23 @@ func TestAnOutageRepeatsADenialAlthoughTheLostResponseWasAGrant(t *testing.T) {
 		decides(t, k.For("ann"), 1, Allowed)
 	})
 }
+
+// A key without session took its share from the budget's amount, and so could exceed its own limit.
+func TestTheShareOfAnOutageFollowsAKnownOverride(t *testing.T) {
+	bubble(t, 1, func(t *testing.T, f *fake.Cluster, c *Client) {
+		f.PutKeyed("llm", perHour(100))
+		f.SetRules("llm", budget.Rules{Degraded: budget.DegradedShare, Share: 2})
+		override(t, c, "small", 4)
+		override(t, c, "large", 400)
+		k, shares := keyedOn(t, c), map[string]int64{"small": 2, "usual": 50, "large": 200}
+		for key := range shares {
+			decides(t, k.For(key), 1, Allowed)
+		}
+		goDown(t, f, c)
+		for key, share := range shares {
+			decides(t, k.For(key), share, FailedOpen)
+			pass(2 * DefaultForgetAfter)
+			decides(t, k.For(key), 1, Unavailable)
+		}
+	})
+}
