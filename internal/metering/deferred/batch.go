@@ -64,7 +64,7 @@ func (t *Tracker) queueOf(up Upstream, r *http.Request, a *Account) jobQueue {
 			return slotQueue{l}
 		}
 	} else if l, ok := a.Limiter.(clusterLimiter); ok {
-		return &clusterQueue{t, up, r, l.Reservations(), a.Status}
+		return &clusterQueue{t, up, r, l.Reservations(), a.Status, l}
 	}
 	return nil
 }

@@ -22,7 +22,8 @@ type clusterQueue struct {
 	upstream Upstream
 	request  *http.Request // a caller's, whose credentials can read its jobs
 	cluster  client.Reservations
-	account  client.Status
+	account  client.Status // when the request arrived
+	limiter  clusterLimiter
 }
 
 func (q *clusterQueue) jobID(job string) client.ReservationID {
@@ -64,7 +65,7 @@ func (q *clusterQueue) reserve(
 		q.refresh(ctx)
 		err = attempt(q.cluster.Reserve)
 	}
-	if err != nil && !q.failsOpen(err) {
+	if err = q.applyPolicy(err); err != nil {
 		r.cancelLateGrant(ctx, err)
 		return nil, err
 	}
@@ -76,16 +77,30 @@ func (q *clusterQueue) reserve(
 type reserveFunc func(context.Context, client.ReservationID, string, client.Cost,
 	...client.LimiterOption) (*client.HeldReservation, error)
 
-// failsOpen reports whether the budget admits a job despite an error: a denial, overload or an
-// outage in shadow mode, or an outage with the degraded policy "open".
-func (q *clusterQueue) failsOpen(err error) bool {
+// applyPolicy returns the error that rejects a job whose reservation has ended with err. It is nil
+// for a denial, overload or an outage in shadow mode, and for an outage with the degraded policy
+// "open" unless a known denial holds.
+func (q *clusterQueue) applyPolicy(err error) error {
 	rules := q.account.Rules
 	outcome, _ := admission.Classify(err)
-	down := outcome == admission.Unavailable && errors.Is(err, client.ErrUnavailable)
-	if rules.Mode == budget.ModeShadow {
-		return down || outcome == admission.Denied || outcome == admission.Overloaded
+	undecided := outcome == admission.Unavailable && errors.Is(err, client.ErrUnavailable)
+	if rules.Mode == budget.ModeShadow &&
+		(undecided || outcome == admission.Denied || outcome == admission.Overloaded) {
+		return nil
 	}
-	return down && rules.Degraded == budget.DegradedOpen
+	if !undecided || rules.Degraded != budget.DegradedOpen {
+		return err
+	}
+	// A reservation also times out if the cluster is slow or overloaded. Only the limiter can tell.
+	status := q.limiter.Status()
+	denied, isDenied := errors.AsType[*client.DeniedError](status.Reason)
+	switch {
+	case isDenied && (denied.Blocked || denied.Metric == dialect.QueuedKilotokens):
+		return status.Reason
+	case !status.Unavailable || errors.Is(status.Reason, client.ErrOverloaded):
+		return err
+	}
+	return nil
 }
 
 // clusterReservation is a job's reservation in a clusterQueue.

@@ -70,6 +70,7 @@ type Account struct {
 // clusterLimiter is a limiter whose account can have reservations in the cluster.
 type clusterLimiter interface {
 	Reservations() client.Reservations
+	Status() client.Status
 }
 
 // slotLimiter is a limiter that has slots.
