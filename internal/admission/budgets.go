@@ -34,13 +34,14 @@ const (
 // createAndRetry creates a request's configured or declared budget, and calls h again. It returns d
 // if the budget is neither.
 func (s *Service) createAndRetry(ctx context.Context, r Request, h handler, d Decision) Decision {
+	r = r.startWait()
 	for attempt := range createAttempts {
 		var err error
 		switch k := s.keeperOf(r.Budget); {
 		case k != nil:
-			err = createConfigured(ctx, k, r.Budget)
+			err = s.retry(ctx, r, func() error { return s.createConfigured(ctx, k, r.Budget) })
 		case r.Declared != nil:
-			err = s.budgets.create(ctx, *r.Declared)
+			err = s.retry(ctx, r, func() error { return s.budgets.create(ctx, *r.Declared) })
 		default:
 			return d
 		}
@@ -54,7 +55,7 @@ func (s *Service) createAndRetry(ctx context.Context, r Request, h handler, d De
 			return d
 		}
 	}
-	return rejection(errorf(client.ErrUnavailable, "budget %q is being created", r.Budget))
+	return rejection(errorf(client.ErrOverloaded, "budget %q is being created", r.Budget))
 }
 
 // budgetCreator creates budgets on demand, and bounds those of inline limits.

@@ -50,10 +50,10 @@ func (s *Service) resolveInline(ctx context.Context, r Request) (Request, error)
 	if len(r.Labels) == 0 {
 		r.Labels = map[string]string{KeyLabel: defaultInlineKey}
 	}
+	r = r.startWait()
 	b, shared := inline.Shared(r.Budget, l)
 	if shared {
 		var err error
-		r = r.startWait()
 		if shared, err = s.awaitShares(ctx, r); err != nil {
 			return r, errorf(client.ErrUnavailable, "the cluster version is not known yet: %v", err)
 		}
@@ -88,7 +88,9 @@ func (s *Service) useInline(ctx context.Context, r Request, b budget.Budget) (Re
 		return r, invalidf("limit: %v", err)
 	}
 	r.Budget, r.Declared = b.Name, &b
-	return r, s.authorizer.authorizeChange(ctx, r.Caller, b.Name)
+	return r, s.retry(ctx, r, func() error {
+		return s.authorizer.authorizeChange(ctx, r.Caller, b.Name)
+	})
 }
 
 // awaitCarried sets the carried count of a request. While that alone denies the request, it waits

@@ -43,13 +43,17 @@ func (s *Service) keeperOf(name string) Keeper {
 }
 
 // createConfigured creates a budget of k.
-func createConfigured(ctx context.Context, k Keeper, name string) error {
-	ctx, cancel := context.WithTimeout(ctx, callTimeout)
-	defer cancel()
-	if err := k.Create(ctx, name); err != nil { // the caller is not at fault
-		return errorf(client.ErrUnavailable, "cannot create budget %q: %v", name, err)
+func (s *Service) createConfigured(ctx context.Context, k Keeper, name string) error {
+	err := callCluster(ctx, s.client, callTimeout,
+		func(ctx context.Context) error { return k.Create(ctx, name) })
+	if err == nil {
+		return nil
 	}
-	return nil
+	cause := client.ErrUnavailable // the caller is not at fault
+	if outcome, _ := Classify(err); outcome == Overloaded || isTransient(err) {
+		cause = err
+	}
+	return errorf(cause, "cannot create budget %q: %v", name, err)
 }
 
 // getForDeclaration reads a budget. If it is missing although some agent has it in its files, that
@@ -61,7 +65,7 @@ func (s *Service) getForDeclaration(ctx context.Context, name string) (admin.Bud
 		return st, err
 	}
 	if k := s.keeperOf(name); k != nil {
-		if err := createConfigured(ctx, k, name); err != nil {
+		if err := s.createConfigured(ctx, k, name); err != nil {
 			return st, err
 		}
 		return ops.GetBudget(ctx, name, "")

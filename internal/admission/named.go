@@ -66,7 +66,7 @@ func (s *Service) reserveNamed(ctx context.Context, r Request, held *holding) De
 		case <-first.done:
 			r.MaxWait = max(0, time.Until(deadline))
 		case <-time.After(time.Until(deadline) + callTimeout):
-			return rejection(errorf(client.ErrUnavailable, "an earlier request with this id is waiting"))
+			return rejection(errorf(client.ErrOverloaded, "an earlier request with this id is waiting"))
 		case <-ctx.Done():
 			return rejection(ctx.Err())
 		}

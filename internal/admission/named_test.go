@@ -112,7 +112,7 @@ func TestRetryContinuesAfterADisconnect(t *testing.T) {
 		calls.Go(func() { wantErr(t, s.Reserve(first, r), context.Canceled) })
 		synctest.Wait()
 		calls.Go(func() { wantErr(t, s.Reserve(ctx, r), nil) })
-		wantErr(t, s.Reserve(ctx, named(self, "a", 3)), client.ErrUnavailable) // it cannot wait
+		wantErr(t, s.Reserve(ctx, named(self, "a", 3)), client.ErrOverloaded) // it cannot wait
 		disconnect()
 		wantStatus(t, s, "api", 0, 1)
 		wantErr(t, s.Release(ctx, self, "local:all"), nil)

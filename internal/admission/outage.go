@@ -44,8 +44,8 @@ func callCluster(
 // explainNoDecision tells an outage from overload in the error of a call that has given up. Callers
 // fail open on Unavailable, so only an outage may have that outcome.
 func explainNoDecision(c *client.Client, err error) error {
-	switch {
-	case !errors.Is(err, client.ErrUnavailable), errors.Is(err, client.ErrNoRoom):
+	switch _, known := Classify(err); {
+	case known && !errors.Is(err, client.ErrUnavailable), errors.Is(err, client.ErrNoRoom):
 		return err
 	case isDown(c):
 		return errOutage
@@ -92,6 +92,15 @@ func (s *Service) pause(ctx context.Context, r Request) bool {
 		return true
 	case <-ctx.Done():
 		return false
+	}
+}
+
+// retry calls f again after each transient error, as long as r may wait. It follows startWait.
+func (s *Service) retry(ctx context.Context, r Request, f func() error) error {
+	for {
+		if err := f(); err == nil || !isTransient(err) || !s.pause(ctx, r) {
+			return err
+		}
 	}
 }
 
