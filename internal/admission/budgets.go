@@ -15,6 +15,7 @@ import (
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/internal/admission/inline"
 	"github.com/leased-io/leased/internal/confirmed"
+	"github.com/leased-io/leased/internal/overload"
 )
 
 // This file creates the budgets that front ends derive from their configuration or from requests.
@@ -81,6 +82,9 @@ func newBudgetCreator(c Config) *budgetCreator {
 
 // create creates a budget unless it exists. Concurrent calls for one budget share a request.
 func (c *budgetCreator) create(ctx context.Context, b budget.Budget) error {
+	if overload.IsNonBlocking(ctx) { // it must neither wait for a shared request, nor fail one
+		return overload.Err
+	}
 	_, err, _ := c.creating.Do(b.Name, func() (any, error) {
 		put := func(ctx context.Context) (err error) {
 			if inline.Is(b) {

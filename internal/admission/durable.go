@@ -27,7 +27,7 @@ func durableID(owner string, h Handle) (client.ReservationID, error) {
 func (s *Service) reserveDurably(ctx context.Context, r Request) Decision {
 	h := Handle(cmp.Or(r.ID, rand.Text()))
 	for r = r.startWait(); ; {
-		d := s.reserveOnce(ctx, r, h)
+		d := s.admitIfShadow(ctx, r, s.reserveOnce(ctx, r, h), shadowHandle)
 		if !isTransient(d.Err) {
 			return d
 		}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/leased-io/leased/client"
+	"github.com/leased-io/leased/internal/overload"
 )
 
 // This file applies docs/outages.md to what the service asks of the cluster besides decisions:
@@ -25,12 +26,16 @@ var (
 // isDown reports whether a client, which may be nil, knows of an outage.
 func isDown(c *client.Client) bool { return c != nil && c.Outage() > 0 }
 
-// callCluster calls f with a timeout. During an outage it fails at once instead.
+// callCluster calls f with a timeout. It fails at once instead during an outage, and for a request
+// that must not block, even if ctx is detached from that request's cancellation.
 func callCluster(
 	ctx context.Context, c *client.Client, timeout time.Duration, f func(context.Context) error,
 ) error {
 	if isDown(c) {
 		return errOutage
+	}
+	if overload.IsNonBlocking(ctx) {
+		return overload.Err
 	}
 	timed, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()

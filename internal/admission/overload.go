@@ -62,6 +62,23 @@ func (s *Service) shedHold(r Request, held *holding, d Decision) Decision {
 	return d
 }
 
+// admitIfShadow replaces the outcome Overloaded of a request that has bypassed its limiter, if that
+// limiter is known to be in shadow mode. It does not block.
+func (s *Service) admitIfShadow(ctx context.Context, r Request, d Decision, h Handle) Decision {
+	if d.Outcome != Overloaded {
+		return d
+	}
+	_, entry, err := s.prepareOnce(overload.NonBlocking(ctx), r)
+	if err != nil {
+		return d
+	}
+	defer entry.release()
+	if policy := entry.limiterFor(r).OutagePolicy(); policy != nil && policy.Shadow {
+		return Decision{Outcome: Allowed, Shadowed: true, OnOutage: policy, Handle: h, TTL: r.TTL}
+	}
+	return d
+}
+
 // classifyShed returns Overloaded for a request that has no decision because it could not block.
 // Whatever lies beneath may have taken that for an outage, on which callers fail open.
 func classifyShed(ctx context.Context, d Decision) Decision {

@@ -39,7 +39,7 @@ func (s *Service) peek(ctx context.Context, r Request) Decision {
 		}
 		return rejection(err) // a caller that may only read does not open a limiter
 	case err != nil:
-		return rejection(err)
+		return s.admitIfShadow(ctx, r, rejection(err), "")
 	}
 	return u.decide(r)
 }
