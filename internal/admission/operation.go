@@ -9,6 +9,7 @@ import (
 
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/internal/overload"
 )
 
 // Operation identifies a method of the service, for metrics.
@@ -89,9 +90,10 @@ func (s *Service) observe(op Operation, began time.Time, d Decision) Decision {
 
 // Batch calls decide for each index of requests, and waits for all calls. Requests for different
 // accounts run concurrently, and those for the same account in order.
-func Batch(requests []Request, decide func(i int)) {
+// Under overload, each request is shed by itself.
+func Batch(ctx context.Context, requests []Request, decide func(ctx context.Context, i int)) {
 	if len(requests) == 1 {
-		decide(0)
+		decide(ctx, 0)
 		return
 	}
 	type account struct{ budget, labels string }
@@ -105,7 +107,7 @@ func Batch(requests []Request, decide func(i int)) {
 		decideGroup := func() {
 			defer batchGoroutines.Add(-1)
 			for _, i := range group {
-				decide(i)
+				decide(overload.Fork(ctx), i)
 			}
 		}
 		if batchGoroutines.Add(1) <= maxBatchGoroutines {

@@ -53,6 +53,15 @@ func (shedError) Is(target error) bool {
 // cancellable context from it calls Done, so code that decides from memory must not do that.
 func NonBlocking(parent context.Context) context.Context { return &nonBlocking{Context: parent} }
 
+// Fork returns the context for one of the independent decisions of a request. If that decision is
+// shed, the others are not.
+func Fork(ctx context.Context) context.Context {
+	if IsNonBlocking(ctx) {
+		return NonBlocking(ctx)
+	}
+	return ctx
+}
+
 // IsNonBlocking reports whether ctx is, or derives from, a result of NonBlocking.
 func IsNonBlocking(ctx context.Context) bool { return ctx.Value(contextKey{}) != nil }
 

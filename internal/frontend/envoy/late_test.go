@@ -6,6 +6,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus/testutil"
+
 	"github.com/leased-io/leased/internal/overload"
 )
 
@@ -53,5 +55,27 @@ func TestOverloadShedsTheCallButNotItsCost(t *testing.T) {
 		}
 		pause(time.Second)
 		w.play("site=a,hits=0 site=b,hits=0 > OK 6 10")
+	})
+}
+
+// A descriptor that needed the cluster once shed the others too, even if it was in shadow mode.
+func TestOverloadShedsEachDescriptorByItself(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, Settings{})
+		for range 100 { // a busy key leases credits
+			_, _ = w.ShouldRateLimit(t.Context(), requestOf("huge=a"))
+			pause(time.Millisecond)
+		}
+		for descriptors, allowed := range map[string]bool{
+			"huge=a": true, "trial=new huge=a": true, "user=new": false, "user=new huge=a": false,
+		} {
+			r, err := w.ShouldRateLimit(overload.NonBlocking(t.Context()), requestOf(descriptors))
+			if err != nil || (r.GetOverallCode() == codeOK) != allowed {
+				t.Errorf("%s: got %v, %v", descriptors, r, err)
+			}
+		}
+		if n := testutil.ToFloat64(w.metrics.late); n != 0 {
+			t.Errorf("%g shed calls count as responses after their deadline", n)
+		}
 	})
 }

@@ -83,7 +83,7 @@ func (s *Server) ShouldRateLimit(
 	ctx context.Context, request *rlsv3.RateLimitRequest,
 ) (*rlsv3.RateLimitResponse, error) {
 	response, err := s.decide(ctx, grpcapi.Caller(ctx), request)
-	if ctx.Err() != nil {
+	if ctx.Err() != nil && !overload.Shed(ctx) {
 		s.metrics.late.Inc()
 	}
 	return response, err

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/leased-io/leased/internal/admission"
+	"github.com/leased-io/leased/internal/overload"
 )
 
 // Each descriptor has its own budget, so deciding them one by one would cost the cluster a command
@@ -15,7 +16,7 @@ func (s *Server) chargeAll(
 	ctx context.Context, limited []*check, requests []admission.Request, refundable bool,
 ) {
 	if canJoin(limited, requests) {
-		s.chargeJointly(ctx, limited, requests, refundable)
+		s.chargeJointly(overload.Fork(ctx), limited, requests, refundable)
 		var rest []*check
 		var restRequests []admission.Request
 		for i, c := range limited {
@@ -27,7 +28,9 @@ func (s *Server) chargeAll(
 			return
 		}
 	}
-	admission.Batch(requests, func(i int) { s.charge(ctx, limited[i], requests[i], refundable) })
+	admission.Batch(ctx, requests, func(ctx context.Context, i int) {
+		s.charge(ctx, limited[i], requests[i], refundable)
+	})
 }
 
 func (c *check) isDecided() bool { return c.decision.Outcome != 0 }

@@ -180,8 +180,8 @@ func (h *handler) batch(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	response := batchResponse{Allowed: true, Results: make([]result, len(requests))}
-	admission.Batch(requests, func(i int) {
-		d := h.service.Check(r.Context(), requests[i])
+	admission.Batch(r.Context(), requests, func(ctx context.Context, i int) {
+		d := h.service.Check(ctx, requests[i])
 		response.Results[i] = resultOf(&d)
 	})
 	for _, result := range response.Results {

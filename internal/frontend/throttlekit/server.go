@@ -194,7 +194,7 @@ func (s *Server) CheckMany(
 		requests[i] = p.request(caller, key, r.GetCost())
 	}
 	decisions, errs := make([]*pb.Decision, len(keys)), make([]error, len(keys))
-	admission.Batch(requests, func(i int) {
+	admission.Batch(ctx, requests, func(ctx context.Context, i int) {
 		decisions[i], errs[i] = s.charge(ctx, p, keys[i], requests[i], s.service.Check)
 	})
 	return &pb.CheckManyResponse{Decisions: decisions}, cmp.Or(errs...)
