@@ -2,6 +2,7 @@ package inline
 
 import (
 	"context"
+	"errors"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -122,6 +123,11 @@ func (d *Directory) startRead() {
 // read returns the cluster's listing, or nil if that fails, and the idle budgets per amount that a
 // shared budget replaces.
 func (d *Directory) read(ctx context.Context) (next *listing, idle []admin.BudgetStatus) {
+	// A node without a leader reports a version too. After a restart that version is outdated, and the
+	// response would hide an outage from the client. So a read that needs the leader comes first.
+	if _, err := d.client.Admin().LookupTokens(ctx, nil); errors.Is(err, client.ErrUnavailable) {
+		return nil, nil
+	}
 	version, err := d.client.Admin().ClusterVersion(ctx)
 	if err != nil {
 		return nil, nil
