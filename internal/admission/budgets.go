@@ -41,6 +41,8 @@ func (s *Service) createAndRetry(ctx context.Context, r Request, h handler, d De
 		switch k := s.keeperOf(r.Budget); {
 		case k != nil:
 			err = s.retry(ctx, r, func() error { return s.createConfigured(ctx, k, r.Budget) })
+		case r.readOnly && r.Limit != nil && s.authorizer.authorizeChange(ctx, r.Caller, r.Budget) != nil:
+			return d
 		case r.Declared != nil:
 			err = s.retry(ctx, r, func() error { return s.budgets.create(ctx, *r.Declared) })
 		default:

@@ -82,13 +82,18 @@ func (s *Service) awaitShares(ctx context.Context, r Request) (bool, error) {
 	}
 }
 
-// useInline returns a request for an inline budget, which its caller must be allowed to create.
+// useInline returns a request for an inline budget. Unless the request only reads, its caller must
+// be allowed to create that budget.
 func (s *Service) useInline(ctx context.Context, r Request, b budget.Budget) (Request, error) {
 	if err := b.Validate(); err != nil {
 		return r, invalidf("limit: %v", err)
 	}
 	r.Budget, r.Declared = b.Name, &b
 	return r, s.retry(ctx, r, func() error {
+		if r.readOnly {
+			_, err := s.authorizeReader(ctx, r)
+			return err
+		}
 		return s.authorizer.authorizeChange(ctx, r.Caller, b.Name)
 	})
 }

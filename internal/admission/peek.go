@@ -27,6 +27,7 @@ const callTimeout = 2 * time.Second
 // until the whole limit is available. During an outage, Peek reports a known denial or else the
 // budget's policy, without regard to what is left of a share.
 func (s *Service) Peek(ctx context.Context, r Request) Decision {
+	r.readOnly = true
 	return s.run(ctx, OpPeek, r, s.peek)
 }
 
@@ -56,6 +57,7 @@ type AccountStatus struct {
 // Status reads a request's account as Peek does, and ignores its cost. The status is valid if the
 // outcome is Allowed, which it is even if the account has no credits left.
 func (s *Service) Status(ctx context.Context, r Request) (status AccountStatus, d Decision) {
+	r.readOnly = true
 	d = s.run(ctx, OpStatus, r, func(ctx context.Context, r Request) Decision {
 		u, err := s.readAsReader(ctx, r)
 		if err != nil {

@@ -1,6 +1,21 @@
 package admission
 
-import "context"
+import (
+	"context"
+
+	"github.com/leased-io/leased/core/access"
+)
+
+const readAction = "read this account of budget %.128q"
+
+// authorizeReader checks that a request's caller may read some account of its budget.
+func (s *Service) authorizeReader(ctx context.Context, r Request) (access.Grants, error) {
+	grants, err := s.authorizer.authenticate(ctx, r.Caller)
+	if err == nil && !grants.MaySee(r.Budget) {
+		err = forbidden(grants, readAction, r.Budget)
+	}
+	return grants, err
+}
 
 // readAsReader is readUsage for a caller that needs only the permission to read the account.
 // Whether a scope covers the account depends on the key template, so the last check follows the
@@ -9,13 +24,9 @@ func (s *Service) readAsReader(ctx context.Context, r Request) (usage, error) {
 	if err := r.validate(); err != nil {
 		return usage{}, err
 	}
-	grants, err := s.authorizer.authenticate(ctx, r.Caller)
+	grants, err := s.authorizeReader(ctx, r)
 	if err != nil {
 		return usage{}, err
-	}
-	const action = "read this account of budget %.128q"
-	if !grants.MaySee(r.Budget) {
-		return usage{}, forbidden(grants, action, r.Budget)
 	}
 	if s.client == nil {
 		return usage{}, errNoClient
@@ -25,6 +36,9 @@ func (s *Service) readAsReader(ctx context.Context, r Request) (usage, error) {
 		return usage{}, err
 	}
 	u, b, err := s.readAccount(ctx, r, labels)
+	if outcome, _ := Classify(err); outcome == Unavailable || outcome == Overloaded {
+		return usage{}, err // the key template is unknown
+	}
 	allowed := grants.MayRead(r.Budget, labels)
 	if b.Keyed && !grants.MayLease(r.Budget, labels) {
 		// Only the key counts: the caller could add a sharing label to the key of another tenant.
@@ -32,7 +46,7 @@ func (s *Service) readAsReader(ctx context.Context, r Request) (usage, error) {
 		allowed = grants.MayReadKey(r.Budget, b.KeyTemplate(), key)
 	}
 	if !allowed {
-		return usage{}, forbidden(grants, action, r.Budget)
+		return usage{}, forbidden(grants, readAction, r.Budget)
 	}
 	return u, err
 }

@@ -51,6 +51,9 @@ func TestReadersSeeOnlyTheirAccounts(t *testing.T) {
 				t.Errorf("%s: got %+v and %+v for another tenant", name, status, d)
 			}
 		}
+		cluster.Stop() // the key template is then unknown, which is not the caller's fault
+		want(t, s.Peek(t.Context(), admission.Request{Caller: admission.TokenCaller("by-key"),
+			Budget: "team", Labels: map[string]string{"org": "acme", "team": "red"}}), admission.Unavailable)
 	})
 }
 
@@ -75,5 +78,29 @@ func TestScopeBySharingLabelPeeks(t *testing.T) {
 		want(t, s.Peek(t.Context(), r), admission.Allowed)
 		r.Labels = map[string]string{"team": "blue"}
 		want(t, s.Peek(t.Context(), r), admission.Forbidden)
+	})
+}
+
+func TestAReaderSeesItsInlineLimitAndCreatesNone(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		clients := []access.Client{{Name: "ops", Operate: true}, {Name: "ann",
+			Read: []access.Scope{{Budget: "login/*", Labels: map[string]string{"key": "ann"}}}}}
+		for i, c := range clients {
+			clients[i].Tokens = []access.TokenHash{access.HashToken(c.Name)}
+		}
+		ops, ctx := newCluster(t).Client(client.WithToken("ops"), client.TokenInPlainText()), t.Context()
+		if _, err := ops.Admin().PutAccess(ctx, admin.Access{Clients: clients}, false); err != nil {
+			t.Fatal(err)
+		}
+		s, read, spend := newService(t, admission.DefaultConfig(ops)), inline(5, ""), inline(5, "")
+		read.Caller, spend.Caller = admission.TokenCaller("ann"), admission.Self()
+		want(t, s.Peek(ctx, read), admission.UnknownBudget)
+		want(t, s.Check(ctx, spend), admission.Allowed)
+		wantQuota(t, s.Peek(ctx, read), admission.Allowed, 4, 5)
+		_, d := s.Status(ctx, read)
+		want(t, d, admission.Allowed)
+		want(t, s.Check(ctx, read), admission.Forbidden)
+		read.Labels = map[string]string{"key": "bob"}
+		want(t, s.Peek(ctx, read), admission.Forbidden)
 	})
 }

@@ -57,6 +57,8 @@ type Request struct {
 	Hold bool
 	// mayNotHold says that the service has no room for another held request.
 	mayNotHold bool
+	// readOnly says that the request charges nothing, so its caller needs only to read the account.
+	readOnly bool
 	// waitUntil is the end of MaxWait, once startWait has set it.
 	waitUntil time.Time
 
