@@ -10,6 +10,7 @@ import (
 	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/internal/configsync"
 	"github.com/leased-io/leased/internal/keycsv"
+	"github.com/leased-io/leased/internal/keylookup"
 )
 
 // budgetFiles reads the agent's budget files, and watches the keys files that they name.
@@ -40,10 +41,18 @@ func (b *budgetFiles) read(r *fileReader) error {
 	return nil
 }
 
-func parseBudgets(files []budget.File) (configsync.Version, error) {
+func (a *Agent) parseBudgets(files []budget.File) (configsync.Version, error) {
 	parsed, err := budget.ParseFiles(files...)
 	if err == nil {
 		err = keycsv.LoadKeysFiles(parsed)
 	}
-	return configsync.Version{Files: parsed}, err
+	if err != nil {
+		return configsync.Version{}, err
+	}
+	for _, b := range parsed.Budgets {
+		for _, warning := range keylookup.Lint(b, parsed.Keys[b.Name]) {
+			a.config.Logger.Warn("a key of the budget files may match no request", "reason", warning)
+		}
+	}
+	return configsync.Version{Files: parsed}, nil
 }

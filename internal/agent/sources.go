@@ -29,7 +29,7 @@ func (a *Agent) addSources() {
 	c := &a.config
 	if len(c.BudgetFiles) > 0 {
 		files := &budgetFiles{names: c.BudgetFiles}
-		a.sources = append(a.sources, &source{name: "budgets", parse: parseBudgets, read: files.read})
+		a.sources = append(a.sources, &source{name: "budgets", parse: a.parseBudgets, read: files.read})
 	}
 	if c.EnvoyDir != "" {
 		a.sources = append(a.sources, &source{name: envoySource, parse: a.parseEnvoy,

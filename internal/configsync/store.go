@@ -33,6 +33,9 @@ func (s *Syncer) Store(ctx context.Context) error {
 		s.tried, s.storeError = v, ""
 	}
 	err := s.store(ctx, v)
+	if err == nil {
+		s.warnAboutKeys(ctx, v)
+	}
 	s.finishStore(v, err)
 	if s.retryAt = (time.Time{}); err != nil {
 		if errors.Is(err, ErrNoRoom) { // every other pass is left for repairs
@@ -116,10 +119,12 @@ func (s *Syncer) write(
 	// Only budgets that change anyway get their owner here: the others need no permission to change.
 	files, unchanged := *v.Files, []string(nil)
 	files.Budgets = slices.Clone(budgets)
+	options := plan.Options{Reapplied: map[string]bool{}}
 	for i, b := range budgets {
 		d := v.definitions[b.Name]
 		old, exists := existing[b.Name]
 		owner := s.ownerOf(v, d, old.Budget.Owner, !exists)
+		options.Reapplied[b.Name] = old.Budget.Owner.Digest == d.digest && !v.partlyApplied
 		switch {
 		case !exists || !d.matches(old.Budget):
 			files.Budgets[i].Owner = owner
@@ -127,13 +132,14 @@ func (s *Syncer) write(
 			unchanged = append(unchanged, b.Name)
 		}
 	}
-	p, err := plan.Options{}.Prepare(ctx, s.client, &files, func() {})
+	p, err := options.Prepare(ctx, s.client, &files, func() {})
 	if err != nil {
 		return err
 	}
 	p.Log(s.log)
 	s.activatePending(v)
 	err = p.Apply(ctx, s.client, plan.ApplyOptions{})
+	v.partlyApplied = err != nil
 	for i := range p.Steps {
 		if step := &p.Steps[i]; step.Result != nil && step.Result.Created {
 			s.noteCreated(step.Desired)

@@ -30,8 +30,9 @@ type keyChanges struct {
 // keyPlanner compares the keys of one budget with the list in the files.
 type keyPlanner struct {
 	reconciler
-	next    budget.Budget
-	changes keyChanges
+	next      budget.Budget
+	changes   keyChanges
+	reapplied bool // see Options.Reapplied
 
 	assigned         map[string]int // keys of each plan after the changes
 	lifted, kept     sample         // blocks
@@ -50,6 +51,7 @@ func (p *Plan) planKeys(ctx context.Context, r *reader, s *Step, files *budget.P
 	}
 	o := p.options
 	k := keyPlanner{next: s.stored(), assigned: map[string]int{},
+		reapplied: o.Reapplied[s.Desired.Name],
 		reconciler: reconciler{fields: files.KeyFields[s.Desired.Name], unblock: o.Unblock,
 			prune: o.Prune && (len(o.Scope) == 0 || o.Scope.Includes(s.Desired.Name))}}
 	pending := make(map[string]int, len(want)) // indexes of the keys that the cluster has not listed
@@ -103,7 +105,11 @@ func (s *Step) carryOver(
 // compare records the change of one key, if there is any.
 func (k *keyPlanner) compare(current, want budget.KeySettings, listed bool) {
 	want = want.Canonical(k.next)
-	next := k.reconcile(current, want, listed).Canonical(k.next)
+	toSet := want
+	if k.reapplied {
+		toSet = permanent(want)
+	}
+	next := k.reconcile(current, toSet, listed).Canonical(k.next)
 	k.assigned[next.Plan]++
 	lifts := blocksMore(current, next)
 	if lifts {
@@ -112,7 +118,7 @@ func (k *keyPlanner) compare(current, want budget.KeySettings, listed bool) {
 		k.kept.add(strconv.Quote(current.Key))
 	}
 	if !k.prune && !current.Empty() {
-		pruned := reconciler{k.fields, true, k.unblock && listed}.reconcile(current, want, listed)
+		pruned := reconciler{k.fields, true, k.unblock && listed}.reconcile(current, toSet, listed)
 		if !pruned.Canonical(k.next).Equal(next) {
 			k.unlistedSettings++
 		}

@@ -67,6 +67,9 @@ type Options struct {
 	// Unblock lifts the permanent blocks of listed keys that the files do not block. With Prune, it
 	// also lifts those of unlisted keys.
 	Unblock bool
+	// Reapplied names the budgets whose lists of keys have been applied before. Their temporary blocks
+	// and overrides do not start again.
+	Reapplied map[string]bool
 	// Conditions apply to the first change of each budget in the files.
 	Conditions []admin.Condition
 }

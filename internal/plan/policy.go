@@ -101,6 +101,7 @@ func (p *Plan) Log(log *slog.Logger) {
 		log.Warn("a budget change has a side effect", "effect", warning)
 	}
 	for _, note := range p.Notes {
-		log.Info("the cluster has settings beyond the budget files", "note", note)
+		log.Warn("the cluster has settings beyond the budget files: see 'leased budget apply'",
+			"note", note)
 	}
 }

@@ -305,13 +305,16 @@ var Layers = []Layer{
 			Imports: "client internal/accountkey internal/admission internal/exemption " +
 				"internal/frontend/grpcapi internal/ratelimithttp",
 			Tests: "budget client/clienttest internal/admission/admissiontest"},
+		{Package: "internal/keylookup",
+			Purpose: "finds the accounts of a [named caller](plans.md#name-a-caller) in the cluster",
+			Imports: "client/admin core/budget internal/admission/inline internal/keyname"},
 		{Package: "internal/configsync",
 			Purpose: "keeps the cluster's budgets in line with an [agent's files](agent-configuration.md)",
-			Imports: "budget client/admin core/budget fsm internal/admission internal/claims internal/plan"},
+			Imports: "budget client/admin core/budget fsm internal/admission internal/claims internal/plan internal/keylookup"},
 		{Package: "internal/agent",
 			Purpose: "the [agent](agent.md): serves the front ends, with TLS, health checks and metrics",
 			Imports: "internal/frontend/ignored " +
-				"internal/configsync " +
+				"internal/configsync internal/keylookup " +
 				"internal/browserguard internal/frontend/throttlekit/throttlekitv1 internal/overload " +
 				"budget client client/metrics internal/admission internal/daemon " +
 				"internal/frontend/envoy internal/frontend/forwardauth internal/frontend/httpapi " +
@@ -421,7 +424,7 @@ var Layers = []Layer{
 				"transport/leasedv1"},
 		{Package: "cmd/leased/internal/budgetcmd",
 			Purpose: "the commands `budget`, `key`, `usage`, `reserve` and `settle`",
-			Imports: "cmd/leased/internal/keylookup internal/keyname " +
+			Imports: "internal/keylookup internal/keyname " +
 				"budget budget/spelling client client/admin client/llm/dialect " +
 				"cmd/leased/internal/cli cmd/leased/internal/display core/budget fsm " +
 				"internal/hierarchy internal/keycsv internal/plan transport/wire",
@@ -448,9 +451,6 @@ var Layers = []Layer{
 				"cmd/leased/internal/display spec/twin spec/twin/timeline trace",
 			Tests: "cmd/leased/internal/budgetcmd cmd/leased/internal/clitest " +
 				"cmd/leased/internal/clustercmd fsm internal/testcluster node"},
-		{Package: "cmd/leased/internal/keylookup",
-			Purpose: "finds the accounts of a [named caller](plans.md#name-a-caller) in the cluster",
-			Imports: "client/admin core/budget internal/admission/inline internal/keyname"},
 		{Package: "cmd/leased/internal/display",
 			Purpose: "escapes text for terminals, and prints tables"},
 		{Package: "cmd/leased/internal/nodestatus",

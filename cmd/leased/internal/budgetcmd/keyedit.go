@@ -14,9 +14,9 @@ import (
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/client/admin"
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
-	"github.com/leased-io/leased/cmd/leased/internal/keylookup"
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/internal/keycsv"
+	"github.com/leased-io/leased/internal/keylookup"
 )
 
 // maxKeyEdits bounds the attempts of an edit while other clients keep changing the budget.

@@ -14,9 +14,9 @@ import (
 	"github.com/leased-io/leased/client/admin"
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
 	"github.com/leased-io/leased/cmd/leased/internal/display"
-	"github.com/leased-io/leased/cmd/leased/internal/keylookup"
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/internal/keycsv"
+	"github.com/leased-io/leased/internal/keylookup"
 )
 
 // minProgressKeys is the size from which an import reports its progress.

@@ -10,7 +10,7 @@ import (
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/client/admin"
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
-	"github.com/leased-io/leased/cmd/leased/internal/keylookup"
+	"github.com/leased-io/leased/internal/keylookup"
 	"github.com/leased-io/leased/internal/keyname"
 )
 

@@ -1,13 +1,13 @@
 // Package keylookup finds the accounts of a caller whom an operator names. It combines the keys
 // that package keyname derives with what the cluster knows about them.
 //
-// A Lookup lives for one command, and only reads. Its invariants:
+// A Lookup lives for one command or reload, and only reads. Its invariants:
 //
 //   - An ordinary key stands for itself, unless it has no usage and the budget knows its hash.
 //   - A secret becomes a key only if it was given as a key, and the budget has that key already.
 //   - Evidence is optional: a read that fails counts as an unknown key, and ends further reads.
 //
-// Package budgetcmd calls it.
+// Package budgetcmd calls it, and the agent checks the keys of its files with it.
 package keylookup
 
 import (

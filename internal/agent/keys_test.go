@@ -1,0 +1,60 @@
+package agent
+
+import (
+	"strings"
+	"testing"
+	"time"
+)
+
+func (f *fixture) writeKeys(keys string) {
+	write(f.t, f.config.BudgetFiles[0], "budgets: [{name: b, keyed: true, "+
+		"limits: [{metric: requests, amount: 9, per: 1d}], keys: {"+keys+"}}]")
+}
+
+// Each start of an agent renewed the temporary settings of its files, so scaling up blocked
+// customers again.
+func TestAStartRenewsNoTemporarySetting(t *testing.T) {
+	inBubble(t, func(t *testing.T, f *fixture) {
+		const blocked, raised = `{"budget": "b", "key": "x"}`, `{"budget": "b", "key": "y"}`
+		f.writeKeys("x: {blocked: true, blocked_for: 30s}, " +
+			"y: {limits: [{metric: requests, amount: 50, for: 30s}]}")
+		f.start()
+		f.want(429, "blocked", "/v1/check", blocked)
+		f.want(200, `"limit":50,`, "/v1/check", raised)
+		sleep(time.Minute)
+
+		second := newFixture(t, f.cluster)
+		second.config.BudgetFiles = f.config.BudgetFiles
+		second.start()
+		second.want(200, "", "/v1/check", blocked)
+		second.want(200, `"limit":9,`, "/v1/check", raised)
+
+		f.writeKeys("x: {blocked: true, blocked_for: 1h}")
+		sleep(reloadTime)
+		second.want(429, "blocked", "/v1/check", blocked)
+	})
+}
+
+func TestKeySettingsWithoutEffectAreLogged(t *testing.T) {
+	inBubble(t, func(t *testing.T, f *fixture) {
+		f.writeKeys("x: {blocked: true}, y: {blocked: true}")
+		f.start()
+		f.want(200, "", "/v1/auth/b/key=header:K,ip", "", "X-Forwarded-For", "192.0.2.1")
+		if log := f.log.String(); strings.Contains(log, "level=WARN") {
+			t.Errorf("got warnings about sound keys:\n%s", log)
+		}
+		f.writeKeys("x: {blocked: false}, 192.0.2.7: {blocked: true}, 10.0.0.0/8: {blocked: true}")
+		sleep(reloadTime)
+		var warnings string
+		for line := range strings.Lines(f.log.String()) {
+			if strings.Contains(line, "level=WARN") {
+				warnings += line
+			}
+		}
+		for _, want := range []string{"%2:192.0.2.7", "IPv4 network", "stay blocked", "count=1"} {
+			if !strings.Contains(warnings, want) {
+				t.Errorf("no warning contains %q:\n%s", want, warnings)
+			}
+		}
+	})
+}
