@@ -112,21 +112,19 @@ var Layers = []Layer{
 		{Package: "transport",
 			Purpose: "the gRPC server: identifies callers, validates and forwards requests, and makes no " +
 				"grant decisions",
-			Imports: "internal/claims " +
-				"budget/zones core/access core/backup core/budget fsm internal/certs " +
-				"internal/direct lease transport/internal/revision transport/leasedv1 " +
-				"transport/wire"},
+			Imports: "budget/zones core/access core/backup core/budget fsm internal/certs " +
+				"internal/claims internal/direct lease transport/internal/revision " +
+				"transport/leasedv1 transport/wire"},
 		{Package: "internal/browserguard",
 			Purpose: "rejects the HTTP requests of web pages: cross-origin ones and DNS rebinding"},
 		{Package: "node",
 			Purpose: "one cluster member: Raft, gossip, cluster clock and group commit",
-			Imports: "internal/keyname " +
-				"internal/browserguard " +
-				"budget/zones core/access core/budget fsm internal/certs internal/direct " +
-				"internal/overview lease node/internal/gossipio node/internal/metrics " +
-				"node/internal/page node/internal/raftio trace transport",
-			Tests: "internal/certs/certstest internal/cputime internal/testcluster transport/leasedv1 " +
-				"internal/accountkey transport/wire"},
+			Imports: "budget/zones core/access core/budget fsm internal/browserguard " +
+				"internal/certs internal/direct internal/keyname internal/overview lease " +
+				"node/internal/gossipio node/internal/metrics node/internal/page " +
+				"node/internal/raftio trace transport",
+			Tests: "internal/accountkey internal/certs/certstest internal/cputime " +
+				"internal/testcluster transport/leasedv1 transport/wire"},
 		{Package: "node/internal/raftio",
 			Purpose: "the transport, log store and snapshot store for hashicorp/raft, and workarounds for " +
 				"that library",
@@ -140,9 +138,8 @@ var Layers = []Layer{
 			Imports: "core/budget fsm internal/direct internal/overview transport"},
 		{Package: "node/internal/page",
 			Purpose: "the [web UI](status.md)",
-			Imports: "internal/keyname " +
-				"internal/look internal/overview",
-			Tests: "core/budget"},
+			Imports: "internal/keyname internal/look internal/overview",
+			Tests:   "core/budget"},
 		{Package: "internal/overview",
 			Purpose: "a node's view of its cluster, as one JSON document",
 			Imports: "core/budget"},
@@ -152,21 +149,17 @@ var Layers = []Layer{
 	{"Client", []Row{
 		{Package: "client",
 			Purpose: "limiters",
-			Imports: "client/internal/assumed client/internal/denials client/internal/outage " +
-				"client/internal/tentative internal/confirmed " +
-				"client/admin client/internal/amounts client/internal/debts " +
-				"client/internal/inside " +
-				"client/internal/pipeline client/internal/recent client/internal/rpc core/budget " +
+			Imports: "client/admin client/internal/amounts client/internal/assumed " +
+				"client/internal/debts client/internal/denials client/internal/inside " +
+				"client/internal/outage client/internal/pipeline client/internal/recent " +
+				"client/internal/rpc client/internal/tentative core/budget internal/confirmed " +
 				"internal/cost internal/direct internal/hierarchy lease sizing trace " +
 				"transport/leasedv1 transport/wire",
-			Tests: "internal/admission " +
-				"budget client/clienttest client/internal/fake"},
+			Tests: "budget client/clienttest client/internal/fake internal/admission"},
 		{Package: "client/admin",
 			Purpose: "administration of budgets, members and backups",
-			Imports: "internal/confirmed " +
-				"internal/claims " +
-				"client/internal/rpc core/access core/backup core/budget lease transport/leasedv1 " +
-				"transport/wire",
+			Imports: "client/internal/rpc core/access core/backup core/budget internal/claims " +
+				"internal/confirmed lease transport/leasedv1 transport/wire",
 			Tests: "budget client/clienttest client/internal/machine"},
 		{Package: "client/admin/restorecheck",
 			Purpose: "restores a backup in memory, for `leased cluster verify`",
@@ -192,10 +185,8 @@ var Layers = []Layer{
 			Tests:   "budget client/admin client/internal/scenarios"},
 		{Package: "client/internal/rpc",
 			Purpose: "connections to the cluster: leader discovery, retries and streams",
-			Imports: "client/internal/outage " +
-				"internal/confirmed " +
-				"client/internal/inside core/budget internal/certs internal/direct lease " +
-				"transport/leasedv1 transport/wire",
+			Imports: "client/internal/inside client/internal/outage core/budget internal/certs " +
+				"internal/confirmed internal/direct lease transport/leasedv1 transport/wire",
 			Tests: "client/internal/fake"},
 		{Package: "client/internal/pipeline",
 			Purpose: "sends one session's direct decisions in batches: serials, retries and refunds",
@@ -251,11 +242,9 @@ var Layers = []Layer{
 			Purpose: "bounds the requests that block in the agent", Imports: "client"},
 		{Package: "internal/admission",
 			Purpose: "the [admission service](#admission-service)",
-			Imports: "internal/admission/inline internal/confirmed " +
-				"internal/claims " +
-				"internal/overload " +
-				"internal/accountkey " +
-				"client client/admin core/access core/budget internal/cost internal/hierarchy",
+			Imports: "client client/admin core/access core/budget internal/accountkey " +
+				"internal/admission/inline internal/claims internal/confirmed internal/cost " +
+				"internal/hierarchy internal/overload",
 			Tests: "client/clienttest internal/admission/admissiontest"},
 		{Package: "internal/admission/inline",
 			Purpose: "the budgets of limits in requests, and their counts from before an upgrade",
@@ -287,17 +276,16 @@ var Layers = []Layer{
 			Purpose: "[Envoy's rate limit service](envoy.md): configuration files, " +
 				"descriptor matching and " +
 				"responses",
-			Imports: "internal/accountkey " +
-				"internal/frontend/envoy/latecost internal/frontend/ignored internal/overload " +
-				"budget budget/spelling budget/yamlfile core/budget internal/admission " +
-				"internal/frontend/grpcapi",
+			Imports: "budget budget/spelling budget/yamlfile core/budget internal/accountkey " +
+				"internal/admission internal/frontend/envoy/latecost " +
+				"internal/frontend/grpcapi internal/frontend/ignored internal/overload",
 			Tests: "client/clienttest internal/admission/admissiontest"},
 		{Package: "internal/frontend/throttlekit",
 			Purpose: "[ThrottleKit's protocol](throttlekit.md) and policy files",
-			Imports: "internal/frontend/ignored " +
-				"budget budget/yamlfile internal/admission internal/frontend/grpcapi " +
-				"internal/frontend/throttlekit/throttlekitv1 internal/ratelimithttp",
-			Tests: "internal/overload client/clienttest internal/admission/admissiontest"},
+			Imports: "budget budget/yamlfile internal/admission internal/frontend/grpcapi " +
+				"internal/frontend/ignored internal/frontend/throttlekit/throttlekitv1 " +
+				"internal/ratelimithttp",
+			Tests: "client/clienttest internal/admission/admissiontest internal/overload"},
 		{Package: "internal/frontend/throttlekit/throttlekitv1",
 			Purpose: "ThrottleKit's protobuf definitions and generated code"},
 		{Package: "client/middleware",
@@ -307,21 +295,22 @@ var Layers = []Layer{
 			Tests: "budget client/clienttest internal/admission/admissiontest"},
 		{Package: "internal/keylookup",
 			Purpose: "finds the accounts of a [named caller](plans.md#name-a-caller) in the cluster",
-			Imports: "client/admin core/budget internal/admission/inline internal/keyname"},
+			Imports: "client/admin core/budget internal/accountkey internal/admission/inline " +
+				"internal/keyname"},
 		{Package: "internal/configsync",
 			Purpose: "keeps the cluster's budgets in line with an [agent's files](agent-configuration.md)",
-			Imports: "budget client/admin core/budget fsm internal/admission internal/claims internal/plan internal/keylookup"},
+			Imports: "budget client/admin core/budget fsm internal/admission internal/claims " +
+				"internal/keylookup internal/plan"},
 		{Package: "internal/agent",
 			Purpose: "the [agent](agent.md): serves the front ends, with TLS, health checks and metrics",
-			Imports: "internal/frontend/ignored " +
-				"internal/configsync internal/keylookup " +
-				"internal/browserguard internal/frontend/throttlekit/throttlekitv1 internal/overload " +
-				"budget client client/metrics internal/admission internal/daemon " +
-				"internal/frontend/envoy internal/frontend/forwardauth internal/frontend/httpapi " +
-				"internal/frontend/throttlekit internal/keycsv internal/ratelimithttp",
-			Tests: "internal/admission/inline " +
-				"client/admin internal/claims internal/plan " +
-				"client/clienttest core/access internal/certs"},
+			Imports: "budget client client/metrics internal/admission internal/browserguard " +
+				"internal/configsync internal/daemon internal/frontend/envoy " +
+				"internal/frontend/forwardauth internal/frontend/httpapi " +
+				"internal/frontend/ignored internal/frontend/throttlekit " +
+				"internal/frontend/throttlekit/throttlekitv1 internal/keycsv " +
+				"internal/keylookup internal/overload internal/ratelimithttp",
+			Tests: "client/admin client/clienttest core/access internal/admission/inline " +
+				"internal/certs internal/claims internal/plan"},
 	}},
 	{"LLM traffic", []Row{
 		{Package: "client/llm",
@@ -350,10 +339,9 @@ var Layers = []Layer{
 			Purpose: "finds message boundaries in a WebSocket stream without modifying it"},
 		{Package: "gateway",
 			Purpose: "the [LLM gateway](gateway.md), a rate-limiting reverse proxy",
-			Imports: "internal/accountkey " +
-				"client client/llm client/llm/dialect core/budget internal/admission " +
-				"internal/hierarchy internal/httpbody internal/metering internal/virtualkey " +
-				"internal/wildcard",
+			Imports: "client client/llm client/llm/dialect core/budget internal/accountkey " +
+				"internal/admission internal/hierarchy internal/httpbody internal/metering " +
+				"internal/virtualkey internal/wildcard",
 			Tests: Any},
 		{Package: "internal/gatewayconfig",
 			Purpose: "reads and validates the gateway's [configuration file](gateway-config.md)",
@@ -411,25 +399,24 @@ var Layers = []Layer{
 		{Package: "cmd/leased/internal/servecmd",
 			Purpose: "`leased serve`, `agent`, `throttlekit` and `gateway`: turns flags and files into a " +
 				"daemon configuration",
-			Imports: "internal/browserguard " +
-				"budget budget/spelling client client/admin client/llm client/llm/dialect " +
+			Imports: "budget budget/spelling client client/admin client/llm client/llm/dialect " +
 				"client/llm/tokens client/metrics cmd/leased/internal/cli " +
 				"cmd/leased/internal/doctor gateway internal/admission internal/agent " +
-				"internal/certs internal/daemon internal/frontend/throttlekit " +
-				"internal/gatewayconfig internal/keycsv internal/plan internal/prices lease node " +
-				"trace",
+				"internal/browserguard internal/certs internal/daemon " +
+				"internal/frontend/throttlekit internal/gatewayconfig internal/keycsv " +
+				"internal/plan internal/prices lease node trace",
 			Tests: "client/tracing cmd/leased/internal/accesscmd cmd/leased/internal/budgetcmd " +
 				"cmd/leased/internal/clitest internal/frontend/envoy " +
 				"internal/frontend/throttlekit/throttlekitv1 internal/testcluster test/provider " +
 				"transport/leasedv1"},
 		{Package: "cmd/leased/internal/budgetcmd",
 			Purpose: "the commands `budget`, `key`, `usage`, `reserve` and `settle`",
-			Imports: "internal/keylookup internal/keyname " +
-				"budget budget/spelling client client/admin client/llm/dialect " +
+			Imports: "budget budget/spelling client client/admin client/llm/dialect " +
 				"cmd/leased/internal/cli cmd/leased/internal/display core/budget fsm " +
-				"internal/hierarchy internal/keycsv internal/plan transport/wire",
-			Tests: "cmd/leased/internal/clitest core/access internal/overview internal/testcluster " +
-				"internal/accountkey transport/leasedv1"},
+				"internal/hierarchy internal/keycsv internal/keylookup internal/keyname " +
+				"internal/plan transport/wire",
+			Tests: "cmd/leased/internal/clitest core/access internal/accountkey " +
+				"internal/overview internal/testcluster transport/leasedv1"},
 		{Package: "cmd/leased/internal/accesscmd",
 			Purpose: "the commands `access`, `audit`, `cert` and `gateway key`",
 			Imports: "budget budget/spelling client client/admin cmd/leased/accessfile " +
