@@ -29,9 +29,12 @@ func TestTheDecidingPart(t *testing.T) {
 		if d, _ := checkAll(t, s, admission.Allowed, few, many); d.Budget != "many" || d.Remaining != 70 {
 			t.Errorf("got %+v, want the limit with 2 further requests", d.Quota)
 		}
-		checkAll(t, s, admission.Allowed, few, own("shadow"))
-		if d, _ := checkAll(t, s, admission.Allowed, few, own("shadow")); !d.Shadowed {
-			t.Error("the decision does not say that only shadow mode has allowed a part")
+		if d, _ := checkAll(t, s, admission.Allowed, own("shadow"), few); d.Budget != "few" {
+			t.Errorf("got %+v, want the enforced limit", d.Quota)
+		}
+		if d, _ := checkAll(t, s, admission.Allowed, few, own("shadow")); !d.Shadowed ||
+			d.Budget != "few" {
+			t.Errorf("got %+v, want a shadowed decision with the enforced limit", d)
 		}
 		checkAll(t, s, admission.UnknownBudget, few, own("none"))
 		checkAll(t, s, admission.Invalid, few, own("jobs"))

@@ -25,7 +25,7 @@ func (j *joint) deciding() Decision {
 		shadowed, failedOpen = shadowed || d.Shadowed, failedOpen || d.FailedOpen
 		if precedence[d.Outcome] > precedence[old.Outcome] || d.Outcome == old.Outcome &&
 			(d.Outcome == Denied && waitOf(d) > waitOf(old) ||
-				d.Outcome == Allowed && d.Known() && (!old.Known() || j.room(i).Less(j.room(first)))) {
+				d.Outcome == Allowed && d.Known() && (!old.Known() || j.isTighter(i, first))) {
 			first = i
 		}
 	}
@@ -35,6 +35,18 @@ func (j *joint) deciding() Decision {
 	}
 	return d
 }
+
+// isTighter compares the limits of two admissions. A limit in shadow mode rejects nothing, so every
+// enforced one is tighter.
+func (j *joint) isTighter(i, than int) bool {
+	if shadow := j.each[i].InShadowMode(); shadow != j.each[than].InShadowMode() {
+		return !shadow
+	}
+	return j.room(i).Less(j.room(than))
+}
+
+// InShadowMode reports whether the decision's quota is known to be that of a budget in shadow mode.
+func (d *Decision) InShadowMode() bool { return d.OnOutage != nil && d.OnOutage.Shadow }
 
 // waitOf returns how long a denial lasts, as far as that is known.
 func waitOf(d *Decision) time.Duration {

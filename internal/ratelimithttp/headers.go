@@ -62,7 +62,7 @@ func SetHeaders(h http.Header, d *admission.Decision) {
 		next = retryAfter // before then, there are too few credits for this request
 	}
 	if outer := h[HeaderLimit]; len(outer) > 0 && d.Outcome == admission.Allowed &&
-		(d.Shadowed || hasTighter(outer, int64(d.Remaining), next)) {
+		(d.InShadowMode() || hasTighter(outer, int64(d.Remaining), next)) {
 		return
 	}
 	name := PolicyName(d.Quota)

@@ -43,7 +43,7 @@ func TestHeadersFollowTheDraft(t *testing.T) {
 func TestStackedDecisionsShowTheTightest(t *testing.T) {
 	denied, shadowed := allowed("inner", 50, time.Second), allowed("inner", 0, time.Second)
 	denied.Outcome, denied.Err, denied.RetryAfter = admission.Denied, client.ErrDenied, time.Second
-	shadowed.Shadowed = true
+	shadowed.OnOutage = &client.OutagePolicy{Shadow: true}
 	for name, c := range map[string]struct {
 		inner admission.Decision
 		want  string
