@@ -197,6 +197,7 @@ func (c *Client) setup(budget string, o limiterOptions) *setup {
 		unavailableAfter:    o.unavailableAfter,
 		maxInterruption:     max(o.unavailableAfter, o.maxInterruption),
 		reservationLifetime: o.reservationLifetime,
+		noPrefetch:          o.noPrefetch,
 	}
 }
 
@@ -211,7 +212,7 @@ func (c *Client) openSession(ctx context.Context, budget string, of account) (wi
 // wantOneLocked has the holder, which has nothing yet, request its first credits. It reports false
 // if the holder does not prefetch, as for slots and in strict mode.
 func (l *Limiter) wantOneLocked() bool {
-	return len(l.layout.Limits()) > 0 && l.holder.Prefetch(l.clock.now())
+	return !l.noPrefetch && len(l.layout.Limits()) > 0 && l.holder.Prefetch(l.clock.now())
 }
 
 // start has the limiter ask for its first credits, and waits until that is decided, for a call

@@ -112,6 +112,7 @@ type setup struct {
 	unavailableAfter    time.Duration
 	maxInterruption     time.Duration // unavailableAfter for callers that wait for credits
 	reservationLifetime time.Duration
+	noPrefetch          bool
 }
 
 // newLimiter returns a limiter that the scheduler does not know yet.

@@ -184,6 +184,7 @@ type limiterOptions struct {
 	failOpen         bool
 	own              []budget.Limit // within which it fails open; none: within none
 	background       bool
+	noPrefetch       bool
 	unavailableAfter time.Duration
 	maxInterruption  time.Duration
 	sizing           *sizing.Config // nil: the holder goes by the demand it has seen
@@ -245,6 +246,10 @@ func FailOpenWithin(limits ...budget.Limit) LimiterOption {
 // budget's policy (budget.Degraded) if the client knows it from another limiter. Otherwise the
 // verdict is Pending, and later Unavailable. Status.Opening reports the condition while it lasts.
 func InBackground() LimiterOption { return func(o *limiterOptions) { o.background = true } }
+
+// WithoutPrefetch makes a limiter lease nothing before its first request, so that an unused one
+// takes no credit from others. Its first Allow is then Pending.
+func WithoutPrefetch() LimiterOption { return func(o *limiterOptions) { o.noPrefetch = true } }
 
 // UnavailableAfter sets how long the cluster may respond to no request of the client before the
 // limiter acts as in an outage: without credits, it fails open or reports Unavailable instead of

@@ -67,8 +67,11 @@ func (s *Service) reserveOnce(ctx context.Context, r Request, h Handle) Decision
 	}
 	// The cluster's response has no quota. Reading it also authorizes a caller that has waited again.
 	u, readErr := s.readUsage(ctx, r)
+	policy := s.learnOutagePolicy(ctx, r, u)
 	if err != nil {
-		return u.refuseReservation(r, err)
+		d := u.refuseReservation(r, err)
+		d.OnOutage = policy
+		return d
 	}
 	if outcome, _ := Classify(readErr); outcome == Forbidden {
 		s.abandon(ctx, id)
@@ -76,7 +79,25 @@ func (s *Service) reserveOnce(ctx context.Context, r Request, h Handle) Decision
 	}
 	needs, _ := u.needs(r) // without them, as after a failed read, the quota is unknown
 	return Decision{Outcome: Allowed, Quota: u.tightest(needs), Handle: h, TTL: held.EndsIn,
-		BeginWithin: held.BeginWithin()}
+		BeginWithin: held.BeginWithin(), OnOutage: policy}
+}
+
+// learnOutagePolicy returns the policy for an authorized request. It opens a limiter, so that the
+// client knows the policy during an outage. A budget that fails closed needs none.
+func (s *Service) learnOutagePolicy(ctx context.Context, r Request, u usage) *client.OutagePolicy {
+	if !u.hasPolicy {
+		return nil
+	}
+	entry := s.limiters.cached(r.Budget, r.Labels)
+	if entry == nil {
+		var err error
+		id := limiterID{budget: r.Budget, keyed: u.keyed, idle: !u.keyed}
+		if entry, err = s.limiters.open(ctx, id, nil); err != nil {
+			return nil
+		}
+	}
+	defer entry.release()
+	return entry.limiterFor(r).OutagePolicy()
 }
 
 // prepareDurable validates and authorizes a request. It returns the request with a cost by name,

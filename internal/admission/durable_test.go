@@ -56,3 +56,28 @@ func TestDeniedReservationIsNotUsage(t *testing.T) {
 		})
 	}
 }
+
+// A budget that was used only for durable reservations failed closed whatever its policy was.
+func TestDurableReservationsLearnTheOutagePolicy(t *testing.T) {
+	for _, labels := range []map[string]string{nil, {"key": "a"}} {
+		synctest.Test(t, func(t *testing.T) {
+			b := perMinute("api", 3)
+			b.Degraded, b.Share, b.Keyed = budget.DegradedShare, 3, labels != nil
+			cluster := newCluster(t, b)
+			s := newService(t, admission.DefaultConfig(cluster.Client()))
+			r := own("api")
+			r.Labels, r.TTL, r.Local = labels, time.Minute, false
+			for i := range 3 { // no prefetched credit is missing
+				if d := want(t, s.Reserve(t.Context(), r), admission.Allowed); d.OnOutage == nil {
+					t.Errorf("labels %v: reservation %d reports no policy", labels, i)
+				}
+			}
+			sleep(time.Minute)
+			cluster.Stop()
+			if d := want(t, s.Reserve(t.Context(), r), admission.Allowed); !d.FailedOpen {
+				t.Errorf("labels %v: got %+v, want it to fail open", labels, d)
+			}
+			want(t, s.Reserve(t.Context(), r), admission.Unavailable) // beyond the share
+		})
+	}
+}

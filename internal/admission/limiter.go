@@ -31,6 +31,8 @@ type limiterID struct {
 	budget string
 	keyed  bool   // a KeyedLimiter, which serves all labels
 	labels string // of a Limiter: see encodeLabels
+	// idle marks a limiter without keys that decides nothing, and only follows the outage policy.
+	idle bool
 }
 
 // encodeLabels returns a different string for each valid set of labels, which contain no control
@@ -65,6 +67,9 @@ func (c *limiterCache) openEntry(
 		e.keyed, err = c.client.Keyed(ctx, id.budget, c.keyOptions...)
 	} else {
 		options := append([]client.LimiterOption{client.WithLabels(labels)}, c.options...)
+		if id.idle {
+			options = append(options, client.WithoutPrefetch())
+		}
 		e.single, err = c.client.Limiter(ctx, id.budget, options...)
 	}
 	return e, err

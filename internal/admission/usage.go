@@ -16,8 +16,11 @@ import (
 type usage struct {
 	budget string
 	shadow bool
-	layout cost.Layout
-	quotas []client.Quota // one for each limit of layout
+	// hasPolicy says that the budget admits requests during an outage.
+	hasPolicy bool
+	keyed     bool
+	layout    cost.Layout
+	quotas    []client.Quota // one for each limit of layout
 	// accounts has the cluster's view of each limit of layout.
 	accounts []admin.LimitUsage
 	// waiting is the number of requests that wait for the account in this process.
@@ -28,6 +31,7 @@ type usage struct {
 func newUsage(statuses []admin.BudgetStatus, local client.Status) usage {
 	own := statuses[0].Budget
 	u := usage{budget: own.Name, shadow: own.Mode == budget.ModeShadow, waiting: local.Waiting}
+	u.keyed, u.hasPolicy = own.Keyed, u.shadow || own.Degraded != budget.DegradedClosed
 	var limits []budget.Limit
 	var levels budget.Levels
 	for _, s := range statuses {
