@@ -316,7 +316,7 @@ var Layers = []Layer{
 		{Package: "client/llm",
 			Purpose: "rate limiting for [LLM SDK requests](llm.md)",
 			Imports: "client client/admin client/llm/dialect core/budget internal/metering",
-			Tests:   "client/internal/fake test/provider"},
+			Tests:   "client/internal/fake test/provider transport/wire"},
 		{Package: "client/llm/dialect",
 			Purpose: "interprets the requests, responses and rate limit errors of LLM providers",
 			Imports: "budget/yamlfile client/llm/internal/jsonscan"},
