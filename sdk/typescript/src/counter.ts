@@ -14,6 +14,13 @@ const MAX_IN_TURN = 64;
 
 type Charge = (budget: Budget) => Promise<Decision>;
 
+interface Latest {
+  count: number;
+  ceiling: number;
+  receivedAt: number;
+  endsAt: number;
+}
+
 /** The requests of a key in its window. */
 export interface Count {
   count: number;
@@ -27,7 +34,7 @@ export interface Count {
  */
 export class Counter {
   /** The latest count of each key. A key that is missing here costs at most a denial and a peek. */
-  readonly #latest = new Table<{ count: number; ceiling: number; endsAt: number }>();
+  readonly #latest = new Table<Latest>();
   /** The calls that take turns, for each key that has any. */
   readonly #turns = new Map<string, { last: Promise<unknown>; calls: number }>();
   #warned = false;
@@ -41,10 +48,11 @@ export class Counter {
   async increment(key: string, charge: Charge): Promise<Count> {
     let ceiling = this.#recall(key)?.ceiling ?? HEADROOM;
     for (let raises = 0, contradictions = 0; raises < MAX_RAISES; raises++) {
+      const sentAt = performance.now();
       const decision = await charge(this.withAmount(ceiling));
       const { allowed, failedOpen, shadowed, remaining } = decision;
       if (allowed && !failedOpen && !shadowed && remaining === undefined) return this.get(key);
-      if (allowed) return this.#remember(key, ceiling, decision);
+      if (allowed) return this.#remember(key, ceiling, decision, sentAt);
       const resetMs = decision.retryAfterMs ?? decision.resetMs ?? this.perMs;
       if (decision.code !== "denied" || (decision.limit ?? ceiling) !== ceiling) {
         // An operator has blocked the key, or overridden its limit.
@@ -79,10 +87,13 @@ export class Counter {
     }
   }
 
-  /** Notes a refund, which the caller makes. */
-  decrement(key: string): void {
+  /**
+   * Returns the count of a key's latest request, which applies during an outage. Refunds do not
+   * lower it, because the caller may refund the request that it has denied.
+   */
+  lastKnown(key: string): Count | undefined {
     const latest = this.#recall(key);
-    if (latest && latest.count > 0) latest.count--;
+    return latest && { count: latest.count, resetMs: latest.endsAt - performance.now() };
   }
 
   /** Returns a key's count. */
@@ -122,24 +133,25 @@ export class Counter {
     process.emitWarning(warning, "LeasedWarning");
   }
 
-  #recall(key: string): { count: number; ceiling: number; endsAt: number } | undefined {
+  #recall(key: string): Latest | undefined {
     const latest = this.#latest.get(key);
     return latest && latest.endsAt > performance.now() ? latest : undefined;
   }
 
-  #remember(key: string, ceiling: number, decision: Decision): Count {
+  #remember(key: string, ceiling: number, decision: Decision, sentAt: number): Count {
     const { limit = ceiling, remaining, resetMs = this.perMs, failedOpen, shadowed } = decision;
     if (shadowed) return { count: 1, resetMs };
-    const now = performance.now();
     if (failedOpen || remaining === undefined) {
-      // The count stands still during an outage, so a key that was over its limit stays denied.
-      const { count = 1, endsAt = now + this.perMs } = this.#recall(key) ?? {};
-      return { count: Math.max(1, count), resetMs: endsAt - now };
+      return this.lastKnown(key) ?? { count: 1, resetMs: this.perMs };
     }
     const count = Math.max(1, limit - remaining);
+    const known = this.#recall(key);
+    // The responses to concurrent requests arrive in any order.
+    if (known && known.receivedAt > sentAt && known.count > count) return { count, resetMs };
+    const now = performance.now();
     // Only a denial raises the ceiling. The count of a sliding window also falls.
     const next = Math.min(ceiling, ceilingFor(count));
-    this.#latest.set(key, { count, ceiling: next, endsAt: now + resetMs });
+    this.#latest.set(key, { count, ceiling: next, receivedAt: now, endsAt: now + resetMs });
     return { count, resetMs };
   }
 }

@@ -6,7 +6,7 @@ import { Client } from "./client.js";
 import { Counter } from "./counter.js";
 import type { Decision } from "./decision.js";
 import type { Limit } from "./declaration.js";
-import { checkOptions, DeniedError, invalid, OverloadedError } from "./errors.js";
+import { checkOptions, DeniedError, invalid, OverloadedError, UnavailableError } from "./errors.js";
 import type { Reservation } from "./handles.js";
 
 /** Options of a `LeasedStore`, which needs either `name` or `budget`. */
@@ -110,8 +110,13 @@ export class LeasedStore {
       return { totalHits: Math.max(1, count), resetTime: timeAfter(resetMs) };
     } catch (error) {
       // With passOnStoreError, the middleware would admit the request after any error.
-      if (!(error instanceof OverloadedError) || !passOnStoreError) throw error;
-      return { totalHits: this.#aboveLimit, resetTime: timeAfter(OVERLOAD_RETRY_MS) };
+      if (!(error instanceof UnavailableError) || !passOnStoreError) throw error;
+      if (error instanceof OverloadedError) {
+        return { totalHits: this.#aboveLimit, resetTime: timeAfter(OVERLOAD_RETRY_MS) };
+      }
+      const known = backend instanceof Counter ? backend.lastKnown(escaped) : undefined;
+      if (!known) throw error;
+      return { totalHits: known.count, resetTime: timeAfter(known.resetMs) };
     }
   }
 
@@ -120,7 +125,6 @@ export class LeasedStore {
     const request = this.#request.getStore();
     if (request?.key !== key || !request.reservation) return;
     if (!this.#refundable.delete(request.reservation)) return;
-    if (this.#backend instanceof Counter) this.#backend.decrement(escapeKey(key));
     await request.reservation.cancel();
   }
 

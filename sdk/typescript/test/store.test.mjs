@@ -229,13 +229,35 @@ test("overload admits nothing, whatever fails open", async (t) => {
 
 test("a key that is over its limit stays denied during an outage", async (t) => {
   for (const limit of [1, () => 1]) {
-    const { url, server } = await faultProxy(t, agent.url, {});
-    const client = connect(t, url, { failOpen: true, retries: 0 });
-    const { statuses } = await serve(t, { store: newStore(t, { client }), limit });
-    assert.deepEqual(await statuses(200, 200), [200, 429]);
-    server.close().closeAllConnections();
-    assert.deepEqual(await statuses(200, "200?key=bob", "200?key=bob"), [429, 200, 200]);
+    for (const options of [{}, { skipFailedRequests: true }, { passOnStoreError: true }]) {
+      await t.test(`limit: ${limit}, ${JSON.stringify(options)}`, async (t) => {
+        const { url, server } = await faultProxy(t, agent.url, {});
+        const client = connect(t, url, { failOpen: !options.passOnStoreError, retries: 0 });
+        const store = newStore(t, { client });
+        const { statuses, hits } = await serve(t, { store, limit, ...options });
+        assert.deepEqual(await statuses(200, 200), [200, 429]);
+        if (options.skipFailedRequests) await hits(1);
+        server.close().closeAllConnections();
+        assert.deepEqual(await statuses(200, 200, 200), [429, 429, 429]);
+        assert.deepEqual(await statuses("200?key=bob", "200?key=bob"), [200, 200]);
+      });
+    }
   }
+});
+
+test("a late response does not lower the count for an outage", async (t) => {
+  const pending = [];
+  const { url, server } = await fakeAgent(t, (_, response) => void pending.push(response));
+  const store = newStore(t, { client: connect(t, url, { failOpen: true, retries: 0 }) });
+  store.init({ windowMs: HOUR_MS, limit: () => 1 });
+  const calls = [store.increment("ann"), store.increment("ann")];
+  await eventually(() => pending.length, 2);
+  reply(pending[1], 200, { limit: 256, remaining: 254 });
+  await Promise.race(calls);
+  reply(pending[0], 200, { limit: 256, remaining: 255 });
+  await Promise.all(calls);
+  server.close().closeAllConnections();
+  assert.equal((await store.increment("ann")).totalHits, 2);
 });
 
 test("an outage fails closed, unless the client or the middleware fails open", async (t) => {
