@@ -1,5 +1,5 @@
 import type { Budget } from "./budget.js";
-import type { Decision } from "./decision.js";
+import { type Decision, retryDelay } from "./decision.js";
 import { OverloadedError, UnavailableError } from "./errors.js";
 import { Table } from "./table.js";
 
@@ -53,7 +53,7 @@ export class Counter {
       const { allowed, failedOpen, shadowed, remaining } = decision;
       if (allowed && !failedOpen && !shadowed && remaining === undefined) return this.get(key);
       if (allowed) return this.#remember(key, ceiling, decision, sentAt);
-      const resetMs = decision.retryAfterMs ?? decision.resetMs ?? this.perMs;
+      const resetMs = retryDelay(decision, this.perMs);
       if (decision.code !== "denied" || (decision.limit ?? ceiling) !== ceiling) {
         // An operator has blocked the key, or overridden its limit.
         return { count: Number.MAX_SAFE_INTEGER, resetMs };

@@ -8,6 +8,9 @@ import {
 } from "./errors.js";
 import type { Policy } from "./fallback.js";
 
+/** How long a denial without a retry time holds. It equals the agent's `Retry-After`. */
+export const DEFAULT_RETRY_MS = 1_000;
+
 /** The result of a rate limit decision. The quota fields are undefined if they are unknown. */
 export interface Decision {
   /** Whether the caller may proceed. */
@@ -109,6 +112,13 @@ export function statusOf({ budget = "", waiting = 0, limits }: Body): Status {
       resetMs: reset_ms,
     })),
   };
+}
+
+/** Returns a positive retry time for any denial. It is `defaultMs` if a retry cannot succeed. */
+export function retryDelay({ code, retryAfterMs, resetMs }: Decision, defaultMs: number): number {
+  const ms = retryAfterMs ?? resetMs ?? 0;
+  if (ms > 0) return ms;
+  return code === "denied" ? DEFAULT_RETRY_MS : defaultMs;
 }
 
 /** Returns the error for a denial. */

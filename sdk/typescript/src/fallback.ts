@@ -1,10 +1,8 @@
 import type { Cost, Metrics } from "./cost.js";
-import { type Body, type Decision, decisionOf } from "./decision.js";
+import { type Body, type Decision, decisionOf, DEFAULT_RETRY_MS } from "./decision.js";
 import type { UnavailableError } from "./errors.js";
 import { Table } from "./table.js";
 
-/** How long a denial without a retry time holds. It equals the agent's `Retry-After`. */
-const DEFAULT_RETRY_MS = 1_000;
 /** Further accounts get no share, because dropping a count would renew one. */
 const MAX_SHARES = 16_384;
 const SWEEP_INTERVAL_MS = 1_000;

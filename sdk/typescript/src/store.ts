@@ -4,7 +4,7 @@ import { createHash } from "node:crypto";
 import type { Budget } from "./budget.js";
 import { Client } from "./client.js";
 import { Counter } from "./counter.js";
-import type { Decision } from "./decision.js";
+import { type Decision, retryDelay } from "./decision.js";
 import type { Limit } from "./declaration.js";
 import { checkOptions, DeniedError, invalid, OverloadedError, UnavailableError } from "./errors.js";
 import type { Reservation } from "./handles.js";
@@ -205,10 +205,11 @@ export class LeasedStore {
   }
 
   #hits(decision: Decision): Hits {
-    const { allowed, retryAfterMs, resetMs } = decision;
+    const { windowMs = 0 } = this.#middleware ?? {};
+    const { allowed, resetMs = windowMs } = decision;
     return {
       totalHits: allowed ? Math.max(1, this.#used(decision)) : this.#aboveLimit,
-      resetTime: timeAfter(retryAfterMs ?? resetMs ?? this.#middleware?.windowMs),
+      resetTime: timeAfter(allowed ? resetMs : retryDelay(decision, windowMs)),
     };
   }
 }

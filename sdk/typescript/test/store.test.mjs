@@ -94,6 +94,18 @@ test("a limit of 0 denies every request", async (t) => {
   assert.deepEqual(await (await serve(t, { store: newStore(t), limit: 0 })).statuses(200), [429]);
 });
 
+test("a blocked key is told to retry when its block ends, or else after a window", async (t) => {
+  for (const retry_after_ms of [undefined, 2 * HOUR_MS]) {
+    const blocked = { code: "blocked", limit: 0, remaining: 0, reset_ms: 0, retry_after_ms };
+    const client = connect(t, (await fakeAgent(t, (_, r) => reply(r, 429, blocked))).url);
+    for (const limit of [2, () => 2]) {
+      const { get } = await serve(t, { store: newStore(t, { client }), limit });
+      const hours = Math.round((await get()).headers.get("retry-after") / 3_600);
+      assert.equal(hours, retry_after_ms ? 2 : 1);
+    }
+  }
+});
+
 test("skipSuccessfulRequests counts only failures, in each of two limiters", async (t) => {
   const options = (limit) => ({ store: newStore(t), limit, skipSuccessfulRequests: true });
   const { statuses, hits, errors } = await serve(t, [options(2), options(3)]);
