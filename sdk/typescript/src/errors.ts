@@ -33,6 +33,10 @@ export class BlockedError extends DeniedError {}
 
 /** No decision was received: the agents or the cluster are unreachable or overloaded. */
 export class UnavailableError extends LeasedError {
+  /** The status with which Express and Koa respond to this error. */
+  readonly status = 503;
+  /** The headers of that response. */
+  readonly headers = { "retry-after": "1" };
   /** Who is down. Without it, the failure is no outage, and never fails open. @internal */
   declare outage?: "agent" | "cluster";
 }
@@ -42,11 +46,6 @@ export class UnavailableError extends LeasedError {
  * class, for callers that compare names.
  */
 export class OverloadedError extends UnavailableError {
-  /** The status with which Express and Koa respond to this error. */
-  readonly status = 503;
-  /** The headers of that response. */
-  readonly headers = { "retry-after": "1" };
-
   constructor(message: string, options?: ErrorOptions) {
     super("overloaded", message, options);
     this.name = UnavailableError.name;

@@ -274,13 +274,15 @@ test("a late response does not lower the count for an outage", async (t) => {
 
 test("an outage fails closed, unless the client or the middleware fails open", async (t) => {
   const cases = [
-    [false, false, 500],
+    [false, false, 503],
     [true, false, 200],
     [false, true, 200],
   ];
   for (const [failOpen, passOnStoreError, status] of cases) {
     const client = connect(t, deadEndpoint(), { failOpen, retries: 0 });
-    const { statuses } = await serve(t, { store: newStore(t, { client }), passOnStoreError });
-    assert.deepEqual(await statuses(200), [status]);
+    const { get } = await serve(t, { store: newStore(t, { client }), passOnStoreError });
+    const response = await get();
+    assert.equal(response.status, status);
+    assert.equal(response.headers.get("retry-after"), status === 503 ? "1" : null);
   }
 });
