@@ -49,7 +49,9 @@ export async function admit(context: Context, parts: Part[], call: Call): Promis
     const result = await send(transport, sessions, { ...call, startedAt, policy });
     const bodies = result.body.results ?? [result.body];
     const durable = call.retry === "any-agent";
-    parts.forEach((part, i) => fallback.record(part, bodies[i] ?? {}, startedAt, durable));
+    parts.forEach((part, i) => {
+      fallback.record(part, bodies[i] ?? {}, result.headers, startedAt, durable);
+    });
     const results = bodies.map((body) => decisionOf({ body, headers: {} }));
     local?.release();
     outcome = { decision: decisionOf(result), results, result };

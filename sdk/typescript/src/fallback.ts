@@ -6,6 +6,8 @@ import { Table } from "./table.js";
 /** Further accounts get no share, because dropping a count would renew one. */
 const MAX_SHARES = 16_384;
 const SWEEP_INTERVAL_MS = 1_000;
+/** The largest integer of a structured field (RFC 9651). */
+const MAX_HEADER_INTEGER = 999_999_999_999_999;
 const CLOSED: Policy = { policy: "closed" };
 const SHADOW: Policy = { policy: "shadow" };
 
@@ -58,8 +60,13 @@ export interface Charge {
 
 type Demand = Pick<Charge, "cost" | "amount">;
 
+type Headers = Record<string, string>;
+
+/** A decision of this client, with the RateLimit-Policy of the response that it repeats. */
+type LocalBody = Body & { policyHeader?: string };
+
 interface Denial extends Demand {
-  body: Body;
+  body: LocalBody;
   receivedAt: number;
   endsAt: number;
 }
@@ -78,7 +85,7 @@ export class Fallback {
   #sweptAt = -Infinity;
 
   /** Remembers an agent's decision on a request that began at `startedAt`. */
-  record(charge: Charge, body: Body, startedAt: number, durable: boolean): void {
+  record(charge: Charge, body: Body, headers: Headers, startedAt: number, durable: boolean): void {
     const { budgetId, accountId, cost, amount } = charge;
     // The response to a durable reservation may omit the policy, whatever that is.
     if (body.on_outage || (!durable && (body.allowed || body.code === "denied"))) {
@@ -91,7 +98,8 @@ export class Fallback {
         const receivedAt = performance.now();
         // The denial of a smaller cost covers more requests.
         const current = known && known.endsAt > receivedAt ? known : undefined;
-        const denial = { body, cost, amount };
+        const policyHeader = headers["ratelimit-policy"];
+        const denial = { body: { ...body, policyHeader }, cost, amount };
         if (current && covers(current, denial) && !covers(denial, current)) continue;
         const holdsMs = body.retry_after_ms ?? (code === "denied" ? DEFAULT_RETRY_MS : Infinity);
         table.set(accountId, { ...denial, receivedAt, endsAt: receivedAt + holdsMs });
@@ -125,8 +133,7 @@ export class Fallback {
     }
     const results = bodies.map((known) => {
       const body = known ?? { allowed: false, code: error.code, detail: error.message };
-      const seconds = body.retry_after_ms && String(Math.ceil(body.retry_after_ms / 1_000));
-      return decisionOf({ body, headers: seconds ? { "retry-after": seconds } : {} });
+      return decisionOf({ body, headers: headersOf(body) });
     });
     const release = (): void => {
       for (const { usage, credits } of debits.splice(0)) {
@@ -140,7 +147,7 @@ export class Fallback {
     return this.#policies.get(budgetId) ?? declared ?? CLOSED;
   }
 
-  #decide(charge: Charge, error: UnavailableError, debits: Debit[]): Body | undefined {
+  #decide(charge: Charge, error: UnavailableError, debits: Debit[]): LocalBody | undefined {
     const { policy, limits = [] } = this.#policy(charge);
     const detail = error.message;
     // Shadow mode denies nothing, so a denial or a block is from before that mode.
@@ -158,7 +165,7 @@ export class Fallback {
     return this.#chargeShare(charge, limits, debits) ? open : undefined;
   }
 
-  #knownDenial(charge: Charge): Body | undefined {
+  #knownDenial(charge: Charge): LocalBody | undefined {
     const now = performance.now();
     for (const table of this.#denials.values()) {
       const known = table.get(charge.accountId);
@@ -205,6 +212,23 @@ export class Fallback {
     }
     return this.#shares.size < MAX_SHARES;
   }
+}
+
+/** Returns the headers that the agent would send with a decision. */
+function headersOf(body: LocalBody): Headers {
+  const { code, budget, metric = "requests", limit, remaining = 0, policyHeader = "" } = body;
+  const retryMs = body.retry_after_ms ?? (code === "denied" ? DEFAULT_RETRY_MS : 0);
+  const seconds = Math.ceil(retryMs / 1_000);
+  const headers: Headers = seconds ? { "retry-after": String(seconds) } : {};
+  if (budget === undefined || limit === undefined) return headers;
+  const [name, unit] =
+    metric === "requests" ? [`"${budget}"`, ""] : [`"${budget}:${metric}"`, `;qu="${metric}"`];
+  const quota = `${name};q=${Math.min(limit, MAX_HEADER_INTEGER)}`;
+  const left = `${name};r=${Math.min(remaining, MAX_HEADER_INTEGER)}`;
+  headers.ratelimit = seconds ? `${left};t=${seconds}` : left;
+  // Only the agent's header has the window, but it describes only one of several checks.
+  headers["ratelimit-policy"] = policyHeader.startsWith(`${quota};`) ? policyHeader : quota + unit;
+  return headers;
 }
 
 /** Returns what a charge draws on a metric, or undefined if its cost does not say. */

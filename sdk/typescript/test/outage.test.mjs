@@ -329,6 +329,33 @@ test("blocks and denials outlast a change of an inline amount", async (t) => {
   assert.deepEqual(await outcomes(api(6), "eve", "zero", "ann"), ["blocked", "open", "open"]);
 });
 
+test("known denials keep their RateLimit headers", async (t) => {
+  let now = Math.ceil(performance.now());
+  t.mock.method(performance, "now", () => now);
+  const results = [
+    { allowed: false, ...denial, budget: "a", metric: "requests", limit: 5, remaining: 0 },
+    { allowed: false, ...denial, budget: "b", metric: "tokens", limit: 9, remaining: 2 },
+  ];
+  const { client, stop } = await setUp(t, (_, response) => {
+    response.setHeader("ratelimit-policy", '"a";q=5;w=3600');
+    reply(response, 429, { ...results[0], results });
+  });
+  const [a, b] = [client.budget("a"), client.budget("b")];
+  await client.decideAll([{ budget: a }, { budget: b, cost: 3 }]);
+  stop();
+  now += 600_000;
+  assert.deepEqual((await a.decide()).headers, {
+    ratelimit: '"a";r=0;t=3000',
+    "ratelimit-policy": '"a";q=5;w=3600',
+    "retry-after": "3000",
+  });
+  assert.deepEqual((await b.decide(3)).headers, {
+    ratelimit: '"b:tokens";r=2;t=3000',
+    "ratelimit-policy": '"b:tokens";q=9;qu="tokens"',
+    "retry-after": "3000",
+  });
+});
+
 test("a durable reservation does not erase the policy", async (t) => {
   const agent = await setUp(t, (_, r) => reply(r, 200, { on_outage: { policy: "shadow" } }));
   await agent.api.decide();

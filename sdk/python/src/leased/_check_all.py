@@ -48,6 +48,7 @@ async def _attempt(charges: Charges, request: Request) -> Decision:
     decision.results = tuple(parse_decision(result, b"") for result in results)
     for (session, body), result, parsed in zip(charges, results, decision.results, strict=False):
         if parsed.allowed or parsed.code in ("denied", "too_large", "blocked"):
-            session.fallback.record(body, result.get("on_outage"), parsed, sent_at)
+            known = parsed if parsed.allowed else replace(parsed, _head=head)
+            session.fallback.record(body, result.get("on_outage"), known, sent_at)
             session.failing_open = False
     return decision

@@ -17,6 +17,8 @@ MAX_SHARES = 16384
 """The accounts whose use of a share is counted. Further ones fail closed."""
 UNKNOWN_RETRY = 1.0
 """The seconds for which a denial without a retry time holds, as its Retry-After header says."""
+MAX_HEADER_INTEGER = 999_999_999_999_999
+"""The largest integer of a structured field (RFC 9651)."""
 
 Policy = Mapping[str, Any]
 """The member `on_outage` of a decision. It is empty for a budget that fails closed."""
@@ -166,7 +168,8 @@ class Fallback:
                 return _repeat(known, now)
         for metric in filter(ask.credits, policy.get("blocked", ())):
             detail = f"budget {ask.body['budget']!r}: the declared limit on {metric} is 0"
-            return Decision(False, ask.body["budget"], metric, 0, 0, code="blocked", detail=detail)
+            block = Decision(False, ask.body["budget"], metric, 0, 0, code="blocked", detail=detail)
+            return _with_headers(block)
         # An agent that responds has applied the budget's policy itself.
         unreachable = error.reason == "unreachable"
         outage = unreachable or error.reason == "cluster"
@@ -267,5 +270,22 @@ def _disprove(body: Body, sent_at: float, *tables: "OrderedDict[Hashable, _Denia
 
 def _repeat(known: _Denial, now: float) -> Decision:
     left = None if known.until == math.inf else known.until - now
-    head = b"" if left is None else b"Retry-After: %d" % math.ceil(left)
-    return replace(known.decision, retry_after=left, reset=None, results=(), _head=head)
+    return _with_headers(replace(known.decision, retry_after=left, reset=None, results=()))
+
+
+def _with_headers(d: Decision) -> Decision:
+    """Return a denial with the headers that the agent would send."""
+    seconds = math.ceil(d.retry_after or 0)
+    lines = [f"Retry-After: {seconds}"] if seconds else []
+    if d.budget is not None and d.limit is not None:
+        name, unit = f'"{d.budget}"', ""
+        if d.metric != "requests":
+            name, unit = f'"{d.budget}:{d.metric}"', f';qu="{d.metric}"'
+        quota = f"{name};q={min(d.limit, MAX_HEADER_INTEGER)}"
+        left = f"{name};r={min(d.remaining or 0, MAX_HEADER_INTEGER)}"
+        lines.append(f"RateLimit: {left};t={seconds}" if seconds else f"RateLimit: {left}")
+        # Only the agent's header has the window, but it describes only one of several checks.
+        sent = d.headers.get("RateLimit-Policy", "")
+        policy = sent if sent.startswith(f"{quota};") else quota + unit
+        lines.append(f"RateLimit-Policy: {policy}")
+    return replace(d, _head="\r\n".join(lines).encode())

@@ -271,6 +271,30 @@ def test_known_blocks_and_denials_hold(connect, serve, monkeypatch):
     assert api.decide(key="ann").failed_open and not api.decide(key="eve")
 
 
+def test_known_denials_keep_their_ratelimit_headers(connect, serve, monkeypatch):
+    denial = {"allowed": False, "code": "denied", "retry_after_ms": 3_600_000}
+    results = [
+        {**denial, "budget": "a", "metric": "requests", "limit": 5, "remaining": 0},
+        {**denial, "budget": "b", "metric": "tokens", "limit": 9, "remaining": 2},
+    ]
+    both = response(429, 'RateLimit-Policy: "a";q=5;w=3600\r\n', **results[0], results=results)
+    client = connect(serve(both, BAD_GATEWAY).url)
+    a, b = client.budget("a"), client.budget("b")
+    monkeypatch.setattr("leased._fallback.monotonic", lambda: 0)
+    assert not client.decide_all([Check(getattr(x, "_inner", x), cost=3) for x in (a, b)])
+    monkeypatch.setattr("leased._fallback.monotonic", lambda: 600)
+    assert a.decide(3).headers == {
+        "RateLimit": '"a";r=0;t=3000',
+        "RateLimit-Policy": '"a";q=5;w=3600',
+        "Retry-After": "3000",
+    }
+    assert b.decide(3).headers == {
+        "RateLimit": '"b:tokens";r=2;t=3000',
+        "RateLimit-Policy": '"b:tokens";q=9;qu="tokens"',
+        "Retry-After": "3000",
+    }
+
+
 def test_blocks_and_denials_outlast_a_change_of_an_inline_amount(connect, serve):
     blocked = response(429, code="blocked", metric="requests")
     client = connect(serve(blocked, blocked, denied(), BAD_GATEWAY).url, fail_open=True)
