@@ -63,7 +63,6 @@ export class Session {
   readonly #failOpen: boolean;
   readonly #inline: Partial<WireLimit> | undefined;
   readonly #id: string;
-  readonly #accountPrefix: string;
   /** Whether the cluster was down at the latest declaration, so that calls do not wait for it. */
   #declaresInBackground = false;
   /** The stored definition, if that has rejected a cost of the declared one. */
@@ -97,11 +96,10 @@ export class Session {
     this.#overwrite = checkBoolean("overwrite", options.overwrite ?? false);
     this.#failOpen = checkBoolean("failOpen", failOpen ?? context.failOpen);
     this.#inline = inline && { ...wireLimit("inline", inline), metric: undefined };
-    this.#id = JSON.stringify([name, this.#inline]);
     // As in the agent, all amounts share an account, except for 0 and those of a token bucket.
     const { kind = "window", per, burst, amount } = this.#inline ?? {};
     const separate = kind === "bucket" || amount === 0;
-    this.#accountPrefix = JSON.stringify([name, kind, per, burst, separate ? amount : undefined]);
+    this.#id = JSON.stringify([name, kind, per, burst, separate ? amount : undefined]);
   }
 
   /** Validates a cost, and returns the one to send. */
@@ -241,7 +239,7 @@ export class Session {
   }
 
   #accountId({ key, labels = {} }: AccountOptions): string {
-    return this.#accountPrefix + JSON.stringify([key, Object.entries(labels).sort()]);
+    return this.#id + JSON.stringify([key, Object.entries(labels).sort()]);
   }
 
   #emitter({ key, labels }: AccountOptions): Emit {

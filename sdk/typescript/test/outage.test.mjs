@@ -329,6 +329,14 @@ test("blocks and denials outlast a change of an inline amount", async (t) => {
   assert.deepEqual(await outcomes(api(6), "eve", "zero", "ann"), ["blocked", "open", "open"]);
 });
 
+test("all amounts of an inline limit have one policy", async (t) => {
+  const agent = await setUp(t, (_, r) => reply(r, 200, { on_outage: { policy: "open" } }));
+  const api = (amount) => agent.client.budget("api", { inline: hourly(amount) });
+  await api(5).decide();
+  agent.stop();
+  assert.deepEqual(await outcomes(api(6), "a"), ["open"]);
+});
+
 test("known denials keep their RateLimit headers", async (t) => {
   let now = Math.ceil(performance.now());
   t.mock.method(performance, "now", () => now);
