@@ -16,7 +16,7 @@ from time import monotonic
 from typing import Any
 
 from ._errors import Invalid, Overloaded, Reason, Unavailable, error_for, unavailable
-from ._http import Closed, Connection, Endpoint, TimedOut, is_congestion, is_network_error
+from ._http import Connection, Endpoint, TimedOut, TransportError, is_congestion, is_network_error
 from ._io import BlockingIO, run
 from ._outage import Outage
 
@@ -149,7 +149,10 @@ class Transport:
         If so, the error's reason becomes "unreachable", and the request can be sent again: what
         the agent held for it has ended with the agent.
         """
-        endpoint, started = request.endpoint or self._endpoints[self._current], monotonic()
+        await self._explain_at(request.endpoint or self._endpoints[self._current], request, error)
+
+    async def _explain_at(self, endpoint: Endpoint, request: Request, error: Unavailable) -> None:
+        started = monotonic()
         cause = await self._ping(endpoint, self.io, self.timeout)
         if cause is None:
             self.outage.responded(monotonic(), probe=True)
@@ -209,8 +212,16 @@ class Transport:
                 or monotonic() + backoff >= request.deadline
                 or (backoff and self._is_known(error))
             ):
+                await self._explain_losses(request, errors)
                 raise self._give_up(errors, first_started)
             await self.io.sleep(backoff)
+
+    async def _explain_losses(self, request: Request, errors: dict[Endpoint, Unavailable]) -> None:
+        """Do `explain_loss` for a request that can lose a response at every endpoint."""
+        if request.retry is Retry.ANYWHERE and not request.urgent:
+            for endpoint, error in errors.items():
+                if error.reason == "lost":
+                    await self._explain_at(endpoint, request, error)
 
     def _classify(
         self,
@@ -232,9 +243,9 @@ class Transport:
         elif is_congestion(cause):
             reason = "overloaded"
         elif request.endpoint is endpoint and isinstance(
-            cause, Closed | ConnectionResetError | ConnectionAbortedError | SSLEOFError
+            cause, TransportError | ConnectionResetError | ConnectionAbortedError | SSLEOFError
         ):
-            reason = "lost"
+            reason = "lost"  # or replaced by a proxy's, such as a 502
         return unavailable(reason, f"{endpoint.url}: {cause}", cause)
 
     def _is_known(self, error: Unavailable) -> bool:

@@ -106,6 +106,7 @@ class _Counters:
             d = await budget.peek(key=self._account(key))
         except Unavailable as error:
             # `test` decides from the count, so the count follows the outage policy.
+            await session.transport.outage.confirm(session.transport.io, error)
             decisions = session.fallback.decide([session.ask(body)], error, charge=False)
             if decisions is None:
                 if isinstance(error, Overloaded):

@@ -116,6 +116,16 @@ def test_a_denial_of_test_holds_in_an_outage(url, unique, monkeypatch):
     assert limiter.test(item, "other") and not limiter.test(item, unique)
 
 
+def test_test_does_not_fail_open_while_an_agent_responds(url, monkeypatch):
+    async def one_agent_hangs(*_):
+        raise leased._errors.unavailable("unreachable", "timed out")
+
+    storage = storage_from_string(storage_url(url), fail_open=True, timeout=60)
+    monkeypatch.setattr("leased._transport.Transport.call", one_agent_hangs)
+    with pytest.raises(leased.Unavailable):
+        limits.strategies.MovingWindowRateLimiter(storage).test(limits.parse("1/day"), "ann")
+
+
 def test_two_limits_of_one_period_count_separately(url, unique):
     storage = storage_from_string(storage_url(url), timeout=60)
     limiter = limits.strategies.MovingWindowRateLimiter(storage)

@@ -135,7 +135,7 @@ def test_the_first_call_after_a_recovery_reaches_the_agent(connect, serve):
     assert api.decide().failed_open and api.decide().failed_open
     server.responses = [PROBED, denied()]
     assert not api.decide()
-    assert server.paths() == ["/v1/check", "/v1/peek", "/v1/peek", "/v1/check"]
+    assert server.paths() == ["/v1/check", *["/v1/peek"] * 3, "/v1/check"]
 
 
 def test_a_call_waits_for_a_slow_probe_unless_the_agent_hangs(connect, serve, monkeypatch):
@@ -209,8 +209,18 @@ def test_the_wait_before_a_crash_does_not_count_as_an_outage(connect, serve, mon
     assert not api.reserve().acquire().decision.failed_open
 
 
-def test_a_lost_response_of_a_live_agent_is_no_outage(connect, serve):
-    server = serve(b"", PROBED, b"", PROBED)
+@pytest.mark.parametrize("fault", [BAD_GATEWAY, b""], ids=["502", "closed"])
+def test_a_repeatable_request_probes_before_it_reports_an_outage(connect, serve, fault):
+    api = connect(serve(fault, PROBED, fault).url, retries=0).budget("b")
+    for reason in ("lost", "unreachable"):
+        with pytest.raises(leased.Unavailable) as raised:
+            api.peek()
+        assert raised.value.reason == reason
+
+
+@pytest.mark.parametrize("fault", [BAD_GATEWAY, b""], ids=["502", "closed"])
+def test_a_lost_response_of_a_live_agent_is_no_outage(connect, serve, fault):
+    server = serve(fault, PROBED, fault, PROBED)
     api = connect(server.url, fail_open=True).budget("b")
     for call in (api.decide, api.wait):
         with pytest.raises(leased.Unavailable) as raised:
@@ -472,12 +482,12 @@ def test_several_limits_take_their_shares_together(connect, serve):
 
 @pytest.mark.filterwarnings("ignore::DeprecationWarning")  # the test is about a fork with threads
 def test_a_forked_child_inherits_neither_a_lock_nor_a_probe(serve):
-    server = serve(BAD_GATEWAY, None, OK)
+    server = serve(BAD_GATEWAY, BAD_GATEWAY, None, OK)
     client = leased.Client(server.url, fail_open=True, timeout=60, outage_after=60)
     api, outage = client.budget("b"), client._transport.outage
     assert api.decide().failed_open
     outage._start_probe()
-    eventually(lambda: len(server.requests), 2)
+    eventually(lambda: len(server.requests), 3)
     holder = threading.Thread(target=outage._lock.held.acquire)
     holder.start()
     holder.join()
@@ -503,7 +513,7 @@ def test_a_pickled_budget_has_no_lock_connection_or_outage(serve):
     assert outcomes(api, 2) == ["failed open"] * 2
     copies.append(pickle.dumps(api))
     for copy in map(pickle.loads, copies):
-        server.responses = [OK, BAD_GATEWAY, PROBED, OK]
+        server.responses = [OK, BAD_GATEWAY, BAD_GATEWAY, PROBED, OK]
         assert outcomes(copy, 3) == [None, "failed open", None]
 
 
