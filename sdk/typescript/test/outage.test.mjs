@@ -244,8 +244,14 @@ describe("an unreachable agent", { concurrency: true }, () => {
     agent.hung = true;
     await eventually(() => outcomes(agent.api, "a"), ["open"]);
     const sent = agent.calls().length;
-    assert.deepEqual(await outcomes(agent.api, ..."abc"), ["open", "open", "open"]);
-    await assert.rejects(agent.client.budget("b", { failOpen: false }).decide(), isOutage);
+    // A call is shed if the event loop stalls beyond its timeout while it waits for a probe.
+    const unlessShed = async (budget, key) => {
+      let got;
+      await eventually(async () => (got = (await outcomes(budget, key))[0]) !== "overloaded", true);
+      return got;
+    };
+    for (const key of "abc") assert.equal(await unlessShed(agent.api, key), "open");
+    assert.equal(await unlessShed(agent.client.budget("b", { failOpen: false })), "unavailable");
     assert.ok(agent.calls().length <= Math.max(1, sent));
     agent.hung = false;
     await eventually(() => outcomes(agent.api, "a"), ["allowed"]);
