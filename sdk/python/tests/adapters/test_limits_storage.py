@@ -126,6 +126,15 @@ def test_test_does_not_fail_open_while_an_agent_responds(url, monkeypatch):
         limits.strategies.MovingWindowRateLimiter(storage).test(limits.parse("1/day"), "ann")
 
 
+@pytest.mark.parametrize(("keep_count", "suffix"), [(False, "/2/1/hour"), (True, "")])
+def test_the_documented_budget_and_key_names(keep_count, suffix, url, unique):
+    events = []
+    options = {"name": unique, "keep_count": keep_count, "on_event": events.append, "timeout": 60}
+    flask_client(storage_url(url), storage_options=options).get("/")
+    assert events[0].decision.budget == f"{unique}/window-per-1h:inline"
+    assert events[0].key == f"LIMITER/ann/<lambda>{suffix}"
+
+
 def test_two_limits_of_one_period_count_separately(url, unique):
     storage = storage_from_string(storage_url(url), timeout=60)
     limiter = limits.strategies.MovingWindowRateLimiter(storage)
