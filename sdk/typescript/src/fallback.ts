@@ -87,8 +87,9 @@ export class Fallback {
   /** Remembers an agent's decision on a request that began at `startedAt`. */
   record(charge: Charge, body: Body, headers: Headers, startedAt: number, durable: boolean): void {
     const { budgetId, accountId, cost, amount } = charge;
-    // The response to a durable reservation may omit the policy, whatever that is.
-    if (body.on_outage || (!durable && (body.allowed || body.code === "denied"))) {
+    // A durable reservation has neither quota nor policy if the agent could not read them.
+    const unread = durable && body.limit === undefined;
+    if (body.on_outage || (!unread && (body.allowed || body.code === "denied"))) {
       this.#policies.set(budgetId, body.on_outage ?? (body.shadowed ? SHADOW : CLOSED));
     }
     if (body.failed_open) return;

@@ -379,6 +379,15 @@ test("a durable reservation does not erase the policy", async (t) => {
   assert.deepEqual(await outcomes(agent.api, "a"), ["shadow"]);
 });
 
+test("a durable reservation with a quota replaces the policy", async (t) => {
+  const agent = await setUp(t, (_, r) => reply(r, 200, { on_outage: { policy: "shadow" } }));
+  await agent.api.decide();
+  agent.handle = (_, r) => reply(r, 200, { limit: 5 });
+  await agent.api.reserve(1, { durable: true });
+  agent.stop();
+  assert.deepEqual(await outcomes(agent.api, "a"), ["unavailable"]);
+});
+
 describe("a declared policy", { concurrency: true }, () => {
   const offline = (t) => connect(t, deadEndpoint(), { retries: 0, outageAfterMs: 1 });
 

@@ -203,8 +203,9 @@ class Session:
         sent_at = monotonic()
         head, response = await self.call(request)
         decision = parse_decision(response, head)
-        # The response to a durable reservation may omit the policy, whatever that is.
-        if request.retry is Retry.ANYWHERE and "on_outage" not in response:
+        # A durable reservation has neither quota nor policy if the agent could not read them.
+        unread = request.retry is Retry.ANYWHERE and decision.limit is None
+        if unread and "on_outage" not in response:
             self.fallback.record_outcome(request.body, decision, sent_at)
         else:
             self.fallback.record(request.body, response.get("on_outage"), decision, sent_at)

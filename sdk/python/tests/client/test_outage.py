@@ -393,6 +393,12 @@ def test_a_durable_reservation_does_not_erase_the_policy(connect, serve):
     assert outcomes(api, 1) == ["shadowed"]
 
 
+def test_a_durable_reservation_with_a_quota_replaces_the_policy(connect, serve):
+    api = connect(serve(response(on_outage=SHADOW), response(limit=5), BAD_GATEWAY).url).budget("b")
+    assert api.decide() and api.reserve(durable=True).acquire()
+    assert outcomes(api, 1) == ["unavailable"]
+
+
 def test_a_declared_block_holds_on_a_cold_start(connect, serve):
     api = connect(serve(BAD_GATEWAY).url, fail_open=True).budget("b", rpm=0)
     assert outcomes(api, 1) == ["blocked"]
