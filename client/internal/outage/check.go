@@ -37,12 +37,12 @@ func (d *Detector) checkLocked(now time.Time) (began bool) {
 	since = min(since+int64(stall), max(since, mono))
 	d.since.Store(since)
 	down := d.untilIgnoringStall(mono, d.cfg.After) <= 0
-	idle := d.inFlight == 0 && !d.probing && now.Sub(d.idleSince) >= maxIdle
+	idle := len(d.awaited) == 0 && now.Sub(d.idleSince) >= maxIdle
 	switch {
 	case idle && !down && !d.reported:
 		d.resetLocked(notOwed)
 		return false
-	case idle, d.abandoned:
+	case idle && !d.probing, d.abandoned:
 		d.probing, d.abandoned = true, false
 		d.tasks.Go(d.probe)
 	}

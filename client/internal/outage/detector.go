@@ -14,7 +14,9 @@
 package outage
 
 import (
+	"cmp"
 	"math"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -58,10 +60,10 @@ type Detector struct {
 
 	mu              sync.Mutex
 	closed, probing bool
-	reported        bool // Changed knows of the outage
-	failed          bool // an attempt has failed during the silence
-	abandoned       bool // a probe is due in place of an abandoned attempt
-	inFlight        int
+	reported        bool      // Changed knows of the outage
+	failed          bool      // an attempt has failed during the silence
+	abandoned       bool      // a probe is due in place of an abandoned attempt
+	awaited         []Attempt // in flight and newer than the latest answered one, in order
 	begun, answered uint64    // the numbers of the latest attempt, and of the latest answered one
 	idleSince       time.Time // the end of the latest attempt
 	lastErr         error
@@ -82,6 +84,7 @@ func New(cfg Config) *Detector {
 type Attempt struct {
 	number uint64
 	began  time.Time
+	mono   int64 // began, by Config.Now
 }
 
 // Begin notes that an attempt is sent now.
@@ -89,10 +92,10 @@ func (d *Detector) Begin() Attempt {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.begun++
-	d.inFlight++
-	a := Attempt{number: d.begun, began: time.Now()}
+	a := Attempt{number: d.begun, began: time.Now(), mono: d.cfg.Now()}
+	d.awaited = append(d.awaited, a)
 	if d.since.Load() == notOwed {
-		d.since.Store(d.cfg.Now())
+		d.since.Store(a.mono)
 	}
 	if d.due.IsZero() {
 		d.setTimerLocked(a.began)
@@ -104,13 +107,14 @@ func (d *Detector) Begin() Attempt {
 // which it was refused for lack of capacity.
 func (d *Detector) Responded(a Attempt, noRoom error) {
 	d.mu.Lock()
-	d.endLocked()
+	// An older attempt that is still in flight says nothing about the cluster.
+	older := d.endLocked(a)
+	d.awaited = slices.Delete(d.awaited, 0, older)
 	d.answered = max(d.answered, a.number)
 	d.latency.Store(int64(d.idleSince.Sub(a.began)))
 	d.responses.Add(1)
-	// An older attempt that is still in flight says nothing about the cluster.
 	since := int64(notOwed)
-	if d.inFlight > 0 && d.answered < d.begun {
+	if len(d.awaited) > 0 {
 		since = d.cfg.Now()
 	}
 	recovered := d.reported
@@ -126,7 +130,7 @@ func (d *Detector) Responded(a Attempt, noRoom error) {
 func (d *Detector) Failed(a Attempt, err error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if d.endLocked(); a.number < d.answered {
+	if d.endLocked(a); a.number < d.answered {
 		return
 	}
 	if d.since.Load() == notOwed {
@@ -138,30 +142,37 @@ func (d *Detector) Failed(a Attempt, err error) {
 
 // Abandoned ends an attempt that does not show whether a leader responds, as when its caller gave
 // up. If there is doubt, a probe takes its place, because later callers may give up as early.
-func (d *Detector) Abandoned(Attempt) {
+func (d *Detector) Abandoned(a Attempt) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if d.endLocked(); !d.suspected.Load() {
-		if d.inFlight == 0 {
-			d.resetLocked(notOwed)
-		}
+	if d.endLocked(a); a.number < d.answered {
 		return
 	}
-	if d.abandoned || d.probing {
+	// Nobody reads this response, so the silence counts from the oldest attempt that still waits, or
+	// else from the probe. It stands after a failure, or if it is almost an outage.
+	switch now := d.cfg.Now(); {
+	case len(d.awaited) == 0 && !d.suspected.Load():
+		d.resetLocked(notOwed)
 		return
-	}
-	// Nobody reads the response that is owed, so the probe gets the whole time for its own, unless
-	// that time is almost over.
-	now := d.cfg.Now()
-	if d.inFlight == 0 && !d.failed && d.untilIgnoringStall(now, d.cfg.After) > checkEvery {
+	case d.failed || d.untilIgnoringStall(now, d.cfg.After) <= checkEvery:
+	case len(d.awaited) > 0:
+		d.since.Store(max(d.since.Load(), d.awaited[0].mono))
+	default:
 		d.since.Store(now)
 	}
-	d.abandoned = true
+	d.abandoned = !d.probing
 }
 
-func (d *Detector) endLocked() {
-	d.inFlight--
+// endLocked removes an attempt from awaited, and returns the number of older ones there.
+func (d *Detector) endLocked(a Attempt) (older int) {
 	d.idleSince = time.Now()
+	i, found := slices.BinarySearchFunc(d.awaited, a, func(a, b Attempt) int {
+		return cmp.Compare(a.number, b.number)
+	})
+	if found {
+		d.awaited = slices.Delete(d.awaited, i, i+1)
+	}
+	return i
 }
 
 // resetLocked ends the silence. The next one starts at since.

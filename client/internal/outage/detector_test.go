@@ -80,6 +80,11 @@ func TestWhatIsNoOutage(t *testing.T) {
 	for name, play := range map[string]func(*rig){
 		"a failure that no caller retries": func(r *rig) { r.Failed(r.Begin(), errRefused) },
 		"a caller that gives up":           func(r *rig) { r.Abandoned(r.Begin()) },
+		"a caller that gives up while an overtaken attempt hangs": func(r *rig) {
+			r.Begin()
+			r.Responded(r.Begin(), nil)
+			r.Abandoned(r.Begin())
+		},
 		"one attempt that hangs": func(r *rig) {
 			hung := r.Begin()
 			r.Responded(r.Begin(), nil)
@@ -125,4 +130,22 @@ func TestAStalledProcessSeesNoOutage(t *testing.T) {
 		pass(time.Second)
 		r.wantDown(t, true)
 	})
+}
+
+// The silence counted from an abandoned attempt for as long as any other was in flight.
+func TestTheSilenceCountsFromTheOldestAttemptThatStillWaits(t *testing.T) {
+	for abandoned, rest := range []time.Duration{900 * time.Millisecond, 400 * time.Millisecond} {
+		inBubble(t, func(t *testing.T, r *rig) {
+			r.cfg.Probe = func() { r.Begin() }
+			first := r.Begin()
+			pass(500 * time.Millisecond)
+			attempts := []Attempt{first, r.Begin()}
+			pass(100 * time.Millisecond)
+			r.Abandoned(attempts[abandoned])
+			pass(rest - 1)
+			r.wantDown(t, false)
+			pass(1)
+			r.wantDown(t, true)
+		})
+	}
 }
