@@ -194,3 +194,26 @@ func TestAChangeDoesNotWaitForAClosedLimiter(t *testing.T) {
 		}
 	})
 }
+
+// The retry after a lost response changes no key, so SetKeys did not update the limiters.
+func TestSetKeysIsSeenAfterALostResponse(t *testing.T) {
+	bubble(t, 1, func(t *testing.T, f *fake.Cluster, c *Client) {
+		key := openKeyed(t, f, c, 10).For("ann")
+		set := func(blocked bool) {
+			succeeds[int](t)(c.Admin().SetKeys(t.Context(), "llm",
+				[]budget.KeySettings{{Key: "ann", Blocked: blocked}}, admin.SetKeysOptions{}))
+		}
+		set(true)
+		decides(t, key, 1, Denied)
+		f.Intercept(func(_ context.Context, req any, decide func() (any, error)) (any, error) {
+			resp, err := decide()
+			if r, is := req.(*leasedv1.SetKeysRequest); is && !r.GetDryRun() {
+				f.Intercept(nil)
+				return nil, fake.Lost()
+			}
+			return resp, err
+		})
+		set(false)
+		decides(t, key, 1, Allowed)
+	})
+}

@@ -58,7 +58,8 @@ func (c *Client) SetKeys(
 		changed, err = w.check(ctx)
 	}
 	if err == nil && !o.DryRun {
-		if changed, err = w.write(ctx); changed > 0 {
+		// No key changes if an earlier attempt or call has taken effect, but its response was lost.
+		if changed, err = w.write(ctx); changed > 0 || err == nil && len(keys) > 0 {
 			c.confirm(ctx, changeOfKeys(budgetName, keys))
 		}
 	}
