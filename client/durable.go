@@ -28,7 +28,8 @@ import (
 //	_, err = c.Reservations().Settle(ctx, id, client.Cost{"tokens": 612})
 //
 // All calls are idempotent and can be retried from any process through any node: a reservation is
-// charged once and settled once. It survives process and node failures.
+// charged once and settled once. It survives process and node failures. If a call times out
+// although the cluster responds, its error matches ErrOverloaded as well as ErrUnavailable.
 type Reservations struct {
 	client *Client
 	amount budget.Credits // see WithAmount
@@ -399,7 +400,8 @@ func (r Reservations) call(
 	if r.client == nil || r.client.cluster == nil {
 		return ErrClosed
 	}
-	return r.client.cluster.Call(ctx, do)
+	responses := r.client.detector.Responses()
+	return r.client.markOverload(r.client.cluster.Call(ctx, do), responses)
 }
 
 var reservationStates = map[leasedv1.ReservationState]ReservationState{

@@ -166,3 +166,16 @@ func (s *setup) overloaded(cause error) Decision {
 	d.Verdict = Unavailable
 	return d
 }
+
+// markOverload returns the error of a call, which also matches ErrOverloaded if the call has timed
+// out while the cluster responded. responses is the detector's count from before the call.
+func (c *Client) markOverload(err error, responses uint64) error {
+	u, undecided := errors.AsType[*rpc.Undecided](err)
+	if !undecided || !errors.Is(err, context.DeadlineExceeded) || c.Outage() > 0 {
+		return err
+	}
+	if u.Busy || c.detector.Responses() > responses && c.detector.LastError() == nil {
+		return overloadError{err}
+	}
+	return err
+}

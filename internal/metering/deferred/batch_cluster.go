@@ -65,7 +65,7 @@ func (q *clusterQueue) reserve(
 		q.refresh(ctx)
 		err = attempt(q.cluster.Reserve)
 	}
-	if err = q.applyPolicy(err); err != nil {
+	if err = q.applyPolicy(ctx, r.cost(), err); err != nil {
 		r.cancelLateGrant(ctx, err)
 		return nil, err
 	}
@@ -78,29 +78,31 @@ type reserveFunc func(context.Context, client.ReservationID, string, client.Cost
 	...client.LimiterOption) (*client.HeldReservation, error)
 
 // applyPolicy returns the error that rejects a job whose reservation has ended with err. It is nil
-// for a denial, overload or an outage in shadow mode, and for an outage with the degraded policy
-// "open" unless a known denial holds.
-func (q *clusterQueue) applyPolicy(err error) error {
-	rules := q.account.Rules
+// for a denial, overload or an outage in shadow mode. In any other outage the limiter decides,
+// because it has the policy, the shares and the known denials.
+func (q *clusterQueue) applyPolicy(ctx context.Context, cost client.Cost, err error) error {
 	outcome, _ := admission.Classify(err)
 	undecided := outcome == admission.Unavailable && errors.Is(err, client.ErrUnavailable)
-	if rules.Mode == budget.ModeShadow &&
+	if q.account.Rules.Mode == budget.ModeShadow &&
 		(undecided || outcome == admission.Denied || outcome == admission.Overloaded) {
 		return nil
 	}
-	if !undecided || rules.Degraded != budget.DegradedOpen {
+	if !errors.Is(err, client.ErrUnavailable) {
 		return err
 	}
-	// A reservation also times out if the cluster is slow or overloaded. Only the limiter can tell.
 	status := q.limiter.Status()
 	denied, isDenied := errors.AsType[*client.DeniedError](status.Reason)
 	switch {
 	case isDenied && (denied.Blocked || denied.Metric == dialect.QueuedKilotokens):
 		return status.Reason
-	case !status.Unavailable || errors.Is(status.Reason, client.ErrOverloaded):
+	case !undecided || !status.Unavailable:
 		return err
 	}
-	return nil
+	reserved, err := q.limiter.TryReserve(ctx, cost)
+	if err != nil {
+		return err
+	}
+	return reserved.Settle(nil)
 }
 
 // clusterReservation is a job's reservation in a clusterQueue.

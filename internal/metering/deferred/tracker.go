@@ -71,6 +71,7 @@ type Account struct {
 type clusterLimiter interface {
 	Reservations() client.Reservations
 	Status() client.Status
+	TryReserve(ctx context.Context, cost client.Cost) (*client.Reservation, error)
 }
 
 // slotLimiter is a limiter that has slots.
