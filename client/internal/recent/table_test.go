@@ -141,3 +141,17 @@ func TestNewKeysReplaceTheOldestButNotFreshDenials(t *testing.T) {
 		t.Error("the denial was replaced")
 	}
 }
+
+func TestADenialDuringARefundIsNotRepeated(t *testing.T) {
+	for _, refunding := range []bool{false, true} {
+		table := New([]budget.Limit{window}, 1)
+		o := observe(table, second, direct.Answer{Verdict: direct.Denied, Duration: time.Minute},
+			direct.Balance{})
+		o.Refunding = refunding
+		table.Record("ann", one(1), o)
+		table.Extend("ann", second, time.Second)
+		if _, fresh := table.Fresh("ann", one(1), second); fresh == refunding {
+			t.Errorf("refunding %t: got fresh %t", refunding, fresh)
+		}
+	}
+}
