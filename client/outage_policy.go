@@ -44,7 +44,7 @@ func (l *Limiter) OutagePolicy() *OutagePolicy {
 }
 
 // OutagePolicy returns the budget's policy as Limiter.OutagePolicy does, without the plans and
-// overrides of the key. It does not open the key.
+// overrides of the key, so a caller may apply it to other keys. It does not open the key.
 func (k Key) OutagePolicy() *OutagePolicy {
 	if !k.of.opens() {
 		return nil
