@@ -28,6 +28,7 @@ func TestSecretStaysOutOfURLs(t *testing.T) {
 	search("api Authorization: bearer t0ken-1", "api "+keyname.Conceal("t0ken-1"))
 	search("Basic YTpiYw==", keyname.Conceal("Basic YTpiYw=="))
 	search("basic acme-corp", "basic acme-corp") // a budget and a key
+	search("basic Bearer t0ken-3", "basic "+keyname.Conceal("t0ken-3"))
 	search("", "")
 	b.eval(`document.getElementById("secret").click()`)
 	search("t0ken-2", keyname.Conceal("t0ken-2"))

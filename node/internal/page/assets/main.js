@@ -44,7 +44,8 @@ async function refusal(answer) {
 }
 
 // CREDENTIAL finds an Authorization header or its value, which may follow the name of a budget.
-const CREDENTIAL = /^(\S+\s+)??((?:authorization:\s*\S|bearer\s+\S|basic\s+(\S+)).*)$/i;
+const CREDENTIAL =
+  /^(\S+\s+)??((?:authorization:\s*\S|bearer\s+\S|basic\s+(?!authorization:|bearer\s|basic\s)(\S+)).*)$/i;
 
 // isBasic reports whether a text is base64 for user:password, which may be incomplete. Otherwise
 // "basic" before it is the name of a budget.
