@@ -1,9 +1,16 @@
 package agent
 
 import (
+	"context"
 	"strings"
 	"testing"
 	"time"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/leased-io/leased/client"
 )
 
 func (f *fixture) writeKeys(keys string) {
@@ -32,6 +39,27 @@ func TestAStartRenewsNoTemporarySetting(t *testing.T) {
 		f.writeKeys("x: {blocked: true, blocked_for: 1h}")
 		sleep(reloadTime)
 		second.want(429, "blocked", "/v1/check", blocked)
+	})
+}
+
+func TestATemporaryBlockSurvivesAnInterruptedStart(t *testing.T) {
+	inBubble(t, func(t *testing.T, f *fixture) {
+		f.options = append(f.options, client.WithDialOptions(grpc.WithChainUnaryInterceptor(func(
+			ctx context.Context, method string, req, reply any, cc *grpc.ClientConn,
+			invoke grpc.UnaryInvoker, opts ...grpc.CallOption,
+		) error {
+			if strings.HasSuffix(method, "/SetKeys") {
+				return status.Error(codes.Unavailable, "the request is lost")
+			}
+			return invoke(ctx, method, req, reply, cc, opts...)
+		})))
+		f.writeKeys("x: {blocked: true, blocked_for: 1h}")
+		f.start()
+		f.stop()
+		second := newFixture(t, f.cluster)
+		second.config.BudgetFiles = f.config.BudgetFiles
+		second.start()
+		second.want(429, "blocked", "/v1/check", `{"budget": "b", "key": "x"}`)
 	})
 }
 

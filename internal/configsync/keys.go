@@ -2,7 +2,9 @@ package configsync
 
 import (
 	"context"
+	"slices"
 
+	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/internal/keylookup"
 )
 
@@ -40,4 +42,10 @@ func droppedBlocks(previous, next *version, name string) int {
 		delete(blocked, k.Key)
 	}
 	return len(blocked)
+}
+
+// isTemporary reports whether a key has a block or an override that expires.
+func isTemporary(k budget.KeySettings) bool {
+	return k.BlockedFor > 0 ||
+		slices.ContainsFunc(k.Overrides, func(o budget.KeyOverride) bool { return o.For > 0 })
 }

@@ -117,19 +117,23 @@ func (s *Syncer) write(
 		existing[st.Budget.Name] = st
 	}
 	// Only budgets that change anyway get their owner here: the others need no permission to change.
-	files, unchanged := *v.Files, []string(nil)
+	files, unmarked := *v.Files, []string(nil)
 	files.Budgets = slices.Clone(budgets)
 	options := plan.Options{Reapplied: map[string]bool{}}
 	for i, b := range budgets {
 		d := v.definitions[b.Name]
 		old, exists := existing[b.Name]
 		owner := s.ownerOf(v, d, old.Budget.Owner, !exists)
-		options.Reapplied[b.Name] = old.Budget.Owner.Digest == d.digest && !v.partlyApplied
+		options.Reapplied[b.Name] = old.Budget.Owner.Digest == d.digest
 		switch {
 		case !exists || !d.matches(old.Budget):
+			// A digest says that the temporary settings have started, so it must follow them.
+			if !owner.IsZero() && slices.ContainsFunc(files.Keys[b.Name], isTemporary) {
+				owner.Digest, unmarked = "", append(unmarked, b.Name)
+			}
 			files.Budgets[i].Owner = owner
 		case !owner.IsZero() && owner != old.Budget.Owner:
-			unchanged = append(unchanged, b.Name)
+			unmarked = append(unmarked, b.Name)
 		}
 	}
 	p, err := options.Prepare(ctx, s.client, &files, func() {})
@@ -139,7 +143,6 @@ func (s *Syncer) write(
 	p.Log(s.log)
 	s.activatePending(v)
 	err = p.Apply(ctx, s.client, plan.ApplyOptions{})
-	v.partlyApplied = err != nil
 	for i := range p.Steps {
 		if step := &p.Steps[i]; step.Result != nil && step.Result.Created {
 			s.noteCreated(step.Desired)
@@ -148,7 +151,7 @@ func (s *Syncer) write(
 	if err != nil {
 		return err
 	}
-	return s.mark(ctx, v, unchanged)
+	return s.mark(ctx, v, unmarked)
 }
 
 // activatePending uses v, which the cluster has checked, unless it is not the pending version.

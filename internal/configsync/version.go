@@ -49,8 +49,6 @@ type version struct {
 	// Only the goroutine that stores and repairs uses these.
 	dropped    map[string]bool // the fleet's other budgets when it was stored
 	cannotMark bool            // the agent has no permission to record owners
-	// partlyApplied says that the latest write has failed, perhaps between a digest and its keys.
-	partlyApplied bool
 }
 
 // definition is one budget of a version.
