@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
+	"maps"
 	"time"
 
 	"github.com/leased-io/leased/client"
@@ -91,8 +92,9 @@ func (s *Service) learnOutagePolicy(ctx context.Context, r Request, u usage) *cl
 	entry := s.limiters.cached(r.Budget, r.Labels)
 	if entry == nil {
 		var err error
+		// The policy is the same for all labels, but the client may be permitted only some.
 		id := limiterID{budget: r.Budget, keyed: u.keyed, idle: !u.keyed}
-		if entry, err = s.limiters.open(ctx, id, nil); err != nil {
+		if entry, err = s.limiters.open(ctx, id, maps.Clone(r.Labels)); err != nil {
 			return nil
 		}
 	}
