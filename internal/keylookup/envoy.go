@@ -125,5 +125,9 @@ func (l *Lookup) matchRules(
 			return used
 		}
 	}
-	return found
+	if len(found) > 0 {
+		return found
+	}
+	return slices.DeleteFunc(slices.Clone(rules[:min(len(rules), maxRules)]), // a block outlasts usage
+		func(name string) bool { return !l.hasSettings(ctx, name, key) })
 }

@@ -166,6 +166,9 @@ func TestABlockCoversEnvoyOverrides(t *testing.T) {
 			wantBlocked(t, c, addressRule)
 			wantBlocked(t, c, overrides)
 		}
+		expect(t, cli.ExitOK, "", "key block "+overrides+" user=ann", "") // without a rule or usage
+		expect(t, cli.ExitOK, "", "key unblock envoy/edge user=ann", "")
+		wantBlocked(t, c, overrides)
 	})
 }
 
