@@ -59,6 +59,7 @@ func (k *KeyedLimiter) find(key Key) (*Limiter, Decision) {
 // add opens a key that counts as idle for the given time, unless it is open already. The limiter is
 // nil if there is no room, or once all is closed.
 func (k *KeyedLimiter) add(id string, of account, idle time.Duration) (l *Limiter, hasRoom bool) {
+	k.evictInOutage(id)
 	if !k.reserve(id) {
 		return nil, false
 	}

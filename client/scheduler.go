@@ -98,12 +98,15 @@ func (s *scheduler) next() (*Limiter, time.Duration) {
 	return l, wait
 }
 
-// forget removes a limiter that is over from the timetable, so that its memory can be freed.
+// forget removes a limiter that is over from the schedule, so that its memory can be freed.
 func (s *scheduler) forget(l *Limiter) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if l.place != 0 {
 		heap.Remove(&s.due, l.place-1)
+	}
+	if l.ready.of != nil {
+		s.ready.remove(&l.ready)
 	}
 }
 

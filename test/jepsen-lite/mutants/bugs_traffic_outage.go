@@ -20,4 +20,10 @@ var outageMutants = []Mutant{
 		Means: "an outage admits a blocked or exhausted key that was evicted",
 		Edits: []Edit{{"client.Limiter.outageDecisionLocked", "if 2 of 2", drop}},
 	},
+	{
+		Name: "outage-keeps-every-key", Rule: "Books", By: Tested,
+		Test:  Test{"client", "TestAnOutageKeepsFewKeysInMemory"},
+		Means: "every key that is used during an outage keeps a limiter in memory",
+		Edits: []Edit{{"client.KeyedLimiter.evictInOutage", Body, "return"}},
+	},
 }
