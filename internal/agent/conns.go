@@ -15,6 +15,7 @@ type connSet struct {
 	count  atomic.Int64
 	opened func(count int64) // called for each new connection
 	gate   *overload.Gate
+	turns  chan struct{} // that of gatedRegistrar
 }
 
 // track returns a listener that adds its connections to the set.
@@ -51,7 +52,7 @@ func (l trackedListener) Accept() (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	tracked := &trackedConn{conn, l.set}
+	tracked := &trackedConn{Conn: conn, set: l.set}
 	l.set.open.Store(tracked, nil)
 	l.set.opened(l.set.count.Add(1))
 	return tracked, nil
@@ -59,16 +60,23 @@ func (l trackedListener) Accept() (net.Conn, error) {
 
 type trackedConn struct {
 	net.Conn
-	set *connSet
+	set        *connSet
+	backlogged bool // the latest Read has filled its buffer
 }
 
-// Read implements net.Conn. Under overload it first lets the calls run that it has read before,
-// because gRPC starts a goroutine for each call as fast as it can read.
+// Read implements net.Conn. gRPC starts a goroutine for each call as fast as it can read, so Read
+// applies backpressure: it lets the calls of a full buffer start, and under overload it queues
+// behind the calls that wait for their turn.
 func (c *trackedConn) Read(p []byte) (int, error) {
-	if c.set.gate.IsFull() {
+	if c.backlogged || c.set.gate.IsFull() {
 		runtime.Gosched()
 	}
-	return c.Conn.Read(p)
+	n, err := c.Conn.Read(p)
+	if c.backlogged = n == len(p); c.set.gate.IsFull() {
+		c.set.turns <- struct{}{}
+		<-c.set.turns
+	}
+	return n, err
 }
 
 // Close implements net.Conn.

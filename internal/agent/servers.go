@@ -177,7 +177,7 @@ func (a *Agent) newGRPCServer(tlsConfig *tls.Config) daemon.Server {
 	s := &grpcServer{agent: a, server: grpc.NewServer(options...), health: health.NewServer()}
 	healthv1.RegisterHealthServer(s.server, s.health)
 	gated := gatedRegistrar{s.server, a.gate, make(chan struct{}, maxNonBlockingCalls)}
-	s.conns.opened, s.conns.gate = a.warnIfFull, a.gate
+	s.conns.opened, s.conns.gate, s.conns.turns = a.warnIfFull, a.gate, gated.turns
 	if a.envoy != nil {
 		a.envoy.RegisterGRPC(gated)
 		s.health.SetServingStatus(envoy.HealthService, healthv1.HealthCheckResponse_SERVING)

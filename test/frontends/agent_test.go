@@ -113,7 +113,7 @@ func send(method, url, body string, headers ...string) *http.Response {
 	}
 	response, err := httpClient.Do(r)
 	if err != nil {
-		return &http.Response{}
+		return &http.Response{Status: err.Error()}
 	}
 	defer response.Body.Close()
 	_, _ = io.Copy(io.Discard, response.Body)

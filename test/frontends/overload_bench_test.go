@@ -151,12 +151,12 @@ func flood(b *testing.B, a *agentProcess, each flooder) (slowest time.Duration) 
 		<-time.After(time.Second)
 		httpClient.CloseIdleConnections()
 		began := time.Now()
-		probe := get("http://"+a.http+"/livez", "Connection", "close").StatusCode
+		probe := get("http://"+a.http+"/livez", "Connection", "close")
 		slowest, began = max(slowest, time.Since(began)), time.Now()
-		local := send(http.MethodPost, "http://"+a.http+"/v1/check", `{"budget":"spent"}`).StatusCode
+		local := send(http.MethodPost, "http://"+a.http+"/v1/check", `{"budget":"spent"}`)
 		slowest = max(slowest, time.Since(began))
-		if probe != http.StatusOK || local != http.StatusTooManyRequests {
-			b.Errorf("the probe got status %d, and the local decision %d", probe, local)
+		if probe.StatusCode != http.StatusOK || local.StatusCode != http.StatusTooManyRequests {
+			b.Errorf("the probe got %q, and the local decision %q", probe.Status, local.Status)
 		}
 	}
 	return slowest
