@@ -651,6 +651,7 @@ NIGHTLY_STAGES := \
 	lockstep \
 	proof \
 	'abuse DURATION=20s' \
+	'bench-agent BENCH=Overload' \
 	python-sdks \
 	traefik \
 	alerts-live \

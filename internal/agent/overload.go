@@ -13,7 +13,7 @@ import (
 
 // With the default bounds, an agent stays within the memory limit of deploy/sidecar.yaml.
 const (
-	defaultMaxWaiting = 2560
+	defaultMaxWaiting = 2048
 	defaultMaxPending = 512
 )
 

@@ -137,7 +137,7 @@ func TestIdleConnectionsMakeRoom(t *testing.T) {
 
 func TestOnlyHTTPHasFewerConnections(t *testing.T) {
 	c := DefaultConfig()
-	if grpc, http := c.maxConnections(GRPC), c.maxConnections(HTTP); grpc != 16_384 || http != 3686 {
+	if grpc, http := c.maxConnections(GRPC), c.maxConnections(HTTP); grpc != 16_384 || http != 3072 {
 		t.Errorf("got %d connections for gRPC and %d for HTTP", grpc, http)
 	}
 }
