@@ -139,9 +139,10 @@ func (p *part) reserveOn(ctx context.Context, l *Limiter, wait WaitPolicy) (Deci
 // count counts the decisions of Limiters, if they have admitted or rejected the request.
 func (j *joint) count(admitted bool) {
 	for i := range j.parts {
-		if p := &j.parts[i]; p.decidedBy != nil && (admitted || p.rejects()) {
+		if p := &j.parts[i]; p.decidedBy != nil {
 			p.decidedBy.mu.Lock()
-			if !p.decidedBy.closed {
+			p.decidedBy.key.servedPart = true
+			if !p.decidedBy.closed && (admitted || p.rejects()) {
 				p.decidedBy.countLocked(p.result.Decision)
 			}
 			p.decidedBy.mu.Unlock()

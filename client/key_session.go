@@ -31,6 +31,8 @@ type keyState struct {
 	// notified says that the key's override has changed, which explains its next Changed response.
 	notified bool
 	promoted bool // the key is busy, and opens a session before its holder has a request
+	// servedPart says that the key has decided a part of AdmitAll, which its counters may omit.
+	servedPart bool
 }
 
 // nextKeyCallLocked returns the call that a key sends now, or nil.

@@ -1,6 +1,10 @@
 package client
 
-import "github.com/leased-io/leased/lease"
+import (
+	"slices"
+
+	"github.com/leased-io/leased/lease"
+)
 
 // outageKeys is the number of open keys above which a new key replaces another during an outage.
 // No key is decided directly then, so each would keep a Limiter of about 3 KB. Known denials and
@@ -42,8 +46,10 @@ func (s *keyShard) oldestSessionless() *Limiter {
 	return nil
 }
 
-// isSessionlessLocked reports whether a key has served its callers, and has no session or request.
+// isSessionlessLocked reports whether a key has served its callers, and has no session, no
+// request, and no override that it has learned from an earlier session.
 func (l *Limiter) isSessionlessLocked(now lease.Reading) bool {
-	return l.session == 0 && l.call == nil && l.usage.counts != (Counters{}) &&
-		l.isUnusedLocked(now, 0)
+	return l.session == 0 && l.call == nil && (l.usage.counts != (Counters{}) || l.key.servedPart) &&
+		l.isUnusedLocked(now, 0) &&
+		slices.Equal(l.layout.Limits(), l.account.lower(l.key.terms.Session).Limits)
 }

@@ -28,3 +28,40 @@ func TestAnOutageKeepsFewKeysInMemory(t *testing.T) {
 		}
 	})
 }
+
+func TestAnOutageEvictsTheKeysOfRejectedJointRequests(t *testing.T) {
+	bubble(t, 1, func(t *testing.T, f *fake.Cluster, c *Client) {
+		f.PutKeyed("llm", perHour(2))
+		f.SetRules("llm", budget.Rules{Degraded: budget.DegradedShare, Share: 2})
+		k, one := keyedOn(t, c), Request{N: 1}
+		goDown(t, f, c)
+		decides(t, k.For("spent"), 1, FailedOpen)
+		for i := range 600 {
+			results, _ := AdmitAll(t.Context(), Part{Key: k.For("spent"), Request: one},
+				Part{Key: k.For(strconv.Itoa(i)), Request: one})
+			if v := results[0].Verdict; v != Unavailable {
+				t.Fatalf("request %d: got %v, want %v", i, v, Unavailable)
+			}
+		}
+		if n := k.Status().Keys; n > 256 {
+			t.Errorf("%d keys are in memory, want at most 256", n)
+		}
+	})
+}
+
+func TestAnOutageKeepsAKeyWithItsOwnLimits(t *testing.T) {
+	bubble(t, 1, func(t *testing.T, f *fake.Cluster, c *Client) {
+		f.PutKeyed("llm", perHour(1000))
+		f.SetRules("llm", budget.Rules{Degraded: budget.DegradedShare, Share: 4})
+		override(t, c, "small", 4)
+		k := keyedOn(t, c)
+		reserves(t, k.For("small"), Allowed)
+		pass(5 * keySessionIdle)
+		goDown(t, f, c)
+		for i := range 1000 {
+			decides(t, k.For(strconv.Itoa(i)), 1, FailedOpen)
+		}
+		reserves(t, k.For("small"), FailedOpen)
+		reserves(t, k.For("small"), Unavailable)
+	})
+}
