@@ -128,7 +128,8 @@ func (s *Syncer) write(
 		switch {
 		case !exists || !d.matches(old.Budget):
 			// A digest says that the temporary settings have started, so it must follow them.
-			if !owner.IsZero() && slices.ContainsFunc(files.Keys[b.Name], isTemporary) {
+			if !owner.IsZero() && !options.Reapplied[b.Name] &&
+				slices.ContainsFunc(files.Keys[b.Name], isTemporary) {
 				owner.Digest, unmarked = "", append(unmarked, b.Name)
 			}
 			files.Budgets[i].Owner = owner
