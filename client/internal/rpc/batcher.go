@@ -161,11 +161,21 @@ func (b *Batcher) Call(ctx context.Context, r *Request) error {
 }
 
 // Attempt sends r once and waits for the outcome, which is as Cluster.Attempt returns it. r.Done
-// may be nil. It is not called if ctx is done first.
+// may be nil. It is not called if ctx is done first. r.Read never runs after Attempt has returned.
 func (b *Batcher) Attempt(ctx context.Context, r *Request) error {
 	done := make(chan error, 1) // size 1: the batcher does not wait for the caller
 	attempt := *r
 	attempt.Done = func(err error) { done <- err }
+	var mu sync.Mutex // guards abandoned, and is held while r.Read writes the caller's result
+	abandoned := false
+	attempt.Read = func(answer proto.Message) error {
+		mu.Lock()
+		defer mu.Unlock()
+		if abandoned {
+			return nil
+		}
+		return r.Read(answer)
+	}
 	b.Send(&attempt)
 	select {
 	case err := <-done:
@@ -175,6 +185,9 @@ func (b *Batcher) Attempt(ctx context.Context, r *Request) error {
 		return err
 	case <-ctx.Done():
 		b.Drop(&attempt)
+		mu.Lock()
+		abandoned = true
+		mu.Unlock()
 		return &Undecided{Endpoint: b.cluster.Leader(), Cause: ctx.Err()}
 	}
 }

@@ -315,3 +315,28 @@ func TestAnOptionalRequestIsNotRetriedOnAnOldCluster(t *testing.T) {
 		wantErr(t, b.Call(within(t, time.Second), r), ErrInvalid)
 	})
 }
+
+// Read ran after a cancelled call had returned, and raced with the caller's use of its result.
+func TestACancelledCallReadsNoResponse(t *testing.T) {
+	bubble(t, 1, func(t *testing.T, f *fake.Cluster, _ *Cluster, b *Batcher) {
+		f.PutKeyed("llm", perMinute(1000))
+		ctx, cancel := context.WithCancel(t.Context())
+		defer cancel()
+		returned := make(chan struct{})
+		f.Intercept(func(_ context.Context, _ any, decide func() (any, error)) (any, error) {
+			cancel()
+			<-returned
+			return decide()
+		})
+		r := opening("llm", "k")
+		r.Read = func(proto.Message) error {
+			t.Error("Read was called after Call had returned")
+			return nil
+		}
+		if err := b.Call(ctx, r); err == nil {
+			t.Error("the cancelled call succeeded")
+		}
+		close(returned)
+		synctest.Wait()
+	})
+}
