@@ -148,8 +148,9 @@ func (d *Detector) Abandoned(a Attempt) {
 	if d.endLocked(a); a.number < d.answered {
 		return
 	}
-	// Nobody reads this response, so the silence counts from the oldest attempt that still waits, or
-	// else from the probe. It stands after a failure, or if it is almost an outage.
+	// The client cannot observe this attempt's response, so the silence restarts at the oldest
+	// attempt in flight, or else now. The silence keeps its start if an attempt has failed, or if the
+	// outage threshold is at most one check away.
 	switch now := d.cfg.Now(); {
 	case len(d.awaited) == 0 && !d.suspected.Load():
 		d.resetLocked(notOwed)
