@@ -22,7 +22,8 @@ const slotTries = 4
 func (l *Limiter) acquireCallLocked(request lease.Request) *call {
 	var attempt uint64
 	var answer lease.Answer
-	epoch := l.client.denials.Epoch()
+	epoch, expectsChange := l.client.denials.Epoch(), l.key.notified
+	l.key.notified = false
 	return l.newCall(rpc.Request{
 		Method: rpc.Acquire, Message: wire.EncodeRequest(request), Timeout: l.callTimeoutLocked(),
 		Sending: func() { attempt = l.sending() },
@@ -35,6 +36,7 @@ func (l *Limiter) acquireCallLocked(request lease.Request) *call {
 			l.refusedLocked(err)
 			return false
 		}
+		l.reportChangeLocked(answer, expectsChange)
 		l.acceptLocked(attempt, answer)
 		l.rememberAnswerLocked(request, answer, epoch)
 		l.resetBackoffLocked(request, answer)
@@ -67,9 +69,6 @@ func (l *Limiter) callTimeoutLocked() time.Duration {
 func (l *Limiter) acceptLocked(attempt uint64, a lease.Answer) {
 	l.failure = failure{}
 	now := l.clock.now()
-	if l.keys != nil && a.Outcome == lease.Changed {
-		l.keyChangedLocked(a.Revision)
-	}
 	l.holder.Accept(now, attempt, a)
 	if len(a.Balances) > 0 {
 		l.forgetDirectLocked()

@@ -28,7 +28,7 @@ type keyState struct {
 	// Guarded by the limiter's mu.
 	terms  *terms // that the holder last started from without session
 	parked bool   // the key waits until the parent reports the end of an outage
-	// notified says that the key's override has changed, which explains its next Changed response.
+	// notified says that the client has learned of a change of the key since its latest request.
 	notified bool
 	promoted bool // the key is busy, and opens a session before its holder has a request
 	// servedPart says that the key has decided a part of AdmitAll, which its counters may omit.
@@ -108,12 +108,12 @@ func (l *Limiter) resumeLocked() {
 	}
 }
 
-// keyChangedLocked tells the parent of a Changed response, unless the key's override explains it.
-func (l *Limiter) keyChangedLocked(revision uint64) {
-	if !l.key.notified {
-		l.keys.parent.checkRevision(revision)
+// reportChangeLocked tells the parent of a Changed response, unless a known change of the key
+// explains it. The client has learned of that change before the request if expected is set.
+func (l *Limiter) reportChangeLocked(a lease.Answer, expected bool) {
+	if l.keys != nil && a.Outcome == lease.Changed && !expected && !l.key.notified {
+		l.keys.parent.checkRevision(a.Revision)
 	}
-	l.key.notified = false
 }
 
 // closeEmptySessionLocked closes the session of a key that holds nothing, and reports whether it
@@ -147,7 +147,6 @@ func (l *Limiter) keysChanged(keys []budget.Labels) {
 		}
 		l.notify(func(now lease.Reading) bool {
 			l.forgetDirectLocked()
-			l.key.notified = l.session != 0
 			return l.forgetLimitsLocked(now)
 		})
 	}
@@ -156,6 +155,6 @@ func (l *Limiter) keysChanged(keys []budget.Labels) {
 // forgetLimitsLocked tells the holder that the key's limits may have changed. It reports whether
 // there may be a request to send.
 func (l *Limiter) forgetLimitsLocked(now lease.Reading) bool {
-	l.denial = denial{}
+	l.denial, l.key.notified = denial{}, l.session != 0
 	return l.holder.NotifyKeyChanged(now) || l.queue.length > 0
 }

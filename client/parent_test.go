@@ -278,31 +278,62 @@ func TestAColdKeyFollowsTheLatestBudget(t *testing.T) {
 	})
 }
 
+// The notification and the response to SetLimit may arrive in either order. The parent used to
+// refresh its terms if the response came first, as it always does without a Watch stream.
 func TestAChangeOfOneKeyCausesNoRequestsOfOthers(t *testing.T) {
+	for name, source := range map[string]struct{ watch, ownChange bool }{
+		"notification": {watch: true}, "response": {ownChange: true}, "both": {true, true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			bubble(t, 1, func(t *testing.T, f *fake.Cluster, c *Client) {
+				if source.watch {
+					f.EnableWatch()
+				}
+				operator := c
+				if !source.ownChange {
+					operator = newClient(t, f)
+				}
+				k := openKeyed(t, f, c, 1000)
+				open(t, c, "llm", WithKey("single"))
+				for i := range 20 {
+					k.For(fmt.Sprint(i)).Allow()
+				}
+				pass(100 * time.Millisecond)
+				blocked := k.For("7").Status().Session
+				before := len(f.Acquires())
+				override(t, operator, "7", 0)
+				pass(100 * time.Millisecond)
+				for _, call := range f.Acquires()[before:] {
+					if lease.SessionID(call.Acquire.GetSession()) != blocked {
+						t.Errorf("request of another key: %v", call.Acquire)
+					}
+				}
+				if d := decides(t, k.For("7"), 1, Denied); !d.Blocked {
+					t.Errorf("got %v, want a block", d.Err())
+				}
+				decides(t, k.For("8"), 1, Allowed)
+				override(t, operator, "7", 5)
+				pass(100 * time.Millisecond)
+				decides(t, k.For("7"), 1, Allowed)
+			})
+		})
+	}
+}
+
+// A change that left a key's limits as they were does not explain a later change of the budget.
+func TestAKeyReportsABudgetChangeAfterAChangeWithoutEffect(t *testing.T) {
 	bubble(t, 1, func(t *testing.T, f *fake.Cluster, c *Client) {
-		f.EnableWatch()
 		k := openKeyed(t, f, c, 1000)
-		open(t, c, "llm", WithKey("single"))
-		for i := range 20 {
-			k.For(fmt.Sprint(i)).Allow()
-		}
+		reserves(t, k.For("a"), Allowed)
+		synctest.Wait()
+		c.keysChanged("llm", []budget.Labels{{{Name: keyLabel, Value: "a"}}})
 		pass(100 * time.Millisecond)
-		blocked := k.For("7").Status().Session
-		before := len(f.Acquires())
-		override(t, c, "7", 0)
+		f.PutKeyed("llm", perMinute("requests", 2000))
+		k.For("a").AllowN(900)
 		pass(100 * time.Millisecond)
-		for _, call := range f.Acquires()[before:] {
-			if lease.SessionID(call.Acquire.GetSession()) != blocked {
-				t.Errorf("request of another key: %v", call.Acquire)
-			}
+		if amount := k.parent.terms.Load().Limits[0].Amount; amount != 2000 {
+			t.Errorf("the parent has the amount %d, want 2000", amount)
 		}
-		if d := decides(t, k.For("7"), 1, Denied); !d.Blocked {
-			t.Errorf("got %v, want a block", d.Err())
-		}
-		decides(t, k.For("8"), 1, Allowed)
-		override(t, c, "7", 5)
-		pass(100 * time.Millisecond)
-		decides(t, k.For("7"), 1, Allowed)
 	})
 }
 
