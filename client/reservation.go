@@ -94,17 +94,17 @@ func (r *Reservation) Settle(actual Cost) error {
 	if r == nil || r.limiter == nil {
 		return ErrSettled
 	}
-	err := r.settle(actual)
+	r.limiter.mu.Lock()
+	defer r.limiter.mu.Unlock()
+	err := r.settleLocked(actual)
 	if !errors.Is(err, ErrSettled) {
-		r.limiter.observeSettled(r, actual, err)
+		r.limiter.observeSettledLocked(r, actual, err)
 	}
 	return err
 }
 
-func (r *Reservation) settle(actual Cost) error {
+func (r *Reservation) settleLocked(actual Cost) error {
 	l := r.limiter
-	l.mu.Lock()
-	defer l.mu.Unlock()
 	if r.holds == nil {
 		return ErrSettled
 	}
@@ -125,14 +125,10 @@ func (r *Reservation) Cancel() {
 	}
 	l := r.limiter
 	l.mu.Lock()
-	open := r.holds != nil && !r.holds.overdue
-	var err error
-	if open {
-		err = l.settleLocked(r, make(lease.Cost, len(r.holds.layout.Limits())))
-	}
-	l.mu.Unlock()
-	if open {
-		l.observeSettled(r, Cost{}, err)
+	defer l.mu.Unlock()
+	if r.holds != nil && !r.holds.overdue {
+		err := l.settleLocked(r, make(lease.Cost, len(r.holds.layout.Limits())))
+		l.observeSettledLocked(r, Cost{}, err)
 	}
 }
 
