@@ -69,7 +69,7 @@ var nodeMutants = []Mutant{
 	{
 		Name: "client-timed-from-receipt", Rule: "R7", By: Cluster, Ablation: "W_abl_ii_receipt",
 		Means: "a limiter records the start of an attempt when the answer arrives",
-		Edits: []Edit{{"client.Limiter.acquireCallLocked", "assign 3 of 3",
+		Edits: []Edit{{"client.Limiter.acquireCallLocked", "assign 4 of 4",
 			before("attempt = l.sending()")}},
 	},
 	{
