@@ -17,6 +17,8 @@ type process struct {
 	// the one that waits, which then waits in vain. What comes first tells: that it goes on,
 	// or the end of the log.
 	doubt *Violation
+	// lostDebt is what the waiting event violates, unless the log goes on to lower the debt's limit.
+	lostDebt *Violation
 }
 
 // doubts notes a doubt. The first one counts.
@@ -151,11 +153,32 @@ func (c *checker) happens(p *process, at *Located) (blocked bool, err error) {
 	case trace.KindDrop:
 		v = c.drop(p, at)
 	case trace.KindOwe:
-		v = c.owe(p, at)
+		return c.debtHappens(p, at)
 	default:
 		v = c.use(p, at)
 	}
 	if v != nil {
+		return false, c.shown(v, at)
+	}
+	return false, nil
+}
+
+// debtHappens is happens for a debt. A debt falls when its limit is lowered, and no earlier event
+// of the process waits for that entry. The entry must precede the process's next request, and the
+// end of the session.
+func (c *checker) debtHappens(p *process, at *Located) (blocked bool, err error) {
+	s := c.sessions[at.Event.Session]
+	if p.lostDebt != nil && (p.doubt != nil || s == nil || s.over) {
+		p.doubt = p.lostDebt
+		return false, p.doubt
+	}
+	p.lostDebt = nil
+	fell, v := c.owe(p, at)
+	switch {
+	case fell:
+		p.lostDebt, c.awaitEntry = c.shown(v, at), append(c.awaitEntry, p)
+		return true, nil
+	case v != nil:
 		return false, c.shown(v, at)
 	}
 	return false, nil
@@ -225,6 +248,8 @@ func (c *checker) afterNodes(p *process) bool {
 // inVain is the violation of a process that waits for what the log does not have.
 func (c *checker) inVain(p *process) error {
 	switch e := &p.head.Event; {
+	case p.lostDebt != nil:
+		return p.lostDebt
 	case e.Lease > 0 && e.Lease <= c.lastLease:
 		return violated(LeaseCover, []Located{p.head},
 			"lease %d was accepted with a TTL of %d ns, which no answer told", e.Lease, e.TTL)

@@ -117,12 +117,13 @@ func takeFrom(spent []spend, at, n int64) {
 	}
 }
 
-// owe is what a session owes of a limit from now on.
-func (m *model) owe(p *process, at *Located) *Violation {
+// owe is what a session owes of a limit from now on. fell says that the violation is a debt that
+// has fallen below the limit in force; the debt is not recorded then.
+func (m *model) owe(p *process, at *Located) (fell bool, v *Violation) {
 	e := &at.Event
 	s, v := m.speaker("Owe", p, at)
 	if v != nil || s == nil {
-		return v
+		return false, v
 	}
 	of := debtor{e.Budget, e.Metric, e.Per}
 	if of.budget == "" {
@@ -131,17 +132,14 @@ func (m *model) owe(p *process, at *Located) *Violation {
 	var limit int64
 	for _, l := range m.inForce {
 		if l.budget == of.budget && l.metric == of.metric && l.per == of.per {
-			most := l.kind.most(l.amount)
-			if key, _ := m.families.key(s.owner, l.budget); l.amountOf(key) != l.amount {
-				most = min(most, l.whole(key))
-			}
-			limit = max(limit, most)
+			key, _ := m.families.key(s.owner, l.budget)
+			limit = max(limit, min(l.kind.most(l.amount), l.whole(key)))
 		}
 	}
 	before := s.debts[of]
 	if e.N < before.n && (limit == 0 || e.N < limit) && !p.gap {
-		return refuse("Owe", "Forgotten", "session %d owes %d %s of budget %s, and owed %d", s.id, e.N,
-			of.metric, of.budget, before.n)
+		return true, refuse("Owe", "Forgotten", "session %d owes %d %s of budget %s, and owed %d",
+			s.id, e.N, of.metric, of.budget, before.n)
 	}
 	if s.debts == nil {
 		s.debts = make(map[debtor]debt)
@@ -151,7 +149,7 @@ func (m *model) owe(p *process, at *Located) *Violation {
 	}
 	s.line = nil // what is owed of one level may be held of another
 	m.counts.step(owes)
-	return nil
+	return false, nil
 }
 
 // isAmbiguous reports whether several limits in force have a debtor's name.

@@ -1,6 +1,7 @@
 package twin
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/leased-io/leased/trace"
@@ -161,4 +162,44 @@ func TestDebtOnTwoKindsOfOnePeriod(t *testing.T) {
 			trace.Event{Kind: trace.KindRepay, Session: h.id, Lease: l.id, Window: l.window, N: 1})
 	}
 	checkValid(t, w, 2, Options{})
+}
+
+// TestDebtIsCappedByALoweredLimit: the checker once judged a capped debt before it had read the
+// entry that lowered the limit, and expected more debt than a token bucket's burst.
+func TestDebtIsCappedByALoweredLimit(t *testing.T) {
+	for script, valid := range map[string]bool{
+		"lower cap":         true,
+		"lower cap request": true,
+		"lower undercut":    false,
+		"cap":               false,
+		"cap request lower": false,
+		"cap end lower":     false,
+	} {
+		t.Run(script, func(t *testing.T) {
+			w := newWorld(1)
+			w.elect(0)
+			b := w.bucket(500, 0)
+			h := w.open(w.process("app"), "team", "")
+			l := h.acquire(1, b)[0]
+			h.admit(l, 1)
+			h.expire(l)
+			h.owe(b, 400)
+			steps := map[string]func(){
+				"lower":    func() { w.setBucket(b, 201, 100) },
+				"cap":      func() { h.owe(b, 100) },
+				"undercut": func() { h.owe(b, 99) },
+				"request":  func() { h.acquire(1, b) },
+				"end":      h.end,
+			}
+			for step := range strings.FieldsSeq(script) {
+				steps[step]()
+			}
+			w.until(second)
+			if valid {
+				checkValid(t, w, 1, Options{})
+			} else if r, got := recordingOf(t, w.files).check(); got != DebtFirst {
+				t.Errorf("got %s (%v), want %s", got, r.Violation, DebtFirst)
+			}
+		})
+	}
 }
