@@ -164,12 +164,12 @@ func (m *model) isAmbiguous(of debtor) bool {
 }
 
 // dropMovedDebts forgets a session's debts on limits that l has replaced. Its holder has moved them
-// to l, and records them under that name.
+// to l, and records them under that name. Slots have no debts, so they keep none in place.
 func (m *model) dropMovedDebts(s *session, l *limit) {
 	maps.DeleteFunc(s.debts, func(of debtor, _ debt) bool {
 		return of.budget == l.budget && of.metric == l.metric && of.per != l.per &&
 			!slices.ContainsFunc(m.inForce, func(k *limit) bool {
-				return of == debtor{k.budget, k.metric, k.per}
+				return k.name != KindSlots && of == debtor{k.budget, k.metric, k.per}
 			})
 	})
 }

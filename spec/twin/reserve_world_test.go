@@ -128,6 +128,12 @@ var plantedInCalls = []plantedViolation{
 // TestDebtMovesWithItsLimit: a limit is replaced and then restored. The checker still expected the
 // debt that the holder had moved to the replacement and repaid there.
 func TestDebtMovesWithItsLimit(t *testing.T) {
+	t.Run("alone", func(t *testing.T) { checkMovedDebt(t, false) })
+	t.Run("slots take its period", func(t *testing.T) { checkMovedDebt(t, true) })
+}
+
+func checkMovedDebt(t *testing.T, slots bool) {
+	t.Helper()
 	w := timedWorld()
 	app := w.process("app")
 	first := w.put("team", "requests", 100, second, 0)
@@ -138,6 +144,10 @@ func TestDebtMovesWithItsLimit(t *testing.T) {
 	owe(second, 3)
 	w.remove(first)
 	longer := w.put("team", "requests", 100, 2*second, 0)
+	if slots {
+		w.putPolicy(&policy{budget: "team", metric: "requests", shape: KindSlots, per: second,
+			amount: 100, span: second}, 0)
+	}
 	owe(2*second, 3)
 	l := h.acquire(3, longer)[0]
 	w.record(app, trace.Event{Kind: trace.KindRepay, Session: h.id, Lease: l.id, N: 3})
