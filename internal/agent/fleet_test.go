@@ -88,6 +88,7 @@ func (f *fixture) put(entries ...string) {
 
 func (f *fixture) delete(names ...string) {
 	f.t.Helper()
+	synctest.Wait() // a repair pass that is due would recreate a child before its parent is deleted
 	for _, name := range names {
 		must(f.t, f.ops().DeleteBudget(f.t.Context(), name))
 	}
