@@ -111,6 +111,10 @@ func (w *Watch) Take() []Revision {
 	w.all.mu.Lock()
 	names := slices.Sorted(maps.Keys(w.dirty))
 	clear(w.dirty)
+	select {
+	case <-w.changed: // the signal of a change that is among the names
+	default:
+	}
 	w.all.mu.Unlock()
 	revisions := make([]Revision, len(names))
 	// The revisions are read after the names, so a change in between is reported twice, not lost.

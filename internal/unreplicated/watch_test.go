@@ -40,3 +40,20 @@ func TestWatchesAreBounded(t *testing.T) {
 		}
 	}
 }
+
+// A change between the signal and Take used to leave a second signal with nothing to take.
+func TestTakeConsumesTheSignalOfItsChanges(t *testing.T) {
+	ws := NewWatches(&fakeState{})
+	w, err := ws.Add([]string{"a"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	<-w.Changed()
+	ws.Notify([]string{"a"})
+	if got := w.Take(); len(got) != 1 || len(w.Changed()) != 0 {
+		t.Errorf("got %v and %d signals, want one revision and no signal", got, len(w.Changed()))
+	}
+	if ws.Notify([]string{"a"}); len(w.Changed()) != 1 {
+		t.Error("a later change has no signal")
+	}
+}
