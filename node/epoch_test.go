@@ -109,8 +109,9 @@ func TestStaleEpochIsChargedOnce(t *testing.T) {
 // transfer moves leadership, and waits until the new leader's epoch is open.
 func transfer(t *testing.T, from, to *Node) {
 	t.Helper()
-	id, address := raft.ServerID(to.ID()), raft.ServerAddress(to.RaftAddr())
-	if err := from.raft.LeadershipTransferToServer(id, address).Error(); err != nil {
+	// A node exits if Raft rejects an entry because of a transfer that the node did not start.
+	server := raft.Server{ID: raft.ServerID(to.ID()), Address: raft.ServerAddress(to.RaftAddr())}
+	if err := from.leadership.transfers.start(from.raft, server).Error(); err != nil {
 		t.Fatal(err)
 	}
 	eventually(t, 5*time.Second, "the transfer", func() bool {
