@@ -153,7 +153,7 @@ func (c *checker) happens(p *process, at *Located) (blocked bool, err error) {
 	case trace.KindDrop:
 		v = c.drop(p, at)
 	case trace.KindOwe:
-		return c.debtHappens(p, at)
+		return c.checkDebt(p, at)
 	default:
 		v = c.use(p, at)
 	}
@@ -163,12 +163,10 @@ func (c *checker) happens(p *process, at *Located) (blocked bool, err error) {
 	return false, nil
 }
 
-// debtHappens is happens for a debt. A debt falls when its limit is lowered, and no earlier event
-// of the process waits for that entry. The entry must precede the process's next request, and the
-// end of the session.
-func (c *checker) debtHappens(p *process, at *Located) (blocked bool, err error) {
-	s := c.sessions[at.Event.Session]
-	if p.lostDebt != nil && (p.doubt != nil || s == nil || s.over) {
+// checkDebt handles an Owe event. A debt falls when a log entry lowers its limit. The process may
+// have been read ahead of that entry, and then waits for it.
+func (c *checker) checkDebt(p *process, at *Located) (blocked bool, err error) {
+	if p.lostDebt != nil && c.logIsPast(p, &at.Event) {
 		p.doubt = p.lostDebt
 		return false, p.doubt
 	}
@@ -182,6 +180,16 @@ func (c *checker) debtHappens(p *process, at *Located) (blocked bool, err error)
 		return false, c.shown(v, at)
 	}
 	return false, nil
+}
+
+// logIsPast reports whether the latest entry cannot have caused the event on which p waits: the log
+// has a later request of p or the end of the session, or a shared clock shows a later proposal.
+func (c *checker) logIsPast(p *process, e *trace.Event) bool {
+	if s := c.sessions[e.Session]; p.doubt != nil || s == nil || s.over {
+		return true
+	}
+	proposed, shared := on(c.entry.now().before, p.clock)
+	return shared && proposed > e.At+int64(c.opts.Slack)
 }
 
 // happensInBatch is happens for the events of direct decisions.

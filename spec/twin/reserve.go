@@ -27,6 +27,11 @@ type debtor struct {
 	per            int64
 }
 
+// names reports whether a debt under this name can be one of l. Slots have no debts.
+func (d debtor) names(l *limit) bool {
+	return l.name != KindSlots && d == debtor{l.budget, l.metric, l.per}
+}
+
 // debt is what a session owes of a limit, and since when.
 type debt struct {
 	n, since int64
@@ -131,7 +136,7 @@ func (m *model) owe(p *process, at *Located) (fell bool, v *Violation) {
 	}
 	var limit int64
 	for _, l := range m.inForce {
-		if l.budget == of.budget && l.metric == of.metric && l.per == of.per {
+		if of.names(l) {
 			key, _ := m.families.key(s.owner, l.budget)
 			limit = max(limit, min(l.kind.most(l.amount), l.whole(key)))
 		}
@@ -156,7 +161,7 @@ func (m *model) owe(p *process, at *Located) (fell bool, v *Violation) {
 func (m *model) isAmbiguous(of debtor) bool {
 	n := 0
 	for _, l := range m.inForce {
-		if of == (debtor{l.budget, l.metric, l.per}) {
+		if of.names(l) {
 			n++
 		}
 	}
@@ -164,20 +169,18 @@ func (m *model) isAmbiguous(of debtor) bool {
 }
 
 // dropMovedDebts forgets a session's debts on limits that l has replaced. Its holder has moved them
-// to l, and records them under that name. Slots have no debts, so they keep none in place.
+// to l, and records them under that name.
 func (m *model) dropMovedDebts(s *session, l *limit) {
 	maps.DeleteFunc(s.debts, func(of debtor, _ debt) bool {
 		return of.budget == l.budget && of.metric == l.metric && of.per != l.per &&
-			!slices.ContainsFunc(m.inForce, func(k *limit) bool {
-				return k.name != KindSlots && of == debtor{k.budget, k.metric, k.per}
-			})
+			!slices.ContainsFunc(m.inForce, of.names)
 	})
 }
 
 // owesNothing refuses an admission while its session owes something of that limit. Admissions may
 // be told later than they were made, but not those of reservations.
 func (m *model) owesNothing(g *lease, e *trace.Event) *Violation {
-	if g.limit == nil || len(g.session.debts) == 0 {
+	if g.limit == nil || g.limit.name == KindSlots || len(g.session.debts) == 0 {
 		return nil
 	}
 	d := g.session.debts[debtor{g.limit.budget, g.limit.metric, g.limit.per}]

@@ -178,12 +178,15 @@ func TestDebtOnTwoKindsOfOnePeriod(t *testing.T) {
 // entry that lowered the limit, and expected more debt than a token bucket's burst.
 func TestDebtIsCappedByALoweredLimit(t *testing.T) {
 	for script, valid := range map[string]bool{
-		"lower cap":         true,
-		"lower cap request": true,
-		"lower undercut":    false,
-		"cap":               false,
-		"cap request lower": false,
-		"cap end lower":     false,
+		"lower cap":                  true,
+		"lower cap request":          true,
+		"lower undercut wait":        false,
+		"cap wait":                   false,
+		"cap request lower":          false,
+		"cap lower":                  false,
+		"cap wait kill":              false,
+		"slots request owe cap wait": false,
+		"cap end lower":              false,
 	} {
 		t.Run(script, func(t *testing.T) {
 			w := newWorld(1)
@@ -200,11 +203,18 @@ func TestDebtIsCappedByALoweredLimit(t *testing.T) {
 				"undercut": func() { h.owe(b, 99) },
 				"request":  func() { h.acquire(1, b) },
 				"end":      h.end,
+				"owe":      func() { h.owe(b, 400) },
+				"wait":     func() { w.until(second) },
+				"kill":     func() { w.kill(0) },
+				"slots": func() {
+					slots := slotsOf(5)
+					slots.metric = b.metric
+					w.putPolicy(slots, 0)
+				},
 			}
 			for step := range strings.FieldsSeq(script) {
 				steps[step]()
 			}
-			w.until(second)
 			if valid {
 				checkValid(t, w, 1, Options{})
 			} else if r, got := recordingOf(t, w.files).check(); got != DebtFirst {
