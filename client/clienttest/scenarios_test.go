@@ -34,9 +34,14 @@ func (w *world) Put(_ *testing.T, name string, limits ...budget.Limit) {
 	w.Coordinator.Put(budget.Budget{Name: name, Limits: limits})
 }
 
-func (w *world) Failover(*testing.T) {
+func (w *world) Failover(t *testing.T) {
 	w.Stop()
-	time.AfterFunc(time.Second, w.Start)
+	started := make(chan struct{})
+	time.AfterFunc(time.Second, func() {
+		defer close(started)
+		w.Start()
+	})
+	t.Cleanup(func() { <-started })
 }
 
 func (w *world) CutMinority(*testing.T) (address string, heal func()) {

@@ -224,7 +224,7 @@ func TestColdStartDuringAnOutage(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
 					cluster := twoBudgets(t)
 					cluster.Stop()
-					defer time.AfterFunc(downFor, cluster.Start).Stop()
+					defer startAfter(cluster, downFor)()
 					l := newLimiter(t, cluster.Client(), middleware.Config{Budget: "site", Rules: rules,
 						Key: middleware.Host(), FailOpen: failOpen, MaxWait: 5 * time.Minute})
 					began := time.Now()
@@ -236,6 +236,21 @@ func TestColdStartDuringAnOutage(t *testing.T) {
 					}
 				})
 			}
+		}
+	}
+}
+
+// startAfter starts the cluster after a delay. cancel prevents that or waits for it: Start may
+// still be running when the first request is admitted.
+func startAfter(cluster *clienttest.Coordinator, delay time.Duration) (cancel func()) {
+	started := make(chan struct{})
+	timer := time.AfterFunc(delay, func() {
+		defer close(started)
+		cluster.Start()
+	})
+	return func() {
+		if !timer.Stop() {
+			<-started
 		}
 	}
 }
