@@ -109,7 +109,7 @@ func (l *Limiter) resumeLocked() {
 }
 
 // reportChangeLocked tells the parent of a Changed response, unless a known change of the key
-// explains it. The client has learned of that change before the request if expected is set.
+// explains it. expected says that the client knew of the change before the request.
 func (l *Limiter) reportChangeLocked(a lease.Answer, expected bool) {
 	if l.keys != nil && a.Outcome == lease.Changed && !expected && !l.key.notified {
 		l.keys.parent.checkRevision(a.Revision)

@@ -157,8 +157,8 @@ func (s *setup) endWait(c *caller, of func() account, v Verdict, err error) {
 	}
 }
 
-// observeSettledLocked reports a settlement. The lock keeps the events in the order of the
-// settlements: a refund may admit a waiting caller, which may settle at once.
+// observeSettledLocked reports a settlement, and never blocks. The lock keeps the events in the
+// order of the settlements: a refund may admit a waiting caller, which may settle at once.
 func (l *Limiter) observeSettledLocked(r *Reservation, used Cost, err error) {
 	if l.client.observer == nil {
 		return
