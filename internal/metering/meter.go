@@ -2,8 +2,6 @@ package metering
 
 import (
 	"context"
-	"errors"
-	"fmt"
 	"net/http"
 	"slices"
 	"sync"
@@ -63,38 +61,16 @@ func (m *meter) cost(a *account, u dialect.Usage, microdollars int64) client.Cos
 	return cost
 }
 
-// priceError means that a budget limits money and a model has no price.
-type priceError struct{ error }
-
-// price returns the price of a usage in microdollars.
-func (m *meter) price(u dialect.Usage) (int64, error) {
-	switch {
-	case u.Counts > 0:
-		return 0, nil
-	case m.call.Prices == nil:
-		return 0, priceError{errNoPrices}
-	}
-	n, err := m.call.Prices.Microdollars(m.request.Model, u)
-	if err != nil {
-		return 0, priceError{err}
-	}
-	return min(n, int64(budget.MaxAmount)), nil
-}
-
-var errNoPrices = errors.New("no prices are configured")
-
-// largeUsage has a price for every model that is not free.
-var largeUsage = dialect.Usage{Requests: 1, Input: 1e6, Output: 1e6, Seconds: 1e3}
-
 // estimateCost sets the cost that the request reserves of an account.
 func (m *meter) estimateCost(a *account) error {
 	var price int64
 	usage := m.reservedUsage(a)
 	if a.has(dialect.Microdollars) && m.estimate.Requests > 0 {
 		var err error
-		if price, err = m.price(usage); errors.Is(err, priceError{errNoPrices}) {
-			return fmt.Errorf("model %.200q has no price: %w", m.request.Model, err)
-		} else if err != nil {
+		if _, err = m.maxPrice(usage); err != nil {
+			return err
+		}
+		if price, err = m.price(usage); err != nil {
 			return err
 		}
 		if price == 0 { // an exhausted limit would admit a cost of 0

@@ -15,6 +15,9 @@ type Usage struct {
 
 	WebSearches int64 // searches by the provider's own tool, which are billed per search
 
+	// Tier is the service tier that the request is billed at, such as TierBatch; empty if unknown.
+	Tier string
+
 	// The remaining fields are subsets of the categories above that have their own prices.
 	CacheWriteHour int64 // of CacheWrite: cached for an hour or more instead of minutes
 	AudioInput     int64 // of Input

@@ -1,0 +1,4 @@
+package dialect
+
+// TierBatch is the service tier of the requests of a batch job.
+const TierBatch = "batch"
