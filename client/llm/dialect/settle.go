@@ -22,16 +22,26 @@ func (p *Provider) Billed(e Estimate, r Result) Usage {
 	return u
 }
 
-func (p *Provider) used(e Estimate, r Result) Usage {
-	known := r.Reported || r.TextBytes > 0
+// Estimated reports whether any part of Billed is an estimate and not the provider's report. An
+// error response that costs nothing is exact.
+func (p *Provider) Estimated(e Estimate, r Result) bool { return e.Counts == 0 && !r.exact() }
+
+// exact reports whether Usage, which may be zero, is all that the provider bills.
+func (r *Result) exact() bool {
 	switch {
 	case r.Status >= 300:
-		return r.Usage
-	case !known && r.Failed:
-		return Usage{}
-	case !known && r.Ended && !r.Complete:
-		return Usage{} // an HTML page or an empty body
-	case r.Reported && r.Complete && !r.Pending && (!r.Failed || r.outputCurrent):
+		return true
+	case !r.Reported && r.TextBytes == 0: // an error, an HTML page or an empty body is free
+		return r.Failed || r.Ended && !r.Complete
+	case r.Failed && r.TextBytes == 0 && r.Usage.InputTokens() > 0:
+		return true
+	}
+	return r.Reported && r.Complete && !r.Pending && (!r.Failed || r.outputCurrent)
+}
+
+func (p *Provider) used(e Estimate, r Result) Usage {
+	switch {
+	case r.exact():
 		return r.Usage
 	case !r.Reported && r.audio:
 		return Usage{Input: e.Input} // speech is billed by its input text
