@@ -17,6 +17,9 @@ type Estimate struct {
 	Typical int64
 	// Samples is the number of recent responses that Typical is based on.
 	Samples int
+	// MaxInput is an upper bound of the billed input tokens of all categories, and at least their
+	// estimate. Media, stored context and provider tools have no bound, and count with a margin.
+	MaxInput int64
 
 	makes    Product
 	streams  bool
@@ -142,6 +145,7 @@ func (e *Estimator) Estimate(family string, r Request) Estimate {
 		est.Requests = max(r.Items, 1)
 	}
 	e.estimateInputLocked(&est, &r, known)
+	est.MaxInput = max(e.maxInputLocked(&r, known), est.InputTokens())
 	est.Seconds = r.AudioBytes / audioBytesPerSecond
 	est.Samples = len(known.outputs)
 	switch est.makes {

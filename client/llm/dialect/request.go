@@ -39,6 +39,7 @@ type Request struct {
 
 	call     Call
 	tokenIDs int64     // input that is tokenized already
+	overhead int64     // input tokens that the provider may add: see noteOverhead
 	prompt   *prompt   // nil unless the body is JSON
 	caps     *capSites // likewise
 }
@@ -118,8 +119,7 @@ type Edit struct {
 	then *Edit // at a later offset of the same body; see With
 }
 
-// With returns an edit that makes both changes. Each must be a single change, and they must not
-// overlap.
+// With returns an edit that makes the changes of both, which must not overlap.
 func (e Edit) With(other Edit) Edit {
 	switch {
 	case other.IsZero():
@@ -130,6 +130,9 @@ func (e Edit) With(other Edit) Edit {
 		e, other = other, e
 	}
 	later := other // a copy, so that only this path allocates
+	if e.then != nil {
+		later = e.then.With(other)
+	}
 	e.then = &later
 	return e
 }

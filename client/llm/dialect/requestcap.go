@@ -35,12 +35,15 @@ type capSites struct {
 	sites    map[string]capSite // by path: the body itself, cap parents and cap fields
 	complete bool               // the body is one whole JSON text
 	choices  int64
-	thinking int64 // the reasoning budget, which the cap must exceed
+	thinking capSite // the reasoning budget, which the cap must exceed
+	// minThinking is the smallest value that the reasoning budget can be lowered to.
+	minThinking int64
 }
 
 // capSite is an object to insert a member into, or another value to replace.
 type capSite struct {
 	start, end int64 // for an object, both are the offset after its brace
+	value      int64 // of a number
 	object     bool
 	hasMembers bool
 }
@@ -48,8 +51,9 @@ type capSite struct {
 // note records a value, or the start of an object or array, at path.
 func (c *capSites) note(path []byte, v jsonscan.Value) {
 	parent, name := lastNames(path)
-	if string(name) == "budget_tokens" || string(name) == "thinkingBudget" {
-		c.thinking = number(v)
+	if least := minReasoningBudget(path); least > 0 {
+		c.thinking = capSite{start: v.Start, end: v.End, value: number(v)}
+		c.minThinking = min(least, c.thinking.value)
 	}
 	if len(path) > len(parent)+len(name)+1 {
 		return // too deep to be a site or a member of one
@@ -59,7 +63,11 @@ func (c *capSites) note(path []byte, v jsonscan.Value) {
 		c.sites[string(parent)] = site
 	}
 	if v.Kind != '[' && (len(path) == 0 || capParent(path) || capFields[string(path)]) {
-		c.sites[string(path)] = capSite{start: v.Start, end: v.End, object: v.Kind == '{'}
+		site := capSite{start: v.Start, end: v.End, object: v.Kind == '{'}
+		if !site.object {
+			site.value = number(v)
+		}
+		c.sites[string(path)] = site
 	}
 }
 
@@ -89,18 +97,26 @@ func (r Request) Cappable() bool {
 // resulting MaxOutput. Each choice gets perChoice tokens beyond its reasoning budget, or less if
 // all choices together would exceed total. An error says why the body cannot be edited.
 func (r Request) CapOutput(perChoice, total int64) (Edit, int64, error) {
-	if r.call.signed {
-		return Edit{}, 0, errors.New("its body is signed")
-	}
-	if r.caps == nil || !r.caps.complete || !r.caps.sites[""].object {
-		return Edit{}, 0, errors.New("its body is not a complete JSON object")
+	if err := r.checkEditable(); err != nil {
+		return Edit{}, 0, err
 	}
 	field := r.capField()
 	if field == "" {
 		return Edit{}, 0, fmt.Errorf("the request format of model %q is unknown", r.Model)
 	}
-	n := max(min(perChoice+r.caps.thinking, total/r.caps.choices), 1)
+	n := max(min(perChoice+r.caps.thinking.value, total/r.caps.choices), 1)
 	return r.caps.set(field, strconv.FormatInt(n, 10)), n * r.caps.choices, nil
+}
+
+// checkEditable returns an error that says why the body cannot be edited, or nil.
+func (r *Request) checkEditable() error {
+	if r.call.signed {
+		return errors.New("its body is signed")
+	}
+	if r.caps == nil || !r.caps.complete || !r.caps.sites[""].object {
+		return errors.New("its body is not a complete JSON object")
+	}
+	return nil
 }
 
 // capField returns the path of the output cap in the request's format, or "" if that is unknown.

@@ -13,6 +13,7 @@ type requestReader struct {
 	seenFields uint16 // see noteField
 	choices    int64
 	prompts    int64
+	hasTools   bool
 
 	sample  sample
 	pending blob // of the object that is being read
@@ -54,6 +55,7 @@ func (r *requestReader) Value(path []byte, v jsonscan.Value) {
 	r.value(path, v)
 	r.sample.drop()
 	r.caps.note(path, v)
+	r.noteOverhead(path, v)
 	r.prompt.value(path, v, r.size())
 }
 
