@@ -53,6 +53,8 @@ type History struct {
 type Series struct {
 	Hour int              `json:"hour" cbor:"1,keyasint,omitempty"` // 0..23, or WholeDay
 	Used []budget.Credits `json:"used" cbor:"2,keyasint"`           // by History.Keys
+	// Estimated is the part of each value of Used that is an estimate. It is empty if all are 0.
+	Estimated []budget.Credits `json:"estimated,omitempty" cbor:"3,keyasint,omitempty"`
 }
 
 // Validate returns the first field that is out of its range.
@@ -73,8 +75,20 @@ func (h History) Validate() error {
 		err = cmp.Or(err, inRange("series.hour", s.Hour, WholeDay, hoursPerDay-1),
 			inRange("len(series.used)", len(s.Used), values, values))
 		if err == nil {
-			err = inRange("series.used", slices.Min(s.Used), 0, math.MaxInt64)
+			err = cmp.Or(inRange("series.used", slices.Min(s.Used), 0, math.MaxInt64),
+				s.validateEstimated())
 		}
+	}
+	return err
+}
+
+func (s Series) validateEstimated() error {
+	if len(s.Estimated) == 0 {
+		return nil
+	}
+	err := inRange("len(series.estimated)", len(s.Estimated), len(s.Used), len(s.Used))
+	for i := 0; err == nil && i < len(s.Used); i++ {
+		err = inRange("series.estimated", s.Estimated[i], 0, s.Used[i])
 	}
 	return err
 }

@@ -80,9 +80,23 @@ func (d *day) export(
 			record.Metric, j = r.metric, len(out)-first
 			out = append(out, record)
 		}
-		out[first+j].Series = append(out[first+j].Series, backup.Series{Hour: int(r.hour), Used: used})
+		out[first+j].Series = append(out[first+j].Series,
+			backup.Series{Hour: int(r.hour), Used: used, Estimated: r.exportEstimated(row, len(used))})
 	}
 	return out
+}
+
+// exportEstimated returns the estimated part of n consecutive rows, or nil if they have none.
+func (r *series) exportEstimated(row, n int) (estimated []budget.Credits) {
+	for j := range n {
+		if part := r.estimatedAt(int32(row + j)); part > 0 {
+			if estimated == nil {
+				estimated = make([]budget.Credits, n)
+			}
+			estimated[j] = part
+		}
+	}
+	return estimated
 }
 
 // Import adds a valid backup record to the usage that is already recorded. The clock must be set.
@@ -116,6 +130,9 @@ func (s *Store) Import(record backup.History, now budget.Instant, budgets Lookup
 			if n > 0 {
 				s.record(h, d, [2]int{i, -1}, rows[j], n)
 			}
+		}
+		for j, n := range in.Estimated {
+			s.addToColumn(h, d, &d.series[i].estimated, rows[j], n)
 		}
 	}
 	s.generation++

@@ -1,6 +1,9 @@
 package usage
 
-import "fmt"
+import (
+	"cmp"
+	"fmt"
+)
 
 // Check returns an error if an invariant of the store is broken. It reads every recorded value.
 func (s *Store) Check() error {
@@ -37,15 +40,23 @@ func (d *day) check() error {
 	}
 	for i := range d.series {
 		r := &d.series[i]
-		sum, least := r.other, r.other
-		for row := range int32(min(d.keys.Len(), len(r.pages)*pageLen)) {
-			sum, least = sum+r.at(row), min(least, r.at(row))
+		if r.hour < wholeDay || r.hour >= hoursPerDay || d.findSeries(r.metric, r.hour) != i {
+			return fmt.Errorf("%.40s: hour %d is out of range or has two series", r.metric, r.hour)
 		}
-		if sum != r.total || least < 0 || r.hour < wholeDay || r.hour >= hoursPerDay ||
-			r.other > 0 && !d.full || d.findSeries(r.metric, r.hour) != i {
-			return fmt.Errorf("%.40s in hour %d: total %d, other %d, sum %d, minimum %d",
-				r.metric, r.hour, r.total, r.other, sum, least)
+		if err := cmp.Or(d.checkColumn(&r.column), d.checkColumn(&r.estimated)); err != nil {
+			return fmt.Errorf("%.40s in hour %d: %w", r.metric, r.hour, err)
 		}
+	}
+	return nil
+}
+
+func (d *day) checkColumn(r *column) error {
+	sum, least := r.other, r.other
+	for row := range int32(min(d.keys.Len(), len(r.pages)*pageLen)) {
+		sum, least = sum+r.at(row), min(least, r.at(row))
+	}
+	if sum != r.total || least < 0 || r.other > 0 && !d.full {
+		return fmt.Errorf("total %d, other %d, sum %d, minimum %d", r.total, r.other, sum, least)
 	}
 	return nil
 }

@@ -31,6 +31,14 @@ type series struct {
 	metric string
 	hour   int8           // the hour of the day, or wholeDay
 	start  budget.Instant // the start of the period, from which retention counts
+	column
+	// estimated is the part of the usage that is an estimate. Adjust does not lower it, so readers
+	// cap it at the usage.
+	estimated column
+}
+
+// column holds one amount for each row of a day.
+type column struct {
 	// total is the usage of all keys, and other that of the keys without a row.
 	total, other budget.Credits
 	pages        []*page // indexed by row / pageLen; nil where nothing was recorded
@@ -65,11 +73,17 @@ const (
 func (d *day) size() int {
 	n := dayBytes + d.keys.Len()*keyBytes + d.textBytes
 	for _, r := range d.series {
-		n += seriesBytes + len(r.pages)*pointerBytes
-		for _, p := range r.pages {
-			if p != nil {
-				n += pageBytes
-			}
+		n += seriesBytes + r.size() + r.estimated.size()
+	}
+	return n
+}
+
+// size computes the estimated memory of the column's pages.
+func (r *column) size() int {
+	n := len(r.pages) * pointerBytes
+	for _, p := range r.pages {
+		if p != nil {
+			n += pageBytes
 		}
 	}
 	return n
@@ -107,6 +121,7 @@ func (d *day) dropKeys() {
 	for i := range d.series {
 		r := &d.series[i]
 		r.other, r.pages = r.total, nil
+		r.estimated.other, r.estimated.pages = r.estimated.total, nil
 	}
 }
 
@@ -125,8 +140,13 @@ func (d *day) firstHour(r *series) Hour {
 	return Hour(d.date*hoursPerDay + int32(max(0, r.hour)))
 }
 
+// estimatedAt returns the estimated part of the usage in a row.
+func (r *series) estimatedAt(row int32) budget.Credits {
+	return min(r.estimated.at(row), r.at(row))
+}
+
 // at returns the usage in a row.
-func (r *series) at(row int32) budget.Credits {
+func (r *column) at(row int32) budget.Credits {
 	if row == noRow {
 		return r.other
 	}
@@ -136,9 +156,9 @@ func (r *series) at(row int32) budget.Credits {
 	return 0
 }
 
-// add adds n to a row, and returns by how many bytes the series grew. Usage saturates at 0 and at
+// add adds n to a row, and returns by how many bytes the column grew. Usage saturates at 0 and at
 // the largest integer.
-func (r *series) add(row int32, n budget.Credits, freezes uint32) (grown int) {
+func (r *column) add(row int32, n budget.Credits, freezes uint32) (grown int) {
 	cell := &r.other
 	if row != noRow {
 		i := uint(row) / pageLen
@@ -154,7 +174,7 @@ func (r *series) add(row int32, n budget.Credits, freezes uint32) (grown int) {
 }
 
 // preparePage creates page i, or copies it if a snapshot shares it.
-func (r *series) preparePage(i int, freezes uint32) (grown int) {
+func (r *column) preparePage(i int, freezes uint32) (grown int) {
 	if r.freezes != freezes {
 		r.pages, r.freezes = slices.Clone(r.pages), freezes
 	}

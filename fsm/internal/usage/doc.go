@@ -26,7 +26,7 @@
 //
 // # Adding a counter
 //
-// A counter is a field of series (day.go). It is updated in record.go, stored by seriesItem
+// A counter is a column of series (day.go). It is updated in record.go, stored by seriesItem
 // (snapshot.go), and reported in [Row] (query.go). To survive a restore, it also needs a field in
 // the backup format, which backup.go fills.
 package usage

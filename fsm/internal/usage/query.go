@@ -47,6 +47,7 @@ type Row struct {
 	Key, Metric string
 	Start       time.Time
 	Used        budget.Credits // at least 1
+	Estimated   budget.Credits // the part of Used that is an estimate
 	// Other marks the sum of the keys that the history had no room for. Key is empty then. Only a
 	// query without Key, Prefix, Match and Sum returns such rows.
 	Other bool
@@ -189,7 +190,8 @@ func (q Query) appendUnscanned(rows []Row, d *day, hour Hour, period []*series) 
 	case q.Sum:
 		for _, r := range period {
 			if r.total > 0 {
-				rows = append(rows, Row{Metric: r.metric, Start: hour.start(), Used: r.total})
+				rows = append(rows, Row{Metric: r.metric, Start: hour.start(), Used: r.total,
+					Estimated: min(r.estimated.total, r.total)})
 			}
 		}
 	case q.Key != "":
@@ -206,7 +208,7 @@ func (q Query) appendUnscanned(rows []Row, d *day, hour Hour, period []*series) 
 func appendRows(rows []Row, row Row, at cursor, period []*series) []Row {
 	for _, r := range period {
 		if row.Used = r.at(at.row); row.Used > 0 {
-			row.Metric, row.Start = r.metric, at.hour.start()
+			row.Metric, row.Start, row.Estimated = r.metric, at.hour.start(), r.estimatedAt(at.row)
 			rows = append(rows, row)
 		}
 	}

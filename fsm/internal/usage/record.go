@@ -57,15 +57,7 @@ func (s *Store) Bind(m *Meter, src Source, budgets Lookup) {
 	h.Config = src.Config
 	d := s.openDay(h, s.hour.date())
 	open := func(retention int, hour int8, start budget.Instant) int {
-		i := d.findSeries(src.Metric, hour)
-		if i < 0 && retention > 0 {
-			i = s.addSeries(h, d, series{metric: src.Metric, hour: hour, start: start})
-			s.generation++ // the meter of another limit may lack this series
-		}
-		if i >= 0 { // the start is later than before if the wall clock has gone back
-			d.series[i].start = max(d.series[i].start, start)
-		}
-		return i
+		return s.openSeries(h, d, series{metric: src.Metric, hour: hour, start: start}, retention > 0)
 	}
 	midnight := s.hourStart.Add(-time.Duration(s.hour.ofDay()) * time.Hour)
 	daily := open(keep.Days, wholeDay, midnight)
@@ -172,6 +164,20 @@ func (s *Store) addRow(h *history, d *day, key string, maxKeys int) int32 {
 	}
 	s.grow(h, d, keyBytes+len(key))
 	return d.addKey(key)
+}
+
+// openSeries returns the index of the series of a writable day with the metric and hour of r. If
+// there is none, it adds r if create is set, and otherwise returns -1.
+func (s *Store) openSeries(h *history, d *day, r series, create bool) int {
+	i := d.findSeries(r.metric, r.hour)
+	if i < 0 && create {
+		i = s.addSeries(h, d, r)
+		s.generation++ // the meter of another limit may lack this series
+	}
+	if i >= 0 { // the start is later than before if the wall clock has gone back
+		d.series[i].start = max(d.series[i].start, r.start)
+	}
+	return i
 }
 
 // addSeries adds an empty series to a writable day, and returns its index.

@@ -44,6 +44,10 @@ type seriesItem struct {
 	Total  budget.Credits `cbor:"4,keyasint"`
 	Other  budget.Credits `cbor:"5,keyasint,omitempty"`
 	Pages  int            `cbor:"6,keyasint,omitempty"`
+	// The estimated part exists from cluster version 8. Its pages follow those of the usage.
+	EstimatedTotal budget.Credits `cbor:"7,keyasint,omitempty"`
+	EstimatedOther budget.Credits `cbor:"8,keyasint,omitempty"`
+	EstimatedPages int            `cbor:"9,keyasint,omitempty"`
 }
 
 // Snapshot holds the histories of a store for writing.
@@ -93,7 +97,8 @@ func (d *day) write(w *codec.Writer) error {
 	item := dayItem{Day: d.date, Keys: d.keys.Len(), Full: d.full}
 	for _, r := range d.series {
 		item.Series = append(item.Series,
-			seriesItem{r.metric, r.hour, r.start, r.total, r.other, len(r.pages)})
+			seriesItem{r.metric, r.hour, r.start, r.total, r.other, len(r.pages),
+				r.estimated.total, r.estimated.other, len(r.estimated.pages)})
 	}
 	if err := w.Encode(item); err != nil {
 		return err
@@ -102,9 +107,11 @@ func (d *day) write(w *codec.Writer) error {
 		return err
 	}
 	for _, r := range d.series {
-		pageAt := func(i int) *page { return r.pages[i] }
-		if err := writeChunks(w, len(r.pages), pageAt, appendPage); err != nil {
-			return err
+		for _, pages := range [][]*page{r.pages, r.estimated.pages} {
+			pageAt := func(i int) *page { return pages[i] }
+			if err := writeChunks(w, len(pages), pageAt, appendPage); err != nil {
+				return err
+			}
 		}
 	}
 	return nil
@@ -175,19 +182,27 @@ func readDay(in *codec.Reader) (*day, error) {
 		return nil, err
 	}
 	for _, it := range item.Series {
-		r := series{metric: it.Metric, hour: it.Hour, start: it.Start, total: it.Total, other: it.Other}
-		err := readChunks(in, it.Pages, func(used *[pageLen]budget.Credits) {
-			r.pages = append(r.pages, nil)
-			if used != nil {
-				r.pages[len(r.pages)-1] = &page{used: *used}
-			}
-		})
-		if err != nil {
+		r := series{metric: it.Metric, hour: it.Hour, start: it.Start,
+			column:    column{total: it.Total, other: it.Other},
+			estimated: column{total: it.EstimatedTotal, other: it.EstimatedOther}}
+		if err := r.readPages(in, it.Pages); err != nil {
+			return nil, err
+		}
+		if err := r.estimated.readPages(in, it.EstimatedPages); err != nil {
 			return nil, err
 		}
 		d.series = append(d.series, r)
 	}
 	return d, nil
+}
+
+func (r *column) readPages(in *codec.Reader, n int) error {
+	return readChunks(in, n, func(used *[pageLen]budget.Credits) {
+		r.pages = append(r.pages, nil)
+		if used != nil {
+			r.pages[len(r.pages)-1] = &page{used: *used}
+		}
+	})
 }
 
 // readChunks reads the n elements that writeChunks wrote, and passes each to add.

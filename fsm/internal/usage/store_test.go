@@ -70,6 +70,9 @@ func (f *fixture) rows(q Query) (lines []string) {
 				r.Key = "other"
 			}
 			lines = append(lines, fmt.Sprint(r.Start.Format("02T15 "), r.Key, " ", r.Used))
+			if r.Estimated > 0 {
+				lines[len(lines)-1] += fmt.Sprint(" ~", r.Estimated)
+			}
 		}
 	}
 	return lines
@@ -216,7 +219,8 @@ func TestEveryFieldIsBackedUpOrLeftOut(t *testing.T) {
 	const backedUp = `Header.Histories Header.Gaps
 		historyItem.Budget historyItem.Retention historyItem.Template historyItem.Days
 		dayItem.Day dayItem.Keys dayItem.Full dayItem.Series
-		seriesItem.Metric seriesItem.Hour seriesItem.Total seriesItem.Other seriesItem.Pages`
+		seriesItem.Metric seriesItem.Hour seriesItem.Total seriesItem.Other seriesItem.Pages
+		seriesItem.EstimatedTotal seriesItem.EstimatedOther seriesItem.EstimatedPages`
 	const leftOut = `Header.Offset seriesItem.Start` // the new cluster has its own clocks
 
 	var fields []string

@@ -1,0 +1,72 @@
+package usage
+
+import (
+	"time"
+
+	"github.com/leased-io/leased/core/budget"
+)
+
+// Record adds used, of which estimated is a part, to a cell and to its day. Unlike Adjust, it
+// creates the history, day, series and row that are missing, as far as the cell is within
+// retention. Either amount may be negative, to reverse an earlier call.
+//
+// Record does nothing if the clock is not set, or if the budget neither exists nor has a history.
+func (s *Store) Record(c Cell, used, estimated budget.Credits, budgets Lookup) {
+	if s.hour == 0 || c.Hour <= 0 {
+		return
+	}
+	if used > 0 {
+		s.openCell(c, budgets)
+	}
+	h := s.histories[c.Budget]
+	if h == nil {
+		return
+	}
+	i, found := h.findDay(c.Hour.date())
+	if !found {
+		return
+	}
+	d := s.writableDay(h, i)
+	row := d.row(c.Key)
+	if row == noRow && !d.full {
+		return
+	}
+	for _, period := range []int8{wholeDay, c.Hour.ofDay()} {
+		if j := d.findSeries(c.Metric, period); j >= 0 {
+			s.addToColumn(h, d, &d.series[j].column, row, used)
+			s.addToColumn(h, d, &d.series[j].estimated, row, estimated)
+		}
+	}
+}
+
+// openCell creates what is missing to record in a cell, unless its retention has ended.
+func (s *Store) openCell(c Cell, budgets Lookup) {
+	config, _ := s.config(c.Budget, budgets)
+	// The hour is in the future if the wall clock has gone back. Its retention then starts now.
+	hour := min(c.Hour, s.hour)
+	hourly := int(s.hour-hour) < config.Retention.Hours
+	daily := int(s.hour.date()-hour.date()) < config.Retention.Days
+	if !hourly && !daily {
+		return
+	}
+	h := s.histories[c.Budget]
+	if h == nil {
+		h = s.addHistory(c.Budget, config, budgets)
+	}
+	h.Config = config
+	d := s.openDay(h, c.Hour.date())
+	start := s.hourStart.Add(-time.Duration(s.hour-hour) * time.Hour)
+	midnight := start.Add(-time.Duration(hour.ofDay()) * time.Hour)
+	s.openSeries(h, d, series{metric: c.Metric, hour: wholeDay, start: midnight}, daily)
+	s.openSeries(h, d, series{metric: c.Metric, hour: c.Hour.ofDay(), start: start}, hourly)
+	if !d.full && d.row(c.Key) == noRow {
+		s.addRow(h, d, c.Key, config.Retention.Keys)
+	}
+}
+
+// addToColumn adds n to a row of a column of a writable day.
+func (s *Store) addToColumn(h *history, d *day, r *column, row int32, n budget.Credits) {
+	if n = max(n, -r.at(row)); n != 0 { // adding 0 would allocate a page
+		s.grow(h, d, r.add(row, n, s.freezes))
+	}
+}
