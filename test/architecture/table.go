@@ -33,6 +33,8 @@ var Layers = []Layer{
 		{Package: "core/budget",
 			Purpose: "budgets, limits and accounts: integer arithmetic and validation",
 			Tests:   "budget/zones"},
+		{Package: "internal/money",
+			Purpose: "formats microdollars as dollars"},
 		{Package: "core/access",
 			Purpose: "access control: permissions and authorization decisions",
 			Imports: "core/budget"},

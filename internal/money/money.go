@@ -1,0 +1,60 @@
+// Package money formats amounts of money. Budgets count whole microdollars, and people read
+// dollars. No function rounds, so printed amounts add up exactly.
+package money
+
+import (
+	"fmt"
+	"strconv"
+	"strings"
+)
+
+// Metric is the metric that counts millionths of a US dollar.
+const Metric = "microdollars"
+
+const perDollar = 1_000_000
+
+// Format returns an amount with a dollar sign and two to six decimals: "$5.00", "-$0.000125".
+func Format(microdollars int64) string {
+	digits, negative := strings.CutPrefix(Decimal(microdollars), "-")
+	if negative {
+		return "-$" + digits
+	}
+	return "$" + digits
+}
+
+// Decimal is Format without the dollar sign. The result is a valid JSON number.
+func Decimal(microdollars int64) string {
+	sign, whole, fraction := "", microdollars/perDollar, microdollars%perDollar
+	if microdollars < 0 {
+		sign, whole, fraction = "-", -whole, -fraction
+	}
+	decimals := fmt.Sprintf("%06d", fraction)
+	return fmt.Sprintf("%s%d.%s%s", sign, whole, decimals[:2], strings.TrimRight(decimals[2:], "0"))
+}
+
+// Dollars converts an amount for a Prometheus metric.
+func Dollars(microdollars int64) float64 { return float64(microdollars) / perDollar }
+
+// Amount formats an amount of any metric without the metric's name: "$5.00" or "100".
+func Amount[N ~int64](n N, metric string) string {
+	if metric == Metric {
+		return Format(int64(n))
+	}
+	return strconv.FormatInt(int64(n), 10)
+}
+
+// Quantity formats an amount of any metric with its unit: "$5.00" or "100 tokens".
+func Quantity[N ~int64](n N, metric string) string {
+	if metric == Metric {
+		return Format(int64(n))
+	}
+	return Amount(n, metric) + " " + metric
+}
+
+// Unit returns the unit in which Amount formats a metric: "dollars", or the metric itself.
+func Unit(metric string) string {
+	if metric == Metric {
+		return "dollars"
+	}
+	return metric
+}

@@ -1,0 +1,29 @@
+package money
+
+import (
+	"math"
+	"testing"
+)
+
+func TestFormat(t *testing.T) {
+	for n, want := range map[int64]string{
+		0: "$0.00", 1: "$0.000001", -125: "-$0.000125", 500_000: "$0.50", 20_000_000: "$20.00",
+		34_381_000: "$34.381", math.MinInt64: "-$9223372036854.775808",
+	} {
+		if got := Format(n); got != want {
+			t.Errorf("Format(%d): got %s, want %s", n, got, want)
+		}
+	}
+}
+
+func TestOnlyMoneyIsConverted(t *testing.T) {
+	for metric, want := range map[string][3]string{
+		Metric:   {"$0.05", "$0.05", "dollars"},
+		"tokens": {"50000", "50000 tokens", "tokens"},
+	} {
+		const n int64 = 50_000
+		if got := [3]string{Amount(n, metric), Quantity(n, metric), Unit(metric)}; got != want {
+			t.Errorf("%s: got %q, want %q", metric, got, want)
+		}
+	}
+}
