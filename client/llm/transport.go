@@ -27,7 +27,8 @@ var _ Limiter = (*client.Limiter)(nil)
 type Prices interface {
 	// Microdollars returns the price of one request in millionths of a dollar, rounded up. The model
 	// is the name in the request, not its family. If the model has no price, it returns an error that
-	// names the model, whatever the usage. It is called concurrently and must not block.
+	// names the model, whatever the usage. An error for a tier, tool or medium in u rejects the
+	// requests that ask for it. It is called concurrently and must not block.
 	Microdollars(model string, u dialect.Usage) (int64, error)
 }
 
@@ -69,7 +70,7 @@ type Transport struct {
 	// Overshoot selects how much of a request's possible output is reserved.
 	Overshoot Overshoot
 	// Prices converts usage to the metric dialect.Microdollars. If a budget has that metric, a
-	// request for a model without a price is rejected with status 400.
+	// request for a model without a price is rejected with status 400. See LoadPrices.
 	Prices Prices
 	// Observe, if set, is called once for each request that is settled or rejected, with the
 	// request's context, which may have ended. It is called concurrently and must not block.

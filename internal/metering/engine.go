@@ -125,6 +125,9 @@ func (t *Ticket) admit() (*dialect.Denial, error) {
 	case dialect.Queued:
 		return t.admitBatch()
 	case dialect.Unknown:
+		if denial := t.checkUnknownPath(); denial != nil {
+			return denial, nil
+		}
 		t.call.Logger.Warn("request is not rate limited: unknown path",
 			"method", t.request.Method, "path", t.request.URL.Path)
 	}

@@ -5,14 +5,11 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 
 	"go.yaml.in/yaml/v4"
 
-	files "github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/budget/yamlfile"
 	"github.com/leased-io/leased/core/budget"
 )
@@ -21,16 +18,14 @@ import (
 const maxFileBytes = 1 << 20
 
 var (
-	tokenFields = []string{"input", "output", "cache_read", "cache_write", "cache_write_1h",
-		"audio_input", "audio_output"}
-	entryFields = slices.Concat([]string{"model"}, tokenFields,
-		[]string{"audio_minute", "web_search", "long_context"})
-	tierFields = slices.Concat([]string{"above"}, tokenFields)
+	priceFields = slices.Concat(tokenFields[:], itemFields[:], []string{"long_context"})
+	entryFields = slices.Concat([]string{"model", "deployment"}, priceFields,
+		[]string{webSearch, "tools", "tiers", "regions"})
+	tierFields        = slices.Concat([]string{"multiplier"}, priceFields)
+	longContextFields = slices.Concat([]string{"above"}, tokenFields[:])
 
-	form = yamlfile.NewForm("prices", maxFileBytes, slices.Concat(entryFields, tierFields)...)
-
-	// decimal matches a price. It excludes exponents, which are typical of prices per single token.
-	decimal = regexp.MustCompile(`^(\d{1,6})(?:\.(\d{1,6})0*)?$`)
+	form = yamlfile.NewForm("prices", maxFileBytes,
+		slices.Concat(entryFields, tierFields, longContextFields)...)
 )
 
 // Load reads a price file. The error lists every problem with its position.
@@ -57,27 +52,37 @@ func Parse(name string, data []byte) (*Table, error) {
 	if err := yamlfile.Join(r.Problems); err != nil {
 		return nil, err
 	}
-	t := &Table{exact: map[string]*model{}}
-	for name, m := range r.models {
+	t := &Table{catalogs: map[string]catalog{}}
+	for deployment, models := range r.models {
+		t.catalogs[deployment] = newCatalog(models)
+	}
+	return t, nil
+}
+
+func newCatalog(models map[string]*model) catalog {
+	c := catalog{exact: map[string]*model{}}
+	for name, m := range models {
 		if prefix, isPattern := strings.CutSuffix(name, "*"); isPattern {
-			t.patterns = append(t.patterns, pattern{prefix, m})
+			c.patterns = append(c.patterns, pattern{prefix, m})
 		} else {
-			t.exact[name] = m
+			c.exact[name] = m
 		}
 	}
-	slices.SortFunc(t.patterns,
-		func(a, b pattern) int { return cmp.Compare(len(b.prefix), len(a.prefix)) })
-	return t, nil
+	// The order is total, so that a reload finds the tables of an unchanged file equal.
+	slices.SortFunc(c.patterns, func(a, b pattern) int {
+		return cmp.Or(cmp.Compare(len(b.prefix), len(a.prefix)), cmp.Compare(a.prefix, b.prefix))
+	})
+	return c
 }
 
 // reader collects the entries and the problems of a file.
 type reader struct {
 	*yamlfile.Reader
-	models map[string]*model
+	models map[string]map[string]*model // by deployment and name
 }
 
 func newReader() *reader {
-	r := &reader{models: map[string]*model{}}
+	r := &reader{models: map[string]map[string]*model{}}
 	r.Reader = form.NewReader(r.entry, func() *yamlfile.Reader { return newReader().Reader })
 	return r
 }
@@ -87,15 +92,9 @@ func (r *reader) entry(n *yaml.Node, path string) {
 	if !ok {
 		return
 	}
-	m := &model{audioMinute: r.price(f, "audio_minute", "minute", 0),
-		webSearch: r.price(f, "web_search", "search", 0)}
-	// Only a model that is billed by duration alone may omit its token prices.
-	if f.Values["audio_minute"] == nil ||
-		slices.ContainsFunc(tokenFields, func(name string) bool { return f.Values[name] != nil }) {
-		m.standard = r.tokenPrices(f)
-	}
-	if tier := f.Values["long_context"]; tier != nil {
-		r.longContext(m, tier, f.At("long_context"))
+	m, deployment := r.model(f), r.Text(f, "deployment", false)
+	if r.models[deployment] == nil {
+		r.models[deployment] = map[string]*model{}
 	}
 	problems := len(r.Problems)
 	name := r.Text(f, "model", true)
@@ -104,61 +103,10 @@ func (r *reader) entry(n *yaml.Node, path string) {
 	case name == "" || strings.Contains(strings.TrimSuffix(name, "*"), "*"):
 		r.Refuse(f.PosOf("model"), f.At("model"), budget.Quote(name),
 			"a model name, or a prefix followed by *")
-	case r.models[name] != nil:
-		r.Refuse(f.PosOf("model"), f.At("model"), budget.Quote(name), "each model at most once")
+	case r.models[deployment][name] != nil:
+		r.Refuse(f.PosOf("model"), f.At("model"), budget.Quote(name),
+			"each model at most once per deployment")
 	default:
-		r.models[name] = m
+		r.models[deployment][name] = m
 	}
-}
-
-func (r *reader) longContext(m *model, n *yaml.Node, path string) {
-	f, ok := r.Mapping(n, path, tierFields...)
-	if !ok {
-		return
-	}
-	m.long = r.tokenPrices(f)
-	const allowed = "a number of input tokens, 1..1000000000"
-	above, ok := r.Require(f, "above", allowed)
-	if !ok {
-		return
-	}
-	tokens, err := files.ParseAmount(above.Value)
-	if !yamlfile.IsText(above) || err != nil || tokens < 1 || tokens > 1e9 {
-		r.Refuse(r.Position(above), f.At("above"), yamlfile.Shown(above), allowed)
-	}
-	m.longAbove = int64(tokens)
-}
-
-// tokenPrices reads the token prices of a mapping. Cached and audio tokens cost as much as other
-// tokens unless they have a price of their own, so they are never free by omission.
-func (r *reader) tokenPrices(f yamlfile.Fields) tokenPrices {
-	const unit = "million tokens"
-	r.Require(f, "input", allowedPrice(unit))
-	r.Require(f, "output", allowedPrice(unit))
-	p := tokenPrices{input: r.price(f, "input", unit, 0), output: r.price(f, "output", unit, 0)}
-	p.cacheRead = r.price(f, "cache_read", unit, p.input)
-	p.cacheWrite = r.price(f, "cache_write", unit, p.input)
-	p.cacheWriteHour = r.price(f, "cache_write_1h", unit, p.cacheWrite)
-	p.audioInput = r.price(f, "audio_input", unit, p.input)
-	p.audioOutput = r.price(f, "audio_output", unit, p.output)
-	return p
-}
-
-// price reads a field in dollars and returns microdollars, or fallback if the field is missing.
-func (r *reader) price(f yamlfile.Fields, name, unit string, fallback uint64) uint64 {
-	n := f.Values[name]
-	if n == nil {
-		return fallback
-	}
-	parts := decimal.FindStringSubmatch(n.Value)
-	if parts == nil || !yamlfile.IsText(n) {
-		r.Refuse(r.Position(n), f.At(name), yamlfile.Shown(n), allowedPrice(unit))
-		return 0
-	}
-	micro, _ := strconv.ParseUint(parts[1]+(parts[2] + "000000")[:6], 10, 64) // at most 12 digits
-	return micro
-}
-
-func allowedPrice(unit string) string {
-	return "dollars per " + unit + ", such as 2.50, below 1000000 and with at most 6 decimals"
 }

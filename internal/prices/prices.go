@@ -3,17 +3,21 @@
 package prices
 
 import (
-	"fmt"
-	"math/bits"
 	"strings"
 
 	"github.com/leased-io/leased/client/llm/dialect"
-	"github.com/leased-io/leased/core/budget"
 )
 
 // Table holds the prices of models, and implements llm.Prices. It is immutable, and safe for
 // concurrent use.
 type Table struct {
+	catalogs   map[string]catalog // by deployment; "" has the entries for all deployments
+	deployment string
+	allowed    []string // see Allowing
+}
+
+// catalog holds the entries of one deployment.
+type catalog struct {
 	exact    map[string]*model
 	patterns []pattern // the longest prefix first
 }
@@ -26,108 +30,96 @@ type pattern struct {
 
 // model holds the prices of one entry.
 type model struct {
-	standard tokenPrices
-	// long replaces standard for the whole request if it has more than longAbove input tokens.
-	// longAbove is 0 if the model has no such tier.
-	long      tokenPrices
+	standard tier
+	tiers    map[string]*tier
+	// stated has the token prices that the entry states, as opposed to those with a default.
+	stated [categories]bool
+	// longAbove is the most input tokens of a request that is not billed as long context; 0: any.
 	longAbove int64
-	// audioMinute and webSearch are in microdollars per minute and per search.
-	audioMinute, webSearch uint64
+	regions   map[string]uint64 // multipliers of token prices, in millionths
+	tools     map[string]uint64 // microdollars per call
 }
 
-// tokenPrices are in microdollars per million tokens.
-type tokenPrices struct {
-	input, output                         uint64
-	cacheRead, cacheWrite, cacheWriteHour uint64
-	audioInput, audioOutput               uint64
+// tier holds a model's prices in one service tier.
+type tier struct {
+	tokens, long tokenPrices
+	items        [units]variants
+}
+
+// ForDeployment returns the table in which the entries of a deployment take precedence.
+func (t *Table) ForDeployment(name string) *Table {
+	view := *t
+	view.deployment = name
+	return &view
 }
 
 // Microdollars returns the price of a request, rounded up once. The result saturates at the largest
 // amount of a limit, and negative counts cost nothing. The only error is a model without a price.
-// Tokens that were delegated to a model without a price cost as much as those of the named model.
+// Of whatever else Check reports, tokens cost the model's standard prices and the rest is free.
 func (t *Table) Microdollars(name string, u dialect.Usage) (int64, error) {
 	m := t.find(name)
 	if m == nil {
-		return 0, fmt.Errorf("model %.128q has no price: add it to the price file", name)
+		return 0, t.checkModel(name)
 	}
 	var cost fraction
 	if d := u.Delegated; d.Model != "" {
 		if other := t.find(d.Model); other != nil {
-			other.addCost(&cost, dialect.Usage{Input: d.Input, CacheRead: d.CacheRead,
-				CacheWrite: d.CacheWrite, CacheWriteHour: d.CacheWriteHour, Output: d.Output})
+			other.addTokens(&cost, &dialect.Usage{Input: d.Input, CacheRead: d.CacheRead,
+				CacheWrite: d.CacheWrite, CacheWriteHour: d.CacheWriteHour, Output: d.Output,
+				Tier: u.Tier, Region: u.Region})
 			u.Input, u.Output = minus(u.Input, d.Input), minus(u.Output, d.Output)
 			u.CacheRead, u.CacheWrite = minus(u.CacheRead, d.CacheRead), minus(u.CacheWrite, d.CacheWrite)
 			u.CacheWriteHour = minus(u.CacheWriteHour, d.CacheWriteHour)
 		}
 	}
-	m.addCost(&cost, u)
+	if strings.Contains(name, "gemini-1.") || strings.Contains(name, "gemini-2.") {
+		u.WebSearches = min(u.WebSearches, 1) // Google bills these models per grounded prompt
+	}
+	m.addItems(&cost, name, &u)
+	m.addTokens(&cost, &u)
+	eachTool(&u, func(tool string, calls int64) { cost.add(calls, m.tools[tool], 1) })
 	return cost.ceil(), nil
 }
 
-func (m *model) addCost(cost *fraction, u dialect.Usage) {
-	p := m.standard
-	if m.isLong(u) {
-		p = m.long
+// eachTool calls visit for the tools that a usage has calls of.
+func eachTool(u *dialect.Usage, visit func(tool string, calls int64)) {
+	names := [...]string{webSearch, "file_search", "code_execution", "image_generation"}
+	for i, calls := range [...]int64{u.WebSearches, u.FileSearches, u.CodeSessions, u.ImageCalls} {
+		if calls > 0 {
+			visit(names[i], calls)
+		}
 	}
-	cost.add(minus(u.Input, u.AudioInput), p.input, million)
-	cost.add(u.AudioInput, p.audioInput, million)
-	cost.add(minus(u.Output, u.AudioOutput), p.output, million)
-	cost.add(u.AudioOutput, p.audioOutput, million)
-	cost.add(minus(u.CacheWrite, u.CacheWriteHour), p.cacheWrite, million)
-	cost.add(u.CacheWriteHour, p.cacheWriteHour, million)
-	cost.add(u.CacheRead, p.cacheRead, million)
-	cost.add(u.Seconds, m.audioMinute, 60)
-	cost.add(u.WebSearches, m.webSearch, 1)
+	if u.OtherTools != "" {
+		for tool := range strings.SplitSeq(u.OtherTools, ",") {
+			visit(tool, 1)
+		}
+	}
 }
 
-// minus returns a count without a subset of it, and at least 0.
-func minus(count, subset int64) int64 { return max(max(count, 0)-max(subset, 0), 0) }
+// tier returns the prices of a service tier, or else the standard prices.
+func (m *model) tier(name string) *tier {
+	if t := m.tiers[name]; t != nil {
+		return t
+	}
+	return &m.standard
+}
 
 func (t *Table) find(name string) *model {
-	if m, ok := t.exact[name]; ok {
+	m := t.catalogs[t.deployment].find(name)
+	if m == nil && t.deployment != "" {
+		return t.catalogs[""].find(name)
+	}
+	return m
+}
+
+func (c catalog) find(name string) *model {
+	if m, ok := c.exact[name]; ok {
 		return m
 	}
-	for _, p := range t.patterns {
+	for _, p := range c.patterns {
 		if strings.HasPrefix(name, p.prefix) {
 			return p.model
 		}
 	}
 	return nil
-}
-
-func (m *model) isLong(u dialect.Usage) bool {
-	// Each term is clamped, so that the sum cannot overflow.
-	clamp := func(n int64) int64 { return min(max(n, 0), m.longAbove+1) }
-	return m.longAbove > 0 && clamp(u.Input)+clamp(u.CacheRead)+clamp(u.CacheWrite) > m.longAbove
-}
-
-const (
-	million = 1_000_000
-	// denominator is a multiple of a million tokens and of 60 seconds.
-	denominator = 3 * million
-)
-
-// fraction is an exact number of microdollars: a 128-bit numerator over denominator. A count has 63
-// bits. The scaled price of a search has at most 62 and the others 56, so a request's terms fit.
-type fraction struct{ hi, lo uint64 }
-
-// add adds the cost of count units, of which per units cost price.
-func (f *fraction) add(count int64, price, per uint64) {
-	hi, lo := bits.Mul64(uint64(max(count, 0)), price*(denominator/per))
-	var carry uint64
-	f.lo, carry = bits.Add64(f.lo, lo, 0)
-	f.hi += hi + carry
-}
-
-// ceil returns the fraction rounded up, and at most budget.MaxAmount.
-func (f *fraction) ceil() int64 {
-	const most = uint64(budget.MaxAmount)
-	if f.hi >= denominator { // the quotient needs more than 64 bits
-		return int64(most)
-	}
-	quotient, remainder := bits.Div64(f.hi, f.lo, denominator)
-	if quotient < most && remainder > 0 {
-		quotient++
-	}
-	return int64(min(quotient, most))
 }

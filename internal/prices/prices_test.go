@@ -10,12 +10,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/leased-io/leased/client/llm"
 	"github.com/leased-io/leased/client/llm/dialect"
 	"github.com/leased-io/leased/core/budget"
 )
-
-var _ llm.Prices = (*Table)(nil)
 
 const example = `
 prices:
@@ -62,7 +59,7 @@ func TestMicrodollars(t *testing.T) {
 		{"small-1", dialect.Usage{Input: 5, Delegated: dialect.Delegated{Model: "new", Input: 2}}, 5},
 		{"speech", dialect.Usage{Seconds: 61}, 6100},
 		{"large", dialect.Usage{Input: 1e5, CacheRead: 1e5, Output: 10}, 330_150},
-		{"large", dialect.Usage{Input: 1e5, CacheRead: 1e5, CacheWrite: 1, Output: 10}, 660_231},
+		{"large", dialect.Usage{Input: 1e5, CacheRead: 1e5, CacheWrite: 1, Output: 10}, 660_233},
 		{"large", dialect.Usage{Input: most, CacheRead: most, Output: most}, int64(budget.MaxAmount)},
 	} {
 		if got, err := table.Microdollars(c.model, c.usage); got != c.want || err != nil {

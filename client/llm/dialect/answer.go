@@ -34,6 +34,12 @@ type Result struct {
 
 	outputCurrent bool // no text has followed the last report of output tokens
 	audio         bool // the body is an audio file
+
+	service service
+	// calls are the tool calls that the response lists. streamedCalls are those that events have
+	// announced, which are charged if a stream ends before that list.
+	calls, streamedCalls toolCalls
+	images, videoSeconds int64 // meaningful only if the request was for such media
 }
 
 // Answer parses a copy of a response: server-sent events, binary frames, or one JSON document. It
@@ -50,6 +56,9 @@ type Answer struct {
 	totals     Usage
 	iterations []iteration
 
+	rawService service  // result.service in the provider's spelling
+	queries    []uint64 // hashes of the search queries that are counted
+
 	decode   io.Writer // gets JSON out of what carries it; nil: nothing is read
 	begun    bool
 	media    bool // the body may be a file or plain text, which has no final event
@@ -59,7 +68,7 @@ type Answer struct {
 
 // NewAnswer returns a parser for the body of a response with this status and header.
 func (c Call) NewAnswer(status int, header http.Header) *Answer {
-	a := &Answer{result: Result{Status: status}}
+	a := &Answer{result: Result{Status: status, service: serviceOf(header)}}
 	if encoding := header.Get("Content-Encoding"); encoding != "" && encoding != "identity" {
 		a.begun = true // it is not for us to read: ask for an answer as it is
 		return a

@@ -10,6 +10,7 @@ import (
 var costFields = []string{
 	"model", "stream", "background", "n", "best_of", "max_tokens", "max_completion_tokens",
 	"max_output_tokens", "max_tokens_to_sample", "max_gen_len",
+	"service_tier", "serviceTier", "speed", "inference_geo", "quality", "size",
 }
 
 // noteField detects duplicate fields, of which JSON parsers use either the first or the last.

@@ -21,6 +21,7 @@ type Estimate struct {
 	// estimate. Media, stored context and provider tools have no bound, and count with a margin.
 	MaxInput int64
 
+	billing  billing
 	makes    Product
 	streams  bool
 	goesOn   bool  // without its caller: see Request.Background
@@ -140,7 +141,7 @@ func (e *Estimator) Estimate(family string, r Request) Estimate {
 	if r.BytesPer > 0 { // the answer is in the same language
 		est.bytesPer = cmp.Or(known.bytesPer, bytesPerThousand) * r.BytesPer / bytesPerThousand
 	}
-	est.Requests = 1
+	est.Requests, est.billing = 1, r.billing
 	if charge.Items && est.makes == Vectors {
 		est.Requests = max(r.Items, 1)
 	}

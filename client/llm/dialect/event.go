@@ -24,6 +24,8 @@ func (a *Answer) event() {
 	}
 	a.totals.update(reported)
 	a.result.Usage, a.result.Reported = addIterations(a.totals, a.iterations), true
+	a.result.service.applyTo(&a.result.Usage)
+	a.result.calls.raise(&a.result.Usage)
 	a.result.outputCurrent = a.result.outputCurrent || reported.Output > 0
 }
 
@@ -87,6 +89,8 @@ func (e *eventReader) Open(path []byte, _ byte, _ int64) {
 	switch string(strip(path)) {
 	case "error":
 		e.answer.result.Failed = true
+	case "data/*", "predictions/*", "artifacts/*":
+		e.answer.result.images++
 	case invocationMetrics:
 		e.answer.finished = true
 	case rateLimits:
@@ -108,7 +112,7 @@ func (e *eventReader) Value(path []byte, v jsonscan.Value) {
 	a := e.answer
 	path = strip(path)
 	if field, ok := inUsageBlock(path); ok {
-		a.block.value(field, v)
+		a.usageValue(field, v)
 		return
 	}
 	if under(path, rateLimits+"/") && len(a.limits) > 0 {
@@ -132,6 +136,7 @@ func (e *eventReader) Value(path []byte, v jsonscan.Value) {
 		result.Failed = result.Failed || kind == "error" || kind == "response.failed"
 		e.sound = strings.HasSuffix(kind, "audio.delta")
 		a.message.Kind = messageKinds[kind]
+		result.streamedCalls.countEvent(v.Text)
 	case "choices/*/finish_reason", "candidates/*/finishReason", "promptFeedback/blockReason",
 		"stopReason", "stop_reason", "completionReason", "outputs/*/stop_reason":
 		a.finished = a.finished || nonEmpty
@@ -148,6 +153,8 @@ func (e *eventReader) Value(path []byte, v jsonscan.Value) {
 		setText(&a.message.StreamID, v)
 	case "session/audio/input/transcription/model", "session/input_audio_transcription/model":
 		setText(&a.message.TranscriptionModel, v)
+	default:
+		a.billingValue(path, v)
 	}
 }
 

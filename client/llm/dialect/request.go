@@ -38,6 +38,7 @@ type Request struct {
 	Continues string
 
 	call     Call
+	billing  billing
 	tokenIDs int64     // input that is tokenized already
 	overhead int64     // input tokens that the provider may add: see noteOverhead
 	prompt   *prompt   // nil unless the body is JSON
@@ -56,15 +57,17 @@ var readBuffers = sync.Pool{New: func() any { return new([readBufferSize]byte) }
 // not an error; it has no text to count. Errors come only from reading body.
 func (c Call) ReadRequest(body io.Reader) (Request, error) {
 	r := requestReader{Request: Request{Model: c.Model, Stream: c.Streams, call: c}, choices: 1}
+	r.billing.service = c.service
 	kind, params, _ := mime.ParseMediaType(c.contentType)
 	if kind == "multipart/form-data" {
 		r.form(multipart.NewReader(body, params["boundary"]))
+		r.finishBilling()
 		_, err := io.Copy(io.Discard, body)
 		return r.Request, err
 	}
 	r.sample.count = c.provider.Count
 	r.prompt, r.caps = &prompt{}, &capSites{sites: make(map[string]capSite)}
-	scanner := &jsonscan.Scanner{Handler: &r, Measure: r.sample.count == nil}
+	scanner := &jsonscan.Scanner{Handler: &r, Measure: r.sample.count == nil && c.Path != speechPath}
 	buffer := readBuffers.Get().(*[readBufferSize]byte)
 	defer readBuffers.Put(buffer)
 	// A string's reader would have all of it copied at once.
@@ -72,6 +75,7 @@ func (c Call) ReadRequest(body io.Reader) (Request, error) {
 	r.caps.complete = scanner.Idle()
 	r.caps.choices = min(r.choices, maxChoices) * min(max(r.prompts, 1), maxPrompts)
 	r.MaxOutput = clamp(r.MaxOutput * r.caps.choices)
+	r.finishBilling()
 	r.BytesPer = r.sample.bytesPer()
 	asks := r.call.AsksUsage && r.call.provider.AsksUsage && r.Stream && !r.call.signed
 	if !asks || r.TellsUsage || !scanner.Idle() {
@@ -100,6 +104,7 @@ func (r *requestReader) form(parts *multipart.Reader) {
 		}
 		value, _ := io.ReadAll(io.LimitReader(part, maxID))
 		r.noteField(part.FormName())
+		r.billingValue([]byte(part.FormName()), jsonscan.Value{Kind: '"', Text: value})
 		switch part.FormName() {
 		case "model":
 			r.setModel(string(value))

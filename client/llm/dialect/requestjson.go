@@ -10,7 +10,8 @@ import (
 // requestReader learns a Request from its body's JSON.
 type requestReader struct {
 	Request
-	seenFields uint16 // see noteField
+	billingReader
+	seenFields uint32 // see noteField
 	choices    int64
 	prompts    int64
 	hasTools   bool
@@ -41,6 +42,7 @@ func (r *requestReader) Open(path []byte, kind byte, at int64) {
 		r.streamOption(string(path), jsonscan.Value{})
 	}
 	r.entry(path, kind)
+	r.openTool(path)
 	r.caps.note(path, jsonscan.Value{Kind: kind, Start: at + 1, End: at + 1})
 	if under(path, "tools/*/") && providerTool(string(path[len("tools/*/"):])) {
 		r.SearchesWeb = true
@@ -48,11 +50,15 @@ func (r *requestReader) Open(path []byte, kind byte, at int64) {
 }
 
 // Part keeps what is to be counted, once it is clear what the string is.
-func (r *requestReader) Part(_, part []byte) { r.sample.part(part) }
+func (r *requestReader) Part(path, part []byte) {
+	r.sample.part(part)
+	r.countCharacters(path, part)
+}
 
 // Value takes one value of the body.
 func (r *requestReader) Value(path []byte, v jsonscan.Value) {
 	r.value(path, v)
+	r.billingValue(path, v)
 	r.sample.drop()
 	r.caps.note(path, v)
 	r.noteOverhead(path, v)
@@ -166,6 +172,9 @@ func (r *requestReader) setModel(name string) {
 // Close ends an object or array.
 func (r *requestReader) Close(path []byte) {
 	r.closeBlob(path)
+	if string(nativePath(path)) == "tools/*" {
+		r.closeTool()
+	}
 	r.prompt.close(path, r.size())
 }
 

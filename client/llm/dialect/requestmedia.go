@@ -131,6 +131,7 @@ func (r *requestReader) closeBlob(path []byte) {
 // count adds a blob to the request.
 func (r *requestReader) count(b blob) {
 	kind, _, _ := strings.Cut(b.kind, "/")
+	r.billing.audioInput = r.billing.audioInput || kind == "audio"
 	switch {
 	case kind == "video" && b.linked:
 		r.Pictures += linkedVideoPictures

@@ -138,14 +138,18 @@ type Call struct {
 
 	provider    *Provider
 	contentType string
-	signed      bool // the body is: a change of it would be refused
+	signed      bool    // the body is: a change of it would be refused
+	service     service // that the headers request
+	guardrail   bool    // the headers request a Bedrock guardrail
 }
 
 // Call classifies r by its method, URL and headers. It does not read the body.
 func (p *Provider) Call(r *http.Request) Call {
 	call := Call{
 		provider: p, contentType: r.Header.Get("Content-Type"),
-		signed: strings.HasPrefix(r.Header.Get("Authorization"), "AWS4-"),
+		signed:    strings.HasPrefix(r.Header.Get("Authorization"), "AWS4-"),
+		service:   serviceOf(r.Header),
+		guardrail: r.Header.Get("X-Amzn-Bedrock-Guardrailidentifier") != "",
 	}
 	path := segments(r.URL)
 	known := [][]Route{p.Routes, routes}

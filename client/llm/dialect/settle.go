@@ -19,6 +19,7 @@ func (p *Provider) Billed(e Estimate, r Result) Usage {
 	}
 	u := p.used(e, r)
 	u.Requests = max(e.Requests, 1)
+	e.billing.itemize(&u, &r)
 	return u
 }
 

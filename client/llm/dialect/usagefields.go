@@ -22,7 +22,10 @@ const (
 	hourWritePart         // the part of the cache writes that lasts an hour or more
 	audioPart             // the part of the input that is audio, cached or not
 	cachedAudioPart
+	imagePart // the part of the input that is images, cached or not
+	cachedImagePart
 	outputTokens
+	imageOutputPart
 	audioOutputPart
 	thoughtTokens // in addition to outputTokens
 	totalTokens
@@ -58,6 +61,13 @@ var usageFields = map[string]counter{
 
 	"input_token_details/cached_tokens_details/audio_tokens":         cachedAudioPart,
 	"input_tokens_details/cache_write_tokens_details/ttl_12h_tokens": hourWritePart,
+	"input_token_details/cached_tokens_details/image_tokens":         cachedImagePart,
+
+	"input_token_details/image_tokens":       imagePart,
+	"input_tokens_details/image_tokens":      imagePart,
+	"prompt_tokens_details/image_tokens":     imagePart,
+	"output_tokens_details/image_tokens":     imageOutputPart,
+	"completion_tokens_details/image_tokens": imageOutputPart,
 	// Anthropic.
 	"cache_read_input_tokens":                  cacheRead,
 	"cache_creation_input_tokens":              cacheWrite,
@@ -99,6 +109,12 @@ var usageLists = map[listEntry]counter{
 	{"input_tokens_by_modality", "audio"}:     audioPart,
 	{"cached_tokens_by_modality", "audio"}:    cachedAudioPart,
 	{"output_tokens_by_modality", "audio"}:    audioOutputPart,
+	{"promptTokensDetails", "image"}:          imagePart,
+	{"cacheTokensDetails", "image"}:           cachedImagePart,
+	{"candidatesTokensDetails", "image"}:      imageOutputPart,
+	{"input_tokens_by_modality", "image"}:     imagePart,
+	{"cached_tokens_by_modality", "image"}:    cachedImagePart,
+	{"output_tokens_by_modality", "image"}:    imageOutputPart,
 	{"grounding_tool_count", "google_search"}: webSearches,
 	{"cacheDetails", "1h"}:                    hourWritePart,
 }
@@ -148,6 +164,8 @@ func (c *counters) usage() Usage {
 	u.CacheWriteHour = min(c[hourWritePart], u.CacheWrite)
 	u.AudioInput = min(max(c[audioPart]-c[cachedAudioPart], 0), u.Input)
 	u.AudioOutput = min(c[audioOutputPart], u.Output)
+	u.ImageInput = min(max(c[imagePart]-c[cachedImagePart], 0), u.Input-u.AudioInput)
+	u.ImageOutput = min(c[imageOutputPart], u.Output-u.AudioOutput)
 	return u
 }
 

@@ -1,0 +1,174 @@
+package dialect
+
+import (
+	"bytes"
+	"cmp"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/leased-io/leased/client/llm/internal/jsonscan"
+)
+
+const (
+	speechPath = "audio/speech"
+	// maxItems bounds the media of one request, so that their total length cannot overflow.
+	maxItems = 1 << 20
+	// The providers' defaults for requests that state no number.
+	imagenImages, soraSeconds, veoSeconds = 4, 4, 8
+)
+
+// billingReader is the state of a requestReader that only finishBilling needs.
+type billingReader struct {
+	tool          toolEntry
+	maxToolCalls  int64
+	width, height string
+}
+
+// nativePath returns a path without the member in which Bedrock's Converse has a model's fields.
+func nativePath(path []byte) []byte {
+	return bytes.TrimPrefix(path, []byte("additionalModelRequestFields/"))
+}
+
+// billingValue reads a JSON value or form field if it affects the price.
+func (r *requestReader) billingValue(path []byte, v jsonscan.Value) {
+	if v.Kind == 'n' {
+		return
+	}
+	switch b := &r.billing; string(nativePath(path)) {
+	case "service_tier", "serviceTier", "serviceTier/type":
+		b.service.request(serviceTier, string(v.Text))
+	case "speed", "fallbacks/*/speed", "performanceConfig/latency":
+		if v.Kind == '"' && r.call.Makes == Text { // speech has a playback speed
+			b.service.request(serviceSpeed, string(v.Text))
+		}
+	case "inference_geo":
+		b.service.request(serviceRegion, string(v.Text))
+	case "prompt_cache_options/ttl", "prompt_cache_retention":
+		b.longCache = b.longCache || bytes.HasSuffix(v.Text, []byte("h"))
+	case "fallbacks/*/model":
+		addName(&b.models, string(v.Text))
+	case "tools/*/type":
+		if string(v.Text) != "function" {
+			r.tool.kind = string(v.Text)
+		}
+	case "tools/*/model":
+		r.tool.model = string(v.Text)
+	case "tools/*/max_uses":
+		r.tool.maxUses = number(v)
+	case "tools/*/environment/type":
+		r.tool.hosted = under(v.Text, "container")
+	case "toolConfig/tools/*/systemTool/name":
+		r.enableTool(string(v.Text), 0)
+	case "plugins/*/id": // OpenRouter
+		if string(v.Text) == "web" {
+			r.enableTool("web_search", 0)
+		}
+	case "max_tool_calls":
+		r.maxToolCalls = max(r.maxToolCalls, number(v))
+	default:
+		r.mediaValue(path, v)
+	}
+}
+
+// mediaValue reads a value if it describes the requested media.
+func (r *requestReader) mediaValue(path []byte, v jsonscan.Value) {
+	switch b := &r.billing; string(path) {
+	case "modalities/*", "response_modalities/*", "generationConfig/responseModalities/*",
+		"generationConfig/response_modalities/*", "generation_config/responseModalities/*",
+		"generation_config/response_modalities/*":
+		b.audioOutput = b.audioOutput || bytes.EqualFold(v.Text, []byte("audio"))
+		b.imageOutput = b.imageOutput || bytes.EqualFold(v.Text, []byte("image"))
+	case "n", "samples", "parameters/sampleCount", "parameters/sample_count",
+		"parameters/numberOfVideos", "imageGenerationConfig/numberOfImages":
+		b.items = min(max(b.items, number(v)), maxItems)
+	case "seconds", "parameters/durationSeconds", "parameters/duration_seconds":
+		b.seconds = max(b.seconds, roundedUp(v))
+	case "quality", "imageGenerationConfig/quality":
+		b.quality = variantName(v)
+	case "size", "parameters/resolution", "parameters/sampleImageSize":
+		b.size = variantName(v)
+	case "imageGenerationConfig/width":
+		r.width = string(v.Text)
+	case "imageGenerationConfig/height":
+		r.height = string(v.Text)
+	}
+}
+
+// variantName returns a quality or a size, or "" if the provider chooses it.
+func variantName(v jsonscan.Value) string {
+	if name := strings.ToLower(string(v.Text)); name != "auto" {
+		return name
+	}
+	return ""
+}
+
+// countCharacters counts a part of the text of a speech request.
+func (r *requestReader) countCharacters(path, part []byte) {
+	if r.call.Path != speechPath || string(path) != "input" {
+		return
+	}
+	for _, c := range part { // a part may end within a character
+		if utf8.RuneStart(c) {
+			r.billing.characters++
+		}
+	}
+}
+
+// finishBilling adds what the route and the model imply, once the body has been read.
+func (r *requestReader) finishBilling() {
+	b, path := &r.billing, r.call.Path
+	if strings.HasSuffix(path, "completions") && (strings.Contains(r.Model, "-search-") ||
+		strings.HasSuffix(r.Model, ":online") || strings.HasPrefix(r.Model, "sonar")) {
+		b.maxCalls[webSearch] = assumedCalls[webSearch] // these models search without a tool
+	}
+	if r.call.guardrail {
+		r.enableTool("guardrail", 0)
+	}
+	b.reportsCalls = !strings.HasSuffix(path, "completions") && !strings.Contains(path, "converse")
+	for tool, n := range b.maxCalls {
+		if n > 0 && r.maxToolCalls > 0 && path == "responses" {
+			b.maxCalls[tool] = r.maxToolCalls
+		}
+	}
+	if r.call.Converses() {
+		b.audioInput, b.audioOutput = true, true
+	}
+	if strings.Contains(r.Model, "gemini") && strings.Contains(r.Model, "-image") {
+		b.imageOutput = true
+	}
+	if r.width != "" {
+		b.size = r.width + "x" + r.height
+	}
+	b.medium = r.outputMedium()
+	switch {
+	case path == "videos":
+		b.seconds = cmp.Or(b.seconds, soraSeconds)
+	case r.call.Format == Gemini && b.medium == videoMedium:
+		b.seconds = cmp.Or(b.seconds, veoSeconds)
+	case r.call.Format == Gemini && b.medium == imageMedium:
+		b.items = cmp.Or(b.items, imagenImages)
+	}
+	b.items = min(max(b.items, 1)*max(r.Items, 1), maxItems)
+}
+
+func (r *Request) outputMedium() medium {
+	path := r.call.Path
+	predicts := path == "*:predict" && !strings.Contains(r.Model, "embed")
+	switch {
+	case predicts && strings.Contains(r.Model, "lyria"):
+		return otherMedium
+	case predicts && (strings.Contains(r.Model, "image") || r.billing.items > 0):
+		return imageMedium
+	case r.makes() != Media:
+		return noMedium
+	case strings.HasPrefix(path, "images/"), r.call.invokes():
+		return imageMedium
+	case strings.HasPrefix(path, "videos"), path == "*:predictLongRunning":
+		return videoMedium
+	case path == speechPath:
+		return speechMedium
+	case strings.HasPrefix(path, "audio/trans"):
+		return transcriptMedium
+	}
+	return otherMedium
+}

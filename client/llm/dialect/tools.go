@@ -1,0 +1,202 @@
+package dialect
+
+import (
+	"bytes"
+	"cmp"
+	"hash/maphash"
+	"slices"
+	"strings"
+	"unicode"
+
+	"github.com/leased-io/leased/client/llm/internal/jsonscan"
+)
+
+// toolCalls counts the calls of the provider's tools that responses report.
+type toolCalls [countedTools]int64
+
+// The indexes of toolCalls.
+const (
+	webSearch = iota
+	fileSearch
+	codeExecution
+	imageGeneration
+	countedTools
+)
+
+// assumedCalls are reserved for a tool if the request states no maximum.
+var assumedCalls = toolCalls{webSearch: 10, fileSearch: 10, codeExecution: 1, imageGeneration: 4}
+
+// countedToolTypes maps the results of toolName to the tools whose calls are counted.
+var countedToolTypes = map[string]int{
+	"web_search": webSearch, "web_search_preview": webSearch, "google_search": webSearch,
+	"google_search_retrieval": webSearch, "file_search": fileSearch,
+	"code_execution": codeExecution, "code_interpreter": codeExecution,
+	"image_generation": imageGeneration,
+}
+
+// freeToolTypes are the tools that the caller runs, or that cost only tokens.
+var freeToolTypes = []string{
+	"function", "function_declarations", "custom", "namespace", "apply_patch", "bash", "shell",
+	"local_shell", "text_editor", "memory", "computer", "computer_use", "computer_use_preview",
+	"computer_toolset", "browser_toolset", "mcp", "mcp_server", "mcp_servers", "mcp_toolset",
+	"tool_search", "tool_search_tool_bm25", "tool_search_tool_regex", "programmatic_tool_calling",
+	"web_fetch", "url_context", "advisor",
+}
+
+// raise raises the tool calls of a usage to c. Code execution is billed by container, of which a
+// response has one.
+func (c *toolCalls) raise(u *Usage) {
+	u.WebSearches = max(u.WebSearches, c[webSearch])
+	u.FileSearches = max(u.FileSearches, c[fileSearch])
+	u.CodeSessions = max(u.CodeSessions, min(c[codeExecution], 1))
+	u.ImageCalls = max(u.ImageCalls, c[imageGeneration])
+}
+
+// toolName returns a tool's type in snake case and without its version date.
+func toolName(kind string) string {
+	if i := strings.Index(kind, "_20"); i > 0 && strings.Trim(kind[i:], "_0123456789") == "" {
+		kind = kind[:i]
+	}
+	var name strings.Builder
+	for i, c := range kind {
+		if i > 0 && unicode.IsUpper(c) && unicode.IsLower(rune(kind[i-1])) {
+			name.WriteByte('_')
+		}
+		name.WriteRune(unicode.ToLower(c))
+	}
+	return name.String()
+}
+
+// toolEntry is the entry of a request's tool list that is being read.
+type toolEntry struct {
+	kind, model string
+	maxUses     int64
+	hosted      bool // it runs in a container of the provider
+}
+
+// closeTool ends an entry of the tool list.
+func (r *requestReader) closeTool() {
+	tool := r.tool
+	r.tool = toolEntry{}
+	if tool.hosted {
+		r.enableTool("code_execution", 0)
+	}
+	if strings.HasPrefix(tool.kind, "advisor") {
+		addName(&r.billing.models, tool.model)
+	}
+	if tool.kind != "" {
+		r.enableTool(tool.kind, tool.maxUses)
+	}
+}
+
+// openTool detects the tools that an object enables by its name.
+func (r *requestReader) openTool(path []byte) {
+	switch string(path) {
+	case "web_search_options", "search_parameters":
+		r.enableTool("web_search", 0)
+	case "guardrailConfig":
+		r.enableTool("guardrail", 0)
+	}
+	name, inTools := bytes.CutPrefix(path, []byte("tools/"))
+	name = bytes.TrimPrefix(name, []byte("*/")) // Google also accepts a single tool without a list
+	if !inTools || bytes.ContainsAny(name, "/*") {
+		return
+	}
+	if r.call.Format == Gemini && r.call.Path != "interactions" || under(name, "google") {
+		r.enableTool(string(name), 0)
+	}
+}
+
+// enableTool records that the provider may call a tool, at most maxUses times unless that is 0.
+func (r *requestReader) enableTool(kind string, maxUses int64) {
+	name, b := toolName(kind), &r.billing
+	tool, counted := countedToolTypes[name]
+	switch {
+	case slices.Contains(freeToolTypes, name):
+	case !counted:
+		addName(&b.otherTools, name)
+	case r.call.Format == Gemini && (tool == codeExecution || tool == fileSearch): // only tokens
+	default:
+		b.maxCalls[tool] = clamp(b.maxCalls[tool] + cmp.Or(maxUses, assumedCalls[tool]))
+	}
+}
+
+// maxNameList bounds the bytes of a list of names.
+const maxNameList = 1024
+
+// addName adds a name to a comma-separated set. A full set gets a name that has no price instead.
+func addName(list *string, name string) {
+	if len(*list) > maxNameList {
+		name = "(too many)"
+	}
+	if name != "" && !slices.Contains(strings.Split(*list, ","), name) {
+		*list = strings.TrimPrefix(*list+","+name, ",")
+	}
+}
+
+// countOutputItem counts an item of the Responses API by its type.
+func (c *toolCalls) countOutputItem(kind []byte) {
+	switch string(kind) {
+	case "file_search_call":
+		c[fileSearch]++
+	case "code_interpreter_call", "container_reference":
+		c[codeExecution]++
+	case "image_generation_call":
+		c[imageGeneration]++
+	}
+}
+
+// maxQueries bounds the search queries of a response that are remembered to detect repetitions.
+const maxQueries = 256
+
+// countQuery counts a query of Gemini's search. Google bills each distinct query that is not empty,
+// and a stream may repeat its list.
+func (a *Answer) countQuery(v jsonscan.Value) {
+	hash := maphash.Bytes(promptSeed, v.Text)
+	if v.Kind != '"' || v.Size == 0 || slices.Contains(a.queries, hash) {
+		return
+	}
+	if a.result.calls[webSearch]++; len(a.queries) < maxQueries {
+		a.queries = append(a.queries, hash)
+	}
+}
+
+// billingValue reads the values outside the usage block that affect the price of a response.
+func (a *Answer) billingValue(path []byte, v jsonscan.Value) {
+	result := &a.result
+	switch string(path) {
+	case "service_tier", "response/service_tier", "interaction/service_tier", "serviceTier/type":
+		a.reportService(serviceTier, v)
+	case "performanceConfig/latency":
+		a.reportService(serviceSpeed, v)
+	case "candidates/*/groundingMetadata/webSearchQueries/*",
+		"candidates/*/groundingMetadata/imageSearchQueries/*":
+		a.countQuery(v)
+	case "output/*/type", "response/output/*/type", "output/*/environment/type",
+		"response/output/*/environment/type":
+		result.calls.countOutputItem(v.Text)
+	case "container/id", "message/container/id", "delta/container/id":
+		result.calls[codeExecution] = 1
+	case "content_block/type":
+		result.streamedCalls.countEvent(v.Text)
+	case "images/*":
+		result.images++
+	case "seconds":
+		result.videoSeconds = roundedUp(v)
+	}
+}
+
+// countEvent counts a call by the type of the event or content block that announces it.
+func (c *toolCalls) countEvent(kind []byte) {
+	switch string(kind) {
+	case "response.web_search_call.in_progress", "web_search_tool_result":
+		c[webSearch]++
+	case "response.file_search_call.in_progress":
+		c[fileSearch]++
+	case "response.code_interpreter_call.in_progress", "code_execution_tool_result",
+		"bash_code_execution_tool_result":
+		c[codeExecution]++
+	case "response.image_generation_call.in_progress":
+		c[imageGeneration]++
+	}
+}
