@@ -29,6 +29,7 @@ type attempt struct {
 	key      string // the deployment's API key
 
 	outcome    outcome
+	unpriced   bool          // the deployment cannot meter the request, usually for lack of a price
 	retryAfter time.Duration // of a rejection; 0 if retrying cannot help
 	resp       *http.Response
 	err        error
@@ -82,7 +83,7 @@ func (a *attempt) admit(r *http.Request, maxWait time.Duration) *metering.Ticket
 	}
 	ticket, denial, err := d.engine.Admit(r, call)
 	if a.err = err; denial != nil {
-		a.retryAfter = denial.RetryAfter
+		a.retryAfter, a.unpriced = denial.RetryAfter, denial.Reason == dialect.Malformed
 		a.resp = metering.Refuse(r, call.Route.Format, *denial) //nolint:bodyclose // it is in memory
 	}
 	return ticket

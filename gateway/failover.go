@@ -45,11 +45,11 @@ func (c *caller) RoundTrip(r *http.Request) (*http.Response, error) {
 			break
 		}
 		a.buffer(maxErrorBody) // which settles the attempt and frees its slots
-		if a.probe && a.outcome == rejected {
+		if a.probe && a.outcome == rejected && !a.unpriced {
 			pending[i].probed, pending[i].retryAfter = true, cmp.Or(a.retryAfter, math.MaxInt64)
 			continue
 		}
-		if best == nil || a.outcome > best.outcome {
+		if best == nil || a.outranks(best) {
 			best = a
 		}
 		pending = slices.Delete(pending, i, i+1)

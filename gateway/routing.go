@@ -77,6 +77,9 @@ func (g *Gateway) newRouting(ctx context.Context, c Config, previous *routing) (
 			return nil, err
 		}
 	}
+	for _, missing := range c.MissingPrices() {
+		g.log.Warn("price file does not match the routes", "problem", missing)
+	}
 	return rt, c.CheckOverlap(rt.hierarchy)
 }
 

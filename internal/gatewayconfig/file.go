@@ -15,6 +15,7 @@ import (
 	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/budget/yamlfile"
 	"github.com/leased-io/leased/gateway"
+	"github.com/leased-io/leased/internal/prices"
 )
 
 // MaxBytes bounds the size of a file.
@@ -23,7 +24,7 @@ const MaxBytes = 1 << 20
 var (
 	topFields = []string{"listen", "tls", "metrics_listen", "access_log", "authentication", "labels",
 		"overshoot", "max_wait", "pass_unknown", "prices", "profiles", "budgets", "deployments",
-		"routes", "limits"}
+		"routes", "limits", "allow_unpriced"}
 	// form omits upstream and key_env, because its hints show values, and theirs may be secrets.
 	form = yamlfile.NewDocumentForm(MaxBytes, slices.Concat(topFields, []string{"cert_file",
 		"key_file", "name", "provider", "apis", "aws", "credentials", "region", "forward_key", "budget",
@@ -38,6 +39,7 @@ type File struct {
 	Prices, Profiles, Budgets string // paths
 	Each                      gateway.Each
 	MaxWait                   *time.Duration
+	AllowUnpriced             []string
 	PassUnknown               bool
 
 	Deployments []Deployment
@@ -132,6 +134,13 @@ func (r reader) settings(f yamlfile.Fields) {
 	file.Prices = r.resolve(r.Text(f, "prices", false))
 	file.Profiles = r.resolve(r.Text(f, "profiles", false))
 	file.Budgets = r.resolve(r.Text(f, "budgets", false))
+	r.each(f, "allow_unpriced", false, func(n *yaml.Node, path string) {
+		kind := r.TextOf(n, path)
+		if yamlfile.IsText(n) && !slices.Contains(prices.Kinds(), kind) {
+			r.Refuse(r.Position(n), path, yamlfile.Shown(n), strings.Join(prices.Kinds(), ", "))
+		}
+		file.AllowUnpriced = append(file.AllowUnpriced, kind)
+	})
 	file.PassUnknown = r.Boolean(f, "pass_unknown")
 	if _, given := f.Values["max_wait"]; given {
 		wait := r.duration(f, "max_wait")

@@ -76,12 +76,10 @@ func (r *reader) each(
 	if f.Values[field] == nil {
 		return
 	}
-	seen := map[string]bool{}
-	r.Names(f.Values[field], f.At(field), "names and their prices", func(name string, n *yaml.Node) {
-		if name == "" || name != strings.ToLower(name) || seen[name] {
-			r.Refuse(r.Position(n), f.At(field), budget.Quote(name), "lower-case names, each at most once")
+	r.Names(f.Values[field], f.At(field), "names to prices", func(name string, n *yaml.Node) {
+		if name == "" || name != strings.ToLower(name) {
+			r.Refuse(r.Position(n), f.At(field), budget.Quote(name), "lower-case names")
 		}
-		seen[name] = true
 		read(name, n, f.At(field)+"."+name)
 	})
 }

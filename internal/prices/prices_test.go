@@ -29,6 +29,9 @@ prices:
     cache_write: 3.75
     cache_write_1h: 6
     web_search: 0.01
+    tiers:
+      priority: {input: 6, output: 30}
+      flex: {multiplier: 0.5, long_context: {input: 1, output: 1}}
     long_context: {above: 200_000, input: 6, output: 22.50, cache_read: 0.60}
 `
 
@@ -57,6 +60,11 @@ func TestMicrodollars(t *testing.T) {
 		{"small-1", dialect.Usage{Input: 5, Output: 3,
 			Delegated: dialect.Delegated{Model: "large", Input: 2, Output: 1}}, 26},
 		{"small-1", dialect.Usage{Input: 5, Delegated: dialect.Delegated{Model: "new", Input: 2}}, 5},
+		// Omitted prices of long_context were those of uncached input.
+		{"large", dialect.Usage{CacheWrite: 1e6, CacheWriteHour: 1e6}, 12e6},
+		{"large", dialect.Usage{CacheRead: 1000, Tier: "priority"}, 600},
+		{"large", dialect.Usage{CacheRead: 1e6, Tier: "priority"}, 1_200_000},
+		{"large", dialect.Usage{CacheRead: 1e6, Tier: "flex"}, 100_000},
 		{"speech", dialect.Usage{Seconds: 61}, 6100},
 		{"large", dialect.Usage{Input: 1e5, CacheRead: 1e5, Output: 10}, 330_150},
 		{"large", dialect.Usage{Input: 1e5, CacheRead: 1e5, CacheWrite: 1, Output: 10}, 660_233},
@@ -131,6 +139,16 @@ func TestInvalidFiles(t *testing.T) {
 		good + ", long_context: {above: [1], x: 1}":  "long_context.above",
 		good + ", long_context: {above: '', x: 1}":   "long_context.above",
 		good + ", long_context: {above: 200k, x: 1}": "long_context.above",
+
+		good + ", tiers: {flex: {}}":                     "tiers.flex.input",
+		good + ", tiers: {flex: 0.5}":                    "a mapping",
+		good + ", tiers: {Flex: {multiplier: 1}}":        "lower-case",
+		good + ", tiers: {auto: {multiplier: 1}}":        "the standard prices",
+		good + ", tiers: {a: {long_context: {}}}":        "has long_context itself",
+		good + ", regions: {us: {}}":                     "regions.us.multiplier",
+		good + ", web_search: 1, tools: {web_search: 1}": "either",
+		good + ", image: {}":                             "dollars per image",
+		good + ", image: {1x1/hd: 1}":                    "hd/1024x1024",
 	} {
 		_, err := Parse("prices.yaml", []byte("prices: [{"+entry+"}]"))
 		if err == nil || !strings.Contains(err.Error(), want) ||

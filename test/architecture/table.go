@@ -317,7 +317,7 @@ var Layers = []Layer{
 	{"LLM traffic", []Row{
 		{Package: "client/llm",
 			Purpose: "rate limiting for [LLM SDK requests](llm.md)",
-			Imports: "client client/admin client/llm/dialect core/budget internal/metering",
+			Imports: "client client/admin client/llm/dialect core/budget internal/metering internal/prices",
 			Tests:   "client/internal/fake test/provider transport/wire"},
 		{Package: "client/llm/dialect",
 			Purpose: "interprets the requests, responses and rate limit errors of LLM providers",
@@ -329,7 +329,8 @@ var Layers = []Layer{
 		{Package: "internal/metering",
 			Purpose: "estimates, admits and settles LLM requests, for `client/llm` and the gateway",
 			Imports: "client client/admin client/llm/dialect core/budget internal/admission " +
-				"internal/httpbody internal/metering/deferred internal/websocket",
+				"internal/httpbody internal/metering/deferred " +
+				"internal/prices internal/websocket",
 			Tests: "client/clienttest"},
 		{Package: "internal/metering/deferred",
 			Purpose: "keeps batch jobs and background responses reserved until they end",
@@ -343,19 +344,21 @@ var Layers = []Layer{
 			Purpose: "the [LLM gateway](gateway.md), a rate-limiting reverse proxy",
 			Imports: "client client/llm client/llm/dialect core/budget internal/accountkey " +
 				"internal/admission internal/hierarchy internal/httpbody internal/metering " +
-				"internal/virtualkey internal/wildcard",
+				"internal/prices internal/virtualkey internal/wildcard",
 			Tests: Any},
 		{Package: "internal/gatewayconfig",
 			Purpose: "reads and validates the gateway's [configuration file](gateway-config.md)",
-			Imports: "budget budget/yamlfile client/llm/dialect gateway"},
+			Imports: "budget budget/yamlfile client/llm/dialect gateway internal/prices"},
 		{Package: "internal/virtualkey",
 			Purpose: "a gateway's copy of the cluster's [virtual keys](virtual-keys.md)",
 			Imports: "client/admin core/access internal/wildcard",
 			Tests:   "budget client internal/testcluster"},
 		{Package: "internal/prices",
-			Purpose: "reads [price files](llm-spend.md), and converts LLM usage to money",
-			Imports: "budget budget/yamlfile client/llm/dialect core/budget",
-			Tests:   "client/llm"},
+			Purpose: "reads [price files](llm-prices.md), and converts LLM usage to money",
+			Imports: "budget budget/yamlfile client/llm/dialect core/budget internal/wildcard"},
+		{Package: "internal/prices/importer",
+			Purpose: "converts the price lists of LiteLLM and models.dev to a price file",
+			Imports: "internal/prices"},
 		{Package: "internal/wildcard",
 			Purpose: "matches model names against patterns"},
 	}},
@@ -406,7 +409,8 @@ var Layers = []Layer{
 				"cmd/leased/internal/doctor gateway internal/admission internal/agent " +
 				"internal/browserguard internal/certs internal/daemon " +
 				"internal/frontend/throttlekit internal/gatewayconfig internal/keycsv " +
-				"internal/plan internal/prices lease node trace",
+				"cmd/leased/internal/display internal/plan internal/prices/importer " +
+				"lease node trace",
 			Tests: "client/tracing cmd/leased/internal/accesscmd cmd/leased/internal/budgetcmd " +
 				"cmd/leased/internal/clitest internal/frontend/envoy " +
 				"internal/frontend/throttlekit/throttlekitv1 internal/testcluster test/provider " +

@@ -48,7 +48,7 @@ var usageTypes = []any{
 // field's path.
 var ignoredFields = map[string][]string{
 	"part of a total that is charged": {
-		"reasoning_tokens", "thinking_tokens", "text_tokens", "image_tokens",
+		"reasoning_tokens", "thinking_tokens", "text_tokens",
 		"accepted_prediction_tokens", "rejected_prediction_tokens", "ttl_30m_tokens",
 		"ephemeral_5m_input_tokens", "initial_input_tokens", "audioDurationSeconds",
 		"videoDurationSeconds", "imageCount", "textCount",
@@ -58,8 +58,7 @@ var ignoredFields = map[string][]string{
 	"the sum of fields that are charged": {"totalTokens"},
 	"not billed":                         {"web_fetch_requests"},
 	"names the unit of the block":        {"usage/type"},
-	"selects a price tier, which price files do not have": {
-		"service_tier", "serviceTier", "trafficType", "speed", "inference_geo",
+	"a credit for a fallback, which price files cannot express": {
 		"fallback_credit/status/type", "fallback_credit/status/reason", "remove_to_redeem/*",
 	},
 }
@@ -143,6 +142,8 @@ func isCharged(t *testing.T, f field, all []field) bool {
 			switch {
 			case other.isText:
 				block[other.path] = text
+			case strings.HasSuffix(other.path, "/audio_tokens") && other != f:
+				block[other.path] = 20 // so that a total has room for image tokens
 			case slices.Contains(largeFields, other.path):
 				block[other.path] = 1000
 			case strings.Contains(strings.ToLower(other.path), "cache"):
@@ -151,7 +152,9 @@ func isCharged(t *testing.T, f field, all []field) bool {
 				block[other.path] = 100
 			}
 		}
-		for _, block := range []map[string]any{block, {f.path: block[f.path]}} {
+		// A speed takes precedence over a service tier, so each is also tried with only a total.
+		alone := map[string]any{"usage/input_tokens": 1000, f.path: block[f.path]}
+		for _, block := range []map[string]any{block, {f.path: block[f.path]}, alone} {
 			with := usageOf(t, block)
 			value := block[f.path]
 			delete(block, f.path)

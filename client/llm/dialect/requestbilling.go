@@ -142,9 +142,11 @@ func (r *requestReader) finishBilling() {
 	b.medium = r.outputMedium()
 	switch {
 	case path == "videos":
-		b.seconds = cmp.Or(b.seconds, soraSeconds)
+		b.seconds, b.size = cmp.Or(b.seconds, soraSeconds), cmp.Or(b.size, "720x1280")
+	case strings.Contains(r.Model, "dall-e"):
+		b.quality, b.size = cmp.Or(b.quality, "standard"), cmp.Or(b.size, "1024x1024")
 	case r.call.Format == Gemini && b.medium == videoMedium:
-		b.seconds = cmp.Or(b.seconds, veoSeconds)
+		b.seconds, b.size = cmp.Or(b.seconds, veoSeconds), cmp.Or(b.size, "720p")
 	case r.call.Format == Gemini && b.medium == imageMedium:
 		b.items = cmp.Or(b.items, imagenImages)
 	}

@@ -79,7 +79,7 @@ func All() []Mutant {
 		overrideMutants, calendarMutants, sharedMutants,
 		nodeMutants, streamMutants, logMutants, identityMutants, reservationMutants,
 		damageMutants, logStoreMutants, loadMutants,
-		webMutants, outageMutants, amountMutants,
+		webMutants, outageMutants, amountMutants, priceMutants,
 		creditMutants, accountingMutants, configMutants,
 		jointMutants, confirmedMutants,
 		historyMutants, replicaMutants, readMutants, failoverMutants, harmlessMutants,

@@ -35,6 +35,7 @@ type gatewayFlags struct {
 
 	upstream, provider, each, listen, keyFile string
 	configFile, overshoot, prices, profiles   string
+	allowUnpriced                             string
 	checkOnly, countTokens                    bool
 
 	file    *gatewayFile     // the configuration at the start; nil without --config
@@ -73,6 +74,9 @@ keys, and applies several budgets at once. SIGHUP reloads the file.`,
 				return err
 			}
 			if f.checkOnly {
+				if err := f.checkPrices(cmd.ErrOrStderr()); err != nil {
+					return err
+				}
 				f.printCheck(cmd.OutOrStdout())
 				return nil
 			}
@@ -87,6 +91,7 @@ keys, and applies several budgets at once. SIGHUP reloads the file.`,
 	}
 	f.addFlags(cmd.Flags(), endpoints)
 	rejectRepeatedFlags(cmd)
+	cmd.AddCommand(newGatewayPrices())
 	return cmd
 }
 
@@ -98,6 +103,8 @@ func (f *gatewayFlags) addFlags(flags *pflag.FlagSet, endpoints string) {
 	flags.StringVar(&f.overshoot, "overshoot", "",
 		"`mode` of reserving output tokens: bounded, hard or optimistic (default: bounded)")
 	flags.StringVar(&f.prices, "prices", "", "`file` with the models' prices, for budgets in money")
+	flags.StringVar(&f.allowUnpriced, "allow-unpriced", "", "comma-separated `kinds` that budgets in "+
+		"dollars admit without a price: models, tiers, tools, media, paths")
 	flags.StringVar(&f.profiles, "profiles", "", "`file` that changes or adds provider profiles")
 	flags.StringVar(&f.upstream, "upstream", "", "base `URL` of the provider's API")
 	flags.StringVar(&f.provider, "provider", "",

@@ -20,7 +20,6 @@ import (
 	"github.com/leased-io/leased/internal/gatewayconfig"
 	"github.com/leased-io/leased/internal/keycsv"
 	"github.com/leased-io/leased/internal/plan"
-	"github.com/leased-io/leased/internal/prices"
 )
 
 // shortFormFlags describe one deployment and its budget, which a configuration file replaces.
@@ -104,10 +103,8 @@ func (f *gatewayFlags) loadMetering(
 	if err != nil {
 		return nil, fmt.Errorf("--overshoot: %w", err)
 	}
-	if path := cmp.Or(f.prices, file.Prices); path != "" {
-		if cfg.Prices, err = prices.Load(path); err != nil {
-			return nil, fmt.Errorf("prices: %w", err)
-		}
+	if err := f.loadPrices(cfg, file); err != nil {
+		return nil, fmt.Errorf("prices: %w", err)
 	}
 	var profiles dialect.Profiles
 	if path := cmp.Or(f.profiles, file.Profiles); path != "" {

@@ -1,0 +1,82 @@
+package gateway_test
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/gateway"
+	"github.com/leased-io/leased/internal/prices"
+)
+
+func priceTable(t *testing.T, entries string, allowed ...string) *prices.Table {
+	t.Helper()
+	table, err := prices.Parse("prices.yaml", []byte("prices: ["+entries+"]"))
+	if err == nil {
+		table, err = table.Allowing(allowed...)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	return table
+}
+
+// A fallback without a price turned an outage into status 400, which SDKs do not retry.
+func TestUnpricedDeploymentIsSkipped(t *testing.T) {
+	inSite(t, func(t *testing.T, s *site) {
+		s.deploy("unpriced", "openai").Rename = map[string]string{"m": "other"}
+		s.deploy("b", "openai")
+		s.cfg.Prices = priceTable(t,
+			`{model: m, input: 1, output: 1}, {model: "m*", deployment: b, input: 2, output: 2}`)
+		s.cfg.Limits = []gateway.Limit{{Budget: s.put("spend", "", hourly("microdollars", 1e6))}}
+		s.start()
+		s.expect(200, "b", chat, ask("m"))
+		s.expect(400, "", chat, ask("x"))
+		s.handle("b", respond(503, "{}"))
+		s.expect(503, "b", chat, ask("m"))
+		pass(time.Minute)
+		if got := s.used("spend", ""); !slices.Equal(got, []budget.Credits{30}) {
+			t.Errorf("got %v, want 15 tokens at the deployment's price", got)
+		}
+	})
+}
+
+func TestUnpricedPathsAndModelsNeedAnOptIn(t *testing.T) {
+	for _, allowed := range []string{"paths", "models"} {
+		inSite(t, func(t *testing.T, s *site) {
+			s.deploy("a", "openai")
+			s.handle("a", respond(200, "{}"))
+			s.cfg.PassUnknown = true
+			s.cfg.Prices = priceTable(t, "{model: m, input: 1, output: 1}", allowed)
+			s.cfg.Limits = []gateway.Limit{{Budget: s.put("spend", "", hourly("microdollars", 1e6))}}
+			s.start()
+			for kind, target := range map[string]string{"paths": chat + "-v2", "models": chat} {
+				if kind == allowed {
+					s.expect(200, "a", target, ask("x"))
+				} else {
+					s.expect(400, "", target, ask("x"))
+				}
+			}
+		})
+	}
+}
+
+func TestMissingPrices(t *testing.T) {
+	c := gateway.Config{
+		Prices: priceTable(t, `{model: gpt-5, image: 1}, {model: "o*", deployment: a, image: 1},
+  {model: m, deployment: typo, image: 1}`),
+		Deployments: []gateway.Deployment{{Name: "a"},
+			{Name: "b", Rename: map[string]string{"gpt-5": "prod-5", "unrouted": "x", "o1": "gpt-5"}}},
+		Routes: []gateway.Route{
+			{Models: []string{"gpt-*", "o1", "o3*"}, Deployments: []string{"a", "b"}},
+			{Models: []string{"m"}, Deployments: []string{"a"}}},
+	}
+	want := []string{`deployment "a" has no price for model "m"`,
+		`deployment "b" has no price for model "gpt-5", which it renames to "prod-5"`,
+		`deployment "b" has no price for model "o3*"`,
+		`the price file names the unknown deployment "typo"`}
+	if got := c.MissingPrices(); !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}

@@ -1,0 +1,154 @@
+package importer
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"math"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+const (
+	million = 1e6
+	// maxThreshold is the highest long_context.above of a price file.
+	maxThreshold = 1e9
+	longContext  = "long_context."
+)
+
+var (
+	tokenFields = []string{"input", "output", "cache_read", "cache_write", "cache_write_1h",
+		"audio_input", "audio_output", "image_input", "image_output"}
+	itemFields = []string{"image", "video_second", "characters", "audio_minute"}
+
+	modelName = regexp.MustCompile(`^[ -)+-~]{1,256}$`) // printable ASCII without *
+	// optionName matches the name of a tier or region that needs no quotes.
+	optionName = regexp.MustCompile(`^[a-z][a-z0-9_-]{1,63}$`)
+)
+
+// entry is one model of a list.
+type entry struct {
+	provider, model, deployment string
+	// prices has numbers in millionths, by their path in the price file, such as tiers.flex.input.
+	prices map[string]int64
+	notes  []string
+}
+
+func newEntry(provider, model string) entry {
+	return entry{provider: provider, model: model, prices: map[string]int64{}}
+}
+
+func (e *entry) has(path string) bool {
+	_, ok := e.prices[path]
+	return ok
+}
+
+func (e *entry) unsupported(field string) { e.notes = append(e.notes, "cannot express "+field) }
+
+// set stores value*factor at a path, unless that has a higher price. field names it in notes.
+func (e *entry) set(path, field string, value any, factor float64) {
+	number, ok := value.(float64)
+	exact := number * factor * million
+	if !ok || exact < 0 || exact >= million*million-1 {
+		e.unsupported(field + ", whose value is not a price")
+		return
+	}
+	rounded := math.Round(exact)
+	if math.Abs(exact-rounded) > exact*1e-12 { // more than floating-point error
+		rounded = math.Ceil(exact)
+		e.notes = append(e.notes, "rounded "+field+" up")
+	}
+	e.prices[path] = max(e.prices[path], int64(rounded))
+}
+
+// setThreshold sets the start of long context. Of several, a price file can have only the lowest,
+// with the highest prices.
+func (e *entry) setThreshold(tokens int64) {
+	const path, note = longContext + "above", "merged several context lengths at the highest prices"
+	old := cmp.Or(e.prices[path], tokens*million)
+	if old != tokens*million && !slices.Contains(e.notes, note) {
+		e.notes = append(e.notes, note)
+	}
+	e.prices[path] = min(old, tokens*million)
+}
+
+// complete gives each group of token prices the input and output price that a price file requires,
+// from the group that it varies.
+func (e *entry) complete() {
+	if !e.has("input") || !e.has("output") {
+		for _, path := range sortedKeys(e.prices) {
+			if top, _, _ := strings.Cut(path, "."); !slices.Contains(itemFields, top) {
+				e.unsupported(path + " without prices for both input and output")
+				delete(e.prices, path)
+			}
+		}
+		return
+	}
+	for _, path := range sortedKeys(e.prices) { // long_context comes before tiers
+		i := strings.LastIndexByte(path, '.') + 1
+		if !slices.Contains(tokenFields, path[i:]) && path[i:] != "above" {
+			continue
+		}
+		tier, isLong := strings.CutSuffix(path[:i], longContext)
+		for _, field := range tokenFields[:2] {
+			if !e.has(tier + field) {
+				e.prices[tier+field] = e.prices[field]
+			}
+			if isLong && !e.has(path[:i]+field) {
+				e.prices[path[:i]+field] = max(e.prices[tier+field], e.prices[longContext+field])
+			}
+		}
+	}
+}
+
+// skipReason says why the entry must not be imported, or returns "".
+func (e *entry) skipReason() string {
+	switch {
+	case !modelName.MatchString(e.model):
+		return "its name has * or unusual characters"
+	case len(e.prices) == 0:
+		return "it has no price"
+	}
+	for path, price := range e.prices {
+		top, _, _ := strings.Cut(path, ".")
+		if price > 0 && (top == "input" || top == "output" || slices.Contains(itemFields, top)) {
+			return ""
+		}
+	}
+	return "its prices are 0, which lists also use for unknown prices"
+}
+
+// line returns the entry as a line of a price file.
+func (e *entry) line() string {
+	head := "model: " + strconv.Quote(e.model)
+	if e.deployment != "" {
+		head += ", deployment: " + strconv.Quote(e.deployment)
+	}
+	return fmt.Sprintf("  - {%s, %s}\n", head, formatFields(e.prices))
+}
+
+// formatFields returns the content of a YAML flow mapping, with the token prices first.
+func formatFields(prices map[string]int64) string {
+	groups := map[string]map[string]int64{}
+	for path, price := range prices {
+		name, rest, _ := strings.Cut(path, ".")
+		if groups[name] == nil {
+			groups[name] = map[string]int64{}
+		}
+		groups[name][rest] = price
+	}
+	rank := func(name string) uint { return uint(slices.Index(tokenFields, name)) } // -1 is last
+	fields := slices.SortedFunc(maps.Keys(groups), func(a, b string) int {
+		return cmp.Or(cmp.Compare(rank(a), rank(b)), cmp.Compare(a, b))
+	})
+	for i, name := range fields {
+		if price, isLeaf := groups[name][""]; isLeaf {
+			fields[i] += ": " + strconv.FormatFloat(float64(price)/million, 'f', -1, 64)
+		} else {
+			fields[i] += ": {" + formatFields(groups[name]) + "}"
+		}
+	}
+	return strings.Join(fields, ", ")
+}
