@@ -88,7 +88,7 @@ func encodeAccounts(rows []fsm.AccountRow, next string) *leasedv1.ListAccountsRe
 			account.Limits = append(account.Limits, &leasedv1.KeyAccountLimit{
 				Metric: l.Limit.Metric, PerNanos: int64(l.Limit.Per), Kind: string(l.Limit.Kind),
 				Align: string(l.Limit.Align), Amount: int64(l.Amount), Spent: int64(l.Spent),
-				Leased: int64(l.Leased), Left: int64(l.Left)})
+				Leased: int64(l.Leased), Left: int64(l.Left), Debt: int64(l.Debt)})
 		}
 		resp.Accounts = append(resp.Accounts, account)
 	}
@@ -144,7 +144,7 @@ func (s *usageServer) readUsage(q fsm.UsageQuery, resp *leasedv1.GetUsageRespons
 		s.viewAndYield(func(st *fsm.State) { rows, q.Cursor = st.Usage(q) })
 		for _, row := range rows {
 			resp.Rows = append(resp.Rows, &leasedv1.UsageRow{StartUnix: row.Start.Unix(), Key: row.Key,
-				Metric: row.Metric, Used: int64(row.Used), Other: row.Other})
+				Metric: row.Metric, Used: int64(row.Used), Other: row.Other, Estimated: int64(row.Estimated)})
 		}
 		if q.N -= len(rows); q.N <= 0 || q.Cursor == "" {
 			break

@@ -63,6 +63,9 @@ type AccountLimit struct {
 	// Spent and Leased together count against the limit. Leased is in live leases and open
 	// reservations, whose holders may spend or return it. Left can still be granted.
 	Spent, Leased, Left budget.Credits
+	// Debt was used beyond the limit, and is not part of Spent. It is 0 if the leader runs an older
+	// release.
+	Debt budget.Credits
 }
 
 // Accounts returns one page of the keys of a budget that have an account, settings, or usage today,
@@ -86,7 +89,7 @@ func (c *Client) Accounts(ctx context.Context, name string, q AccountQuery) (Acc
 				Metric: l.GetMetric(), Per: time.Duration(l.GetPerNanos()), Kind: budget.Kind(l.GetKind()),
 				Align: budget.Align(l.GetAlign()), Amount: budget.Credits(l.GetAmount()),
 				Spent: budget.Credits(l.GetSpent()), Leased: budget.Credits(l.GetLeased()),
-				Left: budget.Credits(l.GetLeft())})
+				Left: budget.Credits(l.GetLeft()), Debt: budget.Credits(l.GetDebt())})
 		}
 		page.Accounts = append(page.Accounts, account)
 	}

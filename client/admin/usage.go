@@ -61,6 +61,8 @@ type UsageRow struct {
 	// Other marks the sum of the keys that the history had no room for. Key is empty then. Only an
 	// unfiltered query by a caller that may read every key returns such rows.
 	Other bool
+	// Estimated is the part of Used for which an LLM provider has not reported the usage.
+	Estimated budget.Credits
 }
 
 // Usage returns one page of a budget's usage history. The error matches ErrUnsupported before
@@ -92,7 +94,7 @@ func (c *Client) Usage(ctx context.Context, name string, q UsageQuery) (UsagePag
 	for _, r := range resp.GetRows() {
 		page.Rows = append(page.Rows, UsageRow{Start: time.Unix(r.GetStartUnix(), 0).UTC(),
 			Key: r.GetKey(), Metric: r.GetMetric(), Used: budget.Credits(r.GetUsed()),
-			Other: r.GetOther()})
+			Other: r.GetOther(), Estimated: budget.Credits(r.GetEstimated())})
 	}
 	return page, nil
 }

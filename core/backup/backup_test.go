@@ -58,7 +58,7 @@ func TestBatchesFitARequest(t *testing.T) {
 	h := History{Budget: "b", Metric: "m", Keys: slices.Repeat([]string{text(256)}, MaxHistoryKeys)}
 	for hour := WholeDay; hour < hoursPerDay; hour++ {
 		used := slices.Repeat([]budget.Credits{1<<63 - 1}, MaxHistoryKeys)
-		h.Series = append(h.Series, Series{hour, used})
+		h.Series = append(h.Series, Series{hour, used, used})
 	}
 	l.History = []History{h, h, h}
 	l.Audit[1].Changes = slices.Repeat([]AuditChange{{"f", text(maxText), text(maxText)}},

@@ -333,7 +333,9 @@ type KeyAccountLimit struct {
 	// The credits in live leases and open reservations.
 	Leased int64 `protobuf:"varint,7,opt,name=leased,proto3" json:"leased,omitempty"`
 	// The credits that can still be granted.
-	Left          int64 `protobuf:"varint,8,opt,name=left,proto3" json:"left,omitempty"`
+	Left int64 `protobuf:"varint,8,opt,name=left,proto3" json:"left,omitempty"`
+	// The credits that were used beyond the limit. They are not part of `spent`.
+	Debt          int64 `protobuf:"varint,9,opt,name=debt,proto3" json:"debt,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -420,6 +422,13 @@ func (x *KeyAccountLimit) GetLeased() int64 {
 func (x *KeyAccountLimit) GetLeft() int64 {
 	if x != nil {
 		return x.Left
+	}
+	return 0
+}
+
+func (x *KeyAccountLimit) GetDebt() int64 {
+	if x != nil {
+		return x.Debt
 	}
 	return 0
 }
@@ -718,7 +727,9 @@ type UsageRow struct {
 	// The credits that were granted and not returned.
 	Used int64 `protobuf:"varint,4,opt,name=used,proto3" json:"used,omitempty"`
 	// Whether the row is the sum of the keys that the history had no room for.
-	Other         bool `protobuf:"varint,5,opt,name=other,proto3" json:"other,omitempty"`
+	Other bool `protobuf:"varint,5,opt,name=other,proto3" json:"other,omitempty"`
+	// The part of `used` that is an estimate, because the provider has not reported the usage.
+	Estimated     int64 `protobuf:"varint,6,opt,name=estimated,proto3" json:"estimated,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -788,6 +799,13 @@ func (x *UsageRow) GetOther() bool {
 	return false
 }
 
+func (x *UsageRow) GetEstimated() int64 {
+	if x != nil {
+		return x.Estimated
+	}
+	return 0
+}
+
 var File_transport_leasedv1_usage_proto protoreflect.FileDescriptor
 
 const file_transport_leasedv1_usage_proto_rawDesc = "" +
@@ -817,7 +835,7 @@ const file_transport_leasedv1_usage_proto_rawDesc = "" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x12\n" +
 	"\x04plan\x18\x02 \x01(\tR\x04plan\x12\x18\n" +
 	"\ablocked\x18\x03 \x01(\bR\ablocked\x122\n" +
-	"\x06limits\x18\x04 \x03(\v2\x1a.leased.v1.KeyAccountLimitR\x06limits\"\xca\x01\n" +
+	"\x06limits\x18\x04 \x03(\v2\x1a.leased.v1.KeyAccountLimitR\x06limits\"\xde\x01\n" +
 	"\x0fKeyAccountLimit\x12\x16\n" +
 	"\x06metric\x18\x01 \x01(\tR\x06metric\x12\x1b\n" +
 	"\tper_nanos\x18\x02 \x01(\x03R\bperNanos\x12\x12\n" +
@@ -826,7 +844,8 @@ const file_transport_leasedv1_usage_proto_rawDesc = "" +
 	"\x06amount\x18\x05 \x01(\x03R\x06amount\x12\x14\n" +
 	"\x05spent\x18\x06 \x01(\x03R\x05spent\x12\x16\n" +
 	"\x06leased\x18\a \x01(\x03R\x06leased\x12\x12\n" +
-	"\x04left\x18\b \x01(\x03R\x04left\"\x80\x02\n" +
+	"\x04left\x18\b \x01(\x03R\x04left\x12\x12\n" +
+	"\x04debt\x18\t \x01(\x03R\x04debt\"\x80\x02\n" +
 	"\x0fGetUsageRequest\x12\x16\n" +
 	"\x06budget\x18\x01 \x01(\tR\x06budget\x12(\n" +
 	"\x04keys\x18\x02 \x01(\v2\x14.leased.v1.KeyFilterR\x04keys\x12\x10\n" +
@@ -852,14 +871,15 @@ const file_transport_leasedv1_usage_proto_rawDesc = "" +
 	"\bUsageGap\x12(\n" +
 	"\x10from_unix_millis\x18\x01 \x01(\x03R\x0efromUnixMillis\x12$\n" +
 	"\x0eto_unix_millis\x18\x02 \x01(\x03R\ftoUnixMillis\x12\x14\n" +
-	"\x05cause\x18\x03 \x01(\tR\x05cause\"}\n" +
+	"\x05cause\x18\x03 \x01(\tR\x05cause\"\x9b\x01\n" +
 	"\bUsageRow\x12\x1d\n" +
 	"\n" +
 	"start_unix\x18\x01 \x01(\x03R\tstartUnix\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\tR\x03key\x12\x16\n" +
 	"\x06metric\x18\x03 \x01(\tR\x06metric\x12\x12\n" +
 	"\x04used\x18\x04 \x01(\x03R\x04used\x12\x14\n" +
-	"\x05other\x18\x05 \x01(\bR\x05other2\x9d\x01\n" +
+	"\x05other\x18\x05 \x01(\bR\x05other\x12\x1c\n" +
+	"\testimated\x18\x06 \x01(\x03R\testimated2\x9d\x01\n" +
 	"\x05Usage\x12O\n" +
 	"\fListAccounts\x12\x1e.leased.v1.ListAccountsRequest\x1a\x1f.leased.v1.ListAccountsResponse\x12C\n" +
 	"\bGetUsage\x12\x1a.leased.v1.GetUsageRequest\x1a\x1b.leased.v1.GetUsageResponseB9Z7github.com/leased-io/leased/transport/leasedv1;leasedv1b\x06proto3"

@@ -144,6 +144,8 @@ type AccountLimit struct {
 	// reservations, whose holders may spend or return it. All slots in use are leased. None is
 	// negative: resets and credits reduce Spent down to 0, and do not change Leased.
 	Spent, Leased, Left budget.Credits
+	// Debt was used beyond the limit, and is not part of Spent.
+	Debt budget.Credits
 }
 
 // Usage yields the index and the usage at now of each of the keys. Leased returns the sum of a
@@ -158,7 +160,8 @@ func (l *Limit) Usage(
 			// The leases may have been returned since they were added up.
 			charged := account.Charged() + l.externalCharges(&account, key, now) + l.offsetAmount(key, now)
 			usage := AccountLimit{Limit: spec, Leased: min(charged, leased(key)),
-				Left: max(0, l.remaining(&account, key, now)-l.debtAt(key, now))}
+				Debt: l.debtAt(key, now)}
+			usage.Left = max(0, l.remaining(&account, key, now)-usage.Debt)
 			if usage.Spent = max(0, l.reportedUsage(&account, key, now)-usage.Leased); !spec.Blocked {
 				usage.Amount = spec.Bound()
 			}
