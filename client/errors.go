@@ -8,6 +8,7 @@ import (
 	"github.com/leased-io/leased/client/internal/rpc"
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/internal/cost"
+	"github.com/leased-io/leased/internal/money"
 )
 
 // The errors of this package. Match them with errors.Is.
@@ -104,14 +105,15 @@ func (e *DeniedError) Error() string {
 			until = "for another " + shortly(e.RetryAfter)
 		}
 		return fmt.Sprintf("leased: budget %q: denied: %s%s is blocked %s",
-			e.Budget, e.Metric, of(e.Budget, e.LimitOf), until)
+			e.Budget, money.Unit(e.Metric), of(e.Budget, e.LimitOf), until)
 	}
 	retry := "retry time unknown"
 	if e.RetryAfter > 0 {
 		retry = "retry after " + e.RetryAfter.Round(time.Millisecond).String()
 	}
-	return fmt.Sprintf("leased: budget %q: denied: %s per %s%s has %d left, %s",
-		e.Budget, e.Metric, e.Per, of(e.Budget, e.LimitOf), e.Left, retry)
+	return fmt.Sprintf("leased: budget %q: denied: %s per %s%s has %s left, %s",
+		e.Budget, money.Unit(e.Metric), e.Per, of(e.Budget, e.LimitOf),
+		money.Amount(e.Left, e.Metric), retry)
 }
 
 // Unwrap returns ErrDenied.
@@ -149,16 +151,17 @@ type TooLargeError struct {
 
 // Error names the budget, the limit and both amounts.
 func (e *TooLargeError) Error() string {
+	need, amount := money.Amount(e.Cost, e.Metric), money.Quantity(e.Amount, e.Metric)
 	if e.Kind == budget.KindBucket {
-		return fmt.Sprintf("leased: budget %q: cost %d exceeds the token bucket size of %d %s%s",
-			e.Budget, e.Cost, e.Amount, e.Metric, of(e.Budget, e.LimitOf))
+		return fmt.Sprintf("leased: budget %q: cost %s exceeds the token bucket size of %s%s",
+			e.Budget, need, amount, of(e.Budget, e.LimitOf))
 	}
 	if e.Kind == budget.KindSlots {
 		return fmt.Sprintf("leased: budget %q: cost %d exceeds the %d slots of %s%s",
 			e.Budget, e.Cost, e.Amount, e.Metric, of(e.Budget, e.LimitOf))
 	}
-	return fmt.Sprintf("leased: budget %q: cost %d exceeds the limit of %d %s per %s%s",
-		e.Budget, e.Cost, e.Amount, e.Metric, e.Per, of(e.Budget, e.LimitOf))
+	return fmt.Sprintf("leased: budget %q: cost %s exceeds the limit of %s per %s%s",
+		e.Budget, need, amount, e.Per, of(e.Budget, e.LimitOf))
 }
 
 // Unwrap returns ErrTooLarge.

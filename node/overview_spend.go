@@ -6,7 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/fsm"
 	"github.com/leased-io/leased/internal/overview"
 )
@@ -51,8 +50,8 @@ func (s *search) spendOf(q fsm.UsageQuery) overview.Spend {
 	report := overview.Spend{Budget: q.Budget, Month: q.From.Format("2006-01"),
 		Incomplete: info.Incomplete || info.Retention.Days < info.Now.Day()}
 	readsAll := s.all || s.MayRead(q.Budget, nil)
-	var total budget.Credits
-	byKey := map[string]budget.Credits{}
+	var total overview.SpendSum
+	byKey := map[string]overview.SpendSum{}
 	for range maxSpendPages {
 		var rows []fsm.UsageRow
 		s.node.fsm.View(func(st *fsm.State) { rows, q.Cursor = st.Usage(q) })
@@ -61,15 +60,17 @@ func (s *search) spendOf(q fsm.UsageQuery) overview.Spend {
 			if !readable || !s.matches(fsm.AccountKey{Budget: q.Budget, Key: row.Key}) {
 				continue
 			}
-			if total = overview.AddSpend(total, row.Used); row.Key != "" {
-				byKey[row.Key] = overview.AddSpend(byKey[row.Key], row.Used)
+			sum := overview.SpendSum{Used: row.Used, Estimated: row.Estimated}
+			if total = overview.AddSpend(total, sum); row.Key != "" {
+				byKey[row.Key] = overview.AddSpend(byKey[row.Key], sum)
 			}
 		}
 		if q.Cursor == "" {
 			break
 		}
 	}
-	report.Microdollars, report.Incomplete = int64(total), report.Incomplete || q.Cursor != ""
+	report.Microdollars, report.Estimated = int64(total.Used), int64(total.Estimated)
+	report.Incomplete = report.Incomplete || q.Cursor != ""
 	report.Breakdowns = overview.BreakDown(s.templates[q.Budget], byKey)
 	return report
 }

@@ -4,12 +4,12 @@ import (
 	"bufio"
 	"io"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 	"unicode/utf8"
 
 	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/internal/money"
 )
 
 // Writer writes comma-separated UTF-8. Pass cells with user-provided text through Text first.
@@ -80,9 +80,15 @@ func Write(w io.Writer, b budget.Budget, keys []budget.KeySettings) error {
 
 // FormatOverride returns an override as a cell: "AMOUNT[ burst N][ for DURATION]".
 func FormatOverride(o budget.KeyOverride) string {
-	cell := strconv.FormatInt(int64(o.Amount), 10)
+	o.Metric = "" // a cell has an integer, also for money
+	return DescribeOverride(o)
+}
+
+// DescribeOverride is FormatOverride for messages, which show money in dollars.
+func DescribeOverride(o budget.KeyOverride) string {
+	cell := money.Amount(o.Amount, o.Metric)
 	if o.Burst > 0 {
-		cell += " burst " + strconv.FormatInt(int64(o.Burst), 10)
+		cell += " burst " + money.Amount(o.Burst, o.Metric)
 	}
 	if o.For > 0 {
 		cell += " for " + formatDuration(o.For)

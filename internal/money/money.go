@@ -3,6 +3,7 @@
 package money
 
 import (
+	"encoding/json"
 	"fmt"
 	"strconv"
 	"strings"
@@ -32,7 +33,16 @@ func Decimal(microdollars int64) string {
 	return fmt.Sprintf("%s%d.%s%s", sign, whole, decimals[:2], strings.TrimRight(decimals[2:], "0"))
 }
 
-// Dollars converts an amount for a Prometheus metric.
+// JSON returns an amount in dollars as an exact JSON number. It is empty, so that omitempty drops
+// the field, unless the metric is Metric.
+func JSON[N ~int64](n N, metric string) json.Number {
+	if metric != Metric {
+		return ""
+	}
+	return json.Number(Decimal(int64(n)))
+}
+
+// Dollars converts an amount for metrics and logs.
 func Dollars(microdollars int64) float64 { return float64(microdollars) / perDollar }
 
 // Amount formats an amount of any metric without the metric's name: "$5.00" or "100".

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/internal/money"
 )
 
 // Bounds of the key reports of a document.
@@ -97,7 +98,7 @@ func (k *Key) Explain() {
 	case l.Reason == "blocked":
 		what := "The key"
 		if !k.Blocked || l.Budget != k.Budget {
-			what = "The limit on " + l.Metric + " " + k.location(l)
+			what = "The limit on " + money.Unit(l.Metric) + " " + k.location(l)
 		}
 		if l.ClearsInMS == 0 {
 			k.Explanation = what + " is blocked until an operator removes the block."
@@ -111,10 +112,10 @@ func (k *Key) Explain() {
 		k.Explanation = k.subject(l) + " is exhausted; it clears when a holder releases a slot."
 	case l.Debt > 0:
 		k.Explanation = fmt.Sprintf("%s is exhausted, with a debt of %s from settlements above their "+
-			"reservations; it clears %s at the earliest.", k.subject(l), formatNumber(l.Debt), clears)
+			"reservations; it clears %s at the earliest.", k.subject(l), l.format(l.Debt), clears)
 	case l.Leased > 0:
 		k.Explanation = fmt.Sprintf("%s is exhausted, except for up to %s in leases and "+
-			"reservations; it clears %s.", k.subject(l), formatNumber(l.Leased), clears)
+			"reservations; it clears %s.", k.subject(l), l.format(l.Leased), clears)
 	default:
 		k.Explanation = fmt.Sprintf("%s is exhausted; it clears %s.", k.subject(l), clears)
 	}
@@ -134,10 +135,10 @@ func (k *Key) explainAdmitted() string {
 		}
 	}
 	text := fmt.Sprintf("%s has %s left; a request that costs more is denied.", k.subject(l),
-		formatNumber(l.Left))
+		l.format(l.Left))
 	if IsByRequest(l.Amount) {
 		text = fmt.Sprintf("Each request carries its own limit of %s; the key has used %s.", l.Text,
-			formatNumber(l.Spent+l.Leased))
+			l.format(l.Spent+l.Leased))
 	}
 	if i := slices.IndexFunc(k.Limits, func(l KeyLimit) bool { return l.Shared }); i >= 0 {
 		text += fmt.Sprintf(" Budget %s may reserve its remaining credits for other tenants.",
@@ -153,7 +154,7 @@ func (k *Key) explainAdmitted() string {
 func IsByRequest(amount int64) bool { return amount == int64(budget.RequestAmountCeiling) }
 
 func (k *Key) subject(l KeyLimit) string {
-	return fmt.Sprintf("The limit of %s %s %s", formatNumber(l.Amount), l.Text, k.location(l))
+	return fmt.Sprintf("The limit of %s %s", l.WithAmount(l.format(l.Amount)), k.location(l))
 }
 
 func (k *Key) location(l KeyLimit) string {
@@ -164,6 +165,14 @@ func (k *Key) location(l KeyLimit) string {
 		return "for " + budget.Quote(l.Key) + " in parent budget " + l.Budget
 	}
 	return "in parent budget " + l.Budget
+}
+
+// format formats an amount of the limit's metric.
+func (l LimitName) format(n int64) string {
+	if l.Metric == money.Metric {
+		return money.Format(n)
+	}
+	return formatNumber(n)
 }
 
 // formatNumber formats a number that is not negative with thousands separators.

@@ -6,23 +6,35 @@ import (
 	"time"
 
 	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/internal/money"
 )
 
 // Name names a limit of a budget, also in words.
 func Name(of string, l budget.Limit) LimitName {
-	per := budget.FormatPer(l.Per)
-	text := l.Metric + " per " + inWords(per)
+	unit, per := money.Unit(l.Metric), budget.FormatPer(l.Per)
+	text := unit + " per " + inWords(per)
 	switch {
 	case l.Align != "":
-		text = l.Metric + " per " + string(l.Align)
+		text = unit + " per " + string(l.Align)
 	case l.Concurrent():
-		text = l.Metric + " at a time"
+		text = unit + " at a time"
 	case l.Refills():
-		text = fmt.Sprintf("%s at once, %d more per %s", l.Metric, l.Amount, inWords(per))
+		text = fmt.Sprintf("%s at once, %s more per %s", unit, money.Amount(l.Amount, l.Metric),
+			inWords(per))
 	case l.TrailingWindows() > 0:
-		text = l.Metric + " in any " + inWords(per)
+		text = unit + " in any " + inWords(per)
 	}
 	return LimitName{Budget: of, Metric: l.Metric, Kind: string(l.Kind), Per: per, Text: text}
+}
+
+// WithAmount returns the limit's text after a formatted amount: "100 tokens per minute", or
+// "$5.00 per month".
+func (l LimitName) WithAmount(amount string) string {
+	text := l.Text
+	if l.Metric == money.Metric {
+		_, text, _ = strings.Cut(text, " ") // the amount has the unit
+	}
+	return amount + " " + text
 }
 
 // inWords returns a period as it is said: "minute" for "1m".

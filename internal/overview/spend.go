@@ -4,10 +4,11 @@ import (
 	"cmp"
 
 	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/internal/money"
 )
 
 // MoneyMetric is the metric that counts millionths of a US dollar.
-const MoneyMetric = "microdollars"
+const MoneyMetric = money.Metric
 
 // Bounds of the spend reports of a document.
 const (
@@ -23,6 +24,8 @@ type Spend struct {
 	Budget       string `json:"budget"`
 	Month        string `json:"month"` // such as 2026-03
 	Microdollars int64  `json:"microdollars"`
+	// Estimated is the part of Microdollars for which the provider has not reported the usage.
+	Estimated int64 `json:"estimated_microdollars,omitempty"`
 	// Incomplete reports that the report may lack usage, because the history was full, is shorter
 	// than the month so far, or has too many rows to read.
 	Incomplete bool `json:"incomplete,omitempty"`
@@ -43,18 +46,22 @@ type Breakdown struct {
 type SpendRow struct {
 	Name         string `json:"name"`
 	Microdollars int64  `json:"microdollars"`
+	Estimated    int64  `json:"estimated_microdollars,omitempty"` // a part of Microdollars
 }
+
+// SpendSum is an amount of money, and its estimated part.
+type SpendSum struct{ Used, Estimated budget.Credits }
 
 // BreakDown groups the spend of keys. A key of an earlier template has no labels, so it appears
 // only in the breakdown by key.
-func BreakDown(template budget.Template, byKey map[string]budget.Credits) (all []Breakdown) {
+func BreakDown(template budget.Template, byKey map[string]SpendSum) (all []Breakdown) {
 	names := template.Labels()
 	if len(names) == 0 || len(byKey) == 0 {
 		return nil
 	}
-	byLabel := map[string]map[string]budget.Credits{}
+	byLabel := map[string]map[string]SpendSum{}
 	for _, name := range names {
-		byLabel[name] = map[string]budget.Credits{}
+		byLabel[name] = map[string]SpendSum{}
 	}
 	for key, used := range byKey {
 		labels, _ := template.Match(key)
@@ -72,14 +79,17 @@ func BreakDown(template budget.Template, byKey map[string]budget.Credits) (all [
 }
 
 // AddSpend adds two amounts, and saturates at the largest integer that JavaScript reads exactly.
-func AddSpend(a, b budget.Credits) budget.Credits { return a + min(b, budget.MaxAmount-a) }
+func AddSpend(a, b SpendSum) SpendSum {
+	return SpendSum{a.Used + min(b.Used, budget.MaxAmount-a.Used),
+		a.Estimated + min(b.Estimated, budget.MaxAmount-a.Estimated)}
+}
 
-func newBreakdown(by string, sums map[string]budget.Credits) Breakdown {
+func newBreakdown(by string, sums map[string]SpendSum) Breakdown {
 	top := NewTop(MaxSpendRows, func(a, b SpendRow) int {
 		return cmp.Or(cmp.Compare(b.Microdollars, a.Microdollars), cmp.Compare(a.Name, b.Name))
 	})
-	for name, used := range sums {
-		top.Add(SpendRow{name, int64(used)})
+	for name, sum := range sums {
+		top.Add(SpendRow{name, int64(sum.Used), int64(sum.Estimated)})
 	}
 	rows, total := top.Items()
 	return Breakdown{By: by, Rows: rows, Omitted: total - len(rows)}

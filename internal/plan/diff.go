@@ -2,12 +2,15 @@ package plan
 
 import (
 	"fmt"
+	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
 	"github.com/leased-io/leased/client/admin"
 	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/internal/money"
 )
 
 // Change is the outcome of a step, or its prediction. It is the JSON output of 'budget apply'.
@@ -63,6 +66,24 @@ func Outcome(r admin.PutResult) string {
 		return "changed"
 	}
 	return "unchanged"
+}
+
+// moneyAmount matches an amount of money in a line of a diff.
+var moneyAmount = regexp.MustCompile(`\{metric: ` + money.Metric + `, amount: (\d+)`)
+
+// WithDollars appends to a line of Change.Diff a comment with its amounts of money in dollars. The
+// line itself keeps the syntax of budget files.
+func WithDollars(line string) string {
+	var amounts []string
+	for _, match := range moneyAmount.FindAllStringSubmatch(line, -1) {
+		if n, err := strconv.ParseInt(match[1], 10, 64); err == nil {
+			amounts = append(amounts, money.Format(n))
+		}
+	}
+	if len(amounts) == 0 {
+		return line
+	}
+	return line + " # " + strings.Join(amounts, ", ")
 }
 
 // diff returns the lines that differ between two budgets.

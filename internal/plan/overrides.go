@@ -9,6 +9,7 @@ import (
 	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client/admin"
 	core "github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/internal/money"
 )
 
 // An edit can scale or end overrides, and so serve a blocked tenant again. The operator should know
@@ -147,7 +148,8 @@ func (e *effects) add(o admin.Override, from, to budget.Limit, carriesOver bool)
 	o.Amount = budget.LimitAmount{Metric: from.Metric, Per: from.Per, Kind: from.Kind,
 		Amount: o.Amount, Burst: o.Burst}.Resolve(to).Amount
 	if o.Amount != before || o.Amount > 0 && from.Per != to.Per {
-		e.scaled.add(fmt.Sprintf("%s becomes %s=%d", text, LimitName(to), o.Amount))
+		e.scaled.add(fmt.Sprintf("%s becomes %s=%s", text, LimitName(to),
+			money.Amount(o.Amount, to.Metric)))
 	}
 	if o.Key == "" {
 		e.common.add(formatOverride(to, o))
@@ -155,7 +157,7 @@ func (e *effects) add(o admin.Override, from, to budget.Limit, carriesOver bool)
 }
 
 func formatOverride(l budget.Limit, o admin.Override) string {
-	text := fmt.Sprintf("%s=%d", LimitName(l), o.Amount)
+	text := LimitName(l) + "=" + money.Amount(o.Amount, l.Metric)
 	if o.Key != "" {
 		text += fmt.Sprintf(" for key %q", o.Key)
 	}

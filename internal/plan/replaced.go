@@ -8,6 +8,7 @@ import (
 
 	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client/admin"
+	"github.com/leased-io/leased/internal/money"
 )
 
 // A limit that replaces another grants only what the old limit's leases leave. That may be nothing
@@ -67,8 +68,10 @@ func (s Step) blockWarnings() (lines []string) {
 	return lines
 }
 
-// LimitName returns the short name of a limit: METRIC/PER.
-func LimitName(l budget.Limit) string { return l.Metric + "/" + budget.FormatPer(l.Per) }
+// LimitName returns the short name of a limit for messages: UNIT/PER.
+func LimitName(l budget.Limit) string {
+	return money.Unit(l.Metric) + "/" + budget.FormatPer(l.Per)
+}
 
 // capacityAfter describes how much the replacement limits can grant now, and when their full
 // amount. It returns nothing if the budget cannot be read: the change has succeeded anyway.
@@ -88,10 +91,11 @@ func (s Step) capacityAfter(
 			continue // another client has changed the limit again, or it has no capacity
 		}
 		u, all := now.Limits[i], now.Limits[i].Limit.Bound()
-		text := fmt.Sprintf("  %s: all %d can be granted now", LimitName(l), all)
+		text := fmt.Sprintf("  %s: all %s can be granted now", LimitName(l), money.Amount(all, l.Metric))
 		if u.Left < all {
-			text = fmt.Sprintf("  %s: %d of %d can be granted now, and all within %s",
-				LimitName(l), u.Left, all, u.OpensIn.Round(time.Second))
+			text = fmt.Sprintf("  %s: %s of %s can be granted now, and all within %s",
+				LimitName(l), money.Amount(u.Left, l.Metric), money.Amount(all, l.Metric),
+				u.OpensIn.Round(time.Second))
 		}
 		lines = append(lines, text)
 	}

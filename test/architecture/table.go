@@ -81,7 +81,7 @@ var Layers = []Layer{
 			Imports: "core/budget"},
 		{Package: "fsm/internal/audit",
 			Purpose: "the audit log: its bounded queues, its queries and the text of its records",
-			Imports: "core/access core/backup core/budget"},
+			Imports: "core/access core/backup core/budget internal/money"},
 		{Package: "fsm/internal/usage",
 			Purpose: "the usage history: credits granted by budget, key, metric and hour",
 			Imports: "core/backup core/budget fsm/internal/codec fsm/internal/cow"},
@@ -144,7 +144,7 @@ var Layers = []Layer{
 			Tests:   "core/budget"},
 		{Package: "internal/overview",
 			Purpose: "a node's view of its cluster, as one JSON document",
-			Imports: "core/budget"},
+			Imports: "core/budget internal/money"},
 		{Package: "internal/backupschedule",
 			Purpose: "[scheduled backups](backup.md#schedule-backups): timing, retention and metrics"},
 	}},
@@ -155,8 +155,8 @@ var Layers = []Layer{
 				"client/internal/debts client/internal/denials client/internal/inside " +
 				"client/internal/outage client/internal/pipeline client/internal/recent " +
 				"client/internal/rpc client/internal/tentative core/budget internal/confirmed " +
-				"internal/cost internal/direct internal/hierarchy lease sizing trace " +
-				"transport/leasedv1 transport/wire",
+				"internal/cost internal/direct internal/hierarchy internal/money lease sizing " +
+				"trace transport/leasedv1 transport/wire",
 			Tests: "budget client/clienttest client/internal/fake internal/admission"},
 		{Package: "client/admin",
 			Purpose: "administration of budgets, members and backups",
@@ -377,11 +377,12 @@ var Layers = []Layer{
 		{Package: "internal/plan",
 			Purpose: "compares budget files with a cluster, applies the changes, and [exports](gitops.md) " +
 				"budgets",
-			Imports: "budget budget/spelling budget/zones client/admin core/budget fsm",
-			Tests:   "internal/testcluster"},
+			Imports: "budget budget/spelling budget/zones client/admin core/budget fsm " +
+				"internal/money",
+			Tests: "internal/testcluster"},
 		{Package: "internal/keycsv",
 			Purpose: "reads and writes [key settings as CSV](plans.md#import-keys-from-csv)",
-			Imports: "budget budget/spelling budget/yamlfile core/budget"},
+			Imports: "budget budget/spelling budget/yamlfile core/budget internal/money"},
 		{Package: "internal/certs",
 			Purpose: "certificates, certificate files and TLS handshakes"},
 	}},
@@ -417,9 +418,9 @@ var Layers = []Layer{
 				"transport/leasedv1"},
 		{Package: "cmd/leased/internal/budgetcmd",
 			Purpose: "the commands `budget`, `key`, `usage`, `reserve` and `settle`",
-			Imports: "budget budget/spelling client client/admin client/llm/dialect " +
-				"cmd/leased/internal/cli cmd/leased/internal/display core/budget fsm " +
-				"internal/hierarchy internal/keycsv internal/keylookup internal/keyname " +
+			Imports: "budget budget/spelling client client/admin cmd/leased/internal/cli " +
+				"cmd/leased/internal/display core/budget fsm internal/hierarchy " +
+				"internal/keycsv internal/keylookup internal/keyname internal/money " +
 				"internal/plan transport/wire",
 			Tests: "cmd/leased/internal/clitest core/access internal/accountkey " +
 				"internal/overview internal/testcluster transport/leasedv1"},
@@ -433,9 +434,10 @@ var Layers = []Layer{
 		{Package: "cmd/leased/internal/clustercmd",
 			Purpose: "`leased cluster`, `status`, `top` and `doctor`, and the backup files",
 			Imports: "client client/admin client/admin/restorecheck client/llm/dialect " +
-				"cmd/leased/internal/cli cmd/leased/internal/display cmd/leased/internal/doctor " +
-				"cmd/leased/internal/nodestatus cmd/leased/internal/top core/backup core/budget fsm " +
-				"internal/backupschedule internal/daemon internal/overview internal/plan node",
+				"cmd/leased/internal/cli cmd/leased/internal/display " +
+				"cmd/leased/internal/doctor cmd/leased/internal/nodestatus " +
+				"cmd/leased/internal/top core/backup core/budget fsm internal/backupschedule " +
+				"internal/daemon internal/money internal/overview internal/plan node",
 			Tests: "cmd/leased/internal/accesscmd cmd/leased/internal/budgetcmd " +
 				"cmd/leased/internal/clitest internal/testcluster"},
 		{Package: "cmd/leased/internal/toolcmd",
@@ -452,12 +454,13 @@ var Layers = []Layer{
 		{Package: "cmd/leased/internal/doctor",
 			Purpose: "the checks of `leased doctor`, and their report",
 			Imports: "client/admin cmd/leased/internal/cli cmd/leased/internal/display " +
-				"cmd/leased/internal/nodestatus core/budget internal/certs internal/overview node",
+				"cmd/leased/internal/nodestatus core/budget internal/certs internal/money " +
+				"internal/overview node",
 			Tests: "client internal/testcluster"},
 		{Package: "cmd/leased/internal/top",
 			Purpose: "the view of `leased top`",
 			Imports: "client/admin cmd/leased/internal/display cmd/leased/internal/nodestatus " +
-				"internal/overview"},
+				"internal/money internal/overview"},
 		{Package: "cmd/leased/accessfile",
 			Purpose: "reads [access control](access.md) files",
 			Imports: "budget/yamlfile core/access"},

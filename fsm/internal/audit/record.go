@@ -64,8 +64,9 @@ type Change struct {
 	New   string `cbor:"3,keyasint,omitempty" json:"new,omitempty"`
 }
 
-// String returns the change as "field: old -> new".
+// String returns the change as "field: old -> new", with money in dollars.
 func (c Change) String() string {
+	c = c.inDollars()
 	return c.Field + ": " + cmp.Or(c.Old, "(none)") + " -> " + cmp.Or(c.New, "(none)")
 }
 

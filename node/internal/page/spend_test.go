@@ -26,6 +26,7 @@ func TestPageOfSpend(t *testing.T) {
 	d.Limits = []overview.Limit{{LimitName: refilled, Amount: 9e6},
 		{LimitName: monthly, Keyed: true, Key: "search", Amount: 5000e6, Used: 1_234_560_000}}
 	d.Spend = []overview.Spend{{Budget: "model-spend", Month: "2026-03", Microdollars: 1_320_560_420,
+		Estimated: 2_250_000,
 		Breakdowns: overview.BreakDown(template, map[string]budget.Credits{
 			"search/gpt-4o": 1200e6, "search/claude-sonnet-4-5": 34_560_000,
 			"support/claude-sonnet-4-5": 86e6, "<img src=x>/gpt-4o": 420})}}
@@ -37,7 +38,7 @@ func TestPageOfSpend(t *testing.T) {
 		b.picture(fmt.Sprint("spend ", width))
 		text := b.eval("document.body.innerText")
 		for _, want := range []string{"$1,320.56", "$120.56", "$0.00042", "<img src=x>",
-			"$1,234.56 of $5,000.00", "dollars at once, $2.50 more per hour"} {
+			"$1,234.56 of $5,000.00", "dollars at once, $2.50 more per hour", "($2.25 estimated)"} {
 			if !strings.Contains(text, want) {
 				t.Errorf("the page lacks %q:\n%s", want, text)
 			}

@@ -48,7 +48,7 @@ func changeLines(changes []plan.Change) (lines []string, changed int) {
 		changed++
 		lines = append(lines, fmt.Sprintf("budget %s: would be %s", c.Name, c.Change))
 		for _, line := range c.Diff {
-			lines = append(lines, "  "+line)
+			lines = append(lines, "  "+plan.WithDollars(line))
 		}
 		if c.Keys > 0 {
 			lines = append(lines, "  "+display.Count(c.Keys, "key")+" would change")

@@ -6,6 +6,7 @@ import (
 
 	"github.com/leased-io/leased/client/admin"
 	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/internal/money"
 )
 
 // ruleLines returns a line for each rule of a budget that differs from the default.
@@ -28,7 +29,7 @@ func ruleLines(b budget.Budget) (lines []string) {
 				span = "at a time"
 			}
 			lines = append(lines, fmt.Sprintf("degraded share %d: while no leader is reachable, each "+
-				"limiter admits up to %d %s %s locally", b.Share, extra, l.Metric, span))
+				"limiter admits up to %s %s locally", b.Share, money.Quantity(extra, l.Metric), span))
 		}
 	}
 	return lines

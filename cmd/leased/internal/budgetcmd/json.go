@@ -1,10 +1,12 @@
 package budgetcmd
 
 import (
+	"encoding/json"
 	"time"
 
 	"github.com/leased-io/leased/client/admin"
 	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/internal/money"
 )
 
 // budgetView is a budget in JSON output. Periods have the syntax of budget files.
@@ -58,6 +60,10 @@ type limitView struct {
 	Used      *budget.Credits `json:"used,omitempty"`
 	Left      *budget.Credits `json:"left,omitempty"`
 	OpensInMS *int64          `json:"opens_in_ms,omitempty"`
+	// Only limits of money have the amounts in dollars.
+	AmountDollars json.Number `json:"amount_dollars,omitempty"`
+	UsedDollars   json.Number `json:"used_dollars,omitempty"`
+	LeftDollars   json.Number `json:"left_dollars,omitempty"`
 }
 
 // overrideView is an override in JSON output.
@@ -87,9 +93,12 @@ func newBudgetView(b admin.BudgetStatus, account string) budgetView {
 			Per: budget.FormatPer(u.Limit.Per), Slots: u.Limit.Slots, Burst: u.Limit.Burst,
 			Align: u.Limit.Align, Zone: u.Limit.Zone, WindowStart: windowStart(u),
 			Window: u.Window, EndsInMS: u.EndsIn.Milliseconds(),
+			AmountDollars: money.JSON(u.Limit.InForce(), u.Limit.Metric),
 		}
 		if !b.Budget.Keyed || account != "" {
 			limit.Used, limit.Left, limit.OpensInMS = &u.Used, &u.Left, new(u.OpensIn.Milliseconds())
+			limit.UsedDollars = money.JSON(u.Used, limit.Metric)
+			limit.LeftDollars = money.JSON(u.Left, limit.Metric)
 		}
 		view.Limits = append(view.Limits, limit)
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
 	"github.com/leased-io/leased/cmd/leased/internal/display"
 	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/internal/money"
 )
 
 // creditFlags are the flags of 'key reset' and 'key credit'.
@@ -141,10 +142,10 @@ func printCredit(out io.Writer, r admin.CreditResult, amount budget.Credits) err
 		case c.Credited < amount:
 			note = "capped at the largest amount"
 		case c.Debt > 0:
-			note = fmt.Sprintf("includes %d of debt", c.Debt)
+			note = fmt.Sprintf("includes %s of debt", money.Amount(c.Debt, c.Limit.Metric))
 		}
-		rows = append(rows, []string{limitName(c.Limit), fmt.Sprint(c.Credited),
-			formatLeft(c.Limit.Amount, c.Before), formatLeft(c.Limit.Amount, c.Left), note})
+		rows = append(rows, []string{limitTitle(c.Limit), money.Amount(c.Credited, c.Limit.Metric),
+			formatLeft(c.Limit, c.Before), formatLeft(c.Limit, c.Left), note})
 	}
 	return display.Table(out, rows)
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/internal/keycsv"
 	"github.com/leased-io/leased/internal/keylookup"
+	"github.com/leased-io/leased/internal/money"
 )
 
 // maxKeyEdits bounds the attempts of an edit while other clients keep changing the budget.
@@ -203,5 +204,6 @@ func describeAmount(b budget.Budget, o budget.KeyOverride) string {
 	if i, err := o.Find(b.Limits); err == nil {
 		name = keycsv.LimitName(b, i)
 	}
-	return name + "=" + keycsv.FormatOverride(o)
+	return money.Unit(o.Metric) + strings.TrimPrefix(name, o.Metric) + "=" +
+		keycsv.DescribeOverride(o)
 }

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io"
 	"slices"
-	"strconv"
 
 	"github.com/spf13/cobra"
 
@@ -14,6 +13,7 @@ import (
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
 	"github.com/leased-io/leased/cmd/leased/internal/display"
 	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/internal/money"
 )
 
 // keyView is the JSON output of 'leased key get'.
@@ -85,9 +85,9 @@ func printKey(out io.Writer, f cli.Format, status admin.BudgetStatus, k budget.K
 	fmt.Fprintf(out, "key %q: %s\n", k.Key, describeKey(status.Budget, k))
 	rows := [][]string{{"METRIC", "KIND", "AMOUNT", "PER", "SOURCE", "USED", "LEFT", "FULL IN"}}
 	for i, u := range status.Limits {
-		rows = append(rows, []string{u.Limit.Metric, formatKind(u.Limit), formatAmount(u.Limit),
-			budget.FormatPer(u.Limit.Per), amountSource(status, k, i),
-			strconv.FormatInt(int64(u.Used), 10), formatLeft(u.Limit.Amount, u.Left),
+		rows = append(rows, []string{money.Unit(u.Limit.Metric), formatKind(u.Limit),
+			formatAmount(u.Limit), budget.FormatPer(u.Limit.Per), amountSource(status, k, i),
+			money.Amount(u.Used, u.Limit.Metric), formatLeft(u.Limit, u.Left),
 			formatFullIn(u, true)})
 	}
 	return display.Table(out, rows)

@@ -2,6 +2,7 @@ package budgetcmd
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 
 	"github.com/spf13/cobra"
@@ -11,6 +12,7 @@ import (
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/fsm"
+	"github.com/leased-io/leased/internal/money"
 )
 
 // keyList holds the flags of `leased key list`.
@@ -102,7 +104,7 @@ func (k *keyList) run(
 		}
 		resetTimeout()
 		for _, a := range page.Accounts {
-			if err := addAccountRows(out, a); err != nil {
+			if err := addAccountRows(out, k.output, a); err != nil {
 				return err
 			}
 		}
@@ -131,18 +133,30 @@ type accountRowJSON struct {
 	Leased  budget.Credits `json:"leased"`
 	Left    budget.Credits `json:"left"`
 	Blocked bool           `json:"blocked"`
+	// Only rows of money have the amounts in dollars. SpentDollars includes spend beyond the limit.
+	AmountDollars json.Number `json:"amount_dollars,omitempty"`
+	SpentDollars  json.Number `json:"spent_dollars,omitempty"`
+	LeasedDollars json.Number `json:"leased_dollars,omitempty"`
+	LeftDollars   json.Number `json:"left_dollars,omitempty"`
 }
 
-func addAccountRows(out *cli.RowWriter, a admin.Account) error {
+func addAccountRows(out *cli.RowWriter, f cli.ReportFormat, a admin.Account) error {
 	for _, l := range a.Limits {
 		row := accountRowJSON{a.Key, a.Plan, l.Metric, budget.FormatPer(l.Per), l.Kind, l.Amount,
-			l.Spent, l.Leased, l.Left, a.Blocked || l.Amount == 0}
+			l.Spent, l.Leased, l.Left, a.Blocked || l.Amount == 0,
+			money.JSON(l.Amount, l.Metric), money.JSON(l.Spent+l.Debt, l.Metric),
+			money.JSON(l.Leased, l.Metric), money.JSON(l.Left, l.Metric)}
 		if l.Align != "" {
 			row.Per = string(l.Align)
 		}
-		limit := fmt.Sprintf("%s/%s/%s", row.Metric, row.Per, row.Kind)
+		unit, shown := l.Metric, budget.Limit{Amount: l.Amount}
+		if l.Metric == money.Metric && f != cli.FormatCSV {
+			unit, shown.Metric, l.Spent = money.Unit(l.Metric), l.Metric, l.Spent+l.Debt
+		}
+		limit := fmt.Sprintf("%s/%s/%s", unit, row.Per, row.Kind)
 		err := out.Add(row, cli.UserText(a.Key), cli.UserText(a.Plan), limit,
-			formatLeft(l.Amount, l.Amount), l.Spent, l.Leased, formatLeft(l.Amount, l.Left), row.Blocked)
+			formatLeft(shown, l.Amount), money.Amount(l.Spent, shown.Metric),
+			money.Amount(l.Leased, shown.Metric), formatLeft(shown, l.Left), row.Blocked)
 		if err != nil {
 			return err
 		}

@@ -10,6 +10,7 @@ import (
 	"github.com/leased-io/leased/client/admin"
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
 	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/internal/money"
 )
 
 // parseLimitName parses METRIC[/PER][/KIND] into dst. A part that is a valid period is PER, and any
@@ -74,6 +75,12 @@ func findLimit(b budget.Budget, name string) (int, error) {
 // limitName returns the full name of a limit, in the syntax of parseLimitName.
 func limitName(l budget.Limit) string {
 	return fmt.Sprintf("%s/%s/%s", l.Metric, budget.FormatPer(l.Per), l.Kind)
+}
+
+// limitTitle is limitName for a table, which shows money in dollars.
+func limitTitle(l budget.Limit) string {
+	l.Metric = money.Unit(l.Metric)
+	return limitName(l)
 }
 
 // parseAssignment parses LIMIT=AMOUNT[:BURST].

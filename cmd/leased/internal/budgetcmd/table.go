@@ -11,6 +11,7 @@ import (
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
 	"github.com/leased-io/leased/cmd/leased/internal/display"
 	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/internal/money"
 )
 
 // printBudget prints budgets[0] and its ancestors, which follow it, parent first. accounts has the
@@ -90,16 +91,17 @@ func budgetRows(b admin.BudgetStatus, hasAccount bool) [][]string {
 	for i, u := range b.Limits {
 		used, left := "(by key)", "(by key)"
 		if hasAccount {
-			used, left = strconv.FormatInt(int64(u.Used), 10), formatLeft(u.Limit.Amount, u.Left)
+			used, left = money.Amount(u.Used, u.Limit.Metric), formatLeft(u.Limit, u.Left)
 		}
 		rows[i] = []string{
-			b.Budget.Name, u.Limit.Metric, formatKind(u.Limit),
+			b.Budget.Name, money.Unit(u.Limit.Metric), formatKind(u.Limit),
 			formatAmount(u.Limit), budget.FormatPer(u.Limit.Per), used, left,
 			formatFullIn(u, hasAccount),
 		}
 	}
 	for _, metric := range b.Budget.Unlimited {
-		rows = append(rows, []string{b.Budget.Name, metric, "unlimited", "-", "-", "-", "-", "-"})
+		rows = append(rows,
+			[]string{b.Budget.Name, money.Unit(metric), "unlimited", "-", "-", "-", "-", "-"})
 	}
 	return rows
 }
@@ -109,15 +111,15 @@ func formatAmount(l budget.Limit) string {
 	if l.Blocked {
 		return "0, blocked"
 	}
-	return formatLeft(l.Amount, l.Amount)
+	return formatLeft(l, l.Amount)
 }
 
-// formatLeft returns what is left of an amount, which is unknown if each request carries its own.
-func formatLeft(amount, left budget.Credits) string {
-	if amount == budget.RequestAmountCeiling && left > 0 {
+// formatLeft returns what is left of a limit, which is unknown if each request carries its amount.
+func formatLeft(l budget.Limit, left budget.Credits) string {
+	if l.Amount == budget.RequestAmountCeiling && left > 0 {
 		return "(by request)"
 	}
-	return strconv.FormatInt(int64(left), 10)
+	return money.Amount(left, l.Metric)
 }
 
 // formatFullIn returns the time until the whole limit is available again. The cluster reports
@@ -158,7 +160,7 @@ func formatKind(l budget.Limit) string {
 		if l.Blocked {
 			return "bucket"
 		}
-		return fmt.Sprintf("bucket of %d", l.Burst)
+		return "bucket of " + money.Amount(l.Burst, l.Metric)
 	default:
 		return string(l.Kind)
 	}
@@ -180,8 +182,9 @@ func overrideRows(budgets []admin.BudgetStatus) (rows [][]string) {
 				expires = o.EndsIn.Round(time.Millisecond).String()
 			}
 			rows = append(rows, []string{
-				b.Budget.Name, limitName(l), scope,
-				formatAmount(budget.Limit{Amount: o.Amount, Blocked: o.Amount == 0}), formatAmount(l), expires,
+				b.Budget.Name, limitTitle(l), scope,
+				formatAmount(budget.Limit{Metric: l.Metric, Amount: o.Amount, Blocked: o.Amount == 0}),
+				formatAmount(l), expires,
 			})
 		}
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/client/admin"
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
+	"github.com/leased-io/leased/internal/money"
 )
 
 // The values of --by.
@@ -30,10 +31,14 @@ type usageFlags struct {
 	from, to string
 	groupBy  []string
 	output   cli.ReportFormat
+	dollars  bool
+	// estimates adds the column ESTIMATED to a table. It is set before the first row is written.
+	estimates bool
 }
 
 const usageHelp = `Report a budget's net usage: grants minus returns, and settled reservations.
 Periods are in UTC. Credits in live leases count as used until they are returned.
+Money is shown in dollars. ESTIMATED is the part for which the provider has not reported usage.
 
 --from and --to take a month (2026-03), a day (2026-03-14), an RFC 3339 time, or an age (24h, 7d).
 The report has every period that overlaps that range. --to is exclusive.
@@ -77,6 +82,8 @@ func NewUsage(endpoints string) *cobra.Command {
 	flags.StringVar(&u.to, "to", "", "the end `time`, exclusive")
 	flags.StringSliceVar(&u.groupBy, "group-by", nil, "add up the keys by these `labels`")
 	flags.BoolVar(&u.query.Sum, "sum", false, "add up all keys")
+	flags.BoolVar(&u.dollars, "dollars", false,
+		"add the columns used_dollars and estimated_dollars to CSV")
 	u.output.AddFlag(cmd)
 	return cmd
 }
@@ -129,6 +136,9 @@ func (u *usageFlags) run(
 		}
 		resetTimeout()
 		if table == nil {
+			if u.estimates, err = u.mayHaveEstimates(ctx, c, name, page); err != nil {
+				return err
+			}
 			table, err = newUsageTable(cmd.OutOrStdout(), u, page.Template, page.Gaps...)
 			if err != nil {
 				return err
@@ -150,11 +160,30 @@ func (u *usageFlags) run(
 	for _, g := range table.gaps {
 		notes = append(notes, cli.GapWarning(g))
 	}
+	if table.estimated > 0 && u.output == cli.FormatCSV && !u.dollars {
+		notes = append(notes, "warning: "+money.Format(int64(table.estimated))+
+			" of this usage is estimated: --dollars shows it for each row")
+	}
 	if incomplete {
 		notes = append(notes, "warning: the history had no room for some keys: their usage is in the "+
 			`"other" rows of an unfiltered report. Raise history.keys of budget `+name)
 	}
 	return cli.PrintLines(cmd.ErrOrStderr(), notes...)
+}
+
+// mayHaveEstimates reports whether a report needs the column ESTIMATED, given its first page. Later
+// pages may have estimates if they have money.
+func (u *usageFlags) mayHaveEstimates(
+	ctx context.Context, c *admin.Client, name string, first admin.UsagePage,
+) (bool, error) {
+	found := slices.ContainsFunc(first.Rows, func(r admin.UsageRow) bool { return r.Estimated > 0 })
+	if found || first.Next == "" || u.query.Metric != "" && u.query.Metric != money.Metric {
+		return found, nil
+	}
+	q := u.query
+	q.Metric, q.PageSize = money.Metric, 1
+	page, err := c.Usage(ctx, name, q)
+	return len(page.Rows) > 0 || page.Next != "", err
 }
 
 // retentionNotes explains a report that is empty, or that starts before the retention does.

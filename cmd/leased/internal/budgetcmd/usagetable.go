@@ -2,7 +2,7 @@ package budgetcmd
 
 import (
 	"cmp"
-	"fmt"
+	"encoding/json"
 	"io"
 	"maps"
 	"math"
@@ -11,9 +11,9 @@ import (
 	"time"
 
 	"github.com/leased-io/leased/client/admin"
-	"github.com/leased-io/leased/client/llm/dialect"
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
 	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/internal/money"
 )
 
 // maxUsageGroups bounds the rows of one period of a report, which are sorted in memory.
@@ -22,13 +22,17 @@ const maxUsageGroups = 16 << 20
 // usageTable adds up usage rows by period and group, and writes each period in key order.
 type usageTable struct {
 	*usageFlags
-	out      *cli.RowWriter
-	template budget.Template
-	gaps     []admin.UsageGap
-	period   string
-	gap      bool                          // period overlaps a gap
-	sums     map[usageGroup]budget.Credits // of period
+	out       *cli.RowWriter
+	template  budget.Template
+	gaps      []admin.UsageGap
+	period    string
+	gap       bool                    // period overlaps a gap
+	sums      map[usageGroup]usageSum // of period
+	estimated budget.Credits          // of the whole report
 }
+
+// usageSum is the usage of one row, and its estimated part.
+type usageSum struct{ used, estimated budget.Credits }
 
 // usageGroup identifies a row within a period.
 type usageGroup struct {
@@ -44,7 +48,7 @@ const labelSeparator = "\x00"
 func newUsageTable(
 	out io.Writer, u *usageFlags, template string, gaps ...admin.UsageGap,
 ) (*usageTable, error) {
-	t := &usageTable{usageFlags: u, gaps: gaps, sums: map[usageGroup]budget.Credits{}}
+	t := &usageTable{usageFlags: u, gaps: gaps, sums: map[usageGroup]usageSum{}}
 	t.template, _ = budget.ParseTemplate(template) // the zero Template if the budget has no keys
 	for _, label := range u.groupBy {
 		if !slices.Contains(t.template.Labels(), label) {
@@ -59,6 +63,11 @@ func newUsageTable(
 	columns = append(columns, "metric", "used")
 	if u.output == cli.FormatCSV && !u.query.Sum {
 		columns = append(columns, "other")
+	}
+	if u.output == cli.FormatCSV && u.dollars {
+		columns = append(columns, "used_dollars", "estimated_dollars")
+	} else if u.output != cli.FormatCSV && u.estimates {
+		columns = append(columns, "estimated")
 	}
 	if t.hasNotes() {
 		columns = append(columns, "note")
@@ -77,7 +86,11 @@ func (t *usageTable) add(rows []admin.UsageRow) error {
 			t.period, t.gap = period, t.inGap(row.Start)
 		}
 		g := t.groupOf(row)
-		if t.sums[g] += min(row.Used, math.MaxInt64-t.sums[g]); len(t.sums) > maxUsageGroups {
+		sum := t.sums[g]
+		sum.used += min(row.Used, math.MaxInt64-sum.used)
+		sum.estimated += min(row.Estimated, math.MaxInt64-sum.estimated)
+		t.estimated += min(row.Estimated, math.MaxInt64-t.estimated)
+		if t.sums[g] = sum; len(t.sums) > maxUsageGroups {
 			return cli.Errorf(cli.ExitFailed, "one period has more than %d rows: use --by day or a filter",
 				maxUsageGroups)
 		}
@@ -143,11 +156,17 @@ type usageRowJSON struct {
 	Other  bool              `json:"other,omitempty"`
 	// Gap is set if the period overlaps a gap in the history, so Used may be too low.
 	Gap bool `json:"gap,omitempty"`
+	// Estimated is a part of Used. Only rows of money have the amounts in dollars.
+	Estimated        budget.Credits `json:"estimated,omitempty"`
+	UsedDollars      json.Number    `json:"used_dollars,omitempty"`
+	EstimatedDollars json.Number    `json:"estimated_dollars,omitempty"`
 }
 
 func (t *usageTable) write(g usageGroup) error {
-	row := usageRowJSON{Period: t.period, Metric: g.metric, Used: t.sums[g], Other: g.other,
-		Gap: t.gap}
+	sum := t.sums[g]
+	row := usageRowJSON{Period: t.period, Metric: g.metric, Used: sum.used, Other: g.other,
+		Gap: t.gap, Estimated: sum.estimated, UsedDollars: money.JSON(sum.used, g.metric),
+		EstimatedDollars: money.JSON(sum.estimated, g.metric)}
 	names := make([]string, max(1, len(t.groupBy)))
 	copy(names, strings.Split(g.name, labelSeparator))
 	if len(t.groupBy) == 0 {
@@ -168,14 +187,7 @@ func (t *usageTable) write(g usageGroup) error {
 			cells = append(cells, cli.UserText(name))
 		}
 	}
-	if g.metric == dialect.Microdollars && t.output != cli.FormatCSV {
-		cells = append(cells, "dollars", fmt.Sprintf("$%d.%06d", row.Used/1e6, row.Used%1e6))
-	} else {
-		cells = append(cells, cli.UserText(g.metric), row.Used)
-	}
-	if t.output == cli.FormatCSV && !t.query.Sum {
-		cells = append(cells, g.other)
-	}
+	cells = append(cells, t.amountCells(row)...)
 	if t.hasNotes() {
 		note := "-"
 		if t.gap {
@@ -184,6 +196,28 @@ func (t *usageTable) write(g usageGroup) error {
 		cells = append(cells, note)
 	}
 	return t.out.Add(row, cells...)
+}
+
+// amountCells returns the cells of a row from its metric on, without the note.
+func (t *usageTable) amountCells(row usageRowJSON) []any {
+	if t.output == cli.FormatCSV {
+		cells := []any{cli.UserText(row.Metric), row.Used}
+		if !t.query.Sum {
+			cells = append(cells, row.Other)
+		}
+		if t.dollars {
+			cells = append(cells, row.UsedDollars, row.EstimatedDollars)
+		}
+		return cells
+	}
+	cells := []any{cli.UserText(money.Unit(row.Metric)), money.Amount(row.Used, row.Metric)}
+	switch {
+	case !t.estimates:
+		return cells
+	case row.Estimated == 0:
+		return append(cells, "-")
+	}
+	return append(cells, money.Amount(row.Estimated, row.Metric))
 }
 
 func (t *usageTable) close() error {

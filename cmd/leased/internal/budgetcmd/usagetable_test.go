@@ -14,8 +14,9 @@ func TestUsageInDollars(t *testing.T) {
 	for output, want := range map[cli.ReportFormat][]string{
 		cli.ReportFormat(cli.FormatText): {"blue dollars $0.000007", "red dollars $9007199254.740993",
 			"red tokens 5"},
-		cli.ReportFormat(cli.FormatJSON): {`"metric":"microdollars","used":9007199254740993}`},
-		cli.FormatCSV:                    {"red,microdollars,9007199254740993,false"},
+		cli.ReportFormat(cli.FormatJSON): {`"metric":"microdollars","used":9007199254740993,`,
+			`"used_dollars":9007199254.740993,`},
+		cli.FormatCSV: {"red,microdollars,9007199254740993,false"},
 	} {
 		var out strings.Builder
 		flags := &usageFlags{by: byTotal, groupBy: []string{"team"}, output: output}

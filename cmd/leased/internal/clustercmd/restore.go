@@ -18,6 +18,7 @@ import (
 	"github.com/leased-io/leased/cmd/leased/internal/display"
 	"github.com/leased-io/leased/core/backup"
 	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/internal/money"
 	"github.com/leased-io/leased/internal/plan"
 )
 
@@ -153,8 +154,8 @@ func printRestored(out io.Writer, b admin.Backup, r admin.RestoreResult, created
 		for _, l := range assumed.Limits {
 			if created[assumed.Name] {
 				fmt.Fprintf(out, "budget %s: %s is restored as blocked: older releases backed up an amount "+
-					"of 0 as %d. If that amount was intended, apply the budget again\n",
-					assumed.Name, plan.LimitName(l), l.Amount)
+					"of 0 as %s. If that amount was intended, apply the budget again\n",
+					assumed.Name, plan.LimitName(l), money.Amount(l.Amount, l.Metric))
 			}
 		}
 	}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"strconv"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -14,6 +13,7 @@ import (
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
 	"github.com/leased-io/leased/cmd/leased/internal/display"
 	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/internal/money"
 	"github.com/leased-io/leased/internal/plan"
 )
 
@@ -72,7 +72,7 @@ func printResumed(out io.Writer, verb string, limits []admin.ClosedLimit) error 
 	fmt.Fprint(out, "What the old cluster admitted after the backup may be admitted twice:\n\n")
 	rows, keyed := [][]string{{"BUDGET", "LIMIT", "WAIT SKIPPED", "ADMITTED TWICE, AT MOST"}}, false
 	for _, l := range limits {
-		twice := strconv.FormatInt(int64(l.AdmittedTwice()), 10)
+		twice := money.Amount(l.AdmittedTwice(), l.Limit.Metric)
 		if l.Keyed {
 			twice, keyed = twice+" per key", true
 		}
@@ -90,7 +90,7 @@ func printResumed(out io.Writer, verb string, limits []admin.ClosedLimit) error 
 // limitName returns a limit's metric and period, or its calendar unit if it is aligned.
 func limitName(l budget.Limit) string {
 	if l.Align != "" {
-		return l.Metric + "/" + string(l.Align)
+		return money.Unit(l.Metric) + "/" + string(l.Align)
 	}
 	return plan.LimitName(l)
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/leased-io/leased/client/admin"
 	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/internal/money"
 )
 
 const (
@@ -77,7 +78,7 @@ func checkLimits(budgets []admin.BudgetStatus, roundTrip time.Duration, version 
 			if roundTrip > most && !l.Blocked {
 				checks = append(checks, finding("latency", "", fmt.Sprintf(
 					"limit %s/%s/%s of budget %s needs a round trip of at most %s, but this machine's is %s",
-					l.Metric, budget.FormatPer(l.Per), l.Kind, b.Budget.Name, most, measured),
+					money.Unit(l.Metric), budget.FormatPer(l.Per), l.Kind, b.Budget.Name, most, measured),
 					fix+", or run the clients closer to the cluster"))
 			}
 		}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/leased-io/leased/cmd/leased/internal/display"
+	"github.com/leased-io/leased/internal/money"
 	"github.com/leased-io/leased/internal/overview"
 )
 
@@ -148,7 +149,8 @@ func holderLines(d *overview.Document, width, n int) (lines []line) {
 	for _, h := range d.Holders[:n] {
 		var has []string
 		for _, o := range h.Holdings {
-			has = append(has, formatCount(o.Amount)+"/"+formatCount(o.Of)+" "+o.Text)
+			has = append(has,
+				o.WithAmount(formatAmount(o.Amount, o.Metric)+"/"+formatAmount(o.Of, o.Metric)))
 		}
 		row := [3]string{strings.TrimSpace(fmt.Sprintf("#%d %s %s", h.Session, h.Budget, h.Labels)),
 			strings.Trim(cmp.Or(h.Client, h.Program)+"@"+h.Host, "@"), strings.Join(has, ", ")}
@@ -164,6 +166,20 @@ func holderLines(d *overview.Document, width, n int) (lines []line) {
 	}
 	lines[0].style = styleDim
 	return lines
+}
+
+// formatAmount is formatCount for an amount of a metric. It truncates money to six characters.
+func formatAmount(n int64, metric string) string {
+	const cent, dollar = 10_000, 1_000_000
+	switch {
+	case metric != money.Metric:
+		return formatCount(n)
+	case n >= 100*dollar:
+		return "$" + formatCount(n/dollar)
+	case n > 0 && n < cent:
+		return "<$0.01"
+	}
+	return money.Format(n - n%cent)
 }
 
 // formatCount formats a number in at most seven characters.

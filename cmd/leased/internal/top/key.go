@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/leased-io/leased/cmd/leased/internal/display"
+	"github.com/leased-io/leased/internal/money"
 	"github.com/leased-io/leased/internal/overview"
 )
 
@@ -46,8 +47,8 @@ func keyLimitLines(k overview.Key, width int) []line {
 	}
 	lines := []line{{row("LIMIT", "SPENT", "LEASED", "LEFT"), styleDim}}
 	for _, l := range k.Limits {
-		name, style := formatCount(l.Amount)+" "+l.Text, styleNone
-		left := formatCount(l.Left)
+		name, style := l.WithAmount(formatAmount(l.Amount, l.Metric)), styleNone
+		left := formatAmount(l.Left, l.Metric)
 		if overview.IsByRequest(l.Amount) {
 			name, left = l.Text+", by request", "-"
 		}
@@ -61,7 +62,7 @@ func keyLimitLines(k overview.Key, width int) []line {
 			style = styleYellow
 		}
 		lines = append(lines,
-			line{row(name, formatCount(l.Spent), formatCount(l.Leased), left), style})
+			line{row(name, formatAmount(l.Spent, l.Metric), formatAmount(l.Leased, l.Metric), left), style})
 	}
 	return lines
 }
@@ -83,8 +84,8 @@ func seriesLine(s overview.Series, width int) line {
 		bars.WriteRune(levels[int(float64(n)/float64(peak)*float64(len(levels)-1))])
 	}
 	span := ", " + display.Count(len(used), s.By)
-	label := display.Truncate(s.Metric, labelWidth-1-len(span)) + span
-	text := display.Pad(label, labelWidth) + bars.String() + " max " + formatCount(peak)
+	label := display.Truncate(money.Unit(s.Metric), labelWidth-1-len(span)) + span
+	text := display.Pad(label, labelWidth) + bars.String() + " max " + formatAmount(peak, s.Metric)
 	if s.Incomplete {
 		text += ", incomplete"
 	}

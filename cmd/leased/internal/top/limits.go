@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/leased-io/leased/cmd/leased/internal/display"
+	"github.com/leased-io/leased/internal/money"
 	"github.com/leased-io/leased/internal/overview"
 )
 
@@ -103,9 +104,9 @@ func limitLine(l overview.Limit, columns limitColumns) line {
 	}
 	full := min(barWidth-1, int(l.Share()*(barWidth-1)+0.5))
 	bar := strings.Repeat("#", full) + strings.Repeat(".", barWidth-1-full)
-	amount := formatCount(l.Used) + "/" + formatCount(l.Amount)
+	amount := formatAmount(l.Used, l.Metric) + "/" + formatAmount(l.Amount, l.Metric)
 	if l.Keyed && l.Key == "" {
-		bar, share, amount = "", "", formatCount(l.Amount)+" per key"
+		bar, share, amount = "", "", formatAmount(l.Amount, l.Metric)+" per key"
 	}
 	if overview.IsByRequest(l.Amount) {
 		bar, share, amount = "", "", "by request"
@@ -116,7 +117,7 @@ func limitLine(l overview.Limit, columns limitColumns) line {
 	text := l.Text
 	if display.Width(text) >= columns.limit {
 		// The short form, which other commands use too.
-		text = strings.TrimSuffix(l.Metric+"/"+l.Per+"/"+l.Kind, "/window")
+		text = strings.TrimSuffix(money.Unit(l.Metric)+"/"+l.Per+"/"+l.Kind, "/window")
 	}
 	return line{style: style,
 		text: columns.row(strings.TrimSpace(l.Budget+" "+l.Key), text, bar, share, amount, ends)}

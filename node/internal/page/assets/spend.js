@@ -11,7 +11,7 @@ function drawSpend() {
 function spendReport(s) {
   const li = make("li");
   const title = make("h3");
-  title.append(named(s.budget), " ", exactDollars(s.microdollars),
+  title.append(named(s.budget), " ", exactDollars(s),
     make("span", "soft context", " in " + s.month +
       (s.incomplete ? " (incomplete: see ‘leased usage’)" : "")));
   const tables = make("div", "breakdowns");
@@ -24,7 +24,7 @@ function breakdown(b) {
   const rows = make("ol", "rows");
   rows.append(...b.rows.map((r) => {
     const li = make("li");
-    li.append(make("bdi", "name", r.name), exactDollars(r.microdollars));
+    li.append(make("bdi", "name", r.name), exactDollars(r));
     return li;
   }));
   if (b.omitted) rows.append(make("li", "none", num(b.omitted) + " more"));
@@ -33,9 +33,11 @@ function breakdown(b) {
   return table;
 }
 
-// exactDollars returns an element with an amount, and with its unrounded value as a tooltip.
-function exactDollars(microdollars) {
+// exactDollars returns an element with the amount of a report or row and its estimated part. Its
+// tooltip is the unrounded amount.
+function exactDollars({ microdollars, estimated_microdollars: estimated }) {
   const e = make("span", "right", dollars(microdollars));
-  e.title = num(microdollars) + " " + MONEY;
+  e.title = "$" + (microdollars / 1e6).toFixed(6);
+  if (estimated) e.append(make("span", "soft small", " (" + dollars(estimated) + " estimated)"));
   return e;
 }

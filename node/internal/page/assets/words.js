@@ -19,10 +19,9 @@ const withUnit = (n, metric) => metric === MONEY ? dollars(n) : num(n) + " " + m
 // limitText describes a limit, such as "tokens per minute". With an amount, that comes first.
 function limitText(l, amount) {
   if (amount === BY_REQUEST) return l.text + ", as each request sets";
-  const rest = l.text.slice(l.metric.length);
-  if (l.metric !== MONEY) return amount === undefined ? l.text : num(amount) + " " + l.text;
-  return (amount === undefined ? "dollars" : dollars(amount)) +
-    rest.replace(/\d+(?= more)/, (refill) => dollars(Number(refill)));
+  if (amount === undefined) return l.text;
+  if (l.metric === MONEY) return dollars(amount) + l.text.slice(l.text.indexOf(" "));
+  return num(amount) + " " + l.text;
 }
 
 // span returns a duration with one unit.
