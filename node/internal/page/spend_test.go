@@ -27,9 +27,12 @@ func TestPageOfSpend(t *testing.T) {
 		{LimitName: monthly, Keyed: true, Key: "search", Amount: 5000e6, Used: 1_234_560_000}}
 	d.Spend = []overview.Spend{{Budget: "model-spend", Month: "2026-03", Microdollars: 1_320_560_420,
 		Estimated: 2_250_000,
-		Breakdowns: overview.BreakDown(template, map[string]budget.Credits{
-			"search/gpt-4o": 1200e6, "search/claude-sonnet-4-5": 34_560_000,
-			"support/claude-sonnet-4-5": 86e6, "<img src=x>/gpt-4o": 420})}}
+		Breakdowns: overview.BreakDown(template, map[string]overview.SpendSum{
+			"search/gpt-4o":             {Used: 1200e6},
+			"search/claude-sonnet-4-5":  {Used: 34_560_000},
+			"support/claude-sonnet-4-5": {Used: 86e6},
+			"<img src=x>/gpt-4o":        {Used: 420},
+		})}}
 	b := openBrowser(t)
 	url := serveTo(t, func(Viewer, string) ([]byte, error) { return json.Marshal(d) })
 	for width, scheme := range map[int]string{375: "dark", 1280: "light"} {
