@@ -145,7 +145,7 @@ var pricedExchanges = []struct {
 			`"candidatesTokensDetails":[{"modality":"IMAGE","tokenCount":9}]}}`, 800, 640},
 
 	{"messages", `{"model":"tools","tools":[{"max_uses":3,"type":"web_search_20250305"}]}`,
-		`{` + reportedTokens, 30_000, 0},
+		`{"container":{"id":"c"},` + reportedTokens, 30_000, 0},
 	{"responses", `{"model":"tools","max_tool_calls":4,` +
 		`"tools":[{"type":"file_search"},{"type":"code_interpreter"}]}`,
 		`{"output":[{"type":"file_search_call"},{"type":"file_search_call"},` +

@@ -14,6 +14,9 @@ type billing struct {
 	models     string    // advisor and fallback models, comma-separated
 	// reportsCalls means that the API's responses report the calls of counted tools.
 	reportsCalls bool
+	// freeContainer means that a container in the response is not billed: Anthropic's web tools use
+	// one without the code execution tool.
+	freeContainer bool
 
 	medium        medium
 	items         int64 // images, videos or other media
@@ -80,6 +83,9 @@ func (b billing) itemize(u *Usage, r *Result) {
 			b.maxCalls[tool] = min(n, 1)
 		}
 		b.maxCalls.raise(u)
+	}
+	if b.freeContainer {
+		u.CodeSessions = 0
 	}
 	u.OtherTools = b.otherTools
 	if b.medium == imageMedium && r.Complete {

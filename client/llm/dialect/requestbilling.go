@@ -125,6 +125,7 @@ func (r *requestReader) finishBilling() {
 		r.enableTool("guardrail", 0)
 	}
 	b.reportsCalls = !strings.HasSuffix(path, "completions") && !strings.Contains(path, "converse")
+	b.freeContainer = r.call.Format == Anthropic && b.maxCalls[codeExecution] == 0
 	for tool, n := range b.maxCalls {
 		if n > 0 && r.maxToolCalls > 0 && path == "responses" {
 			b.maxCalls[tool] = r.maxToolCalls
