@@ -128,6 +128,8 @@ func (s *State) applyCommand(c Command) Result {
 		return s.createVirtualKeys(c.CreateVirtualKeys)
 	case c.RevokeVirtualKeys != nil:
 		return s.revokeVirtualKeys(c.RevokeVirtualKeys)
+	case c.AddObjectSecret != nil:
+		return s.addObjectSecret(c.AddObjectSecret)
 	case c.Calendar != nil:
 		return s.setCalendar(c.Calendar)
 	case c.Upgrade != nil:

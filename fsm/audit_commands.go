@@ -19,7 +19,8 @@ type Audited struct {
 // holds for every command that limiters and the nodes' own housekeeping do not send.
 func (c *Command) Administrative() bool {
 	return c.Acquire == nil && c.Return == nil && c.OpenSession == nil && c.Reserve == nil &&
-		c.Settle == nil && c.Decide == nil && c.Calendar == nil && c.Upgrade == nil
+		c.Settle == nil && c.Decide == nil && c.Calendar == nil && c.Upgrade == nil &&
+		c.AddObjectSecret == nil
 }
 
 // applyAndAudit applies command i of an entry and records what it changed. Before version 7 the

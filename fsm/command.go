@@ -31,6 +31,7 @@ type Command struct {
 
 	CreateVirtualKeys *CreateVirtualKeys `cbor:"20,keyasint,omitempty"`
 	RevokeVirtualKeys *RevokeVirtualKeys `cbor:"21,keyasint,omitempty"`
+	AddObjectSecret   *AddObjectSecret   `cbor:"23,keyasint,omitempty"`
 
 	// Decide is a batch of direct decisions: see decide.go.
 	Decide *direct.Batch `cbor:"22,keyasint,omitempty"`
@@ -94,7 +95,7 @@ type DeleteBudget struct {
 // CodeInvalid.
 func (c Command) invalidReason() string {
 	set := 0
-	for _, is := range [...]bool{c.RecordCluster != nil,
+	for _, is := range [...]bool{c.RecordCluster != nil, c.AddObjectSecret != nil,
 		c.OpenSession != nil, c.Acquire != nil, c.Return != nil,
 		c.PutBudget != nil, c.DeleteBudget != nil, c.TakeOver != nil, c.SetLimit != nil,
 		c.Credit != nil, c.SetKeys != nil, c.Decide != nil,
@@ -133,6 +134,8 @@ func (c Command) invalidReason() string {
 		return oneLine(c.Credit.Validate())
 	case c.CreateVirtualKeys != nil:
 		return oneLine(c.CreateVirtualKeys.Validate())
+	case c.AddObjectSecret != nil:
+		return oneLine(c.AddObjectSecret.Secret.Validate())
 	case c.RevokeVirtualKeys != nil:
 		return oneLine(c.RevokeVirtualKeys.Validate())
 	case c.Calendar != nil:

@@ -67,6 +67,7 @@ const (
 	featureBucketBaselines  = feature(version8) // accounts record their baseline
 	featureCarriedCredits   = feature(version8) // credits survive edits
 	featureBackupPermission = feature(version8) // access.Client.Backup
+	featureObjectSecrets    = feature(version8) // gateways encrypt IDs: objectsecrets.go
 	featureClosedCredits    = feature(version8) // a credit on a closed limit is rejected
 	featureBucketRepairs    = feature(version8) // plans and credits fit their buckets
 	featureRestoredSpans    = feature(version8) // restored overrides always fit
@@ -229,6 +230,8 @@ var gates = []gate{
 		isSet: func(c Command) bool { return c.CreateVirtualKeys != nil }},
 	{field: "RevokeVirtualKeys", feature: featureVirtualKeys, subject: "virtual keys",
 		isSet: func(c Command) bool { return c.RevokeVirtualKeys != nil }},
+	{field: "AddObjectSecret", feature: featureObjectSecrets, subject: "an object secret",
+		isSet: func(c Command) bool { return c.AddObjectSecret != nil }},
 
 	{field: "PutAccess.Clients.Backup", feature: featureBackupPermission,
 		subject: "the backup permission",

@@ -100,6 +100,7 @@ func gatedCommands() map[string]Command {
 		"Credit":                   {Credit: &Credit{ID: "a", Budget: "b", Reset: true}},
 		"CreateVirtualKeys":        createKeys("a"),
 		"RevokeVirtualKeys":        revokeKeys("a"),
+		"AddObjectSecret":          {AddObjectSecret: &AddObjectSecret{Secret: make([]byte, 32)}},
 		"PutAccess.Clients.Credit": {PutAccess: &PutAccess{Clients: creditors}},
 		"TakeOver.Access.Credit":   takeOver(TakeOver{Access: creditors}),
 		"PutAccess.Clients.Backup": {PutAccess: &PutAccess{Clients: backers}},

@@ -9,6 +9,7 @@ func init() {
 	register(
 		generator{"put access", 2, (*world).putAccess},
 		generator{"virtual keys", 3, (*world).changeVirtualKeys},
+		generator{"object secrets", 1, (*world).addObjectSecret},
 	)
 }
 
@@ -48,4 +49,9 @@ func (w *world) changeVirtualKeys() {
 		k.LowPriority, k.AllowFiles, k.AllowBatches = true, true, true
 	}
 	w.batch(fsm.Command{CreateVirtualKeys: &fsm.CreateVirtualKeys{Keys: []access.VirtualKey{k}}})
+}
+
+func (w *world) addObjectSecret() {
+	secret := access.HashToken(pick(w, keyNames...))
+	w.batch(fsm.Command{AddObjectSecret: &fsm.AddObjectSecret{Secret: secret[:], IfNone: w.oneIn(2)}})
 }

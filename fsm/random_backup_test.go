@@ -94,6 +94,7 @@ func compareAccess(source, restored *fsm.State) {
 	}
 	mustEqual("clients", clients(source), clients(restored))
 	mustEqual("virtual keys", virtualKeys(source), virtualKeys(restored))
+	mustEqual("object secrets", source.ObjectSecrets(), restored.ObjectSecrets())
 }
 
 // compareBudgets compares the definitions, and the settings, limits and usage of each key.

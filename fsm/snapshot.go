@@ -3,6 +3,7 @@ package fsm
 import (
 	"io"
 
+	"github.com/leased-io/leased/core/access"
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/fsm/internal/audit"
 	"github.com/leased-io/leased/fsm/internal/calendar"
@@ -61,8 +62,10 @@ type header struct {
 	Usage      *usage.Header    `cbor:"38,keyasint,omitempty"`
 
 	VirtualKeys *virtualkeys.HeaderItem `cbor:"47,keyasint,omitempty"`
-	Recovered   *RecoveryPoint          `cbor:"60,keyasint,omitempty"`
-	Batches     int                     `cbor:"61,keyasint,omitempty"` // the number of sessions
+	// ObjectSecrets exist since version 8.
+	ObjectSecrets []access.ObjectSecret `cbor:"39,keyasint,omitempty"`
+	Recovered     *RecoveryPoint        `cbor:"60,keyasint,omitempty"`
+	Batches       int                   `cbor:"61,keyasint,omitempty"` // the number of sessions
 }
 
 type budgetItem struct {
@@ -111,6 +114,7 @@ func (s *State) image(frozen bool) *Image {
 	}
 	img.ledger, img.receipts = s.ledger.Snapshot(frozen), s.receipts.queue
 	img.head.VirtualKeys, img.virtualKeys = s.virtualKeys.Snapshot()
+	img.head.ObjectSecrets = s.objectSecrets
 	img.head.Usage, img.usage = s.usage.Snapshot(frozen)
 	img.sessions = s.lru.list.Snapshot(frozen)
 	img.reservations = s.reservations.list.Snapshot(frozen)

@@ -85,6 +85,7 @@ func (s *State) readItems(in *codec.Reader) error {
 	if err := s.readReceipts(in, h.Receipts); err != nil {
 		return err
 	}
+	s.objectSecrets = h.ObjectSecrets
 	if err := s.virtualKeys.Restore(in, h.VirtualKeys); err != nil {
 		return err
 	}

@@ -4,6 +4,7 @@ import (
 	"encoding/hex"
 	"time"
 
+	"github.com/leased-io/leased/core/access"
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/fsm/internal/audit"
 	"github.com/leased-io/leased/fsm/internal/batches"
@@ -71,7 +72,10 @@ type State struct {
 	reservations reservations
 	access       accessItem // clients and their permissions
 	virtualKeys  virtualkeys.Table
-	receipts     receiptTable // the results of recent Credit commands
+	// objectSecrets is replaced, never modified, so snapshots and readers share it.
+	objectSecrets []access.ObjectSecret
+
+	receipts receiptTable // the results of recent Credit commands
 
 	calendar calendar.Calendar
 	audit    audit.Log

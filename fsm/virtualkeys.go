@@ -73,7 +73,7 @@ func checkVirtualKeys(s *State) error {
 	if s.virtualKeys.Log().Created > 0 && !s.version.has(featureVirtualKeys) {
 		return fmt.Errorf("there are virtual keys at version %d", s.version)
 	}
-	return s.virtualKeys.Check()
+	return cmp.Or(s.virtualKeys.Check(), checkObjectSecrets(s))
 }
 
 // VirtualKeys returns the virtual keys in constant time. Any goroutine may read the result while

@@ -188,10 +188,15 @@ func (s *virtualKeysServer) SyncVirtualKeys(
 			grants    access.Grants
 			view      string
 			restoring bool
+			secrets   [][]byte
+			needed    bool
 		)
 		err := s.read(ctx, func(st *fsm.State, g access.Grants) {
 			g = g.ForBackup()
 			log, grants, view, restoring = st.VirtualKeys(), g, st.ClusterID(), st.Restoring()
+			if req.GetWithObjectSecrets() {
+				secrets, needed = objectSecretsFor(st, g)
+			}
 			if !g.MayRead(access.VirtualKeys, nil) { // which keys it sees depends on the access policy
 				_, revision := st.Access()
 				view = fmt.Sprintf("%s/%d/%s", view, revision, g.Name)
@@ -204,7 +209,9 @@ func (s *virtualKeysServer) SyncVirtualKeys(
 			// A gateway keeps its copy, rather than reject the keys that are not restored yet.
 			return nil, invalid(errors.New("the cluster's restore is incomplete"))
 		}
-		return virtualKeyPage(log, grants, view, req.GetCursor()), nil
+		page := virtualKeyPage(log, grants, view, req.GetCursor())
+		page.ObjectSecrets, page.NeedsObjectSecret = secrets, needed
+		return page, nil
 	}
 	return call(ctx, s.Server, leasedv1.VirtualKeys_SyncVirtualKeys_FullMethodName, req, decide)
 }

@@ -36,6 +36,8 @@ type Backup struct {
 	Taken     time.Time
 	// VirtualKeys has the keys of the LLM gateway, with hashes in place of tokens, sorted by name.
 	VirtualKeys []access.VirtualKey
+	// ObjectSecrets decrypt the object IDs that gateways have issued, the oldest first.
+	ObjectSecrets []access.ObjectSecret
 	// Ledger has the credits, debts, usage history and audit log. It is zero before cluster version 8.
 	// Its durations count from Taken.
 	Ledger backup.Ledger

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 
+	"github.com/leased-io/leased/core/access"
 	"github.com/leased-io/leased/core/backup"
 )
 
@@ -78,6 +79,8 @@ func readBackup(data []byte, b *Backup) (f backupFile, err error) {
 			b.Usage, err = readList(r, orderProblem[BackupUsage](name))
 		case name == "virtual_keys":
 			b.VirtualKeys, err = readList(r, virtualKeyProblem)
+		case name == "object_secrets":
+			b.ObjectSecrets, err = readList(r, access.ValidateObjectSecrets)
 		case known:
 			err = r.value(value)
 		default:

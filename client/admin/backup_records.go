@@ -117,7 +117,8 @@ func (b Backup) recordProblem() error {
 }
 
 func (b Backup) hasRecords() bool {
-	return len(b.Overrides)+len(b.Keys)+len(b.Usage)+len(b.VirtualKeys) > 0 || !b.Ledger.IsZero()
+	return len(b.Overrides)+len(b.Keys)+len(b.Usage)+len(b.VirtualKeys)+len(b.ObjectSecrets) > 0 ||
+		!b.Ledger.IsZero()
 }
 
 // writeRecords writes the lists as further fields of a JSON object. The writer must not fail.
@@ -126,6 +127,7 @@ func (b Backup) writeRecords(w io.Writer) {
 	writeList(w, "keys", b.Keys)
 	writeList(w, "usage", b.Usage)
 	writeList(w, "virtual_keys", b.VirtualKeys)
+	writeList(w, "object_secrets", b.ObjectSecrets)
 	writeList(w, "credits", b.Ledger.Credits)
 	writeList(w, "debts", b.Ledger.Debts)
 	writeList(w, "credit_ids", b.Ledger.CreditIDs)

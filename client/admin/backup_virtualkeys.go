@@ -23,7 +23,10 @@ func (r collector) collectVirtualKeys(ctx context.Context) (err error) {
 	if r.version < recoveryVersion {
 		return nil
 	}
-	r.backup.VirtualKeys, err = r.client.VirtualKeys(ctx, func() { r.progress(r.records()) })
+	r.backup.VirtualKeys, err = r.client.virtualKeys(ctx, func(page VirtualKeyChanges) {
+		r.backup.ObjectSecrets = page.ObjectSecrets
+		r.progress(r.records())
+	})
 	if r.backup.Taken.IsZero() {
 		r.backup.Seal(time.Now())
 	}
@@ -34,6 +37,9 @@ func (r collector) collectVirtualKeys(ctx context.Context) (err error) {
 // complete restore does not bring back a key that was revoked since. A key whose name is in use in
 // this cluster is skipped and reported.
 func (r *restorer) restoreVirtualKeys(ctx context.Context) error {
+	if err := r.restoreObjectSecrets(ctx); err != nil {
+		return err
+	}
 	for _, batch := range virtualKeyBatches(r.backup.VirtualKeys) {
 		err := r.client.createVirtualKeys(ctx, batch)
 		if errors.Is(err, ErrConflict) {

@@ -29,6 +29,10 @@ type VirtualKeyChanges struct {
 	// Next is the cursor for the next call. More reports that there are further changes already.
 	Next VirtualKeyCursor
 	More bool
+	// ObjectSecrets has all secrets for object IDs, the oldest first, if the client may read all keys.
+	// NeedsObjectSecret reports that there is none, and that EnsureObjectSecret would generate one.
+	ObjectSecrets     []access.ObjectSecret
+	NeedsObjectSecret bool
 }
 
 // SyncVirtualKeys returns the next changes of the keys that the client may read, confirmed by the
@@ -37,7 +41,7 @@ func (c *Client) SyncVirtualKeys(
 	ctx context.Context, after VirtualKeyCursor,
 ) (VirtualKeyChanges, error) {
 	req := &leasedv1.SyncVirtualKeysRequest{Cursor: &leasedv1.VirtualKeyCursor{
-		View: after.view, Created: after.created, Revoked: after.revoked}}
+		View: after.view, Created: after.created, Revoked: after.revoked}, WithObjectSecrets: true}
 	var resp *leasedv1.SyncVirtualKeysResponse
 	err := c.callUpgraded(ctx, func(ctx context.Context, node *rpc.Node) (err error) {
 		resp, err = leasedv1.NewVirtualKeysClient(node).SyncVirtualKeys(ctx, req)
@@ -47,6 +51,10 @@ func (c *Client) SyncVirtualKeys(
 	page := VirtualKeyChanges{Restart: resp.GetRestart(), Revoked: resp.GetRevoked(),
 		Created: make(map[uint64]access.VirtualKey, len(resp.GetCreated())), More: resp.GetMore(),
 		Next: VirtualKeyCursor{next.GetView(), next.GetCreated(), next.GetRevoked()}}
+	page.NeedsObjectSecret = resp.GetNeedsObjectSecret()
+	for _, secret := range resp.GetObjectSecrets() {
+		page.ObjectSecrets = append(page.ObjectSecrets, secret)
+	}
 	for serial, in := range resp.GetCreated() {
 		if page.Created[serial], err = wire.DecodeVirtualKey(in); err != nil {
 			break
@@ -63,6 +71,16 @@ func (c *Client) SyncVirtualKeys(
 // permission read on access.VirtualKeys. Errors match ErrNotAllowed, ErrUnsupported, ErrClosed, or
 // ErrUnavailable together with ctx's error.
 func (c *Client) VirtualKeys(ctx context.Context, progress func()) ([]access.VirtualKey, error) {
+	return c.virtualKeys(ctx, func(VirtualKeyChanges) {
+		if progress != nil {
+			progress()
+		}
+	})
+}
+
+func (c *Client) virtualKeys(
+	ctx context.Context, onPage func(VirtualKeyChanges),
+) ([]access.VirtualKey, error) {
 	keys := map[uint64]access.VirtualKey{}
 	for page := (VirtualKeyChanges{More: true}); page.More; {
 		var err error
@@ -76,9 +94,7 @@ func (c *Client) VirtualKeys(ctx context.Context, progress func()) ([]access.Vir
 			delete(keys, serial)
 		}
 		maps.Copy(keys, page.Created)
-		if progress != nil {
-			progress()
-		}
+		onPage(page)
 	}
 	return slices.SortedFunc(maps.Values(keys), compareVirtualKeys), nil
 }

@@ -38,6 +38,7 @@ type Store struct {
 
 	mu         sync.RWMutex
 	keys       *table
+	secrets    []access.ObjectSecret
 	validUntil time.Time
 	failing    bool          // the last refresh failed
 	refreshed  chan struct{} // closed at the end of the next refresh to start
@@ -146,9 +147,7 @@ func (s *Store) refresh(ctx context.Context) {
 // readChanges applies all changes after the cursor. After an error, the next call continues.
 func (s *Store) readChanges(ctx context.Context) error {
 	for {
-		pageCtx, cancel := context.WithTimeout(ctx, readTimeout)
-		page, err := s.admin.SyncVirtualKeys(pageCtx, s.cursor)
-		cancel()
+		page, err := s.readPage(ctx)
 		if err != nil {
 			return err
 		}
@@ -169,6 +168,9 @@ func (s *Store) apply(page admin.VirtualKeyChanges) {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if len(page.ObjectSecrets) > 0 {
+		s.secrets = page.ObjectSecrets
+	}
 	switch {
 	case s.loading == nil:
 		s.keys.apply(page)

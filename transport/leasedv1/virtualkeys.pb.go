@@ -486,9 +486,11 @@ func (x *VirtualKeyCursor) GetRevoked() uint64 {
 type SyncVirtualKeysRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// `next` of the previous response, or unset.
-	Cursor        *VirtualKeyCursor `protobuf:"bytes,1,opt,name=cursor,proto3" json:"cursor,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Cursor *VirtualKeyCursor `protobuf:"bytes,1,opt,name=cursor,proto3" json:"cursor,omitempty"`
+	// Requests `object_secrets` and `needs_object_secret`.
+	WithObjectSecrets bool `protobuf:"varint,2,opt,name=with_object_secrets,json=withObjectSecrets,proto3" json:"with_object_secrets,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
 }
 
 func (x *SyncVirtualKeysRequest) Reset() {
@@ -528,6 +530,13 @@ func (x *SyncVirtualKeysRequest) GetCursor() *VirtualKeyCursor {
 	return nil
 }
 
+func (x *SyncVirtualKeysRequest) GetWithObjectSecrets() bool {
+	if x != nil {
+		return x.WithObjectSecrets
+	}
+	return false
+}
+
 // SyncVirtualKeysResponse is a page of changes.
 type SyncVirtualKeysResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -540,9 +549,13 @@ type SyncVirtualKeysResponse struct {
 	// The cursor of the next request.
 	Next *VirtualKeyCursor `protobuf:"bytes,4,opt,name=next,proto3" json:"next,omitempty"`
 	// There are more changes already.
-	More          bool `protobuf:"varint,5,opt,name=more,proto3" json:"more,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	More bool `protobuf:"varint,5,opt,name=more,proto3" json:"more,omitempty"`
+	// All secrets for object IDs, the oldest first. Empty unless the caller may read all keys.
+	ObjectSecrets [][]byte `protobuf:"bytes,6,rep,name=object_secrets,json=objectSecrets,proto3" json:"object_secrets,omitempty"`
+	// The cluster has no secret, and AddObjectSecret would generate one.
+	NeedsObjectSecret bool `protobuf:"varint,7,opt,name=needs_object_secret,json=needsObjectSecret,proto3" json:"needs_object_secret,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
 }
 
 func (x *SyncVirtualKeysResponse) Reset() {
@@ -610,6 +623,104 @@ func (x *SyncVirtualKeysResponse) GetMore() bool {
 	return false
 }
 
+func (x *SyncVirtualKeysResponse) GetObjectSecrets() [][]byte {
+	if x != nil {
+		return x.ObjectSecrets
+	}
+	return nil
+}
+
+func (x *SyncVirtualKeysResponse) GetNeedsObjectSecret() bool {
+	if x != nil {
+		return x.NeedsObjectSecret
+	}
+	return false
+}
+
+// AddObjectSecretRequest has the secret to add.
+type AddObjectSecretRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// 32 bytes from a backup, which needs the permission `operate`. Empty: the cluster generates a
+	// secret unless it has one, which needs the permission to read all keys.
+	Secret        []byte `protobuf:"bytes,1,opt,name=secret,proto3" json:"secret,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AddObjectSecretRequest) Reset() {
+	*x = AddObjectSecretRequest{}
+	mi := &file_transport_leasedv1_virtualkeys_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AddObjectSecretRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AddObjectSecretRequest) ProtoMessage() {}
+
+func (x *AddObjectSecretRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_transport_leasedv1_virtualkeys_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AddObjectSecretRequest.ProtoReflect.Descriptor instead.
+func (*AddObjectSecretRequest) Descriptor() ([]byte, []int) {
+	return file_transport_leasedv1_virtualkeys_proto_rawDescGZIP(), []int{10}
+}
+
+func (x *AddObjectSecretRequest) GetSecret() []byte {
+	if x != nil {
+		return x.Secret
+	}
+	return nil
+}
+
+// AddObjectSecretResponse confirms that the cluster has the secret.
+type AddObjectSecretResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AddObjectSecretResponse) Reset() {
+	*x = AddObjectSecretResponse{}
+	mi := &file_transport_leasedv1_virtualkeys_proto_msgTypes[11]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AddObjectSecretResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AddObjectSecretResponse) ProtoMessage() {}
+
+func (x *AddObjectSecretResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_transport_leasedv1_virtualkeys_proto_msgTypes[11]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AddObjectSecretResponse.ProtoReflect.Descriptor instead.
+func (*AddObjectSecretResponse) Descriptor() ([]byte, []int) {
+	return file_transport_leasedv1_virtualkeys_proto_rawDescGZIP(), []int{11}
+}
+
 var File_transport_leasedv1_virtualkeys_proto protoreflect.FileDescriptor
 
 const file_transport_leasedv1_virtualkeys_proto_rawDesc = "" +
@@ -645,23 +756,30 @@ const file_transport_leasedv1_virtualkeys_proto_rawDesc = "" +
 	"\x10VirtualKeyCursor\x12\x12\n" +
 	"\x04view\x18\x01 \x01(\tR\x04view\x12\x18\n" +
 	"\acreated\x18\x02 \x01(\x04R\acreated\x12\x18\n" +
-	"\arevoked\x18\x03 \x01(\x04R\arevoked\"M\n" +
+	"\arevoked\x18\x03 \x01(\x04R\arevoked\"}\n" +
 	"\x16SyncVirtualKeysRequest\x123\n" +
-	"\x06cursor\x18\x01 \x01(\v2\x1b.leased.v1.VirtualKeyCursorR\x06cursor\"\xb0\x02\n" +
+	"\x06cursor\x18\x01 \x01(\v2\x1b.leased.v1.VirtualKeyCursorR\x06cursor\x12.\n" +
+	"\x13with_object_secrets\x18\x02 \x01(\bR\x11withObjectSecrets\"\x87\x03\n" +
 	"\x17SyncVirtualKeysResponse\x12\x18\n" +
 	"\arestart\x18\x01 \x01(\bR\arestart\x12I\n" +
 	"\acreated\x18\x02 \x03(\v2/.leased.v1.SyncVirtualKeysResponse.CreatedEntryR\acreated\x12\x18\n" +
 	"\arevoked\x18\x03 \x03(\x04R\arevoked\x12/\n" +
 	"\x04next\x18\x04 \x01(\v2\x1b.leased.v1.VirtualKeyCursorR\x04next\x12\x12\n" +
-	"\x04more\x18\x05 \x01(\bR\x04more\x1aQ\n" +
+	"\x04more\x18\x05 \x01(\bR\x04more\x12%\n" +
+	"\x0eobject_secrets\x18\x06 \x03(\fR\robjectSecrets\x12.\n" +
+	"\x13needs_object_secret\x18\a \x01(\bR\x11needsObjectSecret\x1aQ\n" +
 	"\fCreatedEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\x04R\x03key\x12+\n" +
-	"\x05value\x18\x02 \x01(\v2\x15.leased.v1.VirtualKeyR\x05value:\x028\x012\x81\x03\n" +
+	"\x05value\x18\x02 \x01(\v2\x15.leased.v1.VirtualKeyR\x05value:\x028\x01\"0\n" +
+	"\x16AddObjectSecretRequest\x12\x16\n" +
+	"\x06secret\x18\x01 \x01(\fR\x06secret\"\x19\n" +
+	"\x17AddObjectSecretResponse2\xdb\x03\n" +
 	"\vVirtualKeys\x12^\n" +
 	"\x11CreateVirtualKeys\x12#.leased.v1.CreateVirtualKeysRequest\x1a$.leased.v1.CreateVirtualKeysResponse\x12^\n" +
 	"\x11RevokeVirtualKeys\x12#.leased.v1.RevokeVirtualKeysRequest\x1a$.leased.v1.RevokeVirtualKeysResponse\x12X\n" +
 	"\x0fFindVirtualKeys\x12!.leased.v1.FindVirtualKeysRequest\x1a\".leased.v1.FindVirtualKeysResponse\x12X\n" +
-	"\x0fSyncVirtualKeys\x12!.leased.v1.SyncVirtualKeysRequest\x1a\".leased.v1.SyncVirtualKeysResponseB9Z7github.com/leased-io/leased/transport/leasedv1;leasedv1b\x06proto3"
+	"\x0fSyncVirtualKeys\x12!.leased.v1.SyncVirtualKeysRequest\x1a\".leased.v1.SyncVirtualKeysResponse\x12X\n" +
+	"\x0fAddObjectSecret\x12!.leased.v1.AddObjectSecretRequest\x1a\".leased.v1.AddObjectSecretResponseB9Z7github.com/leased-io/leased/transport/leasedv1;leasedv1b\x06proto3"
 
 var (
 	file_transport_leasedv1_virtualkeys_proto_rawDescOnce sync.Once
@@ -675,7 +793,7 @@ func file_transport_leasedv1_virtualkeys_proto_rawDescGZIP() []byte {
 	return file_transport_leasedv1_virtualkeys_proto_rawDescData
 }
 
-var file_transport_leasedv1_virtualkeys_proto_msgTypes = make([]protoimpl.MessageInfo, 12)
+var file_transport_leasedv1_virtualkeys_proto_msgTypes = make([]protoimpl.MessageInfo, 14)
 var file_transport_leasedv1_virtualkeys_proto_goTypes = []any{
 	(*VirtualKey)(nil),                // 0: leased.v1.VirtualKey
 	(*CreateVirtualKeysRequest)(nil),  // 1: leased.v1.CreateVirtualKeysRequest
@@ -687,27 +805,31 @@ var file_transport_leasedv1_virtualkeys_proto_goTypes = []any{
 	(*VirtualKeyCursor)(nil),          // 7: leased.v1.VirtualKeyCursor
 	(*SyncVirtualKeysRequest)(nil),    // 8: leased.v1.SyncVirtualKeysRequest
 	(*SyncVirtualKeysResponse)(nil),   // 9: leased.v1.SyncVirtualKeysResponse
-	nil,                               // 10: leased.v1.VirtualKey.LabelsEntry
-	nil,                               // 11: leased.v1.SyncVirtualKeysResponse.CreatedEntry
+	(*AddObjectSecretRequest)(nil),    // 10: leased.v1.AddObjectSecretRequest
+	(*AddObjectSecretResponse)(nil),   // 11: leased.v1.AddObjectSecretResponse
+	nil,                               // 12: leased.v1.VirtualKey.LabelsEntry
+	nil,                               // 13: leased.v1.SyncVirtualKeysResponse.CreatedEntry
 }
 var file_transport_leasedv1_virtualkeys_proto_depIdxs = []int32{
-	10, // 0: leased.v1.VirtualKey.labels:type_name -> leased.v1.VirtualKey.LabelsEntry
+	12, // 0: leased.v1.VirtualKey.labels:type_name -> leased.v1.VirtualKey.LabelsEntry
 	0,  // 1: leased.v1.CreateVirtualKeysRequest.keys:type_name -> leased.v1.VirtualKey
 	0,  // 2: leased.v1.FindVirtualKeysResponse.keys:type_name -> leased.v1.VirtualKey
 	7,  // 3: leased.v1.SyncVirtualKeysRequest.cursor:type_name -> leased.v1.VirtualKeyCursor
-	11, // 4: leased.v1.SyncVirtualKeysResponse.created:type_name -> leased.v1.SyncVirtualKeysResponse.CreatedEntry
+	13, // 4: leased.v1.SyncVirtualKeysResponse.created:type_name -> leased.v1.SyncVirtualKeysResponse.CreatedEntry
 	7,  // 5: leased.v1.SyncVirtualKeysResponse.next:type_name -> leased.v1.VirtualKeyCursor
 	0,  // 6: leased.v1.SyncVirtualKeysResponse.CreatedEntry.value:type_name -> leased.v1.VirtualKey
 	1,  // 7: leased.v1.VirtualKeys.CreateVirtualKeys:input_type -> leased.v1.CreateVirtualKeysRequest
 	3,  // 8: leased.v1.VirtualKeys.RevokeVirtualKeys:input_type -> leased.v1.RevokeVirtualKeysRequest
 	5,  // 9: leased.v1.VirtualKeys.FindVirtualKeys:input_type -> leased.v1.FindVirtualKeysRequest
 	8,  // 10: leased.v1.VirtualKeys.SyncVirtualKeys:input_type -> leased.v1.SyncVirtualKeysRequest
-	2,  // 11: leased.v1.VirtualKeys.CreateVirtualKeys:output_type -> leased.v1.CreateVirtualKeysResponse
-	4,  // 12: leased.v1.VirtualKeys.RevokeVirtualKeys:output_type -> leased.v1.RevokeVirtualKeysResponse
-	6,  // 13: leased.v1.VirtualKeys.FindVirtualKeys:output_type -> leased.v1.FindVirtualKeysResponse
-	9,  // 14: leased.v1.VirtualKeys.SyncVirtualKeys:output_type -> leased.v1.SyncVirtualKeysResponse
-	11, // [11:15] is the sub-list for method output_type
-	7,  // [7:11] is the sub-list for method input_type
+	10, // 11: leased.v1.VirtualKeys.AddObjectSecret:input_type -> leased.v1.AddObjectSecretRequest
+	2,  // 12: leased.v1.VirtualKeys.CreateVirtualKeys:output_type -> leased.v1.CreateVirtualKeysResponse
+	4,  // 13: leased.v1.VirtualKeys.RevokeVirtualKeys:output_type -> leased.v1.RevokeVirtualKeysResponse
+	6,  // 14: leased.v1.VirtualKeys.FindVirtualKeys:output_type -> leased.v1.FindVirtualKeysResponse
+	9,  // 15: leased.v1.VirtualKeys.SyncVirtualKeys:output_type -> leased.v1.SyncVirtualKeysResponse
+	11, // 16: leased.v1.VirtualKeys.AddObjectSecret:output_type -> leased.v1.AddObjectSecretResponse
+	12, // [12:17] is the sub-list for method output_type
+	7,  // [7:12] is the sub-list for method input_type
 	7,  // [7:7] is the sub-list for extension type_name
 	7,  // [7:7] is the sub-list for extension extendee
 	0,  // [0:7] is the sub-list for field type_name
@@ -724,7 +846,7 @@ func file_transport_leasedv1_virtualkeys_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_transport_leasedv1_virtualkeys_proto_rawDesc), len(file_transport_leasedv1_virtualkeys_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   12,
+			NumMessages:   14,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -25,6 +25,7 @@ const (
 	VirtualKeys_RevokeVirtualKeys_FullMethodName = "/leased.v1.VirtualKeys/RevokeVirtualKeys"
 	VirtualKeys_FindVirtualKeys_FullMethodName   = "/leased.v1.VirtualKeys/FindVirtualKeys"
 	VirtualKeys_SyncVirtualKeys_FullMethodName   = "/leased.v1.VirtualKeys/SyncVirtualKeys"
+	VirtualKeys_AddObjectSecret_FullMethodName   = "/leased.v1.VirtualKeys/AddObjectSecret"
 )
 
 // VirtualKeysClient is the client API for VirtualKeys service.
@@ -44,6 +45,9 @@ type VirtualKeysClient interface {
 	// SyncVirtualKeys returns a page of the changes after a cursor, for the keys that the caller may
 	// read. Without a cursor it lists them from the start.
 	SyncVirtualKeys(ctx context.Context, in *SyncVirtualKeysRequest, opts ...grpc.CallOption) (*SyncVirtualKeysResponse, error)
+	// AddObjectSecret adds a secret with which gateways encrypt the IDs of stored objects. It needs
+	// cluster version 8. A retry is safe.
+	AddObjectSecret(ctx context.Context, in *AddObjectSecretRequest, opts ...grpc.CallOption) (*AddObjectSecretResponse, error)
 }
 
 type virtualKeysClient struct {
@@ -94,6 +98,16 @@ func (c *virtualKeysClient) SyncVirtualKeys(ctx context.Context, in *SyncVirtual
 	return out, nil
 }
 
+func (c *virtualKeysClient) AddObjectSecret(ctx context.Context, in *AddObjectSecretRequest, opts ...grpc.CallOption) (*AddObjectSecretResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(AddObjectSecretResponse)
+	err := c.cc.Invoke(ctx, VirtualKeys_AddObjectSecret_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 // VirtualKeysServer is the server API for VirtualKeys service.
 // All implementations must embed UnimplementedVirtualKeysServer
 // for forward compatibility.
@@ -111,6 +125,9 @@ type VirtualKeysServer interface {
 	// SyncVirtualKeys returns a page of the changes after a cursor, for the keys that the caller may
 	// read. Without a cursor it lists them from the start.
 	SyncVirtualKeys(context.Context, *SyncVirtualKeysRequest) (*SyncVirtualKeysResponse, error)
+	// AddObjectSecret adds a secret with which gateways encrypt the IDs of stored objects. It needs
+	// cluster version 8. A retry is safe.
+	AddObjectSecret(context.Context, *AddObjectSecretRequest) (*AddObjectSecretResponse, error)
 	mustEmbedUnimplementedVirtualKeysServer()
 }
 
@@ -132,6 +149,9 @@ func (UnimplementedVirtualKeysServer) FindVirtualKeys(context.Context, *FindVirt
 }
 func (UnimplementedVirtualKeysServer) SyncVirtualKeys(context.Context, *SyncVirtualKeysRequest) (*SyncVirtualKeysResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method SyncVirtualKeys not implemented")
+}
+func (UnimplementedVirtualKeysServer) AddObjectSecret(context.Context, *AddObjectSecretRequest) (*AddObjectSecretResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method AddObjectSecret not implemented")
 }
 func (UnimplementedVirtualKeysServer) mustEmbedUnimplementedVirtualKeysServer() {}
 func (UnimplementedVirtualKeysServer) testEmbeddedByValue()                     {}
@@ -226,6 +246,24 @@ func _VirtualKeys_SyncVirtualKeys_Handler(srv interface{}, ctx context.Context, 
 	return interceptor(ctx, in, info, handler)
 }
 
+func _VirtualKeys_AddObjectSecret_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(AddObjectSecretRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(VirtualKeysServer).AddObjectSecret(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: VirtualKeys_AddObjectSecret_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(VirtualKeysServer).AddObjectSecret(ctx, req.(*AddObjectSecretRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 // VirtualKeys_ServiceDesc is the grpc.ServiceDesc for VirtualKeys service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -248,6 +286,10 @@ var VirtualKeys_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "SyncVirtualKeys",
 			Handler:    _VirtualKeys_SyncVirtualKeys_Handler,
+		},
+		{
+			MethodName: "AddObjectSecret",
+			Handler:    _VirtualKeys_AddObjectSecret_Handler,
 		},
 	},
 	Streams:  []grpc.StreamDesc{},

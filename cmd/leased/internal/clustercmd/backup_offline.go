@@ -35,6 +35,7 @@ func backupFromDataDir(dir string, driftPPM int64) (admin.Backup, error) {
 		b.Last = admin.Serials{Session: uint64(last.Session), Lease: uint64(last.Lease),
 			Limit: last.Limit, Revision: last.Revision}
 		b.Access, _ = s.Access()
+		b.ObjectSecrets = s.ObjectSecrets()
 		for _, k := range s.VirtualKeys().Keys {
 			b.VirtualKeys = append(b.VirtualKeys, k.Key)
 		}

@@ -1,0 +1,44 @@
+package transport
+
+import (
+	"context"
+	"crypto/rand"
+
+	"github.com/leased-io/leased/core/access"
+	"github.com/leased-io/leased/fsm"
+	"github.com/leased-io/leased/transport/leasedv1"
+)
+
+// AddObjectSecret adds the secret of a backup, or generates the cluster's first one.
+func (s *virtualKeysServer) AddObjectSecret(
+	ctx context.Context, req *leasedv1.AddObjectSecretRequest,
+) (*leasedv1.AddObjectSecretResponse, error) {
+	add := &fsm.AddObjectSecret{Secret: req.GetSecret(), IfNone: len(req.GetSecret()) == 0}
+	if add.IfNone {
+		add.Secret = make(access.ObjectSecret, access.ObjectSecretLen)
+		_, _ = rand.Read(add.Secret) // it never fails
+	}
+	if err := add.Secret.Validate(); err != nil {
+		return nil, invalid(err)
+	}
+	decide := func(ctx context.Context) (*leasedv1.AddObjectSecretResponse, error) {
+		if err := s.change(ctx, fsm.Command{AddObjectSecret: add}); err != nil {
+			return nil, err
+		}
+		return &leasedv1.AddObjectSecretResponse{}, nil
+	}
+	return call(ctx, s.Server, leasedv1.VirtualKeys_AddObjectSecret_FullMethodName, req, decide)
+}
+
+// objectSecretsFor returns the secrets that a caller may read, and whether it should have the first
+// one generated.
+func objectSecretsFor(st *fsm.State, g access.Grants) (secrets [][]byte, needed bool) {
+	if !g.MayReadObjectSecrets() {
+		return nil, false
+	}
+	for _, secret := range st.ObjectSecrets() {
+		secrets = append(secrets, secret)
+	}
+	version := st.CheckVersion(fsm.Command{AddObjectSecret: &fsm.AddObjectSecret{}})
+	return secrets, len(secrets) == 0 && version.Code == fsm.CodeDone
+}
