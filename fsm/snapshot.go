@@ -94,6 +94,8 @@ func (s *State) Freeze() *Image { return s.image(true) }
 func (s *State) image(frozen bool) *Image {
 	n := s.ledger.Counts()
 	img := &Image{head: header{
+		ObjectSecrets: s.objectSecrets,
+
 		Form: snapshotFormat, Version: SnapshotVersion, T: s.t, Epoch: s.epoch, Index: s.index,
 		Term: s.term, Entries: s.entries, Digest: s.digest, Last: s.last,
 		Budgets: len(s.budgets), Tombstones: n.Tombstones, Sessions: len(s.sessions),
@@ -114,7 +116,6 @@ func (s *State) image(frozen bool) *Image {
 	}
 	img.ledger, img.receipts = s.ledger.Snapshot(frozen), s.receipts.queue
 	img.head.VirtualKeys, img.virtualKeys = s.virtualKeys.Snapshot()
-	img.head.ObjectSecrets = s.objectSecrets
 	img.head.Usage, img.usage = s.usage.Snapshot(frozen)
 	img.sessions = s.lru.list.Snapshot(frozen)
 	img.reservations = s.reservations.list.Snapshot(frozen)

@@ -188,8 +188,8 @@ func (a *attempt) outcomeOf(resp *http.Response) outcome {
 		return notFound
 	case http.StatusBadRequest:
 		body := httpbody.Peek(&resp.Body, maxErrorPeek)
-		if id := a.caller.request.Continues; id != "" && bytes.Contains(body, []byte(id)) {
-			return notFound // OpenAI's status for an unknown previous_response_id
+		if a.caller.needsAnotherAccount(body) {
+			return notFound
 		}
 		if !a.deployment.ForwardKey && isSpendLimitError(body) {
 			return failed

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/leased-io/leased/client/llm/dialect"
+	"github.com/leased-io/leased/internal/objects"
 	"github.com/leased-io/leased/internal/virtualkey"
 )
 
@@ -79,7 +80,7 @@ func untilRevoked(r *http.Request, keys keyStore) (_ context.Context, stop func(
 // authorize returns a denial unless the key may make the request. The model is the one that the
 // caller named, in the URL or in the body; it is empty if there is none.
 func authorize(
-	key *virtualkey.Key, r *http.Request, call dialect.Call, model string,
+	key *virtualkey.Key, r *http.Request, need objects.Access, model string,
 ) *dialect.Denial {
 	forbidden := func(format string, args ...any) *dialect.Denial {
 		return &dialect.Denial{Reason: dialect.Forbidden,
@@ -91,59 +92,35 @@ func authorize(
 		return &dialect.Denial{Reason: dialect.Malformed,
 			Message: fmt.Sprintf("the path %.200q must have no . or .. segment", r.URL.Path)}
 	}
-	need := permissionFor(r.Method, path, call.Class)
 	switch {
-	case need == needsBatches && !key.Batches:
+	case overridesMethod(r):
+		return forbidden("may not override the HTTP method")
+	case need == objects.Unclassified:
+		return forbidden("may not use %s %.200q: the gateway does not know whose data this route "+
+			"accesses", r.Method, r.URL.Path)
+	case need == objects.SharedList:
+		return forbidden("may not list %.200q, which has the objects of all teams: request an object "+
+			"by its ID", r.URL.Path)
+	case need == objects.NeedsBatches && !key.Batches:
 		return forbidden("may not use the batch API: it needs a key created with --allow-batches")
-	case need == needsFiles && !key.Files:
+	case need == objects.NeedsFiles && !key.Files:
 		return forbidden("may not access files or other data stored at the provider: it needs a key " +
 			"created with --allow-files")
-	case need == needsNothing, need != needsModel && model == "", key.AllowsModel(model):
+	case need == objects.AnyKey, need != objects.NeedsModel && model == "", key.AllowsModel(model):
 		return nil
 	}
 	return forbidden("may not use model %.200q: its allowed models are %s",
 		model, strings.Join(key.Models, ", "))
 }
 
-// permission is what a virtual key needs for a route.
-type permission uint8
-
-const (
-	needsNothing permission = iota
-	needsModel
-	needsFiles
-	needsBatches
-)
-
-// Path segments that decide the permission of a route that runs no model.
-var (
-	batchSegments = []string{"batches", "batchPredictionJobs", "model-invocation-job",
-		"model-invocation-jobs"}
-	fileSegments = []string{"files", "uploads", "upload", "download", "vector_stores", "containers"}
-	// resultSegments are followed by the unguessable id of a result that the caller has requested.
-	resultSegments = []string{"responses", "videos", "interactions", "operations"}
-	modelSegments  = []string{"models", "foundation-models", "inference-profiles"}
-)
-
-// permissionFor classifies a route. All callers share the provider's account, so a route that is
-// not known to be harmless counts as access to stored data.
-func permissionFor(method string, path []string, class dialect.Class) permission {
-	has := func(path, segments []string) bool {
-		return slices.ContainsFunc(path, func(s string) bool { return slices.Contains(segments, s) })
+// overridesMethod reports whether a request asks the server to use another method. That would turn
+// the creation of an object into a list of all objects.
+func overridesMethod(r *http.Request) bool {
+	for _, name := range [...]string{"X-Http-Method-Override", "X-Http-Method", "X-Method-Override"} {
+		if r.Header[name] != nil {
+			return true
+		}
 	}
-	reads := method == http.MethodGet || method == http.MethodHead
-	switch {
-	case class == dialect.Queued, has(path, batchSegments):
-		return needsBatches
-	case has(path, fileSegments):
-		return needsFiles
-	case class == dialect.Metered, class == dialect.Counting, class == dialect.Session:
-		return needsModel
-	case class == dialect.Unknown:
-		return needsFiles
-	case has(path[:len(path)-1], resultSegments), reads && has(path, modelSegments),
-		slices.Contains(path, "event_logging"):
-		return needsNothing
-	}
-	return needsFiles
+	query := r.URL.Query()
+	return query.Has("$httpMethod") || query.Has("$httpHeaders") || query.Has("_method")
 }

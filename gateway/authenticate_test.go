@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/leased-io/leased/client/llm/dialect"
+	"github.com/leased-io/leased/internal/objects"
 	"github.com/leased-io/leased/internal/virtualkey"
 )
 
@@ -64,35 +65,57 @@ func TestAuthorizeRoutes(t *testing.T) {
 		"files": {Files: true}, "batches": {Batches: true}}
 	const all = "plain files batches"
 	for request, allowed := range map[string]string{
-		"POST /v1/chat/completions gpt-5":            all,
-		"POST /v1/chat/completions o3":               "files batches",
-		"POST /v1/chat/completions":                  "files batches",
-		"POST /v1/messages/count_tokens claude":      "files batches",
-		"GET /v1/models":                             all,
-		"GET /v1/responses/resp_1":                   all,
-		"POST /v1/responses/resp_1/cancel":           all,
-		"GET /v1beta/models/veo/operations/1":        all,
-		"POST /v1/files":                             "files",
-		"GET /v1/files/file-1/content":               "files",
-		"GET /v1/%66iles/models":                     "files",
-		"POST /upload/v1beta/files":                  "files",
-		"GET /v1/vector_stores":                      "files",
-		"GET /v1/chat/completions":                   "files", // lists stored completions
-		"GET /v1/videos":                             "files",
-		"GET /v1/videos//":                           "files",
-		"GET /v1/fine_tuning/jobs":                   "files",
-		"DELETE /v1/models/ft:gpt-4o:acme":           "files",
-		"POST /v1/batches":                           "batches",
-		"POST /v1/batches/batch_1/cancel":            "batches",
-		"GET /v1/messages/batches/1/results":         "batches",
-		"POST /v1beta/models/m:batchGenerateContent": "batches",
-		"GET /v1/models/../assistants":               "",
-		"GET /v1/responses/%2e%2e/assistants":        "",
+		"POST /v1/chat/completions gpt-5":                            all,
+		"POST /v1/chat/completions o3":                               "files batches",
+		"POST /v1/chat/completions":                                  "files batches",
+		"POST /v1/messages/count_tokens claude":                      "files batches",
+		"GET /v1/models":                                             all,
+		"GET /v1/responses/resp_1":                                   all,
+		"POST /v1/responses/resp_1/cancel":                           all,
+		"GET /v1beta/models/veo/operations/1":                        all,
+		"POST /v1/files":                                             "files",
+		"GET /v1/files/file-1/content":                               "files",
+		"GET /v1/%66iles/models":                                     "files",
+		"POST /upload/v1beta/files":                                  "files",
+		"GET /v1/vector_stores/vs_1/files":                           "files",
+		"GET /openai/v1/conversations/c/items":                       "files",
+		"GET /v1/chat/completions/chatcmpl-1":                        "files",
+		"GET /download/v1beta/files/a:download":                      "files",
+		"PATCH /v1beta/cachedContents/a":                             "files",
+		"GET /api/v1/models/meta/llama:free":                         all,
+		"GET /v1beta/openai/models":                                  all,
+		"GET /v1/projects/p/locations/l/operations/1":                all,
+		"GET /model-invocation-job/arn:aws:model-invocation-job%2Fa": "batches",
+		"GET /v1/vector_stores":                                      "none",
+		"GET /v1/files":                                              "none",
+		"GET /v1/files/%20":                                          "none",
+		"GET /v1/files/;a":                                           "none",
+		"GET /v1/batches":                                            "none",
+		"GET /v1/messages/batches":                                   "none",
+		"GET /v1/chat/completions":                                   "none",
+		"GET /v1/videos":                                             "none",
+		"GET /v1/videos//":                                           "none",
+		"GET /v1beta/models/veo/operations":                          "none",
+		"GET /v1beta/models/a/b/operations":                          "none",
+		"GET /v1beta/fileSearchStores/-/documents":                   "none",
+		"POST /v1beta/files?%24httpMethod=GET":                       "none",
+		"GET /v1/fine_tuning/jobs":                                   "none",
+		"POST /v1/fine_tuning/jobs/1/cancel":                         "none",
+		"GET /v1/organization/projects/p/models":                     "none",
+		"GET /v1/evals/e/responses/1":                                "none",
+		"POST /v1/assistants":                                        "none",
+		"DELETE /v1/models/ft:gpt-4o:acme":                           "none",
+		"POST /v1/batches":                                           "batches",
+		"POST /v1/batches/batch_1/cancel":                            "batches",
+		"GET /v1/messages/batches/1/results":                         "batches",
+		"POST /v1beta/models/m:batchGenerateContent":                 "batches",
+		"GET /v1/models/../assistants":                               "",
+		"GET /v1/responses/%2e%2e/assistants":                        "",
 	} {
 		words := append(strings.Fields(request), "")
 		r := httptest.NewRequest(words[0], words[1], nil)
 		for name, key := range keys {
-			denial := authorize(key, r, (&dialect.Provider{}).Call(r), words[2])
+			denial := authorize(key, r, objects.Classify(r, (&dialect.Provider{}).Call(r)).Access, words[2])
 			if want := strings.Contains(allowed, name); want != (denial == nil) ||
 				!want && allowed != "" && statusOfDenial(denial) != 403 {
 				t.Errorf("%s with key %s: got %+v, want allowed: %t", request, name, denial, want)

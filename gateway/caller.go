@@ -12,6 +12,7 @@ import (
 
 	"github.com/leased-io/leased/client/llm/dialect"
 	"github.com/leased-io/leased/internal/accountkey"
+	"github.com/leased-io/leased/internal/objects"
 	"github.com/leased-io/leased/internal/virtualkey"
 )
 
@@ -42,6 +43,9 @@ type caller struct {
 	body    *body           // nil if the body is not buffered
 	request dialect.Request // parsed from body
 	model   string          // as the caller names it; empty if there is none
+
+	scope     *objects.Scope       // translates object IDs; nil without virtual keys
+	misrouted objects.Conversation // set once a deployment could not read it
 
 	candidates []*deployment
 	attempt    *attempt      // the one whose response or error the caller gets

@@ -13,6 +13,7 @@ import (
 
 	"github.com/leased-io/leased/client/llm/dialect"
 	"github.com/leased-io/leased/internal/metering"
+	"github.com/leased-io/leased/internal/objects"
 )
 
 // Deployment is one upstream with its credentials and its own limits.
@@ -76,6 +77,7 @@ type deployment struct {
 
 // upstream is the state of a deployment that survives a reload.
 type upstream struct {
+	home     objects.Home
 	engine   metering.Engine
 	config   metering.Config
 	base     http.RoundTripper         // it signs requests if the deployment has AWS credentials
@@ -119,7 +121,8 @@ func (g *Gateway) newDeployment(c Config, d Deployment, previous *routing) *depl
 	if c.Client != nil {
 		config.Admin = c.Client.Admin()
 	}
-	return &deployment{Deployment: d, upstream: &upstream{config: config, base: base}}
+	return &deployment{Deployment: d,
+		upstream: &upstream{home: objects.HomeOf(d.Name), config: config, base: base}}
 }
 
 // equivalent reports whether d's engine can serve another deployment.

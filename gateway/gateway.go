@@ -15,6 +15,7 @@ import (
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/client/llm/dialect"
 	"github.com/leased-io/leased/internal/admission"
+	"github.com/leased-io/leased/internal/objects"
 	"github.com/leased-io/leased/internal/virtualkey"
 )
 
@@ -33,6 +34,7 @@ type Gateway struct {
 	bases     map[string]*http.Transport // by URL scheme
 	workers   workers
 	bodies    bodies
+	affinity  objects.Affinity
 	counts    counts
 	telemetry telemetry
 	health    clusterHealth
@@ -161,12 +163,13 @@ func (g *Gateway) serve(w http.ResponseWriter, r *http.Request, rec *record) {
 		return
 	}
 	g.counts.calls[c.call.Class].Add(1)
+	r = r.WithContext(r.Context()) // a copy, so that the access log has the caller's object IDs
 	if denial := g.prepare(r, c); denial != nil {
 		c.refuse(w, r, *denial)
 		return
 	}
 	if c.body != nil {
-		r = r.WithContext(r.Context()) // a copy; each attempt sets its own body
+		// Each attempt sets its own body.
 		r.Body, r.ContentLength, r.TransferEncoding = http.NoBody, 0, nil
 	} else if r.Body != nil {
 		// Otherwise Go's server closes the body when the response begins. Go's client reads the body
@@ -202,16 +205,27 @@ func (g *Gateway) prepare(r *http.Request, c *caller) (denial *dialect.Denial) {
 	if tries := r.Header.Get("X-Stainless-Retry-Count"); tries != "" && tries != "0" {
 		g.counts.repeated.Add(1)
 	}
+	var route objects.Route
+	if c.key != nil {
+		route = c.objectRoute(r)
+		c.scope = objects.NewScope(g.keys.ObjectSecrets(), c.key, route)
+	}
 	if c.call.Class == dialect.Metered || c.call.Class == dialect.Counting {
 		if c.body, denial = g.bodies.read(r); denial != nil {
 			return denial
+		}
+		if c.scope != nil {
+			c.body.data = c.scope.DecryptBody(r.Header, c.body.data)
 		}
 		if denial = c.parseBody(); denial != nil {
 			return denial
 		}
 	}
 	if c.key != nil {
-		if denial = authorize(c.key, r, c.call, c.model); denial != nil {
+		if denial = authorize(c.key, r, route.Access, c.model); denial != nil {
+			return denial
+		}
+		if denial = c.decryptRequest(r); denial != nil {
 			return denial
 		}
 	}

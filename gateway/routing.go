@@ -149,7 +149,7 @@ func (rt *routing) candidates(r *http.Request, c *caller) ([]*deployment, *diale
 				Message: fmt.Sprintf("the gateway has no route for model %.200q", c.model)}
 		}
 		if all = route.deployments; route.RoundRobin {
-			turn = int((route.turn.Add(1) - 1) % (1 << 30))
+			turn = c.nextTurn(route)
 		}
 	}
 	if name := r.Header.Get(DeploymentHeader); name != "" {
@@ -159,10 +159,13 @@ func (rt *routing) candidates(r *http.Request, c *caller) ([]*deployment, *diale
 		return nil, &dialect.Denial{Reason: dialect.Malformed, Message: fmt.Sprintf(
 			"%s is %.100q: no deployment of that name serves this request", DeploymentHeader, name)}
 	}
+	if home := c.homeDeployments(all); home != nil {
+		return home, nil
+	}
 	found := serving(all, c.api)
 	switch {
 	case hasModel && (c.body != nil || r.ContentLength == 0): // it can be sent again
-		turn %= len(found)
+		turn = c.firstChoice(found, turn)
 		return slices.Concat(found[turn:], found[:turn]), nil
 	case !hasModel && !found[0].serves(c.api) && len(found) < len(all):
 		return nil, &dialect.Denial{Reason: dialect.NotFound,

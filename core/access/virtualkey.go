@@ -43,8 +43,7 @@ type VirtualKey struct {
 	ExpiresUnix int64 `cbor:"6,keyasint,omitempty" json:"expires_unix,omitempty"`
 	// LowPriority makes the key's requests yield to interactive ones.
 	LowPriority bool `cbor:"7,keyasint,omitempty" json:"low_priority,omitempty"`
-	// AllowFiles and AllowBatches allow the provider's file and batch APIs, whose data all callers
-	// share.
+	// AllowFiles and AllowBatches allow the provider's file and batch APIs.
 	AllowFiles   bool `cbor:"8,keyasint,omitempty" json:"allow_files,omitempty"`
 	AllowBatches bool `cbor:"9,keyasint,omitempty" json:"allow_batches,omitempty"`
 }
@@ -137,8 +136,8 @@ func (k *VirtualKey) scopeLabels() budget.Labels {
 // MayManageVirtualKeys reports whether the caller may create and revoke at least some keys.
 func (g Grants) MayManageVirtualKeys() bool { return g.manages(func(Scope) bool { return true }) }
 
-// MayManageVirtualKey reports whether the caller may create or revoke a key. Files and batches are
-// shared by all teams, so a scope with labels does not cover a key that may access them.
+// MayManageVirtualKey reports whether the caller may create or revoke a key. Files and batches
+// without an owner are open to all teams, so a scope with labels covers no key that may use them.
 func (g Grants) MayManageVirtualKey(k *VirtualKey) bool {
 	return g.manages(func(s Scope) bool {
 		return len(s.Labels) == 0 || !k.AllowFiles && !k.AllowBatches && s.has(k.scopeLabels())

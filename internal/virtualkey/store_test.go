@@ -237,11 +237,19 @@ func TestPermissions(t *testing.T) {
 			"a team's key with files":    create(t, as("lead"), files),
 			"a reader revokes":           as("gateway").RevokeVirtualKeys(t.Context(), x.Hash),
 			"another team revokes":       as("lead").RevokeVirtualKeys(t.Context(), x.Hash, y.Hash),
+			"a team creates the secret":  as("lead").EnsureObjectSecret(t.Context()),
 			"a limiter lists":            listErr,
 			"a virtual key uses the API": keyErr,
 		} {
 			if !errors.Is(err, admin.ErrNotAllowed) {
 				t.Errorf("%s: got %v, want ErrNotAllowed", what, err)
+			}
+		}
+		must(t, as("portal").EnsureObjectSecret(t.Context()))
+		for name, want := range map[string]int{"portal": 1, "lead": 0} {
+			page, err := as(name).SyncVirtualKeys(t.Context(), admin.VirtualKeyCursor{})
+			if err != nil || len(page.ObjectSecrets) != want || page.NeedsObjectSecret {
+				t.Errorf("%s: got %+v, %v, want %d secrets", name, page, err, want)
 			}
 		}
 		if found, err := as("lead").FindVirtualKeys(t.Context(), strings.Fields("x y z"), nil); err !=

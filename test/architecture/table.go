@@ -344,11 +344,15 @@ var Layers = []Layer{
 			Purpose: "the [LLM gateway](gateway.md), a rate-limiting reverse proxy",
 			Imports: "client client/llm client/llm/dialect core/budget internal/accountkey " +
 				"internal/admission internal/hierarchy internal/httpbody internal/metering " +
-				"internal/prices internal/virtualkey internal/wildcard",
+				"internal/objects internal/prices internal/virtualkey internal/wildcard",
 			Tests: Any},
 		{Package: "internal/gatewayconfig",
 			Purpose: "reads and validates the gateway's [configuration file](gateway-config.md)",
 			Imports: "budget budget/yamlfile client/llm/dialect gateway internal/prices"},
+		{Package: "internal/objects",
+			Purpose: "binds [stored objects](virtual-keys.md#stored-objects) to a team and a deployment",
+			Imports: "client/llm/dialect core/access internal/httpbody internal/virtualkey " +
+				"internal/websocket"},
 		{Package: "internal/virtualkey",
 			Purpose: "a gateway's copy of the cluster's [virtual keys](virtual-keys.md)",
 			Imports: "client/admin core/access internal/wildcard",

@@ -236,6 +236,7 @@ var withoutOperation = map[string]string{
 	"test/jepsen-lite covers membership and node status": `admin.Members admin.RemoveMember
 		admin.Status admin.Overview admin.Close`,
 	"internal/admission covers the tokens of callers": `admin.LookupTokens`,
+	"internal/virtualkey covers the object secret":    `admin.EnsureObjectSecret`,
 	"internal/agent covers the claims of agents":      `admin.ReportClaims`,
 	"the tests of package client cover outage detection": `Client.Assume Client.Outage
 		Client.UntilOutage Client.HasCredentials Limiter.OutagePolicy Key.OutagePolicy`,

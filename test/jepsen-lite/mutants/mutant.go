@@ -78,7 +78,7 @@ func All() []Mutant {
 		compactMutants, slotMutants, familyMutants,
 		overrideMutants, calendarMutants, sharedMutants,
 		nodeMutants, streamMutants, logMutants, identityMutants, reservationMutants,
-		damageMutants, logStoreMutants, loadMutants,
+		damageMutants, logStoreMutants, loadMutants, objectMutants,
 		webMutants, outageMutants, amountMutants, priceMutants,
 		creditMutants, accountingMutants, configMutants,
 		jointMutants, confirmedMutants,

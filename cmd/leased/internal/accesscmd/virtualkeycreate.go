@@ -61,7 +61,7 @@ again. The command needs the permission change on "virtual-keys".`,
 	flags.StringVar(&f.priority, "priority", priorityInteractive,
 		"request `priority`: interactive or batch")
 	flags.BoolVar(&f.files, "allow-files", false,
-		"allow access to all files and data stored at the provider")
+		"allow the team's files and other data stored at the provider")
 	flags.BoolVar(&f.batches, "allow-batches", false, "allow the provider's batch API")
 	flags.IntVar(&f.count, "count", 0, "create `n` keys, named NAME-1 to NAME-n")
 	f.output.AddFlag(cmd)

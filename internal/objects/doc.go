@@ -1,0 +1,16 @@
+// Package objects gives each object that an LLM provider stores an owner and a home, without
+// storing anything itself (ADR 0046). The gateway calls it.
+//
+// A Scope belongs to one request. It encrypts the provider's IDs in the response for the caller's
+// team, together with the deployment that has the object, and decrypts the IDs in the request. Its
+// invariants are:
+//   - only the owner's requests turn an encrypted ID back into the provider's;
+//   - the same owner, home and ID always give the same encrypted ID;
+//   - an ID that is not encrypted, and everything that is not an ID, passes unchanged.
+//
+// An encrypted ID that the package overlooks in a request reaches the provider as it is, where it
+// names nothing. A request that parsers read differently therefore gains no access.
+//
+// Classify says which routes are open to virtual keys, and Affinity remembers which deployment can
+// read a conversation's encrypted reasoning.
+package objects

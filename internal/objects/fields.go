@@ -1,0 +1,85 @@
+package objects
+
+import (
+	"regexp"
+	"strings"
+)
+
+// field is the meaning of a JSON member, by its name. The elements of an array have the array's.
+type field uint8
+
+const (
+	fieldOther    field = iota
+	fieldRoot           // the body, event or line itself
+	fieldUserData       // the caller or the model chooses its members, so none is rewritten
+	fieldMetadata       // user data, except that it has the resource names of an operation of Google
+	fieldInput          // the items of a request, or the arguments of one of Anthropic's tool calls
+	fieldObject         // a stored object, or a list of them
+
+	// The strings of the following fields are rewritten.
+
+	fieldID          // the ID of the enclosing object
+	fieldReference   // a stored object, or its ID
+	fieldItemID      // the ID of an item of a response, or a cursor
+	fieldBatchOutput // the ID or resource name of a batch job's results
+	fieldResource    // a resource name, URL or ARN that may contain IDs
+	fieldEnvironment // in a request, an ID or a kind such as "browser"
+	fieldFilename    // OpenAI names output files after their batch
+	fieldMessage     // an error message, which may quote an ID of the request
+)
+
+// fieldOf covers all providers. Google accepts its names in both spellings.
+func fieldOf(name []byte) field {
+	switch string(name) {
+	case "metadata":
+		return fieldMetadata
+	case "arguments", "args", "parameters", "schema", "input_schema", "attributes", "labels",
+		"functionResponse", "function_response", "json", "headers":
+		return fieldUserData
+	case "input":
+		return fieldInput
+	case "response", "interaction", "item", "items", "data", "output", "body":
+		return fieldObject
+	case "id":
+		return fieldID
+	case "response_id", "previous_response_id", "conversation", "conversation_id",
+		"interaction_id", "previous_interaction_id", "environment_id",
+		"file", "file_id", "file_ids", "input_file_id", "upload_id", "part_ids", "batch_id",
+		"vector_store_id", "vector_store_ids", "container", "container_id", "skill_id",
+		"video", "video_id", "remixed_from_video_id":
+		return fieldReference
+	case "item_id", "approval_request_id", "first_id", "last_id":
+		return fieldItemID
+	case "output_file_id", "error_file_id", "responsesFile":
+		return fieldBatchOutput
+	case "name", "parent", "uri", "downloadUri", "fileUri", "file_uri", "fileName", "file_name",
+		"cachedContent", "cached_content", "operationName", "operation_name", "documentName",
+		"fileSearchStore", "file_search_store", "fileSearchStoreNames", "file_search_store_names",
+		"results_url", "jobArn":
+		return fieldResource
+	case "environment":
+		return fieldEnvironment
+	case "filename":
+		return fieldFilename
+	case "message":
+		return fieldMessage
+	}
+	return fieldOther
+}
+
+// beforeID matches the part of a resource name, API URL or ARN that precedes an object's ID. It
+// does not match the URL of a bucket or an ordinary web page.
+var beforeID = regexp.MustCompile(`(?:^(?:(?:https?://[^?]*)?/(?:v1\w*|openai)/)?` +
+	`(?:(?:projects|models|fileSearchStores|messages)/(?:[^?]*/)?)?` +
+	`(?:files|operations|cachedContents|batches|batchPredictionJobs|fileSearchStores|` +
+	`interactions|responses|videos)/|^arn:.*:model-invocation-job/|[?&]upload_id=)$`)
+
+// isKeyword reports whether the value of a reference selects something that all callers share, such
+// as the container "auto" or one of Anthropic's skills.
+func isKeyword(value string) bool {
+	switch value {
+	case "auto", "none", "pptx", "xlsx", "docx", "pdf":
+		return true
+	}
+	return strings.HasPrefix(value, "openai-")
+}

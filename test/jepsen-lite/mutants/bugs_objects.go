@@ -1,0 +1,17 @@
+package mutants
+
+// objectMutants break the ownership or the affinity of objects that are stored at LLM providers.
+var objectMutants = []Mutant{
+	{
+		Name: "teams-share-object-ids", Rule: "Books", By: Tested,
+		Means: "one team can decrypt the object IDs of another",
+		Test:  Test{"gateway", "TestObjectsHaveAnOwnerAndAHome"},
+		Edits: []Edit{{"internal/objects.Owner", "return 1 of 3", `team = ""; $`}},
+	},
+	{
+		Name: "object-home-is-ignored", Rule: "Books", By: Tested,
+		Means: "a request goes to a provider account that does not have its object",
+		Test:  Test{"gateway", "TestObjectsHaveAnOwnerAndAHome"},
+		Edits: []Edit{{"gateway.caller.homeDeployments", "if 1 of 4 > condition", "$ || true"}},
+	},
+}
