@@ -25,8 +25,8 @@ const (
 	denominator = 3 * million
 )
 
-// fraction is an exact number of microdollars: a 128-bit numerator over denominator. It saturates above
-// any amount. A count has 63 bits and a scaled price at most 62, so adding a term cannot overflow.
+// fraction is an exact number of microdollars: a 128-bit numerator over denominator. It saturates
+// above any amount. A count has 63 bits and a scaled price at most 62, so a term cannot overflow.
 type fraction struct{ hi, lo uint64 }
 
 // add adds the cost of count units, of which per units cost price.
