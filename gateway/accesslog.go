@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/leased-io/leased/internal/money"
 )
 
 // maxLogValue bounds a logged value that a caller or a provider chose, in bytes.
@@ -53,7 +55,8 @@ func (e logEntry) usage(f *facts) logEntry {
 	return e.text("deployment", f.deployment).text("model", f.model).
 		number("input_tokens", f.usage.Input).number("cache_read_tokens", f.usage.CacheRead).
 		number("cache_write_tokens", f.usage.CacheWrite).number("output_tokens", f.usage.Output).
-		number("audio_seconds", f.usage.Seconds).number("microdollars", f.microdollars)
+		number("audio_seconds", f.usage.Seconds).number("microdollars", f.microdollars).
+		dollars("dollars", f.microdollars)
 }
 
 func (e logEntry) text(key, value string) logEntry {
@@ -71,6 +74,13 @@ func (e logEntry) number(key string, value int64) logEntry {
 		return e
 	}
 	return append(e, slog.Int64(key, value))
+}
+
+func (e logEntry) dollars(key string, microdollars int64) logEntry {
+	if microdollars == 0 {
+		return e
+	}
+	return append(e, slog.Float64(key, money.Dollars(microdollars)))
 }
 
 func (e logEntry) duration(key string, value time.Duration) logEntry {

@@ -212,7 +212,7 @@ func TestAccessLogOfAFailover(t *testing.T) {
 
 		d.call(chat, `{"model":"m"}`, "Authorization: Bearer "+token)
 		entry := log.next(t, "status=200", "deployment=healthy", "attempts=2", "rejected=<nil>",
-			"key=alice", "labels=map[team:search]", "microdollars=300")
+			"key=alice", "labels=map[team:search]", "microdollars=300", "dollars=0.0003")
 		if strings.Contains(fmt.Sprint(entry), token) {
 			t.Errorf("the token is in %v", entry)
 		}

@@ -54,6 +54,10 @@ type Config struct {
 	// metric microdollars. See llm.Transport.
 	Overshoot llm.Overshoot
 	Prices    llm.Prices
+	// SpendAlertPercent is the share of a dollar limit, in 0..100, at which an account's spend is
+	// logged and exported as an alert. With 0, the default, or without Client, there are no alerts.
+	// A gateway with alerts must be closed.
+	SpendAlertPercent int
 
 	// Upstream is the provider's base URL. The request path is appended to its path.
 	Upstream *url.URL
@@ -128,6 +132,8 @@ func (c Config) Validate() error {
 		"MaxBody, MaxBodies: are %d and %d, must be 1 or more, and MaxBodies at least MaxBody",
 		c.MaxBody, c.MaxBodies)
 	p.check(c.MaxOpen >= 1, "MaxOpen: is %d, must be 1 or more", c.MaxOpen)
+	p.check(c.SpendAlertPercent >= 0 && c.SpendAlertPercent <= 100,
+		"SpendAlertPercent: is %d, must be in 0..100", c.SpendAlertPercent)
 	return errors.Join(p...)
 }
 

@@ -37,6 +37,7 @@ type Gateway struct {
 	affinity  objects.Affinity
 	counts    counts
 	telemetry telemetry
+	watch     spendWatch
 	health    clusterHealth
 	keyless   atomic.Bool // a request had no key, and that was logged
 
@@ -70,6 +71,7 @@ func Open(ctx context.Context, c Config) (*Gateway, error) {
 	if g.log == nil {
 		g.log = slog.New(slog.DiscardHandler)
 	}
+	g.watch = g.newSpendWatch()
 	g.telemetry = newTelemetry(g, c)
 	var err error
 	if g.admission, err = admission.New(admission.DefaultConfig(c.Client)); err != nil {
@@ -83,6 +85,7 @@ func Open(ctx context.Context, c Config) (*Gateway, error) {
 	}
 	if err == nil {
 		g.routing.Store(rt)
+		g.startSpendAlerts()
 		err = g.telemetry.register(c.Registerer)
 	}
 	if err != nil {
@@ -111,6 +114,7 @@ func (g *Gateway) Reload(ctx context.Context, c Config) error {
 		return fmt.Errorf("gateway: %w", err)
 	}
 	g.routing.Store(rt)
+	g.startSpendAlerts()
 	return nil
 }
 

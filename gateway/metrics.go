@@ -12,6 +12,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/leased-io/leased/internal/metering"
+	"github.com/leased-io/leased/internal/money"
 )
 
 const (
@@ -25,7 +26,7 @@ const (
 // metrics are a gateway's Prometheus metrics. docs/metrics.md lists them.
 type metrics struct {
 	requests, rejections, aborted, upstream *prometheus.CounterVec
-	tokens, spend                           *prometheus.CounterVec
+	tokens, spend, dollars                  *prometheus.CounterVec
 	duration, firstByte, wait               *prometheus.HistogramVec
 	all                                     []prometheus.Collector
 
@@ -45,6 +46,7 @@ func newMetrics(g *Gateway) *metrics {
 		"Requests sent to a deployment, including those that failed over.", "code")
 	m.tokens = m.counter("tokens_total", "Tokens that requests used.", "model", "type")
 	m.spend = m.counter("spend_microdollars_total", "The price of the usage.", "model")
+	m.dollars = m.counter("spend_dollars_total", "The price of the usage, in dollars.", "model")
 	m.duration = m.histogram("request_duration_seconds", "The time until a response is complete.")
 	m.firstByte = m.histogram("first_byte_duration_seconds",
 		"The time until the first body byte of a successful response.")
@@ -59,6 +61,9 @@ func newMetrics(g *Gateway) *metrics {
 		}
 		return 1
 	})
+	if g.watch.alerts != nil {
+		m.all = append(m.all, g.watch.alerts)
+	}
 	return m
 }
 
@@ -147,6 +152,7 @@ func (m *metrics) countUsage(deployment string, r metering.Report) {
 	}
 	if r.Microdollars > 0 {
 		m.spend.WithLabelValues(deployment, model).Add(float64(r.Microdollars))
+		m.dollars.WithLabelValues(deployment, model).Add(money.Dollars(r.Microdollars))
 	}
 }
 

@@ -71,6 +71,7 @@ func TestMetrics(t *testing.T) {
 			"requests_total metered 200": 2, "requests_total unknown 404": 1,
 			"rejections_total not_found": 1, "upstream_requests_total 200": 2,
 			"tokens_total m input": 200, "tokens_total m output": 100, "spend_microdollars_total m": 600,
+			"spend_dollars_total m":    0.0006,
 			"request_duration_seconds": 3, "first_byte_duration_seconds": 2, "wait_duration_seconds": 2,
 			"open_requests": 0, "waiting_requests": 0, "ready": 1,
 		} {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/client/llm/dialect"
+	"github.com/leased-io/leased/internal/money"
 )
 
 // providerPrefix begins the new names of the provider's headers that the gateway has replaced.
@@ -19,6 +20,10 @@ func writeQuotas(header http.Header, f dialect.Format, quotas []client.Quota) {
 	now := time.Now()
 	provider := dialect.ReadLimits(now, header)
 	for _, l := range tightestLimits(quotas) {
+		if l.Name == money.Metric { // not as rate limit headers, whose readers expect integers
+			header.Set(headerPrefix+"Limit-Dollars", money.Decimal(l.Amount))
+			header.Set(headerPrefix+"Remaining-Dollars", money.Decimal(l.Remaining))
+		}
 		same := func(o dialect.Limit) bool { return o.Name == l.Name && o.Told() }
 		if i := slices.IndexFunc(provider, same); i >= 0 && provider[i].Remaining <= l.Remaining {
 			continue

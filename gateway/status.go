@@ -55,8 +55,10 @@ func (g *Gateway) own(w http.ResponseWriter, r *http.Request) {
 	case ownPaths + "status":
 		w.Header().Set("Content-Type", "application/json")
 		_ = json.NewEncoder(w).Encode(g.Status())
+	case ownPaths + "spend":
+		g.serveSpend(w, r)
 	default:
-		http.Error(w, "not found: the gateway serves "+ownPaths+"ready, "+ownPaths+"live and "+
-			ownPaths+"status", http.StatusNotFound)
+		http.Error(w, "not found: the gateway serves "+ownPaths+"ready, "+ownPaths+"live, "+
+			ownPaths+"status and "+ownPaths+"spend", http.StatusNotFound)
 	}
 }

@@ -1,6 +1,6 @@
 # Each alert fires, and none where all is well: promtool test rules deploy/prometheus/alerts_test.yaml
 # make alerts-live does the same to real clusters.
-rule_files: [alerts.yaml, agent-alerts.yaml]
+rule_files: [alerts.yaml, agent-alerts.yaml, gateway-alerts.yaml]
 evaluation_interval: 30s
 tests:
   - name: everything goes wrong
@@ -199,3 +199,18 @@ tests:
         exp_samples:
           - {labels: '{alertname="LeasedAgentConfigDrift", job="edited"}', value: 1}
           - {labels: '{alertname="LeasedAgentConfigNotApplied", job="invalid"}', value: 1}
+
+  - name: two gateways report one team, and another team's window has ended
+    interval: 1m
+    input_series:
+      - {series: 'leased_gateway_spend_alert_ratio{instance="a", budget="b", account="red"}', values: 0.8x10}
+      - {series: 'leased_gateway_spend_alert_ratio{instance="b", budget="b", account="red"}', values: 0.9x10}
+      - {series: 'leased_gateway_spend_alert_ratio{instance="a", budget="b", account="blue"}', values: 1 1 stale}
+      - {series: 'leased_gateway_spend_alerts_omitted{budget="b"}', values: 0x10}
+      - {series: 'leased_gateway_spend_alerts_omitted{budget="large"}', values: 3x10}
+    promql_expr_test:
+      - expr: count by (alertname, account) (ALERTS{alertstate="firing"})
+        eval_time: 10m
+        exp_samples:
+          - {labels: '{alertname="LeasedSpendHigh", account="red"}', value: 1}
+          - {labels: '{alertname="LeasedSpendAlertsOmitted"}', value: 1}

@@ -7,6 +7,7 @@ import (
 	"net"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -24,7 +25,7 @@ const MaxBytes = 1 << 20
 var (
 	topFields = []string{"listen", "tls", "metrics_listen", "access_log", "authentication", "labels",
 		"overshoot", "max_wait", "pass_unknown", "prices", "profiles", "budgets", "deployments",
-		"routes", "limits", "allow_unpriced"}
+		"routes", "limits", "spend_alert_percent", "allow_unpriced"}
 	// form omits upstream and key_env, because its hints show values, and theirs may be secrets.
 	form = yamlfile.NewDocumentForm(MaxBytes, slices.Concat(topFields, []string{"cert_file",
 		"key_file", "name", "provider", "apis", "aws", "credentials", "region", "forward_key", "budget",
@@ -39,6 +40,7 @@ type File struct {
 	Prices, Profiles, Budgets string // paths
 	Each                      gateway.Each
 	MaxWait                   *time.Duration
+	SpendAlertPercent         *int
 	AllowUnpriced             []string
 	PassUnknown               bool
 
@@ -145,6 +147,12 @@ func (r reader) settings(f yamlfile.Fields) {
 	if _, given := f.Values["max_wait"]; given {
 		wait := r.duration(f, "max_wait")
 		file.MaxWait = &wait
+	}
+	if n, given := f.Values["spend_alert_percent"]; given {
+		percent, err := strconv.Atoi(strings.TrimSuffix(n.Value, "%"))
+		if file.SpendAlertPercent = &percent; err != nil || percent < 0 || percent > 100 {
+			r.refuse(f, "spend_alert_percent", "an integer in 0..100, such as 80")
+		}
 	}
 	if n, given := f.Values["labels"]; given {
 		r.labels(n)

@@ -84,6 +84,8 @@ func TestInvalidFiles(t *testing.T) {
 		{one + "listen: 8080", "host:port"},
 		{one + "authentication: tokens", "virtual-keys"},
 		{one + "max_wait: 5", "a duration"},
+		{one + "spend_alert_percent: 0.8", "an integer in 0..100"},
+		{one + "spend_alert_percent: 101", "an integer in 0..100"},
 		{one + "tls: {cert_file: c}", "tls.key_file"},
 		{one + "labels: {model: \"header:X\"}", "does not set itself"},
 		{one + "labels: {team: X-Team}", "header:NAME"},

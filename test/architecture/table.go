@@ -344,7 +344,8 @@ var Layers = []Layer{
 			Purpose: "the [LLM gateway](gateway.md), a rate-limiting reverse proxy",
 			Imports: "client client/llm client/llm/dialect core/budget internal/accountkey " +
 				"internal/admission internal/hierarchy internal/httpbody internal/metering " +
-				"internal/objects internal/prices internal/virtualkey internal/wildcard",
+				"internal/money internal/objects internal/prices internal/spendwatch " +
+				"internal/virtualkey internal/wildcard",
 			Tests: Any},
 		{Package: "internal/gatewayconfig",
 			Purpose: "reads and validates the gateway's [configuration file](gateway-config.md)",
@@ -363,6 +364,9 @@ var Layers = []Layer{
 		{Package: "internal/prices/importer",
 			Purpose: "converts the price lists of LiteLLM and models.dev to a price file",
 			Imports: "internal/prices"},
+		{Package: "internal/spendwatch",
+			Purpose: "[a key's own spend, and spend alerts](llm-spend-monitoring.md)",
+			Imports: "client/admin core/budget internal/money"},
 		{Package: "internal/wildcard",
 			Purpose: "matches model names against patterns"},
 	}},

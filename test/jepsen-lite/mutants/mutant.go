@@ -82,6 +82,7 @@ func All() []Mutant {
 		webMutants, outageMutants, amountMutants, priceMutants,
 		creditMutants, accountingMutants, configMutants,
 		jointMutants, confirmedMutants,
+		spendWatchMutants,
 		historyMutants, replicaMutants, readMutants, failoverMutants, harmlessMutants,
 	)
 }

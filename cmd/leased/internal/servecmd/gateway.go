@@ -125,6 +125,8 @@ func (f *gatewayFlags) addFlags(flags *pflag.FlagSet, endpoints string) {
 	flags.Int64Var(&f.cfg.MaxBodies, "max-bodies", f.cfg.MaxBodies,
 		"buffer at most `n` bytes of requests that are not yet forwarded")
 	flags.IntVar(&f.cfg.MaxOpen, "max-open", f.cfg.MaxOpen, "allow at most `n` concurrent requests")
+	flags.IntVar(&f.cfg.SpendAlertPercent, "spend-alert-percent", 80,
+		"alert when an account has spent `n` percent of a dollar limit; 0 disables the alert")
 	flags.BoolVar(&f.cfg.PassUnknown, "pass-unknown", false,
 		"forward unrecognized API paths without rate limiting")
 	flags.BoolVar(&f.countTokens, "count-tokens", false,
@@ -134,6 +136,9 @@ func (f *gatewayFlags) addFlags(flags *pflag.FlagSet, endpoints string) {
 
 // parse validates the flags and fills in cfg, except for its client and limiter.
 func (f *gatewayFlags) parse() error {
+	if n := f.cfg.SpendAlertPercent; n < 0 || n > 100 {
+		return cli.UsageErrorf("--spend-alert-percent is %d: it must be in 0..100", n)
+	}
 	parse := f.parseShortForm
 	if f.configFile != "" {
 		parse = f.parseConfigFile

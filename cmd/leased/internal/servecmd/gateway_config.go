@@ -68,6 +68,9 @@ func (f *gatewayFlags) loadConfigFile() (*gatewayFile, error) {
 	cfg.VirtualKeys, cfg.Each, cfg.Routes, cfg.Limits = file.VirtualKeys, file.Each, file.Routes,
 		file.Limits
 	cfg.PassUnknown = cfg.PassUnknown || file.PassUnknown && !f.changed("pass-unknown")
+	if file.SpendAlertPercent != nil && !f.changed("spend-alert-percent") {
+		cfg.SpendAlertPercent = *file.SpendAlertPercent
+	}
 	if file.MaxWait != nil && !f.changed("max-wait") {
 		cfg.MaxWait = *file.MaxWait
 	}
