@@ -1,12 +1,18 @@
 package gateway_test
 
 import (
+	"bufio"
+	"bytes"
+	"fmt"
+	"io"
+	"net/http"
 	"regexp"
 	"strings"
 	"testing"
 
 	"github.com/leased-io/leased/client/admin"
 	"github.com/leased-io/leased/core/access"
+	"github.com/leased-io/leased/internal/websocket"
 )
 
 // teamKey creates a virtual key with all permissions, and returns the header that sends it.
@@ -162,4 +168,77 @@ func TestEncryptedContentFindsItsAccount(t *testing.T) {
 			s.expect(400, "a", c.path, ask("m"))
 		})
 	}
+}
+
+func TestBatchOutputHasEncryptedIDs(t *testing.T) {
+	inSite(t, func(t *testing.T, s *site) {
+		s.deploy("a", "openai")
+		red := s.teamKey("ann", "red")
+		s.handle("a", respond(200, `{"output_file_id":"file-1"}`))
+		s.start()
+		id := encryptedPart.FindString(s.expect(200, "a", "/v1/batches/batch_old", "", red))
+		const start = `{"id":"batch_req_1","custom_id":"resp_2","response":{"body":{"id":"resp_`
+		s.handle("a", respond(200, start+`1"}}}`))
+		got := s.expect(200, "a", "/v1/files/file-"+id+"/content", "", red)
+		if !strings.HasPrefix(got, start+"zlsd") {
+			t.Errorf("got %s, want only the response's ID encrypted", got)
+		}
+	})
+}
+
+// readMessage returns the text of the next WebSocket message, or "" after an error.
+func readMessage(r io.ByteReader) string {
+	var frames websocket.Reader
+	var text bytes.Buffer
+	for {
+		b, err := r.ReadByte()
+		if err != nil {
+			return ""
+		}
+		if frames.Next([]byte{b}, &text).End {
+			return text.String()
+		}
+	}
+}
+
+func TestWebSocketsContinueOnlyTheirTeamsResponses(t *testing.T) {
+	const upgrade = "Connection: Upgrade\r\nUpgrade: websocket\r\n\r\n"
+	inSite(t, func(t *testing.T, s *site) {
+		s.deployRoundRobin("openai")
+		red, blue := s.teamKey("ann", "red"), s.teamKey("eve", "blue")
+		for _, host := range []string{"a", "b"} {
+			s.handle(host, func(w http.ResponseWriter, _ *http.Request) {
+				conn, in, _ := http.NewResponseController(w).Hijack()
+				defer conn.Close()
+				fmt.Fprint(conn, "HTTP/1.1 101 Switching Protocols\r\n"+upgrade)
+				known := strings.Contains(readMessage(in), `"resp_`+host+`"`)
+				_, _ = conn.Write(websocket.Message(fmt.Appendf(nil,
+					`{"type":"response.completed","known":%t,"response":{"id":"resp_%s"}}`, known, host)))
+			})
+		}
+		s.start()
+		turn := func(key, previous string) string {
+			conn, err := s.via.(*http.Transport).DialContext(t.Context(), "tcp", "gateway:80")
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer conn.Close()
+			fmt.Fprint(conn, "GET /v1/responses?model=m HTTP/1.1\r\nHost: gateway\r\n"+key+"\r\n"+upgrade)
+			in := bufio.NewReader(conn)
+			resp, err := http.ReadResponse(in, nil)
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer resp.Body.Close()
+			_, _ = conn.Write(websocket.Replace(nil,
+				[]byte(`{"type":"response.create","previous_response_id":"`+previous+`"}`)))
+			return readMessage(in)
+		}
+		id := "resp_" + encryptedPart.FindString(turn(red, ""))
+		for key, want := range map[string]string{red: `"known":true`, blue: `"status":404`} {
+			if got := turn(key, id); !strings.Contains(got, want) {
+				t.Errorf("got %s, want %s", got, want)
+			}
+		}
+	})
 }

@@ -5,8 +5,8 @@ import "fmt"
 const (
 	// ObjectSecretLen is the length of an ObjectSecret, in bytes.
 	ObjectSecretLen = 32
-	// MaxObjectSecrets bounds the secrets of a cluster. It has one, and gains another only if a gateway
-	// connects to it before a backup is restored.
+	// MaxObjectSecrets bounds the secrets of a cluster. It has one, and gains another only if a
+	// gateway connects to it before a backup is restored.
 	MaxObjectSecrets = 64
 )
 

@@ -20,10 +20,10 @@ const (
 
 	fieldID          // the ID of the enclosing object
 	fieldReference   // a stored object, or its ID
-	fieldItemID      // the ID of an item of a response, or a cursor
+	fieldItemID      // an item, a cursor, or another ID that does not decide the deployment
 	fieldBatchOutput // the ID or resource name of a batch job's results
 	fieldResource    // a resource name, URL or ARN that may contain IDs
-	fieldEnvironment // in a request, an ID or a kind such as "browser"
+	fieldIDOrKeyword // in a request, an ID or a word such as "browser" or "latest"
 	fieldFilename    // OpenAI names output files after their batch
 	fieldMessage     // an error message, which may quote an ID of the request
 )
@@ -46,9 +46,9 @@ func fieldOf(name []byte) field {
 		"interaction_id", "previous_interaction_id", "environment_id",
 		"file", "file_id", "file_ids", "input_file_id", "upload_id", "part_ids", "batch_id",
 		"vector_store_id", "vector_store_ids", "container", "container_id", "skill_id",
-		"video", "video_id", "remixed_from_video_id":
+		"video", "video_id", "remixed_from_video_id", "latest_version_id":
 		return fieldReference
-	case "item_id", "approval_request_id", "first_id", "last_id":
+	case "item_id", "approval_request_id", "first_id", "last_id", "comparison_response_id":
 		return fieldItemID
 	case "output_file_id", "error_file_id", "responsesFile":
 		return fieldBatchOutput
@@ -57,8 +57,8 @@ func fieldOf(name []byte) field {
 		"fileSearchStore", "file_search_store", "fileSearchStoreNames", "file_search_store_names",
 		"results_url", "jobArn":
 		return fieldResource
-	case "environment":
-		return fieldEnvironment
+	case "environment", "version":
+		return fieldIDOrKeyword
 	case "filename":
 		return fieldFilename
 	case "message":

@@ -96,7 +96,7 @@ func (c idCipher) decrypt(id string) (object, bool) {
 	prefix, rest := cutTypePrefix(id)
 	format, digits := rest[len(marker)], rest[len(marker)+1:]
 	n, ok := new(big.Int).SetString(digits, baseOf(format))
-	if !ok || n.Text(baseOf(format)) != digits || n.Sign() < 0 {
+	if !ok || n.Sign() < 0 {
 		return object{}, false
 	}
 	number := n.Bytes()

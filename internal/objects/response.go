@@ -65,12 +65,27 @@ func (s *Scope) encryptResource(name string, home Home) string {
 	})
 }
 
+// quotedID matches the IDs that OpenAI's errors name although the request does not, such as that of
+// a missing reasoning item.
+var quotedID = regexp.MustCompile(`^(?:resp|conv|rs|msg|fc)_[0-9a-f]{32,}$`)
+
+func (s *Scope) encryptMessage(text string, home Home) string {
+	return replaceWords(text, func(before, word string) string {
+		if quotedID.MatchString(word) {
+			return s.encrypt(object{id: word, home: home})
+		}
+		return s.asPresented(before, word)
+	})
+}
+
 var batchFilename = regexp.MustCompile(`^(batch_\w+)(_(?:output|error)\.jsonl)$`)
 
 func (s *Scope) encrypter(home Home) *rewriter {
 	return &rewriter{replace: func(parent, f field, text string) string {
 		switch {
-		case f == fieldMessage, f == fieldEnvironment,
+		case f == fieldMessage:
+			return s.encryptMessage(text, home)
+		case f == fieldIDOrKeyword,
 			f == fieldResource && !s.route.resourceNames && !strings.Contains(text, ":"):
 			return replaceWords(text, s.asPresented)
 		case f == fieldFilename:

@@ -98,6 +98,7 @@ var responses = []struct{ request, body string }{
 		`{"content":[{"id":"toolu_1","input":{"file_id":"mine"}},{"file_id":"<file_1>"}]}`},
 	{"GET /v1/files/file-old", `{"id":"file-old","filename":"<batch_1>_output.jsonl"}`},
 	{"GET /v1/files/" + redID("file-1") + "/content", `{"file_id":"file-1"}`},
+	{create, `{"error":{"message":"Item '<rs_` + strings.Repeat("0f", 25) + `>' is required."}}`},
 	{"POST /v1/chat/completions", `{"id":"chatcmpl-1"}`},
 	{"GET /v1beta/batches/old", `{"metadata":{"output":{"responsesFile":"files/<batch-1>"}},"a":[` +
 		`{"uri":"https://g/v1beta/files/<a1>:download?alt=media"},{"uri":"gs://b/files/a"},` +
