@@ -45,6 +45,9 @@ func (s *State) Apply(index, term uint64, e Entry) []Result {
 	default:
 		s.advance(e.Stamp)
 		s.advanceUsage(e.Wall)
+		if !s.holds.Empty() {
+			spendLedger{s}.expire()
+		}
 		results = make([]Result, len(e.Commands))
 		for i := range e.Commands {
 			results[i] = s.applyAndAudit(i, &e.Commands[i])
@@ -108,6 +111,8 @@ func (s *State) applyCommand(c Command) Result {
 		return s.acquire(c.Acquire)
 	case c.Return != nil:
 		return s.returnCredits(c.Return)
+	case c.Spend != nil:
+		return spendLedger{s}.report(c.Spend)
 	case c.PutBudget != nil:
 		return s.putBudget(c.PutBudget)
 	case c.TakeOver != nil:
@@ -186,7 +191,7 @@ func (s *State) appendDigestRecord(b []byte, results []Result) ([]byte, error) {
 func appendResult(b []byte, r *Result) ([]byte, error) {
 	opened := r.Session != 0 && (len(r.Levels) > 0 || r.Template != "")
 	if r.Detail != "" || opened || len(r.Limits) > 0 || r.Rules != nil ||
-		r.Created || r.Changed || r.Reservation != nil || r.Need != 0 {
+		r.Created || r.Changed || r.Reservation != nil || r.Need != 0 || r.Spend != nil {
 		return codec.AppendValue(b, r)
 	}
 	start := len(b)

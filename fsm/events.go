@@ -53,7 +53,8 @@ func (s *State) emitState(hash func() string) {
 	}
 	ev := trace.Event{Kind: trace.KindState, Index: s.index}
 	counts := s.ledger.Counts()
-	n := counts.Accounts + counts.Tombstones + len(s.sessions) + len(s.reservations.byID)
+	n := counts.Accounts + counts.Tombstones + len(s.sessions) + len(s.reservations.byID) +
+		s.holds.Len()
 	if n > s.bounds.hashed {
 		ev.N = int64(n)
 	} else {

@@ -81,6 +81,7 @@ const (
 	featureOwners           = feature(version8) // budgets name the agents that define them: owner.go
 	featureDirectDecisions  = feature(version8) // decisions without a lease: decide.go
 	featureRequestAmounts   = feature(version8) // a session has its own amount: request_amount.go
+	featureSpendLedger      = feature(version8) // money is reserved in holds: spend.go
 )
 
 // The cluster versions that introduced optional command fields. FSM.Gate checks all of them.
@@ -254,6 +255,8 @@ var gates = []gate{
 	{field: "PutBudget.Budget.Owner", feature: featureOwners, subject: "the owner of a budget",
 		isSet: func(c Command) bool { return c.PutBudget != nil && !c.PutBudget.Budget.Owner.IsZero() },
 		strip: func(c Command) { c.PutBudget.Budget.Owner = budget.Owner{} }},
+	{field: "Spend", feature: featureSpendLedger, subject: "the spend ledger",
+		isSet: func(c Command) bool { return c.Spend != nil }},
 }
 
 // askGate returns the gate that strips a numeric field of asks.

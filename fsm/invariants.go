@@ -44,6 +44,7 @@ var Invariants = []Invariant{
 	withLedger("CalendarOK", nil),
 	{"VersionKnown", versionKnown},
 	{"Reservations", reservationsOK},
+	{"Holds", checkHolds},
 	{"Usage", checkUsage},
 	withLedger("Owing", checkDebtCount),
 	withLedger("DebtsExpire", nil),

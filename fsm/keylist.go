@@ -112,7 +112,7 @@ type limitKey struct {
 	key   string
 }
 
-// leased adds up the live leases of some keys, over all sessions and open reservations.
+// leased adds up the live leases of some keys, over all sessions, open reservations and holds.
 func (a *accountScan) leased(keys []string) map[limitKey]budget.Credits {
 	sums, wanted := map[limitKey]budget.Credits{}, make(map[string]bool, len(keys))
 	for _, key := range keys {
@@ -143,6 +143,12 @@ func (a *accountScan) leased(keys []string) map[limitKey]budget.Credits {
 				if r := *s.reservations.list.Get(i); r.State == ReservationOpen && r.Due > now {
 					add(s, p, now, r.session())
 				}
+			}
+		})
+	a.descend(func(*State) int { return len(keys) },
+		func(s *State, p *policy, _ budget.Instant, from, to int) {
+			for _, key := range keys[from:to] {
+				spendLedger{s}.addHeld(sums, p.Name, key)
 			}
 		})
 	return sums

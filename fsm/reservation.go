@@ -270,7 +270,7 @@ func (s *State) closeReservation(
 	return closed
 }
 
-// holders ranges over the sessions, and those that open reservations are to the books.
+// holders ranges over the sessions, and those that open reservations and holds are to the books.
 func (s *State) holders() iter.Seq[*session] {
 	return func(yield func(*session) bool) {
 		for _, ss := range s.sessions {
@@ -280,6 +280,11 @@ func (s *State) holders() iter.Seq[*session] {
 		}
 		for _, r := range s.reservations.open {
 			if !yield(r.session()) {
+				return
+			}
+		}
+		for h := range s.holds.All() {
+			if h.Session != 0 && !yield(sessionOfHold(h)) {
 				return
 			}
 		}

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/internal/spend"
 	"github.com/leased-io/leased/lease"
 )
 
@@ -91,6 +92,10 @@ func (c Code) String() string {
 // Detail, needs a new Version.
 type Result struct {
 	Code Code `cbor:"1,keyasint"`
+	// Created is true if a PutBudget created the budget. Changed is true if a PutBudget, SetLimit,
+	// TakeOver, SetCalendar or Upgrade changed anything.
+	Created bool `cbor:"10,keyasint,omitempty"`
+	Changed bool `cbor:"11,keyasint,omitempty"`
 	// Detail says more about the codes whose comments mention it, and about CodeKeyNotAllowed.
 	Detail string `cbor:"2,keyasint,omitempty"`
 
@@ -123,11 +128,6 @@ type Result struct {
 	// Taken says how many credits were taken back, for each return of a Return.
 	Taken []budget.Credits `cbor:"9,keyasint,omitempty"`
 
-	// Created is true if a PutBudget created the budget. Changed is true if a PutBudget, SetLimit,
-	// TakeOver, SetCalendar or Upgrade changed anything.
-	Created bool `cbor:"10,keyasint,omitempty"`
-	Changed bool `cbor:"11,keyasint,omitempty"`
-
 	// Need is what a Reserve with CodeTooLarge needs of that limit.
 	Need budget.Credits `cbor:"23,keyasint,omitempty"`
 	// Reservation is the one that a Reserve or Settle with CodeDone was about.
@@ -137,6 +137,8 @@ type Result struct {
 	// budget. With CodeUnknownSession, CodeUnknownBudget and CodeChanged, Limit is the index of the
 	// session in the batch, and with CodeChanged, Revision is that of its budget.
 	Decided *Decided `cbor:"25,keyasint,omitempty"`
+	// Spend is set after a Spend with CodeDone.
+	Spend *spend.Answer `cbor:"40,keyasint,omitempty"`
 
 	// Credited is the effect of a Credit on each limit. Changed is false if its id was seen before.
 	Credited []LimitCredit `cbor:"-"`

@@ -7,6 +7,7 @@ import (
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/fsm/internal/audit"
 	"github.com/leased-io/leased/fsm/internal/calendar"
+	"github.com/leased-io/leased/fsm/internal/holds"
 	"github.com/leased-io/leased/fsm/internal/keys"
 	"github.com/leased-io/leased/fsm/internal/ledger"
 	"github.com/leased-io/leased/fsm/internal/usage"
@@ -22,6 +23,7 @@ import (
 //   - the virtual keys, by serial number;
 //   - the sessions, from the least to the most recently touched;
 //   - the reservations, by serial number;
+//   - the spend ledger: see holds.Header;
 //   - the stored batches of direct decisions, by session.
 //
 // The header and the budgets say how many items follow, and nothing follows the last one. Equal
@@ -66,6 +68,7 @@ type header struct {
 	ObjectSecrets []access.ObjectSecret `cbor:"39,keyasint,omitempty"`
 	Recovered     *RecoveryPoint        `cbor:"60,keyasint,omitempty"`
 	Batches       int                   `cbor:"61,keyasint,omitempty"` // the number of sessions
+	Holds         holds.Header          `cbor:"70,keyasint,omitzero"`
 }
 
 type budgetItem struct {
@@ -119,6 +122,7 @@ func (s *State) image(frozen bool) *Image {
 	img.head.Usage, img.usage = s.usage.Snapshot(frozen)
 	img.sessions = s.lru.list.Snapshot(frozen)
 	img.reservations = s.reservations.list.Snapshot(frozen)
+	img.head.Holds, img.holds = s.holds.Snapshot()
 	img.batches = s.batches.Snapshot(frozen)
 	img.head.Batches = img.batches.Len()
 	return img

@@ -106,7 +106,7 @@ func (s *State) readItems(in *codec.Reader) error {
 	return nil
 }
 
-// readLeaseHolders reads the sessions, the reservations and the stored batches.
+// readLeaseHolders reads the sessions, the reservations, the holds and the stored batches.
 func (s *State) readLeaseHolders(in *codec.Reader, h *header) error {
 	for i := range h.Sessions {
 		ss := &session{}
@@ -121,6 +121,9 @@ func (s *State) readLeaseHolders(in *codec.Reader, h *header) error {
 			return fmt.Errorf("reservation %d of %d: %w", i, h.Reserved, err)
 		}
 		s.reservations.add(r)
+	}
+	if err := s.holds.Restore(in, h.Holds); err != nil {
+		return err
 	}
 	return s.batches.Restore(in, h.Batches)
 }

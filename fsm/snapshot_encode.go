@@ -11,6 +11,7 @@ import (
 	"github.com/leased-io/leased/fsm/internal/batches"
 	"github.com/leased-io/leased/fsm/internal/codec"
 	"github.com/leased-io/leased/fsm/internal/cow"
+	"github.com/leased-io/leased/fsm/internal/holds"
 	"github.com/leased-io/leased/fsm/internal/keys"
 	"github.com/leased-io/leased/fsm/internal/ledger"
 	"github.com/leased-io/leased/fsm/internal/usage"
@@ -25,6 +26,7 @@ type Image struct {
 	sessions cow.List[*session]
 
 	reservations cow.List[*reservation]
+	holds        holds.Snapshot
 	batches      batches.Snapshot
 	usage        usage.Snapshot
 	virtualKeys  []*StoredVirtualKey
@@ -102,6 +104,9 @@ func (img *Image) writeItems(out *codec.Writer) error {
 		if err := out.Encode(r); err != nil {
 			return err
 		}
+	}
+	if err := img.holds.Write(out); err != nil {
+		return err
 	}
 	return img.batches.Write(out)
 }

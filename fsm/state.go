@@ -9,6 +9,7 @@ import (
 	"github.com/leased-io/leased/fsm/internal/audit"
 	"github.com/leased-io/leased/fsm/internal/batches"
 	"github.com/leased-io/leased/fsm/internal/calendar"
+	"github.com/leased-io/leased/fsm/internal/holds"
 	"github.com/leased-io/leased/fsm/internal/keys"
 	"github.com/leased-io/leased/fsm/internal/ledger"
 	"github.com/leased-io/leased/fsm/internal/usage"
@@ -70,7 +71,8 @@ type State struct {
 	batches batches.Store
 
 	reservations reservations
-	access       accessItem // clients and their permissions
+	holds        holds.Table // of the spend ledger
+	access       accessItem  // clients and their permissions
 	virtualKeys  virtualkeys.Table
 	// objectSecrets is replaced, never modified, so snapshots and readers share it.
 	objectSecrets []access.ObjectSecret

@@ -119,6 +119,11 @@ func (l *Limit) calendarStart() budget.Calendar {
 	return budget.Calendar(int64(l.window) * int64(time.Second))
 }
 
+// CalendarBounds is WindowBounds in calendar time, for an active aligned limit.
+func (l *Limit) CalendarBounds() (start, end budget.Calendar) {
+	return l.calendarStart(), l.calendarEnd
+}
+
 // windowAt returns the window that contains t, unless the calendar is corrected before then.
 func (l *Limit) windowAt(t budget.Instant) budget.Window {
 	if l.spec.Align == "" {

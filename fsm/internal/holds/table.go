@@ -1,0 +1,167 @@
+// Package holds stores the cluster's side of the spend ledger: reporters, their holds, and the
+// requests that wait for money. Package spend defines the terms. Package fsm is the only caller,
+// and makes the changes to accounts and to the usage history.
+//
+// Invariant: a hold's Amount is in the usage history, as an estimate, exactly while it is Booked.
+package holds
+
+import (
+	"cmp"
+	"iter"
+	"maps"
+	"slices"
+
+	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/fsm/internal/cow"
+	"github.com/leased-io/leased/fsm/internal/ledger"
+	"github.com/leased-io/leased/internal/spend"
+	"github.com/leased-io/leased/lease"
+)
+
+// MaxHolds bounds the holds. A process has at most one for each request in flight and each account.
+const MaxHolds = 200_000
+
+// Table holds the state. The zero value is empty. It is not safe for concurrent use.
+type Table struct {
+	reporters map[spend.ReporterID]*Reporter
+	// active has the reporters whose holds are not booked, and idle all others.
+	active, idle cow.Heap[*Reporter]
+
+	holds     cow.Heap[*Hold] // oldest first
+	lastHold  uint64
+	byAccount map[AccountKey]map[*Hold]struct{}
+	byJob     map[spend.JobID][]*Hold // in order of Serial
+	perBudget map[string]int
+
+	claims    map[AccountKey]Claim
+	postponed []Charge
+}
+
+// AccountKey names the accounts that one budget has for a key.
+type AccountKey struct {
+	Budget string `cbor:"1,keyasint"`
+	Key    string `cbor:"2,keyasint,omitempty"`
+}
+
+// Target is where spend is recorded in the usage history. Each microdollar counts Weight times.
+type Target struct {
+	Account AccountKey     `cbor:"1,keyasint"`
+	Metric  string         `cbor:"2,keyasint"`
+	Weight  budget.Credits `cbor:"3,keyasint"`
+}
+
+// Lease is what a hold has been charged by one limit, including what is spent already.
+type Lease struct {
+	Lease  ledger.Lease   `cbor:"1,keyasint"`
+	Weight budget.Credits `cbor:"2,keyasint"`
+}
+
+// Hold is money that is reserved for requests or for a job. Snapshots share its slices, so a change
+// replaces them.
+type Hold struct {
+	Serial uint64 `cbor:"1,keyasint"` // orders all holds; set by Add
+	// A hold belongs to a job if Job is set, and otherwise to a reporter, which knows it by Number.
+	Reporter spend.ReporterID `cbor:"2,keyasint"`
+	Number   uint64           `cbor:"3,keyasint,omitempty"`
+	Job      *spend.JobID     `cbor:"4,keyasint,omitempty"`
+	Note     string           `cbor:"5,keyasint,omitempty"`
+
+	Account spend.Account `cbor:"6,keyasint"`
+	Client  uint64        `cbor:"7,keyasint,omitempty"`
+	// Amount is what is neither spent nor refunded.
+	Amount budget.Credits `cbor:"8,keyasint"`
+	Booked bool           `cbor:"9,keyasint,omitempty"`
+	// At and Wall are when the hold was granted, and Until is when it stops admitting requests.
+	At      budget.Instant  `cbor:"10,keyasint"`
+	Wall    budget.Calendar `cbor:"11,keyasint,omitempty"`
+	Until   budget.Instant  `cbor:"12,keyasint,omitempty"`
+	Targets []Target        `cbor:"13,keyasint,omitempty"`
+	// Session identifies the hold in traces. It is 0 for work that was admitted without a hold.
+	Session lease.SessionID `cbor:"14,keyasint,omitempty"`
+	Leases  []Lease         `cbor:"15,keyasint,omitempty"`
+
+	heapIndex int
+}
+
+// Before implements cow.HeapItem.
+func (h *Hold) Before(o *Hold) bool { return cmp.Or(cmp.Compare(h.At, o.At), bySerial(h, o)) < 0 }
+
+// SetHeapIndex implements cow.HeapItem.
+func (h *Hold) SetHeapIndex(i int) { h.heapIndex = i }
+
+func bySerial(a, b *Hold) int { return cmp.Compare(a.Serial, b.Serial) }
+
+// Len returns the number of holds.
+func (t *Table) Len() int { return len(t.holds) }
+
+// LenOf returns the number of holds that were requested of a budget.
+func (t *Table) LenOf(name string) int { return t.perBudget[name] }
+
+// All yields the holds in any order.
+func (t *Table) All() iter.Seq[*Hold] { return slices.Values(t.holds) }
+
+// OfAccount yields the holds that draw on an account, in any order.
+func (t *Table) OfAccount(a AccountKey) iter.Seq[*Hold] { return maps.Keys(t.byAccount[a]) }
+
+// OfJob returns a copy of the list of a job's holds, oldest first.
+func (t *Table) OfJob(id spend.JobID) []*Hold { return slices.Clone(t.byJob[id]) }
+
+// Expired returns a hold that has outlived spend.Lifetime, or nil.
+func (t *Table) Expired(now budget.Instant) *Hold {
+	if len(t.holds) == 0 || now.Sub(t.holds[0].At) < spend.Lifetime {
+		return nil
+	}
+	return t.holds[0]
+}
+
+// Add adds a hold of a job or of a known reporter.
+func (t *Table) Add(h *Hold) {
+	t.lastHold++
+	h.Serial = t.lastHold
+	t.index(h)
+}
+
+func (t *Table) index(h *Hold) {
+	if t.byAccount == nil {
+		t.byAccount, t.byJob = map[AccountKey]map[*Hold]struct{}{}, map[spend.JobID][]*Hold{}
+		t.perBudget = map[string]int{}
+	}
+	t.holds.Push(h)
+	t.perBudget[h.Account.Budget]++
+	for _, target := range h.Targets {
+		if t.byAccount[target.Account] == nil {
+			t.byAccount[target.Account] = map[*Hold]struct{}{}
+		}
+		t.byAccount[target.Account][h] = struct{}{}
+	}
+	if h.Job != nil {
+		t.byJob[*h.Job] = append(t.byJob[*h.Job], h)
+		return
+	}
+	r := t.reporters[h.Reporter]
+	i, _ := r.search(h.Number)
+	r.holds = slices.Insert(r.holds, i, h)
+}
+
+// Remove removes a hold.
+func (t *Table) Remove(h *Hold) {
+	t.holds.Remove(h.heapIndex)
+	if t.perBudget[h.Account.Budget]--; t.perBudget[h.Account.Budget] == 0 {
+		delete(t.perBudget, h.Account.Budget)
+	}
+	for _, target := range h.Targets {
+		if delete(t.byAccount[target.Account], h); len(t.byAccount[target.Account]) == 0 {
+			delete(t.byAccount, target.Account)
+		}
+	}
+	if h.Job == nil {
+		r := t.reporters[h.Reporter]
+		i, _ := r.search(h.Number)
+		r.holds = slices.Delete(r.holds, i, i+1)
+		return
+	}
+	t.byJob[*h.Job] = slices.DeleteFunc(t.byJob[*h.Job], func(o *Hold) bool { return o == h })
+	if len(t.byJob[*h.Job]) == 0 {
+		delete(t.byJob, *h.Job)
+	}
+}

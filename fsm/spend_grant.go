@@ -1,0 +1,228 @@
+package fsm
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/fsm/internal/holds"
+	"github.com/leased-io/leased/fsm/internal/ledger"
+	"github.com/leased-io/leased/internal/spend"
+	"github.com/leased-io/leased/lease"
+)
+
+// To the accounts and to a trace, a hold is a durable reservation (reserve.go) that is refunded in
+// parts. So the bound covers it in the same way.
+
+const (
+	// prefetchShares: a prefetch gets at most one prefetchShares-th of what an account has left.
+	prefetchShares = 16
+	// minHoldTTL is for how long a hold asks to admit requests, of limits that have timed leases.
+	minHoldTTL = 5 * time.Second
+	// holdDeadline is when a hold's reservation expires in a trace: never, because the state machine
+	// settles it if its reporter does not.
+	holdDeadline = MaxStamp + 1
+)
+
+// moneyLimit is a limit of a scope that money draws on, weight credits for each microdollar.
+type moneyLimit struct {
+	*ledger.Limit
+	index   int
+	account holds.AccountKey
+	weight  budget.Credits
+}
+
+func moneyLimits(sc *scope) (limits []moneyLimit) {
+	for i, spec := range sc.limits {
+		weight := drawn([]Cost{{Name: spend.Cost, N: 1}}, sc.levels.Draws(i, spec.Metric))
+		if l, key := sc.limit(i); weight > 0 && !spec.Concurrent() {
+			limits = append(limits, moneyLimit{l, i, holds.AccountKey{Budget: l.Budget(), Key: key}, weight})
+		}
+	}
+	return limits
+}
+
+// targetsOf returns where a scope's spend is recorded: once for each budget and metric that money
+// draws on, and in the scope's own budget even if that has no such limit.
+func targetsOf(sc *scope, limits []moneyLimit) (targets []holds.Target) {
+	own := holds.AccountKey{Budget: sc.policies[0].Name, Key: sc.keys[0]}
+	if len(limits) == 0 || limits[0].account != own {
+		targets = append(targets, holds.Target{Account: own, Metric: spend.Cost, Weight: 1})
+	}
+	for _, l := range limits {
+		t := holds.Target{Account: l.account, Metric: l.Spec().Metric, Weight: l.weight}
+		if !slices.Contains(targets, t) {
+			targets = append(targets, t)
+		}
+	}
+	return targets
+}
+
+func openSessionOf(a *spend.Account, client uint64) *OpenSession {
+	return &OpenSession{Budget: a.Budget, Key: a.Key, Labels: a.Labels, Priority: a.Priority,
+		Amount: a.Amount, Client: client}
+}
+
+// holdRequest is an ask while it is decided.
+type holdRequest struct {
+	*spend.Ask
+	ss     *session
+	sc     scope
+	limits []moneyLimit
+	asks   []lease.Ask // one for each of limits
+	claim  holds.Claim // without an account
+}
+
+func (q *holdRequest) claimOn(l moneyLimit) holds.Claim {
+	c := q.claim
+	c.Account = l.account
+	return c
+}
+
+// decideAsk charges a new hold to all limits that money draws on, or to none.
+func (s spendLedger) decideAsk(c *spend.Report, a *spend.Ask) spend.Decision {
+	ss, sc, refused := s.newSession(openSessionOf(&a.Account, c.Client))
+	switch name := a.Account.Budget; {
+	case a.Forbidden:
+		return spend.Decision{Outcome: spend.Forbidden}
+	case refused.Code == CodeUnknownBudget:
+		return spend.Decision{Outcome: spend.UnknownBudget}
+	case refused.Code != 0:
+		return spend.Decision{Outcome: spend.Invalid, Detail: refused.Detail}
+	case !s.hasRoom(name):
+		return spend.Decision{Outcome: spend.Full, Detail: fmt.Sprintf("holds: budget %q has %d, and "+
+			"may have no more than are free of %d", name, s.holds.LenOf(name), holds.MaxHolds)}
+	}
+	ss.reserves = true
+	sc.lowerLimits()
+	defer sc.restoreLimits()
+	q := &holdRequest{Ask: a, ss: ss, sc: sc, limits: moneyLimits(&sc), claim: holds.Claim{
+		Reporter: c.Reporter, Waiter: a.Waiter, Amount: a.Amount, Since: s.t.Add(-a.Waited), At: s.t}}
+	timing := Reserve{TTL: minHoldTTL, Lifetime: MaxReservationLifetime}
+	for i, l := range q.limits {
+		s.holds.DropClaim(q.claimOn(l))
+		if spec := l.ForKey(l.account.Key); a.Amount > spec.Bound()/l.weight && !spec.Blocked {
+			return spend.Decision{Outcome: spend.TooLarge, Limit: i, Left: spec.Bound() / l.weight,
+				Balances: s.balances(q)}
+		}
+		n := weigh(a.Amount, l.weight)
+		q.asks = append(q.asks, lease.Ask{Limit: l.index, Need: n, Want: n,
+			TTL:      timing.leaseTTL(l.Spec()),
+			Reserved: weigh(s.holds.ClaimedBefore(q.claimOn(l)), l.weight)})
+	}
+	res, rejected := s.checkDebtCapacity(&q.sc, q.asks)
+	if !rejected {
+		res, rejected = s.prepareAccounts(ss, &q.sc, q.asks)
+	}
+	if rejected {
+		return spend.Decision{Outcome: spend.Full, Detail: res.Detail}
+	}
+	s.recordDemand(ss, &q.sc, q.asks)
+	if denial, _ := s.checkLimits(ss, &q.sc, q.asks); denial != nil {
+		return s.deny(q, denial)
+	}
+	return s.grantHold(q)
+}
+
+func (s spendLedger) hasRoom(name string) bool {
+	return HasRoom(s.holds.LenOf(name), 1, s.holds.Len(), holds.MaxHolds)
+}
+
+// grantHold grants a request whose amount all limits have.
+func (s spendLedger) grantHold(q *holdRequest) spend.Decision {
+	amount := max(q.Amount, q.Prefetch)
+	for i := 0; q.Prefetch > 0 && i < len(q.limits); i++ {
+		l := q.limits[i]
+		left := l.Grantable(l.account.Key, q.asks[i], q.sc.shares[l.index])
+		amount = min(amount, min(left, l.ForKey(l.account.Key).Bound())/l.weight/prefetchShares)
+	}
+	if amount < q.Amount {
+		return spend.Decision{}
+	}
+	for i, l := range q.limits {
+		q.asks[i].Need, q.asks[i].Want = amount*l.weight, amount*l.weight
+	}
+	s.last.Session++
+	q.ss.ID = s.last.Session
+	h := &holds.Hold{Reporter: q.claim.Reporter, Number: q.Hold, Account: q.Account, Amount: amount,
+		Client: q.ss.Client, At: s.t, Wall: s.wall(), Until: s.t.Add(budget.MaxAlignedLease),
+		Targets: targetsOf(&q.sc, q.limits), Session: q.ss.ID}
+	if hour, end := s.usage.CurrentHour(); hour != 0 { // all of its requests belong to this hour
+		h.Until = min(h.Until, end)
+	}
+	s.emitSession(q.ss, &q.sc, holdDeadline, nil)
+	for i, g := range s.grant(q.ss, &q.sc, &lease.Request{Seq: 1, Asks: q.asks}) {
+		h.Until = min(h.Until, s.t.Add(g.TTL))
+		h.Leases = append(h.Leases, holds.Lease{Lease: q.ss.Leases[i], Weight: q.limits[i].weight})
+	}
+	s.holds.Add(h)
+	d := s.granted(h)
+	d.Balances = s.balances(q)
+	return d
+}
+
+func (s spendLedger) granted(h *holds.Hold) spend.Decision {
+	return spend.Decision{Outcome: spend.Granted, Amount: h.Amount, TTL: max(0, h.Until.Sub(s.t))}
+}
+
+// deny explains a denial, and keeps a waiting request's place. A request does not hold up later
+// ones while it waits for older holds, which may last for hours.
+func (s spendLedger) deny(q *holdRequest, denial *lease.Denial) spend.Decision {
+	i := slices.IndexFunc(q.limits, func(l moneyLimit) bool { return l.index == denial.Limit })
+	l, ask := q.limits[i], q.asks[i]
+	d := spend.Decision{Outcome: spend.Denied, Limit: i, Left: denial.Left / l.weight,
+		RetryAfter: max(denial.RetryAfter, denial.Refilled), Guess: denial.Guess,
+		Balances: s.balances(q)}
+	if l.Closed() || d.Balances[i].Limit.Blocked {
+		return d
+	}
+	ask.Reserved = 0
+	claimed := l.Grantable(l.account.Key, ask, q.sc.shares[l.index]) - denial.Left
+	held, newer := s.refundable(l.account, q.claim.Since)
+	d.Held = max(0, held+(claimed-l.Throttle(l.account.Key, s.t).Debt)/l.weight)
+	if q.Waiter != 0 && !d.Guess && (d.RefillsSoon() || d.Left+newer >= q.Amount) {
+		s.holds.PutClaim(q.claimOn(l))
+	}
+	return d
+}
+
+// refundable returns how much money an account gets back if all requests in flight cost nothing,
+// and how much of that was granted to requests since an instant.
+func (s spendLedger) refundable(
+	account holds.AccountKey, since budget.Instant,
+) (all, newer budget.Credits) {
+	returnable := func(l holds.Lease) bool {
+		return s.ledger.Returnable(l.Lease) && s.ledger.Limit(l.Lease.Limit).Budget() == account.Budget
+	}
+	for h := range s.holds.OfAccount(account) {
+		if s.holds.Abandoned(h, s.t) || !slices.ContainsFunc(h.Leases, returnable) {
+			continue
+		}
+		if all = min(all+h.Amount, budget.MaxAmount); h.At > since && !h.Booked {
+			newer = min(newer+h.Amount, budget.MaxAmount)
+		}
+	}
+	return all, newer
+}
+
+func (s spendLedger) balances(q *holdRequest) []spend.Balance {
+	balances := make([]spend.Balance, len(q.limits))
+	for i, l := range q.limits {
+		b := l.Balance(l.account.Key, s.t)
+		balances[i] = spend.Balance{Budget: l.Budget(), Limit: l.ForKey(l.account.Key), Left: b.Left,
+			Reset: b.Reset}
+	}
+	return balances
+}
+
+// addHeld adds the refundable credits of a key's holds to the sums of their limits.
+func (s spendLedger) addHeld(sums map[limitKey]budget.Credits, name, key string) {
+	for h := range s.holds.OfAccount(holds.AccountKey{Budget: name, Key: key}) {
+		for _, l := range h.Leases {
+			if s.ledger.Returnable(l.Lease) && !s.holds.Abandoned(h, s.t) {
+				sums[limitKey{l.Lease.Limit, key}] += h.Amount * l.Weight
+			}
+		}
+	}
+}
