@@ -1,16 +1,19 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"time"
 
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/fsm"
+	"github.com/leased-io/leased/internal/spend"
 )
 
 // expirer ends overrides when their time is over, while this node leads. Without it they end with
-// the next entry, which may be a minute away, and so long nobody would tell those who wait.
+// the next entry, which may be a minute away, and so long nobody would tell those who wait. It
+// likewise has the holds of a silent process recorded as estimated spend.
 type expirer struct {
 	n   *Node
 	log *slog.Logger
@@ -19,8 +22,8 @@ type expirer struct {
 const (
 	// expiryRetry is the pause after an entry that was not committed, and of those who do not lead.
 	expiryRetry = time.Second
-	// expiryMost is the longest time between two looks at the overrides.
-	expiryMost = time.Minute
+	// expiryMost is the longest time between two checks. Nothing announces a new hold.
+	expiryMost = spend.SilenceTimeout
 )
 
 // run ends overrides until ctx ends.
@@ -42,7 +45,10 @@ func (e *expirer) run(ctx context.Context) {
 // expire ends what is over, and returns after how long to look again.
 func (e *expirer) expire(ctx context.Context) time.Duration {
 	var next budget.Instant
-	e.n.fsm.View(func(s *fsm.State) { next = s.NextExpiry() })
+	e.n.fsm.View(func(s *fsm.State) {
+		overrides, silence := s.NextExpiry(), s.NextSilence()
+		next = min(cmp.Or(overrides, silence), cmp.Or(silence, overrides))
+	})
 	if next == 0 {
 		return expiryMost
 	}

@@ -62,6 +62,8 @@ func setClient(ctx context.Context, cmd fsm.Command) {
 		}
 	case cmd.Reserve != nil:
 		client = &cmd.Reserve.Whom.Client
+	case cmd.Spend != nil:
+		client = &cmd.Spend.Client
 	default:
 		return
 	}

@@ -136,6 +136,11 @@ func (p permitted) judge(ctx context.Context, cmds []fsm.Command) ([]finding, er
 		if b := cmds[i].Decide; b != nil && restricted != nil && refused[i] == (finding{}) {
 			p.warn(ctx, restricted.forbid(grants, b))
 		}
+		if r := cmds[i].Spend; r != nil && refused[i] == (finding{}) {
+			var f finding
+			p.View(func(st *fsm.State) { f = forbidSpend(grants, st, r) })
+			p.warn(ctx, f)
+		}
 	}
 	return refused, err
 }
@@ -173,6 +178,10 @@ func findingOf(g access.Grants, by Caller, st *fsm.State, cmd *fsm.Command) find
 	case cmd.Credit != nil:
 		c := cmd.Credit
 		return mayNot(g.MayCredit(c.Budget, labelsOf(c.Key, c.Labels)), "reset or credit", c.Budget)
+	case cmd.Spend != nil && g.MaySeeAny(): // see forbidSpend
+		return finding{}
+	case cmd.Spend != nil:
+		return finding{what: "spend money of any budget"}
 	case cmd.Settle != nil: // whoever knows the secret id
 		return finding{}
 	case cmd.PutBudget != nil:

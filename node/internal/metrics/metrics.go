@@ -129,7 +129,7 @@ func (m *Metrics) Wrote(took time.Duration) {
 
 // kindNames has the names of the kinds of commands that are told apart.
 var kindNames = [...]string{"other", "acquire", "return", "open_session", "put_budget",
-	"delete_budget", "set_limit", "reserve", "settle", "decide"}
+	"delete_budget", "set_limit", "reserve", "settle", "decide", "spend"}
 
 // kindOf returns the index of a command's kind in kindNames.
 func kindOf(c *fsm.Command) int {
@@ -152,6 +152,8 @@ func kindOf(c *fsm.Command) int {
 		return 8
 	case c.Decide != nil:
 		return 9
+	case c.Spend != nil:
+		return 10
 	}
 	return 0
 }
