@@ -17,6 +17,7 @@ import (
 	"github.com/leased-io/leased/client/internal/rpc"
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/internal/confirmed"
+	"github.com/leased-io/leased/internal/spend/wallet"
 	"github.com/leased-io/leased/trace"
 	"github.com/leased-io/leased/transport/wire"
 )
@@ -40,6 +41,7 @@ type Client struct {
 	watcher   *rpc.Watchers
 	scheduler *scheduler
 	sessions  sessions
+	spend     *wallet.Reporter
 	detector  *outage.Detector
 	denials   *denials.Table[*Decider]
 	clock     *clock
@@ -101,7 +103,7 @@ func New(endpoints []string, opts ...Option) (*Client, error) {
 		limiters:  make(map[openLimiter]struct{}),
 		byBudget:  make(map[string][]openLimiter),
 	}
-	c.batcher.Tracer = o.tracer
+	c.batcher.Tracer, c.spend = o.tracer, c.newSpendReporter()
 	cluster.Changes = confirmed.NewTracker(c.catchUp)
 	c.watcher = rpc.NewWatchers(func() *rpc.Watcher {
 		return rpc.NewWatcher(cluster, c.budgetChanged, c.keysChanged, c.resumed)
@@ -272,6 +274,7 @@ func (c *Client) limitersOn(budget string) []openLimiter {
 
 // budgetChanged tells the limiters of a budget which revision it has now.
 func (c *Client) budgetChanged(budget string, revision uint64) {
+	c.spend.Invalidate(budget)
 	if revision == 0 {
 		c.denials.Deleted(budget)
 		c.known.Delete(budget)
@@ -283,6 +286,7 @@ func (c *Client) budgetChanged(budget string, revision uint64) {
 
 // keysChanged tells the limiters of a budget which keys have other overrides now.
 func (c *Client) keysChanged(name string, keys []budget.Labels) {
+	c.spend.Invalidate(name)
 	blocked := c.denials.Changed(name, keys)
 	for _, l := range c.limitersOn(name) {
 		l.keysChanged(keys)
@@ -316,6 +320,7 @@ func (c *Client) Close(ctx context.Context) error {
 			errs = append(errs, err)
 		})
 	}
+	unreported := flushSpend(ctx, c.spend.Close)
 	closing.Wait()
 	c.watcher.Close()
 	c.cluster.Close()
@@ -323,7 +328,7 @@ func (c *Client) Close(ctx context.Context) error {
 	c.detector.Close()
 	c.scheduler.close()
 	c.observer.close()
-	return errors.Join(errs...)
+	return errors.Join(append(errs, unreported)...)
 }
 
 // CallCounters count the RPCs that a client has sent for its limiters.

@@ -73,6 +73,7 @@ func (l *Limiter) Close(ctx context.Context) error {
 	l.mu.Unlock()
 	if first {
 		l.flushStrict(closing)
+		_ = l.client.spend.Flush(closing) // the client keeps what is left
 	}
 	select {
 	case <-l.ended:

@@ -36,6 +36,7 @@ func init() {
 func (c *Client) catchUp(ctx context.Context, change confirmed.Change) {
 	ctx, cancel := context.WithTimeout(ctx, c.cluster.CallTimeout())
 	defer cancel()
+	c.spend.Invalidate(change.Budget)
 	var limiters sync.WaitGroup
 	c.mu.Lock()
 	for l := range c.limiters {

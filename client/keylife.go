@@ -265,6 +265,7 @@ func (k *KeyedLimiter) Close(ctx context.Context) error {
 	k.dropDebts()
 	closing, cancel := closingContext(ctx, closeTime+batchesTime(k.leaving.Load()))
 	defer cancel()
+	_ = k.client.spend.Flush(closing) // the client keeps what is left
 	unrefunded := k.closeDirect(closing)
 	for k.leaving.Load() > 0 && closing.Err() == nil {
 		select {

@@ -66,6 +66,7 @@ func (n *Node) Start() {
 	leasedv1.RegisterClusterServer(proxy, leasedv1.UnimplementedClusterServer{})
 	leasedv1.RegisterCreditsServer(proxy, leasedv1.UnimplementedCreditsServer{})
 	leasedv1.RegisterReservationsServer(proxy, leasedv1.UnimplementedReservationsServer{})
+	leasedv1.RegisterSpendServer(proxy, leasedv1.UnimplementedSpendServer{})
 	leasedv1.RegisterKeysServer(proxy, leasedv1.UnimplementedKeysServer{})
 	listener := bufconn.Listen(1 << 16)
 	n.mu.Lock()

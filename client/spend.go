@@ -1,0 +1,126 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/leased-io/leased/client/internal/rpc"
+	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/internal/spend"
+	"github.com/leased-io/leased/internal/spend/spendwire"
+	"github.com/leased-io/leased/internal/spend/wallet"
+	"github.com/leased-io/leased/lease"
+	"github.com/leased-io/leased/transport/leasedv1"
+)
+
+// This file connects the spend ledger (package wallet) to the client's cluster and limiters.
+
+// maxSpendFlush bounds how long closing waits for spend to reach the cluster, unless the caller's
+// context has a deadline. It covers a leader election.
+const maxSpendFlush = 5 * time.Second
+
+func init() {
+	wallet.Of = func(limiter any) *wallet.Wallet {
+		switch l := limiter.(type) {
+		case interface{ wallet() *wallet.Wallet }: // also a type that embeds a limiter
+			return l.wallet()
+		case interface{ Wallet() *wallet.Wallet }:
+			return l.Wallet()
+		}
+		return nil
+	}
+	wallet.FlushClient = func(ctx context.Context, client any) error {
+		if c := client.(*Client); c != nil && c.spend != nil {
+			return flushSpend(ctx, c.spend.Flush)
+		}
+		return nil
+	}
+}
+
+func flushSpend(ctx context.Context, flush func(context.Context) error) error {
+	if _, bounded := ctx.Deadline(); !bounded {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, maxSpendFlush)
+		defer cancel()
+	}
+	if err := flush(ctx); err != nil {
+		return rpc.Errorf("%w: %w", ErrUnavailable, err)
+	}
+	return nil
+}
+
+func (l *Limiter) wallet() *wallet.Wallet {
+	if l == nil || l.setup == nil {
+		return nil
+	}
+	policy := &spendPolicy{setup: l.setup, limiter: l}
+	return policy.wallet(l.standaloneID, l.standalone.priority, func() account { return l.standalone })
+}
+
+func (k Key) wallet() *wallet.Wallet {
+	if !k.of.opens() || k.isAmbiguous() {
+		return nil
+	}
+	policy := &spendPolicy{setup: k.of.setup, key: k}
+	return policy.wallet(k.id, k.of.options.priority, k.account)
+}
+
+func (p *spendPolicy) wallet(
+	id string, priority budget.Priority, of func() account,
+) *wallet.Wallet {
+	return &wallet.Wallet{Reporter: p.client.spend, Policy: p,
+		ID: wallet.ID{Budget: p.budget, Key: id, Priority: priority},
+		Account: func() spend.Account {
+			a := of()
+			return spend.Account{Budget: p.budget, Key: a.key, Labels: budget.LabelsOf(a.labels),
+				Priority: priority, Amount: a.amount}
+		}}
+}
+
+func (c *Client) newSpendReporter() *wallet.Reporter {
+	return wallet.NewReporter(
+		wallet.Config{Send: c.reportSpend, Job: c.getSpendJob, Now: c.clock.now, Logger: c.log})
+}
+
+// reportSpend implements wallet.Config.Send.
+func (c *Client) reportSpend(
+	ctx context.Context, r *spend.Report, made lease.Reading,
+) (out wallet.Response, err error) {
+	err = c.callSpend(ctx, func(ctx context.Context, node leasedv1.SpendClient) error {
+		out.Sent = c.clock.now() // R7
+		req := spendwire.EncodeReport(r, time.Duration(max(0, out.Sent.Mono-made.Mono)))
+		resp, err := node.ReportSpend(ctx, req)
+		if err != nil {
+			return err
+		}
+		out.DriftPPM = max(c.driftPPM, resp.GetDriftPpm())
+		out.Decisions, err = spendwire.DecodeDecisions(resp.GetDecisions(), len(r.Asks))
+		return err
+	})
+	return out, err
+}
+
+// getSpendJob implements wallet.Config.Job. It does not wait in an outage.
+func (c *Client) getSpendJob(ctx context.Context, id spend.JobID) (string, bool, error) {
+	ctx, cancel := c.UntilOutage(ctx)
+	defer cancel()
+	var resp *leasedv1.GetSpendJobResponse
+	err := c.callSpend(ctx, func(ctx context.Context, node leasedv1.SpendClient) (err error) {
+		resp, err = node.GetSpendJob(ctx, &leasedv1.GetSpendJobRequest{Job: id[:]})
+		return err
+	})
+	return resp.GetNote(), resp.GetOpen(), err
+}
+
+func (c *Client) callSpend(
+	ctx context.Context, call func(context.Context, leasedv1.SpendClient) error,
+) error {
+	err := c.cluster.Call(ctx, func(ctx context.Context, node *rpc.Node) error {
+		return rpc.RefuseUnsupported(call(ctx, leasedv1.NewSpendClient(node)))
+	})
+	if errors.Is(err, rpc.ErrUnsupported) {
+		return wallet.ErrUnsupported
+	}
+	return err
+}
