@@ -16,6 +16,7 @@ import (
 	"github.com/leased-io/leased/client/llm/dialect"
 	"github.com/leased-io/leased/internal/admission"
 	"github.com/leased-io/leased/internal/objects"
+	"github.com/leased-io/leased/internal/spend/wallet"
 	"github.com/leased-io/leased/internal/virtualkey"
 )
 
@@ -136,7 +137,7 @@ func (g *Gateway) Close(ctx context.Context) error {
 	for _, base := range g.bases {
 		base.CloseIdleConnections()
 	}
-	return g.admission.Close(ctx)
+	return errors.Join(g.admission.Close(ctx), wallet.FlushClient(ctx, g.client))
 }
 
 // ServeHTTP serves one request.

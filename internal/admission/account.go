@@ -2,8 +2,10 @@ package admission
 
 import (
 	"context"
+	"slices"
 
 	"github.com/leased-io/leased/client"
+	"github.com/leased-io/leased/internal/spend/wallet"
 )
 
 // Account is one caller's view of one account, for a front end that keeps reservations and slots in
@@ -82,7 +84,31 @@ func (a *Account) Quotas() []client.Quota {
 	if err != nil {
 		return nil
 	}
-	return l.Quotas()
+	quotas, w := l.Quotas(), wallet.Of(l)
+	if w == nil {
+		return quotas
+	}
+	for _, b := range w.Balances() { // the limiter does not see the money in the spend ledger
+		q := client.Quota{Budget: b.Budget, Metric: b.Limit.Metric, Kind: b.Limit.Kind,
+			Per: b.Limit.Per, Reset: b.Reset}
+		if !b.Limit.Blocked {
+			q.Limit, q.Remaining = b.Limit.Bound(), min(b.Left, b.Limit.Bound())
+		}
+		quotas = append(slices.DeleteFunc(quotas, func(o client.Quota) bool {
+			return o.Budget == q.Budget && o.Metric == q.Metric && o.Kind == q.Kind && o.Per == q.Per
+		}), q)
+	}
+	return quotas
+}
+
+// Wallet returns the account in the spend ledger, or nil if the caller may not use it. It blocks as
+// Status does.
+func (a *Account) Wallet() *wallet.Wallet {
+	l, err := a.limiter(context.Background())
+	if err != nil {
+		return nil
+	}
+	return wallet.Of(l)
 }
 
 // Reservations returns the client for reservations that the cluster stores. It has the permissions

@@ -14,6 +14,7 @@ import (
 	"github.com/leased-io/leased/client/llm/dialect"
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/internal/admission"
+	"github.com/leased-io/leased/internal/spend/wallet"
 )
 
 // account is one of the limiters that a request is charged to.
@@ -25,6 +26,10 @@ type account struct {
 
 	cost        client.Cost         // to reserve
 	reservation *client.Reservation // nil while nothing is reserved
+
+	wallet *wallet.Wallet      // see setStatus
+	money  wallet.Request      // to reserve
+	funds  *wallet.Reservation // set with reservation, if the account uses the spend ledger
 }
 
 // accounts returns the accounts of a request in acquisition order, which is the same in every
@@ -33,9 +38,10 @@ func (c *Call) accounts(ctx context.Context, family string) []*account {
 	var accounts []*account
 	for _, l := range c.Limiters(ctx, family) {
 		if l != nil {
-			status := l.Status()
-			accounts = append(accounts, &account{limiter: l, status: status,
-				upstream: c.SingleLimiter || status.Budget == c.UpstreamBudget})
+			a := &account{limiter: l}
+			a.setStatus(l.Status())
+			a.upstream = c.SingleLimiter || a.status.Budget == c.UpstreamBudget
+			accounts = append(accounts, a)
 		}
 	}
 	slices.SortFunc(accounts, compareAccounts)
@@ -98,9 +104,8 @@ func hasSlots(status *client.Status) bool {
 // release cancels the reservations of accounts. It does not modify them.
 func release(accounts []*account) {
 	for _, a := range accounts {
-		if a.reservation != nil {
-			a.reservation.Cancel()
-		}
+		a.reservation.Cancel()
+		a.funds.Cancel()
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/client/llm/dialect"
 	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/internal/spend/wallet"
 )
 
 // admitUnmetered returns a denial if the sender of a request that is not metered itself is blocked:
@@ -41,9 +42,10 @@ func (m *meter) checkBlocked(ctx context.Context) *dialect.Denial {
 func (m *meter) checkUnpricedJob(ctx context.Context) *dialect.Denial {
 	m.keepAccountsWith(dialect.Microdollars)
 	for _, a := range m.accounts {
-		r, err := a.tryReserve(ctx, client.Cost{dialect.Microdollars: 1})
+		a.cost, a.money = client.Cost{dialect.Microdollars: 1}, wallet.Request{Amount: 1}
+		err := a.reserve(ctx, false)
 		if err == nil {
-			r.Cancel()
+			release([]*account{a})
 		} else if denied, ok := errors.AsType[*client.DeniedError](err); ok &&
 			denied.Metric == dialect.Microdollars {
 			return m.reject(err, a)
@@ -70,15 +72,19 @@ type quotaReader interface{ Quotas() []client.Quota }
 // and cancels it, because only the cluster knows the overrides of a key that is not open.
 func (m *meter) probe(ctx context.Context, a *account) error {
 	cost := m.cost(a, dialect.Usage{Requests: 1, Input: 1, Output: 1}, 1)
-	r, err := a.tryReserve(ctx, cost)
-	switch {
+	smallest := *a
+	if smallest.cost = cost; a.has(dialect.Microdollars) {
+		smallest.money = wallet.Request{Amount: 1, Exclusive: true}
+	}
+	switch err := smallest.reserve(ctx, false); {
 	case err == nil:
-		r.Cancel()
+		release([]*account{&smallest})
 		return nil
 	case errors.Is(err, client.ErrBlocked), errors.Is(err, client.ErrTooManyKeys):
 		return err
 	case errors.Is(err, client.ErrUnavailable):
-		if l, ok := a.limiter.(quotaReader); ok && l.Quotas() == nil {
+		known := a.wallet != nil && len(a.wallet.Balances()) > 0
+		if l, ok := a.limiter.(quotaReader); ok && l.Quotas() == nil && !known {
 			return err
 		}
 	}

@@ -105,8 +105,8 @@ func TestMoneyIsChargedForActualUsage(t *testing.T) {
 		// The estimate of an image is 0, which an exhausted limit would admit.
 		image := g.request(ctx, http.MethodPost, "http://provider/v1/images/generations",
 			`{"model":"m"}`)
-		g.do(image).want(t, 429, "1000000 microdollars")
-		submitJob().want(t, 429, "1000000 microdollars")
+		g.do(image).want(t, 429, "$1.00 per 1d")
+		submitJob().want(t, 429, "$1.00 per 1d")
 		g.do(g.chatRequest(ctx, "free", 1)).want(t, 200)
 		if r := c.reports; r[0].Microdollars != 70_000 || r[1].Rejected != metering.RejectedNoPrice {
 			t.Errorf("got reports %+v", r)

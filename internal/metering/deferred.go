@@ -32,6 +32,10 @@ func (m *meter) deferSettlement(result dialect.Result) bool {
 	}
 	accounts := forTracker(m.accounts)
 	for i, a := range m.accounts {
+		if a.funds != nil {
+			accounts[i].Cost = maps.Clone(a.cost)
+			delete(accounts[i].Cost, dialect.Microdollars)
+		}
 		// Slots, and an estimate that the provider keeps charged, stay reserved in this process.
 		if hasSlots(&a.status) || a.upstream && m.call.Provider.Charge.Keeps {
 			accounts[i].Cost = nil

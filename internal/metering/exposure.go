@@ -117,7 +117,7 @@ func remainingOf(l client.LimitStatus) budget.Credits { return l.Remaining }
 // estimateCost.
 func (m *meter) costOf(a *account, u dialect.Usage) client.Cost {
 	var price int64
-	if a.has(dialect.Microdollars) {
+	if a.has(dialect.Microdollars) && !a.usesLedger() {
 		price, _ = m.price(u)
 	}
 	return m.cost(a, u, price)

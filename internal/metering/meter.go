@@ -10,6 +10,7 @@ import (
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/client/llm/dialect"
 	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/internal/spend/wallet"
 )
 
 // meter holds the estimate and the reservations of one HTTP request, or of one response on a
@@ -29,6 +30,7 @@ type meter struct {
 
 	waited     time.Duration
 	failedOver bool
+	refunded   []*account // no longer in accounts, but charged the money that the provider bills
 
 	mu      sync.Mutex // guards answer and settled: a context may end while its body is read
 	answer  *dialect.Answer
@@ -65,9 +67,10 @@ func (m *meter) cost(a *account, u dialect.Usage, microdollars int64) client.Cos
 func (m *meter) estimateCost(a *account) error {
 	var price int64
 	usage := m.reservedUsage(a)
+	a.money = wallet.Request{}
 	if a.has(dialect.Microdollars) && m.estimate.Requests > 0 {
 		var err error
-		if _, err = m.maxPrice(usage); err != nil {
+		if a.money, err = m.moneyRequest(); err != nil {
 			return err
 		}
 		if price, err = m.price(usage); err != nil {
@@ -77,6 +80,7 @@ func (m *meter) estimateCost(a *account) error {
 			price, _ = m.price(largeUsage)
 			price = min(price, 1)
 		}
+		a.money.Amount = max(a.money.Amount, min(price, 1))
 	}
 	a.cost = m.cost(a, usage, price)
 	return nil
@@ -87,7 +91,7 @@ func (m *meter) keepAccountsWith(metric string) {
 	m.accounts = slices.DeleteFunc(m.accounts, func(a *account) bool { return !a.has(metric) })
 }
 
-// checkFailover refunds the caller's accounts if the request is going to be sent elsewhere.
+// checkFailover refunds the caller's rate limits if the request is going to be sent elsewhere.
 func (m *meter) checkFailover(resp *http.Response, err error) {
 	if m.call.WillRetry == nil || !m.call.WillRetry(resp, err) {
 		return
@@ -96,6 +100,7 @@ func (m *meter) checkFailover(resp *http.Response, err error) {
 	m.accounts = slices.DeleteFunc(m.accounts, func(a *account) bool {
 		if !a.upstream {
 			a.reservation.Cancel()
+			m.refunded = append(m.refunded, a)
 		}
 		return !a.upstream
 	})
@@ -124,14 +129,21 @@ func (m *meter) settle(result dialect.Result) {
 func (m *meter) settleWith(result dialect.Result, charge func(int, client.Cost) error) {
 	billed := m.call.Provider.Billed(m.estimate, result)
 	price, err := m.price(billed)
+	if m.unbilled(result) {
+		price, err = 0, nil
+	}
+	m.settleFunds(result, billed, price, err == nil)
 	for i, a := range m.accounts {
+		if a.onlyFunds() {
+			continue
+		}
 		used := billed
 		if a.upstream {
 			used = m.call.Provider.Settle(m.estimate, result)
 		}
 		cost := m.cost(a, used, price)
-		if err != nil {
-			delete(cost, dialect.Microdollars) // the price was removed: charge what was reserved
+		if err != nil || a.funds != nil {
+			delete(cost, dialect.Microdollars) // the limiter is charged what it has reserved
 		}
 		if err := charge(i, cost); err != nil {
 			m.call.Logger.Warn("failed to settle request", "budget", a.status.Budget, "error", err)
@@ -144,6 +156,7 @@ func (m *meter) settleWith(result dialect.Result, charge func(int, client.Cost) 
 // cancel refunds an admitted request that was not sent.
 func (m *meter) cancel() {
 	release(m.accounts)
+	release(m.refunded)
 	m.observe(Report{})
 }
 
@@ -153,8 +166,10 @@ func (m *meter) chargeUnreserved(ctx context.Context, result dialect.Result) {
 	m.estimate = dialect.Estimate{}
 	m.accounts = slices.DeleteFunc(m.accounts, func(a *account) bool {
 		a.cost = m.cost(a, dialect.Usage{}, 0) // every limiter admits a cost of 0
-		err := m.reserveOne(ctx, a, a.tryReserve)
+		err := m.reserveOne(ctx, a, false)
 		if err != nil {
+			_ = a.reserveFunds(ctx, false) // of 0, which cannot fail
+			m.refunded = append(m.refunded, a)
 			m.call.Logger.Warn("failed to charge response", "budget", a.status.Budget, "error", err)
 		}
 		return err != nil

@@ -14,13 +14,15 @@ import (
 // minAddedCap is the smallest cap that all APIs accept.
 const minAddedCap = 16
 
-// addedCap is the output cap that OvershootHard adds to a request. The zero value adds none.
+// addedCap is the output cap that OvershootHard adds to a request, or that replaces one which a
+// budget has too little money for. The zero value changes nothing.
 type addedCap struct {
-	tokens int64 // of all choices together
-	edit   dialect.Edit
+	tokens  int64 // of all choices together
+	edit    dialect.Edit
+	lowered bool // for lack of money
 }
 
-// uncappableError means that OvershootHard cannot add a cap to a request.
+// uncappableError means that a request cannot get the cap that it needs.
 type uncappableError struct{ error }
 
 // addCap chooses a cap that fits every account, if the mode requires one. A second call can only
@@ -44,7 +46,7 @@ func (m *meter) addCap() error {
 		return uncappableError{fmt.Errorf("overshoot mode hard requires an output cap, such as "+
 			"max_tokens, and cannot add one to this request: %w", err)}
 	}
-	m.addedCap = addedCap{tokens, edit}
+	m.addedCap = addedCap{tokens: tokens, edit: edit}
 	if m.estimate.Output = min(m.estimate.Typical, tokens); charge.CapAhead {
 		m.estimate.Output = tokens // the provider counts the added cap like the caller's
 	}

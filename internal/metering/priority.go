@@ -31,7 +31,7 @@ func (m *meter) waitAsBatch(ctx context.Context, a *account) error {
 	select {
 	case q.turn <- struct{}{}:
 		defer func() { <-q.turn }()
-		return m.reserveOne(ctx, a, a.limiter.Reserve)
+		return m.reserveOne(ctx, a, true)
 	case <-ctx.Done():
 		if reason := a.limiter.Status().Reason; reason != nil {
 			return fmt.Errorf("%w: %w", reason, ctx.Err())

@@ -15,6 +15,9 @@ import (
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/client/llm/dialect"
 	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/internal/money"
+	"github.com/leased-io/leased/internal/spend"
+	"github.com/leased-io/leased/internal/spend/wallet"
 )
 
 // RefusedHeader is set on responses that are generated here instead of by the provider.
@@ -26,6 +29,8 @@ const (
 	longWait = time.Minute
 	// maxJitter bounds what is added to a retry time, so that rejected callers do not retry together.
 	maxJitter = 5 * time.Second
+	// refundRetry is the retry time of a request whose money is reserved by requests in flight.
+	refundRetry = 5 * time.Second
 )
 
 // rejection is a denial with the details for a Report.
@@ -46,6 +51,7 @@ func rejectionOf(err error, by *account, maxWait time.Duration) *rejection {
 	paused, isPaused := errors.AsType[pausedError](err)
 	_, noPrice := errors.AsType[priceError](err)
 	_, uncappable := errors.AsType[uncappableError](err)
+	unfunded, isUnfunded := errors.AsType[*wallet.Rejection](err)
 	switch {
 	case isPaused:
 		return &rejection{reason: RejectedPaused,
@@ -56,6 +62,11 @@ func rejectionOf(err error, by *account, maxWait time.Duration) *rejection {
 		r.reason, r.Reason, r.Message = RejectedTooLarge, dialect.Malformed, "leased: "+err.Error()
 	case errors.Is(err, client.ErrTooLarge):
 		r.reason, r.Reason, r.Message = RejectedTooLarge, dialect.NeverFits, detailOf(err, by)
+	case isDenied && isUnfunded && !denied.Blocked:
+		r.Message, r.RetryAfter = describeUnfunded(unfunded, denied), denied.RetryAfter
+		if unfunded.Pending() {
+			r.RetryAfter, r.Final = min(cmp.Or(r.RetryAfter, refundRetry), refundRetry), false
+		}
 	case isDenied:
 		r.Message, r.RetryAfter = describeDenial(denied, by.limiter.Status()), denied.RetryAfter
 		if denied.Blocked {
@@ -98,20 +109,13 @@ func detailOf(err error, by *account) string {
 
 // describeDenial names the limit that denied a request, and says when to retry.
 func describeDenial(denied *client.DeniedError, status client.Status) string {
-	owner := cmp.Or(denied.LimitOf, denied.Budget)
-	var parent, retry string
-	if owner != denied.Budget {
-		parent = fmt.Sprintf(" of budget %q", owner)
-	}
-	if denied.RetryAfter > 0 {
-		after := max(denied.RetryAfter.Round(time.Second), time.Second)
-		retry = ", retry after " + budget.FormatPer(after)
-	}
+	owner, unit := cmp.Or(denied.LimitOf, denied.Budget), money.Unit(denied.Metric)
+	parent, retry := denialClauses(denied)
 	if denied.Blocked {
-		return fmt.Sprintf("the limit on %s%s is blocked%s", denied.Metric, parent,
+		return fmt.Sprintf("the limit on %s%s is blocked%s", unit, parent,
 			cmp.Or(retry, " until it is cleared"))
 	}
-	limit := "limit on " + denied.Metric
+	limit := "limit on " + unit
 	for _, l := range status.Limits {
 		switch {
 		case l.Budget != owner || l.Metric != denied.Metric || l.Per != denied.Per:
@@ -119,11 +123,40 @@ func describeDenial(denied *client.DeniedError, status client.Status) string {
 			return fmt.Sprintf("the concurrency limit of %d (%s)%s is reached",
 				l.Amount, l.Metric, parent)
 		default:
-			limit = fmt.Sprintf("limit of %d %s per %s", l.Amount, l.Metric,
+			limit = fmt.Sprintf("limit of %s per %s", money.Quantity(l.Amount, l.Metric),
 				cmp.Or(string(l.Align), budget.FormatPer(l.Per)))
 		}
 	}
-	return fmt.Sprintf("the %s%s has %d left%s", limit, parent, denied.Left, retry)
+	return fmt.Sprintf("the %s%s has %s left%s", limit, parent,
+		money.Amount(denied.Left, denied.Metric), retry)
+}
+
+// describeUnfunded is describeDenial for a denial by the spend ledger.
+func describeUnfunded(r *wallet.Rejection, denied *client.DeniedError) string {
+	l := r.Balances[r.Limit].Limit
+	parent, retry := denialClauses(denied)
+	text := fmt.Sprintf("the limit of %s per %s%s has %s left", money.Quantity(l.Amount, l.Metric),
+		cmp.Or(string(l.Align), budget.FormatPer(l.Per)), parent, money.Amount(r.Left, spend.Cost))
+	switch {
+	case r.Pending():
+		return fmt.Sprintf("%s, and requests in flight have reserved %s: retry when they have ended",
+			text, money.Amount(r.Held, spend.Cost))
+	case r.Left > 0:
+		text += ", and the request needs " + money.Amount(r.Need, spend.Cost)
+	}
+	return text + retry
+}
+
+// denialClauses returns the texts that name an ancestor and the retry time. Each may be empty.
+func denialClauses(denied *client.DeniedError) (parent, retry string) {
+	if denied.LimitOf != "" && denied.LimitOf != denied.Budget {
+		parent = fmt.Sprintf(" of budget %q", denied.LimitOf)
+	}
+	if denied.RetryAfter > 0 {
+		after := max(denied.RetryAfter.Round(time.Second), time.Second)
+		retry = ", retry after " + budget.FormatPer(after)
+	}
+	return parent, retry
 }
 
 // retryAfter returns the retry time to announce for a denial, or 0 if retrying cannot help.

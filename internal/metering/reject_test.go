@@ -24,7 +24,7 @@ func TestRejectionNamesCalendarUnit(t *testing.T) {
 		}
 		got := describeDenial(&client.DeniedError{Budget: "spend", Metric: dialect.Microdollars,
 			Per: 30 * 24 * time.Hour}, limiter.Status())
-		if want := "500 microdollars per month"; !strings.Contains(got, want) {
+		if want := "$0.0005 per month"; !strings.Contains(got, want) {
 			t.Errorf("got %q, want %q in it", got, want)
 		}
 	})

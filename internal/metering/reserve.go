@@ -8,6 +8,7 @@ import (
 
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/client/llm/dialect"
+	"github.com/leased-io/leased/internal/spend/wallet"
 )
 
 // A request with several accounts is admitted the way a thread takes several locks. It tries all of
@@ -72,10 +73,10 @@ func (m *meter) admit(ctx context.Context, deadline time.Time) (*account, error)
 		if by, err := m.reserveAll(ctx, deadline); err != nil {
 			return by, err
 		}
-		if m.pauseLeft(ctx) <= 0 {
-			return nil, nil
+		if m.pauseLeft(ctx) <= 0 && m.renewFunds(ctx) {
+			return nil, m.lowerCap()
 		}
-		m.releaseFrom(0) // a pause began while the request was queued
+		m.releaseFrom(0) // a pause or another period began while the request was queued
 	}
 }
 
@@ -117,7 +118,7 @@ func (m *meter) tryAll(ctx context.Context) (int, error) {
 			if a.reservation != nil || !selects(a) {
 				continue
 			}
-			if err := m.reserveOne(ctx, a, a.tryReserve); err != nil {
+			if err := m.reserveOne(ctx, a, false); err != nil {
 				return i, err
 			}
 		}
@@ -161,14 +162,15 @@ func (m *meter) releaseFrom(i int) {
 	}
 }
 
-// reserveOne reserves an account's cost with a function that waits or one that does not. It adjusts
-// the cost to the limits, and to changes of the budget.
-func (m *meter) reserveOne(ctx context.Context, a *account,
-	reserve func(context.Context, client.Cost) (*client.Reservation, error),
-) (err error) {
+// reserveOne reserves an account's cost, with or without waiting for credits. It adjusts the cost
+// to the limits, and to changes of the budget.
+func (m *meter) reserveOne(ctx context.Context, a *account, wait bool) (err error) {
 	for range maxAdjustments {
 		start := time.Now()
-		a.reservation, err = reserve(ctx, a.cost)
+		err = a.reserve(ctx, wait)
+		if _, final := errors.AsType[*wallet.Rejection](err); final {
+			return err
+		}
 		if excess, ok := errors.AsType[*client.TooLargeError](err); ok && m.fit(a, excess) {
 			continue
 		}
@@ -178,7 +180,7 @@ func (m *meter) reserveOne(ctx context.Context, a *account,
 			return err
 		}
 		names := a.status.Names
-		if a.status = a.limiter.Status(); slices.Equal(a.status.Names, names) {
+		if a.setStatus(a.limiter.Status()); slices.Equal(a.status.Names, names) {
 			return err
 		}
 		release([]*account{a})

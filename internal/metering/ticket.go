@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"strconv"
 	"time"
 
 	"github.com/leased-io/leased/client/llm/dialect"
@@ -101,6 +102,9 @@ func (t *Ticket) sendMetered(base http.RoundTripper) (*http.Response, error) {
 		}
 	}
 	m.checkFailover(resp, nil)
+	if m.addedCap.lowered && resp.Header != nil {
+		resp.Header.Set(OutputCapHeader, strconv.FormatInt(m.addedCap.tokens, 10))
+	}
 	body := &responseBody{meter: m, body: resp.Body}
 	if !m.request.AskUsage.IsZero() {
 		body.hider = new(dialect.Hider)

@@ -39,14 +39,14 @@ func (m *meter) wait(ctx context.Context, deadline time.Time, a *account) error 
 	if m.call.Priority == PriorityBatch {
 		err = m.waitAsBatch(waiting, a)
 	} else {
-		err = m.reserveOne(waiting, a, a.limiter.Reserve)
+		err = m.reserveOne(waiting, a, true)
 	}
 	if !errors.Is(err, context.Canceled) || ctx.Err() != nil {
 		return err
 	}
 	if err = context.Cause(watched); errors.Is(err, client.ErrDenied) {
 		// That denial may be of a larger request at the head of the queue.
-		return m.reserveOne(ctx, a, a.tryReserve)
+		return m.reserveOne(ctx, a, false)
 	}
 	return err
 }

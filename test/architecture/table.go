@@ -48,6 +48,9 @@ var Layers = []Layer{
 		{Package: "internal/direct",
 			Purpose: "direct decisions: the batch, its answers and their packed encoding",
 			Imports: "core/budget lease"},
+		{Package: "internal/spend",
+			Purpose: "the messages of the spend ledger",
+			Imports: "core/budget"},
 		{Package: "sizing",
 			Purpose: "chooses how many credits to request; safety does not depend on it",
 			Imports: "core/budget",
@@ -60,13 +63,17 @@ var Layers = []Layer{
 			Purpose: "the replicated state machine: commands, results, sessions, version gates, snapshots " +
 				"and the Raft adapter",
 			Imports: "core/access core/backup core/budget fsm/internal/... internal/direct " +
-				"internal/unreplicated lease trace",
+				"internal/spend internal/unreplicated lease trace",
 			Tests: "budget/zones client/admin spec/twin transport"},
 		{Package: "fsm/internal/ledger",
 			Purpose: "limits and their accounts: grants, refunds, debts, credits and retired limits",
 			Imports: "core/backup core/budget fsm/internal/accounts fsm/internal/calendar " +
 				"fsm/internal/codec fsm/internal/cow fsm/internal/keys fsm/internal/usage " +
 				"internal/direct lease trace"},
+		{Package: "fsm/internal/holds",
+			Purpose: "the spend ledger's reporters, holds and waiting requests",
+			Imports: "core/budget fsm/internal/codec fsm/internal/cow fsm/internal/ledger " +
+				"internal/spend lease"},
 		{Package: "fsm/internal/batches",
 			Purpose: "decided batches of direct decisions, until their clients confirm them",
 			Imports: "core/budget fsm/internal/codec fsm/internal/cow fsm/internal/ledger " +
@@ -105,6 +112,9 @@ var Layers = []Layer{
 		{Package: "transport/wire",
 			Purpose: "converts between messages and Go types, for servers and clients",
 			Imports: "core/access core/budget internal/direct lease transport/leasedv1"},
+		{Package: "internal/spend/spendwire",
+			Purpose: "converts the spend ledger's messages to and from protobuf",
+			Imports: "core/budget internal/spend transport/leasedv1 transport/wire"},
 		{Package: "transport/internal/revision",
 			Purpose: "[keeps older clients from losing newer fields](upgrading.md#older-clients)",
 			Imports: "transport/wire",
@@ -115,14 +125,14 @@ var Layers = []Layer{
 			Purpose: "the gRPC server: identifies callers, validates and forwards requests, and makes no " +
 				"grant decisions",
 			Imports: "budget/zones core/access core/backup core/budget fsm internal/certs " +
-				"internal/claims internal/direct lease transport/internal/revision " +
-				"transport/leasedv1 transport/wire"},
+				"internal/claims internal/direct internal/spend internal/spend/spendwire lease " +
+				"transport/internal/revision transport/leasedv1 transport/wire"},
 		{Package: "internal/browserguard",
 			Purpose: "rejects the HTTP requests of web pages: cross-origin ones and DNS rebinding"},
 		{Package: "node",
 			Purpose: "one cluster member: Raft, gossip, cluster clock and group commit",
-			Imports: "budget/zones core/access core/budget fsm internal/browserguard " +
-				"internal/certs internal/direct internal/keyname internal/overview lease " +
+			Imports: "budget/zones core/access core/budget fsm internal/browserguard internal/certs " +
+				"internal/direct internal/keyname internal/overview internal/spend lease " +
 				"node/internal/gossipio node/internal/metrics node/internal/page " +
 				"node/internal/raftio trace transport",
 			Tests: "internal/accountkey internal/certs/certstest internal/cputime " +
@@ -155,8 +165,9 @@ var Layers = []Layer{
 				"client/internal/debts client/internal/denials client/internal/inside " +
 				"client/internal/outage client/internal/pipeline client/internal/recent " +
 				"client/internal/rpc client/internal/tentative core/budget internal/confirmed " +
-				"internal/cost internal/direct internal/hierarchy internal/money lease sizing " +
-				"trace transport/leasedv1 transport/wire",
+				"internal/cost internal/direct internal/hierarchy internal/money internal/spend " +
+				"internal/spend/spendwire internal/spend/wallet lease sizing trace " +
+				"transport/leasedv1 transport/wire",
 			Tests: "budget client/clienttest client/internal/fake internal/admission"},
 		{Package: "client/admin",
 			Purpose: "administration of budgets, members and backups",
@@ -202,6 +213,9 @@ var Layers = []Layer{
 			Imports: "core/budget"},
 		{Package: "client/internal/tentative",
 			Purpose: "the reservations of requests with several limits, which may yet be refunded"},
+		{Package: "internal/spend/wallet",
+			Purpose: "the client side of the spend ledger: reserves money and reports costs",
+			Imports: "core/budget internal/money internal/spend lease"},
 		{Package: "internal/confirmed",
 			Purpose: "the changes that a client has made, which its next decision must see",
 			Imports: "core/budget"},
@@ -246,7 +260,7 @@ var Layers = []Layer{
 			Purpose: "the [admission service](#admission-service)",
 			Imports: "client client/admin core/access core/budget internal/accountkey " +
 				"internal/admission/inline internal/claims internal/confirmed internal/cost " +
-				"internal/hierarchy internal/overload",
+				"internal/hierarchy internal/overload internal/spend/wallet",
 			Tests: "client/clienttest internal/admission/admissiontest"},
 		{Package: "internal/admission/inline",
 			Purpose: "the budgets of limits in requests, and their counts from before an upgrade",
@@ -329,8 +343,8 @@ var Layers = []Layer{
 		{Package: "internal/metering",
 			Purpose: "estimates, admits and settles LLM requests, for `client/llm` and the gateway",
 			Imports: "client client/admin client/llm/dialect core/budget internal/admission " +
-				"internal/httpbody internal/metering/deferred " +
-				"internal/prices internal/websocket",
+				"internal/httpbody internal/metering/deferred internal/money internal/prices " +
+				"internal/spend internal/spend/wallet internal/websocket",
 			Tests: "client/clienttest"},
 		{Package: "internal/metering/deferred",
 			Purpose: "keeps batch jobs and background responses reserved until they end",
@@ -344,8 +358,8 @@ var Layers = []Layer{
 			Purpose: "the [LLM gateway](gateway.md), a rate-limiting reverse proxy",
 			Imports: "client client/llm client/llm/dialect core/budget internal/accountkey " +
 				"internal/admission internal/hierarchy internal/httpbody internal/metering " +
-				"internal/money internal/objects internal/prices internal/spendwatch " +
-				"internal/virtualkey internal/wildcard",
+				"internal/money internal/objects internal/prices internal/spend/wallet " +
+				"internal/spendwatch internal/virtualkey internal/wildcard",
 			Tests: Any},
 		{Package: "internal/gatewayconfig",
 			Purpose: "reads and validates the gateway's [configuration file](gateway-config.md)",
