@@ -9,6 +9,8 @@ import (
 	"github.com/leased-io/leased/transport/leasedv1"
 )
 
+var _ leasedv1.ObjectSecretsServer = (*virtualKeysServer)(nil)
+
 // AddObjectSecret adds the secret of a backup, or generates the cluster's first one.
 func (s *virtualKeysServer) AddObjectSecret(
 	ctx context.Context, req *leasedv1.AddObjectSecretRequest,
@@ -27,7 +29,7 @@ func (s *virtualKeysServer) AddObjectSecret(
 		}
 		return &leasedv1.AddObjectSecretResponse{}, nil
 	}
-	return call(ctx, s.Server, leasedv1.VirtualKeys_AddObjectSecret_FullMethodName, req, decide)
+	return call(ctx, s.Server, leasedv1.ObjectSecrets_AddObjectSecret_FullMethodName, req, decide)
 }
 
 // objectSecretsFor returns the secrets that a caller may read, and whether it should have the first

@@ -198,6 +198,7 @@ func New(cfg Config) (*Server, error) {
 	leasedv1.RegisterLedgerServer(s.grpc, &ledgerServer{Server: s})
 	leasedv1.RegisterUsageServer(s.grpc, &usageServer{Server: s})
 	leasedv1.RegisterVirtualKeysServer(s.grpc, &virtualKeysServer{Server: s})
+	leasedv1.RegisterObjectSecretsServer(s.grpc, &virtualKeysServer{Server: s})
 	healthv1.RegisterHealthServer(s.grpc, healthServer{s.health, s.stopping})
 	s.SetServing(false)
 	return s, nil

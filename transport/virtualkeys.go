@@ -21,6 +21,7 @@ const (
 // virtualKeysServer stores the LLM gateway's virtual keys.
 type virtualKeysServer struct {
 	leasedv1.UnimplementedVirtualKeysServer
+	leasedv1.UnimplementedObjectSecretsServer
 	*Server
 }
 

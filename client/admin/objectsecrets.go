@@ -22,7 +22,7 @@ func (c *Client) EnsureObjectSecret(ctx context.Context) error {
 
 func (c *Client) addObjectSecret(ctx context.Context, secret access.ObjectSecret) error {
 	return c.callUpgraded(ctx, func(ctx context.Context, node *rpc.Node) error {
-		_, err := leasedv1.NewVirtualKeysClient(node).AddObjectSecret(ctx,
+		_, err := leasedv1.NewObjectSecretsClient(node).AddObjectSecret(ctx,
 			&leasedv1.AddObjectSecretRequest{Secret: secret})
 		return err
 	})

@@ -773,12 +773,13 @@ const file_transport_leasedv1_virtualkeys_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\v2\x15.leased.v1.VirtualKeyR\x05value:\x028\x01\"0\n" +
 	"\x16AddObjectSecretRequest\x12\x16\n" +
 	"\x06secret\x18\x01 \x01(\fR\x06secret\"\x19\n" +
-	"\x17AddObjectSecretResponse2\xdb\x03\n" +
+	"\x17AddObjectSecretResponse2\x81\x03\n" +
 	"\vVirtualKeys\x12^\n" +
 	"\x11CreateVirtualKeys\x12#.leased.v1.CreateVirtualKeysRequest\x1a$.leased.v1.CreateVirtualKeysResponse\x12^\n" +
 	"\x11RevokeVirtualKeys\x12#.leased.v1.RevokeVirtualKeysRequest\x1a$.leased.v1.RevokeVirtualKeysResponse\x12X\n" +
 	"\x0fFindVirtualKeys\x12!.leased.v1.FindVirtualKeysRequest\x1a\".leased.v1.FindVirtualKeysResponse\x12X\n" +
-	"\x0fSyncVirtualKeys\x12!.leased.v1.SyncVirtualKeysRequest\x1a\".leased.v1.SyncVirtualKeysResponse\x12X\n" +
+	"\x0fSyncVirtualKeys\x12!.leased.v1.SyncVirtualKeysRequest\x1a\".leased.v1.SyncVirtualKeysResponse2i\n" +
+	"\rObjectSecrets\x12X\n" +
 	"\x0fAddObjectSecret\x12!.leased.v1.AddObjectSecretRequest\x1a\".leased.v1.AddObjectSecretResponseB9Z7github.com/leased-io/leased/transport/leasedv1;leasedv1b\x06proto3"
 
 var (
@@ -822,12 +823,12 @@ var file_transport_leasedv1_virtualkeys_proto_depIdxs = []int32{
 	3,  // 8: leased.v1.VirtualKeys.RevokeVirtualKeys:input_type -> leased.v1.RevokeVirtualKeysRequest
 	5,  // 9: leased.v1.VirtualKeys.FindVirtualKeys:input_type -> leased.v1.FindVirtualKeysRequest
 	8,  // 10: leased.v1.VirtualKeys.SyncVirtualKeys:input_type -> leased.v1.SyncVirtualKeysRequest
-	10, // 11: leased.v1.VirtualKeys.AddObjectSecret:input_type -> leased.v1.AddObjectSecretRequest
+	10, // 11: leased.v1.ObjectSecrets.AddObjectSecret:input_type -> leased.v1.AddObjectSecretRequest
 	2,  // 12: leased.v1.VirtualKeys.CreateVirtualKeys:output_type -> leased.v1.CreateVirtualKeysResponse
 	4,  // 13: leased.v1.VirtualKeys.RevokeVirtualKeys:output_type -> leased.v1.RevokeVirtualKeysResponse
 	6,  // 14: leased.v1.VirtualKeys.FindVirtualKeys:output_type -> leased.v1.FindVirtualKeysResponse
 	9,  // 15: leased.v1.VirtualKeys.SyncVirtualKeys:output_type -> leased.v1.SyncVirtualKeysResponse
-	11, // 16: leased.v1.VirtualKeys.AddObjectSecret:output_type -> leased.v1.AddObjectSecretResponse
+	11, // 16: leased.v1.ObjectSecrets.AddObjectSecret:output_type -> leased.v1.AddObjectSecretResponse
 	12, // [12:17] is the sub-list for method output_type
 	7,  // [7:12] is the sub-list for method input_type
 	7,  // [7:7] is the sub-list for extension type_name
@@ -848,7 +849,7 @@ func file_transport_leasedv1_virtualkeys_proto_init() {
 			NumEnums:      0,
 			NumMessages:   14,
 			NumExtensions: 0,
-			NumServices:   1,
+			NumServices:   2,
 		},
 		GoTypes:           file_transport_leasedv1_virtualkeys_proto_goTypes,
 		DependencyIndexes: file_transport_leasedv1_virtualkeys_proto_depIdxs,

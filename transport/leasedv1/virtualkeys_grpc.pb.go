@@ -25,7 +25,6 @@ const (
 	VirtualKeys_RevokeVirtualKeys_FullMethodName = "/leased.v1.VirtualKeys/RevokeVirtualKeys"
 	VirtualKeys_FindVirtualKeys_FullMethodName   = "/leased.v1.VirtualKeys/FindVirtualKeys"
 	VirtualKeys_SyncVirtualKeys_FullMethodName   = "/leased.v1.VirtualKeys/SyncVirtualKeys"
-	VirtualKeys_AddObjectSecret_FullMethodName   = "/leased.v1.VirtualKeys/AddObjectSecret"
 )
 
 // VirtualKeysClient is the client API for VirtualKeys service.
@@ -45,9 +44,6 @@ type VirtualKeysClient interface {
 	// SyncVirtualKeys returns a page of the changes after a cursor, for the keys that the caller may
 	// read. Without a cursor it lists them from the start.
 	SyncVirtualKeys(ctx context.Context, in *SyncVirtualKeysRequest, opts ...grpc.CallOption) (*SyncVirtualKeysResponse, error)
-	// AddObjectSecret adds a secret with which gateways encrypt the IDs of stored objects. It needs
-	// cluster version 8. A retry is safe.
-	AddObjectSecret(ctx context.Context, in *AddObjectSecretRequest, opts ...grpc.CallOption) (*AddObjectSecretResponse, error)
 }
 
 type virtualKeysClient struct {
@@ -98,16 +94,6 @@ func (c *virtualKeysClient) SyncVirtualKeys(ctx context.Context, in *SyncVirtual
 	return out, nil
 }
 
-func (c *virtualKeysClient) AddObjectSecret(ctx context.Context, in *AddObjectSecretRequest, opts ...grpc.CallOption) (*AddObjectSecretResponse, error) {
-	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	out := new(AddObjectSecretResponse)
-	err := c.cc.Invoke(ctx, VirtualKeys_AddObjectSecret_FullMethodName, in, out, cOpts...)
-	if err != nil {
-		return nil, err
-	}
-	return out, nil
-}
-
 // VirtualKeysServer is the server API for VirtualKeys service.
 // All implementations must embed UnimplementedVirtualKeysServer
 // for forward compatibility.
@@ -125,9 +111,6 @@ type VirtualKeysServer interface {
 	// SyncVirtualKeys returns a page of the changes after a cursor, for the keys that the caller may
 	// read. Without a cursor it lists them from the start.
 	SyncVirtualKeys(context.Context, *SyncVirtualKeysRequest) (*SyncVirtualKeysResponse, error)
-	// AddObjectSecret adds a secret with which gateways encrypt the IDs of stored objects. It needs
-	// cluster version 8. A retry is safe.
-	AddObjectSecret(context.Context, *AddObjectSecretRequest) (*AddObjectSecretResponse, error)
 	mustEmbedUnimplementedVirtualKeysServer()
 }
 
@@ -149,9 +132,6 @@ func (UnimplementedVirtualKeysServer) FindVirtualKeys(context.Context, *FindVirt
 }
 func (UnimplementedVirtualKeysServer) SyncVirtualKeys(context.Context, *SyncVirtualKeysRequest) (*SyncVirtualKeysResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method SyncVirtualKeys not implemented")
-}
-func (UnimplementedVirtualKeysServer) AddObjectSecret(context.Context, *AddObjectSecretRequest) (*AddObjectSecretResponse, error) {
-	return nil, status.Error(codes.Unimplemented, "method AddObjectSecret not implemented")
 }
 func (UnimplementedVirtualKeysServer) mustEmbedUnimplementedVirtualKeysServer() {}
 func (UnimplementedVirtualKeysServer) testEmbeddedByValue()                     {}
@@ -246,24 +226,6 @@ func _VirtualKeys_SyncVirtualKeys_Handler(srv interface{}, ctx context.Context, 
 	return interceptor(ctx, in, info, handler)
 }
 
-func _VirtualKeys_AddObjectSecret_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
-	in := new(AddObjectSecretRequest)
-	if err := dec(in); err != nil {
-		return nil, err
-	}
-	if interceptor == nil {
-		return srv.(VirtualKeysServer).AddObjectSecret(ctx, in)
-	}
-	info := &grpc.UnaryServerInfo{
-		Server:     srv,
-		FullMethod: VirtualKeys_AddObjectSecret_FullMethodName,
-	}
-	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
-		return srv.(VirtualKeysServer).AddObjectSecret(ctx, req.(*AddObjectSecretRequest))
-	}
-	return interceptor(ctx, in, info, handler)
-}
-
 // VirtualKeys_ServiceDesc is the grpc.ServiceDesc for VirtualKeys service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -287,9 +249,115 @@ var VirtualKeys_ServiceDesc = grpc.ServiceDesc{
 			MethodName: "SyncVirtualKeys",
 			Handler:    _VirtualKeys_SyncVirtualKeys_Handler,
 		},
+	},
+	Streams:  []grpc.StreamDesc{},
+	Metadata: "transport/leasedv1/virtualkeys.proto",
+}
+
+const (
+	ObjectSecrets_AddObjectSecret_FullMethodName = "/leased.v1.ObjectSecrets/AddObjectSecret"
+)
+
+// ObjectSecretsClient is the client API for ObjectSecrets service.
+//
+// For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
+//
+// ObjectSecrets is the service that creates the secrets which SyncVirtualKeys returns.
+type ObjectSecretsClient interface {
+	// AddObjectSecret adds a secret with which gateways encrypt the IDs of stored objects. It needs
+	// cluster version 8. A retry is safe.
+	AddObjectSecret(ctx context.Context, in *AddObjectSecretRequest, opts ...grpc.CallOption) (*AddObjectSecretResponse, error)
+}
+
+type objectSecretsClient struct {
+	cc grpc.ClientConnInterface
+}
+
+func NewObjectSecretsClient(cc grpc.ClientConnInterface) ObjectSecretsClient {
+	return &objectSecretsClient{cc}
+}
+
+func (c *objectSecretsClient) AddObjectSecret(ctx context.Context, in *AddObjectSecretRequest, opts ...grpc.CallOption) (*AddObjectSecretResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(AddObjectSecretResponse)
+	err := c.cc.Invoke(ctx, ObjectSecrets_AddObjectSecret_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+// ObjectSecretsServer is the server API for ObjectSecrets service.
+// All implementations must embed UnimplementedObjectSecretsServer
+// for forward compatibility.
+//
+// ObjectSecrets is the service that creates the secrets which SyncVirtualKeys returns.
+type ObjectSecretsServer interface {
+	// AddObjectSecret adds a secret with which gateways encrypt the IDs of stored objects. It needs
+	// cluster version 8. A retry is safe.
+	AddObjectSecret(context.Context, *AddObjectSecretRequest) (*AddObjectSecretResponse, error)
+	mustEmbedUnimplementedObjectSecretsServer()
+}
+
+// UnimplementedObjectSecretsServer must be embedded to have
+// forward compatible implementations.
+//
+// NOTE: this should be embedded by value instead of pointer to avoid a nil
+// pointer dereference when methods are called.
+type UnimplementedObjectSecretsServer struct{}
+
+func (UnimplementedObjectSecretsServer) AddObjectSecret(context.Context, *AddObjectSecretRequest) (*AddObjectSecretResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method AddObjectSecret not implemented")
+}
+func (UnimplementedObjectSecretsServer) mustEmbedUnimplementedObjectSecretsServer() {}
+func (UnimplementedObjectSecretsServer) testEmbeddedByValue()                       {}
+
+// UnsafeObjectSecretsServer may be embedded to opt out of forward compatibility for this service.
+// Use of this interface is not recommended, as added methods to ObjectSecretsServer will
+// result in compilation errors.
+type UnsafeObjectSecretsServer interface {
+	mustEmbedUnimplementedObjectSecretsServer()
+}
+
+func RegisterObjectSecretsServer(s grpc.ServiceRegistrar, srv ObjectSecretsServer) {
+	// If the following call panics, it indicates UnimplementedObjectSecretsServer was
+	// embedded by pointer and is nil.  This will cause panics if an
+	// unimplemented method is ever invoked, so we test this at initialization
+	// time to prevent it from happening at runtime later due to I/O.
+	if t, ok := srv.(interface{ testEmbeddedByValue() }); ok {
+		t.testEmbeddedByValue()
+	}
+	s.RegisterService(&ObjectSecrets_ServiceDesc, srv)
+}
+
+func _ObjectSecrets_AddObjectSecret_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(AddObjectSecretRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(ObjectSecretsServer).AddObjectSecret(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: ObjectSecrets_AddObjectSecret_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(ObjectSecretsServer).AddObjectSecret(ctx, req.(*AddObjectSecretRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+// ObjectSecrets_ServiceDesc is the grpc.ServiceDesc for ObjectSecrets service.
+// It's only intended for direct use with grpc.RegisterService,
+// and not to be introspected or modified (even as a copy)
+var ObjectSecrets_ServiceDesc = grpc.ServiceDesc{
+	ServiceName: "leased.v1.ObjectSecrets",
+	HandlerType: (*ObjectSecretsServer)(nil),
+	Methods: []grpc.MethodDesc{
 		{
 			MethodName: "AddObjectSecret",
-			Handler:    _VirtualKeys_AddObjectSecret_Handler,
+			Handler:    _ObjectSecrets_AddObjectSecret_Handler,
 		},
 	},
 	Streams:  []grpc.StreamDesc{},
