@@ -361,8 +361,8 @@ func TestGoSendsNoCallTwice(t *testing.T) {
 		if last == nil || calls != 2 {
 			t.Errorf("the provider got %d calls, and the caller %v; want 2 and an error", calls, last)
 		}
-		if spent, n := w.spent(tokens, p), w.spent(requests, p); spent != 650 || n != 2 {
-			t.Errorf("%d tokens and %d requests are spent, want 650 and 2", spent, n)
+		if spent, n := w.spent(tokens, p), w.spent(requests, p); spent != 200 || n != 2 {
+			t.Errorf("%d tokens and %d requests are spent, want 200 and 2", spent, n)
 		}
 	})
 }

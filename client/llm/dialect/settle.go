@@ -55,11 +55,23 @@ func (p *Provider) used(e Estimate, r Result) Usage {
 	}
 	if e.makes == Text {
 		u.Output = max(u.Output, tokensOf(r.TextBytes, e.bytesPer))
-		// The output is unknown if the provider continues to generate it, or if the response is not
-		// streamed.
-		if !r.Failed && (e.goesOn || !r.Complete && (p.BillsAbandoned || !e.streams)) {
+		switch {
+		case r.Failed:
+		case e.goesOn:
 			u.Output = max(u.Output, e.Output)
+		case r.Status == 0 && r.TextBytes == 0, !r.Complete && (p.BillsAbandoned || !e.streams):
+			// The provider may have generated more than has arrived.
+			u.Output = max(u.Output, e.likelyOutput())
 		}
 	}
 	return u
+}
+
+// likelyOutput returns the typical output, or the reserved output if that is less or the estimate
+// was not made by an Estimator.
+func (e *Estimate) likelyOutput() int64 {
+	if e.Typical == 0 && e.Samples == 0 {
+		return e.Output
+	}
+	return min(e.Typical, e.Output)
 }

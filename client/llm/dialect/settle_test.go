@@ -22,3 +22,13 @@ func TestEstimated(t *testing.T) {
 		}
 	}
 }
+
+// TestNoResponseCostsATypicalOne: each dropped connection was charged the whole output cap.
+func TestNoResponseCostsATypicalOne(t *testing.T) {
+	for _, streams := range []bool{false, true} {
+		e := Estimate{Usage: usage(10, 0, 0, 128_000), Typical: 300, streams: streams}
+		if got := provider(t, "openai").Billed(e, Result{}); got.Input != 10 || got.Output != 300 {
+			t.Errorf("streams %t: got %+v, want 10 and 300 tokens", streams, got)
+		}
+	}
+}
