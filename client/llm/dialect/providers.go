@@ -3,6 +3,9 @@ package dialect
 // bearer is how most providers take their keys.
 var bearer = Key{Header: "Authorization", Prefix: "Bearer "}
 
+// googleAPIKey is how Gemini's native API takes its keys.
+var googleAPIKey = Key{Header: "X-Goog-Api-Key"}
+
 // bedrockWeights are Bedrock's burndown rates: how many tokens of quota one output token uses.
 // https://docs.aws.amazon.com/bedrock/latest/userguide/quotas-token-burndown.html
 var bedrockWeights = map[string]int64{
@@ -28,18 +31,18 @@ func providers() []Provider {
 		{
 			// The output limit counts tokens as they are made; the cap counts for nothing. Input from
 			// the cache is free. https://platform.claude.com/docs/api/rate-limits
-			Name: "anthropic", Key: Key{Header: "X-Api-Key"},
+			Name: "anthropic", Key: Key{Header: "X-Api-Key"}, AsksUsage: true,
 		},
 		{
 			// Admission deducts the input and the unweighted cap. The final charge is the uncached input
 			// and the weighted output.
-			Name: "bedrock", Key: bearer, BillsAbandoned: true,
+			Name: "bedrock", Key: bearer, AsksUsage: true, BillsAbandoned: true,
 			Charge: Charge{CapAhead: true, OutputWeights: bedrockWeights},
 		},
 		{
 			// Only input counts against the tokens of a minute.
 			// https://ai.google.dev/gemini-api/docs/rate-limits
-			Name: "gemini", Key: Key{Header: "X-Goog-Api-Key"}, AsksUsage: true,
+			Name: "gemini", Key: googleAPIKey, AsksUsage: true,
 			Charge: Charge{CacheReads: true, InputOnly: true, Items: true},
 		},
 		{

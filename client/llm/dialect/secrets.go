@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"net/http"
 	"net/url"
+	"regexp"
 	"slices"
 	"strings"
 )
@@ -135,3 +136,16 @@ func (p *Provider) GiveKey(header http.Header, key string) {
 		header.Set(cmp.Or(format.Header, bearer.Header), format.Prefix+key)
 	}
 }
+
+// Authorize is GiveKey for the endpoint of r. Gemini's OpenAI-compatible endpoints expect the API
+// key as a bearer token: https://ai.google.dev/gemini-api/docs/openai
+func (p *Provider) Authorize(r *http.Request, key string) {
+	if key != "" && p.Key == googleAPIKey && geminiOpenAIPath.MatchString(r.URL.Path) {
+		r.Header.Set(bearer.Header, bearer.Prefix+key)
+		return
+	}
+	p.GiveKey(r.Header, key)
+}
+
+// geminiOpenAIPath includes the two endpoints that Google first published without "openai".
+var geminiOpenAIPath = regexp.MustCompile(`/v1\w*/openai/|/v1beta/(chat/completions|embeddings)$`)
