@@ -64,6 +64,11 @@ type Answer struct {
 	media    bool // the body may be a file or plain text, which has no final event
 	streams  bool // it is a stream
 	finished bool // the model has said its last word, after which the usage may follow
+
+	finishedChoices int64
+	betweenBlocks   bool // see trackBlocks
+	pastPreamble    bool
+	errorClass      errorClass // of an error in the preamble
 }
 
 // NewAnswer returns a parser for the body of a response with this status and header.

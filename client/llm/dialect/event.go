@@ -79,6 +79,8 @@ type eventReader struct {
 	whole  bool  // the answer is one JSON text
 	text   int64 // of this event
 	sound  bool  // that is what its text is
+
+	recognized bool // this event is of a kind that may be part of the preamble
 }
 
 // strip returns path without the array that Gemini puts around its events.
@@ -91,6 +93,8 @@ func (e *eventReader) Open(path []byte, _ byte, _ int64) {
 		e.answer.result.Failed = true
 	case "data/*", "predictions/*", "artifacts/*":
 		e.answer.result.images++
+	case "choices", "candidates", "usageMetadata":
+		e.recognized = true
 	case invocationMetrics:
 		e.answer.finished = true
 	case rateLimits:
@@ -119,6 +123,9 @@ func (e *eventReader) Value(path []byte, v jsonscan.Value) {
 		a.limit(string(path[len(rateLimits)+1:]), v)
 		return
 	}
+	if !a.pastPreamble {
+		e.preambleValue(path, v)
+	}
 	nonEmpty := v.Kind == '"' && v.Size > 0
 	result := &a.result
 	switch string(path) {
@@ -137,9 +144,13 @@ func (e *eventReader) Value(path []byte, v jsonscan.Value) {
 		e.sound = strings.HasSuffix(kind, "audio.delta")
 		a.message.Kind = messageKinds[kind]
 		result.streamedCalls.countEvent(v.Text)
+		a.trackBlocks(kind)
 	case "choices/*/finish_reason", "candidates/*/finishReason", "promptFeedback/blockReason",
 		"stopReason", "stop_reason", "completionReason", "outputs/*/stop_reason":
-		a.finished = a.finished || nonEmpty
+		if nonEmpty {
+			a.finished = true
+			a.finishedChoices++
+		}
 	case "output/*/action/type", "response/output/*/action/type":
 		// OpenAI bills each search, but lists them in the output and not in the usage.
 		if string(v.Text) == "search" {
@@ -177,6 +188,9 @@ func (e *eventReader) Close(path []byte) {
 			e.answer.block.close(field)
 		}
 		return
+	}
+	if !e.answer.pastPreamble {
+		e.endPreambleEvent()
 	}
 	if !e.sound && e.text > 0 {
 		result.TextBytes, result.outputCurrent = clamp(result.TextBytes+e.text), false

@@ -1,9 +1,9 @@
 package dialect
 
 import (
+	"bytes"
 	"encoding/base64"
 	"encoding/binary"
-	"strings"
 
 	"github.com/leased-io/leased/client/llm/internal/jsonscan"
 )
@@ -74,6 +74,11 @@ func (f *frames) step(p []byte) int {
 		headers := int64(binary.BigEndian.Uint32(f.prelude[4:]))
 		f.start = preludeSize + headers
 		f.broken = f.size > maxFrame || headers > maxHeaders || f.size < f.start+checksumSize
+	case f.start:
+		if bytes.Contains(f.headers, []byte("exception")) {
+			f.answer.result.Failed, f.answer.result.Complete = true, true
+			f.answer.errorClass.exception(f.headers)
+		}
 	case f.size:
 		f.end()
 	}
@@ -82,13 +87,8 @@ func (f *frames) step(p []byte) int {
 
 // end ends a frame.
 func (f *frames) end() {
-	headers := string(f.headers)
-	result := &f.answer.result
-	if strings.Contains(headers, "exception") {
-		result.Failed, result.Complete = true, true
-	}
-	if strings.Contains(headers, "metadata") {
-		result.Complete = true // the last event of ConverseStream, with the usage
+	if bytes.Contains(f.headers, []byte("metadata")) {
+		f.answer.result.Complete = true // the last event of ConverseStream, with the usage
 	}
 	f.payload.Reset()
 	f.inner.Reset()
@@ -123,7 +123,7 @@ func (r *payloadReader) Part(path, part []byte) {
 // Value ends the event within.
 func (r *payloadReader) Value(path []byte, v jsonscan.Value) {
 	if string(path) == "bytes" {
-		r.left = r.left[:0]
+		r.left, r.recognized = r.left[:0], true // the inner event decides about the preamble
 		return
 	}
 	r.eventReader.Value(path, v)

@@ -64,7 +64,7 @@ func (a *Answer) TakeMessage() Message {
 	m.Result = a.result
 	*a = Answer{
 		result: Result{Status: a.result.Status}, decode: a.decode, limits: a.limits,
-		begun: true, streams: true,
+		begun: true, streams: true, pastPreamble: true,
 	}
 	return m
 }

@@ -58,6 +58,7 @@ func ReadRefusal(now time.Time, status int, header http.Header, body []byte) Ref
 	}
 	read := refusalReader{now: now, refusal: &r}
 	_, _ = (&jsonscan.Scanner{Handler: &read}).Write(body)
+	r.Never = r.Never || read.class.status() == http.StatusPaymentRequired
 	return r
 }
 
@@ -65,6 +66,7 @@ func ReadRefusal(now time.Time, status int, header http.Header, body []byte) Ref
 type refusalReader struct {
 	now     time.Time
 	refusal *Refusal
+	class   errorClass
 }
 
 // Open is of no interest.
@@ -78,16 +80,13 @@ func (r *refusalReader) Close([]byte) {}
 
 // Value takes what Gemini and OpenRouter say about the time, and looks for refusals for good.
 func (r *refusalReader) Value(path []byte, v jsonscan.Value) {
+	r.class.value(strip(path), v)
 	text := string(v.Text)
 	switch name := strings.ToLower(string(strip(path))); name {
 	case "error/details/*/retrydelay", "error/metadata/headers/retry-after",
 		"error/metadata/headers/x-ratelimit-reset":
 		if r.refusal.RetryAfter == 0 {
 			r.refusal.RetryAfter = wait(r.now, text)
-		}
-	case "error/code", "error/type":
-		if text == "insufficient_quota" || text == "billing_hard_limit_reached" {
-			r.refusal.Never = true
 		}
 	case "error/message", "message", "error":
 		limit, hasLimit := numberBehind(text, "limit")
