@@ -3,7 +3,6 @@ package gateway
 import (
 	"bytes"
 	"context"
-	"encoding/json"
 	"errors"
 	"io"
 	"log/slog"
@@ -33,6 +32,8 @@ type attempt struct {
 	retryAfter time.Duration // of a rejection; 0 if retrying cannot help
 	resp       *http.Response
 	err        error
+
+	streamError int // the status that is equivalent to an error before a stream's content; 0: none
 }
 
 // outcome is the result of an attempt. If all attempts of a request fail, the caller gets the
@@ -73,6 +74,9 @@ func (a *attempt) admit(r *http.Request, maxWait time.Duration) *metering.Ticket
 		WillRetry: func(*http.Response, error) bool {
 			return !a.last && a.outcome != served && ctx.Err() == nil
 		},
+	}
+	if !a.last {
+		call.PreambleFailed = a.preambleFailed
 	}
 	call.Priority, _ = ctx.Value(metering.PriorityKey{}).(metering.Priority)
 	if c.key != nil && c.key.Batch {
@@ -125,12 +129,12 @@ func (a *attempt) request(r *http.Request) (_ *http.Request, parsed *dialect.Req
 	switch {
 	case d.Key != nil:
 		a.key = d.Key()
-		d.Provider.GiveKey(r.Header, a.key)
+		d.Provider.Authorize(r, a.key)
 	case d.ForwardKey:
 		if name, value := c.forwardedHeader(d); name != "" {
 			r.Header.Set(name, value)
 		} else {
-			d.Provider.GiveKey(r.Header, c.token)
+			d.Provider.Authorize(r, c.token)
 		}
 	}
 	return r, parsed
@@ -142,24 +146,38 @@ var errResponseTimeout = errors.New("no response within the deployment's respons
 // removes credentials from it, and records the outcome that decides which accounts are charged.
 func (a *attempt) RoundTrip(r *http.Request) (*http.Response, error) {
 	resp, err := a.deployment.roundTrip(r)
-	unhealthy := r.Context().Err() == nil
+	status := 0
 	if a.outcome = failed; err == nil {
 		redact(resp, a.key)
 		if resp.Request != nil && a.deployment.AWS != nil { // signature errors quote it
 			redact(resp, resp.Request.Header.Get("X-Amz-Security-Token"))
 		}
-		a.outcome = a.outcomeOf(resp)
-		unhealthy = a.outcome == failed && resp.StatusCode != http.StatusTooManyRequests
+		status = a.effectiveStatus(resp)
+		a.outcome = a.outcomeOf(status)
 	} else if a.key != "" && strings.Contains(err.Error(), a.key) {
 		err = errors.New(strings.ReplaceAll(err.Error(), a.key, "[redacted]"))
 	}
-	if unhealthy { // after status 429 the engine pauses only the model
+	if err == nil || r.Context().Err() == nil {
+		a.recordHealth(status)
+	}
+	return resp, err
+}
+
+// preambleFailed records that a stream has failed before any content.
+func (a *attempt) preambleFailed(status int) {
+	a.outcome, a.streamError = a.outcomeOf(status), status
+	a.recordHealth(status)
+}
+
+// recordHealth starts or ends the deployment's cooldown. After status 429 the engine pauses only
+// the model.
+func (a *attempt) recordHealth(status int) {
+	if a.outcome == failed && status != http.StatusTooManyRequests {
 		now := time.Now()
 		a.deployment.failedAt.Store(&now)
 	} else if a.outcome == served && a.deployment.failedAt.Load() != nil {
 		a.deployment.failedAt.Store(nil)
 	}
-	return resp, err
 }
 
 // roundTrip sends a request, and cancels it if the headers take longer than ResponseTimeout.
@@ -182,18 +200,26 @@ func (d *deployment) roundTrip(r *http.Request) (*http.Response, error) {
 // maxErrorPeek is how much of an error body is read to classify the error.
 const maxErrorPeek = 16 << 10
 
-func (a *attempt) outcomeOf(resp *http.Response) outcome {
-	switch status := resp.StatusCode; status {
+// effectiveStatus returns the status of a response, or the one that describes its error better.
+func (a *attempt) effectiveStatus(resp *http.Response) int {
+	status := resp.StatusCode
+	if status != http.StatusBadRequest && status != http.StatusTooManyRequests {
+		return status
+	}
+	body := httpbody.Peek(&resp.Body, maxErrorPeek)
+	switch {
+	case !a.deployment.ForwardKey && dialect.OutOfCredit(body):
+		return http.StatusPaymentRequired
+	case status == http.StatusBadRequest && a.caller.needsAnotherAccount(body):
+		return http.StatusNotFound
+	}
+	return status
+}
+
+func (a *attempt) outcomeOf(status int) outcome {
+	switch status {
 	case http.StatusNotFound:
 		return notFound
-	case http.StatusBadRequest:
-		body := httpbody.Peek(&resp.Body, maxErrorPeek)
-		if a.caller.needsAnotherAccount(body) {
-			return notFound
-		}
-		if !a.deployment.ForwardKey && isSpendLimitError(body) {
-			return failed
-		}
 	case http.StatusForbidden: // Google's status for an object of another project
 		if a.caller.call.Class == dialect.Free {
 			return notFound
@@ -213,28 +239,13 @@ func (a *attempt) outcomeOf(resp *http.Response) outcome {
 	return served
 }
 
-// isSpendLimitError reports whether the body of a 400 response says that an Anthropic organization
-// or workspace has reached its spend limit. Only the start of the message identifies this error:
-// https://platform.claude.com/docs/en/api/rate-limits#setting-your-own-spend-limit
-func isSpendLimitError(body []byte) bool {
-	var parsed struct {
-		Error struct{ Type, Message string }
-	}
-	if json.Unmarshal(body, &parsed) != nil || parsed.Error.Type != "invalid_request_error" {
-		return false
-	}
-	message := parsed.Error.Message
-	if strings.Contains(message, ": ") { // "field: problem", where the caller chooses the field
-		return false
-	}
-	return strings.HasPrefix(message, "You have reached your specified API usage limits") ||
-		strings.HasPrefix(message, "You have reached your specified workspace API usage limits")
-}
-
 // cause returns the status or the error of a failed attempt, for the log.
 func (a *attempt) cause() slog.Attr {
 	if a.err != nil {
 		return slog.String("error", redactQuoted(a.err.Error()))
+	}
+	if a.streamError != 0 {
+		return slog.Int("stream_error", a.streamError)
 	}
 	return slog.Int("status", a.resp.StatusCode)
 }

@@ -115,6 +115,7 @@ func (g *Gateway) newDeployment(c Config, d Deployment, previous *routing) *depl
 	config := metering.Config{Provider: d.Provider, UpstreamBudget: d.Budget,
 		Overshoot: metering.Overshoot(c.Overshoot), Prices: c.pricesOf(d.Name), Logger: g.log,
 		Poller: &observedUpstream{base: base, metrics: g.telemetry.metrics, deployment: d.Name}}
+	config.Drainer = &g.drainer
 	if len(c.Deployments) == 0 {
 		config.UpstreamBudget = c.attachedBudget()
 	}

@@ -49,7 +49,8 @@ func (c *caller) RoundTrip(r *http.Request) (*http.Response, error) {
 			pending[i].probed, pending[i].retryAfter = true, cmp.Or(a.retryAfter, math.MaxInt64)
 			continue
 		}
-		if best == nil || a.outranks(best) {
+		// SDKs retry an error status, but not an error within a stream.
+		if best == nil || a.outranks(best) || a.outcome == failed && best.streamError != 0 {
 			best = a
 		}
 		pending = slices.Delete(pending, i, i+1)

@@ -11,10 +11,12 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/client/llm/dialect"
 	"github.com/leased-io/leased/internal/admission"
+	"github.com/leased-io/leased/internal/metering"
 	"github.com/leased-io/leased/internal/objects"
 	"github.com/leased-io/leased/internal/spend/wallet"
 	"github.com/leased-io/leased/internal/virtualkey"
@@ -34,6 +36,7 @@ type Gateway struct {
 	buffers   *buffers
 	bases     map[string]*http.Transport // by URL scheme
 	workers   workers
+	drainer   metering.Drainer
 	bodies    bodies
 	affinity  objects.Affinity
 	counts    counts
@@ -130,9 +133,22 @@ func (g *Gateway) Stop() {
 	}
 }
 
+// closeDrainTimeout is enough for the usage of a finished stream to arrive.
+const closeDrainTimeout = 5 * time.Second
+
 // Close stops the gateway's goroutines and closes the limiters that it has opened, which returns
 // their unused credits. Call it after the last request has finished.
+//
+// It first waits for the responses that Status.Draining counts, for at most 5 seconds or half of
+// the time that ctx allows, and then settles the rest with estimates.
 func (g *Gateway) Close(ctx context.Context) error {
+	wait := closeDrainTimeout
+	if deadline, ok := ctx.Deadline(); ok {
+		wait = min(wait, time.Until(deadline)/2) // the cluster has yet to learn the usage
+	}
+	draining, cancel := context.WithTimeout(ctx, wait)
+	defer cancel()
+	g.drainer.Close(draining)
 	g.workers.stop()
 	for _, base := range g.bases {
 		base.CloseIdleConnections()

@@ -30,6 +30,8 @@ type Status struct {
 	Nameless int64 `json:"nameless"`
 	// Repeated counts requests that SDKs marked as retries.
 	Repeated int64 `json:"repeated"`
+	// Draining is the number of responses that are read for their usage after their caller has left.
+	Draining int64 `json:"draining"`
 }
 
 // Status returns the gateway's counters.
@@ -38,6 +40,7 @@ func (g *Gateway) Status() Status {
 		Open: g.counts.open.Load(), Waiting: g.admission.Waiting(), Calls: map[string]int64{},
 		Refused: g.counts.refused.Load(), Left: g.counts.left.Load(),
 		Nameless: g.counts.nameless.Load(), Repeated: g.counts.repeated.Load(),
+		Draining: int64(g.drainer.Len()), // after Open, so that no request is missing from both
 	}
 	for class := range g.counts.calls {
 		s.Calls[dialect.Class(class).String()] = g.counts.calls[class].Load()

@@ -1,5 +1,5 @@
-// Package httpbody inspects the start of an HTTP body that must still be forwarded whole. It has no
-// state. The LLM metering engine and the gateway call it.
+// Package httpbody inspects the start of an HTTP body that must still be forwarded whole. The LLM
+// metering engine and the gateway call it.
 package httpbody
 
 import (

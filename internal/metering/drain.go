@@ -2,43 +2,89 @@ package metering
 
 import (
 	"context"
-	"io"
+	"maps"
+	"sync"
 	"time"
 )
 
 const (
-	// maxDraining bounds the responses that are read after their caller has left, and drainTimeout
-	// how long each is read.
-	maxDraining  = 1024
-	drainTimeout = 10 * time.Minute
+	// maxDraining bounds the responses that are read after their caller has left.
+	maxDraining = 1024
+	// closeWait is how long Close waits for the usage of a response that is not streamed. Its body has
+	// usually arrived, and the program may be about to exit.
+	closeWait = 50 * time.Millisecond
+	// scratchSize is the size of the reads that the engine makes without a caller's buffer.
+	scratchSize = 4 << 10
 )
 
-// drainIfAbandoned is for providers that generate and bill a whole stream even if the caller
-// leaves. It returns the context for the upstream request, which ends with the caller's only until
-// the response begins. wrapBody then returns the body for the caller, and reads the upstream's body
-// to its end, which has the usage.
-func (e *Engine) drainIfAbandoned(caller context.Context) (
-	ctx context.Context, wrapBody func(io.ReadCloser) io.ReadCloser,
-) {
-	ctx, cancel := context.WithCancel(context.WithoutCancel(caller))
-	detach := context.AfterFunc(caller, cancel)
-	return ctx, func(body io.ReadCloser) io.ReadCloser {
-		detach()
-		out, in := io.Pipe()
-		stop := context.AfterFunc(caller, func() { _ = in.CloseWithError(caller.Err()) })
-		go func() { // until the body ends, or drainTimeout after the caller has left
-			defer cancel()
-			defer body.Close()
-			_, err := io.Copy(in, body)
-			stop()
-			_ = in.CloseWithError(err)
-			if e.draining.Add(1) <= maxDraining {
-				timeout := time.AfterFunc(drainTimeout, cancel)
-				_, _ = io.Copy(io.Discard, body)
-				timeout.Stop()
-			}
-			e.draining.Add(-1)
-		}()
-		return out
+// Drainer reads responses for their usage after their callers have left. The zero value is ready to
+// use, and it is safe for concurrent use.
+type Drainer struct {
+	mu     sync.Mutex
+	active map[*responseBody]chan struct{} // closed when the response is settled
+	closed bool
+}
+
+// Len returns the number of responses that are being read.
+func (d *Drainer) Len() int {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return len(d.active)
+}
+
+// Close returns when all responses are settled. Those that outlast ctx are cancelled and settled
+// with an estimate, as are responses that are abandoned later.
+func (d *Drainer) Close(ctx context.Context) {
+	d.mu.Lock()
+	d.closed = true
+	active := maps.Clone(d.active)
+	d.mu.Unlock()
+	for b, settled := range active {
+		select {
+		case <-settled:
+		case <-ctx.Done():
+			b.finish()
+		}
 	}
+}
+
+// start drains b in a goroutine. It returns a channel that is closed when b is settled, or nil if
+// the drainer is full or closed.
+func (d *Drainer) start(b *responseBody) <-chan struct{} {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.closed || len(d.active) >= maxDraining {
+		return nil
+	}
+	if d.active == nil {
+		d.active = make(map[*responseBody]chan struct{})
+	}
+	settled := make(chan struct{})
+	d.active[b] = settled
+	go func() {
+		defer close(settled)
+		b.drain()
+		d.mu.Lock()
+		defer d.mu.Unlock()
+		delete(d.active, b)
+	}()
+	return settled
+}
+
+// drain reads and settles the rest of the response, for as long as that is worthwhile.
+func (b *responseBody) drain() {
+	b.reading.Lock()
+	defer b.reading.Unlock()
+	began, scratch := time.Now(), make([]byte, scratchSize)
+	for err := error(nil); err == nil; {
+		remaining := time.Duration(b.drainTimeout.Load()) - time.Since(began)
+		if remaining <= 0 {
+			break
+		}
+		ctx, cancel := context.WithTimeout(context.Background(), remaining)
+		_, err = b.readUpstream(scratch, ctx.Done())
+		cancel()
+	}
+	_ = b.closer.Close()
+	b.finish()
 }

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"log/slog"
 	"net/http"
-	"sync/atomic"
 	"time"
 
 	"github.com/leased-io/leased/client"
@@ -24,7 +23,7 @@ type Engine struct {
 	batchQueues batchQueues
 	sessions    sessionRegistry
 	deferred    deferred.Tracker
-	draining    atomic.Int64 // responses that are being read after their caller has left
+	drainer     Drainer // for calls without their own
 
 	noUsageOption stringCache // URLs whose server rejects stream_options.include_usage
 	warnings      stringCache // the last error of Check that was logged, by budget
@@ -56,6 +55,8 @@ type Config struct {
 	// Poller sends the polls of batch jobs and background responses, which belong to no caller's
 	// request; nil means Call.Base.
 	Poller http.RoundTripper
+	// Drainer, if set, replaces the engine's own, so that a shutdown can wait for several engines.
+	Drainer *Drainer
 }
 
 // Call says how to meter one HTTP request. It must not be modified after Admit.
@@ -84,6 +85,9 @@ type Call struct {
 	// WillRetry, if set, is called once with the result of sending a request that uses tokens, and
 	// must not read the body. If it returns true, only UpstreamBudget is charged for the attempt.
 	WillRetry func(*http.Response, error) bool
+	// PreambleFailed, if set, makes Send hold back a stream until its first content. If the stream
+	// fails before that, it is called before WillRetry with the equivalent HTTP status.
+	PreambleFailed func(status int)
 	// Observe, if set, gets a report of each settlement and rejection. It must not block.
 	Observe func(Report)
 }

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"net/http"
 	"strconv"
@@ -32,7 +31,8 @@ type Ticket struct {
 }
 
 // Send sends the request through base, and must be called exactly once. The request is settled when
-// the response body ends or is closed, or when its context ends.
+// the response body ends. If the body is closed or the context ends before that, it is settled at
+// once, or after a Drainer has read its usage.
 //
 // base gets no other request, but gets this one again if the server rejects an option that the
 // engine has added.
@@ -63,24 +63,23 @@ func (t *Ticket) sendMetered(base http.RoundTripper) (*http.Response, error) {
 		m.request.AskUsage = dialect.Edit{}
 	}
 	sent := t.body.request(r, m.request.AskUsage.With(m.addedCap.edit))
-	wrapBody := func(body io.ReadCloser) io.ReadCloser { return body }
-	if m.request.Stream && t.call.Provider.BillsAbandoned {
-		var ctx context.Context
-		ctx, wrapBody = t.engine.drainIfAbandoned(r.Context())
-		sent = sent.WithContext(ctx)
-	}
-	resp, err := base.RoundTrip(sent)
+	resp, cancel, err := roundTripDetached(base, sent)
 	if err != nil {
 		m.checkFailover(nil, err)
-		if t.body.sent.Load() {
-			m.settle(dialect.Result{})
-		} else {
+		switch {
+		case !t.body.sent.Load():
 			m.cancel()
+		case r.Context().Err() != nil: // like a caller that leaves before the first byte of the body
+			m.settle(dialect.Result{Status: http.StatusOK})
+		default:
+			m.settle(dialect.Result{})
 		}
 		return nil, err
 	}
 	if t.rejectsUsageOption(resp) && t.body.rewind() {
 		_ = resp.Body.Close()
+		cancel(nil)
+		t.body.sent.Store(false) // the rejected request is free
 		m.request.AskUsage = dialect.Edit{}
 		resp, err := t.sendMetered(base)
 		// If the request fails again, the caller's own stream_options are at fault, and other callers'
@@ -101,21 +100,57 @@ func (t *Ticket) sendMetered(base http.RoundTripper) (*http.Response, error) {
 			m.pause(r.Context(), pause)
 		}
 	}
-	m.checkFailover(resp, nil)
 	if m.addedCap.lowered && resp.Header != nil {
 		resp.Header.Set(OutputCapHeader, strconv.FormatInt(m.addedCap.tokens, 10))
 	}
-	body := &responseBody{meter: m, body: resp.Body}
-	if !m.request.AskUsage.IsZero() {
-		body.hider = new(dialect.Hider)
-		resp.ContentLength = -1
-		resp.Header.Del("Content-Length")
-	}
-	// A body that is never read or closed is settled when its context ends, or else when the
-	// reservation expires.
-	body.stop = context.AfterFunc(sent.Context(), m.end)
-	resp.Body = wrapBody(body)
+	resp.Body = t.meterResponse(resp, cancel)
 	return resp, nil
+}
+
+// roundTripDetached sends r with a context that follows r's only until the response begins, so that
+// the response can be read after the caller has left. From then on, the function that it returns
+// cancels the request.
+func roundTripDetached(
+	base http.RoundTripper, r *http.Request,
+) (*http.Response, context.CancelCauseFunc, error) {
+	caller := r.Context()
+	ctx, cancel := context.WithCancelCause(context.WithoutCancel(caller))
+	propagate := func() { cancel(context.Cause(caller)) }
+	detach := context.AfterFunc(caller, propagate)
+	defer detach()
+	if caller.Err() != nil {
+		propagate() // AfterFunc is asynchronous
+	}
+	resp, err := base.RoundTrip(r.WithContext(ctx))
+	if err != nil {
+		cancel(err)
+		if errors.Is(err, context.Canceled) && errors.Is(caller.Err(), context.DeadlineExceeded) {
+			err = caller.Err()
+		}
+	}
+	return resp, cancel, err
+}
+
+// meterResponse decides whether the request fails over, and returns the body for the caller.
+func (t *Ticket) meterResponse(resp *http.Response, cancel context.CancelCauseFunc) io.ReadCloser {
+	m, caller := t.meter, t.request.Context()
+	body, failure := newResponseBody(m, resp, cancel), 0
+	// A background response outlives its stream, so a second attempt would be billed too.
+	if t.call.PreambleFailed != nil && m.request.Stream && !m.request.Background &&
+		resp.StatusCode == http.StatusOK {
+		if failure = body.holdPreamble(caller); failure != 0 {
+			t.call.PreambleFailed(failure)
+		}
+	}
+	m.checkFailover(resp, nil)
+	if failure != 0 && m.failedOver && body.err == nil {
+		body.enqueue(nil, io.EOF) // the provider has left the failed stream open
+	}
+	if body.err != nil {
+		body.finish()
+	}
+	body.watch(caller)
+	return body
 }
 
 // rejectsUsageOption reports whether the server has rejected the request for the stream_options
@@ -126,65 +161,4 @@ func (t *Ticket) rejectsUsageOption(resp *http.Response) bool {
 	return !t.meter.request.AskUsage.IsZero() && t.request.GetBody != nil &&
 		(status == http.StatusBadRequest || status == http.StatusUnprocessableEntity) &&
 		bytes.Contains(httpbody.Peek(&resp.Body, maxErrorBody), []byte("stream_options"))
-}
-
-// responseBody forwards a response, and parses a copy for its usage.
-type responseBody struct {
-	meter *meter
-	body  io.ReadCloser
-	stop  func() bool    // cancels the settlement at the end of the context
-	hider *dialect.Hider // removes the usage that the caller did not request; may be nil
-	ready []byte         // output of hider that has not been returned yet
-	err   error          // follows ready
-}
-
-// Read returns the bytes that have arrived, without waiting for more.
-func (b *responseBody) Read(p []byte) (int, error) {
-	if b.hider == nil {
-		n, err := b.body.Read(p)
-		return n, b.parse(p[:n], err)
-	}
-	for len(b.ready) == 0 && b.err == nil && len(p) > 0 {
-		var n int
-		n, b.err = b.body.Read(p)
-		b.err = b.parse(p[:n], b.err)
-		b.ready = b.hider.Hide(b.ready[:0], p[:n])
-		if b.err != nil {
-			b.ready = b.hider.Flush(b.ready)
-		}
-	}
-	n := copy(p, b.ready)
-	if n < len(b.ready) {
-		b.ready = b.ready[n:]
-		return n, nil
-	}
-	b.ready = b.ready[:0] // the next event reuses the buffer
-	return n, b.err
-}
-
-// parse processes the result of a read, and settles at the end of the body. It turns the end of a
-// truncated stream into an error, because callers treat io.EOF as success.
-func (b *responseBody) parse(p []byte, err error) error {
-	m := b.meter
-	m.mu.Lock()
-	_, _ = m.answer.Write(p)
-	if errors.Is(err, io.EOF) {
-		if m.answer.End(); m.answer.Result().Cut {
-			err = fmt.Errorf("the provider interrupted the stream: %w", io.ErrUnexpectedEOF)
-		}
-	}
-	m.mu.Unlock()
-	if err != nil {
-		b.stop()
-		m.end()
-	}
-	return err
-}
-
-// Close closes the response, and settles with what has been read.
-func (b *responseBody) Close() error {
-	err := b.body.Close()
-	b.stop()
-	b.meter.end()
-	return err
 }

@@ -313,5 +313,9 @@ func (f *gatewayFlags) openShortForm(ctx context.Context) (*gateway.Gateway, err
 // gatewayHandler adapts a gateway to daemon.HTTPHandler.
 type gatewayHandler struct{ *gateway.Gateway }
 
-func (h gatewayHandler) Drain()          { h.Stop() }
-func (h gatewayHandler) InFlight() int64 { return h.Status().Open }
+func (h gatewayHandler) Drain() { h.Stop() }
+
+func (h gatewayHandler) InFlight() int64 {
+	s := h.Status()
+	return s.Open + s.Draining
+}
