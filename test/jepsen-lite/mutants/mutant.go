@@ -79,7 +79,7 @@ func All() []Mutant {
 		overrideMutants, calendarMutants, sharedMutants,
 		nodeMutants, streamMutants, logMutants, identityMutants, reservationMutants,
 		damageMutants, logStoreMutants, loadMutants, objectMutants,
-		webMutants, outageMutants, amountMutants, priceMutants,
+		llmStreamMutants, webMutants, outageMutants, amountMutants, priceMutants,
 		creditMutants, accountingMutants, configMutants,
 		jointMutants, confirmedMutants,
 		spendWatchMutants,
