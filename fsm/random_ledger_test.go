@@ -44,7 +44,8 @@ func (w *world) loadHistory() {
 			Day: int32(startOfTest.Unix()/86400) + pick[int32](w, -70, 0, 1)}
 		for _, hour := range []int{backup.WholeDay, w.IntN(24)} {
 			used := slices.Repeat([]budget.Credits{w.amount(1, 30)}, max(1, len(keys)))
-			h.Series = append(h.Series, backup.Series{Hour: hour, Used: used})
+			estimated := slices.Repeat([]budget.Credits{used[0] / 2}, len(used))
+			h.Series = append(h.Series, backup.Series{Hour: hour, Used: used, Estimated: estimated})
 		}
 		l.History = append(l.History, h)
 	}
