@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/internal/money"
 )
 
 // This file decides how many credits a holder leases ahead of its callers. A prefetched credit
@@ -75,18 +76,20 @@ type prefetch struct {
 
 // Prefetch makes a new holder lease one credit of each limit, so that its first non-blocking caller
 // is admitted. It reports false if the holder prefetches nothing: in strict mode, with slots, or
-// without Config.ReadyFor.
-func (h *Holder) Prefetch(now Reading) bool {
+// without Config.ReadyFor. It leases no money: one microdollar pays for no request, and would be
+// reported as spend.
+func (h *Holder) Prefetch(now Reading) (prefetches bool) {
 	now = h.observe(now)
 	if h.concurrent || h.rules.Mode == budget.ModeStrict || h.readyFor <= 0 || len(h.states) == 0 {
 		return false
 	}
 	for i := range h.states {
-		l := &h.states[i]
-		l.opened, l.unused, l.graceEnds = true, true, math.MaxInt64
-		l.demand.touch(now.Mono)
+		if l := &h.states[i]; l.limit.Metric != money.Metric {
+			l.opened, l.unused, l.graceEnds, prefetches = true, true, math.MaxInt64, true
+			l.demand.touch(now.Mono)
+		}
 	}
-	return true
+	return prefetches
 }
 
 // startGrace starts the opening grace period with the first response.
