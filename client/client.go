@@ -320,7 +320,7 @@ func (c *Client) Close(ctx context.Context) error {
 			errs = append(errs, err)
 		})
 	}
-	unreported := flushSpend(ctx, c.spend.Close)
+	unreported := c.closeSpend(ctx)
 	closing.Wait()
 	c.watcher.Close()
 	c.cluster.Close()

@@ -16,10 +16,6 @@ import (
 
 // This file connects the spend ledger (package wallet) to the client's cluster and limiters.
 
-// maxSpendFlush bounds how long closing waits for spend to reach the cluster, unless the caller's
-// context has a deadline. It covers a leader election.
-const maxSpendFlush = 5 * time.Second
-
 func init() {
 	wallet.Of = func(limiter any) *wallet.Wallet {
 		switch l := limiter.(type) {
@@ -30,21 +26,16 @@ func init() {
 		}
 		return nil
 	}
-	wallet.FlushClient = func(ctx context.Context, client any) error {
-		if c := client.(*Client); c != nil && c.spend != nil {
-			return flushSpend(ctx, c.spend.Flush)
+	wallet.ReporterOf = func(client any) *wallet.Reporter {
+		if c := client.(*Client); c != nil {
+			return c.spend
 		}
 		return nil
 	}
 }
 
-func flushSpend(ctx context.Context, flush func(context.Context) error) error {
-	if _, bounded := ctx.Deadline(); !bounded {
-		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, maxSpendFlush)
-		defer cancel()
-	}
-	if err := flush(ctx); err != nil {
+func (c *Client) closeSpend(ctx context.Context) error {
+	if err := c.spend.Close(ctx); err != nil {
 		return rpc.Errorf("%w: %w", ErrUnavailable, err)
 	}
 	return nil

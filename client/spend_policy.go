@@ -35,8 +35,9 @@ func (p *spendPolicy) Decide(
 	amount budget.Credits, cause error,
 ) (settle func(budget.Credits), err error) {
 	if cause == nil {
-		p.client.denials.EndIf(p.accountOf(p.key.id),
-			func(old knownDenial) bool { return old.Limit.Metric == spend.Cost })
+		p.client.denials.EndIf(p.accountOf(p.key.id), func(old knownDenial) bool {
+			return old.Limit.Metric == spend.Cost && (old.Blocked || amount > old.Left)
+		})
 		return nil, nil
 	}
 	decide := func(l *Limiter) (d Decision, err error) {

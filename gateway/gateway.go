@@ -18,7 +18,6 @@ import (
 	"github.com/leased-io/leased/internal/admission"
 	"github.com/leased-io/leased/internal/metering"
 	"github.com/leased-io/leased/internal/objects"
-	"github.com/leased-io/leased/internal/spend/wallet"
 	"github.com/leased-io/leased/internal/virtualkey"
 )
 
@@ -153,7 +152,7 @@ func (g *Gateway) Close(ctx context.Context) error {
 	for _, base := range g.bases {
 		base.CloseIdleConnections()
 	}
-	return errors.Join(g.admission.Close(ctx), wallet.FlushClient(ctx, g.client))
+	return g.admission.Close(ctx)
 }
 
 // ServeHTTP serves one request.

@@ -145,10 +145,10 @@ func (f *facts) add(deployment string, r metering.Report) {
 		f.rejected, f.budget = r.Rejected, r.Budget
 	}
 	f.waited += r.Waited
-	if r.FailedOver {
-		return // the caller is not charged for it
-	}
 	f.microdollars += r.Microdollars
+	if r.FailedOver {
+		return // the caller is charged only its money
+	}
 	f.usage.Input += r.Usage.Input
 	f.usage.CacheRead += r.Usage.CacheRead
 	f.usage.CacheWrite += r.Usage.CacheWrite

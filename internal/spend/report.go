@@ -7,11 +7,12 @@ import (
 	"time"
 
 	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/internal/money"
 )
 
 const (
 	// Cost is the name of money in a budget. All amounts in this package are microdollars.
-	Cost = "microdollars"
+	Cost = money.Metric
 
 	// MaxItems bounds the entries and asks of a report together.
 	MaxItems = 512

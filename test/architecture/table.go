@@ -44,13 +44,13 @@ var Layers = []Layer{
 			Imports: "core/budget"},
 		{Package: "lease",
 			Purpose: "the lease lifecycle, and `Holder`, the core of a limiter",
-			Imports: "core/budget trace"},
+			Imports: "core/budget internal/money trace"},
 		{Package: "internal/direct",
 			Purpose: "direct decisions: the batch, its answers and their packed encoding",
 			Imports: "core/budget lease"},
 		{Package: "internal/spend",
 			Purpose: "the messages of the spend ledger",
-			Imports: "core/budget"},
+			Imports: "core/budget internal/money"},
 		{Package: "sizing",
 			Purpose: "chooses how many credits to request; safety does not depend on it",
 			Imports: "core/budget",
@@ -216,6 +216,10 @@ var Layers = []Layer{
 		{Package: "internal/spend/wallet",
 			Purpose: "the client side of the spend ledger: reserves money and reports costs",
 			Imports: "core/budget internal/money internal/spend lease"},
+		{Package: "internal/spend/journal",
+			Purpose: "keeps unreported spend on disk during an outage",
+			Imports: "internal/spend internal/spend/wallet",
+			Tests:   "client/admin client/clienttest core/budget"},
 		{Package: "internal/confirmed",
 			Purpose: "the changes that a client has made, which its next decision must see",
 			Imports: "core/budget"},
@@ -332,7 +336,8 @@ var Layers = []Layer{
 		{Package: "client/llm",
 			Purpose: "rate limiting for [LLM SDK requests](llm.md)",
 			Imports: "client client/admin client/llm/dialect core/budget internal/metering internal/prices",
-			Tests:   "client/internal/fake test/provider transport/wire"},
+			Tests: "fsm transport/leasedv1 " +
+				"client/internal/fake test/provider transport/wire"},
 		{Package: "client/llm/dialect",
 			Purpose: "interprets the requests, responses and rate limit errors of LLM providers",
 			Imports: "budget/yamlfile client/llm/internal/jsonscan"},
@@ -358,7 +363,7 @@ var Layers = []Layer{
 			Purpose: "the [LLM gateway](gateway.md), a rate-limiting reverse proxy",
 			Imports: "client client/llm client/llm/dialect core/budget internal/accountkey " +
 				"internal/admission internal/hierarchy internal/httpbody internal/metering " +
-				"internal/money internal/objects internal/prices internal/spend/wallet " +
+				"internal/money internal/objects internal/prices " +
 				"internal/spendwatch internal/virtualkey internal/wildcard",
 			Tests: Any},
 		{Package: "internal/gatewayconfig",
@@ -429,11 +434,11 @@ var Layers = []Layer{
 				"daemon configuration",
 			Imports: "budget budget/spelling client client/admin client/llm client/llm/dialect " +
 				"client/llm/tokens client/metrics cmd/leased/internal/cli " +
-				"cmd/leased/internal/doctor gateway internal/admission internal/agent " +
-				"internal/browserguard internal/certs internal/daemon " +
-				"internal/frontend/throttlekit internal/gatewayconfig internal/keycsv " +
-				"cmd/leased/internal/display internal/plan internal/prices/importer " +
-				"lease node trace",
+				"cmd/leased/internal/display cmd/leased/internal/doctor gateway " +
+				"internal/admission internal/agent internal/browserguard internal/certs " +
+				"internal/daemon internal/frontend/throttlekit internal/gatewayconfig " +
+				"internal/keycsv internal/plan internal/prices/importer internal/spend/journal " +
+				"internal/spend/wallet lease node trace",
 			Tests: "client/tracing cmd/leased/internal/accesscmd cmd/leased/internal/budgetcmd " +
 				"cmd/leased/internal/clitest internal/frontend/envoy " +
 				"internal/frontend/throttlekit/throttlekitv1 internal/testcluster test/provider " +

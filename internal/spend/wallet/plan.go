@@ -22,14 +22,16 @@ const (
 	maxAsks = 64
 	// maxBytes is the size at which a report is full: half of what a node accepts.
 	maxBytes = 128 << 10
-	// itemBytes bounds the size of an entry or ask without its texts, and labelBytes that of a label.
-	itemBytes, labelBytes = 128, 12
+	// itemBytes bounds the size of an entry or ask without its account, and labelBytes
+	// that of a label without its texts.
+	itemBytes, labelBytes = 128 + spend.MaxNote, 12
 )
 
 // batch is a report, and whom its asks are for.
 type batch struct {
 	spend.Report
 	made     lease.Reading
+	oldest   time.Time  // when the first entry was queued
 	accounts []*account // by ask
 	waiters  []*waiter  // by ask; nil for a prefetch
 	bytes    int
@@ -39,8 +41,8 @@ func (b *batch) full() bool {
 	return len(b.Entries)+len(b.Asks) >= spend.MaxItems || b.bytes >= maxBytes
 }
 
-func (b *batch) grow(a *account, note string) {
-	b.bytes += itemBytes + len(a.Budget) + len(a.Key) + len(note)
+func (b *batch) grow(a *account) {
+	b.bytes += itemBytes + len(a.Budget) + len(a.Key)
 	for _, l := range a.Labels {
 		b.bytes += labelBytes + len(l.Name) + len(l.Value)
 	}
@@ -98,14 +100,17 @@ func (r *Reporter) sweepLocked(now time.Time) {
 // is granted money that this process knows to be spent.
 func (r *Reporter) newBatchLocked() *batch {
 	r.seq++
-	b := &batch{Report: spend.Report{Reporter: r.id, Seq: r.seq}, made: r.config.Now()}
-	for _, h := range r.queue {
-		if b.full() {
-			r.flush = r.enqueued
-			break
+	b := r.entriesOf(r.queue, r.seq)
+	for i, e := range b.Entries {
+		h := r.queue[i]
+		h.spent, h.estimated, h.queued = 0, 0, time.Time{}
+		delete(r.unreserved, h.period)
+		if e.Keep == 0 || h.job != nil {
+			delete(r.holds, h.number)
 		}
-		b.Entries = append(b.Entries, r.takeEntryLocked(h, b.made))
-		b.grow(h.account, h.note)
+	}
+	if b.full() {
+		r.flush = r.enqueued
 	}
 	clear(r.queue[:len(b.Entries)])
 	r.queue = r.queue[len(b.Entries):]
@@ -119,16 +124,19 @@ func (r *Reporter) newBatchLocked() *batch {
 	return b
 }
 
-func (r *Reporter) takeEntryLocked(h *hold, now lease.Reading) spend.Entry {
-	e := spend.Entry{Account: h.account.Account, Hold: h.number, Keep: h.free + h.reserved,
-		Spent: h.spent, Estimated: h.estimated, Age: time.Duration(max(0, now.Mono-h.admitted.Mono)),
-		Wall: budget.CalendarOf(h.admitted.wall), Job: h.job, Note: h.note, EndsJob: h.endsJob}
-	h.spent, h.estimated, h.queued = 0, 0, false
-	delete(r.unreserved, h.period)
-	if e.Keep == 0 || h.job != nil {
-		delete(r.holds, h.number)
+// entriesOf returns a report with the entries of as many of the first holds as fit.
+func (r *Reporter) entriesOf(queue []*hold, seq uint64) *batch {
+	b := &batch{Report: spend.Report{Reporter: r.id, Seq: seq}, made: r.config.Now()}
+	for i := 0; i < len(queue) && !b.full(); i++ {
+		h := queue[i]
+		b.Entries = append(b.Entries, spend.Entry{Account: h.account.Account, Hold: h.number,
+			Keep: h.free + h.reserved, Spent: h.spent, Estimated: h.estimated,
+			Age:  time.Duration(max(0, b.made.Mono-h.admitted.Mono)),
+			Wall: budget.CalendarOf(h.admitted.wall), Job: h.job, Note: h.note, EndsJob: h.endsJob})
+		b.oldest = queue[0].queued
+		b.grow(h.account)
 	}
-	return e
+	return b
 }
 
 // addAsksLocked adds the asks of an account. After a denial, those are for the oldest waiter and
@@ -138,7 +146,7 @@ func (r *Reporter) addAsksLocked(b *batch, a *account) {
 		r.lastHold++
 		ask.Account, ask.Hold = a.Account, r.lastHold
 		b.Asks, b.accounts, b.waiters = append(b.Asks, ask), append(b.accounts, a), append(b.waiters, wt)
-		b.grow(a, "")
+		b.grow(a)
 	}
 	a.asking = false
 	first := len(b.Asks)

@@ -22,6 +22,8 @@ const (
 	maxQueued = 1 << 19
 	// refusalPause is how long the reporter waits after the cluster has refused a whole report.
 	refusalPause = time.Second
+	// flushTimeout bounds Flush. It covers a leader election.
+	flushTimeout = 5 * time.Second
 )
 
 // Config connects a Reporter to its client. All fields are required.
@@ -112,10 +114,10 @@ func (r *Reporter) askLocked(a *account) {
 
 // enqueueLocked has a later report carry the changes of a hold.
 func (r *Reporter) enqueueLocked(h *hold) {
-	if h.queued || h.number != 0 && r.holds[h.number] == nil {
+	if !h.queued.IsZero() || h.number != 0 && r.holds[h.number] == nil {
 		return
 	}
-	h.queued, r.queue = true, append(r.queue, h)
+	h.queued, r.queue = time.Now(), append(r.queue, h)
 	if r.enqueued++; len(r.queue) == 1 {
 		r.wakeLocked()
 	}
@@ -141,8 +143,14 @@ func (r *Reporter) run(ctx context.Context) {
 	}
 }
 
-// Flush returns prefetched money, and waits until the cluster has all that was settled before.
+// Flush returns prefetched money, and waits until the cluster has all that was settled before. The
+// error matches ErrUnreported. A nil Reporter does nothing.
 func (r *Reporter) Flush(ctx context.Context) error {
+	if r == nil {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, flushTimeout)
+	defer cancel()
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, a := range r.accounts {
@@ -181,7 +189,7 @@ func (r *Reporter) unreportedLocked(cause error) error {
 	if total == 0 || r.closed {
 		return nil
 	}
-	return fmt.Errorf("%s of spend has not reached the cluster: %w", money.Format(int64(total)), cause)
+	return fmt.Errorf("%s of %w: %w", money.Format(int64(total)), ErrUnreported, cause)
 }
 
 func (r *Reporter) eachUnreportedLocked(f func(spend.Account, budget.Credits)) {
@@ -198,7 +206,17 @@ func (r *Reporter) eachUnreportedLocked(f func(spend.Account, budget.Credits)) {
 func (r *Reporter) Close(ctx context.Context) error {
 	err := r.Flush(ctx)
 	r.mu.Lock()
-	r.eachUnreportedLocked(r.logLost)
+	if !r.closed {
+		r.eachUnreportedLocked(r.logLost)
+	}
+	r.mu.Unlock()
+	r.Abandon()
+	return err
+}
+
+// Abandon is Close for a reporter whose Backlog is stored elsewhere. It sends and logs nothing.
+func (r *Reporter) Abandon() {
+	r.mu.Lock()
 	r.closed = true
 	r.failWaitersLocked(ErrClosed)
 	r.signalProgressLocked()
@@ -207,7 +225,6 @@ func (r *Reporter) Close(ctx context.Context) error {
 	}
 	r.mu.Unlock()
 	r.loop.Wait()
-	return err
 }
 
 func (r *Reporter) logLost(a spend.Account, n budget.Credits) {

@@ -42,8 +42,8 @@ type hold struct {
 	note    string
 	endsJob bool
 
-	period period // of an element of Reporter.unreserved
-	queued bool
+	period period    // of an element of Reporter.unreserved
+	queued time.Time // when it joined Reporter.queue; zero if it is not there
 }
 
 // period identifies requests without a hold that are reported together. No calendar window begins

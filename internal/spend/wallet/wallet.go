@@ -15,6 +15,8 @@ import (
 var (
 	// ErrUnsupported is returned while the cluster version has no spend ledger.
 	ErrUnsupported = errors.New("the spend ledger needs cluster version 8")
+	// ErrUnreported is returned when a flush has failed.
+	ErrUnreported = errors.New("spend has not reached the cluster")
 
 	// A Policy translates the errors below.
 
@@ -30,8 +32,8 @@ var (
 // that has a method Wallet. It returns nil for other values.
 var Of func(limiter any) *Wallet
 
-// FlushClient calls Reporter.Flush of a *client.Client, which may be nil. Package client sets it.
-var FlushClient func(ctx context.Context, client any) error
+// ReporterOf returns the reporter of a *client.Client, or nil. Package client sets it.
+var ReporterOf func(client any) *Reporter
 
 // Policy is the limiter of an account, which knows the budget's mode and outage policy.
 type Policy interface {
@@ -105,6 +107,9 @@ func (w *Wallet) Reserve(ctx context.Context, q Request) (*Reservation, error) {
 	res, cause := w.await(ctx, q, amount)
 	if errors.Is(cause, ErrUnsupported) {
 		return nil, ErrUnsupported
+	}
+	if res != nil {
+		amount = res.amount
 	}
 	settle, err := w.Policy.Decide(amount, cause)
 	switch {

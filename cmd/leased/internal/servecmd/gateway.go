@@ -23,6 +23,8 @@ import (
 	"github.com/leased-io/leased/gateway"
 	"github.com/leased-io/leased/internal/daemon"
 	"github.com/leased-io/leased/internal/gatewayconfig"
+	"github.com/leased-io/leased/internal/spend/journal"
+	"github.com/leased-io/leased/internal/spend/wallet"
 )
 
 // gatewayFlags holds the flags of gateway, and the gateway that they configure.
@@ -42,6 +44,8 @@ type gatewayFlags struct {
 	gateway *gateway.Gateway // set by newServer
 	// deferred is the configuration in use if its budgets are not in the cluster yet, or nil.
 	deferred *gatewayFile
+
+	journalFile string // empty: no spend journal
 }
 
 // NewGateway returns the "gateway" command. endpoints is the default of --endpoints.
@@ -127,6 +131,8 @@ func (f *gatewayFlags) addFlags(flags *pflag.FlagSet, endpoints string) {
 	flags.IntVar(&f.cfg.MaxOpen, "max-open", f.cfg.MaxOpen, "allow at most `n` concurrent requests")
 	flags.IntVar(&f.cfg.SpendAlertPercent, "spend-alert-percent", 80,
 		"alert when an account has spent `n` percent of a dollar limit; 0 disables the alert")
+	flags.StringVar(&f.journalFile, "spend-journal", "",
+		"`file` that keeps unreported spend during an outage, for the next start (default: none)")
 	flags.BoolVar(&f.cfg.PassUnknown, "pass-unknown", false,
 		"forward unrecognized API paths without rate limiting")
 	flags.BoolVar(&f.countTokens, "count-tokens", false,
@@ -204,9 +210,18 @@ func (f *gatewayFlags) config(ctx context.Context) daemon.Config {
 	cfg.Frontends = append(cfg.Frontends, f.server.metricsFrontends(f.cfg.Logger)...)
 	// The gateway's limiters return their credits after the last request, before the client closes.
 	cfg.Open = func(
-		context.Context, *daemon.Daemon, *client.Client,
+		_ context.Context, _ *daemon.Daemon, c *client.Client,
 	) (func(context.Context) error, error) {
-		return f.closeGateway, nil
+		if f.journalFile == "" {
+			return f.closeGateway, nil
+		}
+		j, err := journal.Start(f.journalFile, wallet.ReporterOf(c), f.cfg.Logger)
+		if err != nil {
+			return nil, fmt.Errorf("--spend-journal: %w", err)
+		}
+		return func(ctx context.Context) error {
+			return errors.Join(f.closeGateway(ctx), j.Close(ctx))
+		}, nil
 	}
 	cfg.DrainDelay, cfg.DrainTimeout = f.stopDelay, f.stopTimeout
 	return cfg
