@@ -38,7 +38,7 @@ func TestAWebSocketTakesASlotForEachResponse(t *testing.T) {
 		if resp, text := p.call(chat, `{"model":"m"}`); resp.StatusCode != 200 {
 			t.Errorf("got %s %s", resp.Status, text)
 		}
-		time.Sleep(5 * time.Second) // until the spend is reported
+		pass(5 * time.Second) // until the spend is reported
 		if got := w.spent(0, p); got != 4*300_000 {
 			t.Errorf("got %d microdollars, want four responses of 300000", got)
 		}

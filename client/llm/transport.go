@@ -36,6 +36,10 @@ type Prices interface {
 // provider.
 const RefusedHeader = metering.RefusedHeader
 
+// OutputCapHeader (X-Leased-Output-Cap) is set on a response whose output cap was lowered, because
+// a budget had too little money left. Its value is the new cap, in tokens.
+const OutputCapHeader = metering.OutputCapHeader
+
 // DefaultMaxWait is how long a request waits for capacity if Transport.MaxWait is not set.
 const DefaultMaxWait = 10 * time.Minute
 

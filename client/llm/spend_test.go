@@ -1,0 +1,242 @@
+package llm_test
+
+import (
+	"context"
+	"strconv"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/leased-io/leased/client/internal/fake"
+	"github.com/leased-io/leased/client/llm"
+	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/transport/leasedv1"
+)
+
+// A lease of a calendar window lasts a minute, and a limiter's reservation 15. Refunds were lost
+// after the first, and overruns after the second.
+func TestLongRequestsAreSettled(t *testing.T) {
+	inSpendWorld(t, 1e6, func(_ *testing.T, w *spendWorld) {
+		p := w.spender()
+		inParallel(101, func(i int) {
+			o := order{Cap: 9000, Output: 10, Takes: 16 * time.Minute}
+			if i == 0 {
+				o.Cap, o.Output = 0, 100_000
+			}
+			pass(time.Duration(i) * time.Second)
+			p.order(o, 200)
+		})
+		w.wantCharged()
+	})
+}
+
+func TestRequestsWaitForRefunds(t *testing.T) {
+	inSpendWorld(t, 100_000, func(t *testing.T, w *spendWorld) {
+		fleet := []*process{w.spender(), w.spender(), w.spender()}
+		inParallel(30, func(i int) {
+			header := fleet[i%3].order(order{Cap: 30_000, Output: 10, Takes: 5 * time.Second}, 200)
+			if lowered := header.Get(llm.OutputCapHeader); lowered != "" {
+				t.Errorf("the cap was lowered to %s", lowered)
+			}
+		})
+		w.wantCharged()
+	})
+}
+
+func TestRetryAfterIsLongOnlyIfTheMoneyIsSpent(t *testing.T) {
+	inSpendWorld(t, 10_000, func(t *testing.T, w *spendWorld) {
+		a, b := w.spender(), w.spender()
+		go a.order(order{Cap: 10_000, Output: 10_000, Takes: 90 * time.Second}, 200)
+		pass(time.Second)
+		_, header, text := b.try(order{Cap: 500})
+		if after, _ := strconv.Atoi(header.Get("Retry-After")); after < 1 || after > 10 ||
+			header.Get("X-Should-Retry") == "false" || !strings.Contains(text, "reserved $0.01") {
+			t.Errorf("while the money is reserved: got %v %s", header, text)
+		}
+		began := time.Now()
+		header = b.order(order{Cap: 500}, 429)
+		if after, _ := strconv.Atoi(header.Get("Retry-After")); after < 86_400 ||
+			time.Since(began) > 30*time.Second {
+			t.Errorf("once it is spent: got %v after %s", header, time.Since(began))
+		}
+	})
+}
+
+func TestTheLastDollarIsUsable(t *testing.T) {
+	for _, limit := range []int64{4000, 128_000} {
+		inSpendWorld(t, 10_000, func(t *testing.T, w *spendWorld) {
+			fleet := []*process{w.spender(), w.spender()}
+			var shortened atomic.Bool
+			inParallel(8, func(i int) {
+				_, header, _ := fleet[i%2].try(order{Cap: limit, Output: 3000, Takes: time.Second})
+				if header.Get(llm.OutputCapHeader) == "1000" {
+					shortened.Store(true)
+				}
+			})
+			if w.wantCharged(); w.billed.Load() != 10_000 || !shortened.Load() {
+				t.Errorf("cap %d: %d are billed; a cap of 1000: %t", limit, w.billed.Load(), shortened.Load())
+			}
+		})
+	}
+}
+
+// The bound is that of docs/llm-spend.md.
+func TestUncappedOverspendIsBounded(t *testing.T) {
+	const amount, longest = 200_000, 65_536
+	inSpendWorld(t, amount, func(t *testing.T, w *spendWorld) {
+		fleet := []*process{w.spender(), w.spender()}
+		inParallel(60, func(i int) { fleet[i%2].try(order{Output: longest, Takes: time.Second}) })
+		if w.wantRecorded(); w.billed.Load() <= amount || w.billed.Load() > 2*amount+longest {
+			t.Errorf("%d are billed", w.billed.Load())
+		}
+	})
+}
+
+func TestSmallRequestsDoNotStarveALargeOne(t *testing.T) {
+	inSpendWorld(t, 100_000, func(_ *testing.T, w *spendWorld) {
+		small, large := w.spender(), w.spender()
+		var done atomic.Bool
+		inParallel(13, func(i int) {
+			if pass(time.Duration(i) * 100 * time.Millisecond); i == 12 {
+				large.order(order{Cap: 80_000, Output: 1}, 200)
+				done.Store(true)
+			}
+			for !done.Load() {
+				small.order(order{Cap: 9000, Output: 1, Takes: time.Second}, 200)
+			}
+		})
+	})
+}
+
+func TestAWaitingRequestDoesNotBlockMoneyThatItCannotUse(t *testing.T) {
+	inSpendWorld(t, 100_000, func(t *testing.T, w *spendWorld) {
+		p := w.spender()
+		inParallel(3, func(i int) {
+			pass(time.Duration(i) * time.Second)
+			if began := time.Now(); i < 2 {
+				p.order(order{Cap: 60_000, Takes: 30 * time.Second}, 200)
+			} else if p.order(order{Cap: 1000}, 200); time.Since(began) > 0 {
+				t.Errorf("the small request has waited for %s", time.Since(began))
+			}
+		})
+	})
+}
+
+func TestLostResponsesChargeNothingTwice(t *testing.T) {
+	inSpendWorld(t, 1e7, func(_ *testing.T, w *spendWorld) {
+		p := w.spender()
+		var reports atomic.Int64
+		w.fleet.Intercept(func(_ context.Context, req any, decide func() (any, error)) (any, error) {
+			resp, err := decide()
+			if _, is := req.(*leasedv1.ReportSpendRequest); is && reports.Add(1)%2 == 1 {
+				return nil, fake.Lost()
+			}
+			return resp, err
+		})
+		inParallel(4, func(i int) {
+			for range 20 {
+				p.order(order{Cap: int64(i * 500), Output: 40_000, Takes: 70 * time.Millisecond}, 200)
+			}
+		})
+		w.wantCharged()
+	})
+}
+
+func TestABusyAccountReservesLocally(t *testing.T) {
+	inSpendWorld(t, 1e9, func(t *testing.T, w *spendWorld) {
+		p := w.spender()
+		w.fleet.Intercept(func(_ context.Context, _ any, decide func() (any, error)) (any, error) {
+			pass(time.Millisecond)
+			return decide()
+		})
+		waited := 0
+		for range 500 {
+			began := time.Now()
+			if p.order(order{Cap: 1000, Output: 300}, 200); time.Since(began) > 0 {
+				waited++
+			}
+			pass(20 * time.Millisecond)
+		}
+		if waited > 5 {
+			t.Errorf("%d of 500 requests have waited for the cluster", waited)
+		}
+		blocked := monthly(1)
+		blocked.Blocked = true
+		w.put(budget.Rules{}, blocked)
+		pass(100 * time.Millisecond)
+		p.order(order{Cap: 1000}, 429)
+		w.wantRecorded()
+	})
+}
+
+func TestShadowTrafficIsRecordedUnchanged(t *testing.T) {
+	inSpendWorld(t, 1000, func(t *testing.T, w *spendWorld) {
+		w.put(budget.Rules{Mode: budget.ModeShadow}, monthly(1000))
+		p := w.spender()
+		for _, n := range []int64{600, 600, 5000} {
+			p.order(order{Cap: n, Output: n}, 200)
+		}
+		if w.wantRecorded(); w.billed.Load() != 6200 || p.limiter.Status().Counters.Shadowed != 2 {
+			t.Errorf("%d are billed; got %+v", w.billed.Load(), p.limiter.Status().Counters)
+		}
+	})
+}
+
+func TestOutagePoliciesApplyToMoney(t *testing.T) {
+	for _, tt := range []struct {
+		rules         budget.Rules
+		before, admit int64
+	}{
+		{budget.Rules{}, 0, 0},
+		{budget.Rules{Degraded: budget.DegradedOpen}, 0, 20},
+		{budget.Rules{Degraded: budget.DegradedOpen}, 10_000, 0},
+		// The share of 1,000 gets refunds.
+		{budget.Rules{Degraded: budget.DegradedShare, Share: 10}, 0, 6},
+	} {
+		inSpendWorld(t, 10_000, func(t *testing.T, w *spendWorld) {
+			w.put(tt.rules, monthly(10_000))
+			p := w.spender()
+			p.order(order{Cap: 10_000, Output: tt.before}, 200)
+			p.try(order{Cap: 500})
+			pass(5 * time.Second)
+			w.fleet.Node("a:1").Kill()
+			for range 20 {
+				p.try(order{Cap: 500, Output: 100, Takes: 10 * time.Second})
+			}
+			w.fleet.Node("a:1").Start()
+			if w.wantCharged(); w.billed.Load() != tt.before+100*tt.admit {
+				t.Errorf("%+v: %d are billed", tt, w.billed.Load())
+			}
+		})
+	}
+}
+
+func TestMoneyIsReservedAgainInANewPeriod(t *testing.T) {
+	inSpendWorld(t, 1, func(t *testing.T, w *spendWorld) {
+		w.put(budget.Rules{}, budget.Limit{Metric: "microdollars", Amount: 1000, Per: 20 * time.Second},
+			budget.Limit{Metric: "requests", Amount: 1, Per: 30 * time.Second})
+		p := w.spender()
+		p.order(order{Cap: 1}, 200)
+		p.order(order{Cap: 700, Output: 700}, 200) // it waits for the second limit
+		pass(time.Second)
+		if got := w.fleet.Used("llm", "", 0); got != 700 {
+			t.Errorf("the second window is charged %d, want 700", got)
+		}
+	})
+}
+
+func TestMoneyIsLeasedUntilTheClusterIsUpgraded(t *testing.T) {
+	inSpendWorldAt(t, 7, 10_000, func(_ *testing.T, w *spendWorld) {
+		p := w.spender()
+		p.order(order{Cap: 4000, Output: 3000}, 200)
+		w.wantCharged()
+		p.order(order{Cap: 8000, Output: 8000}, 429)
+		go p.order(order{Cap: 2000, Output: 1000, Takes: 3 * time.Second}, 200)
+		pass(time.Second)
+		w.fleet.Upgrade()
+		pass(5 * time.Second)
+		p.order(order{Cap: 8000, Output: 8000}, 200)
+		w.wantCharged()
+	})
+}
