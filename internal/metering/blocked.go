@@ -19,11 +19,7 @@ func (e *Engine) admitUnmetered(ctx context.Context, c *Call) *dialect.Denial {
 	}
 	m := &meter{engine: e, call: c, family: family, request: dialect.Request{Model: c.Route.Model},
 		accounts: c.accounts(ctx, family)}
-	denial := m.checkBlocked(ctx)
-	if denial == nil && c.Route.Class == dialect.Queued {
-		denial = m.checkUnpricedJob(ctx)
-	}
-	return denial
+	return m.checkBlocked(ctx)
 }
 
 // checkBlocked returns a denial if an account admits no generation request at all, or if that
@@ -33,27 +29,6 @@ func (m *meter) checkBlocked(ctx context.Context) *dialect.Denial {
 		if err := m.probe(ctx, a); err != nil {
 			return m.reject(err, a)
 		}
-	}
-	return nil
-}
-
-// checkUnpricedJob returns a denial if an account has no money left. Batch jobs are not priced, so
-// it logs a warning for each job that bypasses a limit on money.
-func (m *meter) checkUnpricedJob(ctx context.Context) *dialect.Denial {
-	m.keepAccountsWith(dialect.Microdollars)
-	for _, a := range m.accounts {
-		a.cost, a.money = client.Cost{dialect.Microdollars: 1}, wallet.Request{Amount: 1}
-		err := a.reserve(ctx, false)
-		if err == nil {
-			release([]*account{a})
-		} else if denied, ok := errors.AsType[*client.DeniedError](err); ok &&
-			denied.Metric == dialect.Microdollars {
-			return m.reject(err, a)
-		}
-	}
-	for _, a := range m.accounts {
-		m.call.Logger.Warn("batch job is not charged to the limit on money",
-			"budget", a.status.Budget, "account", a.name())
 	}
 	return nil
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/client/llm/dialect"
 	"github.com/leased-io/leased/internal/metering/deferred"
+	"github.com/leased-io/leased/internal/spend"
 )
 
 func (c *Call) upstream() deferred.Upstream {
@@ -19,7 +20,10 @@ func forTracker(accounts []*account) []deferred.Account {
 	converted := make([]deferred.Account, len(accounts))
 	for i, a := range accounts {
 		converted[i] = deferred.Account{Limiter: a.limiter, Status: a.status,
-			Reservation: a.reservation, Cost: a.cost}
+			Reservation: a.reservation, Cost: a.cost, Funds: a.funds}
+		if a.usesLedger() {
+			converted[i].Wallet = a.wallet
+		}
 	}
 	return converted
 }
@@ -43,8 +47,29 @@ func (m *meter) deferSettlement(result dialect.Result) bool {
 	}
 	return m.engine.deferred.TrackResponse(m.call.upstream(), deferred.Response{
 		Request: m.background, Model: m.request.Model, Initial: result, Accounts: accounts,
-		Settle: m.settleWith,
+		Settle: m.settleWith, Detach: m.detach,
 	})
+}
+
+// detach implements deferred.Response.Detach.
+func (m *meter) detach(id spend.JobID) (q deferred.Quote) {
+	var reserved int64
+	for _, a := range m.accounts {
+		if a.funds != nil {
+			a.job, reserved = &id, max(reserved, a.funds.Amount())
+		}
+	}
+	m.addToQuote(&q, reserved)
+	return q
+}
+
+// charge settles the account's funds, whether this process or the cluster has them.
+func (a *account) charge(microdollars int64, estimated bool) {
+	if a.job != nil && a.wallet != nil {
+		a.wallet.SettleJob(*a.job, microdollars, estimated)
+	} else {
+		a.funds.Settle(microdollars, estimated)
+	}
 }
 
 func (c *Call) trackerAccounts(ctx context.Context, family string) []deferred.Account {

@@ -2,7 +2,6 @@ package metering
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"log/slog"
 	"net/http"
@@ -103,8 +102,8 @@ func (e *Engine) Admit(r *http.Request, c *Call) (*Ticket, *dialect.Denial, erro
 	if denial == nil && err == nil {
 		return t, nil, nil
 	}
-	if r.Body != nil {
-		_ = r.Body.Close()
+	if t.request.Body != nil { // r's, or a wrapper of it
+		_ = t.request.Body.Close()
 	}
 	if denial != nil {
 		denial.RetryAfter = retryAfter(denial)
@@ -157,31 +156,4 @@ func (t *Ticket) admitMetered() (*dialect.Denial, error) {
 	}
 	t.meter = m
 	return m.reserve(r.Context(), c.MaxWait)
-}
-
-// admitBatch reserves the size of a batch job in the accounts that limit queued work.
-func (t *Ticket) admitBatch() (*dialect.Denial, error) {
-	r, c := t.request, t.call
-	if c.ModelsOnly || c.Route.Format != dialect.OpenAI && c.Route.Format != dialect.Anthropic {
-		return nil, nil
-	}
-	accounts := c.accounts(r.Context(), "")
-	job, failed, err := t.engine.deferred.ReserveJob(c.upstream(), r, forTracker(accounts), c.MaxWait)
-	if t.job = job; err == nil {
-		return nil, nil
-	}
-	rejected := &rejection{reason: RejectedOverloaded,
-		Denial: dialect.Denial{Message: err.Error(), Final: true}}
-	if !errors.Is(err, deferred.ErrTooManyJobs) {
-		rejected = rejectionOf(err, accounts[failed], c.MaxWait)
-		if rejected == nil || r.Context().Err() != nil {
-			return nil, err
-		}
-		// The next poll may find that a job has ended.
-		rejected.RetryAfter = min(rejected.RetryAfter, deferred.JobPollInterval)
-	}
-	if c.Observe != nil {
-		c.Observe(rejected.report())
-	}
-	return &rejected.Denial, nil
 }

@@ -193,9 +193,9 @@ func (m *meter) settleFunds(result dialect.Result, billed dialect.Usage, price i
 	for _, accounts := range [][]*account{m.accounts, m.refunded} {
 		for _, a := range accounts {
 			if priced {
-				a.funds.Settle(price, estimated)
+				a.charge(price, estimated)
 			} else if a.funds != nil {
-				a.funds.Settle(a.funds.Amount(), true)
+				a.charge(a.funds.Amount(), true)
 			}
 		}
 	}

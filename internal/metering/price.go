@@ -107,15 +107,3 @@ func (t *Ticket) checkUnknownPath() *dialect.Denial {
 	}
 	return nil
 }
-
-// batchPrice returns the price of the usage of one request of a batch job.
-func (c *Call) batchPrice(model string, u dialect.Usage) (int64, error) {
-	u.Tier = dialect.TierBatch
-	return (&meter{call: c, request: dialect.Request{Model: model}}).price(u)
-}
-
-// maxBatchPrice is maxPrice for one request of a batch job.
-func (c *Call) maxBatchPrice(r dialect.Request, u dialect.Usage) (int64, error) {
-	u.Tier = dialect.TierBatch
-	return (&meter{call: c, request: r}).maxPrice(u)
-}

@@ -197,8 +197,10 @@ func TestReservedAndChargedPrices(t *testing.T) {
 func TestBatchPrice(t *testing.T) {
 	for model, want := range map[string]int64{"full": 100, "without-batch-price": 200} {
 		m := priceMeter(t, "responses", `{"model":"`+model+`"}`)
-		reserved, err := m.call.maxBatchPrice(m.request, tokenLimit)
-		if charged, _ := m.call.batchPrice(model, tokenLimit); reserved != want || charged != want {
+		u := tokenLimit
+		u.Tier = dialect.TierBatch
+		reserved, err := m.maxPrice(u)
+		if charged, _ := m.price(u); reserved != want || charged != want {
 			t.Errorf("%s: got %d reserved, %d charged, %v, want %d", model, reserved, charged, err, want)
 		}
 	}

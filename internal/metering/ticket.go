@@ -49,9 +49,11 @@ func (t *Ticket) Send(base http.RoundTripper) (*http.Response, error) {
 		return base.RoundTrip(t.body.request(r, dialect.Edit{}))
 	case class == dialect.Free && dialect.Retrieves(r) != "":
 		return tracker.ForwardRetrieval(c.upstream(), deferred.Retrieval{Request: r, Route: c.Route,
-			Accounts: c.trackerAccounts, FinalCost: c.finalCost}, base)
+			Accounts: c.trackerAccounts, FinalCost: c.finalCost,
+			Price: t.engine.resultPricer(c, "")}, base)
 	case class == dialect.Free && !c.ModelsOnly && deferred.IsBatchStatusRequest(r):
-		return tracker.ForwardBatchStatus(c.upstream(), r, base, c.trackerAccounts(r.Context(), ""))
+		return tracker.ForwardBatchStatus(c.upstream(), r, base, c.trackerAccounts(r.Context(), ""),
+			t.engine.resultPricer(c, dialect.TierBatch))
 	}
 	return base.RoundTrip(r)
 }

@@ -4,9 +4,7 @@ import (
 	"context"
 	"errors"
 	"net/http"
-	"net/url"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/leased-io/leased/client"
@@ -14,14 +12,14 @@ import (
 	"github.com/leased-io/leased/core/budget"
 )
 
-// JobPollInterval is how often the provider is asked whether a batch job has ended.
+// JobPollInterval is how often a batch job that holds no money is polled.
 const JobPollInterval = time.Minute
 
 const (
 	// maxJobs bounds the batch jobs that a tracker submits or polls at a time.
 	maxJobs = 1024
-	// maxJobPolls bounds how often a job is polled. Providers expire a job after a day.
-	maxJobPolls = int(25 * time.Hour / JobPollInterval)
+	// maxQueueTime bounds how long a job stays in its queues. Providers expire a job after a day.
+	maxQueueTime = 25 * time.Hour
 	// releaseTimeout bounds the release of a job's reservations while the cluster is unavailable.
 	releaseTimeout = 10 * time.Minute
 	// maxResizes bounds how often a job's size is reduced to a limit that it exceeds.
@@ -75,10 +73,21 @@ type Job struct {
 	upstream     Upstream
 	request      *http.Request
 	reservations []jobReservation
+	bill         *jobBill // nil if no account has money in the spend ledger
+}
+
+// newJob returns a job that counts against maxJobs until Cancel, or the end of track.
+func (t *Tracker) newJob(up Upstream, r *http.Request) (*Job, error) {
+	if t.jobs.Add(1) > maxJobs {
+		t.jobs.Add(-1)
+		return nil, ErrTooManyJobs
+	}
+	return &Job{tracker: t, upstream: up, request: r}, nil
 }
 
 // ReserveJob waits for at most maxWait until the job that r creates fits all accounts that limit
-// dialect.QueuedKilotokens. It returns nil if none does. Otherwise the caller must call Submit.
+// dialect.QueuedKilotokens. It returns nil if none does and none has a wallet. Otherwise the caller
+// must call Submit or Cancel.
 // With an error other than ErrTooManyJobs, failed is the index of the account that caused it.
 //
 // A job holds the earlier accounts while it waits for a later one: it is queued work either way.
@@ -89,14 +98,14 @@ func (t *Tracker) ReserveJob(
 	for i := range accounts {
 		queues[i] = t.queueOf(up, r, &accounts[i])
 	}
-	if !slices.ContainsFunc(queues, func(q jobQueue) bool { return q != nil }) {
+	queued := slices.ContainsFunc(queues, func(q jobQueue) bool { return q != nil })
+	if !queued && walletOf(accounts) == nil {
 		return nil, 0, nil
 	}
-	if t.jobs.Add(1) > maxJobs {
-		t.jobs.Add(-1)
-		return nil, 0, ErrTooManyJobs
+	j, err := t.newJob(up, withoutCompression(r))
+	if err != nil || !queued {
+		return j, 0, err
 	}
-	j := &Job{tracker: t, upstream: up, request: withoutCompression(r)}
 	file, size := j.measure()
 	deadline := time.Now().Add(maxWait)
 	for i, q := range queues {
@@ -113,8 +122,7 @@ func (t *Tracker) ReserveJob(
 				int64(excess.Amount))
 		}
 		if err != nil {
-			j.cancel()
-			t.jobs.Add(-1)
+			j.Cancel()
 			return nil, i, err
 		}
 		j.reservations = append(j.reservations, reserved)
@@ -140,71 +148,12 @@ func (j *Job) measure() (file string, size int64) {
 // fileSize asks the provider for the size of a file, and returns it in kilotokens. r is a request
 // to the batch API whose credentials can read the file.
 func (u Upstream) fileSize(r *http.Request, file string) int64 {
-	base := *r.URL
-	base.Path, _, _ = strings.Cut(base.Path, "/batches")
-	base.RawPath = ""
 	var metadata struct{ Bytes int64 }
-	u.getJSON(r.Context(), newGet(r, base.JoinPath("files", url.PathEscape(file))), &metadata)
+	u.getJSON(r.Context(), batchAPIGet(r, "files", file), &metadata)
 	return kilotokens(metadata.Bytes)
 }
 
 func kilotokens(bytes int64) int64 { return max((bytes+bytesPerKilotoken-1)/bytesPerKilotoken, 1) }
-
-// Submit sends the job's request through base. If the provider accepts the job, the reservations
-// last until it ends, successfully or not. Otherwise they are released.
-func (j *Job) Submit(base http.RoundTripper) (*http.Response, error) {
-	r := j.request
-	var created jobStatus
-	resp, err := base.RoundTrip(r)
-	if err == nil && resp.StatusCode < http.StatusMultipleChoices {
-		peekJSON(&resp.Body, &created)
-	}
-	if created.ID == "" {
-		j.cancel()
-		j.tracker.jobs.Add(-1)
-		return resp, err
-	}
-	ctx, cancel := context.WithTimeout(context.Background(), clusterTimeout)
-	defer cancel()
-	j.renew(ctx, created.ID)
-	j.request = newGet(r, r.URL.JoinPath(url.PathEscape(created.ID)))
-	go j.track(created.ID) // for maxJobPolls at most
-	return resp, nil
-}
-
-// track polls the job, and releases its reservations once it has ended.
-func (j *Job) track(id string) {
-	defer j.tracker.jobs.Add(-1)
-	ticker := time.NewTicker(JobPollInterval)
-	defer ticker.Stop()
-	polls := 0
-	t := task{next: func() <-chan time.Time { return ticker.C }, poll: func() bool {
-		ended := j.poll(id)
-		if polls++; !ended && polls == maxJobPolls {
-			j.upstream.Logger.Warn("batch job did not finish in time", "job", id)
-			j.cancel()
-			return true
-		}
-		return ended
-	}}
-	// If one of several reservations is lost, the others must still be released.
-	if len(j.reservations) == 1 {
-		t.aborted = j.reservations[0].Lost()
-	}
-	t.wait()
-}
-
-// poll renews or releases the reservations, and reports whether none is left.
-func (j *Job) poll(id string) bool {
-	var job jobStatus
-	status := j.upstream.polling().getJSON(context.Background(), j.request, &job)
-	ctx, cancel := context.WithTimeout(context.Background(), pollTimeout)
-	defer cancel()
-	if job.ended() || status == http.StatusNotFound {
-		return j.release(ctx)
-	}
-	return !j.renew(ctx, id)
-}
 
 // renew renews all reservations, and reports whether any remains.
 func (j *Job) renew(ctx context.Context, id string) (remains bool) {
@@ -223,8 +172,8 @@ func (j *Job) release(ctx context.Context) bool {
 	return released
 }
 
-// cancel is release, but continues in the background if the cluster does not respond in time.
-func (j *Job) cancel() {
+// releaseQueues is release, but continues in the background if the cluster is slow to respond.
+func (j *Job) releaseQueues() {
 	done := make(chan struct{})
 	go func() { // for releaseTimeout at most
 		defer close(done)

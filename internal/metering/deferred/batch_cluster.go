@@ -10,6 +10,7 @@ import (
 	"github.com/leased-io/leased/client/llm/dialect"
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/internal/admission"
+	"github.com/leased-io/leased/internal/spend/wallet"
 )
 
 // lateGrantTimeout bounds the cancellation of a grant that arrived too late.
@@ -46,8 +47,14 @@ func (q *clusterQueue) reserve(
 	}
 	if q.account.Unavailable { // the job waits for an election, but not for the end of an outage
 		maxWait = min(maxWait, client.DefaultMaxInterruption)
+		if w := wallet.Of(q.limiter); w != nil {
+			maxWait = min(maxWait, untilOutage(w))
+		}
 	}
 	attempt := func(reserve reserveFunc) error {
+		if maxWait <= 0 {
+			return client.ErrUnavailable
+		}
 		ctx, cancel := context.WithTimeout(ctx, maxWait)
 		defer cancel()
 		_, err := reserve(ctx, r.provisional, q.account.Budget, r.cost(),

@@ -16,10 +16,16 @@ const maxJobStates = 4096
 type jobStatus struct {
 	ID         string
 	Status     string
-	Processing string      `json:"processing_status"` // Anthropic's name for Status
-	File       string      `json:"input_file_id"`     // Anthropic's requests are in the body instead
-	Data       []jobStatus // the items of a list
+	Processing string `json:"processing_status"` // Anthropic's name for Status
+	File       string `json:"input_file_id"`     // Anthropic's requests are in the body instead
+	Output     string `json:"output_file_id"`
+	Endpoint   string
+	Counts     requestCounts `json:"request_counts"`
+	Data       []jobStatus   // the items of a list
 }
+
+// requestCounts counts the requests of a job. Succeeded is Anthropic's name for Completed.
+type requestCounts struct{ Completed, Succeeded, Failed int64 }
 
 func (j jobStatus) ended() bool {
 	switch cmp.Or(j.Processing, j.Status) {
@@ -36,13 +42,22 @@ func IsBatchStatusRequest(r *http.Request) bool {
 	if r.Method != http.MethodGet {
 		return path.Base(r.URL.Path) == "cancel" && path.Base(path.Dir(parent)) == "batches"
 	}
-	return path.Base(r.URL.Path) == "batches" || path.Base(parent) == "batches"
+	return path.Base(r.URL.Path) == "batches" || path.Base(parent) == "batches" || resultsOf(r) != ""
+}
+
+// resultsOf returns the ID of the Anthropic job whose results r downloads, or "".
+func resultsOf(r *http.Request) string {
+	job := path.Dir(r.URL.Path)
+	if path.Base(r.URL.Path) != "results" || path.Base(path.Dir(job)) != "batches" {
+		return ""
+	}
+	return path.Base(job)
 }
 
 // ForwardBatchStatus sends a batch status request through base, and reconciles the accounts'
-// reservations in the cluster with the jobs in the response.
+// reservations and money in the cluster with the jobs in the response.
 func (t *Tracker) ForwardBatchStatus(
-	up Upstream, r *http.Request, base http.RoundTripper, accounts []Account,
+	up Upstream, r *http.Request, base http.RoundTripper, accounts []Account, price PriceFunc,
 ) (*http.Response, error) {
 	var queues []*clusterQueue
 	for i := range accounts {
@@ -50,7 +65,8 @@ func (t *Tracker) ForwardBatchStatus(
 			queues = append(queues, q)
 		}
 	}
-	if len(queues) == 0 {
+	billed := walletOf(accounts) != nil
+	if len(queues) == 0 && !billed {
 		return base.RoundTrip(r)
 	}
 	resp, err := base.RoundTrip(withoutCompression(r))
@@ -58,9 +74,17 @@ func (t *Tracker) ForwardBatchStatus(
 		return resp, err
 	}
 	var reply jobStatus
-	peekJSON(&resp.Body, &reply)
+	if reply.ID = resultsOf(r); reply.ID != "" {
+		reply.Processing = "ended"
+	} else {
+		peekJSON(&resp.Body, &reply)
+	}
+	jobs := append(reply.Data, reply)
+	if billed {
+		t.settleEnded(up, r, Billing{Accounts: accounts, Price: price}, jobs)
+	}
 	for _, q := range queues {
-		q.reconcile(r.Context(), append(reply.Data, reply))
+		q.reconcile(r.Context(), jobs)
 	}
 	return resp, nil
 }

@@ -87,7 +87,7 @@ func (p *process) forward(r *http.Request) (*http.Response, error) {
 	up.Provider, _ = dialect.Named("openai") // it is built in
 	accounts := []deferred.Account{{Limiter: p.limiter, Status: p.limiter.Status()}}
 	if deferred.IsBatchStatusRequest(r) {
-		return p.tracker.ForwardBatchStatus(up, r, p, accounts)
+		return p.tracker.ForwardBatchStatus(up, r, p, accounts, nil)
 	}
 	job, _, err := p.tracker.ReserveJob(up, r, accounts, time.Second)
 	if err != nil {

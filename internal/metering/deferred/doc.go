@@ -1,7 +1,7 @@
 // Package deferred tracks work that an LLM provider continues after the request that started it has
 // ended: batch jobs, and background responses. The work stays reserved while a Tracker polls the
-// provider. When it ends, a job's reservations are released, and a response's are settled with its
-// final cost.
+// provider. When it ends, a job leaves its queues and is charged the money of its results, and a
+// response is settled with its final cost. Money is a job in the spend ledger (quote.go).
 //
 // A Tracker owns the polling goroutines and the table of unfinished work. It does not price usage:
 // its only caller, package metering, supplies the costs.

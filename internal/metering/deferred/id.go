@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/leased-io/leased/client"
+	"github.com/leased-io/leased/internal/spend"
 )
 
 // batchID returns the ID of a batch job's reservation in a budget. kind is "job" if name is the
@@ -20,6 +21,15 @@ func batchID(budget, host, kind, name string) client.ReservationID {
 func responseID(key responseKey, model string, n int) client.ReservationID {
 	return hashID(fmt.Sprintf("background response %q %q %q %d", key.host, key.id, model, n))
 }
+
+// ledgerID returns the name in the spend ledger of the work that has an ID at a provider.
+func ledgerID(kind, host, id string) spend.JobID {
+	sum := sha256.Sum256(fmt.Appendf(nil, "spend of %s %q %q", kind, host, id))
+	return spend.JobID(sum[:16])
+}
+
+// reconciledKey returns the key in Tracker.jobEnded of a job's money.
+func reconciledKey(id spend.JobID) client.ReservationID { return client.ReservationID(id[:]) }
 
 func hashID(text string) client.ReservationID {
 	sum := sha256.Sum256([]byte(text))

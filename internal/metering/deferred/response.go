@@ -11,16 +11,12 @@ import (
 
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/client/llm/dialect"
+	"github.com/leased-io/leased/internal/spend"
+	"github.com/leased-io/leased/internal/spend/wallet"
 )
 
-const (
-	// maxResponses bounds the background responses that a tracker polls at a time.
-	maxResponses = 10_000
-	// The delay between polls doubles from minPollDelay to maxPollDelay. The cluster must remember a
-	// settled reservation for longer than maxPollDelay.
-	minPollDelay = 2 * time.Second
-	maxPollDelay = 30 * time.Second
-)
+// maxResponses bounds the background responses that a tracker polls at a time.
+const maxResponses = 10_000
 
 // Response is an admitted request for a background response. The provider reports its usage only to
 // later requests for it.
@@ -33,10 +29,15 @@ type Response struct {
 	Accounts []Account
 	// Settle calls charge with the index and the final cost of each account.
 	Settle func(final dialect.Result, charge func(account int, cost client.Cost) error)
+	// Detach announces that the accounts' funds pass to a job in the spend ledger, which Settle must
+	// then settle. It returns the job's quote.
+	Detach func(spend.JobID) Quote
 }
 
 // responseKey identifies a response at an upstream.
 type responseKey struct{ host, id string }
+
+func (k responseKey) ledgerID() spend.JobID { return ledgerID("background response", k.host, k.id) }
 
 // trackedResponse is a Response that is being polled.
 type trackedResponse struct {
@@ -65,9 +66,10 @@ func (t *Tracker) TrackResponse(up Upstream, r Response) bool {
 			"response", first.ID, "limit", maxResponses)
 		return false
 	}
+	detach(r.Accounts, b.key.ledgerID(), r.Detach(b.key.ledgerID()))
 	b.moveToCluster()
 	go func() { // for twice reservationLifetime at most
-		if b.task().wait() {
+		if b.task(t).wait() {
 			b.settle()
 		}
 		close(b.settled)
@@ -93,10 +95,14 @@ func (t *Tracker) addResponse(b *trackedResponse) bool {
 }
 
 // task returns the task that polls the response. Closing the limiters' client aborts it.
-func (b *trackedResponse) task() task {
+func (b *trackedResponse) task(tracker *Tracker) task {
 	get := newGet(b.Request, b.Request.URL.JoinPath(url.PathEscape(b.key.id)))
-	delay, deadline := minPollDelay, time.Now().Add(reservationLifetime)
-	t := task{ended: b.ended, next: func() <-chan time.Time { return time.After(delay) }}
+	began := time.Now()
+	t := task{ended: b.ended, next: func() <-chan time.Time {
+		tracker.mu.Lock()
+		defer tracker.mu.Unlock()
+		return time.After(pollDelay(time.Since(began), len(tracker.responses)))
+	}}
 	t.poll = func() bool {
 		var result dialect.Result
 		b.upstream.polling().get(context.Background(), get, func(resp *http.Response) {
@@ -107,10 +113,9 @@ func (b *trackedResponse) task() task {
 		switch {
 		case isFinal(b.key, result):
 			b.end(result)
-		case result.Status == http.StatusNotFound, time.Now().After(deadline):
+		case result.Status == http.StatusNotFound, time.Since(began) > reservationLifetime:
 			b.end(b.Initial)
 		default:
-			delay = min(2*delay, maxPollDelay)
 			return false
 		}
 		return true
@@ -144,6 +149,7 @@ func (b *trackedResponse) settle() {
 		}
 		return nil
 	})
+	confirm(b.Accounts)
 	ctx, cancel := context.WithTimeout(context.Background(), reservationLifetime)
 	defer cancel()
 	for i, h := range b.holds {
@@ -166,6 +172,26 @@ type Retrieval struct {
 	Accounts func(ctx context.Context, family string) []Account
 	// FinalCost returns what a usage costs in the metrics of a reservation.
 	FinalCost func(model, family string, u dialect.Usage, reserved client.Cost) (client.Cost, error)
+	Price     PriceFunc
+}
+
+// settleMoney settles the money of a response that another process has created.
+func (r Retrieval) settleMoney(
+	ctx context.Context, key responseKey, family string, result dialect.Result,
+) error {
+	accounts := r.Accounts(ctx, family)
+	w := walletOf(accounts)
+	if w == nil && len(accounts) > 0 { // a limit on some models does not apply to a retrieval
+		w = wallet.Of(accounts[0].Limiter)
+	}
+	if w == nil || !w.Supported() || !result.Reported && !result.Failed {
+		return nil
+	}
+	quote, open, err := openQuote(ctx, w, key.ledgerID())
+	if open {
+		settleJob([]Account{{Wallet: w}}, key.ledgerID(), r.Price(quote, result))
+	}
+	return err
 }
 
 // ForwardRetrieval sends a retrieval through base. If the reply shows that a background response
@@ -190,9 +216,15 @@ func (t *Tracker) ForwardRetrieval(
 			case <-b.settled:
 			case <-ctx.Done():
 			}
-		} else if err := r.settleInCluster(ctx, key, up.Provider.Family(result.Model),
-			result); err != nil && !errors.Is(err, client.ErrUnknownReservation) {
-			up.Logger.Warn("failed to settle background response", "response", key.id, "error", err)
+			return
+		}
+		family := up.Provider.Family(result.Model)
+		for _, err := range []error{
+			r.settleMoney(ctx, key, family, result), r.settleInCluster(ctx, key, family, result),
+		} {
+			if err != nil && !errors.Is(err, client.ErrUnknownReservation) {
+				up.Logger.Warn("failed to settle background response", "response", key.id, "error", err)
+			}
 		}
 	}
 	resp.Body = &retrievedBody{ReadCloser: resp.Body, key: key, charge: charge,

@@ -15,6 +15,8 @@ import (
 	"github.com/leased-io/leased/client/llm/dialect"
 	"github.com/leased-io/leased/internal/admission"
 	"github.com/leased-io/leased/internal/httpbody"
+	"github.com/leased-io/leased/internal/spend"
+	"github.com/leased-io/leased/internal/spend/wallet"
 )
 
 const (
@@ -37,6 +39,8 @@ type Tracker struct {
 	mu        sync.Mutex
 	responses map[responseKey]*trackedResponse // unfinished, and created by this process
 	jobEnded  map[client.ReservationID]bool    // the last state that reached the cluster
+	bills     map[spend.JobID]*jobBill         // of the jobs that are being polled
+	downloads map[spend.JobID]bool             // the jobs whose results are being read
 }
 
 // Upstream is how a Tracker reaches the provider. All fields but Poller are required.
@@ -65,6 +69,9 @@ type Account struct {
 	// must not be moved to the cluster. Batch jobs use neither.
 	Reservation *client.Reservation
 	Cost        client.Cost
+	// Wallet is set if the account has money in the spend ledger. Funds is what the work has reserved.
+	Wallet *wallet.Wallet
+	Funds  *wallet.Reservation
 }
 
 // clusterLimiter is a limiter whose account can have reservations in the cluster.
@@ -96,6 +103,19 @@ type task struct {
 	poll    func() (ended bool)     // asks the provider, and gives up after the task's lifetime
 	ended   <-chan struct{}         // closed if a caller sees the end first; may be nil
 	aborted <-chan struct{}         // closed if this process loses the reservations; may be nil
+}
+
+const (
+	// The delay between polls grows with the age of the work, and is 4 seconds after 10 minutes. The
+	// cluster must remember a settled reservation for longer than maxPollDelay.
+	minPollDelay, maxPollDelay, pollAgeRatio = 2 * time.Second, 30 * time.Second, 150
+	// pollSpacing slows the polls of many tasks, because providers limit the rate of those too.
+	pollSpacing = 100 * time.Millisecond
+)
+
+// pollDelay returns the time until the next poll of one of a number of tasks.
+func pollDelay(age time.Duration, tasks int) time.Duration {
+	return min(max(minPollDelay, age/pollAgeRatio, time.Duration(tasks)*pollSpacing), maxPollDelay)
 }
 
 // wait polls until the task has ended. It reports false if the task is aborted first.

@@ -164,15 +164,7 @@ func (r *Reporter) Flush(ctx context.Context) error {
 		if err := errors.Join(ctx.Err(), r.refusal); err != nil || r.closed {
 			return r.unreportedLocked(err)
 		}
-		r.flush = max(r.flush, target)
-		r.wakeLocked()
-		progress := r.progress
-		r.mu.Unlock()
-		select {
-		case <-ctx.Done():
-		case <-progress:
-		}
-		r.mu.Lock()
+		r.awaitReportLocked(ctx, target)
 		if inFlight != nil && r.sending != inFlight {
 			inFlight, target = nil, r.enqueued
 		}

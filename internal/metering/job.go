@@ -1,0 +1,170 @@
+package metering
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/leased-io/leased/client"
+	"github.com/leased-io/leased/client/llm/dialect"
+	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/internal/metering/deferred"
+	"github.com/leased-io/leased/internal/prices"
+	"github.com/leased-io/leased/internal/spend/wallet"
+)
+
+// maxFundingWaits bounds how often a job waits for one account and then does not fit another.
+const maxFundingWaits = 8
+
+// admitBatch reserves the size of a batch job in the accounts that limit queued work, and its
+// maximum cost in those that limit money.
+func (t *Ticket) admitBatch() (*dialect.Denial, error) {
+	c, ctx := t.call, t.request.Context()
+	m := &meter{engine: t.engine, call: c, family: c.Provider.Family(c.Route.Model),
+		request: dialect.Request{Model: c.Route.Model}}
+	if c.ModelsOnly && m.family == "" {
+		return nil, nil
+	}
+	m.accounts = c.accounts(ctx, m.family)
+	by, err := t.reserveJob(m)
+	if err == nil {
+		return nil, nil
+	}
+	t.job.Cancel()
+	rejected := rejectionOf(err, by, c.MaxWait)
+	_, unread := errors.AsType[unreadJobError](err)
+	_, unfunded := errors.AsType[*wallet.Rejection](err)
+	switch {
+	case ctx.Err() != nil:
+		return nil, errors.Join(err, ctx.Err())
+	case errors.Is(err, deferred.ErrTooManyJobs):
+		rejected = &rejection{reason: RejectedOverloaded,
+			Denial: dialect.Denial{Message: err.Error(), Final: true}}
+	case unread:
+		rejected = &rejection{reason: RejectedUnavailable, Denial: dialect.Denial{
+			Reason: dialect.Unavailable, Message: "leased: failed to read the batch job's requests"}}
+		c.Logger.Warn("failed to read batch job", "error", err)
+	case rejected == nil:
+		return nil, err
+	case !unfunded && by.has(dialect.QueuedKilotokens): // the next poll may find that a job has ended
+		rejected.RetryAfter = min(rejected.RetryAfter, deferred.JobPollInterval)
+	}
+	m.observe(rejected.report())
+	return &rejected.Denial, nil
+}
+
+// unreadJobError means that a job's requests could not be read, and that a retry may help.
+type unreadJobError struct{ error }
+
+// reserveJob sets t.job, if the job must be tracked. With an error it returns the account that has
+// caused it. Money comes last, so that a job that waits for a queue holds none.
+func (t *Ticket) reserveJob(m *meter) (by *account, err error) {
+	c, ctx := t.call, t.request.Context()
+	billing := deferred.Billing{Price: t.engine.resultPricer(c, dialect.TierBatch),
+		Report: c.reportCharge}
+	payers := slices.DeleteFunc(slices.Clone(m.accounts),
+		func(a *account) bool { return !a.usesLedger() })
+	var unpriced error
+	if len(payers) > 0 {
+		billing.Quote, billing.Typical, unpriced = t.quoteJob()
+	}
+	for _, a := range m.accounts {
+		if limitsDollars(a) && (unpriced != nil || !a.usesLedger()) {
+			if err := c.checkUnpricedJob(ctx, a, unpriced); err != nil {
+				return a, err
+			}
+		}
+	}
+	if c.Route.Format != dialect.OpenAI && c.Route.Format != dialect.Anthropic {
+		return nil, nil
+	}
+	deadline := time.Now().Add(c.MaxWait)
+	job, failed, err := t.engine.deferred.ReserveJob(c.upstream(), t.request,
+		forTracker(m.accounts), c.MaxWait)
+	if err != nil {
+		return m.accounts[failed], err
+	}
+	if t.job = job; job == nil || len(payers) == 0 {
+		return nil, nil
+	}
+	if by, err = fundJob(ctx, payers, billing.Quote.Reserved, deadline); err == nil {
+		billing.Accounts = forTracker(payers)
+		job.Bill(billing)
+	}
+	return by, err
+}
+
+// checkUnpricedJob decides on a job whose cost an account cannot reserve: because quoteJob has
+// failed with cause, or because the account has no spend ledger. A job that is allowed needs only
+// some money to be left.
+func (c *Call) checkUnpricedJob(ctx context.Context, a *account, cause error) error {
+	_, noPrice := errors.AsType[priceError](cause)
+	_, uncapped := errors.AsType[uncappableError](cause)
+	table, hasTable := c.Prices.(*prices.Table)
+	switch {
+	case !a.usesLedger(), a.status.Rules.Mode == budget.ModeShadow:
+	case errors.Is(cause, deferred.ErrUnreadable):
+		if c.Prices == nil || hasTable && !table.AllowsUnknownPaths() {
+			return priceError{fmt.Errorf("the batch job has no price, and unpriced paths are not "+
+				"allowed: %w", cause)}
+		}
+	case noPrice, uncapped, deferred.IsPermanent(cause):
+		return priceError{fmt.Errorf("the batch job cannot be priced: %w", cause)}
+	default:
+		return unreadJobError{cause}
+	}
+	smallest := *a
+	smallest.cost = client.Cost{dialect.Microdollars: 1}
+	smallest.money = wallet.Request{Amount: 1, Exclusive: true}
+	err := smallest.reserve(ctx, false)
+	if err == nil {
+		release([]*account{&smallest})
+	} else if denied, ok := errors.AsType[*client.DeniedError](err); ok &&
+		denied.Metric == dialect.Microdollars {
+		return err
+	}
+	c.Logger.Warn("batch job is not charged to the limit on money at admission",
+		"budget", a.status.Budget, "account", a.name())
+	return nil
+}
+
+// fundJob reserves an amount in all accounts, or in none. It holds no money while it waits.
+func fundJob(
+	ctx context.Context, accounts []*account, amount int64, deadline time.Time,
+) (by *account, err error) {
+	waitCtx, cancel := context.WithDeadline(ctx, deadline)
+	defer cancel()
+	for waits := 0; ; waits++ {
+		awaited := by
+		for _, by = range accounts {
+			by.money = wallet.Request{Amount: amount, Exclusive: true}
+			switch {
+			case !limitsDollars(by): // the budget is not known yet, and fails open
+				by.funds = by.wallet.Unreserved(amount)
+			case by != awaited:
+				err = by.reserveFunds(ctx, false)
+			}
+			if err != nil {
+				break
+			}
+		}
+		if err == nil {
+			return nil, nil
+		}
+		if release(accounts); waits == maxFundingWaits || waitCtx.Err() != nil {
+			return by, err
+		}
+		if err = by.reserveFunds(waitCtx, true); err != nil {
+			return by, err
+		}
+	}
+}
+
+// reportCharge reports the usage of one model in a batch job.
+func (c *Call) reportCharge(charge deferred.Charge) {
+	m := &meter{call: c, family: c.Provider.Family(charge.Model),
+		request: dialect.Request{Model: charge.Model}}
+	m.observe(Report{Usage: charge.Usage, Microdollars: charge.Microdollars})
+}

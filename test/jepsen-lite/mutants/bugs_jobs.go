@@ -1,0 +1,11 @@
+package mutants
+
+// jobMutants make the spend of a batch job differ from its bill.
+var jobMutants = []Mutant{
+	{
+		Name: "only-the-submitter-settles-a-job", Rule: "Books", By: Tested,
+		Means: "a batch job whose gateway has stopped stays charged at its reservation",
+		Test:  Test{"internal/metering", "TestJobOutlivesItsSubmitter"},
+		Edits: []Edit{{"internal/metering/deferred.Tracker.adopt", Body, "return nil"}},
+	},
+}
