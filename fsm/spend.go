@@ -81,6 +81,7 @@ func (s spendLedger) settleHold(h *holds.Hold, e *spend.Entry, keep budget.Credi
 	released := max(0, h.Amount-keep)
 	h.Amount -= released
 	s.record(h, e.Spent, e.Estimated)
+	s.chargeEarly(h, e.Spent)
 	if h.Session == 0 {
 		released = 0 // no account was charged
 	}
@@ -180,6 +181,7 @@ func (s spendLedger) bookAll(r *holds.Reporter, booked bool) {
 // writeOff removes a hold that nobody will settle. All of it counts as estimated spend.
 func (s spendLedger) writeOff(h *holds.Hold) {
 	s.book(h, true)
+	s.chargeEarly(h, h.Amount)
 	if h.Session == 0 && h.Amount > 0 {
 		s.chargeOverrun(h, h.Amount)
 	}

@@ -107,9 +107,10 @@ func (s spendLedger) decideAsk(c *spend.Report, a *spend.Ask) spend.Decision {
 				Balances: s.balances(q)}
 		}
 		n := weigh(a.Amount, l.weight)
+		early, _ := s.heldEarly(l)
 		q.asks = append(q.asks, lease.Ask{Limit: l.index, Need: n, Want: n,
 			TTL:      timing.leaseTTL(l.Spec()),
-			Reserved: weigh(s.holds.ClaimedBefore(q.claimOn(l)), l.weight)})
+			Reserved: weigh(early+s.holds.ClaimedBefore(q.claimOn(l)), l.weight)})
 	}
 	res, rejected := s.checkDebtCapacity(&q.sc, q.asks)
 	if !rejected {
@@ -154,7 +155,8 @@ func (s spendLedger) grantHold(q *holdRequest) spend.Decision {
 	s.emitSession(q.ss, &q.sc, holdDeadline, nil)
 	for i, g := range s.grant(q.ss, &q.sc, &lease.Request{Seq: 1, Asks: q.asks}) {
 		h.Until = min(h.Until, s.t.Add(g.TTL))
-		h.Leases = append(h.Leases, holds.Lease{Lease: q.ss.Leases[i], Weight: q.limits[i].weight})
+		h.Leases = append(h.Leases, holds.Lease{Lease: q.ss.Leases[i], Weight: q.limits[i].weight,
+			Early: s.isEarly(h, q.limits[i])})
 	}
 	s.holds.Add(h)
 	d := s.granted(h)
@@ -177,7 +179,8 @@ func (s spendLedger) deny(q *holdRequest, denial *lease.Denial) spend.Decision {
 	if l.Closed() || d.Balances[i].Limit.Blocked {
 		return d
 	}
-	ask.Reserved = 0
+	_, abandoned := s.heldEarly(l)
+	ask.Reserved = weigh(abandoned, l.weight)
 	claimed := l.Grantable(l.account.Key, ask, q.sc.shares[l.index]) - denial.Left
 	held, newer := s.refundable(l.account, q.claim.Since)
 	d.Held = max(0, held+(claimed-l.Throttle(l.account.Key, s.t).Debt)/l.weight)

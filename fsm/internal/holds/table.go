@@ -32,6 +32,7 @@ type Table struct {
 	byAccount map[AccountKey]map[*Hold]struct{}
 	byJob     map[spend.JobID][]*Hold // in order of Serial
 	perBudget map[string]int
+	early     map[AccountKey]int // counts the holds that have an early lease
 
 	claims    map[AccountKey]Claim
 	postponed []Charge
@@ -54,6 +55,8 @@ type Target struct {
 type Lease struct {
 	Lease  ledger.Lease   `cbor:"1,keyasint"`
 	Weight budget.Credits `cbor:"2,keyasint"`
+	// Early means that Hold.Wall is after the end of the lease's calendar window.
+	Early bool `cbor:"3,keyasint,omitempty"`
 }
 
 // Hold is money that is reserved for requests or for a job. Snapshots share its slices, so a change
@@ -124,9 +127,10 @@ func (t *Table) Add(h *Hold) {
 func (t *Table) index(h *Hold) {
 	if t.byAccount == nil {
 		t.byAccount, t.byJob = map[AccountKey]map[*Hold]struct{}{}, map[spend.JobID][]*Hold{}
-		t.perBudget = map[string]int{}
+		t.perBudget, t.early = map[string]int{}, map[AccountKey]int{}
 	}
 	t.holds.Push(h)
+	t.countEarly(h, 1)
 	t.perBudget[h.Account.Budget]++
 	for _, target := range h.Targets {
 		if t.byAccount[target.Account] == nil {
@@ -146,6 +150,7 @@ func (t *Table) index(h *Hold) {
 // Remove removes a hold.
 func (t *Table) Remove(h *Hold) {
 	t.holds.Remove(h.heapIndex)
+	t.countEarly(h, -1)
 	if t.perBudget[h.Account.Budget]--; t.perBudget[h.Account.Budget] == 0 {
 		delete(t.perBudget, h.Account.Budget)
 	}
