@@ -118,7 +118,9 @@ func (p *spendPolicy) limitDecision(now lease.Reading, r *wallet.Rejection) Deci
 	known := knownDenial{Limit: by, Need: r.Need, Left: r.Left, At: now.Mono,
 		Until: now.Mono + int64(min(r.RetryAfter, budget.MaxPer)), Guess: r.Guess}
 	if !r.Pending() {
-		p.rememberDenial(p.key.id, known, p.client.denials.Epoch())
+		afterRefunds := known // a smaller request may fit once the requests in flight have settled
+		afterRefunds.Left += r.Held
+		p.rememberDenial(p.key.id, afterRefunds, p.client.denials.Epoch())
 	}
 	return decisionOfKnown(known, now)
 }
