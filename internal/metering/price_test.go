@@ -19,7 +19,7 @@ const priceFile = `prices:
   - {model: cached, input: 1, output: 10, cache_write: 2, cache_write_1h: 3}
   - {model: dear, input: 10, output: 100}
   - {model: voice, input: 1, output: 10, audio_input: 5, audio_output: 50, image_output: 70}
-  - {model: "gemini-*", input: 1, output: 10, web_search: 0.01}
+  - {model: "gemini-*", input: 1, output: 10, web_search: 0.01, tools: {google_maps: 0.03}}
   - model: full
     input: 1
     output: 10
@@ -156,7 +156,20 @@ var pricedExchanges = []struct {
 			`data: {"delta":"a"}` + "\n\n", 100_000, 20_000},
 	{"completions", `{"model":"tools","web_search_options":{}}`, `{` + reportedTokens, 1e5, 1e4},
 	{"models/tools:generateContent", `{"tools":[{"googleMaps":{}}]}`, `{` + reportedTokens,
-		25_000, 25_000},
+		250_000, 25_000},
+	// Google lists the queries of Maps as web searches, and both were charged.
+	{"models/gemini-3:generateContent", `{"tools":[{"googleMaps":{}}]}`, groundedStream,
+		300_200, 60_200},
+	{"models/gemini-2.5:generateContent", `{"tools":[{"googleMaps":{}}]}`, groundedStream,
+		30_200, 30_200},
+	{"messages", `{"tools":[{"type":"code_execution_20260120"},{"type":"web_fetch_20260209"}]}`,
+		`{"container":{"id":"c"},` + reportedTokens, 200, 200},
+	{"messages", `{"model":"tools","tools":[{"type":"code_execution_20260120"},` +
+		`{"type":"web_fetch_20250910"}]}`, `{"container":{"id":"c"},` + reportedTokens, 3e4, 3e4},
+	{"responses", `{"model":"tools","tools":[{"type":"code_interpreter",` +
+		`"container":{"type":"auto","memory_limit":"64g"}}]}`,
+		`{"output":[{"type":"code_interpreter_call"}],` + reportedTokens, 1_920_000, 1_920_000},
+	{"completions", `{"model":"ft:gpt-4o:acme:shop-search-v2"}`, `{` + reportedTokens, 200, 200},
 	{"models/gemini-3:streamGenerateContent", `{"tools":[{"googleSearch":{}}]}`, groundedStream,
 		100_200, 20_200},
 	{"models/gemini-2.5:streamGenerateContent", `{"tools":[{"googleSearch":{}}]}`, groundedStream,
@@ -176,6 +189,9 @@ var pricedExchanges = []struct {
 	{"audio/speech", `{"model":"audio","speed":2,"input":"` + strings.Repeat("é", 1000) + `"}`, "ID3",
 		15_000, 15_000},
 	{"audio/transcriptions", `{"model":"audio"}`, `{"usage":{"seconds":3}}`, 400, 300},
+	// A model with only a price per minute was free if it reported tokens.
+	{"audio/transcriptions", `{"model":"audio"}`, `{"usage":{"input_tokens":35,"output_tokens":9,` +
+		`"input_token_details":{"audio_tokens":30}}}`, 400, 300},
 	{"audio/transcriptions", `{"model":"gpt-4o-transcribe"}`, "Hello.", 280, 70},
 }
 
@@ -218,5 +234,26 @@ func TestReportedTierWithoutPriceWarnsOnce(t *testing.T) {
 	}
 	if strings.Count(log.String(), "tiers.scale") != 1 {
 		t.Errorf("got the log %s, want one warning", &log)
+	}
+}
+
+func TestAssumedQuantitiesAreEstimates(t *testing.T) {
+	for _, c := range []struct {
+		model string
+		usage dialect.Usage
+		exact bool
+	}{
+		{"tools", dialect.Usage{WebSearches: 2, FileSearches: 1}, true},
+		{"tools", dialect.Usage{CodeSessions: 1}, false},
+		{"tools", dialect.Usage{OtherTools: "google_maps"}, false},
+		{"audio", dialect.Usage{Seconds: 3}, true},
+		{"audio", dialect.Usage{Input: 30, AudioInput: 30}, false},
+		{"cached", dialect.Usage{CacheWrite: 1, CacheWriteHour: 1}, true},
+		{"dear", dialect.Usage{CacheWrite: 1, CacheWriteHour: 1}, false},
+	} {
+		m := priceMeter(t, "responses", `{"model":"`+c.model+`"}`)
+		if got := m.pricedExactly(c.usage); got != c.exact {
+			t.Errorf("%+v: got exact = %t", c, got)
+		}
 	}
 }

@@ -62,10 +62,22 @@ func (t *Table) Check(name string, u dialect.Usage) error {
 	return nil
 }
 
-// Exact reports whether every part of a usage has a price, regardless of what is allowed.
+// Exact reports whether every part of a usage has a price, regardless of what is allowed, and a
+// quantity that the provider has reported.
 func (t *Table) Exact(name string, u dialect.Usage) bool {
 	strict := Table{catalogs: t.catalogs, deployment: t.deployment}
-	return strict.Check(name, u) == nil
+	return strict.Check(name, u) == nil && !t.find(name).approximates(&u)
+}
+
+// approximates reports whether the price of a usage depends on an assumption. Providers report
+// neither the time of a container nor the tokens of the image generation tool.
+func (m *model) approximates(u *dialect.Usage) bool {
+	assumed := m.assumedSeconds(u) > 0 ||
+		u.CacheWriteHour > 0 && !m.stated[cacheWriteHour] && !m.isFree()
+	eachTool(u, func(tool string, _ int64) {
+		assumed = assumed || tool != webSearch && tool != "file_search" && m.tools[tool] > 0
+	})
+	return assumed
 }
 
 func (t *Table) checkModel(name string) error {

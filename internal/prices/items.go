@@ -71,6 +71,20 @@ const (
 	maxItemCount = 1 << 40
 )
 
+// reportedTokensPerSecond is the assumed rate of reported audio tokens.
+const reportedTokensPerSecond = 10
+
+// assumedSeconds returns the length of a recording that has only a price per minute, if the
+// provider has reported its tokens instead. Otherwise it returns 0.
+func (m *model) assumedSeconds(u *dialect.Usage) int64 {
+	tokens := min(cmp.Or(u.AudioInput, u.Input), maxItemCount)
+	if tokens <= 0 || itemCounts(u) != [units]int64{} ||
+		len(m.standard.items[audioMinute]) == 0 || m.standard.tokens != (tokenPrices{}) {
+		return 0
+	}
+	return (tokens + reportedTokensPerSecond - 1) / reportedTokensPerSecond
+}
+
 // addItems adds the cost of media, and leaves in u the tokens that are still to be priced.
 func (m *model) addItems(cost *fraction, name string, u *dialect.Usage) {
 	for unit, count := range itemCounts(u) {

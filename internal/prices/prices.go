@@ -3,6 +3,7 @@
 package prices
 
 import (
+	"cmp"
 	"strings"
 
 	"github.com/leased-io/leased/client/llm/dialect"
@@ -73,8 +74,10 @@ func (t *Table) Microdollars(name string, u dialect.Usage) (int64, error) {
 		}
 	}
 	if strings.Contains(name, "gemini-1.") || strings.Contains(name, "gemini-2.") {
-		u.WebSearches = min(u.WebSearches, 1) // Google bills these models per grounded prompt
+		// Google bills these models per grounded prompt.
+		u.WebSearches, u.OtherCalls = min(u.WebSearches, 1), min(u.OtherCalls, 1)
 	}
+	u.Seconds = cmp.Or(u.Seconds, m.assumedSeconds(&u))
 	m.addItems(&cost, name, &u)
 	m.addTokens(&cost, &u)
 	eachTool(&u, func(tool string, calls int64) { cost.add(calls, m.tools[tool], 1) })
@@ -91,7 +94,7 @@ func eachTool(u *dialect.Usage, visit func(tool string, calls int64)) {
 	}
 	if u.OtherTools != "" {
 		for tool := range strings.SplitSeq(u.OtherTools, ",") {
-			visit(tool, 1)
+			visit(tool, max(u.OtherCalls, 1))
 		}
 	}
 }

@@ -14,9 +14,13 @@ type billing struct {
 	models     string    // advisor and fallback models, comma-separated
 	// reportsCalls means that the API's responses report the calls of counted tools.
 	reportsCalls bool
-	// freeContainer means that a container in the response is not billed: Anthropic's web tools use
-	// one without the code execution tool.
+	// freeContainer means that a container in the response is not billed, as with Anthropic's web
+	// tools since freeCodeSince.
 	freeContainer bool
+	containerGB   int64 // OpenAI's price of a container is proportional to its memory; 0: the default
+	// otherQueries means that the web searches in a response are calls of otherTools. Google lists
+	// the queries of Maps in that way.
+	otherQueries bool
 
 	medium        medium
 	items         int64 // images, videos or other media
@@ -84,16 +88,23 @@ func (b billing) itemize(u *Usage, r *Result) {
 		}
 		b.maxCalls.raise(u)
 	}
-	if b.freeContainer {
-		u.CodeSessions = 0
-	}
-	u.OtherTools = b.otherTools
+	b.adjustTools(u)
 	if b.medium == imageMedium && r.Complete {
 		b.items = cmp.Or(r.images, b.items)
 	}
 	// The response to an extension has the length of the whole video, so the request comes first.
 	b.seconds = cmp.Or(b.seconds, r.videoSeconds)
 	b.addItems(u)
+}
+
+// adjustTools applies to the counted tool calls of a usage what only the request shows.
+func (b *billing) adjustTools(u *Usage) {
+	if u.CodeSessions *= max(b.containerGB, 1); b.freeContainer {
+		u.CodeSessions = 0
+	}
+	if u.OtherTools = b.otherTools; b.otherQueries {
+		u.OtherCalls, u.WebSearches = u.WebSearches, 0
+	}
 }
 
 // Requested returns usages that together have everything that the request needs a price for: its
@@ -128,7 +139,7 @@ func (r *Request) withExtras(u Usage) Usage {
 	b.service.applyTo(&u)
 	b.maxCalls.raise(&u)
 	b.addItems(&u)
-	u.OtherTools = b.otherTools
+	b.adjustTools(&u)
 	return u
 }
 

@@ -57,6 +57,9 @@ func (r *requestReader) billingValue(path []byte, v jsonscan.Value) {
 		r.tool.maxUses = number(v)
 	case "tools/*/environment/type":
 		r.tool.hosted = under(v.Text, "container")
+	case "tools/*/container/memory_limit", "tools/*/environment/memory_limit":
+		v.Text = bytes.TrimSuffix(v.Text, []byte("g"))
+		b.containerGB = max(b.containerGB, number(v))
 	case "toolConfig/tools/*/systemTool/name":
 		r.enableTool(string(v.Text), 0)
 	case "plugins/*/id": // OpenRouter
@@ -117,15 +120,15 @@ func (r *requestReader) countCharacters(path, part []byte) {
 // finishBilling adds what the route and the model imply, once the body has been read.
 func (r *requestReader) finishBilling() {
 	b, path := &r.billing, r.call.Path
-	if strings.HasSuffix(path, "completions") && (strings.Contains(r.Model, "-search-") ||
-		strings.HasSuffix(r.Model, ":online") || strings.HasPrefix(r.Model, "sonar")) {
-		b.maxCalls[webSearch] = assumedCalls[webSearch] // these models search without a tool
+	b.otherQueries = r.call.Format == Gemini && b.otherTools != "" && b.maxCalls[webSearch] == 0
+	if strings.HasSuffix(path, "completions") && isSearchModel(r.Model) || b.otherQueries {
+		b.maxCalls[webSearch] = assumedCalls[webSearch]
 	}
 	if r.call.guardrail {
 		r.enableTool("guardrail", 0)
 	}
 	b.reportsCalls = !strings.HasSuffix(path, "completions") && !strings.Contains(path, "converse")
-	b.freeContainer = r.call.Format == Anthropic && b.maxCalls[codeExecution] == 0
+	b.freeContainer = b.freeContainer || r.call.Format == Anthropic && b.maxCalls[codeExecution] == 0
 	for tool, n := range b.maxCalls {
 		if n > 0 && r.maxToolCalls > 0 && path == "responses" {
 			b.maxCalls[tool] = r.maxToolCalls
@@ -152,6 +155,12 @@ func (r *requestReader) finishBilling() {
 		b.items = cmp.Or(b.items, imagenImages)
 	}
 	b.items = min(max(b.items, 1)*max(r.Items, 1), maxItems)
+}
+
+// isSearchModel reports whether a model searches the web without a tool.
+func isSearchModel(model string) bool {
+	return strings.Contains(model, "-search-preview") || strings.Contains(model, "-search-api") ||
+		strings.HasSuffix(model, ":online") || strings.HasPrefix(model, "sonar")
 }
 
 func (r *Request) outputMedium() medium {

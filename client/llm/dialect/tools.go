@@ -74,12 +74,20 @@ type toolEntry struct {
 	hosted      bool // it runs in a container of the provider
 }
 
+// freeCodeSince is the first version of Anthropic's web tools that makes code execution free.
+const freeCodeSince = "20260209"
+
 // closeTool ends an entry of the tool list.
 func (r *requestReader) closeTool() {
 	tool := r.tool
 	r.tool = toolEntry{}
 	if tool.hosted {
 		r.enableTool("code_execution", 0)
+	}
+	for _, prefix := range [...]string{"web_search_", "web_fetch_"} {
+		if version, ok := strings.CutPrefix(tool.kind, prefix); ok && r.call.Format != OpenAI {
+			r.billing.freeContainer = r.billing.freeContainer || version >= freeCodeSince
+		}
 	}
 	if strings.HasPrefix(tool.kind, "advisor") {
 		addName(&r.billing.models, tool.model)
