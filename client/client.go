@@ -299,6 +299,8 @@ func (c *Client) keysChanged(name string, keys []budget.Labels) {
 // Close closes all limiters concurrently, as Limiter.Close does, and then closes the connections.
 // It blocks until it is done, with the same timeouts as Limiter.Close. Credits that were not
 // returned by then stay charged until their window ends. Later calls return nil immediately.
+//
+// Close also reports the remaining spend of LLM requests, for at most five seconds.
 func (c *Client) Close(ctx context.Context) error {
 	c.mu.Lock()
 	limiters := c.limiters

@@ -34,7 +34,12 @@ func init() {
 	}
 }
 
+// spendCloseTime bounds closeSpend. It covers a leader election, since unreported spend is lost.
+const spendCloseTime = 5 * time.Second
+
 func (c *Client) closeSpend(ctx context.Context) error {
+	ctx, cancel := closingContext(ctx, spendCloseTime)
+	defer cancel()
 	if err := c.spend.Close(ctx); err != nil {
 		return rpc.Errorf("%w: %w", ErrUnavailable, err)
 	}

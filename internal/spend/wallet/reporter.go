@@ -6,6 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -24,6 +26,9 @@ const (
 	refusalPause = time.Second
 	// flushTimeout bounds Flush. It covers a leader election.
 	flushTimeout = 5 * time.Second
+	// settleTimeout is how long Close waits for requests in flight. One that was just cancelled, or
+	// whose caller has left at the finish reason, settles in another goroutine.
+	settleTimeout = 750 * time.Millisecond
 )
 
 // Config connects a Reporter to its client. All fields are required.
@@ -193,9 +198,10 @@ func (r *Reporter) eachUnreportedLocked(f func(spend.Account, budget.Credits)) {
 	}
 }
 
-// Close flushes, logs the spend that is lost, and stops the goroutine. The holds of requests in
-// flight stay in the cluster, which records them as estimated spend.
+// Close flushes, logs the spend that is lost, and stops the goroutine. The holds of requests that
+// outlast settleTimeout stay in the cluster, which records them as estimated spend.
 func (r *Reporter) Close(ctx context.Context) error {
+	r.awaitSettlements(ctx)
 	err := r.Flush(ctx)
 	r.mu.Lock()
 	if !r.closed {
@@ -204,6 +210,19 @@ func (r *Reporter) Close(ctx context.Context) error {
 	r.mu.Unlock()
 	r.Abandon()
 	return err
+}
+
+// awaitSettlements waits for at most settleTimeout until no request has a hold.
+func (r *Reporter) awaitSettlements(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, settleTimeout)
+	defer cancel()
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, a := range slices.Collect(maps.Values(r.accounts)) {
+		for a.open > 0 && ctx.Err() == nil && !r.closed {
+			r.awaitReportLocked(ctx, r.enqueued) // each settlement causes a report
+		}
+	}
 }
 
 // Abandon is Close for a reporter whose Backlog is stored elsewhere. It sends and logs nothing.
