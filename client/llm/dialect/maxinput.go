@@ -37,6 +37,10 @@ func (r *requestReader) noteOverhead(path []byte, v jsonscan.Value) {
 		r.hasTools = true
 		r.overhead += toolOverhead
 	}
+	if string(path) == "prompt/id" ||
+		string(path) == "input/*/type" && string(v.Text) == "item_reference" {
+		r.referencesInput = true
+	}
 	if string(path) == "tools/*/type" && string(v.Text) != "function" && string(v.Text) != "custom" {
 		r.overhead += toolOverhead
 	}
@@ -55,7 +59,7 @@ func (e *Estimator) maxInputLocked(r *Request, known *learned) int64 {
 	}
 	if stored := e.continued.get(r.Continues); stored > 0 {
 		n += contextMargin * stored
-	} else if r.Continues != "" {
+	} else if r.Continues != "" || r.referencesInput {
 		n += max(unknownMargin*known.inputs, minUnknownInput)
 	}
 	if r.SearchesWeb {

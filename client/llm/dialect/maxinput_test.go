@@ -16,6 +16,8 @@ func TestMaxInput(t *testing.T) {
 		{chat, `{"tools":[{"type":"function"},{"type":"function"}]}`, 1024, 1200},
 		{responses, `{"input":[{"image_url":"https://example.com/a"}]}`, 8000, 9000},
 		{responses, `{"previous_response_id":"unknown"}`, 32_768, 33_000},
+		{responses, `{"prompt":{"id":"pmpt_1"}}`, 32_768, 33_000},
+		{responses, `{"input":[{"type":"item_reference"},{"type":"item_reference"}]}`, 32_768, 33_000},
 		{responses, `{"tools":[{"type":"web_search"}]}`, 32_768, 36_000},
 	} {
 		var e Estimator

@@ -43,6 +43,8 @@ type Request struct {
 	overhead int64     // input tokens that the provider may add: see noteOverhead
 	prompt   *prompt   // nil unless the body is JSON
 	caps     *capSites // likewise
+
+	referencesInput bool // it names a prompt or items that the provider stores
 }
 
 // maxID bounds ids and names of models that are remembered.
