@@ -70,7 +70,7 @@ func (a *attempt) admit(r *http.Request, maxWait time.Duration) *metering.Ticket
 	r, parsed := a.request(r)
 	call := &metering.Call{
 		Config: d.config, Route: d.Provider.Call(r), Parsed: parsed, Limiters: a.limiters,
-		MaxWait: maxWait, Base: a.observed(d.base),
+		MaxWait: maxWait, HasFallback: a.probe, Base: a.observed(d.base),
 		WillRetry: func(*http.Response, error) bool {
 			return !a.last && a.outcome != served && ctx.Err() == nil
 		},

@@ -108,7 +108,11 @@ func (a *Account) Wallet() *wallet.Wallet {
 	if err != nil {
 		return nil
 	}
-	return wallet.Of(l)
+	w := wallet.Of(l)
+	if w != nil {
+		w.Waiting = &a.service.waiting
+	}
+	return w
 }
 
 // Reservations returns the client for reservations that the cluster stores. It has the permissions

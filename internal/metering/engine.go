@@ -78,6 +78,9 @@ type Call struct {
 
 	Priority Priority
 	MaxWait  time.Duration // for capacity; 0 decides without waiting
+	// HasFallback means that another upstream can serve the request. UpstreamBudget then rejects it
+	// instead of lowering its output cap.
+	HasFallback bool
 
 	// Base sends the engine's own requests, such as for the size of a job's file. It is required.
 	Base http.RoundTripper

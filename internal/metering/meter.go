@@ -73,6 +73,9 @@ func (m *meter) estimateCost(a *account) error {
 		if a.money, err = m.moneyRequest(); err != nil {
 			return err
 		}
+		if a.upstream && m.call.HasFallback && !a.money.Elastic {
+			a.money.Least = a.money.Amount
+		}
 		if price, err = m.price(usage); err != nil {
 			return err
 		}
@@ -129,7 +132,7 @@ func (m *meter) settle(result dialect.Result) {
 func (m *meter) settleWith(result dialect.Result, charge func(int, client.Cost) error) {
 	billed := m.call.Provider.Billed(m.estimate, result)
 	price, err := m.price(billed)
-	if m.unbilled(result) {
+	if m.unbilled() {
 		price, err = 0, nil
 	}
 	m.settleFunds(result, billed, price, err == nil)

@@ -203,7 +203,6 @@ func (m *meter) settleFunds(result dialect.Result, billed dialect.Usage, price i
 
 // unbilled reports whether an attempt has failed over after an error that came before any content.
 // Providers do not bill the input that they may have announced by then.
-func (m *meter) unbilled(result dialect.Result) bool {
-	return m.failedOver && result.Status != 0 && result.TextBytes == 0 &&
-		m.call.Provider.Estimated(m.estimate, result)
+func (m *meter) unbilled() bool {
+	return m.failedOver && m.answer != nil && m.answer.FailedWithoutUsage()
 }

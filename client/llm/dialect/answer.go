@@ -69,6 +69,7 @@ type Answer struct {
 	betweenBlocks   bool // see trackBlocks
 	pastPreamble    bool
 	errorClass      errorClass // of an error in the preamble
+	errorHasUsage   bool       // usage was reported with or after an error
 }
 
 // NewAnswer returns a parser for the body of a response with this status and header.

@@ -23,6 +23,7 @@ func (a *Answer) event() {
 		return
 	}
 	a.totals.update(reported)
+	a.errorHasUsage = a.result.Failed
 	a.result.Usage, a.result.Reported = addIterations(a.totals, a.iterations), true
 	a.result.service.applyTo(&a.result.Usage)
 	a.result.calls.raise(&a.result.Usage)

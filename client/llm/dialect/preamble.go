@@ -22,6 +22,10 @@ func (a *Answer) PreambleError() int {
 	return cmp.Or(a.errorClass.status(), http.StatusBadRequest)
 }
 
+// FailedWithoutUsage reports whether the response has an error in its preamble, and no usage with
+// or after that error. Result may still have the input that an earlier event has announced.
+func (a *Answer) FailedWithoutUsage() bool { return a.PreambleError() != 0 && !a.errorHasUsage }
+
 // opaque reports whether the body cannot be parsed, because it is compressed or an audio file.
 func (a *Answer) opaque() bool { return a.begun && a.decode == nil }
 

@@ -46,6 +46,10 @@ func (w *Wallet) await(
 	if err := w.join(wt, untilOutage <= 0); err != nil {
 		return nil, err
 	}
+	if w.Waiting != nil {
+		w.Waiting.Add(1)
+		defer w.Waiting.Add(-1)
+	}
 	timer := time.NewTimer(min(untilOutage, decision))
 	defer timer.Stop()
 	for {

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync/atomic"
 	"time"
 
 	"github.com/leased-io/leased/core/budget"
@@ -76,6 +77,8 @@ type Wallet struct {
 	// Account returns the account that ID stands for.
 	Account func() spend.Account
 	Policy  Policy
+	// Waiting, if set, counts the requests that wait for a hold.
+	Waiting *atomic.Int64
 }
 
 // Request says how much money to reserve.
