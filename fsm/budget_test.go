@@ -142,3 +142,18 @@ func TestOverridesAreBounded(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+// TestClosedLimitsInAFullTombstoneTable: removing a closed limit leaves two records. Versions 3 to
+// 6 check for room for one, and their logs and snapshots must stay valid.
+func TestClosedLimitsInAFullTombstoneTable(t *testing.T) {
+	for v, want := range map[Version]Code{version3: CodeDone, version6: CodeDone, version7: CodeFull} {
+		s := newState(upgradeTo(v), Command{TakeOver: &TakeOver{Backup: backupID('a')}},
+			put("b", hourly(10)))
+		s.bounds.tombstones = 1
+		if got := s.applyAt(0, Command{DeleteBudget: &DeleteBudget{Name: "b"}})[0]; got.Code != want {
+			t.Errorf("version %d: got %s, want %s", v, got.Code, want)
+		}
+		s.applyAt(0, upgradeTo(LatestVersion))
+		restored(t, s, nil)
+	}
+}

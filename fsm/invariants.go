@@ -111,10 +111,20 @@ func checkTypes(s *State) error {
 	case limits != counts.Limits:
 		return fmt.Errorf("%d limits are counted as %+v", limits, counts)
 	case counts.Budgets > b.budgets || counts.Accounts > s.maxAccounts() ||
-		counts.Graves > b.tombstones:
+		counts.Graves > b.tombstones+s.legacyTombstones():
 		return fmt.Errorf("the tables hold %+v, more than %+v", counts, b)
 	}
 	return nil
+}
+
+// legacyTombstones returns by how much the records of removed limits may exceed their bound. A
+// closed limit leaves a retired limit and a tombstone, but versions 3 to 6 checked for room for
+// only one of them. So their last removal may overfill the table, and an upgrade inherits that.
+func (s *State) legacyTombstones() int {
+	if !s.version.has(featureRetiredLimits) {
+		return 0
+	}
+	return min(s.ledger.Counts().Tombstones, budget.MaxLimits)
 }
 
 // checkWindows checks that no lease or limit record is from a later window than its limit.
