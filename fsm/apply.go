@@ -89,6 +89,7 @@ func (s *State) advance(stamp budget.Instant) {
 	s.ledger.Expire(s.bounds.expired)
 	s.expireReceipts()
 	s.expireOverrides()
+	s.ledger.RepayOverspend()
 }
 
 // applyCommand validates and executes one command.

@@ -19,7 +19,7 @@ type Audited struct {
 // holds for every command that limiters and the nodes' own housekeeping do not send.
 func (c *Command) Administrative() bool {
 	return c.Acquire == nil && c.Return == nil && c.OpenSession == nil && c.Reserve == nil &&
-		c.Settle == nil && c.Decide == nil && c.Calendar == nil && c.Upgrade == nil &&
+		c.Settle == nil && c.Decide == nil && c.Spend == nil && c.Calendar == nil && c.Upgrade == nil &&
 		c.AddObjectSecret == nil
 }
 

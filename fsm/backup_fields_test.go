@@ -29,7 +29,7 @@ const backedUp = `
 	LimitItem.Window LimitItem.Accounts LimitItem.Past LimitItem.Overrides LimitItem.Debts
 	accountItem.Key accountItem.Account
 	Account.Used Account.Tokens Account.Out Account.Timed
-	debt.N debt.Expires
+	debt.N debt.Expires debt.Overspend debt.Window
 	offset.Limit offset.Key offset.Window offset.Extra offset.Cancelled offset.Expires
 	receipt.ID receipt.Request receipt.Credited
 	LimitCredit.Limit LimitCredit.Credited LimitCredit.Debt LimitCredit.Before LimitCredit.Left
@@ -62,7 +62,9 @@ var leftOut = map[string]string{
 	"a restore closes every limit anew, and has its own progress": `header.Origin origin.Backup
 		Origin.At origin.Floor origin.Cluster Origin.Timed Origin.Staged Origin.Restoring
 		Origin.Resumed origin.HistoryRecords origin.LastAuditID LimitItem.ClosedUntil
-		LimitItem.LostLeasesEnd`,
+		LimitItem.LostLeasesEnd debt.Imported`,
+	"holds count as used, and their reporters tell the new cluster the cost": `header.Holds
+		Image.holds`,
 }
 
 // TestEveryStateFieldIsBackedUpOrLeftOut fails for new replicated state until its author decides

@@ -70,6 +70,7 @@ func (s *State) storeBudget(old *policy, b budget.Budget) Result {
 	if exists {
 		oldDef, p.settings = old.definition(), old.settings
 	}
+	overspend := s.ledger.OverspendToCarry(oldDef, b)
 	limits, complies, carryCredits := s.ledger.Put(oldDef, b, p.settings)
 	p.setLimits(limits)
 	if !p.Keyed {
@@ -83,6 +84,7 @@ func (s *State) storeBudget(old *policy, b budget.Budget) Result {
 		s.emitHierarchy(p.hierarchy)
 	}
 	carryCredits()
+	s.ledger.CarryOverspend(limits, overspend, s.newDebtSession)
 	return Result{Code: CodeDone, Revision: p.revision, Created: !exists, Changed: true,
 		Complies: complies}
 }

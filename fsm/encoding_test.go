@@ -11,6 +11,7 @@ import (
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/fsm/internal/codec"
 	"github.com/leased-io/leased/internal/direct"
+	"github.com/leased-io/leased/internal/spend"
 	"github.com/leased-io/leased/lease"
 )
 
@@ -171,7 +172,7 @@ func TestDigestRecord(t *testing.T) {
 		of    reflect.Type
 		known int
 	}{
-		{reflect.TypeFor[Result](), 23},
+		{reflect.TypeFor[Result](), 24},
 		{reflect.TypeFor[Decided](), 4},
 		{reflect.TypeFor[lease.Grant](), 6},
 		{reflect.TypeFor[lease.Denial](), 5},
@@ -201,7 +202,9 @@ func TestDigestRecord(t *testing.T) {
 			for range r.IntN(2) * r.IntN(3) {
 				res.Taken = append(res.Taken, budget.Credits(n()))
 			}
-			switch r.IntN(12) {
+			switch r.IntN(13) {
+			case 12:
+				res.Spend = &spend.Answer{Decisions: []spend.Decision{{Amount: budget.Credits(n())}}}
 			case 10:
 				res.Decided = &Decided{Answers: make([]byte, r.IntN(30)), Confirm: r.IntN(2) == 0,
 					Elapsed: time.Duration(n() * int64(r.IntN(2)))}

@@ -13,6 +13,8 @@ var (
 	Sample = sample
 	// FSMOf returns an FSM that continues from a state.
 	FSMOf = fsmOf
+	// CheckedTrace returns a sink, and a function that passes its events to the twin.
+	CheckedTrace = checkedTrace
 )
 
 // ShrinkTables lowers the capacities of the state, so that a short log fills its tables. Snapshots

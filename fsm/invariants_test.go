@@ -12,8 +12,10 @@ import (
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/fsm/internal/audit"
 	"github.com/leased-io/leased/fsm/internal/calendar"
+	"github.com/leased-io/leased/fsm/internal/holds"
 	"github.com/leased-io/leased/fsm/internal/ledger"
 	"github.com/leased-io/leased/fsm/internal/usage"
+	"github.com/leased-io/leased/internal/spend"
 	"github.com/leased-io/leased/lease"
 )
 
@@ -39,6 +41,7 @@ func TestInvariantsCanBreak(t *testing.T) {
 		{"TypeOK", func(s *State) { s.bounds.accounts = 1 }},
 		{"TypeOK", func(s *State) { s.bounds.budgets = 1 }},
 		{"TypeOK", func(s *State) { s.bounds.tombstones = 0 }},
+		{"Holds", func(s *State) { s.holds.Add(&holds.Hold{Job: &spend.JobID{}, Amount: 1}) }},
 		{"LinesWhole", func(s *State) { s.budgets["chat"].hierarchy = nil }},
 		{"LinesWhole", func(s *State) { s.budgets["chat"].hierarchy = s.budgets["org"].hierarchy }},
 		{"LinesWhole", func(s *State) { s.budgets["org"].hierarchy.revision-- }},

@@ -185,6 +185,9 @@ func (w *world) putBudget(name string) budget.Budget {
 	if w.oneIn(4) && w.isVersion7() {
 		b.History = &budget.History{Hours: w.IntN(3), Days: w.IntN(3), Keys: w.IntN(3)}
 	}
+	if w.moneyWeight != 0 {
+		b.Weights, b.History = moneyWeights(w.moneyWeight), nil
+	}
 	// This draws no number, so that known seeds keep their logs.
 	if len(b.Limits) == 2 && w.state.HasOwners() {
 		b.Owner = budget.Owner{Source: "b.yaml", Fleet: "f", Digest: b.Limits[0].Metric, Created: true}

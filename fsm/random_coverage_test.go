@@ -75,6 +75,8 @@ func tookEffect(c fsm.Command, res fsm.Result) bool {
 		return len(res.Grants) > 0
 	case c.Decide != nil:
 		return res.Decided.Confirm
+	case c.Spend != nil:
+		return len(res.Spend.Decisions) > 0 && res.Spend.Decisions[0].Amount > 0
 	case c.Return != nil:
 		return len(res.Taken) > 0 && res.Taken[0] > 0
 	case c.OpenSession != nil, c.DeleteBudget != nil, c.Reserve != nil, c.Settle != nil:

@@ -61,8 +61,10 @@ func (w *world) loadBalances() {
 		st, _ := w.state.BudgetAt(b.Name, key, w.now)
 		for i, limit := range st.Limits {
 			list := pick(w, &l.Credits, &l.Debts)
+			n := w.amount(1, 30, 2000)
 			*list = append(*list, backup.Balance{Budget: b.Name, Limit: i, Key: key, Window: limit.Window,
-				N: w.amount(1, 30, 2000), For: pick(w, time.Second, limit.Limit.Per, budget.MaxPer)})
+				N: n, Overspend: pick(w, 0, 0, n/2, n),
+				For: pick(w, time.Second, limit.Limit.Per, budget.MaxPer)})
 		}
 	}
 	for batch := range l.BalanceBatches() {

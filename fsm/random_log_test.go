@@ -63,6 +63,8 @@ type world struct {
 	now   budget.Instant // the stamp of the next entry
 	// wide allows periods from a second to a month, and huge the largest amounts.
 	wide, huge bool
+	// moneyWeight, if not 0, is the tokens that a microdollar costs in every budget.
+	moneyWeight int64
 
 	replicas *replicas
 	covered  *coverage

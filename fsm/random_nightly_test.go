@@ -27,3 +27,12 @@ func TestManyRandomLogs(t *testing.T) {
 		})
 	}
 }
+
+// TestManyRandomSpendLogs is TestRandomSpend with a quarter of -fsm.seeds seeds.
+func TestManyRandomSpendLogs(t *testing.T) {
+	collectLessOften(t)
+	first := testseed.Get(t)
+	for i := range *seedCount / 4 {
+		t.Run(fmt.Sprint(first+i), func(t *testing.T) { runSpendSeed(t, first+i) })
+	}
+}

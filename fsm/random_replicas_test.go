@@ -175,6 +175,7 @@ func query(s *fsm.State, at budget.Instant) {
 	s.Recovery(at)
 	s.Removed()
 	s.Unaccounted()
+	s.SpendHolders(10, at)
 	s.Audit(fsm.AuditQuery{})
 	for _, b := range s.Budgets(at) {
 		name := b.Budget.Name

@@ -42,7 +42,7 @@ func (s spendLedger) report(c *spend.Report) Result {
 		if h := r.Hold(c.Asks[i].Hold); h != nil {
 			answer.Decisions[i] = s.granted(h)
 		} else if fresh {
-			answer.Decisions[i] = s.decideAsk(c, &c.Asks[i])
+			answer.Decisions[i] = s.decideAsk(c, &c.Asks[i], answer)
 		}
 	}
 	s.holds.SetActive(r, len(r.Holds()) > 0)
@@ -146,6 +146,9 @@ func (s spendLedger) wall() budget.Calendar {
 
 // record adds spend to the usage history, in the hour in which its hold was granted.
 func (s spendLedger) record(h *holds.Hold, spent, estimated budget.Credits) {
+	if h.Wall == 0 && !h.Booked { // it was granted before the history's clock was set
+		h.Wall = s.wall()
+	}
 	if h.Wall == 0 || spent == 0 {
 		return
 	}

@@ -109,7 +109,8 @@ func (s spendLedger) forceCharge(
 	for _, l := range limits {
 		l.RepayDebt(l.account.Key)
 		s.emitSettle(ss, l.Limit, true, weigh(n, l.weight), 0)
-		s.recordDebt(ss, ledger.Lease{Limit: l.Serial(), Amount: weigh(n, l.weight)})
+		l.AddOverspend(l.account.Key, weigh(n, l.weight),
+			func() lease.SessionID { return s.newDebtSession(l.Limit, l.account.Key, ss.labels()) })
 	}
 	s.emitSessionEnd(ss, true)
 }

@@ -80,8 +80,15 @@ func (q *holdRequest) claimOn(l moneyLimit) holds.Claim {
 	return c
 }
 
-// decideAsk charges a new hold to all limits that money draws on, or to none.
-func (s spendLedger) decideAsk(c *spend.Report, a *spend.Ask) spend.Decision {
+func (q *holdRequest) countDenial(answer *spend.Answer, l *ledger.Limit, reason Reason) {
+	if q.Prefetch == 0 {
+		answer.Denials = append(answer.Denials, spend.Denial{Limit: l.Serial(), Reason: uint8(reason)})
+	}
+}
+
+// decideAsk charges a new hold to all limits that money draws on, or to none. It adds a denial to
+// the answer.
+func (s spendLedger) decideAsk(c *spend.Report, a *spend.Ask, answer *spend.Answer) spend.Decision {
 	ss, sc, refused := s.newSession(openSessionOf(&a.Account, c.Client))
 	switch name := a.Account.Budget; {
 	case a.Forbidden:
@@ -103,6 +110,7 @@ func (s spendLedger) decideAsk(c *spend.Report, a *spend.Ask) spend.Decision {
 	for i, l := range q.limits {
 		s.holds.DropClaim(q.claimOn(l))
 		if spec := l.ForKey(l.account.Key); a.Amount > spec.Bound()/l.weight && !spec.Blocked {
+			q.countDenial(answer, l.Limit, ReasonTooLarge)
 			return spend.Decision{Outcome: spend.TooLarge, Limit: i, Left: spec.Bound() / l.weight,
 				Balances: s.balances(q)}
 		}
@@ -121,6 +129,8 @@ func (s spendLedger) decideAsk(c *spend.Report, a *spend.Ask) spend.Decision {
 	}
 	s.recordDemand(ss, &q.sc, q.asks)
 	if denial, _ := s.checkLimits(ss, &q.sc, q.asks); denial != nil {
+		l, key := q.sc.limit(denial.Limit)
+		q.countDenial(answer, l, l.DenialReason(key, denial.Left))
 		return s.deny(q, denial)
 	}
 	return s.grantHold(q)
@@ -179,6 +189,7 @@ func (s spendLedger) deny(q *holdRequest, denial *lease.Denial) spend.Decision {
 	if l.Closed() || d.Balances[i].Limit.Blocked {
 		return d
 	}
+	d.RetryAfter = max(d.RetryAfter, l.RepaymentTime(l.account.Key))
 	_, abandoned := s.heldEarly(l)
 	ask.Reserved = weigh(abandoned, l.weight)
 	claimed := l.Grantable(l.account.Key, ask, q.sc.shares[l.index]) - denial.Left

@@ -133,7 +133,8 @@ const (
 	// to it, until Lapse if that is set. Without a Key, all keys of Budget lose both settings.
 	KindKey Kind = "key"
 	// KindCarry: the new limit Limit inherits the overrides for single keys of the limit From. Their
-	// amounts are scaled by the ratio of the periods, rounded down, and at least 1.
+	// amounts are scaled by the ratio of the periods, rounded down, and at least 1. With an Amount, it
+	// inherits that much overspend of Key instead.
 	KindCarry Kind = "carry"
 	// KindResume: an operator opened Limit, which started empty after a restore, at once or from
 	// Until on. Without a Limit: long limits that are created later do not start empty; or, with OK,

@@ -15,11 +15,13 @@ type Balance struct {
 	Budget string `json:"budget" cbor:"1,keyasint"`
 	Limit  int    `json:"limit" cbor:"2,keyasint,omitempty"` // the index in Budget.Limits
 	Key    string `json:"key,omitempty" cbor:"3,keyasint,omitempty"`
-	// Window is the calendar window of a credit on an aligned limit, and otherwise 0.
+	// Window is the calendar window of a credit or of overspend on an aligned limit, and otherwise 0.
 	Window budget.Window  `json:"window,omitempty" cbor:"4,keyasint,omitempty"`
 	N      budget.Credits `json:"n" cbor:"5,keyasint"`
 	// For is the time until the balance expires.
 	For time.Duration `json:"for_ns" cbor:"6,keyasint"`
+	// Overspend is the part of a debt's N that is money spent beyond the limit.
+	Overspend budget.Credits `json:"overspend,omitempty" cbor:"7,keyasint,omitempty"`
 }
 
 // Compare orders balances by budget, limit and key.
@@ -32,6 +34,7 @@ func (b Balance) Compare(c Balance) int {
 func (b Balance) Validate() error {
 	return cmp.Or(inRange("len(budget)", len(b.Budget), 1, budget.MaxNameLen),
 		inRange("limit", b.Limit, 0, budget.MaxLimits-1), inRange("n", b.N, 1, budget.MaxAmount),
+		inRange("overspend", b.Overspend, 0, b.N),
 		inRange("for_ns", b.For, 1, math.MaxInt64), budget.ValidateKey(b.Key != "", b.Key))
 }
 

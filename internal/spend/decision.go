@@ -25,6 +25,14 @@ const (
 // Answer has a decision for each ask of a report.
 type Answer struct {
 	Decisions []Decision `cbor:"1,keyasint,omitempty"`
+	// Denials has the asks that a limit has rejected, except prefetches, for the leader's metrics.
+	Denials []Denial `cbor:"-"`
+}
+
+// Denial has the fields of an fsm.Refusal.
+type Denial struct {
+	Limit  uint64
+	Reason uint8
 }
 
 // Decision is the answer to an ask.

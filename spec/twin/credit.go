@@ -73,7 +73,7 @@ func (m *model) credit(e *trace.Event) *Violation {
 	}
 	if e.Amount < 0 || e.N < 0 || max(e.Amount, e.N) > mostCredits || e.Amount+e.N == 0 ||
 		e.Amount > 0 && until <= m.T && (until != 0 || l.name != KindBucket) ||
-		e.N > 0 && (o == nil || e.N > o.most) {
+		e.N > 0 && (o == nil || e.N > o.total()) {
 		return refuse("Credit", "Amount", "key %q of limit %d cannot be credited %d until %d, with %d "+
 			"of its debt", e.Key, l.serial, e.Amount, e.Until, e.N)
 	}
@@ -84,7 +84,8 @@ func (m *model) credit(e *trace.Event) *Violation {
 		return m.correctCredit(l, e, until)
 	}
 	if e.N > 0 {
-		o.least, o.most = max(0, o.least-e.N), o.most-e.N
+		n := o.overspend.reduce(e.N)
+		o.least, o.most = max(0, o.least-n), o.most-n
 	}
 	if until > 0 {
 		l.offset(e.Key).add(until, e.Amount)

@@ -34,15 +34,17 @@ type accountOf struct {
 type owing struct {
 	session     *session
 	least, most int64
-	since       int64 // the cluster time of the last overrun
+	since       int64     // the cluster time of the last overrun
+	overspend   overspend // in addition
 }
 
 // unowed is what a settlement in this entry has used beyond its reservation. The account owes it
 // before the entry ends.
 type unowed struct {
 	accountOf
-	n  int64
-	at Located
+	n           int64
+	at          Located
+	isOverspend bool
 }
 
 // pledge is what a reservation was charged of an account. It may be settled long after its lease is
@@ -93,12 +95,16 @@ func (m *model) useOf(s *session, at *Located) *Violation {
 	if e.N <= p.n || l == nil {
 		return nil
 	}
+	if m.isHold(s) {
+		m.addOverspend(l, p.key, e.N-p.n)
+		return nil
+	}
 	if o := m.owing[p.accountOf]; o != nil {
 		o.add(e.N-p.n, l.whole(p.key))
 		o.since = m.T
 		return nil
 	}
-	m.entry.unowed = append(m.entry.unowed, unowed{p.accountOf, e.N - p.n, *at})
+	m.entry.unowed = append(m.entry.unowed, unowed{p.accountOf, e.N - p.n, *at, false})
 	return nil
 }
 
@@ -110,13 +116,15 @@ func (m *model) opensDebtor(s *session, limit uint64, key string) *Violation {
 		o.since -= l.leastDebtLife()
 	}
 	m.entry.unowed = slices.DeleteFunc(m.entry.unowed, func(u unowed) bool {
-		if u.accountOf == of && l != nil {
+		if u.accountOf == of && l != nil && u.isOverspend {
+			o.overspend.add(l, u.n)
+		} else if u.accountOf == of && l != nil {
 			o.add(u.n, l.whole(key))
 		}
 		return u.accountOf == of
 	})
 	switch {
-	case o.most > 0:
+	case o.most > 0 || o.overspend.n > 0:
 	case m.forgives:
 		o.most = mostCredits
 	default:
@@ -130,6 +138,9 @@ func (m *model) opensDebtor(s *session, limit uint64, key string) *Violation {
 
 // add is that n more credits are owed, of a limit that has so many in all.
 func (o *owing) add(n, whole int64) { o.least, o.most = min(o.least+n, whole), o.most+n }
+
+// total returns the most that is owed, including overspend.
+func (o *owing) total() int64 { return o.most + o.overspend.amount() }
 
 // lowerOwing has no account owe more for certain than the limit has, which was changed.
 func (m *model) lowerOwing(l *limit) {
@@ -162,12 +173,13 @@ func (m *model) repaysFirst(s *session, l *limit, at *Located) *Violation {
 		return nil
 	case o.session != s:
 		return refuse("Grant", "Owing", "session %d was granted %d credits of limit %d, of which key %q "+
-			"owes %d", s.id, e.Amount, l.serial, e.Key, o.most)
-	case e.Amount > min(o.most, l.whole(e.Key)) || e.Seq != s.decided+1:
+			"owes %d", s.id, e.Amount, l.serial, e.Key, o.total())
+	case e.Amount > min(o.most, l.whole(e.Key))+o.overspend.amount() || e.Seq != s.decided+1:
 		return refuse("Grant", "Owed", "%d credits of limit %d are charged for what key %q owes, which "+
-			"is %d", e.Amount, l.serial, e.Key, o.most)
+			"is %d", e.Amount, l.serial, e.Key, o.total())
 	}
-	o.least, o.most = max(0, o.least-e.Amount), min(o.most, l.whole(e.Key))-e.Amount
+	n := o.overspend.reduce(e.Amount)
+	o.least, o.most = max(0, o.least-n), min(o.most, l.whole(e.Key))-n
 	m.counts.step(repays)
 	return nil
 }
@@ -193,7 +205,10 @@ func (m *model) endsReservation(s *session, settled bool) *Violation {
 	}
 	// A debt is capped at the burst, which is only an upper bound for a key with its own rate.
 	if l := m.limits[s.owes.limit]; settled && o.least > 0 && (l == nil || !l.hasKeyRates()) {
-		m.entry.unowed = append(m.entry.unowed, unowed{s.owes, o.least, m.entry.at})
+		m.entry.unowed = append(m.entry.unowed, unowed{s.owes, o.least, m.entry.at, false})
+	}
+	if n := o.overspend.amount(); n > 0 {
+		m.entry.unowed = append(m.entry.unowed, unowed{s.owes, n, m.entry.at, true})
 	}
 	delete(m.owing, s.owes)
 	return nil
@@ -214,7 +229,7 @@ func (m *model) allOwed() *Violation {
 	// An entry that raises the version may have settlements under the old one.
 	full := len(m.owing) >= mostOwing && (m.version < expiresDebts || m.entry.at.Event.Version != 0)
 	for _, u := range m.entry.unowed {
-		if m.limits[u.limit] != nil && !m.forgives && !full {
+		if m.limits[u.limit] != nil && (u.isOverspend || !m.forgives && !full) {
 			v := refuse("Settle", "Owed", "key %q does not owe %d credits of limit %d, which were used "+
 				"beyond a reservation", u.key, u.n, u.limit)
 			v.Events = []Located{u.at}

@@ -31,11 +31,18 @@ func (m *model) resume(e *trace.Event) *Violation {
 // restoreDebt is a debt of the backup. The account owes it before the entry ends.
 func (m *model) restoreDebt(l *limit, e *trace.Event) *Violation {
 	of := accountOf{e.Limit, e.Key}
-	if l == nil || !m.successor.restoring || e.N < 0 || e.N > mostCredits || m.owing[of] != nil {
+	o := m.owing[of] // it may have overspend that was reported during the restore
+	if l == nil || !m.successor.restoring || e.Amount < 0 || e.N < e.Amount || e.N > mostCredits ||
+		o != nil && o.most > 0 {
 		return refuse("Resume", "Restored", "key %q owes %d credits of limit %d from a backup, outside "+
 			"a restore or a second time", e.Key, e.N, e.Limit)
 	}
-	m.entry.unowed = append(m.entry.unowed, unowed{of, e.N, m.entry.at})
+	m.addOverspend(l, e.Key, e.Amount)
+	if n := e.N - e.Amount; o != nil {
+		o.add(n, l.whole(e.Key))
+	} else if n > 0 {
+		m.entry.unowed = append(m.entry.unowed, unowed{of, n, m.entry.at, false})
+	}
 	return nil
 }
 

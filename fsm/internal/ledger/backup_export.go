@@ -206,7 +206,9 @@ func (l *Limit) exportBalance(
 
 // exportDebt returns the debt of key's account at now.
 func (l *Limit) exportDebt(key string, now budget.Instant) backup.Balance {
-	return backup.Balance{N: l.debtAt(key, now), For: max(1, l.debts[key].Expires.Sub(now))}
+	b := backup.Balance{N: min(l.debtAt(key, now), budget.MaxAmount),
+		For: max(1, l.debts[key].Expires.Sub(now))}
+	return l.exportOverspend(b, key, now)
 }
 
 // exportCredit returns by how much the credits of key's fixed window exceed its charges at now.

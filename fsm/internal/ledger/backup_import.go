@@ -123,9 +123,7 @@ func (ld *Ledger) CountsAfterImport(credits, debts []backup.Balance) Counts {
 
 // ImportBalances adds a backup's credits and debts. For each new debt it calls openSession, as
 // AddDebt does, with the labels of the key. A debt expires no later than a new one would.
-func (ld *Ledger) ImportBalances(
-	credits, debts []backup.Balance, openSession func(*Limit, string, budget.Labels) lease.SessionID,
-) {
+func (ld *Ledger) ImportBalances(credits, debts []backup.Balance, openSession SessionOpener) {
 	for _, c := range credits {
 		if l := ld.byBudget[c.Budget][c.Limit]; l.acceptsCredit(c) {
 			l.addExtra(c.Key, c.N)
@@ -137,15 +135,36 @@ func (ld *Ledger) ImportBalances(
 		if !l.acceptsDebt(b) || !ok && b.Key != "" { // no request can have a key that does not match
 			continue
 		}
-		d := debt{N: b.N, Expires: ld.now.Add(min(b.For, l.debtExpiry().Sub(ld.now)))}
-		if ld.emit != nil {
-			ld.emit(trace.Event{Kind: trace.KindResume, Limit: l.serial, Key: b.Key, N: int64(d.N)})
-		}
-		d.Session = openSession(l, b.Key, labels)
-		ld.debtCount++
-		ld.debtTimers.set(l, b.Key, d)
-		l.setDebt(b.Key, d)
+		l.importDebt(b, func() lease.SessionID { return openSession(l, b.Key, labels) })
 	}
+}
+
+// importDebt adds a backup's debt to the overspend that was reported during the restore, if any.
+func (l *Limit) importDebt(b backup.Balance, openSession func() lease.SessionID) {
+	ld := l.ledger
+	d, hasDebt := l.debts[b.Key]
+	d.N, d.Expires = b.N-b.Overspend, ld.now.Add(min(b.For, l.debtExpiry().Sub(ld.now)))
+	if l.spec.Align != "" && l.window != b.Window {
+		b.Overspend = 0
+	}
+	if d.N+b.Overspend == 0 {
+		return
+	}
+	if ld.emit != nil {
+		ld.emit(trace.Event{Kind: trace.KindResume, Limit: l.serial, Key: b.Key,
+			N: int64(d.N + b.Overspend), Amount: int64(b.Overspend)})
+	}
+	if !hasDebt {
+		d.Session = openSession()
+		ld.debtCount++
+	}
+	if n := l.overspendOf(d) + b.Overspend; n > 0 {
+		d.Imported = true
+		l.storeOverspend(b.Key, d, n)
+		return
+	}
+	ld.debtTimers.set(l, b.Key, d)
+	l.setDebt(b.Key, d)
 }
 
 // acceptsCredit reports whether a credit belongs to the limit's window, and is not imported yet.
@@ -156,5 +175,5 @@ func (l *Limit) acceptsCredit(c backup.Balance) bool {
 
 // acceptsDebt reports whether the limit can have a debt, and it is not imported yet.
 func (l *Limit) acceptsDebt(d backup.Balance) bool {
-	return l.spec.Long() && !l.spec.Concurrent() && l.debts[d.Key].N == 0
+	return l.spec.Long() && !l.spec.Concurrent() && l.debts[d.Key].N == 0 && !l.debts[d.Key].Imported
 }

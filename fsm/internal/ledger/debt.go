@@ -10,7 +10,8 @@ import (
 
 // Usage that exceeds a reservation becomes a debt of the reserved accounts, capped at the limit's
 // amount. A debt is repaid as soon as credits are available, before any grant. A limit that is
-// replaced or removed forgives its debts, and those of idle accounts expire.
+// replaced or removed forgives its debts, and those of idle accounts expire. Money has other rules:
+// see overspend.go.
 
 // debt is what one account owes.
 type debt struct {
@@ -18,9 +19,17 @@ type debt struct {
 	// Session identifies the debt in traces, and Seq counts its repayments.
 	Session lease.SessionID `cbor:"2,keyasint"`
 	Seq     uint64          `cbor:"3,keyasint,omitempty"`
-	// Expires is when the debt is dropped if it is still there. It is 0 before version 7.
+	// Expires is when the debt is dropped if it is still there. It is 0 before version 7. While
+	// the debt has overspend, it is the time of the next repayment instead.
 	Expires budget.Instant `cbor:"4,keyasint,omitempty"`
+	// Overspend is owed in addition to N. For a fixed window it counts only in Window.
+	Overspend budget.Credits `cbor:"5,keyasint,omitempty"`
+	Window    budget.Window  `cbor:"6,keyasint,omitempty"`
+	// Imported means that the overspend includes that of a backup.
+	Imported bool `cbor:"7,keyasint,omitempty"`
 }
+
+func (d debt) isZero() bool { return d.N == 0 && d.Overspend == 0 }
 
 // MaxLegacyDebts bounds the accounts with a debt without Rules.DebtExpiry. Further debts are
 // forgiven.
@@ -58,7 +67,7 @@ func (l *Limit) RepayDebt(key string) {
 	if !hasDebt {
 		return
 	}
-	if d.Expires > 0 && d.Expires <= l.now() {
+	if l.debtExpired(d, l.now()) {
 		l.endDebt(key, false)
 		return
 	}
@@ -70,16 +79,17 @@ func (l *Limit) RepayDebt(key string) {
 	}
 	account := l.writableAccount(key, l.now())
 	d.N = min(d.N, l.ownBound(key))
-	n := min(d.N, l.remaining(account, key, l.now()))
+	n := min(d.N+l.overspendOf(d), l.remaining(account, key, l.now()))
+	d = l.reduceDebt(key, d, n)
 	if n > 0 {
 		l.charge(key, account, n, 0)
 		l.writtenOff += n
 		*l.ledger.lastLease++
-		d.N, d.Seq = d.N-n, d.Seq+1
+		d.Seq++
 		l.recordGrant(n, 0)
 		l.emitRepayment(key, d, n)
 	}
-	if d.N == 0 {
+	if d.isZero() {
 		l.endDebt(key, true)
 		return
 	}
@@ -102,10 +112,10 @@ func (l *Limit) Headroom(key string, reserved budget.Credits) budget.Credits {
 	return max(0, spec.Bound()-l.debts[key].N)
 }
 
-// debtAt returns the debt of key's account at t.
+// debtAt returns the debt of key's account at t, including overspend. The window contains t.
 func (l *Limit) debtAt(key string, t budget.Instant) budget.Credits {
-	if d := l.debts[key]; d.Expires == 0 || t < d.Expires {
-		return d.N
+	if d := l.debts[key]; !l.debtExpired(d, t) {
+		return min(d.N+l.overspendOf(d), budget.MaxAmount)
 	}
 	return 0
 }
@@ -117,8 +127,7 @@ func (l *Limit) cancelDebt(key string, maxCredits budget.Credits) budget.Credits
 		return 0
 	}
 	l.emitDebtCancelled(key, n)
-	if d := l.debts[key]; d.N > n {
-		d.N -= n
+	if d := l.reduceDebt(key, l.debts[key], n); !d.isZero() {
 		l.setDebt(key, d)
 	} else {
 		l.endDebt(key, true)
@@ -144,7 +153,7 @@ func (l *Limit) setDebt(key string, d debt) {
 		l.debts = map[string]debt{}
 	}
 	l.debts[key] = d
-	if d.N == 0 {
+	if d.isZero() {
 		delete(l.debts, key)
 	}
 }

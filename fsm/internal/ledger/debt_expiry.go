@@ -23,6 +23,11 @@ func (l *Limit) debtExpiry() budget.Instant {
 	return max(l.windowEnd(), l.timedUntil).Add(l.spec.Span() + 2*l.retention())
 }
 
+// debtExpired reports whether a debt has expired at t, which is in the limit's window.
+func (l *Limit) debtExpired(d debt, t budget.Instant) bool {
+	return d.Expires > 0 && d.Expires <= t && l.overspendOf(d) == 0
+}
+
 // startDebtExpiry gives the debts from before version 7 the expiry of a new one. It runs once, and
 // there are at most MaxLegacyDebts of them.
 func (ld *Ledger) startDebtExpiry() {
@@ -36,13 +41,20 @@ func (ld *Ledger) startDebtExpiry() {
 }
 
 // expireDebts removes at most batch expired debts. RepayDebt does not charge those that remain.
+// Debts with overspend are left to RepayOverspend.
 func (ld *Ledger) expireDebts(batch int) {
 	for range batch {
 		due := ld.debtTimers.byExpiry
 		if len(due) == 0 || due[0].expires > ld.now {
 			return
 		}
-		due[0].limit.endDebt(due[0].key, false)
+		l, key := due[0].limit, due[0].key
+		if d := l.debts[key]; l.debtExpired(d, ld.now) {
+			l.endDebt(key, false)
+		} else {
+			l.storeOverspend(key, d, d.Overspend)
+			ld.dueOverspend = append(ld.dueOverspend, accountID{l.serial, key})
+		}
 	}
 }
 
@@ -109,7 +121,8 @@ func (ld *Ledger) checkDebts(lastSession lease.SessionID) error {
 	for _, l := range ld.limits {
 		n += len(l.debts)
 		for key, d := range l.debts {
-			if d.N < 1 || d.N > budget.MaxAmount || d.Session > lastSession || l.retirement != nil {
+			if d.isZero() || min(d.N, d.Overspend) < 0 || max(d.N, d.Overspend) > budget.MaxAmount ||
+				d.Window > l.window || d.Session > lastSession || l.retirement != nil {
 				return fmt.Errorf("limit %d key %q owes %+v", l.serial, key, d)
 			}
 		}

@@ -46,7 +46,7 @@ func (d *DryRun) RepayDebt(l *Limit, key string) {
 	d.save(func() *budget.Account { return l.accounts.writable(key) })
 	account := l.accounts.writable(key)
 	account.Charge(l.ForKey(key), l.externalCharges(account, key, l.now()), // does nothing with 0
-		min(l.debts[key].N, l.remaining(account, key, l.now())))
+		min(l.debts[key].N+l.overspendOf(l.debts[key]), l.remaining(account, key, l.now())))
 }
 
 // Rollback restores every account to its state before the dry run.

@@ -53,8 +53,10 @@ type Ledger struct {
 
 	debtCount  int // the number of accounts with a debt
 	debtTimers debtTimers
-	offsets    offsetTable
-	leaseSizes map[string]*LeaseSizes // by metric; not replicated
+	// dueOverspend is empty except between Expire and RepayOverspend.
+	dueOverspend []accountID
+	offsets      offsetTable
+	leaseSizes   map[string]*LeaseSizes // by metric; not replicated
 }
 
 // Config connects a Ledger to the state machine that contains it. Only Emit may be nil.

@@ -47,7 +47,8 @@ func (l *Limit) status(key string, now budget.Instant) LimitStatus {
 		opens = max(opens, min(until, now.Add(budget.MaxPer)))
 	}
 	return LimitStatus{Limit: spec, Serial: l.serial, Window: l.window, Ends: l.expectedWindowEnd(),
-		Used: l.reportedUsage(&a, key, now), Left: l.remaining(&a, key, now), Opens: opens}
+		Used: l.reportedUsage(&a, key, now), Opens: opens,
+		Left: max(0, l.remaining(&a, key, now)-l.overspendOf(l.debts[key]))}
 }
 
 // Summary is Status with CreditedAccounts and KeepsCredits. Idle reports that the limit has neither

@@ -1,0 +1,230 @@
+package fsm
+
+import (
+	"testing"
+	"time"
+
+	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/internal/spend"
+)
+
+// spendRun is one reporter that spends money of key "k" of budget "b". The twin checks its trace.
+type spendRun struct {
+	*recoveryRun
+	seq uint64
+}
+
+var (
+	spender   = spend.Account{Budget: "b", Key: "k"}
+	perMonth  = budget.Limit{Align: budget.AlignMonth}
+	nextMonth = time.Date(2030, 6, 1, 0, 0, 0, 0, time.UTC).Sub(recoveryDate)
+	// moneyKinds has a long limit of each kind.
+	moneyKinds = map[string]budget.Limit{"month": perMonth, "window": {Per: 24 * time.Hour},
+		"sliding": {Kind: budget.KindSliding, Per: 24 * time.Hour},
+		"bucket":  {Kind: budget.KindBucket, Per: 24 * time.Hour}}
+)
+
+func putMoney(l budget.Limit, amount budget.Credits) Command {
+	l.Metric, l.Amount = spend.Cost, amount
+	return keyed(put("b", l))
+}
+
+func newSpendRun(t *testing.T, commands ...Command) *spendRun {
+	t.Helper()
+	r := &spendRun{recoveryRun: tracedRecoveryRun(t)}
+	r.setWall(recoveryDate)
+	r.must(commands...)
+	return r
+}
+
+// report returns the next report.
+func (r *spendRun) report(entries ...spend.Entry) Command {
+	for i := range entries {
+		entries[i].Account = spender
+	}
+	r.seq++
+	return Command{Spend: &spend.Report{Seq: r.seq, Entries: entries}}
+}
+
+func (r *spendRun) settle(e spend.Entry) { r.must(r.report(e)) }
+
+// ask asks for a hold, whose number is that of its report.
+func (r *spendRun) ask(a spend.Ask, want spend.Outcome) *spend.Answer {
+	r.Helper()
+	c := r.report()
+	a.Account, a.Hold = spender, r.seq
+	c.Spend.Asks = []spend.Ask{a}
+	answer := r.do(c).Spend
+	if d := answer.Decisions[0]; d.Outcome != want {
+		r.Fatalf("%+v: got %+v, want outcome %d", a, d, want)
+	}
+	return answer
+}
+
+func (r *spendRun) hold(n budget.Credits) (number uint64) {
+	r.Helper()
+	r.ask(spend.Ask{Amount: n}, spend.Granted)
+	return r.seq
+}
+
+func (r *spendRun) wantLeft(want budget.Credits) {
+	r.Helper()
+	if got, shown := r.available("k")[0], r.left("k"); got != want || shown != want {
+		r.Errorf("%d are available and %d are shown as left, want %d", got, shown, want)
+	}
+}
+
+func (r *spendRun) wantHistory(month time.Month, used, estimated budget.Credits) {
+	r.Helper()
+	var got UsageRow
+	rows, _ := r.s.Usage(UsageQuery{Budget: "b", By: ByDay})
+	for _, row := range rows {
+		if row.Start.Month() == month {
+			got.Used, got.Estimated = got.Used+row.Used, got.Estimated+row.Estimated
+		}
+	}
+	if got.Used != used || got.Estimated != estimated {
+		r.Errorf("%s has %d (%d estimated), want %d (%d)", month, got.Used, got.Estimated, used,
+			estimated)
+	}
+}
+
+func (r *spendRun) announceLeap(by time.Duration) {
+	r.must(Command{Calendar: &SetCalendar{Revision: r.s.CalendarAt(r.now).Revision, Leap: by}})
+}
+
+func TestSpendIsAppliedOnce(t *testing.T) {
+	r := newSpendRun(t, putMoney(perMonth, 100))
+	first := r.report(spend.Entry{Spent: 7, Estimated: 2})
+	first.Spend.Asks = []spend.Ask{{Account: spender, Hold: 1, Amount: 30}}
+	for range 2 {
+		if d := r.do(first).Spend.Decisions[0]; d.Outcome != spend.Granted || d.Amount != 30 {
+			t.Errorf("got %+v, want a hold of 30", d)
+		}
+		r.wantLeft(63)
+	}
+	second := r.report(spend.Entry{Hold: 1, Spent: 10})
+	r.must(second, second, first)
+	r.wantLeft(83)
+	r.wantHistory(time.May, 17, 2)
+}
+
+// TestLongRequestsAreRefunded: the reporter is silent, so its hold is booked and then reversed.
+func TestLongRequestsAreRefunded(t *testing.T) {
+	for name, limit := range moneyKinds {
+		t.Run(name, func(t *testing.T) {
+			r := newSpendRun(t, putMoney(limit, 50))
+			hold := r.hold(50)
+			r.wantHistory(time.May, 0, 0)
+			r.wait(17 * time.Minute)
+			r.wantHistory(time.May, 50, 50)
+			r.settle(spend.Entry{Hold: hold, Spent: 10})
+			r.wantHistory(time.May, 10, 0)
+			r.wantLeft(40)
+		})
+	}
+}
+
+func TestSpendBelongsToThePeriodOfItsAdmission(t *testing.T) {
+	r := newSpendRun(t, putMoney(perMonth, 100))
+	r.wait(nextMonth - time.Minute)
+	cheap, dear := r.hold(30), r.hold(30)
+	r.wait(2 * time.Minute)
+	r.must(r.report(spend.Entry{Hold: cheap, Spent: 1}, spend.Entry{Hold: dear, Spent: 50},
+		spend.Entry{Spent: 9, Age: 90 * time.Second}, spend.Entry{Spent: 4, Age: 30 * time.Second}))
+	r.wantHistory(time.May, 60, 0)
+	r.wantHistory(time.June, 4, 0)
+	r.wantLeft(96)
+}
+
+// TestSpendDuringAnOutageAcrossMonths: cluster time stands still without a leader, so the reports
+// arrive while the limit is still in May.
+func TestSpendDuringAnOutageAcrossMonths(t *testing.T) {
+	r := newSpendRun(t, putMoney(perMonth, 100))
+	r.wait(nextMonth - time.Hour)
+	r.setWall(recoveryDate.Add(nextMonth + time.Hour))
+	r.announceLeap(2 * time.Hour)
+	early, late := r.hold(20), r.hold(20)
+	r.must(r.report(spend.Entry{Spent: 200, Age: 90 * time.Minute},
+		spend.Entry{Spent: 30, Age: 30 * time.Minute}, spend.Entry{Hold: early, Spent: 5}))
+	r.wait(budget.MaxAlignedLease)
+	r.ask(spend.Ask{Amount: 100 - 30 - 5 - 20 + 1}, spend.Denied)
+	r.settle(spend.Entry{Hold: late, Spent: 25})
+	r.wantHistory(time.May, 200, 0)
+	r.wantHistory(time.June, 60, 0)
+	r.wantLeft(40)
+}
+
+func TestClaimsServeTheOldestWaiter(t *testing.T) {
+	for _, givesUp := range []bool{false, true} {
+		r := newSpendRun(t, putMoney(perMonth, 100))
+		r.wait(time.Minute)
+		hold, waiter := r.hold(60), spend.Ask{Amount: 80, Waiter: 1, Waited: time.Second}
+		if d := r.ask(waiter, spend.Denied).Decisions[0]; d.Left != 40 || d.Held != 60 {
+			t.Errorf("got %+v, want 40 left and 60 held", d)
+		}
+		r.settle(spend.Entry{Hold: hold})
+		r.ask(spend.Ask{Amount: 21}, spend.Denied)
+		if givesUp {
+			r.wait(time.Second)
+			r.hold(100)
+		} else {
+			r.ask(waiter, spend.Granted)
+			r.hold(20)
+		}
+	}
+}
+
+// TestForbiddenSpend: a reporter that has lost its permission can only settle its own holds.
+func TestForbiddenSpend(t *testing.T) {
+	r, job := newSpendRun(t, putMoney(perMonth, 100)), &spend.JobID{1}
+	r.settle(spend.Entry{Hold: r.hold(20), Keep: 20, Job: job})
+	r.ask(spend.Ask{Amount: 1, Forbidden: true}, spend.Forbidden)
+	r.settle(spend.Entry{Spent: 9, Forbidden: true})
+	r.settle(spend.Entry{Job: job, EndsJob: true, Forbidden: true})
+	r.settle(spend.Entry{Hold: r.hold(30), Spent: 5, Forbidden: true})
+	r.wantHistory(time.May, 25, 20)
+	r.wantLeft(75)
+}
+
+func TestJobsAreChargedOnce(t *testing.T) {
+	r, job := newSpendRun(t, putMoney(perMonth, 100)), &spend.JobID{1}
+	for range 2 {
+		r.settle(spend.Entry{Hold: r.hold(40), Keep: 40, Job: job})
+		r.wantLeft(60)
+	}
+	r.wait(24 * time.Hour)
+	for range 2 {
+		r.settle(spend.Entry{Job: job, EndsJob: true, Spent: 3})
+		r.wantLeft(97)
+	}
+	r.wantHistory(time.May, 3, 0)
+}
+
+func TestHoldFromBeforeTheUsageClockIsRecorded(t *testing.T) {
+	r := &spendRun{recoveryRun: tracedRecoveryRun(t)}
+	r.must(putMoney(perMonth, 100))
+	hold := r.hold(10)
+	r.setWall(recoveryDate)
+	r.settle(spend.Entry{Hold: hold, Spent: 5})
+	r.wantHistory(time.May, 5, 0)
+}
+
+func TestHoldsAndDeniedAsksAreReported(t *testing.T) {
+	r := newSpendRun(t, putMoney(perMonth, 100))
+	r.settle(spend.Entry{Hold: r.hold(90), Spent: 20, Keep: 70})
+	if h := r.s.SpendHolders(9, r.now); len(h) != 1 || h[0].Holdings[0].Amount != 70 {
+		t.Errorf("got %+v, want one holder of 70", h)
+	}
+	for want, answer := range map[Reason]*spend.Answer{
+		ReasonUsedUp:   r.ask(spend.Ask{Amount: 11}, spend.Denied),
+		ReasonTooLarge: r.ask(spend.Ask{Amount: 101}, spend.TooLarge),
+	} {
+		if got := answer.Denials; len(got) != 1 || got[0].Limit != 1 || Reason(got[0].Reason) != want {
+			t.Errorf("got %+v, want %s", got, want)
+		}
+	}
+	if got := r.ask(spend.Ask{Amount: 11, Prefetch: 20}, spend.Denied).Denials; len(got) > 0 {
+		t.Errorf("a prefetch counts as denied: %+v", got)
+	}
+}
