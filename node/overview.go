@@ -26,6 +26,8 @@ const (
 	maxOverviews = 16
 	// maxSeenSessions bounds the sessions that an overview looks at.
 	maxSeenSessions = 4096
+	// maxSeenHolds bounds the holds of the spend ledger, which it reads under one lock.
+	maxSeenHolds = 1024
 	// seenAtOnce is how many budgets, keys or sessions an overview looks at before it lets entries
 	// pass, and skimmedAtOnce how many sessions of which it only finds out whose they are.
 	seenAtOnce, skimmedAtOnce = 100, 1000

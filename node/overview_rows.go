@@ -110,15 +110,7 @@ func (s *search) holdersShown(
 	ids []lease.SessionID, keys map[fsm.AccountKey]bool,
 ) (kept []overview.Holder, total int) {
 	top := overview.NewTop(overview.MaxHolders, overview.ByHolding)
-	for chunk := range slices.Chunk(ids, seenAtOnce) {
-		var holders []fsm.Holder
-		s.node.fsm.View(func(st *fsm.State) {
-			for _, id := range chunk {
-				if h, ok := st.Holder(id, s.now); ok {
-					holders = append(holders, h)
-				}
-			}
-		})
+	add := func(holders []fsm.Holder) {
 		for _, h := range holders {
 			h, seen := s.reduce(h)
 			if !seen {
@@ -133,6 +125,20 @@ func (s *search) holdersShown(
 			}
 		}
 	}
+	for chunk := range slices.Chunk(ids, seenAtOnce) {
+		var holders []fsm.Holder
+		s.node.fsm.View(func(st *fsm.State) {
+			for _, id := range chunk {
+				if h, ok := st.Holder(id, s.now); ok {
+					holders = append(holders, h)
+				}
+			}
+		})
+		add(holders)
+	}
+	var holds []fsm.Holder
+	s.node.fsm.View(func(st *fsm.State) { holds = st.SpendHolders(maxSeenHolds, s.now) })
+	add(holds)
 	return top.Items()
 }
 

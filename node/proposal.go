@@ -49,6 +49,9 @@ func sizeOf(c *fsm.Command) int {
 	if b := c.Decide; b != nil {
 		return direct.Weight(b.Items, len(b.Sessions), len(b.Unused))
 	}
+	if r := c.Spend; r != nil { // each item is as large, and as much work, as a reservation
+		return max(1, len(r.Entries)+len(r.Asks))
+	}
 	return 1
 }
 

@@ -60,6 +60,8 @@ func validRequests() map[string]string {
 		"BackupUsage": ofA,
 		"Reserve":     `{` + id + `, "budget": "a", "cost": {"requests": 1}}`,
 		"Settle":      `{` + id + `}`, "GetReservation": `{` + id + `}`,
+		"ReportSpend":  `{"reporter": "AAAAAAAAAAAAAAAAAAAAAQ==", "seq": 1}`,
+		"GetSpendJob":  `{"job": "AAAAAAAAAAAAAAAAAAAAAQ=="}`,
 		"RemoveMember": `{"id": "b"}`, "PutAccess": `{"expect": 2, "open": true}`,
 		"Restore":       `{` + backup + `, "last": {}}`,
 		"BeginRestore":  `{"restore": {` + backup + `, "last": {}}}`,

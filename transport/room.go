@@ -174,6 +174,8 @@ func placesOf(message any) int {
 		return max(1, len(m.GetRequests()))
 	case *leasedv1.OpenSessionsRequest:
 		return max(1, len(m.GetRequests()))
+	case *leasedv1.ReportSpendRequest:
+		return max(1, len(m.GetEntries())+len(m.GetAsks()))
 	case proto.Message:
 		return 1 + proto.Size(m)/usualRequest
 	}

@@ -36,6 +36,11 @@ func (d *denials) add(results []fsm.Result) {
 	}
 	for i := range results {
 		d.addLocked(results[i].Refusal, now)
+		if answer := results[i].Spend; answer != nil {
+			for _, ask := range answer.Denials {
+				d.addLocked(fsm.Refusal{Limit: ask.Limit, Reason: fsm.Reason(ask.Reason)}, now)
+			}
+		}
 		if batch := results[i].Decided; batch != nil {
 			for _, item := range batch.Denials {
 				d.addLocked(item.Refusal, now)

@@ -110,6 +110,7 @@ func (m *Metrics) Decided(commands []fsm.Command, results []fsm.Result) {
 			m.direct.add(batch)
 			denied = denied || len(batch.Denials) > 0
 		}
+		denied = denied || results[i].Spend != nil && len(results[i].Spend.Denials) > 0
 		if results[i].Code == fsm.CodeFull {
 			m.countFull(&results[i])
 		}
