@@ -194,7 +194,9 @@ func (s spendLedger) deny(q *holdRequest, denial *lease.Denial) spend.Decision {
 	ask.Reserved = weigh(abandoned, l.weight)
 	claimed := l.Grantable(l.account.Key, ask, q.sc.shares[l.index]) - denial.Left
 	held, newer := s.refundable(l.account, q.claim.Since)
-	d.Held = max(0, held+(claimed-l.Throttle(l.account.Key, s.t).Debt)/l.weight)
+	// Under a limit that was lowered, refunds first go to what is used beyond it.
+	excess := max(0, l.Status(l.account.Key, s.t).Used-d.Balances[i].Limit.Bound())
+	d.Held = max(0, held+(claimed-excess-l.Throttle(l.account.Key, s.t).Debt)/l.weight)
 	if q.Waiter != 0 && !d.Guess && (d.RefillsSoon() || d.Left+newer >= q.Amount) {
 		s.holds.PutClaim(q.claimOn(l))
 	}
