@@ -62,6 +62,23 @@ func TestUnpricedPathsAndModelsNeedAnOptIn(t *testing.T) {
 	}
 }
 
+// A budget in shadow mode rejected a tier, tool or medium without a price.
+func TestShadowBudgetAdmitsAnUnpricedTier(t *testing.T) {
+	inSite(t, func(t *testing.T, s *site) {
+		s.deploy("a", "openai")
+		s.fleet.Put(budget.Budget{Name: "spend", Rules: budget.Rules{Mode: budget.ModeShadow},
+			Limits: []budget.Limit{hourly("microdollars", 1e6)}})
+		s.cfg.Prices = priceTable(t, "{model: m, input: 1, output: 1}")
+		s.cfg.Limits = []gateway.Limit{{Budget: "spend"}}
+		s.start()
+		s.expect(200, "a", chat, `{"service_tier":"priority",`+ask("m")[1:])
+		pass(time.Minute)
+		if got := s.used("spend", ""); !slices.Equal(got, []budget.Credits{15}) {
+			t.Errorf("got %v, want 15 tokens at the standard price", got)
+		}
+	})
+}
+
 func TestMissingPrices(t *testing.T) {
 	c := gateway.Config{
 		Prices: priceTable(t, `{model: gpt-5, image: 1}, {model: "o*", deployment: a, image: 1},

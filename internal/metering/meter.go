@@ -70,7 +70,8 @@ func (m *meter) estimateCost(a *account) error {
 	a.money = wallet.Request{}
 	if a.has(dialect.Microdollars) && m.estimate.Requests > 0 {
 		var err error
-		if a.money, err = m.moneyRequest(); err != nil {
+		// In shadow mode only the model needs a price.
+		if a.money, err = m.moneyRequest(); err != nil && a.status.Rules.Mode != budget.ModeShadow {
 			return err
 		}
 		if a.upstream && m.call.HasFallback && !a.money.Elastic {
