@@ -37,7 +37,7 @@ type watchedGateway struct {
 	registry *prometheus.Registry
 }
 
-func newWatchedGateway(t *testing.T) *watchedGateway {
+func newWatchedGateway(t *testing.T, options ...func(*watchedGateway)) *watchedGateway {
 	g := &watchedGateway{t: t, cluster: testcluster.New(t, testcluster.Config{}),
 		cfg: gateway.DefaultConfig(), tokens: map[string]string{}, log: make(accessLog, 1000),
 		registry: prometheus.NewRegistry()}
@@ -67,6 +67,9 @@ func newWatchedGateway(t *testing.T) *watchedGateway {
 			key.Labels = map[string]string{"team": team}
 		}
 		g.must(c.Client.Admin().CreateVirtualKeys(t.Context(), []access.VirtualKey{key}, nil))
+	}
+	for _, option := range options {
+		option(g)
 	}
 	var err error
 	g.Gateway, err = gateway.Open(t.Context(), *c)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/fsm"
+	"github.com/leased-io/leased/internal/money"
 	"github.com/leased-io/leased/internal/overview"
 )
 
@@ -54,6 +55,7 @@ func (s *search) keyLimits(a fsm.AccountKey) (limits []overview.KeyLimit, ok boo
 		return nil, false
 	}
 	for i, use := range rows[0].Limits {
+		use.Spent = money.WithDebt(use.Spent, use.Debt, use.Limit.Metric)
 		l := overview.KeyLimit{LimitName: overview.Name(a.Budget, use.Limit), Key: a.Key,
 			Amount: int64(use.Amount), Spent: int64(use.Spent), Leased: int64(use.Leased),
 			Left: int64(use.Left), Debt: int64(throttles[i].Debt), Slots: use.Limit.Concurrent(),

@@ -8,6 +8,7 @@ import (
 	"github.com/leased-io/leased/core/access"
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/fsm"
+	"github.com/leased-io/leased/internal/money"
 	"github.com/leased-io/leased/internal/overview"
 	"github.com/leased-io/leased/lease"
 )
@@ -92,7 +93,7 @@ func (s *search) limitsShown(keys map[fsm.AccountKey]bool, inUse int) ([]overvie
 				for _, in := range limits {
 					l := overview.Limit{LimitName: overview.Name(k.Budget, in.Limit), Key: k.Key,
 						Keyed: keyed, Blocked: in.Limit.Blocked}
-					l.Set(in.Limit, in.Used, in.Left, in.Ends.Sub(s.now))
+					l.Set(in.Limit, money.WithDebt(in.Used, in.Debt, l.Metric), in.Left, in.Ends.Sub(s.now))
 					if top.Add(l); keyed && in.Used > 0 {
 						inUse--
 					}

@@ -10,6 +10,7 @@ import (
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/fsm"
 	"github.com/leased-io/leased/internal/overview"
+	"github.com/leased-io/leased/internal/spend"
 )
 
 // TestSpendReport: the page shows spend by label, and a tenant sees only its own.
@@ -65,6 +66,22 @@ func TestSpendReport(t *testing.T) {
 		now, _ := n.clusterTime(n.Status())
 		if got, _ := n.newSearch(n.viewer(all), "", now.Add(31*24*time.Hour)).spend(); len(got) > 0 {
 			t.Errorf("the next month: got %v, want no spend", got)
+		}
+	})
+}
+
+// The page and 'leased top' showed an overspent account as exactly at its limit.
+func TestOverviewShowsOverspend(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := startVirtual(t, 1, nil).leader("")
+		propose(t, n, fsm.Command{PutBudget: &fsm.PutBudget{Budget: budget.Budget{Name: "llm",
+			Keyed: true, Limits: []budget.Limit{{Metric: spend.Cost, Amount: 5, Per: time.Hour}}}}})
+		propose(t, n, fsm.Command{Spend: &spend.Report{Reporter: spend.ReporterID{1}, Seq: 1,
+			Entries: []spend.Entry{{Account: spend.Account{Budget: "llm", Key: "red"}, Spent: 4}}}})
+		propose(t, n, fsm.Command{Spend: &spend.Report{Reporter: spend.ReporterID{1}, Seq: 2,
+			Entries: []spend.Entry{{Account: spend.Account{Budget: "llm", Key: "red"}, Spent: 3}}}})
+		if d := overviewOf(t, n, "red"); d.Limits[0].Used != 7 || d.Keys[0].Limits[0].Spent != 7 {
+			t.Errorf("got %+v and %+v, want 7 spent", d.Limits, d.Keys)
 		}
 	})
 }

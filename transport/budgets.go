@@ -10,6 +10,7 @@ import (
 
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/fsm"
+	"github.com/leased-io/leased/internal/money"
 	"github.com/leased-io/leased/transport/leasedv1"
 	"github.com/leased-io/leased/transport/wire"
 )
@@ -175,7 +176,7 @@ func statusOf(b fsm.BudgetStatus, now budget.Instant) *leasedv1.GetBudgetRespons
 		resp.Limits = append(resp.Limits, &leasedv1.LimitStatus{
 			Limit:        wire.EncodeLimit(l.Limit),
 			Window:       int64(l.Window),
-			Used:         int64(l.Used),
+			Used:         int64(money.WithDebt(l.Used, l.Debt, l.Limit.Metric)),
 			Left:         int64(l.Left),
 			EndsInNanos:  int64(l.Ends.Sub(now)),
 			OpensInNanos: int64(l.Opens.Sub(now)),

@@ -47,7 +47,8 @@ type LimitUsage struct {
 	Limit  budget.Limit // the effective limit for the key
 	Window budget.Window
 	// Used is the number of credits granted and not returned, in all windows that still count; for a
-	// token bucket, the credits that were taken and not refilled yet.
+	// token bucket, the credits that were taken and not refilled yet. Money includes spend beyond
+	// the limit.
 	// Left is what can be granted now.
 	Used, Left budget.Credits
 	EndsIn     time.Duration // cluster time until the window ends

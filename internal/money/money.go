@@ -68,3 +68,12 @@ func Unit(metric string) string {
 	}
 	return metric
 }
+
+// WithDebt returns the usage that reports show. Money includes what was spent beyond the limit,
+// because it is on the bill. For other metrics, that debt counts only once it is repaid.
+func WithDebt[N ~int64](used, debt N, metric string) N {
+	if metric == Metric {
+		return used + debt
+	}
+	return used
+}

@@ -47,8 +47,8 @@ type KeyLimit struct {
 	LimitName
 	Key    string `json:"key,omitempty"` // empty: all keys share the account
 	Amount int64  `json:"amount"`        // the amount in force, or a token bucket's burst
-	Spent  int64  `json:"spent"`
-	Leased int64  `json:"leased"` // held by limiters, which may have spent them already
+	Spent  int64  `json:"spent"`         // includes Debt if it is money
+	Leased int64  `json:"leased"`        // held by limiters, which may have spent them already
 	Left   int64  `json:"left"`
 	// Debt is what the key owes for settlements above their reservations. Left is net of it.
 	Debt int64 `json:"debt,omitempty"`

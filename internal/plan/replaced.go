@@ -49,9 +49,13 @@ func (s Step) denialWarnings(usage []admin.LimitUsage) (lines []string) {
 		if first == nil || first.Used < l.Bound() || first.EndsIn <= maxSilentDenial {
 			continue
 		}
-		lines = append(lines, fmt.Sprintf("budget %s: %s may deny all requests for up to %s: %d "+
-			"credits are leased under the previous limit; reachable limiters return their unused credits "+
-			"immediately", s.Desired.Name, LimitName(l), first.EndsIn.Round(time.Second), first.Used))
+		used := fmt.Sprintf("%d credits are", first.Used)
+		if l.Metric == money.Metric {
+			used = money.Format(int64(first.Used)) + " is"
+		}
+		lines = append(lines, fmt.Sprintf("budget %s: %s may deny all requests for up to %s: %s "+
+			"leased under the previous limit; reachable limiters return their unused credits "+
+			"immediately", s.Desired.Name, LimitName(l), first.EndsIn.Round(time.Second), used))
 	}
 	return lines
 }

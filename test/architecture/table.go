@@ -125,14 +125,15 @@ var Layers = []Layer{
 			Purpose: "the gRPC server: identifies callers, validates and forwards requests, and makes no " +
 				"grant decisions",
 			Imports: "budget/zones core/access core/backup core/budget fsm internal/certs " +
-				"internal/claims internal/direct internal/spend internal/spend/spendwire lease " +
-				"transport/internal/revision transport/leasedv1 transport/wire"},
+				"internal/claims internal/direct internal/money internal/spend " +
+				"internal/spend/spendwire lease transport/internal/revision transport/leasedv1 " +
+				"transport/wire"},
 		{Package: "internal/browserguard",
 			Purpose: "rejects the HTTP requests of web pages: cross-origin ones and DNS rebinding"},
 		{Package: "node",
 			Purpose: "one cluster member: Raft, gossip, cluster clock and group commit",
 			Imports: "budget/zones core/access core/budget fsm internal/browserguard internal/certs " +
-				"internal/direct internal/keyname internal/overview internal/spend lease " +
+				"internal/direct internal/keyname internal/money internal/overview internal/spend lease " +
 				"node/internal/gossipio node/internal/metrics node/internal/page " +
 				"node/internal/raftio trace transport",
 			Tests: "internal/accountkey internal/certs/certstest internal/cputime " +

@@ -21,6 +21,8 @@ type LimitStatus struct {
 	// Used is what counts against the limit: see budget.Limit.Used. It is never negative, and does not
 	// include what a token bucket lacks only because its burst was raised.
 	Used budget.Credits
+	// Debt was used beyond the limit, and is not part of Used.
+	Debt budget.Credits
 	// Left is what may be granted. It is 0 while the limit is closed.
 	Left budget.Credits
 	// Opens is when all of the limit may be granted again, in cluster time, if nothing is granted
@@ -35,7 +37,10 @@ type LimitStatus struct {
 
 // Status returns the limit with the usage of key's account at now.
 func (l *Limit) Status(key string, now budget.Instant) LimitStatus {
-	return l.viewAt(now).status(key, now)
+	l = l.viewAt(now)
+	st := l.status(key, now)
+	st.Debt = l.debtAt(key, now)
+	return st
 }
 
 // status is Status for a limit that was advanced to now.
@@ -56,6 +61,7 @@ func (l *Limit) status(key string, now budget.Instant) LimitStatus {
 func (l *Limit) Summary(key string, now budget.Instant) (st LimitStatus, idle bool) {
 	l = l.viewAt(now)
 	st = l.status(key, now)
+	st.Debt = l.debtAt(key, now)
 	st.CreditedAccounts, st.KeepsCredits = l.ledger.offsets.perLimit[l.serial], l.keepsCredits()
 	return st, l.activeAccounts() == 0 && l.defaultOverride == nil
 }

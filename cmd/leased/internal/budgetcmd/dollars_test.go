@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/client/admin"
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
 	"github.com/leased-io/leased/cmd/leased/internal/clitest"
@@ -35,6 +36,27 @@ func TestTablesShowDollarsAndMachineFormatsKeepIntegers(t *testing.T) {
 		} {
 			expect(t, 0, file, step[0], step[1])
 		}
+	})
+}
+
+// Spend beyond the limit was missing from USED, and from the integers of 'key list'.
+func TestOverspendIsShown(t *testing.T) {
+	clitest.InCluster(t, func(t *testing.T, cluster *testcluster.Cluster) {
+		expect(t, 0, `budgets: [{name: b, keyed: true,
+  limits: [{metric: microdollars, amount: 5000000, per: 24h}]}]`, "budget apply -f -", "created")
+		id, all := client.NewReservationID(), cluster.Client().Reservations()
+		_, err := all.TryReserve(t.Context(), id, "b", client.Cost{money.Metric: 4e6},
+			client.WithKey("red"))
+		if err == nil {
+			_, err = all.Settle(t.Context(), id, client.Cost{money.Metric: 7e6})
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		expect(t, 0, "", "key list b -o csv", `,5000000,7000000,0,0,`)
+		expect(t, 0, "", "key list b -o json", `"spent":7000000,.*"spent_dollars":7.00`)
+		expect(t, 0, "", "key get b red", ` \$7.00 +\$0.00 `)
+		expect(t, 0, "", "budget get b --key red", ` \$7.00 +\$0.00 `)
 	})
 }
 

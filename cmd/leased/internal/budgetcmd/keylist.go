@@ -133,7 +133,7 @@ type accountRowJSON struct {
 	Leased  budget.Credits `json:"leased"`
 	Left    budget.Credits `json:"left"`
 	Blocked bool           `json:"blocked"`
-	// Only rows of money have the amounts in dollars. SpentDollars includes spend beyond the limit.
+	// Only rows of money have the amounts in dollars.
 	AmountDollars json.Number `json:"amount_dollars,omitempty"`
 	SpentDollars  json.Number `json:"spent_dollars,omitempty"`
 	LeasedDollars json.Number `json:"leased_dollars,omitempty"`
@@ -142,16 +142,17 @@ type accountRowJSON struct {
 
 func addAccountRows(out *cli.RowWriter, f cli.ReportFormat, a admin.Account) error {
 	for _, l := range a.Limits {
+		l.Spent = money.WithDebt(l.Spent, l.Debt, l.Metric)
 		row := accountRowJSON{a.Key, a.Plan, l.Metric, budget.FormatPer(l.Per), l.Kind, l.Amount,
 			l.Spent, l.Leased, l.Left, a.Blocked || l.Amount == 0,
-			money.JSON(l.Amount, l.Metric), money.JSON(l.Spent+l.Debt, l.Metric),
+			money.JSON(l.Amount, l.Metric), money.JSON(l.Spent, l.Metric),
 			money.JSON(l.Leased, l.Metric), money.JSON(l.Left, l.Metric)}
 		if l.Align != "" {
 			row.Per = string(l.Align)
 		}
 		unit, shown := l.Metric, budget.Limit{Amount: l.Amount}
 		if l.Metric == money.Metric && f != cli.FormatCSV {
-			unit, shown.Metric, l.Spent = money.Unit(l.Metric), l.Metric, l.Spent+l.Debt
+			unit, shown.Metric = money.Unit(l.Metric), l.Metric
 		}
 		limit := fmt.Sprintf("%s/%s/%s", unit, row.Per, row.Kind)
 		err := out.Add(row, cli.UserText(a.Key), cli.UserText(a.Plan), limit,
