@@ -21,13 +21,17 @@ func TestBurstsWait(t *testing.T) {
 		Limits: map[string]provider.Limit{
 			"": {Tokens: tokensPerMinute, Window: provider.Fixed, CapAhead: true},
 		},
-		Answer: always(provider.Answer{Input: 100, Output: 500}),
+		Answer: always(provider.Answer{Input: 100, Output: 500,
+			Before: func(context.Context, int) { pass(time.Second) }}),
 	}
 	inWorld(t, config, func(t *testing.T, w *world) {
 		var calls sync.WaitGroup
 		began := time.Now()
 		for range 4 {
-			p := w.process()
+			// By its length the prompt has only 75 tokens, so that 52 unsettled calls would fit.
+			p := w.process(of(t, "openai"), func(tr *llm.Transport) {
+				tr.Provider.Count = func(text string) int { return len(text) / 3 }
+			})
 			for range 25 {
 				calls.Go(func() {
 					resp, text := p.call(chat,
