@@ -75,6 +75,9 @@ func (a *attempt) admit(r *http.Request, maxWait time.Duration) *metering.Ticket
 			return !a.last && a.outcome != served && ctx.Err() == nil
 		},
 	}
+	if c.call.Class == dialect.Queued || c.call.Class == dialect.Free {
+		call.JobLimiters = a.jobLimiters
+	}
 	if !a.last {
 		call.PreambleFailed = a.preambleFailed
 	}

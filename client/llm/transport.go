@@ -142,6 +142,9 @@ func (t *Transport) newCall(r *http.Request) *metering.Call {
 		Limiters: t.limiters, SingleLimiter: t.LimitersFor == nil,
 		ModelsOnly: t.Families != nil && t.LimiterFor == nil && t.LimitersFor == nil,
 	}
+	if c.ModelsOnly && t.Prices != nil && c.Route.Class == dialect.Queued {
+		c.JobLimiters = t.jobLimiters
+	}
 	ctx := r.Context()
 	if d, ok := ctx.Value(maxWaitKey{}).(time.Duration); ok {
 		c.MaxWait = min(c.MaxWait, d)
@@ -170,6 +173,14 @@ func (t *Transport) limiters(ctx context.Context, family string) []metering.Limi
 		return []metering.Limiter{t.Families(family)}
 	}
 	return []metering.Limiter{t.Limiter}
+}
+
+// jobLimiters implements metering.Call.JobLimiters for Families.
+func (t *Transport) jobLimiters(model string) ([]metering.Limiter, *dialect.Denial) {
+	if model == "" {
+		return nil, nil
+	}
+	return []metering.Limiter{t.Families(t.provider.Family(model))}, nil
 }
 
 func (t *Transport) base() http.RoundTripper {

@@ -37,8 +37,12 @@ type account struct {
 // accounts returns the accounts of a request in acquisition order, which is the same in every
 // process: by budget and key, with the upstream's last. It returns nil if nothing limits it.
 func (c *Call) accounts(ctx context.Context, family string) []*account {
+	return c.accountsOf(c.Limiters(ctx, family))
+}
+
+func (c *Call) accountsOf(limiters []Limiter) []*account {
 	var accounts []*account
-	for _, l := range c.Limiters(ctx, family) {
+	for _, l := range limiters {
 		if l != nil {
 			a := &account{limiter: l}
 			a.setStatus(l.Status())

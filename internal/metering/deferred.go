@@ -59,6 +59,7 @@ func (m *meter) detach(id spend.JobID) (q deferred.Quote) {
 			a.job, reserved = &id, max(reserved, a.funds.Amount())
 		}
 	}
+	q.Models = []string{m.request.Model}
 	m.addToQuote(&q, reserved)
 	return q
 }
@@ -72,8 +73,24 @@ func (a *account) charge(microdollars int64, estimated bool) {
 	}
 }
 
+// withoutQueues is forTracker for accounts that only pay for work.
+func withoutQueues(accounts []*account) []deferred.Account {
+	converted := forTracker(accounts)
+	for i := range converted {
+		converted[i].Status = client.Status{}
+	}
+	return converted
+}
+
+// trackerAccounts returns the accounts of a request that may show the end of deferred work. It has
+// no model, so the ledger may be reachable only through a limit that does not apply to it.
 func (c *Call) trackerAccounts(ctx context.Context, family string) []deferred.Account {
-	return forTracker(c.accounts(ctx, family))
+	accounts := c.accounts(ctx, family)
+	if slices.ContainsFunc(accounts, (*account).usesLedger) {
+		return forTracker(accounts)
+	}
+	others, _ := c.jobAccounts("", nil) // the empty model is never denied
+	return append(forTracker(accounts), withoutQueues(ledgerAccounts(others))...)
 }
 
 // finalCost implements deferred.Retrieval.FinalCost.

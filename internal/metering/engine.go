@@ -69,11 +69,14 @@ type Call struct {
 	// Limiters returns the limiters to charge for a model family, which is empty if the request has
 	// no model. It is called again for each event of a WebSocket. Nil elements are ignored.
 	Limiters func(ctx context.Context, family string) []Limiter
+	// JobLimiters, if set, replaces Limiters for the money of a batch job's requests to a model. For
+	// the empty model it returns a limiter of each budget that is known to cover any model.
+	JobLimiters func(model string) ([]Limiter, *dialect.Denial)
 	// SingleLimiter means that Limiters returns at most one, whose budget replaces UpstreamBudget. A
 	// request without a limiter is then forwarded without regard to backoffs, and is not reported.
 	SingleLimiter bool
 	// ModelsOnly exempts files, batch jobs and other requests that name no model in their URL or run
-	// none.
+	// none. JobLimiters still applies.
 	ModelsOnly bool
 
 	Priority Priority

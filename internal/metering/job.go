@@ -1,6 +1,7 @@
 package metering
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,7 +10,6 @@ import (
 
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/client/llm/dialect"
-	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/internal/metering/deferred"
 	"github.com/leased-io/leased/internal/prices"
 	"github.com/leased-io/leased/internal/spend/wallet"
@@ -24,15 +24,17 @@ func (t *Ticket) admitBatch() (*dialect.Denial, error) {
 	c, ctx := t.call, t.request.Context()
 	m := &meter{engine: t.engine, call: c, family: c.Provider.Family(c.Route.Model),
 		request: dialect.Request{Model: c.Route.Model}}
-	if c.ModelsOnly && m.family == "" {
-		return nil, nil
+	if !c.ModelsOnly || m.family != "" {
+		m.accounts = c.accounts(ctx, m.family)
 	}
-	m.accounts = c.accounts(ctx, m.family)
 	by, err := t.reserveJob(m)
 	if err == nil {
 		return nil, nil
 	}
 	t.job.Cancel()
+	if denied, ok := errors.AsType[jobDeniedError](err); ok {
+		return denied.Denial, nil
+	}
 	rejected := rejectionOf(err, by, c.MaxWait)
 	_, unread := errors.AsType[unreadJobError](err)
 	_, unfunded := errors.AsType[*wallet.Rejection](err)
@@ -62,59 +64,78 @@ type unreadJobError struct{ error }
 // caused it. Money comes last, so that a job that waits for a queue holds none.
 func (t *Ticket) reserveJob(m *meter) (by *account, err error) {
 	c, ctx := t.call, t.request.Context()
-	billing := deferred.Billing{Price: t.engine.resultPricer(c, dialect.TierBatch),
-		Report: c.reportCharge}
-	payers := slices.DeleteFunc(slices.Clone(m.accounts),
-		func(a *account) bool { return !a.usesLedger() })
-	var unpriced error
-	if len(payers) > 0 {
-		billing.Quote, billing.Typical, unpriced = t.quoteJob()
+	quotes, by, err := t.priceJob(m.accounts)
+	if err != nil {
+		return by, err
 	}
 	for _, a := range m.accounts {
-		if limitsDollars(a) && (unpriced != nil || !a.usesLedger()) {
-			if err := c.checkUnpricedJob(ctx, a, unpriced); err != nil {
+		if limitsDollars(a) && (quotes == nil || !a.usesLedger()) {
+			if err := c.checkMoneyLeft(ctx, a); err != nil {
 				return a, err
 			}
 		}
 	}
+	if quotes == nil { // the results may still be readable
+		quotes = []modelQuote{{Quote: deferred.Quote{Partial: true}, payers: ledgerAccounts(m.accounts)}}
+	}
+	payers, shares := splitJob(quotes)
 	if c.Route.Format != dialect.OpenAI && c.Route.Format != dialect.Anthropic {
 		return nil, nil
 	}
 	deadline := time.Now().Add(c.MaxWait)
 	job, failed, err := t.engine.deferred.ReserveJob(c.upstream(), t.request,
-		forTracker(m.accounts), c.MaxWait)
+		append(forTracker(m.accounts), withoutQueues(payers)...), c.MaxWait)
 	if err != nil {
-		return m.accounts[failed], err
+		return slices.Concat(m.accounts, payers)[failed], err
 	}
 	if t.job = job; job == nil || len(payers) == 0 {
 		return nil, nil
 	}
-	if by, err = fundJob(ctx, payers, billing.Quote.Reserved, deadline); err == nil {
-		billing.Accounts = forTracker(payers)
-		job.Bill(billing)
+	if by, err = fundJob(ctx, payers, deadline); err == nil {
+		job.Bill(deferred.Billing{Accounts: forTracker(payers), Shares: shares,
+			Price: t.engine.resultPricer(c, dialect.TierBatch), Report: c.reportCharge})
 	}
 	return by, err
 }
 
-// checkUnpricedJob decides on a job whose cost an account cannot reserve: because quoteJob has
-// failed with cause, or because the account has no spend ledger. A job that is allowed needs only
-// some money to be left.
-func (c *Call) checkUnpricedJob(ctx context.Context, a *account, cause error) error {
-	_, noPrice := errors.AsType[priceError](cause)
-	_, uncapped := errors.AsType[uncappableError](cause)
+// priceJob returns the quotes of a job, or nil if it may be submitted without any. With an error it
+// returns the account that rejects the job.
+func (t *Ticket) priceJob(own []*account) ([]modelQuote, *account, error) {
+	c := t.call
+	accounts, err := c.jobAccounts(c.Route.Model, own)
+	possible := ledgerAccounts(accounts)
+	payersUnknown := c.JobLimiters != nil && (c.ModelsOnly ||
+		slices.ContainsFunc(accounts, func(a *account) bool { return len(a.status.Names) == 0 }))
+	if len(possible) == 0 && !payersUnknown {
+		return nil, nil, err
+	}
+	quotes, by, err := t.quoteJob(own)
+	if _, denied := errors.AsType[jobDeniedError](err); err == nil || denied {
+		return quotes, nil, err
+	}
+	by = cmp.Or(by, firstEnforcing(possible))
+	_, noPrice := errors.AsType[priceError](err)
+	_, uncapped := errors.AsType[uncappableError](err)
 	table, hasTable := c.Prices.(*prices.Table)
 	switch {
-	case !a.usesLedger(), a.status.Rules.Mode == budget.ModeShadow:
-	case errors.Is(cause, deferred.ErrUnreadable):
+	case by == nil:
+		c.Logger.Warn("failed to read batch job", "error", err)
+	case errors.Is(err, deferred.ErrUnreadable):
 		if c.Prices == nil || hasTable && !table.AllowsUnknownPaths() {
-			return priceError{fmt.Errorf("the batch job has no price, and unpriced paths are not "+
-				"allowed: %w", cause)}
+			return nil, by, priceError{fmt.Errorf("the batch job has no price, and unpriced paths are "+
+				"not allowed: %w", err)}
 		}
-	case noPrice, uncapped, deferred.IsPermanent(cause):
-		return priceError{fmt.Errorf("the batch job cannot be priced: %w", cause)}
+	case noPrice, uncapped, deferred.IsPermanent(err):
+		return nil, by, priceError{fmt.Errorf("the batch job cannot be priced: %w", err)}
 	default:
-		return unreadJobError{cause}
+		return nil, by, unreadJobError{err}
 	}
+	return nil, nil, nil
+}
+
+// checkMoneyLeft decides on a job that has no quote, or whose account has no spend ledger. Such a
+// job needs only some money to be left.
+func (c *Call) checkMoneyLeft(ctx context.Context, a *account) error {
 	smallest := *a
 	smallest.cost = client.Cost{dialect.Microdollars: 1}
 	smallest.money = wallet.Request{Amount: 1, Exclusive: true}
@@ -130,19 +151,18 @@ func (c *Call) checkUnpricedJob(ctx context.Context, a *account, cause error) er
 	return nil
 }
 
-// fundJob reserves an amount in all accounts, or in none. It holds no money while it waits.
+// fundJob reserves the money of all accounts, or of none. It holds no money while it waits.
 func fundJob(
-	ctx context.Context, accounts []*account, amount int64, deadline time.Time,
+	ctx context.Context, accounts []*account, deadline time.Time,
 ) (by *account, err error) {
 	waitCtx, cancel := context.WithDeadline(ctx, deadline)
 	defer cancel()
 	for waits := 0; ; waits++ {
 		awaited := by
 		for _, by = range accounts {
-			by.money = wallet.Request{Amount: amount, Exclusive: true}
 			switch {
 			case !limitsDollars(by): // the budget is not known yet, and fails open
-				by.funds = by.wallet.Unreserved(amount)
+				by.funds = by.wallet.Unreserved(by.money.Amount)
 			case by != awaited:
 				err = by.reserveFunds(ctx, false)
 			}

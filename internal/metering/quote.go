@@ -2,46 +2,13 @@ package metering
 
 import (
 	"cmp"
-	"errors"
 	"net/http"
-	"slices"
 	"strings"
 
 	"github.com/leased-io/leased/client/llm/dialect"
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/internal/metering/deferred"
 )
-
-// maxQuotedModels bounds the model names of a quote.
-const maxQuotedModels = 16
-
-// quoteJob reads the requests of the batch job that the ticket creates, and returns their maximum
-// and typical cost.
-func (t *Ticket) quoteJob() (q deferred.Quote, typical int64, err error) {
-	c := t.call
-	t.request = t.request.WithContext(t.request.Context()) // a copy, whose body can be replaced
-	err = c.upstream().ReadJob(t.request, func(r dialect.Request) error {
-		if c.Overshoot == OvershootHard && r.Cappable() && r.MaxOutput == 0 {
-			return uncappableError{errors.New("overshoot mode hard requires an output cap, such as " +
-				"max_tokens, in each request of a batch job")}
-		}
-		m := &meter{engine: t.engine, call: c, request: r, family: c.Provider.Family(r.Model)}
-		m.estimate = t.engine.estimator.Estimate(m.family, r)
-		m.estimate.Tier = dialect.TierBatch
-		funds, err := m.moneyRequest()
-		if err != nil {
-			return err
-		}
-		m.addToQuote(&q, funds.Amount)
-		usual := m.estimate.Usage
-		usual.Output = m.estimate.Typical
-		price, err := m.price(usual)
-		typical = addMoney(typical, price)
-		return err
-	})
-	q.Partial = q.Partial || err != nil
-	return q, typical, err
-}
 
 func addMoney(a, b int64) int64 { return min(a+b, int64(budget.MaxAmount)) }
 
@@ -58,13 +25,6 @@ func (m *meter) addToQuote(q *deferred.Quote, reserved int64) {
 	q.Requests++
 	q.Reserved = addMoney(q.Reserved, reserved)
 	q.Surcharge = addMoney(q.Surcharge, max(empty(m.estimate)-empty(dialect.Estimate{}), 0))
-	switch {
-	case slices.Contains(q.Models, m.request.Model):
-	case len(q.Models) < maxQuotedModels:
-		q.Models = append(q.Models, m.request.Model)
-	default:
-		q.Partial = true
-	}
 }
 
 // resultPricer returns the function that prices results without their requests, at a service tier
@@ -99,7 +59,7 @@ func (c *Call) requestedModel(q deferred.Quote, reported string) string {
 	// A reported name extends the requested one by a date. The longest match is the closest.
 	var closest string
 	for _, model := range q.Models {
-		alias := strings.TrimSuffix(model, "-latest")
+		alias := strings.TrimSuffix(strings.TrimSuffix(model, "-latest"), "-0") // claude-opus-4-0
 		if model == reported {
 			return model
 		}

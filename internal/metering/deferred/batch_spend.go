@@ -20,18 +20,16 @@ const (
 	// resultsGrace is how long the results of a job may be missing after its end, before the job is
 	// charged an estimate.
 	resultsGrace = time.Minute
-	// maxModels bounds the models that a job's usage is reported under.
-	maxModels = 64
+	// MaxModels bounds the models of a job. Quote.Excluded has a bit for each.
+	MaxModels = 64
 )
 
 // Billing says how to charge a batch job to the spend ledger.
 type Billing struct {
 	Accounts []Account // with their Funds
-	Quote    Quote
-	// Typical is the job's probable cost. It is charged if the submission gets no response.
-	Typical int64
-	Price   PriceFunc
-	Report  func(Charge) // gets the total of each model; may be nil
+	Shares   []Share   // of each account
+	Price    PriceFunc
+	Report   func(Charge) // gets the total of each model; may be nil
 }
 
 // jobBill is the unsettled money of a job that the provider has accepted.
@@ -40,6 +38,7 @@ type jobBill struct {
 	tracker  *Tracker
 	upstream Upstream
 	id       spend.JobID
+	quotes   []Quote // of the distinct shares
 	settled  atomic.Bool
 	// missingSince is when the results were first found unreadable. Only the goroutine that has
 	// claimed the download uses it.
@@ -56,16 +55,17 @@ func (b *jobBill) settle(r *http.Request, job jobStatus) {
 	if b.settled.Load() {
 		return
 	}
-	var total Charge
-	byModel := map[string]Charge{}
+	totals, byModel, results := make([]Charge, len(b.quotes)), map[string]Charge{}, 0
 	err := b.upstream.polling().readResults(r, job, func(result dialect.Result) {
-		c := b.Price(b.Quote, result)
-		if _, known := byModel[c.Model]; !known && len(byModel) >= maxModels {
-			c.Model = ""
+		results++
+		if c, paid := b.addResult(totals, result); paid {
+			if _, known := byModel[c.Model]; !known && len(byModel) >= MaxModels {
+				c.Model = ""
+			}
+			byModel[c.Model] = c.plus(byModel[c.Model])
 		}
-		total, byModel[c.Model] = total.plus(c), c.plus(byModel[c.Model])
 	})
-	if err == nil && len(byModel) == 0 && job.Counts.Completed+job.Counts.Succeeded > 0 {
+	if err == nil && results == 0 && job.Counts.Completed+job.Counts.Succeeded > 0 {
 		err = ErrUnreadable
 	}
 	if err != nil {
@@ -76,9 +76,9 @@ func (b *jobBill) settle(r *http.Request, job jobStatus) {
 			return
 		}
 		b.upstream.Logger.Warn("batch job is charged an estimate", "job", job.ID, "error", err)
-		total, byModel = b.estimate(job), nil
+		totals, byModel = b.estimate(job), nil
 	}
-	b.record(total)
+	b.record(totals)
 	for _, model := range slices.Sorted(maps.Keys(byModel)) {
 		if b.Report != nil {
 			b.Report(byModel[model])
@@ -86,19 +86,34 @@ func (b *jobBill) settle(r *http.Request, job jobStatus) {
 	}
 }
 
-// estimate returns the charge of a job without results: the reservation of its successful requests,
-// or of all if the provider has not counted them.
-func (b *jobBill) estimate(job jobStatus) Charge {
-	c := Charge{Microdollars: b.Quote.Reserved, Estimated: true}
-	if n := job.Counts.Completed + job.Counts.Succeeded; 0 < n && n < b.Quote.Requests {
-		c.Microdollars = b.Quote.Reserved / b.Quote.Requests * n
+// addResult adds the price of a result to the total of each share that pays for it, if any does.
+func (b *jobBill) addResult(totals []Charge, result dialect.Result) (price Charge, paid bool) {
+	for i, q := range b.quotes {
+		c := b.Price(q, result)
+		if covered, certain := q.covers(c.Model); covered {
+			c.Estimated = c.Estimated || !certain
+			totals[i], price, paid = totals[i].plus(c), c, true
+		}
 	}
-	return c
+	return price, paid
 }
 
-func (b *jobBill) record(c Charge) {
+// estimate returns each share's charge for a job without results: the reservation of its successful
+// requests, or of all if the provider has not counted them.
+func (b *jobBill) estimate(job jobStatus) []Charge {
+	charges := make([]Charge, len(b.quotes))
+	for i, q := range b.quotes {
+		charges[i] = Charge{Microdollars: q.Reserved, Estimated: true}
+		if n := job.Counts.Completed + job.Counts.Succeeded; 0 < n && n < q.Requests {
+			charges[i].Microdollars = q.Reserved / q.Requests * n
+		}
+	}
+	return charges
+}
+
+func (b *jobBill) record(shares []Charge) {
 	if !b.settled.Swap(true) {
-		settleJob(b.Accounts, b.id, c)
+		settleJob(b.Accounts, b.id, shares...)
 	}
 }
 
@@ -127,15 +142,12 @@ func (t *Tracker) settleEnded(up Upstream, r *http.Request, billing Billing, job
 		}
 		bill := t.billOf(id)
 		if bill == nil {
-			quote, open, err := openQuote(ctx, walletOf(billing.Accounts), id)
-			if err == nil && !open {
+			quotes, err := openShares(ctx, walletOf(billing.Accounts), id)
+			if quotes != nil {
+				bill = t.adopt(up, r, billing, job.ID, quotes)
+			} else if err == nil {
 				t.setReconciled(reconciledKey(id), true)
 			}
-			if !open {
-				continue
-			}
-			billing.Quote = quote
-			bill = t.adopt(up, r, billing, job.ID)
 		}
 		if bill != nil {
 			get := batchAPIGet(r, "batches", job.ID)       // the submitter's key may have been rotated
@@ -151,12 +163,15 @@ func (t *Tracker) settleEnded(up Upstream, r *http.Request, billing Billing, job
 
 // adopt polls a job that another process has submitted, so that a failed download is retried. It
 // returns nil if the tracker is full.
-func (t *Tracker) adopt(up Upstream, r *http.Request, billing Billing, id string) *jobBill {
+func (t *Tracker) adopt(
+	up Upstream, r *http.Request, billing Billing, id string, quotes []Quote,
+) *jobBill {
 	j, err := t.newJob(up, batchAPIGet(r, "batches", id))
 	if err != nil {
 		return nil
 	}
 	j.Bill(billing)
+	j.bill.quotes = quotes
 	j.registerBill(id)
 	go j.track(id) // for spend.Lifetime at most
 	return j.bill

@@ -41,8 +41,8 @@ func (j *Job) Submit(base http.RoundTripper) (*http.Response, error) {
 	if created.ID == "" {
 		if j.bill != nil && (accepted || err != nil && body.sent.Load()) {
 			j.upstream.Logger.Warn("batch job is charged an estimate: its ID is unknown")
-			for _, a := range j.bill.Accounts {
-				a.Funds.Settle(j.bill.Typical, true)
+			for i, a := range j.bill.Accounts {
+				a.Funds.Settle(j.bill.Shares[i].Typical, true)
 			}
 		}
 		j.Cancel()
@@ -50,7 +50,7 @@ func (j *Job) Submit(base http.RoundTripper) (*http.Response, error) {
 	}
 	j.request = newGet(r, r.URL.JoinPath(url.PathEscape(created.ID)))
 	if j.bill != nil {
-		detach(j.bill.Accounts, ledgerID("batch job", r.URL.Host, created.ID), j.bill.Quote)
+		j.bill.detach(ledgerID("batch job", r.URL.Host, created.ID))
 		j.registerBill(created.ID)
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), clusterTimeout)

@@ -28,6 +28,14 @@ func ledgerID(kind, host, id string) spend.JobID {
 	return spend.JobID(sum[:16])
 }
 
+// shareID returns the name in the spend ledger of a batch job's n-th share.
+func shareID(job spend.JobID, n int) spend.JobID {
+	if n == 0 {
+		return job
+	}
+	return ledgerID(fmt.Sprint("share ", n), "", hex.EncodeToString(job[:]))
+}
+
 // reconciledKey returns the key in Tracker.jobEnded of a job's money.
 func reconciledKey(id spend.JobID) client.ReservationID { return client.ReservationID(id[:]) }
 

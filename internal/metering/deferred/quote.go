@@ -3,6 +3,7 @@ package deferred
 import (
 	"context"
 	"encoding/json"
+	"slices"
 	"time"
 
 	"github.com/leased-io/leased/client/llm/dialect"
@@ -22,6 +23,10 @@ type Quote struct {
 	Models []string `json:"m,omitempty"`
 	// Partial means that Models lacks some.
 	Partial bool `json:"p,omitempty"`
+	// Excluded has bit i set if the account does not pay for Models[i]. The amounts omit those models.
+	Excluded uint64 `json:"x,omitempty"`
+	// Siblings is the number of the batch job's other shares in the ledger.
+	Siblings int `json:"o,omitempty"`
 }
 
 // Charge is the price of one or more results.
@@ -66,12 +71,15 @@ func detach(accounts []Account, id spend.JobID, q Quote) {
 	confirm(accounts)
 }
 
-// settleJob records the cost of a job, unless a process has done so. It uses every wallet, because
+// settleJob records the cost of each share of a job, unless a process has done so. The first share
+// comes last, because other processes find the rest through it. It uses every wallet, because
 // accounts may belong to different clients.
-func settleJob(accounts []Account, id spend.JobID, c Charge) {
-	for _, a := range accounts {
-		if a.Wallet != nil {
-			a.Wallet.SettleJob(id, c.Microdollars, c.Estimated)
+func settleJob(accounts []Account, id spend.JobID, shares ...Charge) {
+	for n, c := range slices.Backward(shares) {
+		for _, a := range accounts {
+			if a.Wallet != nil {
+				a.Wallet.SettleJob(shareID(id, n), c.Microdollars, c.Estimated)
+			}
 		}
 	}
 	confirm(accounts)
