@@ -13,8 +13,8 @@ import (
 	"github.com/leased-io/leased/sizing"
 )
 
-// spend has a limiter's caller take one credit every gap, for a while.
-func spend(t *testing.T, l *Limiter, during, gap time.Duration) {
+// consume has a limiter's caller take one credit every gap, for a while.
+func consume(t *testing.T, l *Limiter, during, gap time.Duration) {
 	t.Helper()
 	for end := time.Now().Add(during); time.Now().Before(end); pass(gap) {
 		if d := l.Allow(); d.Verdict != Allowed && d.Verdict != Pending {
@@ -43,7 +43,7 @@ func TestWithSizing(t *testing.T) {
 					opts = append(opts, WithSizing(config))
 				}
 				l := open(t, newClient(t, f), "llm", opts...)
-				spend(t, l, 5*time.Minute, 10*time.Millisecond)
+				consume(t, l, 5*time.Minute, 10*time.Millisecond)
 				s := l.Status()
 				checkSized(t, s, c.policy)
 				if s.Counters.Calls > c.calls || s.Counters.Admitted < 29_900 {
