@@ -1,0 +1,53 @@
+package mutants
+
+// holdMutants break the cluster's side of the spend ledger.
+var holdMutants = []Mutant{
+	{
+		Name: "spend-retry-applied-again", Rule: "Books", By: Tested,
+		Means: "a repeated spend report is recorded twice",
+		Test:  Test{"fsm", "TestSpendIsAppliedOnce"},
+		Edits: []Edit{{"fsm.spendLedger.report", "if 2 of 4 > condition", "true"}},
+	},
+	{
+		Name: "silent-holds-not-booked", Rule: "Books", By: Tested,
+		Means: "the holds of a killed process never reach the usage history",
+		Test:  Test{"fsm", "TestRandomSpend"},
+		Edits: []Edit{{"fsm.spendLedger.bookAll", "for", drop}},
+	},
+	{
+		Name: "holds-not-refunded", Rule: "Books", By: Tested,
+		Means: "the unspent part of a hold stays charged",
+		Test:  Test{"fsm", "TestLongRequestsAreRefunded"},
+		Edits: []Edit{{"fsm.spendLedger.refund", Body, "return"}},
+	},
+	{
+		Name: "outage-spend-in-old-month", Rule: "Books", By: Tested,
+		Means: "spend that is reported before the calendar has caught up is free",
+		Test:  Test{"fsm", "TestSpendDuringAnOutageAcrossMonths"},
+		Edits: []Edit{{"fsm/internal/holds.Table.Postpone", Body, "return"}},
+	},
+	{
+		Name: "claims-ignored", Rule: "Books", By: Tested,
+		Means: "small requests starve an older one that waits for money",
+		Test:  Test{"fsm", "TestClaimsServeTheOldestWaiter"},
+		Edits: []Edit{{"fsm/internal/holds.Table.PutClaim", Body, "return"}},
+	},
+	{
+		Name: "edit-forgives-overspend", Rule: "Books", By: Tested,
+		Means: "a limit that replaces another one starts without its overspend",
+		Test:  Test{"fsm", "TestOverspendIsNotForgiven"},
+		Edits: []Edit{{"fsm/internal/ledger.Ledger.CarryOverspend", Body, "return"}},
+	},
+	{
+		Name: "overspend-outlives-window", Rule: "Books", By: Tested,
+		Means: "the overspend of one month is charged to the next",
+		Test:  Test{"fsm", "TestOverspendEndsWithItsFixedWindow"},
+		Edits: []Edit{{"fsm/internal/ledger.Limit.overspendOf", "if > condition", "false"}},
+	},
+	{
+		Name: "idle-overspend-not-repaid", Rule: "Books", By: Tested,
+		Means: "an idle key never repays the overspend of a sliding window or bucket",
+		Test:  Test{"fsm", "TestIdleOverspendIsRepaid"},
+		Edits: []Edit{{"fsm/internal/ledger.Ledger.RepayOverspend", "for", drop}},
+	},
+}
