@@ -502,6 +502,7 @@ func (w *world) closeLimiter(s step) {
 func (w *world) exit(s step) { w.restartClient(w.processes[s.get("client")]) }
 
 func (w *world) restartClient(p *process) {
+	w.spend.stranded = w.spend.stranded || len(w.spend.all) > 0 && !w.inSync(p, time.Now())
 	w.closes++
 	p.close(w.t.Context())
 	w.newClient(p)

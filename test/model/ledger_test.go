@@ -1,6 +1,7 @@
 package model
 
 import (
+	"maps"
 	"reflect"
 	"slices"
 	"time"
@@ -33,12 +34,15 @@ type savedLedger struct {
 	requests []creditRequest
 	credits  []savedCredit
 	usage    map[series][]charge
+	spend    map[string]int64
 	audit    []admin.AuditRecord
 }
 
 // saveLedger precedes a backup.
 func (w *world) saveLedger() savedLedger {
 	saved := savedLedger{requests: slices.Clone(w.creditRequests), usage: map[series][]charge{}}
+	w.flushSpend()
+	saved.spend = maps.Clone(w.spend.delivered)
 	var err error
 	saved.audit, err = w.operator().Audit(w.t.Context(), admin.AuditQuery{})
 	w.check(err)
@@ -65,6 +69,8 @@ func (w *world) saveLedger() savedLedger {
 
 // restoreLedger puts the ledger of a backup into the model, and checks the restored cluster.
 func (w *world) restoreLedger(b *backup) {
+	clear(w.spend.queued)
+	w.spend.delivered, w.spend.stranded = b.ledger.spend, len(w.spend.all) > 0
 	w.usage, w.creditRequests = b.ledger.usage, b.ledger.requests
 	for _, c := range b.ledger.credits {
 		p := w.policies[c.policy]

@@ -184,6 +184,7 @@ var operations = []operation{
 	serviceCall("ServiceCheck", ofService, 0, (*request).serviceCheck),
 	serviceCall("ServiceReserve", ofService, durable, (*request).serviceReserve),
 	inlineCall("ServiceInline"),
+	{"Pay", 3, ofLimiter + " used", (*world).pay, ""},
 	{"Settle", 3, "ref used", (*world).settle, "Reservation.Settle Reservations.Settle Slot.Release"},
 	{"Cancel", 2, "ref", (*world).cancel, "Reservation.Cancel Reservations.Cancel"},
 	{"retry", 1, "ref", (*world).retry, "Reservations.Get"},

@@ -166,6 +166,7 @@ func (w *world) hasLimiter(budgetName string) bool {
 }
 
 func (w *world) deleteBudget(s step) {
+	clear(w.spend.queued)
 	w.startNode()
 	name := s.get("budget")
 	deletion := []admin.BudgetChange{{Budget: budget.Budget{Name: name}, Delete: true}}
@@ -312,6 +313,7 @@ func (w *world) lockOut(s step) {
 }
 
 func (w *world) revoke(s step) {
+	clear(w.spend.queued)
 	w.startNode()
 	w.usageInexact = true
 	w.processes[s.get("client")].revoked = s.get("what")

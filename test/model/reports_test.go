@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/leased-io/leased/client/admin"
+	"github.com/leased-io/leased/internal/spend"
 )
 
 // This file checks the audit log (docs/audit.md) and the usage history (docs/usage.md).
@@ -56,6 +57,7 @@ func (w *world) noteUsage(r *request) {
 func (w *world) checkUsage(step) {
 	w.startNode()
 	w.calls.Wait()
+	w.flushSpend()
 	w.sleep(0)
 	for _, r := range w.admitted {
 		if r.reservation != nil && !r.settled {
@@ -75,9 +77,15 @@ func (w *world) checkUsage(step) {
 				got[s] = 0
 			}
 		}
+		money := int64(0)
 		for _, row := range page.Rows {
-			got[series{name, row.Key, row.Metric}] += int64(row.Used)
+			if row.Metric == spend.Cost {
+				money += int64(row.Used)
+			} else {
+				got[series{name, row.Key, row.Metric}] += int64(row.Used)
+			}
 		}
+		w.judgeSpend(name, money)
 		for s, used := range got {
 			w.judgeUsage(s, used)
 		}

@@ -16,6 +16,7 @@ import (
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/core/access"
 	"github.com/leased-io/leased/internal/admission"
+	"github.com/leased-io/leased/internal/spend/wallet"
 	"github.com/leased-io/leased/internal/testcluster"
 	"github.com/leased-io/leased/node"
 )
@@ -75,6 +76,7 @@ type world struct {
 
 	usage        map[series][]charge // what the usage history must have
 	usageInexact bool                // the history may also have stranded leases
+	spend        spendBooks
 
 	creditRequests []creditRequest
 	closes         int // how often a limiter or client was closed
@@ -95,7 +97,8 @@ type process struct {
 	client   *client.Client
 	limiters map[string]*handle
 	service  *admission.Service
-	served   map[string]bool // the budgets for which the service may have a limiter
+	reporter *wallet.Reporter // of the client that paid last
+	served   map[string]bool  // the budgets for which the service may have a limiter
 	link     link
 	isolated bool
 	revoked  string    // "token", "permission" or ""
@@ -116,7 +119,7 @@ func playRecorded(t *testing.T, s script, rec *recording) result {
 			policies: map[string]*policy{}, removed: map[string][]*limit{},
 			history: map[string][]budget.Budget{}, inline: map[string]*policy{},
 			usage: map[series][]charge{}, virtualKeys: map[string]access.VirtualKey{}}
-		w.recording = rec
+		w.recording, w.spend = rec, newSpendBooks()
 		rec.start()
 		defer rec.close(t)
 		w.newCluster()
