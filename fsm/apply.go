@@ -134,6 +134,8 @@ func (s *State) applyCommand(c Command) Result {
 		return s.createVirtualKeys(c.CreateVirtualKeys)
 	case c.RevokeVirtualKeys != nil:
 		return s.revokeVirtualKeys(c.RevokeVirtualKeys)
+	case c.SetObjectOwners != nil:
+		return s.setObjectOwners(c.SetObjectOwners)
 	case c.AddObjectSecret != nil:
 		return s.addObjectSecret(c.AddObjectSecret)
 	case c.Calendar != nil:

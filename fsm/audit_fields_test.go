@@ -26,8 +26,8 @@ var auditedFields = map[string]string{
 }
 
 // exemptCommands are limiters' traffic and housekeeping. A RecordCluster follows each Upgrade.
-var exemptCommands = strings.Fields(
-	"OpenSession Acquire Return Reserve Settle Decide Spend Calendar Upgrade AddObjectSecret")
+var exemptCommands = strings.Fields(`OpenSession Acquire Return Reserve Settle Decide Spend
+	Calendar Upgrade AddObjectSecret SetObjectOwners`)
 
 // TestEveryCommandIsAudited fails for a new command or field until it is audited or exempt.
 func TestEveryCommandIsAudited(t *testing.T) {

@@ -22,7 +22,7 @@ const backedUp = `
 	header.Last header.Budgets header.Tombstones header.Cluster header.Retired header.Access
 	header.Offsets header.Receipts header.Audit header.Usage header.VirtualKeys
 	Image.head Image.budgets Image.ledger Image.receipts Image.usage
-	Image.virtualKeys header.ObjectSecrets
+	Image.virtualKeys header.ObjectSecrets header.ObjectOwners Image.objectOwners
 	budgetItem.Budget budgetItem.States budgetItem.Keys TableItem.Count
 	KeyItem.Key KeyItem.Plan KeyItem.Overrides
 	OverrideItem.Key OverrideItem.Amount OverrideItem.Burst OverrideItem.Until OverrideItem.Per

@@ -34,6 +34,8 @@ type Command struct {
 	RevokeVirtualKeys *RevokeVirtualKeys `cbor:"21,keyasint,omitempty"`
 	AddObjectSecret   *AddObjectSecret   `cbor:"23,keyasint,omitempty"`
 
+	// SetObjectOwners changes the index with which gateways filter lists of stored objects.
+	SetObjectOwners *access.ObjectIndex `cbor:"41,keyasint,omitempty"`
 	// Decide is a batch of direct decisions: see decide.go.
 	Decide *direct.Batch `cbor:"22,keyasint,omitempty"`
 	// Spend is a report to the spend ledger: see spend.go.
@@ -99,7 +101,7 @@ type DeleteBudget struct {
 func (c Command) invalidReason() string {
 	set := 0
 	for _, is := range [...]bool{c.RecordCluster != nil, c.AddObjectSecret != nil,
-		c.OpenSession != nil, c.Acquire != nil, c.Return != nil,
+		c.OpenSession != nil, c.Acquire != nil, c.Return != nil, c.SetObjectOwners != nil,
 		c.PutBudget != nil, c.DeleteBudget != nil, c.TakeOver != nil, c.SetLimit != nil,
 		c.Credit != nil, c.SetKeys != nil, c.Decide != nil, c.Spend != nil,
 		c.Resume != nil, c.Load != nil, c.CreateVirtualKeys != nil, c.RevokeVirtualKeys != nil,
@@ -139,6 +141,8 @@ func (c Command) invalidReason() string {
 		return oneLine(c.Credit.Validate())
 	case c.CreateVirtualKeys != nil:
 		return oneLine(c.CreateVirtualKeys.Validate())
+	case c.SetObjectOwners != nil:
+		return oneLine(c.SetObjectOwners.Validate(access.MaxObjectOwnerBatch))
 	case c.AddObjectSecret != nil:
 		return oneLine(c.AddObjectSecret.Secret.Validate())
 	case c.RevokeVirtualKeys != nil:

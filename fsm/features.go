@@ -233,6 +233,8 @@ var gates = []gate{
 		isSet: func(c Command) bool { return c.RevokeVirtualKeys != nil }},
 	{field: "AddObjectSecret", feature: featureObjectSecrets, subject: "an object secret",
 		isSet: func(c Command) bool { return c.AddObjectSecret != nil }},
+	{field: "SetObjectOwners", feature: featureObjectSecrets, subject: "the index of object owners",
+		isSet: func(c Command) bool { return c.SetObjectOwners != nil }},
 
 	{field: "PutAccess.Clients.Backup", feature: featureBackupPermission,
 		subject: "the backup permission",

@@ -101,6 +101,7 @@ func gatedCommands() map[string]Command {
 		"Credit":                   {Credit: &Credit{ID: "a", Budget: "b", Reset: true}},
 		"CreateVirtualKeys":        createKeys("a"),
 		"RevokeVirtualKeys":        revokeKeys("a"),
+		"SetObjectOwners":          {SetObjectOwners: &access.ObjectIndex{SinceUnix: 1}},
 		"AddObjectSecret":          {AddObjectSecret: &AddObjectSecret{Secret: make([]byte, 32)}},
 		"PutAccess.Clients.Credit": {PutAccess: &PutAccess{Clients: creditors}},
 		"TakeOver.Access.Credit":   takeOver(TakeOver{Access: creditors}),

@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -13,6 +14,8 @@ type AddObjectSecret struct {
 	Secret access.ObjectSecret `cbor:"1,keyasint"`
 	// IfNone adds it only to a cluster without secrets, so that concurrent gateways agree on one.
 	IfNone bool `cbor:"2,keyasint,omitempty"`
+	// SinceUnix starts the index of object owners if the secret is added: see access.ObjectIndex.
+	SinceUnix int64 `cbor:"3,keyasint,omitempty"`
 }
 
 func (s *State) addObjectSecret(c *AddObjectSecret) Result {
@@ -25,16 +28,34 @@ func (s *State) addObjectSecret(c *AddObjectSecret) Result {
 			Detail: fmt.Sprintf("object secrets: the maximum is %d", access.MaxObjectSecrets)}
 	}
 	s.objectSecrets = append(slices.Clip(s.objectSecrets), slices.Clone(c.Secret))
+	s.objectOwners.Apply(access.ObjectIndex{SinceUnix: c.SinceUnix})
 	return Result{Code: CodeDone, Changed: true}
 }
 
 func checkObjectSecrets(s *State) error {
-	if len(s.objectSecrets) > 0 && !s.version.has(featureObjectSecrets) {
-		return fmt.Errorf("there are object secrets at version %d", s.version)
+	used := len(s.objectSecrets) > 0 || !s.objectOwners.IsEmpty()
+	if used && !s.version.has(featureObjectSecrets) {
+		return fmt.Errorf("there are object secrets or owners at version %d", s.version)
 	}
-	return access.ValidateObjectSecrets(s.objectSecrets)
+	return cmp.Or(access.ValidateObjectSecrets(s.objectSecrets), s.objectOwners.Check())
 }
 
 // ObjectSecrets returns the secrets, the oldest first. The result is read-only, and any goroutine
 // may read it while later entries are applied.
 func (s *State) ObjectSecrets() []access.ObjectSecret { return s.objectSecrets }
+
+func (s *State) setObjectOwners(change *access.ObjectIndex) Result {
+	s.objectOwners.Apply(*change)
+	return Result{Code: CodeDone, Changed: !change.IsZero()}
+}
+
+// FindObjectOwners returns the entries of those objects that have an owner.
+func (s *State) FindObjectOwners(objects []uint64) access.ObjectIndex {
+	return s.objectOwners.Find(objects)
+}
+
+// ObjectOwners returns a page of the index of object owners, and the number of the next page. That
+// number is 0 before the first page and after the last.
+func (s *State) ObjectOwners(page uint32) (_ access.ObjectIndex, next uint32) {
+	return s.objectOwners.Page(page)
+}

@@ -53,5 +53,12 @@ func (w *world) changeVirtualKeys() {
 
 func (w *world) addObjectSecret() {
 	secret := access.HashToken(pick(w, keyNames...))
-	w.batch(fsm.Command{AddObjectSecret: &fsm.AddObjectSecret{Secret: secret[:], IfNone: w.oneIn(2)}})
+	w.batch(fsm.Command{AddObjectSecret: &fsm.AddObjectSecret{Secret: secret[:], IfNone: w.oneIn(2),
+		SinceUnix: pick[int64](w, 0, 20, 30)}})
+	change := &access.ObjectIndex{SinceUnix: pick[int64](w, 0, 10, 40)}
+	for range 3 {
+		change.Owners = append(change.Owners, access.ObjectOwner{
+			Object: pick[uint64](w, 0, 1, 1<<20, 1<<63), Owner: pick[uint64](w, 0, 1, 1<<63), Home: 7})
+	}
+	w.batch(fsm.Command{SetObjectOwners: change})
 }

@@ -95,6 +95,9 @@ func compareAccess(source, restored *fsm.State) {
 	mustEqual("clients", clients(source), clients(restored))
 	mustEqual("virtual keys", virtualKeys(source), virtualKeys(restored))
 	mustEqual("object secrets", source.ObjectSecrets(), restored.ObjectSecrets())
+	was, _ := source.ObjectOwners(0)
+	is, _ := restored.ObjectOwners(0)
+	mustEqual("object owners", was, is)
 }
 
 // compareBudgets compares the definitions, and the settings, limits and usage of each key.

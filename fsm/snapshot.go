@@ -10,6 +10,7 @@ import (
 	"github.com/leased-io/leased/fsm/internal/holds"
 	"github.com/leased-io/leased/fsm/internal/keys"
 	"github.com/leased-io/leased/fsm/internal/ledger"
+	"github.com/leased-io/leased/fsm/internal/objectowners"
 	"github.com/leased-io/leased/fsm/internal/usage"
 	"github.com/leased-io/leased/fsm/internal/virtualkeys"
 )
@@ -21,6 +22,7 @@ import (
 //   - the tombstones, retired limits and credit offsets: see ledger.Image;
 //   - the receipts of credits, oldest first;
 //   - the virtual keys, by serial number;
+//   - the buckets of object owners;
 //   - the sessions, from the least to the most recently touched;
 //   - the reservations, by serial number;
 //   - the spend ledger: see holds.Header;
@@ -66,6 +68,7 @@ type header struct {
 	VirtualKeys *virtualkeys.HeaderItem `cbor:"47,keyasint,omitempty"`
 	// ObjectSecrets exist since version 8.
 	ObjectSecrets []access.ObjectSecret `cbor:"39,keyasint,omitempty"`
+	ObjectOwners  objectowners.Header   `cbor:"71,keyasint,omitzero"`
 	Recovered     *RecoveryPoint        `cbor:"60,keyasint,omitempty"`
 	Batches       int                   `cbor:"61,keyasint,omitempty"` // the number of sessions
 	Holds         holds.Header          `cbor:"70,keyasint,omitzero"`
@@ -119,6 +122,7 @@ func (s *State) image(frozen bool) *Image {
 	}
 	img.ledger, img.receipts = s.ledger.Snapshot(frozen), s.receipts.queue
 	img.head.VirtualKeys, img.virtualKeys = s.virtualKeys.Snapshot()
+	img.head.ObjectOwners, img.objectOwners = s.objectOwners.Snapshot()
 	img.head.Usage, img.usage = s.usage.Snapshot(frozen)
 	img.sessions = s.lru.list.Snapshot(frozen)
 	img.reservations = s.reservations.list.Snapshot(frozen)

@@ -14,6 +14,7 @@ import (
 	"github.com/leased-io/leased/fsm/internal/holds"
 	"github.com/leased-io/leased/fsm/internal/keys"
 	"github.com/leased-io/leased/fsm/internal/ledger"
+	"github.com/leased-io/leased/fsm/internal/objectowners"
 	"github.com/leased-io/leased/fsm/internal/usage"
 )
 
@@ -30,6 +31,7 @@ type Image struct {
 	batches      batches.Snapshot
 	usage        usage.Snapshot
 	virtualKeys  []*StoredVirtualKey
+	objectOwners objectowners.Table
 }
 
 type budgetImage struct {
@@ -88,6 +90,9 @@ func (img *Image) writeItems(out *codec.Writer) error {
 		if err := out.Encode(k); err != nil {
 			return err
 		}
+	}
+	if err := img.objectOwners.Write(out); err != nil {
+		return err
 	}
 	sessions := slices.SortedFunc(img.sessions.All(), func(a, b *session) int {
 		return cmp.Compare(a.touchedSeq, b.touchedSeq)

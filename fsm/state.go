@@ -12,6 +12,7 @@ import (
 	"github.com/leased-io/leased/fsm/internal/holds"
 	"github.com/leased-io/leased/fsm/internal/keys"
 	"github.com/leased-io/leased/fsm/internal/ledger"
+	"github.com/leased-io/leased/fsm/internal/objectowners"
 	"github.com/leased-io/leased/fsm/internal/usage"
 	"github.com/leased-io/leased/fsm/internal/virtualkeys"
 	"github.com/leased-io/leased/internal/unreplicated"
@@ -76,6 +77,7 @@ type State struct {
 	virtualKeys  virtualkeys.Table
 	// objectSecrets is replaced, never modified, so snapshots and readers share it.
 	objectSecrets []access.ObjectSecret
+	objectOwners  objectowners.Table
 
 	receipts receiptTable // the results of recent Credit commands
 

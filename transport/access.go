@@ -113,6 +113,8 @@ var needs = map[string]need{
 	leasedv1.VirtualKeys_CreateVirtualKeys_FullMethodName: byCommand,
 	leasedv1.VirtualKeys_RevokeVirtualKeys_FullMethodName: byCommand,
 	leasedv1.ObjectSecrets_AddObjectSecret_FullMethodName: byCommand,
+	leasedv1.ObjectOwners_SetObjectOwners_FullMethodName:  byCommand,
+	leasedv1.ObjectOwners_GetObjectOwners_FullMethodName:  readsObjectOwners.orBackup(),
 	leasedv1.VirtualKeys_FindVirtualKeys_FullMethodName:   readsVirtualKeys,
 	leasedv1.VirtualKeys_SyncVirtualKeys_FullMethodName:   readsVirtualKeys.orBackup(),
 

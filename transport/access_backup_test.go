@@ -25,7 +25,7 @@ import (
 
 // backupMethods are the methods that the backup permission allows.
 var backupMethods = []string{"Backup", "BackupUsage", "ListBudgets", "ListKeySettings",
-	"SyncVirtualKeys", "ExportLedger"}
+	"SyncVirtualKeys", "ExportLedger", "GetObjectOwners"}
 
 // unrestrictedMethods do not fail for a client without permissions. They show nothing of budgets,
 // need a secret id or a session, or report a refusal inside the response.

@@ -21,14 +21,15 @@ type exportMethod struct {
 
 // exportMethods has the methods that backups and exports read.
 var exportMethods = map[string]exportMethod{
-	leasedv1.Cluster_Backup_FullMethodName:              {revision.Release5ca54ca, true},
-	leasedv1.Recovery_BackupUsage_FullMethodName:        {revision.Release88e7013e, true},
-	leasedv1.Keys_ListKeySettings_FullMethodName:        {revision.Release88e7013e, true},
-	leasedv1.Ledger_ExportLedger_FullMethodName:         {4, true},
-	leasedv1.Budgets_GetBudget_FullMethodName:           {revision.Release5ca54ca, false},
-	leasedv1.Budgets_ListBudgets_FullMethodName:         {revision.Release5ca54ca, false},
-	leasedv1.Cluster_GetAccess_FullMethodName:           {revision.ReleaseAd3b822, false},
-	leasedv1.VirtualKeys_SyncVirtualKeys_FullMethodName: {revision.Release88e7013e, false},
+	leasedv1.Cluster_Backup_FullMethodName:               {revision.Release5ca54ca, true},
+	leasedv1.Recovery_BackupUsage_FullMethodName:         {revision.Release88e7013e, true},
+	leasedv1.Keys_ListKeySettings_FullMethodName:         {revision.Release88e7013e, true},
+	leasedv1.Ledger_ExportLedger_FullMethodName:          {4, true},
+	leasedv1.ObjectOwners_GetObjectOwners_FullMethodName: {4, true},
+	leasedv1.Budgets_GetBudget_FullMethodName:            {revision.Release5ca54ca, false},
+	leasedv1.Budgets_ListBudgets_FullMethodName:          {revision.Release5ca54ca, false},
+	leasedv1.Cluster_GetAccess_FullMethodName:            {revision.ReleaseAd3b822, false},
+	leasedv1.VirtualKeys_SyncVirtualKeys_FullMethodName:  {revision.Release88e7013e, false},
 }
 
 // checkExport rejects a response that its client would save without some of its fields.

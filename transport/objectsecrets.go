@@ -3,6 +3,7 @@ package transport
 import (
 	"context"
 	"crypto/rand"
+	"time"
 
 	"github.com/leased-io/leased/core/access"
 	"github.com/leased-io/leased/fsm"
@@ -19,6 +20,7 @@ func (s *virtualKeysServer) AddObjectSecret(
 	if add.IfNone {
 		add.Secret = make(access.ObjectSecret, access.ObjectSecretLen)
 		_, _ = rand.Read(add.Secret) // it never fails
+		add.SinceUnix = time.Now().Unix()
 	}
 	if err := add.Secret.Validate(); err != nil {
 		return nil, invalid(err)

@@ -183,6 +183,12 @@ func New(cfg Config) (*Server, error) {
 			PermitWithoutStream: true,
 		}),
 	)
+	s.registerServices(cfg)
+	s.SetServing(false)
+	return s, nil
+}
+
+func (s *Server) registerServices(cfg Config) {
 	leasedv1.RegisterAuditServer(s.grpc, &auditServer{Server: s})
 	leasedv1.RegisterLeasesServer(s.grpc, &leasesServer{Server: s})
 	leasedv1.RegisterDecisionsServer(s.grpc, decisionsServer{Server: s})
@@ -198,10 +204,9 @@ func New(cfg Config) (*Server, error) {
 	leasedv1.RegisterLedgerServer(s.grpc, &ledgerServer{Server: s})
 	leasedv1.RegisterUsageServer(s.grpc, &usageServer{Server: s})
 	leasedv1.RegisterVirtualKeysServer(s.grpc, &virtualKeysServer{Server: s})
+	leasedv1.RegisterObjectOwnersServer(s.grpc, &virtualKeysServer{Server: s})
 	leasedv1.RegisterObjectSecretsServer(s.grpc, &virtualKeysServer{Server: s})
 	healthv1.RegisterHealthServer(s.grpc, healthServer{s.health, s.stopping})
-	s.SetServing(false)
-	return s, nil
 }
 
 // Serve accepts connections from lis until Stop or Kill, and closes lis. It returns nil after

@@ -22,6 +22,7 @@ const (
 type virtualKeysServer struct {
 	leasedv1.UnimplementedVirtualKeysServer
 	leasedv1.UnimplementedObjectSecretsServer
+	leasedv1.UnimplementedObjectOwnersServer
 	*Server
 }
 

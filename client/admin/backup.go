@@ -38,6 +38,8 @@ type Backup struct {
 	VirtualKeys []access.VirtualKey
 	// ObjectSecrets decrypt the object IDs that gateways have issued, the oldest first.
 	ObjectSecrets []access.ObjectSecret
+	// Objects has the owners of the objects that appear in providers' lists.
+	Objects access.ObjectIndex
 	// Ledger has the credits, debts, usage history and audit log. It is zero before cluster version 8.
 	// Its durations count from Taken.
 	Ledger backup.Ledger

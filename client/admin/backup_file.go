@@ -82,7 +82,7 @@ func (b Backup) file() backupFile {
 	if b.hasRecords() || slices.ContainsFunc(b.Budgets, needsRecordsVersion) {
 		f.Version, f.Taken = recordsVersion, b.Taken
 	}
-	if !b.Ledger.IsZero() || len(b.ObjectSecrets) > 0 ||
+	if !b.Ledger.IsZero() || len(b.ObjectSecrets) > 0 || !b.Objects.IsZero() ||
 		slices.ContainsFunc(b.Access, func(c access.Client) bool {
 			return c.Backup
 		}) || slices.ContainsFunc(b.Budgets, func(b budget.Budget) bool { return !b.Owner.IsZero() }) {
@@ -157,7 +157,7 @@ func parseBackup(data []byte) (Backup, error) {
 		Digest: f.Digest, DriftPPM: f.DriftPPM, Cluster: f.Cluster, Last: f.Last,
 		Budgets: f.Budgets, Removed: f.Removed, Access: f.Access,
 		Overrides: b.Overrides, Keys: b.Keys, Usage: b.Usage, Taken: f.Taken, VirtualKeys: b.VirtualKeys,
-		Ledger: b.Ledger, ObjectSecrets: b.ObjectSecrets}
+		Ledger: b.Ledger, ObjectSecrets: b.ObjectSecrets, Objects: b.Objects}
 	b.Ledger.Until = f.HistoryUntil
 	if f.Version == BackupVersion {
 		b.guessBlocks()
@@ -273,7 +273,7 @@ func (b Backup) problems() error {
 	for i := range b.Removed {
 		problems = append(problems, removedProblem(b.Removed[:i+1]))
 	}
-	problems = append(problems, access.Validate(b.Access),
+	problems = append(problems, access.Validate(b.Access), b.Objects.Validate(access.MaxObjectOwners),
 		access.ValidateVirtualKeys(b.VirtualKeys), access.ValidateObjectSecrets(b.ObjectSecrets))
 	if err := errors.Join(problems...); err != nil {
 		return err

@@ -81,6 +81,10 @@ func readBackup(data []byte, b *Backup) (f backupFile, err error) {
 			b.VirtualKeys, err = readList(r, virtualKeyProblem)
 		case name == "object_secrets":
 			b.ObjectSecrets, err = readList(r, access.ValidateObjectSecrets)
+		case name == "object_owners_since":
+			err = r.value(&b.Objects.SinceUnix)
+		case name == "object_owners":
+			b.Objects.Owners, err = readList(r, objectOwnersProblem)
 		case known:
 			err = r.value(value)
 		default:

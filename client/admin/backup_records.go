@@ -118,7 +118,7 @@ func (b Backup) recordProblem() error {
 
 func (b Backup) hasRecords() bool {
 	return len(b.Overrides)+len(b.Keys)+len(b.Usage)+len(b.VirtualKeys)+len(b.ObjectSecrets) > 0 ||
-		!b.Ledger.IsZero()
+		!b.Ledger.IsZero() || !b.Objects.IsZero()
 }
 
 // writeRecords writes the lists as further fields of a JSON object. The writer must not fail.
@@ -128,6 +128,10 @@ func (b Backup) writeRecords(w io.Writer) {
 	writeList(w, "usage", b.Usage)
 	writeList(w, "virtual_keys", b.VirtualKeys)
 	writeList(w, "object_secrets", b.ObjectSecrets)
+	if since := b.Objects.SinceUnix; since != 0 {
+		fmt.Fprintf(w, ",\n  \"object_owners_since\": %d", since)
+	}
+	writeList(w, "object_owners", b.Objects.Owners)
 	writeList(w, "credits", b.Ledger.Credits)
 	writeList(w, "debts", b.Ledger.Debts)
 	writeList(w, "credit_ids", b.Ledger.CreditIDs)

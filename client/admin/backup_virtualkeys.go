@@ -27,6 +27,9 @@ func (r collector) collectVirtualKeys(ctx context.Context) (err error) {
 		r.backup.ObjectSecrets = page.ObjectSecrets
 		r.progress(r.records())
 	})
+	if err == nil && r.version >= ledgerClusterVersion {
+		err = r.collectObjectOwners(ctx)
+	}
 	if r.backup.Taken.IsZero() {
 		r.backup.Seal(time.Now())
 	}
@@ -37,6 +40,9 @@ func (r collector) collectVirtualKeys(ctx context.Context) (err error) {
 // complete restore does not bring back a key that was revoked since. A key whose name is in use in
 // this cluster is skipped and reported.
 func (r *restorer) restoreVirtualKeys(ctx context.Context) error {
+	if err := r.restoreObjectOwners(ctx); err != nil {
+		return fmt.Errorf("object owners: %w", err)
+	}
 	if err := r.restoreObjectSecrets(ctx); err != nil {
 		return err
 	}

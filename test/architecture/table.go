@@ -98,6 +98,9 @@ var Layers = []Layer{
 		{Package: "fsm/internal/calendar",
 			Purpose: "the calendar clock, its corrections and the rules of time zones",
 			Imports: "core/budget"},
+		{Package: "fsm/internal/objectowners",
+			Purpose: "the index with which LLM gateways filter lists of stored objects",
+			Imports: "core/access fsm/internal/codec"},
 		{Package: "fsm/internal/virtualkeys",
 			Purpose: "the API keys of the LLM gateway, and their recent revocations",
 			Imports: "core/access core/budget fsm/internal/codec"},
@@ -247,7 +250,8 @@ var Layers = []Layer{
 		{Package: "client/internal/scenarios",
 			Purpose: "reservation scenarios that run against every coordinator",
 			Imports: "client core/budget",
-			Tests:   "client/admin client/internal/fake internal/testcluster node spec/twin trace"},
+			Tests: "client/admin client/internal/fake client/internal/machine client/llm/dialect " +
+				"core/access gateway internal/testcluster node spec/twin test/provider trace"},
 	}},
 	{"Front ends", []Row{
 		{Package: "internal/accountkey",
@@ -376,8 +380,8 @@ var Layers = []Layer{
 			Imports: "budget budget/yamlfile client/llm/dialect gateway internal/prices"},
 		{Package: "internal/objects",
 			Purpose: "binds [stored objects](virtual-keys.md#stored-objects) to a team and a deployment",
-			Imports: "client/llm/dialect core/access internal/httpbody internal/virtualkey " +
-				"internal/websocket"},
+			Imports: "client/admin client/llm/dialect core/access internal/httpbody " +
+				"internal/virtualkey internal/websocket"},
 		{Package: "internal/virtualkey",
 			Purpose: "a gateway's copy of the cluster's [virtual keys](virtual-keys.md)",
 			Imports: "client/admin core/access internal/wildcard",

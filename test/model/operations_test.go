@@ -238,6 +238,7 @@ var withoutOperation = map[string]string{
 		admin.Status admin.Overview admin.Close`,
 	"internal/admission covers the tokens of callers": `admin.LookupTokens`,
 	"internal/virtualkey covers the object secret":    `admin.EnsureObjectSecret`,
+	"gateway covers the index of object owners":       `admin.SetObjectOwners admin.FindObjectOwners`,
 	"internal/agent covers the claims of agents":      `admin.ReportClaims`,
 	"the tests of package client cover outage detection": `Client.Assume Client.Outage
 		Client.UntilOutage Client.HasCredentials Limiter.OutagePolicy Key.OutagePolicy`,

@@ -721,6 +721,281 @@ func (*AddObjectSecretResponse) Descriptor() ([]byte, []int) {
 	return file_transport_leasedv1_virtualkeys_proto_rawDescGZIP(), []int{11}
 }
 
+// ObjectOwner is an entry of the index.
+type ObjectOwner struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// A hash of the provider's ID.
+	Object uint64 `protobuf:"fixed64,1,opt,name=object,proto3" json:"object,omitempty"`
+	// A hash of the team. 0 removes the entry.
+	Owner uint64 `protobuf:"fixed64,2,opt,name=owner,proto3" json:"owner,omitempty"`
+	// A hash of the deployment that created the object.
+	Home          uint32 `protobuf:"varint,3,opt,name=home,proto3" json:"home,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ObjectOwner) Reset() {
+	*x = ObjectOwner{}
+	mi := &file_transport_leasedv1_virtualkeys_proto_msgTypes[12]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ObjectOwner) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ObjectOwner) ProtoMessage() {}
+
+func (x *ObjectOwner) ProtoReflect() protoreflect.Message {
+	mi := &file_transport_leasedv1_virtualkeys_proto_msgTypes[12]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ObjectOwner.ProtoReflect.Descriptor instead.
+func (*ObjectOwner) Descriptor() ([]byte, []int) {
+	return file_transport_leasedv1_virtualkeys_proto_rawDescGZIP(), []int{12}
+}
+
+func (x *ObjectOwner) GetObject() uint64 {
+	if x != nil {
+		return x.Object
+	}
+	return 0
+}
+
+func (x *ObjectOwner) GetOwner() uint64 {
+	if x != nil {
+		return x.Owner
+	}
+	return 0
+}
+
+func (x *ObjectOwner) GetHome() uint32 {
+	if x != nil {
+		return x.Home
+	}
+	return 0
+}
+
+// SetObjectOwnersRequest has the changes, which are applied in order.
+type SetObjectOwnersRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// At most 1,000 entries.
+	Owners []*ObjectOwner `protobuf:"bytes,1,rep,name=owners,proto3" json:"owners,omitempty"`
+	// Moves the start of the index back, for a restore. Any value but 0 needs the permission operate.
+	SinceUnix     int64 `protobuf:"varint,2,opt,name=since_unix,json=sinceUnix,proto3" json:"since_unix,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SetObjectOwnersRequest) Reset() {
+	*x = SetObjectOwnersRequest{}
+	mi := &file_transport_leasedv1_virtualkeys_proto_msgTypes[13]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SetObjectOwnersRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SetObjectOwnersRequest) ProtoMessage() {}
+
+func (x *SetObjectOwnersRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_transport_leasedv1_virtualkeys_proto_msgTypes[13]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SetObjectOwnersRequest.ProtoReflect.Descriptor instead.
+func (*SetObjectOwnersRequest) Descriptor() ([]byte, []int) {
+	return file_transport_leasedv1_virtualkeys_proto_rawDescGZIP(), []int{13}
+}
+
+func (x *SetObjectOwnersRequest) GetOwners() []*ObjectOwner {
+	if x != nil {
+		return x.Owners
+	}
+	return nil
+}
+
+func (x *SetObjectOwnersRequest) GetSinceUnix() int64 {
+	if x != nil {
+		return x.SinceUnix
+	}
+	return 0
+}
+
+// SetObjectOwnersResponse confirms the changes.
+type SetObjectOwnersResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SetObjectOwnersResponse) Reset() {
+	*x = SetObjectOwnersResponse{}
+	mi := &file_transport_leasedv1_virtualkeys_proto_msgTypes[14]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SetObjectOwnersResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SetObjectOwnersResponse) ProtoMessage() {}
+
+func (x *SetObjectOwnersResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_transport_leasedv1_virtualkeys_proto_msgTypes[14]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SetObjectOwnersResponse.ProtoReflect.Descriptor instead.
+func (*SetObjectOwnersResponse) Descriptor() ([]byte, []int) {
+	return file_transport_leasedv1_virtualkeys_proto_rawDescGZIP(), []int{14}
+}
+
+// GetObjectOwnersRequest selects entries.
+type GetObjectOwnersRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// At most 1,000 hashes of IDs. Without any, the response is a page of all entries.
+	Objects []uint64 `protobuf:"fixed64,1,rep,packed,name=objects,proto3" json:"objects,omitempty"`
+	// 0, or the previous response's `next_page`.
+	Page          uint32 `protobuf:"varint,2,opt,name=page,proto3" json:"page,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GetObjectOwnersRequest) Reset() {
+	*x = GetObjectOwnersRequest{}
+	mi := &file_transport_leasedv1_virtualkeys_proto_msgTypes[15]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GetObjectOwnersRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GetObjectOwnersRequest) ProtoMessage() {}
+
+func (x *GetObjectOwnersRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_transport_leasedv1_virtualkeys_proto_msgTypes[15]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GetObjectOwnersRequest.ProtoReflect.Descriptor instead.
+func (*GetObjectOwnersRequest) Descriptor() ([]byte, []int) {
+	return file_transport_leasedv1_virtualkeys_proto_rawDescGZIP(), []int{15}
+}
+
+func (x *GetObjectOwnersRequest) GetObjects() []uint64 {
+	if x != nil {
+		return x.Objects
+	}
+	return nil
+}
+
+func (x *GetObjectOwnersRequest) GetPage() uint32 {
+	if x != nil {
+		return x.Page
+	}
+	return 0
+}
+
+// GetObjectOwnersResponse has the selected entries that exist.
+type GetObjectOwnersResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The entries.
+	Owners []*ObjectOwner `protobuf:"bytes,1,rep,name=owners,proto3" json:"owners,omitempty"`
+	// When the index began, in Unix seconds. Older objects have no owner.
+	SinceUnix int64 `protobuf:"varint,2,opt,name=since_unix,json=sinceUnix,proto3" json:"since_unix,omitempty"`
+	// 0 on the last page.
+	NextPage      uint32 `protobuf:"varint,3,opt,name=next_page,json=nextPage,proto3" json:"next_page,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GetObjectOwnersResponse) Reset() {
+	*x = GetObjectOwnersResponse{}
+	mi := &file_transport_leasedv1_virtualkeys_proto_msgTypes[16]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GetObjectOwnersResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GetObjectOwnersResponse) ProtoMessage() {}
+
+func (x *GetObjectOwnersResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_transport_leasedv1_virtualkeys_proto_msgTypes[16]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GetObjectOwnersResponse.ProtoReflect.Descriptor instead.
+func (*GetObjectOwnersResponse) Descriptor() ([]byte, []int) {
+	return file_transport_leasedv1_virtualkeys_proto_rawDescGZIP(), []int{16}
+}
+
+func (x *GetObjectOwnersResponse) GetOwners() []*ObjectOwner {
+	if x != nil {
+		return x.Owners
+	}
+	return nil
+}
+
+func (x *GetObjectOwnersResponse) GetSinceUnix() int64 {
+	if x != nil {
+		return x.SinceUnix
+	}
+	return 0
+}
+
+func (x *GetObjectOwnersResponse) GetNextPage() uint32 {
+	if x != nil {
+		return x.NextPage
+	}
+	return 0
+}
+
 var File_transport_leasedv1_virtualkeys_proto protoreflect.FileDescriptor
 
 const file_transport_leasedv1_virtualkeys_proto_rawDesc = "" +
@@ -773,14 +1048,34 @@ const file_transport_leasedv1_virtualkeys_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\v2\x15.leased.v1.VirtualKeyR\x05value:\x028\x01\"0\n" +
 	"\x16AddObjectSecretRequest\x12\x16\n" +
 	"\x06secret\x18\x01 \x01(\fR\x06secret\"\x19\n" +
-	"\x17AddObjectSecretResponse2\x81\x03\n" +
+	"\x17AddObjectSecretResponse\"O\n" +
+	"\vObjectOwner\x12\x16\n" +
+	"\x06object\x18\x01 \x01(\x06R\x06object\x12\x14\n" +
+	"\x05owner\x18\x02 \x01(\x06R\x05owner\x12\x12\n" +
+	"\x04home\x18\x03 \x01(\rR\x04home\"g\n" +
+	"\x16SetObjectOwnersRequest\x12.\n" +
+	"\x06owners\x18\x01 \x03(\v2\x16.leased.v1.ObjectOwnerR\x06owners\x12\x1d\n" +
+	"\n" +
+	"since_unix\x18\x02 \x01(\x03R\tsinceUnix\"\x19\n" +
+	"\x17SetObjectOwnersResponse\"F\n" +
+	"\x16GetObjectOwnersRequest\x12\x18\n" +
+	"\aobjects\x18\x01 \x03(\x06R\aobjects\x12\x12\n" +
+	"\x04page\x18\x02 \x01(\rR\x04page\"\x85\x01\n" +
+	"\x17GetObjectOwnersResponse\x12.\n" +
+	"\x06owners\x18\x01 \x03(\v2\x16.leased.v1.ObjectOwnerR\x06owners\x12\x1d\n" +
+	"\n" +
+	"since_unix\x18\x02 \x01(\x03R\tsinceUnix\x12\x1b\n" +
+	"\tnext_page\x18\x03 \x01(\rR\bnextPage2\x81\x03\n" +
 	"\vVirtualKeys\x12^\n" +
 	"\x11CreateVirtualKeys\x12#.leased.v1.CreateVirtualKeysRequest\x1a$.leased.v1.CreateVirtualKeysResponse\x12^\n" +
 	"\x11RevokeVirtualKeys\x12#.leased.v1.RevokeVirtualKeysRequest\x1a$.leased.v1.RevokeVirtualKeysResponse\x12X\n" +
 	"\x0fFindVirtualKeys\x12!.leased.v1.FindVirtualKeysRequest\x1a\".leased.v1.FindVirtualKeysResponse\x12X\n" +
 	"\x0fSyncVirtualKeys\x12!.leased.v1.SyncVirtualKeysRequest\x1a\".leased.v1.SyncVirtualKeysResponse2i\n" +
 	"\rObjectSecrets\x12X\n" +
-	"\x0fAddObjectSecret\x12!.leased.v1.AddObjectSecretRequest\x1a\".leased.v1.AddObjectSecretResponseB9Z7github.com/leased-io/leased/transport/leasedv1;leasedv1b\x06proto3"
+	"\x0fAddObjectSecret\x12!.leased.v1.AddObjectSecretRequest\x1a\".leased.v1.AddObjectSecretResponse2\xc2\x01\n" +
+	"\fObjectOwners\x12X\n" +
+	"\x0fSetObjectOwners\x12!.leased.v1.SetObjectOwnersRequest\x1a\".leased.v1.SetObjectOwnersResponse\x12X\n" +
+	"\x0fGetObjectOwners\x12!.leased.v1.GetObjectOwnersRequest\x1a\".leased.v1.GetObjectOwnersResponseB9Z7github.com/leased-io/leased/transport/leasedv1;leasedv1b\x06proto3"
 
 var (
 	file_transport_leasedv1_virtualkeys_proto_rawDescOnce sync.Once
@@ -794,7 +1089,7 @@ func file_transport_leasedv1_virtualkeys_proto_rawDescGZIP() []byte {
 	return file_transport_leasedv1_virtualkeys_proto_rawDescData
 }
 
-var file_transport_leasedv1_virtualkeys_proto_msgTypes = make([]protoimpl.MessageInfo, 14)
+var file_transport_leasedv1_virtualkeys_proto_msgTypes = make([]protoimpl.MessageInfo, 19)
 var file_transport_leasedv1_virtualkeys_proto_goTypes = []any{
 	(*VirtualKey)(nil),                // 0: leased.v1.VirtualKey
 	(*CreateVirtualKeysRequest)(nil),  // 1: leased.v1.CreateVirtualKeysRequest
@@ -808,32 +1103,43 @@ var file_transport_leasedv1_virtualkeys_proto_goTypes = []any{
 	(*SyncVirtualKeysResponse)(nil),   // 9: leased.v1.SyncVirtualKeysResponse
 	(*AddObjectSecretRequest)(nil),    // 10: leased.v1.AddObjectSecretRequest
 	(*AddObjectSecretResponse)(nil),   // 11: leased.v1.AddObjectSecretResponse
-	nil,                               // 12: leased.v1.VirtualKey.LabelsEntry
-	nil,                               // 13: leased.v1.SyncVirtualKeysResponse.CreatedEntry
+	(*ObjectOwner)(nil),               // 12: leased.v1.ObjectOwner
+	(*SetObjectOwnersRequest)(nil),    // 13: leased.v1.SetObjectOwnersRequest
+	(*SetObjectOwnersResponse)(nil),   // 14: leased.v1.SetObjectOwnersResponse
+	(*GetObjectOwnersRequest)(nil),    // 15: leased.v1.GetObjectOwnersRequest
+	(*GetObjectOwnersResponse)(nil),   // 16: leased.v1.GetObjectOwnersResponse
+	nil,                               // 17: leased.v1.VirtualKey.LabelsEntry
+	nil,                               // 18: leased.v1.SyncVirtualKeysResponse.CreatedEntry
 }
 var file_transport_leasedv1_virtualkeys_proto_depIdxs = []int32{
-	12, // 0: leased.v1.VirtualKey.labels:type_name -> leased.v1.VirtualKey.LabelsEntry
+	17, // 0: leased.v1.VirtualKey.labels:type_name -> leased.v1.VirtualKey.LabelsEntry
 	0,  // 1: leased.v1.CreateVirtualKeysRequest.keys:type_name -> leased.v1.VirtualKey
 	0,  // 2: leased.v1.FindVirtualKeysResponse.keys:type_name -> leased.v1.VirtualKey
 	7,  // 3: leased.v1.SyncVirtualKeysRequest.cursor:type_name -> leased.v1.VirtualKeyCursor
-	13, // 4: leased.v1.SyncVirtualKeysResponse.created:type_name -> leased.v1.SyncVirtualKeysResponse.CreatedEntry
+	18, // 4: leased.v1.SyncVirtualKeysResponse.created:type_name -> leased.v1.SyncVirtualKeysResponse.CreatedEntry
 	7,  // 5: leased.v1.SyncVirtualKeysResponse.next:type_name -> leased.v1.VirtualKeyCursor
-	0,  // 6: leased.v1.SyncVirtualKeysResponse.CreatedEntry.value:type_name -> leased.v1.VirtualKey
-	1,  // 7: leased.v1.VirtualKeys.CreateVirtualKeys:input_type -> leased.v1.CreateVirtualKeysRequest
-	3,  // 8: leased.v1.VirtualKeys.RevokeVirtualKeys:input_type -> leased.v1.RevokeVirtualKeysRequest
-	5,  // 9: leased.v1.VirtualKeys.FindVirtualKeys:input_type -> leased.v1.FindVirtualKeysRequest
-	8,  // 10: leased.v1.VirtualKeys.SyncVirtualKeys:input_type -> leased.v1.SyncVirtualKeysRequest
-	10, // 11: leased.v1.ObjectSecrets.AddObjectSecret:input_type -> leased.v1.AddObjectSecretRequest
-	2,  // 12: leased.v1.VirtualKeys.CreateVirtualKeys:output_type -> leased.v1.CreateVirtualKeysResponse
-	4,  // 13: leased.v1.VirtualKeys.RevokeVirtualKeys:output_type -> leased.v1.RevokeVirtualKeysResponse
-	6,  // 14: leased.v1.VirtualKeys.FindVirtualKeys:output_type -> leased.v1.FindVirtualKeysResponse
-	9,  // 15: leased.v1.VirtualKeys.SyncVirtualKeys:output_type -> leased.v1.SyncVirtualKeysResponse
-	11, // 16: leased.v1.ObjectSecrets.AddObjectSecret:output_type -> leased.v1.AddObjectSecretResponse
-	12, // [12:17] is the sub-list for method output_type
-	7,  // [7:12] is the sub-list for method input_type
-	7,  // [7:7] is the sub-list for extension type_name
-	7,  // [7:7] is the sub-list for extension extendee
-	0,  // [0:7] is the sub-list for field type_name
+	12, // 6: leased.v1.SetObjectOwnersRequest.owners:type_name -> leased.v1.ObjectOwner
+	12, // 7: leased.v1.GetObjectOwnersResponse.owners:type_name -> leased.v1.ObjectOwner
+	0,  // 8: leased.v1.SyncVirtualKeysResponse.CreatedEntry.value:type_name -> leased.v1.VirtualKey
+	1,  // 9: leased.v1.VirtualKeys.CreateVirtualKeys:input_type -> leased.v1.CreateVirtualKeysRequest
+	3,  // 10: leased.v1.VirtualKeys.RevokeVirtualKeys:input_type -> leased.v1.RevokeVirtualKeysRequest
+	5,  // 11: leased.v1.VirtualKeys.FindVirtualKeys:input_type -> leased.v1.FindVirtualKeysRequest
+	8,  // 12: leased.v1.VirtualKeys.SyncVirtualKeys:input_type -> leased.v1.SyncVirtualKeysRequest
+	10, // 13: leased.v1.ObjectSecrets.AddObjectSecret:input_type -> leased.v1.AddObjectSecretRequest
+	13, // 14: leased.v1.ObjectOwners.SetObjectOwners:input_type -> leased.v1.SetObjectOwnersRequest
+	15, // 15: leased.v1.ObjectOwners.GetObjectOwners:input_type -> leased.v1.GetObjectOwnersRequest
+	2,  // 16: leased.v1.VirtualKeys.CreateVirtualKeys:output_type -> leased.v1.CreateVirtualKeysResponse
+	4,  // 17: leased.v1.VirtualKeys.RevokeVirtualKeys:output_type -> leased.v1.RevokeVirtualKeysResponse
+	6,  // 18: leased.v1.VirtualKeys.FindVirtualKeys:output_type -> leased.v1.FindVirtualKeysResponse
+	9,  // 19: leased.v1.VirtualKeys.SyncVirtualKeys:output_type -> leased.v1.SyncVirtualKeysResponse
+	11, // 20: leased.v1.ObjectSecrets.AddObjectSecret:output_type -> leased.v1.AddObjectSecretResponse
+	14, // 21: leased.v1.ObjectOwners.SetObjectOwners:output_type -> leased.v1.SetObjectOwnersResponse
+	16, // 22: leased.v1.ObjectOwners.GetObjectOwners:output_type -> leased.v1.GetObjectOwnersResponse
+	16, // [16:23] is the sub-list for method output_type
+	9,  // [9:16] is the sub-list for method input_type
+	9,  // [9:9] is the sub-list for extension type_name
+	9,  // [9:9] is the sub-list for extension extendee
+	0,  // [0:9] is the sub-list for field type_name
 }
 
 func init() { file_transport_leasedv1_virtualkeys_proto_init() }
@@ -847,9 +1153,9 @@ func file_transport_leasedv1_virtualkeys_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_transport_leasedv1_virtualkeys_proto_rawDesc), len(file_transport_leasedv1_virtualkeys_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   14,
+			NumMessages:   19,
 			NumExtensions: 0,
-			NumServices:   2,
+			NumServices:   3,
 		},
 		GoTypes:           file_transport_leasedv1_virtualkeys_proto_goTypes,
 		DependencyIndexes: file_transport_leasedv1_virtualkeys_proto_depIdxs,

@@ -363,3 +363,153 @@ var ObjectSecrets_ServiceDesc = grpc.ServiceDesc{
 	Streams:  []grpc.StreamDesc{},
 	Metadata: "transport/leasedv1/virtualkeys.proto",
 }
+
+const (
+	ObjectOwners_SetObjectOwners_FullMethodName = "/leased.v1.ObjectOwners/SetObjectOwners"
+	ObjectOwners_GetObjectOwners_FullMethodName = "/leased.v1.ObjectOwners/GetObjectOwners"
+)
+
+// ObjectOwnersClient is the client API for ObjectOwners service.
+//
+// For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
+//
+// ObjectOwners is the index with which gateways filter providers' lists of stored objects. It needs
+// cluster version 8, and the permission to read all virtual keys.
+type ObjectOwnersClient interface {
+	// SetObjectOwners adds, replaces and removes entries. A retry is safe.
+	SetObjectOwners(ctx context.Context, in *SetObjectOwnersRequest, opts ...grpc.CallOption) (*SetObjectOwnersResponse, error)
+	// GetObjectOwners returns the entries of some objects, or a page of all entries.
+	GetObjectOwners(ctx context.Context, in *GetObjectOwnersRequest, opts ...grpc.CallOption) (*GetObjectOwnersResponse, error)
+}
+
+type objectOwnersClient struct {
+	cc grpc.ClientConnInterface
+}
+
+func NewObjectOwnersClient(cc grpc.ClientConnInterface) ObjectOwnersClient {
+	return &objectOwnersClient{cc}
+}
+
+func (c *objectOwnersClient) SetObjectOwners(ctx context.Context, in *SetObjectOwnersRequest, opts ...grpc.CallOption) (*SetObjectOwnersResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(SetObjectOwnersResponse)
+	err := c.cc.Invoke(ctx, ObjectOwners_SetObjectOwners_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *objectOwnersClient) GetObjectOwners(ctx context.Context, in *GetObjectOwnersRequest, opts ...grpc.CallOption) (*GetObjectOwnersResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(GetObjectOwnersResponse)
+	err := c.cc.Invoke(ctx, ObjectOwners_GetObjectOwners_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+// ObjectOwnersServer is the server API for ObjectOwners service.
+// All implementations must embed UnimplementedObjectOwnersServer
+// for forward compatibility.
+//
+// ObjectOwners is the index with which gateways filter providers' lists of stored objects. It needs
+// cluster version 8, and the permission to read all virtual keys.
+type ObjectOwnersServer interface {
+	// SetObjectOwners adds, replaces and removes entries. A retry is safe.
+	SetObjectOwners(context.Context, *SetObjectOwnersRequest) (*SetObjectOwnersResponse, error)
+	// GetObjectOwners returns the entries of some objects, or a page of all entries.
+	GetObjectOwners(context.Context, *GetObjectOwnersRequest) (*GetObjectOwnersResponse, error)
+	mustEmbedUnimplementedObjectOwnersServer()
+}
+
+// UnimplementedObjectOwnersServer must be embedded to have
+// forward compatible implementations.
+//
+// NOTE: this should be embedded by value instead of pointer to avoid a nil
+// pointer dereference when methods are called.
+type UnimplementedObjectOwnersServer struct{}
+
+func (UnimplementedObjectOwnersServer) SetObjectOwners(context.Context, *SetObjectOwnersRequest) (*SetObjectOwnersResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method SetObjectOwners not implemented")
+}
+func (UnimplementedObjectOwnersServer) GetObjectOwners(context.Context, *GetObjectOwnersRequest) (*GetObjectOwnersResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method GetObjectOwners not implemented")
+}
+func (UnimplementedObjectOwnersServer) mustEmbedUnimplementedObjectOwnersServer() {}
+func (UnimplementedObjectOwnersServer) testEmbeddedByValue()                      {}
+
+// UnsafeObjectOwnersServer may be embedded to opt out of forward compatibility for this service.
+// Use of this interface is not recommended, as added methods to ObjectOwnersServer will
+// result in compilation errors.
+type UnsafeObjectOwnersServer interface {
+	mustEmbedUnimplementedObjectOwnersServer()
+}
+
+func RegisterObjectOwnersServer(s grpc.ServiceRegistrar, srv ObjectOwnersServer) {
+	// If the following call panics, it indicates UnimplementedObjectOwnersServer was
+	// embedded by pointer and is nil.  This will cause panics if an
+	// unimplemented method is ever invoked, so we test this at initialization
+	// time to prevent it from happening at runtime later due to I/O.
+	if t, ok := srv.(interface{ testEmbeddedByValue() }); ok {
+		t.testEmbeddedByValue()
+	}
+	s.RegisterService(&ObjectOwners_ServiceDesc, srv)
+}
+
+func _ObjectOwners_SetObjectOwners_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(SetObjectOwnersRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(ObjectOwnersServer).SetObjectOwners(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: ObjectOwners_SetObjectOwners_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(ObjectOwnersServer).SetObjectOwners(ctx, req.(*SetObjectOwnersRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _ObjectOwners_GetObjectOwners_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(GetObjectOwnersRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(ObjectOwnersServer).GetObjectOwners(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: ObjectOwners_GetObjectOwners_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(ObjectOwnersServer).GetObjectOwners(ctx, req.(*GetObjectOwnersRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+// ObjectOwners_ServiceDesc is the grpc.ServiceDesc for ObjectOwners service.
+// It's only intended for direct use with grpc.RegisterService,
+// and not to be introspected or modified (even as a copy)
+var ObjectOwners_ServiceDesc = grpc.ServiceDesc{
+	ServiceName: "leased.v1.ObjectOwners",
+	HandlerType: (*ObjectOwnersServer)(nil),
+	Methods: []grpc.MethodDesc{
+		{
+			MethodName: "SetObjectOwners",
+			Handler:    _ObjectOwners_SetObjectOwners_Handler,
+		},
+		{
+			MethodName: "GetObjectOwners",
+			Handler:    _ObjectOwners_GetObjectOwners_Handler,
+		},
+	},
+	Streams:  []grpc.StreamDesc{},
+	Metadata: "transport/leasedv1/virtualkeys.proto",
+}

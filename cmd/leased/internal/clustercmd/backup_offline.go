@@ -36,6 +36,11 @@ func backupFromDataDir(dir string, driftPPM int64) (admin.Backup, error) {
 			Limit: last.Limit, Revision: last.Revision}
 		b.Access, _ = s.Access()
 		b.ObjectSecrets = s.ObjectSecrets()
+		var next uint32
+		for b.Objects, next = s.ObjectOwners(0); next != 0; {
+			page, after := s.ObjectOwners(next)
+			b.Objects.Owners, next = append(b.Objects.Owners, page.Owners...), after
+		}
 		for _, k := range s.VirtualKeys().Keys {
 			b.VirtualKeys = append(b.VirtualKeys, k.Key)
 		}

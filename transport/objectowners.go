@@ -1,0 +1,76 @@
+package transport
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/leased-io/leased/core/access"
+	"github.com/leased-io/leased/fsm"
+	"github.com/leased-io/leased/transport/leasedv1"
+	"github.com/leased-io/leased/transport/wire"
+)
+
+var _ leasedv1.ObjectOwnersServer = (*virtualKeysServer)(nil)
+
+// readsObjectOwners also lets a gateway that sees only some keys learn that there is no index yet.
+var readsObjectOwners = need{what: readVirtualKeys,
+	may: func(g access.Grants, st *fsm.State, _ any) bool {
+		return g.MayReadObjectSecrets() ||
+			g.MaySee(access.VirtualKeys) && checkObjectIndex(st).Code != fsm.CodeDone
+	}}
+
+func checkObjectIndex(st *fsm.State) fsm.Result {
+	return st.CheckVersion(fsm.Command{SetObjectOwners: &access.ObjectIndex{}})
+}
+
+// SetObjectOwners changes the index of object owners.
+func (s *virtualKeysServer) SetObjectOwners(
+	ctx context.Context, req *leasedv1.SetObjectOwnersRequest,
+) (*leasedv1.SetObjectOwnersResponse, error) {
+	change := &access.ObjectIndex{SinceUnix: req.GetSinceUnix(),
+		Owners: wire.DecodeObjectOwners(req.GetOwners())}
+	if err := change.Validate(access.MaxObjectOwnerBatch); err != nil {
+		return nil, invalid(err)
+	}
+	decide := func(ctx context.Context) (*leasedv1.SetObjectOwnersResponse, error) {
+		if err := s.change(ctx, fsm.Command{SetObjectOwners: change}); err != nil {
+			return nil, err
+		}
+		return &leasedv1.SetObjectOwnersResponse{}, nil
+	}
+	return call(ctx, s.Server, leasedv1.ObjectOwners_SetObjectOwners_FullMethodName, req, decide)
+}
+
+// GetObjectOwners reads the index of object owners.
+func (s *virtualKeysServer) GetObjectOwners(
+	ctx context.Context, req *leasedv1.GetObjectOwnersRequest,
+) (*leasedv1.GetObjectOwnersResponse, error) {
+	objects := req.GetObjects()
+	if len(objects) > access.MaxObjectOwnerBatch {
+		return nil, invalid(fmt.Errorf("objects: has %d entries, must have at most %d",
+			len(objects), access.MaxObjectOwnerBatch))
+	}
+	decide := func(ctx context.Context) (*leasedv1.GetObjectOwnersResponse, error) {
+		var (
+			version fsm.Result
+			found   access.ObjectIndex
+			next    uint32
+		)
+		err := s.read(ctx, func(st *fsm.State, _ access.Grants) {
+			if version = checkObjectIndex(st); len(objects) > 0 {
+				found = st.FindObjectOwners(objects)
+			} else {
+				found, next = st.ObjectOwners(req.GetPage())
+			}
+		})
+		if err != nil {
+			return nil, err
+		}
+		if version.Code != fsm.CodeDone {
+			return nil, refusal(version, "read object owners")
+		}
+		return &leasedv1.GetObjectOwnersResponse{Owners: wire.EncodeObjectOwners(found.Owners),
+			SinceUnix: found.SinceUnix, NextPage: next}, nil
+	}
+	return call(ctx, s.Server, leasedv1.ObjectOwners_GetObjectOwners_FullMethodName, req, decide)
+}
