@@ -98,9 +98,6 @@ func authorize(
 	case need == objects.Unclassified:
 		return forbidden("may not use %s %.200q: the gateway does not know whose data this route "+
 			"accesses", r.Method, r.URL.Path)
-	case need == objects.SharedList:
-		return forbidden("may not list %.200q, which has the objects of all teams: request an object "+
-			"by its ID", r.URL.Path)
 	case need == objects.NeedsBatches && !key.Batches:
 		return forbidden("may not use the batch API: it needs a key created with --allow-batches")
 	case need == objects.NeedsFiles && !key.Files:

@@ -20,13 +20,10 @@ type candidate struct {
 	retryAfter time.Duration // from the denial of the probe
 }
 
-// RoundTrip is the transport of the reverse proxy. It sends the request to the first candidate that
-// has capacity now, or else waits for the most promising one. It fails over until a deployment has
-// served the request, and sends the request to each deployment at most once.
-func (c *caller) RoundTrip(r *http.Request) (*http.Response, error) {
-	if c.mergesModels(r) {
-		return c.listModels(r)
-	}
+// failOver sends the request to the first candidate that has capacity now, or else waits for the
+// most promising one. It goes on until a deployment has served the request, and sends the request
+// to each deployment at most once.
+func (c *caller) failOver(r *http.Request) (*http.Response, error) {
 	pending, deadline := healthyFirst(c.candidates), time.Now().Add(c.wait)
 	var best *attempt
 	for len(pending) > 0 {

@@ -37,6 +37,7 @@ type Gateway struct {
 	workers   workers
 	drainer   metering.Drainer
 	bodies    bodies
+	owners    *objects.Index // nil without virtual keys
 	affinity  objects.Affinity
 	counts    counts
 	telemetry telemetry
@@ -85,6 +86,8 @@ func Open(ctx context.Context, c Config) (*Gateway, error) {
 	if err == nil && c.VirtualKeys {
 		g.keys = virtualkey.NewStore(c.Client.Admin(), g.log)
 		g.workers.start(func(ctx context.Context) { _ = g.keys.Run(ctx) }) // it logs its errors
+		g.owners = objects.NewIndex(c.Client.Admin(), g.log)
+		g.workers.start(g.owners.Run)
 	}
 	if err == nil {
 		g.routing.Store(rt)

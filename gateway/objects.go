@@ -35,6 +35,7 @@ func (c *caller) decryptRequest(r *http.Request) *dialect.Denial {
 	if c.body == nil {
 		c.scope.DecryptStream(r)
 	}
+	c.gateway.owners.CheckRawIDs(r.Context(), c.scope)
 	return c.scope.TakeDenial()
 }
 

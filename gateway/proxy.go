@@ -24,6 +24,23 @@ func (c *caller) forward(w http.ResponseWriter, r *http.Request) {
 	proxy.ServeHTTP(w, r)
 }
 
+// RoundTrip is the transport of the reverse proxy.
+func (c *caller) RoundTrip(r *http.Request) (*http.Response, error) {
+	switch {
+	case c.mergesModels(r):
+		return c.listModels(r)
+	case c.scope == nil:
+		return c.failOver(r)
+	case c.scope.Lists():
+		return c.listObjects(r)
+	}
+	resp, err := c.failOver(r)
+	if err == nil {
+		c.gateway.owners.Record(r.Context(), c.scope, resp, c.attempt.deployment.home)
+	}
+	return resp, err
+}
+
 // rewrite removes from a request what no deployment gets: the caller's credentials, and headers
 // that are meant for the gateway.
 func (c *caller) rewrite(r *httputil.ProxyRequest) {

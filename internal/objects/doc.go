@@ -1,5 +1,5 @@
-// Package objects gives each object that an LLM provider stores an owner and a home, without
-// storing anything itself (ADR 0046). The gateway calls it.
+// Package objects gives each object that an LLM provider stores an owner and a home (ADR 0046).
+// The gateway calls it.
 //
 // A Scope belongs to one request. It encrypts the provider's IDs in the response for the caller's
 // team, together with the deployment that has the object, and decrypts the IDs in the request. Its
@@ -10,6 +10,9 @@
 //
 // An encrypted ID that the package overlooks in a request reaches the provider as it is, where it
 // names nothing. A request that parsers read differently therefore gains no access.
+//
+// An Index records in the cluster who created the objects that providers list. A List shows an
+// entry only to its owner, or to all teams if it has none and is older than the index.
 //
 // Classify says which routes are open to virtual keys, and Affinity remembers which deployment can
 // read a conversation's encrypted reasoning.

@@ -26,6 +26,9 @@ func (s *Scope) DecryptURL(u *url.URL) *url.URL {
 		s.mu.Lock()
 		s.presentLocked(id, id) // an object from before the upgrade keeps its ID
 		s.mu.Unlock()
+		if s.route.indexed {
+			s.noteRawID(id)
+		}
 	}
 	if !strings.Contains(u.Path, marker) && !strings.Contains(u.RawQuery, marker) {
 		return u
@@ -38,19 +41,19 @@ func (s *Scope) DecryptURL(u *url.URL) *url.URL {
 }
 
 // DecryptBody replaces the IDs of a JSON or multipart body in place. The result may be shorter.
-// It parses only a body that has an encrypted ID.
+// It parses only a body that appears to have an ID.
 func (s *Scope) DecryptBody(header http.Header, body []byte) []byte {
 	switch s.route.returns {
 	case returnsIfStored:
 		if bytes.Contains(body, []byte(`"store"`)) && storeTrue.Match(body) {
-			s.route.returns = returnsObject
+			s.route.returns, s.route.effect = returnsObject, storesCompletion
 		}
 	case returnsIfContainer:
 		s.runsContainer = bytes.Contains(body, []byte(`"code_execution`)) ||
 			bytes.Contains(body, []byte(`"container"`)) || bytes.Contains(body, []byte(`"web_`))
 	}
 	switch {
-	case !bytes.Contains(body, []byte(marker)):
+	case !bytes.Contains(body, []byte(marker)) && !mayHaveRawID(body):
 		return body
 	case isMultipart(header):
 		return body[:copy(body, s.decryptForm(body))]
@@ -102,6 +105,7 @@ func (s *Scope) DecryptStream(r *http.Request) {
 
 func (s *Scope) decrypter() *rewriter {
 	return &rewriter{pad: true, replace: func(parent, f field, text string) string {
+		s.noteRawIDs(parent, f, text)
 		if f == fieldMessage || f == fieldFilename || !strings.Contains(text, marker) ||
 			f == fieldResource && !strings.Contains(text, "/") { // a display name
 			return text

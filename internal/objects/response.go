@@ -34,6 +34,8 @@ func (s *Scope) mayHaveIDs(resp *http.Response) bool {
 	switch {
 	case resp.StatusCode >= http.StatusBadRequest:
 		return len(s.presented) > 0
+	case s.route.lists: // List has encrypted them
+		return false
 	case s.route.returns == returnsContent:
 		return s.batchOutput && resp.StatusCode == http.StatusOK
 	case s.route.returns == returnsObject:
@@ -101,6 +103,10 @@ func (s *Scope) encrypter(home Home) *rewriter {
 			}
 		}
 		n := idLen(text)
+		if f == fieldID && parent == fieldRoot && n > 0 && s.onRootID != nil {
+			s.onRootID(text[:n])
+			s.onRootID = nil
+		}
 		return s.encrypt(object{id: text[:n], home: home, batchOutput: f == fieldBatchOutput}) + text[n:]
 	}}
 }

@@ -12,10 +12,9 @@ import (
 // Access is what a virtual key needs for a route.
 type Access uint8
 
-// The kinds of access. No virtual key may use the first two.
+// The kinds of access. No virtual key may use the first.
 const (
 	Unclassified Access = iota
-	SharedList          // it lists the objects of all teams
 	AnyKey
 	NeedsModel
 	NeedsFiles
@@ -26,6 +25,9 @@ const (
 type Route struct {
 	Access  Access
 	returns returns
+	effect  effect
+	lists   bool   // the provider returns the objects of all teams
+	indexed bool   // the Index may have the object in the path
 	id      string // of the outermost object in the path; empty if there is none
 	upload  bool   // the body may be a file
 	// resourceNames is set for Google's APIs. In others, a name such as "files/a" is only text.
@@ -42,6 +44,20 @@ const (
 	returnsIfStored            // a chat completion
 	returnsIfContainer         // one of Anthropic's messages
 )
+
+// effect is how a successful response changes the Index.
+type effect uint8
+
+const (
+	noEffect effect = iota
+	creates
+	deletes
+	revealsOutput // the files of a team's batch job
+	storesCompletion
+)
+
+// unindexed are the collections that providers do not list.
+var unindexed = []string{"responses", "interactions", "conversations", "uploads"}
 
 // collection is a path under which a provider stores objects.
 type collection struct {
@@ -99,9 +115,14 @@ func classify(r *http.Request, call dialect.Call) Route {
 	case dialect.Unknown:
 		return Route{}
 	case dialect.Queued:
-		return Route{Access: NeedsBatches, returns: returnsObject}
+		return Route{Access: NeedsBatches, returns: returnsObject, effect: creates}
 	case dialect.Metered, dialect.Counting, dialect.Session:
-		return Route{Access: NeedsModel, returns: modelRouteReturns(call.Path)}
+		route := Route{Access: NeedsModel, returns: modelRouteReturns(call.Path)}
+		first, _, _ := strings.Cut(call.Path, "/")
+		if route.returns == returnsObject && !slices.Contains(unindexed, first) {
+			route.effect = creates
+		}
+		return route
 	}
 	switch {
 	case strings.HasPrefix(call.Path, "event_logging/"):
@@ -131,10 +152,15 @@ func classify(r *http.Request, call dialect.Call) Route {
 // route classifies a request by the path segments after the collection's name.
 func (c collection) route(r *http.Request, name string, rest []string) Route {
 	route := Route{Access: c.access, returns: returnsObject,
-		upload: strings.Contains(r.URL.Path, "/upload/")}
+		indexed: !slices.Contains(unindexed, name), upload: strings.Contains(r.URL.Path, "/upload/")}
 	if len(rest) == 0 {
-		if r.Method != http.MethodPost {
-			return Route{Access: SharedList}
+		switch {
+		case r.Method == http.MethodGet:
+			route.Access, route.lists = max(c.access, NeedsFiles), true
+		case r.Method != http.MethodPost:
+			return Route{}
+		case route.indexed:
+			route.effect = creates
 		}
 		return route
 	}
@@ -143,6 +169,14 @@ func (c collection) route(r *http.Request, name string, rest []string) Route {
 		return Route{}
 	}
 	route.id = m[1]
+	switch {
+	case len(rest) == 1 && r.Method == http.MethodDelete && route.indexed:
+		route.effect = deletes
+	case len(rest) == 1 && name == "batches" && isEncrypted(route.id):
+		route.effect = revealsOutput
+	case len(rest) == 2 && rest[1] == "complete":
+		route.effect = creates
+	}
 	// The content of a vector store's file is JSON that names the file.
 	if rest[len(rest)-1] == "content" && name != "vector_stores" || m[2] == "download" ||
 		name == "files" && r.URL.Query().Get("alt") == "media" {

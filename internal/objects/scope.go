@@ -33,11 +33,14 @@ type Scope struct {
 	route   Route
 	// runsContainer is set if the request has a tool that Anthropic runs in a container.
 	runsContainer bool
+	// onRootID, if set, gets the ID of the response's object once, when it is encrypted.
+	onRootID func(id string)
 
 	mu          sync.Mutex
 	ciphers     []idCipher        // one for each secret; derived on first use
 	presented   map[string]string // the request's IDs, by the provider's form
-	denied      string            // the first ID that could not be decrypted
+	rawIDs      []string          // the request's unencrypted IDs
+	denied      string            // the first ID that is not the owner's
 	required    Home
 	preferred   Home
 	batchOutput bool // the request names the output file of a batch job
@@ -47,6 +50,9 @@ type Scope struct {
 func NewScope(secrets []access.ObjectSecret, key *virtualkey.Key, route Route) *Scope {
 	return &Scope{secrets: secrets, key: key, route: route}
 }
+
+// Lists reports whether the request is for a provider account's list, which needs a List.
+func (s *Scope) Lists() bool { return s.route.lists }
 
 // Homes returns the home of the first stored object that the request names, and that of the last
 // item that it repeats. An item may carry its content, so other deployments may accept it too.

@@ -9,6 +9,12 @@ var objectMutants = []Mutant{
 		Edits: []Edit{{"internal/objects.Owner", "return 1 of 3", `team = ""; $`}},
 	},
 	{
+		Name: "unindexed-objects-are-listed", Rule: "Books", By: Tested,
+		Means: "an object whose index entry is lost appears in every team's list",
+		Test:  Test{"gateway", "TestListsHaveOwnAndEarlierObjects"},
+		Edits: []Edit{{"internal/objects.entry.createdBefore", "return 1 of 1", "at = 1; $"}},
+	},
+	{
 		Name: "object-home-is-ignored", Rule: "Books", By: Tested,
 		Means: "a request goes to a provider account that does not have its object",
 		Test:  Test{"gateway", "TestObjectsHaveAnOwnerAndAHome"},
