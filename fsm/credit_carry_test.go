@@ -145,3 +145,17 @@ func TestResetAfterKeysAreRemoved(t *testing.T) {
 		}
 	}
 }
+
+// TestResetAfterRestoreAndNewTemplate: restored usage may have ended before cluster time 0. The
+// offset of a bucket recorded it as a shared charge, which broke the invariant Credits.
+func TestResetAfterRestoreAndNewTemplate(t *testing.T) {
+	sliding := putKeyedB(budget.Limit{Kind: budget.KindSliding, Per: 5 * time.Minute})
+	sliding.PutBudget.Budget.Template = "x{key}"
+	usage := Command{Load: &Load{Backup: backupID('a'), Budget: "b", Usage: []budget.CarriedUsage{
+		{Key: "xk", Charges: []budget.CarriedCharge{{N: 20, For: time.Second}}}}}}
+	r := newRecoveryRun(t, recoveryDate, nil)
+	r.must(beginStaged, sliding, usage, finishStaged, resumeUsage,
+		putKeyedB(budget.Limit{Kind: budget.KindBucket, Per: time.Hour}))
+	r.take("k", 5, 0)
+	r.must(creditB("1", "k", 0))
+}

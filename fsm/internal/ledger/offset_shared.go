@@ -25,6 +25,7 @@ func (l *Limit) sharedCharges() (shared budget.Charges) {
 		return p.charges("")
 	}) {
 		switch {
+		case l.spec.Refills() && c.Until <= 0: // restored usage, which ended before any account began
 		case l.spec.Refills():
 			shared.Add(c.Until, c.N)
 		case c.Until <= l.lookbackStart(l.now()):
