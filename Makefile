@@ -101,7 +101,7 @@ RACE := CGO_ENABLED=1 GORACE=atexit_sleep_ms=10
 # own tests run under the detector, which slows them down tenfold. Only make nightly runs them under
 # it, except the tests of fsm's Raft adapter and one fault injection run of a whole cluster.
 SEQUENTIAL := bench/... budget/... core/... docs fsm/... lease sizing spec/... \
-	$(addprefix test/,architecture compat/... efficiency model reference/... verdicts) \
+	$(addprefix test/,architecture compat/... efficiency model reference/... spend verdicts) \
 	$(addprefix test/jepsen-lite/,cluster kinds linear lockstep mutants report sim)
 # These tests collect statistics over many simulated requests, and are left to make nightly too.
 SWEEPS := TestRetryAfterIsRight|TestFewArePending|TestWithSizing|TestDriftIsNoticed
@@ -397,6 +397,12 @@ mutants: ## check that the tests catch every mutant; ONLY=regexp selects
 		-run '^TestMutants$$' -mutants.only='$(ONLY)' \
 		$(if $(WRITE),-mutants.write) $(if $(FIRST),-mutants.first) $(if $(LINEAR),-mutants.linear)
 
+.PHONY: spend
+spend: seed := $(SEED)
+spend: ## compare recorded spend with a fake provider's bill, in SEEDS= (1,000) simulations from SEED=
+	LEASED_TEST_SEED=$(seed) go test ./test/spend -count=1 -cpu 1 -timeout 1h \
+		-run '^TestSimulation$$' -spend.seeds $(or $(SEEDS),1000)
+
 .PHONY: kinds
 kinds: seed := $(SEED)
 kinds: ## simulate each kind of limit under all faults, in RUNS= runs from SEED=
@@ -646,6 +652,7 @@ NIGHTLY_STAGES := \
 	jepsen-seeds \
 	linear \
 	kinds \
+	spend \
 	utilisation \
 	efficiency \
 	lockstep \

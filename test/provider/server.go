@@ -149,7 +149,7 @@ func (s *Server) admit(req *Request) admission {
 	}
 	a := admission{limit: limit, asked: prompt}
 	if limit.CapAhead {
-		a.asked += req.cap()
+		a.asked += req.OutputCap()
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -200,8 +200,8 @@ func (s *Server) answer(w http.ResponseWriter, r *http.Request, req Request) {
 	made.do(req)
 }
 
-// cap returns the output cap of a request.
-func (r Request) cap() int64 {
+// OutputCap returns the output cap of a request, or 0 if it has none.
+func (r Request) OutputCap() int64 {
 	settings := []object{r.fields}
 	for _, name := range []string{"generationConfig", "inferenceConfig"} {
 		if inner, ok := r.fields[name].(object); ok {

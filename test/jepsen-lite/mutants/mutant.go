@@ -81,6 +81,7 @@ func All() []Mutant {
 		damageMutants, logStoreMutants, loadMutants, objectMutants,
 		llmStreamMutants, webMutants, outageMutants, amountMutants, priceMutants,
 		creditMutants, accountingMutants, configMutants,
+		spendSimulationMutants,
 		jointMutants, confirmedMutants,
 		spendWatchMutants,
 		historyMutants, replicaMutants, readMutants, failoverMutants, harmlessMutants,

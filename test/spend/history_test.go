@@ -1,0 +1,126 @@
+package spend
+
+import (
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+)
+
+// history is what callers, providers and the operator have observed. The oracle reads it after all
+// of them have stopped.
+type history struct {
+	// Only the test's goroutine uses these.
+	processes  []*process
+	leaderless outages
+
+	mu      sync.Mutex
+	calls   []*call
+	bill    []charge
+	samples []sample
+	counts  map[string]int // by ingredient
+}
+
+// call is a request to one gateway, and its response.
+type call struct {
+	request
+	interval
+	process    *process
+	attempts   int  // that reached the provider
+	status     int  // 0 without a response
+	rejected   bool // by the gateway
+	retryAfter time.Duration
+	lastLine   string
+}
+
+// charge is an item of the provider's bill.
+type charge struct {
+	*call
+	interval       // at the provider
+	cost     int64 // in microdollars
+	reported bool  // the provider sent the final usage
+	aborted  bool  // the gateway disconnected
+}
+
+// account is a team's budget in one month.
+type account struct {
+	team  string
+	month time.Month
+}
+
+func accountAt(t *team, at time.Time) account { return account{t.name, at.UTC().Month()} }
+
+// usage is recorded spend in microdollars, and the part of it that is marked as estimated.
+type usage struct{ used, estimated int64 }
+
+// sample is one reading of the usage history.
+type sample struct {
+	interval
+	usage map[account]usage
+}
+
+type interval struct{ from, to time.Time }
+
+func (i interval) overlaps(o interval) bool { return !i.from.After(o.to) && !o.from.After(i.to) }
+
+// String returns the times relative to the month boundary.
+func (i interval) String() string {
+	return fmt.Sprintf("%.3fs..%.3fs", i.from.Sub(february).Seconds(), i.to.Sub(february).Seconds())
+}
+
+// outages are the times without a reachable cluster.
+type outages []interval
+
+// deadline returns when something that happened at a time must be recorded: after the first
+// reportDelay without an outage.
+func (o outages) deadline(at time.Time) time.Time {
+	for {
+		i := slices.IndexFunc(o, interval{at.Add(1), at.Add(reportDelay)}.overlaps)
+		if i < 0 {
+			return at.Add(reportDelay)
+		}
+		at = o[i].to
+	}
+}
+
+// affect reports whether an interval overlaps an outage, or the reportDelay after one.
+func (o outages) affect(i interval) bool {
+	return slices.ContainsFunc(o, interval{i.from.Add(-reportDelay), i.to}.overlaps)
+}
+
+func (h *history) addCall(c *call) (index int) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.calls = append(h.calls, c)
+	return len(h.calls) - 1
+}
+
+func (h *history) nextAttempt(index int) (c *call, attempt int) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	c = h.calls[index]
+	c.attempts++
+	return c, c.attempts
+}
+
+func (h *history) addCharge(c charge) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.bill = append(h.bill, c)
+}
+
+func (h *history) addSample(s sample) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.samples = append(h.samples, s)
+}
+
+func (h *history) count(ingredient string) { h.countIf(true, ingredient) }
+
+func (h *history) countIf(occurred bool, ingredient string) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if occurred {
+		h.counts[ingredient]++
+	}
+}
