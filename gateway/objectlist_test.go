@@ -65,7 +65,7 @@ func (s *site) listedAccount(api listAPI) *listedAccount {
 		red: s.teamKey("ann", "red"), blue: s.teamKey("eve", "blue")}
 	s.handle("a", a.serve)
 	s.start()
-	time.Sleep(time.Second)
+	time.Sleep(time.Second) //nolint:forbidigo // in a synctest bubble
 	return a
 }
 
@@ -209,7 +209,7 @@ func TestListsFailClosed(t *testing.T) {
 		s.expect(503, "a", "/v1/files", "", a.blue)
 		s.expect(200, "a", "/v1/files/file-old", "", a.blue)
 		s.fleet.Start()
-		time.Sleep(time.Minute)
+		time.Sleep(time.Minute) //nolint:forbidigo // in a synctest bubble
 		a.wantList(a.red, files...)
 		a.wantList(a.blue)
 		first := `{"data":[{"id":"file-raw0"}],"has_more":true}`

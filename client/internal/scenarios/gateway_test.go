@@ -50,9 +50,9 @@ func TestStoredObjectsAtVersion7AndAfterTheUpgrade(t *testing.T) {
 		expect("blue", "/v1/files", `{"data":[`+old+`],"total":1}`)
 		expect("blue", "/v1/files/file-0", old)
 
-		time.Sleep(time.Second)
+		time.Sleep(time.Second) //nolint:forbidigo // in a synctest bubble
 		m.Upgrade(8)
-		time.Sleep(time.Second)
+		time.Sleep(time.Second) //nolint:forbidigo // in a synctest bubble
 		owned := call("red", http.MethodPost, "/v1/files")
 		expect("red", "/v1/files", `{"data":[`+old+","+owned+`]}`)
 		expect("blue", "/v1/files", `{"data":[`+old+`]}`)

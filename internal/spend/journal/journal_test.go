@@ -44,7 +44,7 @@ func TestSpendOfAnOutageIsRecordedOnce(t *testing.T) {
 				wallet.Of(teams.For(fmt.Sprint(i))).Unreserved(0).Settle(7, false)
 			}
 			if end != "stopped" {
-				time.Sleep(2500 * time.Millisecond)
+				time.Sleep(2500 * time.Millisecond) //nolint:forbidigo // in a synctest bubble
 				must(0, os.WriteFile(path+".copy", must(os.ReadFile(path)), 0o600))
 				path += ".copy"
 			}
@@ -56,7 +56,7 @@ func TestSpendOfAnOutageIsRecordedOnce(t *testing.T) {
 			for range 2 {
 				next := cluster.Client()
 				j = must(journal.Start(path, wallet.ReporterOf(next), discard))
-				time.Sleep(5 * time.Second)
+				time.Sleep(5 * time.Second) //nolint:forbidigo // in a synctest bubble
 				must(0, j.Close(t.Context()))
 				page := must(next.Admin().Usage(t.Context(), "spend", admin.UsageQuery{Sum: true}))
 				if len(page.Rows) != 1 || page.Rows[0].Used != 7*keys {
