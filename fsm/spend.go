@@ -149,7 +149,7 @@ func (s spendLedger) record(h *holds.Hold, spent, estimated budget.Credits) {
 	if h.Wall == 0 && !h.Booked { // it was granted before the history's clock was set
 		h.Wall = s.wall()
 	}
-	if h.Wall == 0 || spent == 0 {
+	if h.Wall == 0 {
 		return
 	}
 	hour := usage.HourOf(backup.UnixMillis(time.Duration(h.Wall).Milliseconds()))

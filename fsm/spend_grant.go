@@ -169,6 +169,7 @@ func (s spendLedger) grantHold(q *holdRequest) spend.Decision {
 			Early: s.isEarly(h, q.limits[i])})
 	}
 	s.holds.Add(h)
+	s.record(h, 0, 0) // creates the history, which outlives the budget
 	d := s.granted(h)
 	d.Balances = s.balances(q)
 	return d

@@ -15,7 +15,7 @@ func (s *Store) Record(c Cell, used, estimated budget.Credits, budgets Lookup) {
 	if s.hour == 0 || c.Hour <= 0 {
 		return
 	}
-	if used > 0 {
+	if used >= 0 {
 		s.openCell(c, budgets)
 	}
 	h := s.histories[c.Budget]
