@@ -130,6 +130,7 @@ func (g *Gateway) Reload(ctx context.Context, c Config) error {
 func (g *Gateway) Stop() {
 	g.stopping.Store(true)
 	g.signalStop()
+	g.drainer.Stop()
 	for _, d := range g.routing.Load().deployments {
 		d.engine.EndSessions()
 	}

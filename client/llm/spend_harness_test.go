@@ -73,9 +73,15 @@ func (w *spendWorld) RoundTrip(r *http.Request) (*http.Response, error) {
 	if err := json.NewDecoder(r.Body).Decode(&o); err != nil {
 		return nil, err
 	}
-	pass(o.Takes)
+	select {
+	case <-time.After(o.Takes):
+	case <-r.Context().Done():
+	}
 	n := min(o.Output, cmp.Or(o.Cap, o.Output))
 	w.billed.Add(n)
+	if err := r.Context().Err(); err != nil {
+		return nil, err
+	}
 	body := fmt.Sprintf(`{"choices":[],"usage":{"prompt_tokens":1,"completion_tokens":%d}}`, n)
 	return &http.Response{StatusCode: http.StatusOK, Body: io.NopCloser(strings.NewReader(body)),
 		Header: http.Header{"Content-Type": {"application/json"}}}, nil

@@ -2,6 +2,7 @@ package llm_test
 
 import (
 	"context"
+	"fmt"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -238,5 +239,35 @@ func TestMoneyIsLeasedUntilTheClusterIsUpgraded(t *testing.T) {
 		pass(5 * time.Second)
 		p.order(order{Cap: 8000, Output: 8000}, 200)
 		w.wantCharged()
+	})
+}
+
+// A caller that timed out was charged a typical response, and its retries overspent the budget.
+func TestAbandonedRequestsCostTheirUsage(t *testing.T) {
+	inSpendWorld(t, 1e6, func(t *testing.T, w *spendWorld) {
+		p := w.spender()
+		abandon := func(takes time.Duration) {
+			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+			defer cancel()
+			body := fmt.Sprintf(`{"model":"m","max_tokens":9000,"output":8000,"takes":%d}`, takes)
+			began := time.Now()
+			if err := p.fails(ctx, chat, body); time.Since(began) != time.Second {
+				t.Errorf("got %v after %s", err, time.Since(began))
+			}
+		}
+		abandon(time.Minute)
+		pass(time.Minute)
+		w.wantCharged()
+		abandon(time.Hour) // it is cancelled, and costs as much as the first
+		pass(10 * time.Minute)
+		w.wantCharged()
+	})
+}
+
+func TestSpendOutlivesItsBudget(t *testing.T) {
+	inSpendWorld(t, 1e6, func(_ *testing.T, w *spendWorld) {
+		time.AfterFunc(time.Second, func() { w.fleet.Delete("llm") })
+		w.spender().order(order{Cap: 500, Output: 300, Takes: 2 * time.Second}, 200)
+		w.wantRecorded()
 	})
 }

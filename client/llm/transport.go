@@ -124,7 +124,7 @@ func (t *Transport) RoundTrip(r *http.Request) (*http.Response, error) {
 	case denial != nil:
 		return metering.Refuse(r, call.Route.Format, *denial), nil
 	}
-	return ticket.Send(call.Base)
+	return ticket.SendCancelable(call.Base)
 }
 
 // newCall translates the transport's fields and a request's context values for the engine.

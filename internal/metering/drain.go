@@ -1,9 +1,11 @@
 package metering
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -20,10 +22,16 @@ const (
 // Drainer reads responses for their usage after their callers have left. The zero value is ready to
 // use, and it is safe for concurrent use.
 type Drainer struct {
-	mu     sync.Mutex
-	active map[*responseBody]chan struct{} // closed when the response is settled
-	closed bool
+	awaiting atomic.Int64 // requests without a response
+	stopOnce sync.Once
+
+	mu       sync.Mutex
+	active   map[*responseBody]chan struct{} // closed when the response is settled
+	closed   bool
+	stopping chan struct{} // closed by Stop
 }
+
+func (m *meter) drainer() *Drainer { return cmp.Or(m.call.Drainer, &m.engine.drainer) }
 
 // Len returns the number of responses that are being read.
 func (d *Drainer) Len() int {

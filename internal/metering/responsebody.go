@@ -1,7 +1,6 @@
 package metering
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -151,9 +150,8 @@ func (b *responseBody) leave(cause error) bool {
 	b.leaving.Do(func() {
 		b.cause = cause
 		close(b.left)
-		drainer := cmp.Or(b.meter.call.Drainer, &b.meter.engine.drainer)
 		if b.drainTimeout.Load() > 0 {
-			b.drained = drainer.start(b)
+			b.drained = b.meter.drainer().start(b)
 		}
 	})
 	return b.drained != nil

@@ -3,7 +3,6 @@ package metering
 import (
 	"bytes"
 	"context"
-	"errors"
 	"io"
 	"net/http"
 	"strconv"
@@ -32,7 +31,7 @@ type Ticket struct {
 
 // Send sends the request through base, and must be called exactly once. The request is settled when
 // the response body ends. If the body is closed or the context ends before that, it is settled at
-// once, or after a Drainer has read its usage.
+// once, or after a Drainer has read its usage. Send may outlast the context: see abandoned.go.
 //
 // base gets no other request, but gets this one again if the server rejects an option that the
 // engine has added.
@@ -65,7 +64,7 @@ func (t *Ticket) sendMetered(base http.RoundTripper) (*http.Response, error) {
 		m.request.AskUsage = dialect.Edit{}
 	}
 	sent := t.body.request(r, m.request.AskUsage.With(m.addedCap.edit))
-	resp, cancel, err := roundTripDetached(base, sent)
+	resp, cancel, err := t.roundTripDetached(base, sent)
 	if err != nil {
 		m.checkFailover(nil, err)
 		switch {
@@ -106,31 +105,11 @@ func (t *Ticket) sendMetered(base http.RoundTripper) (*http.Response, error) {
 		resp.Header.Set(OutputCapHeader, strconv.FormatInt(m.addedCap.tokens, 10))
 	}
 	resp.Body = t.meterResponse(resp, cancel)
+	if err := r.Context().Err(); err != nil && t.outlivesCaller() {
+		_ = resp.Body.Close()
+		return nil, err
+	}
 	return resp, nil
-}
-
-// roundTripDetached sends r with a context that follows r's only until the response begins, so that
-// the response can be read after the caller has left. From then on, the function that it returns
-// cancels the request.
-func roundTripDetached(
-	base http.RoundTripper, r *http.Request,
-) (*http.Response, context.CancelCauseFunc, error) {
-	caller := r.Context()
-	ctx, cancel := context.WithCancelCause(context.WithoutCancel(caller))
-	propagate := func() { cancel(context.Cause(caller)) }
-	detach := context.AfterFunc(caller, propagate)
-	defer detach()
-	if caller.Err() != nil {
-		propagate() // AfterFunc is asynchronous
-	}
-	resp, err := base.RoundTrip(r.WithContext(ctx))
-	if err != nil {
-		cancel(err)
-		if errors.Is(err, context.Canceled) && errors.Is(caller.Err(), context.DeadlineExceeded) {
-			err = caller.Err()
-		}
-	}
-	return resp, cancel, err
 }
 
 // meterResponse decides whether the request fails over, and returns the body for the caller.

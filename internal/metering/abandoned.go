@@ -1,0 +1,114 @@
+package metering
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"slices"
+	"time"
+)
+
+// A provider may generate and bill a response that is not streamed even if the request is
+// cancelled. So a request that costs money keeps waiting for its response when its caller leaves.
+// Otherwise a caller that times out and retries would pay a typical response for each long one.
+
+const (
+	// abandonedTimeout bounds the wait for the response headers after the caller has left.
+	abandonedTimeout = 10 * time.Minute
+	// stopTimeout replaces it during a shutdown.
+	stopTimeout = 5 * time.Second
+)
+
+// outlivesCaller reports whether the request waits for its response after its caller has left.
+func (t *Ticket) outlivesCaller() bool {
+	m := t.meter
+	return m != nil && (!m.request.Stream || t.call.Provider.BillsAbandoned) &&
+		slices.ContainsFunc(m.accounts, func(a *account) bool { return a.money.Amount > 0 })
+}
+
+// SendCancelable is Send, but always returns as soon as the request's context ends. base may still
+// be running then.
+func (t *Ticket) SendCancelable(base http.RoundTripper) (*http.Response, error) {
+	caller := t.request.Context()
+	if !t.outlivesCaller() || caller.Done() == nil {
+		return t.Send(base)
+	}
+	type result struct {
+		resp *http.Response
+		err  error
+	}
+	done := make(chan result, 1)
+	t.request = t.request.Clone(caller)
+	go func() { // for at most abandonedTimeout after the caller has left
+		resp, err := t.Send(base) //nolint:bodyclose // by the caller, or at the end of its context
+		done <- result{resp, err}
+	}()
+	select {
+	case r := <-done:
+		return r.resp, r.err
+	case <-caller.Done():
+		return nil, caller.Err()
+	}
+}
+
+// roundTripDetached sends r with a context that follows r's at most until the response begins, so
+// that the response can be read after the caller has left. From then on, the function that it
+// returns cancels the request.
+func (t *Ticket) roundTripDetached(
+	base http.RoundTripper, r *http.Request,
+) (*http.Response, context.CancelCauseFunc, error) {
+	caller, waits, sent := r.Context(), t.outlivesCaller(), t.body.sent
+	ctx, cancel := context.WithCancelCause(context.WithoutCancel(caller))
+	returned := make(chan struct{})
+	defer close(returned)
+	propagate := func() {
+		if !waits || !sent.Load() || !t.meter.drainer().await(returned) {
+			cancel(context.Cause(caller))
+		}
+	}
+	detach := context.AfterFunc(caller, propagate)
+	defer detach()
+	if caller.Err() != nil {
+		cancel(context.Cause(caller)) // AfterFunc is asynchronous
+	}
+	resp, err := base.RoundTrip(r.WithContext(ctx))
+	if err != nil {
+		cancel(err)
+		if errors.Is(err, context.Canceled) && errors.Is(caller.Err(), context.DeadlineExceeded) {
+			err = caller.Err()
+		}
+	}
+	return resp, cancel, err
+}
+
+// await waits for the round trip of an abandoned request, and reports whether it returned in time.
+func (d *Drainer) await(returned <-chan struct{}) bool {
+	defer d.awaiting.Add(-1)
+	if d.awaiting.Add(1) > maxDraining {
+		return false
+	}
+	timeout := time.NewTimer(abandonedTimeout)
+	defer timeout.Stop()
+	for stopping := d.stopChannel(); ; stopping = nil {
+		select {
+		case <-returned:
+			return true
+		case <-timeout.C:
+			return false
+		case <-stopping:
+			timeout.Reset(stopTimeout)
+		}
+	}
+}
+
+// Stop announces a shutdown, which abandoned requests without a response must not hold up.
+func (d *Drainer) Stop() { d.stopOnce.Do(func() { close(d.stopChannel()) }) }
+
+func (d *Drainer) stopChannel() chan struct{} {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.stopping == nil {
+		d.stopping = make(chan struct{})
+	}
+	return d.stopping
+}
