@@ -21,6 +21,9 @@ type spendLedger struct{ *State }
 // Entry.Age, which is late by the report's time in transit.
 const maxClockSkew = 30 * time.Second
 
+// maxHistoryLag is twice the drift at which a leader corrects the clock of the usage history.
+const maxHistoryLag = 2 * time.Second
+
 // report applies a report once (R8). A retry is told of the holds that were granted.
 func (s spendLedger) report(c *spend.Report) Result {
 	r := s.holds.Touch(c.Reporter, s.t)
@@ -138,10 +141,16 @@ func (s spendLedger) unreservedHold(e *spend.Entry) *holds.Hold {
 	return h
 }
 
-// wall returns the time by the clock of the usage history, or 0 if that is not set.
+// wall returns the time by the clock of the usage history, or 0 if that is not set. That clock may
+// lag by up to maxHistoryLag, during which a new window's spend would be recorded in the old
+// period. So it is raised to calendar time.
 func (s spendLedger) wall() budget.Calendar {
 	const milli = budget.Calendar(time.Millisecond)
-	return min(budget.Calendar(s.usage.WallTime(s.t)), budget.MaxCalendar/milli) * milli
+	wall := min(budget.Calendar(s.usage.WallTime(s.t)), budget.MaxCalendar/milli) * milli
+	if now := s.calendar.TimeAt(s.t); s.calendar.IsSet() && now.Sub(wall) <= maxHistoryLag {
+		return max(wall, now-now%milli)
+	}
+	return wall
 }
 
 // record adds spend to the usage history, in the hour in which its hold was granted.

@@ -159,9 +159,6 @@ func (s spendLedger) grantHold(q *holdRequest) spend.Decision {
 	h := &holds.Hold{Reporter: q.claim.Reporter, Number: q.Hold, Account: q.Account, Amount: amount,
 		Client: q.ss.Client, At: s.t, Wall: s.wall(), Until: s.t.Add(budget.MaxAlignedLease),
 		Targets: targetsOf(&q.sc, q.limits), Session: q.ss.ID}
-	if hour, end := s.usage.CurrentHour(); hour != 0 { // all of its requests belong to this hour
-		h.Until = min(h.Until, end)
-	}
 	s.emitSession(q.ss, &q.sc, holdDeadline, nil)
 	for i, g := range s.grant(q.ss, &q.sc, &lease.Request{Seq: 1, Asks: q.asks}) {
 		h.Until = min(h.Until, s.t.Add(g.TTL))
@@ -175,8 +172,14 @@ func (s spendLedger) grantHold(q *holdRequest) spend.Decision {
 	return d
 }
 
+// granted returns the decision for a hold. All of its requests must belong to its hour, which may
+// have ended before a retry even if cluster time has stood still.
 func (s spendLedger) granted(h *holds.Hold) spend.Decision {
-	return spend.Decision{Outcome: spend.Granted, Amount: h.Amount, TTL: max(0, h.Until.Sub(s.t))}
+	ttl := h.Until.Sub(s.t)
+	if hour := budget.Calendar(time.Hour); h.Wall != 0 {
+		ttl = min(ttl, (h.Wall - h.Wall%hour + hour).Sub(s.wall()))
+	}
+	return spend.Decision{Outcome: spend.Granted, Amount: h.Amount, TTL: max(0, ttl)}
 }
 
 // deny explains a denial, and keeps a waiting request's place. A request does not hold up later

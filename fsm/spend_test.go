@@ -228,3 +228,24 @@ func TestHoldsAndDeniedAsksAreReported(t *testing.T) {
 		t.Errorf("a prefetch counts as denied: %+v", got)
 	}
 }
+
+// The first requests of a month were recorded in the one before, whose report exceeded its budget.
+func TestSpendOfANewWindowIsRecordedInIt(t *testing.T) {
+	r := newSpendRun(t, putMoney(perMonth, 100))
+	r.setWall(recoveryDate.Add(-900 * time.Millisecond))
+	r.wait(nextMonth)
+	r.settle(spend.Entry{Hold: r.hold(30), Spent: 30})
+	r.wantHistory(time.June, 30, 0)
+	r.wantLeft(70)
+}
+
+func TestARetriedHoldEndsWithItsHour(t *testing.T) {
+	r := newSpendRun(t, putMoney(perMonth, 100))
+	c := r.report()
+	c.Spend.Asks = []spend.Ask{{Account: spender, Hold: 1, Amount: 30}}
+	r.must(c)
+	r.setWall(recoveryDate.Add(time.Hour)) // without a leader, cluster time has stood still
+	if d := r.do(c).Spend.Decisions[0]; d.Outcome != spend.Granted || d.TTL != 0 {
+		t.Errorf("got %+v, want a hold that admits nothing", d)
+	}
+}

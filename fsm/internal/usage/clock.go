@@ -32,15 +32,6 @@ func millis[T ~int64](t T) int64 { return int64(t) / int64(time.Millisecond) }
 // ClockSet reports whether the store has a wall time. It records nothing until it does.
 func (s *Store) ClockSet() bool { return s.hour != 0 }
 
-// CurrentHour returns the current hour and the cluster time at which it ends. Both are 0 if the
-// clock is not set.
-func (s *Store) CurrentHour() (h Hour, end budget.Instant) {
-	if s.hour == 0 {
-		return 0, 0
-	}
-	return s.hour, s.hourStart.Add(time.Hour)
-}
-
 // SetClock sets the wall time that corresponds to the cluster time now, and closes any open gaps.
 // It reports whether the current hour has changed, in which case the caller should call Expire.
 func (s *Store) SetClock(now budget.Instant, wall budget.Calendar) (newHour bool) {

@@ -38,8 +38,7 @@ func TestRecordCreatesPastHoursWithinRetention(t *testing.T) {
 	f.spend(-2, "alice", -6, -10)
 	f.want(hourly, "14T20 alice 4")
 
-	_, end := f.CurrentHour()
-	f.wait(end.Sub(f.now))
+	f.wait(f.hourStart.Add(time.Hour).Sub(f.now))
 	f.want(hourly)
 	f.wait(time.Hour)
 	f.want(daily, "14T00 alice 9")
