@@ -80,9 +80,6 @@ func (q *request) costWith(output int64) int64 {
 	return (q.input*int64(len(promptWord))+preamble)*q.api.input + output*q.api.output
 }
 
-// maxHold returns the most that a gateway may reserve for the request.
-func (q *request) maxHold() int64 { return q.costWith(cmp.Or(q.cap, uncappedOutput)) }
-
 // promptWord is one token.
 const promptWord = "the "
 

@@ -19,6 +19,8 @@ const (
 	refillSoon = 2 * time.Minute
 	// abandonDelay is how long the holds of a killed gateway count as requests in flight.
 	abandonDelay = 5 * time.Minute
+	// clockResolution is that of the usage history, which rounds two clocks to milliseconds.
+	clockResolution = 2 * time.Millisecond
 )
 
 // audit compares one account with its part of the bill.
@@ -28,35 +30,64 @@ type audit struct {
 	team    *team
 	charges []charge
 	final   usage
+	skew    time.Duration // of the cluster's clock
 }
 
-// checkSpend audits every team in both months.
+// checkSpend audits every team. A request within clockResolution of midnight may count in either
+// month, but in only one.
 func (p *platform) checkSpend() {
 	for _, t := range teams {
-		for _, month := range []time.Month{time.January, time.February} {
-			a := audit{platform: p, account: account{t.name, month}, team: t}
-			a.final = p.samples[len(p.samples)-1].usage[a.account]
-			for _, c := range p.bill {
-				if accountAt(c.team, c.from) == a.account {
-					a.charges = append(a.charges, c)
-				}
-			}
-			err := cmp.Or(a.checkBudget(), a.checkRejections(), a.checkUtilization())
-			for _, s := range p.samples {
-				err = cmp.Or(err, a.checkReported(s), a.checkEstimated(s))
-			}
-			if err != nil {
-				p.t.Errorf("team %s in %s: %v", t.name, month, err)
-				a.logBill()
-			}
+		passes := func(skew time.Duration) bool {
+			_, err := p.auditTeam(t, skew)
+			return err == nil
+		}
+		if a, err := p.auditTeam(t, 0); err != nil && !passes(-clockResolution) &&
+			!passes(clockResolution) {
+			p.t.Errorf("team %s in %s: %v", t.name, a.account.month, err)
+			a.logBill()
 		}
 	}
+}
+
+// auditTeam audits both months, and returns the first audit that fails.
+func (p *platform) auditTeam(t *team, skew time.Duration) (*audit, error) {
+	for _, month := range []time.Month{time.January, time.February} {
+		a := &audit{platform: p, account: account{t.name, month}, team: t, skew: skew}
+		a.final = p.samples[len(p.samples)-1].usage[a.account]
+		for _, c := range p.bill {
+			if a.accountAt(c.team, c.from) == a.account {
+				a.charges = append(a.charges, c)
+			}
+		}
+		err := cmp.Or(a.checkBudget(), a.checkRejections(), a.checkUtilization())
+		for _, s := range p.samples {
+			err = cmp.Or(err, a.checkReported(s), a.checkEstimated(s))
+		}
+		if err != nil {
+			return a, err
+		}
+	}
+	return nil, nil
+}
+
+func (a *audit) accountAt(t *team, at time.Time) account { return accountAt(t, at.Add(a.skew)) }
+
+// maxHold returns the most that a gateway may reserve for a call. Without a cap, that covers the
+// model's typical output, which is at most the longest that the gateway has served.
+func (a *audit) maxHold(c *call) int64 {
+	output := cmp.Or(c.cap, uncappedOutput)
+	for i := 0; c.cap == 0 && i < len(a.bill); i++ {
+		if b := a.bill[i]; b.process == c.process && b.api == c.api && !b.to.After(c.to) {
+			output = max(output, b.output)
+		}
+	}
+	return c.costWith(output)
 }
 
 func (a *audit) logBill() {
 	for _, c := range a.charges {
 		a.t.Logf("  %v gateway %p %s stream=%t: billed %d of at most %d, reported=%t %s", c.interval,
-			c.process, c.api.model, c.stream, c.cost, c.maxHold(), c.reported, c.fault)
+			c.process, c.api.model, c.stream, c.cost, a.maxHold(c.call), c.reported, c.fault)
 	}
 }
 
@@ -107,7 +138,7 @@ func (a *audit) checkEstimated(s sample) error {
 	most := a.maxSilentHolds(s)
 	for _, c := range a.charges {
 		if !c.reported && !c.to.After(s.to) {
-			most += c.maxHold()
+			most += a.maxHold(c.call)
 		}
 		switch killed := c.process.killed; {
 		case c.due(s.from):
@@ -135,10 +166,10 @@ func (a *audit) checkEstimated(s sample) error {
 func (a *audit) maxSilentHolds(s sample) (sum int64) {
 	prefetched := map[*process]int64{}
 	for _, c := range a.calls {
-		inMonth := accountAt(c.team, c.from) == a.account || accountAt(c.team, c.to) == a.account
+		inMonth := a.accountAt(c.team, c.from) == a.account || a.accountAt(c.team, c.to) == a.account
 		if o := c.process.outages; inMonth && o.affect(s.interval) && !c.from.After(s.to) &&
 			o.deadline(c.to).After(s.from) {
-			sum += c.maxHold()
+			sum += a.maxHold(c)
 			prefetched[c.process] = a.Budget / prefetchShares
 		}
 	}
@@ -174,7 +205,7 @@ func (a *audit) checkBudget() error {
 // only an outage causes another rejection.
 func (a *audit) checkRejections() error {
 	for _, c := range a.calls {
-		if !c.rejected || accountAt(c.team, c.to) != a.account {
+		if !c.rejected || a.accountAt(c.team, c.to) != a.account {
 			continue
 		}
 		switch limited := c.status == http.StatusTooManyRequests && a.team.budget != shadow; {
@@ -183,7 +214,7 @@ func (a *audit) checkRejections() error {
 			a.count(longRetryAfter)
 			need := c.costWith(minOutput)
 			if c.retryAfter <= refillSoon+shortRetry {
-				need = c.maxHold()
+				need = a.maxHold(c)
 			}
 			if spent := a.reportedBy(c.to) + a.final.estimated; spent+need <= a.Budget {
 				return fmt.Errorf("the call at %v must retry after %s with %d spent: %s",
