@@ -85,7 +85,8 @@ func (c *caller) checkRequest(r *http.Request) *dialect.Denial {
 			"a duration such as 10s, or a number of seconds", WaitHeader, wait)}
 	case c.call.Class == dialect.Unknown && !c.routing.PassUnknown:
 		return &dialect.Denial{Reason: dialect.NotFound, Message: fmt.Sprintf("%s %.200q: the cost of "+
-			"this API path is unknown, so the gateway forwards it only with --pass-unknown",
+			"this API path is unknown, so the gateway forwards it only with --pass-unknown, and never "+
+			"for a virtual key",
 			r.Method, r.URL.Path)}
 	}
 	return nil

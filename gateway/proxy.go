@@ -100,7 +100,11 @@ func (c *caller) modifyResponse(resp *http.Response) error {
 		}
 		g.warnMissingKey(resp.Request)
 	}
+	outputCap := resp.Header.Get(metering.OutputCapHeader)
 	removeGatewayHeaders(resp.Header)
+	if outputCap != "" {
+		resp.Header.Set(metering.OutputCapHeader, outputCap)
+	}
 	if a.outcome == rejected {
 		g.counts.refused.Add(1)
 		resp.Header.Set(metering.RefusedHeader, "true")

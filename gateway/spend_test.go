@@ -28,6 +28,10 @@ func TestCapIsLoweredOnlyIfNoDeploymentHasTheMoney(t *testing.T) {
 		if got := s.received[len(s.received)-1].body; !strings.Contains(got, `"max_tokens":985`) {
 			t.Errorf("got %s, want a cap of 985", got)
 		}
+		resp, _ := s.call(chat, longAsk)
+		if got := resp.Header.Get("X-Leased-Output-Cap"); got != "970" {
+			t.Errorf("got the header %q, want a cap of 970", got)
+		}
 	})
 }
 
