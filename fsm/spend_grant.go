@@ -236,11 +236,12 @@ func (s spendLedger) balances(q *holdRequest) []spend.Balance {
 	return balances
 }
 
-// addHeld adds the refundable credits of a key's holds to the sums of their limits.
+// addHeld adds the refundable credits of a key's holds to the sums of their limits. Those of a
+// silent reporter count as spent, as in the usage history.
 func (s spendLedger) addHeld(sums map[limitKey]budget.Credits, name, key string) {
 	for h := range s.holds.OfAccount(holds.AccountKey{Budget: name, Key: key}) {
 		for _, l := range h.Leases {
-			if s.ledger.Returnable(l.Lease) && !s.holds.Abandoned(h, s.t) {
+			if s.ledger.Returnable(l.Lease) && (!h.Booked || h.Job != nil) {
 				sums[limitKey{l.Lease.Limit, key}] += h.Amount * l.Weight
 			}
 		}

@@ -249,3 +249,16 @@ func TestARetriedHoldEndsWithItsHour(t *testing.T) {
 		t.Errorf("got %+v, want a hold that admits nothing", d)
 	}
 }
+
+// The holds of a killed gateway could exhaust a budget without a spend alert.
+func TestHoldsOfASilentReporterAreShownAsSpent(t *testing.T) {
+	r := newSpendRun(t, putMoney(perMonth, 100))
+	r.hold(30)
+	for _, want := range []int{1, 0} {
+		held := map[limitKey]budget.Credits{}
+		if (spendLedger{r.s}).addHeld(held, "b", "k"); len(held) != want {
+			t.Errorf("got %v, want %d limits with held money", held, want)
+		}
+		r.wait(spend.SilenceTimeout)
+	}
+}
