@@ -19,6 +19,8 @@ const (
 	indexTimeout = 5 * time.Second
 	// flushInterval separates the batches of queued changes, which limits their log entries.
 	flushInterval = 100 * time.Millisecond
+	// maxBackoff bounds the delay before a failed batch is retried, which doubles with each failure.
+	maxBackoff = 5 * time.Second
 	// maxQueued bounds the changes that wait for the cluster. Further ones are dropped.
 	maxQueued = 16 << 10
 	// maxEntry bounds a response that is searched for the IDs of new objects, in bytes.
@@ -43,6 +45,7 @@ func NewIndex(cluster *admin.Client, log *slog.Logger) *Index {
 // Run sends the queued changes until ctx ends, and then tries once more.
 func (x *Index) Run(ctx context.Context) {
 	var batch []access.ObjectOwner
+	delay := flushInterval
 	for ctx.Err() == nil {
 		if len(batch) == 0 {
 			select {
@@ -51,13 +54,18 @@ func (x *Index) Run(ctx context.Context) {
 				batch = append(batch, change)
 			}
 		}
-		if batch = x.dequeue(batch); x.send(ctx, indexTimeout, batch) == nil {
-			batch = nil
+		batch = x.dequeue(batch)
+		if err := x.send(ctx, indexTimeout, batch); err == nil {
+			batch, delay = nil, flushInterval
+		} else if ctx.Err() == nil {
+			delay = min(2*delay, maxBackoff)
+			x.log.Warn("cannot record the owners of stored objects yet",
+				"count", len(batch), "retry_in", delay, "error", err)
 		}
 		x.logDropped()
 		select {
 		case <-ctx.Done():
-		case <-time.After(flushInterval):
+		case <-time.After(delay):
 		}
 	}
 	if batch = x.dequeue(batch); x.send(context.WithoutCancel(ctx), indexWait, batch) == nil {

@@ -381,7 +381,8 @@ var Layers = []Layer{
 		{Package: "internal/objects",
 			Purpose: "binds [stored objects](virtual-keys.md#stored-objects) to a team and a deployment",
 			Imports: "client/admin client/llm/dialect core/access internal/httpbody " +
-				"internal/virtualkey internal/websocket"},
+				"internal/virtualkey internal/websocket",
+			Tests: "client/clienttest"},
 		{Package: "internal/virtualkey",
 			Purpose: "a gateway's copy of the cluster's [virtual keys](virtual-keys.md)",
 			Imports: "client/admin core/access internal/wildcard",
