@@ -150,6 +150,7 @@ func (b *batchFile) Read(p []byte) (n int, _ error) {
 
 // isBatchRequest reports whether a line is a request to OpenAI or Google with an encrypted ID.
 func isBatchRequest(line []byte) bool {
+	line = bytes.TrimLeft(bytes.TrimPrefix(line, []byte("\uFEFF")), " \t\r")
 	has := func(text string) bool { return bytes.Contains(line, []byte(text)) }
 	return bytes.HasPrefix(line, []byte("{")) && has(marker) &&
 		(has(`"custom_id"`) && has(`"method"`) || has(`"request"`) && has(`"contents"`))

@@ -151,7 +151,8 @@ func TestUploads(t *testing.T) {
 	const part = "--b\r\nContent-Disposition: form-data; name=\"file_id\"\r\n\r\n@\r\n--b"
 	id := redID("file-1")
 	other := "\n{\"file_id\":\"" + id + "\"}\n" + strings.Repeat("a", 2*maxBatchLine)
-	for _, body := range []string{part, `{"custom_id":"1","method":"POST","body":{"file_id":"@"}}`} {
+	const line = `{"custom_id":"1","method":"POST","body":{"file_id":"@"}}`
+	for _, body := range []string{part, line, "\uFEFF" + line, " \t" + line, "\uFEFF\r " + line} {
 		for team, want := range map[string]string{"red": "file-1", "blue": id} {
 			r := httptest.NewRequest("POST", "/", strings.NewReader(strings.ReplaceAll(body, "@", id)+other))
 			r.Header.Set("Content-Type", "multipart/form-data; boundary=b")
