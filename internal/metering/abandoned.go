@@ -89,11 +89,13 @@ func (d *Drainer) await(returned <-chan struct{}) bool {
 	}
 	timeout := time.NewTimer(abandonedTimeout)
 	defer timeout.Stop()
-	for stopping := d.stopChannel(); ; stopping = nil {
+	for stopping, closing := d.signals(); ; stopping = nil {
 		select {
 		case <-returned:
 			return true
 		case <-timeout.C:
+			return false
+		case <-closing:
 			return false
 		case <-stopping:
 			timeout.Reset(stopTimeout)
@@ -102,13 +104,17 @@ func (d *Drainer) await(returned <-chan struct{}) bool {
 }
 
 // Stop announces a shutdown, which abandoned requests without a response must not hold up.
-func (d *Drainer) Stop() { d.stopOnce.Do(func() { close(d.stopChannel()) }) }
+func (d *Drainer) Stop() {
+	stopping, _ := d.signals()
+	d.stopOnce.Do(func() { close(stopping) })
+}
 
-func (d *Drainer) stopChannel() chan struct{} {
+// signals returns the channels that Stop and Close close.
+func (d *Drainer) signals() (stopping, closing chan struct{}) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.stopping == nil {
-		d.stopping = make(chan struct{})
+		d.stopping, d.closing = make(chan struct{}), make(chan struct{})
 	}
-	return d.stopping
+	return d.stopping, d.closing
 }

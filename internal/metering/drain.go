@@ -29,6 +29,7 @@ type Drainer struct {
 	active   map[*responseBody]chan struct{} // closed when the response is settled
 	closed   bool
 	stopping chan struct{} // closed by Stop
+	closing  chan struct{} // closed by Close
 }
 
 func (m *meter) drainer() *Drainer { return cmp.Or(m.call.Drainer, &m.engine.drainer) }
@@ -41,9 +42,14 @@ func (d *Drainer) Len() int {
 }
 
 // Close returns when all responses are settled. Those that outlast ctx are cancelled and settled
-// with an estimate, as are responses that are abandoned later.
+// with an estimate, as are responses that are abandoned later. Abandoned requests without a
+// response are cancelled at once.
 func (d *Drainer) Close(ctx context.Context) {
+	_, closing := d.signals()
 	d.mu.Lock()
+	if !d.closed {
+		close(closing)
+	}
 	d.closed = true
 	active := maps.Clone(d.active)
 	d.mu.Unlock()
