@@ -44,7 +44,7 @@ func (s spendLedger) report(c *spend.Report) Result {
 	for i := range c.Asks {
 		if h := r.Hold(c.Asks[i].Hold); h != nil {
 			answer.Decisions[i] = s.granted(h)
-		} else if fresh {
+		} else if fresh && c.Asks[i].Amount > 0 {
 			answer.Decisions[i] = s.decideAsk(c, &c.Asks[i], answer)
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/client/internal/fake"
 	"github.com/leased-io/leased/client/llm"
 	"github.com/leased-io/leased/core/budget"
@@ -270,4 +271,41 @@ func TestSpendOutlivesItsBudget(t *testing.T) {
 		w.spender().order(order{Cap: 500, Output: 300, Takes: 2 * time.Second}, 200)
 		w.wantRecorded()
 	})
+}
+
+func TestRequestsThatLeftInAnOutageGetNoHold(t *testing.T) {
+	inSpendWorld(t, 1e6, func(t *testing.T, w *spendWorld) {
+		p := w.spender()
+		w.fleet.Node("a:1").Kill()
+		p.order(order{Cap: 500}, 503)
+		w.fleet.Intercept(func(_ context.Context, _ any, decide func() (any, error)) (any, error) {
+			resp, err := decide()
+			if used := w.fleet.Used("llm", "", 0); used != 0 {
+				t.Errorf("%d microdollars are held", used)
+			}
+			return resp, err
+		})
+		w.fleet.Node("a:1").Start()
+		w.wantCharged()
+	})
+}
+
+// A request without a hold was charged to the period in which it began to wait for another budget.
+func TestShadowSpendBelongsToThePeriodOfItsStart(t *testing.T) {
+	inSpendWorld(t, 1, func(_ *testing.T, w *spendWorld) {
+		w.put(budget.Rules{Mode: budget.ModeShadow},
+			budget.Limit{Metric: "microdollars", Amount: 100, Align: budget.AlignMinute})
+		p := w.spender()
+		p.transport.Limiter = slowLimiter{p.limiter}
+		p.order(order{Cap: 700, Output: 70}, 200)
+		w.wantCharged()
+	})
+}
+
+// slowLimiter admits a request in the next minute.
+type slowLimiter struct{ *client.Limiter }
+
+func (l slowLimiter) Reserve(ctx context.Context, cost client.Cost) (*client.Reservation, error) {
+	defer pass(70 * time.Second)
+	return l.Limiter.Reserve(ctx, cost)
 }

@@ -87,7 +87,7 @@ func (a *account) reserveFunds(ctx context.Context, wait bool) (err error) {
 // budget's period may have ended. It reports whether all accounts have current funds.
 func (m *meter) renewFunds(ctx context.Context) bool {
 	for _, a := range m.accounts {
-		if a.funds.Stale() {
+		if !a.funds.Begin() {
 			if a.funds.Cancel(); a.reserveFunds(ctx, false) != nil || a.funds == nil {
 				return false
 			}

@@ -88,7 +88,8 @@ type Entry struct {
 type Ask struct {
 	Account Account `cbor:"1,keyasint"`
 	// Hold is the number of the new hold. A reporter uses each number once.
-	Hold   uint64         `cbor:"2,keyasint"`
+	Hold uint64 `cbor:"2,keyasint"`
+	// Amount is 0 to learn only whether an earlier attempt has made the hold.
 	Amount budget.Credits `cbor:"3,keyasint"`
 	// Prefetch, if not 0, asks for up to that much for future requests. The account grants only a
 	// small share of what it has left, and nothing if that is less than Amount.
@@ -135,7 +136,7 @@ func (a *Ask) validate() error {
 	if a.Hold == 0 {
 		return errors.New("hold: is 0, must be at least 1")
 	}
-	return cmp.Or(a.Account.Validate(), inRange("amount", a.Amount, 1, budget.MaxAmount),
+	return cmp.Or(a.Account.Validate(), inRange("amount", a.Amount, 0, budget.MaxAmount),
 		inRange("prefetch", a.Prefetch, 0, budget.MaxAmount),
 		inRange("waited", a.Waited, 0, budget.MaxPer))
 }

@@ -85,7 +85,10 @@ func (a *audit) maxHold(c *call) int64 {
 }
 
 func (a *audit) logBill() {
-	for _, c := range a.charges {
+	for _, c := range a.bill {
+		if c.team != a.team {
+			continue
+		}
 		a.t.Logf("  %v gateway %p %s stream=%t: billed %d of at most %d, reported=%t %s", c.interval,
 			c.process, c.api.model, c.stream, c.cost, a.maxHold(c.call), c.reported, c.fault)
 	}
@@ -166,7 +169,8 @@ func (a *audit) checkEstimated(s sample) error {
 func (a *audit) maxSilentHolds(s sample) (sum int64) {
 	prefetched := map[*process]int64{}
 	for _, c := range a.calls {
-		inMonth := a.accountAt(c.team, c.from) == a.account || a.accountAt(c.team, c.to) == a.account
+		inMonth := a.accountAt(c.team, c.from) == a.account ||
+			a.accountAt(c.team, c.to.Add(time.Second)) == a.account // an ask is repeated for a second
 		if o := c.process.outages; inMonth && o.affect(s.interval) && !c.from.After(s.to) &&
 			o.deadline(c.to).After(s.from) {
 			sum += a.maxHold(c)

@@ -394,7 +394,7 @@ type SpendAsk struct {
 	Account *SpendAccount `protobuf:"bytes,1,opt,name=account,proto3" json:"account,omitempty"`
 	// The number of the new hold, which the process uses once.
 	Hold uint64 `protobuf:"varint,2,opt,name=hold,proto3" json:"hold,omitempty"`
-	// The amount that is needed.
+	// The amount that is needed, or 0 to learn only whether an earlier attempt has made the hold.
 	Amount int64 `protobuf:"varint,3,opt,name=amount,proto3" json:"amount,omitempty"`
 	// Asks for up to this much for future requests, of a sixteenth of what the account has left.
 	Prefetch int64 `protobuf:"varint,4,opt,name=prefetch,proto3" json:"prefetch,omitempty"`

@@ -12,6 +12,10 @@ import (
 	"github.com/leased-io/leased/transport/wire"
 )
 
+// maxAskAge is for how long an ask is repeated. After an outage its request has probably left, and
+// a kill would turn the unused hold into spend. A request that still waits asks again.
+const maxAskAge = time.Second
+
 // EncodeReport encodes a report that was made some time ago, which it adds to all ages.
 func EncodeReport(r *spend.Report, elapsed time.Duration) *leasedv1.ReportSpendRequest {
 	out := &leasedv1.ReportSpendRequest{Reporter: r.Reporter[:], Seq: r.Seq, Floor: r.Floor}
@@ -26,6 +30,9 @@ func EncodeReport(r *spend.Report, elapsed time.Duration) *leasedv1.ReportSpendR
 		out.Entries = append(out.Entries, entry)
 	}
 	for _, a := range r.Asks {
+		if elapsed > maxAskAge {
+			a.Amount = 0
+		}
 		out.Asks = append(out.Asks, &leasedv1.SpendAsk{Account: encodeAccount(a.Account), Hold: a.Hold,
 			Amount: int64(a.Amount), Prefetch: int64(a.Prefetch), Waiter: a.Waiter,
 			WaitedNanos: int64(min(a.Waited+elapsed, budget.MaxPer))})

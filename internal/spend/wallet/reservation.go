@@ -70,11 +70,20 @@ func (w *Wallet) takeLocked(h *hold, amount budget.Credits) *Reservation {
 // Amount returns what is reserved.
 func (res *Reservation) Amount() int64 { return int64(res.amount) }
 
-// Stale reports whether it is too late to begin the work, because the period that was charged may
-// be over.
-func (res *Reservation) Stale() bool {
-	return res != nil && res.hold != nil &&
-		since(res.hold.admitted.Reading, res.wallet.Reporter.config.Now()) >= res.hold.life
+// Begin marks the start of the work, which selects the period of a reservation without a hold. It
+// reports false if that is too late, because the period that was charged may be over.
+func (res *Reservation) Begin() bool {
+	if res == nil {
+		return true
+	}
+	r := res.wallet.Reporter
+	if h := res.hold; h != nil {
+		return since(h.admitted.Reading, r.config.Now()) < h.life
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	res.admitted = r.moment()
+	return true
 }
 
 // Cancel is Settle with a cost of 0.
