@@ -262,6 +262,13 @@ func TestAbandonedRequestsCostTheirUsage(t *testing.T) {
 		abandon(time.Hour) // it is cancelled, and costs as much as the first
 		pass(10 * time.Minute)
 		w.wantCharged()
+		c := w.client() // closing it cancels the request too
+		p.transport.Limiter, _ = c.Limiter(t.Context(), "llm")
+		abandon(time.Hour)
+		if err := c.Close(t.Context()); err != nil {
+			t.Error(err)
+		}
+		w.wantCharged()
 	})
 }
 

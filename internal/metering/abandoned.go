@@ -59,10 +59,10 @@ func (t *Ticket) roundTripDetached(
 ) (*http.Response, context.CancelCauseFunc, error) {
 	caller, waits, sent := r.Context(), t.outlivesCaller(), t.body.sent
 	ctx, cancel := context.WithCancelCause(context.WithoutCancel(caller))
-	returned := make(chan struct{})
+	returned, clientClosing := make(chan struct{}), t.meter.clientClosing()
 	defer close(returned)
 	propagate := func() {
-		if !waits || !sent.Load() || !t.meter.drainer().await(returned) {
+		if !waits || !sent.Load() || !t.meter.drainer().await(returned, clientClosing) {
 			cancel(context.Cause(caller))
 		}
 	}
@@ -81,8 +81,18 @@ func (t *Ticket) roundTripDetached(
 	return resp, cancel, err
 }
 
+// clientClosing returns a channel that is closed when the request's client begins to close, or nil.
+func (m *meter) clientClosing() <-chan struct{} {
+	for _, a := range m.accounts {
+		if a.wallet != nil {
+			return a.wallet.Reporter.Closing()
+		}
+	}
+	return nil
+}
+
 // await waits for the round trip of an abandoned request, and reports whether it returned in time.
-func (d *Drainer) await(returned <-chan struct{}) bool {
+func (d *Drainer) await(returned, clientClosing <-chan struct{}) bool {
 	defer d.awaiting.Add(-1)
 	if d.awaiting.Add(1) > maxDraining {
 		return false
@@ -94,6 +104,8 @@ func (d *Drainer) await(returned <-chan struct{}) bool {
 		case <-returned:
 			return true
 		case <-timeout.C:
+			return false
+		case <-clientClosing:
 			return false
 		case <-closing:
 			return false

@@ -56,6 +56,9 @@ type Reporter struct {
 	id     spend.ReporterID
 	wake   chan struct{} // size 1; a second signal is dropped
 	loop   sync.WaitGroup
+	// closing is closed when Close begins.
+	closing     chan struct{}
+	closingOnce sync.Once
 	// unsupported says that refusal is ErrUnsupported.
 	unsupported atomic.Bool
 
@@ -86,7 +89,8 @@ type Reporter struct {
 // NewReporter returns a reporter, which the caller must close.
 func NewReporter(c Config) *Reporter {
 	r := &Reporter{config: c, wake: make(chan struct{}, 1), accounts: map[ID]*account{},
-		holds: map[uint64]*hold{}, unreserved: map[period]*hold{}, progress: make(chan struct{})}
+		holds: map[uint64]*hold{}, unreserved: map[period]*hold{}, progress: make(chan struct{}),
+		closing: make(chan struct{})}
 	rand.Read(r.id[:]) // it never fails
 	return r
 }
@@ -201,6 +205,7 @@ func (r *Reporter) eachUnreportedLocked(f func(spend.Account, budget.Credits)) {
 // Close flushes, logs the spend that is lost, and stops the goroutine. The holds of requests that
 // outlast settleTimeout stay in the cluster, which records them as estimated spend.
 func (r *Reporter) Close(ctx context.Context) error {
+	r.closingOnce.Do(func() { close(r.closing) })
 	r.awaitSettlements(ctx)
 	err := r.Flush(ctx)
 	r.mu.Lock()
@@ -211,6 +216,9 @@ func (r *Reporter) Close(ctx context.Context) error {
 	r.Abandon()
 	return err
 }
+
+// Closing returns a channel that is closed when requests have their last chance to settle.
+func (r *Reporter) Closing() <-chan struct{} { return r.closing }
 
 // awaitSettlements waits for at most settleTimeout until no request has a hold.
 func (r *Reporter) awaitSettlements(ctx context.Context) {
