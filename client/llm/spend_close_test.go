@@ -9,6 +9,7 @@ import (
 
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/client/llm"
+	"github.com/leased-io/leased/core/budget"
 )
 
 // program returns a process that sends through base, and its client.
@@ -52,16 +53,30 @@ func (p lateUsage) RoundTrip(*http.Request) (*http.Response, error) {
 // A program that left a stream at its finish reason and exited was charged the whole reservation.
 func TestCloseWaitsForRequestsThatAreEnding(t *testing.T) {
 	inSpendWorld(t, 1e6, func(t *testing.T, w *spendWorld) {
-		p, c := w.program(lateUsage{w})
-		resp, err := p.post(t.Context(), chat, `{"model":"m","stream":true}`)
-		if err != nil {
-			t.Fatal(err)
-		}
-		_, _ = resp.Body.Read(make([]byte, 1024))
-		_ = resp.Body.Close()
-		if err := c.Close(t.Context()); err != nil {
-			t.Error(err)
-		}
+		w.leaveStreamAndClose()
 		w.wantCharged()
 	})
+}
+
+// The same request was not recorded at all if it had been admitted without a hold.
+func TestCloseWaitsForShadowRequests(t *testing.T) {
+	inSpendWorld(t, 1, func(_ *testing.T, w *spendWorld) {
+		w.put(budget.Rules{Mode: budget.ModeShadow}, monthly(1))
+		w.leaveStreamAndClose()
+		w.wantRecorded()
+	})
+}
+
+func (w *spendWorld) leaveStreamAndClose() {
+	t := w.t
+	p, c := w.program(lateUsage{w})
+	resp, err := p.post(t.Context(), chat, `{"model":"m","stream":true}`)
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, _ = resp.Body.Read(make([]byte, 1024))
+	_ = resp.Body.Close()
+	if err := c.Close(t.Context()); err != nil {
+		t.Error(err)
+	}
 }

@@ -61,6 +61,8 @@ type Reporter struct {
 	closingOnce sync.Once
 	// unsupported says that refusal is ErrUnsupported.
 	unsupported atomic.Bool
+	// byPolicy counts the requests in flight that a Policy has admitted without a hold.
+	byPolicy atomic.Int64
 
 	mu       sync.Mutex
 	stop     context.CancelFunc // nil while the goroutine does not run
@@ -220,7 +222,7 @@ func (r *Reporter) Close(ctx context.Context) error {
 // Closing returns a channel that is closed when requests have their last chance to settle.
 func (r *Reporter) Closing() <-chan struct{} { return r.closing }
 
-// awaitSettlements waits for at most settleTimeout until no request has a hold.
+// awaitSettlements waits for at most settleTimeout until no request is in flight.
 func (r *Reporter) awaitSettlements(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, settleTimeout)
 	defer cancel()
@@ -230,6 +232,9 @@ func (r *Reporter) awaitSettlements(ctx context.Context) {
 		for a.open > 0 && ctx.Err() == nil && !r.closed {
 			r.awaitReportLocked(ctx, r.enqueued) // each settlement causes a report
 		}
+	}
+	for r.byPolicy.Load() > 0 && ctx.Err() == nil && !r.closed {
+		r.awaitReportLocked(ctx, r.enqueued) // finishLocked signals progress
 	}
 }
 

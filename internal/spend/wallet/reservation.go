@@ -17,6 +17,7 @@ type Reservation struct {
 	amount   budget.Credits
 	admitted moment               // set without a hold
 	settled  func(budget.Credits) // see Policy.Decide
+	byPolicy bool                 // it counts in Reporter.byPolicy
 	done     bool                 // guarded by the Reporter's mu
 }
 
@@ -104,7 +105,7 @@ func (res *Reservation) settle(cost budget.Credits, estimated bool) (first bool)
 	if res.done {
 		return false
 	}
-	res.done = true
+	res.finishLocked()
 	if r.closed {
 		if cost > 0 {
 			r.logLost(res.wallet.Account(), cost)
@@ -129,6 +130,14 @@ func (res *Reservation) settle(cost budget.Credits, estimated bool) (first bool)
 		r.enqueueLocked(h)
 	}
 	return true
+}
+
+// finishLocked marks the reservation as done, and wakes a Close that waits for it.
+func (res *Reservation) finishLocked() {
+	res.done = true
+	if r := res.wallet.Reporter; res.byPolicy && r.byPolicy.Add(-1) == 0 {
+		r.signalProgressLocked()
+	}
 }
 
 // periodLocked returns where the cost of a request without a hold is collected, or nil if its
@@ -168,7 +177,7 @@ func (res *Reservation) Detach(id spend.JobID, note string) {
 	if res.done || err != nil {
 		return
 	}
-	res.done = true
+	res.finishLocked()
 	if h == nil {
 		h = &hold{account: a, admitted: res.admitted, reserved: res.amount}
 	} else {

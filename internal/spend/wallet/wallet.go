@@ -122,7 +122,8 @@ func (w *Wallet) Reserve(ctx context.Context, q Request) (*Reservation, error) {
 		return nil, err
 	case res == nil:
 		res = w.Unreserved(q.Amount)
-		res.settled = settle
+		res.settled, res.byPolicy = settle, true
+		w.Reporter.byPolicy.Add(1)
 	}
 	return res, nil
 }
