@@ -57,9 +57,9 @@ func (e *Estimator) maxInputLocked(r *Request, known *learned) int64 {
 			n += templateOverhead
 		}
 	}
-	if stored := e.continued.get(r.Continues); stored > 0 {
-		n += contextMargin * stored
-	} else if r.Continues != "" || r.referencesInput {
+	stored := e.continued.get(r.Continues)
+	n += contextMargin * stored
+	if stored == 0 && r.Continues != "" || r.referencesInput {
 		n += max(unknownMargin*known.inputs, minUnknownInput)
 	}
 	if r.SearchesWeb {
