@@ -197,7 +197,7 @@ func (s spendLedger) deny(q *holdRequest, denial *lease.Denial) spend.Decision {
 	_, abandoned := s.heldEarly(l)
 	ask.Reserved = weigh(abandoned, l.weight)
 	claimed := l.Grantable(l.account.Key, ask, q.sc.shares[l.index]) - denial.Left
-	held, newer := s.refundable(l.account, q.claim.Since)
+	held, newer := s.refundable(l, q.claim.Since)
 	// Under a limit that was lowered, refunds first go to what is used beyond it.
 	excess := max(0, l.Status(l.account.Key, s.t).Used-d.Balances[i].Limit.Bound())
 	d.Held = max(0, held+(claimed-excess-l.Throttle(l.account.Key, s.t).Debt)/l.weight)
@@ -209,14 +209,9 @@ func (s spendLedger) deny(q *holdRequest, denial *lease.Denial) spend.Decision {
 
 // refundable returns how much money an account gets back if all requests in flight cost nothing,
 // and how much of that was granted to requests since an instant.
-func (s spendLedger) refundable(
-	account holds.AccountKey, since budget.Instant,
-) (all, newer budget.Credits) {
-	returnable := func(l holds.Lease) bool {
-		return s.ledger.Returnable(l.Lease) && s.ledger.Limit(l.Lease.Limit).Budget() == account.Budget
-	}
-	for h := range s.holds.OfAccount(account) {
-		if s.holds.Abandoned(h, s.t) || !slices.ContainsFunc(h.Leases, returnable) {
+func (s spendLedger) refundable(l moneyLimit, since budget.Instant) (all, newer budget.Credits) {
+	for h := range s.holds.OfAccount(l.account) {
+		if s.holds.Abandoned(h, s.t) || !s.refundsTo(h, l) {
 			continue
 		}
 		if all = min(all+h.Amount, budget.MaxAmount); h.At > since && !h.Booked {
@@ -224,6 +219,19 @@ func (s spendLedger) refundable(
 		}
 	}
 	return all, newer
+}
+
+// refundsTo reports whether a limit gets back what a hold does not spend. If the hold is older than
+// the limit, that may have inherited any lease of its budget.
+func (s spendLedger) refundsTo(h *holds.Hold, l moneyLimit) (refunds bool) {
+	for _, held := range h.Leases {
+		returnable := s.ledger.Returnable(held.Lease)
+		if held.Lease.Limit == l.Serial() {
+			return returnable
+		}
+		refunds = refunds || returnable && s.ledger.Limit(held.Lease.Limit).Budget() == l.Budget()
+	}
+	return refunds
 }
 
 func (s spendLedger) balances(q *holdRequest) []spend.Balance {

@@ -262,3 +262,17 @@ func TestHoldsOfASilentReporterAreShownAsSpent(t *testing.T) {
 		r.wait(spend.SilenceTimeout)
 	}
 }
+
+// Yesterday's job counted as a refund that today's limit could expect, because the monthly limit
+// still gets one. Requests waited for it, and none could take the last of the day's money.
+func TestHeldMoneyIsThatOfTheDenyingLimit(t *testing.T) {
+	r := newSpendRun(t, keyed(put("b",
+		budget.Limit{Metric: spend.Cost, Amount: 100, Align: budget.AlignDay},
+		budget.Limit{Metric: spend.Cost, Amount: 1000, Align: budget.AlignMonth})))
+	r.settle(spend.Entry{Hold: r.hold(80), Keep: 80, Job: &spend.JobID{1}})
+	r.wait(24 * time.Hour)
+	r.settle(spend.Entry{Hold: r.hold(60), Spent: 55, Keep: 5})
+	if d := r.ask(spend.Ask{Amount: 50}, spend.Denied).Decisions[0]; d.Left != 40 || d.Held != 5 {
+		t.Errorf("got %d left and %d held, want 40 and 5", d.Left, d.Held)
+	}
+}
