@@ -148,3 +148,26 @@ func TestTwinChecksOverspend(t *testing.T) {
 		}
 	}
 }
+
+// TestTwinRejectsADebtThatIsRestoredTwice: it accepted a repeated debt that was all overspend.
+func TestTwinRejectsADebtThatIsRestoredTwice(t *testing.T) {
+	ledger, _ := exportLedger(t, overspent(t, perMonth).s, nil)
+	for _, overspend := range []budget.Credits{0, 20, 40} {
+		ledger.Debts[0].Overspend = overspend
+		before, after := ledgerImports(ledger, 0)
+		sink, check := checkedTrace(t)
+		var debt trace.Event
+		r := newRecoveryRun(t, recoveryDate, func(e trace.Event) {
+			if sink(e); e.Kind == trace.KindResume && e.N > 0 {
+				debt = e
+			} else if e.Kind == trace.KindSession && debt.N > 0 {
+				sink(debt)
+			}
+		})
+		r.setWall(recoveryDate)
+		r.must(slices.Concat([]Command{beginStaged}, before, []Command{putMoney(perMonth, 5)}, after)...)
+		if err := check(); err == nil || !strings.Contains(err.Error(), "a second time") {
+			t.Errorf("overspend of %d: got %v, want a debt that is restored a second time", overspend, err)
+		}
+	}
+}

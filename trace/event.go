@@ -140,7 +140,7 @@ const (
 	// Until on. Without a Limit: long limits that are created later do not start empty; or, with OK,
 	// a staged restore is complete. Such a restore begins with a KindTakeOver that has Blocked, and
 	// keeps every limit empty in the windows that it enters meanwhile. With N, during such a restore:
-	// Key owes N credits of Limit from the backup.
+	// Key owes N credits of Limit from the backup, of which Amount are overspend.
 	KindResume Kind = "resume"
 )
 

@@ -211,6 +211,7 @@ func (m *model) endsReservation(s *session, settled bool) *Violation {
 		m.entry.unowed = append(m.entry.unowed, unowed{s.owes, n, m.entry.at, true})
 	}
 	delete(m.owing, s.owes)
+	delete(m.successor.debts, s.owes)
 	return nil
 }
 

@@ -33,10 +33,11 @@ func (m *model) restoreDebt(l *limit, e *trace.Event) *Violation {
 	of := accountOf{e.Limit, e.Key}
 	o := m.owing[of] // it may have overspend that was reported during the restore
 	if l == nil || !m.successor.restoring || e.Amount < 0 || e.N < e.Amount || e.N > mostCredits ||
-		o != nil && o.most > 0 {
+		o != nil && o.most > 0 || m.successor.debts[of] {
 		return refuse("Resume", "Restored", "key %q owes %d credits of limit %d from a backup, outside "+
 			"a restore or a second time", e.Key, e.N, e.Limit)
 	}
+	m.successor.debts[of] = true
 	m.addOverspend(l, e.Key, e.Amount)
 	if n := e.N - e.Amount; o != nil {
 		o.add(n, l.whole(e.Key))

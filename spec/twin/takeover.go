@@ -14,6 +14,8 @@ type successor struct {
 	restoring, resumed bool
 	limit              uint64 // the last one that is not its own
 	session            uint64
+	// debts has the accounts whose current debt includes that of the backup.
+	debts map[accountOf]bool
 }
 
 // A successor leaves numberJump numbers to the old cluster, which handed out others after it was
@@ -62,7 +64,7 @@ func (m *model) takeOver(at *Located) *Violation {
 	// An entry that raises the version may restore under the old one, unless the restore is staged.
 	timed := m.version >= timedLeases && (m.entry.at.Event.Version == 0 || e.Blocked)
 	m.successor = successor{is: true, t: e.T, removed: map[grave]int64{}, session: e.Session,
-		timed: timed, restoring: e.Blocked, limit: e.Limit}
+		timed: timed, restoring: e.Blocked, limit: e.Limit, debts: map[accountOf]bool{}}
 	m.lastSession, m.lastLimit, m.lastLease = e.Session, e.Limit, e.Lease
 	m.counts.step(takesOver)
 	return nil
