@@ -146,7 +146,8 @@ func TestOverridesAreBounded(t *testing.T) {
 // TestClosedLimitsInAFullTombstoneTable: removing a closed limit leaves two records. Versions 3 to
 // 6 check for room for one, and their logs and snapshots must stay valid.
 func TestClosedLimitsInAFullTombstoneTable(t *testing.T) {
-	for v, want := range map[Version]Code{version3: CodeDone, version6: CodeDone, version7: CodeFull} {
+	for v, want := range map[Version]Code{version3: CodeDone, version6: CodeDone, version7: CodeFull,
+		LatestVersion: CodeFull} {
 		s := newState(upgradeTo(v), Command{TakeOver: &TakeOver{Backup: backupID('a')}},
 			put("b", hourly(10)))
 		s.bounds.tombstones = 1

@@ -27,6 +27,9 @@ func (s *State) ShrinkTables() {
 	s.usage.SetMaxBytes(2000)
 }
 
+// ExcessTombstones returns by how much the records of removed limits exceed their bound.
+func (s *State) ExcessTombstones() int { return max(0, s.Counts().Graves-s.bounds.tombstones) }
+
 // HasPlainUsage reports whether limit i of a budget is long with its override for all keys, and
 // counts no charges of a limit with another key template.
 func (s *State) HasPlainUsage(name string, i int) bool {

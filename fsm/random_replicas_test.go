@@ -81,7 +81,12 @@ func newReplicas(t *testing.T, small bool) *replicas {
 // same digest, and the leader's snapshot must load. The follower must have the same snapshot before
 // it restarts, and at the end.
 func (r *replicas) apply(s step) []fsm.Result {
+	version, excess := r.leader.Version(), r.leader.ExcessTombstones()
 	results := s.applyTo(r.leader)
+	// TypeOK cannot tell a new excess from one that an upgrade has inherited.
+	if n := r.leader.ExcessTombstones(); version >= 7 && n > excess {
+		failf("version %d has overfilled the tombstone table by %d", version, n)
+	}
 	s.applyTo(r.follower)
 	checkInvariants(r.leader)
 	if s.readAt > 0 {
