@@ -162,6 +162,7 @@ func (r *Reporter) addAsksLocked(b *batch, a *account) {
 			add(ask, wt)
 		}
 	}
+	a.due = a.due && since(a.last, b.made) <= busyGap // an outage may have outlasted the demand
 	if a.due && !b.full() {
 		add(spend.Ask{Amount: a.need, Prefetch: min(2*a.demand+a.need, budget.MaxAmount)}, nil)
 		a.due, a.asked, a.demand = false, true, 0
