@@ -138,6 +138,8 @@ func (s *site) expect(status int, hosts, path, body string, headers ...string) s
 	s.mu.Unlock()
 	resp, text := s.call(path, body, headers...)
 	synctest.Wait()
+	s.mu.Lock() // the polls of jobs arrive at any time
+	defer s.mu.Unlock()
 	var got []string
 	for _, r := range s.received {
 		got = append(got, r.host)
