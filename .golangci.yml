@@ -48,6 +48,7 @@ linters:
             - "!${base-path}/cmd/leased/**"
             - "!${base-path}/test/jepsen-lite/**"
             - "!${base-path}/test/compat/**"
+            - "!${base-path}/test/spend/**"
             - "!${base-path}/client/internal/scenarios/**_test.go"
           deny:
             - pkg: github.com/hashicorp/raft
