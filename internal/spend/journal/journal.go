@@ -146,6 +146,7 @@ func (j *Journal) put(key, value []byte) error {
 func (j *Journal) Close(ctx context.Context) error {
 	j.stop()
 	j.workers.Wait()
+	j.reporter.AwaitSettlements(context.WithoutCancel(ctx))
 	_ = j.reporter.Flush(ctx) // what is left is saved
 	err := j.save(0)
 	if err == nil && j.saved != nil {

@@ -1,6 +1,7 @@
 package journal_test
 
 import (
+	"context"
 	"fmt"
 	"log/slog"
 	"os"
@@ -34,6 +35,7 @@ func TestSpendOfAnOutageIsRecordedOnce(t *testing.T) {
 		path := filepath.Join(t.TempDir(), "journal")
 		synctest.Test(t, func(t *testing.T) {
 			cluster := clienttest.NewCoordinator(budget.Budget{Name: "spend", Keyed: true,
+				Rules:  budget.Rules{Degraded: budget.DegradedOpen},
 				Limits: []budget.Limit{{Metric: spend.Cost, Amount: 1000, Align: budget.AlignMonth}}})
 			defer cluster.Close()
 			first := cluster.Client()
@@ -51,7 +53,16 @@ func TestSpendOfAnOutageIsRecordedOnce(t *testing.T) {
 			if end == "killed after the outage" {
 				cluster.Start()
 			}
-			must(0, j.Close(t.Context()))
+			ctx, cancel := context.WithCancel(t.Context())
+			defer cancel()
+			want := budget.Credits(7 * keys)
+			if end == "stopped" { // after a timeout, with a request that is still being cancelled
+				cancel()
+				last := must(wallet.Of(teams.For("0")).Reserve(t.Context(), wallet.Request{Amount: 5}))
+				time.AfterFunc(time.Millisecond, func() { last.Settle(5, true) })
+				want += 5
+			}
+			must(0, j.Close(ctx))
 			cluster.Start()
 			for range 2 {
 				next := cluster.Client()
@@ -59,8 +70,8 @@ func TestSpendOfAnOutageIsRecordedOnce(t *testing.T) {
 				time.Sleep(5 * time.Second) //nolint:forbidigo // in a synctest bubble
 				must(0, j.Close(t.Context()))
 				page := must(next.Admin().Usage(t.Context(), "spend", admin.UsageQuery{Sum: true}))
-				if len(page.Rows) != 1 || page.Rows[0].Used != 7*keys {
-					t.Errorf("%s: got %+v, want %d", end, page.Rows, 7*keys)
+				if len(page.Rows) != 1 || page.Rows[0].Used != want {
+					t.Errorf("%s: got %+v, want %d", end, page.Rows, want)
 				}
 			}
 		})

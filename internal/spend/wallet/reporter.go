@@ -208,7 +208,7 @@ func (r *Reporter) eachUnreportedLocked(f func(spend.Account, budget.Credits)) {
 // outlast settleTimeout stay in the cluster, which records them as estimated spend.
 func (r *Reporter) Close(ctx context.Context) error {
 	r.closingOnce.Do(func() { close(r.closing) })
-	r.awaitSettlements(ctx)
+	r.AwaitSettlements(ctx)
 	err := r.Flush(ctx)
 	r.mu.Lock()
 	if !r.closed {
@@ -222,8 +222,8 @@ func (r *Reporter) Close(ctx context.Context) error {
 // Closing returns a channel that is closed when requests have their last chance to settle.
 func (r *Reporter) Closing() <-chan struct{} { return r.closing }
 
-// awaitSettlements waits for at most settleTimeout until no request is in flight.
-func (r *Reporter) awaitSettlements(ctx context.Context) {
+// AwaitSettlements waits for at most settleTimeout until no request is in flight.
+func (r *Reporter) AwaitSettlements(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, settleTimeout)
 	defer cancel()
 	r.mu.Lock()
