@@ -144,10 +144,11 @@ func (j *Journal) put(key, value []byte) error {
 // Close saves what has not reached the cluster, and closes the file. If that succeeds, the reporter
 // no longer treats the backlog as lost. Call it after the last request.
 func (j *Journal) Close(ctx context.Context) error {
-	j.stop()
-	j.workers.Wait()
 	j.reporter.AwaitSettlements(context.WithoutCancel(ctx))
 	_ = j.reporter.Flush(ctx) // what is left is saved
+	// The periodic save runs until here, since the process may be killed while it waits.
+	j.stop()
+	j.workers.Wait()
 	err := j.save(0)
 	if err == nil && j.saved != nil {
 		j.reporter.Abandon()

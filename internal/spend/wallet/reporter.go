@@ -6,8 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"maps"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -61,12 +59,13 @@ type Reporter struct {
 	closingOnce sync.Once
 	// unsupported says that refusal is ErrUnsupported.
 	unsupported atomic.Bool
-	// byPolicy counts the requests in flight that a Policy has admitted without a hold.
-	byPolicy atomic.Int64
+	// unsettled counts the reservations, with or without a hold, that are not done.
+	unsettled atomic.Int64
 
 	mu       sync.Mutex
 	stop     context.CancelFunc // nil while the goroutine does not run
 	closed   bool
+	draining bool            // AwaitSettlements has been called
 	accounts map[ID]*account // in use
 	idle     map[ID]*account
 	asking   []*account // that the next report asks for
@@ -228,12 +227,8 @@ func (r *Reporter) AwaitSettlements(ctx context.Context) {
 	defer cancel()
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	for _, a := range slices.Collect(maps.Values(r.accounts)) {
-		for a.open > 0 && ctx.Err() == nil && !r.closed {
-			r.awaitReportLocked(ctx, r.enqueued) // each settlement causes a report
-		}
-	}
-	for r.byPolicy.Load() > 0 && ctx.Err() == nil && !r.closed {
+	r.draining = true
+	for r.unsettled.Load() > 0 && ctx.Err() == nil && !r.closed {
 		r.awaitReportLocked(ctx, r.enqueued) // finishLocked signals progress
 	}
 }

@@ -17,7 +17,6 @@ type Reservation struct {
 	amount   budget.Credits
 	admitted moment               // set without a hold
 	settled  func(budget.Credits) // see Policy.Decide
-	byPolicy bool                 // it counts in Reporter.byPolicy
 	done     bool                 // guarded by the Reporter's mu
 }
 
@@ -65,6 +64,7 @@ func (h *hold) add(cost budget.Credits, estimated bool) {
 func (w *Wallet) takeLocked(h *hold, amount budget.Credits) *Reservation {
 	h.free, h.reserved = h.free-amount, h.reserved+amount
 	h.account.open++
+	w.Reporter.unsettled.Add(1)
 	return &Reservation{wallet: w, hold: h, amount: amount}
 }
 
@@ -135,7 +135,7 @@ func (res *Reservation) settle(cost budget.Credits, estimated bool) (first bool)
 // finishLocked marks the reservation as done, and wakes a Close that waits for it.
 func (res *Reservation) finishLocked() {
 	res.done = true
-	if r := res.wallet.Reporter; res.byPolicy && r.byPolicy.Add(-1) == 0 {
+	if r := res.wallet.Reporter; r.unsettled.Add(-1) == 0 && r.draining {
 		r.signalProgressLocked()
 	}
 }

@@ -122,8 +122,7 @@ func (w *Wallet) Reserve(ctx context.Context, q Request) (*Reservation, error) {
 		return nil, err
 	case res == nil:
 		res = w.Unreserved(q.Amount)
-		res.settled, res.byPolicy = settle, true
-		w.Reporter.byPolicy.Add(1)
+		res.settled = settle
 	}
 	return res, nil
 }
@@ -132,7 +131,9 @@ func (w *Wallet) Reserve(ctx context.Context, q Request) (*Reservation, error) {
 func (w *Wallet) Supported() bool { return !w.Reporter.unsupported.Load() }
 
 // Unreserved returns a reservation without a hold, for work that runs whatever the budget has left.
+// The caller must settle, cancel or detach it.
 func (w *Wallet) Unreserved(amount int64) *Reservation {
+	w.Reporter.unsettled.Add(1)
 	return &Reservation{wallet: w, amount: clamp(amount), admitted: w.Reporter.moment()}
 }
 
