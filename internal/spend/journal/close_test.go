@@ -2,6 +2,7 @@ package journal_test
 
 import (
 	"context"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"testing"
@@ -91,4 +92,37 @@ func TestCloseWaitsUntilTheLastSettlement(t *testing.T) {
 			})
 		})
 	}
+}
+
+// onWrite is a writer that calls a function.
+type onWrite func()
+
+func (f onWrite) Write(p []byte) (int, error) { f(); return len(p), nil }
+
+// Close logs a warning after it has saved the backlog, and the request settles at that point.
+func TestSettlementDuringTheFinalSaveIsKept(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFixture(t)
+		must(0, f.journal.Close(t.Context()))
+		f.cluster.Stop()
+		f.wallet.Unreserved(0).Settle(7, false)
+		late := f.wallet.Unreserved(0)
+		log := slog.New(slog.NewTextHandler(onWrite(func() { late.Settle(5, false) }), nil))
+		must(0, must(journal.Start(f.path, f.wallet.Reporter, log)).Close(t.Context()))
+		f.checkReplay(t, f.path, 12)
+	})
+}
+
+func TestCloseDoesNotWaitForAJobOfAnInvalidAccount(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFixture(t)
+		invalid := wallet.Wallet{Reporter: f.wallet.Reporter,
+			Account: func() spend.Account { return spend.Account{} }}
+		invalid.Unreserved(0).Detach(spend.JobID{1}, "")
+		start := time.Now()
+		must(0, f.journal.Close(t.Context()))
+		if waited := time.Since(start); waited != 0 {
+			t.Errorf("Close took %v, want 0s", waited)
+		}
+	})
 }

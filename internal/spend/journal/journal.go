@@ -151,8 +151,9 @@ func (j *Journal) Close(ctx context.Context) error {
 	j.workers.Wait()
 	err := j.save(0)
 	if err == nil && j.saved != nil {
-		j.reporter.Abandon()
 		j.log.Warn("spend is kept in the journal until the next start", "path", j.db.Path())
+		j.reporter.Abandon()
+		err = j.save(0) // a request may have settled during the first write
 	}
 	return errors.Join(err, j.db.Close())
 }

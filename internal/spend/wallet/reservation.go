@@ -173,11 +173,14 @@ func (res *Reservation) Detach(id spend.JobID, note string) {
 	r, h := res.wallet.Reporter, res.hold
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	a, err := res.wallet.accountLocked()
-	if res.done || err != nil {
+	if res.done {
 		return
 	}
 	res.finishLocked()
+	a, err := res.wallet.accountLocked()
+	if err != nil {
+		return
+	}
 	if h == nil {
 		h = &hold{account: a, admitted: res.admitted, reserved: res.amount}
 	} else {
