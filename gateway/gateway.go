@@ -16,6 +16,7 @@ import (
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/client/llm/dialect"
 	"github.com/leased-io/leased/internal/admission"
+	"github.com/leased-io/leased/internal/httpbody"
 	"github.com/leased-io/leased/internal/metering"
 	"github.com/leased-io/leased/internal/objects"
 	"github.com/leased-io/leased/internal/virtualkey"
@@ -187,6 +188,7 @@ func (g *Gateway) serve(w http.ResponseWriter, r *http.Request, rec *record) {
 		return
 	}
 	g.counts.calls[c.call.Class].Add(1)
+	original := r
 	r = r.WithContext(r.Context()) // a copy, so that the access log has the caller's object IDs
 	if denial := g.prepare(r, c); denial != nil {
 		c.refuse(w, r, *denial)
@@ -210,6 +212,9 @@ func (g *Gateway) serve(w http.ResponseWriter, r *http.Request, rec *record) {
 		r = r.WithContext(ctx)
 	}
 	c.forward(w, r)
+	if c.body == nil && r.Body != nil {
+		httpbody.DiscardRequest(w, original) // the server cannot do this once the body is closed
+	}
 }
 
 // prepare authenticates a request, reads its body and selects its deployments. It returns a denial

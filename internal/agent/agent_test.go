@@ -223,6 +223,23 @@ func TestOversizedRequests(t *testing.T) {
 	})
 }
 
+// The agent once closed the connection while the client was still sending, so that the client got a
+// write error instead of the response.
+func TestRejectionReachesAClientThatIsStillSending(t *testing.T) {
+	inBubble(t, func(t *testing.T, f *fixture) {
+		f.withEnvoy()
+		f.start()
+		body := strings.Repeat("x", 2<<20) // more than the connection buffers
+		for path, want := range map[string]string{"/v1/check": "413", "/json": "413", "/v1/x": "404"} {
+			got, err := io.ReadAll(f.dial("http", "POST "+path+" HTTP/1.1\r\nHost: a\r\n"+
+				"Connection: close\r\nContent-Length: 2097152\r\n\r\n"+body))
+			if err != nil || !strings.HasPrefix(string(got), "HTTP/1.1 "+want) {
+				t.Errorf("%s: got %q, %v, want %s", path, got, err, want)
+			}
+		}
+	})
+}
+
 func TestSlowRequests(t *testing.T) {
 	inBubble(t, func(t *testing.T, f *fixture) {
 		f.start()

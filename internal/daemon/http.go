@@ -7,6 +7,8 @@ import (
 	"net"
 	"net/http"
 	"time"
+
+	"github.com/leased-io/leased/internal/httpbody"
 )
 
 const (
@@ -43,8 +45,12 @@ type httpServer struct {
 // NewHTTPServer returns a Server for a handler. The functions may change the defaults of the
 // http.Server, and enable TLS by setting its TLSConfig.
 func NewHTTPServer(h HTTPHandler, log *slog.Logger, configure ...func(*http.Server)) Server {
+	handler := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		h.ServeHTTP(w, r)
+		httpbody.DiscardRequest(w, r)
+	})
 	server := &http.Server{
-		Handler: h, ReadHeaderTimeout: headerTimeout, IdleTimeout: idleTimeout,
+		Handler: handler, ReadHeaderTimeout: headerTimeout, IdleTimeout: idleTimeout,
 		MaxHeaderBytes: maxHeaderBytes, ErrorLog: slog.NewLogLogger(log.Handler(), slog.LevelDebug),
 	}
 	for _, f := range configure {
