@@ -16,7 +16,6 @@ import (
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/client/llm/dialect"
 	"github.com/leased-io/leased/internal/admission"
-	"github.com/leased-io/leased/internal/httpbody"
 	"github.com/leased-io/leased/internal/metering"
 	"github.com/leased-io/leased/internal/objects"
 	"github.com/leased-io/leased/internal/virtualkey"
@@ -212,8 +211,8 @@ func (g *Gateway) serve(w http.ResponseWriter, r *http.Request, rec *record) {
 		r = r.WithContext(ctx)
 	}
 	c.forward(w, r)
-	if c.body == nil && r.Body != nil {
-		httpbody.DiscardRequest(w, original) // the server cannot do this once the body is closed
+	if c.body == nil && original.Body != nil && len(original.TransferEncoding) > 0 {
+		finishChunkedBody(w, original.Body)
 	}
 }
 

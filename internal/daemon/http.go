@@ -7,8 +7,6 @@ import (
 	"net"
 	"net/http"
 	"time"
-
-	"github.com/leased-io/leased/internal/httpbody"
 )
 
 const (
@@ -40,23 +38,24 @@ type httpServer struct {
 	HTTPHandler
 	server *http.Server
 	log    *slog.Logger
+
+	aborted context.Context // see lingerConn
+	abort   context.CancelFunc
 }
 
 // NewHTTPServer returns a Server for a handler. The functions may change the defaults of the
-// http.Server, and enable TLS by setting its TLSConfig.
+// http.Server except ConnContext, and enable TLS by setting its TLSConfig.
 func NewHTTPServer(h HTTPHandler, log *slog.Logger, configure ...func(*http.Server)) Server {
-	handler := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		h.ServeHTTP(w, r)
-		httpbody.DiscardRequest(w, r)
-	})
 	server := &http.Server{
-		Handler: handler, ReadHeaderTimeout: headerTimeout, IdleTimeout: idleTimeout,
+		Handler: h, ReadHeaderTimeout: headerTimeout, IdleTimeout: idleTimeout,
 		MaxHeaderBytes: maxHeaderBytes, ErrorLog: slog.NewLogLogger(log.Handler(), slog.LevelDebug),
 	}
 	for _, f := range configure {
 		f(server)
 	}
-	return &httpServer{h, server, log}
+	trackUnreadBodies(server)
+	aborted, abort := context.WithCancel(context.Background())
+	return &httpServer{h, server, log, aborted, abort}
 }
 
 // NewMetricsServer returns a Server for metrics and probes, which has nothing to drain.
@@ -85,7 +84,7 @@ func (s *httpServer) Serve(l net.Listener) error {
 	if s.server.TLSConfig != nil {
 		serve = func(l net.Listener) error { return s.server.ServeTLS(l, "", "") }
 	}
-	if err := serve(l); !errors.Is(err, http.ErrServerClosed) {
+	if err := serve(lingerListener{l, s.aborted}); !errors.Is(err, http.ErrServerClosed) {
 		return err
 	}
 	return nil
@@ -107,5 +106,6 @@ func (s *httpServer) Shutdown(ctx context.Context) error {
 	case !errors.Is(err, context.Canceled):
 		return err
 	}
+	s.abort()
 	return s.server.Close()
 }

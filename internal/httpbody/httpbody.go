@@ -1,5 +1,5 @@
-// Package httpbody inspects the start of an HTTP body that must still be forwarded whole, and
-// discards the unread part of a request. The LLM metering engine and the HTTP servers call it.
+// Package httpbody inspects the start of an HTTP body that must still be forwarded whole. The LLM
+// metering engine and the gateway call it.
 package httpbody
 
 import (

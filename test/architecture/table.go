@@ -365,8 +365,7 @@ var Layers = []Layer{
 			Purpose: "parses the requests and results of batch jobs as a stream",
 			Imports: "client/llm/dialect"},
 		{Package: "internal/httpbody",
-			Purpose: "inspects an HTTP body without consuming it, and discards an unread one",
-			Tests:   "test/provider"},
+			Purpose: "inspects an HTTP body without consuming it"},
 		{Package: "internal/websocket",
 			Purpose: "finds message boundaries in a WebSocket stream without modifying it"},
 		{Package: "gateway",
@@ -512,7 +511,7 @@ var Layers = []Layer{
 			Tests:   "client/admin internal/testcluster"},
 		{Package: "internal/daemon",
 			Purpose: "the [process runtime](#process-runtime)",
-			Imports: "client internal/httpbody node",
+			Imports: "client node",
 			Tests:   "budget internal/testcluster"},
 	}},
 	{"Specification", []Row{

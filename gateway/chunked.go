@@ -1,0 +1,30 @@
+package gateway
+
+import (
+	"errors"
+	"io"
+	"net/http"
+	"strings"
+)
+
+// maxUnreadChunks is how much of an unread body net/http discards to keep a connection, in bytes.
+const maxUnreadChunks = 256 << 10
+
+// finishChunkedBody reads the rest of a chunked request body, and disables keep-alive unless the
+// body ends correctly. In full duplex mode, net/http would parse the bytes after a malformed chunk
+// or trailer as the next request.
+func finishChunkedBody(w http.ResponseWriter, body io.Reader) {
+	if _, err := io.CopyN(io.Discard, body, maxUnreadChunks); errors.Is(err, io.EOF) {
+		return
+	}
+	for {
+		wrapper, ok := w.(interface{ Unwrap() http.ResponseWriter })
+		if !ok {
+			break
+		}
+		w = wrapper.Unwrap()
+	}
+	// It is too late for a Connection header. An exceeded MaxBytesReader has the same effect, but only
+	// on the server's own ResponseWriter.
+	_, _ = io.ReadAll(http.MaxBytesReader(w, io.NopCloser(strings.NewReader("x")), 0))
+}

@@ -1,0 +1,46 @@
+package gateway_test
+
+import (
+	"errors"
+	"io"
+	"net/http"
+	"strings"
+	"testing"
+
+	"github.com/leased-io/leased/gateway"
+	"github.com/leased-io/leased/test/provider"
+)
+
+// silentProvider reads a request's body, and sends no response.
+type silentProvider struct{}
+
+func (silentProvider) RoundTrip(r *http.Request) (*http.Response, error) {
+	_, err := io.Copy(io.Discard, r.Body)
+	return nil, errors.Join(errors.New("no response"), err, r.Body.Close())
+}
+
+type wrappedWriter struct{ http.ResponseWriter }
+
+func (w wrappedWriter) Unwrap() http.ResponseWriter { return w.ResponseWriter }
+
+// The rest of a malformed upload was once served as a request of its own.
+func TestMalformedUploadClosesItsConnection(t *testing.T) {
+	d := newWorld(t, provider.Config{}).door(func(c *gateway.Config) { c.Base = silentProvider{} })
+	pipe := provider.Pipe(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		d.Gateway.ServeHTTP(wrappedWriter{w}, r)
+	}))
+	for end, want := range map[string]int{"0\r\n": 2, "0\r\nbad trailer": 1, "bad size": 1} {
+		conn, err := pipe.DialContext(t.Context(), "", "")
+		if err != nil {
+			t.Fatal(err)
+		}
+		_, err = io.WriteString(conn, "POST /v1/files HTTP/1.1\r\nHost: a\r\n"+
+			"Transfer-Encoding: chunked\r\n\r\n1\r\nx\r\n"+end+"\r\n"+
+			"GET /-/leased/ready HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n")
+		got, readErr := io.ReadAll(conn)
+		err = errors.Join(err, readErr, conn.Close())
+		if err != nil || strings.Count(string(got), "HTTP/1.1 ") != want {
+			t.Errorf("%q: got %q, %v, want %d responses", end, got, err, want)
+		}
+	}
+}
