@@ -273,6 +273,8 @@ func (c *greetedConn) handOver() error {
 	case c.of.calls <- c.Conn:
 		c.handed = true
 		return io.EOF
+	case <-c.of.done:
+		return net.ErrClosed
 	case <-time.After(exchangeTimeout):
 		return errors.New("node: no request handler is registered")
 	}

@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 
 	"github.com/hashicorp/raft"
+	"google.golang.org/grpc/test/bufconn"
 )
 
 // TestGreetings: a connection that does not begin as it must is closed, and not waited for. The
@@ -118,4 +119,21 @@ func TestServersOfTheFirstReleaseAreReached(t *testing.T) {
 		t.Errorf("got %q, %v", got, err)
 	}
 	_ = conn.Close()
+}
+
+// A connection that no API server accepted once kept its goroutine after Close, until a timeout.
+func TestCloseEndsAHandover(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		conns := NewConns(bufconn.Listen(1), Address{Disk: "mine"}, anyone{})
+		here, _ := net.Pipe()
+		result := make(chan error)
+		go func() { result <- (&greetedConn{Conn: here, of: conns}).handOver() }()
+		synctest.Wait()
+		if err := errors.Join(conns.Close(), conns.Close()); err != nil {
+			t.Error(err)
+		}
+		if err := <-result; !errors.Is(err, net.ErrClosed) {
+			t.Errorf("got %v, want %v", err, net.ErrClosed)
+		}
+	})
 }

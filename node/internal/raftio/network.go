@@ -44,6 +44,7 @@ type Conns struct {
 	self     Address
 	others   Others
 	calls    chan net.Conn // size 0
+	done     chan struct{} // closed by Close
 	timeout  time.Duration // for a greeting to arrive
 	// Ended gets something when a connection ends that another server had opened: perhaps that server
 	// has ended. Size 1: more is dropped.
@@ -70,6 +71,7 @@ func NewConns(lis net.Listener, self Address, others Others) *Conns {
 	return &Conns{
 		listener: lis, self: self, others: others, open: map[net.Conn]raft.ServerAddress{},
 		calls: make(chan net.Conn), Ended: make(chan struct{}, 1), timeout: exchangeTimeout,
+		done: make(chan struct{}),
 	}
 }
 
@@ -256,6 +258,9 @@ func (c *Conns) HangUp() {
 func (c *Conns) Close() error {
 	c.mu.Lock()
 	open := c.open
+	if !c.closed {
+		close(c.done)
+	}
 	c.closed, c.open = true, nil
 	c.mu.Unlock()
 	problems := []error{c.listener.Close()}
