@@ -7,14 +7,14 @@ import (
 	"strings"
 )
 
-// maxUnreadChunks is how much of an unread body net/http discards to keep a connection, in bytes.
-const maxUnreadChunks = 256 << 10
+// maxDiscardBytes is how much of an unread body net/http discards to keep a connection, in bytes.
+const maxDiscardBytes = 256 << 10
 
 // finishChunkedBody reads the rest of a chunked request body, and disables keep-alive unless the
 // body ends correctly. In full duplex mode, net/http would parse the bytes after a malformed chunk
 // or trailer as the next request.
 func finishChunkedBody(w http.ResponseWriter, body io.Reader) {
-	if _, err := io.CopyN(io.Discard, body, maxUnreadChunks); errors.Is(err, io.EOF) {
+	if _, err := io.CopyN(io.Discard, body, maxDiscardBytes); errors.Is(err, io.EOF) {
 		return
 	}
 	for {
@@ -24,7 +24,7 @@ func finishChunkedBody(w http.ResponseWriter, body io.Reader) {
 		}
 		w = wrapper.Unwrap()
 	}
-	// It is too late for a Connection header. An exceeded MaxBytesReader has the same effect, but only
-	// on the server's own ResponseWriter.
+	// The handler has already written the response headers. An exceeded MaxBytesReader still disables
+	// keep-alive, but only on the server's own ResponseWriter.
 	_, _ = io.ReadAll(http.MaxBytesReader(w, io.NopCloser(strings.NewReader("x")), 0))
 }

@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/leased-io/leased/gateway"
 	"github.com/leased-io/leased/test/provider"
@@ -42,5 +43,30 @@ func TestMalformedUploadClosesItsConnection(t *testing.T) {
 		if err != nil || strings.Count(string(got), "HTTP/1.1 ") != want {
 			t.Errorf("%q: got %q, %v, want %d responses", end, got, err, want)
 		}
+	}
+}
+
+// unreachableProvider fails without reading a request's body.
+type unreachableProvider struct{}
+
+func (unreachableProvider) RoundTrip(r *http.Request) (*http.Response, error) {
+	return nil, errors.Join(errors.New("unreachable"), r.Body.Close())
+}
+
+func TestFailedUploadIsAnsweredAfter256KiB(t *testing.T) {
+	w := newWorld(t, provider.Config{})
+	d := w.door(func(c *gateway.Config) { c.Base = unreachableProvider{} })
+	conn, err := provider.Pipe(t, d.Gateway).DialContext(t.Context(), "", "")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Close()
+	_ = conn.SetDeadline(time.Now().Add(10 * time.Second))
+	go func() { // the pipe has no buffer, and closing it ends the write
+		_, _ = io.WriteString(conn, "POST /v1/files HTTP/1.1\r\nHost: a\r\n"+
+			"Transfer-Encoding: chunked\r\n\r\n40001\r\n"+strings.Repeat("x", 256<<10+1))
+	}()
+	if _, err := conn.Read(make([]byte, 1)); err != nil {
+		t.Errorf("got %v, want a response", err)
 	}
 }

@@ -200,7 +200,11 @@ func (g *Gateway) serve(w http.ResponseWriter, r *http.Request, rec *record) {
 		// Otherwise Go's server closes the body when the response begins. Go's client reads the body
 		// once more after its end, and aborts the response if that fails.
 		_ = http.NewResponseController(w).EnableFullDuplex() // HTTP/2 always has it
-		defer r.Body.Close()
+		if len(r.TransferEncoding) > 0 {
+			defer finishChunkedBody(w, original.Body) // Close would wait for another 256 KiB
+		} else {
+			defer r.Body.Close()
+		}
 	}
 	if !r.ProtoAtLeast(1, 1) {
 		defer breakOff(w)
@@ -211,9 +215,6 @@ func (g *Gateway) serve(w http.ResponseWriter, r *http.Request, rec *record) {
 		r = r.WithContext(ctx)
 	}
 	c.forward(w, r)
-	if c.body == nil && original.Body != nil && len(original.TransferEncoding) > 0 {
-		finishChunkedBody(w, original.Body)
-	}
 }
 
 // prepare authenticates a request, reads its body and selects its deployments. It returns a denial

@@ -10,8 +10,6 @@ import (
 	"syscall"
 	"time"
 
-	"golang.org/x/net/netutil"
-
 	"github.com/leased-io/leased/client"
 )
 
@@ -60,7 +58,7 @@ func (d *Daemon) listen(ctx context.Context) error {
 			return &Error{f.Name, err}
 		}
 		if f.MaxConnections > 0 {
-			l = netutil.LimitListener(l, f.MaxConnections)
+			l = newLimitListener(l, f.MaxConnections)
 		}
 		d.listeners = append(d.listeners, l)
 		d.onClose(func(context.Context) error {

@@ -43,8 +43,8 @@ type httpServer struct {
 	abort   context.CancelFunc
 }
 
-// NewHTTPServer returns a Server for a handler. The functions may change the defaults of the
-// http.Server except ConnContext, and enable TLS by setting its TLSConfig.
+// NewHTTPServer returns a Server for a handler. The configure functions may change the defaults of
+// the http.Server except ConnContext, and enable TLS by setting its TLSConfig.
 func NewHTTPServer(h HTTPHandler, log *slog.Logger, configure ...func(*http.Server)) Server {
 	server := &http.Server{
 		Handler: h, ReadHeaderTimeout: headerTimeout, IdleTimeout: idleTimeout,

@@ -109,7 +109,7 @@ func (c *lingerConn) discardInput() {
 
 // CloseWrite half-closes the socket. net/http and its reverse proxy look for this method.
 func (c *lingerConn) CloseWrite() error {
-	if conn, ok := c.Conn.(interface{ CloseWrite() error }); ok {
+	if conn, ok := c.Conn.(closeWriter); ok {
 		return conn.CloseWrite()
 	}
 	return errors.ErrUnsupported

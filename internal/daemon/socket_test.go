@@ -48,3 +48,28 @@ func TestUnixSocket(t *testing.T) {
 	}
 	wantInUse("a regular file")
 }
+
+func TestLimitedConnectionsSupportHalfClose(t *testing.T) {
+	f := newFixture()
+	f.Listen, f.Frontends = nil, f.Frontends[:1]
+	f.Frontends[0].Address, f.Frontends[0].MaxConnections = "127.0.0.1:0", 1
+	d := &Daemon{cfg: f.Config}
+	if err := d.listen(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	l := d.listeners[0]
+	defer l.Close()
+	client, err := new(net.Dialer).DialContext(t.Context(), "tcp", l.Addr().String())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer client.Close()
+	conn, err := l.Accept()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Close()
+	if err := (&lingerConn{Conn: conn}).CloseWrite(); err != nil {
+		t.Errorf("got %v, want a half-close", err)
+	}
+}
