@@ -28,7 +28,7 @@ func (w wrappedWriter) Unwrap() http.ResponseWriter { return w.ResponseWriter }
 func TestMalformedUploadClosesItsConnection(t *testing.T) {
 	d := newWorld(t, provider.Config{}).door(func(c *gateway.Config) { c.Base = silentProvider{} })
 	pipe := provider.Pipe(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		d.Gateway.ServeHTTP(wrappedWriter{w}, r)
+		d.ServeHTTP(wrappedWriter{w}, r)
 	}))
 	for end, want := range map[string]int{"0\r\n": 2, "0\r\nbad trailer": 1, "bad size": 1} {
 		conn, err := pipe.DialContext(t.Context(), "", "")

@@ -39,7 +39,7 @@ type httpServer struct {
 	server *http.Server
 	log    *slog.Logger
 
-	aborted context.Context // see lingerConn
+	aborted context.Context //nolint:containedctx // ends when the server aborts its connections
 	abort   context.CancelFunc
 }
 

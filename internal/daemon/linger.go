@@ -23,13 +23,13 @@ const (
 // error instead of the response.
 type lingerConn struct {
 	net.Conn
-	aborted context.Context // ends when the server aborts its connections
+	aborted context.Context //nolint:containedctx // ends when the server aborts its connections
 	unread  atomic.Bool     // a handler has returned, and its client may still be sending
 }
 
 type lingerListener struct {
 	net.Listener
-	aborted context.Context
+	aborted context.Context //nolint:containedctx // ends when the server aborts its connections
 }
 
 // Accept implements net.Listener.
@@ -41,7 +41,7 @@ func (l lingerListener) Accept() (net.Conn, error) {
 	return &lingerConn{Conn: conn, aborted: l.aborted}, nil
 }
 
-// trackUnreadBodies makes a server maintain lingerConn.unread. It replaces the server's ConnContext.
+// trackUnreadBodies makes a server maintain lingerConn.unread. It replaces s.ConnContext.
 func trackUnreadBodies(s *http.Server) {
 	type connKey struct{}
 	handler, connState := s.Handler, s.ConnState
