@@ -5,18 +5,18 @@ import os
 from collections.abc import Iterable, Mapping
 
 from ._errors import Invalid, denial
-from ._fallback import account_of
 from ._holds import AsyncReservation, AsyncSlot
 from ._limits import Limit, expand, parse_cost
 from ._results import Cost, Decision, Status, parse_decision, parse_status
-from ._session import MAX_WAIT, Session
+from ._session import DEFAULT_WAIT, Session
 from ._transport import Retry
 
 
 class AsyncBudget:
     """A named set of limits. `key` or `labels` select an account of a keyed budget.
 
-    A `timeout` is how long a call may wait for credits, in 0..600 seconds.
+    A `timeout` is how long a call may wait for credits, in seconds, or None for no limit. A `tag`
+    names a waiting call for `queue_position`.
     """
 
     def __init__(self, session: Session) -> None:
@@ -41,11 +41,13 @@ class AsyncBudget:
         *,
         key: str | None = None,
         labels: Mapping[str, str] | None = None,
-        timeout: float = MAX_WAIT,
+        timeout: float | None = DEFAULT_WAIT,
+        tag: str | None = None,
     ) -> Decision:
         """Wait in FIFO order until a cost is charged. It raises Denied after the timeout."""
-        s, path = self._session, "/v1/wait" if timeout else "/v1/check"
+        s, path = self._session, "/v1/check" if timeout == 0 else "/v1/wait"
         request = s.request(path, s.charge(cost, key, labels), Retry.NOWHERE, timeout)
+        request.tag = _parse_tag(tag)
         decision, _ = await s.admit(request)
         if not decision.allowed:
             raise denial(decision)
@@ -57,7 +59,8 @@ class AsyncBudget:
         *,
         key: str | None = None,
         labels: Mapping[str, str] | None = None,
-        timeout: float = MAX_WAIT,
+        timeout: float | None = DEFAULT_WAIT,
+        tag: str | None = None,
         ttl: float | None = None,
         durable: bool = False,
     ) -> AsyncReservation:
@@ -77,6 +80,7 @@ class AsyncBudget:
             body["local"] = body["hold"] = True
         retry = Retry.ANYWHERE if durable else Retry.SAME_AGENT
         reservation = AsyncReservation(self._session, "/v1/reserve", body, retry, timeout)
+        reservation._request.tag = _parse_tag(tag)
         if isinstance(cost, Mapping):
             reservation._estimate = parse_cost("cost", cost)
         return reservation
@@ -87,12 +91,15 @@ class AsyncBudget:
         *,
         key: str | None = None,
         labels: Mapping[str, str] | None = None,
-        timeout: float = MAX_WAIT,
+        timeout: float | None = DEFAULT_WAIT,
+        tag: str | None = None,
     ) -> AsyncSlot:
         """Return a context manager that waits for slots of a concurrency limit, and holds them."""
         body = self._session.charge(cost, key, labels, slot=True)
         body["hold"] = True
-        return AsyncSlot(self._session, "/v1/acquire", body, Retry.NOWHERE, timeout)
+        slot = AsyncSlot(self._session, "/v1/acquire", body, Retry.NOWHERE, timeout)
+        slot._request.tag = _parse_tag(tag)
+        return slot
 
     async def peek(
         self,
@@ -111,10 +118,31 @@ class AsyncBudget:
         self, *, key: str | None = None, labels: Mapping[str, str] | None = None
     ) -> Status:
         """Return the remaining credits of each limit, and the queue depth."""
-        s = self._session
+        s, queue = self._session, self._session.transport.wait_queue
         account = s.account(key, labels)
-        _, body = await s.call(s.request("/v1/status", account, Retry.ANYWHERE))
-        return parse_status(body, s.transport.io.queued(account_of(account)))
+        request = s.request("/v1/status", dict(account), Retry.ANYWHERE)
+        request.headers = f"X-Leased-Client: {queue.reporter.client_id}\r\n"
+        _, body = await s.call(request)
+        return parse_status(body, queue.depth(account))
+
+    async def queue_position(
+        self, tag: str, *, key: str | None = None, labels: Mapping[str, str] | None = None
+    ) -> int | None:
+        """Return the position in the fleet's queue, from 1, of this client's call with a `tag`.
+
+        The result is None if no such call is waiting.
+        """
+        s, queue = self._session, self._session.transport.wait_queue
+        account = s.account(key, labels)
+        if _parse_tag(tag) is None or not (found := queue.find(account, tag)):
+            return None
+        request = s.request("/v1/status", dict(account), Retry.ANYWHERE)
+        request.headers = queue.header(found[0])
+        _, body = await s.call(request)
+        if "queue_position" not in body:
+            raise Invalid("the agent does not report queue positions: upgrade it")
+        found = queue.find(account, tag)
+        return int(body["queue_position"]) + found[1] if found else None
 
     async def reset(
         self, *, key: str | None = None, labels: Mapping[str, str] | None = None
@@ -124,6 +152,7 @@ class AsyncBudget:
         body = {**s.account(key, labels), "id": os.urandom(16).hex()}
         await s.call(s.request("/v1/reset", body, Retry.ANYWHERE))
         s.fallback.forget_denial(body)
+        s.transport.wait_queue.poll_now(body)
 
     async def update(
         self,
@@ -147,3 +176,9 @@ class AsyncBudget:
         declaration = s.declaration.merge(changes)
         await s.declare(declaration, True, math.inf)
         s.declaration = declaration
+
+
+def _parse_tag(tag: object) -> str | None:
+    if tag is None or isinstance(tag, str):
+        return tag
+    raise Invalid(f"tag: is {tag!r:.40}, must be a string")

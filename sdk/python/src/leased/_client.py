@@ -102,6 +102,7 @@ class Budget:
     slot = _wrap(AsyncBudget.slot, Slot)
     peek = _blocking(AsyncBudget.peek)
     status = _blocking(AsyncBudget.status)
+    queue_position = _blocking(AsyncBudget.queue_position)
     reset = _blocking(AsyncBudget.reset)
     update = _blocking(AsyncBudget.update)
 

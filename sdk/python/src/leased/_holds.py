@@ -43,7 +43,7 @@ class Hold:
     """The id in the HTTP API. It is None after failing open."""
 
     def __init__(
-        self, session: Session, path: str, body: dict[str, Any], retry: Retry, timeout: float
+        self, session: Session, path: str, body: dict[str, Any], retry: Retry, timeout: float | None
     ) -> None:
         self._session, self._timeout = session, timeout
         self._request = session.request(path, body, retry, timeout)
@@ -59,6 +59,7 @@ class Hold:
         self._pid, started, unsent = os.getpid(), monotonic(), self._request
         request = self._session.request(unsent.path, unsent.body, unsent.retry, self._timeout)
         self._request, request.serves_others = request, unsent.serves_others
+        request.tag = unsent.tag
         try:
             self.decision, self.id = await self._session.admit(request)
             if not self.decision.allowed:
@@ -126,6 +127,7 @@ class Hold:
             await self._clean_up(path, body)
             raise
         self._request.close()
+        self._session.transport.wait_queue.poll_now(self._request.body)
         return True
 
     async def _exit(self, path: str) -> bool:

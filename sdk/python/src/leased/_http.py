@@ -35,6 +35,7 @@ _WOULD_BLOCK = (BlockingIOError, ssl.SSLWantReadError, ssl.SSLWantWriteError)
 # The codes with which the agent rejects a request before it reaches an operation.
 _REJECTIONS = ("invalid", "unauthenticated", "forbidden", "overloaded", "unavailable")
 _NO_RESOURCES = (errno.EMFILE, errno.ENFILE, errno.ENOBUFS, errno.ENOMEM)
+_KEEPALIVE = {"TCP_KEEPIDLE": 30, "TCP_KEEPALIVE": 30, "TCP_KEEPINTVL": 10, "TCP_KEEPCNT": 3}
 _decode = json.JSONDecoder().decode
 
 
@@ -59,6 +60,14 @@ def _remaining(deadline: float, error: type[TransportError] = TimedOut) -> float
     if left <= 0:
         raise error("timed out")
     return left
+
+
+def _keep_alive(sock: socket.socket) -> None:
+    """Keep a long wait in NAT tables, and end it within a minute if the agent's host is gone."""
+    sock.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
+    for name, value in _KEEPALIVE.items():
+        with contextlib.suppress(AttributeError, OSError):  # each platform has only some
+            sock.setsockopt(socket.IPPROTO_TCP, getattr(socket, name), value)
 
 
 class Connection:
@@ -99,6 +108,7 @@ class Connection:
                 raise OSError(code, os.strerror(code)) from None
         if not isinstance(address, str):
             self.sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+            _keep_alive(self.sock)
 
     async def start_tls(self, context: ssl.SSLContext, host: str, deadline: float) -> None:
         """Perform the TLS handshake."""

@@ -6,6 +6,7 @@ suspends, so `run` completes such a coroutine without an event loop.
 
 import asyncio
 import concurrent.futures
+import math
 import os
 import select
 import socket
@@ -13,16 +14,15 @@ import threading
 import time
 import weakref
 from collections import deque
-from collections.abc import Coroutine, Hashable
-from typing import Any, TypeVar
+from collections.abc import Coroutine
+from typing import Any, Protocol, TypeVar
 
 T = TypeVar("T")
 
-MAX_IN_FLIGHT = 128
-"""The tasks of one queue that have a request in flight, each of which needs a connection.
+MAX_IN_FLIGHT = 64
+"""The requests of an event loop that are in flight, besides those of calls that wait for credits.
 
-Calls that wait for credits have a queue for each account, and all other calls share one. Otherwise,
-a gather() of thousands of calls would exhaust the process's file descriptors.
+Each needs a connection, so a gather() of thousands of calls would exhaust the file descriptors.
 """
 
 _POLL_INTERVAL = 0.002
@@ -68,10 +68,59 @@ if hasattr(os, "register_at_fork"):
     os.register_at_fork(after_in_child=_renew_locks)
 
 
+class Wakeup(Protocol):
+    """An event that is set at most once, and that one caller waits for."""
+
+    def set(self) -> None:
+        """End the wait."""
+
+    async def wait(self, timeout: float) -> None:
+        """Wait until the event is set. It may return early, and the timeout may be infinite."""
+
+
+class _ThreadWakeup:
+    def __init__(self) -> None:
+        self._event = threading.Event()
+
+    def set(self) -> None:
+        self._event.set()
+
+    async def wait(self, timeout: float) -> None:
+        self._event.wait(min(timeout, 86400))
+
+
+class _TaskWakeup:
+    __slots__ = ("_future",)
+
+    def __init__(self) -> None:
+        self._future: asyncio.Future[bool] = asyncio.get_running_loop().create_future()
+
+    def set(self) -> None:
+        if not self._future.get_loop().is_closed():
+            _resolve(self._future, True)
+
+    async def wait(self, timeout: float) -> None:
+        loop = self._future.get_loop()
+        timer = loop.call_later(timeout, self.set) if timeout < math.inf else None
+        try:
+            await self._future
+        finally:
+            if timer:
+                timer.cancel()
+
+
 class BlockingIO:
     """Waits by blocking the calling thread."""
 
     has_queues = False
+
+    def event_loop(self) -> asyncio.AbstractEventLoop | None:
+        """Return the event loop in which the caller waits, if any."""
+        return None
+
+    def wakeup(self) -> Wakeup:
+        """Return an event. Only the caller's event loop, if it has one, may set it."""
+        return _ThreadWakeup()
 
     async def ready(self, sock: socket.socket, write: bool, timeout: float) -> None:
         """Wait until a socket is ready. It may return early."""
@@ -92,16 +141,12 @@ class BlockingIO:
     async def join(self) -> None:
         """Wait for the cleanups that have outlived their callers."""
 
-    async def enter_queue(self, name: Hashable, timeout: float) -> bool:
+    async def enter_queue(self, timeout: float) -> bool:
         """Wait for a turn to send a request. If the result is true, `leave_queue` must follow."""
         return True
 
-    def leave_queue(self, name: Hashable) -> None:
+    def leave_queue(self) -> None:
         """Pass the turn on."""
-
-    def queued(self, name: Hashable) -> int:
-        """Return the number of callers in `enter_queue`."""
-        return 0
 
 
 class _Queue:
@@ -122,7 +167,13 @@ class AsyncIO(BlockingIO):
 
     def __init__(self) -> None:
         self._cleanups: set[asyncio.Task[None]] = set()
-        self._queues: dict[Hashable, _Queue] = {}
+        self._queues: dict[asyncio.AbstractEventLoop, _Queue] = {}
+
+    def event_loop(self) -> asyncio.AbstractEventLoop:
+        return asyncio.get_running_loop()
+
+    def wakeup(self) -> Wakeup:
+        return _TaskWakeup()
 
     async def ready(self, sock: socket.socket, write: bool, timeout: float) -> None:
         loop, fd = asyncio.get_running_loop(), sock.fileno()
@@ -159,11 +210,11 @@ class AsyncIO(BlockingIO):
         if tasks := [task for task in self._cleanups.copy() if task.get_loop() is loop]:
             await asyncio.wait(tasks)
 
-    async def enter_queue(self, name: Hashable, timeout: float) -> bool:
+    async def enter_queue(self, timeout: float) -> bool:
         loop = asyncio.get_running_loop()
-        queue = self._queues.get((loop, name))
+        queue = self._queues.get(loop)
         if queue is None:
-            queue = self._queues[loop, name] = _Queue()
+            queue = self._queues[loop] = _Queue()
         if queue.active < MAX_IN_FLIGHT:
             queue.active += 1
             return True
@@ -174,17 +225,17 @@ class AsyncIO(BlockingIO):
             return await turn
         except asyncio.CancelledError:
             if turn.done() and not turn.cancelled() and turn.result():
-                self.leave_queue(name)
+                self.leave_queue()
             raise
         finally:
             timer.cancel()
             while queue.waiters and queue.waiters[0].done():
                 queue.waiters.popleft()
 
-    def leave_queue(self, name: Hashable) -> None:
+    def leave_queue(self) -> None:
         try:
-            key = asyncio.get_running_loop(), name
-            queue = self._queues[key]
+            loop = asyncio.get_running_loop()
+            queue = self._queues[loop]
         except (RuntimeError, KeyError):  # the garbage collector is closing a task of another loop
             return
         while queue.waiters:
@@ -193,8 +244,4 @@ class AsyncIO(BlockingIO):
                 return
         queue.active -= 1
         if not queue.active:
-            del self._queues[key]
-
-    def queued(self, name: Hashable) -> int:
-        queue = self._queues.get((asyncio.get_running_loop(), name))
-        return sum(not turn.done() for turn in queue.waiters) if queue else 0
+            del self._queues[loop]

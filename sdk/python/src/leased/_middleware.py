@@ -16,10 +16,12 @@ from ._client import Budget, Check, charge_of, session_of
 from ._errors import Denied, Invalid, LeasedError, Unavailable, denial
 from ._holds import AsyncSlot
 from ._results import Cost, Decision
-from ._session import MAX_WAIT, log
+from ._session import log
 from ._transport import Retry
 from .keys import InvalidKey, KeyFunc, NoKey, Request, derive
 
+MAX_WAIT = 600.0
+"""The longest time for which a request is delayed, in seconds."""
 LOG_INTERVAL = 10.0
 """The seconds between two log records of requests that could not be decided."""
 

@@ -40,6 +40,8 @@ class Decision:
     results: "tuple[Decision, ...]" = field(default=(), repr=False)
     """For `decide_all`, whether each check alone would have passed."""
     _slots: tuple[tuple[Hashable, int], ...] = field(default=(), repr=False, compare=False)
+    queue_position: int = field(default=0, repr=False, compare=False)
+    """The call's position in the queue when it arrived, from 1. It is 0 if it did not wait."""
 
     def __bool__(self) -> bool:
         return self.allowed
@@ -68,6 +70,9 @@ def parse_decision(body: dict[str, Any], head: bytes) -> Decision:
         get("shadowed", False),
         get("failed_open", False),
         head,
+        (),
+        (),
+        get("queue_position", 0),
     )
 
 
@@ -90,7 +95,10 @@ class Status:
 
     budget: str
     waiting: int
+    """The calls that wait in this client or at its agent."""
     limits: tuple[LimitStatus, ...]
+    fleet_waiting: int | None = None
+    """The calls that wait in any process. It is None if the agent or the cluster is too old."""
 
 
 def parse_status(body: dict[str, Any], waiting_locally: int) -> Status:
@@ -107,7 +115,8 @@ def parse_status(body: dict[str, Any], waiting_locally: int) -> Status:
         )
         for each in body.get("limits") or ()
     )
-    return Status(body["budget"], body["waiting"] + waiting_locally, limits)
+    fleet = body["fleet_waiting"] + waiting_locally if "fleet_waiting" in body else None
+    return Status(body["budget"], body["waiting"] + waiting_locally, limits, fleet)
 
 
 @dataclass(frozen=True, slots=True)

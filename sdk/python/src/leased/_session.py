@@ -1,6 +1,7 @@
 """What the calls of one budget share: its declaration, admission, failing open and events."""
 
 import logging
+import math
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from dataclasses import dataclass
 from time import monotonic
@@ -13,8 +14,8 @@ from ._results import Cost, Decision, Event, EventKind, parse_decision
 from ._transport import Request, Retry, Transport
 from ._waiter import Waiter
 
-MAX_WAIT = 600.0
-"""The longest time for which the agent queues a request, in seconds."""
+DEFAULT_WAIT = 600.0
+"""The seconds for which a call waits for credits, unless it has a timeout."""
 MAX_DECLARATIONS = 1024
 """The declarations that a client remembers. It repeats one that it has forgotten."""
 STORED_TTL = 10.0
@@ -90,11 +91,13 @@ class Session:
         return body
 
     def request(
-        self, path: str, body: dict[str, Any], retry: Retry, timeout: float = 0.0
+        self, path: str, body: dict[str, Any], retry: Retry, timeout: float | None = 0.0
     ) -> Request:
-        """Return a request that starts now, and that the agent may queue for `timeout` seconds."""
-        if not (isinstance(timeout, (int, float)) and 0 <= timeout <= MAX_WAIT):
-            raise Invalid(f"timeout: is {timeout!r}, must be in 0..{MAX_WAIT:g} seconds")
+        """Return a request that starts now, and may wait for credits for `timeout` seconds."""
+        if timeout is None:
+            timeout = math.inf
+        elif not (isinstance(timeout, (int, float)) and timeout >= 0):
+            raise Invalid(f"timeout: is {timeout!r:.40}, must be 0 or more seconds, or None")
         until = monotonic() + timeout
         return Request(path, body, retry, until + self.transport.timeout, until if timeout else 0)
 

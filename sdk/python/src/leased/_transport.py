@@ -15,13 +15,16 @@ from ssl import SSLContext, SSLEOFError
 from time import monotonic
 from typing import Any
 
-from ._errors import Invalid, Overloaded, Reason, Unavailable, error_for, unavailable
+from ._errors import Invalid, LeasedError, Overloaded, Reason, Unavailable, error_for, unavailable
 from ._http import Connection, Endpoint, TimedOut, TransportError, is_congestion, is_network_error
 from ._io import BlockingIO, run
 from ._outage import Outage
+from ._wait_queue import WaitQueue
 
 DEFAULT_URL = "http://127.0.0.1:8080"
 FIRST_BACKOFF, MAX_BACKOFF = 0.05, 1.0
+MAX_AGENT_WAIT = 86400.0
+"""The longest time for which an agent queues one request, in seconds."""
 SILENCE = 0.9
 """The part of a timeout without any response that makes it an outage. The rest allows for calls
 that were in flight when the agent hung."""
@@ -64,6 +67,10 @@ class Request:
     """An agent had it and did not admit it, so its limit may be used up."""
     urgent: bool = False
     """Its deadline is never extended, so its timeout says nothing about the agent."""
+    polls: bool = False
+    """Its call waits for credits, but the agent is to decide this attempt at once."""
+    tag: str | None = None
+    """The caller's name for a waiting call."""
 
     def close(self) -> None:
         """Close the connection, which frees what it holds."""
@@ -110,6 +117,8 @@ class Transport:
         self._endpoints = [Endpoint(url.strip(), ssl) for url in urls]
         self.outage = Outage(len(urls), outage_after, self._probe)
         self._cluster_failed_at = -math.inf
+        self.max_wait = MAX_AGENT_WAIT
+        self._wait_queues: dict[int, WaitQueue] = {}
         self._current = 0
         self._attempts = (retries + 1) * len(urls)
         self._token_file = token_file
@@ -119,7 +128,13 @@ class Transport:
         self._reload_token()
 
     def __getstate__(self) -> dict[str, Any]:
-        return {**self.__dict__, "_cluster_failed_at": -math.inf}
+        return {**self.__dict__, "_cluster_failed_at": -math.inf, "_wait_queues": {}}
+
+    @property
+    def wait_queue(self) -> WaitQueue:
+        """The waiting calls of this process. A forked child has none of its parent's."""
+        pid, queues = os.getpid(), self._wait_queues
+        return queues.get(pid) or queues.setdefault(pid, WaitQueue(self.io, self._report_backlog))
 
     def close(self) -> None:
         """Close the idle connections."""
@@ -134,14 +149,14 @@ class Transport:
         return self._queue(request)
 
     async def _queue(self, request: Request) -> tuple[bytes, dict[str, Any]]:
-        if not await self.io.enter_queue(None, request.deadline - monotonic()):
+        if not await self.io.enter_queue(request.deadline - monotonic()):
             if self.outage.error:
                 raise unavailable("unreachable", self.outage.error)
             raise Overloaded("timed out behind other requests of this process")
         try:
             return await self._retry(request)
         finally:
-            self.io.leave_queue(None)
+            self.io.leave_queue()
 
     async def explain_loss(self, request: Request, error: Unavailable) -> None:
         """Find out whether a response was lost because its agent has stopped.
@@ -340,17 +355,33 @@ class Transport:
         """Send a request that an agent rejects by itself, and return why it did not."""
         request = Request("/v1/peek", {}, Retry.ANYWHERE, monotonic() + timeout)
         try:
-            with contextlib.closing(await endpoint.connect(io, request.deadline)) as connection:
-                await connection.send(self._format(endpoint, request), request.deadline)
-                await connection.receive(request.deadline)
+            await self._send_once(endpoint, io, request)
         except OSError as error:
             if not is_network_error(error):
                 raise
             return error
         return None
 
+    def _report_backlog(self, report: dict[str, Any]) -> bool:
+        """Send a report of BacklogReporter. Its failure affects no call."""
+        request = Request("/v1/backlog", report, Retry.ANYWHERE, monotonic() + self.timeout)
+        try:
+            return run(self._send_once(self._endpoints[self._current], BlockingIO(), request))
+        except (OSError, LeasedError):
+            return False
+
+    async def _send_once(self, endpoint: Endpoint, io: BlockingIO, request: Request) -> bool:
+        """Send a request on a connection of its own, and return whether it has succeeded."""
+        with contextlib.closing(await endpoint.connect(io, request.deadline)) as connection:
+            await connection.send(self._format(endpoint, request), request.deadline)
+            return bool((await connection.receive(request.deadline))[1]["allowed"])
+
     def _format(self, endpoint: Endpoint, request: Request) -> bytes:
-        if request.wait_until:
+        path = request.path
+        if request.polls:
+            path = "/v1/check" if path == "/v1/wait" else path
+            request.body.pop("timeout_ms", None)
+        elif request.wait_until:
             left = request.wait_until - monotonic()
             request.body["timeout_ms"] = max(1, math.floor(left * 1000))
         try:
@@ -358,7 +389,7 @@ class Transport:
         except (TypeError, ValueError) as error:
             raise Invalid(f"an argument is not a string or an integer: {error}") from None
         return (
-            f"POST {endpoint.prefix}{request.path} HTTP/1.1\r\nHost: {endpoint.authority}\r\n"
+            f"POST {endpoint.prefix}{path} HTTP/1.1\r\nHost: {endpoint.authority}\r\n"
             f"{self._authorization}{request.headers}Content-Type: application/json\r\n"
             f"Content-Length: {len(body)}\r\n\r\n{body}"
         ).encode()

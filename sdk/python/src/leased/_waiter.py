@@ -3,25 +3,37 @@
 from __future__ import annotations
 
 import math
+import os
 import random
 import re
 from time import monotonic
 from typing import TYPE_CHECKING
 
-from ._errors import Unavailable, unavailable
-from ._fallback import account_of
-from ._http import TimedOut, is_exhausted
+from ._errors import Invalid, Unavailable, unavailable
+from ._http import TimedOut
 from ._results import Decision
+from ._scheduler import Turn
 from ._transport import Request, Retry
+from ._wait_queue import Place
 
 if TYPE_CHECKING:
     from ._session import Session
 
 RETRY_INTERVAL = 0.25
 """The most seconds between two rounds of attempts. A round is free while the agents are down."""
+MIN_TIME_SLICE = 10.0
+"""A call's first time slice, in seconds. Later ones grow, until one outlasts the fleet's queue."""
+OLD_AGENT_WAIT = 600.0
+"""The longest time for which an agent of an earlier release queues one request."""
+POLL_OUTAGE_DELAY = 3.0
+"""The seconds by which the agent reports an outage earlier to a poll than to a waiting request."""
 
 _FAIL_ON_OUTAGE = "X-Leased-On-Outage: fail\r\n"
 _STOPPING = re.compile("shutting down|service is closed")
+_QUEUE_FULL = "too many requests are waiting"
+
+Result = tuple[Decision, str | None]
+"""A decision, and the id of what it holds."""
 
 
 class Waiter:
@@ -30,39 +42,116 @@ class Waiter:
     def __init__(self, session: Session, request: Request) -> None:
         self._session, self._request = session, request
         self._outage, self._io = session.transport.outage, session.transport.io
-        self._started = monotonic()
+        self._started, self._until = monotonic(), request.wait_until
+        self._place = Place(session.transport.wait_queue)
+        self._first_turn_at = 0.0
+        self._agent_position = 0
         self._cluster_errors = 0
+        self._poll_outage_at = 0.0
         if session.fail_open or request.serves_others:
-            request.headers = _FAIL_ON_OUTAGE
+            request.headers += _FAIL_ON_OUTAGE
 
-    async def wait(self) -> tuple[Decision, str | None]:
-        """Return the decision, and the id of what it holds. The call keeps its turn throughout."""
-        request, name = self._request, self._session.name
-        account = account_of(request.body)
-        if not await self._io.enter_queue(account, request.wait_until - self._started):
-            if self._outage.error:
-                error = unavailable("unreachable", self._outage.error)
-                request.interrupted = True
-                if (decision := self._conclude(error, True)) is not None:
-                    return decision, None
-            detail = f"budget {name!r}: timed out behind other tasks of this process"
-            return Decision(False, name, code="denied", detail=detail), None
+    async def wait(self) -> Result:
+        """Return the call's result. The call keeps its place in this process throughout."""
+        request, place, result = self._request, self._place, None
         try:
-            while True:
-                request.ends_on_outage = self._ends_on_outage()
-                try:
-                    return await self._session.attempt(request)
-                except Unavailable as error:
-                    last = not await self._can_repeat(error) or monotonic() >= request.wait_until
-                    if last:
-                        await self._outage.confirm(self._io, error)
-                    if (decision := self._conclude(error, last)) is not None:
-                        return decision, None
-                pause = RETRY_INTERVAL * random.uniform(0.5, 1)
-                if self._cluster_errors != 1:  # the first may be a shutdown: find out at once
-                    await self._io.sleep(max(0, min(pause, request.wait_until - monotonic())))
+            place.join(request.body, request.tag)
+            if request.tag is not None:
+                request.headers += self._session.transport.wait_queue.header(place.ticket)
+            while result is None:
+                turn = await place.turn(self._until)
+                result = await self._attempt(turn) if turn else self._time_out()
         finally:
-            self._io.leave_queue(account)
+            place.leave()
+        result[0].queue_position = max(self._agent_position, place.position)
+        return result
+
+    def _time_out(self) -> Result:
+        """End a call whose time is up while it has no turn."""
+        if self._outage.error:
+            self._request.interrupted = True
+            decision = self._conclude(unavailable("unreachable", self._outage.error), True)
+            if decision is not None:
+                return decision, None
+        name = self._session.name
+        detail = f"budget {name!r}: timed out behind other tasks of this process"
+        return Decision(False, name, code="denied", detail=detail), None
+
+    async def _attempt(self, turn: Turn) -> Result | None:
+        """Ask the agent, and return None if the call goes on."""
+        request, transport, now = self._request, self._session.transport, monotonic()
+        self._first_turn_at = self._first_turn_at or now
+        longest = transport.max_wait
+        if turn is Turn.TIME_SLICE:
+            longest = min(longest, max(MIN_TIME_SLICE, now - self._first_turn_at))
+        request.wait_until = min(self._until, now + longest)
+        request.deadline = min(self._until, now + transport.max_wait) + transport.timeout
+        request.polls, request.ends_on_outage = turn is Turn.POLL, self._ends_on_outage()
+        try:
+            decision, held = await self._session.attempt(request)
+        except Unavailable as error:
+            return await self._after_error(turn, error)
+        except Invalid as error:
+            if not (str(error).startswith("timeout_ms") and longest > OLD_AGENT_WAIT):
+                raise
+            transport.max_wait = OLD_AGENT_WAIT
+            return None
+        if decision.failed_open and self._defers_outage():
+            self._discard_admission()
+            return None
+        self._agent_position = self._agent_position or decision.queue_position
+        waited_until = monotonic() if request.polls else request.wait_until
+        if decision.code != "denied" or waited_until >= self._until:
+            return decision, held
+        await self._after_denial(turn, decision)
+        return None
+
+    async def _after_denial(self, turn: Turn, decision: Decision) -> None:
+        self._cluster_errors, self._poll_outage_at = 0, 0.0
+        self._request.interrupted = True
+        retry_at = monotonic() + (decision.retry_after or math.inf)
+        if turn is not Turn.POLL and monotonic() < self._request.wait_until - RETRY_INTERVAL:
+            await self._pause()  # the agent has not waited
+        if turn is not Turn.WAIT:
+            self._place.yield_turn(min(retry_at, self._until))
+
+    async def _after_error(self, turn: Turn, error: Unavailable) -> Result | None:
+        if error.reason == "cluster" and self._defers_outage():
+            return None
+        last = not await self._can_repeat(error) or monotonic() >= self._until
+        if last:
+            await self._outage.confirm(self._io, error)
+        if (decision := self._conclude(error, last)) is not None:
+            return decision, None
+        if (full := _QUEUE_FULL in str(error)) or turn is Turn.POLL:
+            self._place.yield_turn(self._until, agent_full=full)
+        elif self._cluster_errors != 1:  # the first may be a shutdown: find out at once
+            await self._pause()
+        return None
+
+    async def _pause(self) -> None:
+        pause = RETRY_INTERVAL * random.uniform(0.5, 1)
+        await self._io.sleep(max(0, min(pause, self._until - monotonic())))
+
+    def _defers_outage(self) -> bool:
+        """Yield the turn if a poll has met an outage that may be only a leader election."""
+        if not self._request.polls:
+            return False
+        now = monotonic()
+        self._poll_outage_at = self._poll_outage_at or now + POLL_OUTAGE_DELAY
+        if now >= min(self._poll_outage_at, self._until):
+            return False
+        self._place.yield_turn(self._until, earliest=self._poll_outage_at)
+        return True
+
+    def _discard_admission(self) -> None:
+        """Give up an admission that has failed open, and so has charged no limit."""
+        request = self._request
+        request.close()
+        if request.retry is not Retry.ANYWHERE:  # a durable reservation was not stored
+            request.endpoint = None
+            if "id" in request.body:
+                request.body["id"] = os.urandom(16).hex()
 
     @property
     def _unproven(self) -> bool:
@@ -77,11 +166,10 @@ class Waiter:
         """Report whether the request can be sent again without a second charge."""
         request = self._request
         if error.reason == "overloaded":
-            # Other calls free descriptors as they end.
-            cause = error.__cause__
+            # Descriptors, the event loop and the agent's queue become free as other calls end.
+            passes = isinstance(error.__cause__, OSError) or _QUEUE_FULL in str(error)
             unsent = not request.endpoint or request.retry is not Retry.NOWHERE
-            exhausted = isinstance(cause, OSError) and is_exhausted(cause)
-            return exhausted and unsent and not request.serves_others
+            return passes and unsent and not request.serves_others
         if not request.endpoint or request.retry is Retry.ANYWHERE or error.reason == "cluster":
             return True
         if not isinstance(error.__cause__, TimedOut):

@@ -135,48 +135,6 @@ def test_threads_share_a_client(observer, name):
         assert sum(pool.map(lambda _: api.decide().allowed, range(300))) == 200
 
 
-def test_many_tasks_share_few_connections(proxy, name, monkeypatch):
-    monkeypatch.setattr("leased._io.MAX_IN_FLIGHT", 4)
-    client = leased.AsyncClient(proxy.url, timeout=60)
-    llm = client.budget(name, limits=hourly(requests=100))
-
-    async def call():
-        async with llm.reserve():
-            pass
-
-    async def main():
-        await asyncio.gather(*(call() for _ in range(50)), *(llm.decide() for _ in range(50)))
-        return await llm.decide()
-
-    assert not asyncio.run(main())
-    assert len(proxy.connections) <= 8 and not client._transport.io._queues
-
-
-def test_tasks_behind_the_bound_are_counted_time_out_and_cancel(agent, name, monkeypatch):
-    monkeypatch.setattr("leased._io.MAX_IN_FLIGHT", 1)
-    client = leased.AsyncClient(agent.url, timeout=60)
-    jobs, order = client.budget(name, concurrency=1), []
-
-    async def work(i):
-        async with jobs.slot():
-            order.append(i)
-
-    async def main():
-        async with jobs.slot():
-            tasks = [asyncio.create_task(work(i)) for i in range(5)]
-            while (await jobs.status()).waiting != 5:
-                pass
-            with pytest.raises(leased.Denied):
-                await jobs.slot(timeout=0.001).acquire()
-            tasks[0].cancel()  # its turn passes to a task that is cancelled at the same time
-            tasks[1].cancel()
-            tasks[3].cancel()
-        await asyncio.wait(tasks)
-
-    asyncio.run(asyncio.wait_for(main(), 60))
-    assert order == [2, 4] and not client._transport.io._queues
-
-
 def test_event_loops_share_a_client_and_its_connection(proxy, name):
     class LoopWithoutReaders(asyncio.SelectorEventLoop):  # as on Windows
         def add_reader(self, *_):
@@ -239,8 +197,8 @@ def test_callbacks_see_each_step_and_cannot_break_a_call(connect, agent, name, c
         (lambda c: c.budget("b").decide(key=7), "key: is 7"),
         (lambda c: c.budget("b").decide(labels={"org": 7}), "labels: is"),
         (lambda c: c.budget("b").decide(labels="org"), "labels: is"),
-        (lambda c: c.budget("b").wait(timeout=601), "timeout: is 601"),
-        (lambda c: c.budget("b").wait(timeout=None), "timeout: is None"),
+        (lambda c: c.budget("b").wait(timeout=-1), "timeout: is -1"),
+        (lambda c: c.budget("b").wait(timeout=float("nan")), "timeout: is nan"),
         (lambda c: c.budget("b").reserve(ttl=0), "ttl: is 0"),
         (lambda c: c.budget("b").reserve().settle(1), "is not acquired"),
         (lambda c: c.budget("b", itpm=1, otpm=1).reserve(5), "must name metrics"),

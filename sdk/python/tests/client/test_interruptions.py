@@ -100,7 +100,7 @@ def test_cancellation_at_every_await(agent, observer, name, monkeypatch, kind, r
         assert task.cancelled() == (interrupter.countdown < 0)
         assert task.cancelled() or task.result() is None
         assert asyncio.all_tasks() == {asyncio.current_task()}
-        assert not client._transport.io._queues
+        assert not (client._transport.io._queues or client._transport.wait_queue.schedulers)
 
     interrupter.interrupt = interrupt
     for n in interrupter.points():

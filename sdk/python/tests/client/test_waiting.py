@@ -1,0 +1,172 @@
+"""Calls that wait: their connections, their length, and their positions."""
+
+import asyncio
+import math
+from concurrent.futures import ThreadPoolExecutor
+
+import pytest
+from client_support import HOUR, eventually, hourly, response
+
+import leased
+
+DENIED = response(429, code="denied", retry_after_ms=1)
+METHODS = ["wait", "reserve", "slot"]
+
+
+def limit_connections(monkeypatch, n):
+    monkeypatch.setattr("leased._scheduler.MAX_CONNECTIONS", n)
+
+
+def is_idle(client):
+    return not (client._transport.io._queues or client._transport.wait_queue.schedulers)
+
+
+def admit(budget, method, **options):
+    result = getattr(budget, method)(**options)
+    return result if method == "wait" else result.acquire().decision
+
+
+@pytest.fixture(autouse=True)
+def _short_pauses(monkeypatch):
+    monkeypatch.setattr("leased._waiter.RETRY_INTERVAL", 0.001)
+    monkeypatch.setattr("leased._scheduler.POLL_INTERVAL", 0.001)
+
+
+@pytest.fixture
+def no_reports(monkeypatch):
+    """A report would take one of a fake agent's responses."""
+    monkeypatch.setattr("leased._backlog.BacklogReporter.start", lambda _: None)
+
+
+def test_many_tasks_share_few_connections(proxy, name, monkeypatch, no_reports):
+    monkeypatch.setattr("leased._io.MAX_IN_FLIGHT", 4)
+    limit_connections(monkeypatch, 4)
+    client = leased.AsyncClient(proxy.url, timeout=60)
+    llm = client.budget(name, limits=hourly(requests=100))
+
+    async def call():
+        async with llm.reserve():
+            pass
+
+    async def main():
+        await asyncio.gather(*(call() for _ in range(50)), *(llm.decide() for _ in range(50)))
+        return await llm.decide()
+
+    assert not asyncio.run(main())
+    assert len(proxy.connections) <= 8 and is_idle(client)
+
+
+def test_tasks_behind_the_bound_are_counted_time_out_and_cancel(agent, name, monkeypatch):
+    limit_connections(monkeypatch, 1)
+    client = leased.AsyncClient(agent.url, timeout=60)
+    jobs, order = client.budget(name, concurrency=1), []
+
+    async def work(i):
+        async with jobs.slot():
+            order.append(i)
+
+    async def main():
+        async with jobs.slot():
+            tasks = [asyncio.create_task(work(i)) for i in range(5)]
+            while (await jobs.status()).waiting != 5:
+                pass
+            with pytest.raises(leased.Denied):
+                await jobs.slot(timeout=0.001).acquire()
+            tasks[0].cancel()  # its turn passes to a task that is cancelled at the same time
+            tasks[1].cancel()
+            tasks[3].cancel()
+        await asyncio.wait(tasks)
+
+    asyncio.run(asyncio.wait_for(main(), 60))
+    assert order == [2, 4] and is_idle(client)
+
+
+@pytest.mark.parametrize("method", METHODS)
+@pytest.mark.parametrize("timeout", [None, math.inf, 10**9])
+def test_a_long_wait_is_repeated_at_the_agent(connect, serve, method, timeout):
+    server = serve(DENIED, DENIED, response())
+    assert admit(connect(server.url).budget("api"), method, timeout=timeout)
+    assert len(server.requests) == 3
+    assert HOUR * 1000 < server.requests[-1][1]["timeout_ms"] <= 24 * HOUR * 1000
+
+
+def test_an_old_agent_gets_waits_of_ten_minutes(connect, serve):
+    rejected = response(400, code="invalid", detail="timeout_ms: is 3599999, must be in 1..600000")
+    server = serve(rejected, DENIED, response())
+    assert connect(server.url).budget("api").wait(timeout=HOUR)
+    assert [body["timeout_ms"] <= 600_000 for _, body, _ in server.requests] == [False, True, True]
+
+
+@pytest.mark.parametrize("connections", [0, 1])
+@pytest.mark.parametrize("code", ["too_large", "blocked"])
+def test_a_permanent_denial_ends_an_unlimited_wait(connect, serve, monkeypatch, connections, code):
+    limit_connections(monkeypatch, connections)
+    with pytest.raises(leased.Denied) as raised:
+        connect(serve(response(429, code=code)).url).budget("api").wait(timeout=None)
+    assert raised.value.code == code
+
+
+@pytest.mark.parametrize("method", METHODS)
+def test_a_call_polls_while_the_agents_queue_is_full(
+    connect, serve, monkeypatch, no_reports, method
+):
+    monkeypatch.setattr("leased._wait_queue.POLL_ONLY_FOR", HOUR)
+    full = response(503, code="overloaded", detail="too many requests are waiting or hold slots")
+    server = serve(full, DENIED, response())
+    decision = admit(connect(server.url, retries=0, fail_open=True).budget("api"), method)
+    assert decision and not decision.failed_open
+    assert ["timeout_ms" in body for _, body, _ in server.requests] == [True, False, False]
+
+
+@pytest.mark.parametrize("method", METHODS)
+@pytest.mark.parametrize("outage", [response(failed_open=True), response(503, code="unavailable")])
+def test_a_poll_fails_open_only_if_the_outage_lasts(
+    connect, serve, monkeypatch, no_reports, method, outage
+):
+    limit_connections(monkeypatch, 0)
+    monkeypatch.setattr("leased._waiter.POLL_OUTAGE_DELAY", 0.001)
+    for server, lasts in (serve(outage, DENIED, outage, response()), False), (serve(outage), True):
+        budget = connect(server.url, retries=0, fail_open=True).budget("api")
+        assert admit(budget, method).failed_open == lasts
+
+
+def test_a_polling_call_times_out_with_a_retry_time(client, name, monkeypatch):
+    limit_connections(monkeypatch, 0)
+    api = client.budget(name, limits=hourly(requests=1))
+    assert api.wait().queue_position == 0
+    with pytest.raises(leased.Denied) as raised:
+        api.wait(timeout=0.01)
+    assert raised.value.retry_after > HOUR / 2
+
+
+def test_exhausted_keys_do_not_delay_another_key(proxy, observer, name, monkeypatch, no_reports):
+    limit_connections(monkeypatch, 2)
+    monkeypatch.setattr("leased._scheduler.MAX_POLLS", 2)
+    keys = [str(i) for i in range(10)]
+    with leased.Client(proxy.url, timeout=60) as client, ThreadPoolExecutor(len(keys)) as pool:
+        hosts = client.budget(name, limits=hourly(requests=1), keyed=True)
+        assert all(hosts.decide(key=key) for key in keys)
+        calls = [pool.submit(hosts.wait, key=key, timeout=60) for key in keys]
+        eventually(lambda: [hosts.status(key=key).waiting for key in keys], [1] * len(keys))
+        assert hosts.wait(key="fresh", timeout=60)
+        for key, call in reversed(list(zip(keys, calls, strict=True))):
+            assert not call.done()
+            observer.budget(name).reset(key=key)
+            assert call.result()
+    assert len(proxy.connections) <= 5
+
+
+def test_a_release_ends_the_pause_of_a_polling_call(agent, name, monkeypatch):
+    limit_connections(monkeypatch, 0)
+    monkeypatch.setattr("leased._scheduler.POLL_INTERVAL", HOUR)
+    jobs, order = leased.AsyncClient(agent.url, timeout=60).budget(name, concurrency=1), []
+
+    async def work(i):
+        async with jobs.slot(timeout=None):
+            order.append(i)
+
+    async def main():
+        await asyncio.gather(*map(work, range(20)))
+
+    asyncio.run(asyncio.wait_for(main(), 60))
+    assert order == list(range(20))
