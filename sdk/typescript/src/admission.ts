@@ -22,6 +22,8 @@ export interface Outcome {
   result: Result | undefined;
   /** Frees the slots that the outage policy has granted. */
   release?: () => void;
+  /** Tells the calls that wait for the account that credits may have been returned. */
+  wake?: () => void;
 }
 
 /** Asks the agent for a decision, applies the outage policy, and reports the events. @internal */
@@ -46,15 +48,21 @@ export async function admit(context: Context, parts: Part[], call: Call): Promis
   let outcome: Outcome;
   try {
     const policy = { failOpen, mayFailOpen, endsWait };
-    const result = await send(transport, sessions, { ...call, startedAt, policy });
+    const started = { ...call, startedAt, policy };
+    const accountId = parts[0]?.accountId ?? ""; // a call that waits or holds has one part
+    const result = await (call.waitMs
+      ? transport.waiters.run(accountId, started, (next) => send(transport, sessions, next))
+      : send(transport, sessions, started));
     const bodies = result.body.results ?? [result.body];
     const durable = call.retry === "any-agent";
     parts.forEach((part, i) => {
+      if (result.shared) return; // it is about another cost
       fallback.record(part, bodies[i] ?? {}, result.headers, startedAt, durable);
     });
     const results = bodies.map((body) => decisionOf({ body, headers: {} }));
     local?.release();
-    outcome = { decision: decisionOf(result), results, result };
+    const wake = (): void => transport.waiters.scheduler.wake(accountId);
+    outcome = { decision: decisionOf(result), results, result, wake };
   } catch (error) {
     // The signal's reason may be the error of another call.
     if (!(error instanceof UnavailableError) || call.signal?.aborted) {

@@ -1,5 +1,6 @@
 import { readFileSync } from "node:fs";
 
+import type { Request } from "./call.js";
 import type { Endpoint } from "./endpoint.js";
 import {
   InvalidError,
@@ -43,13 +44,32 @@ export class Agents {
     this.#preferred = (this.#preferred + 1) % this.count;
   }
 
-  /** Starts a request. With `endOnOutage`, the agent ends a wait if the cluster is down. */
-  post(endpoint: Endpoint, path: string, body: object, endOnOutage: boolean): Exchange {
+  /** Starts a request. */
+  post(endpoint: Endpoint, { path, body, headers: extra }: Request): Exchange {
     this.#authorization = this.#readToken();
-    const headers: Record<string, string> = { ...JSON_HEADERS, ...this.#authorization };
-    if (endOnOutage) headers["x-leased-on-outage"] = "fail";
+    const headers = { ...JSON_HEADERS, ...this.#authorization, ...extra };
     // An endpoint that drops packets leaves time for the others.
     return new Exchange(endpoint, path, headers, JSON.stringify(body), this.timeoutMs / this.count);
+  }
+
+  /**
+   * Sends one request to the preferred endpoint, and reports whether it has succeeded. The request
+   * does not keep the process alive, and its failure is no evidence of an outage.
+   */
+  async notify(path: string, body: Request["body"]): Promise<boolean> {
+    const endpoint = this.endpoints[this.#preferred];
+    if (!endpoint) return false;
+    let timer: NodeJS.Timeout | undefined;
+    try {
+      const exchange = this.post(endpoint, { path, body });
+      exchange.unref();
+      timer = setPeerTimeout(MAX_PROBE_TIMEOUT_MS, () => exchange.close()).unref();
+      return (await exchange.response).status === 200;
+    } catch {
+      return false;
+    } finally {
+      clearTimeout(timer);
+    }
   }
 
   /** Probes every endpoint at once, and resolves with undefined as soon as one responds. */

@@ -3,15 +3,17 @@ import { randomUUID } from "node:crypto";
 import type { Cost } from "./cost.js";
 import { type Decision, decisionOf, denialError, type Status, statusOf } from "./decision.js";
 import { expandLimits, LIMIT_FIELDS, type Limits } from "./declaration.js";
-import { checkInteger, checkOptions } from "./errors.js";
+import { checkInteger, checkOptions, invalid } from "./errors.js";
 import { type Grant, type Handle, Reservation, Slot } from "./handles.js";
 import type { AccountOptions, Session } from "./session.js";
 import type { Call, Result } from "./transport.js";
 
 /** Options of the calls that queue. */
 export interface WaitOptions extends AccountOptions {
-  /** How long to queue: at most 10 minutes, which is the default. 0 does not queue. */
-  timeoutMs?: number;
+  /** How long to queue: 10 minutes by default. 0 does not queue; Infinity or null is no limit. */
+  timeoutMs?: number | null;
+  /** A name for the call, by which `Budget.queuePosition` finds it. */
+  tag?: string;
 }
 
 /** Options of `Budget.reserve`. */
@@ -29,8 +31,8 @@ export interface SlotOptions extends WaitOptions {
 }
 
 const ACCOUNT_OPTIONS = ["key", "labels", "signal"];
-const WAIT_OPTIONS = [...ACCOUNT_OPTIONS, "timeoutMs"];
-const MAX_WAIT_MS = 600_000;
+const WAIT_OPTIONS = [...ACCOUNT_OPTIONS, "timeoutMs", "tag"];
+const DEFAULT_WAIT_MS = 600_000;
 
 /** A named set of rate limits. */
 export class Budget {
@@ -132,8 +134,18 @@ export class Budget {
 
   /** Returns an account's remaining credits and queue depth. */
   async status(options: AccountOptions = {}): Promise<Status> {
-    const status = statusOf((await this.#query("/v1/status", {}, options)).body);
-    return { ...status, waiting: status.waiting + this.#session.queued(options) };
+    checkOptions(options, ACCOUNT_OPTIONS);
+    // The agent omits the backlog that this client has reported, which is known exactly here.
+    const headers = { "x-leased-client": this.#session.transport.waiters.reporter.clientId };
+    const call = { path: "/v1/status", body: {}, headers, retry: "any-agent" } as const;
+    const { body } = await this.#session.send(call, options);
+    return statusOf(body, this.#session.queued(options));
+  }
+
+  /** Returns the 1-based position of this client's waiting call with a tag, if there is one. */
+  async queuePosition(tag: string, options: AccountOptions = {}): Promise<number | undefined> {
+    checkOptions(options, ACCOUNT_OPTIONS);
+    return this.#session.queuePosition(checkTag(tag), options);
   }
 
   /** Cancels an account's usage. */
@@ -155,8 +167,9 @@ export class Budget {
   #admit(
     call: Call,
     given: { cost: Cost | undefined; slot?: boolean },
-    options: AccountOptions,
+    options: WaitOptions,
   ): Promise<Grant> {
+    if (options.tag !== undefined) call.tag = checkTag(options.tag);
     return this.#session.withCost(given, options, (cost) =>
       this.#session.admit({ ...call, body: { cost, ...call.body } }, options),
     );
@@ -179,8 +192,15 @@ async function run<H extends Handle, T>(handle: H, work: Work<H, T>): Promise<T>
   }
 }
 
-function waitTime({ timeoutMs = MAX_WAIT_MS }: WaitOptions): number {
-  return checkInteger("timeoutMs", timeoutMs, 0, MAX_WAIT_MS);
+function waitTime({ timeoutMs = DEFAULT_WAIT_MS }: WaitOptions): number {
+  if (timeoutMs === null || timeoutMs === Infinity) return Infinity;
+  if (Number.isInteger(timeoutMs) && timeoutMs >= 0) return timeoutMs;
+  throw invalid("timeoutMs", timeoutMs, "a non-negative integer, Infinity or null");
+}
+
+function checkTag(tag: unknown): string {
+  if (typeof tag !== "string") throw invalid("tag", tag, "a string");
+  return tag;
 }
 
 function requireAllowed(grant: Grant): Grant {

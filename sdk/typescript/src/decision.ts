@@ -32,6 +32,8 @@ export interface Decision {
   readonly code?: string;
   /** The reason for a denial or for failing open. */
   readonly detail?: string;
+  /** The call's 1-based position in the queue on arrival, or 0 if it did not wait. */
+  readonly queuePosition?: number;
   /** The agent's `ratelimit`, `ratelimit-policy` and `retry-after` headers. */
   readonly headers: Readonly<Record<string, string>>;
 }
@@ -39,8 +41,10 @@ export interface Decision {
 /** The usage of an account. */
 export interface Status {
   readonly budget: string;
-  /** The queue depth. */
+  /** The calls that wait in this client and at its agent. */
   readonly waiting: number;
+  /** The calls that wait anywhere. Undefined if the agent or the cluster is too old to know. */
+  readonly fleetWaiting?: number;
   readonly limits: readonly LimitStatus[];
 }
 
@@ -73,6 +77,8 @@ export interface Body {
   id?: string;
   matches?: boolean;
   waiting?: number;
+  fleet_waiting?: number;
+  queue_position?: number;
   limits?: (Omit<LimitStatus, "perMs" | "resetMs"> & { per_ms: number; reset_ms: number })[];
 }
 
@@ -97,15 +103,18 @@ export function decisionOf({ body, headers }: Omit<ApiResponse, "status">): Deci
     retryAfterMs: body.retry_after_ms,
     code: body.code,
     detail: body.detail,
+    queuePosition: body.queue_position ?? 0,
     headers,
   };
 }
 
-/** Converts a response of `/v1/status`. */
-export function statusOf({ budget = "", waiting = 0, limits }: Body): Status {
+/** Converts a response of `/v1/status`, and adds the calls that wait inside this client. */
+export function statusOf(body: Body, backlog = 0): Status {
+  const { budget = "", waiting = 0, fleet_waiting, limits } = body;
   return {
     budget,
-    waiting,
+    waiting: waiting + backlog,
+    fleetWaiting: fleet_waiting === undefined ? undefined : fleet_waiting + backlog,
     limits: (limits ?? []).map(({ per_ms, reset_ms, ...rest }) => ({
       ...rest,
       perMs: per_ms,

@@ -3,18 +3,25 @@ import https from "node:https";
 import type { ConnectionOptions } from "node:tls";
 import { urlToHttpOptions } from "node:url";
 
+import type { ApiResponse } from "./decision.js";
 import { invalid } from "./errors.js";
-import { MAX_IN_FLIGHT } from "./queue.js";
+import { MAX_CLEANUPS_IN_FLIGHT } from "./queue.js";
+import { MAX_CONNECTIONS, MAX_POLLS } from "./scheduler.js";
 
 /** Far below the idle timeouts of agents, load balancers and NAT gateways. */
 const MAX_IDLE_MS = 4_000;
-/** One queue of reservations and one of settlements reuse all their connections. */
-const MAX_IDLE_CONNECTIONS = 2 * MAX_IN_FLIGHT;
+/** Reservations and their settlements reuse all their connections. */
+const MAX_IDLE_CONNECTIONS = MAX_CONNECTIONS + MAX_POLLS + MAX_CLEANUPS_IN_FLIGHT;
+/** The largest `timeout_ms` of the API, and that of older agents. */
+const MAX_WAIT_MS = 86_400_000;
+const LEGACY_MAX_WAIT_MS = 600_000;
 
 /** The address of an agent, and its connection pool. Idle connections do not block an exit. */
 export class Endpoint {
   readonly url: string;
   readonly secure: boolean;
+  /** How long this agent queues a request. A call that waits longer repeats its request. */
+  maxWaitMs = MAX_WAIT_MS;
   readonly #pool: http.Agent;
   readonly #address: http.RequestOptions;
   readonly #basePath: string;
@@ -44,6 +51,14 @@ export class Endpoint {
       path: this.#basePath + path,
       headers,
     });
+  }
+
+  /** Reports whether a response is an older agent's rejection of a long wait, and adapts to it. */
+  lowerMaxWait(waitMs: number, { status, body }: ApiResponse): boolean {
+    if (waitMs <= LEGACY_MAX_WAIT_MS || status !== 400) return false;
+    if (!body.detail?.includes("timeout_ms")) return false;
+    this.maxWaitMs = LEGACY_MAX_WAIT_MS;
+    return true;
   }
 
   /** Closes all connections. */

@@ -9,6 +9,8 @@ import { setPeerTimeout } from "./timer.js";
 const MAX_BODY_LENGTH = 1 << 20;
 /** Three of the agent's heartbeat intervals. */
 const HEARTBEAT_TIMEOUT_MS = 15_000;
+/** TCP keepalive detects a dead host during a long wait, and keeps NAT mappings alive. */
+const KEEPALIVE_DELAY_MS = 15_000;
 const RATE_LIMIT_HEADERS = ["ratelimit", "ratelimit-policy", "retry-after"];
 /** The codes with which the agent rejects a request before it reaches an operation. */
 const REJECTIONS = ["invalid", "unauthenticated", "forbidden", "overloaded", "unavailable"];
@@ -86,6 +88,7 @@ export class Exchange {
       setImmediate(() => setImmediate(send));
       return;
     }
+    socket.setKeepAlive(true, KEEPALIVE_DELAY_MS);
     socket.once(this.endpoint.secure ? "secureConnect" : "connect", send);
     this.#connectTimer = setPeerTimeout(connectTimeoutMs, () => {
       if (this.sent || this.#cancelled) return;

@@ -56,6 +56,15 @@ export function isTransient(error: UnavailableError): boolean {
   return error.outage !== undefined || (error.cause !== undefined && isExhausted(error.cause));
 }
 
+/**
+ * Reports whether a waiting call outlasts an overload: too many requests at the agent, or a full
+ * listen backlog. A poll also outlasts a slow cluster, for which a queued request would wait.
+ */
+export function isCongestion({ code, message, cause }: UnavailableError, poll: boolean): boolean {
+  if (code !== "overloaded") return false;
+  return poll || cause !== undefined || message.includes("too many requests are");
+}
+
 /** Of the errors of two endpoints, returns the one that rules out more of an outage. */
 export function mildest(a: UnavailableError | undefined, b: UnavailableError): UnavailableError {
   const order = [undefined, "cluster", "agent"];

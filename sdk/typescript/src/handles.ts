@@ -73,6 +73,8 @@ export abstract class Handle implements AsyncDisposable {
       exchange.close(); // which frees the slots
       emit({ type: "unavailable", error });
       return false;
+    } finally {
+      this.#grant.wake?.();
     }
   }
 }

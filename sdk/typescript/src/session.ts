@@ -171,7 +171,6 @@ export class Session {
     const outcome = await admit(this.#context, [part], {
       ...call,
       body: { ...part.body, ...call.body },
-      queue: call.waitMs ? part.accountId : undefined,
       signal: options.signal,
     });
     return { session: this, emit: part.emit, cost: part.cost, ...outcome };
@@ -210,14 +209,24 @@ export class Session {
     return () => undefined;
   }
 
-  /** Keeps an outage from repeating the denial of an account that was reset. */
+  /** Forgets the denial of an account that was reset, for outages and for waiting calls. */
   forgetDenial(account: AccountOptions): void {
     this.#context.fallback.reset(this.#accountId(account));
+    this.transport.waiters.scheduler.wake(this.#accountId(account));
   }
 
   /** Returns the number of calls that wait for an account in this process. */
   queued(account: AccountOptions): number {
-    return this.transport.queues.depth(this.#accountId(account));
+    return this.transport.waiters.scheduler.backlog(this.#accountId(account));
+  }
+
+  /** Returns the current position of a waiting call of this client. */
+  queuePosition(tag: string, account: AccountOptions): Promise<number | undefined> {
+    return this.transport.waiters.position(this.#accountId(account), tag, async (id = "") => {
+      const headers = { "x-leased-request": id };
+      const call = { path: "/v1/status", body: {}, headers, retry: "any-agent" } as const;
+      return (await this.send(call, account)).body;
+    });
   }
 
   /** Edits the declared budget. */

@@ -2,15 +2,28 @@
 export const MAX_LAG_MS = 100;
 /** Enough turns of the event loop to resolve a name, connect, shake hands and read a response. */
 export const PEER_TURNS = 10;
+/** `setTimeout` replaces a longer delay by 1 ms. */
+const MAX_DELAY_MS = 2 ** 31 - 1;
+
+/** Is `setTimeout` for any delay, including Infinity. It returns a function that cancels it. */
+export function setLongTimeout(delayMs: number, callback: () => void): () => void {
+  let timer: NodeJS.Timeout | undefined;
+  const arm = (ms: number): void => {
+    if (ms > MAX_DELAY_MS) timer = setTimeout(arm, MAX_DELAY_MS, ms - MAX_DELAY_MS);
+    else timer = setTimeout(callback, Math.max(1, Math.ceil(ms)));
+  };
+  if (delayMs < Infinity) arm(delayMs);
+  return () => clearTimeout(timer);
+}
 
 /**
- * Is `setTimeout` for deadlines. The callback runs after pending I/O, so that a response that
+ * Is `setLongTimeout` for deadlines. The callback runs after pending I/O, so that a response that
  * arrived while the event loop was blocked wins, and is told whether the loop was busy.
  */
-export function setDeadline(delayMs: number, callback: (busy: boolean) => void): NodeJS.Timeout {
+export function setDeadline(delayMs: number, callback: (busy: boolean) => void): () => void {
   const dueAt = performance.now() + Math.max(0, delayMs);
   const expire = (): void => callback(performance.now() - dueAt > MAX_LAG_MS);
-  return setTimeout(() => setImmediate(expire), Math.max(1, delayMs));
+  return setLongTimeout(delayMs, () => setImmediate(expire));
 }
 
 /**

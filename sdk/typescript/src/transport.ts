@@ -2,12 +2,12 @@ import { setTimeout as sleep } from "node:timers/promises";
 
 import { abortable } from "./abort.js";
 import type { Agents } from "./agents.js";
-import type { ApiResponse } from "./decision.js";
+import { type Call, remainingWait, type Result, type StartedCall, waitRequest } from "./call.js";
 import type { Endpoint } from "./endpoint.js";
 import { InvalidError, OverloadedError, UnavailableError } from "./errors.js";
-import type { Exchange } from "./exchange.js";
 import {
   connectionError,
+  isCongestion,
   isTransient,
   mildest,
   outageError,
@@ -15,8 +15,13 @@ import {
   withoutOutage,
 } from "./failure.js";
 import { OutageDetector } from "./outage.js";
-import { Queues } from "./queue.js";
+import { isInterimDenial, planWait, type Progress } from "./progress.js";
+import { MAX_CLEANUPS_IN_FLIGHT, MAX_IN_FLIGHT, Queue } from "./queue.js";
+import { POLL_INTERVAL_MS } from "./scheduler.js";
 import { MAX_LAG_MS, PEER_TURNS, setDeadline } from "./timer.js";
+import { Waiters } from "./waiters.js";
+
+export type { Call, Result, StartedCall };
 
 const FIRST_BACKOFF_MS = 50;
 const MAX_BACKOFF_MS = 1_000;
@@ -28,62 +33,13 @@ const SILENT_TURN_MS = 2;
 /** An agent that takes this long to report an unavailable cluster has already retried. */
 const SLOW_MS = 1_000;
 
-/** One call of the HTTP API, and its retry policy. */
-export interface Call {
-  path: string;
-  body: Record<string, unknown>;
-  /** Where a request that may have arrived can be repeated without charging twice. */
-  retry: "never" | "same-agent" | "any-agent";
-  /** The only agent that can serve the call. */
-  endpoint?: Endpoint;
-  /** When the call began, on the clock of `performance.now`. Now by default. */
-  startedAt?: number;
-  /** How long the agent may queue the request. */
-  waitMs?: number;
-  /** The queue in which the call waits for a connection. Calls that respond at once share one. */
-  queue?: string;
-  signal?: AbortSignal;
-  /** The id to release in the background, if the call fails and its request may have arrived. */
-  refundId?: string;
-  policy?: {
-    /** The caller fails open, so the agent should end a wait during an outage of the cluster. */
-    failOpen: boolean;
-    /** The caller or the budget may admit the call, so an ambiguous failure is worth a probe. */
-    mayFailOpen: boolean;
-    /** Is asked after each failure, and repeatedly during an outage, whether a wait ends. */
-    endsWait?: (error: UnavailableError) => boolean;
-  };
-  /** A settlement or a release, which is sent during an outage too. */
-  cleanup?: boolean;
-}
-
-/** A call whose clock runs. */
-export type StartedCall = Call & { startedAt: number };
-
-/** A response, and the exchange that received it. */
-export interface Result extends ApiResponse {
-  exchange: Exchange;
-}
-
-/** What the attempts of a call have established. */
-interface Progress {
-  /** The latest exchange whose request may have taken effect. */
-  uncertain?: Exchange;
-  /** The exchange that is in flight or has succeeded. */
-  current?: Exchange;
-  /** Why the latest round failed. */
-  failure?: UnavailableError;
-  /** Whether any request was written. */
-  sent?: boolean;
-  /** Whether another attempt could charge twice. */
-  final?: boolean;
-}
-
 /** Sends calls to the agents, with deadlines, retries and failover. */
 export class Transport {
-  readonly queues = new Queues();
+  readonly waiters: Waiters;
   readonly outage: OutageDetector;
   #closed = false;
+  readonly #queue = new Queue(MAX_IN_FLIGHT);
+  readonly #cleanupQueue = new Queue(MAX_CLEANUPS_IN_FLIGHT);
   readonly #inFlight = new Set<AbortController>();
   readonly #cleanups = new Set<Promise<unknown>>();
   /** Until when a 503 for an unavailable cluster is not worth a backoff. */
@@ -94,6 +50,8 @@ export class Transport {
     private readonly options: { timeoutMs: number; retries: number; outageAfterMs: number },
   ) {
     this.outage = new OutageDetector(() => agents.probeAll(), options.outageAfterMs);
+    // Backpressure: if admissions outpaced settlements, those would time out in their queue.
+    this.waiters = new Waiters(agents, this.outage, () => this.#cleanupQueue.depth > 0);
   }
 
   /** Returns a response whose status is below 500, or throws. */
@@ -110,7 +68,7 @@ export class Transport {
 
   /** Is like `call`, for a settlement or a release: `close` waits for it instead of aborting it. */
   finish(call: Call): Promise<Result> {
-    const result = this.#run({ ...call, queue: "finish", cleanup: true }, new AbortController());
+    const result = this.#run({ ...call, cleanup: true }, new AbortController());
     const done = (): boolean => this.#cleanups.delete(cleanup);
     const cleanup = result.then(done, done);
     this.#cleanups.add(cleanup);
@@ -120,9 +78,11 @@ export class Transport {
   /** Rejects the calls in flight, waits until they are reverted, and closes all connections. */
   async close(): Promise<void> {
     this.#closed = true;
-    for (const controller of this.#inFlight) controller.abort(closedError());
+    const error = closedError();
+    this.waiters.close(error);
+    for (const controller of this.#inFlight) controller.abort(error);
     await new Promise(setImmediate); // the rejected calls start their cleanups
-    await Promise.all(this.#cleanups);
+    await Promise.all([...this.#cleanups, this.waiters.reporter.flush()]);
     this.agents.close();
   }
 
@@ -139,7 +99,7 @@ export class Transport {
   async #run(given: Call, controller: AbortController): Promise<Result> {
     given.signal?.throwIfAborted();
     const call = { ...given, startedAt: given.startedAt ?? performance.now() };
-    const progress: Progress = {};
+    const progress: Progress = { clusterFailures: 0 };
     const stopDeadline = this.#startDeadline(call, progress, controller);
     const { mayFailOpen, endsWait } = call.policy ?? {};
     const unwatch =
@@ -181,7 +141,7 @@ export class Transport {
       const exhausted = !overdue && (extensionMs < 0 || (busy && !current));
       const responsive = this.outage.respondedAt >= since;
       if (!failure && !responsive && !exhausted && silentTurns <= PEER_TURNS) {
-        timer = setDeadline(overdue ? SILENT_TURN_MS : RECHECK_MS, expire);
+        stopTimer = setDeadline(overdue ? SILENT_TURN_MS : RECHECK_MS, expire);
         return;
       }
       if (current) this.agents.demote(current.endpoint);
@@ -194,10 +154,10 @@ export class Transport {
       const error = failure ?? outageError(detail);
       void this.#conclude(call, progress, error, since).then((reason) => controller.abort(reason));
     };
-    let timer = setDeadline(startedAt + waitMs + timeoutMs - performance.now(), expire);
+    let stopTimer = setDeadline(startedAt + waitMs + timeoutMs - performance.now(), expire);
     return () => {
       stopped = true;
-      clearTimeout(timer);
+      stopTimer();
     };
   }
 
@@ -206,33 +166,58 @@ export class Transport {
       const error = await this.outage.check(); // the calls in flight may hang
       if (error) throw error;
     }
-    const waitMs = call.waitMs ? remainingWait(call) : undefined;
-    // A call whose wait ends in this process still gets its decision from the agent.
-    const leave =
-      (await this.queues.enter(call.queue ?? "", signal, waitMs)) ??
-      (await this.queues.enter("", signal));
     try {
       return await this.#attempts(call, progress, signal);
     } finally {
-      leave?.();
+      progress.queue?.leave();
+      if (call.cleanup) this.waiters.scheduler.dispatch();
     }
   }
 
   async #attempts(call: StartedCall, progress: Progress, signal: AbortSignal): Promise<Result> {
-    for (let retries = 0, clusterFailures = 0; ; ) {
+    const { waiter } = call;
+    for (let retries = 0; ; ) {
+      if (!progress.queue && (!waiter || waiter.expired)) {
+        const queue = call.cleanup ? this.#cleanupQueue : this.#queue;
+        await queue.enter(signal);
+        progress.queue = queue;
+      }
       const known = this.outage.down && !call.cleanup ? await this.outage.check() : undefined;
-      const result = known ?? (await this.#round(call, progress, signal));
-      if (!(result instanceof UnavailableError)) return result;
+      let result: Result | UnavailableError | undefined =
+        known ?? (await this.#round(call, progress, signal));
+      if (!(result instanceof UnavailableError)) {
+        if (waiter) waiter.fleetPosition ??= result.body.queue_position;
+        if (!waiter || !isInterimDenial(result, progress)) return result;
+        const nextTurn = waiter.nextTurn(result.body.retry_after_ms);
+        // A suspended function retains its variables, and many calls may be suspended here.
+        progress.current = result = undefined;
+        if (call.retry !== "any-agent") progress.uncertain = undefined;
+        progress.clusterFailures = retries = 0;
+        await nextTurn;
+        signal.throwIfAborted();
+        continue;
+      }
       signal.throwIfAborted();
-      clusterFailures = result.outage === "cluster" ? clusterFailures + 1 : 0;
-      if (call.waitMs && !progress.final && isTransient(result)) {
+      const clusterFailures = result.outage === "cluster" ? progress.clusterFailures + 1 : 0;
+      progress.clusterFailures = clusterFailures;
+      if (waiter && !progress.final && isTransient(result)) {
         if (!known) this.outage.failed(result);
         // One 503 may come from an agent that is stopping, or that ignores X-Leased-On-Outage.
         if (clusterFailures === 1 && remainingWait(call) > 1) continue;
-        if (await this.keepWaiting(call, result)) continue;
-        // The wait has timed out. If it had reached the agent, an interruption does not admit it.
-        if (result.outage !== "agent" || !progress.sent || this.outage.established) throw result;
+        if (await this.keepWaiting(call, result)) {
+          await waiter.nextTurn(POLL_INTERVAL_MS);
+          continue;
+        }
+        // The wait has timed out. If it was in a queue, an interruption does not admit it.
+        const queued = progress.sent ?? (waiter.queued && this.outage.reached);
+        if (result.outage !== "agent" || !queued || this.outage.established) throw result;
         throw withoutOutage(result);
+      }
+      if (waiter && !progress.final && isCongestion(result, waiter.polling)) {
+        if (remainingWait(call) === 1 || call.policy?.endsWait?.(result)) throw result;
+        await sleep(Math.min(POLL_INTERVAL_MS, remainingWait(call)), undefined, { signal });
+        await waiter.nextTurn(POLL_INTERVAL_MS);
+        continue;
       }
       if (known) throw known;
       const now = performance.now();
@@ -305,9 +290,8 @@ export class Transport {
   ): Promise<Result | UnavailableError> {
     for (;;) {
       signal.throwIfAborted();
-      const body = call.waitMs ? { ...call.body, timeout_ms: remainingWait(call) } : call.body;
-      const endOnOutage = Boolean(call.waitMs && call.policy?.failOpen);
-      const exchange = this.agents.post(endpoint, call.path, body, endOnOutage);
+      const waitMs = call.waitMs ? planWait(call, endpoint, progress) : 0;
+      const exchange = this.agents.post(endpoint, call.waitMs ? waitRequest(call, waitMs) : call);
       const repeated = progress.sent;
       progress.current = exchange;
       try {
@@ -315,6 +299,7 @@ export class Transport {
         progress.sent = true;
         const error = response.status < 500 ? undefined : responseError(response);
         if (error?.outage !== "agent") this.outage.responded();
+        if (endpoint.lowerMaxWait(waitMs, response)) continue;
         if (repeated && call.refundId && [409, 410].includes(response.status)) {
           progress.final = true;
           return new UnavailableError("unavailable", "the reservation ended with its connection");
@@ -330,7 +315,8 @@ export class Transport {
         // An agent that responds to other calls, but accepts no connection, has a full backlog.
         const timedOut = (cause as NodeJS.ErrnoException).code === "ETIMEDOUT";
         const alive = this.agents.count === 1 && this.outage.respondedAt >= exchange.startedAt;
-        return timedOut && alive && !exchange.sent ? new OverloadedError(error.message) : error;
+        const congested = timedOut && alive && !exchange.sent;
+        return congested ? new OverloadedError(error.message, { cause }) : error;
       }
     }
   }
@@ -351,10 +337,6 @@ export class Transport {
     const body = { id: call.refundId };
     this.finish({ path: "/v1/release", body, retry: "any-agent", endpoint }).then(close, close);
   }
-}
-
-function remainingWait({ startedAt, waitMs = 0 }: StartedCall): number {
-  return Math.max(1, Math.floor(startedAt + waitMs - performance.now()));
 }
 
 function closedError(): InvalidError {

@@ -33,7 +33,10 @@ test("bad input names its field, and sends nothing", async (t) => {
     [/^cost: .* split/, () => client.budget("a", { itpm: 9 }).decide({ tokens: 5 })],
     [/^cost: is 5/, () => client.budget("a", { itpm: 9, otpm: 9 }).decide(5)],
     [/^option: is "timeout"/, () => api.wait(1, { timeout: 5 })],
-    [/^timeoutMs: is Infinity/, () => api.slot({ timeoutMs: Infinity })],
+    [/^timeoutMs: is NaN/, () => api.slot({ timeoutMs: NaN })],
+    [/^timeoutMs: is -Infinity/, () => api.wait(1, { timeoutMs: -Infinity })],
+    [/^tag: is 17/, () => api.wait(1, { tag: 17 })],
+    [/^tag: is undefined/, () => api.queuePosition()],
     [/^name: /, () => new LeasedStore({})],
   ];
   for (const [message, call] of cases) {

@@ -127,11 +127,11 @@ test("a burst of calls opens a bounded number of connections", async (t) => {
   const { url, requests } = await fakeAgent(t, (_, r) => (open ? reply(r) : pending.push(r)));
   const api = connect(t, url).budget("api");
   const calls = Array.from({ length: 300 }, () => api.decide());
-  await eventually(() => pending.length, 128);
+  await eventually(() => pending.length, 64);
   open = true;
   for (const response of pending) reply(response);
   await Promise.all(calls);
-  assert.equal(new Set(requests.map((request) => request.socket)).size, 128);
+  assert.equal(new Set(requests.map((request) => request.socket)).size, 64);
 });
 
 test("a slot is lost when the heartbeats stop", async (t) => {
