@@ -32,6 +32,9 @@ import (
 	"github.com/leased-io/leased/internal/exemption"
 )
 
+// maxWait bounds Config.MaxWait. Proxies and clients give up on a request long before.
+const maxWait = 10 * time.Minute
+
 // logEvery bounds how often a Limiter logs a request that it could not decide.
 const logEvery = 10 * time.Second
 
@@ -53,8 +56,8 @@ func New(c *client.Client, config Config) (*Limiter, error) {
 	switch {
 	case c == nil:
 		err = errors.New("the client is nil")
-	case config.MaxWait < 0 || config.MaxWait > admission.MaxWait:
-		err = fmt.Errorf("MaxWait is %s, must be in 0..%s", config.MaxWait, admission.MaxWait)
+	case config.MaxWait < 0 || config.MaxWait > maxWait:
+		err = fmt.Errorf("MaxWait is %s, must be in 0..%s", config.MaxWait, maxWait)
 	case exemptErr != nil:
 		err = fmt.Errorf("in Exempt, %w", exemptErr)
 	}
@@ -134,7 +137,7 @@ func (l *Limiter) logUndecided(err error) {
 
 // send is enter for a client. exit is nil after an error.
 func (l *Limiter) send(r *Request, escapedPath string) (exit func(), err error) {
-	each := admission.Request{MaxWait: cmp.Or(l.maxWait, admission.MaxWait)}
+	each := admission.Request{MaxWait: cmp.Or(l.maxWait, maxWait)}
 	d, exit, err := l.enter(r, escapedPath, each)
 	if err := cmp.Or(err, d.Err); err != nil {
 		return nil, err

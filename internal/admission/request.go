@@ -11,8 +11,8 @@ import (
 )
 
 const (
-	// MaxWait bounds Request.MaxWait. Proxies and clients give up on a request long before.
-	MaxWait = 10 * time.Minute
+	// MaxWait bounds Request.MaxWait. It lets a batch job wait for a daily limit.
+	MaxWait = 24 * time.Hour
 	// MaxTTL bounds Request.TTL, and is the default for a reservation. The limiter would expire a
 	// reservation after this time anyway.
 	MaxTTL = client.DefaultReservationLifetime

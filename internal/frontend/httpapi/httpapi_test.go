@@ -150,7 +150,7 @@ var exchanges = []struct {
 	{"check", ann + `, "limit": {"amount": 1, "per": "soon"}}`, 400, "limit.per: is"},
 	{"check", `{"budget": "users", "key": ""}`, 400, "key"},
 	{"check", `{"budget": "` + strings.Repeat("x", MaxBodyBytes) + `"}`, 413, "at most 262144 bytes"},
-	{"wait", ann + `}`, 400, "timeout_ms: is 0, must be in 1..600000"},
+	{"wait", ann + `}`, 400, "timeout_ms: is 0, must be in 1..86400000"},
 	{"reserve", `{"budget": 5}`, 400, `"budget: is number, must be a string`},
 	{"acquire", ann + `, "ttl_ms": 9223372036854775807}`, 400, "ttl_ms: is"},
 	{"settle", `{"id": "x", "used": "all"}`, 400, "used: is"},

@@ -354,7 +354,7 @@ components:
     Timeout:
       type: integer
       minimum: 0
-      maximum: 600000
+      maximum: 86400000
       description: How long to wait for credits, in milliseconds.
     Check:
       $ref: "#/components/schemas/Account"
