@@ -4,6 +4,8 @@ import (
 	"encoding/json"
 	"strconv"
 	"strings"
+
+	"github.com/leased-io/leased/client"
 )
 
 // Most requests are plain checks that are allowed, and encoding/json would take much of the
@@ -17,8 +19,8 @@ const (
 	plainResultBytes = 160
 )
 
-// parsePlainCheck parses an object that has only a budget, a key and a cost that is a natural
-// number, without escapes. It reports false for any other text, which may still be valid.
+// parsePlainCheck parses an object that has only a budget, a key and a cost of natural
+// numbers, without escapes. It reports false for any other text, which may still be valid.
 func parsePlainCheck(text string) (check checkRequest, ok bool) {
 	in := plainScanner{rest: text}
 	for more := in.expect("{"); more; more = in.skip(",") {
@@ -30,7 +32,7 @@ func parsePlainCheck(text string) (check checkRequest, ok bool) {
 		case "key":
 			check.Key = new(in.string())
 		case "cost":
-			check.Cost = json.RawMessage(in.digits())
+			check.Cost = json.RawMessage(in.cost())
 		default:
 			return check, false
 		}
@@ -38,6 +40,17 @@ func parsePlainCheck(text string) (check checkRequest, ok bool) {
 	in.expect("}")
 	in.skipSpace()
 	return check, !in.failed && in.rest == ""
+}
+
+// parsePlainCost parses an object of natural numbers by metric, which the libraries send for every
+// declared budget. It reports false for any other text.
+func parsePlainCost(text string) (client.Cost, bool) {
+	in, cost := plainScanner{rest: text}, client.Cost{}
+	in.amounts(func(metric, digits string) {
+		n, err := strconv.ParseInt(digits, 10, 64)
+		cost[metric], in.failed = n, in.failed || err != nil
+	})
+	return cost, !in.failed && in.rest == ""
 }
 
 // plainScanner reads JSON tokens. After a failure its results are meaningless.
@@ -85,6 +98,27 @@ func (s *plainScanner) digits() string {
 	text := s.take(func(c byte) bool { return c >= '0' && c <= '9' })
 	s.failed = s.failed || text == "" || text[0] == '0' && len(text) > 1
 	return text
+}
+
+// cost consumes a natural number or an object of them, and returns its text.
+func (s *plainScanner) cost() string {
+	s.skipSpace()
+	text := s.rest
+	if !strings.HasPrefix(text, "{") {
+		return s.digits()
+	}
+	s.amounts(func(string, string) {})
+	return text[:len(text)-len(s.rest)]
+}
+
+// amounts consumes an object of one or more natural numbers.
+func (s *plainScanner) amounts(visit func(name, digits string)) {
+	for more := s.expect("{"); more; more = !s.failed && s.skip(",") {
+		name := s.string()
+		s.expect(":")
+		visit(name, s.digits())
+	}
+	s.expect("}")
 }
 
 // isUnescaped reports whether a byte stands for itself in a JSON string, also with HTML escaping.

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"io"
+	"maps"
 	"net/http"
 	"reflect"
 	"strings"
@@ -18,6 +19,7 @@ import (
 var plainChecks = []string{
 	`{"budget":"api","key":"alice"}`, `{"budget":"api"}`, `{"key":"","cost":0,"key":"b"}`,
 	"\t{\"budget\": \"a/b\", \"key\" : \"x y\",\r\n \"cost\": 120 }\n",
+	`{"cost": {"a":1, "b" : 922337203685477581,"a":0} }`,
 }
 
 // agreesWithJSON fails the test if a text is a plain check that encoding/json reads differently.
@@ -30,6 +32,12 @@ func agreesWithJSON(t *testing.T, text string) (plain bool) {
 	var want checkRequest
 	if err := decode(strings.NewReader(text), &want); err != nil || !reflect.DeepEqual(got, want) {
 		t.Errorf("%q: got %+v, want %+v, %v", text, got, want, err)
+	}
+	if cost, ok := parsePlainCost(string(got.Cost)); ok {
+		var want map[string]int64
+		if err := json.Unmarshal(got.Cost, &want); err != nil || !maps.Equal(cost, want) {
+			t.Errorf("%q: got the cost %v, want %v, %v", text, cost, want, err)
+		}
 	}
 	return true
 }

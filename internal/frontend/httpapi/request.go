@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -150,7 +151,11 @@ func parseCost(field string, raw json.RawMessage) (client.Cost, error) {
 	if raw == nil || string(raw) == "null" {
 		return nil, nil
 	}
-	if n, err := strconv.ParseInt(string(raw), 10, 64); err == nil {
+	if bytes.HasPrefix(raw, []byte("{")) {
+		if cost, ok := parsePlainCost(string(raw)); ok {
+			return cost, nil
+		}
+	} else if n, err := strconv.ParseInt(string(raw), 10, 64); err == nil {
 		return client.Cost{admission.OnlyMetric: n}, nil
 	}
 	var amounts map[string]*int64
