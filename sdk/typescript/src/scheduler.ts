@@ -30,7 +30,7 @@ class Account<T> {
   /** The tasks that keep a connection until they end. They arrived before those in `queue`. */
   readonly connected = new Set<T>();
   readonly queue = new LinkedSet<T>();
-  /** The turn of the first task in `queue`. It may be requeued, so no later task starts meanwhile. */
+  /** The turn of the first task in `queue`. It may be requeued, so no later task starts. */
   turn: "poll" | "loan" | undefined;
   /** When the first task in `queue` became the first. */
   firstSince = performance.now();

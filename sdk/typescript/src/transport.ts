@@ -183,17 +183,14 @@ export class Transport {
         progress.queue = queue;
       }
       const known = this.outage.down && !call.cleanup ? await this.outage.check() : undefined;
-      let result: Result | UnavailableError | undefined =
-        known ?? (await this.#round(call, progress, signal));
+      const result = known ?? (await this.#round(call, progress, signal));
       if (!(result instanceof UnavailableError)) {
         if (waiter) waiter.fleetPosition ??= result.body.queue_position;
         if (!waiter || !isInterimDenial(result, progress)) return result;
-        const nextTurn = waiter.nextTurn(result.body.retry_after_ms);
-        // A suspended function retains its variables, and many calls may be suspended here.
-        progress.current = result = undefined;
+        progress.current = undefined;
         if (call.retry !== "any-agent") progress.uncertain = undefined;
         progress.clusterFailures = retries = 0;
-        await nextTurn;
+        await waiter.nextTurn(result.body.retry_after_ms);
         signal.throwIfAborted();
         continue;
       }
