@@ -26,6 +26,11 @@ MAX_IDLE = 256
 IDLE_TIMEOUT = 30.0
 """Shorter than that of the agent and of common proxies, so that none closes during a request."""
 
+# The agent's own head, without a Connection header. One match replaces the searches below.
+_USUAL_HEAD = re.compile(
+    rb"HTTP/1\.1 (200|429) [^\r]*\r\n(?:(?:Content-Type|[DRX])[^\r]*\r\n)*"
+    rb"Content-Length: (\d{1,9})\r\n\r\n"
+)
 _STATUS = re.compile(rb"HTTP/1\.[01] ([2-5]\d\d)")
 _LENGTH = re.compile(rb"\r\ncontent-length:[ \t]*(\d{1,9})[ \t]*\r\n")
 _CHUNKED = re.compile(rb"\r\ntransfer-encoding:[ \t]*chunked")
@@ -36,7 +41,7 @@ _WOULD_BLOCK = (BlockingIOError, ssl.SSLWantReadError, ssl.SSLWantWriteError)
 _REJECTIONS = ("invalid", "unauthenticated", "forbidden", "overloaded", "unavailable")
 _NO_RESOURCES = (errno.EMFILE, errno.ENFILE, errno.ENOBUFS, errno.ENOMEM)
 _KEEPALIVE = {"TCP_KEEPIDLE": 30, "TCP_KEEPALIVE": 30, "TCP_KEEPINTVL": 10, "TCP_KEEPCNT": 3}
-_decode = json.JSONDecoder().decode
+_decode = json.JSONDecoder().raw_decode
 
 
 class TransportError(OSError):
@@ -148,6 +153,33 @@ class Connection:
         While the peer is silent, `watch` returns the seconds until its next call, or raises.
         """
         self._allowance, self._watch = MAX_RESPONSE, watch
+        await self._fill(deadline)
+        data = self._buffer
+        usual = _USUAL_HEAD.match(data)
+        if usual and len(data) - (end := usual.end()) == int(usual[2]):
+            status, head, body, self._buffer = usual[1], data[:end], data[end:], b""
+            reusable = True
+        else:
+            status, head, body, reusable = await self._read_response(deadline)
+        try:
+            text = body.decode().strip()
+            fields, end = _decode(text)
+            if "waiting" in fields:  # a status is not a decision
+                fields["allowed"] = True
+            elif "allowed" not in fields and fields["code"] in _REJECTIONS:
+                fields["allowed"] = False
+            valid = end == len(text) and fields["allowed"] is (status == b"200")
+        except (ValueError, TypeError, KeyError, RecursionError):
+            valid = False
+        if not valid:
+            raise TransportError(f"status {int(status)} is not from leased: {body[:80]!r}")
+        if self.streaming:
+            self._buffer = body.partition(b"\n")[2] + self._buffer
+        self.reusable, self.used_at = reusable, monotonic()
+        return head, fields
+
+    async def _read_response(self, deadline: float) -> tuple[bytes, bytes, bytes, bool]:
+        """Return the status, head and body, and whether the connection can be used again."""
         head = await self._read_until(b"\r\n\r\n", deadline)
         lower = head.lower()
         if not (status := _STATUS.match(head)):
@@ -159,22 +191,7 @@ class Connection:
             body = await self._read_chunks(deadline)
         else:
             raise TransportError(f"status {int(status[1])} without a content length")
-        try:
-            fields = _decode(body.decode())
-            if "waiting" in fields:  # a status is not a decision
-                fields["allowed"] = True
-            elif "allowed" not in fields and fields["code"] in _REJECTIONS:
-                fields["allowed"] = False
-            valid = fields["allowed"] is (status[1] == b"200")
-        except (ValueError, TypeError, KeyError, RecursionError):
-            valid = False
-        if not valid:
-            raise TransportError(f"status {int(status[1])} is not from leased: {body[:80]!r}")
-        if self.streaming:
-            self._buffer = body.partition(b"\n")[2] + self._buffer
-        self.reusable = not (self.streaming or self._buffer or _CLOSE.search(lower))
-        self.used_at = monotonic()
-        return head, fields
+        return status[1], head, body, not (self.streaming or self._buffer or _CLOSE.search(lower))
 
     def read_available(self) -> bytes:
         """Return what has arrived on a stream, without blocking or decoding it."""
