@@ -7,6 +7,7 @@ import os
 import re
 import socket
 import ssl
+import sys
 import threading
 import weakref
 from collections import deque
@@ -19,6 +20,11 @@ from urllib.parse import urlsplit
 from ._errors import Invalid
 from ._io import BlockingIO, is_ready
 
+if sys.platform != "win32":
+    import resource
+
+MANY_CONNECTIONS, SPARE_DESCRIPTORS = 128, 0.3
+"""Beyond so many connections, held slots leave this part of the file descriptors to other work."""
 MAX_RESPONSE = 1 << 20
 """The bytes that are read for one response. The agent's largest has a few thousand."""
 MAX_IDLE = 256
@@ -383,6 +389,17 @@ class Endpoint:
             except OSError as cause:
                 return cause
             return TransportError(f"cannot resolve the host: {error}")
+
+
+def spare_descriptors(connection: Connection) -> None:
+    """Raise EMFILE if many connections have left the process few file descriptors.
+
+    Descriptors are allocated in ascending order, so a high one shows that all below are in use.
+    """
+    if sys.platform != "win32" and len(_connections) > MANY_CONNECTIONS:
+        limit = resource.getrlimit(resource.RLIMIT_NOFILE)[0]
+        if 0 < limit * (1 - SPARE_DESCRIPTORS) <= connection.sock.fileno():
+            raise OSError(errno.EMFILE, f"held slots have used most of {limit} file descriptors")
 
 
 def is_exhausted(error: OSError) -> bool:

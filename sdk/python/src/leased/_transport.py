@@ -16,7 +16,15 @@ from time import monotonic
 from typing import Any
 
 from ._errors import Invalid, LeasedError, Overloaded, Reason, Unavailable, error_for, unavailable
-from ._http import Connection, Endpoint, TimedOut, TransportError, is_congestion, is_network_error
+from ._http import (
+    Connection,
+    Endpoint,
+    TimedOut,
+    TransportError,
+    is_congestion,
+    is_network_error,
+    spare_descriptors,
+)
 from ._io import BlockingIO, run
 from ._outage import Outage
 from ._wait_queue import WaitQueue
@@ -294,6 +302,8 @@ class Transport:
             )
         earlier, holds = request.endpoint, "hold" in request.body
         try:
+            if holds and request.wait_until and not request.serves_others:
+                spare_descriptors(connection)
             if extend:
                 request.deadline = max(request.deadline, monotonic() + self.timeout)
             data = self._format(endpoint, request)

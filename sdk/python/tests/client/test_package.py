@@ -52,6 +52,7 @@ def test_the_installed_package_runs_the_examples(source, tmp_path, leased_agent)
     assert (site / "leased/py.typed").exists()
 
     scripts = examples(PROJECT / "README.md") + examples(PROJECT / "../../docs/python.md")
+    scripts += examples(PROJECT / "../../docs/batch-jobs.md")
     # -S leaves only the standard library beside the package.
     python = [sys.executable, "-S", "-W", "error", "-c"]
     program = f"for script in {scripts!r}: exec(script, {{}})"

@@ -170,3 +170,12 @@ def test_a_release_ends_the_pause_of_a_polling_call(agent, name, monkeypatch):
 
     asyncio.run(asyncio.wait_for(main(), 60))
     assert order == list(range(20))
+
+
+def test_a_slot_waits_while_descriptors_are_short(connect, serve, monkeypatch):
+    monkeypatch.setattr("leased._http.MANY_CONNECTIONS", 0)
+    limits = iter([1] * 5 + [2**20])
+    monkeypatch.setattr("resource.getrlimit", lambda _: (next(limits), 0))
+    server = serve(response())
+    assert not admit(connect(server.url, fail_open=True).budget("jobs"), "slot").failed_open
+    assert len(server.requests) == 1 and not list(limits)
