@@ -82,7 +82,7 @@ platforms: ## check that all packages compile on every platform of a release; SA
 		$(if $(SAMPLE),linux/386 linux/arm darwin/arm64 windows/amd64,$(PLATFORMS))
 
 .PHONY: release
-release: ## archives for PLATFORMS=, Debian packages and checksums, in release/
+release: ## archives, wheels, npm and Debian packages for PLATFORMS=, and checksums, in release/
 	deploy/release.sh "$(VERSION)" $(PLATFORMS)
 
 .PHONY: test

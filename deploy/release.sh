@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
-# release.sh VERSION GOOS/GOARCH...: writes an archive for each platform, a Debian package for each
-# Linux, and their checksums to release/. Static binaries, the same bytes from the same source.
+# release.sh VERSION GOOS/GOARCH...: writes an archive, a wheel and an npm package for each platform,
+# a Debian package for each Linux, the pure clients, and their checksums to release/. The binaries
+# are static, and the same source gives the same bytes.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
@@ -33,6 +34,7 @@ repository=https://github.com/leased-io/leased/blob/$(git rev-parse HEAD 2>/dev/
 		printf '%s\n' "${text//"]($link#"/"]($repository/$target#"}" >"$common/$page"
 	done
 
+binaries=()
 for platform in "$@"; do
 	system=${platform%/*} processor=${platform#*/}
 	name=leased-$version-$system-$processor
@@ -41,6 +43,7 @@ for platform in "$@"; do
 	cp -R "$common" "$work/$name"
 	CGO_ENABLED=0 GOOS=$system GOARCH=$processor go build -trimpath -buildvcs=false \
 		-ldflags "-s -w -X main.version=$version" -o "$binary" ./cmd/leased
+	binaries+=("$platform=$binary")
 	tar -C "$work" --sort=name --owner=0 --group=0 --numeric-owner --mode=u=rwX,go=rX \
 		--mtime="@$SOURCE_DATE_EPOCH" -c "$name" | gzip -n >"$out/$name.tar.gz"
 	if [[ $system == linux ]] && command -v dpkg-deb >/dev/null; then
@@ -53,4 +56,10 @@ for platform in "$@"; do
 	fi
 	echo "release: $name"
 done
+if command -v npm >/dev/null && python3 -c 'import tomllib' 2>/dev/null; then
+	python3 -B sdk/python/backend/leased_release.py "$version" "$out" "${binaries[@]}"
+	echo "release: wheels and npm packages"
+else
+	echo "release: SKIPPED the wheels and npm packages: they need npm and Python 3.11 or later" >&2
+fi
 (cd "$out" && sha256sum -- * >SHA256SUMS)

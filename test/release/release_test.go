@@ -16,6 +16,8 @@ import (
 // stubs are the programs that the tests replace. Those of the maintainer scripts log their calls.
 var stubs = map[string]string{
 	"go":        `while [ "$1" != -o ]; do shift; done; echo binary >"$2"; chmod +x "$2"`,
+	"npm":       ``,
+	"python3":   `[ "$1" = -c ] || cp "${5#linux/amd64=}" "$4/leased-$3.whl"`,
 	"systemctl": `echo "$1" >>"$DPKG_ROOT/../calls"`,
 	"deb-systemd-invoke": `echo "$@" >>"$DPKG_ROOT/../calls"
 [ ! -e "$DPKG_ROOT/../broken" ]`,
@@ -176,6 +178,8 @@ func TestArchiveLinks(t *testing.T) {
 		s.path("source/release/leased_1.0.0_amd64.deb")); !strings.Contains(files, "docs/README.md") {
 		t.Errorf("the package has no docs:\n%s", files)
 	}
+	s.wantFile("source/release/leased-v1.0.0.whl", "binary")
+	s.run("grep", "leased-v1.0.0.whl", s.path("source/release/SHA256SUMS"))
 	archive := os.DirFS(s.path("leased-v1.0.0-linux-amd64"))
 	links := regexp.MustCompile(`\]\((https://github.com/leased-io/leased/blob/\w+/)?([^):#]+)[)#]`)
 	local := 0

@@ -22,8 +22,8 @@ def find_binary() -> str:
     else:
         candidates = [*map(str, _packaged_paths()), _NAME]
         problem = (
-            "cannot find the leased binary: install the wheel for this platform, "
-            "add leased to PATH, or set LEASED_BIN"
+            "cannot find the leased binary: add it to PATH, set LEASED_BIN, or install the "
+            "wheel for this platform with pip install --force-reinstall FILE"
         )
     for candidate in candidates:
         if found := shutil.which(candidate):

@@ -2,12 +2,9 @@
 
 import os
 import re
-import shutil
 import subprocess
 import sys
 from pathlib import Path
-
-import pytest
 
 PROJECT = Path(__file__).parents[2]
 
@@ -25,30 +22,11 @@ def examples(page):
     return found
 
 
-def wheel(directory):
-    run(sys.executable, "-m", "hatchling", "build", "-t", "wheel", "-d", directory, cwd=PROJECT)
-    (file,) = directory.glob("*.whl")
-    return file
-
-
-def git_url(directory):
-    """Commit the working tree's package, since the checkout may have no history."""
-    target = directory / "sdk/python"
-    shutil.copytree(PROJECT / "src", target / "src")
-    for name in ("pyproject.toml", "README.md", "LICENSE", ".gitignore"):
-        shutil.copy(PROJECT / name, target)
-    git = ["git", "-c", "user.name=test", "-c", "user.email=test@example.com"]
-    for command in (["init"], ["add", "."], ["commit", "--message", "package"]):
-        run(*git, *command, cwd=directory, GIT_CONFIG_GLOBAL=os.devnull)
-    return f"git+{directory.as_uri()}#subdirectory=sdk/python"
-
-
-@pytest.mark.parametrize("source", [wheel, git_url])
-def test_the_installed_package_runs_the_examples(source, tmp_path, leased_agent):
+def test_the_installed_package_runs_the_examples(tmp_path, leased_agent):
     site = tmp_path / "site"
     pip = [sys.executable, "-m", "pip", "install", "--no-index", "--no-build-isolation"]
     pip += ["--no-cache-dir", "--no-compile", "--disable-pip-version-check", "--target", site]
-    run(*pip, source(tmp_path / "source"), cwd=tmp_path)
+    run(*pip, PROJECT, cwd=tmp_path)
     assert (site / "leased/py.typed").exists()
 
     scripts = examples(PROJECT / "README.md") + examples(PROJECT / "../../docs/python.md")

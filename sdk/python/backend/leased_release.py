@@ -1,0 +1,113 @@
+"""Writes the wheels and npm packages of a release: a pure pair, and a pair for each binary.
+
+deploy/release.sh runs this program. SOURCE_DATE_EPOCH is the time of the commit.
+"""
+
+import argparse
+import itertools
+import json
+import os
+import subprocess
+import sys
+import tempfile
+from pathlib import Path
+from typing import NamedTuple
+
+from leased_build import PROJECT, Files, client_files, read_files, write_tarball, write_wheel
+from leased_version import versions
+
+TYPESCRIPT = PROJECT.parent / "typescript"
+
+
+class Platform(NamedTuple):
+    """The names of a platform in Node.js and in wheels."""
+
+    os: str
+    cpu: str
+    wheel_tags: list[str]
+
+    @property
+    def binary(self) -> str:
+        """The path of the binary in a package."""
+        return "bin/leased.exe" if self.os == "win32" else "bin/leased"
+
+
+def _linux(cpu: str, machine: str) -> Platform:
+    # The binary is static, so one wheel serves glibc and musl.
+    policies = ("manylinux2014", "manylinux_2_17", "musllinux_1_1")
+    return Platform("linux", cpu, [f"{policy}_{machine}" for policy in policies])
+
+
+# Go 1.26 needs macOS 12, and cross-compiles GOARCH=arm for ARMv7.
+PLATFORMS = {
+    "linux/amd64": _linux("x64", "x86_64"),
+    "linux/arm64": _linux("arm64", "aarch64"),
+    "linux/386": _linux("ia32", "i686"),
+    "linux/arm": _linux("arm", "armv7l"),
+    "darwin/amd64": Platform("darwin", "x64", ["macosx_12_0_x86_64"]),
+    "darwin/arm64": Platform("darwin", "arm64", ["macosx_12_0_arm64"]),
+    "windows/amd64": Platform("win32", "x64", ["win_amd64"]),
+    "windows/arm64": Platform("win32", "arm64", ["win_arm64"]),
+}
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("version", help="the output of git describe")
+    parser.add_argument("out", type=Path, help="an existing directory")
+    parser.add_argument("binaries", nargs="*", metavar="GOOS/GOARCH=BINARY")
+    args = parser.parse_args()
+    binaries = {}
+    for argument in args.binaries:
+        target, _, path = argument.partition("=")
+        if target in PLATFORMS:
+            binaries[target] = Path(path)
+        else:
+            print(f"release: no wheel or npm package is defined for {target}", file=sys.stderr)
+    write_packages(args.out, args.version, compile_typescript(), binaries)
+
+
+def compile_typescript() -> Files:
+    """Compile into a new directory, because dist/ keeps the output of deleted source files."""
+    tsc = TYPESCRIPT / "node_modules/.bin/tsc"
+    if not tsc.exists():
+        flags = ["--include=dev", "--ignore-scripts", "--no-audit", "--no-fund"]
+        subprocess.run(["npm", "ci", *flags], cwd=TYPESCRIPT, check=True)
+    with tempfile.TemporaryDirectory() as directory:
+        subprocess.run([tsc, "--outDir", Path(directory, "dist")], cwd=TYPESCRIPT, check=True)
+        return read_files(Path(directory), "dist/**/*.*")
+
+
+def write_packages(out: Path, described: str, javascript: Files, binaries: dict[str, Path]) -> None:
+    """Write all packages to the directory `out`. The keys of `binaries` are those of PLATFORMS."""
+    python = client_files()
+    contents = itertools.chain(
+        python.values(), javascript.values(), map(Path.read_bytes, binaries.values())
+    )
+    version = versions(described, int(os.environ.get("SOURCE_DATE_EPOCH") or 0), contents)
+    write_wheel(out, version.pep440, python)
+    _write_npm(out, version.semver, javascript, None)
+    for target, path in binaries.items():
+        platform = PLATFORMS[target]
+        binary = {platform.binary: path.read_bytes()}
+        write_wheel(out, version.pep440, python | binary, platform.wheel_tags)
+        _write_npm(out, version.semver, javascript | binary, platform)
+
+
+def _write_npm(out: Path, version: str, files: Files, platform: Platform | None) -> None:
+    manifest = json.loads((TYPESCRIPT / "package.json").read_bytes()) | {"version": version}
+    del manifest["scripts"], manifest["devDependencies"]
+    suffix = "any"
+    if platform:
+        # "bin" is the binary itself, so no wrapper has to forward signals and exit codes.
+        manifest |= {"os": [platform.os], "cpu": [platform.cpu], "bin": {"leased": platform.binary}}
+        manifest["files"].append("bin")
+        manifest["preferUnplugged"] = True  # Yarn cannot run a binary inside its zip cache
+        suffix = f"{platform.os}-{platform.cpu}"
+    metadata = {"package.json": f"{json.dumps(manifest, indent=2)}\n".encode()}
+    metadata |= read_files(TYPESCRIPT, "README.md", "LICENSE")
+    write_tarball(out / f"leased-{version}-{suffix}.tgz", "package", metadata | files)
+
+
+if __name__ == "__main__":
+    main()
