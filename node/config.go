@@ -98,6 +98,8 @@ type Config struct {
 	BootstrapExpect int
 	// Join are the gossip addresses, host:port, of some members. They are called until one answers.
 	Join []string
+	// Isolation replaces ListenRaft for a node that stays alone; nil: other nodes can connect.
+	Isolation *Isolation
 
 	// HoldUpgrade keeps the cluster's rules at the version that they have, for as long as this node is
 	// a member and runs. Then every node can go back to the release before. Without it, the way back
@@ -201,6 +203,7 @@ func DefaultConfig() Config {
 func (c Config) Validate() error {
 	return errors.Join(slices.Concat(
 		c.validateIdentity(), c.validateAddresses(), c.validateFounding(), c.validateTiming(),
+		c.validateIsolation(),
 	)...)
 }
 
@@ -253,7 +256,9 @@ func (c Config) validateAddresses() (problems []error) {
 		listen("ListenAPI", c.ListenAPI, c.AdvertiseAPI)
 	}
 	if c.RaftTransport == nil {
-		listen("ListenRaft", c.ListenRaft, c.AdvertiseRaft)
+		if c.Isolation == nil {
+			listen("ListenRaft", c.ListenRaft, c.AdvertiseRaft)
+		}
 	} else if _, ok := c.RaftTransport.(raftio.Transport); !ok {
 		problems = append(problems, bad("RaftTransport", fmt.Sprintf("%T", c.RaftTransport),
 			"must support pre-vote: without it a removed node disrupts the cluster"))

@@ -56,6 +56,8 @@ type leadership struct {
 	// changed is called when another leader may be known, or this one has opened its epoch. It must
 	// not block.
 	changed func()
+	// isolation is Config.Isolation.
+	isolation *Isolation
 
 	// notify is raft's NotifyCh. It has no buffer, so raft waits until run has received a transition
 	// before it acts on it: none is dropped, and current is nil before raft can answer anything in a
@@ -229,7 +231,7 @@ func (l *leadership) propose() (fsm.Applied, error) {
 // begin starts the epoch's clock, unless the leadership that opened the epoch is over. A later
 // leadership opens its own.
 func (l *leadership) begin(ctx context.Context, applied fsm.Applied) {
-	clock := startClock(applied.Epoch, applied.T, l.mono)
+	clock := startClock(applied.Epoch, l.isolation.epochStart(applied.T), l.mono)
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if ctx.Err() != nil {

@@ -68,8 +68,8 @@ func Start(ctx context.Context, cfg Config) (*Node, error) {
 	n.log = cmp.Or(cfg.Logger, slog.Default())
 	// Each step needs what the steps before it have made.
 	for _, step := range []func(context.Context) error{
-		n.openStores, n.checkQuorumLost, n.listen, n.startRaft, n.startFinder, n.foundStatic,
-		n.startMembership, n.startProbes,
+		n.openStores, n.checkQuorumLost, n.isolate, n.listen, n.startRaft, n.startFinder, n.foundStatic,
+		n.electIsolated, n.startMembership, n.startProbes,
 	} {
 		err := ctx.Err()
 		if err == nil {
@@ -207,7 +207,7 @@ func (n *Node) startRaft(context.Context) (err error) {
 	audit.raft.Store(n.raft)
 	n.stopRaft = sync.OnceValue(n.raft.Shutdown)
 	n.durable.OnFailure(func() { n.stopRaft() })
-	n.leadership.raft = n.raft
+	n.leadership.raft, n.leadership.isolation = n.raft, n.cfg.Isolation
 	n.raft.RegisterObserver(raft.NewObserver(n.leadership.observed, false, isAboutLeader))
 	n.committer.raft, n.committer.fsm = n.raft, n.fsm
 	n.reader = newReader(n)
