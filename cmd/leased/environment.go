@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
@@ -10,7 +11,7 @@ import (
 
 // environmentTable documents every environment variable that the command reads. It is the source
 // of "leased help environment" and of docs/cli.md.
-var environmentTable = append([]cli.EnvVar{
+var environmentTable = slices.Concat([]cli.EnvVar{
 	{cli.EndpointsEnv, "The default of --endpoints, separated by commas. 'leased bench' ignores it."},
 	{cli.TLSDirEnv, "The default of --tls-dir."},
 	{cli.TLSClusterEnv, "The default of --tls-cluster."},
@@ -31,7 +32,7 @@ var environmentTable = append([]cli.EnvVar{
 	{"GOGC", "The garbage collection target. If unset, leased lowers it as the heap grows."},
 	{"GOMEMLIMIT", "The runtime's soft memory limit. If it and GOGC are unset, an agent sets one."},
 	{"TERM", "With the value dumb, commands do not treat their output as a terminal."},
-}, servecmd.EnvVars...)
+}, servecmd.LocalEnvVars, servecmd.EnvVars)
 
 // environmentHelp is the text of "leased help environment".
 func environmentHelp() string {

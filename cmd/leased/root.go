@@ -27,7 +27,7 @@ func newRoot(endpoints string) *cobra.Command {
 		budgetcmd.NewReserve(endpoints), budgetcmd.NewSettle(endpoints),
 		clustercmd.NewCluster(endpoints), clustercmd.NewStatus(endpoints), clustercmd.NewTop(endpoints),
 		doctor, accesscmd.NewAccess(endpoints), accesscmd.NewAudit(endpoints), accesscmd.NewCert(),
-		toolcmd.NewDemo(), toolcmd.NewBench(), toolcmd.NewTrace(), newVersion(),
+		servecmd.NewLocal(), toolcmd.NewDemo(), toolcmd.NewBench(), toolcmd.NewTrace(), newVersion(),
 		&cobra.Command{Use: "exit-codes", Short: "Exit codes", Long: exitHelp()},
 		&cobra.Command{Use: "environment", Short: "Environment variables", Long: environmentHelp()},
 	)

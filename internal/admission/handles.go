@@ -121,6 +121,13 @@ func newHandleTable(c Config) *handleTable {
 		pending: map[handleKey]*pendingReservation{}, tombstones: newTombstones(maxTombstones)}
 }
 
+// OpenHandles returns the number of slots and local reservations that are open or being admitted.
+func (s *Service) OpenHandles() int {
+	s.handles.mu.Lock()
+	defer s.handles.mu.Unlock()
+	return s.handles.claimed
+}
+
 // claim takes a place in the table, which must be filled by add or returned by unclaim.
 func (t *handleTable) claim(owner string) error {
 	t.mu.Lock()

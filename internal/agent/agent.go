@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"net/http"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -43,6 +44,8 @@ type Listener struct {
 	Address string
 	Kind    ListenerKind
 	TLS     daemon.TLSFiles
+	// Middleware wraps the handler of an HTTP listener. It may be nil.
+	Middleware func(http.Handler) http.Handler
 }
 
 // ListenerKind is the protocol of a listener.
@@ -141,7 +144,7 @@ func New(c Config) (*Agent, error) {
 				if l.Kind == GRPC {
 					return a.newGRPCServer(tlsConfig), nil
 				}
-				return a.newHTTPServer(l.Kind, tlsConfig), nil
+				return a.newHTTPServer(l, tlsConfig), nil
 			}})
 	}
 	return a, nil
@@ -152,6 +155,9 @@ func New(c Config) (*Agent, error) {
 func (a *Agent) Configure(d *daemon.Config) {
 	d.Open, d.Frontends, a.stopTimeout = a.open, a.frontends, d.DrainTimeout
 }
+
+// InUse reports whether a started agent has waiters, held slots or open local reservations.
+func (a *Agent) InUse() bool { return a.service.Waiting() > 0 || a.service.OpenHandles() > 0 }
 
 func (a *Agent) open(
 	ctx context.Context, d *daemon.Daemon, c *client.Client,

@@ -108,9 +108,9 @@ func (a *Agent) newMux(kind ListenerKind) *http.ServeMux {
 	return mux
 }
 
-func (a *Agent) newHTTPServer(kind ListenerKind, tlsConfig *tls.Config) daemon.Server {
-	h := &handler{agent: a, mux: a.newMux(kind),
-		keepAlives: newKeepAlives(a.config.maxConnections(kind))}
+func (a *Agent) newHTTPServer(l Listener, tlsConfig *tls.Config) daemon.Server {
+	h := &handler{agent: a, mux: a.newMux(l.Kind),
+		keepAlives: newKeepAlives(a.config.maxConnections(l.Kind))}
 	requests, cancel := context.WithCancelCause(context.Background())
 	abort := func() { cancel(admission.ErrShutdown) }
 	return httpServer{daemon.NewHTTPServer(h, a.config.Logger, func(s *http.Server) {
@@ -119,6 +119,9 @@ func (a *Agent) newHTTPServer(kind ListenerKind, tlsConfig *tls.Config) daemon.S
 		s.ReadHeaderTimeout, s.ReadTimeout = readTimeout, readTimeout
 		s.WriteTimeout, s.ConnState = httpapi.WriteTimeout, h.keepAlives.observe
 		s.MaxHeaderBytes, s.TLSConfig = maxHeaderBytes, tlsConfig
+		if l.Middleware != nil {
+			s.Handler = l.Middleware(s.Handler)
+		}
 	}), h, abort}
 }
 

@@ -326,6 +326,9 @@ var Layers = []Layer{
 			Purpose: "keeps the cluster's budgets in line with an [agent's files](agent-configuration.md)",
 			Imports: "budget client/admin core/budget fsm internal/admission internal/claims " +
 				"internal/keylookup internal/plan"},
+		{Package: "internal/localagent",
+			Purpose: "starts, finds and stops a user's [local agent](local-agent.md)",
+			Imports: "core/budget fsm node"},
 		{Package: "internal/agent",
 			Purpose: "the [agent](agent.md): serves the front ends, with TLS, health checks and metrics",
 			Imports: "budget client client/metrics internal/admission internal/browserguard " +
@@ -447,8 +450,8 @@ var Layers = []Layer{
 				"cmd/leased/internal/display cmd/leased/internal/doctor gateway " +
 				"internal/admission internal/agent internal/browserguard internal/certs " +
 				"internal/daemon internal/frontend/throttlekit internal/gatewayconfig " +
-				"internal/keycsv internal/plan internal/prices/importer internal/spend/journal " +
-				"internal/spend/wallet lease node trace",
+				"internal/keycsv internal/localagent internal/plan internal/prices/importer " +
+				"internal/spend/journal internal/spend/wallet lease node trace",
 			Tests: "client/tracing cmd/leased/internal/accesscmd cmd/leased/internal/budgetcmd " +
 				"cmd/leased/internal/clitest internal/frontend/envoy " +
 				"internal/frontend/throttlekit/throttlekitv1 internal/testcluster test/provider " +

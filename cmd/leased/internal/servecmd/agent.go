@@ -45,6 +45,7 @@ type agentFlags struct {
 	metricsListen      string
 	traceDir, traceRun string
 	checkOnly          bool
+	local              localMode
 }
 
 // NewAgent returns the "agent" command. endpoints is the default of --endpoints.
@@ -80,6 +81,9 @@ previous configuration if they are invalid.`,
 					return err
 				}
 			}
+			if f.local != (localMode{}) && !f.checkOnly {
+				return f.runLocal(cmd)
+			}
 			return f.run(cmd)
 		},
 	}
@@ -98,6 +102,7 @@ previous configuration if they are invalid.`,
 		"largest `amount` of a limit in a request")
 	flags.IntVar(&admission.MaxDeclaredBudgets, "max-declared-budgets", admission.MaxDeclaredBudgets,
 		"let callers declare budgets until the cluster has `n`; 0 allows no changes")
+	f.local.addFlags(flags)
 	f.addFlags(flags, endpoints, "leased-agent")
 	return cmd
 }
@@ -221,6 +226,9 @@ func (f *agentFlags) serve(cmd *cobra.Command, a *agent.Agent) (err error) {
 	cfg.ExitWithNode, cfg.ReloadOnSIGHUP = cfg.Node != nil, true
 	cfg.DrainDelay, cfg.DrainTimeout = f.stopDelay, f.stopTimeout
 	a.Configure(&cfg)
+	if err := f.local.configure(cmd, &cfg); err != nil {
+		return err
+	}
 	d, err := daemon.Start(ctx, cfg)
 	if _, ok := errors.AsType[plan.FileError](err); ok {
 		return cli.UsageErrorf("nothing was applied: %w", err)
@@ -235,7 +243,7 @@ func (f *agentFlags) serve(cmd *cobra.Command, a *agent.Agent) (err error) {
 		d.WaitForUpgrade(ctx) // without files, the start has not waited for the embedded node
 	}
 	printAgentReady(cmd.OutOrStdout(), d, f.cfg.Listeners)
-	return d.Wait(ctx)
+	return f.local.wait(ctx, d, a)
 }
 
 // createTrace creates the agent's trace file. It returns nil without --trace-dir.

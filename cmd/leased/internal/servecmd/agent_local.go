@@ -1,0 +1,97 @@
+package servecmd
+
+import (
+	"context"
+	"errors"
+	"runtime"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/leased-io/leased/cmd/leased/internal/cli"
+	"github.com/leased-io/leased/internal/agent"
+	"github.com/leased-io/leased/internal/daemon"
+	"github.com/leased-io/leased/internal/localagent"
+)
+
+// localMode makes "leased agent" the local agent of a state directory.
+type localMode struct {
+	stateDir    string
+	idleTimeout time.Duration
+
+	instance *localagent.Instance // nil for any other agent
+	listener int                  // the index of the private listener
+}
+
+func (m *localMode) addFlags(flags *pflag.FlagSet) {
+	flags.StringVar(&m.stateDir, "local-state-dir", "",
+		"run as the local agent of this state `directory`: see 'leased local'")
+	cli.DurationFlag(flags, &m.idleTimeout, "local-idle-timeout",
+		"with --local-state-dir, exit after this long without use; 0 means never")
+}
+
+// runLocal is run for a local agent, which listens on TCP only where a flag asks for it.
+func (f *agentFlags) runLocal(cmd *cobra.Command) (err error) {
+	m := &f.local
+	if m.stateDir == "" || m.idleTimeout < 0 {
+		return cli.UsageErrorf("--local-idle-timeout is %s: it needs --local-state-dir, "+
+			"and must not be negative", m.idleTimeout)
+	}
+	cfg := localagent.Config{Build: localagent.CurrentBuild(cmd.Root().Version),
+		IdleTimeout: m.idleTimeout, Loopback: runtime.GOOS == "windows"}
+	if cfg.Logger, err = f.Logger(cmd.ErrOrStderr()); err != nil {
+		return err
+	}
+	if cfg.Dir, err = localagent.OpenDir(m.stateDir); err != nil {
+		return localError(err)
+	}
+	if m.instance, err = localagent.Open(cmd.Context(), cfg); err != nil {
+		return localError(err)
+	}
+	defer m.instance.Close()
+	if !cmd.Flags().Changed("data-dir") {
+		f.dataDir = m.instance.DataDir()
+	}
+	if !cmd.Flags().Changed("http-listen") {
+		f.cfg.Listeners = f.cfg.Listeners[1:]
+	}
+	m.listener = len(f.cfg.Listeners)
+	f.cfg.Listeners = append(f.cfg.Listeners, agent.Listener{Flag: "--local-state-dir",
+		Address: m.instance.ListenAddress(), Kind: agent.HTTP, Middleware: m.instance.Middleware})
+	return f.run(cmd)
+}
+
+// configure isolates the node of a local agent, unless flags let other programs use the node.
+func (m *localMode) configure(cmd *cobra.Command, cfg *daemon.Config) error {
+	if m.instance == nil {
+		return nil
+	}
+	cfg.Listen = localagent.Listen
+	if flags := cmd.Flags(); cfg.Node == nil || cfg.Node.TLSDir != "" ||
+		flags.Changed("node-listen") || flags.Changed("data-dir") {
+		return nil
+	}
+	return localError(m.instance.IsolateNode(cmd.Context(), cfg.Node))
+}
+
+// wait is d.Wait. A local agent's instance decides when the shutdown begins.
+func (m *localMode) wait(ctx context.Context, d *daemon.Daemon, a *agent.Agent) error {
+	if m.instance == nil {
+		return d.Wait(ctx)
+	}
+	serving, shutDown := context.WithCancel(context.WithoutCancel(ctx))
+	ctx, cancel := context.WithCancel(ctx)
+	stopped := make(chan error, 1)
+	go func() {
+		defer cancel()
+		stopped <- d.Wait(serving)
+	}()
+	var err error
+	if n := d.Node(); n == nil || n.Err() == nil { // clients must not join a failed start
+		err = m.instance.Run(ctx,
+			localagent.Agent{Addr: d.Addr(m.listener), Endpoints: d.Endpoints(), InUse: a.InUse})
+	}
+	shutDown()
+	return errors.Join(localError(err), <-stopped)
+}
