@@ -10,6 +10,7 @@ import {
 } from "./errors.js";
 import { Exchange } from "./exchange.js";
 import { connectionError, isExhausted, mildest, responseError } from "./failure.js";
+import { LocalAgent } from "./local.js";
 import { setPeerTimeout } from "./timer.js";
 
 /** A longer `timeoutMs` does not delay the detection of an agent that hangs. */
@@ -18,6 +19,8 @@ const JSON_HEADERS = { "content-type": "application/json" };
 
 /** The endpoints of a client in order of preference, and the credentials for them. */
 export class Agents {
+  /** Set for a client of `Client.local()`. */
+  local: LocalAgent | undefined;
   /** The endpoint that is tried first. It changes when that endpoint fails. */
   #preferred = 0;
   /** The token that was read last. Probes use it, because they must not fail for a local reason. */
@@ -31,6 +34,12 @@ export class Agents {
 
   get count(): number {
     return this.endpoints.length;
+  }
+
+  /** Starts or joins the local agent, and makes the only endpoint follow it. */
+  useLocal(): void {
+    const [endpoint] = this.endpoints;
+    this.local = endpoint && new LocalAgent(endpoint);
   }
 
   /** Returns the endpoints, starting with the preferred one. */
@@ -106,6 +115,8 @@ export class Agents {
         return error?.outage === "agent" ? error : undefined;
       } catch (cause) {
         exchange.close();
+        // The exit of a local agent is no outage, because the next request starts it.
+        if (this.local?.noticeExit(cause, exchange.startedAt)) return undefined;
         if (exchange.sent || !exchange.reused) return connectionError(endpoint.url, cause);
       } finally {
         clearTimeout(timer);

@@ -35,17 +35,11 @@ export interface ClientOptions {
   onEvent?: (event: ClientEvent) => unknown;
 }
 
-const OPTIONS = [
-  "endpoints",
-  "token",
-  "tokenFile",
-  "tls",
-  "timeoutMs",
-  "retries",
-  "outageAfterMs",
-  "failOpen",
-  "onEvent",
-];
+/** Options of `Client.local()`. */
+export type LocalOptions = Omit<ClientOptions, "endpoints" | "token" | "tokenFile" | "tls">;
+
+const LOCAL_OPTIONS = ["timeoutMs", "retries", "outageAfterMs", "failOpen", "onEvent"];
+const OPTIONS = ["endpoints", "token", "tokenFile", "tls", ...LOCAL_OPTIONS];
 const DEFAULT_URL = "http://127.0.0.1:8080";
 const DEFAULT_TIMEOUT_MS = 5_000;
 const DEFAULT_OUTAGE_AFTER_MS = 10_000;
@@ -54,6 +48,7 @@ const MAX_TIMEOUT_MS = 3_600_000;
 /** A client of `leased agent`. It connects on first use, and does not keep the process alive. */
 export class Client implements AsyncDisposable {
   readonly #context: Context;
+  readonly #agents: Agents;
 
   constructor(options: ClientOptions = {}) {
     checkOptions(options, OPTIONS);
@@ -76,8 +71,22 @@ export class Client implements AsyncDisposable {
     checkInteger("outageAfterMs", outageAfterMs, 1, MAX_TIMEOUT_MS);
     const token = options.token ?? process.env.LEASED_TOKEN;
     const agents = new Agents(endpoints, timeoutMs, { token, tokenFile });
+    this.#agents = agents;
     const transport = new Transport(agents, { timeoutMs, retries, outageAfterMs });
     this.#context = { transport, fallback: new Fallback(), failOpen, onEvent, declared: new Map() };
+  }
+
+  /**
+   * Starts or joins this user's agent on this host, and returns a client of it. It blocks until the
+   * agent is ready, and throws a LeasedError if that cannot start. The agent exits when it is idle,
+   * and a later call starts it again. `LEASED_URL` and `LEASED_TOKEN` are ignored. Hosts do not
+   * share these limits.
+   */
+  static local(options: LocalOptions = {}): Client {
+    checkOptions(options, LOCAL_OPTIONS);
+    const client = new Client({ ...options, endpoints: DEFAULT_URL, token: "" });
+    client.#agents.useLocal();
+    return client;
   }
 
   /** Returns a budget. One with limits in `options` is created on first use, if it is missing. */

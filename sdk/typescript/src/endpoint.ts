@@ -18,13 +18,14 @@ const LEGACY_MAX_WAIT_MS = 600_000;
 
 /** The address of an agent, and its connection pool. Idle connections do not block an exit. */
 export class Endpoint {
-  readonly url: string;
+  /** The name of the endpoint in errors. */
+  url: string;
   readonly secure: boolean;
   /** How long this agent queues a request. A call that waits longer repeats its request. */
   maxWaitMs = MAX_WAIT_MS;
   readonly #pool: http.Agent;
-  readonly #address: http.RequestOptions;
-  readonly #basePath: string;
+  #address: http.RequestOptions = {};
+  #basePath = "";
 
   constructor(text: string, tls: ConnectionOptions | undefined) {
     const url = parseUrl(text);
@@ -32,6 +33,16 @@ export class Endpoint {
     this.url = text;
     this.secure = url.protocol === "https:";
     this.#pool = this.secure ? new https.Agent({ ...tls, ...pooling }) : new http.Agent(pooling);
+    this.#setAddress(url);
+  }
+
+  /** Follows a local agent to its address, which may contain a secret. */
+  moveTo(text: string): void {
+    this.url = "local agent";
+    this.#setAddress(parseUrl(text));
+  }
+
+  #setAddress(url: URL): void {
     if (url.protocol === "unix:") {
       this.#address = { socketPath: decodeURIComponent(url.pathname) };
       this.#basePath = "";

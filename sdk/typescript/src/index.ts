@@ -1,6 +1,6 @@
 export type { Budget, ReserveOptions, SlotOptions, WaitOptions, Work } from "./budget.js";
 export type { Check, CombinedDecision } from "./checks.js";
-export { Client, type ClientOptions } from "./client.js";
+export { Client, type ClientOptions, type LocalOptions } from "./client.js";
 export type { Cost, Metrics } from "./cost.js";
 export type { Decision, LimitStatus, Status } from "./decision.js";
 export type { Definition, Limit, Limits } from "./declaration.js";

@@ -14,6 +14,7 @@ import {
   responseError,
   withoutOutage,
 } from "./failure.js";
+import { isUnread } from "./local.js";
 import { OutageDetector } from "./outage.js";
 import { isInterimDenial, planWait, type Progress } from "./progress.js";
 import { MAX_CLEANUPS_IN_FLIGHT, MAX_IN_FLIGHT, Queue } from "./queue.js";
@@ -131,6 +132,12 @@ export class Transport {
     let silentTurns = 0;
     const expire = (busy: boolean): void => {
       if (stopped) return;
+      const restartedAt = this.agents.local?.restartedAt ?? -Infinity;
+      const graceMs = restartedAt + timeoutMs - performance.now(); // a restart has its own timeout
+      if (restartedAt > startedAt && graceMs > 0) {
+        stopTimer = setDeadline(Math.max(graceMs, RECHECK_MS), expire);
+        return;
+      }
       const { current } = progress;
       const failure = progress.failure ?? (current || waitMs ? undefined : this.outage.error);
       const since = Math.max(startedAt + waitMs, current?.startedAt ?? 0);
@@ -285,7 +292,9 @@ export class Transport {
     progress: Progress,
     signal: AbortSignal,
   ): Promise<Result | UnavailableError> {
-    for (;;) {
+    const { local } = this.agents;
+    for (let restarts = 0; ; ) {
+      if (!signal.aborted && local?.needsStart) await local.restart(restarts++);
       signal.throwIfAborted();
       const waitMs = call.waitMs ? planWait(call, endpoint, progress) : 0;
       const exchange = this.agents.post(endpoint, call.waitMs ? waitRequest(call, waitMs) : call);
@@ -306,6 +315,13 @@ export class Transport {
         return error ?? { ...response, exchange };
       } catch (cause) {
         exchange.close();
+        if (!signal.aborted && local?.noticeExit(cause, exchange.startedAt)) {
+          progress.current = undefined;
+          if (exchange.sent && call.retry === "any-agent") progress.uncertain = exchange;
+          // The queue and the local reservations have ended with the agent.
+          if (!exchange.sent || isUnread(cause) || call.waitMs || call.retry !== "never") continue;
+          throw withoutOutage(connectionError(endpoint.url, cause));
+        }
         if (exchange.sent) [progress.uncertain, progress.sent] = [exchange, true];
         else if (exchange.reused) continue;
         const error = connectionError(endpoint.url, cause);

@@ -15,14 +15,16 @@ from ._fallback import Fallback
 from ._holds import AsyncReservation, AsyncSlot, Hold
 from ._io import AsyncIO, BlockingIO, run
 from ._limits import Declaration, Limit, expand, inline_fields, outage_fields
+from ._local import LocalTransport
 from ._results import Cost, Decision, Event
 from ._session import Declared, Session
-from ._transport import Transport
+from ._transport import DEFAULT_URL, Transport
 
 P = ParamSpec("P")
 R = TypeVar("R")
 W = TypeVar("W")
 B = TypeVar("B")
+C = TypeVar("C", bound="_Client[Any]")
 H = TypeVar("H", bound="_BlockingHold")
 
 
@@ -161,6 +163,26 @@ class _Client(Generic[B]):
         self._fallback = Fallback()
         self._fail_open, self._on_event = fail_open, on_event
         self._declared = Declared()
+
+    @classmethod
+    def local(
+        cls: type[C],
+        *,
+        timeout: float = 5.0,
+        retries: int = 2,
+        fail_open: bool = False,
+        outage_after: float = 10.0,
+        on_event: Callable[[Event], object] | None = None,
+    ) -> C:
+        """Start or join this user's agent on this host, and return a client of it.
+
+        It blocks until the agent is ready, and raises LeasedError if that cannot start. The agent
+        exits when it is idle, and a later call starts it again. LEASED_URL and LEASED_TOKEN are
+        ignored. Hosts do not share these limits.
+        """
+        client = cls(DEFAULT_URL, token="", fail_open=fail_open, on_event=on_event)
+        client._transport = LocalTransport(client._io(), timeout, retries, outage_after)
+        return client
 
     def budget(
         self,

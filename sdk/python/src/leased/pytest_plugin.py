@@ -1,4 +1,4 @@
-"""pytest fixtures that run `leased agent` with an embedded node, on free loopback ports."""
+"""pytest fixtures that run a local agent in a temporary directory, and on free loopback ports."""
 
 from __future__ import annotations
 
@@ -6,7 +6,6 @@ import contextlib
 import json
 import os
 import re
-import shutil
 import subprocess
 import tempfile
 import threading
@@ -17,10 +16,13 @@ from typing import Any
 
 import pytest
 
+from ._binary import find_binary
+from ._errors import LeasedError
+
 Budgets = str | Path | Sequence[Mapping[str, Any]] | None
 """A budget file's text, its path, or its list of budgets."""
 
-_READY = re.compile(r"agent is ready: http (.+?), (?:grpc|metrics|cluster) ")
+_READY = re.compile(r"agent is ready: http (.+?), (?:http|grpc|metrics|cluster) ")
 _START_TIMEOUT = 60.0  # seconds; generous, because CI machines stall
 _OUTPUT_LINES = 200
 
@@ -28,25 +30,50 @@ _OUTPUT_LINES = 200
 class Agent:
     """A running agent, which a `with` block stops. `url` is its endpoint.
 
-    The binary is `LEASED_BIN`, or else `leased` on `PATH`. `args` are further flags. The agent
+    The binary is that of `Client.local()`. `args` are further flags. The agent
     ignores the `LEASED_*` variables, so a test cannot reach a real cluster by accident.
     """
 
     def __init__(self, budgets: Budgets = None, *args: str) -> None:
-        name = os.environ.get("LEASED_BIN") or "leased"
-        binary = shutil.which(name)
-        if binary is None:
-            raise RuntimeError(f"cannot run {name!r}: set LEASED_BIN to the leased binary")
+        try:
+            binary = find_binary()
+        except LeasedError as error:
+            raise RuntimeError(f"set LEASED_BIN to the leased binary: {error}") from None
         self.url = ""
         self._scheme = "https" if any(a.startswith("--tls-cert") for a in args) else "http"
+        self._directory = tempfile.TemporaryDirectory(prefix="leased-")
+        self.state_dir = Path(self._directory.name)
+        """The value of `LEASED_STATE_DIR` with which `Client.local()` joins this agent."""
+        flags = ["--http-listen", "127.0.0.1:0", "--listen", "127.0.0.1:0"]
+        flags += [*_file_flag(budgets, self.state_dir), *args]
+        self._start([binary, "agent", "--local-state-dir", str(self.state_dir), *flags])
+        if re.search("unknown flag.*--local-state-dir", self.output):  # an older binary
+            self._start([binary, "agent", "--data-dir", str(self.state_dir / "data"), *flags])
+        if not self.url:
+            self.stop()
+            raise RuntimeError(f"leased agent did not start:\n{self.output}")
+
+    @property
+    def output(self) -> str:
+        """The last lines that the agent has written."""
+        return "".join(self._output.copy())
+
+    def stop(self) -> None:
+        """Kill the agent and delete its data. A test can call this to simulate an outage."""
+        self._kill()
+        self._directory.cleanup()
+
+    def __enter__(self) -> Agent:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.stop()
+
+    def _start(self, command: list[str]) -> None:
         self._output: deque[str] = deque(maxlen=_OUTPUT_LINES)
         self._started = threading.Event()
-        self._directory = tempfile.TemporaryDirectory(prefix="leased-")
-        directory = Path(self._directory.name)
-        command = [binary, "agent", "--data-dir", str(directory / "data")]
-        command += ["--http-listen", "127.0.0.1:0", "--listen", "127.0.0.1:0"]
         self.process = subprocess.Popen(
-            [*command, *_file_flag(budgets, directory), *args],
+            command,
             env={k: v for k, v in os.environ.items() if not k.startswith("LEASED_")},
             stdin=subprocess.DEVNULL,
             stdout=subprocess.PIPE,
@@ -60,27 +87,12 @@ class Agent:
             self._started.wait(_START_TIMEOUT)
         finally:
             if not self.url:
-                self.stop()
-        if not self.url:
-            raise RuntimeError(f"leased agent did not start:\n{self.output}")
+                self._kill()
 
-    @property
-    def output(self) -> str:
-        """The last lines that the agent has written."""
-        return "".join(self._output.copy())
-
-    def stop(self) -> None:
-        """Kill the agent and delete its data. A test can call this to simulate an outage."""
+    def _kill(self) -> None:
         self.process.kill()
         self.process.wait()
         self._reader.join()
-        self._directory.cleanup()
-
-    def __enter__(self) -> Agent:
-        return self
-
-    def __exit__(self, *_: object) -> None:
-        self.stop()
 
     def _read_output(self) -> None:
         assert self.process.stdout is not None
@@ -115,9 +127,10 @@ def leased_budgets() -> Budgets:
 
 @pytest.fixture
 def leased_agent(leased_budgets: Budgets, monkeypatch: pytest.MonkeyPatch) -> Iterator[Agent]:
-    """A new agent for one test. `LEASED_URL` points to it, so `leased.Client()` uses it."""
+    """A new agent for one test, which `leased.Client()` and `leased.Client.local()` use."""
     with Agent(leased_budgets) as agent:
         monkeypatch.setenv("LEASED_URL", agent.url)
+        monkeypatch.setenv("LEASED_STATE_DIR", str(agent.state_dir))
         monkeypatch.delenv("LEASED_TOKEN", raising=False)
         yield agent
 
@@ -126,4 +139,8 @@ def leased_agent(leased_budgets: Budgets, monkeypatch: pytest.MonkeyPatch) -> It
 def start_leased_agent() -> Iterator[Callable[..., Agent]]:
     """A function with the arguments of `Agent`. Its agents run until the session ends."""
     with contextlib.ExitStack() as agents:
+        # Client.local() must not use the user's state. Its agent exits when this is deleted.
+        state = tempfile.TemporaryDirectory(prefix="leased-", ignore_cleanup_errors=True)
+        environment = agents.enter_context(pytest.MonkeyPatch.context())
+        environment.setenv("LEASED_STATE_DIR", agents.enter_context(state))
         yield lambda budgets=None, *args: agents.enter_context(Agent(budgets, *args))
