@@ -9,6 +9,7 @@ import (
 	"github.com/leased-io/leased/client/internal/inside"
 	"github.com/leased-io/leased/client/internal/rpc"
 	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/internal/queuedepth"
 	"github.com/leased-io/leased/lease"
 )
 
@@ -36,6 +37,8 @@ type caller struct {
 	// ticket orders the callers that waited for a direct decision before they wait for credits. It is
 	// 0 for all others.
 	ticket uint64
+	// depthTicket receives the queue position. It may be nil.
+	depthTicket *queuedepth.Ticket
 }
 
 // closedDecision is returned by a zero-value Limiter or Key.
@@ -80,6 +83,9 @@ func (l *Limiter) admitSlow(
 		c.span = l.spanOf(ctx)
 	}
 	c.deadline, _ = ctx.Deadline()
+	if r.Wait.waitsForCredits() {
+		c.depthTicket = queuedepth.TicketOf(ctx)
+	}
 	timeout := l.decisionTimeout()
 	if c.waited {
 		timeout -= time.Duration(l.clock.now().Mono - c.since)
@@ -151,6 +157,7 @@ func (l *Limiter) decideOrQueue(
 		w, err := l.queueLocked(now, r, h, c)
 		if w != nil {
 			w.denied = d.Verdict == Denied
+			l.trackQueueLocked(now, d.Verdict)
 		}
 		return l.undecided(), w, err
 	}

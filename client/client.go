@@ -17,6 +17,7 @@ import (
 	"github.com/leased-io/leased/client/internal/rpc"
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/internal/confirmed"
+	"github.com/leased-io/leased/internal/queuedepth"
 	"github.com/leased-io/leased/internal/spend/wallet"
 	"github.com/leased-io/leased/trace"
 	"github.com/leased-io/leased/transport/wire"
@@ -42,6 +43,7 @@ type Client struct {
 	scheduler *scheduler
 	sessions  sessions
 	spend     *wallet.Reporter
+	depth     *queuedepth.Tracker
 	detector  *outage.Detector
 	denials   *denials.Table[*Decider]
 	clock     *clock
@@ -91,6 +93,7 @@ func New(endpoints []string, opts ...Option) (*Client, error) {
 		cluster:   cluster,
 		batcher:   rpc.NewBatcher(cluster),
 		scheduler: newScheduler(),
+		depth:     queuedepth.NewTracker(cluster.Queues),
 		clock:     clock,
 		detector:  detector,
 		denials:   denials.New[*Decider](maxKnownDenials),
@@ -322,6 +325,7 @@ func (c *Client) Close(ctx context.Context) error {
 			errs = append(errs, err)
 		})
 	}
+	closing.Go(func() { c.depth.Close(ctx) })
 	unreported := c.closeSpend(ctx)
 	closing.Wait()
 	c.watcher.Close()

@@ -10,6 +10,7 @@ import (
 
 	"github.com/leased-io/leased/client/internal/rpc"
 	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/internal/queuedepth"
 	"github.com/leased-io/leased/lease"
 	"github.com/leased-io/leased/transport/leasedv1"
 	"github.com/leased-io/leased/transport/wire"
@@ -169,6 +170,8 @@ func (r Reservations) reserve(
 	if err != nil {
 		return nil, rpc.Named("reserve of budget", name, err)
 	}
+	var waiting *queuedepth.Waiter
+	defer func() { waiting.Leave() }()
 	for {
 		got, refused, err := r.ask(ctx, req)
 		wait := leastAskAgain
@@ -179,6 +182,10 @@ func (r Reservations) reserve(
 				return nil, err
 			}
 			wait = r.skipLateRetry(ctx, wait)
+			if waiting == nil {
+				of := account{key: req.GetKey(), labels: req.GetLabels()}
+				waiting = r.client.depth.Join(of.inBudget(name), queuedepth.TicketOf(ctx), nil)
+			}
 		case err != nil || got.BeginWithin() > 0:
 			return got, err
 		default: // the answer came too late: once the coordinator agrees, it is charged anew

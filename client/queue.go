@@ -10,6 +10,7 @@ import (
 	"github.com/leased-io/leased/client/internal/rpc"
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/internal/direct"
+	"github.com/leased-io/leased/internal/queuedepth"
 	"github.com/leased-io/leased/lease"
 )
 
@@ -42,6 +43,10 @@ type waiter struct {
 	// passedOver is true if the caller is deciding and a grant has already fallen short of its cost.
 	passedOver bool
 	uncounted  bool // as in caller
+	// tracked is true if the caller counts towards the queue depth. depth may still be nil.
+	tracked     bool
+	depth       *queuedepth.Waiter
+	depthTicket *queuedepth.Ticket // as in caller
 
 	place        link[waiter] // in the queue
 	deciderPlace link[waiter] // in queue.deciders
@@ -65,7 +70,8 @@ type queue struct {
 	deciding int          // the length of deciders
 	due      lease.Cost   // the sum of the deciders' costs
 
-	whileAvailable int // the waiters with WaitWhileAvailable
+	whileAvailable int32 // the waiters with WaitWhileAvailable
+	tracked        int32 // the waiters that are tracked
 
 	// deadline is an upper bound on the deadlines of the waiters that are not deciding.
 	deadline time.Duration
@@ -86,6 +92,9 @@ func (q *queue) push(w *waiter) {
 	}
 	q.insert(w, &w.place, after)
 	q.length++
+	if w.tracked {
+		q.tracked++
+	}
 	if w.request.Wait == WaitWhileAvailable {
 		q.whileAvailable++
 	}
@@ -103,6 +112,10 @@ func (q *queue) push(w *waiter) {
 func (q *queue) remove(w *waiter) {
 	q.list.remove(&w.place)
 	q.length--
+	if w.tracked {
+		q.tracked--
+		w.depth.Leave()
+	}
 	if w.request.Wait == WaitWhileAvailable {
 		q.whileAvailable--
 	}
@@ -143,7 +156,7 @@ func (l *Limiter) queueLocked(now lease.Reading, r Request, h held, c *caller) (
 	own := Request{N: r.N, Cost: r.Cost.clone(), Wait: r.Wait, Hold: r.Hold} // r must not escape
 	w := &waiter{request: own, held: h, since: c.since, ticket: c.ticket, deadline: noDeadline,
 		done: make(chan struct{}), cost: append(lease.Cost(nil), l.scratch...), span: c.span,
-		deciding: l.decidesOnlyLocked(r.Wait), uncounted: c.uncounted}
+		deciding: l.decidesOnlyLocked(r.Wait), uncounted: c.uncounted, depthTicket: c.depthTicket}
 	if !c.deadline.IsZero() {
 		w.deadline = l.client.scheduler.uptime() + min(time.Until(c.deadline), budget.MaxPer)
 	}
@@ -151,6 +164,9 @@ func (l *Limiter) queueLocked(now lease.Reading, r Request, h held, c *caller) (
 		l.holder.RecordDemand(now, w.cost) // the holder was not asked to admit it
 	}
 	l.queue.push(w)
+	if l.queue.tracked > 0 {
+		l.trackLocked(w)
+	}
 	l.tellBacklogLocked(now)
 	l.wakeLocked()
 	if l.phase == calling || l.phase == pausing {

@@ -28,10 +28,12 @@ func (l *Limiter) serveInOrderLocked() {
 		}
 		if d.Verdict == Pending {
 			w.denied = false
+			l.trackQueueLocked(now, Pending)
 			return
 		}
 		if !w.deciding && w.request.Wait.shouldWait(d.Verdict) {
 			w.denied = d.Verdict == Denied
+			l.trackQueueLocked(now, d.Verdict)
 			if l.answerDecidersLocked(now, d); l.queue.next() == w {
 				l.tellBacklogLocked(now)
 				return

@@ -65,7 +65,7 @@ func (k Key) wallet() *wallet.Wallet {
 func (p *spendPolicy) wallet(
 	id string, priority budget.Priority, of func() account,
 ) *wallet.Wallet {
-	return &wallet.Wallet{Reporter: p.client.spend, Policy: p,
+	return &wallet.Wallet{Reporter: p.client.spend, Policy: p, Depth: p.client.depth,
 		ID: wallet.ID{Budget: p.budget, Key: id, Priority: priority},
 		Account: func() spend.Account {
 			a := of()

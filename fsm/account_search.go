@@ -54,6 +54,25 @@ func KeysWithPrefix(
 	return keys
 }
 
+// AccountKeyOf returns the key that labels select in a budget, which is empty if the budget has no
+// keys. It reports false if the budget does not exist, or a session could not have these labels.
+func (s *State) AccountKeyOf(name string, labels budget.Labels) (string, bool) {
+	p := s.budgets[name]
+	if p == nil {
+		return "", false
+	}
+	labels = slices.DeleteFunc(slices.Clone(labels), func(l budget.Label) bool {
+		sharesBy := func(level *policy) bool { return level.Sharing != nil && level.Sharing.By == l.Name }
+		return !slices.Contains(p.template.Labels(), l.Name) &&
+			slices.ContainsFunc(p.hierarchy.policies, sharesBy)
+	})
+	if !p.Keyed {
+		return "", len(labels) == 0
+	}
+	key, err := p.template.Key(labels)
+	return key, err == nil && p.template.Fits(labels) == nil
+}
+
 // KeyTemplate returns the key template of a budget, and whether the budget exists and has keys.
 func (s *State) KeyTemplate(name string) (budget.Template, bool) {
 	if p := s.budgets[name]; p != nil && p.Keyed {

@@ -74,6 +74,9 @@ var needs = map[string]need{
 	leasedv1.DryRun_CheckChanges_FullMethodName: {what: seeAny, may: seesSome}, // and by command
 	leasedv1.Claims_ReportClaims_FullMethodName: {what: seeAny, may: seesSome},
 
+	leasedv1.Queues_ReportQueues_FullMethodName: {what: seeAny, may: seesSome}, // and by account
+	leasedv1.Queues_GetQueues_FullMethodName:    {what: seeAny, may: seesSome}, // and by account
+
 	leasedv1.Credits_CreditAccount_FullMethodName: byCommand,
 
 	leasedv1.Keys_SetKeys_FullMethodName:         changesKeys,

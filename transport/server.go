@@ -197,6 +197,7 @@ func (s *Server) registerServices(cfg Config) {
 	leasedv1.RegisterCreditsServer(s.grpc, &creditsServer{Server: s})
 	leasedv1.RegisterDryRunServer(s.grpc, &dryRunServer{Server: s})
 	leasedv1.RegisterKeysServer(s.grpc, &keysServer{Server: s})
+	leasedv1.RegisterQueuesServer(s.grpc, &queuesServer{Server: s})
 	leasedv1.RegisterSpendServer(s.grpc, &spendServer{Server: s})
 	leasedv1.RegisterReservationsServer(s.grpc, &reservationsServer{Server: s})
 	leasedv1.RegisterClusterServer(s.grpc, &clusterServer{Server: s, overview: cfg.overviewFunc()})

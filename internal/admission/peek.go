@@ -52,6 +52,8 @@ type AccountStatus struct {
 	Limits []client.Quota
 	// Waiting is the number of requests that are queued for the account at this service.
 	Waiting int
+
+	labels budget.Labels
 }
 
 // Status reads a request's account as Peek does, and ignores its cost. The status is valid if the
@@ -63,7 +65,8 @@ func (s *Service) Status(ctx context.Context, r Request) (status AccountStatus, 
 		if err != nil {
 			return rejection(err)
 		}
-		status = AccountStatus{Budget: u.budget, Limits: u.quotas, Waiting: u.waiting}
+		status = AccountStatus{Budget: u.budget, Limits: u.quotas, Waiting: u.waiting,
+			labels: budget.LabelsOf(r.Labels)}
 		return Decision{Outcome: Allowed}
 	})
 	return status, d

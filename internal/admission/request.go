@@ -134,6 +134,8 @@ type Decision struct {
 	TTL    time.Duration
 	// BeginWithin is the time in which the work of a durable reservation must start.
 	BeginWithin time.Duration
+	// QueuePosition is set by a front end, from the queuedepth.Ticket of a request that has waited.
+	QueuePosition int
 	// Granted is the number of credits that Take has charged.
 	Granted int64
 	// Held reports that the request was allowed with Request.Hold and has slots. The front end must

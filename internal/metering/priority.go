@@ -4,6 +4,9 @@ import (
 	"context"
 	"fmt"
 	"sync"
+
+	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/internal/queuedepth"
 )
 
 // Priority orders the requests that wait for capacity.
@@ -28,11 +31,18 @@ func (m *meter) waitAsBatch(ctx context.Context, a *account) error {
 	key := accountKey{a.status.Budget, a.name()}
 	q := m.engine.batchQueues.join(key)
 	defer m.engine.batchQueues.leave(key, q)
+	var waiting *queuedepth.Waiter
+	if len(q.turn) > 0 {
+		of := queuedepth.AccountOf(a.status.Budget, a.status.Key, budget.LabelsOf(a.status.Labels))
+		waiting = queuedepth.Of(a.limiter).Join(of, nil, nil)
+	}
 	select {
 	case q.turn <- struct{}{}:
+		waiting.Leave()
 		defer func() { <-q.turn }()
 		return m.reserveOne(ctx, a, true)
 	case <-ctx.Done():
+		waiting.Leave()
 		if reason := a.limiter.Status().Reason; reason != nil {
 			return fmt.Errorf("%w: %w", reason, ctx.Err())
 		}

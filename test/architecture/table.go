@@ -122,15 +122,18 @@ var Layers = []Layer{
 			Purpose: "[keeps older clients from losing newer fields](upgrading.md#older-clients)",
 			Imports: "transport/wire",
 			Tests:   "transport/leasedv1"},
+		{Package: "internal/queuedepth",
+			Purpose: "counts the calls that [wait for each account](http-api.md#queue-depth-and-position)",
+			Imports: "core/budget transport/leasedv1"},
 		{Package: "internal/claims",
 			Purpose: "the leader's table of the budgets and definitions that running agents use"},
 		{Package: "transport",
 			Purpose: "the gRPC server: identifies callers, validates and forwards requests, and makes no " +
 				"grant decisions",
 			Imports: "budget/zones core/access core/backup core/budget fsm internal/certs " +
-				"internal/claims internal/direct internal/money internal/spend " +
-				"internal/spend/spendwire lease transport/internal/revision transport/leasedv1 " +
-				"transport/wire"},
+				"internal/claims internal/direct internal/money internal/queuedepth " +
+				"internal/spend internal/spend/spendwire lease transport/internal/revision " +
+				"transport/leasedv1 transport/wire"},
 		{Package: "internal/browserguard",
 			Purpose: "rejects the HTTP requests of web pages: cross-origin ones and DNS rebinding"},
 		{Package: "node",
@@ -169,9 +172,9 @@ var Layers = []Layer{
 				"client/internal/debts client/internal/denials client/internal/inside " +
 				"client/internal/outage client/internal/pipeline client/internal/recent " +
 				"client/internal/rpc client/internal/tentative core/budget internal/confirmed " +
-				"internal/cost internal/direct internal/hierarchy internal/money internal/spend " +
-				"internal/spend/spendwire internal/spend/wallet lease sizing trace " +
-				"transport/leasedv1 transport/wire",
+				"internal/cost internal/direct internal/hierarchy internal/money " +
+				"internal/queuedepth internal/spend internal/spend/spendwire " +
+				"internal/spend/wallet lease sizing trace transport/leasedv1 transport/wire",
 			Tests: "budget client/clienttest client/internal/fake internal/admission"},
 		{Package: "client/admin",
 			Purpose: "administration of budgets, members and backups",
@@ -219,7 +222,7 @@ var Layers = []Layer{
 			Purpose: "the reservations of requests with several limits, which may yet be refunded"},
 		{Package: "internal/spend/wallet",
 			Purpose: "the client side of the spend ledger: reserves money and reports costs",
-			Imports: "core/budget internal/money internal/spend lease"},
+			Imports: "core/budget internal/money internal/queuedepth internal/spend lease"},
 		{Package: "internal/spend/journal",
 			Purpose: "keeps unreported spend on disk during an outage",
 			Imports: "internal/spend internal/spend/wallet",
@@ -269,7 +272,8 @@ var Layers = []Layer{
 			Purpose: "the [admission service](#admission-service)",
 			Imports: "client client/admin core/access core/budget internal/accountkey " +
 				"internal/admission/inline internal/claims internal/confirmed internal/cost " +
-				"internal/hierarchy internal/overload internal/spend/wallet",
+				"internal/hierarchy internal/overload internal/queuedepth " +
+				"internal/spend/wallet",
 			Tests: "client/clienttest internal/admission/admissiontest"},
 		{Package: "internal/admission/inline",
 			Purpose: "the budgets of limits in requests, and their counts from before an upgrade",
@@ -282,8 +286,9 @@ var Layers = []Layer{
 			Imports: "client core/budget internal/admission"},
 		{Package: "internal/frontend/httpapi",
 			Purpose: "the [HTTP API](http-api.md) and its OpenAPI document",
-			Imports: "budget client core/budget internal/admission internal/ratelimithttp",
-			Tests:   "client/admin client/clienttest core/access internal/admission/admissiontest"},
+			Imports: "budget client core/budget internal/admission internal/queuedepth " +
+				"internal/ratelimithttp",
+			Tests: "client/admin client/clienttest core/access internal/admission/admissiontest"},
 		{Package: "internal/frontend/forwardauth",
 			Purpose: "[forward authentication](forward-auth.md) for reverse proxies",
 			Imports: "client client/middleware core/budget internal/admission internal/exemption " +
@@ -357,7 +362,7 @@ var Layers = []Layer{
 			Purpose: "estimates, admits and settles LLM requests, for `client/llm` and the gateway",
 			Imports: "client client/admin client/llm/dialect core/budget internal/admission " +
 				"internal/httpbody internal/metering/deferred internal/money internal/prices " +
-				"internal/spend internal/spend/wallet internal/websocket",
+				"internal/queuedepth internal/spend internal/spend/wallet internal/websocket",
 			Tests: "client/clienttest"},
 		{Package: "internal/metering/deferred",
 			Purpose: "keeps batch jobs and background responses reserved until they end",

@@ -189,6 +189,13 @@ func (c *Cluster) Pause(ctx context.Context, d time.Duration) error {
 	return ctx.Err()
 }
 
+// Queues returns the service for queue depths at the node that is most likely to lead. Its calls
+// need no quorum, so their results affect neither the choice of nodes nor outage detection.
+func (c *Cluster) Queues() (leasedv1.QueuesClient, error) {
+	_, cc, err := c.choose()
+	return leasedv1.NewQueuesClient(cc), err
+}
+
 // CallNode makes a call at the node at addr, which need not be an endpoint, once, within the call
 // timeout. It returns nil, a *Refusal, an *Undecided, ErrInvalid or ErrClosed.
 func (c *Cluster) CallNode(

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/leased-io/leased/internal/admission"
+	"github.com/leased-io/leased/internal/queuedepth"
 	"github.com/leased-io/leased/internal/ratelimithttp"
 )
 
@@ -43,6 +44,7 @@ func Register(mux *http.ServeMux, s *admission.Service) {
 		"/v1/acquire":   serveAdmission[acquireRequest](s, s.Acquire),
 		"/v1/reset":     serveAdmission[resetRequest](s, s.Reset),
 		"/v1/status":    h.status,
+		"/v1/backlog":   h.backlog,
 		"/v1/declare":   h.declare,
 		"/v1/batch":     h.batch,
 		"/v1/check-all": h.checkAll,
@@ -116,10 +118,18 @@ func serveAdmission[B accountBody](
 		if !ok {
 			return
 		}
+		ctx := r.Context()
+		var ticket *queuedepth.Ticket
 		if request.MaxWait > 0 {
+			id, ok := readQueueID(w, r, requestHeader)
+			if !ok {
+				return
+			}
+			ctx, ticket = queuedepth.WithTicket(ctx, id)
 			extendWriteDeadline(w, request.MaxWait)
 		}
-		d := op(r.Context(), request)
+		d := op(ctx, request)
+		d.QueuePosition = ticket.Position()
 		if d.Held {
 			serveHeld(w, r, s, d)
 			return
@@ -132,18 +142,6 @@ func serveAdmission[B accountBody](
 func extendWriteDeadline(w http.ResponseWriter, delay time.Duration) {
 	// It fails only for a writer without deadlines.
 	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(delay + WriteTimeout))
-}
-
-func (h *handler) status(w http.ResponseWriter, r *http.Request) {
-	request, ok := readRequest[statusRequest](w, r)
-	if !ok {
-		return
-	}
-	if status, d := h.service.Status(r.Context(), request); d.Outcome == admission.Allowed {
-		writeJSON(w, statusResponseOf(status))
-	} else {
-		writeDecision(w, &d)
-	}
 }
 
 // serveHandle returns the handler of an operation on a reservation or a slot.

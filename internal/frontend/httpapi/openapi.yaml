@@ -80,7 +80,9 @@ paths:
   /v1/wait:
     post:
       operationId: wait
-      parameters: [{$ref: "#/components/parameters/OnOutage"}]
+      parameters:
+        - $ref: "#/components/parameters/OnOutage"
+        - $ref: "#/components/parameters/Request"
       summary: Wait until a cost is within the limit
       description: >-
         Requests wait in order of arrival across the fleet. A request leaves the queue when its
@@ -98,7 +100,9 @@ paths:
   /v1/reserve:
     post:
       operationId: reserve
-      parameters: [{$ref: "#/components/parameters/OnOutage"}]
+      parameters:
+        - $ref: "#/components/parameters/OnOutage"
+        - $ref: "#/components/parameters/Request"
       summary: Charge an estimate
       description: >-
         Unless the reservation is local, the cluster stores it, and any agent can settle it. A retry
@@ -133,7 +137,9 @@ paths:
   /v1/acquire:
     post:
       operationId: acquire
-      parameters: [{$ref: "#/components/parameters/OnOutage"}]
+      parameters:
+        - $ref: "#/components/parameters/OnOutage"
+        - $ref: "#/components/parameters/Request"
       summary: Take a slot of a concurrency limit
       description: >-
         Renew and release the slot at the same agent. It is released after `ttl_ms` without a
@@ -200,6 +206,9 @@ paths:
   /v1/status:
     post:
       operationId: status
+      parameters:
+        - $ref: "#/components/parameters/Client"
+        - $ref: "#/components/parameters/Request"
       summary: Report the limits and the queue depth of an account
       description: >-
         Reads the account from the leader, and charges nothing.
@@ -210,6 +219,22 @@ paths:
             schema: {$ref: "#/components/schemas/Status"}
       responses:
         "200": {$ref: "#/components/responses/Status"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+        default: {$ref: "#/components/responses/Error"}
+  /v1/backlog:
+    post:
+      operationId: backlog
+      summary: Report the calls that wait inside a client
+      description: >-
+        Each entry counts towards `fleet_waiting` for 15 seconds, or until the client replaces it.
+        An entry whose account is unknown, forbidden or invalid is skipped.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/Backlog"}
+      responses:
+        "200": {$ref: "#/components/responses/Allowed"}
         "503": {$ref: "#/components/responses/Unavailable"}
         default: {$ref: "#/components/responses/Error"}
   /v1/declare:
@@ -237,6 +262,16 @@ components:
         With fail, an outage of the cluster ends the wait with 503, unless the budget admits the
         request or a known denial is the reason to wait.
       schema: {enum: [wait, fail], default: wait}
+    Request:
+      name: X-Leased-Request
+      in: header
+      description: Names a waiting request, so that `/v1/status` of the same agent reports its position.
+      schema: {$ref: "#/components/schemas/QueueID"}
+    Client:
+      name: X-Leased-Client
+      in: header
+      description: The client whose backlog `fleet_waiting` omits.
+      schema: {$ref: "#/components/schemas/QueueID"}
   securitySchemes:
     token:
       type: http
@@ -351,6 +386,28 @@ components:
         per: {type: string, examples: [30s, 1m, 1d]}
         kind: {enum: [window, sliding, bucket, slots], default: window}
         burst: {$ref: "#/components/schemas/Credits"}
+    QueueID: {type: string, pattern: "^[ -~]{1,64}$", description: A random id.}
+    Backlog:
+      type: object
+      required: [client, queues]
+      additionalProperties: false
+      properties:
+        client: {$ref: "#/components/schemas/QueueID"}
+        queues:
+          type: array
+          minItems: 1
+          maxItems: 256
+          items:
+            $ref: "#/components/schemas/Account"
+            description: An account, without `cost`.
+            required: [waiting]
+            unevaluatedProperties: false
+            properties:
+              waiting:
+                type: integer
+                minimum: 0
+                maximum: 1000000000
+                description: The calls that wait in the client and not at an agent. 0 deletes the entry.
     Timeout:
       type: integer
       minimum: 0
@@ -479,6 +536,10 @@ components:
         budget: {type: string, description: "The budget of the denying limit, or else of the tightest."}
         metric: {type: string}
         retry_after_ms: {type: integer}
+        queue_position:
+          type: integer
+          minimum: 1
+          description: The position in the fleet's queue on arrival, if the request waited for credits.
         shadowed: {type: boolean, description: Only shadow mode has allowed the request.}
         failed_open: {type: boolean, description: The request was allowed during an outage.}
         on_outage:
@@ -531,6 +592,15 @@ components:
       properties:
         budget: {type: string}
         waiting: {type: integer, description: The requests that wait for the account at this agent.}
+        fleet_waiting:
+          type: integer
+          description: >-
+            The calls that wait for the account in any process, including backlogs. It is absent if
+            the cluster runs an older release or did not respond.
+        queue_position:
+          type: integer
+          minimum: 1
+          description: The position of the request in `X-Leased-Request`, or else of a new request.
         limits:
           type: array
           description: The limits of the budget, followed by those of its ancestors.

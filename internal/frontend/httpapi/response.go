@@ -20,6 +20,8 @@ type result struct {
 	TTL         int64            `json:"ttl_ms,omitempty"`
 	BeginWithin int64            `json:"begin_within_ms,omitempty"`
 	OnOutage    *outagePolicy    `json:"on_outage,omitempty"`
+
+	QueuePosition int `json:"queue_position,omitempty"`
 }
 
 type quota struct {
@@ -39,6 +41,9 @@ type statusResponse struct {
 	Budget  string        `json:"budget"`
 	Waiting int           `json:"waiting"`
 	Limits  []limitStatus `json:"limits"`
+
+	FleetWaiting  *int `json:"fleet_waiting,omitempty"` // nil if unknown
+	QueuePosition int  `json:"queue_position"`
 }
 
 type limitStatus struct {
@@ -64,7 +69,7 @@ func resultOf(d *admission.Decision) result {
 	r := result{Allowed: d.Outcome == admission.Allowed,
 		RetryAfter: ratelimithttp.Millis(d.RetryAfter), Shadowed: d.Shadowed, FailedOpen: d.FailedOpen,
 		ID: d.Handle, TTL: d.TTL.Milliseconds(), BeginWithin: d.BeginWithin.Milliseconds(),
-		OnOutage: outagePolicyOf(d.OnOutage)}
+		OnOutage: outagePolicyOf(d.OnOutage), QueuePosition: d.QueuePosition}
 	if !r.Allowed {
 		r.Problem = new(ratelimithttp.ProblemOf(d))
 	}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/internal/queuedepth"
 	"github.com/leased-io/leased/internal/spend"
 )
 
@@ -29,6 +30,7 @@ type waiter struct {
 	reservation *Reservation
 	done        chan struct{}
 	finished    bool
+	depth       *queuedepth.Waiter // set after the first denial
 }
 
 // await asks the cluster for a hold, and returns it or the reason why there is none.
@@ -112,6 +114,7 @@ func (wt *waiter) finish(res *Reservation, err error) {
 	i := slices.Index(a.waiters, wt)
 	a.waiters = slices.Delete(a.waiters, i, i+1)
 	wt.reservation, wt.err, wt.finished = res, err, true
+	wt.depth.Leave()
 	close(wt.done)
 }
 
@@ -140,5 +143,15 @@ func (wt *waiter) deny(d *spend.Decision) (again bool) {
 	if !wt.waits || !rejection.Pending() && !inTime {
 		wt.finish(nil, rejection)
 	}
+	wt.track()
 	return false
+}
+
+// track adds a waiter that was denied to the queue depth, unless it has finished.
+func (wt *waiter) track() {
+	if wt.finished || wt.depth != nil {
+		return
+	}
+	a := wt.wallet.Account()
+	wt.depth = wt.wallet.Depth.Join(queuedepth.AccountOf(a.Budget, a.Key, a.Labels), nil, nil)
 }

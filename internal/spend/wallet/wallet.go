@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/internal/queuedepth"
 	"github.com/leased-io/leased/internal/spend"
 	"github.com/leased-io/leased/lease"
 )
@@ -79,6 +80,8 @@ type Wallet struct {
 	Policy  Policy
 	// Waiting, if set, counts the requests that wait for a hold.
 	Waiting *atomic.Int64
+	// Depth, if set, tracks the requests that keep waiting after a denial.
+	Depth *queuedepth.Tracker
 }
 
 // Request says how much money to reserve.

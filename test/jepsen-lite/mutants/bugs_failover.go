@@ -2,7 +2,7 @@ package mutants
 
 // readBeforeLock has a limiter read its clock before it takes the lock on its leases.
 var readBeforeLock = []Edit{
-	{"client.Limiter.decideOrQueue", "call 1 of 4", before("now := l.clock.now()")},
+	{"client.Limiter.decideOrQueue", "call 1 of 5", before("now := l.clock.now()")},
 	{"client.Limiter.decideOrQueue", "assign 3 of 8", drop},
 }
 

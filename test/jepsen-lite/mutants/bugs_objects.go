@@ -12,7 +12,7 @@ var objectMutants = []Mutant{
 		Name: "unindexed-objects-are-listed", Rule: "Books", By: Tested,
 		Means: "an object whose index entry is lost appears in every team's list",
 		Test:  Test{"gateway", "TestListsHaveOwnAndEarlierObjects"},
-		Edits: []Edit{{"internal/objects.entry.createdBefore", "return 1 of 1", "at = 1; $"}},
+		Edits: []Edit{{"internal/objects.entry.createdBefore", "return", "at = 1; $"}},
 	},
 	{
 		Name: "object-home-is-ignored", Rule: "Books", By: Tested,

@@ -84,6 +84,7 @@ func All() []Mutant {
 		spendSimulationMutants,
 		jointMutants, confirmedMutants,
 		spendWatchMutants,
+		queueDepthMutants,
 		historyMutants, replicaMutants, readMutants, failoverMutants, harmlessMutants,
 	)
 }

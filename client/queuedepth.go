@@ -1,0 +1,58 @@
+package client
+
+import (
+	"time"
+
+	"github.com/leased-io/leased/internal/queuedepth"
+	"github.com/leased-io/leased/lease"
+)
+
+// This file reports a limiter's queue to package queuedepth. Callers that wait only for a round
+// trip do not count, so tracking starts with the first denial. From then on, and until they have
+// all left, every caller that waits for credits is tracked.
+
+// maxUntrackedWait starts tracking without a denial. A token bucket can refill enough for the head
+// of a long queue during each round trip, so that the cluster never denies a request.
+const maxUntrackedWait = time.Second
+
+func init() {
+	queuedepth.Of = func(owner any) *queuedepth.Tracker {
+		if o, ok := owner.(interface{ Reservations() Reservations }); ok {
+			if c := o.Reservations().client; c != nil {
+				return c.depth
+			}
+		}
+		return nil
+	}
+}
+
+func (a account) inBudget(name string) queuedepth.Account {
+	return queuedepth.Account{Budget: name, Labels: a.sortedLabels()}
+}
+
+// trackQueueLocked follows a verdict after which a caller stays in the queue.
+func (l *Limiter) trackQueueLocked(now lease.Reading, v Verdict) {
+	q := &l.queue
+	if q.tracked > 0 || q.length == q.deciding {
+		return
+	}
+	if v == Pending && (q.length == 1 || time.Duration(now.Mono-q.first().since) < maxUntrackedWait) {
+		return
+	}
+	for w := q.first(); w != nil; w = w.place.after() {
+		l.trackLocked(w)
+	}
+}
+
+// trackLocked starts to track a queued caller, if it waits for credits.
+func (l *Limiter) trackLocked(w *waiter) {
+	if w.deciding {
+		return
+	}
+	var next *queuedepth.Waiter
+	if behind := w.place.after(); behind != nil {
+		next = behind.depth
+	}
+	w.tracked, w.depth = true, l.client.depth.Join(l.account.inBudget(l.budget), w.depthTicket, next)
+	l.queue.tracked++
+}
