@@ -45,7 +45,7 @@ class Agent:
         self.state_dir = Path(self._directory.name)
         """The value of `LEASED_STATE_DIR` with which `Client.local()` joins this agent."""
         flags = ["--http-listen", "127.0.0.1:0", "--listen", "127.0.0.1:0"]
-        flags += [*_file_flag(budgets, self.state_dir), *args]
+        flags += ["--node-listen", "127.0.0.1:0", *_file_flag(budgets, self.state_dir), *args]
         self._start([binary, "agent", "--local-state-dir", str(self.state_dir), *flags])
         if re.search("unknown flag.*--local-state-dir", self.output):  # an older binary
             self._start([binary, "agent", "--data-dir", str(self.state_dir / "data"), *flags])
