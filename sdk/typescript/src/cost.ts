@@ -1,4 +1,4 @@
-import { checkInteger } from "./errors.js";
+import { invalid } from "./errors.js";
 
 /** Credits by metric, such as `{ input_tokens: 900, output_tokens: 500 }`. */
 export type Metrics = Readonly<Record<string, number>>;
@@ -12,14 +12,20 @@ export const TOKEN_METRICS = ["tokens", ...SPLIT_TOKENS];
 
 /** Validates a cost, and copies it. JSON would turn NaN into null, which means the default. */
 export function checkCost(field: string, cost: unknown): Cost {
-  if (typeof cost !== "object" || cost === null) return checkInteger(field, cost, 0);
+  if (typeof cost !== "object" || cost === null) return roundUp(field, cost);
   if (Symbol.toStringTag in cost) {
-    return checkInteger(field, cost, 0); // a Map or a Promise, which has no entries
+    return roundUp(field, cost); // a Map or a Promise, which has no entries
   }
   const entries = Object.entries(cost);
   return Object.fromEntries(
-    entries.map(([name, n]) => [name, checkInteger(`${field}.${name}`, n, 0)]),
+    entries.map(([name, n]) => [name, roundUp(`${field}.${name}`, n)]),
   );
+}
+
+/** Validates credits, and rounds a fraction up. */
+export function roundUp(field: string, n: unknown): number {
+  if (typeof n === "number" && n >= 0 && n <= Number.MAX_SAFE_INTEGER) return Math.ceil(n);
+  throw invalid(field, n, "a number in 0..2^53-1");
 }
 
 /** Adds `tokens` to a cost that has only input and output tokens. */

@@ -224,7 +224,7 @@ class AsyncReservation(Hold):
 
     def _usage(self, used: object) -> Cost | None:
         reserved, session = self._request.body.get("cost"), self._session
-        if hasattr(used, "__index__") or isinstance(used, float):
+        if hasattr(used, "__index__") or hasattr(used, "__float__"):
             n = parse_cost("used", used)
             assert isinstance(n, int)
             if not session.declaration:

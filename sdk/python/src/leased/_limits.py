@@ -1,10 +1,13 @@
 """Limits that code declares, and the costs that they are charged."""
 
+import contextlib
 import math
 import operator
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, replace
 from datetime import timedelta
+from decimal import Decimal
+from numbers import Real
 from typing import Any, Literal
 
 from ._errors import Invalid
@@ -219,8 +222,19 @@ def _identity(limit: Limit) -> tuple[str, str]:
 def parse_cost(field: str, cost: Any) -> Cost:
     """Return a validated copy of a cost."""
     if isinstance(cost, Mapping):
-        return {name: credits(f"{field}[{name!r}]", n) for name, n in cost.items()}
-    return credits(field, cost)
+        return {name: round_up(f"{field}[{name!r}]", n) for name, n in cost.items()}
+    return round_up(field, cost)
+
+
+def round_up(field: str, value: Any) -> int:
+    """Return a cost as an int. It accepts any real number, including Decimal and NumPy's."""
+    if type(value) is int and 0 <= value <= 2**53:
+        return value
+    with contextlib.suppress(TypeError, ValueError, ArithmeticError):
+        n: Any = value if isinstance(value, Real | Decimal) else operator.index(value)
+        if not isinstance(value, bool) and n >= 0 and (whole := int(n) + bool(n % 1)) <= 2**53:
+            return whole
+    raise Invalid(f"{field}: is {value!r:.40}, must be a number in 0..2^53")
 
 
 def with_total(cost: Mapping[str, int], output_weight: float) -> Mapping[str, int]:
