@@ -50,7 +50,8 @@ function examples(path) {
   const text = readFileSync(join(source, path), "utf8");
   const blocks = [...text.matchAll(/^```js\n(.*?)^```/gms)].map((match) => match[1]);
   assert.ok(blocks.length >= 4);
-  return blocks;
+  // make packages-check runs Client.local(), in a temporary home directory.
+  return blocks.map((block) => block.replaceAll("Client.local()", "new Client()"));
 }
 
 const REQUEST_APP = `

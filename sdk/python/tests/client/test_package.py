@@ -19,7 +19,8 @@ def run(*command, cwd, **variables):
 def examples(page):
     found = re.findall(r"^```python\n(.*?)^```", page.read_text(), re.MULTILINE | re.DOTALL)
     assert found
-    return found
+    # backend/tests runs Client.local(), in a temporary home directory.
+    return [example.replace("Client.local()", "Client()") for example in found]
 
 
 def test_the_installed_package_runs_the_examples(tmp_path, leased_agent):
@@ -35,4 +36,4 @@ def test_the_installed_package_runs_the_examples(tmp_path, leased_agent):
     python = [sys.executable, "-S", "-W", "error", "-c"]
     program = f"for script in {scripts!r}: exec(script, {{}})"
     output = run(*python, program, cwd=tmp_path, PYTHONPATH=str(site), LEASED_URL=leased_agent.url)
-    assert output.startswith("allowed\nallowed\n") and "step 2" in output
+    assert output.startswith("True 59\nallowed\nallowed\n") and "step 2" in output
