@@ -233,6 +233,10 @@ sdk-typescript-test: $(TYPESCRIPT_CLIENT) build ## test the TypeScript client
 sdk-scenarios: $(PYTHON_SDKS) $(TYPESCRIPT_CLIENT) build ## run sdk/scenarios.json through both clients, and the outage table through all front ends
 	$(SDK_ENV) go test -tags sdkclients -count=1 -p 1 ./test/sdkclients ./test/outages
 
+.PHONY: packages-check
+packages-check: $(PYTHON_SDKS) $(TYPESCRIPT_TOOLS) build ## install the wheels and npm packages without Go, and run the README's examples
+	cd sdk/python && $(SDK_ENV) python3 -m pytest -q -rP backend/tests
+
 # The other modules come from this machine's module cache. Only those of earlier releases may be
 # downloaded.
 .PHONY: install-check
@@ -616,14 +620,17 @@ compile:
 	$(COMPILE) -tags integration ./...
 
 # Each line is a stage; see .ci/steps. Only steps that do not depend on machine speed share the
-# CPUs with a compiler. upgrade and tutorials mostly wait, and rocq leaves them a whole core.
+# CPUs with a compiler. The steps from upgrade on mostly wait, so a background stage uses their idle
+# time. Its steps must tolerate long pauses, and write little, because Raft nodes wait for the disk.
 CI_STAGES := \
 	compile \
 	'test EXCEPT=$$(COVER_PACKAGES),install-sdks' \
 	race \
 	tools,sdks-compile,build \
-	'bench-check,lint,cover,install-check,platforms SAMPLE=1,api,sdk-python-lint,sdk-typescript-lint,generate-check,fmt-check,alerts' \
-	rocq,upgrade,tutorials \
+	bench-check,install-check,packages-check,api,sdk-python-lint,sdk-typescript-lint,generate-check \
+	'rocq,cover,alerts,fmt-check,lint,platforms SAMPLE=1&' \
+	upgrade \
+	tutorials \
 	integration \
 	sdks \
 	node-sdks \
