@@ -34,6 +34,8 @@ repository=https://github.com/leased-io/leased/blob/$(git rev-parse HEAD 2>/dev/
 		printf '%s\n' "${text//"]($link#"/"]($repository/$target#"}" >"$common/$page"
 	done
 
+# A local agent is replaced by a binary with a later commit time.
+commit_time=github.com/leased-io/leased/internal/localagent.commitEpoch=$SOURCE_DATE_EPOCH
 binaries=()
 for platform in "$@"; do
 	system=${platform%/*} processor=${platform#*/}
@@ -42,7 +44,7 @@ for platform in "$@"; do
 	[[ $system != windows ]] || binary+=.exe
 	cp -R "$common" "$work/$name"
 	CGO_ENABLED=0 GOOS=$system GOARCH=$processor go build -trimpath -buildvcs=false \
-		-ldflags "-s -w -X main.version=$version" -o "$binary" ./cmd/leased
+		-ldflags "-s -w -X main.version=$version -X $commit_time" -o "$binary" ./cmd/leased
 	binaries+=("$platform=$binary")
 	tar -C "$work" --sort=name --owner=0 --group=0 --numeric-owner --mode=u=rwX,go=rX \
 		--mtime="@$SOURCE_DATE_EPOCH" -c "$name" | gzip -n >"$out/$name.tar.gz"

@@ -8,6 +8,7 @@ import (
 	"runtime/debug"
 	"strconv"
 	"strings"
+	"time"
 
 	"golang.org/x/mod/semver"
 
@@ -22,9 +23,16 @@ type Build struct {
 	CommitTime string `json:"commit_time,omitempty"`
 }
 
+// commitEpoch is the commit's Unix time. deploy/release.sh sets it with a linker flag, because
+// release binaries have no version control information.
+var commitEpoch string
+
 // CurrentBuild describes this binary, given its version.
 func CurrentBuild(version string) Build {
 	b := Build{Version: version, ClusterVersion: int(fsm.LatestVersion)}
+	if seconds, err := strconv.ParseInt(commitEpoch, 10, 64); err == nil {
+		b.CommitTime = time.Unix(seconds, 0).UTC().Format(time.RFC3339)
+	}
 	if info, ok := debug.ReadBuildInfo(); ok {
 		for _, s := range info.Settings {
 			if s.Key == "vcs.time" {
