@@ -13,6 +13,9 @@ import (
 // Check decides on a request within about one round trip, and charges its cost if it is allowed.
 func (s *Service) Check(ctx context.Context, r Request) Decision {
 	r.MaxWait = 0
+	if r.CountDenied {
+		return s.run(ctx, OpCheck, r, s.chargeEvenIfDenied)
+	}
 	return s.run(ctx, OpCheck, r, s.charge)
 }
 

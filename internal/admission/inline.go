@@ -39,9 +39,11 @@ func (s *Service) resolveInline(ctx context.Context, r Request) (Request, error)
 	switch {
 	case c.maxInline == 0:
 		return r, errorf(client.ErrNotAllowed, "limit: inline limits are disabled")
+	case r.FirstHit:
+		return r, errFirstHitOperation
 	case r.Budget == "":
 		return r, invalidf("budget: is empty, must name the inline limit")
-	case l.Amount < 0 || int64(max(l.Amount, l.Burst)) > c.maxAmount:
+	case l.Amount < 0 || int64(max(l.Amount, l.Burst)) > c.maxAmount && !r.isMarker:
 		return r, invalidf("limit: amount is %d and burst is %d, both must be in 0..%d",
 			l.Amount, l.Burst, c.maxAmount)
 	case s.client == nil:

@@ -47,13 +47,21 @@ type handler func(context.Context, Request) Decision
 // run resolves the request's budget, calls h, and reports the outcome to the observer.
 func (s *Service) run(ctx context.Context, op Operation, r Request, h handler) Decision {
 	began := s.now()
-	if r.MaxWait > 0 || r.Hold {
-		return s.observe(op, began, s.runLong(ctx, r, h))
+	if r.FirstHit {
+		return s.observe(op, began, s.runFirstHit(ctx, op, r, h))
 	}
-	return s.observe(op, began, s.resolveAndCall(ctx, r, h))
+	return s.observe(op, began, s.dispatch(ctx, r, h))
 }
 
-// resolveAndCall is run without the report.
+// dispatch is run without the report.
+func (s *Service) dispatch(ctx context.Context, r Request, h handler) Decision {
+	if r.MaxWait > 0 || r.Hold {
+		return s.runLong(ctx, r, h)
+	}
+	return s.resolveAndCall(ctx, r, h)
+}
+
+// resolveAndCall is dispatch without the bound on requests that wait or hold.
 func (s *Service) resolveAndCall(ctx context.Context, r Request, h handler) Decision {
 	if r.Limit != nil {
 		var err error

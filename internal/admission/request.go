@@ -68,6 +68,12 @@ type Request struct {
 	// Limit is an inline limit, which comes from the caller. Budget is then only a namespace: see
 	// package inline.
 	Limit *budget.Limit
+	// FirstHit starts the fixed window of Limit at the key's first request: see package firsthit.
+	FirstHit bool
+	// CountDenied has Check charge a denied cost too. It needs Limit.
+	CountDenied bool
+	// isMarker exempts Limit, which the service has chosen, from MaxInlineAmount.
+	isMarker bool
 
 	amount requestAmount // set by resolveInline
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/internal/admission/firsthit"
 	"github.com/leased-io/leased/internal/admission/inline"
 )
 
@@ -103,6 +104,7 @@ type Service struct {
 	handles    *handleTable
 	budgets    *budgetCreator
 	inline     *inline.Directory
+	windows    firsthit.Cache
 	declared   *declaredBudgets
 	observer   func(Operation, Outcome, time.Duration) // may be nil
 	waiting    atomic.Int64

@@ -271,10 +271,14 @@ var Layers = []Layer{
 		{Package: "internal/admission",
 			Purpose: "the [admission service](#admission-service)",
 			Imports: "client client/admin core/access core/budget internal/accountkey " +
+				"internal/admission/firsthit " +
 				"internal/admission/inline internal/claims internal/confirmed internal/cost " +
 				"internal/hierarchy internal/overload internal/queuedepth " +
 				"internal/spend/wallet",
 			Tests: "client/clienttest internal/admission/admissiontest"},
+		{Package: "internal/admission/firsthit",
+			Purpose: "fixed windows that start at a key's first hit",
+			Imports: "core/budget internal/accountkey"},
 		{Package: "internal/admission/inline",
 			Purpose: "the budgets of limits in requests, and their counts from before an upgrade",
 			Imports: "client client/admin core/budget"},

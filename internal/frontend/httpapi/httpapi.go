@@ -43,6 +43,7 @@ func Register(mux *http.ServeMux, s *admission.Service) {
 		"/v1/reserve":   serveAdmission[reserveRequest](s, s.Reserve),
 		"/v1/acquire":   serveAdmission[acquireRequest](s, s.Acquire),
 		"/v1/reset":     serveAdmission[resetRequest](s, s.Reset),
+		"/v1/reset-all": h.resetAll,
 		"/v1/status":    h.status,
 		"/v1/backlog":   h.backlog,
 		"/v1/declare":   h.declare,

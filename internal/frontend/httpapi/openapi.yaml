@@ -203,6 +203,26 @@ paths:
         "200": {$ref: "#/components/responses/Allowed"}
         "503": {$ref: "#/components/responses/Unavailable"}
         default: {$ref: "#/components/responses/Error"}
+  /v1/reset-all:
+    post:
+      operationId: resetAll
+      summary: Cancel the usage of all keys of limits in requests
+      description: >-
+        Resets up to 512 accounts of the limits with the name `budget`. `limit` selects one kind and
+        period. The caller and the agent both need the permission `change` for `NAME/*`.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/ResetAll"}
+      responses:
+        "200":
+          description: The keys were reset.
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/ResetAllResult"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+        default: {$ref: "#/components/responses/Error"}
   /v1/status:
     post:
       operationId: status
@@ -408,6 +428,14 @@ components:
                 minimum: 0
                 maximum: 1000000000
                 description: The calls that wait in the client and not at an agent. 0 deletes the entry.
+        first_hit:
+          type: boolean
+          description: >-
+            Starts a fixed window at the key's first request. It is valid in a single check, a batch,
+            a peek, a reset, and a reservation that does not wait.
+        count_denied:
+          type: boolean
+          description: With `first_hit`, a denied check counts too, up to one above `amount`.
     Timeout:
       type: integer
       minimum: 0
@@ -508,6 +536,19 @@ components:
           type: string
           maxLength: 128
           description: The idempotency key, which is unique per account. The default is a random id.
+    ResetAll:
+      type: object
+      required: [budget]
+      additionalProperties: false
+      properties:
+        budget: {type: string}
+        limit: {$ref: "#/components/schemas/InlineLimit"}
+    ResetAllResult:
+      type: object
+      properties:
+        allowed: {const: true}
+        keys: {type: integer, description: The number of keys that were reset.}
+        more: {type: boolean, description: Repeat the request to reset the remaining keys.}
     Settle:
       type: object
       required: [id]

@@ -34,6 +34,9 @@ type inlineLimit struct {
 	Per    string      `json:"per"`
 	Kind   budget.Kind `json:"kind"`
 	Burst  int64       `json:"burst"`
+
+	FirstHit    bool `json:"first_hit"`
+	CountDenied bool `json:"count_denied"`
 }
 
 type waitRequest struct {
@@ -94,6 +97,10 @@ func (b checkRequest) request() (r admission.Request, err error) {
 	}
 	r.Limit = &budget.Limit{Kind: b.Limit.Kind, Amount: budget.Credits(*b.Limit.Amount), Per: per,
 		Burst: budget.Credits(b.Limit.Burst)}
+	r.FirstHit, r.CountDenied = b.Limit.FirstHit, b.Limit.CountDenied
+	if r.CountDenied && !r.FirstHit {
+		return r, errors.New("limit.count_denied: is true, must be false without first_hit")
+	}
 	return r, nil
 }
 

@@ -1,0 +1,189 @@
+package admission_test
+
+import (
+	"math/rand/v2"
+	"strconv"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/leased-io/leased/client/admin"
+	"github.com/leased-io/leased/client/clienttest"
+	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/internal/admission"
+)
+
+func firstHit(amount budget.Credits, key string) admission.Request {
+	return admission.Request{Budget: "web", Labels: map[string]string{admission.KeyLabel: key},
+		Limit: &budget.Limit{Amount: amount, Per: time.Minute}, FirstHit: true, CountDenied: true}
+}
+
+func withTwoAgents(
+	t *testing.T, test func(*testing.T, *clienttest.Coordinator, [2]*admission.Service),
+) {
+	t.Helper()
+	synctest.Test(t, func(t *testing.T) {
+		cluster := newCluster(t)
+		test(t, cluster, [2]*admission.Service{newService(t, admission.DefaultConfig(cluster.Client())),
+			newService(t, admission.DefaultConfig(cluster.Client()))})
+	})
+}
+
+func TestFirstHitMatchesACounterWithATTL(t *testing.T) {
+	withTwoAgents(t, func(t *testing.T, _ *clienttest.Coordinator, agents [2]*admission.Service) {
+		const amount, slack = 10, 400 * time.Millisecond
+		random, key := rand.New(rand.NewPCG(1, 2)), strings.Repeat("k", budget.MaxKeyLen)
+		var count budget.Credits
+		var end time.Time
+		for step := range 300 {
+			time.Sleep(time.Duration(200+random.IntN(1<<random.IntN(17))) * time.Millisecond)
+			if late := time.Since(end); late > -slack {
+				time.Sleep(slack - late)
+				count = 0
+			}
+			s, r := agents[random.IntN(2)], firstHit(amount, key)
+			if random.IntN(20) == 0 {
+				want(t, s.Reset(t.Context(), r), admission.Allowed)
+				count = 0
+				continue
+			}
+			if d := s.Peek(t.Context(), r); d.Remaining != max(0, amount-count) {
+				t.Fatalf("step %d: peek got %+v, want a count of %d", step, d, count)
+			}
+			if count == 0 {
+				end = time.Now().Add(time.Minute)
+			}
+			r.Count = 1 + random.Int64N(1<<random.IntN(5))
+			count += budget.Credits(r.Count)
+			d := s.Check(t.Context(), r)
+			if late := d.Reset - time.Until(end); (d.Outcome == admission.Allowed) != (count <= amount) ||
+				late < 0 || late > slack {
+				t.Fatalf("step %d: got %+v, want a count of %d for %s", step, d, count, time.Until(end))
+			}
+		}
+	})
+}
+
+func TestRacingFirstHitsShareOneWindow(t *testing.T) {
+	withTwoAgents(t, func(t *testing.T, _ *clienttest.Coordinator, agents [2]*admission.Service) {
+		for window := range 8 {
+			var allowed atomic.Int64
+			var calls sync.WaitGroup
+			for i := range 40 {
+				calls.Go(func() {
+					if agents[i%2].Check(t.Context(), firstHit(7, "ann")).Outcome == admission.Allowed {
+						allowed.Add(1)
+					}
+				})
+			}
+			if calls.Wait(); allowed.Load() != 7 {
+				t.Fatalf("window %d admitted %d, want 7", window, allowed.Load())
+			}
+			d := wantQuota(t, agents[0].Check(t.Context(), firstHit(7, "ann")), admission.Denied, 0, 7)
+			time.Sleep(d.RetryAfter)
+		}
+	})
+}
+
+func TestFirstHitKeepsTheCountsAndSettingsOfTheOrdinaryWindow(t *testing.T) {
+	withTwoAgents(t, func(t *testing.T, c *clienttest.Coordinator, agents [2]*admission.Service) {
+		s, ctx, r := agents[0], t.Context(), firstHit(5, "ann")
+		old := r
+		old.FirstHit, old.Count = false, 2
+		name := wantQuota(t, agents[1].Check(ctx, old), admission.Allowed, 3, 5).Budget
+		if d := wantQuota(t, s.Check(ctx, r), admission.Allowed, 2, 5); d.Budget != name {
+			t.Errorf("got budget %q, want %q", d.Budget, name)
+		}
+		override := func(amount budget.Credits) {
+			setting := admin.LimitSetting{Metric: admission.InlineMetric, Key: "ann", Amount: amount}
+			if _, err := c.Client().Admin().SetLimit(ctx, name, setting); err != nil {
+				t.Fatal(err)
+			}
+		}
+		override(4)
+		wantQuota(t, s.Check(ctx, r), admission.Allowed, 0, 4)
+		want(t, s.Reset(ctx, r), admission.Allowed)
+		wantQuota(t, s.Check(ctx, r), admission.Allowed, 3, 4)
+		override(0)
+		wantQuota(t, s.Check(ctx, r), admission.Denied, 0, 0)
+	})
+}
+
+func TestFirstHitValidation(t *testing.T) {
+	withTwoAgents(t, func(t *testing.T, _ *clienttest.Coordinator, agents [2]*admission.Service) {
+		s, ctx, r := agents[0], t.Context(), firstHit(1, "ann")
+		d, _ := s.CheckAll(ctx, []admission.Request{r, r})
+		want(t, d, admission.Invalid)
+		want(t, s.Wait(ctx, r), admission.Invalid)
+		want(t, s.Check(ctx, firstHit(1, "")), admission.Invalid)
+		want(t, s.Check(ctx, firstHit(0, "ann")), admission.Denied)
+		for _, r.Limit.Per = range []time.Duration{budget.MinPer, 24 * time.Hour, budget.MaxPer} {
+			want(t, s.Check(ctx, r), admission.Allowed)
+			want(t, s.Check(ctx, r), admission.Denied)
+		}
+		r.Limit.Per = 0
+		want(t, s.Check(ctx, r), admission.Invalid)
+		want(t, s.Reset(ctx, r), admission.Invalid)
+	})
+}
+
+func TestResetAllResetsOneName(t *testing.T) {
+	withTwoAgents(t, func(t *testing.T, _ *clienttest.Coordinator, agents [2]*admission.Service) {
+		const keys = admission.MaxResets/2 + 1
+		s, ctx, nested, hourly := agents[0], t.Context(), firstHit(1, "0"), firstHit(1, "0")
+		nested.Budget, hourly.Limit.Per = "web/admin", time.Hour
+		hitAll := func(others admission.Outcome) {
+			for i := range keys {
+				want(t, s.Check(ctx, firstHit(1, strconv.Itoa(i))), admission.Allowed)
+			}
+			want(t, s.Check(ctx, nested), others)
+			want(t, s.Check(ctx, hourly), others)
+		}
+		hitAll(admission.Allowed)
+		first, _ := s.ResetAll(ctx, firstHit(1, ""))
+		second, d := s.ResetAll(ctx, firstHit(1, ""))
+		if want(t, d, admission.Allowed); !first.More || second.More || first.Keys+second.Keys != keys {
+			t.Errorf("got %+v and %+v, want %d keys in two calls", first, second, keys)
+		}
+		hitAll(admission.Denied)
+	})
+}
+
+func TestFirstHitRepeatsADenialInAnOutage(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		cluster := newCluster(t)
+		s, ctx := serviceOf(t, admission.DefaultConfig(cluster.Client())), t.Context()
+		want(t, s.Check(ctx, firstHit(1, "ann")), admission.Allowed)
+		want(t, s.Check(ctx, firstHit(1, "ann")), admission.Denied)
+		cluster.Stop()
+		want(t, s.Check(ctx, firstHit(1, "bob")), admission.Unavailable)
+		time.Sleep(30 * time.Second)
+		want(t, s.Check(ctx, firstHit(1, "ann")), admission.Denied)
+		time.Sleep(31 * time.Second)
+		want(t, s.Check(ctx, firstHit(1, "ann")), admission.Unavailable)
+	})
+}
+
+// A busy key with a large amount leases its credits, and its window comes from the cache.
+func TestFirstHitBoundsABusyKey(t *testing.T) {
+	withTwoAgents(t, func(t *testing.T, _ *clienttest.Coordinator, agents [2]*admission.Service) {
+		r := firstHit(1000, "ann")
+		r.Limit.Per = 2 * time.Second
+		for window := range 8 {
+			allowed := 0
+			for i := range 1100 {
+				if agents[i%2].Check(t.Context(), r).Outcome == admission.Allowed {
+					allowed++
+				}
+				time.Sleep(time.Millisecond)
+			}
+			if allowed < 990 || allowed > 1000 {
+				t.Errorf("window %d admitted %d, want 990..1000", window, allowed)
+			}
+			time.Sleep(920 * time.Millisecond)
+		}
+	})
+}

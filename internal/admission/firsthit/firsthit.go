@@ -1,0 +1,77 @@
+// Package firsthit builds a fixed window that starts at a key's first hit, as a Redis counter with
+// a TTL does, from two sliding windows. It adds nothing to the replicated state machine.
+//
+//   - The start limit holds one charge per key, the marker, which expires when the window ends. Its
+//     size encodes the window's generation. Two markers never fit, so the cluster picks one winner
+//     among agents that race to start a window.
+//   - The count limit has one account per key and generation. Its charges outlast the window, so the
+//     bound of a sliding window holds for all requests of that window.
+//
+// Package admission is the only caller, and makes the requests.
+package firsthit
+
+import (
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/internal/accountkey"
+)
+
+const (
+	// generations is how many accounts a key uses in rotation. An account is reused after five periods
+	// at the earliest, when even the lease of a crashed agent has stopped counting.
+	generations = 6
+	// MaxMarker is the largest marker, and less than any two together.
+	MaxMarker = 2*generations - 1
+
+	startInfix, countInfix = "/start-", "/count-"
+)
+
+// Marker returns the marker of a window that starts now. The clock only rotates the generations. If
+// it is wrong, a window may inherit the count of an earlier one, but never admits more.
+func Marker(now time.Time, per time.Duration) budget.Credits {
+	return budget.Credits(generations + max(0, now.UnixNano())/int64(per)%generations)
+}
+
+// CountKey returns the key of a window's account in the count limit.
+func CountKey(key string, marker budget.Credits) string {
+	suffix := "#" + strconv.Itoa(int(marker%generations))
+	if len(key)+len(suffix) > budget.MaxKeyLen {
+		key = accountkey.Hash(key)
+	}
+	return key + suffix
+}
+
+// StartLimit returns the namespace and the inline limit that hold the markers.
+func StartLimit(name string, per time.Duration, amount budget.Credits) (string, *budget.Limit) {
+	// A sliding window adds 0.5 % to its period, which a fixed window does not.
+	shortened := (per - per/201 + time.Millisecond - 1).Truncate(time.Millisecond)
+	return name + startInfix + budget.FormatPer(per), sliding(shortened, amount)
+}
+
+// CountLimit returns the namespace and the inline limit that hold the counts. The extra half period
+// covers requests that are in flight when their window ends.
+func CountLimit(name string, per time.Duration, amount budget.Credits) (string, *budget.Limit) {
+	extended := min(per+per/2, budget.MaxPer).Truncate(time.Millisecond)
+	return name + countInfix + budget.FormatPer(per), sliding(extended, amount)
+}
+
+func sliding(per time.Duration, amount budget.Credits) *budget.Limit {
+	return &budget.Limit{Kind: budget.KindSliding, Amount: amount, Per: per,
+		Slots: int(min(budget.DefaultSlots, per/budget.MinPer))}
+}
+
+// ParseNamespace returns the period for which StartLimit or CountLimit derives a namespace from
+// name, and whether it is CountLimit. The period is 0 if neither does.
+func ParseNamespace(name, namespace string) (per time.Duration, isCount bool) {
+	for _, infix := range []string{startInfix, countInfix} {
+		if text, found := strings.CutPrefix(namespace, name+infix); found {
+			if per, err := budget.ParsePer(text); err == nil {
+				return per, infix == countInfix
+			}
+		}
+	}
+	return 0, false
+}
