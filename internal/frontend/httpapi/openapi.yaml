@@ -406,6 +406,14 @@ components:
         per: {type: string, examples: [30s, 1m, 1d]}
         kind: {enum: [window, sliding, bucket, slots], default: window}
         burst: {$ref: "#/components/schemas/Credits"}
+        first_hit:
+          type: boolean
+          description: >-
+            Starts a fixed window at the key's first request. It is valid in a single check, a batch,
+            a peek, a reset, and a reservation that does not wait.
+        count_denied:
+          type: boolean
+          description: With `first_hit`, a denied check counts too, up to one above `amount`.
     QueueID: {type: string, pattern: "^[ -~]{1,64}$", description: A random id.}
     Backlog:
       type: object
@@ -428,14 +436,6 @@ components:
                 minimum: 0
                 maximum: 1000000000
                 description: The calls that wait in the client and not at an agent. 0 deletes the entry.
-        first_hit:
-          type: boolean
-          description: >-
-            Starts a fixed window at the key's first request. It is valid in a single check, a batch,
-            a peek, a reset, and a reservation that does not wait.
-        count_denied:
-          type: boolean
-          description: With `first_hit`, a denied check counts too, up to one above `amount`.
     Timeout:
       type: integer
       minimum: 0

@@ -111,6 +111,11 @@ export class Counter {
     this.#latest.delete(key);
   }
 
+  /** Drops the known counts, after all keys were reset. */
+  forgetAll(): void {
+    this.#latest.clear();
+  }
+
   async #peek(key: string, amount: number): Promise<Count> {
     const decision = await this.withAmount(amount).peek(undefined, { key });
     const { limit = 0, remaining = 0, resetMs } = decision;

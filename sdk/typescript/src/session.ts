@@ -61,7 +61,7 @@ export class Session {
   readonly #context: Context;
   readonly #overwrite: boolean;
   readonly #failOpen: boolean;
-  readonly #inline: Partial<WireLimit> | undefined;
+  readonly #inline: (Partial<WireLimit> & { first_hit?: true }) | undefined;
   readonly #id: string;
   /** Whether the cluster was down at the latest declaration, so that calls do not wait for it. */
   #declaresInBackground = false;
@@ -227,6 +227,11 @@ export class Session {
       const call = { path: "/v1/status", body: {}, headers, retry: "any-agent" } as const;
       return (await this.send(call, account)).body;
     });
+  }
+
+  /** Starts the fixed window of the inline limit at a key's first request. */
+  startAtFirstHit(): void {
+    if (this.#inline) this.#inline.first_hit = true;
   }
 
   /** Edits the declared budget. */

@@ -4,7 +4,7 @@ import http from "node:http";
 import { test } from "node:test";
 
 import express from "express";
-import { rateLimit } from "express-rate-limit";
+import { MemoryStore, rateLimit } from "express-rate-limit";
 import { LeasedStore } from "leased";
 
 import {
@@ -26,7 +26,7 @@ const agent = await startAgent();
 
 function newStore(t, options) {
   const client = connect(t, agent.url);
-  return new LeasedStore({ client, name: uniqueName(), kind: "sliding", ...options });
+  return new LeasedStore({ client, name: uniqueName(), ...options });
 }
 
 /** Serves `/STATUS?key=KEY` behind rate limiters, whose logged errors are collected. */
@@ -74,6 +74,55 @@ test("two servers share a limit, with headers, getKey and resetKey", async (t) =
   await b.limiter.resetKey("ann");
   await eventually(() => a.statuses(200), [200]);
   assert.deepEqual([...a.errors, ...b.errors], []);
+});
+
+test("a window starts at a key's first hit, and resetAll ends it, as in MemoryStore", async (t) => {
+  for (const limit of [1, () => 1]) {
+    for (const store of [new MemoryStore(), newStore(t)]) {
+      store.init({ windowMs: 60_000, limit });
+      for (let round = 0; round < 2; round++) {
+        const before = Date.now();
+        const hits = [await store.increment("ann"), await store.increment("ann")];
+        for (const [i, { totalHits, resetTime }] of hits.entries()) {
+          assert.equal(totalHits, i + 1);
+          assert.ok(resetTime >= before + 59_990 && resetTime < Date.now() + 80_000, resetTime);
+        }
+        await store.resetAll();
+      }
+    }
+  }
+});
+
+test("a denied request still counts after another is refunded, as in MemoryStore", async (t) => {
+  for (const store of [undefined, newStore(t)]) {
+    const [entered, proceed] = [deferred(), deferred()];
+    const handler = () => (entered.resolve(), proceed.promise);
+    const options = { store, limit: 1, skipSuccessfulRequests: true };
+    const { get, statuses } = await serve(t, options, handler);
+    const slow = get();
+    await entered.promise;
+    assert.deepEqual(await statuses(200), [429]);
+    proceed.resolve();
+    await slow;
+    assert.deepEqual(await statuses(200, 200, 200), [429, 429, 429]);
+  }
+});
+
+test("a request does not overtake the refund of the previous one", async (t) => {
+  const options = { store: newStore(t), limit: 1, skipSuccessfulRequests: true };
+  const { statuses } = await serve(t, options);
+  assert.deepEqual(await statuses(200, 200, 200, 401, 200), [200, 200, 200, 401, 429]);
+});
+
+test("an agent without first-hit windows decides, with a warning", async (t) => {
+  const warnings = t.mock.method(process, "emitWarning", () => undefined);
+  const unknown = { code: "invalid", detail: 'body: unknown field "first_hit"' };
+  const { url, requests } = await fakeAgent(t, ({ body }, r) =>
+    body.limit.first_hit ? reply(r, 400, unknown) : reply(r, 200, { limit: 2, remaining: 1 }),
+  );
+  const { statuses } = await serve(t, { store: newStore(t, { client: connect(t, url) }) });
+  assert.deepEqual(await statuses(200, 200), [200, 200]);
+  assert.deepEqual([requests.length, warnings.mock.callCount()], [3, 1]);
 });
 
 test("any key is limited by itself", async (t) => {

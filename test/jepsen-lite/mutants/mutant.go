@@ -75,7 +75,7 @@ func All() []Mutant {
 		accountMutants, leaseMutants, budgetMutants, snapshotMutants, takeOverMutants,
 		slidingMutants, bucketMutants, timedMutants, childMutants, batchMutants, waiterMutants,
 		directClientMutants, directServerMutants, directTraceMutants,
-		compactMutants, holdMutants, slotMutants, familyMutants,
+		compactMutants, holdMutants, slotMutants, familyMutants, firstHitMutants,
 		overrideMutants, calendarMutants, sharedMutants,
 		nodeMutants, streamMutants, logMutants, identityMutants, reservationMutants,
 		damageMutants, logStoreMutants, loadMutants, objectMutants,

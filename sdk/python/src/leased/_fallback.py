@@ -120,6 +120,11 @@ class Fallback:
         """Drop the denial of an account whose usage was reset."""
         self._denials.pop(account_of(body), None)
 
+    def forget_denials(self) -> None:
+        """Drop the denials of all accounts."""
+        with self._lock.held:
+            self._denials.clear()
+
     def release(self, decision: Decision) -> None:
         """Free the slots that a decision has taken from a share."""
         with self._lock.held:

@@ -1,13 +1,14 @@
 """A storage for the `limits` package, which Flask-Limiter and SlowAPI use.
 
-Importing this module registers the URL schemes `leased`, `leased+https` and `leased+unix`, and
-the same with the prefix `async+`.
+Importing this module registers the URL schemes `leased`, `leased+https`, `leased+unix` and
+`leased+local`, and the same with the prefix `async+`.
 """
 
 import math
 import re
 import time
-from typing import Any, Literal
+from collections import OrderedDict
+from typing import Any
 from urllib.parse import unquote
 
 from limits import storage
@@ -15,25 +16,21 @@ from limits.aio import storage as aio
 from limits.errors import ConfigurationError
 from limits.limits import TIME_TYPES
 
-from ._budget import AsyncBudget
-from ._client import AsyncClient, Budget, Client, session_of
-from ._errors import Invalid, LeasedError, Overloaded, Unavailable
+from ._client import AsyncClient, Client
+from ._errors import Invalid, LeasedError
 from ._io import run
-from ._limits import Limit
-from ._middleware import LOG_INTERVAL
-from ._results import Decision
-from ._session import log
+from ._strategies import UNLIMITED, Account, Strategies, remember
 from .keys import escape
 
-_Kind = Literal["window", "sliding"]
-
-_SCHEMES = ["leased", "leased+https", "leased+unix"]
-_URL = re.compile(r"(?:async\+)?leased(?:\+(https|unix))?://(?:(?:[^:@/]*:)?([^@/]*)@)?([^?#]*)")
+_SCHEMES = ["leased", "leased+https", "leased+unix", "leased+local"]
+_URL = re.compile(
+    r"(?:async\+)?leased(?:\+(https|unix|local))?://(?:(?:[^:@/]*:)?([^@/]*)@)?([^?#]*)"
+)
 _LIMIT_IN_KEY = re.compile(rf".*/(\d+)/(\d+)/({'|'.join(TIME_TYPES)})", re.DOTALL)
 
 
-class _Counters:
-    """The operations of both storages. Each is a call with a limit in the request."""
+class _Counters(Strategies):
+    """The strategies for a storage URL, and the accounts of the keys that `limits` builds."""
 
     def __init__(
         self,
@@ -49,108 +46,47 @@ class _Counters:
         scheme, token, location = url.groups()
         if token:
             options.setdefault("token", unquote(token))
-        if scheme == "unix":
+        if scheme == "local":
+            if token or location.strip("/"):
+                raise ConfigurationError("the URL must be leased+local://, without host or token")
+        elif scheme == "unix":
             options["endpoints"] = [f"unix://{location}"]
         elif re.search(r"/\d+$", location):
             raise ConfigurationError("the URL must not end with a Redis database number")
         elif scheme or location.strip("/"):
             options["endpoints"] = [f"{scheme or 'http'}://{host}" for host in location.split(",")]
         try:
-            self.client = client(**options)
+            super().__init__((client.local if scheme == "local" else client)(**options), name)
         except (Invalid, TypeError) as error:
             raise ConfigurationError(f"leased storage: {error}") from error
-        self._name, self._keep_count = name, keep_count
-        self._logged_at = -math.inf
+        self._keep_count = keep_count
+        self._custom: OrderedDict[str, Account] = OrderedDict()
 
-    def _account(self, key: str) -> str:
-        """Return the account of a key, which `limits` ends with the amount and the period.
+    def account(self, key: str, per: int | None = None, limit: int | None = None) -> Account:
+        """Return the account of a key. Some methods of a storage get neither period nor limit.
 
-        Only the amount tells two limits of one period on one route apart, so it stays by default.
+        `limits` ends its keys with both. A custom key has those of this process's latest call, and
+        before that a limit of 0, for which nothing is read.
         """
-        return escape(key.rsplit("/", 3)[0] if self._keep_count else key)
-
-    def _budget(self, limit: int, per: int, kind: _Kind) -> AsyncBudget:
-        budget = self.client.budget(self._name, inline=Limit("requests", limit, per, kind))
-        return budget._inner if isinstance(budget, Budget) else budget
-
-    async def hit(self, key: str, kind: _Kind, amount: int) -> Decision:
-        """Charge `amount` if it is within the key's limit."""
-        limit, per = _limit_of(key)
-        if amount == 0 or amount > limit:  # the API has no cost of 0 and no limit of 0
-            return Decision(amount == 0)
-        try:
-            return await self._budget(limit, per, kind).decide(amount, key=self._account(key))
-        except Overloaded as error:
-            # With swallow_errors or an in-memory fallback, an exception would admit the request.
-            if time.monotonic() - self._logged_at >= LOG_INTERVAL:
-                self._logged_at = time.monotonic()
-                log.error("denying requests because of overload: %s", error)
-            return Decision(False)
-
-    async def incr(self, key: str, amount: int) -> int:
-        """Return the count after a hit. `limits` takes a count above the limit as a denial."""
-        limit, decision = _limit_of(key)[0], await self.hit(key, "window", amount)
-        if not decision:
-            return limit + 1
-        return amount if decision.remaining is None else max(0, limit - decision.remaining)
-
-    async def usage(self, key: str, kind: _Kind) -> tuple[int, float]:
-        """Return the count, and the seconds until there are more credits."""
-        limit, per = _limit_of(key)
-        if limit == 0:
-            return 0, per
-        budget = self._budget(limit, per, kind)
-        session, sent_at = session_of(budget), time.monotonic()
-        body = session.charge(None, self._account(key), None)
-        try:
-            d = await budget.peek(key=self._account(key))
-        except Unavailable as error:
-            # `test` decides from the count, so the count follows the outage policy.
-            await session.transport.outage.confirm(session.transport.io, error)
-            decisions = session.fallback.decide([session.ask(body)], error, charge=False)
-            if decisions is None:
-                if isinstance(error, Overloaded):
-                    return limit, 1.0
-                raise
-            return (0, 0.0) if decisions[0] else (limit, decisions[0].retry_after or 0.0)
-        session.fallback.record_outcome(body, d, sent_at)
-        remaining = min(limit, d.remaining or 0) if d else 0
-        return limit - remaining, d.retry_after or d.reset or 0.0
-
-    async def moving_window(self, key: str, expiry: int) -> tuple[float, int]:
-        """Return the start of the window, and its count."""
-        count, reset = await self.usage(key, "sliding")
-        return time.time() + reset - expiry, count
-
-    async def sliding_window(self, key: str, expiry: int) -> tuple[int, float, int, float]:
-        """Return the count as that of the current window, since it needs no weighting."""
-        count, reset = await self.usage(key, "sliding")
-        return 0, 0.0, count, min(reset, expiry - 0.001)  # `limits` takes it modulo expiry
-
-    async def clear(self, key: str, *kinds: _Kind) -> None:
-        """Cancel the usage of a key."""
-        limit, per = _limit_of(key)
-        for kind in kinds if limit else ():
-            await self._budget(limit, per, kind).reset(key=self._account(key))
-
-    async def check(self) -> bool:
-        """Report whether the cluster responds."""
-        try:
-            await self._budget(1, 1, "window").peek(key="health")
-        except LeasedError:
-            return False
-        return True
+        parsed = Account(escape(key), 0, 0)
+        if match := _LIMIT_IN_KEY.fullmatch(key):
+            # Only the amount tells two limits of one period apart, so it stays by default.
+            name = escape(key.rsplit("/", 3)[0]) if self._keep_count else parsed.key
+            parsed = Account(name, int(match[1]), int(match[2]) * TIME_TYPES[match[3]].seconds)
+        known = self._custom.get(key, parsed)
+        if limit is None:
+            limit = known.limit if known.per or per is None else UNLIMITED
+        account = Account(parsed.key, limit, known.per if per is None else per)
+        if account != parsed or known != parsed:
+            remember(self._custom, key, account)
+        return account._replace(limit=min(int(limit), UNLIMITED))
 
 
-def _limit_of(key: str) -> tuple[int, int]:
-    """Return the amount and the period, which `limits` passes to some methods only in the key."""
-    match = _LIMIT_IN_KEY.fullmatch(key)
-    if match is None:
-        raise Invalid(f"key: is {key!r:.80}, must end with a limit, such as /10/1/minute")
-    return int(match[1]), int(match[2]) * TIME_TYPES[match[3]].seconds
-
-
-_NO_RESET = "leased cannot reset all keys at once: clear each key, or delete the budget"
+def _cost(amount: float) -> int:
+    """Round a cost up. A cost function may return a fraction, or a bool."""
+    if not 0 <= amount < math.inf:
+        raise Invalid(f"cost: is {amount!r:.40}, must be a finite number, at least 0")
+    return math.ceil(amount)
 
 
 class LeasedStorage(
@@ -165,6 +101,8 @@ class LeasedStorage(
 
     def __init__(self, uri: str, wrap_exceptions: bool = False, **options: Any) -> None:
         self._counters = _Counters(Client, uri, **options)
+        self._account = self._counters.account
+        self.storage = self._counters.client  # `flask limiter config` prints it
         super().__init__(uri, wrap_exceptions=wrap_exceptions)
 
     @property
@@ -172,36 +110,41 @@ class LeasedStorage(
         return LeasedError
 
     def incr(self, key: str, expiry: int, amount: int = 1) -> int:
-        return run(self._counters.incr(key, amount))
+        return run(self._counters.incr(self._account(key, expiry), _cost(amount)))
 
     def get(self, key: str) -> int:
-        return run(self._counters.usage(key, "window"))[0]
+        return run(self._counters.count(self._account(key)))
 
     def get_expiry(self, key: str) -> float:
-        return run(self._counters.usage(key, "window"))[1] + time.time()
+        return run(self._counters.usage(self._account(key), "window"))[1] + time.time()
 
     def acquire_entry(self, key: str, limit: int, expiry: int, amount: int = 1) -> bool:
-        return run(self._counters.hit(key, "sliding", amount)).allowed
+        account = self._account(key, expiry, limit)
+        return run(self._counters.acquire(account, _cost(amount)))
 
     def get_moving_window(self, key: str, limit: int, expiry: int) -> tuple[float, int]:
-        return run(self._counters.moving_window(key, expiry))
+        return run(self._counters.moving_window(self._account(key, expiry, limit)))
 
-    acquire_sliding_window_entry = acquire_entry
+    def acquire_sliding_window_entry(
+        self, key: str, limit: int, expiry: int, amount: int = 1
+    ) -> bool:
+        account = self._account(key, expiry, limit)
+        return run(self._counters.acquire(account, _cost(amount), weighted=True))
 
     def get_sliding_window(self, key: str, expiry: int) -> tuple[int, float, int, float]:
-        return run(self._counters.sliding_window(key, expiry))
+        return run(self._counters.weighted_window(self._account(key, expiry)))
 
     def clear(self, key: str) -> None:
-        run(self._counters.clear(key, "window", "sliding"))
+        run(self._counters.clear(self._account(key), "window", "sliding"))
 
     def clear_sliding_window(self, key: str, expiry: int) -> None:
-        run(self._counters.clear(key, "sliding"))
+        run(self._counters.clear_weighted(self._account(key, expiry)))
 
     def check(self) -> bool:
         return run(self._counters.check())
 
-    def reset(self) -> None:
-        raise NotImplementedError(_NO_RESET)
+    def reset(self) -> int:
+        return run(self._counters.reset())
 
 
 class AsyncLeasedStorage(aio.Storage, aio.MovingWindowSupport, aio.SlidingWindowCounterSupport):
@@ -211,6 +154,7 @@ class AsyncLeasedStorage(aio.Storage, aio.MovingWindowSupport, aio.SlidingWindow
 
     def __init__(self, uri: str, wrap_exceptions: bool = False, **options: Any) -> None:
         self._counters = _Counters(AsyncClient, uri, **options)
+        self._account = self._counters.account
         super().__init__(uri, wrap_exceptions=wrap_exceptions)
 
     @property
@@ -218,33 +162,38 @@ class AsyncLeasedStorage(aio.Storage, aio.MovingWindowSupport, aio.SlidingWindow
         return LeasedError
 
     async def incr(self, key: str, expiry: int, amount: int = 1) -> int:
-        return await self._counters.incr(key, amount)
+        return await self._counters.incr(self._account(key, expiry), _cost(amount))
 
     async def get(self, key: str) -> int:
-        return (await self._counters.usage(key, "window"))[0]
+        return await self._counters.count(self._account(key))
 
     async def get_expiry(self, key: str) -> float:
-        return (await self._counters.usage(key, "window"))[1] + time.time()
+        return (await self._counters.usage(self._account(key), "window"))[1] + time.time()
 
     async def acquire_entry(self, key: str, limit: int, expiry: int, amount: int = 1) -> bool:
-        return (await self._counters.hit(key, "sliding", amount)).allowed
+        account = self._account(key, expiry, limit)
+        return await self._counters.acquire(account, _cost(amount))
 
     async def get_moving_window(self, key: str, limit: int, expiry: int) -> tuple[float, int]:
-        return await self._counters.moving_window(key, expiry)
+        return await self._counters.moving_window(self._account(key, expiry, limit))
 
-    acquire_sliding_window_entry = acquire_entry
+    async def acquire_sliding_window_entry(
+        self, key: str, limit: int, expiry: int, amount: int = 1
+    ) -> bool:
+        account = self._account(key, expiry, limit)
+        return await self._counters.acquire(account, _cost(amount), weighted=True)
 
     async def get_sliding_window(self, key: str, expiry: int) -> tuple[int, float, int, float]:
-        return await self._counters.sliding_window(key, expiry)
+        return await self._counters.weighted_window(self._account(key, expiry))
 
     async def clear(self, key: str) -> None:
-        await self._counters.clear(key, "window", "sliding")
+        await self._counters.clear(self._account(key), "window", "sliding")
 
     async def clear_sliding_window(self, key: str, expiry: int) -> None:
-        await self._counters.clear(key, "sliding")
+        await self._counters.clear_weighted(self._account(key, expiry))
 
     async def check(self) -> bool:
         return await self._counters.check()
 
-    async def reset(self) -> None:
-        raise NotImplementedError(_NO_RESET)
+    async def reset(self) -> int:
+        return await self._counters.reset()

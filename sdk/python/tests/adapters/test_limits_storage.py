@@ -6,6 +6,7 @@ import limits
 import pytest
 from flask import Flask
 from flask_limiter import Limiter
+from flask_limiter.commands import cli
 from limits.errors import ConfigurationError, StorageError
 from limits.storage import storage_from_string
 
@@ -41,7 +42,8 @@ def test_strategies(prefix, strategy, url, unique):
         assert not await result(limiter.test(item, key, cost=2))
         assert await result(limiter.test(item, key))
         hits = [await result(limiter.hit(item, key, cost=n)) for n in (4, 2, 0, 1, 1)]
-        assert hits == [False, False, True, True, False]
+        fits = strategy != "fixed-window"  # which counts denied hits
+        assert hits == [False, False, fits, fits, False]
         assert (await result(limiter.get_window_stats(item, key))).remaining == 0
         assert await result(limiter.hit(item, unique))
         await result(limiter.clear(item, key))
@@ -159,6 +161,18 @@ def test_amounts_do_not_count_as_different_limits():
             assert hits.count(True) == n
 
 
+def test_the_flask_command_describes_the_storage(url):
+    runner = flask_client(storage_url(url)).application.test_cli_runner()
+    assert "LeasedStorage" in runner.invoke(cli, ["config"]).output
+
+
+def test_the_local_url_is_explicit(monkeypatch):
+    monkeypatch.setattr(leased.Client, "local", dict)
+    assert storage_from_string("leased+local://", timeout=1).storage == {"timeout": 1}
+    with pytest.raises(ConfigurationError):
+        storage_from_string("leased+local://127.0.0.1:1")
+
+
 def test_errors(dead_url):
     storage = storage_from_string(storage_url(dead_url), wrap_exceptions=True, retries=0)
     assert not storage.check()
@@ -166,7 +180,7 @@ def test_errors(dead_url):
         with pytest.raises(StorageError) as raised:
             strategy(storage).hit(limits.parse("1/hour"))
         assert isinstance(raised.value.storage_error, leased.Unavailable)
-    with pytest.raises(NotImplementedError):
+    with pytest.raises(StorageError):
         storage.reset()
 
 
