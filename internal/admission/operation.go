@@ -29,13 +29,14 @@ const (
 	OpReset
 	OpStatus
 	OpDeclare
+	OpEstimate
 	// Operations is the number of operations.
 	Operations
 )
 
 var operationNames = [Operations]string{
 	"check", "peek", "wait", "take", "reserve", "settle", "acquire", "renew", "release", "reset",
-	"status", "declare",
+	"status", "declare", "estimate",
 }
 
 // String returns the name of the operation.

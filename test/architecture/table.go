@@ -290,9 +290,10 @@ var Layers = []Layer{
 			Imports: "client core/budget internal/admission"},
 		{Package: "internal/frontend/httpapi",
 			Purpose: "the [HTTP API](http-api.md) and its OpenAPI document",
-			Imports: "budget client core/budget internal/admission internal/queuedepth " +
-				"internal/ratelimithttp",
-			Tests: "client/admin client/clienttest core/access internal/admission/admissiontest"},
+			Imports: "budget client client/llm/dialect core/budget internal/admission " +
+				"internal/metering internal/queuedepth internal/ratelimithttp",
+			Tests: "client/admin client/clienttest client/llm core/access " +
+				"internal/admission/admissiontest"},
 		{Package: "internal/frontend/forwardauth",
 			Purpose: "[forward authentication](forward-auth.md) for reverse proxies",
 			Imports: "client client/middleware core/budget internal/admission internal/exemption " +

@@ -49,6 +49,7 @@ func Register(mux *http.ServeMux, s *admission.Service) {
 		"/v1/declare":   h.declare,
 		"/v1/batch":     h.batch,
 		"/v1/check-all": h.checkAll,
+		"/v1/estimate":  h.estimate,
 		"/v1/settle":    h.settle,
 		"/v1/renew":     serveHandle(s.Renew),
 		"/v1/release":   serveHandle(s.Release),

@@ -118,6 +118,47 @@ paths:
         "429": {$ref: "#/components/responses/Denied"}
         "503": {$ref: "#/components/responses/Unavailable"}
         default: {$ref: "#/components/responses/Error"}
+  /v1/estimate:
+    post:
+      operationId: estimate
+      summary: Estimate the cost of an LLM request
+      description: >-
+        Returns the cost to reserve, and charges nothing. The caller needs the permission `lease`.
+        Instead of `key`, each label of a key template is a parameter `label.NAME`.
+      parameters:
+        - {name: budget, in: query, required: true, schema: {type: string}}
+        - {name: key, in: query, schema: {type: string}}
+        - name: api
+          in: query
+          required: true
+          description: One of OpenAI's APIs, or Anthropic's `messages`.
+          schema: {enum: [chat, responses, completions, embeddings, messages]}
+        - name: output_weight
+          in: query
+          description: The `tokens` that one output token counts as.
+          schema: {type: number, minimum: 0, maximum: 1000, default: 1}
+        - name: input_tokens
+          in: query
+          description: Replaces the estimated input.
+          schema: {type: integer, minimum: 0}
+        - name: output_tokens
+          in: query
+          description: Replaces the estimated output.
+          schema: {type: integer, minimum: 0}
+      requestBody:
+        required: true
+        description: The body of the request to the provider, up to 1 GiB.
+        content:
+          application/json:
+            schema: {type: object}
+      responses:
+        "200":
+          description: The estimate.
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/EstimateResult"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+        default: {$ref: "#/components/responses/Error"}
   /v1/settle:
     post:
       operationId: settle
@@ -621,6 +662,17 @@ components:
         code:
           enum: [denied, too_large, blocked, unavailable, overloaded, unauthenticated, forbidden,
             invalid, unknown_budget, unknown_id, settled, expired]
+    EstimateResult:
+      type: object
+      required: [allowed, input_tokens, output_tokens, cost]
+      properties:
+        allowed: {const: true}
+        input_tokens: {type: integer}
+        output_tokens: {type: integer}
+        cost:
+          type: object
+          description: Credits for every metric of the account, each within its limits.
+          additionalProperties: {type: integer}
     BatchResult:
       type: object
       required: [allowed, results]

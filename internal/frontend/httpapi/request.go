@@ -191,21 +191,25 @@ func readBody(w http.ResponseWriter, r *http.Request, body any) bool {
 	default:
 		err = decode(http.MaxBytesReader(w, r.Body, MaxBodyBytes), body)
 	}
-	if err == nil {
-		return true
+	if err != nil {
+		rejectBody(w, err, MaxBodyBytes)
 	}
+	return err == nil
+}
+
+// rejectBody responds to an error from reading a body that may have maxBytes.
+func rejectBody(w http.ResponseWriter, err error, maxBytes int) {
 	_, tooLarge := errors.AsType[*http.MaxBytesError](err)
 	switch {
 	case tooLarge:
 		w.Header().Set("Connection", "close")
 		reject(w, http.StatusRequestEntityTooLarge, "invalid",
-			fmt.Sprintf("body: must have at most %d bytes", MaxBodyBytes))
+			fmt.Sprintf("body: must have at most %d bytes", maxBytes))
 	case errors.Is(err, os.ErrDeadlineExceeded):
 		reject(w, http.StatusRequestTimeout, "invalid", "body: was not received in time")
 	default:
 		reject(w, http.StatusBadRequest, "invalid", describe(err))
 	}
-	return false
 }
 
 // decodeShortCheck is decode for a body of known length that is probably a plain check.
