@@ -3,8 +3,8 @@ import { checkCost, type Cost, TOKEN_METRICS, totalUsed } from "./cost.js";
 import { type Decision, errorOf } from "./decision.js";
 import { InvalidError, SlotLostError } from "./errors.js";
 import type { Emit } from "./events.js";
-import { isResponse, type LLMResponse, usageOf } from "./llm.js";
 import type { Session } from "./session.js";
+import { isResponse, type LLMResponse, usageOf } from "./usage.js";
 
 /** The result of a request for credits. @internal */
 export interface Grant extends Outcome {
@@ -107,7 +107,7 @@ export class Reservation extends Handle {
   }
 
   /**
-   * Reports the actual usage, as a cost or as an OpenAI or Anthropic response. A metric that is
+   * Reports the actual usage, as a cost or as an LLM provider's response. A metric that is
    * omitted counts as reserved. The result is false if the agent did not confirm, in which case the
    * estimate may stay charged. After invalid usage, the reservation stays open.
    */

@@ -17,6 +17,7 @@ export {
 } from "./errors.js";
 export type { ClientEvent } from "./events.js";
 export type { Reservation, Slot } from "./handles.js";
-export { type LLMResponse, modelFamily, usageOf } from "./llm.js";
+export { modelFamily } from "./llm.js";
 export type { AccountOptions, BudgetOptions } from "./session.js";
 export { LeasedStore, type StoreOptions } from "./store.js";
+export { type LLMResponse, usageOf } from "./usage.js";

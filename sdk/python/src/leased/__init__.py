@@ -16,8 +16,9 @@ from ._errors import (
 )
 from ._holds import AsyncReservation, AsyncSlot
 from ._limits import Limit
-from ._llm import model_family, usage_of
+from ._llm import model_family
 from ._results import Cost, Decision, Event, LimitStatus, Status
+from ._usage import usage_of
 
 __all__ = [
     "AsyncBudget",

@@ -9,10 +9,10 @@ from typing import Any, TypeVar
 from ._errors import Invalid, LeasedError, SlotLost, Unavailable, denial
 from ._http import is_network_error
 from ._limits import SPLIT_TOKENS, TOKENS, parse_cost, with_total
-from ._llm import usage_of
 from ._results import Cost, Decision
 from ._session import Session, log
 from ._transport import Request, Retry
+from ._usage import CACHE_TOKENS, is_response, usage_of
 
 CLEANUP_TIMEOUT = 1.0
 """The seconds by which a cleanup may delay a cancellation."""
@@ -20,14 +20,6 @@ SILENCE_TIMEOUT = 15.0
 """The seconds without a heartbeat after which a slot is lost. The agent sends one every 5 s."""
 
 _GONE = ("unknown_id", "expired", "settled")
-_PROVIDER_FIELDS = {
-    "usage",
-    "response",
-    "prompt_tokens",
-    "total_tokens",
-    "cache_creation_input_tokens",
-    "cache_read_input_tokens",
-}
 
 H = TypeVar("H", bound="Hold")
 
@@ -195,7 +187,7 @@ class AsyncReservation(Hold):
             self._session.emit("settled", self._request.body)
 
     async def settle(self, used: object = None) -> bool:
-        """Report the actual usage: credits, credits by metric, or an OpenAI or Anthropic response.
+        """Report the actual usage: credits, credits by metric, or an LLM provider's response.
 
         A metric that `used` omits counts as reserved. The result is False if the agent did not
         confirm, in which case the estimate may stay charged. After Invalid, the reservation stays
@@ -233,12 +225,14 @@ class AsyncReservation(Hold):
         names = reserved.keys() if isinstance(reserved, dict) else {self.decision.metric}
         # The counts that are dropped if they were not reserved. The agent validates the others.
         optional = set(TOKENS if session.declaration or "tokens" in names else ["tokens"])
-        if isinstance(used, Mapping) and not (used.keys() - names) & _PROVIDER_FIELDS:
+        if not is_response(used, names):
             counts = parse_cost("used", used)
             assert not isinstance(counts, int)
         else:
             counts = usage_of(used)
             optional.update(counts)
+        if counts.keys() >= set(CACHE_TOKENS):  # the result of `usage_of`
+            optional.update(TOKENS, CACHE_TOKENS)
         if "tokens" not in counts and any(name in counts for name in SPLIT_TOKENS):
             # The estimate supplies a missing half. Without one, the total stays as reserved.
             estimate = self._estimate if isinstance(self._estimate, Mapping) else {}
