@@ -3,8 +3,11 @@
 import math
 import os
 from collections.abc import Iterable, Mapping
+from typing import Any
 
+from ._decorator import LimitDecorator
 from ._errors import Invalid, denial
+from ._estimate import Estimate
 from ._holds import AsyncReservation, AsyncSlot
 from ._limits import Limit, expand, parse_cost
 from ._results import Cost, Decision, Status, parse_decision, parse_status
@@ -12,7 +15,7 @@ from ._session import DEFAULT_WAIT, Session
 from ._transport import Retry
 
 
-class AsyncBudget:
+class AsyncBudget(LimitDecorator):
     """A named set of limits. `key` or `labels` select an account of a keyed budget.
 
     A `timeout` is how long a call may wait for credits, in seconds, or None for no limit. A `tag`
@@ -22,6 +25,9 @@ class AsyncBudget:
     def __init__(self, session: Session) -> None:
         self._session = session
         self.name = session.name
+
+    def _async_budget(self) -> "AsyncBudget":
+        return self
 
     async def decide(
         self,
@@ -63,13 +69,20 @@ class AsyncBudget:
         tag: str | None = None,
         ttl: float | None = None,
         durable: bool = False,
+        request: Mapping[str, Any] | None = None,
     ) -> AsyncReservation:
         """Return a context manager that waits until an estimate is charged.
 
         The estimate counts as used if it is not settled within `ttl` seconds, 900 by default. The
         cluster stores a `durable` reservation, which survives its agent but does not wait in FIFO
         order and cannot hold slots.
+
+        `request` has the arguments of an OpenAI or Anthropic call, from which the agent estimates
+        the cost. The metrics that `cost` names replace the estimated ones.
         """
+        estimate = None if request is None else Estimate(self._session, request, cost)
+        if estimate:
+            cost = estimate.provisional_cost()
         body = self._session.charge(cost, key, labels)
         body["id"] = os.urandom(16).hex()
         if ttl is not None:
@@ -81,7 +94,9 @@ class AsyncBudget:
         retry = Retry.ANYWHERE if durable else Retry.SAME_AGENT
         reservation = AsyncReservation(self._session, "/v1/reserve", body, retry, timeout)
         reservation._request.tag = _parse_tag(tag)
-        if isinstance(cost, Mapping):
+        if estimate:
+            reservation._request.prepare, reservation._estimate = estimate.apply, estimate.tokens
+        elif isinstance(cost, Mapping):
             reservation._estimate = parse_cost("cost", cost)
         return reservation
 

@@ -8,8 +8,10 @@ from dataclasses import KW_ONLY, dataclass, replace
 from ssl import SSLContext
 from typing import Any, Concatenate, Generic, Literal, ParamSpec, TypeVar
 
+from ._batch import Batch
 from ._budget import AsyncBudget
-from ._check_all import MAX_CHECKS, check_all
+from ._check_all import MAX_CHECKS, Charges, check_all
+from ._decorator import LimitDecorator
 from ._errors import Invalid
 from ._fallback import Fallback
 from ._holds import AsyncReservation, AsyncSlot, Hold
@@ -91,12 +93,15 @@ class Reservation(_BlockingHold):
     cancel = _blocking(AsyncReservation.cancel)
 
 
-class Budget:
+class Budget(LimitDecorator):
     """The blocking form of AsyncBudget."""
 
     def __init__(self, session: Session) -> None:
         self._inner = AsyncBudget(session)
         self.name = session.name
+
+    def _async_budget(self) -> AsyncBudget:
+        return self._inner
 
     decide = _blocking(AsyncBudget.decide)
     wait = _blocking(AsyncBudget.wait)
@@ -111,7 +116,7 @@ class Budget:
 
 @dataclass(frozen=True)
 class Check:
-    """One of the checks of `decide_all`: a budget, and the arguments of its `decide`."""
+    """A check of `decide_all` or `decide_many`: a budget, and the arguments of its `decide`."""
 
     budget: Budget | AsyncBudget
     cost: Cost | None = None
@@ -251,14 +256,21 @@ class _Client(Generic[B]):
         )
         return self._budget(session)
 
-    async def _decide_all(self, checks: Iterable[Check]) -> Decision:
+    def _charges(self, checks: Iterable[Check]) -> Charges:
         charges = []
         for i, check in enumerate(checks):
             if not (isinstance(check, Check) and isinstance(check.budget, Budget | AsyncBudget)):
                 raise Invalid(f"checks[{i}]: is {check!r:.80}, must be Check(client.budget(...))")
             if session_of(check.budget).transport is not self._transport:
                 raise Invalid(f"checks[{i}]: budget {check.budget.name!r} must be of this client")
-            charges.append(charge_of(check))
+            try:
+                charges.append(charge_of(check))
+            except Invalid as error:
+                raise Invalid(f"checks[{i}].{error}") from None
+        return charges
+
+    async def _decide_all(self, checks: Iterable[Check]) -> Decision:
+        charges = self._charges(checks)
         if not 1 <= len(charges) <= MAX_CHECKS:
             raise Invalid(f"checks: has {len(charges)} elements, must have 1..{MAX_CHECKS}")
         return await check_all(charges)
@@ -273,6 +285,10 @@ class Client(_Client[Budget]):
     def decide_all(self, checks: Iterable[Check]) -> Decision:
         """The blocking form of AsyncClient.decide_all."""
         return run(self._decide_all(checks))
+
+    def decide_many(self, checks: Iterable[Check]) -> list[Decision]:
+        """The blocking form of AsyncClient.decide_many."""
+        return run(Batch().decide(self._charges(checks)))
 
     def close(self) -> None:
         """Close the idle connections. A later call connects again."""
@@ -298,6 +314,14 @@ class AsyncClient(_Client[AsyncBudget]):
         has one decision for each check.
         """
         return await self._decide_all(checks)
+
+    async def decide_many(self, checks: Iterable[Check]) -> list[Decision]:
+        """Decide any number of checks independently, and return their decisions in order.
+
+        A check that fails is not allowed, and has the error's `code` and `detail`. If all checks
+        fail, the first error is raised.
+        """
+        return await Batch().decide(self._charges(checks))
 
     async def close(self) -> None:
         """Finish the refunds of cancelled calls, and close the idle connections."""

@@ -51,7 +51,7 @@ class Hold:
         self._pid, started, unsent = os.getpid(), monotonic(), self._request
         request = self._session.request(unsent.path, unsent.body, unsent.retry, self._timeout)
         self._request, request.serves_others = request, unsent.serves_others
-        request.tag = unsent.tag
+        request.tag, request.prepare = unsent.tag, unsent.prepare
         try:
             self.decision, self.id = await self._session.admit(request)
             if not self.decision.allowed:

@@ -139,14 +139,14 @@ class Connection:
             await self.io.ready(self.sock, write, _remaining(deadline, error))
             error = TimedOut
 
-    async def send(self, data: bytes, deadline: float) -> None:
+    async def send(self, data: bytes | memoryview, deadline: float) -> None:
         """Send a request. After an OSError, the peer has not received all of it."""
         self.reusable = False
         while True:
             try:
-                data = data[self.sock.send(data) :]
-                if not data:
+                if (sent := self.sock.send(data)) == len(data):
                     return
+                data = memoryview(data)[sent:]  # a prompt can have many megabytes
             except _WOULD_BLOCK:
                 pass
             await self.io.ready(self.sock, True, _remaining(deadline))
@@ -175,6 +175,8 @@ class Connection:
             elif "allowed" not in fields and fields["code"] in _REJECTIONS:
                 fields["allowed"] = False
             valid = end == len(text) and fields["allowed"] is (status == b"200")
+            if not valid and status == b"200" and "results" in fields:  # a batch with a denial
+                valid = fields["allowed"] = end == len(text)
         except (ValueError, TypeError, KeyError, RecursionError):
             valid = False
         if not valid:

@@ -203,6 +203,8 @@ class Session:
 
     async def attempt(self, request: Request) -> tuple[Decision, str | None]:
         """Return the agent's decision, and the id of what it holds."""
+        if request.prepare:
+            await request.prepare(request)
         sent_at = monotonic()
         head, response = await self.call(request)
         decision = parse_decision(response, head)

@@ -79,6 +79,8 @@ class Request:
     """Its call waits for credits, but the agent is to decide this attempt at once."""
     tag: str | None = None
     """The caller's name for a waiting call."""
+    prepare: "Callable[[Request], Awaitable[None]] | None" = None
+    """Completes the body of a request for credits before an attempt."""
 
     def close(self) -> None:
         """Close the connection, which frees what it holds."""
@@ -426,7 +428,8 @@ def _retriable_error(request: Request, endpoint: Endpoint, body: dict[str, Any])
         request.retry = Retry.NOWHERE
         return unavailable("lost", f"{endpoint.url}: the reservation ended with its connection")
     if body.get("status") == 404 and code == "invalid":
-        detail = f"{endpoint.url}: the agent has no {request.path}: upgrade it, or check the URL"
+        path = request.path.partition("?")[0]
+        detail = f"{endpoint.url}: the agent has no {path}: upgrade it, or check the URL"
     error = error_for(code, detail)
     if not isinstance(error, Unavailable):
         raise error
