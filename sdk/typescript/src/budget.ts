@@ -1,10 +1,13 @@
 import { randomUUID } from "node:crypto";
 
-import type { Cost } from "./cost.js";
+import type { Cost, Metrics } from "./cost.js";
 import { type Decision, decisionOf, denialError, type Status, statusOf } from "./decision.js";
 import { expandLimits, LIMIT_FIELDS, type Limits } from "./declaration.js";
 import { checkInteger, checkOptions, invalid } from "./errors.js";
+import { Estimate } from "./estimate.js";
 import { type Grant, type Handle, Reservation, Slot } from "./handles.js";
+import type { AnyFunction, Limitable, Limited, LimitOptions, Produced } from "./limit.js";
+import { limit } from "./limit.js";
 import type { AccountOptions, Session } from "./session.js";
 import type { Call, Result } from "./transport.js";
 
@@ -24,6 +27,14 @@ export interface ReserveOptions extends WaitOptions {
   ttlMs?: number;
 }
 
+/** In place of a cost, has the agent estimate one. */
+export interface EstimateOptions extends ReserveOptions {
+  /** The arguments of an OpenAI or Anthropic call. */
+  request: object;
+  /** Credits that replace the estimate of their metrics. */
+  cost?: Metrics;
+}
+
 /** Options of `Budget.slot`. */
 export interface SlotOptions extends WaitOptions {
   /** One slot by default. */
@@ -32,6 +43,7 @@ export interface SlotOptions extends WaitOptions {
 
 const ACCOUNT_OPTIONS = ["key", "labels", "signal"];
 const WAIT_OPTIONS = [...ACCOUNT_OPTIONS, "timeoutMs", "tag"];
+const RESERVE_OPTIONS = [...WAIT_OPTIONS, "durable", "ttlMs"];
 const DEFAULT_WAIT_MS = 600_000;
 
 /** A named set of rate limits. */
@@ -67,21 +79,26 @@ export class Budget {
   }
 
   /** Queues for an estimated cost, and charges it. The caller must settle, cancel or dispose it. */
-  reserve(cost?: Cost, options?: ReserveOptions): Promise<Reservation>;
+  reserve(cost?: Cost | EstimateOptions, options?: ReserveOptions): Promise<Reservation>;
   /** Runs work under a reservation. What the work does not settle or cancel counts as used. */
-  reserve<T>(cost: Cost | undefined, work: Work<Reservation, T>): Promise<T>;
+  reserve<T>(cost: Cost | EstimateOptions | undefined, work: Work<Reservation, T>): Promise<T>;
   reserve<T>(
-    cost: Cost | undefined,
+    cost: Cost | EstimateOptions | undefined,
     options: ReserveOptions,
     work: Work<Reservation, T>,
   ): Promise<T>;
   async reserve<T>(
-    given?: Cost,
+    first?: Cost | EstimateOptions,
     second: ReserveOptions | Work<Reservation, T> = {},
     third?: Work<Reservation, T>,
   ): Promise<Reservation | T> {
-    const [options, work] = typeof second === "function" ? [{}, second] : [second, third];
-    checkOptions(options, [...WAIT_OPTIONS, "durable", "ttlMs"]);
+    const [given, work] = typeof second === "function" ? [{}, second] : [second, third];
+    checkOptions(given, RESERVE_OPTIONS);
+    const estimates = hasRequest(first);
+    if (estimates) checkOptions(first, [...RESERVE_OPTIONS, "request", "cost"]);
+    const options: ReserveOptions = estimates ? { ...first, ...given } : given;
+    const estimate = estimates ? new Estimate(this.#session, first, options) : undefined;
+    const cost = estimates ? undefined : first;
     const id = randomUUID();
     const ttl_ms =
       options.ttlMs === undefined ? undefined : checkInteger("ttlMs", options.ttlMs, 1);
@@ -94,8 +111,9 @@ export class Budget {
           refundId: `local:${id}`,
         };
     const call = { ...placement, path: "/v1/reserve", waitMs: waitTime(options) };
-    const grant = requireAllowed(await this.#admit(call, { cost: given }, options));
-    const reservation = new Reservation(grant, given);
+    if (options.tag !== undefined) call.tag = checkTag(options.tag);
+    const grant = await (estimate?.admit(call) ?? this.#admit(call, { cost }, options));
+    const reservation = new Reservation(requireAllowed(grant), estimate?.tokens ?? cost);
     if (options.signal?.aborted) {
       reservation.cancel().catch(() => undefined); // it then counts as used
       options.signal.throwIfAborted();
@@ -123,6 +141,18 @@ export class Budget {
       options.signal.throwIfAborted();
     }
     return work ? run(slot, work) : slot;
+  }
+
+  /**
+   * Wraps a function so that each call waits for credits, and holds the budget's slots. The call of
+   * a generator function lasts from its first item until it ends or is closed.
+   */
+  limit<F extends Limitable>(
+    work: F,
+    options?: LimitOptions<Parameters<F>, Produced<ReturnType<F>>>,
+  ): Limited<F>;
+  limit(work: AnyFunction, options: LimitOptions<unknown[], unknown> = {}): AnyFunction {
+    return limit(this, work, options);
   }
 
   /** Returns what `decide` would, and charges nothing. It ignores `failOpen`. */
@@ -201,6 +231,12 @@ function waitTime({ timeoutMs = DEFAULT_WAIT_MS }: WaitOptions): number {
 function checkTag(tag: unknown): string {
   if (typeof tag !== "string") throw invalid("tag", tag, "a string");
   return tag;
+}
+
+/** Tells options from a cost, in which a metric named "request" would be a number. */
+function hasRequest(value: unknown): value is EstimateOptions {
+  const isObject = typeof value === "object" && value !== null;
+  return isObject && "request" in value && typeof value.request !== "number";
 }
 
 function requireAllowed(grant: Grant): Grant {

@@ -1,4 +1,4 @@
-import type { ApiResponse } from "./decision.js";
+import type { ApiResponse, Body } from "./decision.js";
 import type { Endpoint } from "./endpoint.js";
 import type { UnavailableError } from "./errors.js";
 import type { Exchange } from "./exchange.js";
@@ -21,6 +21,8 @@ export interface Call {
   tag?: string;
   /** Schedules the requests of a waiting call. */
   waiter?: Waiter;
+  /** The response to `pending` completes the body, which is sent only after that. */
+  estimate?: { pending: Request | undefined; apply: (response: Body) => void };
   signal?: AbortSignal;
   /** The id to release in the background, if the call fails and its request may have arrived. */
   refundId?: string;

@@ -3,9 +3,9 @@ import { Budget } from "./budget.js";
 import type { Cost } from "./cost.js";
 import type { Decision } from "./decision.js";
 import { checkOptions, invalid, InvalidError } from "./errors.js";
-import type { AccountOptions, Context } from "./session.js";
+import type { AccountOptions, Context, Session } from "./session.js";
 
-/** One of the limits of `Client.decideAll`. */
+/** A check of `Client.decideAll` or `Client.decideMany`. */
 export interface Check extends Omit<AccountOptions, "signal"> {
   budget: Budget;
   cost?: Cost;
@@ -29,14 +29,7 @@ export async function decideAll(
   if (!(checks instanceof Array) || checks.length === 0 || checks.length > MAX_CHECKS) {
     throw invalid("checks", checks, `an array of 1..${MAX_CHECKS} checks`);
   }
-  const sessions = checks.map((check, i) => {
-    checkOptions(check, ["budget", "cost", "key", "labels"]);
-    const session = check.budget instanceof Budget ? check.budget.session : undefined;
-    if (session?.transport !== context.transport) {
-      throw invalid(`checks[${i}].budget`, check.budget, "a budget of this client");
-    }
-    return { session, check };
-  });
+  const sessions = checks.map((check, i) => ({ session: sessionOf(context, check, i), check }));
   const partsOf = (): Part[] =>
     sessions.map(({ session, check }) => session.part(session.cost(check.cost), check));
   const parts = partsOf();
@@ -50,6 +43,16 @@ export async function decideAll(
     if (!(error instanceof InvalidError) || costs(fitted) === costs(parts)) throw error;
     return decide(context, fitted, signal);
   }
+}
+
+/** Validates the check at index `i`, and returns the session of its budget. @internal */
+export function sessionOf(context: Context, check: Check, i: number): Session {
+  checkOptions(check, ["budget", "cost", "key", "labels"]);
+  const session = check.budget instanceof Budget ? check.budget.session : undefined;
+  if (session?.transport !== context.transport) {
+    throw invalid(`checks[${i}].budget`, check.budget, "a budget of this client");
+  }
+  return session;
 }
 
 async function decide(

@@ -1,8 +1,10 @@
 import type { ConnectionOptions } from "node:tls";
 
 import { Agents } from "./agents.js";
+import { Batch } from "./batch.js";
 import { Budget } from "./budget.js";
 import { type Check, type CombinedDecision, decideAll } from "./checks.js";
+import type { Decision } from "./decision.js";
 import { Endpoint } from "./endpoint.js";
 import { checkBoolean, checkInteger, checkOptions, invalid } from "./errors.js";
 import type { ClientEvent } from "./events.js";
@@ -101,6 +103,18 @@ export class Client implements AsyncDisposable {
   ): Promise<CombinedDecision> {
     checkOptions(options, ["signal"]);
     return decideAll(this.#context, checks, options.signal);
+  }
+
+  /**
+   * Decides any number of checks independently, and returns their decisions in order. A check that
+   * fails is not allowed, and has the error's `code` and `detail`. If all fail, the call rejects.
+   */
+  async decideMany(
+    checks: readonly Check[],
+    options: { signal?: AbortSignal } = {},
+  ): Promise<Decision[]> {
+    checkOptions(options, ["signal"]);
+    return new Batch(this.#context, options.signal).decide(checks);
   }
 
   /** Rejects pending calls, waits for settlements and refunds in flight, and frees held slots. */

@@ -74,6 +74,10 @@ export interface Body {
   failed_open?: boolean;
   on_outage?: Policy;
   results?: Body[];
+  status?: number;
+  cost?: Record<string, number>;
+  input_tokens?: number;
+  output_tokens?: number;
   id?: string;
   matches?: boolean;
   waiting?: number;

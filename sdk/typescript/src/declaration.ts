@@ -162,6 +162,10 @@ export class Declaration {
     this.#defaults = Object.fromEntries(names.map((n) => [n, implied.includes(n) ? 1 : 0]));
   }
 
+  get hasSlots(): boolean {
+    return this.#slots.length > 0;
+  }
+
   /** The names that a cost may have. */
   get costNames(): string[] {
     return Object.keys(this.#defaults);

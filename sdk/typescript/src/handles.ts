@@ -4,7 +4,7 @@ import { type Decision, errorOf } from "./decision.js";
 import { InvalidError, SlotLostError } from "./errors.js";
 import type { Emit } from "./events.js";
 import type { Session } from "./session.js";
-import { isResponse, type LLMResponse, usageOf } from "./usage.js";
+import { CACHE_METRICS, isResponse, type LLMResponse, usageOf } from "./usage.js";
 
 /** The result of a request for credits. @internal */
 export interface Grant extends Outcome {
@@ -142,11 +142,14 @@ export class Reservation extends Handle {
       if (!declaration) return used;
       used = declaration.named(used);
     }
+    const names = Object.keys(used);
+    const fromUsageOf = CACHE_METRICS.every((name) => names.includes(name));
     // These counts are dropped unless they were reserved. The agent validates the others.
     const optional = [
       ...(declaration || reserved.includes("tokens") ? TOKEN_METRICS : []),
       ...(declaration?.costNames ?? []),
-      ...(fromResponse ? Object.keys(used) : []),
+      ...(fromResponse ? names : []),
+      ...(fromUsageOf ? [...TOKEN_METRICS, ...CACHE_METRICS] : []),
     ];
     if (reserved.includes("tokens")) {
       used = totalUsed(used, typeof this.#given === "object" ? this.#given : {}, outputWeight);

@@ -1,4 +1,11 @@
-export type { Budget, ReserveOptions, SlotOptions, WaitOptions, Work } from "./budget.js";
+export type {
+  Budget,
+  EstimateOptions,
+  ReserveOptions,
+  SlotOptions,
+  WaitOptions,
+  Work,
+} from "./budget.js";
 export type { Check, CombinedDecision } from "./checks.js";
 export { Client, type ClientOptions, type LocalOptions } from "./client.js";
 export type { Cost, Metrics } from "./cost.js";
@@ -17,6 +24,7 @@ export {
 } from "./errors.js";
 export type { ClientEvent } from "./events.js";
 export type { Reservation, Slot } from "./handles.js";
+export type { Limited, LimitOptions } from "./limit.js";
 export { modelFamily } from "./llm.js";
 export type { AccountOptions, BudgetOptions } from "./session.js";
 export { LeasedStore, type StoreOptions } from "./store.js";

@@ -315,7 +315,8 @@ export async function send(
     if (status === 200 || status === 429) return result;
     if (status === 404 && body.code === "invalid") {
       const { url } = result.exchange.endpoint;
-      throw new InvalidError("invalid", `${call.path} needs a newer agent than the one at ${url}`);
+      const path = call.estimate?.pending ? "/v1/estimate" : call.path;
+      throw new InvalidError("invalid", `${path} needs a newer agent than the one at ${url}`);
     }
     if (repeated || declaring.length === 0 || body.code !== "unknown_budget") throw errorOf(result);
     // The budget was deleted, or the agent has restarted without its data.

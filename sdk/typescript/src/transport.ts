@@ -297,7 +297,8 @@ export class Transport {
       if (!signal.aborted && local?.needsStart) await local.restart(restarts++);
       signal.throwIfAborted();
       const waitMs = call.waitMs ? planWait(call, endpoint, progress) : 0;
-      const exchange = this.agents.post(endpoint, call.waitMs ? waitRequest(call, waitMs) : call);
+      const request = call.estimate?.pending ?? (call.waitMs ? waitRequest(call, waitMs) : call);
+      const exchange = this.agents.post(endpoint, request);
       const repeated = progress.sent;
       progress.current = exchange;
       try {
@@ -305,6 +306,10 @@ export class Transport {
         progress.sent = true;
         const error = response.status < 500 ? undefined : responseError(response);
         if (error?.outage !== "agent") this.outage.responded();
+        if (call.estimate?.pending && response.status === 200) {
+          call.estimate.apply(response.body);
+          continue;
+        }
         if (endpoint.lowerMaxWait(waitMs, response)) continue;
         if (repeated && call.refundId && [409, 410].includes(response.status)) {
           progress.final = true;

@@ -10,6 +10,9 @@ import { checkInteger, invalid } from "./errors.js";
  */
 export type LLMResponse = object;
 
+/** The metrics that `usageOf` returns with every input count. */
+export const CACHE_METRICS = ["cache_read_tokens", "cache_write_tokens"];
+
 const USAGE_PATHS = [
   ["amazon-bedrock-invocationMetrics"],
   ["response", "usage"],

@@ -18,6 +18,18 @@ export const fromUsage: boolean = await llm.reserve(1, (r) => r.settle(message.u
 export const aborted: boolean = await llm.slot({ timeoutMs: 1 }, (slot) => slot.signal.aborted);
 export const denial = (e: unknown): Decision | false => e instanceof DeniedError && e.decision;
 export const all: readonly Decision[] = (await client.decideAll([{ budget: llm }])).results;
+export const many: Decision[] = await client.decideMany([{ budget: llm }]);
+await llm.reserve({ request: { input: "a" }, key: "a" }, (r) => r.settle({ usageMetadata: {} }));
+const ask = llm.limit(async (user: string, n: number) => ({ ...message, user, n }), {
+  key: (user) => user.trim(),
+  settle: (result) => result.usage,
+});
+export const answer: Message = await ask("a", 1);
+export const items: AsyncIterable<number> = llm.limit(async function* (n: number) {
+  yield n;
+})(1);
+// @ts-expect-error The wrapper keeps the types of the parameters.
+await ask(1, 1);
 rateLimit({ store: new LeasedStore({ client, name: "web" }) });
 
 // @ts-expect-error A cost is a number or credits by metric.
