@@ -13,6 +13,7 @@ import (
 	"github.com/leased-io/leased/internal/agent"
 	"github.com/leased-io/leased/internal/daemon"
 	"github.com/leased-io/leased/internal/localagent"
+	"github.com/leased-io/leased/node"
 )
 
 // localMode makes "leased agent" the local agent of a state directory.
@@ -62,14 +63,17 @@ func (f *agentFlags) runLocal(cmd *cobra.Command) (err error) {
 	return f.run(cmd)
 }
 
-// configure isolates the node of a local agent, unless flags let other programs use the node.
+// configure isolates the node of a local agent, as far as the flags allow.
 func (m *localMode) configure(cmd *cobra.Command, cfg *daemon.Config) error {
 	if m.instance == nil {
 		return nil
 	}
 	cfg.Listen = localagent.Listen
-	if flags := cmd.Flags(); cfg.Node == nil || cfg.Node.TLSDir != "" ||
-		flags.Changed("node-listen") || flags.Changed("data-dir") {
+	switch {
+	case cfg.Node == nil || cfg.Node.TLSDir != "" || cmd.Flags().Changed("data-dir"):
+		return nil
+	case cmd.Flags().Changed("node-listen"): // other holders may outlive it, so downtime cannot count
+		cfg.Node.Isolation = &node.Isolation{}
 		return nil
 	}
 	return localError(m.instance.IsolateNode(cmd.Context(), cfg.Node))
