@@ -1,0 +1,107 @@
+"""Client.local() with real agents, each in a temporary state directory."""
+
+import asyncio
+import json
+import os
+import pickle
+import signal
+import subprocess
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+
+import pytest
+from client_support import eventually, hourly
+
+import leased
+from leased._binary import find_binary
+
+
+def cli(*args):
+    return subprocess.check_output([find_binary(), "local", *args], text=True)
+
+
+def pid(command="status"):
+    return json.loads(cli(command, "-o", "json"))["pid"]
+
+
+@pytest.fixture
+def state(tmp_path, monkeypatch):
+    monkeypatch.setenv("LEASED_STATE_DIR", str(tmp_path))
+    for name in ("LEASED_URL", "LEASED_ENDPOINTS", "LEASED_TLS_DIR", "LEASED_TOKEN"):
+        monkeypatch.setenv(name, "must be ignored")
+    yield tmp_path / "local"
+    cli("stop")
+
+
+def test_racing_starts_share_one_detached_agent(state):
+    with ThreadPoolExecutor(8) as pool:
+        (agent,) = set(pool.map(pid, ["start"] * 8))
+    assert os.getsid(agent) == agent
+    if Path("/proc/net/unix").exists():
+        unix = Path("/proc/net/unix").read_text().split()
+        links = [fd.resolve().name for fd in Path(f"/proc/{agent}/fd").iterdir()]
+        tcp = Path("/proc/net/tcp").read_text().split()
+        sockets = {link[8:-1] for link in links if link.startswith("socket:")}
+        assert sockets.intersection(unix)
+        assert sockets.isdisjoint(tcp)
+
+
+def test_counts_survive_a_restart_and_windows_move_while_it_is_down(state):
+    client = leased.Client.local(timeout=60, retries=0, fail_open=True)
+    api = client.budget("api", limits=hourly(requests=1000))
+    assert api.decide(10)
+    cli("stop")
+    copy = pickle.loads(pickle.dumps(api))
+    assert copy.peek().remaining == 990
+    assert api.decide(990)
+    assert not api.decide()
+
+    cli("stop")
+    clock = json.loads((state / "clock.json").read_text())
+    (state / "clock.json").write_text(json.dumps({**clock, "wall_time": "2020-01-01T00:00:00Z"}))
+    assert api.peek().remaining == 1000
+    assert api.decide(1000).remaining == 0
+
+
+def test_a_killed_agent_neither_fails_open_nor_ends_a_wait(state):
+    client = leased.AsyncClient.local(timeout=60, retries=0, fail_open=True)
+    api = client.budget("api", limits=hourly(requests=1))
+    observer = leased.Client(json.loads(cli("status", "-o", "json"))["url"], token="", timeout=60)
+
+    async def queued():
+        await asyncio.to_thread(eventually, lambda: observer.budget("api").status().waiting, 1)
+
+    async def main():
+        assert await api.decide()
+        waiter = asyncio.create_task(api.wait(timeout=7200))
+        await queued()
+        os.kill(pid(), signal.SIGKILL)
+        await api.peek()
+        assert not any(await asyncio.gather(*(api.decide() for _ in range(20))))
+        await queued()
+        assert not waiter.done()
+
+    asyncio.run(main())
+
+
+def test_a_failed_start_has_the_reason(state):
+    cli("stop")
+    (state / "version").write_text("999")
+    with pytest.raises(leased.LeasedError, match=r"cluster version 999.*upgrade") as raised:
+        leased.Client.local(fail_open=True)
+    assert raised.value.code == "local_agent"
+    assert not (state / "data").exists()
+
+
+def test_the_fixture_is_the_local_agent(leased_agent, monkeypatch):
+    api = leased.Client.local(timeout=60, retries=0).budget("api", limits=hourly(requests=1))
+    assert api.decide()
+    assert not leased.Client(timeout=60).budget("api").decide()
+    leased_agent.stop()
+    with pytest.raises(leased.Unavailable):
+        api.peek()
+
+    pickled = pickle.dumps(api)
+    monkeypatch.setattr("socket.gethostname", lambda: "another-host")
+    with pytest.raises(leased.LeasedError, match="several hosts need a cluster"):
+        pickle.loads(pickled)
