@@ -148,6 +148,10 @@ class BlockingIO:
     def leave_queue(self) -> None:
         """Pass the turn on."""
 
+    def congested(self) -> bool:
+        """Report whether a caller waits in `enter_queue`."""
+        return False
+
 
 class _Queue:
     def __init__(self) -> None:
@@ -245,3 +249,7 @@ class AsyncIO(BlockingIO):
         queue.active -= 1
         if not queue.active:
             del self._queues[loop]
+
+    def congested(self) -> bool:
+        queue = self._queues.get(asyncio.get_running_loop())
+        return bool(queue and queue.waiters)

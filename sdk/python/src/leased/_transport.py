@@ -33,6 +33,8 @@ DEFAULT_URL = "http://127.0.0.1:8080"
 FIRST_BACKOFF, MAX_BACKOFF = 0.05, 1.0
 MAX_AGENT_WAIT = 86400.0
 """The longest time for which an agent queues one request, in seconds."""
+SETTLEMENT_QUEUE_TIMEOUT = 900.0
+"""A settlement that times out loses its refund, so it queues for a reservation's default TTL."""
 SILENCE = 0.9
 """The part of a timeout without any response that makes it an outage. The rest allows for calls
 that were in flight when the agent hung."""
@@ -159,7 +161,10 @@ class Transport:
         return self._queue(request)
 
     async def _queue(self, request: Request) -> tuple[bytes, dict[str, Any]]:
-        if not await self.io.enter_queue(request.deadline - monotonic()):
+        timeout = request.deadline - monotonic()
+        if request.path in ("/v1/settle", "/v1/release") and not request.urgent:
+            timeout = SETTLEMENT_QUEUE_TIMEOUT
+        if not await self.io.enter_queue(timeout):
             if self.outage.error:
                 raise unavailable("unreachable", self.outage.error)
             raise Overloaded("timed out behind other requests of this process")

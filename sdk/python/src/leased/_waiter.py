@@ -60,11 +60,17 @@ class Waiter:
                 request.headers += self._session.transport.wait_queue.header(place.ticket)
             while result is None:
                 turn = await place.turn(self._until)
+                await self._yield_to_settlements()
                 result = await self._attempt(turn) if turn else self._time_out()
         finally:
             place.leave()
         result[0].queue_position = max(self._agent_position, place.position)
         return result
+
+    async def _yield_to_settlements(self) -> None:
+        """Apply backpressure, because admissions have more connections than their settlements."""
+        if self._io.congested() and await self._io.enter_queue(self._until - monotonic()):
+            self._io.leave_queue()
 
     def _time_out(self) -> Result:
         """End a call whose time is up while it has no turn."""
@@ -86,7 +92,9 @@ class Waiter:
             longest = min(longest, max(MIN_TIME_SLICE, now - self._first_turn_at))
         request.wait_until = min(self._until, now + longest)
         request.deadline = min(self._until, now + transport.max_wait) + transport.timeout
-        request.polls, request.ends_on_outage = turn is Turn.POLL, self._ends_on_outage()
+        request.polls = turn is Turn.POLL
+        # Polls that hang would keep other accounts from applying their outage policy.
+        request.ends_on_outage = request.polls or self._ends_on_outage()
         try:
             decision, held = await self._session.attempt(request)
         except Unavailable as error:
@@ -101,7 +109,7 @@ class Waiter:
             return None
         self._agent_position = self._agent_position or decision.queue_position
         waited_until = monotonic() if request.polls else request.wait_until
-        if decision.code != "denied" or waited_until >= self._until:
+        if decision.code not in ("denied", "blocked") or waited_until >= self._until:
             return decision, held
         await self._after_denial(turn, decision)
         return None
@@ -168,6 +176,7 @@ class Waiter:
         if error.reason == "overloaded":
             # Descriptors, the event loop and the agent's queue become free as other calls end.
             passes = isinstance(error.__cause__, OSError) or _QUEUE_FULL in str(error)
+            passes |= request.polls  # a request that waits would have outlasted a slow cluster
             unsent = not request.endpoint or request.retry is not Retry.NOWHERE
             return passes and unsent and not request.serves_others
         if not request.endpoint or request.retry is Retry.ANYWHERE or error.reason == "cluster":

@@ -98,12 +98,19 @@ def test_an_old_agent_gets_waits_of_ten_minutes(connect, serve):
 
 
 @pytest.mark.parametrize("connections", [0, 1])
-@pytest.mark.parametrize("code", ["too_large", "blocked"])
-def test_a_permanent_denial_ends_an_unlimited_wait(connect, serve, monkeypatch, connections, code):
+def test_an_unlimited_wait_outlasts_a_block_but_not_too_large(
+    connect, serve, monkeypatch, no_reports, connections
+):
     limit_connections(monkeypatch, connections)
-    with pytest.raises(leased.Denied) as raised:
-        connect(serve(response(429, code=code)).url).budget("api").wait(timeout=None)
-    assert raised.value.code == code
+    server = serve(response(429, code="blocked"), response(429, code="too_large"))
+    with pytest.raises(leased.TooLarge):
+        connect(server.url).budget("api").wait(timeout=None)
+
+
+def test_a_poll_outlasts_a_slow_cluster(connect, serve, monkeypatch, no_reports):
+    limit_connections(monkeypatch, 0)
+    server = serve(response(503, code="overloaded"), response())
+    assert connect(server.url, retries=0).budget("api").wait()
 
 
 @pytest.mark.parametrize("method", METHODS)
@@ -179,3 +186,37 @@ def test_a_slot_waits_while_descriptors_are_short(connect, serve, monkeypatch):
     server = serve(response())
     assert not admit(connect(server.url, fail_open=True).budget("jobs"), "slot").failed_open
     assert len(server.requests) == 1 and not list(limits)
+
+
+def test_admissions_do_not_outpace_settlements(serve, monkeypatch, no_reports):
+    limit_connections(monkeypatch, 8)
+    monkeypatch.setattr("leased._io.MAX_IN_FLIGHT", 1)
+    llm = leased.AsyncClient(serve(response(id="r")).url, timeout=60).budget("llm")
+    unsettled = set()
+
+    async def work(i):
+        async with llm.reserve():
+            unsettled.add(i)
+            assert len(unsettled) <= 20
+        unsettled.remove(i)
+
+    async def main():
+        await asyncio.gather(*map(work, range(200)))
+
+    asyncio.run(main())
+
+
+def test_positions_and_depth_include_the_backlog(agent, observer, name, monkeypatch):
+    limit_connections(monkeypatch, 2)
+    monkeypatch.setattr("leased._backlog.REPORT_INTERVAL", 0.01)
+    with leased.Client(agent.url, timeout=60) as client, ThreadPoolExecutor(4) as pool:
+        api, calls = client.budget(name, limits=hourly(requests=1)), []
+        api.wait()
+        for tag in "abcd":
+            calls.append(pool.submit(api.wait, tag=tag, timeout=60))
+            eventually(lambda: observer.budget(name).status().fleet_waiting, len(calls))
+        assert api.status().fleet_waiting == 4
+        assert [api.queue_position(tag) for tag in "abcde"] == [1, 2, 3, 4, None]
+        api.update(limits=hourly(requests=5))
+        assert [call.result().queue_position for call in calls] == [1, 2, 3, 4]
+    eventually(lambda: observer.budget(name).status().fleet_waiting, 0)
