@@ -1,5 +1,7 @@
 """TLS, tokens and Unix sockets, against real agents."""
 
+import http.client
+import json
 import os
 import re
 import socket
@@ -127,3 +129,26 @@ def test_tokens_over_a_unix_socket(connect, secured, name, monkeypatch, tmp_path
         jobs.status()
     file.write_text(token + "\n")
     assert_remaining(jobs, {"concurrency": 1})
+
+
+def test_an_estimate_needs_a_token(connect, secured, name):
+    url, token = secured
+    request = {"prompt": "abcd", "max_tokens": 5}
+    with connect(url, token=token).budget(name, tpm=100).reserve(request=request) as reservation:
+        assert reservation.decision.remaining == 94
+    connection = http.client.HTTPConnection("localhost")
+    with socket.socket(socket.AF_UNIX) as connection.sock:
+        connection.sock.connect(url.removeprefix("unix://"))
+        connection.request("POST", f"/v1/estimate?api=chat&budget={name}", json.dumps(request))
+        with connection.getresponse() as response:
+            assert response.status == 401
+
+
+def test_an_estimate_fits_the_override_of_a_new_key(observer, agent, name):
+    budget = observer.budget(name, tpm=10**6, keyed=True)
+    budget.status(key="a")
+    cli("key", "set", name, "a", "--limit", "tokens=500", "--endpoints", cluster_of(agent))
+    for _ in range(2):
+        with budget.reserve(request={"prompt": "abcd"}, key="a") as reservation:
+            assert reservation.decision.limit == 500
+            reservation.cancel()
