@@ -80,7 +80,7 @@ func All() []Mutant {
 		nodeMutants, streamMutants, logMutants, identityMutants, reservationMutants,
 		damageMutants, logStoreMutants, loadMutants, objectMutants,
 		llmStreamMutants, webMutants, outageMutants, amountMutants, priceMutants,
-		creditMutants, accountingMutants, configMutants, jobMutants,
+		creditMutants, accountingMutants, configMutants, jobMutants, localMutants,
 		spendSimulationMutants,
 		jointMutants, confirmedMutants,
 		spendWatchMutants,
