@@ -667,6 +667,8 @@ NIGHTLY_STAGES := \
 	'abuse DURATION=20s' \
 	'bench-agent BENCH=Overload' \
 	python-sdks \
+	'sdk-python-test LEASED_ALL_PAIRS=1' \
+	'sdk-typescript-test LEASED_ALL_PAIRS=1' \
 	traefik \
 	alerts-live \
 	'soak DURATION=1h'

@@ -33,8 +33,15 @@ func (s *Service) charge(ctx context.Context, r Request) Decision {
 	defer entry.release()
 	l := entry.limiterFor(r)
 	_, d := s.admit(ctx, l, r, client.HoldNothing)
-	if needsSlot(l, d) {
+	if !needsSlot(l, d) {
+		return d
+	}
+	if !r.TransientSlots {
 		return rejection(errSlots(r.Budget))
+	}
+	held, d := s.admit(ctx, l, r, client.HoldSlot)
+	if held.slot != nil {
+		held.release()
 	}
 	return d
 }
@@ -99,7 +106,15 @@ func (s *Service) prepareOnce(ctx context.Context, r Request) (string, *cacheEnt
 		return "", nil, err
 	}
 	entry, err := s.limiters.acquire(ctx, r.Budget, r.Labels)
-	return name, entry, err
+	if err != nil {
+		return name, nil, err
+	}
+	names := func() []string { return entry.limiterFor(r).Status().Names }
+	if err := r.checkComplete(names); err != nil {
+		entry.release()
+		return name, nil, err
+	}
+	return name, entry, nil
 }
 
 // admit decides on a request, and waits up to r.MaxWait for credits.

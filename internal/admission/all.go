@@ -144,7 +144,8 @@ func (j *joint) correct(ctx context.Context, requests []Request) (corrected bool
 	for i, m := range j.members {
 		switch d := j.each[i]; {
 		case m.limiter == nil:
-		case j.enters && j.parts[i].Request.Hold != client.HoldSlot && needsSlot(m.limiter, d):
+		case (j.enters || m.TransientSlots) && j.parts[i].Request.Hold != client.HoldSlot &&
+			needsSlot(m.limiter, d):
 			j.parts[i].Request.Hold, corrected = client.HoldSlot, true
 		case d.Outcome == UnknownBudget:
 			// The handler is called again only if the budget was created.

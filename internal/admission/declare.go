@@ -21,6 +21,8 @@ type Declaration struct {
 	Created bool
 	// Matches reports that the cluster's budget now has the declared definition.
 	Matches bool
+	// Schema is that of the stored budget. It is nil if an ancestor could not be read.
+	Schema *Schema
 }
 
 // DeclareFor creates a budget that a caller defines, unless it exists. If it exists with another
@@ -68,7 +70,11 @@ func (s *Service) declare(
 	if matches := old.Budget.Equal(b.Adopt(old.Budget)); !missing && (matches || !update) {
 		// Another process may have written the budget a moment ago.
 		s.limiters.changes.Report(ctx, confirmed.Change{Budget: b.Name, Revision: old.Revision})
-		return Declaration{Matches: matches}, nil
+		if b.Parent != old.Budget.Parent && b.Parent != "" &&
+			s.AuthorizeRead(ctx, caller, b.Parent) != nil {
+			b.Parent = "" // the schema must not reveal its metrics
+		}
+		return Declaration{Matches: matches, Schema: s.describe(ctx, old.Budget, b)}, nil
 	}
 	if s.declared.capacity == 0 {
 		return Declaration{}, errorf(client.ErrNotAllowed, "declaring budgets is disabled")
@@ -92,7 +98,10 @@ func (s *Service) declare(
 		condition = admin.IfAbsent()
 	}
 	put, err := s.client.Admin().PutBudget(ctx, b, condition)
-	return Declaration{Created: put.Created, Matches: true}, err
+	if err != nil {
+		return Declaration{}, err
+	}
+	return Declaration{Created: put.Created, Matches: true, Schema: s.describe(ctx, b, b)}, nil
 }
 
 // declaredBudgets bounds the budgets that callers create. The cluster does not record who created a

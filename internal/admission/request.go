@@ -55,6 +55,12 @@ type Request struct {
 	// Hold ties a slot, or a local reservation that has slots, to the caller's connection: see
 	// Decision.Held.
 	Hold bool
+	// CompleteCost rejects a Cost that omits one of the budget's cost names. The caller so learns that
+	// its Schema is out of date, and does not bypass a new limit.
+	CompleteCost bool
+	// TransientSlots lets Check, Wait and CheckAll pass a concurrency limit: they take its slots, and
+	// release them at once.
+	TransientSlots bool
 	// mayNotHold says that the service has no room for another held request.
 	mayNotHold bool
 	// readOnly says that the request charges nothing, so its caller needs only to read the account.

@@ -149,6 +149,9 @@ func (u usage) needs(r Request) ([]budget.Credits, error) {
 	if r.Cost == nil && r.Count == 0 && len(u.layout.Names()) != 1 {
 		return needs, nil
 	}
+	if err := r.checkComplete(u.names); err != nil {
+		return nil, err
+	}
 	named, err := r.namedCost(u.names)
 	if err != nil {
 		return nil, err

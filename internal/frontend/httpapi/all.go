@@ -32,6 +32,10 @@ func readChecks(w http.ResponseWriter, r *http.Request, most int) []admission.Re
 			reject(w, http.StatusBadRequest, "invalid", fmt.Sprintf("checks[%d].%v", i, err))
 			return nil
 		}
+		if err = readSchemaHeaders(r, &requests[i]); err != nil {
+			reject(w, http.StatusBadRequest, "invalid", err.Error())
+			return nil
+		}
 		requests[i].Caller = caller
 	}
 	return requests

@@ -21,6 +21,8 @@ type declareResponse struct {
 	Allowed bool `json:"allowed"`
 	Created bool `json:"created"`
 	Matches bool `json:"matches"`
+
+	Schema *schema `json:"schema,omitempty"`
 }
 
 func (h *handler) declare(w http.ResponseWriter, r *http.Request) {
@@ -38,7 +40,8 @@ func (h *handler) declare(w http.ResponseWriter, r *http.Request) {
 		writeDecision(w, &d)
 		return
 	}
-	writeJSON(w, declareResponse{Allowed: true, Created: result.Created, Matches: result.Matches})
+	writeJSON(w, declareResponse{Allowed: true, Created: result.Created, Matches: result.Matches,
+		Schema: (*schema)(result.Schema)})
 }
 
 // parseBudget parses a JSON object as the only budget of a budget file, since YAML includes JSON.

@@ -104,6 +104,9 @@ func readRequest[B accountBody](w http.ResponseWriter, r *http.Request) (admissi
 	if err == nil {
 		request.EndOnOutage, err = endsOnOutage(r)
 	}
+	if err == nil {
+		err = readSchemaHeaders(r, &request)
+	}
 	if err != nil {
 		reject(w, http.StatusBadRequest, "invalid", err.Error())
 	}

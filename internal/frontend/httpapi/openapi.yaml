@@ -15,6 +15,9 @@ paths:
   /v1/check:
     post:
       operationId: check
+      parameters:
+        - $ref: "#/components/parameters/CompleteCost"
+        - $ref: "#/components/parameters/TransientSlots"
       summary: Charge a cost if it is within the limit
       description: >-
         Decides within about one round trip to the cluster. It is not idempotent.
@@ -31,6 +34,9 @@ paths:
   /v1/check-all:
     post:
       operationId: checkAll
+      parameters:
+        - $ref: "#/components/parameters/CompleteCost"
+        - $ref: "#/components/parameters/TransientSlots"
       summary: Charge several checks, all or nothing
       description: >-
         Charges every check if all are within their limits, and otherwise none. The status, headers
@@ -49,6 +55,9 @@ paths:
   /v1/batch:
     post:
       operationId: batch
+      parameters:
+        - $ref: "#/components/parameters/CompleteCost"
+        - $ref: "#/components/parameters/TransientSlots"
       summary: Decide several checks
       description: >-
         Decides each check by itself: one that is denied does not refund the others. Checks of
@@ -64,6 +73,8 @@ paths:
   /v1/peek:
     post:
       operationId: peek
+      parameters:
+        - $ref: "#/components/parameters/CompleteCost"
       summary: Report what a check would decide
       description: >-
         Reads the account from the leader, and charges nothing.
@@ -81,6 +92,8 @@ paths:
     post:
       operationId: wait
       parameters:
+        - $ref: "#/components/parameters/CompleteCost"
+        - $ref: "#/components/parameters/TransientSlots"
         - $ref: "#/components/parameters/OnOutage"
         - $ref: "#/components/parameters/Request"
       summary: Wait until a cost is within the limit
@@ -101,6 +114,7 @@ paths:
     post:
       operationId: reserve
       parameters:
+        - $ref: "#/components/parameters/CompleteCost"
         - $ref: "#/components/parameters/OnOutage"
         - $ref: "#/components/parameters/Request"
       summary: Charge an estimate
@@ -179,6 +193,7 @@ paths:
     post:
       operationId: acquire
       parameters:
+        - $ref: "#/components/parameters/CompleteCost"
         - $ref: "#/components/parameters/OnOutage"
         - $ref: "#/components/parameters/Request"
       summary: Take a slot of a concurrency limit
@@ -316,6 +331,16 @@ paths:
         default: {$ref: "#/components/responses/Error"}
 components:
   parameters:
+    CompleteCost:
+      name: X-Leased-Cost
+      in: header
+      description: Rejects a cost object that omits one of the budget's cost names.
+      schema: {enum: [complete]}
+    TransientSlots:
+      name: X-Leased-Slots
+      in: header
+      description: Takes the slots of a concurrency limit, and releases them at once.
+      schema: {enum: [transient]}
     OnOutage:
       name: X-Leased-On-Outage
       in: header
@@ -715,3 +740,17 @@ components:
         allowed: {type: boolean}
         created: {type: boolean}
         matches: {type: boolean, description: The budget now has the declared definition.}
+        schema:
+          type: object
+          description: The requests that the stored budget and its parents accept.
+          properties:
+            costs: {type: array, items: {type: string}, description: The valid names in a cost.}
+            slots: {type: array, items: {type: string}, description: The names that take slots.}
+            labels: {type: array, items: {type: string}, description: The labels of the key.}
+            weights:
+              type: object
+              additionalProperties: {type: object, additionalProperties: {type: integer}}
+            ignored:
+              type: array
+              items: {type: string}
+              description: The cost names that only the declared definition has.

@@ -3,15 +3,14 @@ import { type Decision, decisionOf } from "./decision.js";
 import { UnavailableError } from "./errors.js";
 import type { Emit } from "./events.js";
 import type { Charge, LocalDecisions } from "./fallback.js";
-import { type Context, send, type Session } from "./session.js";
+import { send, type Target } from "./send.js";
+import type { Context } from "./session.js";
 import type { Call, Result } from "./transport.js";
 
 /** One of the charges of a call. @internal */
-export interface Part extends Charge {
-  readonly session: Session;
+export interface Part extends Charge, Target {
+  cost: Cost | undefined;
   readonly emit: Emit;
-  /** The account and the cost in the HTTP API. */
-  readonly body: Record<string, unknown> & { cost: Cost | undefined };
 }
 
 /** The decision on a call, and on each of its parts. @internal */
@@ -43,7 +42,6 @@ export async function admit(context: Context, parts: Part[], call: Call): Promis
     return local !== undefined;
   };
   const failOpen = parts.every((part) => part.failOpen);
-  const sessions = parts.map((part) => part.session);
   if (call.waitMs) for (const { emit, cost } of parts) emit({ type: "wait", cost });
   let outcome: Outcome;
   try {
@@ -51,8 +49,8 @@ export async function admit(context: Context, parts: Part[], call: Call): Promis
     const started = { ...call, startedAt, policy };
     const accountId = parts[0]?.accountId ?? ""; // a call that waits or holds has one part
     const result = await (call.waitMs
-      ? transport.waiters.run(accountId, started, (next) => send(transport, sessions, next))
-      : send(transport, sessions, started));
+      ? transport.waiters.run(accountId, started, (next) => send(transport, parts, next))
+      : send(transport, parts, started));
     const bodies = result.body.results ?? [result.body];
     const durable = call.retry === "any-agent";
     parts.forEach((part, i) => {

@@ -3,7 +3,8 @@ import { type Check, sessionOf } from "./checks.js";
 import { type Body, type Decision, decisionOf, errorOf } from "./decision.js";
 import { invalid, InvalidError, LeasedError, UnavailableError } from "./errors.js";
 import { responseError } from "./failure.js";
-import { type Context, send } from "./session.js";
+import { send } from "./send.js";
+import type { Context } from "./session.js";
 
 /** The most checks that the agent takes in one request. */
 const MAX_BATCH = 256;
@@ -52,7 +53,7 @@ export class Batch {
   #entry(check: Check, i: number): Entry {
     const session = sessionOf(this.context, check, i);
     try {
-      return { check, part: session.part(session.cost(check.cost), check) };
+      return { check, part: session.part(check.cost, check) };
     } catch (error) {
       if (error instanceof InvalidError) error.message = `checks[${i}].${error.message}`;
       throw error;
@@ -64,7 +65,7 @@ export class Batch {
     if (this.#failure) return [];
     const { transport, fallback } = this.context;
     try {
-      const { body } = await send(transport, [...new Set(parts.map((part) => part.session))], {
+      const { body } = await send(transport, parts, {
         path: "/v1/batch",
         body: { checks: parts.map((part) => part.body) },
         retry: "never",

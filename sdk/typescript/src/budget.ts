@@ -66,16 +66,21 @@ export class Budget {
   async decide(cost?: Cost, options: AccountOptions = {}): Promise<Decision> {
     checkOptions(options, ACCOUNT_OPTIONS);
     const call = { path: "/v1/check", body: {}, retry: "never" } as const;
-    return (await this.#admit(call, { cost }, options)).decision;
+    return (await this.#admit(call, cost, options)).decision;
   }
 
   /** Queues until a cost is within the limits, and charges it. It rejects with `DeniedError`. */
-  async wait(cost?: Cost, options: WaitOptions = {}): Promise<Decision> {
+  wait(cost?: Cost, options: WaitOptions = {}): Promise<Decision> {
+    return this.charge(cost, options, false);
+  }
+
+  /** Is `wait` with `Call.canHold`. @internal */
+  async charge(cost: Cost | undefined, options: WaitOptions, canHold: boolean): Promise<Decision> {
     checkOptions(options, WAIT_OPTIONS);
     const waitMs = waitTime(options);
     const path = waitMs > 0 ? "/v1/wait" : "/v1/check";
-    const call: Call = { path, body: {}, retry: "never", waitMs };
-    return requireAllowed(await this.#admit(call, { cost }, options)).decision;
+    const call: Call = { path, body: {}, retry: "never", waitMs, canHold };
+    return requireAllowed(await this.#admit(call, cost, options)).decision;
   }
 
   /** Queues for an estimated cost, and charges it. The caller must settle, cancel or dispose it. */
@@ -112,7 +117,7 @@ export class Budget {
         };
     const call = { ...placement, path: "/v1/reserve", waitMs: waitTime(options) };
     if (options.tag !== undefined) call.tag = checkTag(options.tag);
-    const grant = await (estimate?.admit(call) ?? this.#admit(call, { cost }, options));
+    const grant = await (estimate?.admit(call) ?? this.#admit(call, cost, options));
     const reservation = new Reservation(requireAllowed(grant), estimate?.tokens ?? cost);
     if (options.signal?.aborted) {
       reservation.cancel().catch(() => undefined); // it then counts as used
@@ -134,7 +139,7 @@ export class Budget {
     checkOptions(options, [...WAIT_OPTIONS, "cost"]);
     const body = { hold: true };
     const call: Call = { path: "/v1/acquire", body, retry: "never", waitMs: waitTime(options) };
-    const grant = await this.#admit(call, { cost: options.cost, slot: true }, options);
+    const grant = await this.#admit(call, options.cost, options);
     const slot = new Slot(requireAllowed(grant));
     if (options.signal?.aborted) {
       void slot.release();
@@ -158,8 +163,8 @@ export class Budget {
   /** Returns what `decide` would, and charges nothing. It ignores `failOpen`. */
   async peek(cost?: Cost, options: AccountOptions = {}): Promise<Decision> {
     checkOptions(options, ACCOUNT_OPTIONS);
-    const peek = (sent?: Cost): Promise<Result> => this.#query("/v1/peek", { cost: sent }, options);
-    return decisionOf(await this.#session.withCost({ cost }, options, peek));
+    const call = { path: "/v1/peek", body: {}, retry: "any-agent" } as const;
+    return decisionOf(await this.#session.send(call, options, this.#session.part(cost, options)));
   }
 
   /** Returns an account's remaining credits and queue depth. */
@@ -194,15 +199,9 @@ export class Budget {
     await this.#session.update(expandLimits(changes), options.signal);
   }
 
-  #admit(
-    call: Call,
-    given: { cost: Cost | undefined; slot?: boolean },
-    options: WaitOptions,
-  ): Promise<Grant> {
+  #admit(call: Call, cost: Cost | undefined, options: WaitOptions): Promise<Grant> {
     if (options.tag !== undefined) call.tag = checkTag(options.tag);
-    return this.#session.withCost(given, options, (cost) =>
-      this.#session.admit({ ...call, body: { cost, ...call.body } }, options),
-    );
+    return this.#session.admit(call, options, cost);
   }
 
   #query(path: string, body: Call["body"], options: AccountOptions): Promise<Result> {

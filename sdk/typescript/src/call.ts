@@ -2,6 +2,7 @@ import type { ApiResponse, Body } from "./decision.js";
 import type { Endpoint } from "./endpoint.js";
 import type { UnavailableError } from "./errors.js";
 import type { Exchange } from "./exchange.js";
+import type { Account } from "./schema.js";
 import type { Waiter } from "./waiter.js";
 
 /** One call of the HTTP API, and its retry policy. */
@@ -22,7 +23,13 @@ export interface Call {
   /** Schedules the requests of a waiting call. */
   waiter?: Waiter;
   /** The response to `pending` completes the body, which is sent only after that. */
-  estimate?: { pending: Request | undefined; apply: (response: Body) => void };
+  estimate?: {
+    pending: Request | undefined;
+    apply: (response: Body) => void;
+    restart: (account: Account) => void;
+  };
+  /** The caller takes a slot instead, if the agent rejects the call for a concurrency limit. */
+  canHold?: boolean;
   signal?: AbortSignal;
   /** The id to release in the background, if the call fails and its request may have arrived. */
   refundId?: string;

@@ -1,8 +1,8 @@
-import { admit, type Part } from "./admission.js";
+import { admit } from "./admission.js";
 import { Budget } from "./budget.js";
 import type { Cost } from "./cost.js";
 import type { Decision } from "./decision.js";
-import { checkOptions, invalid, InvalidError } from "./errors.js";
+import { checkOptions, invalid } from "./errors.js";
 import type { AccountOptions, Context, Session } from "./session.js";
 
 /** A check of `Client.decideAll` or `Client.decideMany`. */
@@ -29,20 +29,11 @@ export async function decideAll(
   if (!(checks instanceof Array) || checks.length === 0 || checks.length > MAX_CHECKS) {
     throw invalid("checks", checks, `an array of 1..${MAX_CHECKS} checks`);
   }
-  const sessions = checks.map((check, i) => ({ session: sessionOf(context, check, i), check }));
-  const partsOf = (): Part[] =>
-    sessions.map(({ session, check }) => session.part(session.cost(check.cost), check));
-  const parts = partsOf();
-  try {
-    return await decide(context, parts, signal);
-  } catch (error) {
-    // As in `Session.withCost`, costs follow a stored definition that differs.
-    for (const { session, check } of sessions) await session.refit(error, { ...check, signal });
-    const fitted = partsOf();
-    const costs = (of: Part[]): string => JSON.stringify(of.map((part) => part.cost));
-    if (!(error instanceof InvalidError) || costs(fitted) === costs(parts)) throw error;
-    return decide(context, fitted, signal);
-  }
+  const parts = checks.map((check, i) => sessionOf(context, check, i).part(check.cost, check));
+  const body = { checks: parts.map((part) => part.body) };
+  const call = { path: "/v1/check-all", body, retry: "never", signal } as const;
+  const { decision, results } = await admit(context, parts, call);
+  return { ...decision, results };
 }
 
 /** Validates the check at index `i`, and returns the session of its budget. @internal */
@@ -53,15 +44,4 @@ export function sessionOf(context: Context, check: Check, i: number): Session {
     throw invalid(`checks[${i}].budget`, check.budget, "a budget of this client");
   }
   return session;
-}
-
-async function decide(
-  context: Context,
-  parts: Part[],
-  signal: AbortSignal | undefined,
-): Promise<CombinedDecision> {
-  const body = { checks: parts.map((part) => part.body) };
-  const call = { path: "/v1/check-all", body, retry: "never", signal } as const;
-  const { decision, results } = await admit(context, parts, call);
-  return { ...decision, results };
 }

@@ -9,6 +9,7 @@ import { Endpoint } from "./endpoint.js";
 import { checkBoolean, checkInteger, checkOptions, invalid } from "./errors.js";
 import type { ClientEvent } from "./events.js";
 import { Fallback } from "./fallback.js";
+import { Registry } from "./registry.js";
 import { type BudgetOptions, type Context, Session } from "./session.js";
 import { Transport } from "./transport.js";
 
@@ -75,7 +76,8 @@ export class Client implements AsyncDisposable {
     const agents = new Agents(endpoints, timeoutMs, { token, tokenFile });
     this.#agents = agents;
     const transport = new Transport(agents, { timeoutMs, retries, outageAfterMs });
-    this.#context = { transport, fallback: new Fallback(), failOpen, onEvent, declared: new Map() };
+    const registry = new Registry(transport);
+    this.#context = { transport, fallback: new Fallback(), failOpen, onEvent, registry };
   }
 
   /**

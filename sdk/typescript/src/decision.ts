@@ -7,6 +7,7 @@ import {
   UnauthorizedError,
 } from "./errors.js";
 import type { Policy } from "./fallback.js";
+import type { Schema } from "./schema.js";
 
 /** How long a denial without a retry time holds. It equals the agent's `Retry-After`. */
 export const DEFAULT_RETRY_MS = 1_000;
@@ -80,6 +81,7 @@ export interface Body {
   output_tokens?: number;
   id?: string;
   matches?: boolean;
+  schema?: Schema;
   waiting?: number;
   fleet_waiting?: number;
   queue_position?: number;

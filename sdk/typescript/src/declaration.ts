@@ -1,5 +1,4 @@
 import { type Cost, type Metrics, TOKEN_METRICS, withTotal } from "./cost.js";
-import type { LimitStatus } from "./decision.js";
 import { checkInteger, checkOptions, invalid } from "./errors.js";
 import type { DeclaredPolicy } from "./fallback.js";
 
@@ -137,12 +136,15 @@ export class Declaration {
   readonly body: object;
   readonly fingerprint: string;
   readonly policy: DeclaredPolicy;
+  readonly weights: Readonly<Record<string, Metrics>>;
+  /** The labels of the key template. */
+  readonly labels: string[];
   /** A request costs one request and one slot. The zeros let it settle every metric later. */
   readonly #defaults: Record<string, number>;
   readonly #slots: string[];
 
   constructor(
-    private readonly name: string,
+    readonly name: string,
     private readonly definition: Definition,
     private readonly limits = expandLimits(definition),
   ) {
@@ -153,6 +155,9 @@ export class Declaration {
     const keys = typeof keyed === "string" ? { key: keyed } : { keyed };
     this.body = { name, ...keys, parent, weights, unlimited, limits, mode, degraded };
     this.policy = declaredPolicy(definition, limits);
+    this.weights = weights;
+    const template = keyed === true ? "{key}" : String(keyed);
+    this.labels = [...new Set(template.match(/(?<=\{)[^{}]*(?=\})/g))];
     this.fingerprint = JSON.stringify(this.body);
     this.#slots = limits.filter((limit) => limit.kind === "slots").map((limit) => limit.metric);
     const names = [...limits.map((limit) => limit.metric), ...unlimited].flatMap((metric) =>
@@ -184,20 +189,9 @@ export class Declaration {
     return new Declaration(this.name, this.definition, limits);
   }
 
-  /** Returns a declaration for computing the costs of a budget that has other limits. */
-  withStored(stored: readonly LimitStatus[]): Declaration {
-    const limits = stored.map((l) => ({ ...l, amount: l.limit, per: `${l.perMs}ms` }));
-    return new Declaration(this.name, { weights: this.definition.weights }, limits);
-  }
-
-  /** Drops the metrics from a cost that this declaration has, and the stored budget lacks. */
-  restrict(cost: Cost | undefined, stored: Declaration, slot: boolean): Cost | undefined {
-    const named = typeof cost === "number" ? this.named(cost, slot) : (cost ?? {});
-    const lacks = (name: string): boolean => name in this.#defaults && !(name in stored.#defaults);
-    // Token counts stay, because `complete` derives the stored metrics from them.
-    const kept = ([name]: [string, number]): boolean =>
-      TOKEN_METRICS.includes(name) || !lacks(name);
-    return Object.fromEntries(Object.entries(named).filter(kept));
+  /** Reports whether a cost may have a name. */
+  has(name: string): boolean {
+    return Object.hasOwn(this.#defaults, name);
   }
 
   /** Names the metric that a plain number refers to. */

@@ -24,6 +24,7 @@ export class Estimate {
   /** The call and its outage policy share this object, which `apply` updates in place. */
   readonly #cost: Record<string, number>;
   readonly #given: Metrics;
+  readonly #snapshot: LLMRequest;
 
   constructor(
     private readonly session: Session,
@@ -40,9 +41,15 @@ export class Estimate {
     this.tokens = snapshot.roughTokens();
     const rough = { ...this.tokens, ...given };
     this.#cost = session.declaration
-      ? { ...(session.cost(rough) as Metrics) }
+      ? { ...(session.part(rough, account).cost as Metrics) }
       : { requests: 1, ...withTotal(rough, session.outputWeight) };
-    this.pending = { path: this.#path(snapshot.api), body: snapshot.body };
+    this.#snapshot = snapshot;
+    this.restart(account);
+  }
+
+  /** Has the transport ask for an account's estimate. */
+  restart(account: AccountOptions): void {
+    this.pending = { path: this.#path(this.#snapshot.api, account), body: this.#snapshot.body };
   }
 
   /** Asks for a decision. It estimates again if the budget's metrics change during the wait. */
@@ -70,9 +77,8 @@ export class Estimate {
     this.pending = undefined;
   }
 
-  #path(api: string): string {
+  #path(api: string, { key, labels = {} }: AccountOptions): string {
     const { name: budget, outputWeight } = this.session;
-    const { key, labels = {} } = this.account;
     const query = new URLSearchParams({ api, budget, output_weight: String(outputWeight) });
     if (key !== undefined) query.set("key", key);
     for (const [name, value] of Object.entries(labels)) query.set(`label.${name}`, value);

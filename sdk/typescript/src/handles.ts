@@ -3,6 +3,7 @@ import { checkCost, type Cost, TOKEN_METRICS, totalUsed } from "./cost.js";
 import { type Decision, errorOf } from "./decision.js";
 import { InvalidError, SlotLostError } from "./errors.js";
 import type { Emit } from "./events.js";
+import { convert } from "./schema.js";
 import type { Session } from "./session.js";
 import { CACHE_METRICS, isResponse, type LLMResponse, usageOf } from "./usage.js";
 
@@ -102,7 +103,7 @@ export class Reservation extends Handle {
   constructor(grant: Grant, given: Cost | undefined) {
     super(grant);
     this.#grant = grant;
-    this.#given = given;
+    this.#given = given === undefined ? undefined : checkCost("cost", given);
     this.#sent = grant.cost;
   }
 
@@ -133,7 +134,7 @@ export class Reservation extends Handle {
   }
 
   #usage(actual: Cost | LLMResponse): Cost | undefined {
-    const { declaration, outputWeight } = this.#grant.session;
+    const { declaration, registration, outputWeight } = this.#grant.session;
     const sent = this.#sent;
     const reserved = typeof sent === "object" ? Object.keys(sent) : [this.decision.metric ?? ""];
     const fromResponse = isResponse(actual, reserved);
@@ -148,11 +149,16 @@ export class Reservation extends Handle {
     const optional = [
       ...(declaration || reserved.includes("tokens") ? TOKEN_METRICS : []),
       ...(declaration?.costNames ?? []),
+      ...(registration?.schema?.ignored ?? []),
       ...(fromResponse ? names : []),
       ...(fromUsageOf ? [...TOKEN_METRICS, ...CACHE_METRICS] : []),
     ];
+    const estimate = typeof this.#given === "object" ? this.#given : {};
+    if (registration?.schema) {
+      used = convert(registration.schema, registration.declaration, used, reserved, estimate);
+    }
     if (reserved.includes("tokens")) {
-      used = totalUsed(used, typeof this.#given === "object" ? this.#given : {}, outputWeight);
+      used = totalUsed(used, estimate, outputWeight);
     }
     const kept = Object.entries(used).filter(
       ([n]) => reserved.includes(n) || !optional.includes(n),

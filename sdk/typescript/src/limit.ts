@@ -133,7 +133,7 @@ class Limiter {
 
   async #charge(slots: boolean, cost: Cost | undefined, wait: WaitOptions): Promise<AdmittedCall> {
     if (!slots) {
-      await this.budget.wait(cost, wait);
+      await this.budget.charge(cost, wait, true);
       return new AdmittedCall(undefined, false);
     }
     // A number means what it does in `wait`, and not a number of slots.

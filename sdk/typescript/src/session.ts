@@ -1,7 +1,6 @@
 import { abortable } from "./abort.js";
 import { admit, type Part } from "./admission.js";
 import { checkCost, type Cost } from "./cost.js";
-import { errorOf, statusOf } from "./decision.js";
 import {
   Declaration,
   type Definition,
@@ -10,11 +9,13 @@ import {
   wireLimit,
   type WireLimit,
 } from "./declaration.js";
-import { checkBoolean, checkOptions, invalid, InvalidError, UnavailableError } from "./errors.js";
+import { checkBoolean, checkOptions, invalid } from "./errors.js";
 import { type ClientEvent, dispatch, type Emit } from "./events.js";
 import type { Fallback } from "./fallback.js";
 import type { Grant } from "./handles.js";
-import type { Call, Result, StartedCall, Transport } from "./transport.js";
+import type { Registration, Registry } from "./registry.js";
+import { send } from "./send.js";
+import type { Call, Result, Transport } from "./transport.js";
 
 /** Options of `Client.budget`. With any field of `Definition`, the client declares the budget. */
 export interface BudgetOptions extends Definition {
@@ -42,14 +43,9 @@ export interface Context {
   fallback: Fallback;
   failOpen: boolean;
   onEvent: ((event: ClientEvent) => unknown) | undefined;
-  /** The declarations that are in flight or done, by fingerprint. */
-  declared: Map<string, Promise<void>>;
+  registry: Registry;
 }
 
-/** The declarations that a client remembers. It repeats one that it has forgotten. */
-const MAX_DECLARATIONS = 1_024;
-/** How long costs follow a stored definition, which a deployment may replace with this one. */
-const STORED_TTL_MS = 10_000;
 const MAX_OUTPUT_WEIGHT = 1_000;
 
 /** What the calls of one budget share: its declaration, failing open, and events. @internal */
@@ -57,16 +53,12 @@ export class Session {
   readonly transport: Transport;
   readonly outputWeight: number;
   /** Undefined unless the budget is declared in code. */
-  declaration: Declaration | undefined;
+  registration: Registration | undefined;
   readonly #context: Context;
   readonly #overwrite: boolean;
   readonly #failOpen: boolean;
   readonly #inline: (Partial<WireLimit> & { first_hit?: true }) | undefined;
   readonly #id: string;
-  /** Whether the cluster was down at the latest declaration, so that calls do not wait for it. */
-  #declaresInBackground = false;
-  /** The stored definition, if that has rejected a cost of the declared one. */
-  #stored: { declaration: Declaration; expiresAt: number } | undefined;
   /** The latest update. Updates run in sequence, since each sends the whole definition. */
   #updated: Promise<unknown> = Promise.resolve();
 
@@ -86,14 +78,14 @@ export class Session {
     if (!Number.isFinite(outputWeight) || outputWeight < 0 || outputWeight > MAX_OUTPUT_WEIGHT) {
       throw invalid("outputWeight", outputWeight, `a number in 0..${MAX_OUTPUT_WEIGHT}`);
     }
+    this.#context = context;
+    this.#overwrite = checkBoolean("overwrite", options.overwrite ?? false);
     if (Object.values<unknown>(definition).some((value) => value !== undefined)) {
       if (inline) throw invalid("inline", "given", "omitted if limits are declared");
-      this.declaration = new Declaration(name, structuredClone(definition));
+      this.registration = this.#register(new Declaration(name, structuredClone(definition)));
     }
     this.transport = context.transport;
     this.outputWeight = outputWeight;
-    this.#context = context;
-    this.#overwrite = checkBoolean("overwrite", options.overwrite ?? false);
     this.#failOpen = checkBoolean("failOpen", failOpen ?? context.failOpen);
     this.#inline = inline && { ...wireLimit("inline", inline), metric: undefined };
     // As in the agent, all amounts share an account, except for 0 and those of a token bucket.
@@ -102,57 +94,18 @@ export class Session {
     this.#id = JSON.stringify([name, kind, per, burst, separate ? amount : undefined]);
   }
 
-  /** Validates a cost, and returns the one to send. */
-  cost(cost: Cost | undefined, slot = false): Cost | undefined {
-    const checked = cost === undefined ? undefined : checkCost("cost", cost);
-    const { declaration, outputWeight } = this;
-    if (!declaration) return checked;
-    if (!this.#stored || this.#stored.expiresAt <= performance.now()) {
-      return declaration.complete(checked, outputWeight, slot);
-    }
-    const stored = this.#stored.declaration;
-    return stored.complete(declaration.restrict(checked, stored, slot), outputWeight, slot);
+  get declaration(): Declaration | undefined {
+    return this.registration?.declaration;
   }
 
-  /**
-   * Makes a request for a cost. If another release of the program has declared other metrics, the
-   * request is repeated with a cost for those. An invalid request has charged nothing.
-   */
-  async withCost<T>(
-    given: { cost: Cost | undefined; slot?: boolean },
-    options: AccountOptions,
-    request: (cost: Cost | undefined) => Promise<T>,
-  ): Promise<T> {
-    const cost = this.cost(given.cost, given.slot);
-    try {
-      return await request(cost);
-    } catch (error) {
-      if (!(await this.refit(error, options))) throw error;
-      const fitted = this.cost(given.cost, given.slot);
-      if (JSON.stringify(fitted) === JSON.stringify(cost)) throw error;
-      return request(fitted);
-    }
-  }
-
-  /** Reads the stored definition if an error rejects a cost, and reports whether it has done so. */
-  async refit(error: unknown, { key, labels, signal }: AccountOptions): Promise<boolean> {
+  /** Validates a cost, and returns its charge. */
+  part(given: Cost | undefined, account: AccountOptions, slot = false): Part {
+    const checked = given === undefined ? undefined : checkCost("cost", given);
     const { declaration } = this;
-    const misfit = error instanceof InvalidError && error.message.includes("invalid cost");
-    if (!declaration || !misfit) return false;
-    const call = { path: "/v1/status", body: {}, retry: "any-agent" } as const;
-    const status = await this.send(call, { key, labels, signal }).catch(() => undefined);
-    signal?.throwIfAborted();
-    const { limits } = statusOf(status?.body ?? {});
-    if (limits.length === 0) return false;
-    const expiresAt = performance.now() + STORED_TTL_MS;
-    this.#stored = { declaration: declaration.withStored(limits), expiresAt };
-    return true;
-  }
-
-  /** Returns the charge of a cost that `cost` has returned. */
-  part(cost: Cost | undefined, account: AccountOptions): Part {
+    const cost = declaration?.complete(checked, this.outputWeight, slot) ?? checked;
     return {
       session: this,
+      given: typeof checked === "number" ? declaration?.named(checked, slot) : (checked ?? {}),
       emit: this.#emitter(account),
       body: { ...this.#account(account), cost },
       budget: this.name,
@@ -166,8 +119,9 @@ export class Session {
   }
 
   /** Asks for a decision. During an outage, the outage policy makes it. */
-  async admit(call: Call, options: AccountOptions): Promise<Grant> {
-    const part = this.part(call.body.cost as Cost | undefined, options);
+  async admit(call: Call, options: AccountOptions, cost?: Cost): Promise<Grant> {
+    const part = this.part(cost, options, call.path === "/v1/acquire");
+    if (call.estimate) part.cost = part.body.cost = call.body.cost as Cost;
     const outcome = await admit(this.#context, [part], {
       ...call,
       body: { ...part.body, ...call.body },
@@ -177,36 +131,11 @@ export class Session {
   }
 
   /** Returns a response with status 200 or 429, and never fails open. */
-  send(call: Call, options: AccountOptions): Promise<Result> {
-    const body = { ...this.#account(options), ...call.body };
+  send(call: Call, options: AccountOptions, part?: Part): Promise<Result> {
+    const target = part ?? { session: this, body: this.#account(options) };
+    const body = { ...target.body, ...call.body };
     const { signal } = options;
-    return send(this.transport, [this], { ...call, body, signal, startedAt: performance.now() });
-  }
-
-  /**
-   * Declares the budget unless that is done, and returns a function that undoes the "done". An
-   * agent can decide without the cluster, so only a `required` declaration fails if that is down.
-   */
-  async declare(call: StartedCall, required: boolean): Promise<() => void> {
-    const { declaration } = this;
-    const { declared } = this.#context;
-    while (declaration) {
-      const request = this.#declareOnce(declaration);
-      try {
-        if (this.#declaresInBackground && !required) request.catch(() => undefined);
-        else await abortable(request, call.signal);
-      } catch (error) {
-        if (!(error instanceof UnavailableError) || call.signal?.aborted) throw error;
-        // During an election the declaration may time out, which must not end a waiting call.
-        const skipped = error.outage === "cluster" || (call.waitMs && error.code === "overloaded");
-        if (skipped && !required) break;
-        if (await abortable(this.transport.keepWaiting(call, error), call.signal)) continue;
-        throw error;
-      }
-      const { fingerprint } = declaration;
-      return () => declared.get(fingerprint) === request && declared.delete(fingerprint);
-    }
-    return () => undefined;
+    return send(this.transport, [target], { ...call, body, signal, startedAt: performance.now() });
   }
 
   /** Forgets the denial of an account that was reset, for outages and for waiting calls. */
@@ -237,12 +166,12 @@ export class Session {
   /** Edits the declared budget. */
   update(changes: readonly WireLimit[], signal?: AbortSignal): Promise<void> {
     const updated = this.#updated.then(async () => {
-      if (!this.declaration) throw invalid("budget", this.name, "declared in code to be updated");
-      const declaration = this.declaration.merge(changes);
-      await this.#declare(declaration, true, signal);
-      void this.#remember(declaration, Promise.resolve());
-      this.declaration = declaration;
-      this.#stored = undefined;
+      const old = this.registration;
+      if (!old) throw invalid("budget", this.name, "declared in code to be updated");
+      const registration = this.#register(old.declaration.merge(changes));
+      await registration.update(signal);
+      old.overwrite = false;
+      this.registration = registration;
     });
     this.#updated = updated.catch(() => undefined);
     return abortable(updated, signal);
@@ -263,63 +192,8 @@ export class Session {
     };
   }
 
-  #declareOnce(declaration: Declaration): Promise<void> {
-    const { declared } = this.#context;
-    const known = declared.get(declaration.fingerprint);
-    if (known) return known;
-    const request = this.#declare(declaration, this.#overwrite).catch((error: unknown) => {
-      declared.delete(declaration.fingerprint);
-      this.#declaresInBackground = error instanceof UnavailableError && error.outage === "cluster";
-      throw error;
-    });
-    return this.#remember(declaration, request);
-  }
-
-  #remember({ fingerprint }: Declaration, request: Promise<void>): Promise<void> {
-    const { declared } = this.#context;
-    if (declared.size >= MAX_DECLARATIONS) declared.clear();
-    declared.set(fingerprint, request);
-    return request;
-  }
-
-  async #declare(declaration: Declaration, update: boolean, signal?: AbortSignal): Promise<void> {
-    const body = { budget: declaration.body, update };
-    const result = await this.transport.call({
-      path: "/v1/declare",
-      body,
-      retry: "any-agent",
-      signal,
-      policy: { failOpen: false, mayFailOpen: true },
-    });
-    if (result.status !== 200) throw errorOf(result);
-    if (update || result.body.matches !== false) return;
-    this.#emitter({})({ type: "mismatch" });
-    const warning = `budget "${this.name}" exists with other limits, which stay in effect`;
-    process.emitWarning(`${warning}; overwrite or update() replaces them`, "LeasedWarning");
-  }
-}
-
-/** Returns a response with status 200 or 429. It declares the budgets first. @internal */
-export async function send(
-  transport: Transport,
-  sessions: readonly Session[],
-  call: StartedCall,
-): Promise<Result> {
-  const declaring = sessions.filter((session) => session.declaration);
-  for (let repeated = false; ; repeated = true) {
-    call.signal?.throwIfAborted();
-    const undo: (() => void)[] = [];
-    for (const session of declaring) undo.push(await session.declare(call, repeated));
-    const result = await transport.call(call);
-    const { status, body } = result;
-    if (status === 200 || status === 429) return result;
-    if (status === 404 && body.code === "invalid") {
-      const { url } = result.exchange.endpoint;
-      const path = call.estimate?.pending ? "/v1/estimate" : call.path;
-      throw new InvalidError("invalid", `${path} needs a newer agent than the one at ${url}`);
-    }
-    if (repeated || declaring.length === 0 || body.code !== "unknown_budget") throw errorOf(result);
-    // The budget was deleted, or the agent has restarted without its data.
-    for (const forget of undo) forget();
+  #register(declaration: Declaration): Registration {
+    const onMismatch = (): void => this.#emitter({})({ type: "mismatch" });
+    return this.#context.registry.get(declaration, this.#overwrite, onMismatch);
   }
 }

@@ -6,9 +6,10 @@ from time import monotonic
 from typing import Any
 
 from ._check_all import Charges
+from ._declare import call_declared
 from ._errors import LeasedError, Unavailable, error_for
 from ._results import Decision, parse_decision
-from ._session import Session, call_declared
+from ._session import Session
 from ._transport import Request, Retry
 
 MAX_BATCH = 256

@@ -51,9 +51,20 @@ class AsyncBudget(LimitDecorator):
         tag: str | None = None,
     ) -> Decision:
         """Wait in FIFO order until a cost is charged. It raises Denied after the timeout."""
+        return await self._wait(cost, key, labels, timeout, tag)
+
+    async def _wait(
+        self,
+        cost: Cost | None,
+        key: str | None,
+        labels: Mapping[str, str] | None,
+        timeout: float | None,
+        tag: str | None = None,
+        can_hold: bool = False,
+    ) -> Decision:
         s, path = self._session, "/v1/check" if timeout == 0 else "/v1/wait"
         request = s.request(path, s.charge(cost, key, labels), Retry.NOWHERE, timeout)
-        request.tag = _parse_tag(tag)
+        request.tag, request.can_hold = _parse_tag(tag), can_hold
         decision, _ = await s.admit(request)
         if not decision.allowed:
             raise denial(decision)
@@ -188,9 +199,7 @@ class AsyncBudget(LimitDecorator):
         if s.declaration is None:
             raise Invalid(f"budget {s.name!r}: must be declared in code to be updated")
         changes = expand(limits, rpm=rpm, tpm=tpm, itpm=itpm, otpm=otpm, concurrency=concurrency)
-        declaration = s.declaration.merge(changes)
-        await s.declare(declaration, True, math.inf)
-        s.declaration = declaration
+        await s.update(s.declaration.merge(changes))
 
 
 def _parse_tag(tag: object) -> str | None:

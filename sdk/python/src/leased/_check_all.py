@@ -5,10 +5,11 @@ from dataclasses import replace
 from time import monotonic
 from typing import Any
 
+from ._declare import call_declared
 from ._errors import Unavailable
 from ._fallback import deciding
 from ._results import Decision, parse_decision
-from ._session import Session, call_declared, fall_back
+from ._session import Session, fall_back
 from ._transport import Request, Retry
 
 MAX_CHECKS = 16

@@ -11,15 +11,15 @@ from typing import Any, Concatenate, Generic, Literal, ParamSpec, TypeVar
 from ._batch import Batch
 from ._budget import AsyncBudget
 from ._check_all import MAX_CHECKS, Charges, check_all
+from ._context import Context
 from ._decorator import LimitDecorator
 from ._errors import Invalid
-from ._fallback import Fallback
 from ._holds import AsyncReservation, AsyncSlot, Hold
 from ._io import AsyncIO, BlockingIO, run
 from ._limits import Declaration, Limit, expand, inline_fields, outage_fields
 from ._local import LocalTransport
 from ._results import Cost, Decision, Event
-from ._session import Declared, Session
+from ._session import Session
 from ._transport import DEFAULT_URL, Transport
 
 P = ParamSpec("P")
@@ -162,12 +162,15 @@ class _Client(Generic[B]):
         """
         if inspect.iscoroutinefunction(on_event):
             raise Invalid("on_event: is a coroutine function, must be a plain function")
-        self._transport = Transport(
+        transport = Transport(
             self._io(), endpoints, token, token_file, ssl, timeout, retries, outage_after
         )
-        self._fallback = Fallback()
+        self._context = Context(transport)
         self._fail_open, self._on_event = fail_open, on_event
-        self._declared = Declared()
+
+    @property
+    def _transport(self) -> Transport:
+        return self._context.transport
 
     @classmethod
     def local(
@@ -186,7 +189,7 @@ class _Client(Generic[B]):
         ignored. Hosts do not share these limits.
         """
         client = cls(DEFAULT_URL, token="", fail_open=fail_open, on_event=on_event)
-        client._transport = LocalTransport(client._io(), timeout, retries, outage_after)
+        client._context = Context(LocalTransport(client._io(), timeout, retries, outage_after))
         return client
 
     def budget(
@@ -243,11 +246,9 @@ class _Client(Generic[B]):
         elif fields or overwrite:
             raise Invalid(f"{next(iter(fields), 'overwrite')}: must be omitted without limits")
         session = Session(
-            self._transport,
-            self._fallback,
+            self._context,
             name,
             declaration,
-            self._declared,
             overwrite,
             None if inline is None else inline_fields(inline),
             output_weight,

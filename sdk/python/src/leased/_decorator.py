@@ -105,7 +105,7 @@ class _Limiter:
 
     async def _charge(self, has_slots: bool, options: dict[str, Any]) -> _Call:
         if not has_slots:
-            await self._budget.wait(**options)
+            await self._budget._wait(**options, can_hold=True)
             return _Call(None, False)
         cost, declaration = options["cost"], self._budget._session.declaration
         if declaration and not (cost is None or isinstance(cost, Mapping)):

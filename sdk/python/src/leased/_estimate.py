@@ -5,11 +5,12 @@ from time import monotonic
 from typing import Any
 from urllib.parse import urlencode
 
+from ._declare import call_declared
 from ._errors import Invalid
 from ._limits import SPLIT_TOKENS, TOKENS, Charge, parse_cost, with_total
 from ._llm_request import LLMRequest
 from ._results import Cost
-from ._session import Session, call_declared
+from ._session import Session
 from ._transport import Request, Retry
 
 MAX_PATH = 32 << 10
@@ -51,8 +52,8 @@ class Estimate:
         request = Request(self._path(account), self._request.body, Retry.ANYWHERE, deadline)
         # As a poll, it uses the turn of a waiting call and does not queue again.
         request.wait_until, request.polls = reservation.wait_until, True
-        _, response = await call_declared([(s, account)], request)
-        cost = response["cost"]
+        _, response = await call_declared([(s, account)], request, self._path)
+        cost, estimated = response["cost"], tuple(response["cost"])
         for name, n in self._given.items():
             # The agent rejects a metric that neither the budget nor its declaration has.
             if name in cost or not (name in TOKENS or (s.declaration and s.declaration.has(name))):
@@ -60,7 +61,7 @@ class Estimate:
         self.tokens.update({name: response[name] for name in SPLIT_TOKENS})
         body["cost"], reservation.prepare = cost, None
         if isinstance(body, Charge):
-            body.given = {**self.tokens, **cost}
+            body.given, body.estimated = {**self.tokens, **cost}, estimated
 
     def _path(self, account: Mapping[str, Any]) -> str:
         query = {

@@ -85,10 +85,6 @@ class Fallback:
         self._shares: dict[Hashable, _Window] = {}
         self._sweep_at = 0.0
 
-    def __reduce__(self) -> tuple[object, ...]:
-        """Pickle it empty, because its times are those of this machine's monotonic clock."""
-        return Fallback, ()
-
     def record(self, body: Body, policy: Policy | None, decision: Decision, sent_at: float) -> None:
         """Learn from a decision of the agent. An ordinary admission takes no lock."""
         name = _budget_of(body) if "limit" in body else body["budget"]

@@ -44,6 +44,11 @@ class Hold:
         self._lost: str | None = None
         self.id = None
 
+    def __getstate__(self) -> dict[str, Any]:
+        if self._open:
+            raise TypeError("cannot pickle an open reservation or slot: pickle its budget instead")
+        return self.__dict__
+
     async def acquire(self: H) -> H:
         """Wait for admission without a `with` block. It raises Denied after the timeout."""
         if self._pid:
@@ -233,6 +238,9 @@ class AsyncReservation(Hold):
             optional.update(counts)
         if counts.keys() >= set(CACHE_TOKENS):  # the result of `usage_of`
             optional.update(TOKENS, CACHE_TOKENS)
+        if (r := session.registration) and r.schema:
+            counts = r.schema.convert_usage(r.declaration, counts, self._estimate, names)
+            optional.update(r.schema.ignored)
         if "tokens" not in counts and any(name in counts for name in SPLIT_TOKENS):
             # The estimate supplies a missing half. Without one, the total stays as reserved.
             estimate = self._estimate if isinstance(self._estimate, Mapping) else {}

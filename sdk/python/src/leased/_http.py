@@ -299,9 +299,6 @@ class Endpoint:
         self._idle: deque[Connection] = deque()
         self._lookup: tuple[int, Future[Any]] | None = None
 
-    def __getstate__(self) -> dict[str, Any]:
-        return {**self.__dict__, "_idle": deque(), "_lookup": None}
-
     def take_idle(self) -> Connection | None:
         """Return a connection of this process that the peer has not closed."""
         while True:

@@ -3,6 +3,7 @@
 import contextlib
 import math
 import operator
+import re
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, replace
 from datetime import timedelta
@@ -93,9 +94,11 @@ _SHORTHANDS = {
 class Charge(dict[str, Any]):
     """The fields of a request for credits, and the arguments from which its cost was completed."""
 
-    __slots__ = ("given", "slot")
+    __slots__ = ("estimated", "given", "slot")
     given: Cost
     slot: bool
+    estimated: tuple[str, ...]
+    """The names in `given` that come from the agent. It is unset without an estimate."""
 
 
 class Declaration:
@@ -110,6 +113,9 @@ class Declaration:
             "blocked": [x.metric for x in limits if not x.amount],
             "weights": fields.get("weights", {}),
         }
+        self.weights: Mapping[str, Mapping[str, int]] = fields.get("weights", {})
+        template = fields.get("key", "{key}" if fields.get("keyed") else "")
+        self.labels = tuple(dict.fromkeys(re.findall(r"\{(.*?)\}", template)))
         self.slots = sorted({x.metric for x in limits if x.kind == "slots"})
         # A call costs one request and one slot. The zeros let it settle every metric later.
         self._defaults = {x.metric: int(x.metric == "requests") for x in limits}
@@ -131,26 +137,6 @@ class Declaration:
             burst = old.burst if change.burst is None else change.burst
             limits[same[0]] = replace(old, amount=change.amount, burst=burst)
         return Declaration(limits, self._fields)
-
-    def fit(
-        self, stored: Mapping[str, str], charge: Mapping[str, Any], output_weight: float
-    ) -> dict[str, int] | None:
-        """Return a cost for a stored definition that differs, given its kinds by metric.
-
-        The result is None with weights, which may be all that makes a metric valid.
-        """
-        if "weights" in self._fields:
-            return None
-        cost, slot = (charge.given, charge.slot) if isinstance(charge, Charge) else ({}, False)
-        if isinstance(cost, int):
-            cost = {self.main_metric(cost, slot): cost}
-        limits = [
-            Limit(metric, 1, kind="slots" if kind == "slots" else "window")
-            for metric, kind in stored.items()
-            if kind != "slots" or "hold" in charge
-        ]
-        fitted = Declaration(limits, {}).complete(cost, output_weight, slot)
-        return {k: n for k, n in fitted.items() if k in stored or k not in self._defaults}
 
     def has(self, metric: str) -> bool:
         """Report whether a cost may name a metric."""

@@ -6,6 +6,7 @@ import socket
 import subprocess
 import sys
 import threading
+from collections.abc import Callable
 from concurrent.futures import Future
 from dataclasses import dataclass
 from time import monotonic
@@ -74,18 +75,17 @@ def _start(*flags: str) -> _Instance:
 class LocalTransport(Transport):
     """Starts the agent again when a request finds that it has exited."""
 
-    def __init__(self, io: BlockingIO, timeout: float, retries: int, outage_after: float) -> None:
+    def __init__(
+        self, io: BlockingIO, timeout: float, retries: int, outage_after: float, *flags: str
+    ) -> None:
         super().__init__(io, DEFAULT_URL, "", None, None, timeout, retries, outage_after)
         self._starting: tuple[int, Future[Exception | None]] | None = None  # process, result
-        self._use(_start())
+        self._use(_start(*flags))
 
-    def __getstate__(self) -> dict[str, Any]:
-        return {**super().__getstate__(), "_starting": None, "host": socket.gethostname()}
-
-    def __setstate__(self, state: dict[str, Any]) -> None:
-        if (host := state.pop("host")) != socket.gethostname():
-            raise _error(f"Client.local() is from the host {host!r}: several hosts need a cluster")
-        self.__dict__.update(state)
+    def constructor(self) -> tuple[Callable[..., Transport], tuple[Any, ...]]:
+        *_, timeout, retries, outage_after = self._options
+        flags = "--state-dir", self._instance.state_dir
+        return _rejoin, (socket.gethostname(), timeout, retries, outage_after, *flags)
 
     def _use(self, instance: _Instance) -> None:
         endpoint = Endpoint(instance.url, None)
@@ -144,6 +144,12 @@ class LocalTransport(Transport):
             result.set_result(error)
         else:
             result.set_result(None)
+
+
+def _rejoin(io: BlockingIO, host: str, *options: Any) -> LocalTransport:
+    if host != socket.gethostname():
+        raise _error(f"Client.local() is from the host {host!r}: several hosts need a cluster")
+    return LocalTransport(io, *options)
 
 
 def _can_repeat(request: Request, error: OSError) -> bool:

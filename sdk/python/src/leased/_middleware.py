@@ -215,7 +215,7 @@ class Middleware(Generic[App, B]):
                 else:
                     path = "/v1/wait" if timeout else "/v1/check"
                     call = s.request(path, charge_of(check)[1], Retry.NOWHERE, timeout)
-                    call.serves_others = True
+                    call.serves_others = call.can_hold = True
                     admission = _admission((await s.admit(call))[0])
             except Invalid as error:
                 if error.code != "invalid":

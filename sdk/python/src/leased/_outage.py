@@ -44,10 +44,6 @@ class Outage:
         self._running: tuple[int, float, Future[None]] | None = None  # process, start, end
         self._next_probe = 0.0
 
-    def __reduce__(self) -> tuple[object, ...]:
-        """Pickle only the options. The copy detects outages by itself."""
-        return Outage, (self._endpoints, self.outage_after, self._probe)
-
     @property
     def heard_at(self) -> float:
         """The time of the last response of any kind, or -inf if there was none."""

@@ -3,11 +3,13 @@
 import logging
 import math
 from collections.abc import Awaitable, Callable, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from time import monotonic
 from typing import Any
 
-from ._errors import Invalid, LeasedError, Unavailable, UnknownBudget
+from ._context import Context
+from ._declare import Registration, call_declared
+from ._errors import Invalid, Unavailable
 from ._fallback import Ask, Fallback
 from ._limits import Charge, Declaration, parse_cost
 from ._results import Cost, Decision, Event, EventKind, parse_decision
@@ -16,47 +18,41 @@ from ._waiter import Waiter
 
 DEFAULT_WAIT = 600.0
 """The seconds for which a call waits for credits, unless it has a timeout."""
-MAX_DECLARATIONS = 1024
-"""The declarations that a client remembers. It repeats one that it has forgotten."""
-STORED_TTL = 10.0
-"""The seconds for which costs follow a stored definition that differs from the declared one."""
 
 log = logging.getLogger("leased")
 
 Labels = Mapping[str, str]
 
 
-class Declared(set[tuple[str, bool]]):
-    """A client's declarations that the cluster has seen: a fingerprint, and `overwrite`."""
-
-    postponed_until = 0.0
-    """Until then the cluster counts as down, and only a missing budget is declared."""
-
-    def __init__(self, seen: Sequence[tuple[str, bool]] = ()) -> None:
-        super().__init__(seen)
-        self.stored: dict[str, tuple[Mapping[str, str], float]] = {}
-        """By budget, the kinds of the metrics of a definition that differs, and their expiry."""
-
-    def __reduce__(self) -> tuple[Any, ...]:
-        """Pickle it without its times, which are those of this machine's monotonic clock."""
-        return Declared, (list(self),)
-
-
 @dataclass(slots=True)
 class Session:
     """The state of one budget in one client."""
 
-    transport: Transport
-    fallback: Fallback
+    context: Context
     name: str
     declaration: Declaration | None
-    declared: Declared
     overwrite: bool
     inline: dict[str, Any] | None
     output_weight: float
     fail_open: bool
     on_event: Callable[[Event], object] | None
     failing_open: bool = False
+    transport: Transport = field(init=False)
+    fallback: Fallback = field(init=False)
+    registration: Registration | None = field(init=False)
+
+    def __post_init__(self) -> None:
+        context, own = self.context, self.declaration
+        self.transport, self.fallback = context.transport, context.fallback
+        self.registration = context.registry.get(own, self.overwrite) if own else None
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        """Pickle the options. A copy must not repeat an overwrite, which may be stale by then."""
+        overwrite = bool(self.registration and self.registration.overwrite)
+        options = self.inline, self.output_weight, self.fail_open, None
+        arguments = self.context, self.name, self.declaration, overwrite, *options
+        # The callback is state, because it may be a method of an object that has this budget.
+        return Session, arguments, (None, {"on_event": self.on_event})
 
     def account(self, key: str | None, labels: Labels | None) -> dict[str, Any]:
         """Return the fields of a request that select the account."""
@@ -101,82 +97,19 @@ class Session:
         until = monotonic() + timeout
         return Request(path, body, retry, until + self.transport.timeout, until if timeout else 0)
 
-    async def declare(self, declaration: Declaration, update: bool, deadline: float) -> None:
-        """Create the budget, or with `update` also edit it."""
-        body = {"budget": declaration.body, "update": update}
-        deadline = min(deadline, self._deadline())
-        _, response = await self.transport.call(
-            Request("/v1/declare", body, Retry.ANYWHERE, deadline)
-        )
-        self.declared.stored.pop(self.name, None)
-        if (declaration.fingerprint, self.overwrite) in self.declared:
-            return
-        if len(self.declared) >= MAX_DECLARATIONS:
-            self.declared.clear()
-        self.declared.add((declaration.fingerprint, self.overwrite))
-        if not update and not response.get("matches"):
-            log.warning(
-                "budget %r exists with other limits, which stay in effect; to replace them, pass"
-                " overwrite=True or call update()",
-                self.name,
-            )
-            self.emit("mismatch", {})
-
-    async def declare_first(self, declaration: Declaration, request: Request) -> None:
-        """Declare the budget before its first use, unless the cluster is down.
-
-        An agent without its cluster may still be able to decide, so that is no error here.
-        """
-        if monotonic() < self.declared.postponed_until:
-            return
-        try:
-            await self.declare(declaration, self.overwrite, request.deadline)
-        except Unavailable as error:
-            # During an election the declaration may time out, which must not end a waiting call.
-            if error.reason == "overloaded" and request.wait_until:
-                return
-            if error.reason != "cluster":
-                raise
-            self.declared.postponed_until = monotonic() + self.transport.outage.outage_after
+    async def update(self, declaration: Declaration) -> None:
+        """Replace the stored definition, and this object's."""
+        registration = self.context.registry.get(declaration, self.overwrite)
+        await registration.update(self)
+        if self.registration:
+            self.registration.overwrite = False
+        self.declaration, self.registration = declaration, registration
 
     def call(self, request: Request) -> Awaitable[tuple[bytes, dict[str, Any]]]:
         """Send a request for an account, and declare the budget if necessary."""
         if not self.declaration:
             return self.transport.call(request)
         return call_declared(((self, request.body),), request)
-
-    def fit(self, body: dict[str, Any]) -> bool:
-        """Fit a cost to the stored definition, if that is known to differ. Report a change."""
-        kinds, expiry = self.declared.stored.get(self.name, ({}, 0.0))
-        if not (self.declaration and "cost" in body):
-            return False
-        if monotonic() >= expiry:
-            self.declared.stored.pop(self.name, None)
-            return False
-        before = body["cost"]
-        body["cost"] = self.declaration.fit(kinds, body, self.output_weight) or before
-        return bool(body["cost"] != before)
-
-    async def refit(self, body: dict[str, Any], deadline: float) -> bool:
-        """Read the stored definition after the agent has rejected a cost, and call `fit`."""
-        if not (self.declaration and "cost" in body):
-            return False
-        account = self.account(body.get("key"), body.get("labels"))
-        _, status = await self.transport.call(
-            Request("/v1/status", account, Retry.ANYWHERE, min(deadline, self._deadline()))
-        )
-        if len(self.declared.stored) >= MAX_DECLARATIONS:
-            self.declared.stored.clear()
-        kinds = {limit["metric"]: limit["kind"] for limit in status.get("limits") or ()}
-        self.declared.stored[self.name] = kinds, monotonic() + STORED_TTL
-        if changed := self.fit(body):
-            log.warning("budget %r has other metrics than declared: %s", self.name, list(kinds))
-        else:
-            self.declared.stored.pop(self.name, None)
-        return changed
-
-    def _deadline(self) -> float:
-        return monotonic() + self.transport.timeout
 
     def ask(self, body: dict[str, Any]) -> Ask:
         """Return a request in the form that the fallback decides."""
@@ -241,35 +174,6 @@ class Session:
                 self.on_event(Event(kind, self.name, *account, cost, **fields))
             except Exception:
                 log.exception("on_event failed")
-
-
-async def call_declared(
-    charges: Sequence[tuple[Session, dict[str, Any]]], request: Request
-) -> tuple[bytes, dict[str, Any]]:
-    """Send a request for budgets that another process may have deleted, or declared otherwise."""
-    transport = charges[0][0].transport
-    for session, body in charges:
-        declaration = session.declaration
-        if declaration and (declaration.fingerprint, session.overwrite) not in session.declared:
-            await session.declare_first(declaration, request)
-        if session.declared.stored:
-            session.fit(body)
-    try:
-        return await transport.call(request)
-    except UnknownBudget:
-        declarations = [(s, s.declaration) for s, _ in charges if s.declaration]
-        if not declarations:
-            raise
-        for session, declaration in declarations:
-            await session.declare(declaration, False, request.deadline)
-    except Invalid as error:
-        try:
-            changed = [await s.refit(body, request.deadline) for s, body in charges]
-        except LeasedError:
-            changed = []
-        if not any(changed):
-            raise error from None
-    return await transport.call(request)
 
 
 async def fall_back(

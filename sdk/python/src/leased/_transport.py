@@ -79,6 +79,8 @@ class Request:
     """Its deadline is never extended, so its timeout says nothing about the agent."""
     polls: bool = False
     """Its call waits for credits, but the agent is to decide this attempt at once."""
+    can_hold: bool = False
+    """Its caller takes a slot instead, if the agent rejects it for a concurrency limit."""
     tag: str | None = None
     """The caller's name for a waiting call."""
     prepare: "Callable[[Request], Awaitable[None]] | None" = None
@@ -134,13 +136,21 @@ class Transport:
         self._current = 0
         self._attempts = (retries + 1) * len(urls)
         self._token_file = token_file
-        self._authorization = _authorization(
-            os.environ.get("LEASED_TOKEN", "") if token is None else token
-        )
+        if token is None and token_file is None:
+            token = os.environ.get("LEASED_TOKEN", "")
+        self._authorization = _authorization(token or "")
         self._reload_token()
+        path = None if token_file is None else str(Path(token_file).absolute())
+        self._options = tuple(urls), token, path, ssl, timeout, retries, outage_after
 
-    def __getstate__(self) -> dict[str, Any]:
-        return {**self.__dict__, "_cluster_failed_at": -math.inf, "_wait_queues": {}}
+    def constructor(self) -> tuple[Callable[..., "Transport"], tuple[Any, ...]]:
+        """Return what creates this transport in another process, and its arguments after the IO."""
+        if any(isinstance(option, SSLContext) for option in self._options):
+            raise TypeError(
+                "cannot pickle a client with an ssl.SSLContext: create the client in the worker,"
+                " or omit ssl and set SSL_CERT_FILE"
+            )
+        return Transport, self._options
 
     @property
     def wait_queue(self) -> WaitQueue:

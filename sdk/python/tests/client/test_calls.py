@@ -5,9 +5,11 @@ import pickle
 import re
 from concurrent.futures import ThreadPoolExecutor
 from datetime import timedelta
+from decimal import Decimal
+from fractions import Fraction
 
 import pytest
-from client_support import HOUR, assert_remaining, eventually, hourly
+from client_support import HOUR, assert_remaining, eventually, hourly, response
 
 import leased
 from leased import Limit
@@ -210,3 +212,14 @@ def test_bad_arguments_are_rejected_before_any_request(call, message, serve):
     with pytest.raises(leased.Invalid, match=re.escape(message)):
         call(leased.Client(server.url))
     assert not server.requests
+
+
+@pytest.mark.parametrize("number", [float, Decimal, Fraction])
+def test_fractions_round_up(serve, number):
+    server = serve(response(id="local:a"))
+    budget = leased.Client(server.url, timeout=60).budget("b")
+    budget.reserve(number("2.1")).acquire().settle(number("0.1"))
+    assert (server.requests[0][1]["cost"], server.requests[1][1]["used"]) == (3, 1)
+    for bad in (number("-0.1"), float("nan"), float("inf"), Decimal("NaN"), True, "1"):
+        with pytest.raises(leased.Invalid, match="cost: is"):
+            budget.decide(bad)

@@ -166,14 +166,11 @@ def test_costs_follow_a_stored_definition_that_differs(client, name, stored, dec
         llm.decide({"typo": 1})
 
 
-def test_a_metric_is_charged_once_it_is_stored(client, observer, name, monkeypatch):
-    monkeypatch.setattr("leased._session.STORED_TTL", 3600)
+def test_a_metric_is_charged_once_it_is_stored(client, observer, name):
     observer.budget(name, limits=hourly(requests=9)).status()
     limits = hourly(requests=9, tokens=100)
     llm = client.budget(name, limits=limits)
     with llm.reserve(40) as r:
         assert r.settle(30)
     observer.budget(name, limits=limits, overwrite=True).status()
-    ((kinds, _),) = client._declared.stored.values()
-    client._declared.stored[name] = kinds, 0.0  # it has expired
     eventually(lambda: llm.peek(101).code, "too_large")

@@ -1,0 +1,228 @@
+"""Declaring budgets once, and sending requests that fit the stored definition."""
+
+from __future__ import annotations
+
+import logging
+import math
+from collections.abc import Callable, Sequence
+from time import monotonic
+from typing import TYPE_CHECKING, Any
+
+from ._errors import Invalid, LeasedError, Unauthorized, Unavailable, UnknownBudget
+from ._io import ForkSafeLock
+from ._limits import Declaration
+from ._schema import Schema
+from ._single_flight import SingleFlight
+from ._transport import Request, Retry
+
+if TYPE_CHECKING:
+    from ._session import Session
+
+MAX_DECLARATIONS = 16_384
+"""The declarations that a client remembers with `overwrite`, and again without. A budget object
+never forgets its own."""
+MAX_REFITS = 3
+"""How often one request is repeated because the stored definition has changed."""
+INFERRED_TTL = 10.0
+"""The seconds for which costs follow the status of an older agent, which reports no changes."""
+MAX_LOCAL_TTL_MS = 900_000
+"""The longest lifetime of a reservation that is not durable."""
+
+_COMPLETE_COST = "X-Leased-Cost: complete\r\n"
+_TRANSIENT_SLOTS = "X-Leased-Slots: transient\r\n"
+
+log = logging.getLogger("leased")
+
+Body = dict[str, Any]
+
+
+class Registration(SingleFlight):
+    """What a client knows about one declaration. Its generation is 0 until that is sent."""
+
+    def __init__(self, declaration: Declaration, overwrite: bool) -> None:
+        super().__init__()
+        self.declaration = declaration
+        self.overwrite = overwrite
+        """The overwrite is still to be done."""
+        self.schema: Schema | None = None
+        self.inferred_until = 0.0
+        """The expiry of a schema that comes from a status, and otherwise 0."""
+        self.matching_costs: frozenset[str] | None = None
+        """The schema's cost names, if requests that have them need no translation."""
+        self._matches = True
+
+    async def refresh(self, session: Session, seen: int, body: Body) -> bool:
+        """Declare the budget and read its schema, as `SingleFlight.run` does."""
+        transport = session.transport
+        return await self.run(
+            transport.io, seen, 2 * transport.timeout, lambda: self._declare(session, body)
+        )
+
+    async def update(self, session: Session) -> None:
+        """Replace the stored definition."""
+        await self._send(session, True)
+        self.generation += 1
+
+    async def _declare(self, session: Session, body: Body) -> None:
+        advice = "to replace them, pass overwrite=True or call update()"
+        matched = self._matches
+        if self.overwrite:
+            try:
+                return await self._send(session, True)
+            except (Invalid, Unauthorized) as error:
+                advice = f"the overwrite was refused: {error}"
+        await self._send(session, False)
+        if matched and not self._matches:
+            message = "budget %r exists with other limits, which stay in effect; %s"
+            log.warning(message, session.name, advice)
+            session.emit("mismatch", {})
+        if not (self._matches or self.schema):
+            await self._infer_schema(session, body)
+
+    async def _send(self, session: Session, update: bool) -> None:
+        own = self.declaration
+        body = {"budget": own.body, "update": update}
+        request = session.request("/v1/declare", body, Retry.ANYWHERE)
+        _, response = await session.transport.call(request)
+        schema = Schema.parse(response["schema"]) if "schema" in response else None
+        self._matches, self.overwrite = response.get("matches", True), False
+        self.schema, self.inferred_until = schema, 0.0
+        same = schema and self._matches and "parent" not in own.body
+        self.matching_costs = schema.costs if schema and same else None
+
+    async def _infer_schema(self, session: Session, body: Body) -> None:
+        account = session.account(body.get("key"), body.get("labels"))
+        request = session.request("/v1/status", account, Retry.ANYWHERE)
+        try:
+            _, status = await session.transport.call(request)
+        except (Invalid, Unauthorized):
+            log.warning("budget %r: upgrade the agent if the stored keys differ", session.name)
+        else:
+            self.inferred_until = monotonic() + INFERRED_TTL
+            self.schema = Schema.from_status(status, self.declaration)
+
+
+class Registry:
+    """The registrations of a client, which its budget objects share."""
+
+    def __init__(self) -> None:
+        self.postponed_until = 0.0
+        """Until then the cluster counts as down, and only a missing budget is declared."""
+        self._lock = ForkSafeLock()
+        self._tables: tuple[dict[str, Registration], ...] = {}, {}
+
+    def get(self, declaration: Declaration, overwrite: bool) -> Registration:
+        """Return a declaration's registration, and evict the least recently used one."""
+        table, key = self._tables[bool(overwrite)], declaration.fingerprint
+        with self._lock.held:
+            known = table.pop(key, None)
+            found = table[key] = known or Registration(declaration, overwrite)
+            if len(table) > MAX_DECLARATIONS:
+                del table[next(iter(table))]
+        return found
+
+
+async def call_declared(
+    charges: Sequence[tuple[Session, Body]],
+    request: Request,
+    path_of: Callable[[Body], str] | None = None,
+) -> tuple[bytes, Body]:
+    """Send a request for budgets that another process may have deleted, or declared otherwise.
+
+    A rejected request has charged nothing. `path_of` is for a route whose path has the account.
+    """
+    path, fields, headers = request.path, request.body, request.headers
+    refits, strict = 0, True
+    while True:
+        for session, body in charges:
+            if (r := session.registration) and (not r.generation or r.inferred_until):
+                await _declare_first(session, r, body, request)
+        seen, complete, translate = [], strict, False
+        for session, body in charges:
+            if r := session.registration:
+                seen.append((session, r, body, r.generation, r.schema))
+                translate |= "cost" not in body or body["cost"].keys() != r.matching_costs
+                complete &= r.schema is not None and not r.inferred_until
+            else:
+                complete &= not isinstance(body.get("cost"), dict)
+        try:
+            if complete and seen:
+                request.headers += _COMPLETE_COST
+            if translate:
+                _translate(charges, request, path_of)
+            return await charges[0][0].transport.call(request)
+        except Invalid as error:
+            if not (seen and strict) or refits == MAX_REFITS:
+                raise
+            refits += 1
+            if not await _refresh(seen, error):
+                if "cost: is incomplete" not in str(error):
+                    raise
+                strict = False  # the agent can decide although the schema cannot be read
+        finally:
+            request.path, request.body, request.headers = path, fields, headers
+
+
+async def _declare_first(session: Session, r: Registration, body: Body, request: Request) -> None:
+    """Declare a budget unless the cluster is down, since the agent may still be able to decide."""
+    registry = session.context.registry
+    if monotonic() < max(registry.postponed_until, r.inferred_until):
+        return
+    try:
+        await r.refresh(session, r.generation if r.inferred_until else 0, body)
+    except Unavailable as error:
+        # During an election the declaration may time out, which must not end a waiting call.
+        if error.reason == "overloaded" and request.wait_until:
+            return
+        if error.reason != "cluster":
+            raise
+        registry.postponed_until = monotonic() + session.transport.outage.outage_after
+
+
+async def _refresh(
+    seen: Sequence[tuple[Session, Registration, Body, int, Schema | None]], error: Invalid
+) -> bool:
+    """Declare the budgets of a rejected request again, and report whether a retry may succeed."""
+    changed = missing = isinstance(error, UnknownBudget)
+    if not missing and (error.code != "invalid" or str(error).startswith("timeout_ms")):
+        return False
+    for session, r, body, generation, schema in seen:
+        try:
+            # Another caller's read may be older than the change.
+            changed |= not await r.refresh(session, generation, body) or r.schema != schema
+        except LeasedError:
+            if missing:
+                raise
+            break
+    return changed
+
+
+def _translate(
+    charges: Sequence[tuple[Session, Body]], request: Request, path_of: Callable[[Body], str] | None
+) -> None:
+    """Fit a request to the schemas. Events and queues keep the account that the caller gave."""
+    bodies, transient = [], False
+    for session, body in charges:
+        r = session.registration
+        if not (r and (schema := r.schema)):
+            bodies.append(body)
+            continue
+        own = r.declaration
+        if "cost" in body:
+            body["cost"] = schema.fit_cost(own, body, session.output_weight)
+        if schema.slots and not own.slots:
+            transient = not request.can_hold
+            if request.path == "/v1/reserve" and "local" not in body:
+                ttl = min(body.get("ttl_ms", math.inf), MAX_LOCAL_TTL_MS)
+                body.update(local=True, hold=True, ttl_ms=ttl)
+                request.retry = Retry.SAME_AGENT
+        bodies.append(schema.fit_account(own, body))
+        if request.path == "/v1/acquire" and own.slots and not schema.slots:
+            request.path = "/v1/wait" if request.wait_until else "/v1/check"
+            del bodies[0]["hold"]
+    if transient:
+        request.headers += _TRANSIENT_SLOTS
+    if path_of:
+        request.path = path_of(bodies[0])
+    else:
+        request.body = {"checks": bodies} if "checks" in request.body else bodies[0]

@@ -1,0 +1,113 @@
+"""Two releases of a program that declare one budget differently."""
+
+import itertools
+import json
+import os
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+
+import pytest
+from client_support import assert_remaining, eventually, hourly, response
+
+import leased
+
+RELEASES = json.loads((Path(__file__).parents[3] / "releases.json").read_text())
+PAIRS = list(itertools.permutations(RELEASES, 2))[:: 1 if os.getenv("LEASED_ALL_PAIRS") else 7]
+
+
+def exercise(client, budget, release):
+    cost, account = release["cost"], release["account"]
+    if "concurrency" in release["budget"]:
+        with budget.slot(**account, timeout=20) as slot:
+            slot.check()
+    else:
+        assert budget.wait(cost, **account, timeout=20)
+        assert budget.decide(cost, **account)
+        assert client.decide_all([leased.Check(budget, cost, **account)])
+        assert all(client.decide_many([leased.Check(budget, cost, **account)] * 2))
+        with budget.reserve(cost, **account, timeout=20, durable=True) as r:
+            assert r.settle(cost)
+    with budget.reserve(cost, **account, timeout=20) as r:
+        assert r.settle(cost)
+    request = {"model": "gpt-4o", "messages": [{"role": "user", "content": "hi"}], "max_tokens": 5}
+    with budget.reserve(request=request, **account, timeout=20) as r:
+        assert r.settle({"usage": {"input_tokens": 2, "output_tokens": 1}})
+    assert budget.peek(cost, **account).code in (None, "denied")  # leased slots count as used
+    budget.status(**account)
+    with pytest.raises(leased.Invalid, match="typo"):
+        budget.reserve({"typo": 1}, **account).acquire()
+
+
+@pytest.mark.parametrize(("first", "second"), PAIRS)
+def test_both_releases_get_decisions(observer, name, first, second):
+    observer.budget("releases", limits=hourly(cents=10**9)).status()
+    a, b = RELEASES[first], RELEASES[second]
+    old = observer.budget(name, **a["budget"], overwrite=True)
+    with old.reserve(a["cost"], **a["account"]) as open_reservation:
+        exercise(observer, observer.budget(name, **b["budget"]), b)
+        exercise(observer, observer.budget(name, **b["budget"], overwrite=True), b)
+        open_reservation.settle(a["cost"])
+    exercise(observer, old, a)
+
+
+@pytest.mark.parametrize("second", RELEASES)
+def test_a_waiting_call_survives_an_overwrite(observer, name, second):
+    observer.budget("releases", limits=hourly(cents=10**9)).status()
+    old, new = observer.budget(name, limits=hourly(jobs=1)), RELEASES[second]
+    assert old.decide(1)
+    with ThreadPoolExecutor() as pool:
+        calls = [
+            pool.submit(old.wait, 1, timeout=20),
+            pool.submit(lambda: old.reserve(1, timeout=20).acquire().settle(1)),
+        ]
+        eventually(lambda: old.status().waiting, 2)
+        observer.budget(name, **new["budget"], overwrite=True).status(**new["account"])
+        assert all(call.result() for call in calls)
+
+
+@pytest.mark.parametrize("account", [{}, {"key": "ann"}])
+def test_a_running_release_charges_an_added_limit(client, observer, name, account):
+    old = client.budget(name, limits=hourly(tokens=99), keyed=bool(account))
+    assert old.decide(1, **account)
+    limits = hourly(tokens=99, requests=2)
+    observer.budget(name, limits=limits, keyed=bool(account), overwrite=True).status(**account)
+    assert [old.decide(1, **account).allowed for _ in range(3)] == [True, True, False]
+
+
+def test_an_undeclared_concurrency_limit_is_enforced(client, observer, name):
+    new, old = observer.budget(name, concurrency=1), client.budget(name, rpm=9)
+    with new.slot():
+        assert not old.decide()
+    assert old.wait() and old.wait()
+    assert not observer.budget(name, rpm=9).limit()(observer.budget(name, rpm=9).decide)()
+
+
+@pytest.mark.parametrize(
+    ("stored", "weights", "own", "left"),
+    [
+        ("input_tokens", None, "tpm", 60),
+        ("tokens", None, "weights", 83),
+        ("tokens", {"tokens": {"text": 2, "image": 5}}, "tpm", 60),
+        ("calls", None, "rpm", 99),
+    ],
+)
+def test_costs_are_converted(observer, name, stored, weights, own, left):
+    observer.budget(name, limits=hourly(**{stored: 100}), weights=weights).status()
+    budget = observer.budget(name, **RELEASES[own]["budget"])
+    with budget.reserve() as r:
+        r.settle(RELEASES[own]["cost"])
+    assert_remaining(budget, {stored: left})
+
+
+def test_a_refused_overwrite_keeps_the_stored_budget(client, observer, name, caplog):
+    observer.budget(name, limits=hourly(requests=1)).status()
+    new = client.budget(name, rpm=9, parent="missing", overwrite=True)
+    assert new.decide() and not new.decide()
+    assert "refused" in caplog.text
+
+
+def test_an_older_agent_has_no_schema(connect, serve):
+    status = response(limits=[{"metric": "requests", "kind": "window"}])
+    server = serve(response(matches=False), status, response())
+    assert connect(server.url).budget("b", tpm=9).decide(5)
+    assert server.requests[-1][1]["cost"] == {"requests": 1}

@@ -1,0 +1,157 @@
+import { abortable } from "./abort.js";
+import type { StartedCall } from "./call.js";
+import { type Body, errorOf } from "./decision.js";
+import type { Declaration } from "./declaration.js";
+import { LeasedError, UnavailableError } from "./errors.js";
+import { type Account, inferSchema, type Schema } from "./schema.js";
+import type { Transport } from "./transport.js";
+
+/** What a client remembers with `overwrite`, and again without. A budget never forgets its own. */
+const MAX_DECLARATIONS = 16_384;
+/** How long costs follow the status of an older agent, which reports no changes. */
+const INFERRED_TTL_MS = 10_000;
+
+/** The registrations of a client, which its budgets share. @internal */
+export class Registry {
+  readonly #plain = new Map<string, Registration>();
+  readonly #overwriting = new Map<string, Registration>();
+
+  constructor(private readonly transport: Transport) {}
+
+  /** Returns a declaration's registration, and evicts the least recently used one. */
+  get(declaration: Declaration, overwrite: boolean, onMismatch: () => void): Registration {
+    const table = overwrite ? this.#overwriting : this.#plain;
+    const key = declaration.fingerprint;
+    const found =
+      table.get(key) ?? new Registration(this.transport, declaration, overwrite, onMismatch);
+    table.delete(key);
+    table.set(key, found);
+    if (table.size > MAX_DECLARATIONS) table.delete(table.keys().next().value ?? "");
+    return found;
+  }
+}
+
+/** What a client knows about one declaration. @internal */
+export class Registration {
+  /** The number of declarations that have succeeded. */
+  generation = 0;
+  schema: Schema | undefined;
+  /** The expiry of a schema that comes from a status, and otherwise 0. */
+  inferredUntil = 0;
+  #matches = true;
+  #inFlight: Promise<void> | undefined;
+  /** Whether the cluster was down at the latest declaration, so that calls do not wait for it. */
+  #inBackground = false;
+
+  constructor(
+    private readonly transport: Transport,
+    readonly declaration: Declaration,
+    /** The overwrite is still to be done. */
+    public overwrite: boolean,
+    private readonly onMismatch: () => void,
+  ) {}
+
+  /** Whether a call must declare the budget first. */
+  get due(): boolean {
+    return !this.generation || (this.inferredUntil > 0 && this.inferredUntil <= performance.now());
+  }
+
+  /**
+   * Declares the budget unless the generation is past `seen`. An agent can decide without the
+   * cluster, so only a `required` declaration fails if that is down.
+   */
+  async ensure(call: StartedCall, seen: number, account: Account, required = false): Promise<void> {
+    for (;;) {
+      const request = this.refresh(seen, account);
+      try {
+        if (this.#inBackground && !required) request.catch(() => undefined);
+        else await abortable(request, call.signal);
+        return;
+      } catch (error) {
+        if (!(error instanceof UnavailableError) || call.signal?.aborted) throw error;
+        // During an election the declaration may time out, which must not end a waiting call.
+        const skipped = error.outage === "cluster" || (call.waitMs && error.code === "overloaded");
+        if (skipped && !required) return;
+        if (!(await abortable(this.transport.keepWaiting(call, error), call.signal))) throw error;
+      }
+    }
+  }
+
+  /** Is one attempt of `ensure`, which callers share. It reports whether this one started it. */
+  async refresh(seen: number, account: Account): Promise<boolean> {
+    if (this.generation !== seen) return false;
+    const first = !this.#inFlight;
+    await (this.#inFlight ??= this.#declare(account));
+    return first;
+  }
+
+  /** Replaces the stored definition. */
+  async update(signal: AbortSignal | undefined): Promise<void> {
+    await this.#send(true, signal);
+    this.generation++;
+  }
+
+  async #declare(account: Account): Promise<void> {
+    try {
+      await this.#write();
+      if (!this.#matches && !this.schema) await this.#inferSchema(account);
+      this.#inBackground = false;
+      this.generation++;
+    } catch (error) {
+      this.#inBackground = error instanceof UnavailableError && error.outage === "cluster";
+      throw error;
+    } finally {
+      this.#inFlight = undefined;
+    }
+  }
+
+  async #write(): Promise<void> {
+    let advice = "overwrite or update() replaces them";
+    const matched = this.#matches;
+    try {
+      await this.#send(this.overwrite);
+    } catch (error) {
+      if (!this.overwrite || !isRefusal(error)) throw error;
+      advice = `the overwrite was refused: ${error.message}`;
+      await this.#send(false);
+    }
+    if (this.#matches || !matched) return;
+    this.onMismatch();
+    this.#warn(`exists with other limits, which stay in effect; ${advice}`);
+  }
+
+  async #send(update: boolean, signal?: AbortSignal): Promise<void> {
+    const body = await this.#post("/v1/declare", { budget: this.declaration.body, update }, signal);
+    this.#matches = body.matches !== false;
+    this.overwrite = false;
+    this.schema = body.schema;
+    this.inferredUntil = 0;
+  }
+
+  async #inferSchema({ key, labels }: Account): Promise<void> {
+    const own = this.declaration;
+    try {
+      const { limits = [] } = await this.#post("/v1/status", { budget: own.name, key, labels });
+      if (limits.length > 0) this.schema = inferSchema(own, limits);
+      this.inferredUntil = performance.now() + INFERRED_TTL_MS;
+    } catch (error) {
+      if (!isRefusal(error)) throw error;
+      this.#warn("needs a newer agent if its stored keys differ");
+    }
+  }
+
+  async #post(path: string, body: Record<string, unknown>, signal?: AbortSignal): Promise<Body> {
+    const policy = { failOpen: false, mayFailOpen: true };
+    const result = await this.transport.call({ path, body, retry: "any-agent", signal, policy });
+    if (result.status !== 200) throw errorOf(result);
+    return result.body;
+  }
+
+  #warn(text: string): void {
+    process.emitWarning(`budget "${this.declaration.name}" ${text}`, "LeasedWarning");
+  }
+}
+
+function isRefusal(error: unknown): error is LeasedError {
+  return error instanceof LeasedError && !(error instanceof UnavailableError);
+}

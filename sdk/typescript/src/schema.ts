@@ -1,0 +1,96 @@
+import { type Metrics, TOKEN_METRICS, withTotal } from "./cost.js";
+import type { Declaration } from "./declaration.js";
+
+/** The requests that a stored budget accepts: the `schema` of `/v1/declare`. */
+export interface Schema {
+  costs: string[];
+  slots?: string[];
+  labels?: string[];
+  weights?: Record<string, Metrics>;
+  ignored?: string[];
+}
+
+/** The fields of a request that select an account. */
+export interface Account {
+  key?: string;
+  labels?: Readonly<Record<string, string>>;
+}
+
+/** The value of a stored label for which a call has none. */
+const DEFAULT_LABEL = "default";
+
+/** Infers the schema from an older agent's status, which has neither keys nor weights. */
+export function inferSchema(own: Declaration, limits: { metric: string; kind: string }[]): Schema {
+  return {
+    costs: limits.flatMap(({ metric }) => Object.keys(own.weights[metric] ?? { [metric]: 1 })),
+    slots: limits.filter(({ kind }) => kind === "slots").map(({ metric }) => metric),
+    labels: own.labels,
+  };
+}
+
+/** Returns an account with the labels of the stored key template. */
+export function fitAccount(schema: Schema, own: Declaration, { key, labels }: Account): Account {
+  const stored = schema.labels ?? [];
+  const given = key === undefined ? (labels ?? {}) : { key };
+  const valid =
+    (key === undefined || !labels) && own.labels.every((name) => typeof given[name] === "string");
+  if (!valid || stored.join() === own.labels.join()) return { key, labels };
+  const surplus = own.labels.filter((name) => !stored.includes(name));
+  const fitted = Object.fromEntries(Object.entries(given).filter(([n]) => !surplus.includes(n)));
+  let value = surplus.map((name) => given[name]).join("/");
+  for (const name of stored) {
+    if (!(name in fitted)) [fitted[name], value] = [value || DEFAULT_LABEL, ""];
+  }
+  return { key: undefined, labels: fitted };
+}
+
+/** Returns a cost with every stored name. An unknown name stays, for the agent to reject. */
+export function fitCost(
+  schema: Schema,
+  own: Declaration,
+  given: Metrics,
+  outputWeight: number,
+): Metrics {
+  const { costs, slots = [], weights = {}, ignored = [] } = schema;
+  const cost = withTotal(convert(schema, own, given, costs), outputWeight);
+  // Without any metric in common, a call would be free.
+  const metrics = [...costs.filter((n) => !slots.includes(n)), ...Object.keys(weights)];
+  const disjoint = !metrics.some((name) => own.has(name) || name in own.weights || name in cost);
+  const implied = (name: string): boolean =>
+    name === "requests" || slots.includes(name) || (disjoint && !TOKEN_METRICS.includes(name));
+  const optional = (name: string): boolean =>
+    own.has(name) || TOKEN_METRICS.includes(name) || ignored.includes(name);
+  return Object.fromEntries([
+    ...costs.map((name) => [name, Number(implied(name))] as const),
+    ...Object.entries(cost).filter(([name]) => costs.includes(name) || !optional(name)),
+  ]);
+}
+
+/**
+ * Adds those of `names` that follow from a cost by either definition's weights. For usage, the
+ * `estimate` supplies the omitted inputs of a weighted total.
+ */
+export function convert(
+  schema: Schema,
+  own: Declaration,
+  cost: Metrics,
+  names: readonly string[],
+  estimate: Metrics = {},
+): Metrics {
+  const result = { ...cost };
+  for (const [metric, weights] of Object.entries(own.weights)) {
+    const inputs = Object.entries(weights);
+    if (!names.includes(metric) || own.has(metric) || !inputs.some(([n]) => n in cost)) continue;
+    result[metric] ??= inputs.reduce((sum, [n, w]) => sum + w * (cost[n] ?? estimate[n] ?? 0), 0);
+  }
+  const totals = { tokens: { input_tokens: 1, output_tokens: 1 }, ...schema.weights };
+  for (const [metric, weights] of Object.entries<Metrics>(totals)) {
+    const [total, inputs] = [cost[metric], Object.entries(weights)];
+    if (total === undefined || !own.has(metric)) continue;
+    if (inputs.some(([name]) => name in cost || own.has(name))) continue;
+    // The split is unknown, so the input with the least weight takes it all.
+    const [input] = inputs.filter(([n, w]) => w && names.includes(n)).sort((a, b) => a[1] - b[1]);
+    if (input) result[input[0]] = Math.ceil(total / input[1]);
+  }
+  return result;
+}

@@ -1,0 +1,77 @@
+// Two releases of a program that declare one budget differently.
+import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
+import { mock, test } from "node:test";
+
+import * as support from "./support.mjs";
+
+const { connect, eventually, hourly, uniqueName } = support;
+const releases = JSON.parse(readFileSync(new URL("../../releases.json", import.meta.url)));
+const names = Object.keys(releases);
+const pairs = names
+  .flatMap((a) => names.filter((b) => a !== b).map((b) => [a, b]))
+  .filter((_, i) => process.env.LEASED_ALL_PAIRS || i % 7 === 3);
+const { url } = await support.startAgent();
+mock.method(process, "emitWarning", () => undefined);
+
+async function exercise(client, budget, { budget: definition, cost, account }) {
+  const wait = { ...account, timeoutMs: 20_000 };
+  if (definition.concurrency) {
+    await budget.slot(wait, (slot) => slot.check());
+  } else {
+    await budget.wait(cost, wait);
+    assert.ok((await budget.decide(cost, account)).allowed);
+    assert.ok((await client.decideAll([{ budget, cost, ...account }])).allowed);
+    assert.ok((await client.decideMany([{ budget, cost, ...account }]))[0].allowed);
+    assert.ok(await budget.reserve(cost, { ...wait, durable: true }, (r) => r.settle(cost)));
+  }
+  assert.ok(await budget.reserve(cost, wait, (r) => r.settle(cost)));
+  const request = { model: "gpt-4o", messages: [{ role: "user", content: "hi" }], max_tokens: 5 };
+  assert.ok(await budget.reserve({ request }, wait, (r) => r.settle()));
+  await budget.peek(cost, account);
+  await budget.status(account);
+  await assert.rejects(budget.reserve({ typo: 1 }, account), /typo/);
+}
+
+for (const [first, second] of pairs) {
+  test(`${first} and ${second} both get decisions`, async (t) => {
+    const [client, name, a, b] = [connect(t, url), uniqueName(), releases[first], releases[second]];
+    await client.budget("releases", { limits: [hourly(1e9, "cents")] }).status();
+    const old = client.budget(name, { ...a.budget, overwrite: true });
+    const open = await old.reserve(a.cost, a.account);
+    await exercise(client, client.budget(name, b.budget), b);
+    await exercise(client, client.budget(name, { ...b.budget, overwrite: true }), b);
+    await open.settle(a.cost);
+    await exercise(client, old, a);
+  });
+}
+
+test("running calls read an added limit once, and charge it", async (t) => {
+  const proxy = await support.fakeAgent(t, async ({ path, body }, response) => {
+    const headers = { "x-leased-cost": response.req.headers["x-leased-cost"] };
+    const result = await fetch(url + path, { method: "POST", headers, body: JSON.stringify(body) });
+    support.reply(response, result.status, await result.json());
+  });
+  const [client, name, limits] = [connect(t, proxy.url), uniqueName(), [hourly(99, "tokens")]];
+  const decide = () => client.budget(name, { limits }).decide(0.5);
+  await decide();
+  const edited = connect(t, url).budget(name, { limits });
+  await edited.update({ limits: [hourly(2)] });
+  const decisions = await Promise.all(Array.from({ length: 9 }, decide));
+  assert.equal(decisions.filter((d) => d.allowed).length, 2);
+  assert.equal(proxy.requests.filter(({ path }) => path === "/v1/declare").length, 2);
+  await eventually(() => support.remaining(edited), { requests: 0, tokens: 96 });
+});
+
+test("a waiting call follows an overwrite, and a refused one changes nothing", async (t) => {
+  const [client, name] = [connect(t, url), uniqueName()];
+  const old = client.budget(name, { limits: [hourly(1, "jobs")] });
+  await old.wait(1);
+  const refused = client.budget(name, { rpm: 9, parent: "missing", overwrite: true });
+  assert.equal((await refused.decide()).allowed, false);
+  const waiting = old.wait(1);
+  await support.queueDepth(old, 1);
+  await client.budget(name, { concurrency: 1, keyed: true, overwrite: true }).status({ key: "a" });
+  await waiting;
+  assert.equal((await old.limit(() => old.decide())()).allowed, false);
+});
