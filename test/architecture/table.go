@@ -354,8 +354,8 @@ var Layers = []Layer{
 		{Package: "client/llm",
 			Purpose: "rate limiting for [LLM SDK requests](llm.md)",
 			Imports: "client client/admin client/llm/dialect core/budget internal/metering internal/prices",
-			Tests: "fsm transport/leasedv1 " +
-				"client/internal/fake test/provider transport/wire"},
+			Tests: "client/internal/fake fsm internal/queuedepth test/provider " +
+				"transport/leasedv1 transport/wire"},
 		{Package: "client/llm/dialect",
 			Purpose: "interprets the requests, responses and rate limit errors of LLM providers",
 			Imports: "budget/yamlfile client/llm/internal/jsonscan"},
