@@ -96,6 +96,7 @@ func (l *Limiter) acceptLocked(attempt uint64, a lease.Answer) {
 	}
 	l.serveLocked()
 	l.denyUnservedLocked(a.Balances, a.Denial)
+	l.trackShortfallLocked(a.Balances)
 	if l.first != nil {
 		close(l.first)
 		l.first = nil

@@ -8,11 +8,11 @@ import (
 )
 
 // This file reports a limiter's queue to package queuedepth. Callers that wait only for a round
-// trip do not count, so tracking starts with the first denial. From then on, and until they have
-// all left, every caller that waits for credits is tracked.
+// trip do not count, so tracking starts once the account lacks credits. From then on, and until
+// they have all left, every caller that waits for credits is tracked.
 
-// maxUntrackedWait starts tracking without a denial. A token bucket can refill enough for the head
-// of a long queue during each round trip, so that the cluster never denies a request.
+// maxUntrackedWait starts tracking without a denial. A queue can keep moving on released slots or
+// refunds, or the cluster can be slow.
 const maxUntrackedWait = time.Second
 
 func init() {
@@ -41,6 +41,15 @@ func (l *Limiter) trackQueueLocked(now lease.Reading, v Verdict) {
 	}
 	for w := q.first(); w != nil; w = w.place.after() {
 		l.trackLocked(w)
+	}
+}
+
+// trackShortfallLocked follows a response after which the queue was served. A token bucket can
+// refill enough for the head during each round trip, so that the cluster never denies a request.
+func (l *Limiter) trackShortfallLocked(balances []lease.Balance) {
+	limits := l.layout.Limits()
+	if len(balances) == len(limits) && lackingLimit(limits, balances, l.queue.total) >= 0 {
+		l.trackQueueLocked(l.clock.now(), Denied)
 	}
 }
 

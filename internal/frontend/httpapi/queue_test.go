@@ -42,6 +42,7 @@ type queueAgent struct {
 	mux    *http.ServeMux
 
 	rpcs        atomic.Int64 // of the service Queues
+	latency     atomic.Int64 // of unary RPCs
 	unsupported atomic.Bool  // they fail as at a node of an older release
 }
 
@@ -62,6 +63,7 @@ func (a *queueAgent) intercept(
 			return status.Error(codes.Unimplemented, "unknown service")
 		}
 	}
+	time.Sleep(time.Duration(a.latency.Load()))
 	return invoke(ctx, method, req, resp, cc, opts...)
 }
 
@@ -102,7 +104,7 @@ func (a *queueAgent) wantDepth(account string, waiting, position int, headers ..
 
 func TestLongWaitsKeepTheirPositions(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		cluster := newQueueCluster(t, hourly)
+		cluster := newQueueCluster(t, budget.Limit{Metric: "requests", Amount: 1, Per: 40 * time.Minute})
 		a, b := newQueueAgent(t, cluster), newQueueAgent(t, cluster)
 		a.call("check", ann+"}")
 		agents := []*queueAgent{a, b, a}
@@ -167,6 +169,25 @@ func TestEveryKindOfWaitIsCounted(t *testing.T) {
 			})
 		})
 	}
+}
+
+// A bucket that refills during each round trip denies nothing, so its queue was not counted.
+func TestQueueOfAFastBucketIsCounted(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		cluster := newQueueCluster(t, budget.Limit{Metric: "requests", Kind: budget.KindBucket,
+			Amount: 6000, Per: time.Minute, Burst: 20})
+		a := newQueueAgent(t, cluster, client.WithUnaryCalls())
+		a.latency.Store(int64(25 * time.Millisecond))
+		var waits []<-chan queueResponse
+		for range 30 { // twice as fast as the refill
+			waits = append(waits, a.start("reserve", ann+`, "local": true, "cost": 2`+waitADay))
+		}
+		if got := <-waits[len(waits)-1]; !got.Allowed || got.Position < 2 {
+			t.Errorf("got %+v, want an admission after other requests", got)
+		}
+		a.latency.Store(0)
+		time.Sleep(time.Second)
+	})
 }
 
 func TestQueueDepthIsSoftState(t *testing.T) {
