@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client"
@@ -129,4 +130,22 @@ func TestEstimateDoesNotBufferThePrompt(t *testing.T) {
 	if err := loadSpec(t).validate("EstimateResult", w.Body.Bytes()); err != nil {
 		t.Errorf("%s: %v", w.Body, err)
 	}
+}
+
+// Otherwise a budget that fails open could not be used with estimates during an outage.
+func TestEstimateWorksWithoutTheCluster(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		cluster := clienttest.NewCoordinator(budget.Budget{Name: "llm", Keyed: true,
+			Limits: []budget.Limit{{Metric: "tokens", Amount: 100, Per: time.Hour}}})
+		t.Cleanup(cluster.Close)
+		mux := newMux(t, admission.DefaultConfig(cluster.Client()))
+		for _, key := range []string{"before", "during", "later"} {
+			r := post(t.Context(), "estimate?budget=llm&api=embeddings&key="+key, `{"input":"abcd"}`)
+			if got := admissiontest.Serve(mux, r).Body.String(); !strings.Contains(got, `{"tokens":1}`) {
+				t.Errorf("%s: got %s, want a cost of 1 token", key, got)
+			}
+			cluster.Stop()
+			time.Sleep(time.Minute)
+		}
+	})
 }
