@@ -41,7 +41,7 @@ for (const [first, second] of pairs) {
     const open = await old.reserve(a.cost, a.account);
     await exercise(client, client.budget(name, b.budget), b);
     await exercise(client, client.budget(name, { ...b.budget, overwrite: true }), b);
-    await open.settle(a.cost);
+    assert.ok(await open.settle(a.cost));
     await exercise(client, old, a);
   });
 }

@@ -16,7 +16,7 @@ async def decide(client, name="b", n=1):
 
 
 async def first_request(server):
-    await asyncio.to_thread(eventually, server.paths, ["/v1/declare"])
+    await asyncio.to_thread(eventually, lambda: len(server.responses), 1)
 
 
 def test_threads(serve):
@@ -73,7 +73,7 @@ def test_a_child_does_not_wait_for_its_parent(serve):
     budget = leased.Client(server.url, timeout=3600).budget("b", rpm=1)
     with ThreadPoolExecutor() as pool:
         pool.submit(budget.decide)
-        eventually(server.paths, ["/v1/declare"])
+        eventually(lambda: len(server.responses), 1)
         if not (pid := os.fork()):
             try:
                 os._exit(not budget.decide())
@@ -91,3 +91,20 @@ def test_eviction_repeats_no_overwrite(serve, monkeypatch):
         for budget in [client.budget(name, rpm=1, overwrite=True) for name in "abcd"] * 2:
             budget.decide()
     assert server.paths().count("/v1/declare") == 4
+
+
+def test_a_deleted_budget(serve):
+    server = serve(response())
+    client = leased.AsyncClient(server.url, timeout=60)
+    assert asyncio.run(decide(client))
+    server.requests.clear()
+
+    def respond(sock):
+        for _ in server._read_requests(sock):
+            exists = "/v1/declare" in server.paths()
+            sock.sendall(response() if exists else response(404, code="unknown_budget"))
+
+    asyncio.run(client.close())
+    server._serve = respond
+    assert asyncio.run(decide(client, n=20))
+    assert server.paths().count("/v1/declare") == 1

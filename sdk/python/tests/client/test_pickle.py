@@ -45,7 +45,7 @@ def test_with_a_call_in_flight(serve):
     async def main():
         budget = leased.AsyncClient(server.url, timeout=60).budget("b", rpm=1)
         call = asyncio.create_task(budget.wait())
-        await asyncio.to_thread(eventually, server.paths, ["/v1/declare"])
+        await asyncio.to_thread(eventually, lambda: len(server.responses), 1)
         assert await clone(budget).decide()
         call.cancel()
 

@@ -46,7 +46,7 @@ def test_both_releases_get_decisions(observer, name, first, second):
     with old.reserve(a["cost"], **a["account"]) as open_reservation:
         exercise(observer, observer.budget(name, **b["budget"]), b)
         exercise(observer, observer.budget(name, **b["budget"], overwrite=True), b)
-        open_reservation.settle(a["cost"])
+        assert open_reservation.settle(a["cost"])
     exercise(observer, old, a)
 
 
