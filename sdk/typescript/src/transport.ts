@@ -143,6 +143,13 @@ export class Transport {
       const since = Math.max(startedAt + waitMs, current?.startedAt ?? 0);
       const detail = `no response to ${path} within ${waitMs + timeoutMs} ms`;
       const overdue = current?.sent === true && performance.now() >= since + timeoutMs;
+      // A waiting call's last request gets a whole timeout, however late it is sent. The requests
+      // ahead of it have deadlines, and so has its connection attempt.
+      const underway = current ? !overdue : call.waiter?.expired && !progress.queue;
+      if (call.waiter && underway && !failure && !this.outage.down) {
+        stopTimer = setDeadline(current ? RECHECK_MS : Math.max(timeoutMs, SLOW_MS), expire);
+        return;
+      }
       silentTurns = overdue ? silentTurns + 1 : 0;
       extensionMs -= busy ? MAX_LAG_MS : RECHECK_MS;
       const exhausted = !overdue && (extensionMs < 0 || (busy && !current));

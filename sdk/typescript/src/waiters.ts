@@ -3,7 +3,7 @@ import type { Agents } from "./agents.js";
 import { BacklogReporter } from "./backlog.js";
 import type { Result, StartedCall } from "./call.js";
 import type { Body } from "./decision.js";
-import { OverloadedError } from "./errors.js";
+import { OverloadedError, UnavailableError } from "./errors.js";
 import type { OutageDetector } from "./outage.js";
 import { Scheduler } from "./scheduler.js";
 import { Waiter } from "./waiter.js";
@@ -11,13 +11,16 @@ import { Waiter } from "./waiter.js";
 /** The waiting calls of a client. Each takes a few kilobytes. */
 const MAX_WAITERS = 1_000_000;
 
+/** The denial or failure of an expired call, if it applies to the calls behind it too. */
+type Rejection = Result | UnavailableError | undefined;
+
 /** The waiting calls of a client. A call reaches the transport only when it has its first turn. */
 export class Waiters {
   readonly scheduler: Scheduler<Waiter>;
   readonly reporter: BacklogReporter;
   readonly #all = new Set<Waiter>();
-  /** By account, the last attempt in flight of an expired call. It resolves with its denial. */
-  readonly #lastAttempts = new Map<string, Promise<Result | undefined>>();
+  /** By account, the pending outcome of the call that has expired most recently. */
+  readonly #lastAttempts = new Map<string, Promise<Rejection>>();
   #closed: Error | undefined;
 
   constructor(
@@ -109,21 +112,26 @@ export class Waiters {
 
   /**
    * Gets the agent's decision for a call that has timed out in this process. The calls of a batch
-   * time out together, so those behind a denied call share its denial instead of sending requests.
+   * time out together, so those of an account ask one at a time, and share the first rejection.
    */
-  async #expire(
+  #expire(
     accountId: string,
     { signal }: StartedCall,
     attempt: () => Promise<Result>,
   ): Promise<Result> {
-    const earlier = this.#lastAttempts.get(accountId);
-    if (earlier) return (await abortable(earlier, signal)) ?? attempt();
-    const own = attempt();
-    const denial = own.then(
+    const earlier = this.#lastAttempts.get(accountId) ?? Promise.resolve(undefined);
+    const own = abortable(earlier, signal).then((rejection) => {
+      if (rejection instanceof UnavailableError) throw rejection;
+      return rejection ?? attempt();
+    });
+    const rejection: Promise<Rejection> = own.then(
       (result) => (result.body.code === "denied" ? { ...result, shared: true } : undefined),
-      () => undefined,
+      (error: unknown) => (error instanceof UnavailableError && !signal?.aborted ? error : earlier),
     );
-    this.#lastAttempts.set(accountId, denial);
-    return own.finally(() => this.#lastAttempts.delete(accountId));
+    this.#lastAttempts.set(accountId, rejection);
+    void rejection.then(() => {
+      if (this.#lastAttempts.get(accountId) === rejection) this.#lastAttempts.delete(accountId);
+    });
+    return own;
   }
 }

@@ -11,6 +11,7 @@ import {
   fakeAgent,
   HOUR_MS,
   hourly,
+  LONG_MS,
   reply,
   startAgent,
   uniqueName,
@@ -101,6 +102,16 @@ test("calls that time out together share a denial", async (t) => {
   const timeOut = () => assert.rejects(api.wait(1, { timeoutMs: 1 }), DeniedError);
   await Promise.all(range(500).map(timeOut));
   assert.ok(calls.length < 50, `${calls.length} requests`);
+});
+
+// Their deadlines had passed before their last requests were sent, so they were "overloaded".
+test("calls that time out during a blocked event loop get a decision", async (t) => {
+  const { api } = await setUp(t, (_, response) => reply(response, 429, denial));
+  occupy(api, 112);
+  const calls = range(200).map((i) => api.wait(1, { key: `key-${i}`, timeoutMs: 1 }));
+  const later = performance.now() + 2 * LONG_MS;
+  t.mock.method(performance, "now", () => later);
+  await Promise.all(calls.map((call) => assert.rejects(call, DeniedError)));
 });
 
 test("the outage policy reaches calls behind requests that hang", async (t) => {
