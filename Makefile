@@ -231,7 +231,11 @@ sdk-typescript-test: $(TYPESCRIPT_CLIENT) build ## test the TypeScript client
 
 .PHONY: sdk-scenarios
 sdk-scenarios: $(PYTHON_SDKS) $(TYPESCRIPT_CLIENT) build ## run sdk/scenarios.json through both clients, and the outage table through all front ends
-	$(SDK_ENV) go test -tags sdkclients -count=1 -p 1 ./test/sdkclients ./test/outages
+	$(SDK_ENV) go test -tags sdkclients -count=1 -p 1 -skip TestBatchJobs ./test/sdkclients ./test/outages
+
+.PHONY: sdk-batch
+sdk-batch: $(PYTHON_SDKS) $(TYPESCRIPT_CLIENT) build ## run 100,000 waiting calls through both clients, with an agent restart
+	$(SDK_ENV) go test -tags sdkclients -count=1 -timeout 1h -v -run TestBatchJobs ./test/sdkclients
 
 .PHONY: packages-check
 packages-check: $(PYTHON_SDKS) $(TYPESCRIPT_TOOLS) build ## install the wheels and npm packages without Go, and run the README's examples
@@ -669,6 +673,7 @@ NIGHTLY_STAGES := \
 	python-sdks \
 	'sdk-python-test LEASED_ALL_PAIRS=1' \
 	'sdk-typescript-test LEASED_ALL_PAIRS=1' \
+	sdk-batch \
 	traefik \
 	alerts-live \
 	'soak DURATION=1h'

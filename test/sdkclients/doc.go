@@ -18,5 +18,7 @@
 // unexpected unless want has one. With "start": NAME, the step runs in the background until the op
 // await. With "eventually", it is repeated until its result matches. With "worker", it runs in a
 // process of its own, which the op crash kills. The ops block, stop_agent and kill_agent act on the
-// cluster, and on the scenario's own agent.
+// cluster, and on the scenario's own agent. "times": N starts N such calls under one name.
+//
+// TestBatchJobs runs batch.py and batch.mjs with 100,000 waiting calls: run make sdk-batch.
 package sdkclients

@@ -43,7 +43,8 @@ function budgetFor(c) {
 function describe(d) {
   const { allowed, code, metric, limit, remaining, shadowed, failedOpen: failed_open } = d;
   const retry_after = d.retryAfterMs !== undefined;
-  return { allowed, code, metric, limit, remaining, retry_after, shadowed, failed_open };
+  const quota = { metric, limit, remaining, retry_after };
+  return { allowed, code, ...quota, shadowed, failed_open, queue_position: d.queuePosition };
 }
 
 async function hold(budget, c, options) {
@@ -78,8 +79,8 @@ async function load(budget, count) {
 
 async function execute(c, signal) {
   const budget = budgetFor(c);
-  const { key, labels, durable, timeout_ms: timeoutMs } = c;
-  const given = { key, labels, durable, timeoutMs, signal };
+  const { key, labels, durable, tag, timeout_ms: timeoutMs } = c;
+  const given = { key, labels, durable, tag, timeoutMs, signal };
   const options = Object.fromEntries(Object.entries(given).filter(([, v]) => v !== undefined));
   switch (c.op) {
     case "decide":
@@ -101,10 +102,12 @@ async function execute(c, signal) {
       calls.get(`${c.budget} ${c.call}`).abort();
       return {};
     case "status": {
-      const { waiting, limits } = await budget.status(options);
+      const { waiting, fleetWaiting, limits } = await budget.status(options);
       const remaining = limits.map((l) => [`${l.metric}/${l.perMs / 1000}s`, l.remaining]);
-      return { waiting, remaining: Object.fromEntries(remaining) };
+      return { waiting, fleet_waiting: fleetWaiting, remaining: Object.fromEntries(remaining) };
     }
+    case "queue_position":
+      return { position: await budget.queuePosition(tag, { key, labels }) };
     case "reset":
       await budget.reset(options);
       return {};

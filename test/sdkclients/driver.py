@@ -68,6 +68,7 @@ def describe(d):
         "retry_after": d.retry_after is not None,
         "shadowed": d.shadowed,
         "failed_open": d.failed_open,
+        "queue_position": d.queue_position,
     }
 
 
@@ -102,9 +103,9 @@ async def async_load(budget, c, result):
 async def execute(c):
     op, name = c["op"], c["budget"]
     budget = budget_for(json.dumps(c["client"]), name, json.dumps(c.get("declare")))
-    options = {field: c[field] for field in ("key", "labels", "durable") if field in c}
+    options = {field: c[field] for field in ("key", "labels", "durable", "tag") if field in c}
     if "timeout_ms" in c:
-        options["timeout"] = c["timeout_ms"] / 1000
+        options["timeout"] = None if c["timeout_ms"] is None else c["timeout_ms"] / 1000
     match op:
         case "decide" | "wait" | "peek":
             return describe(await call(getattr(budget, op), c.get("cost"), **options))
@@ -129,7 +130,10 @@ async def execute(c):
         case "status":
             status = await call(budget.status, **options)
             remaining = {f"{s.metric}/{s.per:g}s": s.remaining for s in status.limits}
-            return {"waiting": status.waiting, "remaining": remaining}
+            depth = {"waiting": status.waiting, "fleet_waiting": status.fleet_waiting}
+            return {**depth, "remaining": remaining}
+        case "queue_position":
+            return {"position": await call(budget.queue_position, options.pop("tag"), **options)}
         case "reset":
             await call(budget.reset, **options)
         case "update":

@@ -83,7 +83,7 @@ func (w *world) run(t *testing.T, l Library, shared *Driver, s scenario) {
 			d = r.worker()
 		}
 		if name, ok := step["start"].(string); ok {
-			r.started[name] = d.Send(command)
+			r.started[name] = startCalls(d, command)
 			continue
 		}
 		want, _ := step["want"].(object)
@@ -94,6 +94,24 @@ func (w *world) run(t *testing.T, l Library, shared *Driver, s scenario) {
 			}
 			<-time.After(pollInterval)
 		}
+	}
+}
+
+// startCalls sends a command as often as its field "times" says, and at least once. The function
+// that it returns waits for the first error, or else for the last result.
+func startCalls(d *Driver, command object) func() object {
+	times, _ := command["times"].(float64)
+	waits := make([]func() object, max(1, int(times)))
+	for i := range waits {
+		waits[i] = d.Send(command)
+	}
+	return func() (result object) {
+		for _, wait := range waits {
+			if result = wait(); result["error"] != nil {
+				break
+			}
+		}
+		return result
 	}
 }
 
