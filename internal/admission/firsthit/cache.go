@@ -34,8 +34,8 @@ type Window struct {
 
 	// Base is the name of the base budget.
 	Base string
-	// UseBase says that the base budget decides: the key is blocked there, an operator has edited that
-	// budget, or requests cannot carry their amount.
+	// UseBase says that the base budget decides: the key is blocked there, an operator has edited
+	// that budget, or requests cannot carry their amount.
 	UseBase bool
 	// Amount is the key's amount in the base budget, which an override may have lowered.
 	Amount budget.Credits

@@ -4,8 +4,8 @@
 //   - The start limit holds one charge per key, the marker, which expires when the window ends. Its
 //     size encodes the window's generation. Two markers never fit, so the cluster picks one winner
 //     among agents that race to start a window.
-//   - The count limit has one account per key and generation. Its charges outlast the window, so the
-//     bound of a sliding window holds for all requests of that window.
+//   - The count limit has one account per key and generation. Its charges outlast the window, so
+//     the bound of a sliding window holds for all requests of that window.
 //
 // Package admission is the only caller, and makes the requests.
 package firsthit
@@ -20,8 +20,8 @@ import (
 )
 
 const (
-	// generations is how many accounts a key uses in rotation. An account is reused after five periods
-	// at the earliest, when even the lease of a crashed agent has stopped counting.
+	// generations is how many accounts a key uses in rotation. An account is reused after five
+	// periods at the earliest, when even the lease of a crashed agent has stopped counting.
 	generations = 6
 	// MaxMarker is the largest marker, and less than any two together.
 	MaxMarker = 2*generations - 1

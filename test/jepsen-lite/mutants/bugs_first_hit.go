@@ -12,6 +12,7 @@ var firstHitMutants = []Mutant{
 		Name: "first-hit-denial-is-free", Rule: "Books", By: Tested,
 		Means: "a hit above the remaining credits is not counted",
 		Test:  Test{"internal/admission", "TestFirstHitMatchesACounterWithATTL"},
-		Edits: []Edit{{"internal/admission.Service.chargeEvenIfDenied", Body, "return s.charge(ctx, r)"}},
+		Edits: []Edit{{"internal/admission.Service.chargeEvenIfDenied", Body,
+			"return s.charge(ctx, r)"}},
 	},
 }
