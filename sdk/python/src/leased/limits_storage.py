@@ -102,7 +102,7 @@ class LeasedStorage(
     def __init__(self, uri: str, wrap_exceptions: bool = False, **options: Any) -> None:
         self._counters = _Counters(Client, uri, **options)
         self._account = self._counters.account
-        self.storage = self._counters.client  # `flask limiter config` prints it
+        self.storage = "leased agent"  # `flask limiter config` prints it
         super().__init__(uri, wrap_exceptions=wrap_exceptions)
 
     @property

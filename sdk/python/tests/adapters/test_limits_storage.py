@@ -168,7 +168,7 @@ def test_the_flask_command_describes_the_storage(url):
 
 def test_the_local_url_is_explicit(monkeypatch):
     monkeypatch.setattr(leased.Client, "local", dict)
-    assert storage_from_string("leased+local://", timeout=1).storage == {"timeout": 1}
+    assert storage_from_string("leased+local://", timeout=1)._counters.client == {"timeout": 1}
     with pytest.raises(ConfigurationError):
         storage_from_string("leased+local://127.0.0.1:1")
 
