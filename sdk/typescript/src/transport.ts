@@ -279,7 +279,10 @@ export class Transport {
       this.agents.demote(endpoint);
       if (call.waitMs && progress.uncertain?.endpoint === endpoint && result.outage === "agent") {
         // An agent that has crashed has lost its queue, so the call can start again anywhere.
-        const crashed = (await this.agents.probe(endpoint))?.outage === "agent";
+        // After a fast restart the probe reaches the new agent, so other calls' evidence counts.
+        const failed = (await this.agents.probe(endpoint))?.outage === "agent";
+        if (failed) endpoint.stoppedAt = performance.now();
+        const crashed = endpoint.stoppedAt >= progress.uncertain.startedAt;
         if (!crashed) result = withoutOutage(result);
         else if (call.retry !== "any-agent") progress.uncertain = undefined;
       }
@@ -313,6 +316,7 @@ export class Transport {
         progress.sent = true;
         const error = response.status < 500 ? undefined : responseError(response);
         if (error?.outage !== "agent") this.outage.responded();
+        else endpoint.stoppedAt = performance.now();
         if (call.estimate?.pending && response.status === 200) {
           call.estimate.apply(response.body);
           continue;

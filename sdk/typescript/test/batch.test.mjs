@@ -141,3 +141,17 @@ test("admissions pause while settlements are queued", async (t) => {
   parked = undefined;
   await Promise.all(calls);
 });
+
+test("a restart that is faster than the probe ends no waiting call", async (t) => {
+  const stopping = { code: "unavailable", detail: "leased: the server is shutting down" };
+  let first;
+  const { api } = await setUp(t, (_, response, n) => {
+    if (n === 1) first = response;
+    else if (n === 2) reply(response, 503, stopping);
+    else {
+      first.destroy();
+      reply(response);
+    }
+  });
+  await Promise.all([api.wait(), api.wait()]);
+});
