@@ -1,12 +1,26 @@
 #!/usr/bin/env bash
 # release.sh VERSION GOOS/GOARCH...: writes an archive, a wheel and an npm package for each platform,
 # a Debian package for each Linux, the pure clients, and their checksums to release/. The binaries
-# are static, and the same source gives the same bytes.
+# are static, and the same source gives the same bytes. CLIENTS selects the client packages.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
 version=$1
 shift
+
+fail() {
+	echo "release: $1" >&2
+	exit 1
+}
+
+# A missing tool is reported before the long build, and before the previous release is deleted.
+clients=${CLIENTS:-all}
+[[ $clients =~ ^(all|python|none)$ ]] || fail "CLIENTS is '$clients': it must be all, python or none"
+[[ $clients == none ]] || python3 -c 'import tomllib' 2>/dev/null ||
+	fail "the wheels and npm packages need Python 3.11 or later: install it, or set CLIENTS=none"
+[[ $clients != all ]] || npm --version &>/dev/null ||
+	fail "the npm packages need npm: install it, or set CLIENTS=python"
+
 out=$PWD/release
 rm -rf "$out"
 mkdir "$out"
@@ -58,10 +72,8 @@ for platform in "$@"; do
 	fi
 	echo "release: $name"
 done
-if command -v npm >/dev/null && python3 -c 'import tomllib' 2>/dev/null; then
-	python3 -B sdk/python/backend/leased_release.py "$version" "$out" "${binaries[@]}"
-	echo "release: wheels and npm packages"
-else
-	echo "release: SKIPPED the wheels and npm packages: they need npm and Python 3.11 or later" >&2
+if [[ $clients != none ]]; then
+	python3 -B sdk/python/backend/leased_release.py "$version" "$out" "${binaries[@]}" --clients="$clients"
+	echo "release: client packages"
 fi
 (cd "$out" && sha256sum -- * >SHA256SUMS)

@@ -165,14 +165,40 @@ func TestVersionOrder(t *testing.T) {
 	}
 }
 
-// TestArchiveLinks: the archive had no docs, so the links in its README were broken.
-func TestArchiveLinks(t *testing.T) {
-	s := newSandbox(t)
+// copySource copies the files of a release, and returns the path of the release script.
+func (s sandbox) copySource() string {
+	s.t.Helper()
 	for _, name := range strings.Fields(
 		"LICENSE README.md CHANGELOG.md CONTRIBUTING.md SECURITY.md docs examples deploy") {
 		s.run("cp", "-R", "../../"+name, s.path("source"))
 	}
-	s.run(s.path("source/deploy/release.sh"), "v1.0.0", "linux/amd64")
+	return s.path("source/deploy/release.sh")
+}
+
+// TestMissingToolFailsTheRelease: the script succeeded without the wheels and npm packages.
+func TestMissingToolFailsTheRelease(t *testing.T) {
+	s := newSandbox(t)
+	script := s.copySource()
+	s.run("find", s.path("source/docs"), "-type", "f", "-delete") // rewriting their links is slow
+	s.write("source/release/previous", "kept")
+	for _, c := range []struct{ tool, advice string }{
+		{"npm", "CLIENTS=python"}, {"python3", "CLIENTS=none"},
+	} {
+		s.write("bin/"+c.tool, "#!/bin/sh\nexit 127\n")
+		out := s.run("sh", "-c", `! "$0" v1.0.0 linux/amd64`, script)
+		if !strings.Contains(out, c.advice) {
+			t.Errorf("without %s: got %q, want %q", c.tool, out, c.advice)
+		}
+	}
+	s.wantFile("source/release/previous", "kept")
+	s.run("env", "CLIENTS=none", script, "v1.0.0", "darwin/arm64")
+	s.run("grep", "darwin-arm64.tar.gz", s.path("source/release/SHA256SUMS"))
+}
+
+// TestArchiveLinks: the archive had no docs, so the links in its README were broken.
+func TestArchiveLinks(t *testing.T) {
+	s := newSandbox(t)
+	s.run(s.copySource(), "v1.0.0", "linux/amd64")
 	s.run("tar", "-C", s.dir, "-xf", s.path("source/release/leased-v1.0.0-linux-amd64.tar.gz"))
 	if files := s.run("dpkg-deb", "--contents",
 		s.path("source/release/leased_1.0.0_amd64.deb")); !strings.Contains(files, "docs/README.md") {

@@ -56,6 +56,7 @@ def main() -> None:
     parser.add_argument("version", help="the output of git describe")
     parser.add_argument("out", type=Path, help="an existing directory")
     parser.add_argument("binaries", nargs="*", metavar="GOOS/GOARCH=BINARY")
+    parser.add_argument("--clients", choices=["all", "python"], default="all")
     args = parser.parse_args()
     binaries = {}
     for argument in args.binaries:
@@ -64,7 +65,8 @@ def main() -> None:
             binaries[target] = Path(path)
         else:
             print(f"release: no wheel or npm package is defined for {target}", file=sys.stderr)
-    write_packages(args.out, args.version, compile_typescript(), binaries)
+    javascript = compile_typescript() if args.clients == "all" else {}
+    write_packages(args.out, args.version, javascript, binaries)
 
 
 def compile_typescript() -> Files:
@@ -79,19 +81,24 @@ def compile_typescript() -> Files:
 
 
 def write_packages(out: Path, described: str, javascript: Files, binaries: dict[str, Path]) -> None:
-    """Write all packages to the directory `out`. The keys of `binaries` are those of PLATFORMS."""
+    """Write the wheels to the directory `out`, and the npm packages unless `javascript` is empty.
+
+    The keys of `binaries` are those of PLATFORMS.
+    """
     python = client_files()
     contents = itertools.chain(
         python.values(), javascript.values(), map(Path.read_bytes, binaries.values())
     )
     version = versions(described, int(os.environ.get("SOURCE_DATE_EPOCH") or 0), contents)
     write_wheel(out, version.pep440, python)
-    _write_npm(out, version.semver, javascript, None)
+    if javascript:
+        _write_npm(out, version.semver, javascript, None)
     for target, path in binaries.items():
         platform = PLATFORMS[target]
         binary = {platform.binary: path.read_bytes()}
         write_wheel(out, version.pep440, python | binary, platform.wheel_tags)
-        _write_npm(out, version.semver, javascript | binary, platform)
+        if javascript:
+            _write_npm(out, version.semver, javascript | binary, platform)
 
 
 def _write_npm(out: Path, version: str, files: Files, platform: Platform | None) -> None:

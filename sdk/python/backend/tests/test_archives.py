@@ -6,6 +6,7 @@ import hashlib
 import json
 import re
 import subprocess
+import sys
 import tarfile
 import time
 import zipfile
@@ -74,6 +75,13 @@ def test_a_later_build_has_the_same_bytes(release, tmp_path, monkeypatch):
     )
     assert len(first) == 2 * (len(PLATFORMS) + 1)
     assert first == second
+
+
+def test_wheels_can_be_built_without_npm(tmp_path):
+    program = PROJECT / "backend/leased_release.py"
+    arguments = ["v1.2.3", tmp_path, f"linux/amd64={program}", "--clients=python"]
+    subprocess.run([sys.executable, program, *arguments], env={"PATH": str(tmp_path)}, check=True)
+    assert [path.suffix for path in tmp_path.iterdir()] == [".whl", ".whl"]
 
 
 def test_wheel_metadata_matches_the_contents(release):
