@@ -12,6 +12,8 @@ const OPTIONS = { encoding: "utf8", timeout: 60_000, windowsHide: true } as cons
 const EXITED = ["ENOENT", "ECONNREFUSED", "ECONNRESET", "EPIPE"];
 /** How often one request starts an agent that keeps exiting. */
 const MAX_RESTARTS = 3;
+/** An agent that queued a request for this long is not in a crash loop. */
+export const MIN_UPTIME_MS = 1_000;
 
 /** One agent process, as `leased local start` describes it. */
 interface Instance {

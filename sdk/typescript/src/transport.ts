@@ -14,7 +14,7 @@ import {
   responseError,
   withoutOutage,
 } from "./failure.js";
-import { isUnread } from "./local.js";
+import { isUnread, MIN_UPTIME_MS } from "./local.js";
 import { OutageDetector } from "./outage.js";
 import { isInterimDenial, planWait, type Progress } from "./progress.js";
 import { MAX_CLEANUPS_IN_FLIGHT, MAX_IN_FLIGHT, Queue } from "./queue.js";
@@ -334,6 +334,7 @@ export class Transport {
         if (!signal.aborted && local?.noticeExit(cause, exchange.startedAt)) {
           progress.current = undefined;
           if (exchange.sent && call.retry === "any-agent") progress.uncertain = exchange;
+          if (waitMs && performance.now() - exchange.startedAt >= MIN_UPTIME_MS) restarts = 0;
           // The queue and the local reservations have ended with the agent.
           if (!exchange.sent || isUnread(cause) || call.waitMs || call.retry !== "never") continue;
           throw withoutOutage(connectionError(endpoint.url, cause));

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { performance } from "node:perf_hooks";
 import { test } from "node:test";
 
 import { Client } from "leased";
@@ -19,8 +20,15 @@ test("a local client restarts its agent, and never fails open for that", async (
   const options = { timeoutMs: 2 * HOUR_MS, signal: controller.signal };
   const waiter = assert.rejects(api.wait(1, options), { name: "AbortError" });
   await queueDepth(api, 1);
-  process.kill(JSON.parse((await leased("local", "status", "-o", "json")).stdout).pid, "SIGKILL");
-  await queueDepth(api, 1);
+  // Exits that are far apart counted as a crash loop, which ended a long wait.
+  const now = performance.now.bind(performance);
+  let skippedMs = 0;
+  t.mock.method(performance, "now", () => now() + skippedMs);
+  for (let kills = 0; kills < 4; kills++) {
+    skippedMs += 1_000;
+    process.kill(JSON.parse((await leased("local", "status", "-o", "json")).stdout).pid, "SIGKILL");
+    await Promise.race([queueDepth(api, 1), waiter]);
+  }
   assert.equal((await api.decide()).allowed, false);
   controller.abort();
   await waiter;

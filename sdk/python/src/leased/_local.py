@@ -1,16 +1,18 @@
 """The transport of `Client.local()`. `leased local start` starts or joins the agent."""
 
+import contextlib
 import json
 import os
 import socket
 import subprocess
 import sys
 import threading
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from concurrent.futures import Future
 from dataclasses import dataclass
 from time import monotonic
 from typing import Any
+from weakref import WeakSet
 
 from ._binary import find_binary
 from ._errors import LeasedError
@@ -22,9 +24,12 @@ START_TIMEOUT = 60.0
 """Longer than the command's own timeout, whose error says more."""
 MAX_RESTARTS = 3
 """How often one request starts an agent that keeps exiting."""
+MIN_UPTIME = 1.0
+"""An agent that queued a request for this many seconds is not in a crash loop."""
 
 _EXITED = (FileNotFoundError, ConnectionError, Closed)
 _lock = ForkSafeLock()
+_transports: "WeakSet[LocalTransport]" = WeakSet()
 
 
 @dataclass
@@ -81,6 +86,8 @@ class LocalTransport(Transport):
         super().__init__(io, DEFAULT_URL, "", None, None, timeout, retries, outage_after)
         self._starting: tuple[int, Future[Exception | None]] | None = None  # process, result
         self._use(_start(*flags))
+        with _lock.held:
+            _transports.add(self)
 
     def constructor(self) -> tuple[Callable[..., Transport], tuple[Any, ...]]:
         *_, timeout, retries, outage_after = self._options
@@ -93,16 +100,19 @@ class LocalTransport(Transport):
         # Requests in progress compare endpoints by identity.
         vars(self._endpoints[0]).update(vars(endpoint))
         self._instance = instance
+        self.outage.forget()
 
     async def _exchange(
         self, endpoint: Endpoint, request: Request, first: bool
     ) -> tuple[bytes, dict[str, Any]]:
-        for _ in range(1 + MAX_RESTARTS):
+        exits = 0
+        while exits <= MAX_RESTARTS:
             if self._instance.needs_start():
                 started = monotonic()
                 await self._restart()
                 request.deadline += monotonic() - started
             instance, earlier = self._instance, request.endpoint
+            queued_at = monotonic() if request.wait_until else None
             try:
                 return await super()._exchange(endpoint, request, first)
             except _EXITED as error:
@@ -112,6 +122,7 @@ class LocalTransport(Transport):
                 request.close()
                 if request.retry is not Retry.ANYWHERE:
                     request.endpoint = earlier
+                exits = 1 if queued_at and monotonic() - queued_at >= MIN_UPTIME else exits + 1
         raise _error(f"the local agent keeps exiting: see its log in {instance.state_dir}")
 
     async def _ping(self, endpoint: Endpoint, io: BlockingIO, timeout: float) -> OSError | None:
@@ -144,6 +155,20 @@ class LocalTransport(Transport):
             result.set_result(error)
         else:
             result.set_result(None)
+
+
+@contextlib.contextmanager
+def redirect_clients(state_dir: str) -> Iterator[None]:
+    """Make the existing local clients use another state directory, for the pytest fixtures."""
+    with _lock.held:
+        transports = list(_transports)
+    with contextlib.ExitStack() as restore:
+        if transports:
+            instance = _start("--state-dir", state_dir)
+            for transport in transports:
+                restore.callback(transport._use, transport._instance)
+                transport._use(instance)
+        yield
 
 
 def _rejoin(io: BlockingIO, host: str, *options: Any) -> LocalTransport:

@@ -18,6 +18,7 @@ import pytest
 
 from ._binary import find_binary
 from ._errors import LeasedError
+from ._local import redirect_clients
 
 Budgets = str | Path | Sequence[Mapping[str, Any]] | None
 """A budget file's text, its path, or its list of budgets."""
@@ -128,7 +129,7 @@ def leased_budgets() -> Budgets:
 @pytest.fixture
 def leased_agent(leased_budgets: Budgets, monkeypatch: pytest.MonkeyPatch) -> Iterator[Agent]:
     """A new agent for one test, which `leased.Client()` and `leased.Client.local()` use."""
-    with Agent(leased_budgets) as agent:
+    with Agent(leased_budgets) as agent, redirect_clients(str(agent.state_dir)):
         monkeypatch.setenv("LEASED_URL", agent.url)
         monkeypatch.setenv("LEASED_STATE_DIR", str(agent.state_dir))
         monkeypatch.delenv("LEASED_TOKEN", raising=False)
@@ -143,4 +144,5 @@ def start_leased_agent() -> Iterator[Callable[..., Agent]]:
         state = tempfile.TemporaryDirectory(prefix="leased-", ignore_cleanup_errors=True)
         environment = agents.enter_context(pytest.MonkeyPatch.context())
         environment.setenv("LEASED_STATE_DIR", agents.enter_context(state))
+        agents.enter_context(redirect_clients(state.name))
         yield lambda budgets=None, *args: agents.enter_context(Agent(budgets, *args))

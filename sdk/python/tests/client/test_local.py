@@ -6,6 +6,8 @@ import os
 import pickle
 import signal
 import subprocess
+import sys
+import time
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
@@ -63,7 +65,7 @@ def test_counts_survive_a_restart_and_windows_move_while_it_is_down(state):
     assert api.decide(1000).remaining == 0
 
 
-def test_a_killed_agent_neither_fails_open_nor_ends_a_wait(state):
+def test_a_killed_agent_neither_fails_open_nor_ends_a_wait(state, monkeypatch):
     client = leased.AsyncClient.local(timeout=60, retries=0, fail_open=True)
     api = client.budget("api", limits=hourly(requests=1))
     observer = leased.Client(json.loads(cli("status", "-o", "json"))["url"], token="", timeout=60)
@@ -79,6 +81,13 @@ def test_a_killed_agent_neither_fails_open_nor_ends_a_wait(state):
         await api.peek()
         assert not any(await asyncio.gather(*(api.decide() for _ in range(20))))
         await queued()
+        # Exits that are far apart counted as a crash loop, which ended a long wait.
+        for elapsed in (10, 20, 30):
+            monkeypatch.setattr("leased._local.monotonic", lambda s=elapsed: time.monotonic() + s)
+            os.kill(pid(), signal.SIGKILL)
+            await api.peek()
+            assert not waiter.done()
+            await queued()
         assert not waiter.done()
 
     asyncio.run(main())
@@ -105,3 +114,36 @@ def test_the_fixture_is_the_local_agent(leased_agent, monkeypatch):
     monkeypatch.setattr("socket.gethostname", lambda: "another-host")
     with pytest.raises(leased.LeasedError, match="several hosts need a cluster"):
         pickle.loads(pickled)
+
+
+APPLICATION_TESTS = """
+import leased
+import pytest
+
+api = leased.Client.local(timeout=60).budget("api", limits=[leased.Limit(amount=9, per=3600)])
+
+def test_outage(leased_agent):
+    assert api.decide(9)
+    leased_agent.stop()
+    with pytest.raises(leased.Unavailable):
+        api.peek()
+
+def test_new_agent(leased_agent):
+    assert api.decide(9)
+    assert not leased.Client(timeout=60).budget("api").decide()
+
+def test_no_fixture():
+    assert api.decide().remaining == 8
+
+def test_session(start_leased_agent):
+    assert api.decide(9)
+"""
+
+
+def test_the_fixtures_redirect_a_client_created_at_import_time(state, tmp_path):
+    """Such a client spent the user's real quota, and kept its counts between tests."""
+    (tmp_path / "test_app.py").write_text(APPLICATION_TESTS)
+    source = str(Path(leased.__file__).parents[1])
+    env = os.environ | {"PYTHONPATH": source, "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1"}
+    command = [sys.executable, "-m", "pytest", "-p", "leased.pytest_plugin", tmp_path]
+    subprocess.run(command, env=env, check=True)
