@@ -170,6 +170,9 @@ func (l *Limiter) queueLocked(now lease.Reading, r Request, h held, c *caller) (
 	l.tellBacklogLocked(now)
 	l.wakeLocked()
 	if l.phase == calling || l.phase == pausing {
+		if l.queue.length == 1 && l.holder.Paced() { // its turn may come before the response
+			l.client.scheduler.schedule(0, l)
+		}
 		l.client.scheduler.schedule(l.outageWaitLocked(now), l)
 	}
 	return w, nil
@@ -242,6 +245,7 @@ func (l *Limiter) leave(w *waiter, cause error) (Decision, error) {
 func (l *Limiter) leftLocked(now lease.Reading) {
 	l.tellBacklogLocked(now)
 	l.serveLocked()
+	l.schedulePacingLocked(now)
 	l.wakeLocked()
 }
 

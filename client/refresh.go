@@ -117,7 +117,8 @@ func (l *Limiter) tick() {
 		l.client.scheduler.forget(l)
 		return
 	}
-	wait := l.waitLocked(uptime, now)
+	wait := max(l.waitLocked(uptime, now), minTickInterval)
+	l.schedulePacingLocked(now)
 	forget := l.keys != nil && !l.closed && l.idleLocked(now, l.keys.options.forgetAfter) &&
 		l.holder.Owed() == nil
 	slow := l.checkLatencyLocked()
@@ -130,7 +131,7 @@ func (l *Limiter) tick() {
 	if forget {
 		l.keys.forget(l)
 	}
-	l.client.scheduler.schedule(max(wait, minTickInterval), l)
+	l.client.scheduler.schedule(wait, l)
 }
 
 // waitLocked returns how long nothing is due for the limiter if nothing happens to it meanwhile. A
@@ -168,6 +169,13 @@ func (l *Limiter) waitLocked(uptime time.Duration, now lease.Reading) time.Durat
 		wait = min(wait, l.closeBy-uptime)
 	}
 	return wait
+}
+
+// schedulePacingLocked schedules a tick for the turn of the next waiter on a paced limit.
+func (l *Limiter) schedulePacingLocked(now lease.Reading) {
+	if delay := l.holder.PacingDelay(now); delay > 0 {
+		l.client.scheduler.schedule(delay, l)
+	}
 }
 
 // wakeLocked schedules a tick immediately, unless one will follow a call or a pause.

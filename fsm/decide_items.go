@@ -202,6 +202,9 @@ func (d *decider) collectDraws() (verdict direct.Verdict, detail string) {
 			w := &d.draws[len(d.draws)-1]
 			w.Key, w.Cost, w.Need = bs.scope.keys[bs.scope.policyIndex[j]], cost, cost
 			w.Amount = bs.amountOf(p, j)
+			if bs.scope.states[j].Paced(w.Key) { // only a limiter enforces the burst
+				verdict = direct.NeedsLease
+			}
 		}
 	}
 	d.applyReserved()

@@ -82,6 +82,7 @@ const (
 	featureDirectDecisions  = feature(version8) // decisions without a lease: decide.go
 	featureRequestAmounts   = feature(version8) // a session has its own amount: request_amount.go
 	featureSpendLedger      = feature(version8) // money is reserved in holds: spend.go
+	featurePacedBuckets     = feature(version8) // any burst at any rate: budget.Limit.Paced
 )
 
 // The cluster versions that introduced optional command fields. FSM.Gate checks all of them.
@@ -259,6 +260,10 @@ var gates = []gate{
 		strip: func(c Command) { c.PutBudget.Budget.Owner = budget.Owner{} }},
 	{field: "Spend", feature: featureSpendLedger, subject: "the spend ledger",
 		isSet: func(c Command) bool { return c.Spend != nil }},
+	// The value stands for every burst that is too small for its rate, also in a plan.
+	{field: "PutBudget.Budget.Limits.Burst=1", feature: featurePacedBuckets,
+		subject: "a burst that refills in less than 160ms",
+		isSet:   func(c Command) bool { return c.PutBudget != nil && c.PutBudget.Budget.Paced() }},
 }
 
 // askGate returns the gate that strips a numeric field of asks.

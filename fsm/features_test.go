@@ -95,6 +95,8 @@ func gatedCommands() map[string]Command {
 		"PutBudget.Budget.Plans": putWithPro(20, hourly(10)),
 		"PutBudget.Budget.History": {PutBudget: &PutBudget{Budget: budget.Budget{Name: "b",
 			Limits: []budget.Limit{hourly(10)}, History: &budget.History{}}}},
+		"PutBudget.Budget.Limits.Burst=1": put("b", budget.Limit{Metric: "m",
+			Kind: budget.KindBucket, Amount: 600, Per: time.Minute, Burst: 1}),
 		"PutBudget.Budget.Owner": {PutBudget: &PutBudget{Budget: budget.Budget{Name: "b",
 			Limits: []budget.Limit{hourly(10)}, Owner: budget.Owner{Fleet: "f"}}}},
 

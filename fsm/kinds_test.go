@@ -276,7 +276,7 @@ func (w *kindWorld) change(t *rapid.T, at budget.Instant) {
 		next.Burst = part(next.Burst, "burst")
 	}
 	b := budget.Budget{Name: "b", Limits: []budget.Limit{next}}.Canonical()
-	if b.Validate() != nil || w.replaces(b, at) {
+	if b.Validate() != nil || b.Paced() || w.replaces(b, at) {
 		return // another limit would replace it
 	}
 	w.put(t, at, next)
@@ -314,7 +314,7 @@ func randomKind(t *rapid.T) {
 	default:
 		l.Per = time.Second + l.Per%(budget.MaxSlotPer-time.Second)
 	}
-	if l.Validate() != nil {
+	if l.Validate() != nil || l.Paced() { // the cluster is at version 1
 		t.Skip("not a valid limit")
 	}
 	w := newKindWorld(t, l)

@@ -80,6 +80,7 @@ func (s *State) setVersion(v Version) {
 		InheritedRetries: v.has(featureInheritedRetries),
 		UnkeyedCredits:   v.has(featureUnkeyedCredits),
 		RekeyedCredits:   v.has(featureRekeyedCredits),
+		PacedBuckets:     v.has(featurePacedBuckets),
 		InheritedRates:   v.has(featureInheritedRates),
 	})
 }

@@ -40,7 +40,7 @@ func (s *State) settlementCharges(r *reservation, ss *session, used []Cost) []bu
 			func(w budget.Weight) bool { return costOf(used, w.Cost) == nil })
 		leases = append(leases, i)
 		usage = append(usage, budget.Usage{Level: level, Shared: l.Sharing() != nil, Weights: weights,
-			Bound: l.ForKey(key).Bound(), Reserved: held.Amount, Used: amounts[i],
+			Bound: l.ForKey(key).Capacity(), Reserved: held.Amount, Used: amounts[i],
 			Headroom: l.Headroom(key, held.Amount)})
 	}
 	budget.CapOverruns(usage)

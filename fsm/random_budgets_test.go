@@ -97,6 +97,9 @@ func (w *world) limit(metric string) budget.Limit {
 	switch l.Kind {
 	case budget.KindBucket:
 		l.Burst = min(pick(w, 0, 0, l.Amount/12, l.Amount/2, 4*l.Amount), budget.MaxAmount)
+		if l.Amount >= 150 && l.Burst == l.Amount/2 && l.Per <= time.Minute {
+			l.Burst = 1 // paced at most of these rates
+		}
 	case budget.KindSliding:
 		l.Slots = pick(w, 0, 0, 1, 3, 60)
 	case budget.KindSlots:

@@ -75,7 +75,7 @@ func (s *State) setKeys(c *SetKeys) Result {
 	var changes []keys.Change
 	for _, k := range c.Keys {
 		k = budget.KeySettings{}.Merge(k, c.Fields)
-		if err := k.Validate(b); err != nil {
+		if err := s.validateKey(b, k); err != nil {
 			return Result{Code: CodeInvalid, Detail: fmt.Sprintf("key %.40q: %s", k.Key, oneLine(err))}
 		}
 		old := p.settings.Get(k.Key)
@@ -134,4 +134,12 @@ func (s *State) changeKeys(p *policy, changes []keys.Change, limits ...*ledger.L
 	s.reviseKeys(p, changed)
 	return Result{Code: CodeDone, Revision: p.revision, Changed: true, Keys: len(changed),
 		Complies: s.ledger.RemainingTTL(limits...)}
+}
+
+// validateKey validates the settings of a key of b by the rules of the cluster's version.
+func (s *State) validateKey(b budget.Budget, k budget.KeySettings) error {
+	if s.version.has(featurePacedBuckets) {
+		return k.Validate(b)
+	}
+	return k.ValidateUnpaced(b)
 }

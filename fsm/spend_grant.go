@@ -199,7 +199,7 @@ func (s spendLedger) deny(q *holdRequest, denial *lease.Denial) spend.Decision {
 	claimed := l.Grantable(l.account.Key, ask, q.sc.shares[l.index]) - denial.Left
 	held, newer := s.refundable(l, q.claim.Since)
 	// Under a limit that was lowered, refunds first go to what is used beyond it.
-	excess := max(0, l.Status(l.account.Key, s.t).Used-d.Balances[i].Limit.Bound())
+	excess := max(0, l.Status(l.account.Key, s.t).Used-d.Balances[i].Limit.Capacity())
 	d.Held = max(0, held+(claimed-excess-l.Throttle(l.account.Key, s.t).Debt)/l.weight)
 	if q.Waiter != 0 && !d.Guess && (d.RefillsSoon() || d.Left+newer >= q.Amount) {
 		s.holds.PutClaim(q.claimOn(l))

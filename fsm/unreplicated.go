@@ -130,7 +130,7 @@ func (v stateView) ReadyAt(
 	if l == nil {
 		return never
 	}
-	return l.ReadyAt(id.Key, min(need, l.ForKey(id.Key).Bound()), t)
+	return l.ReadyAt(id.Key, min(need, l.ForKey(id.Key).Capacity()), t)
 }
 
 // inForce returns the limit of an account, or nil if it was removed.

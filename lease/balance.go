@@ -56,9 +56,7 @@ func (h *Holder) inferBalances(now Reading, answer Answer) {
 }
 
 // bound returns the most that the limit can grant at once.
-func (l *limitState) bound() budget.Credits {
-	return max(0, min(l.limit.Bound(), budget.MaxAmount))
-}
+func (l *limitState) bound() budget.Credits { return l.capacity }
 
 // holders returns how many sessions share the account.
 func (l *limitState) holders() budget.Credits { return budget.Credits(max(1, l.balance.holders)) }
@@ -161,6 +159,13 @@ func (h *Holder) quotaOf(now Reading, i int) Quota {
 		left = l.bound() - l.live
 	}
 	q.Remaining = min(max(0, left+l.live-l.debt), l.bound())
+	if l.paced {
+		q.Remaining = min(q.Remaining, l.pacer.available(&l.limit, now.Mono, 0))
+		if q.Remaining < l.limit.Burst {
+			q.ResetAt = after(now.Mono, l.limit.RefillTime(l.limit.Burst-q.Remaining))
+		}
+		return q
+	}
 	q.ResetAt = l.resetAt(now, q.Remaining, h.request.rtt.Smoothed)
 	return q
 }

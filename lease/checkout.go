@@ -47,7 +47,7 @@ type PoolTally struct {
 func (h *Holder) CheckOut(now Reading, span time.Duration, maxShards int) *TokenPool {
 	now = h.observe(now)
 	n := len(h.states)
-	if h.state != 0 || h.concurrent || h.hasBacklog || h.rules.Mode != budget.ModeLeased ||
+	if h.state != 0 || h.concurrent || h.paced || h.hasBacklog || h.rules.Mode != budget.ModeLeased ||
 		len(h.rules.Unlimited) > 0 || n == 0 || n > MaxPoolLimits {
 		return nil
 	}

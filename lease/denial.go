@@ -135,10 +135,13 @@ func (h *Holder) findDenial(now Reading, cost Cost, c caller) bool {
 			last = i
 		}
 	}
+	if h.paced && h.pacerRefuses(now, cost, c, last) {
+		return true
+	}
 	if last < 0 {
 		return false
 	}
-	h.deniedBy, h.deniedCost = last, cost[last]
+	h.deniedBy, h.deniedCost, h.deniedByPacer = last, cost[last], false
 	h.noteDenied(cost)
 	return true
 }
@@ -208,6 +211,7 @@ func (h *Holder) acceptDenial(now Reading, d *Denial, turn time.Duration) bool {
 	l := &h.states[d.Limit]
 	h.noteAnswered(now, d)
 	h.noteQueued(true)
+	h.deniedByPacer = false
 	wait := d.RetryAfter
 	if l.limit.Refills() {
 		wait = max(wait, d.Refilled)
@@ -287,6 +291,10 @@ func (h *Holder) Denial(now Reading) Denial {
 		return Denial{}
 	}
 	l := &h.states[h.deniedBy]
+	if h.deniedByPacer {
+		return Denial{Limit: h.deniedBy, Left: l.pacer.available(&l.limit, now.Mono, 0),
+			RetryAfter: max(0, l.pacer.delay(&l.limit, now.Mono, h.deniedCost))}
+	}
 	d := Denial{
 		Limit: h.deniedBy, Left: l.denial.left,
 		Guess: l.denial.guess || !l.limit.Blocked && !h.knowsWhen(now, h.deniedFor),

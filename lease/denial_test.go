@@ -270,7 +270,7 @@ func TestABucketSaysWhenItHasEnough(t *testing.T) {
 			Per:   time.Second << rnd.IntN(10),
 			Burst: 1 + budget.Credits(rnd.IntN(40)),
 		}.Adopt(budget.Limit{})
-		if limit.Validate() != nil {
+		if limit.Validate() != nil || limit.Paced() { // a pacer does not know what others take
 			continue
 		}
 		credit := limit.Per / time.Duration(limit.Amount)

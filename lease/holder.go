@@ -92,6 +92,7 @@ type Holder struct {
 	backlog    Cost
 	hasBacklog bool
 	waiting
+	pacing
 
 	// transient says that the session ends with Detach: an opening request opened it, or detaches is
 	// set. limitsKnown is LimitsKnown, and keyChanged says that NotifyKeyChanged was called since the
@@ -203,7 +204,7 @@ func (h *Holder) admit(now Reading, cost Cost, c caller) Verdict {
 			l.sawNonBlocking, l.lastNonBlocking = true, now.Mono
 		}
 	}
-	if short || h.state == NoBudget {
+	if short = short || h.state == NoBudget; h.paced && !h.pace(now, cost, c, short) || short {
 		return h.recordMiss(now, cost, c)
 	}
 	for i, n := range cost {
@@ -433,7 +434,7 @@ func (h *Holder) setLimits(limits []budget.Limit, levels budget.Levels) {
 	allStay := len(old) == len(limits)
 	h.limits, h.levels = append([]budget.Limit(nil), limits...), levels
 	h.states = make([]limitState, len(limits))
-	h.concurrent = false
+	h.concurrent, h.pacing = false, pacing{}
 	for i, limit := range h.limits {
 		l := &h.states[i]
 		*l = newLimitState(limit, h.rules.Mode, h.limitsKnown)
@@ -443,6 +444,7 @@ func (h *Holder) setLimits(limits []budget.Limit, levels budget.Levels) {
 			l.parent = of.Budget
 		}
 		h.concurrent = h.concurrent || l.concurrent
+		h.paced = h.paced || l.paced
 		allStay = allStay && old[i].same(l)
 		for j := range old {
 			if old[j].same(l) {

@@ -72,9 +72,15 @@ type limitState struct {
 	keepsCharge bool
 	// strict says that credits are asked for only when callers need them, and not ahead.
 	strict bool
+	paced  bool
 	// ceiling is the largest cost that may be asked for: the limit's bound, or less after the
 	// coordinator has answered TooLarge.
 	ceiling budget.Credits
+	// capacity is limit.Capacity. If the limit is paced and not blocked, pacer enforces its burst.
+	capacity budget.Credits
+	pacer    pacer
+	// arrivals is like pacer, but does not count the time that callers waited for a decision.
+	arrivals pacer
 
 	leases    []heldLease    // at most MaxLeasesPerLimit, the first to end first
 	pledged   []heldLease    // those with nothing left that may be refunded, by id
@@ -114,6 +120,8 @@ func newLimitState(l budget.Limit, mode budget.Mode, known bool) limitState {
 		timed:       l.Timed(),
 		keepsCharge: !l.Independent() || l.Span() < l.Per,
 		strict:      mode == budget.ModeStrict,
+		capacity:    max(0, min(l.Capacity(), budget.MaxAmount)),
+		paced:       l.Paced() && !l.Blocked,
 		ceiling:     ceilingOf(l, known),
 		demand:      demand{horizon: horizon(maxTTL)},
 	}
@@ -154,8 +162,9 @@ func (l *limitState) inherit(old *limitState) {
 	l.window, l.windowEnd, l.demand = old.window, old.windowEnd, old.demand
 	l.pledged, old.pledged = old.pledged, nil
 	l.unsent, l.prefetch = old.unsent, old.prefetch
+	l.pacer, l.arrivals = old.pacer, old.arrivals
 	l.settling, old.settling = old.settling, settling{}
-	if l.limit.Bound() == old.limit.Bound() {
+	if l.bound() == old.bound() {
 		l.sizer = old.sizer
 	}
 }

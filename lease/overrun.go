@@ -55,7 +55,7 @@ func capOverruns(
 		_, level := levels.Of(i)
 		usage[i] = budget.Usage{Level: level, Used: used[i]}
 		if !l.Concurrent() { // slots are not settled, so they have no weights and cover no cost
-			usage[i] = budget.Usage{Level: level, Weights: levels.Draws(i, l.Metric), Bound: l.Bound(),
+			usage[i] = budget.Usage{Level: level, Weights: levels.Draws(i, l.Metric), Bound: l.Capacity(),
 				Reserved: reserved(i), Used: used[i], Headroom: headroom(i)}
 		}
 	}

@@ -133,6 +133,9 @@ func (h *Holder) surplus(now Reading, i int, live budget.Credits) budget.Credits
 // planAsks plans to ask for what the missed cost needs. The same request asks for what else runs
 // low, but without a need, so that a limit that has nothing left does not deny the others.
 func (h *Holder) planAsks(now Reading) {
+	if h.PacingDelay(now) > h.pacingHorizon() {
+		return
+	}
 	missed := h.hasMissed && (h.missedWaits || !h.missIsStale(now)) &&
 		h.checkCost(h.missed) == Admitted && !h.covered(h.missed)
 	if missed && (h.owesFirst(h.missed) || h.askSuppressed(now, h.missed)) {
@@ -163,7 +166,7 @@ func (h *Holder) planAsk(now Reading, i int, live, need, renewed budget.Credits)
 		ahead = 0 // a sizer's order is not due yet
 	}
 	renewed = min(renewed, l.ceiling)
-	a.Want = max(1, a.Need, renewed, min(l.ceiling, h.backlog[i]+ahead)-live)
+	a.Want = max(1, a.Need, renewed, min(h.maxHeld(now, l), h.backlog[i]+ahead)-live)
 	if l.concurrent {
 		h.keepSlots(l, &a)
 	}
@@ -171,6 +174,9 @@ func (h *Holder) planAsk(now Reading, i int, live, need, renewed budget.Credits)
 		a.Due = due
 	}
 	a.TTL = h.leaseTTL(l, a.Need, ahead > 0 || a.Want > a.Need)
+	if h.paced {
+		a.TTL = h.pacedTTL(l, a.TTL)
+	}
 	h.plan.asks = append(h.plan.asks, a)
 }
 
@@ -202,7 +208,11 @@ func (h *Holder) runsLow(now Reading, i int, live budget.Credits) bool {
 		len(l.leases) >= MaxLeasesPerLimit || l.keepsCharge && h.deniesNow(now) {
 		return false
 	}
-	if live < min(h.backlog[i], l.ceiling) || l.limit.Blocked {
+	most := h.maxHeld(now, l)
+	if l.paced && live >= most-most/4 {
+		return false
+	}
+	if live < min(h.backlog[i], most) || l.limit.Blocked {
 		return true
 	}
 	if h.state == NoBudget || live >= l.lowWater(now, rtt) {

@@ -106,6 +106,9 @@ func (l *limitState) ahead(now Reading, rtt time.Duration) budget.Credits {
 	if l.limit.Blocked {
 		return 0
 	}
+	if l.paced {
+		return l.pacedAhead(now, rtt)
+	}
 	return min(l.ceiling, max(l.forecast(now, rtt), l.standby(now, rtt), l.spare(now)))
 }
 
@@ -114,6 +117,9 @@ func (l *limitState) ahead(now Reading, rtt time.Duration) budget.Credits {
 func (l *limitState) lowWater(now Reading, rtt time.Duration) budget.Credits {
 	if l.limit.Blocked || l.strict {
 		return 0
+	}
+	if l.paced {
+		return l.pacedAhead(now, rtt)
 	}
 	n := l.standby(now, rtt)
 	switch {

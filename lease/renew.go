@@ -61,6 +61,8 @@ func (h *Holder) planExpiring(now Reading, i int) (due bool) {
 	for j := range l.leases {
 		switch d := &l.leases[j]; {
 		case d.returned || d.left == 0:
+		case h.onTimer && h.missedWaits && d.remaining(now) > h.PacingDelay(now) &&
+			(l.paced || d.left <= h.missed[i]): // the credits are about to be spent
 		case l.keepsCharge && d.remaining(now) <= lead && (h.missedWaits || d.life > 2*lead):
 			due = h.plan.giveBack(giveBack{limit: i, lease: j, n: d.left}) > l.negligible() || due
 		case d.renewalDue(now, rtt) && h.usesMargin(now, l, d):

@@ -99,6 +99,10 @@ func (h *Holder) ExpectedWait(now Reading) (wait time.Duration) {
 	}
 	for i, n := range h.backlog {
 		l := &h.states[i]
+		if l.paced && n > 0 {
+			turns := mulDiv(uint64(max(0, n-l.limit.Burst)), uint64(l.limit.Per), uint64(l.limit.Amount))
+			wait = max(wait, h.PacingDelay(now)+time.Duration(min(turns, uint64(budget.MaxPer))))
+		}
 		missing := l.shortfall(n)
 		if missing == 0 {
 			continue

@@ -54,7 +54,7 @@ type Sizer struct {
 
 // New returns a sizer for a limit. Both limit and c must be valid. For PolicyFixed, use NewFixed.
 func New(limit budget.Limit, c Config) *Sizer {
-	bound := max(1, min(limit.Bound(), budget.MaxAmount))
+	bound := max(1, min(limit.Capacity(), budget.MaxAmount))
 	s := &Sizer{policy: c.Policy, seed: c.Seed, span: max(limit.Span(), 1)}
 	s.predictor.slot = min(max(s.span/slotsPerWindow, minSlot), maxSlot)
 	s.ledger = ledger{bound: float64(bound), hold: float64(c.Stranding) / float64(bound)}

@@ -41,7 +41,7 @@ func (c ClosedLimit) AdmittedTwice() budget.Credits {
 	if c.Limit.Blocked {
 		return 0
 	}
-	return max(0, c.Limit.Bound()+c.Credit-c.Used)
+	return max(0, c.Limit.Capacity()+c.Credit-c.Used)
 }
 
 // Recovery reads the progress of the cluster's restore, confirmed by the leader. It requires the

@@ -63,7 +63,7 @@ func (l Limit) ReadyAt(a Account, need Credits, end Instant) Instant {
 // bucket it is what is missing until it is full. Before is as in Account.Left.
 func (l Limit) Used(a Account, before Credits) Credits {
 	if l.Refills() {
-		return l.Burst - max(0, remaining(&l, &a, before))
+		return l.capacity() - max(0, remaining(&l, &a, before))
 	}
 	return a.Charged() + before
 }
@@ -86,7 +86,7 @@ func (a *Account) Charge(l Limit, before, n Credits) bool {
 	}
 	charge(&l, a, n)
 	a.Used += n
-	a.Peak = max(a.Peak, l.Bound())
+	a.Peak = max(a.Peak, l.Capacity())
 	return true
 }
 
@@ -135,6 +135,6 @@ func (a Account) GrantSize(l Limit, need, due, want, left Credits) Credits {
 	}
 	base := max(need, min(due, left))
 	holders := Credits(max(1, a.Askers, a.PrevAskers))
-	share := max((left-base)/(2*holders), l.Bound()/(leastShareParts*holders))
+	share := max((left-base)/(2*holders), l.Capacity()/(leastShareParts*holders))
 	return base + max(0, min(want-base, left-base, share))
 }

@@ -6,7 +6,6 @@ import (
 	"math"
 	"math/bits"
 	"slices"
-	"strconv"
 	"time"
 )
 
@@ -29,11 +28,11 @@ const (
 	usualSpans = 16
 	leastSpans = 4
 	mostSpans  = 64
-	// minFill is the shortest time in which an empty bucket may fill.
+	// minFill is the shortest time in which an empty bucket fills: see Limit.Paced.
 	minFill = usualSpans * MinPer
 )
 
-// Pace is the refill rate and size that a token bucket had until its limit was changed.
+// Pace is the refill rate and Capacity that a token bucket had until its limit was changed.
 type Pace struct {
 	Until  Instant `cbor:"1,keyasint"`
 	Amount Credits `cbor:"2,keyasint"`
@@ -51,9 +50,7 @@ func (bucketKind) complete(l Limit) Limit {
 func (bucketKind) problem(l Limit) *FieldError {
 	switch fill := l.fill(); {
 	case fill < minFill || fill > MaxPer:
-		return &FieldError{Field: "burst", Value: strconv.FormatInt(int64(l.Burst), 10),
-			Allowed: fmt.Sprintf("what %d per %s refill in %s..%s",
-				l.Amount, FormatPer(l.Per), FormatPer(minFill), FormatPer(MaxPer))}
+		return l.FillError()
 	case l.Lease > fill/leastSpans || l.Lease < fill/mostSpans:
 		return &FieldError{Field: "lease", Value: l.Lease.String(),
 			Allowed: fmt.Sprintf("%s..%s, as parts of what fills the bucket",
@@ -86,16 +83,16 @@ func (bucketKind) perWindow(l Limit) Credits {
 	hi, lo := bits.Mul64(uint64(l.Amount), uint64(l.Lease))
 	if pace := uint64(l.pace()); hi < pace {
 		refilled, _ := bits.Div64(hi, lo, pace)
-		return Credits(min(uint64(l.Burst), refilled))
+		return Credits(min(uint64(l.capacity()), refilled))
 	}
-	return l.Burst
+	return l.capacity()
 }
 
 // newAccount: the bucket of a key that is not remembered was full before the limit's latest
 // changes. Was has the rates and sizes before those, oldest first.
 func (k bucketKind) newAccount(l *Limit, a *Account, was []Pace, t Instant) {
 	if len(was) == 0 {
-		a.Tokens, a.At = l.Burst, t
+		a.Tokens, a.At = l.capacity(), t
 		return
 	}
 	a.Tokens, a.At = was[0].Burst, min(was[0].Until, t)
@@ -109,6 +106,7 @@ func (k bucketKind) newAccount(l *Limit, a *Account, was []Pace, t Instant) {
 func (bucketKind) advance(l *Limit, a *Account, was []Pace, end, t Instant) {
 	for a.At < t {
 		to, pace := t, *l
+		pace.Burst = l.capacity()
 		for len(was) > 0 && was[0].Until <= a.At {
 			was = was[1:]
 		}
@@ -132,7 +130,8 @@ func (bucketKind) advance(l *Limit, a *Account, was []Pace, end, t Instant) {
 	}
 }
 
-// refill lets the bucket run from a.At to t, while nothing but time changes it.
+// refill lets the bucket run from a.At to t, while nothing but time changes it. Here and in
+// refilledAt, the caller has set l.Burst to the capacity.
 func (a *Account) refill(l *Limit, t Instant) {
 	passed := uint64(t.Sub(a.At))
 	a.At = t
@@ -155,7 +154,7 @@ func (a *Account) refill(l *Limit, t Instant) {
 }
 
 func (bucketKind) left(l *Limit, a *Account, before Credits) Credits {
-	return min(a.Tokens, l.Burst-before-a.Charged())
+	return min(a.Tokens, l.capacity()-before-a.Charged())
 }
 
 func (bucketKind) charge(a *Account, n Credits) { a.Tokens -= n }
@@ -166,12 +165,7 @@ func (bucketKind) refund(_ Limit, a Account, n Credits) Account {
 }
 
 func (bucketKind) readyAt(l Limit, a Account, need Credits, end Instant) Instant {
-	// Once the bucket has room for need, later expiries do not speed up the refill.
-	for need > l.Burst-a.Charged() && len(a.Timed.List) > 0 && a.Timed.List[0].Until < end {
-		a.refill(&l, max(a.At, a.Timed.List[0].Until))
-		a.Timed.Expire(a.At)
-	}
-	return min(end, a.refilledAt(&l, need))
+	return l.ReadyAtCapacity(a, l.capacity(), need, end)
 }
 
 // refilledAt returns when the bucket has n credits to grant, if nothing is granted or returned
@@ -205,6 +199,7 @@ const fullAtCharges = 8
 // must be advanced to the present, and its window ends at end. The result may be too early if the
 // account has many timed charges, since only the latest are considered.
 func (l Limit) FullAt(a Account, end Instant) Instant {
+	l.Burst = l.capacity()
 	// Credits that are leased until an instant or later are refilled only after it.
 	full := refilledFrom(&l, a.At, max(0, l.Burst-a.Tokens), a.Parts)
 	if a.Used > 0 {
@@ -236,7 +231,7 @@ func (l Limit) RefillTime(n Credits) time.Duration {
 // fill returns the time in which the limit's empty bucket fills, rounded up, and at most the
 // largest duration.
 func (l Limit) fill() time.Duration {
-	hi, lo := bits.Mul64(uint64(l.Burst), uint64(l.pace()))
+	hi, lo := bits.Mul64(uint64(l.capacity()), uint64(l.pace()))
 	if hi >= uint64(l.Amount) {
 		return math.MaxInt64
 	}

@@ -80,8 +80,8 @@ func TestBucket(t *testing.T) {
 			Per: time.Duration(
 				rapid.Int64Range(int64(100*time.Millisecond), int64(time.Hour)).Draw(t, "per"))}
 		l = budget.Budget{Name: "b", Limits: []budget.Limit{l}}.Canonical().Limits[0]
-		if (budget.Budget{Name: "b", Limits: []budget.Limit{l}}).Validate() != nil {
-			t.Skip("not a valid bucket")
+		if (budget.Budget{Name: "b", Limits: []budget.Limit{l}}).Validate() != nil || l.Paced() {
+			t.Skip("not a valid bucket whose capacity is its burst")
 		}
 		now := budget.Instant(rapid.Int64Range(0, int64(time.Hour)).Draw(t, "begin"))
 		k := tank{limit: l, tokens: new(big.Rat).SetInt64(int64(l.Burst)), at: now}
@@ -131,7 +131,7 @@ func TestBucket(t *testing.T) {
 					return max(1, n*budget.Credits(rapid.Int64Range(50, 150).Draw(t, name))/100)
 				}
 				next.Amount, next.Burst = part(next.Amount, "amount"), part(next.Burst, "burst")
-				if next.Adopt(k.limit).Lease != l.Lease || len(k.was) >= 5 {
+				if next.Adopt(k.limit).Lease != l.Lease || len(k.was) >= 5 || next.Paced() {
 					return
 				}
 				k.was = append(k.was, budget.Pace{Until: now, Amount: k.limit.Amount, Burst: k.limit.Burst})

@@ -59,7 +59,7 @@ type Division struct {
 func (s *Sharing) Divide(
 	l Limit, t *Tenants, tenant string, p Priority, left Credits, end Instant,
 ) Division {
-	reserved := percentOf(l.Bound(), s.Reserved)
+	reserved := percentOf(l.Capacity(), s.Reserved)
 	d := Division{l: l, left: left, free: left, end: end}
 	switch p {
 	case PriorityHigh:
@@ -101,7 +101,7 @@ func (s *Sharing) claim(l Limit, r *Tenant) claim {
 	if percent, ok := portion(s.Guaranteed, r.Name); ok {
 		c.floor = max(0, percentOf(l.Kind.row().perWindow(l), percent)-c.used)
 	}
-	c.most = max(c.floor, min(max(r.Asked, r.Before), l.Bound())-c.used)
+	c.most = max(c.floor, min(max(r.Asked, r.Before), l.Capacity())-c.used)
 	return c
 }
 

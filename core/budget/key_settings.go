@@ -62,7 +62,12 @@ func (k KeySettings) Merge(next KeySettings, fields KeyFields) KeySettings {
 
 // Validate returns every problem of k as settings of a key of b, each a *FieldError, joined, or
 // nil.
-func (k KeySettings) Validate(b Budget) error {
+func (k KeySettings) Validate(b Budget) error { return k.validate(b, true) }
+
+// ValidateUnpaced is Validate before cluster version 8, when no override could make a limit Paced.
+func (k KeySettings) ValidateUnpaced(b Budget) error { return k.validate(b, false) }
+
+func (k KeySettings) validate(b Budget, allowPaced bool) error {
 	if err := ValidateKey(true, k.Key); err != nil {
 		return err
 	}
@@ -84,7 +89,7 @@ func (k KeySettings) Validate(b Budget) error {
 				Value: o.For.String(), Allowed: "0s..400d"})
 		}
 	}
-	return joined(append(found, amountProblems("limits", amounts, b.Limits)...))
+	return joined(append(found, amountProblems("limits", amounts, b.Limits, allowPaced)...))
 }
 
 // allowedPlan names the budget's first plans, for an error.

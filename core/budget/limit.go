@@ -21,7 +21,8 @@ type Limit struct {
 	// Slots is the number of sub-windows into which a sliding window divides its period: 1..MaxSlots.
 	// It is 0 for the other kinds.
 	Slots int `json:"slots,omitempty" cbor:"5,keyasint,omitempty"`
-	// Burst is the capacity of a token bucket: 1..MaxAmount. It is 0 for the other kinds.
+	// Burst is the capacity of a token bucket: 1..MaxAmount. It is 0 for the other kinds. See Paced
+	// for small bursts.
 	Burst Credits `json:"burst,omitempty" cbor:"6,keyasint,omitempty"`
 	// Lease is the span of a bucket's windows, which Adopt chooses. It is 0 for the other kinds, and
 	// before it is chosen.
@@ -107,7 +108,7 @@ func (l Limit) InForce() Credits {
 	return l.Amount
 }
 
-// Bound returns the most that the limit can grant at once: its amount, or a bucket's burst.
+// Bound returns the largest cost that the limit can admit: its amount, or a bucket's burst.
 func (l Limit) Bound() Credits { return cmp.Or(l.Burst, l.Amount) }
 
 // Refills reports whether credits are replenished over time, as in a token bucket. The caller must

@@ -93,7 +93,7 @@ func (a LimitAmount) Resolve(l Limit) LimitAmount {
 		out.Amount = max(out.Amount, l.minAmount())
 		out.Burst = cmp.Or(a.Burst, scale(l.Burst, int64(out.Amount), int64(l.Amount)))
 		out.Burst = min(out.Burst, l.maxBurst(out.Amount))
-		if l.With(out).fill() < minFill {
+		if l.With(out).Paced() && !l.Paced() && !a.paces(l) { // only because of rounding
 			out.Burst = min(scale(out.Amount, int64(minFill), int64(l.pace()))+1, MaxAmount)
 		}
 	}
@@ -110,14 +110,14 @@ func (l Limit) With(a LimitAmount) Limit {
 
 // maxBurst returns the largest burst that a key with an amount may have in the token bucket l.
 func (l Limit) maxBurst(amount Credits) Credits {
-	return min(scale(amount, int64(l.Burst)*MaxFillRatio, int64(l.Amount)),
+	return min(scale(amount, int64(l.capacity())*MaxFillRatio, int64(l.Amount)),
 		scale(amount, int64(MaxPer), int64(l.pace())))
 }
 
 // minAmount returns the least amount that a key may have in the token bucket l: the one at which a
 // burst of 1 fills within MaxFillRatio.
 func (l Limit) minAmount() Credits {
-	return (l.Amount + l.Burst*MaxFillRatio - 1) / (l.Burst * MaxFillRatio)
+	return (l.Amount + l.capacity()*MaxFillRatio - 1) / (l.Burst * MaxFillRatio)
 }
 
 // scale returns n*num/den, rounded down, within 1..MaxAmount.
@@ -159,7 +159,9 @@ func (a LimitAmount) Problem(l Limit) *FieldError {
 }
 
 // amountProblems returns the validation errors of the amounts in a field.
-func amountProblems(field string, amounts []LimitAmount, limits []Limit) (found []*FieldError) {
+func amountProblems(
+	field string, amounts []LimitAmount, limits []Limit, allowPaced bool,
+) (found []*FieldError) {
 	if len(amounts) > MaxLimits {
 		return []*FieldError{{Field: field, Value: strconv.Itoa(len(amounts)) + " limits",
 			Allowed: fmt.Sprintf("at most %d limits", MaxLimits)}}
@@ -172,7 +174,10 @@ func amountProblems(field string, amounts []LimitAmount, limits []Limit) (found 
 		case slices.Contains(seen, i):
 			p = &FieldError{Field: "metric", Value: Quote(a.name()), Allowed: "each limit once"}
 		case limits[i].Validate() == nil: // an invalid limit has an error of its own
-			p = a.Problem(limits[i].canonical())
+			l := limits[i].canonical()
+			if p = a.Problem(l); p == nil && !allowPaced && a.paces(l) {
+				p = l.With(a).FillError()
+			}
 		}
 		if seen = append(seen, i); p != nil {
 			p.Field = fmt.Sprintf("%s[%d].%s", field, n, p.Field)

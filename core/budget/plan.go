@@ -65,7 +65,7 @@ func (b Budget) planProblems() (found []*FieldError) {
 			found = append(found, &FieldError{Field: at + ".name", Value: Quote(p.Name),
 				Allowed: "each name once"})
 		}
-		found = append(found, amountProblems(at+".limits", p.Limits, b.Limits)...)
+		found = append(found, amountProblems(at+".limits", p.Limits, b.Limits, true)...)
 	}
 	return found
 }

@@ -24,7 +24,7 @@ func TestPlanAndKeyValidation(t *testing.T) {
 		{LimitAmount{Metric: "jobs", Amount: MaxSlotHolders + 1}, "amount: "},
 		{LimitAmount{Metric: "jobs", Amount: 1, Burst: 1}, "burst: 1"},
 		{LimitAmount{Metric: "tokens", Burst: 1}, "burst: 1"},
-		{LimitAmount{Metric: "tokens", Amount: 6000, Burst: 1}, "burst: 1"},
+		{LimitAmount{Metric: "tokens", Amount: 6000, Burst: 1}, ""},
 		{LimitAmount{Metric: "tokens", Amount: 6000, Burst: 1601}, "burst: 1601 is not allowed: at most"},
 		{LimitAmount{Metric: "tokens", Amount: 3}, "amount: 3 is not allowed: at least 4"},
 	} {

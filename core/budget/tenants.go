@@ -86,20 +86,20 @@ func (t *Tenants) at(name string) (i int, found bool) {
 // granted only in part. The true demand of such a tenant is unknown, so it counts as twice its
 // visible demand. A tenant that is always cut therefore soon counts as wanting more than its share.
 func (r *Tenant) Ask(l Limit, n Credits, cut bool) {
-	wants := min(r.Granted, l.Bound()) + min(n, l.Bound())
+	wants := min(r.Granted, l.Capacity()) + min(n, l.Capacity())
 	switch {
 	case cut && wants > r.Before:
 		wants *= 2
 	case cut:
 		wants += wants / 4
 	}
-	r.Asked = max(r.Asked, min(wants, l.Bound()))
+	r.Asked = max(r.Asked, min(wants, l.Capacity()))
 }
 
 // Denied records that a tenant was denied before it had received its share. It counts as wanting
 // everything, so that its full share is available in the next window, where it shows its real
 // demand.
-func (r *Tenant) Denied(l Limit) { r.Asked = l.Bound() }
+func (r *Tenant) Denied(l Limit) { r.Asked = l.Capacity() }
 
 // Return notes that a tenant returned n credits. Credits that were granted before the tenant had a
 // row of its own are taken from the common row. If the table is younger than the lease, no row has

@@ -69,7 +69,7 @@ func (a *Account) ChargeUntil(l Limit, before, n Credits, until Instant) bool {
 	}
 	charge(&l, a, n)
 	a.Timed.Add(until, n)
-	a.Peak = max(a.Peak, l.Bound())
+	a.Peak = max(a.Peak, l.Capacity())
 	return true
 }
 
@@ -80,7 +80,7 @@ func (a *Account) ReturnTimed(l Limit, until Instant, n Credits) bool {
 		return false
 	}
 	if l.Refills() { // the burst may have been lowered since the grant
-		a.Tokens = max(a.Tokens, min(a.Tokens+n, l.Burst-a.Charged()))
+		a.Tokens = max(a.Tokens, min(a.Tokens+n, l.capacity()-a.Charged()))
 	}
 	return true
 }

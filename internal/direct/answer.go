@@ -46,7 +46,8 @@ const (
 	Denied
 	// TooLarge means that a cost exceeds what its limit allows at once.
 	TooLarge
-	// NeedsLease means that a limit has slots or is shared among tenants, which takes a session.
+	// NeedsLease means that a limit has slots, is paced or is shared among tenants, which takes a
+	// session.
 	NeedsLease
 	// Invalid means that a key, its labels, its costs or its amounts do not fit the budget.
 	Invalid

@@ -46,7 +46,7 @@ func (s Step) denialWarnings(usage []admin.LimitUsage) (lines []string) {
 				first = u
 			}
 		}
-		if first == nil || first.Used < l.Bound() || first.EndsIn <= maxSilentDenial {
+		if first == nil || first.Used < l.Capacity() || first.EndsIn <= maxSilentDenial {
 			continue
 		}
 		used := fmt.Sprintf("%d credits are", first.Used)
@@ -94,7 +94,7 @@ func (s Step) capacityAfter(
 		if i < 0 || now.Limits[i].Limit.Blocked {
 			continue // another client has changed the limit again, or it has no capacity
 		}
-		u, all := now.Limits[i], now.Limits[i].Limit.Bound()
+		u, all := now.Limits[i], now.Limits[i].Limit.Capacity()
 		text := fmt.Sprintf("  %s: all %s can be granted now", LimitName(l), money.Amount(all, l.Metric))
 		if u.Left < all {
 			text = fmt.Sprintf("  %s: %s of %s can be granted now, and all within %s",

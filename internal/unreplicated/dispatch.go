@@ -31,7 +31,7 @@ const (
 // batchInterval returns how long credits accumulate before they are offered to a waiter that wants
 // more than it needs. One request per credit would be too many for a large limit.
 func batchInterval(l budget.Limit) time.Duration {
-	if !l.Timed() || l.Bound() < 2*batches {
+	if !l.Timed() || l.Capacity() < 2*batches {
 		return 0
 	}
 	return min(l.MaxTTL()/batches, maxBatchInterval)
@@ -203,7 +203,7 @@ func (p *round) offer(e *entry, left budget.Credits) {
 // share returns what a waiter is offered of left credits, of which some are taken: an equal part,
 // or one batch if that is more.
 func (e *entry) share(left, taken budget.Credits) budget.Credits {
-	part := max(left/budget.Credits(len(e.queue.entries)), e.Limit.Bound()/batches)
+	part := max(left/budget.Credits(len(e.queue.entries)), e.Limit.Capacity()/batches)
 	return max(e.need, min(e.want, part, left-taken))
 }
 

@@ -179,7 +179,7 @@ func (tx *Tx) turnOf(r *waiter) (turn time.Duration) {
 			amount += ahead.need
 		}
 		// Each whole bound that the waiters ahead need takes one more horizon.
-		bound, horizon := max(1, e.Limit.Bound()), e.Limit.MaxTTL()
+		bound, horizon := max(1, e.Limit.Capacity()), e.Limit.MaxTTL()
 		rounds := (amount - 1) / bound
 		wait := min(tx.readyAt(&e.Account, amount-rounds*bound, tx.now).Sub(tx.now), maxTurn)
 		if time.Duration(rounds) > maxTurn/horizon {

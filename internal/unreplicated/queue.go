@@ -102,7 +102,7 @@ func (q *queue) reserved(a *Account, at position, left budget.Credits) (sum budg
 	if q == nil {
 		return 0
 	}
-	bound, fixed := a.Limit.Bound(), isFixedWindow(a.Limit)
+	bound, fixed := a.Limit.Capacity(), isFixedWindow(a.Limit)
 	for _, e := range q.front() {
 		switch r := e.waiter; {
 		case !r.reserves || r.session == at.session || e.Class != a.Class:

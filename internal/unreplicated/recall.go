@@ -8,7 +8,7 @@ import (
 )
 
 // IsLow reports whether an account has so little left that spare credits are recalled.
-func IsLow(l budget.Limit, left budget.Credits) bool { return 4*left < l.Bound() }
+func IsLow(l budget.Limit, left budget.Credits) bool { return 4*left < l.Capacity() }
 
 // HasSpares reports whether any client of this node holds spare credits.
 func (w *Waitlist) HasSpares() bool { return !w.spareHolders.empty() }

@@ -46,7 +46,7 @@ func (tx *Tx) Adjust(req *lease.Request, accounts []Account) *lease.Request {
 			if len(q.entries) > 1 {
 				ask.Want = min(ask.Want, e.offered)
 			}
-			ask.Due = min(ask.Want, max(ask.Due, min(e.offered, e.Limit.Bound()/batches)))
+			ask.Due = min(ask.Want, max(ask.Due, min(e.offered, e.Limit.Capacity()/batches)))
 		} else {
 			ask.Reserved = q.reserved(&accounts[ask.Limit], at, tx.left(&accounts[ask.Limit], tx.now))
 		}

@@ -187,7 +187,7 @@ func limitSchema() object {
 		},
 		"slots": integer(fmt.Sprintf("The number of sub-windows of a sliding window. Default: %d.",
 			budget.DefaultSlots), 1, budget.MaxSlots),
-		"burst": integer("The most credits that can be used at once: a token bucket's capacity.",
+		"burst": integer("The most credits that can be used at once. 1 spaces requests evenly.",
 			1, int64(budget.MaxAmount)),
 		"align": choice("Start each fixed window with a calendar period.", budget.AlignMinute,
 			budget.AlignHour, budget.AlignDay, budget.AlignWeek, budget.AlignMonth),

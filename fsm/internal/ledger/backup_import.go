@@ -51,7 +51,7 @@ func (l *Limit) importBucketOrSlots(key string, c budget.CarriedCharge) {
 	// The deficit is at most what the bucket refills in c.For.
 	empty := budget.Account{}
 	refill := spec.Advance(empty, nil, 0, budget.Instant(c.For)).Tokens + 1
-	if tokens := max(0, spec.Burst-min(c.N, refill)); tokens < a.Tokens {
+	if tokens := max(0, spec.Capacity()-min(c.N, refill)); tokens < a.Tokens {
 		a.Tokens, a.Parts = tokens, 0
 	}
 }

@@ -23,7 +23,7 @@ func (l *Limit) reportedUsage(a *budget.Account, key string, t budget.Instant) b
 	spec := l.ForKey(key)
 	used := spec.Used(*a, l.externalCharges(a, key, t))
 	if l.spec.Refills() {
-		used -= spec.Burst - l.baselineAt(key, t).Tokens
+		used -= spec.Capacity() - l.baselineAt(key, t).Tokens
 	}
 	return max(0, used)
 }
@@ -38,7 +38,7 @@ func (l *Limit) baselineAt(key string, t budget.Instant) baseline {
 	if b != nil {
 		unused = spec.Advance(budget.Account{Tokens: b.Tokens, Parts: b.Parts, At: b.At}, rates, 0, t)
 	}
-	return baseline{Tokens: min(unused.Tokens, spec.Burst), Parts: unused.Parts, At: t}
+	return baseline{Tokens: min(unused.Tokens, spec.Capacity()), Parts: unused.Parts, At: t}
 }
 
 // preserveBaseline stores prev, the baseline of key from before its settings changed, because the
@@ -48,7 +48,7 @@ func (l *Limit) preserveBaseline(key string, prev baseline) {
 		return
 	}
 	delete(l.accounts.baselines, key)
-	if min(prev.Tokens, l.ForKey(key).Burst) != l.baselineAt(key, l.now()).Tokens {
+	if min(prev.Tokens, l.ForKey(key).Capacity()) != l.baselineAt(key, l.now()).Tokens {
 		l.accounts.setBaseline(key, &prev)
 	}
 }

@@ -54,7 +54,7 @@ func (l *Limit) CreditAllocates(key string) (offset, account bool) {
 
 // addExtra lets key's fixed window grant up to n more credits, and returns how many.
 func (l *Limit) addExtra(key string, n budget.Credits) budget.Credits {
-	n = min(n, budget.MaxAmount-l.ForKey(key).Bound()-l.offsetAmount(key, l.now()))
+	n = min(n, budget.MaxAmount-l.ForKey(key).Capacity()-l.offsetAmount(key, l.now()))
 	if n > 0 {
 		o := l.cloneOffset(key)
 		o.Extra += n
@@ -67,7 +67,7 @@ func (l *Limit) addExtra(key string, n budget.Credits) budget.Credits {
 // bucketCapacity returns how many tokens key's bucket can hold in addition to its outstanding
 // leases.
 func (l *Limit) bucketCapacity(a *budget.Account, key string, t budget.Instant) budget.Credits {
-	return max(0, l.ForKey(key).Burst-l.externalCharges(a, key, t)-a.Charged())
+	return max(0, l.ForKey(key).Capacity()-l.externalCharges(a, key, t)-a.Charged())
 }
 
 // refillBucket refills up to maxCredits of the tokens that key has spent, and returns how many.
@@ -76,7 +76,7 @@ func (l *Limit) refillBucket(key string, maxCredits budget.Credits) budget.Credi
 	capacity := l.bucketCapacity(&a, key, l.now())
 	if last := len(l.rateHistory) - 1; last >= 0 && l.rateHistory[last].Until == l.now() {
 		// A burst that was raised at this instant may be lowered again and leave no rate history.
-		capacity -= max(0, l.spec.Burst-l.rateHistory[last].Burst)
+		capacity -= max(0, l.spec.Capacity()-l.rateHistory[last].Burst)
 	}
 	n := min(maxCredits, max(0, capacity-a.Tokens))
 	if n > 0 {

@@ -47,7 +47,7 @@ func (ld *Ledger) creditsToCarry(old, b budget.Budget, kept []*Limit) (all []car
 			c := carriedCredit{offset: o, to: to, cancelled: o.Cancelled.After(ld.now)}
 			a, spec := l.accountAt(o.Key, ld.now), l.ForKey(o.Key)
 			c.used = max(0, spec.Used(a, l.externalCharges(&a, o.Key, ld.now))+o.Extra)
-			c.extraUsed = min(o.Extra, max(0, c.used-spec.Bound()))
+			c.extraUsed = min(o.Extra, max(0, c.used-spec.Capacity()))
 			all = append(all, c)
 		}
 	}

@@ -54,7 +54,7 @@ func (l *Limit) AddDebt(key string, n budget.Credits, openSession func() lease.S
 	before := d.N
 	d.N = min(d.N+n, budget.MaxAmount)
 	if ld.rules.DebtExpiry { // a request's amount caps what it adds, but forgives nothing
-		d.N, d.Expires = min(d.N, max(before, l.ForKey(key).Bound()), l.ownBound(key)), l.debtExpiry()
+		d.N, d.Expires = min(d.N, max(before, l.ForKey(key).Capacity()), l.ownBound(key)), l.debtExpiry()
 		ld.debtTimers.set(l, key, d)
 	}
 	l.setDebt(key, d)
@@ -109,7 +109,7 @@ func (l *Limit) Headroom(key string, reserved budget.Credits) budget.Credits {
 	if l.retirement != nil || spec.Blocked {
 		return reserved
 	}
-	return max(0, spec.Bound()-l.debts[key].N)
+	return max(0, spec.Capacity()-l.debts[key].N)
 }
 
 // debtAt returns the debt of key's account at t, including overspend. The window contains t.

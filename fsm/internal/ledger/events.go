@@ -44,10 +44,18 @@ func (l *Limit) emitOverride(key string, old, next *keys.Settings) {
 		spec := l.Definition().With(l.resolveOverride(o))
 		ev.Amount, ev.Blocked, ev.Lapse = int64(spec.Amount), spec.Blocked, int64(o.Until())
 		if !spec.Blocked {
-			ev.Burst = int64(spec.Burst)
+			ev.Burst = tracedBurst(spec)
 		}
 	}
 	l.ledger.emit(ev)
+}
+
+// tracedBurst returns the burst that bounds the whole fleet, or 0 if l is not a token bucket.
+func tracedBurst(l budget.Limit) int64 {
+	if !l.Refills() {
+		return 0
+	}
+	return int64(l.Capacity())
 }
 
 func limitEvent(l *Limit) trace.Event {
@@ -59,7 +67,7 @@ func limitEvent(l *Limit) trace.Event {
 	ev.Align, ev.Zone = string(l.spec.Align), l.spec.Zone
 	ev.Shares, ev.Blocked = l.sharing != nil, l.spec.Blocked
 	if !l.spec.Independent() { // the period describes a fixed window completely
-		ev.Shape, ev.Slots, ev.Burst = string(l.spec.Kind), int64(l.spec.Slots), int64(l.spec.Burst)
+		ev.Shape, ev.Slots, ev.Burst = string(l.spec.Kind), int64(l.spec.Slots), tracedBurst(l.spec)
 		ev.Span = int64(l.spec.Span())
 	}
 	return ev

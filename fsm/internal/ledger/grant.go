@@ -138,7 +138,7 @@ func (l *Limit) charge(key string, a *budget.Account, n budget.Credits, expires 
 			"limit %d cannot be charged %d: %+v", l.serial, n, *a)))
 	}
 	if credited := l.offsetAmount(key, l.now()); credited > 0 {
-		a.Peak = max(a.Peak, l.ForKey(key).Bound()+credited)
+		a.Peak = max(a.Peak, l.ForKey(key).Capacity()+credited)
 	}
 }
 

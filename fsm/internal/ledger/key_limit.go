@@ -33,6 +33,9 @@ func (l *Limit) ForKey(key string) budget.Limit {
 	return l.lower(spec)
 }
 
+// Paced reports whether the effective limit of a key is paced.
+func (l *Limit) Paced(key string) bool { return l.spec.Burst > 0 && l.ForKey(key).Paced() }
+
 // Definition returns the limit as the budget defines it, without an override for all keys.
 func (l *Limit) Definition() budget.Limit {
 	if l.defaultOverride != nil {

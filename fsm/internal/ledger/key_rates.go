@@ -102,7 +102,7 @@ func (ld *Ledger) ChangeKey(name, key string, old, next *keys.Settings, store fu
 	store()
 	for i, l := range limits {
 		if a := buckets[i]; a != nil {
-			a.Tokens = min(a.Tokens, max(0, l.ForKey(key).Burst-a.Charged()))
+			a.Tokens = min(a.Tokens, max(0, l.ForKey(key).Capacity()-a.Charged()))
 			l.preserveBaseline(key, baselines[i])
 		}
 		l.emitOverride(key, old, next)
@@ -161,7 +161,7 @@ func (l *Limit) advanceAtKeyRate(
 			l.drain(key, &cur)
 		}
 	}
-	cur.Peak = max(cur.Peak, spec.Burst, cur.Tokens)
+	cur.Peak = max(cur.Peak, spec.Capacity(), cur.Tokens)
 	return cur
 }
 
@@ -170,7 +170,7 @@ func (l *Limit) advanceAtKeyRate(
 func (l *Limit) specForAccount(key string, a *budget.Account) budget.Limit {
 	spec := l.ForKey(key)
 	if l.retirement != nil && l.rates.Fill > 0 && a.Peak > 0 {
-		spec.Burst = a.Peak
+		spec.Amount, spec.Burst = 1, a.Peak // it no longer refills, and a rate could add capacity
 	}
 	return spec
 }

@@ -89,7 +89,7 @@ type Rules struct {
 	Generations, DebtExpiry, StagedRestore, OverflowCheck, TimedLeases          bool
 	KeySettings, BoundedClosure, BucketBaselines, CarriedCredits, BucketRepairs bool
 	DeferredDrain, IdleCredits, InheritedRetries, UnkeyedCredits                bool
-	RekeyedCredits, InheritedRates                                              bool
+	RekeyedCredits, InheritedRates, PacedBuckets                                bool
 }
 
 // never is an instant after all others.

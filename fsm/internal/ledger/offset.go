@@ -59,7 +59,7 @@ func (l *Limit) offsetAmount(key string, t budget.Instant) budget.Credits {
 	if o == nil {
 		return 0
 	}
-	return min(o.Extra+o.Cancelled.After(t), budget.MaxAmount-l.ForKey(key).Bound())
+	return min(o.Extra+o.Cancelled.After(t), budget.MaxAmount-l.ForKey(key).Capacity())
 }
 
 // offsetCharges returns key's offset as negative charges, which make a bucket larger until they

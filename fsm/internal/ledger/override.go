@@ -36,7 +36,11 @@ func (l *Limit) WithOverride(req OverrideRequest) (budget.Limit, error) {
 		if problem := a.Problem(defined); problem != nil {
 			return l.spec, problem
 		}
-		return l.spec.With(a.Resolve(defined)), nil
+		target := l.spec.With(a.Resolve(defined))
+		if target.Paced() && !rules.PacedBuckets {
+			return l.spec, target.FillError()
+		}
+		return target, nil
 	}
 	if req.Key != "" && l.spec.Refills() {
 		return l.spec, &budget.FieldError{Field: "key", Value: fmt.Sprintf("%.40q", req.Key),
@@ -45,6 +49,9 @@ func (l *Limit) WithOverride(req OverrideRequest) (budget.Limit, error) {
 	target, err := l.spec.Resized(defined, req.Amount, req.Burst)
 	if err != nil || !l.spec.Refills() {
 		return target, err
+	}
+	if target.Paced() && !rules.PacedBuckets {
+		return target, target.FillError()
 	}
 	// The bucket must keep its accounts twice: now, and when the override ends.
 	overridden := Limit{spec: target, rateHistory: appendRate(l.spec, l.rateHistory, t)}
@@ -146,7 +153,7 @@ func (l *Limit) FitSpan(req OverrideRequest) (budget.Limit, bool) {
 func sharedSpan(defined, target budget.Limit) time.Duration {
 	const spanRatio = 16 // of the longest valid span of a bucket to the shortest
 	minSpan := max(defined.LongestLease(), target.LongestLease()) / spanRatio
-	slowest := slowestSpec(defined, []budget.Pace{{Amount: target.Amount, Burst: target.Burst}})
+	slowest := slowestSpec(defined, []budget.Pace{{Amount: target.Amount, Burst: target.Capacity()}})
 	if fill := slowest.Memory(); fill < math.MaxInt64 { // see canChangeTo for the overflow
 		minSpan = max(minSpan, (fill-1)/(maxPastWindows-1)+1)
 	}

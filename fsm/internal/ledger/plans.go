@@ -75,8 +75,12 @@ func (l *Limit) setPlans(plans map[string]planLimit) (leaseTTL time.Duration) {
 		l.recordRate(next.amount)
 		leaseTTL = l.ledger.RemainingTTL(l)
 		if l.ledger.emit != nil {
+			burst := int64(0)
+			if next.amount.Amount > 0 {
+				burst = tracedBurst(l.spec.With(next.amount))
+			}
 			l.ledger.emit(trace.Event{Kind: trace.KindPlan, Limit: l.serial, Plan: name,
-				Amount: int64(next.amount.Amount), Burst: int64(next.amount.Burst),
+				Amount: int64(next.amount.Amount), Burst: burst,
 				Blocked: next.hasAmount && next.amount.Amount == 0})
 		}
 	}

@@ -212,18 +212,19 @@ func (l *Limit) refilledAtWithCharges(
 	rates, end := l.effectiveRates(key), l.windowEnd()
 	charges = append(charges, budget.Out{Until: end}) // when its own leases end
 	slices.SortFunc(charges, func(c, d budget.Out) int { return cmp.Compare(c.Until, d.Until) })
-	reduced := l.ForKey(key)
+	spec := l.ForKey(key)
+	capacity := spec.Capacity()
 	for _, c := range charges {
-		reduced.Burst -= c.N
+		capacity -= c.N
 	}
 	for _, c := range charges {
-		if at := reduced.ReadyAt(a, need, c.Until); at < c.Until {
+		if at := spec.ReadyAtCapacity(a, capacity, need, c.Until); at < c.Until {
 			return at
 		}
 		a = l.ForKey(key).Advance(a, rates, end, c.Until)
-		reduced.Burst += c.N
+		capacity += c.N
 	}
-	return reduced.ReadyAt(a, need, never)
+	return spec.ReadyAtCapacity(a, capacity, need, never)
 }
 
 // fixedWindowAvailableAt is availableAt for a fixed window that has predecessors. The account's own

@@ -32,7 +32,7 @@ func (l *Limit) effectiveRates(key string) []budget.Pace {
 	ends = slices.Compact(ends)
 	rates, charged := make([]budget.Pace, len(ends)), budget.Credits(0)
 	for idx, end := range slices.Backward(ends) {
-		rate := budget.Pace{Until: end, Amount: spec.Amount, Burst: spec.Burst}
+		rate := budget.Pace{Until: end, Amount: spec.Amount, Burst: spec.Capacity()}
 		if i := slices.IndexFunc(history, func(p budget.Pace) bool { return p.Until >= end }); i >= 0 {
 			rate.Amount, rate.Burst = history[i].Amount, history[i].Burst
 		}
@@ -98,7 +98,7 @@ func (r *retirement) deficitOf(a *budget.Account) budget.Out {
 	if a == nil || r.generation == 0 || !r.limit.spec.Refills() {
 		return budget.Out{}
 	}
-	burst := r.limit.specForAccount("", a).Burst
+	burst := r.limit.specForAccount("", a).Capacity()
 	if r.limit.missedDrain(a) {
 		return budget.Out{Until: r.limit.rates.DrainedAt, N: burst}
 	}
@@ -119,7 +119,7 @@ func (r *retirement) sumDeficits() (sum budget.Out) {
 
 // initialTokens returns what the charges of retired limits leave of key's full bucket.
 func (l *Limit) initialTokens(key string) budget.Credits {
-	tokens := l.ForKey(key).Burst
+	tokens := l.ForKey(key).Capacity()
 	for _, c := range l.bucketCharges(key) {
 		tokens = max(0, tokens-c.N)
 	}
@@ -159,7 +159,7 @@ func (l *Limit) advanceSuccessors(key string) (successors []successor) {
 
 // refill adds n returned credits to the bucket, up to its capacity.
 func (s successor) refill(key string, n budget.Credits) {
-	capacity := s.limit.ForKey(key).Burst - s.account.Charged() -
+	capacity := s.limit.ForKey(key).Capacity() - s.account.Charged() -
 		s.limit.inheritedTotal(s.account, key)
 	s.account.Tokens = max(s.account.Tokens, min(s.account.Tokens+s.refund(key, n), capacity))
 }

@@ -74,7 +74,7 @@ func (m *machine) setVersion(v int) {
 		StagedRestore: v >= 7, OverflowCheck: v >= 7, TimedLeases: v >= 7, KeySettings: v >= 7,
 		BoundedClosure: v >= 8, BucketBaselines: v >= 8, CarriedCredits: v >= 8,
 		BucketRepairs: v >= 8, DeferredDrain: v >= 8, IdleCredits: v >= 8, InheritedRetries: v >= 8,
-		UnkeyedCredits: v >= 8, RekeyedCredits: v >= 8, InheritedRates: v >= 8})
+		UnkeyedCredits: v >= 8, RekeyedCredits: v >= 8, InheritedRates: v >= 8, PacedBuckets: v >= 8})
 }
 
 // advance moves the time to now, and ends the overrides and leases that have expired.

@@ -39,7 +39,7 @@ func appendRate(l budget.Limit, rates []budget.Pace, t budget.Instant) []budget.
 	if n := len(rates); n > 0 && rates[n-1].Until == t { // l applied for a zero duration
 		return rates
 	}
-	rates = append(slices.Clone(rates), budget.Pace{Until: t, Amount: l.Amount, Burst: l.Burst})
+	rates = append(slices.Clone(rates), budget.Pace{Until: t, Amount: l.Amount, Burst: l.Capacity()})
 	if len(rates) > maxRateHistory {
 		return mergeOldest(rates)
 	}
@@ -74,6 +74,9 @@ func ratesAfter(rates []budget.Pace, t budget.Instant) []budget.Pace {
 // slowestSpec returns a token bucket that takes at least as long to fill as l does, and did at each
 // earlier rate. It returns other kinds of limits unchanged.
 func slowestSpec(l budget.Limit, rates []budget.Pace) budget.Limit {
+	if l.Refills() {
+		l.Burst = l.Capacity()
+	}
 	for _, p := range rates {
 		l.Amount, l.Burst = min(l.Amount, p.Amount), max(l.Burst, p.Burst)
 	}

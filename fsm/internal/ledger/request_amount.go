@@ -37,7 +37,7 @@ func (l *Limit) lower(spec budget.Limit) budget.Limit {
 func (l *Limit) ownBound(key string) budget.Credits {
 	amount := l.requestAmount
 	l.requestAmount = 0
-	bound := l.ForKey(key).Bound()
+	bound := l.ForKey(key).Capacity()
 	l.requestAmount = amount
 	return bound
 }

@@ -110,7 +110,7 @@ func (l *Limit) ReadyAt(key string, need budget.Credits, t budget.Instant) budge
 	if until := l.blockedUntil(key); until > 0 {
 		return until
 	}
-	bound := l.ForKey(key).Bound()
+	bound := l.ForKey(key).Capacity()
 	if need > bound {
 		return never
 	}
@@ -128,7 +128,7 @@ func (l *Limit) requiredCredits(key string, ask lease.Ask) budget.Credits {
 	if ask.Reserved == 0 {
 		return ask.Need
 	}
-	return min(l.ForKey(key).Bound(), max(1, ask.Need)+ask.Reserved)
+	return min(l.ForKey(key).Capacity(), max(1, ask.Need)+ask.Reserved)
 }
 
 // retryAt returns when to repeat an ask for which key's account, advanced to t, has too little. For

@@ -74,7 +74,7 @@ func (l *Limit) usageUpperBound(key string, a *budget.Account, now budget.Instan
 	if !l.spec.Refills() {
 		return a.Charged() + l.trailingCharges(key, now)
 	}
-	burst := l.ForKey(key).Burst
+	burst := l.ForKey(key).Capacity()
 	if l.missedDrain(a) {
 		return burst
 	}
@@ -114,6 +114,6 @@ func (l *Limit) visitRow(
 	}
 	a, spec := l.advanceAccount(key, latest, age, now), l.ForKey(key)
 	if used := l.reportedUsage(&a, key, now); used > 0 {
-		visit(key, used, max(1, spec.Bound()))
+		visit(key, used, max(1, spec.Capacity()))
 	}
 }

@@ -47,7 +47,7 @@ func (l *Limit) Status(key string, now budget.Instant) LimitStatus {
 func (l *Limit) status(key string, now budget.Instant) LimitStatus {
 	spec := l.ForKey(key)
 	a := l.accountAt(key, now)
-	opens := l.availableAt(&a, key, spec.Bound(), now)
+	opens := l.availableAt(&a, key, spec.Capacity(), now)
 	if until := l.blockedUntil(key); until > 0 {
 		opens = max(opens, min(until, now.Add(budget.MaxPer)))
 	}
@@ -96,7 +96,7 @@ func (l *Limit) Balance(key string, t budget.Instant) lease.Balance {
 func (l *Limit) resetAt(a *budget.Account, key string, t budget.Instant) budget.Instant {
 	switch {
 	case l.Closed() || len(l.predecessors) > 0 && l.inheritedTotal(a, key) > 0:
-		return l.availableAtUncapped(a, key, l.ForKey(key).Bound(), t)
+		return l.availableAtUncapped(a, key, l.ForKey(key).Capacity(), t)
 	case l.spec.Refills():
 		return l.ForKey(key).FullAt(*a, l.windowEnd())
 	case l.spec.TrailingWindows() > 0:
@@ -130,7 +130,7 @@ func (l *Limit) Throttle(key string, now budget.Instant) Throttle {
 	case l.Closed():
 		t.Reason, until = ReasonOpening, l.availableAt(&a, key, 1, now)
 	case l.remaining(&a, key, now) <= t.Debt:
-		need := min(spec.Bound(), t.Debt+1)
+		need := min(spec.Capacity(), t.Debt+1)
 		t.Reason, until = ReasonUsedUp, l.availableAt(&a, key, need, now)
 		if l.spec.Refills() && len(l.predecessors) == 0 { // availableAt stops at the end of the window
 			until = max(until, l.refilledAt(a, key, need))
@@ -170,7 +170,7 @@ func (l *Limit) Usage(
 				Debt: l.debtAt(key, now)}
 			usage.Left = max(0, l.remaining(&account, key, now)-usage.Debt)
 			if usage.Spent = max(0, l.reportedUsage(&account, key, now)-usage.Leased); !spec.Blocked {
-				usage.Amount = spec.Bound()
+				usage.Amount = spec.Capacity()
 			}
 			if !yield(i, usage) {
 				return

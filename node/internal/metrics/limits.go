@@ -43,7 +43,7 @@ var (
 func (l Limit) tell(to chan<- prometheus.Metric) {
 	labels := prometheus.MakeLabelPairs(amountDesc, []string{l.Budget, l.Limit.Metric,
 		string(l.Limit.Kind), budget.FormatPer(l.Limit.Per)})
-	to <- series{of: amountDesc, labels: labels, n: min(l.Limit.InForce(), 1) * l.Limit.Bound()}
+	to <- series{of: amountDesc, labels: labels, n: min(l.Limit.InForce(), 1) * l.Limit.Capacity()}
 	if !l.Keyed {
 		to <- series{of: usedDesc, labels: labels, n: l.Used}
 	}

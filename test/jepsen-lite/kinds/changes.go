@@ -58,6 +58,9 @@ func (l *log) replace() {
 	for range 1 + l.r.IntN(3) {
 		per := time.Duration(1+l.r.IntN(20)) * 250 * time.Millisecond
 		one := limit(l.r, []string{"requests", "bytes"}[l.r.IntN(2)], budget.Credits(1+l.r.IntN(60)), per)
+		if one.Refills() && one.Amount%4 == 0 && l.s.Version() == fsm.LatestVersion {
+			one.Burst = 1 // paced at most of these rates
+		}
 		if l.slots && one.Kind == budget.KindBucket {
 			one.Kind, one.Slots, one.Burst = budget.KindSlots, 0, 0
 		}
@@ -76,7 +79,7 @@ func (l *log) replace() {
 // put puts a budget, if it is a valid one.
 func (l *log) put(b budget.Budget) {
 	b = b.Canonical()
-	if b.Validate() != nil {
+	if b.Validate() != nil || b.Paced() && l.s.Version() != fsm.LatestVersion {
 		return
 	}
 	wait := int64(0)

@@ -41,7 +41,7 @@ func (l *log) credit() {
 	for _, got := range res.Credited {
 		// A bucket does not fill to a burst that was raised at the same instant: by an earlier entry,
 		// or by this one if an override for all keys has expired.
-		whole := got.Limit.Bound()
+		whole := got.Limit.Capacity()
 		full := whole - max(0, burstOf(after, got.Limit)-burstOf(before, got.Limit))
 		open := got.Credited+got.Left > 0 && !got.Limit.Blocked && (wait > 0 || !got.Limit.Refills())
 		if got.Left < got.Before || got.Left > got.Before+got.Credited ||
@@ -60,8 +60,8 @@ func (l *log) credit() {
 // burstOf returns the burst that a budget has in effect for a limit, or 0 if that is not a bucket.
 func burstOf(b fsm.BudgetStatus, limit budget.Limit) budget.Credits {
 	for _, st := range b.Limits {
-		if st.Limit.Same(limit) {
-			return st.Limit.Burst
+		if st.Limit.Same(limit) && limit.Refills() {
+			return st.Limit.Capacity()
 		}
 	}
 	return 0

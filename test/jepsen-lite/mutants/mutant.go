@@ -78,7 +78,7 @@ func All() []Mutant {
 		compactMutants, holdMutants, slotMutants, familyMutants, firstHitMutants,
 		overrideMutants, calendarMutants, sharedMutants,
 		nodeMutants, streamMutants, logMutants, identityMutants, reservationMutants,
-		damageMutants, logStoreMutants, loadMutants, objectMutants,
+		damageMutants, logStoreMutants, loadMutants, objectMutants, pacingMutants,
 		llmStreamMutants, webMutants, outageMutants, amountMutants, priceMutants,
 		creditMutants, accountingMutants, configMutants, jobMutants, localMutants,
 		spendSimulationMutants,

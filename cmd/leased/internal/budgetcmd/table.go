@@ -135,12 +135,12 @@ func formatFullIn(u admin.LimitUsage, hasAccount bool) string {
 		return "(by key)"
 	case !hasAccount:
 		return text
-	case u.Left == u.Limit.Bound():
+	case u.Left == u.Limit.Capacity():
 		return "now"
 	case u.Limit.Kind == budget.KindSlots:
 		return "on release" // heartbeats renew the slots in use
 	case u.Limit.Kind == budget.KindBucket && !u.Limit.Blocked && u.OpensIn == u.EndsIn:
-		refill := u.Limit.RefillTime(u.Limit.Bound() - u.Left)
+		refill := u.Limit.RefillTime(u.Limit.Capacity() - u.Left)
 		return "about " + max(u.OpensIn, refill).Round(time.Millisecond).String()
 	}
 	return text

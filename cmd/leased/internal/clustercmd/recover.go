@@ -106,7 +106,7 @@ func newRecoverReport(r node.RecoverResult, dryRun bool) recoverReport {
 		for _, l := range b.Limits {
 			row := recoverLimit{Budget: b.Budget.Name, Limit: limitName(l.Limit), PerKey: b.Budget.Keyed}
 			if !l.Limit.Blocked {
-				row.AtMost = int64(l.Limit.Bound())
+				row.AtMost = int64(l.Limit.Capacity())
 			}
 			if !row.PerKey {
 				row.Remaining = new(int64(l.Left))
