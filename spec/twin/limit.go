@@ -261,7 +261,8 @@ func (m *model) changeLimit(l *limit, e *trace.Event) *Violation {
 	case e.Until < until:
 		return refuse("ChangeLimit", "Heir", "limit %d is changed and does not stay empty until %d, "+
 			"when the old cluster's leases of it count no more", l.serial, until)
-	case same && e.Shares == l.shares && e.Blocked == l.blocked && e.Lapse == l.lapses[""]:
+	case same && e.Shares == l.shares && e.Blocked == l.blocked && e.Lapse == l.lapses[""] &&
+		!m.mayBePaced(l, e):
 		return refuse("ChangeLimit", "Amount", "limit %d of %d, burst %d is changed, and stays as it is",
 			l.serial, l.amount, l.burst)
 	case e.Until != until || e.OK != (until == 0):
@@ -299,7 +300,8 @@ func (m *model) changeKey(l *limit, e *trace.Event) *Violation {
 	case l.kind.rules().alike && set.amount > 0 && m.version < hasPlans:
 		return refuse("ChangeKey", "Alike", "key %q gets a bucket of its own in limit %d; all of a "+
 			"limit are refilled alike", e.Key, l.serial)
-	case e.Amount == 0 && !has || e.Amount > 0 && has && own == set && e.Lapse == l.lapses[e.Key]:
+	case e.Amount == 0 && !has || e.Amount > 0 && has && own == set && e.Lapse == l.lapses[e.Key] &&
+		!m.mayBePaced(l, e):
 		return refuse("ChangeKey", "Amount", "key %q has %d of its own of limit %d (%t), and gets %d",
 			e.Key, own.amount, l.serial, has, e.Amount)
 	case e.OK != (until == 0) || e.Until != until:

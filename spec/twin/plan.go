@@ -164,6 +164,16 @@ func (m *model) carry(e *trace.Event) *Violation {
 	return nil
 }
 
+// pacesBuckets is the cluster version from which a burst may refill in less than minFill.
+const pacesBuckets = 8
+
+// mayBePaced reports whether an event has the smallest capacity for its rate. That stands for all
+// smaller bursts too, so a change between two of those repeats the capacity.
+func (m *model) mayBePaced(l *limit, e *trace.Event) bool {
+	return m.version >= pacesBuckets && l.name == KindBucket && e.Burst > 1 &&
+		e.Burst-1 == product(e.Amount, minFill-1).floor(l.pace())
+}
+
 // growBursts raises the burst of each override to the proportion that the limit has now. The trace
 // does not say whether an override has a burst of its own, so the larger of the two counts. The
 // nodes also raise an amount or burst with which the bucket would fill too slowly or too fast.
