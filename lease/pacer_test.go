@@ -56,3 +56,14 @@ func TestPacerMakesUpForALateTimer(t *testing.T) {
 		}
 	}
 }
+
+// A bucket of one credit was leased for 2 ms, so each slower response cost a second of refill.
+func TestSoleCreditOutlastsASlowResponse(t *testing.T) {
+	r := newRig(t, budget.Limit{Metric: "a", Kind: budget.KindBucket, Amount: 60,
+		Per: time.Minute, Burst: 1}.Adopt(budget.Limit{}))
+	r.h.SetRTT(RTT{Smoothed: time.Millisecond})
+	r.waiting(Pending, 1)
+	if req, due := r.h.Poll(r.now); !due || req.Asks[0].TTL < 50*time.Millisecond {
+		t.Errorf("got %+v, want a lease of 50ms", req)
+	}
+}

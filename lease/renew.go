@@ -20,6 +20,9 @@ const (
 	worthLeast = time.Millisecond
 	// leastLead is the least time before its end at which a lease's remaining credits are returned.
 	leastLead = 2 * time.Millisecond
+	// soleCreditTTL is the shortest lease of a bucket's only credit. If that expired in a slow
+	// response, callers would lose a whole refill. The report of its use ends the charge sooner.
+	soleCreditTTL = 50 * time.Millisecond
 )
 
 // leaseTTL returns Ask.TTL. Credits count against the limit until their lease ends, so a lease for
@@ -31,6 +34,9 @@ func (h *Holder) leaseTTL(l *limitState, need budget.Credits, held bool) time.Du
 		// A bucket does not take back a lease that expired in transit, whereas a longer one only costs
 		// it refill while it is nearly full.
 		ttl = max(ttl, l.maxTTL/512*time.Duration(min(l.bound(), 8)))
+		if l.bound() == 1 && !l.reserves {
+			ttl = max(ttl, soleCreditTTL)
+		}
 	} else if l.timed {
 		ttl = max(ttl, l.maxTTL/1024)
 	}
