@@ -58,7 +58,7 @@ var admitMutants = []Mutant{
 	{
 		Name: "changed-limit-shares-leases", Rule: "R10", By: Pure,
 		Means: "after a limit has changed, its old and its new state at the holder both have the leases",
-		Edits: []Edit{{"lease.limitState.inherit", "assign 1 of 8", use("=")}},
+		Edits: []Edit{{"lease.limitState.inherit", "assign 1 of 9", use("=")}},
 	},
 	{
 		Name: "pool-outlives-lease", Rule: "R6", By: Pure,

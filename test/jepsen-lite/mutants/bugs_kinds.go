@@ -122,7 +122,7 @@ var bucketMutants = []Mutant{
 		Name: "bucket-holds-one-more", Rule: "Books", By: Pure,
 		Means: "a bucket holds one credit more than its burst",
 		Edits: []Edit{
-			{"core/budget.bucketKind.left", "return > call 1 of 2", right},
+			{"core/budget.bucketKind.left", "return > call 1 of 3", right},
 			{"core/budget.Account.refill", "assign 3 of 10 > sum", oneMore},
 		},
 	},
@@ -131,7 +131,7 @@ var bucketMutants = []Mutant{
 		Means: "a bucket is refilled to its burst, whatever is out on leases",
 		Edits: []Edit{
 			{"core/budget.Account.refill", "assign 3 of 10 > sum", left},
-			{"core/budget.bucketKind.left", "return > call 1 of 2", right},
+			{"core/budget.bucketKind.left", "return > call 1 of 3", right},
 		},
 	},
 	{
@@ -145,12 +145,12 @@ var bucketMutants = []Mutant{
 	{
 		Name: "bucket-does-not-stop", Rule: "Books", By: Pure,
 		Means: "expired leases make no room in a bucket until it is next looked at",
-		Edits: []Edit{{"core/budget.bucketKind.advance", "assign 4 of 7 > call", "$1($2, max($2, $3))"}},
+		Edits: []Edit{{"core/budget.bucketKind.advance", "assign 5 of 8 > call", "$1($2, max($2, $3))"}},
 	},
 	{
 		Name: "bucket-leases-never-expire", Rule: "Books", By: Pure,
 		Means: "credits that are out on leases of a bucket stay out for ever",
-		Edits: []Edit{{"core/budget.bucketKind.advance", "assign 6 of 7", "$1 += 0"}},
+		Edits: []Edit{{"core/budget.bucketKind.advance", "assign 7 of 8", "$1 += 0"}},
 	},
 	{
 		Name: "bucket-charge-leaves-tokens", Rule: "Books", By: Pure,
