@@ -12,8 +12,8 @@ import (
 // listener, and elects itself without waiting for a heartbeat timeout.
 type Isolation struct {
 	// Resume returns the cluster time at which an epoch starts, given that of the log. A later time
-	// makes windows move while the node is down. That departs from R2, and is safe only if no holder
-	// outlives the node's process. Nil, or an earlier time, selects the log's time.
+	// makes windows move while the node is down. It must be the previous epoch's clock, continued on
+	// a monotonic clock and never on a wall clock (R2). Nil, or an earlier time, selects the log's.
 	Resume func(logged budget.Instant) budget.Instant
 }
 

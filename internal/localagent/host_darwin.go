@@ -17,3 +17,8 @@ func uptime() time.Duration {
 	_ = unix.ClockGettime(unix.CLOCK_MONOTONIC_RAW, &now) // it fails only for an unknown clock
 	return time.Duration(now.Nano())
 }
+
+func bootID() string {
+	id, _ := unix.Sysctl("kern.bootsessionuuid") // the id is optional
+	return id
+}

@@ -1,6 +1,8 @@
 package localagent
 
 import (
+	"os"
+	"strings"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -28,4 +30,9 @@ func uptime() time.Duration {
 	var now unix.Timespec
 	_ = unix.ClockGettime(unix.CLOCK_BOOTTIME, &now) // every kernel that Go supports has this clock
 	return time.Duration(now.Nano())
+}
+
+func bootID() string {
+	id, _ := os.ReadFile("/proc/sys/kernel/random/boot_id") // the id is optional
+	return strings.TrimSpace(string(id))
 }

@@ -58,7 +58,8 @@ func Open(ctx context.Context, c Config) (*Instance, error) {
 	} else if err != nil {
 		return nil, err
 	}
-	i := &Instance{cfg: c, lock: lock, clock: &clock{dir: c.Dir, mono: uptime, wall: time.Now},
+	i := &Instance{cfg: c, lock: lock,
+		clock:     &clock{dir: c.Dir, boot: bootID(), mono: uptime, wall: time.Now},
 		readyFile: c.Dir.file(readyPrefix + rand.Text()), secret: "/" + rand.Text()}
 	i.removeStaleFiles()
 	if err = c.Dir.claimData(c.Build); err == nil {

@@ -8,4 +8,11 @@ var localMutants = []Mutant{
 		Test:  Test{"internal/localagent", "TestResumeCountsDowntimeOnce"},
 		Edits: []Edit{{"internal/localagent.clock.save", Body, "return nil"}},
 	},
+	{
+		Name: "local-downtime-by-the-wall-clock", Rule: "R2", By: Tested,
+		Means: "a step of the wall clock ends a local agent's windows",
+		Test:  Test{"internal/localagent", "TestResumeCountsDowntimeOnce"},
+		Edits: []Edit{{"internal/localagent.clock.since", Body,
+			"return max(0, c.wall().Sub(last.Wall))"}},
+	},
 }

@@ -60,7 +60,8 @@ def test_counts_survive_a_restart_and_windows_move_while_it_is_down(state):
 
     cli("stop")
     clock = json.loads((state / "clock.json").read_text())
-    (state / "clock.json").write_text(json.dumps({**clock, "wall_time": "2020-01-01T00:00:00Z"}))
+    clock.update(uptime_ns=clock["uptime_ns"] - 7200 * 10**9, wall_time="2020-01-01T00:00:00Z")
+    (state / "clock.json").write_text(json.dumps(clock))
     assert api.peek().remaining == 1000
     assert api.decide(1000).remaining == 0
 
