@@ -120,9 +120,12 @@ func (s *Service) prepareDurable(
 	if err != nil {
 		return r, "", err
 	}
-	if _, unnamed := r.count(); unnamed {
+	if _, unnamed := r.count(); unnamed || r.CompleteCost {
 		var u usage
 		if u, err = s.readUsage(ctx, r); err == nil {
+			err = r.checkComplete(u.names)
+		}
+		if err == nil {
 			r.Cost, err = r.namedCost(u.names)
 		}
 		if r.Count = 0; err != nil {

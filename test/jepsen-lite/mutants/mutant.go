@@ -82,7 +82,7 @@ func All() []Mutant {
 		llmStreamMutants, webMutants, outageMutants, amountMutants, priceMutants,
 		creditMutants, accountingMutants, configMutants, jobMutants, localMutants,
 		spendSimulationMutants,
-		jointMutants, confirmedMutants,
+		jointMutants, confirmedMutants, schemaMutants,
 		spendWatchMutants,
 		queueDepthMutants,
 		historyMutants, replicaMutants, readMutants, failoverMutants, harmlessMutants,

@@ -1,0 +1,11 @@
+package mutants
+
+// schemaMutants break the support for releases that declare one budget differently.
+var schemaMutants = []Mutant{
+	{
+		Name: "incomplete-cost-accepted", Rule: "Books", By: Tested,
+		Means: "a running release bypasses a limit that another has added",
+		Test:  Test{"internal/frontend/httpapi", "TestCallerFollowsTheSchema"},
+		Edits: []Edit{{"internal/admission.Request.checkComplete", Body, "return nil"}},
+	},
+}
