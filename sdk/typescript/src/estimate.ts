@@ -4,6 +4,7 @@ import type { Body } from "./decision.js";
 import { invalid, InvalidError } from "./errors.js";
 import type { Grant } from "./handles.js";
 import { LLMRequest } from "./llm-request.js";
+import { fitCost } from "./schema.js";
 import type { AccountOptions, Session } from "./session.js";
 
 /** It fits any valid account. The rejection of a far longer path would resemble an outage. */
@@ -68,13 +69,25 @@ export class Estimate {
 
   /** Replaces the provisional cost with the response to `pending`. */
   apply({ cost = {}, input_tokens = 0, output_tokens = 0 }: Body): void {
-    // The agent rejects a metric that neither the budget nor its declaration has.
-    const optional = [...TOKEN_METRICS, ...(this.session.declaration?.costNames ?? [])];
-    const given = Object.entries(this.#given).filter(([n]) => n in cost || !optional.includes(n));
-    for (const name of Object.keys(this.#cost)) Reflect.deleteProperty(this.#cost, name);
-    Object.assign(this.#cost, cost, Object.fromEntries(given));
     this.tokens = { input_tokens, output_tokens };
+    for (const name of Object.keys(this.#cost)) Reflect.deleteProperty(this.#cost, name);
+    Object.assign(this.#cost, this.#fit(cost));
     this.pending = undefined;
+  }
+
+  /** Combines the agent's estimate with the caller's cost. */
+  #fit(cost: Metrics): Metrics {
+    const { registration: r, declaration, outputWeight } = this.session;
+    if (r?.schema) {
+      // The agent gives 0 to a metric that it cannot estimate. The schema may derive it.
+      const known = Object.entries(cost).filter(([name, n]) => n || TOKEN_METRICS.includes(name));
+      const given = { ...this.tokens, ...Object.fromEntries(known), ...this.#given };
+      return fitCost(r.schema, r.declaration, given, outputWeight);
+    }
+    // The agent rejects a metric that neither the budget nor its declaration has.
+    const optional = [...TOKEN_METRICS, ...(declaration?.costNames ?? [])];
+    const given = Object.entries(this.#given).filter(([n]) => n in cost || !optional.includes(n));
+    return { ...cost, ...Object.fromEntries(given) };
   }
 
   #path(api: string, { key, labels = {} }: AccountOptions): string {

@@ -154,11 +154,12 @@ export class Reservation extends Handle {
       ...(fromUsageOf ? [...TOKEN_METRICS, ...CACHE_METRICS] : []),
     ];
     const estimate = typeof this.#given === "object" ? this.#given : {};
+    const withTokens = totalUsed(used, estimate, outputWeight);
     if (registration?.schema) {
-      used = convert(registration.schema, registration.declaration, used, reserved, estimate);
-    }
-    if (reserved.includes("tokens")) {
-      used = totalUsed(used, estimate, outputWeight);
+      const { schema, declaration: own } = registration;
+      used = convert(schema, own, used, withTokens, reserved, estimate);
+    } else if (reserved.includes("tokens")) {
+      used = withTokens;
     }
     const kept = Object.entries(used).filter(
       ([n]) => reserved.includes(n) || !optional.includes(n),

@@ -35,7 +35,8 @@ export class LLMRequest {
       const isSet = value !== undefined && value !== null;
       if (isSet && FIELDS.has(name)) this.body[name] = this.#copy(name, value, 0);
     }
-    this.api = detectApi(this.body);
+    const { previous_response_id, conversation } = request as Record<string, unknown>;
+    this.api = detectApi(this.body, Boolean(previous_response_id ?? conversation));
   }
 
   /** Returns the counts that the outage policy uses if no agent can estimate. */
@@ -79,7 +80,8 @@ function toJson(value: unknown): unknown {
   return typeof object?.toJSON === "function" ? object.toJSON() : value;
 }
 
-function detectApi(body: Record<string, unknown>): string {
+/** Names the API. A call that `continues` a stored conversation needs no input. */
+function detectApi(body: Record<string, unknown>, continues: boolean): string {
   const has = (...names: string[]): boolean => names.some((name) => name in body);
   const model = typeof body.model === "string" ? body.model.toLowerCase() : "";
   if (has("messages")) return model.includes("claude") || has("system") ? "messages" : "chat";
@@ -87,7 +89,7 @@ function detectApi(body: Record<string, unknown>): string {
     return "embeddings";
   }
   const storedPrompt = typeof body.prompt === "object" && !Array.isArray(body.prompt);
-  if (has("input", "instructions") || storedPrompt) return "responses";
+  if (has("input", "instructions") || storedPrompt || continues) return "responses";
   if (has("prompt")) return "completions";
   const expected = "must be the arguments of an OpenAI or Anthropic call";
   throw new InvalidError("invalid", `request: has no messages, input or prompt, ${expected}`);

@@ -52,9 +52,9 @@ export function fitCost(
   outputWeight: number,
 ): Metrics {
   const { costs, slots = [], weights = {}, ignored = [] } = schema;
-  const cost = withTotal(convert(schema, own, given, costs), outputWeight);
+  const cost = convert(schema, own, given, withTotal(given, outputWeight), costs);
   // Without any metric in common, a call would be free.
-  const metrics = [...costs.filter((n) => !slots.includes(n)), ...Object.keys(weights)];
+  const metrics = [...costs, ...Object.keys(weights)];
   const disjoint = !metrics.some((name) => own.has(name) || name in own.weights || name in cost);
   const implied = (name: string): boolean =>
     name === "requests" || slots.includes(name) || (disjoint && !TOKEN_METRICS.includes(name));
@@ -67,26 +67,32 @@ export function fitCost(
 }
 
 /**
- * Adds those of `names` that follow from a cost by either definition's weights. For usage, the
- * `estimate` supplies the omitted inputs of a weighted total.
+ * Adds those of `names` that follow from a cost by either definition's weights. `withTokens` is the
+ * cost with its total of input and output tokens. For usage, the `estimate` supplies the omitted
+ * inputs of a weighted total.
  */
 export function convert(
   schema: Schema,
   own: Declaration,
   cost: Metrics,
+  withTokens: Metrics,
   names: readonly string[],
   estimate: Metrics = {},
 ): Metrics {
-  const result = { ...cost };
+  const totals = { ...withTokens };
   for (const [metric, weights] of Object.entries(own.weights)) {
     const inputs = Object.entries(weights);
-    if (!names.includes(metric) || own.has(metric) || !inputs.some(([n]) => n in cost)) continue;
-    result[metric] ??= inputs.reduce((sum, [n, w]) => sum + w * (cost[n] ?? estimate[n] ?? 0), 0);
+    if (metric in cost || own.has(metric) || !inputs.some(([n]) => n in cost)) continue;
+    totals[metric] = inputs.reduce((sum, [n, w]) => sum + w * (cost[n] ?? estimate[n] ?? 0), 0);
   }
-  const totals = { tokens: { input_tokens: 1, output_tokens: 1 }, ...schema.weights };
-  for (const [metric, weights] of Object.entries<Metrics>(totals)) {
-    const [total, inputs] = [cost[metric], Object.entries(weights)];
-    if (total === undefined || !own.has(metric)) continue;
+  const result = Object.fromEntries(
+    Object.entries(totals).filter(([name]) => name in cost || names.includes(name)),
+  );
+  // A total may be too large for an output limit, which gets it only as a last resort.
+  const split = { input_tokens: 1, output_tokens: Number(!names.includes("tokens")) };
+  for (const [metric, weights] of Object.entries<Metrics>({ tokens: split, ...schema.weights })) {
+    const [total, inputs] = [totals[metric], Object.entries(weights)];
+    if (total === undefined) continue;
     if (inputs.some(([name]) => name in cost || own.has(name))) continue;
     // The split is unknown, so the input with the least weight takes it all.
     const [input] = inputs.filter(([n, w]) => w && names.includes(n)).sort((a, b) => a[1] - b[1]);

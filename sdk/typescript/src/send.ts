@@ -74,7 +74,7 @@ export async function send(
 /** Fits a call to the schemas. Events and queues keep the account that the caller gave. */
 function translate(targets: readonly Target[], given: StartedCall, strict: boolean): StartedCall {
   const call = { ...given, body: { ...given.body }, headers: { ...given.headers } };
-  let complete = strict && !call.estimate;
+  let complete = strict;
   const bodies = targets.map((target) => {
     const { registration, outputWeight } = target.session;
     if (!registration?.schema) {

@@ -40,6 +40,7 @@ test("the agent estimates the cost of a request", async (t) => {
     [{ ...chat, messages: [{ content: [image] }] }, 1155],
     [chat, 105, { output_tokens: 5 }],
     [{ model: "o3", input: "x".repeat(40), max_output_tokens: 20 }, 30],
+    [{ model: "o3", previous_response_id: "r", max_output_tokens: 20 }, 20],
     [{ model: "text-embedding-3-small", input: ["x".repeat(40)] }, 10],
     [{ model: "davinci", prompt: "x".repeat(1e6) }, 20_000],
   ]) {

@@ -7,6 +7,7 @@ import * as support from "./support.mjs";
 
 const { connect, eventually, hourly, uniqueName } = support;
 const releases = JSON.parse(readFileSync(new URL("../../releases.json", import.meta.url)));
+const translations = JSON.parse(readFileSync(new URL("../../translations.json", import.meta.url)));
 const names = Object.keys(releases);
 const pairs = names
   .flatMap((a) => names.filter((b) => a !== b).map((b) => [a, b]))
@@ -28,6 +29,7 @@ async function exercise(client, budget, { budget: definition, cost, account }) {
   assert.ok(await budget.reserve(cost, wait, (r) => r.settle(cost)));
   const request = { model: "gpt-4o", messages: [{ role: "user", content: "hi" }], max_tokens: 5 };
   assert.ok(await budget.reserve({ request }, wait, (r) => r.settle()));
+  assert.equal(await budget.limit(() => 1, { cost, ...wait })(), 1);
   await budget.peek(cost, account);
   await budget.status(account);
   await assert.rejects(budget.reserve({ typo: 1 }, account), /typo/);
@@ -45,6 +47,28 @@ for (const [first, second] of pairs) {
     await exercise(client, old, a);
   });
 }
+
+for (const [title, { stored, own, request, cost, used, ...want }] of Object.entries(translations)) {
+  test(title, async (t) => {
+    const [events, name] = [[], uniqueName()];
+    const client = connect(t, url, { onEvent: (event) => events.push(event) });
+    await client.budget("releases", { limits: [hourly(1e9, "cents")] }).status();
+    await client.budget(name, stored).status();
+    const reservation = await client.budget(name, own).reserve(request ? { request, cost } : cost);
+    assert.deepEqual(events.at(-1).cost, want.reserved);
+    assert.ok(await reservation.settle(used));
+    assert.deepEqual(events.at(-1).used, want.settled);
+  });
+}
+
+test("a forgotten key is an error", async (t) => {
+  for (const keyed of [true, "{org}"]) {
+    const [client, name] = [connect(t, url), uniqueName()];
+    await client.budget(name, { rpm: 9, keyed }).update({ rpm: 8 });
+    const decision = client.budget(name, { rpm: 9, keyed: true }).decide();
+    await assert.rejects(decision, { name: "InvalidError", message: /key/ });
+  }
+});
 
 test("running calls read an added limit once, and charge it", async (t) => {
   const proxy = await support.fakeAgent(t, async ({ path, body }, response) => {

@@ -61,7 +61,9 @@ class Estimate:
         self.tokens.update({name: response[name] for name in SPLIT_TOKENS})
         body["cost"], reservation.prepare = cost, None
         if isinstance(body, Charge):
-            body.given, body.estimated = {**self.tokens, **cost}, estimated
+            # The agent gives 0 to a metric that it cannot estimate. The schema may derive it.
+            known = {name: n for name, n in cost.items() if n or name in TOKENS}
+            body.given, body.estimated = {**self.tokens, **known, **self._given}, estimated
 
     def _path(self, account: Mapping[str, Any]) -> str:
         query = {

@@ -238,15 +238,15 @@ class AsyncReservation(Hold):
             optional.update(counts)
         if counts.keys() >= set(CACHE_TOKENS):  # the result of `usage_of`
             optional.update(TOKENS, CACHE_TOKENS)
-        if (r := session.registration) and r.schema:
-            counts = r.schema.convert_usage(r.declaration, counts, self._estimate, names)
-            optional.update(r.schema.ignored)
+        given, estimate = counts, self._estimate if isinstance(self._estimate, Mapping) else {}
         if "tokens" not in counts and any(name in counts for name in SPLIT_TOKENS):
             # The estimate supplies a missing half. Without one, the total stays as reserved.
-            estimate = self._estimate if isinstance(self._estimate, Mapping) else {}
             halves = {k: n for k, n in {**estimate, **counts}.items() if k in SPLIT_TOKENS}
             if len(halves) == 2 or (estimate and "tokens" not in estimate):
                 counts = {**counts, "tokens": with_total(halves, session.output_weight)["tokens"]}
+        if (r := session.registration) and r.schema:
+            counts = r.schema.convert(r.declaration, given, counts, names, estimate)
+            optional.update(r.schema.ignored)
         if session.declaration:  # the stored definition may lack a declared metric
             optional.update(filter(session.declaration.has, counts))
         return {k: n for k, n in counts.items() if k in names or k not in optional} or None

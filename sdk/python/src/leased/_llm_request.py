@@ -52,7 +52,8 @@ class LLMRequest:
         for tool in tools if isinstance(tools, list) else ():
             for name in _TOOL_SECRETS if isinstance(tool, dict) else ():
                 tool.pop(name, None)
-        self.api = _detect_api(self.body)
+        continues = any(fields.get(name) for name in ("previous_response_id", "conversation"))
+        self.api = _detect_api(self.body, continues)
 
     def rough_tokens(self) -> dict[str, int]:
         """Return the counts that the outage policy uses if no agent can estimate."""
@@ -112,13 +113,14 @@ def _dump(value: Any) -> Any:
     return value
 
 
-def _detect_api(body: Mapping[str, Any]) -> str:
+def _detect_api(body: Mapping[str, Any], continues: bool) -> str:
+    """Name the API. A call that `continues` a stored conversation needs no input."""
     model = str(body.get("model", "")).lower()
     if "messages" in body:
         return "messages" if "claude" in model or "system" in body else "chat"
     if "input" in body and ("embed" in model or body.keys() & {"dimensions", "encoding_format"}):
         return "embeddings"
-    if "input" in body or "instructions" in body or isinstance(body.get("prompt"), dict):
+    if continues or body.keys() & {"input", "instructions"} or isinstance(body.get("prompt"), dict):
         return "responses"
     if "prompt" in body:
         return "completions"

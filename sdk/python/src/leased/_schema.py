@@ -4,7 +4,7 @@ from collections.abc import Collection, Mapping
 from dataclasses import dataclass
 from typing import Any
 
-from ._limits import SPLIT_TOKENS, TOKENS, Charge, Declaration, with_total
+from ._limits import TOKENS, Charge, Declaration, with_total
 
 DEFAULT_LABEL = "default"
 """The value of a stored label for which a call has none."""
@@ -56,9 +56,9 @@ class Schema:
         given, slot = (body.given, body.slot) if isinstance(body, Charge) else ({}, False)
         if isinstance(given, int):
             given = {own.main_metric(given, slot): given}
-        cost = with_total(self.convert(own, given, self.costs), output_weight)
+        cost = self.convert(own, given, with_total(given, output_weight), self.costs, {})
         # Without any metric in common, a call would be free.
-        metrics = (*self.costs - self.slots, *self.weights)
+        metrics = (*self.costs, *self.weights)
         disjoint = not any(own.has(k) or k in own.weights or k in cost for k in metrics)
         fitted = {
             name: int(name == "requests" or name in self.slots or (disjoint and name not in TOKENS))
@@ -70,31 +70,29 @@ class Schema:
                 fitted[name] = n
         return fitted
 
-    def convert_usage(
+    def convert(
         self,
         own: Declaration,
-        used: Mapping[str, int],
-        estimate: object,
-        reserved: Collection[str | None],
+        cost: Mapping[str, int],
+        with_tokens: Mapping[str, int],
+        names: Collection[str | None],
+        estimate: Mapping[str, int],
     ) -> dict[str, int]:
-        """Do `convert` for usage. The estimate supplies the omitted inputs of a weighted total."""
-        given = estimate if isinstance(estimate, Mapping) else {}
-        totals = (w for metric, w in own.weights.items() if metric in reserved)
-        omitted = {name: given[name] for weights in totals for name in weights if name in given}
-        return self.convert(own, {**omitted, **used}, reserved)
+        """Add those of `names` that follow from a cost by either definition's weights.
 
-    def convert(
-        self, own: Declaration, cost: Mapping[str, int], names: Collection[str | None]
-    ) -> dict[str, int]:
-        """Add those of `names` that follow from a cost by either definition's weights."""
-        result = dict(cost)
+        `with_tokens` is the cost with its total of input and output tokens. For usage, `estimate`
+        supplies the omitted inputs of a weighted total.
+        """
+        totals, amounts = dict(with_tokens), {**estimate, **cost}
         for metric, weights in own.weights.items():
-            if metric in names and not own.has(metric) and weights.keys() & cost.keys():
-                result.setdefault(metric, sum(w * cost.get(k, 0) for k, w in weights.items()))
-        for metric, weights in {"tokens": dict.fromkeys(SPLIT_TOKENS, 1), **self.weights}.items():
+            if metric not in cost and not own.has(metric) and weights.keys() & cost.keys():
+                totals[metric] = sum(w * amounts.get(k, 0) for k, w in weights.items())
+        result = {k: n for k, n in totals.items() if k in cost or k in names}
+        # A total may be too large for an output limit, which gets it only as a last resort.
+        split = {"input_tokens": 1, "output_tokens": int("tokens" not in names)}
+        for metric, weights in {"tokens": split, **self.weights}.items():
             inputs = [(w, name) for name, w in weights.items() if w and name in names]
-            only_total = metric in cost and not weights.keys() & cost.keys()
-            if only_total and inputs and own.has(metric) and not any(map(own.has, weights)):
+            if metric in totals and inputs and not any(k in cost or own.has(k) for k in weights):
                 weight, name = min(inputs)  # the split is unknown
-                result[name] = -(-cost[metric] // weight)
+                result[name] = -(-totals[metric] // weight)
         return result

@@ -34,6 +34,7 @@ IMAGE = {"image_url": {"url": "data:image/png;base64," + "A" * 3_000_000}}
         ({**CHAT, "messages": [{"content": [IMAGE]}]}, None, 1105 + 50),
         (CHAT, {"output_tokens": 5}, 105),
         ({"model": "o3", "input": "x" * 40, "max_output_tokens": 20}, None, 30),
+        ({"model": "o3", "previous_response_id": "r", "max_output_tokens": 20}, None, 20),
         ({"model": "text-embedding-3-small", "input": ("x" * 40,)}, None, 10),
         ({"model": "davinci", "prompt": "x" * 10**6}, None, 20_000),
     ],

@@ -10,9 +10,26 @@ import pytest
 from client_support import assert_remaining, eventually, hourly, response
 
 import leased
+from leased.wsgi import RateLimitMiddleware
 
 RELEASES = json.loads((Path(__file__).parents[3] / "releases.json").read_text())
+TRANSLATIONS = json.loads((Path(__file__).parents[3] / "translations.json").read_text())
 PAIRS = list(itertools.permutations(RELEASES, 2))[:: 1 if os.getenv("LEASED_ALL_PAIRS") else 7]
+
+
+def middleware_status(budget, cost, key=None, labels=None):
+    statuses = []
+    middleware = RateLimitMiddleware(
+        lambda _, start_response: start_response("200 OK", []) or [],
+        budget,
+        cost=lambda _: cost,
+        key=key and (lambda _: key),
+        labels={name: lambda _, value=value: value for name, value in (labels or {}).items()},
+    )
+    body = middleware({"REQUEST_METHOD": "GET"}, lambda status, _: statuses.append(status))
+    if hasattr(body, "close"):
+        body.close()
+    return statuses[0]
 
 
 def exercise(client, budget, release):
@@ -32,6 +49,8 @@ def exercise(client, budget, release):
     request = {"model": "gpt-4o", "messages": [{"role": "user", "content": "hi"}], "max_tokens": 5}
     with budget.reserve(request=request, **account, timeout=20) as r:
         assert r.settle({"usage": {"input_tokens": 2, "output_tokens": 1}})
+    assert middleware_status(budget, cost, **account) == "200 OK"
+    assert budget.limit(len, cost=cost, **account, timeout=20)("a") == 1
     assert budget.peek(cost, **account).code in (None, "denied")  # leased slots count as used
     budget.status(**account)
     with pytest.raises(leased.Invalid, match="typo"):
@@ -74,6 +93,14 @@ def test_a_running_release_charges_an_added_limit(client, observer, name, accoun
     assert [old.decide(1, **account).allowed for _ in range(3)] == [True, True, False]
 
 
+def test_a_durable_reservation_charges_an_added_limit(client, observer, name):
+    old = client.budget(name, limits=hourly(tokens=99))
+    old.status()
+    observer.budget(name, limits=hourly(tokens=99, requests=2), overwrite=True).status()
+    with old.reserve(1, durable=True):
+        assert_remaining(old, {"tokens": 98, "requests": 1})
+
+
 def test_an_undeclared_concurrency_limit_is_enforced(client, observer, name):
     new, old = observer.budget(name, concurrency=1), client.budget(name, rpm=9)
     with new.slot():
@@ -97,6 +124,26 @@ def test_costs_are_converted(observer, name, stored, weights, own, left):
     with budget.reserve() as r:
         r.settle(RELEASES[own]["cost"])
     assert_remaining(budget, {stored: left})
+
+
+@pytest.mark.parametrize("case", TRANSLATIONS.values(), ids=list(TRANSLATIONS))
+def test_translation(agent, observer, name, case):
+    observer.budget("releases", limits=hourly(cents=10**9)).status()
+    observer.budget(name, **case["stored"]).status()
+    events = []
+    with leased.Client(agent.url, timeout=60, on_event=events.append) as client:
+        budget = client.budget(name, **case["own"])
+        with budget.reserve(case.get("cost"), request=case.get("request"), timeout=20) as r:
+            assert events[-1].cost == case["reserved"]
+            assert r.settle(case.get("used"))
+            assert events[-1].used == case.get("settled")
+
+
+@pytest.mark.parametrize("stored", [True, "{org}"])
+def test_a_forgotten_key_is_an_error(observer, name, stored):
+    observer.budget(name, rpm=9, keyed=stored).update(rpm=8)
+    with pytest.raises(leased.Invalid, match="key"):
+        observer.budget(name, rpm=9, keyed=True).decide()
 
 
 def test_a_refused_overwrite_keeps_the_stored_budget(client, observer, name, caplog):
