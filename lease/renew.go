@@ -21,7 +21,7 @@ const (
 	// leastLead is the least time before its end at which a lease's remaining credits are returned.
 	leastLead = 2 * time.Millisecond
 	// soleCreditTTL is the shortest lease of a bucket's only credit. If that expired in a slow
-	// response, callers would lose a whole refill. The report of its use ends the charge sooner.
+	// response, callers would lose a whole refill.
 	soleCreditTTL = 50 * time.Millisecond
 )
 
@@ -36,6 +36,9 @@ func (h *Holder) leaseTTL(l *limitState, need budget.Credits, held bool) time.Du
 		ttl = max(ttl, l.maxTTL/512*time.Duration(min(l.bound(), 8)))
 		if l.bound() == 1 && !l.reserves {
 			ttl = max(ttl, soleCreditTTL)
+			if l.maxTTL < 100*soleCreditTTL { // that would cost over 1 % of the rate
+				ttl = max(ttl, l.maxTTL/8) // long enough that a report of its use ends the charge
+			}
 		}
 	} else if l.timed {
 		ttl = max(ttl, l.maxTTL/1024)

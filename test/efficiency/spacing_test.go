@@ -148,10 +148,11 @@ func (c spacingCase) check(t *testing.T, minShare float64) {
 	})
 }
 
-// TestEvenSpacing runs token buckets that fill in less than 160 ms, which were once rejected.
+// TestEvenSpacing runs a burst of 1, which was once rejected above 376 requests a minute.
 func TestEvenSpacing(t *testing.T) {
 	const near, far = time.Millisecond, 20 * time.Millisecond
 	for _, c := range []spacingCase{
+		{75, 1, 1, near, "Wait", false},
 		{600, 1, 10, far, "Reserve", false},
 		{600, 3, 5, near, "Wait", true},
 		{750, 1, 0, far, "Decide", true},
