@@ -2,7 +2,7 @@ import type { Budget, WaitOptions } from "./budget.js";
 import type { Cost, Metrics } from "./cost.js";
 import { checkOptions, invalid, InvalidError } from "./errors.js";
 import { Reservation, type Slot } from "./handles.js";
-import { findUsage, type LLMResponse } from "./usage.js";
+import { type LLMResponse, UsageSum } from "./usage.js";
 
 /** A value, or a function that computes it from a call's arguments. */
 type PerCall<A extends unknown[], T> = T | ((...args: A) => T | undefined);
@@ -145,6 +145,7 @@ class Limiter {
 /** No failure to settle a call costs the caller its result. */
 class AdmittedCall {
   #used: Cost | LLMResponse | undefined;
+  readonly #sum = new UsageSum();
 
   constructor(
     private readonly handle: Reservation | Slot | undefined,
@@ -155,8 +156,7 @@ class AdmittedCall {
   observe(result: unknown): void {
     try {
       if (typeof this.usageOf === "function") this.#used = this.usageOf(result) ?? this.#used;
-      const usage = this.usageOf === true && findUsage(result);
-      if (usage) this.#used = { ...(this.#used as Metrics | undefined), ...usage };
+      if (this.usageOf === true) this.#used = this.#sum.add(result);
     } catch (error) {
       warnUnsettled(error);
     }

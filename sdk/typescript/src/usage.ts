@@ -25,6 +25,14 @@ const USAGE_PATHS = [
   ["interaction", "usage"],
   [],
 ];
+const ID_PATHS = [
+  ["id"],
+  ["responseId"],
+  ["response", "id"],
+  ["response", "responseId"],
+  ["message", "id"],
+  ["$metadata", "requestId"],
+];
 const PROVIDER_FIELDS = [
   ...USAGE_PATHS.flatMap((path) => path.slice(0, 1)),
   ...["model", "candidates", "headers", "body", "chunk"],
@@ -45,19 +53,34 @@ export function isResponse(value: unknown, metrics: readonly string[]): value is
  * that is missing is omitted.
  */
 export function usageOf(response: LLMResponse): Metrics {
-  const usage = findUsage(response);
+  const usage = new UsageSum().add(response);
   if (usage) return usage;
   throw invalid("usage", undefined, "in the response, or in the last chunk of a stream");
 }
 
-/** Is like `usageOf`, but returns undefined if there is no usage. */
-export function findUsage(response: unknown): Metrics | undefined {
-  let merged: Metrics | undefined;
-  for (const event of Array.isArray(response) ? response : [response]) {
-    const usage = eventUsage(decodeBody(event) ?? event) ?? headerUsage(get(event, "headers"));
-    if (usage) merged = { ...merged, ...usage };
+/** Adds up responses. The events of one response have running totals, so the last counts. */
+export class UsageSum {
+  #id: unknown;
+  #earlier: Metrics | undefined;
+  #total: Metrics | undefined;
+
+  /** Reads what `usageOf` accepts, and returns the sum so far, or undefined without usage. */
+  add(response: unknown): Metrics | undefined {
+    for (const event of Array.isArray(response) ? response : [response]) {
+      const body: unknown = decodeBody(event) ?? event;
+      const usage = eventUsage(body) ?? headerUsage(get(event, "headers"));
+      if (!usage) continue;
+      const ids = ID_PATHS.map((path) => get(body, ...path) ?? get(event, ...path));
+      const id = ids.find(Boolean) ?? this.#id;
+      // Embeddings have no id.
+      if (id !== this.#id || get(body, "object") === "list") this.#earlier = this.#total;
+      this.#id = id;
+      for (const [name, n] of Object.entries(usage)) {
+        this.#total = { ...this.#total, [name]: (this.#earlier?.[name] ?? 0) + n };
+      }
+    }
+    return this.#total;
   }
-  return merged;
 }
 
 /** Parses the bytes in which the AWS SDK returns a model's own response or chunk. */

@@ -149,3 +149,10 @@ test("limit holds a slot until a generator ends", async (t) => {
   await abandoned.return();
   await assertUsed(budget, 17, { concurrency: 1 });
 });
+
+test("responses add up, and their events do not", () => {
+  const event = (n, fields) => ({ usage: { prompt_tokens: 10, completion_tokens: n }, ...fields });
+  const [a, b, embedding] = [{ id: "a" }, { id: "b" }, { object: "list" }];
+  const usage = usageOf([event(1, a), event(5, a), event(1, b), event(2), event(0, embedding)]);
+  assert.deepEqual([usage.input_tokens, usage.output_tokens], [30, 7]);
+});

@@ -16,7 +16,7 @@ from ._holds import AsyncReservation, AsyncSlot
 from ._io import run
 from ._results import Cost
 from ._session import DEFAULT_WAIT, log
-from ._usage import find_usage
+from ._usage import UsageSum
 
 if TYPE_CHECKING:
     from typing_extensions import Unpack
@@ -120,6 +120,7 @@ class _Call:
     def __init__(self, hold: AsyncReservation | AsyncSlot | None, settle: bool | Function) -> None:
         self._hold, self._settle = hold, settle
         self._used: Any = None
+        self._sum = UsageSum()
 
     def observe(self, result: Any) -> Any:
         """Note the usage in a result or in an item of a generator, and return that result."""
@@ -127,8 +128,8 @@ class _Call:
             if callable(self._settle):
                 used = self._settle(result)
                 self._used = self._used if used is None else used
-            elif self._settle and (usage := find_usage(result)):
-                self._used = {**(self._used or {}), **usage}
+            elif self._settle:
+                self._used = self._sum.add(result) or None
         except Exception:
             log.exception("the usage of a result could not be read")
         return result

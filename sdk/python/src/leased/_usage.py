@@ -25,6 +25,14 @@ _USAGE_PATHS = [
         "",
     )
 ]
+_ID_PATHS = [
+    ["id"],
+    ["responseId"],
+    ["response_id"],
+    ["response", "id"],
+    ["message", "id"],
+    ["ResponseMetadata", "RequestId"],
+]
 _PROVIDER_COUNT = re.compile(
     r"(prompt|total|cache_creation_input|cache_read_input)_tokens|prompt_token_count"
     r"|(prompt|input)TokenCount|inputTokens"
@@ -45,7 +53,7 @@ def usage_of(response: object) -> dict[str, int]:
     limits count, which for Anthropic and Bedrock excludes cache reads. A count that the response
     lacks is omitted.
     """
-    if counts := find_usage(response):
+    if counts := UsageSum().add(response):
         return counts
     raise Invalid(
         f"used: is a {type(response).__name__} without usage, must be credits, or an OpenAI,"
@@ -53,12 +61,24 @@ def usage_of(response: object) -> dict[str, int]:
     )
 
 
-def find_usage(response: object) -> dict[str, int]:
-    """Return what `usage_of` does, or an empty dict if there is no usage."""
-    counts: dict[str, int] = {}
-    for event in response if isinstance(response, list) else [response]:
-        counts |= _event_usage(event)
-    return counts
+class UsageSum:
+    """Adds up responses. The events of one response have running totals, so the last counts."""
+
+    def __init__(self) -> None:
+        self._id: object = None
+        self._earlier: dict[str, int] = {}
+        self._total: dict[str, int] = {}
+
+    def add(self, response: object) -> dict[str, int]:
+        """Read what `usage_of` accepts. The result is the sum so far, and empty without usage."""
+        for event in response if isinstance(response, list) else [response]:
+            if counts := _event_usage(event):
+                found = next(filter(None, (_get(event, *path) for path in _ID_PATHS)), self._id)
+                if found != self._id or _get(event, "object") == "list":  # embeddings have no id
+                    self._id, self._earlier = found, self._total
+                added = {name: self._earlier.get(name, 0) + n for name, n in counts.items()}
+                self._total = self._total | added
+        return self._total
 
 
 def is_response(used: object, metrics: Set[str | None]) -> bool:

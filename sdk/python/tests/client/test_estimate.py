@@ -147,3 +147,18 @@ def test_usage_is_that_of_the_gateway(observer, name, vector):
     used = len(forms) * (want["input_tokens"] + want["output_tokens"])
     assert_remaining(budget, {"tokens": 1000 - used})
     assert stream.tell() == 0
+
+
+def test_responses_add_up_and_their_events_do_not():
+    def event(output, **fields):
+        return {"usage": {"prompt_tokens": 10, "completion_tokens": output}, **fields}
+
+    events = [
+        event(1, id="a"),
+        event(5, id="a"),
+        event(1, id="b"),
+        event(2),
+        event(0, object="list"),
+    ]
+    usage = leased.usage_of(events)
+    assert (usage["input_tokens"], usage["output_tokens"]) == (30, 7)
