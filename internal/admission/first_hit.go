@@ -39,6 +39,11 @@ func (s *Service) runFirstHit(ctx context.Context, op Operation, r Request, h ha
 	if op == OpReset {
 		return s.resetWindow(ctx, r)
 	}
+	if w, exhausted := s.windows.Exhausted(r.windowID(), time.Now()); exhausted && op == OpCheck {
+		if d, final := s.checkExhausted(ctx, r, w); final {
+			return d
+		}
+	}
 	w, d := s.currentWindow(ctx, r)
 	switch {
 	case d.Outcome == Unavailable && isDown(s.client), d.Outcome == Allowed && w.UseBase:
@@ -51,8 +56,31 @@ func (s *Service) runFirstHit(ctx context.Context, op Operation, r Request, h ha
 		}
 		return d
 	}
-	return restateWindow(s.dispatch(ctx, r.forCount(w), h), w, r.Limit.Per)
+	if d = s.dispatch(ctx, r.forCount(w), h); op == OpCheck && isExhausted(d) {
+		s.windows.RecordDenial(r.windowID())
+	}
+	return restateWindow(d, w, r.Limit.Per)
 }
+
+// checkExhausted checks a key that is probably still denied, without reading its window first.
+// Unless final is true, the key's current window was not charged, and the caller must decide.
+func (s *Service) checkExhausted(
+	ctx context.Context, r Request, w firsthit.Window,
+) (d Decision, final bool) {
+	d = s.resolveAndCall(ctx, r.forCount(w), s.charge)
+	if isExhausted(d) || d.Outcome != Allowed && d.Outcome != Denied {
+		return restateWindow(d, w, r.Limit.Per), true
+	}
+	s.windows.Invalidate(r.windowID()) // a refund, or a reset that has ended w
+	if d.Outcome == Denied {
+		return d, false
+	}
+	current, read := s.currentWindow(ctx, r)
+	final = read.Outcome == Allowed && current.Marker == w.Marker
+	return restateWindow(d, current, r.Limit.Per), final
+}
+
+func isExhausted(d Decision) bool { return d.Remaining == 0 && errors.Is(d.Err, client.ErrDenied) }
 
 // currentWindow returns the window of a request's key, which is valid if the outcome is Allowed. It
 // starts one if there is none, unless the request only reads.
@@ -111,9 +139,11 @@ func (s *Service) readMarker(ctx context.Context, r Request, w *firsthit.Window)
 
 // startWindow charges a marker, or reads that of the request that was faster.
 func (s *Service) startWindow(ctx context.Context, r Request, w *firsthit.Window) (d Decision) {
+	// Cancellation would refund the marker, and so end a window in which others have been counted.
+	detached := context.WithoutCancel(ctx)
 	for range maxStartAttempts {
 		marker := firsthit.Marker(time.Now(), r.Limit.Per)
-		if d = s.resolveAndCall(ctx, r.forMarker(marker), s.charge); d.Outcome != Denied {
+		if d = s.resolveAndCall(detached, r.forMarker(marker), s.charge); d.Outcome != Denied {
 			w.Marker, w.End = marker, time.Now().Add(cmp.Or(d.Reset, r.Limit.Per))
 			return d
 		}

@@ -1,6 +1,7 @@
 package admission_test
 
 import (
+	"context"
 	"math/rand/v2"
 	"strconv"
 	"strings"
@@ -10,6 +11,9 @@ import (
 	"testing/synctest"
 	"time"
 
+	"google.golang.org/grpc"
+
+	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/client/admin"
 	"github.com/leased-io/leased/client/clienttest"
 	"github.com/leased-io/leased/core/budget"
@@ -184,6 +188,88 @@ func TestFirstHitBoundsABusyKey(t *testing.T) {
 				t.Errorf("window %d admitted %d, want 990..1000", window, allowed)
 			}
 			time.Sleep(920 * time.Millisecond)
+		}
+	})
+}
+
+// hookedStream calls a function before it returns each message from the cluster.
+type hookedStream struct {
+	grpc.ClientStream
+	hook func()
+}
+
+func (s hookedStream) RecvMsg(m any) error {
+	defer s.hook()
+	return s.ClientStream.RecvMsg(m)
+}
+
+// onResponse calls hook for each response to a decision or to a read of an account.
+func onResponse(hook func(isRead bool)) client.Option {
+	return client.WithDialOptions(grpc.WithChainUnaryInterceptor(func(ctx context.Context,
+		method string, in, out any, cc *grpc.ClientConn, invoke grpc.UnaryInvoker, o ...grpc.CallOption,
+	) error {
+		if strings.HasSuffix(method, "/GetBudget") {
+			defer hook(true)
+		}
+		return invoke(ctx, method, in, out, cc, o...)
+	}), grpc.WithChainStreamInterceptor(func(ctx context.Context, desc *grpc.StreamDesc,
+		cc *grpc.ClientConn, method string, open grpc.Streamer, o ...grpc.CallOption,
+	) (grpc.ClientStream, error) {
+		stream, err := open(ctx, desc, cc, method, o...)
+		if err == nil && strings.HasSuffix(method, "/Exchange") {
+			stream = hookedStream{stream, func() { hook(false) }}
+		}
+		return stream, err
+	}))
+}
+
+// The marker of a cancelled request was once refunded, which ended the window of the others.
+func TestACancelledFirstHitKeepsItsWindowOpen(t *testing.T) {
+	withTwoAgents(t, func(t *testing.T, c *clienttest.Coordinator, agents [2]*admission.Service) {
+		ctx, cancel := context.WithCancel(t.Context())
+		defer cancel()
+		var armed atomic.Bool
+		var racer admission.Decision
+		raced := make(chan struct{})
+		s := newService(t, admission.DefaultConfig(c.Client(onResponse(func(isRead bool) {
+			if !isRead && armed.Swap(false) {
+				racer = agents[0].Check(t.Context(), firstHit(1, "ann"))
+				cancel()
+				time.Sleep(time.Millisecond)
+				close(raced)
+			}
+		}))))
+		time.Sleep(40 * time.Second)
+		want(t, s.Check(ctx, firstHit(1, "bob")), admission.Allowed)
+		synctest.Wait()
+		armed.Store(true)
+		s.Check(ctx, firstHit(1, "ann"))
+		<-raced
+		want(t, racer, admission.Allowed)
+		time.Sleep(30 * time.Second) // a new window would now get the next generation
+		want(t, agents[1].Check(t.Context(), firstHit(1, "ann")), admission.Denied)
+	})
+}
+
+// Each retry of a denied key once took two reads, and every second two decisions.
+func TestAnExhaustedKeyTakesFewRoundTripsAndSeesAReset(t *testing.T) {
+	withTwoAgents(t, func(t *testing.T, c *clienttest.Coordinator, agents [2]*admission.Service) {
+		var trips atomic.Int64
+		s := newService(t, admission.DefaultConfig(c.Client(onResponse(func(bool) { trips.Add(1) }))))
+		ctx, r := t.Context(), firstHit(2, "ann")
+		for range 4 { // the last window has another generation than the first three
+			wantQuota(t, s.Check(ctx, r), admission.Allowed, 1, 2)
+			wantQuota(t, agents[0].Check(ctx, r), admission.Allowed, 0, 2)
+			trips.Store(0)
+			for range 100 {
+				wantQuota(t, s.Check(ctx, r), admission.Denied, 0, 2)
+				time.Sleep(250 * time.Millisecond)
+			}
+			if trips.Load() > 50 {
+				t.Errorf("100 denials took %d round trips, want at most 50", trips.Load())
+			}
+			want(t, agents[0].Reset(ctx, r), admission.Allowed)
+			time.Sleep(time.Second)
 		}
 	})
 }

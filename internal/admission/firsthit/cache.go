@@ -14,6 +14,10 @@ const (
 	// busyAfter is the number of reads within maxAge that make a key busy. Other keys are read for
 	// each request.
 	busyAfter = 8
+	// exhaustedAfter is the number of denials in one window after which more are expected.
+	exhaustedAfter = 2
+	// maxExhaustedAge is how long such denials may miss a block, and report too early a retry time.
+	maxExhaustedAge = 10 * time.Second
 	// maxWindows bounds each half of a Cache.
 	maxWindows = 32_768
 )
@@ -57,6 +61,8 @@ type entry struct {
 	// reads counts the reads since the first one that is still fresh, which began at since.
 	reads int
 	since time.Time
+	// denials counts the checks that have found no credits left in this window.
+	denials int
 }
 
 // isFresh has a short window read again before it ends, because a confirmation moves its end.
@@ -80,12 +86,47 @@ func (c *Cache) Put(id ID, w Window, readAt time.Time) {
 	defer c.mu.Unlock()
 	e := c.getLocked(id)
 	if !e.isFresh(id, readAt) {
-		e = entry{since: readAt}
+		e.reads, e.since = 0, readAt
 	}
+	if e.Marker != w.Marker || !readAt.Before(e.End) {
+		e.denials = 0
+	}
+	e.Window = w
+	e.reads++
+	c.putLocked(id, e)
+}
+
+// Exhausted returns a key's window if its count alone has recently denied requests. The window may
+// have been reset since, so it is good only for another denial.
+func (c *Cache) Exhausted(id ID, now time.Time) (Window, bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	e := c.getLocked(id)
+	return e.Window, e.denials >= exhaustedAfter && e.Amount == id.Amount && e.Carried == 0 &&
+		e.Marker != 0 && now.Before(e.End) && now.Sub(e.since) < min(maxExhaustedAge, id.Per/4)
+}
+
+// RecordDenial counts a check that has found no credits left in a key's window.
+func (c *Cache) RecordDenial(id ID) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	e := c.getLocked(id)
+	e.denials++
+	c.putLocked(id, e)
+}
+
+// Invalidate makes a key neither busy nor exhausted. It keeps the window for an outage.
+func (c *Cache) Invalidate(id ID) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.putLocked(id, entry{Window: c.getLocked(id).Window})
+}
+
+func (c *Cache) putLocked(id ID, e entry) {
 	if c.recent == nil || len(c.recent) >= maxWindows {
 		c.recent, c.older = map[ID]entry{}, c.recent
 	}
-	c.recent[id] = entry{Window: w, reads: e.reads + 1, since: e.since}
+	c.recent[id] = e
 }
 
 func (c *Cache) getLocked(id ID) entry {
