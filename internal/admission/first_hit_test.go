@@ -16,6 +16,7 @@ import (
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/client/admin"
 	"github.com/leased-io/leased/client/clienttest"
+	"github.com/leased-io/leased/core/access"
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/internal/admission"
 )
@@ -271,5 +272,37 @@ func TestAnExhaustedKeyTakesFewRoundTripsAndSeesAReset(t *testing.T) {
 			want(t, agents[0].Reset(ctx, r), admission.Allowed)
 			time.Sleep(time.Second)
 		}
+	})
+}
+
+func TestResetAllNeedsThePermissionToChangeTheWholeName(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		cluster, ctx, r := newCluster(t), t.Context(), firstHit(1, "ann")
+		web := []access.Scope{{Budget: "web/*"}}
+		clients := []access.Client{{Name: "ops", Operate: true}, {Name: "app", Lease: web, Change: web},
+			{Name: "user", Lease: web, Read: web},
+			{Name: "other-name", Change: []access.Scope{{Budget: "web/admin/*"}}},
+			{Name: "one-key", Change: []access.Scope{{Budget: "web/*", Labels: r.Labels}}}}
+		for i, c := range clients {
+			clients[i].Tokens = []access.TokenHash{access.HashToken(c.Name)}
+		}
+		ops := cluster.Client(client.WithToken("ops"), client.TokenInPlainText())
+		if _, err := ops.Admin().PutAccess(ctx, admin.Access{Clients: clients}, false); err != nil {
+			t.Fatal(err)
+		}
+		s := newService(t, admission.DefaultConfig(
+			cluster.Client(client.WithToken("app"), client.TokenInPlainText())))
+		resetAs := func(name string) admission.Decision {
+			_, d := s.ResetAll(ctx, admission.Request{Caller: admission.TokenCaller(name), Budget: "web"})
+			return d
+		}
+		r.Caller = admission.TokenCaller("app")
+		want(t, s.Check(ctx, r), admission.Allowed)
+		for _, c := range clients[2:] {
+			want(t, resetAs(c.Name), admission.Forbidden)
+			want(t, s.Check(ctx, r), admission.Denied)
+		}
+		want(t, resetAs("app"), admission.Allowed)
+		want(t, s.Check(ctx, r), admission.Allowed)
 	})
 }
