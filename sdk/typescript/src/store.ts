@@ -6,14 +6,7 @@ import { Client } from "./client.js";
 import { Counter } from "./counter.js";
 import { type Decision, retryDelay } from "./decision.js";
 import type { Limit } from "./declaration.js";
-import {
-  checkOptions,
-  DeniedError,
-  invalid,
-  InvalidError,
-  OverloadedError,
-  UnavailableError,
-} from "./errors.js";
+import { checkOptions, DeniedError, invalid, OverloadedError, UnavailableError } from "./errors.js";
 import { FirstHit } from "./first-hit.js";
 import type { Reservation } from "./handles.js";
 
@@ -155,10 +148,7 @@ export class LeasedStore {
     const { session } = this.#withAmount(1);
     const call = { path: "/v1/reset-all", body: {}, retry: "any-agent" } as const;
     for (let calls = 0; calls < MAX_RESET_CALLS; calls++) {
-      const { body } = await session.send(call, {}).catch((error: unknown) => {
-        if (error instanceof InvalidError) error.message += " (resetAll needs a newer agent)";
-        throw error;
-      });
+      const { body } = await session.send(call, {});
       this.#counter?.forgetAll();
       if (!("more" in body && body.more)) return;
     }
