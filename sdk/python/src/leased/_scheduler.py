@@ -10,6 +10,8 @@ from collections.abc import Callable, Hashable, Mapping
 from dataclasses import dataclass, field
 from typing import Any
 
+from ._results import Decision
+
 SHARED_CONNECTIONS = 64
 """While fewer connections are in use, any account gets another one."""
 LASTING_CONNECTIONS, FEW = 80, 4
@@ -61,6 +63,8 @@ class Queue:
     """The calls that are not in the agent's queue. Only the first polls."""
     exclusive: bool = False
     """A call polls or has a time slice. Later calls would overtake it if they got a turn."""
+    denial: tuple[float, Decision] | None = None
+    """In a queue of calls that have timed out, the time of the latest denial, and that denial."""
 
 
 class Scheduler:

@@ -22,6 +22,8 @@ class WaitQueue:
         self.io, self.lock = io, ForkSafeLock()
         self.reporter = BacklogReporter(self._backlog, send_report)
         self.schedulers: dict[asyncio.AbstractEventLoop | None, Scheduler] = {}
+        self.expired: dict[asyncio.AbstractEventLoop | None, Scheduler] = {}
+        """The schedulers of the last poll of each call that has timed out without a turn."""
 
     def depth(self, body: Mapping[str, Any]) -> int:
         """Return the number of an account's calls that are not in the agent's queue."""
@@ -54,10 +56,11 @@ class WaitQueue:
     def _backlog(self) -> dict[Hashable, Backlog]:
         backlog: dict[Hashable, Backlog] = {}
         with self.lock.held:
-            for loop, scheduler in list(self.schedulers.items()):
+            for loop in (*self.schedulers, *self.expired):
                 if loop and loop.is_closed():  # its tasks never end
-                    del self.schedulers[loop]
-                    continue
+                    self.schedulers.pop(loop, None)
+                    self.expired.pop(loop, None)
+            for scheduler in list(self.schedulers.values()):
                 for account, queue in scheduler.queues.items():
                     if queue.backlog:
                         others = backlog[account].calls if account in backlog else 0
@@ -68,19 +71,30 @@ class WaitQueue:
 class Place:
     """One call's place in a WaitQueue. `leave` must follow `join`, even if that is interrupted."""
 
-    __slots__ = ("_arrived_at", "_loop", "_queue", "_scheduler", "position", "ticket")
+    __slots__ = (
+        "_arrived_at",
+        "_loop",
+        "_queue",
+        "_scheduler",
+        "_schedulers",
+        "position",
+        "ticket",
+    )
     ticket: Ticket
 
-    def __init__(self, queue: WaitQueue) -> None:
+    def __init__(self, queue: WaitQueue, expired: bool = False) -> None:
+        self._schedulers = queue.expired if expired else queue.schedulers
         self._queue, self._loop = queue, queue.io.event_loop()
         self.position = 0
         """The call's position on arrival, or 0 until it has had to wait in this process."""
 
     def join(self, body: Mapping[str, Any], tag: str | None) -> None:
         """Take the last place of the request's account."""
-        schedulers, account = self._queue.schedulers, account_of(body)
+        schedulers, account = self._schedulers, account_of(body)
         with self._queue.lock.held:
             self._scheduler = schedulers[self._loop] = schedulers.get(self._loop) or Scheduler()
+            if schedulers is self._queue.expired:
+                self._scheduler.poll_only_until = math.inf
             self.ticket = self._scheduler.add(account, body, tag)
             self._arrived_at = len(self.ticket.queue.connected) + len(self.ticket.queue.backlog)
 
@@ -112,9 +126,8 @@ class Place:
 
     def leave(self) -> None:
         """End the call, and pass its turn on."""
-        schedulers = self._queue.schedulers
         if hasattr(self, "ticket"):
             with self._queue.lock.held:
                 self._scheduler.remove(self.ticket, monotonic())
                 if not self._scheduler.queues:
-                    schedulers.pop(self._loop, None)
+                    self._schedulers.pop(self._loop, None)

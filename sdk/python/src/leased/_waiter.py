@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import copy
 import math
 import os
 import random
@@ -58,12 +59,12 @@ class Waiter:
             place.join(request.body, request.tag)
             if request.tag is not None:
                 request.headers += self._session.transport.wait_queue.header(place.ticket)
-            while result is None:
-                turn = await place.turn(self._until)
+            while result is None and (turn := await place.turn(self._until)):
                 await self._yield_to_settlements()
-                result = await self._attempt(turn) if turn else self._time_out()
+                result = await self._attempt(turn)
         finally:
             place.leave()
+        result = result or await self._last_poll() or self._time_out()
         result[0].queue_position = max(self._agent_position, place.position)
         return result
 
@@ -72,10 +73,33 @@ class Waiter:
         if self._io.congested() and await self._io.enter_queue(self._until - monotonic()):
             self._io.leave_queue()
 
-    def _time_out(self) -> Result:
-        """End a call whose time is up while it has no turn."""
+    async def _last_poll(self) -> Result | None:
+        """Get the agent's decision for a call whose time is up while it has no turn.
+
+        The calls of a batch time out together, so those of an account poll one at a time, and
+        share a denial. The result is None if that takes a whole timeout, or the agents are down.
+        """
+        transport, request = self._session.transport, self._request
+        request.interrupted = True
         if self._outage.error:
-            self._request.interrupted = True
+            return None
+        place = Place(transport.wait_queue, expired=True)
+        try:
+            place.join(request.body, None)
+            turn = await place.turn(monotonic() + transport.timeout)
+            queue = place.ticket.queue
+            if queue.denial and queue.denial[0] >= self._until:
+                return copy.copy(queue.denial[1]), None
+            result = await self._attempt(turn) if turn and not self._outage.error else None
+            if result and result[0].code == "denied":
+                queue.denial = monotonic(), result[0]
+            return result
+        finally:
+            place.leave()
+
+    def _time_out(self) -> Result:
+        """End a call whose time is up without a decision of the agent."""
+        if self._outage.error:
             decision = self._conclude(unavailable("unreachable", self._outage.error), True)
             if decision is not None:
                 return decision, None

@@ -8,6 +8,7 @@ import pytest
 from client_support import HOUR, eventually, hourly, response
 
 import leased
+from leased._scheduler import Scheduler
 
 DENIED = response(429, code="denied", retry_after_ms=1)
 METHODS = ["wait", "reserve", "slot"]
@@ -17,8 +18,15 @@ def limit_connections(monkeypatch, n):
     monkeypatch.setattr("leased._scheduler.MAX_CONNECTIONS", n)
 
 
+def advance_only_expired(scheduler, queue, now, advance=Scheduler.advance):
+    """Give no turn to a waiting call, as if other calls had all connections and polls."""
+    if scheduler.poll_only_until == math.inf:
+        advance(scheduler, queue, now)
+
+
 def is_idle(client):
-    return not (client._transport.io._queues or client._transport.wait_queue.schedulers)
+    queue = client._transport.wait_queue
+    return not (client._transport.io._queues or queue.schedulers or queue.expired)
 
 
 def admit(budget, method, **options):
@@ -144,6 +152,32 @@ def test_a_polling_call_times_out_with_a_retry_time(client, name, monkeypatch):
     with pytest.raises(leased.Denied) as raised:
         api.wait(timeout=0.01)
     assert raised.value.retry_after > HOUR / 2
+
+
+@pytest.mark.parametrize("method", ["wait", "reserve"])
+def test_a_call_that_times_out_in_the_client_gets_the_agents_decision(
+    client, name, monkeypatch, method
+):
+    """It was denied although its key had credits, and a denial had no retry time."""
+    monkeypatch.setattr("leased._scheduler.Scheduler.advance", advance_only_expired)
+    api = client.budget(name, limits=hourly(requests=1))
+    assert admit(api, method, timeout=0.001)
+    with pytest.raises(leased.Denied) as raised:
+        admit(api, method, timeout=0.001)
+    assert raised.value.retry_after > HOUR / 2
+
+
+def test_calls_that_time_out_together_share_a_denial(serve, monkeypatch, no_reports):
+    monkeypatch.setattr("leased._scheduler.Scheduler.advance", advance_only_expired)
+    server = serve(DENIED)
+    client = leased.AsyncClient(server.url, timeout=60)
+
+    async def main():
+        calls = (client.budget("api").wait(timeout=1e-6) for _ in range(200))
+        return await asyncio.gather(*calls, return_exceptions=True)
+
+    assert {error.retry_after for error in asyncio.run(main())} == {0.001}
+    assert len(server.requests) == 1 and is_idle(client)
 
 
 def test_exhausted_keys_do_not_delay_another_key(proxy, observer, name, monkeypatch, no_reports):
