@@ -57,12 +57,18 @@ export function isTransient(error: UnavailableError): boolean {
 }
 
 /**
- * Reports whether a waiting call outlasts an overload: too many requests at the agent, or a full
- * listen backlog. A poll also outlasts a slow cluster, for which a queued request would wait.
+ * Reports whether a waiting call outlasts an overload: too many requests at the agent, a full
+ * listen backlog, or a slow cluster. A poll outlasts every overload.
  */
-export function isCongestion({ code, message, cause }: UnavailableError, poll: boolean): boolean {
-  if (code !== "overloaded") return false;
-  return poll || cause !== undefined || message.includes("too many requests are");
+export function isCongestion(error: UnavailableError, poll: boolean): boolean {
+  if (error.code !== "overloaded") return false;
+  const slowCluster = error.message.includes("has not decided in time");
+  return poll || error.cause !== undefined || slowCluster || isAgentFull(error);
+}
+
+/** Reports whether the agent has too many requests to queue another one. */
+export function isAgentFull({ message }: UnavailableError): boolean {
+  return message.includes("too many requests are");
 }
 
 /** Of the errors of two endpoints, returns the one that rules out more of an outage. */

@@ -31,6 +31,21 @@ export class LinkedSet<T> {
     this.#links.set(value, link);
   }
 
+  /** Inserts an absent value before the first one that matches, or else at the end. */
+  insertBefore(value: T, matches: (other: T) => boolean): void {
+    let next = this.#head;
+    while (next && !matches(next.value)) next = next.next;
+    if (!next) {
+      this.add(value);
+      return;
+    }
+    const link = { value, previous: next.previous, next };
+    if (next.previous) next.previous.next = link;
+    else this.#head = link;
+    next.previous = link;
+    this.#links.set(value, link);
+  }
+
   /** Removes a value, and reports whether it was present. */
   delete(value: T): boolean {
     const link = this.#links.get(value);

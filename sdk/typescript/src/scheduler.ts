@@ -15,6 +15,8 @@ export const POLL_INTERVAL_MS = 250;
 const POLLS_PER_SECOND = 200;
 /** A retry time of 0 must not cause a busy loop. */
 const MIN_POLL_DELAY_MS = 10;
+/** How long no task gets a connection after the agent's queue was full. */
+const POLL_ONLY_MS = 5_000;
 
 /** A waiting call. */
 export interface Task {
@@ -27,7 +29,7 @@ export interface Task {
 }
 
 class Account<T> {
-  /** The tasks that keep a connection until they end. They arrived before those in `queue`. */
+  /** The tasks that keep a connection until they end, or until `backOff`. */
   readonly connected = new Set<T>();
   readonly queue = new LinkedSet<T>();
   /** The turn of the first task in `queue`. It may be requeued, so no later task starts. */
@@ -58,6 +60,11 @@ export class Scheduler<T extends Task> {
   readonly #pollsDue = new LinkedSet<Account<T>>();
   #connections = 0;
   #polls = 0;
+  /** The order of the tasks that have had a lasting connection. Other tasks arrived later. */
+  readonly #sequence = new WeakMap<T, number>();
+  #nextSequence = 0;
+  /** While it runs, no task gets a connection. */
+  #pollOnlyTimer: NodeJS.Timeout | undefined;
 
   /** No task starts while `paused` returns true. Call `dispatch` when that may have changed. */
   constructor(private readonly paused: () => boolean) {}
@@ -83,6 +90,23 @@ export class Scheduler<T extends Task> {
       const wake = (): void => this.wake(task.accountId);
       account.pollTimer = setTimeout(wake, Math.max(MIN_POLL_DELAY_MS, delayMs));
     }
+    this.#update(account);
+  }
+
+  /** Takes back the connection of a task that a full agent has rejected. It keeps its place. */
+  backOff(task: T): void {
+    this.#pollOnlyTimer ??= setTimeout(() => {
+      this.#pollOnlyTimer = undefined;
+      this.dispatch();
+    }, POLL_ONLY_MS).unref();
+    const account = this.#accounts.get(task.accountId);
+    if (!account?.connected.delete(task)) {
+      this.requeue(task);
+      return;
+    }
+    this.#connections--;
+    const sequence = (of: T): number => this.#sequence.get(of) ?? Infinity;
+    account.queue.insertBefore(task, (other) => sequence(other) > sequence(task));
     this.#update(account);
   }
 
@@ -147,7 +171,7 @@ export class Scheduler<T extends Task> {
   }
 
   #nextToConnect(): Account<T> | undefined {
-    if (this.#connections >= MAX_CONNECTIONS) return undefined;
+    if (this.#pollOnlyTimer || this.#connections >= MAX_CONNECTIONS) return undefined;
     // At most MAX_POLLS accounts are skipped.
     for (const account of this.#unconnected) if (!account.turn) return account;
     if (this.#connections >= FAIR_CONNECTIONS) return undefined;
@@ -168,6 +192,7 @@ export class Scheduler<T extends Task> {
     } else {
       account.queue.delete(task);
       account.connected.add(task);
+      if (!this.#sequence.has(task)) this.#sequence.set(task, this.#nextSequence++);
       account.firstSince = performance.now();
       // Round robin: the account moves to the end of its list.
       this.#belowShare.delete(account);

@@ -7,6 +7,7 @@ import type { Endpoint } from "./endpoint.js";
 import { InvalidError, OverloadedError, UnavailableError } from "./errors.js";
 import {
   connectionError,
+  isAgentFull,
   isCongestion,
   isTransient,
   mildest,
@@ -226,6 +227,11 @@ export class Transport {
       }
       if (waiter && !progress.final && isCongestion(result, waiter.polling)) {
         if (remainingWait(call) === 1 || call.policy?.endsWait?.(result)) throw result;
+        if (isAgentFull(result) && !waiter.polling && !waiter.expired) {
+          this.waiters.reporter.start();
+          await waiter.backOff();
+          continue;
+        }
         await sleep(Math.min(POLL_INTERVAL_MS, remainingWait(call)), undefined, { signal });
         await waiter.nextTurn(POLL_INTERVAL_MS);
         continue;

@@ -68,6 +68,13 @@ export class Waiter implements Task {
     return this.turn();
   }
 
+  /** Gives up the connection because the agent's queue is full, and waits for the next turn. */
+  backOff(): Promise<void> {
+    this.maxWaitMs = undefined;
+    this.scheduler.backOff(this);
+    return this.turn();
+  }
+
   /** Ends the call with an error, if it is waiting for a turn. */
   reject(error: Error): void {
     if (!this.#pending) return;

@@ -83,9 +83,18 @@ test("an immediate denial ends a wait without a timeout", async (t) => {
 test("a full queue at the agent neither ends a wait nor fails open", async (t) => {
   const full = { code: "overloaded", detail: "too many requests are waiting or hold slots" };
   const handle = (_, response, n) => (n === 2 ? reply(response) : reply(response, 503, full));
-  const { api } = await setUp(t, handle, { failOpen: true, retries: 0 });
+  const { api, calls } = await setUp(t, handle, { failOpen: true, retries: 0 });
   assert.equal((await api.wait()).failedOpen, false);
+  assert.equal(calls[1].path, "/v1/check");
   await assert.rejects(api.wait(1, { timeoutMs: 5 }), { code: "overloaded" });
+});
+
+// The agent reports it at the end of a loan, and while its queue is full.
+test("a wait outlasts a slow cluster", async (t) => {
+  const slow = { code: "overloaded", detail: "the cluster responds, but has not decided in time" };
+  const handle = (_, response, n) => (n === 1 ? reply(response, 503, slow) : reply(response));
+  const { api } = await setUp(t, handle, { retries: 0 });
+  assert.ok((await api.wait()).allowed);
 });
 
 test("a poll does not fail open during an election", async (t) => {

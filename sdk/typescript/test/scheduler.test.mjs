@@ -97,6 +97,20 @@ test("no task overtakes one that polls or has a loan", (t) => {
   assert.equal(count([...firsts, ...seconds], Infinity), 4);
 });
 
+test("tasks that a full agent rejects return to their places, and only the first polls", (t) => {
+  const { scheduler, add, tick } = setUp(t);
+  const tasks = range(70).map(() => add("a"));
+  for (const task of range(64).map((i) => tasks[(i * 27) % 64])) {
+    task.turn = undefined;
+    scheduler.backOff(task);
+  }
+  assert.deepEqual([...scheduler.tasks("a")], tasks);
+  assert.deepEqual([tasks[0].turn, count(tasks, undefined)], [0, 69]);
+  tick(5_000);
+  scheduler.remove(tasks[0]);
+  assert.equal(count(tasks, Infinity), 64);
+});
+
 test("nothing starts during a pause", (t) => {
   let paused = true;
   const { scheduler, add } = setUp(t, () => paused);

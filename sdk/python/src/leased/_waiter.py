@@ -31,7 +31,8 @@ POLL_OUTAGE_DELAY = 3.0
 
 _FAIL_ON_OUTAGE = "X-Leased-On-Outage: fail\r\n"
 _STOPPING = re.compile("shutting down|service is closed")
-_QUEUE_FULL = "too many requests are waiting"
+_AGENT_FULL = re.compile("too many requests are (waiting|in flight)")
+_SLOW_CLUSTER = "has not decided in time"
 
 Result = tuple[Decision, str | None]
 """A decision, and the id of what it holds."""
@@ -155,7 +156,11 @@ class Waiter:
             await self._outage.confirm(self._io, error)
         if (decision := self._conclude(error, last)) is not None:
             return decision, None
-        if (full := _QUEUE_FULL in str(error)) or turn is Turn.POLL:
+        full = bool(_AGENT_FULL.search(str(error)))
+        if full and turn is not Turn.POLL:
+            # A full agent closes idle connections, and a request that races with that is lost.
+            self._session.transport.close()
+        if full or turn is Turn.POLL:
             self._place.yield_turn(self._until, agent_full=full)
         elif self._cluster_errors != 1:  # the first may be a shutdown: find out at once
             await self._pause()
@@ -199,8 +204,9 @@ class Waiter:
         request = self._request
         if error.reason == "overloaded":
             # Descriptors, the event loop and the agent's queue become free as other calls end.
-            passes = isinstance(error.__cause__, OSError) or _QUEUE_FULL in str(error)
-            passes |= request.polls  # a request that waits would have outlasted a slow cluster
+            passes = isinstance(error.__cause__, OSError) or bool(_AGENT_FULL.search(str(error)))
+            # A request that had waited for the whole timeout would have outlasted a slow cluster.
+            passes |= request.polls or _SLOW_CLUSTER in str(error)
             unsent = not request.endpoint or request.retry is not Retry.NOWHERE
             return passes and unsent and not request.serves_others
         if not request.endpoint or request.retry is Retry.ANYWHERE or error.reason == "cluster":

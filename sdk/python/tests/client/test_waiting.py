@@ -122,15 +122,25 @@ def test_a_poll_outlasts_a_slow_cluster(connect, serve, monkeypatch, no_reports)
 
 
 @pytest.mark.parametrize("method", METHODS)
+def test_a_wait_outlasts_a_slow_cluster(connect, serve, method):
+    """The agent reports it at the end of a time slice, and while its queue is full."""
+    detail = "the cluster responds, but has not decided in time"
+    server = serve(response(503, code="overloaded", detail=detail), response())
+    assert admit(connect(server.url, retries=0).budget("api"), method)
+
+
+@pytest.mark.parametrize("method", METHODS)
+@pytest.mark.parametrize("state", ["waiting or hold slots", "in flight"])
 def test_a_call_polls_while_the_agents_queue_is_full(
-    connect, serve, monkeypatch, no_reports, method
+    connect, serve, monkeypatch, no_reports, method, state
 ):
     monkeypatch.setattr("leased._wait_queue.POLL_ONLY_FOR", HOUR)
-    full = response(503, code="overloaded", detail="too many requests are waiting or hold slots")
+    full = response(503, code="overloaded", detail=f"too many requests are {state}")
     server = serve(full, DENIED, response())
     decision = admit(connect(server.url, retries=0, fail_open=True).budget("api"), method)
     assert decision and not decision.failed_open
     assert ["timeout_ms" in body for _, body, _ in server.requests] == [True, False, False]
+    assert len(server.connections) == 2  # the rejected request's connection was closed
 
 
 @pytest.mark.parametrize("method", METHODS)
