@@ -74,6 +74,11 @@ export class Endpoint {
     return true;
   }
 
+  /** Closes the connections that have no request. */
+  closeIdle(): void {
+    for (const socket of Object.values(this.#pool.freeSockets).flat()) socket?.destroy();
+  }
+
   /** Closes all connections. */
   close(): void {
     this.#pool.destroy();

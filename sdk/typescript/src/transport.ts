@@ -228,6 +228,8 @@ export class Transport {
       if (waiter && !progress.final && isCongestion(result, waiter.polling)) {
         if (remainingWait(call) === 1 || call.policy?.endsWait?.(result)) throw result;
         if (isAgentFull(result) && !waiter.polling && !waiter.expired) {
+          // A full agent closes idle connections, and a request that races with that is lost.
+          for (const endpoint of this.agents.inOrder()) endpoint.closeIdle();
           this.waiters.reporter.start();
           await waiter.backOff();
           continue;

@@ -86,6 +86,7 @@ test("a full queue at the agent neither ends a wait nor fails open", async (t) =
   const { api, calls } = await setUp(t, handle, { failOpen: true, retries: 0 });
   assert.equal((await api.wait()).failedOpen, false);
   assert.equal(calls[1].path, "/v1/check");
+  assert.ok(calls[1].socket !== calls[0].socket, "the idle connection was closed");
   await assert.rejects(api.wait(1, { timeoutMs: 5 }), { code: "overloaded" });
 });
 
