@@ -35,10 +35,19 @@ func (k *tank) sum(t budget.Instant) (n budget.Credits) {
 	return n
 }
 
+// capacityOf searches for the smallest capacity, from the burst on, that takes 160 ms to fill.
+func capacityOf(l budget.Limit) budget.Credits {
+	n, amount, pace := int64(l.Burst), int64(l.Amount), int64(l.Per+(l.Per+199)/200)
+	for (n*pace+amount-1)/amount < int64(160*time.Millisecond) {
+		n++
+	}
+	return budget.Credits(n)
+}
+
 // run lets the bucket run to t, stopping wherever something changes.
 func (k *tank) run(t budget.Instant) {
 	for k.at < t {
-		to, amount, burst := t, k.limit.Amount, k.limit.Burst
+		to, amount, burst := t, k.limit.Amount, capacityOf(k.limit)
 		for _, o := range k.out {
 			if o.ends > k.at {
 				to = min(to, o.ends)
@@ -66,7 +75,7 @@ func (k *tank) run(t budget.Instant) {
 // left is what may be granted: whole tokens that have room in the bucket.
 func (k *tank) left() budget.Credits {
 	whole := budget.Credits(new(big.Int).Quo(k.tokens.Num(), k.tokens.Denom()).Int64())
-	return max(0, min(whole, k.limit.Burst-k.sum(k.at)))
+	return max(0, min(whole, capacityOf(k.limit)-k.sum(k.at)))
 }
 
 // TestBucket runs random grants, returns, changes and passing time against the exact model. That an
@@ -80,13 +89,13 @@ func TestBucket(t *testing.T) {
 			Per: time.Duration(
 				rapid.Int64Range(int64(100*time.Millisecond), int64(time.Hour)).Draw(t, "per"))}
 		l = budget.Budget{Name: "b", Limits: []budget.Limit{l}}.Canonical().Limits[0]
-		if (budget.Budget{Name: "b", Limits: []budget.Limit{l}}).Validate() != nil || l.Paced() {
-			t.Skip("not a valid bucket whose capacity is its burst")
+		if (budget.Budget{Name: "b", Limits: []budget.Limit{l}}).Validate() != nil {
+			t.Skip("not a valid bucket")
 		}
 		now := budget.Instant(rapid.Int64Range(0, int64(time.Hour)).Draw(t, "begin"))
-		k := tank{limit: l, tokens: new(big.Rat).SetInt64(int64(l.Burst)), at: now}
+		k := tank{limit: l, tokens: new(big.Rat).SetInt64(int64(capacityOf(l))), at: now}
 		var a budget.Account
-		a.Fill(l.Burst, now)
+		a.Fill(capacityOf(l), now)
 		window := l.WindowAt(now)
 		advance := func(to budget.Instant) {
 			a.Advance(k.limit, k.was, l.End(window), to)
@@ -100,7 +109,7 @@ func TestBucket(t *testing.T) {
 				advance(now + budget.Instant(rapid.Int64Range(0, 3*span).Draw(t, "wait")))
 			},
 			"grant": func(t *rapid.T) {
-				n := budget.Credits(rapid.Int64Range(0, int64(l.Burst)+1).Draw(t, "n"))
+				n := budget.Credits(rapid.Int64Range(0, int64(capacityOf(l))+1).Draw(t, "n"))
 				want := n >= 1 && n <= k.left()
 				if got := a.Charge(k.limit, 0, n); got != want {
 					t.Fatalf("Charge(%d) with %s tokens: got %v", n, k.tokens, got)
@@ -131,10 +140,11 @@ func TestBucket(t *testing.T) {
 					return max(1, n*budget.Credits(rapid.Int64Range(50, 150).Draw(t, name))/100)
 				}
 				next.Amount, next.Burst = part(next.Amount, "amount"), part(next.Burst, "burst")
-				if next.Adopt(k.limit).Lease != l.Lease || len(k.was) >= 5 || next.Paced() {
+				if next.Adopt(k.limit).Lease != l.Lease || len(k.was) >= 5 {
 					return
 				}
-				k.was = append(k.was, budget.Pace{Until: now, Amount: k.limit.Amount, Burst: k.limit.Burst})
+				k.was = append(k.was,
+					budget.Pace{Until: now, Amount: k.limit.Amount, Burst: capacityOf(k.limit)})
 				k.limit = next
 			},
 			"": func(t *rapid.T) {

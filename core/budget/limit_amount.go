@@ -117,7 +117,7 @@ func (l Limit) maxBurst(amount Credits) Credits {
 // minAmount returns the least amount that a key may have in the token bucket l: the one at which a
 // burst of 1 fills within MaxFillRatio.
 func (l Limit) minAmount() Credits {
-	return (l.Amount + l.capacity()*MaxFillRatio - 1) / (l.Burst * MaxFillRatio)
+	return (l.Amount + l.capacity()*MaxFillRatio - 1) / (l.capacity() * MaxFillRatio)
 }
 
 // scale returns n*num/den, rounded down, within 1..MaxAmount.
