@@ -186,7 +186,10 @@ type Limit struct {
 	Zone string `protobuf:"bytes,9,opt,name=zone,proto3" json:"zone,omitempty"`
 	// The limit grants nothing. In responses, `amount` is then the amount before the block. To block
 	// a limit with PutBudget, set `amount` to 0.
-	Blocked       bool `protobuf:"varint,10,opt,name=blocked,proto3" json:"blocked,omitempty"`
+	Blocked bool `protobuf:"varint,10,opt,name=blocked,proto3" json:"blocked,omitempty"`
+	// For a paced "bucket", the burst that each limiter enforces. `burst` is then the larger capacity
+	// that bounds the fleet. A request can also give the small burst in `burst`.
+	PacedBurst    int64 `protobuf:"varint,11,opt,name=paced_burst,json=pacedBurst,proto3" json:"paced_burst,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -289,6 +292,13 @@ func (x *Limit) GetBlocked() bool {
 		return x.Blocked
 	}
 	return false
+}
+
+func (x *Limit) GetPacedBurst() int64 {
+	if x != nil {
+		return x.PacedBurst
+	}
+	return 0
 }
 
 // Budget is a named set of limits that an admission must satisfy together.
@@ -7017,7 +7027,7 @@ var File_transport_leasedv1_leased_proto protoreflect.FileDescriptor
 
 const file_transport_leasedv1_leased_proto_rawDesc = "" +
 	"\n" +
-	"\x1ftransport/leasedv1/leased.proto\x12\tleased.v1\"\xf9\x01\n" +
+	"\x1ftransport/leasedv1/leased.proto\x12\tleased.v1\"\x9a\x02\n" +
 	"\x05Limit\x12\x16\n" +
 	"\x06metric\x18\x01 \x01(\tR\x06metric\x12\x12\n" +
 	"\x04kind\x18\x02 \x01(\tR\x04kind\x12\x16\n" +
@@ -7030,7 +7040,9 @@ const file_transport_leasedv1_leased_proto_rawDesc = "" +
 	"\x05align\x18\b \x01(\tR\x05align\x12\x12\n" +
 	"\x04zone\x18\t \x01(\tR\x04zone\x12\x18\n" +
 	"\ablocked\x18\n" +
-	" \x01(\bR\ablocked\"\x97\x03\n" +
+	" \x01(\bR\ablocked\x12\x1f\n" +
+	"\vpaced_burst\x18\v \x01(\x03R\n" +
+	"pacedBurst\"\x97\x03\n" +
 	"\x06Budget\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05keyed\x18\x02 \x01(\bR\x05keyed\x12(\n" +

@@ -1,6 +1,7 @@
 package wire
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"time"
@@ -94,8 +95,13 @@ func EncodeLimits(limits []budget.Limit) []*leasedv1.Limit {
 	return out
 }
 
-// EncodeLimit converts one limit.
+// EncodeLimit converts one limit. Earlier releases reject a paced burst, so that has its own field
+// and they read the capacity instead.
 func EncodeLimit(l budget.Limit) *leasedv1.Limit {
+	var pacedBurst budget.Credits
+	if l.Paced() {
+		pacedBurst, l.Burst = l.Burst, l.Capacity()
+	}
 	return &leasedv1.Limit{
 		Metric:     l.Metric,
 		Kind:       string(l.Kind),
@@ -103,6 +109,7 @@ func EncodeLimit(l budget.Limit) *leasedv1.Limit {
 		PerNanos:   int64(l.Per),
 		Slots:      int32(l.Slots),
 		Burst:      int64(l.Burst),
+		PacedBurst: int64(pacedBurst),
 		LeaseNanos: int64(l.Lease),
 		Align:      string(l.Align),
 		Zone:       l.Zone,
@@ -123,7 +130,7 @@ func decodeLimit(in *leasedv1.Limit) budget.Limit {
 		Amount: budget.Credits(in.GetAmount()),
 		Per:    time.Duration(in.GetPerNanos()),
 		Slots:  int(in.GetSlots()),
-		Burst:  budget.Credits(in.GetBurst()),
+		Burst:  budget.Credits(cmp.Or(in.GetPacedBurst(), in.GetBurst())),
 		Lease:  time.Duration(in.GetLeaseNanos()),
 		Align:  budget.Align(in.GetAlign()),
 		Zone:   in.GetZone(),

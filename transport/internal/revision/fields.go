@@ -55,6 +55,7 @@ var added = map[Revision]map[protoreflect.Name]string{
 	4: {
 		"AccessClient": "backup",
 		"Budget":       "owner",
+		"Limit":        "paced_burst",
 		"Owner":        "source fleet digest created",
 	},
 }
