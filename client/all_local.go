@@ -238,6 +238,9 @@ func (r *Reservation) refund(d *Decision) {
 	if d.Verdict == FailedOpen && current {
 		l.refundOutsideLocked(cost, r.Cost())
 	}
+	if d.Verdict == Allowed {
+		l.holder.RefundPacing(&r.holds.taken)
+	}
 	if l.settleLocked(r, make(lease.Cost, len(cost))) == nil && d.Verdict == Allowed && current &&
 		!isFree(cost) {
 		*d = l.allowedLocked(l.clock.now(), cost)

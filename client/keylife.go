@@ -162,9 +162,9 @@ func (s *keyShard) oldestEvictable(minIdle time.Duration) (l *Limiter, used int6
 }
 
 // isUnusedLocked reports whether a key has been idle for d, has no slot in use that it got by
-// failing open, and has no debt that its eviction would lose.
+// failing open, and has no debt or pacing delay that its eviction would lose.
 func (l *Limiter) isUnusedLocked(now lease.Reading, d time.Duration) bool {
-	return l.idleLocked(now, d) && !l.usesOutsideSlotsLocked() &&
+	return l.idleLocked(now, d) && !l.usesOutsideSlotsLocked() && l.holder.PacersFull(now) &&
 		(l.holder.Owed() == nil || !l.keys.debts.Full())
 }
 

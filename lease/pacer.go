@@ -55,6 +55,8 @@ type pacing struct {
 	deniedByPacer bool
 	// onTimer says that the queue has lacked no credits since its head last waited for a pacer.
 	onTimer bool
+	// lastPaced is the serial of the latest admission if that was a reservation, and otherwise 0.
+	lastPaced uint64
 }
 
 // pacingDelay returns the longest pacer.delay for a cost, at least -maxPacingLag, and its limit.
@@ -86,6 +88,35 @@ func (h *Holder) pace(now Reading, cost Cost, c caller, short bool) bool {
 		if l := &h.states[i]; l.paced && n > 0 {
 			l.pacer.take(&l.limit, at, n)
 			l.arrivals.take(&l.limit, h.arrival(at, c), n)
+		}
+	}
+	if h.lastPaced = 0; h.reserving != nil {
+		h.lastPaced = h.reserving.serial
+	}
+	return true
+}
+
+// RefundPacing gives the pacers back the cost of an open reservation whose work never starts. It
+// does nothing after a later admission, which the next one must keep its distance from.
+func (h *Holder) RefundPacing(r *Reservation) {
+	if h.lastPaced == 0 || h.lastPaced != r.serial {
+		return
+	}
+	h.lastPaced, h.onTimer = 0, false
+	for i := range h.states {
+		if l := &h.states[i]; l.paced {
+			refill := int64(l.limit.RefillTime(r.reserved(i)))
+			l.pacer.fullAt -= refill
+			l.arrivals.fullAt -= refill
+		}
+	}
+}
+
+// PacersFull reports whether every pacer has its whole burst, as those of a new holder do.
+func (h *Holder) PacersFull(now Reading) bool {
+	for i := range h.states {
+		if l := &h.states[i]; l.paced && l.pacer.delay(&l.limit, now.Mono, l.limit.Burst) > 0 {
+			return false
 		}
 	}
 	return true
