@@ -79,6 +79,12 @@ func (s *Service) reserveOnce(ctx context.Context, r Request, h Handle) Decision
 		return rejection(readErr)
 	}
 	needs, _ := u.needs(r) // without them, as after a failed read, the quota is unknown
+	if err := s.pacer.wait(ctx, r, u, needs, held.BeginWithin()); err != nil {
+		if r.ID == "" {
+			s.abandon(ctx, id)
+		}
+		return rejection(err)
+	}
 	return Decision{Outcome: Allowed, Quota: u.tightest(needs), Handle: h, TTL: held.EndsIn,
 		BeginWithin: held.BeginWithin(), OnOutage: policy}
 }

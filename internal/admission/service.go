@@ -105,6 +105,7 @@ type Service struct {
 	budgets    *budgetCreator
 	inline     *inline.Directory
 	windows    firsthit.Cache
+	pacer      durablePacer
 	declared   *declaredBudgets
 	observer   func(Operation, Outcome, time.Duration) // may be nil
 	waiting    atomic.Int64

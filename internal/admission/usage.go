@@ -57,6 +57,9 @@ func quotaOf(name string, account admin.LimitUsage, local []client.LimitStatus) 
 	for _, l := range local {
 		if l.Budget == name && l.Metric == q.Metric && l.Kind == q.Kind && l.Per == q.Per {
 			q.Remaining += l.Live - l.Owed
+			if limit.Paced() && l.Burst == limit.Burst && !l.Blocked { // only the limiter knows its pacer
+				q.Remaining = min(q.Remaining, l.Remaining)
+			}
 		}
 	}
 	if limit.Concurrent() && !limit.Blocked {
