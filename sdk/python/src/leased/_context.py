@@ -6,6 +6,7 @@ from typing import Any
 from ._declare import Registry
 from ._fallback import Fallback
 from ._io import ForkSafeLock
+from ._local import LocalTransport
 from ._transport import Transport
 
 MAX_RESTORED = 32
@@ -17,6 +18,8 @@ class Context:
 
     def __init__(self, transport: Transport) -> None:
         self.transport, self.fallback, self.registry = transport, Fallback(), Registry()
+        if isinstance(transport, LocalTransport):
+            transport.on_redirect += self.fallback.clear, self.registry.reset
 
     def __reduce__(self) -> tuple[Any, ...]:
         return _restore, (type(self.transport.io), *self.transport.constructor())

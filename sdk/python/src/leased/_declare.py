@@ -51,6 +51,11 @@ class Registration(SingleFlight):
         """The schema's cost names, if requests that have them need no translation."""
         self._matches = True
 
+    def reset(self, overwrite: bool) -> None:
+        """Make the next call declare the budget."""
+        self.generation, self.overwrite, self._matches = 0, overwrite, True
+        self.schema, self.matching_costs, self.inferred_until = None, None, 0.0
+
     async def refresh(self, session: Session, seen: int, body: Body) -> bool:
         """Declare the budget and read its schema, as `SingleFlight.run` does."""
         transport = session.transport
@@ -120,6 +125,14 @@ class Registry:
             if len(table) > MAX_DECLARATIONS:
                 del table[next(iter(table))]
         return found
+
+    def reset(self) -> None:
+        """Treat every declaration as unsent, including its overwrite."""
+        with self._lock.held:
+            self.postponed_until = 0.0
+            for overwrite, table in enumerate(self._tables):
+                for registration in table.values():
+                    registration.reset(bool(overwrite))
 
 
 async def call_declared(

@@ -121,6 +121,12 @@ class Fallback:
         with self._lock.held:
             self._denials.clear()
 
+    def clear(self) -> None:
+        """Drop all state."""
+        with self._lock.held:
+            for table in self._policies, self._blocks, self._too_large, self._denials, self._shares:
+                table.clear()
+
     def release(self, decision: Decision) -> None:
         """Free the slots that a decision has taken from a share."""
         with self._lock.held:

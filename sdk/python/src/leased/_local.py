@@ -85,6 +85,8 @@ class LocalTransport(Transport):
     ) -> None:
         super().__init__(io, DEFAULT_URL, "", None, None, timeout, retries, outage_after)
         self._starting: tuple[int, Future[Exception | None]] | None = None  # process, result
+        self.on_redirect: list[Callable[[], None]] = []
+        """The functions that clear what the client has cached about its state directory."""
         self._use(_start(*flags))
         with _lock.held:
             _transports.add(self)
@@ -101,6 +103,11 @@ class LocalTransport(Transport):
         vars(self._endpoints[0]).update(vars(endpoint))
         self._instance = instance
         self.outage.forget()
+
+    def _redirect(self, instance: _Instance) -> None:
+        self._use(instance)
+        for clear in self.on_redirect:
+            clear()
 
     async def _exchange(
         self, endpoint: Endpoint, request: Request, first: bool
@@ -166,8 +173,8 @@ def redirect_clients(state_dir: str) -> Iterator[None]:
         if transports:
             instance = _start("--state-dir", state_dir)
             for transport in transports:
-                restore.callback(transport._use, transport._instance)
-                transport._use(instance)
+                restore.callback(transport._redirect, transport._instance)
+                transport._redirect(instance)
         yield
 
 

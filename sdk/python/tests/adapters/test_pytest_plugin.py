@@ -1,6 +1,7 @@
 import pytest
 
 import leased
+from leased._local import redirect_clients
 from leased.pytest_plugin import Agent
 
 
@@ -29,3 +30,14 @@ def test_a_failure_to_start_has_the_reason(tmp_path, monkeypatch):
     monkeypatch.setenv("LEASED_BIN", str(tmp_path / "absent"))
     with pytest.raises(RuntimeError, match="set LEASED_BIN"):
         Agent()
+
+
+def test_an_existing_client_forgets_the_previous_agent(leased_agent):
+    with leased.Client.local(fail_open=True, retries=0, timeout=60) as client:
+        api, other = client.budget("own", rpm=7, overwrite=True), client.budget("other", rpm=1)
+        assert api.decide() and other.decide() and not other.decide()
+        with Agent() as agent, redirect_clients(str(agent.state_dir)):
+            client.budget("own", rpm=3).status()
+            assert api.decide().limit == 7
+            agent.stop()
+            assert other.decide().failed_open
