@@ -83,6 +83,14 @@ class _Limiter:
         self._settle = options.get("settle", bool(self._request))
         declaration = budget._session.declaration
         self._has_slots = bool(declaration and declaration.slots)
+        self._warned = False
+
+    def warn_no_usage(self) -> None:
+        """Log the first result from which `settle=True` cannot settle."""
+        if self._settle is True and not self._warned:
+            self._warned = True
+            message = "budget %r: a result has no usage, so the estimate stays charged; see settle="
+            log.warning(message, self._budget._session.name)
 
     async def admit(self, args: tuple[Any, ...], kwargs: dict[str, Any]) -> _Call:
         """Wait until a call may start."""
@@ -93,7 +101,7 @@ class _Limiter:
         if callable(self._request):
             options["request"] = self._request(*args, **kwargs)
         if self._request or self._settle:
-            return _Call(await self._budget.reserve(**options).acquire(), self._settle)
+            return _Call(self, await self._budget.reserve(**options).acquire(), self._settle)
         has_slots = self._has_slots
         try:
             return await self._charge(has_slots, options)
@@ -106,19 +114,21 @@ class _Limiter:
     async def _charge(self, has_slots: bool, options: dict[str, Any]) -> _Call:
         if not has_slots:
             await self._budget._wait(**options, can_hold=True)
-            return _Call(None, False)
+            return _Call(self, None, False)
         cost, declaration = options["cost"], self._budget._session.declaration
         if declaration and not (cost is None or isinstance(cost, Mapping)):
             # A number means what it does in `wait`, and not a number of slots.
             options = {**options, "cost": {declaration.main_metric(cost): cost}}
-        return _Call(await self._budget.slot(**options).acquire(), False)
+        return _Call(self, await self._budget.slot(**options).acquire(), False)
 
 
 class _Call:
     """An admitted call. No failure to settle it costs the caller its result."""
 
-    def __init__(self, hold: AsyncReservation | AsyncSlot | None, settle: bool | Function) -> None:
-        self._hold, self._settle = hold, settle
+    def __init__(
+        self, limiter: _Limiter, hold: AsyncReservation | AsyncSlot | None, settle: bool | Function
+    ) -> None:
+        self._limiter, self._hold, self._settle = limiter, hold, settle
         self._used: Any = None
         self._sum = UsageSum()
 
@@ -136,7 +146,9 @@ class _Call:
 
     async def settle(self) -> None:
         """Report the usage of a call that has run to its end."""
-        if isinstance(self._hold, AsyncReservation) and self._used is not None:
+        if self._used is None:
+            self._limiter.warn_no_usage()
+        elif isinstance(self._hold, AsyncReservation):
             try:
                 await self._hold.settle(self._used)
             except LeasedError as error:

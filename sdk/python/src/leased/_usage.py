@@ -71,7 +71,7 @@ class UsageSum:
 
     def add(self, response: object) -> dict[str, int]:
         """Read what `usage_of` accepts. The result is the sum so far, and empty without usage."""
-        for event in response if isinstance(response, list) else [response]:
+        for event in map(_unwrap, response if isinstance(response, list) else [response]):
             if counts := _event_usage(event):
                 found = next(filter(None, (_get(event, *path) for path in _ID_PATHS)), self._id)
                 if found != self._id or _get(event, "object") == "list":  # embeddings have no id
@@ -88,6 +88,14 @@ def is_response(used: object, metrics: Set[str | None]) -> bool:
         for name, value in used.items()
         if name not in metrics and name not in TOKENS
     )
+
+
+def _unwrap(response: object) -> object:
+    """Return the body of a result of `with_raw_response`, and anything else unchanged."""
+    with contextlib.suppress(ValueError, RuntimeError):  # httpx raises for an unread stream
+        if isinstance(content := _get(response, "http_response", "content"), bytes):
+            return json.loads(content)
+    return response
 
 
 def _event_usage(event: object) -> dict[str, int]:

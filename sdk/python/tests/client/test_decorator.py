@@ -2,6 +2,8 @@
 
 import asyncio
 import inspect
+import json
+from types import SimpleNamespace
 
 import pytest
 from client_support import assert_remaining, hourly
@@ -96,3 +98,17 @@ def test_it_does_not_block_an_event_loop_silently(observer, name):
         budget.limit(main)
     with pytest.warns(RuntimeWarning, match="blocks the event loop"):
         asyncio.run(main())
+
+
+def test_a_raw_response_settles_and_an_unread_one_warns_once(observer, name, caplog):
+    class Unread:
+        @property
+        def content(self):
+            raise RuntimeError("the stream was not read")
+
+    budget = observer.budget(name, limits=hourly(tokens=1000))
+    create = budget.limit(lambda raw: SimpleNamespace(http_response=raw), cost=100, settle=True)
+    for raw in SimpleNamespace(content=json.dumps(USAGE).encode()), Unread(), Unread():
+        create(raw)
+    assert_remaining(budget, {"tokens": 1000 - 7 - 200})
+    assert caplog.text.count("has no usage") == 1
