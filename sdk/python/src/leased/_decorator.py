@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING, Any, TypedDict, TypeVar, overload
 from ._errors import Invalid, LeasedError
 from ._holds import AsyncReservation, AsyncSlot
 from ._io import run
+from ._picklable import picklable
 from ._results import Cost
 from ._session import DEFAULT_WAIT, log
 from ._usage import UsageSum
@@ -69,7 +70,10 @@ class LimitDecorator:
             raise Invalid(f"function: is {function!r:.40}, must be callable; pass a cost as cost=")
         budget = self._async_budget()
         wrap = _wrapper_for(function, blocking=budget is not self)
-        return functools.wraps(function)(wrap(function, _Limiter(budget, function, options)))
+        wrapper = functools.wraps(function)(wrap(function, _Limiter(budget, function, options)))
+        if wrap is not _function:  # `inspect` must still recognize coroutines and generators
+            return wrapper
+        return picklable(wrapper, function, functools.partial(self.limit, function, **options))
 
 
 class _Limiter:

@@ -67,3 +67,17 @@ def test_an_open_slot_cannot_be_pickled(observer, name):
         pytest.raises(TypeError, match="open"),
     ):
         pickle.dumps(slot)
+
+
+def double(n):
+    return 2 * n
+
+
+def test_a_limited_function(observer, name, monkeypatch):
+    budget = observer.budget(name, limits=hourly(requests=3))
+    limited = budget.limit(budget.limit(double, cost=2), timeout=0)
+    assert clone(limited)(4) == 8
+    with pytest.raises(leased.Denied):
+        clone(limited)(4)
+    monkeypatch.setitem(globals(), "double", limited)
+    assert clone(limited) is limited
