@@ -3,7 +3,7 @@ import type { Socket } from "node:net";
 
 import type { ApiResponse, Body } from "./decision.js";
 import type { Endpoint } from "./endpoint.js";
-import { setPeerTimeout } from "./timer.js";
+import { afterIO, setPeerTimeout } from "./timer.js";
 
 /** Far above the API's largest response. */
 const MAX_BODY_LENGTH = 1 << 20;
@@ -85,7 +85,7 @@ export class Exchange {
     if (this.reused) {
       // The agent may have closed the connection while the event loop was busy. The loop polls for
       // I/O between two immediates, so that is noticed while a retry is still safe.
-      setImmediate(() => setImmediate(send));
+      afterIO(() => afterIO(send));
       return;
     }
     socket.setKeepAlive(true, KEEPALIVE_DELAY_MS);
@@ -131,7 +131,7 @@ export class Exchange {
       const timer = setTimeout(() => {
         // After a blocked event loop, the heartbeats are read before the immediate runs.
         heard = false;
-        setImmediate(() => {
+        afterIO(() => {
           if (heard) return;
           resolve(`no heartbeat from the agent for ${HEARTBEAT_TIMEOUT_MS} ms`);
           this.close();

@@ -1,9 +1,16 @@
+import { scheduler } from "node:timers/promises";
+
 /** A timer that is this late shows that the event loop was too busy to send or read in time. */
 export const MAX_LAG_MS = 100;
 /** Enough turns of the event loop to resolve a name, connect, shake hands and read a response. */
 export const PEER_TURNS = 10;
 /** `setTimeout` replaces a longer delay by 1 ms. */
 const MAX_DELAY_MS = 2 ** 31 - 1;
+
+/** Is `setImmediate` through an API that the fake timers of test frameworks do not replace. */
+export function afterIO(callback: () => void): void {
+  void scheduler.yield().then(callback);
+}
 
 /** Is `setTimeout` for any delay, including Infinity. It returns a function that cancels it. */
 export function setLongTimeout(delayMs: number, callback: () => void): () => void {
@@ -23,7 +30,7 @@ export function setLongTimeout(delayMs: number, callback: () => void): () => voi
 export function setDeadline(delayMs: number, callback: (busy: boolean) => void): () => void {
   const dueAt = performance.now() + Math.max(0, delayMs);
   const expire = (): void => callback(performance.now() - dueAt > MAX_LAG_MS);
-  return setLongTimeout(delayMs, () => setImmediate(expire));
+  return setLongTimeout(delayMs, () => afterIO(expire));
 }
 
 /**
@@ -36,7 +43,7 @@ export function setPeerTimeout(delayMs: number, callback: () => void): NodeJS.Ti
     () => {
       if (++ticks < PEER_TURNS) return;
       clearInterval(timer);
-      setImmediate(callback);
+      afterIO(callback);
     },
     Math.ceil(delayMs / PEER_TURNS),
   );

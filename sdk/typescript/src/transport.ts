@@ -20,7 +20,7 @@ import { OutageDetector } from "./outage.js";
 import { isInterimDenial, planWait, type Progress } from "./progress.js";
 import { MAX_CLEANUPS_IN_FLIGHT, MAX_IN_FLIGHT, Queue } from "./queue.js";
 import { POLL_INTERVAL_MS } from "./scheduler.js";
-import { MAX_LAG_MS, PEER_TURNS, setDeadline } from "./timer.js";
+import { afterIO, MAX_LAG_MS, PEER_TURNS, setDeadline } from "./timer.js";
 import { Waiters } from "./waiters.js";
 
 export type { Call, Result, StartedCall };
@@ -83,7 +83,7 @@ export class Transport {
     const error = closedError();
     this.waiters.close(error);
     for (const controller of this.#inFlight) controller.abort(error);
-    await new Promise(setImmediate); // the rejected calls start their cleanups
+    await new Promise<void>(afterIO); // the rejected calls start their cleanups
     await Promise.all([...this.#cleanups, this.waiters.reporter.flush()]);
     this.agents.close();
   }
