@@ -1,5 +1,6 @@
 import { accessSync, constants, statSync } from "node:fs";
-import { basename, delimiter, join, resolve } from "node:path";
+import { createRequire } from "node:module";
+import { basename, delimiter, dirname, join, resolve } from "node:path";
 
 import { LeasedError } from "./errors.js";
 
@@ -29,7 +30,16 @@ export function findBinary(): string {
 
 function packagedPaths(): string[] {
   // A bundler that emits an ES module does not define __dirname.
-  return typeof __dirname === "string" ? [join(__dirname, "..", "bin", NAME)] : [];
+  const directory = typeof __dirname === "string" ? __dirname : undefined;
+  const roots = directory ? [dirname(directory)] : [];
+  try {
+    // A bundle is outside the package, which may still be installed.
+    const importer = directory ? join(directory, "index.js") : (process.argv[1] ?? "");
+    roots.push(dirname(createRequire(importer).resolve("leased/package.json")));
+  } catch {
+    // The package is not installed, so the search continues on PATH.
+  }
+  return roots.map((root) => join(root, "bin", NAME));
 }
 
 /** Returns the files that a command can refer to: itself if it is a path, or those on `PATH`. */
