@@ -91,6 +91,7 @@ function observed(items: AsyncGenerator, call: AdmittedCall): AsyncIterable<unkn
 /** Admits the calls of one function. */
 class Limiter {
   #hasSlots: boolean;
+  #warned = false;
 
   constructor(
     private readonly budget: Budget,
@@ -115,9 +116,9 @@ class Limiter {
     if (request) {
       const body = request === true ? (args[0] as object) : request.apply(self, args);
       const estimated = { request: body, cost: cost as Metrics | undefined };
-      return new AdmittedCall(await this.budget.reserve(estimated, wait), settle);
+      return new AdmittedCall(this, await this.budget.reserve(estimated, wait), settle);
     }
-    if (settle) return new AdmittedCall(await this.budget.reserve(cost, wait), settle);
+    if (settle) return new AdmittedCall(this, await this.budget.reserve(cost, wait), settle);
     const hasSlots = this.#hasSlots;
     try {
       return await this.#charge(hasSlots, cost, wait);
@@ -131,14 +132,21 @@ class Limiter {
     }
   }
 
+  /** Reports the first result from which `settle: true` cannot settle. */
+  warnNoUsage(): void {
+    if (!this.#warned) warnUnsettled(`a result for budget "${this.budget.name}" has no usage`);
+    this.#warned = true;
+  }
+
   async #charge(slots: boolean, cost: Cost | undefined, wait: WaitOptions): Promise<AdmittedCall> {
     if (!slots) {
       await this.budget.charge(cost, wait, true);
-      return new AdmittedCall(undefined, false);
+      return new AdmittedCall(this, undefined, false);
     }
     // A number means what it does in `wait`, and not a number of slots.
     const named = typeof cost === "number" ? this.budget.session.declaration?.named(cost) : cost;
-    return new AdmittedCall(await this.budget.slot({ ...wait, cost: named ?? cost }), false);
+    const slot = await this.budget.slot({ ...wait, cost: named ?? cost });
+    return new AdmittedCall(this, slot, false);
   }
 }
 
@@ -148,6 +156,7 @@ class AdmittedCall {
   readonly #sum = new UsageSum();
 
   constructor(
+    private readonly limiter: Limiter,
     private readonly handle: Reservation | Slot | undefined,
     private readonly usageOf: Options["settle"],
   ) {}
@@ -165,6 +174,7 @@ class AdmittedCall {
   /** Reports the usage of a call that has run to its end. */
   async settle(): Promise<void> {
     const { handle } = this;
+    if (this.usageOf === true && this.#used === undefined) this.limiter.warnNoUsage();
     if (handle instanceof Reservation) await handle.settle(this.#used).catch(warnUnsettled);
   }
 

@@ -67,7 +67,7 @@ export class UsageSum {
   /** Reads what `usageOf` accepts, and returns the sum so far, or undefined without usage. */
   add(response: unknown): Metrics | undefined {
     for (const event of Array.isArray(response) ? response : [response]) {
-      const body: unknown = decodeBody(event) ?? event;
+      const body: unknown = decodeBody(event) ?? responseData(event) ?? event;
       const usage = eventUsage(body) ?? headerUsage(get(event, "headers"));
       if (!usage) continue;
       const ids = ID_PATHS.map((path) => get(body, ...path) ?? get(event, ...path));
@@ -81,6 +81,11 @@ export class UsageSum {
     }
     return this.#total;
   }
+}
+
+/** Returns the body in a result of `withResponse()` of the OpenAI and Anthropic SDKs. */
+function responseData(event: unknown): unknown {
+  return get(event, "response", "headers") ? get(event, "data") : undefined;
 }
 
 /** Parses the bytes in which the AWS SDK returns a model's own response or chunk. */

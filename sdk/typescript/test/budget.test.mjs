@@ -212,3 +212,13 @@ test("a release whose declaration is not the stored one gets decisions", async (
     assert.equal((await client.decideAll(checks)).allowed, true);
   }
 });
+
+test("withResponse() settles, and results without usage warn once", async (t) => {
+  const warn = t.mock.method(process, "emitWarning", () => undefined);
+  const budget = declare(t, { limits: [hourly(1000, "tokens")] });
+  const create = (data) => ({ data, response: { headers: {} } });
+  const limited = budget.limit(create, { cost: 100, settle: true });
+  for (const usage of [{ input_tokens: 3, output_tokens: 4 }, null, null]) await limited({ usage });
+  await eventually(() => remaining(budget), { tokens: 1000 - 7 - 200 });
+  assert.equal(warn.mock.callCount(), 1);
+});
