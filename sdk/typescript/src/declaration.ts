@@ -145,8 +145,8 @@ export class Declaration {
 
   constructor(
     readonly name: string,
-    private readonly definition: Definition,
-    private readonly limits = expandLimits(definition),
+    readonly definition: Definition,
+    readonly limits = expandLimits(definition),
   ) {
     const { keyed, parent, weights = {}, unlimited = [], mode, degraded } = definition;
     if (limits.length + unlimited.length === 0) {

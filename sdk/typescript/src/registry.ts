@@ -3,7 +3,7 @@ import type { StartedCall } from "./call.js";
 import { type Body, errorOf } from "./decision.js";
 import type { Declaration } from "./declaration.js";
 import { LeasedError, UnavailableError } from "./errors.js";
-import { type Account, inferSchema, type Schema } from "./schema.js";
+import { type Account, describeMismatch, inferSchema, type Schema } from "./schema.js";
 import type { Transport } from "./transport.js";
 
 /** What a client remembers with `overwrite`, and again without. A budget never forgets its own. */
@@ -117,7 +117,8 @@ export class Registration {
     }
     if (this.#matches || !matched) return;
     this.onMismatch();
-    this.#warn(`exists with other limits, which stay in effect; ${advice}`);
+    const detail = describeMismatch(this.declaration, this.schema);
+    this.#warn(`exists with other limits, which stay in effect (${detail}); ${advice}`);
   }
 
   async #send(update: boolean, signal?: AbortSignal): Promise<void> {

@@ -100,3 +100,20 @@ export function convert(
   }
   return result;
 }
+
+/** Names the differences that a schema shows. It has neither amounts nor periods. */
+export function describeMismatch(own: Declaration, stored: Schema | undefined): string {
+  const parts: string[] = [];
+  const list = (names: string[]): string => `[${[...names].sort().join(", ")}]`;
+  const compare = (what: string, theirs: string, ours: string): void => {
+    if (theirs !== ours) parts.push(`stored ${what} are ${theirs}, not ${ours}`);
+  };
+  // A schema includes the parents.
+  if (stored && !own.definition.parent) {
+    compare("metrics", list(stored.costs), list(own.costNames));
+    compare("key labels", list(stored.labels ?? []), list(own.labels));
+    if (parts.length === 0) parts.push("an amount, period or option differs");
+  }
+  parts.push(`declared ${JSON.stringify(own.limits)}`, "status() shows the stored limits");
+  return parts.join("; ");
+}

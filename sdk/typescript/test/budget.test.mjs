@@ -162,6 +162,9 @@ test("an existing definition stays until it is overwritten or updated", async (t
   await client.budget(name, { limits: [hourly(5)] }).decide(2);
   assert.deepEqual(await amounts(client.budget(name, { limits: [hourly(6)] })), [5]);
   assert.deepEqual([events, warn.mock.callCount()], [["allowed", "mismatch"], 1]);
+  assert.match(warn.mock.calls[0].arguments[0], /an amount.*"amount":6/);
+  await client.budget(name, { tpm: 2, keyed: true }).status({ key: "a" });
+  assert.match(warn.mock.calls[1].arguments[0], /\[requests], not \[tokens].*\[], not \[key]/);
   const budget = client.budget(name, { limits: [hourly(7)], overwrite: true });
   await eventually(() => amounts(budget), [7]);
   await Promise.all([budget.update({ limits: [hourly(8)] }), budget.update({ tpm: 9 })]);

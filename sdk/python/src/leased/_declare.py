@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any
 from ._errors import Invalid, LeasedError, Unauthorized, Unavailable, UnknownBudget
 from ._io import ForkSafeLock
 from ._limits import Declaration
-from ._schema import Schema
+from ._schema import Schema, describe_mismatch
 from ._single_flight import SingleFlight
 from ._transport import Request, Retry
 
@@ -78,8 +78,9 @@ class Registration(SingleFlight):
                 advice = f"the overwrite was refused: {error}"
         await self._send(session, False)
         if matched and not self._matches:
-            message = "budget %r exists with other limits, which stay in effect; %s"
-            log.warning(message, session.name, advice)
+            message = "budget %r exists with other limits, which stay in effect (%s); %s"
+            detail = describe_mismatch(self.declaration, self.schema)
+            log.warning(message, session.name, detail, advice)
             session.emit("mismatch", {})
         if not (self._matches or self.schema):
             await self._infer_schema(session, body)

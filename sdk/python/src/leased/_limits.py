@@ -138,6 +138,11 @@ class Declaration:
             limits[same[0]] = replace(old, amount=change.amount, burst=burst)
         return Declaration(limits, self._fields)
 
+    @property
+    def cost_names(self) -> list[str]:
+        """The names that a cost may have."""
+        return list(self._defaults)
+
     def has(self, metric: str) -> bool:
         """Report whether a cost may name a metric."""
         return metric in self._defaults

@@ -1,5 +1,6 @@
 """The translation of requests for a stored budget that another release has declared."""
 
+import json
 from collections.abc import Collection, Mapping
 from dataclasses import dataclass
 from typing import Any
@@ -96,3 +97,18 @@ class Schema:
                 weight, name = min(inputs)  # the split is unknown
                 result[name] = -(-totals[metric] // weight)
         return result
+
+
+def describe_mismatch(own: Declaration, stored: Schema | None) -> str:
+    """Name the differences that a schema shows. It has neither amounts nor periods."""
+    parts = []
+    if stored and "parent" not in own.body:  # a schema includes the parents
+        for what, theirs, ours in (
+            ("metrics", sorted(stored.costs), sorted(own.cost_names)),
+            ("key labels", sorted(stored.labels), sorted(own.labels)),
+        ):
+            if theirs != ours:
+                parts.append(f"stored {what} are [{', '.join(theirs)}], not [{', '.join(ours)}]")
+        parts = parts or ["an amount, period or option differs"]
+    declared = f"declared {json.dumps(own.body['limits'])}"
+    return "; ".join([*parts, declared, "status() shows the stored limits"])

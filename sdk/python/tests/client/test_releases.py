@@ -158,3 +158,11 @@ def test_an_older_agent_has_no_schema(connect, serve):
     server = serve(response(matches=False), status, response())
     assert connect(server.url).budget("b", tpm=9).decide(5)
     assert server.requests[-1][1]["cost"] == {"requests": 1}
+
+
+def test_the_mismatch_warning_names_the_difference(observer, name, caplog):
+    observer.budget(name, rpm=2).status()
+    observer.budget(name, rpm=100).status()
+    assert "an amount" in caplog.text and '"amount": 100' in caplog.text
+    observer.budget(name, tpm=2, keyed=True).status(key="a")
+    assert "[requests], not [tokens]; stored key labels are [], not [key]" in caplog.text
