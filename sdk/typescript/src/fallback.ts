@@ -116,6 +116,13 @@ export class Fallback {
     this.#denials.get("denied")?.delete(accountId);
   }
 
+  /** Forgets the denials of the accounts whose ids have a prefix. Blocks stay. */
+  resetAll(prefix: string): void {
+    for (const accountId of this.#denials.get("denied")?.keys() ?? []) {
+      if (accountId.startsWith(prefix)) this.reset(accountId);
+    }
+  }
+
   /** Reports whether an outage could admit a charge. */
   mayAdmit(charge: Charge): boolean {
     return charge.failOpen || this.#policy(charge).policy !== "closed";

@@ -59,6 +59,8 @@ export class Session {
   readonly #failOpen: boolean;
   readonly #inline: (Partial<WireLimit> & { first_hit?: true }) | undefined;
   readonly #id: string;
+  /** The start of `#id`, which is the same for all amounts. */
+  readonly #idPrefix: string;
   /** The latest update. Updates run in sequence, since each sends the whole definition. */
   #updated: Promise<unknown> = Promise.resolve();
 
@@ -91,7 +93,8 @@ export class Session {
     // As in the agent, all amounts share an account, except for 0 and those of a token bucket.
     const { kind = "window", per, burst, amount } = this.#inline ?? {};
     const separate = kind === "bucket" || amount === 0;
-    this.#id = JSON.stringify([name, kind, per, burst, separate ? amount : undefined]);
+    this.#idPrefix = JSON.stringify([name, kind, per]);
+    this.#id = this.#idPrefix + JSON.stringify([burst, separate ? amount : undefined]);
   }
 
   get declaration(): Declaration | undefined {
@@ -142,6 +145,11 @@ export class Session {
   forgetDenial(account: AccountOptions): void {
     this.#context.fallback.reset(this.#accountId(account));
     this.transport.waiters.scheduler.wake(this.#accountId(account));
+  }
+
+  /** Forgets the denials of all keys and amounts, so that an outage does not repeat them. */
+  forgetDenials(): void {
+    this.#context.fallback.resetAll(this.#idPrefix);
   }
 
   /** Returns the number of calls that wait for an account in this process. */

@@ -150,6 +150,7 @@ export class LeasedStore {
     for (let calls = 0; calls < MAX_RESET_CALLS; calls++) {
       const { body } = await session.send(call, {});
       this.#counter?.forgetAll();
+      session.forgetDenials();
       if (!("more" in body && body.more)) return;
     }
     throw new OverloadedError(`keys are still in use after ${MAX_RESET_CALLS} rounds of resets`);

@@ -335,3 +335,17 @@ test("an outage fails closed, unless the client or the middleware fails open", a
     assert.equal(response.headers.get("retry-after"), status === 503 ? "1" : null);
   }
 });
+
+test("an outage repeats no denial from before resetAll", async (t) => {
+  const { server, url } = await faultProxy(t, agent.url, {});
+  const client = connect(t, url, { failOpen: true, retries: 0 });
+  const stores = [0, 1].map(() => new LeasedStore({ client, name: uniqueName() }));
+  for (const store of stores) {
+    store.init({ windowMs: HOUR_MS, limit: 1 });
+    for (let i = 0; i < 2; i++) await store.increment("ann");
+  }
+  await stores[0].resetAll();
+  server.close().closeAllConnections();
+  assert.equal((await stores[0].increment("ann")).totalHits, 1);
+  assert.ok((await stores[1].increment("ann")).totalHits > 1);
+});
