@@ -23,9 +23,9 @@ func withLimit(l budget.Limit) []admin.BudgetStatus {
 }
 
 func TestCheckLimits(t *testing.T) {
-	const roundTrip = 80 * time.Millisecond
+	const roundTrip = 100 * time.Millisecond
 	bucket := budget.Limit{Kind: budget.KindBucket, Amount: 100, Per: time.Second}
-	small := budget.Limit{Kind: budget.KindBucket, Amount: 100, Per: time.Second, Burst: 10}
+	small := budget.Limit{Kind: budget.KindBucket, Amount: 100, Per: time.Second, Burst: 16}
 	for _, test := range []struct {
 		limit   budget.Limit
 		version int
