@@ -416,7 +416,9 @@ func (h *Holder) observe(now Reading) Reading {
 	if h.rec.flushDue() {
 		h.flush()
 	}
-	h.expireSlots(now)
+	if h.concurrent {
+		h.expireSlots(now)
+	}
 	return now
 }
 

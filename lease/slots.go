@@ -83,9 +83,6 @@ func (h *Holder) SlotsExpireIn(now Reading) (in time.Duration, inUse bool) {
 // expireSlots ends the leases of slots that are over, so that no later call finds their slots in
 // use. After a loss it releases the slots of all limits.
 func (h *Holder) expireSlots(now Reading) {
-	if !h.concurrent {
-		return
-	}
 	for i := range h.states {
 		if l := &h.states[i]; l.concurrent {
 			l.expire(now, &h.rec)
