@@ -44,9 +44,10 @@ func TestFirstHitMatchesACounterWithATTL(t *testing.T) {
 		var count budget.Credits
 		var end time.Time
 		for step := range 300 {
+			//nolint:forbidigo // virtual time
 			time.Sleep(time.Duration(200+random.IntN(1<<random.IntN(17))) * time.Millisecond)
 			if late := time.Since(end); late > -slack {
-				time.Sleep(slack - late)
+				time.Sleep(slack - late) //nolint:forbidigo // virtual time
 				count = 0
 			}
 			s, r := agents[random.IntN(2)], firstHit(amount, key)
@@ -88,7 +89,7 @@ func TestRacingFirstHitsShareOneWindow(t *testing.T) {
 				t.Fatalf("window %d admitted %d, want 7", window, allowed.Load())
 			}
 			d := wantQuota(t, agents[0].Check(t.Context(), firstHit(7, "ann")), admission.Denied, 0, 7)
-			time.Sleep(d.RetryAfter)
+			time.Sleep(d.RetryAfter) //nolint:forbidigo // virtual time
 		}
 	})
 }
@@ -165,9 +166,9 @@ func TestFirstHitRepeatsADenialInAnOutage(t *testing.T) {
 		want(t, s.Check(ctx, firstHit(1, "ann")), admission.Denied)
 		cluster.Stop()
 		want(t, s.Check(ctx, firstHit(1, "bob")), admission.Unavailable)
-		time.Sleep(30 * time.Second)
+		time.Sleep(30 * time.Second) //nolint:forbidigo // virtual time
 		want(t, s.Check(ctx, firstHit(1, "ann")), admission.Denied)
-		time.Sleep(31 * time.Second)
+		time.Sleep(31 * time.Second) //nolint:forbidigo // virtual time
 		want(t, s.Check(ctx, firstHit(1, "ann")), admission.Unavailable)
 	})
 }
@@ -183,12 +184,12 @@ func TestFirstHitBoundsABusyKey(t *testing.T) {
 				if agents[i%2].Check(t.Context(), r).Outcome == admission.Allowed {
 					allowed++
 				}
-				time.Sleep(time.Millisecond)
+				time.Sleep(time.Millisecond) //nolint:forbidigo // virtual time
 			}
 			if allowed < 990 || allowed > 1000 {
 				t.Errorf("window %d admitted %d, want 990..1000", window, allowed)
 			}
-			time.Sleep(920 * time.Millisecond)
+			time.Sleep(920 * time.Millisecond) //nolint:forbidigo // virtual time
 		}
 	})
 }
@@ -236,17 +237,18 @@ func TestACancelledFirstHitKeepsItsWindowOpen(t *testing.T) {
 			if !isRead && armed.Swap(false) {
 				racer = agents[0].Check(t.Context(), firstHit(1, "ann"))
 				cancel()
-				time.Sleep(time.Millisecond)
+				time.Sleep(time.Millisecond) //nolint:forbidigo // virtual time
 				close(raced)
 			}
 		}))))
-		time.Sleep(40 * time.Second)
+		time.Sleep(40 * time.Second) //nolint:forbidigo // virtual time
 		want(t, s.Check(ctx, firstHit(1, "bob")), admission.Allowed)
 		synctest.Wait()
 		armed.Store(true)
 		s.Check(ctx, firstHit(1, "ann"))
 		<-raced
 		want(t, racer, admission.Allowed)
+		//nolint:forbidigo // virtual time
 		time.Sleep(30 * time.Second) // a new window would now get the next generation
 		want(t, agents[1].Check(t.Context(), firstHit(1, "ann")), admission.Denied)
 	})
@@ -264,13 +266,13 @@ func TestAnExhaustedKeyTakesFewRoundTripsAndSeesAReset(t *testing.T) {
 			trips.Store(0)
 			for range 100 {
 				wantQuota(t, s.Check(ctx, r), admission.Denied, 0, 2)
-				time.Sleep(250 * time.Millisecond)
+				time.Sleep(250 * time.Millisecond) //nolint:forbidigo // virtual time
 			}
 			if trips.Load() > 50 {
 				t.Errorf("100 denials took %d round trips, want at most 50", trips.Load())
 			}
 			want(t, agents[0].Reset(ctx, r), admission.Allowed)
-			time.Sleep(time.Second)
+			time.Sleep(time.Second) //nolint:forbidigo // virtual time
 		}
 	})
 }

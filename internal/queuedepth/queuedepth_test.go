@@ -41,7 +41,7 @@ func TestTableIsBounded(t *testing.T) {
 				t.Errorf("owner %d: got %d entries, want %d; %d bytes", owner, got, perOwner, table.bytes)
 			}
 		}
-		time.Sleep(TTL)
+		time.Sleep(TTL) //nolint:forbidigo // virtual time
 		table.Put(Owner{}, 0, Account{}, "", nil)
 		if table.bytes != 0 || len(table.accounts) != 0 || len(table.owners) != 0 {
 			t.Errorf("%d bytes of %d owners have not expired", table.bytes, len(table.owners))
@@ -64,6 +64,7 @@ func TestTrackerWithoutCluster(t *testing.T) {
 		}
 		count := func() int { return len(tracker.filter(func(*queue, time.Time) bool { return true })) }
 		full := count()
+		//nolint:forbidigo // virtual time
 		if time.Sleep(reportInterval); full != maxQueues || count() != 0 {
 			t.Errorf("got %d queues and then %d, want %d and 0", full, count(), maxQueues)
 		}

@@ -108,7 +108,7 @@ func (c spacingCase) run(t *testing.T) (times [][]time.Duration, share float64) 
 	for i := 0; ctx.Err() == nil && (c.method == "Decide" || c.method == "Allow"); i++ {
 		load = 0.8
 		callers.Go(func() { call(i % c.processes) })
-		time.Sleep(c.interval() * 5 / 4)
+		time.Sleep(c.interval() * 5 / 4) //nolint:forbidigo // virtual time
 	}
 	for i := range c.processes * c.callers {
 		callers.Go(func() {

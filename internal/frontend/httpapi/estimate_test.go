@@ -145,7 +145,7 @@ func TestEstimateWorksWithoutTheCluster(t *testing.T) {
 				t.Errorf("%s: got %s, want a cost of 1 token", key, got)
 			}
 			cluster.Stop()
-			time.Sleep(time.Minute)
+			time.Sleep(time.Minute) //nolint:forbidigo // virtual time
 		}
 	})
 }

@@ -63,7 +63,7 @@ func (a *queueAgent) intercept(
 			return status.Error(codes.Unimplemented, "unknown service")
 		}
 	}
-	time.Sleep(time.Duration(a.latency.Load()))
+	time.Sleep(time.Duration(a.latency.Load())) //nolint:forbidigo // virtual time
 	return invoke(ctx, method, req, resp, cc, opts...)
 }
 
@@ -90,7 +90,7 @@ func (a *queueAgent) call(path, body string, headers ...string) queueResponse {
 func (a *queueAgent) start(path, body string, headers ...string) <-chan queueResponse {
 	done := make(chan queueResponse, 1)
 	go func() { done <- a.call(path, body, headers...) }()
-	time.Sleep(10 * time.Millisecond)
+	time.Sleep(10 * time.Millisecond) //nolint:forbidigo // virtual time
 	return done
 }
 
@@ -115,7 +115,7 @@ func TestLongWaitsKeepTheirPositions(t *testing.T) {
 			waits = append(waits, agent.start("reserve", body, requestHeader, id))
 		}
 		for first, wait := range waits {
-			time.Sleep(2 * time.Second)
+			time.Sleep(2 * time.Second) //nolint:forbidigo // virtual time
 			for i := first; i < len(agents); i++ {
 				agents[i].wantDepth(ann, len(agents)-first, 1+i-first, requestHeader, strconv.Itoa(i))
 			}
@@ -149,21 +149,22 @@ func TestEveryKindOfWaitIsCounted(t *testing.T) {
 				a, b := newQueueAgent(t, cluster), newQueueAgent(t, cluster)
 				body := tt.account + tt.extra + waitADay
 				got := a.call(tt.path, body)
+				//nolint:forbidigo // virtual time
 				if time.Sleep(time.Second); !got.Allowed || got.Position != 0 || a.rpcs.Load() != 0 {
 					t.Errorf("without a wait: got %+v and %d RPCs", got, a.rpcs.Load())
 				}
 				first := a.start(tt.path, body)
 				second := a.start(tt.path, tt.account+tt.extra+`, "timeout_ms": 3000}`)
 				a.wantDepth(tt.account, 2, 3)
-				time.Sleep(time.Second)
+				time.Sleep(time.Second) //nolint:forbidigo // virtual time
 				b.wantDepth(tt.account, 2, 3)
 				if x, y := <-first, <-second; !x.Allowed || x.Position != 1 || y.Allowed || y.Position != 2 {
 					t.Errorf("got %+v and %+v, want an admission at 1 and a denial at 2", x, y)
 				}
-				time.Sleep(2 * time.Second)
+				time.Sleep(2 * time.Second) //nolint:forbidigo // virtual time
 				b.wantDepth(tt.account, 0, 1)
 				a.rpcs.Store(0)
-				if time.Sleep(queuedepth.TTL); a.rpcs.Load() != 0 {
+				if time.Sleep(queuedepth.TTL); a.rpcs.Load() != 0 { //nolint:forbidigo // virtual time
 					t.Errorf("got %d RPCs while no call waits", a.rpcs.Load())
 				}
 			})
@@ -186,7 +187,7 @@ func TestQueueOfAFastBucketIsCounted(t *testing.T) {
 			t.Errorf("got %+v, want an admission after other requests", got)
 		}
 		a.latency.Store(0)
-		time.Sleep(time.Second)
+		time.Sleep(time.Second) //nolint:forbidigo // virtual time
 	})
 }
 
@@ -197,15 +198,15 @@ func TestQueueDepthIsSoftState(t *testing.T) {
 		a.call("check", ann+"}")
 		b.start("wait", ann+waitADay)
 		c.start("wait", ann+waitADay)
-		time.Sleep(time.Second)
+		time.Sleep(time.Second) //nolint:forbidigo // virtual time
 		cluster.Stop()
-		cluster.Start() // with an empty table
-		time.Sleep(6 * time.Second)
+		cluster.Start()             // with an empty table
+		time.Sleep(6 * time.Second) //nolint:forbidigo // virtual time
 		a.wantDepth(ann, 2, 3)
 
 		b.unsupported.Store(true)
 		b.wantDepth(ann, -1, 2)
-		time.Sleep(queuedepth.TTL)
+		time.Sleep(queuedepth.TTL) //nolint:forbidigo // virtual time
 		a.wantDepth(ann, 1, 2)
 
 		_ = c.client.Close(t.Context())
@@ -236,7 +237,7 @@ func TestBacklog(t *testing.T) {
 		a.wantDepth(ann, 7, 1, clientHeader, "x")
 		b.call("backlog", backlogOf("y", 0, ann))
 		a.wantDepth(ann, 500, 1)
-		time.Sleep(queuedepth.TTL)
+		time.Sleep(queuedepth.TTL) //nolint:forbidigo // virtual time
 		a.wantDepth(ann, 0, 1)
 		if got := a.call("wait", ann+waitADay, requestHeader, "é"); got.Code != "invalid" {
 			t.Errorf("with a malformed id: got %+v", got)
@@ -266,7 +267,7 @@ func TestQueueDepthIsAuthorizedByAccount(t *testing.T) {
 		direct := queuedepth.Of(cluster.Client(client.WithToken("ann"), client.TokenInPlainText()))
 		other := queuedepth.AccountOf("users", "bob", nil)
 		direct.Join(other, nil, nil)
-		time.Sleep(time.Second)
+		time.Sleep(time.Second) //nolint:forbidigo // virtual time
 		if got := direct.Read(ctx, other, queuedepth.Client{}, ""); got.Waiting != 1 {
 			t.Errorf("got %+v for a forbidden account, want only the local call", got)
 		}
@@ -309,7 +310,7 @@ func TestPollingExhaustedKeys(t *testing.T) {
 				wantDenial(<-wait)
 			}
 		}
-		time.Sleep(time.Until(reset) + 2*time.Second)
+		time.Sleep(time.Until(reset) + 2*time.Second) //nolint:forbidigo // virtual time
 		for i := range keys {
 			if got := a.call("reserve", reserve(i)+"}"); !got.Allowed {
 				t.Fatalf("key %d after the reset: got %+v", i, got)
