@@ -48,6 +48,7 @@ type Client struct {
 	denials   *denials.Table[*Decider]
 	clock     *clock
 	driftPPM  int64
+	regional  bool
 	maxShards int           // of a local token pool
 	sink      trace.Sink    // nil: nothing is recorded
 	observer  *observer     // nil: nobody is told
@@ -98,6 +99,7 @@ func New(endpoints []string, opts ...Option) (*Client, error) {
 		detector:  detector,
 		denials:   denials.New[*Decider](maxKnownDenials),
 		driftPPM:  o.driftPPM,
+		regional:  o.regional,
 		maxShards: maxShards(),
 		sink:      newSink(o, clock),
 		observer:  newObserver(o),

@@ -130,6 +130,7 @@ func newLimiter(with *setup, of account, s wire.Session, sizing lease.Sizing) *L
 		Limits:   s.Limits,
 		Lives:    s.Lives,
 		Corrects: true,
+		Regional: with.client.regional,
 		Rules:    s.Rules,
 		Levels:   s.Levels,
 		DriftPPM: max(s.DriftPPM, with.client.driftPPM),

@@ -50,6 +50,7 @@ type options struct {
 	tlsCluster  string
 	token       rpc.Token
 	unaryCalls  bool
+	regional    bool
 	observer    func(Event) // nil: nobody is told
 	tracer      inside.Tracer
 }
@@ -71,6 +72,11 @@ func WithClock(clock func() lease.Reading) Option { return func(o *options) { o.
 // only on hosts that never suspend. On most systems the monotonic clock stops during a suspend, so
 // leases that expired in the meantime would still be spent (R6).
 func MonotonicOnly() Option { return func(o *options) { o.monotonic = true } }
+
+// Regional makes the client's limiters keep serving while the cluster is unreachable, for as long
+// as their budget's regional setting says and within its limits. It has no effect on other budgets.
+// Use it in a few long-lived processes of each remote region: see docs/regions.md.
+func Regional() Option { return func(o *options) { o.regional = true } }
 
 // WithTrace records a trace of the client's limiters. The caller must close the writer after
 // closing the client. Together with WithClock, it requires WithTraceTime.

@@ -83,6 +83,7 @@ const (
 	featureRequestAmounts   = feature(version8) // a session has its own amount: request_amount.go
 	featureSpendLedger      = feature(version8) // money is reserved in holds: spend.go
 	featurePacedBuckets     = feature(version8) // any burst at any rate: budget.Limit.Paced
+	featureRegions          = feature(version8) // limiters outlast a partition: budget.Regional
 )
 
 // The cluster versions that introduced optional command fields. FSM.Gate checks all of them.

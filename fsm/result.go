@@ -120,6 +120,8 @@ type Result struct {
 	// Grants are the leases of an Acquire with CodeDone, in the order of its asks. An ask without a
 	// need has none if nothing was left for it.
 	Grants []lease.Grant `cbor:"6,keyasint,omitempty"`
+	// Parts answers the Parts of an Acquire.
+	Parts []lease.PartsGrant `cbor:"41,keyasint,omitempty"`
 	// Denial is set with CodeDenied, and with CodeDone if an ask without a need got nothing.
 	Denial *lease.Denial `cbor:"7,keyasint,omitempty"`
 	// Limit is the index of the limit that is too small, with CodeTooLarge. After a Reserve, the

@@ -38,6 +38,8 @@ type Config struct {
 	Detaches bool
 	// Corrects makes the holder report corrections of the usage history: see Correction.
 	Corrects bool
+	// Regional makes the holder prepare for a network partition, if Rules.Regional is enabled.
+	Regional bool
 }
 
 // Cost is what one admission spends: an entry for each limit, in the order of Config.Limits. No
@@ -99,6 +101,7 @@ type Holder struct {
 	// last request was planned.
 	transient, limitsKnown, keyChanged bool
 	unkeyed, detaches                  bool // see Config
+	optsIn                             bool // Config.Regional
 
 	// notified says that NotifyRevision told of notifiedRevision since the last request was planned.
 	notified         bool
@@ -135,6 +138,7 @@ func NewHolder(cfg Config) *Holder {
 
 		limitsKnown: cfg.Session != 0 || cfg.Unkeyed,
 		unkeyed:     cfg.Unkeyed,
+		optsIn:      cfg.Regional,
 		detaches:    cfg.Detaches,
 		transient:   cfg.Detaches,
 		waiting:     waiting{since: math.MaxInt64, until: math.MaxInt64, queuedUntil: math.MinInt64},

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/internal/parts"
 )
 
 // ID identifies one grant for ever. The state machine counts the ids up and never reuses one.
@@ -70,6 +71,12 @@ type Spent struct {
 	Early time.Duration `cbor:"5,keyasint,omitempty"`
 }
 
+// PartsAsk acquires, renews or releases parts of a regional budget's limit.
+type PartsAsk = parts.Ask
+
+// PartsGrant answers a PartsAsk.
+type PartsGrant = parts.Grant
+
 // MaxSpent bounds Request.Spent.
 const MaxSpent = 64
 
@@ -94,6 +101,8 @@ type Request struct {
 	Open *Open `cbor:"8,keyasint,omitempty"`
 	// Corrections change the usage history, and no account.
 	Corrections []Correction `cbor:"9,keyasint,omitempty"`
+	// Parts has at most one ask for each limit. They take effect after Asks, under any Revision.
+	Parts []PartsAsk `cbor:"10,keyasint,omitempty"`
 
 	// Wait is how long the holder waits for credits if the request is denied, and Waited how long it
 	// has waited already. With a positive Wait, the leader queues the session, in the order of Waited.
@@ -198,6 +207,8 @@ type Answer struct {
 	Outcome Outcome
 	Grants  []Grant // with Granted
 	Denial  *Denial // with Denied, and perhaps with Granted
+	// Parts answers Request.Parts, with Granted, Denied, TooLarge and Changed.
+	Parts []PartsGrant
 	// Turn is how long a denied holder that waits should pause before it asks again, unless it is
 	// notified earlier. It is a hint of the leader, not of the state machine. 0: there is none.
 	Turn time.Duration

@@ -6,7 +6,7 @@ import (
 )
 
 // Rules configure how the limiters of a budget use leases, and when they admit requests without
-// one. They never change what the cluster grants. The zero Rules are the default.
+// one. Only Regional changes what the cluster grants. The zero Rules are the default.
 type Rules struct {
 	// Mode selects how limiters make decisions.
 	Mode Mode `json:"mode,omitempty" cbor:"1,keyasint,omitempty"`
@@ -17,6 +17,8 @@ type Rules struct {
 	// Unlimited lists metrics that callers may name in a cost although they have no limit: at most
 	// MaxLimits, in alphabetical order. No limit may use one of them.
 	Unlimited []string `json:"unlimited,omitempty" cbor:"4,keyasint,omitempty"`
+	// Regional lets limiters that opt in keep serving through a network partition.
+	Regional Regional `json:"regional,omitzero" cbor:"5,keyasint,omitzero"`
 }
 
 // Mode selects how the limiters of a budget make decisions.
@@ -85,7 +87,7 @@ func (r Rules) Extra(l Limit) (Credits, bool) {
 // Equal reports whether r and s are the same value.
 func (r Rules) Equal(s Rules) bool {
 	return r.Mode == s.Mode && r.Degraded == s.Degraded && r.Share == s.Share &&
-		slices.Equal(r.Unlimited, s.Unlimited)
+		r.Regional == s.Regional && slices.Equal(r.Unlimited, s.Unlimited)
 }
 
 // canonicalRules returns r with the zero value for each default, and its metrics in order.
@@ -95,6 +97,9 @@ func canonicalRules(r Rules) Rules {
 	}
 	if r.Degraded == closedName {
 		r.Degraded = DegradedClosed
+	}
+	if r.Regional.Enabled() && r.Regional.Percent == 0 {
+		r.Regional.Percent = DefaultRegionalPercent
 	}
 	if len(r.Unlimited) == 0 {
 		r.Unlimited = nil

@@ -42,9 +42,12 @@ var Layers = []Layer{
 			Purpose: "the records of a [backup](backup.md) beside its budgets: credits, debts, usage " +
 				"history and audit log",
 			Imports: "core/budget"},
+		{Package: "internal/parts",
+			Purpose: "parts of a rate, which [regional limiters](regions.md) spend without the cluster",
+			Imports: "core/budget"},
 		{Package: "lease",
 			Purpose: "the lease lifecycle, and `Holder`, the core of a limiter",
-			Imports: "core/budget internal/money trace"},
+			Imports: "core/budget internal/money internal/parts trace"},
 		{Package: "internal/direct",
 			Purpose: "direct decisions: the batch, its answers and their packed encoding",
 			Imports: "core/budget lease"},

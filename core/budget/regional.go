@@ -1,0 +1,54 @@
+package budget
+
+import "time"
+
+// Regional lets limiters that opt in keep serving a budget while they cannot reach the cluster,
+// within the budget's limits. The zero value disables it. See docs/regions.md.
+type Regional struct {
+	// Survive is how long such a limiter serves its usual demand alone: MinSurvive..MaxSurvive.
+	Survive time.Duration `json:"survive" cbor:"1,keyasint"`
+	// Percent is the share of each short limit that all limiters together may hold as parts: 1..100.
+	// Canonical replaces 0 with DefaultRegionalPercent.
+	Percent int `json:"percent" cbor:"2,keyasint"`
+}
+
+const (
+	// MinSurvive is the smallest Regional.Survive.
+	MinSurvive = time.Second
+	// MaxSurvive is the largest Regional.Survive.
+	MaxSurvive = 3 * time.Minute
+	// DefaultRegionalPercent is the default of Regional.Percent.
+	DefaultRegionalPercent = 50
+	// MaxRegionalLease is the largest Regional.LeaseTTL.
+	MaxRegionalLease = 5 * time.Minute
+
+	// longLimit is the MaxTTL from which ordinary leases can outlast any Survive.
+	longLimit = 2 * MaxRegionalLease
+)
+
+// Enabled reports whether the budget is regional.
+func (r Regional) Enabled() bool { return r != Regional{} }
+
+// LeaseTTL returns the duration of a lease of parts, or 0 if r is disabled. Even with the largest
+// clock drift, a limiter may use the lease for 20 s longer than Survive.
+func (r Regional) LeaseTTL() time.Duration {
+	if !r.Enabled() {
+		return 0
+	}
+	return r.Survive*3/2 + 30*time.Second
+}
+
+// UsesParts reports whether regional limiters hold parts of l, because its leases are too short to
+// outlast a network partition. They hold ordinary leases of the other limits ahead of demand.
+func (r Regional) UsesParts(l Limit) bool {
+	return r.Enabled() && l.Timed() && l.MaxTTL() < longLimit
+}
+
+// MaxParts returns how many parts of l all limiters together may hold. A part admits one credit per
+// l.Memory: the period of a sliding window, or the fill time of a token bucket.
+func (r Regional) MaxParts(l Limit) Credits {
+	if !r.UsesParts(l) || l.Blocked {
+		return 0
+	}
+	return scale(l.Capacity(), int64(scale(l.Amount, int64(r.Percent), 100)), int64(l.Amount))
+}
