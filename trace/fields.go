@@ -107,6 +107,7 @@ var kinds = func() map[string]known {
 		KindFailOpen, KindShadow,
 		KindBatch, KindUnused, KindConfirm, KindBatchReplay, KindDecision, KindCharge, KindReject,
 		KindBatchSend, KindBatchAdmit, KindBatchGiveUp,
+		KindParts, KindPartsAccept, KindPartsRelease, KindPartsAdmit, KindPartsRefund,
 	} {
 		m[string(k)] = known{k, uint8(i)}
 	}
