@@ -19,6 +19,7 @@ import (
 type clusterFlags struct {
 	endpoints []string // empty selects an embedded node
 	cli.AuthFlags
+	regional   bool
 	dataDir    string
 	nodeListen string
 	version    string // of the embedded node; set when the command runs
@@ -32,6 +33,8 @@ func (c *clusterFlags) addClusterFlags(flags *pflag.FlagSet, fromEnv, dataDir st
 	flags.StringSliceVar(&c.endpoints, "endpoints", endpoints,
 		"API `addresses` of a cluster (env "+cli.EndpointsEnv+"; default: an embedded node)")
 	c.AddAuthFlags(flags)
+	flags.BoolVar(&c.regional, "regional", false,
+		"keep serving regional budgets while the cluster is unreachable")
 	flags.StringVar(&c.dataDir, "data-dir", dataDir, "data `directory` of the embedded node")
 	flags.StringVar(&c.nodeListen, "node-listen", "127.0.0.1:0", "API `address` of the embedded node")
 }
@@ -49,6 +52,9 @@ func (c *clusterFlags) daemonConfig(
 	ctx context.Context, log *slog.Logger, options ...client.Option,
 ) daemon.Config {
 	options = append(append(options, c.ClientOptions(ctx)...), client.WithLogger(log))
+	if c.regional {
+		options = append(options, client.Regional())
+	}
 	cfg := daemon.Config{Logger: log, Endpoints: cli.TrimAddresses(c.endpoints),
 		NewClient: func(endpoints []string) (*client.Client, error) {
 			return cli.NewClient(endpoints, options...)
