@@ -54,6 +54,7 @@ type (
 	KeyFields   = budget.KeyFields
 	History     = budget.History
 	Owner       = budget.Owner
+	Regional    = budget.Regional
 )
 
 // The kinds of limits: fixed window, sliding window, token bucket, and concurrency limit.
@@ -126,6 +127,10 @@ const (
 	MaxHistoryHours = budget.MaxHistoryHours
 	MaxHistoryDays  = budget.MaxHistoryDays
 	MaxHistoryKeys  = budget.MaxHistoryKeys
+	MinSurvive      = budget.MinSurvive
+	MaxSurvive      = budget.MaxSurvive
+
+	DefaultRegionalPercent = budget.DefaultRegionalPercent
 )
 
 // The range of calendar time, the UTC zone, and the error that ParsePer returns.

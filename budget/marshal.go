@@ -95,6 +95,9 @@ func (w *yamlWriter) rules(r Rules) {
 	} else if r.Degraded != DegradedClosed {
 		w.line("    degraded: %s", r.Degraded)
 	}
+	if r.Regional.Enabled() {
+		w.line("    regional: %s", r.Regional)
+	}
 	var metrics []string
 	for _, metric := range r.Unlimited {
 		metrics = append(metrics, scalar(metric))

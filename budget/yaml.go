@@ -9,7 +9,8 @@ const MaxFileBytes = 8 << 20
 var budgetFile = yamlfile.NewForm("budgets", MaxFileBytes, "name", "keyed", "key", "parent",
 	"limits", "weights", "mode", "degraded", "unlimited", "sharing", "metric", "kind", "amount", "per",
 	"slots", "burst", "align", "zone", "share", "by", "guaranteed", "reserved", "plans", "keys",
-	"keys_file", "history", "plan", "blocked", "blocked_for", "for", "hours", "days")
+	"keys_file", "history", "plan", "blocked", "blocked_for", "for", "hours", "days", "regional",
+	"survive", "percent")
 
 // ParseError is one error in a budget file, with its position. Parse leaves File empty.
 type ParseError = yamlfile.ParseError

@@ -47,7 +47,7 @@ func (p places) note(f yamlfile.Fields, prefix string, names ...string) {
 func (r *fileReader) budget(n *yaml.Node, path string) {
 	before := len(r.Problems)
 	f, ok := r.Mapping(n, path, "name", "keyed", "key", "parent", "limits", "weights",
-		"mode", "degraded", "unlimited", "sharing", "plans", "keys", "keys_file", "history")
+		"mode", "degraded", "unlimited", "sharing", "plans", "keys", "keys_file", "history", "regional")
 	if !ok {
 		return
 	}
@@ -206,6 +206,7 @@ func (r *fileReader) limit(n *yaml.Node, path string) (Limit, yamlfile.Fields) {
 func (r *fileReader) rules(f yamlfile.Fields, at places) (rules Rules) {
 	rules.Mode = yamlfile.Choice(r.Reader, f, "mode", "leased", ModeStrict, ModeShadow)
 	rules.Degraded, rules.Share = r.degraded(f)
+	rules.Regional = r.regional(f, at)
 	at.note(f, "", "mode", "degraded", "unlimited")
 	at["share"] = f.PosOf("degraded")
 	if _, ok := f.Values["unlimited"]; !ok {

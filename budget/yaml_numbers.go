@@ -52,7 +52,11 @@ func (r *fileReader) amountOf(n *yaml.Node, path, allowed string) (Credits, bool
 
 // per reads a period that must be there.
 func (r *fileReader) per(f yamlfile.Fields, name string) time.Duration {
-	const allowed = budget.AllowedPer + ", with its unit, such as 30s, 1h30m or 1d"
+	return r.duration(f, name, budget.AllowedPer+", with its unit, such as 30s, 1h30m or 1d")
+}
+
+// duration reads a required duration.
+func (r *fileReader) duration(f yamlfile.Fields, name, allowed string) time.Duration {
 	n, ok := r.Require(f, name, allowed)
 	if !ok {
 		return 0

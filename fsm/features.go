@@ -265,6 +265,10 @@ var gates = []gate{
 	{field: "PutBudget.Budget.Limits.Burst=1", feature: featurePacedBuckets,
 		subject: "a burst that refills in less than 160ms",
 		isSet:   func(c Command) bool { return c.PutBudget != nil && c.PutBudget.Budget.Paced() }},
+	{field: "PutBudget.Budget.Rules.Regional", feature: featureRegions, subject: "a regional budget",
+		isSet: func(c Command) bool {
+			return c.PutBudget != nil && c.PutBudget.Budget.Regional.Enabled()
+		}},
 }
 
 // askGate returns the gate that strips a numeric field of asks.

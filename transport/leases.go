@@ -98,7 +98,7 @@ func (s *Server) acquired(
 	return wire.EncodeAnswer(lease.Answer{Outcome: outcome, Grants: res.Grants, Denial: res.Denial,
 		Revision: res.Revision, Limits: res.Limits, Lives: res.Lives, Levels: res.Levels,
 		Rules: rulesOf(res), Limit: res.Limit, DriftPPM: s.driftPPM, Session: res.Session,
-		Balances: res.Balances, Turn: turn}), nil
+		Balances: res.Balances, Turn: turn, Parts: res.Parts}), nil
 }
 
 // Return gives credits back. An unknown session is an answer: its credits count as spent.

@@ -88,6 +88,9 @@ func preserveBudget(
 		stored.Plans = budget.CarryPlans(stored, put.Budget)
 	}
 	next := wire.EncodeBudget(put.Budget)
+	if next.Rules == nil { // the client has chosen the defaults of only the rules that it knows
+		next.Rules = &leasedv1.Rules{}
+	}
 	changed, err := r.Preserve(next, wire.EncodeBudget(stored))
 	if changed && err == nil {
 		owner := put.Budget.Owner // the state machine keeps the stored one, and notes the edit in it

@@ -1,6 +1,10 @@
 package budget
 
-import "time"
+import (
+	"fmt"
+	"math/bits"
+	"time"
+)
 
 // Regional lets limiters that opt in keep serving a budget while they cannot reach the cluster,
 // within the budget's limits. The zero value disables it. See docs/regions.md.
@@ -29,6 +33,14 @@ const (
 // Enabled reports whether the budget is regional.
 func (r Regional) Enabled() bool { return r != Regional{} }
 
+// String returns r as budget files have it, or "" if r is disabled.
+func (r Regional) String() string {
+	if !r.Enabled() {
+		return ""
+	}
+	return fmt.Sprintf("{survive: %s, percent: %d}", FormatPer(r.Survive), r.Percent)
+}
+
 // LeaseTTL returns the duration of a lease of parts, or 0 if r is disabled. Even with the largest
 // clock drift, a limiter may use the lease for 20 s longer than Survive.
 func (r Regional) LeaseTTL() time.Duration {
@@ -45,10 +57,15 @@ func (r Regional) UsesParts(l Limit) bool {
 }
 
 // MaxParts returns how many parts of l all limiters together may hold. A part admits one credit per
-// l.Memory: the period of a sliding window, or the fill time of a token bucket.
+// l.Memory: the period of a sliding window, or the fill time of a token bucket. The result is
+// rounded down, and may be 0.
 func (r Regional) MaxParts(l Limit) Credits {
-	if !r.UsesParts(l) || l.Blocked {
+	if !r.UsesParts(l) || l.Blocked || l.Amount <= 0 {
 		return 0
 	}
-	return scale(l.Capacity(), int64(scale(l.Amount, int64(r.Percent), 100)), int64(l.Amount))
+	// The share of the rate is rounded first, because a bucket refills by whole credits per period.
+	rate := l.Amount * Credits(min(max(0, r.Percent), 100)) / 100
+	hi, lo := bits.Mul64(uint64(l.Capacity()), uint64(rate))
+	n, _ := bits.Div64(hi, lo, uint64(l.Amount))
+	return Credits(n)
 }

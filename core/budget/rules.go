@@ -135,6 +135,7 @@ func (r Rules) problems(limits []Limit, weights []Weight) (found []*FieldError) 
 	default:
 		refuse("degraded", Quote(string(r.Degraded)), allowedDegraded)
 	}
+	found = append(found, r.Regional.problems()...)
 	if n := len(r.Unlimited); n > MaxLimits {
 		refuse("unlimited", strconv.Itoa(n)+" metrics", "at most "+strconv.Itoa(MaxLimits))
 		return found

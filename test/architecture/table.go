@@ -117,7 +117,7 @@ var Layers = []Layer{
 			Purpose: "the wire protocol: protobuf definitions and generated code"},
 		{Package: "transport/wire",
 			Purpose: "converts between messages and Go types, for servers and clients",
-			Imports: "core/access core/budget internal/direct lease transport/leasedv1"},
+			Imports: "core/access core/budget internal/direct internal/parts lease transport/leasedv1"},
 		{Package: "internal/spend/spendwire",
 			Purpose: "converts the spend ledger's messages to and from protobuf",
 			Imports: "core/budget internal/spend transport/leasedv1 transport/wire"},

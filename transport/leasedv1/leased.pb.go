@@ -983,7 +983,9 @@ type Rules struct {
 	// For "share", each limiter admits up to the limit divided by this number, 1 to 2^53.
 	Share int64 `protobuf:"varint,3,opt,name=share,proto3" json:"share,omitempty"`
 	// At most 16 metrics that callers can name but that have no limit.
-	Unlimited     []string `protobuf:"bytes,4,rep,name=unlimited,proto3" json:"unlimited,omitempty"`
+	Unlimited []string `protobuf:"bytes,4,rep,name=unlimited,proto3" json:"unlimited,omitempty"`
+	// Lets limiters that opt in keep serving through a network partition. Requires cluster version 8.
+	Regional      *Regional `protobuf:"bytes,5,opt,name=regional,proto3" json:"regional,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1046,6 +1048,69 @@ func (x *Rules) GetUnlimited() []string {
 	return nil
 }
 
+func (x *Rules) GetRegional() *Regional {
+	if x != nil {
+		return x.Regional
+	}
+	return nil
+}
+
+// Regional configures how limiters prepare for a network partition. The limits still hold.
+type Regional struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// How long a limiter serves its usual demand without the cluster, 1 second to 3 minutes.
+	SurviveNanos int64 `protobuf:"varint,1,opt,name=survive_nanos,json=surviveNanos,proto3" json:"survive_nanos,omitempty"`
+	// The share of each short limit that all limiters together may hold as parts, 1 to 100. 0 means
+	// 50.
+	Percent       int64 `protobuf:"varint,2,opt,name=percent,proto3" json:"percent,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Regional) Reset() {
+	*x = Regional{}
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[11]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Regional) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Regional) ProtoMessage() {}
+
+func (x *Regional) ProtoReflect() protoreflect.Message {
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[11]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Regional.ProtoReflect.Descriptor instead.
+func (*Regional) Descriptor() ([]byte, []int) {
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{11}
+}
+
+func (x *Regional) GetSurviveNanos() int64 {
+	if x != nil {
+		return x.SurviveNanos
+	}
+	return 0
+}
+
+func (x *Regional) GetPercent() int64 {
+	if x != nil {
+		return x.Percent
+	}
+	return 0
+}
+
 // OpenSessionRequest selects the account that a session leases from.
 type OpenSessionRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1069,7 +1134,7 @@ type OpenSessionRequest struct {
 
 func (x *OpenSessionRequest) Reset() {
 	*x = OpenSessionRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[11]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1081,7 +1146,7 @@ func (x *OpenSessionRequest) String() string {
 func (*OpenSessionRequest) ProtoMessage() {}
 
 func (x *OpenSessionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[11]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1094,7 +1159,7 @@ func (x *OpenSessionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenSessionRequest.ProtoReflect.Descriptor instead.
 func (*OpenSessionRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{11}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *OpenSessionRequest) GetBudget() string {
@@ -1170,7 +1235,7 @@ type OpenSessionResponse struct {
 
 func (x *OpenSessionResponse) Reset() {
 	*x = OpenSessionResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[12]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1182,7 +1247,7 @@ func (x *OpenSessionResponse) String() string {
 func (*OpenSessionResponse) ProtoMessage() {}
 
 func (x *OpenSessionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[12]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1195,7 +1260,7 @@ func (x *OpenSessionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenSessionResponse.ProtoReflect.Descriptor instead.
 func (*OpenSessionResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{12}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *OpenSessionResponse) GetSession() uint64 {
@@ -1303,7 +1368,7 @@ type Ask struct {
 
 func (x *Ask) Reset() {
 	*x = Ask{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[13]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1315,7 +1380,7 @@ func (x *Ask) String() string {
 func (*Ask) ProtoMessage() {}
 
 func (x *Ask) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[13]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1328,7 +1393,7 @@ func (x *Ask) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Ask.ProtoReflect.Descriptor instead.
 func (*Ask) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{13}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Ask) GetLimit() uint32 {
@@ -1405,7 +1470,7 @@ type Return struct {
 
 func (x *Return) Reset() {
 	*x = Return{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[14]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1417,7 +1482,7 @@ func (x *Return) String() string {
 func (*Return) ProtoMessage() {}
 
 func (x *Return) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[14]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1430,7 +1495,7 @@ func (x *Return) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Return.ProtoReflect.Descriptor instead.
 func (*Return) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{14}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *Return) GetLease() uint64 {
@@ -1487,14 +1552,17 @@ type AcquireRequest struct {
 	// How long the limiter has waited already, which determines its position in the queue.
 	WaitedNanos int64 `protobuf:"varint,10,opt,name=waited_nanos,json=waitedNanos,proto3" json:"waited_nanos,omitempty"`
 	// Corrections of the usage history, at most 32. Before cluster version 7 they are ignored.
-	Corrections   []*Correction `protobuf:"bytes,11,rep,name=corrections,proto3" json:"corrections,omitempty"`
+	Corrections []*Correction `protobuf:"bytes,11,rep,name=corrections,proto3" json:"corrections,omitempty"`
+	// At most 32 requests for parts, one for each limit. They take effect after `asks`, under any
+	// `revision`. Requires cluster version 8.
+	Parts         []*PartsAsk `protobuf:"bytes,12,rep,name=parts,proto3" json:"parts,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *AcquireRequest) Reset() {
 	*x = AcquireRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[15]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1506,7 +1574,7 @@ func (x *AcquireRequest) String() string {
 func (*AcquireRequest) ProtoMessage() {}
 
 func (x *AcquireRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[15]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1519,7 +1587,7 @@ func (x *AcquireRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcquireRequest.ProtoReflect.Descriptor instead.
 func (*AcquireRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{15}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *AcquireRequest) GetSession() uint64 {
@@ -1599,6 +1667,179 @@ func (x *AcquireRequest) GetCorrections() []*Correction {
 	return nil
 }
 
+func (x *AcquireRequest) GetParts() []*PartsAsk {
+	if x != nil {
+		return x.Parts
+	}
+	return nil
+}
+
+// PartsAsk acquires, renews or releases parts of a regional budget's limit. A part is a credit that
+// its holder may spend once per period. All amounts are 0 to 2^53.
+type PartsAsk struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The limit, as an element of `lives`. The limit may have been removed.
+	Life uint64 `protobuf:"varint,1,opt,name=life,proto3" json:"life,omitempty"`
+	// How many parts the limiter still holds. It must have stopped using all others.
+	Keep int64 `protobuf:"varint,2,opt,name=keep,proto3" json:"keep,omitempty"`
+	// How many parts the current demand calls for, including `keep`.
+	Need int64 `protobuf:"varint,3,opt,name=need,proto3" json:"need,omitempty"`
+	// How many parts a recent peak calls for, at least `need`.
+	Want int64 `protobuf:"varint,4,opt,name=want,proto3" json:"want,omitempty"`
+	// How many credits the session has ever spent from parts of the limit. 2^53 means unknown.
+	Spent         int64 `protobuf:"varint,5,opt,name=spent,proto3" json:"spent,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PartsAsk) Reset() {
+	*x = PartsAsk{}
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[17]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PartsAsk) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PartsAsk) ProtoMessage() {}
+
+func (x *PartsAsk) ProtoReflect() protoreflect.Message {
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[17]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PartsAsk.ProtoReflect.Descriptor instead.
+func (*PartsAsk) Descriptor() ([]byte, []int) {
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{17}
+}
+
+func (x *PartsAsk) GetLife() uint64 {
+	if x != nil {
+		return x.Life
+	}
+	return 0
+}
+
+func (x *PartsAsk) GetKeep() int64 {
+	if x != nil {
+		return x.Keep
+	}
+	return 0
+}
+
+func (x *PartsAsk) GetNeed() int64 {
+	if x != nil {
+		return x.Need
+	}
+	return 0
+}
+
+func (x *PartsAsk) GetWant() int64 {
+	if x != nil {
+		return x.Want
+	}
+	return 0
+}
+
+func (x *PartsAsk) GetSpent() int64 {
+	if x != nil {
+		return x.Spent
+	}
+	return 0
+}
+
+// PartsGrant is the response to a PartsAsk.
+type PartsGrant struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The limit, as in the request.
+	Life uint64 `protobuf:"varint,1,opt,name=life,proto3" json:"life,omitempty"`
+	// How many parts the session holds now.
+	Size int64 `protobuf:"varint,2,opt,name=size,proto3" json:"size,omitempty"`
+	// The cluster time that must pass between two uses of one part.
+	PeriodNanos int64 `protobuf:"varint,3,opt,name=period_nanos,json=periodNanos,proto3" json:"period_nanos,omitempty"`
+	// The cluster time until the lease of the parts expires, counted as in Grant.
+	TtlNanos int64 `protobuf:"varint,4,opt,name=ttl_nanos,json=ttlNanos,proto3" json:"ttl_nanos,omitempty"`
+	// The session's fair share. If it is less than `size`, the lease was not extended, and the limiter
+	// should release the excess. If it is more, the limiter should ask again soon.
+	Target        int64 `protobuf:"varint,5,opt,name=target,proto3" json:"target,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PartsGrant) Reset() {
+	*x = PartsGrant{}
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[18]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PartsGrant) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PartsGrant) ProtoMessage() {}
+
+func (x *PartsGrant) ProtoReflect() protoreflect.Message {
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[18]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PartsGrant.ProtoReflect.Descriptor instead.
+func (*PartsGrant) Descriptor() ([]byte, []int) {
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{18}
+}
+
+func (x *PartsGrant) GetLife() uint64 {
+	if x != nil {
+		return x.Life
+	}
+	return 0
+}
+
+func (x *PartsGrant) GetSize() int64 {
+	if x != nil {
+		return x.Size
+	}
+	return 0
+}
+
+func (x *PartsGrant) GetPeriodNanos() int64 {
+	if x != nil {
+		return x.PeriodNanos
+	}
+	return 0
+}
+
+func (x *PartsGrant) GetTtlNanos() int64 {
+	if x != nil {
+		return x.TtlNanos
+	}
+	return 0
+}
+
+func (x *PartsGrant) GetTarget() int64 {
+	if x != nil {
+		return x.Target
+	}
+	return 0
+}
+
 // Open requests credits for a key in one round trip, under the process's parent session. The key
 // gets a child session if it is granted credits or waits for them. A request with neither `key` nor
 // `labels` has no asks: it only closes children, raises the floor and keeps the parent alive.
@@ -1622,7 +1863,7 @@ type Open struct {
 
 func (x *Open) Reset() {
 	*x = Open{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[16]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1634,7 +1875,7 @@ func (x *Open) String() string {
 func (*Open) ProtoMessage() {}
 
 func (x *Open) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[16]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1647,7 +1888,7 @@ func (x *Open) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Open.ProtoReflect.Descriptor instead.
 func (*Open) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{16}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *Open) GetParent() uint64 {
@@ -1713,7 +1954,7 @@ type Spent struct {
 
 func (x *Spent) Reset() {
 	*x = Spent{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[17]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1725,7 +1966,7 @@ func (x *Spent) String() string {
 func (*Spent) ProtoMessage() {}
 
 func (x *Spent) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[17]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1738,7 +1979,7 @@ func (x *Spent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Spent.ProtoReflect.Descriptor instead.
 func (*Spent) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{17}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Spent) GetLease() uint64 {
@@ -1800,7 +2041,7 @@ type Grant struct {
 
 func (x *Grant) Reset() {
 	*x = Grant{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[18]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1812,7 +2053,7 @@ func (x *Grant) String() string {
 func (*Grant) ProtoMessage() {}
 
 func (x *Grant) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[18]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1825,7 +2066,7 @@ func (x *Grant) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Grant.ProtoReflect.Descriptor instead.
 func (*Grant) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{18}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Grant) GetLease() uint64 {
@@ -1890,7 +2131,7 @@ type Denial struct {
 
 func (x *Denial) Reset() {
 	*x = Denial{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[19]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1902,7 +2143,7 @@ func (x *Denial) String() string {
 func (*Denial) ProtoMessage() {}
 
 func (x *Denial) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[19]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1915,7 +2156,7 @@ func (x *Denial) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Denial.ProtoReflect.Descriptor instead.
 func (*Denial) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{19}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *Denial) GetLimit() uint32 {
@@ -1970,7 +2211,7 @@ type Balance struct {
 
 func (x *Balance) Reset() {
 	*x = Balance{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[20]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1982,7 +2223,7 @@ func (x *Balance) String() string {
 func (*Balance) ProtoMessage() {}
 
 func (x *Balance) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[20]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1995,7 +2236,7 @@ func (x *Balance) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Balance.ProtoReflect.Descriptor instead.
 func (*Balance) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{20}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *Balance) GetLeft() int64 {
@@ -2055,14 +2296,16 @@ type AcquireResponse struct {
 	// The account of each limit, with OUTCOME_GRANTED and OUTCOME_DENIED.
 	Balances []*Balance `protobuf:"bytes,23,rep,name=balances,proto3" json:"balances,omitempty"`
 	// The child session that a request with `open` has opened, or 0 if it needed none.
-	Session       uint64 `protobuf:"varint,24,opt,name=session,proto3" json:"session,omitempty"`
+	Session uint64 `protobuf:"varint,24,opt,name=session,proto3" json:"session,omitempty"`
+	// The responses to the request's `parts`.
+	Parts         []*PartsGrant `protobuf:"bytes,25,rep,name=parts,proto3" json:"parts,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *AcquireResponse) Reset() {
 	*x = AcquireResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[21]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2074,7 +2317,7 @@ func (x *AcquireResponse) String() string {
 func (*AcquireResponse) ProtoMessage() {}
 
 func (x *AcquireResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[21]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2087,7 +2330,7 @@ func (x *AcquireResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcquireResponse.ProtoReflect.Descriptor instead.
 func (*AcquireResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{21}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *AcquireResponse) GetOutcome() Outcome {
@@ -2181,6 +2424,13 @@ func (x *AcquireResponse) GetSession() uint64 {
 	return 0
 }
 
+func (x *AcquireResponse) GetParts() []*PartsGrant {
+	if x != nil {
+		return x.Parts
+	}
+	return nil
+}
+
 // ReturnRequest returns unused credits of a session.
 type ReturnRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -2198,7 +2448,7 @@ type ReturnRequest struct {
 
 func (x *ReturnRequest) Reset() {
 	*x = ReturnRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[22]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2210,7 +2460,7 @@ func (x *ReturnRequest) String() string {
 func (*ReturnRequest) ProtoMessage() {}
 
 func (x *ReturnRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[22]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2223,7 +2473,7 @@ func (x *ReturnRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReturnRequest.ProtoReflect.Descriptor instead.
 func (*ReturnRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{22}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *ReturnRequest) GetSession() uint64 {
@@ -2268,7 +2518,7 @@ type Correction struct {
 
 func (x *Correction) Reset() {
 	*x = Correction{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[23]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2280,7 +2530,7 @@ func (x *Correction) String() string {
 func (*Correction) ProtoMessage() {}
 
 func (x *Correction) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[23]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2293,7 +2543,7 @@ func (x *Correction) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Correction.ProtoReflect.Descriptor instead.
 func (*Correction) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{23}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *Correction) GetLife() uint64 {
@@ -2323,7 +2573,7 @@ type ReturnResponse struct {
 
 func (x *ReturnResponse) Reset() {
 	*x = ReturnResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[24]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2335,7 +2585,7 @@ func (x *ReturnResponse) String() string {
 func (*ReturnResponse) ProtoMessage() {}
 
 func (x *ReturnResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[24]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2348,7 +2598,7 @@ func (x *ReturnResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReturnResponse.ProtoReflect.Descriptor instead.
 func (*ReturnResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{24}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *ReturnResponse) GetTaken() []int64 {
@@ -2380,7 +2630,7 @@ type Failure struct {
 
 func (x *Failure) Reset() {
 	*x = Failure{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[25]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2392,7 +2642,7 @@ func (x *Failure) String() string {
 func (*Failure) ProtoMessage() {}
 
 func (x *Failure) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[25]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2405,7 +2655,7 @@ func (x *Failure) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Failure.ProtoReflect.Descriptor instead.
 func (*Failure) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{25}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *Failure) GetCode() uint32 {
@@ -2440,7 +2690,7 @@ type AcquireBatchRequest struct {
 
 func (x *AcquireBatchRequest) Reset() {
 	*x = AcquireBatchRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[26]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2452,7 +2702,7 @@ func (x *AcquireBatchRequest) String() string {
 func (*AcquireBatchRequest) ProtoMessage() {}
 
 func (x *AcquireBatchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[26]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2465,7 +2715,7 @@ func (x *AcquireBatchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcquireBatchRequest.ProtoReflect.Descriptor instead.
 func (*AcquireBatchRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{26}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *AcquireBatchRequest) GetRequests() []*AcquireRequest {
@@ -2489,7 +2739,7 @@ type AcquireResult struct {
 
 func (x *AcquireResult) Reset() {
 	*x = AcquireResult{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[27]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2501,7 +2751,7 @@ func (x *AcquireResult) String() string {
 func (*AcquireResult) ProtoMessage() {}
 
 func (x *AcquireResult) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[27]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2514,7 +2764,7 @@ func (x *AcquireResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcquireResult.ProtoReflect.Descriptor instead.
 func (*AcquireResult) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{27}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *AcquireResult) GetDecision() isAcquireResult_Decision {
@@ -2571,7 +2821,7 @@ type AcquireBatchResponse struct {
 
 func (x *AcquireBatchResponse) Reset() {
 	*x = AcquireBatchResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[28]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2583,7 +2833,7 @@ func (x *AcquireBatchResponse) String() string {
 func (*AcquireBatchResponse) ProtoMessage() {}
 
 func (x *AcquireBatchResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[28]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2596,7 +2846,7 @@ func (x *AcquireBatchResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AcquireBatchResponse.ProtoReflect.Descriptor instead.
 func (*AcquireBatchResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{28}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *AcquireBatchResponse) GetResults() []*AcquireResult {
@@ -2617,7 +2867,7 @@ type OpenSessionsRequest struct {
 
 func (x *OpenSessionsRequest) Reset() {
 	*x = OpenSessionsRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[29]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2629,7 +2879,7 @@ func (x *OpenSessionsRequest) String() string {
 func (*OpenSessionsRequest) ProtoMessage() {}
 
 func (x *OpenSessionsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[29]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2642,7 +2892,7 @@ func (x *OpenSessionsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenSessionsRequest.ProtoReflect.Descriptor instead.
 func (*OpenSessionsRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{29}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *OpenSessionsRequest) GetRequests() []*OpenSessionRequest {
@@ -2666,7 +2916,7 @@ type OpenSessionResult struct {
 
 func (x *OpenSessionResult) Reset() {
 	*x = OpenSessionResult{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[30]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2678,7 +2928,7 @@ func (x *OpenSessionResult) String() string {
 func (*OpenSessionResult) ProtoMessage() {}
 
 func (x *OpenSessionResult) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[30]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2691,7 +2941,7 @@ func (x *OpenSessionResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenSessionResult.ProtoReflect.Descriptor instead.
 func (*OpenSessionResult) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{30}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *OpenSessionResult) GetDecision() isOpenSessionResult_Decision {
@@ -2748,7 +2998,7 @@ type OpenSessionsResponse struct {
 
 func (x *OpenSessionsResponse) Reset() {
 	*x = OpenSessionsResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[31]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2760,7 +3010,7 @@ func (x *OpenSessionsResponse) String() string {
 func (*OpenSessionsResponse) ProtoMessage() {}
 
 func (x *OpenSessionsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[31]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2773,7 +3023,7 @@ func (x *OpenSessionsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenSessionsResponse.ProtoReflect.Descriptor instead.
 func (*OpenSessionsResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{31}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *OpenSessionsResponse) GetResults() []*OpenSessionResult {
@@ -2794,7 +3044,7 @@ type ReturnBatchRequest struct {
 
 func (x *ReturnBatchRequest) Reset() {
 	*x = ReturnBatchRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[32]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2806,7 +3056,7 @@ func (x *ReturnBatchRequest) String() string {
 func (*ReturnBatchRequest) ProtoMessage() {}
 
 func (x *ReturnBatchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[32]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2819,7 +3069,7 @@ func (x *ReturnBatchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReturnBatchRequest.ProtoReflect.Descriptor instead.
 func (*ReturnBatchRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{32}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *ReturnBatchRequest) GetRequests() []*ReturnRequest {
@@ -2843,7 +3093,7 @@ type ReturnResult struct {
 
 func (x *ReturnResult) Reset() {
 	*x = ReturnResult{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[33]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2855,7 +3105,7 @@ func (x *ReturnResult) String() string {
 func (*ReturnResult) ProtoMessage() {}
 
 func (x *ReturnResult) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[33]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2868,7 +3118,7 @@ func (x *ReturnResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReturnResult.ProtoReflect.Descriptor instead.
 func (*ReturnResult) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{33}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *ReturnResult) GetDecision() isReturnResult_Decision {
@@ -2925,7 +3175,7 @@ type ReturnBatchResponse struct {
 
 func (x *ReturnBatchResponse) Reset() {
 	*x = ReturnBatchResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[34]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2937,7 +3187,7 @@ func (x *ReturnBatchResponse) String() string {
 func (*ReturnBatchResponse) ProtoMessage() {}
 
 func (x *ReturnBatchResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[34]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2950,7 +3200,7 @@ func (x *ReturnBatchResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReturnBatchResponse.ProtoReflect.Descriptor instead.
 func (*ReturnBatchResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{34}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *ReturnBatchResponse) GetResults() []*ReturnResult {
@@ -2987,7 +3237,7 @@ type DecideRequest struct {
 
 func (x *DecideRequest) Reset() {
 	*x = DecideRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[35]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2999,7 +3249,7 @@ func (x *DecideRequest) String() string {
 func (*DecideRequest) ProtoMessage() {}
 
 func (x *DecideRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[35]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3012,7 +3262,7 @@ func (x *DecideRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DecideRequest.ProtoReflect.Descriptor instead.
 func (*DecideRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{35}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *DecideRequest) GetSessions() []*DecideSession {
@@ -3070,7 +3320,7 @@ type DecideSession struct {
 
 func (x *DecideSession) Reset() {
 	*x = DecideSession{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[36]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3082,7 +3332,7 @@ func (x *DecideSession) String() string {
 func (*DecideSession) ProtoMessage() {}
 
 func (x *DecideSession) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[36]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3095,7 +3345,7 @@ func (x *DecideSession) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DecideSession.ProtoReflect.Descriptor instead.
 func (*DecideSession) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{36}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *DecideSession) GetSession() uint64 {
@@ -3125,7 +3375,7 @@ type UnusedGrant struct {
 
 func (x *UnusedGrant) Reset() {
 	*x = UnusedGrant{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[37]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3137,7 +3387,7 @@ func (x *UnusedGrant) String() string {
 func (*UnusedGrant) ProtoMessage() {}
 
 func (x *UnusedGrant) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[37]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3150,7 +3400,7 @@ func (x *UnusedGrant) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UnusedGrant.ProtoReflect.Descriptor instead.
 func (*UnusedGrant) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{37}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *UnusedGrant) GetSerial() uint64 {
@@ -3198,7 +3448,7 @@ type DecideResponse struct {
 
 func (x *DecideResponse) Reset() {
 	*x = DecideResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[38]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3210,7 +3460,7 @@ func (x *DecideResponse) String() string {
 func (*DecideResponse) ProtoMessage() {}
 
 func (x *DecideResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[38]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3223,7 +3473,7 @@ func (x *DecideResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DecideResponse.ProtoReflect.Descriptor instead.
 func (*DecideResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{38}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *DecideResponse) GetOutcome() Outcome {
@@ -3286,7 +3536,7 @@ type DecideBatchRequest struct {
 
 func (x *DecideBatchRequest) Reset() {
 	*x = DecideBatchRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[39]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3298,7 +3548,7 @@ func (x *DecideBatchRequest) String() string {
 func (*DecideBatchRequest) ProtoMessage() {}
 
 func (x *DecideBatchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[39]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3311,7 +3561,7 @@ func (x *DecideBatchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DecideBatchRequest.ProtoReflect.Descriptor instead.
 func (*DecideBatchRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{39}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *DecideBatchRequest) GetRequests() []*DecideRequest {
@@ -3335,7 +3585,7 @@ type DecideResult struct {
 
 func (x *DecideResult) Reset() {
 	*x = DecideResult{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[40]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3347,7 +3597,7 @@ func (x *DecideResult) String() string {
 func (*DecideResult) ProtoMessage() {}
 
 func (x *DecideResult) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[40]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3360,7 +3610,7 @@ func (x *DecideResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DecideResult.ProtoReflect.Descriptor instead.
 func (*DecideResult) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{40}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *DecideResult) GetDecision() isDecideResult_Decision {
@@ -3417,7 +3667,7 @@ type DecideBatchResponse struct {
 
 func (x *DecideBatchResponse) Reset() {
 	*x = DecideBatchResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[41]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3429,7 +3679,7 @@ func (x *DecideBatchResponse) String() string {
 func (*DecideBatchResponse) ProtoMessage() {}
 
 func (x *DecideBatchResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[41]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3442,7 +3692,7 @@ func (x *DecideBatchResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DecideBatchResponse.ProtoReflect.Descriptor instead.
 func (*DecideBatchResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{41}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *DecideBatchResponse) GetResults() []*DecideResult {
@@ -3472,7 +3722,7 @@ type ExchangeRequest struct {
 
 func (x *ExchangeRequest) Reset() {
 	*x = ExchangeRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[42]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3484,7 +3734,7 @@ func (x *ExchangeRequest) String() string {
 func (*ExchangeRequest) ProtoMessage() {}
 
 func (x *ExchangeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[42]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3497,7 +3747,7 @@ func (x *ExchangeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExchangeRequest.ProtoReflect.Descriptor instead.
 func (*ExchangeRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{42}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *ExchangeRequest) GetId() uint64 {
@@ -3611,7 +3861,7 @@ type ExchangeResponse struct {
 
 func (x *ExchangeResponse) Reset() {
 	*x = ExchangeResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[43]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3623,7 +3873,7 @@ func (x *ExchangeResponse) String() string {
 func (*ExchangeResponse) ProtoMessage() {}
 
 func (x *ExchangeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[43]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3636,7 +3886,7 @@ func (x *ExchangeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExchangeResponse.ProtoReflect.Descriptor instead.
 func (*ExchangeResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{43}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *ExchangeResponse) GetId() uint64 {
@@ -3775,7 +4025,7 @@ type Notice struct {
 
 func (x *Notice) Reset() {
 	*x = Notice{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[44]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3787,7 +4037,7 @@ func (x *Notice) String() string {
 func (*Notice) ProtoMessage() {}
 
 func (x *Notice) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[44]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3800,7 +4050,7 @@ func (x *Notice) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Notice.ProtoReflect.Descriptor instead.
 func (*Notice) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{44}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *Notice) GetAgain() []uint64 {
@@ -3851,7 +4101,7 @@ type ReserveRequest struct {
 
 func (x *ReserveRequest) Reset() {
 	*x = ReserveRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[45]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3863,7 +4113,7 @@ func (x *ReserveRequest) String() string {
 func (*ReserveRequest) ProtoMessage() {}
 
 func (x *ReserveRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[45]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3876,7 +4126,7 @@ func (x *ReserveRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReserveRequest.ProtoReflect.Descriptor instead.
 func (*ReserveRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{45}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *ReserveRequest) GetId() []byte {
@@ -3983,7 +4233,7 @@ type Reservation struct {
 
 func (x *Reservation) Reset() {
 	*x = Reservation{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[46]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3995,7 +4245,7 @@ func (x *Reservation) String() string {
 func (*Reservation) ProtoMessage() {}
 
 func (x *Reservation) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[46]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4008,7 +4258,7 @@ func (x *Reservation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Reservation.ProtoReflect.Descriptor instead.
 func (*Reservation) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{46}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *Reservation) GetState() ReservationState {
@@ -4082,7 +4332,7 @@ type ReserveResponse struct {
 
 func (x *ReserveResponse) Reset() {
 	*x = ReserveResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[47]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4094,7 +4344,7 @@ func (x *ReserveResponse) String() string {
 func (*ReserveResponse) ProtoMessage() {}
 
 func (x *ReserveResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[47]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4107,7 +4357,7 @@ func (x *ReserveResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReserveResponse.ProtoReflect.Descriptor instead.
 func (*ReserveResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{47}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *ReserveResponse) GetReservation() *Reservation {
@@ -4152,7 +4402,7 @@ type Refusal struct {
 
 func (x *Refusal) Reset() {
 	*x = Refusal{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[48]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4164,7 +4414,7 @@ func (x *Refusal) String() string {
 func (*Refusal) ProtoMessage() {}
 
 func (x *Refusal) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[48]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4177,7 +4427,7 @@ func (x *Refusal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Refusal.ProtoReflect.Descriptor instead.
 func (*Refusal) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{48}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *Refusal) GetBudget() string {
@@ -4237,7 +4487,7 @@ type SettleRequest struct {
 
 func (x *SettleRequest) Reset() {
 	*x = SettleRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[49]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4249,7 +4499,7 @@ func (x *SettleRequest) String() string {
 func (*SettleRequest) ProtoMessage() {}
 
 func (x *SettleRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[49]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4262,7 +4512,7 @@ func (x *SettleRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SettleRequest.ProtoReflect.Descriptor instead.
 func (*SettleRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{49}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *SettleRequest) GetId() []byte {
@@ -4297,7 +4547,7 @@ type SettleResponse struct {
 
 func (x *SettleResponse) Reset() {
 	*x = SettleResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[50]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4309,7 +4559,7 @@ func (x *SettleResponse) String() string {
 func (*SettleResponse) ProtoMessage() {}
 
 func (x *SettleResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[50]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4322,7 +4572,7 @@ func (x *SettleResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SettleResponse.ProtoReflect.Descriptor instead.
 func (*SettleResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{50}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *SettleResponse) GetReservation() *Reservation {
@@ -4343,7 +4593,7 @@ type GetReservationRequest struct {
 
 func (x *GetReservationRequest) Reset() {
 	*x = GetReservationRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[51]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4355,7 +4605,7 @@ func (x *GetReservationRequest) String() string {
 func (*GetReservationRequest) ProtoMessage() {}
 
 func (x *GetReservationRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[51]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4368,7 +4618,7 @@ func (x *GetReservationRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetReservationRequest.ProtoReflect.Descriptor instead.
 func (*GetReservationRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{51}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *GetReservationRequest) GetId() []byte {
@@ -4389,7 +4639,7 @@ type GetReservationResponse struct {
 
 func (x *GetReservationResponse) Reset() {
 	*x = GetReservationResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[52]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4401,7 +4651,7 @@ func (x *GetReservationResponse) String() string {
 func (*GetReservationResponse) ProtoMessage() {}
 
 func (x *GetReservationResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[52]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4414,7 +4664,7 @@ func (x *GetReservationResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetReservationResponse.ProtoReflect.Descriptor instead.
 func (*GetReservationResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{52}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *GetReservationResponse) GetReservation() *Reservation {
@@ -4441,7 +4691,7 @@ type PutBudgetRequest struct {
 
 func (x *PutBudgetRequest) Reset() {
 	*x = PutBudgetRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[53]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4453,7 +4703,7 @@ func (x *PutBudgetRequest) String() string {
 func (*PutBudgetRequest) ProtoMessage() {}
 
 func (x *PutBudgetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[53]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4466,7 +4716,7 @@ func (x *PutBudgetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutBudgetRequest.ProtoReflect.Descriptor instead.
 func (*PutBudgetRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{53}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *PutBudgetRequest) GetBudget() *Budget {
@@ -4501,7 +4751,7 @@ type PutBudgetResponse struct {
 
 func (x *PutBudgetResponse) Reset() {
 	*x = PutBudgetResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[54]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4513,7 +4763,7 @@ func (x *PutBudgetResponse) String() string {
 func (*PutBudgetResponse) ProtoMessage() {}
 
 func (x *PutBudgetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[54]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4526,7 +4776,7 @@ func (x *PutBudgetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutBudgetResponse.ProtoReflect.Descriptor instead.
 func (*PutBudgetResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{54}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *PutBudgetResponse) GetRevision() uint64 {
@@ -4570,7 +4820,7 @@ type DeleteBudgetRequest struct {
 
 func (x *DeleteBudgetRequest) Reset() {
 	*x = DeleteBudgetRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[55]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4582,7 +4832,7 @@ func (x *DeleteBudgetRequest) String() string {
 func (*DeleteBudgetRequest) ProtoMessage() {}
 
 func (x *DeleteBudgetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[55]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4595,7 +4845,7 @@ func (x *DeleteBudgetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteBudgetRequest.ProtoReflect.Descriptor instead.
 func (*DeleteBudgetRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{55}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *DeleteBudgetRequest) GetName() string {
@@ -4623,7 +4873,7 @@ type DeleteBudgetResponse struct {
 
 func (x *DeleteBudgetResponse) Reset() {
 	*x = DeleteBudgetResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[56]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4635,7 +4885,7 @@ func (x *DeleteBudgetResponse) String() string {
 func (*DeleteBudgetResponse) ProtoMessage() {}
 
 func (x *DeleteBudgetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[56]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4648,7 +4898,7 @@ func (x *DeleteBudgetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteBudgetResponse.ProtoReflect.Descriptor instead.
 func (*DeleteBudgetResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{56}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *DeleteBudgetResponse) GetCompliesNanos() int64 {
@@ -4688,7 +4938,7 @@ type SetLimitRequest struct {
 
 func (x *SetLimitRequest) Reset() {
 	*x = SetLimitRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[57]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4700,7 +4950,7 @@ func (x *SetLimitRequest) String() string {
 func (*SetLimitRequest) ProtoMessage() {}
 
 func (x *SetLimitRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[57]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4713,7 +4963,7 @@ func (x *SetLimitRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetLimitRequest.ProtoReflect.Descriptor instead.
 func (*SetLimitRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{57}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *SetLimitRequest) GetBudget() string {
@@ -4801,7 +5051,7 @@ type SetLimitResponse struct {
 
 func (x *SetLimitResponse) Reset() {
 	*x = SetLimitResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[58]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4813,7 +5063,7 @@ func (x *SetLimitResponse) String() string {
 func (*SetLimitResponse) ProtoMessage() {}
 
 func (x *SetLimitResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[58]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4826,7 +5076,7 @@ func (x *SetLimitResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetLimitResponse.ProtoReflect.Descriptor instead.
 func (*SetLimitResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{58}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *SetLimitResponse) GetRevision() uint64 {
@@ -4871,7 +5121,7 @@ type Override struct {
 
 func (x *Override) Reset() {
 	*x = Override{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[59]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4883,7 +5133,7 @@ func (x *Override) String() string {
 func (*Override) ProtoMessage() {}
 
 func (x *Override) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[59]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4896,7 +5146,7 @@ func (x *Override) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Override.ProtoReflect.Descriptor instead.
 func (*Override) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{59}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *Override) GetLimit() uint32 {
@@ -4954,7 +5204,7 @@ type WatchRequest struct {
 
 func (x *WatchRequest) Reset() {
 	*x = WatchRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[60]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4966,7 +5216,7 @@ func (x *WatchRequest) String() string {
 func (*WatchRequest) ProtoMessage() {}
 
 func (x *WatchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[60]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4979,7 +5229,7 @@ func (x *WatchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchRequest.ProtoReflect.Descriptor instead.
 func (*WatchRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{60}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *WatchRequest) GetBudgets() []string {
@@ -5010,7 +5260,7 @@ type ChangedKey struct {
 
 func (x *ChangedKey) Reset() {
 	*x = ChangedKey{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[61]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5022,7 +5272,7 @@ func (x *ChangedKey) String() string {
 func (*ChangedKey) ProtoMessage() {}
 
 func (x *ChangedKey) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[61]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5035,7 +5285,7 @@ func (x *ChangedKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangedKey.ProtoReflect.Descriptor instead.
 func (*ChangedKey) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{61}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *ChangedKey) GetLabels() map[string]string {
@@ -5063,7 +5313,7 @@ type WatchResponse struct {
 
 func (x *WatchResponse) Reset() {
 	*x = WatchResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[62]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5075,7 +5325,7 @@ func (x *WatchResponse) String() string {
 func (*WatchResponse) ProtoMessage() {}
 
 func (x *WatchResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[62]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5088,7 +5338,7 @@ func (x *WatchResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchResponse.ProtoReflect.Descriptor instead.
 func (*WatchResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{62}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *WatchResponse) GetRevisions() []*WatchResponse_Revision {
@@ -5113,7 +5363,7 @@ type GetBudgetRequest struct {
 
 func (x *GetBudgetRequest) Reset() {
 	*x = GetBudgetRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[63]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5125,7 +5375,7 @@ func (x *GetBudgetRequest) String() string {
 func (*GetBudgetRequest) ProtoMessage() {}
 
 func (x *GetBudgetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[63]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5138,7 +5388,7 @@ func (x *GetBudgetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetBudgetRequest.ProtoReflect.Descriptor instead.
 func (*GetBudgetRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{63}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *GetBudgetRequest) GetName() string {
@@ -5189,7 +5439,7 @@ type LimitStatus struct {
 
 func (x *LimitStatus) Reset() {
 	*x = LimitStatus{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[64]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5201,7 +5451,7 @@ func (x *LimitStatus) String() string {
 func (*LimitStatus) ProtoMessage() {}
 
 func (x *LimitStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[64]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5214,7 +5464,7 @@ func (x *LimitStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LimitStatus.ProtoReflect.Descriptor instead.
 func (*LimitStatus) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{64}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *LimitStatus) GetLimit() *Limit {
@@ -5295,7 +5545,7 @@ type GetBudgetResponse struct {
 
 func (x *GetBudgetResponse) Reset() {
 	*x = GetBudgetResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[65]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5307,7 +5557,7 @@ func (x *GetBudgetResponse) String() string {
 func (*GetBudgetResponse) ProtoMessage() {}
 
 func (x *GetBudgetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[65]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5320,7 +5570,7 @@ func (x *GetBudgetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetBudgetResponse.ProtoReflect.Descriptor instead.
 func (*GetBudgetResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{65}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *GetBudgetResponse) GetBudget() *Budget {
@@ -5374,7 +5624,7 @@ type ListBudgetsRequest struct {
 
 func (x *ListBudgetsRequest) Reset() {
 	*x = ListBudgetsRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[66]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5386,7 +5636,7 @@ func (x *ListBudgetsRequest) String() string {
 func (*ListBudgetsRequest) ProtoMessage() {}
 
 func (x *ListBudgetsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[66]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5399,7 +5649,7 @@ func (x *ListBudgetsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListBudgetsRequest.ProtoReflect.Descriptor instead.
 func (*ListBudgetsRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{66}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{69}
 }
 
 // ListBudgetsResponse is the result of ListBudgets.
@@ -5413,7 +5663,7 @@ type ListBudgetsResponse struct {
 
 func (x *ListBudgetsResponse) Reset() {
 	*x = ListBudgetsResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[67]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5425,7 +5675,7 @@ func (x *ListBudgetsResponse) String() string {
 func (*ListBudgetsResponse) ProtoMessage() {}
 
 func (x *ListBudgetsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[67]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5438,7 +5688,7 @@ func (x *ListBudgetsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListBudgetsResponse.ProtoReflect.Descriptor instead.
 func (*ListBudgetsResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{67}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *ListBudgetsResponse) GetBudgets() []*GetBudgetResponse {
@@ -5457,7 +5707,7 @@ type StatusRequest struct {
 
 func (x *StatusRequest) Reset() {
 	*x = StatusRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[68]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5469,7 +5719,7 @@ func (x *StatusRequest) String() string {
 func (*StatusRequest) ProtoMessage() {}
 
 func (x *StatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[68]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5482,7 +5732,7 @@ func (x *StatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusRequest.ProtoReflect.Descriptor instead.
 func (*StatusRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{68}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{71}
 }
 
 // Member is one node, as the called node sees it.
@@ -5508,7 +5758,7 @@ type Member struct {
 
 func (x *Member) Reset() {
 	*x = Member{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[69]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5520,7 +5770,7 @@ func (x *Member) String() string {
 func (*Member) ProtoMessage() {}
 
 func (x *Member) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[69]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5533,7 +5783,7 @@ func (x *Member) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Member.ProtoReflect.Descriptor instead.
 func (*Member) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{69}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *Member) GetId() string {
@@ -5646,7 +5896,7 @@ type StatusResponse struct {
 
 func (x *StatusResponse) Reset() {
 	*x = StatusResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[70]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5658,7 +5908,7 @@ func (x *StatusResponse) String() string {
 func (*StatusResponse) ProtoMessage() {}
 
 func (x *StatusResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[70]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5671,7 +5921,7 @@ func (x *StatusResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusResponse.ProtoReflect.Descriptor instead.
 func (*StatusResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{70}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *StatusResponse) GetNode() string {
@@ -5860,7 +6110,7 @@ type ReadClockRequest struct {
 
 func (x *ReadClockRequest) Reset() {
 	*x = ReadClockRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[71]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5872,7 +6122,7 @@ func (x *ReadClockRequest) String() string {
 func (*ReadClockRequest) ProtoMessage() {}
 
 func (x *ReadClockRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[71]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5885,7 +6135,7 @@ func (x *ReadClockRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadClockRequest.ProtoReflect.Descriptor instead.
 func (*ReadClockRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{71}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *ReadClockRequest) GetOnlyMono() bool {
@@ -5908,7 +6158,7 @@ type ReadClockResponse struct {
 
 func (x *ReadClockResponse) Reset() {
 	*x = ReadClockResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[72]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5920,7 +6170,7 @@ func (x *ReadClockResponse) String() string {
 func (*ReadClockResponse) ProtoMessage() {}
 
 func (x *ReadClockResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[72]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5933,7 +6183,7 @@ func (x *ReadClockResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadClockResponse.ProtoReflect.Descriptor instead.
 func (*ReadClockResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{72}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *ReadClockResponse) GetWallNanos() int64 {
@@ -5961,7 +6211,7 @@ type OverviewRequest struct {
 
 func (x *OverviewRequest) Reset() {
 	*x = OverviewRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[73]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5973,7 +6223,7 @@ func (x *OverviewRequest) String() string {
 func (*OverviewRequest) ProtoMessage() {}
 
 func (x *OverviewRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[73]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5986,7 +6236,7 @@ func (x *OverviewRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OverviewRequest.ProtoReflect.Descriptor instead.
 func (*OverviewRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{73}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *OverviewRequest) GetFind() string {
@@ -6007,7 +6257,7 @@ type OverviewResponse struct {
 
 func (x *OverviewResponse) Reset() {
 	*x = OverviewResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[74]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6019,7 +6269,7 @@ func (x *OverviewResponse) String() string {
 func (*OverviewResponse) ProtoMessage() {}
 
 func (x *OverviewResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[74]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6032,7 +6282,7 @@ func (x *OverviewResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OverviewResponse.ProtoReflect.Descriptor instead.
 func (*OverviewResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{74}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *OverviewResponse) GetJson() []byte {
@@ -6053,7 +6303,7 @@ type RemoveMemberRequest struct {
 
 func (x *RemoveMemberRequest) Reset() {
 	*x = RemoveMemberRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[75]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6065,7 +6315,7 @@ func (x *RemoveMemberRequest) String() string {
 func (*RemoveMemberRequest) ProtoMessage() {}
 
 func (x *RemoveMemberRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[75]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6078,7 +6328,7 @@ func (x *RemoveMemberRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveMemberRequest.ProtoReflect.Descriptor instead.
 func (*RemoveMemberRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{75}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *RemoveMemberRequest) GetId() string {
@@ -6099,7 +6349,7 @@ type RemoveMemberResponse struct {
 
 func (x *RemoveMemberResponse) Reset() {
 	*x = RemoveMemberResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[76]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6111,7 +6361,7 @@ func (x *RemoveMemberResponse) String() string {
 func (*RemoveMemberResponse) ProtoMessage() {}
 
 func (x *RemoveMemberResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[76]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6124,7 +6374,7 @@ func (x *RemoveMemberResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveMemberResponse.ProtoReflect.Descriptor instead.
 func (*RemoveMemberResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{76}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *RemoveMemberResponse) GetRemoved() bool {
@@ -6151,7 +6401,7 @@ type Counters struct {
 
 func (x *Counters) Reset() {
 	*x = Counters{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[77]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6163,7 +6413,7 @@ func (x *Counters) String() string {
 func (*Counters) ProtoMessage() {}
 
 func (x *Counters) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[77]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6176,7 +6426,7 @@ func (x *Counters) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Counters.ProtoReflect.Descriptor instead.
 func (*Counters) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{77}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *Counters) GetSession() uint64 {
@@ -6216,7 +6466,7 @@ type BackupRequest struct {
 
 func (x *BackupRequest) Reset() {
 	*x = BackupRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[78]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6228,7 +6478,7 @@ func (x *BackupRequest) String() string {
 func (*BackupRequest) ProtoMessage() {}
 
 func (x *BackupRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[78]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6241,7 +6491,7 @@ func (x *BackupRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupRequest.ProtoReflect.Descriptor instead.
 func (*BackupRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{78}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{81}
 }
 
 // BackupResponse is a backup of the cluster.
@@ -6269,7 +6519,7 @@ type BackupResponse struct {
 
 func (x *BackupResponse) Reset() {
 	*x = BackupResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[79]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6281,7 +6531,7 @@ func (x *BackupResponse) String() string {
 func (*BackupResponse) ProtoMessage() {}
 
 func (x *BackupResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[79]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6294,7 +6544,7 @@ func (x *BackupResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BackupResponse.ProtoReflect.Descriptor instead.
 func (*BackupResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{79}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *BackupResponse) GetLast() *Counters {
@@ -6368,7 +6618,7 @@ type RemovedLimit struct {
 
 func (x *RemovedLimit) Reset() {
 	*x = RemovedLimit{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[80]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6380,7 +6630,7 @@ func (x *RemovedLimit) String() string {
 func (*RemovedLimit) ProtoMessage() {}
 
 func (x *RemovedLimit) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[80]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6393,7 +6643,7 @@ func (x *RemovedLimit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemovedLimit.ProtoReflect.Descriptor instead.
 func (*RemovedLimit) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{80}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *RemovedLimit) GetBudget() string {
@@ -6436,7 +6686,7 @@ type RestoreRequest struct {
 
 func (x *RestoreRequest) Reset() {
 	*x = RestoreRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[81]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6448,7 +6698,7 @@ func (x *RestoreRequest) String() string {
 func (*RestoreRequest) ProtoMessage() {}
 
 func (x *RestoreRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[81]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6461,7 +6711,7 @@ func (x *RestoreRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreRequest.ProtoReflect.Descriptor instead.
 func (*RestoreRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{81}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *RestoreRequest) GetBackup() string {
@@ -6510,7 +6760,7 @@ type RestoreResponse struct {
 
 func (x *RestoreResponse) Reset() {
 	*x = RestoreResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[82]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6522,7 +6772,7 @@ func (x *RestoreResponse) String() string {
 func (*RestoreResponse) ProtoMessage() {}
 
 func (x *RestoreResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[82]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6535,7 +6785,7 @@ func (x *RestoreResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreResponse.ProtoReflect.Descriptor instead.
 func (*RestoreResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{82}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *RestoreResponse) GetAlready() bool {
@@ -6558,7 +6808,7 @@ type AccessScope struct {
 
 func (x *AccessScope) Reset() {
 	*x = AccessScope{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[83]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[86]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6570,7 +6820,7 @@ func (x *AccessScope) String() string {
 func (*AccessScope) ProtoMessage() {}
 
 func (x *AccessScope) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[83]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[86]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6583,7 +6833,7 @@ func (x *AccessScope) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AccessScope.ProtoReflect.Descriptor instead.
 func (*AccessScope) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{83}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{86}
 }
 
 func (x *AccessScope) GetBudget() string {
@@ -6626,7 +6876,7 @@ type AccessClient struct {
 
 func (x *AccessClient) Reset() {
 	*x = AccessClient{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[84]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[87]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6638,7 +6888,7 @@ func (x *AccessClient) String() string {
 func (*AccessClient) ProtoMessage() {}
 
 func (x *AccessClient) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[84]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[87]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6651,7 +6901,7 @@ func (x *AccessClient) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AccessClient.ProtoReflect.Descriptor instead.
 func (*AccessClient) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{84}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{87}
 }
 
 func (x *AccessClient) GetName() string {
@@ -6724,7 +6974,7 @@ type GetAccessRequest struct {
 
 func (x *GetAccessRequest) Reset() {
 	*x = GetAccessRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[85]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[88]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6736,7 +6986,7 @@ func (x *GetAccessRequest) String() string {
 func (*GetAccessRequest) ProtoMessage() {}
 
 func (x *GetAccessRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[85]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[88]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6749,7 +6999,7 @@ func (x *GetAccessRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetAccessRequest.ProtoReflect.Descriptor instead.
 func (*GetAccessRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{85}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{88}
 }
 
 func (x *GetAccessRequest) GetByToken() bool {
@@ -6781,7 +7031,7 @@ type GetAccessResponse struct {
 
 func (x *GetAccessResponse) Reset() {
 	*x = GetAccessResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[86]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[89]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6793,7 +7043,7 @@ func (x *GetAccessResponse) String() string {
 func (*GetAccessResponse) ProtoMessage() {}
 
 func (x *GetAccessResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[86]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[89]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6806,7 +7056,7 @@ func (x *GetAccessResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetAccessResponse.ProtoReflect.Descriptor instead.
 func (*GetAccessResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{86}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{89}
 }
 
 func (x *GetAccessResponse) GetRevision() uint64 {
@@ -6845,7 +7095,7 @@ type PutAccessRequest struct {
 
 func (x *PutAccessRequest) Reset() {
 	*x = PutAccessRequest{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[87]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6857,7 +7107,7 @@ func (x *PutAccessRequest) String() string {
 func (*PutAccessRequest) ProtoMessage() {}
 
 func (x *PutAccessRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[87]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6870,7 +7120,7 @@ func (x *PutAccessRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutAccessRequest.ProtoReflect.Descriptor instead.
 func (*PutAccessRequest) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{87}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *PutAccessRequest) GetExpect() uint64 {
@@ -6907,7 +7157,7 @@ type PutAccessResponse struct {
 
 func (x *PutAccessResponse) Reset() {
 	*x = PutAccessResponse{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[88]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6919,7 +7169,7 @@ func (x *PutAccessResponse) String() string {
 func (*PutAccessResponse) ProtoMessage() {}
 
 func (x *PutAccessResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[88]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6932,7 +7182,7 @@ func (x *PutAccessResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutAccessResponse.ProtoReflect.Descriptor instead.
 func (*PutAccessResponse) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{88}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *PutAccessResponse) GetRevision() uint64 {
@@ -6967,7 +7217,7 @@ type WatchResponse_Revision struct {
 
 func (x *WatchResponse_Revision) Reset() {
 	*x = WatchResponse_Revision{}
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[97]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6979,7 +7229,7 @@ func (x *WatchResponse_Revision) String() string {
 func (*WatchResponse_Revision) ProtoMessage() {}
 
 func (x *WatchResponse_Revision) ProtoReflect() protoreflect.Message {
-	mi := &file_transport_leasedv1_leased_proto_msgTypes[97]
+	mi := &file_transport_leasedv1_leased_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6992,7 +7242,7 @@ func (x *WatchResponse_Revision) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchResponse_Revision.ProtoReflect.Descriptor instead.
 func (*WatchResponse_Revision) Descriptor() ([]byte, []int) {
-	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{62, 0}
+	return file_transport_leasedv1_leased_proto_rawDescGZIP(), []int{65, 0}
 }
 
 func (x *WatchResponse_Revision) GetBudget() string {
@@ -7090,12 +7340,16 @@ const file_transport_leasedv1_leased_proto_rawDesc = "" +
 	"\x05Level\x12\x16\n" +
 	"\x06budget\x18\x01 \x01(\tR\x06budget\x12\x16\n" +
 	"\x06limits\x18\x02 \x01(\rR\x06limits\x12+\n" +
-	"\aweights\x18\x03 \x03(\v2\x11.leased.v1.WeightR\aweights\"k\n" +
+	"\aweights\x18\x03 \x03(\v2\x11.leased.v1.WeightR\aweights\"\x9c\x01\n" +
 	"\x05Rules\x12\x12\n" +
 	"\x04mode\x18\x01 \x01(\tR\x04mode\x12\x1a\n" +
 	"\bdegraded\x18\x02 \x01(\tR\bdegraded\x12\x14\n" +
 	"\x05share\x18\x03 \x01(\x03R\x05share\x12\x1c\n" +
-	"\tunlimited\x18\x04 \x03(\tR\tunlimited\"\x88\x02\n" +
+	"\tunlimited\x18\x04 \x03(\tR\tunlimited\x12/\n" +
+	"\bregional\x18\x05 \x01(\v2\x13.leased.v1.RegionalR\bregional\"I\n" +
+	"\bRegional\x12#\n" +
+	"\rsurvive_nanos\x18\x01 \x01(\x03R\fsurviveNanos\x12\x18\n" +
+	"\apercent\x18\x02 \x01(\x03R\apercent\"\x88\x02\n" +
 	"\x12OpenSessionRequest\x12\x16\n" +
 	"\x06budget\x18\x01 \x01(\tR\x06budget\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\tR\x03key\x12A\n" +
@@ -7131,7 +7385,7 @@ const file_transport_leasedv1_leased_proto_rawDesc = "" +
 	"\x05lease\x18\x01 \x01(\x04R\x05lease\x12\x16\n" +
 	"\x06window\x18\x02 \x01(\x03R\x06window\x12\x16\n" +
 	"\x06amount\x18\x03 \x01(\x03R\x06amount\x12\x12\n" +
-	"\x04keep\x18\x04 \x01(\x03R\x04keep\"\x87\x03\n" +
+	"\x04keep\x18\x04 \x01(\x03R\x04keep\"\xb2\x03\n" +
 	"\x0eAcquireRequest\x12\x18\n" +
 	"\asession\x18\x01 \x01(\x04R\asession\x12\x10\n" +
 	"\x03seq\x18\x02 \x01(\x04R\x03seq\x12\x1a\n" +
@@ -7145,7 +7399,21 @@ const file_transport_leasedv1_leased_proto_rawDesc = "" +
 	"wait_nanos\x18\t \x01(\x03R\twaitNanos\x12!\n" +
 	"\fwaited_nanos\x18\n" +
 	" \x01(\x03R\vwaitedNanos\x127\n" +
-	"\vcorrections\x18\v \x03(\v2\x15.leased.v1.CorrectionR\vcorrections\"\xe4\x01\n" +
+	"\vcorrections\x18\v \x03(\v2\x15.leased.v1.CorrectionR\vcorrections\x12)\n" +
+	"\x05parts\x18\f \x03(\v2\x13.leased.v1.PartsAskR\x05parts\"p\n" +
+	"\bPartsAsk\x12\x12\n" +
+	"\x04life\x18\x01 \x01(\x04R\x04life\x12\x12\n" +
+	"\x04keep\x18\x02 \x01(\x03R\x04keep\x12\x12\n" +
+	"\x04need\x18\x03 \x01(\x03R\x04need\x12\x12\n" +
+	"\x04want\x18\x04 \x01(\x03R\x04want\x12\x14\n" +
+	"\x05spent\x18\x05 \x01(\x03R\x05spent\"\x8c\x01\n" +
+	"\n" +
+	"PartsGrant\x12\x12\n" +
+	"\x04life\x18\x01 \x01(\x04R\x04life\x12\x12\n" +
+	"\x04size\x18\x02 \x01(\x03R\x04size\x12!\n" +
+	"\fperiod_nanos\x18\x03 \x01(\x03R\vperiodNanos\x12\x1b\n" +
+	"\tttl_nanos\x18\x04 \x01(\x03R\bttlNanos\x12\x16\n" +
+	"\x06target\x18\x05 \x01(\x03R\x06target\"\xe4\x01\n" +
 	"\x04Open\x12\x16\n" +
 	"\x06parent\x18\x01 \x01(\x04R\x06parent\x12\x16\n" +
 	"\x06serial\x18\x02 \x01(\x04R\x06serial\x12\x14\n" +
@@ -7182,7 +7450,7 @@ const file_transport_leasedv1_leased_proto_rawDesc = "" +
 	"resetNanos\x12\x18\n" +
 	"\aholders\x18\x03 \x01(\rR\aholders\x12\x1d\n" +
 	"\n" +
-	"next_nanos\x18\x04 \x01(\x03R\tnextNanos\"\xde\x03\n" +
+	"next_nanos\x18\x04 \x01(\x03R\tnextNanos\"\x8b\x04\n" +
 	"\x0fAcquireResponse\x12,\n" +
 	"\aoutcome\x18\x01 \x01(\x0e2\x12.leased.v1.OutcomeR\aoutcome\x12(\n" +
 	"\x06grants\x18\x02 \x03(\v2\x10.leased.v1.GrantR\x06grants\x12)\n" +
@@ -7198,7 +7466,8 @@ const file_transport_leasedv1_leased_proto_rawDesc = "" +
 	"\n" +
 	"turn_nanos\x18\x16 \x01(\x03R\tturnNanos\x12.\n" +
 	"\bbalances\x18\x17 \x03(\v2\x12.leased.v1.BalanceR\bbalances\x12\x18\n" +
-	"\asession\x18\x18 \x01(\x04R\asession\"\xa5\x01\n" +
+	"\asession\x18\x18 \x01(\x04R\asession\x12+\n" +
+	"\x05parts\x18\x19 \x03(\v2\x15.leased.v1.PartsGrantR\x05parts\"\xa5\x01\n" +
 	"\rReturnRequest\x12\x18\n" +
 	"\asession\x18\x01 \x01(\x04R\asession\x12+\n" +
 	"\areturns\x18\x02 \x03(\v2\x11.leased.v1.ReturnR\areturns\x12\x14\n" +
@@ -7603,7 +7872,7 @@ func file_transport_leasedv1_leased_proto_rawDescGZIP() []byte {
 }
 
 var file_transport_leasedv1_leased_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_transport_leasedv1_leased_proto_msgTypes = make([]protoimpl.MessageInfo, 100)
+var file_transport_leasedv1_leased_proto_msgTypes = make([]protoimpl.MessageInfo, 103)
 var file_transport_leasedv1_leased_proto_goTypes = []any{
 	(Outcome)(0),                   // 0: leased.v1.Outcome
 	(ReservationState)(0),          // 1: leased.v1.ReservationState
@@ -7618,95 +7887,98 @@ var file_transport_leasedv1_leased_proto_goTypes = []any{
 	(*Weight)(nil),                 // 10: leased.v1.Weight
 	(*Level)(nil),                  // 11: leased.v1.Level
 	(*Rules)(nil),                  // 12: leased.v1.Rules
-	(*OpenSessionRequest)(nil),     // 13: leased.v1.OpenSessionRequest
-	(*OpenSessionResponse)(nil),    // 14: leased.v1.OpenSessionResponse
-	(*Ask)(nil),                    // 15: leased.v1.Ask
-	(*Return)(nil),                 // 16: leased.v1.Return
-	(*AcquireRequest)(nil),         // 17: leased.v1.AcquireRequest
-	(*Open)(nil),                   // 18: leased.v1.Open
-	(*Spent)(nil),                  // 19: leased.v1.Spent
-	(*Grant)(nil),                  // 20: leased.v1.Grant
-	(*Denial)(nil),                 // 21: leased.v1.Denial
-	(*Balance)(nil),                // 22: leased.v1.Balance
-	(*AcquireResponse)(nil),        // 23: leased.v1.AcquireResponse
-	(*ReturnRequest)(nil),          // 24: leased.v1.ReturnRequest
-	(*Correction)(nil),             // 25: leased.v1.Correction
-	(*ReturnResponse)(nil),         // 26: leased.v1.ReturnResponse
-	(*Failure)(nil),                // 27: leased.v1.Failure
-	(*AcquireBatchRequest)(nil),    // 28: leased.v1.AcquireBatchRequest
-	(*AcquireResult)(nil),          // 29: leased.v1.AcquireResult
-	(*AcquireBatchResponse)(nil),   // 30: leased.v1.AcquireBatchResponse
-	(*OpenSessionsRequest)(nil),    // 31: leased.v1.OpenSessionsRequest
-	(*OpenSessionResult)(nil),      // 32: leased.v1.OpenSessionResult
-	(*OpenSessionsResponse)(nil),   // 33: leased.v1.OpenSessionsResponse
-	(*ReturnBatchRequest)(nil),     // 34: leased.v1.ReturnBatchRequest
-	(*ReturnResult)(nil),           // 35: leased.v1.ReturnResult
-	(*ReturnBatchResponse)(nil),    // 36: leased.v1.ReturnBatchResponse
-	(*DecideRequest)(nil),          // 37: leased.v1.DecideRequest
-	(*DecideSession)(nil),          // 38: leased.v1.DecideSession
-	(*UnusedGrant)(nil),            // 39: leased.v1.UnusedGrant
-	(*DecideResponse)(nil),         // 40: leased.v1.DecideResponse
-	(*DecideBatchRequest)(nil),     // 41: leased.v1.DecideBatchRequest
-	(*DecideResult)(nil),           // 42: leased.v1.DecideResult
-	(*DecideBatchResponse)(nil),    // 43: leased.v1.DecideBatchResponse
-	(*ExchangeRequest)(nil),        // 44: leased.v1.ExchangeRequest
-	(*ExchangeResponse)(nil),       // 45: leased.v1.ExchangeResponse
-	(*Notice)(nil),                 // 46: leased.v1.Notice
-	(*ReserveRequest)(nil),         // 47: leased.v1.ReserveRequest
-	(*Reservation)(nil),            // 48: leased.v1.Reservation
-	(*ReserveResponse)(nil),        // 49: leased.v1.ReserveResponse
-	(*Refusal)(nil),                // 50: leased.v1.Refusal
-	(*SettleRequest)(nil),          // 51: leased.v1.SettleRequest
-	(*SettleResponse)(nil),         // 52: leased.v1.SettleResponse
-	(*GetReservationRequest)(nil),  // 53: leased.v1.GetReservationRequest
-	(*GetReservationResponse)(nil), // 54: leased.v1.GetReservationResponse
-	(*PutBudgetRequest)(nil),       // 55: leased.v1.PutBudgetRequest
-	(*PutBudgetResponse)(nil),      // 56: leased.v1.PutBudgetResponse
-	(*DeleteBudgetRequest)(nil),    // 57: leased.v1.DeleteBudgetRequest
-	(*DeleteBudgetResponse)(nil),   // 58: leased.v1.DeleteBudgetResponse
-	(*SetLimitRequest)(nil),        // 59: leased.v1.SetLimitRequest
-	(*SetLimitResponse)(nil),       // 60: leased.v1.SetLimitResponse
-	(*Override)(nil),               // 61: leased.v1.Override
-	(*WatchRequest)(nil),           // 62: leased.v1.WatchRequest
-	(*ChangedKey)(nil),             // 63: leased.v1.ChangedKey
-	(*WatchResponse)(nil),          // 64: leased.v1.WatchResponse
-	(*GetBudgetRequest)(nil),       // 65: leased.v1.GetBudgetRequest
-	(*LimitStatus)(nil),            // 66: leased.v1.LimitStatus
-	(*GetBudgetResponse)(nil),      // 67: leased.v1.GetBudgetResponse
-	(*ListBudgetsRequest)(nil),     // 68: leased.v1.ListBudgetsRequest
-	(*ListBudgetsResponse)(nil),    // 69: leased.v1.ListBudgetsResponse
-	(*StatusRequest)(nil),          // 70: leased.v1.StatusRequest
-	(*Member)(nil),                 // 71: leased.v1.Member
-	(*StatusResponse)(nil),         // 72: leased.v1.StatusResponse
-	(*ReadClockRequest)(nil),       // 73: leased.v1.ReadClockRequest
-	(*ReadClockResponse)(nil),      // 74: leased.v1.ReadClockResponse
-	(*OverviewRequest)(nil),        // 75: leased.v1.OverviewRequest
-	(*OverviewResponse)(nil),       // 76: leased.v1.OverviewResponse
-	(*RemoveMemberRequest)(nil),    // 77: leased.v1.RemoveMemberRequest
-	(*RemoveMemberResponse)(nil),   // 78: leased.v1.RemoveMemberResponse
-	(*Counters)(nil),               // 79: leased.v1.Counters
-	(*BackupRequest)(nil),          // 80: leased.v1.BackupRequest
-	(*BackupResponse)(nil),         // 81: leased.v1.BackupResponse
-	(*RemovedLimit)(nil),           // 82: leased.v1.RemovedLimit
-	(*RestoreRequest)(nil),         // 83: leased.v1.RestoreRequest
-	(*RestoreResponse)(nil),        // 84: leased.v1.RestoreResponse
-	(*AccessScope)(nil),            // 85: leased.v1.AccessScope
-	(*AccessClient)(nil),           // 86: leased.v1.AccessClient
-	(*GetAccessRequest)(nil),       // 87: leased.v1.GetAccessRequest
-	(*GetAccessResponse)(nil),      // 88: leased.v1.GetAccessResponse
-	(*PutAccessRequest)(nil),       // 89: leased.v1.PutAccessRequest
-	(*PutAccessResponse)(nil),      // 90: leased.v1.PutAccessResponse
-	nil,                            // 91: leased.v1.OpenSessionRequest.LabelsEntry
-	nil,                            // 92: leased.v1.Open.LabelsEntry
-	nil,                            // 93: leased.v1.ReserveRequest.LabelsEntry
-	nil,                            // 94: leased.v1.ReserveRequest.CostEntry
-	nil,                            // 95: leased.v1.Reservation.CostEntry
-	nil,                            // 96: leased.v1.Reservation.UsedEntry
-	nil,                            // 97: leased.v1.SettleRequest.UsedEntry
-	nil,                            // 98: leased.v1.ChangedKey.LabelsEntry
-	(*WatchResponse_Revision)(nil), // 99: leased.v1.WatchResponse.Revision
-	nil,                            // 100: leased.v1.GetBudgetRequest.LabelsEntry
-	nil,                            // 101: leased.v1.AccessScope.LabelsEntry
+	(*Regional)(nil),               // 13: leased.v1.Regional
+	(*OpenSessionRequest)(nil),     // 14: leased.v1.OpenSessionRequest
+	(*OpenSessionResponse)(nil),    // 15: leased.v1.OpenSessionResponse
+	(*Ask)(nil),                    // 16: leased.v1.Ask
+	(*Return)(nil),                 // 17: leased.v1.Return
+	(*AcquireRequest)(nil),         // 18: leased.v1.AcquireRequest
+	(*PartsAsk)(nil),               // 19: leased.v1.PartsAsk
+	(*PartsGrant)(nil),             // 20: leased.v1.PartsGrant
+	(*Open)(nil),                   // 21: leased.v1.Open
+	(*Spent)(nil),                  // 22: leased.v1.Spent
+	(*Grant)(nil),                  // 23: leased.v1.Grant
+	(*Denial)(nil),                 // 24: leased.v1.Denial
+	(*Balance)(nil),                // 25: leased.v1.Balance
+	(*AcquireResponse)(nil),        // 26: leased.v1.AcquireResponse
+	(*ReturnRequest)(nil),          // 27: leased.v1.ReturnRequest
+	(*Correction)(nil),             // 28: leased.v1.Correction
+	(*ReturnResponse)(nil),         // 29: leased.v1.ReturnResponse
+	(*Failure)(nil),                // 30: leased.v1.Failure
+	(*AcquireBatchRequest)(nil),    // 31: leased.v1.AcquireBatchRequest
+	(*AcquireResult)(nil),          // 32: leased.v1.AcquireResult
+	(*AcquireBatchResponse)(nil),   // 33: leased.v1.AcquireBatchResponse
+	(*OpenSessionsRequest)(nil),    // 34: leased.v1.OpenSessionsRequest
+	(*OpenSessionResult)(nil),      // 35: leased.v1.OpenSessionResult
+	(*OpenSessionsResponse)(nil),   // 36: leased.v1.OpenSessionsResponse
+	(*ReturnBatchRequest)(nil),     // 37: leased.v1.ReturnBatchRequest
+	(*ReturnResult)(nil),           // 38: leased.v1.ReturnResult
+	(*ReturnBatchResponse)(nil),    // 39: leased.v1.ReturnBatchResponse
+	(*DecideRequest)(nil),          // 40: leased.v1.DecideRequest
+	(*DecideSession)(nil),          // 41: leased.v1.DecideSession
+	(*UnusedGrant)(nil),            // 42: leased.v1.UnusedGrant
+	(*DecideResponse)(nil),         // 43: leased.v1.DecideResponse
+	(*DecideBatchRequest)(nil),     // 44: leased.v1.DecideBatchRequest
+	(*DecideResult)(nil),           // 45: leased.v1.DecideResult
+	(*DecideBatchResponse)(nil),    // 46: leased.v1.DecideBatchResponse
+	(*ExchangeRequest)(nil),        // 47: leased.v1.ExchangeRequest
+	(*ExchangeResponse)(nil),       // 48: leased.v1.ExchangeResponse
+	(*Notice)(nil),                 // 49: leased.v1.Notice
+	(*ReserveRequest)(nil),         // 50: leased.v1.ReserveRequest
+	(*Reservation)(nil),            // 51: leased.v1.Reservation
+	(*ReserveResponse)(nil),        // 52: leased.v1.ReserveResponse
+	(*Refusal)(nil),                // 53: leased.v1.Refusal
+	(*SettleRequest)(nil),          // 54: leased.v1.SettleRequest
+	(*SettleResponse)(nil),         // 55: leased.v1.SettleResponse
+	(*GetReservationRequest)(nil),  // 56: leased.v1.GetReservationRequest
+	(*GetReservationResponse)(nil), // 57: leased.v1.GetReservationResponse
+	(*PutBudgetRequest)(nil),       // 58: leased.v1.PutBudgetRequest
+	(*PutBudgetResponse)(nil),      // 59: leased.v1.PutBudgetResponse
+	(*DeleteBudgetRequest)(nil),    // 60: leased.v1.DeleteBudgetRequest
+	(*DeleteBudgetResponse)(nil),   // 61: leased.v1.DeleteBudgetResponse
+	(*SetLimitRequest)(nil),        // 62: leased.v1.SetLimitRequest
+	(*SetLimitResponse)(nil),       // 63: leased.v1.SetLimitResponse
+	(*Override)(nil),               // 64: leased.v1.Override
+	(*WatchRequest)(nil),           // 65: leased.v1.WatchRequest
+	(*ChangedKey)(nil),             // 66: leased.v1.ChangedKey
+	(*WatchResponse)(nil),          // 67: leased.v1.WatchResponse
+	(*GetBudgetRequest)(nil),       // 68: leased.v1.GetBudgetRequest
+	(*LimitStatus)(nil),            // 69: leased.v1.LimitStatus
+	(*GetBudgetResponse)(nil),      // 70: leased.v1.GetBudgetResponse
+	(*ListBudgetsRequest)(nil),     // 71: leased.v1.ListBudgetsRequest
+	(*ListBudgetsResponse)(nil),    // 72: leased.v1.ListBudgetsResponse
+	(*StatusRequest)(nil),          // 73: leased.v1.StatusRequest
+	(*Member)(nil),                 // 74: leased.v1.Member
+	(*StatusResponse)(nil),         // 75: leased.v1.StatusResponse
+	(*ReadClockRequest)(nil),       // 76: leased.v1.ReadClockRequest
+	(*ReadClockResponse)(nil),      // 77: leased.v1.ReadClockResponse
+	(*OverviewRequest)(nil),        // 78: leased.v1.OverviewRequest
+	(*OverviewResponse)(nil),       // 79: leased.v1.OverviewResponse
+	(*RemoveMemberRequest)(nil),    // 80: leased.v1.RemoveMemberRequest
+	(*RemoveMemberResponse)(nil),   // 81: leased.v1.RemoveMemberResponse
+	(*Counters)(nil),               // 82: leased.v1.Counters
+	(*BackupRequest)(nil),          // 83: leased.v1.BackupRequest
+	(*BackupResponse)(nil),         // 84: leased.v1.BackupResponse
+	(*RemovedLimit)(nil),           // 85: leased.v1.RemovedLimit
+	(*RestoreRequest)(nil),         // 86: leased.v1.RestoreRequest
+	(*RestoreResponse)(nil),        // 87: leased.v1.RestoreResponse
+	(*AccessScope)(nil),            // 88: leased.v1.AccessScope
+	(*AccessClient)(nil),           // 89: leased.v1.AccessClient
+	(*GetAccessRequest)(nil),       // 90: leased.v1.GetAccessRequest
+	(*GetAccessResponse)(nil),      // 91: leased.v1.GetAccessResponse
+	(*PutAccessRequest)(nil),       // 92: leased.v1.PutAccessRequest
+	(*PutAccessResponse)(nil),      // 93: leased.v1.PutAccessResponse
+	nil,                            // 94: leased.v1.OpenSessionRequest.LabelsEntry
+	nil,                            // 95: leased.v1.Open.LabelsEntry
+	nil,                            // 96: leased.v1.ReserveRequest.LabelsEntry
+	nil,                            // 97: leased.v1.ReserveRequest.CostEntry
+	nil,                            // 98: leased.v1.Reservation.CostEntry
+	nil,                            // 99: leased.v1.Reservation.UsedEntry
+	nil,                            // 100: leased.v1.SettleRequest.UsedEntry
+	nil,                            // 101: leased.v1.ChangedKey.LabelsEntry
+	(*WatchResponse_Revision)(nil), // 102: leased.v1.WatchResponse.Revision
+	nil,                            // 103: leased.v1.GetBudgetRequest.LabelsEntry
+	nil,                            // 104: leased.v1.AccessScope.LabelsEntry
 }
 var file_transport_leasedv1_leased_proto_depIdxs = []int32{
 	2,   // 0: leased.v1.Budget.limits:type_name -> leased.v1.Limit
@@ -7720,146 +7992,149 @@ var file_transport_leasedv1_leased_proto_depIdxs = []int32{
 	9,   // 8: leased.v1.Sharing.weights:type_name -> leased.v1.Portion
 	9,   // 9: leased.v1.Sharing.guaranteed:type_name -> leased.v1.Portion
 	10,  // 10: leased.v1.Level.weights:type_name -> leased.v1.Weight
-	91,  // 11: leased.v1.OpenSessionRequest.labels:type_name -> leased.v1.OpenSessionRequest.LabelsEntry
-	2,   // 12: leased.v1.OpenSessionResponse.limits:type_name -> leased.v1.Limit
-	11,  // 13: leased.v1.OpenSessionResponse.levels:type_name -> leased.v1.Level
-	12,  // 14: leased.v1.OpenSessionResponse.rules:type_name -> leased.v1.Rules
-	15,  // 15: leased.v1.AcquireRequest.asks:type_name -> leased.v1.Ask
-	16,  // 16: leased.v1.AcquireRequest.returns:type_name -> leased.v1.Return
-	19,  // 17: leased.v1.AcquireRequest.spent:type_name -> leased.v1.Spent
-	18,  // 18: leased.v1.AcquireRequest.open:type_name -> leased.v1.Open
-	25,  // 19: leased.v1.AcquireRequest.corrections:type_name -> leased.v1.Correction
-	92,  // 20: leased.v1.Open.labels:type_name -> leased.v1.Open.LabelsEntry
-	0,   // 21: leased.v1.AcquireResponse.outcome:type_name -> leased.v1.Outcome
-	20,  // 22: leased.v1.AcquireResponse.grants:type_name -> leased.v1.Grant
-	21,  // 23: leased.v1.AcquireResponse.denial:type_name -> leased.v1.Denial
-	2,   // 24: leased.v1.AcquireResponse.limits:type_name -> leased.v1.Limit
-	11,  // 25: leased.v1.AcquireResponse.levels:type_name -> leased.v1.Level
-	12,  // 26: leased.v1.AcquireResponse.rules:type_name -> leased.v1.Rules
-	22,  // 27: leased.v1.AcquireResponse.balances:type_name -> leased.v1.Balance
-	16,  // 28: leased.v1.ReturnRequest.returns:type_name -> leased.v1.Return
-	25,  // 29: leased.v1.ReturnRequest.corrections:type_name -> leased.v1.Correction
-	17,  // 30: leased.v1.AcquireBatchRequest.requests:type_name -> leased.v1.AcquireRequest
-	23,  // 31: leased.v1.AcquireResult.response:type_name -> leased.v1.AcquireResponse
-	27,  // 32: leased.v1.AcquireResult.failure:type_name -> leased.v1.Failure
-	29,  // 33: leased.v1.AcquireBatchResponse.results:type_name -> leased.v1.AcquireResult
-	13,  // 34: leased.v1.OpenSessionsRequest.requests:type_name -> leased.v1.OpenSessionRequest
-	14,  // 35: leased.v1.OpenSessionResult.response:type_name -> leased.v1.OpenSessionResponse
-	27,  // 36: leased.v1.OpenSessionResult.failure:type_name -> leased.v1.Failure
-	32,  // 37: leased.v1.OpenSessionsResponse.results:type_name -> leased.v1.OpenSessionResult
-	24,  // 38: leased.v1.ReturnBatchRequest.requests:type_name -> leased.v1.ReturnRequest
-	26,  // 39: leased.v1.ReturnResult.response:type_name -> leased.v1.ReturnResponse
-	27,  // 40: leased.v1.ReturnResult.failure:type_name -> leased.v1.Failure
-	35,  // 41: leased.v1.ReturnBatchResponse.results:type_name -> leased.v1.ReturnResult
-	38,  // 42: leased.v1.DecideRequest.sessions:type_name -> leased.v1.DecideSession
-	39,  // 43: leased.v1.DecideRequest.unused:type_name -> leased.v1.UnusedGrant
-	0,   // 44: leased.v1.DecideResponse.outcome:type_name -> leased.v1.Outcome
-	37,  // 45: leased.v1.DecideBatchRequest.requests:type_name -> leased.v1.DecideRequest
-	40,  // 46: leased.v1.DecideResult.response:type_name -> leased.v1.DecideResponse
-	27,  // 47: leased.v1.DecideResult.failure:type_name -> leased.v1.Failure
-	42,  // 48: leased.v1.DecideBatchResponse.results:type_name -> leased.v1.DecideResult
-	31,  // 49: leased.v1.ExchangeRequest.open_sessions:type_name -> leased.v1.OpenSessionsRequest
-	28,  // 50: leased.v1.ExchangeRequest.acquire:type_name -> leased.v1.AcquireBatchRequest
-	34,  // 51: leased.v1.ExchangeRequest.give_back:type_name -> leased.v1.ReturnBatchRequest
-	41,  // 52: leased.v1.ExchangeRequest.decide:type_name -> leased.v1.DecideBatchRequest
-	33,  // 53: leased.v1.ExchangeResponse.open_sessions:type_name -> leased.v1.OpenSessionsResponse
-	30,  // 54: leased.v1.ExchangeResponse.acquire:type_name -> leased.v1.AcquireBatchResponse
-	36,  // 55: leased.v1.ExchangeResponse.give_back:type_name -> leased.v1.ReturnBatchResponse
-	27,  // 56: leased.v1.ExchangeResponse.failure:type_name -> leased.v1.Failure
-	46,  // 57: leased.v1.ExchangeResponse.notice:type_name -> leased.v1.Notice
-	43,  // 58: leased.v1.ExchangeResponse.decide:type_name -> leased.v1.DecideBatchResponse
-	93,  // 59: leased.v1.ReserveRequest.labels:type_name -> leased.v1.ReserveRequest.LabelsEntry
-	94,  // 60: leased.v1.ReserveRequest.cost:type_name -> leased.v1.ReserveRequest.CostEntry
-	1,   // 61: leased.v1.Reservation.state:type_name -> leased.v1.ReservationState
-	95,  // 62: leased.v1.Reservation.cost:type_name -> leased.v1.Reservation.CostEntry
-	96,  // 63: leased.v1.Reservation.used:type_name -> leased.v1.Reservation.UsedEntry
-	48,  // 64: leased.v1.ReserveResponse.reservation:type_name -> leased.v1.Reservation
-	50,  // 65: leased.v1.ReserveResponse.denied:type_name -> leased.v1.Refusal
-	50,  // 66: leased.v1.ReserveResponse.too_large:type_name -> leased.v1.Refusal
-	2,   // 67: leased.v1.Refusal.limit:type_name -> leased.v1.Limit
-	97,  // 68: leased.v1.SettleRequest.used:type_name -> leased.v1.SettleRequest.UsedEntry
-	48,  // 69: leased.v1.SettleResponse.reservation:type_name -> leased.v1.Reservation
-	48,  // 70: leased.v1.GetReservationResponse.reservation:type_name -> leased.v1.Reservation
-	3,   // 71: leased.v1.PutBudgetRequest.budget:type_name -> leased.v1.Budget
-	98,  // 72: leased.v1.ChangedKey.labels:type_name -> leased.v1.ChangedKey.LabelsEntry
-	99,  // 73: leased.v1.WatchResponse.revisions:type_name -> leased.v1.WatchResponse.Revision
-	100, // 74: leased.v1.GetBudgetRequest.labels:type_name -> leased.v1.GetBudgetRequest.LabelsEntry
-	2,   // 75: leased.v1.LimitStatus.limit:type_name -> leased.v1.Limit
-	3,   // 76: leased.v1.GetBudgetResponse.budget:type_name -> leased.v1.Budget
-	66,  // 77: leased.v1.GetBudgetResponse.limits:type_name -> leased.v1.LimitStatus
-	61,  // 78: leased.v1.GetBudgetResponse.overrides:type_name -> leased.v1.Override
-	67,  // 79: leased.v1.ListBudgetsResponse.budgets:type_name -> leased.v1.GetBudgetResponse
-	71,  // 80: leased.v1.StatusResponse.members:type_name -> leased.v1.Member
-	79,  // 81: leased.v1.BackupResponse.last:type_name -> leased.v1.Counters
-	3,   // 82: leased.v1.BackupResponse.budgets:type_name -> leased.v1.Budget
-	82,  // 83: leased.v1.BackupResponse.removed:type_name -> leased.v1.RemovedLimit
-	86,  // 84: leased.v1.BackupResponse.access:type_name -> leased.v1.AccessClient
-	79,  // 85: leased.v1.RestoreRequest.last:type_name -> leased.v1.Counters
-	82,  // 86: leased.v1.RestoreRequest.removed:type_name -> leased.v1.RemovedLimit
-	86,  // 87: leased.v1.RestoreRequest.access:type_name -> leased.v1.AccessClient
-	101, // 88: leased.v1.AccessScope.labels:type_name -> leased.v1.AccessScope.LabelsEntry
-	85,  // 89: leased.v1.AccessClient.lease:type_name -> leased.v1.AccessScope
-	85,  // 90: leased.v1.AccessClient.change:type_name -> leased.v1.AccessScope
-	85,  // 91: leased.v1.AccessClient.read:type_name -> leased.v1.AccessScope
-	85,  // 92: leased.v1.AccessClient.credit:type_name -> leased.v1.AccessScope
-	86,  // 93: leased.v1.GetAccessResponse.clients:type_name -> leased.v1.AccessClient
-	86,  // 94: leased.v1.PutAccessRequest.clients:type_name -> leased.v1.AccessClient
-	63,  // 95: leased.v1.WatchResponse.Revision.keys:type_name -> leased.v1.ChangedKey
-	13,  // 96: leased.v1.Leases.OpenSession:input_type -> leased.v1.OpenSessionRequest
-	17,  // 97: leased.v1.Leases.Acquire:input_type -> leased.v1.AcquireRequest
-	24,  // 98: leased.v1.Leases.Return:input_type -> leased.v1.ReturnRequest
-	31,  // 99: leased.v1.Leases.OpenSessions:input_type -> leased.v1.OpenSessionsRequest
-	28,  // 100: leased.v1.Leases.AcquireBatch:input_type -> leased.v1.AcquireBatchRequest
-	34,  // 101: leased.v1.Leases.ReturnBatch:input_type -> leased.v1.ReturnBatchRequest
-	44,  // 102: leased.v1.Leases.Exchange:input_type -> leased.v1.ExchangeRequest
-	62,  // 103: leased.v1.Leases.Watch:input_type -> leased.v1.WatchRequest
-	41,  // 104: leased.v1.Decisions.DecideBatch:input_type -> leased.v1.DecideBatchRequest
-	55,  // 105: leased.v1.Budgets.PutBudget:input_type -> leased.v1.PutBudgetRequest
-	57,  // 106: leased.v1.Budgets.DeleteBudget:input_type -> leased.v1.DeleteBudgetRequest
-	59,  // 107: leased.v1.Budgets.SetLimit:input_type -> leased.v1.SetLimitRequest
-	65,  // 108: leased.v1.Budgets.GetBudget:input_type -> leased.v1.GetBudgetRequest
-	68,  // 109: leased.v1.Budgets.ListBudgets:input_type -> leased.v1.ListBudgetsRequest
-	47,  // 110: leased.v1.Reservations.Reserve:input_type -> leased.v1.ReserveRequest
-	51,  // 111: leased.v1.Reservations.Settle:input_type -> leased.v1.SettleRequest
-	53,  // 112: leased.v1.Reservations.GetReservation:input_type -> leased.v1.GetReservationRequest
-	70,  // 113: leased.v1.Cluster.Status:input_type -> leased.v1.StatusRequest
-	77,  // 114: leased.v1.Cluster.RemoveMember:input_type -> leased.v1.RemoveMemberRequest
-	80,  // 115: leased.v1.Cluster.Backup:input_type -> leased.v1.BackupRequest
-	83,  // 116: leased.v1.Cluster.Restore:input_type -> leased.v1.RestoreRequest
-	73,  // 117: leased.v1.Cluster.ReadClock:input_type -> leased.v1.ReadClockRequest
-	75,  // 118: leased.v1.Cluster.Overview:input_type -> leased.v1.OverviewRequest
-	87,  // 119: leased.v1.Cluster.GetAccess:input_type -> leased.v1.GetAccessRequest
-	89,  // 120: leased.v1.Cluster.PutAccess:input_type -> leased.v1.PutAccessRequest
-	14,  // 121: leased.v1.Leases.OpenSession:output_type -> leased.v1.OpenSessionResponse
-	23,  // 122: leased.v1.Leases.Acquire:output_type -> leased.v1.AcquireResponse
-	26,  // 123: leased.v1.Leases.Return:output_type -> leased.v1.ReturnResponse
-	33,  // 124: leased.v1.Leases.OpenSessions:output_type -> leased.v1.OpenSessionsResponse
-	30,  // 125: leased.v1.Leases.AcquireBatch:output_type -> leased.v1.AcquireBatchResponse
-	36,  // 126: leased.v1.Leases.ReturnBatch:output_type -> leased.v1.ReturnBatchResponse
-	45,  // 127: leased.v1.Leases.Exchange:output_type -> leased.v1.ExchangeResponse
-	64,  // 128: leased.v1.Leases.Watch:output_type -> leased.v1.WatchResponse
-	43,  // 129: leased.v1.Decisions.DecideBatch:output_type -> leased.v1.DecideBatchResponse
-	56,  // 130: leased.v1.Budgets.PutBudget:output_type -> leased.v1.PutBudgetResponse
-	58,  // 131: leased.v1.Budgets.DeleteBudget:output_type -> leased.v1.DeleteBudgetResponse
-	60,  // 132: leased.v1.Budgets.SetLimit:output_type -> leased.v1.SetLimitResponse
-	67,  // 133: leased.v1.Budgets.GetBudget:output_type -> leased.v1.GetBudgetResponse
-	69,  // 134: leased.v1.Budgets.ListBudgets:output_type -> leased.v1.ListBudgetsResponse
-	49,  // 135: leased.v1.Reservations.Reserve:output_type -> leased.v1.ReserveResponse
-	52,  // 136: leased.v1.Reservations.Settle:output_type -> leased.v1.SettleResponse
-	54,  // 137: leased.v1.Reservations.GetReservation:output_type -> leased.v1.GetReservationResponse
-	72,  // 138: leased.v1.Cluster.Status:output_type -> leased.v1.StatusResponse
-	78,  // 139: leased.v1.Cluster.RemoveMember:output_type -> leased.v1.RemoveMemberResponse
-	81,  // 140: leased.v1.Cluster.Backup:output_type -> leased.v1.BackupResponse
-	84,  // 141: leased.v1.Cluster.Restore:output_type -> leased.v1.RestoreResponse
-	74,  // 142: leased.v1.Cluster.ReadClock:output_type -> leased.v1.ReadClockResponse
-	76,  // 143: leased.v1.Cluster.Overview:output_type -> leased.v1.OverviewResponse
-	88,  // 144: leased.v1.Cluster.GetAccess:output_type -> leased.v1.GetAccessResponse
-	90,  // 145: leased.v1.Cluster.PutAccess:output_type -> leased.v1.PutAccessResponse
-	121, // [121:146] is the sub-list for method output_type
-	96,  // [96:121] is the sub-list for method input_type
-	96,  // [96:96] is the sub-list for extension type_name
-	96,  // [96:96] is the sub-list for extension extendee
-	0,   // [0:96] is the sub-list for field type_name
+	13,  // 11: leased.v1.Rules.regional:type_name -> leased.v1.Regional
+	94,  // 12: leased.v1.OpenSessionRequest.labels:type_name -> leased.v1.OpenSessionRequest.LabelsEntry
+	2,   // 13: leased.v1.OpenSessionResponse.limits:type_name -> leased.v1.Limit
+	11,  // 14: leased.v1.OpenSessionResponse.levels:type_name -> leased.v1.Level
+	12,  // 15: leased.v1.OpenSessionResponse.rules:type_name -> leased.v1.Rules
+	16,  // 16: leased.v1.AcquireRequest.asks:type_name -> leased.v1.Ask
+	17,  // 17: leased.v1.AcquireRequest.returns:type_name -> leased.v1.Return
+	22,  // 18: leased.v1.AcquireRequest.spent:type_name -> leased.v1.Spent
+	21,  // 19: leased.v1.AcquireRequest.open:type_name -> leased.v1.Open
+	28,  // 20: leased.v1.AcquireRequest.corrections:type_name -> leased.v1.Correction
+	19,  // 21: leased.v1.AcquireRequest.parts:type_name -> leased.v1.PartsAsk
+	95,  // 22: leased.v1.Open.labels:type_name -> leased.v1.Open.LabelsEntry
+	0,   // 23: leased.v1.AcquireResponse.outcome:type_name -> leased.v1.Outcome
+	23,  // 24: leased.v1.AcquireResponse.grants:type_name -> leased.v1.Grant
+	24,  // 25: leased.v1.AcquireResponse.denial:type_name -> leased.v1.Denial
+	2,   // 26: leased.v1.AcquireResponse.limits:type_name -> leased.v1.Limit
+	11,  // 27: leased.v1.AcquireResponse.levels:type_name -> leased.v1.Level
+	12,  // 28: leased.v1.AcquireResponse.rules:type_name -> leased.v1.Rules
+	25,  // 29: leased.v1.AcquireResponse.balances:type_name -> leased.v1.Balance
+	20,  // 30: leased.v1.AcquireResponse.parts:type_name -> leased.v1.PartsGrant
+	17,  // 31: leased.v1.ReturnRequest.returns:type_name -> leased.v1.Return
+	28,  // 32: leased.v1.ReturnRequest.corrections:type_name -> leased.v1.Correction
+	18,  // 33: leased.v1.AcquireBatchRequest.requests:type_name -> leased.v1.AcquireRequest
+	26,  // 34: leased.v1.AcquireResult.response:type_name -> leased.v1.AcquireResponse
+	30,  // 35: leased.v1.AcquireResult.failure:type_name -> leased.v1.Failure
+	32,  // 36: leased.v1.AcquireBatchResponse.results:type_name -> leased.v1.AcquireResult
+	14,  // 37: leased.v1.OpenSessionsRequest.requests:type_name -> leased.v1.OpenSessionRequest
+	15,  // 38: leased.v1.OpenSessionResult.response:type_name -> leased.v1.OpenSessionResponse
+	30,  // 39: leased.v1.OpenSessionResult.failure:type_name -> leased.v1.Failure
+	35,  // 40: leased.v1.OpenSessionsResponse.results:type_name -> leased.v1.OpenSessionResult
+	27,  // 41: leased.v1.ReturnBatchRequest.requests:type_name -> leased.v1.ReturnRequest
+	29,  // 42: leased.v1.ReturnResult.response:type_name -> leased.v1.ReturnResponse
+	30,  // 43: leased.v1.ReturnResult.failure:type_name -> leased.v1.Failure
+	38,  // 44: leased.v1.ReturnBatchResponse.results:type_name -> leased.v1.ReturnResult
+	41,  // 45: leased.v1.DecideRequest.sessions:type_name -> leased.v1.DecideSession
+	42,  // 46: leased.v1.DecideRequest.unused:type_name -> leased.v1.UnusedGrant
+	0,   // 47: leased.v1.DecideResponse.outcome:type_name -> leased.v1.Outcome
+	40,  // 48: leased.v1.DecideBatchRequest.requests:type_name -> leased.v1.DecideRequest
+	43,  // 49: leased.v1.DecideResult.response:type_name -> leased.v1.DecideResponse
+	30,  // 50: leased.v1.DecideResult.failure:type_name -> leased.v1.Failure
+	45,  // 51: leased.v1.DecideBatchResponse.results:type_name -> leased.v1.DecideResult
+	34,  // 52: leased.v1.ExchangeRequest.open_sessions:type_name -> leased.v1.OpenSessionsRequest
+	31,  // 53: leased.v1.ExchangeRequest.acquire:type_name -> leased.v1.AcquireBatchRequest
+	37,  // 54: leased.v1.ExchangeRequest.give_back:type_name -> leased.v1.ReturnBatchRequest
+	44,  // 55: leased.v1.ExchangeRequest.decide:type_name -> leased.v1.DecideBatchRequest
+	36,  // 56: leased.v1.ExchangeResponse.open_sessions:type_name -> leased.v1.OpenSessionsResponse
+	33,  // 57: leased.v1.ExchangeResponse.acquire:type_name -> leased.v1.AcquireBatchResponse
+	39,  // 58: leased.v1.ExchangeResponse.give_back:type_name -> leased.v1.ReturnBatchResponse
+	30,  // 59: leased.v1.ExchangeResponse.failure:type_name -> leased.v1.Failure
+	49,  // 60: leased.v1.ExchangeResponse.notice:type_name -> leased.v1.Notice
+	46,  // 61: leased.v1.ExchangeResponse.decide:type_name -> leased.v1.DecideBatchResponse
+	96,  // 62: leased.v1.ReserveRequest.labels:type_name -> leased.v1.ReserveRequest.LabelsEntry
+	97,  // 63: leased.v1.ReserveRequest.cost:type_name -> leased.v1.ReserveRequest.CostEntry
+	1,   // 64: leased.v1.Reservation.state:type_name -> leased.v1.ReservationState
+	98,  // 65: leased.v1.Reservation.cost:type_name -> leased.v1.Reservation.CostEntry
+	99,  // 66: leased.v1.Reservation.used:type_name -> leased.v1.Reservation.UsedEntry
+	51,  // 67: leased.v1.ReserveResponse.reservation:type_name -> leased.v1.Reservation
+	53,  // 68: leased.v1.ReserveResponse.denied:type_name -> leased.v1.Refusal
+	53,  // 69: leased.v1.ReserveResponse.too_large:type_name -> leased.v1.Refusal
+	2,   // 70: leased.v1.Refusal.limit:type_name -> leased.v1.Limit
+	100, // 71: leased.v1.SettleRequest.used:type_name -> leased.v1.SettleRequest.UsedEntry
+	51,  // 72: leased.v1.SettleResponse.reservation:type_name -> leased.v1.Reservation
+	51,  // 73: leased.v1.GetReservationResponse.reservation:type_name -> leased.v1.Reservation
+	3,   // 74: leased.v1.PutBudgetRequest.budget:type_name -> leased.v1.Budget
+	101, // 75: leased.v1.ChangedKey.labels:type_name -> leased.v1.ChangedKey.LabelsEntry
+	102, // 76: leased.v1.WatchResponse.revisions:type_name -> leased.v1.WatchResponse.Revision
+	103, // 77: leased.v1.GetBudgetRequest.labels:type_name -> leased.v1.GetBudgetRequest.LabelsEntry
+	2,   // 78: leased.v1.LimitStatus.limit:type_name -> leased.v1.Limit
+	3,   // 79: leased.v1.GetBudgetResponse.budget:type_name -> leased.v1.Budget
+	69,  // 80: leased.v1.GetBudgetResponse.limits:type_name -> leased.v1.LimitStatus
+	64,  // 81: leased.v1.GetBudgetResponse.overrides:type_name -> leased.v1.Override
+	70,  // 82: leased.v1.ListBudgetsResponse.budgets:type_name -> leased.v1.GetBudgetResponse
+	74,  // 83: leased.v1.StatusResponse.members:type_name -> leased.v1.Member
+	82,  // 84: leased.v1.BackupResponse.last:type_name -> leased.v1.Counters
+	3,   // 85: leased.v1.BackupResponse.budgets:type_name -> leased.v1.Budget
+	85,  // 86: leased.v1.BackupResponse.removed:type_name -> leased.v1.RemovedLimit
+	89,  // 87: leased.v1.BackupResponse.access:type_name -> leased.v1.AccessClient
+	82,  // 88: leased.v1.RestoreRequest.last:type_name -> leased.v1.Counters
+	85,  // 89: leased.v1.RestoreRequest.removed:type_name -> leased.v1.RemovedLimit
+	89,  // 90: leased.v1.RestoreRequest.access:type_name -> leased.v1.AccessClient
+	104, // 91: leased.v1.AccessScope.labels:type_name -> leased.v1.AccessScope.LabelsEntry
+	88,  // 92: leased.v1.AccessClient.lease:type_name -> leased.v1.AccessScope
+	88,  // 93: leased.v1.AccessClient.change:type_name -> leased.v1.AccessScope
+	88,  // 94: leased.v1.AccessClient.read:type_name -> leased.v1.AccessScope
+	88,  // 95: leased.v1.AccessClient.credit:type_name -> leased.v1.AccessScope
+	89,  // 96: leased.v1.GetAccessResponse.clients:type_name -> leased.v1.AccessClient
+	89,  // 97: leased.v1.PutAccessRequest.clients:type_name -> leased.v1.AccessClient
+	66,  // 98: leased.v1.WatchResponse.Revision.keys:type_name -> leased.v1.ChangedKey
+	14,  // 99: leased.v1.Leases.OpenSession:input_type -> leased.v1.OpenSessionRequest
+	18,  // 100: leased.v1.Leases.Acquire:input_type -> leased.v1.AcquireRequest
+	27,  // 101: leased.v1.Leases.Return:input_type -> leased.v1.ReturnRequest
+	34,  // 102: leased.v1.Leases.OpenSessions:input_type -> leased.v1.OpenSessionsRequest
+	31,  // 103: leased.v1.Leases.AcquireBatch:input_type -> leased.v1.AcquireBatchRequest
+	37,  // 104: leased.v1.Leases.ReturnBatch:input_type -> leased.v1.ReturnBatchRequest
+	47,  // 105: leased.v1.Leases.Exchange:input_type -> leased.v1.ExchangeRequest
+	65,  // 106: leased.v1.Leases.Watch:input_type -> leased.v1.WatchRequest
+	44,  // 107: leased.v1.Decisions.DecideBatch:input_type -> leased.v1.DecideBatchRequest
+	58,  // 108: leased.v1.Budgets.PutBudget:input_type -> leased.v1.PutBudgetRequest
+	60,  // 109: leased.v1.Budgets.DeleteBudget:input_type -> leased.v1.DeleteBudgetRequest
+	62,  // 110: leased.v1.Budgets.SetLimit:input_type -> leased.v1.SetLimitRequest
+	68,  // 111: leased.v1.Budgets.GetBudget:input_type -> leased.v1.GetBudgetRequest
+	71,  // 112: leased.v1.Budgets.ListBudgets:input_type -> leased.v1.ListBudgetsRequest
+	50,  // 113: leased.v1.Reservations.Reserve:input_type -> leased.v1.ReserveRequest
+	54,  // 114: leased.v1.Reservations.Settle:input_type -> leased.v1.SettleRequest
+	56,  // 115: leased.v1.Reservations.GetReservation:input_type -> leased.v1.GetReservationRequest
+	73,  // 116: leased.v1.Cluster.Status:input_type -> leased.v1.StatusRequest
+	80,  // 117: leased.v1.Cluster.RemoveMember:input_type -> leased.v1.RemoveMemberRequest
+	83,  // 118: leased.v1.Cluster.Backup:input_type -> leased.v1.BackupRequest
+	86,  // 119: leased.v1.Cluster.Restore:input_type -> leased.v1.RestoreRequest
+	76,  // 120: leased.v1.Cluster.ReadClock:input_type -> leased.v1.ReadClockRequest
+	78,  // 121: leased.v1.Cluster.Overview:input_type -> leased.v1.OverviewRequest
+	90,  // 122: leased.v1.Cluster.GetAccess:input_type -> leased.v1.GetAccessRequest
+	92,  // 123: leased.v1.Cluster.PutAccess:input_type -> leased.v1.PutAccessRequest
+	15,  // 124: leased.v1.Leases.OpenSession:output_type -> leased.v1.OpenSessionResponse
+	26,  // 125: leased.v1.Leases.Acquire:output_type -> leased.v1.AcquireResponse
+	29,  // 126: leased.v1.Leases.Return:output_type -> leased.v1.ReturnResponse
+	36,  // 127: leased.v1.Leases.OpenSessions:output_type -> leased.v1.OpenSessionsResponse
+	33,  // 128: leased.v1.Leases.AcquireBatch:output_type -> leased.v1.AcquireBatchResponse
+	39,  // 129: leased.v1.Leases.ReturnBatch:output_type -> leased.v1.ReturnBatchResponse
+	48,  // 130: leased.v1.Leases.Exchange:output_type -> leased.v1.ExchangeResponse
+	67,  // 131: leased.v1.Leases.Watch:output_type -> leased.v1.WatchResponse
+	46,  // 132: leased.v1.Decisions.DecideBatch:output_type -> leased.v1.DecideBatchResponse
+	59,  // 133: leased.v1.Budgets.PutBudget:output_type -> leased.v1.PutBudgetResponse
+	61,  // 134: leased.v1.Budgets.DeleteBudget:output_type -> leased.v1.DeleteBudgetResponse
+	63,  // 135: leased.v1.Budgets.SetLimit:output_type -> leased.v1.SetLimitResponse
+	70,  // 136: leased.v1.Budgets.GetBudget:output_type -> leased.v1.GetBudgetResponse
+	72,  // 137: leased.v1.Budgets.ListBudgets:output_type -> leased.v1.ListBudgetsResponse
+	52,  // 138: leased.v1.Reservations.Reserve:output_type -> leased.v1.ReserveResponse
+	55,  // 139: leased.v1.Reservations.Settle:output_type -> leased.v1.SettleResponse
+	57,  // 140: leased.v1.Reservations.GetReservation:output_type -> leased.v1.GetReservationResponse
+	75,  // 141: leased.v1.Cluster.Status:output_type -> leased.v1.StatusResponse
+	81,  // 142: leased.v1.Cluster.RemoveMember:output_type -> leased.v1.RemoveMemberResponse
+	84,  // 143: leased.v1.Cluster.Backup:output_type -> leased.v1.BackupResponse
+	87,  // 144: leased.v1.Cluster.Restore:output_type -> leased.v1.RestoreResponse
+	77,  // 145: leased.v1.Cluster.ReadClock:output_type -> leased.v1.ReadClockResponse
+	79,  // 146: leased.v1.Cluster.Overview:output_type -> leased.v1.OverviewResponse
+	91,  // 147: leased.v1.Cluster.GetAccess:output_type -> leased.v1.GetAccessResponse
+	93,  // 148: leased.v1.Cluster.PutAccess:output_type -> leased.v1.PutAccessResponse
+	124, // [124:149] is the sub-list for method output_type
+	99,  // [99:124] is the sub-list for method input_type
+	99,  // [99:99] is the sub-list for extension type_name
+	99,  // [99:99] is the sub-list for extension extendee
+	0,   // [0:99] is the sub-list for field type_name
 }
 
 func init() { file_transport_leasedv1_leased_proto_init() }
@@ -7867,29 +8142,29 @@ func file_transport_leasedv1_leased_proto_init() {
 	if File_transport_leasedv1_leased_proto != nil {
 		return
 	}
-	file_transport_leasedv1_leased_proto_msgTypes[27].OneofWrappers = []any{
+	file_transport_leasedv1_leased_proto_msgTypes[30].OneofWrappers = []any{
 		(*AcquireResult_Response)(nil),
 		(*AcquireResult_Failure)(nil),
 	}
-	file_transport_leasedv1_leased_proto_msgTypes[30].OneofWrappers = []any{
+	file_transport_leasedv1_leased_proto_msgTypes[33].OneofWrappers = []any{
 		(*OpenSessionResult_Response)(nil),
 		(*OpenSessionResult_Failure)(nil),
 	}
-	file_transport_leasedv1_leased_proto_msgTypes[33].OneofWrappers = []any{
+	file_transport_leasedv1_leased_proto_msgTypes[36].OneofWrappers = []any{
 		(*ReturnResult_Response)(nil),
 		(*ReturnResult_Failure)(nil),
 	}
-	file_transport_leasedv1_leased_proto_msgTypes[40].OneofWrappers = []any{
+	file_transport_leasedv1_leased_proto_msgTypes[43].OneofWrappers = []any{
 		(*DecideResult_Response)(nil),
 		(*DecideResult_Failure)(nil),
 	}
-	file_transport_leasedv1_leased_proto_msgTypes[42].OneofWrappers = []any{
+	file_transport_leasedv1_leased_proto_msgTypes[45].OneofWrappers = []any{
 		(*ExchangeRequest_OpenSessions)(nil),
 		(*ExchangeRequest_Acquire)(nil),
 		(*ExchangeRequest_GiveBack)(nil),
 		(*ExchangeRequest_Decide)(nil),
 	}
-	file_transport_leasedv1_leased_proto_msgTypes[43].OneofWrappers = []any{
+	file_transport_leasedv1_leased_proto_msgTypes[46].OneofWrappers = []any{
 		(*ExchangeResponse_OpenSessions)(nil),
 		(*ExchangeResponse_Acquire)(nil),
 		(*ExchangeResponse_GiveBack)(nil),
@@ -7903,7 +8178,7 @@ func file_transport_leasedv1_leased_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_transport_leasedv1_leased_proto_rawDesc), len(file_transport_leasedv1_leased_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   100,
+			NumMessages:   103,
 			NumExtensions: 0,
 			NumServices:   5,
 		},

@@ -45,6 +45,7 @@ func EncodeAnswer(a lease.Answer) *leasedv1.AcquireResponse {
 		TurnNanos: int64(a.Turn),
 		Balances:  encodeBalances(a.Balances),
 		Session:   uint64(a.Session),
+		Parts:     encodePartsGrants(a.Parts),
 	}
 	for _, g := range a.Grants { // in the order of the asks
 		out.Grants = append(out.Grants, &leasedv1.Grant{
@@ -96,6 +97,9 @@ func DecodeAnswer(in *leasedv1.AcquireResponse, r lease.Request) (a lease.Answer
 			a.Lives = decodeLives(in.GetLives(), a.Limits)
 			a.Levels, err = decodeLevels(in.GetLevels(), a.Limits)
 		}
+	}
+	if grants := in.GetParts(); err == nil && len(grants) > 0 {
+		a.Parts, err = decodePartsGrants(grants, r.Parts)
 	}
 	if err == nil && r.Open != nil {
 		err = decodeChild(in, &a)

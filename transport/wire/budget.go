@@ -163,6 +163,7 @@ func EncodeRules(r budget.Rules) *leasedv1.Rules {
 		Degraded:  string(r.Degraded),
 		Share:     r.Share,
 		Unlimited: r.Unlimited,
+		Regional:  encodeRegional(r.Regional),
 	}
 }
 
@@ -172,6 +173,7 @@ func decodeRules(in *leasedv1.Rules) budget.Rules {
 		Degraded:  budget.Degraded(in.GetDegraded()),
 		Share:     in.GetShare(),
 		Unlimited: in.GetUnlimited(),
+		Regional:  decodeRegional(in.GetRegional()),
 	}
 }
 

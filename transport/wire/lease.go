@@ -97,6 +97,7 @@ func EncodeRequest(r lease.Request) *leasedv1.AcquireRequest {
 		Ended:    r.Ended,
 		Spent:    encodeSpent(r.Spent),
 		Open:     encodeOpen(r.Open),
+		Parts:    encodePartsAsks(r.Parts),
 
 		Corrections: EncodeCorrections(r.Corrections),
 		WaitNanos:   int64(r.Wait),
@@ -164,6 +165,11 @@ func DecodeRequest(in *leasedv1.AcquireRequest) (r lease.Request, err error) {
 	}
 	if r.Corrections, err = DecodeCorrections(in.GetCorrections()); err != nil {
 		return r, err
+	}
+	if asks := in.GetParts(); len(asks) > 0 {
+		if r.Parts, err = decodePartsAsks(asks); err != nil {
+			return r, err
+		}
 	}
 	r.Spent, err = decodeSpent(in.GetSpent())
 	return r, err

@@ -63,6 +63,8 @@ func decodeOpen(req *leasedv1.AcquireRequest) (*lease.Open, error) {
 		return nil, errors.New("open.serial: is 0, must be at least 1")
 	case hasKey && req.GetSeq() == 0:
 		return nil, errors.New("seq: is 0, must be at least 1")
+	case len(req.GetParts()) > 0:
+		return nil, errors.New("parts: must be empty with open, since keyed budgets are not regional")
 	case !hasKey && len(req.GetAsks()) > 0:
 		return nil, errors.New("open.key: is empty, must be set with asks unless there are labels")
 	}

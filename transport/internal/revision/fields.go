@@ -57,6 +57,8 @@ var added = map[Revision]map[protoreflect.Name]string{
 		"Budget":       "owner",
 		"Limit":        "paced_burst",
 		"Owner":        "source fleet digest created",
+		"Rules":        "regional",
+		"Regional":     "survive_nanos percent",
 	},
 }
 
