@@ -59,6 +59,11 @@ func (l *Limiter) outageDecisionLocked(now lease.Reading, cost lease.Cost) Decis
 	case l.failOpenLocked(now, cost, limits):
 		return Decision{Verdict: FailedOpen, Decider: l.by}
 	}
+	// A region that exceeds its share is rate limited. Its callers might fail open on Unavailable.
+	if denial, ok := l.holder.PartsDenial(now, cost); ok {
+		l.setDenialLocked(now, denial)
+		return l.deniedLocked(now)
+	}
 	return Decision{Verdict: Unavailable, Decider: l.by}
 }
 

@@ -170,7 +170,8 @@ func (l *Limiter) queueLocked(now lease.Reading, r Request, h held, c *caller) (
 	l.tellBacklogLocked(now)
 	l.wakeLocked()
 	if l.phase == calling || l.phase == pausing {
-		if l.queue.length == 1 && l.holder.Paced() { // its turn may come before the response
+		// Its turn may come before the response.
+		if l.queue.length == 1 && (l.holder.Paced() || l.holder.UsesParts()) {
 			l.client.scheduler.schedule(0, l)
 		}
 		l.client.scheduler.schedule(l.outageWaitLocked(now), l)

@@ -15,6 +15,11 @@ func (l *Limiter) serveLocked() {
 	if l.serveInOrderLocked(); l.queue.length > 1 && l.knowsOutage() {
 		l.serveBehindHeadLocked()
 	}
+	if l.queue.length > 0 && l.holder.UsesParts() {
+		if delay := l.holder.PartsDelay(l.clock.now()); delay > 0 {
+			l.client.scheduler.schedule(delay, l)
+		}
+	}
 }
 
 func (l *Limiter) serveInOrderLocked() {

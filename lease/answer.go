@@ -17,6 +17,7 @@ func (h *Holder) applyAnswer(now Reading, a attempt, answer Answer) {
 	valid := true
 	h.startGrace(now)
 	h.denialUnseen = false
+	h.acceptParts(a, answer)
 	switch answer.Outcome {
 	case Granted:
 		h.acceptBalances(now, a.start, answer)
@@ -50,7 +51,7 @@ func (h *Holder) applyAnswer(now Reading, a attempt, answer Answer) {
 		for i := range h.states {
 			h.endLife(&h.states[i])
 		}
-		if len(h.reports) == 0 {
+		if len(h.reports) == 0 && now.Mono < h.partsDueAt(now) {
 			h.request.pause(now, UnknownBudgetRetry)
 		}
 		h.state = NoBudget

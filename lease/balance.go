@@ -158,7 +158,7 @@ func (h *Holder) quotaOf(now Reading, i int) Quota {
 	case b.resetAt != 0 && now.Mono >= b.resetAt && !l.concurrent:
 		left = l.bound() - l.live
 	}
-	q.Remaining = min(max(0, left+l.live-l.debt), l.bound())
+	q.Remaining = min(max(0, left+l.live+l.freeParts()-l.debt), l.bound())
 	if l.paced {
 		q.Remaining = min(q.Remaining, l.pacer.available(&l.limit, now.Mono, 0))
 		if q.Remaining < l.limit.Burst {

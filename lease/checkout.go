@@ -48,7 +48,7 @@ func (h *Holder) CheckOut(now Reading, span time.Duration, maxShards int) *Token
 	now = h.observe(now)
 	n := len(h.states)
 	if h.state != 0 || h.concurrent || h.paced || h.hasBacklog || h.rules.Mode != budget.ModeLeased ||
-		len(h.rules.Unlimited) > 0 || n == 0 || n > MaxPoolLimits {
+		len(h.rules.Unlimited) > 0 || n == 0 || n > MaxPoolLimits || h.parts != nil {
 		return nil
 	}
 	p := &TokenPool{

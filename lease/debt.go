@@ -31,6 +31,9 @@ func (h *Holder) owe(r *Reservation, i int, n budget.Credits) {
 	}
 	for j := range h.states {
 		if l := &h.states[j]; l.same(&was[i]) {
+			if l.parts != nil {
+				l.parts.demand.Record(h.latest.Mono, n)
+			}
 			l.owe(n, &h.rec)
 			return
 		}

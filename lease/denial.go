@@ -1,6 +1,7 @@
 package lease
 
 import (
+	"math"
 	"time"
 
 	"github.com/leased-io/leased/core/budget"
@@ -186,6 +187,11 @@ func (h *Holder) deniesNow(now Reading) bool {
 // opensAt returns when the limit has n credits again if nobody else takes any, by the cached
 // denial. It is a Reading.Mono. Live credits are not counted, since they may be over by then.
 func (l *limitState) opensAt(n budget.Credits) int64 {
+	return min(l.accountOpensAt(n), l.partsOpenAt(n))
+}
+
+// accountOpensAt is opensAt without the holder's parts.
+func (l *limitState) accountOpensAt(n budget.Credits) int64 {
 	d := &l.denial
 	switch {
 	case !l.limit.Refills() || l.limit.Blocked:
@@ -302,6 +308,9 @@ func (h *Holder) Denial(now Reading) Denial {
 	if l.denial.set {
 		opens := max(l.opensAt(h.deniedCost), h.refilledFor(h.deniedFor))
 		d.RetryAfter = max(0, elapsed(now.Mono, opens))
+	}
+	if at := l.partsOpenAt(h.deniedCost); d.Guess && len(h.states) == 1 && at != math.MaxInt64 {
+		d.RetryAfter, d.Guess = max(0, elapsed(now.Mono, at)), false
 	}
 	if l.limit.Blocked {
 		d.Left = 0

@@ -21,6 +21,7 @@
 //   - plan.go, wake.go, waiters.go: what to ask for and to give back, and when
 //   - prefetch.go, demand.go, balance.go, size.go: how many credits to lease ahead of callers
 //   - renew.go, rtt.go, spent.go: how long a lease lasts, and reports of when it was spent
+//   - regional.go, parts.go, parts_renew.go: serving through a network partition
 //   - pacer.go: even spacing on token buckets with a small burst
 //   - session.go: keys that have no session
 //   - slots.go: leases of slots, which are kept by heartbeats

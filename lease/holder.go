@@ -107,6 +107,8 @@ type Holder struct {
 	notified         bool
 	notifiedRevision uint64
 
+	parts *partsState // nil unless some limit uses parts
+
 	checkout *checkout // what is in the local token pool; nil before the first one
 	// deniedBy is the index of the limit behind the last Refused or Denied, and deniedCost what was
 	// asked of it.
@@ -190,8 +192,11 @@ func (h *Holder) admit(now Reading, cost Cost, c caller) Verdict {
 	if v != Admitted {
 		return v
 	}
-	short := false
-	for i, n := range cost {
+	short, leased := false, cost
+	if h.parts != nil {
+		leased = h.splitCost(now, cost, c)
+	}
+	for i, n := range leased {
 		if n == 0 {
 			continue
 		}
@@ -211,7 +216,10 @@ func (h *Holder) admit(now Reading, cost Cost, c caller) Verdict {
 	if short = short || h.state == NoBudget; h.paced && !h.pace(now, cost, c, short) || short {
 		return h.recordMiss(now, cost, c)
 	}
-	for i, n := range cost {
+	if h.parts != nil {
+		h.spendParts(cost)
+	}
+	for i, n := range leased {
 		if n > 0 {
 			h.spend(i, n)
 		}
@@ -285,6 +293,9 @@ func (h *Holder) RecordDemand(now Reading, cost Cost) {
 	now = h.observe(now)
 	if h.checkCost(cost) != Admitted {
 		return
+	}
+	if h.parts != nil {
+		cost = h.splitCost(now, cost, blocking)
 	}
 	for i, n := range cost {
 		if n > 0 {
@@ -372,6 +383,7 @@ func (h *Holder) Close(now Reading) []Return {
 		l := &h.states[i]
 		l.expire(now, &h.rec)
 		h.rec.corrections.add(l, l.debt-l.reported)
+		h.meterParts(l)
 		if u := l.unsent; u != nil { // first, since they keep what is returned below
 			returns = append(returns, u.late[:min(len(u.late), MaxReturns-len(returns))]...)
 		}
@@ -402,6 +414,9 @@ func (h *Holder) flush() {
 		for j := range h.states[i].leases {
 			h.rec.admitted(&h.states[i].leases[j])
 		}
+		if p := h.states[i].parts; p != nil {
+			h.rec.partsAdmitted(p)
+		}
 	}
 	h.rec.unreported = false
 }
@@ -423,12 +438,19 @@ func (h *Holder) observe(now Reading) Reading {
 	if h.concurrent {
 		h.expireSlots(now)
 	}
+	if h.parts != nil {
+		h.advanceParts(now)
+	}
 	return now
 }
 
 func (h *Holder) endAll() {
 	for i := range h.states {
 		h.states[i].end(&h.rec)
+		h.endParts(&h.states[i])
+	}
+	if h.parts != nil {
+		h.parts.releases = nil
 	}
 }
 
@@ -468,6 +490,7 @@ func (h *Holder) setLimits(limits []budget.Limit, levels budget.Levels) {
 		h.endLife(&old[j])
 	}
 	h.inheritDebts(old)
+	h.syncParts()
 	if !allStay {
 		n := len(limits)
 		costs := make(Cost, 3*n)

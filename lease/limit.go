@@ -51,6 +51,16 @@ type admissions struct {
 	first, last int64 // Reading.Mono of the first and of the last one
 }
 
+// add counts an admission of n credits at a Reading.Mono.
+func (a *admissions) add(n budget.Credits, at int64) {
+	if a.count == 0 {
+		a.first = at
+	}
+	a.n += n
+	a.count++
+	a.last = at
+}
+
 // remaining returns for how long the lease may still be used. At zero or less it is over (R6).
 func (d *heldLease) remaining(now Reading) time.Duration { return now.until(d.end) }
 
@@ -97,7 +107,8 @@ type limitState struct {
 	// parked says that a slot was fetched for a non-blocking caller, and not used yet.
 	parked bool
 
-	unsent *unsent // nil until there is something: see spent.go
+	parts  *heldParts // nil unless the limit uses parts
+	unsent *unsent    // nil until there is something: see spent.go
 
 	balance lastBalance
 	denial  denial
@@ -160,6 +171,7 @@ func (l *limitState) inherit(old *limitState) {
 	l.live, old.live = old.live, 0
 	l.leased, old.leased = old.leased, false
 	l.window, l.windowEnd, l.demand = old.window, old.windowEnd, old.demand
+	l.parts, old.parts = old.parts, nil
 	l.pledged, old.pledged = old.pledged, nil
 	l.unsent, l.prefetch = old.unsent, old.prefetch
 	l.pacer, l.arrivals = old.pacer, old.arrivals
@@ -169,13 +181,13 @@ func (l *limitState) inherit(old *limitState) {
 	}
 }
 
-// spendable returns the live credits that callers may have. Those of a blocked limit are only there
-// to be returned.
+// spendable returns the live credits and free parts that callers may have. Those of a blocked limit
+// are only there to be returned.
 func (l *limitState) spendable() budget.Credits {
 	if l.limit.Blocked {
 		return 0
 	}
-	return l.live
+	return l.live + l.freeParts()
 }
 
 // shortfall returns how many live credits are missing for a cost of n. What is owed comes first.
@@ -270,12 +282,7 @@ func (l *limitState) spend(n budget.Credits, rec *recorder) {
 		if l.concurrent {
 			d.inUse += part
 		}
-		if d.unreported.count == 0 {
-			d.unreported.first = rec.at
-		}
-		d.unreported.n += part
-		d.unreported.count++
-		d.unreported.last = rec.at
+		d.unreported.add(part, rec.at)
 	}
 	if l.leases[0].left == 0 {
 		l.endSpent(rec)

@@ -80,7 +80,7 @@ func (h *Holder) planRequest(now Reading) bool {
 func (h *Holder) needsContact(now Reading) bool {
 	return len(h.reports) > 0 || h.reportsDue(now) || h.leavesQueue(now) || h.keyChanged ||
 		h.notified && h.isNews(h.notifiedRevision) || h.correctionsDue(now) ||
-		elapsed(h.request.answeredAt, now.Mono) >= KeepAlive
+		elapsed(h.request.answeredAt, now.Mono) >= KeepAlive || h.partsDueAt(now) <= now.Mono
 }
 
 // planSurplus plans to return the credits of limit i that others can use better, and reports

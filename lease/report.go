@@ -37,6 +37,7 @@ func (h *Holder) lifeOf(i int) uint64 {
 
 // endLife ends the leases of a limit that is gone, and notes what to report of them.
 func (h *Holder) endLife(l *limitState) {
+	h.dropParts(l)
 	if l.life == 0 || !l.leased {
 		l.end(&h.rec)
 		return

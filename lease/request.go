@@ -68,10 +68,12 @@ func (h *Holder) Poll(now Reading) (Request, bool) {
 	r := &h.request
 	r.seq++
 	h.noteAsked()
+	partsAsks := h.partsAsks(now)
 	r.outstanding, r.paused, h.notified, h.keyChanged = true, false, false, false
 	r.firstAttempt = r.lastAttempt + 1
 	r.asks = append([]Ask(nil), h.plan.asks...)
-	req := Request{Session: h.rec.session, Seq: r.seq, Revision: h.revision, Asks: r.asks}
+	req := Request{Session: h.rec.session, Seq: r.seq, Revision: h.revision, Asks: r.asks,
+		Parts: partsAsks}
 	h.giveUpUnkept()
 	for _, g := range h.plan.returns {
 		l := &h.states[g.limit]

@@ -44,6 +44,7 @@ type taken struct {
 	lease ID
 	n     budget.Credits
 	early time.Duration // before the end of the lease, as in Spent; 0 if that is not reported
+	parts *takenParts   // if it is set, the credits are parts, and lease is 0
 }
 
 // settling is what a limit has of reservations and their settlements.
@@ -156,6 +157,9 @@ func (h *Holder) Settle(now Reading, r *Reservation, used Cost) {
 		h.refund(now, r, i, max(0, -n))
 	}
 	r.taken = nil
+	if h.parts != nil {
+		h.advanceParts(now)
+	}
 }
 
 // refund gives n credits of limit i back to the leases that a reservation took them from, the last
@@ -164,6 +168,10 @@ func (h *Holder) Settle(now Reading, r *Reservation, used Cost) {
 func (h *Holder) refund(now Reading, r *Reservation, i int, n budget.Credits) {
 	for _, t := range slices.Backward(r.taken) {
 		if t.limit != i {
+			continue
+		}
+		if t.parts != nil {
+			n -= h.refundParts(r, t.parts, min(n, t.n))
 			continue
 		}
 		l, d := h.leaseOf(t.lease)
@@ -219,6 +227,12 @@ func (h *Holder) Record(now Reading, cost Cost) bool {
 	if len(cost) != len(h.states) || h.state == Closed ||
 		slices.ContainsFunc(cost, func(n budget.Credits) bool { return n < 0 }) {
 		return false
+	}
+	if h.parts != nil {
+		rest := h.splitCost(now, cost, blocking)
+		h.spendParts(cost)
+		h.rec.admissionMade()
+		cost = rest
 	}
 	for i, n := range h.capRecorded(cost) {
 		l := &h.states[i]

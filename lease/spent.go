@@ -208,7 +208,7 @@ func (h *Holder) addSpent(r *Request) {
 // onlyJoinsQueue reports whether a request will probably be denied by a sliding window, and wait.
 // Without reports the leader answers it outside the log, and the request on its turn carries them.
 func (h *Holder) onlyJoinsQueue(now Reading, r *Request) bool {
-	if r.Wait == 0 || len(r.Asks) != 1 || len(r.Returns) > 0 || h.reportsDue(now) {
+	if r.Wait == 0 || len(r.Asks) != 1 || len(r.Returns)+len(r.Parts) > 0 || h.reportsDue(now) {
 		return false
 	}
 	l := &h.states[r.Asks[0].Limit]

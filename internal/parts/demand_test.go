@@ -1,0 +1,66 @@
+package parts
+
+import (
+	"math/rand/v2"
+	"testing"
+	"time"
+)
+
+func TestNeedServesPoissonArrivals(t *testing.T) {
+	for _, rate := range []float64{0.1, 0.5, 2, 10, 100} {
+		const arrivals = 20_000
+		var d Demand
+		var p Pool
+		d.SetPeriod(time.Second)
+		rng, now, missed := rand.New(rand.NewPCG(1, 2)), int64(0), 0
+		for range 1000 { // the size is that for evenly spaced arrivals, without a peak
+			now += int64(1e9 / rate)
+			d.Record(now, 1)
+		}
+		p.Accept(Grant{Size: d.Estimate(now, time.Minute).Need, Period: time.Second}, 5000)
+		for range arrivals {
+			now += int64(rng.ExpFloat64() * 1e9 / rate)
+			if p.Advance(now); p.Free() == 0 {
+				missed++
+			} else {
+				p.Spend(now, 1)
+			}
+		}
+		if missed > arrivals/200 {
+			t.Errorf("%v/s: %d parts missed %d of %d arrivals", rate, p.Size(), missed, arrivals)
+		}
+	}
+}
+
+func TestWantOutlastsNeed(t *testing.T) {
+	var d Demand
+	d.SetPeriod(time.Second)
+	for range 20 {
+		d.Record(0, 1)
+	}
+	at := func(now time.Duration) Estimate { return d.Estimate(int64(now), time.Minute) }
+	if e := at(0); e.Need < 20 {
+		t.Errorf("after a burst of 20: %+v", e)
+	}
+	for _, now := range []time.Duration{5 * time.Second, time.Minute} {
+		if e := at(now); e.Need != 0 || e.Want < 20 {
+			t.Errorf("%v later: %+v, want no need and the peak", now, e)
+		}
+	}
+	if e := at(2 * time.Minute); e.Want != minCallers || !e.Idle {
+		t.Errorf("when idle: %+v", e)
+	}
+}
+
+func TestRefundsAreNoDemand(t *testing.T) {
+	var d Demand
+	d.SetPeriod(time.Minute)
+	now := int64(0)
+	for ; now < int64(2*time.Minute); now += int64(time.Second) {
+		d.Record(now, 1000)
+		d.Refund(now, 900)
+	}
+	if mean := d.Estimate(now, time.Minute).Mean; mean < 5900 || mean > 6100 {
+		t.Errorf("mean is %v, want 6000", mean)
+	}
+}

@@ -1,0 +1,171 @@
+package lease
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/leased-io/leased/core/budget"
+)
+
+const partsLimit = 11
+
+var partsRules = budget.Rules{Regional: budget.Regional{Survive: 20 * time.Second, Percent: 50}}
+
+// newPartsRig returns a regional holder with 10 parts of a limit of 100 per second, for a minute.
+func newPartsRig(t *testing.T) *rig {
+	t.Helper()
+	r := &rig{T: t, now: Reading{Mono: 5_000, Wall: 1 << 60}}
+	r.h = NewHolder(Config{Session: 7, Revision: 3, Lives: []uint64{partsLimit}, Rules: partsRules,
+		Limits:   []budget.Limit{limitOf(budget.KindSliding, 100, time.Second)},
+		DriftPPM: DefaultMaxClockDriftPPM, Regional: true, Corrects: true})
+	r.blocks(Pending, 10)
+	r.asks()
+	r.answers(0, grantsParts(10, 10))
+	return r
+}
+
+func grantsParts(size, target budget.Credits) Answer {
+	return Answer{Outcome: Granted, Parts: []PartsGrant{
+		{Limit: partsLimit, Size: size, Period: time.Second, TTL: time.Minute, Target: target}}}
+}
+
+func (r *rig) keepsParts(want budget.Credits) Request {
+	r.Helper()
+	req := r.asks()
+	if len(req.Parts) == 0 || req.Parts[0].Limit != partsLimit || req.Parts[0].Keep != want {
+		r.Fatalf("parts asks are %+v, want to keep %d", req.Parts, want)
+	}
+	return req
+}
+
+func TestPartsAreReusedUntilTheirLeaseEnds(t *testing.T) {
+	r := newPartsRig(t)
+	for range 59 {
+		r.blocks(Admitted, 10)
+		r.tick(1005 * time.Millisecond)
+		r.blocks(Pending, 1)
+		r.tick(2 * time.Millisecond)
+	}
+	r.blocks(Pending, 1) // within the lease's drift margin
+	if tally, _, _ := r.h.TallyOf(0); tally.Spent != 590 || tally.Unaccounted() != 0 {
+		t.Errorf("tally is %+v", tally)
+	}
+}
+
+func TestPartsEndInASuspend(t *testing.T) {
+	r := newPartsRig(t)
+	r.now.Wall += int64(time.Minute)
+	r.blocks(Pending, 1)
+}
+
+// A lease that ends while its renewal is in flight must not come back with all parts free.
+func TestLateRenewalKeepsPartsSpent(t *testing.T) {
+	r := newPartsRig(t)
+	r.tick(59300 * time.Millisecond)
+	r.blocks(Admitted, 10)
+	r.keepsParts(10)
+	r.answers(200*time.Millisecond, grantsParts(10, 10))
+	r.blocks(Pending, 1)
+	r.tick(time.Second)
+	r.blocks(Admitted, 10)
+}
+
+func TestPartsAboveTheTargetAreReleased(t *testing.T) {
+	r := newPartsRig(t)
+	r.tick(partsRenewInterval)
+	r.keepsParts(10)
+	r.answers(0, grantsParts(10, 4))
+	r.blocks(Pending, 5)
+	r.keepsParts(4)
+}
+
+func TestCostTakesPartsAndLeases(t *testing.T) {
+	r := newPartsRig(t)
+	r.h.AdmitWaiting(r.now, Cost{13})
+	if asks := r.asks().Asks; len(asks) != 1 || asks[0].Need != 3 {
+		t.Fatalf("asks are %+v, want a need of 3", asks)
+	}
+	r.answers(0, r.grants(100*time.Millisecond, 3))
+	r.blocks(Admitted, 13)
+	r.h.AdmitWaiting(r.now, Cost{1})
+	d, ok := r.h.PartsDenial(r.now, Cost{1})
+	if !ok || d.RetryAfter != r.h.PartsDelay(r.now) {
+		t.Fatalf("denial is %+v, %v; delay is %v", d, ok, r.h.PartsDelay(r.now))
+	}
+	r.tick(d.RetryAfter - 1)
+	r.blocks(Pending, 1)
+	r.tick(1)
+	r.blocks(Admitted, 1)
+}
+
+func TestPartsAreRefundedAndRepayDebt(t *testing.T) {
+	r := newPartsRig(t)
+	r.h.Settle(r.now, r.reserves(Admitted, 10), Cost{2})
+	r.h.Settle(r.now, r.reserves(Admitted, 8), Cost{12})
+	r.owes(4)
+	r.tick(1100 * time.Millisecond)
+	r.blocks(Pending, 7)
+	r.h.Record(r.now, Cost{6})
+	r.blocks(Pending, 1)
+	r.h.Close(r.now)
+	if got := r.h.TakeCorrections(); !slices.Equal(got, []Correction{{partsLimit, 20}}) {
+		t.Errorf("corrections are %v, want 20 credits", got)
+	}
+}
+
+func TestEditsReleaseParts(t *testing.T) {
+	for name, edit := range map[string]func(*Answer){
+		"blocked":      func(a *Answer) { a.Limits[0].Blocked = true },
+		"not regional": func(a *Answer) { a.Rules = budget.Rules{} },
+		"replaced":     func(a *Answer) { a.Lives[0]++ },
+		"deleted":      func(a *Answer) { *a = Answer{Outcome: UnknownBudget} },
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := newPartsRig(t)
+			r.blocks(Admitted, 3)
+			r.h.NotifyRevision(r.now, 4)
+			r.asks()
+			a := Answer{Outcome: Changed, Revision: 4, Limits: slices.Clone(r.h.Limits()),
+				Lives: []uint64{partsLimit}, Rules: partsRules}
+			edit(&a)
+			r.answers(0, a)
+			if r.h.AdmitBlocking(r.now, Cost{1}) == Admitted {
+				t.Error("the holder still admits")
+			}
+			req := r.keepsParts(0)
+			if req.Parts[0].Spent != 3 || !slices.Equal(req.Corrections, []Correction{{partsLimit, 3}}) {
+				t.Errorf("the request does not report 3 credits: %+v", req)
+			}
+		})
+	}
+}
+
+func TestUsageOfPartsOutlivesTheSession(t *testing.T) {
+	r := newPartsRig(t)
+	r.blocks(Admitted, 7)
+	r.h.Reset(r.now, 8, 3, r.h.Limits(), DefaultMaxClockDriftPPM)
+	r.h.SetLives([]uint64{partsLimit})
+	r.blocks(Pending, 1)
+	r.keepsParts(0)
+	r.answers(0, grantsParts(10, 10))
+	r.tick(partsRenewInterval)
+	if got := r.keepsParts(10).Corrections; !slices.Equal(got, []Correction{{partsLimit, 7}}) {
+		t.Errorf("corrections are %v, want 7 credits", got)
+	}
+}
+
+func TestAutonomyOfParts(t *testing.T) {
+	r := newPartsRig(t)
+	r.tick(10 * time.Second)
+	want := Life(time.Minute, DefaultMaxClockDriftPPM) - 10*time.Second
+	if got, ok := r.h.Autonomy(r.now); !ok || got != want {
+		t.Errorf("autonomy is %v, want %v", got, want)
+	}
+	for range 100 {
+		r.h.Admit(r.now, Cost{1})
+	}
+	if got, _ := r.h.Autonomy(r.now); got != 0 {
+		t.Errorf("autonomy under overload is %v", got)
+	}
+}
