@@ -16,6 +16,7 @@ import (
 	"github.com/leased-io/leased/client/internal/outage"
 	"github.com/leased-io/leased/client/internal/rpc"
 	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/internal/autonomy"
 	"github.com/leased-io/leased/internal/confirmed"
 	"github.com/leased-io/leased/internal/queuedepth"
 	"github.com/leased-io/leased/internal/spend/wallet"
@@ -44,6 +45,7 @@ type Client struct {
 	sessions  sessions
 	spend     *wallet.Reporter
 	depth     *queuedepth.Tracker
+	autonomy  *autonomy.Reporter // nil unless the client is regional
 	detector  *outage.Detector
 	denials   *denials.Table[*Decider]
 	clock     *clock
@@ -109,6 +111,9 @@ func New(endpoints []string, opts ...Option) (*Client, error) {
 		byBudget:  make(map[string][]openLimiter),
 	}
 	c.batcher.Tracer, c.spend = o.tracer, c.newSpendReporter()
+	if o.regional {
+		c.autonomy = autonomy.NewReporter(cluster.Autonomy, c.autonomyReports)
+	}
 	cluster.Changes = confirmed.NewTracker(c.catchUp)
 	c.watcher = rpc.NewWatchers(func() *rpc.Watcher {
 		return rpc.NewWatcher(cluster, c.budgetChanged, c.keysChanged, c.resumed)
@@ -254,6 +259,7 @@ func (c *Client) add(l openLimiter) bool {
 	c.limiters[l] = struct{}{}
 	c.byBudget[l.on()] = append(c.byBudget[l.on()], l)
 	c.scheduler.start()
+	c.autonomy.Start()
 	c.watcher.Add(l.on())
 	return true
 }
@@ -330,6 +336,7 @@ func (c *Client) Close(ctx context.Context) error {
 	closing.Go(func() { c.depth.Close(ctx) })
 	unreported := c.closeSpend(ctx)
 	closing.Wait()
+	c.autonomy.Close()
 	c.watcher.Close()
 	c.cluster.Close()
 	c.batcher.Close()

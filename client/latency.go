@@ -26,6 +26,12 @@ func tooSlow(limit budget.Limit, rtt lease.RTT) bool {
 	return rtt.Smoothed-rtt.Deviation > limit.MaxRoundTrip()
 }
 
+// tooSlowLocked is tooSlow for one of the limiter's limits. Parts work at any round trip.
+func (l *Limiter) tooSlowLocked(limit budget.Limit) bool {
+	return tooSlow(limit, l.holder.RTT()) &&
+		(!l.client.regional || !l.holder.Rules().Regional.UsesParts(limit))
+}
+
 // slowLimit is a limit that cannot work at the measured round trip.
 type slowLimit struct {
 	limit     budget.Limit
@@ -38,9 +44,7 @@ func (l *Limiter) checkLatencyLocked() *slowLimit {
 		return nil
 	}
 	rtt := l.holder.RTT()
-	i := slices.IndexFunc(l.layout.Limits(), func(limit budget.Limit) bool {
-		return tooSlow(limit, rtt)
-	})
+	i := slices.IndexFunc(l.layout.Limits(), l.tooSlowLocked)
 	if i < 0 || l.client.Calls().Calls < minCallsToWarn || l.record.warnedSlow.Swap(true) {
 		return nil
 	}

@@ -170,6 +170,9 @@ func (l *Limiter) addToLocked(t *inside.Total) {
 	if l.isDown(l.clock.now()) {
 		t.Unavailable++
 	}
+	if d, ok := l.reportedAutonomyLocked(); ok && (!t.Regional || d < t.Autonomy) {
+		t.Autonomy, t.Regional = d, true
+	}
 	counters := t.Counters.(Counters)
 	counters.add(l.countersLocked())
 	t.Counters = counters

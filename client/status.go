@@ -40,6 +40,11 @@ type Status struct {
 	// LastError is the error of the latest failed request; nil once a later request has completed.
 	LastError error
 	Counters  Counters
+	// Regional reports that the client has the option Regional, and that the budget is regional.
+	// Autonomy is then how long the limiter could serve its current demand without the cluster. It is
+	// 0 while the limiter holds fewer parts than that demand needs.
+	Regional bool
+	Autonomy time.Duration
 }
 
 // LimitStatus describes the credits that a limiter holds for one limit.
@@ -68,7 +73,8 @@ type LimitStatus struct {
 	Remaining budget.Credits
 	Reset     time.Duration
 	// MaxRoundTrip is the longest round trip at which the limit works. TooSlow reports that the
-	// measured one is longer, so that leases can expire before they are used.
+	// measured one is longer, so that leases can expire before they are used. It is false for a
+	// limit that a regional limiter serves from parts.
 	MaxRoundTrip time.Duration
 	TooSlow      bool
 }
@@ -216,6 +222,7 @@ func (l *Limiter) Status() Status {
 		Reason:       l.whyLocked(now),
 		Reservations: int(l.reservations.open),
 	}
+	s.Autonomy, s.Regional = l.holder.Autonomy(now)
 	for i, limit := range l.layout.Limits() {
 		quota := l.balanceLocked(now, i).quota(l.sharedDecider(i))
 		s.Limits = append(s.Limits, LimitStatus{
@@ -239,7 +246,7 @@ func (l *Limiter) Status() Status {
 			Reset:        quota.Reset,
 			MaxRoundTrip: limit.MaxRoundTrip(),
 			Blocked:      limit.Blocked,
-			TooSlow:      tooSlow(limit, l.holder.RTT()),
+			TooSlow:      l.tooSlowLocked(limit),
 		})
 	}
 	l.addDirectStatusLocked(&s, now)

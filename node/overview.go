@@ -74,7 +74,7 @@ type overviewKey struct {
 // caller may see. The view is the node's own and may be stale, as the document says.
 func (n *Node) overview(ctx context.Context, q transport.OverviewQuery) ([]byte, error) {
 	if q.OnlyDenials {
-		return json.Marshal(n.ownDenials(q))
+		return json.Marshal(n.ownLeaderLists(q))
 	}
 	o, of := &n.overviews, overviewKey{by: q.By, find: q.Find}
 	if q.By.MayReadAll() {
@@ -88,7 +88,7 @@ func (n *Node) overview(ctx context.Context, q transport.OverviewQuery) ([]byte,
 		return nil, fmt.Errorf("%w: %d overview requests are "+
 			"queued", transport.ErrOverloaded, maxOverviews)
 	}
-	denials := n.clusterDenials(ctx, q) // before the lock, since it may wait for the leader
+	fromLeader := n.leaderLists(ctx, q) // before the lock, since it may wait for the leader
 	o.making.Lock()
 	defer o.making.Unlock()
 	if made := o.latest(of); made != nil { // others have waited for the same
@@ -99,7 +99,8 @@ func (n *Node) overview(ctx context.Context, q transport.OverviewQuery) ([]byte,
 	}
 	began := time.Now()
 	d := n.document(q.By, of)
-	addDenials(d, denials)
+	addDenials(d, fromLeader)
+	d.Regional, d.Total.Regional = fromLeader.Regional, fromLeader.Total.Regional
 	data, err := json.Marshal(d)
 	o.rested = time.Now().Add(time.Since(began))
 	if err == nil && ctx.Err() == nil { // a cancelled call may lack the leader's denials
@@ -132,7 +133,7 @@ func (o *overviews) keep(m overviewMade) {
 	o.made = append(o.made, m)
 }
 
-// document returns what a viewer may see, except for the denials. The caller holds
+// document returns what a viewer may see, except for leaderLists. The caller holds
 // n.overviews.making.
 func (n *Node) document(by access.Grants, of overviewKey) *overview.Document {
 	st := n.Status()

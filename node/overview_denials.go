@@ -20,16 +20,16 @@ const denialsTimeout = time.Second
 // webTokenKey marks the context of a web UI request that has a token.
 type webTokenKey struct{}
 
-// clusterDenials returns a document with the denials that the caller may see. Only the leader
-// counts denials, because it answers many without the log, so a follower asks the leader.
-func (n *Node) clusterDenials(ctx context.Context, q transport.OverviewQuery) *overview.Document {
+// leaderLists returns a document with the denials and regional limiters that the caller may see.
+// They are not in the log, so a follower asks the leader.
+func (n *Node) leaderLists(ctx context.Context, q transport.OverviewQuery) *overview.Document {
 	failed := func(format string, args ...any) *overview.Document {
 		return &overview.Document{DenialsError: fmt.Sprintf(format, args...)}
 	}
 	leader := service{n}.Leader()
 	switch {
 	case leader.ID == n.id:
-		return n.ownDenials(q)
+		return n.ownLeaderLists(q)
 	case leader.ID == "":
 		return failed("only the leader counts them, and this node knows no leader")
 	case leader.API == "":
@@ -40,7 +40,7 @@ func (n *Node) clusterDenials(ctx context.Context, q transport.OverviewQuery) *o
 	ctx, cancel := context.WithTimeout(ctx, denialsTimeout)
 	defer cancel()
 	d := &overview.Document{}
-	data, err := n.server.ReadDenials(ctx, leader.API)
+	data, err := n.server.ReadLeaderOverview(ctx, leader.API, q.Find)
 	if err == nil {
 		err = json.Unmarshal(data, d)
 	}
@@ -56,11 +56,13 @@ func isLoopbackAddress(address string) bool {
 	return host == "localhost" || err == nil && ip.IsLoopback()
 }
 
-// ownDenials returns a document with those of this node's denials that the caller may see. A denial
-// does not record its key, so it needs permission to read the whole budget.
-func (n *Node) ownDenials(q transport.OverviewQuery) *overview.Document {
-	return &overview.Document{Denials: slices.DeleteFunc(n.denials(),
+// ownLeaderLists is leaderLists from this node's memory. A denial does not record its key, so it
+// needs permission to read the whole budget.
+func (n *Node) ownLeaderLists(q transport.OverviewQuery) *overview.Document {
+	d := &overview.Document{Denials: slices.DeleteFunc(n.denials(),
 		func(d overview.Denial) bool { return !q.By.MayRead(d.Budget, nil) })}
+	d.Regional, d.Total.Regional = n.regionalShown(q)
+	return d
 }
 
 // addDenials adds the most frequent denials to d: those of budgets that match its search, or that a

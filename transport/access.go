@@ -77,6 +77,8 @@ var needs = map[string]need{
 	leasedv1.Queues_ReportQueues_FullMethodName: {what: seeAny, may: seesSome}, // and by account
 	leasedv1.Queues_GetQueues_FullMethodName:    {what: seeAny, may: seesSome}, // and by account
 
+	leasedv1.Autonomy_ReportAutonomy_FullMethodName: {what: seeAny, may: seesSome}, // and by session
+
 	leasedv1.Credits_CreditAccount_FullMethodName: byCommand,
 
 	leasedv1.Keys_SetKeys_FullMethodName:         changesKeys,

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
@@ -24,8 +25,8 @@ const onlyDenialsHeader = "leased-only-denials"
 type OverviewQuery struct {
 	By   access.Grants // the caller's permissions
 	Find string
-	// OnlyDenials requests a document with nothing but the denials that this node has counted. It
-	// ignores Find.
+	// OnlyDenials requests a document with nothing but what this node has collected as the leader:
+	// the denials, which ignore Find, and the regional limiters.
 	OnlyDenials bool
 }
 
@@ -73,9 +74,15 @@ func WithWebViewer(ctx context.Context, host, token string) context.Context {
 	return WithCaller(ctx, Caller{Name: host})
 }
 
-// ReadDenials asks the leader, at an API address, for an overview with its denials. It forwards the
-// credentials of the caller in ctx, so the leader checks that caller's permissions.
+// ReadDenials is ReadLeaderOverview without a search.
 func (s *Server) ReadDenials(ctx context.Context, address string) ([]byte, error) {
+	return s.ReadLeaderOverview(ctx, address, "")
+}
+
+// ReadLeaderOverview asks the leader, at an API address, for an overview with its denials and the
+// regional limiters that match find. It forwards the credentials of the caller in ctx, so the
+// leader checks that caller's permissions.
+func (s *Server) ReadLeaderOverview(ctx context.Context, address, find string) ([]byte, error) {
 	if s.mayForward(ctx) != nil {
 		return nil, errors.New(needsRights)
 	}
@@ -84,7 +91,9 @@ func (s *Server) ReadDenials(ctx context.Context, address string) ([]byte, error
 		return nil, err
 	}
 	ctx = metadata.AppendToOutgoingContext(passOn(ctx), onlyDenialsHeader, "1")
-	resp, err := leasedv1.NewClusterClient(conn).Overview(ctx, &leasedv1.OverviewRequest{})
+	// The search of a web viewer may be invalid UTF-8, which protobuf cannot carry.
+	req := &leasedv1.OverviewRequest{Find: strings.ToValidUTF8(find, "?")}
+	resp, err := leasedv1.NewClusterClient(conn).Overview(ctx, req)
 	if err != nil { // only the code: the message may have addresses, which not every viewer may see
 		return nil, errors.New(status.Code(err).String())
 	}

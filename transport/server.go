@@ -25,6 +25,7 @@ import (
 
 	"github.com/leased-io/leased/core/access"
 	"github.com/leased-io/leased/fsm"
+	"github.com/leased-io/leased/internal/autonomy"
 	"github.com/leased-io/leased/internal/certs"
 	"github.com/leased-io/leased/lease"
 	"github.com/leased-io/leased/transport/leasedv1"
@@ -125,6 +126,7 @@ type Server struct {
 	open        *Room // calls, from their headers to their ends
 	requests    *Room // under way: see checkRoom
 	watches     *Room
+	autonomy    autonomy.Table
 	large       chan struct{} // taken by a call that reads much: see beginLarge. Size 1
 }
 
@@ -190,6 +192,7 @@ func New(cfg Config) (*Server, error) {
 
 func (s *Server) registerServices(cfg Config) {
 	leasedv1.RegisterAuditServer(s.grpc, &auditServer{Server: s})
+	leasedv1.RegisterAutonomyServer(s.grpc, &autonomyServer{Server: s})
 	leasedv1.RegisterLeasesServer(s.grpc, &leasesServer{Server: s})
 	leasedv1.RegisterDecisionsServer(s.grpc, decisionsServer{Server: s})
 	leasedv1.RegisterBudgetsServer(s.grpc, &budgetsServer{Server: s})

@@ -67,7 +67,9 @@ var (
 		"budget", "metric", "kind", "per")
 	owed = describe("owed_credits", "Credits used in excess of reservations.",
 		"budget", "metric", "kind", "per")
-	inUse   = describe("slots_in_use", "Slots in use.", "budget", "metric", "kind", "per")
+	inUse    = describe("slots_in_use", "Slots in use.", "budget", "metric", "kind", "per")
+	autonomy = describe("autonomy_seconds", "How long the regional limiters could serve their "+
+		"current demand without the cluster.", "budget")
 	omitted = describe("budgets_omitted", "Budgets omitted from these metrics because there "+
 		"are too many.")
 )
@@ -88,7 +90,7 @@ func describe(name, help string, labels ...string) *prometheus.Desc {
 // Describe tells the series.
 func (*collector) Describe(to chan<- *prometheus.Desc) {
 	for _, d := range []*prometheus.Desc{decisions, shadowed, calls, retries, waited, lost, waiting,
-		waits, limiters, outage, denials, credits, unaccounted, held, owed, inUse, omitted} {
+		waits, limiters, outage, denials, credits, unaccounted, held, owed, inUse, autonomy, omitted} {
 		to <- d
 	}
 }
@@ -129,6 +131,9 @@ func (t budgetTotal) tell() {
 	gauge(t.to, waiting, float64(t.Waiting), t.name)
 	gauge(t.to, limiters, float64(t.Limiters), t.name)
 	gauge(t.to, outage, float64(t.Unavailable), t.name)
+	if t.Regional {
+		gauge(t.to, autonomy, t.Autonomy.Seconds(), t.name)
+	}
 	buckets, n := map[float64]uint64{}, uint64(0)
 	for i, callers := range t.Waits {
 		if n += callers; i < inside.WaitBuckets {

@@ -1,4 +1,4 @@
-# Alerts for agents. docs/agent-configuration.md describes the conditions.
+# Alerts for agents. docs/agent-configuration.md and docs/metrics.md describe the conditions.
 groups:
   - name: leased-agent
     rules:
@@ -17,3 +17,19 @@ groups:
         annotations:
           summary: "The current {{ $labels.source }} files of {{ $labels.job }} are invalid or not in the cluster"
           action: The agents' logs give the reason.
+      # The next two also apply to gateways and Go programs.
+      - alert: LeasedRegionalAutonomyLow
+        # A process that has just started, or whose demand has risen, needs time to get its parts.
+        expr: leased_client_autonomy_seconds < 1
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} could not serve its demand for {{ $labels.budget }} without the cluster"
+          action: Compare the parts in 'leased top' with the demand. Raise regional.percent or the limit.
+      - alert: LeasedRegionalDisconnected
+        expr: leased_client_autonomy_seconds and leased_client_unavailable > 0
+        for: 15s
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} cannot reach the cluster, and can serve {{ $labels.budget }} for {{ $value | humanizeDuration }}"
+          action: Restore its link to the cluster. Do not restart the process, because a new one holds no credits.

@@ -214,3 +214,19 @@ tests:
         exp_samples:
           - {labels: '{alertname="LeasedSpendHigh", account="red"}', value: 1}
           - {labels: '{alertname="LeasedSpendAlertsOmitted"}', value: 1}
+
+  - name: one region lacks parts, one is cut off, and one has just started
+    interval: 1m
+    input_series:
+      - {series: 'leased_client_autonomy_seconds{instance="short", budget="b"}', values: 0x12}
+      - {series: 'leased_client_autonomy_seconds{instance="cut", budget="b"}', values: 200x10 140 80}
+      - {series: 'leased_client_autonomy_seconds{instance="new", budget="b"}', values: _x10 0x2}
+      - {series: 'leased_client_unavailable{instance="short", budget="b"}', values: 0x12}
+      - {series: 'leased_client_unavailable{instance="cut", budget="b"}', values: 0x10 1 1}
+      - {series: 'leased_client_unavailable{instance="home", budget="b"}', values: 1x12}
+    promql_expr_test:
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing", alertname=~"LeasedRegional.*"})
+        eval_time: 12m
+        exp_samples:
+          - {labels: '{alertname="LeasedRegionalAutonomyLow", instance="short"}', value: 1}
+          - {labels: '{alertname="LeasedRegionalDisconnected", instance="cut"}', value: 1}

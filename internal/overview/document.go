@@ -46,7 +46,9 @@ type Document struct {
 	Limits  []Limit  `json:"limits"`
 	Holders []Holder `json:"holders"`
 	Denials []Denial `json:"denials"`
-	// DenialsError says why a follower could not fetch the denials from the leader.
+	// Regional has the most urgent regional limiters.
+	Regional []Regional `json:"regional,omitempty"`
+	// DenialsError says why a follower could not fetch Denials and Regional from the leader.
 	DenialsError string `json:"denials_error,omitempty"`
 	// Keys are the reports on the keys that Find names, the throttled ones first.
 	Keys []Key `json:"keys,omitempty"`
@@ -63,11 +65,12 @@ type Document struct {
 type Total struct {
 	Budgets  int `json:"budgets"`
 	Sessions int `json:"sessions"`
-	// Limits, Holders, Denials and Spend count what was found, the listed ones among them.
-	Limits  int `json:"limits"`
-	Holders int `json:"holders"`
-	Denials int `json:"denials"`
-	Spend   int `json:"spend,omitempty"`
+	// Limits, Holders, Denials, Spend and Regional count what was found, the listed ones among them.
+	Limits   int `json:"limits"`
+	Holders  int `json:"holders"`
+	Denials  int `json:"denials"`
+	Spend    int `json:"spend,omitempty"`
+	Regional int `json:"regional,omitempty"`
 	// Unseen are sessions that were not looked at, the least recently active ones.
 	Unseen int `json:"unseen_sessions"`
 }

@@ -128,20 +128,25 @@ var Layers = []Layer{
 		{Package: "internal/queuedepth",
 			Purpose: "counts the calls that [wait for each account](http-api.md#queue-depth-and-position)",
 			Imports: "core/budget transport/leasedv1"},
+		{Package: "internal/autonomy",
+			Purpose: "tells the leader how long [regional limiters](status.md#regional-limiters) could " +
+				"serve alone",
+			Imports: "core/budget lease transport/leasedv1"},
 		{Package: "internal/claims",
 			Purpose: "the leader's table of the budgets and definitions that running agents use"},
 		{Package: "transport",
 			Purpose: "the gRPC server: identifies callers, validates and forwards requests, and makes no " +
 				"grant decisions",
-			Imports: "budget/zones core/access core/backup core/budget fsm internal/certs " +
-				"internal/claims internal/direct internal/money internal/queuedepth " +
+			Imports: "budget/zones core/access core/backup core/budget fsm internal/autonomy " +
+				"internal/certs internal/claims internal/direct internal/money internal/queuedepth " +
 				"internal/spend internal/spend/spendwire lease transport/internal/revision " +
 				"transport/leasedv1 transport/wire"},
 		{Package: "internal/browserguard",
 			Purpose: "rejects the HTTP requests of web pages: cross-origin ones and DNS rebinding"},
 		{Package: "node",
 			Purpose: "one cluster member: Raft, gossip, cluster clock and group commit",
-			Imports: "budget/zones core/access core/budget fsm internal/browserguard internal/certs " +
+			Imports: "budget/zones core/access core/budget fsm internal/autonomy " +
+				"internal/browserguard internal/certs " +
 				"internal/direct internal/keyname internal/money internal/overview internal/spend lease " +
 				"node/internal/gossipio node/internal/metrics node/internal/page " +
 				"node/internal/raftio trace transport",
@@ -174,8 +179,8 @@ var Layers = []Layer{
 			Imports: "client/admin client/internal/amounts client/internal/assumed " +
 				"client/internal/debts client/internal/denials client/internal/inside " +
 				"client/internal/outage client/internal/pipeline client/internal/recent " +
-				"client/internal/rpc client/internal/tentative core/budget internal/confirmed " +
-				"internal/cost internal/direct internal/hierarchy internal/money " +
+				"client/internal/rpc client/internal/tentative core/budget internal/autonomy " +
+				"internal/confirmed internal/cost internal/direct internal/hierarchy internal/money " +
 				"internal/queuedepth internal/spend internal/spend/spendwire " +
 				"internal/spend/wallet lease sizing trace transport/leasedv1 transport/wire",
 			Tests: "budget client/clienttest client/internal/fake internal/admission"},

@@ -32,6 +32,9 @@ type Total struct {
 	// Waits counts the callers that had to wait, by WaitBound. Waited is how long all of them did.
 	Waits  [WaitBuckets + 1]uint64
 	Waited time.Duration
+	// Autonomy is the shortest one of the regional limiters, if Regional says that there are any.
+	Autonomy time.Duration
+	Regional bool
 }
 
 // Limit names a limit that a limiter draws on.

@@ -196,6 +196,12 @@ func (c *Cluster) Queues() (leasedv1.QueuesClient, error) {
 	return leasedv1.NewQueuesClient(cc), err
 }
 
+// Autonomy returns the service for the reports of regional limiters, as Queues does.
+func (c *Cluster) Autonomy() (leasedv1.AutonomyClient, error) {
+	_, cc, err := c.choose()
+	return leasedv1.NewAutonomyClient(cc), err
+}
+
 // CallNode makes a call at the node at addr, which need not be an endpoint, once, within the call
 // timeout. It returns nil, a *Refusal, an *Undecided, ErrInvalid or ErrClosed.
 func (c *Cluster) CallNode(

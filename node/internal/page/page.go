@@ -23,8 +23,9 @@ var assets embed.FS
 
 var (
 	pageStyle  = look.Style + look.Text(assets, "assets/page.css")
-	pageScript = look.Script(assets, "assets", "words", "rows", "keys", "spend", "cluster", "main")
-	pageHTML   = render()
+	pageScript = look.Script(assets, "assets", "words", "rows", "keys", "spend", "regional",
+		"cluster", "main")
+	pageHTML = render()
 	// The page also asks this node for its data, and has an empty icon so that nobody asks for one.
 	policy = look.Policy(pageStyle, pageScript) + "; connect-src 'self'; img-src data:; " +
 		"base-uri 'none'; form-action 'none'; frame-ancestors 'none'"

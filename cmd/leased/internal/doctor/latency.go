@@ -62,6 +62,7 @@ func checkLatency(ctx context.Context, c *admin.Client, reports []report) []Chec
 // checkLimits judges the limits in force, without per-key overrides, at a round trip time.
 func checkLimits(budgets []admin.BudgetStatus, roundTrip time.Duration, version int) []Check {
 	var checks []Check
+	onlyParts := 0 // limits whose ordinary leases are too short, but whose parts work
 	measured := roundTrip.Round(100 * time.Microsecond)
 	for _, b := range budgets {
 		for _, usage := range b.Limits {
@@ -75,7 +76,11 @@ func checkLimits(budgets []admin.BudgetStatus, roundTrip time.Duration, version 
 			case l.Concurrent():
 				fix = "raise per"
 			}
-			if roundTrip > most && !l.Blocked {
+			switch {
+			case roundTrip <= most || l.Blocked:
+			case b.Budget.Regional.UsesParts(l):
+				onlyParts++
+			default:
 				checks = append(checks, finding("latency", "", fmt.Sprintf(
 					"limit %s/%s/%s of budget %s needs a round trip of at most %s, but this machine's is %s",
 					money.Unit(l.Metric), budget.FormatPer(l.Per), l.Kind, b.Budget.Name, most, measured),
@@ -87,6 +92,10 @@ func checkLimits(budgets []admin.BudgetStatus, roundTrip time.Duration, version 
 		checks = append(checks[:maxSlowLimits], finding("latency", "",
 			fmt.Sprintf("the round trip is too long for %d more", more), "fix the limits above first"))
 	}
-	return orPassed(checks, "latency",
-		fmt.Sprintf("every limit works at this machine's round trip of %s", measured))
+	text := fmt.Sprintf("every limit works at this machine's round trip of %s", measured)
+	if onlyParts > 0 {
+		text += fmt.Sprintf(", but %d of them only with --regional, and up to regional.percent",
+			onlyParts)
+	}
+	return orPassed(checks, "latency", text)
 }

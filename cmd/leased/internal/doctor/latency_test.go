@@ -73,3 +73,12 @@ func TestDistantClient(t *testing.T) {
 		}
 	})
 }
+
+func TestPartsWorkAtAnyRoundTrip(t *testing.T) {
+	budgets := withLimit(budget.Limit{Kind: budget.KindBucket, Amount: 100, Per: time.Second})
+	budgets[0].Budget.Regional = budget.Regional{Survive: time.Minute, Percent: 50}
+	got := checkLimits(budgets, time.Second, 8)
+	if len(got) != 1 || !got[0].OK || !strings.Contains(got[0].Text, "only with --regional") {
+		t.Errorf("got %+v, want a passed check that names the flag", got)
+	}
+}

@@ -62,8 +62,12 @@ func frame(d *overview.Document, width, height int) []line {
 	if height < 16 {
 		denials, holders = min(denials, 1), 0
 	}
-	below := 0 // lines for denials and holders, with their headers
-	for _, n := range []int{denials, holders} {
+	regional := min(len(d.Regional), max(0, height-6)/4)
+	if regional > 0 && height < 20 {
+		holders = 0
+	}
+	below := 0 // lines below the limits, with their headers
+	for _, n := range []int{regional, denials, holders} {
 		if n > 0 {
 			below += n + 1
 		}
@@ -78,6 +82,7 @@ func frame(d *overview.Document, width, height int) []line {
 	if room := height - below - len(lines) - 1; room > 0 || len(d.Keys) == 0 {
 		lines = append(lines, limitLines(d, width, min(len(d.Limits), max(1, room)))...)
 	}
+	lines = append(lines, regionalLines(d, width, regional)...)
 	lines = append(lines, denialLines(d, denials)...)
 	return append(lines, holderLines(d, width, holders)...)
 }
@@ -113,6 +118,7 @@ func Lines(d *overview.Document) (all []string) {
 		lines = append(append(lines, keyLines(k, plainWidth, len(k.Changes))...), line{})
 	}
 	lines = append(lines, limitLines(d, plainWidth, len(d.Limits))...)
+	lines = append(lines, regionalLines(d, plainWidth, len(d.Regional))...)
 	lines = append(lines, denialLines(d, len(d.Denials))...)
 	for _, l := range append(lines, holderLines(d, plainWidth, len(d.Holders))...) {
 		all = append(all, strings.TrimRight(display.Escape(l.text), " "))
@@ -153,7 +159,7 @@ func holderLines(d *overview.Document, width, n int) (lines []line) {
 				o.WithAmount(formatAmount(o.Amount, o.Metric)+"/"+formatAmount(o.Of, o.Metric)))
 		}
 		row := [3]string{strings.TrimSpace(fmt.Sprintf("#%d %s %s", h.Session, h.Budget, h.Labels)),
-			strings.Trim(cmp.Or(h.Client, h.Program)+"@"+h.Host, "@"), strings.Join(has, ", ")}
+			processName(h.Client, h.Program, h.Host), strings.Join(has, ", ")}
 		name, client = max(name, display.Width(row[0])), max(client, display.Width(row[1]))
 		rows = append(rows, row)
 	}
@@ -166,6 +172,10 @@ func holderLines(d *overview.Document, width, n int) (lines []line) {
 	}
 	lines[0].style = styleDim
 	return lines
+}
+
+func processName(client, program, host string) string {
+	return strings.Trim(cmp.Or(client, program)+"@"+host, "@")
 }
 
 // formatAmount is formatCount for an amount of a metric. It truncates money to six characters.

@@ -76,7 +76,7 @@ func (c limitColumns) row(budget, limit, bar, share, amount, resets string) stri
 // limitLines returns a header and n limits.
 func limitLines(d *overview.Document, width, n int) []line {
 	if d.Total.Limits == 0 {
-		if len(d.Keys)+len(d.Holders) > 0 {
+		if len(d.Keys)+len(d.Holders)+len(d.Regional) > 0 {
 			return nil
 		}
 		return []line{{text: emptyMessage(d)}}

@@ -12,6 +12,7 @@ function draw() {
   drawKeys();
   drawSpend();
   drawLimits();
+  drawRegional();
   drawHolders();
   drawDenials();
   drawMembers();

@@ -1,6 +1,6 @@
 // The lists of limits, holders and denials.
 
-const SHOWN = { keys: 4, limits: 12, holders: 8, denials: 8 }; // rows before "Show all"
+const SHOWN = { keys: 4, limits: 12, regional: 8, holders: 8, denials: 8 }; // rows before "Show all"
 const opened = new Set(); // the lists of which all rows are shown
 
 // update makes the rows of a list show items. A row keeps its element, and its place while somebody
