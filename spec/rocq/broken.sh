@@ -1,11 +1,31 @@
 #!/usr/bin/env bash
-# Breaks each rule of Rules.v in turn, as Needed.v does, and fails if the proof of Theorem 1 still
+# Breaks each rule of Rules.v and PartsRules.v in turn, and fails if the proof still
 # goes through without it. Run by `make broken` once the proofs are checked.
 set -euo pipefail
 cd "$(dirname "$0")"
 dir=$(mktemp -d)
 trap 'rm -rf "$dir"' EXIT
 cp Lease.v Sums.v Windows.v State.v Steps.v Cover.v Books.v Theorem1.v Lease.vo Sums.vo Windows.vo State.vo "$dir"
+cp Parts.v PartsBuckets.v "$dir"
+
+# Arguments: the module of the rules, the modules of the proof, and the rules.
+break_each() {
+	local module=$1 proof=$2 rule name sound broken text file
+	shift 2
+	for rule in "$@"; do
+		IFS='|' read -r name sound broken <<<"$rule"
+		text=$(<"$module.v")
+		[[ $text == *"$sound"* ]] || { echo "broken: $name: $module.v has no '$sound'"; exit 1; }
+		printf '%s\n' "${text/"$sound"/"$broken"}" >"$dir/$module.v"
+		(cd "$dir" && coqc -q "$module.v" >"$dir/log" 2>&1) ||
+			{ echo "broken: $name: the broken rule is no definition"; cat "$dir/log"; exit 1; }
+		for file in $proof none; do
+			[[ $file != none ]] || { echo "broken: $name: the theorem is proved without it"; exit 1; }
+			(cd "$dir" && coqc -q "$file.v" >"$dir/log" 2>&1) || break
+		done
+		echo "broken: without $name the proof fails, in $file.v"
+	done
+}
 
 # The rule, the definition as it is, and a broken one.
 rules=(
@@ -20,16 +40,16 @@ rules=(
 	'R9|Waits x := x = open;|Waits x := True;'
 	'R10|MayAdmit left := 0 < left|MayAdmit left := True'
 )
-for rule in "${rules[@]}"; do
-	IFS='|' read -r name sound broken <<<"$rule"
-	text=$(<Rules.v)
-	[[ $text == *"$sound"* ]] || { echo "broken: $name: Rules.v has no '$sound'"; exit 1; }
-	printf '%s\n' "${text/"$sound"/"$broken"}" >"$dir/Rules.v"
-	(cd "$dir" && coqc -q Rules.v >"$dir/log" 2>&1) ||
-		{ echo "broken: $name: the broken rule is no definition"; cat "$dir/log"; exit 1; }
-	for file in Steps Cover Books Theorem1 none; do
-		[[ $file != none ]] || { echo "broken: $name: Theorem 1 is proved without it"; exit 1; }
-		(cd "$dir" && coqc -q $file.v >"$dir/log" 2>&1) || break
-	done
-	echo "broken: without $name the proof fails, in $file.v"
-done
+break_each Rules 'Steps Cover Books Theorem1' "${rules[@]}"
+
+stop='P3|stop - now <= until - T.|stop - now <= until - T + 1.'
+reuse='P2|:= now + period.|:= now + period - 1.'
+charge='P1|:= charged <= amount.|:= charged <= amount + 1.'
+break_each PartsRules Parts "$charge" "$reuse" "$stop" \
+	'P4|:= T <? until + M.|:= T <? until.' \
+	'P5 (uses)|:= 1 + ceil (Z.max 0 ttl) period.|:= 1.' \
+	'P5 (longer period)|(ceil M period).|1.'
+break_each PartsRules PartsBuckets "$charge" "$reuse" "$stop" \
+	'P1 (capacity)|:= burst - held.|:= burst.' \
+	'P1 (refill)|:= refill - rates.|:= refill.' \
+	'P1 (rate)|:= rates <= refill.|:= True.'
