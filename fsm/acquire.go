@@ -30,6 +30,7 @@ func (s *State) acquire(r *lease.Request) Result {
 			s.returnBuf = s.applyReturns(s.returnBuf[:0], ss, r.Returns)
 			s.settleEnded(ss, r)
 		}
+		s.askParts(ss, &sc, r) // the limits have retired, so only releases apply
 		return Result{Code: CodeUnknownBudget}
 	}
 	current := sc.isCurrent(r.Revision) || ss.knowsLimits(&sc, r.Revision)
@@ -57,6 +58,9 @@ func (s *State) acquire(r *lease.Request) Result {
 	res.Revision = sc.revision
 	if res.Code == CodeFull {
 		return res
+	}
+	if len(r.Parts) > 0 {
+		res.Parts = s.askParts(ss, &sc, r)
 	}
 	ss.Seq, ss.Decided = r.Seq, decision{At: s.t, Result: res}
 	s.addBalances(&res, &sc)

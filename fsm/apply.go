@@ -193,7 +193,7 @@ func (s *State) appendDigestRecord(b []byte, results []Result) ([]byte, error) {
 // case, avoid reflection.
 func appendResult(b []byte, r *Result) ([]byte, error) {
 	opened := r.Session != 0 && (len(r.Levels) > 0 || r.Template != "")
-	if r.Detail != "" || opened || len(r.Limits) > 0 || r.Rules != nil ||
+	if r.Detail != "" || opened || len(r.Limits) > 0 || r.Rules != nil || len(r.Parts) > 0 ||
 		r.Created || r.Changed || r.Reservation != nil || r.Need != 0 || r.Spend != nil {
 		return codec.AppendValue(b, r)
 	}

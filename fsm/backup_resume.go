@@ -24,7 +24,11 @@ func (s *State) resume() Result {
 	o := *s.origin // a snapshot may be reading the old one
 	o.Resumed, o.Removed = true, slices.Clone(o.Removed)
 	for i := range o.Removed { // a short limit no longer waits for a long one that it replaced
-		o.Removed[i].Out = min(o.Removed[i].Out, budget.LongPeriod)
+		longest := budget.LongPeriod
+		if p := s.budgets[o.Removed[i].Budget]; p != nil && p.Regional.Enabled() {
+			longest = budget.MaxRegionalLease // but it still waits for its own parts
+		}
+		o.Removed[i].Out = min(o.Removed[i].Out, longest)
 	}
 	s.origin = &o
 	for _, name := range s.ledger.Resume() {

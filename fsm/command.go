@@ -217,6 +217,11 @@ func acquireProblem(r *lease.Request) string {
 		}
 		seen[a.Limit] = true
 	}
+	if len(r.Parts) > 0 {
+		if p := partsProblem(r); p != "" {
+			return p
+		}
+	}
 	if len(r.Spent) > lease.MaxSpent {
 		return fmt.Sprintf("spent: %d, at most %d", len(r.Spent), lease.MaxSpent)
 	}

@@ -169,6 +169,23 @@ func appendRequest(b []byte, r *lease.Request) []byte {
 		b[start]++
 		b = appendCorrections(append(b, 9), r.Corrections)
 	}
+	if len(r.Parts) > 0 {
+		b[start]++
+		b = appendParts(append(b, 10), r.Parts)
+	}
+	return b
+}
+
+func appendParts(b []byte, asks []lease.PartsAsk) []byte {
+	b = codec.AppendHead(b, codec.Array, uint64(len(asks)))
+	for _, a := range asks {
+		start := len(b)
+		b = codec.AppendUint(append(b, codec.Map+1, 1), a.Limit)
+		b = codec.AppendIntField(b, start, 2, int64(a.Keep))
+		b = codec.AppendIntField(b, start, 3, int64(a.Need))
+		b = codec.AppendIntField(b, start, 4, int64(a.Want))
+		b = codec.AppendIntField(b, start, 5, int64(a.Spent))
+	}
 	return b
 }
 

@@ -118,6 +118,23 @@ func (r *entryReader) request(dst *lease.Request) {
 	if remaining > 0 && r.Key(9) {
 		dst.Corrections, remaining = r.corrections(), remaining-1
 	}
+	if remaining > 0 && r.Key(10) {
+		dst.Parts, remaining = make([]lease.PartsAsk, r.ArrayLen()), remaining-1
+		for i := range dst.Parts {
+			r.partsAsk(&dst.Parts[i])
+		}
+	}
+	r.Require(remaining == 0)
+}
+
+func (r *entryReader) partsAsk(dst *lease.PartsAsk) {
+	remaining := r.Head(codec.Map) - 1
+	dst.Limit = r.UintField(1)
+	for i, field := range [...]*budget.Credits{&dst.Keep, &dst.Need, &dst.Want, &dst.Spent} {
+		if remaining > 0 && r.Key(byte(2+i)) {
+			*field, remaining = budget.Credits(r.Int()), remaining-1
+		}
+	}
 	r.Require(remaining == 0)
 }
 

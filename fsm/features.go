@@ -259,6 +259,9 @@ var gates = []gate{
 	{field: "PutBudget.Budget.Owner", feature: featureOwners, subject: "the owner of a budget",
 		isSet: func(c Command) bool { return c.PutBudget != nil && !c.PutBudget.Budget.Owner.IsZero() },
 		strip: func(c Command) { c.PutBudget.Budget.Owner = budget.Owner{} }},
+	{field: "Acquire.Parts", feature: featureRegions, subject: "acquire.parts",
+		isSet: func(c Command) bool { return c.Acquire != nil && len(c.Acquire.Parts) > 0 },
+		strip: func(c Command) { c.Acquire.Parts = nil }},
 	{field: "Spend", feature: featureSpendLedger, subject: "the spend ledger",
 		isSet: func(c Command) bool { return c.Spend != nil }},
 	// The value stands for every burst that is too small for its rate, also in a plan.

@@ -30,6 +30,7 @@ var Invariants = []Invariant{
 	{"Overrides", checkOverrides},
 	withLedger("Credits", checkCredits),
 	withLedger("TimedCharges", nil),
+	withLedger("Parts", nil),
 	withLedger("NoOverGrant", nil),
 	withLedger("Books", nil),
 	withLedger("TimedBooks", nil),

@@ -15,7 +15,7 @@ import (
 // The lost majority may have committed entries that the survivor lacks. So the new cluster skips
 // the serial numbers that those may have assigned, as after a TakeOver, and ends all sessions,
 // whose holders may know later leases and revisions. Their leases count as spent. Unlike a
-// TakeOver, it closes no limit.
+// TakeOver, it closes no limit. All parts of regional budgets count as leased for one more lease.
 type Recover struct {
 	Cluster string        // the new cluster's id
 	Member  ClusterMember // its only member
@@ -93,6 +93,9 @@ func (s *State) recoverCluster(r Recover) {
 	s.last = s.last.plus(SerialJump)
 	for _, name := range s.BudgetNames() { // watchers wait for a revision above the one they know
 		s.revise(s.budgets[name])
+		for _, l := range s.budgets[name].states {
+			l.AssumePartsLeased()
+		}
 	}
 	if s.access.Revision > 0 {
 		s.access.Revision += SerialJump

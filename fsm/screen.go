@@ -92,7 +92,7 @@ func (w *Waitlist) screenAcquire(
 
 // hasEffects reports whether a request changes the state even if it is denied.
 func hasEffects(r *lease.Request) bool {
-	return len(r.Returns)+len(r.Spent)+len(r.Ended)+len(r.Corrections) > 0 ||
+	return len(r.Returns)+len(r.Spent)+len(r.Ended)+len(r.Corrections)+len(r.Parts) > 0 ||
 		r.Open != nil && (r.Open.Waits || len(r.Open.Close) > 0) ||
 		slices.ContainsFunc(r.Asks, func(a lease.Ask) bool { return a.Keep > 0 })
 }

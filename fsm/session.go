@@ -68,7 +68,7 @@ type decision struct {
 }
 
 // limitRecord tracks a session's use of one limit. It records the window in which the session was
-// last counted as a holder.
+// last counted as a holder, or -1 if it has only held parts.
 type limitRecord struct {
 	Limit  uint64        `cbor:"1,keyasint"` // the serial number
 	Window budget.Window `cbor:"2,keyasint"`
@@ -78,6 +78,8 @@ type limitRecord struct {
 	// grant.
 	Metered budget.Credits `cbor:"4,keyasint,omitempty"`
 	Hour    usage.Hour     `cbor:"5,keyasint,omitempty"`
+	// Parts says that the session has held parts of the limit.
+	Parts bool `cbor:"6,keyasint,omitempty"`
 	// row is where the session's account was in the limit's table: see ledger.Limit.Hint.
 	row int32
 }
@@ -89,6 +91,10 @@ func (d decision) answer(t budget.Instant) Result {
 	r.Grants = slices.Clone(r.Grants)
 	for i := range r.Grants {
 		r.Grants[i].TTL -= passed
+	}
+	r.Parts = slices.Clone(r.Parts)
+	for i := range r.Parts {
+		r.Parts[i].TTL = max(0, r.Parts[i].TTL-passed)
 	}
 	if r.Denial != nil {
 		denial := *r.Denial
@@ -246,6 +252,7 @@ func (s *State) expireSessions() {
 
 // closeSession ends a writable session whose holder spends nothing any more.
 func (s *State) closeSession(ss *session) {
+	s.ledger.ReleaseParts(ss.Budget, ss.ID)
 	if s.version.has(featureRetiredLimits) {
 		s.settleAll(ss)
 	}

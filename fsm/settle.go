@@ -43,7 +43,7 @@ func (s *State) settleEnded(ss *session, r *lease.Request) {
 // settleAll settles every limit of a session that its holder has closed.
 func (s *State) settleAll(ss *session) {
 	for _, rec := range ss.Asked {
-		if l := s.ledger.Limit(rec.Limit); l != nil {
+		if l := s.ledger.Limit(rec.Limit); l != nil && rec.Window != -1 {
 			s.settle(ss, l, true, 0)
 		}
 	}

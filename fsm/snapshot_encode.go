@@ -178,6 +178,7 @@ func appendSession(b []byte, ss *session) ([]byte, error) {
 			b = codec.AppendIntField(b, start, 3, int64(rec.Charged))
 			b = codec.AppendIntField(b, start, 4, int64(rec.Metered))
 			b = codec.AppendIntField(b, start, 5, int64(rec.Hour))
+			b = codec.AppendBoolField(b, start, 6, rec.Parts)
 		}
 	}
 	if len(ss.Leases) > 0 {

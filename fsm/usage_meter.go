@@ -67,6 +67,7 @@ func (s *State) meterLateReturn(ss *session, held *ledger.Lease, r lease.Return)
 func (s *State) meterCorrections(ss *session, corrections []lease.Correction) {
 	for _, c := range corrections[:min(len(corrections), lease.MaxCorrections)] {
 		l, rec := s.ledger.Limit(c.Life), ss.limitRecord(c.Life)
+		s.meterParts(rec, l)
 		if l == nil || rec == nil || rec.Hour == 0 {
 			continue
 		}

@@ -66,13 +66,13 @@ var Layers = []Layer{
 			Purpose: "the replicated state machine: commands, results, sessions, version gates, snapshots " +
 				"and the Raft adapter",
 			Imports: "core/access core/backup core/budget fsm/internal/... internal/direct " +
-				"internal/spend internal/unreplicated lease trace",
+				"internal/parts internal/spend internal/unreplicated lease trace",
 			Tests: "budget/zones client/admin spec/twin transport"},
 		{Package: "fsm/internal/ledger",
 			Purpose: "limits and their accounts: grants, refunds, debts, credits and retired limits",
 			Imports: "core/backup core/budget fsm/internal/accounts fsm/internal/calendar " +
 				"fsm/internal/codec fsm/internal/cow fsm/internal/keys fsm/internal/usage " +
-				"internal/direct lease trace"},
+				"internal/direct internal/parts lease trace"},
 		{Package: "fsm/internal/holds",
 			Purpose: "the spend ledger's reporters, holds and waiting requests",
 			Imports: "core/budget fsm/internal/codec fsm/internal/cow fsm/internal/ledger " +

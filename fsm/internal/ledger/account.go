@@ -171,13 +171,21 @@ func (l *Limit) remaining(a *budget.Account, key string, t budget.Instant) budge
 	if l.Closed() {
 		return 0
 	}
-	return a.Left(l.ForKey(key), l.externalCharges(a, key, t))
+	if l.load != nil {
+		return max(0, a.Left(l.ForKey(key), l.externalCharges(a, key, t))-l.load.At(t).Reserved)
+	}
+	return a.Left(l.ForKey(key), l.ordinaryCharges(a, key, t))
 }
 
 // externalCharges returns the charges against key at t that are stored outside its account a: those
-// of earlier windows and retired limits, minus credit offsets. The account must be advanced to t.
-// The result may be negative.
+// of earlier windows, retired limits and parts, minus credit offsets. The account must be advanced
+// to t. The result may be negative.
 func (l *Limit) externalCharges(a *budget.Account, key string, t budget.Instant) budget.Credits {
+	return l.ordinaryCharges(a, key, t) + l.partsCharged(t)
+}
+
+// ordinaryCharges is externalCharges without parts.
+func (l *Limit) ordinaryCharges(a *budget.Account, key string, t budget.Instant) budget.Credits {
 	sum := l.trailingCharges(key, t) - l.offsetAmount(key, t)
 	if len(l.predecessors) > 0 {
 		sum += l.inheritedTotal(a, key)

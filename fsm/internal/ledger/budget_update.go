@@ -78,7 +78,7 @@ func (ld *Ledger) Delete(name string) time.Duration {
 // After that time every holder has asked again, and has learned of a change.
 func (ld *Ledger) RemainingTTL(limits ...*Limit) (longest time.Duration) {
 	for _, l := range limits {
-		longest = max(longest, l.lastLeaseExpiry(ld.now).Sub(ld.now))
+		longest = max(longest, max(l.lastLeaseExpiry(ld.now), l.parts.LastExpiry()).Sub(ld.now))
 	}
 	return longest
 }
@@ -90,7 +90,7 @@ func (ld *Ledger) withLeases(limits []*Limit) []*Limit {
 		return limits
 	}
 	return slices.DeleteFunc(slices.Clone(limits), func(l *Limit) bool {
-		return l.activeAccounts() == 0
+		return l.activeAccounts() == 0 && l.parts.LastExpiry() <= ld.now
 	})
 }
 
@@ -105,6 +105,7 @@ func (ld *Ledger) createLimit(b budget.Budget, target budget.Limit) *Limit {
 		serial:      *ld.lastLimit,
 		lineage:     *ld.lastLimit,
 		sharing:     b.Sharing,
+		regional:    b.Regional,
 		window:      target.WindowAt(ld.now),
 		closedUntil: ld.initialClosedUntil(b.Name, target),
 	}
@@ -116,6 +117,7 @@ func (ld *Ledger) createLimit(b budget.Budget, target budget.Limit) *Limit {
 	}
 	l.updateLostLeasesEnd(true)
 	l.initDrain()
+	l.updateLoad()
 	ld.limits[l.serial] = l
 	l.rollHeap().Push(l)
 	l.emitLimit()
@@ -126,6 +128,9 @@ func (ld *Ledger) createLimit(b budget.Budget, target budget.Limit) *Limit {
 // its earlier amounts may be outstanding.
 func (l *Limit) update(b budget.Budget, i int, from inheritance) (leaseTTL time.Duration) {
 	target, plans := b.Limits[i], l.nextPlans(b, i, l.now())
+	if l.regional != b.Regional {
+		l.regional, leaseTTL = b.Regional, l.ledger.RemainingTTL(l)
+	}
 	switch {
 	case l.Definition() != target:
 		leaseTTL = l.ledger.RemainingTTL(l)

@@ -193,7 +193,7 @@ func (l *Limit) availableAtWithOffset(
 	if l.spec.Refills() {
 		return l.refilledAtWithCharges(*a, key, need, append(ends, l.inheritedChargesAfter(key, t)...))
 	}
-	left := l.ForKey(key).Amount - l.externalCharges(a, key, t) - a.Charged()
+	left := l.ForKey(key).Amount - l.ordinaryCharges(a, key, t) - a.Charged()
 	if left >= need {
 		return l.windowEnd()
 	}

@@ -139,7 +139,7 @@ const toleratedPart = 100
 // the charge stays until it expires. A token bucket loses refill only while its tokens and charges
 // together reach the burst, and never more than those charges.
 func (d *Direct) losesUnconfirmed(c *cachedAccount) bool {
-	if !d.spec.Refills() || len(d.predecessors) > 0 {
+	if !d.spec.Refills() || len(d.predecessors) > 0 || d.Limit.load != nil {
 		return true
 	}
 	charged, tolerated := c.account.Charged(), c.spec.Burst/toleratedPart
@@ -167,6 +167,9 @@ func (d *Direct) Denial(w *Draw) (retry time.Duration, guess bool, reason Reason
 		if early := d.retryAt(all, w.Key, ask, now); early < at {
 			at, guess = early, true
 		}
+	}
+	if poll, ok := d.pollForParts(at, now); ok {
+		at, guess = poll, true
 	}
 	if reason = ReasonUsedUp; d.Closed() {
 		reason = ReasonOpening

@@ -69,7 +69,8 @@ func (l *Limit) coverageStart(other *Limit, t budget.Instant) budget.Instant {
 	if l.spec.Align == "" && !l.spec.Refills() {
 		from = l.spec.End(l.window - budget.Window(l.spec.Past()) - 1)
 	}
-	if l.timedUntil > from { // timed charges are dropped as soon as they stop counting
+	// Timed charges and parts are dropped as soon as they stop counting.
+	if l.timedUntil > from || !l.parts.IsZero() {
 		from = max(from, t.Add(-l.spec.CountsAfterExpiry()))
 	}
 	switch {

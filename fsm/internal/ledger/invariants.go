@@ -51,6 +51,8 @@ func (ld *Ledger) Check(
 		return ld.checkDebts(lastSession)
 	case "DebtsExpire": // every debt has a timer
 		return ld.checkDebtTimers()
+	case "Parts": // parts are well formed and counted
+		return ld.checkParts()
 	case "Makers": // the account counts per client are right
 		return ld.checkCreators()
 	}

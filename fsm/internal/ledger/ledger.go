@@ -51,6 +51,10 @@ type Ledger struct {
 	tombstones map[limitName]budget.Instant
 	purgeAt    budget.Instant
 
+	// withParts lists each budget's limits with a table of parts, including retired ones, by serial
+	// number. The slices are immutable.
+	withParts map[string][]*Limit
+
 	debtCount  int // the number of accounts with a debt
 	debtTimers debtTimers
 	// dueOverspend is empty except between Expire and RepayOverspend.
@@ -108,6 +112,7 @@ func New(c Config) *Ledger {
 		sampledAccounts: map[uint64]int{},
 		retiredByName:   map[limitName][]*Limit{},
 		tombstones:      map[limitName]budget.Instant{},
+		withParts:       map[string][]*Limit{},
 		purgeAt:         never,
 		leaseSizes:      map[string]*LeaseSizes{},
 	}
@@ -137,6 +142,8 @@ func (ld *Ledger) Roll(now budget.Instant) {
 		l := ld.unaligned[0]
 		l.keepClosedDuringRestore()
 		ld.releaseAccounts(l.roll(now))
+		ld.accounts += l.accounts.len() // see unfilledBuckets
+		l.expireParts()
 		ld.expiryEpoch++
 		ld.unaligned.Fix(0)
 		l.emitRoll()

@@ -6,6 +6,7 @@ import (
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/fsm/internal/keys"
 	"github.com/leased-io/leased/fsm/internal/usage"
+	"github.com/leased-io/leased/internal/parts"
 )
 
 // Limit is the state of one limit of a budget, from its creation until it is garbage-collected. A
@@ -20,6 +21,8 @@ type Limit struct {
 	serial  uint64
 	keyspec keySpec
 	sharing *budget.Sharing // the budget's; nil if credits go to the first request
+	// regional is the budget's setting. It is zero if the limit has retired.
+	regional budget.Regional
 
 	// window contains the ledger's time, unless the limit has retired.
 	window budget.Window
@@ -70,6 +73,11 @@ type Limit struct {
 	debtsShared bool
 	// offsets is the ledger's table, or nil if no account of the limit was ever credited.
 	offsets *offsetTable
+
+	// parts has the limit's leases of parts. load is what they and those of retired limits take from
+	// its accounts. It is nil if there are none, or if the limit has retired.
+	parts parts.Table
+	load  *partsLoad
 
 	directWrites uint64 // counts the writes of direct decisions: see cachedAccount
 	heapIndex    int    // in Ledger.aligned or Ledger.unaligned

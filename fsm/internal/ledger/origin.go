@@ -91,6 +91,9 @@ func (ld *Ledger) RemovedLimits() []Removed {
 		if l.Closed() && l.closedUntil > own {
 			record(limitName{l.budget, l.spec.Metric}, l.closedUntil)
 		}
+		// Regional leases outlast ordinary ones, and may be renewed until the cluster is lost.
+		record(limitName{l.budget, l.spec.Metric},
+			max(l.parts.LastExpiry(), ld.now.Add(l.regional.LeaseTTL())))
 		// A bucket that was made faster may have timed leases that are longer than its new ones.
 		if l.timedUntil > ld.now.Add(l.Definition().LongestTimedLease()) {
 			record(limitName{l.budget, l.spec.Metric}, l.timedUntil)

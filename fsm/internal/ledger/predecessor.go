@@ -168,7 +168,7 @@ func (l *Limit) availableAtWithPredecessors(
 	case l.spec.Refills():
 		return l.refilledAtWithCharges(*a, key, need, charges)
 	}
-	left, at := l.ForKey(key).Amount-l.externalCharges(a, key, t)-a.Charged(), l.windowEnd()
+	left, at := l.ForKey(key).Amount-l.ordinaryCharges(a, key, t)-a.Charged(), l.windowEnd()
 	var list []chargeExpiry
 	for _, c := range charges {
 		list = append(list, chargeExpiry{l.chargeExpiresAt(c.Until, a.At), c.N})
@@ -234,7 +234,7 @@ func (l *Limit) fixedWindowAvailableAt(
 	a *budget.Account, key string, need budget.Credits, t budget.Instant,
 ) budget.Instant {
 	spare, at := l.ForKey(key).Amount-need, l.windowEnd()
-	if spare >= l.externalCharges(a, key, t)+a.Charged() {
+	if spare >= l.ordinaryCharges(a, key, t)+a.Charged() {
 		return l.expectedWindowEnd()
 	} else if spare < 0 {
 		return never

@@ -12,10 +12,14 @@ import (
 // bucket was created, and what a retired bucket had not refilled yet. So an edit does not fill it.
 
 // effectiveRates returns keyRateHistory with each burst reduced by the charges of retired limits,
-// and raised by credits. The bucket thus does not refill what those leases may still spend.
+// and raised by credits. The bucket thus does not refill what those leases may still spend. Parts
+// reduce both the burst and the rate.
 func (l *Limit) effectiveRates(key string) []budget.Pace {
 	history := l.keyRateHistory(key)
 	if len(l.predecessors) == 0 && l.offsetOf(key) == nil || !l.spec.Refills() {
+		if l.load != nil {
+			return l.ratesWithParts(key, history)
+		}
 		return history
 	}
 	spec := l.ForKey(key)
@@ -44,6 +48,9 @@ func (l *Limit) effectiveRates(key string) []budget.Pace {
 			rate.Burst = min(rate.Burst, budget.MaxAmount)
 		}
 		rates[idx] = rate
+	}
+	if l.load != nil {
+		return l.ratesWithParts(key, rates)
 	}
 	return rates
 }
@@ -160,7 +167,7 @@ func (l *Limit) advanceSuccessors(key string) (successors []successor) {
 // refill adds n returned credits to the bucket, up to its capacity.
 func (s successor) refill(key string, n budget.Credits) {
 	capacity := s.limit.ForKey(key).Capacity() - s.account.Charged() -
-		s.limit.inheritedTotal(s.account, key)
+		s.limit.inheritedTotal(s.account, key) - s.limit.partsCharged(s.account.At)
 	s.account.Tokens = max(s.account.Tokens, min(s.account.Tokens+s.refund(key, n), capacity))
 }
 

@@ -20,6 +20,9 @@ func (l *Limit) setSpec(target budget.Limit, t budget.Instant) {
 		l.rateHistory = appendRate(l.spec, l.rateHistory, t)
 	}
 	l.spec = target
+	if l.load != nil {
+		l.updateLoad()
+	}
 }
 
 // canChangeTo reports whether the limit can keep its accounts if it changes to target at t. The

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/internal/parts"
 )
 
 // With Rules.RetiredLimits, a limit that is replaced or removed retires: it grants nothing more,
@@ -78,12 +79,13 @@ func (ld *Ledger) removeLimits(removed []*Limit) {
 // retire deactivates the limit, and keeps it for its leases. Sliding and concurrency limits
 // keep the accounts of past windows. Other kinds do so only with keepPast.
 func (l *Limit) retire(keepPast bool) {
+	l.retireParts()
 	l.detachOverrides()
 	l.forgiveDebts()
 	l.rollHeap().Remove(l.heapIndex)
 	l.emitRemoved()
 	l.retirement = &retirement{limit: l, retiredAt: l.now(), leaseExpiry: l.leaseExpiry(l.now()),
-		lastSerial: *l.ledger.lastLimit, keepUntil: l.chargesExpireAt()}
+		lastSerial: *l.ledger.lastLimit, keepUntil: max(l.chargesExpireAt(), l.parts.ObsoleteAt())}
 	l.retirement.nextGC = l.retirement.leaseExpiry
 	l.addTombstone()
 	l.recordDrain()
@@ -129,6 +131,10 @@ func (ld *Ledger) retainUntil(r *retirement) budget.Instant {
 		if slices.ContainsFunc(l.predecessors, func(p predecessor) bool { return p.retirement == r }) {
 			until = max(until, l.chargeExpiresAt(r.lastChargeEnd(), ld.now))
 		}
+		// Parts slow the refill of everything that a token bucket has inherited.
+		if l.inheritsParts(r.limit) || l.spec.Refills() && l.spec.Metric == r.limit.spec.Metric {
+			until = max(until, l.inheritedPartsExpireAt())
+		}
 	}
 	return until
 }
@@ -139,6 +145,8 @@ func (ld *Ledger) deleteRetired(r *retirement) {
 	ld.retired.Remove(r.heapIndex)
 	ld.releaseAccounts(l.activeTables())
 	delete(ld.limits, l.serial)
+	l.parts = parts.Table{}
+	l.indexParts()
 	name := limitName{l.budget, l.spec.Metric}
 	remaining := slices.DeleteFunc(slices.Clone(ld.retiredByName[name]),
 		func(other *Limit) bool { return l == other })
@@ -146,6 +154,10 @@ func (ld *Ledger) deleteRetired(r *retirement) {
 		delete(ld.retiredByName, name)
 	}
 	for _, other := range ld.byBudget[l.budget] {
+		if !other.parts.IsZero() {
+			other.advanceBucket("") // it may not have refilled the inherited charges yet
+		}
+		other.updateLoad()
 		other.predecessors = slices.DeleteFunc(slices.Clone(other.predecessors),
 			func(p predecessor) bool { return p.retirement == r })
 		if len(other.predecessors) == 0 {

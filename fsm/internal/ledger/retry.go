@@ -55,7 +55,7 @@ func (l *Limit) DenialReason(key string, left budget.Credits) Reason {
 
 // RetryAfter returns when a denied ask should be repeated: when the block ends, when the limit has
 // enough, or when credits that are withheld for other tenants may be released. Estimated is true if
-// that depends on an operator or on other tenants. The division d is as for Grantable.
+// that depends on an operator, other tenants or parts. The division d is as for Grantable.
 //
 // The time may come before the limit has enough: a holder polls for slots, and a token bucket
 // answers an ask without TTL with at most the end of its window.
@@ -69,7 +69,8 @@ func (l *Limit) RetryAfter(
 	estimated = l.ledger.rules.RetryGuess && l.sharing != nil
 	account, need := l.accounts.get(key), l.requiredCredits(key, ask)
 	if l.sharing == nil || l.remaining(account, key, now) < max(1, need) {
-		return l.retryAt(account, key, ask, now).Sub(now), estimated
+		at, guess := l.pollForParts(l.retryAt(account, key, ask, now), now)
+		return at.Sub(now), estimated || guess
 	}
 	return d.Opens(now, need).Sub(now), estimated
 }
@@ -83,8 +84,8 @@ func (l *Limit) DenialAt(key string, ask lease.Ask, t budget.Instant) (d lease.D
 		return d, ReasonBlocked
 	}
 	account := l.accountAt(key, t)
-	d.RetryAfter = min(l.retryAt(&account, key, ask, t).Sub(t), budget.MaxWait)
-	d.Guess = l.sharing != nil
+	at, guess := l.pollForParts(l.retryAt(&account, key, ask, t), t)
+	d.RetryAfter, d.Guess = min(at.Sub(t), budget.MaxWait), guess || l.sharing != nil
 	if l.Closed() {
 		return d, ReasonOpening
 	}
@@ -92,9 +93,9 @@ func (l *Limit) DenialAt(key string, ask lease.Ask, t budget.Instant) (d lease.D
 }
 
 // RefilledAt returns when a token bucket has enough for an ask that is denied at t. It returns
-// false if that is unknown, because the grants of earlier limits count as well.
+// false if that is unknown, because parts or the grants of earlier limits count as well.
 func (l *Limit) RefilledAt(key string, ask lease.Ask, t budget.Instant) (budget.Instant, bool) {
-	if l = l.fastViewAt(t); l.Closed() || len(l.predecessors) > 0 {
+	if l = l.fastViewAt(t); l.Closed() || len(l.predecessors) > 0 || l.load != nil {
 		return 0, false
 	}
 	return l.refilledAt(l.accountAt(key, t), key, l.requiredCredits(key, ask)), true
@@ -157,6 +158,16 @@ func (l *Limit) availableAt(
 	a *budget.Account, key string, need budget.Credits, t budget.Instant,
 ) budget.Instant {
 	need = max(1, need)
+	if l.load != nil && !l.Closed() {
+		return l.availableAtWithParts(a, key, need, t)
+	}
+	return l.availableAtWithoutParts(a, key, need, t)
+}
+
+// availableAtWithoutParts is availableAt for a positive need, if no parts count.
+func (l *Limit) availableAtWithoutParts(
+	a *budget.Account, key string, need budget.Credits, t budget.Instant,
+) budget.Instant {
 	switch {
 	case l.spec.Align != "" && (l.Closed() || len(l.predecessors) == 0):
 		return l.alignedAvailableAt()
@@ -190,6 +201,9 @@ func (l *Limit) availableAtUncapped(
 // refilledAt returns when key's token bucket a, advanced to the present, has need credits if
 // nothing is granted or returned until then. Leased credits free capacity when the window ends.
 func (l *Limit) refilledAt(a budget.Account, key string, need budget.Credits) budget.Instant {
+	if l.load != nil {
+		return l.refilledAtWithParts(a, key, need)
+	}
 	if l.hasExpiringOffset(key, a.At) {
 		return l.availableAtWithOffset(&a, key, need, a.At)
 	}

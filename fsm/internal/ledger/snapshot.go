@@ -10,6 +10,7 @@ import (
 	"github.com/leased-io/leased/fsm/internal/codec"
 	"github.com/leased-io/leased/fsm/internal/cow"
 	"github.com/leased-io/leased/fsm/internal/keys"
+	"github.com/leased-io/leased/internal/parts"
 )
 
 // In a snapshot, each LimitItem is followed by one accountItem for each account of the limit: by
@@ -37,6 +38,7 @@ type LimitItem struct {
 	Keys        *limitKeysItem   `cbor:"30,keyasint,omitempty"`
 
 	LostLeasesEnd budget.Instant `cbor:"31,keyasint,omitempty"`
+	Parts         parts.Table    `cbor:"40,keyasint,omitzero"`
 }
 
 type accountItem struct {
@@ -115,6 +117,7 @@ func (l *Limit) Snapshot(frozen bool) LimitSnapshot {
 			Created: l.created, WrittenOff: l.writtenOff, Accounts: l.accounts.len(),
 			RateHistory: slices.Clone(l.rateHistory), LostLeasesEnd: l.lostLeasesEnd}}
 	snap.item.Overrides, snap.item.Keys = l.defaultOverrideItems(), l.keysItem()
+	snap.item.Parts = l.parts
 	snap.addTable(l.accounts, frozen)
 	for _, tbl := range l.past {
 		snap.item.Past = append(snap.item.Past, tbl.len())

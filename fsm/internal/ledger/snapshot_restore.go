@@ -33,6 +33,7 @@ func (ld *Ledger) ReadLimits(
 	for i, item := range items {
 		l := ld.newLimit(item, b.Limits[i], b.Name, spec)
 		l.sharing, l.settings, l.plans = b.Sharing, settings, planAmounts(b, i)
+		l.regional = b.Regional
 		if err := l.restoreOverrides(item); err != nil {
 			return nil, err
 		}
@@ -115,6 +116,7 @@ func (ld *Ledger) ReadSnapshot(in *codec.Reader, n Counts) error {
 	for _, limits := range ld.byBudget { // in any order, since no limit depends on another
 		for _, l := range limits {
 			l.predecessors = l.findPredecessors()
+			l.updateLoad()
 		}
 	}
 	for i := range n.Offsets {
@@ -162,8 +164,13 @@ func (ld *Ledger) RestoreCounters(leases iter.Seq2[Holder, Lease]) {
 	}
 }
 
-// readTables reads the accounts of the limit, by window.
+// readTables reads the accounts of the limit, by window, and restores its parts.
 func (l *Limit) readTables(in *codec.Reader, item LimitItem) (err error) {
+	if err := item.Parts.Check(l.Retired()); err != nil {
+		return err
+	}
+	l.parts = item.Parts
+	l.indexParts()
 	if l.accounts, err = l.readTable(in, item.Accounts); err != nil {
 		return err
 	}

@@ -69,6 +69,7 @@ func (l *Limit) roll(t budget.Instant) (released []*table) {
 	w := l.windowAt(t)
 	// The windows between the old one and w had no requests, and get nil tables.
 	keep := l.retainedWindowsAt(w)
+	carried := l.unfilledBuckets(w, keep)
 	skipped := min(int64(w-l.window-1), int64(keep))
 	l.past = append(make([]*table, skipped), l.tables()...)
 	if len(l.past) > keep {
@@ -78,7 +79,7 @@ func (l *Limit) roll(t budget.Instant) (released []*table) {
 	for len(l.past) > 0 && l.past[len(l.past)-1].len() == 0 {
 		l.past = l.past[:len(l.past)-1]
 	}
-	l.accounts, l.writtenOff, l.window = nil, 0, w
+	l.accounts, l.writtenOff, l.window = carried, 0, w
 	l.counters.expired += l.counters.timedOutstanding.Expire(l.spec.End(w - 1))
 	l.endDrop()
 	if !l.Closed() {

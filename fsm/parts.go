@@ -1,0 +1,88 @@
+package fsm
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/fsm/internal/ledger"
+	"github.com/leased-io/leased/internal/parts"
+	"github.com/leased-io/leased/lease"
+)
+
+type (
+	// LimitParts describes the parts of one limit of a regional budget.
+	LimitParts = ledger.LimitParts
+	// PartsHolder is a session that holds or wants parts of a limit.
+	PartsHolder = parts.Holder
+)
+
+// Parts describes the limits of a budget that use parts at now, in the budget's order.
+func (s *State) Parts(name string, now budget.Instant) (all []LimitParts) {
+	if p := s.budgets[name]; p != nil {
+		for _, l := range p.states {
+			if status, ok := l.Parts(max(now, s.t)); ok {
+				all = append(all, status)
+			}
+		}
+	}
+	return all
+}
+
+// askParts applies a request's asks for parts, and returns one grant for each.
+func (s *State) askParts(ss *session, sc *scope, r *lease.Request) []lease.PartsGrant {
+	grants := make([]lease.PartsGrant, len(r.Parts))
+	for i, ask := range r.Parts {
+		l := s.ledger.Limit(ask.Limit)
+		if l == nil || l.Budget() != ss.Budget {
+			grants[i].Limit = ask.Limit
+			continue
+		}
+		if ss.Amount != 0 { // parts would bypass the session's own, lower amount
+			ask.Need, ask.Want = 0, 0
+		}
+		if grants[i] = l.AskParts(ss.ID, r.Seq, ask); grants[i].Size == 0 || l.Retired() {
+			continue
+		}
+		rec := ss.limitRecord(ask.Limit)
+		if rec == nil {
+			rec = s.addLimitRecord(ss, sc, l)
+		}
+		rec.Parts = true
+		s.meterParts(rec, l)
+	}
+	return grants
+}
+
+// meterParts directs the corrections of a session that has had parts to the current hour, since
+// they report its recent usage. Those of a retired limit stay in the hour of the last renewal.
+func (s *State) meterParts(rec *limitRecord, l *ledger.Limit) {
+	if rec != nil && rec.Parts && l != nil && !l.Retired() {
+		rec.Hour = s.meterGrant(s.budgets[l.Budget()], l, "", 0)
+	}
+}
+
+// partsProblem says how a request's asks for parts are malformed, or returns "".
+func partsProblem(r *lease.Request) string {
+	if len(r.Parts) > parts.MaxAsks {
+		return fmt.Sprintf("parts: %d, at most %d", len(r.Parts), parts.MaxAsks)
+	}
+	if r.Open != nil {
+		return fmt.Sprintf("parts: %d, must be none with open", len(r.Parts))
+	}
+	for i, a := range r.Parts {
+		if slices.ContainsFunc(r.Parts[:i], func(b lease.PartsAsk) bool { return a.Limit == b.Limit }) {
+			return fmt.Sprintf("parts[%d].limit: is %d again, must be asked once", i, a.Limit)
+		}
+		for _, f := range [...]struct {
+			name     string
+			n, least budget.Credits
+		}{{"keep", a.Keep, 0}, {"need", a.Need, 0}, {"want", a.Want, a.Need}, {"spent", a.Spent, 0}} {
+			if f.n < f.least || f.n > budget.MaxAmount {
+				return fmt.Sprintf("parts[%d].%s: is %d, must be in %d..%d",
+					i, f.name, f.n, f.least, budget.MaxAmount)
+			}
+		}
+	}
+	return ""
+}
