@@ -6,7 +6,8 @@ const (
 	// with the period Per, for TTL. It held Kept of them before; its other earlier parts are released.
 	// OK: the lease was granted or extended. N further credits are reserved for Session until the
 	// instant Until. Count is what Session has spent from parts of Limit, by its own report. Seq is 0
-	// if the session is being closed. An expiry has no event.
+	// if the session is being closed. An expiry has no event. With OK, Slots is how many parts all
+	// sessions together may hold; if it is 0, only the limit bounds them.
 	KindParts Kind = "parts"
 
 	// KindPartsAccept: Session took the answer to Attempt of Seq, and holds Amount parts of Limit with

@@ -77,22 +77,23 @@ func (l *bucketLimit) begin(m *model) {
 	l.startedLate = l.late > m.T ||
 		m.version >= keepsUsage && l.late > 0 && l.late+l.memory(l.amount) > m.T
 	l.untouched = bucket{tokens: product(l.burst, l.pace()), at: m.T}
-	l.rates.set(l.amount, max(l.burst, l.chargedAfter("", m.T)), 0, 0) // which may be spent, too
+	load := l.notePartsLoad() // older parts and leases may be spent, too
+	l.rates.set(max(l.amount, load.amount), max(l.burst, l.chargedAfter("", m.T)+load.burst), 0, 0)
 }
 
 // refill lets time pass to t (BucketLease!Refill). Refill stops where tokens and what is out fill
 // the bucket, and at each lease's end, since what is out then never comes back.
 func (b *bucket) refill(l *bucketLimit, key string, t int64) (capped, over bool) {
 	old := func(after int64) wide { return product(l.chargedAfter(key, after), l.pace()) }
-	ends := append(l.endsBefore(key, b.at, t), t)
+	ends := l.parts.appendEnds(append(l.endsBefore(key, b.at, t), t), b.at, t)
 	if x := l.offsets[key]; x != nil {
 		for _, c := range x.list {
 			if b.at < c.at && c.at < t {
 				ends = append(ends, c.at)
 			}
 		}
-		slices.Sort(ends)
 	}
+	slices.Sort(ends)
 	for _, end := range ends {
 		was := old(b.at)
 		for b.out.due(end) {
@@ -116,7 +117,7 @@ func (b *bucket) pour(l *bucketLimit, key string, old wide, t int64) (capped boo
 	if t == b.at {
 		return false
 	}
-	b.tokens = b.tokens.plus(product(t-b.at, l.amountOf(key)))
+	b.tokens = b.tokens.plus(product(t-b.at, max(0, l.amountOf(key)-l.partsLoad(b.at).amount)))
 	room := product(max(0, l.room(b, key)), l.pace())
 	b.at = t
 	if room.less(old) {
@@ -131,7 +132,7 @@ func (b *bucket) pour(l *bucketLimit, key string, old wide, t int64) (capped boo
 
 // room returns how many tokens key's bucket b can hold beside what is leased.
 func (l *bucketLimit) room(b *bucket, key string) int64 {
-	return l.burstOf(key) + l.creditedAfter(key, b.at) - b.out.sum
+	return l.burstOf(key) + l.creditedAfter(key, b.at) - b.out.sum - l.partsLoad(b.at).burst
 }
 
 // unused returns the bucket of a key that was never asked.
@@ -285,7 +286,7 @@ func (l *bucketLimit) change(m *model, amount, burst int64) {
 	}
 	if m.oneClock() { // where the burst is smaller, more may be out until the window is over
 		from, to := m.entry.around()
-		l.rates.set(amount, max(burst, l.rates.last().burst), from, to)
+		l.rates.set(max(amount, l.partsLoad(m.T).amount), max(burst, l.rates.last().burst), from, to)
 	}
 }
 
@@ -295,10 +296,15 @@ func (l *bucketLimit) roll(m *model, _ *window) *Violation {
 	maps.DeleteFunc(l.buckets, func(key string, b *bucket) bool {
 		return b.tokens == l.unused(key).tokens && b.out.sum == 0 && l.before == nil
 	})
-	// It was made smaller in this window, or more was out of limits before.
-	if m.oneClock() && l.rates.last().burst > l.burst && max(l.lastBefore(), l.outUntil) <= m.T {
+	// A lower amount or burst binds once the older leases and parts that exceed it have ended.
+	was, load := l.rates.last(), l.partsLoad(m.T)
+	amount, burst := max(l.amount, load.amount), was.burst
+	if max(l.lastBefore(), l.outUntil) <= m.T {
+		burst = max(l.burst, load.burst)
+	}
+	if m.oneClock() && (amount < was.amount || burst < was.burst) {
 		from, to := m.entry.around()
-		l.rates.set(l.amount, l.burst, from, to)
+		l.rates.set(amount, burst, from, to)
 	}
 	l.watches.recycle(l.limit)
 	return nil
@@ -308,7 +314,8 @@ func (l *bucketLimit) judge(m *model, key string) judge {
 	j := &bucketJudge{rates: &l.rates, per: l.realPeriod(m.report.DriftPPM), slack: m.slack()}
 	if l.perKey {
 		j.rates = &rates{}
-		j.rates.set(l.amountOf(key), max(l.burstOf(key), l.chargedAfter(key, l.began)), 0, 0)
+		j.rates.set(max(l.amountOf(key), l.parts.peak.amount),
+			max(l.burstOf(key), l.chargedAfter(key, l.began)+l.parts.peak.burst), 0, 0)
 	}
 	return j
 }

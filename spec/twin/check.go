@@ -247,4 +247,6 @@ var kindsInOrder = [...]trace.Kind{
 	trace.KindBatch, trace.KindUnused, trace.KindConfirm, trace.KindBatchReplay, trace.KindDecision,
 	trace.KindCharge, trace.KindReject,
 	trace.KindBatchSend, trace.KindBatchAdmit, trace.KindBatchGiveUp,
+	trace.KindParts, trace.KindPartsAccept, trace.KindPartsRelease, trace.KindPartsAdmit,
+	trace.KindPartsRefund,
 }

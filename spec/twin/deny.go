@@ -34,7 +34,8 @@ func (m *model) justified(l *limit, e *trace.Event) *Violation {
 	if l.empty() {
 		left = 0
 	}
-	left = max(0, left-max(0, e.Kept)) // the leader's queue has reserved these
+	// The leader's queue has reserved e.Kept.
+	left = max(0, left-max(0, e.Kept)-l.parts.reservedAt(m.T))
 	// A shared limit may withhold what is left from some who ask, for others.
 	late := l.isLate()
 	withheld := e.Amount >= 0 && (l.shares && e.Amount < left || late && e.Amount <= left)
@@ -75,6 +76,9 @@ func (m *model) waits(l *limit, e *trace.Event, withheld bool) *Violation {
 			latest = max(latest, l.firstStartFrom(l.late))
 		}
 	}
+	for _, g := range l.parts.own {
+		latest = max(latest, g.countsUntil()+l.kind.memory(l.amount))
+	}
 	ok, taken := l.kind.waits(e.Key, m.T, e.TTL)
 	if k, timed := l.kind.(timedKind); timed && m.version >= timedLeases && !l.empty() {
 		latest = max(latest, max(l.lastExpiry, m.T+m.longestTimed(l))+l.kind.memory(l.amount))
@@ -88,7 +92,7 @@ func (m *model) waits(l *limit, e *trace.Event, withheld bool) *Violation {
 		taken = denies
 	case e.Direct && e.TTL >= 1 && e.TTL <= latest-m.T: // it expects charges to be confirmed soon
 		taken = denies
-	case e.TTL >= 1 && l.hasOwnRetryTimes(e.Key):
+	case e.TTL >= 1 && (l.hasOwnRetryTimes(e.Key) || l.parts.explainsRetry(e, m.T)):
 		taken = denies
 	case m.version >= exactAlignedRetries && l.postponedByLeap(m.T+e.TTL):
 		taken = denies

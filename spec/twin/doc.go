@@ -16,6 +16,8 @@
 // A direct decision is a lease of exactly its size for each of its limits, which is admitted whole
 // or not at all. Most guards and all bounds are therefore those of leases.
 //
+// Parts of regional budgets have guards of their own, and are charged to the same accounts.
+//
 // Memory holds what is alive (limits, sessions, leases, open windows), one entry per node file and
 // one event per fleet file, however long the trace is. What ended is remembered for
 // Options.Horizon of cluster time more. The leases that a process says it took, but never says are

@@ -144,6 +144,9 @@ func (l *limit) hasLeft(e *trace.Event) *Violation {
 	case e.Amount < 1 || e.Amount > e.Kept && e.Amount-e.Kept > left:
 		return refuse("Grant", l.kind.rules().left, "%d credits were granted; limit %d of %d has %d left",
 			e.Amount, l.serial, l.amountOf(e.Key), max(0, left))
+	case e.Amount > e.Kept && e.Amount-e.Kept > left-l.parts.reservedAt(l.m.T):
+		return refuse("Grant", "Parts", "%d credits were granted; limit %d has %d left, and %d are "+
+			"reserved for parts", e.Amount, l.serial, left, l.parts.reservedAt(l.m.T))
 	}
 	return nil
 }

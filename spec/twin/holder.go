@@ -36,7 +36,7 @@ func (m *model) use(p *process, at *Located) *Violation {
 	}
 	switch e.Kind {
 	case trace.KindAdmit:
-		if v := m.owesNothing(g, e); v != nil {
+		if v := g.session.owesNothing(g.limit, e); v != nil {
 			return v
 		}
 		return m.admit(p, g, at)

@@ -209,6 +209,9 @@ func TestTheWorldIsValid(t *testing.T) {
 			trace.KindDecision, trace.KindCharge, trace.KindReject, trace.KindBatchSend,
 			trace.KindBatchAdmit, trace.KindBatchGiveUp:
 			continue // see batch_world_test.go
+		case trace.KindParts, trace.KindPartsAccept, trace.KindPartsRelease, trace.KindPartsAdmit,
+			trace.KindPartsRefund:
+			continue // see parts_world_test.go
 		}
 		if !has(r.Kinds, k) {
 			t.Errorf("the story has no %s event", k)

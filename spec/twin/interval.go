@@ -2,6 +2,7 @@ package twin
 
 import (
 	"cmp"
+	"math"
 	"slices"
 )
 
@@ -39,6 +40,8 @@ type watch struct {
 	fullest IntervalTally
 	before  []*generation // of limits whose leases may have been spent meanwhile
 	taken   int64         // what was spent of these until then was judged
+
+	deferred *deferred // nil unless the limit has had parts
 }
 
 // watches are those of a limit, by key.
@@ -142,33 +145,46 @@ func (m *model) judge(w *watch, a *account) {
 	if w.timed {
 		left = w.holdBack(a, left)
 	}
-	if len(w.before) > 0 {
-		a.spent = append(a.spent, w.limit.spentBefore(w.before, w.key, w.taken, left)...)
-		w.taken = max(w.taken, left)
+	if d := w.deferred; d != nil {
+		d.add(a.spent)
+		a.spent, d.complete = nil, left
+		return
 	}
+	a.spent = append(a.spent, w.takeBefore(left)...)
 	slices.SortFunc(a.spent, func(s, t spend) int {
 		return cmp.Or(cmp.Compare(s.last, t.last), cmp.Compare(s.first, t.first))
 	})
 	for i := range a.spent {
-		s := &a.spent[i]
-		admitted, bound := w.judge.take(s)
-		if bound == 0 { // the limit had not granted anything yet: it bounds what is spent from then on
-			continue
-		}
-		if admitted > bound && m.overshot == nil {
-			shown := []Located{w.limit.at}
-			if s.at != nil {
-				shown = []Located{*s.at, w.limit.at}
-			}
-			m.overshot = violated(AnyInterval, shown,
-				"only a %s limit of %d would have admitted what was admitted of %s %s, key %q; it was of %d",
-				w.limit.name, admitted, w.limit.budget, w.limit.metric, w.key, bound)
-		}
-		if w.fullest.fill(admitted, bound) {
-			m.reportInterval(w.fullest)
-		}
+		m.judgeSpend(w, &a.spent[i])
 	}
 	a.spent = nil
+}
+
+// takeBefore returns the admissions of replaced limits up to an instant that are not judged yet.
+func (w *watch) takeBefore(until int64) []spend {
+	from := w.taken
+	w.taken = max(from, until)
+	return w.limit.spentBefore(w.before, w.key, from, until)
+}
+
+// judgeSpend checks the intervals that end with an admission.
+func (m *model) judgeSpend(w *watch, s *spend) {
+	admitted, bound := w.judge.take(s)
+	if bound == 0 { // the limit had not granted anything yet: it bounds what is spent from then on
+		return
+	}
+	if admitted > bound && m.overshot == nil {
+		shown := []Located{w.limit.at}
+		if s.at != nil {
+			shown = []Located{*s.at, w.limit.at}
+		}
+		m.overshot = violated(AnyInterval, shown,
+			"only a %s limit of %d would have admitted what was admitted of %s %s, key %q; it was of %d",
+			w.limit.name, admitted, w.limit.budget, w.limit.metric, w.key, bound)
+	}
+	if w.fullest.fill(admitted, bound) {
+		m.reportInterval(w.fullest)
+	}
 }
 
 // holdBack leaves a the admissions that none of a later window can precede, and returns the instant
@@ -214,13 +230,17 @@ func (m *model) judgeRest() *Violation {
 			m.judged(a)
 		}
 	}
+	for _, l := range m.withParts {
+		m.judgeDeferred(l.parts.watch, math.MaxInt64)
+	}
 	return m.overshot
 }
 
 // recycle forgets those of which no interval reaches into the limit's window.
 func (ws *watches) recycle(l *limit) {
 	for key, w := range *ws {
-		if len(w.queue) == 0 && (l.number-w.newest-1)*l.span > l.kind.memory(l.amount) {
+		if len(w.queue) == 0 && w.deferred == nil &&
+			(l.number-w.newest-1)*l.span > l.kind.memory(l.amount) {
 			delete(*ws, key)
 		}
 	}

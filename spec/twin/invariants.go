@@ -1,5 +1,7 @@
 package twin
 
+import "slices"
+
 // The names of the invariants, as the specification has them where it has a name for it.
 const (
 	ReplicasAgree    = "ReplicasAgree"
@@ -33,13 +35,18 @@ const (
 	Books            = "Books"
 	SettledOnce      = "SettledOnce"
 	DebtFirst        = "DebtFirst"
+	PartsCharge      = "PartsCharge"
+	PartsReuse       = "PartsReuse"
+	PartsStop        = "PartsStop"
+	PartsWait        = "PartsWait"
+	PartsEdit        = "PartsEdit"
 	Behaviour        = "Behaviour"
 )
 
 // Invariant is one thing that Check holds a trace against.
 type Invariant struct {
 	Name string `json:"name"`
-	// Rule is where it comes from: a rule R1..R10, a TLA+ name, or an assumption.
+	// Rule is where it comes from: a rule R1..R10 or P1..P5, a TLA+ name, or an assumption.
 	Rule string `json:"rule"`
 	// Text says what it means, in a sentence.
 	Text string `json:"text"`
@@ -49,7 +56,7 @@ type Invariant struct {
 // steps, which rules lists by the invariant that they keep. The others are about several events,
 // such as all admissions of a window, and are checked when the last of these is known.
 func Invariants() []Invariant {
-	return []Invariant{
+	return slices.Concat([]Invariant{
 		{ReplicasAgree, "A1 (Raft)",
 			"All nodes apply the same entries, with the same events and the same state hashes."},
 		{Monotone, "R4, ClusterClock!Monotone",
@@ -114,5 +121,19 @@ func Invariants() []Invariant {
 			"What was used beyond a reservation is repaid before anything else is granted or admitted."},
 		{Behaviour, "WindowLease!Next, ClusterClock!Next",
 			"Each event is a step that the model allows."},
-	}
+	}, partsInvariants)
+}
+
+// partsInvariants are the rules of regional budgets.
+var partsInvariants = []Invariant{
+	{PartsCharge, "P1",
+		"A part is granted only from available credits, and within a token bucket's refill rate."},
+	{PartsReuse, "P2",
+		"In any period, a limiter spends at most the parts that it holds or released in that period."},
+	{PartsStop, "P3",
+		"A limiter stops using parts when their lease ends, and before the log releases them."},
+	{PartsWait, "P4",
+		"A released or expired part is not granted again for one period."},
+	{PartsEdit, "P5",
+		"A lease of parts is extended only within the current settings of an open limit."},
 }

@@ -196,7 +196,7 @@ func (l windowLimit) roll(*model, *window) *Violation   { return nil }
 func (l windowLimit) present(*model, string) *Violation { return nil }
 
 func (l windowLimit) left(key string) int64 {
-	return l.amountOf(key) + l.credited(key) - l.current.used(key) - l.inherited(key)
+	return l.amountOf(key) + l.credited(key) - l.current.used(key) - l.inherited(key) - l.partsCharge()
 }
 
 func (l windowLimit) full(key string) int64 { return l.amountOf(key) }

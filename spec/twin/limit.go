@@ -33,6 +33,7 @@ type limit struct {
 	aligned
 	heir
 	credits
+	parts   limitParts
 	retired *retired // nil: it has not
 }
 
@@ -138,7 +139,7 @@ func (m *model) limit(at *Located) *Violation {
 	if v := m.mayChange(action, l, e); v != nil {
 		return v
 	}
-	l.at = *at
+	l.at, l.parts.edited = *at, m.T
 	defer m.lowerOwing(l)
 	switch action {
 	case "ChangeKey":
@@ -199,6 +200,7 @@ func (m *model) putLimit(l *limit, e *trace.Event) *Violation {
 	m.budgets[l.budget]++
 	m.changes[l.budget]++
 	m.nextEnd = min(m.nextEnd, l.end())
+	m.inheritParts(l)
 	l.kind.begin(m)
 	switch {
 	case l.empty():
@@ -218,7 +220,7 @@ func (m *model) mayChange(action string, l *limit, e *trace.Event) *Violation {
 	}
 	is := shapeOf(e)
 	is.burst = l.burst // a bucket's may change
-	longest := max(l.kind.ends(m.T), l.lastExpiry) - m.T
+	longest := max(l.kind.ends(m.T), l.lastExpiry, l.parts.lastUntil()) - m.T
 	switch {
 	case e.Budget != l.budget || e.Metric != l.metric || e.Per != l.per || e.Amount < 0 ||
 		action != "RemoveLimit" && is != l.shape || e.Amount > 0 && l.kind.wrong(e) != "":

@@ -67,6 +67,7 @@ type model struct {
 	lastCharge  map[grave]int64 // when all is over that limits were charged that retired
 	calendar    almanac
 	successor   successor
+	withParts   []*limit // those that were asked for parts, until long after they retire
 
 	budgets  map[string]int    // how many limits are in force, by budget
 	families families          // of budgets that are in force
@@ -192,6 +193,8 @@ func (m *model) take(at *Located) *Violation {
 		return m.spentEarly(at)
 	case trace.KindReturn:
 		return m.giveBack(at)
+	case trace.KindParts:
+		return m.askParts(at)
 	default:
 		return m.takeBatch(at)
 	}

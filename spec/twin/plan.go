@@ -242,6 +242,7 @@ func (l *bucketLimit) afterChange(was map[string]keyAmount) {
 			l.addTokens(key, old.burst+product(old.amount, l.span).ceil(l.pace()))
 		}
 		if w := l.watches[key]; w != nil {
+			now.amount = max(now.amount, l.partsLoad(l.m.T).amount)
 			w.judge.(*bucketJudge).change(l.m, now, grown)
 		}
 	}

@@ -600,6 +600,7 @@ var runs = []struct {
 // names in the reports.
 func TestPlantedViolationsAreNamed(t *testing.T) {
 	named := map[string]bool{}
+	checkPartsFaults(t, named)
 	for _, run := range runs {
 		for _, test := range run.planted {
 			named[test.want] = true

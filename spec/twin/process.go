@@ -121,6 +121,8 @@ func (c *checker) happens(p *process, at *Located) (blocked bool, err error) {
 		trace.KindRepay:
 	case trace.KindBatchSend, trace.KindBatchAdmit, trace.KindBatchGiveUp:
 		return c.happensInBatch(p, at)
+	case trace.KindPartsAccept, trace.KindPartsRelease, trace.KindPartsAdmit, trace.KindPartsRefund:
+		return c.happensToParts(p, at)
 	case trace.KindFailOpen:
 		c.report.FailOpen += max(0, e.N)
 		c.counts.step(failOpens)
@@ -263,6 +265,9 @@ func (c *checker) inVain(p *process) error {
 			"lease %d was accepted with a TTL of %d ns, which no answer told", e.Lease, e.TTL)
 	case e.Session > c.lastSession:
 		return violated(OneHolder, []Located{p.head}, "session %d was never opened", e.Session)
+	case e.Kind == trace.KindPartsAccept:
+		return violated(LeaseCover, []Located{p.head},
+			"session %d accepted parts of limit %d on an answer that the log never gave", e.Session, e.Limit)
 	case e.Kind == trace.KindBatchAdmit:
 		return violated(OneHolder, []Located{p.head},
 			"%s was admitted on a response that the log never gave", decisionOf(e))

@@ -144,6 +144,9 @@ func (c *checker) proved() *Proved {
 	if n := c.kinds[trace.KindCredit]; n > 0 {
 		p.Beyond = append(p.Beyond, Beyond{Name: "credits", Count: n, Theorem: 8})
 	}
+	if n := c.report.PartsGranted; n > 0 {
+		p.Beyond = append(p.Beyond, Beyond{Name: "parts", Count: n})
+	}
 	if c.resumed > 0 {
 		p.Beyond = append(p.Beyond, Beyond{Name: "limits resumed from a backup", Count: c.resumed})
 	}

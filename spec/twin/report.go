@@ -61,6 +61,10 @@ type Report struct {
 	DirectGrants     int64 `json:"direct_grants,omitempty"`
 	DirectDenials    int64 `json:"direct_denials,omitempty"`
 	DirectAdmissions int64 `json:"direct_admissions,omitempty"`
+	// PartsGranted counts the parts that were granted, without renewals. PartsCredits is what was
+	// admitted from parts, which Credits includes.
+	PartsGranted int64 `json:"parts_granted,omitempty"`
+	PartsCredits int64 `json:"parts_credits,omitempty"`
 
 	// Windows counts the windows of accounts that anything was granted from.
 	Windows int64 `json:"windows"`

@@ -70,6 +70,9 @@ func (m *model) send(p *process, at *Located) *Violation {
 	}
 	s.sent, s.attempt, s.looked = e.Seq, e.Attempt, e.At
 	s.recordsDenials = e.OK
+	for _, sp := range s.parts {
+		sp.holder.sizeAtSend = sp.holder.size
+	}
 	index := m.index
 	if s.isOpening(e.Seq) {
 		index = 0 // it was sent before the entry that opened the session

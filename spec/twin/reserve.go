@@ -179,14 +179,14 @@ func (m *model) dropMovedDebts(s *session, l *limit) {
 
 // owesNothing refuses an admission while its session owes something of that limit. Admissions may
 // be told later than they were made, but not those of reservations.
-func (m *model) owesNothing(g *lease, e *trace.Event) *Violation {
-	if g.limit == nil || g.limit.name == KindSlots || len(g.session.debts) == 0 {
+func (s *session) owesNothing(l *limit, e *trace.Event) *Violation {
+	if l == nil || l.name == KindSlots || len(s.debts) == 0 {
 		return nil
 	}
-	d := g.session.debts[debtor{g.limit.budget, g.limit.metric, g.limit.per}]
+	d := s.debts[debtor{l.budget, l.metric, l.per}]
 	if d.n > 0 && (e.Last > d.since || e.Reservation > 0) {
-		return refuse("Admit", "Owing", "%d credits of lease %d are admitted, while its session owes %d",
-			e.N, g.id, d.n)
+		return refuse("Admit", "Owing", "%d credits of limit %d are admitted, while the session owes %d",
+			e.N, l.serial, d.n)
 	}
 	return nil
 }
@@ -198,15 +198,19 @@ func (m *model) repay(p *process, g *lease, at *Located) *Violation {
 	if v := m.admit(p, g, &paid); v != nil {
 		return v
 	}
-	of := debtor{g.limit.budget, g.limit.metric, g.limit.per}
-	d := g.session.debts[of]
+	return m.reduceDebt(g.session, g.limit, at.Event.N)
+}
+
+// reduceDebt takes n repaid credits from what a session owes of a limit.
+func (m *model) reduceDebt(s *session, l *limit, n int64) *Violation {
+	of := debtor{l.budget, l.metric, l.per}
+	d := s.debts[of]
 	// The debt may have been read before the log had the second limit.
-	if at.Event.N > d.n && !d.ambiguous && !m.isAmbiguous(of) && !p.gap {
-		return refuse("Owe", "Repaid", "session %d repays %d credits, and owed %d", g.session.id,
-			at.Event.N, d.n)
+	if n > d.n && !d.ambiguous && !m.isAmbiguous(of) && !s.process.gap {
+		return refuse("Owe", "Repaid", "session %d repays %d credits, and owed %d", s.id, n, d.n)
 	}
 	if d.n > 0 {
-		g.session.debts[of] = debt{n: max(0, d.n-at.Event.N), since: d.since}
+		s.debts[of] = debt{n: max(0, d.n-n), since: d.since}
 	}
 	m.counts.step(repays)
 	return nil

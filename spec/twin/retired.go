@@ -93,6 +93,7 @@ func (m *model) retire(l *limit) {
 		r.spent[g.key], g.ahead = append(r.spent[g.key], g.ahead...), nil
 	}
 	l.retired = r
+	m.retireParts(r)
 	m.retired[l.serial] = r
 	name := grave{l.budget, l.metric}
 	m.lastCharge[name] = max(m.lastCharge[name], l.end(), l.kind.ends(m.T), l.lastExpiry)

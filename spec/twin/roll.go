@@ -60,6 +60,7 @@ func (m *model) enter(l *limit) *Violation {
 		l.forgetCredits()
 	}
 	l.forgetBefore()
+	l.forgetParts()
 	return m.closeWindow(w)
 }
 
@@ -147,7 +148,7 @@ func (m *model) closeTerm(w *window) *Violation {
 // that nobody took a horizon after their windows, and sessions a horizon after their ends. It
 // closes the windows of removed limits, which do not roll.
 func (m *model) recycle() *Violation {
-	if v := m.expireTimed(); v != nil {
+	if v := cmp.Or(m.expireTimed(), m.expireParts()); v != nil {
 		return v
 	}
 	if m.T >= m.nextEnd {
@@ -172,7 +173,7 @@ func (m *model) recycle() *Violation {
 	for len(m.ended) > 0 && m.ended[0].forget <= m.T {
 		s := m.ended[0]
 		m.ended = m.ended[1:]
-		if s.live > 0 {
+		if s.live > 0 || m.holdsParts(s) {
 			s.forget = m.T + m.horizon()
 			m.ended = append(m.ended, s)
 			continue

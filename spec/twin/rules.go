@@ -91,7 +91,7 @@ var rules = []rule{
 			{ofKind, "Empty"}, {InBudget, "Charged"}, {Whole, "Refill"},
 			{Blocked, "Blocked"}, {DebtFirst, "Owing Owed"}, {SettledOnce, "Reserved"},
 			{ReturnOnce, "Credited"},
-			{Behaviour, "Next Sent Outstanding"},
+			{Behaviour, "Next Sent Outstanding Parts"},
 		}},
 	{"Replay", "WindowLease!Commit, WindowLease!IsDup", []guards{
 		{RequestOnce, "IsDup Content"}, {TTL, "Ttl"}, {Behaviour, "Same All"},
@@ -171,6 +171,21 @@ var rules = []rule{
 		{EveryLevel, "Parts Costs"}, {FirstAnswer, "Closes"}, {LeaseCover, "Ttl Life Sent Told"},
 		{NoCarryOver, "Late"},
 	}},
+
+	// Parts of regional budgets.
+	{"Parts", "", []guards{
+		{OneHolder, "Session Limit"}, {RequestOnce, "Once"}, {TTL, "Ttl"},
+		{PartsCharge, "Kept Available Rate"}, {PartsStop, "Released"}, {PartsWait, "Wait"},
+		{PartsEdit, "Open Period Fits"}, {Behaviour, "Version Amount Sent"},
+	}},
+	{"HoldParts", "", []guards{{OneHolder, "Mine"}, {PartsStop, "Kept"}}},
+	{"AcceptParts", "", []guards{
+		{FirstAnswer, "Closes"}, {LeaseCover, "Sent Content Life Told"}, {PartsEdit, "Retired"},
+	}},
+	{"AdmitParts", "", []guards{
+		{PartsStop, "Held Life"}, {PartsReuse, "Reuse"}, {Behaviour, "Some Clock"},
+	}},
+	{"RefundParts", "", []guards{{Books, "Reserved Amount"}}},
 }
 
 // refuse returns the violation of an event that does not meet a guard. The model adds the events

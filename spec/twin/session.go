@@ -30,7 +30,8 @@ type session struct {
 	serials *serials
 	opening uint64
 
-	batches batches // of direct decisions
+	batches batches                  // of direct decisions
+	parts   map[uint64]*sessionParts // by limit
 
 	// The log's side (WindowLease: tab): its last decided request, the leases that it was charged
 	// for (none: it was denied), how many of these were told in the replay that is under way, and

@@ -100,6 +100,9 @@ func (l *slidingLimit) frees(key string, now, d int64) (bool, step) {
 			left, ends = left+n, ends || leaves == now+d
 		}
 	}
+	for _, g := range l.parts.own {
+		free(g.countsUntil(), g.size)
+	}
 	for _, c := range l.timedOf(key).list {
 		free(c.at+l.memory(0), c.n)
 	}

@@ -124,7 +124,7 @@ func (m *model) free(g *lease) {
 }
 
 func (l *slotLimit) left(key string) int64 {
-	left := l.amountOf(key) - l.inherited(key)
+	left := l.amountOf(key) - l.inherited(key) - l.partsCharge()
 	for _, g := range l.out[key] {
 		left -= g.slots.out
 	}

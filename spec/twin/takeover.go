@@ -101,7 +101,7 @@ func isLog(k trace.Kind) bool {
 		trace.KindLeap, trace.KindSlow, trace.KindZone,
 		trace.KindCredit, trace.KindPlan, trace.KindKey, trace.KindCarry, trace.KindResume,
 		trace.KindBatch, trace.KindUnused, trace.KindConfirm, trace.KindBatchReplay,
-		trace.KindDecision, trace.KindCharge, trace.KindReject:
+		trace.KindDecision, trace.KindCharge, trace.KindReject, trace.KindParts:
 		return true
 	}
 	return false

@@ -61,6 +61,10 @@ func (r *Report) writeFigures(b *bytes.Buffer) {
 		fmt.Fprintf(b, "  direct      %d granted, %d admitted, %d denied\n",
 			r.DirectGrants, r.DirectAdmissions, r.DirectDenials)
 	}
+	if r.PartsGranted > 0 {
+		fmt.Fprintf(b, "  parts       %d granted, %s admitted from them\n",
+			r.PartsGranted, count(r.PartsCredits, "credit"))
+	}
 	fmt.Fprintf(b, "  admissions  %d of %d credits in %s\n",
 		r.Admissions, r.Credits, count(r.Windows, "account window"))
 	if r.Credited > 0 {

@@ -19,6 +19,9 @@ func (t *Timeline) fleet(at *twin.Located) {
 	case trace.KindFailOpen, trace.KindShadow:
 		t.failOpen(at, s)
 		return
+	case trace.KindPartsAccept, trace.KindPartsRelease, trace.KindPartsAdmit, trace.KindPartsRefund:
+		t.useParts(at, s)
+		return
 	}
 	g := t.leases[e.Lease]
 	if g == nil {
@@ -75,7 +78,7 @@ func (t *Timeline) admit(at *twin.Located, g *lease) {
 		return
 	}
 	g.addSpan(span{first, last, e.N})
-	if g.admitted == g.amount {
+	if g.admitted == g.amount && g.id != partsID {
 		g.ended, g.ending = last, spent
 	}
 }

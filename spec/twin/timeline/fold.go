@@ -44,7 +44,7 @@ func (t *Timeline) fold(g *lease) {
 	c.from = min(c.from, g.start())
 	c.to = max(c.to, g.ended, g.start())
 	g.cell, g.spans = c, nil
-	if g.isOver() {
+	if g.isOver() || g.id == partsID {
 		delete(t.leases, g.id)
 	} else {
 		t.late = append(t.late, g)

@@ -13,6 +13,7 @@ type session struct {
 	file  string // of its process; empty: no fleet file knows it
 	over  bool
 	sends newest[sending]
+	parts map[uint64]sessionParts // by limit
 }
 
 type sending struct {
@@ -31,6 +32,7 @@ const (
 	expired                // with something left
 	untaken                // no process said that it took it
 	orphaned               // its process died
+	renewed                // a newer lease of parts replaced it
 )
 
 // lease is a grant and what became of it.

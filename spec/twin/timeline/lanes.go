@@ -49,7 +49,9 @@ func (b *builder) lane(s *session) int {
 func (b *builder) leaseRow(g *lease) []int64 {
 	from, to, how := b.extent(g)
 	id := int64(g.id)
-	if g.id >= directleases.FirstID {
+	if g.id == partsID {
+		id = -2 // the page calls it parts
+	} else if g.id >= directleases.FirstID {
 		id = -1 // the page calls it a direct decision
 	}
 	row := []int64{id, int64(b.lane(g.session)), g.window, g.granted, from, to,

@@ -46,6 +46,10 @@ func figures(r *twin.Report) []figure {
 		{"Answers", fmt.Sprintf("%s, %s", plural(r.Denials, "denial"),
 			plural(r.Replays, "replay"))},
 	}
+	if r.PartsGranted > 0 {
+		list = append(list, figure{"Parts", fmt.Sprintf("%s granted, %s admitted from them",
+			grouped(r.PartsGranted), plural(r.PartsCredits, "credit"))})
+	}
 	if f := r.Fullest; f != nil {
 		list = append(list, figure{"Fullest window", fmt.Sprintf("%s of %s (%s): %s, window %d",
 			grouped(f.Admitted), grouped(f.Bound), share(f.Admitted, f.Bound), f.Metric,

@@ -92,6 +92,8 @@ func (t *Timeline) logged(e *trace.Event) {
 		t.session(e.Session).over = true
 	case trace.KindGrant:
 		t.grant(e)
+	case trace.KindParts:
+		t.grantParts(e)
 	case trace.KindReplay:
 		if g := t.leases[e.Lease]; g != nil {
 			g.grantedAt = t.axis.now

@@ -22,9 +22,12 @@ var corruptionSets = map[string][]corruption{
 	"slots": slotCorruptions, "family": hierarchyCorruptions,
 }
 
-// uncoveredInvariants cannot be violated in the recorded runs, which have no corrected limit, debt
-// or durable reservation. Package twin tests them with generated traces.
-var uncoveredInvariants = []string{twin.Settled, twin.DebtFirst, twin.SettledOnce}
+// uncoveredInvariants cannot be violated in the recorded runs, which have no corrected limit, debt,
+// durable reservation or parts. Package twin tests them with generated traces.
+var uncoveredInvariants = []string{
+	twin.Settled, twin.DebtFirst, twin.SettledOnce,
+	twin.PartsCharge, twin.PartsReuse, twin.PartsStop, twin.PartsWait, twin.PartsEdit,
+}
 
 // TestEditsPreserveValidTraces checks the editing helpers: a re-encoded line equals the recorded
 // one, and a restart from a correct snapshot keeps a trace valid.

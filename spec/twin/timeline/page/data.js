@@ -4,7 +4,10 @@ const D = JSON.parse(document.getElementById("data").textContent);
 const V = D.violation;
 
 const ENDINGS = ["active at the end", "spent", "released", "expired",
-  "no acceptance recorded", "its process died"];
+  "no acceptance recorded", "its process died", "renewed"];
+
+// PARTS is the id of a lease of parts, whose admissions belong to no window.
+const PARTS = -2;
 
 function leaseOf(r) {
   const spans = [];
@@ -54,7 +57,7 @@ function unpack(index) {
   for (const w of out.windows.values()) w.curve = [];
   for (const l of out.leases) {
     const w = out.windows.get(l.window);
-    if (w) for (const s of l.spans) w.curve.push([s.to, s.n]);
+    if (w && l.id !== PARTS) for (const s of l.spans) w.curve.push([s.to, s.n]);
   }
   for (const w of out.windows.values()) w.curve = curve(w);
   if (V && V.account === index) {

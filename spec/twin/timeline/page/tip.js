@@ -92,7 +92,7 @@ function describeSession(s, x) {
       fail.count + " admissions, " + instant(fail.from), name];
   }
   const lease = all.leases.filter(on).pop();
-  if (lease) return [...leaseLines(lease), name];
+  if (lease) return [...(lease.id === PARTS ? partsLines : leaseLines)(lease), name];
   const cell = all.cells.find(on);
   if (cell) {
     return [num(cell.leases) + " leases of window " + cell.window + ", aggregated",
@@ -103,6 +103,13 @@ function describeSession(s, x) {
   const d = all.denials.find((o) => Math.abs(X(o.at) - x) <= NEAR);
   if (d) return ["denied at " + instant(d.at), num(d.left) + " credits were left", name];
   return null;
+}
+
+function partsLines(l) {
+  return ["parts, each usable once per period", "parts\t" + num(l.amount),
+    "admitted\t" + num(l.admitted), "accepted\t" + instant(l.from),
+    "ttl\t" + duration(l.ttl) + ", of which " + duration(l.life) + " usable",
+    "over\t" + instant(l.to) + ", " + ENDINGS[l.ending]];
 }
 
 function leaseLines(l) {
