@@ -30,7 +30,7 @@ func (m *model) justified(l *limit, e *trace.Event) *Violation {
 	if l.blocks(e.Key) || l.mayBlock(e.Key) && e.Amount == 0 && m.endsBlock(l, e) {
 		return m.denyBlocked(l, e)
 	}
-	left, loose := max(0, l.kind.left(e.Key)), l.kind.loose()
+	left, loose := max(0, l.kind.left(e.Key)), l.kind.loose() || l.parts.merged
 	if l.empty() {
 		left = 0
 	}

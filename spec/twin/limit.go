@@ -226,7 +226,7 @@ func (m *model) mayChange(action string, l *limit, e *trace.Event) *Violation {
 		action != "RemoveLimit" && is != l.shape || e.Amount > 0 && l.kind.wrong(e) != "":
 		return refuse(action, "Same", "limit %d is %s %s per %d ns and cannot become another one",
 			l.serial, l.budget, l.metric, l.per)
-	case e.TTL != 0 && e.TTL != longest: // an older recorder does not say
+	case e.TTL != 0 && e.TTL != longest && !l.parts.merged: // an older recorder does not say
 		return refuse(action, "Ttl", "limit %d was changed, and its leases said to be out for %d ns; "+
 			"they may be for %d", l.serial, e.TTL, longest)
 	case e.Lapse != 0 && (e.Lapse <= m.T || e.Amount == 0):

@@ -16,6 +16,8 @@ const (
 	hasParts = 8
 	// longestParts is the longest lease of parts.
 	longestParts = 300 * nanos
+	// exactParts is how many leases of a limit's parts the nodes surely keep apart.
+	exactParts = 256
 )
 
 // partsLease is size parts that may each be spent once per period, before the instant until.
@@ -125,6 +127,7 @@ func (m *model) askParts(at *Located) *Violation {
 		m.trackParts(l)
 		m.releaseParts(sp, e.Kept)
 		l.parts.reserve(s.id, e.N, e.Until)
+		l.parts.merged = l.parts.merged || len(l.parts.own) >= exactParts
 		sp.spent = e.Count
 	}
 	if e.OK && e.Amount > 0 {

@@ -15,6 +15,8 @@ type limitParts struct {
 	reserved map[uint64]expiry
 	edited   int64 // when the limit was last changed, or removed
 	tracked  bool  // it is in model.withParts
+	// merged says that the nodes may have merged ended leases, which then count more or longer.
+	merged bool
 
 	longestPeriod int64     // of its own leases, ever
 	peak          keyAmount // the most that parts ever took of a bucket
@@ -174,6 +176,8 @@ const partsRetry = nanos
 // does not recompute those for clients without timed leases.
 func (p *limitParts) explainsRetry(e *trace.Event, t int64) bool {
 	switch {
+	case p.merged:
+		return true
 	case p.reservedAt(t) > 0:
 		return e.TTL <= partsRetry
 	case !e.Timed:

@@ -154,6 +154,9 @@ func (m *model) endSession(e *trace.Event) *Violation {
 		return nil
 	}
 	m.counts.step(endsSession)
+	for _, sp := range s.parts {
+		delete(sp.limit.parts.reserved, s.id)
+	}
 	// A file that is at its end before the log has told all that it ever will.
 	if p := s.process; p != nil && p.eof && p.tellsAll() {
 		for _, g := range s.held {

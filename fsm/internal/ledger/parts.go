@@ -161,7 +161,7 @@ func (l *Limit) emitParts(id lease.SessionID, seq uint64, out parts.Outcome, spe
 		l.ledger.emit(trace.Event{Kind: trace.KindParts, Session: uint64(id), Seq: seq, Limit: l.serial,
 			Amount: int64(out.Size), Per: int64(out.Period), TTL: int64(out.TTL), Kept: int64(out.Kept),
 			OK: out.Extended, N: int64(out.Reserved.N), Until: int64(out.Reserved.Until),
-			Count: int64(spent)})
+			Count: int64(spent), Slots: int64(l.maxParts())})
 	}
 }
 
