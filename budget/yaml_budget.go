@@ -52,7 +52,7 @@ func (r *fileReader) budget(n *yaml.Node, path string) {
 		return
 	}
 	at := places{"": f.Pos}
-	at.note(f, "", "name", "key", "parent", "limits")
+	at.note(f, "", "name", "keyed", "key", "parent", "limits")
 	b := Budget{Name: r.Text(f, "name", true), Keyed: r.Boolean(f, "keyed")}
 	b.Rules = r.rules(f, at)
 	b.Template, b.Parent = r.Text(f, "key", false), r.Text(f, "parent", false)

@@ -27,8 +27,8 @@ func (r *fileReader) optional(f yamlfile.Fields, name, allowed string) Credits {
 	if !ok {
 		return 0
 	}
-	amount, _ := r.amountOf(n, f.At(name), allowed)
-	if amount == 0 {
+	amount, ok := r.amountOf(n, f.At(name), allowed)
+	if ok && amount == 0 {
 		r.Refuse(r.Position(n), f.At(name), yamlfile.Shown(n), allowed)
 	}
 	return amount

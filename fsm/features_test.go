@@ -97,6 +97,9 @@ func gatedCommands() map[string]Command {
 			Limits: []budget.Limit{hourly(10)}, History: &budget.History{}}}},
 		"PutBudget.Budget.Limits.Burst=1": put("b", budget.Limit{Metric: "m",
 			Kind: budget.KindBucket, Amount: 600, Per: time.Minute, Burst: 1}),
+		"PutBudget.Budget.Rules.Regional": {PutBudget: &PutBudget{Budget: budget.Budget{Name: "r",
+			Limits: []budget.Limit{hourly(10)},
+			Rules:  budget.Rules{Regional: budget.Regional{Survive: time.Minute}}}}},
 		"PutBudget.Budget.Owner": {PutBudget: &PutBudget{Budget: budget.Budget{Name: "b",
 			Limits: []budget.Limit{hourly(10)}, Owner: budget.Owner{Fleet: "f"}}}},
 

@@ -87,8 +87,9 @@ func checkTypes(s *State) error {
 	limits := 0
 	for name, p := range s.budgets {
 		// Plans are relative to the limits without overrides, so checkOverrides validates them.
+		// The same holds for Regional: an override may be too small for any part.
 		inForce := p.Budget
-		inForce.Plans = nil
+		inForce.Plans, inForce.Regional = nil, budget.Regional{}
 		if err := inForce.Validate(); err != nil {
 			return err
 		}

@@ -141,6 +141,29 @@ func TestOlderClientKeepsBlock(t *testing.T) {
 	})
 }
 
+// An older client sends no rules at all if those that it knows have their defaults.
+func TestOlderClientKeepsRegional(t *testing.T) {
+	eachRoute(t, func(t *testing.T, leader *fakeNode, c api) {
+		commit(t, leader, disableAccess(leader))
+		plain := tenants(func(b *budget.Budget) { b.Keyed = false }).PutBudget.Budget
+		for r := revision.Release5ca54ca; r <= 4; r++ {
+			commit(t, leader, tenants(func(b *budget.Budget) {
+				b.Keyed, b.Mode, b.Regional.Survive = false, budget.ModeShadow, time.Minute
+			}))
+			if r == revision.Release88e7013e {
+				_, err := c.cluster.Backup(ofRevision(t, r), &leasedv1.BackupRequest{})
+				wantOutdated(t, err, `budgets["tenants"].rules.regional`)
+			}
+			_, err := c.budgets.PutBudget(ofRevision(t, r),
+				&leasedv1.PutBudgetRequest{Budget: wire.EncodeBudget(plain)})
+			got, _ := leader.state.Budget("tenants", "")
+			if b := got.Budget; err != nil || b.Mode != "" || b.Regional.Enabled() != (r < 4) {
+				t.Errorf("revision %d: got %+v, %v", r, b.Rules, err)
+			}
+		}
+	})
+}
+
 // racingNode commits a command after its first read.
 type racingNode struct {
 	*fakeNode

@@ -85,7 +85,7 @@ func (b Backup) file() backupFile {
 	if !b.Ledger.IsZero() || len(b.ObjectSecrets) > 0 || !b.Objects.IsZero() ||
 		slices.ContainsFunc(b.Access, func(c access.Client) bool {
 			return c.Backup
-		}) || slices.ContainsFunc(b.Budgets, func(b budget.Budget) bool { return !b.Owner.IsZero() }) {
+		}) || slices.ContainsFunc(b.Budgets, needsLedgerVersion) {
 		f.Version, f.Taken, f.HistoryUntil = ledgerVersion, b.Taken, b.Ledger.Until
 	}
 	return f
@@ -93,6 +93,11 @@ func (b Backup) file() backupFile {
 
 // needsRecordsVersion reports whether a budget has fields that earlier releases do not know.
 func needsRecordsVersion(b budget.Budget) bool { return len(b.Plans) > 0 || b.History != nil }
+
+// needsLedgerVersion reports whether a budget has fields that recordsVersion lacks.
+func needsLedgerVersion(b budget.Budget) bool { return !b.Owner.IsZero() || isRegional(b) }
+
+func isRegional(b budget.Budget) bool { return b.Regional.Enabled() }
 
 // compact is a file's JSON without white space.
 func (f backupFile) compact() []byte {

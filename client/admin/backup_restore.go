@@ -181,6 +181,12 @@ func (r *restorer) begin(ctx context.Context) error {
 		return err
 	})
 	if err == nil && status.GetMaxRulesVersion() < ledgerClusterVersion {
+		// Without the setting, the cluster would not wait for the parts of the lost one.
+		if i := slices.IndexFunc(r.backup.Budgets, isRegional); i >= 0 {
+			return &rpc.Refusal{Err: ErrUnsupported, Message: fmt.Sprintf(
+				"the regional budget %q needs cluster version %d: upgrade the cluster",
+				r.backup.Budgets[i].Name, ledgerClusterVersion)}
+		}
 		r.skipBackupPermissions()
 		r.skipOwners = true
 	}

@@ -80,6 +80,7 @@ func (b Budget) Problems() (found []*FieldError) {
 	found = append(found, b.planProblems()...)
 	found = append(found, b.History.problems()...)
 	found = append(found, b.Owner.problems()...)
+	found = append(found, b.regionalProblems()...)
 	if b.Template != "" {
 		if _, err := ParseTemplate(b.Template); err != nil {
 			refuse("key", Quote(b.Template), err.Error())

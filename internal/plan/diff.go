@@ -149,6 +149,7 @@ func fileLines(b budget.Budget) (lines []string) {
 	add(b.Mode != "" && b.Mode != budget.ModeLeased, "mode: %s", b.Mode)
 	add(b.Degraded == budget.DegradedShare, "degraded: {share: %d}", b.Share)
 	add(b.Degraded == budget.DegradedOpen, "degraded: open")
+	add(b.Regional.Enabled(), "regional: %s", b.Regional)
 	add(len(b.Unlimited) > 0, "unlimited: [%s]", strings.Join(b.Unlimited, ", "))
 	if s := b.Sharing; s != nil {
 		add(true, "sharing: {by: %s, weights: {%s}, guaranteed: {%s}, reserved: %d}", s.By,

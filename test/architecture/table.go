@@ -32,6 +32,7 @@ var Layers = []Layer{
 	{"Core", []Row{
 		{Package: "core/budget",
 			Purpose: "budgets, limits and accounts: integer arithmetic and validation",
+			Imports: "internal/money",
 			Tests:   "budget/zones"},
 		{Package: "internal/money",
 			Purpose: "formats microdollars as dollars"},

@@ -97,7 +97,8 @@ func budgetSchema() object {
 			"description": "Metrics that callers can name but that have no limit.",
 			"type":        "array", "maxItems": budget.MaxLimits, "uniqueItems": true, "items": metric,
 		},
-		"sharing": sharingSchema(),
+		"sharing":  sharingSchema(),
+		"regional": regionalSchema(),
 		"plans": object{
 			"description": "Named sets of amounts to which keys are assigned, such as free and pro.",
 			"type":        "object", "maxProperties": budget.MaxPlans,
@@ -153,6 +154,14 @@ func amountsSchema(more object) object {
 
 func duration(description string) object {
 	return object{"description": description, "type": "string", "pattern": periodPattern}
+}
+
+func regionalSchema() object {
+	return mapping("Lets limiters that opt in keep serving through a network partition.", object{
+		"survive": duration("How long a limiter serves its usual demand without the cluster, 1s to 3m."),
+		"percent": integer("The percentage of each short limit that such limiters may hold together. "+
+			"Default: 50.", 1, 100),
+	}, "survive")
 }
 
 func sharingSchema() object {

@@ -101,6 +101,7 @@ func fileWithBudget(fields string) string {
 func TestSchemaAgreesWithParser(t *testing.T) {
 	valid := []string{
 		"budgets: [{name: 42, unlimited: [hits]}]",
+		"budgets: [{name: b, unlimited: [hits], regional: {survive: 2m, percent: 100}}]",
 		fileWithLimit("amount: 1, align: month, zone: Europe/Berlin"),
 		fileWithLimit("amount: 1, align: day, per: 1d, kind: window"),
 		fileWithLimit("amount: 60, per: 1m, kind: sliding, slots: 60, burst: 5"),
@@ -148,6 +149,7 @@ func TestSchemaAgreesWithParser(t *testing.T) {
 		"keyed: true, plans: {pro: {m: 5}}", "keyed: true, plans: {pro: [{metric: m}]}",
 		"keyed: true, keys: {a: pro}", "keyed: true, keys: {a: {blokced: true}}",
 		"keyed: true, keys: {}, keys_file: a.csv", "history: {days: 401}",
+		"regional: true", "regional: {}", "regional: {survive: 2m, percent: 0}",
 	} {
 		invalid = append(invalid, fileWithBudget(fields))
 	}

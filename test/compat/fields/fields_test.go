@@ -58,6 +58,9 @@ const sampleFile = `budgets:
       blocked: [{metric: a, amount: 0}]
       pro: [{metric: a, amount: 100, burst: 20}]
     history: {hours: 72, days: 40, keys: 500}
+  - name: f-regional
+    limits: [{metric: a, kind: sliding, amount: 10, per: 1s}]
+    regional: {survive: 2m, percent: 30}
   - name: g-no-history
     limits: [{metric: a, amount: 1, per: 1s}]
     history: {hours: 0, days: 0, keys: 0}
@@ -100,6 +103,9 @@ func samples() []budget.Budget {
 				{Metric: "a", Kind: core.KindBucket, Amount: 10, Per: time.Minute, Burst: 5}},
 			Plans: []core.Plan{{Name: "blocked", Limits: []core.LimitAmount{{Metric: "a"}}},
 				{Name: "pro", Limits: []core.LimitAmount{{Metric: "a", Amount: 100, Burst: 20}}}}},
+		{Name: "f-regional",
+			Limits: []budget.Limit{{Metric: "a", Kind: core.KindSliding, Amount: 10, Per: time.Second}},
+			Rules:  core.Rules{Regional: core.Regional{Survive: 2 * time.Minute, Percent: 30}}},
 		{Name: "g-no-history", Limits: []budget.Limit{{Metric: "a", Amount: 1, Per: time.Second}},
 			History: &core.History{}, Owner: sampleOwner},
 	}

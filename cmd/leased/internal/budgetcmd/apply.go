@@ -45,6 +45,9 @@ budgets:
     limits: [{metric: calls, amount: 100, per: 1m}]
     plans: {pro: [{metric: calls, amount: 1000}]}
     keys: {acme: {plan: pro}}  # or keys_file: tenants.csv
+  - name: search
+    limits: [{metric: requests, kind: sliding, amount: 50, per: 1s}]
+    regional: {survive: 2m}    # agents with --regional keep serving without the cluster
 
 A parent must exist already or be defined in the files; parents are applied first. If the command
 is interrupted, run it again to complete it.

@@ -32,6 +32,10 @@ func ruleLines(b budget.Budget) (lines []string) {
 				"limiter admits up to %s %s locally", b.Share, money.Quantity(extra, l.Metric), span))
 		}
 	}
+	if r := b.Regional; r.Enabled() {
+		lines = append(lines, fmt.Sprintf("regional: limiters that opt in keep serving for %s without "+
+			"the cluster, and hold up to %d %% of each short limit", budget.FormatPer(r.Survive), r.Percent))
+	}
 	return lines
 }
 

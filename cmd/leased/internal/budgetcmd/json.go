@@ -27,6 +27,8 @@ type budgetView struct {
 	Degraded  string   `json:"degraded"`
 	Share     int64    `json:"share,omitempty"` // only if Degraded is "share"
 	Unlimited []string `json:"unlimited,omitempty"`
+	// Regional is omitted unless the budget is regional.
+	Regional regionalView `json:"regional,omitzero"`
 	// Overrides come from set-limit. A list of budgets omits those of keys.
 	Overrides []overrideView `json:"overrides,omitempty"`
 	// Sharing configures how tenants divide an account.
@@ -42,6 +44,11 @@ type budgetView struct {
 	// Plan and Blocked are the settings of the requested account's key.
 	Plan    string `json:"plan,omitempty"`
 	Blocked bool   `json:"blocked,omitempty"`
+}
+
+type regionalView struct {
+	Survive string `json:"survive"`
+	Percent int    `json:"percent"`
 }
 
 type limitView struct {
@@ -87,6 +94,9 @@ func newBudgetView(b admin.BudgetStatus, account string) budgetView {
 		Share: rules.Share, Unlimited: rules.Unlimited, Overrides: overrideViews(b),
 		Sharing: b.Budget.Sharing, Account: account, History: b.Budget.History, Owner: b.Budget.Owner,
 		Plans: planViews(b.Budget), OmittedOverrides: max(0, b.OverridesTotal-len(b.Overrides))}
+	if r := rules.Regional; r.Enabled() {
+		view.Regional = regionalView{Survive: budget.FormatPer(r.Survive), Percent: r.Percent}
+	}
 	for _, u := range b.Limits {
 		limit := limitView{
 			Metric: u.Limit.Metric, Kind: u.Limit.Kind, Amount: u.Limit.InForce(),
