@@ -71,6 +71,7 @@ func (s *State) acquire(r *lease.Request) Result {
 func (s *State) replay(ss *session, sc *scope) Result {
 	ss = s.touch(ss)
 	res := ss.Decided.answer(s.t)
+	s.endRetiredParts(res.Parts)
 	s.emitReplay(ss, res.Grants)
 	if sc.hierarchy != nil && sc.isCurrent(res.Revision) { // otherwise the indexes may differ
 		s.addBalances(&res, sc)

@@ -47,6 +47,11 @@ func anyEntry(r *rand.Rand, others bool) Entry {
 			req.Corrections = append(req.Corrections,
 				lease.Correction{Life: u(), Amount: budget.Credits(n())})
 		}
+		for range r.IntN(3) * r.IntN(2) {
+			amount := func() budget.Credits { return budget.Credits(n() * int64(r.IntN(2))) }
+			req.Parts = append(req.Parts,
+				lease.PartsAsk{Limit: u(), Keep: amount(), Need: amount(), Want: amount(), Spent: amount()})
+		}
 		if r.IntN(2) == 0 {
 			req.Open = &lease.Open{Parent: lease.SessionID(u()), Serial: u(),
 				Floor: u() * uint64(r.IntN(2)), Key: strings.Repeat("ä", r.IntN(20)), Waits: r.IntN(2) == 0}
@@ -99,7 +104,8 @@ func TestEntryCodec(t *testing.T) {
 		known int
 	}{
 		{reflect.TypeFor[Entry](), 5},
-		{reflect.TypeFor[lease.Request](), 11}, // Wait and Waited are not in the log
+		{reflect.TypeFor[lease.Request](), 12}, // Wait and Waited are not in the log
+		{reflect.TypeFor[lease.PartsAsk](), 5},
 		{reflect.TypeFor[lease.Open](), 7},
 		{reflect.TypeFor[budget.Label](), 2},
 		{reflect.TypeFor[lease.Spent](), 5},

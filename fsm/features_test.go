@@ -87,6 +87,7 @@ func gatedCommands() map[string]Command {
 		"Reserve.TTL":      timed,
 		"Reserve.Cost.N=0": reserveOf(2, "b", 0),
 
+		"Acquire.Parts":       acquire(lease.Request{Parts: []lease.PartsAsk{{Limit: 1, Want: 1}}}),
 		"Acquire.Corrections": acquire(lease.Request{Corrections: []lease.Correction{{Life: 1}}}),
 		"Return.Corrections":  {Return: &Return{Session: 1, Corrections: []lease.Correction{{Life: 1}}}},
 

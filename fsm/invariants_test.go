@@ -15,6 +15,7 @@ import (
 	"github.com/leased-io/leased/fsm/internal/holds"
 	"github.com/leased-io/leased/fsm/internal/ledger"
 	"github.com/leased-io/leased/fsm/internal/usage"
+	"github.com/leased-io/leased/internal/parts"
 	"github.com/leased-io/leased/internal/spend"
 	"github.com/leased-io/leased/lease"
 )
@@ -162,6 +163,10 @@ func TestInvariantsCanBreak(t *testing.T) {
 		{"SessionSources", func(s *State) { s.lru.sources.retain(&Source{Host: "h"}) }},
 		{"KeyChanges", func(s *State) { s.budgets["org"].changes = &keyChanges{} }},
 		{"DirectBatches", func(s *State) { s.batches.Confirm(99, 2, nil) }},
+		{"Parts", func(s *State) {
+			field[parts.Table](s.budgets["chat"].states[0], "parts").
+				AssumeLeased(parts.Terms{Max: 1, Period: 1, TTL: 1}, s.t)
+		}},
 		{"Makers", func(s *State) { sampledAccounts(s)[7]++ }},
 		{"CalendarOK", func(s *State) { // more in package calendar
 			_ = s.calendar.Restore(&calendar.Item{Off: 1})

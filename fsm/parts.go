@@ -51,7 +51,19 @@ func (s *State) askParts(ss *session, sc *scope, r *lease.Request) []lease.Parts
 		rec.Parts = true
 		s.meterParts(rec, l)
 	}
+	s.endRetiredParts(grants)
 	return grants
+}
+
+// endRetiredParts makes the holder stop using its parts of retired limits (P5 Edit). Cluster time
+// stands still without a leader, so the remaining TTL could move the holder's deadline, and let it
+// spend more than the successors count.
+func (s *State) endRetiredParts(grants []lease.PartsGrant) {
+	for i := range grants {
+		if l := s.ledger.Limit(grants[i].Limit); l == nil || l.Retired() {
+			grants[i].TTL, grants[i].Target = 0, 0
+		}
+	}
 }
 
 // meterParts directs the corrections of a session that has had parts to the current hour, since

@@ -123,6 +123,14 @@ func (v stateView) Left(id unreplicated.AccountID, t budget.Instant) budget.Cred
 	return l.Available(id.Key, t)
 }
 
+func (v stateView) Parts(id unreplicated.AccountID, t budget.Instant) budget.Credits {
+	l := v.inForce(id)
+	if l == nil {
+		return 0
+	}
+	return l.PartsAt(t)
+}
+
 func (v stateView) ReadyAt(
 	id unreplicated.AccountID, need budget.Credits, t budget.Instant,
 ) budget.Instant {

@@ -109,7 +109,7 @@ func (p *round) expire(exists bool) {
 	missed := false
 	for _, e := range slices.Clone(p.queue.front()) {
 		switch r := e.waiter; {
-		case !exists || e.need > p.limit.Bound() && !p.limit.Blocked:
+		case !exists || e.need > p.limit.Bound() && !p.limit.Blocked || p.blockedByParts(*e.demand):
 			p.dismiss(r)
 		case r.offered() && p.now < r.offer.until:
 			p.taken += e.offered

@@ -142,7 +142,8 @@ func (tx *Tx) enqueue(
 			r.reserves = r.reserves || needed && !r.implicit
 		}
 	}
-	if len(r.demands) == 0 { // a retry with other asks than the request that was denied
+	// A retry has no demands if it has other asks than the request that was denied.
+	if len(r.demands) == 0 || slices.ContainsFunc(r.demands, tx.blockedByParts) {
 		tx.list.removeLocked(r)
 		return 0
 	}
@@ -179,7 +180,7 @@ func (tx *Tx) turnOf(r *waiter) (turn time.Duration) {
 			amount += ahead.need
 		}
 		// Each whole bound that the waiters ahead need takes one more horizon.
-		bound, horizon := max(1, e.Limit.Capacity()), e.Limit.MaxTTL()
+		bound, horizon := max(1, e.Limit.Capacity()-tx.view.Parts(e.ID, tx.now)), e.Limit.MaxTTL()
 		rounds := (amount - 1) / bound
 		wait := min(tx.readyAt(&e.Account, amount-rounds*bound, tx.now).Sub(tx.now), maxTurn)
 		if time.Duration(rounds) > maxTurn/horizon {

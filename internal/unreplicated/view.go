@@ -37,6 +37,8 @@ type View interface {
 	Limit(AccountID) (budget.Limit, bool)
 	// Left returns what an account can grant at t, if nothing is granted or returned until then.
 	Left(id AccountID, t budget.Instant) budget.Credits
+	// Parts returns how much of an account regional limiters occupy at t.
+	Parts(id AccountID, t budget.Instant) budget.Credits
 	// ReadyAt returns the first instant from t on at which Left is at least need, or at least the
 	// limit's bound if that is less. For slots it is an estimate.
 	ReadyAt(id AccountID, need budget.Credits, t budget.Instant) budget.Instant
@@ -78,6 +80,13 @@ func (tx *Tx) left(a *Account, t budget.Instant) budget.Credits {
 // readyAt is View.ReadyAt for the session of an account.
 func (tx *Tx) readyAt(a *Account, need budget.Credits, t budget.Instant) budget.Instant {
 	return tx.view.ReadyAt(a.ID, need+a.Class.Withheld, t)
+}
+
+// blockedByParts reports whether a demand cannot be met until parts are released. That may never
+// happen, so its session polls, and does not hold up a queue.
+func (tx *Tx) blockedByParts(d demand) bool {
+	parts := tx.view.Parts(d.ID, tx.now)
+	return parts > 0 && d.need > d.Limit.Capacity()-parts
 }
 
 // signal sends on a channel of size 1, unless a signal is already pending.

@@ -26,6 +26,8 @@ func (s *fakeState) Accounts(lease.SessionID, uint64) []Account { return []Accou
 func (s *fakeState) KeyAccounts(*lease.Open) []Account          { return []Account{onlyAccount} }
 func (s *fakeState) Limit(AccountID) (budget.Limit, bool)       { return onlyAccount.Limit, true }
 
+func (s *fakeState) Parts(AccountID, budget.Instant) budget.Credits { return 0 }
+
 func (s *fakeState) Left(AccountID, budget.Instant) budget.Credits { return s.left }
 
 func (s *fakeState) ReadyAt(AccountID, budget.Credits, budget.Instant) budget.Instant {

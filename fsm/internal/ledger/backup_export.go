@@ -81,20 +81,26 @@ func (l *Limit) usageTables() (all []usageTable) {
 			}
 		}
 	}
+	addOnlyKey := func(owner *Limit) {
+		only := l.newTable()
+		only.put("", budget.Account{})
+		add(owner, []*table{only})
+	}
 	for _, p := range l.predecessors {
 		switch {
 		case !p.templateChanged:
 			add(p.limit, p.limit.tables())
 		case !l.keyspec.keyed: // its only key inherits the charges of all keys, even without an account
-			only := l.newTable()
-			only.put("", budget.Account{})
-			add(p.limit, []*table{only})
+			addOnlyKey(p.limit)
 		}
 	}
 	if l.spec.Independent() {
 		add(l, []*table{l.accounts})
 	} else {
 		add(l, l.tables())
+	}
+	if len(all) == 0 && l.load != nil && !l.keyspec.keyed { // parts need no account
+		addOnlyKey(l)
 	}
 	slices.SortFunc(all, func(a, b usageTable) int { return a.compare(b.serial, b.window) })
 	return all

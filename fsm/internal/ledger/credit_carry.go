@@ -46,7 +46,7 @@ func (ld *Ledger) creditsToCarry(old, b budget.Budget, kept []*Limit) (all []car
 			o = l.offsetOf(o.Key)
 			c := carriedCredit{offset: o, to: to, cancelled: o.Cancelled.After(ld.now)}
 			a, spec := l.accountAt(o.Key, ld.now), l.ForKey(o.Key)
-			c.used = max(0, spec.Used(a, l.externalCharges(&a, o.Key, ld.now))+o.Extra)
+			c.used = max(0, spec.Used(a, l.ordinaryCharges(&a, o.Key, ld.now))+o.Extra)
 			c.extraUsed = min(o.Extra, max(0, c.used-spec.Capacity()))
 			all = append(all, c)
 		}
@@ -74,7 +74,7 @@ func (ld *Ledger) carryCredits(limits []*Limit, credits []carriedCredit) {
 // charges. Which part is unknown, so the usage that was not cancelled is assumed to be in it.
 func (l *Limit) carryCredit(c carriedCredit) {
 	a, charges := l.accountAt(c.Key, l.now()), l.activeCharges(c.Key, l.now())
-	inherited := max(charges.Sum, l.ForKey(c.Key).Used(a, l.externalCharges(&a, c.Key, l.now())))
+	inherited := max(charges.Sum, l.ForKey(c.Key).Used(a, l.ordinaryCharges(&a, c.Key, l.now())))
 	cancel := min(c.cancelled, max(0, inherited-c.used))
 	// Extra credits that were spent stay spent, even if the new limit does not count that usage.
 	extra := c.Extra - min(c.extraUsed, max(0, c.used-inherited))

@@ -29,6 +29,7 @@
 //   - Leases: Returnable, Spendable, Obsolete, WriteOff, ApplySpent, Settle, SettleTimed, DryRun.
 //   - Budgets and overrides: Put, Delete, ChangeKey, WithOverride, SetOverride, ClearOverride.
 //   - A request's own amount: SetRequestAmount, WithRequestAmount.
+//   - Parts of regional budgets: AskParts, ReleaseParts, AssumePartsLeased, Parts.
 //   - Debts and credits: AddDebt, Headroom, Credit.
 //   - Queries: ForKey, Available, ReadyAt, DenialAt, Balance, Status, Usage, Scanner, Tally.
 //   - Snapshots: Snapshot, ReadLimits, ReadSnapshot, RestoreCounters.

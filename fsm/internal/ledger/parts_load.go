@@ -63,10 +63,30 @@ func (l *Limit) partsCharged(t budget.Instant) budget.Credits {
 	if l.load == nil {
 		return 0
 	}
+	return l.loadAt(t).Charged
+}
+
+// loadAt returns the step of a load that is not nil at t, which is in the current window.
+func (l *Limit) loadAt(t budget.Instant) parts.LoadStep {
 	if l.spec.Independent() {
 		t = l.windowStart()
 	}
-	return l.load.At(t).Charged
+	return l.load.At(t)
+}
+
+// PartsAt returns what parts, including those of retired limits, will take from each account at t.
+func (l *Limit) PartsAt(t budget.Instant) budget.Credits {
+	if l.load == nil {
+		return 0
+	}
+	t = max(t, l.now())
+	return l.fastViewAt(t).partsCharged(t)
+}
+
+// fullBalance returns what key's account has when it counts as reset: all but the parts, which
+// their holders keep renewing.
+func (l *Limit) fullBalance(key string, t budget.Instant) budget.Credits {
+	return max(1, l.ForKey(key).Capacity()-l.partsCharged(t))
 }
 
 // ratesWithParts subtracts the load from key's earlier and current rates.
@@ -112,10 +132,7 @@ func (l *Limit) availableAtWithParts(
 	}
 	left := a.Left(l.ForKey(key), l.ordinaryCharges(a, key, t))
 	from := t
-	if l.spec.Independent() {
-		from = l.windowStart()
-	}
-	for step := l.load.At(from); ; step = l.load.At(step.Until) {
+	for step := l.loadAt(t); ; step = l.load.At(step.Until) {
 		at, end, total := never, step.Until, need+step.Charged+step.Reserved
 		if l.spec.Independent() && end != never {
 			end = l.nextWindowFrom(end)

@@ -57,7 +57,7 @@ func (s Scanner) Rank(
 	for i := from; i < to; i++ {
 		var a, buf budget.Account
 		key, stored := s.Key(i), s.table.rows.Read(int32(i), &buf)
-		switch inherits := age < 0 || len(l.predecessors) > 0; {
+		switch inherits := age < 0 || len(l.predecessors) > 0 || l.load != nil; {
 		case inherits && filter(key, math.MaxInt64):
 			a = l.accountAt(key, now)
 		case !inherits && filter(key, l.usageUpperBound(key, stored, now)):

@@ -26,7 +26,7 @@ type LimitStatus struct {
 	// Left is what may be granted. It is 0 while the limit is closed.
 	Left budget.Credits
 	// Opens is when all of the limit may be granted again, in cluster time, if nothing is granted
-	// until then. For a bucket it is at most the end of its window.
+	// until then. That excludes parts. For a bucket without any, it is at most the end of its window.
 	Opens budget.Instant
 	// CreditedAccounts counts the limit's accounts, of all keys, with a reset or credit in effect.
 	// KeepsCredits says whether an edit that replaces the limit passes these on to its successor. Both
@@ -47,7 +47,7 @@ func (l *Limit) Status(key string, now budget.Instant) LimitStatus {
 func (l *Limit) status(key string, now budget.Instant) LimitStatus {
 	spec := l.ForKey(key)
 	a := l.accountAt(key, now)
-	opens := l.availableAt(&a, key, spec.Capacity(), now)
+	opens := l.availableAt(&a, key, l.fullBalance(key, now), now)
 	if until := l.blockedUntil(key); until > 0 {
 		opens = max(opens, min(until, now.Add(budget.MaxPer)))
 	}
@@ -95,8 +95,9 @@ func (l *Limit) Balance(key string, t budget.Instant) lease.Balance {
 // concurrency limit. Only a limit with predecessors scans its charges.
 func (l *Limit) resetAt(a *budget.Account, key string, t budget.Instant) budget.Instant {
 	switch {
-	case l.Closed() || len(l.predecessors) > 0 && l.inheritedTotal(a, key) > 0:
-		return l.availableAtUncapped(a, key, l.ForKey(key).Capacity(), t)
+	case l.Closed() || len(l.predecessors) > 0 && l.inheritedTotal(a, key) > 0,
+		l.load != nil && l.spec.Refills():
+		return l.availableAtUncapped(a, key, l.fullBalance(key, t), t)
 	case l.spec.Refills():
 		return l.ForKey(key).FullAt(*a, l.windowEnd())
 	case l.spec.TrailingWindows() > 0:
