@@ -124,9 +124,9 @@ func (r *retirement) sumDeficits() (sum budget.Out) {
 	return sum
 }
 
-// initialTokens returns what the charges of retired limits leave of key's full bucket.
+// initialTokens returns what parts and the charges of retired limits leave of key's full bucket.
 func (l *Limit) initialTokens(key string) budget.Credits {
-	tokens := l.ForKey(key).Capacity()
+	tokens := max(0, l.ForKey(key).Capacity()-l.partsCharged(l.created))
 	for _, c := range l.bucketCharges(key) {
 		tokens = max(0, tokens-c.N)
 	}
