@@ -172,7 +172,7 @@ var familyMutants = []Mutant{
 	{
 		Name: "parent-not-spent", Rule: "R10", By: Pure,
 		Means: "an admission spends nothing of the parent's limits",
-		Edits: []Edit{{"lease.Holder.admit", "if 7 of 8 > condition",
+		Edits: []Edit{{"lease.Holder.admit", "if 9 of 10 > condition",
 			"$ && h.states[i].parent == \"\""}},
 	},
 	{

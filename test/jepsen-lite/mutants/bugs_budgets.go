@@ -89,7 +89,7 @@ var budgetMutants = []Mutant{
 	{
 		Name: "empty-limit-grants", Rule: "Books", By: Pure,
 		Means: "a limit that has to stay empty for now grants credits",
-		Edits: []Edit{{"fsm/internal/ledger.Limit.remaining", "if", drop}},
+		Edits: []Edit{{"fsm/internal/ledger.Limit.remaining", "if 1 of 2", drop}},
 	},
 	{
 		Name: "empty-for-half-the-tombstone", Rule: "Books", By: Pure,
@@ -129,7 +129,7 @@ var overrideMutants = []Mutant{
 	{
 		Name: "snapshot-without-overrides", Rule: "Books", By: Pure,
 		Means: "a restored limit has lost its overrides",
-		Edits: []Edit{{"fsm/internal/ledger.Limit.Snapshot", "assign 3 of 7",
+		Edits: []Edit{{"fsm/internal/ledger.Limit.Snapshot", "assign 3 of 8",
 			"snap.item.Keys = l.keysItem()"}},
 	},
 	{
@@ -168,7 +168,7 @@ var overrideMutants = []Mutant{
 	{
 		Name: "key-override-not-granted", Rule: "Books", By: Pure,
 		Means: "a key with an override is told its own amount, and granted by the budget's",
-		Edits: []Edit{{"fsm/internal/ledger.Limit.remaining", "return 2 of 2 > call 2 of 3", "l.spec"}},
+		Edits: []Edit{{"fsm/internal/ledger.Limit.remaining", "return 3 of 3 > call 2 of 3", "l.spec"}},
 	},
 	{
 		Name: "override-outlives-its-limit", Rule: "Books", By: Pure,
@@ -183,7 +183,7 @@ var overrideMutants = []Mutant{
 	{
 		Name: "change-done-too-early", Rule: "R5", By: Pure,
 		Means: "a change is reported as complete while leases from before it are live",
-		Edits: []Edit{{"fsm/internal/ledger.Ledger.RemainingTTL", "assign > call 2 of 3", "$/2"}},
+		Edits: []Edit{{"fsm/internal/ledger.Ledger.RemainingTTL", "assign > call 2 of 5", "$/2"}},
 	},
 }
 

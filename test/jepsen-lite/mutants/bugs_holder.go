@@ -10,7 +10,7 @@ var admitMutants = []Mutant{
 	{
 		Name: "expiry-not-checked", Rule: "R10", By: Pure, Ablation: "W_abl_xii_noclock",
 		Means: "a holder spends credits without ending expired leases first",
-		Edits: []Edit{{"lease.Holder.admit", "call 2 of 6", drop}},
+		Edits: []Edit{{"lease.Holder.admit", "call 2 of 7", drop}},
 	},
 	{
 		Name: "carries-over", Rule: "R10", By: Pure,
@@ -35,14 +35,14 @@ var admitMutants = []Mutant{
 	{
 		Name: "spends-more-than-left", Rule: "R10", By: Pure,
 		Means: "a holder takes a whole cost from the first lease, whatever that lease has left",
-		Edits: []Edit{{"lease.limitState.spend", "assign 8 of 15 > call", right}},
+		Edits: []Edit{{"lease.limitState.spend", "assign 8 of 11 > call", right}},
 	},
 	{
 		Name: "spending-not-counted", Rule: "R10", By: Pure,
 		Means: "spending does not reduce a lease",
 		Edits: []Edit{
-			{"lease.limitState.spend", "assign 3 of 15", drop},
-			{"lease.limitState.spend", "assign 10 of 15", drop},
+			{"lease.limitState.spend", "assign 3 of 11", drop},
+			{"lease.limitState.spend", "assign 10 of 11", drop},
 		},
 	},
 	{
@@ -58,7 +58,7 @@ var admitMutants = []Mutant{
 	{
 		Name: "changed-limit-shares-leases", Rule: "R10", By: Pure,
 		Means: "after a limit has changed, its old and its new state at the holder both have the leases",
-		Edits: []Edit{{"lease.limitState.inherit", "assign 1 of 9", use("=")}},
+		Edits: []Edit{{"lease.limitState.inherit", "assign 1 of 10", use("=")}},
 	},
 	{
 		Name: "pool-outlives-lease", Rule: "R6", By: Pure,

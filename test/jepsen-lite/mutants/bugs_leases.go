@@ -113,7 +113,7 @@ var leaseMutants = []Mutant{
 	{
 		Name: "roll-ends-no-lease", Rule: "Books", By: Pure,
 		Means: "a roll does not count as an ending, so sessions keep leases of windows that are over",
-		Edits: []Edit{{"fsm/internal/ledger.Ledger.Roll", "assign 3 of 3", drop}},
+		Edits: []Edit{{"fsm/internal/ledger.Ledger.Roll", "assign 4 of 4", drop}},
 	},
 	{
 		Name: "session-of-any-key", Rule: "Books", By: Pure,

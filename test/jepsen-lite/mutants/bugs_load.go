@@ -23,12 +23,12 @@ var loadMutants = []Mutant{
 	{
 		Name: "credit-exceeds-largest-bucket", Rule: "Books", By: Tested, Test: randomLogs,
 		Means: "a credit lets a bucket refill beyond the largest amount",
-		Edits: []Edit{{"fsm/internal/ledger.Limit.effectiveRates", "if 3 of 3 > condition", never}},
+		Edits: []Edit{{"fsm/internal/ledger.Limit.effectiveRates", "if 4 of 5 > condition", never}},
 	},
 	{
 		Name: "paces-edited-in-place", Rule: "Books", By: Tested, Test: randomLogs,
 		Means: "a limit prunes paces that a plan shares, unless the replica has restarted",
-		Edits: []Edit{{"fsm/internal/ledger.Limit.roll", "assign 12 of 12",
+		Edits: []Edit{{"fsm/internal/ledger.Limit.roll", "assign 13 of 13",
 			"$1 = slices.DeleteFunc($1, func(p budget.Pace) bool { return p.Until <= cutoff })"}},
 	},
 	{

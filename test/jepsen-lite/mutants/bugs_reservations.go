@@ -10,7 +10,7 @@ var reservationMutants = []Mutant{
 	{
 		Name: "refunded-to-another-window", Rule: "R10", By: Pure,
 		Means: "what a reservation of a past window did not use goes to a lease of the present one",
-		Edits: []Edit{{"lease.Holder.refund", "if 2 of 3", `
+		Edits: []Edit{{"lease.Holder.refund", "if 3 of 4", `
 				if d == nil {
 					if l = &h.states[i]; len(l.leases) == 0 {
 						continue
