@@ -52,6 +52,9 @@ func TestTutorials(t *testing.T) {
 	for _, path := range pages {
 		t.Run(filepath.Base(path), func(t *testing.T) { checkTutorial(t, clone, path, "") })
 	}
+	t.Run("regions.md", func(t *testing.T) {
+		checkTutorial(t, clone, root+"/docs/regions.md", "\n## Try it on one machine\n")
+	})
 	t.Run("README.md", func(t *testing.T) { checkREADME(t, clone) })
 	t.Run("README.md agent", func(t *testing.T) {
 		checkTutorial(t, clone, root+"/README.md", "\n## Rate limit from any language\n")
