@@ -67,7 +67,8 @@ type model struct {
 	lastCharge  map[grave]int64 // when all is over that limits were charged that retired
 	calendar    almanac
 	successor   successor
-	withParts   []*limit // those that were asked for parts, until long after they retire
+	withParts   []*limit       // those that were asked for parts, until long after they retire
+	hadParts    map[grave]bool // the names of all such limits
 
 	budgets  map[string]int    // how many limits are in force, by budget
 	families families          // of budgets that are in force
@@ -102,6 +103,7 @@ func newModel(opts Options, report *Report) model {
 		retired:     make(map[uint64]*retired),
 		generations: make(map[grave][]*generation),
 		lastCharge:  make(map[grave]int64),
+		hadParts:    make(map[grave]bool),
 
 		budgets:  make(map[string]int),
 		families: make(families),

@@ -172,17 +172,17 @@ func (p *limitParts) lastUntil() (until int64) {
 // partsRetry is the retry time of a denial that depends on parts which may be renewed or released.
 const partsRetry = nanos
 
-// explainsRetry reports whether parts account for a retry time that is not exact at t. The checker
+// partsExplainRetry reports whether parts account for a retry time that is not exact. The checker
 // does not recompute those for clients without timed leases.
-func (p *limitParts) explainsRetry(e *trace.Event, t int64) bool {
-	switch {
+func (l *limit) partsExplainRetry(e *trace.Event) bool {
+	switch p := &l.parts; {
 	case p.merged:
 		return true
-	case p.reservedAt(t) > 0:
+	case p.reservedAt(l.m.T) > 0:
 		return e.TTL <= partsRetry
 	case !e.Timed:
-		return len(p.own) > 0
+		return len(p.own) > 0 || l.name == KindBucket && l.m.hadParts[grave{l.budget, l.metric}]
 	default:
-		return e.TTL == partsRetry && p.leased(t) > 0
+		return e.TTL == partsRetry && len(p.own) > 0
 	}
 }

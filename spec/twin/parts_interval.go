@@ -50,6 +50,7 @@ func (m *model) trackParts(l *limit) {
 		return
 	}
 	l.parts.tracked, m.withParts = true, append(m.withParts, l)
+	m.hadParts[grave{l.budget, l.metric}] = true
 	if !m.oneClock() {
 		return
 	}

@@ -32,7 +32,7 @@ type Theorem struct {
 type Beyond struct {
 	Name  string `json:"name"`
 	Count int64  `json:"count"`
-	// Theorem covers it, in the model Charges.v. 0: no proof does.
+	// Theorem covers it, in Charges.v or a model that extends it. 0: no proof does.
 	Theorem int `json:"theorem,omitempty"`
 }
 
@@ -145,7 +145,7 @@ func (c *checker) proved() *Proved {
 		p.Beyond = append(p.Beyond, Beyond{Name: "credits", Count: n, Theorem: 8})
 	}
 	if n := c.report.PartsGranted; n > 0 {
-		p.Beyond = append(p.Beyond, Beyond{Name: "parts", Count: n})
+		p.Beyond = append(p.Beyond, Beyond{Name: "parts", Count: n, Theorem: 10})
 	}
 	if c.resumed > 0 {
 		p.Beyond = append(p.Beyond, Beyond{Name: "limits resumed from a backup", Count: c.resumed})
