@@ -70,6 +70,9 @@ func (h *Holder) applyAnswer(now Reading, a attempt, answer Answer) {
 		return
 	}
 	h.state = 0
+	if h.optsIn {
+		h.reviewStocks(now)
+	}
 	if h.keyChanged && h.rec.session == 0 {
 		h.keyChanged = false
 		h.forgetLimits()
@@ -105,6 +108,10 @@ func (h *Holder) acceptGrant(now Reading, a attempt, ask Ask, g Grant, driftPPM 
 	d := heldLease{
 		id: g.Lease, window: g.Window, left: g.Amount, ttl: ttl, life: life, end: a.start.plus(life),
 		timed: timed, refundsLate: l.limit.TrailingWindows() > 0,
+	}
+	if l.stock != nil && !l.timed {
+		l.boundStockLease(&d, a.start, g.TTL, driftPPM)
+		ttl = max(ttl, d.ttl)
 	}
 	l.startTicking(&d, a.start, driftPPM, h.request.rtt)
 	h.rec.accepted(a, g, d.life)

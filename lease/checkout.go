@@ -213,6 +213,9 @@ func (h *Holder) recordSpent(p *TokenPool, i int, n budget.Credits, count, last 
 	l := &h.states[i]
 	l.demand.recordMany(last, n, count)
 	l.bursts.record(last, n)
+	if l.stock != nil {
+		l.stock.demand.record(last, sampleOf(n, count))
+	}
 	if l.sizer != nil {
 		l.sizer.Offered(last, n)
 	}

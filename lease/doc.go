@@ -23,6 +23,7 @@
 //   - renew.go, rtt.go, spent.go: how long a lease lasts, and reports of when it was spent
 //   - regional.go, parts.go, parts_renew.go: serving through a network partition
 //   - pacer.go: even spacing on token buckets with a small burst
+//   - stock.go, peak_demand.go: the credits of long limits that a regional holder keeps
 //   - session.go: keys that have no session
 //   - slots.go: leases of slots, which are kept by heartbeats
 //   - reserve.go, debt.go, pledge.go: reservations, which are settled when their cost is known

@@ -311,7 +311,8 @@ func (h *Holder) RecordDemand(now Reading, cost Cost) {
 func (h *Holder) BelowLowWater(now Reading) bool {
 	for i := range h.states {
 		l := &h.states[i]
-		if !l.denial.paused(now) && l.live < l.lowWater(now, h.request.rtt.Smoothed) {
+		if !l.denial.paused(now) && l.live < l.lowWater(now, h.request.rtt.Smoothed) ||
+			l.stock != nil && l.stockOrder(now, h.request.rtt.Smoothed) > 0 {
 			return true
 		}
 	}
@@ -486,6 +487,7 @@ func (h *Holder) setLimits(limits []budget.Limit, levels budget.Levels) {
 			l.sizer = h.sizing.sizer(limit)
 		}
 	}
+	h.syncStocks(old)
 	for j := range old {
 		h.endLife(&old[j])
 	}

@@ -36,8 +36,8 @@ type heldLease struct {
 	// reserved is what open reservations have taken of the lease and may give back. It is not left.
 	reserved budget.Credits
 
-	// timed is Grant.Timed. refundsLate says that the lease is of a sliding limit, which takes back
-	// credits after the lease has ended.
+	// timed is Grant.Timed. refundsLate says that the limit takes back credits after the lease has
+	// ended: it is a sliding limit, or see boundStockLease.
 	timed, refundsLate bool
 	ticking            *ticking // nil unless the holder reports when the credits were spent
 
@@ -115,7 +115,8 @@ type limitState struct {
 	// answered is the largest cost for which the coordinator has said when there is enough of all.
 	answered budget.Credits
 	demand   demand
-	sizer    Sizer // nil: demand alone decides how much to hold
+	sizer    Sizer  // nil: demand alone decides how much to hold
+	stock    *stock // nil unless the holder is regional and the limit is long
 
 	settling
 	prefetch
@@ -208,6 +209,9 @@ func (l *limitState) recordDemand(now int64, n budget.Credits) {
 	l.unused = false
 	l.demand.record(now, n)
 	l.bursts.record(now, n)
+	if l.stock != nil {
+		l.stock.demand.record(now, sampleOf(n, 1))
+	}
 	if l.sizer != nil {
 		l.sizer.Offered(now, n)
 	}

@@ -65,7 +65,9 @@ func (h *Holder) planRequest(now Reading) bool {
 	}
 	due := false
 	for i := range h.states {
-		if !h.states[i].concurrent {
+		if l := &h.states[i]; l.stock != nil && l.keepsStock(now) {
+			due = h.planStockReturns(now, i) || due
+		} else if !l.concurrent {
 			expiring, surplus := h.planExpiring(now, i), h.planSurplus(now, i)
 			due = due || expiring || surplus
 		}
@@ -73,6 +75,7 @@ func (h *Holder) planRequest(now Reading) bool {
 	if !h.planDebts(now) {
 		h.planAsks(now)
 	}
+	due = h.optsIn && h.planStocks(now) || due
 	return due || len(h.plan.asks) > 0 || h.rec.session != 0 && h.needsContact(now)
 }
 
@@ -124,7 +127,10 @@ func (h *Holder) surplus(now Reading, i int, live budget.Credits) budget.Credits
 	if !l.concurrent && active && (stocked || l.expectsNonBlocking(now)) {
 		// What was leased ahead stays while callers come, so that a dip in demand costs no request.
 		if extra = min(extra, l.refunded); extra < l.demand.unit {
-			return 0
+			extra = 0
+		}
+		if l.wantsStock() {
+			extra = max(extra, l.excessStock(now, live, h.request.rtt.Smoothed))
 		}
 	}
 	return max(0, extra)

@@ -1,6 +1,7 @@
 package lease
 
 import (
+	"cmp"
 	"math"
 	"slices"
 )
@@ -54,13 +55,13 @@ func (l *limitState) unpledge(id ID) {
 	}
 }
 
-// refundableUntil returns until when a lease may be refunded: while it lives (R6) or, of a sliding
-// limit, for as long after that as its credits count.
+// refundableUntil returns until when a lease may be refunded: while it lives (R6) or, with
+// refundsLate, for as long after that as its credits may count.
 func (l *limitState) refundableUntil(d *heldLease) Reading {
 	if !d.refundsLate {
 		return d.end
 	}
-	return d.end.plus(l.limit.Memory())
+	return d.end.plus(cmp.Or(l.limit.Memory(), l.limit.Per))
 }
 
 // expirePledged ends the pledged leases that cannot be refunded any more.

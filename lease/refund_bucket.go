@@ -29,7 +29,8 @@ func (l *limitState) isAged(d *heldLease, now Reading) bool {
 // returnAged gives up what the aged leases of a bucket have left, if credits are scarce. The next
 // request returns that, and asks for a new lease if callers need one.
 func (l *limitState) returnAged(now Reading, rec *recorder) {
-	if len(l.leases) == 0 || !l.limit.Refills() || l.paced || l.isHalfUnused(now) {
+	if len(l.leases) == 0 || !l.limit.Refills() || l.paced || l.isHalfUnused(now) ||
+		l.keepsStock(now) {
 		return
 	}
 	l.expire(now, rec)

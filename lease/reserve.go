@@ -147,6 +147,9 @@ func (h *Holder) Settle(now Reading, r *Reservation, used Cost) {
 		if i >= len(r.limits) || r.limits[i].Concurrent() {
 			continue
 		}
+		if h.optsIn {
+			h.settleStock(r, i, n)
+		}
 		if n < used[i] {
 			h.correctReserved(r, i, used[i]-n)
 		}

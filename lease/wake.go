@@ -39,6 +39,9 @@ func (h *Holder) WakeAfter(now Reading) (time.Duration, bool) {
 
 // wakeFor notes the instants at which the plan for a limit changes.
 func (h *Holder) wakeFor(w *wake, now Reading, l *limitState) {
+	if l.stock != nil {
+		h.wakeForStock(w, now, l)
+	}
 	prefetches := l.ahead(now, h.request.rtt.Smoothed) > 0 || l.renewsSpare(now)
 	if prefetches {
 		w.after(l.windowLeft(now))

@@ -1,0 +1,96 @@
+package lease
+
+import (
+	"math"
+	"time"
+
+	"github.com/leased-io/leased/core/budget"
+)
+
+const (
+	// Demand is measured over a sliding window of sampleBuckets buckets. So the estimate is complete
+	// one sampleWindow after the first offer, or after demand has risen.
+	sampleBuckets = 6
+	sampleBucket  = 2 * time.Second
+	sampleWindow  = sampleBuckets * sampleBucket
+	// A peak is remembered for one to two times peakMemory. A pause between two offers counts for at
+	// most maxPause, so an idle holder keeps its estimate.
+	peakMemory = budget.MaxSurvive
+	maxPause   = 30 * time.Second
+	// safetyFactor is the margin for random arrivals, in standard deviations.
+	safetyFactor = 2
+)
+
+// sample sums up offers. With Poisson arrivals, squares estimates the variance of sum.
+type sample struct{ sum, squares float64 }
+
+func (s sample) plus(o sample) sample { return sample{s.sum + o.sum, s.squares + o.squares} }
+
+func (s sample) atLeast(o sample) sample {
+	return sample{max(s.sum, o.sum), max(s.squares, o.squares)}
+}
+
+// sampleOf returns the sample of count equal offers, of n credits in total.
+func sampleOf(n budget.Credits, count int64) sample {
+	return sample{float64(n), float64(n) * float64(n) / float64(count)}
+}
+
+// peakDemand forecasts minutes of demand from the busiest recent sampleWindow. An average would
+// lag behind a rise, and would forget bursts between them.
+type peakDemand struct {
+	buckets [sampleBuckets]sample // the current one first
+	// first is the Reading.Mono of the first offer, if seen, and start that of the current bucket.
+	first, start int64
+	seen         bool
+	// peak covers the last peakAge, and previousPeak the peakMemory before that.
+	peak, previousPeak sample
+	peakAge            time.Duration
+}
+
+// record adds a sample at the monotonic reading now. A settlement's sample may be negative.
+func (p *peakDemand) record(now int64, s sample) {
+	if !p.seen {
+		p.seen, p.first, p.start = true, now, now
+	}
+	p.advance(now)
+	p.buckets[0] = p.buckets[0].plus(s)
+	p.peak = p.peak.atLeast(p.window())
+}
+
+// advance makes the bucket that contains now the current one.
+func (p *peakDemand) advance(now int64) {
+	passed := elapsed(p.start, now).Truncate(sampleBucket)
+	if passed <= 0 {
+		return
+	}
+	shift := min(passed/sampleBucket, sampleBuckets)
+	copy(p.buckets[shift:], p.buckets[:])
+	clear(p.buckets[:shift])
+	p.start = after(p.start, passed)
+	if p.peakAge += min(passed, maxPause); p.peakAge >= peakMemory {
+		p.peak, p.previousPeak, p.peakAge = sample{}, p.peak, 0
+	}
+}
+
+func (p *peakDemand) window() (total sample) {
+	for _, b := range p.buckets {
+		total = total.plus(b)
+	}
+	return total
+}
+
+// forecast returns an amount that the demand of the next d is unlikely to exceed. The margin covers
+// both the error of the sample and the variance of the future arrivals.
+func (p *peakDemand) forecast(d time.Duration) budget.Credits {
+	peak, k := p.peak.atLeast(p.previousPeak), max(1, float64(d)/float64(sampleWindow))
+	n := k*peak.sum + safetyFactor*math.Sqrt(peak.squares*k*(k+1))
+	return budget.Credits(min(math.Ceil(n), float64(budget.MaxAmount)))
+}
+
+// rate returns the current demand in credits per second.
+func (p *peakDemand) rate(now int64) float64 {
+	current := *p
+	current.advance(now)
+	span := min(elapsed(p.first, now), sampleWindow-sampleBucket+elapsed(current.start, now))
+	return max(0, current.window().sum) / max(span, sampleBucket).Seconds()
+}
