@@ -17,7 +17,8 @@ type SetCalendar struct {
 	// if the calendar has changed since then: a leap whose outcome is unknown must not be made twice.
 	Revision uint64 `cbor:"1,keyasint,omitempty"`
 	// Leap is how much calendar time advances. It does so MaxAlignedLease of cluster time from now
-	// (K2), or at once if the calendar was never set, since nothing is leased by it yet.
+	// or after the last extended lease, whichever is later (K2). If the calendar was never set, it
+	// does so at once, since nothing is leased by it yet.
 	Leap time.Duration `cbor:"2,keyasint,omitempty"`
 	// Slow is how much calendar time falls back, by running at half speed for a while. It replaces
 	// what is left of an earlier slow-down.
@@ -74,6 +75,9 @@ func (s *State) setCalendar(c *SetCalendar) Result {
 	ev, err := s.calendar.Correct(s.t, c.Revision, c.Leap, c.Slow)
 	if err != nil {
 		return Result{Code: CodeCalendar, Detail: err.Error()}
+	}
+	if ev.Kind == calendar.LeapAnnounced {
+		s.calendar.PostponeLeap(s.ledger.ExtendedUntil()) // K2
 	}
 	s.emitCalendar(ev)
 	return Result{Code: CodeDone, Changed: true}

@@ -157,10 +157,14 @@ func (s *State) emitGrant(
 	renewed lease.ID, kept budget.Credits,
 ) {
 	if s.sink != nil {
+		var until budget.Instant
+		if l.IsExtended(g) {
+			until = s.t.Add(g.TTL)
+		}
 		s.emit(trace.Event{Kind: trace.KindGrant, Session: uint64(ss.ID), Seq: seq,
 			Lease: uint64(g.Lease), Limit: l.Serial(), Key: key, Window: int64(g.Window),
 			Amount: int64(g.Amount), TTL: int64(g.TTL), Timed: g.Timed,
-			From: uint64(renewed), Kept: int64(kept)})
+			From: uint64(renewed), Kept: int64(kept), Until: int64(until)})
 	}
 }
 

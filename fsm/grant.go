@@ -165,6 +165,11 @@ func (s *State) grant(ss *session, sc *scope, r *lease.Request) []lease.Grant {
 		if g.Lease == 0 {
 			continue
 		}
+		if sc.rules != nil && !ss.reserves {
+			if ttl := sc.rules.Regional.LeaseTTL(); ttl > 0 && lr.TTL >= ttl {
+				l.Extend(&g, ttl)
+			}
+		}
 		var renewed lease.ID
 		if renewing != nil {
 			renewed = renewing.ID

@@ -34,7 +34,8 @@ type Ask struct {
 
 	// TTL is the requested duration of the lease, 0..budget.MaxPer. A sliding window or a token bucket
 	// grants a timed lease of at least that duration, up to Limit.MaxTTL. With a TTL of 0, for the
-	// other kinds, and before cluster version 7, a lease ends as Limit.Until says.
+	// other kinds, and before cluster version 7, a lease ends as Limit.Until says. The exception is an
+	// aligned limit of a regional budget, which grants Regional.LeaseTTL if TTL is at least that.
 	TTL time.Duration `cbor:"6,keyasint,omitempty"`
 	// Due is the part of Want that callers need for a decision now: 0..Want. It is granted as far as
 	// credits are left, whereas the rest of Want is limited to the holder's share.

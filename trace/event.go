@@ -81,7 +81,8 @@ const (
 	KindSessionEnd Kind = "session_end"
 	// KindGrant: Session's request Seq was charged Amount on (Limit, Key) in Window: Lease, TTL. A
 	// heartbeat's is in place of lease From, of which it has Kept slots; the others are free. A Timed
-	// lease expires TTL after its grant, which may be before or after the end of Window.
+	// lease expires TTL after its grant, which may be before or after the end of Window. Until is the
+	// expiry of an extended lease of an aligned limit, and otherwise 0.
 	KindGrant Kind = "grant"
 	// KindReplay: a retry of a charged request was answered again: Lease, with what TTL is left.
 	KindReplay Kind = "replay"

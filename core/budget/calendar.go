@@ -49,7 +49,8 @@ const UTCZone = "UTC"
 
 // MaxAlignedLease is the longest time that a lease of an aligned limit lasts, however long its
 // window is (CalendarLeap: MaxLease). A leap of the calendar is announced at least so long ahead,
-// so that no lease outlives it. A holder renews its leases until the window ends.
+// so that no lease outlives it. A holder renews its leases until the window ends. Only a regional
+// limiter gets longer leases, of Regional.LeaseTTL, and a leap waits for those too.
 const MaxAlignedLease = time.Minute
 
 // maxZoneLen bounds the name of a zone, in bytes. The longest name in use has 32.

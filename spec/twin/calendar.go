@@ -9,6 +9,13 @@ import (
 // announced at least (CalendarLeap: MaxLease).
 const longestAligned = int64(60_000_000_000)
 
+// longestExtended is how long an extended lease of an aligned limit may last. Such leases exist
+// from the cluster version extendsLeases on.
+const (
+	longestExtended = 5 * longestAligned
+	extendsLeases   = 8
+)
+
 // nanos is a second: windows of aligned limits are named by the second that they begin at.
 const nanos = 1_000_000_000
 
@@ -58,6 +65,35 @@ func (l *limit) endsAligned(now int64) int64 {
 		ends = min(ends, l.calendar.at)
 	}
 	return ends
+}
+
+// mayExtend is the guard for the duration of an extended lease, whose grant has Until. It may span
+// the announced leap, but not the end of its window, which that leap brings closer.
+func (m *model) mayExtend(l *limit, e *trace.Event) *Violation {
+	if l.zone == nil || e.Timed || m.version < extendsLeases {
+		return refuse("Grant", "Ttl", "limit %d cannot extend a lease in cluster version %d", l.serial,
+			m.version)
+	}
+	latest := min(l.end(), m.T+longestExtended)
+	if c := l.calendar; c.at > 0 {
+		latest = min(latest, max(c.at, l.end()-c.by))
+	}
+	if e.Until != m.T+e.TTL || e.Until <= l.endsAligned(m.T) || e.Until > latest {
+		return refuse("Grant", "Ttl", "a lease of %d ns is extended at %d until %d; it must end after "+
+			"%d and by %d", e.TTL, m.T, e.Until, l.endsAligned(m.T), latest)
+	}
+	return nil
+}
+
+// earliestLeap returns the instant by which all current leases of aligned limits have ended (K2).
+func (m *model) earliestLeap() int64 {
+	earliest := m.T + longestAligned
+	for _, l := range m.inForce {
+		if l.zone != nil {
+			earliest = max(earliest, l.lastExpiry)
+		}
+	}
+	return earliest
 }
 
 // opensAligned returns when a denied request may be told to ask again: where the limit's window
@@ -123,9 +159,9 @@ func (m *model) leap(at *Located) *Violation {
 		case c.at > 0:
 			return refuse("Announce", "One", "a second leap is announced for %d, and one is for %d",
 				e.Until, c.at)
-		case e.Until < m.T+longestAligned:
+		case e.Until < m.earliestLeap():
 			return refuse("Announce", "Notice", "a leap is announced at %d for %d; leases that know "+
-				"nothing of it last up to %d", m.T, e.Until, m.T+longestAligned)
+				"nothing of it last up to %d", m.T, e.Until, m.earliestLeap())
 		}
 		c.at, c.by, c.announced = e.Until, e.By, *at
 		m.counts.step(announces)

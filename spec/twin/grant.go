@@ -171,6 +171,7 @@ func (m *model) charge(s *session, l *limit, from *lease, at *Located, companion
 	}
 	g := m.newLease(e.Lease, s, l, at)
 	g.seq, g.told = e.Seq, []told{{m.T, m.index}}
+	l.lastExpiry = max(l.lastExpiry, e.Until)
 	s.charged = append(s.charged, g)
 	if len(s.leases) > 2*s.live+maxReturnable {
 		s.leases = slices.DeleteFunc(s.leases, func(g *lease) bool { return g.forgotten })

@@ -29,7 +29,7 @@ type limit struct {
 	// does not start empty. heirs is when leases that another cluster granted of such a limit
 	// count no more.
 	until, heirs int64
-	lastExpiry   int64 // of its timed leases
+	lastExpiry   int64 // of its timed or extended leases
 	aligned
 	heir
 	credits

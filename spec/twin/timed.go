@@ -74,6 +74,9 @@ func rounded(maxTTL int64) int64 { return maxTTL + maxTTL/256 }
 
 // mayLast is the guard for the duration of a new lease.
 func (m *model) mayLast(l *limit, e *trace.Event) *Violation {
+	if e.Until != 0 && e.Kind == trace.KindGrant {
+		return m.mayExtend(l, e)
+	}
 	switch ends, longest := l.kind.ends(m.T), m.longestTimed(l); {
 	case e.Kind == trace.KindCharge && l.name == KindWindow && !e.Timed && e.TTL >= 1 &&
 		e.TTL <= ends-m.T: // it counts for its whole window, and for a successor only until it expires

@@ -3,7 +3,7 @@
 // A Calendar owns the offset from cluster time to calendar time, the pending correction of that
 // offset, and the rules of time zones. It follows the rules K1 to K6 of CalendarLeap.tla:
 //   - calendar time is cluster time plus the offset, so no wall clock is read (K1);
-//   - a leap forward is announced budget.MaxAlignedLease ahead (K2), and one at a time (K6);
+//   - a leap forward is announced at least budget.MaxAlignedLease ahead (K2), and one at a time (K6);
 //   - a backward correction slows the clock down, so calendar time never decreases (K5).
 //
 // Package fsm advances the calendar with every entry, and applies the leader's corrections. Package
@@ -121,6 +121,9 @@ func (c *Calendar) Correct(
 	}
 }
 
+// PostponeLeap delays the leap that Correct has just announced until t, if it is due earlier.
+func (c *Calendar) PostponeLeap(t budget.Instant) { c.leap.At = max(c.leap.At, t) }
+
 // IsSet reports whether calendar time is known.
 func (c *Calendar) IsSet() bool { return c.set }
 
@@ -132,6 +135,16 @@ func (c *Calendar) TimeAt(t budget.Instant) budget.Calendar {
 // InstantOf converts calendar time to cluster time at the current offset.
 func (c *Calendar) InstantOf(v budget.Calendar) budget.Instant {
 	return budget.Instant(v).Add(-c.offset)
+}
+
+// EarliestInstantOf returns when calendar time reaches v, given the announced leap and no other
+// correction.
+func (c *Calendar) EarliestInstantOf(v budget.Calendar) budget.Instant {
+	t := c.InstantOf(v)
+	if c.leap.At == 0 || t <= c.leap.At {
+		return t
+	}
+	return max(c.leap.At, t.Add(-c.leap.By))
 }
 
 // LeapAt returns the cluster time of the announced leap, or 0 if there is none.

@@ -61,7 +61,7 @@ func TestAnnouncedLeap(t *testing.T) {
 }
 
 func TestCheckDetectsCorruption(t *testing.T) {
-	tooLate := second.Add(budget.MaxAlignedLease + 1)
+	tooLate := second.Add(budget.MaxRegionalLease + 1)
 	for name, c := range map[string]Calendar{
 		"offset while not set": {offset: 1},
 		"before MinCalendar":   {set: true},

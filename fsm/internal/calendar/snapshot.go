@@ -57,7 +57,7 @@ func (c *Calendar) Restore(item *Item) error {
 
 // Check verifies the invariants at cluster time now, given the number of aligned limits. A calendar
 // that is not set has no corrections and no limits. An announced leap is in the future, and at most
-// budget.MaxAlignedLease away (K2).
+// budget.MaxRegionalLease away (K2).
 func (c *Calendar) Check(now budget.Instant, limits int) error {
 	if !c.set {
 		if c.offset != 0 || c.leap != (leap{}) || c.owed != 0 || limits > 0 {
@@ -72,7 +72,7 @@ func (c *Calendar) Check(now budget.Instant, limits int) error {
 		return fmt.Errorf("calendar time is %s, slowed by %s, and %s are owed",
 			c.TimeAt(now).UTC(), c.slowed, c.owed)
 	case c.leap.At != 0 &&
-		(wait <= 0 || wait > budget.MaxAlignedLease || c.leap.By <= 0 || c.owed > 0):
+		(wait <= 0 || wait > budget.MaxRegionalLease || c.leap.By <= 0 || c.owed > 0):
 		return fmt.Errorf("leap %+v is announced at T %d, and %s are owed", c.leap, now, c.owed)
 	}
 	return nil

@@ -77,7 +77,7 @@ func (l *Limit) coverageStart(other *Limit, t budget.Instant) budget.Instant {
 	case l.serial < other.serial:
 		return from
 	case other.spec.Align != "": // l is newer: holders of earlier leases did not know it
-		return max(from, l.created.Add(budget.MaxAlignedLease))
+		return max(from, other.alignedExpiryBound(l.created))
 	}
 	return max(from, other.lastLeaseExpiry(l.created))
 }

@@ -108,6 +108,9 @@ func (ld *Ledger) checkWindows() error {
 
 // checkAlignment verifies the calendar, and that each aligned limit is in its current window.
 func (ld *Ledger) checkAlignment() error {
+	if err := ld.checkExtendedLeases(); err != nil {
+		return err
+	}
 	if err := ld.calendar.Check(ld.now, len(ld.aligned)); err != nil {
 		return err
 	}

@@ -36,6 +36,8 @@ type Limit struct {
 	writtenOff budget.Credits
 	// timedUntil is the latest expiry of any timed lease that the limit has granted, or 0.
 	timedUntil budget.Instant
+	// extendedUntil is the same for the extended leases of an aligned limit.
+	extendedUntil budget.Instant
 
 	// closedUntil is when the grants of an earlier limit of the same name, or of a lost cluster, stop
 	// counting. A window that begins before it grants nothing. It is 0 once a later window has begun.

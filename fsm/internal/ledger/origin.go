@@ -98,6 +98,7 @@ func (ld *Ledger) RemovedLimits() []Removed {
 		if l.timedUntil > ld.now.Add(l.Definition().LongestTimedLease()) {
 			record(limitName{l.budget, l.spec.Metric}, l.timedUntil)
 		}
+		record(limitName{l.budget, l.spec.Metric}, l.extendedUntil) // the budget may have been edited
 	}
 	all := make([]Removed, 0, len(longest))
 	for name, d := range longest {

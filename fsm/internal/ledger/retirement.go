@@ -84,7 +84,7 @@ func (l *Limit) retire(keepPast bool) {
 	l.forgiveDebts()
 	l.rollHeap().Remove(l.heapIndex)
 	l.emitRemoved()
-	l.retirement = &retirement{limit: l, retiredAt: l.now(), leaseExpiry: l.leaseExpiry(l.now()),
+	l.retirement = &retirement{limit: l, retiredAt: l.now(), leaseExpiry: l.untimedExpiry(l.now()),
 		lastSerial: *l.ledger.lastLimit, keepUntil: max(l.chargesExpireAt(), l.parts.ObsoleteAt())}
 	l.retirement.nextGC = l.retirement.leaseExpiry
 	l.addTombstone()

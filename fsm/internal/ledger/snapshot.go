@@ -39,6 +39,7 @@ type LimitItem struct {
 
 	LostLeasesEnd budget.Instant `cbor:"31,keyasint,omitempty"`
 	Parts         parts.Table    `cbor:"40,keyasint,omitzero"`
+	ExtendedUntil budget.Instant `cbor:"41,keyasint,omitempty"`
 }
 
 type accountItem struct {
@@ -118,6 +119,7 @@ func (l *Limit) Snapshot(frozen bool) LimitSnapshot {
 			RateHistory: slices.Clone(l.rateHistory), LostLeasesEnd: l.lostLeasesEnd}}
 	snap.item.Overrides, snap.item.Keys = l.defaultOverrideItems(), l.keysItem()
 	snap.item.Parts = l.parts
+	snap.item.ExtendedUntil = l.extendedUntil
 	snap.addTable(l.accounts, frozen)
 	for _, tbl := range l.past {
 		snap.item.Past = append(snap.item.Past, tbl.len())

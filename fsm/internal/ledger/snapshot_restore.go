@@ -59,7 +59,8 @@ func (ld *Ledger) newLimit(item LimitItem, l budget.Limit, name string, spec key
 	return &Limit{spec: l, ledger: ld, budget: name, keyspec: spec, serial: item.Serial,
 		window: item.Window, closedUntil: item.ClosedUntil, writtenOff: item.WrittenOff,
 		rateHistory: item.RateHistory, lineage: cmp.Or(extra.Lineage, item.Serial), rates: extra.Rates,
-		created: item.Created, timedUntil: item.TimedUntil, lostLeasesEnd: item.LostLeasesEnd}
+		created: item.Created, timedUntil: item.TimedUntil, lostLeasesEnd: item.LostLeasesEnd,
+		extendedUntil: item.ExtendedUntil}
 }
 
 // restoreOverrides restores the rate histories of the plans, and the override for all keys.

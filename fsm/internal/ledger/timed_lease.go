@@ -35,7 +35,7 @@ func (l *Limit) HasTimedLeases() bool { return l.timedUntil > 0 }
 
 // lastLeaseExpiry returns the latest expiry of the leases that the limit has granted by t.
 func (l *Limit) lastLeaseExpiry(t budget.Instant) budget.Instant {
-	return max(l.leaseExpiry(t), l.timedUntil)
+	return max(l.untimedExpiry(t), l.timedUntil)
 }
 
 // timedAccount returns the account with key's timed charges, for writing. It adds no account. An

@@ -14,6 +14,27 @@ func PlayCalendar(seed uint64, steps int, dir string) (file string, broken, err 
 	return play(seed, steps, dir, func(l *log) { l.calendar, l.wait = true, l.stroll })
 }
 
+// PlayExtended is PlayCalendar with regional budgets, whose aligned limits grant extended leases.
+func PlayExtended(seed uint64, steps int, dir string) (file string, broken, err error) {
+	return play(seed, steps, dir, func(l *log) {
+		l.calendar, l.extends = true, true
+		l.wait = func() int64 { return min(l.stroll(), l.stroll()) }
+	})
+}
+
+// withSurvive draws new regional settings for a budget that can have them, in PlayExtended.
+func (l *log) withSurvive(b budget.Budget) budget.Budget {
+	if !l.extends || l.s.Version() != fsm.LatestVersion {
+		return b
+	}
+	choices := []time.Duration{0, budget.MinSurvive, time.Minute, budget.MaxSurvive}
+	b.Keyed, b.Regional = false, budget.Regional{Survive: choices[l.r.IntN(len(choices))]}
+	if b.Canonical().Validate() != nil {
+		b.Regional = budget.Regional{}
+	}
+	return b
+}
+
 // oddZones set their clocks in many ways, and oddTimes is when: just before something happens.
 var (
 	oddZones = []string{"Europe/Berlin", "Asia/Kathmandu", "Pacific/Apia", "America/Sao_Paulo",

@@ -78,7 +78,7 @@ func (l *log) replace() {
 
 // put puts a budget, if it is a valid one.
 func (l *log) put(b budget.Budget) {
-	b = b.Canonical()
+	b = l.withSurvive(b).Canonical()
 	if b.Validate() != nil || b.Paced() && l.s.Version() != fsm.LatestVersion {
 		return
 	}

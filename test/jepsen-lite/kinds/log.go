@@ -32,6 +32,7 @@ type log struct {
 	changes  int // in a row, at most
 	slots    bool
 	calendar bool
+	extends  bool
 	credits  bool
 	plans    bool
 	wait     func() int64

@@ -20,6 +20,7 @@ type logGenerator struct {
 var logGenerators = []logGenerator{
 	{"Play", Play}, {"PlaySlots", PlaySlots}, {"PlayErrands", PlayErrands},
 	{"PlayCalendar", PlayCalendar}, {"PlayCredits", PlayCredits}, {"PlayPlans", PlayPlans},
+	{"PlayExtended", PlayExtended},
 }
 
 // TestLogs: the trace checker accepts what a State does with random commands. Its verdict is

@@ -17,6 +17,9 @@ func (l *log) timed(a *lease.Ask, limit budget.Limit) {
 	}
 	scales := []time.Duration{limit.Span() / 7, limit.Span(), limit.MaxTTL(), 2 * limit.MaxTTL()}
 	a.TTL = min(budget.MaxPer, time.Duration(1+l.r.Int64N(int64(scales[l.r.IntN(len(scales))]))))
+	if l.extends && limit.Align != "" {
+		a.TTL = max(a.TTL, l.b.Regional.LeaseTTL())
+	}
 	a.Due = budget.Credits(l.r.Int64N(int64(a.Want) + 1))
 	if l.r.IntN(8) == 0 {
 		a.Reserved = budget.Credits(l.r.Int64N(int64(limit.Bound()) + 1))

@@ -129,7 +129,7 @@ var overrideMutants = []Mutant{
 	{
 		Name: "snapshot-without-overrides", Rule: "Books", By: Pure,
 		Means: "a restored limit has lost its overrides",
-		Edits: []Edit{{"fsm/internal/ledger.Limit.Snapshot", "assign 3 of 8",
+		Edits: []Edit{{"fsm/internal/ledger.Limit.Snapshot", "assign 3 of 9",
 			"snap.item.Keys = l.keysItem()"}},
 	},
 	{

@@ -222,7 +222,7 @@ var bucketMutants = []Mutant{
 	{
 		Name: "snapshot-without-bucket-changes", Rule: "Books", By: Pure,
 		Means: "a restored bucket does not know the rates that it had before it was changed",
-		Edits: []Edit{{"fsm/internal/ledger.Limit.Snapshot", "assign 2 of 8 > call 3 of 3",
+		Edits: []Edit{{"fsm/internal/ledger.Limit.Snapshot", "assign 2 of 9 > call 3 of 3",
 			"$1($2[:0])"}},
 	},
 }

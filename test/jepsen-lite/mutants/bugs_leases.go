@@ -25,7 +25,7 @@ var leaseMutants = []Mutant{
 	{
 		Name: "lease-number-reused", Rule: "Books", By: Pure,
 		Means: "leases get the log's index as their number, so two leases of one entry share it",
-		Edits: []Edit{{"fsm.State.grant", "assign 3 of 8",
+		Edits: []Edit{{"fsm.State.grant", "assign 3 of 9",
 			before("s.last.Lease = lease.ID(s.index) - 1")}},
 	},
 	{
@@ -108,7 +108,7 @@ var leaseMutants = []Mutant{
 		Name: "expired-leases-kept", Rule: "Books", By: Tested,
 		Means: "expired leases of short windows take the room of a lease that may still be returned",
 		Test:  Test{"fsm", "TestLeasesThatAreOverMakeRoom"},
-		Edits: []Edit{{"fsm.State.grant", "call 1 of 5", drop}},
+		Edits: []Edit{{"fsm.State.grant", "call 1 of 6", drop}},
 	},
 	{
 		Name: "roll-ends-no-lease", Rule: "Books", By: Pure,

@@ -185,12 +185,12 @@ var lifeMutants = []Mutant{
 	{
 		Name: "timed-from-receipt", Rule: "R7", By: Pure, Ablation: "W_abl_ii_receipt",
 		Means: "the duration of a lease counts from the arrival of the answer",
-		Edits: []Edit{{"lease.Holder.acceptGrant", "assign 6 of 13 > call 1 of 2", "now.plus($2)"}},
+		Edits: []Edit{{"lease.Holder.acceptGrant", "assign 6 of 14 > call 1 of 2", "now.plus($2)"}},
 	},
 	{
 		Name: "timed-from-last-send", Rule: "R7", By: Pure, Ablation: "W_abl_vi_lastsend",
 		Means: "the duration counts from the latest attempt, though the answer is to an earlier one",
-		Edits: []Edit{{"lease.Holder.acceptGrant", "assign 6 of 13 > call 1 of 2",
+		Edits: []Edit{{"lease.Holder.acceptGrant", "assign 6 of 14 > call 1 of 2",
 			"h.request.attempts[(h.request.lastAttempt-1)%MaxAttempts].start.plus($2)"}},
 	},
 	{

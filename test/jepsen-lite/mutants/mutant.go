@@ -76,7 +76,7 @@ func All() []Mutant {
 		slidingMutants, bucketMutants, timedMutants, childMutants, batchMutants, waiterMutants,
 		directClientMutants, directServerMutants, directTraceMutants,
 		compactMutants, holdMutants, slotMutants, familyMutants, firstHitMutants,
-		overrideMutants, calendarMutants, sharedMutants,
+		overrideMutants, calendarMutants, extendedMutants, sharedMutants,
 		nodeMutants, streamMutants, logMutants, identityMutants, reservationMutants,
 		damageMutants, logStoreMutants, loadMutants, objectMutants, pacingMutants,
 		llmStreamMutants, webMutants, outageMutants, amountMutants, priceMutants,
