@@ -49,7 +49,8 @@ func (w *world) saveLedger() savedLedger {
 	for s, charges := range w.usage {
 		for _, c := range charges {
 			// A limiter may not have reported its overrun yet, and the new cluster takes no settlement.
-			c.request = &request{n: c.request.n, spent: min(c.request.spent, c.request.n)}
+			c.request = &request{n: c.request.n, spent: min(c.request.spent, c.request.n),
+				reportLost: c.request.reportLost || c.request.mayBeUnreported()}
 			saved.usage[s] = append(saved.usage[s], c)
 		}
 	}

@@ -86,7 +86,9 @@ func (w *world) isExact(r *request) bool {
 	h := w.hierarchy(r.budget)
 	exact := r.isPlain() && r.refusal == "" && r.limiter != nil && !r.opening && !w.indebted &&
 		!r.start.Before(w.inexactUntil) && !h.has(budget.Limit.Concurrent) &&
-		!slices.ContainsFunc(h, func(p *policy) bool { return p.Sharing != nil })
+		!slices.ContainsFunc(h, func(p *policy) bool {
+			return p.Sharing != nil || w.regionalLease(p.Name) > 0 // regions hold unused credits
+		})
 	for _, p := range w.processes {
 		exact = exact && w.inSync(p, r.start)
 	}

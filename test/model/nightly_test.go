@@ -42,6 +42,8 @@ func TestNightly(t *testing.T) {
 		switch seed % 4 {
 		case 1:
 			s = generateDirect(seed)
+		case 2:
+			s = generateRegional(seed)
 		case 3:
 			s = generateExact(seed)
 		}

@@ -28,6 +28,8 @@ var parameters = map[string][]string{
 	"sharing":  {"none", "none", "client"},
 	"plans":    {"none", "pro", "both", "both", "both"},
 	"planned":  {"8", "2", "20"}, // the amount of the plan pro
+	"survive":  {"none"},         // generateRegional chooses other values
+	"percent":  {"50"},
 	// Operator actions.
 	"plan":   {"pro", "free", "none"},
 	"gift":   {"2", "1", "30"}, // the amount of a credit
@@ -71,7 +73,7 @@ var unusual = map[string][]string{
 // Groups of parameters.
 const (
 	ofBudget = "budget parent keys kind amount per burst kind2 metric2 amount2 per2 mode degraded " +
-		"weight sharing plans planned as"
+		"weight sharing plans planned survive percent as"
 	ofOverride = "budget limit scope key"
 	ofLimiter  = "client budget key via policy option"
 	ofCall     = ofLimiter + " n tok used want deadline async repeat"
@@ -184,6 +186,7 @@ var operations = []operation{
 	serviceCall("ServiceCheck", ofService, 0, (*request).serviceCheck),
 	serviceCall("ServiceReserve", ofService, durable, (*request).serviceReserve),
 	inlineCall("ServiceInline"),
+	{"traffic", rare, "client budget time want", (*world).traffic, ""},
 	{"Pay", 3, ofLimiter + " used", (*world).pay, ""},
 	{"Settle", 3, "ref used", (*world).settle, "Reservation.Settle Reservations.Settle Slot.Release"},
 	{"Cancel", 2, "ref", (*world).cancel, "Reservation.Cancel Reservations.Cancel"},

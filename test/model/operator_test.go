@@ -69,6 +69,9 @@ func budgetFile(s step) string {
 	if s.get("sharing") != "none" && !strings.Contains(limits, "slots") {
 		file += ", sharing: {by: " + s.get("sharing") + "}"
 	}
+	if s.get("survive") != "none" {
+		file += fmt.Sprintf(", regional: {survive: %s, percent: %s}", s.get("survive"), s.get("percent"))
+	}
 	return "budgets: [{" + file + plansField(s) + "}]"
 }
 

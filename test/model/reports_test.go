@@ -95,7 +95,9 @@ func (w *world) checkUsage(step) {
 func (w *world) judgeUsage(s series, got int64) {
 	var least, most int64
 	for _, c := range w.usage[s] {
-		least += c.credits()
+		if !c.request.reportLost {
+			least += c.credits()
+		}
 		if most += c.credits(); c.request.refundLost {
 			most += c.request.n*c.weight - c.credits()
 		}

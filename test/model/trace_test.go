@@ -72,6 +72,7 @@ func playTraced(t *testing.T, s script) result {
 	for _, dir := range rec.clusters {
 		checked := must(twin.Check(slices.Concat(must(trace.Files(dir)), clients), twin.Options{}))
 		r.Direct += checked.DirectGrants + checked.DirectDenials
+		r.FromParts += checked.PartsCredits
 		if v := checked.Violation; v != nil && r.Property == "" {
 			r.Property, r.Message = "trace", fmt.Sprintf("%v: %+v", v, v.Events[0].Event)
 		}

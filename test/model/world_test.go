@@ -16,6 +16,7 @@ import (
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/core/access"
 	"github.com/leased-io/leased/internal/admission"
+	"github.com/leased-io/leased/internal/parts"
 	"github.com/leased-io/leased/internal/spend/wallet"
 	"github.com/leased-io/leased/internal/testcluster"
 	"github.com/leased-io/leased/node"
@@ -46,6 +47,7 @@ type result struct {
 	Transcript        string
 	Exact             int   // the number of requests to which the lower bound applied
 	Direct            int64 // the number of direct decisions in the trace, if there is one
+	FromParts         int64 // the credits that were admitted from parts, likewise
 }
 
 // world is the system under test together with its model. Only the script's goroutine uses it.
@@ -107,6 +109,8 @@ type process struct {
 	epochBase time.Duration
 	// missedEdit reports that its limiters may still enforce an earlier definition of a budget.
 	missedEdit bool
+	// reportedUntil is the time up to which the cluster knows its admissions from parts.
+	reportedUntil time.Time
 }
 
 // play runs a script in a synctest bubble, up to the first violation.
@@ -196,6 +200,9 @@ func (w *world) sleep(d time.Duration) {
 	w.expireOverrides(w.now())
 	for _, p := range w.processes {
 		p.missedEdit = p.missedEdit && !w.inSync(p, time.Now())
+		if since := time.Now().Add(-parts.MaxRenewInterval - prompt); w.inSync(p, since) {
+			p.reportedUntil = since
+		}
 	}
 }
 
@@ -255,8 +262,12 @@ func (w *world) nodeStarted() {
 }
 
 func (w *world) newClient(p *process) {
+	options := w.recording.newClient()
+	if p.name != homeClient {
+		options = append(options, client.Regional())
+	}
 	var err error
-	p.client, err = client.New(w.cluster.Endpoints(), append(w.recording.newClient(),
+	p.client, err = client.New(w.cluster.Endpoints(), append(options,
 		client.WithToken("client"+p.name), client.TokenInPlainText(),
 		client.WithDialOptions(grpc.WithContextDialer(p.link.dial)))...)
 	w.check(err)
