@@ -187,12 +187,12 @@ func (l *Limit) availableAtWithoutParts(
 }
 
 // availableAtUncapped is availableAt, except that a token bucket looks beyond the end of its
-// window.
+// window. A closed one with parts does not, because they may be released before it opens.
 func (l *Limit) availableAtUncapped(
 	a *budget.Account, key string, need budget.Credits, t budget.Instant,
 ) budget.Instant {
 	at := l.availableAt(a, key, need, t)
-	if l.spec.Refills() && at == l.windowEnd() {
+	if l.spec.Refills() && at == l.windowEnd() && (l.load == nil || !l.Closed()) {
 		return max(at, l.refilledAt(*a, key, max(1, need)))
 	}
 	return at
