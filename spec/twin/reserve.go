@@ -1,7 +1,6 @@
 package twin
 
 import (
-	"maps"
 	"slices"
 
 	"github.com/leased-io/leased/trace"
@@ -35,8 +34,8 @@ func (d debtor) names(l *limit) bool {
 // debt is what a session owes of a limit, and since when.
 type debt struct {
 	n, since int64
-	// ambiguous says that limits of several kinds have the debtor's name. A holder does not record
-	// which of them it owes, so the debt is not checked.
+	// ambiguous says that limits of several kinds have the debtor's name, or none any more. A
+	// holder does not record which limit it owes then, so the debt is not checked.
 	ambiguous bool
 }
 
@@ -168,13 +167,14 @@ func (m *model) isAmbiguous(of debtor) bool {
 	return n > 1
 }
 
-// dropMovedDebts forgets a session's debts on limits that l has replaced. Its holder has moved them
-// to l, and records them under that name.
+// dropMovedDebts stops checking a session's debts on removed limits, when it accepts a lease of l.
+// Its holder moves or forgives them without an event, once it learns of the removal.
 func (m *model) dropMovedDebts(s *session, l *limit) {
-	maps.DeleteFunc(s.debts, func(of debtor, _ debt) bool {
-		return of.budget == l.budget && of.metric == l.metric && of.per != l.per &&
-			!slices.ContainsFunc(m.inForce, of.names)
-	})
+	for of := range s.debts {
+		if !of.names(l) && !slices.ContainsFunc(m.inForce, of.names) {
+			s.debts[of] = debt{ambiguous: true}
+		}
+	}
 }
 
 // owesNothing refuses an admission while its session owes something of that limit. Admissions may

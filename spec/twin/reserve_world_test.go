@@ -125,6 +125,33 @@ var plantedInCalls = []plantedViolation{
 	}},
 }
 
+// TestDebtsOnRemovedLimits: a holder repays debts until it learns that their limits were removed,
+// and then forgives them. The checker rejected a repayment, and a later limit of the same name.
+func TestDebtsOnRemovedLimits(t *testing.T) {
+	w := timedWorld()
+	old := []*policy{w.put("team", "calls", 9, second, 0), w.put("team", "calls", 9, 2*second, 0)}
+	h := w.open(w.process("app"), "team", "")
+	for _, p := range old {
+		w.record(h.file, trace.Event{Kind: trace.KindOwe, Session: h.id, Metric: "calls", Per: p.per,
+			N: 2})
+	}
+	h.seq++
+	attempt, other := h.send(), perWindow(9, second)
+	other.metric = "bytes"
+	var leases []*held
+	w.entry(func() {
+		leases = h.charge(1, old...)
+		w.replace(old, other)
+	})
+	h.accept(attempt, leases...)
+	for _, l := range leases {
+		w.record(h.file, trace.Event{Kind: trace.KindRepay, Session: h.id, Lease: l.id, N: 1})
+	}
+	h.acquire(1, other)
+	h.admit(h.acquire(1, w.put("team", "calls", 9, second, 0))[0], 1)
+	checkValid(t, w, 3, Options{})
+}
+
 // TestDebtMovesWithItsLimit: a limit is replaced and then restored. The checker still expected the
 // debt that the holder had moved to the replacement and repaid there.
 func TestDebtMovesWithItsLimit(t *testing.T) {
