@@ -37,6 +37,9 @@ type log struct {
 	plans    bool
 	wait     func() int64
 	broken   error
+	now      int64 // real time, which runs like cluster time
+	// partsStep, if set, may take a step with parts in place of the usual ones.
+	partsStep func() bool
 
 	parent lease.SessionID // 0: none is open
 	opens  []lease.Request // the latest opening requests, to be sent again
@@ -77,15 +80,15 @@ func PlayErrands(seed uint64, steps int, dir string) (file string, broken, err e
 
 func play(seed uint64, steps int, dir string, mode func(*log)) (file string, broken, err error) {
 	r := rand.New(rand.NewPCG(seed, 0x10c5))
-	now := int64(0)
-	clock := trace.Clock{Name: "virtual", Now: func() int64 { now++; return now }}
+	l := &log{now: 1}
+	clock := trace.Clock{Name: "virtual", Now: func() int64 { return l.now }}
 	file = filepath.Join(dir, "n1.jsonl")
 	record, err := trace.Create(file,
 		trace.Event{Run: "log", Recorder: "n1", Role: trace.RoleNode, DriftPPM: 5000}, clock)
 	if err != nil {
 		return "", nil, err
 	}
-	l := &log{r: r, s: fsm.New(record.Record), again: fsm.New(nil), record: record, index: 1,
+	*l = log{now: 1, r: r, s: fsm.New(record.Record), again: fsm.New(nil), record: record, index: 1,
 		b: budget.Budget{Name: "b", Keyed: r.IntN(2) == 0}, changes: 1 + 24*r.IntN(2)}
 	l.wait = l.pause
 	mode(l)
@@ -103,7 +106,9 @@ func play(seed uint64, steps int, dir string, mode func(*log)) (file string, bro
 	}
 	l.replace()
 	for range steps {
-		l.step()
+		if l.partsStep == nil || !l.partsStep() {
+			l.step()
+		}
 	}
 	if l.broken == nil && l.s.Hash() != l.again.Hash() {
 		l.broken = errors.New("a replay comes to another state")
@@ -115,6 +120,7 @@ func play(seed uint64, steps int, dir string, mode func(*log)) (file string, bro
 // reads it as the log has it, and must come to the same.
 func (l *log) do(wait int64, c fsm.Command) fsm.Result {
 	l.index++
+	l.now += wait
 	e := fsm.Entry{Epoch: 1, Stamp: l.s.T() + budget.Instant(wait), Commands: []fsm.Command{c}}
 	res := l.s.Apply(l.index, 1, e)[0]
 	err := fsm.Check(l.s)
