@@ -16,7 +16,8 @@ import (
 // Plan is an ordered list of budget changes.
 type Plan struct {
 	Steps []Step // parents are put first, and deleted last
-	// DenialWarnings name the limits that may deny all requests for a long time after the change.
+	// DenialWarnings name the limits that may deny all requests for a long time after the change, and
+	// the regional budgets in which it may take effect late.
 	DenialWarnings []string
 	// OverrideWarnings name the overrides, blocks, resets and credits that end with the change.
 	OverrideWarnings []string

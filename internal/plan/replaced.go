@@ -33,7 +33,7 @@ func (s Step) replacements() (limits []budget.Limit) {
 // denialWarnings names the limits that may deny all requests for a long time, given the usage of
 // the old limits. The usage of a keyed budget is not known.
 func (s Step) denialWarnings(usage []admin.LimitUsage) (lines []string) {
-	lines = s.blockWarnings()
+	lines = append(s.blockWarnings(), s.regionalWarnings()...)
 	if s.current.Keyed {
 		return lines
 	}
@@ -58,6 +58,15 @@ func (s Step) denialWarnings(usage []admin.LimitUsage) (lines []string) {
 			"immediately", s.Desired.Name, LimitName(l), first.EndsIn.Round(time.Second), used))
 	}
 	return lines
+}
+
+// regionalWarnings says how late a change of a regional budget's limits may take effect.
+func (s Step) regionalWarnings() []string {
+	if !s.current.Regional.Enabled() || slices.Equal(s.current.Limits, s.stored().Limits) {
+		return nil
+	}
+	return []string{fmt.Sprintf("budget %s: a regional limiter that cannot reach the cluster keeps "+
+		"serving under the previous limits for up to %s", s.Desired.Name, s.current.Regional.LeaseTTL())}
 }
 
 // blockWarnings names the limits that the step newly blocks.
