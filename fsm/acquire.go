@@ -62,7 +62,7 @@ func (s *State) acquire(r *lease.Request) Result {
 	if len(r.Parts) > 0 {
 		res.Parts = s.askParts(ss, &sc, r)
 	}
-	ss.Seq, ss.Decided = r.Seq, decision{At: s.t, Result: res}
+	ss.Seq, ss.Decided = r.Seq, decision{At: s.t, Result: compactResult(&res)}
 	s.addBalances(&res, &sc)
 	return res // may be shared, since decision.answer returns a copy
 }

@@ -195,7 +195,7 @@ func appendResult(b []byte, r *Result) ([]byte, error) {
 	opened := r.Session != 0 && (len(r.Levels) > 0 || r.Template != "")
 	if r.Detail != "" || opened || len(r.Limits) > 0 || r.Rules != nil || len(r.Parts) > 0 ||
 		r.Created || r.Changed || r.Reservation != nil || r.Need != 0 || r.Spend != nil {
-		return codec.AppendValue(b, r)
+		return codec.AppendValue(b, *r) // a copy, so that the caller's result does not escape
 	}
 	start := len(b)
 	b = append(b, codec.Map+1, 1)

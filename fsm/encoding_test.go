@@ -178,7 +178,7 @@ func TestDigestRecord(t *testing.T) {
 		of    reflect.Type
 		known int
 	}{
-		{reflect.TypeFor[Result](), 24},
+		{reflect.TypeFor[Result](), 25},
 		{reflect.TypeFor[Decided](), 4},
 		{reflect.TypeFor[lease.Grant](), 6},
 		{reflect.TypeFor[lease.Denial](), 5},
@@ -208,7 +208,9 @@ func TestDigestRecord(t *testing.T) {
 			for range r.IntN(2) * r.IntN(3) {
 				res.Taken = append(res.Taken, budget.Credits(n()))
 			}
-			switch r.IntN(13) {
+			switch r.IntN(14) {
+			case 13:
+				res.Parts = []lease.PartsGrant{{Limit: u(), Size: budget.Credits(n())}}
 			case 12:
 				res.Spend = &spend.Answer{Decisions: []spend.Decision{{Amount: budget.Credits(n())}}}
 			case 10:

@@ -216,7 +216,7 @@ func checkSessions(s *State) error {
 func checkDecisions(s *State) error {
 	for _, ss := range s.sessions {
 		d := ss.Decided
-		ok := d.At >= 0 && d.At <= ss.Touched && d.Result.Session == 0 && d.Result.Taken == nil
+		ok := d.At >= 0 && d.At <= ss.Touched && d.Result.Session == 0
 		switch r := d.Result; r.Code {
 		case 0:
 			ok = ok && ss.Seq == 0 && d.At == 0

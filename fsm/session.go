@@ -2,7 +2,6 @@ package fsm
 
 import (
 	"fmt"
-	"slices"
 
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/fsm/internal/ledger"
@@ -61,12 +60,6 @@ type session struct {
 	touchedSeq   uint64 // is larger the later the session was touched
 }
 
-// decision is the answer to a request, and the cluster time at which it was given.
-type decision struct {
-	At     budget.Instant `cbor:"1,keyasint"`
-	Result Result         `cbor:"2,keyasint"`
-}
-
 // limitRecord tracks a session's use of one limit. It records the window in which the session was
 // last counted as a holder, or -1 if it has only held parts.
 type limitRecord struct {
@@ -82,29 +75,6 @@ type limitRecord struct {
 	Parts bool `cbor:"6,keyasint,omitempty"`
 	// row is where the session's account was in the limit's table: see ledger.Limit.Hint.
 	row int32
-}
-
-// answer returns the decision as a retry is told it at t: with what is left of its durations (R5).
-func (d decision) answer(t budget.Instant) Result {
-	passed := t.Sub(d.At)
-	r := d.Result
-	r.Grants = slices.Clone(r.Grants)
-	for i := range r.Grants {
-		r.Grants[i].TTL -= passed
-	}
-	r.Parts = slices.Clone(r.Parts)
-	for i := range r.Parts {
-		r.Parts[i].TTL = max(0, r.Parts[i].TTL-passed)
-	}
-	if r.Denial != nil {
-		denial := *r.Denial
-		denial.RetryAfter -= passed
-		if denial.Refilled > 0 {
-			denial.Refilled = max(1, denial.Refilled-passed)
-		}
-		r.Denial = &denial
-	}
-	return r
 }
 
 // expires returns when the session ends if no other command of it comes.

@@ -163,7 +163,8 @@ func appendSession(b []byte, ss *session) ([]byte, error) {
 	b = append(b, 5, codec.Map+2, 1)
 	b = codec.AppendInt(b, int64(ss.Decided.At))
 	var err error
-	if b, err = appendResult(append(b, 2), &ss.Decided.Result); err != nil {
+	decided := ss.Decided.Result.expand()
+	if b, err = appendResult(append(b, 2), &decided); err != nil {
 		return nil, err
 	}
 	b = codec.AppendInt(append(b, 6), int64(ss.Touched))

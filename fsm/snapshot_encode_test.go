@@ -293,7 +293,7 @@ func TestAppendItems(t *testing.T) {
 	u := func() uint64 { return r.Uint64() >> r.IntN(64) * uint64(r.IntN(2)) }
 	for range sample(20_000) {
 		ss := session{ID: lease.SessionID(u()), Budget: "b", Seq: u(),
-			Decided: decision{At: budget.Instant(n()), Result: Result{Code: Code(r.IntN(14))}},
+			Decided: decision{At: budget.Instant(n()), Result: acquireResult{Code: Code(r.IntN(14))}},
 			Touched: budget.Instant(n())}
 		if r.IntN(2) == 0 {
 			ss.Key = string(make([]byte, r.IntN(300)))

@@ -26,7 +26,8 @@ type LimitStatus struct {
 	// Left is what may be granted. It is 0 while the limit is closed.
 	Left budget.Credits
 	// Opens is when all of the limit may be granted again, in cluster time, if nothing is granted
-	// until then. That excludes parts. For a bucket without any, it is at most the end of its window.
+	// until then. That excludes its own parts. For a bucket without parts, it is at most the end of
+	// its window.
 	Opens budget.Instant
 	// CreditedAccounts counts the limit's accounts, of all keys, with a reset or credit in effect.
 	// KeepsCredits says whether an edit that replaces the limit passes these on to its successor. Both
@@ -47,7 +48,7 @@ func (l *Limit) Status(key string, now budget.Instant) LimitStatus {
 func (l *Limit) status(key string, now budget.Instant) LimitStatus {
 	spec := l.ForKey(key)
 	a := l.accountAt(key, now)
-	opens := l.availableAt(&a, key, l.fullBalance(key, now), now)
+	opens := l.availableAt(&a, key, max(1, spec.Capacity()-l.parts.Counted(now)), now)
 	if until := l.blockedUntil(key); until > 0 {
 		opens = max(opens, min(until, now.Add(budget.MaxPer)))
 	}
