@@ -249,8 +249,8 @@ func (l *limit) mayAddParts(n int64) *Violation {
 		"parts that ended less than a period ago", n, l.serial, max(0, left), ended)
 }
 
-// withinCeiling checks that the leases that were extended under a ceiling, or under a lower one, add
-// up to at most that ceiling (P5). A lowered amount therefore binds after one lease.
+// withinCeiling checks that the leases that were extended under a ceiling, or under a lower one,
+// add up to at most that ceiling (P5). A lowered amount therefore binds after one lease.
 func (l *limit) withinCeiling(ceiling int64) *Violation {
 	var leased int64
 	for _, g := range l.parts.own {

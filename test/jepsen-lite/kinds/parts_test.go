@@ -154,7 +154,8 @@ func (p *partsLog) serve(h *region) {
 var outcomes = map[fsm.Code]lease.Outcome{fsm.CodeDone: lease.Granted, fsm.CodeDenied: lease.Denied,
 	fsm.CodeTooLarge: lease.TooLarge, fsm.CodeChanged: lease.Changed}
 
-// exchange sends a region's request, and may lose the answer. It returns false if the session ended.
+// exchange sends a region's request, and may lose the answer. It reports whether the session
+// is still open.
 func (p *partsLog) exchange(h *region, now lease.Reading) bool {
 	if r, due := h.Poll(now); due {
 		h.request = &r
