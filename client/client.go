@@ -87,7 +87,7 @@ func New(endpoints []string, opts ...Option) (*Client, error) {
 		Endpoints: endpoints, CallTimeout: o.callTimeout, TLSDir: o.tlsDir, Logger: o.logger,
 		TLSSystemCA: o.tlsSystemCA, TLSCluster: o.tlsCluster, Token: o.token,
 		DialOptions: o.dialOptions, Unary: o.unaryCalls, Notified: c.notified,
-		Interrupted: c.interrupted, Detector: detector,
+		Interrupted: c.interrupted, Reconnected: c.reconnected, Detector: detector,
 	})
 	if err != nil {
 		return nil, err

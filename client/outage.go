@@ -40,6 +40,17 @@ func (c *Client) newDetector(clock *clock) *outage.Detector {
 	})
 }
 
+// reconnected retries at once what has failed during an outage, which a new connection may end.
+func (c *Client) reconnected() {
+	if c.Outage() == 0 {
+		return
+	}
+	c.detector.ProbeNow()
+	for _, l := range c.sessions.all() {
+		l.retryNow()
+	}
+}
+
 // Outage returns how long the cluster has responded to no request of this client, if that is at
 // least DefaultUnavailableAfter, and otherwise 0. The first response ends an outage, and the client
 // probes for it. A cluster that is slow or out of capacity is not down. Outage does not block.

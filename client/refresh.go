@@ -186,6 +186,16 @@ func (l *Limiter) wakeLocked() {
 	}
 }
 
+// retryNow ends the backoff after an attempt without a decision.
+func (l *Limiter) retryNow() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.phase == pausing && l.call != nil {
+		l.phase = resting
+		l.wakeLocked()
+	}
+}
+
 // wakeSoonLocked schedules a tick within busyTickInterval, for work that is not urgent.
 func (l *Limiter) wakeSoonLocked(now lease.Reading) {
 	if since := time.Duration(now.Mono - l.lastTick); since < busyTickInterval {

@@ -56,6 +56,17 @@ func (d *Detector) checkLocked(now time.Time) (began bool) {
 	return true
 }
 
+// ProbeNow sends a probe without the usual delay, if there is an outage and no probe is in flight.
+// It does not block.
+func (d *Detector) ProbeNow() {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.reported && !d.probing && !d.closed {
+		d.probing = true
+		d.tasks.Go(d.probe)
+	}
+}
+
 func (d *Detector) probe() {
 	d.cfg.Probe()
 	d.mu.Lock()

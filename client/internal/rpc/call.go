@@ -93,6 +93,7 @@ func (c *Cluster) attempt(ctx context.Context, call func(context.Context, *Node)
 		c.decided()
 		return nil
 	}
+	c.watchReconnect(to.cc)
 	return c.judge(ctx, to.addr, node.leader, err)
 }
 

@@ -53,6 +53,9 @@ type Config struct {
 	// Interrupted is called when a stream that has carried responses ends, which ends its notices. It
 	// must not block, and may be nil.
 	Interrupted func()
+	// Reconnected is called when a connection is ready again after an attempt has failed without it.
+	// It must not block, and may be nil.
+	Reconnected func()
 	// Detector takes the outcome of each attempt. It may be nil.
 	Detector *outage.Detector
 }
@@ -72,6 +75,7 @@ type Cluster struct {
 	unary       bool
 	notified    func(*leasedv1.Notice)
 	interrupted func()
+	reconnected func()
 	detector    *outage.Detector // may be nil
 	closed      chan struct{}
 	// tasks are the streams, and the connections that are being closed. grpc takes up to five
@@ -79,6 +83,8 @@ type Cluster struct {
 	tasks sync.WaitGroup
 
 	identity identity
+	// reconnecting has the connections that watchReconnect waits for, as keys.
+	reconnecting sync.Map
 
 	mu        sync.Mutex
 	endpoints endpoints
@@ -96,6 +102,7 @@ func NewCluster(config Config) (*Cluster, error) {
 		unary:       config.Unary,
 		notified:    config.Notified,
 		interrupted: config.Interrupted,
+		reconnected: config.Reconnected,
 		detector:    config.Detector,
 		closed:      make(chan struct{}),
 		byAddr:      make(map[string]*grpc.ClientConn),
@@ -111,9 +118,8 @@ func NewCluster(config Config) (*Cluster, error) {
 		return nil, err
 	}
 	c.secured = config.TLSDir != "" || config.TLSSystemCA || len(config.DialOptions) > 0
-	// A node that is back after a restart is found within the longest pause between attempts.
 	redial := grpcbackoff.Config{
-		BaseDelay: 100 * time.Millisecond, Multiplier: 1.6, Jitter: 0.2, MaxDelay: retryMax,
+		BaseDelay: 100 * time.Millisecond, Multiplier: 1.6, Jitter: 0.2, MaxDelay: redialMax,
 	}
 	c.dialOptions = append(wire.DialOptions(), grpc.WithConnectParams(grpc.ConnectParams{
 		Backoff: redial, MinConnectTimeout: config.CallTimeout,
