@@ -124,7 +124,12 @@ func (l *limitState) lowWater(now Reading, rtt time.Duration) budget.Credits {
 	n := l.standby(now, rtt)
 	switch {
 	case l.sizer == nil:
-		n = max(n, min(l.forecast(now, rtt), l.share(now))/4)
+		forecast, share := l.forecast(now, rtt), l.share(now)
+		n = max(n, min(forecast, share)/4)
+		if 8*rtt > l.maxTTL && forecast <= share && l.isHalfUnused(now) {
+			// The forecast covers half a lease, and a quarter of that runs out within the round trip.
+			n = max(n, min(forecast, l.demand.expected(2*rtt)))
+		}
 	case !l.idle(now):
 		n = max(n, l.sizerReserve(now, rtt))
 	}
