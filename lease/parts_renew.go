@@ -106,6 +106,9 @@ func (h *Holder) partsDemand(now Reading, l *limitState) parts.Estimate {
 	e := l.parts.demand.Estimate(now.Mono, h.rules.Regional.Survive)
 	most := h.rules.Regional.MaxParts(l.limit)
 	e.Need, e.Want = min(e.Need, most), min(e.Want, most)
+	if e.Need == most && most > 1 && 3*e.Mean < 2*float64(most) {
+		e.Need-- // mostly headroom, so the limiter is not saturated: see parts.Ask
+	}
 	return e
 }
 

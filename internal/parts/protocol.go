@@ -22,6 +22,7 @@ type Ask struct {
 	Keep budget.Credits `cbor:"2,keyasint,omitempty"`
 	// Need is how many parts the current demand calls for, and Want how many a recent peak does:
 	// Need <= Want. Both include Keep. Wants are served only after the needs of all sessions.
+	// A Need of all parts means that the limiter is saturated. It then leaves headroom to the others.
 	Need budget.Credits `cbor:"3,keyasint,omitempty"`
 	Want budget.Credits `cbor:"4,keyasint,omitempty"`
 	// Spent is how many credits the session has ever spent from parts of the limit, including those

@@ -1,6 +1,7 @@
 package parts
 
 import (
+	"math/big"
 	"slices"
 
 	"github.com/leased-io/leased/core/budget"
@@ -15,9 +16,13 @@ func (t Table) target(i int, terms Terms, now budget.Instant) budget.Credits {
 	// A silent session can neither release nor take parts, so the others divide the rest.
 	total, renewable := terms.Max, terms.Max
 	needs, extras := make([]budget.Credits, len(t.Sessions)), make([]budget.Credits, len(t.Sessions))
+	deferred, upFront := make([]budget.Credits, len(t.Sessions)), saturatedNeed(terms.Max)
 	for j, row := range t.Sessions {
 		if now < row.SilentAt {
 			needs[j], extras[j] = row.Need, row.Want-row.Need
+			if row.Need >= terms.Max {
+				needs[j], deferred[j] = upFront, row.Need-upFront
+			}
 		} else {
 			total = max(0, total-row.Lease.Size)
 		}
@@ -25,14 +30,22 @@ func (t Table) target(i int, terms Terms, now budget.Instant) budget.Credits {
 			renewable = max(0, renewable-row.Lease.Size)
 		}
 	}
-	divideFairly(divideFairly(total, needs), extras)
-	share := needs[i] + extras[i]
+	divideFairly(divideFairly(divideFairly(total, needs), deferred), extras)
+	share := needs[i] + deferred[i] + extras[i]
 	// Shares from different instants may add up to more than Max. After Max was lowered, the sessions
 	// may hold that many, and must not all renew them.
 	if own.Size > renewable {
 		return min(share, renewable)
 	}
 	return share
+}
+
+// saturatedNeed returns how many parts a session that needs all of them gets on equal terms with
+// the others: half, less the headroom that random arrivals need to be served from the other half.
+// Without that headroom, 12 of 25 parts would reject 12 % of a demand of 10 per period.
+func saturatedNeed(maxParts budget.Credits) budget.Credits {
+	headroom := 2 * budget.Credits(new(big.Int).Sqrt(big.NewInt(int64(maxParts))).Int64())
+	return min(maxParts, max(1, maxParts/10, maxParts/2-headroom))
 }
 
 // divideFairly replaces each demand with its max-min fair share of total, and returns what is left.
