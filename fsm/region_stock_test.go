@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/lease"
 )
 
 const stockAmount = 10_000_000
@@ -153,6 +154,29 @@ func TestStockFollowsEdits(t *testing.T) {
 				t.Errorf("limit %d: got %d admissions and %d requests", most, w.admitted, w.requests)
 			}
 			w.close()
+		}
+	})
+}
+
+// A call may outlast the lease that it reserved from, which a regional holder ends early.
+func TestStockRefundsALongReservation(t *testing.T) {
+	eachLongLimit(t, func(t *testing.T, l budget.Limit) {
+		for _, start := range []time.Duration{0, 58 * time.Minute} { // an hour ends during the call
+			w := newRegionWorld(t, budget.MinSurvive, l)
+			w.traffic = regionTraffic{gap: time.Second, burst: 1, reserve: 100, use: 50}
+			w.idle(start)
+			w.run(15 * time.Second)
+			var r lease.Reservation
+			if v := w.holder.Reserve(w.reading(), lease.Cost{100}, &r); v != lease.Admitted {
+				t.Fatalf("got %v, want an admission", v)
+			}
+			w.run(4 * time.Minute)
+			w.holder.Settle(w.reading(), &r, lease.Cost{0})
+			w.run(time.Minute)
+			w.close()
+			if got, want := w.take(stockAmount), stockAmount-w.used; got < want {
+				t.Errorf("the account has %d credits left, want %d", got, want)
+			}
 		}
 	})
 }

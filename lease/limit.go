@@ -238,7 +238,7 @@ func (l *limitState) addLease(now Reading, d heldLease, windowEnd Reading, rec *
 // false if the limit has a lease of a later window.
 func (l *limitState) enterWindow(w budget.Window, end Reading, rec *recorder) bool {
 	older := func(d *heldLease) bool { return !d.timed && d.window < w }
-	l.endPledged(rec, func(d *heldLease) bool { return older(d) && !d.refundsLate })
+	l.endPledged(rec, func(d *heldLease) bool { return older(d) && (!d.refundsLate || !l.timed) })
 	l.endLeases(rec, older)
 	if slices.ContainsFunc(l.leases, func(d heldLease) bool { return !d.timed && d.window > w }) {
 		return false

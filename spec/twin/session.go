@@ -174,14 +174,14 @@ func (m *model) endSession(e *trace.Event) *Violation {
 
 // endsTold checks, when a session asks for something new, that its holder has told the end of each
 // lease whose life was over when the session last sent or took anything: it has looked since. Those
-// of sliding limits go on while reservations may give something back, which counts for longer.
+// that can be refunded late go on while reservations may give something back.
 func (s *session) endsTold(p *process, at *Located) *Violation {
 	s.held = slices.DeleteFunc(s.held, func(g *lease) bool { return g.state == leaseGone })
 	if p.gap {
 		return nil
 	}
 	for _, g := range s.held {
-		if len(g.reserved) > 0 && g.limit != nil && g.limit.name == KindSliding {
+		if len(g.reserved) > 0 && g.limit != nil && g.limit.refundsLate() {
 			continue
 		}
 		if g.started && s.looked-g.start >= g.life {
@@ -191,6 +191,12 @@ func (s *session) endsTold(p *process, at *Located) *Violation {
 		}
 	}
 	return nil
+}
+
+// refundsLate reports whether a reservation may be refunded after its lease's life. A sliding limit
+// still counts the credits then, and so does a fixed window whose lease a regional holder ended.
+func (l *limit) refundsLate() bool {
+	return l.name == KindSliding || l.name == KindWindow && l.m.version >= extendsLeases
 }
 
 // ends is a process whose file is at its end: its leases are over, and if it is complete, it has

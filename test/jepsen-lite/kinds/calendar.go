@@ -18,13 +18,13 @@ func PlayCalendar(seed uint64, steps int, dir string) (file string, broken, err 
 func PlayExtended(seed uint64, steps int, dir string) (file string, broken, err error) {
 	return play(seed, steps, dir, func(l *log) {
 		l.calendar, l.extends = true, true
-		l.wait = func() int64 { return min(l.stroll(), l.stroll()) }
+		l.wait = func() int64 { return min(l.stroll(), l.stroll(), int64(2*time.Minute)) }
 	})
 }
 
 // withSurvive draws new regional settings for a budget that can have them, in PlayExtended.
 func (l *log) withSurvive(b budget.Budget) budget.Budget {
-	if !l.extends || l.s.Version() != fsm.LatestVersion {
+	if !l.extends {
 		return b
 	}
 	choices := []time.Duration{0, budget.MinSurvive, time.Minute, budget.MaxSurvive}
@@ -94,6 +94,9 @@ func (l *log) correct() {
 func (l *log) align(m budget.Limit) budget.Limit {
 	aligns := []budget.Align{budget.AlignMinute, budget.AlignHour, budget.AlignDay, budget.AlignWeek,
 		budget.AlignMonth}
+	if l.extends { // a regional budget cannot have minutes, and hours end most often
+		aligns[0] = budget.AlignHour
+	}
 	zone := append([]string{budget.UTCZone}, oddZones...)[l.r.IntN(1+len(oddZones))]
 	return budget.Limit{Metric: m.Metric, Amount: m.Amount, Align: aligns[l.r.IntN(len(aligns))],
 		Zone: zone}
