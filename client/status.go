@@ -42,7 +42,7 @@ type Status struct {
 	Counters  Counters
 	// Regional reports that the client has the option Regional, and that the budget is regional.
 	// Autonomy is then how long the limiter could serve its current demand without the cluster. It is
-	// 0 while the limiter holds fewer parts than that demand needs.
+	// 0 before the first request, and near 0 while the limiter has too few parts for its demand.
 	Regional bool
 	Autonomy time.Duration
 }

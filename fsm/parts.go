@@ -29,6 +29,9 @@ func (s *State) Parts(name string, now budget.Instant) (all []LimitParts) {
 	return all
 }
 
+// BudgetsWithParts returns the sorted names of the budgets of which sessions may hold parts.
+func (s *State) BudgetsWithParts() []string { return s.ledger.BudgetsWithParts() }
+
 // askParts applies a request's asks for parts, and returns one grant for each.
 func (s *State) askParts(ss *session, sc *scope, r *lease.Request) []lease.PartsGrant {
 	grants := make([]lease.PartsGrant, len(r.Parts))

@@ -92,7 +92,7 @@ func (s *search) limitsShown(keys map[fsm.AccountKey]bool, inUse int) ([]overvie
 				limits, keyed := st.Use(k.Budget, k.Key, s.now)
 				for _, in := range limits {
 					l := overview.Limit{LimitName: overview.Name(k.Budget, in.Limit), Key: k.Key,
-						Keyed: keyed, Blocked: in.Limit.Blocked}
+						Keyed: keyed, Blocked: in.Limit.Blocked, Parts: int64(in.Parts)}
 					l.Set(in.Limit, money.WithDebt(in.Used, in.Debt, l.Metric), in.Left, in.Ends.Sub(s.now))
 					if top.Add(l); keyed && in.Used > 0 {
 						inUse--

@@ -183,6 +183,7 @@ func statusOf(b fsm.BudgetStatus, now budget.Instant) *leasedv1.GetBudgetRespons
 
 			CreditedAccounts: uint64(l.CreditedAccounts),
 			KeepsCredits:     l.KeepsCredits,
+			Parts:            int64(l.Parts),
 		})
 	}
 	for _, o := range b.Overrides {

@@ -60,6 +60,8 @@ type LimitUsage struct {
 	// Both are zero if the leader runs an older release.
 	CreditedAccounts int
 	KeepsCredits     bool
+	// Parts is how much of Used consists of the parts of regional limiters, spent or not.
+	Parts budget.Credits
 }
 
 // Condition makes a change conditional on the state of the budget (compare-and-set).
@@ -220,6 +222,7 @@ func toBudgetStatus(in *leasedv1.GetBudgetResponse) (BudgetStatus, error) {
 
 			CreditedAccounts: int(w.GetCreditedAccounts()),
 			KeepsCredits:     w.GetKeepsCredits(),
+			Parts:            budget.Credits(w.GetParts()),
 		})
 	}
 	b.Overrides, err = toOverrides(in.GetOverrides(), len(put.Limits))

@@ -20,12 +20,12 @@ groups:
       # The next two also apply to gateways and Go programs.
       - alert: LeasedRegionalAutonomyLow
         # A process that has just started, or whose demand has risen, needs time to get its parts.
-        expr: leased_client_autonomy_seconds < 1
+        expr: min_over_time(leased_client_autonomy_seconds[2m]) < 1
         for: 10m
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} could not serve its demand for {{ $labels.budget }} without the cluster"
-          action: Compare the parts in 'leased top' with the demand. Raise regional.percent or the limit.
+          action: If 'leased top' shows fewer parts than the demand, raise regional.percent or the limit. A standby process needs traffic to hold anything.
       - alert: LeasedRegionalDisconnected
         expr: leased_client_autonomy_seconds and leased_client_unavailable > 0
         for: 15s

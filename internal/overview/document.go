@@ -129,6 +129,8 @@ type Limit struct {
 	Amount int64  `json:"amount"`        // the most at once: the amount, or a bucket's burst
 	Used   int64  `json:"used"`          // what is leased, spent or not
 	Left   int64  `json:"left"`
+	// Parts is how much of Used consists of the parts of regional limiters.
+	Parts int64 `json:"parts,omitempty"`
 	// Blocked says that the limit grants nothing, whatever its amount.
 	Blocked bool `json:"blocked,omitempty"`
 	*Window

@@ -20,6 +20,8 @@ type Regional struct {
 	// less HeardAgoMS.
 	AutonomyMS int64 `json:"autonomy_ms"`
 	HeardAgoMS int64 `json:"heard_ago_ms"`
+	// UpperBound says that this leader has no report, so that AutonomyMS is when the parts expire.
+	UpperBound bool `json:"upper_bound,omitempty"`
 	// Stale says that reports are overdue: the process is cut off, or has crashed.
 	Stale bool `json:"stale"`
 	// Parts has the parts of each limit of which the process holds some.
@@ -43,6 +45,9 @@ func (r *Regional) AddParts(p Parts) {
 	r.Parts = append(r.Parts, p)
 }
 
+// LacksAutonomy reports whether the process could serve alone for less than a second.
+func (r Regional) LacksAutonomy() bool { return r.AutonomyMS < 1000 }
+
 // ByUrgency puts stale rows first, then those without autonomy. It orders the others by name, so
 // that renewals do not move them.
 func ByUrgency(a, b Regional) int {
@@ -54,7 +59,7 @@ func (r Regional) rank() int {
 	switch {
 	case r.Stale:
 		return 0
-	case r.AutonomyMS == 0:
+	case r.LacksAutonomy():
 		return 1
 	}
 	return 2

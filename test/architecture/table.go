@@ -151,7 +151,8 @@ var Layers = []Layer{
 				"internal/direct internal/keyname internal/money internal/overview internal/spend lease " +
 				"node/internal/gossipio node/internal/metrics node/internal/page " +
 				"node/internal/raftio trace transport",
-			Tests: "internal/accountkey internal/certs/certstest internal/cputime " +
+			Tests: "client client/admin client/metrics " +
+				"internal/accountkey internal/certs/certstest internal/cputime " +
 				"internal/testcluster transport/leasedv1 transport/wire"},
 		{Package: "node/internal/raftio",
 			Purpose: "the transport, log store and snapshot store for hashicorp/raft, and workarounds for " +

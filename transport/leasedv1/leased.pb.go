@@ -5432,7 +5432,9 @@ type LimitStatus struct {
 	// Older nodes do not set it.
 	CreditedAccounts uint64 `protobuf:"varint,7,opt,name=credited_accounts,json=creditedAccounts,proto3" json:"credited_accounts,omitempty"`
 	// An edit that replaces the limit passes its resets and credits on to the new limit.
-	KeepsCredits  bool `protobuf:"varint,8,opt,name=keeps_credits,json=keepsCredits,proto3" json:"keeps_credits,omitempty"`
+	KeepsCredits bool `protobuf:"varint,8,opt,name=keeps_credits,json=keepsCredits,proto3" json:"keeps_credits,omitempty"`
+	// How much of `used` consists of the parts of regional limiters, spent or not.
+	Parts         int64 `protobuf:"varint,9,opt,name=parts,proto3" json:"parts,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5521,6 +5523,13 @@ func (x *LimitStatus) GetKeepsCredits() bool {
 		return x.KeepsCredits
 	}
 	return false
+}
+
+func (x *LimitStatus) GetParts() int64 {
+	if x != nil {
+		return x.Parts
+	}
+	return 0
 }
 
 // GetBudgetResponse describes a budget and its usage.
@@ -7681,7 +7690,7 @@ const file_transport_leasedv1_leased_proto_rawDesc = "" +
 	"\x06labels\x18\x03 \x03(\v2'.leased.v1.GetBudgetRequest.LabelsEntryR\x06labels\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x91\x02\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xa7\x02\n" +
 	"\vLimitStatus\x12&\n" +
 	"\x05limit\x18\x01 \x01(\v2\x10.leased.v1.LimitR\x05limit\x12\x16\n" +
 	"\x06window\x18\x02 \x01(\x03R\x06window\x12\x12\n" +
@@ -7690,7 +7699,8 @@ const file_transport_leasedv1_leased_proto_rawDesc = "" +
 	"\x04left\x18\x05 \x01(\x03R\x04left\x12$\n" +
 	"\x0eopens_in_nanos\x18\x06 \x01(\x03R\fopensInNanos\x12+\n" +
 	"\x11credited_accounts\x18\a \x01(\x04R\x10creditedAccounts\x12#\n" +
-	"\rkeeps_credits\x18\b \x01(\bR\fkeepsCredits\"\xfa\x01\n" +
+	"\rkeeps_credits\x18\b \x01(\bR\fkeepsCredits\x12\x14\n" +
+	"\x05parts\x18\t \x01(\x03R\x05parts\"\xfa\x01\n" +
 	"\x11GetBudgetResponse\x12)\n" +
 	"\x06budget\x18\x01 \x01(\v2\x11.leased.v1.BudgetR\x06budget\x12\x1a\n" +
 	"\brevision\x18\x02 \x01(\x04R\brevision\x12.\n" +

@@ -2,6 +2,8 @@ package ledger
 
 import (
 	"iter"
+	"maps"
+	"slices"
 	"time"
 
 	"github.com/leased-io/leased/core/budget"
@@ -34,6 +36,8 @@ type LimitStatus struct {
 	// are set only in a BudgetStatus.
 	CreditedAccounts int
 	KeepsCredits     bool
+	// Parts is how much of Used consists of the limit's parts, spent or not.
+	Parts budget.Credits
 }
 
 // Status returns the limit with the usage of key's account at now.
@@ -52,8 +56,9 @@ func (l *Limit) status(key string, now budget.Instant) LimitStatus {
 	if until := l.blockedUntil(key); until > 0 {
 		opens = max(opens, min(until, now.Add(budget.MaxPer)))
 	}
+	used := l.reportedUsage(&a, key, now)
 	return LimitStatus{Limit: spec, Serial: l.serial, Window: l.window, Ends: l.expectedWindowEnd(),
-		Used: l.reportedUsage(&a, key, now), Opens: opens,
+		Used: used, Parts: min(used, l.parts.Counted(now)), Opens: opens,
 		Left: max(0, l.remaining(&a, key, now)-l.overspendOf(l.debts[key]))}
 }
 
@@ -66,6 +71,9 @@ func (l *Limit) Summary(key string, now budget.Instant) (st LimitStatus, idle bo
 	st.CreditedAccounts, st.KeepsCredits = l.ledger.offsets.perLimit[l.serial], l.keepsCredits()
 	return st, l.activeAccounts() == 0 && l.defaultOverride == nil
 }
+
+// BudgetsWithParts returns the sorted names of the budgets that have a table of parts.
+func (ld *Ledger) BudgetsWithParts() []string { return slices.Sorted(maps.Keys(ld.withParts)) }
 
 // Available returns what key's account can grant at t, after it has repaid its debt.
 func (l *Limit) Available(key string, t budget.Instant) budget.Credits {
@@ -149,7 +157,7 @@ type AccountLimit struct {
 	Limit budget.Limit // effective for the key
 	// Amount is the most that the key can have: the burst of a bucket, and 0 if it is blocked.
 	Amount budget.Credits
-	// Spent and Leased together count against the limit. Leased is in live leases and open
+	// Spent and Leased together count against the limit. Leased is in live leases, parts and open
 	// reservations, whose holders may spend or return it. All slots in use are leased. None is
 	// negative: resets and credits reduce Spent down to 0, and do not change Leased.
 	Spent, Leased, Left budget.Credits
@@ -168,7 +176,7 @@ func (l *Limit) Usage(
 			spec, account := l.ForKey(key), l.accountAt(key, now)
 			// The leases may have been returned since they were added up.
 			charged := account.Charged() + l.externalCharges(&account, key, now) + l.offsetAmount(key, now)
-			usage := AccountLimit{Limit: spec, Leased: min(charged, leased(key)),
+			usage := AccountLimit{Limit: spec, Leased: min(charged, leased(key)+l.parts.Counted(now)),
 				Debt: l.debtAt(key, now)}
 			usage.Left = max(0, l.remaining(&account, key, now)-usage.Debt)
 			if usage.Spent = max(0, l.reportedUsage(&account, key, now)-usage.Leased); !spec.Blocked {

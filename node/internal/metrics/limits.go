@@ -9,7 +9,7 @@ import (
 	"github.com/leased-io/leased/fsm"
 )
 
-// MaxLimits bounds the limits that are told of: each is eight series.
+// MaxLimits bounds the limits that are told of: each is up to nine series.
 const MaxLimits = 1000
 
 // Limit is a limit of a budget, and what has become of its credits.
@@ -28,6 +28,8 @@ var (
 		limitLabels, nil)
 	usedDesc = prometheus.NewDesc("leased_limit_used",
 		"Credits counted against a limit: all leased credits, spent or not.", limitLabels, nil)
+	partsDesc = prometheus.NewDesc("leased_limit_parts",
+		"Credits of leased_limit_used that are parts of regional limiters.", limitLabels, nil)
 	outDesc = prometheus.NewDesc("leased_limit_credits_out",
 		"Outstanding credits that lease holders may still spend or return.", limitLabels, nil)
 	creditsDesc = prometheus.NewDesc("leased_limit_credits_total",
@@ -46,6 +48,9 @@ func (l Limit) tell(to chan<- prometheus.Metric) {
 	to <- series{of: amountDesc, labels: labels, n: min(l.Limit.InForce(), 1) * l.Limit.Capacity()}
 	if !l.Keyed {
 		to <- series{of: usedDesc, labels: labels, n: l.Used}
+	}
+	if l.Parts > 0 {
+		to <- series{of: partsDesc, labels: labels, n: l.Parts}
 	}
 	to <- series{of: outDesc, labels: labels, n: l.Out}
 	to <- series{of: unaccountedDesc, labels: labels, n: l.Unaccounted()}

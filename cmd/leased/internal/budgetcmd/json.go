@@ -67,6 +67,7 @@ type limitView struct {
 	Used      *budget.Credits `json:"used,omitempty"`
 	Left      *budget.Credits `json:"left,omitempty"`
 	OpensInMS *int64          `json:"opens_in_ms,omitempty"`
+	Parts     budget.Credits  `json:"parts,omitempty"` // included in Used
 	// Only limits of money have the amounts in dollars.
 	AmountDollars json.Number `json:"amount_dollars,omitempty"`
 	UsedDollars   json.Number `json:"used_dollars,omitempty"`
@@ -102,7 +103,7 @@ func newBudgetView(b admin.BudgetStatus, account string) budgetView {
 			Metric: u.Limit.Metric, Kind: u.Limit.Kind, Amount: u.Limit.InForce(),
 			Per: budget.FormatPer(u.Limit.Per), Slots: u.Limit.Slots, Burst: u.Limit.Burst,
 			Align: u.Limit.Align, Zone: u.Limit.Zone, WindowStart: windowStart(u),
-			Window: u.Window, EndsInMS: u.EndsIn.Milliseconds(),
+			Window: u.Window, EndsInMS: u.EndsIn.Milliseconds(), Parts: u.Parts,
 			AmountDollars: money.JSON(u.Limit.InForce(), u.Limit.Metric),
 		}
 		if !b.Budget.Keyed || account != "" {

@@ -93,6 +93,9 @@ func budgetRows(b admin.BudgetStatus, hasAccount bool) [][]string {
 		if hasAccount {
 			used, left = money.Amount(u.Used, u.Limit.Metric), formatLeft(u.Limit, u.Left)
 		}
+		if u.Parts > 0 {
+			used += " (" + money.Amount(u.Parts, u.Limit.Metric) + " in parts)"
+		}
 		rows[i] = []string{
 			b.Budget.Name, money.Unit(u.Limit.Metric), formatKind(u.Limit),
 			formatAmount(u.Limit), budget.FormatPer(u.Limit.Per), used, left,
@@ -137,8 +140,8 @@ func formatFullIn(u admin.LimitUsage, hasAccount bool) string {
 		return text
 	case u.Left == u.Limit.Capacity():
 		return "now"
-	case u.Limit.Kind == budget.KindSlots:
-		return "on release" // heartbeats renew the slots in use
+	case u.Limit.Kind == budget.KindSlots || u.Parts > 0:
+		return "on release" // holders renew their slots and parts
 	case u.Limit.Kind == budget.KindBucket && !u.Limit.Blocked && u.OpensIn == u.EndsIn:
 		refill := u.Limit.RefillTime(u.Limit.Capacity() - u.Left)
 		return "about " + max(u.OpensIn, refill).Round(time.Millisecond).String()

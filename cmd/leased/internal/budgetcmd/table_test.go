@@ -125,3 +125,14 @@ func TestTheCeilingOfRequestAmountsIsNotShown(t *testing.T) {
 		t.Errorf("got %q, want %q", row, want)
 	}
 }
+
+func TestPartsAreNotShownAsSpent(t *testing.T) {
+	limit := budget.Limit{Metric: "calls", Kind: budget.KindSliding, Amount: 50, Per: time.Second}
+	b := admin.BudgetStatus{Limits: []admin.LimitUsage{{Limit: limit, Used: 25, Left: 25, Parts: 20}}}
+	if row := budgetRows(b, true)[0]; row[5] != "25 (20 in parts)" || row[7] != "on release" {
+		t.Errorf("got %q", row)
+	}
+	if got := newBudgetView(b, "").Limits[0].Parts; got != 20 {
+		t.Errorf("got %d parts in JSON, want 20", got)
+	}
+}

@@ -32,6 +32,9 @@ largest lease holders. TEXT filters by budget, key, client, program or host.
 If TEXT is a key, the view explains whether that key is throttled and why, with its plan,
 limits, usage history and recent changes. BUDGET KEY selects a key of one budget.
 
+Regional agents, gateways and clients are listed with their AUTONOMY: how long each could
+serve its demand without the cluster.
+
 Press q or Ctrl-C to quit. If the output is not a terminal, the view is printed once.`,
 		Args:              cobra.MaximumNArgs(2),
 		ValidArgsFunction: cobra.NoFileCompletions,

@@ -119,6 +119,9 @@ func limitLine(l overview.Limit, columns limitColumns) line {
 		// The short form, which other commands use too.
 		text = strings.TrimSuffix(money.Unit(l.Metric)+"/"+l.Per+"/"+l.Kind, "/window")
 	}
-	return line{style: style,
-		text: columns.row(strings.TrimSpace(l.Budget+" "+l.Key), text, bar, share, amount, ends)}
+	name := strings.TrimSpace(l.Budget + " " + l.Key)
+	if l.Parts > 0 {
+		name += " (" + formatAmount(l.Parts, l.Metric) + " in parts)"
+	}
+	return line{style: style, text: columns.row(name, text, bar, share, amount, ends)}
 }

@@ -25,9 +25,12 @@ func regionalLines(d *overview.Document, width, n int) []line {
 		{fmt.Sprintf("REGIONAL (%d total)", d.Total.Regional), "CLIENT", "AUTONOMY", "HEARD", "PARTS"}}
 	styles := []style{styleDim}
 	for _, r := range d.Regional[:n] {
-		autonomy := (time.Duration(r.AutonomyMS) * time.Millisecond).Truncate(time.Second)
+		autonomy := (time.Duration(r.AutonomyMS) * time.Millisecond).Truncate(time.Second).String()
+		if r.UpperBound {
+			autonomy = "<=" + autonomy
+		}
 		rows = append(rows, [5]string{fmt.Sprintf("#%d %s", r.Session, r.Budget),
-			processName(r.Client, r.Program, r.Host), autonomy.String(),
+			processName(r.Client, r.Program, r.Host), autonomy,
 			formatMillis(r.HeardAgoMS) + " ago", formatParts(r.Parts)})
 		styles = append(styles, regionalStyle(r))
 	}
@@ -50,7 +53,7 @@ func regionalStyle(r overview.Regional) style {
 	switch {
 	case r.Stale:
 		return styleRed
-	case r.AutonomyMS == 0:
+	case r.LacksAutonomy():
 		return styleYellow
 	}
 	return styleNone

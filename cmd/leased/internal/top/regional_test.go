@@ -18,9 +18,11 @@ func TestRegionalLimiters(t *testing.T) {
 		Program: "leased", Host: "eu-\x1b[2J" + strings.Repeat("x", 50), AutonomyMS: 119_900,
 		HeardAgoMS: 31_000, Stale: true,
 		Parts: []overview.Parts{{LimitName: d.Limits[0].LimitName, Amount: 20, Of: 50}}}}, 30), 30
+	d.Limits[0].Parts, d.Regional[1].UpperBound = 20, true
 	d.Denials = slices.Repeat(d.Denials, 3)
 	text := strings.Join(Lines(d), "\n")
-	for _, want := range []string{"REGIONAL (30 total)", "1m59s  31s ago  20/50 requests per minute"} {
+	for _, want := range []string{"REGIONAL (30 total)", "(20 in parts)", "<=1m59s",
+		"1m59s  31s ago  20/50 requests per minute"} {
 		if !strings.Contains(text, want) || strings.Contains(text, "\x1b") {
 			t.Errorf("want %q and no escape sequence in %q", want, text)
 		}

@@ -23,8 +23,8 @@ function drawRegional() {
     parts.replaceChildren(...r.parts.map((p) =>
       make("div", "", "parts: " + amountOf(p.amount, p.metric) + " of " + limitText(p, p.of))));
     if (r.parts.length === 0) parts.append(make("div", "soft", "no parts"));
-    say(autonomy, "autonomy " + countdown(r.autonomy_ms));
-    autonomy.className = r.autonomy_ms === 0 ? "bad" : "";
+    say(autonomy, "autonomy " + (r.upper_bound ? "at most " : "") + countdown(r.autonomy_ms));
+    autonomy.className = r.autonomy_ms < 1000 ? "bad" : "";
     say(lastHeard, (r.stale ? "disconnected, " : "") + "last heard " + span(r.heard_ago_ms) + " ago");
     lastHeard.className = r.stale ? "bad small" : "soft small";
   }, "");

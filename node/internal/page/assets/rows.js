@@ -105,7 +105,8 @@ function drawLimits() {
     say(percent, idle || l.blocked ? "" : part(l.used, l.amount));
     const limit = l.amount === BY_REQUEST ? "the request's amount" : amountOf(l.amount, l.metric);
     say(amount, l.blocked ? "blocked" : idle ? limit + " for each key" :
-      amountOf(l.used, l.metric) + " of " + limit);
+      amountOf(l.used, l.metric) + " of " + limit +
+      (l.parts ? "\n(" + amountOf(l.parts, l.metric) + " in parts)" : ""));
     say(ends, idle ? "none in use" : l.blocked || l.ends_in_ms === undefined ? "" :
       "resets in " + span(l.ends_in_ms));
   }, D.find ? "No budget has “" + D.find + "” in its name or key." :
@@ -115,6 +116,7 @@ function drawLimits() {
 }
 
 function drawHolders() {
+  const except = D.regional ? " other than parts." : ".";
   update("holders", D.holders, (h) => String(h.session), (h) => {
     const li = make("li");
     const name = named(h.budget, h.key);
@@ -128,7 +130,8 @@ function drawHolders() {
     li.children[1].replaceChildren(...h.holdings.map((o) => make("div", "",
       amountOf(o.amount, o.metric) + " of " + limitText(o, o.of) +
       (o.budget === h.budget ? "" : ", of " + o.budget))));
-  }, D.find ? "No holder of “" + D.find + "” has an active lease." : "There are no active leases.");
+  }, D.find ? "No holder of “" + D.find + "” has an active lease" + except :
+    "There are no active leases" + except);
   more("holders", D.holders, D.total.holders, "with fewer credits: search by budget, key, client or host.");
 }
 
