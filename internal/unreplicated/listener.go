@@ -138,6 +138,10 @@ func (tx *Tx) relay(reply *Reply, denied *Account) {
 	w.leaveAllLocked(r)
 	need := max(1, reply.Need)
 	r.demands = []demand{{*denied, reply.Limit, need, need}}
+	if tx.blockedByParts(r.demands[0]) { // Dispatch would dismiss it with a notice
+		w.removeLocked(r)
+		return
+	}
 	r.seq, r.denied, r.implicit, r.deadline = reply.Seq, reply.Limit, true, never
 	// The leader may keep the credits for its own waiters, or for other tenants. So after one attempt
 	// the session waits for a return, and is not notified and denied in a loop.

@@ -8,6 +8,7 @@ import (
 // fakeState is a replicated state in which all sessions use one account of slots. Package fsm tests
 // the queues against the real state machine.
 type fakeState struct {
+	parts     budget.Credits
 	left      budget.Credits
 	holding   map[lease.SessionID]bool
 	revisions map[string]uint64
@@ -26,7 +27,7 @@ func (s *fakeState) Accounts(lease.SessionID, uint64) []Account { return []Accou
 func (s *fakeState) KeyAccounts(*lease.Open) []Account          { return []Account{onlyAccount} }
 func (s *fakeState) Limit(AccountID) (budget.Limit, bool)       { return onlyAccount.Limit, true }
 
-func (s *fakeState) Parts(AccountID, budget.Instant) budget.Credits { return 0 }
+func (s *fakeState) Parts(AccountID, budget.Instant) budget.Credits { return s.parts }
 
 func (s *fakeState) Left(AccountID, budget.Instant) budget.Credits { return s.left }
 

@@ -77,6 +77,14 @@ func TestFollowersNotifyOfReturns(t *testing.T) {
 	w.dispatch(3)
 }
 
+// A follower used to dismiss such a session with a notice, so it was denied and notified in a loop.
+func TestFollowersDoNotQueueWhatPartsBlock(t *testing.T) {
+	w := newWaitTest(t)
+	w.parts = onlyAccount.Limit.Capacity()
+	w.client.Answered([]Reply{{Session: 2, Seq: 1, Denied: true, Need: 1}})
+	w.dispatch()
+}
+
 func TestClosedClientsLeaveNothingBehind(t *testing.T) {
 	w := newWaitTest(t)
 	w.client.Answered([]Reply{{Session: 2, Seq: 1, Denied: true}, {Session: 3, Seq: 1, Denied: true}})
