@@ -144,7 +144,8 @@ type resolver struct {
 func newResolver(t *testing.T) *resolver {
 	r := &resolver{t: t, packages: map[string]map[string]bool{}}
 	r.operators, _ = modules(t)
-	events := read(t, filepath.Join(root, "trace/event.go"))
+	events := read(t, filepath.Join(root, "trace/event.go")) +
+		read(t, filepath.Join(root, "trace/parts.go"))
 	for _, m := range kindConst.FindAllStringSubmatch(events, -1) {
 		r.kinds = append(r.kinds, m[1])
 	}
