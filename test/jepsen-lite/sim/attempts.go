@@ -134,7 +134,8 @@ func answerOf(r *fsm.Result, drift int64) (lease.Answer, bool) {
 	return lease.Answer{
 		Outcome: outcome, Grants: r.Grants, Denial: r.Denial, Revision: r.Revision,
 		Limits: r.Limits, Lives: r.Lives, Levels: r.Levels, Limit: r.Limit, DriftPPM: drift,
-		Balances: r.Balances, Session: r.Session,
+		Balances: r.Balances, Session: r.Session, Parts: r.Parts,
+		Rules: regionalRules(r),
 	}, ok
 }
 

@@ -26,6 +26,7 @@ type campaign struct {
 
 	struck    Counts
 	books     Books
+	regional  map[string]int64 // see addRegional
 	workloads map[string]int64
 	length    time.Duration // virtual
 	limiters  int64
@@ -101,6 +102,9 @@ func (c *campaign) add(f failure, out Outcome, report *twin.Report) {
 		if out.Slowest >= c.slowest {
 			c.slowest, c.within = out.Slowest, f.options.Healed
 		}
+	}
+	if f.options.Regional.Enabled() {
+		c.addRegional(out.Regional)
 	}
 	c.played++
 	c.grants += out.Grants

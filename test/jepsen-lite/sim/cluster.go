@@ -93,7 +93,7 @@ func (c *cluster) fail() {
 	if c.leader < 0 {
 		return
 	}
-	away := c.w.spread(c.w.o.Limits[0].Per / 2)
+	away := c.w.outage(c.w.o.Limits[0].Per / 2)
 	c.w.strike(Failover, c.replicas[c.leader].name, away)
 	c.record(c.replicas[c.leader],
 		&trace.Event{Kind: trace.KindLeader, At: c.w.now, Term: c.term})

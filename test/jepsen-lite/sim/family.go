@@ -27,6 +27,7 @@ func aboveName(i int) string { return fmt.Sprintf("above%d", i) }
 // budget is "b" with these limits, below its parent if there are any.
 func (o Options) budget(limits []budget.Limit) budget.Budget {
 	b := budget.Budget{Name: "b", Keyed: o.Keys > 0, Limits: limits}
+	b.Regional = o.Regional
 	if len(o.Above) > 0 {
 		b.Template, b.Parent = "{team}/{key}", aboveName(0)
 		b.Weights = o.weights(limits)

@@ -32,7 +32,7 @@ func startFaults(w *world, c *cluster, fleet []*process) {
 	w.every(o.Direct, func() { someone().decideDirectly() })
 	w.every(o.Suspend, func() {
 		if p := someone(); p.sleepy {
-			p.suspend(w.spread(2 * per))
+			p.suspend(w.outage(2 * per))
 		}
 	})
 	w.every(o.Change, func() {
@@ -50,6 +50,9 @@ func startFaults(w *world, c *cluster, fleet []*process) {
 		}), 0)
 	})
 	w.every(per, func() { wander(w, c, someone()) })
+	if o.Regional.Enabled() {
+		startRegionalFaults(w, c, fleet)
+	}
 }
 
 // wander gives a process's clock and the leader's another rate, sets the process's wall clock now

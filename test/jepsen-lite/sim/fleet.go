@@ -22,6 +22,8 @@ type process struct {
 	spent map[string]budget.Credits
 
 	there, back way
+	regional    bool  // it opts in to Options.Regional
+	traced      int64 // credits that the holder has traced of the admission that is under way
 
 	holder           *lease.Holder
 	decider          *decider         // nil before the first direct decision
@@ -67,7 +69,8 @@ func newProcess(w *world, c *cluster, i int) *process {
 	p.trusting = i%4 >= 2
 	p.legacy, p.blocking = w.o.Legacy && i%3 == 2, w.o.Blocking && i%2 == 1
 	p.slots = w.o.slots()
-	if w.o.onlyWindows() {
+	p.regional = w.o.Regional.Enabled() && i != 2
+	if w.o.onlyWindows() || w.o.Regional.Enabled() {
 		p.reserves = w.o.Reserve
 	}
 	if w.o.Keys > 0 {
@@ -104,7 +107,8 @@ const recorderBorn = int64(time.Second)
 // one, so their clock readings are now.
 func (p *process) sink(e trace.Event) {
 	e.At = p.w.now
-	if e.Kind == trace.KindAdmit {
+	admits := e.Kind == trace.KindAdmit || e.Kind == trace.KindPartsAdmit
+	if admits {
 		e.First, e.Last = p.w.now, p.w.now
 	}
 	deferred := e.Kind == trace.KindSend && e.Attempt <= p.latest // of an opening request
@@ -113,6 +117,9 @@ func (p *process) sink(e trace.Event) {
 	}
 	p.w.judge.see(&e)
 	p.rightful(&e)
+	if r := p.w.judge.regional; r != nil {
+		r.reported(p, &e)
+	}
 	if p.slots {
 		p.hears(&e)
 	}
@@ -124,7 +131,7 @@ func (p *process) sink(e trace.Event) {
 		if deferred {
 			e.At = p.starts[e.Attempt%lease.MaxAttempts].Mono + recorderBorn
 		}
-		if e.Kind == trace.KindAdmit {
+		if admits {
 			e.First, e.Last = e.At, e.At
 		}
 	}
@@ -170,6 +177,7 @@ func (p *process) opened(l *letter, r *fsm.Result) {
 	p.holder = lease.NewHolder(lease.Config{
 		Session: session, Revision: r.Revision, Limits: r.Limits,
 		Levels: r.Levels, DriftPPM: p.drift(), Sink: p.sink,
+		Rules: regionalRules(r), Regional: p.regional,
 	})
 	p.holder.SetLives(r.Lives)
 	p.pending, p.purse = nil, nil // what another life was lent is no more

@@ -42,6 +42,9 @@ func (f onResult) answer(*fsm.Result) { f() }
 // run is the arrival at the leader.
 func (l *letter) run(n int) {
 	there, _ := l.from.ways()
+	if there.cutUntil > l.c.w.now {
+		return
+	}
 	there.came(l.c.w, n)
 	if cmd, logged := l.c.queued(l); logged {
 		l.c.propose(cmd, l)
@@ -58,6 +61,9 @@ func (l *letter) answer(r *fsm.Result) {
 // run is the arrival at the sender.
 func (y *reply) run(n int) {
 	_, back := y.to.from.ways()
+	if back.cutUntil > y.to.c.w.now {
+		return
+	}
 	back.came(y.to.c.w, n)
 	y.to.from.told(y)
 }

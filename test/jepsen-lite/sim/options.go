@@ -60,6 +60,12 @@ type Options struct {
 	Errands         time.Duration // mean time between reservations in the log; 0: none
 	Direct          time.Duration // mean time between batches of direct decisions; 0: none
 
+	// Regional is the budget's setting. If it is enabled, all processes but the third opt in.
+	Regional budget.Regional
+	Cut      time.Duration // mean time between WAN cuts; 0: none
+	Shift    time.Duration // mean time between shifts of the demand; 0: none
+	Edit     time.Duration // mean time between edits of a regional budget; 0: none
+
 	// Upgrade is when the latest rules of the state machine come into force; 0: never.
 	Upgrade time.Duration
 	// Legacy: every third process requests leases that end with their windows, as older clients do.

@@ -25,6 +25,7 @@ type oracle struct {
 	firstLease uint64
 	strays     map[uint64]*claim
 	direct     directleases.Translator
+	regional   *regionalOracle // nil unless the schedule is regional
 
 	grants, rolls int64
 	books         Books
@@ -110,6 +111,9 @@ func (o *oracle) see(e *trace.Event) {
 		}
 	case trace.KindBatchAdmit:
 		o.seeDirect(*e)
+	}
+	if o.regional != nil {
+		o.regional.observe(e)
 	}
 }
 
@@ -268,6 +272,9 @@ func (o *oracle) admit(e *trace.Event) {
 			o.violate(e, "window %d of limit %d key %q: %d admitted of %d",
 				c.window, t.serial, t.key, t.admitted, t.bound)
 		}
+	}
+	if o.regional != nil { // it judges the intervals, with parts and refunds
+		return
 	}
 	if over := t.take(t.limit, e, c.bound, o.t); over > 0 {
 		o.books.Overshoot = max(o.books.Overshoot, over)

@@ -8,7 +8,7 @@ import (
 )
 
 // override proposes to set or block a limit for a time, for all or for a key, or to clear that. It
-// is for two periods at most, so that it is over when the healed phase wants everybody served.
+// is short unless the schedule is regional, so that it is over before the healed phase ends.
 func override(c *cluster, o Options) {
 	limit := o.Limits[c.w.rng.IntN(len(o.Limits))]
 	set := &fsm.SetLimit{Budget: "b", Metric: limit.Metric, Per: limit.Per, Kind: limit.Kind}
@@ -23,7 +23,7 @@ func override(c *cluster, o Options) {
 		if c.w.rng.IntN(6) == 0 {
 			set.Amount, set.Block = 0, true
 		}
-		set.For = max(1, c.w.spread(2*o.Limits[0].Per))
+		set.For = max(1, c.w.outage(2*o.Limits[0].Per))
 	}
 	c.propose(fsm.Command{SetLimit: set}, nil)
 }

@@ -77,7 +77,7 @@ func (c *cluster) queued(l *letter) (fsm.Command, bool) {
 		return l.cmd, true
 	}
 	c.w.count(Queued)
-	effects := len(r.Returns)+len(r.Spent)+len(r.Ended) > 0 ||
+	effects := len(r.Returns)+len(r.Spent)+len(r.Ended)+len(r.Parts) > 0 ||
 		slices.ContainsFunc(r.Asks, func(a lease.Ask) bool { return a.Lease != 0 })
 	if !effects && c.w.rng.IntN(2) == 0 {
 		l.answer(&fsm.Result{Code: fsm.CodeDenied, Revision: r.Revision, Denial: &lease.Denial{

@@ -73,7 +73,7 @@ func putBudget(c *cluster, o Options, b budget.Budget) {
 			c.propose(fsm.Command{PutBudget: &fsm.PutBudget{Budget: up}}, nil)
 		}
 		var told answerer = onResult(func() { done = true })
-		if len(o.Above) > 0 { // without its parents it is refused
+		if len(o.Above) > 0 || b.Regional.Enabled() { // refused before its parents, or the upgrade
 			told = onDone(func() { done = true })
 		}
 		c.propose(fsm.Command{PutBudget: &fsm.PutBudget{Budget: b}}, told)

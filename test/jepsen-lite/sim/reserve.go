@@ -48,6 +48,7 @@ func (p *process) reserve(now lease.Reading, cost lease.Cost) bool {
 	if p.w.rng.IntN(debits) == 0 {
 		p.holder.Record(now, cost)
 		p.holder.Flush(p.reading())
+		p.traced = 0
 		return true
 	}
 	r := &reservation{p: p, life: p.life, cost: slices.Clone(cost)}
@@ -88,7 +89,7 @@ func (o *oracle) refund(e *trace.Event) {
 	c.left += e.N
 	o.books.Admitted -= e.N
 	t := c.tally
-	if now := t.limit.window(o.t); now != c.window {
+	if now := t.limit.window(o.t); now != c.window && t.limit.kind == budget.KindWindow {
 		o.violate(e, "refund to lease %d of window %d in window %d", e.Lease, c.window, now)
 	}
 	if t.window == c.window {

@@ -22,6 +22,7 @@ type Outcome struct {
 	Epochs        int64
 	Struck        Counts // by what
 	Books         Books
+	Regional      RegionalCoverage
 	// Fullest is the largest part of a limit's slots that holders believed to have at an instant.
 	Fullest float64
 	// Slowest is how long after the faults' end the last of the processes was served that had
@@ -78,11 +79,16 @@ func Watch(o Options, rec Recorder, watch Watcher) Outcome {
 func outcome(w *world, c *cluster, fleet []*process) Outcome {
 	o, judge := w.o, &w.judge
 	judge.books.Bound = judge.share/parts + judge.filled
+	var covered RegionalCoverage
+	if r := judge.regional; r != nil {
+		r.finish()
+		covered = r.covered
+	}
 	out := Outcome{
 		Violations: judge.violations, Broken: c.broken, Entries: c.entries, Epochs: c.epochs,
 		Windows: judge.t / int64(o.Limits[0].Per), Grants: judge.grants, Rolls: judge.rolls,
 		Struck: w.struck, Books: judge.books,
-		Fullest: judge.fullest,
+		Fullest: judge.fullest, Regional: covered,
 	}
 	for _, p := range fleet {
 		switch {

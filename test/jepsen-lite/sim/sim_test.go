@@ -87,7 +87,7 @@ func TestSim(t *testing.T) {
 	}
 	if c.played >= schedules {
 		for f, n := range c.struck {
-			if n == 0 && Fault(f) != Override { // package kinds plays it
+			if n == 0 && Fault(f) != Override && Fault(f) != WANCut { // TestRegional has them
 				t.Errorf("no schedule had a %v", Fault(f))
 			}
 		}

@@ -32,6 +32,7 @@ const (
 	Override // of a limit, for a time
 	Inherit  // another cluster's place
 	Queued   // a request that the leader's queue denies, or withholds credits from
+	WANCut   // of a process
 	faults
 )
 
@@ -43,6 +44,7 @@ var faultNames = [faults]string{
 	"log suffix committed late", "proposal pause", "proposal under a later term",
 	"snapshot restore", "limits changed", "limits reshaped", "budget deleted", "budget created",
 	"limit overridden", "cluster restored from a backup", "request held back by the queue",
+	"WAN cut",
 }
 
 // String returns the fault's name in reports.

@@ -64,6 +64,7 @@ func flags(o *Options) *flag.FlagSet {
 		"replicas": &o.Replicas, "holders": &o.Holders, "keys": &o.Keys, "overload": &o.Overload,
 		"loss": &o.Loss, "dup": &o.Dup, "slow": &o.Slow, "late": &o.Late, "exact": &o.Exact,
 		"sleep": &o.Sleep, "odd": &o.Odd, "reserve": &o.Reserve, "queue": &o.Queue,
+		"percent": &o.Regional.Percent,
 	} {
 		set.IntVar(p, name, *p, "")
 	}
@@ -73,6 +74,7 @@ func flags(o *Options) *flag.FlagSet {
 		"insist": &o.Insist, "delete": &o.Delete, "restore": &o.Restore, "close": &o.Close,
 		"reshape": &o.Reshape, "strange": &o.Strange, "override": &o.Override,
 		"upgrade": &o.Upgrade, "errands": &o.Errands, "direct": &o.Direct,
+		"survive": &o.Regional.Survive, "cut": &o.Cut, "shift": &o.Shift, "edit": &o.Edit,
 	} {
 		set.DurationVar(p, name, *p, "")
 	}

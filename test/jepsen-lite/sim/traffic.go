@@ -145,6 +145,9 @@ func (p *process) took(cost lease.Cost) {
 	}
 	p.holder.Flush(p.reading())
 	p.drew(cost)
+	if r := p.w.judge.regional; r != nil {
+		r.audit(p, cost)
+	}
 	p.works(cost)
 }
 

@@ -51,6 +51,9 @@ func newWorld(o Options, rec Recorder, watch Watcher) *world {
 	w.now, w.seq, w.sent, w.healed = 0, 0, 0, false
 	w.queue.reset()
 	w.judge.reset(o.DriftPPM)
+	if o.Regional.Enabled() {
+		w.judge.regional = newRegionalOracle(&w.judge, o.Regional.Survive)
+	}
 	w.letters.rewind()
 	w.replies.rewind()
 	w.requests.rewind()
@@ -139,15 +142,18 @@ func (w *world) send(message runner) {
 	}
 }
 
-// way is one on which messages overtake each other: the highest number that came.
-type way int
+// way is one on which messages overtake each other.
+type way struct {
+	latest   int   // the highest number that came
+	cutUntil int64 // messages that would arrive before this true instant are dropped
+}
 
 func (h *way) came(w *world, n int) {
-	if n < int(*h) {
+	if n < h.latest {
 		w.count(Reordered)
 		return
 	}
-	*h = way(n)
+	h.latest = n
 }
 
 // drift draws a clock's rate: any, or one of the two ends of what is allowed.
