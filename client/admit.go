@@ -206,7 +206,7 @@ func (l *Limiter) enforceLocked(now lease.Reading, r Request, h held) Decision {
 	if isFree(l.scratch) {
 		return l.allowedFreeLocked(now)
 	}
-	if l.queue.length > 0 {
+	if l.queue.length > 0 && !l.headNeedsClusterLocked(now) {
 		return l.decideBehindQueueLocked(now, l.scratch, r.Wait)
 	}
 	if v := l.spendLocked(now, r); v != lease.Admitted {

@@ -106,6 +106,9 @@ func (l *Limiter) expire(ctx context.Context, w *waiter) {
 	l.awaitOutage(ctx, w.done)
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	if l.queue.length > 1 && l.headNeedsClusterLocked(l.clock.now()) {
+		l.serveLocked() // w may overtake the head
+	}
 	if w.place.of == nil || !w.deciding {
 		return
 	}

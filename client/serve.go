@@ -24,7 +24,7 @@ func (l *Limiter) serveLocked() {
 
 func (l *Limiter) serveInOrderLocked() {
 	var last deniedCost
-	for w := l.queue.next(); w != nil; w = l.queue.next() {
+	for w := l.nextWaiterLocked(); w != nil; w = l.nextWaiterLocked() {
 		now := l.clock.now() // R10: again for each waiter, since the queue may be long
 		l.tellBacklogLocked(now)
 		d := l.offerLocked(now, w)

@@ -192,6 +192,22 @@ func (h *Holder) PartsDenial(now Reading, cost Cost) (d Denial, ok bool) {
 	return d, ok
 }
 
+// NeedsCluster reports whether a regional holder cannot admit a cost without a further grant, not
+// even when its parts are free again. It returns false for any other holder.
+func (h *Holder) NeedsCluster(now Reading, cost Cost) bool {
+	if !h.isRegional() || len(cost) != len(h.states) {
+		return false
+	}
+	now = h.observe(now)
+	for i, n := range cost {
+		l := &h.states[i]
+		if l.expire(now, &h.rec); n > 0 && l.shortfall(n) > 0 && l.partsOpenAt(n) == math.MaxInt64 {
+			return true
+		}
+	}
+	return false
+}
+
 // partsAutonomy returns how long parts serve the current demand.
 func (h *Holder) partsAutonomy(now Reading, l *limitState) time.Duration {
 	p := l.parts
