@@ -1,6 +1,7 @@
 package admission
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"strings"
@@ -67,6 +68,8 @@ func (s *Service) declare(
 	if err != nil && !missing {
 		return Declaration{}, err
 	}
+	// Operators make a budget regional, and the libraries cannot declare that.
+	b.Regional = cmp.Or(b.Regional, old.Budget.Regional)
 	if matches := old.Budget.Equal(b.Adopt(old.Budget)); !missing && (matches || !update) {
 		// Another process may have written the budget a moment ago.
 		s.limiters.changes.Report(ctx, confirmed.Change{Budget: b.Name, Revision: old.Revision})
