@@ -43,6 +43,10 @@ func (b *gatewayBudget) check() error {
 				"budget", name, amount)
 		}
 	}
+	if b.regional && (b.rpm > 0 || b.tpm > 0) {
+		return cli.UsageErrorf("--regional cannot be combined with --rpm or --tpm, whose budget is " +
+			"not regional: create a budget with the field 'regional', and name it with --budget")
+	}
 	return nil
 }
 

@@ -41,6 +41,7 @@ func TestGatewayFlags(t *testing.T) {
 		{[]string{up, "--provider=x"}, `--provider: unknown provider "x", must be one of: anthropic.*`},
 		{[]string{up, "--each=team"}, `--each: "team" is not allowed: key, model or header:NAME`},
 		{[]string{up, "--rpm=-1"}, "--rpm is -1: it must be above 0.*"},
+		{[]string{up, "--regional", "--rpm=5"}, "--regional cannot be combined with --rpm .*"},
 		{[]string{up, "--tpm=0"}, "--tpm is 0: it must be above 0.*"}, // 0 differs from an unset flag
 		{[]string{up, "--provider=openia"},
 			`--provider: did you mean openai\? unknown provider "openia".*`},
