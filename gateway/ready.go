@@ -31,14 +31,16 @@ var (
 )
 
 // Ready returns nil if the gateway should get traffic, and otherwise the reason: it is stopping,
-// its cluster has not responded for five seconds, or it lacks the virtual keys. It blocks for less
-// than a second. Without Config.Client it cannot check the cluster.
+// its cluster has not responded for five seconds and it can serve no regional budget, or it lacks
+// the virtual keys. It blocks for less than a second. Without Config.Client it cannot check the
+// cluster.
 func (g *Gateway) Ready(ctx context.Context) error {
 	if g.stopping.Load() {
 		return errStopping
 	}
 	if g.client != nil {
-		if err := g.health.verify(ctx, g.ping); err != nil {
+		err := g.health.verify(ctx, g.ping)
+		if err != nil && (errors.Is(err, client.ErrNotAllowed) || !g.admission.ServesAlone()) {
 			return err
 		}
 	}

@@ -205,11 +205,8 @@ func (c *policyCache) read(ctx context.Context, tokens map[access.TokenHash]bool
 	return &policy{rights: rights, tokens: tokens, readAt: began}, nil
 }
 
-// reachable returns nil if a recent read has succeeded.
-func (c *policyCache) reachable(ctx context.Context) error {
-	if _, err := c.rights(ctx, access.Caller{}); err != nil {
-		return err
-	}
+// reachable returns nil if a recent read has succeeded. A call of rights must have succeeded.
+func (c *policyCache) reachable() error {
 	if silence := time.Since(c.current.Load().readAt); silence > maxSilence {
 		return errorf(client.ErrUnavailable, "the cluster has not responded for %s",
 			silence.Round(time.Second))

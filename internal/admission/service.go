@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/leased-io/leased/client"
+	"github.com/leased-io/leased/core/access"
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/internal/admission/firsthit"
 	"github.com/leased-io/leased/internal/admission/inline"
@@ -141,8 +142,17 @@ func (s *Service) AttachKeyed(k *client.KeyedLimiter) {
 // Waiting returns the number of requests that are waiting for credits, slots or a reservation.
 func (s *Service) Waiting() int64 { return s.waiting.Load() }
 
-// Ready returns nil if the cluster's leader has responded recently, and otherwise the reason.
-func (s *Service) Ready(ctx context.Context) error { return s.authorizer.reachable(ctx) }
+// Ready returns nil if the cluster's leader has responded recently, or if ServesAlone is true.
+// Otherwise it returns the reason.
+func (s *Service) Ready(ctx context.Context) error {
+	if _, err := s.authorizer.rights(ctx, access.Caller{}); err != nil {
+		return err
+	}
+	if err := s.authorizer.reachable(); err != nil && !s.ServesAlone() {
+		return err
+	}
+	return nil
+}
 
 // Close closes the limiters that the service has opened, but not its client. Their waiting requests
 // and all later requests get Unavailable. Open reservations count as fully used. Slots in use stay

@@ -43,7 +43,8 @@ descriptors: [{key: k, rate_limit: {unit: day, requests_per_unit: 5}}]
 
 // fixture is an agent with in-memory listeners named http, grpc and metrics, in a synctest bubble.
 type fixture struct {
-	readsOnce bool // the agent does not reload its files
+	readsOnce  bool // the agent does not reload its files
+	connBuffer int  // bytes that each connection allocates for each direction
 
 	t       *testing.T
 	cluster *clienttest.Coordinator
@@ -87,7 +88,7 @@ func inBubble(t *testing.T, test func(*testing.T, *fixture)) {
 
 func newFixture(t *testing.T, cluster *clienttest.Coordinator) *fixture {
 	t.Helper()
-	f := &fixture{t: t, cluster: cluster, config: DefaultConfig(),
+	f := &fixture{t: t, cluster: cluster, config: DefaultConfig(), connBuffer: 1 << 20,
 		listeners: map[string]*bufconn.Listener{}}
 	f.config.Logger = slog.New(slog.NewTextHandler(&f.log, nil))
 	f.config.BudgetFiles = []string{write(t, filepath.Join(t.TempDir(), "b.yaml"), budgets)}
@@ -98,7 +99,7 @@ func newFixture(t *testing.T, cluster *clienttest.Coordinator) *fixture {
 			return f.cluster.Client(f.options...), nil
 		},
 		Listen: func(_ context.Context, _, address string) (net.Listener, error) {
-			f.listeners[address] = bufconn.Listen(1 << 20)
+			f.listeners[address] = bufconn.Listen(f.connBuffer)
 			return f.listeners[address], nil
 		}}
 	// bufconn applies a past deadline asynchronously, which can cancel a connection's next request.
