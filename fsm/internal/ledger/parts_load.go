@@ -180,3 +180,12 @@ func (l *Limit) pollForParts(at, now budget.Instant) (_ budget.Instant, guess bo
 	}
 	return min(at, now.Add(partsPollInterval)), true
 }
+
+// cutoffWithParts returns the instant up to which the rate history may be dropped: cutoff, or 0 if
+// inherited parts may since have kept a bucket without an account from filling.
+func (l *Limit) cutoffWithParts(cutoff budget.Instant) budget.Instant {
+	if l.load != nil && cutoff < l.load.InheritedUntil() {
+		return 0
+	}
+	return cutoff
+}

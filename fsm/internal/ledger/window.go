@@ -87,7 +87,7 @@ func (l *Limit) roll(t budget.Instant) (released []*table) {
 	}
 	// Every remaining account was used after this instant, and a bucket without an account is full.
 	// So earlier rates are not needed.
-	cutoff := l.spec.End(w - budget.Window(keep) - 1)
+	cutoff := l.cutoffWithParts(l.spec.End(w - budget.Window(keep) - 1))
 	l.rateHistory = ratesAfter(l.rateHistory, cutoff)
 	return l.deactivatedTables(wasActive)
 }

@@ -28,3 +28,18 @@ func TestAClosedBucketWithPartsIsRetriedWhenItOpens(t *testing.T) {
 		}
 	}
 }
+
+// TestInheritedPartsKeepABucketFromFilling: a bucket without an account forgot its earlier burst
+// after one fill time, and so gained tokens although inherited parts took all of its refill.
+func TestInheritedPartsKeepABucketFromFilling(t *testing.T) {
+	w := newPartsWorld(t, perSecond(budget.KindSliding, 100))
+	w.ask(1, 0, 50, 50)
+	bucket := perSecond(budget.KindBucket, 40)
+	for _, bucket.Burst = range []budget.Credits{60, 100} {
+		w.do(putRegional(bucket))
+		w.pass(time.Minute)
+		w.wantLeft(10)
+	}
+	w.pass(partsTTL)
+	w.wantLeft(100)
+}
