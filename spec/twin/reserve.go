@@ -141,7 +141,8 @@ func (m *model) owe(p *process, at *Located) (fell bool, v *Violation) {
 		}
 	}
 	before := s.debts[of]
-	if e.N < before.n && (limit == 0 || e.N < limit) && !p.gap {
+	// After an edit, the event may be about another limit with the same name.
+	if e.N < before.n && (limit == 0 || e.N < limit) && !p.gap && !m.isAmbiguous(of) {
 		return true, refuse("Owe", "Forgotten", "session %d owes %d %s of budget %s, and owed %d",
 			s.id, e.N, of.metric, of.budget, before.n)
 	}

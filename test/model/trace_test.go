@@ -32,6 +32,15 @@ func TestDirectDecisions(t *testing.T) {
 	}
 }
 
+// An edit added a burst, which is a second limit with the same metric and period. The trace checker
+// took its smaller debt for a forgotten debt of the first limit.
+func TestTraceOfDebtAfterAddedBurst(t *testing.T) {
+	s := must(parse("put weight=2\nDurableTryReserve n=2\nRecord n=2\nput kind=sliding burst=2"))
+	if r := playTraced(t, s); r.Property != "" {
+		t.Error(r.Message)
+	}
+}
+
 // generateDirect returns the script of a seed, changed so that most calls are direct decisions. The
 // operator's actions, the failures and every fourth call stay as they are.
 func generateDirect(seed uint64) script {
