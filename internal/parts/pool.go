@@ -2,6 +2,7 @@ package parts
 
 import (
 	"cmp"
+	"math"
 	"slices"
 	"time"
 
@@ -62,7 +63,7 @@ func (p *Pool) Release(keep budget.Credits) {
 
 // Advance frees the parts that were spent a period before now.
 func (p *Pool) Advance(now int64) {
-	for len(p.batches) > 0 && p.batches[0].freeAt <= now {
+	for len(p.batches) > 0 && (p.batches[0].freeAt <= now || p.batches[0].n == 0) {
 		p.busy -= p.batches[0].n
 		p.batches = p.batches[1:]
 	}
@@ -103,10 +104,13 @@ func (p *Pool) FreeAt(n budget.Credits) (int64, bool) {
 	if n <= p.Free() {
 		return 0, false
 	}
-	free := p.size - p.busy
+	free, at := p.size-p.busy, int64(math.MinInt64)
 	for _, b := range p.batches {
+		if b.n > 0 { // Advance frees batches in order, even if an older one has a longer period
+			at = max(at, b.freeAt)
+		}
 		if free += b.n; free >= n {
-			return b.freeAt, true
+			return at, true
 		}
 	}
 	return 0, false

@@ -82,3 +82,22 @@ func TestPoolKeepsItsRateInBoundedMemory(t *testing.T) {
 		t.Errorf("admitted %d, want at least %d", admitted, least)
 	}
 }
+
+// After an edit shortened the period, FreeAt used to return a time at which Advance freed nothing. A
+// limiter with a waiter then spun until the old period was over.
+func TestPoolAfterAShorterPeriod(t *testing.T) {
+	for want, giveUp := range map[time.Duration]func(*Pool, budget.Credits){
+		2 * time.Second: (*Pool).Release, time.Minute: (*Pool).Shrink,
+	} {
+		var p Pool
+		p.Accept(Grant{Size: 1, Period: time.Minute}, 0)
+		p.Spend(0, 1)
+		giveUp(&p, 0)
+		p.Accept(Grant{Size: 2, Period: time.Second}, 0)
+		p.Spend(int64(time.Second), 1)
+		at, _ := p.FreeAt(2)
+		if p.Advance(at); p.Free() != 2 || at != int64(want)+1 {
+			t.Errorf("%d parts are free at %v, want 2 just after %v", p.Free(), time.Duration(at), want)
+		}
+	}
+}
