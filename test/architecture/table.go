@@ -357,8 +357,8 @@ var Layers = []Layer{
 				"internal/frontend/ignored internal/frontend/throttlekit " +
 				"internal/frontend/throttlekit/throttlekitv1 internal/keycsv " +
 				"internal/keylookup internal/overload internal/ratelimithttp",
-			Tests: "client/admin client/clienttest core/access internal/admission/inline " +
-				"internal/certs internal/claims internal/plan"},
+			Tests: "client/admin client/clienttest core/access core/budget internal/admission/inline " +
+				"internal/certs internal/claims internal/plan internal/testcluster"},
 	}},
 	{"LLM traffic", []Row{
 		{Package: "client/llm",
