@@ -122,8 +122,8 @@ func (t *Table) Apply(session uint64, ask Ask, terms Terms, now budget.Instant) 
 func (t *Table) extend(row *tableRow, target budget.Credits, terms Terms, now budget.Instant) {
 	allowed := max(0, min(target-row.Lease.Size, terms.Max-t.Counted(now), terms.Room))
 	added := min(allowed, terms.Available) // P1 Charge: parts come only from available credits.
-	if added < allowed {
-		row.Reserved = budget.Out{Until: now.Add(reservationTTL), N: allowed - added}
+	if lacking := min(allowed, t.unreserved(terms, now)) - added; lacking > 0 {
+		row.Reserved = budget.Out{Until: now.Add(reservationTTL), N: lacking}
 	}
 	if row.Lease.Size += added; row.Lease.Size > 0 {
 		row.Lease.Period, row.Max = terms.Period, terms.Max
@@ -132,6 +132,18 @@ func (t *Table) extend(row *tableRow, target budget.Credits, terms Terms, now bu
 	if row.Lease.Size < target {
 		row.SilentAt = now.Add(askTimeout)
 	}
+}
+
+// unreserved returns how many parts are neither counted nor reserved. Reserving more would take
+// from the share of ordinary leases.
+func (t Table) unreserved(terms Terms, now budget.Instant) budget.Credits {
+	n := terms.Max - t.Counted(now)
+	for i := range t.Sessions {
+		if r := t.Sessions[i].Reserved; now < r.Until {
+			n -= r.N
+		}
+	}
+	return n
 }
 
 // grant describes size parts of a live lease to their holder.

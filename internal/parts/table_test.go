@@ -86,6 +86,15 @@ func TestTableRenewsOnlyWithinTheCurrentTerms(t *testing.T) {
 	tt.ask(1, Ask{Keep: 10, Need: 10}, 10, 0)
 }
 
+func TestTableReservesEachPartOnce(t *testing.T) {
+	tt := newTableTest(t, 10)
+	tt.terms.Available = 0
+	tt.ask(1, Ask{Need: 8}, 0, 8)
+	if got := tt.ask(2, Ask{Need: 8}, 0, 5).Reserved.N; got != 2 {
+		t.Errorf("got %d reserved, want the 2 that the first session left", got)
+	}
+}
+
 func TestTableIsBounded(t *testing.T) {
 	tt := newTableTest(t, 10_000)
 	for id := range uint64(3 * MaxSessions) {
