@@ -16,10 +16,10 @@ import (
 // Plan is an ordered list of budget changes.
 type Plan struct {
 	Steps []Step // parents are put first, and deleted last
-	// DenialWarnings name the limits that may deny all requests for a long time after the change, and
-	// the regional budgets in which it may take effect late.
+	// DenialWarnings name the limits that may deny all requests for a long time after the change.
 	DenialWarnings []string
-	// OverrideWarnings name the overrides, blocks, resets and credits that end with the change.
+	// OverrideWarnings name the overrides, blocks, resets and credits that end with the change, and
+	// the regional budgets in which it may take effect late.
 	OverrideWarnings []string
 	// Notes name the overrides that are scaled, and the settings that stay although the files do not
 	// have them.
@@ -135,6 +135,7 @@ func newPlan(files *budget.Parsed, existing []admin.BudgetStatus, pruned []strin
 		st := statuses[s.Desired.Name]
 		s.revision = st.Revision
 		p.DenialWarnings = append(p.DenialWarnings, s.denialWarnings(st.Limits)...)
+		p.OverrideWarnings = append(p.OverrideWarnings, s.regionalWarnings()...)
 	}
 	return p, nil
 }

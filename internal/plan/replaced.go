@@ -33,7 +33,7 @@ func (s Step) replacements() (limits []budget.Limit) {
 // denialWarnings names the limits that may deny all requests for a long time, given the usage of
 // the old limits. The usage of a keyed budget is not known.
 func (s Step) denialWarnings(usage []admin.LimitUsage) (lines []string) {
-	lines = append(s.blockWarnings(), s.regionalWarnings()...)
+	lines = s.blockWarnings()
 	if s.current.Keyed {
 		return lines
 	}

@@ -27,11 +27,11 @@ func TestAChangeOfRegionalLimitsIsAnnouncedAsLate(t *testing.T) {
 	s.current.Regional.Survive = 2 * time.Minute
 	s.current = s.current.Canonical()
 	s.Desired = s.current.Canonical()
-	if got := s.denialWarnings(nil); got != nil {
+	if got := s.regionalWarnings(); got != nil {
 		t.Errorf("got %q without a change", got)
 	}
 	s.Desired.Limits[0].Amount--
-	if got := s.denialWarnings(nil); len(got) != 1 || !strings.HasSuffix(got[0], "up to 3m30s") {
+	if got := s.regionalWarnings(); len(got) != 1 || !strings.HasSuffix(got[0], "up to 3m30s") {
 		t.Errorf("got %q, want the duration of a regional lease", got)
 	}
 }
