@@ -110,7 +110,7 @@ func (l *Limit) unfilledBuckets(w budget.Window, keep int) (carried *table) {
 		}
 		for key, stored := range tbl.all() {
 			a, unused := l.advanceAccount(key, stored, age, start), l.advanceAccount(key, nil, 0, start)
-			if l.parts.IsZero() && a.Tokens == unused.Tokens && a.Parts == unused.Parts {
+			if l.keyspec.keyed && a.Tokens == unused.Tokens && a.Parts == unused.Parts {
 				continue
 			}
 			if carried == nil {
