@@ -50,7 +50,7 @@ var leftOut = map[string]string{
 	"leases and reservations end with the old cluster, and count as used": `header.Sessions
 		header.Reserved Image.sessions Image.reservations LimitItem.WrittenOff LimitItem.TimedUntil
 		LimitItem.TablesUntil Account.Ticked offset.Uncancelled offset.LastLease offset.Shared
-		accountItem.Creator LimitItem.Parts`,
+		accountItem.Creator LimitItem.Parts LimitItem.ExtendedUntil`,
 	"batches end with their sessions, and their charges count as used": `header.Batches
 		Image.batches`,
 	"the new cluster assigns new numbers": `budgetItem.Revision budgetItem.Changes LimitItem.Serial

@@ -3,7 +3,7 @@
 // A Calendar owns the offset from cluster time to calendar time, the pending correction of that
 // offset, and the rules of time zones. It follows the rules K1 to K6 of CalendarLeap.tla:
 //   - calendar time is cluster time plus the offset, so no wall clock is read (K1);
-//   - a leap forward is announced at least budget.MaxAlignedLease ahead (K2), and one at a time (K6);
+//   - a leap forward is announced at least budget.MaxAlignedLease ahead (K2), one at a time (K6);
 //   - a backward correction slows the clock down, so calendar time never decreases (K5).
 //
 // Package fsm advances the calendar with every entry, and applies the leader's corrections. Package
