@@ -138,6 +138,8 @@ func (m *model) owe(p *process, at *Located) (fell bool, v *Violation) {
 		if of.names(l) {
 			key, _ := m.families.key(s.owner, l.budget)
 			limit = max(limit, min(l.kind.most(l.amount), l.whole(key)))
+		} else if _, moved := s.debts[debtor{l.budget, l.metric, l.per}]; moved {
+			m.dropMovedDebts(s, l) // a later edit may bring the old name back, with a smaller debt
 		}
 	}
 	before := s.debts[of]

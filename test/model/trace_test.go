@@ -41,6 +41,15 @@ func TestTraceOfDebtAfterAddedBurst(t *testing.T) {
 	}
 }
 
+// A debt moved to another period, was repaid in part, and moved back. The trace checker still had
+// the whole debt under the first period.
+func TestTraceOfDebtAfterRevertedEdit(t *testing.T) {
+	s := must(parse("put\ntraffic\noverride\nRecord n=2 repeat=3\npatch per=2s\nput"))
+	if r := playTraced(t, s); r.Property != "" {
+		t.Error(r.Message)
+	}
+}
+
 // generateDirect returns the script of a seed, changed so that most calls are direct decisions. The
 // operator's actions, the failures and every fourth call stay as they are.
 func generateDirect(seed uint64) script {
