@@ -83,8 +83,8 @@ func TestPoolKeepsItsRateInBoundedMemory(t *testing.T) {
 	}
 }
 
-// After an edit shortened the period, FreeAt used to return a time at which Advance freed nothing. A
-// limiter with a waiter then spun until the old period was over.
+// After an edit shortened the period, FreeAt used to return a time at which Advance freed nothing.
+// A limiter with a waiter then spun until the old period was over.
 func TestPoolAfterAShorterPeriod(t *testing.T) {
 	for want, giveUp := range map[time.Duration]func(*Pool, budget.Credits){
 		2 * time.Second: (*Pool).Release, time.Minute: (*Pool).Shrink,

@@ -83,7 +83,7 @@ func All() []Mutant {
 		creditMutants, accountingMutants, configMutants, jobMutants, localMutants,
 		spendSimulationMutants,
 		jointMutants, confirmedMutants, schemaMutants,
-		spendWatchMutants,
+		regionalSimMutants, spendWatchMutants,
 		queueDepthMutants,
 		historyMutants, replicaMutants, readMutants, failoverMutants, harmlessMutants,
 	)

@@ -16,8 +16,8 @@ const (
 	longPer = time.Hour
 )
 
-// DrawRegional returns the regional schedule of a seed. It lasts for three leases of parts. Each fault
-// is absent from some schedules, so that others reach the limit.
+// DrawRegional returns the regional schedule of a seed. It lasts for three leases of parts. Each
+// fault is absent from some schedules, so that others reach the limit.
 func DrawRegional(seed uint64) Options {
 	r := rand.New(rand.NewPCG(seed, 0x4e610))
 	per := []time.Duration{1, 2, 4, 4, 10, 60}[r.IntN(6)] * time.Second
@@ -71,8 +71,8 @@ func startRegionalFaults(w *world, c *cluster, fleet []*process) {
 	w.every(w.o.Edit, (&editor{c: c, fleet: fleet, current: w.o.budget(w.o.Limits)}).edit)
 }
 
-// outage draws the duration of a suspend or an election. In a regional schedule, some outlast a lease
-// of parts.
+// outage draws the duration of a suspend or an election. In a regional schedule, some outlast a
+// lease of parts.
 func (w *world) outage(mean time.Duration) time.Duration {
 	if w.o.Regional.Enabled() && w.rng.IntN(4) == 0 {
 		mean = w.o.Regional.LeaseTTL() * 2 / 3
@@ -95,8 +95,8 @@ func cutRegion(w *world, fleet []*process) {
 	}
 }
 
-// shiftDemand moves most of the demand to one process. Sometimes it instead idles the fleet, so that
-// buckets fill, and then has all processes spend what they can at once.
+// shiftDemand moves most of the demand to one process. Sometimes it instead idles the fleet, so
+// that buckets fill, and then has all processes spend what they can at once.
 func shiftDemand(w *world, fleet []*process) {
 	gap, limit := w.o.gap(), w.o.Limits[0]
 	for _, p := range fleet {

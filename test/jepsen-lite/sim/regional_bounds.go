@@ -9,8 +9,8 @@ import (
 	"github.com/leased-io/leased/trace"
 )
 
-// lineage is the history of a limit and of those that replace it. A regional schedule has at most one
-// short and one long limit of a metric at a time.
+// lineage is the history of a limit and of those that replace it. A regional schedule has at most
+// one short and one long limit of a metric at a time.
 type lineage struct {
 	metric     string
 	long       bool
@@ -44,7 +44,7 @@ func (s settings) rate() float64 { return float64(s.amount) / float64(s.real) }
 type version struct {
 	settings
 	t              int64   // cluster time of the edit
-	created, first int     // index of the first admission since the limit's creation, and since the edit
+	created, first int     // index of the first admission since the creation, and since the edit
 	inheritedRate  float64 // of the parts that were leased at the edit
 }
 
@@ -114,10 +114,10 @@ func (l *lineage) granted(t int64) {
 
 // bounds returns all that is promised, given the longest lease of parts:
 //
-//   - The version that granted last bounds old and new leases together. Only parts that a bucket has
-//     inherited may exceed its rate.
+//   - The version that granted last bounds old and new leases together. Only parts that a bucket
+//     has inherited may exceed its rate.
 //   - Across its edits, a bucket keeps its largest burst and its fastest rate.
-//   - Once the leases from before an edit have ended, the new version holds even if it never grants.
+//   - Once all earlier leases have ended, the new version holds even if it never grants.
 func (l *lineage) bounds(ttl int64) []bound {
 	all := slices.Clone(l.granters)
 	for i, b := range l.granters {

@@ -7,8 +7,8 @@ import (
 	"testing"
 )
 
-// TestRegionalOracle runs fixed seeds without the trace checker and without assertions of coverage. So
-// a mutant that fails it has admitted what it must not.
+// TestRegionalOracle runs fixed seeds without the trace checker and without assertions of coverage.
+// So a mutant that fails it has admitted what it must not.
 func TestRegionalOracle(t *testing.T) {
 	defer debug.SetGCPercent(debug.SetGCPercent(garbage))
 	for seed := range uint64(3_000) {
