@@ -417,6 +417,14 @@ kinds: ## simulate each kind of limit under all faults, in RUNS= runs from SEED=
 	go test ./test/jepsen-lite/kinds -count=1 -timeout 2h -v -run '^(TestSchedules|TestLogs)$$' \
 		-kinds.seed=$(seed) -kinds.runs=$(RUNS)
 
+.PHONY: sim-regional
+sim-regional: seed := $(SEED)
+sim-regional: ## simulate regional budgets under WAN cuts and edits, in SEEDS= (10,000) runs from SEED=
+	go test ./test/jepsen-lite/sim -count=1 -timeout 1h -v -run '^TestRegional$$' \
+		-sim.seed=$(seed) -sim.regional=$(or $(SEEDS),10000)
+	go test -tags nightly ./test/jepsen-lite/cluster -count=1 -timeout 1h -v -run '^TestRegional$$' \
+		-cluster.seed=$(seed) -cluster.runs=20
+
 # The test reads its settings from the environment: see docs/efficiency.md. It runs in its own
 # directory, where go test prints each line at once.
 .PHONY: efficiency
@@ -663,6 +671,7 @@ NIGHTLY_STAGES := \
 	jepsen-seeds \
 	linear \
 	kinds \
+	sim-regional \
 	spend \
 	utilisation \
 	efficiency \

@@ -102,6 +102,9 @@ func (a *across) lend(header trace.Event, e *trace.Event) {
 // admit notes the last admission of a limit, and, of slots, the last that was held until then.
 func (a *across) admit(header trace.Event, e *trace.Event) {
 	at, limits := e.Last, []limitName{a.leases[e.Lease]}
+	if e.Kind == trace.KindPartsAdmit {
+		limits[0] = a.limits[e.Limit]
+	}
 	switch {
 	case header.Clock != a.clock:
 		return
@@ -109,7 +112,7 @@ func (a *across) admit(header trace.Event, e *trace.Event) {
 		at = e.At
 	case e.Kind == trace.KindBatchAdmit:
 		at, limits = e.At, a.charges[decision{e.Session, e.Serial, e.Item}]
-	case e.Kind != trace.KindAdmit:
+	case e.Kind != trace.KindAdmit && e.Kind != trace.KindPartsAdmit:
 		return
 	case at >= a.parted:
 		a.past += e.N
@@ -126,7 +129,7 @@ func (a *across) grant(_ trace.Event, e *trace.Event) {
 	switch e.Kind {
 	case trace.KindLimit:
 		a.limits[e.Limit] = limitName{e.Budget, e.Metric}
-	case trace.KindGrant, trace.KindCharge:
+	case trace.KindGrant, trace.KindCharge, trace.KindParts:
 		limit := a.limits[e.Limit]
 		if at, ok := a.first[limit]; e.Amount > 0 && (!ok || e.At < at) {
 			a.first[limit] = e.At

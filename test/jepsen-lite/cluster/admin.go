@@ -80,6 +80,9 @@ func (a *admin) change(ctx context.Context) {
 			l.Per /= 2
 		}
 	}
+	if b.Regional.Enabled() {
+		b.Regional.Percent = 20 + a.rng.IntN(60)
+	}
 	_ = a.put(ctx, i, b) // noted
 }
 
@@ -99,6 +102,7 @@ func (a *admin) correct(ctx context.Context) {
 			l.Kind, l.Slots = budget.KindSliding, 2+a.rng.IntN(4)
 		case l.Kind != budget.KindSlots && l.Align == "":
 			l.Kind, l.Slots, l.Burst = budget.KindWindow, 0, 0
+			b.Regional = budget.Regional{} // a short fixed window cannot be regional
 		}
 	}
 	if b.Validate() != nil {

@@ -100,7 +100,11 @@ func (j *Judgement) judge(dir string, h linear.History, traced map[string]ledger
 			switch at.Event.Kind {
 			case trace.KindAdmit:
 				l.credits += at.Event.N
-			case trace.KindRefund:
+			case trace.KindPartsAdmit:
+				if !at.Event.OK { // otherwise it repaid debt
+					l.credits += at.Event.N
+				}
+			case trace.KindRefund, trace.KindPartsRefund:
 				l.credits -= at.Event.N
 			case trace.KindFailOpen, trace.KindShadow:
 				l.open += at.Event.N

@@ -168,7 +168,7 @@ func weather(
 		running.Go(func() { c.errands.run(bad) })
 	}
 	if o.Every > 0 {
-		err = s.blow(bad, sortNodes, sortFleet, sortBudgets, sortMembers)
+		err = s.blow(bad, sortNodes, sortFleet, sortBudgets, sortMembers, sortWAN)
 	} else {
 		rng := rand.New(rand.NewPCG(o.Seed, 0xfa11))
 		for bad.Err() == nil {
@@ -199,9 +199,10 @@ func healed(
 	return f.serve(ctx, o.within())
 }
 
-// within is how long a healed cluster may take to serve every limiter.
+// within is how long a healed cluster may take to serve every limiter. The parts of a crashed
+// holder count until they expire.
 func (o Options) within() time.Duration {
-	windows := 2 * o.window()
+	windows := 2*o.window() + o.regionalLease()
 	windows += windows / 1_000_000 * time.Duration(2*o.DriftPPM) // by the slowest clock
 	return windows + recovery
 }

@@ -87,6 +87,9 @@ func newProcess(c *nodes, i, life int, opts ...client.Option) (*process, error) 
 	}
 	p.blocking = p.load.Demand > 0 && !p.failOpen && (i+life)%3 == 2 || p.allKeys && i%4 == 0
 	p.afterwards = o.Errands && !p.failOpen && len(p.load.Budget.Limits) == 1
+	if p.load.Budget.Regional.Enabled() && i/len(o.Loads) != 2 { // the third does not opt in
+		opts = append(opts, client.Regional())
+	}
 	now := c.life()
 	header := trace.Event{
 		Run: now.name, Recorder: p.name, Role: trace.RoleFleet, DriftPPM: o.DriftPPM,

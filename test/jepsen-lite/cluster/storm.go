@@ -43,9 +43,10 @@ const (
 	sortFleet
 	sortBudgets
 	sortMembers
+	sortWAN
 )
 
-func sorts() [][]strike { return [][]strike{ofNodes, ofFleet, ofBudgets, ofMembers} }
+func sorts() [][]strike { return [][]strike{ofNodes, ofFleet, ofBudgets, ofMembers, ofWAN} }
 
 // seed prepares the drawing of faults.
 func (s *storm) seed() {
@@ -71,7 +72,7 @@ func (s *storm) blow(ctx context.Context, which ...int) error {
 				chosen = append(chosen, k)
 			}
 		}
-		if len(chosen) == 0 {
+		if len(chosen) == 0 || i == sortWAN && s.o.regionalLease() == 0 {
 			continue
 		}
 		blowing.Go(func() {

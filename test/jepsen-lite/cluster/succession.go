@@ -44,7 +44,7 @@ func (s *storm) succeed(ctx context.Context, rng *hand) (parting, error) {
 		p.start(on)
 	}
 	blown := make(chan error, 1) // size 1: nobody waits before the end
-	go func() { blown <- s.blow(on, sortFleet) }()
+	go func() { blown <- s.blow(on, sortFleet, sortWAN) }()
 	end := func(errs ...error) error {
 		cancel()
 		return errors.Join(append(errs, <-blown)...)
@@ -68,7 +68,7 @@ func (s *storm) succeed(ctx context.Context, rng *hand) (parting, error) {
 	s.c.tally.lasted("cluster lost", fmt.Sprint(lost), begun, s.c.now())
 	p.counts, _ = s.c.tally.all()
 	// A limit grants from its first window that begins a period after the restore.
-	pause(ctx, 3*s.o.window()+between(rng, s.o.window()))
+	pause(ctx, s.o.regionalLease()+3*s.o.window()+between(rng, s.o.window()))
 	return p, end(err)
 }
 
