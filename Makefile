@@ -101,7 +101,7 @@ RACE := CGO_ENABLED=1 GORACE=atexit_sleep_ms=10
 # own tests run under the detector, which slows them down tenfold. Only make nightly runs them under
 # it, except the tests of fsm's Raft adapter and one fault injection run of a whole cluster.
 SEQUENTIAL := bench/... budget/... core/... docs fsm/... lease sizing spec/... \
-	$(addprefix test/,architecture compat/... efficiency model reference/... spend verdicts) \
+	$(addprefix test/,architecture compat/... efficiency model reference/... regions spend verdicts) \
 	$(addprefix test/jepsen-lite/,cluster kinds linear lockstep mutants report sim)
 # These tests collect statistics over many simulated requests, and are left to make nightly too.
 SWEEPS := TestRetryAfterIsRight|TestFewArePending|TestWithSizing|TestDriftIsNoticed
@@ -432,6 +432,11 @@ efficiency: ## compare leased with an exact counter; CELLS= or ONLY= select, SEE
 	@go -C test/efficiency test -count=1 -timeout 3h $(if $(CPUS),-cpu $(CPUS)) \
 		$(if $(REAL),-tags $(TAGS) -run '^TestEfficiencyOnProcesses$$',-tags nightly -run '^TestEfficiency$$')
 
+# The seed is fixed, because the targets bound means, which a minute of random arrivals can miss.
+.PHONY: regions
+regions: ## what remote regions serve at 80 and 200 ms, and through cuts of their links
+	@LEASED_TEST_SEED=1 go -C test/regions test -count=1 -timeout 1h -regions.full
+
 .PHONY: utilisation
 utilisation: ## how much of a budget 2 to 512 limiters use under threefold overload, and how fairly
 	go test -tags $(TAGS) ./test/efficiency -count=1 -timeout 1h -v \
@@ -675,6 +680,7 @@ NIGHTLY_STAGES := \
 	spend \
 	utilisation \
 	efficiency \
+	regions \
 	lockstep \
 	proof \
 	'abuse DURATION=20s' \
