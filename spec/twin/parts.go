@@ -149,8 +149,8 @@ func (m *model) mayKeepParts(s *session, sp *sessionParts, at *Located) *Violati
 		held = sp.holder.size
 	}
 	switch last := sp.answer.at.Event.Seq; {
-	// While the budget is deleted, no decision is cached, so a retry repeats its releases.
-	case e.Seq > 0 && (e.Seq < last || e.Seq == last && !sp.limit.gone || e.Seq < s.decided):
+	// While the budget is deleted, no decision is cached, so releases may repeat, in any order.
+	case e.Seq > 0 && (e.Seq <= last && !sp.limit.gone || e.Seq < s.decided):
 		return refuse("Parts", "Once", "request %d of session %d asks for parts after request %d was "+
 			"decided", e.Seq, s.id, max(last, s.decided))
 	case e.Kept > live || e.Kept > 0 && e.Per != g.period:
