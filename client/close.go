@@ -134,6 +134,7 @@ func (l *Limiter) returnCallLocked(now lease.Reading) *call {
 
 // closeHolderLocked ends all leases, and returns what to give back of them.
 func (l *Limiter) closeHolderLocked(now lease.Reading) []lease.Return {
+	l.returning += l.holder.HeldParts() // closing the session releases them
 	returns := l.holder.Close(now)
 	l.flushLocked(now)
 	for _, r := range returns {

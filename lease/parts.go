@@ -150,6 +150,16 @@ func (h *Holder) refundParts(r *Reservation, t *takenParts, n budget.Credits) bu
 // UsesParts reports whether the holder admits from parts of some limit.
 func (h *Holder) UsesParts() bool { return h.parts != nil }
 
+// HeldParts returns how many parts the holder has, of all limits together.
+func (h *Holder) HeldParts() (n budget.Credits) {
+	for i := range h.states {
+		if p := h.states[i].parts; p != nil {
+			n += p.pool.Size()
+		}
+	}
+	return n
+}
+
 // PartsDelay returns how long the head of the limiter's queue must wait for further parts, or 0.
 // The limiter should offer it again then, even if a request is outstanding.
 func (h *Holder) PartsDelay(now Reading) time.Duration {

@@ -23,7 +23,7 @@ func (h *Holder) Detach(now Reading) (SessionID, bool) {
 	now = h.observe(now)
 	id := h.rec.session
 	if id == 0 || h.state != 0 || h.request.outstanding || h.hasBacklog || h.missedWaits ||
-		len(h.reports) > 0 || h.keyChanged || now.Mono < h.queuedUntil {
+		len(h.reports) > 0 || h.keyChanged || now.Mono < h.queuedUntil || h.HeldParts() > 0 {
 		return 0, false
 	}
 	for i := range h.states {
