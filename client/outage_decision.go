@@ -62,7 +62,9 @@ func (l *Limiter) outageDecisionLocked(now lease.Reading, cost lease.Cost) Decis
 	// A region that exceeds its share is rate limited. Its callers might fail open on Unavailable.
 	if denial, ok := l.holder.PartsDenial(now, cost); ok {
 		l.setDenialLocked(now, denial)
-		return l.deniedLocked(now)
+		d = l.deniedLocked(now)
+		d.balance.remaining = denial.Left // the rest of the account is unreachable
+		return d
 	}
 	return Decision{Verdict: Unavailable, Decider: l.by}
 }

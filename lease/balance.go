@@ -155,10 +155,13 @@ func (h *Holder) quotaOf(now Reading, i int) Quota {
 		refilled := mulDiv(uint64(max(0, elapsed(b.at, now.Mono))), uint64(l.limit.Amount),
 			uint64(max(1, l.limit.Per)))
 		left += budget.Credits(min(refilled, uint64(budget.MaxAmount)))
-	case b.resetAt != 0 && now.Mono >= b.resetAt && !l.concurrent:
+	case b.resetAt != 0 && now.Mono >= b.resetAt && !l.concurrent && l.parts == nil:
 		left = l.bound() - l.live
 	}
-	q.Remaining = min(max(0, left+l.live+l.freeParts()-l.debt), l.bound())
+	if p := l.parts; p != nil { // parts stay charged, however long the account refills
+		left = min(left, max(0, l.bound()-l.live-p.pool.Size())) + p.pool.Free()
+	}
+	q.Remaining = min(max(0, left+l.live-l.debt), l.bound())
 	if l.paced {
 		q.Remaining = min(q.Remaining, l.pacer.available(&l.limit, now.Mono, 0))
 		if q.Remaining < l.limit.Burst {
@@ -167,6 +170,9 @@ func (h *Holder) quotaOf(now Reading, i int) Quota {
 		return q
 	}
 	q.ResetAt = l.resetAt(now, q.Remaining, h.request.rtt.Smoothed)
+	if p := l.parts; p != nil && p.pool.Free() < p.pool.Size() {
+		q.ResetAt = max(q.ResetAt, min(p.pool.AllFreeAt(), after(now.Mono, l.limit.Memory())))
+	}
 	return q
 }
 

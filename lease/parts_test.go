@@ -169,3 +169,25 @@ func TestAutonomyOfParts(t *testing.T) {
 		t.Errorf("autonomy under overload is %v", got)
 	}
 }
+
+// The caller closes a detached session, which releases its parts to other holders.
+func TestHolderWithPartsKeepsItsSession(t *testing.T) {
+	r := newPartsRig(t)
+	r.tick(30 * time.Second)
+	if _, detached := r.h.Detach(r.now); detached {
+		t.Error("the holder gave up its session")
+	}
+}
+
+// Balance.Reset ignores parts, so those of other holders are still charged afterwards.
+func TestQuotaExcludesThePartsOfOthers(t *testing.T) {
+	r := newPartsRig(t)
+	r.tick(partsRenewInterval)
+	r.keepsParts(10)
+	a := grantsParts(10, 10)
+	a.Balances = []Balance{{Left: 50, Reset: 1}}
+	r.answers(time.Millisecond, a)
+	if got := r.h.QuotaOf(r.now, 0).Remaining; got != 60 {
+		t.Errorf("%d credits remain, want 60", got)
+	}
+}

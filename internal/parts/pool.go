@@ -98,6 +98,9 @@ func (p *Pool) remove(b *batch, n budget.Credits) budget.Credits {
 	return n
 }
 
+// AllFreeAt returns when the most recently spent parts are free. Free must be less than Size.
+func (p *Pool) AllFreeAt() int64 { return p.batches[len(p.batches)-1].freeAt }
+
 // FreeAt returns when n parts are free if none is spent until then. It returns false if they are
 // free now, or if the pool has fewer.
 func (p *Pool) FreeAt(n budget.Credits) (int64, bool) {
