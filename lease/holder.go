@@ -459,7 +459,7 @@ func (h *Holder) endAll() {
 // demand, and the leases of the others end. If all limits stay, so does the backlog. Denials are
 // forgotten.
 func (h *Holder) setLimits(limits []budget.Limit, levels budget.Levels) {
-	old := h.states
+	old, demands := h.states, h.metricDemands()
 	allStay := len(old) == len(limits)
 	h.limits, h.levels = append([]budget.Limit(nil), limits...), levels
 	h.states = make([]limitState, len(limits))
@@ -493,6 +493,7 @@ func (h *Holder) setLimits(limits []budget.Limit, levels budget.Levels) {
 	}
 	h.inheritDebts(old)
 	h.syncParts()
+	h.seedDemands(demands)
 	if !allStay {
 		n := len(limits)
 		costs := make(Cost, 3*n)

@@ -57,6 +57,13 @@ func (p *peakDemand) record(now int64, s sample) {
 	p.peak = p.peak.atLeast(p.window())
 }
 
+// seed gives a peakDemand that has seen no offer the peak of a steady demand.
+func (p *peakDemand) seed(now int64, d metricDemand) {
+	p.record(now, sample{})
+	sum := max(float64(d.cost), d.rate*sampleWindow.Seconds())
+	p.peak = sample{sum, sum * float64(d.cost)}
+}
+
 // advance makes the bucket that contains now the current one.
 func (p *peakDemand) advance(now int64) {
 	passed := elapsed(p.start, now).Truncate(sampleBucket)

@@ -173,14 +173,30 @@ func (h *Holder) planStockReturns(now Reading, i int) (due bool) {
 	minimum, _ := l.stockLevels(now)
 	fresh, _ := l.freshStock(now, rtt)
 	replaced := fresh >= max(minimum, h.backlog[i])
+	evicted := -1
+	if fresh < minimum && len(l.leases) >= l.mostLeases() { // the replacement needs room
+		evicted = l.smallestStale(now, rtt)
+	}
 	for j := range l.leases {
 		d := &l.leases[j]
 		expiring := l.limit.Refills() && d.remaining(now) <= h.returnLead() // it takes no late return
-		if !d.returned && (expiring || replaced && l.freshFor(now, d, rtt) <= 0) {
+		if !d.returned && (expiring || j == evicted || replaced && l.freshFor(now, d, rtt) <= 0) {
 			due = h.plan.giveBack(giveBack{limit: i, lease: j, n: d.left}) > 0 || due
 		}
 	}
 	return due && (l.refunded == 0 || elapsed(h.request.answeredAt, now.Mono) >= refundEvery)
+}
+
+// smallestStale returns the index of the smallest stale lease that can be returned, or -1.
+func (l *limitState) smallestStale(now Reading, rtt time.Duration) int {
+	smallest := -1
+	for j := range l.leases {
+		if d := &l.leases[j]; !d.returned && l.freshFor(now, d, rtt) <= 0 &&
+			(smallest < 0 || d.left < l.leases[smallest].left) {
+			smallest = j
+		}
+	}
+	return smallest
 }
 
 // excessStock returns how many of live credits the holder's own callers are unlikely to spend soon.
@@ -260,15 +276,21 @@ func (h *Holder) wakeForStock(w *wake, now Reading, l *limitState) {
 	}
 }
 
+// leasedRate returns the current demand for the limit's leases, in credits per second.
+func (l *limitState) leasedRate(now Reading) float64 {
+	if l.stock != nil {
+		return l.stock.demand.rate(now.Mono)
+	}
+	l.demand.decay(now.Mono)
+	return float64(l.demand.expected(time.Minute)) / time.Minute.Seconds()
+}
+
 // leasedAutonomy returns how long the limit's leases serve its current demand.
 func (l *limitState) leasedAutonomy(now Reading) (served time.Duration) {
 	if l.limit.Blocked {
 		return 0
 	}
-	rate := float64(l.demand.expected(time.Minute)) / time.Minute.Seconds()
-	if l.stock != nil {
-		rate = l.stock.demand.rate(now.Mono)
-	}
+	rate := l.leasedRate(now)
 	for i := range l.leases {
 		d := &l.leases[i]
 		lasts := max(0, d.remaining(now)-served)

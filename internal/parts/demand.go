@@ -45,7 +45,8 @@ type Estimate struct {
 	Idle bool
 }
 
-// SetPeriod sets the period of the parts. It must be called before the other methods.
+// SetPeriod sets the period of the parts. It must be called before the other methods. A change
+// forgets the demand: see Seed.
 func (d *Demand) SetPeriod(period time.Duration) {
 	if period != d.period {
 		*d = Demand{period: period, step: max(period, minWindow) / windowSteps}
@@ -54,6 +55,24 @@ func (d *Demand) SetPeriod(period time.Duration) {
 
 // Seen reports whether any cost was recorded.
 func (d *Demand) Seen() bool { return d.last > 0 }
+
+// LastCost returns the latest cost, or 0.
+func (d *Demand) LastCost() budget.Credits { return d.last }
+
+// Seed starts a Demand that has seen no cost with a whole window of steady demand: rate credits per
+// second, in requests of a positive cost.
+func (d *Demand) Seed(now int64, rate float64, cost budget.Credits) {
+	d.start, d.current, d.peakSince, d.last = now-int64(windowSteps*d.step), windowSteps, now, cost
+	total := func(steps int64) budget.Credits {
+		return budget.Credits(min(math.Ceil(rate*d.step.Seconds()*float64(steps)),
+			float64(budget.MaxAmount)))
+	}
+	for age := range int64(windowSteps) {
+		if n := total(age+1) - total(age); n > 0 {
+			*d.stepAt(age + 1) = demandStep{sum: n, largest: cost}
+		}
+	}
+}
 
 // Record counts a positive cost.
 func (d *Demand) Record(now int64, n budget.Credits) {
