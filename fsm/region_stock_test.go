@@ -180,3 +180,24 @@ func TestStockRefundsALongReservation(t *testing.T) {
 		}
 	})
 }
+
+// Large costs call for the largest stock, which a half-used account once could not afford at all.
+func TestStockShrinksWithTheAccount(t *testing.T) {
+	eachLongLimit(t, func(t *testing.T, l budget.Limit) {
+		w := newRegionWorld(t, 2*time.Minute, l)
+		w.traffic = regionTraffic{gap: time.Minute, burst: 1, use: stockAmount / 100}
+		taken := w.take(stockAmount * 6 / 10)
+		w.run(2 * time.Minute)
+		w.wantServed(2 * time.Minute)
+		w.idle(time.Minute)
+		for range 4 {
+			taken += w.take(l.Amount)
+			w.holder.NotifyWanted(w.reading())
+			w.poll()
+			w.idle(3 * time.Second)
+		}
+		if taken+w.used < l.Amount*99/100 { // a credit on standby may remain
+			t.Errorf("%d credits are stranded", l.Amount-taken-w.used)
+		}
+	})
+}

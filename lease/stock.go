@@ -25,6 +25,8 @@ const (
 	restockFraction = 8
 	// maxFreshLeases is the number of fresh leases at which one lease replaces them all.
 	maxFreshLeases = MaxLeasesPerLimit - 3
+	// reducedFraction: a stock is not reduced below that fraction of the limit, but given up.
+	reducedFraction = 32
 	// The leader sends one recall when an account runs low. After that the holder polls the balance:
 	// every balancePoll while it holds credits, and otherwise every emptyBalancePoll.
 	balancePoll      = 2 * time.Second
@@ -37,8 +39,10 @@ type stock struct {
 	demand   peakDemand
 	// Leases with an ID up to staleUpTo are stale, however long they last.
 	staleUpTo ID
-	// scarce says that, at the last response, the stock would have taken over half of what was left.
-	scarce bool
+	// reduced caps the stock if, at the last response, it would have taken over half of what was left.
+	// Otherwise it is 0. scarce says that the account could not afford the reduced stock either.
+	reduced budget.Credits
+	scarce  bool
 }
 
 // horizon returns for how long the stock must last.
@@ -96,6 +100,9 @@ func (l *limitState) untilReset(now Reading) time.Duration {
 func (l *limitState) stockLevels(now Reading) (minimum, target budget.Credits) {
 	minimum = l.stock.demand.forecast(min(l.stock.horizon(), l.untilReset(now)))
 	target = min(minimum+minimum/restockFraction, l.bound()/spareShares)
+	if l.stock.reduced > 0 && !l.hasReset(now) {
+		target = min(target, l.stock.reduced)
+	}
 	return target - target/(restockFraction+1), target
 }
 
@@ -245,8 +252,12 @@ func (h *Holder) reviewStocks(now Reading) {
 		if l.stock == nil {
 			continue
 		}
-		_, target := l.stockLevels(now)
-		l.stock.scarce = l.unleased(now)+l.live < 2*target
+		s, left := l.stock, l.unleased(now)+l.live
+		s.reduced, s.scarce = 0, false
+		if _, target := l.stockLevels(now); left < 2*target {
+			s.reduced = max(1, left/spareShares, l.bound()/reducedFraction)
+			s.scarce = left < 2*s.reduced || 2*l.unleased(now) < s.reduced
+		}
 		if _, leases := l.freshStock(now, h.request.rtt.Smoothed); leases >= maxFreshLeases {
 			l.markStale()
 		}
