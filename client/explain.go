@@ -99,7 +99,9 @@ func (s *setup) notAllowed(cause error) Decision {
 }
 
 // noteDenialLocked remembers by which limit the holder has refused just now.
-func (l *Limiter) noteDenialLocked(now lease.Reading) { l.setDenialLocked(now, l.holder.Denial(now)) }
+func (l *Limiter) noteDenialLocked(now lease.Reading) {
+	l.setDenialLocked(now, l.holder.Denial(now))
+}
 
 func (l *Limiter) setDenialLocked(now lease.Reading, d lease.Denial) {
 	if d.Limit != l.denial.limit || d.Left != l.denial.left {

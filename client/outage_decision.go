@@ -60,7 +60,11 @@ func (l *Limiter) outageDecisionLocked(now lease.Reading, cost lease.Cost) Decis
 		return Decision{Verdict: FailedOpen, Decider: l.by}
 	}
 	// A region that exceeds its share is rate limited. Its callers might fail open on Unavailable.
-	if denial, ok := l.holder.PartsDenial(now, cost); ok {
+	denial, ok := l.holder.PartsDenial(now, cost)
+	if !ok && l.queue.length > 0 && !l.holder.NeedsCluster(now, cost) {
+		denial, ok = l.holder.PartsDenial(now, l.queue.first().cost) // the head gets the free parts
+	}
+	if ok {
 		l.setDenialLocked(now, denial)
 		d = l.deniedLocked(now)
 		d.balance.remaining = denial.Left // the rest of the account is unreachable

@@ -76,6 +76,11 @@ func TestQuotaCountsSpentParts(t *testing.T) {
 				if d := decide(20); d.Verdict != client.Denied || d.Quota().Remaining != 10 {
 					w.t.Errorf("in a cut: got %v and %+v, want a denial with 10 remaining", d, d.Quota())
 				}
+				w.callers.Go(func() { _ = l.Wait(w.t.Context(), 20) }) // only its place in the queue matters
+				w.sleep(time.Millisecond)
+				if d := decide(1); d.Verdict != client.Denied {
+					w.t.Errorf("behind a caller that waits for parts: got %v, want a denial", d.Verdict)
+				}
 			})
 		})
 	}
