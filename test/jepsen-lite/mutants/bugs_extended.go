@@ -36,7 +36,7 @@ var extendedMutants = []Mutant{
 		Name: "stock-returned-before-replaced", Rule: "Books", By: Tested,
 		Means: "a regional holder returns stale leases before it has new ones",
 		Test:  Test{"fsm", "TestStockAutonomyNeverDips"},
-		Edits: []Edit{{"lease.Holder.planStockReturns", "assign 4 of 7 > compare", "$ || true"}},
+		Edits: []Edit{{"lease.Holder.planStockReturns", "assign 4 of 9 > compare", "$ || true"}},
 	},
 	{
 		Name: "stock-expires-unreturned", Rule: "Books", By: Tested,

@@ -23,7 +23,7 @@ var partsTraceMutants = []Mutant{
 	{
 		Name: "traced-parts-free-at-once", Rule: "Books", By: Tested, Test: partsChecker,
 		Means: "a part stops counting when it is released or expires (P4)",
-		Edits: []Edit{{"internal/parts.tableLease.countsUntil", "return 1 of 1", "return l.Until"}},
+		Edits: []Edit{{"internal/parts.tableLease.countsUntil", "return", "return l.Until"}},
 	},
 	{
 		Name: "traced-parts-not-inherited", Rule: "Books", By: Tested, Test: partsChecker,
