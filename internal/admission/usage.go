@@ -72,7 +72,7 @@ func quotaOf(name string, account admin.LimitUsage, local []client.LimitStatus) 
 	if limit.Refills() && !limit.Blocked { // the cluster looks no further than the present window
 		q.Reset = max(q.Reset, limit.RefillTime(q.Limit-q.Remaining))
 		if q.Limit-q.Remaining > 1 {
-			q.Next = limit.RefillTime(1)
+			q.Next = refillTime(account, 1)
 		}
 	}
 	if limit.Timed() && !limit.Blocked && q.Remaining == q.Limit {
@@ -117,11 +117,23 @@ func (u usage) retryAfter(i int, need budget.Credits) time.Duration {
 	if !account.Limit.Refills() {
 		return q.Reset
 	}
-	refill := account.Limit.RefillTime(need - q.Remaining)
+	refill := refillTime(account, need-q.Remaining)
 	if account.Left == 0 && account.Used < q.Limit { // the limit may be closed, as after a restore
 		return max(refill, account.OpensIn)
 	}
 	return refill
+}
+
+// refillTime estimates how long a token bucket takes to refill n credits. Parts take the same share
+// of its rate as of its capacity. The result is at most the fill time, after which the parts
+// themselves are free again.
+func refillTime(account admin.LimitUsage, n budget.Credits) time.Duration {
+	limit := account.Limit
+	if account.Parts == 0 {
+		return limit.RefillTime(n)
+	}
+	share := min(1, float64(n)/float64(max(1, limit.Capacity()-account.Parts)))
+	return time.Duration(share * float64(limit.Memory()))
 }
 
 func (u usage) deny(q client.Quota, err error) Decision {
