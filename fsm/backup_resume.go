@@ -21,20 +21,34 @@ func (s *State) resume() Result {
 	case s.origin.Resumed:
 		return Result{Code: CodeDone}
 	}
-	o := *s.origin // a snapshot may be reading the old one
-	o.Resumed, o.Removed = true, slices.Clone(o.Removed)
-	for i := range o.Removed { // a short limit no longer waits for a long one that it replaced
-		longest := budget.LongPeriod
-		if p := s.budgets[o.Removed[i].Budget]; p != nil && p.Regional.Enabled() {
-			longest = budget.MaxRegionalLease // but it still waits for its own parts
-		}
-		o.Removed[i].Out = min(o.Removed[i].Out, longest)
-	}
-	s.origin = &o
+	s.origin = s.resumedOrigin()
 	for _, name := range s.ledger.Resume() {
 		s.revise(s.budgets[name]) // limiters drop the denials that they have cached
 	}
 	return Result{Code: CodeDone, Changed: true}
+}
+
+// resumedOrigin returns the origin as it is after a Resume. A short limit then no longer waits for
+// a long one that it replaced, but it still waits for parts.
+func (s *State) resumedOrigin() *origin {
+	o := *s.origin // a snapshot may be reading the old one
+	o.Resumed, o.Removed = true, slices.Clone(o.Removed)
+	for i, r := range o.Removed {
+		longest := budget.LongPeriod
+		if s.mayIncludeParts(r) {
+			longest = budget.MaxRegionalLease
+		}
+		o.Removed[i].Out = min(r.Out, longest)
+	}
+	return &o
+}
+
+// mayIncludeParts reports whether a record may stand for leases of parts. A backup does not mark
+// them, and they outlast the removal of the regional setting or of the budget.
+func (s *State) mayIncludeParts(r Removed) bool {
+	p := s.budgets[r.Budget]
+	return s.version.has(featureRegions) &&
+		(r.Out <= budget.MaxRegionalLease || r.Budget == "" || p != nil && p.Regional.Enabled())
 }
 
 // Recovery is the progress of a restore. It is the zero value in a cluster that was not restored.
@@ -57,9 +71,10 @@ func (s *State) Recovery(now budget.Instant) Recovery {
 		return r
 	}
 	now = max(now, s.t)
+	resumed := s.resumedOrigin()
 	for _, name := range s.BudgetNames() {
 		for _, l := range s.budgets[name].states {
-			if closed, ok := l.ClosedStatus(now); ok {
+			if closed, ok := l.ClosedStatus(now, &resumed.Origin); ok {
 				r.Closed = append(r.Closed, closed)
 			}
 		}

@@ -427,7 +427,7 @@ func (w *world) checkReports() {
 	l, key, now := w.limit, w.key, w.Now
 	st, idle := l.Summary(key, now)
 	throttle, balance, available := l.Throttle(key, now), l.Balance(key, now), l.Available(key, now)
-	closed, _ := l.ClosedStatus(now)
+	closed, _ := l.ClosedStatus(now, nil)
 	w.output(st, idle, throttle, balance, closed, w.Counts())
 	require(available == max(0, st.Left-throttle.Debt) && balance.Left == available &&
 		throttle.Denies == (available == 0), "%d are available: %+v", available, w.outputs)

@@ -200,9 +200,10 @@ type ClosedLimit struct {
 	Used, Credit budget.Credits
 }
 
-// ClosedStatus describes the limit at now if it is closed and Resume would open it earlier.
-func (l *Limit) ClosedStatus(now budget.Instant) (ClosedLimit, bool) {
-	if l.closedUntil == 0 {
+// ClosedStatus describes the limit at now if it is closed and Resume would open it earlier. Resumed
+// is the origin as it would be then.
+func (l *Limit) ClosedStatus(now budget.Instant, resumed *Origin) (ClosedLimit, bool) {
+	if l.closedUntil == 0 || l.closedUntil <= resumed.chargesExpireAt(l.budget, l.spec) {
 		return ClosedLimit{}, false
 	}
 	l = l.fastViewAt(now)
