@@ -8,11 +8,12 @@ import (
 )
 
 const (
-	// Demand is averaged over one period, or over minWindow if that is longer. The window is divided
-	// into windowSteps, of which the latest recentSteps reveal a rise early.
-	minWindow   = 4 * time.Second
-	windowSteps = 24
-	recentSteps = 4
+	// Demand is averaged over one period, or over minWindow if that is longer. A second window, of a
+	// sixth of that and at most maxRecentWindow, reveals a rise early.
+	minWindow       = 4 * time.Second
+	maxRecentWindow = 10 * time.Second
+	windowSteps     = 24
+	recentSteps     = 4
 	// minCallers is for how many callers a limiter keeps parts, however rarely they come.
 	minCallers = 3
 )
@@ -20,20 +21,15 @@ const (
 // Demand estimates how many parts a limiter needs, from the costs of its callers, admitted or not.
 // The bound does not depend on it. Its times are as in Pool.
 type Demand struct {
-	period time.Duration
-	step   time.Duration
-
-	start   int64                       // the time of the first cost
-	current int64                       // the number of the latest step, counted from start
-	steps   [windowSteps + 1]demandStep // a ring: a whole window, and the latest step
-	last    budget.Credits              // the latest cost; 0 before the first
+	period        time.Duration
+	start         int64 // the time of the first cost
+	whole, recent window
+	last          budget.Credits // the latest cost; 0 before the first
 
 	// peaks has the largest Need since peakSince, and that of the interval before.
 	peaks     [2]budget.Credits
 	peakSince int64
 }
-
-type demandStep struct{ sum, largest budget.Credits }
 
 // Estimate is a result of Demand.Estimate.
 type Estimate struct {
@@ -49,7 +45,9 @@ type Estimate struct {
 // forgets the demand: see Seed.
 func (d *Demand) SetPeriod(period time.Duration) {
 	if period != d.period {
-		*d = Demand{period: period, step: max(period, minWindow) / windowSteps}
+		length := max(period, minWindow)
+		*d = Demand{period: period, whole: newWindow(length, windowSteps),
+			recent: newWindow(min(length/6, maxRecentWindow), recentSteps)}
 	}
 }
 
@@ -62,16 +60,10 @@ func (d *Demand) LastCost() budget.Credits { return d.last }
 // Seed starts a Demand that has seen no cost with a whole window of steady demand: rate credits per
 // second, in requests of a positive cost.
 func (d *Demand) Seed(now int64, rate float64, cost budget.Credits) {
-	d.start, d.current, d.peakSince, d.last = now-int64(windowSteps*d.step), windowSteps, now, cost
-	total := func(steps int64) budget.Credits {
-		return budget.Credits(min(math.Ceil(rate*d.step.Seconds()*float64(steps)),
-			float64(budget.MaxAmount)))
-	}
-	for age := range int64(windowSteps) {
-		if n := total(age+1) - total(age); n > 0 {
-			*d.stepAt(age + 1) = demandStep{sum: n, largest: cost}
-		}
-	}
+	age := d.whole.length()
+	d.start, d.peakSince, d.last = now-int64(age), now, cost
+	d.whole.fill(age, rate, cost)
+	d.recent.fill(age, rate, cost)
 }
 
 // Record counts a positive cost.
@@ -79,65 +71,44 @@ func (d *Demand) Record(now int64, n budget.Credits) {
 	if !d.Seen() {
 		d.start, d.peakSince = now, now
 	}
-	d.advance(now)
 	d.last = min(n, budget.MaxAmount)
-	s := d.stepAt(0)
-	s.sum, s.largest = min(s.sum+d.last, budget.MaxAmount), max(s.largest, d.last)
+	d.whole.record(d.age(now), d.last)
+	d.recent.record(d.age(now), d.last)
 }
 
 // Refund subtracts what a reservation did not use of the cost that was recorded at an earlier time.
 func (d *Demand) Refund(at int64, n budget.Credits) {
-	if age := d.current - (at-d.start)/int64(d.step); age >= 0 && age <= windowSteps {
-		s := d.stepAt(age)
-		s.sum = max(0, s.sum-n)
-	}
+	d.whole.refund(d.age(at), n)
+	d.recent.refund(d.age(at), n)
 }
 
-func (d *Demand) advance(now int64) {
-	to := (now - d.start) / int64(d.step)
-	for d.current = max(d.current, to-int64(len(d.steps))); d.current < to; {
-		d.current++
-		*d.stepAt(0) = demandStep{}
-	}
-}
+func (d *Demand) age(now int64) time.Duration { return time.Duration(now - d.start) }
 
-// stepAt returns the step that lies age steps before the latest one.
-func (d *Demand) stepAt(age int64) *demandStep {
-	n := int64(len(d.steps))
-	return &d.steps[(d.current-age+n)%n]
-}
-
-// Estimate returns the demand at now. It remembers a peak for one to two times keepPeak.
-func (d *Demand) Estimate(now int64, keepPeak time.Duration) Estimate {
+// Estimate returns the demand at now, for a partition that lasts survive. It remembers a peak for
+// one to two times as long.
+func (d *Demand) Estimate(now int64, survive time.Duration) Estimate {
 	if !d.Seen() {
 		return Estimate{Idle: true}
 	}
-	d.advance(now)
-	partial := (now - d.start) % int64(d.step)
-	mean, largest := d.perPeriod(windowSteps, partial)
-	recent, _ := d.perPeriod(recentSteps, partial)
+	mean, largest := d.whole.perPeriod(d.age(now), d.period)
+	recent, _ := d.recent.perPeriod(d.age(now), d.period)
+	rise := 1.5 * recent
+	if horizon := max(survive, time.Minute); horizon < d.period { // no part is reused in a partition
+		rise = mean + rise*float64(horizon)/float64(d.period)
+	}
 	// With twice the mean plus three standard deviations, fewer than 0.5 % of Poisson arrivals find no
 	// free part.
-	need := max(2*mean+3*math.Sqrt(mean*largest), 1.5*recent, minCallers*largest)
-	e := Estimate{Mean: mean, Need: budget.Credits(min(math.Ceil(need), float64(budget.MaxAmount)))}
-	if now-d.start < int64(windowSteps*d.step) {
+	steady := 2*mean + 3*math.Sqrt(mean*largest)
+	e := Estimate{Mean: mean, Need: roundUp(max(steady, rise, minCallers*largest))}
+	noise := 3 * math.Sqrt(recent*largest*float64(d.period)/float64(d.recent.length()))
+	if d.age(now) < d.whole.length() || recent > mean+noise {
 		e.Mean = max(mean, recent)
 	}
-	if now-d.peakSince >= int64(keepPeak) {
+	if now-d.peakSince >= int64(survive) {
 		d.peaks, d.peakSince = [2]budget.Credits{0, d.peaks[0]}, now
 	}
 	d.peaks[0] = max(d.peaks[0], e.Need)
 	peak := max(d.peaks[0], d.peaks[1])
 	e.Want, e.Idle = max(peak, min(minCallers*d.last, budget.MaxAmount)), peak == 0
 	return e
-}
-
-// perPeriod returns the demand per period and the largest cost, over n whole steps and the latest
-// one, which has lasted for partial.
-func (d *Demand) perPeriod(n, partial int64) (mean, largest float64) {
-	for age := range n + 1 {
-		s := d.stepAt(age)
-		mean, largest = mean+float64(s.sum), max(largest, float64(s.largest))
-	}
-	return mean * float64(d.period) / float64(n*int64(d.step)+partial), largest
 }

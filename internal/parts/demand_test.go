@@ -64,3 +64,19 @@ func TestRefundsAreNoDemand(t *testing.T) {
 		t.Errorf("mean is %v, want 6000", mean)
 	}
 }
+
+func TestRiseOnALongPeriodIsSeenInTenSeconds(t *testing.T) {
+	for _, start := range []time.Duration{0, time.Hour} {
+		var d Demand
+		d.SetPeriod(5 * time.Minute)
+		d.Record(0, 1)
+		now := start
+		for ; now < start+10*time.Second; now += 500 * time.Millisecond {
+			d.Record(int64(now), 1)
+		}
+		// At 2 per second, 20 parts are spent, and a partition of 2 minutes takes 240 more.
+		if e := d.Estimate(int64(now), 2*time.Minute); e.Need < 260 || e.Mean < 500 {
+			t.Errorf("after %v without traffic: %+v", start, e)
+		}
+	}
+}
