@@ -152,7 +152,7 @@ func (h *Holder) Reclaim(now Reading) PoolTally {
 // credits that are left need no move: the leases still count them.
 func (h *Holder) reclaim(now Reading) {
 	c := h.checkout
-	if c == nil || c.pool == nil {
+	if c.pool == nil {
 		return
 	}
 	p := c.pool

@@ -69,7 +69,7 @@ func (l *limitState) returned(n budget.Credits) {
 // lacks reports whether the cached denial covers a cost of n. Where credits come back bit by bit, a
 // smaller cost than the denied one may fit at any time.
 func (l *limitState) lacks(n budget.Credits) bool {
-	d, short := &l.denial, l.shortfall(n)
+	d, short := &l.denial, n+l.debt-l.live-l.freeParts() // shortfall would prevent inlining
 	return d.set && n > 0 && (l.limit.Blocked || short > d.left && (!l.timed || short >= d.need))
 }
 

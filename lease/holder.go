@@ -432,7 +432,9 @@ func (h *Holder) observe(now Reading) Reading {
 		h.started, h.request.answeredAt = true, now.Mono
 	}
 	h.latest, h.rec.now, h.rec.at = now, now, now.Mono
-	h.reclaim(now)
+	if h.checkout != nil {
+		h.reclaim(now)
+	}
 	if h.rec.flushDue() {
 		h.flush()
 	}
