@@ -20,12 +20,15 @@ groups:
       # The next two also apply to gateways and Go programs.
       - alert: LeasedRegionalAutonomyLow
         # A process that has just started, or whose demand has risen, needs time to get its parts.
-        expr: min_over_time(leased_client_autonomy_seconds[2m]) < 1
+        # An unused limiter holds nothing, so the alert needs traffic.
+        expr: >-
+          min_over_time(leased_client_autonomy_seconds[2m]) < 1
+          and ignoring (verdict) rate(leased_client_decisions_total[5m]) > 0
         for: 10m
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} could not serve its demand for {{ $labels.budget }} without the cluster"
-          action: If 'leased top' shows fewer parts than the demand, raise regional.percent or the limit. A standby process needs traffic to hold anything.
+          action: If 'leased top' shows fewer parts than the demand, raise regional.percent or the limit.
       - alert: LeasedRegionalDisconnected
         expr: leased_client_autonomy_seconds and leased_client_unavailable > 0
         for: 15s

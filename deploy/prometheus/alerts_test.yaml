@@ -215,12 +215,19 @@ tests:
           - {labels: '{alertname="LeasedSpendHigh", account="red"}', value: 1}
           - {labels: '{alertname="LeasedSpendAlertsOmitted"}', value: 1}
 
-  - name: one region lacks parts, one is cut off, and one has just started
+  - name: one region lacks parts, one is cut off, one has just started, and two are unused
     interval: 1m
     input_series:
       - {series: 'leased_client_autonomy_seconds{instance="short", budget="b"}', values: 0x12}
       - {series: 'leased_client_autonomy_seconds{instance="cut", budget="b"}', values: 200x10 140 80}
       - {series: 'leased_client_autonomy_seconds{instance="new", budget="b"}', values: _x10 0x2}
+      - {series: 'leased_client_autonomy_seconds{instance="standby", budget="b"}', values: 0x12}
+      - {series: 'leased_client_autonomy_seconds{instance="short", budget="unused"}', values: 0x12}
+      - {series: 'leased_client_decisions_total{instance="short", budget="b", verdict="allowed"}', values: 0+9x12}
+      - {series: 'leased_client_decisions_total{instance="short", budget="b", verdict="denied"}', values: 0x12}
+      - {series: 'leased_client_decisions_total{instance="short", budget="unused", verdict="allowed"}', values: 0x12}
+      - {series: 'leased_client_decisions_total{instance="new", budget="b", verdict="allowed"}', values: _x10 0+9x2}
+      - {series: 'leased_client_decisions_total{instance="standby", budget="b", verdict="allowed"}', values: 0x12}
       - {series: 'leased_client_unavailable{instance="short", budget="b"}', values: 0x12}
       - {series: 'leased_client_unavailable{instance="cut", budget="b"}', values: 0x10 1 1}
       - {series: 'leased_client_unavailable{instance="home", budget="b"}', values: 1x12}
