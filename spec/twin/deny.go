@@ -92,7 +92,7 @@ func (m *model) waits(l *limit, e *trace.Event, withheld bool) *Violation {
 		taken = denies
 	case e.Direct && e.TTL >= 1 && e.TTL <= latest-m.T: // it expects charges to be confirmed soon
 		taken = denies
-	case e.TTL >= 1 && (l.hasOwnRetryTimes(e.Key) || l.partsExplainRetry(e)):
+	case e.TTL >= 1 && (l.hasOwnRetryTimes(e.Key) || l.partsExplainRetry(e, latest)):
 		taken = denies
 	case m.version >= exactAlignedRetries && l.postponedByLeap(m.T+e.TTL):
 		taken = denies

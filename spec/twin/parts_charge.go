@@ -173,15 +173,16 @@ func (p *limitParts) lastUntil() (until int64) {
 const partsRetry = nanos
 
 // partsExplainRetry reports whether parts account for a retry time that is not exact. The checker
-// does not recompute those for clients without timed leases.
-func (l *limit) partsExplainRetry(e *trace.Event) bool {
+// does not recompute those for clients without timed leases, but they must end by latest.
+func (l *limit) partsExplainRetry(e *trace.Event, latest int64) bool {
 	switch p := &l.parts; {
 	case p.merged:
 		return true
 	case p.reservedAt(l.m.T) > 0:
 		return e.TTL <= partsRetry
 	case !e.Timed:
-		return len(p.own) > 0 || l.name == KindBucket && l.m.hadParts[grave{l.budget, l.metric}]
+		return e.TTL <= max(partsRetry, latest-l.m.T) &&
+			(len(p.own) > 0 || l.name == KindBucket && l.m.hadParts[grave{l.budget, l.metric}])
 	default:
 		return e.TTL == partsRetry && len(p.own) > 0
 	}

@@ -233,6 +233,15 @@ func TestReplacedLimitCountsParts(t *testing.T) {
 	})
 }
 
+// TestRetryTimesWithParts: parts explain no retry time after they have stopped counting.
+func TestRetryTimesWithParts(t *testing.T) {
+	r := recordingOf(t, movingParts().files)
+	change(trace.KindDeny, 1, func(e *trace.Event) { e.Timed, e.TTL = false, 2*partsTTL })(r)
+	if got, v := r.outcome(); got != "Deny.Slides" {
+		t.Errorf("got %s (%v), want Deny.Slides", got, v)
+	}
+}
+
 func TestPartsRepayDebtFirst(t *testing.T) {
 	checkEdge(t, "Admit.Owing", func(w *world, excess int64) {
 		r := w.spendingRegion(w.sliding(30, 0), 10)

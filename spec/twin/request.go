@@ -165,7 +165,7 @@ func (m *model) accept(p *process, at *Located) (early bool, _ *Violation) {
 		g.start, g.started = s.attempts[e.Attempt%maxAttempts].at, true
 	}
 	s.held = append(s.held, g)
-	m.dropMovedDebts(s, g.limit)
+	m.markRemovedDebts(s, g.limit)
 	if g.slots == nil && g.timed == nil {
 		s.hasTaken(g)
 	}

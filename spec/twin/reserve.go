@@ -34,9 +34,11 @@ func (d debtor) names(l *limit) bool {
 // debt is what a session owes of a limit, and since when.
 type debt struct {
 	n, since int64
-	// ambiguous says that limits of several kinds have the debtor's name, or none any more. A
-	// holder does not record which limit it owes then, so the debt is not checked.
+	// ambiguous says that limits of several kinds have the debtor's name. A holder does not record
+	// which of them it owes, so the debt is not checked.
 	ambiguous bool
+	// removed says that its limit was removed, so that n is only an upper bound.
+	removed bool
 }
 
 // gaveUp is a part of a lease that its holder gave up, and how much it kept to give up later: what
@@ -139,12 +141,13 @@ func (m *model) owe(p *process, at *Located) (fell bool, v *Violation) {
 			key, _ := m.families.key(s.owner, l.budget)
 			limit = max(limit, min(l.kind.most(l.amount), l.whole(key)))
 		} else if _, moved := s.debts[debtor{l.budget, l.metric, l.per}]; moved {
-			m.dropMovedDebts(s, l) // a later edit may bring the old name back, with a smaller debt
+			m.markRemovedDebts(s, l) // a later edit may bring the old name back, with a smaller debt
 		}
 	}
 	before := s.debts[of]
 	// After an edit, the event may be about another limit with the same name.
-	if e.N < before.n && (limit == 0 || e.N < limit) && !p.gap && !m.isAmbiguous(of) {
+	known := !p.gap && !before.removed && !m.isAmbiguous(of)
+	if known && e.N < before.n && (limit == 0 || e.N < limit) {
 		return true, refuse("Owe", "Forgotten", "session %d owes %d %s of budget %s, and owed %d",
 			s.id, e.N, of.metric, of.budget, before.n)
 	}
@@ -170,12 +173,13 @@ func (m *model) isAmbiguous(of debtor) bool {
 	return n > 1
 }
 
-// dropMovedDebts stops checking a session's debts on removed limits, when it accepts a lease of l.
+// markRemovedDebts marks a session's debts on removed limits, when it uses the limit l.
 // Its holder moves or forgives them without an event, once it learns of the removal.
-func (m *model) dropMovedDebts(s *session, l *limit) {
-	for of := range s.debts {
+func (m *model) markRemovedDebts(s *session, l *limit) {
+	for of, d := range s.debts {
 		if !of.names(l) && !slices.ContainsFunc(m.inForce, of.names) {
-			s.debts[of] = debt{ambiguous: true}
+			d.removed = true
+			s.debts[of] = d
 		}
 	}
 }
@@ -187,7 +191,7 @@ func (s *session) owesNothing(l *limit, e *trace.Event) *Violation {
 		return nil
 	}
 	d := s.debts[debtor{l.budget, l.metric, l.per}]
-	if d.n > 0 && (e.Last > d.since || e.Reservation > 0) {
+	if d.n > 0 && !d.removed && (e.Last > d.since || e.Reservation > 0) {
 		return refuse("Admit", "Owing", "%d credits of limit %d are admitted, while the session owes %d",
 			e.N, l.serial, d.n)
 	}
@@ -213,7 +217,8 @@ func (m *model) reduceDebt(s *session, l *limit, n int64) *Violation {
 		return refuse("Owe", "Repaid", "session %d repays %d credits, and owed %d", s.id, n, d.n)
 	}
 	if d.n > 0 {
-		s.debts[of] = debt{n: max(0, d.n-n), since: d.since}
+		d.n = max(0, d.n-n)
+		s.debts[of] = d
 	}
 	m.counts.step(repays)
 	return nil

@@ -152,6 +152,45 @@ func TestDebtsOnRemovedLimits(t *testing.T) {
 	checkValid(t, w, 3, Options{})
 }
 
+// TestRepaymentOnARemovedLimit: a holder repays no more than it owed, also after the removal.
+func TestRepaymentOnARemovedLimit(t *testing.T) {
+	checkEdge(t, "Owe.Repaid", func(w *world, excess int64) {
+		old, kept := w.put("team", "calls", 9, second, 0), w.put("team", "bytes", 9, second, 0)
+		h := w.open(w.process("app"), "team", "")
+		h.owe(old, 2)
+		l := h.acquire(3, old)[0]
+		w.remove(old)
+		h.acquire(1, kept)
+		h.repay(l, 1)
+		h.repay(l, 1+excess)
+	})
+}
+
+// TestLateEndOfAReservedLease: only a fixed window that can be regional is refunded late.
+func TestLateEndOfAReservedLease(t *testing.T) {
+	for _, c := range []struct {
+		per, life int64
+		want      string
+	}{
+		{3600 * second, 300 * second, string(Valid)},
+		{3600 * second, 301 * second, Books},
+		{3599 * second, 300 * second, Books},
+	} {
+		w := directWorld()
+		p := w.put("team", "calls", 9, c.per, 0)
+		h := w.open(w.process("app"), "team", "")
+		h.reserve(h.acquire(1, p)[0], 1, 1)
+		w.until(310 * second)
+		h.acquire(1, p)
+		h.acquire(1, p)
+		r := recordingOf(t, w.files)
+		change(trace.KindAccept, 1, func(e *trace.Event) { e.Life = c.life })(r)
+		if got, v := r.outcome(); got != c.want {
+			t.Errorf("%+v: got %s (%v)", c, got, v)
+		}
+	}
+}
+
 // TestDebtMovesWithItsLimit: a limit is replaced and then restored. The checker still expected the
 // debt that the holder had moved to the replacement and repaid there.
 func TestDebtMovesWithItsLimit(t *testing.T) {

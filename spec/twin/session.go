@@ -181,7 +181,7 @@ func (s *session) endsTold(p *process, at *Located) *Violation {
 		return nil
 	}
 	for _, g := range s.held {
-		if len(g.reserved) > 0 && g.limit != nil && g.limit.refundsLate() {
+		if len(g.reserved) > 0 && g.limit != nil && g.refundsLate() {
 			continue
 		}
 		if g.started && s.looked-g.start >= g.life {
@@ -195,8 +195,11 @@ func (s *session) endsTold(p *process, at *Located) *Violation {
 
 // refundsLate reports whether a reservation may be refunded after its lease's life. A sliding limit
 // still counts the credits then, and so does a fixed window whose lease a regional holder ended.
-func (l *limit) refundsLate() bool {
-	return l.name == KindSliding || l.name == KindWindow && l.m.version >= extendsLeases
+func (g *lease) refundsLate() bool {
+	const shortestRegionalWindow = 3600 * nanos
+	l := g.limit
+	return l.name == KindSliding || l.name == KindWindow && l.m.version >= extendsLeases &&
+		l.per >= shortestRegionalWindow && g.life <= longestExtended
 }
 
 // ends is a process whose file is at its end: its leases are over, and if it is complete, it has
