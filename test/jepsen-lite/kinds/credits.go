@@ -44,7 +44,7 @@ func (l *log) credit() {
 		whole := got.Limit.Capacity()
 		full := whole - max(0, burstOf(after, got.Limit)-burstOf(before, got.Limit))
 		open := got.Credited+got.Left > 0 && !got.Limit.Blocked && (wait > 0 || !got.Limit.Refills())
-		open = open && l.partsStep == nil // a reset frees no parts
+		open = open && len(l.s.BudgetsWithParts()) == 0 // a reset frees no parts
 		if got.Left < got.Before || got.Left > got.Before+got.Credited ||
 			c.Reset && open && got.Left < full || got.Left > whole && !got.Limit.Independent() &&
 			got.Left > got.Before {
