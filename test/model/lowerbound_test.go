@@ -18,6 +18,7 @@ import (
 //     rounded up, and the cluster allows for clock drift.
 //   - Each other Limiter may hold one spare credit, for a first non-blocking caller. Of a limit up
 //     to smallLimit, it may do so only just after it was opened.
+//   - Regional limiters may hold their share of a limit unused: see world.ordinaryShare.
 
 const (
 	// smallLimit is the largest limit of which an idle limiter must hold nothing.
@@ -86,15 +87,13 @@ func (w *world) isExact(r *request) bool {
 	h := w.hierarchy(r.budget)
 	exact := r.isPlain() && r.refusal == "" && r.limiter != nil && !r.opening && !w.indebted &&
 		!r.start.Before(w.inexactUntil) && !h.has(budget.Limit.Concurrent) &&
-		!slices.ContainsFunc(h, func(p *policy) bool {
-			return p.Sharing != nil || w.regionalLease(p.Name) > 0 // regions hold unused credits
-		})
+		!slices.ContainsFunc(h, func(p *policy) bool { return p.Sharing != nil })
 	for _, p := range w.processes {
 		exact = exact && w.inSync(p, r.start)
 	}
 	h.each(r, func(l *limit, key string, _ int64) {
 		a := l.accounts[key]
-		exact = exact && !r.start.Before(a.inexactUntil) &&
+		exact = exact && !r.start.Before(a.inexactUntil) && w.knowsRegionalShare(l, key) &&
 			!slices.ContainsFunc(a.requests, func(q *request) bool {
 				return q != r && (!q.judged || q.judgedAfter >= r.number)
 			})
@@ -102,10 +101,10 @@ func (w *world) isExact(r *request) bool {
 	return exact
 }
 
-// left returns the credits that the exact counter has for a key, if each credit becomes available
-// lag later than it should.
-func (l *limit) left(key string, now instant, lag time.Duration) int64 {
-	s, a := l.setting(key), l.accounts[key]
+// left returns the credits that an exact counter with the setting s has for a key, if each credit
+// becomes available lag later than it should.
+func (l *limit) left(key string, s setting, now instant, lag time.Duration) int64 {
+	a := l.accounts[key]
 	left, sum := int64(s.burst), int64(0)
 	for _, c := range slices.Backward(a.charges[a.cancelled:]) {
 		age := now.Sub(c.request.end.Time) - lag
@@ -143,6 +142,11 @@ func (w *world) spares(l *limit, key string, r *request) (n int64) {
 	return n
 }
 
+// leastLeft returns the credits that a request must be able to get, within the tolerances.
+func (w *world) leastLeft(l *limit, key string, r *request) int64 {
+	return l.left(key, w.ordinaryShare(l, key), r.end, l.lag()) - w.spares(l, key, r)
+}
+
 // judgeLowerBound checks a request whose outcome the counters include already.
 func (w *world) judgeLowerBound(r *request) {
 	if !w.isExact(r) || errors.Is(r.err, client.ErrTooManyKeys) || errors.Is(r.err, client.ErrClosed) {
@@ -162,7 +166,7 @@ func (w *world) judgeLowerBound(r *request) {
 func (w *world) fits(r *request) bool {
 	fits := true
 	w.hierarchy(r.budget).each(r, func(l *limit, key string, weight int64) {
-		fits = fits && l.left(key, r.end, l.lag())-w.spares(l, key, r) >= r.n*weight
+		fits = fits && w.leastLeft(l, key, r) >= r.n*weight
 	})
 	return fits
 }
@@ -185,7 +189,7 @@ func (w *world) judgeQuota(r *request) {
 		if slices.ContainsFunc(l.accounts[key].requests, another) {
 			return
 		}
-		least, most := l.left(key, r.end, l.lag())-w.spares(l, key, r), l.left(key, r.end, -l.lag())
+		least, most := w.leastLeft(l, key, r), l.left(key, l.setting(key), r.end, -l.lag())
 		if len(l.accounts[key].credits) > 0 {
 			least, most = min(least, int64(q.Limit)), int64(q.Limit)
 		}

@@ -45,7 +45,9 @@ func TestNightly(t *testing.T) {
 		case 2:
 			s = generateRegional(seed)
 		case 3:
-			s = generateExact(seed)
+			if s = generateExact(seed); seed%16 == 3 {
+				s = generateExactRegional(seed)
+			}
 		}
 		r := playInChild(t, s)
 		kind := fmt.Sprintf("%s %.30s", r.Property, digits.ReplaceAllString(r.Message, ""))

@@ -34,6 +34,39 @@ func TestRegionalBudgets(t *testing.T) {
 	}
 }
 
+// TestRegionalLowerBound checks that regional budgets admit at least the share above their percent.
+func TestRegionalLowerBound(t *testing.T) {
+	const scripts = 8
+	exact := 0
+	for seed := range testseed.Range(t, scripts) {
+		fmt.Println("seed", seed)
+		r := play(t, generateExactRegional(seed))
+		if exact += r.Exact; r.Property != "" {
+			t.Fatal(report(t, seed, generateExactRegional(seed), r, play))
+		}
+	}
+	if t.Logf("the lower bound applied to %d requests", exact); exact == 0 {
+		t.Error("the scripts do not exercise the lower bound")
+	}
+}
+
+// generateExactRegional returns the script of generateExact with only regional budgets.
+func generateExactRegional(seed uint64) script {
+	s, random := generateExact(seed), rand.New(rand.NewPCG(seed, 4))
+	for _, put := range s[:len(parameters["budget"])] {
+		makeRegional(put, random, false)
+		put.args["percent"], put.args["amount"] = "50", pick(random, []string{"8", "20"})
+	}
+	for _, call := range s {
+		if call.op.params == ofCall && call.get("client") != homeClient {
+			call.args["client"] = "2" // a quota is checked only if one limiter made all requests
+		}
+	}
+	return slices.DeleteFunc(s, func(s step) bool { // the share is unknown under an override
+		return s.op.name == "override" || s.op.name == "block"
+	})
+}
+
 // generateRegional returns the script of a seed, changed so that most steps concern one regional
 // budget, which has steady traffic and loses its link to a regional client.
 func generateRegional(seed uint64) (s script) {
@@ -109,19 +142,41 @@ func (w *world) regionalLease(name string) (longest time.Duration) {
 	return longest
 }
 
+// hasRegionalCalls reports whether a process that opts in has used an account.
+func (a *account) hasRegionalCalls() bool {
+	return slices.ContainsFunc(a.requests, func(r *request) bool {
+		return r.process.name != homeClient
+	})
+}
+
 // mostParts returns an upper bound of what parts take from a limit. A reset does not free them.
 func (w *world) mostParts(l *limit, key string) budget.Credits {
-	if w.regionalLease(l.policy.Name) > 0 && (l.overridden || len(w.history[l.policy.Name]) > 1) {
+	lease, edited := w.regionalLease(l.policy.Name), len(w.history[l.policy.Name]) > 1
+	switch {
+	case lease > 0 && (l.overridden || edited && time.Since(w.inexactUntil) < lease+l.recovery()):
 		return budget.MaxAmount // the parts of earlier settings count too
+	case edited || l.accounts[key].hasRegionalCalls():
+		return l.policy.Regional.MaxParts(l.Limit)
 	}
-	// For a few seconds, the cluster may reserve the same free parts for several limiters.
-	limiters := map[[2]any]bool{}
-	for _, r := range l.accounts[key].requests {
-		if r.process.name != homeClient {
-			limiters[[2]any{r.client, r.limiter}] = true
-		}
+	return 0
+}
+
+// knowsRegionalShare reports whether regional limiters leave ordinaryShare to others. They may hold
+// more just after an edit, and of a long limit.
+func (w *world) knowsRegionalShare(l *limit, key string) bool {
+	r := l.policy.Regional
+	stocked := r.Enabled() && !r.UsesParts(l.Limit) && l.accounts[key].hasRegionalCalls()
+	return !stocked && w.mostParts(l, key) < budget.MaxAmount
+}
+
+// ordinaryShare returns a key's setting, less what parts may take.
+func (w *world) ordinaryShare(l *limit, key string) setting {
+	s := l.setting(key)
+	if n := w.mostParts(l, key); n > 0 {
+		s.amount -= s.amount * budget.Credits(l.policy.Regional.Percent) / 100
+		s.burst -= n
 	}
-	return l.policy.Regional.MaxParts(l.Limit) * budget.Credits(len(limiters))
+	return s
 }
 
 // mayBeUnreported reports whether the cluster may not know of an admission yet, because a regional

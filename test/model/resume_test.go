@@ -45,7 +45,8 @@ func (w *world) verifyResumed(b *backup) {
 		if then.Refills() && (then.overridden || len(w.history[p.Name]) > 1) {
 			continue // the refill rate was not constant
 		}
-		most := max(0, then.left(key, instant{time.Now(), b.taken.cluster + age}, -then.lag()))
+		now := instant{time.Now(), b.taken.cluster + age}
+		most := max(0, then.left(key, then.setting(key), now, -then.lag()))
 		if got := w.getBudget(p, saved.caller).Limits[saved.limit].Left; int64(got) > most {
 			w.violate("limit", nil, "budget %s, key %q: %d left after the resume, want at most %d",
 				p.Name, key, got, most)
