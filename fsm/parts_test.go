@@ -281,7 +281,8 @@ func TestPartsAndWaiters(t *testing.T) {
 	l.want(CodeDone, l.next(small, 0, 10))
 
 	l.want(CodeDenied, l.next(region, time.Minute, 50))
-	if res := l.want(CodeDenied, withParts(l.next(region, time.Minute, 50), 50, 50)); res.Parts == nil {
+	ask := withParts(l.next(region, time.Minute, 50), 50, 50)
+	if res := l.want(CodeDenied, ask); res.Parts == nil {
 		t.Error("an ask for parts was answered without the log")
 	}
 	l.want(CodeDone, withParts(l.next(region, time.Minute), 0, 0)) // it stays in the queue

@@ -4,14 +4,14 @@
 // the part lasts. The cluster charges the part to the limit's ordinary account during that time, so
 // ordinary leases get whatever is not held as parts. The bound rests on five rules:
 //
-//   - P1 Charge. A part is granted only from available credits. While it counts, it takes one credit
-//     from a sliding window, or one credit of capacity and its refill rate from a token bucket.
+//   - P1 Charge. A part is granted only from available credits. While it counts, it takes one
+//     credit from a sliding window, or one credit and its refill rate from a token bucket.
 //   - P2 Reuse. A limiter spends a part again only after a period, extended by the clock drift.
 //   - P3 Stop. A limiter stops using parts when their lease ends (R6, R7), and before it reports
 //     their release (R8).
 //   - P4 Wait. A part counts for one more period after its release or expiry. So two holders never
 //     spend it within one period.
-//   - P5 Edit. An edit of the budget frees no part, and a limit that replaces another one counts all
+//   - P5 Edit. An edit of the budget frees no part, and a limit that replaces another counts all
 //     that the other's parts can admit. A lease is extended only within the current settings.
 //
 // The package has both sides of the protocol. Table is the replicated state, which the ledger owns.

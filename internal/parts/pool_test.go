@@ -7,6 +7,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/internal/testseed"
 )
 
 // In every period of real time, a pool on the fastest clock admits no more than the cluster counts:
@@ -18,7 +19,7 @@ func TestPoolAdmitsWhatTheClusterCounts(t *testing.T) {
 		n   budget.Credits
 		use Use
 	}
-	rapid.Check(t, func(t *rapid.T) {
+	testseed.Check(t, func(t *rapid.T) {
 		var p Pool
 		var now time.Duration
 		var held budget.Credits

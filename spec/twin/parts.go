@@ -169,9 +169,9 @@ func (m *model) mayKeepParts(s *session, sp *sessionParts, at *Located) *Violati
 
 // releaseParts ends the lease of all parts but kept. They count for one more period (P4).
 func (m *model) releaseParts(sp *sessionParts, kept int64) {
-	switch g, live := sp.lease, sp.live(m.T); {
-	case kept == live:
-	case kept == 0:
+	switch g, live := sp.lease, sp.live(m.T); kept {
+	case live:
+	case 0:
 		g.until, sp.lease = m.T+1, &partsLease{until: m.T}
 	default:
 		ended := &partsLease{size: live - kept, period: g.period, until: m.T + 1}

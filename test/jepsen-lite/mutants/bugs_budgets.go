@@ -105,7 +105,9 @@ var budgetMutants = []Mutant{
 	{
 		Name: "created-in-window-zero", Rule: "Books", By: Pure,
 		Means: "a new limit starts in the first window of all",
-		Edits: []Edit{{"fsm/internal/ledger.Ledger.createLimit", "assign 2 of 4 > element 9 of 10", drop}},
+		Edits: []Edit{
+			{"fsm/internal/ledger.Ledger.createLimit", "assign 2 of 4 > element 9 of 10", drop},
+		},
 	},
 	{
 		Name: "removed-limit-counts", Rule: "Books", By: Pure,
