@@ -96,6 +96,10 @@ func (b *bucket) refill(l *bucketLimit, key string, t int64) (capped, over bool)
 	slices.Sort(ends)
 	for _, end := range ends {
 		was := old(b.at)
+		if end == b.at+1 { // a charge that was settled at b.at is spent by then
+			b.pour(l, key, was, b.at)
+			b.tokens, was = b.tokens.minus(was).plus(old(end)), old(end)
+		}
 		for b.out.due(end) {
 			capped = b.pour(l, key, was, b.out.list[0].at) || capped
 			b.out.drop(b.at)
