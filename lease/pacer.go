@@ -22,6 +22,9 @@ const (
 type pacer struct {
 	used   bool
 	fullAt int64
+	// batch counts the latest credits, at most a burst, whose refill time was rounded up as one sum.
+	// Rounding each admission would deny the last one of a burst that arrives at one instant.
+	batch budget.Credits
 }
 
 // delay returns the time from now until the bucket l has n credits. It is negative if the bucket
@@ -35,16 +38,29 @@ func (p *pacer) delay(l *budget.Limit, now int64, n budget.Credits) time.Duratio
 
 // take spends n credits at an instant at which delay is not positive.
 func (p *pacer) take(l *budget.Limit, at int64, n budget.Credits) {
-	if p.used {
-		at = max(at, p.fullAt)
+	var charged time.Duration
+	if p.used && at < p.fullAt {
+		if at = p.fullAt; p.batch+n <= l.Burst {
+			charged, n = l.RefillTime(p.batch), p.batch+n
+		}
 	}
-	p.used, p.fullAt = true, after(at, l.RefillTime(n))
+	p.used, p.batch, p.fullAt = true, n, after(at, l.RefillTime(n)-charged)
+}
+
+// refund reverses the latest take of n credits.
+func (p *pacer) refund(l *budget.Limit, n budget.Credits) {
+	p.batch = max(0, p.batch-n)
+	p.fullAt -= int64(l.RefillTime(p.batch+n) - l.RefillTime(p.batch))
 }
 
 // available returns how many credits can be spent from now until the end of a horizon.
 func (p *pacer) available(l *budget.Limit, now int64, horizon time.Duration) budget.Credits {
-	horizon += l.RefillTime(l.Burst) - max(0, p.delay(l, now, l.Burst))
-	n := mulDiv(uint64(max(0, horizon)), uint64(l.Burst), uint64(max(1, l.RefillTime(l.Burst))))
+	fill := l.RefillTime(l.Burst)
+	refilled := horizon + fill - max(0, p.delay(l, now, l.Burst))
+	n := mulDiv(uint64(max(0, refilled)), uint64(l.Burst), uint64(max(1, fill)))
+	if n < uint64(l.Burst) && p.delay(l, now, budget.Credits(n+1)) <= horizon {
+		n++ // refill times are rounded up, so the quotient can fall just short
+	}
 	return budget.Credits(min(n, uint64(budget.MaxAmount)))
 }
 
@@ -105,9 +121,8 @@ func (h *Holder) RefundPacing(r *Reservation) {
 	h.lastPaced, h.onTimer = 0, false
 	for i := range h.states {
 		if l := &h.states[i]; l.paced {
-			refill := int64(l.limit.RefillTime(r.reserved(i)))
-			l.pacer.fullAt -= refill
-			l.arrivals.fullAt -= refill
+			l.pacer.refund(&l.limit, r.reserved(i))
+			l.arrivals.refund(&l.limit, r.reserved(i))
 		}
 	}
 }

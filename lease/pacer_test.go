@@ -38,6 +38,25 @@ func TestPacerEnforcesTheBurst(t *testing.T) {
 	}
 }
 
+func TestPacerLosesNoCreditToRounding(t *testing.T) {
+	for amount := budget.Credits(1000); amount < 1100; amount++ {
+		l := budget.Limit{Metric: "a", Kind: budget.KindBucket, Amount: amount, Per: time.Second,
+			Burst: 5}.Adopt(budget.Limit{})
+		var p pacer
+		for n := budget.Credits(1); n <= l.Burst; n++ {
+			p.take(&l, 1, 1)
+			p.refund(&l, 1)
+			if delay := p.delay(&l, 1, 1); delay > 0 {
+				t.Fatalf("%d per second: request %d must wait %v", amount, n, delay)
+			}
+			p.take(&l, 1, 1)
+			if got := p.available(&l, 1, 0); got != l.Burst-n {
+				t.Fatalf("%d per second: %d of %d are left after request %d", amount, got, l.Burst, n)
+			}
+		}
+	}
+}
+
 func TestPacerMakesUpForALateTimer(t *testing.T) {
 	for late, want := range map[time.Duration]int{0: 1, 2100 * time.Microsecond: 3,
 		50 * time.Millisecond: 5} {
