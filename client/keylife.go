@@ -39,6 +39,9 @@ func (k *KeyedLimiter) find(key Key) (*Limiter, Decision) {
 	if l := k.table.use(key.id); key.is(l) {
 		return l, Decision{}
 	}
+	if k.closed.Load() { // before validation, because the template may be outdated
+		return nil, Decision{Verdict: Closed, Decider: k.by}
+	}
 	of, id := key.account(), key.id
 	if !key.labeled && !key.hasAmount {
 		id = of.key
