@@ -136,7 +136,7 @@ func (s *State) decide(ss *session, sc *scope, r *lease.Request) Result {
 	if denial != nil {
 		l, key := sc.limit(denial.Limit)
 		if ss.ID != 0 {
-			s.emitDeny(ss, r, l, key, *denial)
+			s.emitDeny(ss, r, l, key, *denial, sc.amountOf(denial.Limit))
 		}
 		return Result{Code: CodeDenied, Denial: denial,
 			Refusal: Refusal{l.Serial(), l.DenialReason(key, denial.Left)}}

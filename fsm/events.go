@@ -180,7 +180,7 @@ func (s *State) emitReplay(ss *session, grants []lease.Grant) {
 }
 
 func (s *State) emitDeny(
-	ss *session, r *lease.Request, l *ledger.Limit, key string, d lease.Denial,
+	ss *session, r *lease.Request, l *ledger.Limit, key string, d lease.Denial, own budget.Credits,
 ) {
 	if s.sink == nil {
 		return
@@ -188,7 +188,7 @@ func (s *State) emitDeny(
 	a := r.Asks[slices.IndexFunc(r.Asks, func(a lease.Ask) bool { return a.Limit == d.Limit })]
 	s.emit(trace.Event{Kind: trace.KindDeny, Session: uint64(ss.ID), Seq: r.Seq, Limit: l.Serial(),
 		Key: key, Amount: int64(d.Left), TTL: int64(d.RetryAfter), Kept: int64(a.Reserved),
-		Timed: l.Spec().Timed() && a.TTL > 0 || l.HasTimedLeases()})
+		Timed: l.Spec().Timed() && a.TTL > 0 || l.HasTimedLeases(), Own: int64(own)})
 }
 
 // emitReturn reports a return, and whether it was accepted. At is the index of its lease in

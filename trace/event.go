@@ -88,7 +88,8 @@ const (
 	KindReplay Kind = "replay"
 	// KindDeny: Session's request Seq was refused by Limit, which had Amount left; RetryAfter
 	// is in TTL. Of a limit that shares it is what was left for Session. Timed: Limit grants timed
-	// leases. Kept credits are reserved for waiters, and not part of Amount.
+	// leases. Kept credits are reserved for waiters, and not part of Amount. Own is the session's own
+	// amount, if it has one.
 	// A denial has no event if the leader answered it outside the log, or if the request
 	// had no session and opened none.
 	KindDeny Kind = "deny"
@@ -351,7 +352,7 @@ type Event struct {
 	PartSession uint64 `json:"part_session,omitempty"`
 	// Costs are METRIC=COST with commas between, one for each limit of a part.
 	Costs string `json:"costs,omitempty"`
-	// Own is the amount that a decision has in place of its limit's, if that is lower.
+	// Own is the amount that a decision or session has in place of its limit's, if that is lower.
 	Own int64 `json:"own,omitempty"`
 	// Elapsed is a duration of cluster time.
 	Elapsed int64 `json:"elapsed,omitempty"`

@@ -187,7 +187,7 @@ func (m *model) numberCharge(e *trace.Event) *Violation {
 	return nil
 }
 
-// loweredBy returns by how much a decision's own amount lowers that of its account.
+// loweredBy returns by how much a request's own amount lowers that of its account.
 func (l *limit) loweredBy(e *trace.Event) int64 {
 	if e.Own <= 0 || l.name == KindBucket {
 		return 0

@@ -15,7 +15,9 @@ func (m *model) deny(at *Located) *Violation {
 		return refuse("Deny", "Once", "request %d of session %d was denied after request %d was decided",
 			e.Seq, s.id, s.decided)
 	}
-	if v := m.justified(l, e); v != nil {
+	denial := *e
+	denial.Kept = max(0, e.Kept) + l.loweredBy(e)
+	if v := m.justified(l, &denial); v != nil {
 		return v
 	}
 	if v := m.wasSent("Deny", s, at); v != nil {

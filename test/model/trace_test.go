@@ -50,6 +50,15 @@ func TestTraceOfDebtAfterRevertedEdit(t *testing.T) {
 	}
 }
 
+// An inline limit was denied through a session. The trace lacked the session's amount, so the trace
+// checker compared the denial with the budget's.
+func TestTraceOfDenialUnderSessionAmount(t *testing.T) {
+	s := must(parse("ServiceInline\nrevoke\nServiceInline\nrecover\nServiceInline repeat=8"))
+	if r := playTraced(t, s); r.Property != "" {
+		t.Error(r.Message)
+	}
+}
+
 // generateDirect returns the script of a seed, changed so that most calls are direct decisions. The
 // operator's actions, the failures and every fourth call stay as they are.
 func generateDirect(seed uint64) script {
