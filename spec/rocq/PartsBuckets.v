@@ -19,7 +19,7 @@ Definition held (T : Z) (p : Part) := if T <? until p then U else 0.
 Definition drain (T : Z) (p : Part) := if T <? until p then rate p else 0.
 Definition Valid (t T : Z) (p : Part) := 0 <= rate p /\ Stops t T (stop p) (until p).
 
-(** The steps of one lease, with how many tokens they admit. *)
+(** The steps of one lease, with how many tokens they spend. *)
 Inductive Act (t T : Z) : Part -> Part -> Z -> Prop :=
 | Use P v u s r r' : r <= t < s -> U <= v * P -> Reuse t P <= r' ->
     Act t T (part P v u s r false) (part P v u s r' false) U
@@ -115,7 +115,7 @@ Proof.
   destruct (next _ _ N S1). split; [easy|lia].
 Qed.
 
-(** THEOREM.  In any real interval, parts and credits together admit at most the burst plus the refill. *)
+(** THEOREM.  In any real interval, parts and credits together spend at most the burst plus the refill. *)
 Theorem Any_interval s0 s1 s2 : Sound s0 -> Run s0 s1 -> Run s1 s2 ->
   admitted s2 - admitted s1 <= B + R * (now s2 - now s1).
 Proof.

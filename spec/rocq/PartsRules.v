@@ -23,7 +23,7 @@ Definition Reuse (now period : Z) := now + period.
 Definition Stops (now T stop until : Z) := stop <= now \/ stop - now <= until - T.
 (** P4.  A sliding window of length M counts a lease for M after its end. *)
 Definition Counts (T until M : Z) := T <? until + M.
-(** P5.  What one part can admit after its limit is replaced, and what a sliding successor charges. *)
+(** P5.  How often a part can be spent after its limit is replaced, and what a sliding successor charges. *)
 Definition Uses (ttl period : Z) := 1 + ceil (Z.max 0 ttl) period.
 Definition Inherit (ttl period M : Z) := Z.min (Uses ttl period) (ceil M period).
 
