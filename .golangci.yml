@@ -59,6 +59,7 @@ linters:
             - "${base-path}/core/**"
             - "${base-path}/lease/**"
             - "${base-path}/sizing/**"
+            - "${base-path}/internal/parts/**"
             - "${base-path}/fsm/**"
             - "${base-path}/internal/direct/**"
             - "${base-path}/internal/unreplicated/**"
@@ -143,21 +144,21 @@ linters:
       - path: _test\.go$
         linters: [funlen]
       # The pure rules hold in the pure packages, outside tests.
-      - path-except: ^(core/access|core/backup|core/budget|lease|sizing|fsm|internal/direct|internal/unreplicated|spec/twin)/
+      - path-except: ^(core/access|core/backup|core/budget|lease|sizing|fsm|internal/direct|internal/parts|internal/unreplicated|spec/twin)/
         linters: [forbidigo]
         text: '"pure: '
       - path: _test\.go$
         linters: [forbidigo]
         text: '"pure: '
       # Floats are banned where state is replicated.
-      - path-except: ^(core/access|core/backup|core/budget|fsm)/
+      - path-except: ^((core/access|core/backup|core/budget|fsm)/|internal/parts/(table|protocol))
         linters: [forbidigo]
         text: '"integers: '
       - path: _test\.go$
         linters: [forbidigo]
         text: '"integers: '
       # Sleeping is banned in the pure packages and in every test.
-      - path-except: (^(core/access|core/backup|core/budget|lease|sizing|fsm|internal/direct|internal/unreplicated|spec/twin)/.*|_test)\.go$
+      - path-except: (^(core/access|core/backup|core/budget|lease|sizing|fsm|internal/direct|internal/parts|internal/unreplicated|spec/twin)/.*|_test)\.go$
         linters: [forbidigo]
         text: '"sleep: '
       - path: ^internal/testseed/
