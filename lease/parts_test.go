@@ -191,3 +191,14 @@ func TestQuotaExcludesThePartsOfOthers(t *testing.T) {
 		t.Errorf("%d credits remain, want 60", got)
 	}
 }
+
+func TestPartsAreTimedFromTheSend(t *testing.T) {
+	r := newPartsRig(t)
+	r.tick(partsRenewInterval)
+	r.keepsParts(10)
+	r.answers(5*time.Second, grantsParts(10, 10))
+	r.tick(Life(time.Minute, DefaultMaxClockDriftPPM) - 5*time.Second - 1)
+	r.blocks(Admitted, 1)
+	r.tick(1)
+	r.blocks(Pending, 1)
+}
