@@ -53,6 +53,14 @@ linters:
           deny:
             - pkg: github.com/hashicorp/raft
               desc: only fsm/raft.go, node and the test clusters see hashicorp/raft
+        bufconn:
+          list-mode: lax
+          files:
+            - $all
+            - "!${base-path}/internal/memnet/**"
+          deny:
+            - pkg: google.golang.org/grpc/test/bufconn
+              desc: its connections can time out without a deadline; use internal/memnet
         pure:
           list-mode: lax
           files:

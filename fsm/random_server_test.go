@@ -7,12 +7,12 @@ import (
 	"time"
 
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/test/bufconn"
 
 	"github.com/leased-io/leased/client/admin"
 	"github.com/leased-io/leased/core/access"
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/fsm"
+	"github.com/leased-io/leased/internal/memnet"
 	"github.com/leased-io/leased/lease"
 	"github.com/leased-io/leased/transport"
 )
@@ -25,7 +25,7 @@ func withClient(s *fsm.State, use func(*admin.Client) error) error {
 	if err != nil {
 		return err
 	}
-	listener := bufconn.Listen(1 << 14)
+	listener := memnet.Listen(1 << 14)
 	var serving sync.WaitGroup
 	serving.Go(func() { _ = server.Serve(listener) }) // it ends with Kill
 	defer serving.Wait()

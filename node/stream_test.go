@@ -9,8 +9,8 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
-	"google.golang.org/grpc/test/bufconn"
 
+	"github.com/leased-io/leased/internal/memnet"
 	"github.com/leased-io/leased/node/internal/raftio"
 )
 
@@ -25,7 +25,7 @@ type memNetwork struct {
 
 // attach gives a node of a virtualCluster its transport.
 func (m *memNetwork) attach(cfg *Config) {
-	s := &memStream{Listener: bufconn.Listen(1 << 16), network: m, address: cfg.ID + ":raft"}
+	s := &memStream{Listener: memnet.Listen(1 << 16), network: m, address: cfg.ID + ":raft"}
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.streams == nil {
@@ -37,7 +37,7 @@ func (m *memNetwork) attach(cfg *Config) {
 
 // memStream is one node's stream layer. Like raftio.Conns, it closes all connections with itself.
 type memStream struct {
-	*bufconn.Listener
+	*memnet.Listener
 	network *memNetwork
 	address string
 

@@ -15,10 +15,10 @@ import (
 	"github.com/hashicorp/raft"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
-	"google.golang.org/grpc/test/bufconn"
 
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/fsm"
+	"github.com/leased-io/leased/internal/memnet"
 	"github.com/leased-io/leased/lease"
 	"github.com/leased-io/leased/node/internal/raftio"
 )
@@ -31,7 +31,7 @@ type virtualCluster struct {
 	mu    sync.Mutex
 	peers []Peer
 	nets  map[string]*raft.InmemTransport
-	apis  map[string]*bufconn.Listener
+	apis  map[string]*memnet.Listener
 	disks map[string]*Stores
 	nodes map[string]*Node
 	tune  func(*Config)
@@ -53,7 +53,7 @@ func startFounders(t *testing.T, n int, dir *Directory, tune func(*Config)) *vir
 		first: n,
 		t:     t,
 		nets:  map[string]*raft.InmemTransport{},
-		apis:  map[string]*bufconn.Listener{},
+		apis:  map[string]*memnet.Listener{},
 		disks: map[string]*Stores{},
 		nodes: map[string]*Node{},
 		tune:  tune,
@@ -99,7 +99,7 @@ func (c *virtualCluster) start(id string) *Node {
 	_, network := raft.NewInmemTransportWithTimeout(raft.ServerAddress(id+":raft"), time.Second)
 	c.mu.Lock()
 	c.nets[id] = network
-	c.apis[id] = bufconn.Listen(1 << 16)
+	c.apis[id] = memnet.Listen(1 << 16)
 	c.mu.Unlock()
 	c.heal(id)
 	cfg := DefaultConfig()
@@ -140,7 +140,7 @@ func (c *virtualCluster) kill(id string) {
 
 func (c *virtualCluster) dial(ctx context.Context, address string) (net.Conn, error) {
 	c.mu.Lock()
-	var lis *bufconn.Listener
+	var lis *memnet.Listener
 	for _, p := range c.peers {
 		if p.API == address {
 			lis = c.apis[p.ID]

@@ -9,11 +9,11 @@ import (
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
-	"google.golang.org/grpc/test/bufconn"
 
 	"github.com/leased-io/leased/core/access"
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/fsm"
+	"github.com/leased-io/leased/internal/memnet"
 	"github.com/leased-io/leased/lease"
 	"github.com/leased-io/leased/transport/leasedv1"
 )
@@ -185,7 +185,7 @@ func serveFake(t *testing.T) (*fakeNode, api) {
 // serveOn is serve with a server that the test has made.
 func serveOn(t *testing.T, s *Server) (api, func(context.Context, string) (net.Conn, error)) {
 	t.Helper()
-	lis := bufconn.Listen(1 << 16)
+	lis := memnet.Listen(1 << 16)
 	var serving sync.WaitGroup
 	serving.Go(func() {
 		if err := s.Serve(lis); err != nil {

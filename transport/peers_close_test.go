@@ -9,7 +9,8 @@ import (
 	"testing/synctest"
 
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/test/bufconn"
+
+	"github.com/leased-io/leased/internal/memnet"
 )
 
 // closeHookConn calls a function before it closes.
@@ -35,7 +36,7 @@ func TestPeersCloseOutsideLock(t *testing.T) {
 		},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			listener, server := bufconn.Listen(1<<16), grpc.NewServer()
+			listener, server := memnet.Listen(1<<16), grpc.NewServer()
 			go func() { _ = server.Serve(listener) }()
 			defer server.Stop()
 			var p *peers

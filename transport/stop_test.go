@@ -11,7 +11,8 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
 	healthv1 "google.golang.org/grpc/health/grpc_health_v1"
-	"google.golang.org/grpc/test/bufconn"
+
+	"github.com/leased-io/leased/internal/memnet"
 )
 
 // TestStopWithMuteConnection: a server stops though somebody has connected who says nothing, as one
@@ -22,7 +23,7 @@ func TestStopWithMuteConnection(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		lis := bufconn.Listen(1 << 10)
+		lis := memnet.Listen(1 << 10)
 		served := make(chan error, 1)
 		go func() { served <- s.Serve(lis) }()
 		mute, err := lis.Dial()
@@ -74,7 +75,7 @@ func TestStopWithOpenStreams(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			lis := bufconn.Listen(1 << 16)
+			lis := memnet.Listen(1 << 16)
 			served := make(chan error, 1)
 			go func() { served <- s.Serve(lis) }()
 			paused := make(chan struct{})

@@ -20,7 +20,6 @@ import (
 	healthv1 "google.golang.org/grpc/health/grpc_health_v1"
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
-	"google.golang.org/grpc/test/bufconn"
 
 	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client"
@@ -28,6 +27,7 @@ import (
 	"github.com/leased-io/leased/client/middleware"
 	"github.com/leased-io/leased/internal/admission"
 	"github.com/leased-io/leased/internal/admission/admissiontest"
+	"github.com/leased-io/leased/internal/memnet"
 )
 
 var ok = http.HandlerFunc(func(http.ResponseWriter, *http.Request) {})
@@ -82,7 +82,7 @@ func TestHandlerConformance(t *testing.T) {
 func healthClient(
 	t *testing.T, server []grpc.ServerOption, dial ...grpc.DialOption,
 ) healthv1.HealthClient {
-	s, listener := grpc.NewServer(server...), bufconn.Listen(1<<16)
+	s, listener := grpc.NewServer(server...), memnet.Listen(1<<16)
 	healthv1.RegisterHealthServer(s, health.NewServer())
 	go s.Serve(listener) //nolint:errcheck // it ends with Stop
 	t.Cleanup(s.Stop)

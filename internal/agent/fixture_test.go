@@ -16,11 +16,11 @@ import (
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
-	"google.golang.org/grpc/test/bufconn"
 
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/client/clienttest"
 	"github.com/leased-io/leased/internal/daemon"
+	"github.com/leased-io/leased/internal/memnet"
 )
 
 func TestMain(m *testing.M) {
@@ -54,7 +54,7 @@ type fixture struct {
 	log     logBuffer
 
 	agent     *Agent
-	listeners map[string]*bufconn.Listener
+	listeners map[string]*memnet.Listener
 	transport *http.Transport
 	stop      func() // shuts the agent down, and waits for that
 }
@@ -89,7 +89,7 @@ func inBubble(t *testing.T, test func(*testing.T, *fixture)) {
 func newFixture(t *testing.T, cluster *clienttest.Coordinator) *fixture {
 	t.Helper()
 	f := &fixture{t: t, cluster: cluster, config: DefaultConfig(), connBuffer: 1 << 20,
-		listeners: map[string]*bufconn.Listener{}}
+		listeners: map[string]*memnet.Listener{}}
 	f.config.Logger = slog.New(slog.NewTextHandler(&f.log, nil))
 	f.config.BudgetFiles = []string{write(t, filepath.Join(t.TempDir(), "b.yaml"), budgets)}
 	f.config.Listeners = []Listener{{Address: "http", Kind: HTTP}, {Address: "grpc", Kind: GRPC},
@@ -99,11 +99,10 @@ func newFixture(t *testing.T, cluster *clienttest.Coordinator) *fixture {
 			return f.cluster.Client(f.options...), nil
 		},
 		Listen: func(_ context.Context, _, address string) (net.Listener, error) {
-			f.listeners[address] = bufconn.Listen(f.connBuffer)
+			f.listeners[address] = memnet.Listen(f.connBuffer)
 			return f.listeners[address], nil
 		}}
-	// bufconn applies a past deadline asynchronously, which can cancel a connection's next request.
-	f.transport = &http.Transport{DisableKeepAlives: true,
+	f.transport = &http.Transport{
 		DialContext: func(ctx context.Context, _, address string) (net.Conn, error) {
 			name, _, _ := strings.Cut(address, ":")
 			return f.listeners[name].DialContext(ctx)

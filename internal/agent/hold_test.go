@@ -11,9 +11,8 @@ import (
 	"testing"
 	"time"
 
-	"google.golang.org/grpc/test/bufconn"
-
 	"github.com/leased-io/leased/internal/daemon"
+	"github.com/leased-io/leased/internal/memnet"
 )
 
 const acquireJob = `{"budget": "jobs"}`
@@ -46,7 +45,7 @@ func (f *fixture) wantEnd(body io.Reader, heartbeats int, reason string) {
 
 // serveHTTP2 serves the fixture's HTTP listener again, with HTTP/2, which needs TLS otherwise.
 func (f *fixture) serveHTTP2() {
-	l := bufconn.Listen(1 << 20)
+	l := memnet.Listen(1 << 20)
 	server := &http.Server{Handler: f.agent.newMux(HTTP), ReadTimeout: readTimeout,
 		WriteTimeout: 15 * time.Second}
 	daemon.EnableHTTP2(server)
@@ -87,7 +86,7 @@ func TestHeldSlot(t *testing.T) {
 func TestHeldSlotWithAFullBuffer(t *testing.T) {
 	inBubble(t, func(t *testing.T, f *fixture) {
 		f.daemon.Listen = func(_ context.Context, _, address string) (net.Listener, error) {
-			f.listeners[address] = bufconn.Listen(16)
+			f.listeners[address] = memnet.Listen(16)
 			return f.listeners[address], nil
 		}
 		f.start()

@@ -15,7 +15,8 @@ import (
 	"time"
 
 	"google.golang.org/grpc/credentials"
-	"google.golang.org/grpc/test/bufconn"
+
+	"github.com/leased-io/leased/internal/memnet"
 )
 
 const year = 365 * 24 * time.Hour
@@ -79,7 +80,7 @@ func open(t *testing.T, dir string, isMember bool, log *slog.Logger) *Store {
 type network struct{ serve func(net.Conn) }
 
 func (n network) connect() (net.Conn, error) {
-	lis := bufconn.Listen(1 << 16)
+	lis := memnet.Listen(1 << 16)
 	go func() { // it ends with the connection
 		if there, err := lis.Accept(); err == nil {
 			n.serve(there)

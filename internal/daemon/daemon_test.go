@@ -14,10 +14,9 @@ import (
 	"testing/synctest"
 	"time"
 
-	"google.golang.org/grpc/test/bufconn"
-
 	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client"
+	"github.com/leased-io/leased/internal/memnet"
 	"github.com/leased-io/leased/node"
 )
 
@@ -28,7 +27,7 @@ const drainDelay, drainTimeout = 10 * time.Second, time.Minute
 type fixture struct {
 	Config
 	log               strings.Builder
-	listeners         []*bufconn.Listener
+	listeners         []*memnet.Listener
 	client            *client.Client
 	drained, inFlight atomic.Int64
 }
@@ -40,7 +39,7 @@ func newFixture() *fixture {
 		if address == "in use" {
 			return nil, syscall.EADDRINUSE
 		}
-		f.listeners = append(f.listeners, bufconn.Listen(1<<16))
+		f.listeners = append(f.listeners, memnet.Listen(1<<16))
 		return f.listeners[len(f.listeners)-1], nil
 	}
 	newServer := func(_ context.Context, c *client.Client) (Server, error) {

@@ -15,7 +15,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"google.golang.org/grpc/test/bufconn"
+	"github.com/leased-io/leased/internal/memnet"
 )
 
 const unsentBody = "Connection: close\r\nContent-Length: 999"
@@ -33,7 +33,7 @@ func withRejectingServer(t *testing.T, name string, test func(*testing.T, Server
 	t.Run(name, func(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			server := NewMetricsServer(reject, slog.New(slog.DiscardHandler))
-			listener := bufconn.Listen(1 << 16)
+			listener := memnet.Listen(1 << 16)
 			go func() { _ = server.Serve(listener) }()
 			conn, err := listener.Dial()
 			if err != nil {

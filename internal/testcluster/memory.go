@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
-	"google.golang.org/grpc/test/bufconn"
 
+	"github.com/leased-io/leased/internal/memnet"
 	"github.com/leased-io/leased/node"
 )
 
@@ -30,7 +30,7 @@ type memoryNetwork struct {
 
 	mu         sync.Mutex
 	transports map[string]*raft.InmemTransport // of the running nodes, by ID
-	listeners  map[string]*bufconn.Listener    // likewise
+	listeners  map[string]*memnet.Listener     // likewise
 	isolated   map[string]bool                 // IDs, and fromClient during an outage
 	conns      map[*memoryConn]bool            // the open ones
 }
@@ -62,7 +62,7 @@ func (c *Cluster) prepareMemory() {
 	}
 	c.memory = &memoryNetwork{
 		directory: node.NewDirectory(), transports: map[string]*raft.InmemTransport{},
-		listeners: map[string]*bufconn.Listener{}, isolated: map[string]bool{},
+		listeners: map[string]*memnet.Listener{}, isolated: map[string]bool{},
 		conns: map[*memoryConn]bool{},
 	}
 	for _, m := range c.members {
@@ -75,7 +75,7 @@ func (c *Cluster) prepareMemory() {
 // attach connects a node to the network, and returns its configuration.
 func (n *memoryNetwork) attach(m *member) node.Config {
 	_, transport := raft.NewInmemTransportWithTimeout(raft.ServerAddress(m.raft), raftTimeout)
-	listener := bufconn.Listen(connBuffer)
+	listener := memnet.Listen(connBuffer)
 	n.change(func() { n.transports[m.id], n.listeners[m.id] = transport, listener })
 	cfg := node.DefaultConfig()
 	cfg.ID, cfg.BootstrapExpect, cfg.Logger = m.id, m.bootstrapExpect, slog.New(slog.DiscardHandler)
@@ -169,7 +169,7 @@ func (c *memoryConn) Close() error {
 	return c.Conn.Close()
 }
 
-// memoryListener gives a bufconn listener the address that its node advertises.
+// memoryListener gives an in-memory listener the address that its node advertises.
 type memoryListener struct {
 	net.Listener
 	address string

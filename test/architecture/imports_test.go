@@ -84,7 +84,9 @@ func rowOf(rows []Row, pkg string) (found Row, ok bool) {
 	return found, ok
 }
 
-func testsMayAlwaysImport(dir, pkg string) bool { return pkg == dir || pkg == "internal/testseed" }
+func testsMayAlwaysImport(dir, pkg string) bool {
+	return pkg == dir || pkg == "internal/memnet" || pkg == "internal/testseed"
+}
 
 // suggestRow returns the source of a row that allows exactly the imports of the package in dir.
 func suggestRow(dir string, files []sourceFile) string {

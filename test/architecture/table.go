@@ -20,7 +20,8 @@ type Row struct {
 	Purpose string
 	// Imports lists what the package may import.
 	Imports string
-	// Tests lists what its tests may also import, besides the package itself and internal/testseed.
+	// Tests lists what its tests may also import, besides the package itself, internal/memnet and
+	// internal/testseed.
 	Tests string
 }
 
@@ -255,11 +256,11 @@ var Layers = []Layer{
 			Imports: "core/budget lease"},
 		{Package: "client/internal/machine",
 			Purpose: "the state machine and the gRPC server in memory",
-			Imports: "budget/zones core/access core/budget fsm lease transport"},
+			Imports: "budget/zones core/access core/budget fsm internal/memnet lease transport"},
 		{Package: "client/internal/fake",
 			Purpose: "a fault-injecting proxy in front of `machine`, for the client's tests",
-			Imports: "client/internal/machine core/budget fsm lease transport transport/leasedv1 " +
-				"transport/wire"},
+			Imports: "client/internal/machine core/budget fsm internal/memnet lease transport " +
+				"transport/leasedv1 transport/wire"},
 		{Package: "client/internal/scenarios",
 			Purpose: "reservation scenarios that run against every coordinator",
 			Imports: "client core/budget",
@@ -566,7 +567,10 @@ var Layers = []Layer{
 			Imports: "client client/middleware trace"},
 		{Package: "internal/testcluster",
 			Purpose: "clusters for tests: in memory, on loopback sockets, or as subprocesses",
-			Imports: "client client/admin core/budget internal/certs internal/nodeproc node"},
+			Imports: "client client/admin core/budget internal/certs internal/memnet " +
+				"internal/nodeproc node"},
+		{Package: "internal/memnet",
+			Purpose: "in-memory listeners and connections"},
 		{Package: "internal/nodeproc",
 			Purpose: "runs `leased serve` as a child process, and reserves ports"},
 		{Package: "internal/certs/certstest",

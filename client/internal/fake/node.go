@@ -10,9 +10,9 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/keepalive"
-	"google.golang.org/grpc/test/bufconn"
 
 	"github.com/leased-io/leased/client/internal/machine"
+	"github.com/leased-io/leased/internal/memnet"
 	"github.com/leased-io/leased/transport"
 	"github.com/leased-io/leased/transport/leasedv1"
 	"github.com/leased-io/leased/transport/wire"
@@ -27,7 +27,7 @@ type Node struct {
 
 	mu                    sync.Mutex
 	proxy                 *grpc.Server
-	listener              *bufconn.Listener // nil while the node is down
+	listener              *memnet.Listener // nil while the node is down
 	blackhole             bool
 	interceptor           Interceptor
 	clusterID, previousID string
@@ -68,7 +68,7 @@ func (n *Node) Start() {
 	leasedv1.RegisterReservationsServer(proxy, leasedv1.UnimplementedReservationsServer{})
 	leasedv1.RegisterSpendServer(proxy, leasedv1.UnimplementedSpendServer{})
 	leasedv1.RegisterKeysServer(proxy, leasedv1.UnimplementedKeysServer{})
-	listener := bufconn.Listen(1 << 16)
+	listener := memnet.Listen(1 << 16)
 	n.mu.Lock()
 	n.proxy, n.listener = proxy, listener
 	n.mu.Unlock()

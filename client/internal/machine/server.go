@@ -5,8 +5,7 @@ import (
 	"net"
 	"sync"
 
-	"google.golang.org/grpc/test/bufconn"
-
+	"github.com/leased-io/leased/internal/memnet"
 	"github.com/leased-io/leased/lease"
 	"github.com/leased-io/leased/transport"
 )
@@ -14,7 +13,7 @@ import (
 // Server is the production gRPC server on an in-memory listener.
 type Server struct {
 	server   *transport.Server
-	listener *bufconn.Listener
+	listener *memnet.Listener
 	serving  sync.WaitGroup
 }
 
@@ -26,7 +25,7 @@ func (m *Machine) Serve(cluster transport.Cluster) *Server {
 	if err != nil {
 		panic(err) // the configuration is constant
 	}
-	s := &Server{server: server, listener: bufconn.Listen(1 << 16)}
+	s := &Server{server: server, listener: memnet.Listen(1 << 16)}
 	s.serving.Go(func() { _ = server.Serve(s.listener) }) // it ends with Stop
 	return s
 }

@@ -10,12 +10,13 @@ import (
 	"time"
 
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/test/bufconn"
+
+	"github.com/leased-io/leased/internal/memnet"
 )
 
 func TestReconnectedIsCalledOnceWithoutFurtherAttempts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		listener, node := bufconn.Listen(1<<10), grpc.NewServer()
+		listener, node := memnet.Listen(1<<10), grpc.NewServer()
 		go node.Serve(listener) //nolint:errcheck // it ends with Stop
 		defer node.Stop()
 		var up atomic.Bool

@@ -9,7 +9,8 @@ import (
 	"testing/synctest"
 
 	"github.com/hashicorp/raft"
-	"google.golang.org/grpc/test/bufconn"
+
+	"github.com/leased-io/leased/internal/memnet"
 )
 
 // TestGreetings: a connection that does not begin as it must is closed, and not waited for. The
@@ -124,7 +125,7 @@ func TestServersOfTheFirstReleaseAreReached(t *testing.T) {
 // A connection that no API server accepted once kept its goroutine after Close, until a timeout.
 func TestCloseEndsAHandover(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		conns := NewConns(bufconn.Listen(1), Address{Disk: "mine"}, anyone{})
+		conns := NewConns(memnet.Listen(1), Address{Disk: "mine"}, anyone{})
 		here, _ := net.Pipe()
 		result := make(chan error)
 		go func() { result <- (&greetedConn{Conn: here, of: conns}).handOver() }()

@@ -6,7 +6,7 @@ import (
 	"net"
 	"sync"
 
-	"google.golang.org/grpc/test/bufconn"
+	"github.com/leased-io/leased/internal/memnet"
 )
 
 // apiBuffer is the size of an in-memory connection's buffer, in bytes.
@@ -19,8 +19,8 @@ var errRefused = errors.New("cluster: nobody there")
 // connections break. So may one pair of ends.
 type wires struct {
 	mu        sync.Mutex
-	listeners map[string]*bufconn.Listener // by address
-	moved     map[string]string            // from the address of who has ended to who took its place
+	listeners map[string]*memnet.Listener // by address
+	moved     map[string]string           // from the address of who has ended to who took its place
 	ends      map[string]*end
 	lines     map[pair]*end
 }
@@ -34,7 +34,7 @@ type end struct {
 
 func newWires() *wires {
 	return &wires{
-		listeners: map[string]*bufconn.Listener{}, moved: map[string]string{},
+		listeners: map[string]*memnet.Listener{}, moved: map[string]string{},
 		ends: map[string]*end{}, lines: map[pair]*end{},
 	}
 }
@@ -46,7 +46,7 @@ func apiAddress(id string) string { return id + ":7101" }
 func (w *wires) listen(id string) net.Listener {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	l := bufconn.Listen(apiBuffer)
+	l := memnet.Listen(apiBuffer)
 	w.listeners[apiAddress(id)] = l
 	return named{l, address(apiAddress(id))}
 }

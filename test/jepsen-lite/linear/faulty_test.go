@@ -9,11 +9,10 @@ import (
 	"testing/synctest"
 	"time"
 
-	"google.golang.org/grpc/test/bufconn"
-
 	"github.com/leased-io/leased/core/access"
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/fsm"
+	"github.com/leased-io/leased/internal/memnet"
 	"github.com/leased-io/leased/lease"
 	"github.com/leased-io/leased/transport"
 )
@@ -189,7 +188,7 @@ func tour(t *testing.T, o Options, broken fault) (h History) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		listener := bufconn.Listen(1 << 16)
+		listener := memnet.Listen(1 << 16)
 		served := make(chan error, 1)
 		go func() { served <- server.Serve(listener) }()
 		dial := func(ctx context.Context, _ string) (net.Conn, error) {

@@ -15,13 +15,13 @@ import (
 	"time"
 
 	"github.com/spf13/pflag"
-	"google.golang.org/grpc/test/bufconn"
 
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
 	"github.com/leased-io/leased/cmd/leased/internal/clitest"
 	"github.com/leased-io/leased/gateway"
 	"github.com/leased-io/leased/internal/certs"
 	"github.com/leased-io/leased/internal/daemon"
+	"github.com/leased-io/leased/internal/memnet"
 	"github.com/leased-io/leased/internal/testcluster"
 	"github.com/leased-io/leased/test/provider"
 )
@@ -59,10 +59,10 @@ func serveGateway(t *testing.T, c *testcluster.Cluster, args ...string) *http.Tr
 		t.Fatal(err)
 	}
 	ctx, stop := context.WithCancel(clitest.WithClientOptions(t.Context()))
-	listeners := map[string]*bufconn.Listener{}
+	listeners := map[string]*memnet.Listener{}
 	cfg := f.config(ctx)
 	cfg.Listen = func(_ context.Context, _, address string) (net.Listener, error) {
-		listeners[address] = bufconn.Listen(1 << 16)
+		listeners[address] = memnet.Listen(1 << 16)
 		return listeners[address], nil
 	}
 	d, err := daemon.Start(ctx, cfg)

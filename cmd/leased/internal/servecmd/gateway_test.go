@@ -15,12 +15,12 @@ import (
 	"time"
 
 	"github.com/spf13/pflag"
-	"google.golang.org/grpc/test/bufconn"
 
 	"github.com/leased-io/leased/client/llm/dialect"
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
 	"github.com/leased-io/leased/cmd/leased/internal/clitest"
 	"github.com/leased-io/leased/gateway"
+	"github.com/leased-io/leased/internal/memnet"
 	"github.com/leased-io/leased/internal/testcluster"
 	"github.com/leased-io/leased/test/provider"
 )
@@ -91,7 +91,7 @@ func testStopDelay(t *testing.T, c *testcluster.Cluster) {
 	f.cfg.Upstream = &url.URL{Scheme: "http", Host: "provider"}
 	f.cfg.Base = provider.Pipe(t, provider.New(provider.Config{}))
 	f.cfg.Provider, _ = dialect.Named("openai")
-	listener := bufconn.Listen(1 << 16)
+	listener := memnet.Listen(1 << 16)
 	callers := &http.Transport{DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
 		return listener.DialContext(ctx)
 	}}
