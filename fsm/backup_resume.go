@@ -29,26 +29,19 @@ func (s *State) resume() Result {
 }
 
 // resumedOrigin returns the origin as it is after a Resume. A short limit then no longer waits for
-// a long one that it replaced, but it still waits for parts.
+// a long one that it replaced, but it still waits for parts. Any record may include parts: a backup
+// does not mark them, and they outlast the removal of the regional setting or of the budget.
 func (s *State) resumedOrigin() *origin {
+	longest := budget.LongPeriod
+	if s.version.has(featureRegions) {
+		longest = budget.MaxRegionalLease
+	}
 	o := *s.origin // a snapshot may be reading the old one
 	o.Resumed, o.Removed = true, slices.Clone(o.Removed)
 	for i, r := range o.Removed {
-		longest := budget.LongPeriod
-		if s.mayIncludeParts(r) {
-			longest = budget.MaxRegionalLease
-		}
 		o.Removed[i].Out = min(r.Out, longest)
 	}
 	return &o
-}
-
-// mayIncludeParts reports whether a record may stand for leases of parts. A backup does not mark
-// them, and they outlast the removal of the regional setting or of the budget.
-func (s *State) mayIncludeParts(r Removed) bool {
-	p := s.budgets[r.Budget]
-	return s.version.has(featureRegions) &&
-		(r.Out <= budget.MaxRegionalLease || r.Budget == "" || p != nil && p.Regional.Enabled())
 }
 
 // Recovery is the progress of a restore. It is the zero value in a cluster that was not restored.
