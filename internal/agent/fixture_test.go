@@ -102,7 +102,8 @@ func newFixture(t *testing.T, cluster *clienttest.Coordinator) *fixture {
 			f.listeners[address] = memnet.Listen(f.connBuffer)
 			return f.listeners[address], nil
 		}}
-	f.transport = &http.Transport{
+	// The tests of TLS and of shutdown need a new connection for each request.
+	f.transport = &http.Transport{DisableKeepAlives: true,
 		DialContext: func(ctx context.Context, _, address string) (net.Conn, error) {
 			name, _, _ := strings.Cut(address, ":")
 			return f.listeners[name].DialContext(ctx)

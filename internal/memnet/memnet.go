@@ -20,6 +20,8 @@ import (
 // Listener is a net.Listener that accepts the connections of its own Dial methods.
 type Listener struct{ inner *bufconn.Listener }
 
+var _ net.Listener = (*Listener)(nil)
+
 // Listen returns a listener whose connections buffer size bytes in each direction.
 func Listen(size int) *Listener { return &Listener{bufconn.Listen(size)} }
 
@@ -58,8 +60,11 @@ func wrap(inner net.Conn, err error) (net.Conn, error) {
 func (c *conn) Read(p []byte) (int, error) {
 	for {
 		n, err := c.Conn.Read(p)
-		if !os.IsTimeout(err) || !c.clearStaleTimeout() {
+		if !os.IsTimeout(err) {
 			return n, err
+		}
+		if !c.clearStaleTimeout() {
+			return n, os.ErrDeadlineExceeded // crypto/tls treats bufconn's own error as permanent
 		}
 	}
 }

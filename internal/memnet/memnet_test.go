@@ -43,7 +43,8 @@ func TestStaleTimeout(t *testing.T) {
 				defer time.AfterFunc(time.Minute, func() { _, _ = client.Write([]byte{1}) }).Stop()
 				n, err := server.Read(make([]byte, 1))
 				took, wantData := time.Since(began), tt.want == time.Minute
-				if took != tt.want || (n == 1) != wantData || os.IsTimeout(err) == wantData {
+				timedOut := errors.Is(err, os.ErrDeadlineExceeded)
+				if took != tt.want || (n == 1) != wantData || timedOut == wantData {
 					t.Errorf("read %d bytes after %s, want a result after %s: %v", n, took, tt.want, err)
 				}
 			})
