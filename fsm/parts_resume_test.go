@@ -37,9 +37,9 @@ func TestResumeKeepsTheWaitForParts(t *testing.T) {
 	}
 }
 
-// TestResumeWaitsForPartsBehindALongLimit backs up a budget that is no longer regional. One record
+// TestResumeWaitsForPartsOfAMergedRecord backs up a budget that is no longer regional. One record
 // then stands for both the parts and the longer lease of a replaced limit.
-func TestResumeWaitsForPartsBehindALongLimit(t *testing.T) {
+func TestResumeWaitsForPartsOfAMergedRecord(t *testing.T) {
 	short := perSecond(budget.KindSliding, 100)
 	long := budget.Limit{Metric: "m", Amount: 1_000_000, Per: time.Hour}
 	old := newPartsWorld(t, short)
@@ -58,4 +58,24 @@ func TestResumeWaitsForPartsBehindALongLimit(t *testing.T) {
 	w.wantLeft(0)
 	w.pass(budget.MaxRegionalLease)
 	w.wantLeft(100)
+}
+
+// TestResumeWithPartsIsTraced has the trace checker verify the wait, for a limit that is created
+// before or after the resume.
+func TestResumeWithPartsIsTraced(t *testing.T) {
+	definition := putRegional(perSecond(budget.KindSliding, 100))
+	for name, commands := range map[string][]Command{
+		"before": {definition, resumeUsage}, "after": {resumeUsage, definition},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := tracedRecoveryRun(t)
+			r.must(Command{TakeOver: &TakeOver{Backup: backupID('a'),
+				Removed: []Removed{{Budget: "b", Metric: "m", Out: time.Hour}}}})
+			r.must(commands...)
+			r.wait(budget.MaxRegionalLease + 2*time.Second)
+			if got := r.left(""); got != 100 {
+				t.Errorf("got %d left, want 100", got)
+			}
+		})
+	}
 }

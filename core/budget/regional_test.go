@@ -52,7 +52,7 @@ func TestPartsWithinIsTheMostThatFitARefill(t *testing.T) {
 	for refill := range l.Amount {
 		n := l.PartsWithin(refill, l.Memory())
 		if l.PartsRefill(n, l.Memory()) > refill || l.PartsRefill(n+1, l.Memory()) <= refill {
-			t.Errorf("%d parts are said to fit a refill of %d", n, refill)
+			t.Errorf("got %d parts, want the most that fit a refill of %d", n, refill)
 		}
 	}
 }

@@ -18,6 +18,10 @@ func (m *model) resume(e *trace.Event) *Violation {
 		return refuse("Resume", "Restored", "limit %d opens at %d, and no restore has closed it until "+
 			"later", e.Limit, e.Until)
 	}
+	if until := min(l.heirs, m.successor.over(l, l.amount)); max(l.start(), e.Until) < until {
+		return refuse("Resume", "Restored", "limit %d opens at %d, but the old cluster's leases count "+
+			"until %d", e.Limit, e.Until, until)
+	}
 	l.until, l.heirs = e.Until, min(l.heirs, e.Until)
 	l.starts()
 	l.late = max(l.late, e.Until+l.span, l.end())
@@ -51,15 +55,21 @@ func (m *model) restoreDebt(l *limit, e *trace.Event) *Violation {
 const longPeriod = 120 * nanos
 
 // advanceRestore ends a staged restore, or notes that the operator has resumed the long limits.
-// Other limits then wait no longer than longPeriod for the limits that they replaced.
+// Other limits then wait no longer than longPeriod for the limits that they replaced. They still
+// wait for the old cluster's parts, which any of its records may include.
 func (m *model) advanceRestore(e *trace.Event) {
 	if e.OK {
 		m.successor.restoring = false
 		return
 	}
 	m.successor.resumed = true
+	longest := int64(longPeriod)
+	// An entry that raises the version may resume under the old one.
+	if m.version >= hasParts && m.entry.at.Event.Version == 0 {
+		longest = longestParts
+	}
 	for g, out := range m.successor.removed {
-		m.successor.removed[g] = min(out, longPeriod)
+		m.successor.removed[g] = min(out, longest)
 	}
 	for g, until := range m.graves {
 		m.graves[g] = min(until, m.T+longPeriod)

@@ -44,7 +44,7 @@ var regionalSimMutants = []Mutant{
 	{
 		Name: "parts-replayed-with-whole-ttl", Rule: "R5", By: Tested,
 		Test:  Test{"fsm", "TestPartsAreReplayed"},
-		Means: "a retry is told the whole duration of its parts",
+		Means: "a replayed response has the full TTL of its parts",
 		Edits: []Edit{{"fsm.decision.answer", Body,
 			before("d.At = t")}},
 	},
@@ -75,6 +75,13 @@ var regionalSimMutants = []Mutant{
 		Means: "a response moves the deadline of a retired limit's parts (P5)",
 		Edits: []Edit{{"fsm.State.endRetiredParts", Body,
 			before("grants = nil")}},
+	},
+	{
+		Name: "resume-ignores-parts", Rule: "Books", By: Tested,
+		Test:  Test{"fsm", "TestResumeWithPartsIsTraced"},
+		Means: "a resume opens a short limit while the old cluster's parts last",
+		Edits: []Edit{{"fsm.State.resumedOrigin", Body,
+			before("version := s.version; s.version = 7; defer func() { s.version = version }()")}},
 	},
 	{
 		Name: "parts-move-without-wait", Rule: "Books", By: Tested, Test: regionalOracle,
