@@ -46,7 +46,7 @@ limit denies requests for one to two minutes, and a per-day limit for one to two
 
 With --resume-usage, limits of two minutes or longer continue from the backup's usage instead. What
 the old cluster admitted after the backup may then be admitted twice. 'leased cluster resume' makes
-the same choice later.
+the same choice later, and its help has the details.
 
 No limit grants until the restore is complete. If it is interrupted, run it again. Restore a backup
 into one cluster only: if that cluster has granted leases and is lost too, restore a backup taken

@@ -26,8 +26,10 @@ func newResume(target *cli.Target) *cobra.Command {
 from its usage in the backup, and long limits that are created later grant immediately.
 
 The usage between the backup and the loss of the old cluster is unknown, so it may be admitted
-twice. The command prints the most that this can be. It cannot be undone, and repeating it changes
-nothing. It requires the operate permission.`,
+twice. The command prints the most that this can be. In addition, a disconnected region may spend
+its old share of a regional budget for up to five minutes.
+
+A resume cannot be undone, and repeating it changes nothing. It requires the operate permission.`,
 		Example: "  leased cluster resume --dry-run\n  leased cluster resume",
 		Args:    cli.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
