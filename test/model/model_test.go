@@ -3,6 +3,7 @@ package model
 import (
 	"cmp"
 	"fmt"
+	"math"
 	"slices"
 	"time"
 
@@ -221,6 +222,16 @@ func (l *limit) counts(c charge, now instant) bool {
 	return c.clusterTime/l.Per == now.cluster/l.Per
 }
 
+// minFleetFill is the time whose refill the fleet may admit at once, however small the burst is.
+// See docs/guarantees.md.
+const minFleetFill = 160 * time.Millisecond
+
+// sharesPacer reports whether one limiter enforces a small burst for both requests.
+func (r *request) sharesPacer(q *request) bool {
+	return !r.is(durable) && !q.is(durable) && r.process == q.process && r.limiter == q.limiter &&
+		r.budget == q.budget
+}
+
 // admit counts an admission, and returns an error if it exceeds the limit.
 func (l *limit) admit(key string, r *request, weight int64) error {
 	now, a := r.end, l.accounts[key]
@@ -229,6 +240,7 @@ func (l *limit) admit(key string, r *request, weight int64) error {
 	}
 	a.charges = append(a.charges, charge{r, weight, now.cluster})
 	var sum int64
+	paced := true // one limiter has admitted all of sum
 	for _, c := range slices.Backward(a.charges) {
 		if !l.counts(c, now) {
 			continue
@@ -239,6 +251,9 @@ func (l *limit) admit(key string, r *request, weight int64) error {
 		if l.Kind == budget.KindBucket {
 			since = c.request.end.Time
 			burst, rate := l.peak(key, since)
+			if paced = paced && r.sharesPacer(c.request); !paced {
+				burst = max(burst, int64(math.Ceil(rate*minFleetFill.Seconds())))
+			}
 			bound = burst + int64(rate*now.Sub(since).Seconds())
 		}
 		bound += l.credited(key, since, now)
