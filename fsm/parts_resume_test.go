@@ -79,3 +79,24 @@ func TestResumeWithPartsIsTraced(t *testing.T) {
 		})
 	}
 }
+
+// TestResumeAtVersion7IsTraced checks that the state machine and the trace checker keep the shorter
+// wait of that version.
+func TestResumeAtVersion7IsTraced(t *testing.T) {
+	for name, entry := range map[string][]Command{
+		"alone": {resumeUsage}, "before an upgrade": {resumeUsage, upgradeTo(LatestVersion)},
+	} {
+		t.Run(name, func(t *testing.T) {
+			sink, check := checkedTrace(t)
+			r := &recoveryRun{TB: t, s: New(sink)}
+			r.s.Apply(1, 1, Entry{Open: true})
+			restore := &TakeOver{Backup: backupID('a'), Removed: []Removed{{Out: time.Hour}}}
+			r.must(upgradeTo(7), Command{TakeOver: restore}, put("b", perSecond(budget.KindSliding, 100)))
+			r.s.applyAt(r.now, entry...)
+			r.wait(budget.LongPeriod + 2*time.Second)
+			if got, err := r.left(""), check(); got != 100 || err != nil {
+				t.Errorf("got %d left and the error %v, want 100 and none", got, err)
+			}
+		})
+	}
+}
