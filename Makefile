@@ -1,4 +1,4 @@
-# The checks have three tiers: make test, make ci and make nightly. See docs/TESTING.md.
+# The checks have three tiers: make test, make ci and make nightly. See docs/internals/testing.md.
 # Tools are pinned in tools/NAME.mod and built on first use.
 
 SHELL := bash
@@ -70,7 +70,7 @@ help: ## list the main targets; ALL=1 lists all
 	@for target in $(if $(ALL),'[a-z-]+',$(FIRST_TARGETS)); do
 		awk -F ':.*## ' "/^$$target:.*## /"' { printf "  %-19s %s\n", $$1, $$2 }' Makefile
 	done
-	$(if $(ALL),,echo "make help ALL=1 lists all targets. docs/TESTING.md describes the checks.")
+	$(if $(ALL),,echo "make help ALL=1 lists all targets. docs/internals/testing.md describes the checks.")
 
 .PHONY: build
 build: ## build bin/leased
@@ -425,7 +425,7 @@ sim-regional: ## simulate regional budgets under WAN cuts and edits, in SEEDS= (
 	go test -tags nightly ./test/jepsen-lite/cluster -count=1 -timeout 1h -v -run '^TestRegional$$' \
 		-cluster.seed=$(seed) -cluster.runs=20
 
-# The test reads its settings from the environment: see docs/efficiency.md. It runs in its own
+# The test reads its settings from the environment: see docs/internals/performance.md. It runs in its own
 # directory, where go test prints each line at once.
 .PHONY: efficiency
 efficiency: ## compare leased with an exact counter; CELLS= or ONLY= select, SEEDS=, REAL=1, WRITE=1
@@ -549,7 +549,7 @@ demo-check: ## run the demo briefly and fail if it fails
 	fi
 	echo "demo-check: ok"
 
-# Ten minutes at most. Without ONLY= it writes bench/results.tsv, bench/README.md, docs/benchmarks.md
+# Ten minutes at most. Without ONLY= it writes bench/results.tsv, bench/README.md, docs/internals/benchmarks.md
 # and the throughput chart. With ONLY= it prints the rows, or stores them if WRITE=1 is set too.
 .PHONY: bench
 bench: ## measure what bench/rows names, or what of it matches ONLY=, and make one table of it

@@ -75,7 +75,7 @@ func MonotonicOnly() Option { return func(o *options) { o.monotonic = true } }
 
 // Regional makes the client's limiters keep serving while the cluster is unreachable, for as long
 // as their budget's regional setting says and within its limits. It has no effect on other budgets.
-// Use it in a few long-lived processes of each remote region: see docs/regions.md.
+// Use it in a few long-lived processes of each remote region: see docs/operations/regions.md.
 func Regional() Option { return func(o *options) { o.regional = true } }
 
 // WithTrace records a trace of the client's limiters. The caller must close the writer after
@@ -99,7 +99,8 @@ func WithObserver(o func(Event)) Option { return func(to *options) { to.observer
 // WithTLS enables TLS to the nodes. The directory contains the trusted CAs in ca.crt, and the
 // client certificate and key for mTLS in tls.crt and tls.key. The files are reloaded when they
 // change. A node's certificate must match the dialed name or address, or be a member certificate:
-// see docs/tls.md. A client with a token needs only ca.crt if the nodes run with --tls-token-auth.
+// see docs/operations/tls.md. A client with a token needs only ca.crt if the nodes run with
+// --tls-token-auth.
 func WithTLS(dir string) Option { return func(o *options) { o.tlsDir = dir } }
 
 // WithTLSSystemCA enables TLS with the system CAs and without a client certificate. A node's
@@ -111,8 +112,9 @@ func WithTLSSystemCA() Option { return func(o *options) { o.tlsSystemCA = true }
 // certificate is bound to, or any if it is bound to none.
 func WithTLSCluster(domain string) Option { return func(o *options) { o.tlsCluster = domain } }
 
-// WithToken authenticates the client with a token: see docs/access.md. The token is sent to other
-// machines only over TLS; without TLS, requests to them fail with ErrNotAllowed.
+// WithToken authenticates the client with a token: see docs/operations/access-and-audit.md. The
+// token is sent to other machines only over TLS; without TLS, requests to them fail with
+// ErrNotAllowed.
 func WithToken(token string) Option { return func(o *options) { o.token.Text = token } }
 
 // WithTokenFile is like WithToken, but reads the token from a file. The file is reloaded when it

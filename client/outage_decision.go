@@ -10,7 +10,7 @@ import (
 )
 
 // This file has what a limiter without credits decides while the cluster does not respond.
-// docs/outages.md describes the policy.
+// docs/operations/outages.md describes the policy.
 
 // failure is how a limiter's latest call has failed. The zero value says that it has not.
 type failure struct {

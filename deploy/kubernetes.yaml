@@ -3,7 +3,7 @@
 #   kubectl apply -n prod -f deploy/kubernetes.yaml
 #
 # First set your image and create the secret leased-node with ca.crt, tls.crt and tls.key. See
-# docs/operating.md. Clients connect to leased-0.leased.prod.svc:7101 and the other two pods.
+# docs/operations/deployment.md. Clients connect to leased-0.leased.prod.svc:7101 and the other two pods.
 apiVersion: v1
 kind: Service
 metadata:

@@ -3,7 +3,7 @@
 #   kubectl apply -n prod -f deploy/sidecar.yaml
 #
 # First set the images and create the secret leased-client with ca.crt, tls.crt and tls.key. The
-# application calls http://127.0.0.1:8080. Needs Kubernetes 1.29 or later. See docs/agent.md.
+# application calls http://127.0.0.1:8080. Needs Kubernetes 1.29 or later. See docs/integrations/agent.md.
 apiVersion: apps/v1
 kind: Deployment
 metadata:

@@ -26,7 +26,8 @@ func TestProofNamesWhatIsProved(t *testing.T) {
 	all := proofs(t)
 	checked := 0
 	for _, m := range regexp.MustCompile("`([A-Z][A-Za-z0-9]+)\\.([A-Za-z_0-9']+)`").
-		FindAllStringSubmatch(read(t, "proof.md")+read(t, "proof-details.md"), -1) {
+		FindAllStringSubmatch(read(t, "internals/verification.md")+
+			read(t, "../spec/proof-details.md"), -1) {
 		checked++
 		if !regexp.MustCompile(`(?m)^(Theorem|Lemma|Corollary) ` + m[2] + `\b`).MatchString(all[m[1]]) {
 			t.Errorf("the proof has no %s.%s", m[1], m[2])

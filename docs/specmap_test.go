@@ -16,7 +16,7 @@ import (
 func specMap(t *testing.T) [][]string {
 	t.Helper()
 	var rows [][]string
-	for _, line := range lines(t, "spec-map.md") {
+	for _, line := range lines(t, "../spec/spec-map.md") {
 		if !strings.HasPrefix(line, "| ") || strings.HasPrefix(line, "| ---") {
 			continue
 		}

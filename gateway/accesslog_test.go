@@ -46,7 +46,7 @@ func (l accessLog) next(t *testing.T, fields ...string) map[string]any {
 	t.Helper()
 	var entry map[string]any
 	line := <-l
-	page, err := os.ReadFile("../docs/gateway-operations.md")
+	page, err := os.ReadFile("../docs/llm/gateway.md")
 	if err == nil {
 		err = json.Unmarshal([]byte(line), &entry)
 	}
@@ -55,7 +55,7 @@ func (l accessLog) next(t *testing.T, fields ...string) map[string]any {
 	}
 	for name := range entry {
 		if !strings.Contains(string(page), "`"+name+"`") {
-			t.Errorf("docs/gateway-operations.md lacks the field %s", name)
+			t.Errorf("docs/llm/gateway.md lacks the field %s", name)
 		}
 	}
 	for _, field := range fields {

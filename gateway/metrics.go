@@ -23,7 +23,7 @@ const (
 	otherModel     = "other"
 )
 
-// metrics are a gateway's Prometheus metrics. docs/metrics.md lists them.
+// metrics are a gateway's Prometheus metrics. docs/reference/metrics.md lists them.
 type metrics struct {
 	requests, rejections, aborted, upstream *prometheus.CounterVec
 	tokens, spend, dollars                  *prometheus.CounterVec

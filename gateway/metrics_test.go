@@ -33,14 +33,14 @@ func scrape(t *testing.T, registry *prometheus.Registry) map[string]float64 {
 	if problems, err := promlint.NewWithMetricFamilies(families).Lint(); len(problems) > 0 {
 		t.Errorf("promlint: %v, %v", problems, err)
 	}
-	page, err := os.ReadFile("../docs/metrics.md")
+	page, err := os.ReadFile("../docs/reference/metrics.md")
 	if err != nil {
 		t.Fatal(err)
 	}
 	series := map[string]float64{}
 	for _, family := range families {
 		if !strings.Contains(string(page), family.GetName()) {
-			t.Errorf("docs/metrics.md lacks %s", family.GetName())
+			t.Errorf("docs/reference/metrics.md lacks %s", family.GetName())
 		}
 		for _, m := range family.GetMetric() {
 			name := strings.TrimPrefix(family.GetName(), "leased_gateway_")

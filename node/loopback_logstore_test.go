@@ -14,9 +14,10 @@ import (
 	"github.com/leased-io/leased/transport/leasedv1"
 )
 
-// TestSwitchLogStore follows docs/operating.md: each node in turn is removed, and joins again with
-// an empty directory and the other store. A client acquires credits all the time, and none of them
-// is lost or charged twice. Snapshots are frequent, so that a new store begins after one.
+// TestSwitchLogStore follows docs/operations/deployment.md: each node in turn is removed, and joins
+// again with an empty directory and the other store. A client acquires credits all the time, and
+// none of them is lost or charged twice. Snapshots are frequent, so that a new store begins after
+// one.
 func TestSwitchLogStore(t *testing.T) {
 	for from, to := range map[string]string{LogStoreBolt: LogStoreWAL, LogStoreWAL: LogStoreBolt} {
 		t.Run(from+" to "+to, func(t *testing.T) {

@@ -65,9 +65,9 @@ func TestMetrics(t *testing.T) {
 	}
 }
 
-// TestMetricsAreDocumented: docs/metrics.md has each series.
+// TestMetricsAreDocumented: docs/reference/metrics.md has each series.
 func TestMetricsAreDocumented(t *testing.T) {
-	page, err := os.ReadFile("../docs/metrics.md")
+	page, err := os.ReadFile("../docs/reference/metrics.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -87,7 +87,7 @@ func TestMetricsAreDocumented(t *testing.T) {
 	for _, s := range series {
 		name := strings.TrimPrefix(s[1], "raft")
 		if !strings.Contains(string(page), name) {
-			t.Errorf("docs/metrics.md lacks leased_%s", s[1])
+			t.Errorf("docs/reference/metrics.md lacks leased_%s", s[1])
 		}
 	}
 }

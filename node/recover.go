@@ -59,7 +59,7 @@ type RecoverResult struct {
 // Recover rebuilds a cluster that has permanently lost its quorum from the data directory of one
 // stopped node. Afterwards that node is the only voter of a cluster with a new id, which empty
 // nodes join and the old cluster's clients follow. Entries that only the lost nodes had are gone,
-// so the credits that those granted may be granted again. See docs/recovery.md.
+// so the credits that those granted may be granted again. See docs/operations/backup.md.
 //
 // It refuses a directory that is in use, damaged or empty, and changes nothing then.
 func Recover(dir string, opts RecoverOptions) (RecoverResult, error) {

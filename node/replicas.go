@@ -164,14 +164,15 @@ func (c *replicaCheck) conditions() []overview.Condition {
 			fmt.Sprintf("its state has diverged from the majority's (%s) at or before log index %d",
 				joinIDs(v.majority), v.since),
 			"stop it, keep its data directory, remove it and let it join with an empty one "+
-				"(docs/failures.md)")
+				"(docs/operations/troubleshooting.md)")
 		diverged.NotReady = true
 		return []overview.Condition{diverged}
 	case len(v.differing) > 0:
 		return []overview.Condition{overview.NewCondition(overview.DigestMismatch,
 			fmt.Sprintf("its state differs from that of %s at or before log index %d",
 				joinIDs(v.differing), v.since),
-			"replace the node that reports a divergence; if none does, see docs/failures.md")}
+			"replace the node that reports a divergence; if none does, see "+
+				"docs/operations/troubleshooting.md")}
 	}
 	return nil
 }

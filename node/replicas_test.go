@@ -88,7 +88,7 @@ func TestDivergedFollower(t *testing.T) {
 		c.start(good.ID())
 		passTime(detection)
 
-		// The recovery of docs/failures.md.
+		// The recovery of docs/operations/troubleshooting.md.
 		c.kill(bad.ID())
 		if _, err := (service{c.leader("")}).RemoveMember(t.Context(), bad.ID()); err != nil {
 			t.Fatal(err)

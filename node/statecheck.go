@@ -109,7 +109,7 @@ func (c *stateCheck) conditions() (all []overview.Condition) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	const action = "take a backup, and report the bug with the cause in the node's log " +
-		"(docs/failures.md)"
+		"(docs/operations/troubleshooting.md)"
 	if c.rejected {
 		all = append(all, overview.NewCondition(overview.SnapshotRejected,
 			"a new snapshot could not be loaded, so the node discarded it and its log keeps growing",

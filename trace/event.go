@@ -1,7 +1,7 @@
 // Package trace is the record of a run: its event schema, its writer and its reader.
 //
 // A trace is a directory of files, one per recorder: each node writes what its state machine
-// applied, in log order; each client process writes what its limiters did. docs/trace-format.md is
+// applied, in log order; each client process writes what its limiters did. spec/trace-format.md is
 // the schema in short. The package knows nothing of the product that it records.
 package trace
 

@@ -6,7 +6,8 @@
 //	go run ./bench/baseline -write    # take the baseline anew
 //
 // It first shows that it can fail: with regressions planted in bench/plant. It exits with 2 if
-// nothing could be compared. docs/adr/0025-figures-have-floors.md says why valgrind counts.
+// nothing could be compared. docs/internals/decisions/0025-figures-have-floors.md says why valgrind
+// counts.
 package main
 
 import (

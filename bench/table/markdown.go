@@ -13,8 +13,8 @@ import (
 const head = `# All benchmark results
 
 This page lists every measurement with the project's internal target.
-[Benchmarks](../docs/benchmarks.md) is the summary for users, and
-[performance](../docs/performance.md) explains the results.
+[Benchmarks](../docs/internals/benchmarks.md) is the summary for users, and
+[performance](../docs/internals/performance.md) explains the results.
 
 ` + "`make bench`" + ` runs the benchmarks listed in [rows](rows), which takes about ten minutes.
 It stores the figures in [results.tsv](results.tsv) and generates this page from them.

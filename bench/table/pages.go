@@ -14,7 +14,7 @@ import (
 const (
 	resultsFile = "bench/results.tsv"
 	tableFile   = "bench/README.md"
-	summaryFile = "docs/benchmarks.md"
+	summaryFile = "docs/internals/benchmarks.md"
 	chartFile   = "docs/images/throughput.svg"
 )
 

@@ -19,7 +19,7 @@ const (
 
 	// The results that do not come from make bench are recorded in these files.
 	efficiencyFile = "test/efficiency/results.tsv"
-	failoverFile   = "docs/reliability.md"
+	failoverFile   = "docs/internals/verification.md"
 )
 
 //go:embed readme.md.tmpl

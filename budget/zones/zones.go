@@ -1,9 +1,9 @@
 // Package zones embeds a time zone database, as TZif data by zone name.
 //
 // It is used when a change is proposed: the zone's data is replicated in the Raft log, because a
-// state machine may depend only on its log (docs/adr/0015). The package never reads the host's
-// database, which differs between machines. The data comes from the Go distribution and is in the
-// public domain.
+// state machine may depend only on its log (docs/internals/decisions/0015). The package never reads
+// the host's database, which differs between machines. The data comes from the Go distribution and
+// is in the public domain.
 package zones
 
 import (

@@ -147,8 +147,8 @@ func inMode(mode llm.Overshoot) func(*llm.Transport) {
 	return func(tr *llm.Transport) { tr.Overshoot = mode }
 }
 
-// TestOvershootModes checks the bounds in docs/llm-overshoot.md. Without a margin, a cold start
-// reached 292 % of the limit, and a jump in output length 454 %.
+// TestOvershootModes checks the bounds in docs/llm/estimates-and-charges.md. Without a margin, a
+// cold start reached 292 % of the limit, and a jump in output length 454 %.
 func TestOvershootModes(t *testing.T) {
 	for _, tt := range []struct {
 		mode                llm.Overshoot

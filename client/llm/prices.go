@@ -6,9 +6,9 @@ import (
 	"github.com/leased-io/leased/internal/prices"
 )
 
-// LoadPrices reads a price file (see docs/llm-prices.md). With these prices, a budget in dollars
-// rejects a request that uses anything without a price. allowUnpriced lists the exceptions, among
-// "models", "tiers", "tools", "media" and "paths".
+// LoadPrices reads a price file (see docs/reference/llm-billing.md). With these prices, a budget in
+// dollars rejects a request that uses anything without a price. allowUnpriced lists the exceptions,
+// among "models", "tiers", "tools", "media" and "paths".
 func LoadPrices(path string, allowUnpriced ...string) (Prices, error) {
 	table, err := prices.Load(path)
 	if err != nil {

@@ -3,8 +3,8 @@
 //	c, err := client.New(endpoints, tracing.With(otel.GetTracerProvider()))
 //
 // If a caller's context has a sampled span, the caller gets one span for its wait and one for the
-// request to the cluster that it waits for. The nodes continue the trace: see docs/metrics.md.
-// Callers that do not wait, or are not sampled, have no overhead.
+// request to the cluster that it waits for. The nodes continue the trace: see
+// docs/reference/metrics.md. Callers that do not wait, or are not sampled, have no overhead.
 package tracing
 
 import (

@@ -14,7 +14,7 @@ import (
 
 // TestDashboardIsOfOurSeries: each series in the dashboard and the alerts is one that a node has.
 func TestDashboardIsOfOurSeries(t *testing.T) {
-	page := clitest.ReadFiles(t, "../../docs/metrics.md")
+	page := clitest.ReadFiles(t, "../../docs/reference/metrics.md")
 	for _, file := range []string{"alerts.yaml", "dashboard.json"} {
 		text := clitest.ReadFiles(t, filepath.Join("../../deploy/prometheus", file))
 		if filepath.Ext(file) == ".json" && !json.Valid(text) {
@@ -26,7 +26,7 @@ func TestDashboardIsOfOurSeries(t *testing.T) {
 		}
 		for _, series := range found {
 			if name := bytes.TrimPrefix(series[1], []byte("raft")); !bytes.Contains(page, name) {
-				t.Errorf("%s: docs/metrics.md lacks leased_%s", file, series[1])
+				t.Errorf("%s: docs/reference/metrics.md lacks leased_%s", file, series[1])
 			}
 		}
 	}

@@ -17,7 +17,7 @@ type block struct{ page, language, text string }
 // blocks returns the fenced blocks of the README and of the pages under docs.
 func blocks(t *testing.T) (found []block) {
 	t.Helper()
-	pages, err := filepath.Glob("../../docs/*.md")
+	pages, err := filepath.Glob("../../docs/*/*.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -57,11 +57,11 @@ func TestBudgetsInDocs(t *testing.T) {
 
 // TestExitCodesInDocs: the page about failures lists what "leased help exit-codes" does.
 func TestExitCodesInDocs(t *testing.T) {
-	page := clitest.ReadFiles(t, "../../docs/failures.md")
+	page := clitest.ReadFiles(t, "../../docs/operations/troubleshooting.md")
 	for _, row := range cli.ExitCodes {
 		line := fmt.Sprintf("\n| %d | %s |\n", row.Code, row.Meaning)
 		if !strings.Contains(string(page), line) {
-			t.Errorf("docs/failures.md lacks the row %s", line)
+			t.Errorf("docs/operations/troubleshooting.md lacks the row %s", line)
 		}
 	}
 }

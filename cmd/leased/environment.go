@@ -10,7 +10,7 @@ import (
 )
 
 // environmentTable documents every environment variable that the command reads. It is the source
-// of "leased help environment" and of docs/cli.md.
+// of "leased help environment" and of docs/reference/cli.md.
 var environmentTable = slices.Concat([]cli.EnvVar{
 	{cli.EndpointsEnv, "The default of --endpoints, separated by commas. 'leased bench' ignores it."},
 	{cli.TLSDirEnv, "The default of --tls-dir."},

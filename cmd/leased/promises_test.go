@@ -15,8 +15,9 @@ import (
 	"github.com/leased-io/leased/cmd/leased/internal/clitest"
 )
 
-// changedDefaults maps a recorded flag default to the one that replaces it. docs/upgrading.md lists
-// these changes. An empty --log-store still opens every directory that "boltdb" opened.
+// changedDefaults maps a recorded flag default to the one that replaces it.
+// docs/operations/upgrade.md lists these changes. An empty --log-store still opens every directory
+// that "boltdb" opened.
 var changedDefaults = strings.NewReplacer(`--log-store string "boltdb"`, `--log-store string ""`)
 
 // TestPromises compares what scripts may rely on with testdata/promises.txt, which has that of

@@ -15,9 +15,9 @@ import (
 	"github.com/leased-io/leased/cmd/leased/internal/clitest"
 )
 
-const cliReferencePath = "../../docs/cli.md"
+const cliReferencePath = "../../docs/reference/cli.md"
 
-// TestCLIReference fails if docs/cli.md is stale. With -rewrite, it regenerates the page.
+// TestCLIReference fails if docs/reference/cli.md is stale. With -rewrite, it regenerates the page.
 func TestCLIReference(t *testing.T) {
 	page := cliReference()
 	if *rewrite {
@@ -25,7 +25,7 @@ func TestCLIReference(t *testing.T) {
 	}
 	committed := clitest.ReadFiles(t, cliReferencePath)
 	if string(committed) != page {
-		t.Error("docs/cli.md is stale; run: make docs")
+		t.Error("docs/reference/cli.md is stale; run: make docs")
 	}
 }
 
@@ -84,7 +84,7 @@ Commands print results to standard output and errors to standard error. Duration
 ~30s~, ~1h30m~ or ~1d~. Integers can be written as ~30000~, ~30_000~ or ~3e4~.
 `
 
-// cliReference renders docs/cli.md.
+// cliReference renders docs/reference/cli.md.
 func cliReference() string {
 	var b strings.Builder
 	b.WriteString(strings.ReplaceAll(cliReferenceIntro, "~", "`"))

@@ -41,7 +41,7 @@ func startTLS(t *testing.T, configure func(*node.Config)) (c *testcluster.Cluste
 }
 
 // TestChangeToTLS: a running cluster migrates from plaintext to TLS, and from one CA to the next,
-// as docs/tls.md describes. It commits writes at every step, also while a node is down.
+// as docs/operations/tls.md describes. It commits writes at every step, also while a node is down.
 func TestChangeToTLS(t *testing.T) {
 	t.Parallel()
 	pki := issue(t, t.TempDir(), "n1", "n2", "n3")

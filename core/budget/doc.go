@@ -13,7 +13,8 @@
 // A limit is of a Kind, which says what its amount bounds: the admissions of a window, of any
 // interval, or what is in use at an instant. Other packages do not test the kind. They ask the
 // limit, by methods such as Limit.Refills, Limit.Advance and Limit.ReadyAt, and so does the rest of
-// this package. docs/ARCHITECTURE.md lists all places that know kinds by name. To add one here,
+// this package. docs/internals/architecture.md lists all places that know kinds by name. To add one
+// here,
 //
 //  1. name it in kind.go: beside KindWindow, in allowedKind and in Kind.row;
 //  2. write a file like sliding.go, with a type that embeds windowKind and has the methods of

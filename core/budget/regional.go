@@ -7,7 +7,7 @@ import (
 )
 
 // Regional lets limiters that opt in keep serving a budget while they cannot reach the cluster,
-// within the budget's limits. The zero value disables it. See docs/regions.md.
+// within the budget's limits. The zero value disables it. See docs/operations/regions.md.
 type Regional struct {
 	// Survive is how long such a limiter serves its usual demand alone: MinSurvive..MaxSurvive.
 	Survive time.Duration `json:"survive" cbor:"1,keyasint"`

@@ -1,4 +1,4 @@
-# Alerts for agents. docs/agent-configuration.md and docs/metrics.md describe the conditions.
+# Alerts for agents. docs/integrations/agent.md and docs/reference/metrics.md describe the conditions.
 groups:
   - name: leased-agent
     rules:

@@ -1,5 +1,5 @@
 # Alerts for clusters that Prometheus scrapes as job "leased". With several clusters, give each target
-# a "cluster" label. docs/metrics.md describes the metrics.
+# a "cluster" label. docs/reference/metrics.md describes the metrics.
 groups:
   - name: leased
     rules:
@@ -19,7 +19,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: The cluster has no leader, so limiters get no new credits
-          action: Restore a majority of the nodes, and check that they can reach each other's Raft ports. If their data is lost, see docs/recovery.md.
+          action: Restore a majority of the nodes, and check that they can reach each other's Raft ports. If their data is lost, see docs/operations/backup.md.
       - alert: LeasedQuorumAtRisk
         expr: max by (cluster) (leased_voters_alive) - 1 <= max by (cluster) (leased_voters > 1) / 2
         for: 15m
@@ -90,20 +90,20 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "The state of {{ $labels.instance }} has diverged from the majority's"
-          action: Stop the node, keep its data directory, remove the member and rejoin it with an empty directory (docs/failures.md).
+          action: Stop the node, keep its data directory, remove the member and rejoin it with an empty directory (docs/operations/troubleshooting.md).
       - alert: LeasedDigestMismatch
         # It also fires if no digest has a majority, so that no node is known to have diverged.
         expr: max by (cluster) (leased_health_condition{condition="digest_mismatch"}) == 1
         labels: {severity: critical}
         annotations:
           summary: Replicas have different states at the same log index
-          action: A limit may be exceeded. Run leased doctor, and see "Diverged replicas" in docs/failures.md.
+          action: A limit may be exceeded. Run leased doctor, and see "Diverged replicas" in docs/operations/troubleshooting.md.
       - alert: LeasedStateInvalid
         expr: leased_health_condition{condition=~"invariant_violated|snapshot_rejected"} == 1
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} reports {{ $labels.condition }}"
-          action: Take a backup, and see "Invalid state" in docs/failures.md.
+          action: Take a backup, and see "Invalid state" in docs/operations/troubleshooting.md.
       - alert: LeasedBackupTooOld
         # The job "leased-backup" is 'leased cluster schedule-backups --metrics-listen'.
         expr: |
@@ -121,13 +121,13 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "A certificate in the chain of {{ $labels.instance }} expires soon"
-          action: leased doctor names the certificate and its file. Renew it (docs/tls.md).
+          action: leased doctor names the certificate and its file. Renew it (docs/operations/tls.md).
       - alert: LeasedCertificateExpired
         expr: leased_tls_certificate_expiry_timestamp_seconds < time()
         labels: {severity: critical}
         annotations:
           summary: "A certificate in the chain of {{ $labels.instance }} has expired"
-          action: Clients and other nodes reject new connections. Renew the certificate (docs/tls.md).
+          action: Clients and other nodes reject new connections. Renew the certificate (docs/operations/tls.md).
       - alert: LeasedCertificateReloadFailed
         expr: leased_health_condition{condition="certificate_reload_failed"} == 1
         for: 5m
@@ -152,7 +152,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The table of {{ $labels.table }} is nearly full: new entries will be rejected"
-          action: See docs/bounds.md.
+          action: See docs/reference/system-limits.md.
       - alert: LeasedReleasesDiffer
         expr: count by (cluster) (count by (cluster, version) (leased_build_info)) > 1
         for: 1d

@@ -1,5 +1,5 @@
 # Alerts for LLM gateways. The gateway's spend_alert_percent sets the threshold: see
-# docs/llm-spend-monitoring.md.
+# docs/llm/teams-and-spend.md.
 groups:
   - name: leased-gateway
     rules:

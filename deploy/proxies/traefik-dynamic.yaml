@@ -3,7 +3,7 @@
 #   traefik --entrypoints.web.address=127.0.0.1:8000 --providers.file.filename=traefik-dynamic.yaml
 #
 # Do not name this file traefik.yaml: Traefik would load it as its static configuration, and
-# ignore the flags. See docs/forward-auth.md.
+# ignore the flags. See docs/integrations/proxies.md.
 http:
   middlewares:
     ratelimit:

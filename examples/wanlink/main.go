@@ -1,5 +1,6 @@
 // Wanlink is a TCP proxy that delays traffic like a wide-area link, for the trial in
-// docs/regions.md. Suspend the process to cut the link silently, and resume it to restore the link.
+// docs/operations/regions.md. Suspend the process to cut the link silently, and resume it to
+// restore the link.
 //
 //	wanlink -listen 127.0.0.1:7201 -target 127.0.0.1:7101 -rtt 80ms
 package main

@@ -10,8 +10,9 @@ import (
 	"github.com/leased-io/leased/internal/overload"
 )
 
-// This file applies docs/outages.md to what the service asks of the cluster besides decisions:
-// permissions, new limiters, reads and durable reservations. The client detects the outage.
+// This file applies docs/operations/outages.md to what the service asks of the cluster besides
+// decisions: permissions, new limiters, reads and durable reservations. The client detects the
+// outage.
 
 // retryPause is how often a waiting request retries one of those.
 const retryPause = 250 * time.Millisecond

@@ -11,7 +11,7 @@ import (
 	"github.com/leased-io/leased/internal/admission"
 )
 
-// metrics are an agent's own. docs/metrics.md lists them.
+// metrics are an agent's own. docs/reference/metrics.md lists them.
 type metrics struct {
 	registry  *prometheus.Registry
 	requests  [admission.Operations][admission.Overloaded + 1]prometheus.Counter

@@ -8,7 +8,7 @@ import (
 	"github.com/leased-io/leased/internal/accountkey"
 )
 
-// addressRule is the budget of the example in docs/envoy.md.
+// addressRule is the budget of the example in docs/integrations/envoy.md.
 const addressRule = "envoy/edge/remote_address/minute:f51a579a164c"
 
 func TestParse(t *testing.T) {

@@ -1,5 +1,5 @@
 // Package localagent runs one agent for a user on demand, for Client.local() of the Python and
-// TypeScript clients. See docs/local-agent.md.
+// TypeScript clients. See docs/integrations/agent.md.
 //
 // Start, Query and Stop run in short-lived commands, and Instance runs in the agent. They share a
 // private Dir, which has these files:

@@ -60,7 +60,7 @@ func (l *bucketLimit) fill(amount, burst int64) int64 {
 func (l *bucketLimit) memory(amount int64) int64 { return l.fill(amount, l.burst) }
 
 // longest is more than a window, since another cluster may have had longer ones: a window is a
-// quarter of the time in which a bucket fills at most (docs/adr/0010).
+// quarter of the time in which a bucket fills at most (docs/internals/decisions/0010).
 func (l *bucketLimit) longest(amount int64) int64 { return max(l.span, l.memory(amount)/4) }
 
 // most is what fills a bucket at the window's start, and what is refilled in the window.

@@ -13,27 +13,27 @@ import (
 
 func document(t *testing.T, name string) string {
 	t.Helper()
-	data, err := os.ReadFile("../../docs/" + name)
+	data, err := os.ReadFile("../../" + name)
 	if err != nil {
 		t.Fatal(err)
 	}
 	return string(data)
 }
 
-// TestTheDocumentsAreComplete: docs/trace.md has every invariant as it is here, and
-// docs/trace-format.md every kind and every field of events, and every field of the report.
+// TestTheDocumentsAreComplete: docs/internals/verification.md has every invariant as it is here,
+// and spec/trace-format.md every kind and every field of events, and every field of the report.
 func TestTheDocumentsAreComplete(t *testing.T) {
-	doc := document(t, "trace.md")
+	doc := document(t, "docs/internals/verification.md")
 	for _, i := range Invariants() {
 		row := fmt.Sprintf("| `%s` | %s | %s |\n", i.Name, i.Rule, i.Text)
 		if !strings.Contains(doc, row) {
-			t.Errorf("docs/trace.md lacks the row %s", row)
+			t.Errorf("docs/internals/verification.md lacks the row %s", row)
 		}
 	}
-	doc = document(t, "trace-format.md")
+	doc = document(t, "spec/trace-format.md")
 	for _, k := range append(kindsInOrder[:], trace.KindHeader, trace.KindEnd) {
 		if !strings.Contains(doc, fmt.Sprintf("\n| `%s` | ", k)) {
-			t.Errorf("docs/trace-format.md has no row for kind %s", k)
+			t.Errorf("spec/trace-format.md has no row for kind %s", k)
 		}
 	}
 	events, report, _ := strings.Cut(doc, "## The report\n")
@@ -46,7 +46,7 @@ func TestTheDocumentsAreComplete(t *testing.T) {
 	} {
 		for _, name := range of.names {
 			if !strings.Contains(of.text, "`"+name+"`") {
-				t.Errorf("docs/trace-format.md does not mention %s", name)
+				t.Errorf("spec/trace-format.md does not mention %s", name)
 			}
 		}
 	}

@@ -5,7 +5,7 @@ import "github.com/leased-io/leased/trace"
 // From version 5 of the state machine's rules on, what is charged to a window of a sliding limit is
 // moved to the tick of that window before whose end it was surely spent, once its holder tells so,
 // and counts no longer than a period from there. And what was not spent comes back as long as it
-// counts, also after the window (docs/proof-details.md, "Credits count from when they were spent").
+// counts, also after the window (spec/proof-details.md, "Credits count from when they were spent").
 
 // countsSpent is the version of the rules that does so.
 const countsSpent = 5

@@ -27,7 +27,7 @@ const (
 
 // over returns when the old cluster's last leases of such a limit are over and count no more; 0
 // without an old cluster. A lease is used for ttl/phi of real time at most, as long as this
-// cluster's clock takes at least to run for ttl (docs/adr/0009).
+// cluster's clock takes at least to run for ttl (docs/internals/decisions/0009).
 func (h *successor) over(l *limit, amount int64) int64 {
 	if !h.is || h.resumes(l, amount) {
 		return 0

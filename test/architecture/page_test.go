@@ -8,10 +8,10 @@ import (
 	"testing"
 )
 
-var rewrite = flag.Bool("rewrite", false, "write the package table of docs/ARCHITECTURE.md")
+var rewrite = flag.Bool("rewrite", false, "write the package table of the architecture page")
 
 const (
-	page       = "../../docs/ARCHITECTURE.md"
+	page       = "../../docs/internals/architecture.md"
 	tableBegin = "<!-- make docs generates the package table from test/architecture/table.go -->\n"
 	tableEnd   = "<!-- end of the package table -->\n"
 )
@@ -51,6 +51,6 @@ func TestPackageTable(t *testing.T) {
 			t.Fatal(err)
 		}
 	case table != markdownTable():
-		t.Error("the package table of docs/ARCHITECTURE.md is stale; run make docs")
+		t.Error("the package table of docs/internals/architecture.md is stale; run make docs")
 	}
 }

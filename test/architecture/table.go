@@ -1,5 +1,6 @@
 // Package architecture lists every package of the module with its purpose and the project packages
-// that it may import. Its tests enforce the table, and generate the one in docs/ARCHITECTURE.md.
+// that it may import. Its tests enforce the table, and generate the one in
+// docs/internals/architecture.md.
 //
 // A new package, or a new import, fails the tests until its row lists it. So does a listed import
 // that nothing uses. The linter bans clocks, randomness and I/O in the core: see .golangci.yml.
@@ -16,7 +17,7 @@ type Layer struct {
 type Row struct {
 	// Package is the package's path. Only tests and examples share a row by a pattern.
 	Package string
-	// Purpose says what the package owns, in Markdown, with links relative to docs/.
+	// Purpose says what the package owns, in Markdown, with links relative to docs/internals.
 	Purpose string
 	// Imports lists what the package may import.
 	Imports string
@@ -41,11 +42,13 @@ var Layers = []Layer{
 			Purpose: "access control: permissions and authorization decisions",
 			Imports: "core/budget"},
 		{Package: "core/backup",
-			Purpose: "the records of a [backup](backup.md) beside its budgets: credits, debts, usage " +
+			Purpose: "the records of a [backup](../operations/backup.md) beside its budgets: credits, " +
+				"debts, usage " +
 				"history and audit log",
 			Imports: "core/budget"},
 		{Package: "internal/parts",
-			Purpose: "parts of a rate, which [regional limiters](regions.md) spend without the cluster",
+			Purpose: "parts of a rate, which [regional limiters](../operations/regions.md) spend without " +
+				"the cluster",
 			Imports: "core/budget"},
 		{Package: "lease",
 			Purpose: "the lease lifecycle, and `Holder`, the core of a limiter",
@@ -124,14 +127,17 @@ var Layers = []Layer{
 			Purpose: "converts the spend ledger's messages to and from protobuf",
 			Imports: "core/budget internal/spend transport/leasedv1 transport/wire"},
 		{Package: "transport/internal/revision",
-			Purpose: "[keeps older clients from losing newer fields](upgrading.md#older-clients)",
+			Purpose: "[keeps older clients from losing newer " +
+				"fields](../operations/upgrade.md#older-clients)",
 			Imports: "transport/wire",
 			Tests:   "transport/leasedv1"},
 		{Package: "internal/queuedepth",
-			Purpose: "counts the calls that [wait for each account](http-api.md#queue-depth-and-position)",
+			Purpose: "counts the calls that [wait for each " +
+				"account](../reference/http-api.md#queue-depth-and-position)",
 			Imports: "core/budget transport/leasedv1"},
 		{Package: "internal/autonomy",
-			Purpose: "tells the leader how long [regional limiters](status.md#regional-limiters) could " +
+			Purpose: "tells the leader how long [regional " +
+				"limiters](../operations/monitoring.md#regional-limiters) could " +
 				"serve alone",
 			Imports: "core/budget lease transport/leasedv1"},
 		{Package: "internal/claims",
@@ -164,17 +170,18 @@ var Layers = []Layer{
 			Purpose: "memberlist's gossip over TLS",
 			Imports: "internal/certs"},
 		{Package: "node/internal/metrics",
-			Purpose: "the [Prometheus metrics](metrics.md) of a node and its cluster",
+			Purpose: "the [Prometheus metrics](../reference/metrics.md) of a node and its cluster",
 			Imports: "core/budget fsm internal/direct internal/overview transport"},
 		{Package: "node/internal/page",
-			Purpose: "the [web UI](status.md)",
+			Purpose: "the [web UI](../operations/monitoring.md)",
 			Imports: "internal/keyname internal/look internal/overview",
 			Tests:   "core/budget"},
 		{Package: "internal/overview",
 			Purpose: "a node's view of its cluster, as one JSON document",
 			Imports: "core/budget internal/money"},
 		{Package: "internal/backupschedule",
-			Purpose: "[scheduled backups](backup.md#schedule-backups): timing, retention and metrics"},
+			Purpose: "[scheduled backups](../operations/backup.md#schedule-backups): timing, retention " +
+				"and metrics"},
 	}},
 	{"Client", []Row{
 		{Package: "client",
@@ -300,13 +307,13 @@ var Layers = []Layer{
 			Purpose: "encodes a decision as an HTTP status, `RateLimit` headers and a problem document",
 			Imports: "client core/budget internal/admission"},
 		{Package: "internal/frontend/httpapi",
-			Purpose: "the [HTTP API](http-api.md) and its OpenAPI document",
+			Purpose: "the [HTTP API](../reference/http-api.md) and its OpenAPI document",
 			Imports: "budget client client/llm/dialect core/budget internal/admission " +
 				"internal/metering internal/queuedepth internal/ratelimithttp",
 			Tests: "client/admin client/clienttest client/llm core/access " +
 				"internal/admission/admissiontest"},
 		{Package: "internal/frontend/forwardauth",
-			Purpose: "[forward authentication](forward-auth.md) for reverse proxies",
+			Purpose: "[forward authentication](../integrations/proxies.md) for reverse proxies",
 			Imports: "client client/middleware core/budget internal/admission internal/exemption " +
 				"internal/ratelimithttp",
 			Tests: "budget client/clienttest internal/admission/admissiontest"},
@@ -319,7 +326,7 @@ var Layers = []Layer{
 			Purpose: "retries the costs that Envoy has reported after a response",
 			Imports: "core/budget internal/admission"},
 		{Package: "internal/frontend/envoy",
-			Purpose: "[Envoy's rate limit service](envoy.md): configuration files, " +
+			Purpose: "[Envoy's rate limit service](../integrations/envoy.md): configuration files, " +
 				"descriptor matching and " +
 				"responses",
 			Imports: "budget budget/spelling budget/yamlfile core/budget internal/accountkey " +
@@ -327,7 +334,7 @@ var Layers = []Layer{
 				"internal/frontend/grpcapi internal/frontend/ignored internal/overload",
 			Tests: "client/clienttest internal/admission/admissiontest"},
 		{Package: "internal/frontend/throttlekit",
-			Purpose: "[ThrottleKit's protocol](throttlekit.md) and policy files",
+			Purpose: "[ThrottleKit's protocol](../integrations/throttlekit.md) and policy files",
 			Imports: "budget budget/yamlfile internal/admission internal/frontend/grpcapi " +
 				"internal/frontend/ignored internal/frontend/throttlekit/throttlekitv1 " +
 				"internal/ratelimithttp",
@@ -335,23 +342,25 @@ var Layers = []Layer{
 		{Package: "internal/frontend/throttlekit/throttlekitv1",
 			Purpose: "ThrottleKit's protobuf definitions and generated code"},
 		{Package: "client/middleware",
-			Purpose: "[HTTP and gRPC middleware](middleware.md) for Go servers and clients",
+			Purpose: "[HTTP and gRPC middleware](../integrations/go.md) for Go servers and clients",
 			Imports: "client internal/accountkey internal/admission internal/exemption " +
 				"internal/frontend/grpcapi internal/ratelimithttp",
 			Tests: "budget client/clienttest internal/admission/admissiontest"},
 		{Package: "internal/keylookup",
-			Purpose: "finds the accounts of a [named caller](plans.md#name-a-caller) in the cluster",
+			Purpose: "finds the accounts of a [named caller](../guides/keys.md#name-a-caller) in the " +
+				"cluster",
 			Imports: "client/admin core/budget internal/accountkey internal/admission/inline " +
 				"internal/keyname"},
 		{Package: "internal/configsync",
-			Purpose: "keeps the cluster's budgets in line with an [agent's files](agent-configuration.md)",
+			Purpose: "keeps the cluster's budgets in line with an [agent's files](../integrations/agent.md)",
 			Imports: "budget client/admin core/budget fsm internal/admission internal/claims " +
 				"internal/keylookup internal/plan"},
 		{Package: "internal/localagent",
-			Purpose: "starts, finds and stops a user's [local agent](local-agent.md)",
+			Purpose: "starts, finds and stops a user's [local agent](../integrations/agent.md)",
 			Imports: "core/budget fsm node"},
 		{Package: "internal/agent",
-			Purpose: "the [agent](agent.md): serves the front ends, with TLS, health checks and metrics",
+			Purpose: "the [agent](../integrations/agent.md): serves the front ends, with TLS, health " +
+				"checks and metrics",
 			Imports: "budget client client/metrics internal/admission internal/browserguard " +
 				"internal/configsync internal/daemon internal/frontend/envoy " +
 				"internal/frontend/forwardauth internal/frontend/httpapi " +
@@ -363,7 +372,7 @@ var Layers = []Layer{
 	}},
 	{"LLM traffic", []Row{
 		{Package: "client/llm",
-			Purpose: "rate limiting for [LLM SDK requests](llm.md)",
+			Purpose: "rate limiting for [LLM SDK requests](../llm/go-sdks.md)",
 			Imports: "client client/admin client/llm/dialect core/budget internal/metering internal/prices",
 			Tests: "client/internal/fake fsm internal/queuedepth test/provider " +
 				"transport/leasedv1 transport/wire"},
@@ -393,32 +402,33 @@ var Layers = []Layer{
 		{Package: "internal/websocket",
 			Purpose: "finds message boundaries in a WebSocket stream without modifying it"},
 		{Package: "gateway",
-			Purpose: "the [LLM gateway](gateway.md), a rate-limiting reverse proxy",
+			Purpose: "the [LLM gateway](../llm/gateway.md), a rate-limiting reverse proxy",
 			Imports: "client client/llm client/llm/dialect core/budget internal/accountkey " +
 				"internal/admission internal/hierarchy internal/httpbody internal/metering " +
 				"internal/money internal/objects internal/prices " +
 				"internal/spendwatch internal/virtualkey internal/wildcard",
 			Tests: Any},
 		{Package: "internal/gatewayconfig",
-			Purpose: "reads and validates the gateway's [configuration file](gateway-config.md)",
+			Purpose: "reads and validates the gateway's [configuration file](../llm/configuration.md)",
 			Imports: "budget budget/yamlfile client/llm/dialect gateway internal/prices"},
 		{Package: "internal/objects",
-			Purpose: "binds [stored objects](virtual-keys.md#stored-objects) to a team and a deployment",
+			Purpose: "binds [stored objects](../llm/teams-and-spend.md#stored-objects) to a team and a " +
+				"deployment",
 			Imports: "client/admin client/llm/dialect core/access internal/httpbody " +
 				"internal/virtualkey internal/websocket",
 			Tests: "client/clienttest"},
 		{Package: "internal/virtualkey",
-			Purpose: "a gateway's copy of the cluster's [virtual keys](virtual-keys.md)",
+			Purpose: "a gateway's copy of the cluster's [virtual keys](../llm/teams-and-spend.md)",
 			Imports: "client/admin core/access internal/wildcard",
 			Tests:   "budget client internal/testcluster"},
 		{Package: "internal/prices",
-			Purpose: "reads [price files](llm-prices.md), and converts LLM usage to money",
+			Purpose: "reads [price files](../reference/llm-billing.md), and converts LLM usage to money",
 			Imports: "budget budget/yamlfile client/llm/dialect core/budget internal/wildcard"},
 		{Package: "internal/prices/importer",
 			Purpose: "converts the price lists of LiteLLM and models.dev to a price file",
 			Imports: "internal/prices"},
 		{Package: "internal/spendwatch",
-			Purpose: "[a key's own spend, and spend alerts](llm-spend-monitoring.md)",
+			Purpose: "[a key's own spend, and spend alerts](../llm/teams-and-spend.md)",
 			Imports: "client/admin core/budget internal/money"},
 		{Package: "internal/wildcard",
 			Purpose: "matches model names against patterns"},
@@ -436,13 +446,14 @@ var Layers = []Layer{
 			Purpose: "the embedded time zone database, for code that proposes budgets",
 			Imports: "budget/spelling core/budget"},
 		{Package: "internal/plan",
-			Purpose: "compares budget files with a cluster, applies the changes, and [exports](gitops.md) " +
+			Purpose: "compares budget files with a cluster, applies the changes, and " +
+				"[exports](../guides/gitops.md) " +
 				"budgets",
 			Imports: "budget budget/spelling budget/zones client/admin core/budget fsm " +
 				"internal/money",
 			Tests: "internal/testcluster"},
 		{Package: "internal/keycsv",
-			Purpose: "reads and writes [key settings as CSV](plans.md#import-keys-from-csv)",
+			Purpose: "reads and writes [key settings as CSV](../guides/keys.md#import-keys-from-csv)",
 			Imports: "budget budget/spelling budget/yamlfile core/budget internal/money"},
 		{Package: "internal/certs",
 			Purpose: "certificates, certificate files and TLS handshakes"},
@@ -523,7 +534,7 @@ var Layers = []Layer{
 			Imports: "client/admin cmd/leased/internal/display cmd/leased/internal/nodestatus " +
 				"internal/money internal/overview"},
 		{Package: "cmd/leased/accessfile",
-			Purpose: "reads [access control](access.md) files",
+			Purpose: "reads [access control](../operations/access-and-audit.md) files",
 			Imports: "budget/yamlfile core/access"},
 		{Package: "cmd/leased/demo",
 			Purpose: "`leased demo`: a cluster, a fleet, a failover and a trace check in one process",
@@ -584,19 +595,19 @@ var Layers = []Layer{
 			Purpose: "a fake LLM provider with its own rate limits; it shares no code with its callers",
 			Imports: "test/provider"},
 		{Package: "test/jepsen-lite/...",
-			Purpose: "[fault injection](reliability.md), mutation testing and their checkers",
+			Purpose: "[fault injection](verification.md), mutation testing and their checkers",
 			Imports: Any},
 		{Package: "test/model",
-			Purpose: "the [cross-feature model test](TESTING.md)",
+			Purpose: "the [cross-feature model test](testing.md)",
 			Imports: Any},
 		{Package: "test/efficiency",
-			Purpose: "the [efficiency sweep](efficiency.md): leased beside an exact central counter",
+			Purpose: "the [efficiency sweep](performance.md): leased beside an exact central counter",
 			Imports: Any},
 		{Package: "test/regions",
-			Purpose: "[remote regions](efficiency.md#regions) behind slow and cut links, in virtual time",
+			Purpose: "[remote regions](performance.md#regions) behind slow and cut links, in virtual time",
 			Imports: Any},
 		{Package: "test/compat/...",
-			Purpose: "[compatibility](upgrading.md) with the APIs and data of earlier releases",
+			Purpose: "[compatibility](../operations/upgrade.md) with the APIs and data of earlier releases",
 			Imports: Any},
 		{Package: "test/verdicts",
 			Purpose: "every verdict in every method, counter, metric and observer",
@@ -617,10 +628,12 @@ var Layers = []Layer{
 			Purpose: "real LLM SDKs for Node and Python",
 			Imports: Any},
 		{Package: "test/outages",
-			Purpose: "the table of [outage scenarios](outages.md), through every front end and library",
+			Purpose: "the table of [outage scenarios](../operations/outages.md), through every front end " +
+				"and library",
 			Imports: Any},
 		{Package: "test/sdkclients",
-			Purpose: "one table of scenarios for the [Python](python.md) and [TypeScript](typescript.md) " +
+			Purpose: "one table of scenarios for the [Python](../integrations/python.md) and " +
+				"[TypeScript](../integrations/typescript.md) " +
 				"clients",
 			Imports: Any},
 		{Package: "test/abuse",

@@ -1,6 +1,7 @@
 // Package efficiency measures leased beside an exact central counter that sees the same requests.
 // A cell is one workload: a limit, a fleet and its traffic. The tests run the real client, server
-// and state machine in virtual time, and judge each cell by the targets in docs/efficiency.md.
+// and state machine in virtual time, and judge each cell by the targets in
+// docs/internals/performance.md.
 //
 //	make efficiency                                  all of testdata/cells.txt
 //	make efficiency ONLY='^bucket 10/1s' SEEDS=1     the cells that match
@@ -12,5 +13,5 @@
 // (cluster.Healthy), and also require a valid trace. make utilisation runs the first two kinds at
 // their full size.
 //
-// docs/efficiency.md describes the syntax of a cell.
+// docs/internals/performance.md describes the syntax of a cell.
 package efficiency

@@ -77,7 +77,7 @@ type result struct {
 	baseline *figures // of release ad3b822; nil if the cell was not measured then
 }
 
-// targetClass is a row of the targets in docs/efficiency.md.
+// targetClass is a row of the targets in docs/internals/performance.md.
 type targetClass struct {
 	name   string
 	served float64

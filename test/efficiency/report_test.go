@@ -12,7 +12,7 @@ import (
 // The generated files, relative to this directory.
 const (
 	resultsFile = "results.tsv"
-	pageFile    = "../../docs/efficiency.md"
+	pageFile    = "../../docs/internals/performance.md"
 	heatMapFile = "../../docs/images/efficiency.svg"
 )
 

@@ -11,7 +11,7 @@ import (
 	core "github.com/leased-io/leased/core/budget"
 )
 
-// This file has resets and credits. Their rules come from docs/credit.md.
+// This file has resets and credits. Their rules come from docs/guides/keys.md.
 
 // credit is what a reset or credit has added to an account.
 type credit struct {

@@ -148,7 +148,8 @@ func (w *world) backup(step) {
 	}
 }
 
-// restore replaces the cluster as docs/backup.md describes, from the last backup or a new one.
+// restore replaces the cluster as docs/operations/backup.md describes, from the last backup or a
+// new one.
 func (w *world) restore(s step) {
 	if w.saved == nil {
 		w.backup(s)

@@ -11,7 +11,8 @@ import (
 	"github.com/leased-io/leased/client/admin"
 )
 
-// This file has the operations on plans and key settings. Their rules come from docs/plans.md.
+// This file has the operations on plans and key settings. Their rules come from
+// docs/guides/keys.md.
 
 // keySettings are the settings of a key that belong to no single limit.
 type keySettings struct {

@@ -11,7 +11,7 @@ import (
 )
 
 // This file has what a restore does to credits, the usage history and the audit log. See
-// docs/backup.md.
+// docs/operations/backup.md.
 
 // creditRequest is a reset or credit that the cluster has accepted.
 type creditRequest struct {

@@ -11,7 +11,7 @@ import (
 )
 
 // This file is the model: the operator's configuration, and an exact counter for each account. Its
-// rules come from docs/guarantees.md, docs/budgets.md and docs/proof-details.md.
+// rules come from docs/concepts/guarantees.md, docs/guides/budgets.md and spec/proof-details.md.
 
 // policy is a budget as the operator defined it.
 type policy struct {
@@ -223,7 +223,7 @@ func (l *limit) counts(c charge, now instant) bool {
 }
 
 // minFleetFill is the time whose refill the fleet may admit at once, however small the burst is.
-// See docs/guarantees.md.
+// See docs/concepts/guarantees.md.
 const minFleetFill = 160 * time.Millisecond
 
 // sharesPacer reports whether one limiter enforces a small burst for both requests.

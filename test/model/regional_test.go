@@ -13,7 +13,7 @@ import (
 	"github.com/leased-io/leased/internal/testseed"
 )
 
-// This file has regional budgets. Their rules come from docs/regions.md.
+// This file has regional budgets. Their rules come from docs/operations/regions.md.
 
 // homeClient is the only process that does not opt in.
 const homeClient = "1"

@@ -9,7 +9,8 @@ import (
 	"github.com/leased-io/leased/internal/spend"
 )
 
-// This file checks the audit log (docs/audit.md) and the usage history (docs/usage.md).
+// This file checks the audit log (docs/operations/access-and-audit.md) and the usage history
+// (docs/guides/usage.md).
 
 // change runs a command of a client on a budget, or on the access policy if the name is empty. The
 // audit log must get a record if and only if the command has changed something.

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// This file has what a restore does to key settings and usage. See docs/backup.md.
+// This file has what a restore does to key settings and usage. See docs/operations/backup.md.
 
 // isLong reports whether a backup has the usage of the limit. A blocked token bucket may keep an
 // earlier size, which the model does not know.

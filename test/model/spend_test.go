@@ -8,8 +8,8 @@ import (
 	"github.com/leased-io/leased/internal/spend/wallet"
 )
 
-// This file checks that the spend ledger records each cost once (docs/llm-spend.md). No budget here
-// limits money: fsm's TestRandomSpend and test/spend cover admission.
+// This file checks that the spend ledger records each cost once (docs/llm/teams-and-spend.md). No
+// budget here limits money: fsm's TestRandomSpend and test/spend cover admission.
 
 // spendBooks has the costs that were settled, by budget.
 type spendBooks struct {

@@ -12,7 +12,7 @@ import (
 	"github.com/leased-io/leased/core/access"
 )
 
-// This file has the gateway's virtual keys. Their rules come from docs/virtual-keys.md.
+// This file has the gateway's virtual keys. Their rules come from docs/llm/teams-and-spend.md.
 
 // keyCopy follows the virtual keys as a gateway does, across restarts and restores.
 type keyCopy struct {

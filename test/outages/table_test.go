@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-var rewrite = flag.Bool("rewrite", false, "write the table of docs/outages.md")
+var rewrite = flag.Bool("rewrite", false, "write the table of docs/operations/outages.md")
 
 // policies are the columns of the table, as fields of a budget file.
 var policies = [...]struct{ name, title, field string }{
@@ -107,7 +107,7 @@ func markdown() string {
 }
 
 func TestManualShowsTheTable(t *testing.T) {
-	const page, start = "../../docs/outages.md", "| scenario |"
+	const page, start = "../../docs/operations/outages.md", "| scenario |"
 	text, err := os.ReadFile(page)
 	if err != nil {
 		t.Fatal(err)

@@ -73,7 +73,7 @@ func TestSchemaAcceptsExamples(t *testing.T) {
 	schema := compileSchema(t)
 	// A file ends with its code block or here-document. A gateway's "budgets: PATH" is not one.
 	example := regexp.MustCompile("(?ms)^(budgets: *[\\[\\n#].*?)(?:^```|^EOF$|\\z)")
-	paths := slices.Concat(glob(t, "*.md"), glob(t, "docs/*.md"), glob(t, "deploy/*.yaml"))
+	paths := slices.Concat(glob(t, "*.md"), glob(t, "docs/*/*.md"), glob(t, "deploy/*.yaml"))
 	checked := 0
 	for _, path := range paths {
 		for _, m := range example.FindAllStringSubmatch(readFile(t, path), -1) {

@@ -26,7 +26,7 @@ func TestOverloadedRegions(t *testing.T) {
 						used := w.admissions().where(func(c call) bool { return from <= c.decided && c.decided < to })
 						target := utilisation
 						if w.budget.Limits[0].Kind == budget.KindSliding && rtt > l.period/10 {
-							target = slowSliding // ordinary leases have a ceiling: see docs/efficiency.md
+							target = slowSliding // the ceiling of leases: see docs/internals/performance.md
 						}
 						target.record(w.t, float64(len(used))/l.rate/(to-from).Seconds())
 					})

@@ -1,5 +1,6 @@
-// Package tutorial runs the shell commands of docs/tutorial-*.md, of docs/regions.md and of the
-// README, and compares their output with what the pages show. See "make tutorials".
+// Package tutorial runs the shell commands of docs/start/tutorial-*.md, of
+// docs/operations/regions.md and of the README, and compares their output with what the pages show.
+// See "make tutorials".
 //
 // One bash process runs all sh blocks of a page in order, and every block must succeed. A text
 // block that directly follows is the expected output (stdout and stderr); without one, the commands

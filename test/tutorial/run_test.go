@@ -38,7 +38,7 @@ go() { command go -C "$REPOSITORY" "${@/#bin\//$PWD/bin/}"; }
 `
 
 func TestTutorials(t *testing.T) {
-	pages, err := filepath.Glob(root + "/docs/tutorial-*.md")
+	pages, err := filepath.Glob(root + "/docs/start/tutorial-*.md")
 	if err != nil || len(pages) < 3 {
 		t.Fatalf("found the pages %v: %v", pages, err)
 	}
@@ -53,7 +53,7 @@ func TestTutorials(t *testing.T) {
 		t.Run(filepath.Base(path), func(t *testing.T) { checkTutorial(t, clone, path, "") })
 	}
 	t.Run("regions.md", func(t *testing.T) {
-		checkTutorial(t, clone, root+"/docs/regions.md", "\n## Try it on one machine\n")
+		checkTutorial(t, clone, root+"/docs/operations/regions.md", "\n## Try it on one machine\n")
 	})
 	t.Run("README.md", func(t *testing.T) { checkREADME(t, clone) })
 	t.Run("README.md agent", func(t *testing.T) {

@@ -40,7 +40,7 @@
 // A limit is active until it is removed from its budget, and retired afterwards. A closed limit is
 // active but grants nothing yet. A charge is an amount that counts against an account until it
 // expires. An offset is a credit that is subtracted from an account's charges. The default override
-// applies to all keys of a limit. docs/GLOSSARY.md defines the other terms.
+// applies to all keys of a limit. docs/reference/glossary.md defines the other terms.
 //
 // # Invariants
 //

@@ -9,7 +9,7 @@ import (
 
 // A limit counts the charges of the retired limits that it replaced. A charge is n credits that a
 // holder may spend before an instant. A limit counts the charges that can be spent in the interval
-// that it bounds (docs/proof-details.md, LastGrant.v).
+// that it bounds (spec/proof-details.md, LastGrant.v).
 
 // predecessor is a retired limit, as seen by a successor with the same budget name and metric.
 type predecessor struct {

@@ -396,7 +396,7 @@ func (w *world) restoreBackup() {
 
 // checkExported verifies that a backup has the key's usage of each limit, and returns the usage
 // that a restore must keep. A backup lists keys: one without an account under a new key template is
-// not in it, although it counts the charges of all earlier keys (docs/backup.md).
+// not in it, although it counts the charges of all earlier keys (docs/operations/backup.md).
 func (w *world) checkExported(exported []budget.CarriedUsage, usage []backup.Usage) []backup.Usage {
 	return slices.DeleteFunc(usage, func(u backup.Usage) bool {
 		l := w.limits[u.Limit]

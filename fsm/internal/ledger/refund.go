@@ -117,7 +117,7 @@ func (l *Limit) dependents(yield func(*Limit) bool) {
 
 // Credits of a sliding limit count as spent at the end of their lease's window, because they could
 // be spent until then. A holder reports when it did spend them, so that they count for only a
-// period from that tick on (docs/proof-details.md, "Credits count from when they were spent").
+// period from that tick on (spec/proof-details.md, "Credits count from when they were spent").
 
 // CheckSpent reports whether ApplySpent accepts a report: it has at most the returnable amount of
 // the lease, and a tick for a window lease or Early for a timed one. For a timed lease it also

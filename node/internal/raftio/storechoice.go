@@ -53,7 +53,7 @@ func (v *verifier) chooseStore() (string, error) {
 	}
 	if v.kind != "" && v.kind != has {
 		return "", fmt.Errorf("%w: its log is in %s, not in %s. Start the node without --log-store "+
-			"or with --log-store=%s; docs/operating.md describes how to switch stores",
+			"or with --log-store=%s; docs/operations/deployment.md describes how to switch stores",
 			ErrOtherStore, has, v.kind, has)
 	}
 	return has, nil

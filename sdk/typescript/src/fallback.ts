@@ -72,8 +72,9 @@ interface Denial extends Demand {
 }
 
 /**
- * Decides requests that no agent can, from what the agents said before: see docs/outages.md. Its
- * tables are bounded, and blocks have their own, so that a flood of denials cannot evict them.
+ * Decides requests that no agent can, from what the agents said before: see
+ * docs/operations/outages.md. Its tables are bounded, and blocks have their own, so that a flood of
+ * denials cannot evict them.
  */
 export class Fallback {
   readonly #policies = new Table<Policy>();

@@ -48,8 +48,9 @@ class Account<T> {
 
 /**
  * Shares a bounded number of connections among the waiting calls of a client, in FIFO order for
- * each account: see docs/batch-jobs.md. An account without a connection polls, so an exhausted
- * account never delays another one. Adding, starting and removing a task take constant time.
+ * each account: see docs/reference/client-behavior.md. An account without a connection polls, so an
+ * exhausted account never delays another one. Adding, starting and removing a task take constant
+ * time.
  */
 export class Scheduler<T extends Task> {
   readonly #accounts = new Map<string, Account<T>>();

@@ -70,11 +70,11 @@ test("the README's examples print what their comments say", async () => {
 });
 
 test("the manual's examples run", async () => {
-  assert.deepEqual(await execute(examples("../../docs/typescript.md").join("\n")), []);
+  assert.deepEqual(await execute(examples("../../docs/integrations/typescript.md").join("\n")), []);
 });
 
 test("the manual's middleware limits each address and each API key", async () => {
-  const [create, ...others] = examples("../../docs/typescript.md");
+  const [create, ...others] = examples("../../docs/integrations/typescript.md");
   const middleware = others.find((example) => example.includes("decideAll"));
   const limited = middleware
     .replace("rpm: 600", "rpm: 2")

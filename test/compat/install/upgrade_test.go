@@ -73,7 +73,7 @@ func plainUpgrade(env []string, dir string) (output string, err error) {
 // documentedCommand returns the arguments of the go command in the upgrade guide.
 func documentedCommand(t *testing.T) []string {
 	t.Helper()
-	guide, err := os.ReadFile(filepath.Join(checkout, "docs/upgrading.md"))
+	guide, err := os.ReadFile(filepath.Join(checkout, "docs/operations/upgrade.md"))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -169,7 +169,7 @@ func issueCert(authority *certs.Authority, dir string, subject certs.Subject) er
 func expiryNote(wanted, caExpires time.Time) string {
 	if caExpires.UTC().Format(time.DateOnly) < wanted.UTC().Format(time.DateOnly) {
 		return "The certificates are valid until " + caExpires.UTC().Format(time.DateOnly) +
-			", when their CA expires. Replace the CA before then: see docs/tls.md."
+			", when their CA expires. Replace the CA before then: see docs/operations/tls.md."
 	}
 	return "The certificates are valid until " + wanted.UTC().Format(time.DateOnly) +
 		". To renew them, run this command again and copy the files: running nodes " +

@@ -19,7 +19,7 @@ func (r report) conditions() (all []overview.Condition) {
 	for _, warning := range r.Warnings {
 		message, action, split := strings.Cut(warning, ": ")
 		if !split {
-			action = "see docs/tls.md"
+			action = "see docs/operations/tls.md"
 		}
 		all = append(all, overview.Condition{Check: "tls", Message: message, Action: action})
 	}
@@ -57,7 +57,8 @@ func checkReplicas(reports []report) []Check {
 				a.ClusterID == b.ClusterID && a.Applied == b.Applied && a.Digest != b.Digest {
 				return []Check{finding("replicas", "", fmt.Sprintf(
 					"%s and %s have different digests at log index %d", b.Node, a.Node, a.Applied),
-					"replace the node that differs from the majority in 'leased status' (docs/failures.md)")}
+					"replace the node that differs from the majority in 'leased status' "+
+						"(docs/operations/troubleshooting.md)")}
 			}
 		}
 	}

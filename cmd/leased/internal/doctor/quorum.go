@@ -11,7 +11,7 @@ import (
 const (
 	// recoverFix is the way out if the quorum cannot return.
 	recoverFix = "stop the surviving node with the latest log and run 'leased cluster recover " +
-		"--data-dir DIR' on it, or restore a backup (docs/recovery.md)"
+		"--data-dir DIR' on it, or restore a backup (docs/operations/backup.md)"
 	// noDataFix is the advice if no overview lists any voter.
 	noDataFix = "start the other nodes, and check their logs; if a majority has lost its data, " +
 		recoverFix

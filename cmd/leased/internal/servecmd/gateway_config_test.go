@@ -87,7 +87,7 @@ func TestGatewayRepeatedFlags(t *testing.T) {
 func TestGatewayConfigInDocs(t *testing.T) {
 	clitest.Offline(t)
 	dir := t.TempDir()
-	page := string(clitest.ReadFiles(t, "../../../../docs/gateway-config.md"))
+	page := string(clitest.ReadFiles(t, "../../../../docs/llm/configuration.md"))
 	for _, m := range regexp.MustCompile("(?s)```yaml\n# (\\w+.yaml)\n(.*?)```").
 		FindAllStringSubmatch(page, -1) {
 		clitest.WriteFile(t, filepath.Join(dir, m[1]), []byte(m[2]))

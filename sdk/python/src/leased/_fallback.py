@@ -1,4 +1,4 @@
-"""What a client decides by itself when it gets no decision. See docs/outages.md."""
+"""What a client decides by itself when it gets no decision. See docs/operations/outages.md."""
 
 import math
 from collections import OrderedDict

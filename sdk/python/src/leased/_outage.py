@@ -1,4 +1,4 @@
-"""Detection of an outage of the agents, and the probe that ends it. See docs/outages.md."""
+"""Detects an outage of the agents, and probes for its end. See docs/operations/outages.md."""
 
 import math
 import os

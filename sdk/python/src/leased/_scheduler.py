@@ -1,4 +1,4 @@
-"""Shares a bounded number of connections among waiting calls. See docs/batch-jobs.md.
+"""Shares a bounded connection pool among waiting calls. See docs/reference/client-behavior.md.
 
 The scheduler does no I/O, reads no clock and is not thread-safe.
 """

@@ -1,4 +1,4 @@
-"""Runs the examples of docs/python-migration.md and docs/python-frameworks.md."""
+"""Runs the examples of docs/integrations/python-migration.md and docs/integrations/python.md."""
 
 import ast
 import asyncio
@@ -11,7 +11,7 @@ from flask import Flask
 from gunicorn_apps import configure_django
 from werkzeug.test import Client
 
-DOCS = Path(__file__).parents[4] / "docs"
+DOCS = Path(__file__).parents[4] / "docs/integrations"
 OTHER_LIBRARIES = ("# token-throttle\n", "# LLMRateLimiter\n")
 
 
@@ -52,7 +52,7 @@ def test_frameworks_guide(url, monkeypatch):
     monkeypatch.setenv("LEASED_URL", url)
     configure_django()
     results = []
-    for code in examples("python-frameworks.md"):
+    for code in examples("python.md"):
         results.append({"__name__": __name__})
         exec(code, results[-1])
     fastapi, flask, django, several, flask_limiter, _ = results

@@ -1,4 +1,4 @@
-"""Overload, interruptions and outages, against fake agents. docs/outages.md has the policy."""
+"""Overload, interruptions and outages, against fake agents. See docs/operations/outages.md."""
 
 import asyncio
 import errno

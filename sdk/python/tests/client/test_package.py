@@ -30,8 +30,9 @@ def test_the_installed_package_runs_the_examples(tmp_path, leased_agent):
     run(*pip, PROJECT, cwd=tmp_path)
     assert (site / "leased/py.typed").exists()
 
-    scripts = examples(PROJECT / "README.md") + examples(PROJECT / "../../docs/python.md")
-    scripts += examples(PROJECT / "../../docs/batch-jobs.md")
+    scripts = examples(PROJECT / "README.md")
+    scripts += examples(PROJECT / "../../docs/integrations/python.md")
+    scripts += examples(PROJECT / "../../docs/reference/client-behavior.md")
     # -S leaves only the standard library beside the package.
     python = [sys.executable, "-S", "-W", "error", "-c"]
     program = f"for script in {scripts!r}: exec(script, {{}})"
