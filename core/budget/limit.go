@@ -2,7 +2,6 @@ package budget
 
 import (
 	"cmp"
-	"math/bits"
 	"strconv"
 	"time"
 )
@@ -89,16 +88,22 @@ func (l Limit) Resized(put Limit, amount, burst Credits) (Limit, error) {
 		return l, l.Validate()
 	}
 	if l.Burst = burst; burst == 0 {
-		l.Burst = MaxAmount
-		if hi, lo := bits.Mul64(uint64(put.Burst), uint64(amount)); hi < uint64(put.Amount) {
-			n, _ := bits.Div64(hi, lo, uint64(put.Amount))
-			l.Burst = Credits(min(max(1, n), uint64(MaxAmount)))
-		}
+		l.Burst = put.ScaledBurst(amount)
 	}
 	free := l
 	free.Lease = 0 // whether the windows still fit is the caller's to say
 	return l, free.Validate()
 }
+
+// ScaledBurst returns the burst with which a token bucket of another amount takes as long to fill
+// as l, rounded down, within 1..MaxAmount.
+func (l Limit) ScaledBurst(amount Credits) Credits {
+	return scale(l.Burst, int64(amount), int64(l.Amount))
+}
+
+// RefillPeriod returns the cluster time in which a token bucket refills its amount: its period and
+// the margin for clock drift.
+func (l Limit) RefillPeriod() time.Duration { return l.pace() }
 
 // InForce returns the effective amount, as budget files express it: 0 if the limit is blocked.
 func (l Limit) InForce() Credits {
