@@ -521,6 +521,10 @@ var Layers = []Layer{
 				"cmd/leased/internal/display spec/twin spec/twin/timeline trace",
 			Tests: "cmd/leased/internal/budgetcmd cmd/leased/internal/clitest " +
 				"cmd/leased/internal/clustercmd fsm internal/testcluster node"},
+		{Package: "cmd/leased/internal/impactview",
+			Purpose: "prints an impact report as a table, as JSON or as an HTML page",
+			Imports: "cmd/leased/internal/cli cmd/leased/internal/display core/budget internal/impact " +
+				"internal/money"},
 		{Package: "cmd/leased/internal/display",
 			Purpose: "escapes text for terminals, and prints tables"},
 		{Package: "cmd/leased/internal/nodestatus",

@@ -51,11 +51,11 @@ replay is slowed down if this machine needs it.`,
 					return err
 				}
 			}
-			html, err := createHTMLReport(htmlPath)
+			html, err := cli.CreateHTMLFile(htmlPath)
 			if err != nil {
 				return err
 			}
-			defer html.discard()
+			defer html.Discard()
 			ctx, out := cancelOnWriteError(cmd.Context(), progress)
 			report, err := demo.Run(ctx, cfg, out, display.IsTerminal(progress))
 			if err != nil {
@@ -117,7 +117,7 @@ func readWorkload(path string, cfg *demo.Config, fit bool, progress io.Writer) e
 }
 
 // writeDemoReport checks the trace in dir again to write its HTML report.
-func writeDemoReport(h *htmlReport, dir string) error {
+func writeDemoReport(h *cli.HTMLFile, dir string) error {
 	if h == nil {
 		return nil
 	}
@@ -125,7 +125,7 @@ func writeDemoReport(h *htmlReport, dir string) error {
 	if err != nil {
 		return err
 	}
-	_, err = h.check(files, twin.Options{Slack: twin.DefaultSlack})
+	_, err = checkTrace(h, files, twin.Options{Slack: twin.DefaultSlack})
 	return err
 }
 

@@ -1,6 +1,7 @@
 package toolcmd
 
 import (
+	"io"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -8,8 +9,6 @@ import (
 	"testing"
 
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
-	"github.com/leased-io/leased/spec/twin"
-	"github.com/leased-io/leased/spec/twin/timeline"
 )
 
 // TestTraceCheckInvalidHTMLPath checks that an unwritable --html path fails before the check runs.
@@ -26,15 +25,15 @@ func TestTraceCheckInvalidHTMLPath(t *testing.T) {
 // file.
 func TestHTMLReportCommitFailure(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "run.html")
-	h, err := createHTMLReport(path)
+	h, err := cli.CreateHTMLFile(path)
 	if err != nil {
 		t.Fatal(err)
 	}
 	if err := os.Mkdir(path, 0o755); err != nil { // the path is taken in the meantime
 		t.Fatal(err)
 	}
-	err = h.commit(timeline.New(nil), &twin.Report{})
-	h.discard()
+	err = h.Commit(func(io.Writer) error { return nil })
+	h.Discard()
 	if err == nil || !strings.Contains(err.Error(), path) {
 		t.Errorf("got %v", err)
 	}

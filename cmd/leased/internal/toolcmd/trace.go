@@ -45,12 +45,12 @@ The exit code is the result: 0 valid, 1 violation, 3 unknown, 2 if the input is 
 			if err != nil {
 				return cli.UsageErrorf("%w", err)
 			}
-			html, err := createHTMLReport(htmlPath)
+			html, err := cli.CreateHTMLFile(htmlPath)
 			if err != nil {
 				return err
 			}
-			defer html.discard()
-			report, checkErr := html.check(files, opts)
+			defer html.Discard()
+			report, checkErr := checkTrace(html, files, opts)
 			if report == nil {
 				return cli.UsageErrorf("%w", checkErr)
 			}

@@ -1,0 +1,222 @@
+package impactview
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/leased-io/leased/cmd/leased/internal/display"
+	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/internal/impact"
+	"github.com/leased-io/leased/internal/money"
+)
+
+// The widths at which text from a log is truncated. Every key fits, unless it needs escapes.
+const (
+	maxCellColumns   = 2 * budget.MaxKeyLen
+	maxSampleColumns = 96
+)
+
+// view is a report in words. All its text is printable.
+type view struct {
+	Title, Period string
+	Budgets       []budgetView
+	Unreadable    string
+	Samples       []sampleView
+	Notes         []string
+}
+
+type budgetView struct {
+	Name, Summary string
+	Tables        [][][]string // the first row of each is its header
+	Notes         []string
+	Chart         *chart
+}
+
+type sampleView struct{ Problem, Text string }
+
+func newView(r *impact.Report) view {
+	v := view{Title: "Shadow mode report", Notes: printable(r.Notes...)}
+	if !r.From.IsZero() {
+		v.Period = fmt.Sprintf("%s to %s UTC", r.From.UTC().Format(time.DateTime),
+			r.To.UTC().Format(time.DateTime))
+	}
+	for _, b := range r.Budgets {
+		v.Budgets = append(v.Budgets, newBudgetView(b))
+	}
+	in := r.Input
+	if in == nil {
+		return v
+	}
+	source := count(int64(len(in.Files)), "file")
+	if len(in.Files) == 1 {
+		source = fmt.Sprintf("%s (%s)", oneLine(in.Files[0].Name), in.Files[0].Format)
+	}
+	v.Title = fmt.Sprintf("Replay of %s from %s", count(in.Requests, "request"), source)
+	if in.Unreadable > 0 {
+		v.Unreadable = fmt.Sprintf("Skipped %s (%s)", count(in.Unreadable, "unreadable line"),
+			percent(in.Unreadable, in.Unreadable+in.Requests))
+	}
+	for _, l := range in.Samples {
+		v.Samples = append(v.Samples, sampleView{
+			oneLine(fmt.Sprintf("%s:%d: %s", l.File, l.Line, l.Reason)),
+			display.Truncate(l.Text, maxSampleColumns)})
+	}
+	return v
+}
+
+func newBudgetView(b impact.Budget) budgetView {
+	v := budgetView{Name: oneLine(b.Name), Chart: newChart(b.Timeline),
+		Summary: fmt.Sprintf("would deny %s of %s (%s)", Number(b.Denied),
+			count(b.Requests, "request"), percent(b.Denied, b.Requests))}
+	if b.Keys > 0 {
+		v.Summary += fmt.Sprintf(", affecting %s of %s", Number(b.AffectedKeys), count(b.Keys, "key"))
+	}
+	for _, rows := range [][][]string{limitRows(b), keyRows(b)} {
+		if len(rows) > 1 {
+			v.Tables = append(v.Tables, dropEmptyColumns(rows))
+		}
+	}
+	if more := b.AffectedKeys - int64(len(b.TopKeys)); more > 0 {
+		v.Notes = append(v.Notes,
+			fmt.Sprintf("The list omits %s. Use --top to see more.", count(more, "affected key")))
+	}
+	if b.Blocked > 0 {
+		v.Notes = append(v.Notes,
+			fmt.Sprintf("Blocks deny %s, whatever the amounts.", count(b.Blocked, "request")))
+	}
+	v.Notes = append(v.Notes, printable(b.Notes...)...)
+	return v
+}
+
+func limitRows(b impact.Budget) [][]string {
+	rows := [][]string{{"LIMIT", "SET BY", "WOULD DENY", "SMALLEST AMOUNT THAT DENIES NOTHING"}}
+	for _, l := range b.Limits {
+		setBy := "budget"
+		switch {
+		case l.Key != "":
+			setBy = "key " + l.Key
+		case l.Plan != "":
+			setBy = "plan " + l.Plan
+		}
+		if l.Budget != b.Name {
+			setBy = strings.TrimPrefix(setBy+" of parent "+l.Budget, "budget of ")
+		}
+		denied, smallest := Number(l.Denied), "-"
+		if s := l.Smallest; l.Skipped != "" {
+			denied, smallest = "-", "not evaluated: "+l.Skipped
+		} else if s.Amount > 0 {
+			smallest = amount(s.Amount, l.Limit.Metric) + burst(s.Burst, l.Limit.Metric)
+		}
+		rows = append(rows, printable(describe(l.Limit), setBy, denied, smallest))
+	}
+	return rows
+}
+
+func keyRows(b impact.Budget) [][]string {
+	rows := [][]string{{"KEY", "PLAN", "REQUESTS", "WOULD DENY", "SHARE", "NEEDS"}}
+	for _, k := range b.TopKeys {
+		var needs []string
+		if k.Blocked {
+			needs = append(needs, "unblocking")
+		}
+		for _, l := range k.Needs {
+			needs = append(needs, describe(l))
+		}
+		rows = append(rows, printable(k.Key, k.Plan, Number(k.Requests), Number(k.Denied),
+			percent(k.Denied, k.Requests), strings.Join(needs, "; ")))
+	}
+	return rows
+}
+
+// dropEmptyColumns removes the columns that have only a header, and marks other empty cells.
+func dropEmptyColumns(rows [][]string) [][]string {
+	for c := range slices.Backward(rows[0]) {
+		used := slices.ContainsFunc(rows[1:], func(row []string) bool { return row[c] != "" })
+		for i, row := range rows {
+			if !used {
+				rows[i] = slices.Delete(row, c, c+1)
+			} else if row[c] == "" {
+				row[c] = "-"
+			}
+		}
+	}
+	return rows
+}
+
+// describe formats a limit, such as "60 requests per 1m, sliding".
+func describe(l budget.Limit) string {
+	text := amount(l.InForce(), l.Metric)
+	if l.Metric != money.Metric {
+		text += " " + l.Metric
+	}
+	switch {
+	case l.Concurrent():
+		return text + " at a time"
+	case l.Align != "":
+		return fmt.Sprintf("%s per %s (%s)", text, l.Align, l.Zone)
+	}
+	text += " per " + budget.FormatPer(l.Per)
+	if l.Kind == budget.KindSliding {
+		text += ", sliding"
+	}
+	if !l.Blocked {
+		text += burst(l.Burst, l.Metric)
+	}
+	return text
+}
+
+func amount(n budget.Credits, metric string) string {
+	if metric == money.Metric {
+		return money.Amount(n, metric)
+	}
+	return Number(int64(n))
+}
+
+func burst(n budget.Credits, metric string) string {
+	if n == 0 {
+		return ""
+	}
+	return ", burst " + amount(n, metric)
+}
+
+// Number formats a count with thousands separators.
+func Number(n int64) string {
+	text := strconv.FormatInt(n, 10)
+	for i := len(text) - 3; i > 0; i -= 3 {
+		text = text[:i] + "," + text[i:]
+	}
+	return text
+}
+
+func count(n int64, noun string) string {
+	if n == 1 {
+		return "1 " + noun
+	}
+	return Number(n) + " " + noun + "s"
+}
+
+// percent formats a share. It never rounds to none or to all.
+func percent(part, whole int64) string {
+	switch share := 100 * float64(part) / float64(max(1, whole)); {
+	case part == 0 || part == whole:
+		return fmt.Sprintf("%.0f%%", share)
+	case share < 0.1:
+		return "<0.1%"
+	case share > 99.9:
+		return ">99.9%"
+	default:
+		return fmt.Sprintf("%.1f%%", share)
+	}
+}
+
+func oneLine(text string) string { return display.Truncate(text, maxCellColumns) }
+
+func printable(texts ...string) (out []string) {
+	for _, text := range texts {
+		out = append(out, oneLine(text))
+	}
+	return out
+}
