@@ -45,6 +45,9 @@ func TestClosureBeyondTheRun(t *testing.T) { checkSchedule(t, leasesOnly(Draw), 
 // command of its entry introduced.
 func TestRestoreAndUpgradeInOneEntry(t *testing.T) { checkSchedule(t, leasesOnly(Draw), 1618) }
 
+// TestOverrideOfAReplacedLimit: the oracle forgot a key's override when an edit changed the period.
+func TestOverrideOfAReplacedLimit(t *testing.T) { checkSchedule(t, DrawSlots, 1798424453) }
+
 // leasesOnly returns the schedules of draw without direct decisions.
 func leasesOnly(draw func(uint64) sim.Options) func(uint64) sim.Options {
 	return func(seed uint64) sim.Options {

@@ -2,6 +2,7 @@ package sim
 
 import (
 	"fmt"
+	"maps"
 
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/internal/directleases"
@@ -101,7 +102,8 @@ func (o *oracle) see(e *trace.Event) {
 		if o.first {
 			o.applied, o.t = e.Index, e.T
 		}
-	case trace.KindLimit, trace.KindRoll, trace.KindGrant, trace.KindReturn, trace.KindSpent:
+	case trace.KindLimit, trace.KindRoll, trace.KindGrant, trace.KindReturn, trace.KindSpent,
+		trace.KindCarry:
 		if o.first {
 			o.step(e)
 		}
@@ -124,6 +126,10 @@ func (o *oracle) step(e *trace.Event) {
 	switch e.Kind {
 	case trace.KindLimit:
 		o.limit(e.Limit).learn(e, o.t, o.drift)
+	case trace.KindCarry:
+		if e.Amount == 0 { // with an amount, it carries overspend
+			o.limit(e.Limit).own = maps.Clone(o.limit(e.From).own)
+		}
 	case trace.KindRoll:
 		o.rolls++
 		if want := o.limit(e.Limit).window(o.t); e.Window != want {

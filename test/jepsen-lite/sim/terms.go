@@ -14,11 +14,11 @@ type terms struct {
 	per, span  int64
 	pace       int64 // the period in cluster time
 	slots      int64
-	level                       // in force
-	own        map[string]int64 // keys that have another amount
-	levels     []level          // that a bucket had, oldest first
-	real       int64            // how long the intervals are, in true time, that the bound is about
-	since, top int64            // the largest burst in window since, of which leases may be out
+	level                             // in force
+	own        map[string]keyOverride // keys that have another amount
+	levels     []level                // that a bucket had, oldest first
+	real       int64                  // how long the intervals are, in true time, that the bound is about
+	since, top int64                  // the largest burst in window since, of which leases may be out
 	// lastExpiry is when the last timed lease expires, and topUntil was that at the last change.
 	lastExpiry, topUntil int64
 	// filled is what has run into a bucket that is never full, in true time, until at.
@@ -28,6 +28,9 @@ type terms struct {
 	// then: since when it was so, before that was committed, nobody here knows.
 	era int
 }
+
+// keyOverride is the amount of one key, and the period of the limit when it was set.
+type keyOverride struct{ amount, per int64 }
 
 // level is a limit's amount, and a bucket's burst.
 type level struct{ amount, burst int64 }
@@ -49,9 +52,9 @@ func (l *terms) learn(e *trace.Event, t, driftPPM int64) {
 	}
 	if e.Key != "" {
 		if l.own == nil {
-			l.own = map[string]int64{}
+			l.own = map[string]keyOverride{}
 		}
-		if l.own[e.Key] = e.Amount; e.Amount == 0 {
+		if l.own[e.Key] = (keyOverride{e.Amount, l.per}); e.Amount == 0 {
 			delete(l.own, e.Key)
 		}
 		return
@@ -71,12 +74,19 @@ func (l *terms) learn(e *trace.Event, t, driftPPM int64) {
 	l.level = level{e.Amount, e.Burst}
 }
 
-// of is the amount for a key.
+// of is the amount for a key. An override that was inherited from a limit with another period keeps
+// its rate.
 func (l *terms) of(key string) int64 {
-	if own, has := l.own[key]; has {
-		return own
+	own, has := l.own[key]
+	switch {
+	case !has:
+		return l.amount
+	case own.per == l.per || l.kind == budget.KindSlots:
+		return own.amount
 	}
-	return l.amount
+	hi, lo := bits.Mul64(uint64(own.amount), uint64(l.per))
+	scaled, _ := bits.Div64(hi, lo, uint64(own.per))
+	return max(1, int64(min(scaled, uint64(budget.MaxAmount))))
 }
 
 // window is the limit's at cluster time t; -1 of a limit that was never told of.
