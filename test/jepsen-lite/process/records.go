@@ -24,19 +24,16 @@ type records struct {
 	tails  map[uint64]int64   // epoch -> the last event in the file of the node that led it
 	again  map[replay]int64   // a retry's answer -> the first instant in any node's file
 	admits []admitted
-	// batches has the latest charge of each batch of direct decisions. All its charges share a lease
-	// id, and the workloads have one limit.
-	batches map[batchID]trace.Event
-	sums    map[string]int64 // recorder -> credits
+	direct directRecords
+	sums   map[string]int64 // recorder -> credits
 	// restored is the cluster time at which the cluster took the place of another.
 	restored int64
 }
 
-type batchID struct{ session, serial uint64 }
-
 type granted struct {
 	at, ttl int64
 	limit   uint64
+	timed   bool // it expires after ttl, and not with its window
 }
 
 // replay is what a retry was told: what is left of a lease by the cluster's clock, which stands
@@ -72,14 +69,13 @@ type admitted struct {
 	recorder                   string
 	lease                      uint64
 	window, first, last, count int64
-	batch                      batchID // of a direct decision
 }
 
 // read reads the trace files.
 func read(files []string) (*records, error) {
 	r := &records{grants: map[uint64]granted{}, rolls: map[uint64]rolls{},
 		slots: map[uint64]bool{}, tails: map[uint64]int64{}, again: map[replay]int64{},
-		sums: map[string]int64{}, batches: map[batchID]trace.Event{}}
+		sums: map[string]int64{}, direct: newDirectRecords()}
 	for _, path := range files {
 		file, err := trace.Open(path)
 		if err != nil {
@@ -91,17 +87,13 @@ func read(files []string) (*records, error) {
 			return nil, err
 		}
 	}
-	for i := range r.admits {
-		if a := &r.admits[i]; a.batch.serial != 0 {
-			a.lease, a.window = r.batches[a.batch].Lease, r.batches[a.batch].Window
-		}
-	}
+	r.direct.addAsLeases(r)
 	return r, nil
 }
 
 func (r *records) file(file *trace.Reader) error {
 	recorder, epoch := file.Header().Recorder, uint64(0)
-	led, last, batch := map[uint64]bool{}, int64(0), batchID{}
+	led, last := map[uint64]bool{}, int64(0)
 	for {
 		e, err := file.Next()
 		if errors.Is(err, io.EOF) {
@@ -134,13 +126,8 @@ func (r *records) file(file *trace.Reader) error {
 			}
 			roll.epoch, roll.led = epoch, roll.led || led[epoch]
 			r.rolls[e.Limit][e.Window] = roll
-		case trace.KindBatch:
-			batch = batchID{e.Session, e.Serial}
-		case trace.KindCharge:
-			if e.Amount > 0 {
-				r.batches[batch] = e
-				r.grant(&e)
-			}
+		case trace.KindDecision, trace.KindCharge, trace.KindBatchReplay:
+			r.direct.observe(&e)
 		case trace.KindGrant:
 			r.grant(&e)
 		case trace.KindReplay:
@@ -149,8 +136,7 @@ func (r *records) file(file *trace.Reader) error {
 				r.again[told] = e.At
 			}
 		case trace.KindAdmit:
-			r.admits = append(r.admits,
-				admitted{recorder, e.Lease, e.Window, e.First, e.Last, e.Count, batchID{}})
+			r.admits = append(r.admits, admitted{recorder, e.Lease, e.Window, e.First, e.Last, e.Count})
 			r.sums[recorder] += e.N
 		case trace.KindBatchAdmit:
 			if err := r.admitDirect(recorder, &e); err != nil {
@@ -162,13 +148,12 @@ func (r *records) file(file *trace.Reader) error {
 
 func (r *records) grant(e *trace.Event) {
 	if g, known := r.grants[e.Lease]; !known || e.At < g.at {
-		r.grants[e.Lease] = granted{e.At, e.TTL, e.Limit}
+		r.grants[e.Lease] = granted{e.At, e.TTL, e.Limit, e.Timed}
 	}
 }
 
 func (r *records) admitDirect(recorder string, e *trace.Event) error {
-	r.admits = append(r.admits, admitted{recorder: recorder, first: e.At, last: e.At, count: 1,
-		batch: batchID{e.Session, e.Serial}})
+	r.direct.admit(recorder, e)
 	for pair := range strings.SplitSeq(e.Costs, ",") {
 		_, cost, _ := strings.Cut(pair, "=")
 		n, err := strconv.ParseInt(cost, 10, 64)
@@ -182,8 +167,8 @@ func (r *records) admitDirect(recorder string, e *trace.Event) error {
 
 // carried returns the admissions that were made, in real time, outside the rolls around their
 // lease's window (NoCarryOver), strictly: every reading is of the instant that it stands for. A
-// lease of slots has no window: it ends when what was told of it last, in the grant or to a retry,
-// is over (NeverEarly).
+// timed lease, like a lease of slots, ends when its latest TTL has passed, which is that of the
+// grant or of the response to a retry (NeverEarly).
 // real maps an instant of a recorder's trace to the nodes' clock.
 func (r *records) carried(real func(recorder string, at int64) int64) (found []admitted) {
 	windows := map[uint64][]int64{}
@@ -209,6 +194,8 @@ func (r *records) carried(real func(recorder string, at int64) int64) (found []a
 		switch {
 		case r.slots[g.limit]:
 			entered, left = 0, max(g.at+g.ttl, over[a.lease])
+		case g.timed:
+			left = max(g.at+g.ttl, over[a.lease])
 		case i < len(after):
 			left = rolled[after[i]].at
 		}

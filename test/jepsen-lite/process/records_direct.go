@@ -1,0 +1,92 @@
+//go:build linux
+
+package process
+
+import (
+	"slices"
+
+	"github.com/leased-io/leased/internal/directleases"
+	"github.com/leased-io/leased/trace"
+)
+
+// directRecords collects the direct decisions of a run. Unlike directleases.Translator, it takes
+// the trace files in any order, and every node's copy of an event.
+type directRecords struct {
+	decision partID // of the latest decision event, to which the following charges belong
+	charges  map[partID][]charge
+	// restarts has, for each batch that was retried, the latest instant from which a response
+	// counted the TTLs. Cluster time stands still while there is no leader.
+	restarts map[batchID]int64
+	admits   []directAdmit
+}
+
+type batchID struct{ session, serial uint64 }
+
+// partID identifies one part of a decision.
+type partID struct {
+	batchID
+	item, part int64
+}
+
+// charge is what a part took from one limit.
+type charge struct {
+	granted
+	window int64
+}
+
+type directAdmit struct {
+	partID
+	recorder string
+	at       int64
+}
+
+func newDirectRecords() directRecords {
+	return directRecords{charges: map[partID][]charge{}, restarts: map[batchID]int64{}}
+}
+
+func partOf(e *trace.Event) partID {
+	return partID{batchID{e.Session, e.Serial}, e.Item, e.Part}
+}
+
+// observe takes a node's event.
+func (d *directRecords) observe(e *trace.Event) {
+	switch id := partOf(e); {
+	case e.Kind == trace.KindDecision:
+		d.decision = id
+	case e.Kind == trace.KindBatchReplay:
+		d.restarts[id.batchID] = max(d.restarts[id.batchID], e.At-e.Elapsed)
+	case e.Kind == trace.KindCharge && e.Amount > 0:
+		known := d.charges[d.decision]
+		if i := slices.IndexFunc(known, func(c charge) bool { return c.limit == e.Limit }); i >= 0 {
+			known[i].at = min(known[i].at, e.At)
+		} else {
+			d.charges[d.decision] = append(known, charge{granted{e.At, e.TTL, e.Limit, e.Timed}, e.Window})
+		}
+	}
+}
+
+// admit takes a client's admission.
+func (d *directRecords) admit(recorder string, e *trace.Event) {
+	d.admits = append(d.admits, directAdmit{partOf(e), recorder, e.At})
+}
+
+// addAsLeases adds a grant to r for each charge, and an admission for each one that was used.
+func (d *directRecords) addAsLeases(r *records) {
+	first, lease := map[partID]uint64{}, uint64(directleases.FirstID)
+	for id, charges := range d.charges {
+		first[id] = lease
+		for _, c := range charges {
+			r.grants[lease] = c.granted
+			if at, retried := d.restarts[id.batchID]; retried {
+				r.again[replay{lease, c.ttl}] = at
+			}
+			lease++
+		}
+	}
+	for _, a := range d.admits {
+		for i, c := range d.charges[a.partID] {
+			lease := first[a.partID] + uint64(i)
+			r.admits = append(r.admits, admitted{a.recorder, lease, c.window, a.at, a.at, 1})
+		}
+	}
+}
