@@ -126,11 +126,7 @@ func (l *levels) scrape(ctx context.Context, m *member, raftPorts []int) {
 		if is["leased_leader"] > 0 {
 			role = " leads" // which takes more
 		}
-		levels := Levels{
-			Memory: is["process_resident_memory_bytes"], Heap: is["go_memstats_next_gc_bytes"] / 2,
-			Goroutines: is["go_goroutines"],
-		}
-		levels.Connections, levels.Files, err = countDescriptors(int(m.pid.Load()), raftPorts)
+		levels, err := scrapedLevels(is, int(m.pid.Load()), raftPorts)
 		if err != nil {
 			continue // it has just ended
 		}
@@ -141,6 +137,30 @@ func (l *levels) scrape(ctx context.Context, m *member, raftPorts []int) {
 			l.add(m.id, diskOf, n)
 		}
 	}
+}
+
+// scrapeService samples the levels of an agent or a gateway until ctx ends.
+func (l *levels) scrapeService(ctx context.Context, p *service) {
+	prometheus := &http.Client{Timeout: scrapeTimeout, Transport: &http.Transport{}}
+	defer prometheus.CloseIdleConnections()
+	for ; ctx.Err() == nil; pause(ctx, sampleEvery) {
+		series, err := values(ctx, prometheus, p.metricsURL+"/metrics")
+		if err != nil {
+			continue // its callers report a process that does not respond
+		}
+		if levels, err := scrapedLevels(series, p.proc.cmd.Process.Pid, nil); err == nil {
+			l.addAll(p.proc.name, levels)
+		}
+	}
+}
+
+// scrapedLevels returns the levels of a process that exports these series.
+func scrapedLevels(series map[string]float64, pid int, raftPorts []int) (l Levels, err error) {
+	l.Memory, l.Goroutines = series["process_resident_memory_bytes"], series["go_goroutines"]
+	// The collector's goal is the live heap plus GOGC percent, which leased adapts as it runs.
+	l.Heap = series["go_memstats_next_gc_bytes"] / (1 + series["go_gc_gogc_percent"]/100)
+	l.Connections, l.Files, err = countDescriptors(pid, raftPorts)
+	return l, err
 }
 
 // values returns the series without labels that are at an address.

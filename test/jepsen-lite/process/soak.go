@@ -34,6 +34,8 @@ var turns = []turn{
 		return "all certificates", s.certs.renew()
 	}},
 	{"change-budget", (*stage).changeOne},
+	{"edit-key", (*stage).editTenant},
+	{"rotate-virtual-key", (*stage).rotateVirtualKey},
 	{"change-ca", func(s *stage) (string, error) {
 		return "all certificates", s.certs.changeAuthority(func() error {
 			pause(s.ctx, spreads)

@@ -62,6 +62,7 @@ func (s *stage) checkSoak() {
 		}
 		s.out.figure(judgePauses, "%s %s", f.name, f.told.Pause.Round(time.Millisecond))
 	}
+	s.checkCallers()
 	table := s.soakTable(rises)
 	s.say("\n%s", table)
 	err := os.WriteFile(filepath.Join(s.o.Out, SoakFile), []byte(table), 0o644)
@@ -116,6 +117,10 @@ func (s *stage) soakTable(rises []rise) string {
 		}
 		fmt.Fprintf(w, "%s\t%.2f s\t%d\t%s\n", f.name, f.told.Pause.Seconds(), f.told.Offered,
 			strings.Join(refused, ", "))
+	}
+	fmt.Fprint(w, "\ncaller\tslowest\toperations\tfailed\n")
+	for _, c := range s.services.callers {
+		fmt.Fprintf(w, "%s\t%.2f s\t%d\t%d\n", c.name, c.slowest.Seconds(), c.operations, c.failures)
 	}
 	length := s.out.run.Length
 	fmt.Fprintf(w, "\n%.2f processors, on average of %s\n", s.cpu.Seconds()/length.Seconds(),

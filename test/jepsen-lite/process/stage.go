@@ -66,9 +66,10 @@ type stage struct {
 	fleets  []*fleetProc
 	watches sync.WaitGroup
 	// Of a soak:
-	levels levels
-	page   *page         // nil: none is open
-	cpu    time.Duration // of all processes
+	services services
+	levels   levels
+	page     *page         // nil: none is open
+	cpu      time.Duration // of all processes
 	// Of a campaign that fires alerts:
 	prometheus *prometheus
 	single     *member // a cluster of its own
@@ -158,7 +159,11 @@ func (s *stage) play(ctx context.Context) error {
 		s.fireAlerts(ctx)
 		return ctx.Err()
 	case s.o.Soak:
+		if err := s.startServices(ctx); err != nil {
+			return err
+		}
 		s.soak(ctx)
+		s.stopServices()
 	case s.o.Kills > 0:
 		s.kills(ctx)
 	default:
