@@ -54,6 +54,8 @@ function examples(path) {
   return blocks.map((block) => block.replaceAll("Client.local()", "new Client()"));
 }
 
+const MANUAL = "../../docs/integrations/typescript.md";
+
 const REQUEST_APP = `
 const server = app.listen(0, "127.0.0.1", async () => {
   const { headers } = await fetch("http://127.0.0.1:" + server.address().port);
@@ -70,12 +72,12 @@ test("the README's examples print what their comments say", async () => {
 });
 
 test("the manual's examples run", async () => {
-  assert.deepEqual(await execute(examples("../../docs/integrations/typescript.md").join("\n")), []);
+  assert.deepEqual(await execute(examples(MANUAL).join("\n")), ["true 59"]);
 });
 
 test("the manual's middleware limits each address and each API key", async () => {
-  const [create, ...others] = examples("../../docs/integrations/typescript.md");
-  const middleware = others.find((example) => example.includes("decideAll"));
+  const create = `import { Client } from "leased"; const client = new Client();\n`;
+  const middleware = examples(MANUAL).find((example) => example.includes("decideAll"));
   const limited = middleware
     .replace("rpm: 600", "rpm: 2")
     .replace("rpm: 100", "rpm: 1")

@@ -12,13 +12,14 @@ from gunicorn_apps import configure_django
 from werkzeug.test import Client
 
 DOCS = Path(__file__).parents[4] / "docs/integrations"
+PYTHON_BLOCK = re.compile(r"^```python\n(.*?)^```", re.MULTILINE | re.DOTALL)
 OTHER_LIBRARIES = ("# token-throttle\n", "# LLMRateLimiter\n")
 
 
-def examples(page):
-    """Compile the examples that use leased, with the line numbers of the page."""
+def examples(page, start=""):
+    """Compile the examples after `start` that use leased, with the line numbers of the page."""
     text = (DOCS / page).read_text(encoding="utf-8")
-    for block in re.finditer(r"^```python\n(.*?)^```", text, re.MULTILINE | re.DOTALL):
+    for block in PYTHON_BLOCK.finditer(text, text.index(start)):
         source = "\n" * text.count("\n", 0, block.start(1)) + block[1]
         code = compile(source, str(DOCS / page), "exec", ast.PyCF_ALLOW_TOP_LEVEL_AWAIT)
         if not block[1].startswith(OTHER_LIBRARIES):
@@ -52,7 +53,8 @@ def test_frameworks_guide(url, monkeypatch):
     monkeypatch.setenv("LEASED_URL", url)
     configure_django()
     results = []
-    for code in examples("python.md"):
+    # tests/client/test_package.py runs the examples before this heading.
+    for code in examples("python.md", start="\n## Python frameworks\n"):
         results.append({"__name__": __name__})
         exec(code, results[-1])
     fastapi, flask, django, several, flask_limiter, _ = results

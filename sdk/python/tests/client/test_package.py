@@ -17,7 +17,9 @@ def run(*command, cwd, **variables):
 
 
 def examples(page):
-    found = re.findall(r"^```python\n(.*?)^```", page.read_text(), re.MULTILINE | re.DOTALL)
+    # The examples after this heading need frameworks, and tests/adapters/test_guides.py runs them.
+    text = page.read_text().partition("\n## Python frameworks\n")[0]
+    found = re.findall(r"^```python\n(.*?)^```", text, re.MULTILINE | re.DOTALL)
     assert found
     # backend/tests runs Client.local(), in a temporary home directory.
     return [example.replace("Client.local()", "Client()") for example in found]
@@ -37,4 +39,4 @@ def test_the_installed_package_runs_the_examples(tmp_path, leased_agent):
     python = [sys.executable, "-S", "-W", "error", "-c"]
     program = f"for script in {scripts!r}: exec(script, {{}})"
     output = run(*python, program, cwd=tmp_path, PYTHONPATH=str(site), LEASED_URL=leased_agent.url)
-    assert output.startswith("True 59\nallowed\nallowed\n") and "step 2" in output
+    assert output.startswith("True 59\nallowed\nallowed\n") and "step 2\nTrue 59\n" in output
