@@ -292,9 +292,9 @@ docs: ## regenerate the reference pages, the budget file schema and the package 
 
 # Needs curl, and the ports that the pages name.
 .PHONY: tutorials
-tutorials: install-sdks ## run the commands of the tutorials and compare their output; WRITE=1 updates the output
+tutorials: install-sdks ## run the commands of the tutorials and compare their output; WRITE=1 updates the output; FRESH=1 runs the whole README in a fresh clone
 	go test -tags integration ./test/tutorial -count=1 -timeout 25m -v -run '^TestTutorials$$' \
-		$(if $(WRITE),-tutorial.write)
+		$(if $(WRITE),-tutorial.write) $(if $(FRESH),-tutorial.fresh -timeout 60m)
 
 # Compared in a copy, so that it needs neither a clean work tree nor git. A file that
 # is missing or left over on either side is a difference too.

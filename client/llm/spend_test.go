@@ -83,7 +83,7 @@ func TestTheLastDollarIsUsable(t *testing.T) {
 	}
 }
 
-// The bound is that of docs/llm/teams-and-spend.md.
+// The bound is that of docs/reference/llm-billing.md.
 func TestUncappedOverspendIsBounded(t *testing.T) {
 	const amount, longest = 200_000, 65_536
 	inSpendWorld(t, amount, func(t *testing.T, w *spendWorld) {

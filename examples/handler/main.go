@@ -1,5 +1,5 @@
 // Handler is a web server with a rate limit per user that all of its replicas share. The Api-Key
-// header identifies the user. docs/start/tutorial-per-user-limits.md walks through it.
+// header identifies the user. docs/integrations/go.md describes the middleware.
 //
 //	echo "budgets: [{name: users, keyed: true, limits: [{metric: requests, amount: 3, per: 1m}]}]" |
 //		leased budget apply -f -

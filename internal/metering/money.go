@@ -23,7 +23,7 @@ const OutputCapHeader = "X-Leased-Output-Cap"
 
 const (
 	// uncappedOutput is the output that a request without a cap reserves money for. It bounds the
-	// overspend: see docs/llm/teams-and-spend.md.
+	// overspend: see docs/reference/llm-billing.md.
 	uncappedOutput = 32_768
 	// minUsefulOutput is the least output that money must be left for.
 	minUsefulOutput = 256

@@ -35,9 +35,9 @@ const (
 )
 
 // TestTenGatewaysUseOneLimit: ten gateways share the limit of a provider that counts in its own
-// way. With the kind of budget that docs/llm/go-sdks.md names for it, 95 % of the limit is used,
-// and the provider refuses nothing. Of a bucket it was 91 %, when leases ended with what was left
-// of them.
+// way. With the kind of budget that docs/llm/estimates-and-charges.md names for it, 95 % of the
+// limit is used, and the provider refuses nothing. Of a bucket it was 91 %, when leases ended with
+// what was left of them.
 func TestTenGatewaysUseOneLimit(t *testing.T) {
 	for _, of := range []struct {
 		name, api, path string

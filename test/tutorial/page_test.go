@@ -9,25 +9,46 @@
 //
 //	<!-- varies: REGEXP -->     before a text block: any match of REGEXP equals any other match
 //	<!-- not run: REASON -->    before an sh block: skip it
+//	<!-- prints: REGEXP -->     before commands: their output is not shown, and matches REGEXP
+//
+// Python and Go blocks run too: the former with python, the latter as the body of a function.
 package tutorial
 
 import (
+	"fmt"
+	"os"
 	"regexp"
 	"strings"
 	"testing"
 )
 
-// step is one sh block of a page.
+// step is one block of a page, as shell commands.
 type step struct {
 	line       int // of the opening fence
 	commands   string
 	output     string
 	start, end int            // of output in the page; 0 if the page shows none
 	varies     *regexp.Regexp // nil if the output is constant
+	prints     *regexp.Regexp // if not nil, it replaces output
 }
 
 var fencedBlock = regexp.MustCompile(
-	"(?m)^(?:<!-- (varies|not run): (.+) -->\n)?```(\\w*)\n((?s:.*?))^```$")
+	"(?m)^(?:<!-- (varies|not run|prints): (.+) -->\n)?```(\\w*)\n((?s:.*?))^```$")
+
+// runners has the shell commands that run a block, by its language. %s is the block.
+var runners = map[string]string{
+	"sh":     "%s",
+	"python": "python - <<'EOF'\n%sEOF\n",
+	"go": `cat >"$TMPDIR/main.go" <<'EOF'
+package main
+import ("context"; "github.com/leased-io/leased/client")
+func main() { if err := run(context.Background()); err != nil { panic(err) } }
+func run(ctx context.Context) error {
+%s}
+EOF
+go run "$TMPDIR/main.go"
+`,
+}
 
 // parseSteps returns the steps of a page.
 func parseSteps(t *testing.T, page string) (steps []step) {
@@ -38,8 +59,12 @@ func parseSteps(t *testing.T, page string) (steps []step) {
 		directive, language, text := group(1), group(3), group(4)
 		line := strings.Count(page[:m[6]], "\n") + 1
 		switch {
-		case language == "sh" && directive != "not run":
-			steps, stepEnd = append(steps, step{line: line, commands: text}), m[1]
+		case runners[language] != "" && directive != "not run":
+			s := step{line: line, commands: fmt.Sprintf(runners[language], text)}
+			if directive == "prints" {
+				s.prints = regexp.MustCompile(group(2))
+			}
+			steps, stepEnd = append(steps, s), m[1]
 		case language == "text":
 			if stepEnd < 0 || strings.TrimSpace(page[stepEnd:m[0]]) != "" {
 				t.Fatalf("line %d: this output does not directly follow commands that are run", line)
@@ -56,6 +81,9 @@ func parseSteps(t *testing.T, page string) (steps []step) {
 
 // matches reports whether got is the output that the page shows.
 func (s step) matches(got string) bool {
+	if s.prints != nil {
+		return s.prints.MatchString(got)
+	}
 	normalize := func(text string) string {
 		if s.varies != nil {
 			text = s.varies.ReplaceAllString(text, "\x00")
@@ -67,6 +95,45 @@ func (s step) matches(got string) bool {
 		return b.String()
 	}
 	return normalize(got) == normalize(s.output)
+}
+
+// fence also matches the fences that fencedBlock does not, such as those in a list or a quote.
+var fence = regexp.MustCompile("(?m)^[ \t>]*(```|~~~)")
+
+// untestedBlocks counts the blocks of a page that are neither a step nor the output of one.
+func untestedBlocks(t *testing.T, page string) int {
+	t.Helper()
+	blocks := len(fence.FindAllString(page, -1)) / 2
+	for _, s := range parseSteps(t, page) {
+		blocks--
+		if s.start > 0 {
+			blocks--
+		}
+	}
+	return blocks
+}
+
+func TestEveryREADMEBlockIsRun(t *testing.T) {
+	readme := readFile(t, "../../README.md")
+	if n := untestedBlocks(t, readme); n != 0 {
+		t.Fatalf("no test runs %d of the README's blocks: see runners", n)
+	}
+	for _, block := range []string{
+		"```js\nx\n```\n", "<!-- not run: slow -->\n```sh\nx\n```\n", "  ```sh\n  x\n  ```\n",
+	} {
+		if n := untestedBlocks(t, readme+block); n != 1 {
+			t.Errorf("with %q: got %d untested blocks, want 1", block, n)
+		}
+	}
+}
+
+func readFile(t *testing.T, path string) string {
+	t.Helper()
+	data, err := os.ReadFile(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(data)
 }
 
 func TestMatching(t *testing.T) {

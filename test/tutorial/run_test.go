@@ -19,12 +19,17 @@ import (
 	"time"
 )
 
-var write = flag.Bool("tutorial.write", false, "replace output that differs in the pages")
+var (
+	write = flag.Bool("tutorial.write", false, "replace output that differs in the pages")
+	fresh = flag.Bool("tutorial.fresh", false, "run the whole README in a fresh clone of HEAD")
+)
 
 const (
 	root = "../.."
 	// pageTimeout turns a hang into a failure. It includes compiling with a cold cache.
 	pageTimeout = 5 * time.Minute
+	// freshTimeout also allows for "make test".
+	freshTimeout = 40 * time.Minute
 )
 
 // ports are those that the pages listen on. Other tests use ports from 10000 up.
@@ -32,9 +37,9 @@ var ports = []int{7101, 7102, 7103, 7104, 7201, 7202, 7203, 7204, 7301, 7302, 73
 	8080, 8081, 8082, 8083, 8090, 8091, 8092}
 
 // prelude makes the scratch directory stand in for a clone: go runs in the repository, where its
-// build cache is valid, but writes bin/ to the scratch directory.
+// build cache is valid, but writes bin/ to the scratch directory. A real clone needs no help.
 const prelude = `set -e
-go() { command go -C "$REPOSITORY" "${@/#bin\//$PWD/bin/}"; }
+[ -e go.mod ] || go() { command go -C "$REPOSITORY" "${@/#bin\//$PWD/bin/}"; }
 `
 
 func TestTutorials(t *testing.T) {
@@ -48,7 +53,7 @@ func TestTutorials(t *testing.T) {
 	if out, err := build.CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
-	linkSDKs(t, clone)
+	linkSources(t, clone)
 	for _, path := range pages {
 		t.Run(filepath.Base(path), func(t *testing.T) { checkTutorial(t, clone, path, "") })
 	}
@@ -56,15 +61,13 @@ func TestTutorials(t *testing.T) {
 		checkTutorial(t, clone, root+"/docs/operations/regions.md", "\n## Try it on one machine\n")
 	})
 	t.Run("README.md", func(t *testing.T) { checkREADME(t, clone) })
-	t.Run("README.md agent", func(t *testing.T) {
-		checkTutorial(t, clone, root+"/README.md", "\n## Rate limit from any language\n")
-	})
+	t.Run("examples", func(t *testing.T) { runSteps(t, clone, []step{{commands: examples}}) })
 }
 
-// linkSDKs makes what "make install-sdks" has installed available in the stand-in for a clone.
-func linkSDKs(t *testing.T, clone string) {
+// linkSources adds what the pages read, including the installed SDKs, to the stand-in for a clone.
+func linkSources(t *testing.T, clone string) {
 	t.Helper()
-	for _, dir := range []string{"bin/python", "test"} {
+	for _, dir := range []string{"bin/python", "examples", "sdk", "test"} {
 		target, err := filepath.Abs(filepath.Join(root, dir))
 		if err == nil {
 			err = os.Symlink(target, filepath.Join(clone, dir))
@@ -106,23 +109,48 @@ func checkTutorial(t *testing.T, clone, path, heading string) {
 	}
 }
 
-// checkREADME runs the "Run a cluster" block until its last command, which never exits, reports
-// admitted requests. It then stops the nodes with the command that the section gives.
+// quickStart matches the README's first block, whose two commands have their own CI steps.
+var quickStart = regexp.MustCompile(`^go run ./cmd/leased demo +#.*\nmake test +#.*\n$`)
+
+// checkREADME runs the README's blocks in order. The first takes minutes, and runs only with
+// -tutorial.fresh.
 func checkREADME(t *testing.T, clone string) {
-	_, section, _ := strings.Cut(readFile(t, root+"/README.md"), "\n## Run a cluster\n")
-	section, _, _ = strings.Cut(section, "\n## ")
-	steps := parseSteps(t, section)
-	stop := regexp.MustCompile("`(kill [^`]+)`").FindStringSubmatch(section)
-	if len(steps) == 0 || stop == nil {
-		t.Fatal(`the section "Run a cluster" lacks its commands, or the kill command`)
+	steps := parseSteps(t, readFile(t, root+"/README.md"))
+	switch {
+	case *fresh:
+		clone = t.TempDir()
+		if out, err := exec.Command("git", "clone", root, clone).CombinedOutput(); err != nil {
+			t.Fatalf("%v\n%s", err, out)
+		}
+	case quickStart.MatchString(steps[0].commands):
+		steps = steps[1:]
+	default:
+		t.Fatalf("the CI steps demo-check and test do not cover this block:\n%s", steps[0].commands)
 	}
-	runSteps(t, clone, []step{
-		{commands: ": >example.log\n" + strings.TrimSpace(steps[0].commands) + " >example.log &\n"},
-		{commands: "until grep -q '^[1-9][0-9]* admitted' example.log; do\n" +
-			"kill -0 $!; sleep 0.1; done\n"},
-		{commands: stop[1] + "\nwait $(cat data/*.pid)\n"},
-	})
+	outputs := runSteps(t, clone, append(steps, step{commands: "wait\n"}))
+	for i, s := range steps {
+		if !s.matches(outputs[i]) {
+			t.Errorf("line %d:\n%s\nprinted unexpected output:\n%s", s.line, s.commands, outputs[i])
+		}
+	}
 }
+
+// examples runs the example programs that no page runs, against a limit of one request per key.
+const examples = `go build -o bin/ ./examples/embed ./examples/handler
+PATH="$PWD/bin:$PATH"
+cd "$(mktemp -d)"
+leased serve --bootstrap-expect 1 >node.log 2>&1 &
+echo 'budgets: [{name: users, keyed: true, limits: [{metric: requests, amount: 1, per: 1h}]}]' |
+  leased budget apply -f -
+handler 127.0.0.1:7101 >handler.log 2>&1 &
+until curl -s 127.0.0.1:8081; do kill -0 $!; sleep 0.1; done
+curl -s -H 'Api-Key: ann' 127.0.0.1:8081 | grep hello
+curl -s -H 'Api-Key: ann' 127.0.0.1:8081 | grep '"status":429'
+embed -budget users -key bob 127.0.0.1:7101 >embed.log 2>&1 &
+until grep -s '^1 admitted' embed.log; do kill -0 $!; sleep 0.1; done
+kill $(jobs -p)
+wait
+`
 
 // runSteps runs steps in one shell, in dir, and returns the output of each.
 func runSteps(t *testing.T, dir string, steps []step) (outputs []string) {
@@ -136,7 +164,11 @@ func runSteps(t *testing.T, dir string, steps []step) (outputs []string) {
 	}
 	ctx, stop := signal.NotifyContext(t.Context(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	ctx, cancel := context.WithTimeout(ctx, pageTimeout)
+	timeout := pageTimeout
+	if *fresh {
+		timeout = freshTimeout
+	}
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	shell := exec.CommandContext(ctx, "bash", "-c", script)
 	shell.Dir, shell.Env, shell.Stderr = dir, environment(t, scratch), os.Stderr
@@ -175,7 +207,8 @@ func environment(t *testing.T, scratch string) []string {
 	}
 	ignored := regexp.MustCompile(`^(LEASED_|OTEL_|OPENAI_|ANTHROPIC_|BASH_ENV=|CDPATH=)`)
 	return append(slices.DeleteFunc(os.Environ(), ignored.MatchString),
-		"REPOSITORY="+repository, "TMPDIR="+scratch, "LC_ALL=C", "no_proxy=127.0.0.1")
+		"REPOSITORY="+repository, "TMPDIR="+scratch, "LC_ALL=C", "no_proxy=127.0.0.1",
+		"XDG_STATE_HOME="+scratch, "PIP_DISABLE_PIP_VERSION_CHECK=1", "PIP_NO_CACHE_DIR=1")
 }
 
 // requireFreePorts keeps the commands from reaching a server that the test did not start.
@@ -190,13 +223,4 @@ func requireFreePorts(t *testing.T) {
 			t.Fatalf("the tutorials need port %d; stop the program that uses it: %v", port, err)
 		}
 	}
-}
-
-func readFile(t *testing.T, path string) string {
-	t.Helper()
-	data, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return string(data)
 }

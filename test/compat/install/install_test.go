@@ -152,8 +152,6 @@ func main() {
 
 func spend(ctx context.Context) error {
 ` + example + `}
-
-func call(context.Context) error { panic("admitted by nobody") }
 `)
 }
 

@@ -51,8 +51,9 @@ class Sandbox:
         self.run("npm", "install", "--offline", "--ignore-scripts", file)
 
     def program(self, language):
-        """Return the command that runs the README's program."""
-        page = (ROOT / "README.md").read_text()
+        """Return the command that runs the first program of the README or installation guide."""
+        source = "README.md" if language == "python" else "docs/start/installation.md"
+        page = (ROOT / source).read_text()
         code = re.search(rf"^```{language}\n(.*?)^```", page, re.M | re.S)[1]
         assert len(code.splitlines()) <= 5
         client = "python" if language == "python" else "typescript"
