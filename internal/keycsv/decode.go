@@ -11,11 +11,8 @@ import (
 	"regexp"
 	"unicode/utf8"
 
-	"golang.org/x/text/encoding/charmap"
-	"golang.org/x/text/encoding/unicode"
+	"github.com/leased-io/leased/internal/textfile"
 )
-
-const utf8BOM = "\xef\xbb\xbf"
 
 var (
 	// bareFormula matches the cell ="007" without the outer quotes that CSV requires.
@@ -52,29 +49,23 @@ type decoder struct {
 func newDecoder(file io.Reader) *decoder {
 	d := &decoder{file: io.LimitedReader{R: file, N: MaxFileBytes + 1}}
 	buffered := bufio.NewReaderSize(&d.file, 64<<10)
-	head, err := buffered.Peek(4)
-	starts := func(prefix string) bool { return bytes.HasPrefix(head, []byte(prefix)) }
-	var text io.Reader = buffered
-	fromUTF16 := func(order unicode.Endianness) {
-		text, d.utf16 = unicode.UTF16(order, unicode.UseBOM).NewDecoder().Reader(buffered), true
-	}
-	switch {
+	head, err := buffered.Peek(textfile.MagicBytes)
+	switch kind := textfile.Detect(head); {
 	case err != nil && !errors.Is(err, io.EOF):
 		d.err = err
 	case sizeOf(file) > MaxFileBytes:
 		d.err = errTooLarge
-	case starts("PK\x03\x04"), starts("\xd0\xcf\x11\xe0"):
+	case kind == textfile.Workbook:
 		d.err = errors.New("the file is a workbook or a ZIP archive: save the sheet as CSV")
-	case starts("\x1f\x8b"), starts("\x28\xb5\x2f\xfd"):
+	case kind == textfile.Parquet:
+		d.err = errNotText
+	case kind != textfile.Text:
 		d.err = errors.New("the file is compressed: decompress it first")
-	case starts("\xff\xfe"), len(head) > 1 && head[0] != 0 && head[1] == 0:
-		fromUTF16(unicode.LittleEndian)
-	case starts("\xfe\xff"), len(head) > 1 && head[0] == 0 && head[1] != 0:
-		fromUTF16(unicode.BigEndian)
 	}
-	d.lines = bufio.NewScanner(text)
+	text, utf16 := textfile.FromUTF16(buffered, head)
+	d.lines, d.utf16 = bufio.NewScanner(text), utf16
 	d.lines.Buffer(nil, maxRowBytes)
-	d.lines.Split(scanLines)
+	d.lines.Split(textfile.ScanLines)
 	return d
 }
 
@@ -86,20 +77,6 @@ func sizeOf(file io.Reader) int64 {
 		}
 	}
 	return 0
-}
-
-// scanLines is a bufio.SplitFunc for lines that end with \n, \r\n or \r.
-func scanLines(data []byte, atEOF bool) (advance int, line []byte, err error) {
-	end := bytes.IndexAny(data, "\r\n")
-	switch {
-	case end < 0 && atEOF && len(data) > 0:
-		return len(data), data, nil
-	case end < 0, data[end] == '\r' && end+1 == len(data) && !atEOF:
-		return 0, nil, nil
-	case bytes.HasPrefix(data[end:], []byte("\r\n")):
-		return end + 2, data[:end], nil
-	}
-	return end + 1, data[:end], nil
 }
 
 // next returns the next line without its ending, valid until the next call. It reports false at the
@@ -121,7 +98,7 @@ func (d *decoder) next() (line []byte, ok bool) {
 		line = d.toUTF8(d.lines.Bytes())
 	}
 	if d.line == 1 {
-		line = bytes.TrimPrefix(line, []byte(utf8BOM))
+		line = bytes.TrimPrefix(line, []byte(textfile.BOM))
 	}
 	if bytes.Contains(line, []byte(`="`)) {
 		line = bareFormula.ReplaceAll(line, []byte(`$1"=""$2"""`))
@@ -137,7 +114,7 @@ func (d *decoder) toUTF8(line []byte) []byte {
 		d.multibyte = d.multibyte || hasMultibyteUTF8(line)
 		if converted = !utf8.Valid(line); converted {
 			d.legacyLine = cmp.Or(d.legacyLine, d.line)
-			line, d.err = charmap.Windows1252.NewDecoder().Bytes(line)
+			line = textfile.AppendWindows1252(nil, line)
 		}
 	}
 	switch {

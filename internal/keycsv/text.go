@@ -5,6 +5,8 @@ import (
 	"strings"
 	"unicode"
 	"unicode/utf8"
+
+	"github.com/leased-io/leased/internal/textfile"
 )
 
 const months = `(?:jan|feb|mar|apr|may|jun|jul|aug|sep|oct|nov|dec)[a-z]{0,6}`
@@ -50,7 +52,7 @@ func keyText(key string) string {
 }
 
 func keyNeedsApostrophe(key string) bool {
-	return needsApostrophe(key) || isSummaryLabel(strings.TrimLeft(key, "'"))
+	return needsApostrophe(key) || textfile.IsSummaryLabel(strings.TrimLeft(key, "'"))
 }
 
 // fromText is the inverse of Text and keyText. It also reads ="007", which other programs write for
