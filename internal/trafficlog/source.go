@@ -1,0 +1,183 @@
+package trafficlog
+
+import (
+	"bytes"
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+)
+
+// source turns the lines of one file into entries.
+type source struct {
+	layout
+	in      *input
+	lines   *scanner
+	gateway *gatewayCells // nil for other formats
+
+	timeField   string
+	timeCells   []int
+	times       timeParser
+	newestFirst bool
+	columns     []column
+	numbers     numberParser
+
+	position     int64 // the time that the reading has reached
+	records      int64
+	firstProblem error
+	ended        bool
+
+	values  []byte // of the last record, for unpackValues
+	fault   []byte // the text to show for the last problem
+	scratch []byte
+}
+
+func newSource(in *input, o Options) (*source, error) {
+	l, err := detect(in, o)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", in.name, err)
+	}
+	s := &source{layout: l, in: in, lines: in.scanAll(l.split)}
+	table, isCSV := l.parser.(*csvParser)
+	s.numbers = newNumberParser(o.Decimal, !isCSV || table.separator == ',')
+	if l.Format == FormatGateway {
+		s.gateway = &gatewayCells{l.parser.index("msg"), l.parser.index("duration_ms")}
+	}
+	if len(l.Fields) == 0 {
+		return nil, s.sampleTimes() // says why no line has a field
+	}
+	err = &HintError{fmt.Sprintf("%s: no time field among %s", s.Name, s.fieldList()),
+		"name it with --time-field"}
+	if o.TimeField != "" {
+		err = fmt.Errorf("--time-field: %w", s.unknownField(o.TimeField))
+	}
+	for _, fields := range timeFields(l.Fields, o.TimeField) {
+		s.timeField, s.times = strings.Join(fields, "+"), newTimeParser(o)
+		s.times.relativeUnit = impliedUnit(s.timeField, l.Fields)
+		if s.timeCells, err = s.indexes(fields); err != nil {
+			return nil, err
+		}
+		_ = s.sampleTimes() // learns the order of day and month, which the first lines may not show
+		if err = s.sampleTimes(); err == nil {
+			return s, nil
+		}
+	}
+	return nil, err
+}
+
+// sampleTimes finds the start and direction of the file. It fails if the sample has no time.
+func (s *source) sampleTimes() error {
+	var (
+		firstProblem        error
+		previous            int64
+		records, ups, downs int
+	)
+	s.position = math.MaxInt64
+	for lines := s.in.scanSample(s.split); lines.Scan(); {
+		e, problem := s.read(lines)
+		if problem != nil {
+			if problem != errSkip && firstProblem == nil {
+				firstProblem = problem.at(s.Name, lines.line, s.fault)
+			}
+			continue
+		}
+		if records++; records > 1 && e.time > previous {
+			ups++
+		} else if records > 1 && e.time < previous {
+			downs++
+		}
+		previous, s.position = e.time, min(s.position, e.time)
+	}
+	s.newestFirst = downs > 4*ups
+	s.times.rewind()
+	switch {
+	case records > 0:
+		return nil
+	case firstProblem != nil:
+		return fmt.Errorf("no readable line: %w", firstProblem)
+	case !s.in.complete:
+		return fmt.Errorf("%s: no request in the first %d KiB", s.Name, len(s.in.sample)>>10)
+	}
+	return fmt.Errorf("%s: %w", s.Name, errEmpty)
+}
+
+// read converts the scanner's current record. It sets s.values, or s.fault if there is a problem.
+func (s *source) read(lines *scanner) (entry, *lineError) {
+	e := entry{line: lines.line, reversed: s.newestFirst}
+	s.fault = lines.record()
+	if lines.overlong {
+		return e, errLongLine
+	}
+	if len(bytes.TrimSpace(s.fault)) == 0 {
+		return e, errSkip
+	}
+	cells, problem := s.parser.parse(s.fault, e.line)
+	if problem == nil {
+		e.time, problem = s.readTime(cells)
+	}
+	if problem == nil && s.gateway != nil {
+		problem = s.gateway.adjust(&e, cells)
+	}
+	if problem == nil {
+		return e, s.packValues(cells)
+	}
+	if table, ok := s.parser.(*csvParser); ok {
+		problem = table.reconsider(problem)
+	}
+	return e, problem
+}
+
+func (s *source) readTime(cells [][]byte) (int64, *lineError) {
+	s.scratch = s.scratch[:0]
+	for _, i := range s.timeCells {
+		s.scratch = append(append(s.scratch, cellAt(cells, i)...), ' ')
+	}
+	text := bytes.TrimSpace(s.scratch)
+	if len(text) == 0 {
+		return 0, errNoTime
+	}
+	t, problem := s.times.parse(text)
+	if problem != nil {
+		s.fault = text
+	}
+	return t, problem
+}
+
+func cellAt(cells [][]byte, i int) []byte {
+	if i < 0 || i >= len(cells) {
+		return nil
+	}
+	return cells[i]
+}
+
+// indexes returns the positions of fields among the cells.
+func (s *source) indexes(fields []string) ([]int, error) {
+	cells := make([]int, len(fields))
+	for i, field := range fields {
+		if slices.Contains(s.Fields[slices.Index(s.Fields, field)+1:], field) {
+			return nil, fmt.Errorf("%s: two columns are named %q: rename one", s.Name, field)
+		}
+		cells[i] = s.parser.index(field)
+	}
+	return cells, nil
+}
+
+func (s *source) has(name string) bool {
+	found, _ := resolve(s.Fields, name)
+	return found != nil
+}
+
+func (s *source) unknownField(name string) error {
+	return fmt.Errorf("%s has no field %q: its fields are %s", s.Name, name, s.fieldList())
+}
+
+// fieldList lists the file's fields, and the standard names that it supports, for a message.
+func (s *source) fieldList() string {
+	names := slices.DeleteFunc(slices.Clone(s.Fields), func(name string) bool { return name == "" })
+	for _, standard := range standardFields {
+		if findField(names, standard.name) == nil && s.has(standard.name) {
+			names = append(names, standard.name)
+		}
+	}
+	return printable(fmt.Sprintf("%.1000s", strings.Join(names, ", ")))
+}

@@ -1,0 +1,251 @@
+package trafficlog
+
+import (
+	"bytes"
+	"cmp"
+	"strconv"
+	"time"
+)
+
+// The supported years, whose Unix nanoseconds fit into an int64 with room to spare.
+const (
+	minYear     = 1900
+	maxYear     = 2199
+	maxUnixNano = 7_258_118_400 * int64(time.Second) // the end of maxYear
+)
+
+const (
+	timeHint = "want a time such as 2025-03-14T09:26:53Z or a Unix time; --time-field selects " +
+		"another field"
+	orderHint = "set --time-format to dmy, mdy or ymd"
+)
+
+var (
+	errNoTime   = &lineError{cause: "time is missing", hint: timeHint}
+	errTime     = &lineError{cause: "invalid time", hint: timeHint}
+	errDateOnly = &lineError{cause: "date has no time of day",
+		hint: "name both columns with --time-field DATE+TIME"}
+	errUnit = &lineError{cause: "numeric time is not a recent Unix time, so its unit is unknown",
+		hint: "set --time-format to s, ms, us or ns, or to excel for a spreadsheet's serial dates"}
+	errRounded = &lineError{cause: "time was rounded to scientific notation",
+		hint: "export the column with all its digits"}
+	errZoneName = &lineError{cause: "ambiguous time zone abbreviation", fatal: true,
+		hint: "set --time-zone to the zone that uses it, such as America/Chicago"}
+	errMixedZones = &lineError{cause: "some times have a zone and others have none", fatal: true,
+		hint: "set --time-zone for those without one"}
+	errDateOrder = &lineError{cause: "the order of day and month is ambiguous", hint: orderHint,
+		fatal: true}
+	errMixedOrder = &lineError{cause: "the file has both day-first and month-first dates",
+		hint: orderHint, fatal: true}
+)
+
+var timeUnits = map[string]time.Duration{
+	"s": time.Second, "sec": time.Second, "seconds": time.Second, "ms": time.Millisecond,
+	"millis": time.Millisecond, "milliseconds": time.Millisecond, "us": time.Microsecond,
+	"ns": time.Nanosecond,
+}
+
+// epochUnits has the unit of a Unix time since 2001, by its number of digits.
+var epochUnits = [20]time.Duration{
+	10: time.Second, 13: time.Millisecond, 16: time.Microsecond, 19: time.Nanosecond,
+}
+
+// timeParser converts the times of one file to Unix nanoseconds, and learns their date order.
+type timeParser struct {
+	format       string         // Options.TimeFormat
+	zone         *time.Location // Options.Zone
+	unit         time.Duration  // of all numbers; 0: detect it
+	relativeUnit time.Duration  // of numbers that are not Unix times; 0: unknown
+	order        string         // "dmy", "mdy", "ymd", or "" while it is unknown
+
+	sawLocal, sawZoned, sawRelative bool
+
+	previous     int64
+	previousText []byte // a busy log repeats the same second
+	digits       []byte
+}
+
+func newTimeParser(o Options) timeParser {
+	p := timeParser{format: o.TimeFormat, zone: o.Zone, unit: timeUnits[o.TimeFormat]}
+	if p.unit == 0 && p.format != "excel" {
+		p.order = p.format
+	}
+	return p
+}
+
+// rewind prepares for another pass over the file. It keeps the date order.
+func (p *timeParser) rewind() {
+	p.previous, p.previousText, p.sawLocal, p.sawZoned = 0, nil, false, false
+}
+
+// parse converts text, which must not be empty.
+func (p *timeParser) parse(text []byte) (t int64, problem *lineError) {
+	if bytes.Equal(text, p.previousText) {
+		return p.previous, nil
+	}
+	if p.scanNumber(text) {
+		t, problem = p.parseNumber(text)
+	} else {
+		t, problem = p.parseDate(text)
+	}
+	switch {
+	case problem != nil:
+		return 0, problem
+	case p.sawLocal && p.sawZoned && p.zone == nil:
+		return 0, errMixedZones
+	}
+	p.previous, p.previousText = t, append(p.previousText[:0], text...)
+	return t, nil
+}
+
+// scanNumber reports whether text is a number, and stores it in p.digits.
+func (p *timeParser) scanNumber(text []byte) (ok bool) {
+	if bytes.IndexByte(text, ':') >= 0 {
+		return false
+	}
+	if p.digits, ok = appendDecimal(p.digits[:0], text, '.'); !ok {
+		p.digits, ok = appendDecimal(p.digits[:0], text, ',')
+	}
+	return ok
+}
+
+func (p *timeParser) parseNumber(text []byte) (int64, *lineError) {
+	whole, fraction, _ := bytes.Cut(p.digits, []byte("."))
+	n, err := strconv.ParseInt(string(whole), 10, 64)
+	if err != nil || len(whole) >= len(epochUnits) {
+		return 0, errTime
+	}
+	epochUnit := epochUnits[len(whole)]
+	if p.sawRelative { // a long trace in microseconds reaches ten digits
+		epochUnit = 0
+	}
+	unit := int64(cmp.Or(p.unit, epochUnit, p.relativeUnit))
+	switch exponent := bytes.IndexByte(text, 'E'); {
+	case p.format == "excel":
+		return p.parseSerialDate()
+	case epochUnit != 0 && exponent >= 0 && exponent <= len("1.74194"): // a spreadsheet's default
+		return 0, errRounded
+	case unit == 0 && len(whole) == len("20060102150405"):
+		return p.parseDate(text)
+	case unit == 0 || p.unit == 0 && epochUnit == 0 && p.sawZoned:
+		return 0, errUnit
+	case n >= maxUnixNano/unit:
+		return 0, errTime
+	case epochUnit != 0:
+		p.sawZoned = true
+	default:
+		if problem := p.checkRelative(text); problem != nil {
+			return 0, problem
+		}
+	}
+	return n*unit + nanoseconds(fraction)*unit/int64(time.Second), nil
+}
+
+// checkRelative rejects a relative time such as 1,500, which may be 1.5 or 1500.
+func (p *timeParser) checkRelative(text []byte) *lineError {
+	if _, after, ok := bytes.Cut(text, []byte(",")); ok && len(after) == 3 && text[0] != '0' &&
+		len(text) <= len("999,999") {
+		return errAmbiguousTime
+	}
+	p.sawRelative = true
+	return nil
+}
+
+var errAmbiguousTime = &lineError{cause: "the comma in a time may mark thousands or decimals",
+	hint: "write times with a decimal point and no separators", fatal: true}
+
+// parseSerialDate converts a spreadsheet's days since 1899-12-30, to the millisecond.
+func (p *timeParser) parseSerialDate() (int64, *lineError) {
+	const unixEpochDay, millisPerDay, lastDay = 25569, 86400e3, 109574
+	days, err := strconv.ParseFloat(string(p.digits), 64)
+	if err != nil || days < unixEpochDay || days > lastDay {
+		return 0, errTime
+	}
+	return p.inZone(time.UnixMilli(int64((days-unixEpochDay)*millisPerDay+0.5)), nil)
+}
+
+func (p *timeParser) parseDate(text []byte) (int64, *lineError) {
+	var d dateTime
+	if !d.scan(text) {
+		return 0, errTime
+	}
+	if !d.hasClock {
+		return 0, errDateOnly
+	}
+	year, month, day, problem := p.orderDate(&d)
+	if problem != nil {
+		return 0, problem
+	}
+	if year < 100 && !d.longYear {
+		year = 1969 + (year+31)%100 // as in POSIX, 69 is 1969 and 68 is 2068
+	}
+	midnight := time.Date(year, time.Month(month), day, 0, 0, 0, 0, time.UTC)
+	if year < minYear || year > maxYear || month < 1 || month > 12 || midnight.Day() != day {
+		return 0, errTime
+	}
+	if !d.hasOffset {
+		return p.inZone(midnight.Add(d.clock), d.zoneName)
+	}
+	p.sawZoned = true
+	return midnight.UnixNano() + int64(d.clock-d.offset), nil
+}
+
+// orderDate assigns the numbers of a date to year, month and day.
+func (p *timeParser) orderDate(d *dateTime) (year, month, day int, problem *lineError) {
+	a, b, c := d.numbers[0], d.numbers[1], d.numbers[2]
+	yearFirst := a > 31 || p.order == "ymd" && !d.longYear
+	evidence := ""
+	switch {
+	case d.month != 0 && yearFirst:
+		return a, d.month, b, nil
+	case d.month != 0:
+		return b, d.month, a, nil
+	case yearFirst:
+		return a, b, c, nil
+	case min(a, b) > 12 || min(a, b) == 0 || b > 31 || p.order == "ymd":
+		return 0, 0, 0, errTime
+	case p.order != "" && p.order == p.format:
+	case d.separator == '-' && !d.longYear: // 25-03-14
+		return 0, 0, 0, errDateOrder
+	case b > 12:
+		evidence = "mdy"
+	case a > 12, d.separator == '.' && p.order == "":
+		evidence = "dmy"
+	}
+	switch p.order = cmp.Or(p.order, evidence); {
+	case evidence != "" && evidence != p.order:
+		return 0, 0, 0, errMixedOrder
+	case p.order == "" && a != b:
+		return 0, 0, 0, errDateOrder
+	case p.order == "mdy":
+		return c, a, b, nil
+	}
+	return c, b, a, nil
+}
+
+// inZone converts a wall-clock time, given as UTC, with an optional zone abbreviation. In the hour
+// that repeats when daylight saving time ends, the time nearer to the previous line's applies.
+func (p *timeParser) inZone(wall time.Time, abbreviation []byte) (int64, *lineError) {
+	if p.zone == nil {
+		if abbreviation != nil {
+			return 0, errZoneName
+		}
+		p.sawLocal = true
+		return wall.UnixNano(), nil
+	}
+	best, problem := int64(0), errTime // the clocks skipped this time
+	if abbreviation != nil {
+		problem = errZoneName
+	}
+	distance := func(t int64) time.Duration { return time.Duration(t - p.previous).Abs() }
+	for _, shift := range [...]time.Duration{-24 * time.Hour, 24 * time.Hour} {
+		_, offset := wall.Add(shift).In(p.zone).Zone()
+		t := wall.Add(-time.Duration(offset) * time.Second)
+		name, actual := t.In(p.zone).Zone()
+		if actual == offset && (abbreviation == nil || name == string(abbreviation)) &&
+			(problem != nil || distance(t.UnixNano()) < distance(best)) {
+			best, problem = t.UnixNano(), nil
+		}
+	}
+	return best, problem
+}
