@@ -139,7 +139,7 @@ func (s *State) decide(ss *session, sc *scope, r *lease.Request) Result {
 			s.emitDeny(ss, r, l, key, *denial, sc.amountOf(denial.Limit))
 		}
 		return Result{Code: CodeDenied, Denial: denial,
-			Refusal: Refusal{l.Serial(), l.DenialReason(key, denial.Left)}}
+			Refusal: Refusal{l.Serial(), l.DenialReason(key, denial.Left), sc.isShadow()}}
 	}
 	return Result{Code: CodeDone, Grants: s.grant(ss, sc, r), Denial: partialDenial}
 }

@@ -286,7 +286,8 @@ func (d *decider) deny() {
 		}
 	}
 	w := &d.draws[a.Limit]
-	d.denials = append(d.denials, DeniedItem{d.item, Refusal{w.limit.Serial(), reason}, w.Key})
+	refusal := Refusal{w.limit.Serial(), reason, d.sessions[d.parts[w.part].Session].scope.isShadow()}
+	d.denials = append(d.denials, DeniedItem{d.item, refusal, w.Key})
 }
 
 // freeGrantTTL is how long a grant is valid if all of its costs are 0. Any duration would be safe.

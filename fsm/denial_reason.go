@@ -10,6 +10,8 @@ import (
 type Refusal struct {
 	Limit  uint64 // the limit's serial number; 0 if nothing was refused
 	Reason Reason
+	// Shadow reports that the request was for a budget in shadow mode, so its limiter admits it.
+	Shadow bool
 }
 
 // The reasons for a refusal.

@@ -60,6 +60,9 @@ func newHierarchy(policies []*policy) *hierarchy {
 	return h
 }
 
+// isShadow reports whether requests are in shadow mode. The modes of the ancestors do not matter.
+func (h *hierarchy) isShadow() bool { return h.rules != nil && h.rules.Mode == budget.ModeShadow }
+
 func limitSerials(states []*ledger.Limit) (lives []uint64) {
 	for _, l := range states {
 		lives = append(lives, l.Serial())

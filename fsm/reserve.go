@@ -235,7 +235,7 @@ func (s *State) denyReservation(ss *session, at *scope, asks []lease.Ask) (denie
 	}
 	l, key := at.limit(denial.Limit)
 	denied = Result{Code: CodeDenied, Denial: denial,
-		Refusal: Refusal{l.Serial(), l.DenialReason(key, denial.Left)}}
+		Refusal: Refusal{l.Serial(), l.DenialReason(key, denial.Left), at.isShadow()}}
 	denied.Limits, denied.Detail = at.only(denial.Limit)
 	denial.Limit = 0
 	return denied, true

@@ -166,7 +166,7 @@ func (s *State) predictDenial(at *scope, asks []lease.Ask, t budget.Instant) Res
 		d, reason := l.DenialAt(key, a, t)
 		d.Left, guess = lefts[a.Limit], guess || d.Guess
 		if res.Denial == nil || d.RetryAfter > res.Denial.RetryAfter {
-			res.Denial, res.Refusal = &d, Refusal{l.Serial(), reason}
+			res.Denial, res.Refusal = &d, Refusal{l.Serial(), reason, at.isShadow()}
 		}
 	}
 	if res.Denial.Guess = guess; !guess {

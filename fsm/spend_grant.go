@@ -82,7 +82,8 @@ func (q *holdRequest) claimOn(l moneyLimit) holds.Claim {
 
 func (q *holdRequest) countDenial(answer *spend.Answer, l *ledger.Limit, reason Reason) {
 	if q.Prefetch == 0 {
-		answer.Denials = append(answer.Denials, spend.Denial{Limit: l.Serial(), Reason: uint8(reason)})
+		answer.Denials = append(answer.Denials,
+			spend.Denial{Limit: l.Serial(), Reason: uint8(reason), Shadow: q.sc.isShadow()})
 	}
 }
 

@@ -1,6 +1,20 @@
 package fsm
 
-import "github.com/leased-io/leased/core/budget"
+import (
+	"slices"
+
+	"github.com/leased-io/leased/core/budget"
+)
+
+// InShadowMode reports whether a budget is in shadow mode. If it is, enforcedBelow reports that a
+// descendant is not, and so enforces the budget's limits on its own requests.
+func (s *State) InShadowMode(name string) (shadow, enforcedBelow bool) {
+	if p := s.budgets[name]; p == nil || !p.hierarchy.isShadow() {
+		return false, false
+	}
+	return true, slices.ContainsFunc(s.descendants(name),
+		func(below string) bool { return !s.budgets[below].hierarchy.isShadow() })
+}
 
 // Throttles returns the state of each limit of a budget for a key at now.
 func (s *State) Throttles(name, key string, now budget.Instant) (all []Throttle) {

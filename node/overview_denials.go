@@ -98,7 +98,7 @@ func (n *Node) denials() (all []overview.Denial) {
 	})
 	for _, d := range denied {
 		all = append(all, overview.Denial{LimitName: names[d.Limit], Reason: d.Reason.String(),
-			Count: d.Count, LastAgoMS: time.Since(d.Last).Milliseconds()})
+			Count: d.Count, LastAgoMS: time.Since(d.Last).Milliseconds(), Shadow: d.Shadow})
 	}
 	return all
 }

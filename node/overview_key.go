@@ -23,6 +23,7 @@ func (s *search) report(k fsm.AccountKey) (overview.Key, bool) {
 		accounts = st.AccountsOf(k.Budget, k.Key)
 		settings, _ := st.KeySettings(k.Budget, k.Key, s.now)
 		report.Plan, report.Blocked = settings.Plan, settings.Blocked
+		report.Shadow, report.EnforcedBelow = st.InShadowMode(k.Budget)
 		report.Usage = slices.Concat(usageSeries(st, k, fsm.ByHour, s.now),
 			usageSeries(st, k, fsm.ByDay, s.now))
 	})

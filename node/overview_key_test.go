@@ -168,3 +168,37 @@ func TestSlowListsAreReused(t *testing.T) {
 		}
 	})
 }
+
+// A key in shadow mode was reported as throttled. Only the mode of the requested budget counts.
+func TestShadowModeIsNotThrottling(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		leader := startVirtual(t, 1, nil).leader("")
+		modes := map[bool]budget.Rules{true: {Mode: budget.ModeShadow}}
+		for i, shadow := range []struct{ child, parent bool }{{true, false}, {false, true}, {true, true}} {
+			child, parent := fmt.Sprint("child", i), fmt.Sprint("parent", i)
+			for _, b := range []budget.Budget{
+				{Name: parent, Rules: modes[shadow.parent],
+					Limits: []budget.Limit{{Metric: "calls", Amount: 1, Per: time.Hour}}},
+				{Name: child, Rules: modes[shadow.child], Parent: parent, Keyed: true,
+					Limits: []budget.Limit{{Metric: "calls", Amount: 9, Per: time.Hour}}},
+			} {
+				propose(t, leader, fsm.Command{PutBudget: &fsm.PutBudget{Budget: b}})
+			}
+			for range 2 { // the parent denies the second
+				open := propose(t, leader, fsm.Command{OpenSession: &fsm.OpenSession{Budget: child, Key: "ann"}})
+				cmd := (&holder{session: open.Session, revision: open.Revision}).ask(1)
+				cmd.Acquire.Asks = append(cmd.Acquire.Asks, lease.Ask{Limit: 1, Need: 1, Want: 1})
+				propose(t, leader, cmd)
+			}
+			k := overviewOf(t, leader, child+" ann").Keys[0]
+			if k.Throttled == shadow.child || k.WouldThrottle != shadow.child ||
+				strings.Contains(k.Explanation, "shadow mode") != shadow.child {
+				t.Errorf("%+v: got key %+v", shadow, k)
+			}
+			d := overviewOf(t, leader, parent)
+			if d.Denials[0].Shadow != shadow.child || d.Limits[0].Shadow != (shadow.child && shadow.parent) {
+				t.Errorf("%+v: got denials %+v and limits %+v", shadow, d.Denials, d.Limits)
+			}
+		}
+	})
+}

@@ -85,14 +85,19 @@ func (s *search) limitsShown(keys map[fsm.AccountKey]bool, inUse int) ([]overvie
 		}
 	}
 	maps.DeleteFunc(keys, func(k fsm.AccountKey, _ bool) bool { return !s.matches(k) })
-	top := overview.NewTop(overview.MaxLimits, overview.ByUse)
+	top, unenforced := overview.NewTop(overview.MaxLimits, overview.ByUse), map[string]bool{}
 	for chunk := range slices.Chunk(slices.Collect(maps.Keys(keys)), seenAtOnce) {
 		s.node.fsm.View(func(st *fsm.State) {
 			for _, k := range chunk {
 				limits, keyed := st.Use(k.Budget, k.Key, s.now)
+				if _, known := unenforced[k.Budget]; !known {
+					shadow, enforcedBelow := st.InShadowMode(k.Budget)
+					unenforced[k.Budget] = shadow && !enforcedBelow
+				}
 				for _, in := range limits {
 					l := overview.Limit{LimitName: overview.Name(k.Budget, in.Limit), Key: k.Key,
-						Keyed: keyed, Blocked: in.Limit.Blocked, Parts: int64(in.Parts)}
+						Keyed: keyed, Blocked: in.Limit.Blocked, Parts: int64(in.Parts),
+						Shadow: unenforced[k.Budget]}
 					l.Set(in.Limit, money.WithDebt(in.Used, in.Debt, l.Metric), in.Left, in.Ends.Sub(s.now))
 					if top.Add(l); keyed && in.Used > 0 {
 						inUse--

@@ -133,6 +133,8 @@ type Limit struct {
 	Parts int64 `json:"parts,omitempty"`
 	// Blocked says that the limit grants nothing, whatever its amount.
 	Blocked bool `json:"blocked,omitempty"`
+	// Shadow says that the limit is not enforced: its budget and all below it are in shadow mode.
+	Shadow bool `json:"shadow,omitempty"`
 	*Window
 }
 
@@ -175,4 +177,6 @@ type Denial struct {
 	Reason    string `json:"reason"` // used_up, shared, opening, too_large or blocked
 	Count     uint64 `json:"count"`
 	LastAgoMS int64  `json:"last_ago_ms"`
+	// Shadow says that the requests were for a budget in shadow mode, and were admitted anyway.
+	Shadow bool `json:"shadow,omitempty"`
 }

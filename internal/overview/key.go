@@ -33,6 +33,11 @@ type Key struct {
 	// Blocked says that the whole key is blocked, and Throttled that it gets no new credits.
 	Blocked   bool `json:"blocked,omitempty"`
 	Throttled bool `json:"throttled"`
+	// Shadow says that the budget is in shadow mode. WouldThrottle then replaces Throttled, and
+	// EnforcedBelow says that a child budget enforces these limits on its own requests.
+	Shadow        bool `json:"shadow,omitempty"`
+	WouldThrottle bool `json:"would_throttle,omitempty"`
+	EnforcedBelow bool `json:"enforced_below,omitempty"`
 	// Explanation names the limit that denies the key, and says when that ends.
 	Explanation string `json:"explanation"`
 	// Limits are those of the budget, and then those of its ancestors.
@@ -81,9 +86,22 @@ type Change struct {
 	Text   string `json:"text"`
 }
 
-// Explain sets Throttled and Explanation from the other fields. If several limits deny the key, the
-// explanation names the one that clears last.
+// Explain sets Throttled, WouldThrottle and Explanation from the other fields.
 func (k *Key) Explain() {
+	if k.explainEnforced(); !k.Shadow {
+		return
+	}
+	k.Throttled, k.WouldThrottle = false, k.Throttled
+	k.Explanation = fmt.Sprintf("Budget %s is in shadow mode, so it admits every request. %s",
+		k.Budget, k.Explanation)
+	if k.EnforcedBelow {
+		k.Explanation += " Child budgets that are not in shadow mode do enforce these limits."
+	}
+}
+
+// explainEnforced is Explain as if the budget were enforced. If several limits deny the key, the
+// explanation names the one that clears last.
+func (k *Key) explainEnforced() {
 	denying := slices.DeleteFunc(slices.Clone(k.Limits),
 		func(l KeyLimit) bool { return l.Reason == "" })
 	if k.Throttled = len(denying) > 0; !k.Throttled {
@@ -134,8 +152,12 @@ func (k *Key) explainAdmitted() string {
 			l = other
 		}
 	}
-	text := fmt.Sprintf("%s has %s left; a request that costs more is denied.", k.subject(l),
-		l.format(l.Left))
+	verb := "is"
+	if k.Shadow {
+		verb = "would be"
+	}
+	text := fmt.Sprintf("%s has %s left; a request that costs more %s denied.", k.subject(l),
+		l.format(l.Left), verb)
 	if IsByRequest(l.Amount) {
 		text = fmt.Sprintf("Each request carries its own limit of %s; the key has used %s.", l.Text,
 			l.format(l.Spent+l.Leased))

@@ -134,7 +134,12 @@ func newPlan(files *budget.Parsed, existing []admin.BudgetStatus, pruned []strin
 		s := &p.Steps[i]
 		st := statuses[s.Desired.Name]
 		s.revision = st.Revision
-		p.DenialWarnings = append(p.DenialWarnings, s.denialWarnings(st.Limits)...)
+		for _, warning := range s.denialWarnings(st.Limits) {
+			if s.Desired.Mode == budget.ModeShadow {
+				warning += " (not enforced for requests in shadow mode)"
+			}
+			p.DenialWarnings = append(p.DenialWarnings, warning)
+		}
 		p.OverrideWarnings = append(p.OverrideWarnings, s.regionalWarnings()...)
 	}
 	return p, nil

@@ -33,6 +33,7 @@ type Answer struct {
 type Denial struct {
 	Limit  uint64
 	Reason uint8
+	Shadow bool // see fsm.Refusal
 }
 
 // Decision is the answer to an ask.

@@ -136,7 +136,7 @@ func (a *Alerter) checkBudget(
 				if l.Kind == budget.KindWindow {
 					w.window, quiet = status.Window, status.EndsIn+l.Per // an outage can delay its end
 				}
-				a.warn(w, l, b.readAt.Add(quiet))
+				a.warn(w, l, b.readAt.Add(quiet), b.Budget.Mode)
 			}
 		}
 		if q.Cursor = page.Next; q.Cursor == "" {
@@ -147,12 +147,16 @@ func (a *Alerter) checkBudget(
 	return alerts, errTooManyAccounts
 }
 
-func (a *Alerter) warn(w warning, l admin.AccountLimit, quietUntil time.Time) {
+func (a *Alerter) warn(w warning, l admin.AccountLimit, quietUntil time.Time, mode budget.Mode) {
 	if _, quiet := a.quietUntil[w]; quiet || len(a.quietUntil) >= maxAccounts {
 		return
 	}
 	a.quietUntil[w] = quietUntil
-	a.log.Warn("spend has reached the alert threshold", "budget", w.budget, "account", w.account,
+	log := a.log
+	if mode == budget.ModeShadow {
+		log = log.With("shadow", true)
+	}
+	log.Warn("spend has reached the alert threshold", "budget", w.budget, "account", w.account,
 		"per", w.per, "spent", money.Format(int64(spent(l))),
 		"threshold", money.Format(int64(w.threshold)), "limit", money.Format(int64(l.Amount)))
 }

@@ -38,7 +38,8 @@ func (d *denials) add(results []fsm.Result) {
 		d.addLocked(results[i].Refusal, now)
 		if answer := results[i].Spend; answer != nil {
 			for _, ask := range answer.Denials {
-				d.addLocked(fsm.Refusal{Limit: ask.Limit, Reason: fsm.Reason(ask.Reason)}, now)
+				d.addLocked(fsm.Refusal{Limit: ask.Limit, Reason: fsm.Reason(ask.Reason),
+					Shadow: ask.Shadow}, now)
 			}
 		}
 		if batch := results[i].Decided; batch != nil {
@@ -87,14 +88,26 @@ func (m *Metrics) Denials(inForce func(limit uint64) bool) []Denied {
 	return kept
 }
 
-var deniedDesc = prometheus.NewDesc("leased_denials_total",
-	"Credit requests denied by this node as the leader, by limit and reason.",
-	[]string{"budget", "metric", "kind", "per", "reason"}, nil)
+var (
+	denialLabels = []string{"budget", "metric", "kind", "per", "reason"}
+
+	deniedDesc = prometheus.NewDesc("leased_denials_total",
+		"Credit requests denied by this node as the leader, by limit and reason.", denialLabels, nil)
+	shadowDeniedDesc = prometheus.NewDesc("leased_shadow_denials_total",
+		"The part of leased_denials_total that shadow mode did not enforce.", denialLabels, nil)
+)
 
 // tellDenials tells how often each limit has denied.
 func tellDenials(to chan<- prometheus.Metric, all []overview.Denial) {
+	totals := map[[5]string]uint64{}
 	for _, d := range all {
-		to <- prometheus.MustNewConstMetric(deniedDesc, prometheus.CounterValue, float64(d.Count),
-			d.Budget, d.Metric, d.Kind, d.Per, d.Reason)
+		labels := [...]string{d.Budget, d.Metric, d.Kind, d.Per, d.Reason}
+		if totals[labels] += d.Count; d.Shadow {
+			to <- prometheus.MustNewConstMetric(shadowDeniedDesc, prometheus.CounterValue,
+				float64(d.Count), labels[:]...)
+		}
+	}
+	for labels, n := range totals { // in any order, as all series
+		to <- prometheus.MustNewConstMetric(deniedDesc, prometheus.CounterValue, float64(n), labels[:]...)
 	}
 }

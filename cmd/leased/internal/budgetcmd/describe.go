@@ -9,12 +9,14 @@ import (
 	"github.com/leased-io/leased/internal/money"
 )
 
+const shadowModeLine = "mode shadow: all requests are admitted; " +
+	"limiters count those that would be denied"
+
 // ruleLines returns a line for each rule of a budget that differs from the default.
 func ruleLines(b budget.Budget) (lines []string) {
 	switch b.Mode {
 	case budget.ModeShadow:
-		lines = append(lines,
-			"mode shadow: all requests are admitted; limiters count those that would be denied")
+		lines = append(lines, shadowModeLine)
 	case budget.ModeStrict:
 		lines = append(lines, "mode strict: every admission requires a request to the cluster")
 	}

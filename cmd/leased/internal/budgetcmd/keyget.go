@@ -23,6 +23,7 @@ type keyView struct {
 	Plan         string         `json:"plan,omitempty"`
 	Blocked      bool           `json:"blocked"`
 	BlockedForMS int64          `json:"blocked_for_ms,omitempty"`
+	Shadow       bool           `json:"shadow,omitempty"`
 	Limits       []keyLimitView `json:"limits"`
 }
 
@@ -76,13 +77,17 @@ amount, the setting that it comes from, and the key's usage.`,
 func printKey(out io.Writer, f cli.Format, status admin.BudgetStatus, k budget.KeySettings) error {
 	if f == cli.FormatJSON {
 		view := keyView{Budget: status.Budget.Name, Key: k.Key, Plan: k.Plan, Blocked: k.Blocked,
-			BlockedForMS: k.BlockedFor.Milliseconds(), Limits: []keyLimitView{}}
+			BlockedForMS: k.BlockedFor.Milliseconds(), Limits: []keyLimitView{},
+			Shadow: status.Budget.Mode == budget.ModeShadow}
 		for i, l := range newBudgetView(status, k.Key).Limits {
 			view.Limits = append(view.Limits, keyLimitView{l, amountSource(status, k, i)})
 		}
 		return cli.PrintJSON(out, view)
 	}
 	fmt.Fprintf(out, "key %q: %s\n", k.Key, describeKey(status.Budget, k))
+	if status.Budget.Mode == budget.ModeShadow {
+		fmt.Fprintln(out, shadowModeLine)
+	}
 	rows := [][]string{{"METRIC", "KIND", "AMOUNT", "PER", "SOURCE", "USED", "LEFT", "FULL IN"}}
 	for i, u := range status.Limits {
 		rows = append(rows, []string{money.Unit(u.Limit.Metric), formatKind(u.Limit),

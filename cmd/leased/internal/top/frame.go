@@ -136,9 +136,13 @@ func denialLines(d *overview.Document, n int) (lines []line) {
 	if n == 0 {
 		return nil
 	}
-	lines = []line{{text: "DENIED", style: styleDim}}
+	lines = []line{{text: "WOULD BE DENIED", style: styleDim}}
 	for _, denial := range d.Denials[:n] {
-		lines = append(lines, line{text: fmt.Sprintf("%s x %s, %s: %s, last %s ago",
+		prefix := "(shadow, admitted) "
+		if !denial.Shadow {
+			prefix, lines[0].text = "", "DENIED"
+		}
+		lines = append(lines, line{text: prefix + fmt.Sprintf("%s x %s, %s: %s, last %s ago",
 			formatCount(int64(denial.Count)), denial.Budget, denial.Text,
 			cmp.Or(reasons[denial.Reason], denial.Reason), formatMillis(denial.LastAgoMS))})
 	}

@@ -16,7 +16,12 @@ import (
 // come first, because a small terminal drops the last ones.
 func keyLines(k overview.Key, width, changes int) []line {
 	status, style := "NOT THROTTLED", styleBold
-	if k.Throttled {
+	switch {
+	case k.WouldThrottle:
+		status = "SHADOW MODE, OVER LIMIT"
+	case k.Shadow:
+		status = "SHADOW MODE, WITHIN LIMIT"
+	case k.Throttled:
 		status, style = "THROTTLED", styleYellow
 	}
 	title := fmt.Sprintf("%s: %s, key of %s", status, k.Key, k.Budget)
@@ -58,7 +63,7 @@ func keyLimitLines(k overview.Key, width int) []line {
 		if l.Setting != "" {
 			name += " (" + l.Setting + ")"
 		}
-		if l.Reason != "" {
+		if l.Reason != "" && !k.Shadow {
 			style = styleYellow
 		}
 		lines = append(lines,

@@ -33,3 +33,18 @@ func TestKeyReport(t *testing.T) {
 		}
 	}
 }
+
+func TestShadowModeIsNotShownAsEnforcement(t *testing.T) {
+	for _, over := range []bool{false, true} {
+		title := keyLines(overview.Key{Shadow: true, WouldThrottle: over}, 80, 0)[0].text
+		if strings.Contains(title, "THROTTLED") || strings.Contains(title, "OVER LIMIT") != over {
+			t.Errorf("over the limit: %t: got %q", over, title)
+		}
+	}
+	d := &overview.Document{Denials: []overview.Denial{{Shadow: true}, {}}}
+	if only, mixed := denialLines(d, 1), denialLines(d, 2); only[0].text != "WOULD BE DENIED" ||
+		mixed[0].text != "DENIED" || !strings.Contains(mixed[1].text, "shadow") ||
+		strings.Contains(mixed[2].text, "shadow") {
+		t.Errorf("got %v and %v", only, mixed)
+	}
+}

@@ -99,7 +99,7 @@ func limitLine(l overview.Limit, columns limitColumns) line {
 		ends = formatMillis(l.EndsInMS)
 	}
 	style := styleNone
-	if l.Left == 0 {
+	if l.Left == 0 && !l.Shadow {
 		style = styleYellow
 	}
 	full := min(barWidth-1, int(l.Share()*(barWidth-1)+0.5))
@@ -120,6 +120,9 @@ func limitLine(l overview.Limit, columns limitColumns) line {
 		text = strings.TrimSuffix(money.Unit(l.Metric)+"/"+l.Per+"/"+l.Kind, "/window")
 	}
 	name := strings.TrimSpace(l.Budget + " " + l.Key)
+	if l.Shadow {
+		name = "(shadow) " + name // first, because a long name is truncated
+	}
 	if l.Parts > 0 {
 		name += " (" + formatAmount(l.Parts, l.Metric) + " in parts)"
 	}

@@ -46,11 +46,18 @@ function buildKey(k) {
   return li;
 }
 
+// keyVerdict returns the class and the text of a key's badge.
+function keyVerdict(k) {
+  if (k.shadow) return ["ok", "Shadow mode, " + (k.would_throttle ? "over limit" : "within limit")];
+  if (k.limits.some((l) => l.reason === "blocked")) return ["down", "Blocked"];
+  return k.throttled ? ["at_risk", "Throttled"] : ["ok", "Not throttled"];
+}
+
 function fillKey(li, k) {
   const at = (name) => li.querySelector("." + name);
-  const blocked = k.limits.some((l) => l.reason === "blocked");
-  at("verdict").className = "verdict " + (blocked ? "down" : k.throttled ? "at_risk" : "ok");
-  say(at("verdict"), blocked ? "Blocked" : k.throttled ? "Throttled" : "Not throttled");
+  const [style, verdict] = keyVerdict(k);
+  at("verdict").className = "verdict " + style;
+  say(at("verdict"), verdict);
   say(at("context"), "key of " + k.budget + (k.plan ? ", plan " + k.plan : ""));
   say(at("explanation"), k.explanation);
   const rows = k.limits.map((l) => ({ ...l, clears_in_ms: undefined, status: limitStatus(l) }));
@@ -78,7 +85,7 @@ function keyLimit(k, l) {
     (l.key ? ", key " + l.key : ", all keys together");
   name.append(make("b", "", limitText(l, l.amount)),
     make("div", "soft small", [parent, l.setting].filter(Boolean).join("; ")));
-  const bar = make("span", l.reason ? "use stacked full" : "use stacked");
+  const bar = make("span", l.reason && !k.shadow ? "use stacked full" : "use stacked");
   bar.setAttribute("aria-hidden", "true");
   const whole = Math.max(1, l.amount, l.spent + l.leased + l.left);
   for (const [kind, n] of [["leased", l.spent + l.leased], ["", l.spent]]) {
@@ -86,7 +93,8 @@ function keyLimit(k, l) {
     fill.style.width = 100 * n / whole + "%";
     bar.append(fill);
   }
-  li.append(name, make("span", "right bad", l.status), bar, make("span", "small counts",
+  const status = make("span", k.shadow ? "right soft" : "right bad", l.status);
+  li.append(name, status, bar, make("span", "small counts",
     amountOf(l.spent, l.metric) + " spent, " + amountOf(l.leased, l.metric) + " leased" +
     (l.amount === BY_REQUEST ? "" : ", " + amountOf(l.left, l.metric) + " remaining")));
   return li;

@@ -85,10 +85,12 @@ function process(h) {
 }
 
 function drawLimits() {
-  update("limits", D.limits, (l) => [l.budget, l.key, l.metric, l.kind, l.per].join("\n"), (l) => {
+  const keyOf = (l) => [l.budget, l.key, l.metric, l.kind, l.per, l.shadow].join("\n");
+  update("limits", D.limits, keyOf, (l) => {
     const li = make("li");
     const name = named(l.budget, l.key);
     name.append(make("div", "soft small", limitText(l) + (l.keyed && l.key ? ", for this key" : "")));
+    if (l.shadow) name.append(make("div", "soft small", "shadow mode: not enforced"));
     const use = make("span", "use");
     use.setAttribute("aria-hidden", "true");
     use.append(make("i"), make("b"));
@@ -98,7 +100,7 @@ function drawLimits() {
   }, (li, l) => {
     const [, use, percent, amount, ends] = li.children;
     const idle = l.keyed && !l.key;
-    use.classList.toggle("full", l.left === 0 && !idle);
+    use.classList.toggle("full", l.left === 0 && !idle && !l.shadow);
     use.children[0].style.width = Math.min(100, 100 * l.used / Math.max(1, l.amount)) + "%";
     use.children[1].hidden = l.ends_in_ms === undefined;
     use.children[1].style.left = (l.passed || 0) + "%";
@@ -136,11 +138,12 @@ function drawHolders() {
 }
 
 function drawDenials() {
-  const keyOf = (d) => [d.budget, d.metric, d.kind, d.per, d.reason].join("\n");
+  const keyOf = (d) => [d.budget, d.metric, d.kind, d.per, d.reason, d.shadow].join("\n");
   update("denials", D.denials, keyOf, (d) => {
     const li = make("li");
     const name = named(d.budget);
     name.append(make("div", "soft small", limitText(d) + ": " + (REASONS[d.reason] || d.reason)));
+    if (d.shadow) name.append(make("div", "small", "shadow mode: the requests were admitted"));
     const times = make("span", "right");
     times.append(make("div"), make("div", "soft small"));
     li.append(name, times);
