@@ -5,8 +5,6 @@ import (
 	"io"
 	"maps"
 	"net/http"
-	"net/http/httptest"
-	"os"
 	"regexp"
 	"strings"
 	"testing"
@@ -16,7 +14,6 @@ import (
 
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/fsm"
-	"github.com/leased-io/leased/internal/overview"
 	"github.com/leased-io/leased/node/internal/metrics"
 )
 
@@ -62,33 +59,6 @@ func TestMetrics(t *testing.T) {
 	}
 	if strings.Contains(string(text), `leased_limit_used{budget="users"`) {
 		t.Error("a budget with keys has no use of its own")
-	}
-}
-
-// TestMetricsAreDocumented: docs/reference/metrics.md has each series.
-func TestMetricsAreDocumented(t *testing.T) {
-	page, err := os.ReadFile("../docs/reference/metrics.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	m := metrics.New(func() metrics.Look {
-		return metrics.Look{Limits: []metrics.Limit{{}}, Denials: []overview.Denial{{Count: 1}},
-			CertificateExpiry: time.Unix(1, 0), Sizes: map[string]fsm.LeaseSizes{"requests": {}}}
-	})
-	m.Decided([]fsm.Command{{}}, []fsm.Result{{}})
-	m.Answered("/leased.v1.Leases/AcquireBatch", time.Millisecond)
-	scrape := httptest.NewRecorder()
-	m.Handler().ServeHTTP(scrape, httptest.NewRequest(http.MethodGet, "/metrics", nil))
-	typed := regexp.MustCompile(`(?m)^# TYPE leased_(\w+)`)
-	series := typed.FindAllStringSubmatch(scrape.Body.String(), -1)
-	if len(series) < 15 {
-		t.Fatalf("got %d series", len(series))
-	}
-	for _, s := range series {
-		name := strings.TrimPrefix(s[1], "raft")
-		if !strings.Contains(string(page), name) {
-			t.Errorf("docs/reference/metrics.md lacks leased_%s", s[1])
-		}
 	}
 }
 

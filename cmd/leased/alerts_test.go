@@ -25,7 +25,7 @@ func TestDashboardIsOfOurSeries(t *testing.T) {
 			t.Fatalf("%s: %d series", file, len(found))
 		}
 		for _, series := range found {
-			if name := bytes.TrimPrefix(series[1], []byte("raft")); !bytes.Contains(page, name) {
+			if !bytes.Contains(page, []byte("| `leased_"+string(series[1])+"` |")) {
 				t.Errorf("%s: docs/reference/metrics.md lacks leased_%s", file, series[1])
 			}
 		}

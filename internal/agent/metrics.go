@@ -53,6 +53,9 @@ func (a *Agent) observe(op admission.Operation, outcome admission.Outcome, took 
 	}
 }
 
+// Registry returns the registry of all collectors. It is complete once the agent is open.
+func (a *Agent) Registry() *prometheus.Registry { return a.metrics.registry }
+
 // registerMetrics adds the metrics of the client, the service and the front ends.
 func (a *Agent) registerMetrics() {
 	a.metrics.registry.MustRegister(clientmetrics.Of(a.client), prometheus.NewGaugeFunc(

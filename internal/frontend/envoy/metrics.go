@@ -27,7 +27,7 @@ func newMetrics() *metrics {
 			Help: help})
 	}
 	return &metrics{
-		total:  byRule("total_hits", "Hits."),
+		total:  byRule("total_hits", "All hits of a rule."),
 		within: byRule("within_limit", "Hits within the limit."),
 		near:   byRule("near_limit", "Hits within the limit and beyond NEAR_LIMIT_RATIO of it."),
 		over:   byRule("over_limit", "Hits over the limit."),

@@ -71,6 +71,9 @@ func New(look func() Look) *Metrics {
 	return m
 }
 
+// Registry returns the registry of all collectors.
+func (m *Metrics) Registry() *prometheus.Registry { return m.registry }
+
 // Handler answers scrapes.
 func (m *Metrics) Handler() http.Handler {
 	return promhttp.HandlerFor(m.registry, promhttp.HandlerOpts{MaxRequestsInFlight: maxScrapes})
