@@ -4,8 +4,8 @@
 //	go run ./bench/table [-only REGEXP] [-write | -render] [-budget 10m] [-rounds 5]
 //
 // With -write it stores the figures in bench/results.tsv and generates bench/README.md,
-// docs/internals/benchmarks.md, the throughput chart and the performance table of README.md from
-// them. With -render it only generates these.
+// docs/internals/benchmarks.md, the throughput chart, the performance table of README.md and the
+// sizing table of docs/operations/deployment.md. With -render it only generates these.
 //
 // With -only it measures the rows whose "PACKAGE BENCHMARK" matches; -write then keeps the stored
 // figures of the other rows. A target that is missed is not a failure: the table says so. It exits

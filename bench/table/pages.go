@@ -112,7 +112,10 @@ func storedPages(root string, rows []*Row) (map[string][]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	pages[readmeFile], err = r.readme(root)
+	if pages[readmeFile], err = r.withTable(root, readmeFile, readmeTemplate); err != nil {
+		return nil, err
+	}
+	pages[deploymentFile], err = r.withTable(root, deploymentFile, sizingTemplate)
 	return pages, err
 }
 

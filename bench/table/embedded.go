@@ -12,10 +12,12 @@ import (
 )
 
 const (
-	readmeFile = "README.md"
-	// The performance table of the README is between these lines.
-	readmeBegin = "<!-- begin of the table that `make charts` generates -->\n"
-	readmeEnd   = "<!-- end of the generated table -->\n"
+	// These hand-written pages each have a generated table, between the lines below.
+	readmeFile     = "README.md"
+	deploymentFile = "docs/operations/deployment.md"
+
+	tableBegin = "<!-- begin of the table that `make charts` generates -->\n"
+	tableEnd   = "<!-- end of the generated table -->\n"
 
 	// The results that do not come from make bench are recorded in these files.
 	efficiencyFile = "test/efficiency/results.tsv"
@@ -25,9 +27,12 @@ const (
 //go:embed readme.md.tmpl
 var readmeTemplate string
 
-// readme returns the README with its performance table generated from the recorded results.
-func (r results) readme(root string) ([]byte, error) {
-	table, err := r.execute(readmeTemplate, template.FuncMap{
+//go:embed sizing.md.tmpl
+var sizingTemplate string
+
+// withTable returns a hand-written page with its table generated from the recorded results.
+func (r results) withTable(root, file, tableTemplate string) ([]byte, error) {
+	table, err := r.execute(tableTemplate, template.FuncMap{
 		"efficiency": func(workload string) ([]string, error) {
 			return recordedRow(filepath.Join(root, efficiencyFile), "\t", workload)
 		},
@@ -38,16 +43,16 @@ func (r results) readme(root string) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	page, err := os.ReadFile(filepath.Join(root, readmeFile))
+	page, err := os.ReadFile(filepath.Join(root, file))
 	if err != nil {
 		return nil, err
 	}
-	before, rest, hasBegin := bytes.Cut(page, []byte(readmeBegin))
-	_, after, hasEnd := bytes.Cut(rest, []byte(readmeEnd))
+	before, rest, hasBegin := bytes.Cut(page, []byte(tableBegin))
+	_, after, hasEnd := bytes.Cut(rest, []byte(tableEnd))
 	if !hasBegin || !hasEnd {
-		return nil, fmt.Errorf("%s: want the lines %q and %q", readmeFile, readmeBegin, readmeEnd)
+		return nil, fmt.Errorf("%s: want the lines %q and %q", file, tableBegin, tableEnd)
 	}
-	return slices.Concat(before, []byte(readmeBegin), table, []byte(readmeEnd), after), nil
+	return slices.Concat(before, []byte(tableBegin), table, []byte(tableEnd), after), nil
 }
 
 // recordedRow returns the columns of the first row of a table whose first column is name.
