@@ -289,6 +289,7 @@ generate: ## regenerate the wire types from their .proto
 docs: ## regenerate the reference pages, the budget file schema and the package table
 	go test ./cmd/leased ./test/reference ./test/architecture ./test/outages -count=1 \
 		-run '^(TestCLIReference|TestAPIReference|TestSchemaFile|TestPackageTable|TestManualShowsTheTable)$$' -rewrite
+	go test ./node/internal/metricsdoc -count=1 -rewrite
 
 # Needs curl, and the ports that the pages name.
 .PHONY: tutorials
@@ -442,28 +443,28 @@ utilisation: ## how much of a budget 2 to 512 limiters use under threefold overl
 	go test -tags $(TAGS) ./test/efficiency -count=1 -timeout 1h -v \
 		-run '^(TestUtilisation|TestSharing)' -efficiency.full
 
-# Ring 1 is simulated, 2 whole nodes in virtual time, 3 real processes; RING=all is one after the
-# other. Rings 1 and 3 break things for DURATION= of real time, ring 2 in RUNS2= runs of HOURS2=
-# virtual hours. ELECT= is how long ring 3's cluster may take to get well, on a machine that is
-# shared. Reports go to OUT=, one directory a ring, and one table of them all.
+# Test level 1 is a simulation, 2 runs whole nodes in virtual time, and 3 real processes. Levels 1
+# and 3 run for DURATION= of real time, and level 2 makes RUNS2= runs of HOURS2= virtual hours.
+# ELECT= is how long level 3 may take to recover on a busy machine. Reports go to OUT=. RING= is an
+# alias of LEVEL=.
 RUNS2 ?= 4
 HOURS2 ?= 1
-RING ?= all
+LEVEL ?= $(or $(RING),all)
 OUT ?= artifacts/jepsen-$(SEED)
 .PHONY: jepsen
 jepsen: seed := $(SEED)
-jepsen: ## break ring RING= for DURATION= from SEED=, check all that was recorded
-	@echo "jepsen: make jepsen RING=$(RING) SEED=$(seed) DURATION=$(DURATION) RUNS2=$(RUNS2) HOURS2=$(HOURS2)"
+jepsen: ## inject faults at test level LEVEL= for DURATION= from SEED=, and check the records
+	@echo "jepsen: make jepsen LEVEL=$(LEVEL) SEED=$(seed) DURATION=$(DURATION) RUNS2=$(RUNS2) HOURS2=$(HOURS2)"
 	out=$(abspath $(OUT))
-	case "$(RING)" in
-	1|2|3) rings="$(RING)" ;;
-	all) rings="1 2 3" ;;
-	*) echo "jepsen: RING=$(RING): want 1, 2, 3 or all"; exit 2 ;;
+	case "$(LEVEL)" in
+	1|2|3) levels="$(LEVEL)" ;;
+	all) levels="1 2 3" ;;
+	*) echo "jepsen: LEVEL=$(LEVEL): want 1, 2, 3 or all"; exit 2 ;;
 	esac
 	failed=""
-	for ring in $$rings; do
-		mkdir -p "$$out/ring$$ring"
-		case $$ring in
+	for level in $$levels; do
+		mkdir -p "$$out/ring$$level"
+		case $$level in
 		1) set -- ./test/jepsen-lite/sim -run '^TestSim$$' \
 			-sim.seed=$(seed) -sim.duration=$(DURATION) -sim.out="$$out/ring1" ;;
 		2) set -- ./test/jepsen-lite/cluster -run '^TestLong$$' \
@@ -472,12 +473,12 @@ jepsen: ## break ring RING= for DURATION= from SEED=, check all that was recorde
 			-process.seed=$(seed) -process.duration=$(DURATION) -process.out="$$out/ring3" \
 			$(if $(ELECT),-process.elect=$(ELECT)) ;;
 		esac
-		go test -tags integration "$$1" -count=1 -timeout 5h -v "$${@:2}" || failed+=" $$ring"
+		go test -tags integration "$$1" -count=1 -timeout 5h -v "$${@:2}" || failed+=" $$level"
 	done
 	go run ./test/jepsen-lite/report/merge -table "$$out/report.md" "$$out"/ring*/campaign.json
 	echo "jepsen: $$out/report.md"
 	if [[ -n $$failed ]]; then
-		echo "jepsen: failed: ring$$failed"
+		echo "jepsen: failed: level$$failed"
 		exit 1
 	fi
 
@@ -559,6 +560,7 @@ bench: ## measure what bench/rows names, or what of it matches ONLY=, and make o
 charts: ## regenerate the charts, the benchmark pages and the README's table, without running benchmarks
 	go run ./bench/table -render
 	go test ./test/reference/algorithms -count=1 -rewrite
+	WRITE=1 go test ./test/efficiency -count=1 -run '^TestDocsMatchResults$$'
 
 .PHONY: bench-go
 bench-go: ## run the benchmarks BENCH= of all packages, COUNT= times

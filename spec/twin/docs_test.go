@@ -20,14 +20,14 @@ func document(t *testing.T, name string) string {
 	return string(data)
 }
 
-// TestTheDocumentsAreComplete: docs/internals/verification.md has every invariant as it is here,
+// TestTheDocumentsAreComplete: spec/trace-invariants.md has every invariant as it is here,
 // and spec/trace-format.md every kind and every field of events, and every field of the report.
 func TestTheDocumentsAreComplete(t *testing.T) {
-	doc := document(t, "docs/internals/verification.md")
+	doc := document(t, "spec/trace-invariants.md")
 	for _, i := range Invariants() {
 		row := fmt.Sprintf("| `%s` | %s | %s |\n", i.Name, i.Rule, i.Text)
 		if !strings.Contains(doc, row) {
-			t.Errorf("docs/internals/verification.md lacks the row %s", row)
+			t.Errorf("spec/trace-invariants.md lacks the row %s", row)
 		}
 	}
 	doc = document(t, "spec/trace-format.md")

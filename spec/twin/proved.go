@@ -9,7 +9,7 @@ import (
 	"github.com/leased-io/leased/trace"
 )
 
-// Proved says of which theorems of docs/internals/verification.md a valid run is an instance, and
+// Proved says of which theorems of spec/proof-details.md a valid run is an instance, and
 // which steps of the proved models it took.
 type Proved struct {
 	// Theorems has one for each kind of limit that was granted from.
@@ -22,7 +22,7 @@ type Proved struct {
 // Theorem is a theorem and the part of the run that it is about.
 type Theorem struct {
 	Number int    `json:"theorem"`
-	Kind   string `json:"kind"`  // of limits, as docs/internals/verification.md names it
+	Kind   string `json:"kind"`  // of limits, as spec/proof-details.md names it
 	Model  string `json:"model"` // a file of spec/rocq
 	// Steps of the model's Next, in its order. Admit counts credits: to the proof each is a step.
 	Steps []Count `json:"steps"`

@@ -9,7 +9,7 @@ import (
 // of its leases leaves a charge: n credits that may be spent until u. At first n is what it was
 // granted and u its end; a return makes n less, and once its session has settled the limit, u is
 // the instant after. The limits that take its place grant what these charges leave of their amounts
-// (spec/proof-details.md, "What a corrected limit may grant at once"; Charges.v).
+// (spec/proof-details.md, "What a replacement limit may grant"; Charges.v).
 
 // corrects is the version of the rules that has limits retire.
 const corrects = 3

@@ -84,7 +84,7 @@ func (c *cell) set(option string) (err error) {
 	case name == "tenants":
 		c.tenants, err = parseTenants(value)
 	default:
-		err = fmt.Errorf("unknown option %q: see docs/internals/performance.md", name)
+		err = fmt.Errorf("unknown option %q: see test/efficiency/README.md", name)
 	}
 	return err
 }

@@ -13,5 +13,5 @@
 // (cluster.Healthy), and also require a valid trace. make utilisation runs the first two kinds at
 // their full size.
 //
-// docs/internals/performance.md describes the syntax of a cell.
+// README.md describes the syntax of a cell.
 package efficiency

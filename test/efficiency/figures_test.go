@@ -77,7 +77,7 @@ type result struct {
 	baseline *figures // of release ad3b822; nil if the cell was not measured then
 }
 
-// targetClass is a row of the targets in docs/internals/performance.md.
+// targetClass is a row of the targets in test/efficiency/README.md.
 type targetClass struct {
 	name   string
 	served float64
@@ -88,7 +88,7 @@ var (
 	middleClass = targetClass{"`Decide` and `Wait`, round trip up to 3 %", 0.95}
 	farClass    = targetClass{"`Decide` and `Wait`, round trip up to 20 %", 0.75}
 	allowClass  = targetClass{"`Allow`, one account, 3 or more credits per process and period", 0.9}
-	otherClass  = targetClass{"other cells", 0}
+	otherClass  = targetClass{"other workloads", 0}
 )
 
 // class returns the cell's row of the targets. The round trip counts as a share of the period, or

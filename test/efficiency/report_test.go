@@ -13,7 +13,6 @@ import (
 const (
 	resultsFile = "results.tsv"
 	pageFile    = "../../docs/internals/performance.md"
-	heatMapFile = "../../docs/images/efficiency.svg"
 )
 
 // The page's generated part lies between these lines.
@@ -38,15 +37,16 @@ func generate(results []result, seeds int) map[string]string {
 	}
 	before, rest, _ := strings.Cut(string(must(os.ReadFile(pageFile))), beginMarker)
 	_, after, _ := strings.Cut(rest, endMarker)
-	return map[string]string{resultsFile: table, heatMapFile: heatMap(results),
-		pageFile: before + beginMarker + summary(results, seeds) + endMarker + after}
+	return map[string]string{resultsFile: table,
+		pageFile: before + beginMarker + exampleTable(results) + summary(results, seeds) + endMarker + after}
 }
 
 // summary returns a Markdown table with a row for each class of target, and one of the misses.
 // The first shows served as a share of each cell's ceiling.
 func summary(results []result, seeds int) string {
-	text := fmt.Sprintf("\nThe sweep has %d cells. Seeds per cell: %d.\n\n", len(results), seeds) +
-		"| cells | number | target | lowest served | median served | below target |\n" +
+	text := fmt.Sprintf("\n[results.tsv](../../test/efficiency/results.tsv) has all %d workloads, "+
+		"each the mean of %d seeds. In summary:\n\n", len(results), seeds) +
+		"| workloads | number | target | lowest served | median served | below target |\n" +
 		"| --- | ---: | ---: | ---: | ---: | ---: |\n"
 	for _, class := range []targetClass{nearClass, middleClass, farClass, allowClass, otherClass} {
 		var served []float64
@@ -64,13 +64,13 @@ func summary(results []result, seeds int) string {
 			served[0], served[len(served)/2],
 			count(results, func(r result) bool { return r.class() == class && r.missesServed() }))
 	}
-	text += fmt.Sprintf("\nCells above their target for commands per decision: %d.\n\n",
+	text += fmt.Sprintf("\nWorkloads above their target for commands per decision: %d.\n\n",
 		count(results, result.missesCommands))
 	misses := slices.DeleteFunc(slices.Clone(results), func(r result) bool { return r.misses() == "" })
 	if len(misses) == 0 || len(misses) > maxListed {
 		return text
 	}
-	text += "| cell | served | commands | missed target |\n| --- | ---: | ---: | --- |\n"
+	text += "| workload | served | commands | missed target |\n| --- | ---: | ---: | --- |\n"
 	for _, r := range misses {
 		text += fmt.Sprintf("| `%s` | %.3f | %.3f | %s |\n", r.line, r.served, r.commands, r.misses())
 	}
@@ -161,11 +161,17 @@ func TestWriteUpdatesOnlyMeasuredCells(t *testing.T) {
 	}
 }
 
-// TestDocsMatchResults fails if the page or the heat map shows other figures than the results file.
+// TestDocsMatchResults fails if the page shows other figures than the results file. With WRITE=1
+// it updates the page.
 func TestDocsMatchResults(t *testing.T) {
 	for name, want := range generate(published()) {
+		if os.Getenv("WRITE") != "" {
+			if err := os.WriteFile(name, []byte(want), 0o644); err != nil {
+				t.Fatal(err)
+			}
+		}
 		if string(must(os.ReadFile(name))) != want {
-			t.Errorf("%s is stale; run: make efficiency WRITE=1", name)
+			t.Errorf("%s is stale; run: make charts", name)
 		}
 	}
 }

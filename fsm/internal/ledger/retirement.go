@@ -10,7 +10,7 @@ import (
 
 // With Rules.RetiredLimits, a limit that is replaced or removed retires: it grants nothing more,
 // but keeps its accounts and accepts returns until its last lease has ended. Its successors count
-// its charges (predecessor.go; spec/proof-details.md, "What a corrected limit may grant at once").
+// its charges (predecessor.go; spec/proof-details.md, "What a replacement limit may grant").
 // So an edit takes constant time, however many keys there are.
 
 // retirement is the additional state of a retired limit.

@@ -44,7 +44,7 @@ const (
 	Cluster Detector = "cluster"
 	// Calendar runs them with calendar windows, and wall clocks that are hours apart.
 	Calendar Detector = "calendar"
-	// Faults runs them with 20 limiters and every kind of fault, as make jepsen RING=2 does.
+	// Faults runs them with 20 limiters and every kind of fault, as make jepsen LEVEL=2 does.
 	Faults Detector = "faults"
 	// Histories runs them under clients that retry and duplicate calls, as make linear does.
 	Histories Detector = "histories"

@@ -109,7 +109,7 @@ func troubles(campaigns []*Campaign) string {
 	})
 	var b strings.Builder
 	for _, f := range found[:min(maxTroubles, len(found))] {
-		fmt.Fprintf(&b, "\n  %s: ring %d, %s\n", f.run.Verdict(), f.ring, f.run.Name)
+		fmt.Fprintf(&b, "\n  %s: level %d, %s\n", f.run.Verdict(), f.ring, f.run.Name)
 		for _, reason := range f.run.reasons() {
 			b.WriteString("    " + reason + "\n")
 		}

@@ -154,7 +154,7 @@ func TestVerdicts(t *testing.T) {
 // bad is a campaign of rings 2 and 3 in which something is wrong.
 func bad() []*Campaign {
 	valid := []Verdict{{Judge: "trace", Result: Valid}}
-	two := &Campaign{Ring: 2, Command: "make jepsen RING=2"}
+	two := &Campaign{Ring: 2, Command: "make jepsen LEVEL=2"}
 	for i := range 3 {
 		two.Runs = append(two.Runs, Run{Name: fmt.Sprintf("seed %d", i), Lives: 1, Virtual: true,
 			Length: time.Hour, Verdicts: valid, Counts: map[string]int64{"cut": 700},
@@ -174,7 +174,7 @@ func TestMarkdown(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, want := range []string{
-		"| what | ring 2 | ring 3 | all |\n| --- | ---: | ---: | ---: |\n",
+		"| what | level 2 | level 3 | all |\n| --- | ---: | ---: | ---: |\n",
 		"| verdict | unknown | invalid | invalid |\n",
 		"| virtual time | 3.0 h | - | 3.0 h |\n", "| real time of lives | - | 90.0 s | 90.0 s |\n",
 		"| largest overshoot, credits | 0 | 12 | 12 |\n",
@@ -202,13 +202,13 @@ func TestSummary(t *testing.T) {
 	}
 	for _, want := range []string{"INVALID: 4 lives of clusters, 3.0 h of virtual time",
 		"overshoot of up to 12 credits", "faults: cut 2,100, kill 4\n", "without network faults",
-		"invalid: ring 3, it | all\n    a window was overshot by 12 credits\n",
-		"unknown: ring 2, seed 1\n    linearizable: unknown: too long\n    again: play 1\n"} {
+		"invalid: level 3, it | all\n    a window was overshot by 12 credits\n",
+		"unknown: level 2, seed 1\n    linearizable: unknown: too long\n    again: play 1\n"} {
 		if !strings.Contains(b.String(), want) {
 			t.Errorf("%q is not in\n%s", want, b.String())
 		}
 	}
-	if strings.Index(b.String(), "invalid: ring 3") > strings.Index(b.String(), "unknown: ring 2") {
+	if strings.Index(b.String(), "invalid: level 3") > strings.Index(b.String(), "unknown: level 2") {
 		t.Error("the worst is not told first")
 	}
 	// However many campaigns there are, it stays on a screen.

@@ -27,7 +27,7 @@ func tableOf(campaigns []*Campaign) *table {
 	}
 	for ring := 1; ring <= 3; ring++ {
 		if of := rings[ring]; len(of) > 0 {
-			t.heads = append(t.heads, fmt.Sprintf("ring %d", ring))
+			t.heads = append(t.heads, fmt.Sprintf("level %d", ring))
 			t.sums = append(t.sums, Sum(of))
 		}
 	}

@@ -33,7 +33,7 @@ const (
 func (c *campaign) report(took time.Duration, dir string) error {
 	r := &report.Campaign{
 		Ring: 1, Seed: c.first, Took: took,
-		Command: fmt.Sprintf("make jepsen RING=1 SEED=%d DURATION=%v", c.first, *duration),
+		Command: fmt.Sprintf("make jepsen LEVEL=1 SEED=%d DURATION=%v", c.first, *duration),
 		Runs:    []report.Run{c.sum()},
 	}
 	for _, o := range c.picks() {
