@@ -32,6 +32,8 @@ var serverLogs = map[string]struct{ line, fields, want string }{
 	"Caddy": {`{"ts":1741944413.0,"request":{"remote_ip":"::1","client_ip":"192.0.2.1","method":` +
 		`"GET","uri":"/a?b","headers":{"User-Agent":["curl/8"],"X-Key":["k"]}},"size":5,"status":200}`,
 		web + " request.headers.x-key", webWant + "|k"},
+	"Caddy's other messages": {`{"ts":1741944412,"logger":"tls"}` + "\n" +
+		`{"ts":1741944413,"logger":"http.log.access.log0","status":200}`, "status", "200"},
 	"Traefik": {`{"ClientHost":"192.0.2.1","DownstreamContentSize":5,"DownstreamStatus":200,` +
 		`"RequestMethod":"GET","RequestPath":"/a","StartUTC":"` + t0 + `","time":"` + t1 +
 		`","request_User-Agent":"curl/8"}`, web, webWant},

@@ -28,6 +28,7 @@ type jsonNode struct {
 	name     string
 	cell     int // -1: only children are wanted
 	children []jsonNode
+	filter   uint64 // the nameBit of each child, which rules out most other names at once
 }
 
 // jsonLayout lists the fields of the sample. If format is "", it also detects the gateway's log.
@@ -93,17 +94,28 @@ func (n *jsonNode) add(path string, cell int) {
 func (n *jsonNode) child(name string) *jsonNode {
 	if n.find([]byte(name)) == nil {
 		n.children = append(n.children, jsonNode{name: name, cell: -1})
+		n.filter |= nameBit([]byte(name))
 	}
 	return n.find([]byte(name))
 }
 
 func (n *jsonNode) find(name []byte) *jsonNode {
+	if n.filter&nameBit(name) == 0 {
+		return nil
+	}
 	for i := range n.children {
 		if n.children[i].name == string(name) {
 			return &n.children[i]
 		}
 	}
 	return nil
+}
+
+func nameBit(name []byte) uint64 {
+	if len(name) == 0 {
+		return 1
+	}
+	return 1 << ((7*len(name) + int(name[0])) & 63)
 }
 
 func (p *jsonParser) parse(record []byte, _ int64) ([][]byte, *lineError) {

@@ -14,7 +14,8 @@ const (
 	// maxLateShare: the reading ends when more than one record in so many is too late to be sorted.
 	maxLateShare = 10
 
-	sortHint = "sort the log by time, or set --sort-buffer to its number of lines"
+	sortHint = "sort the log by time, list concatenated logs as separate files, or set " +
+		"--sort-buffer to the number of lines"
 )
 
 var (

@@ -8,12 +8,17 @@ import (
 	"strings"
 )
 
+// caddyAccessLogger starts the field "logger" of Caddy's requests. By default, Caddy writes them to
+// the same output as its other messages, which also have a time.
+const caddyAccessLogger = "http.log.access"
+
 // source turns the lines of one file into entries.
 type source struct {
 	layout
 	in      *input
 	lines   *scanner
 	gateway *gatewayCells // nil for other formats
+	logger  int           // the cell with Caddy's logger, or -1
 
 	timeField   string
 	timeCells   []int
@@ -37,11 +42,14 @@ func newSource(in *input, o Options) (*source, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", in.name, err)
 	}
-	s := &source{layout: l, in: in, lines: in.scanAll(l.split)}
+	s := &source{layout: l, in: in, lines: in.scanAll(l.split), logger: -1}
 	table, isCSV := l.parser.(*csvParser)
 	s.numbers = newNumberParser(o.Decimal, !isCSV || table.separator == ',')
 	if l.Format == FormatGateway {
 		s.gateway = &gatewayCells{l.parser.index("msg"), l.parser.index("duration_ms")}
+	}
+	if l.isJSON() && bytes.Contains(in.sample, []byte(`"logger":"`+caddyAccessLogger)) {
+		s.logger = l.parser.index("logger")
 	}
 	if len(l.Fields) == 0 {
 		return nil, s.sampleTimes() // says why no line has a field
@@ -113,6 +121,9 @@ func (s *source) read(lines *scanner) (entry, *lineError) {
 	}
 	cells, problem := s.parser.parse(s.fault, e.line)
 	if problem == nil {
+		if s.logger >= 0 && !bytes.HasPrefix(cells[s.logger], []byte(caddyAccessLogger)) {
+			return e, errSkip
+		}
 		e.time, problem = s.readTime(cells)
 	}
 	if problem == nil && s.gateway != nil {

@@ -49,8 +49,8 @@ type HintError struct{ Cause, Hint string }
 
 func (e *HintError) Error() string { return e.Cause + ": " + e.Hint }
 
-// lineError says why a line has no record. All are allocated in advance, so that unreadable lines
-// cost no more than others.
+// lineError says why a line has no record. All are allocated in advance, because a log may have
+// millions of unreadable lines.
 type lineError struct {
 	cause string
 	hint  string // shown if the error ends the reading

@@ -29,6 +29,8 @@ var (
 		hint: "set --time-format to s, ms, us or ns, or to excel for a spreadsheet's serial dates"}
 	errRounded = &lineError{cause: "time was rounded to scientific notation",
 		hint: "export the column with all its digits"}
+	errAmbiguousTime = &lineError{cause: "the comma in a time may mark thousands or decimals",
+		hint: "write times with a decimal point and no separators", fatal: true}
 	errZoneName = &lineError{cause: "ambiguous time zone abbreviation", fatal: true,
 		hint: "set --time-zone to the zone that uses it, such as America/Chicago"}
 	errMixedZones = &lineError{cause: "some times have a zone and others have none", fatal: true,
@@ -150,9 +152,6 @@ func (p *timeParser) checkRelative(text []byte) *lineError {
 	p.sawRelative = true
 	return nil
 }
-
-var errAmbiguousTime = &lineError{cause: "the comma in a time may mark thousands or decimals",
-	hint: "write times with a decimal point and no separators", fatal: true}
 
 // parseSerialDate converts a spreadsheet's days since 1899-12-30, to the millisecond.
 func (p *timeParser) parseSerialDate() (int64, *lineError) {
