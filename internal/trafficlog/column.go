@@ -2,7 +2,9 @@ package trafficlog
 
 import (
 	"encoding/binary"
+	"slices"
 	"strconv"
+	"strings"
 	"unicode/utf8"
 
 	"github.com/leased-io/leased/internal/textfile"
@@ -13,8 +15,8 @@ const lengthBytes = 4
 
 // column says how to get a selected field from the cells of one file.
 type column struct {
-	cells   []int // summed if sum is set; otherwise the first one with a value applies
-	sum     bool
+	cells   []int   // the first one with a value applies
+	parts   [][]int // like cells; summed if cells has no value
 	clean   func([]byte) []byte
 	number  bool
 	invalid *lineError
@@ -22,28 +24,54 @@ type column struct {
 }
 
 func (s *source) addColumn(f Field) (err error) {
-	fields, clean := resolve(s.Fields, f.Name)
-	c := column{sum: len(fields) > 1, clean: clean, number: f.Number, seen: fields != nil,
+	c := column{number: f.Number, seen: s.has(f.Name),
 		invalid: &lineError{cause: printable(f.Name) + " is negative or not a number"}}
-	if fields == nil && s.isJSON() { // it may appear after the sample
-		fields = []string{f.Name, "labels." + f.Name}
+	if c.cells, c.clean, err = s.locate(f.Name); err != nil {
+		return err
 	}
-	c.cells, err = s.indexes(fields)
+	if s.canSum(f.Name) {
+		for _, name := range tokenParts {
+			cells, _, err := s.locate(name)
+			if err != nil {
+				return err
+			}
+			c.parts = append(c.parts, cells)
+		}
+	}
 	s.columns = append(s.columns, c)
-	return err
+	return nil
+}
+
+// locate returns the cells that may have a field. A table has at most one. JSON objects may each
+// use another alias, even one that the sample does not have.
+func (s *source) locate(name string) (cells []int, clean func([]byte) []byte, err error) {
+	fields, standard := resolve(s.Fields, name)
+	switch {
+	case !s.isJSON():
+		fields = fields[:min(len(fields), 1)]
+	case fields == nil:
+		fields = []string{name, "labels." + name}
+	}
+	if s.Format == FormatJSON {
+		fields = append(fields, strings.Fields(standard.aliases)...)
+	}
+	cells, err = s.indexes(fields)
+	return cells, standard.clean, err
 }
 
 // learnDecimalMark shows the sample's numbers to the number parser, so that a later 1,234.5
 // explains an earlier 1,234.
 func (s *source) learnDecimalMark() {
-	for lines := s.in.scanSample(s.split); lines.Scan(); {
+	var numeric []int
+	for _, c := range s.columns {
+		if c.number {
+			numeric = slices.Concat(numeric, c.cells, slices.Concat(c.parts...))
+		}
+	}
+	for lines := s.in.scanSample(s.split); len(numeric) > 0 && lines.Scan(); {
 		cells, _ := s.parser.parse(lines.record(), lines.line)
-		for _, c := range s.columns {
-			for _, i := range c.cells {
-				if c.number {
-					s.scratch, _ = s.numbers.append(s.scratch[:0], cellAt(cells, i))
-				}
-			}
+		for _, i := range numeric {
+			s.scratch, _ = s.numbers.append(s.scratch[:0], cellAt(cells, i))
 		}
 	}
 }
@@ -54,13 +82,7 @@ func (s *source) packValues(cells [][]byte) *lineError {
 	for i := range s.columns {
 		c, start := &s.columns[i], len(s.values)
 		s.values = binary.LittleEndian.AppendUint32(s.values, 0)
-		var problem *lineError
-		if c.sum {
-			problem = s.appendSum(c, cells)
-		} else {
-			problem = s.appendValue(c, cells)
-		}
-		if problem != nil {
+		if problem := s.appendValue(c, cells); problem != nil {
 			return problem
 		}
 		size := uint32(len(s.values) - start - lengthBytes) //nolint:gosec // maxLineBytes
@@ -76,13 +98,21 @@ func unpackValues(values [][]byte, packed []byte) {
 	}
 }
 
-func (s *source) appendValue(c *column, cells [][]byte) *lineError {
-	var value []byte
-	for _, i := range c.cells {
-		if value = cellAt(cells, i); len(value) > 0 {
-			c.seen = true
-			break
+func firstValue(cells [][]byte, indexes []int) []byte {
+	for _, i := range indexes {
+		if value := cellAt(cells, i); len(value) > 0 {
+			return value
 		}
+	}
+	return nil
+}
+
+func (s *source) appendValue(c *column, cells [][]byte) *lineError {
+	value := firstValue(cells, c.cells)
+	if value != nil {
+		c.seen = true
+	} else if c.parts != nil {
+		return s.appendSum(c, cells)
 	}
 	if c.clean != nil {
 		value = c.clean(value)
@@ -110,11 +140,11 @@ func (s *source) appendNumber(c *column, value []byte) (problem *lineError) {
 	return problem
 }
 
-// appendSum appends the sum of the column's cells, or nothing if all are empty.
+// appendSum appends the sum of the column's parts, or nothing if all are empty.
 func (s *source) appendSum(c *column, cells [][]byte) *lineError {
 	start, sum, found := len(s.values), int64(0), false
-	for _, i := range c.cells {
-		if problem := s.appendNumber(c, cellAt(cells, i)); problem != nil {
+	for _, part := range c.parts {
+		if problem := s.appendNumber(c, firstValue(cells, part)); problem != nil {
 			return problem
 		}
 		text := s.values[start:]

@@ -72,7 +72,7 @@ func takeCensus(in *input) (c census) {
 // a container mixes the access log with other messages.
 func detect(in *input, o Options) (layout, error) {
 	c := takeCensus(in)
-	if c.lines == 0 && in.complete {
+	if c.lines == 0 && in.complete && bytes.IndexByte(in.sample, 0) < 0 {
 		return layout{}, errEmpty
 	}
 	start := jsonStart.Find(in.sample)

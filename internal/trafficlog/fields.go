@@ -44,31 +44,35 @@ var standardFields = []standardField{
 	{"output_tokens", `output_tokens GeneratedTokens completion_tokens response_tokens output_length
 		generated_length num_decode_tokens tokens_out usage.output_tokens usage.completion_tokens`,
 		nil},
+	{"cache_read_tokens", "cache_read_tokens usage.cache_read_input_tokens", nil},
+	{"cache_write_tokens", "cache_write_tokens usage.cache_creation_input_tokens", nil},
 	{"tokens", "tokens total_tokens usage.total_tokens", nil},
 	{"dollars", "dollars cost_usd usd", nil},
 }
 
-// resolve returns the fields of a file that a name stands for: none, one, or several to be summed.
-func resolve(fields []string, name string) (found []string, clean func([]byte) []byte) {
+// tokenParts are summed for the field "tokens" if a line has no total.
+var tokenParts = strings.Fields("input_tokens output_tokens cache_read_tokens cache_write_tokens")
+
+// resolve returns the fields of a file that a name stands for, in order of preference.
+func resolve(fields []string, name string) (found []string, standard standardField) {
 	if !slices.Contains(fields, name) && slices.Contains(fields, "labels."+name) {
-		return []string{"labels." + name}, nil
+		return []string{"labels." + name}, standard
 	}
-	for _, standard := range standardFields {
-		if sameName(standard.name, name) {
-			if found = findField(fields, strings.Fields(standard.aliases)...); found != nil {
-				return found, standard.clean
-			}
+	for _, row := range standardFields {
+		if !sameName(row.name, name) {
+			continue
+		}
+		for alias := range strings.FieldsSeq(row.aliases) {
+			found = append(found, findField(fields, alias)...)
+		}
+		if found != nil {
+			return found, row
+		}
+		if standard.name == "" {
+			standard = row
 		}
 	}
-	if name == "tokens" {
-		in, _ := resolve(fields, "input_tokens")
-		out, _ := resolve(fields, "output_tokens")
-		if in != nil && out != nil {
-			return slices.Concat(in, out, findField(fields, "cache_read_tokens"),
-				findField(fields, "cache_write_tokens")), nil
-		}
-	}
-	return findField(fields, name), nil
+	return findField(fields, name), standard
 }
 
 // findField returns the field with the first of the names that exists, as a list of one, or nil.
@@ -103,6 +107,7 @@ func normalize(name string) string {
 // timeNames are the names of time fields. Arrival times and precise times come first. requesttime
 // is last, because it is a duration in nginx.
 var timeNames = func() (names []string) {
+	var last []string
 	for _, suffix := range []string{"", "utc", "s", "sec", "seconds", "ms", "millis", "milliseconds",
 		"us", "ns"} {
 		for name := range strings.FieldsSeq(`arrivaltimestamp arrivaltime arrivedat starttime startutc
@@ -110,8 +115,9 @@ var timeNames = func() (names []string) {
 			unixtime date`) {
 			names = append(names, name+suffix)
 		}
+		last = append(last, "requesttime"+suffix)
 	}
-	return append(names, "requesttime", "requesttimes", "requesttimems")
+	return append(names, last...)
 }()
 
 // timeFields returns the candidates for the time: one field, or a date and a time of day.

@@ -43,6 +43,9 @@ var serverLogs = map[string]struct{ line, fields, want string }{
 		"::1|"},
 	"LLM usage": {`{"created":1741944413,"usage":{"prompt_tokens":3,"completion_tokens":4.0}}`,
 		"#tokens", "7"},
+	"two providers": {`{"ts":1741944413,"usage":{"prompt_tokens":3,"total_tokens":9}}` + "\n" +
+		`{"ts":1741944413,"usage":{"input_tokens":1,"cache_read_input_tokens":2,"output_tokens":4}}`,
+		"#input_tokens #tokens", "3|9\n" + t0 + "|1|7"},
 	"gateway": {`{"time":"` + t1 + `","level":"INFO","msg":"request","id":"1","protocol":"HTTP/2.0",` +
 		`"duration_ms":1000,"labels":{"team":"a"},"cache_read_tokens":2,"dollars":1e-06}`,
 		"team #tokens #output_tokens #dollars", "a|2|0|0.000001"},

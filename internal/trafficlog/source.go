@@ -175,7 +175,11 @@ func (s *source) indexes(fields []string) ([]int, error) {
 
 func (s *source) has(name string) bool {
 	found, _ := resolve(s.Fields, name)
-	return found != nil
+	return found != nil || s.canSum(name)
+}
+
+func (s *source) canSum(name string) bool {
+	return name == "tokens" && s.has("input_tokens") && s.has("output_tokens")
 }
 
 func (s *source) unknownField(name string) error {

@@ -85,8 +85,13 @@ func (p *timeParser) parse(text []byte) (t int64, problem *lineError) {
 	if bytes.Equal(text, p.previousText) {
 		return p.previous, nil
 	}
-	if p.scanNumber(text) {
-		t, problem = p.parseNumber(text)
+	if number, negative := bytes.CutPrefix(text, []byte("-")); p.scanNumber(number) {
+		t, problem = p.parseNumber(number)
+		if negative && problem == nil {
+			if t = -t; !p.sawRelative {
+				problem = errTime
+			}
+		}
 	} else {
 		t, problem = p.parseDate(text)
 	}

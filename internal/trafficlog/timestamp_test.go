@@ -48,6 +48,8 @@ func TestTimesThatNeedContext(t *testing.T) {
 		{"1.74194E+12", Options{}, errRounded.cause},
 		{"12.5", Options{}, errUnit.hint},
 		{"12.5", Options{TimeFormat: "ms"}, "1970-01-01T00:00:00.0125Z"},
+		{"-30;3e1", Options{TimeFormat: "s"}, "23:59:30Z|\n1970-01-01T00:00:30Z"},
+		{"-1741944413", Options{}, errTime.cause},
 		{"1,500", Options{TimeFormat: "ms"}, errAmbiguousTime.cause},
 		{"1741944413.123456789", Options{}, "53.123456789Z"},
 		{"45730.393668981", Options{TimeFormat: "excel"}, t0},
@@ -65,7 +67,7 @@ func TestTimesThatNeedContext(t *testing.T) {
 }
 
 func TestRelativeTimes(t *testing.T) {
-	for _, text := range []string{"time_us\n1500000", "Time (s)\n1.5",
+	for _, text := range []string{"time_us\n1500000", "Time (s)\n1.5", "request_time_sec\n1.5",
 		"Timestamp,Request tokens\n1.5,1", `{"timestamp":1500,"input_length":1}`} {
 		if got, want := result(text, "", Options{}), "1970-01-01T00:00:01.5Z|"; got != want {
 			t.Errorf("%q: got %s, want %s", text, got, want)
