@@ -18,7 +18,10 @@ import (
 // changedDefaults maps a recorded flag default to the one that replaces it.
 // docs/operations/upgrade.md lists these changes. An empty --log-store still opens every directory
 // that "boltdb" opened.
-var changedDefaults = strings.NewReplacer(`--log-store string "boltdb"`, `--log-store string ""`)
+var changedDefaults = strings.NewReplacer(
+	`--log-store string "boltdb"`, `--log-store string ""`,
+	`demo --limiters int "50"`, `demo --limiters int "200"`,
+)
 
 // TestPromises compares what scripts may rely on with testdata/promises.txt, which has that of
 // every release: commands, flags with their types and defaults, and exit codes. Each of its lines

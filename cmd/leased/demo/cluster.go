@@ -69,18 +69,22 @@ func (c *cluster) start(ctx context.Context, n int, traceDir, run string) error 
 		}
 		c.nodes = append(c.nodes, member)
 	}
+	_, err := awaitLeader(ctx, c)
+	return err
+}
+
+// awaitLeader waits until the cluster has a leader, and returns its API address.
+func awaitLeader(ctx context.Context, c target) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, electTimeout)
 	defer cancel()
-	tick := time.NewTicker(leaderPoll)
-	defer tick.Stop()
-	for c.leader() == "" {
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
-			return fmt.Errorf("no leader within %s: %w", electTimeout, ctx.Err())
+	for {
+		if endpoint := c.leader(); endpoint != "" {
+			return endpoint, nil
+		}
+		if !sleepUntil(ctx, time.Now().Add(leaderPoll)) {
+			return "", fmt.Errorf("no leader within %s: %w", electTimeout, ctx.Err())
 		}
 	}
-	return nil
 }
 
 // live returns the nodes that have not been killed.
@@ -94,11 +98,11 @@ func (c *cluster) live() []*node.Node {
 	return live
 }
 
-// leader returns the id of the node that leads, or "" while none does.
+// leader returns the leader's API address, or "" during an election.
 func (c *cluster) leader() string {
 	for _, member := range c.live() {
 		if member.IsLeader() {
-			return member.ID()
+			return member.APIAddr()
 		}
 	}
 	return ""

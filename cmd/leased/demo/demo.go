@@ -1,6 +1,6 @@
-// Package demo shows the whole of leased at work in one process: a cluster, a fleet of
-// limiters under more traffic than their budget admits, a leader that is stopped half-way, and
-// a check of the recorded trace against the specification.
+// Package demo runs a cluster and a fleet of limiters in one process, and measures three phases:
+// local decisions under normal load, the limit under overload while the fleet grows, and a
+// failover. It then checks the recorded trace against the specification.
 package demo
 
 import (
@@ -14,7 +14,6 @@ import (
 	"os"
 	"time"
 
-	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/trace"
 )
@@ -24,26 +23,28 @@ const (
 	budgetName     = "llm"
 	metricRequests = "requests"
 	metricTokens   = "tokens"
-	// overRequests and overTokens are how many times the budget the traffic is. Tokens are the
-	// scarcer, so that their limit is what usually binds.
-	overRequests = 2.7
-	overTokens   = 3.0
+	// requestOverload is the offered requests at overload, as a multiple of their limit. It is less
+	// than overload, so that the token limit is the one that binds.
+	requestOverload = 2.7
 )
 
 // Config says how a demo runs.
 type Config struct {
-	Nodes    int           // 1, 3 or 5; 1 only without Kill
-	Limiters int           // 1..MaxLimiters
-	Duration time.Duration // of the traffic; at least 2 windows
-	Window   time.Duration // of both limits; also how patient a request is
+	Nodes    int // 1, 3 or 5; 1 only without Kill
+	Limiters int // the size that the fleet grows to: 1..MaxLimiters
+	// Duration is that of the traffic: at least 2 windows. It is rounded to whole windows, and each
+	// phase gets at least one.
+	Duration time.Duration
+	Window   time.Duration // of both limits
 	Seed     uint64
-	// Speedup divides the workload's times. The budget grows with it.
+	// Speedup divides the workload's times in the bounded phase; the other phases are slower. The
+	// budget grows with it.
 	Speedup float64
 	// TraceDir is where the trace is kept; empty: a new temporary directory.
 	TraceDir string
-	// Kill stops the leader half-way.
+	// Kill enables the failover phase.
 	Kill bool
-	// Workload is the traffic; nil: drawn from the measured figures with Seed.
+	// Workload is the traffic; nil: the request sizes of Drawn, with Poisson arrivals.
 	Workload Workload
 }
 
@@ -56,11 +57,11 @@ const maxPerSec = 10_000
 // ErrConfig is returned when a configuration is not allowed; the message says what is.
 var ErrConfig = errors.New("is not allowed")
 
-// DefaultConfig returns a run of twenty seconds that shows every part.
+// DefaultConfig returns a run of twenty seconds that shows every phase.
 func DefaultConfig() Config {
 	return Config{
 		Nodes:    3,
-		Limiters: 50,
+		Limiters: 200,
 		Duration: 20 * time.Second,
 		Window:   2 * time.Second,
 		Seed:     1,
@@ -96,8 +97,8 @@ func refused(have, want string) error {
 
 // speedups returns the range of speed-ups that suit a workload.
 func (c Config) speedups(rate Rate) (least, most float64) {
-	least = max(float64(rate.LargestTokens)*overTokens/rate.TokensPerSec,
-		overRequests/rate.RequestsPerSec) / c.Window.Seconds()
+	least = max(float64(rate.LargestTokens)*overload/rate.TokensPerSec,
+		requestOverload/rate.RequestsPerSec) / c.Window.Seconds()
 	return least, maxPerSec / rate.RequestsPerSec
 }
 
@@ -110,7 +111,8 @@ func (c *Config) FitSpeedup() bool {
 	return c.Speedup != before
 }
 
-// policy is the budget that the workload exceeds by the constants above.
+// policy is the budget that the workload overloads at Speedup. Its limits are on requests and on
+// tokens, in this order.
 func (c Config) policy(rate Rate) (budget.Budget, error) {
 	least, most := c.speedups(rate)
 	if c.Speedup < least || c.Speedup > most {
@@ -124,8 +126,8 @@ func (c Config) policy(rate Rate) (budget.Budget, error) {
 			Amount: budget.Credits(amount), Per: c.Window}
 	}
 	return budget.Budget{Name: budgetName, Limits: []budget.Limit{
-		limit(metricRequests, rate.RequestsPerSec, overRequests),
-		limit(metricTokens, rate.TokensPerSec, overTokens),
+		limit(metricRequests, rate.RequestsPerSec, requestOverload),
+		limit(metricTokens, rate.TokensPerSec, overload),
 	}}, nil
 }
 
@@ -139,7 +141,7 @@ func Run(ctx context.Context, cfg Config, out io.Writer, terminal bool) (*Report
 	}
 	rng := mathrand.New(mathrand.NewPCG(cfg.Seed, 0))
 	if cfg.Workload == nil {
-		cfg.Workload = Drawn(rng)
+		cfg.Workload = defaultWorkload(rng, cfg.Speedup)
 	}
 	policy, err := cfg.policy(cfg.Workload.Rate())
 	if err != nil {
@@ -149,22 +151,31 @@ func Run(ctx context.Context, cfg Config, out io.Writer, terminal bool) (*Report
 	if err != nil {
 		return nil, err
 	}
-	ledger := NewLedger()
-	s := &stage{
-		cfg:    cfg,
-		policy: policy,
-		run:    "demo-" + rand.Text(),
-		dir:    dir,
+	r := &runner{
+		cfg: cfg, policy: policy, runID: "demo-" + rand.Text(), dir: dir,
+		traceClock: trace.SystemClock(), tails: newTails(dir, NewLedger()),
 		screen: screen{out: out, terminal: terminal},
-		ledger: ledger,
-		tails:  newTails(dir, ledger),
-		extras: map[int64]*extra{},
 	}
-	fmt.Fprint(out, s.introduction())
-	if err := s.play(ctx, rng); err != nil {
+	defer r.tails.close()
+	fmt.Fprint(out, introduction(cfg, policy))
+	if err := r.runOnNewCluster(ctx, rng); err != nil {
 		return nil, fmt.Errorf("%w (its trace is in %s)", err, dir)
 	}
-	return s.report()
+	return r.report()
+}
+
+// runOnNewCluster starts the nodes, runs the phases and stops the nodes. An interrupt takes effect
+// after the first election, so that it ends the demo with a report rather than an error.
+func (r *runner) runOnNewCluster(ctx context.Context, rng *mathrand.Rand) error {
+	nodes, err := startCluster(context.WithoutCancel(ctx), r.cfg.Nodes, r.dir, r.runID)
+	if err != nil {
+		return err
+	}
+	r.cluster = nodes
+	err = r.run(ctx, rng)
+	stopping, cancel := context.WithTimeout(context.WithoutCancel(ctx), stopTimeout)
+	defer cancel()
+	return errors.Join(err, nodes.stop(stopping))
 }
 
 // TraceDir returns an empty directory for the trace of one run: dir, or a new temporary one for the
@@ -182,27 +193,4 @@ func TraceDir(dir, command string) (string, error) {
 			"an empty directory: each run needs its own")
 	}
 	return dir, nil
-}
-
-// introduction says what is about to happen.
-func (s *stage) introduction() string {
-	rate := s.cfg.Workload.Rate()
-	requests, tokens := s.policy.Limits[0], s.policy.Limits[1]
-	return fmt.Sprintf("leased demo: nodes %d, limiters %d, seed %d\n"+
-		"budget %q: %s requests and %s tokens per %s\n"+
-		"traffic: about %s requests and %s tokens per %s\n\n",
-		s.cfg.Nodes, s.cfg.Limiters, s.cfg.Seed,
-		s.policy.Name, Grouped(int64(requests.Amount)), Grouped(int64(tokens.Amount)), tokens.Per,
-		Grouped(int64(rate.RequestsPerSec*s.cfg.Speedup*s.cfg.Window.Seconds())),
-		Grouped(int64(rate.TokensPerSec*s.cfg.Speedup*s.cfg.Window.Seconds())), tokens.Per)
-}
-
-// putBudget creates the budget through a client of its own.
-func putBudget(ctx context.Context, endpoints []string, b budget.Budget) error {
-	c, err := client.New(endpoints)
-	if err != nil {
-		return err
-	}
-	_, err = c.Admin().PutBudget(ctx, b)
-	return errors.Join(err, c.Close(ctx))
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"slices"
 	"sync"
 
 	"golang.org/x/sync/errgroup"
@@ -20,7 +21,7 @@ const maxOpening = 64
 type FleetConfig struct {
 	Endpoints []string
 	Budget    string
-	// Limiters are spread over Clients, each of which stands for a process.
+	// Limiters are spread over Clients, each of which has its own connections.
 	Limiters, Clients int
 	// TraceDir is where each client records its trace, as a part of Run; empty: nothing is recorded.
 	TraceDir, Run string
@@ -37,8 +38,12 @@ type Fleet struct {
 
 // OpenFleet opens a fleet. What it opened before an error is closed.
 func OpenFleet(ctx context.Context, cfg FleetConfig) (*Fleet, error) {
-	f := &Fleet{Limiters: make([]*client.Limiter, cfg.Limiters)}
-	if err := f.open(ctx, cfg); err != nil {
+	f := &Fleet{}
+	err := f.connect(cfg, trace.SystemClock(), nil)
+	if err == nil {
+		err = f.grow(ctx, cfg.Limiters, cfg.Budget, cfg.Options...)
+	}
+	if err != nil {
 		closing, cancel := context.WithTimeout(context.WithoutCancel(ctx), stopTimeout)
 		defer cancel()
 		return nil, errors.Join(err, f.Close(closing))
@@ -46,17 +51,17 @@ func OpenFleet(ctx context.Context, cfg FleetConfig) (*Fleet, error) {
 	return f, nil
 }
 
-func (f *Fleet) open(ctx context.Context, cfg FleetConfig) error {
+// connect creates the clients and their trace files.
+func (f *Fleet) connect(cfg FleetConfig, clock trace.Clock, common []client.Option) error {
 	for i := range cfg.Clients {
-		var options []client.Option
+		options := slices.Clone(common)
 		if cfg.TLSDir != "" {
 			options = append(options, client.WithTLS(cfg.TLSDir))
 		}
 		if cfg.TraceDir != "" {
 			name := fmt.Sprintf("fleet-%02d", i+1)
 			header := trace.Event{Run: cfg.Run, Recorder: name, Role: trace.RoleFleet}
-			writer, err := trace.Create(
-				filepath.Join(cfg.TraceDir, name+".jsonl"), header, trace.SystemClock())
+			writer, err := trace.Create(filepath.Join(cfg.TraceDir, name+".jsonl"), header, clock)
 			if err != nil {
 				return err
 			}
@@ -69,12 +74,21 @@ func (f *Fleet) open(ctx context.Context, cfg FleetConfig) error {
 		}
 		f.clients = append(f.clients, c)
 	}
+	return nil
+}
+
+// grow opens limiters until there are size. It does not modify the previous Limiters slice, which
+// may be in use.
+func (f *Fleet) grow(
+	ctx context.Context, size int, budget string, options ...client.LimiterOption,
+) error {
+	before := len(f.Limiters)
+	f.Limiters = slices.Concat(f.Limiters, make([]*client.Limiter, size-before))
 	var opening errgroup.Group
 	opening.SetLimit(maxOpening)
-	for i := range f.Limiters {
+	for i := before; i < size; i++ {
 		opening.Go(func() (err error) {
-			c := f.clients[i%cfg.Clients]
-			f.Limiters[i], err = c.Limiter(ctx, cfg.Budget, cfg.Options...)
+			f.Limiters[i], err = f.clients[i%len(f.clients)].Limiter(ctx, budget, options...)
 			return err
 		})
 	}

@@ -215,6 +215,16 @@ func (l *Ledger) Windows() [][]Use {
 	return windows
 }
 
+// admitted returns the credits of a metric that were admitted in the windows [first, end).
+func (l *Ledger) admitted(metric string, first, end int64) (credits int64) {
+	for _, use := range l.uses {
+		if use.Metric == metric && use.Window >= first && use.Window < end {
+			credits += use.Admitted
+		}
+	}
+	return credits
+}
+
 // Failover says what a change of leader cost.
 type Failover struct {
 	// LastGrant and FirstGrant are the ends of the grant gap, on the recorders' clock.

@@ -2,177 +2,124 @@ package demo
 
 import (
 	"fmt"
-	"io"
-	"math"
 	"slices"
 	"strings"
 	"time"
 
-	"golang.org/x/text/language"
-	"golang.org/x/text/message"
+	"github.com/leased-io/leased/core/budget"
 )
 
-// row is what the live view shows of one window.
-type row struct {
-	window     int64
-	uses       []Use    // by metric
-	denied     int64    // requests that ran out of patience
-	calls      int64    // requests that the limiters sent to the coordinator
-	leaders    []string // in order
-	leaderless bool     // none leads now
+// introduction describes the setup.
+func introduction(cfg Config, policy budget.Budget) string {
+	requests, tokens := policy.Limits[0], policy.Limits[1]
+	return fmt.Sprintf("leased demo: nodes %d, limiters %d, seed %d\n"+
+		"Everything runs in this process. Each limiter stands for one app process.\n"+
+		"The limiters share one LLM budget: %s and %s per %s.\n",
+		cfg.Nodes, cfg.Limiters, cfg.Seed, plural(int64(tokens.Amount), "token"),
+		plural(int64(requests.Amount), "request"), tokens.Per)
 }
 
-// view is one look at the run.
-type view struct {
-	elapsed, duration time.Duration
-	waiting           int64
-	rows              []row // the last of them is the current window
-	notes             []string
+// statusLine describes the running phase.
+func statusLine(elapsed time.Duration, limiters int, r Requests) string {
+	return fmt.Sprintf("   %.0f s, %s: %s admitted, %s denied", elapsed.Seconds(),
+		plural(limiters, "limiter"), Grouped(r.Admitted), Grouped(r.Denied))
 }
 
-// screen shows views. On a terminal it redraws one table in place; elsewhere it prints a line
-// per finished window and note.
-type screen struct {
-	out      io.Writer
-	terminal bool
-	lines    int // that the last view took on the terminal
-	rows     int // windows printed elsewhere
-	notes    int // notes printed elsewhere
-}
-
-const (
-	// maxRows is how many windows the table shows: the latest.
-	maxRows = 12
-	// barCells is the width of a bar.
-	barCells = 10
-)
-
-// show draws v. The table's lines stay below 80 columns, so that none of them wraps.
-func (s *screen) show(v view) {
-	if !s.terminal {
-		s.print(v, len(v.rows)-1)
-		return
-	}
-	var b strings.Builder
-	if s.lines > 0 {
-		// The carriage return: an interrupt may have left its ^C on the line.
-		fmt.Fprintf(&b, "\r\x1b[%dA\x1b[J", s.lines)
-	}
-	table := v.table()
-	s.lines = strings.Count(table, "\n")
-	b.WriteString(table)
-	fmt.Fprint(s.out, b.String())
-}
-
-// finish draws the last view, with its last window.
-func (s *screen) finish(v view) {
-	if s.terminal {
-		s.show(v)
-	} else {
-		s.print(v, len(v.rows))
-	}
-}
-
-// print writes what was not written yet of the notes and of the first n rows.
-func (s *screen) print(v view, n int) {
-	for ; s.rows < n; s.rows++ {
-		fmt.Fprintln(s.out, v.rows[s.rows].line())
-	}
-	for ; s.notes < len(v.notes); s.notes++ {
-		fmt.Fprintln(s.out, v.notes[s.notes])
-	}
-}
-
-// table is the view on a terminal.
-func (v view) table() string {
-	var b strings.Builder
-	fmt.Fprintf(&b, "%5.1f s of %.0f s, %s waiting\n\n", v.elapsed.Seconds(),
-		v.duration.Seconds(), Grouped(v.waiting))
-	rows := v.rows[max(0, len(v.rows)-maxRows):]
-	if len(rows) > 0 {
-		b.WriteString("window")
-		for _, use := range rows[len(rows)-1].uses {
-			fmt.Fprintf(&b, "  %-*s", barCells+6, use.Metric)
+// phaseLines returns the captions and results of the phases so far. While the demo is running,
+// they end with the caption of the next result. Later results only append lines.
+func phaseLines(plan []step, phases []Phase, failover *FailoverReport, running bool) []string {
+	var lines []string
+	for i, name := range []string{phaseLocal, phaseBounded, phaseFailover} {
+		steps := slices.DeleteFunc(slices.Clone(plan), func(s step) bool { return s.phase != name })
+		if len(steps) == 0 || i == len(phases) && !running {
+			break
 		}
-		b.WriteString("  admitted  denied  calls  leader\n")
-	}
-	for _, r := range rows {
-		fmt.Fprintf(&b, "%6d", r.window)
-		for _, use := range r.uses {
-			fmt.Fprintf(&b, "  %s %3d %%", bar(use.Admitted, use.Amount),
-				percent(use.Admitted, use.Amount))
+		lines = append(lines, "")
+		lines = append(lines, caption(name, plan[0].limiters, plan[len(plan)-1].limiters)...)
+		if i == len(phases) {
+			break
 		}
-		fmt.Fprintf(&b, "  %8s  %6s  %5s  %s\n", Grouped(r.admitted()), Grouped(r.denied),
-			Grouped(r.calls), r.led())
+		p := phases[i]
+		switch name {
+		case phaseLocal:
+			lines = append(lines, localLines(p)...)
+		case phaseBounded:
+			lines = append(lines, boundedLines(p)...)
+		case phaseFailover:
+			lines = append(lines, failoverLines(failover)...)
+		}
+		if running && len(p.Steps) < len(steps) {
+			break
+		}
+		lines = append(lines, totalsLine(p))
 	}
-	b.WriteByte('\n')
-	for _, note := range v.notes {
-		b.WriteString(note)
-		b.WriteByte('\n')
-	}
-	return b.String()
+	return lines
 }
 
-// line is a window where there is no terminal.
-func (r row) line() string {
-	var b strings.Builder
-	fmt.Fprintf(&b, "window %d:", r.window)
-	for _, use := range r.uses {
-		fmt.Fprintf(&b, " %s %d/%d (%d %%),", use.Metric, use.Admitted, use.Amount,
-			percent(use.Admitted, use.Amount))
-	}
-	fmt.Fprintf(&b, " denied %d, calls %d, leader %s", r.denied, r.calls, r.led())
-	return b.String()
+func totalsLine(p Phase) string {
+	q := p.Requests
+	return fmt.Sprintf("   %s, %.0f %% load: %s denied, %s failed, %.2f RPCs per decision",
+		plural(q.Offered, "request"), 100*p.Load, Grouped(q.Denied), Grouped(q.Failed),
+		share(p.RPCs, p.Local.Count+p.Remote.Count))
 }
 
-// admitted is how many requests were admitted.
-func (r row) admitted() int64 {
-	for _, use := range r.uses {
-		if use.Metric == metricRequests {
-			return use.Admitted
+// caption says what a phase does.
+func caption(phase string, initial, final int) []string {
+	switch phase {
+	case phaseLocal:
+		return []string{fmt.Sprintf("1. Local: %s at %.0f %% of the token limit",
+			plural(initial, "limiter"), 100*normalLoad)}
+	case phaseFailover:
+		return []string{fmt.Sprintf("3. Failover: the leader is killed, with %s at %.0f %% load",
+			plural(final, "limiter"), 100*normalLoad)}
+	}
+	fleet := "on " + plural(final, "limiter")
+	if final > initial {
+		fleet = fmt.Sprintf("while the fleet grows from %d to %s", initial, plural(final, "limiter"))
+	}
+	return []string{
+		fmt.Sprintf("2. Bounded: %.0f %% load %s", 100*overload, fleet),
+		"             tokens admitted, as a share of the limit",
+		fmt.Sprintf("   limiters  with leased         with 1/%d of the limit in each process", initial),
+	}
+}
+
+func localLines(p Phase) []string {
+	var lines []string
+	add := func(d Decisions, what string) {
+		if d.Count > 0 {
+			lines = append(lines, fmt.Sprintf("   %4.1f %% %-34s median %s, p99 %s",
+				100*share(d.Count, p.Local.Count+p.Remote.Count), what, latency(d.MedianSec),
+				latency(d.P99Sec)))
 		}
 	}
-	return 0
+	add(p.Local, "of decisions needed no round trip:")
+	add(p.Remote, "waited for the cluster:")
+	return lines
 }
 
-// led names the window's last two leaders in order, such as "n1 > none" after a kill.
-func (r row) led() string {
-	names := r.leaders
-	if r.leaderless {
-		names = append(slices.Clone(names), "none")
+func boundedLines(p Phase) []string {
+	var lines []string
+	for _, s := range p.Steps {
+		lines = append(lines, strings.TrimRight(fmt.Sprintf("   %8s  %7s %-*s    %7s %s",
+			Grouped(int64(s.Limiters)), percent(s.Admitted, s.Limit), barCellsPerLimit,
+			bar(s.Admitted, s.Limit), percent(s.PerProcess, s.Limit), bar(s.PerProcess, s.Limit)), " "))
 	}
-	return strings.Join(names[max(0, len(names)-2):], " > ")
+	return lines
 }
 
-// eighths are the parts of a bar's last cell, from empty on.
-var eighths = [8]string{"░", "▏", "▎", "▍", "▌", "▋", "▊", "▉"}
-
-// bar draws part of whole, rounded down: it is full only when nothing is left.
-func bar(part, whole int64) string {
-	filled := int(min(part*barCells*8/max(1, whole), barCells*8))
-	if filled == barCells*8 {
-		return strings.Repeat("█", barCells)
+func failoverLines(f *FailoverReport) []string {
+	switch {
+	case f == nil:
+		return []string{"   The run ended before the leader was killed."}
+	case f.PauseSec == 0:
+		return []string{"   No node granted a lease after " + f.Killed + " was killed."}
 	}
-	return strings.Repeat("█", filled/8) + eighths[filled%8] +
-		strings.Repeat(eighths[0], barCells-filled/8-1)
+	return []string{
+		fmt.Sprintf("   A new leader granted leases %s after %s was killed.", latency(f.PauseSec),
+			f.Killed),
+		fmt.Sprintf("   %s in that pause: %s admitted at once, %s after a wait",
+			plural(f.InPause.Offered, "request"), Grouped(f.AdmittedLocally),
+			Grouped(f.InPause.Admitted-f.AdmittedLocally)),
+	}
 }
-
-// percent is part of whole, rounded down: 100 means all of it.
-func percent(part, whole int64) int64 { return part * 100 / max(1, whole) }
-
-// ratio is part of whole in percent with one decimal, rounded down.
-func ratio(part, whole int64) string {
-	return fmt.Sprintf("%.1f %%", floor1(share(part, whole)))
-}
-
-// floor1 is x in percent, cut after the first decimal.
-func floor1(x float64) float64 { return math.Floor(x*1000) / 10 }
-
-// share is part of whole, 0 for nothing of nothing.
-func share(part, whole int64) float64 { return float64(part) / float64(max(1, whole)) }
-
-// english writes numbers with a comma between thousands.
-var english = message.NewPrinter(language.English)
-
-// Grouped returns a number with a comma between thousands.
-func Grouped(n int64) string { return english.Sprint(n) }

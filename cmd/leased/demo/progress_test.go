@@ -3,110 +3,62 @@ package demo
 import (
 	"strings"
 	"testing"
-	"time"
 	"unicode/utf8"
 )
 
-// aView is a run in its third window, just after the leader was killed.
-func aView() view {
-	uses := func(requests, tokens int64) []Use {
-		return []Use{
-			{Metric: metricRequests, Amount: 1000, Admitted: requests},
-			{Metric: metricTokens, Amount: 2_000_000, Admitted: tokens},
-		}
+func TestPhaseLines(t *testing.T) {
+	requests := Requests{Offered: 10_000, Denied: 20}
+	local, remote := Decisions{9900, 2e-6, 15e-6}, Decisions{100, 0.003, 1.2}
+	phases := []Phase{
+		{Requests: requests, Local: local, Remote: remote, Load: 0.8, RPCs: 200},
+		{Requests: requests, Local: local, Remote: remote, Load: 3, RPCs: 400, Steps: []Step{
+			{Limiters: 5, Limit: 10_000, Admitted: 9999, PerProcess: 5000},
+			{Limiters: 200, Limit: 10_000, Admitted: 10_000, PerProcess: 90_000},
+		}},
+		{Requests: requests, Local: local, Remote: remote, Load: 0.8, RPCs: 3000},
 	}
-	return view{
-		elapsed: 5300 * time.Millisecond, duration: 20 * time.Second, waiting: 1234,
-		rows: []row{
-			{window: 1, uses: uses(834, 2_000_000), denied: 1500, calls: 210,
-				leaders: []string{"n1"}},
-			{window: 2, uses: uses(1000, 1_999_999), denied: 12, calls: 99,
-				leaders: []string{"n1", "n2"}},
-			{window: 3, uses: uses(80, 160_000), leaders: []string{"n1", "n2"}, leaderless: true},
-		},
-		notes: []string{"  5.0 s n2, the leader, was stopped without warning"},
-	}
-}
+	failover := &FailoverReport{Killed: "n2", PauseSec: 0.8, AdmittedLocally: 1200,
+		InPause: Requests{Offered: 2300, Admitted: 2290, Denied: 10}}
+	want := `
+1. Local: 5 limiters at 80 % of the token limit
+   99.0 % of decisions needed no round trip: median 2.0 µs, p99 15.0 µs
+    1.0 % waited for the cluster:            median 3.0 ms, p99 1.2 s
+   10,000 requests, 80 % load: 20 denied, 0 failed, 0.02 RPCs per decision
 
-func TestTable(t *testing.T) {
-	want := strings.Join([]string{
-		"  5.3 s of 20 s, 1,234 waiting",
-		"",
-		"window  requests          tokens            admitted  denied  calls  leader",
-		"     1  ████████▎░  83 %  ██████████ 100 %       834   1,500    210  n1",
-		"     2  ██████████ 100 %  █████████▉  99 %     1,000      12     99  n1 > n2",
-		"     3  ▊░░░░░░░░░   8 %  ▊░░░░░░░░░   8 %        80       0      0  n2 > none",
-		"",
-		"  5.0 s n2, the leader, was stopped without warning",
-		"",
-	}, "\n")
-	got := aView().table()
-	if got != want {
+2. Bounded: 300 % load while the fleet grows from 5 to 200 limiters
+             tokens admitted, as a share of the limit
+   limiters  with leased         with 1/5 of the limit in each process
+          5   99.9 % ████████     50.0 % ████
+        200  100.0 % ████████    900.0 % ████████░░░░░░░░░░░░░░░░░░░░░░
+   10,000 requests, 300 % load: 20 denied, 0 failed, 0.04 RPCs per decision
+
+3. Failover: the leader is killed, with 200 limiters at 80 % load
+   A new leader granted leases 800.0 ms after n2 was killed.
+   2,300 requests in that pause: 1,200 admitted at once, 1,090 after a wait
+   10,000 requests, 80 % load: 20 denied, 0 failed, 0.30 RPCs per decision`
+	lines := phaseLines(DefaultConfig().plan(), phases, failover, false)
+	if got := strings.Join(lines, "\n"); got != want {
 		t.Errorf("got\n%s\nwant\n%s", got, want)
 	}
-	for line := range strings.Lines(got) {
-		if n := utf8.RuneCountInString(strings.TrimRight(line, "\n")); n >= 80 {
-			t.Errorf("%d columns wrap on a terminal of 80: %s", n, line)
+	for _, line := range lines {
+		if n := utf8.RuneCountInString(line); n >= 80 {
+			t.Errorf("%d columns: %s", n, line)
 		}
 	}
 }
 
-func TestTableShowsTheLatest(t *testing.T) {
-	v := aView()
-	for i := range int64(20) {
-		r := v.rows[0]
-		r.window = 4 + i
-		v.rows = append(v.rows, r)
-	}
-	table := v.table()
-	if strings.Contains(table, "\n    11 ") || !strings.Contains(table, "\n    12 ") ||
-		!strings.Contains(table, "\n    23 ") {
-		t.Errorf("want windows 12 to 23:\n%s", table)
-	}
-}
-
-func TestTerminalRedrawsInPlace(t *testing.T) {
-	var b strings.Builder
-	s := screen{out: &b, terminal: true}
-	v := aView()
-	s.show(v)
-	s.show(v)
-	want := v.table() + "\r\x1b[8A\x1b[J" + v.table()
-	if got := b.String(); got != want {
-		t.Errorf("got %q\nwant %q", got, want)
-	}
-}
-
-func TestPlainPrintsFinishedWindowsOnce(t *testing.T) {
-	var b strings.Builder
-	s := screen{out: &b}
-	v := aView()
-	s.show(v)
-	s.show(v)
-	s.finish(v)
-	want := strings.Join([]string{
-		"window 1: requests 834/1000 (83 %), tokens 2000000/2000000 (100 %), " +
-			"denied 1500, calls 210, leader n1",
-		"window 2: requests 1000/1000 (100 %), tokens 1999999/2000000 (99 %), " +
-			"denied 12, calls 99, leader n1 > n2",
-		"  5.0 s n2, the leader, was stopped without warning",
-		"window 3: requests 80/1000 (8 %), tokens 160000/2000000 (8 %), " +
-			"denied 0, calls 0, leader n2 > none",
-		"",
-	}, "\n")
-	if got := b.String(); got != want {
-		t.Errorf("got\n%s\nwant\n%s", got, want)
-	}
-}
-
-func TestBar(t *testing.T) {
-	for part, want := range map[int64]string{
-		0: "░░░░░░░░░░", 1: "░░░░░░░░░░", 13: "▏░░░░░░░░░", 99: "▉░░░░░░░░░", 100: "█░░░░░░░░░",
-		112: "█░░░░░░░░░", 113: "█▏░░░░░░░░", 999: "█████████▉", 1000: "██████████",
-		2000: "██████████",
+func TestScreen(t *testing.T) {
+	for terminal, want := range map[bool]string{
+		false: "a\nb\n",
+		true:  "\r\x1b[Ka\n\rstatus\x1b[K\r\x1b[Kb\n",
 	} {
-		if got := bar(part, 1000); got != want {
-			t.Errorf("bar(%d, 1000): got %s, want %s", part, got, want)
+		var out strings.Builder
+		s := screen{out: &out, terminal: terminal}
+		s.print([]string{"a"})
+		s.setStatus("status")
+		s.print([]string{"a", "b"})
+		if got := out.String(); got != want {
+			t.Errorf("terminal %t: got %q, want %q", terminal, got, want)
 		}
 	}
 }

@@ -16,14 +16,15 @@ type Report struct {
 	Interrupted bool   `json:"interrupted"`
 	Seed        uint64 `json:"seed"`
 
+	Phases   []Phase       `json:"phases"`
 	Requests Requests      `json:"requests"`
 	Limits   []LimitReport `json:"limits"`
 	Windows  []Window      `json:"windows"`
-	// Full sums up the full windows: those that ran out of credits while requests waited to
-	// the end. Nil if there was none.
+	// Full sums up the full windows: those that ran out of credits and denied requests.
+	// Nil if there was none.
 	Full     *FullReport     `json:"full_windows"`
 	Failover *FailoverReport `json:"failover,omitempty"`
-	// Calls is what the limiters sent to the coordinator, retries included.
+	// Calls is what the limiters sent to the cluster, retries included.
 	Calls  int64 `json:"coordinator_calls"`
 	Grants int64 `json:"grants"`
 }
@@ -32,8 +33,8 @@ type Report struct {
 type Requests struct {
 	Offered  int64 `json:"offered"`
 	Admitted int64 `json:"admitted"`
-	Denied   int64 `json:"denied"` // out of patience
-	Cut      int64 `json:"cut"`    // still waiting at the run's end
+	Denied   int64 `json:"denied"`
+	Cut      int64 `json:"cut"` // unfinished: 0, because a run drains its requests
 	Failed   int64 `json:"failed"`
 	// Failure is the first failure.
 	Failure string `json:"failure,omitempty"`
@@ -52,7 +53,7 @@ type LimitReport struct {
 type Window struct {
 	Window int64 `json:"window"`
 	Uses   []Use `json:"limits"`
-	// Waiting is how many requests waited when it ended, give or take a tenth of a second.
+	// Waiting is how many requests were waiting for the cluster when it ended.
 	Waiting int64 `json:"waiting_at_end"`
 	// Binding is the metric that ran out: of several, the one that was used most. Empty where
 	// none did.
@@ -79,57 +80,48 @@ type FailoverReport struct {
 	GapSec float64 `json:"grant_gap_seconds"`
 	// Admitted counts the admissions inside the gap, from leases that limiters held.
 	Admitted int64 `json:"admitted_in_gap"`
+	// PauseSec is the time from the kill to a new leader's first grant; 0 if there was none.
+	PauseSec float64 `json:"pause_seconds"`
+	// InPause counts the requests that arrived in the pause. AdmittedLocally counts those of them
+	// that were admitted without waiting.
+	InPause         Requests `json:"requests_in_pause"`
+	AdmittedLocally int64    `json:"admitted_locally_in_pause"`
 }
 
-// report sums up the ledger and has the trace checked.
-func (s *stage) report() (*Report, error) {
-	r := &Report{
-		TraceDir:    s.dir,
-		Interrupted: s.interrupted,
-		Seed:        s.cfg.Seed,
-		Requests: Requests{
-			Offered:  s.traffic.offered.Load(),
-			Admitted: s.traffic.admitted.Load(),
-			Denied:   s.traffic.denied.Load(),
-			Failed:   s.traffic.failed.Load(),
-		},
-		Calls:  s.ledger.Sends,
-		Grants: s.ledger.Grants,
+// report prints the remaining results and checks the trace. The fleet and the nodes must have
+// stopped, so that the trace is complete.
+func (r *runner) report() (*Report, error) {
+	if err := r.tails.catchUp(); err != nil {
+		return nil, fmt.Errorf("read the trace in %s: %w", r.dir, err)
 	}
-	done := r.Requests.Admitted + r.Requests.Denied + r.Requests.Failed
-	r.Requests.Cut = r.Requests.Offered - done
-	if failure := s.traffic.failure.Load(); failure != nil {
-		r.Requests.Failure = (*failure).Error()
+	ledger := r.tails.ledger
+	report := &Report{
+		TraceDir: r.dir, Interrupted: r.interrupted, Seed: r.cfg.Seed,
+		Phases: r.phases(r.finished), Failover: r.failover(),
+		Calls: ledger.Sends, Grants: ledger.Grants,
 	}
-	r.addWindows(s.windows(), func(window int64) int64 {
-		if x := s.extras[window]; x != nil {
-			return x.waiting
-		}
-		return 0
-	})
-	if s.kill != nil {
-		r.Failover = &FailoverReport{Killed: s.kill.node, AtSec: s.kill.into.Seconds()}
-		if gap, ok := s.ledger.Failover(s.kill.at); ok {
-			r.Failover.GapSec = gap.Duration().Seconds()
-			r.Failover.Admitted = gap.Admitted
-		}
+	for _, p := range report.Phases {
+		report.Requests.add(p.Requests)
 	}
-	check, err := checkTrace(s.dir)
-	if err != nil {
-		return nil, fmt.Errorf("check the trace in %s: %w", s.dir, err)
+	report.addWindows(ledger.Windows(), r.windows)
+	r.screen.print(phaseLines(r.cfg.plan(), report.Phases, report.Failover, false))
+
+	r.screen.setStatus("Checking the trace...")
+	defer r.screen.setStatus("")
+	var err error
+	if report.Check, err = checkTrace(r.dir); err != nil {
+		return nil, fmt.Errorf("check the trace in %s: %w", r.dir, err)
 	}
-	r.Check = check
-	return r, nil
+	return report, nil
 }
 
-// addWindows adds the windows, in order, and what they come to. waiting tells how many
-// requests waited at a window's end.
-func (r *Report) addWindows(windows [][]Use, waiting func(window int64) int64) {
+// addWindows adds the windows, in order, and their summaries.
+func (r *Report) addWindows(windows [][]Use, loads map[int64]windowLoad) {
 	limits := map[string]int{} // by metric: index in r.Limits
 	full, sum := FullReport{Lowest: 1}, 0.0
 	for i, uses := range windows {
 		w := Window{Window: uses[0].Window, Uses: uses, Cut: i == len(windows)-1}
-		w.Waiting = waiting(w.Window)
+		w.Waiting = loads[w.Window].waitingAtEnd
 		for _, use := range uses {
 			if used := share(use.Admitted, use.Amount); use.Full() && used >= w.Utilisation {
 				w.Binding, w.Utilisation = use.Metric, used
@@ -142,7 +134,7 @@ func (r *Report) addWindows(windows [][]Use, waiting func(window int64) int64) {
 			}
 			r.Limits[at].add(use)
 		}
-		if w.Binding != "" && w.Waiting > 0 && !w.Cut {
+		if w.Binding != "" && loads[w.Window].denied > 0 && !w.Cut {
 			full.Count++
 			sum += w.Utilisation
 			if w.Utilisation <= full.Lowest {
@@ -165,46 +157,16 @@ func (l *LimitReport) add(use Use) {
 	l.Overshoot = max(l.Overshoot, use.Admitted-use.Amount)
 }
 
-// Text is the report for people: the verdict first, then what it rests on.
+// Text is the conclusion that follows the phases, which Run has printed. It ends with the verdict.
 func (r *Report) Text() string {
 	var b strings.Builder
-	line := func(label, format string, args ...any) {
-		fmt.Fprintf(&b, "  %-13s%s\n", label, fmt.Sprintf(format, args...))
+	b.WriteByte('\n')
+	if r.Interrupted {
+		b.WriteString("Interrupted: the check covers the events recorded so far.\n")
 	}
-	fmt.Fprintf(&b, "\n%s\n\n", r.headline())
-	for _, l := range r.Limits {
-		line(l.Metric, "fullest window %s of %s (%s), overshoot %s", Grouped(l.Fullest),
-			Grouped(l.Amount), ratio(l.Fullest, l.Amount), Grouped(l.Overshoot))
+	if q := r.Requests; q.Failed > 0 {
+		fmt.Fprintf(&b, "%s failed. The first error: %s\n", plural(q.Failed, "request"), q.Failure)
 	}
-	if f := r.Full; f != nil {
-		line("utilisation", "lowest %.1f %% (window %d), mean %.1f %%, of %d full windows",
-			floor1(f.Lowest), f.Worst, floor1(f.Mean), f.Count)
-	} else {
-		line("utilisation", "none of %d windows was full", len(r.Windows))
-	}
-	q := r.Requests
-	line("requests", "%s offered: %s admitted, %s denied, %s unfinished",
-		Grouped(q.Offered), Grouped(q.Admitted), Grouped(q.Denied), Grouped(q.Cut))
-	if q.Failed > 0 {
-		line("", "%s failed, the first one: %s", Grouped(q.Failed), q.Failure)
-	}
-	line("calls", "%s to the cluster: %.2f per admission", Grouped(r.Calls),
-		share(r.Calls, q.Admitted))
-	if f := r.Failover; f != nil {
-		f.addTo(line)
-	}
-	line("trace", "%s", r.TraceDir)
-	line("", "leased trace check %s --html run.html", r.TraceDir)
+	fmt.Fprintf(&b, "Trace: %s\n%s\n", r.TraceDir, r.headline())
 	return b.String()
-}
-
-// addTo tells of the failover.
-func (f *FailoverReport) addTo(line func(label, format string, args ...any)) {
-	line("failover", "%s was stopped %.1f s into the run", f.Killed, f.AtSec)
-	if f.GapSec == 0 {
-		line("", "no node granted leases after that")
-		return
-	}
-	line("", "no grants for %.2f s; limiters admitted %s requests meanwhile", f.GapSec,
-		Grouped(f.Admitted))
 }

@@ -8,52 +8,9 @@ import (
 	"github.com/leased-io/leased/spec/twin"
 )
 
-// aReport is a valid run with a failover.
-func aReport() *Report {
-	return &Report{
-		Check:    &twin.Report{Verdict: twin.Valid, Events: 67926},
-		TraceDir: "/tmp/trace",
-		Requests: Requests{Offered: 8432, Admitted: 3190, Denied: 4768, Cut: 474},
-		Limits: []LimitReport{
-			{Metric: metricRequests, Amount: 359, Fullest: 336, Window: 4},
-			{Metric: metricTokens, Amount: 677_312, Fullest: 677_311, Window: 5},
-		},
-		Windows:  make([]Window, 10),
-		Full:     &FullReport{Count: 9, Lowest: 0.9689, Worst: 3, Mean: 0.99},
-		Failover: &FailoverReport{Killed: "n2", AtSec: 11.08, GapSec: 1.047, Admitted: 1141},
-		Calls:    11899,
-	}
-}
-
 func TestText(t *testing.T) {
-	got := aReport().Text()
-	want := strings.Join([]string{
-		"",
-		"VALID: 67,926 events checked, no window exceeded its limit",
-		"",
-		"  requests     fullest window 336 of 359 (93.5 %), overshoot 0",
-		"  tokens       fullest window 677,311 of 677,312 (99.9 %), overshoot 0",
-		"  utilisation  lowest 96.8 % (window 3), mean 99.0 %, of 9 full windows",
-		"  requests     8,432 offered: 3,190 admitted, 4,768 denied, 474 unfinished",
-		"  calls        11,899 to the cluster: 3.73 per admission",
-		"  failover     n2 was stopped 11.1 s into the run",
-		"               no grants for 1.05 s; limiters admitted 1,141 requests meanwhile",
-		"  trace        /tmp/trace",
-		"               leased trace check /tmp/trace --html run.html",
-		"",
-	}, "\n")
-	if got != want {
-		t.Errorf("got\n%s\nwant\n%s", got, want)
-	}
-	for line := range strings.Lines(got) {
-		if len(line) > 80 {
-			t.Errorf("%d columns: %s", len(line)-1, line)
-		}
-	}
-}
-
-func TestTextOfOtherEnds(t *testing.T) {
 	for want, change := range map[string]func(*Report){
+		"Trace: /tmp/trace\nVALID: 67,926 events checked, no window exceeded": func(*Report) {},
 		"VIOLATION: WindowBound: 2 of 1\n": func(r *Report) {
 			r.Check.Verdict = twin.Invalid
 			r.Check.Violation = &twin.Violation{Invariant: "WindowBound", Text: "2 of 1"}
@@ -62,13 +19,12 @@ func TestTextOfOtherEnds(t *testing.T) {
 			r *Report) {
 			r.Check.Verdict, r.Check.Reasons = twin.Unknown, []string{"7 events were lost"}
 		},
-		"  utilisation  none of 10 windows was full\n": func(r *Report) { r.Full = nil },
-		"               3 failed, the first one: no route\n": func(r *Report) {
+		"Interrupted: ": func(r *Report) { r.Interrupted = true },
+		"3 requests failed. The first error: no route\n": func(r *Report) {
 			r.Requests.Failed, r.Requests.Failure = 3, "no route"
 		},
-		"               no node granted leases after that\n": func(r *Report) { r.Failover.GapSec = 0 },
 	} {
-		r := aReport()
+		r := &Report{Check: &twin.Report{Verdict: twin.Valid, Events: 67926}, TraceDir: "/tmp/trace"}
 		change(r)
 		if got := r.Text(); !strings.Contains(got, "\n"+want) {
 			t.Errorf("want %q in\n%s", want, got)
@@ -93,12 +49,8 @@ func TestReportWindows(t *testing.T) {
 			windows[i][j].Window = int64(i)
 		}
 	}
-	r.addWindows(windows, func(window int64) int64 {
-		if window == 3 {
-			return 0
-		}
-		return 10
-	})
+	denials := windowLoad{denied: 10}
+	r.addWindows(windows, map[int64]windowLoad{0: denials, 1: denials, 2: denials, 4: denials})
 	for i, want := range []Window{
 		{Binding: "a", Utilisation: 0.99}, {Binding: "b", Utilisation: 0.96}, {},
 		{Binding: "a", Utilisation: 0.5},

@@ -17,7 +17,7 @@ import (
 // short is a run of three seconds with its failover.
 func short(t *testing.T) Config {
 	cfg := DefaultConfig()
-	cfg.Limiters = 8
+	cfg.Limiters, cfg.Speedup = 8, 20
 	cfg.Duration = 3 * time.Second
 	cfg.Window = 500 * time.Millisecond
 	cfg.TraceDir = t.TempDir()
@@ -33,10 +33,7 @@ func TestRun(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Log(progress.String() + report.Text())
-	if report.Check.Verdict != twin.Valid {
-		t.Errorf("the verdict is %s: %v %v",
-			report.Check.Verdict, report.Check.Violation, report.Check.Reasons)
-	}
+	checkAccounting(t, report)
 	if !report.Check.RealTimeChecked {
 		t.Error("the admissions were not compared with real time")
 	}
@@ -49,35 +46,11 @@ func TestRun(t *testing.T) {
 		t.Errorf("%d limits, %d windows, full %+v",
 			len(report.Limits), len(report.Windows), report.Full)
 	}
-	q := report.Requests
-	if q.Admitted == 0 || q.Failed != 0 || q.Offered != q.Admitted+q.Denied+q.Cut {
-		t.Errorf("requests %+v", q)
-	}
-	// What the limiters said they admitted is what their callers were told.
-	var admitted int64
-	for _, w := range report.Windows {
-		for _, use := range w.Uses {
-			if use.Metric == metricRequests {
-				admitted += use.Admitted
-			}
-		}
-	}
-	if admitted != q.Admitted {
-		t.Errorf("the trace has %d requests admitted, their callers saw %d", admitted, q.Admitted)
-	}
 	if f := report.Failover; f == nil || f.GapSec <= 0 || f.GapSec > time.Since(began).Seconds() {
 		t.Errorf("failover %+v", f)
 	}
-	if got := strings.Count(progress.String(), "\nwindow "); got != len(report.Windows) {
-		t.Errorf("the progress has %d windows, the report %d:\n%s",
-			got, len(report.Windows), progress.String())
-	}
-	if !strings.Contains(progress.String(), ", the leader, was stopped without warning\n") {
-		t.Errorf("no word of the kill:\n%s", progress.String())
-	}
-	if !strings.Contains(report.Text(), "VALID: ") ||
-		!strings.Contains(report.Text(), "leased trace check "+cfg.TraceDir) {
-		t.Errorf("report:\n%s", report.Text())
+	if len(report.Phases) != 3 || !strings.Contains(progress.String(), "A new leader granted") {
+		t.Errorf("phases %+v", report.Phases)
 	}
 }
 
@@ -88,7 +61,7 @@ func TestInterrupt(t *testing.T) {
 	cfg.Nodes, cfg.Kill, cfg.Duration = 1, false, time.Hour
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
-	report, err := Run(ctx, cfg, onceAdmitted(cancel), false)
+	report, err := Run(ctx, cfg, onceAdmitted(cancel), true)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -100,7 +73,7 @@ func TestInterrupt(t *testing.T) {
 	}
 }
 
-// onceAdmitted ends a run when its progress tells of a window with requests.
+// onceAdmitted ends a run when its status line shows admitted requests.
 type onceAdmitted context.CancelFunc
 
 func (end onceAdmitted) Write(line []byte) (int, error) {
@@ -110,4 +83,4 @@ func (end onceAdmitted) Write(line []byte) (int, error) {
 	return len(line), nil
 }
 
-var withRequests = regexp.MustCompile(`^window \d+: requests [1-9]`)
+var withRequests = regexp.MustCompile(`: [1-9][\d,]* admitted`)

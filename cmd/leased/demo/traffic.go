@@ -11,72 +11,85 @@ import (
 	"github.com/leased-io/leased/client"
 )
 
-// maxWaiting bounds the requests that wait at a time. More are turned away at once.
-const maxWaiting = 50_000
+const (
+	// maxInFlight bounds the requests that wait for the cluster. Further ones fail.
+	maxInFlight = 50_000
+	// decisionTimeout bounds a request's wait for the cluster, and so the final drain.
+	decisionTimeout = 5 * time.Second
+)
 
-// traffic sends a workload through limiters, and counts requests by how they ended. The counts are
-// safe to read at any time.
-type traffic struct {
-	limiters []*client.Limiter
-	patience time.Duration // of each request
-	waits    sync.WaitGroup
+var errTooManyInFlight = errors.New("too many requests are waiting for the cluster")
 
-	offered, admitted, denied, waiting atomic.Int64
-	failed                             atomic.Int64 // neither admitted nor out of patience
-	failure                            atomic.Pointer[error]
+// generator is an open-loop load generator. It sends each request of a workload to a random
+// limiter, and to that limiter's counterpart in the baseline. One goroutine may call send.
+type generator struct {
+	workload Workload
+	speedup  float64 // at overload
+	rng      *rand.Rand
+	baseline *baseline
+
+	next     Request       // taken from the workload, and not sent yet
+	position time.Duration // how much of the workload's time has been sent
+	sentTo   time.Time     // the instant that corresponds to position
+
+	inFlight atomic.Int64
+	waiters  sync.WaitGroup
 }
 
-// drive sends the workload until ctx ends, each request at its time divided by speedup and to a
-// limiter of rng's choice. It returns when no request waits.
-func (t *traffic) drive(ctx context.Context, w Workload, rng *rand.Rand, speedup float64) {
-	defer t.waits.Wait()
-	start := time.Now()
-	timer := time.NewTimer(0)
-	defer timer.Stop()
-	for {
-		request := w.Next()
-		limiter := t.limiters[rng.IntN(len(t.limiters))]
-		due := start.Add(time.Duration(float64(request.At) / speedup))
-		if early := time.Until(due); early > 0 {
-			timer.Reset(early)
-			select {
-			case <-timer.C:
-			case <-ctx.Done():
-				return
-			}
-		} else if ctx.Err() != nil {
+// send sends the requests that are due before end, and returns at end or when ctx is done. Requests
+// that wait for the cluster finish in the background, even after ctx is done.
+func (g *generator) send(ctx context.Context, s *stepRun, end time.Time) {
+	speed := g.speedup * s.load / overload
+	length := time.Duration(float64(end.Sub(g.sentTo)) * speed)
+	for ; g.next.At < g.position+length; g.next = g.workload.Next() {
+		if !sleepUntil(ctx, g.sentTo.Add(time.Duration(float64(g.next.At-g.position)/speed))) {
 			return
 		}
-		t.offered.Add(1)
-		if t.waiting.Load() >= maxWaiting {
-			t.denied.Add(1)
-			continue
+		process, tokens := g.rng.IntN(len(s.fleet)), g.next.Tokens()
+		s.offeredTokens += tokens
+		if g.baseline.allow(process, tokens) {
+			s.baselineTokens += tokens
 		}
-		t.waiting.Add(1)
-		t.waits.Go(func() {
-			defer t.waiting.Add(-1)
-			t.send(ctx, limiter, request)
+		g.decide(ctx, s.fleet[process], tokens, s.stats)
+	}
+	g.position, g.sentTo = g.position+length, end
+	sleepUntil(ctx, end)
+}
+
+// decide gets the decision on one request. It tries AllowCost first, which never uses the network,
+// to learn exactly which decisions are local.
+func (g *generator) decide(ctx context.Context, l *client.Limiter, tokens int64, stats *phaseStats) {
+	cost := client.Cost{metricRequests: 1, metricTokens: tokens}
+	stats.offer()
+	arrived := time.Now()
+	d := l.AllowCost(cost)
+	switch {
+	case d.Verdict != client.Pending:
+		stats.record(outcome{arrived: arrived, latency: time.Since(arrived), local: true, err: d.Err()})
+	case g.inFlight.Load() >= maxInFlight:
+		stats.record(outcome{arrived: arrived, err: errTooManyInFlight})
+	default:
+		g.inFlight.Add(1)
+		g.waiters.Go(func() {
+			defer g.inFlight.Add(-1)
+			ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), decisionTimeout)
+			defer cancel()
+			d, err := l.DecideCost(ctx, cost)
+			if err == nil {
+				err = d.Err()
+			}
+			stats.record(outcome{arrived: arrived, latency: time.Since(arrived), err: err})
 		})
 	}
 }
 
-// send waits for one request's admission until its patience, or the run, ends. A request that still
-// waits when the run ends is neither admitted nor denied.
-func (t *traffic) send(ctx context.Context, limiter *client.Limiter, request Request) {
-	patient, cancel := context.WithTimeout(ctx, t.patience)
-	defer cancel()
-	err := limiter.WaitCost(patient, client.Cost{
-		metricRequests: 1,
-		metricTokens:   request.Tokens(),
-	})
-	switch {
-	case err == nil:
-		t.admitted.Add(1)
-	case ctx.Err() != nil:
-	case patient.Err() != nil, errors.Is(err, client.ErrDenied):
-		t.denied.Add(1)
-	default:
-		t.failed.Add(1)
-		t.failure.CompareAndSwap(nil, &err)
+// sleepUntil waits until t, and reports whether ctx is still active.
+func sleepUntil(ctx context.Context, t time.Time) bool {
+	if wait := time.Until(t); wait > 0 {
+		select {
+		case <-time.After(wait):
+		case <-ctx.Done():
+		}
 	}
+	return ctx.Err() == nil
 }

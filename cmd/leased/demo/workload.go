@@ -1,6 +1,7 @@
 package demo
 
 import (
+	"math"
 	"math/rand/v2"
 	"time"
 )
@@ -79,6 +80,41 @@ func (d *drawn) Rate() Rate {
 		LargestTokens:  int64(contextTokens.max() + generatedTokens.max()),
 	}
 }
+
+// maxScale is the default workload's rate as a multiple of Drawn's, which is too low for a fleet
+// of 200.
+const maxScale = 16
+
+// poisson has the request sizes of another workload, and Poisson arrivals.
+type poisson struct {
+	sizes Workload
+	rate  Rate
+	rng   *rand.Rand
+	now   time.Duration
+}
+
+// defaultWorkload has the request sizes of Drawn, at as many times its rate as one machine can
+// send at the speed-up. Drawn's own arrivals are so bursty that a load of 80 % would alternate
+// between idle and overloaded windows.
+func defaultWorkload(rng *rand.Rand, speedup float64) Workload {
+	sizes := Drawn(rng)
+	rate := sizes.Rate()
+	scale := max(1, min(math.Floor(maxPerSec/(rate.RequestsPerSec*speedup)), maxScale))
+	rate.RequestsPerSec *= scale
+	rate.TokensPerSec *= scale
+	return &poisson{sizes: sizes, rate: rate, rng: rng}
+}
+
+// Next draws a request.
+func (p *poisson) Next() Request {
+	p.now += time.Duration(p.rng.ExpFloat64() / p.rate.RequestsPerSec * float64(time.Second))
+	request := p.sizes.Next()
+	request.At = p.now
+	return request
+}
+
+// Rate is the mean of the draws.
+func (p *poisson) Rate() Rate { return p.rate }
 
 // replay is a recorded workload. It starts over when it ends, one mean gap after its last
 // request.

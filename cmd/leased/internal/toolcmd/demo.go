@@ -26,17 +26,26 @@ func NewDemo() *cobra.Command {
 	)
 	cmd := &cobra.Command{
 		Use:   "demo",
-		Short: "Run a demo cluster with LLM traffic, a failover and a trace check",
-		Long: `Start a cluster in this process, create a budget with rate limits on requests and tokens,
-and send three times the traffic that the budget admits through a set of limiters. Halfway
-through, the leader is stopped abruptly. At the end, the recorded trace is checked against the
-specification: no window may exceed its limit by even one credit.
+		Short: "Demonstrate local decisions, the limit under overload and a failover",
+		Long: `Start a cluster and a fleet of limiters in this process, create a budget with rate limits on
+requests and tokens, and measure three phases:
 
-The traffic is generated from statistics of the Azure LLM inference trace 2023 (code)
-(Microsoft, CC-BY 4.0, Splitwise, ISCA 2024). --input replays recorded traffic instead: a table
-with the columns TIMESTAMP, ContextTokens and GeneratedTokens, or JSON. The Azure, BurstGPT and
-Mooncake trace formats are recognized, and the file may be compressed. Without --speedup, the
-replay is slowed down if this machine needs it.`,
+1. Local: 5 limiters at 80 % load. It shows how many decisions need no round trip.
+2. Bounded: 300 % load while the fleet grows to --limiters. The same requests also go to
+   independent per-process limiters, which divide the limit by the fleet's initial size.
+3. Failover: the leader is killed at 80 % load. It shows the pause and the requests in it.
+
+Each phase lasts at least one 2s window, and --duration is rounded to whole windows.
+At the end, the recorded trace is checked against the specification: no window may exceed its
+limit by even one credit. Each limiter has its own leases, as an application process would. The
+limiters share up to 20 clients, so RPCs are counted before a client batches them.
+
+Requests arrive at random (Poisson), with sizes from the Azure LLM inference trace 2023 (code)
+(Microsoft, CC-BY 4.0, Splitwise, ISCA 2024), at up to 16 times its rate before --speedup.
+--input replays recorded traffic instead: a table with the columns TIMESTAMP, ContextTokens and
+GeneratedTokens, or JSON. The Azure, BurstGPT and Mooncake trace formats are recognized, and the
+file may be compressed. Without --speedup, the replay is slowed down if this machine needs it.
+The demo derives its budget from the traffic. To try your own limits, use "leased replay".`,
 		Args:              noDemoArgs,
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -65,23 +74,23 @@ replay is slowed down if this machine needs it.`,
 			if output == cli.FormatJSON {
 				err = cli.PrintJSON(cmd.OutOrStdout(), report)
 			} else {
-				_, err = fmt.Fprint(cmd.OutOrStdout(), report.Text())
+				_, err = fmt.Fprint(cmd.OutOrStdout(), report.Text(), nextCommand(os.Args[0], report))
 			}
 			return errors.Join(verdictError(report.Check), htmlErr, err)
 		},
 	}
 	flags := cmd.Flags()
 	flags.IntVar(&cfg.Nodes, "nodes", cfg.Nodes, "number of nodes: 3, 5, or 1 with --no-kill")
-	flags.IntVar(&cfg.Limiters, "limiters", cfg.Limiters, "number of limiters")
+	flags.IntVar(&cfg.Limiters, "limiters", cfg.Limiters, "number of limiters that the fleet grows to")
 	cli.DurationFlag(flags, &cfg.Duration, "duration", "how long to send traffic")
 	flags.Uint64Var(&cfg.Seed, "seed", cfg.Seed, "random seed for the traffic")
 	flags.StringVar(&input, "input", "", "replay recorded traffic from this `file` (CSV, JSON)")
 	flags.Float64Var(&cfg.Speedup, "speedup", cfg.Speedup,
-		"send traffic `x` times as fast as recorded")
+		"send traffic `x` times as fast as recorded, at 300 % load")
 	flags.StringVar(&cfg.TraceDir, "trace-dir", "",
 		"empty `directory` for the trace (default: a new one)")
 	flags.StringVar(&htmlPath, "html", "", "also write an HTML report of the run to this `file`")
-	flags.BoolVar(&noKill, "no-kill", false, "do not stop the leader halfway through")
+	flags.BoolVar(&noKill, "no-kill", false, "skip the failover phase")
 	output.AddFlag(cmd)
 	return cmd
 }

@@ -55,7 +55,7 @@ func recordSet(t *testing.T, set string) []*traceRun {
 	missing := corruptions()
 	for seed := range testseed.Range(t, maxDemoRuns) {
 		cfg := demo.DefaultConfig()
-		cfg.Seed, cfg.Limiters = seed, 14 // in two processes
+		cfg.Seed, cfg.Limiters, cfg.Speedup = seed, 14, 15 // a small trace
 		cfg.Duration, cfg.Window, cfg.TraceDir = 3*time.Second, recordedWindow, t.TempDir()
 		if _, err := demo.Run(t.Context(), cfg, io.Discard, false); err != nil {
 			t.Fatal(err)
