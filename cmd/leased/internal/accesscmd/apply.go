@@ -18,7 +18,7 @@ import (
 )
 
 const applyHelp = `Set client permissions from YAML files. Clients that the files do not
-list are not changed, and neither are tokens.
+list are not changed. Tokens change only with --client-token.
 
 clients:
   - name: ops              # the name in a certificate, or the name of a token
@@ -36,7 +36,11 @@ clients:
     read: ["public/*"]
 
 Access control is enabled as soon as one client has the operate permission. Until then, every
-client has all permissions.`
+client has all permissions.
+
+--client-token registers a token from your secret store, of at least 32 random characters. It
+becomes the client's newest token. The previous one stays valid until 'leased access revoke NAME',
+and any older one is revoked.`
 
 const (
 	accessFileUsage  = "access `file`, or - for standard input (repeatable)"
@@ -46,6 +50,7 @@ const (
 func newApply(target *cli.Target) *cobra.Command {
 	var (
 		files         cli.FileList
+		tokenFiles    []string
 		dryRun, prune bool
 	)
 	cmd := &cobra.Command{
@@ -59,6 +64,13 @@ func newApply(target *cli.Target) *cobra.Command {
 			if err != nil {
 				return err
 			}
+			tokens, err := readClientTokens(tokenFiles, want, cmd.InOrStdin())
+			if err != nil {
+				return err
+			}
+			merge := func(current []access.Client) []access.Client {
+				return setNewestTokens(mergeAccess(current, want, prune), tokens)
+			}
 			var before, after []access.Client
 			if dryRun {
 				err = target.Call(cmd.Context(), func(ctx context.Context, c *client.Client) error {
@@ -66,12 +78,12 @@ func newApply(target *cli.Target) *cobra.Command {
 					if err != nil {
 						return err
 					}
-					before, after = current.Clients, mergeAccess(current.Clients, want, prune)
+					before, after = current.Clients, merge(current.Clients)
 					return c.Admin().CheckAccess(ctx, current, after)
 				})
 			} else {
 				err = updateAccess(cmd.Context(), target, false, func(a *admin.Access) error {
-					before, after = a.Clients, mergeAccess(a.Clients, want, prune)
+					before, after = a.Clients, merge(a.Clients)
 					a.Clients = after
 					return nil
 				})
@@ -93,6 +105,8 @@ func newApply(target *cli.Target) *cobra.Command {
 	cmd.Flags().VarP(&files, "file", "f", accessFileUsage)
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false,
 		"show the changes, and check for a lock-out, without applying them")
+	cmd.Flags().StringArrayVar(&tokenFiles, "client-token", nil,
+		"give a client the token in a file: `name=file` (repeatable)")
 	cmd.Flags().BoolVar(&prune, "prune", false, accessPruneUsage)
 	return cmd
 }

@@ -14,7 +14,8 @@ import (
 )
 
 func newRemove(target *cli.Target) *cobra.Command {
-	return &cobra.Command{
+	var addresses []string
+	cmd := &cobra.Command{
 		Use:   "remove ID",
 		Short: "Permanently remove a running or failed node from the cluster",
 		Long: `Permanently remove a running or failed node from the cluster. To replace a running node,
@@ -26,16 +27,60 @@ quorum. A leader transfers leadership before it is removed. Removing a node that
 has no effect.
 
 A removed node no longer serves or forwards requests, but its process keeps running: stop it. The
-node can rejoin once its data directory is empty.`,
-		Example:           "  leased cluster remove n1",
-		Args:              cli.OneArg,
+node can rejoin once its data directory is empty.
+
+Scripts that do not know the IDs can select the nodes with --raft-address instead.`,
+		Example: "  leased cluster remove n1\n  leased cluster remove --raft-address n4.example:7102",
+		Args: func(cmd *cobra.Command, args []string) error {
+			if len(addresses) == 0 {
+				return cli.OneArg(cmd, args)
+			}
+			if len(args) > 0 {
+				return errors.New("pass either an ID or --raft-address, not both")
+			}
+			return nil
+		},
 		ValidArgsFunction: target.Complete(memberIDs),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return target.Call(cmd.Context(), func(ctx context.Context, c *client.Client) error {
+				if len(addresses) > 0 {
+					return removeByAddress(ctx, c, cli.TrimAddresses(addresses), cmd.OutOrStdout())
+				}
 				return removeMember(ctx, c, args[0], cmd.OutOrStdout())
 			})
 		},
 	}
+	cmd.Flags().StringSliceVar(&addresses, "raft-address", nil,
+		"remove the nodes at these Raft `addresses`, as 'members' lists them")
+	return cmd
+}
+
+// removeByAddress removes every member at the given Raft addresses. A node that has lost its data
+// shares its address with its successor.
+func removeByAddress(
+	ctx context.Context, c *client.Client, addresses []string, out io.Writer,
+) error {
+	members, err := c.Admin().Members(ctx)
+	if err != nil {
+		return err
+	}
+	for _, address := range addresses {
+		found := false
+		for _, m := range members {
+			// A refused node may have the ID of a member at another address.
+			if m.RaftAddress != address || m.Refused != "" {
+				continue
+			}
+			found = true
+			if err := removeMember(ctx, c, m.ID, out); err != nil {
+				return err
+			}
+		}
+		if !found {
+			fmt.Fprintf(out, "no member has the Raft address %s\n", address)
+		}
+	}
+	return nil
 }
 
 // removeMember removes a node from the cluster, and prints the next step.
