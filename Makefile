@@ -82,15 +82,25 @@ platforms: ## check that all packages compile on every platform of a release; SA
 		$(if $(SAMPLE),linux/386 linux/arm darwin/arm64 windows/amd64,$(PLATFORMS))
 
 .PHONY: release
-release: ## archives, wheels, npm and Debian packages for PLATFORMS=, and checksums, in release/
+release: ## archives, images, wheels, npm and Debian packages for PLATFORMS=, and checksums, in release/
 	deploy/release.sh "$(VERSION)" $(PLATFORMS)
+
+.PHONY: image
+image: ARCH ?= $(shell go env GOARCH)
+image: IMAGE ?= localhost/leased:$(shell sed -n 's/^appVersion: "\(.*\)"/\1/p' deploy/helm/leased/Chart.yaml)
+image: ## write the container image bin/leased-image.tar without Docker; takes ARCH= and IMAGE=
+	@CGO_ENABLED=0 GOOS=linux GOARCH=$(ARCH) go build -trimpath -buildvcs=false \
+		-ldflags "-s -w -X main.version=$(VERSION)" -o bin/image/leased ./cmd/leased
+	go -C tools/image run . -binary "$(CURDIR)/bin/image/leased" -arch $(ARCH) -tag "$(IMAGE)" \
+		-o "$(CURDIR)/bin/leased-image.tar"
+	echo "image: bin/leased-image.tar has $(IMAGE) for linux/$(ARCH)"
 
 .PHONY: test
 test: ## tier 1: run the tests that need only Go; EXCEPT= skips directories
 	go test -count=1 $(if $(EXCEPT),$(call except,$(EXCEPT)),./...)
 
 # These packages have integration tests with a target, and a CI step, of their own.
-OWN_STEP := test/compat/api test/compat/install test/compat/upgrade test/tutorial
+OWN_STEP := test/compat/api test/compat/install test/compat/upgrade test/helm test/tutorial
 
 .PHONY: integration
 integration: ## run the tests with real clusters and subprocesses; PACKAGES= selects
@@ -163,6 +173,50 @@ page: ## look at a node's page in Chromium, on a phone and wide; pictures are in
 .PHONY: traefik
 traefik: ## run the example configuration for Traefik, which must be on the PATH
 	go test -tags $(TAGS) ./test/frontends -count=1 -timeout 5m -run '^TestTraefik$$'
+
+HELM_VERSION := 4.2.0
+KUBERNETES_VERSION := 1.34.3
+HELM := bin/helm-$(HELM_VERSION)
+CONTROL_PLANE := bin/kubernetes-$(KUBERNETES_VERSION)
+CONDA_CREATE := micromamba create --yes --quiet --override-channels --channel conda-forge
+HELM_TEST := PATH="$(CURDIR)/$(HELM)/bin:$(CURDIR)/$(CONTROL_PLANE)/bin:$$PATH" go test ./test/helm -count=1
+
+.PHONY: install-helm
+install-helm: $(HELM)/.installed
+
+$(HELM)/.installed:
+	@rm -rf $(@D)
+	if command -v micromamba >/dev/null; then
+		$(CONDA_CREATE) --prefix "$(CURDIR)/$(@D)" kubernetes-helm=$(HELM_VERSION)
+	elif [[ $$(helm version --short 2>/dev/null) == v4.* ]]; then
+		exit 0
+	else
+		GOBIN="$(CURDIR)/$(@D)/bin" go install helm.sh/helm/v4/cmd/helm@v$(HELM_VERSION)
+	fi
+	touch $@
+
+$(CONTROL_PLANE)/.installed:
+	@rm -rf $(@D)
+	if command -v micromamba >/dev/null; then
+		$(CONDA_CREATE) --prefix "$(CURDIR)/$(@D)" kubernetes-{server,client}=$(KUBERNETES_VERSION) etcd=3.4.16
+		touch $@
+	elif ! hash etcd kube-apiserver kube-controller-manager kubectl; then
+		echo "helm-live: install micromamba, or put these programs on the PATH" >&2
+		exit 1
+	fi
+
+.PHONY: manifests
+manifests: install-helm ## regenerate deploy/kubernetes.yaml, and the chart's alerts, dashboard and budget schema
+	$(HELM_TEST) -tags integration -run '^TestGeneratedFiles$$' -rewrite
+
+.PHONY: helm
+helm: install-helm ## lint and render the Helm chart, and run its containers as processes
+	$(HELM_TEST) -tags integration -parallel 4
+
+.PHONY: helm-live
+helm-live: install-helm $(CONTROL_PLANE)/.installed ## install, upgrade and roll back the chart on a real API server; test the image archive
+	$(HELM_TEST) -tags $(TAGS) -timeout 20m -v -run '^TestAPIServer$$'
+	go -C tools/image test -count=1 .
 
 # Each installation ends by writing a stamp file, so an interrupted one is repeated.
 NODE_SDKS := test/callers/node_modules/.installed
@@ -277,6 +331,7 @@ fmt-check: ## fail if a Go file of any module or platform is not formatted; lint
 .PHONY: vet
 vet: ## run go vet, also on the modules of the peers
 	go vet -tags $(TAGS) ./...
+	go -C tools/image vet ./...
 	go -C bench/peers vet ./...
 	go -C bench/peers/gubernator vet ./...
 
@@ -645,12 +700,13 @@ CI_STAGES := \
 	compile \
 	'test EXCEPT=$$(COVER_PACKAGES),install-sdks' \
 	race \
-	tools,sdks-compile,build \
+	tools,sdks-compile,build,install-helm \
 	bench-check,install-check,packages-check,api,sdk-python-lint,sdk-typescript-lint,generate-check \
 	'rocq,cover,alerts,fmt-check,lint,platforms SAMPLE=1&' \
 	upgrade \
 	tutorials \
 	integration \
+	helm \
 	sdks \
 	node-sdks \
 	sdk-python-test,sdk-typescript-test \
@@ -692,6 +748,7 @@ NIGHTLY_STAGES := \
 	'sdk-typescript-test LEASED_ALL_PAIRS=1' \
 	sdk-batch \
 	traefik \
+	helm-live \
 	alerts-live \
 	'soak DURATION=1h'
 

@@ -1,7 +1,8 @@
 #!/usr/bin/env bash
 # release.sh VERSION GOOS/GOARCH...: writes an archive, a wheel and an npm package for each platform,
-# a Debian package for each Linux, the pure clients, and their checksums to release/. The binaries
-# are static, and the same source gives the same bytes. CLIENTS selects the client packages.
+# a Debian package and a container image for each Linux, the pure clients, and their checksums to
+# release/. The binaries are static, and the same source gives the same bytes.
+# CLIENTS selects the client packages.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
@@ -62,6 +63,11 @@ for platform in "$@"; do
 	binaries+=("$platform=$binary")
 	tar -C "$work" --sort=name --owner=0 --group=0 --numeric-owner --mode=u=rwX,go=rX \
 		--mtime="@$SOURCE_DATE_EPOCH" -c "$name" | gzip -n >"$out/$name.tar.gz"
+	if [[ $system == linux ]]; then
+		tag=${version#v}
+		go -C tools/image run . -binary "$binary" -arch "$processor" \
+			-tag "localhost/leased:${tag//[^A-Za-z0-9._-]/_}" -o "$out/$name.image.tar"
+	fi
 	if [[ $system == linux ]] && command -v dpkg-deb >/dev/null; then
 		case $processor in
 		386) architecture=i386 ;;

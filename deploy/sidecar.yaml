@@ -2,8 +2,9 @@
 #
 #   kubectl apply -n prod -f deploy/sidecar.yaml
 #
-# First set the images and create the secret leased-client with ca.crt, tls.crt and tls.key. The
-# application calls http://127.0.0.1:8080. Needs Kubernetes 1.29 or later. See docs/integrations/agent.md.
+# First set the images, and create the Secret leased-client with ca.crt and either a token or tls.crt
+# and tls.key. The application calls http://127.0.0.1:8080. Needs Kubernetes 1.29 or later.
+# See docs/operations/kubernetes.md.
 apiVersion: apps/v1
 kind: Deployment
 metadata:
@@ -24,13 +25,20 @@ spec:
       initContainers:
         # With this restart policy, the agent starts before the application and stops after it.
         - name: leased
-          image: leased:latest
+          image: localhost/leased:0.4.0
+          imagePullPolicy: IfNotPresent
           restartPolicy: Always
           args:
             - agent
-            - --endpoints=leased-0.leased.prod.svc:7101,leased-1.leased.prod.svc:7101,leased-2.leased.prod.svc:7101
+            - --endpoints=leased-0.leased.$(NAMESPACE).svc:7101,leased-1.leased.$(NAMESPACE).svc:7101,leased-2.leased.$(NAMESPACE).svc:7101
             - --tls-dir=/etc/leased/tls
             - --metrics-listen=:9090
+          env:
+            - name: LEASED_TOKEN
+              valueFrom: {secretKeyRef: {name: leased-client, key: token, optional: true}}
+            # The namespace of the cluster.
+            - name: NAMESPACE
+              valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
           ports:
             - {name: metrics, containerPort: 9090}
           # There is no readiness probe, so an outage of the cluster does not stop the pod's traffic.

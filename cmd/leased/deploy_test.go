@@ -37,24 +37,12 @@ func TestUnitStartsAgain(t *testing.T) {
 	}
 }
 
-// TestPodsAreRestricted: no pod was made in a namespace that enforces Kubernetes' restricted
-// profile, which wants all of these.
-func TestPodsAreRestricted(t *testing.T) {
-	data := clitest.ReadFiles(t, "../../deploy/kubernetes.yaml")
-	for _, want := range []string{"runAsNonRoot: true", "seccompProfile: {type: RuntimeDefault}",
-		"allowPrivilegeEscalation: false", "capabilities: {drop: [ALL]}"} {
-		if !strings.Contains(string(data), want) {
-			t.Errorf("the pods lack %s", want)
-		}
-	}
-}
-
-// TestDeployedFlagsExist: what deploy/ has for systemd, Kubernetes and Docker starts nodes by flags
-// that the binary has.
+// TestDeployedFlagsExist: what deploy/ has for systemd and Docker starts nodes by flags
+// that the binary has. test/helm runs the Kubernetes manifests.
 func TestDeployedFlagsExist(t *testing.T) {
 	serve := servecmd.NewServe()
 	for file, least := range map[string]int{
-		"leased.service": 8, "kubernetes.yaml": 10, "Dockerfile": 3, "debian/node.env": 1,
+		"leased.service": 8, "Dockerfile": 3, "debian/node.env": 1,
 	} {
 		data := clitest.ReadFiles(t, "../../deploy/"+file)
 		found := 0
@@ -77,6 +65,6 @@ func TestDeployedFlagsExist(t *testing.T) {
 var (
 	// serves matches lines with flags of leased serve.
 	serves = regexp.MustCompile(`leased serve|LEASED_FLAGS=|` +
-		`^#? +(- )?--(listen|advertise|raft|gossip|http|tls|data|bootstrap|join|log)`)
+		`^#? +--(listen|advertise|raft|gossip|http|tls|data|bootstrap|join|log)`)
 	flags = regexp.MustCompile(`(?:^|[\s=])--([a-z-]+)`)
 )

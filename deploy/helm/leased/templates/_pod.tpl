@@ -1,0 +1,119 @@
+{{/*
+The parts that all pods share. Each template takes (list $ COMPONENT).
+
+Nodes and the setup Job have the node certificate, which has every permission. Any other pod gets
+only the CA certificate and its own token.
+*/}}
+
+{{- define "leased.podMetadata" -}}
+{{- $values := get (first .).Values (last .) -}}
+labels:
+  {{- merge (include "leased.labels" . | fromYaml) ($values.podLabels | default dict) | toYaml | nindent 2 }}
+{{- with $values.podAnnotations }}
+annotations:
+  {{- toYaml . | nindent 2 }}
+{{- end }}
+{{- end -}}
+
+{{/* It ends with the list of volumes, so that a caller can add some. */}}
+{{- define "leased.podSpec" -}}
+{{- $ := first . -}}
+{{- $component := last . -}}
+{{- $values := get $.Values $component | default $.Values.setup -}}
+automountServiceAccountToken: false
+enableServiceLinks: false
+securityContext:
+  {{- toYaml $.Values.podSecurityContext | nindent 2 }}
+{{- with $.Values.image.pullSecrets }}
+imagePullSecrets:
+  {{- range . }}
+  - name: {{ quote . }}
+  {{- end }}
+{{- end }}
+{{- with pick $values "nodeSelector" "tolerations" "priorityClassName" "serviceAccountName" }}
+{{ toYaml . }}
+{{- end }}
+volumes:
+  {{- $privileged := has $component (list "node" "setup") }}
+  {{- if $.Values.tls.enabled }}
+  - name: tls
+    secret:
+      secretName: {{ include "leased.nodeSecret" $ | quote }}
+      defaultMode: 0440
+      {{- if not $privileged }}
+      items: [{key: ca.crt, path: ca.crt}]
+      {{- end }}
+  {{- end }}
+  {{- if and $.Values.access.enabled (not $privileged) }}
+  - name: token
+    secret:
+      secretName: {{ include "leased.tokenSecret" $ | quote }}
+      defaultMode: 0440
+      items: [{key: {{ eq $component "test" | ternary "admin" $component }}, path: token}]
+  {{- end }}
+  {{- with $values.extraVolumes }}
+  {{- toYaml . | nindent 2 }}
+  {{- end }}
+{{- end -}}
+
+{{/*
+It ends with the list of volume mounts, so that a caller can add some. The endpoints are the first
+three nodes at either size: one of them is in every quorum, and scaling restarts no pod.
+*/}}
+{{- define "leased.container" -}}
+{{- $ := first . -}}
+{{- $component := last . -}}
+{{- $values := get $.Values $component | default $.Values.setup -}}
+{{- with $.Values.image -}}
+image: "{{ .repository }}{{ if .digest }}@{{ .digest }}{{ else }}:{{ .tag | default $.Chart.AppVersion }}{{ end }}"
+imagePullPolicy: {{ .pullPolicy }}
+{{- end }}
+terminationMessagePolicy: FallbackToLogsOnError
+securityContext:
+  allowPrivilegeEscalation: false
+  readOnlyRootFilesystem: true
+  capabilities: {drop: [ALL]}
+resources:
+  {{- toYaml $values.resources | nindent 2 }}
+env:
+  - name: NAMESPACE
+    valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
+  - name: LEASED_ENDPOINTS
+    value: {{ include "leased.addresses" (list $ 7101 0 1 2) }}
+  {{- if $.Values.tls.enabled }}
+  - {name: LEASED_TLS_DIR, value: /tls}
+  {{- end }}
+  {{- if ne $component "agent" }}{{/* The agent sets its own limit. */}}
+  - name: GOMEMLIMIT
+    valueFrom: {resourceFieldRef: {resource: limits.memory}}
+  {{- end }}
+  {{- if eq $component "node" }}
+  - name: POD
+    valueFrom: {fieldRef: {fieldPath: metadata.name}}
+  - name: REPLICAS
+    valueFrom: {configMapKeyRef: {name: {{ include "leased.fullname" $ }}, key: replicas}}
+  {{- end }}
+  {{- with $values.extraEnv }}
+  {{- toYaml . | nindent 2 }}
+  {{- end }}
+volumeMounts:
+  {{- if $.Values.tls.enabled }}
+  - {name: tls, mountPath: /tls, readOnly: true}
+  {{- end }}
+  {{- if and $.Values.access.enabled (not (has $component (list "node" "setup"))) }}
+  - {name: token, mountPath: /token, readOnly: true}
+  {{- end }}
+  {{- with $values.extraVolumeMounts }}
+  {{- toYaml . | nindent 2 }}
+  {{- end }}
+{{- end -}}
+
+{{/* The spec of a volume claim. Takes the "storage" values. */}}
+{{- define "leased.claimSpec" -}}
+accessModes: [ReadWriteOnce]
+{{- with .className }}
+storageClassName: {{ quote . }}
+{{- end }}
+resources:
+  requests: {storage: {{ .size }}}
+{{- end -}}

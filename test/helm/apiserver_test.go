@@ -1,0 +1,89 @@
+//go:build integration && nightly && linux
+
+package helm
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+)
+
+func TestAPIServer(t *testing.T) {
+	c := startControlPlane(t)
+	t.Log("validate the variants") // a violation of Pod Security in a template is a warning
+	apply := []string{"apply", "--validate=strict", "--warnings-as-errors", "--filename"}
+	for _, args := range variants {
+		writeFile(t, c.dir+"/variant.yaml", c.render("1.variant", args...))
+		c.run("kubectl", append(apply, c.dir+"/variant.yaml", "--dry-run=server")...)
+	}
+	t.Log("validate the manual's recovery pod")
+	overrides := regexp.MustCompile(`--overrides '([^']+)'`).FindStringSubmatch(readFile(t, manual))
+	c.run("kubectl", "run", "recover", "--image=leased", "--restart=Never", "--dry-run=server",
+		"--override-type=strategic", "--overrides", overrides[1])
+	testRelease(t, c)
+
+	t.Log("apply the plain manifests over those of 0.3.0")
+	for _, file := range []string{
+		"testdata/kubernetes-0.3.0.yaml", deploy + "kubernetes.yaml", deploy + "sidecar.yaml",
+	} {
+		c.run("kubectl", append(apply, file)...)
+		c.run("kubectl", "rollout", "status", "statefulset/leased")
+	}
+	c.want("pods", "app=leased", "spec.containers[0].startupProbe.httpGet.port", "http http http")
+}
+
+func testRelease(t *testing.T, c *controlPlane) {
+	const nodes, all = "app=prod-leased", "app.kubernetes.io/instance=prod"
+	upgrade := []string{"upgrade", "--install", "prod", chart, fullValues}
+	var secrets, lastJob string
+	step := func(replicas int, tag string, args ...string) string {
+		t.Helper()
+		t.Log("helm", args)
+		out := c.run("helm", append(args, "--wait", "--wait-for-jobs")...)
+		c.want("pods", nodes, "spec.containers[0].image",
+			strings.Join(slices.Repeat([]string{"localhost/leased:" + tag}, replicas), " "))
+		c.want("pdb", nodes, "status.disruptionsAllowed", "1")
+		c.want("jobs", all, "status.succeeded", "1")
+		job, got := c.get("jobs", all, "metadata.uid"), c.get("secrets", all, "data")
+		if job == lastJob {
+			t.Error("the setup Job did not run again")
+		}
+		if got == "" || secrets != "" && got != secrets {
+			t.Error("the certificates or tokens have changed")
+		}
+		secrets, lastJob = got, job
+		return out
+	}
+	step(3, "a", append(upgrade, "--set=image.tag=a")...)
+	c.run("helm", "test", "prod")
+	pods := c.get("pods", nodes, "metadata.uid")
+	step(5, "a", append(upgrade, "--set=image.tag=a,replicas=5")...)
+	if notes := step(3, "a", append(upgrade, "--set=image.tag=a")...); !strings.Contains(notes,
+		"data-prod-leased-4") {
+		t.Errorf("the notes do not name the unused volumes:\n%s", notes)
+	}
+	c.want("pods", nodes, "metadata.uid", pods) // scaling restarts no node
+
+	_, err := c.try("helm", append(upgrade, "--set=replicas=5")...)
+	wantError(t, err, "kubectl delete pvc")
+	c.run("kubectl", "delete", "pvc", "data-prod-leased-3", "data-prod-leased-4")
+	step(5, "b", append(upgrade, "--set=image.tag=b,replicas=5,agent.enabled=false")...)
+	step(3, "a", "rollback", "prod")
+
+	claims := c.get("pvc", "app", "metadata.uid")
+	c.run("helm", "uninstall", "prod", "--wait")
+	c.want("pods", nodes, "metadata.name", "")
+	step(3, "a", append(upgrade, "--set=image.tag=a,backup.restoreFile=backup.json")...)
+	c.want("pvc", "app", "metadata.uid", claims)
+
+	t.Log("renew the node certificate")
+	const secret = "app=prod-leased-node-tls"
+	ca, key := c.get("secrets", secret, `data.ca\.crt`), c.get("secrets", secret, `data.tls\.key`)
+	c.run("kubectl", "delete", "secret", "prod-leased-node-tls")
+	c.run("helm", upgrade...)
+	c.want("secrets", secret, `data.ca\.crt`, ca)
+	if c.get("secrets", secret, `data.tls\.key`) == key {
+		t.Error("the node's key is not new")
+	}
+}
