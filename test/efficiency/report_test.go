@@ -37,8 +37,9 @@ func generate(results []result, seeds int) map[string]string {
 	}
 	before, rest, _ := strings.Cut(string(must(os.ReadFile(pageFile))), beginMarker)
 	_, after, _ := strings.Cut(rest, endMarker)
+	tables := exampleTable(results) + summary(results, seeds)
 	return map[string]string{resultsFile: table,
-		pageFile: before + beginMarker + exampleTable(results) + summary(results, seeds) + endMarker + after}
+		pageFile: before + beginMarker + tables + endMarker + after}
 }
 
 // summary returns a Markdown table with a row for each class of target, and one of the misses.
