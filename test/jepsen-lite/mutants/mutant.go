@@ -83,7 +83,7 @@ func All() []Mutant {
 		creditMutants, accountingMutants, configMutants, jobMutants, localMutants,
 		spendSimulationMutants,
 		jointMutants, confirmedMutants, schemaMutants,
-		regionalSimMutants, spendWatchMutants,
+		regionalSimMutants, spendWatchMutants, trafficLogMutants,
 		queueDepthMutants,
 		historyMutants, replicaMutants, readMutants, failoverMutants, harmlessMutants,
 	)
