@@ -58,7 +58,7 @@ func phaseLines(plan []step, phases []Phase, failover *FailoverReport, running b
 
 func totalsLine(p Phase) string {
 	q := p.Requests
-	return fmt.Sprintf("   %s, %.0f %% load: %s denied, %s failed, %.2f RPCs per decision",
+	return fmt.Sprintf("   %s, %.0f %% load: %s denied, %s failed, %.2f RPCs/decision",
 		plural(q.Offered, "request"), 100*p.Load, Grouped(q.Denied), Grouped(q.Failed),
 		share(p.RPCs, p.Local.Count+p.Remote.Count))
 }

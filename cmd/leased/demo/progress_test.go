@@ -23,19 +23,19 @@ func TestPhaseLines(t *testing.T) {
 1. Local: 5 limiters at 80 % of the token limit
    99.0 % of decisions needed no round trip: median 2.0 µs, p99 15.0 µs
     1.0 % waited for the cluster:            median 3.0 ms, p99 1.2 s
-   10,000 requests, 80 % load: 20 denied, 0 failed, 0.02 RPCs per decision
+   10,000 requests, 80 % load: 20 denied, 0 failed, 0.02 RPCs/decision
 
 2. Bounded: 300 % load while the fleet grows from 5 to 200 limiters
              tokens admitted, as a share of the limit
    limiters  with leased         with 1/5 of the limit in each process
           5   99.9 % ████████     50.0 % ████
         200  100.0 % ████████    900.0 % ████████░░░░░░░░░░░░░░░░░░░░░░
-   10,000 requests, 300 % load: 20 denied, 0 failed, 0.04 RPCs per decision
+   10,000 requests, 300 % load: 20 denied, 0 failed, 0.04 RPCs/decision
 
 3. Failover: the leader is killed, with 200 limiters at 80 % load
    A new leader granted leases 800.0 ms after n2 was killed.
    2,300 requests in that pause: 1,200 admitted at once, 1,090 after a wait
-   10,000 requests, 80 % load: 20 denied, 0 failed, 0.30 RPCs per decision`
+   10,000 requests, 80 % load: 20 denied, 0 failed, 0.30 RPCs/decision`
 	lines := phaseLines(DefaultConfig().plan(), phases, failover, false)
 	if got := strings.Join(lines, "\n"); got != want {
 		t.Errorf("got\n%s\nwant\n%s", got, want)

@@ -27,7 +27,12 @@ type Report struct {
 	// Calls is what the limiters sent to the cluster, retries included.
 	Calls  int64 `json:"coordinator_calls"`
 	Grants int64 `json:"grants"`
+	// MaxLagSec is the longest that the load generator was behind its schedule.
+	MaxLagSec float64 `json:"max_lag_seconds"`
 }
+
+// busyLagSec is the lag at which the figures describe a lack of CPU time rather than leased.
+const busyLagSec = 0.25
 
 // Requests counts the workload's requests by how they ended.
 type Requests struct {
@@ -98,7 +103,7 @@ func (r *runner) report() (*Report, error) {
 	report := &Report{
 		TraceDir: r.dir, Interrupted: r.interrupted, Seed: r.cfg.Seed,
 		Phases: r.phases(r.finished), Failover: r.failover(),
-		Calls: ledger.Sends, Grants: ledger.Grants,
+		Calls: ledger.Sends, Grants: ledger.Grants, MaxLagSec: r.generator.maxLag.Seconds(),
 	}
 	for _, p := range report.Phases {
 		report.Requests.add(p.Requests)
@@ -164,8 +169,12 @@ func (r *Report) Text() string {
 	if r.Interrupted {
 		b.WriteString("Interrupted: the check covers the events recorded so far.\n")
 	}
+	if r.MaxLagSec > busyLagSec {
+		fmt.Fprintf(&b, "This machine was too busy for typical figures: traffic ran up to %s late.\n",
+			latency(r.MaxLagSec))
+	}
 	if q := r.Requests; q.Failed > 0 {
-		fmt.Fprintf(&b, "%s failed. The first error: %s\n", plural(q.Failed, "request"), q.Failure)
+		fmt.Fprintf(&b, "%s failed. The first error:\n  %s\n", plural(q.Failed, "request"), q.Failure)
 	}
 	fmt.Fprintf(&b, "Trace: %s\n%s\n", r.TraceDir, r.headline())
 	return b.String()

@@ -19,8 +19,9 @@ func TestText(t *testing.T) {
 			r *Report) {
 			r.Check.Verdict, r.Check.Reasons = twin.Unknown, []string{"7 events were lost"}
 		},
-		"Interrupted: ": func(r *Report) { r.Interrupted = true },
-		"3 requests failed. The first error: no route\n": func(r *Report) {
+		"This machine was too busy": func(r *Report) { r.MaxLagSec = 1 },
+		"Interrupted: ":             func(r *Report) { r.Interrupted = true },
+		"3 requests failed. The first error:\n  no route\n": func(r *Report) {
 			r.Requests.Failed, r.Requests.Failure = 3, "no route"
 		},
 	} {

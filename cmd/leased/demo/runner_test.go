@@ -107,8 +107,14 @@ func TestPhases(t *testing.T) {
 		cfg.Duration = 14 * time.Second
 		r := runVirtual(t.Context(), t, cfg, &out)
 		t.Log(out.String())
-		if took := time.Since(began); took > cfg.Duration+7*time.Second || r.Requests.Failed != 0 {
-			t.Errorf("took %s, requests %+v", took, r.Requests)
+		// The in-memory election takes a random time. Limiters report a long one as an outage.
+		outage := r.Failover.GapSec > 0.8*client.DefaultUnavailableAfter.Seconds()
+		if r.Phases[0].Requests.Failed+r.Phases[1].Requests.Failed > 0 ||
+			r.Requests.Failed > 0 && !outage {
+			t.Errorf("failed requests: %+v", r.Requests)
+		}
+		if took := time.Since(began); (took-cfg.Duration).Seconds() > 7+r.Failover.PauseSec {
+			t.Errorf("took %s for %s of traffic", took, cfg.Duration)
 		}
 		checkLocal(t, r.Phases[0])
 		checkBounded(t, r.Phases[1])

@@ -16,8 +16,11 @@ type screen struct {
 // print writes those of lines that earlier calls have not written.
 func (s *screen) print(lines []string) {
 	for ; s.printed < len(lines); s.printed++ {
-		s.setStatus("")
-		fmt.Fprintln(s.out, lines[s.printed])
+		line := lines[s.printed]
+		if s.terminal {
+			line = "\r\x1b[K" + line // replaces the status line
+		}
+		fmt.Fprintln(s.out, line)
 	}
 }
 

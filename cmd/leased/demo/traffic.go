@@ -31,6 +31,7 @@ type generator struct {
 	next     Request       // taken from the workload, and not sent yet
 	position time.Duration // how much of the workload's time has been sent
 	sentTo   time.Time     // the instant that corresponds to position
+	maxLag   time.Duration // the longest that a request was sent after it was due
 
 	inFlight atomic.Int64
 	waiters  sync.WaitGroup
@@ -42,9 +43,11 @@ func (g *generator) send(ctx context.Context, s *stepRun, end time.Time) {
 	speed := g.speedup * s.load / overload
 	length := time.Duration(float64(end.Sub(g.sentTo)) * speed)
 	for ; g.next.At < g.position+length; g.next = g.workload.Next() {
-		if !sleepUntil(ctx, g.sentTo.Add(time.Duration(float64(g.next.At-g.position)/speed))) {
+		due := g.sentTo.Add(time.Duration(float64(g.next.At-g.position) / speed))
+		if !sleepUntil(ctx, due) {
 			return
 		}
+		g.maxLag = max(g.maxLag, time.Since(due))
 		process, tokens := g.rng.IntN(len(s.fleet)), g.next.Tokens()
 		s.offeredTokens += tokens
 		if g.baseline.allow(process, tokens) {
