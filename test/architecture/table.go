@@ -553,7 +553,7 @@ var Layers = []Layer{
 			Imports: "budget/yamlfile core/access"},
 		{Package: "cmd/leased/demo",
 			Purpose: "`leased demo`: a cluster, a fleet, a failover and a trace check in one process",
-			Imports: "budget client core/budget node spec/twin trace",
+			Imports: "budget client core/budget internal/trafficlog node spec/twin trace",
 			Tests:   "internal/testcluster"},
 		{Package: "cmd/leased/bench",
 			Purpose: "`leased bench`: an open-loop load generator",

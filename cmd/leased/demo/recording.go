@@ -1,15 +1,16 @@
 package demo
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"io"
-	"slices"
+	"math"
+	"strconv"
 	"strings"
 	"time"
 
 	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/internal/trafficlog"
 )
 
 // Bounds of a recorded workload.
@@ -22,29 +23,55 @@ const (
 	maxLength = 400 * 24 * time.Hour
 )
 
-// ReadRecording reads recorded requests: their times and tokens. That is a table with a header, or
-// JSON with an object for each request, compressed or not. Columns go by their names, in any order,
-// and others are ignored: those of the public traces of Azure, BurstGPT and Mooncake are known, and
-// many more.
+// ReadRecording reads the times and tokens of recorded requests, in any format of
+// docs/reference/log-formats.md. That includes the public traces of Azure, BurstGPT and Mooncake.
 //
-// What can be read in two ways is refused, with both. notes say what of the file is not replayed.
+// An unreadable or ambiguous line is an error. notes list assumptions and skipped requests.
 func ReadRecording(r io.Reader) (w Workload, notes []string, err error) {
-	text, err := openText(r)
+	requests, notes, err := readRequests(r)
+	switch n := len(requests); {
+	case err != nil:
+		return nil, nil, recordingError{err}
+	case n == 0:
+		return nil, nil, errors.New("no requests: want at least two, at different times")
+	case requests[n-1].At == 0:
+		return nil, nil, fmt.Errorf("%d requests have the same time: want at least two, "+
+			"at different times", n)
+	}
+	return newReplay(requests), notes, nil
+}
+
+// withoutFileName removes trafficlog's name for a stream from a message. The caller knows the file.
+var withoutFileName = strings.NewReplacer(
+	"standard input: ", "", "standard input:", "line ", "standard input", "the file")
+
+// recordingError is an error of trafficlog without its hint, which names a flag of "leased replay".
+type recordingError struct{ err error }
+
+func (e recordingError) Unwrap() error { return e.err }
+
+func (e recordingError) Error() string {
+	if hint, ok := errors.AsType[*trafficlog.HintError](e.err); ok {
+		return withoutFileName.Replace(hint.Cause)
+	}
+	return withoutFileName.Replace(e.err.Error())
+}
+
+// readRequests returns the requests that have tokens, in order, with times relative to the first.
+func readRequests(r io.Reader) (requests []Request, notes []string, err error) {
+	log, err := trafficlog.Open([]string{"-"}, r,
+		trafficlog.Options{Strict: true, SortBuffer: maxRequests})
 	if err != nil {
 		return nil, nil, err
 	}
-	rows, err := openRows(text)
-	if err != nil {
+	defer log.Close()
+	if err := log.Select(tokenFields[:]...); err != nil {
 		return nil, nil, err
 	}
-	var (
-		requests []Request
-		at       []time.Time
-		empty    int
-		stamps   stamps
-	)
+	var start time.Time
+	empty := 0
 	for {
-		next, err := rows.next()
+		record, err := log.Next()
 		if errors.Is(err, io.EOF) {
 			break
 		}
@@ -55,69 +82,45 @@ func ReadRecording(r io.Reader) (w Workload, notes []string, err error) {
 			notes = append(notes, fmt.Sprintf("only its first %d requests are replayed", maxRequests))
 			break
 		}
-		when, request, err := next.request(&stamps)
+		request, err := parseTokens(record)
 		switch {
 		case err != nil:
-			return nil, nil, fmt.Errorf("%s %d: %w", next.what, next.number, err)
+			return nil, nil, err
 		case request.Tokens() == 0:
 			empty++
 			continue
+		case len(requests) == 0:
+			start = record.Time
 		}
-		requests, at = append(requests, request), append(at, when)
+		if request.At = record.Time.Sub(start); request.At > maxLength {
+			return nil, nil, fmt.Errorf("the requests range from %s to %s: a recording may span at most %s",
+				start.Format(time.DateOnly), record.Time.Format(time.DateOnly), budget.FormatPer(maxLength))
+		}
+		requests = append(requests, request)
 	}
 	if empty > 0 {
 		notes = append(notes, fmt.Sprintf("%d requests with 0 tokens are skipped", empty))
 	}
-	if len(requests) == 0 {
-		return nil, nil, errors.New("no requests: want at least two, at different times")
+	for _, note := range log.Summary().Notes {
+		notes = append(notes, withoutFileName.Replace(note))
 	}
-	start, end := slices.MinFunc(at, time.Time.Compare), slices.MaxFunc(at, time.Time.Compare)
-	switch length := end.Sub(start); {
-	case length == 0:
-		return nil, nil, fmt.Errorf("%d requests have the same time: want at least two, "+
-			"at different times", len(requests))
-	case length > maxLength:
-		return nil, nil, fmt.Errorf("the requests range from %s to %s: a recording may span at most %s",
-			start.Format(time.DateOnly), end.Format(time.DateOnly), budget.FormatPer(maxLength))
-	}
-	for i := range requests {
-		requests[i].At = at[i].Sub(start)
-	}
-	// A log has requests in the order of their ends.
-	slices.SortStableFunc(requests, func(a, b Request) int { return cmp.Compare(a.At, b.At) })
-	return newReplay(requests), notes, nil
+	return requests, notes, nil
 }
 
-// recorded is one request as it is in the file.
-type recorded struct {
-	what    string // line or object
-	number  int
-	names   [numColumns]string // of its columns, as they are in the file
-	unit    time.Duration      // of a time that is a number; 0: it is not known
-	columns [numColumns]string
+var tokenFields = [...]trafficlog.Field{
+	{Name: "input_tokens", Number: true}, {Name: "output_tokens", Number: true},
 }
 
-// request reads it.
-func (r recorded) request(known *stamps) (at time.Time, request Request, err error) {
-	at, err = known.read(r.columns[columnTime], r.unit)
-	if err != nil {
-		return at, request, fmt.Errorf("%s is %.60q: %w", r.names[columnTime], r.columns[columnTime], err)
+// parseTokens returns a request with the tokens of a record.
+func parseTokens(record *trafficlog.Record) (Request, error) {
+	var tokens [len(tokenFields)]int64
+	for i, field := range tokenFields {
+		n, err := strconv.ParseFloat(string(record.Values[i]), 64)
+		if err != nil || n != math.Trunc(n) || n > maxRequestTokens {
+			return Request{}, fmt.Errorf("line %d: %s is %.60q, want a whole number in 0..%d",
+				record.Line, field.Name, record.Values[i], maxRequestTokens)
+		}
+		tokens[i] = int64(n)
 	}
-	if request.In, err = r.tokens(columnIn); err == nil {
-		request.Out, err = r.tokens(columnOut)
-	}
-	return at, request, err
-}
-
-func (r recorded) tokens(c column) (int64, error) {
-	text := strings.TrimSpace(r.columns[c])
-	n, err := budget.ParseAmount(text)
-	switch {
-	case errors.Is(err, budget.ErrAmount), err == nil && (n < 0 || n > maxRequestTokens):
-		return 0, fmt.Errorf("%s is %.60q, want a whole number in 0..%d", r.names[c], text,
-			maxRequestTokens)
-	case err != nil:
-		return 0, fmt.Errorf("%s is %.60q: %w", r.names[c], text, err)
-	}
-	return int64(n), nil
+	return Request{In: tokens[0], Out: tokens[1]}, nil
 }

@@ -123,6 +123,34 @@ func TestFormsOfATable(t *testing.T) {
 	}
 }
 
+// TestReleasedFormats has the time layouts, column names and values that version 0.3.0 read.
+func TestReleasedFormats(t *testing.T) {
+	want := []Request{{In: 4000, Out: 2}, {At: time.Minute, In: 3, Out: 4}}
+	check := func(text string) { t.Helper(); wantRequests(t, text, text, want...) }
+	first := time.Date(2023, 11, 16, 18, 17, 0, 0, time.UTC)
+	for _, layout := range []string{
+		"2006-01-02 15:04:05 Z07:00", "2006-01-02 15:04:05 -0700", "2006-01-02 15:04:05 -0700 MST",
+		"2006-01-02 15:04", "2006-01-02T15:04Z07:00", "2006/01/02 15:04", "20060102T150405Z0700",
+		"20060102T150405", "2.1.2006 15:04", time.RFC1123, time.RFC1123Z, "02/Jan/2006:15:04:05 -0700",
+		"2 Jan 2006 15:04:05", "Jan 2, 2006 15:04:05", "1/2/2006 3:04 PM", "2/1/2006 3:04:05 PM",
+	} {
+		check(header3 + fmt.Sprintf("%q,4000,2\n%q,3,4\n", first.Format(layout),
+			first.Add(time.Minute).Format(layout)))
+	}
+	for _, name := range strings.Fields("arrival_timestamp arrival_time arrived_at start_time " +
+		"request_time datetime ts created created_at date") {
+		check(name + ",prompt_length,generated_length\n1700000000,4000,2\n1700000060,3,4\n")
+		check(name + "_sec,tokens_in,tokens_out\n0,4000,2\n60,3,4\n")
+	}
+	for _, amount := range []string{"4e3", "4_000", "+4000", "4 000"} {
+		check("arrived_at,num_prefill_tokens,num_decode_tokens\n0," + amount + ",2\n60,3,4\n")
+	}
+	check("time_s,tokens_in,tokens_out\n-30,4000,2\n3e1,3,4\n")
+	const object = `{"ts_s": 0, "tokens_in": 4000, "tokens_out": 2}`
+	check(object + `{"ts_s": 60, "tokens_in": 3, "tokens_out": 4}`)
+	check(object + "\n" + `{"ts_s": 60, "prompt_tokens": 3, "completion_tokens": 4}`)
+}
+
 // TestPublicTraces: the forms in which traces of LLM traffic are published.
 func TestPublicTraces(t *testing.T) {
 	// The Azure LLM inference trace 2024 (Microsoft, CC-BY 4.0).
@@ -147,48 +175,42 @@ func TestPublicTraces(t *testing.T) {
 func TestBadRecordings(t *testing.T) {
 	const row = "2023-11-16 18:17:03.97,4808,10\n"
 	for name, tc := range map[string]struct{ text, want string }{
-		"empty": {"", "the file is empty"},
-		"no header": {row + row, `line 1: there is no column for the time (TIMESTAMP), nor for the ` +
-			`prompt tokens (ContextTokens), nor for the response tokens (GeneratedTokens); the columns ` +
-			`are "2023-11-16 18:17:03.97, 4808, 10"`},
+		"empty":     {"", "the file has no requests"},
+		"no header": {row + row, "unknown log format, or no header row (2023-11-16 18:17:03.97,4808,10)"},
 		"no output": {"time,model,input_tokens\n" + row,
-			`line 1: there is no column for the response tokens (GeneratedTokens); the columns are ` +
-				`"time, model, input_tokens"`},
+			`the file has no field "output_tokens": its fields are time, model, input_tokens`},
 		"columns": {header3 + row + "2023-11-16 18:17:04,1\n",
-			`line 3: "2023-11-16 18:17:04, 1" has 2 columns, and GeneratedTokens is column 3`},
-		"time": {header3 + "noon,1,2\n", `line 2: TIMESTAMP is "noon": want a time like ` +
-			`2023-11-16 18:17:03.97996`},
+			"line 3: row has fewer cells than the header.*"},
+		"time": {header3 + "noon,1,2\n", "line 2: invalid time (noon)"},
 		"month and day": {header3 + "11/12/2023 18:17:04,1,2\n",
-			`line 2: TIMESTAMP is "11/12/2023 18:17:04": ` +
-				`it may mean 2023-12-11 or 2023-11-12: write the year first`},
-		"seconds or not": {header3 + "5,1,2\n", `line 2: TIMESTAMP is "5": it may be seconds or ` +
-			`milliseconds: name the column timestamp_s or timestamp_ms`},
-		"some with a zone": {header3 + row + "2023-11-16 18:17:04Z,1,2\n", `line 3: TIMESTAMP is ` +
-			`"2023-11-16 18:17:04Z": earlier timestamps have a different format and cannot be compared ` +
-			`with it`},
+			"line 2: the order of day and month is ambiguous (11/12/2023 18:17:04)"},
+		"seconds or not": {header3 + "5,1,2\n",
+			"line 2: numeric time is not a recent Unix time, so its unit is unknown (5)"},
+		"some with a zone": {header3 + row + "2023-11-16 18:17:04Z,1,2\n",
+			"line 3: some times have a zone and others have none.*"},
 		"text": {header3 + "2023-11-16 18:17:04,many,2\n",
-			`line 2: ContextTokens is "many", want a whole number in 0..100000000`},
-		"thousands": {header3 + "2023-11-16 18:17:04,\"4,808\",2\n",
-			"line 2: ContextTokens is \"4,808\": ambiguous, could mean 4808 or 4.808: write a whole " +
-				"number without separators, or use _"},
+			"line 2: input_tokens is negative or not a number (many)"},
+		"thousands": {header3 + "2023-11-16 18:17:04,\"4,808\",2\n", "line 2: ambiguous number.*"},
 		"negative": {header3 + "2023-11-16 18:17:04,1,-2\n",
-			`line 2: GeneratedTokens is "-2", want a whole number in 0..100000000`},
+			"line 2: output_tokens is negative or not a number (-2)"},
+		"fraction": {header3 + "2023-11-16 18:17:04,1.5,2\n",
+			`line 2: input_tokens is "1.5", want a whole number in 0..100000000`},
 		"huge": {header3 + "2023-11-16 18:17:04,1,100000001\n",
-			`line 2: GeneratedTokens is "100000001", want a whole number in 0..100000000`},
+			`line 2: output_tokens is "100000001", want a whole number in 0..100000000`},
 		"nothing asked": {header3 + "2023-11-16 18:17:04,0,0\n",
 			"no requests: want at least two, at different times"},
 		"too long": {header3 + row + "2025-12-18 18:17:04,1,2\n",
 			"the requests range from 2023-11-16 to 2025-12-18: a recording may span at most 400d"},
 		"quote": {"\n" + header3 + row + "\"2023,1,2\n",
-			`parse error on line 4, column 11: extraneous or missing " in quoted-field`},
+			"line 4: unclosed or misplaced quote.*"},
 		"no time": {header3 + row + row,
 			"2 requests have the same time: want at least two, at different times"},
 		"a workbook": {"PK\x03\x04\x14\x00",
 			"the file is a workbook or a ZIP archive: save it as CSV, or extract it"},
-		"zeros":        {strings.Repeat("\x00", 1000), "the file is not text: it begins with zero bytes"},
-		"other object": {`{"a": 1}`, `object 1: there is no column for the time (TIMESTAMP), nor for .*`},
+		"zeros":        {strings.Repeat("\x00", 1000), "the file is not UTF-8.*"},
+		"other object": {`{"a": 1}`, "no time field among a"},
 		"cut off": {`[{"ts_s": 1, "input_tokens": 1, "output_tokens": 2}, {"ts_s"`,
-			`object 2: not JSON: unexpected EOF`},
+			"line 1: not a complete JSON object.*"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			_, _, err := ReadRecording(strings.NewReader(tc.text))

@@ -45,6 +45,7 @@ Requests arrive at random (Poisson), with sizes from the Azure LLM inference tra
 --input replays recorded traffic instead: a table with the columns TIMESTAMP, ContextTokens and
 GeneratedTokens, or JSON. The Azure, BurstGPT and Mooncake trace formats are recognized, and the
 file may be compressed. Without --speedup, the replay is slowed down if this machine needs it.
+Times that count from the start of the recording need a unit in the column name: timestamp_ms.
 The demo derives its budget from the traffic. To try your own limits, use "leased replay".`,
 		Args:              noDemoArgs,
 		ValidArgsFunction: cobra.NoFileCompletions,
