@@ -43,8 +43,8 @@ func TestCommonQuestionsAreWithinTwoLinks(t *testing.T) {
 		{"Can I test a limit on last week's traffic?", `leased replay -f`},
 		{"What hardware do I need for 20,000 requests a second?", `# Sizing .*20,000`},
 		{"How long does my API keep working when the cluster is down?", `10 s(econds)? of`},
-		{"Which customers would this new limit throttle?", `most affected`},
-		{"How do I run it on Kubernetes without building an image?", `without building an image`},
+		{"Which customers would this new limit throttle?", `affected key`},
+		{"How do I run it on Kubernetes without building an image?", `image without Docker`},
 	} {
 		entry := regexp.MustCompile(`\[` + regexp.QuoteMeta(c.question) + `\]\(([^)#]+)`)
 		m := entry.FindStringSubmatch(read(t, indexPage))
