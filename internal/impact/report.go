@@ -132,8 +132,8 @@ type Input struct {
 	// Requests counts the lines that were read as requests, and Unreadable those that could not be.
 	Requests   int64 `json:"requests"`
 	Unreadable int64 `json:"unreadable"`
-	// Samples has the first few unreadable lines.
-	Samples []Line `json:"samples,omitempty"`
+	// Problems groups the unreadable lines by cause.
+	Problems []Problem `json:"problems,omitempty"`
 }
 
 // File is a log and its format.
@@ -142,10 +142,16 @@ type File struct {
 	Format string `json:"format"`
 }
 
+// Problem is one cause of unreadable lines, with the first few of them.
+type Problem struct {
+	Cause    string `json:"cause"`
+	Count    int64  `json:"count"`
+	Examples []Line `json:"examples"`
+}
+
 // Line is an unreadable line of a log.
 type Line struct {
-	File   string `json:"file"`
-	Line   int64  `json:"line"`
-	Reason string `json:"reason"`
-	Text   string `json:"text,omitempty"`
+	File string `json:"file"`
+	Line int64  `json:"line"`
+	Text string `json:"text,omitempty"`
 }

@@ -4,6 +4,7 @@ package impactview
 
 import (
 	"io"
+	"os"
 
 	"github.com/spf13/cobra"
 
@@ -23,6 +24,17 @@ func (f *Flags) Register(cmd *cobra.Command) {
 	cmd.Flags().IntVar(&f.Top, "top", 10, "list the `N` most affected keys; 0 lists all")
 	cmd.Flags().StringVar(&f.html, "html", "", "also write an HTML report with a chart to this `file`")
 	f.output.AddFlag(cmd)
+}
+
+// CheckInputs returns an error if --html would overwrite a file that the command reads.
+func (f *Flags) CheckInputs(paths []string) error {
+	page, pageErr := os.Stat(f.html)
+	for _, path := range paths {
+		if input, err := os.Stat(path); pageErr == nil && err == nil && os.SameFile(page, input) {
+			return cli.UsageErrorf("--html would overwrite the input %s: choose another file", path)
+		}
+	}
+	return nil
 }
 
 // Run checks the flags, calls build, and prints its report to w.

@@ -57,7 +57,8 @@ func newChart(t impact.Timeline) *chart {
 		layout = time.DateOnly
 	}
 	start := t.At(0)
-	c := &chart{Step: budget.FormatPer(step), YTicks: []string{Number(top), Number(top / 2), "0"},
+	c := &chart{Step: budget.FormatPer(step),
+		YTicks: []string{impact.Number(top), impact.Number(top / 2), "0"},
 		XTicks: []string{start.Format(layout), start.Add(end.Sub(start) / 2).Format(layout),
 			end.Format(layout)}}
 	height := func(n int64) float64 {
@@ -68,8 +69,8 @@ func newChart(t impact.Timeline) *chart {
 	}
 	for i, p := range t.Points {
 		c.Bars = append(c.Bars, bar{height(p.Requests - p.Denied), height(p.Denied),
-			fmt.Sprintf("%s: would deny %s of %s", t.At(i).Format(layout), Number(p.Denied),
-				count(p.Requests, "request"))})
+			fmt.Sprintf("%s: would deny %s of %s", t.At(i).Format(layout), impact.Number(p.Denied),
+				impact.Count(p.Requests, "request"))})
 	}
 	return c
 }

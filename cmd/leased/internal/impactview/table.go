@@ -39,10 +39,10 @@ func Table(w io.Writer, r *impact.Report) error {
 	if v.Unreadable != "" {
 		line("\n%s:", v.Unreadable)
 	}
-	for _, s := range v.Samples {
-		line("  %s", s.Problem)
-		if s.Text != "" {
-			line("    %s", s.Text)
+	for _, p := range v.Problems {
+		line("  %s", p.Cause)
+		for _, example := range p.Examples {
+			line("    %s", example)
 		}
 	}
 	return out.Flush()

@@ -3,7 +3,6 @@ package impactview
 import (
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -19,12 +18,15 @@ const (
 	maxSampleColumns = 96
 )
 
+// maxOverrideRows bounds the overrides in the table of limits, since every key may have one.
+const maxOverrideRows = 10
+
 // view is a report in words. All its text is printable.
 type view struct {
 	Title, Period string
 	Budgets       []budgetView
 	Unreadable    string
-	Samples       []sampleView
+	Problems      []problemView
 	Notes         []string
 }
 
@@ -35,7 +37,10 @@ type budgetView struct {
 	Chart         *chart
 }
 
-type sampleView struct{ Problem, Text string }
+type problemView struct {
+	Cause    string
+	Examples []string
+}
 
 func newView(r *impact.Report) view {
 	v := view{Title: "Shadow mode report", Notes: printable(r.Notes...)}
@@ -50,29 +55,44 @@ func newView(r *impact.Report) view {
 	if in == nil {
 		return v
 	}
-	source := count(int64(len(in.Files)), "file")
+	source := impact.Count(int64(len(in.Files)), "file")
 	if len(in.Files) == 1 {
 		source = fmt.Sprintf("%s (%s)", oneLine(in.Files[0].Name), in.Files[0].Format)
 	}
-	v.Title = fmt.Sprintf("Replay of %s from %s", count(in.Requests, "request"), source)
+	v.Title = fmt.Sprintf("Replay of %s from %s", impact.Count(in.Requests, "request"), source)
 	if in.Unreadable > 0 {
-		v.Unreadable = fmt.Sprintf("Skipped %s (%s)", count(in.Unreadable, "unreadable line"),
+		v.Unreadable = fmt.Sprintf("Skipped %s (%s)", impact.Count(in.Unreadable, "unreadable line"),
 			percent(in.Unreadable, in.Unreadable+in.Requests))
 	}
-	for _, l := range in.Samples {
-		v.Samples = append(v.Samples, sampleView{
-			oneLine(fmt.Sprintf("%s:%d: %s", l.File, l.Line, l.Reason)),
-			display.Truncate(l.Text, maxSampleColumns)})
+	for _, p := range in.Problems {
+		problem := problemView{Cause: impact.Count(p.Count, "line") + ": " + oneLine(p.Cause)}
+		for _, l := range p.Examples {
+			problem.Examples = append(problem.Examples, fmt.Sprintf("%s:%d: %s", oneLine(l.File), l.Line,
+				display.Truncate(l.Text, maxSampleColumns)))
+		}
+		v.Problems = append(v.Problems, problem)
 	}
 	return v
 }
 
 func newBudgetView(b impact.Budget) budgetView {
 	v := budgetView{Name: oneLine(b.Name), Chart: newChart(b.Timeline),
-		Summary: fmt.Sprintf("would deny %s of %s (%s)", Number(b.Denied),
-			count(b.Requests, "request"), percent(b.Denied, b.Requests))}
+		Summary: fmt.Sprintf("would deny %s of %s (%s)", impact.Number(b.Denied),
+			impact.Count(b.Requests, "request"), percent(b.Denied, b.Requests))}
 	if b.Keys > 0 {
-		v.Summary += fmt.Sprintf(", affecting %s of %s", Number(b.AffectedKeys), count(b.Keys, "key"))
+		v.Summary += fmt.Sprintf(", affecting %s of %s", impact.Number(b.AffectedKeys),
+			impact.Count(b.Keys, "key"))
+	}
+	overrides := int64(0)
+	b.Limits = slices.DeleteFunc(slices.Clone(b.Limits), func(l impact.Limit) bool {
+		if l.Key != "" {
+			overrides++
+		}
+		return l.Key != "" && overrides > maxOverrideRows
+	})
+	if more := overrides - maxOverrideRows; more > 0 {
+		v.Notes = append(v.Notes,
+			fmt.Sprintf("The limits omit %s. Use -o json to see all.", impact.Count(more, "override")))
 	}
 	for _, rows := range [][][]string{limitRows(b), keyRows(b)} {
 		if len(rows) > 1 {
@@ -81,11 +101,11 @@ func newBudgetView(b impact.Budget) budgetView {
 	}
 	if more := b.AffectedKeys - int64(len(b.TopKeys)); more > 0 {
 		v.Notes = append(v.Notes,
-			fmt.Sprintf("The list omits %s. Use --top to see more.", count(more, "affected key")))
+			fmt.Sprintf("The list omits %s. Use --top to see more.", impact.Count(more, "affected key")))
 	}
 	if b.Blocked > 0 {
 		v.Notes = append(v.Notes,
-			fmt.Sprintf("Blocks deny %s, whatever the amounts.", count(b.Blocked, "request")))
+			fmt.Sprintf("Blocks deny %s, whatever the amounts.", impact.Count(b.Blocked, "request")))
 	}
 	v.Notes = append(v.Notes, printable(b.Notes...)...)
 	return v
@@ -104,7 +124,7 @@ func limitRows(b impact.Budget) [][]string {
 		if l.Budget != b.Name {
 			setBy = strings.TrimPrefix(setBy+" of parent "+l.Budget, "budget of ")
 		}
-		denied, smallest := Number(l.Denied), "-"
+		denied, smallest := impact.Number(l.Denied), "-"
 		if s := l.Smallest; l.Skipped != "" {
 			denied, smallest = "-", "not evaluated: "+l.Skipped
 		} else if s.Amount > 0 {
@@ -125,7 +145,7 @@ func keyRows(b impact.Budget) [][]string {
 		for _, l := range k.Needs {
 			needs = append(needs, describe(l))
 		}
-		rows = append(rows, printable(k.Key, k.Plan, Number(k.Requests), Number(k.Denied),
+		rows = append(rows, printable(k.Key, k.Plan, impact.Number(k.Requests), impact.Number(k.Denied),
 			percent(k.Denied, k.Requests), strings.Join(needs, "; ")))
 	}
 	return rows
@@ -172,7 +192,7 @@ func amount(n budget.Credits, metric string) string {
 	if metric == money.Metric {
 		return money.Amount(n, metric)
 	}
-	return Number(int64(n))
+	return impact.Number(int64(n))
 }
 
 func burst(n budget.Credits, metric string) string {
@@ -180,22 +200,6 @@ func burst(n budget.Credits, metric string) string {
 		return ""
 	}
 	return ", burst " + amount(n, metric)
-}
-
-// Number formats a count with thousands separators.
-func Number(n int64) string {
-	text := strconv.FormatInt(n, 10)
-	for i := len(text) - 3; i > 0; i -= 3 {
-		text = text[:i] + "," + text[i:]
-	}
-	return text
-}
-
-func count(n int64, noun string) string {
-	if n == 1 {
-		return "1 " + noun
-	}
-	return Number(n) + " " + noun + "s"
 }
 
 // percent formats a share. It never rounds to none or to all.
