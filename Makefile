@@ -649,6 +649,11 @@ bench-python: $(PYTHON_SDKS) build ## measure the Python client beside limits an
 bench-agent: ## measure the agent's throughput, latency and memory beside an empty handler
 	go test -tags integration ./test/frontends -run '^$$' -bench '$(BENCH)' -benchtime 1x -timeout 10m
 
+.PHONY: bench-replay
+bench-replay: REQUESTS ?= 10000000
+bench-replay: ## measure leased replay on a log of REQUESTS= lines, with up to a million keys
+	go test ./internal/replay -run '^$$' -bench Replay -benchtime $(REQUESTS)x -timeout 20m
+
 .PHONY: million-keys
 million-keys: KEYS ?= 1000000
 million-keys: ## send KEYS= keys through 20 processes, and report the nodes' memory and sessions

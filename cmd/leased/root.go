@@ -24,7 +24,7 @@ func newRoot(endpoints string) *cobra.Command {
 	root := cli.NewRoot(
 		servecmd.NewServe(), servecmd.NewAgent(endpoints), servecmd.NewThrottleKit(endpoints), gateway,
 		budgetcmd.NewBudget(endpoints), budgetcmd.NewKey(endpoints), budgetcmd.NewUsage(endpoints),
-		budgetcmd.NewReserve(endpoints), budgetcmd.NewSettle(endpoints),
+		budgetcmd.NewReserve(endpoints), budgetcmd.NewSettle(endpoints), budgetcmd.NewReplay(),
 		clustercmd.NewCluster(endpoints), clustercmd.NewStatus(endpoints), clustercmd.NewTop(endpoints),
 		doctor, accesscmd.NewAccess(endpoints), accesscmd.NewAudit(endpoints), accesscmd.NewCert(),
 		servecmd.NewLocal(), toolcmd.NewDemo(), toolcmd.NewBench(), toolcmd.NewTrace(), newVersion(),

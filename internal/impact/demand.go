@@ -28,7 +28,8 @@ type Demand struct {
 
 // Add records a request at t, whether or not it was admitted. Instants must not decrease, and l
 // must be the same canonical limit in each call. End is the end of the window for a fixed window,
-// and the end of the request for a concurrency limit. The other kinds ignore it.
+// and the end of the request for a concurrency limit. A sliding window counts the request for one
+// period, or until end if that is later. A token bucket ignores end.
 func (d *Demand) Add(l *budget.Limit, t, end budget.Instant, cost budget.Credits) {
 	switch {
 	case cost <= 0 || d.Peak == unattainable:
@@ -40,7 +41,7 @@ func (d *Demand) Add(l *budget.Limit, t, end budget.Instant, cost budget.Credits
 		d.addToBucket(l, t, cost)
 		return
 	case l.Kind == budget.KindSliding:
-		end = l.RoundExpiry(t + 1).Add(l.Memory())
+		end = max(end, l.RoundExpiry(t+1).Add(l.Memory()))
 	}
 	list := d.Charges.List
 	if d.Charges.Expire(t); d.Charges.List == nil {

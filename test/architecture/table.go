@@ -466,6 +466,11 @@ var Layers = []Layer{
 		{Package: "internal/trafficlog",
 			Purpose: "reads [access logs](../reference/log-formats.md) as records in time order",
 			Imports: "internal/textfile"},
+		{Package: "internal/replay",
+			Purpose: "[applies budgets to a log](../guides/try-a-limit.md), in virtual time",
+			Imports: "budget budget/zones core/budget internal/direct internal/impact internal/money " +
+				"internal/trafficlog",
+			Tests: "client client/admin internal/cputime internal/testcluster"},
 		{Package: "internal/certs",
 			Purpose: "certificates, certificate files and TLS handshakes"},
 	}},
@@ -500,11 +505,13 @@ var Layers = []Layer{
 				"internal/frontend/throttlekit/throttlekitv1 internal/testcluster test/provider " +
 				"transport/leasedv1"},
 		{Package: "cmd/leased/internal/budgetcmd",
-			Purpose: "the commands `budget`, `key`, `usage`, `reserve` and `settle`",
+			Purpose: "the commands `budget`, `key`, `usage`, `replay`, `reserve` and `settle`",
 			Imports: "budget budget/spelling client client/admin cmd/leased/internal/cli " +
 				"cmd/leased/internal/display core/budget fsm internal/hierarchy " +
 				"internal/keycsv internal/keylookup internal/keyname internal/money " +
-				"internal/plan transport/wire",
+				"internal/plan transport/wire " +
+				"budget/zones cmd/leased/internal/impactview internal/impact " +
+				"internal/replay internal/trafficlog",
 			Tests: "cmd/leased/internal/clitest core/access internal/accountkey " +
 				"internal/overview internal/testcluster transport/leasedv1"},
 		{Package: "cmd/leased/internal/accesscmd",

@@ -4,6 +4,7 @@ import (
 	"math"
 	"time"
 
+	"github.com/leased-io/leased/internal/direct"
 	"github.com/leased-io/leased/lease"
 )
 
@@ -36,12 +37,6 @@ const (
 
 	// minConfirmDelay is how long a confirmation waits at least for a batch that can carry it.
 	minConfirmDelay = time.Millisecond
-
-	// A grant lasts at least one ttlsPerPeriod-th of the shortest sliding window, within
-	// leastMinTTL..mostMinTTL. That absorbs jitter, and hardly lengthens the window.
-	ttlsPerPeriod = 256
-	leastMinTTL   = time.Millisecond
-	mostMinTTL    = 250 * time.Millisecond
 )
 
 // never is an uptime that is not reached.
@@ -104,13 +99,9 @@ func (p *policy) ttl(t *Terms, driftPPM int64) time.Duration {
 
 // minTTL returns the shortest TTL of a batch for these budgets.
 func minTTL(budgets []Budget) time.Duration {
-	ttl := mostMinTTL
+	ttl := direct.MinTTL(nil)
 	for _, b := range budgets {
-		for _, limit := range b.Limits {
-			if limit.Timed() && !limit.Refills() {
-				ttl = min(ttl, limit.MaxTTL()/ttlsPerPeriod)
-			}
-		}
+		ttl = min(ttl, direct.MinTTL(b.Limits))
 	}
-	return max(ttl, leastMinTTL)
+	return ttl
 }

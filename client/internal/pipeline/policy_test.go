@@ -85,7 +85,7 @@ func TestTTLFollowsTheRoundTripAndThePeriod(t *testing.T) {
 	for _, test := range []struct{ per, rtt, least, most time.Duration }{
 		{time.Second, time.Millisecond, 2 * time.Millisecond, 5 * time.Millisecond},
 		{time.Second, 100 * time.Millisecond, 110 * time.Millisecond, 150 * time.Millisecond},
-		{time.Hour, time.Millisecond, mostMinTTL, mostMinTTL},
+		{time.Hour, time.Millisecond, 250 * time.Millisecond, 250 * time.Millisecond},
 	} {
 		p := policy{rtt: lease.RTT{Smoothed: test.rtt}}
 		if got := p.ttl(sliding(test.per), 5000); got < test.least || got > test.most {

@@ -75,7 +75,7 @@ func All() []Mutant {
 		accountMutants, leaseMutants, budgetMutants, snapshotMutants, takeOverMutants,
 		slidingMutants, bucketMutants, timedMutants, childMutants, batchMutants, waiterMutants,
 		directClientMutants, directServerMutants, directTraceMutants, partsTraceMutants,
-		compactMutants, holdMutants, slotMutants, familyMutants, firstHitMutants,
+		compactMutants, holdMutants, slotMutants, familyMutants, firstHitMutants, replayMutants,
 		overrideMutants, calendarMutants, extendedMutants, sharedMutants,
 		nodeMutants, streamMutants, logMutants, identityMutants, reservationMutants,
 		damageMutants, logStoreMutants, loadMutants, objectMutants, pacingMutants,

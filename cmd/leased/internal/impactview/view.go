@@ -128,7 +128,7 @@ func limitRows(b impact.Budget) [][]string {
 		if s := l.Smallest; l.Skipped != "" {
 			denied, smallest = "-", "not evaluated: "+l.Skipped
 		} else if s.Amount > 0 {
-			smallest = amount(s.Amount, l.Limit.Metric) + burst(s.Burst, l.Limit.Metric)
+			smallest = fileAmount(s, l.Limit.Metric)
 		}
 		rows = append(rows, printable(describe(l.Limit), setBy, denied, smallest))
 	}
@@ -193,6 +193,19 @@ func amount(n budget.Credits, metric string) string {
 		return money.Amount(n, metric)
 	}
 	return impact.Number(int64(n))
+}
+
+// fileAmount formats an amount as a budget file accepts it: without separators, and money in
+// microdollars.
+func fileAmount(a impact.Amount, metric string) string {
+	text := fmt.Sprint(a.Amount)
+	if metric == money.Metric {
+		text += " (" + amount(a.Amount, metric) + ")"
+	}
+	if a.Burst > 0 {
+		text += fmt.Sprint(", burst ", a.Burst)
+	}
+	return text
 }
 
 func burst(n budget.Credits, metric string) string {

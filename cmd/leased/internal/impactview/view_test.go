@@ -42,7 +42,7 @@ func TestTableAndPageSayTheSame(t *testing.T) {
 	b.Timeline.Add(time.Unix(0, 0), b.Counts)
 	table, page := render(t, &impact.Report{Budgets: []impact.Budget{b}})
 	for _, want := range []string{"would deny 1 of 1,234,567 requests", "0.1%", "$5.00 per day (UTC)",
-		"plan pro of parent org", "$7.50", "omit 2 overrides", "omits 1 affected key"} {
+		"plan pro of parent org", "7500000 ($7.50)", "omit 2 overrides", "omits 1 affected key"} {
 		if !strings.Contains(table, want) || !strings.Contains(page, want) {
 			t.Errorf("%q is missing from the page or from\n%s", want, table)
 		}

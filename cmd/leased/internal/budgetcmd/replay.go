@@ -1,0 +1,226 @@
+package budgetcmd
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/budget/zones"
+	"github.com/leased-io/leased/cmd/leased/internal/cli"
+	"github.com/leased-io/leased/cmd/leased/internal/display"
+	"github.com/leased-io/leased/cmd/leased/internal/impactview"
+	"github.com/leased-io/leased/internal/impact"
+	"github.com/leased-io/leased/internal/keycsv"
+	"github.com/leased-io/leased/internal/replay"
+	"github.com/leased-io/leased/internal/trafficlog"
+)
+
+type replayFlags struct {
+	files               cli.FileList
+	key, keysFile, zone string
+	replay              replay.Options
+	log                 trafficlog.Options
+	view                impactview.Flags
+}
+
+// costSourceFlag is the value of --cost, which also takes a comma-separated list.
+type costSourceFlag struct{ cli.LabelFlag }
+
+func (c costSourceFlag) Set(text string) error {
+	for cost := range strings.SplitSeq(text, ",") {
+		if c.LabelFlag.Set(strings.TrimSpace(cost)) != nil {
+			return errors.New("want NAME=FIELD or NAME=NUMBER, with each name at most once")
+		}
+	}
+	return nil
+}
+
+// NewReplay returns "leased replay".
+func NewReplay() *cobra.Command {
+	var f replayFlags
+	cmd := &cobra.Command{
+		Use:   "replay -f FILE LOG...",
+		Short: "Show what limits would have done to past traffic",
+		Long: `Apply budgets to the requests in logs, without a cluster. The report shows the share of
+requests that would be denied, the most affected keys, and the smallest amount of each limit that
+denies nothing.
+
+Each LOG is an nginx or Apache log, JSON lines, CSV or the gateway's access log, or - for stdin.
+Logs may be compressed or slightly out of order. Unreadable lines are skipped and reported.
+
+The key of a web log is the client address. Each request costs 1 of the metric requests. Other
+labels and costs are read from the fields of the same name.`,
+		Example: `  leased replay -f budgets.yaml access.log access.log.1.gz
+  leased replay -f budgets.yaml --key customer --cost tokens=total --html report.html calls.csv`,
+		RunE: func(cmd *cobra.Command, logs []string) error {
+			if err := f.view.CheckInputs(slices.Concat(logs, f.files, []string{f.keysFile})); err != nil {
+				return err
+			}
+			return f.view.Run(cmd.OutOrStdout(), func() (*impact.Report, error) {
+				report, err := f.run(cmd, logs)
+				if err != nil {
+					return nil, cmp.Or(cmd.Context().Err(), cli.UsageErrorf("%w", err))
+				}
+				return report, nil
+			})
+		},
+	}
+	f.register(cmd)
+	return cmd
+}
+
+func (f *replayFlags) register(cmd *cobra.Command) {
+	flags, o := cmd.Flags(), &f.replay
+	o.Labels, o.Costs = map[string]string{}, map[string]string{}
+	flags.VarP(&f.files, "file", "f", "budget `file`, or - for stdin; repeatable")
+	flags.StringArrayVar(&o.Budgets, "budget", nil,
+		"replay only the budget with this `name`; repeatable")
+	flags.StringVar(&o.BudgetField, "budget-field", "", "`field` that names each request's budget")
+	flags.StringVar(&f.key, "key", "", "`field` with the key")
+	flags.Var(cli.LabelFlag(o.Labels), "label",
+		"read a label from a field, as `NAME=FIELD`; repeatable")
+	flags.Var(costSourceFlag{o.Costs}, "cost", "a cost, as `NAME=FIELD` or NAME=NUMBER; repeatable")
+	flags.StringVar(&f.keysFile, "keys-file", "", "CSV `file` with the plans and overrides of keys")
+	flags.StringVar(&o.PlanField, "plan-field", "", "`field` that names the key's plan")
+	flags.StringVar(&o.Duration, "duration", "", "request duration, as `FIELD:UNIT` (s, ms, us or ns)")
+	flags.BoolVar(&o.LoggedAtStart, "logged-at-start", false,
+		"timestamps mark the start of --duration, not its end")
+	flags.BoolVar(&o.FirstHit, "first-hit", false, "start fixed windows at each key's first request")
+	flags.StringVar(&f.log.Format, "format", "auto", "log `format`: combined, json, csv or gateway")
+	flags.StringVar(&f.log.TimeField, "time-field", "", "`field` with the timestamp")
+	flags.StringVar(&f.log.TimeFormat, "time-format", "",
+		"timestamp `format`: s, ms, us, ns, excel, dmy, mdy or ymd")
+	flags.StringVar(&f.zone, "time-zone", "", "time `zone` of timestamps without one (default UTC)")
+	flags.StringVar(&f.log.Decimal, "decimal", "", "decimal `separator`: point or comma")
+	flags.IntVar(&f.log.SortBuffer, "sort-buffer", trafficlog.DefaultSortBuffer,
+		"number of `lines` held to sort a log by time")
+	flags.BoolVar(&f.log.Strict, "strict", false, "fail at the first unreadable line")
+	f.view.Register(cmd)
+}
+
+func (f *replayFlags) run(cmd *cobra.Command, logs []string) (*impact.Report, error) {
+	if err := f.resolve(logs); err != nil {
+		return nil, err
+	}
+	parsed, err := readBudgets(cmd, f.files)
+	if err != nil {
+		return nil, err
+	}
+	if f.keysFile != "" {
+		if err := f.loadKeys(parsed); err != nil {
+			return nil, fmt.Errorf("--keys-file: %w", err)
+		}
+	}
+	log, err := trafficlog.Open(logs, cmd.InOrStdin(), f.log)
+	if err != nil {
+		return nil, err
+	}
+	defer log.Close()
+	defer showReplayProgress(cmd.ErrOrStderr(), log.Progress)()
+	return replay.Run(cmd.Context(), parsed, log, f.replay)
+}
+
+// resolve checks the arguments, and completes the options from --key and --time-zone.
+func (f *replayFlags) resolve(logs []string) error {
+	switch {
+	case len(logs) == 0:
+		return errors.New("replay needs a log: leased replay -f FILE LOG, with - for stdin")
+	case slices.Contains(logs, "-") && slices.Contains(f.files, "-"):
+		return errors.New("the budgets and the log cannot both come from stdin")
+	case f.key != "" && f.replay.Labels["key"] != "":
+		return errors.New("--key and --label key=FIELD set the same label: use one")
+	case f.key != "":
+		f.replay.Labels["key"] = f.key
+	}
+	if f.zone == "" {
+		return nil
+	}
+	data, err := zones.Find(f.zone)
+	if err == nil {
+		f.log.Zone, err = time.LoadLocationFromTZData(f.zone, data)
+	}
+	if err != nil {
+		return fmt.Errorf("--time-zone: %w", err)
+	}
+	return nil
+}
+
+// loadKeys applies --keys-file to the replayed budgets that have keys, as "leased key import" does.
+func (f *replayFlags) loadKeys(parsed *budget.Parsed) error {
+	targets, err := replay.Targets(parsed, f.replay)
+	if err != nil {
+		return err
+	}
+	targets = slices.DeleteFunc(targets, func(b budget.Budget) bool { return !b.Keyed })
+	if len(targets) == 0 {
+		return errors.New("no replayed budget has keys")
+	}
+	for _, b := range targets {
+		file, err := os.Open(f.keysFile)
+		if err != nil {
+			return err
+		}
+		imported, err := keycsv.ReadFrom(file, b, keycsv.Options{Name: f.keysFile})
+		if err = errors.Join(err, file.Close()); err != nil {
+			return fmt.Errorf("budget %q: %w", b.Name, err)
+		}
+		parsed.Keys[b.Name] = mergeKeys(parsed.Keys[b.Name], imported)
+	}
+	return nil
+}
+
+func mergeKeys(keys []budget.KeySettings, imported keycsv.File) []budget.KeySettings {
+	index := make(map[string]int, len(keys))
+	for i, k := range keys {
+		index[k.Key] = i
+	}
+	for _, k := range imported.Keys {
+		if i, ok := index[k.Key]; ok {
+			keys[i] = keys[i].Merge(k, imported.Fields)
+		} else {
+			keys = append(keys, k)
+		}
+	}
+	return keys
+}
+
+// showReplayProgress reports the bytes read until stop is called. A terminal gets one line that is
+// updated and finally erased.
+func showReplayProgress(w io.Writer, progress func() (read, total int64)) (stop func()) {
+	interval, erase, end := 2*time.Second, "", "\n"
+	if display.IsTerminal(w) {
+		interval, erase, end = 250*time.Millisecond, "\r\x1b[K", ""
+	}
+	ticker, done := time.NewTicker(interval), make(chan struct{})
+	var wg sync.WaitGroup
+	wg.Go(func() {
+		for {
+			select {
+			case <-done:
+				_, _ = io.WriteString(w, erase) // progress is best effort
+				return
+			case <-ticker.C:
+			}
+			read, total := progress()
+			text := impact.Number(read/1e6) + " MB"
+			if total > 0 {
+				text += fmt.Sprintf(" of %s MB (%d%%)", impact.Number(total/1e6), min(100, 100*read/total))
+			}
+			_, _ = io.WriteString(w, erase+"replaying: read "+text+end)
+		}
+	})
+	return func() {
+		ticker.Stop()
+		close(done)
+		wg.Wait()
+	}
+}

@@ -1,0 +1,41 @@
+package mutants
+
+// replayMutants make a replay differ from the cluster, or report a wrong amount.
+var replayMutants = []Mutant{
+	{
+		Name: "replay-charges-denials", Rule: "Books", By: Tested,
+		Means: "a replay charges the limits that a denied request did not exceed",
+		Test:  Test{"internal/replay", "TestAgreesWithALiveCluster"},
+		Edits: []Edit{{"internal/replay.target.add", "if 2 of 3", "if !blocked { t.charge(r) }"}},
+	},
+	{
+		Name: "replay-ignores-plans", Rule: "Books", By: Tested,
+		Means: "a replay gives every key the budget's amount",
+		Test:  Test{"internal/replay", "TestAgreesWithALiveCluster"},
+		Edits: []Edit{{"internal/replay.key.tier", "if 1 of 3", drop}},
+	},
+	{
+		Name: "replay-ignores-zones", Rule: "Books", By: Tested,
+		Means: "a replay starts calendar windows in UTC",
+		Test:  Test{"internal/replay", "TestAgreesWithALiveCluster"},
+		Edits: []Edit{{"internal/replay.loadZone", "return 4 of 4", "_ = data\nreturn budget.UTC, nil"}},
+	},
+	{
+		Name: "replay-ignores-pacing", Rule: "Books", By: Tested,
+		Means: "a replay admits more than the burst of a paced token bucket",
+		Test:  Test{"internal/replay", "TestAgreesWithALiveCluster"},
+		Edits: []Edit{{"internal/replay.account.refill", "if 3 of 3", drop}},
+	},
+	{
+		Name: "replay-amount-not-smallest", Rule: "Books", By: Tested,
+		Means: "the reported amount of a token bucket is larger than necessary",
+		Test:  Test{"internal/replay", "TestSmallestAmounts"},
+		Edits: []Edit{{"internal/impact.searchAbove", "return", "return low + 2"}},
+	},
+	{
+		Name: "replay-amount-too-small", Rule: "Books", By: Tested,
+		Means: "the reported amount of a token bucket misses later bursts",
+		Test:  Test{"internal/impact", "TestBucketDemandMatchesAnAccount"},
+		Edits: []Edit{{"internal/impact.appendToHull", "return 2 of 2", "return append(hull, p)[:1]"}},
+	},
+}
