@@ -60,7 +60,7 @@ func (e recordingError) Error() string {
 // readRequests returns the requests that have tokens, in order, with times relative to the first.
 func readRequests(r io.Reader) (requests []Request, notes []string, err error) {
 	log, err := trafficlog.Open([]string{"-"}, r,
-		trafficlog.Options{Strict: true, SortBuffer: maxRequests})
+		trafficlog.Options{Strict: true, SortBuffer: maxRequests, Zone: time.UTC})
 	if err != nil {
 		return nil, nil, err
 	}
