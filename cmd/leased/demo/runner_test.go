@@ -113,7 +113,7 @@ func TestPhases(t *testing.T) {
 			r.Requests.Failed > 0 && !outage {
 			t.Errorf("failed requests: %+v", r.Requests)
 		}
-		if took := time.Since(began); (took-cfg.Duration).Seconds() > 7+r.Failover.PauseSec {
+		if took := time.Since(began); (took - cfg.Duration).Seconds() > 7+r.Failover.PauseSec {
 			t.Errorf("took %s for %s of traffic", took, cfg.Duration)
 		}
 		checkLocal(t, r.Phases[0])

@@ -61,7 +61,9 @@ func (g *generator) send(ctx context.Context, s *stepRun, end time.Time) {
 
 // decide gets the decision on one request. It tries AllowCost first, which never uses the network,
 // to learn exactly which decisions are local.
-func (g *generator) decide(ctx context.Context, l *client.Limiter, tokens int64, stats *phaseStats) {
+func (g *generator) decide(
+	ctx context.Context, l *client.Limiter, tokens int64, stats *phaseStats,
+) {
 	cost := client.Cost{metricRequests: 1, metricTokens: tokens}
 	stats.offer()
 	arrived := time.Now()

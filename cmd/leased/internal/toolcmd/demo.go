@@ -15,20 +15,8 @@ import (
 	"github.com/leased-io/leased/spec/twin"
 )
 
-// NewDemo returns "leased demo".
-func NewDemo() *cobra.Command {
-	var (
-		cfg      = demo.DefaultConfig()
-		output   cli.Format
-		input    string
-		noKill   bool
-		htmlPath string
-	)
-	cmd := &cobra.Command{
-		Use:   "demo",
-		Short: "Demonstrate local decisions, the limit under overload and a failover",
-		Long: `Start a cluster and a fleet of limiters in this process, create a budget with rate limits on
-requests and tokens, and measure three phases:
+const demoHelp = `Start a cluster and a fleet of limiters in this process, create a budget with
+rate limits on requests and tokens, and measure three phases:
 
 1. Local: 5 limiters at 80 % load. It shows how many decisions need no round trip.
 2. Bounded: 300 % load while the fleet grows to --limiters. The same requests also go to
@@ -46,7 +34,21 @@ Requests arrive at random (Poisson), with sizes from the Azure LLM inference tra
 GeneratedTokens, or JSON. The Azure, BurstGPT and Mooncake trace formats are recognized, and the
 file may be compressed. Without --speedup, the replay is slowed down if this machine needs it.
 Times that count from the start of the recording need a unit in the column name: timestamp_ms.
-The demo derives its budget from the traffic. To try your own limits, use "leased replay".`,
+The demo derives its budget from the traffic. To try your own limits, use "leased replay".`
+
+// NewDemo returns "leased demo".
+func NewDemo() *cobra.Command {
+	var (
+		cfg      = demo.DefaultConfig()
+		output   cli.Format
+		input    string
+		noKill   bool
+		htmlPath string
+	)
+	cmd := &cobra.Command{
+		Use:               "demo",
+		Short:             "Demonstrate local decisions, the limit under overload and a failover",
+		Long:              demoHelp,
 		Args:              noDemoArgs,
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, _ []string) error {

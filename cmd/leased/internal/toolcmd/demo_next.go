@@ -21,7 +21,7 @@ var (
 	// goRunPath matches where "go run" puts a binary: in its work directory, or in the build cache.
 	goRunPath = regexp.MustCompile(`/(go-build\d+/b\d+/exe|[0-9a-f]{64}-d)/[^/]+$`)
 	// shellWord matches an argument that needs no quotes.
-	shellWord = regexp.MustCompile(`^[\w./:@+,` + regexp.QuoteMeta(string(filepath.Separator)) + `-]+$`)
+	shellWord = regexp.MustCompile(`^[\w./:@+,-]+$`)
 )
 
 // nextCommand suggests what to run after the demo. The command works as typed in the current
@@ -52,7 +52,7 @@ func invocation(arg0 string) string {
 }
 
 func shellQuote(word string) string {
-	if shellWord.MatchString(word) {
+	if shellWord.MatchString(filepath.ToSlash(word)) {
 		return word
 	}
 	return "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
