@@ -17,8 +17,9 @@ import (
 const (
 	// electTimeout bounds the wait for the first leader. It takes about two seconds.
 	electTimeout = 15 * time.Second
-	// stopTimeout bounds the stop of everything at the end.
-	stopTimeout = 5 * time.Second
+	// stopTimeout bounds the closing of the fleet, and nodeStopTimeout the shutdown of the nodes.
+	stopTimeout     = 5 * time.Second
+	nodeStopTimeout = 30 * time.Second
 	// leaderPoll is how often the wait looks.
 	leaderPoll = 20 * time.Millisecond
 )
@@ -41,7 +42,7 @@ func startCluster(ctx context.Context, n int, traceDir, run string) (*cluster, e
 	}
 	c := &cluster{dataDir: dataDir}
 	if err := c.start(ctx, n, traceDir, run); err != nil {
-		stopping, cancel := context.WithTimeout(context.WithoutCancel(ctx), stopTimeout)
+		stopping, cancel := context.WithTimeout(context.WithoutCancel(ctx), nodeStopTimeout)
 		defer cancel()
 		return nil, errors.Join(err, c.stop(stopping))
 	}

@@ -173,7 +173,7 @@ func (r *runner) runOnNewCluster(ctx context.Context, rng *mathrand.Rand) error 
 	}
 	r.cluster = nodes
 	err = r.run(ctx, rng)
-	stopping, cancel := context.WithTimeout(context.WithoutCancel(ctx), stopTimeout)
+	stopping, cancel := context.WithTimeout(context.WithoutCancel(ctx), nodeStopTimeout)
 	defer cancel()
 	return errors.Join(err, nodes.stop(stopping))
 }

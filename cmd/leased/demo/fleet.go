@@ -117,12 +117,21 @@ func (f *Fleet) Flush() error {
 
 // Close ends the limiters, which give their credits back, then the clients, then the traces.
 func (f *Fleet) Close(ctx context.Context) error {
+	return errors.Join(f.closeClients(ctx), f.closeTraces())
+}
+
+func (f *Fleet) closeClients(ctx context.Context) error {
 	errs := make([]error, len(f.clients))
 	var closing sync.WaitGroup
 	for i, c := range f.clients {
 		closing.Go(func() { errs[i] = c.Close(ctx) })
 	}
 	closing.Wait()
+	return errors.Join(errs...)
+}
+
+func (f *Fleet) closeTraces() error {
+	var errs []error
 	for _, w := range f.traces {
 		errs = append(errs, w.Close())
 	}

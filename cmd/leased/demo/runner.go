@@ -101,7 +101,9 @@ func (r *runner) run(ctx context.Context, rng *rand.Rand) (err error) {
 	defer func() {
 		closing, cancel := context.WithTimeout(context.WithoutCancel(ctx), stopTimeout)
 		defer cancel()
-		err = errors.Join(err, r.fleet.Close(closing))
+		// A busy machine may not return all credits in time. That is harmless: the cluster stops next.
+		_ = r.fleet.closeClients(closing)
+		err = errors.Join(err, r.fleet.closeTraces())
 	}()
 	steps := r.cfg.plan()
 	if err := r.setUp(ctx, steps[0].limiters); err != nil {

@@ -32,8 +32,10 @@ func (c memoryCluster) leader() string      { return c.Endpoint(c.leaderID) }
 func (c memoryCluster) kill() string        { close(c.killed); return c.leaderID }
 
 // runVirtual runs the demo in a synctest bubble. Its clients are 10 ms from the cluster, which
-// stands for the synced log writes of a slow disk.
-func runVirtual(ctx context.Context, t *testing.T, cfg Config, out io.Writer) *Report {
+// stands for the synced log writes of a slow disk. They are cut off after outageAt, unless it is 0.
+func runVirtual(
+	ctx context.Context, t *testing.T, cfg Config, out io.Writer, outageAt time.Duration,
+) *Report {
 	t.Helper()
 	rng := rand.New(rand.NewPCG(cfg.Seed, 0))
 	cfg.Workload = defaultWorkload(rng, cfg.Speedup)
@@ -47,6 +49,9 @@ func runVirtual(ctx context.Context, t *testing.T, cfg Config, out io.Writer) *R
 		Configure: func(c *node.Config) { c.TraceDir, c.Run, c.TraceClock = dir, "demo", clock }})
 	cluster := memoryCluster{nodes, nodes.Leader(), make(chan struct{})}
 	link := nodes.NewLink(10 * time.Millisecond)
+	if outageAt > 0 {
+		time.AfterFunc(outageAt, func() { link.Cut(testcluster.Reset) })
+	}
 	r := &runner{
 		cfg: cfg, policy: policy, runID: "demo", dir: dir, cluster: cluster, traceClock: clock,
 		options: []client.Option{client.WithDialOptions(grpc.WithContextDialer(link.Dial))},
@@ -105,7 +110,7 @@ func TestPhases(t *testing.T) {
 		var out strings.Builder
 		cfg, began := DefaultConfig(), time.Now()
 		cfg.Duration = 14 * time.Second
-		r := runVirtual(t.Context(), t, cfg, &out)
+		r := runVirtual(t.Context(), t, cfg, &out, 0)
 		t.Log(out.String())
 		// The in-memory election takes a random time. Limiters report a long one as an outage.
 		outage := r.Failover.GapSec > 0.8*client.DefaultUnavailableAfter.Seconds()
@@ -175,7 +180,7 @@ func TestInterruptDrains(t *testing.T) {
 			defer cancel()
 			cfg := DefaultConfig()
 			cfg.Limiters, cfg.Speedup = 8, 20
-			r := runVirtual(ctx, t, cfg, io.Discard)
+			r := runVirtual(ctx, t, cfg, io.Discard, 0)
 			if !r.Interrupted || r.Requests.Failed != 0 || r.Failover != nil {
 				t.Errorf("after %s: %+v", after, r)
 			}
@@ -184,4 +189,17 @@ func TestInterruptDrains(t *testing.T) {
 			}
 		})
 	}
+}
+
+// Limiters that could not return their credits used to end the demo with one error each, and no
+// verdict.
+func TestUnreachableClusterIsReported(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		cfg := DefaultConfig()
+		cfg.Limiters, cfg.Speedup, cfg.Kill, cfg.Duration = 2, 5, false, 8*time.Second
+		r := runVirtual(t.Context(), t, cfg, io.Discard, 3*time.Second)
+		if r.Requests.Failed == 0 || !strings.Contains(r.Text(), "cluster unavailable") {
+			t.Errorf("got %+v: %s", r.Requests, r.Text())
+		}
+	})
 }
