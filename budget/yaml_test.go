@@ -126,15 +126,13 @@ func TestParseRefuses(t *testing.T) {
 			"4:48: budgets[0].limits[0].burst: 2 is not allowed: " +
 				"1..9007199254740992, and only with kind bucket"},
 		{"large burst of a window", one("{metric: m, amount: 1000, per: 1d, burst: 900000}"),
-			"4:47: budgets[0].limits[0].burst: 900000 is not allowed: " +
-				"what 1000 per 1d refill in 160ms..400d"},
+			"4:47: budgets[0].limits[0].burst must be at most 398009 at 1000 per 1d, but is 900000"},
 		{"no burst", one("{metric: m, kind: bucket, amount: 1, per: 1m, burst: 0}"),
 			"4:58: budgets[0].limits[0].burst: 0 is not allowed: " +
 				"1..9007199254740992, and only with kind bucket"},
 		{"burst too large for its rate",
 			one("{metric: m, kind: bucket, amount: 1000, per: 1d, burst: 900000}"),
-			"4:61: budgets[0].limits[0].burst: 900000 is not allowed: " +
-				"what 1000 per 1d refill in 160ms..400d"},
+			"4:61: budgets[0].limits[0].burst must be at most 398009 at 1000 per 1d, but is 900000"},
 		{"no slots", one("{metric: m, kind: sliding, amount: 1, per: 1m, slots: 0}"),
 			"4:59: budgets[0].limits[0].slots: 0 is not allowed: 1..60, and only with kind sliding"},
 		{"slots of a bucket", one("{metric: m, kind: bucket, amount: 1, per: 1m, slots: 5}"),

@@ -33,12 +33,12 @@ func TestALimitAboveDecides(t *testing.T) {
 		d := l.AllowCost(Cost{"output": 2, "input": 1})
 		want(t, d, TooLarge)
 		if d.LimitOf != "org" || d.Budget != "app" || d.Metric != "tokens" || d.Cost != 11 ||
-			!strings.Contains(d.Err().Error(), `exceeds the limit of 10 tokens per 1m0s of budget "org"`) {
+			!strings.Contains(d.Err().Error(), `exceeds the limit of 10 tokens per 1m of budget "org"`) {
 			t.Errorf("got %+v: %v", d, d.Err())
 		}
 		l.denial = denial{limit: 1, left: 3, until: l.clock.now().Mono + int64(time.Minute)}
 		if d = l.deniedLocked(l.clock.now()); d.LimitOf != "org" || !strings.Contains(d.Err().Error(),
-			`tokens per 1m0s of budget "org" has 3 left`) {
+			`tokens per 1m of budget "org" has 3 left`) {
 			t.Errorf("got %+v: %v", d, d.Err())
 		}
 		l.denial.limit, l.denial.by = 0, nil

@@ -76,7 +76,7 @@ func (p *directPath) refusal(a *direct.Answer) Decision {
 		return p.invalid(&rpc.Refusal{Err: ErrInvalid, Message: a.Detail})
 	}
 	return p.notAllowed(&rpc.Refusal{Err: ErrNotAllowed,
-		Message: cmp.Or(a.Detail, "the client has no permission to lease for this key")})
+		Message: cmp.Or(a.Detail, "the client lacks the lease permission on this key")})
 }
 
 // deciderOf returns the Decider of limit i for the key of a balance. It allocates only if the key

@@ -168,7 +168,7 @@ func (r Reservations) reserve(
 ) (*HeldReservation, error) {
 	req, err := reserveRequest(id, name, cost, opts)
 	if err != nil {
-		return nil, rpc.Named("reserve of budget", name, err)
+		return nil, rpc.Named("reserve from budget", name, err)
 	}
 	var waiting *queuedepth.Waiter
 	defer func() { waiting.Leave() }()
@@ -228,7 +228,7 @@ func (r Reservations) Replace(
 		req.Instead, err = other.bytes()
 	}
 	if err != nil {
-		return nil, rpc.Named("reserve of budget", budget, err)
+		return nil, rpc.Named("reserve from budget", budget, err)
 	}
 	got, _, err := r.ask(ctx, req)
 	return got, err
@@ -283,7 +283,7 @@ func (r Reservations) ask(
 	ctx context.Context, req *leasedv1.ReserveRequest,
 ) (got *HeldReservation, refused *refusal, err error) {
 	if err := r.checkAmountsSupported(ctx); err != nil {
-		return nil, nil, rpc.Named("reserve of budget", req.GetBudget(), err)
+		return nil, nil, rpc.Named("reserve from budget", req.GetBudget(), err)
 	}
 	req.Amount = int64(r.amount)
 	epoch := r.client.denialsEpoch()
@@ -325,7 +325,7 @@ func (r Reservations) ask(
 		err = ErrSettled
 	}
 	if err != nil {
-		return got, nil, rpc.Named("reserve of budget", req.GetBudget(), err)
+		return got, nil, rpc.Named("reserve from budget", req.GetBudget(), err)
 	}
 	return got, nil, nil
 }

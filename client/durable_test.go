@@ -205,18 +205,18 @@ func TestRefusedReservations(t *testing.T) {
 			text   string
 		}{
 			"id": {"x", "llm", client.Cost{"tokens": 1}, client.WithKey(""), client.ErrInvalid,
-				`leased: reserve of budget "llm": invalid argument: reservation id: has 1 characters, ` +
+				`leased: reserve from budget "llm": invalid argument: reservation id: has 1 characters, ` +
 					`must be 32 hex digits`},
 			"budget": {id, "none", client.Cost{"tokens": 1}, client.WithKey(""), client.ErrUnknownBudget,
-				`leased: reserve of budget "none": unknown budget`},
+				`leased: reserve from budget "none": unknown budget`},
 			"metric": {id, "llm", client.Cost{"money": 1}, client.WithKey(""), client.ErrInvalid,
-				`leased: reserve of budget "llm": invalid argument: cost: "money" is no metric of budget ` +
+				`leased: reserve from budget "llm": invalid argument: cost: "money" is no metric of budget ` +
 					`"llm", which has tokens`},
 			"amount": {id, "llm", client.Cost{"tokens": 101}, client.WithKey(""), client.ErrTooLarge,
-				`leased: budget "llm": cost 101 exceeds the limit of 100 tokens per 1m0s`},
+				`leased: budget "llm": cost 101 exceeds the limit of 100 tokens per 1m`},
 			"lifetime": {id, "llm", client.Cost{"tokens": 1}, client.ReservationLifetime(25 * time.Hour),
-				client.ErrInvalid, `leased: reserve of budget "llm": invalid argument: lifetime: is 25h0m0s, ` +
-					`must be in 1s..24h0m0s`},
+				client.ErrInvalid, `leased: reserve from budget "llm": invalid argument: lifetime: is 1d1h, ` +
+					`must be in 1s..1d`},
 		} {
 			_, err := r.Reserve(t.Context(), test.id, test.budget, test.cost, test.option)
 			if !errors.Is(err, test.err) || err.Error() != test.text {

@@ -9,6 +9,7 @@ import (
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/internal/cost"
 	"github.com/leased-io/leased/internal/money"
+	"github.com/leased-io/leased/internal/timetext"
 )
 
 // The errors of this package. Match them with errors.Is.
@@ -102,17 +103,17 @@ func (e *DeniedError) Error() string {
 	if e.Blocked {
 		until := "until it is cleared"
 		if e.RetryAfter > 0 {
-			until = "for another " + shortly(e.RetryAfter)
+			until = "for another " + timetext.Format(e.RetryAfter)
 		}
 		return fmt.Sprintf("leased: budget %q: denied: %s%s is blocked %s",
 			e.Budget, money.Unit(e.Metric), of(e.Budget, e.LimitOf), until)
 	}
 	retry := "retry time unknown"
 	if e.RetryAfter > 0 {
-		retry = "retry after " + e.RetryAfter.Round(time.Millisecond).String()
+		retry = "retry after " + timetext.Format(e.RetryAfter)
 	}
 	return fmt.Sprintf("leased: budget %q: denied: %s per %s%s has %s left, %s",
-		e.Budget, money.Unit(e.Metric), e.Per, of(e.Budget, e.LimitOf),
+		e.Budget, money.Unit(e.Metric), budget.FormatPer(e.Per), of(e.Budget, e.LimitOf),
 		money.Amount(e.Left, e.Metric), retry)
 }
 
@@ -121,14 +122,6 @@ func (e *DeniedError) Unwrap() error { return ErrDenied }
 
 // Is reports whether target is ErrBlocked and the limit is blocked.
 func (e *DeniedError) Is(target error) bool { return target == ErrBlocked && e.Blocked }
-
-// shortly formats a time without parts that nobody plans by.
-func shortly(d time.Duration) string {
-	if d > time.Minute {
-		return budget.FormatPer(d.Round(time.Second))
-	}
-	return d.Round(time.Millisecond).String()
-}
 
 // of names the budget that a limit is of, where that is not the limiter's own.
 func of(own, limitOf string) string {
@@ -161,7 +154,7 @@ func (e *TooLargeError) Error() string {
 			e.Budget, e.Cost, e.Amount, e.Metric, of(e.Budget, e.LimitOf))
 	}
 	return fmt.Sprintf("leased: budget %q: cost %s exceeds the limit of %s per %s%s",
-		e.Budget, need, amount, e.Per, of(e.Budget, e.LimitOf))
+		e.Budget, need, amount, budget.FormatPer(e.Per), of(e.Budget, e.LimitOf))
 }
 
 // Unwrap returns ErrTooLarge.

@@ -75,7 +75,7 @@ func TestEachVerdict(t *testing.T) {
 			{"one", l.Allow(), Allowed, nil, ""},
 			{"more than is held", l.AllowN(5), Pending, ErrPending, "no credits leased"},
 			{"the limit and one", l.AllowN(11), TooLarge, ErrTooLarge,
-				"cost 11 exceeds the limit of 10 requests per 1m0s"},
+				"cost 11 exceeds the limit of 10 requests per 1m"},
 			{"zero", l.AllowN(0), Allowed, nil, ""},
 			{"negative", l.AllowN(-1), Invalid, ErrCost, "n is -1, must be in 0..9007199254740992"},
 			{"huge", l.AllowN(1 << 60), Invalid, ErrCost, "n is 1152921504606846976"},

@@ -175,7 +175,7 @@ func TestWaitersHearWhatCanNoLongerBe(t *testing.T) {
 	}{
 		"lowered limit": {
 			func(f *fake.Cluster) { f.Put("llm", perMinute("requests", 3)) },
-			ErrTooLarge, "cost 8 exceeds the limit of 3 requests per 1m0s",
+			ErrTooLarge, "cost 8 exceeds the limit of 3 requests per 1m",
 		},
 		"another metric": {
 			func(f *fake.Cluster) { f.Put("llm", perMinute("a", 10), perMinute("b", 10)) },

@@ -11,7 +11,9 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/fsm"
+	"github.com/leased-io/leased/internal/errtext"
 	"github.com/leased-io/leased/transport/wire"
 )
 
@@ -86,12 +88,12 @@ func refusal(res fsm.Result, what string) error {
 	msg := what
 	switch {
 	case res.Detail != "":
-		msg += ": " + res.Detail
+		msg += ": " + errtext.Reword(res.Detail)
 	case res.Code == fsm.CodeUnknownBudget:
 		msg += ": no such budget"
 	case res.Code == fsm.CodeUnknownReservation:
 		msg += fmt.Sprintf(": no reservation has this id, or it was settled more than %s ago",
-			fsm.ReservationMemory)
+			budget.FormatPer(fsm.ReservationMemory))
 	case res.Code == fsm.CodeStaleEpoch:
 		msg += ": leadership is changing"
 	}
@@ -115,7 +117,7 @@ func conflict(res fsm.Result, r row, msg string) error {
 
 // invalid returns the status of a malformed request. err names the field and its value.
 func invalid(err error) error {
-	return refuse(row{codes.InvalidArgument, wire.ReasonInvalid}, err.Error())
+	return refuse(row{codes.InvalidArgument, wire.ReasonInvalid}, errtext.Reword(err.Error()))
 }
 
 // checkSize refuses an answer that its reader would not take: asking again would not help.

@@ -30,6 +30,8 @@ type finding struct {
 	// what says what the caller may not do. Where it is told, its words do not depend on whether
 	// anything exists.
 	what string
+	// permission, if set, is the missing permission as access files name it, and what is its object.
+	permission string
 	// unknown says that the answer is that there is no such session. Then what is for the log, and
 	// empty if that is so.
 	unknown bool
@@ -153,20 +155,20 @@ func findingOf(g access.Grants, by Caller, st *fsm.State, cmd *fsm.Command) find
 	if g.Operates() && cmd.OpenSession == nil && cmd.Acquire == nil && cmd.Return == nil {
 		return finding{}
 	}
-	mayNot := func(allowed bool, what, name string) finding {
+	mayNot := func(allowed bool, permission, name string) finding {
 		if allowed {
 			return finding{}
 		}
-		return finding{what: fmt.Sprintf("%s budget %q", what, name)}
+		return lacks(permission, name)
 	}
 	switch {
 	case cmd.OpenSession != nil:
 		c := cmd.OpenSession
 		c.Owner = g.Name
 		if c.Parent { // each of its keys is checked when it is used
-			return mayNot(g.MayLeaseSome(c.Budget, nil), "lease of", c.Budget)
+			return mayNot(g.MayLeaseSome(c.Budget, nil), "lease", c.Budget)
 		}
-		return mayNot(g.MayLease(c.Budget, labelsOf(c.Key, c.Labels)), "lease of", c.Budget)
+		return mayNot(g.MayLease(c.Budget, labelsOf(c.Key, c.Labels)), "lease", c.Budget)
 	case cmd.Acquire != nil:
 		return acquireFinding(g, by, st, cmd.Acquire)
 	case cmd.Return != nil: // who may lease no more still gives back
@@ -174,14 +176,14 @@ func findingOf(g access.Grants, by Caller, st *fsm.State, cmd *fsm.Command) find
 		return refused
 	case cmd.Reserve != nil:
 		c := &cmd.Reserve.Whom
-		return mayNot(g.MayLease(c.Budget, labelsOf(c.Key, c.Labels)), "lease of", c.Budget)
+		return mayNot(g.MayLease(c.Budget, labelsOf(c.Key, c.Labels)), "lease", c.Budget)
 	case cmd.Credit != nil:
 		c := cmd.Credit
-		return mayNot(g.MayCredit(c.Budget, labelsOf(c.Key, c.Labels)), "reset or credit", c.Budget)
+		return mayNot(g.MayCredit(c.Budget, labelsOf(c.Key, c.Labels)), "credit", c.Budget)
 	case cmd.Spend != nil && g.MaySeeAny(): // see forbidSpend
 		return finding{}
 	case cmd.Spend != nil:
-		return finding{what: "spend money of any budget"}
+		return finding{what: "spend money from any budget"}
 	case cmd.Settle != nil: // whoever knows the secret id
 		return finding{}
 	case cmd.PutBudget != nil:
@@ -191,7 +193,7 @@ func findingOf(g access.Grants, by Caller, st *fsm.State, cmd *fsm.Command) find
 		}
 		// What its sessions lease is charged to the parent as well.
 		mayDraw := b.Parent == "" || g.MayLease(b.Parent, nil) || st.ParentOf(b.Name) == b.Parent
-		return mayNot(mayDraw, "lease of", b.Parent)
+		return mayNot(mayDraw, "lease", b.Parent)
 	case cmd.DeleteBudget != nil:
 		return mayNot(g.MayChange(cmd.DeleteBudget.Name, ""), "change", cmd.DeleteBudget.Name)
 	case cmd.SetKeys != nil:
@@ -217,10 +219,10 @@ func acquireFinding(g access.Grants, by Caller, st *fsm.State, r *lease.Request)
 	case refused != finding{}:
 		return refused
 	case o == nil && !g.MayLease(u.Budget, u.Labels), o != nil && !g.MayLeaseSome(u.Budget, nil):
-		return finding{unknown: true, what: fmt.Sprintf("lease of budget %q any more", u.Budget)}
+		return finding{unknown: true, what: fmt.Sprintf("lease from budget %q anymore", u.Budget)}
 	case o != nil:
 		if labels := labelsOf(o.Key, o.Labels); len(labels) > 0 && !g.MayLease(u.Budget, labels) {
-			return finding{what: fmt.Sprintf("lease of budget %q", u.Budget)}
+			return lacks("lease", u.Budget)
 		}
 	}
 	return finding{}
@@ -301,7 +303,15 @@ func (f finding) err(by access.Caller, rights *access.Rights) error {
 	if g, _ := rights.Of(by); g.Name != "" {
 		who = fmt.Sprintf("client %q", g.Name)
 	}
-	return notAllowed{ErrNotAllowed, who + " may not " + f.what}
+	if f.permission != "" {
+		return notAllowed{ErrNotAllowed, who + " lacks the " + f.permission + " permission on " + f.what}
+	}
+	return notAllowed{ErrNotAllowed, who + " lacks the permission to " + f.what}
+}
+
+// lacks returns the finding for a missing permission on a budget.
+func lacks(permission, name string) finding {
+	return finding{permission: permission, what: fmt.Sprintf("budget %q", name)}
 }
 
 // notAllowed is a refusal in words of its own, which matches is.

@@ -25,7 +25,7 @@ func batchFinding(g access.Grants, by Caller, st *fsm.State, b *direct.Batch) fi
 		u, refused := useOf(g, by, st, session.ID)
 		allowed := g.MayLease(u.Budget, u.Labels) || u.Parent && g.MayLeaseSome(u.Budget, nil)
 		if refused == (finding{}) && !allowed {
-			refused = finding{unknown: true, what: fmt.Sprintf("lease of budget %q any more", u.Budget)}
+			refused = finding{unknown: true, what: fmt.Sprintf("lease from budget %q anymore", u.Budget)}
 		}
 		if refused != (finding{}) {
 			refused.session = i
@@ -84,5 +84,5 @@ func (r restrictedSessions) forbid(g access.Grants, b *direct.Batch) (found find
 	if len(b.Forbidden) == 0 {
 		return finding{}
 	}
-	return finding{what: fmt.Sprintf("lease of budget %q with some of its keys", denied)}
+	return finding{what: fmt.Sprintf("lease from budget %q with some of its keys", denied)}
 }

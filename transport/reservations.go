@@ -48,7 +48,7 @@ func (s *reservationsServer) Reserve(
 			return &leasedv1.ReserveResponse{TooLarge: &leasedv1.Refusal{Budget: res.Detail,
 				Limit: wire.EncodeLimit(res.Limits[0]), Need: int64(res.Need)}}, nil
 		}
-		return nil, refusal(res, fmt.Sprintf("reserve of budget %q", reserve.Whom.Budget))
+		return nil, refusal(res, fmt.Sprintf("reserve from budget %q", reserve.Whom.Budget))
 	}
 	return call(ctx, s.Server, leasedv1.Reservations_Reserve_FullMethodName, req, decide)
 }

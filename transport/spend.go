@@ -68,7 +68,7 @@ func forbidSpend(g access.Grants, st *fsm.State, r *spend.Report) (found finding
 		if g.MayLease(name, labelsOf(key, labels)) {
 			return false
 		}
-		found = finding{what: fmt.Sprintf("spend money of budget %q", name)}
+		found = finding{what: fmt.Sprintf("spend money from budget %q", name)}
 		return true
 	}
 	for i := range r.Asks {

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/internal/errtext"
 )
 
 // FieldError is a value that is not allowed.
@@ -26,7 +27,7 @@ type ParseError struct {
 // budgets[0].limits[0].amount: 0 is not allowed: 1..9007199254740992". The file's name comes first,
 // if there is one.
 func (e *ParseError) Error() string {
-	text := e.Err.Error()
+	text := errtext.Reword(e.Err.Error())
 	if e.Line > 0 {
 		text = fmt.Sprintf("%d:%d: %s", e.Line, e.Column, text)
 		if e.File != "" {

@@ -10,6 +10,7 @@ import (
 	"github.com/leased-io/leased/client/internal/rpc"
 	"github.com/leased-io/leased/core/backup"
 	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/internal/timetext"
 	"github.com/leased-io/leased/transport/leasedv1"
 	"github.com/leased-io/leased/transport/wire"
 )
@@ -271,7 +272,7 @@ func (r *restorer) refuseInUse(ctx context.Context, age time.Duration) error {
 		return &rpc.Refusal{Err: ErrNotNew, Message: inUse + fmt.Sprintf(format, args...)}
 	}
 	if age > newClusterAge {
-		return refuse("it has had budgets, and was bootstrapped %s ago", age.Round(time.Minute))
+		return refuse("it has had budgets, and was bootstrapped %s ago", timetext.Format(age.Round(time.Minute)))
 	}
 	listed, err := r.client.Budgets(ctx)
 	if err != nil {

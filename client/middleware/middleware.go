@@ -28,6 +28,7 @@ import (
 	"time"
 
 	"github.com/leased-io/leased/client"
+	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/internal/admission"
 	"github.com/leased-io/leased/internal/exemption"
 )
@@ -57,7 +58,7 @@ func New(c *client.Client, config Config) (*Limiter, error) {
 	case c == nil:
 		err = errors.New("the client is nil")
 	case config.MaxWait < 0 || config.MaxWait > maxWait:
-		err = fmt.Errorf("MaxWait is %s, must be in 0..%s", config.MaxWait, maxWait)
+		err = fmt.Errorf("MaxWait is %s, must be in 0..%s", budget.FormatPer(config.MaxWait), budget.FormatPer(maxWait))
 	case exemptErr != nil:
 		err = fmt.Errorf("in Exempt, %w", exemptErr)
 	}

@@ -61,7 +61,7 @@ func testBackupPermission(t *testing.T, c *testcluster.Cluster) {
 	}
 	wantSameCounts(t, got, want)
 	wantSameCounts(t, got.Ledger, want.Ledger)
-	program.Expect(t, cli.ExitNotAllowed, "", "cluster restore "+file+cron, `client "cron" may not`)
+	program.Expect(t, cli.ExitNotAllowed, "", "cluster restore "+file+cron, `client "cron" lacks the`)
 }
 
 // wantSameCounts compares the lengths of two structs' slices. Their durations may differ.

@@ -37,11 +37,11 @@ func testAccess(t *testing.T, c *testcluster.Cluster) {
 	leased(t, rightsOfWeb, "access", "apply", "-f", "-", "--token-file", ops).WantOut(t, ".*")
 
 	leased(t, "", "budget", "list").WantError(t, cli.ExitNotAllowed,
-		"list budgets: not allowed: a client without certificate or token may not see any budget")
+		"list budgets: not allowed: a client without certificate or token lacks the permission to see any budget")
 	web := program.NewToken(t, dir, "web", "--token-file", ops)
 	leased(t, "", "budget", "get", "a", "--token-file", web).WantOut(t, ".*")
 	there := leased(t, "", "budget", "get", "b", "--token-file", web)
-	there.WantError(t, cli.ExitNotAllowed, `.*client "web" may not see this budget`)
+	there.WantError(t, cli.ExitNotAllowed, `.*client "web" lacks the permission to see this budget`)
 	nowhere := leased(t, "", "budget", "get", "c", "--token-file", web)
 	if nowhere.Code != there.Code ||
 		strings.ReplaceAll(nowhere.Err, `"c"`, `"b"`) != there.Err {
@@ -53,10 +53,10 @@ func testAccess(t *testing.T, c *testcluster.Cluster) {
 	for _, args := range []string{"status", "top", "doctor --token-file " + web,
 		"cluster members --token-file " + web} {
 		leased(t, "", strings.Fields(args)...).WantError(t, cli.ExitNotAllowed,
-			".*(not allowed|may not).*")
+			".*(not allowed|lacks the).*")
 	}
 	leased(t, rightsOfWeb, "access", "apply", "-f", "-", "--token-file", web).WantError(t,
-		cli.ExitNotAllowed, ".*may not operate the cluster")
+		cli.ExitNotAllowed, ".*lacks the permission to operate the cluster")
 
 	// Programs go on while their token is replaced.
 	fleet := c.Client(client.WithTokenFile(web), client.TokenInPlainText())

@@ -13,6 +13,7 @@ import (
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
 	"github.com/leased-io/leased/cmd/leased/internal/clitest"
+	"github.com/leased-io/leased/core/budget"
 )
 
 // changedDefaults maps a recorded flag default to the one that replaces it.
@@ -69,7 +70,7 @@ func commandLines(lines map[string]bool, cmd *cobra.Command) {
 			names = append(names, names[0]+" -"+f.Shorthand)
 		}
 		for _, name := range names {
-			lines[fmt.Sprintf("flag %s %s %s %q", path, name, f.Value.Type(), f.DefValue)] = true
+			lines[fmt.Sprintf("flag %s %s %s %q", path, name, f.Value.Type(), defaultOf(f))] = true
 		}
 	}
 	cmd.LocalFlags().VisitAll(describe)
@@ -77,4 +78,12 @@ func commandLines(lines map[string]bool, cmd *cobra.Command) {
 	for _, sub := range cmd.Commands() {
 		commandLines(lines, sub)
 	}
+}
+
+// defaultOf returns a flag's default. The value of a duration is promised, and its notation is not.
+func defaultOf(f *pflag.Flag) string {
+	if d, err := budget.ParsePer(f.DefValue); err == nil && f.Value.Type() == "duration" {
+		return d.String()
+	}
+	return f.DefValue
 }

@@ -132,7 +132,7 @@ func TestAccessByCertificate(t *testing.T) {
 	for _, endpoint := range s.Endpoints() {
 		do("web", "", "budget", "get", "a", "--endpoints", endpoint).WantOut(t, ".*")
 		do("web", "", "budget", "get", "b", "--endpoints", endpoint).WantError(t, cli.ExitNotAllowed,
-			`.*client "web" may not see this budget`)
+			`.*client "web" lacks the permission to see this budget`)
 		do("client", "", "budget", "get", "b", "--endpoints", endpoint).WantOut(t, ".*")
 	}
 	do("n2", "", "access", "disable", "--yes").WantOut(t, "")
@@ -177,7 +177,7 @@ func TestTokenAuth(t *testing.T) {
 	for _, endpoint := range s.Endpoints() {
 		as := []string{"--endpoints", endpoint, "--token-file", file, "--tls-cluster", "internal"}
 		get("a", as...).WantOut(t, ".*")
-		get("b", as...).WantError(t, cli.ExitNotAllowed, `.*client "web" may not see this budget`)
+		get("b", as...).WantError(t, cli.ExitNotAllowed, `.*client "web" lacks the permission to see this budget`)
 		get("a", "--endpoints", endpoint).WantError(t, cli.ExitNotAllowed, ".*needs a token.*")
 	}
 	get("a", "--token-file", file, "--tls-cluster", "prod").WantError(t, cli.ExitUnavailable,

@@ -120,5 +120,5 @@ func forbidden(grants access.Grants, action, name string) error {
 	if grants.Name == "" {
 		return ErrUnauthenticated
 	}
-	return errorf(client.ErrNotAllowed, "client %q has no permission to "+action, grants.Name, name)
+	return errorf(client.ErrNotAllowed, "client %q lacks the permission to "+action, grants.Name, name)
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/leased-io/leased/client"
+	"github.com/leased-io/leased/core/budget"
 )
 
 // shadowHandle is the handle of a durable reservation that only shadow mode or an outage has
@@ -114,7 +115,7 @@ func (s *Service) prepareDurable(
 	ctx context.Context, r Request, h Handle,
 ) (_ Request, id client.ReservationID, err error) {
 	if r.TTL < time.Second || r.TTL > MaxDurableTTL {
-		return r, "", invalidf("ttl: is %s, must be in 1s..%s", r.TTL, MaxDurableTTL)
+		return r, "", invalidf("ttl: is %s, must be in 1s..%s", budget.FormatPer(r.TTL), budget.FormatPer(MaxDurableTTL))
 	}
 	if r.Hold {
 		return r, "", invalidf("hold: is true, must be false unless the reservation is local")

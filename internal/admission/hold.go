@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/leased-io/leased/client"
+	"github.com/leased-io/leased/core/budget"
 )
 
 // Reserve charges an estimated cost, and waits up to r.MaxWait for credits. The caller passes the
@@ -42,7 +43,7 @@ func (s *Service) acquire(ctx context.Context, r Request) Decision {
 	case r.ID != "":
 		return rejection(invalidf("id: must be omitted, except for a reservation"))
 	case r.Hold && r.TTL != 0:
-		return rejection(invalidf("ttl: is %s, must be omitted for a held slot", r.TTL))
+		return rejection(invalidf("ttl: is %s, must be omitted for a held slot", budget.FormatPer(r.TTL)))
 	}
 	r.TTL = cmp.Or(r.TTL, DefaultSlotTTL)
 	held, err := s.newHolding(ctx, r)
@@ -76,7 +77,7 @@ func (s *Service) reserveLocally(ctx context.Context, r Request) Decision {
 // newHolding validates and authorizes a request for a handle. The caller must release the entry.
 func (s *Service) newHolding(ctx context.Context, r Request) (*holding, error) {
 	if r.TTL < 0 || r.TTL > MaxTTL {
-		return nil, invalidf("ttl: is %s, must be in 0..%s", r.TTL, MaxTTL)
+		return nil, invalidf("ttl: is %s, must be in 0..%s", budget.FormatPer(r.TTL), budget.FormatPer(MaxTTL))
 	}
 	owner, entry, err := s.prepare(ctx, r)
 	if err != nil {

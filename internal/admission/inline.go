@@ -9,6 +9,7 @@ import (
 	"github.com/leased-io/leased/client/admin"
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/internal/admission/inline"
+	"github.com/leased-io/leased/internal/errtext"
 )
 
 // This file turns a request with an inline limit into one for a budget and an amount.
@@ -88,7 +89,7 @@ func (s *Service) awaitShares(ctx context.Context, r Request) (bool, error) {
 // be allowed to create that budget.
 func (s *Service) useInline(ctx context.Context, r Request, b budget.Budget) (Request, error) {
 	if err := b.Validate(); err != nil {
-		return r, invalidf("limit: %v", err)
+		return r, invalidf("limit: %s", errtext.Reword(err.Error()))
 	}
 	r.Budget, r.Declared = b.Name, &b
 	return r, s.retry(ctx, r, func() error {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/core/access"
+	"github.com/leased-io/leased/internal/timetext"
 )
 
 const (
@@ -209,7 +210,7 @@ func (c *policyCache) read(ctx context.Context, tokens map[access.TokenHash]bool
 func (c *policyCache) reachable() error {
 	if silence := time.Since(c.current.Load().readAt); silence > maxSilence {
 		return errorf(client.ErrUnavailable, "the cluster has not responded for %s",
-			silence.Round(time.Second))
+			timetext.Format(silence.Round(time.Second)))
 	}
 	return nil
 }

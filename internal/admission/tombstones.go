@@ -33,7 +33,7 @@ type ending struct {
 
 var (
 	errSettled  = errorf(client.ErrSettled, "the reservation was already settled")
-	errCanceled = errorf(client.ErrSettled, "the reservation was cancelled")
+	errCanceled = errorf(client.ErrSettled, "the reservation was canceled")
 	errExpired  = errorf(client.ErrExpired, "the reservation has expired, and counts as used")
 )
 

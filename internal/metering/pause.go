@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/leased-io/leased/client/llm/dialect"
+	"github.com/leased-io/leased/internal/timetext"
 )
 
 const (
@@ -110,7 +111,7 @@ type pausedError struct{ left time.Duration }
 // Error implements error.
 func (e pausedError) Error() string {
 	return fmt.Sprintf("the provider requested a backoff: retry after %s",
-		max(e.left.Round(time.Second), time.Second))
+		timetext.Format(max(e.left.Round(time.Second), time.Second)))
 }
 
 // waitPause blocks while the request's upstream is paused. It returns a pausedError as soon as the

@@ -18,6 +18,7 @@ import (
 	"github.com/leased-io/leased/internal/money"
 	"github.com/leased-io/leased/internal/spend"
 	"github.com/leased-io/leased/internal/spend/wallet"
+	"github.com/leased-io/leased/internal/timetext"
 )
 
 // RefusedHeader is set on responses that are generated here instead of by the provider.
@@ -154,7 +155,7 @@ func denialClauses(denied *client.DeniedError) (parent, retry string) {
 	}
 	if denied.RetryAfter > 0 {
 		after := max(denied.RetryAfter.Round(time.Second), time.Second)
-		retry = ", retry after " + budget.FormatPer(after)
+		retry = ", retry after " + timetext.Format(after)
 	}
 	return parent, retry
 }

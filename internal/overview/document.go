@@ -179,4 +179,6 @@ type Denial struct {
 	LastAgoMS int64  `json:"last_ago_ms"`
 	// Shadow says that the requests were for a budget in shadow mode, and were admitted anyway.
 	Shadow bool `json:"shadow,omitempty"`
+	// Summary, if set, describes the limit and the reason in one phrase.
+	Summary string `json:"summary,omitempty"`
 }

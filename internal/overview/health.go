@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strings"
 	"time"
+
+	"github.com/leased-io/leased/internal/timetext"
 )
 
 // staleAfter is for how long a leader may be silent before what a follower says of it is doubtful.
@@ -54,7 +56,7 @@ func (d *Document) JudgeQuorum() {
 		d.Health = HealthDown
 		d.Summary = fmt.Sprintf("This node has had no contact with the leader %s for %s: its data is "+
 			"stale.",
-			d.Leader, age.Round(time.Second))
+			d.Leader, timetext.Format(age.Round(time.Second)))
 	case voters == 1:
 		d.Health = HealthOK
 		d.Summary = d.Leader + " is the only node: while it is down, no new leases are granted."

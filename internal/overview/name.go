@@ -19,12 +19,28 @@ func Name(of string, l budget.Limit) LimitName {
 	case l.Concurrent():
 		text = unit + " at a time"
 	case l.Refills():
-		text = fmt.Sprintf("%s at once, %s more per %s", unit, money.Amount(l.Amount, l.Metric),
-			inWords(per))
+		text = unit + " in a burst " + refillText(l)
 	case l.TrailingWindows() > 0:
 		text = unit + " in any " + inWords(per)
 	}
 	return LimitName{Budget: of, Metric: l.Metric, Kind: string(l.Kind), Per: per, Text: text}
+}
+
+// ExhaustedText describes an empty token bucket. It returns "" for other kinds of limit.
+func ExhaustedText(l budget.Limit) string {
+	if !l.Refills() {
+		return ""
+	}
+	burst := LimitName{Metric: l.Metric}.format(int64(l.Burst))
+	if l.Metric != money.Metric {
+		burst += " " + l.Metric
+	}
+	return "burst of " + burst + " exhausted " + refillText(l)
+}
+
+func refillText(l budget.Limit) string {
+	return fmt.Sprintf("(refills at %s per %s)", LimitName{Metric: l.Metric}.format(int64(l.Amount)),
+		inWords(budget.FormatPer(l.Per)))
 }
 
 // WithAmount returns the limit's text after a formatted amount: "100 tokens per minute", or

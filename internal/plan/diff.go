@@ -169,7 +169,7 @@ func formatAmount(a budget.LimitAmount, remaining time.Duration) string {
 		text += fmt.Sprintf(", burst: %d", a.Burst)
 	}
 	if remaining != 0 {
-		text += ", for: " + remaining.Round(time.Second).String()
+		text += ", for: " + budget.FormatPer(remaining.Round(time.Second))
 	}
 	return text + "}"
 }
@@ -184,7 +184,7 @@ func formatKey(k budget.KeySettings) string {
 		fields = append(fields, "blocked: true")
 	}
 	if k.BlockedFor != 0 {
-		fields = append(fields, "for: "+k.BlockedFor.Round(time.Second).String())
+		fields = append(fields, "for: "+budget.FormatPer(k.BlockedFor.Round(time.Second)))
 	}
 	for _, o := range k.Overrides {
 		amounts = append(amounts, formatAmount(o.LimitAmount, o.For))

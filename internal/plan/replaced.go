@@ -9,6 +9,7 @@ import (
 	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client/admin"
 	"github.com/leased-io/leased/internal/money"
+	"github.com/leased-io/leased/internal/timetext"
 )
 
 // A limit that replaces another grants only what the old limit's leases leave. That may be nothing
@@ -55,7 +56,7 @@ func (s Step) denialWarnings(usage []admin.LimitUsage) (lines []string) {
 		}
 		lines = append(lines, fmt.Sprintf("budget %s: %s may deny all requests for up to %s: %s "+
 			"leased under the previous limit; reachable limiters return their unused credits "+
-			"immediately", s.Desired.Name, LimitName(l), first.EndsIn.Round(time.Second), used))
+			"immediately", s.Desired.Name, LimitName(l), timetext.Format(first.EndsIn.Round(time.Second)), used))
 	}
 	return lines
 }
@@ -66,7 +67,7 @@ func (s Step) regionalWarnings() []string {
 		return nil
 	}
 	return []string{fmt.Sprintf("budget %s: a regional limiter that cannot reach the cluster keeps "+
-		"serving under the previous limits for up to %s", s.Desired.Name, s.current.Regional.LeaseTTL())}
+		"serving under the previous limits for up to %s", s.Desired.Name, budget.FormatPer(s.current.Regional.LeaseTTL()))}
 }
 
 // blockWarnings names the limits that the step newly blocks.
@@ -108,7 +109,7 @@ func (s Step) capacityAfter(
 		if u.Left < all {
 			text = fmt.Sprintf("  %s: %s of %s can be granted now, and all within %s",
 				LimitName(l), money.Amount(u.Left, l.Metric), money.Amount(all, l.Metric),
-				u.OpensIn.Round(time.Second))
+				timetext.Format(u.OpensIn.Round(time.Second)))
 		}
 		lines = append(lines, text)
 	}

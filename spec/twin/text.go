@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"math/bits"
+	"strings"
 	"time"
 )
 
@@ -72,12 +73,12 @@ func (r *Report) writeFigures(b *bytes.Buffer) {
 	}
 	if f := r.Fullest; f != nil {
 		fmt.Fprintf(b, "  fullest     %s %s per %s, key %q, window %d: %d of %d (%s)\n",
-			f.Budget, f.Metric, time.Duration(f.Per), f.Key, f.Window,
+			f.Budget, f.Metric, formatPeriod(time.Duration(f.Per)), f.Key, f.Window,
 			f.Admitted, f.Bound, percent(f.Admitted, f.Bound))
 	}
 	if f := r.FullestInterval; f != nil {
 		fmt.Fprintf(b, "  any time    %s %s per %s, key %q, %s: %d of %d (%s)\n",
-			f.Budget, f.Metric, time.Duration(f.Per), f.Key, f.Kind,
+			f.Budget, f.Metric, formatPeriod(time.Duration(f.Per)), f.Key, f.Kind,
 			f.Admitted, f.Bound, percent(f.Admitted, f.Bound))
 	}
 	switch {
@@ -117,4 +118,10 @@ func percent(part, whole int64) string {
 	}
 	permille, _ := bits.Div64(hi, lo, uint64(whole))
 	return fmt.Sprintf("%d.%d%%", permille/10, permille%10)
+}
+
+// formatPeriod omits trailing units that are zero. The checker does not import budget.FormatPer,
+// because it shares no code with what it checks.
+func formatPeriod(per time.Duration) string {
+	return strings.NewReplacer("h0m0s", "h", "m0s", "m").Replace(per.String())
 }

@@ -38,6 +38,11 @@ var Layers = []Layer{
 			Tests:   "budget/zones"},
 		{Package: "internal/money",
 			Purpose: "formats microdollars as dollars"},
+		{Package: "internal/timetext",
+			Purpose: "formats measured durations for people"},
+		{Package: "internal/errtext",
+			Purpose: "rewords the state machine's error messages, whose text digests cover",
+			Imports: "core/budget"},
 		{Package: "core/access",
 			Purpose: "access control: permissions and authorization decisions",
 			Imports: "core/budget"},
@@ -149,9 +154,9 @@ var Layers = []Layer{
 			Purpose: "the gRPC server: identifies callers, validates and forwards requests, and makes no " +
 				"grant decisions",
 			Imports: "budget/zones core/access core/backup core/budget fsm internal/autonomy " +
-				"internal/certs internal/claims internal/direct internal/money internal/queuedepth " +
-				"internal/spend internal/spend/spendwire lease transport/internal/revision " +
-				"transport/leasedv1 transport/wire"},
+				"internal/certs internal/claims internal/direct internal/errtext internal/money " +
+				"internal/queuedepth internal/spend internal/spend/spendwire lease " +
+				"transport/internal/revision transport/leasedv1 transport/wire"},
 		{Package: "internal/browserguard",
 			Purpose: "rejects the HTTP requests of web pages: cross-origin ones and DNS rebinding"},
 		{Package: "node",
@@ -184,7 +189,7 @@ var Layers = []Layer{
 			Tests:   "core/budget"},
 		{Package: "internal/overview",
 			Purpose: "a node's view of its cluster, as one JSON document",
-			Imports: "core/budget internal/money"},
+			Imports: "core/budget internal/money internal/timetext"},
 		{Package: "internal/backupschedule",
 			Purpose: "[scheduled backups](../operations/backup.md#schedule-backups): timing, retention " +
 				"and metrics"},
@@ -196,14 +201,15 @@ var Layers = []Layer{
 				"client/internal/debts client/internal/denials client/internal/inside " +
 				"client/internal/outage client/internal/pipeline client/internal/recent " +
 				"client/internal/rpc client/internal/tentative core/budget internal/autonomy " +
-				"internal/confirmed internal/cost internal/direct internal/hierarchy internal/money " +
-				"internal/queuedepth internal/spend internal/spend/spendwire " +
-				"internal/spend/wallet lease sizing trace transport/leasedv1 transport/wire",
+				"internal/confirmed internal/cost internal/direct internal/hierarchy " +
+				"internal/money internal/queuedepth internal/spend internal/spend/spendwire " +
+				"internal/spend/wallet internal/timetext lease sizing trace transport/leasedv1 " +
+				"transport/wire",
 			Tests: "budget client/clienttest client/internal/fake internal/admission"},
 		{Package: "client/admin",
 			Purpose: "administration of budgets, members and backups",
 			Imports: "client/internal/rpc core/access core/backup core/budget internal/claims " +
-				"internal/confirmed lease transport/leasedv1 transport/wire",
+				"internal/confirmed internal/timetext lease transport/leasedv1 transport/wire",
 			Tests: "budget client/clienttest client/internal/machine"},
 		{Package: "client/admin/restorecheck",
 			Purpose: "restores a backup in memory, for `leased cluster verify`",
@@ -295,10 +301,9 @@ var Layers = []Layer{
 		{Package: "internal/admission",
 			Purpose: "the [admission service](#admission-service)",
 			Imports: "client client/admin core/access core/budget internal/accountkey " +
-				"internal/admission/firsthit " +
-				"internal/admission/inline internal/claims internal/confirmed internal/cost " +
-				"internal/hierarchy internal/overload internal/queuedepth " +
-				"internal/spend/wallet",
+				"internal/admission/firsthit internal/admission/inline internal/claims " +
+				"internal/confirmed internal/cost internal/errtext internal/hierarchy " +
+				"internal/overload internal/queuedepth internal/spend/wallet internal/timetext",
 			Tests: "client/clienttest internal/admission/admissiontest"},
 		{Package: "internal/admission/firsthit",
 			Purpose: "fixed windows that start at a key's first hit",
@@ -349,7 +354,7 @@ var Layers = []Layer{
 			Purpose: "ThrottleKit's protobuf definitions and generated code"},
 		{Package: "client/middleware",
 			Purpose: "[HTTP and gRPC middleware](../integrations/go.md) for Go servers and clients",
-			Imports: "client internal/accountkey internal/admission internal/exemption " +
+			Imports: "client core/budget internal/accountkey internal/admission internal/exemption " +
 				"internal/frontend/grpcapi internal/ratelimithttp",
 			Tests: "budget client/clienttest internal/admission/admissiontest"},
 		{Package: "internal/keylookup",
@@ -393,7 +398,8 @@ var Layers = []Layer{
 			Purpose: "estimates, admits and settles LLM requests, for `client/llm` and the gateway",
 			Imports: "client client/admin client/llm/dialect core/budget internal/admission " +
 				"internal/httpbody internal/metering/deferred internal/money internal/prices " +
-				"internal/queuedepth internal/spend internal/spend/wallet internal/websocket",
+				"internal/queuedepth internal/spend internal/spend/wallet internal/timetext " +
+				"internal/websocket",
 			Tests: "client/clienttest"},
 		{Package: "internal/metering/deferred",
 			Purpose: "keeps batch jobs and background responses reserved until they end",
@@ -445,7 +451,7 @@ var Layers = []Layer{
 			Imports: "budget/yamlfile core/budget"},
 		{Package: "budget/yamlfile",
 			Purpose: "YAML parsing: text encodings, size limits, and errors with position and cause",
-			Imports: "budget/spelling core/budget"},
+			Imports: "budget/spelling core/budget internal/errtext"},
 		{Package: "budget/spelling",
 			Purpose: "suggests a known name for a misspelled one"},
 		{Package: "budget/zones",
@@ -455,8 +461,8 @@ var Layers = []Layer{
 			Purpose: "compares budget files with a cluster, applies the changes, and " +
 				"[exports](../guides/gitops.md) " +
 				"budgets",
-			Imports: "budget budget/spelling budget/zones client/admin core/budget fsm " +
-				"internal/money",
+			Imports: "budget budget/spelling budget/zones client/admin core/budget fsm internal/money " +
+				"internal/timetext",
 			Tests: "internal/testcluster"},
 		{Package: "internal/keycsv",
 			Purpose: "reads and writes [key settings as CSV](../guides/keys.md#import-keys-from-csv)",
@@ -485,7 +491,7 @@ var Layers = []Layer{
 			Purpose: "runs a command line; exit codes, and the flags and output formats that command " +
 				"groups share",
 			Imports: "budget budget/spelling client client/admin cmd/leased/internal/display " +
-				"internal/certs internal/daemon internal/keycsv",
+				"core/budget internal/certs internal/daemon internal/keycsv",
 			Tests: "cmd/leased/internal/clitest internal/testcluster"},
 		{Package: "cmd/leased/internal/clitest",
 			Purpose: "runs commands in tests, against an in-memory cluster",
@@ -509,7 +515,7 @@ var Layers = []Layer{
 			Imports: "budget budget/spelling client client/admin cmd/leased/internal/cli " +
 				"cmd/leased/internal/display core/budget fsm internal/hierarchy " +
 				"internal/keycsv internal/keylookup internal/keyname internal/money " +
-				"internal/plan transport/wire " +
+				"internal/errtext internal/plan internal/timetext transport/wire " +
 				"budget/zones cmd/leased/internal/impactview internal/impact " +
 				"internal/replay internal/trafficlog",
 			Tests: "cmd/leased/internal/clitest core/access internal/accountkey " +
@@ -524,10 +530,10 @@ var Layers = []Layer{
 		{Package: "cmd/leased/internal/clustercmd",
 			Purpose: "`leased cluster`, `status`, `top` and `doctor`, and the backup files",
 			Imports: "client client/admin client/admin/restorecheck client/llm/dialect " +
-				"cmd/leased/internal/cli cmd/leased/internal/display " +
-				"cmd/leased/internal/doctor cmd/leased/internal/nodestatus " +
-				"cmd/leased/internal/top core/backup core/budget fsm internal/backupschedule " +
-				"internal/daemon internal/money internal/overview internal/plan node",
+				"cmd/leased/internal/cli cmd/leased/internal/display cmd/leased/internal/doctor " +
+				"cmd/leased/internal/nodestatus cmd/leased/internal/top core/backup core/budget " +
+				"fsm internal/backupschedule internal/daemon internal/money internal/overview " +
+				"internal/plan internal/timetext node",
 			Tests: "cmd/leased/internal/accesscmd cmd/leased/internal/budgetcmd " +
 				"cmd/leased/internal/clitest internal/testcluster"},
 		{Package: "cmd/leased/internal/toolcmd",
@@ -544,17 +550,17 @@ var Layers = []Layer{
 			Purpose: "escapes text for terminals, and prints tables"},
 		{Package: "cmd/leased/internal/nodestatus",
 			Purpose: "queries the status of every node",
-			Imports: "client/admin cmd/leased/internal/display internal/overview"},
+			Imports: "client/admin cmd/leased/internal/display internal/overview internal/timetext"},
 		{Package: "cmd/leased/internal/doctor",
 			Purpose: "the checks of `leased doctor`, and their report",
 			Imports: "client/admin cmd/leased/internal/cli cmd/leased/internal/display " +
 				"cmd/leased/internal/nodestatus core/budget internal/certs internal/money " +
-				"internal/overview node",
+				"internal/overview internal/timetext node",
 			Tests: "client internal/testcluster"},
 		{Package: "cmd/leased/internal/top",
 			Purpose: "the view of `leased top`",
 			Imports: "client/admin cmd/leased/internal/display cmd/leased/internal/nodestatus " +
-				"internal/money internal/overview"},
+				"internal/money internal/overview internal/timetext"},
 		{Package: "cmd/leased/accessfile",
 			Purpose: "reads [access control](../operations/access-and-audit.md) files",
 			Imports: "budget/yamlfile core/access"},
@@ -579,7 +585,7 @@ var Layers = []Layer{
 			Purpose: "the trace checker's own calendar arithmetic"},
 		{Package: "spec/twin/timeline",
 			Purpose: "renders a checked trace as an HTML page",
-			Imports: "internal/directleases internal/look spec/twin trace"},
+			Imports: "internal/directleases internal/look internal/timetext spec/twin trace"},
 		{Package: "spec/twin/explore",
 			Purpose: "the TLA+ models in Go, and a model checker"},
 		{Package: "spec/twin/refine",

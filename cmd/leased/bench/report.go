@@ -170,7 +170,7 @@ func (r *Report) Text() string {
 		plain(r.Latency.P90), plain(r.Latency.P99), plain(r.Latency.P999), plain(r.Latency.Max))
 	line("", "including load generator delay of p50 %s   p99.9 %s",
 		plain(r.Late.P50), plain(r.Late.P999))
-	line("calls", "%s to the cluster, with %s requests: %.2f per 1,000 admissions",
+	line("RPCs", "%s to the cluster, with %s requests: %.2f per 1,000 admissions",
 		demo.Grouped(int64(r.Calls.Messages)), demo.Grouped(int64(r.Calls.Requests)), r.Calls.PerThousand)
 	if r.Calls.CPUSec > 0 {
 		line("cluster", "%.1f s of CPU in all nodes: %s admissions per CPU second",

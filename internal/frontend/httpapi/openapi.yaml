@@ -230,7 +230,7 @@ paths:
       operationId: release
       summary: Release a slot, or cancel a reservation
       description: >-
-        A cancelled reservation is refunded in full. For a local reservation whose id the caller
+        A canceled reservation is refunded in full. For a local reservation whose id the caller
         chose, this also cancels a request that is waiting. If that request has not arrived yet, the
         status is 404, and the request will be rejected.
       requestBody:

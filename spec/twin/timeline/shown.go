@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/leased-io/leased/internal/timetext"
 	"github.com/leased-io/leased/spec/twin"
 )
 
@@ -48,7 +49,7 @@ func compare(a, b *account) int {
 // label names an account for people. A limit that was removed has its number with it.
 func label(a *account) string {
 	text := fmt.Sprintf("%s %s per %s", a.limit.budget, a.limit.metric,
-		time.Duration(a.limit.per))
+		timetext.Format(time.Duration(a.limit.per)))
 	if a.limit.kind == twin.KindSliding || a.limit.kind == twin.KindBucket {
 		text += ", " + a.limit.kind
 	}

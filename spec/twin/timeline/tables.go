@@ -10,6 +10,7 @@ import (
 	"golang.org/x/text/language"
 	"golang.org/x/text/message"
 
+	"github.com/leased-io/leased/internal/timetext"
 	"github.com/leased-io/leased/spec/twin"
 )
 
@@ -37,7 +38,7 @@ func figures(r *twin.Report) []figure {
 	list := []figure{
 		{"Log", fmt.Sprintf("%s entries (%s stale), %s",
 			grouped(r.Entries), grouped(r.Stale), plural(r.Epochs, "epoch"))},
-		{"Cluster time", time.Duration(r.ClusterTime).Round(time.Millisecond).String()},
+		{"Cluster time", timetext.Format(time.Duration(r.ClusterTime))},
 		{"Leases", fmt.Sprintf("%s in %s", grouped(r.Grants), plural(r.Sessions, "session"))},
 		{"Granted", fmt.Sprintf("%s credits, %s returned",
 			grouped(r.Granted), grouped(r.Returned))},

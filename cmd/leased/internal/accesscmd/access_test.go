@@ -108,7 +108,7 @@ func testApplyWithoutPermission(t *testing.T) {
 	for _, flag := range []string{" --dry-run", " --yes"} {
 		apply := "budget apply -f -" + flag + lead
 		expect(t, cli.ExitNotAllowed, clitest.SimpleBudgets("a/x", "b/x"), apply,
-			`may not change budget "b/x"`)
+			`lacks the change permission on budget "b/x"`)
 		expect(t, cli.ExitNotAllowed, clitest.SimpleBudgets("a/x", "a/y, parent: b/old"), apply,
 			`"b/old"`)
 		expect(t, cli.ExitNotAllowed, clitest.SimpleBudgets("a/x"), apply+" --prune", `"b/old"`)

@@ -13,6 +13,7 @@ import (
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
 	"github.com/leased-io/leased/cmd/leased/internal/display"
 	"github.com/leased-io/leased/internal/plan"
+	"github.com/leased-io/leased/internal/timetext"
 )
 
 const (
@@ -155,7 +156,7 @@ func applyLargePlan(
 	}
 	if complies > 0 {
 		text += fmt.Sprintf(", in effect now, and on unreachable limiters within %s",
-			time.Duration(complies)*time.Millisecond)
+			timetext.Format(time.Duration(complies)*time.Millisecond))
 	}
 	fmt.Fprintln(out, text)
 	return nil

@@ -12,7 +12,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"time"
 
 	"github.com/spf13/cobra"
 
@@ -21,6 +20,7 @@ import (
 	"github.com/leased-io/leased/client/admin"
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
 	"github.com/leased-io/leased/internal/plan"
+	"github.com/leased-io/leased/internal/timetext"
 )
 
 // NewBudget returns "leased budget".
@@ -96,7 +96,7 @@ func printChange(out io.Writer, name string, r admin.PutResult) {
 	change := plan.Outcome(r)
 	if r.Complies > 0 {
 		change += fmt.Sprintf(", in effect now, and on unreachable limiters within %s",
-			r.Complies.Round(time.Millisecond))
+			timetext.Format(r.Complies))
 	}
 	fmt.Fprintf(out, "budget %s: %s\n", name, change)
 }

@@ -156,7 +156,7 @@ func testSetLimit(t *testing.T, _ *testcluster.Cluster) {
 	clitest.Sleep(time.Second)
 	mustRun(t, "",
 		`BUDGET .*\ntenants +requests +window +500 +1d +0 +500 .*\nrevision 3\nOVERRIDE OF.*\n`+
-			`tenants +requests/1d/window +key "acme" +500 +100 +1h59m\S+\n`,
+			`tenants +requests/1d/window +key "acme" +500 +100 +(2h|1h 59m)\n`,
 		"budget", "get", "tenants", "--key", "acme")
 	mustRun(t, "", `BUDGET .*\ntenants +requests +window +100 +1d +0 +100 .*`,
 		"budget", "get", "tenants", "--key", "x")
@@ -201,7 +201,7 @@ func testZeroAmountBlocks(t *testing.T, _ *testcluster.Cluster) {
 	clitest.Sleep(time.Second)
 	leased(t, "", "budget", "get", "users", "--key", "acme").WantOut(t,
 		`BUDGET .*\nusers +calls +window +0, blocked +1h +0 +0 .*\nrevision 2\nOVERRIDE OF.*\n`+
-			`users +calls/1h/window +key "acme" +0, blocked +5 +59m\S+\n`)
+			`users +calls/1h/window +key "acme" +0, blocked +5 +(1h|59m \d+s)\n`)
 	zero := strings.Replace(file, "5", "0", 1)
 	leased(t, zero, "budget", "apply", "-f", "-", "--dry-run").WantOut(t,
 		`budget users: would be changed\n`+

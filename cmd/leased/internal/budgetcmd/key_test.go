@@ -232,7 +232,7 @@ func TestKeyPermissions(t *testing.T) {
 		for _, line := range []string{"key import saas -", "key import saas - --dry-run",
 			"key export saas", "key get saas b", "key block saas b"} {
 			r := leased(t, "key,plan\na,pro\nb,pro\n", strings.Fields(line)...)
-			r.WantError(t, cli.ExitNotAllowed, ".*may not.*")
+			r.WantError(t, cli.ExitNotAllowed, ".*lacks the.*")
 		}
 		wantLine(t, "key set saas a --plan pro", ".*no settings -> plan pro\n")
 		wantLine(t, "budget get saas", `.*pro +- +calls=1000.*`)

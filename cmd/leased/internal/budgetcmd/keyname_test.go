@@ -211,7 +211,7 @@ func TestTenantReadsItsAccountsOnly(t *testing.T) {
 		for _, line := range []string{"budget get team --label org=globex --label team=red",
 			"budget get org --label org=globex", "key get org globex", "key get team globex/red",
 			"usage org", "key list org", "usage team --key globex/red"} {
-			expect(t, cli.ExitNotAllowed, "", line, "may not")
+			expect(t, cli.ExitNotAllowed, "", line, "lacks the")
 		}
 		expect(t, cli.ExitOK, "", "key block api 10.0.0.1", `no permission.*"10.0.0.1": no settings`)
 	})

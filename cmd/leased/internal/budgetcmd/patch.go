@@ -11,6 +11,7 @@ import (
 	"github.com/leased-io/leased/client/admin"
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
 	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/internal/errtext"
 	"github.com/leased-io/leased/internal/keycsv"
 )
 
@@ -149,7 +150,7 @@ func (p *patch) changePlan(b *budget.Budget) error {
 
 func checkPatched(b budget.Budget) error {
 	if err := b.Canonical().Validate(); err != nil {
-		return cli.UsageErrorf("nothing was changed: %w", err)
+		return cli.UsageErrorf("nothing was changed: %s", errtext.Reword(err.Error()))
 	}
 	return nil
 }

@@ -24,9 +24,9 @@ func testReserveAndSettle(t *testing.T, _ *testcluster.Cluster) {
 	first := reserve("llm", "--cost", "tokens=4_000", "--cost", "requests=1", "--max-wait", "30s")
 	second := reserve("llm", "--cost", "tokens=5000", "--for", "10m")
 	leased(t, "", "reserve", "llm", "--cost", "tokens=1").WantError(t, cli.ExitDenied,
-		`budget "llm": denied: tokens per 24h0m0s has 0 left, retry after .*`)
+		`budget "llm": denied: tokens per 1d has 0 left, retry after .*`)
 	leased(t, "", "reserve", "llm", "--cost", "tokens=1", "--max-wait", "10ms").WantError(t,
-		cli.ExitDenied, `.*denied: tokens per 24h0m0s has 0 left, retry after .*`)
+		cli.ExitDenied, `.*denied: tokens per 1d has 0 left, retry after .*`)
 	for range 2 {
 		leased(t, "", "settle", first, "--used", "tokens=612").WantOut(t, "")
 		leased(t, "", "settle", second, "--cancel").WantOut(t, "")
@@ -43,5 +43,5 @@ func testReserveAndSettle(t *testing.T, _ *testcluster.Cluster) {
 	leased(t, "", "reserve", "tenant", "--cost", "tokens=1").WantError(t, cli.ExitNotFound,
 		`no budget "tenant": did you mean tenants\?`)
 	leased(t, "", "reserve", "llm", "--cost", "tokens=9001").WantError(t, cli.ExitUsage,
-		`budget "llm": cost 9001 exceeds the limit of 9000 tokens per 24h0m0s`)
+		`budget "llm": cost 9001 exceeds the limit of 9000 tokens per 1d`)
 }

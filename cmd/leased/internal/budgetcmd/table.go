@@ -5,13 +5,13 @@ import (
 	"io"
 	"slices"
 	"strconv"
-	"time"
 
 	"github.com/leased-io/leased/client/admin"
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
 	"github.com/leased-io/leased/cmd/leased/internal/display"
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/internal/money"
+	"github.com/leased-io/leased/internal/timetext"
 )
 
 // printBudget prints budgets[0] and its ancestors, which follow it, parent first. accounts has the
@@ -130,7 +130,7 @@ func formatLeft(l budget.Limit, left budget.Credits) string {
 // refill rate. Slots are free only when their holders release them. Without an account, only the
 // end of a fixed window is known.
 func formatFullIn(u admin.LimitUsage, hasAccount bool) string {
-	text := max(0, u.OpensIn).Round(time.Millisecond).String()
+	text := timetext.Format(max(0, u.OpensIn))
 	switch {
 	case u.Limit.Blocked && u.OpensIn >= budget.MaxPer:
 		return "when cleared"
@@ -144,7 +144,7 @@ func formatFullIn(u admin.LimitUsage, hasAccount bool) string {
 		return "on release" // holders renew their slots and parts
 	case u.Limit.Kind == budget.KindBucket && !u.Limit.Blocked && u.OpensIn == u.EndsIn:
 		refill := u.Limit.RefillTime(u.Limit.Capacity() - u.Left)
-		return "about " + max(u.OpensIn, refill).Round(time.Millisecond).String()
+		return "about " + timetext.Format(max(u.OpensIn, refill))
 	}
 	return text
 }
@@ -158,7 +158,10 @@ func formatKind(l budget.Limit) string {
 		}
 		return string(l.Kind)
 	case budget.KindSliding:
-		return fmt.Sprintf("sliding, %d slots", l.Slots)
+		if l.Slots == budget.DefaultSlots {
+			return string(l.Kind)
+		}
+		return "sliding, " + display.Count(l.Slots, "sub-window")
 	case budget.KindBucket:
 		if l.Blocked {
 			return "bucket"
@@ -182,7 +185,7 @@ func overrideRows(budgets []admin.BudgetStatus) (rows [][]string) {
 				scope = "key " + strconv.Quote(o.Key)
 			}
 			if o.EndsIn > 0 {
-				expires = o.EndsIn.Round(time.Millisecond).String()
+				expires = timetext.Format(o.EndsIn)
 			}
 			rows = append(rows, []string{
 				b.Budget.Name, limitTitle(l), scope,

@@ -24,7 +24,7 @@ func TestFormatFullIn(t *testing.T) {
 		{window, 3, 2 * time.Second, 2 * time.Second, true, "2s"},
 		{window, 10, 2 * time.Second, 2 * time.Second, true, "now"},
 		{window, 10, 2 * time.Second, 2 * time.Second, false, "2s"},
-		{window, 0, 2 * time.Second, 62 * time.Second, true, "1m2s"}, // it starts empty
+		{window, 0, 2 * time.Second, 62 * time.Second, true, "1m 2s"}, // it starts empty
 		{bucket, 5, time.Second, 0, true, "now"},
 		{bucket, 4, time.Second, 500 * time.Millisecond, true, "500ms"},
 		{bucket, 1, time.Second, time.Second, true, "about 24.12s"},

@@ -123,7 +123,7 @@ func TestUsageReports(t *testing.T) {
 		}
 		for _, args := range []string{"usage llm --key late/big", "usage llm --sum", "usage other",
 			"key list llm --key late/big"} {
-			leased(t, "", strings.Fields(args)...).WantError(t, cli.ExitNotAllowed, ".*may not.*")
+			leased(t, "", strings.Fields(args)...).WantError(t, cli.ExitNotAllowed, ".*lacks the.*")
 		}
 	})
 }

@@ -37,7 +37,7 @@ func (d *durationValue) Set(s string) error {
 	return nil
 }
 
-func (d *durationValue) String() string { return time.Duration(*d).String() }
+func (d *durationValue) String() string { return budget.FormatPer(time.Duration(*d)) }
 
 // Type implements pflag.Value.
 func (d *durationValue) Type() string { return "duration" }

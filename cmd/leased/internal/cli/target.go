@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/leased-io/leased/client"
+	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/internal/certs"
 )
 
@@ -96,7 +97,7 @@ func (t *Target) CallWithin(
 		case ctx.Err() != nil:
 			why = " before the interrupt."
 		case timedOut:
-			why = " within " + t.Timeout.String() + why
+			why = " within " + budget.FormatPer(t.Timeout) + why
 		}
 		return Errorf(ExitUnavailable, "no response from %s%s It is safe to retry (%w)",
 			strings.Join(t.Endpoints, ", "), why, err)

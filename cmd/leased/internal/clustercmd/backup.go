@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"time"
 
 	"github.com/spf13/cobra"
 
@@ -13,6 +12,7 @@ import (
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
 	"github.com/leased-io/leased/cmd/leased/internal/display"
 	"github.com/leased-io/leased/core/backup"
+	"github.com/leased-io/leased/internal/timetext"
 	"github.com/leased-io/leased/node"
 )
 
@@ -94,7 +94,7 @@ func writeBackup(out io.Writer, file string, b admin.Backup, force bool, note st
 		note += noLedgerWarning + "\n"
 	}
 	_, err := fmt.Fprintf(out, "backup %s: %s as of cluster time %s, id %.*s\n%s", file,
-		describeBackup(b), b.ClusterTime.Round(time.Millisecond), shortIDLength, b.ID(), note)
+		describeBackup(b), timetext.Format(b.ClusterTime), shortIDLength, b.ID(), note)
 	return err
 }
 

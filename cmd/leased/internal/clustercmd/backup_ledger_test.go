@@ -100,7 +100,7 @@ func TestVerifyBackup(t *testing.T) {
 		clitest.Sleep(time.Hour)
 		leased(t, file, "cluster", "verify", "-").WantOut(t, `backup - is valid and restores: `+
 			`1 budget, 1 unspent credit, 1 credit id, usage history of 1 day, \d+ audit records, id \S+\n`+
-			`The backup was taken at 2000-01-01T00:\S+ and is 1h0m\d+s old.\n`)
+			`The backup was taken at 2000-01-01T00:\S+ and is 1h old.\n`)
 		for before, after := range map[string]string{
 			`"n":400`: `"n":4000`, `"used":[100]`: `"used":[10]`, `order-1`: `order-2`,
 			`"version": 4`: `"version": 3`, `"request":"`: `"request":"0`, "\n  ]\n}": "",

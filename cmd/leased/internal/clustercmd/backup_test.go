@@ -44,7 +44,7 @@ func testBackupAndRestoreCommands(t *testing.T, c *testcluster.Cluster) {
 	leased(t, "", "cluster", "restore", file).WantOut(t, `budget llm: restored\n`+
 		`budget tenants: restored\nbackup `+id+` is restored: 2 budgets, \d+ audit records\n`+
 		`The backup is \S+ old.*\n\nLeases from the old cluster.*\n\nKIND +PER +LIMITS +GRANT `+
-		`WITHIN\nwindow +1m +3 +(1m\S+s|2m0s)\n`) // 2m0s in a cluster that is under 0.5 ms old
+		`WITHIN\nwindow +1m +3 +(1m \d+s|2m)\n`)
 	leased(t, "", "budget", "delete", "tenants").WantOut(t, ".*")
 	leased(t, "budgets:\n- name: llm\n  limits:\n  - {metric: x, amount: 5, per: 1h}\n",
 		"budget", "apply", "-f", "-").WantOut(t, ".*changed\n.*")

@@ -20,6 +20,7 @@ import (
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/internal/money"
 	"github.com/leased-io/leased/internal/plan"
+	"github.com/leased-io/leased/internal/timetext"
 )
 
 const (
@@ -170,7 +171,7 @@ func printRestored(out io.Writer, b admin.Backup, r admin.RestoreResult, created
 			"releases never do.")
 	} else {
 		fmt.Fprintf(out, "The backup is %s old. Repeat the changes that were made since.\n",
-			r.Age.Round(time.Second))
+			timetext.Format(r.Age.Round(time.Second)))
 	}
 	if b.Ledger.IsZero() {
 		fmt.Fprintln(out, noLedgerWarning)

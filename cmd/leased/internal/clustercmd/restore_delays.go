@@ -13,6 +13,7 @@ import (
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
 	"github.com/leased-io/leased/cmd/leased/internal/display"
 	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/internal/timetext"
 )
 
 // grantDelay is the longest time until the restored limits of one kind and period grant credits.
@@ -64,7 +65,7 @@ func printGrantDelays(out io.Writer, delays []grantDelay) error {
 	rows := [][]string{{"KIND", "PER", "LIMITS", "GRANT WITHIN"}}
 	for _, d := range delays {
 		rows = append(rows, []string{string(d.kind), budget.FormatPer(d.per), strconv.Itoa(d.limits),
-			d.longest.Round(time.Millisecond).String()})
+			timetext.Format(d.longest)})
 	}
 	err := display.Table(out, rows)
 	if err != nil || !slices.ContainsFunc(delays, func(d grantDelay) bool { return d.resumable }) {

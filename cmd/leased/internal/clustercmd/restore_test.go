@@ -77,13 +77,13 @@ func wantQuotasResumed(t *testing.T) {
 	}
 }
 
-const twiceTable = `.*quota +calls/30d +\S+ +100 per key\ntotal +calls/30d +\S+ +250\n.*`
+const twiceTable = `.*quota +calls/30d +\d+d( \d+h)? +100 per key\ntotal +calls/30d +\d+d( \d+h)? +250\n.*`
 
 func TestRestoreResumesUsage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		backup, _ := lostQuotaCluster(t, 1)
 		leased(t, backup, "cluster", "restore", "-", "--resume-usage").WantOut(t,
-			`.*The backup is 1h0m\d+s old.*resumed 2 limits`+twiceTable)
+			`.*The backup is 1h old.*resumed 2 limits`+twiceTable)
 		wantQuotasResumed(t)
 		leased(t, backup, "cluster", "restore", "-", "--resume-usage").WantOut(t,
 			`backup \S+ was restored here before: 3 budgets, 0 of them restored now\n`)
@@ -162,7 +162,7 @@ func TestRestoreRefusesClusterInUse(t *testing.T) {
 		leased(t, "", "budget", "delete", "payroll").WantOut(t, ".*")
 		clitest.Sleep(61 * time.Minute)
 		leased(t, backup, "cluster", "restore", "-").WantError(t, cli.ExitUsage,
-			`nothing was restored: .*was bootstrapped 1h1m0s ago; .*, or --force`)
+			`nothing was restored: .*was bootstrapped 1h 1m ago; .*, or --force`)
 		leased(t, backup, "cluster", "restore", "-", "--force").WantOut(t, ".*is restored.*")
 	})
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/internal/money"
 	"github.com/leased-io/leased/internal/plan"
+	"github.com/leased-io/leased/internal/timetext"
 )
 
 func newResume(target *cli.Target) *cobra.Command {
@@ -78,7 +79,7 @@ func printResumed(out io.Writer, verb string, limits []admin.ClosedLimit) error 
 		if l.Keyed {
 			twice, keyed = twice+" per key", true
 		}
-		rows = append(rows, []string{l.Budget, limitName(l.Limit), l.OpensIn.Round(time.Second).String(),
+		rows = append(rows, []string{l.Budget, limitName(l.Limit), timetext.Format(l.OpensIn.Round(time.Second)),
 			twice})
 	}
 	if err := display.Table(out, rows); err != nil || !keyed {

@@ -15,6 +15,7 @@ import (
 
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
+	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/internal/backupschedule"
 	"github.com/leased-io/leased/internal/daemon"
 )
@@ -85,7 +86,7 @@ func (f *scheduleFlags) validate(cmd *cobra.Command) error {
 	switch {
 	case f.interval < backupschedule.MinInterval:
 		return cli.UsageErrorf("--interval is %s: it must be at least %s",
-			f.interval, backupschedule.MinInterval)
+			budget.FormatPer(f.interval), budget.FormatPer(backupschedule.MinInterval))
 	case f.keep < 1:
 		return cli.UsageErrorf("--keep is %d: it must be at least 1", f.keep)
 	case f.once && (f.metricsListen != "" || cmd.Flags().Changed("interval")):
@@ -115,7 +116,7 @@ func (f *scheduleFlags) run(
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(out, "leased: backing up every %s, keeping %d\n", f.interval, f.keep)
+	fmt.Fprintf(out, "leased: backing up every %s, keeping %d\n", budget.FormatPer(f.interval), f.keep)
 	ctx, cancel := context.WithCancel(ctx)
 	var running sync.WaitGroup
 	running.Go(func() { s.Run(ctx) })

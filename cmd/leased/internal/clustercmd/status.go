@@ -13,6 +13,7 @@ import (
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
 	"github.com/leased-io/leased/cmd/leased/internal/display"
 	"github.com/leased-io/leased/cmd/leased/internal/nodestatus"
+	"github.com/leased-io/leased/internal/timetext"
 )
 
 // NewStatus returns the "status" command.
@@ -68,7 +69,7 @@ func printStatus(out io.Writer, views []nodestatus.Node) error {
 			v.Node, v.Endpoint, v.State, cmp.Or(v.Leader, "none"),
 			strconv.FormatUint(v.Term, 10), strconv.FormatUint(v.Epoch, 10),
 			strconv.FormatUint(v.Applied, 10),
-			time.Duration(v.ClusterTime).Round(time.Millisecond).String(),
+			timetext.Format(time.Duration(v.ClusterTime)),
 			sessions,
 		})
 	}

@@ -22,7 +22,7 @@ func TestStatusShowsCalendar(t *testing.T) {
 	if err := printStatus(&out, views); err != nil {
 		t.Fatal(err)
 	}
-	want := "Calendar time is 2026-03-01T23:00:00Z; in 40s it jumps by 24h0m0s; it is slowed down " +
+	want := "Calendar time is 2026-03-01T23:00:00Z; in 40s it jumps by 1d; it is slowed down " +
 		"by 1s.\n"
 	if !strings.Contains(out.String(), want) {
 		t.Errorf("got\n%s\nwant %s", &out, want)

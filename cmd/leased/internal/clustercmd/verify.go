@@ -12,6 +12,7 @@ import (
 	"github.com/leased-io/leased/client/admin/restorecheck"
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
 	"github.com/leased-io/leased/cmd/leased/internal/display"
+	"github.com/leased-io/leased/internal/timetext"
 )
 
 func newVerify() *cobra.Command {
@@ -55,7 +56,7 @@ func printVerified(out io.Writer, file string, b admin.Backup, r admin.RestoreRe
 		lines = append(lines, "The backup does not record when it was taken.")
 	} else {
 		lines = append(lines, fmt.Sprintf("The backup was taken at %s and is %s old.",
-			b.Taken.UTC().Format(time.RFC3339), r.Age.Round(time.Second)))
+			b.Taken.UTC().Format(time.RFC3339), timetext.Format(r.Age.Round(time.Second))))
 	}
 	if b.Ledger.IsZero() {
 		lines = append(lines, noLedgerWarning)

@@ -14,6 +14,7 @@ import (
 	"github.com/leased-io/leased/cmd/leased/internal/display"
 	"github.com/leased-io/leased/cmd/leased/internal/nodestatus"
 	"github.com/leased-io/leased/internal/overview"
+	"github.com/leased-io/leased/internal/timetext"
 )
 
 // Thresholds for findings.
@@ -146,7 +147,7 @@ func checkQuorum(reports []report) (checks []Check) {
 	}
 	if changes >= flappingChanges {
 		checks = append(checks, finding("quorum", "", fmt.Sprintf("the leader changed %d times in %s",
-			changes, flappingWindow), "check for slow disks, an overloaded host or network problems"))
+			changes, timetext.Format(flappingWindow)), "check for slow disks, an overloaded host or network problems"))
 	}
 	return checks
 }
@@ -205,7 +206,7 @@ func checkClocks(reports []report) (checks []Check) {
 		}
 		if off := r.clockOffset - median; off.Abs() > maxClockSkew+r.roundTrip {
 			checks = append(checks, finding("clocks", r.Node, fmt.Sprintf(
-				"its wall clock differs from the other nodes' by %s", off.Abs().Round(time.Second)),
+				"its wall clock differs from the other nodes' by %s", timetext.Format(off.Abs().Round(time.Second))),
 				"set the clock and synchronize it with NTP"))
 		}
 		for _, m := range r.doc.Members {
@@ -218,7 +219,7 @@ func checkClocks(reports []report) (checks []Check) {
 	}
 	if median.Abs() > maxClockSkew+reports[0].roundTrip {
 		checks = append(checks, finding("clocks", "", fmt.Sprintf(
-			"this machine's wall clock differs from the nodes' by %s", median.Abs().Round(time.Second)),
+			"this machine's wall clock differs from the nodes' by %s", timetext.Format(median.Abs().Round(time.Second))),
 			"set the clock and synchronize it with NTP"))
 	}
 	return orPassed(checks, "clocks", "the nodes' clocks agree")
@@ -241,17 +242,20 @@ func checkDisks(reports []report) []Check {
 		slowest))
 }
 
+// accountingCheck is the name of the credit accounting check in JSON, which scripts match.
+const accountingCheck = "books"
+
 // checkAccounting finds nodes with granted credits that are neither spent, returned, expired nor
 // still leased.
 func checkAccounting(reports []report) (checks []Check) {
 	for _, r := range reports {
 		if r.doc != nil && r.doc.Unaccounted != 0 {
-			checks = append(checks, finding("books", r.Node, fmt.Sprintf(
+			checks = append(checks, finding(accountingCheck, r.Node, fmt.Sprintf(
 				"%d credits are not accounted for", r.doc.Unaccounted),
 				"keep the node's data directory, report a bug, and replace the node"))
 		}
 	}
-	return orPassed(checks, "books", "every credit is accounted for")
+	return orPassed(checks, accountingCheck, "every credit is accounted for")
 }
 
 func ms(n float64) time.Duration { return time.Duration(n * float64(time.Millisecond)) }

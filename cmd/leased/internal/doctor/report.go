@@ -22,16 +22,19 @@ func Report(out io.Writer, output cli.Format, checks []Check) error {
 	findings := 0
 	var lines []string
 	for _, c := range checks {
-		text := c.Text
+		label, text := c.Name, c.Text
+		if label == accountingCheck {
+			label = "credits"
+		}
 		if c.Node != "" {
 			text = c.Node + ": " + text
 		}
 		if c.OK {
-			lines = append(lines, "ok       "+display.Pad(c.Name, 9)+display.Escape(text))
+			lines = append(lines, "ok       "+display.Pad(label, 9)+display.Escape(text))
 			continue
 		}
 		findings++
-		lines = append(lines, "FINDING  "+display.Pad(c.Name, 9)+display.Escape(text+": "+c.Fix))
+		lines = append(lines, "FINDING  "+display.Pad(label, 9)+display.Escape(text+": "+c.Fix))
 	}
 	var err error
 	if output == cli.FormatJSON {

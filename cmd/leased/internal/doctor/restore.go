@@ -9,6 +9,7 @@ import (
 
 	"github.com/leased-io/leased/client/admin"
 	"github.com/leased-io/leased/cmd/leased/internal/display"
+	"github.com/leased-io/leased/internal/timetext"
 )
 
 const (
@@ -53,6 +54,6 @@ func judgeRestore(r admin.Recovery) []Check {
 		names = append(names[:closedShown], fmt.Sprintf("and %d more", len(names)-closedShown))
 	}
 	return []Check{finding("restore", "", fmt.Sprintf("the restore keeps %s closed for up to %s (%s)",
-		display.Count(len(r.Closed), "limit"), longest.Round(time.Second), strings.Join(names, ", ")),
+		display.Count(len(r.Closed), "limit"), timetext.Format(longest.Round(time.Second)), strings.Join(names, ", ")),
 		"wait, or run 'leased cluster resume' to continue from the backup's usage")}
 }

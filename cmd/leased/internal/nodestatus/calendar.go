@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/leased-io/leased/client/admin"
+	"github.com/leased-io/leased/internal/timetext"
 )
 
 // Calendar is the cluster's calendar time and its pending corrections.
@@ -39,7 +40,7 @@ func LatestCalendar(nodes []Node) (found *Calendar) {
 // String describes the calendar in one sentence.
 func (v *Calendar) String() string {
 	text := "Calendar time is " + v.Time
-	short := func(ns int64) time.Duration { return time.Duration(ns).Round(time.Millisecond) }
+	short := func(ns int64) string { return timetext.Format(time.Duration(ns)) }
 	if v.LeapInNS > 0 {
 		text += fmt.Sprintf("; in %s it jumps by %s", short(v.LeapInNS), short(v.LeapByNS))
 	}

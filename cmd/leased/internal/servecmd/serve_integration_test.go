@@ -110,7 +110,7 @@ func TestGateway(t *testing.T) {
 	g = start()
 	wantNodeVersion(t, g.Addrs[1])
 	got := leased(t, "", "budget", "get", "llm", "--endpoints", g.Addrs[1])
-	if !regexp.MustCompile(`llm +requests +sliding, 10 slots +500 +1m +[1-9]`).MatchString(got.Out) {
+	if !regexp.MustCompile(`llm +requests +sliding +500 +1m +[1-9]`).MatchString(got.Out) {
 		t.Errorf("got %+v, want the usage from before the restart", got)
 	}
 	g.Stop(t)

@@ -142,9 +142,9 @@ func denialLines(d *overview.Document, n int) (lines []line) {
 		if !denial.Shadow {
 			prefix, lines[0].text = "", "DENIED"
 		}
-		lines = append(lines, line{text: prefix + fmt.Sprintf("%s x %s, %s: %s, last %s ago",
-			formatCount(int64(denial.Count)), denial.Budget, denial.Text,
-			cmp.Or(reasons[denial.Reason], denial.Reason), formatMillis(denial.LastAgoMS))})
+		text := cmp.Or(denial.Summary, denial.Text+": "+cmp.Or(reasons[denial.Reason], denial.Reason))
+		lines = append(lines, line{text: prefix + fmt.Sprintf("%s x %s, %s, last %s ago",
+			formatCount(int64(denial.Count)), denial.Budget, text, formatMillis(denial.LastAgoMS))})
 	}
 	return lines
 }

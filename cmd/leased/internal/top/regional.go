@@ -7,6 +7,7 @@ import (
 
 	"github.com/leased-io/leased/cmd/leased/internal/display"
 	"github.com/leased-io/leased/internal/overview"
+	"github.com/leased-io/leased/internal/timetext"
 )
 
 const (
@@ -25,7 +26,7 @@ func regionalLines(d *overview.Document, width, n int) []line {
 		{fmt.Sprintf("REGIONAL (%d total)", d.Total.Regional), "CLIENT", "AUTONOMY", "HEARD", "PARTS"}}
 	styles := []style{styleDim}
 	for _, r := range d.Regional[:n] {
-		autonomy := (time.Duration(r.AutonomyMS) * time.Millisecond).Truncate(time.Second).String()
+		autonomy := timetext.Format((time.Duration(r.AutonomyMS) * time.Millisecond).Truncate(time.Second))
 		if r.UpperBound {
 			autonomy = "<=" + autonomy
 		}

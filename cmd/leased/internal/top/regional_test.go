@@ -21,8 +21,8 @@ func TestRegionalLimiters(t *testing.T) {
 	d.Limits[0].Parts, d.Regional[1].UpperBound = 20, true
 	d.Denials = slices.Repeat(d.Denials, 3)
 	text := strings.Join(Lines(d), "\n")
-	for _, want := range []string{"REGIONAL (30 total)", "(20 in parts)", "<=1m59s",
-		"1m59s  31s ago  20/50 requests per minute"} {
+	for _, want := range []string{"REGIONAL (30 total)", "(20 in parts)", "<=1m 59s",
+		"1m 59s  31s ago  20/50 requests per minute"} {
 		if !strings.Contains(text, want) || strings.Contains(text, "\x1b") {
 			t.Errorf("want %q and no escape sequence in %q", want, text)
 		}
@@ -31,7 +31,7 @@ func TestRegionalLimiters(t *testing.T) {
 		for _, width := range []int{1, 30, 45, 80, 200} {
 			lines := frame(d, width, height)
 			shown := slices.ContainsFunc(lines, func(l line) bool {
-				return l.style == styleRed && strings.Contains(display.Truncate(l.text, width), "1m59s")
+				return l.style == styleRed && strings.Contains(display.Truncate(l.text, width), "1m 59s")
 			})
 			if len(lines) > height || !shown && width >= 30 && height >= 10 {
 				t.Errorf("%dx%d: got %q", width, height, lines)

@@ -12,6 +12,7 @@ import (
 	"github.com/leased-io/leased/cmd/leased/internal/display"
 	"github.com/leased-io/leased/cmd/leased/internal/nodestatus"
 	"github.com/leased-io/leased/internal/overview"
+	"github.com/leased-io/leased/internal/timetext"
 )
 
 // Fetch returns the leader's overview, which is never stale, or else that of the first node that
@@ -67,7 +68,7 @@ func (s *Screen) Watch(
 		if err == nil {
 			latest, lastResponse = d, time.Now()
 		} else {
-			problem = fmt.Sprintf("No response for %s: %s", time.Since(lastResponse).Round(time.Second),
+			problem = fmt.Sprintf("No response for %s: %s", timetext.Format(time.Since(lastResponse).Round(time.Second)),
 				display.OneLine(err))
 		}
 		s.draw(latest, problem)

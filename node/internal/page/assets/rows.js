@@ -138,11 +138,12 @@ function drawHolders() {
 }
 
 function drawDenials() {
-  const keyOf = (d) => [d.budget, d.metric, d.kind, d.per, d.reason, d.shadow].join("\n");
+  const keyOf = (d) => [d.budget, d.metric, d.kind, d.per, d.summary, d.reason, d.shadow].join("\n");
   update("denials", D.denials, keyOf, (d) => {
     const li = make("li");
     const name = named(d.budget);
-    name.append(make("div", "soft small", limitText(d) + ": " + (REASONS[d.reason] || d.reason)));
+    name.append(make("div", "soft small",
+      d.summary || limitText(d) + ": " + (REASONS[d.reason] || d.reason)));
     if (d.shadow) name.append(make("div", "small", "shadow mode: the requests were admitted"));
     const times = make("span", "right");
     times.append(make("div"), make("div", "soft small"));

@@ -1,0 +1,77 @@
+// Package errtext rewords the state machine's error messages for users.
+//
+// State digests cover the text of a rejection, so a node that changed it would appear to diverge
+// from nodes of earlier releases. The state machine and budget validation therefore keep their
+// released text, and the code that shows it calls Reword.
+package errtext
+
+import (
+	"fmt"
+	"regexp"
+	"strconv"
+	"time"
+
+	"github.com/leased-io/leased/core/budget"
+)
+
+const reusedID = "id: is that of another reservation, with another budget, key, cost or " +
+	"lifetime; draw a new one for each"
+
+var (
+	// burstRange matches budget.Limit.FillError.
+	burstRange = regexp.MustCompile(
+		`burst: (\d+) is not allowed: what (\d+) per (\S+) refill in 160ms\.\.400d`)
+	// valueRange matches a whole message without quotes, which has no text of a user.
+	valueRange = regexp.MustCompile(`^[^\s"]+: is [^\s"]+, must be in [^\s"]+$`)
+	duration   = regexp.MustCompile(`\b(\d+h)?\d+m0s\b`)
+)
+
+// Reword returns the wording of a message that users see. Most messages are unchanged.
+func Reword(message string) string {
+	switch {
+	case message == reusedID:
+		return "the id belongs to a different reservation; use a new id"
+	case valueRange.MatchString(message):
+		return duration.ReplaceAllStringFunc(message, shortenDuration)
+	}
+	return burstRange.ReplaceAllStringFunc(message, explainBurst)
+}
+
+func shortenDuration(text string) string {
+	d, err := time.ParseDuration(text)
+	if err != nil {
+		return text
+	}
+	return budget.FormatPer(d)
+}
+
+// explainBurst names the nearest burst that the rate allows.
+func explainBurst(text string) string {
+	m := burstRange.FindStringSubmatch(text)
+	// A value that does not parse is out of range, and fails the validation below.
+	burst, _ := strconv.ParseInt(m[1], 10, 64)
+	amount, _ := strconv.ParseInt(m[2], 10, 64)
+	per, _ := budget.ParsePer(m[3])
+	l := budget.Limit{Kind: budget.KindBucket, Amount: budget.Credits(amount), Per: per, Burst: 1}
+	if l.Validate() != nil {
+		return text
+	}
+	rate := fmt.Sprintf("at %d per %s, but is %d", amount, m[3], burst)
+	if least := l.Capacity(); budget.Credits(burst) < least {
+		return fmt.Sprintf("burst must be at least %d %s", least, rate)
+	}
+	return fmt.Sprintf("burst must be at most %d %s", maxBurst(l), rate)
+}
+
+// maxBurst finds the largest valid burst of a valid token bucket by bisection.
+func maxBurst(l budget.Limit) budget.Credits {
+	valid, invalid := l.Burst, budget.MaxAmount+1
+	for invalid-valid > 1 {
+		if l.Burst = valid + (invalid-valid)/2; l.Validate() == nil {
+			valid = l.Burst
+		} else {
+			invalid = l.Burst
+		}
+	}
+	return valid
+}
