@@ -26,7 +26,7 @@ COVER_PACKAGES := core/budget budget lease sizing fsm/...
 COVER_MIN := 90
 
 # An archive without git history, and a repository without tags, still build.
-VERSION = $(shell git describe --tags --always --dirty 2>/dev/null || echo dev)
+VERSION = $(shell deploy/version.sh)
 
 # go tool ignores the build flags in GOFLAGS, so it would compile the standard library a second time
 # in CI. go run does not, and also caches the executable.
@@ -302,15 +302,21 @@ install-check: ## without a checkout, install the command, build a program, and 
 	go test -tags integration ./test/compat/install -count=1 -timeout 20m -v
 
 # It builds the earlier releases, which needs the repository's history.
-RELEASES ?= 5ca54ca ad3b822 88e7013e
+# The changelog's table has the commit of each version.
+RELEASE_TABLE = sed -nE 's/^\| ([0-9.]+) \| `([0-9a-f]+)` .*/\1 \2/p' CHANGELOG.md
+RELEASES ?= $(shell $(RELEASE_TABLE) | cut -d' ' -f1)
 .PHONY: upgrade
 upgrade: ## upgrade a cluster of each of RELEASES= node by node, roll it back, and upgrade it again, all under load
 	@found=""
 	for release in $(RELEASES); do
-		if git cat-file -e "$$release^{commit}" 2>/dev/null; then
+		commit=$$($(RELEASE_TABLE) | awk -v version="$$release" '$$1 == version { print $$2 }')
+		if [[ -z $$commit ]]; then
+			echo "upgrade: RELEASES has $$release, want versions from:" $$($(RELEASE_TABLE) | cut -d' ' -f1) >&2
+			exit 2
+		elif git cat-file -e "$$commit^{commit}" 2>/dev/null; then
 			found+=" $$release"
 		else
-			echo "upgrade: NOT CHECKED: commit $$release is not here; 'git fetch --unshallow' brings it"
+			echo "upgrade: NOT CHECKED: the commit of $$release is not here; 'git fetch --unshallow' brings it"
 		fi
 	done
 	[[ -n $$found ]] || exit 0

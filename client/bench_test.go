@@ -228,3 +228,13 @@ func BenchmarkCountKey(b *testing.B) {
 		}
 	}
 }
+
+// BenchmarkDeniedErrorText measures the message that an agent sends with every denial.
+func BenchmarkDeniedErrorText(b *testing.B) {
+	err := &DeniedError{Budget: "api", Metric: "requests", Per: time.Hour,
+		RetryAfter: 1234567 * time.Millisecond}
+	b.ReportAllocs()
+	for b.Loop() {
+		_ = err.Error()
+	}
+}

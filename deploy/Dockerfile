@@ -1,10 +1,10 @@
 # The image contains only the binary and the CA certificates that the gateway needs:
 #
-#   docker build -f deploy/Dockerfile --build-arg VERSION=$(git describe --tags --always) -t leased .
+#   docker build -f deploy/Dockerfile --build-arg VERSION=$(deploy/version.sh) -t leased .
 #   docker run -p 7101:7101 -v leased:/data leased serve --listen :7101 \
 #     --advertise-host 127.0.0.1 --bootstrap-expect 1
 FROM golang:1.26 AS build
-ARG VERSION=dev
+ARG VERSION=
 WORKDIR /src
 COPY . .
 RUN CGO_ENABLED=0 go build -trimpath -buildvcs=false -ldflags "-s -w -X main.version=$VERSION" \

@@ -4,11 +4,17 @@ import (
 	"fmt"
 	"runtime"
 	"runtime/debug"
+	"strings"
 
 	"github.com/spf13/cobra"
+	"golang.org/x/mod/module"
+	"golang.org/x/mod/semver"
 
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
 )
+
+// nextRelease is the release that development builds precede. deploy/version.sh reads this line.
+const nextRelease = "v0.4.0"
 
 // version is set by the release build (-ldflags -X main.version=...).
 var version = ""
@@ -18,10 +24,26 @@ func buildVersion() string {
 	if version != "" {
 		return version
 	}
-	if info, ok := debug.ReadBuildInfo(); ok && info.Main.Version != "" {
-		return info.Main.Version
+	if info, ok := debug.ReadBuildInfo(); ok {
+		return versionOfModule(info.Main.Version)
 	}
-	return "(devel)"
+	return versionOfModule("")
+}
+
+// versionOfModule converts the toolchain's version of an untagged commit to the form that
+// deploy/version.sh prints. Without tags, the toolchain calls every commit v0.0.0.
+func versionOfModule(recorded string) string {
+	const dev = nextRelease + "-dev"
+	if !semver.IsValid(recorded) {
+		return dev
+	}
+	committed, err := module.PseudoVersionTime(recorded)
+	if err != nil || semver.Compare(recorded, dev) > 0 {
+		return recorded // a tag, or a commit after a tag of nextRelease
+	}
+	commit, _ := module.PseudoVersionRev(recorded) // it fails only if the time does
+	dirty := strings.ReplaceAll(semver.Build(recorded), "+", "-")
+	return fmt.Sprintf("%s.%s.g%.8s%s", dev, committed.Format("20060102150405"), commit, dirty)
 }
 
 const platform = runtime.GOOS + "/" + runtime.GOARCH

@@ -5,12 +5,12 @@ set -euo pipefail
 here=$(dirname "${BASH_SOURCE[0]}")
 architecture=$2 source=$3 out=$4
 
-# debian_version converts the output of 'git describe' so that dpkg orders it as git does:
-# 0.0~git20260131120000.abc1234 < 1.0.0~rc.1 < 1.0.0~rc.1+3.gabc1234 < 1.0.0 < 1.0.0+3.gabc1234
+# debian_version converts the output of deploy/version.sh so that dpkg orders it as git does:
+# 1.0.0~dev.20260131120000.gabc1234 < 1.0.0~rc.1 < 1.0.0~rc.1+3.gabc1234 < 1.0.0 < 1.0.0+3.gabc1234
 debian_version() {
 	if [[ $1 =~ ^v?[0-9]+\.[0-9] ]]; then
 		sed -E 's/^v//; s/-dirty$/+dirty/; s/-([0-9]+)-(g[0-9a-f]+)/+\1.\2/; s/-/~/' <<<"$1"
-	else # a commit without a tag
+	else # a name without a version number
 		echo "0.0~git$(date -u -d "@$SOURCE_DATE_EPOCH" +%Y%m%d%H%M%S).$1"
 	fi | tr -c 'A-Za-z0-9.+~\n' .
 }

@@ -157,7 +157,9 @@ func TestPackageWithoutSystemd(t *testing.T) {
 func TestVersionOrder(t *testing.T) {
 	s := newSandbox(t)
 	last := "0~fffffff" // earlier packages of untagged commits
-	for _, version := range []string{"1234abc-dirty", "v1.0.0-rc.1", "v1.0.0-rc.1-3-gabc1234",
+	for _, version := range []string{"1234abc-dirty", "v1.0.0-dev",
+		"v1.0.0-dev.20260131120000.gffffffff", "v1.0.0-dev.20260201120000.g00000000",
+		"v1.0.0-rc.1", "v1.0.0-rc.1-3-gabc1234",
 		"v1.0.0", "v1.0.0-9-gfffffff", "v1.0.0-10-g0000000-dirty", "v1.0.1"} {
 		next := s.run("dpkg-deb", "--field", s.build(version), "Version")
 		s.run("dpkg", "--compare-versions", last, "lt", next)

@@ -17,7 +17,7 @@ import zipfile
 from collections.abc import Sequence
 from pathlib import Path
 
-from leased_version import versions
+from leased_version import NEXT_RELEASE, versions
 
 if sys.version_info >= (3, 11):
     import tomllib
@@ -147,7 +147,13 @@ def _source_version() -> str:
         return str(email.message_from_bytes((PROJECT / "PKG-INFO").read_bytes())["Version"])
     described, epoch = "", ""
     if _git("rev-parse", "--show-prefix") == "sdk/python/":  # not vendored in another repository
-        described = _git("describe", "--tags", "--always", "--dirty")
+        # The rules of deploy/version.sh, which needs bash.
+        describe, tag = ("describe", "--tags", "--dirty"), f"v{NEXT_RELEASE}"
+        described = (
+            _git(*describe, "--exact-match", "--match=v[0-9]*")
+            or _git(*describe, f"--match={tag}", f"--match={tag}-*")
+            or _git(*describe, "--always", "--abbrev=8", "--exclude=*")
+        )
         epoch = _git("log", "-1", "--no-show-signature", "--format=%ct")
     return versions(described or "dev", int(epoch or 0), client_files().values()).pep440
 

@@ -53,7 +53,7 @@ PLATFORMS = {
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("version", help="the output of git describe")
+    parser.add_argument("version", help="the output of deploy/version.sh")
     parser.add_argument("out", type=Path, help="an existing directory")
     parser.add_argument("binaries", nargs="*", metavar="GOOS/GOARCH=BINARY")
     parser.add_argument("--clients", choices=["all", "python"], default="all")

@@ -1,4 +1,4 @@
-"""Converts the output of `git describe` to package versions that sort as the commits do."""
+"""Converts a build's version to package versions that sort as the commits do."""
 
 import hashlib
 import re
@@ -6,8 +6,10 @@ import time
 from collections.abc import Iterable
 from typing import NamedTuple
 
-# Builds without a version tag sort after the clients that had this fixed version.
-_UNTAGGED = (0, 1, 0)
+# Builds without a version tag are development versions of this release.
+NEXT_RELEASE = "0.4.0"
+# What deploy/version.sh prints for such a build.
+_DEVELOPMENT = re.compile(rf"v?{re.escape(NEXT_RELEASE)}-dev(?:\.\d+\.g(.+))?")
 _TAGGED = re.compile(r"v?(\d+)\.(\d+)(?:\.(\d+))?(.*)")
 _SUFFIX = re.compile(r"(?:-?(alpha|beta|rc)\.?(\d*))?(?:-(\d+)-(g[0-9a-f]+))?(?:-dirty)?")
 _COMMIT = re.compile(r"[0-9a-f]{7,64}(-dirty)?")
@@ -27,16 +29,20 @@ def versions(described: str, epoch: int, contents: Iterable[bytes]) -> Versions:
     pip skips a wheel whose version is already installed. If `described` does not identify the
     source, the versions therefore end with a hash of `contents`.
     """
+    if development := _DEVELOPMENT.fullmatch(described):
+        described = development[1] or "dev"
     timestamp = time.strftime("%Y%m%d%H%M%S", time.gmtime(epoch))
     digest = _digest(contents) if described == "dev" or described.endswith("-dirty") else ""
     tagged = _TAGGED.fullmatch(described)
-    major, minor, patch = (int(n or 0) for n in tagged.group(1, 2, 3)) if tagged else _UNTAGGED
+    if not tagged:
+        label = _label("g" + described if _COMMIT.fullmatch(described) else described, digest)
+        return Versions(
+            f"{NEXT_RELEASE}.dev{timestamp}+{label}", f"{NEXT_RELEASE}-dev.{timestamp}.{label}"
+        )
+    major, minor, patch = (int(n or 0) for n in tagged.group(1, 2, 3))
     release = f"{major}.{minor}.{patch}"
     # SemVer has no post-releases, so it gets the lowest pre-releases of the next patch version.
     successor = f"{major}.{minor}.{patch + 1}-0"
-    if not tagged:
-        label = _label("g" + described if _COMMIT.fullmatch(described) else described, digest)
-        return Versions(f"{release}.post{timestamp}+{label}", f"{successor}.{timestamp}.{label}")
     suffix = _SUFFIX.fullmatch(tagged[4])
     if not suffix:  # a kind of pre-release that PEP 440 lacks
         label = _label(tagged[4], digest)

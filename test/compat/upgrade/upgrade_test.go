@@ -7,7 +7,6 @@ import (
 	"bufio"
 	"encoding/json"
 	"errors"
-	"flag"
 	"io"
 	"os"
 	"os/exec"
@@ -24,11 +23,8 @@ import (
 	"github.com/leased-io/leased/internal/testcluster"
 )
 
-// from names the earlier releases. Building them needs their commits.
-var from = flag.String("upgrade.from", "5ca54ca ad3b822 88e7013e", "commits, separated by spaces")
-
 // defectiveWAL has the releases that cannot restart on a write-ahead log that they have truncated.
-var defectiveWAL = []string{"5ca54ca", "ad3b822"}
+var defectiveWAL = []string{"0.1.0", "0.2.0"}
 
 const (
 	// patience bounds a request, on a busy machine.
@@ -64,8 +60,8 @@ func limit(kind budget.Kind, amount budget.Credits) []budget.Limit {
 // state, and the trace is valid.
 func TestUpgrade(t *testing.T) {
 	now := build(t, "../../..")
-	for release := range strings.FieldsSeq(*from) {
-		old := buildRelease(t, release) // before any cluster runs, because a compiler would starve it
+	for release, commit := range releases(t) {
+		old := buildRelease(t, commit) // before any cluster runs, because a compiler would starve it
 		t.Run(release, func(t *testing.T) {
 			t.Parallel() // an upgrade mostly waits
 			upgrade(t, old, now, !slices.Contains(defectiveWAL, release))

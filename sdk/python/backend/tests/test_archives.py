@@ -19,10 +19,10 @@ from packaging.version import Version
 
 from leased_build import PROJECT
 from leased_release import PLATFORMS, TYPESCRIPT, write_packages
-from leased_version import versions
+from leased_version import NEXT_RELEASE, versions
 
 ROOT = PROJECT.parents[1]
-HISTORY = """dev fffffff 0123456 0123456-dirty 1234e56 my_Build/007 v0.2 v1.0.0-snapshot.01
+HISTORY = """dev fffffff 0123456 0123456-dirty 1234e56 my_Build/007 v0.99 v1.0.0-snapshot.01
     v1.0.0-alpha v1.0.0-beta.2 v1.0.0-rc.9 v1.0.0-rc.9-3-gabc1234 v1.0.0-rc10 v1.0.0 v1.0.0-dirty
     v1.0.0-9-gfffffff v1.0.0-10-g0000000 v1.0.0-10-g0000000-dirty v1.0.1-rc.1 1.0.1 2027.01.05"""
 
@@ -38,6 +38,13 @@ def test_versions_are_canonical_and_sort_as_the_commits_do():
 @pytest.mark.parametrize("described", ["dev", "abc1234-dirty", "v1.0.0-dirty", "v1.0.0-x-dirty"])
 def test_an_uncommitted_change_gives_another_version(described):
     assert not {*versions(described, 0, [b"old"])} & {*versions(described, 0, [b"new"])}
+
+
+def test_an_untagged_build_is_a_development_version_of_the_next_release():
+    name = f"{NEXT_RELEASE}-dev.19700101000000.g0123abcd"
+    want = (f"{NEXT_RELEASE}.dev19700101000000+g0123abcd", name)
+    assert versions(f"v{name}", 0, []) == versions("0123abcd", 0, []) == want
+    assert versions(f"v{NEXT_RELEASE}-dev", 0, [b"x"]) == versions("dev", 0, [b"x"])
 
 
 def test_every_release_platform_has_packages():
