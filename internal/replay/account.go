@@ -35,6 +35,9 @@ func (a *account) advance(now budget.Instant, t *tier) budget.Credits {
 }
 
 // refill is advance for a token bucket. The time since the last request refills at the old rate.
+//
+// A cluster starts to refill a charge only at the next budget.Limit.RoundExpiry. That step depends
+// on the amount, so replaying it would rule out finding the smallest amount in one pass.
 func (a *account) refill(now budget.Instant, t *tier) budget.Credits {
 	state := budget.Account{Tokens: a.tokens, Parts: a.parts, At: a.at}
 	if a.tier == nil {

@@ -81,7 +81,8 @@ func newMapping(e *engine, log *trafficlog.Reader, o Options) (m *mapping, err e
 	if m.plan, err = m.addField("plan", o.PlanField, "--plan-field FIELD"); err != nil {
 		return nil, err
 	}
-	if slices.ContainsFunc(log.Files(), func(f trafficlog.File) bool { return f.Format == "gateway" }) {
+	isGateway := func(f trafficlog.File) bool { return f.Format == "gateway" }
+	if slices.ContainsFunc(log.Files(), isGateway) {
 		m.rejection = len(m.fields)
 		m.fields = append(m.fields, trafficlog.Field{Name: "rejected", Optional: true})
 	}

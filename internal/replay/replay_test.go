@@ -23,7 +23,7 @@ func csvLog(header, rows string) string {
 	return log
 }
 
-// summarize returns "budget denied/requests" and the smallest amounts of each budget, and all notes.
+// summarize returns "budget denied/requests" and the smallest amounts of each budget, and notes.
 func summarize(r *impact.Report) (summary, notes string) {
 	notes = strings.Join(r.Notes, "\n")
 	for _, b := range r.Budgets {
@@ -76,7 +76,8 @@ var runCases = []struct {
     plans: {low: [{metric: requests, amount: 80}]}}]`,
 		csvLog("key", "1,x"), Options{}, "a 0/1 =0 low=10", ""},
 	{"timed settings", "[{name: a, keyed: true, " + onePerMinute + `, keys: {
-    x: {blocked: true, blocked_for: 10s}, y: {limits: [{metric: requests, amount: 5, for: 10s}]}}}]`,
+    x: {blocked: true, blocked_for: 10s},
+    y: {limits: [{metric: requests, amount: 5, for: 10s}]}}}]`,
 		csvLog("key", "0,x 1,y 2,y 10,x 11,y"), Options{}, "a 2/5 =3", ""},
 	{"bad keys", "[{name: a, keyed: true, " + onePerMinute + "}]",
 		csvLog("key", "0,x 1, 2,"+strings.Repeat("k", 300)), Options{}, "a 0/1 =1", "Skipped 2 requests"},
@@ -90,7 +91,8 @@ var runCases = []struct {
 		"a 1/3 =1000001", "Used 0 for 1 request"},
 	{"constant cost", "[{name: a, limits: [{metric: points, amount: 9, per: 1m}]}]",
 		csvLog("key", "0,x 1,x"), Options{Costs: map[string]string{"points": "5"}}, "a 1/2 =10", ""},
-	{"paced", "[{name: a, limits: [{metric: requests, amount: 100, per: 1s, kind: bucket, burst: 1}]}]",
+	{"paced",
+		"[{name: a, limits: [{metric: requests, amount: 100, per: 1s, kind: bucket, burst: 1}]}]",
 		csvLog("key", "0.5,x 0.505,x 0.6,x"), Options{}, "a 1/3 =200", "under 160 ms"},
 	{"sharing", "[{name: a, sharing: {by: user}, " + onePerMinute + "}]", csvLog("user", "1,x"),
 		Options{}, "a 0/1 =1", "Fair sharing of a is not replayed"},
@@ -114,8 +116,8 @@ func TestRun(t *testing.T) {
 }
 
 func TestScaled(t *testing.T) {
-	for text, want := range map[string]budget.Credits{"": 0, "12": 12_000, "0.25": 250, "1.00100": 1001,
-		"0.0001": 1, strings.Repeat("9", 40) + ".9999": tooLarge} {
+	for text, want := range map[string]budget.Credits{"": 0, "12": 12_000, "0.25": 250,
+		"1.00100": 1001, "0.0001": 1, strings.Repeat("9", 40) + ".9999": tooLarge} {
 		if got := scaled([]byte(text), 3); got != want {
 			t.Errorf("%q: got %d, want %d", text, got, want)
 		}
