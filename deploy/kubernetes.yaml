@@ -1,6 +1,6 @@
 # Generated from deploy/helm by "make manifests". Do not edit.
 #
-# A three-node cluster with TLS, access control and hourly backups, for any namespace. First create the
+# A three-node cluster with TLS, access control and hourly backups. First create the
 # Secrets leased-node and leased-tokens, and load the image: see docs/operations/kubernetes.md.
 #
 #   kubectl apply -n prod -f deploy/kubernetes.yaml
