@@ -487,7 +487,7 @@ sim-regional: ## simulate regional budgets under WAN cuts and edits, in SEEDS= (
 	go test -tags nightly ./test/jepsen-lite/cluster -count=1 -timeout 1h -v -run '^TestRegional$$' \
 		-cluster.seed=$(seed) -cluster.runs=20
 
-# The test reads its settings from the environment: see docs/internals/performance.md. It runs in its own
+# The test reads its settings from the environment: see test/efficiency/README.md. It runs in its own
 # directory, where go test prints each line at once.
 .PHONY: efficiency
 efficiency: ## compare leased with an exact counter; CELLS= or ONLY= select, SEEDS=, REAL=1, WRITE=1

@@ -16,7 +16,7 @@ import (
 )
 
 // chargeWorld corrects the limits of one budget again and again, while sessions hold leases of all
-// that there were. It keeps each lease as docs/internals/verification.md does, as a charge: n
+// that there were. It keeps each lease as spec/proof-details.md does, as a charge: n
 // credits that may be spent until u. So it knows nothing of the sums that a State keeps.
 type chargeWorld struct {
 	t        *testing.T

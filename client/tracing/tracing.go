@@ -4,7 +4,7 @@
 //
 // If a caller's context has a sampled span, the caller gets one span for its wait and one for the
 // request to the cluster that it waits for. The nodes continue the trace: see
-// docs/reference/metrics.md. Callers that do not wait, or are not sampled, have no overhead.
+// docs/operations/monitoring.md. Callers that do not wait, or are not sampled, have no overhead.
 package tracing
 
 import (
