@@ -20,7 +20,7 @@ var environmentTable = slices.Concat([]cli.EnvVar{
 	{"AWS_SECRET_ACCESS_KEY", "The secret access key that belongs to AWS_ACCESS_KEY_ID."},
 	{"AWS_SESSION_TOKEN", "The session token that belongs to AWS_ACCESS_KEY_ID."},
 	{"AWS_PROFILE", "The profile for --aws-credentials default, which reads all AWS SDK variables."},
-	{"HTTPS_PROXY", "The proxy for an https --upstream of the gateway, and for gRPC API connections."},
+	{"HTTPS_PROXY", "The proxy for an https --upstream of the gateway. The cluster API uses none."},
 	{"HTTP_PROXY", "The proxy for an http --upstream of the gateway."},
 	{"NO_PROXY", "The hosts to reach without a proxy. Loopback addresses never use one."},
 	{"OTEL_BSP_MAX_EXPORT_BATCH_SIZE",

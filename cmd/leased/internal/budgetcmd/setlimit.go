@@ -34,11 +34,11 @@ An override for all accounts does not apply to keys whose plan sets the limit; c
 'leased budget patch --plan'. An AMOUNT of 0 blocks all requests, including those of plans, or all
 requests for that key. A key with its own override keeps it when the whole limit is blocked.
 
-PER and KIND are required only if the budget has several limits for the metric.`,
+PER and KIND are required only if the budget has several limits for the metric.
+For single keys, prefer 'leased key set' and 'leased key block'.`,
 		Example: "  leased budget set-limit llm tokens 300_000 --for 2h\n" +
-			"  leased budget set-limit tenants requests/1m 5000 --key acme\n" +
-			"  leased budget set-limit tenants requests/1m --key acme --clear\n" +
-			"  leased budget set-limit tenants requests/1m 0 --key acme --for 1h    # nothing for an hour",
+			"  leased budget set-limit llm requests/1m 0    # block all callers\n" +
+			"  leased budget set-limit llm requests/1m --clear",
 		Args:              cobra.RangeArgs(2, 3),
 		ValidArgsFunction: target.Complete(cli.BudgetNames),
 		RunE: func(cmd *cobra.Command, args []string) error {
