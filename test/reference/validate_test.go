@@ -74,13 +74,16 @@ func TestSchemaAcceptsExamples(t *testing.T) {
 	// A file ends with its code block or here-document. A gateway's "budgets: PATH" is not one.
 	example := regexp.MustCompile("(?ms)^(budgets: *[\\[\\n#].*?)(?:^```|^EOF$|\\z)")
 	paths := slices.Concat(glob(t, "*.md"), glob(t, "docs/*/*.md"), glob(t, "deploy/*.yaml"))
+	// The Helm chart's values have the list under "definitions", beside other settings.
+	chartValues := regexp.MustCompile(`^budgets:\n  definitions:(\n(?:    .*\n)+)(?s:.*)`)
 	checked := 0
 	for _, path := range paths {
 		for _, m := range example.FindAllStringSubmatch(readFile(t, path), -1) {
+			file := chartValues.ReplaceAllString(m[1], "budgets:$1")
 			checked++
-			_, err := budget.Parse([]byte(m[1]))
-			if err = errors.Join(err, validate(t, schema, m[1])); err != nil {
-				t.Errorf("%s: %v\n%s", path, err, m[1])
+			_, err := budget.Parse([]byte(file))
+			if err = errors.Join(err, validate(t, schema, file)); err != nil {
+				t.Errorf("%s: %v\n%s", path, err, file)
 			}
 		}
 	}
