@@ -10,7 +10,7 @@ import (
 var (
 	// contributorPage matches the pages that may name the commit of a measurement.
 	contributorPage = regexp.MustCompile(`^\.\./(docs/internals|spec|test|bench)/`)
-	releaseRow      = regexp.MustCompile("(?m)^\\| \\d+\\.\\d+\\.\\d+ \\| `([0-9a-f]{7})[0-9a-f]*` .*$")
+	releaseRow      = regexp.MustCompile("(?m)^\\| [0-9.]+ \\| `([0-9a-f]{7})[0-9a-f]*` .*$")
 	hexWord         = regexp.MustCompile("(?:^|[ `(@])([0-9a-f]{7,12}|[0-9a-f]{40})\\b")
 )
 

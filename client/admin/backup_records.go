@@ -58,7 +58,7 @@ func (u BackupUsage) budgetName() string    { return u.Budget }
 
 func (o BackupOverride) problem(b budget.Budget) error {
 	if o.For < 0 || o.For > budget.MaxPer {
-		return fmt.Errorf("for: is %d, must be in 0..%d", budget.FormatPer(o.For), budget.FormatPer(budget.MaxPer))
+		return fmt.Errorf("for: is %d, must be in 0..%d", o.For, budget.MaxPer)
 	}
 	_, err := o.Find(b.Limits)
 	return err

@@ -272,7 +272,8 @@ func (r *restorer) refuseInUse(ctx context.Context, age time.Duration) error {
 		return &rpc.Refusal{Err: ErrNotNew, Message: inUse + fmt.Sprintf(format, args...)}
 	}
 	if age > newClusterAge {
-		return refuse("it has had budgets, and was bootstrapped %s ago", timetext.Format(age.Round(time.Minute)))
+		return refuse("it has had budgets, and was bootstrapped %s ago",
+			timetext.Format(age.Round(time.Minute)))
 	}
 	listed, err := r.client.Budgets(ctx)
 	if err != nil {

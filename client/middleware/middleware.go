@@ -58,7 +58,8 @@ func New(c *client.Client, config Config) (*Limiter, error) {
 	case c == nil:
 		err = errors.New("the client is nil")
 	case config.MaxWait < 0 || config.MaxWait > maxWait:
-		err = fmt.Errorf("MaxWait is %s, must be in 0..%s", budget.FormatPer(config.MaxWait), budget.FormatPer(maxWait))
+		err = fmt.Errorf("MaxWait is %s, must be in 0..%s", budget.FormatPer(config.MaxWait),
+			budget.FormatPer(maxWait))
 	case exemptErr != nil:
 		err = fmt.Errorf("in Exempt, %w", exemptErr)
 	}

@@ -37,7 +37,8 @@ func testAccess(t *testing.T, c *testcluster.Cluster) {
 	leased(t, rightsOfWeb, "access", "apply", "-f", "-", "--token-file", ops).WantOut(t, ".*")
 
 	leased(t, "", "budget", "list").WantError(t, cli.ExitNotAllowed,
-		"list budgets: not allowed: a client without certificate or token lacks the permission to see any budget")
+		"list budgets: not allowed: a client without certificate or token lacks the "+
+			"permission to see any budget")
 	web := program.NewToken(t, dir, "web", "--token-file", ops)
 	leased(t, "", "budget", "get", "a", "--token-file", web).WantOut(t, ".*")
 	there := leased(t, "", "budget", "get", "b", "--token-file", web)

@@ -177,7 +177,8 @@ func TestTokenAuth(t *testing.T) {
 	for _, endpoint := range s.Endpoints() {
 		as := []string{"--endpoints", endpoint, "--token-file", file, "--tls-cluster", "internal"}
 		get("a", as...).WantOut(t, ".*")
-		get("b", as...).WantError(t, cli.ExitNotAllowed, `.*client "web" lacks the permission to see this budget`)
+		get("b", as...).WantError(t, cli.ExitNotAllowed,
+			`.*client "web" lacks the permission to see this budget`)
 		get("a", "--endpoints", endpoint).WantError(t, cli.ExitNotAllowed, ".*needs a token.*")
 	}
 	get("a", "--token-file", file, "--tls-cluster", "prod").WantError(t, cli.ExitUnavailable,

@@ -115,7 +115,8 @@ func (s *Service) prepareDurable(
 	ctx context.Context, r Request, h Handle,
 ) (_ Request, id client.ReservationID, err error) {
 	if r.TTL < time.Second || r.TTL > MaxDurableTTL {
-		return r, "", invalidf("ttl: is %s, must be in 1s..%s", budget.FormatPer(r.TTL), budget.FormatPer(MaxDurableTTL))
+		return r, "", invalidf("ttl: is %s, must be in 1s..%s", budget.FormatPer(r.TTL),
+			budget.FormatPer(MaxDurableTTL))
 	}
 	if r.Hold {
 		return r, "", invalidf("hold: is true, must be false unless the reservation is local")

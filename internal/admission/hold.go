@@ -77,7 +77,8 @@ func (s *Service) reserveLocally(ctx context.Context, r Request) Decision {
 // newHolding validates and authorizes a request for a handle. The caller must release the entry.
 func (s *Service) newHolding(ctx context.Context, r Request) (*holding, error) {
 	if r.TTL < 0 || r.TTL > MaxTTL {
-		return nil, invalidf("ttl: is %s, must be in 0..%s", budget.FormatPer(r.TTL), budget.FormatPer(MaxTTL))
+		return nil, invalidf("ttl: is %s, must be in 0..%s", budget.FormatPer(r.TTL),
+			budget.FormatPer(MaxTTL))
 	}
 	owner, entry, err := s.prepare(ctx, r)
 	if err != nil {

@@ -87,7 +87,8 @@ type Request struct {
 func (r Request) validate() error {
 	switch {
 	case r.MaxWait < 0 || r.MaxWait > MaxWait:
-		return invalidf("max wait: is %s, must be in 0..%s", budget.FormatPer(r.MaxWait), budget.FormatPer(MaxWait))
+		return invalidf("max wait: is %s, must be in 0..%s", budget.FormatPer(r.MaxWait),
+			budget.FormatPer(MaxWait))
 	case r.Cost != nil && r.Count != 0:
 		return invalidf("count: is %d, must be 0 if a cost is given", r.Count)
 	}

@@ -56,7 +56,8 @@ func (s Step) denialWarnings(usage []admin.LimitUsage) (lines []string) {
 		}
 		lines = append(lines, fmt.Sprintf("budget %s: %s may deny all requests for up to %s: %s "+
 			"leased under the previous limit; reachable limiters return their unused credits "+
-			"immediately", s.Desired.Name, LimitName(l), timetext.Format(first.EndsIn.Round(time.Second)), used))
+			"immediately", s.Desired.Name, LimitName(l), timetext.Format(first.EndsIn.Round(time.Second)),
+			used))
 	}
 	return lines
 }
@@ -67,7 +68,8 @@ func (s Step) regionalWarnings() []string {
 		return nil
 	}
 	return []string{fmt.Sprintf("budget %s: a regional limiter that cannot reach the cluster keeps "+
-		"serving under the previous limits for up to %s", s.Desired.Name, budget.FormatPer(s.current.Regional.LeaseTTL()))}
+		"serving under the previous limits for up to %s", s.Desired.Name,
+		budget.FormatPer(s.current.Regional.LeaseTTL()))}
 }
 
 // blockWarnings names the limits that the step newly blocks.

@@ -90,9 +90,11 @@ func (c Config) Validate() error {
 		"second", MaxRate))
 	require(c.Load > 0 && c.Load <= MaxLoad, "load", c.Load,
 		fmt.Sprintf("above 0, at most %g: the offered load as a fraction of the budget", MaxLoad))
-	require(c.Duration >= MinDuration && c.Duration <= MaxDuration, "duration", budget.FormatPer(c.Duration),
+	require(c.Duration >= MinDuration && c.Duration <= MaxDuration, "duration",
+		budget.FormatPer(c.Duration),
 		fmt.Sprintf("%s..%s", budget.FormatPer(MinDuration), budget.FormatPer(MaxDuration)))
-	require(c.Window >= budget.MinPer && c.Window <= budget.MaxPer, "window", budget.FormatPer(c.Window),
+	require(c.Window >= budget.MinPer && c.Window <= budget.MaxPer, "window",
+		budget.FormatPer(c.Window),
 		fmt.Sprintf("%s..%s", budget.FormatPer(budget.MinPer), budget.FormatPer(budget.MaxPer)))
 	require(!c.Kill || len(c.Endpoints) == 0, "kill", true,
 		"--no-kill with --endpoints: the nodes of an existing cluster are never killed")
@@ -185,6 +187,7 @@ func (s *stage) introduction() string {
 	return fmt.Sprintf("leased bench: %s%s\n"+
 		"load: %s requests per second on a fixed schedule for %s, %d limiters of %d clients\n"+
 		"budget: %s requests per %s, offered load %.0f %%\n\n",
-		where, kill, demo.Grouped(int64(s.cfg.Rate)), budget.FormatPer(s.cfg.Duration), s.cfg.Limiters, s.cfg.Clients,
+		where, kill, demo.Grouped(int64(s.cfg.Rate)), budget.FormatPer(s.cfg.Duration), s.cfg.Limiters,
+		s.cfg.Clients,
 		demo.Grouped(int64(s.cfg.amount())), budget.FormatPer(s.cfg.Window), 100*s.cfg.Load)
 }

@@ -41,7 +41,8 @@ func TestPageOfSpend(t *testing.T) {
 		b.picture(fmt.Sprint("spend ", width))
 		text := b.eval("document.body.innerText")
 		for _, want := range []string{"$1,320.56", "$120.56", "$0.00042", "<img src=x>",
-			"$1,234.56 of $5,000.00", "dollars in a burst (refills at $2.50 per hour)", "($2.25 estimated)"} {
+			"$1,234.56 of $5,000.00", "dollars in a burst (refills at $2.50 per hour)",
+			"($2.25 estimated)"} {
 			if !strings.Contains(text, want) {
 				t.Errorf("the page lacks %q:\n%s", want, text)
 			}

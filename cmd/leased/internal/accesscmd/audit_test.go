@@ -117,7 +117,8 @@ func TestAuditSurvivesFailoverAndRestart(t *testing.T) {
 			`ID +TIME +ACTOR +ACTION +OBJECT +CHANGE\n`+
 				`7 +2000-01-01T\S+Z +alice +budget.delete +api +limits.calls: 10 per 1m -> \(none\)\n`)
 		t.Setenv(cli.TokenEnv, "")
-		leased(t, "", "audit").WantError(t, cli.ExitNotAllowed, ".*lacks the permission to see any budget.*")
+		leased(t, "", "audit").WantError(t, cli.ExitNotAllowed,
+			".*lacks the permission to see any budget.*")
 	})
 }
 

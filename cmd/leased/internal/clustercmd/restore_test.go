@@ -77,7 +77,8 @@ func wantQuotasResumed(t *testing.T) {
 	}
 }
 
-const twiceTable = `.*quota +calls/30d +\d+d( \d+h)? +100 per key\ntotal +calls/30d +\d+d( \d+h)? +250\n.*`
+const twiceTable = `.*quota +calls/30d +\d+d( \d+h)? +100 per key\n` +
+	`total +calls/30d +\d+d( \d+h)? +250\n.*`
 
 func TestRestoreResumesUsage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

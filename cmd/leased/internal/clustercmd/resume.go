@@ -79,7 +79,8 @@ func printResumed(out io.Writer, verb string, limits []admin.ClosedLimit) error 
 		if l.Keyed {
 			twice, keyed = twice+" per key", true
 		}
-		rows = append(rows, []string{l.Budget, limitName(l.Limit), timetext.Format(l.OpensIn.Round(time.Second)),
+		rows = append(rows, []string{l.Budget, limitName(l.Limit),
+			timetext.Format(l.OpensIn.Round(time.Second)),
 			twice})
 	}
 	if err := display.Table(out, rows); err != nil || !keyed {

@@ -147,7 +147,8 @@ func checkQuorum(reports []report) (checks []Check) {
 	}
 	if changes >= flappingChanges {
 		checks = append(checks, finding("quorum", "", fmt.Sprintf("the leader changed %d times in %s",
-			changes, timetext.Format(flappingWindow)), "check for slow disks, an overloaded host or network problems"))
+			changes, timetext.Format(flappingWindow)),
+			"check for slow disks, an overloaded host or network problems"))
 	}
 	return checks
 }
@@ -206,7 +207,8 @@ func checkClocks(reports []report) (checks []Check) {
 		}
 		if off := r.clockOffset - median; off.Abs() > maxClockSkew+r.roundTrip {
 			checks = append(checks, finding("clocks", r.Node, fmt.Sprintf(
-				"its wall clock differs from the other nodes' by %s", timetext.Format(off.Abs().Round(time.Second))),
+				"its wall clock differs from the other nodes' by %s",
+				timetext.Format(off.Abs().Round(time.Second))),
 				"set the clock and synchronize it with NTP"))
 		}
 		for _, m := range r.doc.Members {
@@ -219,7 +221,8 @@ func checkClocks(reports []report) (checks []Check) {
 	}
 	if median.Abs() > maxClockSkew+reports[0].roundTrip {
 		checks = append(checks, finding("clocks", "", fmt.Sprintf(
-			"this machine's wall clock differs from the nodes' by %s", timetext.Format(median.Abs().Round(time.Second))),
+			"this machine's wall clock differs from the nodes' by %s",
+			timetext.Format(median.Abs().Round(time.Second))),
 			"set the clock and synchronize it with NTP"))
 	}
 	return orPassed(checks, "clocks", "the nodes' clocks agree")

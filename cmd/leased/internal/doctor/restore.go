@@ -54,6 +54,7 @@ func judgeRestore(r admin.Recovery) []Check {
 		names = append(names[:closedShown], fmt.Sprintf("and %d more", len(names)-closedShown))
 	}
 	return []Check{finding("restore", "", fmt.Sprintf("the restore keeps %s closed for up to %s (%s)",
-		display.Count(len(r.Closed), "limit"), timetext.Format(longest.Round(time.Second)), strings.Join(names, ", ")),
+		display.Count(len(r.Closed), "limit"), timetext.Format(longest.Round(time.Second)),
+		strings.Join(names, ", ")),
 		"wait, or run 'leased cluster resume' to continue from the backup's usage")}
 }

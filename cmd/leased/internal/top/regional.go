@@ -26,7 +26,7 @@ func regionalLines(d *overview.Document, width, n int) []line {
 		{fmt.Sprintf("REGIONAL (%d total)", d.Total.Regional), "CLIENT", "AUTONOMY", "HEARD", "PARTS"}}
 	styles := []style{styleDim}
 	for _, r := range d.Regional[:n] {
-		autonomy := timetext.Format((time.Duration(r.AutonomyMS) * time.Millisecond).Truncate(time.Second))
+		autonomy := timetext.Format(time.Duration(r.AutonomyMS/1000) * time.Second)
 		if r.UpperBound {
 			autonomy = "<=" + autonomy
 		}

@@ -68,7 +68,8 @@ func (s *Screen) Watch(
 		if err == nil {
 			latest, lastResponse = d, time.Now()
 		} else {
-			problem = fmt.Sprintf("No response for %s: %s", timetext.Format(time.Since(lastResponse).Round(time.Second)),
+			problem = fmt.Sprintf("No response for %s: %s",
+				timetext.Format(time.Since(lastResponse).Round(time.Second)),
 				display.OneLine(err))
 		}
 		s.draw(latest, problem)
