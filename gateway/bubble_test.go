@@ -79,7 +79,7 @@ func TestNobodyWaitsInVain(t *testing.T) {
 		retry    bool // the SDK, by itself
 	}{
 		"the day's budget is used up": {func(fleet *clienttest.Coordinator) { fleet.Exhaust("llm") }, 429,
-			"has 0 left, retry after 23h", false},
+			"has 0 left, retry after 1d", false},
 		"the budget is blocked": {func(fleet *clienttest.Coordinator) {
 			blocked := aDay
 			blocked.Limits = []budget.Limit{{Metric: "tokens", Amount: 0, Per: 24 * time.Hour}}
