@@ -26,12 +26,13 @@ const (
 	sizingPerSec  = 20_000
 	// agentPerSec is the share of one of five agents. All five would not fit on two cores.
 	agentPerSec = sizingPerSec / 5
-	// maxInFlight bounds the unanswered requests. A slow machine then reports a lower rate.
+	// maxInFlight bounds the unanswered requests. A slow machine then reports a lower rate, which
+	// the sizing table marks as a miss.
 	maxInFlight = 1024
 )
 
 // BenchmarkSizing measures the CPU, memory and disk writes of three node processes and of an agent
-// at a fixed request rate. It needs Linux.
+// at a fixed request rate, and the memory of a gateway. It needs Linux.
 func BenchmarkSizing(b *testing.B) {
 	l := allSystems(b)
 	for _, limit := range []struct {
@@ -56,6 +57,11 @@ func BenchmarkSizing(b *testing.B) {
 		b.Run("agent/"+limit.name, func(b *testing.B) {
 			pid, decide := startAgent(b, l, limit.policy)
 			reportResources(b, pid, agentPerSec, decide)
+		})
+	}
+	for _, streams := range []int{1000, 4000} {
+		b.Run(fmt.Sprint("gateway/streams=", streams), func(b *testing.B) {
+			reportGatewayMemory(b, l, streams)
 		})
 	}
 }

@@ -49,6 +49,7 @@ func (r results) summary() ([]byte, error) {
 // execute fills in a template, which may call more functions than those for the results.
 func (r results) execute(text string, more template.FuncMap) ([]byte, error) {
 	t, err := template.New("page").Funcs(more).Funcs(template.FuncMap{
+		"missed": r.missed,
 		"figure": func(benchmark, metric string) (string, error) {
 			v, err := r.value(benchmark, metric)
 			return human(v, metric), err

@@ -27,6 +27,27 @@ func TestPagesAreCurrent(t *testing.T) {
 	}
 }
 
+// The sizing table showed the resources of a run that fell behind its rate without saying so.
+func TestSizingMarksAMissedRate(t *testing.T) {
+	rows, err := ReadRows("../rows")
+	if err != nil {
+		t.Fatal(err)
+	}
+	r, err := readResults("../..", rows)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for rate, want := range map[float64]int{20_000: 0, 4000: 2, 3900: 4} {
+		for i := range r.figures {
+			r.figures[i].ratio = rate
+		}
+		table, err := r.execute(sizingTemplate, nil)
+		if got := bytes.Count(table, []byte("missed the offered rate")); err != nil || got != want {
+			t.Errorf("at %g requests a second: got %d marked rows and %v, want %d", rate, got, err, want)
+		}
+	}
+}
+
 func TestResultsRoundTrip(t *testing.T) {
 	a := &Row{Package: "p", Benchmark: "A", Metric: "u", Floor: "F", FloorMetric: "u"}
 	b := &Row{Package: "p", Benchmark: "B", Metric: "u"}

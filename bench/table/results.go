@@ -108,6 +108,13 @@ func decodeResults(data []byte, rows []*Row) (results, error) {
 	return r, nil
 }
 
+// missed reports whether the measurement of a benchmark's metric misses a target.
+func (r results) missed(benchmark, metric string) bool {
+	return slices.ContainsFunc(r.figures, func(f figure) bool {
+		return f.row.Benchmark == benchmark && f.row.Metric == metric && f.verdict() == "MISSED"
+	})
+}
+
 // value returns the first measurement of a benchmark's metric, as a figure or as a baseline.
 func (r results) value(benchmark, metric string) (float64, error) {
 	for _, f := range r.figures {
