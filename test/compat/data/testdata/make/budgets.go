@@ -22,6 +22,11 @@ func parse(out string) error {
 	if err != nil {
 		return err
 	}
+	nested, err := filepath.Glob("docs/*/*.md") // the layout since 0.4.0
+	if err != nil {
+		return err
+	}
+	pages = append(pages, nested...)
 	files := []written{{From: "make/work.go", Text: policy}}
 	for _, name := range append(pages, "README.md", "deploy/budgets.yaml") {
 		data, err := os.ReadFile(name)
