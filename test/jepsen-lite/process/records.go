@@ -87,8 +87,7 @@ func read(files []string) (*records, error) {
 			return nil, err
 		}
 	}
-	r.direct.addAsLeases(r)
-	return r, nil
+	return r, r.direct.addAsLeases(r)
 }
 
 func (r *records) file(file *trace.Reader) error {

@@ -3,6 +3,7 @@
 package process
 
 import (
+	"fmt"
 	"slices"
 
 	"github.com/leased-io/leased/internal/directleases"
@@ -14,13 +15,18 @@ import (
 type directRecords struct {
 	decision partID // of the latest decision event, to which the following charges belong
 	charges  map[partID][]charge
-	// restarts has, for each batch that was retried, the latest instant from which a response
-	// counted the TTLs. Cluster time stands still while there is no leader.
-	restarts map[batchID]int64
-	admits   []directAdmit
+	// retries has the first instant of each response to a retry in any node's file. Such a response
+	// can extend a TTL, because cluster time stands still while there is no leader.
+	retries map[batchRetry]int64
+	admits  []directAdmit
 }
 
 type batchID struct{ session, serial uint64 }
+
+type batchRetry struct {
+	batchID
+	elapsed int64
+}
 
 // partID identifies one part of a decision.
 type partID struct {
@@ -41,7 +47,7 @@ type directAdmit struct {
 }
 
 func newDirectRecords() directRecords {
-	return directRecords{charges: map[partID][]charge{}, restarts: map[batchID]int64{}}
+	return directRecords{charges: map[partID][]charge{}, retries: map[batchRetry]int64{}}
 }
 
 func partOf(e *trace.Event) partID {
@@ -54,7 +60,10 @@ func (d *directRecords) observe(e *trace.Event) {
 	case e.Kind == trace.KindDecision:
 		d.decision = id
 	case e.Kind == trace.KindBatchReplay:
-		d.restarts[id.batchID] = max(d.restarts[id.batchID], e.At-e.Elapsed)
+		retry := batchRetry{id.batchID, e.Elapsed}
+		if at, known := d.retries[retry]; !known || e.At < at {
+			d.retries[retry] = e.At
+		}
 	case e.Kind == trace.KindCharge && e.Amount > 0:
 		known := d.charges[d.decision]
 		if i := slices.IndexFunc(known, func(c charge) bool { return c.limit == e.Limit }); i >= 0 {
@@ -71,22 +80,32 @@ func (d *directRecords) admit(recorder string, e *trace.Event) {
 }
 
 // addAsLeases adds a grant to r for each charge, and an admission for each one that was used.
-func (d *directRecords) addAsLeases(r *records) {
+func (d *directRecords) addAsLeases(r *records) error {
+	restarts := map[batchID]int64{}
+	for retry, at := range d.retries {
+		restarts[retry.batchID] = max(restarts[retry.batchID], at-retry.elapsed)
+	}
 	first, lease := map[partID]uint64{}, uint64(directleases.FirstID)
 	for id, charges := range d.charges {
 		first[id] = lease
 		for _, c := range charges {
 			r.grants[lease] = c.granted
-			if at, retried := d.restarts[id.batchID]; retried {
+			if at, retried := restarts[id.batchID]; retried {
 				r.again[replay{lease, c.ttl}] = at
 			}
 			lease++
 		}
 	}
+	leased := len(r.admits)
 	for _, a := range d.admits {
 		for i, c := range d.charges[a.partID] {
 			lease := first[a.partID] + uint64(i)
 			r.admits = append(r.admits, admitted{a.recorder, lease, c.window, a.at, a.at, 1})
 		}
 	}
+	// The trace checker judges a single admission without a charge.
+	if len(d.admits) > 0 && len(r.admits) == leased {
+		return fmt.Errorf("process: none of %d direct admissions matches a charge", len(d.admits))
+	}
+	return nil
 }

@@ -30,11 +30,14 @@ func TestChargesOfSeveralLimits(t *testing.T) {
 			{Kind: trace.KindCharge, At: 250, Limit: 7, Window: 2, Amount: 1, TTL: 300, Timed: true},
 			{Kind: trace.KindCharge, At: 250, Limit: 8, Amount: 1, TTL: 650},
 			{Kind: trace.KindBatchReplay, At: test.replayed, Session: 1, Serial: 1, Elapsed: 20},
+			{Kind: trace.KindBatchReplay, At: 5000, Session: 1, Serial: 1, Elapsed: 20}, // a slow node
 		} {
 			d.observe(&e)
 		}
 		d.admit("f", &trace.Event{At: test.admitted, Session: 1, Serial: 1, Item: 1})
-		d.addAsLeases(r)
+		if err := d.addAsLeases(r); err != nil {
+			t.Fatal(err)
+		}
 		if got := r.carried(func(_ string, at int64) int64 { return at }); len(got) != test.late {
 			t.Errorf("%s: got %+v, want %d late admissions", test.name, got, test.late)
 		}

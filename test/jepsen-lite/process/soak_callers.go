@@ -34,6 +34,7 @@ type caller struct {
 
 	operations, failures int
 	slowest              time.Duration
+	seen                 map[int]bool // for each expected status, whether it occurred
 	firstErr             error
 }
 
@@ -115,6 +116,7 @@ func (v *services) complete(ctx context.Context, c *caller) error {
 // run repeats the operation until ctx ends. It finishes the last one, so that the bill is exact.
 func (c *caller) run(ctx context.Context) {
 	c.client = &http.Client{Timeout: stopBound, Transport: &http.Transport{}}
+	c.seen = map[int]bool{}
 	defer c.client.CloseIdleConnections()
 	for ctx.Err() == nil {
 		start := time.Now()
@@ -145,6 +147,9 @@ func (c *caller) post(ctx context.Context, path, body string, statuses ...int) (
 		return nil, err
 	}
 	defer resp.Body.Close()
+	for _, status := range statuses {
+		c.seen[status] = c.seen[status] || status == resp.StatusCode
+	}
 	response, err := io.ReadAll(io.LimitReader(resp.Body, maxResponse))
 	if err == nil && !slices.Contains(statuses, resp.StatusCode) {
 		err = fmt.Errorf("%s: status %d, want %d: %s", path, resp.StatusCode, statuses, response)
@@ -152,12 +157,18 @@ func (c *caller) post(ctx context.Context, path, body string, statuses ...int) (
 	return response, err
 }
 
-// checkCallers fails the soak if a caller got an unexpected response or waited too long.
+// checkCallers fails the soak if a caller waited too long, or if its responses did not have
+// exactly the expected statuses.
 func (s *stage) checkCallers() {
 	for _, c := range s.services.callers {
 		if c.failures > 0 {
 			s.fail(judgeLiveness, "%s: %d of %d operations failed, the first %v", c.name, c.failures,
 				c.operations, c.firstErr)
+		}
+		for status, seen := range c.seen {
+			if !seen {
+				s.fail(judgeLiveness, "%s: no response had status %d", c.name, status)
+			}
 		}
 		if c.slowest > longestPause {
 			s.fail(judgePauses, "%s: an operation took %s", c.name, c.slowest)
