@@ -188,6 +188,9 @@ func (l *Limiter) decideLocked(now lease.Reading, r Request, h held) Decision {
 	}
 	if d.Allowed() {
 		l.holdLocked(now, h, l.scratch, d.Verdict)
+		if l.recordsShadow(d.Verdict) {
+			l.recordAdmissionLocked(h, l.scratch, d)
+		}
 	}
 	return d
 }

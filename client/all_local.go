@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/internal/shadow/recorder"
 	"github.com/leased-io/leased/lease"
 )
 
@@ -189,6 +190,8 @@ func (j *joint) spend() {
 	for i := range j.parts {
 		p := &j.parts[i]
 		switch {
+		case p.reservation == nil && p.path == nil && p.result.Verdict == Shadowed:
+			p.recordShadow(p.result.Decision, recorder.Outcome{Unmetered: true})
 		case p.reservation == nil:
 		case p.Request.Hold == HoldReservation:
 			p.result.Reservation = p.reservation
@@ -212,6 +215,7 @@ func (r *Reservation) spend(hold Hold) (slot *Slot) {
 			slot = l.newSlot()
 		}
 	}
+	l.recordUsageLocked(r.holds, nil)
 	_ = l.settleLocked(r, r.holds.reserved()) // after Close or the lifetime, all counts as used too
 	return slot
 }

@@ -19,6 +19,7 @@ import (
 	"github.com/leased-io/leased/internal/autonomy"
 	"github.com/leased-io/leased/internal/confirmed"
 	"github.com/leased-io/leased/internal/queuedepth"
+	"github.com/leased-io/leased/internal/shadow/recorder"
 	"github.com/leased-io/leased/internal/spend/wallet"
 	"github.com/leased-io/leased/trace"
 	"github.com/leased-io/leased/transport/wire"
@@ -32,6 +33,7 @@ const (
 	keyError   = "error"
 
 	keyReservations = "reservations"
+	keyRequests     = "requests"
 	keyLifetime     = "lifetime"
 )
 
@@ -44,6 +46,7 @@ type Client struct {
 	scheduler *scheduler
 	sessions  sessions
 	spend     *wallet.Reporter
+	shadow    *recorder.Recorder
 	depth     *queuedepth.Tracker
 	autonomy  *autonomy.Reporter // nil unless the client is regional
 	detector  *outage.Detector
@@ -111,6 +114,7 @@ func New(endpoints []string, opts ...Option) (*Client, error) {
 		byBudget:  make(map[string][]openLimiter),
 	}
 	c.batcher.Tracer, c.spend = o.tracer, c.newSpendReporter()
+	c.shadow = recorder.New(c.reportShadow)
 	if o.regional {
 		c.autonomy = autonomy.NewReporter(cluster.Autonomy, c.autonomyReports)
 	}
@@ -311,7 +315,7 @@ func (c *Client) keysChanged(name string, keys []budget.Labels) {
 // It blocks until it is done, with the same timeouts as Limiter.Close. Credits that were not
 // returned by then stay charged until their window ends. Later calls return nil immediately.
 //
-// Close also reports the remaining spend of LLM requests, for at most five seconds.
+// Close also reports the remaining LLM spend and shadow traffic, for at most five seconds.
 func (c *Client) Close(ctx context.Context) error {
 	c.mu.Lock()
 	limiters := c.limiters
@@ -334,8 +338,10 @@ func (c *Client) Close(ctx context.Context) error {
 		})
 	}
 	closing.Go(func() { c.depth.Close(ctx) })
+	start := time.Now()
 	unreported := c.closeSpend(ctx)
 	closing.Wait()
+	c.closeShadow(ctx, start)
 	c.autonomy.Close()
 	c.watcher.Close()
 	c.cluster.Close()

@@ -100,6 +100,9 @@ func (l *Limiter) shutLocked() {
 	}
 	l.holder.Reclaim(l.clock.now()) // ends the fast path
 	l.failAllLocked(Decision{Verdict: Closed, Decider: l.by})
+	for h := l.reservations.first(); h != nil; h = h.place.after() {
+		l.recordUsageLocked(h, nil)
+	}
 	// Nothing keeps the slots from now on. They are not given back, since the work may go on.
 	for s := range l.slots.inUse {
 		l.loseSlotLocked(s)

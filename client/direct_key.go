@@ -73,6 +73,7 @@ func (k Key) decideByLimiter(ctx context.Context, r Request, c *caller) (Decisio
 	})
 	if d.Verdict == TooManyKeys && shadow {
 		d.Verdict, d.Would = Shadowed, TooManyKeys
+		k.recordWithoutLimiter(r, d)
 	}
 	return d, err
 }

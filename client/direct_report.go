@@ -50,6 +50,9 @@ func (p *directPath) report(key string, cost lease.Cost, d Decision, shadow bool
 		p.count(d)
 		p.traceShadowed(key, cost)
 	}
+	if shadow && d.Allowed() {
+		p.recordShadow(p.terms.layout, key, cost, p.shadowOutcome(p.terms.layout, d), 0)
+	}
 	return d
 }
 

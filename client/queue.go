@@ -193,6 +193,9 @@ func (l *Limiter) resolveLocked(now lease.Reading, w *waiter, d Decision) {
 	d = l.applyShadowModeLocked(now, d, w.cost)
 	if d.Allowed() {
 		l.holdLocked(now, w.held, w.cost, d.Verdict)
+		if l.recordsShadow(d.Verdict) {
+			l.recordAdmissionLocked(w.held, w.cost, d)
+		}
 	}
 	if !w.uncounted {
 		l.countLocked(d)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/leased-io/leased/client/internal/rpc"
 	"github.com/leased-io/leased/internal/cost"
+	"github.com/leased-io/leased/internal/shadow/recorder"
 	"github.com/leased-io/leased/lease"
 )
 
@@ -114,6 +115,7 @@ func (r *Reservation) settleLocked(actual Cost) error {
 			return rpc.Named("budget", l.budget, err)
 		}
 	}
+	l.recordUsageLocked(r.holds, actual)
 	return l.settleLocked(r, used)
 }
 
@@ -195,6 +197,9 @@ func (l *Limiter) Record(cost Cost) error {
 	}
 	now := l.clock.now()
 	l.usage.last = now.Mono
+	if l.recordsShadow(Allowed) {
+		l.recordShadow(l.layout, l.key.id, l.scratch, recorder.Outcome{RequestCounted: true}, 0)
+	}
 	l.holder.Record(now, l.scratch)
 	l.wakeLocked()
 	return nil

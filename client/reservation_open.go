@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/leased-io/leased/client/internal/rpc"
+	"github.com/leased-io/leased/internal/shadow/recorder"
 	"github.com/leased-io/leased/lease"
 )
 
@@ -20,9 +21,10 @@ type holding struct {
 	of      *Reservation
 	layout  *layout // that the cost was admitted under
 	taken   lease.Reservation
-	outside bool  // it was admitted outside the bound
-	overdue bool  // nobody has settled it in its lifetime: it counts as used
-	overAt  int64 // Mono
+	outside bool             // it was admitted outside the bound
+	overdue bool             // nobody has settled it in its lifetime: it counts as used
+	shadow  recorder.Outcome // zero unless the shadow report still needs the usage
+	overAt  int64            // Mono
 	place   link[holding]
 	next    *holding // if it is spare
 }
@@ -76,6 +78,7 @@ func (l *Limiter) holdLocked(now lease.Reading, dst held, cost lease.Cost, why V
 	}
 	h := l.reservations.next()
 	h.layout, h.outside, h.overdue = l.layout, why != Allowed, false
+	h.shadow = recorder.Outcome{}
 	h.overAt = now.Mono + int64(l.reservationLifetime)
 	if why == Allowed && isFree(cost) {
 		l.holder.Reserve(now, cost, &h.taken) // which may be settled with debt
@@ -128,6 +131,7 @@ func (l *Limiter) settleLocked(r *Reservation, used lease.Cost) error {
 // and returns how many these are.
 func (l *Limiter) endOverdueLocked(now lease.Reading) (overdue int) {
 	for h := l.reservations.first(); h != nil && now.Mono >= h.overAt; h = l.reservations.first() {
+		l.recordUsageLocked(h, nil)
 		l.endReservationLocked(h)
 		if !h.outside {
 			l.holder.Settle(now, &h.taken, h.reserved())

@@ -114,6 +114,8 @@ func (s *State) applyCommand(c Command) Result {
 		return s.returnCredits(c.Return)
 	case c.Spend != nil:
 		return spendLedger{s}.report(c.Spend)
+	case c.Shadow != nil:
+		return s.reportShadow(c.Shadow)
 	case c.PutBudget != nil:
 		return s.putBudget(c.PutBudget)
 	case c.TakeOver != nil:

@@ -65,6 +65,7 @@ var leftOut = map[string]string{
 		LimitItem.LostLeasesEnd debt.Imported`,
 	"holds count as used, and their reporters tell the new cluster the cost": `header.Holds
 		Image.holds`,
+	"the usage history has the results of shadow reports": `header.Demand Image.demand`,
 }
 
 // TestEveryStateFieldIsBackedUpOrLeftOut fails for new replicated state until its author decides

@@ -7,6 +7,7 @@ import (
 	"github.com/leased-io/leased/core/access"
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/internal/direct"
+	"github.com/leased-io/leased/internal/shadow"
 	"github.com/leased-io/leased/internal/spend"
 	"github.com/leased-io/leased/lease"
 )
@@ -40,6 +41,8 @@ type Command struct {
 	Decide *direct.Batch `cbor:"22,keyasint,omitempty"`
 	// Spend is a report to the spend ledger: see spend.go.
 	Spend *spend.Report `cbor:"40,keyasint,omitempty"`
+	// Shadow reports requests in shadow mode: see shadow.go.
+	Shadow *shadow.Report `cbor:"42,keyasint,omitempty"`
 
 	// Actor is who sent an administrative command, for the audit history.
 	Actor         *Actor         `cbor:"16,keyasint,omitempty"`
@@ -103,7 +106,7 @@ func (c Command) invalidReason() string {
 	for _, is := range [...]bool{c.RecordCluster != nil, c.AddObjectSecret != nil,
 		c.OpenSession != nil, c.Acquire != nil, c.Return != nil, c.SetObjectOwners != nil,
 		c.PutBudget != nil, c.DeleteBudget != nil, c.TakeOver != nil, c.SetLimit != nil,
-		c.Credit != nil, c.SetKeys != nil, c.Decide != nil, c.Spend != nil,
+		c.Credit != nil, c.SetKeys != nil, c.Decide != nil, c.Spend != nil, c.Shadow != nil,
 		c.Resume != nil, c.Load != nil, c.CreateVirtualKeys != nil, c.RevokeVirtualKeys != nil,
 		c.Calendar != nil, c.Upgrade != nil, c.Reserve != nil, c.Settle != nil, c.PutAccess != nil} {
 		if is {
@@ -121,6 +124,8 @@ func (c Command) invalidReason() string {
 		return acquireProblem(c.Acquire)
 	case c.Return != nil:
 		return returnsProblem(c.Return.Returns)
+	case c.Shadow != nil:
+		return oneLine(c.Shadow.Validate())
 	case c.Spend != nil:
 		return oneLine(c.Spend.Validate())
 	case c.PutBudget != nil:

@@ -84,6 +84,7 @@ const (
 	featureSpendLedger      = feature(version8) // money is reserved in holds: spend.go
 	featurePacedBuckets     = feature(version8) // any burst at any rate: budget.Limit.Paced
 	featureRegions          = feature(version8) // limiters outlast a partition: budget.Regional
+	featureShadowReports    = feature(version8) // clients report shadow traffic: shadow.go
 )
 
 // The cluster versions that introduced optional command fields. FSM.Gate checks all of them.
@@ -272,6 +273,8 @@ var gates = []gate{
 		isSet: func(c Command) bool {
 			return c.PutBudget != nil && c.PutBudget.Budget.Regional.Enabled()
 		}},
+	{field: "Shadow", feature: featureShadowReports, subject: "a shadow report",
+		isSet: func(c Command) bool { return c.Shadow != nil }},
 }
 
 // askGate returns the gate that strips a numeric field of asks.

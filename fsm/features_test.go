@@ -21,6 +21,7 @@ import (
 	"github.com/leased-io/leased/core/backup"
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/internal/direct"
+	"github.com/leased-io/leased/internal/shadow"
 	"github.com/leased-io/leased/internal/spend"
 	"github.com/leased-io/leased/lease"
 )
@@ -120,6 +121,7 @@ func gatedCommands() map[string]Command {
 		"Resume":          resumeUsage,
 		"Load.Batch":      importOf(backup.Batch{Ledger: backup.Ledger{Until: 1}}),
 
+		"Shadow": {Shadow: &shadow.Report{Seq: 1}},
 		"Spend":  {Spend: &spend.Report{Seq: 1}},
 		"Decide": {Decide: &direct.Batch{Sessions: []direct.Session{{ID: 1, Revision: 1}}}},
 	}

@@ -7,6 +7,7 @@ import (
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/fsm/internal/audit"
 	"github.com/leased-io/leased/fsm/internal/calendar"
+	"github.com/leased-io/leased/fsm/internal/demand"
 	"github.com/leased-io/leased/fsm/internal/holds"
 	"github.com/leased-io/leased/fsm/internal/keys"
 	"github.com/leased-io/leased/fsm/internal/ledger"
@@ -69,6 +70,7 @@ type header struct {
 	// ObjectSecrets exist since version 8.
 	ObjectSecrets []access.ObjectSecret `cbor:"39,keyasint,omitempty"`
 	ObjectOwners  objectowners.Header   `cbor:"71,keyasint,omitzero"`
+	Demand        demand.Header         `cbor:"72,keyasint,omitzero"`
 	Recovered     *RecoveryPoint        `cbor:"60,keyasint,omitempty"`
 	Batches       int                   `cbor:"61,keyasint,omitempty"` // the number of sessions
 	Holds         holds.Header          `cbor:"70,keyasint,omitzero"`
@@ -123,6 +125,7 @@ func (s *State) image(frozen bool) *Image {
 	img.ledger, img.receipts = s.ledger.Snapshot(frozen), s.receipts.queue
 	img.head.VirtualKeys, img.virtualKeys = s.virtualKeys.Snapshot()
 	img.head.ObjectOwners, img.objectOwners = s.objectOwners.Snapshot()
+	img.head.Demand, img.demand = s.demand.Snapshot()
 	img.head.Usage, img.usage = s.usage.Snapshot(frozen)
 	img.sessions = s.lru.list.Snapshot(frozen)
 	img.reservations = s.reservations.list.Snapshot(frozen)

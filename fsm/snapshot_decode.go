@@ -89,6 +89,9 @@ func (s *State) readItems(in *codec.Reader) error {
 	if err := s.virtualKeys.Restore(in, h.VirtualKeys); err != nil {
 		return err
 	}
+	if err := s.demand.Restore(in, h.Demand); err != nil {
+		return err
+	}
 	if err := s.objectOwners.Restore(in, h.ObjectOwners); err != nil {
 		return err
 	}

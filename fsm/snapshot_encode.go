@@ -11,6 +11,7 @@ import (
 	"github.com/leased-io/leased/fsm/internal/batches"
 	"github.com/leased-io/leased/fsm/internal/codec"
 	"github.com/leased-io/leased/fsm/internal/cow"
+	"github.com/leased-io/leased/fsm/internal/demand"
 	"github.com/leased-io/leased/fsm/internal/holds"
 	"github.com/leased-io/leased/fsm/internal/keys"
 	"github.com/leased-io/leased/fsm/internal/ledger"
@@ -32,6 +33,7 @@ type Image struct {
 	usage        usage.Snapshot
 	virtualKeys  []*StoredVirtualKey
 	objectOwners objectowners.Table
+	demand       demand.Snapshot
 }
 
 type budgetImage struct {
@@ -90,6 +92,9 @@ func (img *Image) writeItems(out *codec.Writer) error {
 		if err := out.Encode(k); err != nil {
 			return err
 		}
+	}
+	if err := img.demand.Write(out); err != nil {
+		return err
 	}
 	if err := img.objectOwners.Write(out); err != nil {
 		return err

@@ -9,6 +9,7 @@ import (
 	"github.com/leased-io/leased/fsm/internal/audit"
 	"github.com/leased-io/leased/fsm/internal/batches"
 	"github.com/leased-io/leased/fsm/internal/calendar"
+	"github.com/leased-io/leased/fsm/internal/demand"
 	"github.com/leased-io/leased/fsm/internal/holds"
 	"github.com/leased-io/leased/fsm/internal/keys"
 	"github.com/leased-io/leased/fsm/internal/ledger"
@@ -79,6 +80,7 @@ type State struct {
 	objectSecrets []access.ObjectSecret
 	objectOwners  objectowners.Table
 
+	demand   demand.Table // the recent requests in shadow mode
 	receipts receiptTable // the results of recent Credit commands
 
 	calendar calendar.Calendar

@@ -68,8 +68,11 @@ func (s *State) UsageInfo(q UsageQuery, now budget.Instant) (info UsageInfo, ok 
 	i, ok := s.usage.Info(q, max(now, s.t), s.usageConfig)
 	info = UsageInfo{
 		Template: i.Template, Retention: i.Retention, Now: i.Now, Incomplete: i.Incomplete}
-	if !s.version.has(featureUsageHistory) {
-		g := gate{feature: featureUsageHistory, subject: "usage history"}
+	g := gate{feature: featureUsageHistory, subject: "usage history"}
+	if q.Shadow {
+		g = gate{feature: featureShadowReports, subject: "a shadow report"}
+	}
+	if !s.version.has(g.feature) {
 		info.Rejection = g.rejection(s.version)
 	}
 	return info, ok
@@ -113,6 +116,7 @@ func (s *State) advanceUsage(wall budget.Calendar) {
 	// During a restore, a budget that already existed may not have the backup's retention yet.
 	if newHour && (!s.Restoring() || !s.HasLedger()) {
 		s.usage.Expire(s.t, s.usageConfig)
+		s.expireDemand()
 	}
 }
 

@@ -174,7 +174,8 @@ func TestShadowModeIsNotThrottling(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		leader := startVirtual(t, 1, nil).leader("")
 		modes := map[bool]budget.Rules{true: {Mode: budget.ModeShadow}}
-		for i, shadow := range []struct{ child, parent bool }{{true, false}, {false, true}, {true, true}} {
+		cases := []struct{ child, parent bool }{{true, false}, {false, true}, {true, true}}
+		for i, shadow := range cases {
 			child, parent := fmt.Sprint("child", i), fmt.Sprint("parent", i)
 			for _, b := range []budget.Budget{
 				{Name: parent, Rules: modes[shadow.parent],
@@ -185,7 +186,8 @@ func TestShadowModeIsNotThrottling(t *testing.T) {
 				propose(t, leader, fsm.Command{PutBudget: &fsm.PutBudget{Budget: b}})
 			}
 			for range 2 { // the parent denies the second
-				open := propose(t, leader, fsm.Command{OpenSession: &fsm.OpenSession{Budget: child, Key: "ann"}})
+				open := propose(t, leader,
+					fsm.Command{OpenSession: &fsm.OpenSession{Budget: child, Key: "ann"}})
 				cmd := (&holder{session: open.Session, revision: open.Revision}).ask(1)
 				cmd.Acquire.Asks = append(cmd.Acquire.Asks, lease.Ask{Limit: 1, Need: 1, Want: 1})
 				propose(t, leader, cmd)
@@ -196,7 +198,8 @@ func TestShadowModeIsNotThrottling(t *testing.T) {
 				t.Errorf("%+v: got key %+v", shadow, k)
 			}
 			d := overviewOf(t, leader, parent)
-			if d.Denials[0].Shadow != shadow.child || d.Limits[0].Shadow != (shadow.child && shadow.parent) {
+			if d.Denials[0].Shadow != shadow.child ||
+				d.Limits[0].Shadow != (shadow.child && shadow.parent) {
 				t.Errorf("%+v: got denials %+v and limits %+v", shadow, d.Denials, d.Limits)
 			}
 		}

@@ -49,6 +49,10 @@ func sizeOf(c *fsm.Command) int {
 	if b := c.Decide; b != nil {
 		return direct.Weight(b.Items, len(b.Sessions), len(b.Unused))
 	}
+	if r := c.Shadow; r != nil {
+		const commandBytes = 512 // makes the largest report about as large as one of spend
+		return 1 + r.Size()/commandBytes
+	}
 	if r := c.Spend; r != nil { // each item is as large, and as much work, as a reservation
 		return max(1, len(r.Entries)+len(r.Asks))
 	}

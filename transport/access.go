@@ -113,6 +113,7 @@ var needs = map[string]need{
 	leasedv1.Ledger_ImportLedger_FullMethodName: byCommand,
 
 	leasedv1.Usage_ListAccounts_FullMethodName: {what: "see this budget", may: mayReadSomeKeys},
+	leasedv1.Usage_ReportShadow_FullMethodName: byCommand,
 	leasedv1.Usage_GetUsage_FullMethodName:     {what: "see this budget", may: mayReadSomeKeys},
 
 	leasedv1.VirtualKeys_CreateVirtualKeys_FullMethodName: byCommand,

@@ -60,6 +60,7 @@ func validRequests() map[string]string {
 		"BackupUsage": ofA,
 		"Reserve":     `{` + id + `, "budget": "a", "cost": {"requests": 1}}`,
 		"Settle":      `{` + id + `}`, "GetReservation": `{` + id + `}`,
+		"ReportShadow": `{"seq": 1}`,
 		"ReportSpend":  `{"reporter": "AAAAAAAAAAAAAAAAAAAAAQ==", "seq": 1}`,
 		"GetSpendJob":  `{"job": "AAAAAAAAAAAAAAAAAAAAAQ=="}`,
 		"RemoveMember": `{"id": "b"}`, "PutAccess": `{"expect": 2, "open": true}`,

@@ -138,6 +138,9 @@ func (p permitted) judge(ctx context.Context, cmds []fsm.Command) ([]finding, er
 		if b := cmds[i].Decide; b != nil && restricted != nil && refused[i] == (finding{}) {
 			p.warn(ctx, restricted.forbid(grants, b))
 		}
+		if r := cmds[i].Shadow; r != nil && refused[i] == (finding{}) {
+			p.warn(ctx, dropForbiddenEntries(grants, r))
+		}
 		if r := cmds[i].Spend; r != nil && refused[i] == (finding{}) {
 			var f finding
 			p.View(func(st *fsm.State) { f = forbidSpend(grants, st, r) })
@@ -180,8 +183,10 @@ func findingOf(g access.Grants, by Caller, st *fsm.State, cmd *fsm.Command) find
 	case cmd.Credit != nil:
 		c := cmd.Credit
 		return mayNot(g.MayCredit(c.Budget, labelsOf(c.Key, c.Labels)), "credit", c.Budget)
-	case cmd.Spend != nil && g.MaySeeAny(): // see forbidSpend
+	case (cmd.Spend != nil || cmd.Shadow != nil) && g.MaySeeAny(): // judge checks each account
 		return finding{}
+	case cmd.Shadow != nil:
+		return finding{what: "report shadow traffic of any budget"}
 	case cmd.Spend != nil:
 		return finding{what: "spend money from any budget"}
 	case cmd.Settle != nil: // whoever knows the secret id

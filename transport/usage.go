@@ -127,7 +127,8 @@ func (s *usageServer) GetUsage(
 			return nil, refusal(info.Rejection, fmt.Sprintf("usage of budget %q", q.Budget))
 		}
 		resp := &leasedv1.GetUsageResponse{KeyTemplate: info.Template, Incomplete: info.Incomplete,
-			KeptHours: uint32(info.Retention.Hours), KeptDays: uint32(info.Retention.Days)}
+			KeptHours: uint32(info.Retention.Hours), KeptDays: uint32(info.Retention.Days),
+			Shadow: q.Shadow}
 		for _, g := range gaps {
 			resp.Gaps = append(resp.Gaps, encodeGap(g))
 		}
@@ -156,7 +157,7 @@ func (s *usageServer) readUsage(q fsm.UsageQuery, resp *leasedv1.GetUsageRespons
 func parseGetUsage(req *leasedv1.GetUsageRequest) (fsm.UsageQuery, error) {
 	q := fsm.UsageQuery{Budget: req.GetBudget(), Key: req.GetKeys().GetKey(),
 		Prefix: req.GetKeys().GetPrefix(), Sum: req.GetSum(), Metric: req.GetMetric(),
-		Cursor: req.GetCursor(), N: fsm.MaxUsageRows}
+		Cursor: req.GetCursor(), N: fsm.MaxUsageRows, Shadow: req.GetShadow()}
 	if req.GetHourly() {
 		q.By = fsm.ByHour
 	}

@@ -26,6 +26,9 @@ type UsageQuery struct {
 	PageSize int
 	// Cursor is UsagePage.Next of the previous page.
 	Cursor string
+	// Shadow selects the series from which "leased shadow" builds its report, instead of usage. It
+	// excludes Sum, and needs cluster version 8.
+	Shadow bool
 }
 
 // UsagePage is one page of a budget's usage history.
@@ -69,7 +72,7 @@ type UsageRow struct {
 // cluster version 7.
 func (c *Client) Usage(ctx context.Context, name string, q UsageQuery) (UsagePage, error) {
 	req := &leasedv1.GetUsageRequest{Budget: name, Keys: q.encode(), Sum: q.Sum, Metric: q.Metric,
-		Hourly: q.Hourly, PageSize: usagePageSize(q.PageSize), Cursor: q.Cursor}
+		Hourly: q.Hourly, PageSize: usagePageSize(q.PageSize), Cursor: q.Cursor, Shadow: q.Shadow}
 	if !q.From.IsZero() {
 		req.FromUnix = q.From.Unix()
 	}
@@ -81,6 +84,10 @@ func (c *Client) Usage(ctx context.Context, name string, q UsageQuery) (UsagePag
 		resp, err = leasedv1.NewUsageClient(node).GetUsage(ctx, req)
 		return err
 	})
+	if err == nil && q.Shadow && !resp.GetShadow() {
+		err = &rpc.Refusal{Err: ErrUnsupported,
+			Message: "a shadow report needs cluster version 8; upgrade every node first"}
+	}
 	if err != nil {
 		return UsagePage{}, rpc.Named("get usage of budget", name, err)
 	}

@@ -25,6 +25,7 @@ func newRoot(endpoints string) *cobra.Command {
 		servecmd.NewServe(), servecmd.NewAgent(endpoints), servecmd.NewThrottleKit(endpoints), gateway,
 		budgetcmd.NewBudget(endpoints), budgetcmd.NewKey(endpoints), budgetcmd.NewUsage(endpoints),
 		budgetcmd.NewReserve(endpoints), budgetcmd.NewSettle(endpoints), budgetcmd.NewReplay(),
+		budgetcmd.NewShadow(endpoints),
 		clustercmd.NewCluster(endpoints), clustercmd.NewStatus(endpoints), clustercmd.NewTop(endpoints),
 		doctor, accesscmd.NewAccess(endpoints), accesscmd.NewAudit(endpoints), accesscmd.NewCert(),
 		servecmd.NewLocal(), toolcmd.NewDemo(), toolcmd.NewBench(), toolcmd.NewTrace(), newVersion(),

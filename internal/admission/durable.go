@@ -10,6 +10,7 @@ import (
 
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/internal/shadow/recorder"
 )
 
 // shadowHandle is the handle of a durable reservation that only shadow mode or an outage has
@@ -72,7 +73,9 @@ func (s *Service) reserveOnce(ctx context.Context, r Request, h Handle) Decision
 	policy := s.learnOutagePolicy(ctx, r, u)
 	if err != nil {
 		d := u.refuseReservation(r, err)
-		d.OnOutage = policy
+		if d.OnOutage = policy; d.Shadowed {
+			s.recordShadow(ctx, r, u, err)
+		}
 		return d
 	}
 	if outcome, _ := Classify(readErr); outcome == Forbidden {
@@ -86,6 +89,9 @@ func (s *Service) reserveOnce(ctx context.Context, r Request, h Handle) Decision
 		}
 		return rejection(err)
 	}
+	if u.shadow {
+		s.recordShadow(ctx, r, u, nil)
+	}
 	return Decision{Outcome: Allowed, Quota: u.tightest(needs), Handle: h, TTL: held.EndsIn,
 		BeginWithin: held.BeginWithin(), OnOutage: policy}
 }
@@ -96,6 +102,26 @@ func (s *Service) learnOutagePolicy(ctx context.Context, r Request, u usage) *cl
 	if !u.hasPolicy {
 		return nil
 	}
+	entry := s.idleLimiter(ctx, r, u)
+	if entry == nil {
+		return nil
+	}
+	defer entry.release()
+	return entry.limiterFor(r).OutagePolicy()
+}
+
+// recordShadow adds a durable reservation to the shadow report. It counts as reserved, because any
+// process may settle it. Denial is the cluster's, or nil.
+func (s *Service) recordShadow(ctx context.Context, r Request, u usage, denial error) {
+	if entry := s.idleLimiter(ctx, r, u); entry != nil {
+		defer entry.release()
+		recorder.Observe(entry.limiterFor(r), r.Cost, denial, recorder.Outcome{Unmetered: denial != nil})
+	}
+}
+
+// idleLimiter returns a limiter of the request's budget without leasing credits, or nil. The caller
+// must release it.
+func (s *Service) idleLimiter(ctx context.Context, r Request, u usage) *cacheEntry {
 	entry := s.limiters.cached(r.Budget, r.Labels)
 	if entry == nil {
 		var err error
@@ -105,8 +131,7 @@ func (s *Service) learnOutagePolicy(ctx context.Context, r Request, u usage) *cl
 			return nil
 		}
 	}
-	defer entry.release()
-	return entry.limiterFor(r).OutagePolicy()
+	return entry
 }
 
 // prepareDurable validates and authorizes a request. It returns the request with a cost by name,

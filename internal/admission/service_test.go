@@ -17,6 +17,7 @@ import (
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/internal/admission"
 	"github.com/leased-io/leased/internal/admission/admissiontest"
+	"github.com/leased-io/leased/internal/shadow/summary"
 )
 
 var newService = admissiontest.NewService
@@ -350,6 +351,33 @@ func TestShadowMode(t *testing.T) {
 			if peeked.Shadowed != shadowed || checked.Shadowed != shadowed {
 				t.Errorf("got %+v and %+v, want shadowed: %t", peeked, checked, shadowed)
 			}
+		}
+	})
+}
+
+// The agent's durable reservations bypass its limiter, and a peek is no request.
+func TestShadowReportOfTheService(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := perMinute("api", 1)
+		b.Mode = budget.ModeShadow
+		c := newCluster(t, b).Client()
+		s := newService(t, admission.DefaultConfig(c))
+		durable := own("api")
+		durable.Local = false
+		for range 3 {
+			want(t, s.Reserve(t.Context(), durable), admission.Allowed)
+			want(t, s.Peek(t.Context(), own("api")), admission.Allowed)
+			want(t, s.Check(t.Context(), own("api")), admission.Allowed)
+		}
+		sleep(2 * time.Second)
+		report, err := summary.Read(t.Context(), c.Admin(),
+			summary.Query{Budget: "api", Progress: func() {}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := report.Budgets[0]; got.Requests != 6 || got.Denied != 5 || got.Limits[0].Denied != 5 ||
+			got.Limits[0].Smallest.Amount != 6 {
+			t.Errorf("got %+v, want 5 of 6 denied", got)
 		}
 	})
 }

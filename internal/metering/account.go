@@ -14,6 +14,7 @@ import (
 	"github.com/leased-io/leased/client/llm/dialect"
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/internal/admission"
+	"github.com/leased-io/leased/internal/shadow/recorder"
 	"github.com/leased-io/leased/internal/spend"
 	"github.com/leased-io/leased/internal/spend/wallet"
 )
@@ -32,6 +33,7 @@ type account struct {
 	money  wallet.Request      // to reserve
 	funds  *wallet.Reservation // set with reservation, if the account uses the spend ledger
 	job    *spend.JobID        // set once funds belong to a background response in the cluster
+	shadow *recorder.Outcome   // set while the shadow report lacks the funds
 }
 
 // accounts returns the accounts of a request in acquisition order, which is the same in every

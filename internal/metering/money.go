@@ -59,7 +59,7 @@ func (a *account) reserve(ctx context.Context, wait bool) (err error) {
 	}
 	if err != nil {
 		a.funds.Cancel()
-	} else if a.onlyFunds() {
+	} else if a.prepareShadow(); a.onlyFunds() {
 		a.reservation.Cancel() // it holds nothing, and would expire during a long stream
 	}
 	return err
@@ -190,6 +190,9 @@ func (m *meter) lowerCap() error {
 // it records what was reserved.
 func (m *meter) settleFunds(result dialect.Result, billed dialect.Usage, price int64, priced bool) {
 	estimated := !priced || !m.pricedExactly(billed) || m.call.Provider.Estimated(m.estimate, result)
+	for _, a := range m.accounts {
+		a.recordShadow(price, priced)
+	}
 	for _, accounts := range [][]*account{m.accounts, m.refunded} {
 		for _, a := range accounts {
 			if priced {

@@ -64,6 +64,9 @@ var Layers = []Layer{
 		{Package: "internal/spend",
 			Purpose: "the messages of the spend ledger",
 			Imports: "core/budget internal/money"},
+		{Package: "internal/shadow",
+			Purpose: "the messages and stored series of shadow mode",
+			Imports: "core/budget"},
 		{Package: "internal/impact",
 			Purpose: "the report of a replay or of shadow mode, and the smallest amount that denies nothing",
 			Imports: "core/budget"},
@@ -78,9 +81,10 @@ var Layers = []Layer{
 		{Package: "fsm",
 			Purpose: "the replicated state machine: commands, results, sessions, version gates, snapshots " +
 				"and the Raft adapter",
-			Imports: "core/access core/backup core/budget fsm/internal/... internal/direct " +
-				"internal/parts internal/spend internal/unreplicated lease trace",
-			Tests: "budget/zones client/admin spec/twin transport"},
+			Imports: "core/access core/backup core/budget fsm/internal/... " +
+				"internal/direct internal/parts internal/shadow internal/spend " +
+				"internal/unreplicated lease trace",
+			Tests: "budget/zones client/admin internal/impact spec/twin transport"},
 		{Package: "fsm/internal/ledger",
 			Purpose: "limits and their accounts: grants, refunds, debts, credits and retired limits",
 			Imports: "core/backup core/budget fsm/internal/accounts fsm/internal/calendar " +
@@ -90,6 +94,9 @@ var Layers = []Layer{
 			Purpose: "the spend ledger's reporters, holds and waiting requests",
 			Imports: "core/budget fsm/internal/codec fsm/internal/cow fsm/internal/ledger " +
 				"internal/spend lease"},
+		{Package: "fsm/internal/demand",
+			Purpose: "merges shadow reports into the peak demand on each account",
+			Imports: "core/budget fsm/internal/codec internal/impact internal/shadow"},
 		{Package: "fsm/internal/batches",
 			Purpose: "decided batches of direct decisions, until their clients confirm them",
 			Imports: "core/budget fsm/internal/codec fsm/internal/cow fsm/internal/ledger " +
@@ -107,7 +114,7 @@ var Layers = []Layer{
 			Imports: "core/access core/backup core/budget internal/money"},
 		{Package: "fsm/internal/usage",
 			Purpose: "the usage history: credits granted by budget, key, metric and hour",
-			Imports: "core/backup core/budget fsm/internal/codec fsm/internal/cow"},
+			Imports: "core/backup core/budget fsm/internal/codec fsm/internal/cow internal/shadow"},
 		{Package: "fsm/internal/keys",
 			Purpose: "the plans, blocks and overrides of keys, with their timers and capacity",
 			Imports: "core/budget fsm/internal/codec fsm/internal/cow"},
@@ -131,6 +138,9 @@ var Layers = []Layer{
 		{Package: "transport/wire",
 			Purpose: "converts between messages and Go types, for servers and clients",
 			Imports: "core/access core/budget internal/direct internal/parts lease transport/leasedv1"},
+		{Package: "internal/shadow/shadowwire",
+			Purpose: "converts shadow reports to and from protobuf",
+			Imports: "core/budget internal/shadow transport/leasedv1"},
 		{Package: "internal/spend/spendwire",
 			Purpose: "converts the spend ledger's messages to and from protobuf",
 			Imports: "core/budget internal/spend transport/leasedv1 transport/wire"},
@@ -154,8 +164,9 @@ var Layers = []Layer{
 			Purpose: "the gRPC server: identifies callers, validates and forwards requests, and makes no " +
 				"grant decisions",
 			Imports: "budget/zones core/access core/backup core/budget fsm internal/autonomy " +
-				"internal/certs internal/claims internal/direct internal/errtext internal/money " +
-				"internal/queuedepth internal/spend internal/spend/spendwire lease " +
+				"internal/certs internal/claims internal/direct internal/errtext " +
+				"internal/money internal/queuedepth internal/shadow " +
+				"internal/shadow/shadowwire internal/spend internal/spend/spendwire lease " +
 				"transport/internal/revision transport/leasedv1 transport/wire"},
 		{Package: "internal/browserguard",
 			Purpose: "rejects the HTTP requests of web pages: cross-origin ones and DNS rebinding"},
@@ -202,9 +213,10 @@ var Layers = []Layer{
 				"client/internal/outage client/internal/pipeline client/internal/recent " +
 				"client/internal/rpc client/internal/tentative core/budget internal/autonomy " +
 				"internal/confirmed internal/cost internal/direct internal/hierarchy " +
-				"internal/money internal/queuedepth internal/spend internal/spend/spendwire " +
-				"internal/spend/wallet internal/timetext lease sizing trace transport/leasedv1 " +
-				"transport/wire",
+				"internal/money internal/queuedepth internal/shadow internal/shadow/recorder " +
+				"internal/shadow/shadowwire internal/spend internal/spend/spendwire " +
+				"internal/spend/wallet internal/timetext lease sizing trace " +
+				"transport/leasedv1 transport/wire",
 			Tests: "budget client/clienttest client/internal/fake internal/admission"},
 		{Package: "client/admin",
 			Purpose: "administration of budgets, members and backups",
@@ -257,6 +269,12 @@ var Layers = []Layer{
 			Purpose: "keeps unreported spend on disk during an outage",
 			Imports: "internal/spend internal/spend/wallet",
 			Tests:   "client/admin client/clienttest core/budget"},
+		{Package: "internal/shadow/recorder",
+			Purpose: "collects and sends a client's shadow reports",
+			Imports: "core/budget internal/cost internal/shadow"},
+		{Package: "internal/shadow/summary",
+			Purpose: "builds the report of `leased shadow`",
+			Imports: "client/admin core/budget internal/hierarchy internal/impact internal/shadow"},
 		{Package: "internal/confirmed",
 			Purpose: "the changes that a client has made, which its next decision must see",
 			Imports: "core/budget"},
@@ -303,8 +321,9 @@ var Layers = []Layer{
 			Imports: "client client/admin core/access core/budget internal/accountkey " +
 				"internal/admission/firsthit internal/admission/inline internal/claims " +
 				"internal/confirmed internal/cost internal/errtext internal/hierarchy " +
-				"internal/overload internal/queuedepth internal/spend/wallet internal/timetext",
-			Tests: "client/clienttest internal/admission/admissiontest"},
+				"internal/overload internal/queuedepth internal/shadow/recorder " +
+				"internal/spend/wallet internal/timetext",
+			Tests: "client/clienttest internal/admission/admissiontest internal/shadow/summary"},
 		{Package: "internal/admission/firsthit",
 			Purpose: "fixed windows that start at a key's first hit",
 			Imports: "core/budget internal/accountkey"},
@@ -385,8 +404,8 @@ var Layers = []Layer{
 		{Package: "client/llm",
 			Purpose: "rate limiting for [LLM SDK requests](../llm/go-sdks.md)",
 			Imports: "client client/admin client/llm/dialect core/budget internal/metering internal/prices",
-			Tests: "client/internal/fake fsm internal/queuedepth test/provider " +
-				"transport/leasedv1 transport/wire"},
+			Tests: "client/internal/fake fsm internal/impact internal/queuedepth " +
+				"internal/shadow/summary test/provider transport/leasedv1 transport/wire"},
 		{Package: "client/llm/dialect",
 			Purpose: "interprets the requests, responses and rate limit errors of LLM providers",
 			Imports: "budget/yamlfile client/llm/internal/jsonscan"},
@@ -398,8 +417,8 @@ var Layers = []Layer{
 			Purpose: "estimates, admits and settles LLM requests, for `client/llm` and the gateway",
 			Imports: "client client/admin client/llm/dialect core/budget internal/admission " +
 				"internal/httpbody internal/metering/deferred internal/money internal/prices " +
-				"internal/queuedepth internal/spend internal/spend/wallet internal/timetext " +
-				"internal/websocket",
+				"internal/queuedepth internal/shadow/recorder internal/spend " +
+				"internal/spend/wallet internal/timetext internal/websocket",
 			Tests: "client/clienttest"},
 		{Package: "internal/metering/deferred",
 			Purpose: "keeps batch jobs and background responses reserved until they end",
@@ -511,13 +530,13 @@ var Layers = []Layer{
 				"internal/frontend/throttlekit/throttlekitv1 internal/testcluster test/provider " +
 				"transport/leasedv1"},
 		{Package: "cmd/leased/internal/budgetcmd",
-			Purpose: "the commands `budget`, `key`, `usage`, `replay`, `reserve` and `settle`",
-			Imports: "budget budget/spelling client client/admin cmd/leased/internal/cli " +
-				"cmd/leased/internal/display core/budget fsm internal/hierarchy " +
-				"internal/keycsv internal/keylookup internal/keyname internal/money " +
-				"internal/errtext internal/plan internal/timetext transport/wire " +
-				"budget/zones cmd/leased/internal/impactview internal/impact " +
-				"internal/replay internal/trafficlog",
+			Purpose: "the commands `budget`, `key`, `usage`, `replay`, `shadow`, `reserve` and `settle`",
+			Imports: "budget budget/spelling budget/zones client client/admin " +
+				"cmd/leased/internal/cli cmd/leased/internal/display " +
+				"cmd/leased/internal/impactview core/budget fsm internal/errtext " +
+				"internal/hierarchy internal/impact internal/keycsv internal/keylookup " +
+				"internal/keyname internal/money internal/plan internal/replay " +
+				"internal/shadow/summary internal/timetext internal/trafficlog transport/wire",
 			Tests: "cmd/leased/internal/clitest core/access internal/accountkey " +
 				"internal/overview internal/testcluster transport/leasedv1"},
 		{Package: "cmd/leased/internal/accesscmd",

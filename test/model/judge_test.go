@@ -56,7 +56,7 @@ func (w *world) judge(r *request) {
 			w.noteUsage(r)
 			w.judgeAllowed(r)
 		case client.Shadowed:
-			w.usageInexact = true
+			w.noteShadowUsage(r)
 			w.judgeShadowed(r)
 		default:
 			w.usageInexact = true

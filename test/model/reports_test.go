@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/client/admin"
 	"github.com/leased-io/leased/internal/spend"
 )
@@ -51,6 +52,31 @@ func (w *world) noteUsage(r *request) {
 			w.usage[s], seen[s] = append(w.usage[s], charge{request: r, weight: weight}), true
 		}
 	})
+}
+
+// noteShadowUsage is noteUsage for a request that only shadow mode has admitted.
+func (w *world) noteShadowUsage(r *request) {
+	if r.is(durable) { // it counts as reserved, however it is settled
+		w.usageInexact = true
+	} else {
+		w.noteUsage(r)
+	}
+}
+
+// noteLostShadowReports follows each step. A pending report may be lost if its client is cut off,
+// or if an edit replaces its limit or key.
+func (w *world) noteLostShadowReports() {
+	for _, r := range w.admitted {
+		if r.awaitsShadowReport() && (r.edits != w.edits() || !w.inSync(r.process, r.start)) {
+			r.reportLost, w.usageInexact = true, true
+		}
+	}
+}
+
+// awaitsShadowReport reports whether the request's usage may be known only to its client.
+func (r *request) awaitsShadowReport() bool {
+	return r.verdict == client.Shadowed && r.client == r.process.client &&
+		(r.is(reserves) || r.end.After(r.process.reportedUntil))
 }
 
 // checkUsage settles all local reservations, closes all limiters and reads the usage history. It

@@ -198,6 +198,7 @@ func (w *world) sleep(d time.Duration) {
 		w.judge(r)
 	}
 	w.expireOverrides(w.now())
+	w.noteLostShadowReports()
 	for _, p := range w.processes {
 		p.missedEdit = p.missedEdit && !w.inSync(p, time.Now())
 		if since := time.Now().Add(-parts.MaxRenewInterval - prompt); w.inSync(p, since) {

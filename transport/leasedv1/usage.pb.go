@@ -453,7 +453,9 @@ type GetUsageRequest struct {
 	// The approximate maximum number of rows. The default and the maximum are 5,000.
 	PageSize uint32 `protobuf:"varint,8,opt,name=page_size,json=pageSize,proto3" json:"page_size,omitempty"`
 	// The `next_cursor` of the previous page.
-	Cursor        string `protobuf:"bytes,9,opt,name=cursor,proto3" json:"cursor,omitempty"`
+	Cursor string `protobuf:"bytes,9,opt,name=cursor,proto3" json:"cursor,omitempty"`
+	// Whether to return the series of `leased shadow` instead of usage. It excludes `sum`.
+	Shadow        bool `protobuf:"varint,10,opt,name=shadow,proto3" json:"shadow,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -551,6 +553,13 @@ func (x *GetUsageRequest) GetCursor() string {
 	return ""
 }
 
+func (x *GetUsageRequest) GetShadow() bool {
+	if x != nil {
+		return x.Shadow
+	}
+	return false
+}
+
 // GetUsageResponse is one page of a usage history.
 type GetUsageResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -567,7 +576,9 @@ type GetUsageResponse struct {
 	// Whether usage that the request selects may be in rows marked `other`.
 	Incomplete bool `protobuf:"varint,6,opt,name=incomplete,proto3" json:"incomplete,omitempty"`
 	// The gaps of the history that overlap a selected period.
-	Gaps          []*UsageGap `protobuf:"bytes,7,rep,name=gaps,proto3" json:"gaps,omitempty"`
+	Gaps []*UsageGap `protobuf:"bytes,7,rep,name=gaps,proto3" json:"gaps,omitempty"`
+	// The request's `shadow`. A node of an older release leaves it unset.
+	Shadow        bool `protobuf:"varint,8,opt,name=shadow,proto3" json:"shadow,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -649,6 +660,13 @@ func (x *GetUsageResponse) GetGaps() []*UsageGap {
 		return x.Gaps
 	}
 	return nil
+}
+
+func (x *GetUsageResponse) GetShadow() bool {
+	if x != nil {
+		return x.Shadow
+	}
+	return false
 }
 
 // UsageGap is a time of which the history may lack usage.
@@ -806,6 +824,380 @@ func (x *UsageRow) GetEstimated() int64 {
 	return 0
 }
 
+// ReportShadowRequest is one report. Its times are on the client's monotonic clock.
+type ReportShadowRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// A random number that identifies the client.
+	Reporter uint64 `protobuf:"fixed64,1,opt,name=reporter,proto3" json:"reporter,omitempty"`
+	// The number of the report, from 1. The cluster ignores a number that is not higher than the last.
+	Seq uint64 `protobuf:"varint,2,opt,name=seq,proto3" json:"seq,omitempty"`
+	// The time of this attempt.
+	SentMillis int64 `protobuf:"varint,3,opt,name=sent_millis,json=sentMillis,proto3" json:"sent_millis,omitempty"`
+	// The requests, by account.
+	Entries       []*ShadowEntry `protobuf:"bytes,4,rep,name=entries,proto3" json:"entries,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReportShadowRequest) Reset() {
+	*x = ReportShadowRequest{}
+	mi := &file_transport_leasedv1_usage_proto_msgTypes[9]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReportShadowRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReportShadowRequest) ProtoMessage() {}
+
+func (x *ReportShadowRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_transport_leasedv1_usage_proto_msgTypes[9]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReportShadowRequest.ProtoReflect.Descriptor instead.
+func (*ReportShadowRequest) Descriptor() ([]byte, []int) {
+	return file_transport_leasedv1_usage_proto_rawDescGZIP(), []int{9}
+}
+
+func (x *ReportShadowRequest) GetReporter() uint64 {
+	if x != nil {
+		return x.Reporter
+	}
+	return 0
+}
+
+func (x *ReportShadowRequest) GetSeq() uint64 {
+	if x != nil {
+		return x.Seq
+	}
+	return 0
+}
+
+func (x *ReportShadowRequest) GetSentMillis() int64 {
+	if x != nil {
+		return x.SentMillis
+	}
+	return 0
+}
+
+func (x *ReportShadowRequest) GetEntries() []*ShadowEntry {
+	if x != nil {
+		return x.Entries
+	}
+	return nil
+}
+
+// ReportShadowResponse confirms a report.
+type ReportShadowResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReportShadowResponse) Reset() {
+	*x = ReportShadowResponse{}
+	mi := &file_transport_leasedv1_usage_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReportShadowResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReportShadowResponse) ProtoMessage() {}
+
+func (x *ReportShadowResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_transport_leasedv1_usage_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReportShadowResponse.ProtoReflect.Descriptor instead.
+func (*ReportShadowResponse) Descriptor() ([]byte, []int) {
+	return file_transport_leasedv1_usage_proto_rawDescGZIP(), []int{10}
+}
+
+// ShadowEntry sums up requests of one account.
+type ShadowEntry struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The name of the budget.
+	Budget string `protobuf:"bytes,1,opt,name=budget,proto3" json:"budget,omitempty"`
+	// The key, if the only label is "key".
+	Key string `protobuf:"bytes,2,opt,name=key,proto3" json:"key,omitempty"`
+	// The labels, instead of `key`.
+	Labels map[string]string `protobuf:"bytes,3,rep,name=labels,proto3" json:"labels,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// The time of the first request.
+	AtMillis int64 `protobuf:"varint,4,opt,name=at_millis,json=atMillis,proto3" json:"at_millis,omitempty"`
+	// The number of requests.
+	Requests int64 `protobuf:"varint,5,opt,name=requests,proto3" json:"requests,omitempty"`
+	// The requests that enforcement would have rejected.
+	Denied int64 `protobuf:"varint,6,opt,name=denied,proto3" json:"denied,omitempty"`
+	// The part of `denied` that is due to a block.
+	Blocked int64 `protobuf:"varint,7,opt,name=blocked,proto3" json:"blocked,omitempty"`
+	// The part of `denied` that had no response of the cluster.
+	Undecided int64 `protobuf:"varint,8,opt,name=undecided,proto3" json:"undecided,omitempty"`
+	// The requests of any key of the budget that the client could not report.
+	Dropped int64 `protobuf:"varint,9,opt,name=dropped,proto3" json:"dropped,omitempty"`
+	// The costs, by limit.
+	Draws         []*ShadowDraw `protobuf:"bytes,10,rep,name=draws,proto3" json:"draws,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ShadowEntry) Reset() {
+	*x = ShadowEntry{}
+	mi := &file_transport_leasedv1_usage_proto_msgTypes[11]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ShadowEntry) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ShadowEntry) ProtoMessage() {}
+
+func (x *ShadowEntry) ProtoReflect() protoreflect.Message {
+	mi := &file_transport_leasedv1_usage_proto_msgTypes[11]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ShadowEntry.ProtoReflect.Descriptor instead.
+func (*ShadowEntry) Descriptor() ([]byte, []int) {
+	return file_transport_leasedv1_usage_proto_rawDescGZIP(), []int{11}
+}
+
+func (x *ShadowEntry) GetBudget() string {
+	if x != nil {
+		return x.Budget
+	}
+	return ""
+}
+
+func (x *ShadowEntry) GetKey() string {
+	if x != nil {
+		return x.Key
+	}
+	return ""
+}
+
+func (x *ShadowEntry) GetLabels() map[string]string {
+	if x != nil {
+		return x.Labels
+	}
+	return nil
+}
+
+func (x *ShadowEntry) GetAtMillis() int64 {
+	if x != nil {
+		return x.AtMillis
+	}
+	return 0
+}
+
+func (x *ShadowEntry) GetRequests() int64 {
+	if x != nil {
+		return x.Requests
+	}
+	return 0
+}
+
+func (x *ShadowEntry) GetDenied() int64 {
+	if x != nil {
+		return x.Denied
+	}
+	return 0
+}
+
+func (x *ShadowEntry) GetBlocked() int64 {
+	if x != nil {
+		return x.Blocked
+	}
+	return 0
+}
+
+func (x *ShadowEntry) GetUndecided() int64 {
+	if x != nil {
+		return x.Undecided
+	}
+	return 0
+}
+
+func (x *ShadowEntry) GetDropped() int64 {
+	if x != nil {
+		return x.Dropped
+	}
+	return 0
+}
+
+func (x *ShadowEntry) GetDraws() []*ShadowDraw {
+	if x != nil {
+		return x.Draws
+	}
+	return nil
+}
+
+// ShadowDraw is what the requests of an entry drew on one limit.
+type ShadowDraw struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// A hash of the limit's budget, metric, kind and period.
+	Limit uint64 `protobuf:"fixed64,1,opt,name=limit,proto3" json:"limit,omitempty"`
+	// The requests that this limit would have denied.
+	Denied int64 `protobuf:"varint,2,opt,name=denied,proto3" json:"denied,omitempty"`
+	// The cost that was admitted without a grant.
+	Unmetered int64 `protobuf:"varint,3,opt,name=unmetered,proto3" json:"unmetered,omitempty"`
+	// The cost of all requests over time, in at most 256 samples.
+	Samples       []*ShadowSample `protobuf:"bytes,4,rep,name=samples,proto3" json:"samples,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ShadowDraw) Reset() {
+	*x = ShadowDraw{}
+	mi := &file_transport_leasedv1_usage_proto_msgTypes[12]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ShadowDraw) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ShadowDraw) ProtoMessage() {}
+
+func (x *ShadowDraw) ProtoReflect() protoreflect.Message {
+	mi := &file_transport_leasedv1_usage_proto_msgTypes[12]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ShadowDraw.ProtoReflect.Descriptor instead.
+func (*ShadowDraw) Descriptor() ([]byte, []int) {
+	return file_transport_leasedv1_usage_proto_rawDescGZIP(), []int{12}
+}
+
+func (x *ShadowDraw) GetLimit() uint64 {
+	if x != nil {
+		return x.Limit
+	}
+	return 0
+}
+
+func (x *ShadowDraw) GetDenied() int64 {
+	if x != nil {
+		return x.Denied
+	}
+	return 0
+}
+
+func (x *ShadowDraw) GetUnmetered() int64 {
+	if x != nil {
+		return x.Unmetered
+	}
+	return 0
+}
+
+func (x *ShadowDraw) GetSamples() []*ShadowSample {
+	if x != nil {
+		return x.Samples
+	}
+	return nil
+}
+
+// ShadowSample is the cost of requests that are at most one second apart.
+type ShadowSample struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The time of the first request.
+	FirstMillis int64 `protobuf:"varint,1,opt,name=first_millis,json=firstMillis,proto3" json:"first_millis,omitempty"`
+	// The time of the last request.
+	LastMillis int64 `protobuf:"varint,2,opt,name=last_millis,json=lastMillis,proto3" json:"last_millis,omitempty"`
+	// The sum of the costs.
+	Cost          int64 `protobuf:"varint,3,opt,name=cost,proto3" json:"cost,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ShadowSample) Reset() {
+	*x = ShadowSample{}
+	mi := &file_transport_leasedv1_usage_proto_msgTypes[13]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ShadowSample) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ShadowSample) ProtoMessage() {}
+
+func (x *ShadowSample) ProtoReflect() protoreflect.Message {
+	mi := &file_transport_leasedv1_usage_proto_msgTypes[13]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ShadowSample.ProtoReflect.Descriptor instead.
+func (*ShadowSample) Descriptor() ([]byte, []int) {
+	return file_transport_leasedv1_usage_proto_rawDescGZIP(), []int{13}
+}
+
+func (x *ShadowSample) GetFirstMillis() int64 {
+	if x != nil {
+		return x.FirstMillis
+	}
+	return 0
+}
+
+func (x *ShadowSample) GetLastMillis() int64 {
+	if x != nil {
+		return x.LastMillis
+	}
+	return 0
+}
+
+func (x *ShadowSample) GetCost() int64 {
+	if x != nil {
+		return x.Cost
+	}
+	return 0
+}
+
 var File_transport_leasedv1_usage_proto protoreflect.FileDescriptor
 
 const file_transport_leasedv1_usage_proto_rawDesc = "" +
@@ -845,7 +1237,7 @@ const file_transport_leasedv1_usage_proto_rawDesc = "" +
 	"\x05spent\x18\x06 \x01(\x03R\x05spent\x12\x16\n" +
 	"\x06leased\x18\a \x01(\x03R\x06leased\x12\x12\n" +
 	"\x04left\x18\b \x01(\x03R\x04left\x12\x12\n" +
-	"\x04debt\x18\t \x01(\x03R\x04debt\"\x80\x02\n" +
+	"\x04debt\x18\t \x01(\x03R\x04debt\"\x98\x02\n" +
 	"\x0fGetUsageRequest\x12\x16\n" +
 	"\x06budget\x18\x01 \x01(\tR\x06budget\x12(\n" +
 	"\x04keys\x18\x02 \x01(\v2\x14.leased.v1.KeyFilterR\x04keys\x12\x10\n" +
@@ -855,7 +1247,9 @@ const file_transport_leasedv1_usage_proto_rawDesc = "" +
 	"\tfrom_unix\x18\x06 \x01(\x03R\bfromUnix\x12\x17\n" +
 	"\ato_unix\x18\a \x01(\x03R\x06toUnix\x12\x1b\n" +
 	"\tpage_size\x18\b \x01(\rR\bpageSize\x12\x16\n" +
-	"\x06cursor\x18\t \x01(\tR\x06cursor\"\x84\x02\n" +
+	"\x06cursor\x18\t \x01(\tR\x06cursor\x12\x16\n" +
+	"\x06shadow\x18\n" +
+	" \x01(\bR\x06shadow\"\x9c\x02\n" +
 	"\x10GetUsageResponse\x12'\n" +
 	"\x04rows\x18\x01 \x03(\v2\x13.leased.v1.UsageRowR\x04rows\x12\x1f\n" +
 	"\vnext_cursor\x18\x02 \x01(\tR\n" +
@@ -867,7 +1261,8 @@ const file_transport_leasedv1_usage_proto_rawDesc = "" +
 	"\n" +
 	"incomplete\x18\x06 \x01(\bR\n" +
 	"incomplete\x12'\n" +
-	"\x04gaps\x18\a \x03(\v2\x13.leased.v1.UsageGapR\x04gaps\"p\n" +
+	"\x04gaps\x18\a \x03(\v2\x13.leased.v1.UsageGapR\x04gaps\x12\x16\n" +
+	"\x06shadow\x18\b \x01(\bR\x06shadow\"p\n" +
 	"\bUsageGap\x12(\n" +
 	"\x10from_unix_millis\x18\x01 \x01(\x03R\x0efromUnixMillis\x12$\n" +
 	"\x0eto_unix_millis\x18\x02 \x01(\x03R\ftoUnixMillis\x12\x14\n" +
@@ -879,10 +1274,44 @@ const file_transport_leasedv1_usage_proto_rawDesc = "" +
 	"\x06metric\x18\x03 \x01(\tR\x06metric\x12\x12\n" +
 	"\x04used\x18\x04 \x01(\x03R\x04used\x12\x14\n" +
 	"\x05other\x18\x05 \x01(\bR\x05other\x12\x1c\n" +
-	"\testimated\x18\x06 \x01(\x03R\testimated2\x9d\x01\n" +
+	"\testimated\x18\x06 \x01(\x03R\testimated\"\x96\x01\n" +
+	"\x13ReportShadowRequest\x12\x1a\n" +
+	"\breporter\x18\x01 \x01(\x06R\breporter\x12\x10\n" +
+	"\x03seq\x18\x02 \x01(\x04R\x03seq\x12\x1f\n" +
+	"\vsent_millis\x18\x03 \x01(\x03R\n" +
+	"sentMillis\x120\n" +
+	"\aentries\x18\x04 \x03(\v2\x16.leased.v1.ShadowEntryR\aentries\"\x16\n" +
+	"\x14ReportShadowResponse\"\xfe\x02\n" +
+	"\vShadowEntry\x12\x16\n" +
+	"\x06budget\x18\x01 \x01(\tR\x06budget\x12\x10\n" +
+	"\x03key\x18\x02 \x01(\tR\x03key\x12:\n" +
+	"\x06labels\x18\x03 \x03(\v2\".leased.v1.ShadowEntry.LabelsEntryR\x06labels\x12\x1b\n" +
+	"\tat_millis\x18\x04 \x01(\x03R\batMillis\x12\x1a\n" +
+	"\brequests\x18\x05 \x01(\x03R\brequests\x12\x16\n" +
+	"\x06denied\x18\x06 \x01(\x03R\x06denied\x12\x18\n" +
+	"\ablocked\x18\a \x01(\x03R\ablocked\x12\x1c\n" +
+	"\tundecided\x18\b \x01(\x03R\tundecided\x12\x18\n" +
+	"\adropped\x18\t \x01(\x03R\adropped\x12+\n" +
+	"\x05draws\x18\n" +
+	" \x03(\v2\x15.leased.v1.ShadowDrawR\x05draws\x1a9\n" +
+	"\vLabelsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x8b\x01\n" +
+	"\n" +
+	"ShadowDraw\x12\x14\n" +
+	"\x05limit\x18\x01 \x01(\x06R\x05limit\x12\x16\n" +
+	"\x06denied\x18\x02 \x01(\x03R\x06denied\x12\x1c\n" +
+	"\tunmetered\x18\x03 \x01(\x03R\tunmetered\x121\n" +
+	"\asamples\x18\x04 \x03(\v2\x17.leased.v1.ShadowSampleR\asamples\"f\n" +
+	"\fShadowSample\x12!\n" +
+	"\ffirst_millis\x18\x01 \x01(\x03R\vfirstMillis\x12\x1f\n" +
+	"\vlast_millis\x18\x02 \x01(\x03R\n" +
+	"lastMillis\x12\x12\n" +
+	"\x04cost\x18\x03 \x01(\x03R\x04cost2\xee\x01\n" +
 	"\x05Usage\x12O\n" +
 	"\fListAccounts\x12\x1e.leased.v1.ListAccountsRequest\x1a\x1f.leased.v1.ListAccountsResponse\x12C\n" +
-	"\bGetUsage\x12\x1a.leased.v1.GetUsageRequest\x1a\x1b.leased.v1.GetUsageResponseB9Z7github.com/leased-io/leased/transport/leasedv1;leasedv1b\x06proto3"
+	"\bGetUsage\x12\x1a.leased.v1.GetUsageRequest\x1a\x1b.leased.v1.GetUsageResponse\x12O\n" +
+	"\fReportShadow\x12\x1e.leased.v1.ReportShadowRequest\x1a\x1f.leased.v1.ReportShadowResponseB9Z7github.com/leased-io/leased/transport/leasedv1;leasedv1b\x06proto3"
 
 var (
 	file_transport_leasedv1_usage_proto_rawDescOnce sync.Once
@@ -896,7 +1325,7 @@ func file_transport_leasedv1_usage_proto_rawDescGZIP() []byte {
 	return file_transport_leasedv1_usage_proto_rawDescData
 }
 
-var file_transport_leasedv1_usage_proto_msgTypes = make([]protoimpl.MessageInfo, 10)
+var file_transport_leasedv1_usage_proto_msgTypes = make([]protoimpl.MessageInfo, 16)
 var file_transport_leasedv1_usage_proto_goTypes = []any{
 	(*KeyFilter)(nil),            // 0: leased.v1.KeyFilter
 	(*ListAccountsRequest)(nil),  // 1: leased.v1.ListAccountsRequest
@@ -907,25 +1336,37 @@ var file_transport_leasedv1_usage_proto_goTypes = []any{
 	(*GetUsageResponse)(nil),     // 6: leased.v1.GetUsageResponse
 	(*UsageGap)(nil),             // 7: leased.v1.UsageGap
 	(*UsageRow)(nil),             // 8: leased.v1.UsageRow
-	nil,                          // 9: leased.v1.KeyFilter.LabelsEntry
+	(*ReportShadowRequest)(nil),  // 9: leased.v1.ReportShadowRequest
+	(*ReportShadowResponse)(nil), // 10: leased.v1.ReportShadowResponse
+	(*ShadowEntry)(nil),          // 11: leased.v1.ShadowEntry
+	(*ShadowDraw)(nil),           // 12: leased.v1.ShadowDraw
+	(*ShadowSample)(nil),         // 13: leased.v1.ShadowSample
+	nil,                          // 14: leased.v1.KeyFilter.LabelsEntry
+	nil,                          // 15: leased.v1.ShadowEntry.LabelsEntry
 }
 var file_transport_leasedv1_usage_proto_depIdxs = []int32{
-	9, // 0: leased.v1.KeyFilter.labels:type_name -> leased.v1.KeyFilter.LabelsEntry
-	0, // 1: leased.v1.ListAccountsRequest.keys:type_name -> leased.v1.KeyFilter
-	3, // 2: leased.v1.ListAccountsResponse.accounts:type_name -> leased.v1.KeyAccount
-	4, // 3: leased.v1.KeyAccount.limits:type_name -> leased.v1.KeyAccountLimit
-	0, // 4: leased.v1.GetUsageRequest.keys:type_name -> leased.v1.KeyFilter
-	8, // 5: leased.v1.GetUsageResponse.rows:type_name -> leased.v1.UsageRow
-	7, // 6: leased.v1.GetUsageResponse.gaps:type_name -> leased.v1.UsageGap
-	1, // 7: leased.v1.Usage.ListAccounts:input_type -> leased.v1.ListAccountsRequest
-	5, // 8: leased.v1.Usage.GetUsage:input_type -> leased.v1.GetUsageRequest
-	2, // 9: leased.v1.Usage.ListAccounts:output_type -> leased.v1.ListAccountsResponse
-	6, // 10: leased.v1.Usage.GetUsage:output_type -> leased.v1.GetUsageResponse
-	9, // [9:11] is the sub-list for method output_type
-	7, // [7:9] is the sub-list for method input_type
-	7, // [7:7] is the sub-list for extension type_name
-	7, // [7:7] is the sub-list for extension extendee
-	0, // [0:7] is the sub-list for field type_name
+	14, // 0: leased.v1.KeyFilter.labels:type_name -> leased.v1.KeyFilter.LabelsEntry
+	0,  // 1: leased.v1.ListAccountsRequest.keys:type_name -> leased.v1.KeyFilter
+	3,  // 2: leased.v1.ListAccountsResponse.accounts:type_name -> leased.v1.KeyAccount
+	4,  // 3: leased.v1.KeyAccount.limits:type_name -> leased.v1.KeyAccountLimit
+	0,  // 4: leased.v1.GetUsageRequest.keys:type_name -> leased.v1.KeyFilter
+	8,  // 5: leased.v1.GetUsageResponse.rows:type_name -> leased.v1.UsageRow
+	7,  // 6: leased.v1.GetUsageResponse.gaps:type_name -> leased.v1.UsageGap
+	11, // 7: leased.v1.ReportShadowRequest.entries:type_name -> leased.v1.ShadowEntry
+	15, // 8: leased.v1.ShadowEntry.labels:type_name -> leased.v1.ShadowEntry.LabelsEntry
+	12, // 9: leased.v1.ShadowEntry.draws:type_name -> leased.v1.ShadowDraw
+	13, // 10: leased.v1.ShadowDraw.samples:type_name -> leased.v1.ShadowSample
+	1,  // 11: leased.v1.Usage.ListAccounts:input_type -> leased.v1.ListAccountsRequest
+	5,  // 12: leased.v1.Usage.GetUsage:input_type -> leased.v1.GetUsageRequest
+	9,  // 13: leased.v1.Usage.ReportShadow:input_type -> leased.v1.ReportShadowRequest
+	2,  // 14: leased.v1.Usage.ListAccounts:output_type -> leased.v1.ListAccountsResponse
+	6,  // 15: leased.v1.Usage.GetUsage:output_type -> leased.v1.GetUsageResponse
+	10, // 16: leased.v1.Usage.ReportShadow:output_type -> leased.v1.ReportShadowResponse
+	14, // [14:17] is the sub-list for method output_type
+	11, // [11:14] is the sub-list for method input_type
+	11, // [11:11] is the sub-list for extension type_name
+	11, // [11:11] is the sub-list for extension extendee
+	0,  // [0:11] is the sub-list for field type_name
 }
 
 func init() { file_transport_leasedv1_usage_proto_init() }
@@ -939,7 +1380,7 @@ func file_transport_leasedv1_usage_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_transport_leasedv1_usage_proto_rawDesc), len(file_transport_leasedv1_usage_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   10,
+			NumMessages:   16,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

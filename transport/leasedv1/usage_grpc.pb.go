@@ -23,6 +23,7 @@ const _ = grpc.SupportPackageIsVersion9
 const (
 	Usage_ListAccounts_FullMethodName = "/leased.v1.Usage/ListAccounts"
 	Usage_GetUsage_FullMethodName     = "/leased.v1.Usage/GetUsage"
+	Usage_ReportShadow_FullMethodName = "/leased.v1.Usage/ReportShadow"
 )
 
 // UsageClient is the client API for Usage service.
@@ -37,6 +38,9 @@ type UsageClient interface {
 	// GetUsage returns one page of a budget's usage history, in order of time. The history starts
 	// with cluster version 7.
 	GetUsage(ctx context.Context, in *GetUsageRequest, opts ...grpc.CallOption) (*GetUsageResponse, error)
+	// ReportShadow adds a client's requests in shadow mode to the usage history. It skips entries
+	// without the lease permission, and needs cluster version 8.
+	ReportShadow(ctx context.Context, in *ReportShadowRequest, opts ...grpc.CallOption) (*ReportShadowResponse, error)
 }
 
 type usageClient struct {
@@ -67,6 +71,16 @@ func (c *usageClient) GetUsage(ctx context.Context, in *GetUsageRequest, opts ..
 	return out, nil
 }
 
+func (c *usageClient) ReportShadow(ctx context.Context, in *ReportShadowRequest, opts ...grpc.CallOption) (*ReportShadowResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ReportShadowResponse)
+	err := c.cc.Invoke(ctx, Usage_ReportShadow_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 // UsageServer is the server API for Usage service.
 // All implementations must embed UnimplementedUsageServer
 // for forward compatibility.
@@ -79,6 +93,9 @@ type UsageServer interface {
 	// GetUsage returns one page of a budget's usage history, in order of time. The history starts
 	// with cluster version 7.
 	GetUsage(context.Context, *GetUsageRequest) (*GetUsageResponse, error)
+	// ReportShadow adds a client's requests in shadow mode to the usage history. It skips entries
+	// without the lease permission, and needs cluster version 8.
+	ReportShadow(context.Context, *ReportShadowRequest) (*ReportShadowResponse, error)
 	mustEmbedUnimplementedUsageServer()
 }
 
@@ -94,6 +111,9 @@ func (UnimplementedUsageServer) ListAccounts(context.Context, *ListAccountsReque
 }
 func (UnimplementedUsageServer) GetUsage(context.Context, *GetUsageRequest) (*GetUsageResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method GetUsage not implemented")
+}
+func (UnimplementedUsageServer) ReportShadow(context.Context, *ReportShadowRequest) (*ReportShadowResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ReportShadow not implemented")
 }
 func (UnimplementedUsageServer) mustEmbedUnimplementedUsageServer() {}
 func (UnimplementedUsageServer) testEmbeddedByValue()               {}
@@ -152,6 +172,24 @@ func _Usage_GetUsage_Handler(srv interface{}, ctx context.Context, dec func(inte
 	return interceptor(ctx, in, info, handler)
 }
 
+func _Usage_ReportShadow_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ReportShadowRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(UsageServer).ReportShadow(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Usage_ReportShadow_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(UsageServer).ReportShadow(ctx, req.(*ReportShadowRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 // Usage_ServiceDesc is the grpc.ServiceDesc for Usage service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -166,6 +204,10 @@ var Usage_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "GetUsage",
 			Handler:    _Usage_GetUsage_Handler,
+		},
+		{
+			MethodName: "ReportShadow",
+			Handler:    _Usage_ReportShadow_Handler,
 		},
 	},
 	Streams:  []grpc.StreamDesc{},

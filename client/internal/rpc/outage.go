@@ -36,6 +36,13 @@ func (c *Cluster) Attempt(ctx context.Context, call func(context.Context, *Node)
 	return err
 }
 
+// CallInBackground is Call without the Detector, for a call that must not affect any decision.
+func (c *Cluster) CallInBackground(
+	ctx context.Context, call func(context.Context, *Node) error,
+) error {
+	return c.retry(ctx, func(ctx context.Context) error { return c.attempt(ctx, call) })
+}
+
 // Probe makes one attempt to read a budget, which needs a leader with a quorum and writes nothing.
 // The name must be well-formed.
 func (c *Cluster) Probe(budget string) {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/fsm/internal/cow"
+	"github.com/leased-io/leased/internal/shadow"
 )
 
 // day is one UTC day of a budget's usage, stored by column: each key has a row number for the day,
@@ -120,6 +121,9 @@ func (d *day) dropKeys() {
 	d.keys, d.textBytes, d.full = cow.Keys{}, 0, true
 	for i := range d.series {
 		r := &d.series[i]
+		if shadow.IsPeak(r.metric) {
+			r.total = r.largest()
+		}
 		r.other, r.pages = r.total, nil
 		r.estimated.other, r.estimated.pages = r.estimated.total, nil
 	}
@@ -154,6 +158,15 @@ func (r *column) at(row int32) budget.Credits {
 		return r.pages[i].used[row%pageLen]
 	}
 	return 0
+}
+
+// largest returns the largest value of the column.
+func (r *column) largest() budget.Credits {
+	n := r.other
+	for row := range int32(len(r.pages) * pageLen) {
+		n = max(n, r.at(row))
+	}
+	return n
 }
 
 // add adds n to a row, and returns by how many bytes the column grew. Usage saturates at 0 and at

@@ -5,6 +5,8 @@
 // bounds, and the gaps that a restore or a recovery has left. It also owns their layout in
 // snapshots, and their conversion to and from backup records.
 //
+// The data of shadow mode is stored as additional metrics, which only Query.Shadow selects.
+//
 // Hours are labelled by the leader's wall clock, but retention is measured in cluster time. A wrong
 // wall clock therefore records usage under a wrong hour, but never expires any.
 //

@@ -11,6 +11,7 @@ import (
 
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/fsm/internal/cow"
+	"github.com/leased-io/leased/internal/shadow"
 )
 
 // Period is the resolution of a usage report.
@@ -35,6 +36,8 @@ type Query struct {
 	// Match, if set, further selects keys. It is called under the state's lock, and excludes Sum.
 	Match  func(key string) bool
 	Metric string // empty selects all metrics
+	// Shadow selects the series of package shadow instead of usage.
+	Shadow bool
 	By     Period
 	// From and To select the periods that overlap [From, To). A zero time is no bound.
 	From, To time.Time
@@ -134,6 +137,8 @@ func (q Query) Validate() error {
 		return fmt.Errorf("prefix: is %.40q, must be empty with a key", q.Prefix)
 	case q.Sum && (q.Key+q.Prefix != "" || q.Match != nil):
 		return errors.New("sum: is set, must not be set with a key, a prefix or labels")
+	case q.Sum && q.Shadow:
+		return errors.New("sum: is set, must not be set with shadow")
 	case !q.From.IsZero() && !q.To.IsZero() && !q.From.Before(q.To):
 		return fmt.Errorf("to: is %s, must be after from, %s",
 			q.To.Format(time.RFC3339), q.From.Format(time.RFC3339))
@@ -247,5 +252,6 @@ func (q Query) selects(d *day, r *series) bool {
 		hours = hoursPerDay
 	}
 	return (r.hour == wholeDay) == (q.By == ByDay) && (q.Metric == "" || q.Metric == r.metric) &&
+		shadow.IsSeries(r.metric) == q.Shadow &&
 		(first + hours).start().After(q.From) && (q.To.IsZero() || first.start().Before(q.To))
 }

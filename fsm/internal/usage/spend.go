@@ -12,10 +12,27 @@ import (
 //
 // Record does nothing if the clock is not set, or if the budget neither exists nor has a history.
 func (s *Store) Record(c Cell, used, estimated budget.Credits, budgets Lookup) {
+	s.update(c, used >= 0, budgets, func(h *history, d *day, r *series, row int32) {
+		s.addToColumn(h, d, &r.column, row, used)
+		s.addToColumn(h, d, &r.estimated, row, estimated)
+	})
+}
+
+// Raise is Record for a series of peaks. It raises a cell and its day to at least n.
+func (s *Store) Raise(c Cell, n budget.Credits, budgets Lookup) {
+	s.update(c, true, budgets, func(h *history, d *day, r *series, row int32) {
+		s.addToColumn(h, d, &r.column, row, max(0, n-r.at(row)))
+	})
+}
+
+// update calls change for the daily and the hourly series of a cell, if they are retained.
+func (s *Store) update(
+	c Cell, create bool, budgets Lookup, change func(h *history, d *day, r *series, row int32),
+) {
 	if s.hour == 0 || c.Hour <= 0 {
 		return
 	}
-	if used >= 0 {
+	if create {
 		s.openCell(c, budgets)
 	}
 	h := s.histories[c.Budget]
@@ -33,8 +50,7 @@ func (s *Store) Record(c Cell, used, estimated budget.Credits, budgets Lookup) {
 	}
 	for _, period := range []int8{wholeDay, c.Hour.ofDay()} {
 		if j := d.findSeries(c.Metric, period); j >= 0 {
-			s.addToColumn(h, d, &d.series[j].column, row, used)
-			s.addToColumn(h, d, &d.series[j].estimated, row, estimated)
+			change(h, d, &d.series[j], row)
 		}
 	}
 }

@@ -17,6 +17,7 @@ type Reservation struct {
 	amount   budget.Credits
 	admitted moment               // set without a hold
 	settled  func(budget.Credits) // see Policy.Decide
+	cause    error                // why it has no hold
 	done     bool                 // guarded by the Reporter's mu
 }
 

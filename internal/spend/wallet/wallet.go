@@ -125,10 +125,13 @@ func (w *Wallet) Reserve(ctx context.Context, q Request) (*Reservation, error) {
 		return nil, err
 	case res == nil:
 		res = w.Unreserved(q.Amount)
-		res.settled = settle
+		res.settled, res.cause = settle, cause
 	}
 	return res, nil
 }
+
+// Cause returns why the policy had to admit the request without a hold, or nil.
+func (res *Reservation) Cause() error { return res.cause }
 
 // Supported reports false while the cluster is known to have no spend ledger.
 func (w *Wallet) Supported() bool { return !w.Reporter.unsupported.Load() }

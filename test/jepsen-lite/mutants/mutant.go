@@ -82,7 +82,7 @@ func All() []Mutant {
 		llmStreamMutants, webMutants, outageMutants, amountMutants, priceMutants,
 		creditMutants, accountingMutants, configMutants, jobMutants, localMutants,
 		spendSimulationMutants,
-		jointMutants, confirmedMutants, schemaMutants,
+		jointMutants, shadowMutants, confirmedMutants, schemaMutants,
 		regionalSimMutants, spendWatchMutants, trafficLogMutants,
 		queueDepthMutants,
 		historyMutants, replicaMutants, readMutants, failoverMutants, harmlessMutants,

@@ -12,7 +12,7 @@ const budgetsFile = "../../testdata/budgets.yaml"
 var (
 	program = clitest.Program(func(endpoints string) *cobra.Command {
 		return cli.NewRoot(NewBudget(endpoints), NewKey(endpoints), NewUsage(endpoints),
-			NewReserve(endpoints), NewSettle(endpoints), NewReplay())
+			NewReserve(endpoints), NewSettle(endpoints), NewReplay(), NewShadow(endpoints))
 	})
 	leased = program.Run
 	expect = program.Expect

@@ -15,6 +15,7 @@ var (
 	program = clitest.Program(func(endpoints string) *cobra.Command {
 		return cli.NewRoot(NewCluster(endpoints), NewStatus(endpoints), NewDoctor(endpoints),
 			budgetcmd.NewBudget(endpoints), budgetcmd.NewKey(endpoints), budgetcmd.NewUsage(endpoints),
+			budgetcmd.NewShadow(endpoints),
 			budgetcmd.NewReserve(endpoints), budgetcmd.NewSettle(endpoints), accesscmd.NewAudit(endpoints))
 	})
 	leased = program.Run
