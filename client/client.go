@@ -331,10 +331,11 @@ func (c *Client) Close(ctx context.Context) error {
 	)
 	for l := range limiters {
 		closing.Go(func() {
-			err := l.Close(ctx)
-			mu.Lock()
-			defer mu.Unlock()
-			errs = append(errs, err)
+			if err := l.Close(ctx); err != nil {
+				mu.Lock()
+				defer mu.Unlock()
+				errs = append(errs, err)
+			}
 		})
 	}
 	closing.Go(func() { c.depth.Close(ctx) })
@@ -349,6 +350,9 @@ func (c *Client) Close(ctx context.Context) error {
 	c.detector.Close()
 	c.scheduler.close()
 	c.observer.close()
+	if len(errs) > maxCloseErrors {
+		errs = append(errs[:maxCloseErrors:maxCloseErrors], omittedErrors(errs[maxCloseErrors:]))
+	}
 	return errors.Join(append(errs, unreported)...)
 }
 

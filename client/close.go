@@ -23,7 +23,15 @@ const (
 	closeGrace = time.Second
 	// returnTimeout bounds one attempt to give back, so that closeTime has room for other nodes.
 	returnTimeout = closeTime / 4
+	// maxCloseErrors bounds the limiters that the error of Client.Close lists. In an outage, all fail.
+	maxCloseErrors = 5
 )
+
+// omittedErrors are errors that a message only counts. errors.Is and errors.As still match them.
+type omittedErrors []error
+
+func (e omittedErrors) Error() string   { return fmt.Sprintf("and %d more", len(e)) }
+func (e omittedErrors) Unwrap() []error { return e }
 
 // closingContext returns the context of a Close: it ends with ctx, but not before closeGrace, and
 // after most.

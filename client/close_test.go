@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"errors"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -200,4 +201,21 @@ func TestCloseGivesBackAfterItsContextHasEnded(t *testing.T) {
 			})
 		})
 	}
+}
+
+// The error of Client.Close used to have a line for each limiter.
+func TestCloseErrorIsBounded(t *testing.T) {
+	bubble(t, 1, func(t *testing.T, f *fake.Cluster, c *Client) {
+		f.Put("llm", perMinute("requests", 100_000))
+		for range maxCloseErrors + 20 {
+			open(t, c, "llm")
+		}
+		f.Blackhole(true)
+		err := c.Close(t.Context())
+		wantErr(t, err, ErrUnavailable)
+		lines := strings.Split(err.Error(), "\n")
+		if len(lines) != maxCloseErrors+1 || lines[maxCloseErrors] != "and 20 more" {
+			t.Errorf("got %q, want %d errors and the number of the others", lines, maxCloseErrors)
+		}
+	})
 }
