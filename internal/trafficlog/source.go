@@ -22,6 +22,7 @@ type source struct {
 
 	timeField   string
 	timeCells   []int
+	timeAliases []int // the cells to try if timeCells are empty
 	times       timeParser
 	newestFirst bool
 	columns     []column
@@ -65,12 +66,29 @@ func newSource(in *input, o Options) (*source, error) {
 		if s.timeCells, err = s.indexes(fields); err != nil {
 			return nil, err
 		}
+		if l.Format == FormatJSON && o.TimeField == "" {
+			s.timeAliases = s.findTimeAliases()
+		}
 		_ = s.sampleTimes() // learns the order of day and month, which the first lines may not show
 		if err = s.sampleTimes(); err == nil {
 			return s, nil
 		}
 	}
 	return nil, err
+}
+
+// findTimeAliases returns the cells of the sample's time fields, because each JSON object may use
+// another one. Relative times must have the same unit, and request_time may be a duration.
+func (s *source) findTimeAliases() (cells []int) {
+	for _, name := range timeNames {
+		for _, field := range findField(s.Fields, name) {
+			unit := s.times.relativeUnit
+			if unit == 0 || unit == impliedUnit(field, s.Fields) && !strings.HasPrefix(name, "request") {
+				cells = append(cells, s.parser.index(field))
+			}
+		}
+	}
+	return cells
 }
 
 // sampleTimes finds the start and direction of the file. It fails if the sample has no time.
@@ -144,6 +162,9 @@ func (s *source) readTime(cells [][]byte) (int64, *lineError) {
 		s.scratch = append(append(s.scratch, cellAt(cells, i)...), ' ')
 	}
 	text := bytes.TrimSpace(s.scratch)
+	if len(text) == 0 {
+		text = bytes.TrimSpace(firstValue(cells, s.timeAliases))
+	}
 	if len(text) == 0 {
 		return 0, errNoTime
 	}

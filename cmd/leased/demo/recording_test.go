@@ -147,6 +147,9 @@ func TestReleasedFormats(t *testing.T) {
 	}
 	check("time_s,tokens_in,tokens_out\n-30,4000,2\n3e1,3,4\n")
 	const object = `{"ts_s": 0, "tokens_in": 4000, "tokens_out": 2}`
+	check(object + "\n" + `{"time_s": 60, "tokens_in": 3, "tokens_out": 4}`)
+	check(`{"ts": 1700000000, "tokens_in": 4000, "tokens_out": 2}` + "\n" +
+		`{"timestamp": 1700000060, "tokens_in": 3, "tokens_out": 4}`)
 	check(object + `{"ts_s": 60, "tokens_in": 3, "tokens_out": 4}`)
 	check(object + "\n" + `{"ts_s": 60, "prompt_tokens": 3, "completion_tokens": 4}`)
 }
@@ -209,6 +212,8 @@ func TestBadRecordings(t *testing.T) {
 			"the file is a workbook or a ZIP archive: save it as CSV, or extract it"},
 		"zeros":        {strings.Repeat("\x00", 1000), "the file is not UTF-8.*"},
 		"other object": {`{"a": 1}`, "no time field among a"},
+		"two units": {`{"ts_s": 1, "tokens_in": 1, "tokens_out": 2}` + "\n" +
+			`{"ts_ms": 2000, "tokens_in": 1, "tokens_out": 2}`, "line 2: time is missing.*"},
 		"cut off": {`[{"ts_s": 1, "input_tokens": 1, "output_tokens": 2}, {"ts_s"`,
 			"line 1: not a complete JSON object.*"},
 	} {
