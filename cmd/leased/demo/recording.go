@@ -60,7 +60,7 @@ func (e recordingError) Error() string {
 // readRequests returns the requests that have tokens, in order, with times relative to the first.
 func readRequests(r io.Reader) (requests []Request, notes []string, err error) {
 	log, err := trafficlog.Open([]string{"-"}, r,
-		trafficlog.Options{Strict: true, SortBuffer: maxRequests, Zone: time.UTC})
+		trafficlog.Options{Strict: true, SortBuffer: maxRequests})
 	if err != nil {
 		return nil, nil, err
 	}
@@ -102,7 +102,9 @@ func readRequests(r io.Reader) (requests []Request, notes []string, err error) {
 		notes = append(notes, fmt.Sprintf("%d requests with 0 tokens are skipped", empty))
 	}
 	for _, note := range log.Summary().Notes {
-		notes = append(notes, withoutFileName.Replace(note))
+		if !strings.Contains(note, "--time-zone") { // the demo uses only the gaps between requests
+			notes = append(notes, withoutFileName.Replace(note))
+		}
 	}
 	return requests, notes, nil
 }
