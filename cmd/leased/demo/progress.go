@@ -52,6 +52,11 @@ func phaseLines(plan []step, phases []Phase, failover *FailoverReport, running b
 			break
 		}
 		lines = append(lines, totalsLine(p))
+		if name == phaseFailover && failover != nil && p.Requests.Denied > 0 {
+			lines = append(lines,
+				"   A failover can cause denials: the current window is extended by the pause,",
+				"   but its limit stays the same.")
+		}
 	}
 	return lines
 }
@@ -115,11 +120,16 @@ func failoverLines(f *FailoverReport) []string {
 	case f.PauseSec == 0:
 		return []string{"   No node granted a lease after " + f.Killed + " was killed."}
 	}
-	return []string{
+	lines := []string{
 		fmt.Sprintf("   A new leader granted leases %s after %s was killed.", latency(f.PauseSec),
 			f.Killed),
 		fmt.Sprintf("   %s in that pause: %s admitted at once, %s after a wait",
 			plural(f.InPause.Offered, "request"), Grouped(f.AdmittedLocally),
 			Grouped(f.InPause.Admitted-f.AdmittedLocally)),
 	}
+	if q := f.InPause; q.Admitted < q.Offered {
+		lines = append(lines, fmt.Sprintf("   (the rest: %s denied, %s failed)",
+			Grouped(q.Denied), Grouped(q.Failed)))
+	}
+	return lines
 }

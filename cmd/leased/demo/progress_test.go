@@ -35,7 +35,10 @@ func TestPhaseLines(t *testing.T) {
 3. Failover: the leader is killed, with 200 limiters at 80 % load
    A new leader granted leases 800.0 ms after n2 was killed.
    2,300 requests in that pause: 1,200 admitted at once, 1,090 after a wait
-   10,000 requests, 80 % load: 20 denied, 0 failed, 0.30 RPCs/decision`
+   (the rest: 10 denied, 0 failed)
+   10,000 requests, 80 % load: 20 denied, 0 failed, 0.30 RPCs/decision
+   A failover can cause denials: the current window is extended by the pause,
+   but its limit stays the same.`
 	lines := phaseLines(DefaultConfig().plan(), phases, failover, false)
 	if got := strings.Join(lines, "\n"); got != want {
 		t.Errorf("got\n%s\nwant\n%s", got, want)

@@ -34,6 +34,11 @@ func TestRun(t *testing.T) {
 	}
 	t.Log(progress.String() + report.Text())
 	checkAccounting(t, report)
+	// A slow machine can turn the election into an outage. TestPhases requires that nothing fails.
+	if q := report.Requests; q.Admitted == 0 ||
+		q.Failed > 0 && !strings.Contains(q.Failure, "cluster unavailable") {
+		t.Errorf("requests %+v", q)
+	}
 	if !report.Check.RealTimeChecked {
 		t.Error("the admissions were not compared with real time")
 	}

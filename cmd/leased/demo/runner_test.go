@@ -104,12 +104,19 @@ func checkAccounting(t *testing.T, r *Report) {
 	}
 }
 
-// TestPhases checks the claim of each phase, with the default workload and fleet.
+// TestPhases uses a small fleet. The nightly TestDefaultPhases uses the default one.
 func TestPhases(t *testing.T) {
+	cfg := DefaultConfig()
+	cfg.Limiters = 20
+	checkPhases(t, cfg, []int{5, 7, 10, 14, 20})
+}
+
+// checkPhases checks the claim of each phase. sizes are those of the fleet in the bounded phase.
+func checkPhases(t *testing.T, cfg Config, sizes []int) {
+	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
 		var out strings.Builder
-		cfg, began := DefaultConfig(), time.Now()
-		cfg.Duration = 14 * time.Second
+		began := time.Now()
 		r := runVirtual(t.Context(), t, cfg, &out, 0)
 		t.Log(out.String())
 		// The in-memory election takes a random time. Limiters report a long one as an outage.
@@ -122,12 +129,16 @@ func TestPhases(t *testing.T) {
 			t.Errorf("took %s for %s of traffic", took, cfg.Duration)
 		}
 		checkLocal(t, r.Phases[0])
-		checkBounded(t, r.Phases[1])
-		if r.Check.Sessions != 200 {
-			t.Errorf("the trace has %d sessions, want 200", r.Check.Sessions)
+		checkBounded(t, r.Phases[1], sizes)
+		if int(r.Check.Sessions) != cfg.Limiters {
+			t.Errorf("the trace has %d sessions, want %d", r.Check.Sessions, cfg.Limiters)
 		}
 		if f := r.Failover; f.PauseSec <= 0 || f.PauseSec > f.GapSec || f.AdmittedLocally == 0 {
 			t.Errorf("failover %+v", f)
+		}
+		// The only cause of denials at normal load is that the pause extends a window.
+		if denied := r.Phases[2].Requests.Denied; denied > r.Failover.InPause.Offered {
+			t.Errorf("%d denials are more than the pause explains: %+v", denied, r.Failover)
 		}
 		// The trace also has the RPCs that open and close the limiters.
 		if rpcs := r.Phases[0].RPCs + r.Phases[1].RPCs + r.Phases[2].RPCs; rpcs < r.Calls*9/10 {
@@ -154,7 +165,7 @@ func checkLocal(t *testing.T, p Phase) {
 	}
 }
 
-func checkBounded(t *testing.T, p Phase) {
+func checkBounded(t *testing.T, p Phase, want []int) {
 	t.Helper()
 	var sizes []int
 	for _, s := range p.Steps {
@@ -167,7 +178,7 @@ func checkBounded(t *testing.T, p Phase) {
 			t.Errorf("want overload, and nearly %d admitted by per-process limits: %+v", most, s)
 		}
 	}
-	if want := []int{5, 17, 58, 200}; !slices.Equal(sizes, want) {
+	if !slices.Equal(sizes, want) {
 		t.Errorf("fleet sizes: got %v, want %v", sizes, want)
 	}
 }
@@ -179,7 +190,7 @@ func TestInterruptDrains(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), after)
 			defer cancel()
 			cfg := DefaultConfig()
-			cfg.Limiters, cfg.Speedup = 8, 20
+			cfg.Limiters, cfg.Speedup = 6, 5
 			r := runVirtual(ctx, t, cfg, io.Discard, 0)
 			if !r.Interrupted || r.Requests.Failed != 0 || r.Failover != nil {
 				t.Errorf("after %s: %+v", after, r)
