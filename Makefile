@@ -114,7 +114,7 @@ SEQUENTIAL := bench/... budget/... core/... docs fsm/... lease sizing spec/... \
 	$(addprefix test/,architecture compat/... efficiency model reference/... regions spend verdicts) \
 	$(addprefix test/jepsen-lite/,cluster kinds linear lockstep mutants report sim)
 # These tests collect statistics over many simulated requests, and are left to make nightly too.
-SWEEPS := TestRetryAfterIsRight|TestFewArePending|TestWithSizing|TestDriftIsNoticed
+SWEEPS := TestRetryAfterIsRight|TestFewArePending|TestWithSizing|TestDriftIsNoticed|TestPhases
 
 # -cpu 1 prevents a crash of the race detector (golang/go issue 78156). All timers of a synctest
 # bubble share one detector context, and a goroutine that receives from an expired timer runs that
@@ -169,6 +169,10 @@ page: ## look at a node's page in Chromium, on a phone and wide; pictures are in
 	mkdir -p bin/page
 	go test -tags $(TAGS) ./node/internal/page -count=1 -v -run '^TestPage(OfKey|OfSome|BehindProxies)?$$' \
 		-artifacts -outputdir $(CURDIR)/bin/page
+
+.PHONY: screenshots
+screenshots: build ## capture the screenshots in docs/images from a real cluster; needs Chromium and tmux
+	tools/screenshots.sh bin/leased docs/images
 
 .PHONY: traefik
 traefik: ## run the example configuration for Traefik, which must be on the PATH
