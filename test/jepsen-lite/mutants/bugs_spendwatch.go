@@ -13,6 +13,6 @@ var spendWatchMutants = []Mutant{
 		Name: "spend-alert-repeats", Rule: "Books", By: Tested,
 		Means: "every check logs an account's spend alert again",
 		Test:  Test{"gateway", "TestSpendAlertFiresOncePerAccountAndPeriod"},
-		Edits: []Edit{{"internal/spendwatch.Alerter.warn", "if > condition", "quiet && false"}},
+		Edits: []Edit{{"internal/spendwatch.Alerter.warn", "if 1 of 2 > condition", "quiet && false"}},
 	},
 }

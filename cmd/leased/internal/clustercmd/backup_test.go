@@ -43,7 +43,7 @@ func testBackupAndRestoreCommands(t *testing.T, c *testcluster.Cluster) {
 	clitest.StartCluster(t, testcluster.Config{})
 	leased(t, "", "cluster", "restore", file).WantOut(t, `budget llm: restored\n`+
 		`budget tenants: restored\nbackup `+id+` is restored: 2 budgets, \d+ audit records\n`+
-		`The backup is \S+ old.*\n\nLeases from the old cluster.*\n\nKIND +PER +LIMITS +GRANT `+
+		`The backup is \S+( \d+s)? old.*\n\nLeases from the old cluster.*\n\nKIND +PER +LIMITS +GRANT `+
 		`WITHIN\nwindow +1m +3 +(1m \d+s|2m)\n`)
 	leased(t, "", "budget", "delete", "tenants").WantOut(t, ".*")
 	leased(t, "budgets:\n- name: llm\n  limits:\n  - {metric: x, amount: 5, per: 1h}\n",

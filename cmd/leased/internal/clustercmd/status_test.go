@@ -38,6 +38,6 @@ func testStatusTable(t *testing.T, c *testcluster.Cluster) {
 	leased(t, "", "budget", "apply", "-f", budgetsFile).WantOut(t, ".*")
 	leased(t, "", "status").WantOut(t,
 		`NODE +API +STATE +LEADER +TERM +EPOCH +APPLIED +CLUSTER TIME +SESSIONS\n`+
-			`n1 +`+c.Endpoint("n1")+` +leader +n1 +\d+ +\d+ +\d+ +\S+ +0\n`+
+			`n1 +`+c.Endpoint("n1")+` +leader +n1 +\d+ +\d+ +\d+ +\S+( \d+s)? +0\n`+
 			`[^\n]*luster version \d[^\n]*\nEach line is that node's own view, [^\n]*\n`)
 }
