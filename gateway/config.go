@@ -17,6 +17,7 @@ import (
 	"github.com/leased-io/leased/client/llm"
 	"github.com/leased-io/leased/client/llm/dialect"
 	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/internal/browserguard"
 	"github.com/leased-io/leased/internal/wildcard"
 )
 
@@ -50,6 +51,9 @@ type Config struct {
 	Budgets []budget.Budget
 	// VirtualKeys requires a virtual key of the cluster in each request. It requires Client.
 	VirtualKeys bool
+	// AllowedOrigins are the origins, such as https://app.example, whose web pages may use the
+	// gateway's provider credentials without VirtualKeys; "*" allows all. Other pages get status 403.
+	AllowedOrigins []string
 	// Overshoot controls how much is reserved for output, and Prices are needed by budgets with the
 	// metric microdollars. See llm.Transport.
 	Overshoot llm.Overshoot
@@ -124,6 +128,8 @@ func (c Config) Validate() error {
 		p.check(c.Keyed == nil || c.Each != Each{}, "Keyed: requires Each")
 	}
 	p.add("", c.ValidateRouting())
+	err := browserguard.Origins(c.AllowedOrigins).Validate()
+	p.check(err == nil, "AllowedOrigins: %v", err)
 	p.check(c.Client != nil || !c.VirtualKeys && len(c.Limits) == 0 &&
 		!slices.ContainsFunc(c.Deployments, func(d Deployment) bool { return d.Budget != "" }),
 		"Client: is required by VirtualKeys, Limits and the budgets of Deployments")

@@ -16,6 +16,7 @@ import (
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/client/llm/dialect"
 	"github.com/leased-io/leased/internal/admission"
+	"github.com/leased-io/leased/internal/browserguard"
 	"github.com/leased-io/leased/internal/metering"
 	"github.com/leased-io/leased/internal/objects"
 	"github.com/leased-io/leased/internal/virtualkey"
@@ -223,6 +224,10 @@ func (g *Gateway) prepare(r *http.Request, c *caller) (denial *dialect.Denial) {
 	if g.keys != nil {
 		if c.key, denial = authenticate(r, g.keys); denial != nil {
 			return denial
+		}
+	} else if c.routing.addsCredentials {
+		if err := browserguard.Origins(c.routing.AllowedOrigins).Check(r); err != nil {
+			return &dialect.Denial{Reason: dialect.Forbidden, Message: err.Error()}
 		}
 	}
 	if denial = c.checkRequest(r); denial != nil {

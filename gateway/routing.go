@@ -35,6 +35,8 @@ type routing struct {
 	deployments []*deployment
 	routes      []*route
 	limits      []*limit
+	// addsCredentials is whether any deployment has a provider key or AWS credentials.
+	addsCredentials bool
 }
 
 type route struct {
@@ -49,6 +51,7 @@ func (g *Gateway) newRouting(ctx context.Context, c Config, previous *routing) (
 	for _, d := range c.allDeployments() {
 		next := g.newDeployment(c, d, previous)
 		rt.deployments = append(rt.deployments, next)
+		rt.addsCredentials = rt.addsCredentials || d.Key != nil || d.AWS != nil
 		if d.Budget != "" {
 			next.limit = &limit{Limit: Limit{Budget: d.Budget}}
 			if err := g.openLimit(ctx, rt, next.limit); err != nil {

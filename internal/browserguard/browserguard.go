@@ -9,7 +9,8 @@
 // two ways. It adds headers that a cross-origin page cannot set. And its Host does not have the
 // server's port, which a browser that has connected to the server always sends.
 //
-// A Guard is immutable. Packages agent and node have one for each HTTP listener.
+// A Guard is immutable. Packages agent and node have one for each HTTP listener. Package gateway
+// uses Origins.
 package browserguard
 
 import (
@@ -90,8 +91,7 @@ func (g *Guard) CheckSubrequest(r *http.Request) error {
 	}
 	// Over plain HTTP, a browser sends Sec-Fetch-Site only to loopback addresses, and an image request
 	// has no Origin. A page can suppress Referer, but not User-Agent.
-	if header(r, "Sec-Fetch-Site") == "" &&
-		(header(r, "Referer") != "" || strings.HasPrefix(header(r, "User-Agent"), "Mozilla/")) {
+	if header(r, "Sec-Fetch-Site") == "" && (header(r, "Referer") != "" || hasBrowserAgent(r)) {
 		return ErrWebPage
 	}
 	return g.CheckAPI(r)
@@ -122,9 +122,7 @@ func (g *Guard) checkHost(r *http.Request) error {
 // checkOrigin rejects what a page has sent, unless its origin is a name of the server.
 func (g *Guard) checkOrigin(r *http.Request) error {
 	site, origin := header(r, "Sec-Fetch-Site"), header(r, "Origin")
-	// A prefetch that a page has requested can have the site "none" too.
-	typed := site == "none" && header(r, "Sec-Purpose") == ""
-	if typed || site == "" && origin == "" { // a typed address, or a program
+	if isTyped(r) || site == "" && origin == "" { // a typed address, or a program
 		return nil
 	}
 	_, originHost, _ := strings.Cut(origin, "://")
@@ -132,6 +130,16 @@ func (g *Guard) checkOrigin(r *http.Request) error {
 		return nil
 	}
 	return ErrWebPage
+}
+
+// isTyped reports whether the user has typed the address. A prefetch that a page has requested can
+// have the site "none" too.
+func isTyped(r *http.Request) bool {
+	return header(r, "Sec-Fetch-Site") == "none" && header(r, "Sec-Purpose") == ""
+}
+
+func hasBrowserAgent(r *http.Request) bool {
+	return strings.HasPrefix(header(r, "User-Agent"), "Mozilla/")
 }
 
 // isOwn reports whether a request's Host is one that no foreign page can have.

@@ -435,8 +435,8 @@ var Layers = []Layer{
 		{Package: "gateway",
 			Purpose: "the [LLM gateway](../llm/gateway.md), a rate-limiting reverse proxy",
 			Imports: "client client/llm client/llm/dialect core/budget internal/accountkey " +
-				"internal/admission internal/hierarchy internal/httpbody internal/metering " +
-				"internal/money internal/objects internal/prices " +
+				"internal/admission internal/browserguard internal/hierarchy internal/httpbody " +
+				"internal/metering internal/money internal/objects internal/prices " +
 				"internal/spendwatch internal/virtualkey internal/wildcard",
 			Tests: Any},
 		{Package: "internal/gatewayconfig",

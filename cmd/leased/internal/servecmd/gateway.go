@@ -21,6 +21,7 @@ import (
 	"github.com/leased-io/leased/client/llm/dialect"
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
 	"github.com/leased-io/leased/gateway"
+	"github.com/leased-io/leased/internal/browserguard"
 	"github.com/leased-io/leased/internal/daemon"
 	"github.com/leased-io/leased/internal/gatewayconfig"
 	"github.com/leased-io/leased/internal/spend/journal"
@@ -121,6 +122,8 @@ func (f *gatewayFlags) addFlags(flags *pflag.FlagSet, endpoints string) {
 			"org=header:X-Org,model=model (default: one shared account)")
 	flags.StringVar(&f.keyFile, "key-file", "",
 		"`file` with the provider's API key, reloaded on change (default: clients send their own)")
+	flags.StringSliceVar(&f.cfg.AllowedOrigins, "allow-origin", nil,
+		"`origins` of web pages that may use the provider's key without a virtual key; * for any")
 	f.aws.addFlags(flags)
 	f.server.addFlags(flags)
 	cli.DurationFlag(flags, &f.cfg.MaxWait, "max-wait",
@@ -144,6 +147,9 @@ func (f *gatewayFlags) addFlags(flags *pflag.FlagSet, endpoints string) {
 func (f *gatewayFlags) parse() error {
 	if n := f.cfg.SpendAlertPercent; n < 0 || n > 100 {
 		return cli.UsageErrorf("--spend-alert-percent is %d: it must be in 0..100", n)
+	}
+	if err := browserguard.Origins(f.cfg.AllowedOrigins).Validate(); err != nil {
+		return cli.UsageErrorf("--allow-origin %w", err)
 	}
 	parse := f.parseShortForm
 	if f.configFile != "" {

@@ -30,6 +30,7 @@ func TestGatewayOperationFlagErrors(t *testing.T) {
 	missing := filepath.Join(t.TempDir(), "missing", "file")
 	for flags, want := range map[string]string{
 		"--metrics-listen=9090": `--metrics-listen is "9090": want host:port.*`,
+		"--allow-origin=app":    `--allow-origin is "app", must be a scheme and a host .*`,
 		"--tls-cert=c":          "TLS for callers needs both .*",
 		"--tls-cert=" + missing + " --tls-key=" + missing: "TLS: certificate .*",
 		"--access-log=" + missing:                         "access log: .*",
