@@ -102,7 +102,7 @@ func readRequests(r io.Reader) (requests []Request, notes []string, err error) {
 		notes = append(notes, fmt.Sprintf("%d requests with 0 tokens are skipped", empty))
 	}
 	for _, note := range log.Summary().Notes {
-		if !strings.Contains(note, "--time-zone") { // the demo uses only the gaps between requests
+		if !strings.Contains(note, "read as UTC") { // the demo uses only the gaps between requests
 			notes = append(notes, withoutFileName.Replace(note))
 		}
 	}

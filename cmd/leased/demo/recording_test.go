@@ -301,3 +301,10 @@ func FuzzReadRecording(f *testing.F) {
 		}
 	})
 }
+
+func TestTimesWithoutZoneNeedNoNote(t *testing.T) {
+	text := header3 + "2023-11-16 18:17:03,1,2\n2023-11-16 18:17:04,1,2\n"
+	if _, notes, err := ReadRecording(strings.NewReader(text)); err != nil || len(notes) > 0 {
+		t.Errorf("got %q, %v; want no notes", notes, err)
+	}
+}
