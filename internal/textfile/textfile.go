@@ -32,7 +32,7 @@ const (
 )
 
 var signatures = map[string]Type{
-	"\x1f\x8b": Gzip, "\x28\xb5\x2f\xfd": Zstd, "\x50\x2a\x4d\x18": Zstd, "BZh": Bzip2,
+	"\x1f\x8b": Gzip, "\x28\xb5\x2f\xfd": Zstd, "\x50\x2a\x4d\x18": Zstd,
 	"\xfd7zXZ\x00": XZ, "PK\x03\x04": Workbook, "\xd0\xcf\x11\xe0": Workbook, "PAR1\x15": Parquet,
 }
 
@@ -42,6 +42,11 @@ func Detect(head []byte) Type {
 		if bytes.HasPrefix(head, []byte(magic)) {
 			return t
 		}
+	}
+	// "BZh" alone could start a key. The block size follows, and then a block or the end marker.
+	if len(head) >= MagicBytes && string(head[:3]) == "BZh" &&
+		(string(head[4:8]) == "1AY&" || string(head[4:8]) == "\x17rE8") {
+		return Bzip2
 	}
 	return Text
 }
