@@ -14,17 +14,20 @@ func bucket(a Amount) budget.Limit {
 		Amount: a.Amount, Burst: a.Burst, Per: time.Minute}}}.Canonical().Limits[0]
 }
 
-// admitsAll charges each request's N at its Until to an account of a token bucket.
-func admitsAll(l budget.Limit, requests []budget.Out) bool {
+// admitsAll charges each request's N at its Until to an account of a token bucket, which starts to
+// refill it after a delay.
+func admitsAll(l budget.Limit, requests []budget.Out, delay budget.Instant) bool {
 	a := l.NewAccount(nil, 0)
 	for _, r := range requests {
-		if a = l.Advance(a, nil, 0, r.Until); !a.ChargeUntil(l, 0, r.N, r.Until) {
+		if a = l.Advance(a, nil, 0, r.Until); !a.ChargeUntil(l, 0, r.N, r.Until+delay) {
 			return false
 		}
 	}
 	return true
 }
 
+// TestBucketDemandMatchesAnAccount: the amount is enough even if every refill starts as late as it
+// can, in a new bucket or an edited one. Less is not, if refills start another tick later.
 func TestBucketDemandMatchesAnAccount(t *testing.T) {
 	for seed := range testseed.Range(t, 1000) {
 		rng := rand.New(rand.NewPCG(seed, 0))
@@ -34,17 +37,40 @@ func TestBucketDemandMatchesAnAccount(t *testing.T) {
 			requests []budget.Out
 			now      budget.Instant
 		)
-		maxCost := int64(1) << rng.IntN(40)
+		maxCost := int64(1) << rng.IntN(1+rng.IntN(40))
+		gapBits := 20 + rng.IntN(14)
 		for range 1 + rng.IntN(100) {
-			now += budget.Instant(rng.Int64N(3) * rng.Int64N(1<<(28+rng.IntN(8))))
-			cost := 2 + budget.Credits(rng.Int64N(maxCost))
+			now += budget.Instant(rng.Int64N(3) * rng.Int64N(1<<(gapBits+rng.IntN(8))))
+			cost := 1 + budget.Credits(rng.Int64N(maxCost))
 			requests = append(requests, budget.Out{Until: now, N: cost})
 			d.Add(&l, now, 0, cost)
 		}
-		if !admitsAll(bucket(Smallest(l, d.Peak)), requests) ||
-			d.Peak > 1 && admitsAll(bucket(Smallest(l, d.Peak-1)), requests) {
+		admits := func(amount budget.Credits, later budget.Instant) bool {
+			resized := bucket(Smallest(l, amount))
+			step := max(l.RoundExpiry(1), resized.RoundExpiry(1))
+			unconfirmed := min(maxUnconfirmed, max(0, resized.RefillTime(resized.Burst/UnconfirmedPart)-1))
+			return admitsAll(resized, requests, step.Add(ConfirmDelay+unconfirmed)+later)
+		}
+		// The margin for unconfirmed charges also applies to intervals that are too short to need it.
+		lower := d.Peak - 1
+		if l.ScaledBurst(d.Peak) >= UnconfirmedPart {
+			lower -= 1 + 2*d.Peak/UnconfirmedPart
+		}
+		if !admits(d.Peak, 0) || lower > 0 && admits(lower, refillDelay(&l)/delayTicks+2*delayTicks) {
 			t.Fatalf("seed %d: %d is not the smallest amount of %+v", seed, d.Peak, l)
 		}
+	}
+}
+
+// TestDemandOfEvenTraffic needs an amount whose burst is rounded up to 1, so it fills more slowly.
+func TestDemandOfEvenTraffic(t *testing.T) {
+	l := bucket(Amount{100, 1})
+	var d Demand
+	for i := range budget.Instant(3) { // an amount of 2 refills in 30.15 s, up to 29 ms late
+		d.Add(&l, i*budget.Instant(30160*time.Millisecond), 0, 1)
+	}
+	if d.Peak != 3 {
+		t.Errorf("got %d, want 3", d.Peak)
 	}
 }
 
@@ -56,11 +82,13 @@ func TestDemandOfAcceleratingTrafficIsBounded(t *testing.T) {
 		longest  int
 	)
 	for i := range 5 * maxHull {
-		r := budget.Out{Until: budget.Instant(i) * 1e7, N: budget.Credits(1 + i)}
+		r := budget.Out{Until: budget.Instant(i) * (refillDelay(&l)/delayTicks + 1),
+			N: budget.Credits(1 + i)}
 		d.Add(&l, r.Until, 0, r.N)
 		requests, longest = append(requests, r), max(longest, len(d.Charges.List))
 	}
-	if enough := admitsAll(bucket(Smallest(l, d.Peak)), requests); longest != maxHull || !enough {
+	enough := admitsAll(bucket(Smallest(l, d.Peak)), requests, refillDelay(&l))
+	if longest < maxHull || longest > maxHull+delayTicks+1 || !enough {
 		t.Errorf("got %d points, want %d; the peak is enough: %t", longest, maxHull, enough)
 	}
 }

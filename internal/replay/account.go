@@ -9,7 +9,7 @@ import (
 // are needed without leases.
 type account struct {
 	tier *tier // nil before the first request
-	// charges has the admitted costs that still count. A token bucket has none.
+	// charges has the admitted costs that still count, or that a token bucket cannot refill yet.
 	charges budget.Charges
 	// tokens, parts and at are the state of a token bucket, as in budget.Account.
 	tokens budget.Credits
@@ -21,25 +21,21 @@ type account struct {
 // advance moves the account to a time and a tier, and returns the credits that it has left.
 func (a *account) advance(now budget.Instant, t *tier) budget.Credits {
 	if t.spec.Kind == budget.KindBucket {
-		return a.refill(now, t)
-	}
-	if a.tier != t {
+		a.refill(now, t)
+	} else if a.tier != t {
 		a.tier, a.demand.Peak = t, 0
 	}
 	list := a.charges.List
 	if a.charges.Expire(now); a.charges.List == nil {
 		a.charges.List = list[:0] // saves an allocation
 	}
-	state := budget.Account{Used: a.charges.Sum}
+	state := budget.Account{Tokens: a.tokens, Used: a.charges.Sum}
 	return state.Left(t.spec, 0)
 }
 
-// refill is advance for a token bucket. The time since the last request refills at the old rate.
-//
-// A cluster starts to refill a charge only at the next budget.Limit.RoundExpiry. That step depends
-// on the amount, so replaying it would rule out finding the smallest amount in one pass.
-func (a *account) refill(now budget.Instant, t *tier) budget.Credits {
-	state := budget.Account{Tokens: a.tokens, Parts: a.parts, At: a.at}
+// refill refills a token bucket, at the rate of its old tier.
+func (a *account) refill(now budget.Instant, t *tier) {
+	state := budget.Account{Tokens: a.tokens, Parts: a.parts, At: a.at, Timed: a.charges}
 	if a.tier == nil {
 		state = t.spec.NewAccount(nil, now)
 	} else {
@@ -48,19 +44,27 @@ func (a *account) refill(now budget.Instant, t *tier) budget.Credits {
 	if a.tier != t {
 		a.tier, a.demand = t, impact.Demand{}
 	}
-	// The account of a paced bucket holds more than the burst, which the limiter enforces.
-	if state.Tokens >= t.spec.Burst {
-		state.Tokens, state.Parts = t.spec.Burst, 0
-	}
 	a.tokens, a.parts, a.at = state.Tokens, state.Parts, now
-	return a.tokens
 }
 
 // charge takes n of the credits that advance returned.
 func (a *account) charge(n budget.Credits, until budget.Instant) {
 	if a.tier.spec.Kind == budget.KindBucket {
 		a.tokens -= n
-	} else if n > 0 {
+	}
+	if n > 0 {
 		a.charges.Add(until, n)
 	}
+}
+
+// pacer enforces the burst of a paced token bucket, whose account holds more than that. As in a
+// limiter, each key of a target has its own pacer, also for the limit of a parent.
+type pacer struct{ account }
+
+// advance is account.advance, up to the burst.
+func (p *pacer) advance(now budget.Instant, t *tier) budget.Credits {
+	if p.refill(now, t); p.tokens >= t.spec.Burst {
+		p.tokens, p.parts = t.spec.Burst, 0
+	}
+	return p.tokens
 }

@@ -1,6 +1,7 @@
 package replay
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -43,8 +44,9 @@ func (c *clock) active(lasts time.Duration) bool { return lasts == 0 || c.now.Su
 // engine routes requests to their targets.
 type engine struct {
 	clock
-	targets []*target
-	byName  map[string]*target // nil unless requests name their budget
+	targets  []*target
+	byName   map[string]*target // nil unless requests name their budget
+	previous *target            // the last one that a request named
 	// labels and costs are the names that the targets need from each request.
 	labels, costs []string
 	firstHit      bool
@@ -156,9 +158,12 @@ func (e *engine) add(r *request) {
 	}
 	if e.byName == nil {
 		for _, t := range e.targets {
+			t.confirm()
 			t.add(r)
 		}
 	} else if t := e.byName[string(r.budget)]; t != nil {
+		cmp.Or(e.previous, t).confirm() // they may share a parent
+		e.previous = t
 		t.add(r)
 	} else {
 		e.unrouted.add(r.budget)

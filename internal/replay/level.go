@@ -5,6 +5,7 @@ import (
 
 	"github.com/leased-io/leased/budget/zones"
 	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/internal/admission/firsthit"
 	"github.com/leased-io/leased/internal/impact"
 )
 
@@ -26,10 +27,11 @@ type limit struct {
 	index int // in level.limits
 	base  tier
 	// tiers has base, then the tiers of plans, then those of overrides.
-	tiers    []*tier
-	zone     *budget.Zone   // nil unless the limit is aligned
-	end      budget.Instant // the end of the current fixed window
-	firstHit bool
+	tiers []*tier
+	zone  *budget.Zone   // nil unless the limit is aligned
+	end   budget.Instant // the end of the current fixed window
+	// marker is the sliding limit whose charge ends a window that starts at the first hit, or nil.
+	marker *budget.Limit
 }
 
 // tier is a limit with the amount that the budget, a plan or the override of a key gives it.
@@ -53,6 +55,7 @@ type key struct {
 	plan     *plan
 	custom   *customKey // nil unless the key has a block or an override
 	accounts []account  // one for each limit
+	pacers   []pacer    // one for each draw of the key's target; nil until a paced limit applies
 	counts   impact.Counts
 	blocked  bool // a block has denied a request
 }
@@ -73,8 +76,10 @@ func newLevel(e *engine, b budget.Budget, keys []budget.KeySettings) (*level, er
 		if err != nil {
 			return nil, err
 		}
-		l := &limit{index: i, base: tier{spec: spec}, zone: zone,
-			firstHit: e.firstHit && spec.Kind == budget.KindWindow && zone == nil}
+		l := &limit{index: i, base: tier{spec: spec}, zone: zone}
+		if e.firstHit && spec.Kind == budget.KindWindow && zone == nil {
+			_, l.marker = firsthit.StartLimit(b.Name, spec.Per, firsthit.MaxMarker)
+		}
 		l.tiers, lv.limits = []*tier{&l.base}, append(lv.limits, l)
 	}
 	for _, p := range b.Plans {

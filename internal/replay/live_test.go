@@ -2,6 +2,7 @@ package replay
 
 import (
 	"math/rand/v2"
+	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -10,97 +11,202 @@ import (
 	budgetfile "github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/client/admin"
+	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/internal/admission"
 	"github.com/leased-io/leased/internal/testcluster"
 	"github.com/leased-io/leased/internal/testseed"
 )
 
 // TestAgreesWithALiveCluster sends the same arrivals to a cluster and to a replay of their log.
-// Their denials differ by at most one for each key and period.
+// They deny the same number of requests for each key and period.
 func TestAgreesWithALiveCluster(t *testing.T) {
-	for _, k := range kinds {
+	short := kind{"short", "per: 100ms, kind: sliding", 100 * time.Millisecond}
+	for _, k := range append([]kind{short}, kinds...) {
 		t.Run(k.name, func(t *testing.T) {
+			var mode budget.Mode
+			if k.name == "paced parent" { // otherwise each key leases the parent's credits ahead
+				mode = budget.ModeStrict
+			}
 			for seed := range testseed.Range(t, 2) {
 				files, arrivals := randomScenario(t, k, seed)
-				synctest.Test(t, func(t *testing.T) { compareWithCluster(t, k, files, arrivals, 1) })
+				synctest.Test(t, func(t *testing.T) {
+					c := startCluster(t, files, mode)
+					c.compare(t, arrivals, k.per, c.limiter(t, k), 0)
+				})
 			}
 		})
 	}
 }
 
-// TestAgreesWithALiveClusterOnLeases uses a key that is busy enough to be decided locally. A live
-// token bucket does not refill credits while they are leased, so it may differ by 1 % of its burst.
-func TestAgreesWithALiveClusterOnLeases(t *testing.T) {
-	for name, tolerance := range map[string]int64{"window": 1, "sliding": 1, "bucket": 8} {
-		t.Run(name, func(t *testing.T) {
+// TestAgreesOnABusyKey uses a key that is busy enough to be decided locally, except in strict mode.
+// A token bucket does not refill leased credits, and a log does not show leases. The tolerances for
+// leases are measurements, not bounds, so those cases have a fixed seed.
+func TestAgreesOnABusyKey(t *testing.T) {
+	for _, test := range []struct {
+		kind      string
+		mode      budget.Mode
+		seed      uint64
+		tolerance int64
+	}{
+		{"window", "", 1, 1},
+		{"sliding", "", 1, 1},
+		{"bucket", "", 1, 8},
+		{"bucket", budget.ModeStrict, testseed.Get(t), 0},
+	} {
+		t.Run(test.kind+"/"+string(test.mode), func(t *testing.T) {
 			files := parse(t, `[{name: user, key: "{org}/{user}", unlimited: [tokens],
-    limits: [{metric: requests, amount: 800, per: 10s, kind: `+name+`}]}]`)
-			rng := rand.New(rand.NewPCG(testseed.Get(t), 0))
-			var arrivals []arrival
-			for at := time.Duration(0); at < 30*time.Second; at += time.Duration(rng.IntN(14e6)) {
-				arrivals = append(arrivals, arrival{at: at, org: "o", user: "u"})
-			}
+    limits: [{metric: requests, amount: 800, per: 10s, kind: `+test.kind+`}]}]`)
+			arrivals := steadyArrivals(test.seed, 7*time.Millisecond)
 			synctest.Test(t, func(t *testing.T) {
-				compareWithCluster(t, kind{name: name, per: 10 * time.Second}, files, arrivals, tolerance)
+				c := startCluster(t, files, test.mode)
+				c.compare(t, arrivals, 10*time.Second, c.limiter(t, kind{}), test.tolerance)
 			})
 		})
 	}
 }
 
-func compareWithCluster(
-	t *testing.T, k kind, files *budgetfile.Parsed, arrivals []arrival, tolerance int64,
-) {
-	limiter, epoch := startCluster(t, files)
-	var held sync.WaitGroup
-	defer held.Wait()
-	start, o := time.Now(), Options{Epoch: epoch, Duration: "held_ns", LoggedAtStart: true}
-	live, earlier := map[string]int64{}, map[string]int64{}
-	for i, a := range arrivals {
-		sleep(time.Until(start.Add(a.at)))
-		arrivals[i].at = time.Since(start)
-		if !decideLive(t, limiter, k, a, &held) {
-			live[a.org+"/"+a.user]++
+// TestAgreesOnFirstHitWindows compares with an agent's inline limit. Each window ends a little late
+// there, and the delays add up.
+func TestAgreesOnFirstHitWindows(t *testing.T) {
+	files := parse(t,
+		`[{name: user, key: "{org}/{user}", limits: [{metric: requests, amount: 9, per: 1s}]}]`)
+	arrivals := steadyArrivals(testseed.Get(t), 40*time.Millisecond)
+	synctest.Test(t, func(t *testing.T) {
+		c := startCluster(t, files, "")
+		c.options.FirstHit = true
+		agent, err := admission.New(admission.DefaultConfig(c.Client()))
+		if err != nil {
+			t.Fatal(err)
 		}
-		if i+1 < len(arrivals) && arrivals[i+1].at/k.per == a.at/k.per {
+		defer agent.Close(t.Context()) //nolint:errcheck // the test is over
+		check := func(a arrival) bool {
+			d := agent.Check(t.Context(), admission.Request{Budget: "login", FirstHit: true,
+				Labels: map[string]string{admission.KeyLabel: a.user},
+				Limit:  &budget.Limit{Amount: 9, Per: time.Second}})
+			if d.Outcome != admission.Allowed && d.Outcome != admission.Denied {
+				t.Fatal(d.Err)
+			}
+			return d.Outcome == admission.Allowed
+		}
+		check(arrival{user: "other"}) // creates the budgets
+		c.compare(t, arrivals, time.Second, check, 0)
+	})
+}
+
+// TestSmallestAmountsDenyNothingLive gives a cluster the amounts that a replay reports for token
+// buckets. The replay does not know the cluster's clock.
+func TestSmallestAmountsDenyNothingLive(t *testing.T) {
+	for _, k := range kinds {
+		if !strings.Contains(k.fields, "bucket") {
 			continue
 		}
-		replayed := map[string]int64{}
-		for _, key := range run(t, files, jsonLog(start, arrivals[:i+1]), o).Budgets[0].TopKeys {
-			replayed[key.Key] = key.Denied
-			live[key.Key] += 0 // the loop below visits the keys of both
-		}
-		for key, denied := range live {
-			if diff := replayed[key] - denied - earlier[key]; max(diff, -diff) > tolerance {
-				t.Errorf("key %s, period %d: the replay denies %+d requests more than the cluster",
-					key, a.at/k.per, diff)
+		t.Run(k.name, func(t *testing.T) {
+			files, arrivals := randomScenario(t, k, testseed.Get(t))
+			for i := range arrivals {
+				arrivals[i].tokens = 0 // their limit is a fixed window, which depends on that clock
 			}
-			earlier[key] = replayed[key] - denied
-		}
-	}
-	if len(live) == 0 {
-		t.Error("the scenario has no denials")
+			report := run(t, files, jsonLog(time.Unix(1e9, 0), arrivals), Options{}).Budgets[0]
+			edited, err := withAmounts(files, report.Limits)
+			if err != nil {
+				t.Fatal(err)
+			}
+			synctest.Test(t, func(t *testing.T) {
+				c := startCluster(t, edited, budget.ModeStrict)
+				if got := c.compare(t, arrivals, k.per, c.limiter(t, k), 0); got != report.Blocked {
+					t.Errorf("got %d denials, want only the %d of the blocked key", got, report.Blocked)
+				}
+			})
+		})
 	}
 }
 
-// startCluster applies the files to a new cluster. It returns a limiter of the budget "user", and
-// the beginning of cluster time.
-func startCluster(t *testing.T, files *budgetfile.Parsed) (*client.KeyedLimiter, time.Time) {
+// steadyArrivals returns 20 seconds of requests of one key.
+func steadyArrivals(seed uint64, meanGap time.Duration) (arrivals []arrival) {
+	rng := rand.New(rand.NewPCG(seed, 0))
+	for at := time.Duration(0); at < 20*time.Second; {
+		arrivals = append(arrivals, arrival{at: at, org: "o", user: "u"})
+		at += time.Duration(rng.Int64N(2 * int64(meanGap))).Round(time.Millisecond)
+	}
+	return arrivals
+}
+
+// liveCluster is a cluster, and what a replay needs to match it.
+type liveCluster struct {
+	*testcluster.Cluster
+	files   *budgetfile.Parsed
+	options Options
+	slots   sync.WaitGroup // the requests that hold a slot
+}
+
+func startCluster(t *testing.T, files *budgetfile.Parsed, mode budget.Mode) *liveCluster {
 	c := testcluster.New(t, testcluster.Config{})
+	for i := range files.Budgets {
+		files.Budgets[i].Mode = mode
+	}
 	c.Put(files.Budgets...)
 	for name, keys := range files.Keys {
 		if _, err := c.Admin().SetKeys(t.Context(), name, keys, admin.SetKeysOptions{}); err != nil {
 			t.Fatal(err)
 		}
 	}
-	sleep(30 * time.Second) // the buckets of keys with a plan fill up
-	limiter, err := c.Client().Keyed(t.Context(), "user")
-	if err != nil {
-		t.Fatal(err)
-	}
+	// The status has the time of the last write, which is now.
 	status, err := c.Admin().Status(t.Context(), c.Endpoint(c.Leader()))
 	if err != nil {
 		t.Fatal(err)
 	}
-	return limiter, time.Now().Add(-status.ClusterTime)
+	epoch := time.Now().Add(-status.ClusterTime)
+	// The buckets of keys with a plan fill up. The cluster time is then the same in every run.
+	sleep(30*time.Second - status.ClusterTime)
+	return &liveCluster{Cluster: c, files: files, options: Options{
+		Epoch: epoch, Duration: "held_ns", LoggedAtStart: true}}
+}
+
+// limiter returns a function that asks a client to admit a request to the budget "user".
+func (c *liveCluster) limiter(t *testing.T, k kind) func(arrival) bool {
+	limiter, err := c.Client().Keyed(t.Context(), "user")
+	if err != nil {
+		t.Fatal(err)
+	}
+	return func(a arrival) bool { return decideLive(t, limiter, k, a, &c.slots) }
+}
+
+// compare checks that the denials of admit and of a replay differ by at most tolerance for each key
+// and period. It returns the number of live denials.
+func (c *liveCluster) compare(
+	t *testing.T, arrivals []arrival, per time.Duration, admit func(arrival) bool, tolerance int64,
+) (denials int64) {
+	defer c.slots.Wait()
+	start := time.Now()
+	live, earlier := map[string]int64{}, map[string]int64{}
+	for i, a := range arrivals {
+		sleep(time.Until(start.Add(a.at)))
+		synctest.Wait() // the calls of earlier requests are complete
+		arrivals[i].at = time.Since(start)
+		if !admit(a) {
+			live[a.org+"/"+a.user]++
+			denials++
+		}
+		if i+1 < len(arrivals) && arrivals[i+1].at/per == a.at/per {
+			continue
+		}
+		replayed := map[string]int64{}
+		report := run(t, c.files, jsonLog(start, arrivals[:i+1]), c.options)
+		for _, key := range report.Budgets[0].TopKeys {
+			replayed[key.Key] = key.Denied
+			live[key.Key] += 0 // the loop below visits the keys of both
+		}
+		for key, denied := range live {
+			if diff := replayed[key] - denied - earlier[key]; max(diff, -diff) > tolerance {
+				t.Errorf("key %s, period %d: the replay denies %+d requests more than the cluster",
+					key, a.at/per, diff)
+			}
+			earlier[key] = replayed[key] - denied
+		}
+	}
+	if denials == 0 {
+		t.Error("the scenario has no denials")
+	}
+	return denials
 }
 
 func decideLive(

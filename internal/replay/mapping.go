@@ -39,7 +39,8 @@ type mapping struct {
 
 	current  request
 	sources  []string // what is read from which field, for the report
-	rejected int64    // requests that the gateway rejected
+	rejected int64    // requests that the gateway rejected, other than the invalid ones
+	invalid  int64    // requests that it rejected before any limit
 }
 
 // number is a constant, or a field whose decimal point is moved to the right.
@@ -190,11 +191,19 @@ func (m *mapping) addDuration(source string) (err error) {
 	return err
 }
 
-// request converts a record, or rejects it as unreadable. The result is valid until the next call.
+// request converts a record, unless it is skipped. The result is valid until the next call.
 func (m *mapping) request(record *trafficlog.Record) (r *request, ok bool) {
 	if record.Time.Unix() < 0 || record.Time.After(budget.MaxCalendar.UTC()) {
 		m.log.Reject("the time is not between 1970 and 2150", record.Time.Format(time.RFC3339))
 		return nil, false
+	}
+	switch string(value(record, m.rejection)) {
+	case "":
+	case "unauthorized", "forbidden", "not_found", "invalid", "body_too_large":
+		m.invalid++
+		return nil, false
+	default:
+		m.rejected++
 	}
 	r = &m.current
 	r.start, r.usageOnly = record.Time, record.UsageOnly
@@ -205,9 +214,6 @@ func (m *mapping) request(record *trafficlog.Record) (r *request, ok bool) {
 	}
 	for i := range m.costs {
 		r.costs[i] = m.costs[i].read(record)
-	}
-	if len(value(record, m.rejection)) > 0 {
-		m.rejected++
 	}
 	return r, true
 }
@@ -263,6 +269,8 @@ func (m *mapping) notes() (notes []string) {
 		notes = append(notes, "Requests were charged their logged usage. The gateway first reserves "+
 			"an estimate, and can wait for capacity.")
 	}
+	notes = appendCount(notes, m.invalid,
+		"Skipped %s that the gateway rejected as unauthorized or invalid, which no limit counts.")
 	return appendCount(notes, m.rejected,
 		"The log has no usage for %s that the gateway rejected, so the real demand was higher.")
 }

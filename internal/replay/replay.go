@@ -1,8 +1,8 @@
 // Package replay applies budgets to the requests of a log, offline and in virtual time.
 //
-// It decides each request as the cluster decides a direct request with no network delay, using the
-// accounts of core/budget. A denied request is not retried. Memory grows with the number of keys,
-// not with the length of the log.
+// It decides each request as the cluster decides a direct request of one client with no network
+// delay, using the accounts of core/budget. A denied request is not retried. Memory grows with the
+// number of keys, not with the length of the log.
 //
 // A mapping turns a log record into a request. A target is a budget that requests are made to. It
 // has a level for that budget and for each ancestor, and each level has the accounts of its keys.
@@ -12,6 +12,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"sync"
 	"time"
 
 	budgetfile "github.com/leased-io/leased/budget"
@@ -63,31 +64,48 @@ func Run(
 		return nil, err
 	}
 	e.hasDurations = m.duration.field != noField
-	sorter := startSorter{emit: e.add}
-	for n := 0; ; n++ {
-		if n%cancelCheckRecords == 0 && ctx.Err() != nil {
-			return nil, ctx.Err()
-		}
-		record, err := log.Next()
-		if errors.Is(err, io.EOF) {
-			break
-		} else if err != nil {
-			return nil, err
-		}
-		switch r, ok := m.request(record); {
-		case !ok:
-		case e.hasDurations && !o.LoggedAtStart:
-			sorter.add(r)
-		default:
-			e.add(r)
-		}
+	q := newQueue()
+	var deciding sync.WaitGroup
+	deciding.Go(func() { decide(e, q, e.hasDurations && !o.LoggedAtStart) })
+	err = read(ctx, m, q)
+	if deciding.Wait(); err != nil {
+		return nil, err
 	}
-	sorter.flush()
 	report, summary := e.report(), log.Summary()
 	report.Input = input(log.Files(), summary, e.requests)
 	report.Notes = append(report.Notes, e.resolutionNotes(summary.Resolution)...)
 	report.Notes = append(append(m.notes(), report.Notes...), summary.Notes...)
 	return report, nil
+}
+
+// read sends the requests of the log to q, and closes q.
+func read(ctx context.Context, m *mapping, q *queue) error {
+	defer q.close()
+	for n := 0; ; n++ {
+		if n%cancelCheckRecords == 0 && ctx.Err() != nil {
+			return ctx.Err()
+		}
+		record, err := m.log.Next()
+		if errors.Is(err, io.EOF) {
+			return nil
+		} else if err != nil {
+			return err
+		}
+		if r, ok := m.request(record); ok {
+			q.send(r)
+		}
+	}
+}
+
+// decide replays the requests of q in the order in which they started.
+func decide(e *engine, q *queue, loggedAtEnd bool) {
+	if !loggedAtEnd {
+		q.receive(e.add)
+		return
+	}
+	sorter := startSorter{emit: e.add}
+	q.receive(sorter.add)
+	sorter.flush()
 }
 
 func input(files []trafficlog.File, summary trafficlog.Summary, requests int64) *impact.Input {

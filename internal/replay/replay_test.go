@@ -2,6 +2,7 @@ package replay
 
 import (
 	"fmt"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -55,7 +56,7 @@ var runCases = []struct {
 	{"shadow mode counts as enforced", "[{name: a, mode: shadow, " + onePerMinute + "}]",
 		csvLog("key", "0,x 59,y 60,x"), Options{}, "a 1/3 =2", "without align"},
 	{"first hit", "[{name: a, " + onePerMinute + "}]",
-		csvLog("key", "30,x 60,x 89,x 90,x"), Options{FirstHit: true}, "a 2/4 =3", ""},
+		csvLog("key", "30,x 60,x 90,x 91,x"), Options{FirstHit: true}, "a 2/4 =3", ""},
 	{"month in a zone",
 		"[{name: a, limits: [{metric: requests, amount: 1, align: month, zone: Europe/Berlin}]}]",
 		csvLog("key", "59,x 60,x 9000,x 9001,x"), Options{}, "a 2/4 =3", ""},
@@ -96,6 +97,9 @@ var runCases = []struct {
 		csvLog("key", "0.5,x 0.505,x 0.6,x"), Options{}, "a 1/3 =200", "under 160 ms"},
 	{"sharing", "[{name: a, sharing: {by: user}, " + onePerMinute + "}]", csvLog("user", "1,x"),
 		Options{}, "a 0/1 =1", "Fair sharing of a is not replayed"},
+	{"the gateway charges no forbidden request", "[{name: a, " + onePerMinute + "}]",
+		gatewayLine + `"msg":"request","rejected":"forbidden"}` + "\n" + gatewayLine + `"msg":"request"}`,
+		Options{}, "a 0/1 =1", "Skipped 1 request that the gateway rejected"},
 	{"gateway", `[{name: a, key: "{team}", limits: [{metric: microdollars, amount: 99, per: 1m},
     {metric: requests, amount: 9, per: 1m}, {metric: tokens, amount: 10, per: 1m}]}]`,
 		gatewayLine + `"msg":"request","rejected":"limit"}` + "\n" +
@@ -121,6 +125,27 @@ func TestScaled(t *testing.T) {
 		if got := scaled([]byte(text), 3); got != want {
 			t.Errorf("%q: got %d, want %d", text, got, want)
 		}
+	}
+}
+
+func TestQueueKeepsRequestsWhileBatchesAreReused(t *testing.T) {
+	const total = 3 * maxBatches * batchBytes / 1000
+	q, next := newQueue(), 0
+	go func() {
+		defer q.close()
+		r := request{labels: [][]byte{nil}, costs: []budget.Credits{0}, plan: make([]byte, 1000)}
+		for i := range total {
+			r.labels[0], r.costs[0] = fmt.Append(r.labels[0][:0], i), budget.Credits(i)
+			q.send(&r)
+		}
+	}()
+	q.receive(func(r *request) {
+		if string(r.labels[0]) == strconv.Itoa(next) && r.costs[0] == budget.Credits(next) {
+			next++
+		}
+	})
+	if next != total {
+		t.Errorf("request %d of %d is missing or changed", next, total)
 	}
 }
 

@@ -24,7 +24,7 @@ func (e *engine) report() *impact.Report {
 			"others: see --budget and --budget-field.")
 	}
 	if e.anyDraw(func(d draw) bool {
-		return d.base.spec.Kind == budget.KindWindow && d.zone == nil && !d.firstHit
+		return d.base.spec.Kind == budget.KindWindow && d.zone == nil && d.marker == nil
 	}) {
 		r.Notes = append(r.Notes, "Fixed windows without align start at multiples of their period. "+
 			"In a cluster, they start at other times.")
@@ -32,8 +32,8 @@ func (e *engine) report() *impact.Report {
 	if e.anyDraw(func(d draw) bool {
 		return slices.ContainsFunc(d.tiers, func(t *tier) bool { return t.spec.Paced() })
 	}) {
-		r.Notes = append(r.Notes, "A burst that refills in under 160 ms was enforced once. Live, each "+
-			"process and each key under a parent has its own, so more can be admitted.")
+		r.Notes = append(r.Notes, "A burst that refills in under 160 ms was replayed for one process. "+
+			"Live, each process has its own burst, so more can be admitted.")
 	}
 	r.Notes = appendCount(r.Notes, e.unrouted.n,
 		"Skipped %s without a replayed budget in --budget-field, such as %s.", e.unrouted.example)
@@ -110,10 +110,14 @@ func (lv *level) reportKey(k *key) impact.Key {
 	}
 	for i := range k.accounts {
 		a := &k.accounts[i]
-		if a.tier == nil || a.demand.Peak <= a.tier.spec.Amount {
+		peak := a.demand.Peak
+		if k.pacers != nil && k.pacers[i].tier == a.tier {
+			peak = max(peak, k.pacers[i].demand.Peak)
+		}
+		if a.tier == nil || peak <= a.tier.spec.Amount {
 			continue
 		}
-		if s := lv.limits[i].smallest(a.tier, a.demand.Peak); s.Amount > 0 {
+		if s := lv.limits[i].smallest(a.tier, peak); s.Amount > 0 {
 			out.Needs = append(out.Needs,
 				a.tier.spec.With(budget.LimitAmount{Amount: s.Amount, Burst: s.Burst}))
 		}

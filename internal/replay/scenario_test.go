@@ -22,6 +22,7 @@ var kinds = []kind{
 	{"bucket", "per: 10s, kind: bucket", 10 * time.Second},
 	{"burst", "per: 10s, kind: bucket, burst: 4", 10 * time.Second},
 	{"paced", "per: 100ms, kind: bucket, burst: 3", 100 * time.Millisecond},
+	{"paced parent", "per: 100ms, kind: bucket, burst: 3", 100 * time.Millisecond},
 	{"slots", "per: 10s, kind: slots", 10 * time.Second},
 }
 
@@ -43,7 +44,7 @@ func randomScenario(t *testing.T, k kind, seed uint64) (*budgetfile.Parsed, []ar
 	t.Helper()
 	rng := rand.New(rand.NewPCG(seed, 0))
 	parent := k.fields
-	if k.name == "paced" { // the burst of a paced parent depends on the number of limiters
+	if k.name == "paced" {
 		parent = "per: 100ms"
 	}
 	files := parse(t, fmt.Sprintf(`
@@ -66,9 +67,11 @@ func randomScenario(t *testing.T, k kind, seed uint64) (*budgetfile.Parsed, []ar
       o1/u1: {plan: pro, limits: [{metric: requests, amount: 2}]}
       o1/u3: {blocked: true}
 `, k.fields, 10+rng.IntN(10), 3+rng.IntN(5), 60+rng.IntN(60), k.per, 9+rng.IntN(6), parent))
+	// Times are whole milliseconds, because a limiter repeats a denial for at least one.
 	var arrivals []arrival
 	for at := time.Duration(0); at < 3*k.per; {
-		at += time.Duration(rng.ExpFloat64() * float64(k.per) / 45)
+		gap := time.Duration(rng.ExpFloat64() * float64(k.per) / 45)
+		at += gap.Truncate(time.Millisecond) + time.Millisecond
 		a := arrival{at: at, org: fmt.Sprint("o", rng.IntN(2)), user: fmt.Sprint("u", rng.IntN(4))}
 		for range 1 + rng.IntN(3) {
 			a.tokens, a.held = rng.IntN(7), time.Duration(rng.Int64N(int64(k.per)))
@@ -119,7 +122,8 @@ func withAmounts(files *budgetfile.Parsed, rows []impact.Limit) (*budgetfile.Par
 		b = b.Canonical() // a copy
 		set := func(plan, key, metric string, amount, burst *budget.Credits) {
 			for _, r := range rows {
-				if r.Budget == b.Name && r.Plan == plan && r.Key == key && r.Limit.Metric == metric {
+				if r.Budget == b.Name && r.Plan == plan && r.Key == key && r.Limit.Metric == metric &&
+					r.Smallest.Amount > 0 {
 					*amount, *burst = r.Smallest.Amount, r.Smallest.Burst
 				}
 			}

@@ -18,6 +18,8 @@ type target struct {
 	draws  []draw   // the limits of all levels
 	// planLevel is the first level that has plans, or -1. A request's plan applies to it.
 	planLevel int
+	// confirmAt is when the last request is confirmed, unless the next one is earlier.
+	confirmAt budget.Instant
 
 	result       impact.Budget
 	denied       map[*tier]int64
@@ -30,11 +32,13 @@ type draw struct {
 	*limit
 	level   int
 	weights []weight
-	ttl     time.Duration // of a grant, which a sliding window counts from its expiry
+	ttl     time.Duration // of a grant, until whose expiry a timed charge lasts
 
-	cost, left budget.Credits
-	tier       *tier
-	account    *account
+	cost, left  budget.Credits
+	tier        *tier
+	account     *account
+	pacer       *pacer     // nil unless the tier is paced
+	unconfirmed budget.Out // the timed charge to account
 }
 
 type weight struct {
@@ -55,6 +59,9 @@ func newTarget(e *engine, levels []*level) *target {
 	for i, lv := range levels {
 		for _, l := range lv.limits {
 			d := draw{limit: l, level: i, ttl: direct.MinTTL(limits)}
+			if l.marker != nil {
+				d.ttl = direct.MinTTL([]budget.Limit{*l.marker})
+			}
 			for _, w := range layout.Draws(len(t.draws), l.base.spec.Metric) {
 				d.weights = append(d.weights, weight{w, intern(&e.costs, w.Cost)})
 			}
@@ -112,6 +119,9 @@ func (t *target) collectDraws(r *request) (anyBlocked bool) {
 		var blocked bool
 		d.tier, blocked = k.tier(d.limit, &t.engine.clock)
 		d.account, anyBlocked = &k.accounts[d.index], anyBlocked || blocked
+		if d.pacer = nil; d.tier.spec.Burst > 0 && d.tier.spec.Paced() {
+			d.pacer = t.pacer(i)
+		}
 		if d.tier.spec.Blocked && !r.usageOnly {
 			t.denied[d.tier]++
 		}
@@ -120,6 +130,15 @@ func (t *target) collectDraws(r *request) (anyBlocked bool) {
 		}
 	}
 	return anyBlocked
+}
+
+// pacer returns the pacer of the current request's key for a draw.
+func (t *target) pacer(draw int) *pacer {
+	k := t.keys[0]
+	if k.pacers == nil {
+		k.pacers = make([]pacer, len(t.draws))
+	}
+	return &k.pacers[draw]
 }
 
 func (d *draw) weigh(costs []budget.Credits) (sum budget.Credits) {
@@ -134,22 +153,25 @@ func (d *draw) weigh(costs []budget.Credits) (sum budget.Credits) {
 }
 
 // expiry returns when a charge that is made now stops counting. Earlier has the key's charges, and
-// held is the duration of the request. A token bucket has no such time.
+// held is the duration of the request. A token bucket refills the charge from then on.
 func (d *draw) expiry(c *clock, earlier *budget.Charges, held time.Duration) budget.Instant {
 	switch spec := &d.base.spec; {
-	case spec.Kind == budget.KindBucket:
-		return 0
 	case spec.Kind == budget.KindSlots:
 		return c.now.Add(held)
-	case spec.Kind == budget.KindSliding:
-		return spec.Expiry(c.now, d.ttl).Add(spec.CountsAfterExpiry())
-	case d.firstHit && earlier.Last() > c.now:
+	case spec.Kind != budget.KindWindow:
+		return timedExpiry(spec, c.now, d.ttl)
+	case d.marker != nil && earlier.Last() > c.now:
 		return earlier.Last()
-	case d.firstHit:
-		return c.now.Add(spec.Per)
+	case d.marker != nil:
+		return timedExpiry(d.marker, c.now, d.ttl)
 	default:
 		return d.windowEnd(c)
 	}
+}
+
+// timedExpiry is expiry for an unconfirmed charge to a sliding window or a token bucket.
+func timedExpiry(l *budget.Limit, now budget.Instant, ttl time.Duration) budget.Instant {
+	return l.Expiry(now, ttl).Add(l.CountsAfterExpiry())
 }
 
 // check records the request's demand, and reports whether every account has enough.
@@ -161,22 +183,46 @@ func (t *target) check(r *request) (enough bool) {
 		if d.cost == 0 {
 			continue
 		}
-		if d.left = d.account.advance(c.now, d.tier); d.cost > d.left && !r.usageOnly {
+		if d.left = d.account.advance(c.now, d.tier); d.pacer != nil {
+			d.left = min(d.left, d.pacer.advance(c.now, d.tier))
+		}
+		if d.cost > d.left && !r.usageOnly {
 			enough = false
 			t.denied[d.tier]++
 		}
-		demand := &d.account.demand
-		demand.Add(&d.tier.spec, c.now, d.expiry(c, &demand.Charges, r.duration), d.cost)
-		d.tier.peak = max(d.tier.peak, demand.Peak)
+		d.addDemand(c, r.duration)
 	}
 	return enough
 }
 
+func (d *draw) addDemand(c *clock, held time.Duration) {
+	spec, demand := &d.tier.spec, &d.account.demand
+	if d.pacer == nil {
+		demand.Add(spec, c.now, d.expiry(c, &demand.Charges, held), d.cost)
+	} else {
+		demand.AddToCapacity(spec, c.now, d.cost)
+		d.pacer.demand.Add(spec, c.now, 0, d.cost)
+		d.tier.peak = max(d.tier.peak, d.pacer.demand.Peak)
+	}
+	d.tier.peak = max(d.tier.peak, demand.Peak)
+}
+
 // charge charges every draw. Only late usage can cost more than is left.
 func (t *target) charge(r *request) {
+	c := &t.engine.clock
+	t.confirmAt = never
 	for i := range t.draws {
-		if d := &t.draws[i]; d.cost > 0 {
-			d.account.charge(min(d.cost, d.left), d.expiry(&t.engine.clock, &d.account.charges, r.duration))
+		d := &t.draws[i]
+		if d.cost == 0 {
+			continue
+		}
+		n, until := min(d.cost, d.left), d.expiry(c, &d.account.charges, r.duration)
+		if d.account.charge(n, until); d.pacer != nil {
+			d.pacer.tokens -= n
+		}
+		if d.base.spec.Timed() {
+			d.unconfirmed = budget.Out{Until: until, N: n}
+			t.confirmAt = min(t.confirmAt, d.confirmBy(c.now))
 		}
 	}
 }

@@ -493,9 +493,9 @@ var Layers = []Layer{
 			Imports: "internal/textfile"},
 		{Package: "internal/replay",
 			Purpose: "[applies budgets to a log](../guides/try-a-limit.md), in virtual time",
-			Imports: "budget budget/zones core/budget internal/direct internal/impact internal/money " +
-				"internal/trafficlog",
-			Tests: "client client/admin internal/cputime internal/testcluster"},
+			Imports: "budget budget/zones core/budget internal/admission/firsthit internal/direct " +
+				"internal/impact internal/money internal/trafficlog",
+			Tests: "client client/admin internal/admission internal/cputime internal/testcluster"},
 		{Package: "internal/certs",
 			Purpose: "certificates, certificate files and TLS handshakes"},
 	}},

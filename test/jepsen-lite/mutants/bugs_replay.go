@@ -24,18 +24,24 @@ var replayMutants = []Mutant{
 		Name: "replay-ignores-pacing", Rule: "Books", By: Tested,
 		Means: "a replay admits more than the burst of a paced token bucket",
 		Test:  Test{"internal/replay", "TestAgreesWithALiveCluster"},
-		Edits: []Edit{{"internal/replay.account.refill", "if 3 of 3", drop}},
+		Edits: []Edit{{"internal/replay.target.collectDraws", "if 2 of 4", drop}},
+	},
+	{
+		Name: "replay-ignores-confirmations", Rule: "Books", By: Tested,
+		Means: "a replay refills a token bucket only after each grant has expired",
+		Test:  Test{"internal/replay", "TestAgreesWithALiveCluster"},
+		Edits: []Edit{{"internal/replay.target.charge", "if 3 of 3", drop}},
 	},
 	{
 		Name: "replay-amount-not-smallest", Rule: "Books", By: Tested,
 		Means: "the reported amount of a token bucket is larger than necessary",
-		Test:  Test{"internal/replay", "TestSmallestAmounts"},
+		Test:  Test{"internal/impact", "TestBucketDemandMatchesAnAccount"},
 		Edits: []Edit{{"internal/impact.searchAbove", "return", "return low + 2"}},
 	},
 	{
 		Name: "replay-amount-too-small", Rule: "Books", By: Tested,
 		Means: "the reported amount of a token bucket misses later bursts",
 		Test:  Test{"internal/impact", "TestBucketDemandMatchesAnAccount"},
-		Edits: []Edit{{"internal/impact.appendToHull", "return 2 of 2", "return append(hull, p)[:1]"}},
+		Edits: []Edit{{"internal/impact.appendToHull", "return", "return append(hull, p)[:1]"}},
 	},
 }
