@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -77,6 +78,9 @@ func removeByAddress(
 			}
 		}
 		if !found {
+			if _, _, err := net.SplitHostPort(address); err != nil {
+				return cli.UsageErrorf("--raft-address is %q: want host:port", address)
+			}
 			fmt.Fprintf(out, "no member has the Raft address %s\n", address)
 		}
 	}

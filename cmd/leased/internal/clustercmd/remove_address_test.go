@@ -24,4 +24,6 @@ func testRemoveByAddress(t *testing.T, _ *testcluster.Cluster) {
 		".*node n1 is the last voter")
 	leased(t, "", "cluster", "remove", "n1", "--raft-address=n2:1").WantError(t, cli.ExitUsage,
 		".*not both.*")
+	leased(t, "", "cluster", "remove", "--raft-address=n2").WantError(t, cli.ExitUsage,
+		`.*is "n2": want host:port.*`)
 }
