@@ -36,6 +36,13 @@ common=$work/common
 mkdir "$common"
 cp -R LICENSE README.md CHANGELOG.md CONTRIBUTING.md SECURITY.md docs examples deploy "$common"
 
+# The chart, the manifests and their manual name the image of this release.
+tag=${version#v}
+tag=${tag//[^A-Za-z0-9._-]/_}
+for file in deploy/{helm/leased/Chart,kubernetes,sidecar}.yaml docs/operations/kubernetes.md; do
+	sed -E "s,(^appVersion: \"|/leased:)[0-9.]+,\1$tag," "$file" >"$common/$file"
+done
+
 # A link to a file that the archive lacks, such as source code, points to the repository instead.
 repository=https://github.com/leased-io/leased/blob/$(git rev-parse HEAD 2>/dev/null || echo HEAD)
 (cd "$common" && grep -roE --include='*.md' '\]\([^):#]+' . | sort -u) |
@@ -64,9 +71,8 @@ for platform in "$@"; do
 	tar -C "$work" --sort=name --owner=0 --group=0 --numeric-owner --mode=u=rwX,go=rX \
 		--mtime="@$SOURCE_DATE_EPOCH" -c "$name" | gzip -n >"$out/$name.tar.gz"
 	if [[ $system == linux ]]; then
-		tag=${version#v}
 		go -C tools/image run . -binary "$binary" -arch "$processor" \
-			-tag "localhost/leased:${tag//[^A-Za-z0-9._-]/_}" -o "$out/$name.image.tar"
+			-tag "localhost/leased:$tag" -o "$out/$name.image.tar"
 	fi
 	if [[ $system == linux ]] && command -v dpkg-deb >/dev/null; then
 		case $processor in

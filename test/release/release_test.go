@@ -181,7 +181,8 @@ func (s sandbox) copySource() string {
 func TestMissingToolFailsTheRelease(t *testing.T) {
 	s := newSandbox(t)
 	script := s.copySource()
-	s.run("find", s.path("source/docs"), "-type", "f", "-delete") // rewriting their links is slow
+	// Rewriting the links of all pages is slow.
+	s.run("find", s.path("source/docs"), "-type", "f", "!", "-name", "kubernetes.md", "-delete")
 	s.write("source/release/previous", "kept")
 	for _, c := range []struct{ tool, advice string }{
 		{"npm", "CLIENTS=python"}, {"python3", "CLIENTS=none"},
@@ -208,6 +209,10 @@ func TestArchiveLinks(t *testing.T) {
 	}
 	s.wantFile("source/release/leased-v1.0.0.whl", "binary")
 	s.run("grep", "leased-v1.0.0.whl", s.path("source/release/SHA256SUMS"))
+	// The chart and the manifests must name the release's image.
+	deploy := s.path("leased-v1.0.0-linux-amd64/deploy")
+	s.run("grep", "-x", `appVersion: "1.0.0"`, deploy+"/helm/leased/Chart.yaml")
+	s.run("grep", `"localhost/leased:1.0.0"`, deploy+"/kubernetes.yaml")
 	archive := os.DirFS(s.path("leased-v1.0.0-linux-amd64"))
 	links := regexp.MustCompile(`\]\((https://github.com/leased-io/leased/blob/\w+/)?([^):#]+)[)#]`)
 	local := 0
