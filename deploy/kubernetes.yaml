@@ -88,6 +88,7 @@ metadata:
 data:
   # In the pod template, this number would restart the nodes during a scale-down, and lose the quorum.
   replicas: "3"
+  podChecksum: "edec8d659fa7db55915af3b8d72d09f20361f55811c7e4ee280c67c3864286a1"
 ---
 apiVersion: v1
 kind: PersistentVolumeClaim
@@ -284,6 +285,8 @@ spec:
             - --gossip-listen=:7103
             - --http-listen=:7104
             - --advertise-host=$(POD).leased.$(NAMESPACE).svc
+            # Gossip resolves a name only once, when DNS may still have the previous pod's address.
+            - --gossip-advertise=[$(POD_IP)]:7103
             - --join=leased-0.leased.$(NAMESPACE).svc:7103,leased-1.leased.$(NAMESPACE).svc:7103,leased-2.leased.$(NAMESPACE).svc:7103
             - --log-format=json
             - --tls-token-auth
@@ -310,6 +313,8 @@ spec:
               valueFrom: {resourceFieldRef: {resource: limits.memory}}
             - name: POD
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
+            - name: POD_IP
+              valueFrom: {fieldRef: {fieldPath: status.podIP}}
             - name: REPLICAS
               valueFrom: {configMapKeyRef: {name: leased, key: replicas}}
           volumeMounts:
@@ -320,7 +325,7 @@ spec:
             - {name: raft, containerPort: 7102}
             - {name: gossip, containerPort: 7103}
             - {name: http, containerPort: 7104}
-          # A node may take ten minutes to resolve its name and load its snapshot.
+          # A node may take ten minutes to load its snapshot.
           startupProbe:
             httpGet: {path: /livez, port: http}
             periodSeconds: 2

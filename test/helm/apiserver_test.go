@@ -22,6 +22,7 @@ func TestAPIServer(t *testing.T) {
 	c.run("kubectl", "run", "recover", "--image=leased", "--restart=Never", "--dry-run=server",
 		"--override-type=strategic", "--overrides", overrides[1])
 	testRelease(t, c)
+	testRepairs(t, c)
 
 	t.Log("apply the plain manifests over those of 0.3.0")
 	for _, file := range []string{
@@ -86,4 +87,49 @@ func testRelease(t *testing.T, c *controlPlane) {
 	if c.get("secrets", secret, `data.tls\.key`) == key {
 		t.Error("the node's key is not new")
 	}
+}
+
+// testRepairs checks the upgrades that the chart refuses, and the manual's steps that use kubectl.
+func testRepairs(t *testing.T, c *controlPlane) {
+	const name, nodes = "repair-leased", "app=repair-leased"
+	upgrade := func(values string, args ...string) error {
+		_, err := c.try("helm",
+			append([]string{"upgrade", "--install", "repair", chart, "--set", values}, args...)...)
+		return err
+	}
+	setReady := func(status string) {
+		c.run("kubectl", "patch", "pod", name+"-1", "--subresource=status", "--patch",
+			`{"status": {"conditions": [{"type": "Ready", "status": "`+status+`"}]}}`)
+	}
+	t.Log("refuse a scale-down that would lose the quorum")
+	check(t, upgrade("replicas=5", "--wait"))
+	wantError(t, upgrade("replicas=3,image.tag=next"), "also restarts the nodes")
+	setReady("False")
+	wantError(t, upgrade("replicas=3"), "must be ready")
+	setReady("True")
+	check(t, upgrade("replicas=3", "--wait"))
+
+	t.Log("undo a scale-down during which a node failed") // the quorum needs the old volumes
+	setReady("False")
+	check(t, upgrade("replicas=5"))
+	setReady("True")
+
+	t.Log("change replicas after a recovery")
+	for _, replicas := range []string{"0", "5"} {
+		c.run("kubectl", "scale", "statefulset", name, "--replicas", replicas)
+		c.want("statefulset", nodes, "status.availableReplicas", replicas)
+	}
+	wantError(t, upgrade("replicas=3"), "conflict")
+	check(t, upgrade("replicas=3", "--force-conflicts"))
+	c.want("pods", nodes, "status.phase", "Running Running Running")
+
+	t.Log("change the size of the volumes")
+	pods := c.get("pods", nodes, "metadata.uid")
+	c.run("kubectl", "delete", "statefulset", name, "--cascade=orphan")
+	check(t, upgrade("node.storage.size=20Gi", "--wait"))
+	c.want("pods", nodes, "metadata.uid", pods)
+
+	t.Log("refuse to replace a lost CA")
+	c.run("kubectl", "delete", "secret", name+"-ca")
+	wantError(t, upgrade("node.storage.size=20Gi"), name+"-ca is missing")
 }

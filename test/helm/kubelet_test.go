@@ -19,7 +19,7 @@ import (
 	"testing"
 )
 
-const namespace = "team-a"
+const namespace, podIP = "team-a", "127.0.0.1"
 
 // kubelet stands in for Kubernetes, and runs containers as processes. It changes two things in
 // their arguments and environment: a mount path becomes a directory, and a pod's port becomes a
@@ -97,13 +97,20 @@ func (k *kubelet) stop(name string, signal os.Signal) {
 	<-k.pods[name].done
 }
 
-// complete runs the containers of a Job or Pod in order. Each must succeed at its first attempt.
+// complete runs the containers of a Job or Pod in order. Each must succeed at its first attempt,
+// except that the leader refuses a removal while another node is late with one heartbeat.
 func (k *kubelet) complete(o *object) {
 	k.t.Helper()
 	spec := o.Spec.Template.Spec
 	for _, c := range slices.Concat(spec.InitContainers, spec.Containers) {
 		s, args := k.prepare(o.Metadata.Name, spec, c)
-		s.run(k.binary, args...)
+		eventually(k.t, "container "+c.Name, func() error {
+			_, err := s.try(k.binary, args...)
+			if err != nil && !strings.Contains(err.Error(), "the cluster would lose quorum") {
+				k.t.Fatalf("container %s: %v", c.Name, err)
+			}
+			return err
+		})
 	}
 }
 
@@ -111,7 +118,7 @@ func (k *kubelet) complete(o *object) {
 func (k *kubelet) exec(name string, args ...string) (string, error) {
 	spec := k.pods[name].template.Spec
 	c := spec.Containers[0]
-	c.Args = args
+	c.Args = slices.Concat(args, []string{"--timeout=1m"})
 	s, args := k.prepare(name, spec, c)
 	return s.try(k.binary, args...)
 }
@@ -172,6 +179,9 @@ func (k *kubelet) resolve(name, text string) string {
 	if port, ok := strings.CutPrefix(text, ":"); ok {
 		return k.address(name, port)
 	}
+	if port, ok := strings.CutPrefix(text, "["+podIP+"]:"); ok {
+		return strings.Replace(k.address(name, port), podIP, "["+podIP+"]", 1)
+	}
 	m := podAddress.FindStringSubmatch(text)
 	if m == nil {
 		if hostLike.MatchString(text) {
@@ -185,7 +195,7 @@ func (k *kubelet) resolve(name, text string) string {
 		k.t.Fatalf("%s would not resolve", text)
 	}
 	if m[4] == "" {
-		return "127.0.0.1"
+		return podIP
 	}
 	return k.address(m[1], m[4])
 }
@@ -215,8 +225,8 @@ func (k *kubelet) prepare(name string, spec podSpec, c container) (s sandbox, ar
 			return k.resolve(name, part)
 		})
 	}
-	// The image has no temporary directory.
-	s = sandbox{k.t, k.dir, []string{"TMPDIR=" + k.dir + "/missing"}}
+	// The root file system is read-only.
+	s = sandbox{k.t, k.dir, []string{"TMPDIR=" + cmp.Or(mounts["/tmp"], k.dir+"/missing")}}
 	for _, e := range c.Env {
 		value := translate(k.envValue(name, c, e))
 		s.env, variables = append(s.env, e.Name+"="+value), append(variables, "$("+e.Name+")", value)
@@ -230,7 +240,9 @@ func (k *kubelet) prepare(name string, spec podSpec, c container) (s sandbox, ar
 func (k *kubelet) envValue(name string, c container, e envVar) string {
 	switch from := e.ValueFrom; {
 	case from.FieldRef != nil:
-		fields := map[string]string{"metadata.name": name, "metadata.namespace": namespace}
+		fields := map[string]string{
+			"metadata.name": name, "metadata.namespace": namespace, "status.podIP": podIP,
+		}
 		return fields[from.FieldRef.FieldPath]
 	case from.ResourceFieldRef != nil:
 		return c.Resources.Limits[strings.TrimPrefix(from.ResourceFieldRef.Resource, "limits.")] + "B"

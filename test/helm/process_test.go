@@ -103,7 +103,7 @@ func (r *release) wantServing(voters int) {
 // cli runs a command in the first node's pod.
 func (k *kubelet) cli(args ...string) string {
 	k.t.Helper()
-	out, err := k.exec("leased-0", append(args, "--timeout=1m")...)
+	out, err := k.exec("leased-0", args...)
 	check(k.t, err)
 	return out
 }

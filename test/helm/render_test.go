@@ -101,6 +101,21 @@ func TestLintAndPodSecurity(t *testing.T) {
 	}
 }
 
+// TestPodRequirements checks settings whose absence only a real pod would show.
+func TestPodRequirements(t *testing.T) {
+	t.Parallel()
+	manifest := newSandbox(t).render("leased", fullValues)
+	for want, failure := range map[string]string{
+		"mountPath: /tmp}":               "the gateway rejects batch requests of 8 MiB or more",
+		"--gossip-advertise=[$(POD_IP)]": "a node may advertise the previous pod's address",
+		"EvictionPolicy: AlwaysAllow":    "gateways that cannot start block a drain",
+	} {
+		if !strings.Contains(manifest, want) {
+			t.Errorf("without %q, %s", want, failure)
+		}
+	}
+}
+
 func TestInvalidValues(t *testing.T) {
 	t.Parallel()
 	s := newSandbox(t)

@@ -87,6 +87,7 @@ func rootFS(binary string) ([]byte, error) {
 		{"etc/ssl/certs/", 0o755, 0, nil},
 		{"etc/ssl/certs/ca-certificates.crt", 0o644, 0, rootCertificates()},
 		{"leased", 0o755, 0, program},
+		{"tmp/", 0o755, nonRoot, nil},
 	} {
 		header := tar.Header{
 			Name: f.name, Mode: f.mode, Uid: f.owner, Gid: f.owner, Size: int64(len(f.data)),

@@ -49,6 +49,9 @@ func TestArchive(t *testing.T) {
 	if !bytes.Equal(files[entrypoint], must(os.ReadFile(binary))) || modes[entrypoint] != 0o755 {
 		t.Errorf("%s is not the executable binary", entrypoint)
 	}
+	if modes["/tmp"] == 0 {
+		t.Error("the image has no /tmp, which the gateway needs for large batch requests")
+	}
 	if !x509.NewCertPool().AppendCertsFromPEM(files["/etc/ssl/certs/ca-certificates.crt"]) {
 		t.Error("the image has no CA certificates")
 	}

@@ -36,7 +36,7 @@ node:
   # Keeps the cluster version, so that a new image can be rolled back. Set it only for an upgrade:
   # a new cluster would stay at version 1, where the setup Job fails.
   holdUpgrade: false
-  # Kubernetes does not allow changing these after the installation.
+  # An upgrade alone cannot change these. The manual has the steps to enlarge the volumes.
   storage:
     size: 5Gi
     className: ""

@@ -90,6 +90,8 @@ env:
   {{- if eq $component "node" }}
   - name: POD
     valueFrom: {fieldRef: {fieldPath: metadata.name}}
+  - name: POD_IP
+    valueFrom: {fieldRef: {fieldPath: status.podIP}}
   - name: REPLICAS
     valueFrom: {configMapKeyRef: {name: {{ include "leased.fullname" $ }}, key: replicas}}
   {{- end }}

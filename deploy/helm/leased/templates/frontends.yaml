@@ -50,6 +50,7 @@ spec:
         {{- end }}
         {{- if $gateway }}
         - {name: journal, emptyDir: {}}
+        - {name: tmp, emptyDir: {}} # for large batch requests
         - name: config
           projected:
             defaultMode: 0440
@@ -103,6 +104,7 @@ spec:
             {{- if $gateway }}
             - {name: config, mountPath: /config, readOnly: true}
             - {name: journal, mountPath: /journal}
+            - {name: tmp, mountPath: /tmp}
             {{- end }}
           ports:
             - {name: http, containerPort: 8080}

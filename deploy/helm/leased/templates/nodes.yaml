@@ -1,3 +1,80 @@
+{{- define "leased.nodePod" -}}
+{{- $node := list . "node" -}}
+{{- $name := include "leased.fullname" . -}}
+metadata:
+  {{- include "leased.podMetadata" $node | nindent 2 }}
+spec:
+  {{- include "leased.podSpec" $node | nindent 2 }}
+  # A graceful shutdown takes up to 15 s.
+  terminationGracePeriodSeconds: 20
+  affinity:
+    podAntiAffinity:
+      {{- if eq .Values.spread.hosts "required" }}
+      requiredDuringSchedulingIgnoredDuringExecution:
+        - topologyKey: kubernetes.io/hostname
+          labelSelector:
+            matchLabels: {app: {{ $name }}}
+      {{- else }}
+      preferredDuringSchedulingIgnoredDuringExecution:
+        - weight: 100
+          podAffinityTerm:
+            topologyKey: kubernetes.io/hostname
+            labelSelector:
+              matchLabels: {app: {{ $name }}}
+      {{- end }}
+  topologySpreadConstraints:
+    - topologyKey: topology.kubernetes.io/zone
+      maxSkew: 1
+      whenUnsatisfiable: {{ eq .Values.spread.zones "required" | ternary "DoNotSchedule" "ScheduleAnyway" }}
+      labelSelector:
+        matchLabels: {app: {{ $name }}}
+  containers:
+    - name: leased
+      args:
+        - serve
+        - --data-dir=/data
+        - --bootstrap-expect=$(REPLICAS)
+        - --listen=:7101
+        - --raft-listen=:7102
+        - --gossip-listen=:7103
+        - --http-listen=:7104
+        - --advertise-host=$(POD).{{ $name }}.$(NAMESPACE).svc
+        # Gossip resolves a name only once, when DNS may still have the previous pod's address.
+        - --gossip-advertise=[$(POD_IP)]:7103
+        - --join={{ include "leased.addresses" (list . 7103 0 1 2) }}
+        - --log-format=json
+        {{- if .Values.access.enabled }}
+        - --tls-token-auth
+        {{- end }}
+        {{- if .Values.node.holdUpgrade }}
+        - --hold-upgrade
+        {{- end }}
+        {{- range .Values.node.extraArgs }}
+        - {{ quote . }}
+        {{- end }}
+      {{- include "leased.container" $node | nindent 6 }}
+        - {name: data, mountPath: /data}
+      ports:
+        - {name: api, containerPort: 7101}
+        - {name: raft, containerPort: 7102}
+        - {name: gossip, containerPort: 7103}
+        - {name: http, containerPort: 7104}
+      # A node may take ten minutes to load its snapshot.
+      startupProbe:
+        httpGet: {path: /livez, port: http}
+        periodSeconds: 2
+        failureThreshold: 300
+      livenessProbe:
+        httpGet: {path: /livez, port: http}
+        periodSeconds: 5
+        timeoutSeconds: 5
+        failureThreshold: 4
+      readinessProbe:
+        httpGet: {path: /readyz, port: http}
+        periodSeconds: 2
+        timeoutSeconds: 2
+{{- end -}}
+
 {{- $node := list . "node" -}}
 {{- $name := include "leased.fullname" . -}}
 apiVersion: v1
@@ -7,6 +84,7 @@ metadata:
 data:
   # In the pod template, this number would restart the nodes during a scale-down, and lose the quorum.
   replicas: {{ quote .Values.replicas }}
+  podChecksum: {{ include "leased.nodePod" . | sha256sum | quote }}
 ---
 apiVersion: v1
 kind: Service
@@ -35,76 +113,7 @@ spec:
   selector:
     matchLabels: {app: {{ $name }}}
   template:
-    metadata:
-      {{- include "leased.podMetadata" $node | nindent 6 }}
-    spec:
-      {{- include "leased.podSpec" $node | nindent 6 }}
-      # A graceful shutdown takes up to 15 s.
-      terminationGracePeriodSeconds: 20
-      affinity:
-        podAntiAffinity:
-          {{- if eq .Values.spread.hosts "required" }}
-          requiredDuringSchedulingIgnoredDuringExecution:
-            - topologyKey: kubernetes.io/hostname
-              labelSelector:
-                matchLabels: {app: {{ $name }}}
-          {{- else }}
-          preferredDuringSchedulingIgnoredDuringExecution:
-            - weight: 100
-              podAffinityTerm:
-                topologyKey: kubernetes.io/hostname
-                labelSelector:
-                  matchLabels: {app: {{ $name }}}
-          {{- end }}
-      topologySpreadConstraints:
-        - topologyKey: topology.kubernetes.io/zone
-          maxSkew: 1
-          whenUnsatisfiable: {{ eq .Values.spread.zones "required" | ternary "DoNotSchedule" "ScheduleAnyway" }}
-          labelSelector:
-            matchLabels: {app: {{ $name }}}
-      containers:
-        - name: leased
-          args:
-            - serve
-            - --data-dir=/data
-            - --bootstrap-expect=$(REPLICAS)
-            - --listen=:7101
-            - --raft-listen=:7102
-            - --gossip-listen=:7103
-            - --http-listen=:7104
-            - --advertise-host=$(POD).{{ $name }}.$(NAMESPACE).svc
-            - --join={{ include "leased.addresses" (list . 7103 0 1 2) }}
-            - --log-format=json
-            {{- if .Values.access.enabled }}
-            - --tls-token-auth
-            {{- end }}
-            {{- if .Values.node.holdUpgrade }}
-            - --hold-upgrade
-            {{- end }}
-            {{- range .Values.node.extraArgs }}
-            - {{ quote . }}
-            {{- end }}
-          {{- include "leased.container" $node | nindent 10 }}
-            - {name: data, mountPath: /data}
-          ports:
-            - {name: api, containerPort: 7101}
-            - {name: raft, containerPort: 7102}
-            - {name: gossip, containerPort: 7103}
-            - {name: http, containerPort: 7104}
-          # A node may take ten minutes to resolve its name and load its snapshot.
-          startupProbe:
-            httpGet: {path: /livez, port: http}
-            periodSeconds: 2
-            failureThreshold: 300
-          livenessProbe:
-            httpGet: {path: /livez, port: http}
-            periodSeconds: 5
-            timeoutSeconds: 5
-            failureThreshold: 4
-          readinessProbe:
-            httpGet: {path: /readyz, port: http}
-            periodSeconds: 2
-            timeoutSeconds: 2
+    {{- include "leased.nodePod" . | nindent 4 }}
   volumeClaimTemplates:
     - metadata:
         name: data

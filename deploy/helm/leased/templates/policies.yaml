@@ -10,6 +10,10 @@ metadata:
   {{- include "leased.metadata" $this | nindent 2 }}
 spec:
   maxUnavailable: 1
+  {{- if ne $component "node" }}
+  # A pod that cannot start must not block a drain.
+  unhealthyPodEvictionPolicy: AlwaysAllow
+  {{- end }}
   selector:
     matchLabels: {app: {{ $name }}}
 {{- end }}

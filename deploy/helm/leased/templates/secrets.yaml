@@ -17,7 +17,9 @@ as its volumes do.
   {{- range list "node" "agent" "gateway" }}
     {{- $secret := printf "%s-tls" . }}
     {{- $data := (lookup "v1" "Secret" $namespace (include "leased.name" (list $ $secret))).data }}
-    {{- if not $data }}
+    {{- if and $data (not $stored) }}
+      {{- fail (printf "the Secret %s is missing, and a new CA would not match the certificate in %s: restore it, or set tls.existingSecret" (include "leased.name" (list $ "ca")) (include "leased.name" (list $ $secret))) }}
+    {{- else if not $data }}
       {{- $name := include "leased.name" (list $ .) }}
       {{- $host := printf "%s.%s.svc" $name $namespace }}
       {{- $fqdn := printf "%s.%s" $host $.Values.clusterDomain }}

@@ -37,14 +37,3 @@
 {{- fail (printf "access.tokens has %q, which is not a name in access.clients" .) }}
 {{- end }}
 {{- end }}
-
-{{- /* A removed node cannot rejoin with its old data. */}}
-{{- $name := include "leased.fullname" . }}
-{{- $previous := lookup "v1" "ConfigMap" .Release.Namespace $name | dig "data" "replicas" .Values.replicas }}
-{{- $running := lookup "apps/v1" "StatefulSet" .Release.Namespace $name | dig "spec" "replicas" 0 }}
-{{- range untilStep (max $previous $running | int) (int .Values.replicas) 1 }}
-{{- $claim := printf "data-%s-%d" $name . }}
-{{- if lookup "v1" "PersistentVolumeClaim" $.Release.Namespace $claim }}
-{{- fail (printf "the volume of a removed node cannot rejoin: run 'kubectl delete pvc -n %s %s' before scaling up" $.Release.Namespace $claim) }}
-{{- end }}
-{{- end }}

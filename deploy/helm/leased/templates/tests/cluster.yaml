@@ -16,11 +16,11 @@ spec:
       configMap: {name: {{ quote $budgets }}}
   initContainers:
     - name: budgets
-      args: [budget, diff, --file=/budgets/budgets.yaml{{ $token }}]
+      args: [budget, diff, --file=/budgets/budgets.yaml, --timeout=1m{{ $token }}]
       {{- include "leased.container" $credentials | nindent 6 }}
         - {name: budgets, mountPath: /budgets, readOnly: true}
   {{- end }}
   containers:
     - name: members
-      args: [cluster, members{{ $token }}]
+      args: [cluster, members, --timeout=1m{{ $token }}]
       {{- include "leased.container" $credentials | nindent 6 }}
