@@ -119,8 +119,7 @@ func testRepairs(t *testing.T, c *controlPlane) {
 		c.run("kubectl", "scale", "statefulset", name, "--replicas", replicas)
 		c.want("statefulset", nodes, "status.availableReplicas", replicas)
 	}
-	wantError(t, upgrade("replicas=3"), "conflict")
-	check(t, upgrade("replicas=3", "--force-conflicts"))
+	check(t, upgrade("replicas=3"))
 	c.want("pods", nodes, "status.phase", "Running Running Running")
 
 	t.Log("change the size of the volumes")

@@ -116,6 +116,26 @@ func TestPodRequirements(t *testing.T) {
 	}
 }
 
+// TestConventionalValues checks the forms that users know from other charts.
+func TestConventionalValues(t *testing.T) {
+	t.Parallel()
+	s := newSandbox(t)
+	writeFile(t, s.dir+"/values.yaml", `
+image: {tag: 20260131, pullSecrets: [first, {name: second}]}
+commonLabels: {owner: platform, app: other}`)
+	manifest := s.render("leased", fullValues, "--values", s.dir+"/values.yaml")
+	for _, want := range []string{`leased:20260131"`, `name: "first"`, `name: "second"`} {
+		if !strings.Contains(manifest, want) {
+			t.Errorf("the manifest lacks %s", want)
+		}
+	}
+	for _, o := range parse(t, manifest) {
+		if labels := o.Metadata.Labels; labels["owner"] != "platform" || labels["app"] == "other" {
+			t.Errorf("%s %s has the labels %v", o.Kind, o.Metadata.Name, labels)
+		}
+	}
+}
+
 func TestInvalidValues(t *testing.T) {
 	t.Parallel()
 	s := newSandbox(t)

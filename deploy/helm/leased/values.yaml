@@ -2,16 +2,18 @@
 
 # The prefix of all object names. The default is derived from the release name.
 fullnameOverride: ""
+# Labels for the chart's objects and pods. They cannot replace the chart's own labels.
+commonLabels: {}
 # The DNS domain of the Kubernetes cluster, for the names in generated certificates.
 clusterDomain: cluster.local
 
 # No image is published. "make image" writes one that you can load or push.
 image:
   repository: localhost/leased
-  tag: "" # default: the chart's appVersion
+  tag: "" # default: the chart's appVersion. Quote a tag such as 1.0 or 007, which YAML changes.
   digest: "" # sha256:...; replaces the tag
   pullPolicy: IfNotPresent
-  pullSecrets: [] # names of Secrets
+  pullSecrets: [] # Secrets: [NAME] or [{name: NAME}]
 
 # The number of nodes: 3 or 5.
 replicas: 3

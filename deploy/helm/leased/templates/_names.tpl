@@ -23,6 +23,9 @@ app: {{ include "leased.name" . }}
 app.kubernetes.io/name: leased
 app.kubernetes.io/instance: {{ (first .).Release.Name | quote }}
 app.kubernetes.io/component: {{ last . }}
+{{- with omit ((first .).Values.commonLabels | default dict) "app" "app.kubernetes.io/name" "app.kubernetes.io/instance" "app.kubernetes.io/component" }}
+{{ toYaml . }}
+{{- end }}
 {{- end -}}
 
 {{/* Takes (list $ COMPONENT). The labels come last, so that a caller can add some. */}}

@@ -27,7 +27,7 @@ securityContext:
 {{- with $.Values.image.pullSecrets }}
 imagePullSecrets:
   {{- range . }}
-  - name: {{ quote . }}
+  - name: {{ if kindIs "map" . }}{{ quote .name }}{{ else }}{{ quote . }}{{ end }}
   {{- end }}
 {{- end }}
 {{- with pick $values "nodeSelector" "tolerations" "priorityClassName" "serviceAccountName" }}
@@ -65,7 +65,8 @@ three nodes at either size: one of them is in every quorum, and scaling restarts
 {{- $component := last . -}}
 {{- $values := get $.Values $component | default $.Values.setup -}}
 {{- with $.Values.image -}}
-image: "{{ .repository }}{{ if .digest }}@{{ .digest }}{{ else }}:{{ .tag | default $.Chart.AppVersion }}{{ end }}"
+{{- $tag := kindIs "float64" .tag | ternary (int64 .tag) .tag -}}
+image: "{{ .repository }}{{ if .digest }}@{{ .digest }}{{ else }}:{{ $tag | default $.Chart.AppVersion }}{{ end }}"
 imagePullPolicy: {{ .pullPolicy }}
 {{- end }}
 terminationMessagePolicy: FallbackToLogsOnError
