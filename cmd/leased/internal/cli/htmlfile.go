@@ -3,10 +3,17 @@ package cli
 import (
 	"bufio"
 	"errors"
+	"fmt"
 	"io"
 	"os"
 	"path/filepath"
+	"regexp"
 )
+
+// sniffBytes of an existing file are read to see whether it is HTML.
+const sniffBytes = 512
+
+var htmlStart = regexp.MustCompile(`(?i)^\x{feff}?\s*<(!doctype\s+)?html[\s>]`)
 
 // HTMLFile is the output file of --html. It is written to a temporary file in the same directory
 // and then renamed, so an existing file is replaced atomically. A nil HTMLFile writes nothing.
@@ -21,11 +28,11 @@ func CreateHTMLFile(path string) (*HTMLFile, error) {
 	if path == "" {
 		return nil, nil
 	}
-	err := checkReplaceable(path)
+	target, err := replaceableTarget(path)
 	if err == nil {
 		var file *os.File
-		if file, err = os.CreateTemp(filepath.Dir(path), "."+filepath.Base(path)+".*"); err == nil {
-			return &HTMLFile{path: path, file: file}, nil
+		if file, err = os.CreateTemp(filepath.Dir(target), "."+filepath.Base(target)+".*"); err == nil {
+			return &HTMLFile{path: target, file: file}, nil
 		}
 	}
 	if pathErr, ok := errors.AsType[*os.PathError](err); ok {
@@ -35,13 +42,33 @@ func CreateHTMLFile(path string) (*HTMLFile, error) {
 	return nil, UsageErrorf("--html: %w", err)
 }
 
-// checkReplaceable returns an error if path exists and is not a regular file.
-func checkReplaceable(path string) error {
-	if info, err := os.Stat(path); err == nil && !info.Mode().IsRegular() {
-		return &os.PathError{Op: "write", Path: path,
+// replaceableTarget returns the file that path names, following symbolic links. An existing file
+// must be empty or HTML, because the shell expands "--html access.log*" to the name of a log.
+func replaceableTarget(path string) (string, error) {
+	info, err := os.Stat(path)
+	switch {
+	case errors.Is(err, os.ErrNotExist):
+		return path, nil
+	case err != nil:
+		return "", err
+	case !info.Mode().IsRegular():
+		return "", &os.PathError{Op: "write", Path: path,
 			Err: errors.New("the path exists and is not a regular file")}
 	}
-	return nil
+	file, err := os.Open(path)
+	if err != nil {
+		return "", err
+	}
+	defer file.Close()
+	head, err := io.ReadAll(io.LimitReader(file, sniffBytes))
+	if err != nil {
+		return "", err
+	}
+	if len(head) > 0 && !htmlStart.Match(head) {
+		return "", fmt.Errorf("%s exists and is not an HTML file: choose another name, such as "+
+			"report.html", path)
+	}
+	return filepath.EvalSymlinks(path)
 }
 
 // Discard removes the temporary file, unless the report was committed.
