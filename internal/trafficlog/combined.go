@@ -10,28 +10,27 @@ import (
 )
 
 // combinedFields names the cells of a line. From request on, they are in the order of the line.
-var combinedFields = strings.Fields(`host ip user time request status bytes referer user_agent
-	extra1 extra2 extra3 extra4 extra5 extra6 extra7 extra8 extra9 extra10 extra11 extra12`)
+var combinedFields = strings.Fields(`forwarded_for host ip user time request status bytes referer
+	user_agent extra1 extra2 extra3 extra4 extra5 extra6 extra7 extra8 extra9 extra10 extra11 extra12`)
 
 // Positions in combinedFields.
 const (
-	cellHost   = 0
-	cellStatus = 5
-	cellBytes  = 6
-	cellExtra1 = 9
+	cellForwardedFor = 0
+	cellHost         = 1
+	cellStatus       = 6
+	cellBytes        = 7
+	cellExtra1       = 10
 )
 
 var errNotCombined = &lineError{cause: "not an nginx or Apache access log line", hint: formatHint}
 
 // combinedParser parses the Common Log Format and its extensions:
 //
-//	[HOST] IP IDENT USER [TIME] "REQUEST" STATUS BYTES ["REFERER" "USER_AGENT" [EXTRA...]]
+//	[HOST] [FORWARDED_FOR] IP IDENT USER [TIME] "REQUEST" STATUS BYTES
+//	["REFERER" "USER_AGENT" [EXTRA...]]
 type combinedParser struct {
 	cells     [][]byte
 	unescaped []byte
-	// forwarded is set if the last line's first extra field is quoted and may be an address, as in
-	// nginx's format "main".
-	forwarded bool
 }
 
 func combinedLayout(in *input) layout {
@@ -39,7 +38,7 @@ func combinedLayout(in *input) layout {
 	from, to, forwarded := cellHost+1, cellBytes+1, false
 	for lines := in.scanSample(textfile.ScanLines); lines.Scan(); {
 		if cells, problem := p.parse(lines.record(), 0); problem == nil {
-			to, forwarded = max(to, len(cells)), forwarded || p.forwarded
+			to, forwarded = max(to, len(cells)), forwarded || len(cells[cellForwardedFor]) > 0
 			if len(cells[cellHost]) > 0 {
 				from = cellHost
 			}
@@ -53,9 +52,6 @@ func combinedLayout(in *input) layout {
 }
 
 func (p *combinedParser) index(field string) int {
-	if field == "forwarded_for" {
-		return cellExtra1
-	}
 	return slices.Index(combinedFields, field)
 }
 
@@ -65,9 +61,9 @@ func (p *combinedParser) parse(line []byte, _ int64) ([][]byte, *lineError) {
 	if start < 0 {
 		return nil, errNotCombined
 	}
-	host, ip, user := splitClient(bytes.TrimSpace(line[:start]))
-	p.unescaped, p.forwarded = p.unescaped[:0], false
-	p.cells = append(p.cells[:0], host, ip, p.unescape(user), line[start+1:end])
+	c := splitClient(bytes.TrimSpace(line[:start]))
+	p.unescaped = p.unescaped[:0]
+	p.cells = append(p.cells[:0], c.forwardedFor, c.host, c.ip, p.unescape(c.user), line[start+1:end])
 	for rest := bytes.TrimSpace(line[end+2:]); len(rest) > 0 && len(p.cells) < len(combinedFields); {
 		var cell []byte
 		switch rest[0] {
@@ -80,8 +76,9 @@ func (p *combinedParser) parse(line []byte, _ int64) ([][]byte, *lineError) {
 				return nil, errNotCombined
 			}
 			cell, rest = p.unescape(rest[1:n-1]), rest[n:]
-			if len(p.cells) == cellExtra1 {
-				p.forwarded = string(cell) == "-" || looksLikeIP(firstAddress(cell))
+			if len(p.cells) == cellExtra1 &&
+				(string(cell) == "-" && c.forwardedFor == nil || looksLikeIP(firstAddress(cell))) {
+				p.cells[cellForwardedFor] = cell // nginx's format "main"
 			}
 		case '[':
 			cell, rest, _ = bytes.Cut(rest[1:], []byte("]"))
@@ -90,8 +87,11 @@ func (p *combinedParser) parse(line []byte, _ int64) ([][]byte, *lineError) {
 		}
 		p.cells = append(p.cells, cell)
 	}
-	if len(ip) == 0 || len(p.cells) <= cellBytes || !isStatus(p.cells[cellStatus]) {
+	if len(c.ip) == 0 || len(p.cells) <= cellBytes || !isStatus(p.cells[cellStatus]) {
 		return nil, errNotCombined
+	}
+	if hasLineNumber(c.ip) {
+		return nil, errLineNumber
 	}
 	return p.cells, nil
 }
@@ -109,37 +109,6 @@ func cutList(text []byte) (list, rest []byte) {
 		}
 	}
 	return text, nil
-}
-
-// splitClient splits the text before the time. It works backward from IDENT, which is almost
-// always "-", because USER may contain spaces, and syslog or Docker may have added a prefix.
-func splitClient(text []byte) (host, ip, user []byte) {
-	before, user, ok := bytes.Cut(text, []byte(" - "))
-	if !ok {
-		before, user = cutLastWord(text)
-		before, _ = cutLastWord(before)
-	}
-	before, ip = cutLastWord(before)
-	for bytes.HasSuffix(before, []byte(",")) { // X-Forwarded-For in place of the address
-		before, ip = cutLastWord(before[:len(before)-1])
-	}
-	if _, host = cutLastWord(before); looksLikeIP(host) && !looksLikeIP(ip) {
-		host, ip = ip, host
-	}
-	if string(user) == `""` { // Apache's empty user name
-		user = nil
-	}
-	return host, ip, user
-}
-
-func cutLastWord(text []byte) (before, word []byte) {
-	i := bytes.LastIndexByte(text, ' ')
-	return bytes.TrimSpace(text[:i+1]), text[i+1:]
-}
-
-func looksLikeIP(text []byte) bool {
-	return len(text) > 0 && (isDigit(text[0]) && bytes.Count(text, []byte(".")) == 3 ||
-		bytes.Count(text, []byte(":")) > 1)
 }
 
 func (p *combinedParser) unescape(text []byte) []byte {

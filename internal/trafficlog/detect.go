@@ -61,7 +61,7 @@ func takeCensus(in *input) (c census) {
 			if objectEnd(line) == len(line) {
 				c.objects++
 			}
-		} else if _, problem := combined.parse(line, 0); problem == nil {
+		} else if _, problem := combined.parse(line, 0); problem != errNotCombined {
 			c.combined++
 		}
 	}

@@ -50,6 +50,13 @@ var standardFields = []standardField{
 	{"dollars", "dollars cost_usd usd", nil},
 }
 
+// IsAddressField reports whether name is "ip", "forwarded_for" or one of their aliases.
+func IsAddressField(name string) bool {
+	ip, _ := resolve([]string{name}, "ip")
+	forwarded, _ := resolve([]string{name}, "forwarded_for")
+	return ip != nil || forwarded != nil
+}
+
 // tokenParts are summed for the field "tokens" if a line has no total.
 var tokenParts = strings.Fields("input_tokens output_tokens cache_read_tokens cache_write_tokens")
 

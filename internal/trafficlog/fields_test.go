@@ -59,6 +59,31 @@ func TestServerLogs(t *testing.T) {
 	}
 }
 
+func TestClientFields(t *testing.T) {
+	for prefix, want := range map[string]string{
+		"a.log:192.0.2.1":                 "|192.0.2.1||",
+		"my logs/a.1:2001:db8::1":         "|2001:db8::1||my",
+		"a.log:::1":                       "|::1||",
+		"a.log:example.com:443 192.0.2.1": "|192.0.2.1||example.com",
+		"a.log:7:192.0.2.1":               errLineNumber.hint,
+		"7:2001:db8::1":                   errLineNumber.hint,
+		"fe80::1%eth0":                    "|fe80::1%eth0||",
+		"64:ff9b::1":                      "|64:ff9b::1||",
+		"[::1]:80":                        "|::1||",
+		`"192.0.2.1, 10.0.0.1"`:           "|192.0.2.1||",
+		"192.0.2.1, 10.0.0.1 ::1":         "|::1|192.0.2.1|192.0.2.1",
+		`web "192.0.2.1,10.0.0.1" ::1`:    "|::1|192.0.2.1|web",
+		"- ::1":                           "|::1||",
+		"10.0.0.1:80 ::1":                 "|::1||10.0.0.1",
+		"09:26:53 ::1":                    "|::1||09:26:53",
+	} {
+		got := result(prefix+" - -"+request, "ip ?forwarded_for ?host", Options{})
+		if !strings.HasSuffix(got, want) {
+			t.Errorf("%s: got %s, want %s", prefix, got, want)
+		}
+	}
+}
+
 func TestDefaultKey(t *testing.T) {
 	for text, want := range map[string]string{line0: "ip", table: "user", "time\n" + t0: "",
 		replace(table, "bytes", "API Key"): "key"} {

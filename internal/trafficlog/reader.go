@@ -10,6 +10,7 @@
 package trafficlog
 
 import (
+	"bytes"
 	"cmp"
 	"errors"
 	"fmt"
@@ -119,9 +120,22 @@ func (r *Reader) open(path string, stdin io.Reader) error {
 	}
 	s, err := newSource(in, r.options)
 	if err == nil {
+		r.warnOfCopy(in)
 		r.sources = append(r.sources, s)
 	}
 	return err
+}
+
+// warnOfCopy warns if a file starts like an earlier one. That is not an error, because two hosts
+// can log the same requests, such as health checks.
+func (r *Reader) warnOfCopy(in *input) {
+	for _, s := range r.sources {
+		if bytes.HasPrefix(s.in.sample, in.sample) || bytes.HasPrefix(in.sample, s.in.sample) {
+			r.summary.note(fmt.Sprintf("Warning: %s and %s start with the same lines. If one is a "+
+				"copy, its requests were counted twice.", s.Name, in.name))
+			return
+		}
+	}
 }
 
 // Close closes the files.
@@ -226,6 +240,10 @@ func (r *Reader) Summary() Summary {
 	for _, source := range r.sources {
 		if source.times.sawLocal && r.options.Zone == nil {
 			s.note("times without a zone are read as UTC")
+		}
+		if source.times.sawRepeated {
+			s.note("Times in the hour that repeats when daylight saving time ends were placed by the " +
+				"order of the lines.")
 		}
 		if source.times.sawRelative {
 			s.note(fmt.Sprintf("%s has relative times, which are counted from 1970-01-01",

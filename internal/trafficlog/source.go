@@ -115,7 +115,7 @@ func (s *source) sampleTimes() error {
 		previous, s.position = e.time, min(s.position, e.time)
 	}
 	s.newestFirst = downs > 4*ups
-	s.times.rewind()
+	s.times.rewind(s.newestFirst)
 	switch {
 	case records > 0:
 		return nil

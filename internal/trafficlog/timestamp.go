@@ -61,7 +61,9 @@ type timeParser struct {
 	order        string         // "dmy", "mdy", "ymd", or "" while it is unknown
 
 	sawLocal, sawZoned, sawRelative bool
+	sawRepeated                     bool // a wall-clock time had two meanings
 
+	direction    int64 // 1: oldest first; -1: newest first; 0: unknown
 	previous     int64
 	previousText []byte // a busy log repeats the same second
 	digits       []byte
@@ -76,8 +78,11 @@ func newTimeParser(o Options) timeParser {
 }
 
 // rewind prepares for another pass over the file. It keeps the date order.
-func (p *timeParser) rewind() {
+func (p *timeParser) rewind(newestFirst bool) {
 	p.previous, p.previousText, p.sawLocal, p.sawZoned = 0, nil, false, false
+	if p.direction = 1; newestFirst {
+		p.direction, p.previous = -1, maxUnixNano
+	}
 }
 
 // parse converts text, which must not be empty.
@@ -228,7 +233,7 @@ func (p *timeParser) orderDate(d *dateTime) (year, month, day int, problem *line
 }
 
 // inZone converts a wall-clock time, given as UTC, with an optional zone abbreviation. In the hour
-// that repeats when daylight saving time ends, the time nearer to the previous line's applies.
+// that repeats when daylight saving time ends, the time with the smaller distance applies.
 func (p *timeParser) inZone(wall time.Time, abbreviation []byte) (int64, *lineError) {
 	if p.zone == nil {
 		if abbreviation != nil {
@@ -241,15 +246,27 @@ func (p *timeParser) inZone(wall time.Time, abbreviation []byte) (int64, *lineEr
 	if abbreviation != nil {
 		problem = errZoneName
 	}
-	distance := func(t int64) time.Duration { return time.Duration(t - p.previous).Abs() }
 	for _, shift := range [...]time.Duration{-24 * time.Hour, 24 * time.Hour} {
 		_, offset := wall.Add(shift).In(p.zone).Zone()
 		t := wall.Add(-time.Duration(offset) * time.Second)
 		name, actual := t.In(p.zone).Zone()
-		if actual == offset && (abbreviation == nil || name == string(abbreviation)) &&
-			(problem != nil || distance(t.UnixNano()) < distance(best)) {
+		if actual != offset || abbreviation != nil && name != string(abbreviation) {
+			continue
+		}
+		p.sawRepeated = p.sawRepeated || problem == nil && t.UnixNano() != best
+		if problem != nil || p.distance(t.UnixNano()) < p.distance(best) {
 			best, problem = t.UnixNano(), nil
 		}
 	}
 	return best, problem
+}
+
+// distance says how badly t fits after the previous line. A step in the file's direction counts a
+// fifth, so a step back of up to 10 minutes is disorder, and a longer one is the clock change.
+func (p *timeParser) distance(t int64) int64 {
+	step := t - p.previous
+	if forward := step * p.direction; forward > 0 {
+		return forward / 5
+	}
+	return max(step, -step)
 }
