@@ -58,7 +58,7 @@ func BenchmarkReplay(b *testing.B) {
 					b.Fatal(err)
 				}
 				defer log.Close()
-				report, err := Run(b.Context(), files, log, Options{})
+				report, err := Run(b.Context(), files, log, Options{IPv6Prefix: 64})
 				if err != nil || report.Budgets[0].Requests != int64(b.N) {
 					b.Fatalf("got %+v, %v", report, err)
 				}

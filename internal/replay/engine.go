@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	budgetfile "github.com/leased-io/leased/budget"
@@ -13,6 +14,8 @@ import (
 
 // request is one request of a log.
 type request struct {
+	file     string
+	line     int64
 	start    time.Time
 	duration time.Duration
 	labels   [][]byte         // in the order of engine.labels
@@ -51,9 +54,11 @@ type engine struct {
 	labels, costs []string
 	firstHit      bool
 	hasDurations  bool
+	filtered      bool // --budget leaves out the requests to other budgets
 
 	requests, late int64
 	unrouted       tally
+	firstSkipped   atomic.Pointer[skippedRequest]
 }
 
 // tally counts requests that have something in common, and keeps the first example.
@@ -94,7 +99,7 @@ func newEngine(files *budgetfile.Parsed, o Options) (*engine, error) {
 	if err != nil {
 		return nil, err
 	}
-	e := &engine{firstHit: o.FirstHit}
+	e := &engine{firstHit: o.FirstHit, filtered: len(o.Budgets) > 0}
 	if !o.Epoch.IsZero() {
 		e.epoch = budget.CalendarOf(o.Epoch)
 	}
@@ -167,7 +172,14 @@ func (e *engine) add(r *request) {
 		t.add(r)
 	} else {
 		e.unrouted.add(r.budget)
+		if !e.filtered {
+			e.skip(r, nil)
+		}
 	}
+}
+
+func (e *engine) hasPlans() bool {
+	return slices.ContainsFunc(e.targets, func(t *target) bool { return t.planLevel >= 0 })
 }
 
 // anyDraw reports whether a limit of some target satisfies a condition.

@@ -140,15 +140,20 @@ func (lv *level) key(r *request) *key {
 	return lv.addKey(string(id), r)
 }
 
+// keyName returns the key for the values of labels, which are indexed as in request.labels.
+func (lv *level) keyName(value func(label int) string) (string, error) {
+	values := make(map[string]string, len(lv.labels))
+	for n, label := range lv.template.Labels() {
+		values[label] = value(lv.labels[n])
+	}
+	return lv.template.Key(budget.LabelsOf(values))
+}
+
 func (lv *level) addKey(id string, r *request) *key {
 	name := id
 	if lv.budget.Template != "" {
-		values := make(map[string]string, len(lv.labels))
-		for n, label := range lv.template.Labels() {
-			values[label] = string(r.labels[lv.labels[n]])
-		}
 		var err error
-		if name, err = lv.template.Key(budget.LabelsOf(values)); err != nil {
+		if name, err = lv.keyName(func(i int) string { return string(r.labels[i]) }); err != nil {
 			return nil
 		}
 	}

@@ -36,11 +36,19 @@ type mapping struct {
 	costs                   []number
 	duration                number
 	budget, plan, rejection int
+	addresses               []addressLabel
+	ipv6Prefix              int
+	// peer and forwardedFor are compared if the client address is a label by default.
+	peer, forwardedFor int
+	peerFlag           string // selects another field for that label
 
-	current  request
-	sources  []string // what is read from which field, for the report
-	rejected int64    // requests that the gateway rejected, other than the invalid ones
-	invalid  int64    // requests that it rejected before any limit
+	warnings   []string
+	normalized int64 // addresses
+	proxied    int64 // requests whose peer and forwardedFor differ
+	current    request
+	sources    []string // what is read from which field, for the report
+	rejected   int64    // requests that the gateway rejected, other than the invalid ones
+	invalid    int64    // requests that it rejected before any limit
 }
 
 // number is a constant, or a field whose decimal point is moved to the right.
@@ -57,6 +65,7 @@ func newMapping(e *engine, log *trafficlog.Reader, o Options) (m *mapping, err e
 	}
 	m = &mapping{log: log, duration: number{field: noField}, rejection: noField, current: request{
 		labels: make([][]byte, len(e.labels)), costs: make([]budget.Credits, len(e.costs))}}
+	m.ipv6Prefix, m.forwardedFor = o.IPv6Prefix, noField
 	for _, name := range e.labels {
 		if err := m.addLabel(name, o.Labels[name]); err != nil {
 			return nil, err
@@ -87,6 +96,12 @@ func newMapping(e *engine, log *trafficlog.Reader, o Options) (m *mapping, err e
 		m.rejection = len(m.fields)
 		m.fields = append(m.fields, trafficlog.Field{Name: "rejected", Optional: true})
 	}
+	m.warnOfIgnoredFields(e, o)
+	for _, t := range e.targets {
+		for _, lv := range t.levels {
+			m.normalizeSettings(lv)
+		}
+	}
 	return m, log.Select(m.fields...)
 }
 
@@ -107,8 +122,7 @@ func checkUsed(e *engine, o Options) error {
 			return fmt.Errorf("--cost names %q, must be one of: %s", name, list(e.costs))
 		}
 	}
-	if o.PlanField != "" &&
-		!slices.ContainsFunc(e.targets, func(t *target) bool { return t.planLevel >= 0 }) {
+	if o.PlanField != "" && !e.hasPlans() {
 		return errors.New("--plan-field needs a budget with plans")
 	}
 	return nil
@@ -143,11 +157,19 @@ func (m *mapping) addNumber(purpose, name, flag string, decimals int) (number, e
 }
 
 func (m *mapping) addLabel(name, field string) error {
-	flag := "--label " + name + "=FIELD"
+	flag, byDefault := "--label "+name+"=FIELD", field == ""
 	if name == "key" {
 		field, flag = cmp.Or(field, m.log.DefaultKey()), "--key FIELD"
 	}
-	i, err := m.addField(name, cmp.Or(field, name), flag)
+	field = cmp.Or(field, name)
+	i, err := m.addField(name, field, flag)
+	if m.ipv6Prefix > 0 && trafficlog.IsAddressField(field) {
+		m.addresses = append(m.addresses, addressLabel{label: len(m.labels)})
+	}
+	if byDefault && field == "ip" && m.log.Has("forwarded_for") {
+		m.peer, m.forwardedFor, m.peerFlag = i, len(m.fields), strings.TrimSuffix(flag, "FIELD")
+		m.fields = append(m.fields, trafficlog.Field{Name: "forwarded_for", Optional: true})
+	}
 	m.labels = append(m.labels, i)
 	return err
 }
@@ -206,11 +228,17 @@ func (m *mapping) request(record *trafficlog.Record) (r *request, ok bool) {
 		m.rejected++
 	}
 	r = &m.current
+	r.file, r.line = record.File, record.Line
 	r.start, r.usageOnly = record.Time, record.UsageOnly
 	r.budget, r.plan = value(record, m.budget), value(record, m.plan)
 	r.duration = time.Duration(m.duration.read(record))
 	for i, field := range m.labels {
 		r.labels[i] = value(record, field)
+	}
+	m.normalizeAddresses(r)
+	if client := value(record, m.forwardedFor); len(client) > 0 &&
+		!bytes.Equal(client, value(record, m.peer)) {
+		m.proxied++
 	}
 	for i := range m.costs {
 		r.costs[i] = m.costs[i].read(record)
@@ -256,8 +284,15 @@ func scaled(text []byte, decimals int) (n budget.Credits) {
 
 // notes says which fields were read, and what they lacked.
 func (m *mapping) notes() (notes []string) {
+	notes = appendCount(m.warnings, m.proxied, "Warning: the field ip may be a proxy's address, "+
+		"because X-Forwarded-For has another one in %s. To limit clients, use %sforwarded_for.",
+		m.peerFlag)
 	if len(m.sources) > 0 {
 		notes = append(notes, "Log fields used: "+strings.Join(m.sources, ", ")+".")
+	}
+	if m.normalized > 0 {
+		notes = append(notes, fmt.Sprintf("Addresses were normalized as in the middleware, with IPv6 "+
+			"grouped by /%d. --ipv6-prefix 0 keeps them as logged.", m.ipv6Prefix))
 	}
 	for _, n := range append([]number{m.duration}, m.costs...) {
 		if n.field != noField {

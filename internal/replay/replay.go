@@ -9,9 +9,12 @@
 package replay
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"io"
+	"slices"
 	"sync"
 	"time"
 
@@ -43,6 +46,12 @@ type Options struct {
 	LoggedAtStart bool
 	// FirstHit starts each unaligned fixed window at its key's first request.
 	FirstHit bool
+	// IPv6Prefix, in 1..128, normalizes address fields as the front ends do. 0 keeps them as logged.
+	IPv6Prefix int
+	// ImportedKeys are the keys of --keys-file. The report warns if the log has none of them.
+	ImportedKeys []string
+	// Strict makes a request without a valid key or budget an error.
+	Strict bool
 	// Epoch is the beginning of cluster time, from which unaligned windows count. It must not be after
 	// the first request. The zero value means the Unix epoch.
 	Epoch time.Time
@@ -67,10 +76,22 @@ func Run(
 	q := newQueue()
 	var deciding sync.WaitGroup
 	deciding.Go(func() { decide(e, q, e.hasDurations && !o.LoggedAtStart) })
-	err = read(ctx, m, q)
-	if deciding.Wait(); err != nil {
+	check := func() error {
+		if o.Strict {
+			return cmp.Or(ctx.Err(), m.checkSkipped(e))
+		}
+		return ctx.Err()
+	}
+	err = read(m, q, check)
+	deciding.Wait()
+	if err = cmp.Or(check(), err); err != nil {
 		return nil, err
 	}
+	if err := m.checkSkipped(e); err != nil &&
+		!slices.ContainsFunc(e.targets, func(t *target) bool { return t.result.Requests > 0 }) {
+		return nil, fmt.Errorf("every request was skipped: %w", err)
+	}
+	m.warnOfUnusedKeys(e, o.ImportedKeys)
 	report, summary := e.report(), log.Summary()
 	report.Input = input(log.Files(), summary, e.requests)
 	report.Notes = append(report.Notes, e.resolutionNotes(summary.Resolution)...)
@@ -78,12 +99,14 @@ func Run(
 	return report, nil
 }
 
-// read sends the requests of the log to q, and closes q.
-func read(ctx context.Context, m *mapping, q *queue) error {
+// read sends the requests of the log to q until check fails, and closes q.
+func read(m *mapping, q *queue, check func() error) error {
 	defer q.close()
 	for n := 0; ; n++ {
-		if n%cancelCheckRecords == 0 && ctx.Err() != nil {
-			return ctx.Err()
+		if n%cancelCheckRecords == 0 {
+			if err := check(); err != nil {
+				return err
+			}
 		}
 		record, err := m.log.Next()
 		if errors.Is(err, io.EOF) {

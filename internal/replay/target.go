@@ -76,6 +76,7 @@ func (t *target) add(r *request) {
 	for i, lv := range t.levels {
 		if t.keys[i] = lv.key(r); t.keys[i] == nil {
 			t.keyless++
+			t.engine.skip(r, lv)
 			return
 		}
 	}

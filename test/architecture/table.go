@@ -493,8 +493,8 @@ var Layers = []Layer{
 			Imports: "internal/textfile"},
 		{Package: "internal/replay",
 			Purpose: "[applies budgets to a log](../guides/try-a-limit.md), in virtual time",
-			Imports: "budget budget/zones core/budget internal/admission/firsthit internal/direct " +
-				"internal/impact internal/money internal/trafficlog",
+			Imports: "budget budget/zones core/budget internal/accountkey internal/admission/firsthit " +
+				"internal/direct internal/impact internal/money internal/trafficlog",
 			Tests: "client client/admin internal/admission internal/cputime internal/testcluster"},
 		{Package: "internal/certs",
 			Purpose: "certificates, certificate files and TLS handshakes"},
@@ -533,11 +533,11 @@ var Layers = []Layer{
 			Purpose: "the commands `budget`, `key`, `usage`, `replay`, `shadow`, `reserve` and `settle`",
 			Imports: "budget budget/spelling budget/zones client client/admin " +
 				"cmd/leased/internal/cli cmd/leased/internal/display " +
-				"cmd/leased/internal/impactview core/budget fsm internal/errtext " +
+				"cmd/leased/internal/impactview core/budget fsm internal/accountkey internal/errtext " +
 				"internal/hierarchy internal/impact internal/keycsv internal/keylookup " +
 				"internal/keyname internal/money internal/plan internal/replay " +
 				"internal/shadow/summary internal/timetext internal/trafficlog transport/wire",
-			Tests: "cmd/leased/internal/clitest core/access internal/accountkey " +
+			Tests: "cmd/leased/internal/clitest core/access " +
 				"internal/overview internal/testcluster transport/leasedv1"},
 		{Package: "cmd/leased/internal/accesscmd",
 			Purpose: "the commands `access`, `audit`, `cert` and `gateway key`",

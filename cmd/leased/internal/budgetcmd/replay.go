@@ -18,6 +18,7 @@ import (
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
 	"github.com/leased-io/leased/cmd/leased/internal/display"
 	"github.com/leased-io/leased/cmd/leased/internal/impactview"
+	"github.com/leased-io/leased/internal/accountkey"
 	"github.com/leased-io/leased/internal/impact"
 	"github.com/leased-io/leased/internal/keycsv"
 	"github.com/leased-io/leased/internal/replay"
@@ -88,6 +89,8 @@ func (f *replayFlags) register(cmd *cobra.Command) {
 	flags.StringVar(&f.key, "key", "", "`field` with the key")
 	flags.Var(cli.LabelFlag(o.Labels), "label",
 		"read a label from a field, as `NAME=FIELD`; repeatable")
+	flags.IntVar(&o.IPv6Prefix, "ipv6-prefix", accountkey.DefaultIPv6Prefix,
+		"group IPv6 clients by this prefix `length`; 0 keeps addresses as logged")
 	flags.Var(costSourceFlag{o.Costs}, "cost", "a cost, as `NAME=FIELD` or NAME=NUMBER; repeatable")
 	flags.StringVar(&f.keysFile, "keys-file", "", "CSV `file` with the plans and overrides of keys")
 	flags.StringVar(&o.PlanField, "plan-field", "", "`field` that names the key's plan")
@@ -103,7 +106,7 @@ func (f *replayFlags) register(cmd *cobra.Command) {
 	flags.StringVar(&f.log.Decimal, "decimal", "", "decimal `separator`: point or comma")
 	flags.IntVar(&f.log.SortBuffer, "sort-buffer", trafficlog.DefaultSortBuffer,
 		"number of `lines` held to sort a log by time")
-	flags.BoolVar(&f.log.Strict, "strict", false, "fail at the first unreadable line")
+	flags.BoolVar(&f.log.Strict, "strict", false, "fail at the first unreadable line or missing key")
 	f.view.Register(cmd)
 }
 
@@ -129,18 +132,22 @@ func (f *replayFlags) run(cmd *cobra.Command, logs []string) (*impact.Report, er
 	return replay.Run(cmd.Context(), parsed, log, f.replay)
 }
 
-// resolve checks the arguments, and completes the options from --key and --time-zone.
+// resolve checks the arguments, and completes the options from --key, --strict and --time-zone.
 func (f *replayFlags) resolve(logs []string) error {
 	switch {
 	case len(logs) == 0:
 		return errors.New("replay needs a log: leased replay -f FILE LOG, with - for stdin")
 	case slices.Contains(logs, "-") && slices.Contains(f.files, "-"):
 		return errors.New("the budgets and the log cannot both come from stdin")
+	case f.replay.IPv6Prefix < 0 || f.replay.IPv6Prefix > 128:
+		return fmt.Errorf("--ipv6-prefix is %d, must be in 1..128, or 0 for addresses as logged",
+			f.replay.IPv6Prefix)
 	case f.key != "" && f.replay.Labels["key"] != "":
 		return errors.New("--key and --label key=FIELD set the same label: use one")
 	case f.key != "":
 		f.replay.Labels["key"] = f.key
 	}
+	f.replay.Strict = f.log.Strict
 	if f.zone == "" {
 		return nil
 	}
@@ -174,6 +181,9 @@ func (f *replayFlags) loadKeys(parsed *budget.Parsed) error {
 			return fmt.Errorf("budget %q: %w", b.Name, err)
 		}
 		parsed.Keys[b.Name] = mergeKeys(parsed.Keys[b.Name], imported)
+		for _, k := range imported.Keys {
+			f.replay.ImportedKeys = append(f.replay.ImportedKeys, k.Key)
+		}
 	}
 	return nil
 }

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -73,6 +74,9 @@ func TestReplayRejectsBadInput(t *testing.T) {
 		{"--duration bytes", "", "must be FIELD:UNIT"},
 		{"--time-zone Mars", "", "--time-zone: .*Mars"},
 		{"--top -1", "", "--top is -1"},
+		{"--ipv6-prefix 129", "", "must be in 1..128"},
+		{"--key user", "", `every request was skipped: .*access.log:\d+: .*read from user`},
+		{"--budget-field path", "", "every request was skipped: .*path names no budget"},
 		{"--strict", "", "412"},
 		{"--html " + exampleLog, "", "would overwrite the input"},
 		{"--keys-file missing.csv", "", "--keys-file: .*missing.csv"},
@@ -85,6 +89,49 @@ func TestReplayRejectsBadInput(t *testing.T) {
 	} {
 		args := append([]string{"replay", "-f", exampleBudgets, exampleLog}, strings.Fields(c.flags)...)
 		leased(t, c.stdin, args...).WantError(t, cli.ExitUsage, ".*"+c.want+".*")
+	}
+}
+
+func TestReplayAddressesAndWarnings(t *testing.T) {
+	inReplayExample(t)
+	const v6 = "ip @2001:db8::1,20 @2001:DB8:0::2,20"
+	for name, text := range map[string]string{"address.csv": "key,plan\n2001:db8::1,partner\n",
+		"network.csv": "key,plan\n2001:db8::/64,partner\n",
+		"copy.csv":    "time,key,n\n2025-10-26 02:30,a,1",
+		"ip.yaml": "budgets: [{name: b, key: 'x/{ip}', limits: [{metric: requests, amount: 30, " +
+			"per: 1m}]}]"} {
+		clitest.WriteFile(t, name, []byte(text))
+	}
+	for _, c := range []struct{ log, flags, want string }{
+		{v6, "", `deny 1 of 2 .*2001:db8::/64.*grouped by /64`},
+		{v6, "-f ip.yaml --budget b", `deny 1 of 2 `},
+		{v6, "--ipv6-prefix 48", `2001:db8::/48`},
+		{v6, "--keys-file network.csv", `plan partner +0 +40`},
+		{v6, "--keys-file address.csv", `plan partner +0 +40.*Warning: the settings`},
+		{"ip @2001:DB8::1,40", "--ipv6-prefix 0", `2001:DB8::1 `},
+		{"key @2001:DB8::1,40", "", `2001:DB8::1 `},
+		{"remote_addr @::ffff:192.0.2.1,20 @192.0.2.1,20", "--key remote_addr", `deny 1 of 2 `},
+		{"key @a,1", "--keys-file network.csv", `Warning: no key of --keys-file .*"a"`},
+		{"key @a,1", "copy.csv", `Warning: .* counted twice`},
+		{"key @a,1", "--time-zone Europe/Berlin", `hour that repeats`},
+		{"key,requests @a,5,1", "", `Warning: .*--cost requests=requests`},
+		{"key,plan @a,partner,1", "", `Warning: .*--plan-field plan`},
+		{"ip,forwarded_for @::1,::2,1 @::1,-,1", "", `Warning: .* 1 request\..*--key forwarded_for`},
+		{"ip,forwarded_for @::1,::2,1", "--key ip", `key=ip`},
+		{"ip,forwarded_for @::1,::1,1", "", `key=ip`},
+		{"key @a,1 @,1", "", `Skipped 1 request`},
+		{"key @a,1 @,1", "--strict", `^leased: standard input:3: the key`},
+	} {
+		log := "time," + strings.Replace(c.log, " @", ",n @", 1)
+		args := append([]string{"replay", "-f", exampleBudgets, "-"}, strings.Fields(c.flags)...)
+		if !strings.Contains(log, "requests") {
+			args = append(args, "--cost", "requests=n")
+		}
+		r := leased(t, strings.ReplaceAll(log, " @", "\n2025-10-26 02:30,"), args...)
+		if !regexp.MustCompile("(?s)"+c.want).MatchString(r.Out+r.Err) ||
+			strings.Count(r.Out, "Warning") != strings.Count(c.want, "Warning") {
+			t.Errorf("%s %s: got %+v, want %s", c.log, c.flags, r, c.want)
+		}
 	}
 }
 
