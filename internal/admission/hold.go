@@ -128,7 +128,9 @@ func (s *Service) open(ctx context.Context, r Request, hold client.Hold, held *h
 		s.handles.unclaim(held.owner)
 		return rejection(err)
 	}
-	return held.decision(d.Quota, r.TTL)
+	opened := held.decision(d.Quota, r.TTL)
+	opened.denial = d.denial
+	return opened
 }
 
 // Settle reports the actual usage of a reservation, as client.Reservation.Settle does, and closes

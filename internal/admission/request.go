@@ -155,7 +155,12 @@ type Decision struct {
 	// then call Service.Hold.
 	Held    bool
 	holding *holding // set if Held
+	// denial is the decision that shadow mode has replaced, if a limit made it.
+	denial *Decision
 }
+
+// AsEnforced returns the denial by a limit that shadow mode has turned into d, or else d.
+func (d *Decision) AsEnforced() Decision { return *cmp.Or(d.denial, d) }
 
 // rejection returns the decision for an error that is not nil.
 func rejection(err error) Decision {
@@ -182,5 +187,9 @@ func decisionOf(verdict client.Decision, err error) Decision {
 		d = rejection(err)
 	}
 	d.Quota = verdict.Quota()
+	if d.Shadowed && (verdict.Would == client.Denied || verdict.Would == client.TooLarge) {
+		verdict.Verdict = verdict.Would
+		d.denial = new(decisionOf(verdict, nil))
+	}
 	return d
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/internal/shadow/recorder"
 )
 
 // maxTakeAttempts bounds how often Take tries a smaller amount, while others take credits too.
@@ -18,11 +19,55 @@ func (s *Service) Take(ctx context.Context, r Request) Decision {
 	return s.run(ctx, OpTake, r, s.take)
 }
 
-func (s *Service) take(ctx context.Context, r Request) (d Decision) {
+func (s *Service) take(ctx context.Context, r Request) Decision {
+	return takeWith(r, func(r Request) Decision { return s.charge(ctx, r) })
+}
+
+// TakeAsEnforced is Take for a front end that applies shadow mode itself. It charges and decides as
+// if the limits were enforced. A shadow report counts one request, with all of r.Count.
+func (s *Service) TakeAsEnforced(ctx context.Context, r Request) Decision {
+	r.MaxWait = 0
+	return s.run(ctx, OpTake, r, s.takeAsEnforced)
+}
+
+func (s *Service) takeAsEnforced(ctx context.Context, r Request) Decision {
+	if r.Count <= 1 {
+		d := s.take(ctx, r)
+		return d.AsEnforced()
+	}
+	_, entry, err := s.prepare(ctx, r)
+	if err != nil {
+		return rejection(err)
+	}
+	defer entry.release()
+	l := entry.limiterFor(r)
+	var denial error
+	// Each attempt is a reservation, because the report omits a canceled one.
+	d := takeWith(r, func(r Request) Decision {
+		held, d := s.admit(ctx, l, r, client.HoldReservation)
+		if d.denial != nil {
+			denial = d.denial.Err
+			held.reservation.Cancel()
+		} else if d.Outcome == Allowed {
+			_ = held.reservation.Settle(nil) // after an error, all counts as used too
+		}
+		return d.AsEnforced()
+	})
+	if denial != nil {
+		r.Count -= d.Granted
+		rest, _ := r.namedCost(func() []string { return l.Status().Names }) // valid in each attempt
+		recorder.Observe(l, rest, denial,
+			recorder.Outcome{Unmetered: true, RequestCounted: d.Granted > 0, DenialCounted: d.Shadowed})
+	}
+	return d
+}
+
+// takeWith charges smaller and smaller counts until one is allowed.
+func takeWith(r Request, charge func(Request) Decision) (d Decision) {
 	n, _ := r.count()
 	r.Cost, r.Count = nil, min(n, int64(budget.MaxAmount))
 	for range maxTakeAttempts {
-		if d = r.restate(s.charge(ctx, r)); d.Outcome == Allowed {
+		if d = r.restate(charge(r)); d.Outcome == Allowed {
 			d.Granted = max(1, r.Count)
 		}
 		left := int64(d.Remaining)

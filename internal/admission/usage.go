@@ -138,10 +138,9 @@ func refillTime(account admin.LimitUsage, n budget.Credits) time.Duration {
 
 func (u usage) deny(q client.Quota, err error) Decision {
 	d := rejection(err)
-	if u.shadow {
-		d = Decision{Outcome: Allowed, Shadowed: true}
+	if d.Quota = q; u.shadow {
+		return Decision{Outcome: Allowed, Shadowed: true, Quota: q, denial: new(d)}
 	}
-	d.Quota = q
 	return d
 }
 

@@ -69,7 +69,7 @@ func (m *metrics) count(c *check, nearRatio float64) {
 	if c.negative {
 		m.negative.Inc()
 	}
-	if c.hits == 0 || c.err != nil {
+	if c.hits == 0 || c.err != nil || c.rule.shadow && c.decision.Shadowed { // no limit has decided
 		return
 	}
 	counters, d, hits := m.of(c.rule), &c.decision, float64(c.hits)

@@ -141,7 +141,11 @@ func (r *rule) newBudget() budget.Budget {
 	name, _, _ = strings.Cut(name[len(namespace(r.domain)):], ":")
 	name = fmt.Sprintf("%s%s/%s%s", namespace(r.domain), name, r.period(),
 		accountkey.RuleSuffix(exact))
-	return budget.Budget{Name: name, Keyed: true, Limits: []budget.Limit{r.limit}}.Canonical()
+	b := budget.Budget{Name: name, Keyed: true, Limits: []budget.Limit{r.limit}}
+	if r.shadow {
+		b.Mode = budget.ModeShadow
+	}
+	return b.Canonical()
 }
 
 // String describes the rule in one line.

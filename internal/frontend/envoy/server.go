@@ -108,6 +108,14 @@ func (c *check) limited() bool { return c.rule != nil && !c.rule.unlimited }
 // rejects reports whether the descriptor's code is OVER_LIMIT.
 func (c *check) rejects() bool { return c.over && !c.rule.shadow }
 
+// setDecision stores a decision. A rule with shadow_mode needs that of enforcement, for its metrics
+// and metadata.
+func (c *check) setDecision(d admission.Decision) {
+	if c.decision = d; c.rule.shadow {
+		c.decision = d.AsEnforced()
+	}
+}
+
 // isDenied reports whether the descriptor is rejected for its limit, and not for overload.
 func (c *check) isDenied() bool { return c.rejects() && c.decision.Outcome != admission.Overloaded }
 
@@ -229,14 +237,21 @@ func (s *Server) charge(ctx context.Context, c *check, r admission.Request, refu
 	d := &c.decision
 	if c.hits > 0 && refundable {
 		r.Local = true
-		*d = s.service.Reserve(ctx, r)
+		reserved := s.service.Reserve(ctx, r)
+		if c.setDecision(reserved); d.Outcome != reserved.Outcome {
+			s.service.Release(ctx, admission.Self(), reserved.Handle)
+		}
 	}
 	switch {
 	case c.hits == 0:
-		*d = s.service.Peek(ctx, r)
+		c.setDecision(s.service.Peek(ctx, r))
 		c.over = d.Outcome == admission.Denied && !c.negative
 	case !refundable || d.Outcome == admission.Denied:
-		*d = s.service.Take(ctx, r)
+		if c.rule.shadow {
+			*d = s.service.TakeAsEnforced(ctx, r)
+		} else {
+			*d = s.service.Take(ctx, r)
+		}
 		c.over = d.Outcome == admission.Denied || d.Outcome == admission.Allowed && d.Granted < c.hits
 	}
 	switch d.Outcome {

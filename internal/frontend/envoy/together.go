@@ -59,11 +59,12 @@ func (s *Server) chargeJointly(
 	var parts []*check
 	var partRequests []admission.Request
 	for i, c := range limited {
-		if c.hits > 0 {
+		// Shadow mode would admit several hits over the limit without using up what is left.
+		if c.hits == 1 || c.hits > 1 && !c.rule.shadow {
 			parts, partRequests = append(parts, c), append(partRequests, requests[i])
 		}
 	}
-	if refundable && len(parts) < len(limited) { // a descriptor without hits may yet reject them
+	if refundable && len(parts) < len(limited) { // they may yet need a refund
 		return
 	}
 	for len(parts) > 1 {
@@ -71,7 +72,9 @@ func (s *Server) chargeJointly(
 		switch {
 		case d.Outcome == admission.Allowed:
 			for i, c := range parts {
-				c.decision, c.decision.Granted = each[i], c.hits
+				each[i].Granted = c.hits
+				c.setDecision(each[i])
+				c.over = c.decision.Outcome == admission.Denied
 			}
 			return
 		case d.Outcome != admission.Denied:
@@ -110,7 +113,8 @@ func (s *Server) rejectJointly(parts []*check, each []admission.Decision) {
 		return
 	}
 	for i, c := range parts {
-		c.decision, c.over = each[i], isExhausted(&each[i])
+		c.setDecision(each[i])
+		c.over = c.decision.Outcome == admission.Denied
 	}
 }
 
