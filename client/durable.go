@@ -11,6 +11,7 @@ import (
 	"github.com/leased-io/leased/client/internal/rpc"
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/internal/queuedepth"
+	"github.com/leased-io/leased/internal/shadow/recorder"
 	"github.com/leased-io/leased/lease"
 	"github.com/leased-io/leased/transport/leasedv1"
 	"github.com/leased-io/leased/transport/wire"
@@ -285,7 +286,7 @@ func (r Reservations) ask(
 	if err := r.checkAmountsSupported(ctx); err != nil {
 		return nil, nil, rpc.Named("reserve from budget", req.GetBudget(), err)
 	}
-	req.Amount = int64(r.amount)
+	req.Amount, req.HonorsShadowMode = int64(r.amount), recorder.HonorsShadowMode(ctx)
 	epoch := r.client.denialsEpoch()
 	err = r.call(ctx, func(ctx context.Context, node *rpc.Node) error {
 		req.TtlNanos = max(req.GetTtlNanos(),

@@ -145,7 +145,7 @@ func (s *State) applyCommand(c Command) Result {
 	case c.Upgrade != nil:
 		return s.upgrade(c.Upgrade)
 	case c.Reserve != nil:
-		return s.reserve(c.Reserve)
+		return c.Reserve.markEnforced(s.reserve(c.Reserve))
 	case c.Settle != nil:
 		return s.settleReservation(c.Settle)
 	case c.PutAccess != nil:

@@ -275,6 +275,10 @@ var gates = []gate{
 		}},
 	{field: "Shadow", feature: featureShadowReports, subject: "a shadow report",
 		isSet: func(c Command) bool { return c.Shadow != nil }},
+	{field: "Reserve.HonorsShadowMode", feature: featureShadowReports,
+		subject: "reserve.honors_shadow_mode",
+		isSet:   func(c Command) bool { return c.Reserve != nil && c.Reserve.HonorsShadowMode },
+		strip:   func(c Command) { c.Reserve.HonorsShadowMode = false }},
 }
 
 // askGate returns the gate that strips a numeric field of asks.

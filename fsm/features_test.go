@@ -39,6 +39,8 @@ func gatedCommands() map[string]Command {
 	timed.Reserve.TTL, ofParent.Reserve.Whom.Parent = time.Second, true
 	sourced := reserveOf(2, "b", 1)
 	sourced.Reserve.Whom.Source = &Source{Host: "h"}
+	honoring := reserveOf(2, "b", 1)
+	honoring.Reserve.HonorsShadowMode = true
 	lowered := reserveOf(2, "b", 1)
 	lowered.Reserve.Whom.Amount = 1000
 	acquire := func(r lease.Request) Command {
@@ -87,6 +89,8 @@ func gatedCommands() map[string]Command {
 			Spent: []lease.Spent{{Lease: 1, Amount: 1, Early: time.Second}}}),
 		"Reserve.TTL":      timed,
 		"Reserve.Cost.N=0": reserveOf(2, "b", 0),
+
+		"Reserve.HonorsShadowMode": honoring,
 
 		"Acquire.Parts":       acquire(lease.Request{Parts: []lease.PartsAsk{{Limit: 1, Want: 1}}}),
 		"Acquire.Corrections": acquire(lease.Request{Corrections: []lease.Correction{{Life: 1}}}),

@@ -40,6 +40,9 @@ type Reserve struct {
 	// TTL is how long the caller needs to begin what it reserves for: 0..budget.MaxPer. If it is
 	// positive, sliding windows and buckets grant timed leases: see leaseTTL. Version 7 knows it.
 	TTL time.Duration `cbor:"7,keyasint,omitempty"`
+	// HonorsShadowMode says that the caller admits a denied request if the budget is in shadow mode.
+	// It affects only Refusal.Shadow, and needs version 8.
+	HonorsShadowMode bool `cbor:"8,keyasint,omitempty"`
 }
 
 // Settle says what was used of a reservation. Only the first one counts, and others are told of it.
@@ -109,6 +112,12 @@ func costProblem(field string, cost []Cost) string {
 		}
 	}
 	return ""
+}
+
+// markEnforced clears Refusal.Shadow of a result if the caller enforces denials in every mode.
+func (c *Reserve) markEnforced(res Result) Result {
+	res.Refusal.Shadow = res.Refusal.Shadow && c.HonorsShadowMode
+	return res
 }
 
 // costOf returns the part of a cost that has a name, or nil.
@@ -193,7 +202,7 @@ func (s *State) reserve(c *Reserve) Result {
 	s.last.Session++
 	ss.ID = s.last.Session
 	r := &reservation{ID: c.ID, Session: ss.ID, Asked: *c, Due: s.t.Add(c.Lifetime), Draws: draws}
-	r.Asked.Instead = nil // which is done
+	r.Asked.Instead, r.Asked.HonorsShadowMode = nil, false // they apply only to this command
 	r.Begin = r.Due
 	s.emitSession(ss, &at, r.Due, nil)
 	for _, g := range s.grant(ss, &at, &lease.Request{Seq: 1, Asks: asks}) {

@@ -136,7 +136,7 @@ func (s *State) screenReserve(tx *unreplicated.Tx, c *Reserve, now budget.Instan
 	}
 	res.Limits, res.Detail = at.only(res.Denial.Limit)
 	res.Denial.Limit = 0
-	return res
+	return c.markEnforced(res)
 }
 
 // predictDenial returns the denial that checkLimits would find for some asks at t, without changing

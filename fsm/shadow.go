@@ -29,7 +29,8 @@ type shadowLimit struct {
 }
 
 func (s *State) reportShadow(r *shadow.Report) Result {
-	if s.expireDemand(); s.demand.IsRetry(r) || !s.usage.ClockSet() {
+	// A caller without permissions sends no entries, and must not fill the table of reporters.
+	if s.expireDemand(); len(r.Entries) == 0 || s.demand.IsRetry(r) || !s.usage.ClockSet() {
 		return Result{Code: CodeDone}
 	}
 	wall := budget.Instant(time.Duration(s.usage.WallTime(s.t)) * time.Millisecond)

@@ -128,3 +128,42 @@ func TestEvictedShadowPeaksAreNotAddedUp(t *testing.T) {
 	w.want(w.peaks(), "14T22 other 9")
 	w.want(UsageQuery{}, "14T00 other 13")
 }
+
+func TestEmptyShadowReportRegistersNoReporter(t *testing.T) {
+	w := newShadowWorld(t, budget.KindWindow, time.Hour)
+	w.do(Command{Shadow: &shadow.Report{Reporter: 1, Seq: 1}})
+	if h, _ := w.a.demand.Snapshot(); h.Reporters != 0 {
+		t.Errorf("got %d reporters, want 0", h.Reporters)
+	}
+}
+
+// The denials of the CLI and the Go client were shown as admitted, although they enforce them.
+func TestDeniedReservationInShadowMode(t *testing.T) {
+	w := newShadowWorld(t, budget.KindWindow, time.Hour)
+	reserve := func(c Command, n budget.Credits, honors bool) Command {
+		c.Reserve.Cost, c.Reserve.HonorsShadowMode = []Cost{{"calls", n}}, honors
+		return withKey("ann", c)
+	}
+	w.do(reserve(reserveOf(1, "b", 0), 100, true))
+	for _, honors := range []bool{false, true} {
+		for _, n := range []budget.Credits{1, 101} {
+			got := w.at(t, w.now, reserve(reserveOf(2, "b", 0), n, honors))[0].Refusal
+			if got.Limit == 0 || got.Shadow != honors {
+				t.Errorf("cost %d: got %+v, want a denial with Shadow %t", n, got, honors)
+			}
+		}
+	}
+}
+
+func TestEnforcedChildOfAShadowBudget(t *testing.T) {
+	w := newShadowWorld(t, budget.KindWindow, time.Hour)
+	for _, mode := range []budget.Mode{budget.ModeShadow, budget.ModeLeased} {
+		w.do(Command{PutBudget: &PutBudget{Budget: budget.Budget{Name: "child", Parent: "b",
+			Keyed: true, Rules: budget.Rules{Mode: mode}, Limits: []budget.Limit{w.limit}}}})
+		child, _ := w.a.InShadowMode("child")
+		if parent, enforcedBelow := w.a.InShadowMode("b"); !parent || enforcedBelow == child ||
+			child != (mode == budget.ModeShadow) {
+			t.Errorf("mode %q: got child %t, parent %t, enforced %t", mode, child, parent, enforcedBelow)
+		}
+	}
+}

@@ -137,7 +137,7 @@ func parseReserve(req *leasedv1.ReserveRequest) (fsm.Reserve, error) {
 	}
 	reserve := fsm.Reserve{ID: id, Whom: whom, Cost: costOf(req.GetCost()), Seq: req.GetSeq(),
 		Lifetime: cmp.Or(time.Duration(req.GetLifetimeNanos()), defaultReservationLifetime),
-		TTL:      time.Duration(req.GetTtlNanos())}
+		TTL:      time.Duration(req.GetTtlNanos()), HonorsShadowMode: req.GetHonorsShadowMode()}
 	if other := req.GetInstead(); len(other) > 0 {
 		instead, err := parseReservationID(other)
 		if err != nil {

@@ -1,14 +1,18 @@
 package llm_test
 
 import (
+	"context"
 	"errors"
 	"testing"
 	"time"
 
 	"github.com/leased-io/leased/client/admin"
+	"github.com/leased-io/leased/client/llm"
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/internal/impact"
 	"github.com/leased-io/leased/internal/shadow/summary"
+	"github.com/leased-io/leased/test/provider"
+	"github.com/leased-io/leased/transport/leasedv1"
 )
 
 func (w *spendWorld) shadowReport(limits ...budget.Limit) (*impact.Report, error) {
@@ -47,6 +51,32 @@ func TestShadowModeInAnOlderCluster(t *testing.T) {
 	inSpendWorldAt(t, 7, 1000, func(t *testing.T, w *spendWorld) {
 		if _, err := w.shadowReport(monthly(1000)); !errors.Is(err, admin.ErrUnsupported) {
 			t.Errorf("got %v, want ErrUnsupported", err)
+		}
+	})
+}
+
+// A batch job over the limit waited for all of MaxWait before shadow mode admitted it.
+func TestShadowModeDelaysNoBatchJob(t *testing.T) {
+	inWorld(t, provider.Config{}, func(t *testing.T, w *world) {
+		w.fleet.Put("jobs", budget.Limit{Metric: "queued_kilotokens", Amount: 1000, Per: time.Hour})
+		w.fleet.SetRules("jobs", budget.Rules{Mode: budget.ModeShadow})
+		w.fleet.Intercept(func(_ context.Context, req any, next func() (any, error)) (any, error) {
+			if r, ok := req.(*leasedv1.ReserveRequest); ok && !r.GetHonorsShadowMode() {
+				t.Error("a denial of the reservation would count as enforced")
+			}
+			return next()
+		})
+		l, err := w.client().Limiter(t.Context(), "jobs")
+		if err != nil {
+			t.Fatal(err)
+		}
+		p := w.process(func(tr *llm.Transport) { tr.Limiter, tr.MaxWait = l, time.Minute })
+		for range 2 {
+			start := time.Now()
+			resp, text := p.call("/v1/batches", `{"input_file_id":"file-2400000"}`)
+			if took := time.Since(start); resp.StatusCode != 200 || took > 5*time.Second {
+				t.Errorf("got %s %s after %s, want 200 at once", resp.Status, text, took)
+			}
 		}
 	})
 }

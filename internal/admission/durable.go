@@ -182,8 +182,8 @@ func (s *Service) storeReservation(
 			defer stop()
 			reserve = reservations.Reserve
 		}
-		held, err = reserve(ctx, id, r.Budget, r.Cost, client.WithLabels(r.Labels),
-			client.ReservationLifetime(r.TTL))
+		held, err = reserve(recorder.HonorShadowMode(ctx), id, r.Budget, r.Cost,
+			client.WithLabels(r.Labels), client.ReservationLifetime(r.TTL))
 		return err
 	})
 	return held, err

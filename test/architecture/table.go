@@ -362,7 +362,7 @@ var Layers = []Layer{
 			Imports: "budget budget/spelling budget/yamlfile core/budget internal/accountkey " +
 				"internal/admission internal/frontend/envoy/latecost " +
 				"internal/frontend/grpcapi internal/frontend/ignored internal/overload",
-			Tests: "client/clienttest internal/admission/admissiontest"},
+			Tests: "client/clienttest internal/admission/admissiontest internal/shadow/summary"},
 		{Package: "internal/frontend/throttlekit",
 			Purpose: "[ThrottleKit's protocol](../integrations/throttlekit.md) and policy files",
 			Imports: "budget budget/yamlfile internal/admission internal/frontend/grpcapi " +
@@ -423,7 +423,7 @@ var Layers = []Layer{
 		{Package: "internal/metering/deferred",
 			Purpose: "keeps batch jobs and background responses reserved until they end",
 			Imports: "client client/llm/dialect core/budget internal/admission internal/httpbody " +
-				"internal/metering/batchfile internal/spend internal/spend/wallet",
+				"internal/metering/batchfile internal/shadow/recorder internal/spend internal/spend/wallet",
 			Tests: "client/clienttest test/provider"},
 		{Package: "internal/metering/batchfile",
 			Purpose: "parses the requests and results of batch jobs as a stream",

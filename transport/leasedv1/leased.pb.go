@@ -4096,9 +4096,12 @@ type ReserveRequest struct {
 	// should exceed the round trip. Ignored before cluster version 7.
 	TtlNanos int64 `protobuf:"varint,10,opt,name=ttl_nanos,json=ttlNanos,proto3" json:"ttl_nanos,omitempty"`
 	// The amount, as in OpenSessionRequest. It also applies when the reservation is settled.
-	Amount        int64 `protobuf:"varint,11,opt,name=amount,proto3" json:"amount,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Amount int64 `protobuf:"varint,11,opt,name=amount,proto3" json:"amount,omitempty"`
+	// Whether the caller admits the request after a denial if the budget is in shadow mode. It only
+	// affects how the denial is counted. Ignored before cluster version 8.
+	HonorsShadowMode bool `protobuf:"varint,12,opt,name=honors_shadow_mode,json=honorsShadowMode,proto3" json:"honors_shadow_mode,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *ReserveRequest) Reset() {
@@ -4206,6 +4209,13 @@ func (x *ReserveRequest) GetAmount() int64 {
 		return x.Amount
 	}
 	return 0
+}
+
+func (x *ReserveRequest) GetHonorsShadowMode() bool {
+	if x != nil {
+		return x.HonorsShadowMode
+	}
+	return false
 }
 
 // Reservation describes credits that the cluster holds for a client.
@@ -7572,7 +7582,7 @@ const file_transport_leasedv1_leased_proto_rawDesc = "" +
 	"\x06answer\"6\n" +
 	"\x06Notice\x12\x14\n" +
 	"\x05again\x18\x01 \x03(\x04R\x05again\x12\x16\n" +
-	"\x06wanted\x18\x02 \x03(\x04R\x06wanted\"\xda\x03\n" +
+	"\x06wanted\x18\x02 \x03(\x04R\x06wanted\"\x88\x04\n" +
 	"\x0eReserveRequest\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\fR\x02id\x12\x16\n" +
 	"\x06budget\x18\x02 \x01(\tR\x06budget\x12\x10\n" +
@@ -7585,7 +7595,8 @@ const file_transport_leasedv1_leased_proto_rawDesc = "" +
 	"\ainstead\x18\t \x01(\fR\ainstead\x12\x1b\n" +
 	"\tttl_nanos\x18\n" +
 	" \x01(\x03R\bttlNanos\x12\x16\n" +
-	"\x06amount\x18\v \x01(\x03R\x06amount\x1a9\n" +
+	"\x06amount\x18\v \x01(\x03R\x06amount\x12,\n" +
+	"\x12honors_shadow_mode\x18\f \x01(\bR\x10honorsShadowMode\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a7\n" +

@@ -10,6 +10,7 @@ import (
 	"github.com/leased-io/leased/client/llm/dialect"
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/internal/admission"
+	"github.com/leased-io/leased/internal/shadow/recorder"
 	"github.com/leased-io/leased/internal/spend/wallet"
 )
 
@@ -57,7 +58,7 @@ func (q *clusterQueue) reserve(
 		}
 		ctx, cancel := context.WithTimeout(ctx, maxWait)
 		defer cancel()
-		_, err := reserve(ctx, r.provisional, q.account.Budget, r.cost(),
+		_, err := reserve(recorder.HonorShadowMode(ctx), r.provisional, q.account.Budget, r.cost(),
 			reservationOptions(&q.account)...)
 		return err
 	}
@@ -70,7 +71,11 @@ func (q *clusterQueue) reserve(
 	if errors.Is(err, client.ErrDenied) && !errors.Is(err, context.DeadlineExceeded) &&
 		!errors.Is(err, context.Canceled) {
 		q.refresh(ctx)
-		err = attempt(q.cluster.Reserve)
+		retry := q.cluster.Reserve
+		if q.account.Rules.Mode == budget.ModeShadow { // which never waits for credits
+			retry = q.cluster.TryReserve
+		}
+		err = attempt(retry)
 	}
 	if err = q.applyPolicy(ctx, r.cost(), err); err != nil {
 		r.cancelLateGrant(ctx, err)
@@ -175,6 +180,7 @@ func (r *clusterReservation) bind(ctx context.Context, jobID string) error {
 		r.size = r.upstream.fileSize(r.request, r.file)
 	}
 	options := reservationOptions(&r.account)
+	ctx = recorder.HonorShadowMode(ctx)
 	_, err := r.cluster.Replace(ctx, r.provisional, r.id, r.account.Budget, r.cost(), options...)
 	if excess, tooLarge := errors.AsType[*client.TooLargeError](err); tooLarge {
 		r.size = int64(excess.Amount)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/client/llm/dialect"
+	"github.com/leased-io/leased/internal/shadow/recorder"
 )
 
 // hold is the cluster reservation of one account.
@@ -70,7 +71,8 @@ func usageMetrics(cost client.Cost) client.Cost {
 }
 
 func (h *hold) reserve(ctx context.Context, account *client.Status) error {
-	_, err := h.cluster.TryReserve(ctx, h.id, account.Budget, h.cost, reservationOptions(account)...)
+	_, err := h.cluster.TryReserve(recorder.HonorShadowMode(ctx), h.id, account.Budget, h.cost,
+		reservationOptions(account)...)
 	return err
 }
 

@@ -132,11 +132,14 @@ var reasons = map[string]string{
 	"opening": "new limit, waiting for older leases to expire", "too_large": "cost exceeds the limit",
 }
 
+// shadowDenialsTitle names the unit, because limiters decide most requests without the cluster.
+const shadowDenialsTitle = "WOULD BE DENIED (cluster calls; leased shadow counts requests)"
+
 func denialLines(d *overview.Document, n int) (lines []line) {
 	if n == 0 {
 		return nil
 	}
-	lines = []line{{text: "WOULD BE DENIED", style: styleDim}}
+	lines = []line{{text: shadowDenialsTitle, style: styleDim}}
 	for _, denial := range d.Denials[:n] {
 		prefix := "(shadow, admitted) "
 		if !denial.Shadow {

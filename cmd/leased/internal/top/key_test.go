@@ -42,7 +42,7 @@ func TestShadowModeIsNotShownAsEnforcement(t *testing.T) {
 		}
 	}
 	d := &overview.Document{Denials: []overview.Denial{{Shadow: true}, {}}}
-	if only, mixed := denialLines(d, 1), denialLines(d, 2); only[0].text != "WOULD BE DENIED" ||
+	if only, mixed := denialLines(d, 1), denialLines(d, 2); only[0].text != shadowDenialsTitle ||
 		mixed[0].text != "DENIED" || !strings.Contains(mixed[1].text, "shadow") ||
 		strings.Contains(mixed[2].text, "shadow") {
 		t.Errorf("got %v and %v", only, mixed)
