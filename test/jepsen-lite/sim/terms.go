@@ -17,7 +17,7 @@ type terms struct {
 	level                             // in force
 	own        map[string]keyOverride // keys that have another amount
 	levels     []level                // that a bucket had, oldest first
-	real       int64                  // how long the intervals are, in true time, that the bound is about
+	real       int64                  // the length of the bounded intervals, in true time
 	since, top int64                  // the largest burst in window since, of which leases may be out
 	// lastExpiry is when the last timed lease expires, and topUntil was that at the last change.
 	lastExpiry, topUntil int64
