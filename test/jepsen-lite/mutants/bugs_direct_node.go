@@ -32,7 +32,7 @@ var directServerMutants = []Mutant{
 		Name: "direct-batch-is-one-command", Rule: "Books", By: Tested,
 		Means: "a full batch takes no more of a client's turn than one lease request",
 		Test:  Test{"node", "TestBatchesTakeTurnsWithLeaseRequests"},
-		Edits: []Edit{{"node.sizeOf", "if 1 of 2 > condition", "$ && false"}},
+		Edits: []Edit{{"node.sizeOf", "if 1 of 3 > condition", "$ && false"}},
 	},
 	{
 		Name: "direct-overtakes-waiters", Rule: "Books", By: Tested,

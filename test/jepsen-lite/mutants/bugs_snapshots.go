@@ -2,7 +2,7 @@ package mutants
 
 // without returns the edit that writes a copy of each session that lacks something.
 func without(what string) []Edit {
-	return []Edit{{"fsm.Image.writeItems", "if 7 of 9", `
+	return []Edit{{"fsm.Image.writeItems", "if 8 of 10", `
 		part := *ss
 		` + what + `
 		if err := writeSession(out, &part); $2 $3`}}
@@ -26,12 +26,12 @@ var snapshotMutants = []Mutant{
 	{
 		Name: "snapshot-without-time", Rule: "Books", By: Pure,
 		Means: "a restored replica does not know the cluster time",
-		Edits: []Edit{{"fsm.State.image", "assign 2 of 16 > element 5 of 23", "$1: 0 * $2"}},
+		Edits: []Edit{{"fsm.State.image", "assign 2 of 17 > element 5 of 23", "$1: 0 * $2"}},
 	},
 	{
 		Name: "snapshot-without-epoch", Rule: "R3", By: Pure,
 		Means: "a restored replica has no epoch",
-		Edits: []Edit{{"fsm.State.image", "assign 2 of 16 > element 6 of 23", "$1: 0 * $2"}},
+		Edits: []Edit{{"fsm.State.image", "assign 2 of 17 > element 6 of 23", "$1: 0 * $2"}},
 	},
 	{
 		Name: "snapshot-without-leases", Rule: "Books", By: Pure,
@@ -48,7 +48,7 @@ var snapshotMutants = []Mutant{
 		Name: "snapshot-without-tombstones", Rule: "Books", By: Pure,
 		Means: "a restored replica has no tombstones of removed limits",
 		Edits: []Edit{
-			{"fsm.State.image", "assign 2 of 16 > element 13 of 23", "$1: 0 * $2"},
+			{"fsm.State.image", "assign 2 of 17 > element 13 of 23", "$1: 0 * $2"},
 			{"fsm/internal/ledger.Ledger.Snapshot", "assign 3 of 4",
 				"_ = tombstoneItem{name.budget, name.metric, until}"},
 		},
@@ -63,8 +63,8 @@ var snapshotMutants = []Mutant{
 		Name: "snapshot-without-counters", Rule: "Books", By: Pure,
 		Means: "a restored replica numbers new leases after the largest number that is still held",
 		Edits: []Edit{
-			{"fsm.State.image", "assign 2 of 16 > element 11 of 23", "$1: last"},
-			{"fsm.State.image", "assign 2 of 16", before(`
+			{"fsm.State.image", "assign 2 of 17 > element 11 of 23", "$1: last"},
+			{"fsm.State.image", "assign 2 of 17", before(`
 				last := s.last
 				last.Lease = 0
 				for _, ss := range s.sessions {
