@@ -49,7 +49,7 @@ func TestMerge(t *testing.T) {
 			t.Errorf("%v: exit %d, want %d with %q:\n%s", test.args, code, test.code, test.out, &out)
 		}
 	}
-	const want = "| what | ring 1 | ring 2 |"
+	const want = "| what | level 1 | level 2 |"
 	if text, err := os.ReadFile(table); err != nil || !strings.Contains(string(text), want) {
 		t.Errorf("%s: %v: no %q", table, err, want)
 	}
