@@ -101,12 +101,23 @@ func testRepairs(t *testing.T, c *controlPlane) {
 		c.run("kubectl", "patch", "pod", name+"-1", "--subresource=status", "--patch",
 			`{"status": {"conditions": [{"type": "Ready", "status": "`+status+`"}]}}`)
 	}
+	setPartition := func(ordinal string) {
+		c.run("kubectl", "patch", "statefulset", name, "--patch",
+			`{"spec": {"updateStrategy": {"rollingUpdate": {"partition": `+ordinal+`}}}}`)
+	}
 	t.Log("refuse a scale-down that would lose the quorum")
 	check(t, upgrade("replicas=5", "--wait"))
 	wantError(t, upgrade("replicas=3,image.tag=next"), "also restarts the nodes")
 	setReady("False")
 	wantError(t, upgrade("replicas=3"), "must be ready")
 	setReady("True")
+	setPartition("3") // the rollout stops before the nodes that would remain
+	c.run("kubectl", "rollout", "restart", "statefulset", name)
+	c.run("kubectl", "rollout", "status", "statefulset", name)
+	wantError(t, upgrade("replicas=3"), "a rollout is in progress")
+	c.run("kubectl", "rollout", "undo", "statefulset", name)
+	setPartition("0")
+	c.run("kubectl", "rollout", "status", "statefulset", name)
 	check(t, upgrade("replicas=3", "--wait"))
 
 	t.Log("undo a scale-down during which a node failed") // the quorum needs the old volumes

@@ -16,10 +16,13 @@
 
 {{- /* Two pods stop before the Job removes their members, so the quorum needs all other nodes. */}}
 {{- if and (lt $change 0) (or (has 3 $ready) (has 4 $ready)) }}
+  {{- $status := (lookup "apps/v1" "StatefulSet" $namespace $name).status | default dict }}
   {{- if not $firstThreeReady }}
     {{- fail (printf "scaling down would lose the quorum: pods %s-0 to %s-2 must be ready" $name $name) }}
   {{- else if ne $previous.podChecksum (include "leased.nodePod" . | sha256sum) }}
     {{- fail "scaling down would lose the quorum, because this upgrade also restarts the nodes: change replicas in a separate upgrade" }}
+  {{- else if lt (int $status.updatedReplicas) (int $status.replicas) }}
+    {{- fail (printf "scaling down would lose the quorum, because a rollout is in progress: wait for 'kubectl rollout status -n %s statefulset/%s'" $namespace $name) }}
   {{- end }}
 {{- end }}
 
