@@ -93,7 +93,7 @@ func (p *csvParser) reconsider(problem *lineError) *lineError {
 		return problem
 	case first < 0 || textfile.IsSummaryLabel(string(p.cells[first])):
 		return errSkip
-	case p.hasData():
+	case len(p.cells) == 1 && len(p.header) > 1, p.hasData(): // it cannot be a header
 		return problem
 	}
 	names := p.names()
