@@ -49,7 +49,7 @@ func init() {
 // reportShadow implements recorder.Send.
 func (c *Client) reportShadow(ctx context.Context, report func() *shadow.Report) error {
 	return c.cluster.CallInBackground(ctx, func(ctx context.Context, node *rpc.Node) error {
-		_, err := leasedv1.NewUsageClient(node).ReportShadow(ctx, shadowwire.Encode(report()))
+		_, err := leasedv1.NewShadowClient(node).ReportShadow(ctx, shadowwire.Encode(report()))
 		return rpc.RefuseUnsupported(err)
 	})
 }

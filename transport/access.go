@@ -112,8 +112,9 @@ var needs = map[string]need{
 	leasedv1.Ledger_ExportLedger_FullMethodName: takesBackups,
 	leasedv1.Ledger_ImportLedger_FullMethodName: byCommand,
 
+	leasedv1.Shadow_ReportShadow_FullMethodName: byCommand,
+
 	leasedv1.Usage_ListAccounts_FullMethodName: {what: "see this budget", may: mayReadSomeKeys},
-	leasedv1.Usage_ReportShadow_FullMethodName: byCommand,
 	leasedv1.Usage_GetUsage_FullMethodName:     {what: "see this budget", may: mayReadSomeKeys},
 
 	leasedv1.VirtualKeys_CreateVirtualKeys_FullMethodName: byCommand,

@@ -207,6 +207,7 @@ func (s *Server) registerServices(cfg Config) {
 	leasedv1.RegisterRecoveryServer(s.grpc, &recoveryServer{Server: s})
 	leasedv1.RegisterLedgerServer(s.grpc, &ledgerServer{Server: s})
 	leasedv1.RegisterUsageServer(s.grpc, &usageServer{Server: s})
+	leasedv1.RegisterShadowServer(s.grpc, &shadowServer{Server: s})
 	leasedv1.RegisterVirtualKeysServer(s.grpc, &virtualKeysServer{Server: s})
 	leasedv1.RegisterObjectOwnersServer(s.grpc, &virtualKeysServer{Server: s})
 	leasedv1.RegisterObjectSecretsServer(s.grpc, &virtualKeysServer{Server: s})

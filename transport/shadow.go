@@ -12,8 +12,16 @@ import (
 	"github.com/leased-io/leased/transport/leasedv1"
 )
 
+// shadowServer receives the clients' reports of shadow traffic.
+type shadowServer struct {
+	leasedv1.UnimplementedShadowServer
+	*Server
+}
+
+var _ leasedv1.ShadowServer = (*shadowServer)(nil)
+
 // ReportShadow applies a shadow report.
-func (s *usageServer) ReportShadow(
+func (s *shadowServer) ReportShadow(
 	ctx context.Context, req *leasedv1.ReportShadowRequest,
 ) (*leasedv1.ReportShadowResponse, error) {
 	report, err := shadowwire.Decode(req)
@@ -26,7 +34,7 @@ func (s *usageServer) ReportShadow(
 		}
 		return &leasedv1.ReportShadowResponse{}, nil
 	}
-	return call(ctx, s.Server, leasedv1.Usage_ReportShadow_FullMethodName, req, decide)
+	return call(ctx, s.Server, leasedv1.Shadow_ReportShadow_FullMethodName, req, decide)
 }
 
 // dropForbiddenEntries removes the entries whose accounts the caller may not use, so that the

@@ -1307,10 +1307,11 @@ const file_transport_leasedv1_usage_proto_rawDesc = "" +
 	"\ffirst_millis\x18\x01 \x01(\x03R\vfirstMillis\x12\x1f\n" +
 	"\vlast_millis\x18\x02 \x01(\x03R\n" +
 	"lastMillis\x12\x12\n" +
-	"\x04cost\x18\x03 \x01(\x03R\x04cost2\xee\x01\n" +
+	"\x04cost\x18\x03 \x01(\x03R\x04cost2\x9d\x01\n" +
 	"\x05Usage\x12O\n" +
 	"\fListAccounts\x12\x1e.leased.v1.ListAccountsRequest\x1a\x1f.leased.v1.ListAccountsResponse\x12C\n" +
-	"\bGetUsage\x12\x1a.leased.v1.GetUsageRequest\x1a\x1b.leased.v1.GetUsageResponse\x12O\n" +
+	"\bGetUsage\x12\x1a.leased.v1.GetUsageRequest\x1a\x1b.leased.v1.GetUsageResponse2Y\n" +
+	"\x06Shadow\x12O\n" +
 	"\fReportShadow\x12\x1e.leased.v1.ReportShadowRequest\x1a\x1f.leased.v1.ReportShadowResponseB9Z7github.com/leased-io/leased/transport/leasedv1;leasedv1b\x06proto3"
 
 var (
@@ -1358,10 +1359,10 @@ var file_transport_leasedv1_usage_proto_depIdxs = []int32{
 	13, // 10: leased.v1.ShadowDraw.samples:type_name -> leased.v1.ShadowSample
 	1,  // 11: leased.v1.Usage.ListAccounts:input_type -> leased.v1.ListAccountsRequest
 	5,  // 12: leased.v1.Usage.GetUsage:input_type -> leased.v1.GetUsageRequest
-	9,  // 13: leased.v1.Usage.ReportShadow:input_type -> leased.v1.ReportShadowRequest
+	9,  // 13: leased.v1.Shadow.ReportShadow:input_type -> leased.v1.ReportShadowRequest
 	2,  // 14: leased.v1.Usage.ListAccounts:output_type -> leased.v1.ListAccountsResponse
 	6,  // 15: leased.v1.Usage.GetUsage:output_type -> leased.v1.GetUsageResponse
-	10, // 16: leased.v1.Usage.ReportShadow:output_type -> leased.v1.ReportShadowResponse
+	10, // 16: leased.v1.Shadow.ReportShadow:output_type -> leased.v1.ReportShadowResponse
 	14, // [14:17] is the sub-list for method output_type
 	11, // [11:14] is the sub-list for method input_type
 	11, // [11:11] is the sub-list for extension type_name
@@ -1382,7 +1383,7 @@ func file_transport_leasedv1_usage_proto_init() {
 			NumEnums:      0,
 			NumMessages:   16,
 			NumExtensions: 0,
-			NumServices:   1,
+			NumServices:   2,
 		},
 		GoTypes:           file_transport_leasedv1_usage_proto_goTypes,
 		DependencyIndexes: file_transport_leasedv1_usage_proto_depIdxs,

@@ -23,7 +23,6 @@ const _ = grpc.SupportPackageIsVersion9
 const (
 	Usage_ListAccounts_FullMethodName = "/leased.v1.Usage/ListAccounts"
 	Usage_GetUsage_FullMethodName     = "/leased.v1.Usage/GetUsage"
-	Usage_ReportShadow_FullMethodName = "/leased.v1.Usage/ReportShadow"
 )
 
 // UsageClient is the client API for Usage service.
@@ -38,9 +37,6 @@ type UsageClient interface {
 	// GetUsage returns one page of a budget's usage history, in order of time. The history starts
 	// with cluster version 7.
 	GetUsage(ctx context.Context, in *GetUsageRequest, opts ...grpc.CallOption) (*GetUsageResponse, error)
-	// ReportShadow adds a client's requests in shadow mode to the usage history. It skips entries
-	// without the lease permission, and needs cluster version 8.
-	ReportShadow(ctx context.Context, in *ReportShadowRequest, opts ...grpc.CallOption) (*ReportShadowResponse, error)
 }
 
 type usageClient struct {
@@ -71,16 +67,6 @@ func (c *usageClient) GetUsage(ctx context.Context, in *GetUsageRequest, opts ..
 	return out, nil
 }
 
-func (c *usageClient) ReportShadow(ctx context.Context, in *ReportShadowRequest, opts ...grpc.CallOption) (*ReportShadowResponse, error) {
-	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	out := new(ReportShadowResponse)
-	err := c.cc.Invoke(ctx, Usage_ReportShadow_FullMethodName, in, out, cOpts...)
-	if err != nil {
-		return nil, err
-	}
-	return out, nil
-}
-
 // UsageServer is the server API for Usage service.
 // All implementations must embed UnimplementedUsageServer
 // for forward compatibility.
@@ -93,9 +79,6 @@ type UsageServer interface {
 	// GetUsage returns one page of a budget's usage history, in order of time. The history starts
 	// with cluster version 7.
 	GetUsage(context.Context, *GetUsageRequest) (*GetUsageResponse, error)
-	// ReportShadow adds a client's requests in shadow mode to the usage history. It skips entries
-	// without the lease permission, and needs cluster version 8.
-	ReportShadow(context.Context, *ReportShadowRequest) (*ReportShadowResponse, error)
 	mustEmbedUnimplementedUsageServer()
 }
 
@@ -111,9 +94,6 @@ func (UnimplementedUsageServer) ListAccounts(context.Context, *ListAccountsReque
 }
 func (UnimplementedUsageServer) GetUsage(context.Context, *GetUsageRequest) (*GetUsageResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method GetUsage not implemented")
-}
-func (UnimplementedUsageServer) ReportShadow(context.Context, *ReportShadowRequest) (*ReportShadowResponse, error) {
-	return nil, status.Error(codes.Unimplemented, "method ReportShadow not implemented")
 }
 func (UnimplementedUsageServer) mustEmbedUnimplementedUsageServer() {}
 func (UnimplementedUsageServer) testEmbeddedByValue()               {}
@@ -172,24 +152,6 @@ func _Usage_GetUsage_Handler(srv interface{}, ctx context.Context, dec func(inte
 	return interceptor(ctx, in, info, handler)
 }
 
-func _Usage_ReportShadow_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
-	in := new(ReportShadowRequest)
-	if err := dec(in); err != nil {
-		return nil, err
-	}
-	if interceptor == nil {
-		return srv.(UsageServer).ReportShadow(ctx, in)
-	}
-	info := &grpc.UnaryServerInfo{
-		Server:     srv,
-		FullMethod: Usage_ReportShadow_FullMethodName,
-	}
-	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
-		return srv.(UsageServer).ReportShadow(ctx, req.(*ReportShadowRequest))
-	}
-	return interceptor(ctx, in, info, handler)
-}
-
 // Usage_ServiceDesc is the grpc.ServiceDesc for Usage service.
 // It's only intended for direct use with grpc.RegisterService,
 // and not to be introspected or modified (even as a copy)
@@ -205,9 +167,115 @@ var Usage_ServiceDesc = grpc.ServiceDesc{
 			MethodName: "GetUsage",
 			Handler:    _Usage_GetUsage_Handler,
 		},
+	},
+	Streams:  []grpc.StreamDesc{},
+	Metadata: "transport/leasedv1/usage.proto",
+}
+
+const (
+	Shadow_ReportShadow_FullMethodName = "/leased.v1.Shadow/ReportShadow"
+)
+
+// ShadowClient is the client API for Shadow service.
+//
+// For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
+//
+// Shadow collects the traffic of budgets in shadow mode.
+type ShadowClient interface {
+	// ReportShadow adds a client's requests in shadow mode to the usage history. It skips entries
+	// without the lease permission, and needs cluster version 8.
+	ReportShadow(ctx context.Context, in *ReportShadowRequest, opts ...grpc.CallOption) (*ReportShadowResponse, error)
+}
+
+type shadowClient struct {
+	cc grpc.ClientConnInterface
+}
+
+func NewShadowClient(cc grpc.ClientConnInterface) ShadowClient {
+	return &shadowClient{cc}
+}
+
+func (c *shadowClient) ReportShadow(ctx context.Context, in *ReportShadowRequest, opts ...grpc.CallOption) (*ReportShadowResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ReportShadowResponse)
+	err := c.cc.Invoke(ctx, Shadow_ReportShadow_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+// ShadowServer is the server API for Shadow service.
+// All implementations must embed UnimplementedShadowServer
+// for forward compatibility.
+//
+// Shadow collects the traffic of budgets in shadow mode.
+type ShadowServer interface {
+	// ReportShadow adds a client's requests in shadow mode to the usage history. It skips entries
+	// without the lease permission, and needs cluster version 8.
+	ReportShadow(context.Context, *ReportShadowRequest) (*ReportShadowResponse, error)
+	mustEmbedUnimplementedShadowServer()
+}
+
+// UnimplementedShadowServer must be embedded to have
+// forward compatible implementations.
+//
+// NOTE: this should be embedded by value instead of pointer to avoid a nil
+// pointer dereference when methods are called.
+type UnimplementedShadowServer struct{}
+
+func (UnimplementedShadowServer) ReportShadow(context.Context, *ReportShadowRequest) (*ReportShadowResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ReportShadow not implemented")
+}
+func (UnimplementedShadowServer) mustEmbedUnimplementedShadowServer() {}
+func (UnimplementedShadowServer) testEmbeddedByValue()                {}
+
+// UnsafeShadowServer may be embedded to opt out of forward compatibility for this service.
+// Use of this interface is not recommended, as added methods to ShadowServer will
+// result in compilation errors.
+type UnsafeShadowServer interface {
+	mustEmbedUnimplementedShadowServer()
+}
+
+func RegisterShadowServer(s grpc.ServiceRegistrar, srv ShadowServer) {
+	// If the following call panics, it indicates UnimplementedShadowServer was
+	// embedded by pointer and is nil.  This will cause panics if an
+	// unimplemented method is ever invoked, so we test this at initialization
+	// time to prevent it from happening at runtime later due to I/O.
+	if t, ok := srv.(interface{ testEmbeddedByValue() }); ok {
+		t.testEmbeddedByValue()
+	}
+	s.RegisterService(&Shadow_ServiceDesc, srv)
+}
+
+func _Shadow_ReportShadow_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ReportShadowRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(ShadowServer).ReportShadow(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Shadow_ReportShadow_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(ShadowServer).ReportShadow(ctx, req.(*ReportShadowRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+// Shadow_ServiceDesc is the grpc.ServiceDesc for Shadow service.
+// It's only intended for direct use with grpc.RegisterService,
+// and not to be introspected or modified (even as a copy)
+var Shadow_ServiceDesc = grpc.ServiceDesc{
+	ServiceName: "leased.v1.Shadow",
+	HandlerType: (*ShadowServer)(nil),
+	Methods: []grpc.MethodDesc{
 		{
 			MethodName: "ReportShadow",
-			Handler:    _Usage_ReportShadow_Handler,
+			Handler:    _Shadow_ReportShadow_Handler,
 		},
 	},
 	Streams:  []grpc.StreamDesc{},

@@ -68,6 +68,7 @@ func (n *Node) Start() {
 	leasedv1.RegisterReservationsServer(proxy, leasedv1.UnimplementedReservationsServer{})
 	leasedv1.RegisterSpendServer(proxy, leasedv1.UnimplementedSpendServer{})
 	leasedv1.RegisterUsageServer(proxy, leasedv1.UnimplementedUsageServer{})
+	leasedv1.RegisterShadowServer(proxy, leasedv1.UnimplementedShadowServer{})
 	leasedv1.RegisterKeysServer(proxy, leasedv1.UnimplementedKeysServer{})
 	listener := memnet.Listen(1 << 16)
 	n.mu.Lock()
