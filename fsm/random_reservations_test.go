@@ -65,6 +65,7 @@ func (w *world) reserve() {
 	} else if old != nil && w.oneIn(6) {
 		c.Instead, c.Whom = new(old.ID), pick(w, c.Whom, old.Whom, old.Whom)
 	}
+	c.HonorsShadowMode = w.state.Version() >= 8 && w.oneIn(3)
 	if w.commit(fsm.Command{Reserve: &c}).Code == fsm.CodeDone {
 		all.granted = append(all.granted, c)
 	}
