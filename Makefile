@@ -113,8 +113,8 @@ RACE := CGO_ENABLED=1 GORACE=atexit_sleep_ms=10
 SEQUENTIAL := bench/... budget/... core/... docs fsm/... lease sizing spec/... \
 	$(addprefix test/,architecture compat/... efficiency model reference/... regions spend verdicts) \
 	$(addprefix test/jepsen-lite/,cluster kinds linear lockstep mutants report sim)
-# These tests collect statistics over many simulated requests, and are left to make nightly too.
-SWEEPS := TestRetryAfterIsRight|TestFewArePending|TestWithSizing|TestDriftIsNoticed|TestPhases
+# These tests simulate many requests or read long inputs, and are left to make nightly too.
+SWEEPS := TestRetryAfterIsRight|TestFewArePending|TestWithSizing|TestDriftIsNoticed|TestPhases|TestWrongFilesOfAnySize
 
 # -cpu 1 prevents a crash of the race detector (golang/go issue 78156). All timers of a synctest
 # bubble share one detector context, and a goroutine that receives from an expired timer runs that
