@@ -22,7 +22,7 @@ type holding struct {
 	layout  *layout // that the cost was admitted under
 	taken   lease.Reservation
 	outside bool             // it was admitted outside the bound
-	overdue bool             // nobody has settled it in its lifetime: it counts as used
+	overdue bool             // it expired unsettled, so it counts as used
 	shadow  recorder.Outcome // zero unless the shadow report still needs the usage
 	overAt  int64            // Mono
 	place   link[holding]

@@ -101,7 +101,7 @@ func (c *credentials) each(do func(holder) error) error {
 func (c *credentials) renew() error { return c.each(c.issue) }
 
 // changeAuthority has another CA take the place of the one that signs, by the three steps of
-// docs/operations/tls.md. After each, spread waits until everybody has read the files.
+// docs/operations/tls.md. After each, spread waits until all processes have reloaded the files.
 func (c *credentials) changeAuthority(spread func() error) error {
 	next, trusted, err := c.newAuthority()
 	if err != nil {

@@ -18,8 +18,7 @@ const (
 	mostApart  = 30 * time.Second
 	// turnsIn is how many pauses a soak has at least, if they may be short enough.
 	turnsIn = 60
-	// spreads is how long docs/operations/tls.md has an operator wait until everybody has read new
-	// files.
+	// spreads is the time for all processes to reload their certificates (docs/operations/tls.md).
 	spreads = 10 * time.Second
 )
 
