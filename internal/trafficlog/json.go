@@ -145,6 +145,20 @@ func (p *jsonParser) extract(object []byte, n *jsonNode) (end int, err error) {
 	return end, err
 }
 
+// anyTime returns the normalized name and the value of a parsed object's preferred time field.
+func (p *jsonParser) anyTime(object []byte) (name string, text []byte) {
+	preferred := timeNames
+	_ = jsonparser.ObjectEach(object, func(key, value []byte, t jsonparser.ValueType, _ int) error {
+		if i := slices.Index(preferred, normalize(string(key))); i >= 0 && t != jsonparser.Object {
+			if value = bytes.TrimSpace(p.text(value, t)); len(value) > 0 {
+				name, text, preferred = preferred[i], value, preferred[:i]
+			}
+		}
+		return nil
+	})
+	return name, text
+}
+
 // text returns a value as text. An array, such as a header in Caddy's log, gives its first element.
 func (p *jsonParser) text(value []byte, t jsonparser.ValueType) []byte {
 	if t == jsonparser.Array {

@@ -22,7 +22,7 @@ type source struct {
 
 	timeField   string
 	timeCells   []int
-	timeAliases []int // the cells to try if timeCells are empty
+	timeVaries  bool // each record may have another time field
 	times       timeParser
 	newestFirst bool
 	columns     []column
@@ -60,14 +60,12 @@ func newSource(in *input, o Options) (*source, error) {
 	if o.TimeField != "" {
 		err = fmt.Errorf("--time-field: %w", s.unknownField(o.TimeField))
 	}
+	s.timeVaries = l.Format == FormatJSON && o.TimeField == ""
 	for _, fields := range timeFields(l.Fields, o.TimeField) {
 		s.timeField, s.times = strings.Join(fields, "+"), newTimeParser(o)
 		s.times.relativeUnit = impliedUnit(s.timeField, l.Fields)
 		if s.timeCells, err = s.indexes(fields); err != nil {
 			return nil, err
-		}
-		if l.Format == FormatJSON && o.TimeField == "" {
-			s.timeAliases = s.findTimeAliases()
 		}
 		_ = s.sampleTimes() // learns the order of day and month, which the first lines may not show
 		if err = s.sampleTimes(); err == nil {
@@ -75,20 +73,6 @@ func newSource(in *input, o Options) (*source, error) {
 		}
 	}
 	return nil, err
-}
-
-// findTimeAliases returns the cells of the sample's time fields, because each JSON object may use
-// another one. Relative times must have the same unit, and request_time may be a duration.
-func (s *source) findTimeAliases() (cells []int) {
-	for _, name := range timeNames {
-		for _, field := range findField(s.Fields, name) {
-			unit := s.times.relativeUnit
-			if unit == 0 || unit == impliedUnit(field, s.Fields) && !strings.HasPrefix(name, "request") {
-				cells = append(cells, s.parser.index(field))
-			}
-		}
-	}
-	return cells
 }
 
 // sampleTimes finds the start and direction of the file. It fails if the sample has no time.
@@ -142,7 +126,7 @@ func (s *source) read(lines *scanner) (entry, *lineError) {
 		if s.logger >= 0 && !bytes.HasPrefix(cells[s.logger], []byte(caddyAccessLogger)) {
 			return e, errSkip
 		}
-		e.time, problem = s.readTime(cells)
+		e.time, problem = s.readTime(lines.record(), cells)
 	}
 	if problem == nil && s.gateway != nil {
 		problem = s.gateway.adjust(&e, cells)
@@ -156,14 +140,22 @@ func (s *source) read(lines *scanner) (entry, *lineError) {
 	return e, problem
 }
 
-func (s *source) readTime(cells [][]byte) (int64, *lineError) {
+func (s *source) readTime(record []byte, cells [][]byte) (int64, *lineError) {
 	s.scratch = s.scratch[:0]
 	for _, i := range s.timeCells {
 		s.scratch = append(append(s.scratch, cellAt(cells, i)...), ' ')
 	}
 	text := bytes.TrimSpace(s.scratch)
-	if len(text) == 0 {
-		text = bytes.TrimSpace(firstValue(cells, s.timeAliases))
+	if len(text) == 0 && s.timeVaries {
+		var name string
+		name, text = s.parser.(*jsonParser).anyTime(record)
+		if unit := s.times.relativeUnit; unit != 0 {
+			if strings.HasPrefix(name, "request") { // it may be a duration
+				return 0, errNoTime
+			}
+			s.times.setRelativeUnit(impliedUnit(name, s.Fields))
+			defer s.times.setRelativeUnit(unit)
+		}
 	}
 	if len(text) == 0 {
 		return 0, errNoTime

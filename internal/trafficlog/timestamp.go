@@ -85,6 +85,11 @@ func (p *timeParser) rewind(newestFirst bool) {
 	}
 }
 
+// setRelativeUnit changes the unit of the following relative times.
+func (p *timeParser) setRelativeUnit(unit time.Duration) {
+	p.relativeUnit, p.previousText = unit, p.previousText[:0]
+}
+
 // parse converts text, which must not be empty.
 func (p *timeParser) parse(text []byte) (t int64, problem *lineError) {
 	if bytes.Equal(text, p.previousText) {

@@ -150,6 +150,8 @@ func TestReleasedFormats(t *testing.T) {
 	check(object + "\n" + `{"time_s": 60, "tokens_in": 3, "tokens_out": 4}`)
 	check(`{"ts": 1700000000, "tokens_in": 4000, "tokens_out": 2}` + "\n" +
 		`{"timestamp": 1700000060, "tokens_in": 3, "tokens_out": 4}`)
+	wantRequests(t, "another name and unit beyond the sample", object+strings.Repeat("\n", 2<<20)+
+		`{"time_ms": 60000, "tokens_in": 3, "tokens_out": 4}`, want...)
 	check(object + `{"ts_s": 60, "tokens_in": 3, "tokens_out": 4}`)
 	check(object + "\n" + `{"ts_s": 60, "prompt_tokens": 3, "completion_tokens": 4}`)
 }
@@ -212,8 +214,8 @@ func TestBadRecordings(t *testing.T) {
 			"the file is a workbook or a ZIP archive: save it as CSV, or extract it"},
 		"zeros":        {strings.Repeat("\x00", 1000), "the file is not UTF-8.*"},
 		"other object": {`{"a": 1}`, "no time field among a"},
-		"two units": {`{"ts_s": 1, "tokens_in": 1, "tokens_out": 2}` + "\n" +
-			`{"ts_ms": 2000, "tokens_in": 1, "tokens_out": 2}`, "line 2: time is missing.*"},
+		"a duration is no time": {`{"ts_s": 1, "tokens_in": 1, "tokens_out": 2}` + "\n" +
+			`{"request_time_ms": 20, "tokens_in": 1, "tokens_out": 2}`, "line 2: time is missing.*"},
 		"cut off": {`[{"ts_s": 1, "input_tokens": 1, "output_tokens": 2}, {"ts_s"`,
 			"line 1: not a complete JSON object.*"},
 	} {
