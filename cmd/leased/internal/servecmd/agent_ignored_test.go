@@ -20,14 +20,15 @@ func TestCheckReportsWhatIsIgnored(t *testing.T) {
 		}
 	}
 	for name, value := range map[string]string{"REDIS_AUTH": "hidden", "LIMIT_RESET_HEADER": "R",
-		"THROTTLEKIT_REDIS": "hidden", "GRPC_MAX_CONNECTION_AGE": "1h"} {
+		"THROTTLEKIT_REDIS": "hidden", "GRPC_MAX_CONNECTION_AGE": "1h", "SHADOW_MODE": "true"} {
 		t.Setenv(name, value)
 	}
 	for _, c := range []struct{ flags, named, unnamed string }{
 		{"--fail=open --envoy-config=" + rules,
-			"detailed_metric REDIS_AUTH LIMIT_RESET_HEADER --fail", "hidden GRPC_MAX THROTTLEKIT_"},
+			"detailed_metric REDIS_AUTH LIMIT_RESET_HEADER --fail SHADOW_MODE",
+			"hidden GRPC_MAX THROTTLEKIT_"},
 		{"--fail=open --throttlekit-config=" + policies,
-			"concurrency.aggregate THROTTLEKIT_REDIS", "hidden REDIS_AUTH --fail"},
+			"concurrency.aggregate THROTTLEKIT_REDIS", "hidden REDIS_AUTH --fail SHADOW_MODE"},
 	} {
 		got := leased(t, "", append([]string{"agent", "--check"}, strings.Fields(c.flags)...)...)
 		if got.Code != 0 || !strings.Contains(got.Out, "is valid") {
