@@ -12,7 +12,7 @@ import (
 )
 
 // TestDivideIsMaxMin compares the division with one that gives credit by credit: to whoever is
-// furthest behind for its weight, of those that want more.
+// then furthest behind for its weight, of those that want more.
 func TestDivideIsMaxMin(t *testing.T) {
 	for seed := range testseed.Range(t, 2000) {
 		rng := rand.New(rand.NewPCG(seed, 1))
@@ -35,8 +35,8 @@ func TestDivideIsMaxMin(t *testing.T) {
 		for ; rest > 0; rest-- {
 			next := -1
 			for i, c := range want {
-				if c.gets < c.most && (next < 0 || int64(c.used+c.gets)*want[next].weight <
-					int64(want[next].used+want[next].gets)*c.weight) {
+				if c.gets < c.most && (next < 0 || int64(c.used+c.gets+1)*want[next].weight <
+					int64(want[next].used+want[next].gets+1)*c.weight) {
 					next = i
 				}
 			}
@@ -48,8 +48,8 @@ func TestDivideIsMaxMin(t *testing.T) {
 		divide(claims, left)
 		sum := Credits(0)
 		for i, c := range claims {
-			// Where the level lies between two credits the naive one gives the odd ones away.
-			if d := c.gets - want[i].gets; d > 1 || d < -Credits(c.weight)-1 {
+			// Only the reference gives the last credits to some of the claims that are tied.
+			if d := c.gets - want[i].gets; d > 0 || d < -1 {
 				t.Errorf("seed %d: left %d: got %+v, want %+v", seed, left, claims, want)
 				break
 			}
