@@ -23,7 +23,8 @@ var kindCorruptions = []corruption{
 	{"a bucket has no burst", twin.Whole, editLimit(twin.KindBucket,
 		func(e *trace.Event) { e.Burst = 0 })},
 	{"a bucket is smaller than what was granted from it", twin.Whole, editLimit(twin.KindBucket,
-		func(e *trace.Event) { e.Burst /= 4 })},
+		// The fill time bounds the TTL of leases, so it must not shrink.
+		func(e *trace.Event) { e.Burst, e.Amount = (e.Burst+3)/4, e.Amount/4 })},
 	{"a bucket grants more than is in it", twin.Whole, editGrant(twin.KindBucket,
 		func(e *trace.Event) { e.Amount += 1000 })},
 	{"a denial reports one credit more than is in the bucket", twin.Whole, editDenial(twin.KindBucket,
