@@ -105,6 +105,9 @@ func (s *State) mergeDefinition(old *policy, b budget.Budget) (budget.Budget, er
 	if err := b.Validate(); err != nil {
 		return b, fmt.Errorf("a limit with an amount of 0 keeps its previous rate: %w", err)
 	}
+	if s.version.has(featureNamedOverrides) {
+		return b, old.checkInheritedOverrides(stored, b)
+	}
 	return b, nil
 }
 

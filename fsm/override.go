@@ -134,6 +134,28 @@ func (s *State) setLimit(c *SetLimit) Result {
 		Complies: s.ledger.RemainingTTL(l)}
 }
 
+// checkInheritedOverrides returns an error if an edit from old to next passes overrides to a limit
+// that no command can name. They could then be neither cleared nor restored from a backup.
+func (p *policy) checkInheritedOverrides(old, next budget.Budget) error {
+	ambiguous := func(b budget.Budget, i int) bool {
+		l := b.Limits[i]
+		return budget.LimitAmount{Metric: l.Metric, Per: l.Per, Kind: l.Kind}.Ambiguous(b.Limits)
+	}
+	for from, to := range budget.CarryOver(old, next) {
+		if to < 0 || !ambiguous(next, to) || ambiguous(old, from) {
+			continue
+		}
+		l, successor := p.states[from], next.Limits[to]
+		if o := l.Override(); p.settings.Overrides(l.Lineage()) > 0 ||
+			o != nil && budget.KeepsCommonOverride(old.Limits[from], successor, o.Amount()) {
+			return fmt.Errorf("limits: %q per %s has overrides, so it must differ from the other limits "+
+				"in more than align or zone; clear the overrides first, or keep only one of these limits",
+				successor.Metric, budget.FormatPer(successor.Per))
+		}
+	}
+	return nil
+}
+
 // findLimit returns the index of the limit that c names, or says why there is not exactly one.
 func (p *policy) findLimit(c *SetLimit) (at int, problem string) {
 	var found []int

@@ -2,6 +2,7 @@ package fsm_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"reflect"
 	"testing"
@@ -25,6 +26,9 @@ func checkBackup(t *testing.T, source *fsm.State) {
 	var err error
 	synctest.Test(t, func(t *testing.T) { err = backUpAndRestore(t.Context(), source, restored) })
 	checkInvariants(restored)
+	if errors.Is(err, errSkipped) && hasAmbiguousOverride(source) { // from before version 8
+		return
+	}
 	if err != nil {
 		failf("%v", err)
 	}
@@ -52,6 +56,8 @@ func newClusterLike(s *fsm.State) *fsm.State {
 	return fresh
 }
 
+var errSkipped = errors.New("the restore skipped")
+
 func backUpAndRestore(ctx context.Context, source, target *fsm.State) error {
 	var b admin.Backup
 	err := withClient(source, func(c *admin.Client) (err error) {
@@ -67,7 +73,7 @@ func backUpAndRestore(ctx context.Context, source, target *fsm.State) error {
 	return withClient(target, func(c *admin.Client) error {
 		result, err := c.RestoreWith(ctx, b, admin.RestoreOptions{ResumeUsage: true})
 		if err == nil && len(result.Skipped) > 0 {
-			err = fmt.Errorf("the restore skipped %q", result.Skipped)
+			err = fmt.Errorf("%w %q", errSkipped, result.Skipped)
 		}
 		return err
 	})

@@ -8,6 +8,7 @@ import (
 	"io"
 	"io/fs"
 	"regexp"
+	"slices"
 
 	"github.com/leased-io/leased/core/budget"
 )
@@ -60,11 +61,24 @@ func (o BackupOverride) problem(b budget.Budget) error {
 	if o.For < 0 || o.For > budget.MaxPer {
 		return fmt.Errorf("for: is %d, must be in 0..%d", o.For, budget.MaxPer)
 	}
+	if o.Ambiguous(b.Limits) { // see withoutAmbiguous
+		return nil
+	}
 	_, err := o.Find(b.Limits)
 	return err
 }
 
-func (k BackupKey) problem(b budget.Budget) error { return k.Validate(b) }
+func (k BackupKey) problem(b budget.Budget) error { return k.withoutAmbiguous(b).Validate(b) }
+
+// withoutAmbiguous returns k without the overrides that name several limits of the canonical budget
+// b. Edits before cluster version 8 could leave those. A restore skips and reports them.
+func (k BackupKey) withoutAmbiguous(b budget.Budget) BackupKey {
+	ambiguous := func(o budget.KeyOverride) bool { return o.Ambiguous(b.Limits) }
+	if slices.ContainsFunc(k.Overrides, ambiguous) {
+		k.Overrides = slices.DeleteFunc(slices.Clone(k.Overrides), ambiguous)
+	}
+	return k
+}
 
 func (u BackupUsage) problem(b budget.Budget) error { return cmp.Or(u.Validate(), u.Fits(b)) }
 

@@ -146,7 +146,7 @@ func (r *restorer) run(ctx context.Context) error {
 		}
 		// A legacy cluster does not know whether an earlier call got as far as the overrides.
 		if err == nil && (restored.Created || r.legacy && !restored.Differs) {
-			err = r.restoreRecords(ctx, want.Name)
+			err = r.restoreRecords(ctx, want)
 		}
 		if err != nil {
 			return fmt.Errorf("%w: %d of %d budgets were restored", err, i, len(r.backup.Budgets))

@@ -51,17 +51,17 @@ func (r *restorer) report(done int) {
 
 // restoreRecords restores the overrides, key settings and usage of a budget. Usage comes last,
 // because the token bucket of a key depends on its settings.
-func (r *restorer) restoreRecords(ctx context.Context, name string) error {
-	for _, o := range recordsOf(r.backup.Overrides, name) {
-		if err := r.restoreOverride(ctx, name, "", o.KeyOverride); err != nil {
+func (r *restorer) restoreRecords(ctx context.Context, b budget.Budget) error {
+	for _, o := range recordsOf(r.backup.Overrides, b.Name) {
+		if err := r.restoreOverride(ctx, b.Name, "", o.KeyOverride); err != nil {
 			return err
 		}
 		r.done++
 	}
-	if err := r.restoreKeys(ctx, name); err != nil || !r.staged {
+	if err := r.restoreKeys(ctx, b.Canonical()); err != nil || !r.staged {
 		return err
 	}
-	return r.restoreUsage(ctx, name)
+	return r.restoreUsage(ctx, b.Name)
 }
 
 // restoreOverride sets an override unless it has expired. One that the cluster rejects is skipped
@@ -84,14 +84,19 @@ func (r *restorer) restoreOverride(
 	return err
 }
 
-func (r *restorer) restoreKeys(ctx context.Context, name string) error {
-	records, age := recordsOf(r.backup.Keys, name), r.age()
+func (r *restorer) restoreKeys(ctx context.Context, b budget.Budget) error {
+	records, age := recordsOf(r.backup.Keys, b.Name), r.age()
 	defer func() { r.done += len(records) }()
 	if r.legacy {
 		return r.restoreLegacyKeys(ctx, records)
 	}
 	var keys, blocks []budget.KeySettings
-	for _, record := range records {
+	var ambiguous []string
+	for _, stored := range records {
+		record := stored.withoutAmbiguous(b)
+		if len(record.Overrides) < len(stored.Overrides) {
+			ambiguous = append(ambiguous, record.Key)
+		}
 		k := budget.KeySettings{Key: record.Key, Plan: record.Plan}
 		if record.Blocked {
 			k.BlockedFor, k.Blocked = remaining(record.BlockedFor, age)
@@ -107,6 +112,11 @@ func (r *restorer) restoreKeys(ctx context.Context, name string) error {
 			keys = append(keys, k)
 		}
 	}
+	if len(ambiguous) > 0 {
+		r.result.Skipped = append(r.result.Skipped, fmt.Sprintf("overrides of keys (%d, such as %q) "+
+			"on limits of budget %s that differ only in align or zone",
+			len(ambiguous), ambiguous[0], b.Name))
+	}
 	// Mere blocks have a reserve beyond the table's capacity, so they come last. Outside a staged
 	// restore the limits may open meanwhile, so they come first.
 	batches, sent := [...][]budget.KeySettings{keys, blocks}, r.done
@@ -118,7 +128,7 @@ func (r *restorer) restoreKeys(ctx context.Context, name string) error {
 			continue
 		}
 		options := SetKeysOptions{Progress: func(done, _ int) { r.report(sent + done) }}
-		if _, err := r.client.SetKeys(ctx, name, batch, options); err != nil {
+		if _, err := r.client.SetKeys(ctx, b.Name, batch, options); err != nil {
 			return err
 		}
 		sent += len(batch)

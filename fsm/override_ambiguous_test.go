@@ -1,0 +1,99 @@
+package fsm_test
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/fsm"
+)
+
+// An edit could add an aligned limit beside one with overrides. Those overrides then named two
+// limits, which made the backup of the whole cluster unreadable.
+func TestAmbiguousOverrides(t *testing.T) {
+	for _, key := range []string{"", "ann"} {
+		t.Run(fmt.Sprintf("rejected/%q", key), func(t *testing.T) {
+			s, apply := stateWithOverride(t, 8, key)
+			for _, got := range []fsm.Result{s.CheckChange(putDaily(2), true), apply(putDaily(2))} {
+				if got.Code != fsm.CodeInvalid || !strings.Contains(got.Detail, "has overrides") {
+					t.Errorf("got %v %q, want a rejection", got.Code, got.Detail)
+				}
+			}
+			apply(fsm.Command{SetLimit: &fsm.SetLimit{Budget: "b", Metric: "m", Key: key, Clear: true}})
+			if got := apply(putDaily(2)); !got.Changed {
+				t.Errorf("without the override: got %+v, want a change", got)
+			}
+		})
+		t.Run(fmt.Sprintf("stored/%q", key), func(t *testing.T) {
+			s, apply := stateWithOverride(t, 7, key)
+			apply(putDaily(2))
+			apply(upgradeCommand(8, "c"))
+			edit := putDaily(2)
+			edit.PutBudget.Budget.Mode = budget.ModeStrict
+			if got := apply(edit); !got.Changed {
+				t.Errorf("another edit: got %+v, want a change", got)
+			}
+			restored := newClusterLike(s)
+			synctest.Test(t, func(t *testing.T) {
+				if err := backUpAndRestore(t.Context(), s, restored); !errors.Is(err, errSkipped) {
+					t.Errorf("got %v, want a restore that reports the override", err)
+				}
+			})
+			if got, _ := restored.Budget("b", "ann"); got.Key.Plan != "pro" {
+				t.Errorf("got settings %+v, want the key's plan", got.Key)
+			}
+		})
+	}
+}
+
+// putDaily puts a budget with one daily limit, or with two that differ only in their alignment.
+func putDaily(limits int) fsm.Command {
+	return fsm.Command{PutBudget: &fsm.PutBudget{Budget: budget.Budget{
+		Name: "b", Keyed: true, Plans: []budget.Plan{{Name: "pro"}},
+		Limits: []budget.Limit{
+			{Metric: "m", Amount: 10, Per: 24 * time.Hour},
+			{Metric: "m", Amount: 10, Align: budget.AlignDay},
+		}[:limits]}}}
+}
+
+func stateWithOverride(
+	t *testing.T, version fsm.Version, key string,
+) (s *fsm.State, apply func(fsm.Command) fsm.Result) {
+	s, index := fsm.New(nil), uint64(1)
+	s.Apply(index, 1, fsm.Entry{Open: true})
+	apply = func(c fsm.Command) fsm.Result {
+		index++
+		return s.Apply(index, 1, fsm.Entry{Epoch: 1, Commands: []fsm.Command{c}})[0]
+	}
+	for _, c := range []fsm.Command{
+		upgradeCommand(version, "c"),
+		{Calendar: &fsm.SetCalendar{Leap: time.Duration(budget.CalendarOf(startOfTest))}},
+		putDaily(1),
+		{SetKeys: &fsm.SetKeys{Budget: "b", Fields: budget.KeyPlan,
+			Keys: []budget.KeySettings{{Key: "ann", Plan: "pro"}}}},
+		{SetLimit: &fsm.SetLimit{Budget: "b", Metric: "m", Key: key, Amount: 5}},
+	} {
+		if got := apply(c); got.Code != fsm.CodeDone {
+			t.Fatalf("got %+v", got)
+		}
+	}
+	return s, apply
+}
+
+func hasAmbiguousOverride(s *fsm.State) bool {
+	for _, name := range s.BudgetNames() {
+		status, _ := s.Budget(name, "")
+		for _, o := range status.Overrides {
+			l := status.Budget.Limits[o.Limit]
+			named := budget.LimitAmount{Metric: l.Metric, Per: l.Per, Kind: l.Kind}
+			if named.Ambiguous(status.Budget.Limits) {
+				return true
+			}
+		}
+	}
+	return false
+}
