@@ -141,6 +141,8 @@ var harmless = map[string]string{
 	"reject.N":             "a need that is still more than is left",
 	"reject.Own-":          "a lower amount of its own, of which nothing is left either",
 	"reject.TTL":           "with an amount of its own, or charges that may be confirmed",
+	"reject.Limit+":        "to a token bucket that is empty too, so it would also reject",
+	"reject.Timed":         "it only narrows the retry time, which open charges leave uncertain",
 	"unused.drop":          "not refunding is charging more",
 	"unused.swap":          "with what does not rest on it",
 
@@ -160,6 +162,9 @@ func explained(base []*file, m mutant, before trace.Event) string {
 	}
 	if m.kind == trace.KindDeny && strings.HasPrefix(m.how, "TTL") && before.TTL < 9*second {
 		return "" // that of denials is of the one in corrections
+	}
+	if m.kind == trace.KindReject && m.how == "Limit+" && !before.Timed {
+		return "" // only directTimed has two exhausted limits
 	}
 	if strings.TrimRight(m.how, "+-") == "At" {
 		return "a nanosecond is less than what lies between two events"
@@ -228,6 +233,7 @@ func everyMutant(t *testing.T, base []*file, used map[string]bool) {
 				used[reason] = true
 				if reason == "" {
 					survivors[string(m.kind)+"."+m.how]++
+					t.Logf("%s survives in %+v", m.how, e.event)
 				}
 			}
 		}
