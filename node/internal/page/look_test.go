@@ -102,9 +102,11 @@ func TestPage(t *testing.T) {
 	}
 	b.until(`document.querySelectorAll("#limits > li").length === 1 &&
 		document.getElementById("limits").innerText.includes("database-240")`)
-	b.key("Tab", "") // to the button
-	if on := b.eval("document.activeElement.id"); on != "pause" {
-		t.Errorf("Tab leads to %q", on)
+	for _, button := range []string{"secret", "pause"} {
+		b.key("Tab", "")
+		if on := b.eval("document.activeElement.id"); on != button {
+			t.Errorf("Tab leads to %q, want %q", on, button)
+		}
 	}
 	b.key("Escape", "")
 	b.until(`document.querySelectorAll("#limits > li").length === 100`)
