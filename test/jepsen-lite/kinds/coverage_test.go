@@ -83,7 +83,7 @@ func TestFamilyCoverage(t *testing.T) {
 // TestLogCoverage: each generator of logs takes the common steps and its own.
 func TestLogCoverage(t *testing.T) {
 	common := []string{"TakeOver", "PutLimitEmpty", "GrantPast", "DenySlides", "DenyEmpty", "Return",
-		"ReturnRefused", "ChangeKey", "Lapse"}
+		"ReturnRefused", "Lapse"}
 	own := map[string][]string{
 		"Play":         {"ChangeBucket", "RefillCapped", "RefillOver", "DenyRefills"},
 		"PlaySlots":    {"Beat", "DenySlots"},
@@ -92,7 +92,11 @@ func TestLogCoverage(t *testing.T) {
 	}
 	for _, g := range logGenerators {
 		t.Run(g.name, func(t *testing.T) {
-			wantSteps(t, g.check(t, 1, 200), slices.Concat(common, own[g.name])...)
+			steps := slices.Concat(common, own[g.name])
+			if g.name != "PlayExtended" { // a regional budget has no keys
+				steps = append(steps, "ChangeKey")
+			}
+			wantSteps(t, g.check(t, 1, 200), steps...)
 		})
 	}
 }

@@ -96,7 +96,7 @@ func play(seed uint64, steps int, dir string, mode func(*log)) (file string, bro
 	l.again.Apply(1, 1, fsm.Entry{Open: true})
 	if n := r.IntN(6); n < 4 || l.extends { // old rules are upgraded on the way, or never
 		l.upgrade()
-		if n < 2 && !l.extends { // a restore would close long windows for the whole log
+		if n == 0 || n == 1 && !l.extends { // a restore can close long windows for the whole log
 			l.do(0, fsm.Command{TakeOver: &fsm.TakeOver{Backup: strings.Repeat("ab", fsm.BackupIDLen/2),
 				Removed: []fsm.Removed{{Out: time.Second}}}})
 		}
