@@ -67,6 +67,28 @@ func TestGroupCommit(t *testing.T) {
 	})
 }
 
+// TestStampFollowsEveryArrival: an entry's stamp is not older than its last command (R1).
+func TestStampFollowsEveryArrival(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := startVirtual(t, 1, nil).leader("")
+		openHolder(t, n, 100)
+		open := fsm.Command{OpenSession: &fsm.OpenSession{Budget: "b"}}
+		_, release := sleep(t, n, open)
+		var callers sync.WaitGroup
+		for range 2 {
+			time.Sleep(10 * time.Millisecond) //nolint:forbidigo // in a synctest bubble
+			callers.Go(func() { propose(t, n, open) })
+		}
+		synctest.Wait()
+		arrived := n.committer.leadership.current.Load().now()
+		release()
+		callers.Wait()
+		if got := n.Status().T; got < arrived {
+			t.Errorf("cluster time is %d after a command that arrived at %d", got, arrived)
+		}
+	})
+}
+
 // TestTwoEntriesAreUnderWay: a caller does not wait for the entry of another one, which may be long
 // on its way. No more than two are.
 func TestTwoEntriesAreUnderWay(t *testing.T) {

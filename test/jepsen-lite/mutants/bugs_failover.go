@@ -30,16 +30,16 @@ func swapped(calls, command string) string {
 // the node and of the limiter's calls, so some bugs are here twice: in a model and in the product.
 var failoverMutants = []Mutant{
 	{
-		Name: "node-stamp-at-opening", Rule: "R1", By: Faults,
+		Name: "node-stamp-at-opening", Rule: "R1", By: Tested,
 		Means: "a node stamps a batch when it opens, not when it closes",
+		Test:  Test{"node", "TestStampFollowsEveryArrival"},
 		Edits: []Edit{
 			{"node.committer", Body, before("opened budget.Instant")},
 			{"node.committer", Import, "github.com/leased-io/leased/core/budget"},
-			{"node.committer.run", "assign 3 of 5", after(`
-				if clock := c.leadership.current.Load(); clock != nil {
-					c.opened = clock.now()
-				}`)},
-			{"node.committer.commit", "assign 7 of 12 > call", "c.opened"},
+			{"node.committer.commit", "assign 7 of 12 > call", `func() (at budget.Instant) {
+				at, c.opened = c.opened, clock.now() // the next batch opens now
+				return at
+			}()`},
 		},
 	},
 	{

@@ -20,7 +20,7 @@ var spendSimulationMutants = []Mutant{
 	{
 		Name: "spend-counts-a-retry-twice", Rule: "Books", By: Tested,
 		Means: "a spend report whose response was lost is applied again",
-		Test:  spendSimulation,
+		Test:  Test{"fsm", "TestSpendIsAppliedOnce"}, // few simulations lose a response to spend
 		Edits: []Edit{{"fsm.spendLedger.report", Body,
 			"s.holds.Touch(c.Reporter, s.t).Seq = 0; $"}},
 	},

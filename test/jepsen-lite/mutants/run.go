@@ -12,6 +12,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/leased-io/leased/internal/testseed"
 )
 
 // runTimeout bounds one detector's run: several times what the unchanged code takes.
@@ -68,8 +70,9 @@ func (r *Runner) Run(ctx context.Context, dir string, m Mutant, schedules int) (
 	defer cancel()
 	cmd := exec.CommandContext(ctx, program, args...)
 	cmd.Dir = filepath.Join(r.root, filepath.FromSlash(pkg))
-	// A property test that fails must neither shrink its input nor save it in the checkout.
-	cmd.Env = append(os.Environ(), "TMPDIR="+dir, activeEnv+"="+m.Name,
+	// A property test that fails must neither shrink its input nor save it in the checkout. Tests
+	// use their default seed, because the question is whether CI catches the mutant.
+	cmd.Env = append(os.Environ(), "TMPDIR="+dir, activeEnv+"="+m.Name, testseed.Env+"=",
 		"RAPID_SHRINKTIME=1ms", "RAPID_NOFAILFILE=true")
 	began := time.Now()
 	out, err := cmd.CombinedOutput()
