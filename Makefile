@@ -553,7 +553,7 @@ jepsen-seeds: ## run 20 short in-process fault injection runs from SEED=
 	go test ./test/jepsen-lite/cluster -count=1 -timeout 30m -run '^(TestCluster|TestCalendar)$$' \
 		-cluster.seed=$(seed) -cluster.runs=20
 
-# It takes a quarter of a processor. Levels are judged of what lives for ten minutes.
+# It takes half a core. Levels are judged of what lives for ten minutes.
 # ELECT= is as for jepsen.
 .PHONY: soak
 soak: seed := $(SEED)
