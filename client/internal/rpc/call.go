@@ -159,8 +159,10 @@ func (c *Cluster) retry(ctx context.Context, attempt func(context.Context) error
 	repeated := false // an attempt that may have had an effect
 	for {
 		err := attempt(ctx)
-		if refusal, ok := errors.AsType[*Refusal](err); ok {
-			refusal.Repeated = repeated
+		if refusal, ok := errors.AsType[*Refusal](err); ok && repeated {
+			own := *refusal // the requests of a rejected batch share one refusal
+			own.Repeated = true
+			return &own
 		}
 		undecided, ok := errors.AsType[*Undecided](err)
 		if !ok {

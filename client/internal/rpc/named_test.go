@@ -1,6 +1,26 @@
 package rpc
 
-import "testing"
+import (
+	"context"
+	"errors"
+	"testing"
+	"testing/synctest"
+)
+
+// The requests of a batch share one refusal, but only some of them may have been sent before.
+func TestRetryLeavesTheRefusalUnchanged(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		shared := &Refusal{Err: ErrInvalid}
+		outcomes := []error{&Undecided{}, shared}
+		err := new(Cluster).retry(t.Context(), func(context.Context) (err error) {
+			err, outcomes = outcomes[0], outcomes[1:]
+			return err
+		})
+		if got, ok := errors.AsType[*Refusal](err); !ok || !got.Repeated || shared.Repeated {
+			t.Errorf("got %#v and the shared %#v, want only the first marked as repeated", err, shared)
+		}
+	})
+}
 
 // Concurrent callers share one refusal, so Named must not modify it.
 func TestNamedLeavesTheRefusalUnchanged(t *testing.T) {
