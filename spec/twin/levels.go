@@ -56,6 +56,9 @@ func (m *model) everyLevel(s *session) *Violation {
 			continue
 		}
 		costs := m.families.costs(n.budgets, l.budget, l.metric)
+		if l.name == KindSlots { // usage beyond a reservation draws on the other kinds only
+			costs += l.name
+		}
 		first := same[costs]
 		if first == nil {
 			same[costs] = l

@@ -1,6 +1,7 @@
 package twin
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 )
@@ -197,7 +198,8 @@ func (r *retired) bearsAll(l *limit, key string) bool {
 	if l.retired != nil {
 		template = l.retired.template
 	}
-	return key == "" || r.template != template
+	// The trace may omit the default template.
+	return key == "" || cmp.Or(r.template, "{key}") != cmp.Or(template, "{key}")
 }
 
 // chargedAfter returns what key is charged for leases of limits before l that may be spent after an

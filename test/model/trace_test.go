@@ -59,6 +59,28 @@ func TestTraceOfDenialUnderSessionAmount(t *testing.T) {
 	}
 }
 
+// An edit made the trace name the default key template. The trace checker took that for a new
+// template, and charged each key with the leases of all keys.
+func TestTraceOfDefaultTemplateAfterEdit(t *testing.T) {
+	for _, text := range []string{
+		"put keys=plain\nDecideCost key=k3\nput keys=template\npatch keys=plain\nDebit repeat=8",
+		"put keys=plain\nServiceReserve n=3\nput keys=plain kind=sliding weight=2\n" +
+			"DecideCost key=k3\nServiceCheck key=k3",
+	} {
+		if r := playTraced(t, must(parse(text))); r.Property != "" {
+			t.Error(r.Message)
+		}
+	}
+}
+
+// A debit takes no slot. The trace checker expected as many slots as credits of the parent.
+func TestTraceOfDebitWithSlotsAndParent(t *testing.T) {
+	s := must(parse("put budget=team\nput parent=yes kind2=slots\nTrySlot\nDebit"))
+	if r := playTraced(t, s); r.Property != "" {
+		t.Error(r.Message)
+	}
+}
+
 // generateDirect returns the script of a seed, changed so that most calls are direct decisions. The
 // operator's actions, the failures and every fourth call stay as they are.
 func generateDirect(seed uint64) script {
