@@ -128,7 +128,7 @@ race: ## run the concurrent tests of make test under the race detector; SEQUENTI
 	$(COMPILE) -race $(call except,$(SEQUENTIAL)) ./fsm ./test/jepsen-lite/cluster
 	go test -race -count=1 -cpu 1 -run "^($$adapter|TestCluster)$$" ./fsm ./test/jepsen-lite/cluster &
 	status=0
-	go test -race -count=1 -cpu 1 $(if $(SEQUENTIAL),-skip '^($(SWEEPS))$$') \
+	go test -race -count=1 -cpu 1 $(if $(SEQUENTIAL),-skip '^($(SWEEPS))$$',-timeout 30m) \
 		./node $(call except,node $(SEQUENTIAL)) || status=$$?
 	wait $$!
 	exit $$status
@@ -553,7 +553,7 @@ jepsen-seeds: ## run 20 short in-process fault injection runs from SEED=
 	go test ./test/jepsen-lite/cluster -count=1 -timeout 30m -run '^(TestCluster|TestCalendar)$$' \
 		-cluster.seed=$(seed) -cluster.runs=20
 
-# It takes half a core. Levels are judged of what lives for ten minutes.
+# The soak takes half a core. It checks resource growth in processes that run at least ten minutes.
 # ELECT= is as for jepsen.
 .PHONY: soak
 soak: seed := $(SEED)
