@@ -58,7 +58,7 @@ type AccountLimit struct {
 	Per    time.Duration
 	Kind   budget.Kind
 	Align  budget.Align
-	// Amount is the key's amount, or the burst of a bucket. It is 0 if the limit is blocked.
+	// Amount is the key's amount, or the Capacity of a bucket. It is 0 if the limit is blocked.
 	Amount budget.Credits
 	// Spent and Leased together count against the limit. Leased is in live leases and open
 	// reservations, whose holders may spend or return it. Left can still be granted.

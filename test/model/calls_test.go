@@ -117,7 +117,7 @@ type request struct {
 	spent       int64          // n, less what was refunded
 	settled     bool
 	refundLost  bool // the cluster may not have learned of its refund
-	reportLost  bool // the cluster may never learn of its admission from parts
+	reportLost  bool // the cluster may never count it in the usage history
 	reservation *client.Reservation
 	slot        *client.Slot
 	handle      admission.Handle
@@ -504,10 +504,8 @@ func (w *world) exit(s step) { w.restartClient(w.processes[s.get("client")]) }
 
 func (w *world) restartClient(p *process) {
 	w.spend.stranded = w.spend.stranded || len(w.spend.all) > 0 && !w.inSync(p, time.Now())
-	for _, r := range w.admitted {
-		if r.process == p && !w.inSync(p, time.Now()) && r.mayBeUnreported() {
-			r.reportLost = true
-		}
+	if !w.inSync(p, time.Now()) {
+		w.losePartsReports(p)
 	}
 	w.closes++
 	p.close(w.t.Context())

@@ -238,6 +238,11 @@ func (w *world) listAccounts(s step) {
 		}
 		for i, got := range a.Limits {
 			s := p.limits[i].setting(key)
+			if p.limits[i].Refills() { // a paced bucket is reported with its capacity
+				paced := p.limits[i].Limit
+				paced.Amount, paced.Burst = s.amount, s.burst
+				s.burst = paced.Capacity()
+			}
 			if got.Amount != s.burst || got.Left != status.Limits[i].Left {
 				w.violate("report", nil, "key %q: got %+v, want an amount of %d with %d left",
 					key, got, s.burst, status.Limits[i].Left)

@@ -31,6 +31,8 @@ type limit struct {
 	// had reached lostAt.
 	restoredUntil time.Time
 	lostAt        time.Duration
+	// Until unmeteredUntil, leases may be out that the usage history counted on a removed limit.
+	unmeteredUntil time.Time
 }
 
 type override struct {
@@ -254,7 +256,8 @@ func (l *limit) admit(key string, r *request, weight int64) error {
 			if paced = paced && r.sharesPacer(c.request); !paced {
 				burst = max(burst, int64(math.Ceil(rate*minFleetFill.Seconds())))
 			}
-			bound = burst + int64(rate*now.Sub(since).Seconds())
+			const roundingError = 1e-9 // an exact refill of 1 may compute as 0.999...
+			bound = burst + int64(rate*now.Sub(since).Seconds()+roundingError)
 		}
 		bound += l.credited(key, since, now)
 		if sum > bound {

@@ -148,6 +148,9 @@ func (w *world) define(b budget.Budget) {
 		w.removed[b.Name] = nil
 	}
 	w.policies[b.Name], w.removed[b.Name] = edit(old, b, w.removed[b.Name], w.now())
+	if old != nil && w.hasLimiter(b.Name) {
+		w.policies[b.Name].noteUnmeteredLeases(old)
+	}
 	w.history[b.Name] = append(w.history[b.Name], b)
 	for _, p := range w.processes {
 		p.missedEdit = true
@@ -319,7 +322,9 @@ func (w *world) revoke(s step) {
 	clear(w.spend.queued)
 	w.startNode()
 	w.usageInexact = true
-	w.processes[s.get("client")].revoked = s.get("what")
+	p := w.processes[s.get("client")]
+	p.revoked = s.get("what")
+	w.losePartsReports(p)
 	w.putAccess()
 	w.changed()
 }

@@ -185,3 +185,10 @@ func (r *request) mayBeUnreported() bool {
 	return r.process != nil && r.process.name != homeClient && r.client == r.process.client &&
 		!r.is(durable) && r.end.After(r.process.reportedUntil) && r.definition.Regional.Enabled()
 }
+
+// losePartsReports notes that a process may lose its sessions before they report its usage.
+func (w *world) losePartsReports(p *process) {
+	for _, r := range w.admitted {
+		r.reportLost = r.reportLost || r.process == p && r.mayBeUnreported()
+	}
+}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/leased-io/leased/client"
 	"github.com/leased-io/leased/client/admin"
@@ -51,7 +52,20 @@ func (w *world) noteUsage(r *request) {
 		if s := (series{l.policy.Name, key, l.Metric}); !l.Concurrent() && !seen[s] {
 			w.usage[s], seen[s] = append(w.usage[s], charge{request: r, weight: weight}), true
 		}
+		r.reportLost = r.reportLost || !r.is(durable) && r.start.Before(l.unmeteredUntil)
 	})
+}
+
+// noteUnmeteredLeases follows an edit while limiters are open. The history counts one limit of each
+// metric. If the edit removes it, the outstanding leases of the remaining ones are not counted.
+func (p *policy) noteUnmeteredLeases(old *policy) {
+	for _, gone := range old.limits {
+		for _, kept := range old.limits {
+			if gone.policy != p && kept.policy == p && gone.Metric == kept.Metric {
+				kept.unmeteredUntil = time.Now().Add(kept.Per)
+			}
+		}
+	}
 }
 
 // noteShadowUsage is noteUsage for a request that only shadow mode has admitted.
