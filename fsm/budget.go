@@ -96,7 +96,7 @@ func (s *State) mergeDefinition(old *policy, b budget.Budget) (budget.Budget, er
 		return b, nil
 	}
 	stored, put := old.definition(), b.Owner
-	b = b.Adopt(stored)
+	b = s.adopt(b, stored)
 	if !s.version.has(featureBucketRepairs) {
 		return b, nil
 	}
@@ -105,10 +105,21 @@ func (s *State) mergeDefinition(old *policy, b budget.Budget) (budget.Budget, er
 	if err := b.Validate(); err != nil {
 		return b, fmt.Errorf("a limit with an amount of 0 keeps its previous rate: %w", err)
 	}
-	if s.version.has(featureNamedOverrides) {
+	if s.version.has(featureUnambiguousOverrides) {
 		return b, old.checkInheritedOverrides(stored, b)
 	}
 	return b, nil
+}
+
+// adopt is b.Adopt(stored) by the rules of the cluster's version. Before version 8, limits that
+// differ only in alignment or zone all inherit from the first of them.
+func (s *State) adopt(b, stored budget.Budget) budget.Budget {
+	if !s.version.has(featureAdoptByZone) {
+		stored.Limits = slices.CompactFunc(slices.Clone(stored.Limits), func(l, m budget.Limit) bool {
+			return l.Metric == m.Metric && l.Per == m.Per && l.Kind == m.Kind
+		})
+	}
+	return b.Adopt(stored)
 }
 
 // deleteBudget removes a budget. Its sessions stay until they expire, and belong to the next budget

@@ -85,7 +85,9 @@ const (
 	featurePacedBuckets     = feature(version8) // any burst at any rate: budget.Limit.Paced
 	featureRegions          = feature(version8) // limiters outlast a partition: budget.Regional
 	featureShadowReports    = feature(version8) // clients report shadow traffic: shadow.go
-	featureNamedOverrides   = feature(version8) // an edit cannot make an override ambiguous
+
+	featureAdoptByZone          = feature(version8) // a blocked limit keeps its own amount: adopt
+	featureUnambiguousOverrides = feature(version8) // an edit cannot make an override ambiguous
 )
 
 // The cluster versions that introduced optional command fields. FSM.Gate checks all of them.

@@ -137,12 +137,8 @@ func (s *State) setLimit(c *SetLimit) Result {
 // checkInheritedOverrides returns an error if an edit from old to next passes overrides to a limit
 // that no command can name. They could then be neither cleared nor restored from a backup.
 func (p *policy) checkInheritedOverrides(old, next budget.Budget) error {
-	ambiguous := func(b budget.Budget, i int) bool {
-		l := b.Limits[i]
-		return budget.LimitAmount{Metric: l.Metric, Per: l.Per, Kind: l.Kind}.Ambiguous(b.Limits)
-	}
 	for from, to := range budget.CarryOver(old, next) {
-		if to < 0 || !ambiguous(next, to) || ambiguous(old, from) {
+		if to < 0 || !next.Limits[to].Ambiguous(next.Limits) || old.Limits[from].Ambiguous(old.Limits) {
 			continue
 		}
 		l, successor := p.states[from], next.Limits[to]

@@ -111,9 +111,12 @@ func (b Budget) Adopt(old Budget) Budget {
 	b.Owner = cmp.Or(b.Owner, old.Owner)
 	b.Limits = slices.Clone(b.Limits)
 	for i, l := range b.Limits {
-		at := slices.IndexFunc(old.Limits, func(m Limit) bool {
-			return m.Kind == l.Kind && m.Metric == l.Metric && m.Per == l.Per
-		})
+		at := slices.IndexFunc(old.Limits, l.duplicates)
+		if at < 0 { // the alignment or zone may have changed
+			at = slices.IndexFunc(old.Limits, func(m Limit) bool {
+				return m.Kind == l.Kind && m.Metric == l.Metric && m.Per == l.Per
+			})
+		}
 		if at >= 0 {
 			b.Limits[i] = l.Adopt(old.Limits[at])
 		}

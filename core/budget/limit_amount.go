@@ -36,18 +36,6 @@ func (a LimitAmount) Find(limits []Limit) (int, error) {
 	return i, nil
 }
 
-// Ambiguous reports whether several of the canonical limits have a's metric, period and kind. They
-// differ only in their alignment or zone, so no plan or override can name one of them.
-func (a LimitAmount) Ambiguous(limits []Limit) bool {
-	matches := 0
-	for i := range limits {
-		if l := &limits[i]; l.Metric == a.Metric && l.Per == a.Per && l.Kind == a.Kind {
-			matches++
-		}
-	}
-	return matches > 1
-}
-
 func (a LimitAmount) find(limits []Limit) (int, *FieldError) {
 	at, matches := -1, 0
 	for i := range limits {
