@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/fsm"
 	"github.com/leased-io/leased/node/internal/metrics"
 )
@@ -46,7 +47,7 @@ func (n *Node) look() metrics.Look {
 				told++
 				for i, tally := range s.Tallies(name, now) {
 					l.Limits = append(l.Limits, metrics.Limit{Budget: name, Keyed: keyed,
-						LimitStatus: limits[i], Tally: tally})
+						LimitStatus: limits[i], Tally: tally, ZoneSuffix: zoneSuffix(limits[i].Limit, limits)})
 				}
 			}
 		})
@@ -55,4 +56,13 @@ func (n *Node) look() metrics.Look {
 		}
 	}
 	return l
+}
+
+// zoneSuffix returns l.ZoneSuffix among the limits of its budget.
+func zoneSuffix(l budget.Limit, all []fsm.LimitStatus) string {
+	limits := make([]budget.Limit, 0, budget.MaxLimits)
+	for i := range all {
+		limits = append(limits, all[i].Limit)
+	}
+	return l.ZoneSuffix(limits)
 }

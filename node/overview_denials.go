@@ -87,18 +87,22 @@ func addDenials(d, from *overview.Document) {
 // denials returns what this node has denied as the leader, by limits that are in force.
 func (n *Node) denials() (all []overview.Denial) {
 	names, exhausted := map[uint64]overview.LimitName{}, map[uint64]string{}
+	suffixes := map[uint64]string{}
 	denied := n.metrics.Denials(func(limit uint64) (found bool) {
 		n.fsm.View(func(s *fsm.State) {
 			name, l, ok := s.LimitNamed(limit)
 			if found = ok; ok {
 				names[limit], exhausted[limit] = overview.Name(name, l), overview.ExhaustedText(l)
+				limits, _ := s.Use(name, "", s.T())
+				suffixes[limit] = zoneSuffix(l, limits)
 			}
 		})
 		return found
 	})
 	for _, d := range denied {
 		denial := overview.Denial{LimitName: names[d.Limit], Reason: d.Reason.String(),
-			Count: d.Count, LastAgoMS: time.Since(d.Last).Milliseconds(), Shadow: d.Shadow}
+			Count: d.Count, LastAgoMS: time.Since(d.Last).Milliseconds(), Shadow: d.Shadow,
+			ZoneSuffix: suffixes[d.Limit]}
 		if denial.Reason == "used_up" {
 			denial.Summary = exhausted[d.Limit]
 		}

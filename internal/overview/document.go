@@ -174,6 +174,9 @@ type Holding struct {
 // leader has decided them.
 type Denial struct {
 	LimitName
+	// ZoneSuffix is appended to Per in metric labels: see budget.Limit.ZoneSuffix.
+	ZoneSuffix string `json:"-"`
+
 	Reason    string `json:"reason"` // used_up, shared, opening, too_large or blocked
 	Count     uint64 `json:"count"`
 	LastAgoMS int64  `json:"last_ago_ms"`

@@ -124,13 +124,14 @@ func (a *Alerter) checkBudget(
 			return nil, err
 		}
 		for _, account := range page.Accounts {
-			for _, l := range account.Limits {
-				status, ok := b.statusOf(l)
+			for i, l := range account.Limits {
+				status, ok := b.statusOf(i, l)
 				threshold := (l.Amount*budget.Credits(percent) + 99) / 100 // amounts have 53 bits
 				if !ok || l.Amount == 0 || spent(l) < threshold {
 					continue
 				}
-				id := limitID{b.Budget.Name, account.Key, string(l.Kind), period(l)}
+				per := period(l) + status.Limit.ZoneSuffix(b.Budget.Limits)
+				id := limitID{b.Budget.Name, account.Key, string(l.Kind), per}
 				alerts = append(alerts, alert{id, float64(spent(l)) / float64(l.Amount)})
 				w, quiet := warning{limitID: id, threshold: threshold}, l.Per
 				if l.Kind == budget.KindWindow {

@@ -46,10 +46,12 @@ func readDollarBudgets(ctx context.Context, c Cluster, name string) ([]dollarBud
 	return found, nil
 }
 
-// statusOf returns the status of an account's limit. It reports false for a limit that does not
+// statusOf returns the status of an account's limit i. It reports false for a limit that does not
 // count spend, or that an edit has added since the budget was read.
-func (b dollarBudget) statusOf(l admin.AccountLimit) (admin.LimitUsage, bool) {
-	for _, u := range b.Limits {
+func (b dollarBudget) statusOf(i int, l admin.AccountLimit) (admin.LimitUsage, bool) {
+	// An AccountLimit has no zone, so the search starts at i, which is right unless there was an edit.
+	for n := range b.Limits {
+		u := b.Limits[(i+n)%len(b.Limits)]
 		if m := u.Limit; m.Metric == l.Metric && m.Kind == l.Kind && m.Per == l.Per &&
 			m.Align == l.Align {
 			return u, l.Metric == money.Metric && !m.Concurrent()

@@ -104,11 +104,11 @@ func (r *Report) add(ctx context.Context, c Cluster, b dollarBudget, base Balanc
 		for _, l := range labels {
 			row.Labels[l.Name] = l.Value
 		}
-		for _, l := range account.Limits {
-			if _, ok := b.statusOf(l); !ok {
+		for i, l := range account.Limits {
+			if _, ok := b.statusOf(i, l); !ok {
 				continue
 			}
-			if row.ResetsAt, err = resetTime(ctx, c, b, account.Key, l); err != nil {
+			if row.ResetsAt, err = resetTime(ctx, c, b, account.Key, i, l); err != nil {
 				return err
 			}
 			row.Kind, row.Per, row.ResetsAt = l.Kind, period(l), row.ResetsAt.Round(time.Second).UTC()
@@ -150,10 +150,10 @@ func readAccounts(
 // resetTime returns the end of a fixed window, or when all of a rolling limit is available again.
 // It returns the zero time for a rolling limit that is unused or blocked.
 func resetTime(
-	ctx context.Context, c Cluster, b dollarBudget, key string, l admin.AccountLimit,
+	ctx context.Context, c Cluster, b dollarBudget, key string, i int, l admin.AccountLimit,
 ) (_ time.Time, err error) {
 	if l.Kind == budget.KindWindow {
-		status, _ := b.statusOf(l)
+		status, _ := b.statusOf(i, l)
 		return b.readAt.Add(status.EndsIn), nil
 	}
 	if l.Left >= l.Amount {
@@ -162,7 +162,7 @@ func resetTime(
 	if b.BudgetStatus, err = c.GetBudget(ctx, b.Budget.Name, key); err != nil {
 		return time.Time{}, err
 	}
-	status, ok := b.statusOf(l)
+	status, ok := b.statusOf(i, l)
 	if ok && status.Limit.Refills() && !status.Limit.Blocked { // OpensIn ends with the current window
 		status.OpensIn = max(status.OpensIn, status.Limit.RefillTime(l.Amount-l.Left))
 	}

@@ -101,7 +101,7 @@ var (
 func tellDenials(to chan<- prometheus.Metric, all []overview.Denial) {
 	totals := map[[5]string]uint64{}
 	for _, d := range all {
-		labels := [...]string{d.Budget, d.Metric, d.Kind, d.Per, d.Reason}
+		labels := [...]string{d.Budget, d.Metric, d.Kind, d.Per + d.ZoneSuffix, d.Reason}
 		if totals[labels] += d.Count; d.Shadow {
 			to <- prometheus.MustNewConstMetric(shadowDeniedDesc, prometheus.CounterValue,
 				float64(d.Count), labels[:]...)

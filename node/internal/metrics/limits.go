@@ -16,6 +16,8 @@ const MaxLimits = 1000
 type Limit struct {
 	Budget string
 	Keyed  bool // it has an amount for each key, and so no use of its own
+	// ZoneSuffix is appended to the per label: see budget.Limit.ZoneSuffix.
+	ZoneSuffix string
 	fsm.LimitStatus
 	fsm.Tally
 }
@@ -44,7 +46,7 @@ var (
 
 func (l Limit) tell(to chan<- prometheus.Metric) {
 	labels := prometheus.MakeLabelPairs(amountDesc, []string{l.Budget, l.Limit.Metric,
-		string(l.Limit.Kind), budget.FormatPer(l.Limit.Per)})
+		string(l.Limit.Kind), budget.FormatPer(l.Limit.Per) + l.ZoneSuffix})
 	to <- series{of: amountDesc, labels: labels, n: min(l.Limit.InForce(), 1) * l.Limit.Capacity()}
 	if !l.Keyed {
 		to <- series{of: usedDesc, labels: labels, n: l.Used}
