@@ -8,7 +8,9 @@ package errtext
 import (
 	"fmt"
 	"regexp"
+	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/leased-io/leased/core/budget"
@@ -24,6 +26,9 @@ var (
 	// valueRange matches a whole message without quotes, which has no text of a user.
 	valueRange = regexp.MustCompile(`^[^\s"]+: is [^\s"]+, must be in [^\s"]+$`)
 	duration   = regexp.MustCompile(`\b(\d+h)?\d+m0s\b`)
+	// limitList matches the limits that are listed when a name does not select exactly one.
+	limitList = regexp.MustCompile(
+		`(must name one of |exactly one of the limits )((?:[^\s"]+/[a-z]+, )+[^\s"]+/[a-z]+)`)
 )
 
 // Reword returns the wording of a message that users see. Most messages are unchanged.
@@ -34,7 +39,26 @@ func Reword(message string) string {
 	case valueRange.MatchString(message):
 		return duration.ReplaceAllStringFunc(message, shortenDuration)
 	}
+	message = limitList.ReplaceAllStringFunc(message, explainAmbiguous)
 	return burstRange.ReplaceAllStringFunc(message, explainBurst)
+}
+
+// explainAmbiguous explains the names that a list of limits repeats.
+func explainAmbiguous(text string) string {
+	m := limitList.FindStringSubmatch(text)
+	var unique, repeated []string
+	for name := range strings.SplitSeq(m[2], ", ") {
+		if !slices.Contains(unique, name) {
+			unique = append(unique, name)
+		} else if !slices.Contains(repeated, name) {
+			repeated = append(repeated, name)
+		}
+	}
+	if len(repeated) == 0 {
+		return text
+	}
+	return fmt.Sprintf("%s%s (the %s limits differ only in align or zone, so no override or plan "+
+		"can select one)", m[1], strings.Join(unique, ", "), strings.Join(repeated, " and "))
 }
 
 func shortenDuration(text string) string {
