@@ -1,11 +1,10 @@
 package fsm_test
 
 import (
-	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/leased-io/leased/core/budget"
@@ -15,7 +14,7 @@ import (
 // An edit could add an aligned limit beside one with overrides. Those overrides then named two
 // limits, which made the backup of the whole cluster unreadable.
 func TestAmbiguousOverrides(t *testing.T) {
-	for _, key := range []string{"", "ann"} {
+	for _, key := range []string{"", keyNames[0]} {
 		t.Run(fmt.Sprintf("rejected/%q", key), func(t *testing.T) {
 			s, apply := stateWithOverride(t, 8, key)
 			for _, got := range []fsm.Result{s.CheckChange(putDaily(2), true), apply(putDaily(2))} {
@@ -37,16 +36,30 @@ func TestAmbiguousOverrides(t *testing.T) {
 			if got := apply(edit); !got.Changed {
 				t.Errorf("another edit: got %+v, want a change", got)
 			}
-			restored := newClusterLike(s)
-			synctest.Test(t, func(t *testing.T) {
-				if err := backUpAndRestore(t.Context(), s, restored); !errors.Is(err, errSkipped) {
-					t.Errorf("got %v, want a restore that reports the override", err)
-				}
-			})
-			if got, _ := restored.Budget("b", "ann"); got.Key.Plan != "pro" {
-				t.Errorf("got settings %+v, want the key's plan", got.Key)
+			if got := ambiguousOverrides(s); len(got) != 1 {
+				t.Errorf("got %+v, want one ambiguous override", got)
+			}
+			if problem := catch(func() { checkBackup(t, s) }); problem != "" {
+				t.Error(problem)
 			}
 		})
+	}
+}
+
+func TestBlockedAmbiguousLimitAdoptsByVersion(t *testing.T) {
+	for version, want := range map[fsm.Version]budget.Credits{7: 10, 8: 20} {
+		s, apply := stateWithOverride(t, version, "")
+		apply(fsm.Command{SetLimit: &fsm.SetLimit{Budget: "b", Metric: "m", Clear: true}})
+		for _, amount := range []budget.Credits{20, 0} {
+			put := putDaily(2)
+			l := &put.PutBudget.Budget.Limits[1]
+			l.Amount, l.Blocked = amount, amount == 0
+			apply(put)
+		}
+		status, _ := s.Budget("b", "")
+		if got := status.Budget.Limits[1]; !got.Blocked || got.Amount != want {
+			t.Errorf("version %d: got %+v, want it blocked with an amount of %d", version, got, want)
+		}
 	}
 }
 
@@ -74,7 +87,7 @@ func stateWithOverride(
 		{Calendar: &fsm.SetCalendar{Leap: time.Duration(budget.CalendarOf(startOfTest))}},
 		putDaily(1),
 		{SetKeys: &fsm.SetKeys{Budget: "b", Fields: budget.KeyPlan,
-			Keys: []budget.KeySettings{{Key: "ann", Plan: "pro"}}}},
+			Keys: []budget.KeySettings{{Key: keyNames[0], Plan: "pro"}}}},
 		{SetLimit: &fsm.SetLimit{Budget: "b", Metric: "m", Key: key, Amount: 5}},
 	} {
 		if got := apply(c); got.Code != fsm.CodeDone {
@@ -84,16 +97,67 @@ func stateWithOverride(
 	return s, apply
 }
 
-func hasAmbiguousOverride(s *fsm.State) bool {
-	for _, name := range s.BudgetNames() {
-		status, _ := s.Budget(name, "")
-		for _, o := range status.Overrides {
-			l := status.Budget.Limits[o.Limit]
-			named := budget.LimitAmount{Metric: l.Metric, Per: l.Per, Kind: l.Kind}
-			if named.Ambiguous(status.Budget.Limits) {
-				return true
-			}
+// splitOverrides separates the overrides that a restore keeps from the ambiguous ones.
+func splitOverrides(st fsm.BudgetStatus) (kept, ambiguous []fsm.OverrideStatus) {
+	for _, o := range st.Overrides {
+		if st.Budget.Limits[o.Limit].Ambiguous(st.Budget.Limits) {
+			ambiguous = append(ambiguous, o)
+		} else {
+			kept = append(kept, o)
 		}
 	}
-	return false
+	return kept, ambiguous
+}
+
+// losesOverride reports whether a restore skips an override that applies to limit i of a key.
+func losesOverride(st fsm.BudgetStatus, i int, key string) bool {
+	_, ambiguous := splitOverrides(st)
+	return slices.ContainsFunc(ambiguous, func(o fsm.OverrideStatus) bool {
+		return o.Limit == i && (o.Key == "" || o.Key == key)
+	})
+}
+
+type ambiguousOverride struct {
+	budget, key string
+	amount      budget.LimitAmount
+}
+
+func ambiguousOverrides(s *fsm.State) (all []ambiguousOverride) {
+	for _, name := range s.BudgetNames() {
+		status, _ := s.Budget(name, "")
+		_, ambiguous := splitOverrides(status)
+		for _, o := range ambiguous {
+			l := status.Budget.Limits[o.Limit]
+			all = append(all, ambiguousOverride{name, o.Key,
+				budget.LimitAmount{Metric: l.Metric, Per: l.Per, Amount: o.Amount}})
+		}
+	}
+	return all
+}
+
+// checkSkipped returns an error unless a restore has reported exactly the ambiguous overrides of
+// its source: one line for each common override, each budget's keys, and each override of 0.
+func checkSkipped(source *fsm.State, skipped []string) error {
+	var want []string
+	reported := map[string]bool{}
+	for _, o := range ambiguousOverrides(source) {
+		if o.key == "" || !reported[o.budget] {
+			want = append(want, "differ only in align or zone")
+		}
+		reported[o.budget] = reported[o.budget] || o.key != ""
+		if o.amount.Amount == 0 {
+			want = append(want, "no longer blocks "+o.amount.Metric+" for")
+		}
+	}
+	for _, line := range skipped {
+		i := slices.IndexFunc(want, func(text string) bool { return strings.Contains(line, text) })
+		if i < 0 {
+			return fmt.Errorf("the restore skipped %q", line)
+		}
+		want = slices.Delete(want, i, i+1)
+	}
+	if len(want) > 0 {
+		return fmt.Errorf("the restore reported %q, which lacks %q", skipped, want)
+	}
+	return nil
 }

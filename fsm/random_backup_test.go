@@ -2,7 +2,6 @@ package fsm_test
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"reflect"
 	"testing"
@@ -26,9 +25,6 @@ func checkBackup(t *testing.T, source *fsm.State) {
 	var err error
 	synctest.Test(t, func(t *testing.T) { err = backUpAndRestore(t.Context(), source, restored) })
 	checkInvariants(restored)
-	if errors.Is(err, errSkipped) && hasAmbiguousOverride(source) { // from before version 8
-		return
-	}
 	if err != nil {
 		failf("%v", err)
 	}
@@ -56,8 +52,6 @@ func newClusterLike(s *fsm.State) *fsm.State {
 	return fresh
 }
 
-var errSkipped = errors.New("the restore skipped")
-
 func backUpAndRestore(ctx context.Context, source, target *fsm.State) error {
 	var b admin.Backup
 	err := withClient(source, func(c *admin.Client) (err error) {
@@ -72,10 +66,10 @@ func backUpAndRestore(ctx context.Context, source, target *fsm.State) error {
 	}
 	return withClient(target, func(c *admin.Client) error {
 		result, err := c.RestoreWith(ctx, b, admin.RestoreOptions{ResumeUsage: true})
-		if err == nil && len(result.Skipped) > 0 {
-			err = fmt.Errorf("%w %q", errSkipped, result.Skipped)
+		if err != nil {
+			return err
 		}
-		return err
+		return checkSkipped(source, result.Skipped)
 	})
 }
 
@@ -115,11 +109,17 @@ func compareBudgets(source, restored *fsm.State) {
 			is, _ := restored.Budget(b.Budget.Name, key)
 			what := fmt.Sprintf("budget %q key %q", b.Budget.Name, key)
 			mustEqual("definition of "+what, definition(was.Budget), definition(is.Budget))
-			mustEqual("settings of "+what, was.Key, is.Key)
-			mustEqual("overrides of "+what, was.Overrides, is.Overrides)
+			settings, _ := was.Key.SplitAmbiguous(was.Budget.Limits)
+			overrides, _ := splitOverrides(was)
+			mustEqual("settings of "+what, settings, is.Key)
+			mustEqual("overrides of "+what, overrides, is.Overrides)
 			for i, l := range was.Limits {
 				restored := is.Limits[i]
 				l.Limit.Lease, restored.Limit.Lease = 0, 0
+				if losesOverride(was, i, key) {
+					l.Limit = was.Budget.Limits[i]
+					l.Limit.Blocked = l.Limit.Blocked || was.Key.Blocked
+				}
 				mustEqual("limit of "+what, l.Limit, restored.Limit)
 				if hasUsage(source, was.Budget, i) {
 					compareUsage(what, was.Budget.Limits[i], l, restored)

@@ -82,7 +82,13 @@ func newReplicas(t *testing.T, small bool) *replicas {
 // it restarts, and at the end.
 func (r *replicas) apply(s step) []fsm.Result {
 	version, excess := r.leader.Version(), r.leader.ExcessTombstones()
+	inherited := ambiguousOverrides(r.leader)
 	results := s.applyTo(r.leader)
+	for _, o := range ambiguousOverrides(r.leader) { // checkBackup lets a restore skip these
+		if version >= 8 && !slices.Contains(inherited, o) {
+			failf("version %d has made the override %+v ambiguous", version, o)
+		}
+	}
 	// TypeOK cannot tell a new excess from one that an upgrade has inherited.
 	if n := r.leader.ExcessTombstones(); version >= 7 && n > excess {
 		failf("version %d has overfilled the tombstone table by %d", version, n)

@@ -185,7 +185,7 @@ func (b *Backup) Seal(now time.Time) {
 		return
 	}
 	b.Taken = now.UTC()
-	b.Overrides = backup.SortLatest(b.Overrides, BackupOverride.compare) // ambiguous ones may repeat
+	slices.SortStableFunc(b.Overrides, BackupOverride.compare) // ambiguous ones may repeat
 	slices.SortFunc(b.Keys, BackupKey.compare)
 	b.Usage = slices.DeleteFunc(backup.SortLatest(b.Usage, BackupUsage.compare),
 		func(u BackupUsage) bool { return len(u.Charges) == 0 })

@@ -71,12 +71,12 @@ func readBackup(data []byte, b *Backup) (f backupFile, err error) {
 			f.Removed, err = readList(r, removedProblem)
 		case name == "access":
 			f.Access, err = readList(r, clientProblem)
-		case name == "overrides":
-			b.Overrides, err = readList(r, orderProblem[BackupOverride](name))
+		case name == "overrides": // recordProblem checks duplicates, which requires the budgets
+			b.Overrides, err = readList(r, orderProblem(name, func(BackupOverride) bool { return true }))
 		case name == "keys":
-			b.Keys, err = readList(r, orderProblem[BackupKey](name))
+			b.Keys, err = readList(r, orderProblem[BackupKey](name, nil))
 		case name == "usage":
-			b.Usage, err = readList(r, orderProblem[BackupUsage](name))
+			b.Usage, err = readList(r, orderProblem[BackupUsage](name, nil))
 		case name == "virtual_keys":
 			b.VirtualKeys, err = readList(r, virtualKeyProblem)
 		case name == "object_secrets":

@@ -8,7 +8,6 @@ import (
 	"io"
 	"io/fs"
 	"regexp"
-	"slices"
 
 	"github.com/leased-io/leased/core/budget"
 )
@@ -61,23 +60,16 @@ func (o BackupOverride) problem(b budget.Budget) error {
 	if o.For < 0 || o.For > budget.MaxPer {
 		return fmt.Errorf("for: is %d, must be in 0..%d", o.For, budget.MaxPer)
 	}
-	if o.Ambiguous(b.Limits) { // see withoutAmbiguous
+	if o.Ambiguous(b.Limits) { // a restore skips and reports it
 		return nil
 	}
 	_, err := o.Find(b.Limits)
 	return err
 }
 
-func (k BackupKey) problem(b budget.Budget) error { return k.withoutAmbiguous(b).Validate(b) }
-
-// withoutAmbiguous returns k without the overrides that name several limits of the canonical budget
-// b. Edits before cluster version 8 could leave those. A restore skips and reports them.
-func (k BackupKey) withoutAmbiguous(b budget.Budget) BackupKey {
-	ambiguous := func(o budget.KeyOverride) bool { return o.Ambiguous(b.Limits) }
-	if slices.ContainsFunc(k.Overrides, ambiguous) {
-		k.Overrides = slices.DeleteFunc(slices.Clone(k.Overrides), ambiguous)
-	}
-	return k
+func (k BackupKey) problem(b budget.Budget) error {
+	rest, _ := k.SplitAmbiguous(b.Limits) // a restore skips and reports the others
+	return rest.Validate(b)
 }
 
 func (u BackupUsage) problem(b budget.Budget) error { return cmp.Or(u.Validate(), u.Fits(b)) }
@@ -89,11 +81,16 @@ type record[T any] interface {
 	problem(budget.Budget) error
 }
 
-// orderProblem returns why the last record of a list is out of order, or nil.
-func orderProblem[T record[T]](name string) func([]T) error {
+// orderProblem returns why the last record of a list is out of order, or nil. Records must be
+// unique, except those for which the optional mayRepeat returns true.
+func orderProblem[T record[T]](name string, mayRepeat func(T) bool) func([]T) error {
 	return func(list []T) error {
-		last := len(list) - 1
-		if list[last].budgetName() == "" || last > 0 && list[last-1].compare(list[last]) >= 0 {
+		last, order := len(list)-1, -1
+		if last > 0 {
+			order = list[last-1].compare(list[last])
+		}
+		duplicate := order == 0 && (mayRepeat == nil || !mayRepeat(list[last]))
+		if list[last].budgetName() == "" || order > 0 || duplicate {
 			return fmt.Errorf("%s[%d]: is of budget %.40q, must name a budget, and be sorted and unique",
 				name, last, list[last].budgetName())
 		}
@@ -102,8 +99,10 @@ func orderProblem[T record[T]](name string) func([]T) error {
 }
 
 // listProblem returns the first problem of a list of records, or nil.
-func listProblem[T record[T]](name string, list []T, budgets map[string]budget.Budget) error {
-	misplaced := orderProblem[T](name)
+func listProblem[T record[T]](
+	name string, list []T, budgets map[string]budget.Budget, mayRepeat func(T) bool,
+) error {
+	misplaced := orderProblem(name, mayRepeat)
 	for i, r := range list {
 		if err := misplaced(list[:i+1]); err != nil {
 			return err
@@ -125,8 +124,9 @@ func (b Backup) recordProblem() error {
 	for _, one := range b.Budgets {
 		budgets[one.Name] = one.Canonical()
 	}
-	return cmp.Or(listProblem("overrides", b.Overrides, budgets),
-		listProblem("keys", b.Keys, budgets), listProblem("usage", b.Usage, budgets),
+	ambiguous := func(o BackupOverride) bool { return o.Ambiguous(budgets[o.Budget].Limits) }
+	return cmp.Or(listProblem("overrides", b.Overrides, budgets, ambiguous),
+		listProblem("keys", b.Keys, budgets, nil), listProblem("usage", b.Usage, budgets, nil),
 		b.ledgerProblem(budgets))
 }
 

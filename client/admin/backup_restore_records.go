@@ -78,10 +78,25 @@ func (r *restorer) restoreOverride(
 	if errors.Is(err, ErrInvalid) {
 		r.result.Skipped = append(r.result.Skipped,
 			fmt.Sprintf("the override of %s to %d: %v", o.Metric, o.Amount, err))
+		r.reportSkippedBlock(name, key, o)
 		return nil
 	}
 	r.report(r.done)
 	return err
+}
+
+// reportSkippedBlock reports a skipped override if it is an unexpired block, because the restored
+// cluster admits requests that the source denied.
+func (r *restorer) reportSkippedBlock(name, key string, o budget.KeyOverride) {
+	if _, lasts := remaining(o.For, r.age()); !lasts || o.Amount != 0 {
+		return
+	}
+	target := "budget " + name
+	if key != "" {
+		target = fmt.Sprintf("key %q of %s", key, target)
+	}
+	r.result.Skipped = append(r.result.Skipped,
+		fmt.Sprintf("an override of 0, which no longer blocks %s for %s", o.Metric, target))
 }
 
 func (r *restorer) restoreKeys(ctx context.Context, b budget.Budget) error {
@@ -93,8 +108,11 @@ func (r *restorer) restoreKeys(ctx context.Context, b budget.Budget) error {
 	var keys, blocks []budget.KeySettings
 	var ambiguous []string
 	for _, stored := range records {
-		record := stored.withoutAmbiguous(b)
-		if len(record.Overrides) < len(stored.Overrides) {
+		record, skipped := stored.SplitAmbiguous(b.Limits)
+		for _, o := range skipped {
+			r.reportSkippedBlock(b.Name, record.Key, o)
+		}
+		if len(skipped) > 0 {
 			ambiguous = append(ambiguous, record.Key)
 		}
 		k := budget.KeySettings{Key: record.Key, Plan: record.Plan}
