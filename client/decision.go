@@ -96,6 +96,7 @@ type Decider struct {
 	Metric  string
 	Kind    budget.Kind
 	Per     time.Duration
+	Zone    string // the time zone of an aligned window; otherwise empty
 	Amount  budget.Credits
 	// Cost is set with TooLarge: the amount that the caller requested from the limit.
 	Cost budget.Credits
@@ -129,12 +130,12 @@ func (d Decision) Err() error {
 		return nil
 	case Denied:
 		return &DeniedError{
-			Budget: d.Budget, LimitOf: d.LimitOf, Metric: d.Metric, Per: d.Per,
+			Budget: d.Budget, LimitOf: d.LimitOf, Metric: d.Metric, Per: d.Per, Zone: d.Zone,
 			Left: d.Left, RetryAfter: d.RetryAfter, Blocked: d.Blocked,
 		}
 	case TooLarge:
 		return &TooLargeError{
-			Budget: d.Budget, LimitOf: d.LimitOf, Metric: d.Metric, Kind: d.Kind, Per: d.Per,
+			Budget: d.Budget, LimitOf: d.LimitOf, Metric: d.Metric, Kind: d.Kind, Per: d.Per, Zone: d.Zone,
 			Amount: d.Amount, Cost: d.Cost,
 		}
 	case Invalid:

@@ -269,10 +269,11 @@ func (r *refusal) error(name string) error {
 		return err
 	case r.tooLarge:
 		return &TooLargeError{Budget: name, LimitOf: r.GetBudget(), Metric: limit.Metric,
-			Kind: limit.Kind, Per: limit.Per, Amount: limit.Bound(), Cost: budget.Credits(r.GetNeed())}
+			Kind: limit.Kind, Per: limit.Per, Zone: limit.Zone, Amount: limit.Bound(),
+			Cost: budget.Credits(r.GetNeed())}
 	}
 	denied := &DeniedError{Budget: name, LimitOf: r.GetBudget(), Metric: limit.Metric, Per: limit.Per,
-		Left: budget.Credits(r.GetLeft()), RetryAfter: r.wait, Blocked: limit.Blocked}
+		Zone: limit.Zone, Left: budget.Credits(r.GetLeft()), RetryAfter: r.wait, Blocked: limit.Blocked}
 	if r.GetGuess() {
 		denied.RetryAfter = 0
 	}

@@ -80,6 +80,7 @@ type DeniedError struct {
 	LimitOf string // the budget that defines the limit: Budget or an ancestor
 	Metric  string
 	Per     time.Duration // the limit's period
+	Zone    string        // the time zone of an aligned window; otherwise empty
 	// Left is the number of credits that the cluster could still grant, which was less than needed. It
 	// can increase when another holder returns credits.
 	Left budget.Credits
@@ -138,6 +139,7 @@ type TooLargeError struct {
 	Metric  string
 	Kind    budget.Kind
 	Per     time.Duration  // the limit's period
+	Zone    string         // the time zone of an aligned window; otherwise empty
 	Amount  budget.Credits // the most allowed at once: the amount, or a bucket's burst
 	Cost    budget.Credits // the amount requested
 }

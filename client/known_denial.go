@@ -161,7 +161,7 @@ func (r Reservations) rememberAnswer(req *leasedv1.ReserveRequest, refused *refu
 		return
 	}
 	by := &Decider{Budget: of.Budget, LimitOf: cmp.Or(refused.GetBudget(), of.Budget),
-		Metric: limit.Metric, Kind: limit.Kind, Per: limit.Per, Amount: limit.Bound(),
+		Metric: limit.Metric, Kind: limit.Kind, Per: limit.Per, Zone: limit.Zone, Amount: limit.Bound(),
 		Blocked: limit.Blocked, limit: &limit}
 	now := r.client.clock.now().Mono
 	// The budget's own amount is not known here, so raising it does not end the denial.

@@ -32,6 +32,7 @@ type Quota struct {
 	Metric string
 	Kind   budget.Kind
 	Per    time.Duration
+	Zone   string // the time zone of an aligned window; otherwise empty
 }
 
 // Known reports whether q describes a limit.
@@ -103,7 +104,7 @@ func (b balance) quota(by *Decider) Quota {
 		return Quota{}
 	}
 	q := Quota{Reset: max(0, b.reset), Budget: by.LimitOf, Metric: by.Metric, Kind: by.Kind,
-		Per: by.Per}
+		Per: by.Per, Zone: by.Zone}
 	if by.Blocked {
 		return q
 	}
@@ -184,5 +185,5 @@ func (lay *layout) sharedDecider(limit int, own string) *Decider {
 func (lay *layout) describe(i int, own string) Decider {
 	limit := &lay.Limits()[i]
 	return Decider{Budget: own, LimitOf: lay.Owner(i, own), Metric: limit.Metric, Kind: limit.Kind,
-		Per: limit.Per, Amount: limit.Bound(), Blocked: limit.Blocked, limit: limit}
+		Per: limit.Per, Zone: limit.Zone, Amount: limit.Bound(), Blocked: limit.Blocked, limit: limit}
 }

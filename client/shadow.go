@@ -95,7 +95,7 @@ func (s *setup) shadowOutcome(lay *layout, d Decision) recorder.Outcome {
 	default:
 		for i, l := range lay.Limits() {
 			if l.Metric == d.Metric && l.Per == d.Per && l.Kind == cmp.Or(d.Kind, l.Kind) &&
-				lay.Owner(i, s.budget) == cmp.Or(d.LimitOf, s.budget) {
+				l.Zone == d.Zone && lay.Owner(i, s.budget) == cmp.Or(d.LimitOf, s.budget) {
 				o.Limit = int8(i)
 			}
 		}
@@ -153,15 +153,16 @@ func decisionOfRejection(err error) Decision {
 		(r.Outcome == spend.Denied || r.Outcome == spend.TooLarge) {
 		b := r.Balances[r.Limit]
 		return Decision{Verdict: Denied, Decider: &Decider{LimitOf: b.Budget, Metric: b.Limit.Metric,
-			Kind: b.Limit.Kind, Per: b.Limit.Per, Blocked: b.Limit.Blocked}}
+			Kind: b.Limit.Kind, Per: b.Limit.Per, Zone: b.Limit.Zone, Blocked: b.Limit.Blocked}}
 	}
 	if e, ok := errors.AsType[*DeniedError](err); ok {
 		return Decision{Verdict: Denied,
-			Decider: &Decider{LimitOf: e.LimitOf, Metric: e.Metric, Per: e.Per, Blocked: e.Blocked}}
+			Decider: &Decider{LimitOf: e.LimitOf, Metric: e.Metric, Per: e.Per, Zone: e.Zone,
+				Blocked: e.Blocked}}
 	}
 	if e, ok := errors.AsType[*TooLargeError](err); ok {
 		return Decision{Verdict: TooLarge,
-			Decider: &Decider{LimitOf: e.LimitOf, Metric: e.Metric, Per: e.Per}}
+			Decider: &Decider{LimitOf: e.LimitOf, Metric: e.Metric, Per: e.Per, Zone: e.Zone}}
 	}
 	if err != nil {
 		return Decision{Verdict: Unavailable}

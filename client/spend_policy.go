@@ -109,8 +109,8 @@ func (p *spendPolicy) explainLocked(
 func (p *spendPolicy) limitDecision(now lease.Reading, r *wallet.Rejection) Decision {
 	b := r.Balances[r.Limit]
 	by := &Decider{Budget: p.budget, LimitOf: b.Budget, Metric: b.Limit.Metric, Kind: b.Limit.Kind,
-		Per: b.Limit.Per, Amount: b.Limit.Bound(), Blocked: b.Limit.Blocked, limit: &b.Limit,
-		refused: p.record.limit(b.Limit)}
+		Per: b.Limit.Per, Zone: b.Limit.Zone, Amount: b.Limit.Bound(), Blocked: b.Limit.Blocked,
+		limit: &b.Limit, refused: p.record.limit(b.Limit)}
 	if r.Outcome == spend.TooLarge {
 		by.Cost = r.Need
 		return Decision{Verdict: TooLarge, Decider: by}

@@ -54,6 +54,7 @@ type LimitStatus struct {
 	Kind   budget.Kind
 	Per    time.Duration
 	Align  budget.Align   // the calendar unit of an aligned window, whose Per is only nominal
+	Zone   string         // the time zone of an aligned window; otherwise empty
 	Amount budget.Credits // the limit for the whole fleet
 	Burst  budget.Credits // the size of a token bucket; otherwise 0
 	// Blocked reports that the limit admits nothing for this account, whatever its Amount.
@@ -231,6 +232,7 @@ func (l *Limiter) Status() Status {
 			Kind:   limit.Kind,
 			Per:    limit.Per,
 			Align:  limit.Align,
+			Zone:   limit.Zone,
 			Amount: limit.Amount,
 			Burst:  limit.Burst,
 			Live:   held.Limits[i].Live,

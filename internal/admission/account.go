@@ -90,12 +90,13 @@ func (a *Account) Quotas() []client.Quota {
 	}
 	for _, b := range w.Balances() { // the limiter does not see the money in the spend ledger
 		q := client.Quota{Budget: b.Budget, Metric: b.Limit.Metric, Kind: b.Limit.Kind,
-			Per: b.Limit.Per, Reset: b.Reset}
+			Per: b.Limit.Per, Zone: b.Limit.Zone, Reset: b.Reset}
 		if !b.Limit.Blocked {
 			q.Limit, q.Remaining = b.Limit.Bound(), min(b.Left, b.Limit.Bound())
 		}
 		quotas = append(slices.DeleteFunc(quotas, func(o client.Quota) bool {
-			return o.Budget == q.Budget && o.Metric == q.Metric && o.Kind == q.Kind && o.Per == q.Per
+			return o.Budget == q.Budget && o.Metric == q.Metric && o.Kind == q.Kind && o.Per == q.Per &&
+				o.Zone == q.Zone
 		}), q)
 	}
 	return quotas

@@ -51,7 +51,8 @@ func (c *Capacity) setStored(u usage) {
 	c.stored, c.Status.Names, c.Status.Limits = &u, u.names(), nil
 	for _, q := range u.quotas {
 		c.Status.Limits = append(c.Status.Limits, client.LimitStatus{Budget: q.Budget,
-			Metric: q.Metric, Kind: q.Kind, Per: q.Per, Amount: q.Limit, Remaining: q.Remaining})
+			Metric: q.Metric, Kind: q.Kind, Per: q.Per, Zone: q.Zone, Amount: q.Limit,
+			Remaining: q.Remaining})
 	}
 }
 

@@ -265,7 +265,7 @@ func (u usage) refuseReservation(r Request, err error) Decision {
 	if denied, ok := errors.AsType[*client.DeniedError](err); ok {
 		for _, q := range u.quotas {
 			if q.Budget == cmp.Or(denied.LimitOf, denied.Budget) && q.Metric == denied.Metric &&
-				q.Per == denied.Per {
+				q.Per == denied.Per && q.Zone == denied.Zone {
 				d.Quota = q
 				d.Remaining, d.Reset = denied.Left, max(q.Reset, denied.RetryAfter)
 			}

@@ -171,7 +171,7 @@ func rejection(err error) Decision {
 	}
 	if large, ok := errors.AsType[*client.TooLargeError](err); ok {
 		d.Quota = client.Quota{Limit: large.Amount, Budget: cmp.Or(large.LimitOf, large.Budget),
-			Metric: large.Metric, Kind: large.Kind, Per: large.Per}
+			Metric: large.Metric, Kind: large.Kind, Per: large.Per, Zone: large.Zone}
 	}
 	return d
 }

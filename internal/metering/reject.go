@@ -119,7 +119,7 @@ func describeDenial(denied *client.DeniedError, status client.Status) string {
 	limit := "limit on " + unit
 	for _, l := range status.Limits {
 		switch {
-		case l.Budget != owner || l.Metric != denied.Metric || l.Per != denied.Per:
+		case l.Budget != owner, l.Metric != denied.Metric, l.Per != denied.Per, l.Zone != denied.Zone:
 		case l.Kind == budget.KindSlots:
 			return fmt.Sprintf("the concurrency limit of %d (%s)%s is reached",
 				l.Amount, l.Metric, parent)

@@ -23,7 +23,7 @@ func TestRejectionNamesCalendarUnit(t *testing.T) {
 			t.Fatal(err)
 		}
 		got := describeDenial(&client.DeniedError{Budget: "spend", Metric: dialect.Microdollars,
-			Per: 30 * 24 * time.Hour}, limiter.Status())
+			Per: 30 * 24 * time.Hour, Zone: budget.UTCZone}, limiter.Status())
 		if want := "$0.0005 per month"; !strings.Contains(got, want) {
 			t.Errorf("got %q, want %q in it", got, want)
 		}

@@ -90,7 +90,7 @@ func deniedFor(denied *client.DeniedError, status *client.Status) time.Duration 
 	}
 	for _, l := range status.Limits {
 		if l.Budget == denied.LimitOf && l.Metric == denied.Metric && l.Per == denied.Per &&
-			l.Kind == budget.KindWindow && l.Remaining <= denied.Left+l.Live {
+			l.Zone == denied.Zone && l.Kind == budget.KindWindow && l.Remaining <= denied.Left+l.Live {
 			return l.Reset
 		}
 	}
