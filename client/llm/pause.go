@@ -29,7 +29,7 @@ func Pause(
 	if err != nil {
 		return nil, err
 	}
-	i := slices.IndexFunc(status.Budget.Limits, limitsRequests)
+	i := limitToPause(status.Budget.Limits)
 	if i < 0 {
 		return resume, nil
 	}
@@ -52,6 +52,17 @@ func Pause(
 		_, err := fleet.SetLimit(ctx, name, setting, admin.IfRevision(result.Revision))
 		return err
 	}, nil
+}
+
+// limitToPause returns the index of the first request limit that can have an override, or -1 if
+// requests are not limited. If all are ambiguous it returns the first, so that SetLimit reports it.
+func limitToPause(limits []budget.Limit) int {
+	for i, l := range limits {
+		if limitsRequests(l) && !l.Ambiguous(limits) {
+			return i
+		}
+	}
+	return slices.IndexFunc(limits, limitsRequests)
 }
 
 func limitsRequests(l budget.Limit) bool { return l.Metric == dialect.Requests }

@@ -164,8 +164,10 @@ func (r *reader) parseColumn(name string) (column, error) {
 // settingColumns lists the names of the columns that can hold a setting.
 func (r *reader) settingColumns() string {
 	names := []string{columnPlan, columnBlocked}
-	for i := range r.budget.Limits {
-		names = append(names, LimitName(r.budget, i))
+	for i, l := range r.budget.Limits {
+		if !l.Ambiguous(r.budget.Limits) {
+			names = append(names, LimitName(r.budget, i))
+		}
 	}
 	return strings.Join(names, ", ")
 }

@@ -97,6 +97,8 @@ func (s *Step) carryOver(
 		if i, err := o.Find(s.current.Limits); err == nil && successors[i] >= 0 {
 			o.LimitAmount = o.Resolve(next.Limits[successors[i]])
 			k.Overrides = append(k.Overrides, o)
+		} else if err != nil && o.Ambiguous(next.Limits) && s.current.SameKeys(next) {
+			k.Overrides = append(k.Overrides, o) // omitting it could lift a block without notice
 		}
 	}
 	return k.Canonical(next)

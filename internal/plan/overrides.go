@@ -69,7 +69,7 @@ func (p *Plan) describeOverrides(ctx context.Context, r *reader, s *Step) error 
 		add(&p.OverrideWarnings, e.ended.total, "overrides end with the budget: %s", &e.ended)
 	} else {
 		add(&p.OverrideWarnings, e.ended.total, "overrides end with the limits that are replaced: %s; "+
-			"set them again with 'leased budget set-limit'", &e.ended)
+			"set them again with 'leased budget set-limit'"+ambiguityCaveat(next), &e.ended)
 	}
 	if !s.Desired.Keyed { // also if the budget is deleted
 		add(&p.OverrideWarnings, counts.Keys, "the settings of %s end",
@@ -80,6 +80,14 @@ func (p *Plan) describeOverrides(ctx context.Context, r *reader, s *Step) error 
 	add(&p.Notes, e.common.total, "overrides for all keys take precedence over the files: %s; "+
 		"'leased budget set-limit --clear' ends one", &e.common)
 	return nil
+}
+
+// ambiguityCaveat qualifies the advice to set overrides if b has limits that cannot have any.
+func ambiguityCaveat(b budget.Budget) string {
+	if slices.ContainsFunc(b.Limits, func(l budget.Limit) bool { return l.Ambiguous(b.Limits) }) {
+		return ", except on limits that differ only in align or zone, which cannot have overrides"
+	}
+	return ""
 }
 
 // replacesLimit reports whether some current limit has no counterpart in next that counts alike.

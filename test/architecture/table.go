@@ -404,7 +404,7 @@ var Layers = []Layer{
 		{Package: "client/llm",
 			Purpose: "rate limiting for [LLM SDK requests](../llm/go-sdks.md)",
 			Imports: "client client/admin client/llm/dialect core/budget internal/metering internal/prices",
-			Tests: "client/internal/fake fsm internal/impact internal/queuedepth " +
+			Tests: "client/clienttest client/internal/fake fsm internal/impact internal/queuedepth " +
 				"internal/shadow/summary test/provider transport/leasedv1 transport/wire"},
 		{Package: "client/llm/dialect",
 			Purpose: "interprets the requests, responses and rate limit errors of LLM providers",
@@ -537,8 +537,8 @@ var Layers = []Layer{
 				"internal/hierarchy internal/impact internal/keycsv internal/keylookup " +
 				"internal/keyname internal/money internal/plan internal/replay " +
 				"internal/shadow/summary internal/timetext internal/trafficlog transport/wire",
-			Tests: "cmd/leased/internal/clitest core/access " +
-				"internal/overview internal/testcluster transport/leasedv1"},
+			Tests: "cmd/leased/internal/clitest core/access internal/overview internal/testcluster " +
+				"lease transport transport/leasedv1"},
 		{Package: "cmd/leased/internal/accesscmd",
 			Purpose: "the commands `access`, `audit`, `cert` and `gateway key`",
 			Imports: "budget budget/spelling client client/admin cmd/leased/accessfile " +

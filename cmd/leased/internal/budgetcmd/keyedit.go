@@ -132,7 +132,7 @@ func (e *keyEdit) apply(
 		return nil, err
 	}
 	b, seen := status.Budget, map[string]bool{}
-	var changed []budget.KeySettings
+	var stored, changed []budget.KeySettings
 	for _, caller := range callers {
 		for i, key := range caller.Keys {
 			if seen[key] {
@@ -149,7 +149,7 @@ func (e *keyEdit) apply(
 				return nil, err
 			}
 			if i == 0 || !before.Equal(after.Canonical(b)) {
-				changed = append(changed, after)
+				stored, changed = append(stored, before), append(changed, after)
 				lines = append(lines, keyChangeLine(b, before, after.Canonical(b)))
 			}
 		}
@@ -160,6 +160,9 @@ func (e *keyEdit) apply(
 	}
 	if e.dryRun {
 		lines = append(lines, "dry run: nothing was changed")
+	}
+	if hasAmbiguousOverride(b, changed) && e.merges {
+		return lines, setOverridesIndividually(ctx, c, b, stored, changed, options, resetTimeout)
 	}
 	_, err = c.SetKeys(ctx, name, changed, options)
 	return lines, err

@@ -2,6 +2,7 @@ package budgetcmd
 
 import (
 	"context"
+	"fmt"
 
 	"github.com/spf13/cobra"
 
@@ -10,6 +11,7 @@ import (
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/internal/keycsv"
+	"github.com/leased-io/leased/internal/plan"
 )
 
 func newKeyExport(target *cli.Target) *cobra.Command {
@@ -43,6 +45,10 @@ import removes. Nothing is written unless all keys could be read.`,
 			}
 			if err := target.CallBatch(cmd.Context(), read); err != nil {
 				return err
+			}
+			keys, note := plan.OmitAmbiguous(status.Budget, keys)
+			if note != "" {
+				fmt.Fprintln(cmd.ErrOrStderr(), note)
 			}
 			return keycsv.Write(cmd.OutOrStdout(), status.Budget, keys)
 		},

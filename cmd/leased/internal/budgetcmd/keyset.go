@@ -8,6 +8,7 @@ import (
 
 	"github.com/leased-io/leased/cmd/leased/internal/cli"
 	"github.com/leased-io/leased/core/budget"
+	"github.com/leased-io/leased/internal/errtext"
 	"github.com/leased-io/leased/internal/keycsv"
 )
 
@@ -81,7 +82,7 @@ func newKeyClear(target *cli.Target) *cobra.Command {
 		for _, name := range limits {
 			a, err := keycsv.ParseLimitName(b, name)
 			if err != nil {
-				return cli.UsageErrorf("--limit: %w", err)
+				return cli.UsageErrorf("--limit: %s", errtext.Reword(err.Error()))
 			}
 			k.Overrides = withoutOverride(k.Overrides, a)
 		}
@@ -157,7 +158,7 @@ func parseLimitAmount(b budget.Budget, text string) (budget.LimitAmount, error) 
 	}
 	a, err := keycsv.ParseLimitName(b, name)
 	if err != nil {
-		return a, cli.UsageErrorf("%s: %w", text, err)
+		return a, cli.UsageErrorf("%s: %s", text, errtext.Reword(err.Error()))
 	}
 	a.Amount, a.Burst = amount, burst
 	return a, nil

@@ -58,6 +58,10 @@ func findLimit(b budget.Budget, name string) (int, error) {
 			want.Kind != "" && l.Kind != want.Kind {
 			continue
 		}
+		if found >= 0 && names[found] == names[i] {
+			return 0, cli.UsageErrorf("limit %q: the %s limits of budget %s differ only in align or zone: "+
+				"change them with 'leased budget apply'", name, names[i], b.Name)
+		}
 		if found >= 0 {
 			return 0, cli.UsageErrorf(
 				"limit %q: budget %s has several matching limits: specify METRIC/PER/KIND",

@@ -131,7 +131,7 @@ func (p *patch) changePlan(b *budget.Budget) error {
 	for _, text := range p.remove {
 		a, err := keycsv.ParseLimitName(*b, text)
 		if err != nil {
-			return cli.UsageErrorf("--remove: %w", err)
+			return cli.UsageErrorf("--remove: %s", errtext.Reword(err.Error()))
 		}
 		remove(a)
 	}

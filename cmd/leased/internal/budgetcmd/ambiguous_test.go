@@ -1,0 +1,89 @@
+package budgetcmd
+
+import (
+	"strings"
+	"testing"
+	"testing/synctest"
+
+	"github.com/leased-io/leased/cmd/leased/internal/cli"
+)
+
+const (
+	unambiguousBudget = `budgets:
+- name: b
+  keyed: true
+  plans: {pro: []}
+  limits:
+  - {metric: calls, amount: 9, per: 1m}
+  - {metric: m, amount: 10, per: 1d}
+`
+	ambiguousBudget = unambiguousBudget + "  - {metric: m, amount: 20, align: day}\n"
+	ambiguityText   = ".*differ only in align or zone.*"
+)
+
+// withAmbiguousOverride runs a test on cluster version 7, where key ann has an ambiguous block.
+func withAmbiguousOverride(t *testing.T, test func(*testing.T)) {
+	synctest.Test(t, func(t *testing.T) {
+		connectToVersion7(t)
+		mustApply(t, unambiguousBudget)
+		wantLine(t, "key set b ann --limit m=0", ".*")
+		mustApply(t, ambiguousBudget)
+		test(t)
+	})
+}
+
+func mustApply(t *testing.T, file string) {
+	t.Helper()
+	expect(t, cli.ExitOK, file, "budget apply -f -", ".*")
+}
+
+func TestKeyEditsKeepAmbiguousOverrides(t *testing.T) {
+	withAmbiguousOverride(t, func(t *testing.T) {
+		wantLine(t, "key set b ann --limit calls=3 --plan pro", ".*")
+		wantLine(t, "key set b ann --limit calls=4 --dry-run", ".*")
+		wantLine(t, "key get b ann", `key "ann": plan pro, calls=3, m=0 .*blocked +1d +override .*`)
+		wantLine(t, "key clear b ann --limit calls", ".*")
+		edit := strings.Replace(ambiguousBudget, "amount: 9", "amount: 8", 1) +
+			"  keys: {ann: {limits: [{metric: calls, amount: 2}]}}\n"
+		expect(t, cli.ExitUsage, edit, "budget apply -f -", ambiguityText)
+		wantLine(t, "key get b ann", `key "ann": plan pro, m=0 .*blocked +1d +override .*`)
+	})
+}
+
+func TestExportsOmitAmbiguousOverrides(t *testing.T) {
+	withAmbiguousOverride(t, func(t *testing.T) {
+		wantLine(t, "key set b bob --limit calls=3", ".*")
+		for export, load := range map[string]string{
+			"budget export": "budget apply -f -", "key export b": "key import b -",
+		} {
+			r := expect(t, cli.ExitOK, "", export, `.*not exported: m/1d=0 for key "ann".*`)
+			if !strings.Contains(r.Out, "bob") {
+				t.Errorf("%s: got %q, want the key bob", export, r.Out)
+			}
+			expect(t, cli.ExitOK, r.Out, load, ".*")
+		}
+	})
+}
+
+func TestMessagesExplainAmbiguousLimits(t *testing.T) {
+	withAmbiguousOverride(t, func(t *testing.T) {
+		for _, line := range []string{"key set b ann --limit m=1", "key clear b ann --limit m",
+			"budget set-limit b m 1", "budget patch b --set m=1", "budget patch b --plan pro --remove m"} {
+			expect(t, cli.ExitUsage, "", line, ambiguityText)
+		}
+		edit := strings.NewReplacer("1d", "1h", "day", "hour").Replace(ambiguousBudget)
+		expect(t, cli.ExitOK, edit, "budget apply -f - --dry-run", ".*set them again"+ambiguityText)
+	})
+}
+
+// The steps are those of docs/operations/upgrade.md.
+func TestRemoveAmbiguousOverrides(t *testing.T) {
+	withAmbiguousOverride(t, func(t *testing.T) {
+		wantLine(t, "budget get b", ".*ann.*")
+		wantLine(t, "key block b ann", ".*")
+		mustApply(t, unambiguousBudget)
+		wantLine(t, "key clear b ann --limit m", ".*")
+		mustApply(t, ambiguousBudget)
+		wantLine(t, "key get b ann", `key "ann": blocked\n.*`)
+	})
+}
