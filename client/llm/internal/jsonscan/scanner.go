@@ -229,9 +229,7 @@ func (s *Scanner) begin(kind byte, in state) {
 }
 
 func (s *Scanner) endValue() {
-	if s.high != 0 {
-		s.rune(utf8.RuneError)
-	}
+	s.flushSurrogate()
 	if s.name {
 		if s.name = false; s.value.Size == 0 {
 			s.path = append(s.path, 0)

@@ -57,6 +57,24 @@ func TestPathsAndValues(t *testing.T) {
 	}
 }
 
+// The replacement for an unpaired high surrogate must not overwrite the escape that follows it.
+func TestEscapeSequencesMatchEncodingJSON(t *testing.T) {
+	parts := strings.Fields(`\" \\ \/ \b \f \n \r \t \u00e9 \ud800 \udc00 x`)
+	for _, first := range parts {
+		for _, second := range parts {
+			text := `"` + first + second + `"`
+			var decoded string
+			if err := json.Unmarshal([]byte(text), &decoded); err != nil {
+				t.Fatal(err)
+			}
+			want := fmt.Sprintf("=%s %d\n", decoded, len(decoded))
+			if got, _ := scan(text, 1); got != want {
+				t.Errorf("%s: got %q, want %q", text, got, want)
+			}
+		}
+	}
+}
+
 func TestGarbageIsSkippedUntilReset(t *testing.T) {
 	for _, text := range []string{
 		"[DONE]", "<html>", `{"a" 1}`, `{"a"}`, `{1}`, `]`, `{"a":"\x"}`, `{"a":"\u12g4"}`,
@@ -84,6 +102,8 @@ func TestLongValuesAreNotKept(t *testing.T) {
 // FuzzScanner compares what is read with encoding/json, however the text is cut.
 func FuzzScanner(f *testing.F) {
 	f.Add([]byte(`{"usage":{"input_tokens":12},"x":["\u00e9\ud800",true,null,-0.5e+2]}`), uint8(3))
+	f.Add([]byte(`"000000000000000000000\ud800\b"`), uint8(191))
+	f.Add([]byte(`{"\ud800\/":"\ud800\ud800\n\udc00\""}`), uint8(0))
 	f.Add([]byte(`[DONE]`), uint8(1))
 	f.Add([]byte(`"`+strings.Repeat(`long \n\u00e9\ud83d\ude00`, 99)+`"`), uint8(200))
 	f.Fuzz(func(t *testing.T, text []byte, cut uint8) {

@@ -69,7 +69,8 @@ func (s *Scanner) inText(p []byte) int {
 		run = run[:i]
 	}
 	if len(run) > 0 {
-		s.text(run)
+		s.flushSurrogate()
+		s.add(run)
 		return len(run)
 	}
 	if p[0] == '\\' {
@@ -82,12 +83,11 @@ func (s *Scanner) inText(p []byte) int {
 	return 1
 }
 
-// text takes the next bytes of a string.
-func (s *Scanner) text(run []byte) {
+// flushSurrogate emits U+FFFD for a pending high surrogate that has no low surrogate.
+func (s *Scanner) flushSurrogate() {
 	if s.high != 0 {
 		s.rune(utf8.RuneError)
 	}
-	s.add(run)
 }
 
 func (s *Scanner) add(run []byte) {
@@ -127,7 +127,8 @@ func (s *Scanner) escape(c byte) {
 		s.state = unparseable
 		return
 	}
-	s.text(append(s.few[:0], meanings[i]))
+	s.flushSurrogate()
+	s.rune(rune(meanings[i]))
 }
 
 func (s *Scanner) hexDigit(c byte) {
