@@ -23,7 +23,10 @@ export class Endpoint {
   readonly secure: boolean;
   /** How long this agent queues a request. A call that waits longer repeats its request. */
   maxWaitMs = MAX_WAIT_MS;
-  /** When this agent last reported its shutdown or failed a probe, on `performance.now`. */
+  /**
+   * When this agent last reported its shutdown, refused a connection or failed a probe, on
+   * `performance.now`.
+   */
   stoppedAt = -Infinity;
   readonly #pool: http.Agent;
   #address: http.RequestOptions = {};

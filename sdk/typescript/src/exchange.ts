@@ -3,6 +3,7 @@ import type { Socket } from "node:net";
 
 import type { ApiResponse, Body } from "./decision.js";
 import type { Endpoint } from "./endpoint.js";
+import { isRefused } from "./failure.js";
 import { afterIO, setPeerTimeout } from "./timer.js";
 
 /** Far above the API's largest response. */
@@ -46,6 +47,7 @@ export class Exchange {
     this.#request = request;
     this.response = new Promise((resolve, reject) => {
       request.on("error", (error) => {
+        if (isRefused(error)) endpoint.stoppedAt = performance.now();
         this.#cancel();
         reject(error);
       });

@@ -36,6 +36,13 @@ export function connectionError(url: string, cause: unknown): UnavailableError {
   return outageError(detail, { cause });
 }
 
+/** Reports whether a connection failed because its port or Unix socket has no listener. */
+export function isRefused(error: unknown): boolean {
+  if (error instanceof AggregateError) return error.errors.every(isRefused);
+  const { code } = error as NodeJS.ErrnoException;
+  return code === "ECONNREFUSED" || code === "ENOENT";
+}
+
 /** Reports whether a system call failed for lack of a resource. */
 export function isExhausted(error: unknown): boolean {
   if (error instanceof AggregateError) return error.errors.some(isExhausted);

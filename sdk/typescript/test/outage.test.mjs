@@ -49,6 +49,7 @@ async function setUp(t, handle, options) {
   const client = connect(t, url, { retries: 0, ...options });
   return Object.assign(agent, {
     url,
+    server,
     client,
     api: client.budget("api"),
     calls: () => requests.filter((request) => !isProbe(request)),
@@ -236,6 +237,21 @@ describe("a restart", { concurrency: true }, () => {
       assert.equal(agent.calls().length, 4 + 4 + 2);
     });
   }
+
+  test("is detected from another call's refused connection", async (t) => {
+    const parked = [];
+    const agent = await setUp(t, (_, r) => parked.push(r), { outageAfterMs: LONG_MS });
+    const calls = [agent.api.wait(), agent.api.reserve(), agent.api.slot()];
+    await eventually(() => parked.length, 3);
+    agent.server.close();
+    await assert.rejects(agent.api.decide(), isOutage);
+    agent.handle = undefined;
+    await agent.start();
+    for (const response of parked) response.destroy(); // the probes reach the new agent
+    await Promise.all(calls);
+    agent.handle = (_, response) => response.destroy();
+    await assert.rejects(agent.api.wait(), isOutage); // the restart does not explain a later loss
+  });
 });
 
 describe("an unreachable agent", { concurrency: true }, () => {

@@ -3,6 +3,7 @@
 import contextlib
 import errno
 import json
+import math
 import os
 import re
 import socket
@@ -296,6 +297,8 @@ class Endpoint:
         self._tls = (context or ssl.create_default_context()) if parts.scheme == "https" else None
         self.authority = "localhost" if self._path else parts.netloc
         self.prefix = "" if self._path else parts.path.rstrip("/")
+        self.stopped_at = -math.inf
+        """When the agent last refused a connection or reported its shutdown."""
         self._idle: deque[Connection] = deque()
         self._lookup: tuple[int, Future[Any]] | None = None
 

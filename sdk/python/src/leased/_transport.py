@@ -38,9 +38,13 @@ SETTLEMENT_QUEUE_TIMEOUT = 900.0
 SILENCE = 0.9
 """The part of a timeout without any response that makes it an outage. The rest allows for calls
 that were in flight when the agent hung."""
+STOPPING = re.compile("shutting down|service is closed")
+"""Matches the error of an agent that is shutting down."""
 
 _PRECEDENCE: tuple[Reason, ...] = ("overloaded", "cluster", "lost", "unreachable")
 """Which of the endpoints' errors a call reports: any response tells more than none."""
+_REFUSED = (ConnectionRefusedError, FileNotFoundError)
+"""The errors of a port or Unix socket without a listener."""
 _DENIALS = ("denied", "too_large", "blocked")
 _encode = json.JSONEncoder(separators=(",", ":"), check_circular=False).encode
 
@@ -85,6 +89,8 @@ class Request:
     """The caller's name for a waiting call."""
     prepare: "Callable[[Request], Awaitable[None]] | None" = None
     """Completes the body of a request for credits before an attempt."""
+    sent_at: float = math.inf
+    """When the latest attempt was written."""
 
     def close(self) -> None:
         """Close the connection, which frees what it holds."""
@@ -282,6 +288,8 @@ class Transport:
                 reason = "overloaded"
         elif is_congestion(cause):
             reason = "overloaded"
+        elif isinstance(cause, _REFUSED):
+            endpoint.stopped_at = monotonic()
         elif request.endpoint is endpoint and isinstance(
             cause, TransportError | ConnectionResetError | ConnectionAbortedError | SSLEOFError
         ):
@@ -324,7 +332,7 @@ class Transport:
             if extend:
                 request.deadline = max(request.deadline, monotonic() + self.timeout)
             data = self._format(endpoint, request)
-            request.endpoint = endpoint
+            request.endpoint, request.sent_at = endpoint, monotonic()
             if holds:
                 request.connection = connection
             try:
@@ -386,6 +394,8 @@ class Transport:
         except OSError as error:
             if not is_network_error(error):
                 raise
+            if isinstance(error, _REFUSED):
+                endpoint.stopped_at = monotonic()
             return error
         return None
 
@@ -448,6 +458,8 @@ def _retriable_error(request: Request, endpoint: Endpoint, body: dict[str, Any])
     error = error_for(code, detail)
     if not isinstance(error, Unavailable):
         raise error
+    if STOPPING.search(detail):
+        endpoint.stopped_at = monotonic()
     return error
 
 

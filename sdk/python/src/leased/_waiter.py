@@ -14,7 +14,7 @@ from ._errors import Invalid, Unavailable, unavailable
 from ._http import TimedOut
 from ._results import Decision
 from ._scheduler import Turn
-from ._transport import Request, Retry
+from ._transport import STOPPING, Request, Retry
 from ._wait_queue import Place
 
 if TYPE_CHECKING:
@@ -30,7 +30,6 @@ POLL_OUTAGE_DELAY = 3.0
 """The seconds by which the agent reports an outage earlier to a poll than to a waiting request."""
 
 _FAIL_ON_OUTAGE = "X-Leased-On-Outage: fail\r\n"
-_STOPPING = re.compile("shutting down|service is closed")
 _AGENT_FULL = re.compile("too many requests are (waiting|in flight)")
 _SLOW_CLUSTER = "has not decided in time"
 
@@ -213,8 +212,12 @@ class Waiter:
             return True
         if not isinstance(error.__cause__, TimedOut):
             await self._session.transport.explain_loss(request, error)
-            if error.reason == "lost":  # the agent is up, and the request has had its retries
-                return False
+            if error.reason == "lost":
+                # After a fast restart, the probe reaches the new agent.
+                if request.endpoint.stopped_at < request.sent_at:
+                    return False  # the agent has stayed up, and the request has had its retries
+                if request.retry is Retry.NOWHERE:
+                    request.endpoint = None
         elif self._outage.established and request.retry is Retry.NOWHERE:
             request.endpoint = None  # closing the connection has withdrawn the request
         return not (request.endpoint and request.retry is Retry.NOWHERE)
@@ -224,7 +227,7 @@ class Waiter:
         s, body = self._session, self._request.body
         # An agent that shuts down sends the same code as one without a cluster. Behind a load
         # balancer, a rolling restart can do so many times in a row.
-        no_cluster = error.reason == "cluster" and not _STOPPING.search(str(error))
+        no_cluster = error.reason == "cluster" and not STOPPING.search(str(error))
         self._cluster_errors = self._cluster_errors + 1 if no_cluster else 0
         if no_cluster:
             outage = self._cluster_errors > 1 or last

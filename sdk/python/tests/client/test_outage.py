@@ -2,17 +2,20 @@
 
 import asyncio
 import errno
+import itertools
 import os
 import pickle
 import socket
 import threading
 import time
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
-from client_support import eventually, hourly, response
+from client_support import eventually, hourly, response, shut
 
 import leased
 from leased import Check
+from leased._http import Endpoint
 from leased._io import AsyncIO
 
 OK, PROBED = response(), response(400, code="invalid")
@@ -190,6 +193,41 @@ def test_a_waiting_call_survives_a_restart(connect, serve, method, stop):
     decision = call if method == "wait" else call.acquire().decision
     assert (decision.remaining, decision.failed_open) == (7, False)
     assert "X-Leased-On-Outage: fail" in server.requests[0][2]
+
+
+def refuse_connections(monkeypatch, *attempts):
+    """Refuse the connection attempts with the given numbers, which start at 1."""
+    connect, count = Endpoint.connect, itertools.count(1)
+
+    async def refusing(*args):
+        if next(count) in attempts:
+            raise ConnectionRefusedError(errno.ECONNREFUSED, "Connection refused")
+        return await connect(*args)
+
+    monkeypatch.setattr(Endpoint, "connect", refusing)
+
+
+def test_a_reservation_survives_a_restart_that_ends_before_its_probe(connect, serve, monkeypatch):
+    server = serve(b"", PROBED, OK)
+    refuse_connections(monkeypatch, 2, 3)
+    assert connect(server.url).budget("b").reserve().acquire().decision
+    assert server.paths() == ["/v1/reserve", "/v1/peek", "/v1/reserve"]
+    assert server.requests[0][1]["id"] == server.requests[2][1]["id"]
+
+
+def test_the_refused_connection_of_another_call_shows_a_restart(serve, monkeypatch):
+    server = serve(None, PROBED, OK, b"", PROBED)
+    refuse_connections(monkeypatch, 2)
+    with leased.Client(server.url, timeout=60, retries=0) as client, ThreadPoolExecutor() as pool:
+        api = client.budget("b")
+        waiting = pool.submit(api.wait)
+        eventually(server.paths, ["/v1/wait"])
+        with pytest.raises(leased.Unavailable, match="refused"):
+            api.decide()
+        shut(server.connections[0])
+        assert waiting.result()
+        with pytest.raises(leased.Unavailable):  # the restart does not explain a later loss
+            api.wait()
 
 
 def test_a_waiting_call_survives_a_rolling_restart_behind_one_address(connect, serve):
