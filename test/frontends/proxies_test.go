@@ -18,6 +18,9 @@ import (
 	"github.com/leased-io/leased/internal/testcluster"
 )
 
+// receivedURIHeader is the response header in which the application echoes the request URI.
+const receivedURIHeader = "X-Received-Uri"
+
 // proxyCommand returns the command line of a proxy that listens on an address. config is the
 // example file, with the addresses of the test.
 type proxyCommand func(t *testing.T, dir, config, address string) []string
@@ -66,8 +69,9 @@ func startProxy(
 // testProxy runs an example of deploy/proxies in front of an application.
 func testProxy(t *testing.T, example string, command proxyCommand) {
 	var reached atomic.Int64
-	app := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {
+	app := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		reached.Add(1)
+		w.Header().Set(receivedURIHeader, r.RequestURI)
 	}))
 	defer app.Close()
 	cluster := testcluster.New(t, testcluster.Config{Mode: testcluster.Loopback})
@@ -103,9 +107,7 @@ func testProxy(t *testing.T, example string, command proxyCommand) {
 	want("a preflight", 200, "OPTIONS", "/", "Origin", "https://app.example",
 		"Access-Control-Request-Method", "GET", "Sec-Fetch-Site", "cross-site")
 	want("an exempt path", 200, "GET", "/static/a.css?v=1")
-	for _, target := range []string{"/healthx", "/api/../health", "/static/..%2fapi", "/static/../a"} {
-		want(target, 429, "GET", target, "X-Forwarded-Uri", "/health", "X-Forwarded-Method", "OPTIONS")
-	}
+	admitted := 10 + checkAmbiguousPaths(t, url)
 	for i, status := range []int{200, 200, 429} {
 		want("a second limit", status, "GET", "/", "X-Api-Key", fmt.Sprint(i), "Cookie", "sid=s",
 			"Origin", "https://app.example", "Sec-Fetch-Site", "cross-site", "Sec-Fetch-Mode", "cors")
@@ -114,8 +116,29 @@ func testProxy(t *testing.T, example string, command proxyCommand) {
 	want("an outage of the cluster", 503, "GET", "/", "X-Api-Key", "bob")
 	_ = agent.stop(syscall.SIGKILL) // the error is the signal
 	status := get(url, "X-Api-Key", "bob").StatusCode
-	if status < 500 || reached.Load() != 10 {
-		t.Errorf("without the agent: got %d; the application got %d requests, want 10", status,
-			reached.Load())
+	if status < 500 || reached.Load() != admitted {
+		t.Errorf("without the agent: got %d; the application got %d requests, want %d", status,
+			reached.Load(), admitted)
 	}
+}
+
+// checkAmbiguousPaths checks that a client over its limit is admitted only if the application
+// receives an exempt path. Traefik removes dot segments before it calls the agent and the
+// application. It returns the number of admitted requests.
+func checkAmbiguousPaths(t *testing.T, url string) (admitted int64) {
+	t.Helper()
+	for _, target := range []string{
+		"/healthx", "/api/../health", "/static/..%2fapi", "/static/../a", "/static/%2e%2e/a",
+	} {
+		r := get(url+target, "X-Forwarded-Uri", "/health", "X-Forwarded-Method", "OPTIONS")
+		received := r.Header.Get(receivedURIHeader)
+		if r.StatusCode == http.StatusOK && received == "/health" {
+			t.Logf("%s: the application received %s", target, received)
+			admitted++
+		} else if r.StatusCode != http.StatusTooManyRequests {
+			t.Errorf("%s: got status %d, want 429; the application received %q", target,
+				r.StatusCode, received)
+		}
+	}
+	return admitted
 }
