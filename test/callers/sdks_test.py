@@ -9,6 +9,9 @@ import os
 import unittest
 
 os.environ['LITELLM_LOCAL_MODEL_COST_MAP'] = 'True'  # or it asks the network as it is imported
+os.environ['LITELLM_LOCAL_ANTHROPIC_BETA_HEADERS'] = 'True'
+os.environ['HF_HUB_OFFLINE'] = '1'  # no tokenizer downloads
+os.environ['LANGSMITH_TRACING_V2'] = 'false'
 
 import openai
 
@@ -103,6 +106,7 @@ class Others(unittest.TestCase):
     def test_litellm(self):
         litellm = installed('litellm')
         litellm.suppress_debug_info = True
+        litellm.telemetry = False
         for model, base in ('openai/m', '/v1'), ('anthropic/m', ''), ('gemini/m', ''):
             with self.subTest(model):
                 ask = {'model': model, 'api_base': GATEWAY + base, 'api_key': 'k',
