@@ -22,7 +22,7 @@ type source struct {
 
 	timeField   string
 	timeCells   []int
-	timeVaries  bool // each record may have another time field
+	timeVaries  bool // each record may have a different time field
 	times       timeParser
 	newestFirst bool
 	columns     []column
