@@ -188,6 +188,9 @@ func (w *world) deleteBudget(s step) {
 		w.retire(name, time.Now())
 		w.removed[name] = append(w.removed[name], p.limits...)
 		delete(w.policies, name)
+		for _, r := range w.admitted { // its sessions end with it
+			r.reportLost = r.reportLost || r.budget == name && r.mayBeUnreported()
+		}
 	}
 	w.changed()
 }
