@@ -94,11 +94,14 @@ func (s *Step) carryOver(
 	old := k.Overrides
 	k.Overrides = nil
 	for _, o := range old {
-		if i, err := o.Find(s.current.Limits); err == nil && successors[i] >= 0 {
-			o.LimitAmount = o.Resolve(next.Limits[successors[i]])
-			k.Overrides = append(k.Overrides, o)
-		} else if err != nil && o.Ambiguous(next.Limits) && s.current.SameKeys(next) {
-			k.Overrides = append(k.Overrides, o) // omitting it could lift a block without notice
+		// An ambiguous override matches several limits. It is kept if any of them has a successor,
+		// because omitting it could lift a block without notice.
+		for i := range s.current.Limits {
+			if _, err := o.Find(s.current.Limits[i : i+1]); err == nil && successors[i] >= 0 {
+				o.LimitAmount = o.Resolve(next.Limits[successors[i]])
+				k.Overrides = append(k.Overrides, o)
+				break
+			}
 		}
 	}
 	return k.Canonical(next)

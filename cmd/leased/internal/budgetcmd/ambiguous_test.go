@@ -87,3 +87,11 @@ func TestRemoveAmbiguousOverrides(t *testing.T) {
 		wantLine(t, "key get b ann", `key "ann": blocked\n.*`)
 	})
 }
+
+// One file removes the ambiguity and changes another override of the blocked key.
+func TestApplyKeepsFormerlyAmbiguousBlock(t *testing.T) {
+	withAmbiguousOverride(t, func(t *testing.T) {
+		mustApply(t, unambiguousBudget+"  keys: {ann: {limits: [{metric: calls, amount: 2}]}}\n")
+		wantLine(t, "key get b ann", `key "ann": calls=2, m=0 .*`)
+	})
+}

@@ -2,6 +2,7 @@ package budgetcmd
 
 import (
 	"context"
+	"fmt"
 	"slices"
 
 	"github.com/leased-io/leased/client/admin"
@@ -41,7 +42,7 @@ func setOverridesIndividually(
 	for _, change := range changes {
 		resetTimeout()
 		if _, err := c.SetLimit(ctx, b.Name, change); err != nil {
-			return err
+			return fmt.Errorf("%w; the edit may be partly applied, so repeat the command", err)
 		}
 	}
 	return nil
