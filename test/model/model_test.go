@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/leased-io/leased/budget"
+	"github.com/leased-io/leased/client"
 )
 
 // This file is the model: the operator's configuration, and an exact counter for each account. Its
@@ -31,8 +32,9 @@ type limit struct {
 	// had reached lostAt.
 	restoredUntil time.Time
 	lostAt        time.Duration
-	// Until unmeteredUntil, leases may be out that the usage history counted on a removed limit.
-	unmeteredUntil time.Time
+	created       time.Time
+	// unmeteredUntil is how long a client may hold leases from before the limit became metered.
+	unmeteredUntil map[*client.Client]time.Time
 }
 
 type override struct {
@@ -65,6 +67,7 @@ type charge struct {
 	request     *request
 	weight      int64
 	clusterTime time.Duration
+	unmetered   bool // the usage history may lack it
 }
 
 func (c charge) credits() int64 { return c.request.spent * c.weight }
@@ -108,7 +111,7 @@ func edit(old *policy, b budget.Budget, removed []*limit, now instant) (*policy,
 			continue
 		}
 		l := &limit{Limit: def, policy: next, overrides: map[string]override{},
-			accounts: map[string]*account{}}
+			accounts: map[string]*account{}, created: now.Time}
 		for _, key := range parameters["key"] {
 			l.accounts[accountKey(b, key)] = &account{}
 		}
@@ -240,7 +243,7 @@ func (l *limit) admit(key string, r *request, weight int64) error {
 	if now.Before(l.restoredUntil) {
 		now.cluster = l.lostAt
 	}
-	a.charges = append(a.charges, charge{r, weight, now.cluster})
+	a.charges = append(a.charges, charge{request: r, weight: weight, clusterTime: now.cluster})
 	var sum int64
 	paced := true // one limiter has admitted all of sum
 	for _, c := range slices.Backward(a.charges) {

@@ -148,8 +148,8 @@ func (w *world) define(b budget.Budget) {
 		w.removed[b.Name] = nil
 	}
 	w.policies[b.Name], w.removed[b.Name] = edit(old, b, w.removed[b.Name], w.now())
-	if old != nil && w.hasLimiter(b.Name) {
-		w.policies[b.Name].noteUnmeteredLeases(old)
+	if old != nil {
+		w.noteUnmeteredLeases(old, w.policies[b.Name])
 	}
 	w.history[b.Name] = append(w.history[b.Name], b)
 	for _, p := range w.processes {

@@ -1,6 +1,7 @@
 package model
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -47,22 +48,36 @@ func (w *world) noteUsage(r *request) {
 		w.usageInexact = true // it may have used a lease of another cluster or definition
 		return
 	}
-	seen := map[series]bool{}
 	w.hierarchy(r.budget).each(r, func(l *limit, key string, weight int64) {
-		if s := (series{l.policy.Name, key, l.Metric}); !l.Concurrent() && !seen[s] {
-			w.usage[s], seen[s] = append(w.usage[s], charge{request: r, weight: weight}), true
+		if s := (series{l.policy.Name, key, l.Metric}); l == l.policy.meteredLimit(l.Metric) {
+			w.usage[s] = append(w.usage[s], charge{request: r, weight: weight,
+				unmetered: !r.is(durable) && r.start.Before(l.unmeteredUntil[r.client])})
 		}
-		r.reportLost = r.reportLost || !r.is(durable) && r.start.Before(l.unmeteredUntil)
 	})
 }
 
-// noteUnmeteredLeases follows an edit while limiters are open. The history counts one limit of each
-// metric. If the edit removes it, the outstanding leases of the remaining ones are not counted.
-func (p *policy) noteUnmeteredLeases(old *policy) {
-	for _, gone := range old.limits {
-		for _, kept := range old.limits {
-			if gone.policy != p && kept.policy == p && gone.Metric == kept.Metric {
-				kept.unmeteredUntil = time.Now().Add(kept.Per)
+// meteredLimit returns the limit whose grants the history counts for a metric: the oldest one, and
+// of those the longest.
+func (p *policy) meteredLimit(metric string) (metered *limit) {
+	for _, l := range p.limits {
+		if l.Metric == metric && !l.Concurrent() && (metered == nil ||
+			cmp.Or(l.created.Compare(metered.created), cmp.Compare(metered.Per, l.Per)) < 0) {
+			metered = l
+		}
+	}
+	return metered
+}
+
+// noteUnmeteredLeases records an edit. If it removes a metered limit and an existing limit takes
+// over, the history lacks the outstanding leases of that limit.
+func (w *world) noteUnmeteredLeases(old, next *policy) {
+	for _, l := range old.limits {
+		if l == next.meteredLimit(l.Metric) && l != old.meteredLimit(l.Metric) {
+			l.unmeteredUntil = map[*client.Client]time.Time{}
+			for _, p := range w.processes {
+				if len(p.limiters)+len(p.served) > 0 {
+					l.unmeteredUntil[p.client] = time.Now().Add(l.Per)
+				}
 			}
 		}
 	}
@@ -136,7 +151,7 @@ func (w *world) checkUsage(step) {
 func (w *world) judgeUsage(s series, got int64) {
 	var least, most int64
 	for _, c := range w.usage[s] {
-		if !c.request.reportLost {
+		if !c.request.reportLost && !c.unmetered {
 			least += c.credits()
 		}
 		if most += c.credits(); c.request.refundLost {
