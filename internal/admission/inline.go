@@ -147,10 +147,10 @@ func (r Request) carriedDenial() error {
 	switch l, cost := r.Declared.Limits[0], budget.Credits(n); {
 	case cost > a.asked:
 		return &client.TooLargeError{Budget: r.Budget, LimitOf: r.Budget, Metric: l.Metric,
-			Kind: l.Kind, Per: l.Per, Amount: a.asked, Cost: cost}
+			Kind: l.Kind, Per: l.Per, Zone: l.Zone, Amount: a.asked, Cost: cost}
 	case cost > max(0, a.effective()):
 		return &client.DeniedError{Budget: r.Budget, LimitOf: r.Budget, Metric: l.Metric, Per: l.Per,
-			Left: max(0, a.effective()), RetryAfter: max(a.carried.Reset, time.Millisecond)}
+			Zone: l.Zone, Left: max(0, a.effective()), RetryAfter: max(a.carried.Reset, time.Millisecond)}
 	}
 	return nil
 }
