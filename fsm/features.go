@@ -86,7 +86,7 @@ const (
 	featureRegions          = feature(version8) // limiters outlast a partition: budget.Regional
 	featureShadowReports    = feature(version8) // clients report shadow traffic: shadow.go
 
-	featureAdoptByZone          = feature(version8) // a blocked limit keeps its own amount: adopt
+	featureAdoptByZone          = feature(version8) // a blocked limit keeps its own amount
 	featureUnambiguousOverrides = feature(version8) // an edit cannot make an override ambiguous
 )
 
