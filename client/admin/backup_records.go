@@ -68,7 +68,7 @@ func (o BackupOverride) problem(b budget.Budget) error {
 }
 
 func (k BackupKey) problem(b budget.Budget) error {
-	rest, _ := k.SplitAmbiguous(b.Limits) // a restore skips and reports the others
+	rest, _ := k.SplitAmbiguous(b.Limits) // a restore skips and reports ambiguous overrides
 	return rest.Validate(b)
 }
 
