@@ -81,7 +81,7 @@ func Check(h History, timeout time.Duration) Verdict {
 	}
 	verdict.Accounts = len(parts)
 	for _, account := range slices.SortedFunc(maps.Keys(parts), Account.Compare) {
-		c := checker{until: until, ops: operations(parts[account])}
+		c := checker{until: until, memory: searchMemory, ops: operations(parts[account])}
 		result, why := c.run()
 		if result == Invalid && verdict.Result != Invalid ||
 			result == Unknown && verdict.Result == Valid {
@@ -98,14 +98,17 @@ const (
 	thorough = 200 * time.Millisecond
 	// blameBound bounds, in real time, the search for what is to blame.
 	blameBound = 20 * time.Second
+	// searchMemory limits the bytes that one search spends on backtracking.
+	searchMemory = 4 << 30
 )
 
 // checker goes through the history of one account, from one instant at which nothing is under way
 // to the next: porcupine decides what is between two of them. So time and memory are bounded by
 // what is under way at once, and not by all that ever was.
 type checker struct {
-	until time.Time             // when it gives up
-	ops   []porcupine.Operation // in the order of their calls
+	until  time.Time             // when it gives up
+	ops    []porcupine.Operation // in the order of their calls
+	memory int64                 // the limit of one search, in bytes
 
 	picture picture // of those that fit nowhere
 }
@@ -132,8 +135,8 @@ func (c *checker) run() (Result, string) {
 		}
 		switch found {
 		case porcupine.Unknown:
-			return Unknown, fmt.Sprintf("undecided in time, with %d of %d operations in order",
-				now.next, len(c.ops))
+			return Unknown, fmt.Sprintf("the search ran out of time or memory, with %d of %d "+
+				"operations in order", now.next, len(c.ops))
 		case porcupine.Illegal:
 			return Invalid, c.blame(sure, end)
 		}
@@ -181,9 +184,11 @@ func (c *checker) explain(from cut, end int, all bool) (*states, porcupine.Check
 	if all {
 		left = min(left, thorough)
 	}
-	found := porcupine.CheckOperationsTimeout(modelFrom(from.states), ops, left)
-	if found == porcupine.Unknown {
-		return nil, found // and porcupine may be at it yet
+	exceeded := false
+	model := withMemoryLimit(modelFrom(from.states), len(ops), c.memory, &exceeded)
+	found := porcupine.CheckOperationsTimeout(model, ops, left)
+	if found == porcupine.Unknown || exceeded {
+		return nil, porcupine.Unknown // and porcupine may be at it yet
 	}
 	if len(after) > 0 {
 		found = porcupine.Ok

@@ -320,6 +320,16 @@ func TestCrowd(t *testing.T) {
 	}
 }
 
+func TestMemoryLimit(t *testing.T) {
+	for used, want := range map[int64]Result{0: Valid, 1: Unknown} {
+		c := checker{until: time.Now().Add(time.Hour), memory: 1 << 20,
+			ops: operations(crowd(30).did(get, read(1, 100, used, 300)).ops)}
+		if got, why := c.run(); got != want {
+			t.Errorf("%d used: got %s (%s), want %s", used, got, why, want)
+		}
+	}
+}
+
 // TestManyLostChanges: none of forty changes that were not answered removes the budget. That is
 // found without all their orders.
 func TestManyLostChanges(t *testing.T) {

@@ -11,18 +11,10 @@ import (
 // the dates of what was over before and of what began later. The horizon is after all windows that
 // were told.
 func (h History) dates() (horizon int64) {
-	limits := map[uint64][]Limit{} // by revision
-	longest := int64(0)
+	limits, longest := h.limitsByRevision(), int64(0)
 	for _, op := range h {
 		for _, l := range op.Input.Limits {
 			longest = max(longest, l.Per)
-		}
-		switch out := op.Output; {
-		case out == nil:
-		case op.Input.Kind == PutBudget:
-			limits[out.Revision] = op.Input.Limits
-		case len(out.Limits) > 0:
-			limits[out.Revision] = out.Limits
 		}
 	}
 	for i := range h {
@@ -56,6 +48,20 @@ func (h History) dates() (horizon int64) {
 		horizon = max(horizon, op.at)
 	}
 	return horizon + 2*longest
+}
+
+func (h History) limitsByRevision() map[uint64][]Limit {
+	limits := map[uint64][]Limit{}
+	for _, op := range h {
+		switch out := op.Output; {
+		case out == nil:
+		case op.Input.Kind == PutBudget:
+			limits[out.Revision] = op.Input.Limits
+		case len(out.Limits) > 0:
+			limits[out.Revision] = out.Limits
+		}
+	}
+	return limits
 }
 
 // bounds sets since when and until when, by the dates that are known, each operation can have had

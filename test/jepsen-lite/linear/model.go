@@ -26,6 +26,28 @@ func modelFrom(begin *states) porcupine.Model {
 	}
 }
 
+// withMemoryLimit makes a model reject every step once its states have taken about limit bytes,
+// and then sets exceeded. The first free steps, which need no backtracking, do not count.
+func withMemoryLimit(m porcupine.Model, free int, limit int64, exceeded *bool) porcupine.Model {
+	const stateBytes, sessionBytes = 256, 64
+	step := m.StepContext
+	m.StepContext = func(ctx context.Context, s, in, out any) (bool, any) {
+		if *exceeded = limit < 0; *exceeded {
+			return false, s
+		}
+		ok, next := step(ctx, s, in, out)
+		if ok && free > 0 {
+			free--
+			return ok, next
+		}
+		for _, one := range next.(*states).all {
+			limit -= int64(stateBytes + len(one.id) + sessionBytes*len(one.sessions))
+		}
+		return ok, next
+	}
+	return m
+}
+
 // states is a set of states, in the order of their hashes.
 type states struct {
 	all  []*state

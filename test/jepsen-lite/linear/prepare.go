@@ -19,12 +19,18 @@ func operations(h History) []porcupine.Operation {
 	revisions := ranks(h, (*Op).revision)
 	instants := ranks(h, func(op *Op) int64 { return op.at })
 	claimed, latest, until := claimed(h), latest(h), h.untils()
+	due, hasDeadline := deadlines(h), make([]bool, len(h))
+	for _, d := range due {
+		hasDeadline[d.op] = true
+	}
+	postponeCloses(h)
 	all := make([]porcupine.Operation, 0, len(h))
 	settled := map[int64]*command{}
 	for i, op := range h {
 		c := &command{Input: op.Input, number: i, until: op.until, horizon: horizon,
 			before: before(op), after: after[op.request()], earlier: [2]int{revisions(&op), instants(&op)},
-			claimed: claimed, latest: latest(&op), queued: waiters}
+			claimed: claimed, latest: latest(&op), queued: waiters,
+			deadlines: due, hasDeadline: hasDeadline[i]}
 		if op.at > 0 {
 			c.until = op.at
 		}

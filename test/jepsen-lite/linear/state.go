@@ -30,6 +30,7 @@ type state struct {
 	// number above lastRevision.
 	revision, lastRevision uint64
 	told                   [2]int // operations that were told a revision, and an instant
+	progress               progress
 
 	// heir: the cluster was restored from a backup, at the cluster time restored, which may be 0.
 	heir     bool

@@ -30,6 +30,9 @@ type command struct {
 	latest  uint64
 	// queued says that the leader may have withheld credits for waiters.
 	queued bool
+	// deadlines are those of the whole history.
+	deadlines   []deadline
+	hasDeadline bool
 	// settled are the lost calls that can have no effect any more, of a Settle.
 	settled []int
 	// end, if it is set, notes the states after all operations before it; more: and wants others.
@@ -52,6 +55,9 @@ func step(ctx context.Context, s *state, c *command, out *Output) []*state {
 	var all []*state
 	for _, before := range s.changed(ctx, c, out) {
 		for _, n := range before.do(c, out) {
+			if n.progress = n.progress.after(c); n.progress.overdue(c.deadlines, n.t) {
+				continue
+			}
 			for i, earlier := range c.earlier {
 				if earlier >= 0 {
 					n.told[i]++

@@ -58,6 +58,7 @@ func (s *stage) checkHistories(found []*records) (some bool, err error) {
 		case linear.Valid:
 		case linear.Unknown:
 			s.out.unsure(judgeLinear, "%s", v)
+			s.say("UNKNOWN %s: %s", judgeLinear, v)
 		default:
 			s.fail(judgeLinear, "%s", v)
 		}
