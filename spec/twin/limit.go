@@ -19,6 +19,8 @@ type limit struct {
 	lapses map[string]int64     // by key, "" for all: until when an override is in force
 	shares bool                 // what is left of an account may be withheld from some who ask
 	gone   bool                 // it was removed
+	// lastPeer is the serial of the newest limit at the time of its removal.
+	lastPeer uint64
 	// blocked: it grants nothing but to keys that have an amount of their own.
 	blocked bool
 	at      Located // where it came into force or was last changed
@@ -391,7 +393,7 @@ func (m *model) removeLimit(l *limit, e *trace.Event) *Violation {
 	}
 	m.graves[g] = max(m.graves[g], until)
 	delete(m.limits, l.serial)
-	l.gone = true
+	l.gone, l.lastPeer = true, m.lastLimit
 	m.inForce = slices.DeleteFunc(m.inForce, func(other *limit) bool { return other == l })
 	m.changes[l.budget]++
 	if m.budgets[l.budget]--; m.budgets[l.budget] == 0 {

@@ -177,7 +177,9 @@ func (m *model) isAmbiguous(of debtor) bool {
 // Its holder moves or forgives them without an event, once it learns of the removal.
 func (m *model) markRemovedDebts(s *session, l *limit) {
 	for of, d := range s.debts {
-		if !of.names(l) && !slices.ContainsFunc(m.inForce, of.names) {
+		// A limit that was created after the removal of l only reuses the name.
+		isPeer := func(o *limit) bool { return of.names(o) && (!l.gone || o.serial <= l.lastPeer) }
+		if !of.names(l) && !slices.ContainsFunc(m.inForce, isPeer) {
 			d.removed = true
 			s.debts[of] = d
 		}

@@ -2,8 +2,7 @@ package sim
 
 import "testing"
 
-// TestFound plays again what campaigns have found, each as small as it was made. What was wrong was
-// the simulation's in both cases.
+// TestFound replays schedules that exposed a bug in the simulation or the trace checker.
 func TestFound(t *testing.T) {
 	for what, line := range map[string]string{
 		// The process's clock was ahead of the nodes', and was taken for the first line of a
@@ -17,6 +16,12 @@ func TestFound(t *testing.T) {
 			"dup=339 failover=14s holders=6 insist=250ms late=408 length=21s " +
 			"limits=requests:26/1s local=true loss=111 odd=160 overload=91 patience=250ms " +
 			"replicas=2 reshape=12.5s seed=29 slow=106 suspend=13s",
+		// A debt moved to a limit with another period, and was repaid after the edit was reverted.
+		"a repaid debt returns with its limit": "blocking=true change=8s delete=34s " +
+			"direct=166.666666ms drift=5000 dup=119 exact=235 failover=6s holders=48 insist=10ms " +
+			"late=67 legacy=true length=30s limits=requests:54/1s loss=37 odd=7 overload=246 " +
+			"patience=250ms queue=98 replicas=3 reserve=275 reshape=10s restore=16s seed=58 " +
+			"sleep=46 slow=25 suspend=1s upgrade=1ns",
 	} {
 		o, err := ParseOptions(line)
 		if err != nil {
