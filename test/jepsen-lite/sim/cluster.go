@@ -3,6 +3,7 @@ package sim
 import (
 	"github.com/leased-io/leased/core/budget"
 	"github.com/leased-io/leased/fsm"
+	"github.com/leased-io/leased/lease"
 	"github.com/leased-io/leased/trace"
 )
 
@@ -32,6 +33,9 @@ type cluster struct {
 	verified int    // entries that led to a state that was verified
 	broken   string // the first invariant that a state broke
 	exposed  exposed
+
+	// seqAtUpgrade is the last request of each session that arrived under an older cluster version.
+	seqAtUpgrade map[lease.SessionID]uint64
 }
 
 // batch is how many commands a batch has room for; if more come it grows.
@@ -55,6 +59,7 @@ type proposal struct {
 
 func newCluster(w *world) *cluster {
 	c := &cluster{w: w, leader: -1}
+	c.seqAtUpgrade = map[lease.SessionID]uint64{}
 	c.replicas = newReplicas(c)
 	c.elect()
 	return c

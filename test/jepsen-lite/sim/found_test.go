@@ -22,6 +22,11 @@ func TestFound(t *testing.T) {
 			"late=67 legacy=true length=30s limits=requests:54/1s loss=37 odd=7 overload=246 " +
 			"patience=250ms queue=98 replicas=3 reserve=275 reshape=10s restore=16s seed=58 " +
 			"sleep=46 slow=25 suspend=1s upgrade=1ns",
+		// The simulated queue denied the retry of a request that was granted before the upgrade.
+		"a retry spans the upgrade": "blocking=true children=true delete=50s direct=1.25s " +
+			"drift=5000 dup=217 failover=1m12.5s holders=3 insist=1.25s legacy=true length=2m5s " +
+			"limits=requests:7/5s/burst=7 loss=298 overload=57 patience=1.25s queue=136 " +
+			"replicas=3 restore=35s seed=20270336 suspend=20s upgrade=1m4.001581733s",
 	} {
 		o, err := ParseOptions(line)
 		if err != nil {

@@ -72,6 +72,9 @@ func withoutTimedLeases(r lease.Request) lease.Request {
 // arbitrary credits for other waiters, or denies a request outside the log and returns false.
 func (c *cluster) queued(l *letter) (fsm.Command, bool) {
 	r := l.cmd.Acquire
+	if r != nil && c.leader >= 0 && c.version() < fsm.LatestVersion {
+		c.seqAtUpgrade[r.Session] = max(c.seqAtUpgrade[r.Session], r.Seq)
+	}
 	if _, holds := l.from.(*process); !holds || r == nil || len(r.Asks) == 0 || !c.ready ||
 		c.version() < fsm.LatestVersion || !c.w.odds(c.w.o.Queue) {
 		return l.cmd, true
@@ -79,7 +82,9 @@ func (c *cluster) queued(l *letter) (fsm.Command, bool) {
 	c.w.count(Queued)
 	effects := len(r.Returns)+len(r.Spent)+len(r.Ended)+len(r.Parts) > 0 ||
 		slices.ContainsFunc(r.Asks, func(a lease.Ask) bool { return a.Lease != 0 })
-	if !effects && c.w.rng.IntN(2) == 0 {
+	// A deposed leader may deny a request that was granted, but not one from before the upgrade,
+	// because it has applied that grant.
+	if !effects && c.w.rng.IntN(2) == 0 && r.Seq > c.seqAtUpgrade[r.Session] {
 		l.answer(&fsm.Result{Code: fsm.CodeDenied, Revision: r.Revision, Denial: &lease.Denial{
 			Limit: r.Asks[0].Limit, RetryAfter: 1 + c.w.spread(c.w.o.Limits[0].Per/8)}})
 		return l.cmd, false
