@@ -84,6 +84,9 @@ func (s *stage) vacant() *site {
 	if i < 0 {
 		return nil
 	}
+	if s.guest != nil && s.guest.site == s.sites[i] {
+		s.dismiss() // it holds the site's ports
+	}
 	return s.sites[i]
 }
 
