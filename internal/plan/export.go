@@ -66,7 +66,7 @@ func (e *Export) readKeys(ctx context.Context, r *reader, b budget.Budget) error
 		return err
 	}
 	temporary := 0
-	err := r.eachKey(ctx, b, func(k budget.KeySettings) {
+	err := r.eachKey(ctx, b, func(k budget.KeySettings) error {
 		kept := permanent(k)
 		if !kept.Equal(k) {
 			temporary++
@@ -74,6 +74,7 @@ func (e *Export) readKeys(ctx context.Context, r *reader, b budget.Budget) error
 		if !kept.Empty() {
 			e.Keys[b.Name] = append(e.Keys[b.Name], kept)
 		}
+		return nil
 	})
 	slices.SortFunc(e.Keys[b.Name], func(a, b budget.KeySettings) int {
 		return strings.Compare(a.Key, b.Key)

@@ -59,14 +59,18 @@ func (p *Plan) planKeys(ctx context.Context, r *reader, s *Step, files *budget.P
 		pending[want[i].Key] = i
 	}
 	successors := core.CarryOver(s.current, k.next)
-	err := r.eachKey(ctx, s.current, func(current budget.KeySettings) {
-		current = s.carryOver(current, k.next, successors)
+	err := r.eachKey(ctx, s.current, func(stored budget.KeySettings) error {
+		current, err := s.carryOver(ctx, r, stored, k.next, successors)
+		if err != nil {
+			return err
+		}
 		if i, listed := pending[current.Key]; listed {
 			delete(pending, current.Key)
 			k.compare(current, want[i], true)
 		} else {
 			k.compare(current, budget.KeySettings{Key: current.Key}, false)
 		}
+		return nil
 	})
 	if err != nil {
 		return err
@@ -86,25 +90,24 @@ func (p *Plan) planKeys(ctx context.Context, r *reader, s *Step, files *budget.P
 
 // carryOver returns the settings that a key has after the step has put its budget.
 func (s *Step) carryOver(
-	k budget.KeySettings, next budget.Budget, successors []int,
-) budget.KeySettings {
+	ctx context.Context, r *reader, k budget.KeySettings, next budget.Budget, successors []int,
+) (budget.KeySettings, error) {
 	if s.unchanged {
-		return k
+		return k, nil
+	}
+	limits, err := r.overriddenLimits(ctx, s.current, k)
+	if err != nil {
+		return k, err
 	}
 	old := k.Overrides
 	k.Overrides = nil
-	for _, o := range old {
-		// An ambiguous override matches several limits. It is kept if any of them has a successor,
-		// because omitting it could lift a block without notice.
-		for i := range s.current.Limits {
-			if _, err := o.Find(s.current.Limits[i : i+1]); err == nil && successors[i] >= 0 {
-				o.LimitAmount = o.Resolve(next.Limits[successors[i]])
-				k.Overrides = append(k.Overrides, o)
-				break
-			}
+	for n, o := range old {
+		if i := limits[n]; i >= 0 && successors[i] >= 0 {
+			o.LimitAmount = o.Resolve(next.Limits[successors[i]])
+			k.Overrides = append(k.Overrides, o)
 		}
 	}
-	return k.Canonical(next)
+	return k.Canonical(next), nil
 }
 
 // compare records the change of one key, if there is any.

@@ -3,6 +3,7 @@ package plan
 import (
 	"context"
 	"errors"
+	"slices"
 
 	"github.com/leased-io/leased/budget"
 	"github.com/leased-io/leased/client/admin"
@@ -39,7 +40,7 @@ func byName(budgets []admin.BudgetStatus) map[string]admin.BudgetStatus {
 
 // eachKey calls visit with the settings of each key of b, in the order of the keys.
 func (r *reader) eachKey(
-	ctx context.Context, b budget.Budget, visit func(budget.KeySettings),
+	ctx context.Context, b budget.Budget, visit func(budget.KeySettings) error,
 ) error {
 	if !b.Keyed || !r.hasKeySettings {
 		return nil
@@ -53,10 +54,46 @@ func (r *reader) eachKey(
 		if n++; n%keysPerReport == 0 {
 			r.onResponse()
 		}
-		visit(k)
+		if err := visit(k); err != nil {
+			return err
+		}
 	}
 	r.onResponse()
 	return nil
+}
+
+// overriddenLimits returns the index in b.Limits of each of k's overrides, or -1 if it has none.
+// An ambiguous override matches several limits, so its index is read from the key's status.
+func (r *reader) overriddenLimits(
+	ctx context.Context, b budget.Budget, k budget.KeySettings,
+) ([]int, error) {
+	var indexed []admin.Override
+	if _, ambiguous := k.SplitAmbiguous(b.Limits); len(ambiguous) > 0 {
+		status, err := r.client.GetBudget(ctx, b.Name, k.Key)
+		if err != nil {
+			return nil, err
+		}
+		r.onResponse()
+		indexed = status.Overrides
+	}
+	limits := slices.Repeat([]int{-1}, len(k.Overrides))
+	for n, o := range k.Overrides {
+		if i, err := o.Find(b.Limits); err == nil {
+			limits[n] = i
+			continue
+		}
+		for _, x := range indexed {
+			if x.Key != k.Key || x.Amount != o.Amount || x.Limit >= len(b.Limits) ||
+				slices.Contains(limits, x.Limit) {
+				continue
+			}
+			if _, err := o.Find(b.Limits[x.Limit : x.Limit+1]); err == nil {
+				limits[n] = x.Limit
+				break
+			}
+		}
+	}
+	return limits, nil
 }
 
 // keyCounts returns the numbers of b's keys with settings.

@@ -95,3 +95,17 @@ func TestApplyKeepsFormerlyAmbiguousBlock(t *testing.T) {
 		wantLine(t, "key get b ann", `key "ann": calls=2, m=0 .*`)
 	})
 }
+
+// One file removes the limit that has the ambiguous block, and sets the key's overrides.
+func TestApplyEndsAmbiguousBlockWithItsLimit(t *testing.T) {
+	aligned := strings.Replace(ambiguousBudget, "  - {metric: m, amount: 10, per: 1d}\n", "", 1)
+	for override, want := range map[string]string{
+		"{metric: m, amount: 0}":     `key "ann": m=0 .*`,
+		"{metric: calls, amount: 2}": `key "ann": calls=2\n.*`,
+	} {
+		withAmbiguousOverride(t, func(t *testing.T) {
+			mustApply(t, aligned+"  keys: {ann: {limits: ["+override+"]}}\n")
+			wantLine(t, "key get b ann", want)
+		})
+	}
+}
