@@ -186,7 +186,7 @@ func (m *model) charge(s *session, l *limit, from *lease, at *Located, companion
 func (m *model) newLease(id uint64, s *session, l *limit, at *Located) *lease {
 	e := &at.Event
 	a := l.account(e.Key)
-	g := &lease{id: id, session: s, limit: l, key: e.Key, account: a,
+	g := &lease{id: id, session: s, limit: l, key: e.Key, account: a, lastLimit: m.lastLimit,
 		amount: e.Amount, rest: e.Amount, bound: l.amountOf(e.Key) + l.credited(e.Key),
 		window: e.Window, ends: m.T + e.TTL, granted: copyOf(at), born: m.entry.now()}
 	m.leases[id] = g

@@ -19,8 +19,6 @@ type limit struct {
 	lapses map[string]int64     // by key, "" for all: until when an override is in force
 	shares bool                 // what is left of an account may be withheld from some who ask
 	gone   bool                 // it was removed
-	// lastPeer is the serial of the newest limit at the time of its removal.
-	lastPeer uint64
 	// blocked: it grants nothing but to keys that have an amount of their own.
 	blocked bool
 	at      Located // where it came into force or was last changed
@@ -393,7 +391,7 @@ func (m *model) removeLimit(l *limit, e *trace.Event) *Violation {
 	}
 	m.graves[g] = max(m.graves[g], until)
 	delete(m.limits, l.serial)
-	l.gone, l.lastPeer = true, m.lastLimit
+	l.gone = true
 	m.inForce = slices.DeleteFunc(m.inForce, func(other *limit) bool { return other == l })
 	m.changes[l.budget]++
 	if m.budgets[l.budget]--; m.budgets[l.budget] == 0 {

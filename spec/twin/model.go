@@ -258,6 +258,8 @@ type lease struct {
 	ends    int64 // cluster time
 	granted *Located
 	born    *moment
+	// lastLimit is the serial of the newest limit at the time of the grant.
+	lastLimit uint64
 	// told are the answers that told of it, until one is taken; untold: some were left out.
 	told     []told
 	untold   bool

@@ -165,7 +165,7 @@ func (m *model) accept(p *process, at *Located) (early bool, _ *Violation) {
 		g.start, g.started = s.attempts[e.Attempt%maxAttempts].at, true
 	}
 	s.held = append(s.held, g)
-	m.markRemovedDebts(s, g.limit)
+	m.markRemovedDebts(s, g.limit, g.lastLimit)
 	if g.slots == nil && g.timed == nil {
 		s.hasTaken(g)
 	}

@@ -141,7 +141,8 @@ func (m *model) owe(p *process, at *Located) (fell bool, v *Violation) {
 			key, _ := m.families.key(s.owner, l.budget)
 			limit = max(limit, min(l.kind.most(l.amount), l.whole(key)))
 		} else if _, moved := s.debts[debtor{l.budget, l.metric, l.per}]; moved {
-			m.markRemovedDebts(s, l) // a later edit may bring the old name back, with a smaller debt
+			// A later edit may bring the old name back, with a smaller debt.
+			m.markRemovedDebts(s, l, m.lastLimit)
 		}
 	}
 	before := s.debts[of]
@@ -174,12 +175,12 @@ func (m *model) isAmbiguous(of debtor) bool {
 }
 
 // markRemovedDebts marks a session's debts on removed limits, when it uses the limit l.
-// Its holder moves or forgives them without an event, once it learns of the removal.
-func (m *model) markRemovedDebts(s *session, l *limit) {
+// Its holder moves or forgives them without an event, once it learns of the removal. lastLimit is
+// the newest limit that the holder can know of; a later one only reuses a name.
+func (m *model) markRemovedDebts(s *session, l *limit, lastLimit uint64) {
 	for of, d := range s.debts {
-		// A limit that was created after the removal of l only reuses the name.
-		isPeer := func(o *limit) bool { return of.names(o) && (!l.gone || o.serial <= l.lastPeer) }
-		if !of.names(l) && !slices.ContainsFunc(m.inForce, isPeer) {
+		isOwed := func(o *limit) bool { return of.names(o) && o.serial <= lastLimit }
+		if !of.names(l) && !slices.ContainsFunc(m.inForce, isOwed) {
 			d.removed = true
 			s.debts[of] = d
 		}

@@ -242,6 +242,34 @@ func TestDebtOnTwoKindsOfOnePeriod(t *testing.T) {
 
 // TestDebtIsCappedByALoweredLimit: the checker once judged a capped debt before it had read the
 // entry that lowered the limit, and expected more debt than a token bucket's burst.
+// TestDebtAfterALateGrant: a debt ends with its limit, even if a limit of that name exists again
+// when the holder accepts an earlier grant. It stays if the limit was never removed.
+func TestDebtAfterALateGrant(t *testing.T) {
+	checkEdge(t, "Admit.Owing", func(w *world, stays int64) {
+		owed, other := w.put("team", "calls", 9, second, 0), w.put("team", "bytes", 9, second, 0)
+		h := w.open(w.process("app"), "team", "")
+		h.owe(owed, 2)
+		if stays == 0 {
+			w.remove(owed)
+		}
+		h.seq++
+		attempt := h.send()
+		var late []*held
+		w.entry(func() {
+			late = h.charge(1, other)
+			if stays == 0 {
+				again := perWindow(9, second)
+				again.metric = owed.metric
+				w.replace(nil, again)
+				owed = again
+			}
+		})
+		h.accept(attempt, late...)
+		w.until(2 * second)
+		h.admit(h.acquire(1, owed)[0], 1)
+	})
+}
+
 func TestDebtIsCappedByALoweredLimit(t *testing.T) {
 	for script, valid := range map[string]bool{
 		"lower cap":                  true,

@@ -82,8 +82,8 @@ func (c *cluster) queued(l *letter) (fsm.Command, bool) {
 	c.w.count(Queued)
 	effects := len(r.Returns)+len(r.Spent)+len(r.Ended)+len(r.Parts) > 0 ||
 		slices.ContainsFunc(r.Asks, func(a lease.Ask) bool { return a.Lease != 0 })
-	// A deposed leader may deny a request that was granted, but not one from before the upgrade,
-	// because it has applied that grant.
+	// A deposed leader may deny a request that was granted, but not one from before cluster version
+	// 7, because it has applied that grant. The simulation upgrades from below 7 to the latest.
 	if !effects && c.w.rng.IntN(2) == 0 && r.Seq > c.seqAtUpgrade[r.Session] {
 		l.answer(&fsm.Result{Code: fsm.CodeDenied, Revision: r.Revision, Denial: &lease.Denial{
 			Limit: r.Asks[0].Limit, RetryAfter: 1 + c.w.spread(c.w.o.Limits[0].Per/8)}})
