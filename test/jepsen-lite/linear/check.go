@@ -98,7 +98,7 @@ const (
 	thorough = 200 * time.Millisecond
 	// blameBound bounds, in real time, the search for what is to blame.
 	blameBound = 20 * time.Second
-	// searchMemory limits the bytes that one search spends on backtracking.
+	// searchMemory is the live heap, in bytes, at which a search ends as Unknown.
 	searchMemory = 4 << 30
 )
 
@@ -108,7 +108,7 @@ const (
 type checker struct {
 	until  time.Time             // when it gives up
 	ops    []porcupine.Operation // in the order of their calls
-	memory int64                 // the limit of one search, in bytes
+	memory uint64                // the live heap at which it gives up, in bytes
 
 	picture picture // of those that fit nowhere
 }
@@ -185,7 +185,7 @@ func (c *checker) explain(from cut, end int, all bool) (*states, porcupine.Check
 		left = min(left, thorough)
 	}
 	exceeded := false
-	model := withMemoryLimit(modelFrom(from.states), len(ops), c.memory, &exceeded)
+	model := withMemoryLimit(modelFrom(from.states), c.memory, &exceeded)
 	found := porcupine.CheckOperationsTimeout(model, ops, left)
 	if found == porcupine.Unknown || exceeded {
 		return nil, porcupine.Unknown // and porcupine may be at it yet

@@ -1,6 +1,7 @@
 package linear
 
 import (
+	"runtime"
 	"testing"
 	"time"
 )
@@ -321,11 +322,12 @@ func TestCrowd(t *testing.T) {
 }
 
 func TestMemoryLimit(t *testing.T) {
-	for used, want := range map[int64]Result{0: Valid, 1: Unknown} {
-		c := checker{until: time.Now().Add(time.Hour), memory: 1 << 20,
-			ops: operations(crowd(30).did(get, read(1, 100, used, 300)).ops)}
+	runtime.GC() // measures the live heap
+	for memory, want := range map[uint64]Result{searchMemory: Invalid, 1: Unknown} {
+		c := checker{until: time.Now().Add(patience), memory: memory,
+			ops: operations(crowd(10).did(get, read(1, 100, 1, 300)).ops)}
 		if got, why := c.run(); got != want {
-			t.Errorf("%d used: got %s (%s), want %s", used, got, why, want)
+			t.Errorf("%d bytes: got %s (%s), want %s", memory, got, why, want)
 		}
 	}
 }

@@ -2,6 +2,7 @@ package linear
 
 import (
 	"context"
+	"runtime/metrics"
 	"slices"
 	"strings"
 
@@ -26,24 +27,21 @@ func modelFrom(begin *states) porcupine.Model {
 	}
 }
 
-// withMemoryLimit makes a model reject every step once its states have taken about limit bytes,
-// and then sets exceeded. The first free steps, which need no backtracking, do not count.
-func withMemoryLimit(m porcupine.Model, free int, limit int64, exceeded *bool) porcupine.Model {
-	const stateBytes, sessionBytes = 256, 64
-	step := m.StepContext
+// withMemoryLimit makes a model reject every step once the live heap of the process is larger than
+// limit bytes, and then sets exceeded.
+func withMemoryLimit(m porcupine.Model, limit uint64, exceeded *bool) porcupine.Model {
+	const stepsPerSample = 1024
+	step, steps := m.StepContext, 0
+	heap := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}
 	m.StepContext = func(ctx context.Context, s, in, out any) (bool, any) {
-		if *exceeded = limit < 0; *exceeded {
+		if steps++; steps%stepsPerSample == 0 && !*exceeded {
+			metrics.Read(heap)
+			*exceeded = heap[0].Value.Uint64() > limit
+		}
+		if *exceeded {
 			return false, s
 		}
-		ok, next := step(ctx, s, in, out)
-		if ok && free > 0 {
-			free--
-			return ok, next
-		}
-		for _, one := range next.(*states).all {
-			limit -= int64(stateBytes + len(one.id) + sessionBytes*len(one.sessions))
-		}
-		return ok, next
+		return step(ctx, s, in, out)
 	}
 	return m
 }

@@ -16,7 +16,7 @@ type deadline struct {
 }
 
 // deadlines returns the deadlines that the responses in h imply, earliest first. It omits those
-// that had passed before the call, so that the report blames that operation and not another one.
+// that an earlier dated response contradicts, so that the report blames the late operation.
 func deadlines(h History) (all []deadline) {
 	limits, ends := h.limitsByRevision(), map[uint64]int64{} // ends of windows, by lease
 	for _, op := range h {
