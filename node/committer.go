@@ -40,7 +40,7 @@ const (
 // is sent while the last one is applied and answered. Otherwise it waits for those answers, since
 // the callers who get them may have more to put into it. A caller with little to say that has
 // nothing in the entry in flight does not wait for it: the next one follows at once. At most two
-// entries are unanswered at a time.
+// entries are unanswered at a time, so a backlog is not pipelined while such a caller is expected.
 type committer struct {
 	raft       *raftio.Raft
 	fsm        *fsm.FSM // for its version gates, which every command passes
@@ -191,7 +191,7 @@ func (c *committer) commit(batch []*proposal) (followed bool) {
 func (c *committer) settle(answered <-chan struct{}) (followed bool) {
 	select {
 	case <-c.committed:
-		if c.queued.Load() >= fullEnough {
+		if c.queued.Load() >= fullEnough && !c.queue.expectsLightCaller() {
 			return false
 		}
 	case <-answered: // also if it was not committed

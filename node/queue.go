@@ -49,7 +49,12 @@ type queue struct {
 }
 
 // allowance is what callers have used of their maxAllowance, as of an entry.
-type allowance struct{ used, entry int }
+type allowance struct {
+	used, entry int
+	// resume is the next entry that they may share with a light caller. A command that cannot be
+	// split, such as a batch of direct decisions, can use up the turns of several entries.
+	resume int
+}
 
 type line struct {
 	caller  transport.Caller
@@ -106,6 +111,8 @@ func (q *queue) take(following bool) (batch []*proposal) {
 	case <-q.follows: // it told of a proposal that is taken now
 	default:
 	}
+	lightWaits := q.crowded > 0 &&
+		slices.ContainsFunc(q.next, func(l *line) bool { return q.light(l.caller) })
 	q.passed = following && !q.passed
 	for n, turns := 0, len(q.next); n < maxBatch && len(q.next) > 0; turns-- {
 		if turns <= 0 && (q.passed || q.crowded > 0) {
@@ -113,7 +120,8 @@ func (q *queue) take(following bool) (batch []*proposal) {
 		}
 		l := q.next[0]
 		q.next = q.next[1:]
-		if q.passed && !q.light(l.caller) {
+		a := q.allowanceOf(l.caller)
+		if (q.passed || lightWaits && q.entries < a.resume) && !q.light(l.caller) {
 			q.next = append(q.next, l)
 			continue
 		}
@@ -124,7 +132,7 @@ func (q *queue) take(following bool) (batch []*proposal) {
 			batch = append(batch, p)
 			had, n = had+p.weight(), n+p.weight()
 		}
-		q.allowanceOf(l.caller).used += had
+		a.used, a.resume = a.used+had, q.entries+had/most
 		if len(l.waiting) > 0 {
 			q.next = append(q.next, l)
 		} else {
@@ -135,6 +143,14 @@ func (q *queue) take(following bool) (batch []*proposal) {
 		tell(q.arrived)
 	}
 	return batch
+}
+
+// expectsLightCaller reports whether a light caller was active recently, and would get an entry of
+// its own on arrival.
+func (q *queue) expectsLightCaller() bool {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return q.crowded > 0 && len(q.latest) > 0
 }
 
 // turnOf returns how many commands of a caller the next entry takes at a time.

@@ -3,6 +3,7 @@ package node
 import (
 	"slices"
 	"testing"
+	"testing/synctest"
 
 	"github.com/leased-io/leased/fsm"
 	"github.com/leased-io/leased/transport"
@@ -114,6 +115,49 @@ func TestLittleToSayFollowsAtOnce(t *testing.T) {
 	q.take(false)
 	if queued(q, "light", 1, 1); follows() {
 		t.Error("an entry follows one of many callers")
+	}
+}
+
+// TestLargeCommandUsesSeveralTurns: a full batch of direct decisions weighs four pieces, so it
+// shares every fourth entry with a light caller. It does not wait when it is alone.
+func TestLargeCommandUsesSeveralTurns(t *testing.T) {
+	q := newQueue()
+	for range 50 {
+		q.add(transport.Caller{Name: "heavy"}, &proposal{cmds: make([]fsm.Command, 1), size: 4 * piece})
+	}
+	q.take(false)
+	for i, want := range []int{2, 1, 1, 1, 2, 1} {
+		queued(q, "light", 1, 1)
+		if got := len(q.take(false)); got != want {
+			t.Errorf("entry %d has %d proposals, want %d", i, got, want)
+		}
+	}
+	if got := len(q.take(false)); got != 1 {
+		t.Errorf("without the light caller, an entry has %d proposals, want 1", got)
+	}
+}
+
+// TestBacklogLeavesAnEntryForLightCallers: a backlog is pipelined unless that would take the second
+// entry in flight from a light caller.
+func TestBacklogLeavesAnEntryForLightCallers(t *testing.T) {
+	for lightCallers, want := range map[int]bool{0: true, 1: false, few: true} {
+		synctest.Test(t, func(t *testing.T) {
+			c := &committer{queue: newQueue(), committed: make(chan struct{}, 1)}
+			queued(c.queue, "heavy", 20, transport.MaxBatch)
+			for i := range lightCallers {
+				queued(c.queue, string(rune('a'+i)), 1, 1)
+			}
+			c.queue.take(false)
+			c.queued.Store(fullEnough)
+			tell(c.committed)
+			answered, settled := make(chan struct{}), make(chan bool, 1)
+			go func() { settled <- c.settle(answered) }()
+			synctest.Wait()
+			if got := len(settled) > 0; got != want {
+				t.Errorf("%d light callers: pipelined is %t, want %t", lightCallers, got, want)
+			}
+			close(answered)
+		})
 	}
 }
 
