@@ -22,6 +22,12 @@ var loadMutants = []Mutant{
 		Edits: []Edit{{"fsm.State.mergeDefinition", "if 4 of 4 > condition", "false"}},
 	},
 	{
+		Name: "blocked-limit-adopts-other-zone", Rule: "Books", By: Tested,
+		Means: "a blocked limit inherits the amount of a limit in another time zone",
+		Test:  Test{"fsm", "TestBlockedAmbiguousLimitAdoptsByVersion"},
+		Edits: []Edit{{"fsm.State.adopt", "if > condition", always}},
+	},
+	{
 		Name: "plan-paces-unbounded", Rule: "Books", By: Tested, Test: randomLogs,
 		Means: "a plan collects the earlier rates of its limit without a bound",
 		Edits: []Edit{{"fsm/internal/ledger.Limit.nextPlans", "if 3 of 5 > condition", never}},
