@@ -615,7 +615,7 @@ demo-check: ## run the demo briefly and fail if it fails
 	fi
 	echo "demo-check: ok"
 
-# Ten minutes at most. Without ONLY= it writes bench/results.tsv, bench/README.md, docs/internals/benchmarks.md
+# About 30 minutes. Without ONLY= it writes bench/results.tsv, bench/README.md, docs/internals/benchmarks.md
 # and the throughput chart. With ONLY= it prints the rows, or stores them if WRITE=1 is set too.
 .PHONY: bench
 bench: ## measure what bench/rows names, or what of it matches ONLY=, and make one table of it

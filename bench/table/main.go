@@ -48,7 +48,7 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	pick := flags.String("only", "", "measure the rows whose package and benchmark match `regexp`")
 	write := flags.Bool("write", false, "store the results and generate the pages from them")
 	stored := flags.Bool("render", false, "generate the pages from the stored results; do not measure")
-	flags.DurationVar(&r.budget, "budget", 10*time.Minute, "how long all may take")
+	flags.DurationVar(&r.budget, "budget", 30*time.Minute, "how long all may take")
 	flags.IntVar(&r.rounds, "rounds", 5, "how often each row is measured, if there is time")
 	flags.StringVar(&r.benchtime, "benchtime", "200ms", "as of go test -benchtime")
 	if err := flags.Parse(args); errors.Is(err, flag.ErrHelp) {

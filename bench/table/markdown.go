@@ -16,7 +16,7 @@ This page lists every measurement with the project's internal target.
 [Benchmarks](../docs/internals/benchmarks.md) is the summary for users, and
 [performance](../docs/internals/performance.md) explains the results.
 
-` + "`make bench`" + ` runs the benchmarks listed in [rows](rows), which takes about ten minutes.
+` + "`make bench`" + ` runs the benchmarks listed in [rows](rows), which takes about 30 minutes.
 It stores the figures in [results.tsv](results.tsv) and generates this page from them.
 ` + "`make bench ONLY='client BenchmarkLimiterAllow'`" + ` prints only the matching rows.
 
