@@ -49,16 +49,14 @@ type queue struct {
 }
 
 // allowance is what callers have used of their maxAllowance, as of an entry.
-type allowance struct {
-	used, entry int
-	// resume is the next entry that they may share with a light caller. A command that cannot be
-	// split, such as a batch of direct decisions, can use up the turns of several entries.
-	resume int
-}
+type allowance struct{ used, entry int }
 
 type line struct {
 	caller  transport.Caller
 	waiting []*proposal // the oldest first
+	// resume is the first entry that this caller may share with a light caller. A command that
+	// cannot be split, such as a batch of direct decisions, can use up the turns of several entries.
+	resume int
 }
 
 func newQueue() *queue {
@@ -120,8 +118,7 @@ func (q *queue) take(following bool) (batch []*proposal) {
 		}
 		l := q.next[0]
 		q.next = q.next[1:]
-		a := q.allowanceOf(l.caller)
-		if (q.passed || lightWaits && q.entries < a.resume) && !q.light(l.caller) {
+		if (q.passed || lightWaits && q.entries < l.resume) && !q.light(l.caller) {
 			q.next = append(q.next, l)
 			continue
 		}
@@ -132,7 +129,8 @@ func (q *queue) take(following bool) (batch []*proposal) {
 			batch = append(batch, p)
 			had, n = had+p.weight(), n+p.weight()
 		}
-		a.used, a.resume = a.used+had, q.entries+had/most
+		q.allowanceOf(l.caller).used += had
+		l.resume = q.entries + had/most
 		if len(l.waiting) > 0 {
 			q.next = append(q.next, l)
 		} else {

@@ -2,6 +2,7 @@ package node
 
 import (
 	"slices"
+	"strconv"
 	"testing"
 	"testing/synctest"
 
@@ -134,6 +135,21 @@ func TestLargeCommandUsesSeveralTurns(t *testing.T) {
 	}
 	if got := len(q.take(false)); got != 1 {
 		t.Errorf("without the light caller, an entry has %d proposals, want 1", got)
+	}
+}
+
+func TestCallerWithASharedAllowanceIsServed(t *testing.T) {
+	heavy, other := transport.Caller{Name: "heavy"}, transport.Caller{Name: "0"}
+	for i := 1; other.Number()%allowances != heavy.Number()%allowances; i++ {
+		other.Name = strconv.Itoa(i)
+	}
+	q := newQueue()
+	queued(q, heavy.Name, 20, transport.MaxBatch)
+	q.take(false)
+	queued(q, other.Name, 1, 1)
+	queued(q, "light", 1, 1)
+	if got := len(q.take(false)); got != 3 {
+		t.Errorf("the entry has %d proposals, want one of each of 3 callers", got)
 	}
 }
 
